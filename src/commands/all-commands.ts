@@ -58,15 +58,20 @@ import { ZSCORE_ZRANK_COMMANDS } from './sorted-sets/zscore-zrank.ts';
 import { ZUNION_ZINTER_COMMANDS } from './sorted-sets/zunion-zinter.ts';
 import { XACK_XCLAIM_COMMANDS } from './streams/xack-xclaim.ts';
 import { XADD_XRANGE_COMMANDS } from './streams/xadd-xrange.ts';
+import { XCFGSET_XIDMPRECORD_COMMANDS } from './streams/xcfgset-xidmprecord.ts';
+import { XDELEX_XACKDEL_COMMANDS } from './streams/xdelex-xackdel.ts';
 import { XGROUP } from './streams/xgroup.ts';
 import { XINFO } from './streams/xinfo.ts';
+import { XNACK } from './streams/xnack.ts';
 import { XPENDING_COMMANDS } from './streams/xpending.ts';
 import { XREAD_COMMANDS } from './streams/xread.ts';
 import { COMPARE_AND_SET_COMMANDS } from './strings/compare-and-set.ts';
 import { GET_SET_COMMANDS } from './strings/get-set.ts';
 import { GETRANGE_SETRANGE_COMMANDS } from './strings/getrange-setrange.ts';
 import { INCR_COMMANDS } from './strings/incr.ts';
+import { INCREX } from './strings/increx.ts';
 import { LCS } from './strings/lcs.ts';
+import { MSETEX } from './strings/msetex.ts';
 import { SETEX_GETEX_COMMANDS } from './strings/setex-getex.ts';
 import { TRANSACTION_COMMANDS } from './transactions/multi-exec.ts';
 
@@ -136,11 +141,16 @@ export function createCommandTable(): CommandTable {
     ...XACK_XCLAIM_COMMANDS,
     ...XPENDING_COMMANDS,
     XINFO,
+    ...XDELEX_XACKDEL_COMMANDS,
+    XNACK,
+    ...XCFGSET_XIDMPRECORD_COMMANDS,
     ...GET_SET_COMMANDS,
     ...SETEX_GETEX_COMMANDS,
     ...INCR_COMMANDS,
     ...GETRANGE_SETRANGE_COMMANDS,
     LCS,
+    INCREX,
+    MSETEX,
     ...COMPARE_AND_SET_COMMANDS,
     ...TRANSACTION_COMMANDS,
     ACL,

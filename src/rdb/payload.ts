@@ -1,5 +1,6 @@
 import { Crc64 } from './crc64.ts';
 import { EXPIRING_HASH, EXPIRING_HASH_VERSION } from './expiring-hashes.ts';
+import { SINCE_8_8, SINCE_8_8_VERSION } from './streams.ts';
 
 /** The footer of a `DUMP` payload: the RDB version in 2 bytes, and the checksum of everything before it. */
 const FOOTER_BYTES = 10;
@@ -7,6 +8,12 @@ const CHECKSUM_BYTES = 8;
 
 /** The RDB version of Redis 7.0. */
 export const WRITTEN_VERSION = 10;
+
+/** The versions of the value types that Redis 7.0 lacks. */
+const LATER_VERSIONS: Readonly<Record<number, number>> = {
+  [EXPIRING_HASH]: EXPIRING_HASH_VERSION,
+  [SINCE_8_8]: SINCE_8_8_VERSION,
+};
 
 /** The checksum is computed in blocks, so that it can be time-sliced. */
 const BLOCK_BYTES = 1024;
@@ -27,8 +34,7 @@ export class Payload {
    * @param value the encoded value, in chunks.
    */
   static of(encoding: number, value: readonly Uint8Array[]): Payload {
-    const version = encoding === EXPIRING_HASH ? EXPIRING_HASH_VERSION : WRITTEN_VERSION;
-    return Payload.containing([Buffer.of(encoding), ...value], version);
+    return Payload.containing([Buffer.of(encoding), ...value], LATER_VERSIONS[encoding]);
   }
 
   /** Like `of`, for any number of values, each preceded by its type byte. */

@@ -1,7 +1,14 @@
 import { ListpackBuilder } from './listpack-builder.ts';
 import { RdbOutput } from './rdb-output.ts';
-import { SAME_FIELDS, type StreamEntry, type StreamState } from './streams.ts';
-import { countOf, stringOf, stringParts } from './value-output.ts';
+import {
+  type Idempotency,
+  type ProducedMessage,
+  SAME_FIELDS,
+  SINCE_8_8,
+  type StreamEntry,
+  type StreamState,
+} from './streams.ts';
+import { countOf, ENCODING, stringOf, stringParts } from './value-output.ts';
 
 /** Redis starts a new node when one has this many entries, or would have this many bytes. */
 export const MAX_NODE_ENTRIES = 100;
@@ -9,12 +16,19 @@ export const MAX_NODE_BYTES = 4096;
 /** A node's header: the counts of its live and deleted entries. */
 const COUNTS_BYTES = 4;
 
-/** Writes the value of a stream as Redis 7.0 does, in the order of `StreamPart`. */
+/** Writes the value of a stream as Redis 7.0 or 8.8 does, in the order of `StreamPart`. */
 export class StreamOutput {
   readonly #nodes = new RdbOutput();
   #nodeCount = 0;
   #node: StreamNode | undefined;
   readonly #rest = new RdbOutput();
+  /** The value's type byte. */
+  readonly encoding: number;
+
+  /** @param isRedis88 whether the stream may have released entries, and ends with its producers. */
+  constructor(isRedis88 = false) {
+    this.encoding = isRedis88 ? SINCE_8_8 : ENCODING.stream;
+  }
 
   /** @param pairs alternating field names and values. */
   addEntry(id: bigint, pairs: readonly Buffer[]): void {
@@ -58,14 +72,42 @@ export class StreamOutput {
   }
 
   /** Must be followed by the IDs of the consumer's pending entries. */
-  addConsumer(name: Buffer, seenMs: number, pendingCount: number): void {
+  addConsumer(name: Buffer, seenMs: number, pendingCount: number, activeMs = seenMs): void {
     this.#rest.string(name);
     this.#rest.littleEndian(seenMs, 8);
+    if (this.encoding === SINCE_8_8) this.#rest.littleEndian(activeMs, 8);
     this.#rest.count(pendingCount);
   }
 
   addPendingId(id: bigint): void {
     this.#rest.raw(idBytes(id));
+  }
+
+  /** @param released in the order of their release. */
+  endGroup(released: readonly { readonly id: bigint }[]): void {
+    if (this.encoding !== SINCE_8_8) return;
+    this.#rest.count(released.length);
+    for (const { id } of released) this.addPendingId(id);
+  }
+
+  beginProducers({ durationSeconds, maxSize }: Idempotency, producerCount: number): void {
+    for (const count of [durationSeconds, maxSize, producerCount]) this.#rest.count(count);
+  }
+
+  /** Must be followed by the producer's messages. */
+  addProducer(name: Buffer, messageCount: number): void {
+    this.#rest.string(name);
+    this.#rest.count(messageCount);
+  }
+
+  addMessage({ message, id }: ProducedMessage): void {
+    this.#rest.string(message);
+    this.#writeId(id);
+  }
+
+  endProducers({ added, duplicates }: Idempotency): void {
+    this.#rest.count(added);
+    this.#rest.count(duplicates);
   }
 
   finish(): readonly Uint8Array[] {

@@ -4,14 +4,44 @@ import type { RdbInput } from './rdb-input.ts';
 
 /**
  * The parts of a stream, in this order: its entries; its state; then each group, followed by its consumers, each
- * followed by its pending entries. An ID is one integer: 64 bits of milliseconds, then 64 bits of sequence number.
+ * followed by its pending entries, and by its released entries; then its idempotent producers. An ID is one integer:
+ * 64 bits of milliseconds, then 64 bits of sequence number.
  */
 export type StreamPart =
   | StreamEntry
   | StreamState
-  | { readonly kind: 'group'; readonly name: Buffer; readonly lastId: bigint; readonly entriesRead: bigint }
+  | {
+      readonly kind: 'group';
+      readonly name: Buffer;
+      readonly lastId: bigint;
+      readonly entriesRead: bigint;
+      readonly hasReleased?: true;
+    }
   | { readonly kind: 'consumer'; readonly name: Buffer; readonly seenMs: number; readonly activeMs?: number }
-  | PendingEntry;
+  | PendingEntry
+  | { readonly kind: 'released'; readonly id: bigint; readonly deliveries: bigint }
+  | ({ readonly kind: 'idempotency' } & Idempotency)
+  | ({ readonly kind: 'message' } & ProducedMessage);
+
+/** How a stream detects duplicates from idempotent producers, and what it has counted. */
+export interface Idempotency {
+  readonly durationSeconds: number;
+  /** The limit on messages per producer. */
+  readonly maxSize: number;
+  readonly added: bigint;
+  readonly duplicates: bigint;
+}
+
+export const DEFAULT_IDEMPOTENCY: Idempotency = { durationSeconds: 100, maxSize: 100, added: 0n, duplicates: 0n };
+export const MAX_IDEMPOTENCY = { durationSeconds: 86_400, maxSize: 10_000 } as const;
+
+/** A message of an idempotent producer. Redis calls the two names `pid` and `iid`. */
+export interface ProducedMessage {
+  readonly producer: Buffer;
+  readonly message: Buffer;
+  /** The entry that the message has added. */
+  readonly id: bigint;
+}
 
 export interface StreamEntry {
   readonly kind: 'entry';
@@ -43,7 +73,9 @@ const SINCE_7_0 = 19;
 const SINCE_7_2 = 21;
 /** These add the state of idempotent producers, and entries released by `XNACK`. */
 const SINCE_8_6 = 26;
-const SINCE_8_8 = 27;
+export const SINCE_8_8 = 27;
+/** The first RDB version with that type. */
+export const SINCE_8_8_VERSION = 14;
 
 const DELETED = 1n;
 export const SAME_FIELDS = 2n;
@@ -59,39 +91,60 @@ export function isStreamOfRedis8(encoding: number): boolean {
   return encoding === SINCE_8_6 || encoding === SINCE_8_8;
 }
 
-/** Describes the streams that can be read, but not recreated. */
-export const REDIS_8_STREAMS = 'streams that use IDMP or XNACK';
-
-/** Skips what follows the groups since Redis 8.6. @returns whether the stream has idempotent producers. */
-export function skipProducers(input: RdbInput): boolean {
-  // The limits on their age and number come first, and two statistics last.
-  input.uint64();
-  input.uint64();
-  const producers = input.length();
-  for (let i = 0; i < producers; i++) {
-    input.string();
-    // Each message has the producer's ID for it, and that of its entry.
-    for (let left = input.length(); left > 0; left--) {
-      input.string();
-      readId(input);
-    }
-  }
-  input.uint64();
-  input.uint64();
-  return producers > 0;
+interface Producers {
+  readonly idempotency: Idempotency;
+  readonly count: number;
+  readonly messages: readonly StreamPart[];
 }
 
-/** All parts of a fully buffered stream. @throws RdbFormatError */
-export function* streamParts(input: RdbInput, encoding: number): Generator<StreamPart> {
+/** Reads what follows the groups since Redis 8.6. */
+export function readProducers(input: RdbInput): Producers {
+  const [durationSeconds, maxSize] = [Number(input.uint64()), Number(input.uint64())];
+  const messages: StreamPart[] = [];
+  const count = input.length();
+  for (let i = 0; i < count; i++) {
+    const producer = input.string();
+    for (let left = input.length(); left > 0; left--)
+      messages.push({ kind: 'message', producer, message: input.string(), id: readId(input) });
+  }
+  return {
+    idempotency: { durationSeconds, maxSize, added: input.uint64(), duplicates: input.uint64() },
+    count,
+    messages,
+  };
+}
+
+/** Empty for a stream that has never used idempotent producers. @throws RdbFormatError */
+export function producerParts({ idempotency, messages }: Producers): readonly StreamPart[] {
+  const limits = ['durationSeconds', 'maxSize'] as const;
+  if (limits.some(limit => idempotency[limit] < 1 || idempotency[limit] > MAX_IDEMPOTENCY[limit]))
+    throw new RdbFormatError("a stream's IDMP limits are out of range");
+  const isDefault = limits.every(limit => idempotency[limit] === DEFAULT_IDEMPOTENCY[limit]);
+  if (isDefault && idempotency.added === 0n && messages.length === 0) return [];
+  return [{ kind: 'idempotency', ...idempotency }, ...messages];
+}
+
+const NEEDS_REDIS_88 = 'streams that use IDMP or XNACK are not supported';
+
+/**
+ * All parts of a fully buffered stream.
+ *
+ * @param isRedis88 if false, a stream with producers or released entries is refused.
+ * @throws RdbFormatError
+ */
+export function* streamParts(input: RdbInput, encoding: number, isRedis88 = true): Generator<StreamPart> {
   for (let left = input.length(); left > 0; left--) yield* readStreamNode(input);
   yield readStreamState(input, encoding);
   for (let left = input.length(); left > 0; left--) {
     const parts = readStreamGroup(input, encoding);
-    if (parts === undefined) throw new UnsupportedError(`${REDIS_8_STREAMS} are not supported`);
+    if (!isRedis88 && parts.at(-1)!.kind === 'released') throw new UnsupportedError(NEEDS_REDIS_88);
     yield* parts;
   }
-  if (isStreamOfRedis8(encoding) && skipProducers(input))
-    throw new UnsupportedError(`${REDIS_8_STREAMS} are not supported`);
+  if (isStreamOfRedis8(encoding)) {
+    const producers = readProducers(input);
+    if (isRedis88) yield* producerParts(producers);
+    else if (producers.count > 0) throw new UnsupportedError(NEEDS_REDIS_88);
+  }
   if (input.remaining > 0) throw new RdbFormatError('there is more than one value');
 }
 
@@ -148,12 +201,12 @@ export function readStreamState(input: RdbInput, encoding: number): StreamState 
   return { kind: 'state', length, lastId, maxDeletedId: readId(input), entriesAdded: input.uint64() };
 }
 
-/** Reads a consumer group with its consumers and pending entries. @returns undefined if `XNACK` has released any. */
-export function readStreamGroup(input: RdbInput, encoding: number): readonly StreamPart[] | undefined {
+/** Reads a consumer group with its consumers and pending entries. */
+export function readStreamGroup(input: RdbInput, encoding: number): readonly StreamPart[] {
   const name = input.string();
   const lastId = readId(input);
   const entriesRead = encoding === SINCE_5_0 ? UNKNOWN : BigInt.asIntN(64, input.uint64());
-  const parts: StreamPart[] = [{ kind: 'group', name, lastId, entriesRead }];
+  const parts: StreamPart[] = [];
   const pending = new Map<bigint, PendingEntry>();
   for (let left = input.length(); left > 0; left--) {
     const id = idIn(input.raw(ID_BYTES));
@@ -169,8 +222,11 @@ export function readStreamGroup(input: RdbInput, encoding: number): readonly Str
     }
   }
   const released = encoding === SINCE_8_8 ? input.length() : 0;
-  input.raw(released * ID_BYTES);
-  return released === 0 ? parts : undefined;
+  for (let left = released; left > 0; left--) {
+    const id = idIn(input.raw(ID_BYTES));
+    parts.push({ kind: 'released', id, deliveries: pending.get(id)?.deliveries ?? 0n });
+  }
+  return [{ kind: 'group', name, lastId, entriesRead, ...(released > 0 && { hasReleased: true }) }, ...parts];
 }
 
 function readId(input: RdbInput): bigint {

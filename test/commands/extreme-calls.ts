@@ -42,8 +42,9 @@ const USAGES: Readonly<Record<string, string>> = {
   'acl|dryrun': 'default-user command key',
   move: 'key destination-db',
   restore: 'newkey milliseconds serialized-value REPLACE [ABSTTL] [IDLETIME seconds|FREQ frequency]',
-  set: 'key value [NX|XX|IFEQ value] [GET] [EX seconds|PX milliseconds|EXAT seconds|PXAT milliseconds]',
-  xadd: 'key [NOMKSTREAM] [(MAXLEN|MINID) tilde count [LIMIT count]] new-id field value',
+  set: 'key value [NX|XX|IFEQ value|IFDNE value] [GET] [EX seconds|PX milliseconds|EXAT seconds|PXAT milliseconds]',
+  xadd: 'key [NOMKSTREAM] [ACKED] [(MAXLEN|MINID) tilde count [LIMIT count]] new-id field value',
+  xidmprecord: 'key producer message entry-id',
   xclaim: 'key group consumer count id [IDLE count] [TIME count] [RETRYCOUNT count] [FORCE] [LASTID id]',
   xtrim: 'key (MAXLEN|MINID) tilde count [LIMIT count]',
   'xgroup|create': 'key new-group id [MKSTREAM] [ENTRIESREAD count]',
@@ -53,6 +54,7 @@ const USAGES: Readonly<Record<string, string>> = {
 /** Valid arguments by name, where `1` is none or finds nothing. */
 const VALID: readonly (readonly [RegExp, string])[] = [
   [/^(?:field|member1?|group(?:name)?|consumer(?:name)?|function|library-name)$/, 'a'],
+  [/^entry-id$/, '1-1'],
   [/^member2$/, 'b'],
   [/^(?:newkey|dst|dest(?:key|ination)|username)$/, 'other'],
   [/^(?:cursor|min-idle-time)$/, '0'],

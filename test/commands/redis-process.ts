@@ -4,6 +4,7 @@ import { existsSync, mkdtempSync, rmSync } from 'node:fs';
 import { connect, type Socket } from 'node:net';
 import { homedir, tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { REDIS_VERSION } from '../../src/commands/core/redis-version.ts';
 import { encodeRequest } from '../../src/resp/request-encoder.ts';
 
 /** Where `scripts/install-test-tools.sh` puts Redis 7.2, which Debian 12 does not have. */
@@ -12,6 +13,8 @@ const executable = (name: string): string => (existsSync(join(INSTALLED, name)) 
 const SERVER = executable('redis-server');
 export const REDIS_SERVER = SERVER;
 export const REDIS_CLI = executable('redis-cli');
+
+const VERSION_IN_HELLO = /(?<=redis\r\n\$7\r\nversion\r\n)\$\d+\r\n[\d.]+/g;
 
 /** For example `7.2.11`; empty without a Redis. */
 export function redisVersion(): string {
@@ -110,13 +113,14 @@ export class RedisProcess {
     this.#socket.write(Buffer.concat(commands.map(encodeRequest)));
   }
 
+  /** A reply to `HELLO` gets the version that Coterie reports, so that the rest of it can be compared. */
   async nextReply(): Promise<string> {
     for (;;) {
       const end = endOfReply(this.#received, 0);
       if (end >= 0) {
         const reply = this.#received.slice(0, end);
         this.#received = this.#received.slice(end);
-        return reply;
+        return reply.replace(VERSION_IN_HELLO, () => `$${REDIS_VERSION.length}\r\n${REDIS_VERSION}`);
       }
       await new Promise<void>(resolve => {
         this.#onData = resolve;

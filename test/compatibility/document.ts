@@ -17,7 +17,7 @@ const TABLE_HEAD = ['| Commands | Redis 7.2 | Coterie | Reason |', '| --- | --- 
 
 const INTRODUCTION = `# Differences from Redis
 
-Coterie's replies match Redis 7.2 byte for byte, in RESP2 and RESP3, except as listed here. \`npm run compatibility\` sends random commands and scripts to both servers, fails on any other difference, and generates this page. The examples run in database 3 of the default keyspaces; under \`coterie server\`, all databases are one \`strong\` keyspace.
+Coterie's replies match Redis 7.2 byte for byte, in RESP2 and RESP3, except as listed here. [What Redis has added since](redis-8.md) matches Redis 8.8. \`npm run compatibility\` sends random commands and scripts to both servers, fails on any other difference, and generates this page. The examples run in database 3 of the default keyspaces; under \`coterie server\`, all databases are one \`strong\` keyspace.
 `;
 
 const OTHER_REPLIES = `
@@ -55,6 +55,8 @@ export async function compatibilityDocument(comparison: Comparison): Promise<str
     '## Unsupported commands',
     '',
     ...missingCommands(docs!.redis),
+    '',
+    'See also the [unsupported parts of Redis 8](redis-8.md#unsupported).',
     '',
   ].join('\n');
 }

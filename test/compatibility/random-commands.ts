@@ -4,6 +4,7 @@ import { parseUsage, type UsageArgument } from '../../src/commands/server/argume
 import { SeededRandom } from '../../src/lib/seeded-random.ts';
 import { isLogin } from './comparison.ts';
 import { ANY_ARGUMENT, argumentsNamed } from './odd-arguments.ts';
+import { isOfRedis88, usageInRedis72 } from './redis-7.2-usage.ts';
 import { CALL, FUNCTIONS, PROTECTED_CALL, SCRIPTS } from './scripts.ts';
 
 /**
@@ -34,7 +35,13 @@ const USAGE_IN_REDIS: Readonly<Record<string, string>> = {
 
 const COMMANDS = createCommandTable()
   .all.flatMap(command => command.subcommands?.all ?? [command])
+  .filter(({ definition }) => !isOfRedis88(definition))
   .filter(({ fullName }) => !LEFT_OUT.test(fullName));
+
+/** Redis 7.2 has no `+` among the IDs of `XREAD`. */
+function readsLastEntry(args: readonly string[]): boolean {
+  return args.includes('+') && args.some(word => /^xread(?:group)?$/i.test(word));
+}
 
 /** Whether only strong keyspaces have the command. */
 function needsStrong({ definition }: RegisteredCommand): boolean {
@@ -70,7 +77,9 @@ export class RandomCommands {
       else if (this.#chance(0.01)) commands.push(['RESET'], ['SELECT', `${this.#db}`]);
       else commands.push(this.#command());
     }
-    return commands.filter(args => isRepeatable(args) && !args.some(word => NOT_IN_REDIS.test(word)));
+    return commands.filter(
+      args => isRepeatable(args) && !readsLastEntry(args) && !args.some(word => NOT_IN_REDIS.test(word)),
+    );
   }
 
   /** Two streams with a consumer group each. */
@@ -104,7 +113,7 @@ export class RandomCommands {
   }
 
   #argumentsOf({ fullName, definition }: RegisteredCommand): string[] {
-    const usage = parseUsage(USAGE_IN_REDIS[fullName] ?? definition.usage ?? '');
+    const usage = parseUsage(USAGE_IN_REDIS[fullName] ?? usageInRedis72(definition));
     const required = usage.filter(({ isOptional }) => isOptional !== true);
     const options = usage.filter(({ isOptional }) => isOptional === true && this.#chance(0.4));
     const values = [...required, ...this.#shuffled(options)].map(argument => this.#values(argument));

@@ -1,4 +1,4 @@
-import { BrokenCollectionError, type ElementArgs } from '../../io/backup/stored-collection.ts';
+import type { ElementArgs } from '../../io/backup/stored-collection.ts';
 import type { RdbReader } from '../../io/rdb/rdb-reader.ts';
 import { COLLECTION_ENCODINGS, type CollectionEncoding, type RdbElement } from '../../rdb/encodings.ts';
 import { expiringHashEncoding } from '../../rdb/expiring-hashes.ts';
@@ -8,14 +8,14 @@ import type { RdbInput } from '../../rdb/rdb-input.ts';
 import {
   isStream,
   isStreamOfRedis8,
-  REDIS_8_STREAMS,
+  producerParts,
+  readProducers,
   readStreamGroup,
   readStreamNode,
   readStreamState,
   type StreamEntry,
   type StreamPart,
   type StreamState,
-  skipProducers,
 } from '../../rdb/streams.ts';
 import {
   ARRAY,
@@ -143,10 +143,6 @@ async function* streamRequests(reader: RdbReader, encoding: number): AsyncGenera
   const looksAhead = left > 0;
   const readEnd = (from: RdbReader) => readStreamEnd(from, left, encoding);
   const end = await (looksAhead ? reader.lookAhead(readEnd) : readEnd(reader));
-  if (end === undefined) {
-    if (looksAhead) await readEnd(reader);
-    throw new BrokenCollectionError(REDIS_8_STREAMS);
-  }
   const requests = new RdbStreamRequests(end.state, end.groups);
   yield requests.forEntries(entriesIn(held.splice(0)));
   while (left > 0) yield requests.forEntries(entriesIn(await readNodes()));
@@ -154,20 +150,20 @@ async function* streamRequests(reader: RdbReader, encoding: number): AsyncGenera
   yield requests.forRest();
 }
 
-/** Skips this many nodes, and reads what follows them. @returns undefined if the stream cannot be recreated. */
+/** Skips this many nodes, and reads what follows them. */
 async function readStreamEnd(
   reader: RdbReader,
   nodeCount: number,
   encoding: number,
-): Promise<{ readonly state: StreamState; readonly groups: readonly StreamPart[] } | undefined> {
+): Promise<{ readonly state: StreamState; readonly groups: readonly StreamPart[] }> {
   for (let left = nodeCount; left > 0; )
     left -= (await reader.readSome(Math.min(left, ELEMENTS_PER_READ), readStreamNode)).length;
   const state = await reader.read(input => readStreamState(input, encoding));
-  const groups: (readonly StreamPart[] | undefined)[] = [];
+  const groups: (readonly StreamPart[])[] = [];
   for (let left = await reader.read(readCount); left > 0; left--)
     groups.push(await reader.read(input => readStreamGroup(input, encoding)));
-  const hasProducers = isStreamOfRedis8(encoding) && (await reader.read(skipProducers));
-  return hasProducers || groups.includes(undefined) ? undefined : { state, groups: groups.flatMap(parts => parts!) };
+  if (isStreamOfRedis8(encoding)) groups.push(producerParts(await reader.read(readProducers)));
+  return { state, groups: groups.flat() };
 }
 
 function* entriesIn(nodes: Iterable<Iterable<StreamEntry>>): Generator<StreamEntry> {

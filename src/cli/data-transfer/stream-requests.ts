@@ -1,15 +1,16 @@
 import { type StreamId, textOfId } from '../../commands/streams/stream-id.ts';
-import { parseStreamKey } from '../../commands/streams/stream-keys.ts';
+import { parseStreamKey, type StreamKey } from '../../commands/streams/stream-keys.ts';
 import {
   consumerIn,
   EntryParts,
   groupIn,
   pendingIn,
+  RELEASED,
   type StreamState,
   stateIn,
 } from '../../commands/streams/stream-values.ts';
 import { type BackupCollection, BrokenCollectionError } from '../../io/backup/stored-collection.ts';
-import type { StreamEntry, StreamPart } from '../../rdb/streams.ts';
+import type { Idempotency, ProducedMessage, StreamEntry, StreamPart } from '../../rdb/streams.ts';
 import type { Request } from '../resp-client.ts';
 
 /** Builds a command for the given key. */
@@ -57,22 +58,34 @@ function claimPending(
   return key => ['XCLAIM', key, group, consumer, '0', textOfId(id), ...options];
 }
 
+function releasePending(group: Uint8Array, id: StreamId, deliveries: bigint): KeyRequest {
+  return key => ['XNACK', key, group, 'FAIL', 'IDS', '1', textOfId(id), 'RETRYCOUNT', String(deliveries), 'FORCE'];
+}
+
+function setIdempotency({ durationSeconds, maxSize }: Idempotency): KeyRequest {
+  return key => ['XCFGSET', key, 'IDMP-DURATION', String(durationSeconds), 'IDMP-MAXSIZE', String(maxSize)];
+}
+
+function recordMessage({ producer, message, id }: ProducedMessage): KeyRequest {
+  return key => ['XIDMPRECORD', key, producer, message, textOfId(id)];
+}
+
 /** The commands that recreate a stream of an RDB file, with placeholders as in `streamRequests`. */
 export class RdbStreamRequests {
   readonly #state: Omit<StreamState, 'lastGroup'>;
   readonly #groups: readonly StreamPart[];
-  /** The pending IDs that no entry has passed yet, descending. */
+  /** The IDs that groups and producers refer to, and that no entry has passed yet, descending. */
   readonly #pending: StreamId[];
   readonly #deleted: StreamId[] = [];
   #firstId: StreamId | undefined;
   #length = 0;
 
-  /** @param groups the results of `readStreamGroup`. */
+  /** @param groups the results of `readStreamGroup` and `producerParts`. */
   constructor(state: Omit<StreamState, 'lastGroup'>, groups: readonly StreamPart[]) {
     this.#state = state;
     this.#groups = groups;
     // No entry can be added above the last ID, to which `XSETID` may have rewound the stream.
-    const ids = groups.flatMap(part => (part.kind === 'pending' && part.id <= state.lastId ? part.id : []));
+    const ids = groups.flatMap(part => ('id' in part && part.id <= state.lastId ? part.id : []));
     this.#pending = [...new Set(ids)].sort((a, b) => (a < b ? 1 : -1));
   }
 
@@ -93,7 +106,7 @@ export class RdbStreamRequests {
     if (added === 0n) yield CREATE_EMPTY;
     // Redis 8 limits a new group's count of read entries to the stream's count, so the state comes first.
     yield* setState({ ...state, entriesAdded: added > state.entriesAdded ? added : state.entriesAdded });
-    yield* groupRequests(this.#groups);
+    yield* groupRequests(this.#groups.filter(part => part.kind !== 'message' || part.id <= state.lastId));
     yield* removePlaceholders(this.#deleted, this.#length, this.#firstId);
     if (added > state.entriesAdded) yield* setState(state);
   }
@@ -132,6 +145,9 @@ function* groupRequests(parts: readonly StreamPart[]): Generator<KeyRequest> {
       consumer = part.name;
       yield createConsumer(group, consumer);
     } else if (part.kind === 'pending') yield claimPending(group, consumer, part.id, part);
+    else if (part.kind === 'released') yield releasePending(group, part.id, part.deliveries);
+    else if (part.kind === 'idempotency') yield setIdempotency(part);
+    else if (part.kind === 'message') yield recordMessage(part);
   }
 }
 
@@ -154,9 +170,13 @@ export function* streamRequests(stored: BackupCollection, onDamaged: (id: Stream
   let state: StreamState | undefined;
   const groups = new Map<number, Buffer>();
   const consumers = new Map<string, Buffer>();
+  const releases: { readonly sequence: number; readonly request: KeyRequest }[] = [];
   for (const [name, value] of elementsOf(stored)) {
     const parsed = parseStreamKey(name);
-    if (parsed?.kind === 'state') state = stateIn(value);
+    if (parsed?.kind === 'state') {
+      state = stateIn(value);
+      if (state.idempotency !== undefined) yield setIdempotency(state.idempotency);
+    } else if (parsed?.kind === 'message') yield recordMessage(parsed);
     else if (parsed?.kind === 'group') {
       const { number, lastDelivered, entriesRead } = groupIn(value);
       groups.set(number, parsed.name);
@@ -166,28 +186,37 @@ export function* streamRequests(stored: BackupCollection, onDamaged: (id: Stream
       yield createConsumer(known(groups.get(parsed.group)), parsed.name);
     } else if (parsed?.kind === 'pending') {
       const pending = pendingIn(value);
-      const consumer = known(consumers.get(`${parsed.group} ${pending.consumer}`));
-      yield claimPending(known(groups.get(parsed.group)), consumer, parsed.id, pending);
+      const group = known(groups.get(parsed.group));
+      if (pending.consumer === RELEASED)
+        releases.push({
+          sequence: Number(pending.sequence),
+          request: releasePending(group, parsed.id, pending.deliveries),
+        });
+      else yield claimPending(group, known(consumers.get(`${parsed.group} ${pending.consumer}`)), parsed.id, pending);
     }
   }
+  for (const { request } of releases.sort((a, b) => a.sequence - b.sequence)) yield request;
   if (state !== undefined && lastDamaged > state.maxDeletedId) state = { ...state, maxDeletedId: lastDamaged };
   yield* removePlaceholders(deleted, length, firstId);
   if (state !== undefined) yield* setState(state);
 }
 
-/** The IDs that are pending in some group and have no intact entry, ascending. */
+/** The IDs that a group or a producer refers to, and that have no intact entry, ascending. */
 function deletedPendingIds(stored: BackupCollection): StreamId[] {
   const ids = new Set<StreamId>();
-  for (const [id] of elementsById(stored, 'pending')) ids.add(id);
+  for (const [id] of elementsById(stored, 'pending', 'message')) ids.add(id);
   if (ids.size === 0) return [];
   for (const [id, value] of elementsById(stored, 'entry')) if (isIntact(value)) ids.delete(id);
   return [...ids].toSorted((a, b) => (a < b ? -1 : 1));
 }
 
-function* elementsById(stored: BackupCollection, kind: 'pending' | 'entry'): Generator<readonly [StreamId, Buffer]> {
+function* elementsById(
+  stored: BackupCollection,
+  ...kinds: readonly StreamKey['kind'][]
+): Generator<readonly [StreamId, Buffer]> {
   for (const [name, value] of elementsOf(stored)) {
     const parsed = parseStreamKey(name);
-    if (parsed?.kind === kind) yield [parsed.id, value];
+    if (parsed !== undefined && 'id' in parsed && kinds.includes(parsed.kind)) yield [parsed.id, value];
   }
 }
 

@@ -1,24 +1,28 @@
 import { OUT_OF_MEMORY } from '../../store/operations/outcome.ts';
 import { NEVER } from '../../store/records/record.ts';
-import { isKeyword } from '../core/arguments.ts';
+import { keywordIn } from '../core/arguments.ts';
 import type { DatasetCommand } from '../core/command.ts';
 import { CommandError } from '../core/command-error.ts';
 import type { DatasetContext } from '../core/context.ts';
 import type { KeyPositions } from '../core/description.ts';
 import { SYNTAX_ERROR } from '../core/errors.ts';
+import { isRedis88 } from '../core/redis-version.ts';
 import { eachInSlices } from '../core/time-slicing.ts';
 import { BITMAP_DEFAULTS, BYTES_PER_STEP, stringAt } from './bitmap-command.ts';
 
 const FROM_SECOND: KeyPositions = { first: 2, last: -1, step: 1 };
 
 const OPERATIONS = ['and', 'or', 'xor', 'not'] as const;
-type Operation = (typeof OPERATIONS)[number];
+/** These compare the first source with the union of the others. */
+const COMPARISONS = ['diff', 'diff1', 'andor'] as const;
+const REDIS_88_OPERATIONS = [...OPERATIONS, ...COMPARISONS, 'one'] as const;
+type Operation = (typeof REDIS_88_OPERATIONS)[number];
 
 export const BITOP: DatasetCommand = {
   ...BITMAP_DEFAULTS,
   name: 'bitop',
   scope: 'dataset',
-  usage: '(AND|OR|XOR|NOT) destkey key...',
+  usage: '(AND|OR|XOR|NOT|DIFF|DIFF1|ANDOR|ONE) destkey key...',
   arity: -4,
   flags: ['write', 'denyoom'],
   keys: FROM_SECOND,
@@ -28,15 +32,21 @@ export const BITOP: DatasetCommand = {
   summary: 'Combine strings bitwise, and store the result',
   run(context) {
     const { args, keys } = context;
-    const operation = OPERATIONS.find(name => isKeyword(args[1]!, name));
+    const operation = keywordIn(args[1]!, isRedis88(keys.logVersion) ? REDIS_88_OPERATIONS : OPERATIONS);
     if (operation === undefined) throw new CommandError(SYNTAX_ERROR);
     if (operation === 'not' && args.length !== 4)
       throw new CommandError('ERR BITOP NOT must be called with a single source key.');
+    if (isComparison(operation) && args.length === 4)
+      throw new CommandError(`ERR BITOP ${operation.toUpperCase()} must be called with at least two source keys.`);
     const sources: Uint8Array[] = [];
     const find = (i: number) => sources.push(stringAt(keys, args[3 + i]!));
     eachInSlices(keys, args.length - 3, find, () => combine(context, operation, sources));
   },
 };
+
+function isComparison(operation: Operation): boolean {
+  return COMPARISONS.some(name => name === operation);
+}
 
 /** The cost of one block, in the steps of `countSteps`. */
 const COST_OF_BLOCK = 50;
@@ -55,6 +65,10 @@ function combine(
   }
   if (!keys.hasMemoryFor(length)) throw new CommandError(OUT_OF_MEMORY.error);
   const result = Buffer.alloc(length);
+  // A comparison takes the union first, so its first source comes last.
+  const ordered = isComparison(operation) ? sources.toReversed() : sources;
+  const unionCount = isComparison(operation) ? sources.length - 1 : operation === 'not' ? 0 : 1;
+  const seen = new Uint8Array(operation === 'one' ? BYTES_PER_STEP : 0);
   // Block by block, applying all sources to each.
   const blocks = Math.ceil(length / BYTES_PER_STEP);
   const slice = (from: number, to: number): void => {
@@ -63,7 +77,9 @@ function combine(
       const source = i % sources.length;
       const start = Math.floor(i / sources.length) * BYTES_PER_STEP;
       const block = result.subarray(start, start + BYTES_PER_STEP);
-      apply(source === 0 && operation !== 'not' ? 'or' : operation, block, sources[source]!.subarray(start));
+      const bytes = ordered[source]!.subarray(start);
+      if (operation === 'one') keepUnique(block, bytes, source === 0 ? seen.fill(0) : seen);
+      else apply(source < unionCount ? 'or' : operation, block, bytes);
     }
   };
   keys.inSlices(blocks * sources.length, slice, () => {
@@ -78,8 +94,19 @@ function apply(operation: Operation, block: Uint8Array, source: Uint8Array): voi
   if (operation === 'not') for (let i = 0; i < common; i++) block[i] = ~source[i]!;
   else if (operation === 'or') for (let i = 0; i < common; i++) block[i]! |= source[i]!;
   else if (operation === 'xor') for (let i = 0; i < common; i++) block[i]! ^= source[i]!;
+  else if (operation === 'diff1') for (let i = 0; i < common; i++) block[i]! &= ~source[i]!;
   else {
-    for (let i = 0; i < common; i++) block[i]! &= source[i]!;
+    if (operation === 'diff') for (let i = 0; i < common; i++) block[i] = source[i]! & ~block[i]!;
+    else for (let i = 0; i < common; i++) block[i]! &= source[i]!;
     block.fill(0, common);
+  }
+}
+
+/** Leaves the bits in the block that exactly one source has had. @param seen the union of the earlier sources. */
+function keepUnique(block: Uint8Array, source: Uint8Array, seen: Uint8Array): void {
+  const common = Math.min(block.length, source.length);
+  for (let i = 0; i < common; i++) {
+    block[i] = (block[i]! & ~source[i]!) | (source[i]! & ~seen[i]!);
+    seen[i]! |= source[i]!;
   }
 }

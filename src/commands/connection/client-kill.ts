@@ -13,7 +13,7 @@ export const KILL: ConnectionCommand<ClientsPort> = {
   ...CLIENT_ADMIN_DEFAULTS,
   name: 'kill',
   usage:
-    '(ip:port|[ID client-id] [TYPE (NORMAL|MASTER|REPLICA|PUBSUB)] [USER username] [ADDR ip:port] [LADDR ip:port] [SKIPME (YES|NO)])',
+    '(ip:port|[ID client-id] [TYPE (NORMAL|MASTER|REPLICA|PUBSUB)] [USER username] [ADDR ip:port] [LADDR ip:port] [SKIPME (YES|NO)] [MAXAGE seconds])',
   arity: -3,
   summary: 'Disconnect the clients that match, on all nodes',
   run: kill,
@@ -51,7 +51,7 @@ function killMatching(
   write: (reply: ReplyWriter, killed: number) => void,
 ): void {
   const { connection } = context;
-  const killsOwn = !skipsOwn && matchesFilter(connection, filter);
+  const killsOwn = !skipsOwn && matchesFilter(connection, filter, context.server.monotonicMs());
   if (killsOwn) connection.closeAfterReply();
   replyWithSum(context, { about: 'kill', filter: { ...filter, exceptId: connection.id } }, (reply, others) =>
     write(reply, others + (killsOwn ? 1 : 0)),
@@ -67,6 +67,11 @@ function parseFilter(name: Buffer, value: Buffer, users: Users): ClientFilter | 
   if (isKeyword(name, 'type')) {
     const type = parseClientType(value);
     return type === undefined ? `ERR Unknown client type '${quote(value)}'` : { type };
+  }
+  if (isKeyword(name, 'maxage')) {
+    const minAgeSeconds = parseInteger(value);
+    if (minAgeSeconds === undefined) return 'ERR maxage is not an integer or out of range';
+    return minAgeSeconds > 0 ? { minAgeSeconds } : 'ERR maxage should be greater than 0';
   }
   const text = parseName(value);
   if (isKeyword(name, 'user'))

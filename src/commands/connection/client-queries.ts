@@ -50,22 +50,25 @@ function* namesOf(names: Iterable<string>, pattern: string | undefined): Iterabl
 
 function* linesOf(server: ServerBase & ClientsPort, filter: ClientFilter): Iterable<string | undefined> {
   for (const connection of server.connections())
-    yield matchesFilter(connection, filter) ? clientLine(connection, server.monotonicMs()) : undefined;
+    yield matchesFilter(connection, filter, server.monotonicMs())
+      ? clientLine(connection, server.monotonicMs())
+      : undefined;
 }
 
-function clientsOf(server: ClientsPort, filter: ClientFilter): readonly Connection[] {
-  return [...server.connections()].filter(connection => matchesFilter(connection, filter));
+function clientsOf(server: ServerBase & ClientsPort, filter: ClientFilter): readonly Connection[] {
+  return [...server.connections()].filter(connection => matchesFilter(connection, filter, server.monotonicMs()));
 }
 
 /** Whether the connection matches every field of the filter. */
-export function matchesFilter(connection: Connection, filter: ClientFilter): boolean {
-  const { ids, type, address, localAddress, user, exceptId } = filter;
+export function matchesFilter(connection: Connection, filter: ClientFilter, monotonicMs: number): boolean {
+  const { ids, type, address, localAddress, user, minAgeSeconds, exceptId } = filter;
   return (
     connection.id !== exceptId &&
     (ids === undefined || ids.includes(connection.id)) &&
     (type === undefined || type === typeOf(connection)) &&
     (address === undefined || address === connection.address) &&
     (localAddress === undefined || localAddress === connection.localAddress) &&
+    (minAgeSeconds === undefined || monotonicMs - connection.openedMs >= 1000 * minAgeSeconds) &&
     (user === undefined || (connection.authenticated && user === connection.user.name))
   );
 }

@@ -34,8 +34,10 @@ export interface Awaited {
   readonly share: string | undefined;
   /** The maximum number of elements that one client takes. */
   readonly maxCount: number;
-  /** The number of elements available to this call in a key. */
-  countAt(keys: DatasetKeys, key: Buffer): number | 'other type';
+  /** Whether elements may become available although the key does not change. */
+  readonly dependsOnTime?: boolean;
+  /** The number of elements available to this call in a key. @param nowMs Unix milliseconds. */
+  countAt(keys: DatasetKeys, key: Buffer, nowMs: number): number | 'other type';
 }
 
 /** For a command that pops one element from the first non-empty key. */

@@ -71,6 +71,8 @@ export interface Description extends CommandFacts {
   readonly group: string;
   /** The index of the `numkeys` argument, if there is one. */
   readonly keyCountAt?: number;
+  /** The distance between the keys after `numkeys`; default 1. */
+  readonly keyCountStep?: number;
   /** Key spec for keys that are the first half of the arguments after a keyword, searched from an index. */
   readonly keysAfter?: { readonly keyword: string; readonly from: number };
   /** Returns the indexes of keys that are arguments of options, such as `STORE`. */
@@ -94,9 +96,10 @@ export interface Description extends CommandFacts {
    * the handler calls `DatasetKeys.notify`. `new`, and `del` for an emptied key, are automatic
    * (`data/command-events.ts`). Add new names to `EVENTS_OF_CLASS`.
    *
-   * Commands with the scope `keys` need none: their events follow from their mutations.
+   * Commands with the scope `keys` need none: their events follow from their mutations. Null leaves all events to the
+   * handler, although the command has the name of one.
    */
-  readonly event?: KeyEvent;
+  readonly event?: KeyEvent | null;
   /** Whether a missing key causes the `keymiss` event. By default, keys with the flag `RO` do. */
   readonly keyMiss?: boolean | ((args: readonly Buffer[]) => boolean);
   /** Whether replicas outside of strong keyspaces can run the command on CRDT collections (`keyspaces/crdt`). */
@@ -107,6 +110,11 @@ export interface Description extends CommandFacts {
   readonly isBarrier?: boolean;
   /** The first log entry version in which strong keyspaces support the command (`log-version.ts`); default 1. */
   readonly logVersion?: number;
+  /**
+   * Whether the call has an option that needs `REDIS_88_VERSION`. Commands that read or block declare this, because they
+   * may run before any log entry has raised the version. The handler still checks the version, for scripts.
+   */
+  needsRedis88?(args: readonly Buffer[]): boolean;
   /** What differs in log entries before version 3, which follow Redis 7.0. */
   readonly formerly?: {
     readonly arity?: number;
@@ -121,14 +129,15 @@ const FEW_KEYS = Array.from({ length: 4 }, (_, countAt) =>
   Array.from({ length: 32 }, (_, count) => indexesAfter(countAt, count)),
 );
 
-function indexesAfter(at: number, count: number): readonly number[] {
-  return keyIndexes({ first: at + 1, last: at + count, step: 1 }, Number.POSITIVE_INFINITY);
+function indexesAfter(at: number, count: number, step = 1): readonly number[] {
+  return keyIndexes({ first: at + 1, last: at + step * count, step }, Number.POSITIVE_INFINITY);
 }
 
 /** The indexes of the keys after a `numkeys` argument; empty if `numkeys` is invalid. */
-export function countedKeyIndexes(args: readonly Buffer[], countAt: number): readonly number[] {
+export function countedKeyIndexes(args: readonly Buffer[], countAt: number, step = 1): readonly number[] {
   const count = parseInteger(args[countAt]!) ?? 0;
-  return count > 0 && countAt + count < args.length ? (FEW_KEYS[countAt]?.[count] ?? indexesAfter(countAt, count)) : [];
+  if (count <= 0 || countAt + step * count >= args.length) return [];
+  return (step === 1 ? FEW_KEYS[countAt]?.[count] : undefined) ?? indexesAfter(countAt, count, step);
 }
 
 export function keyIndexes({ first, last, step }: KeyPositions, argumentCount: number): number[] {

@@ -1,8 +1,19 @@
-/** The version of Redis whose commands, replies and error texts Coterie follows, shown by `INFO` and `HELLO`. */
-export const REDIS_VERSION = '7.2.11';
+/** The version of Redis whose commands Coterie has, shown by `INFO` and `HELLO`. */
+export const REDIS_VERSION = '8.8.0';
 
-/** The version that log entries of the versions 1 and 2 follow. */
-export const FORMER_REDIS_VERSION = '7.0.15';
+/** The first log version with the commands and options of Redis 8.8. */
+export const REDIS_88_VERSION = 5;
+
+/** The version of Redis that a script sees in a log entry of this version. */
+export function redisVersionIn(logVersion: number): string {
+  if (isRedis88(logVersion)) return REDIS_VERSION;
+  return isRedis72(logVersion) ? '7.2.11' : '7.0.15';
+}
+
+/** Whether older commands have the options that Redis has added up to 8.8 in this log version. */
+export function isRedis88(logVersion: number): boolean {
+  return logVersion >= REDIS_88_VERSION;
+}
 
 /** Whether commands have the effects and replies of Redis 7.2 in this log version, or else those of Redis 7.0. */
 export function isRedis72(logVersion: number): boolean {

@@ -6,7 +6,7 @@ import type { CommandContext, DatasetContext, ReplicaContext } from './context.t
 import { type CommandFlag, type CommandSpec, countedKeyIndexes, type KeyPositions, keyIndexes } from './description.ts';
 import { NEEDS_SCRIPTS, needsStrong } from './errors.ts';
 import { isKeyEvent, type KeyEvent } from './key-events.ts';
-import { isRedis72 } from './redis-version.ts';
+import { isRedis72, REDIS_88_VERSION } from './redis-version.ts';
 import type { Server } from './server.ts';
 
 const NO_INDEXES: readonly number[] = [];
@@ -112,7 +112,7 @@ export class RegisteredCommand implements CommandSpec {
     this.allowsSubscriber = this.changesSubscriptions || ['ping', 'quit', 'reset'].includes(this.fullName);
     this.subcommands =
       subcommands && new CommandNames(subcommands.map(each => new RegisteredCommand(each, nextId, name)));
-    this.event = definition.event ?? eventNamed(this.fullName);
+    this.event = definition.event === null ? undefined : (definition.event ?? eventNamed(this.fullName));
     this.#run = handlerOnNode(definition);
     this.#runOnReplica = handlerOnReplica(definition);
     this.#minArguments = Math.abs(arity);
@@ -143,6 +143,11 @@ export class RegisteredCommand implements CommandSpec {
   existsIn(logVersion: number): boolean {
     const { logVersion: since = 1, formerly } = this.definition;
     return since <= Math.max(2, logVersion) || formerly?.isLocal === true;
+  }
+
+  /** The first log version that can carry this call. */
+  logVersionOf(args: readonly Buffer[]): number {
+    return this.definition.needsRedis88?.(args) ? REDIS_88_VERSION : (this.definition.logVersion ?? 1);
   }
 
   /** Like `acceptsArgumentCount`, for a call in a log entry of this version. */
@@ -191,7 +196,7 @@ export class RegisteredCommand implements CommandSpec {
     if (this.hasOneKey) return ONLY_FIRST;
     if (!this.hasKeys) return NO_INDEXES;
     if (this.#keyCountAt !== undefined) {
-      const counted = countedKeyIndexes(args, this.#keyCountAt);
+      const counted = countedKeyIndexes(args, this.#keyCountAt, this.definition.keyCountStep);
       return this.keys.first === 0 ? counted : [...keyIndexes(this.keys, args.length), ...counted];
     }
     if (this.#optionalKeyIndexes !== undefined)

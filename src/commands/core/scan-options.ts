@@ -32,6 +32,7 @@ export interface ScanOptions {
   readonly pattern: string | undefined;
   readonly count: number;
   readonly type: Buffer | undefined;
+  readonly noValues?: true;
 }
 
 /** An unsigned 64-bit integer, as in Redis. Any value is a valid position, even if no scan has returned it. */
@@ -41,14 +42,19 @@ export function parseCursor(argument: Buffer): number | undefined {
   return argument.length > MAX_CURSOR_BYTES ? undefined : parseUint64(text!);
 }
 
-/** Parses the arguments after the cursor. @returns the options or an error. */
-export function parseScanOptions(args: readonly Buffer[], hasType: boolean): ScanOptions | string {
+/** Parses the arguments after the cursor. @param extra the command's own option. @returns the options or an error. */
+export function parseScanOptions(args: readonly Buffer[], extra?: 'type' | 'novalues'): ScanOptions | string {
   let options: ScanOptions = { pattern: undefined, count: DEFAULT_COUNT, type: undefined };
-  for (let i = 0; i < args.length; i += 2) {
-    const [option, value] = [args[i]!, args[i + 1]];
+  for (let i = 0; i < args.length; i++) {
+    const option = args[i]!;
+    if (extra === 'novalues' && isKeyword(option, extra)) {
+      options = { ...options, noValues: true };
+      continue;
+    }
+    const value = args[++i];
     if (value === undefined) return SYNTAX_ERROR;
     if (isKeyword(option, 'match')) options = { ...options, pattern: patternOf(value) };
-    else if (isKeyword(option, 'type') && hasType) options = { ...options, type: value };
+    else if (isKeyword(option, 'type') && extra === 'type') options = { ...options, type: value };
     else if (isKeyword(option, 'count')) {
       const count = parseInteger(value);
       if (count === undefined) return NOT_AN_INTEGER;
@@ -99,12 +105,13 @@ export function scanCollection<C extends { readonly size: number }>(
   { args, reply, keyspace }: DatasetContext,
   open: (key: Buffer) => C,
   scan: (collection: C, cursor: number, count: number, found: Scanned[]) => number,
+  extra?: 'novalues',
 ): void {
   const cursor = parseCursor(args[2]!);
   if (cursor === undefined) return reply.error(INVALID_CURSOR);
   const collection = open(args[1]!);
   // As in Redis, options are not validated for a missing key.
-  const options = parseScanOptions(collection.size === 0 ? [] : args.slice(3), false);
+  const options = parseScanOptions(collection.size === 0 ? [] : args.slice(3), extra);
   if (typeof options === 'string') return reply.error(options);
   const found: Scanned[] = [];
   const batch = options.pattern === undefined || hasOldBudget(keyspace) ? options.count : 1;
@@ -116,5 +123,5 @@ export function scanCollection<C extends { readonly size: number }>(
   } while (next !== 0 && found.length < options.count && bytes < PAGE_BYTES);
   const matched = matching(found, ([name]) => name, options.pattern, keyspace);
   if (matched === undefined) return reply.error(TOO_SLOW);
-  writeData(reply, [String(next), matched.flat()]);
+  writeData(reply, [String(next), options.noValues ? matched.map(([name]) => name) : matched.flat()]);
 }

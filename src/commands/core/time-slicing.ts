@@ -1,3 +1,4 @@
+import type { Steps } from '../../lib/steps.ts';
 import type { Span } from './collections.ts';
 import type { DatasetContext, DatasetKeys } from './context.ts';
 
@@ -86,4 +87,13 @@ export function removePositions(
     return keys.inSlices(count, (from, to) => elements.remove(range.from, to - from), done);
   if (count > 0) keys.remove(key);
   done();
+}
+
+/** Runs a computation whose steps each take about as long as one element, time-sliced. */
+export function stepInSlices<T>(keys: DatasetKeys, steps: Steps<T>, done: (result: T) => void = () => {}): void {
+  let result: T;
+  function* run(): Steps<void> {
+    result = yield* steps;
+  }
+  takeInSlices(keys, run(), undefined, () => done(result));
 }

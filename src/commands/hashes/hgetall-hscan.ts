@@ -1,7 +1,8 @@
 import type { DatasetCommand } from '../core/command.ts';
 import type { DatasetContext } from '../core/context.ts';
 import { parseRandomPairs, visitRandom } from '../core/random-elements.ts';
-import { scanCollection } from '../core/scan-options.ts';
+import { isRedis88 } from '../core/redis-version.ts';
+import { parseScanOptions, scanCollection } from '../core/scan-options.ts';
 import { HASH_DEFAULTS } from './hset-hget.ts';
 import { liveSize, withLiveFields } from './live-fields.ts';
 
@@ -64,14 +65,19 @@ const HRANDFIELD: DatasetCommand = {
 const HSCAN: DatasetCommand = {
   ...FIELDS_DEFAULTS,
   name: 'hscan',
-  usage: 'key cursor [MATCH pattern] [COUNT count]',
+  usage: 'key cursor [MATCH pattern] [COUNT count] [NOVALUES]',
   arity: -3,
   summary: 'Iterate over a hash with a cursor',
+  needsRedis88(args) {
+    const options = parseScanOptions(args.slice(3), 'novalues');
+    return typeof options !== 'string' && options.noValues === true;
+  },
   run: context =>
     scanCollection(
       context,
       key => context.keys.openHash(key),
       (hash, cursor, count, found) => hash.scan(cursor, count, (field, value) => found.push([field, value])),
+      isRedis88(context.keys.logVersion) ? 'novalues' : undefined,
     ),
 };
 

@@ -85,9 +85,10 @@ export function encodeValue(
 ): void {
   if (found.type === 'string') return done(ENCODING.string, [stringOf(bytesOf(found))]);
   if (found.type === 'stream') {
-    const output = new StreamOutput();
-    const steps = writeStream(openStream(keys, key), output, file !== undefined);
-    return runSteps(keys, steps, () => done(ENCODING.stream, output.finish()));
+    const stream = openStream(keys, key);
+    const output = new StreamOutput(stream.state.idempotency !== undefined);
+    const steps = writeStream(stream, output, file !== undefined);
+    return runSteps(keys, steps, () => done(output.encoding, output.finish()));
   }
   const { size, output, write } = sourceOf(keys, key, found, file?.hasFieldExpiry ?? true);
   keys.inSlices(

@@ -9,10 +9,11 @@ import { OUT_OF_MEMORY } from '../../store/operations/outcome.ts';
 import { NEVER } from '../../store/records/record.ts';
 import { CommandError } from '../core/command-error.ts';
 import type { DatasetKeys, KeyCommandContext } from '../core/context.ts';
+import { isRedis88 } from '../core/redis-version.ts';
 import { takeInSlices } from '../core/time-slicing.ts';
 import { FIELD_EXPIRY_VERSION } from '../hashes/hexpire-httl.ts';
 import { Stream } from '../streams/stream.ts';
-import { streamFiller } from '../streams/stream-rdb.ts';
+import { storedBytesOf, streamFiller } from '../streams/stream-rdb.ts';
 import { FORMER_NEWEST_VERSION } from './payload-check.ts';
 
 const BAD_FORMAT = 'ERR Bad data format';
@@ -45,8 +46,8 @@ export function restoreCollection(
   else if (expiring !== undefined) restoreExpiringHash(context, keys, expiry, () => elementsIn(input(), expiring));
   else if (isStream(encoding) || (isStreamOfRedis8(encoding) && isLater && version < FIRST_VALKEY_VERSION))
     restoreParts(context, keys, expiry, {
-      read: () => streamParts(input(), encoding),
-      byteLength: part => (part.kind === 'entry' ? part.pairs.reduce((sum, { length }) => sum + length, 0) : 0),
+      read: () => streamParts(input(), encoding, isRedis88(keys.logVersion)),
+      byteLength: storedBytesOf,
       fill: () => streamFiller(new Stream(keys.newStream(key, expiry)), keys.logVersion),
     });
   else throw new CommandError(isLater ? `${BAD_FORMAT}: value type ${encoding} is not supported` : BAD_FORMAT);

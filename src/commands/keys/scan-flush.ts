@@ -30,7 +30,7 @@ const SCAN: KeyspaceCommand = {
   run({ args, reply, keyspace }) {
     const cursor = parseCursor(args[1]!);
     if (cursor === undefined) return reply.error(INVALID_CURSOR);
-    const options = parseScanOptions(args.slice(2), true);
+    const options = parseScanOptions(args.slice(2), 'type');
     if (typeof options === 'string') return reply.error(options);
     const { pattern, count, type } = options;
     const fill = keyspace.deferReply();

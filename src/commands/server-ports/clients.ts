@@ -20,6 +20,8 @@ export interface ClientFilter {
   readonly localAddress?: string;
   /** The username. */
   readonly user?: string;
+  /** The connection is at least this old. Redis calls it `MAXAGE`. */
+  readonly minAgeSeconds?: number;
   /** Excludes this client. */
   readonly exceptId?: number;
 }

@@ -126,7 +126,7 @@ function keySpecifications({ keys, definition }: CommandSpec): readonly ReplyFie
     return [own(inRange(keys)), ...unknownKeys.map(({ flags, notes }) => specify(flags, ANYWHERE, notes))];
   if (keysAfter !== undefined) return [own(afterKeyword(keysAfter, FIRST_HALF))];
   if (keys.first === 0 && keyCountAt === undefined) return [];
-  const counted = keyCountAt === undefined ? undefined : afterCount(keyCountAt);
+  const counted = keyCountAt === undefined ? undefined : afterCount(keyCountAt, definition.keyCountStep);
   if (laterKeyFlags === undefined) return [own(counted ?? inRange(keys))];
   const later = counted ?? inRange({ ...keys, first: keys.first + keys.step });
   return [own(inRange({ ...keys, last: keys.first })), specify(laterKeyFlags, later, keyNotes)];
@@ -143,8 +143,8 @@ function inRange({ first, last, step }: KeyPositions): ReplyFields {
   return { begin_search: { type: 'index', spec: { index: first } }, find_keys: { type: 'range', spec } };
 }
 
-function afterCount(index: number): ReplyFields {
-  const spec = { keynumidx: 0, firstkey: 1, keystep: 1 };
+function afterCount(index: number, keystep = 1): ReplyFields {
+  const spec = { keynumidx: 0, firstkey: 1, keystep };
   return { begin_search: { type: 'index', spec: { index } }, find_keys: { type: 'keynum', spec } };
 }
 

@@ -1,18 +1,17 @@
 import { isKeyword } from '../core/arguments.ts';
 import type { Command } from '../core/command.ts';
-import type { AnyContext } from '../core/context.ts';
-import { REDIS_VERSION } from '../core/redis-version.ts';
+import type { DatasetContext } from '../core/context.ts';
+import { redisVersionIn } from '../core/redis-version.ts';
 import { INFO_SECTIONS } from './info-sections.ts';
 
 /** The fields that are the same on all replicas. Changing one requires a new log version. */
-const SCRIPT_SECTIONS: readonly (readonly [name: string, text: string])[] = [
-  ['server', `# Server\r\nredis_version:${REDIS_VERSION}\r\nredis_mode:standalone\r\n`],
+const scriptSections = (logVersion: number): readonly (readonly [name: string, text: string])[] => [
+  ['server', `# Server\r\nredis_version:${redisVersionIn(logVersion)}\r\nredis_mode:standalone\r\n`],
   ['persistence', '# Persistence\r\nloading:0\r\n'],
   ['replication', '# Replication\r\nrole:master\r\n'],
 ];
 
 const ALL_SECTIONS = ['default', 'all', 'everything'];
-const SCRIPT_SECTION_NAMES = [...SCRIPT_SECTIONS.map(([name]) => name), ...ALL_SECTIONS];
 
 /** `INFO [section …]`. Sections are returned in a fixed order, not in the requested one, as in Redis. */
 export const INFO: Command = {
@@ -45,11 +44,13 @@ export const INFO: Command = {
 };
 
 /** `INFO` in a script, which typically checks the version or the role. */
-function replyScriptInfo({ args, reply }: AnyContext): void {
-  const requested = args.slice(1).map(argument => SCRIPT_SECTION_NAMES.find(name => isKeyword(argument, name)));
+function replyScriptInfo({ args, keys, reply }: DatasetContext): void {
+  const sections = scriptSections(keys.logVersion);
+  const names = [...sections.map(([name]) => name), ...ALL_SECTIONS];
+  const requested = args.slice(1).map(argument => names.find(name => isKeyword(argument, name)));
   if (requested.includes(undefined))
     return reply.error('ERR INFO in a script has only the sections server, persistence and replication');
   const wantsAll = requested.length === 0 || ALL_SECTIONS.some(name => requested.includes(name));
-  const texts = SCRIPT_SECTIONS.flatMap(([name, text]) => (wantsAll || requested.includes(name) ? text : []));
+  const texts = sections.flatMap(([name, text]) => (wantsAll || requested.includes(name) ? text : []));
   reply.verbatim('txt', texts.join('\r\n'));
 }

@@ -31,7 +31,7 @@ export const union: SetOperation = (keys, { sets, aggregate }, done) => {
   visitAll(
     keys,
     bySize(sets),
-    (member, score, { weight }) => add(member, weighted(score, weight)),
+    (member, score, { weight }) => add(member, weighted(contribution(score, aggregate), weight)),
     () => done(result),
   );
 };
@@ -94,11 +94,11 @@ function visitCommon(
 ): void {
   const [smallest, ...others] = bySize(sets);
   const visit = (member: Buffer, score: number): void => {
-    let total = weighted(score, smallest!.weight);
+    let total = weighted(contribution(score, aggregate), smallest!.weight);
     for (const { members, weight } of others) {
       const other = members.score(member);
       if (other === undefined) return;
-      total = aggregated(total, other * weight, aggregate);
+      total = aggregated(total, contribution(other, aggregate) * weight, aggregate);
     }
     each(member, total);
   };
@@ -158,8 +158,13 @@ function weighted(score: number, weight: number): number {
   return Number.isNaN(product) ? 0 : product;
 }
 
+/** `COUNT` sums the weights of the sets that have a member. */
+function contribution(score: number, aggregate: Aggregate): number {
+  return aggregate === 'count' ? 1 : score;
+}
+
 function aggregated(total: number, score: number, aggregate: Aggregate): number {
-  if (aggregate !== 'sum') {
+  if (aggregate === 'min' || aggregate === 'max') {
     const replaces = aggregate === 'min' ? score < total : score > total;
     return replaces ? score : total;
   }

@@ -3,6 +3,7 @@ import type { MemberSet, SortedSet } from '../core/collections.ts';
 import { CommandError } from '../core/command-error.ts';
 import type { DatasetKeys } from '../core/context.ts';
 import { SYNTAX_ERROR } from '../core/errors.ts';
+import { isRedis88 } from '../core/redis-version.ts';
 import { parseScore } from './member-range.ts';
 
 /** One input of `ZUNION`, `ZINTER` or `ZDIFF`. */
@@ -11,7 +12,7 @@ export interface WeightedSet {
   weight: number;
 }
 
-export type Aggregate = 'sum' | 'min' | 'max';
+export type Aggregate = 'sum' | 'min' | 'max' | 'count';
 
 /** The parsed form of `numkeys key… [option…]`. */
 export interface SetQuery {
@@ -74,7 +75,7 @@ function parseOptions(
     const left = args.length - i - 1;
     if (option === 'weights' && left >= sets.length) {
       for (const set of sets) set.weight = weightOf(args[++i]!, logVersion);
-    } else if (option === 'aggregate' && left >= 1) aggregate = aggregateOf(args[++i]!);
+    } else if (option === 'aggregate' && left >= 1) aggregate = aggregateOf(args[++i]!, logVersion);
     else if (option === 'limit' && left >= 1) limit = integerFrom(0, args[++i]!, "ERR LIMIT can't be negative");
     else if (option === 'withscores') withScores = true;
     else throw new CommandError(SYNTAX_ERROR);
@@ -88,7 +89,8 @@ function weightOf(argument: Buffer, logVersion: number): number {
   return weight;
 }
 
-function aggregateOf(argument: Buffer): Aggregate {
+function aggregateOf(argument: Buffer, logVersion: number): Aggregate {
+  if (isRedis88(logVersion) && isKeyword(argument, 'count')) return 'count';
   const aggregate = (['sum', 'min', 'max'] as const).find(name => isKeyword(argument, name));
   if (aggregate === undefined) throw new CommandError(SYNTAX_ERROR);
   return aggregate;

@@ -1,3 +1,4 @@
+import { isKeyword, parseInteger } from '../core/arguments.ts';
 import { type DatasetCommand, NO_KEYS } from '../core/command.ts';
 import { countCommon, difference, intersection, type SetOperation, union } from './set-operations.ts';
 import { SORTED_SET_DEFAULTS } from './sorted-set-command.ts';
@@ -18,7 +19,10 @@ interface Options {
   readonly usage: string;
 }
 
-const WEIGHTED: Options = { names: ['weights', 'aggregate'], usage: ' [WEIGHTS weight...] [AGGREGATE (SUM|MIN|MAX)]' };
+const WEIGHTED: Options = {
+  names: ['weights', 'aggregate'],
+  usage: ' [WEIGHTS weight...] [AGGREGATE (SUM|MIN|MAX|COUNT)]',
+};
 const UNWEIGHTED: Options = { names: [], usage: '' };
 
 function readCommand(name: string, operation: SetOperation, options: Options, summary: string): DatasetCommand {
@@ -27,6 +31,7 @@ function readCommand(name: string, operation: SetOperation, options: Options, su
     name,
     usage: `numkeys key...${options.usage} [WITHSCORES]`,
     summary,
+    needsRedis88: args => args.slice(2 + (parseInteger(args[1]!) ?? 0)).some(option => isKeyword(option, 'count')),
     run(context) {
       const { args, keys } = context;
       openSets(keys, args.slice(1), name, [...options.names, 'withscores'], query =>

@@ -1,11 +1,13 @@
 import { NO_BYTES } from '../../lib/own-bytes.ts';
+import type { Steps } from '../../lib/steps.ts';
 import type { SortedMap } from '../core/collections.ts';
-import type { StreamId } from './stream-id.ts';
+import { idAt, type StreamId } from './stream-id.ts';
 import {
   consumerKey,
   consumerNameKey,
   consumerNamesOf,
   consumersOf,
+  endOf,
   groupKey,
   idIn,
   keysWith,
@@ -25,6 +27,7 @@ import {
   type Pending,
   pendingBytes,
   pendingIn,
+  RELEASED,
 } from './stream-values.ts';
 
 export interface Consumer extends ConsumerState {
@@ -119,15 +122,23 @@ export class ConsumerGroup {
     return this.pending(id) ?? { consumer: consumer!.number, deliveredMs: 0, deliveries: 0n };
   }
 
-  /** Assigns the entry to a consumer. */
+  /** Assigns the entry to a consumer, or releases it. */
   setPending(id: StreamId, pending: Pending): void {
     const { consumer } = pending;
     const before = this.pending(id);
     if (before?.consumer !== consumer) {
-      if (before !== undefined) this.#map.delete(keyWithId(pendingOfConsumer(this.#number, before.consumer), id));
-      this.#map.set(keyWithId(pendingOfConsumer(this.#number, consumer), id), NO_BYTES);
+      if (before !== undefined) this.#disown(id, before);
+      if (consumer !== RELEASED) this.#map.set(keyWithId(pendingOfConsumer(this.#number, consumer), id), NO_BYTES);
     }
-    this.#map.set(keyWithId(pendingOf(this.#number), id), pendingBytes(pending));
+    if (before !== undefined) this.unindex(before);
+    this.#map.set(
+      keyWithId(pendingOf(this.#number), id),
+      pendingBytes(this.isIndexed ? this.#index(id, pending) : pending),
+    );
+  }
+
+  #disown(id: StreamId, { consumer }: Pending): void {
+    if (consumer !== RELEASED) this.#map.delete(keyWithId(pendingOfConsumer(this.#number, consumer), id));
   }
 
   /** Removes the entry from the PEL. @returns whether it was pending. */
@@ -135,7 +146,8 @@ export class ConsumerGroup {
     const pending = this.pending(id);
     if (pending === undefined) return false;
     this.#map.delete(keyWithId(pendingOf(this.#number), id));
-    this.#map.delete(keyWithId(pendingOfConsumer(this.#number, pending.consumer), id));
+    this.#disown(id, pending);
+    this.unindex(pending);
     return true;
   }
 
@@ -159,6 +171,65 @@ export class ConsumerGroup {
     return consumer === undefined ? pendingOf(this.#number) : pendingOfConsumer(this.#number, consumer.number);
   }
 
+  /** The number of pending entries that no consumer owns. */
+  get releasedCount(): number {
+    const owned = endOf(this.#map, pendingOfConsumers(this.#number)) - endOf(this.#map, this.#indexPrefix);
+    return this.pendingCount() - owned;
+  }
+
+  // The index by delivery time. It costs every delivery two more writes, so only groups that use `CLAIM` or `XNACK` have it.
+
+  get isIndexed(): boolean {
+    return this.#state.lastSequence !== undefined;
+  }
+
+  /** Builds the index unless it exists. */
+  *buildIndex(): Steps<void> {
+    if (this.isIndexed) return;
+    this.change({ lastSequence: 0n });
+    for (let position = 0, count = this.pendingCount(); position < count; position++) {
+      const id = this.pendingIds(position, 1)[0]!;
+      this.setPending(id, this.pending(id)!);
+      yield;
+    }
+  }
+
+  /** Counts the indexed entries that were released, or last delivered at this Unix time or earlier. */
+  countDeliveredBy(atMs: number): number {
+    if (atMs < 0) return 0;
+    const prefix = this.#indexPrefix;
+    return this.#map.countBefore(keyWithId(prefix, rankOf(atMs + 1, 0n))) - this.#map.countBefore(prefix);
+  }
+
+  /** The ID at a position of the index. Released entries come first, then the others from the longest idle. */
+  indexedId(position: number): StreamId {
+    let id: StreamId | undefined;
+    this.#map.visit(this.#map.countBefore(this.#indexPrefix) + position, 1, (_, value) => {
+      id = idIn(value, NO_BYTES);
+    });
+    return id!;
+  }
+
+  /** Removes an entry from the index, if it is there. It stays pending. */
+  unindex(pending: Pending): void {
+    if (pending.sequence !== undefined) this.#map.delete(this.#indexKey(pending));
+  }
+
+  #index(id: StreamId, pending: Pending): Pending {
+    const indexed = { ...pending, sequence: this.#state.lastSequence! + 1n };
+    this.change({ lastSequence: indexed.sequence });
+    this.#map.set(this.#indexKey(indexed), keyWithId(NO_BYTES, id));
+    return indexed;
+  }
+
+  #indexKey({ consumer, deliveredMs, sequence }: Pending): Buffer {
+    return keyWithId(this.#indexPrefix, rankOf(consumer === RELEASED ? -1 : deliveredMs, sequence!));
+  }
+
+  get #indexPrefix(): Buffer {
+    return pendingOfConsumer(this.#number, RELEASED);
+  }
+
   // Deletion
 
   /** Deletes the group's own element. `remains` then yields its consumers and PEL for cleanup. */
@@ -171,4 +242,9 @@ export class ConsumerGroup {
     const prefixes = [consumersOf, consumerNamesOf, pendingOf, pendingOfConsumers].map(of => of(this.#number));
     return prefixes.map(prefix => keysWith(this.#map, prefix)).find(({ count }) => count > 0);
   }
+}
+
+/** The sort key of the index by delivery time. @param deliveredMs at least −1. */
+function rankOf(deliveredMs: number, sequence: bigint): bigint {
+  return idAt(deliveredMs + 1, sequence);
 }

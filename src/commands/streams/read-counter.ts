@@ -26,13 +26,13 @@ export function lagOf(stream: Stream, group: ConsumerGroup, logVersion: number):
   return read === UNKNOWN ? undefined : entriesAdded - read;
 }
 
-/** The group's state after it has delivered `ids`, its next entries. */
+/** The group's position after it has delivered `ids`, its next entries. */
 export function afterDelivery(
   stream: Stream,
   state: GroupState,
   ids: readonly StreamId[],
   logVersion: number,
-): GroupState {
+): Pick<GroupState, 'lastDelivered' | 'entriesRead'> {
   const first = logVersion >= SKIPS_COUNT_VERSION ? stream.idAt(0) : undefined;
   const { lastId } = stream.state;
   let { entriesRead, lastDelivered } = state;
@@ -46,7 +46,7 @@ export function afterDelivery(
     entriesRead = mayIncrement ? entriesRead + 1n : addedUpTo(stream, id);
     lastDelivered = id;
   }
-  return { ...state, lastDelivered, entriesRead };
+  return { lastDelivered, entriesRead };
 }
 
 /** Whether an entry at or after this ID may have been deleted. */

@@ -3,7 +3,7 @@ import { integerOf, isKeyword } from '../core/arguments.ts';
 import { CommandError } from '../core/command-error.ts';
 import type { DatasetKeys } from '../core/context.ts';
 import { SYNTAX_ERROR } from '../core/errors.ts';
-import { isRedis72 } from '../core/redis-version.ts';
+import { isRedis72, isRedis88 } from '../core/redis-version.ts';
 
 /** The arguments of `XREAD` and `XREADGROUP`. */
 export interface ReadOptions {
@@ -12,6 +12,8 @@ export interface ReadOptions {
   /** The limit on entries per stream; Infinity without `COUNT`. */
   readonly count: number;
   readonly noAck: boolean;
+  /** `CLAIM`: entries that have been pending for this long are delivered before new ones. */
+  readonly minIdleMs: number | undefined;
   /** Only for `XREADGROUP`. */
   readonly reader: { readonly group: Buffer; readonly consumer: Buffer } | undefined;
   readonly keys: readonly Buffer[];
@@ -38,6 +40,7 @@ export function parseRead(
   let blockMs: number | undefined;
   let count = Number.POSITIVE_INFINITY;
   let noAck = false;
+  let minIdleMs: number | undefined;
   let reader: ReadOptions['reader'];
   for (let i = 1; i < args.length; i++) {
     const option = args[i]!;
@@ -55,13 +58,17 @@ export function parseRead(
       if (more % 2 === 1) throw new CommandError(unbalanced(isGroup, logVersion));
       if (isGroup && reader === undefined) throw new CommandError('ERR Missing GROUP option for XREADGROUP');
       const idsAt = i + 1 + more / 2;
-      return { blockMs, count, noAck, reader, keys: args.slice(i + 1, idsAt), ids: args.slice(idsAt) };
+      return { blockMs, count, noAck, minIdleMs, reader, keys: args.slice(i + 1, idsAt), ids: args.slice(idsAt) };
     } else if (isKeyword(option, 'group') && more > 1) {
       if (!isGroup) throw new CommandError(onlyForGroups('GROUP'));
       reader = { group: args[++i]!, consumer: args[++i]! };
     } else if (isKeyword(option, 'noack')) {
       if (!isGroup) throw new CommandError(onlyForGroups('NOACK'));
       noAck = true;
+    } else if (isKeyword(option, 'claim') && more > 0 && (replica === undefined || isRedis88(logVersion))) {
+      if (!isGroup) throw new CommandError(onlyForGroups('CLAIM'));
+      minIdleMs = integerOf(args[++i]!, 'ERR min-idle-time is not an integer or out of range');
+      if (minIdleMs < 0) throw new CommandError('ERR min-idle-time must be a positive integer');
     } else throw new CommandError(SYNTAX_ERROR);
   }
   throw new CommandError(SYNTAX_ERROR);

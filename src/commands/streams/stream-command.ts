@@ -1,9 +1,10 @@
+import { MAX_INT64 } from '../../resp/int64.ts';
 import type { ReplyWriter } from '../../resp/reply-writer.ts';
 import { FIRST_ARGUMENT } from '../core/command.ts';
 import { CommandError } from '../core/command-error.ts';
 import type { DatasetContext, DatasetKeys } from '../core/context.ts';
 import { quote } from '../core/errors.ts';
-import { isRedis72 } from '../core/redis-version.ts';
+import { isRedis72, isRedis88, REDIS_88_VERSION } from '../core/redis-version.ts';
 import { eachInSlices } from '../core/time-slicing.ts';
 import type { Consumer, ConsumerGroup } from './consumer-group.ts';
 import { type Entry, Stream } from './stream.ts';
@@ -20,6 +21,19 @@ import { activeMsOf, NEVER_ACTIVE } from './stream-values.ts';
 
 /** Shared by the stream commands. */
 export const STREAM_DEFAULTS = { scope: 'dataset', keys: FIRST_ARGUMENT, group: 'stream', logVersion: 2 } as const;
+
+/** Shared by the stream commands that Redis has added since 8.2. */
+export const REDIS_88_DEFAULTS = {
+  ...STREAM_DEFAULTS,
+  flags: ['write', 'fast'],
+  complexity: 'O(1)',
+  logVersion: REDIS_88_VERSION,
+} as const;
+
+/** The delivery count after one more delivery. It stays at the maximum, with which `XNACK` marks a fatal failure. */
+export function nextDeliveries(deliveries: bigint, logVersion: number): bigint {
+  return deliveries === MAX_INT64 && isRedis88(logVersion) ? deliveries : deliveries + 1n;
+}
 
 /** Opens the key's stream until the command ends. @throws CommandError if the key has another type. */
 export function openStream(keys: DatasetKeys, key: Buffer): Stream {
@@ -87,8 +101,9 @@ export function writeId(reply: ReplyWriter, id: StreamId): void {
   reply.bulkString(textOfId(id));
 }
 
-export function writeEntry(reply: ReplyWriter, { id, parts }: Entry): void {
-  reply.array(2);
+/** @param more the number of further elements, which the caller writes. */
+export function writeEntry(reply: ReplyWriter, { id, parts }: Entry, more = 0): void {
+  reply.array(2 + more);
   writeId(reply, id);
   const count = parts.count();
   // Only the fields are replaced by the error, so that a consumer group can advance past the entry.

@@ -1,3 +1,4 @@
+import type { ProducedMessage } from '../../rdb/streams.ts';
 import type { SortedMap } from '../core/collections.ts';
 import type { StreamId } from './stream-id.ts';
 
@@ -5,15 +6,20 @@ import type { StreamId } from './stream-id.ts';
  * A stream is a sorted map (`collections.ts`) with these keys. Integers are big-endian, so that keys sort by them.
  *
  *     0                           the state of the stream
+ *     0 · 1 · producer · message               the ID of an idempotent producer's message
+ *     0 · 2 · producer · ID · message          an index of each producer's messages by age
+ *     0 · 3 · ID · producer · message          an index of all messages by age
  *     1 · name                    a consumer group
  *     2 · group u32 · name        a consumer
  *     3 · group u32 · consumer u32             the consumer's name
  *     4 · group u32 · ID                       a pending entry
  *     5 · group u32 · consumer u32 · ID        an index of the consumer's pending entries
+ *     5 · group u32 · 0 u32 · rank             an index of the group's pending IDs by delivery time, if it has one
  *     6 · ID                      an entry
  *
  * Entries sort last, because most changes are appends. An ID is its milliseconds, then its sequence number, each as a
- * length byte and the value without leading zero bytes. Most entry keys therefore have 8 or 9 bytes.
+ * length byte and the value without leading zero bytes. Most entry keys therefore have 8 or 9 bytes. A rank is
+ * encoded like an ID, and a producer's name follows its length, a u32.
  */
 
 const STATE = 0;
@@ -38,6 +44,42 @@ export interface Positions {
 export const STATE_KEY: Buffer = Buffer.of(STATE);
 export const GROUPS: Buffer = Buffer.of(GROUP);
 export const ENTRIES: Buffer = Buffer.of(ENTRY);
+
+export const MESSAGES: Buffer = Buffer.of(STATE, 1);
+export const MESSAGES_BY_PRODUCER: Buffer = Buffer.of(STATE, 2);
+export const MESSAGES_BY_AGE: Buffer = Buffer.of(STATE, 3);
+
+/** Appends a producer's name to a prefix. */
+export function keyWithProducer(prefix: Buffer, producer: Buffer): Buffer {
+  const key = Buffer.concat([prefix, Buffer.alloc(4), producer]);
+  key.writeUInt32BE(producer.length, prefix.length);
+  return key;
+}
+
+/** The keys of a message in `MESSAGES`, and in the two indexes. */
+export function messageKeys({ producer, message, id }: ProducedMessage): readonly [Buffer, Buffer, Buffer] {
+  return [
+    messageKey(producer, message),
+    Buffer.concat([keyWithId(keyWithProducer(MESSAGES_BY_PRODUCER, producer), id), message]),
+    Buffer.concat([keyWithProducer(keyWithId(MESSAGES_BY_AGE, id), producer), message]),
+  ];
+}
+
+export function messageKey(producer: Buffer, message: Buffer): Buffer {
+  return Buffer.concat([keyWithProducer(MESSAGES, producer), message]);
+}
+
+/** Decodes a key of either index of messages, into views of it. */
+export function messageIn(key: Buffer): ProducedMessage {
+  const isByAge = key[1] === MESSAGES_BY_AGE[1];
+  const nameAt = (isByAge ? endOfId(key, MESSAGES.length) : MESSAGES.length) + 4;
+  const nameEnd = nameAt + key.readUInt32BE(nameAt - 4);
+  return {
+    producer: key.subarray(nameAt, nameEnd),
+    message: key.subarray(isByAge ? nameEnd : endOfId(key, nameEnd)),
+    id: idIn(key, isByAge ? MESSAGES_BY_AGE : key.subarray(0, nameEnd)),
+  };
+}
 
 export function groupKey(name: Uint8Array): Buffer {
   return Buffer.concat([GROUPS, name]);
@@ -93,6 +135,11 @@ export function idIn(key: Buffer, prefix: Buffer): StreamId {
   return (readNumber(key, prefix.length) << 64n) | readNumber(key, sequenceAt);
 }
 
+function endOfId(key: Buffer, at: number): number {
+  const sequenceAt = at + 1 + key[at]!;
+  return sequenceAt + 1 + key[sequenceAt]!;
+}
+
 function writeNumber(to: Buffer, at: number, value: bigint): number {
   if (value < 1n << 48n) {
     const number = Number(value);
@@ -114,6 +161,7 @@ function readNumber(from: Buffer, at: number): bigint {
 /** A decoded map key, for reading a stream element by element. Index keys have no representation. */
 export type StreamKey =
   | { readonly kind: 'state' }
+  | ({ readonly kind: 'message' } & ProducedMessage)
   | { readonly kind: 'group'; readonly name: Buffer }
   | { readonly kind: 'consumer'; readonly group: number; readonly name: Buffer }
   | { readonly kind: 'pending'; readonly group: number; readonly id: StreamId }
@@ -123,7 +171,8 @@ export function parseStreamKey(key: Buffer): StreamKey | undefined {
   const inGroup = key.subarray(0, GROUP_BYTES);
   switch (key[0]) {
     case STATE:
-      return { kind: 'state' };
+      if (key.length === STATE_KEY.length) return { kind: 'state' };
+      return key[1] === MESSAGES_BY_AGE[1] ? { kind: 'message', ...messageIn(key) } : undefined;
     case GROUP:
       return { kind: 'group', name: key.subarray(1) };
     case CONSUMER:

@@ -7,6 +7,7 @@ import type { Consumer, ConsumerGroup } from './consumer-group.ts';
 import type { Entry, Stream } from './stream.ts';
 import { damagedEntry } from './stream-command.ts';
 import type { StreamId } from './stream-id.ts';
+import { activeMsOf, RELEASED } from './stream-values.ts';
 
 /** Entries, groups or consumers per time slice. */
 const STEP = 1_000;
@@ -18,11 +19,19 @@ const STEP = 1_000;
  * and `XSETID` can cause that, so the count is then lowered, as those releases do when it is set.
  */
 export function* writeStream(stream: Stream, output: StreamOutput, isForFile: boolean): Steps<void> {
+  // A script pays for each lookup, so further ones would change the result of old log entries.
+  let length = 0;
+  let firstId: StreamId | undefined;
+  const add = (entry: Entry): void => {
+    length++;
+    firstId ??= entry.id;
+    output.addEntry(entry.id, pairsOf(entry));
+  };
   for (let position = 0; position < stream.length; position += STEP) {
-    stream.visit(position, STEP, entry => output.addEntry(entry.id, pairsOf(entry)));
+    stream.visit(position, STEP, add);
     yield;
   }
-  yield* writeStreamState(stream, { length: stream.length, firstId: stream.idAt(0) }, output, isForFile);
+  yield* writeStreamState(stream, { length, firstId }, output, isForFile);
 }
 
 /** @throws CommandError if the entry is corrupt. */
@@ -47,20 +56,42 @@ export function* writeStreamState(
     yield* writeGroup(group, isForFile && entriesRead > state.entriesAdded ? state.entriesAdded : entriesRead, output);
     if ((i + 1) % STEP === 0) yield;
   }
+  if (state.idempotency !== undefined) yield* inLongSteps(writeProducers(stream, output));
+}
+
+function* writeProducers(stream: Stream, output: StreamOutput): Steps<void> {
+  const producers = stream.producers(0);
+  const all = yield* producers.list();
+  output.beginProducers(stream.idempotency, all.length);
+  for (const { from, count } of all) {
+    output.addProducer(producers.at(from).producer, count);
+    for (let position = from; position < from + count; position++) {
+      output.addMessage(producers.at(position));
+      yield;
+    }
+  }
+  output.endProducers(stream.idempotency);
+}
+
+function* inLongSteps(steps: Steps<void>): Steps<void> {
+  for (let count = 1; !steps.next().done; count++) if (count % STEP === 0) yield;
 }
 
 function* writeGroup(group: ConsumerGroup, entriesRead: bigint, output: StreamOutput): Steps<void> {
   output.addGroup(group.name, group.state.lastDelivered, entriesRead, group.pendingCount());
+  const released: { readonly id: StreamId; readonly sequence: number }[] = [];
   yield* eachPending(group, undefined, id => {
-    const { deliveredMs, deliveries } = group.pending(id)!;
+    const { consumer, deliveredMs, deliveries, sequence } = group.pending(id)!;
+    if (consumer === RELEASED) released.push({ id, sequence: Number(sequence) });
     output.addPending(id, deliveredMs, deliveries);
   });
   output.addConsumerCount(group.consumerCount);
   for (const [i, consumer] of group.consumers().entries()) {
-    output.addConsumer(consumer.name, consumer.seenMs, group.pendingCount(consumer));
+    output.addConsumer(consumer.name, consumer.seenMs, group.pendingCount(consumer), activeMsOf(consumer));
     yield* eachPending(group, consumer, id => output.addPendingId(id));
     if ((i + 1) % STEP === 0) yield;
   }
+  output.endGroup(released.sort((a, b) => a.sequence - b.sequence));
 }
 
 function* eachPending(group: ConsumerGroup, consumer: Consumer | undefined, each: (id: StreamId) => void): Steps<void> {
@@ -70,6 +101,13 @@ function* eachPending(group: ConsumerGroup, consumer: Consumer | undefined, each
     for (const id of ids) each(id);
     yield;
   }
+}
+
+/** About how much memory the strings of a part take in a stream. */
+export function storedBytesOf(part: StreamPart): number {
+  // A message has three keys.
+  if (part.kind === 'message') return 3 * (part.producer.length + part.message.length);
+  return part.kind === 'entry' ? part.pairs.reduce((sum, { length }) => sum + length, 0) : 0;
 }
 
 /** Returns a function that adds decoded parts to an empty stream, for `RESTORE`. */
@@ -89,7 +127,16 @@ export function streamFiller(stream: Stream, logVersion: number): (part: StreamP
       case 'group':
         stream.createGroup(part.name, part.lastId, part.entriesRead);
         group = stream.group(part.name)!;
+        // The group is empty, so its index is complete at once.
+        if (part.hasReleased) group.buildIndex().next();
         return;
+      case 'released':
+        stream.changeIdempotency({});
+        return group.setPending(part.id, { consumer: RELEASED, deliveredMs: 0, deliveries: part.deliveries });
+      case 'idempotency':
+        return stream.changeIdempotency(part);
+      case 'message':
+        return stream.producers(0).add(part);
       case 'consumer':
         consumer = group.touch(part.name, {
           seenMs: part.seenMs,

@@ -1,4 +1,5 @@
 import { ByteWriter } from '../../lib/byte-writer.ts';
+import type { Idempotency } from '../../rdb/streams.ts';
 import type { StreamId } from './stream-id.ts';
 
 /*
@@ -15,10 +16,18 @@ export interface StreamState {
   readonly entriesAdded: bigint;
   /** The highest group number assigned so far. */
   readonly lastGroup: number;
+  /**
+   * Stored once the stream has used `IDMP`, `XCFGSET` or `XNACK`. Only then do `XINFO STREAM` and RDB files have the
+   * formats of Redis 8.8, which older clients and servers reject.
+   */
+  readonly idempotency?: Idempotency | undefined;
 }
 
-export function stateBytes({ lastId, maxDeletedId, entriesAdded, lastGroup }: StreamState): Buffer {
-  return wordBytes(lastId >> 64n, lastId, maxDeletedId >> 64n, maxDeletedId, entriesAdded, BigInt(lastGroup));
+export function stateBytes({ lastId, maxDeletedId, entriesAdded, lastGroup, idempotency }: StreamState): Buffer {
+  const bytes = wordBytes(lastId >> 64n, lastId, maxDeletedId >> 64n, maxDeletedId, entriesAdded, BigInt(lastGroup));
+  if (idempotency === undefined) return bytes;
+  const { durationSeconds, maxSize, added, duplicates } = idempotency;
+  return Buffer.concat([bytes, wordBytes(BigInt(durationSeconds), BigInt(maxSize), added, duplicates)]);
 }
 
 export function stateIn(bytes: Buffer): StreamState {
@@ -28,6 +37,15 @@ export function stateIn(bytes: Buffer): StreamState {
     maxDeletedId: idAt(words, 2),
     entriesAdded: wordAt(words, 4),
     lastGroup: numberAt(words, 5),
+    idempotency:
+      bytes.length > 6 * 8
+        ? {
+            durationSeconds: numberAt(words, 6),
+            maxSize: numberAt(words, 7),
+            added: wordAt(words, 8),
+            duplicates: wordAt(words, 9),
+          }
+        : undefined,
   };
 }
 
@@ -39,17 +57,20 @@ export interface GroupState {
   readonly lastDelivered: StreamId;
   /** The group's position among all entries ever added, or `UNKNOWN`. */
   readonly entriesRead: bigint;
+  /** The highest `Pending.sequence` so far. Stored once the group has an index by delivery time. */
+  readonly lastSequence?: bigint | undefined;
 }
 
 export const UNKNOWN = -1n;
 
-export function groupBytes({ number, lastConsumer, lastDelivered, entriesRead }: GroupState): Buffer {
+export function groupBytes({ number, lastConsumer, lastDelivered, entriesRead, lastSequence }: GroupState): Buffer {
   return wordBytes(
     BigInt(number),
     BigInt(lastConsumer),
     lastDelivered >> 64n,
     lastDelivered,
     BigInt.asUintN(64, entriesRead),
+    ...(lastSequence === undefined ? [] : [lastSequence]),
   );
 }
 
@@ -60,6 +81,7 @@ export function groupIn(bytes: Buffer): GroupState {
     lastConsumer: numberAt(words, 1),
     lastDelivered: idAt(words, 2),
     entriesRead: BigInt.asIntN(64, wordAt(words, 4)),
+    lastSequence: bytes.length > 5 * 8 ? wordAt(words, 5) : undefined,
   };
 }
 
@@ -91,24 +113,35 @@ export function activeMsOf({ seenMs, activeMs = seenMs }: ConsumerState): number
 
 /** An entry that was delivered and not yet acknowledged. */
 export interface Pending {
-  /** The number of the owning consumer. */
+  /** The number of the owning consumer, or `RELEASED`. */
   readonly consumer: number;
   /** Unix milliseconds. */
   readonly deliveredMs: number;
   readonly deliveries: bigint;
+  /** Orders the deliveries of one millisecond. Only in a group with an index by delivery time. */
+  readonly sequence?: bigint | undefined;
 }
 
-export function pendingBytes({ consumer, deliveredMs, deliveries }: Pending): Buffer {
-  return wordBytes(BigInt(consumer), BigInt(deliveredMs), deliveries);
+/** The owner of an entry that `XNACK` has released. Consumers are numbered from 1. */
+export const RELEASED = 0;
+
+/** A released entry counts as idle for any time. */
+export function isIdleFor({ consumer, deliveredMs }: Pending, minIdleMs: number, nowMs: number): boolean {
+  return minIdleMs === 0 || consumer === RELEASED || nowMs - deliveredMs >= minIdleMs;
+}
+
+export function pendingBytes({ consumer, deliveredMs, deliveries, sequence }: Pending): Buffer {
+  return wordBytes(BigInt(consumer), BigInt(deliveredMs), deliveries, ...(sequence === undefined ? [] : [sequence]));
 }
 
 export function pendingIn(bytes: Buffer): Pending {
   const words = viewOf(bytes);
-  return { consumer: numberAt(words, 0), deliveredMs: numberAt(words, 1), deliveries: wordAt(words, 2) };
+  const sequence = bytes.length > 3 * 8 ? wordAt(words, 3) : undefined;
+  return { consumer: numberAt(words, 0), deliveredMs: numberAt(words, 1), deliveries: wordAt(words, 2), sequence };
 }
 
 /** A `DataView` is much faster than the methods of `Buffer`, but slow to create. So values pass through this one. */
-const scratch = new Uint8Array(6 * 8);
+const scratch = new Uint8Array(10 * 8);
 const scratchWords = new DataView(scratch.buffer);
 
 /** Writes the low 64 bits of each value. */

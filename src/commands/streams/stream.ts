@@ -1,5 +1,7 @@
+import { DEFAULT_IDEMPOTENCY, type Idempotency } from '../../rdb/streams.ts';
 import type { SortedMap } from '../core/collections.ts';
 import { ConsumerGroup } from './consumer-group.ts';
+import { Producers } from './producers.ts';
 import { FIRST_ID, LAST_ID, type StreamId } from './stream-id.ts';
 import { ENTRIES, GROUPS, groupKey, idIn, keysWith, keyWithId, STATE_KEY } from './stream-keys.ts';
 import { EntryParts, entryBytes, groupBytes, type StreamState, stateBytes, stateIn } from './stream-values.ts';
@@ -91,8 +93,8 @@ export class Stream {
   /** Appends an entry, whose ID must exceed the last one. @param parts alternating fields and values. */
   append(id: StreamId, parts: readonly Uint8Array[]): void {
     this.#map.set(keyWithId(ENTRIES, id), entryBytes(parts));
-    const { maxDeletedId, entriesAdded, lastGroup } = this.#state;
-    this.#store({ lastId: id, maxDeletedId, entriesAdded: entriesAdded + 1n, lastGroup });
+    const { maxDeletedId, entriesAdded, lastGroup, idempotency } = this.#state;
+    this.#store({ lastId: id, maxDeletedId, entriesAdded: entriesAdded + 1n, lastGroup, idempotency });
   }
 
   /** @returns whether there was such an entry. */
@@ -102,8 +104,9 @@ export class Stream {
     return true;
   }
 
-  removeFirst(count: number): void {
-    this.#map.remove(this.#firstEntry, count);
+  /** Removes entries by position. Unlike `delete`, this leaves `maxDeletedId` unchanged. */
+  trim(position: number, count: number): void {
+    this.#map.remove(this.#firstEntry + position, count);
   }
 
   /**
@@ -123,6 +126,22 @@ export class Stream {
     this.#map.visit(this.#firstEntry + position, count, (key, value) =>
       each({ id: idIn(key, ENTRIES), parts: new EntryParts(value) }),
     );
+  }
+
+  // Idempotent producers
+
+  get idempotency(): Idempotency {
+    return this.#state.idempotency ?? DEFAULT_IDEMPOTENCY;
+  }
+
+  /** Also switches the stream to the formats of Redis 8.8; see `StreamState`. */
+  changeIdempotency(change: Partial<Idempotency>): void {
+    this.change({ idempotency: { ...this.idempotency, ...change } });
+  }
+
+  /** @param nowMs Unix milliseconds. With 0, no message has expired. */
+  producers(nowMs: number): Producers {
+    return new Producers(this.#map, this.idempotency, nowMs);
   }
 
   // Consumer groups
@@ -150,7 +169,7 @@ export class Stream {
     return names.map(name => new ConsumerGroup(this.#map, name));
   }
 
-  /** Removes elements of groups by their positions in the map. */
+  /** Removes elements of groups or producers by their positions in the map. */
   removeElements(position: number, count: number): void {
     this.#map.remove(position, count);
   }

@@ -1,7 +1,9 @@
-import { integerOf, isKeyword } from '../core/arguments.ts';
+import { integerOf, isKeyword, keywordIn } from '../core/arguments.ts';
 import { CommandError } from '../core/command-error.ts';
 import { SYNTAX_ERROR } from '../core/errors.ts';
-import { NODE_ENTRIES, type Stream } from './stream.ts';
+import { isRedis88 } from '../core/redis-version.ts';
+import { REFERENCE_POLICIES, type ReferencePolicy } from './references.ts';
+import { NODE_ENTRIES } from './stream.ts';
 import { parseId, type StreamId } from './stream-id.ts';
 
 /** The trimming strategy of `XADD` and `XTRIM`. */
@@ -12,12 +14,21 @@ export interface Trim {
   readonly isApproximate: boolean;
   /** The limit on entries that an approximate trim removes; 0 means unlimited. */
   readonly limit: number;
+  readonly policy: ReferencePolicy;
+}
+
+/** `IDMP` or `IDMPAUTO` of `XADD`. */
+export interface IdempotentAdd {
+  readonly producer: Buffer;
+  /** Undefined if it is derived from the entry. */
+  readonly message: Buffer | undefined;
 }
 
 export interface TrimOptions {
   readonly trim: Trim | undefined;
   /** `NOMKSTREAM` of `XADD`. */
   readonly mustExist: boolean;
+  readonly idempotent: IdempotentAdd | undefined;
   /** The index of the first argument after the options. */
   readonly end: number;
 }
@@ -29,11 +40,13 @@ const TWO_STRATEGIES = 'ERR syntax error, MAXLEN and MINID options at the same t
 const DEFAULT_LIMIT = 100 * NODE_ENTRIES;
 
 /** Parses the options after the key, with errors in Redis's order. @throws CommandError */
-export function parseTrimOptions(args: readonly Buffer[], isAdd: boolean): TrimOptions {
+export function parseTrimOptions(args: readonly Buffer[], isAdd: boolean, logVersion: number): TrimOptions {
   let keeps: Trim['keeps'] | undefined;
   let isApproximate = false;
   let limit: number | undefined;
   let mustExist = false;
+  let policy: ReferencePolicy | undefined;
+  let idempotent: IdempotentAdd | undefined;
   let i = 2;
   for (; i < args.length; i++) {
     const option = args[i]!;
@@ -48,6 +61,12 @@ export function parseTrimOptions(args: readonly Buffer[], isAdd: boolean): TrimO
       keeps = isLength ? atLeastZero(threshold, 'MAXLEN') : parseId(threshold);
     } else if (isKeyword(option, 'limit') && more > 0) limit = atLeastZero(args[++i]!, 'LIMIT');
     else if (isAdd && isKeyword(option, 'nomkstream')) mustExist = true;
+    else if (isRedis88(logVersion) && policy === undefined && keywordIn(option, REFERENCE_POLICIES))
+      policy = keywordIn(option, REFERENCE_POLICIES);
+    else if (isRedis88(logVersion) && isAdd && isKeyword(option, 'idmpauto') && more > 0)
+      idempotent = idempotentAdd(idempotent, args[++i]!, undefined);
+    else if (isRedis88(logVersion) && isAdd && isKeyword(option, 'idmp') && more > 1)
+      idempotent = idempotentAdd(idempotent, args[++i]!, args[++i]!);
     else if (isAdd) break;
     else throw new CommandError(SYNTAX_ERROR);
   }
@@ -57,20 +76,27 @@ export function parseTrimOptions(args: readonly Buffer[], isAdd: boolean): TrimO
     throw new CommandError('ERR syntax error, XTRIM must be called with a trimming strategy');
   if (limit !== undefined && !isApproximate)
     throw new CommandError('ERR syntax error, LIMIT cannot be used without the special ~ option');
-  const trim = keeps === undefined ? undefined : { keeps, isApproximate, limit: limit ?? DEFAULT_LIMIT };
-  return { trim, mustExist, end: i };
+  const trim =
+    keeps === undefined
+      ? undefined
+      : { keeps, isApproximate, limit: limit ?? DEFAULT_LIMIT, policy: policy ?? 'keepref' };
+  return { trim, mustExist, idempotent, end: i };
+}
+
+function idempotentAdd(
+  earlier: IdempotentAdd | undefined,
+  producer: Buffer,
+  message: Buffer | undefined,
+): IdempotentAdd {
+  if (earlier !== undefined) throw new CommandError('ERR syntax error, IDMP/IDMPAUTO specified multiple times');
+  if (producer.length === 0)
+    throw new CommandError(`ERR syntax error, ${message ? 'IDMP' : 'IDMPAUTO'} requires a non-empty producer ID`);
+  if (message?.length === 0) throw new CommandError('ERR syntax error, IDMP requires a non-empty idempotent ID');
+  return { producer, message };
 }
 
 function atLeastZero(argument: Buffer, option: string): number {
   const value = integerOf(argument);
   if (value < 0) throw new CommandError(`ERR The ${option} argument must be >= 0.`);
   return value;
-}
-
-/** The number of oldest entries to remove. */
-export function trimmedCount(stream: Stream, { keeps, isApproximate, limit }: Trim): number {
-  const excess = typeof keeps === 'bigint' ? stream.countBefore(keeps) : Math.max(0, stream.length - keeps);
-  if (!isApproximate) return excess;
-  const whole = stream.wholeNodes(excess);
-  return limit === 0 || whole <= limit ? whole : stream.wholeNodes(limit);
 }

@@ -9,6 +9,7 @@ import { eachInSlices } from '../core/time-slicing.ts';
 import type { ConsumerGroup } from './consumer-group.ts';
 import type { Stream } from './stream.ts';
 import {
+  nextDeliveries,
   openStream,
   parseIds,
   parseRangeStart,
@@ -19,6 +20,7 @@ import {
   writeId,
 } from './stream-command.ts';
 import { FIRST_ID, parseId, type StreamId } from './stream-id.ts';
+import { isIdleFor } from './stream-values.ts';
 
 const XACK: DatasetCommand = {
   ...STREAM_DEFAULTS,
@@ -76,7 +78,7 @@ class Claim {
       return 'deleted';
     }
     const { minIdleMs, justId, deliveredMs, deliveries, isForced } = this.#options;
-    const isIdle = pending === undefined || minIdleMs === 0 || this.#nowMs - pending.deliveredMs >= minIdleMs;
+    const isIdle = pending === undefined || isIdleFor(pending, minIdleMs, this.#nowMs);
     if (!isIdle || (pending === undefined && !isForced)) return 'left';
     const [, key, , name] = this.#context.args;
     const consumer = touchConsumer(this.#context, key!, this.#group, name!, true);
@@ -84,7 +86,7 @@ class Claim {
     this.#group.setPending(id, {
       consumer: consumer.number,
       deliveredMs,
-      deliveries: deliveries ?? (justId ? before : before + 1n),
+      deliveries: deliveries ?? (justId ? before : nextDeliveries(before, this.#context.keys.logVersion)),
     });
     this.claimed.push(id);
     return 'claimed';

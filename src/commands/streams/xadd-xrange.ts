@@ -2,10 +2,12 @@ import { STAR } from '../../resp/ascii.ts';
 import { integerOf, isKeyword, isSymbol } from '../core/arguments.ts';
 import type { DatasetCommand } from '../core/command.ts';
 import { CommandError } from '../core/command-error.ts';
-import type { DatasetContext, DatasetKeys } from '../core/context.ts';
+import type { DatasetContext } from '../core/context.ts';
 import { SYNTAX_ERROR, wrongArity } from '../core/errors.ts';
 import { isRedis72 } from '../core/redis-version.ts';
 import { replyCount } from '../core/replies.ts';
+import { stepInSlices } from '../core/time-slicing.ts';
+import { contentHash } from './content-hash.ts';
 import type { Entry, Stream } from './stream.ts';
 import {
   openStream,
@@ -17,39 +19,70 @@ import {
   writeId,
 } from './stream-command.ts';
 import { idAt, LAST_ID, lastOfMillisecond, parseId, parseNewId, type StreamId } from './stream-id.ts';
-import { parseTrimOptions, type Trim, trimmedCount } from './trim-options.ts';
+import { trimStream } from './trim.ts';
+import { parseTrimOptions, type TrimOptions } from './trim-options.ts';
 
 const TRIM_USAGE = '(MAXLEN|MINID) [=|~] threshold [LIMIT count]';
 
 const XADD: DatasetCommand = {
   ...STREAM_DEFAULTS,
   name: 'xadd',
-  usage: `key [NOMKSTREAM] [${TRIM_USAGE}] (*|ID) (field value)...`,
+  usage: `key [NOMKSTREAM] [KEEPREF|DELREF|ACKED] [IDMPAUTO producer|IDMP (producer message)] [${TRIM_USAGE}] (*|ID) (field value)...`,
   arity: -5,
   flags: ['write', 'denyoom', 'fast'],
   keyFlags: ['RW', 'update'],
+  // A duplicate changes a counter, but causes no event.
+  event: null,
   keyNotes: 'With MAXLEN or MINID it can also remove entries',
   summary: 'Append an entry to a stream, and optionally trim it',
-  run({ args, keys, reply, server }) {
-    const { trim, mustExist, end } = parseTrimOptions(args, true);
+  run(context) {
+    const { args, keys, reply, server } = context;
+    const { trim, mustExist, idempotent, end } = parseTrimOptions(args, true, keys.logVersion);
     // Redis validates the ID before the argument count.
     const given = args[end] === undefined || isSymbol(args[end], STAR) ? undefined : parseNewId(args[end]);
+    if (idempotent !== undefined && given !== undefined)
+      return reply.error('ERR syntax error, IDMP/IDMPAUTO can be used only with auto-generated IDs');
     const parts = args.slice(end + 1);
     if (parts.length < 2 || parts.length % 2 === 1) return reply.error(wrongArity('xadd'));
     if (given?.hasSequence && given.id === 0n)
       return reply.error('ERR The ID specified in XADD must be greater than 0-0');
     const stream = openStream(keys, args[1]!);
     if (mustExist && !stream.exists) return reply.nullBulk();
-    const id = newId(stream, given, server.wallMs(), keys.logVersion);
-    stream.append(id, parts);
-    writeId(reply, id);
-    if (trim === undefined) return;
-    keys.notify(args[1]!);
-    removeFirst(keys, stream, trim, count => {
-      if (count > 0) keys.notify(args[1]!, 'xtrim');
-    });
+    if (idempotent === undefined)
+      return append(context, stream, newId(stream, given, server.wallMs(), keys.logVersion), parts, trim);
+    const { producer, message } = idempotent;
+    const appendOnce = (message: Buffer): void => {
+      const producers = stream.producers(server.wallMs());
+      const known = producers.idOf(producer, message);
+      if (known !== undefined) {
+        stream.changeIdempotency({ duplicates: stream.idempotency.duplicates + 1n });
+        return writeId(reply, known);
+      }
+      const id = newId(stream, undefined, server.wallMs(), keys.logVersion);
+      producers.add({ producer, message, id });
+      stream.changeIdempotency({ added: stream.idempotency.added + 1n });
+      append(context, stream, id, parts, trim);
+    };
+    if (message === undefined) stepInSlices(keys, contentHash(parts), appendOnce);
+    else appendOnce(message);
   },
 };
+
+function append(
+  { args, keys, reply }: DatasetContext,
+  stream: Stream,
+  id: StreamId,
+  parts: readonly Buffer[],
+  trim: TrimOptions['trim'],
+): void {
+  stream.append(id, parts);
+  writeId(reply, id);
+  keys.notify(args[1]!, 'xadd');
+  if (trim === undefined) return;
+  trimStream(keys, stream, trim, count => {
+    if (count > 0) keys.notify(args[1]!, 'xtrim');
+  });
+}
 
 /** @throws CommandError */
 function newId(
@@ -71,27 +104,18 @@ function newId(
   return lastId + 1n;
 }
 
-function removeFirst(keys: DatasetKeys, stream: Stream, trim: Trim, done: (count: number) => void): void {
-  const count = trimmedCount(stream, trim);
-  keys.inSlices(
-    count,
-    (from, to) => stream.removeFirst(to - from),
-    () => done(count),
-  );
-}
-
 const XTRIM: DatasetCommand = {
   ...STREAM_DEFAULTS,
   name: 'xtrim',
-  usage: `key ${TRIM_USAGE}`,
+  usage: `key ${TRIM_USAGE} [KEEPREF|DELREF|ACKED]`,
   arity: -4,
   flags: ['write'],
   keyFlags: ['RW', 'delete'],
   summary: 'Drop the oldest entries of a stream, by length or by ID',
   run({ args, keys, reply }) {
-    const { trim } = parseTrimOptions(args, false);
+    const { trim } = parseTrimOptions(args, false, keys.logVersion);
     const stream = openStream(keys, args[1]!);
-    if (stream.exists) removeFirst(keys, stream, trim!, count => reply.integer(count));
+    if (stream.exists) trimStream(keys, stream, trim!, count => reply.integer(count));
     else reply.integer(0);
   },
 };

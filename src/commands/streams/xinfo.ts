@@ -6,7 +6,7 @@ import { container } from '../core/container.ts';
 import { wrongSubcommandCall } from '../core/errors.ts';
 import { isRedis72 } from '../core/redis-version.ts';
 import { type ReplyFields, writeData, writeFields } from '../core/reply-map.ts';
-import { eachInSlices, takeInSlices } from '../core/time-slicing.ts';
+import { eachInSlices, stepInSlices, takeInSlices } from '../core/time-slicing.ts';
 import type { Consumer, ConsumerGroup } from './consumer-group.ts';
 import { lagOf } from './read-counter.ts';
 import { NODE_ENTRIES, type Stream } from './stream.ts';
@@ -32,7 +32,7 @@ const STREAM: DatasetCommand = {
   usage: 'key [FULL [COUNT count]]',
   arity: -3,
   summary: 'Describe a stream, with FULL also its entries and groups',
-  run({ args, keys, reply }) {
+  run({ args, keys, reply, server }) {
     const stream = openStream(keys, args[2]!);
     if (!stream.exists) return reply.error(NO_KEY);
     const [full, count, given] = args.slice(3);
@@ -44,10 +44,12 @@ const STREAM: DatasetCommand = {
       return reply.errorBytes(wrongSubcommandCall(args));
     const maxCount = given === undefined ? DEFAULT_COUNT : integerOf(given);
 
-    if (!isFull) return writeSummary(reply, stream);
     const limit = maxCount < 0 ? DEFAULT_COUNT : maxCount === 0 ? Number.POSITIVE_INFINITY : maxCount;
-    writeFields(reply, stateFields(stream), CONTENT_FIELDS);
-    takeInSlices(keys, writeContent(reply, stream, limit, keys.logVersion));
+    stepInSlices(keys, idempotencyFields(stream, server.wallMs()), more => {
+      if (!isFull) return writeSummary(reply, stream, more);
+      writeFields(reply, { ...stateFields(stream), ...more }, CONTENT_FIELDS);
+      takeInSlices(keys, writeContent(reply, stream, limit, keys.logVersion));
+    });
   },
 };
 
@@ -67,9 +69,23 @@ function stateFields(stream: Stream): ReplyFields {
   };
 }
 
-function writeSummary(reply: ReplyWriter, stream: Stream): void {
+function* idempotencyFields(stream: Stream, nowMs: number): Steps<ReplyFields> {
+  const { idempotency } = stream.state;
+  if (idempotency === undefined) return {};
+  const producers = stream.producers(nowMs);
+  return {
+    'idmp-duration': idempotency.durationSeconds,
+    'idmp-maxsize': idempotency.maxSize,
+    'pids-tracked': (yield* producers.list()).length,
+    'iids-tracked': producers.messageCount,
+    'iids-added': idempotency.added,
+    'iids-duplicates': idempotency.duplicates,
+  };
+}
+
+function writeSummary(reply: ReplyWriter, stream: Stream, more: ReplyFields): void {
   const ends = Object.entries({ 'first-entry': 0, 'last-entry': stream.length - 1 });
-  writeFields(reply, { ...stateFields(stream), groups: stream.groupCount }, ends.length);
+  writeFields(reply, { ...stateFields(stream), ...more, groups: stream.groupCount }, ends.length);
   for (const [name, position] of ends) {
     reply.bulkString(name);
     if (stream.length === 0) reply.nullBulk();
@@ -103,7 +119,12 @@ function* writeGroup(
 ): Steps<void> {
   writeFields(
     reply,
-    { name: group.name, ...readFields(stream, group, logVersion), 'pel-count': group.pendingCount() },
+    {
+      name: group.name,
+      ...readFields(stream, group, logVersion),
+      'pel-count': group.pendingCount(),
+      'nacked-count': stream.state.idempotency && group.releasedCount,
+    },
     2,
   );
   yield* writePending(reply, group, maxCount);

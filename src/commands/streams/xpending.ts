@@ -8,6 +8,7 @@ import { eachInSlices } from '../core/time-slicing.ts';
 import type { ConsumerGroup } from './consumer-group.ts';
 import { type IdRange, openStream, parseIdRange, refuseGroup, STREAM_DEFAULTS, writeId } from './stream-command.ts';
 import { LAST_ID, type StreamId, textOfId } from './stream-id.ts';
+import { isIdleFor, RELEASED } from './stream-values.ts';
 
 const XPENDING: DatasetCommand = {
   ...STREAM_DEFAULTS,
@@ -78,7 +79,7 @@ function replyPending(
   const found: StreamId[] = [];
   const isEnough = (begin: number, last: number): boolean => {
     for (const id of found.length < count ? group.pendingIds(first + begin, last - begin, consumer) : []) {
-      if (minIdleMs === 0 || nowMs - group.listed(id, consumer).deliveredMs >= minIdleMs) found.push(id);
+      if (minIdleMs === 0 || isIdleFor(group.listed(id, consumer), minIdleMs, nowMs)) found.push(id);
       if (found.length === count) break;
     }
     return found.length >= count;
@@ -87,7 +88,8 @@ function replyPending(
     reply.array(found.length);
     eachInSlices(keys, found.length, i => {
       const { consumer: owner, deliveredMs, deliveries } = group.listed(found[i]!, consumer);
-      writeData(reply, [textOfId(found[i]!), group.nameOf(owner), Math.max(0, nowMs - deliveredMs), deliveries]);
+      const idleMs = owner === RELEASED ? -1 : Math.max(0, nowMs - deliveredMs);
+      writeData(reply, [textOfId(found[i]!), group.nameOf(owner), idleMs, deliveries]);
     });
   });
 }

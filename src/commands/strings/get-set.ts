@@ -12,8 +12,9 @@ import {
 import type { KeyCommandContext } from '../core/context.ts';
 import { lastOccurrences } from '../core/distinct-keys.ts';
 import { wrongArity } from '../core/errors.ts';
+import { isRedis88 } from '../core/redis-version.ts';
 import { replyOk, replyOkIfApplied, replyValue, replyValueBefore, replyValues } from '../core/replies.ts';
-import { setIfEqual } from './compare-and-set.ts';
+import { isDataset, setIf } from './compare-and-set.ts';
 import { parseSetOptions } from './set-options.ts';
 
 export const STRING_DEFAULTS = { scope: 'keys', keys: FIRST_ARGUMENT, group: 'string' } as const;
@@ -35,7 +36,7 @@ const SET: KeyCommand = {
   ...STRING_DEFAULTS,
   name: 'set',
   usage:
-    'key value [NX|XX|IFEQ comparison-value] [GET] [EX seconds|PX milliseconds|EXAT unix-time-seconds|PXAT unix-time-milliseconds|KEEPTTL]',
+    'key value [NX|XX|IFEQ comparison-value|IFNE comparison-value|IFDEQ digest|IFDNE digest] [GET] [EX seconds|PX milliseconds|EXAT unix-time-seconds|PXAT unix-time-milliseconds|KEEPTTL]',
   arity: -3,
   flags: ['write', 'denyoom'],
   keyFlags: ['RW', 'access', 'update', 'variable_flags'],
@@ -52,10 +53,10 @@ const SET: KeyCommand = {
 
 function setWithOptions(context: KeyCommandContext): void {
   const { args, keys, reply, server } = context;
-  const options = parseSetOptions(args, server.wallMs());
+  const options = parseSetOptions(args, server.wallMs(), !isDataset(keys) || isRedis88(keys.logVersion));
   if (typeof options === 'string') return reply.error(options);
-  const { expiry, condition, expected, returnBefore } = options;
-  if (expected !== undefined) return setIfEqual(context, options, expected);
+  const { expiry, condition, comparison, returnBefore } = options;
+  if (comparison !== undefined) return setIf(context, options, comparison);
   const project = returnBefore ? replyValueBefore : replyOkIfApplied;
   keys.write(args[1]!, { kind: 'set', value: args[2]!, expiry, condition, returnBefore }, project);
 }

@@ -10,6 +10,7 @@ import type { BlockedRequest, BlockingRequest, StrongCommands, StrongRequest } f
 import { BlockedClients } from './blocking/blocked-clients.ts';
 import { errorIn, MAY_HAVE_LOST } from './blocking/undo-pop.ts';
 import type { KeyspaceMemory } from './group/evictor.ts';
+import { logVersionOf } from './group/version-negotiation.ts';
 import { Recovery } from './recovery/recovery.ts';
 import { errorReply, internalRequest } from './requests/internal-request.ts';
 import { refusalsOf } from './shards/request-scope.ts';
@@ -58,6 +59,7 @@ export class KeyspaceCommands implements StrongCommands {
       windowMs: redeliveryWindowMs,
       queueOf: slot => shards.ownerOf(slot).waitReports,
       isSharded: () => isSharded(shards.map),
+      fitsVersion: (slot, args) => logVersionOf(args) <= shards.ownerOf(slot).group.logVersion,
       mayHaveLost: (dbIndex, key, reason) => log.warn(MAY_HAVE_LOST, { db: db + dbIndex, key: key.toString(), reason }),
       refusalOf: request => {
         const [refusal] = refusalsOf({ commands: [request.args], watched: undefined });

@@ -14,6 +14,7 @@ const filter: z.ZodType<ClientFilter> = z.strictObject({
   address: text.exactOptional(),
   localAddress: text.exactOptional(),
   user: text.exactOptional(),
+  minAgeSeconds: z.number().exactOptional(),
   exceptId: count.exactOptional(),
 });
 

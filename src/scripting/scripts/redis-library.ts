@@ -1,4 +1,4 @@
-import { FORMER_REDIS_VERSION, isRedis72, REDIS_VERSION } from '../../commands/core/redis-version.ts';
+import { isRedis72, redisVersionIn } from '../../commands/core/redis-version.ts';
 import { sha1Hex } from '../../lib/sha.ts';
 import { toInt } from '../../lua/libraries/c-integers.ts';
 import {
@@ -254,7 +254,7 @@ function numberArgument({ version }: LuaStack, number: number): Buffer {
 }
 
 function versionFields(logVersion: number): { readonly REDIS_VERSION_NUM: number; readonly REDIS_VERSION: string } {
-  const version = isRedis72(logVersion) ? REDIS_VERSION : FORMER_REDIS_VERSION;
+  const version = redisVersionIn(logVersion);
   const [major, minor, patch] = version.split('.').map(Number) as [number, number, number];
   return { REDIS_VERSION_NUM: (major << 16) | (minor << 8) | patch, REDIS_VERSION: version };
 }

@@ -20,7 +20,7 @@ export interface Increment {
 const MAX_INTEGER_BYTES = 20;
 const NO_NUMBER = new Uint8Array(0);
 /** The limit for a decimal sum: 10^308, in units of 10^−17. */
-const MAX_UNITS = 10n ** 325n;
+export const MAX_UNITS = 10n ** 325n;
 
 // The error texts of Redis 7.
 export const NOT_AN_INTEGER = 'ERR value is not an integer or out of range';
@@ -55,8 +55,13 @@ function sumOfIntegers(a: string, b: string): Sum {
   return sum < MIN_INT64 || sum > MAX_INT64 ? { error: WOULD_OVERFLOW } : { sum: String(sum) };
 }
 
+/** Like `parseUnits`, but an infinity is a number beyond `MAX_UNITS`. */
+export function parseFloatUnits(text: string): bigint | undefined {
+  return isInfinite(text) ? MAX_UNITS * (text.startsWith('-') ? -4n : 4n) : parseUnits(text);
+}
+
 function sumOfDecimals(a: string, b: string): Sum {
-  const [x, y] = [a, b].map(text => (isInfinite(text) ? MAX_UNITS * 4n : parseUnits(text)));
+  const [x, y] = [a, b].map(parseFloatUnits);
   if (x === undefined || y === undefined) return { error: NOT_A_FLOAT };
   const isInRange = [x, y, x + y].every(units => units <= MAX_UNITS && units >= -MAX_UNITS);
   return isInRange ? { sum: textOfUnits(x + y) } : { error: NOT_FINITE };

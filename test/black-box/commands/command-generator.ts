@@ -1,5 +1,6 @@
 import type { RegisteredCommand } from '../../../src/commands/core/registered-command.ts';
 import { parseUsage, type UsageArgument } from '../../../src/commands/server/argument-syntax.ts';
+import { usageInRedis72 } from '../../compatibility/redis-7.2-usage.ts';
 import type { Args } from '../resp.ts';
 import { type Rng, times } from '../rng.ts';
 import { sizeUpTo } from '../sizes.ts';
@@ -56,7 +57,7 @@ export class CommandGenerator {
   /** @param key the command's first key. */
   call(command: RegisteredCommand, key: Key): Args {
     const subject = { rng: this.#rng, pool: this.#pool, command: command.fullName, key };
-    const usage = USAGES[command.fullName] ?? command.definition.usage ?? '';
+    const usage = USAGES[command.fullName] ?? usageInRedis72(command.definition);
     const parts = parseUsage(typeof usage === 'string' ? usage : usage(key));
     return [...command.fullName.toUpperCase().split('|'), ...new Call(subject).sequence(parts)];
   }

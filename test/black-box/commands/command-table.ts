@@ -1,5 +1,6 @@
 import { createCommandTable } from '../../../src/commands/all-commands.ts';
 import type { RegisteredCommand } from '../../../src/commands/core/registered-command.ts';
+import { isOfRedis88 } from '../../compatibility/redis-7.2-usage.ts';
 import { STRONG } from '../outcome.ts';
 import type { Args } from '../resp.ts';
 import { KINDS, type Kind } from './key-pool.ts';
@@ -22,7 +23,7 @@ const NOT_IN_REDIS_7_2 = /^(?:hp?(?:expire.*|ttl)|hpersist|h[gs]etex|hgetdel|cot
 /** Commands that would move keys into databases that no check reads. */
 const ACROSS_DATABASES = /^(?:move|swapdb)$/;
 
-const DRAWN = ALL.filter(
+const DRAWN = ALL.filter(({ definition }) => !isOfRedis88(definition)).filter(
   ({ fullName }) =>
     ![SENT_IN_CONTEXT, DISRUPTIVE, NOT_IN_REDIS_7_2, ACROSS_DATABASES].some(names => names.test(fullName)),
 );

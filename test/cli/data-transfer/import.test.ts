@@ -174,9 +174,8 @@ describe('A file of a later server', () => {
     // One producer `p` with one message `i` in the entry 5-0.
     expect(await importingBytes(fileWith(1, 1, 112, 1, 1, 105, 5, 0))).toMatchObject({
       status: 1,
-      stdout: expect.stringContaining(': 1 keys'),
-      stderr:
-        'coterie: not imported: 1 streams that use IDMP or XNACK, such as "x"\ncoterie: not imported: 1 arrays, such as "y"\n',
+      stdout: expect.stringContaining(': 2 keys'),
+      stderr: 'coterie: not imported: 1 arrays, such as "y"\n',
     });
   });
 

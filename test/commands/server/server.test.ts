@@ -12,7 +12,7 @@ describe('INFO', () => {
     ]);
     const text = session.run('INFO');
     for (const line of [
-      ...['# Server', 'redis_version:7.2.11', 'coterie_version:0.1.0', 'redis_mode:standalone', 'tcp_port:6379'],
+      ...['# Server', 'redis_version:8.8.0', 'coterie_version:0.1.0', 'redis_mode:standalone', 'tcp_port:6379'],
       ...['server_time_usec:1760090061500007', 'uptime_in_seconds:90061', 'uptime_in_days:1'],
       ...['# Clients', 'connected_clients:1', 'cluster_connections:2', 'maxclients:10000'],
       ...['# Memory', 'used_memory:10486784', 'used_memory_human:10.00M', 'used_memory_rss:20971520', 'maxmemory:2048'],

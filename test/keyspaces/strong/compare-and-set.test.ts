@@ -23,7 +23,7 @@ describe('Valkey’s compare-and-set', () => {
     expect(call('SET k newer IFEQ old GET')).toBe('$3 new');
     expect(call('SET k newer KEEPTTL GET IFEQ new')).toBe('$3 new');
     expect([call('GET k'), call('EXPIRETIME k')]).toEqual(['$5 newer', ':33177117420']);
-    for (const options of ['IFEQ', 'IFEQ a NX', 'XX IFEQ a', 'IFEQ a IFEQ a'])
+    for (const options of ['IFEQ', 'IFEQ a NX', 'XX IFEQ a', 'IFEQ a IFNE a'])
       expect(call(`SET k v ${options}`)).toBe('-ERR syntax error');
   });
 

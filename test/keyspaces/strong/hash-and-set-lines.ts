@@ -12,7 +12,6 @@ export const HASH_AND_SET_GROUPS: Readonly<Record<string, readonly string[]>> = 
     'COMMAND DOCS hgetall',
     'COMMAND DOCS hkeys',
     'COMMAND DOCS hvals',
-    'COMMAND DOCS hscan',
   ],
   'HSET, HMSET, HSETNX and HDEL change fields': [
     'HSET h a 1 b 2',
@@ -165,7 +164,6 @@ export const HASH_AND_SET_GROUPS: Readonly<Record<string, readonly string[]>> = 
     'HSCAN h 0 COUNT 0',
     'HSCAN h 0 COUNT x',
     'HSCAN h 0 TYPE hash',
-    'HSCAN h 0 NOVALUES',
     'HSCAN h -x',
     'SADD s a',
     'SSCAN s 0',

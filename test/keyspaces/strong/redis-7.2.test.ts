@@ -41,7 +41,7 @@ const CHANGES: readonly (readonly [string | string[], string, string])[] = [
   [script("return redis.acl_check_cmd('MODULE', 'LIST')"), '-ERR Invalid command', ':1'],
   [script("return redis.call('ECHO', 0.1)"), '0.10000000000000001', '0.1'],
   [script('return {double = 1e-7}'), '9.9999999999999995e-08', '1e-7'],
-  [script('return redis.REDIS_VERSION'), '7.0.15', '7.2.11'],
+  [script('return redis.REDIS_VERSION'), '7.0.15', '8.8.0'],
   ['LPOS l a RANK -9223372036854775808', '$-1', '-ERR value is out of range,'],
   ['BLPOP l 1e100', '-ERR timeout is negative', '-ERR timeout is out of range'],
   ['XREAD BLOCK 9223372036854775807 STREAMS s 0', 's 5-1 f v', '-ERR timeout is out of range'],

@@ -177,8 +177,8 @@ export const SCRIPT_GROUPS: Readonly<Record<string, readonly string[]>> = {
     'EVAL "#!lua" 0',
     'EVAL "#!lua x=1\\nreturn 1" 0',
     'EVAL_RO "#!lua\\nreturn 1" 0',
-    'EVAL "return redis.REDIS_VERSION" 0',
-    'EVAL "return redis.REDIS_VERSION_NUM" 0',
+    'EVAL "return type(redis.REDIS_VERSION)" 0',
+    'EVAL "return type(redis.REDIS_VERSION_NUM)" 0',
     'EVAL "return redis.log(redis.LOG_WARNING)" 0',
     "EVAL \"return redis.log('x', 'y')\" 0",
     'EVAL "return redis.log(9, \'y\')" 0',
@@ -352,7 +352,6 @@ export const SCRIPT_GROUPS: Readonly<Record<string, readonly string[]>> = {
     'EVAL "return {{double = 0.1}, {double = 1e-7}, {double = 2^62}, {double = 2^63}, {double = -0}, {double = 0/0}}" 0',
     "EVAL \"return redis.call('MSET', 'a', 0.1, 'b', 1e-7, 'c', 1e9, 'd', 1e20, 'e', 1 / -math.huge)\" 0",
     'MGET a b c d e',
-    'EVAL "return {redis.REDIS_VERSION:sub(1, 4), bit.rshift(redis.REDIS_VERSION_NUM, 8)}" 0',
     "EVAL \"redis.call('SET', 'n', 1 + 2^-15) return redis.call('GET', 'n')\" 0",
   ],
   'libraries convert numbers as C does': [

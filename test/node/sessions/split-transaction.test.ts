@@ -86,7 +86,7 @@ it('a script gets the parts of INFO and WAIT that are the same on all replicas',
   const { client } = clients();
   const call = (args: string): string => words(client.call(['EVAL', `return redis.call(${args})`, '0']));
   expect(call("'INFO', 'Replication'")).toBe('$28 # Replication role:master');
-  expect(call("'INFO'")).toContain('redis_version:7.2.');
+  expect(call("'INFO'")).toContain('redis_version:8.8.');
   expect(call("'INFO', 'memory'")).toMatch(/^-ERR INFO in a script has only the sections /);
   expect(call("'WAIT', 1, 0")).toBe(':0');
 });

@@ -1,3 +1,5 @@
+import { contentHash } from '../../../commands/streams/content-hash.ts';
+import { runAllSteps } from '../../../lib/steps.ts';
 import type { Request } from '../../resp-client.ts';
 import { MAX_ARGUMENT_BYTES } from '../value-parts.ts';
 
@@ -17,6 +19,19 @@ const VARIADIC: Readonly<Record<string, readonly [first: number, step: number]>>
   UNLINK: [1, 1],
 };
 
+/** The options of `XADD` and `XTRIM`, and how many arguments each takes. */
+const STREAM_OPTIONS: Readonly<Record<string, number>> = {
+  NOMKSTREAM: 0,
+  KEEPREF: 0,
+  DELREF: 0,
+  ACKED: 0,
+  MAXLEN: 1,
+  MINID: 1,
+  LIMIT: 1,
+  IDMPAUTO: 1,
+  IDMP: 2,
+};
+
 /** Longer than any option. */
 const MAX_WORD_BYTES = 16;
 
@@ -28,7 +43,7 @@ export function replayable(name: string, request: Request): Iterable<Request> {
   if (name === 'MSETEX') return setsOf(request);
   // Of Redis 8.4. It is passed on only if it has deleted the key.
   if (name === 'DELEX') return [['DEL', request[1]!]];
-  if (name === 'XADD' || name === 'XTRIM') return [withoutLimit(request)];
+  if (name === 'XADD' || name === 'XTRIM') return addAndTrim(request);
   const [first, step] = VARIADIC[name] ?? [];
   if (first === undefined) return [request];
   const flags =
@@ -78,18 +93,33 @@ function* elementsInChunks(request: Request, first: number, step: number): Gener
   yield from === first ? request : [...request.slice(0, first), ...request.slice(from)];
 }
 
-/** Redis logs an approximate trim as an exact one, but keeps its `LIMIT`, which only an approximate one may have. */
-function withoutLimit(request: Request): Request {
-  for (let at = 2; at < request.length; ) {
-    const word = wordOf(request[at]);
-    if (word === 'LIMIT') return withoutLimit(request.toSpliced(at, 2));
-    // Redis 8.2 names what earlier versions always do.
-    if (word === 'KEEPREF') return withoutLimit(request.toSpliced(at, 1));
-    if (word === 'NOMKSTREAM') at++;
-    else if (word === 'MAXLEN' || word === 'MINID') at += /^[=~]$/.test(wordOf(request[at + 1])) ? 3 : 2;
-    else break;
+/**
+ * Redis logs two forms of `XADD` and `XTRIM` that it refuses from clients: an exact trim with a `LIMIT`, and an idempotent
+ * `XADD` with the generated ID. The latter is recorded before the trim, which may remove its entry.
+ */
+function addAndTrim(request: Request): readonly Request[] {
+  const [name, key] = [request[0]!, request[1]!];
+  const options = new Map<string, Request>();
+  let at = 2;
+  for (let word = wordOf(request[at]); word in STREAM_OPTIONS; word = wordOf(request[at])) {
+    const hasOperator = /^(MAXLEN|MINID)$/.test(word) && /^[=~]$/.test(wordOf(request[at + 1]));
+    const end = at + 1 + STREAM_OPTIONS[word]! + Number(hasOperator);
+    options.set(word, request.slice(at, end));
+    at = end;
   }
-  return request;
+  const given = (...words: readonly string[]): Request => words.flatMap(word => options.get(word) ?? []);
+  const trim = given('MAXLEN', 'MINID', 'DELREF', 'ACKED');
+  const entry = request.slice(at);
+  const [, producer, message] = given('IDMP', 'IDMPAUTO');
+  if (producer === undefined) return [[name, key, ...given('NOMKSTREAM'), ...trim, ...entry]];
+  // A duplicate has added nothing, and so has no ID.
+  if (wordOf(entry[0]) === '*') return [];
+  const hashOfEntry = (): Buffer => runAllSteps(contentHash(entry.slice(1).map(part => Buffer.from(part))));
+  const requests = [
+    [name, key, ...entry],
+    ['XIDMPRECORD', key, producer, message ?? hashOfEntry(), entry[0]!],
+  ];
+  return given('MAXLEN', 'MINID').length === 0 ? requests : [...requests, ['XTRIM', key, ...trim]];
 }
 
 function wordOf(argument: Request[number] | undefined): string {

@@ -14,12 +14,14 @@ export interface BlockedPorts extends DeliveryPorts {
   /** The way to the `WaitQueue` of the slot's shard. */
   queueOf(slot: number): WaitReports;
   isSharded(): boolean;
+  /** Whether the leader of the slot's shard is known to understand the command. */
+  fitsVersion(slot: number, args: readonly Buffer[]): boolean;
   /** The error reply if this node cannot let the client block. */
   refusalOf(request: BlockingRequest): Buffer | undefined;
 }
 
 /**
- * - `resolving`: it is not queued yet. A read may be turning `$` into a stream id.
+ * - `resolving`: it is not queued yet. A read may be turning `$` into a stream id, or awaiting a log version.
  * - `waiting`: queued on the leader.
  * - `taking`: its command is in flight.
  * - `checking`: it has timed out, and a final read checks for elements that the leader may have missed.
@@ -135,7 +137,7 @@ export class BlockedClients {
     this.#blocked.set(id, blocked);
     const refusal = this.#ports.refusalOf(request);
     if (refusal !== undefined) this.#end(blocked, refusal);
-    else if (request.blocking.beginsNow?.(args)) this.#resolve(blocked);
+    else if (request.blocking.beginsNow?.(args) || !this.#ports.fitsVersion(slot, args)) this.#resolve(blocked);
     else this.#enqueue(blocked);
     return {
       timeoutMs: request.timeoutMs,

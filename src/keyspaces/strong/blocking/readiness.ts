@@ -23,13 +23,13 @@ export function awaitedBy(args: readonly Buffer[]): Awaited | undefined {
 
 export function replyHasElements(keys: Executor, args: readonly Buffer[]): void {
   const awaited = awaitedBy(args)!;
-  const counts = awaited.keys.map(key => awaited.countAt(keys, key));
+  const counts = awaited.keys.map(key => awaited.countAt(keys, key, keys.dataset.shared.nowMs));
   if (counts.some(count => count !== 'other type' && count > 0)) keys.reply.integer(1);
   else keys.reply.integer(isRedis72(keys.logVersion) && counts.includes('other type') ? 2 : 0);
 }
 
 export function replyResolved(keys: Executor, args: readonly Buffer[]): void {
-  const resolved = knownCommand(args)!.blocking!.resolved!(args, keys);
+  const resolved = knownCommand(args)!.blocking!.resolved?.(args, keys) ?? args;
   keys.reply.array(resolved.length);
   for (const argument of resolved) keys.reply.bulk(argument);
 }

@@ -174,7 +174,8 @@ export class WaitQueue {
 
   #countAt(name: string, { awaited }: Waiting): number | 'other type' {
     try {
-      return awaited.countAt(this.#ports.keysAt(dbIndexIn(name)), Buffer.from(name.slice(1), 'latin1'));
+      const key = Buffer.from(name.slice(1), 'latin1');
+      return awaited.countAt(this.#ports.keysAt(dbIndexIn(name)), key, this.#ports.clock.wallMs());
     } catch {
       // Wake the client. Its command then hits the same exception where that is reported and contained.
       return Number.POSITIVE_INFINITY;
@@ -212,7 +213,8 @@ export class WaitQueue {
         this.leave(actor, [...clients.keys()]);
         this.#processes.delete(actor);
       }
-      for (const client of clients.values())
+      for (const client of clients.values()) {
+        if (client.awaited.dependsOnTime) for (const name of client.names) this.#readyKeys.add(name);
         if (
           client.wokenFor !== undefined &&
           nowMs - client.wokenMs > WAKE_TIMEOUT_MS + WAKE_ROUND_TRIPS * client.node.roundTripMs
@@ -220,6 +222,7 @@ export class WaitQueue {
           client.isSilent = true;
           this.#waitsAgain(client);
         }
+      }
     }
     this.serve();
   }

@@ -1,3 +1,4 @@
+import { isKeyword } from '../../../commands/core/arguments.ts';
 import { knownCommand, TABLE } from '../../../data/command-lookup.ts';
 import {
   commonVersion,
@@ -10,6 +11,7 @@ import {
 import type { NodeName } from '../../../ports/outbox.ts';
 import type { Entry } from '../../../raft/entry.ts';
 import type { Request } from '../../strong-request.ts';
+import { RESOLVE } from '../blocking/readiness.ts';
 import { versionOf } from '../requests/batch.ts';
 
 export interface VersionPorts {
@@ -89,7 +91,13 @@ export class VersionNegotiation {
 export function fitsVersion(version: LogVersion, { commands, caller }: Request): boolean {
   if (version === NEWEST_VERSION) return true;
   if (caller?.permissions.split(/[ ()]/).some(rule => namesNewerCommand(version, rule))) return false;
-  return commands.every(args => (knownCommand(args)?.definition.logVersion ?? FIRST_VERSION) <= version);
+  return commands.every(args => logVersionOf(args) <= version);
+}
+
+/** The first log version that can carry the call. */
+export function logVersionOf(args: readonly Buffer[]): number {
+  if (isKeyword(args[0]!, RESOLVE)) return logVersionOf(args.slice(1));
+  return knownCommand(args)?.logVersionOf(args) ?? FIRST_VERSION;
 }
 
 /** A replica that cannot parse an ACL rule denies everything, and so would diverge from the others. */

@@ -1,7 +1,7 @@
 import { Stream } from '../../../commands/streams/stream.ts';
 import { ENTRIES, idIn } from '../../../commands/streams/stream-keys.ts';
 import { pairsOf, writeStreamState } from '../../../commands/streams/stream-rdb.ts';
-import { EntryParts } from '../../../commands/streams/stream-values.ts';
+import { EntryParts, stateIn } from '../../../commands/streams/stream-values.ts';
 import { type CollectionType, hasDeadlines, rootsIn } from '../../../data/collections/open-collection.ts';
 import { readLeafHeader } from '../../../data/collections/pages/leaf-codec.ts';
 import { type EncodedPage, NO_PAGE, type PageNumber } from '../../../data/collections/pages/page-memory.ts';
@@ -73,7 +73,11 @@ export class TreeEncoder {
   *encode(type: CollectionType, record: Buffer, hasFieldExpiry: boolean): Steps<TreeValue | undefined> {
     const [first, second] = rootsIn(record) as [PageNumber, PageNumber];
     if (hasDeadlines(record)) return yield* this.#expiringHash(first, second, hasFieldExpiry);
-    if (type === 'stream') return { encoding: ENCODING.stream, parts: this.#stream(first) };
+    if (type === 'stream') {
+      const state = stateIn(this.#elements(first).next().value!.value);
+      const output = new StreamOutput(state.idempotency !== undefined);
+      return { encoding: output.encoding, parts: this.#stream(first, output) };
+    }
     // The second tree of a sorted set is in the order of the scores.
     const root = type === 'zset' ? second : first;
     this.#out.count(yield* this.#sizeOf(root));
@@ -114,7 +118,7 @@ export class TreeEncoder {
   }
 
   /** The state and the groups come before the entries in the tree, and after them in the file. */
-  *#stream(root: PageNumber): Parts {
+  *#stream(root: PageNumber, output: StreamOutput): Parts {
     const metadata = new TreeSortedMap(this.#scratch);
     let [nodeCount, length] = [0, 0];
     let firstId: bigint | undefined;
@@ -131,7 +135,6 @@ export class TreeEncoder {
       if (node === undefined) yield;
       else yield* streamNodeParts(node.map(entryIn));
     }
-    const output = new StreamOutput();
     for (const _ of writeStreamState(new Stream(metadata), { length, firstId }, output, true)) yield;
     yield output.afterNodes;
     metadata.release();

@@ -1,0 +1,53 @@
+import type { Steps } from '../../lib/steps.ts';
+import type { DatasetKeys } from '../core/context.ts';
+import { stepInSlices } from '../core/time-slicing.ts';
+import { prepareRemoval } from './references.ts';
+import { NODE_ENTRIES, type Stream } from './stream.ts';
+import type { Trim } from './trim-options.ts';
+
+/** Removes the oldest entries, time-sliced. @param done gets their number. */
+export function trimStream(keys: DatasetKeys, stream: Stream, trim: Trim, done: (count: number) => void): void {
+  if (trim.policy !== 'keepref') return stepInSlices(keys, trimOneByOne(stream, trim), done);
+  const count = trimmedCount(stream, trim);
+  keys.inSlices(
+    count,
+    (from, to) => stream.trim(0, to - from),
+    () => done(count),
+  );
+}
+
+function excessOf(stream: Stream, { keeps }: Trim): number {
+  return typeof keeps === 'bigint' ? stream.countBefore(keeps) : Math.max(0, stream.length - keeps);
+}
+
+function trimmedCount(stream: Stream, trim: Trim): number {
+  const excess = excessOf(stream, trim);
+  if (!trim.isApproximate) return excess;
+  const whole = stream.wholeNodes(excess);
+  return trim.limit === 0 || whole <= trim.limit ? whole : stream.wholeNodes(trim.limit);
+}
+
+/**
+ * `DELREF` and `ACKED`. As in Redis, `~` only enables the limit, which counts whole nodes, and the search for
+ * acknowledged entries ends with the first node that has more entries than are still in excess.
+ */
+function* trimOneByOne(stream: Stream, trim: Trim): Steps<number> {
+  const { keeps, isApproximate, limit, policy } = trim;
+  const { length } = stream;
+  const excess = excessOf(stream, trim);
+  const groups = excess === 0 ? [] : stream.groups();
+  let end = typeof keeps === 'bigint' ? excess : length;
+  for (const { state } of policy === 'acked' ? groups : []) {
+    end = Math.min(end, stream.countUpTo(state.lastDelivered));
+    yield;
+  }
+  let removed = 0;
+  for (let first = 0, isLast = false; first < end && !isLast; first += NODE_ENTRIES) {
+    const size = Math.min(NODE_ENTRIES, length - first);
+    if (isApproximate && limit > 0 && removed + size > limit) break;
+    isLast = size > excess - removed;
+    for (let i = first; i < Math.min(first + size, end) && removed < excess; i++)
+      if (yield* prepareRemoval(stream.idAt(i - removed)!, groups, policy)) stream.trim(i - removed++, 1);
+  }
+  return removed;
+}
