@@ -57,9 +57,10 @@ const READERS: Readonly<Record<string, Reader>> = {
   stream: {
     commands: key => [['XINFO', 'STREAM', key, 'FULL', 'COUNT', '0']],
     // Without the times of deliveries and consumers, the shape of Redis's tree, and the counters that docs/using/compatibility.md lists.
+    // The counters of idempotent producers change as messages expire.
     normalize: reply =>
       reply.replaceAll(
-        /:1\d{12}\r\n|\n(?:radix-tree-(?:keys|nodes)|entries-read|lag)\r\n[:$]-?\d+|(?<=\nactive-time\r\n):-1\r\n/g,
+        /:1\d{12}\r\n|\n(?:radix-tree-(?:keys|nodes)|[ip]ids-\w+|entries-read|lag)\r\n[:$]-?\d+|(?<=\nactive-time\r\n):-1\r\n/g,
         '',
       ),
   },

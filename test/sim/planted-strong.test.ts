@@ -42,9 +42,9 @@ describe('the simulator catches, in strong keyspaces,', () => {
   });
 
   it.each([
-    ['snapshot', 3],
-    ['disk', 9],
-  ] as const)('a SWAPDB that a %s forgets', SLOW, (_, db) => {
+    ['snapshot', 3, 2],
+    ['disk', 9, 1],
+  ] as const)('a SWAPDB that a %s forgets', SLOW, (_, db, seed) => {
     const { restore } = Databases.prototype;
     const unswapped: typeof restore = function (this: Databases, placements) {
       restore.call(
@@ -53,7 +53,7 @@ describe('the simulator catches, in strong keyspaces,', () => {
       );
     };
     plant(Databases.prototype, 'restore', { value: unswapped });
-    expectCaught(1, { ...STRINGS, db, databases: 3, faults: { ...NO_FAULTS, crash: 20 } });
+    expectCaught(seed, { ...STRINGS, db, databases: 3, faults: { ...NO_FAULTS, crash: 20 } });
   });
 
   it('a snapshot that is newer than its index', SLOW, () => {
@@ -82,7 +82,7 @@ describe('the simulator catches, with reads: local,', SLOW, () => {
 
   it('a commit that does not wait for the holders', () => {
     plant(LeaseGrants.prototype, 'holders', { get: () => [] });
-    expectCaught(3, { ...READING, faults: { ...NO_FAULTS, delay: 0.01 } });
+    expectCaught(1, { ...READING, faults: { ...NO_FAULTS, delay: 0.01 } });
   });
 
   it('a read that overtakes a write of its key', () => {

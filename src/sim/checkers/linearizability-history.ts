@@ -307,6 +307,6 @@ function isValueAt([name]: Command, i: number): boolean {
   if (name === 'SET' || name === 'APPEND') return i === 2;
   if (name === 'LPUSH' || name === 'RPUSH') return i >= 2;
   if (name === 'XADD') return i === 4;
-  if (name === 'HSET') return i >= 3 && i % 2 === 1;
+  if (name === 'HSET' || name === 'MSETEX') return i >= 3 && i % 2 === 1;
   return (name === 'MSET' || name === 'MSETNX') && i > 0 && i % 2 === 0;
 }

@@ -78,7 +78,7 @@ export class QueueRequests {
     };
     const offset = (): string => `#${randomLogUniform(random, MAX_COUNTERS_BYTES / 4)}`;
     return randomElement<() => Args>(random, [
-      () => ['XADD', STREAM, 'MAXLEN', '8', '*', 'payload', this.#payload()],
+      () => ['XADD', STREAM, 'IDMPAUTO', this.#prefix, 'MAXLEN', '8', '*', 'payload', this.#payload()],
       () => ['BITFIELD', randomElement(random, COUNTERS)!, 'INCRBY', 'u32', offset(), '1'],
       () => ['MSET', ...names(MAX_KEYS).flatMap(name => [name, 'v'])],
       () => ['DEL', ...names(MAX_KEYS)],

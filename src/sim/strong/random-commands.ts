@@ -29,12 +29,21 @@ const STRING_COMMANDS: Generators = {
   'SET NX': [3, pick => [pick.keyOf('string'), pick.value(), 'NX']],
   'SET XX': [2, pick => [pick.keyOf('string'), pick.value(), 'XX']],
   'SET GET': [3, pick => [pick.keyOf('string'), pick.value(), 'GET']],
-  INCR: [9, oneString],
+  INCR: [6, oneString],
+  INCREX: [3, oneString],
   DECRBY: [3, pick => [pick.keyOf('string'), pick.number(1, 2)]],
   APPEND: [3, pick => [pick.keyOf('string'), pick.value()]],
   MSET: [3, values],
-  MSETNX: [2, values],
-  EVAL: [3, pick => [COMPARE_AND_DELETE, '1', pick.keyOf('string'), pick.number(0, 9)]],
+  MSETNX: [1, values],
+  MSETEX: [
+    1,
+    pick => {
+      const pairs = values(pick);
+      return [`${pairs.length / 2}`, ...pairs, 'NX'];
+    },
+  ],
+  DELEX: [1, pick => [pick.keyOf('string'), 'IFEQ', pick.number(0, 9)]],
+  EVAL: [2, pick => [COMPARE_AND_DELETE, '1', pick.keyOf('string'), pick.number(0, 9)]],
   'EVAL slow': [1, pick => [SLOW_COMPARE_AND_DELETE, '1', pick.keyOf('string'), pick.number(0, 9)]],
   DEL: [5, pick => pick.keysOf()],
   RENAME: [2, twoKeys],
@@ -89,8 +98,8 @@ const OTHER_COMMANDS: Generators = {
   ZUNIONSTORE: [1, pick => [pick.keyOf('zset'), '2', pick.keyOf('zset'), pick.keyOf('set')]],
   XADD: [5, pick => [pick.keyOf('stream'), '1-*', 'f', pick.value(pick.one([undefined, undefined, 1_000, 3_000]))]],
   XRANGE: [3, pick => [pick.keyOf('stream'), '-', '+']],
-  XDEL: [1, pick => [pick.keyOf('stream'), `1-${pick.number(0, 20)}`]],
-  XTRIM: [1, pick => [pick.keyOf('stream'), 'MAXLEN', pick.number(2, 5)]],
+  XDELEX: [1, pick => [pick.keyOf('stream'), 'IDS', '1', `1-${pick.number(0, 20)}`]],
+  XTRIM: [1, pick => [pick.keyOf('stream'), 'MAXLEN', pick.number(2, 5), 'DELREF']],
   XGROUP: [2, pick => ['CREATE', pick.keyOf('stream'), 'g', '0', 'MKSTREAM']],
   XREADGROUP: [5, pick => ['GROUP', 'g', 'c', 'COUNT', '1', 'STREAMS', pick.keyOf('stream'), '>']],
 };

@@ -10,6 +10,7 @@ import { Finding } from '../watchdog.ts';
 /** Commands that add 1 and return the sum. `size` is how large they make the value, where they can. */
 const INCREMENTS: readonly ((key: string, size: number) => Args)[] = [
   key => ['INCR', key],
+  key => ['INCREX', key, 'UBOUND', '1000000000'],
   key => ['APPEND', key, 'x'],
   key => ['RPUSH', key, 'x'],
   (key, size) => ['BITFIELD', key, 'INCRBY', 'u32', `${8 * size}`, '1'],

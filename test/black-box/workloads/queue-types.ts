@@ -65,4 +65,12 @@ const STREAM: QueueType = {
   taken: key => ['EVAL_RO', PENDING, '1', key],
 };
 
-export const QUEUE_TYPES: readonly QueueType[] = [LIST, LIST, SORTED_SET, STREAM];
+/** The options of Redis 8.8. No job is pending for long enough to be claimed, or acknowledged and so trimmed. */
+const IDEMPOTENT_STREAM: QueueType = {
+  ...STREAM,
+  push: (key, job) => ['XADD', key, 'IDMPAUTO', 'producer', 'ACKED', 'MAXLEN', '0', '*', 'job', job],
+  takes: (keys, timeoutMs) =>
+    STREAM.takes(keys, timeoutMs).map(({ args }) => ({ keys, args: args.toSpliced(4, 0, 'CLAIM', '86400000') })),
+};
+
+export const QUEUE_TYPES: readonly QueueType[] = [LIST, LIST, SORTED_SET, STREAM, IDEMPOTENT_STREAM];

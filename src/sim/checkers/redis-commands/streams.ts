@@ -19,12 +19,14 @@ export const STREAMS: Readonly<Record<string, ModelCommand>> = {
     isRead: true,
     run: (redis, [key]) => (redis.find('stream', key!)?.entries ?? []).map(shown),
   },
-  /** `XDEL key 1-sequence` */
-  XDEL: {
+  /** `XDELEX key IDS 1 1-sequence` */
+  XDELEX: {
     keys: firstKey,
-    run: (redis, [key, id]) => keepOnly(redis, key!, entries => entries.filter(([each]) => `1-${each}` !== id)),
+    run: (redis, [key, , , id]) => [
+      keepOnly(redis, key!, entries => entries.filter(([each]) => `1-${each}` !== id)) || -1,
+    ],
   },
-  /** `XTRIM key MAXLEN count` */
+  /** `XTRIM key MAXLEN count DELREF` */
   XTRIM: {
     keys: firstKey,
     run: (redis, [key, , count]) =>

@@ -16,6 +16,7 @@ export const STRINGS: Readonly<Record<string, ModelCommand>> = {
   },
   SET: { keys: firstKey, run: set },
   INCR: { keys: firstKey, run: (redis, [key]) => add(redis, key!, 1n) },
+  INCREX: { keys: firstKey, run: (redis, [key]) => [add(redis, key!, 1n), 1] },
   DECRBY: { keys: firstKey, run: (redis, [key, amount]) => add(redis, key!, -BigInt(amount!)) },
   APPEND: {
     keys: firstKey,
@@ -32,6 +33,20 @@ export const STRINGS: Readonly<Record<string, ModelCommand>> = {
       if (namesIn(pairs).some(key => redis.has(key))) return 0;
       setAll(redis, pairs);
       return 1;
+    },
+  },
+  /** `MSETEX count key value… NX` */
+  MSETEX: {
+    keys: args => namesIn(args.slice(1, -1)),
+    run: (redis, args) => redis.call(['MSETNX', ...args.slice(1, -1)]),
+  },
+  /** `DELEX key IFEQ value` */
+  DELEX: {
+    keys: firstKey,
+    run(redis, [key, , value]) {
+      if ((redis.typeOf(key!) ?? 'string') !== 'string')
+        throw new RedisError('ERR Key should be of string type if conditions are specified');
+      return Number(redis.find('string', key!) === value && redis.delete(key!));
     },
   },
 };
