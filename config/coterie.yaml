@@ -68,6 +68,15 @@ unixsocketperm: 0
 # Allowed: a port from 0 to 65535. Default: tls-port if set, otherwise port.
 # announce-port:
 
+# A name of this node that cluster clients get besides announce-host, for example the one in its certificate.
+# Allowed: an IP address or a host name. Default: none.
+# cluster-announce-hostname:
+
+# Where this node sends cluster clients. ip: to announce-host. hostname: to cluster-announce-hostname, if the
+# target has one. unknown-endpoint: to the host that they already use.
+# Allowed: ip, hostname or unknown-endpoint. CONFIG SET can change it.
+cluster-preferred-endpoint-type: ip
+
 # The host at which other nodes reach this node.
 # Allowed: an IP address or a host name. Default: announce-host if set, otherwise bus-bind, by the same rule.
 # announce-bus-host:
@@ -84,6 +93,11 @@ unixsocketperm: 0
 # The address on which the node listens for HTTP.
 # Allowed: an IP address or a host name. Default: bind.
 # http-bind:
+
+# With cluster-view redis: further ports for clients, on each of which the node is a replica of another
+# master. They are announced unchanged; 0 for any free port.
+# Allowed: up to 8 ports separated by commas, or none. Default: bus-port + 128 and bus-port + 256.
+# replica-ports:
 
 # A port on which the node presents itself as a Redis Sentinel, for clients that reject any other server as a
 # sentinel; 0 for any free port.
@@ -289,7 +303,13 @@ cut-off-timeout: 3s
 # Allowed: yes or no.
 cluster-enabled: yes
 
-# any: every node serves every key. No other mode is available.
+# whole: every node shows all keys, as standalone and Sentinel clients need. redis: every port is a master or
+# a replica of a Redis Cluster, and redirects other keys; choose this for cluster clients. It needs a strong
+# default-keyspace, and must be the same on every node.
+# Allowed: whole or redis.
+cluster-view: whole
+
+# Only any is available. For redirections, see cluster-view.
 # Allowed: any or redirect.
 routing: any
 

@@ -21,6 +21,7 @@ export const PER_NODE_SETTINGS = [
   'tls-port',
   'http-port',
   'sentinel-port',
+  'replica-ports',
   'bus-bind',
   'bus-port',
   'announce-host',
@@ -36,7 +37,9 @@ export const PER_NODE_SETTINGS = [
 type PerNodeSetting = (typeof PER_NODE_SETTINGS)[number];
 
 /** The flags of one node. */
-export type NodePlan = Readonly<Record<Exclude<PerNodeSetting, 'replace' | 'http-port' | 'sentinel-port'>, string>> & {
+export type NodePlan = Readonly<
+  Record<Exclude<PerNodeSetting, 'replace' | 'replica-ports' | 'http-port' | 'sentinel-port'>, string>
+> & {
   readonly 'sentinel-port'?: string;
   readonly 'http-port'?: string;
   readonly region?: string;

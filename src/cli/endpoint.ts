@@ -27,6 +27,9 @@ export function authRequests({ user }: Endpoint, password: string): readonly (re
   return password === '' ? [] : [['AUTH', password]];
 }
 
+/** Precedes commands on keys. Ignore its error: an earlier release lacks the command, and the default view needs none. */
+export const STANDALONE = ['COTERIE', 'STANDALONE'] as const;
+
 function explain(error: NodeJS.ErrnoException, isCertificateError: boolean): string {
   const reason = reasonOf(error);
   if (error.code === 'ERR_TLS_CERT_ALTNAME_INVALID')

@@ -18,6 +18,9 @@ const PATIENCE_MS = 30_000;
 
 const PERMANENT_ERRORS: ReadonlySet<string | undefined> = new Set(['ERR', 'NOPERM', 'NOAUTH', 'WRONGPASS']);
 
+const SPLIT_MSET =
+  'warning: clients have sent MSET with keys of several slots, which shards run atomically only for each slot: give its keys one {hash tag}';
+
 interface Options extends NodeOptions {
   readonly db: number;
   readonly shards: number;
@@ -45,7 +48,7 @@ function between(min: number, max: number): (text: string) => number {
   };
 }
 
-async function reshard(options: Options, { env, out }: Shell): Promise<void> {
+async function reshard(options: Options, { env, out, err }: Shell): Promise<void> {
   const { db, shards, force } = options;
   const { address, password } = nodeOf(options, env);
   const nodes = await listNodes(address, password, TIMEOUT_MS).catch(error => noResponse(address, error));
@@ -56,7 +59,7 @@ async function reshard(options: Options, { env, out }: Shell): Promise<void> {
   );
   const ask = failingOver([address, ...members.values()]);
   let list = await ask(node => listShards(node, password, db));
-  if (list.shards.length === 1 && shards > 1 && !force) await checkCommands(members, password, db);
+  if (list.shards.length === 1 && shards > 1 && !force) await checkCommands(members, password, db, err);
   await ask(node => callNode(node, password, ['COTERIE', 'RESHARD', String(db), String(shards)]));
   for (let reportedMs = 0; list.wanted !== shards || progressOf(list) !== undefined; ) {
     await sleep(POLL_MS);
@@ -96,7 +99,12 @@ function failingOver(nodes: readonly Endpoint[]): <T>(request: (node: Endpoint) 
 }
 
 /** @throws Failure if sharding may break a client. Each node counts the commands of its own clients. */
-async function checkCommands(members: ReadonlyMap<string, Endpoint>, password: string, db: number): Promise<void> {
+async function checkCommands(
+  members: ReadonlyMap<string, Endpoint>,
+  password: string,
+  db: number,
+  err: Shell['err'],
+): Promise<void> {
   const lists = await Promise.all(
     [...members].map(([name, node]) =>
       listShards(node, password, db).catch((error: Error) => {
@@ -108,6 +116,7 @@ async function checkCommands(members: ReadonlyMap<string, Endpoint>, password: s
       }),
     ),
   );
+  if (lists.some(({ hasSplitMset }) => hasSplitMset)) err(`coterie: ${SPLIT_MSET}\n`);
   const byCommand = Map.groupBy(
     lists.flatMap(({ refusals }) => refusals),
     ({ command }) => command,

@@ -1,5 +1,5 @@
 import { type ProbedKeyspace, whyNoKeyspaceResponds } from '../io/readiness-rule.ts';
-import { authRequests, type Endpoint } from './endpoint.ts';
+import { authRequests, type Endpoint, STANDALONE } from './endpoint.ts';
 import { keyspacesIn, type ListedKeyspace } from './keyspace-list.ts';
 import { RespConnection } from './resp-client.ts';
 
@@ -44,7 +44,7 @@ async function probing(
     return replies.filter(reply => reply instanceof Error).map(({ message }) => message);
   };
   try {
-    const login = authRequests(address, password);
+    const login = [...authRequests(address, password), STANDALONE];
     const list = (await connection.send([...login, ['COTERIE', 'KEYSPACES']], timeoutMs)).at(-1)!;
     const databases = [...keyspacesIn(list)];
     // The databases of one keyspace fail together.

@@ -20,6 +20,8 @@ export interface ShardList {
     readonly bytes: number;
   }[];
   readonly refusals: readonly { readonly command: string; readonly calls: number }[];
+  /** As in `ServerShards`. */
+  readonly hasSplitMset?: boolean;
 }
 
 /** @throws an Error for an error reply, or if there is none. */
@@ -45,6 +47,7 @@ export function shardsIn(reply: Reply): ShardList {
       voters: listOf(shard, 'voters').map(String),
       bytes: Number(fieldOf(shard, 'bytes') ?? 0),
     })),
+    hasSplitMset: String(fieldOf(reply, 'would-split')) === 'mset',
     refusals: listOf(reply, 'would-refuse').map(each => ({
       command: String(fieldOf(each, 'command')),
       calls: Number(fieldOf(each, 'calls')),

@@ -9,6 +9,7 @@ import { settings } from './setting.ts';
 export interface OpenPorts {
   readonly plain: { readonly port: number } | undefined;
   readonly tls: { readonly port: number } | undefined;
+  readonly replicaPorts?: readonly number[];
   readonly sentinel?: { readonly port: number } | undefined;
 }
 
@@ -44,6 +45,7 @@ function effectiveValues(config: Config, ports: OpenPorts): { [Name in SettingNa
     'http-port': http?.port ?? 0,
     'http-bind': http?.host,
     'sentinel-port': ports.sentinel?.port ?? 0,
+    'replica-ports': ports.replicaPorts?.join() || 'none',
     'tls-port': ports.tls?.port ?? 0,
     'tls-cert-file': tls?.files['tls-cert-file'],
     'tls-key-file': tls?.files['tls-key-file'],

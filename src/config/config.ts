@@ -8,6 +8,7 @@ import type { Settings } from './schema.ts';
 type Derived =
   | `${'tls' | 'announce' | 'http'}-${string}`
   | 'sentinel-port'
+  | 'replica-ports'
   | 'bus-bind'
   | 'bus-port'
   | 'expect-nodes'
@@ -42,6 +43,8 @@ export interface Config extends Readonly<Omit<Settings, Derived>> {
   readonly http: BusAddress | undefined;
   /** The port on `bind` for Sentinel clients. 0 for any free port; undefined for none. */
   readonly sentinelPort: number | undefined;
+  /** Empty in the default `cluster-view`. 0 is any free port. */
+  readonly replicaPorts: readonly number[];
   /** Undefined if no port uses TLS. */
   readonly tls: TlsConfig | undefined;
 

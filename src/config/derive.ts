@@ -1,6 +1,6 @@
 import { IDENTIFIER } from '../lib/identifier.ts';
 import type { BusAddress } from '../ports/outbox.ts';
-import { DEFAULT_DATABASES, databasesIn } from '../redis/databases.ts';
+import { DEFAULT_DATABASES, databasesIn, keyspaceWith } from '../redis/databases.ts';
 import { formatAddress, isDnsName, isLoopback, isWildcard } from './address.ts';
 import type { Config, Machine, ReportProblem } from './config.ts';
 import { deriveClientPorts, deriveTls } from './derive-tls.ts';
@@ -18,6 +18,9 @@ function countConflicting(keyspaces: readonly KeyspaceConfig[]): number {
 /** The default bus port is the client port plus this number, as in Redis Cluster. */
 const BUS_PORT_OFFSET = 10_000;
 
+/** Added to the bus port. Nodes on one machine tend to have consecutive or round ports, which these avoid. */
+const REPLICA_PORT_OFFSETS = [128, 256];
+
 /** Computes the defaults that depend on other settings, and validates the settings against each other. */
 export function deriveConfig(from: Settings, machine: Machine, report: ReportProblem): Config {
   const addresses = deriveAddresses(from, machine, report);
@@ -27,6 +30,7 @@ export function deriveConfig(from: Settings, machine: Machine, report: ReportPro
   if (from.databases > DEFAULT_DATABASES && keyspaces.every(({ lastDb }) => lastDb < DEFAULT_DATABASES))
     report(['databases'], 'only a strong keyspace with database 15 can have more; expected 16, or such a keyspace');
   checkPreset(from, keyspaces, report);
+  checkClusterView(from, keyspaces, report);
   checkQueues(from, report);
   checkBackupDir(from, report);
   if (from.routing === 'redirect') report(['routing'], 'redirect is not available yet; expected any');
@@ -36,6 +40,7 @@ export function deriveConfig(from: Settings, machine: Machine, report: ReportPro
     ...addresses,
     http: deriveHttp(from, addresses, report),
     sentinelPort: deriveSentinelPort(from, addresses, report),
+    replicaPorts: deriveReplicaPorts(from, addresses, report),
     tls: deriveTls(from, addresses.tlsPort !== undefined, report),
     ...deriveBootstrap(from, addresses, machine, report),
     clusterSecret: from['cluster-secret'] ?? '',
@@ -102,6 +107,24 @@ function deriveHttp(from: Settings, addresses: Addresses, report: ReportProblem)
   if (port !== 0 && [addresses.port, addresses.tlsPort, addresses.busPort].includes(port))
     report(['http-port'], `${port} is already the port for clients or other nodes; expected a different one`);
   return { host: from['http-bind'] ?? from.bind, port };
+}
+
+function checkClusterView(from: Settings, keyspaces: readonly KeyspaceConfig[], report: ReportProblem): void {
+  if (from['cluster-view'] !== 'redis') return;
+  if (!from['cluster-enabled']) report(['cluster-view'], 'redis needs cluster-enabled; expected that to be yes');
+  if (keyspaceWith(keyspaces, from['default-keyspace'])?.policy !== 'strong')
+    report(['cluster-view'], 'redis needs a strong keyspace; expected preset redis, or a strong default-keyspace');
+}
+
+function deriveReplicaPorts(from: Settings, addresses: Addresses, report: ReportProblem): readonly number[] {
+  if (from['cluster-view'] !== 'redis') return [];
+  const { port, tlsPort, busPort, announcePort } = addresses;
+  const ports = from['replica-ports'] ?? REPLICA_PORT_OFFSETS.map(offset => busPort && busPort + offset);
+  const taken = [port, tlsPort, busPort, announcePort, from['http-port'], from['sentinel-port']];
+  const bad = ports.find((each, i) => each > 65_535 || (each !== 0 && [...taken, ...ports.slice(0, i)].includes(each)));
+  if (bad !== undefined)
+    report(['replica-ports'], `${bad} is above 65535 or another port of this node; expected other ports, or none`);
+  return ports;
 }
 
 function deriveSentinelPort(from: Settings, addresses: Addresses, report: ReportProblem): number | undefined {

@@ -91,6 +91,22 @@ export function portOrNone() {
   );
 }
 
+const MAX_PORTS = 8;
+
+/** A list of ports, one text with commas between them, or `none`. */
+export function ports() {
+  return kind(
+    `up to ${MAX_PORTS} ports separated by commas, or none`,
+    'port,…',
+    (input): readonly number[] | undefined => {
+      if (input === 'none') return [];
+      const items: readonly unknown[] = Array.isArray(input) ? input : (scalar(input) ?? '').split(',');
+      const parsed = items.map(item => parsePort(scalar(item) ?? ''));
+      return parsed.length <= MAX_PORTS && parsed.every(each => each !== undefined) ? parsed : undefined;
+    },
+  );
+}
+
 /** An integer from `min` to `max`. */
 export function count(min: number, max: number) {
   return scalarKind(`a whole number from ${min} to ${max}`, 'n', value => {

@@ -83,6 +83,7 @@ function merge(sources: ConfigSources, problems: string[]): Map<string, Sourced>
 function applyPreset(merged: Map<string, Sourced>): void {
   if (configSchema.shape.preset.safeParse(merged.get('preset')?.value).data !== 'redis') return;
   for (const [name, value] of Object.entries(REDIS_PRESET)) {
+    if (name === 'cluster-enabled' && merged.get('cluster-view')?.value === 'redis') continue;
     if (!merged.has(name)) merged.set(name, { value, origin: path => `preset redis: ${formatPath(path)}` });
   }
 }

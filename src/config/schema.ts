@@ -17,6 +17,7 @@ import {
   path,
   port,
   portOrNone,
+  ports,
   ratio,
   requirement,
   secret,
@@ -88,6 +89,16 @@ const listening = {
     'tls-port if set, otherwise port',
     'The port at which clients reach this node. Cluster and Sentinel clients are sent there.',
   ),
+  'cluster-announce-hostname': derived(
+    host(),
+    'none',
+    'A name of this node that cluster clients get besides announce-host, for example the one in its certificate.',
+  ),
+  'cluster-preferred-endpoint-type': mutable(
+    choice('ip', 'hostname', 'unknown-endpoint'),
+    'ip',
+    'Where this node sends cluster clients. ip: to announce-host. hostname: to cluster-announce-hostname, if the target has one. unknown-endpoint: to the host that they already use.',
+  ),
   'announce-bus-host': derived(
     host(),
     'announce-host if set, otherwise bus-bind, by the same rule',
@@ -100,6 +111,11 @@ const listening = {
     'The port for metrics (/metrics), health (/livez, /readyz) and the console (/). It uses the same users and password as the client port.',
   ),
   'http-bind': derived(host(), 'bind', 'The address on which the node listens for HTTP.'),
+  'replica-ports': derived(
+    ports(),
+    'bus-port + 128 and bus-port + 256',
+    'With cluster-view redis: further ports for clients, on each of which the node is a replica of another master. They are announced unchanged; 0 for any free port.',
+  ),
   'sentinel-port': derived(
     portOrNone(),
     'none',
@@ -295,7 +311,12 @@ const clients = {
     'yes',
     'Whether the node serves clients of Redis Cluster. no: it rejects CLUSTER and reports cluster_enabled:0, like a standalone Redis. Replication does not depend on it.',
   ),
-  routing: setting(choice('any', 'redirect'), 'any', 'any: every node serves every key. No other mode is available.'),
+  'cluster-view': setting(
+    choice('whole', 'redis'),
+    'whole',
+    'whole: every node shows all keys, as standalone and Sentinel clients need. redis: every port is a master or a replica of a Redis Cluster, and redirects other keys; choose this for cluster clients. It needs a strong default-keyspace, and must be the same on every node.',
+  ),
+  routing: setting(choice('any', 'redirect'), 'any', 'Only any is available. For redirections, see cluster-view.'),
 };
 
 const limits = {

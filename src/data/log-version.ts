@@ -38,6 +38,9 @@ export const RUNS_VERSION: LogVersion = 5;
 /** The first version in which a short script is not charged by its steps, and so can be compiled. */
 export const SHORT_SCRIPTS_VERSION: LogVersion = 5;
 
+/** The first version with `Caller.shards`. */
+export const MASTERS_VERSION: LogVersion = 5;
+
 /** Validates the version of a committed entry or a snapshot. A replica can neither apply nor skip a newer one. */
 export function knownVersion(version: number): LogVersion {
   assert(

@@ -16,5 +16,6 @@ export function openLoaderSession(node: Node, id: number, onProgress: () => void
   const user = { name: '(loader)', rules: UserRules.read('on nopass ~* &* +@all', node.users.table) };
   session.connection.logIn({ user, hashes: [], atMs: node.server.monotonicMs() });
   session.connection.isLoader = true;
+  session.connection.isStandalone = true;
   return { session, close: () => node.clients.close(id) };
 }

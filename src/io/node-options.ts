@@ -36,6 +36,8 @@ export function nodeOptionsOf(live: LiveConfig, clients: ClientAddresses, bus: B
     maxMemoryTotalBytes: () => live.current['maxmemory-total'],
     defaultKeyspace: config['default-keyspace'],
     clusterEnabled: config['cluster-enabled'],
+    redisView: config['cluster-view'] === 'redis' ? { replicaPorts: clients.replicaPorts ?? [] } : undefined,
+    hostname: config['cluster-announce-hostname'],
     masterName: config['sentinel-master-name'],
     cutOffTimeoutMs: config['cut-off-timeout'],
     keyspaceEvents: config.notifyKeyspaceEvents,

@@ -125,6 +125,7 @@ export async function runNode(
         ? { port: tlsPort, certificates: certificates!, authClients: tls.authClients }
         : undefined,
     sentinelPort: config.sentinelPort,
+    replicaPorts: config.replicaPorts,
     alsoBind: config.redisConf?.alsoBind,
     unixSocket:
       unixsocket === undefined ? undefined : { path: unixsocket, mode: Number.parseInt(config.unixsocketperm, 8) },
@@ -297,11 +298,12 @@ export async function runNode(
     if (mistake !== undefined && node.cluster !== undefined) node.storage?.persistSuperseded();
     closeDisk().then(() => turnedAway.resolve(reason));
   }, node);
-  const { plain, tls: secure, sentinel } = clientAddresses;
+  const { plain, tls: secure, sentinel, replicaPorts = [] } = clientAddresses;
   log.info('listening', {
     ...(plain && { clients: `${plain.host}:${plain.port}` }),
     ...(secure && { tls: `${secure.host}:${secure.port}` }),
     ...(sentinel && { sentinel: `${sentinel.host}:${sentinel.port}` }),
+    ...(replicaPorts.length > 0 && { 'replica-ports': replicaPorts.join() }),
     ...(unixsocket && { unixsocket }),
     bus: `${busAddress.host}:${busAddress.port}`,
     ...(httpAddress && { http: `${httpAddress.host}:${httpAddress.port}` }),

@@ -1,10 +1,11 @@
 import type { Unavailable } from '../commands/core/context.ts';
 import type { KeyOperation } from '../commands/core/key-operation.ts';
-import type { ServerKeyspace } from '../commands/server-ports/keyspaces.ts';
+import type { DatabaseSize, ServerKeyspace } from '../commands/server-ports/keyspaces.ts';
 import type { ExplainSubject, ReplicaVersion } from '../commands/server-ports/replication.ts';
 import { globalLevelOf } from '../lib/replica-count.ts';
 import type { Peer } from '../peers/peer.ts';
 import { lastDbOf } from '../redis/databases.ts';
+import type { SlotRange } from '../redis/slots.ts';
 import type { KeyWatcher } from '../store/observers.ts';
 import type { KeyPage, ScanPosition } from '../store/operations/key-page.ts';
 import type { Mutation } from '../store/operations/mutation.ts';
@@ -78,6 +79,8 @@ export interface StrongDatabase extends AnyDatabase, Pick<DatabaseKeys, 'countKe
   readonly commands: StrongCommands;
   /** @param db the number of one of the keyspace's databases. */
   keysOf(db: number): DatabaseKeys;
+  /** As in `KeyspacesPort`. */
+  sizesIn(slots: readonly SlotRange[]): readonly DatabaseSize[];
   /**
    * Starts a copy of the keyspace that has all acknowledged writes. Calls `done` once, now or later; with
    * undefined if that is not possible at present.
@@ -117,7 +120,7 @@ interface AnyDatabase {
   sync?(done: (unavailable?: string) => void): void;
 }
 
-/** The keys under one database number. */
+/** The keys under one database number. Only a strong keyspace can confine an operation to `slots`. */
 export interface DatabaseKeys {
   /** The number of live keys that this node stores in the slot. */
   keysInSlot(slot: number): number;
@@ -130,12 +133,12 @@ export interface DatabaseKeys {
    */
   listKeys(from: ScanPosition, limit: number, done: (page: KeyPage | Unavailable) => void, type?: string): void;
   /** Counts the distinct keys in the whole cluster. */
-  countKeys(done: (result: { readonly count: number } | Unavailable) => void): void;
+  countKeys(done: (result: { readonly count: number } | Unavailable) => void, slots?: readonly SlotRange[]): void;
   /**
    * `FLUSHDB`. No earlier write reappears, and every write after the outcome survives. After the outcome `unavailable`
    * the keys may or may not be gone.
    */
-  flush(sink: OutcomeSink): void;
+  flush(sink: OutcomeSink, slots?: readonly SlotRange[]): void;
   /** This node's version of a key, for `COTERIE EXPLAIN`. */
   versionHere(key: Uint8Array, what: ExplainSubject): ReplicaVersion;
 }

@@ -1,4 +1,5 @@
 import type { EncodedKey } from '../rdb/file-output.ts';
+import type { SlotRange } from '../redis/slots.ts';
 
 /** Why a copy of a keyspace cannot be completed. */
 export class CopyError extends Error {
@@ -16,6 +17,8 @@ export interface CopyFilter {
   readonly databases: ReadonlyMap<number, unknown>;
   /** False to copy hash fields without their expiry. */
   readonly hasFieldExpiry: boolean;
+  /** By default all. */
+  readonly slots?: readonly SlotRange[] | undefined;
 }
 
 /** The content of a strong keyspace, each shard at one point in time, for an RDB file. */

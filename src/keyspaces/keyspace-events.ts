@@ -9,12 +9,18 @@ import type { OutcomeSink } from '../store/operations/outcome.ts';
 /** The longest channel name that the bus can carry. A longer key gets no `__keyspace@` notification. */
 const MAX_CHANNEL_BYTES = 65_535;
 
-const EVENT_CHANNEL = /^__key(?:space|event)@(\d+)__:/;
+const EVENT_CHANNEL = /^__key(space|event)@(\d+)__:/;
 
-/** The database whose events a channel carries; undefined for any other channel. */
-export function databaseOfEventChannel(channel: string): number | undefined {
-  const match = EVENT_CHANNEL.exec(channel);
-  return match === null ? undefined : Number(match[1]);
+export interface EventSubject {
+  readonly db: number;
+  readonly key: Buffer;
+}
+
+/** The key that a message is an event of; undefined for any other message. @param channel in latin1. */
+export function subjectOfEvent(channel: string, payload: Buffer): EventSubject | undefined {
+  const [prefix, kind, db] = EVENT_CHANNEL.exec(channel) ?? [];
+  if (prefix === undefined) return undefined;
+  return { db: Number(db), key: kind === 'event' ? payload : Buffer.from(channel.slice(prefix.length), 'latin1') };
 }
 
 /** Publishes the keyspace notifications that `notify-keyspace-events` selects. */

@@ -37,6 +37,11 @@ export interface Caller {
   readonly permissions: string;
   /** For scripts, the `CommandRenames.text` of the client's node. Since log version 4. */
   readonly renames?: string | undefined;
+  /**
+   * For a script command without keys under `cluster-view: redis`: the shards of the master that got it. The client
+   * may send the same command to the other masters. Since log version 5.
+   */
+  readonly shards?: readonly number[] | undefined;
   readonly db: number;
 }
 
@@ -182,6 +187,8 @@ export interface StrongCommands {
   /** One for each shard. */
   describeGroups(): readonly ServerGroup[];
   describeShards(): ServerShards;
+  /** The node that leads the slot's shard; undefined if this node knows of none. */
+  leaderOf(slot: number): string | undefined;
   /** The number of shards that `describeShards` lists. */
   readonly shardCount: number;
   /** Starts a resharding, or changes its goal. `done` does not wait for its end. */

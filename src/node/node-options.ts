@@ -51,6 +51,10 @@ export interface NodeOptions extends LeaderlessOptions {
   readonly defaultKeyspace: number;
   /** Whether the node serves the commands of Redis Cluster. */
   readonly clusterEnabled: boolean;
+  /** Only with `cluster-view: redis`. */
+  readonly redisView?: { readonly replicaPorts: readonly number[] } | undefined;
+  /** `cluster-announce-hostname`. */
+  readonly hostname?: string | undefined;
   /** The name under which Sentinel clients find the master. */
   readonly masterName: string;
   /** How long a node must be cut off from a strong keyspace before it disconnects its clients; 0 for never. */

@@ -21,11 +21,13 @@ import { MessageType } from '../wire/message-type.ts';
 import { ClientQueries } from './admin/client-queries.ts';
 import { Explainer } from './admin/explainer.ts';
 import { HttpAuthenticator } from './admin/http-auth.ts';
+import { MembershipView } from './admin/membership-view.ts';
 import { MemoryUsage } from './admin/memory-usage.ts';
 import { RemoteBackups } from './admin/remote-backups.ts';
 import { serverOf } from './admin/server-view.ts';
 import { Cluster } from './cluster.ts';
 import { ClusterMember, MEMBERSHIP_TICK_MS } from './cluster-member.ts';
+import { NodeClusterView } from './cluster-view/node-cluster-view.ts';
 import { Reports } from './console/reports.ts';
 import { type ControlMessage, decodeControl } from './control-messages.ts';
 import { RdbExports } from './export/rdb-exports.ts';
@@ -74,6 +76,8 @@ export class Node implements NodeStatus {
   readonly actor: string;
   /** The node and its cluster, as commands see them. */
   readonly server: Server;
+  readonly membership: MembershipView;
+  readonly clusterView: NodeClusterView;
   readonly pubsub: PubSub;
   readonly sentinel: NodeSentinel;
   readonly memoryUsage: MemoryUsage;
@@ -195,6 +199,8 @@ export class Node implements NodeStatus {
       sessions: () => this.clients.sessions.values(),
       publish: (channel, payload) => this.pubsub.publishLocally(channel, payload),
     });
+    this.membership = new MembershipView(member, options);
+    this.clusterView = new NodeClusterView(this, options, ports);
     this.server = serverOf(this, options, this.#guarded, member.startedWallMs);
     for (const [name, value] of options.tunables ?? []) setTunable(this.server, name, value);
     this.clusterConfig = new ClusterConfig(options, this.settings, this.server.reconfigure, ports.log);
@@ -330,6 +336,7 @@ export class Node implements NodeStatus {
       this.#nextMembershipTickMs = nowMs + MEMBERSHIP_TICK_MS;
       member.tick(nowMs);
       this.sentinel.tick();
+      this.clusterView.tick();
     }
     member.ringChanges?.prepareNext();
     if (this.cluster !== undefined) {

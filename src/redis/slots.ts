@@ -4,6 +4,12 @@ import { crc16 } from './crc16.ts';
 /** The number of slots that keys are divided into, as in Redis Cluster. */
 export const SLOT_COUNT = 16_384;
 
+/** Both ends are included. */
+export interface SlotRange {
+  readonly first: number;
+  readonly last: number;
+}
+
 const OPEN_BRACE = 0x7b;
 const CLOSE_BRACE = 0x7d;
 

@@ -157,7 +157,6 @@ const CLUSTER = {
   'cluster-link-sendbuf-limit': bytes(0),
   'cluster-migration-barrier': integer(1),
   'cluster-node-timeout': integer(15_000),
-  'cluster-preferred-endpoint-type': word('ip', 'hostname', 'unknown-endpoint'),
   'cluster-replica-no-failover': toggle('no'),
   'cluster-replica-validity-factor': integer(10),
   'cluster-require-full-coverage': toggle('yes'),

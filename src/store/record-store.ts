@@ -236,6 +236,10 @@ export class RecordStore {
     return this.#accounts.expiringCount;
   }
 
+  expiringIn(slot: number): number {
+    return this.#accounts.expiringIn(slot);
+  }
+
   /** Bytes of records, large values and tables. */
   get usedBytes(): number {
     return this.#slab.usedBytes + this.#records.largeBytes + this.#index.largeBytes;

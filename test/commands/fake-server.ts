@@ -106,6 +106,20 @@ export class FakeServer implements Server, Membership {
   moves: ServerMoves | undefined;
   faultCommands = true;
   readonly clusterEnabled = true;
+  readonly hasLeft = false;
+  readonly clusterView: Server['clusterView'] = {
+    mayRedirect: false,
+    availabilityZone: undefined,
+    redirect: () => undefined,
+    endpointOf: () => undefined,
+    endpoints: () => [],
+    showsEvents: () => true,
+    hostnameOf: () => undefined,
+    preferredHostOf: ({ client }) => client.host,
+    sawClusterClient: () => {},
+    sawScan: () => {},
+  };
+  readonly sizesIn = () => [];
   readonly sentinel: Server['sentinel'] = {
     masterName: 'mymaster',
     refusal: undefined,

@@ -19,13 +19,14 @@ interface ClusterNode {
   readonly isMigrating: boolean;
 }
 
-/** False also if the server does not tell, and for Coterie, of which any node sends all keys. @throws Failure */
+/** False also if the server does not tell, and for Coterie in its default view, where any node sends all keys. @throws Failure */
 export async function isRedisCluster({ address, login }: RedisUrl): Promise<boolean> {
   const connection = new RespConnection(address);
   try {
     for (const request of login) throwOnError(await connection.send([request], TIMEOUT_MS));
     const [info] = await connection.send([['INFO']], TIMEOUT_MS);
-    if (typeof info === 'string') return /^cluster_enabled:1/m.test(info) && !info.includes('coterie_version:');
+    if (typeof info === 'string')
+      return (info.includes('coterie_version:') ? /^redis_mode:cluster/m : /^cluster_enabled:1/m).test(info);
     return / myself,/.test(String(await connection.send([['CLUSTER', 'NODES']], TIMEOUT_MS)));
   } catch (error) {
     throw new Failure(1, `${formatAddress(address)}: ${(error as Error).message}`);

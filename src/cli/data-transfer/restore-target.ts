@@ -1,6 +1,6 @@
 import { setTimeout as wait } from 'node:timers/promises';
 import { formatAddress } from '../../config/address.ts';
-import { authRequests, type Endpoint } from '../endpoint.ts';
+import { authRequests, type Endpoint, STANDALONE } from '../endpoint.ts';
 import { Failure } from '../failure.ts';
 import { keyspacesIn, type ListedKeyspace } from '../keyspace-list.ts';
 import { noResponse } from '../node-list.ts';
@@ -90,10 +90,11 @@ export class RestoreTarget {
     const connection = new RespConnection(address);
     const login = authRequests(address, password);
     try {
-      const replies = await connection.send([...login, ['COTERIE', 'KEYSPACES']], TIMEOUT_MS);
-      const keyspaces = keyspacesIn(throwOnError(replies).at(-1)!);
+      const replies = await connection.send([...login, ['COTERIE', 'KEYSPACES'], STANDALONE], TIMEOUT_MS);
+      const keyspaces = keyspacesIn(throwOnError(replies.slice(0, -1)).at(-1)!);
       const name = formatAddress(address);
-      const pool = new ConnectionPool(name, () => new RespConnection(address), login);
+      const setup = replies.at(-1) === 'OK' ? [...login, STANDALONE] : login;
+      const pool = new ConnectionPool(name, () => new RespConnection(address), setup);
       return RestoreTarget.#onNode(connection, name, keyspaces, pool);
     } catch (error) {
       connection.close();

@@ -1,6 +1,7 @@
 import { ReplyWriter } from '../../resp/reply-writer.ts';
 import { type ReplyFields, writeData } from '../core/reply-map.ts';
 import type { ServerNode, ServerSlotRange } from '../server-ports/cluster.ts';
+import type { ClusterView } from '../server-ports/cluster-view.ts';
 
 /**
  * The slot map for `CLUSTER SLOTS` and `CLUSTER SHARDS`. It is exact: for each slot it has the live replicas of the
@@ -50,14 +51,24 @@ export function isLive({ status }: ServerNode): boolean {
   return status === 'alive' || status === 'suspect';
 }
 
-/** Each range has its first and last slot, and each node's host, port, id and an empty map (cluster.c, 7.0). */
-export function writeSlots(reply: ReplyWriter, ranges: readonly ServedRange[]): void {
+type Hosts = Pick<ClusterView, 'hostnameOf' | 'preferredHostOf'>;
+
+/** Each range has its first and last slot, and each node's host, port, id and other names (cluster.c, 7.0). */
+export function writeSlots(reply: ReplyWriter, ranges: readonly ServedRange[], hosts: Hosts): void {
   const writer = new ReplyWriter();
   writer.protocol = reply.protocol;
   const encoded = new Map<string, Buffer>();
-  const bytesOf = ({ client, clusterNodeId }: ServerNode): Buffer => {
+  const bytesOf = (node: ServerNode): Buffer => {
+    const { client, clusterNodeId } = node;
     if (!encoded.has(clusterNodeId)) {
-      writeData(writer, [client.host, client.port, clusterNodeId, {}]);
+      const host = hosts.preferredHostOf(node);
+      const names = Object.entries({ ip: client.host, hostname: hosts.hostnameOf(node) });
+      writeData(writer, [
+        host,
+        client.port,
+        clusterNodeId,
+        Object.fromEntries(names.filter(([, name]) => name !== host)),
+      ]);
       encoded.set(clusterNodeId, Buffer.concat(writer.takeSegments()));
     }
     return encoded.get(clusterNodeId)!;
@@ -72,25 +83,31 @@ export function writeSlots(reply: ReplyWriter, ranges: readonly ServedRange[]): 
 }
 
 /** All slots with the same list of nodes form a shard, with the first node as the master. */
-export function writeShards(reply: ReplyWriter, ranges: readonly ServedRange[]): void {
+export function writeShards(
+  reply: ReplyWriter,
+  ranges: readonly ServedRange[],
+  hosts: Hosts,
+  offsetOf: (node: ServerNode) => number,
+): void {
   const byNodes = Map.groupBy(ranges, ({ nodes }) => nodes.map(({ clusterNodeId }) => clusterNodeId).join());
   const shards = Array.from(byNodes.values(), shard => ({
     slots: shard.flatMap(({ first, last }) => [first, last]),
-    nodes: shard[0]!.nodes.map(shardNode),
+    nodes: shard[0]!.nodes.map((node, rank) => shardNode(node, rank, hosts, offsetOf(node))),
   }));
   writeData(reply, shards);
 }
 
-function shardNode(node: ServerNode, rank: number): ReplyFields {
+function shardNode(node: ServerNode, rank: number, hosts: Hosts, offset: number): ReplyFields {
   const { host, port } = node.client;
   const role = rank === 0 ? 'master' : 'replica';
   return {
     id: node.clusterNodeId,
     port,
     ip: host,
-    endpoint: host,
+    endpoint: hosts.preferredHostOf(node) ?? '',
+    hostname: hosts.hostnameOf(node),
     role,
-    'replication-offset': 0,
+    'replication-offset': offset,
     health: healthOf(node),
   };
 }

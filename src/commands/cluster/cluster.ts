@@ -1,102 +1,96 @@
-import { SLOT_COUNT, slotOf } from '../../redis/slots.ts';
-import { parseInteger } from '../core/arguments.ts';
+import { slotOf } from '../../redis/slots.ts';
+import { truncatedText } from '../core/arguments.ts';
 import type { Command, ConnectionCommand } from '../core/command.ts';
 import { container } from '../core/container.ts';
-import type { CommandContext } from '../core/context.ts';
-import { NOT_AN_INTEGER } from '../core/errors.ts';
-import type { ClusterPort, ServerNode } from '../server-ports/cluster.ts';
-import type { KeyspacesPort } from '../server-ports/keyspaces.ts';
-import { isLive, rangesInRegionOf, type ServedRange, servedRanges, writeShards, writeSlots } from './cluster-slots.ts';
+import { LOADING, notBootstrapped, quote } from '../core/errors.ts';
+import { writeData } from '../core/reply-map.ts';
+import { CLUSTER_DEFAULTS, type ClusterCommand } from './cluster-command.ts';
+import { INFO } from './cluster-info.ts';
+import { nodeLines } from './cluster-nodes.ts';
+import { SETUP_SUBCOMMANDS } from './cluster-setup.ts';
+import { writeShards, writeSlots } from './cluster-slots.ts';
+import { COUNTKEYSINSLOT, GETKEYSINSLOT } from './keys-in-slot.ts';
+import { myselfOf, replicationOffsets, type SlotMap, slotMapOf } from './slot-map.ts';
 
-/** Shared by most subcommands of CLUSTER. */
-const CLUSTER_DEFAULTS = { scope: 'connection', flags: ['stale'], group: 'cluster' } as const;
-
-const MYID: ConnectionCommand<ClusterPort> = {
+const MYID: ClusterCommand = {
   ...CLUSTER_DEFAULTS,
   name: 'myid',
   arity: 2,
   summary: "Return this node's id in the CLUSTER commands",
-  run: ({ reply, server }) => reply.bulkString(server.membership.self.clusterNodeId),
+  run: context => context.reply.bulkString(myselfOf(context).clusterNodeId),
 };
 
-/** `CLUSTER NODES` shows every node as a master, so each is a shard of its own. */
-const MYSHARDID: ConnectionCommand<ClusterPort> = {
+const MYSHARDID: ClusterCommand = {
   ...MYID,
   name: 'myshardid',
   logVersion: 3,
-  summary: "Return the id of this node's shard, which equals the node's id",
-};
-
-const INFO: ConnectionCommand<ClusterPort> = {
-  ...CLUSTER_DEFAULTS,
-  name: 'info',
-  arity: 2,
-  summary: "Summarize the cluster's health, size and epoch",
+  summary: "Return the id of this node's shard, which equals its master's id",
   run(context) {
-    const lines = Object.entries(clusterInfo(context)).map(([field, value]) => `${field}:${value}\r\n`);
-    context.reply.verbatim('txt', lines.join(''));
+    const myself = myselfOf(context);
+    context.reply.bulkString((myself.master ?? myself).clusterNodeId);
   },
 };
 
-/** The state is `ok` once the cluster is bootstrapped: a slot without a live replica does not affect the others. */
-function clusterInfo(context: CommandContext<ClusterPort>): Readonly<Record<string, string | number>> {
-  const { server, connection } = context;
-  const ranges = servedRanges(server.membership.slotRanges(connection.db));
-  const nodes = server.membership.nodes(connection.db);
-  const slots = (counted: (range: ServedRange) => boolean) =>
-    ranges.filter(counted).reduce((total, { first, last }) => total + last - first + 1, 0);
-  const epoch = server.membership.cluster?.epoch ?? 0;
-  return {
-    cluster_state: server.membership.cluster === undefined ? 'fail' : 'ok',
-    cluster_slots_assigned: slots(() => true),
-    cluster_slots_ok: slots(({ nodes }) => nodes[0]!.status === 'alive'),
-    cluster_slots_pfail: slots(({ nodes }) => nodes[0]!.status === 'suspect'),
-    cluster_slots_fail: slots(({ nodes }) => !isLive(nodes[0]!)),
-    cluster_known_nodes: nodes.length,
-    cluster_size: new Set(ranges.map(({ nodes }) => nodes[0]!.clusterNodeId)).size,
-    cluster_current_epoch: epoch,
-    cluster_my_epoch: epoch,
-    cluster_stats_messages_sent: 0,
-    cluster_stats_messages_received: 0,
-    total_cluster_links_buffer_limit_exceeded: 0,
+type Handler = ClusterCommand['run'];
+
+/** A client would keep an empty map. After an error it asks another node. */
+function withSlotMap(write: (context: Parameters<Handler>[0], map: SlotMap) => void): Handler {
+  return context => {
+    const { connection, reply, server } = context;
+    if (server.membership.cluster === undefined)
+      return reply.error(server.isLoading() ? LOADING : notBootstrapped(server.membership));
+    server.clusterView.sawClusterClient(connection);
+    write(context, slotMapOf(context));
   };
 }
 
-const SLOTS: ConnectionCommand<ClusterPort> = {
+const SLOTS: ClusterCommand = {
   ...CLUSTER_DEFAULTS,
   name: 'slots',
   flags: ['loading', 'stale'],
   arity: 2,
   summary: 'List the slot ranges and the nodes that serve them',
-  run: context => writeSlots(context.reply, served(context)),
+  run: withSlotMap(({ reply, server }, { ranges }) => writeSlots(reply, ranges, server.clusterView)),
 };
 
-const SHARDS: ConnectionCommand<ClusterPort> = {
+const SHARDS: ClusterCommand = {
   ...CLUSTER_DEFAULTS,
   name: 'shards',
   flags: ['loading', 'stale'],
   arity: 2,
   summary: 'List the slots and their nodes, grouped into shards',
-  run: context => writeShards(context.reply, served(context)),
+  run: withSlotMap((context, { ranges }) =>
+    writeShards(context.reply, ranges, context.server.clusterView, replicationOffsets(context)),
+  ),
 };
 
-const NODES: ConnectionCommand<ClusterPort> = {
+const NODES: ClusterCommand = {
   ...CLUSTER_DEFAULTS,
   name: 'nodes',
   arity: 2,
   summary: 'Describe the members and their slots, one on each line',
-  run(context) {
-    const { connection, reply, server } = context;
-    const { region } = server.membership.self;
-    const nodes = server.membership.nodes(connection.db).filter(node => node.region === region);
-    reply.verbatim('txt', clusterNodesText(nodes, served(context), server.membership.cluster?.epoch ?? 0));
-  },
+  run: withSlotMap((context, map) => context.reply.verbatim('txt', `${nodeLines(context, map).join('\n')}\n`)),
 };
 
-function served({ connection, server }: CommandContext<ClusterPort>): ServedRange[] {
-  const { membership } = server;
-  return servedRanges(rangesInRegionOf(membership.self, membership.slotRanges(connection.db)));
-}
+const REPLICAS: ClusterCommand = {
+  ...CLUSTER_DEFAULTS,
+  name: 'replicas',
+  flags: ['admin', 'stale'],
+  logVersion: 5,
+  usage: 'node-id',
+  arity: 3,
+  summary: "Describe a master's replicas, in the format of NODES",
+  run: withSlotMap((context, { nodes, ranges }) => {
+    const { args, reply } = context;
+    const id = truncatedText(args[2]!);
+    const master = nodes.find(({ clusterNodeId }) => clusterNodeId === id);
+    if (master === undefined) return reply.errorBytes(`ERR Unknown node ${quote(args[2]!)}`);
+    if (master.master !== undefined) return reply.error('ERR The specified node is not a master');
+    writeData(reply, nodeLines(context, { nodes: master.replicas ?? [], ranges }));
+  }),
+};
+
+const SLAVES: ClusterCommand = { ...REPLICAS, name: 'slaves', summary: 'The former name of REPLICAS' };
 
 const KEYSLOT: ConnectionCommand = {
   ...CLUSTER_DEFAULTS,
@@ -107,22 +101,8 @@ const KEYSLOT: ConnectionCommand = {
   run: ({ args, reply }) => reply.integer(slotOf(args[2]!)),
 };
 
-const COUNTKEYSINSLOT: ConnectionCommand<KeyspacesPort> = {
-  ...CLUSTER_DEFAULTS,
-  name: 'countkeysinslot',
-  usage: 'slot',
-  arity: 3,
-  summary: 'Count the keys that this node stores in a slot',
-  run({ args, connection, reply, server }) {
-    const slot = parseInteger(args[2]!);
-    if (slot === undefined) reply.error(NOT_AN_INTEGER);
-    else if (slot < 0 || slot >= SLOT_COUNT) reply.error('ERR Invalid slot');
-    else reply.integer(server.keysInSlot(connection.db, slot));
-  },
-};
-
 /** Makes a command fail as on a standalone Redis, unless `cluster-enabled` is set. */
-function ifClusterEnabled(command: ConnectionCommand<ClusterPort & KeyspacesPort>): Command {
+function ifClusterEnabled(command: ClusterCommand): Command {
   const guarded: typeof command = {
     ...command,
     run(context) {
@@ -135,7 +115,20 @@ function ifClusterEnabled(command: ConnectionCommand<ClusterPort & KeyspacesPort
 
 const CLUSTER: Command = container(
   { name: 'cluster', summary: 'Describe the ring to clients of Redis Cluster', group: 'cluster' },
-  [MYID, MYSHARDID, INFO, SLOTS, SHARDS, NODES, KEYSLOT, COUNTKEYSINSLOT].map(ifClusterEnabled),
+  [
+    MYID,
+    MYSHARDID,
+    INFO,
+    SLOTS,
+    SHARDS,
+    NODES,
+    REPLICAS,
+    SLAVES,
+    KEYSLOT,
+    COUNTKEYSINSLOT,
+    GETKEYSINSLOT,
+    ...SETUP_SUBCOMMANDS,
+  ].map(ifClusterEnabled),
 );
 
 const ASKING = ifClusterEnabled({
@@ -144,7 +137,7 @@ const ASKING = ifClusterEnabled({
   arity: 1,
   flags: ['fast'],
   categories: ['connection'],
-  summary: 'Reply OK: every node serves every slot anyway',
+  summary: 'Reply OK: no node redirects with ASK',
   group: 'cluster',
   run: ({ reply }) => reply.ok(),
 });
@@ -172,44 +165,3 @@ export const CLUSTER_COMMANDS: readonly Command[] = [
   readMode('readwrite', 'Make reads of strong keyspaces linearizable again'),
   ASKING,
 ];
-
-/**
- * `CLUSTER NODES` in Redis's format (cluster.c, `clusterGenNodeDescription`): a line for each member, as the master of
- * the slots of which it is the first live replica. The format cannot show the other replicas of a single slot.
- */
-function clusterNodesText(nodes: readonly ServerNode[], ranges: readonly ServedRange[], clusterEpoch: number): string {
-  const slots = slotsByNode(ranges);
-  const lines = nodes.map(node => {
-    const { clusterNodeId, client, bus } = node;
-    const address = `${client.host}:${client.port}@${bus.port}`;
-    const link = node.linked || node.isSelf ? 'connected' : 'disconnected';
-    const served = slots.get(clusterNodeId) ?? [];
-    return `${[clusterNodeId, address, flagsOf(node), '-', 0, 0, clusterEpoch, link, ...served].join(' ')}\n`;
-  });
-  return lines.join('');
-}
-
-/** The slots that each node serves, by node id: `0-100`, or `7` for a single slot. */
-function slotsByNode(ranges: readonly ServedRange[]): Map<string, string[]> {
-  const slots = new Map<string, string[]>();
-  for (let i = 0; i < ranges.length; i++) {
-    const { first, nodes } = ranges[i]!;
-    const id = nodes[0]!.clusterNodeId;
-    while (ranges[i + 1]?.first === ranges[i]!.last + 1 && ranges[i + 1]!.nodes[0]!.clusterNodeId === id) i++;
-    const { last } = ranges[i]!;
-    const rangeTexts = slots.get(id);
-    const rangeText = first === last ? `${first}` : `${first}-${last}`;
-    if (rangeTexts === undefined) slots.set(id, [rangeText]);
-    else rangeTexts.push(rangeText);
-  }
-  return slots;
-}
-
-/** `fail?` is Redis's flag for a suspected node. */
-function flagsOf(node: ServerNode): string {
-  const flags = node.isSelf ? ['myself', 'master'] : ['master'];
-  if (node.status === 'suspect' || node.status === 'unknown') flags.push('fail?');
-  if (node.status === 'dead' || node.status === 'left') flags.push('fail');
-  if (node.client.host === '') flags.push('noaddr');
-  return flags.join(',');
-}

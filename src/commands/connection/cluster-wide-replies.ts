@@ -1,8 +1,24 @@
 import type { ReplyWriter } from '../../resp/reply-writer.ts';
 import type { CommandContext } from '../core/context.ts';
-import type { ClientQuery, ClientsPort } from '../server-ports/clients.ts';
+import type { ClientQuery, ClientQueryResponse, ClientsPort } from '../server-ports/clients.ts';
 
 type QueryContext = Pick<CommandContext<ClientsPort>, 'connection' | 'server'>;
+
+/**
+ * Cluster clients ask every endpoint for its subscribers and connections, and add them up. So under `cluster-view: redis`
+ * a node reports only its own, and counts subscribers only on its client port.
+ */
+export function queryNodes(
+  { connection, server }: QueryContext,
+  query: ClientQuery,
+  take: (response: ClientQueryResponse) => void,
+  done: (error?: string) => void,
+): void {
+  const isOnPubSub = query.about === 'names' || query.about === 'subscribers';
+  const isLocal = (isOnPubSub || query.about === 'clients') && server.clusterView.endpointOf(connection) !== undefined;
+  if (isLocal && isOnPubSub && connection.replicaPort !== undefined) done();
+  else server.queryAllNodes(query, take, done, isLocal);
+}
 
 /** Queries all nodes for texts. `take` receives one chunk per event-loop iteration; `write` replies after the last. */
 export function replyWithTexts(
@@ -14,7 +30,8 @@ export function replyWithTexts(
   const { maxReplyBytes } = server;
   const fill = server.deferReply(connection);
   let bytes = 0;
-  server.queryAllNodes(
+  queryNodes(
+    { connection, server },
     query,
     ({ texts }) => {
       for (const { length } of texts) bytes += length;
@@ -37,7 +54,8 @@ export function replyWithSum(
 ): void {
   const fill = server.deferReply(connection);
   let sum = 0;
-  server.queryAllNodes(
+  queryNodes(
+    { connection, server },
     query,
     ({ counts }) => {
       sum += counts[0] ?? 0;

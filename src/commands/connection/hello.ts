@@ -63,11 +63,21 @@ function applyOptions(context: CommandContext<ClientsPort>): string | undefined 
   return undefined;
 }
 
-function greet({ connection, reply }: CommandContext): void {
+function greet({ connection, reply, server: { clusterView } }: CommandContext<ClientsPort>): void {
   const { protocol, id, isSentinel } = connection;
-  const role = isSentinel ? undefined : 'master';
+  const endpoint = clusterView.endpointOf(connection);
+  const role = endpoint?.master === undefined ? 'master' : 'replica';
   const version = REDIS_VERSION;
-  writeData(reply, { server: 'redis', version, proto: protocol, id, mode: redisMode(connection), role, modules: [] });
+  writeData(reply, {
+    server: 'redis',
+    version,
+    proto: protocol,
+    id,
+    mode: redisMode(connection, endpoint !== undefined),
+    role: isSentinel ? undefined : role,
+    modules: [],
+    availability_zone: clusterView.availabilityZone,
+  });
 }
 
 export const WRONG_PASSWORD = 'WRONGPASS invalid username-password pair or user is disabled.';

@@ -1,6 +1,9 @@
+import { type SlotRange, slotOf } from '../../redis/slots.ts';
+import { END_OF_KEYS, type ScanPosition, scanPositionOf, slotAt } from '../../store/operations/key-page.ts';
 import type { Connection } from '../core/connection.ts';
 import type { KeyspaceAccess, Unavailable } from '../core/context.ts';
 import type { ServerBase } from '../core/server.ts';
+import type { ClusterViewPort } from '../server-ports/cluster-view.ts';
 import type { KeyspacesPort } from '../server-ports/keyspaces.ts';
 
 /** As `SessionState`. */
@@ -8,25 +11,44 @@ interface CausalSession {
   catchUp?(done: (missing: string | undefined) => void): void;
 }
 
-/** Binds the node's whole-keyspace operations to the keyspace that a connection has selected. */
+/** Binds the node's whole-keyspace operations to the keyspace that a connection has selected, and to its slots. */
 export function keyspaceOf(
-  server: ServerBase & KeyspacesPort,
+  server: ServerBase & KeyspacesPort & ClusterViewPort,
   connection: Connection,
   session?: CausalSession,
 ): KeyspaceAccess {
   const { db } = connection;
+  const slots = server.clusterView.endpointOf(connection)?.slots;
   const afterCatchUp = (fail: (reason: Unavailable) => void, read: () => void): void => {
+    server.clusterView.sawScan(connection);
     if (session?.catchUp === undefined) read();
     else session.catchUp(missing => (missing === undefined ? read() : fail({ unavailable: missing })));
   };
+  const list: KeyspaceAccess['list'] = (from, limit, done, type) =>
+    afterCatchUp(done, () => server.listKeys(db, from, limit, done, type));
   return {
     deferReply: () => server.deferReply(connection),
-    list: (from, limit, done, type) => afterCatchUp(done, () => server.listKeys(db, from, limit, done, type)),
-    count: done => afterCatchUp(done, () => server.countKeys(db, done)),
-    flush: done => server.flush(db, done),
+    list: slots === undefined ? list : confined(list, slots),
+    count: done => afterCatchUp(done, () => server.countKeys(db, done, slots)),
+    flush: done => server.flush(db, done, slots),
     runLater: slice => server.runLater(connection, slice),
     random: bound => server.random(bound),
     countSteps: () => {},
     maxReplyBytes: server.maxReplyBytes,
+  };
+}
+
+/** Skips the positions outside of the slots. @param slots in ascending order. */
+function confined(list: KeyspaceAccess['list'], slots: readonly SlotRange[]): KeyspaceAccess['list'] {
+  const rangeFrom = (position: ScanPosition) => slots.find(({ last }) => last >= slotAt(position));
+  return (from, limit, done, type) => {
+    const range = rangeFrom(from);
+    if (range === undefined) return done({ keys: [], next: END_OF_KEYS });
+    const cut: typeof done = page => {
+      if ('unavailable' in page) return done(page);
+      const next = Math.min(page.next, scanPositionOf(range.last + 1, 0));
+      done({ keys: page.keys.filter(key => slotOf(key) <= range.last), next: rangeFrom(next) ? next : END_OF_KEYS });
+    };
+    list(Math.max(from, scanPositionOf(range.first, 0)), limit, cut, type);
   };
 }

@@ -1,11 +1,11 @@
 import { isFieldKey } from '../../lib/field-key.ts';
 import { MAX_KEY_BYTES } from '../../redis/key-name.ts';
 import { authorize } from '../acl/authorization.ts';
+import { redirectionOf } from '../cluster/redirection.ts';
 import { isOnSentinelPort, isRefusable, refusalError } from '../sentinel/admission.ts';
 import { queueCommand, refuseExec } from '../transactions/multi-exec.ts';
 import type { Command } from './command.ts';
 import { CommandNames } from './command-names.ts';
-import type { Connection } from './connection.ts';
 import type { CommandContext } from './context.ts';
 import type { CommandCatalog } from './description.ts';
 import {
@@ -84,9 +84,11 @@ export class CommandTable implements CommandCatalog {
   }
 
   /** The command, if it passes those checks of `resolve` that depend on its arguments. */
-  lookupValid(args: readonly Buffer[], { user, db }: Connection): RegisteredCommand | undefined {
+  lookupValid(args: readonly Buffer[], context: CommandContext<Server>): RegisteredCommand | undefined {
     const command = this.lookupCall(args);
     if (!command?.acceptsArgumentCount(args.length) || errorInKeys(command, args) !== undefined) return undefined;
+    if (context.server.clusterView.mayRedirect && redirectionOf(context, command, args) !== undefined) return undefined;
+    const { user, db } = context.connection;
     const { permissions } = user.rules;
     return permissions.isUnrestricted || permissions.denialOf(command, args, db) === undefined ? command : undefined;
   }
@@ -103,6 +105,8 @@ export class CommandTable implements CommandCatalog {
     const isSubscriber = connection.subscriptions?.isSubscribed === true && connection.protocol === 2;
     if (isSubscriber && !command.allowsSubscriber) return notForSubscribers(command.fullName);
     if (server.isLoading() && !command.has('loading') && connection.isLoader !== true) return LOADING;
+    const redirection = server.clusterView.mayRedirect ? redirectionOf(context, command, args) : undefined;
+    if (redirection !== undefined) return redirection;
     const refusal = connection.isSentinel ? server.sentinel.abstention : server.sentinel.refusal;
     if (refusal !== undefined && isRefusable(command)) {
       connection.closeAfterReply();

@@ -1,4 +1,5 @@
 import type { ClientsPort } from '../server-ports/clients.ts';
+import type { ClusterViewPort } from '../server-ports/cluster-view.ts';
 import type { KeyspacesPort } from '../server-ports/keyspaces.ts';
 import type { Blocking } from './blocking.ts';
 import type {
@@ -97,7 +98,7 @@ export interface DatabasesCommand extends Description {
 /** A command on all keyspaces. They share no log, so in a transaction or script it applies to one of them. */
 export interface AllKeyspacesCommand extends Description {
   readonly scope: 'all-keyspaces';
-  run(context: CommandContext<KeyspacesPort>): void;
+  run(context: CommandContext<KeyspacesPort & ClusterViewPort>): void;
   runOnReplica(context: DatabasesContext): void;
 }
 

@@ -10,6 +10,10 @@ export interface Connection {
   readonly localAddress: string;
   /** Whether the client has connected to `sentinel-port`. */
   readonly isSentinel: boolean;
+  /** The one of `replica-ports` that the client has connected to. */
+  readonly replicaPort?: number | undefined;
+  /** After `COTERIE STANDALONE`: the connection sees the whole keyspace, whatever `cluster-view` is. */
+  isStandalone?: boolean;
   readonly openedMs: number;
   name: string;
   libName: string;

@@ -69,6 +69,7 @@ export interface CrdtKeys extends KeyAccess {
 
 /** Transactions in a strong keyspace. `watch` and `transact` reply once, in the connection's reply order. */
 export interface StrongTransactions {
+  readonly isWatching: boolean;
   watch(keys: readonly Buffer[]): void;
   /** Runs the commands unless a watched key has changed, and clears the watched keys. */
   transact(transaction: Transaction): void;

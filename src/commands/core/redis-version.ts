@@ -21,9 +21,10 @@ export function isRedis72(logVersion: number): boolean {
 }
 
 /**
- * The kind of server that `INFO` and `HELLO` report. It is not `cluster`, although the CLUSTER commands work: clients that
- * see `cluster` (StackExchange.Redis) stop offering SELECT, which works here. Cluster clients do not read it.
+ * The kind of server that `INFO` and `HELLO` report. In the default view it is not `cluster`, although the CLUSTER commands
+ * work: clients that see `cluster` (StackExchange.Redis) stop offering SELECT, which works here.
  */
-export function redisMode({ isSentinel }: { readonly isSentinel: boolean }): 'sentinel' | 'standalone' {
-  return isSentinel ? 'sentinel' : 'standalone';
+export function redisMode({ isSentinel }: { readonly isSentinel: boolean }, isClusterEndpoint: boolean): string {
+  if (isSentinel) return 'sentinel';
+  return isClusterEndpoint ? 'cluster' : 'standalone';
 }

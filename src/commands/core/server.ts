@@ -1,6 +1,7 @@
 import type { ReplyWriter } from '../../resp/reply-writer.ts';
 import type { ClientsPort } from '../server-ports/clients.ts';
 import type { ClusterPort } from '../server-ports/cluster.ts';
+import type { ClusterViewPort } from '../server-ports/cluster-view.ts';
 import type { KeyspacesPort } from '../server-ports/keyspaces.ts';
 import type { ProcessPort } from '../server-ports/process.ts';
 import type { RdbExportPort } from '../server-ports/rdb-export.ts';
@@ -38,6 +39,7 @@ export interface Server
     StoragePort,
     RdbExportPort,
     ClusterPort,
+    ClusterViewPort,
     KeyspacesPort,
     ReplicationPort,
     ClientsPort,

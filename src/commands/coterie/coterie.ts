@@ -24,6 +24,7 @@ import { QUARANTINE } from './quarantine.ts';
 import { REGION } from './region.ts';
 import { SESSION } from './session.ts';
 import { RESHARD, SHARDS } from './shards.ts';
+import { STANDALONE } from './standalone.ts';
 import { CONVERGED, SYNC } from './sync.ts';
 
 const yesOrNo = (value: boolean) => (value ? 'yes' : 'no');
@@ -313,6 +314,7 @@ export const COTERIE: Command = container(
     GROUPS,
     SHARDS,
     RESHARD,
+    STANDALONE,
     KEYSPACES,
     CONSISTENCY,
     CONVERGED,

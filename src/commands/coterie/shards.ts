@@ -30,6 +30,7 @@ export const SHARDS: ConnectionCommand<ReplicationPort> = {
         voters,
         bytes: Math.ceil(bytes),
       })),
+      'would-split': found.hasSplitMset ? ['mset'] : [],
       'would-refuse': [...found.refusals].map(([command, calls]) => ({ command, calls })),
     });
   },

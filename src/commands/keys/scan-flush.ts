@@ -1,3 +1,4 @@
+import { keyspaceWith } from '../../redis/databases.ts';
 import { END_OF_KEYS, FIRST_POSITION, type KeyPage, type ScanPosition } from '../../store/operations/key-page.ts';
 import { isKeyword, parseName } from '../core/arguments.ts';
 import type { AllKeyspacesCommand, Command, KeyspaceCommand } from '../core/command.ts';
@@ -166,15 +167,16 @@ const FLUSHALL: AllKeyspacesCommand = {
     if (!isFlush(context)) return;
     const { connection, server } = context;
     const fill = server.deferReply(connection);
-    const keyspaces = server.keyspaces();
+    const slots = server.clusterView.endpointOf(connection)?.slots;
+    const keyspaces = slots === undefined ? server.keyspaces() : [keyspaceWith(server.keyspaces(), connection.db)!];
     const errors: string[] = [];
     let left = keyspaces.length;
-    for (const { db } of keyspaces)
-      server.flushKeyspace(db, error => {
-        if (error !== undefined) errors.push(error);
-        left--;
-        if (left === 0) fill(reply => replyOutcome(reply, errors[0]));
-      });
+    const done = (error: string | undefined): void => {
+      if (error !== undefined) errors.push(error);
+      left--;
+      if (left === 0) fill(reply => replyOutcome(reply, errors[0]));
+    };
+    for (const { db } of keyspaces) server.flushKeyspace(db, done, slots);
   },
 };
 

@@ -1,6 +1,6 @@
 import type { ChannelSpace } from '../../redis/channel-space.ts';
 import type { ReplyWriter } from '../../resp/reply-writer.ts';
-import { replyWithTexts } from '../connection/cluster-wide-replies.ts';
+import { queryNodes, replyWithTexts } from '../connection/cluster-wide-replies.ts';
 import { type Command, EVERY_ARGUMENT, FIRST_ARGUMENT, type PublisherCommand } from '../core/command.ts';
 import { container } from '../core/container.ts';
 import type { CommandContext } from '../core/context.ts';
@@ -135,7 +135,8 @@ const subscriberCounts =
       const next = first + CHANNELS_PER_QUERY;
       // A truncated name is still too long to have subscribers.
       const names = channels.slice(first, next).map(channel => channel.toString('latin1', 0, MAX_PATTERN_BYTES + 1));
-      server.queryAllNodes(
+      queryNodes(
+        { connection, server },
         { about: 'subscribers', space, channels: names },
         response => {
           for (const i of names.keys()) counts[first + i]! += response.counts[i] ?? 0;

@@ -2,6 +2,7 @@ import type { ChannelSpace } from '../../redis/channel-space.ts';
 import type { Users } from '../acl/users.ts';
 import type { Connection, TrackingOptions } from '../core/connection.ts';
 import type { Channels, SubscriptionKind } from '../pubsub/subscriptions.ts';
+import type { ClusterViewPort } from './cluster-view.ts';
 
 /** The limit on ids in a filter, so that each client can be compared with all of them. */
 export const MAX_IDS = 100;
@@ -72,7 +73,7 @@ export interface Monitoring {
 export type PausedCommands = 'all' | 'writes';
 
 /** Connections, their users and their subscriptions. */
-export interface ClientsPort {
+export interface ClientsPort extends ClusterViewPort {
   readonly users: Users;
   readonly channels: Channels;
   readonly monitors: Monitoring;
@@ -83,7 +84,12 @@ export interface ClientsPort {
    * Queries every node about its clients. `take` receives the responses in chunks. `done` is called once, after all
    * responses or with an error reply. Nodes that time out are omitted.
    */
-  queryAllNodes(query: ClientQuery, take: (answer: ClientQueryResponse) => void, done: (error?: string) => void): void;
+  queryAllNodes(
+    query: ClientQuery,
+    take: (answer: ClientQueryResponse) => void,
+    done: (error?: string) => void,
+    isLocal?: boolean,
+  ): void;
   /** At most the time since a client of this node used a key of this name. */
   idleSeconds(key: Buffer): number;
   /** Closes a connection without flushing its replies, and removes it from `connections` at once. */

@@ -59,6 +59,7 @@ export interface Membership {
   /** Why there is no cluster yet: "2 of 3 members seen". */
   readonly bootstrapStatus: string;
   readonly self: ServerNode;
+  readonly hasLeft: boolean;
   nodes(db: number): readonly ServerNode[];
   slotRanges(db: number): readonly ServerSlotRange[];
   /** Whether `CLUSTER SLOTS` on this node lists it as the slot's master. */

@@ -1,3 +1,4 @@
+import type { SlotRange } from '../../redis/slots.ts';
 import type { KeyPage, ScanPosition } from '../../store/operations/key-page.ts';
 
 export interface ServerKeyspace {
@@ -43,9 +44,11 @@ export interface DatabaseSize {
   readonly expiring: number;
 }
 
-/** Operations on whole keyspaces and databases. */
+/** Operations on whole keyspaces and databases. In a strong keyspace, `slots` confines one to these. */
 export interface KeyspacesPort {
   keyspaces(): readonly ServerKeyspace[];
+  /** The databases of a strong keyspace in which this node stores keys of these slots. */
+  sizesIn(db: number, slots: readonly SlotRange[]): readonly DatabaseSize[];
   keysInSlot(db: number, slot: number): number;
   /**
    * Lists about `limit` live keys from a scan position (`store/operations/key-page.ts`). Calls `done` once, possibly
@@ -59,11 +62,15 @@ export interface KeyspacesPort {
     type?: string,
   ): void;
   /** Counts the distinct keys of a database. Calls `done` once, possibly later. */
-  countKeys(db: number, done: (result: { count: number } | { unavailable: string }) => void): void;
+  countKeys(
+    db: number,
+    done: (result: { count: number } | { unavailable: string }) => void,
+    slots?: readonly SlotRange[],
+  ): void;
   /** Like `countKeys`, for all databases of the keyspace. */
   countKeyspace(db: number, done: (result: { count: number } | { unavailable: string }) => void): void;
   /** Deletes all keys of a database. Calls `done` once, possibly later, with an error reply on failure. */
-  flush(db: number, done: (error: string | undefined) => void): void;
+  flush(db: number, done: (error: string | undefined) => void, slots?: readonly SlotRange[]): void;
   /** Like `flush`, for all databases of the keyspace. */
-  flushKeyspace(db: number, done: (error: string | undefined) => void): void;
+  flushKeyspace(db: number, done: (error: string | undefined) => void, slots?: readonly SlotRange[]): void;
 }

@@ -1,3 +1,4 @@
+import type { SlotRange } from '../../redis/slots.ts';
 import type { Connection } from '../core/connection.ts';
 
 /** The error prefix of a node that is no voter of a requested keyspace. Another node may accept the request. */
@@ -10,6 +11,8 @@ export interface RdbRequest {
   readonly hasKeys: boolean;
   /** False to leave out the expiry of hash fields, which Redis has only since 7.4. */
   readonly hasFieldExpiry: boolean;
+  /** As in `CopyFilter`. */
+  readonly slots?: readonly SlotRange[] | undefined;
 }
 
 export interface RdbExportPort {

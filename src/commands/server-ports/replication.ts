@@ -84,11 +84,17 @@ export interface ServerShards {
     readonly slots: readonly { readonly first: number; readonly last: number }[];
     /** The leader first. */
     readonly voters: readonly string[];
+    /** Undefined during an election. */
+    readonly leader?: string | undefined;
+    /** Whether its commands fail, and do not just wait for an election. */
+    readonly isDown?: boolean;
     /** The memory of one replica, as its leader has last reported it. */
     readonly bytes: number;
   }[];
   /** How often this node's clients have sent each command in a way that several shards would refuse. */
   readonly refusals: ReadonlyMap<string, number>;
+  /** Whether they have sent an `MSET` with keys of several slots. */
+  readonly hasSplitMset?: boolean;
 }
 
 /** A record with a future timestamp. It is neither served nor acknowledged until that time. */

@@ -56,15 +56,18 @@ export function categoriesOf(command: CommandSpec): string[] {
   return CATEGORIES.filter(category => all.has(category));
 }
 
+const FACTS_OF_REDIS: Readonly<Record<string, CommandFacts>> = REDIS_FACTS.commands;
+
 /** Redis's metadata for the command, overridden by the command's own. */
 export function factsOf({ fullName, definition }: CommandSpec): CommandFacts {
-  const ofRedis: Readonly<Record<string, CommandFacts>> = REDIS_FACTS.commands;
-  return { ...ofRedis[fullName], ...definition };
+  return { ...FACTS_OF_REDIS[fullName], ...definition };
 }
 
 /** A command in the format of `COMMAND` and `COMMAND INFO` (server.c, `addReplyCommandInfo`). */
-export function commandInfo(command: CommandSpec): ReplyData {
+export function commandInfo(command: CommandSpec, isClusterEndpoint = false): ReplyData {
   const { fullName, definition, keys, subcommands } = command;
+  // Redis's tips make a cluster client send commands such as `DBSIZE` to every master.
+  const { tips } = (isClusterEndpoint && FACTS_OF_REDIS[fullName]) || factsOf(command);
   return [
     fullName,
     definition.arity,
@@ -73,9 +76,9 @@ export function commandInfo(command: CommandSpec): ReplyData {
     keys.last,
     keys.step,
     setOfNames(categoriesOf(command).map(category => `@${category}`)),
-    new Set(factsOf(command).tips),
+    new Set(tips),
     new Set(keySpecifications(command)),
-    subcommands?.all.map(commandInfo) ?? new Set(),
+    subcommands?.all.map(each => commandInfo(each, isClusterEndpoint)) ?? new Set(),
   ];
 }
 

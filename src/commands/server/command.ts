@@ -8,6 +8,7 @@ import { matchesGlob } from '../core/glob.ts';
 import type { RegisteredCommand } from '../core/registered-command.ts';
 import { writeData } from '../core/reply-map.ts';
 import type { ServerBase } from '../core/server.ts';
+import type { ClusterViewPort } from '../server-ports/cluster-view.ts';
 import { categoriesOf, commandDocs, commandInfo, setOfNames } from './command-details.ts';
 
 /** Shared by the subcommands of COMMAND. */
@@ -19,7 +20,7 @@ const COMMAND_DEFAULTS = {
 } as const;
 
 /** `COMMAND` and its subcommands. They describe the table that contains them, so they resolve it lazily. */
-export function commandCommand(table: () => CommandTable): ConnectionCommand {
+export function commandCommand(table: () => CommandTable): ConnectionCommand<ClusterViewPort> {
   const others = subcommands(table);
   return {
     ...COMMAND_DEFAULTS,
@@ -27,11 +28,11 @@ export function commandCommand(table: () => CommandTable): ConnectionCommand {
     arity: -1,
     summary: 'Describe the arity, flags and keys of every command',
     subcommands: [...others, { ...helpCommand('command', 'server', helpLines(others)), ...COMMAND_DEFAULTS }],
-    run: ({ reply, server }) => writeData(reply, enabled(table().all, server).map(commandInfo)),
+    run: context => replyInfo(context, table()),
   };
 }
 
-function subcommands(table: () => CommandTable): ConnectionCommand[] {
+function subcommands(table: () => CommandTable): ConnectionCommand<ClusterViewPort>[] {
   return [
     {
       ...COMMAND_DEFAULTS,
@@ -99,11 +100,12 @@ function find(table: CommandTable, name: Buffer, { renames }: ServerBase): Regis
 }
 
 /** `COMMAND INFO [name …]`: null for an unknown name. */
-function replyInfo({ args, reply, server }: CommandContext, table: CommandTable): void {
-  const commands =
-    args.length === 2 ? enabled(table.all, server) : args.slice(2).map(name => find(table, name, server));
+function replyInfo({ args, connection, reply, server }: CommandContext<ClusterViewPort>, table: CommandTable): void {
+  const isClusterEndpoint = server.clusterView.endpointOf(connection) !== undefined;
+  const commands = args.length <= 2 ? enabled(table.all, server) : args.slice(2).map(name => find(table, name, server));
   reply.array(commands.length);
-  for (const command of commands) writeData(reply, command === undefined ? null : commandInfo(command));
+  for (const command of commands)
+    writeData(reply, command === undefined ? null : commandInfo(command, isClusterEndpoint));
 }
 
 /** `COMMAND DOCS [name …]`: unknown names are left out. */

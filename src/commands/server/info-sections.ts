@@ -1,9 +1,11 @@
 import { quantileMicros } from '../../lib/histogram.ts';
 import { regionOf } from '../../lib/region.ts';
 import { type RemoteRegion, remoteRegionsOf } from '../../lib/remote-regions.ts';
+import { replicationOffsets } from '../cluster/slot-map.ts';
 import type { Connection } from '../core/connection.ts';
 import { REDIS_VERSION, redisMode } from '../core/redis-version.ts';
 import type { Server } from '../core/server.ts';
+import type { ClusterEndpoint } from '../server-ports/cluster-view.ts';
 import type { ServerKeyspace } from '../server-ports/keyspaces.ts';
 import { groupName } from '../server-ports/replication.ts';
 import { persistence } from './persistence-info.ts';
@@ -23,6 +25,7 @@ const SECONDS_A_DAY = 86_400;
 
 function server(of: Server, connection: Connection): InfoFields {
   const uptimeSeconds = Math.max(0, Math.floor((of.wallMs() - of.startedWallMs) / 1000));
+  const { availabilityZone } = of.clusterView;
   const hz = tuningOf(of, 'hz');
   return {
     redis_version: REDIS_VERSION,
@@ -30,7 +33,7 @@ function server(of: Server, connection: Connection): InfoFields {
     redis_git_dirty: 0,
     redis_build_id: 0,
     coterie_version: of.version,
-    redis_mode: redisMode(connection),
+    redis_mode: redisMode(connection, of.clusterView.endpointOf(connection) !== undefined),
     os: of.machine.os,
     arch_bits: 64,
     multiplexing_api: of.machine.os.startsWith('Linux') ? 'epoll' : 'kqueue',
@@ -38,7 +41,7 @@ function server(of: Server, connection: Connection): InfoFields {
     process_id: of.processId,
     process_supervised: of.settings().get('supervised') === 'systemd' ? 'systemd' : 'no',
     run_id: of.runId,
-    tcp_port: of.port,
+    tcp_port: connection.replicaPort ?? of.port,
     server_time_usec: of.wallMicros(),
     uptime_in_seconds: uptimeSeconds,
     uptime_in_days: Math.floor(uptimeSeconds / SECONDS_A_DAY),
@@ -48,6 +51,7 @@ function server(of: Server, connection: Connection): InfoFields {
     executable: utf8Bytes(of.executable),
     config_file: utf8Bytes(of.configFile),
     io_threads_active: 0,
+    ...(availabilityZone !== undefined && { availability_zone: availabilityZone }),
   };
 }
 
@@ -190,14 +194,37 @@ function stats(of: Server): InfoFields {
 /** A node that refuses clients presents itself as a replica that has lost its master. */
 const WITHOUT_MASTER = { role: 'slave', master_host: '?', master_port: 0, master_link_status: 'down' };
 
-function replication(of: Server): InfoFields {
+function roleOf({ master, replicas }: ClusterEndpoint, offset: number): InfoFields {
+  if (master === undefined) {
+    const lines = replicas.map(({ client }, i) => [
+      `slave${i}`,
+      `ip=${client.host},port=${client.port},state=online,offset=${offset},lag=0`,
+    ]);
+    return { role: 'master', connected_slaves: replicas.length, ...Object.fromEntries(lines) };
+  }
   return {
-    ...(of.sentinel.refusal === undefined ? { role: 'master' } : WITHOUT_MASTER),
+    role: 'slave',
+    master_host: master.client.host,
+    master_port: master.client.port,
+    master_link_status: master.linked ? 'up' : 'down',
+    master_sync_in_progress: 0,
+    slave_repl_offset: offset,
+    slave_read_only: 1,
     connected_slaves: 0,
+  };
+}
+
+function replication(of: Server, connection: Connection): InfoFields {
+  const isServing = of.sentinel.refusal === undefined;
+  const endpoint = isServing ? of.clusterView.endpointOf(connection) : undefined;
+  const offset = endpoint === undefined ? 0 : replicationOffsets({ server: of, connection })(endpoint);
+  const standalone = { ...(isServing ? { role: 'master' } : WITHOUT_MASTER), connected_slaves: 0 };
+  return {
+    ...(endpoint === undefined ? standalone : roleOf(endpoint, offset)),
     master_failover_state: 'no-failover',
     master_replid: of.runId,
     master_replid2: '0'.repeat(40),
-    master_repl_offset: 0,
+    master_repl_offset: offset,
     second_repl_offset: -1,
     repl_backlog_active: 0,
     repl_backlog_size: tuningOf(of, 'repl-backlog-size'),
@@ -240,11 +267,11 @@ function errorstats(of: Server): InfoFields {
   return Object.fromEntries(byCode.map(([code, count]) => [`errorstat_${code}`, `count=${count}`]));
 }
 
-function keyspace(of: Server): InfoFields {
-  const filled = of
-    .keyspaces()
-    .flatMap(keyspace => keyspace.databases ?? [keyspace])
-    .filter(({ keys }) => keys > 0);
+function keyspace(of: Server, connection: Connection): InfoFields {
+  const slots = of.clusterView.endpointOf(connection)?.slots;
+  const sizes =
+    slots === undefined ? of.keyspaces().flatMap(each => each.databases ?? [each]) : of.sizesIn(connection.db, slots);
+  const filled = sizes.filter(({ keys }) => keys > 0);
   return Object.fromEntries(
     filled.map(({ db, keys, expiring }) => [`db${db}`, `keys=${keys},expires=${expiring},avg_ttl=0`]),
   );
@@ -254,8 +281,9 @@ function keyspace(of: Server): InfoFields {
  * Some cluster clients reject a node without `cluster_enabled:1`, while other tools infer Redis Cluster's limits from
  * it. Cluster clients never select a database, so a connection that has done so is shown 0 (decision 0025).
  */
-function cluster(of: Server, { db, initialDb }: Connection): InfoFields {
-  return { cluster_enabled: of.clusterEnabled && db === initialDb ? 1 : 0 };
+function cluster(of: Server, connection: Connection): InfoFields {
+  const isShown = connection.db === connection.initialDb || of.clusterView.endpointOf(connection) !== undefined;
+  return { cluster_enabled: of.clusterEnabled && isShown ? 1 : 0 };
 }
 
 /** Fields that Redis does not have. */

@@ -1,9 +1,10 @@
 // The part of Redis's replication protocol that `redis-cli --rdb` uses: a snapshot without the stream of writes.
 
-import { databasesIn } from '../../redis/databases.ts';
+import { databasesIn, keyspaceWith } from '../../redis/databases.ts';
 import { ADMIN_DEFAULTS, type Command, type ConnectionCommand } from '../core/command.ts';
 import type { Connection } from '../core/connection.ts';
 import { NOT_AN_INTEGER, quote, SYNTAX_ERROR } from '../core/errors.ts';
+import type { ClusterViewPort } from '../server-ports/cluster-view.ts';
 import type { KeyspacesPort } from '../server-ports/keyspaces.ts';
 import type { RdbExportPort } from '../server-ports/rdb-export.ts';
 
@@ -62,7 +63,7 @@ const REPLCONF: ConnectionCommand<KeyspacesPort> = {
   },
 };
 
-const SYNC: ConnectionCommand<KeyspacesPort & RdbExportPort> = {
+const SYNC: ConnectionCommand<KeyspacesPort & RdbExportPort & ClusterViewPort> = {
   ...ADMIN_DEFAULTS,
   name: 'sync',
   logVersion: 3,
@@ -76,10 +77,17 @@ const SYNC: ConnectionCommand<KeyspacesPort & RdbExportPort> = {
     const { hasEof, isRdbOnly, hasKeys = true, hasFieldExpiry = true, databases } = OPTIONS.get(connection) ?? {};
     // Nothing else may be sent in the middle of the file.
     const getsPushes = connection.isMonitor || connection.subscriptions !== undefined || connection.tracking;
-    if (!hasEof || !isRdbOnly) return reply.error(ONLY_SNAPSHOTS);
+    const endpoint = server.clusterView.endpointOf(connection);
+    // Unlike a replica, `redis-cli --cluster backup` announces nothing. It does accept a file of unknown length.
+    const isBackup = endpoint !== undefined && !OPTIONS.has(connection);
+    if (!isBackup && !(hasEof && isRdbOnly)) return reply.error(ONLY_SNAPSHOTS);
     if (getsPushes || connection.suppressedReplies > 0) return reply.error('ERR SYNC needs a connection of its own');
-    const all = new Map(allDatabases(server).map(db => [db, db]));
-    const error = server.sendRdb(connection, { databases: databases ?? all, hasKeys, hasFieldExpiry });
+    // Only `coterie export` names databases, and it wants all of their keys.
+    const slots = databases === undefined ? endpoint?.slots : undefined;
+    const shown =
+      slots === undefined ? allDatabases(server) : databasesIn(keyspaceWith(server.keyspaces(), connection.db)!);
+    const all = new Map(shown.map(db => [db, db]));
+    const error = server.sendRdb(connection, { databases: databases ?? all, hasKeys, hasFieldExpiry, slots });
     if (error !== undefined) reply.error(error);
   },
 };

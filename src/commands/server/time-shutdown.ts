@@ -1,3 +1,4 @@
+import { replicationOffsets } from '../cluster/slot-map.ts';
 import { isKeyword, parseInteger } from '../core/arguments.ts';
 import type { Command, PlainCommand } from '../core/command.ts';
 import type { CommandContext } from '../core/context.ts';
@@ -21,18 +22,26 @@ const TIME: PlainCommand = {
   },
 };
 
-/** Every node accepts and replicates writes, so each is a master unless it refuses clients. There is no offset. */
+/** In the default view every node accepts writes, so each is a master unless it refuses clients. */
 const ROLE: Command = {
   name: 'role',
   scope: 'connection',
   arity: 1,
   flags: ['noscript', 'loading', 'stale', 'fast'],
   categories: ['admin', 'dangerous'],
-  summary: 'Reply master, unless this node refuses clients',
+  summary: 'Tell whether this port is a master or a replica',
   group: 'server',
-  run({ connection, reply, server: { sentinel } }) {
-    if (connection.isSentinel) writeData(reply, ['sentinel', [sentinel.masterName]]);
-    else writeData(reply, sentinel.refusal === undefined ? ['master', 0, []] : ['slave', '?', 0, 'connect', -1]);
+  run({ connection, reply, server }) {
+    const { sentinel, clusterView } = server;
+    if (connection.isSentinel) return writeData(reply, ['sentinel', [sentinel.masterName]]);
+    if (sentinel.refusal !== undefined) return writeData(reply, ['slave', '?', 0, 'connect', -1]);
+    const endpoint = clusterView.endpointOf(connection);
+    if (endpoint === undefined) return writeData(reply, ['master', 0, []]);
+    const { master, replicas } = endpoint;
+    const offset = replicationOffsets({ connection, server })(endpoint);
+    if (master !== undefined) writeData(reply, ['slave', master.client.host, master.client.port, 'connected', offset]);
+    else
+      writeData(reply, ['master', offset, replicas.map(({ client }) => [client.host, `${client.port}`, `${offset}`])]);
   },
 };
 

@@ -112,6 +112,7 @@ const KEYWORDS = [
   'maxmemory-policy',
   'protected-mode',
   'cluster-enabled',
+  'cluster-preferred-endpoint-type',
   'tls-auth-clients',
   'tls-cluster',
   'tls-replication',
@@ -139,6 +140,7 @@ export const TRANSLATED: Readonly<Record<string, Rule>> = {
   'shutdown-timeout': shutdownTimeout,
   'availability-zone': setting('zone'),
   'cluster-port': unlessZero('bus-port'),
+  'cluster-announce-hostname': setting(),
   'cluster-announce-ip': setting('announce-host'),
   'cluster-announce-port': unlessZero('announce-port'),
   'cluster-announce-bus-port': unlessZero('announce-bus-port'),
@@ -234,7 +236,7 @@ export const UNSUPPORTED: readonly Unsupported[] = [
   warned('syslog-enabled', 'the log goes to logfile or standard output'),
   warned('tls-client-cert-file tls-client-key-file tls-client-key-file-pass', 'nodes present tls-cert-file'),
   warned(
-    'cluster-announce-hostname cluster-announce-tls-port cluster-announce-client-ipv4 cluster-announce-client-ipv6 cluster-announce-client-port cluster-announce-client-tls-port',
+    'cluster-announce-tls-port cluster-announce-client-ipv4 cluster-announce-client-ipv6 cluster-announce-client-port cluster-announce-client-tls-port',
     'use announce-host and announce-port instead',
   ),
 ];

@@ -24,6 +24,8 @@ export interface ClientServerOptions {
   readonly tls: ClientTls | undefined;
   /** Undefined for none. It accepts TLS and plaintext as the other ports together do. */
   readonly sentinelPort?: number | undefined;
+  /** They accept TLS and plaintext as `sentinelPort` does. */
+  readonly replicaPorts?: readonly number[];
   /** Further addresses on which the same ports are opened. */
   readonly alsoBind?: readonly BindAddress[] | undefined;
   readonly unixSocket?: UnixSocket | undefined;
@@ -48,6 +50,7 @@ export interface ClientAddresses {
   readonly plain: BusAddress | undefined;
   readonly tls: BusAddress | undefined;
   readonly sentinel?: BusAddress | undefined;
+  readonly replicaPorts?: readonly number[];
 }
 
 const LOG_INTERVAL_MS = 1000;
@@ -81,6 +84,7 @@ export class ClientServer {
   readonly #host: ClientSocketHost;
   #node: Node | undefined;
   #sentinel: BusAddress | undefined;
+  readonly #replicaPorts: number[] = [];
   #nextId = 1;
   #isPaused = false;
   #nextIdleCheckMs = 0;
@@ -102,7 +106,7 @@ export class ClientServer {
 
   /** @throws the system error if an address is unavailable. */
   async listen(): Promise<ClientAddresses> {
-    const { port, tls, sentinelPort, unixSocket } = this.#options;
+    const { port, tls, replicaPorts = [], sentinelPort, unixSocket } = this.#options;
     if (unixSocket !== undefined) await this.#listenOnUnixSocket(unixSocket);
     const acceptsPlaintext = port === tls?.port && port !== 0;
     const plain = port === undefined || acceptsPlaintext ? undefined : await this.#listenOn(port, undefined);
@@ -111,10 +115,23 @@ export class ClientServer {
       const acceptor = tls && this.#acceptorOf(tls, 'sentinel-port', port !== undefined);
       this.#sentinel = await this.#listenOn(sentinelPort, acceptor);
     }
-    return { plain: acceptsPlaintext ? secure : plain, tls: secure, sentinel: this.#sentinel };
+    for (const each of replicaPorts) {
+      const bound = await this.#listenOn(each, tls && this.#acceptorOf(tls, 'replica-ports', port !== undefined));
+      this.#replicaPorts.push(bound.port);
+    }
+    return {
+      plain: acceptsPlaintext ? secure : plain,
+      tls: secure,
+      sentinel: this.#sentinel,
+      replicaPorts: this.#replicaPorts,
+    };
   }
 
-  #acceptorOf(tls: ClientTls, setting: 'tls-port' | 'sentinel-port', acceptsPlaintext: boolean): TlsAcceptor {
+  #acceptorOf(
+    tls: ClientTls,
+    setting: 'tls-port' | 'sentinel-port' | 'replica-ports',
+    acceptsPlaintext: boolean,
+  ): TlsAcceptor {
     const { limits, log } = this.#options;
     return new TlsAcceptor(tls.certificates, {
       setting,
@@ -258,6 +275,7 @@ export class ClientServer {
     }
     const client = new ClientSocketPump(this.#nextId++, socket, limits, this.#host, unixSocket?.path);
     client.isSentinel = this.#sentinel !== undefined && socket.localPort === this.#sentinel.port;
+    client.replicaPort = this.#replicaPorts.find(port => port === socket.localPort);
     this.#clients.add(client);
     client.open(node.openSession(client, () => client.wake()));
     if (this.#isPaused) client.setPaused(true);

@@ -74,6 +74,8 @@ export class ClientSocketPump {
   readonly localAddress: string;
   /** Whether the client has connected to `sentinel-port`. Set this before `open`. */
   isSentinel = false;
+  /** As in `Connection`. Set this before `open`. */
+  replicaPort: number | undefined;
   readonly #socket: Socket;
   readonly #host: ClientSocketHost;
   readonly #limits: ClientLimits;

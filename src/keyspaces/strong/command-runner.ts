@@ -5,7 +5,6 @@ import { DatabaseSelection } from '../../data/database-selection.ts';
 import type { Databases } from '../../data/databases.ts';
 import { Executor } from '../../data/executor.ts';
 import type { SharedState } from '../../data/shared-state.ts';
-import { WholeKeyspace } from '../../data/whole-keyspace.ts';
 import { assert } from '../../lib/assert.ts';
 import type { Steps } from '../../lib/steps.ts';
 import { BlockPool } from '../../resp/block-pool.ts';
@@ -20,6 +19,7 @@ import { dropRecords } from './blocking/undoable-pops.ts';
 import { INTERNAL_COMMANDS, type InternalContext } from './internal-commands.ts';
 import type { Replica } from './replica.ts';
 import { CallerPermissions } from './requests/caller-permissions.ts';
+import { ShardKeyspace } from './shards/shard-keyspace.ts';
 import type { ShardId } from './shards/shard-map.ts';
 import { ShardState } from './shards/shard-state.ts';
 import { SlotGuard } from './shards/slot-guard.ts';
@@ -100,9 +100,9 @@ export class CommandRunner {
       keys: executor,
       request: this.request,
       databases: selection,
-      keyspace: new WholeKeyspace(executor),
+      keyspace: new ShardKeyspace(executor, this.shard),
       scripts,
-      functions: new Functions(executor, replica.libraries, this.execution),
+      functions: new Functions(executor, replica.libraries, this.execution, () => this.slots.mayBeRepeated),
       server: { wallMs: () => shared.nowMs, wallMicros: () => shared.nowMs * 1_000 },
       channels: {
         publish: (space, channel, payload) => {

@@ -17,7 +17,7 @@ import { refusalsOf } from './shards/request-scope.ts';
 import { Resharder } from './shards/resharder.ts';
 import { ScriptSharing } from './shards/script-sharing.ts';
 import { commandOf, WANT_SHARDS } from './shards/shard-commands.ts';
-import { isSharded, runsOf } from './shards/shard-map.ts';
+import { isSharded } from './shards/shard-map.ts';
 import type { ShardSet } from './shards/shard-set.ts';
 import { slotsToMove } from './shards/slot-plan.ts';
 import { SlotRouter } from './shards/slot-router.ts';
@@ -127,20 +127,28 @@ export class KeyspaceCommands implements StrongCommands {
   }
 
   describeShards(): ServerShards {
-    const { all, map, problem, refusals } = this.#shards;
+    const { all, map, problem, refusals, hasSplitMset } = this.#shards;
+    const runs = Map.groupBy(map.runs, ({ shard }) => shard);
     return {
       version: map.version,
       wanted: map.wanted,
       slotsToMove: slotsToMove(map),
       problem,
-      shards: all.map(({ id, view }) => ({
+      shards: all.map(({ id, view, isDown }) => ({
         id,
-        slots: runsOf(map, id),
+        slots: runs.get(id) ?? [],
+        leader: view.liveLeader,
+        isDown,
         voters: view.voters().map(({ name }) => name),
         bytes: view.memberBytes,
       })),
       refusals,
+      hasSplitMset,
     };
+  }
+
+  leaderOf(slot: number): NodeName | undefined {
+    return this.#shards.ownerOf(slot).view.liveLeader;
   }
 
   reshard(count: number, done: (error: string | undefined) => void): void {

@@ -220,6 +220,11 @@ export class Shard {
     this.busyScript.abort();
   }
 
+  /** As in `ServerShards`. */
+  get isDown(): boolean {
+    return this.#router.isDown || this.view.lacksMajority;
+  }
+
   get lags(): boolean {
     return this.group.isVoter && !this.#router.isVoterCurrent;
   }

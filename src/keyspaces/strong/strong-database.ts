@@ -1,6 +1,7 @@
 import type { Unavailable } from '../../commands/core/context.ts';
 import type { ReplicaVersion } from '../../commands/server-ports/replication.ts';
 import type { NodeName } from '../../ports/outbox.ts';
+import type { SlotRange } from '../../redis/slots.ts';
 import { slotOf } from '../../redis/slots.ts';
 import { MINUS } from '../../resp/ascii.ts';
 import type { KeyPage, ScanPosition } from '../../store/operations/key-page.ts';
@@ -10,6 +11,7 @@ import type { DatabaseKeys } from '../database.ts';
 import type { StrongCommands, StrongRequest } from '../strong-request.ts';
 import { type COUNT_ALL, internalRequest } from './requests/internal-request.ts';
 import { listingCommand, pageIn, unavailableIn } from './requests/key-listing.ts';
+import { commandOf, formatRanges, IN_SLOTS } from './shards/shard-commands.ts';
 import type { ShardSet } from './shards/shard-set.ts';
 
 export type CountDone = Parameters<DatabaseKeys['countKeys']>[0];
@@ -37,12 +39,12 @@ export class StrongDatabaseKeys implements DatabaseKeys {
     this.#commands.submit(internalRequest('read', this.#dbIndex, command, reply => done(pageIn(reply))));
   }
 
-  countKeys(done: CountDone): void {
-    this.#commands.submit(countRequest('dbsize', this.#dbIndex, done));
+  countKeys(done: CountDone, slots?: readonly SlotRange[]): void {
+    this.#commands.submit(countRequest('dbsize', this.#dbIndex, done, slots));
   }
 
-  flush(sink: OutcomeSink): void {
-    this.#commands.submit(flushRequest('flushdb', this.#dbIndex, sink));
+  flush(sink: OutcomeSink, slots?: readonly SlotRange[]): void {
+    this.#commands.submit(flushRequest('flushdb', this.#dbIndex, sink, slots));
   }
 
   versionHere(key: Uint8Array): ReplicaVersion {
@@ -66,15 +68,29 @@ export class StrongDatabaseKeys implements DatabaseKeys {
   }
 }
 
-export function countRequest(command: 'dbsize' | typeof COUNT_ALL, dbIndex: number, done: CountDone): StrongRequest {
-  return internalRequest('read', dbIndex, [Buffer.from(command)], reply =>
+export function countRequest(
+  command: 'dbsize' | typeof COUNT_ALL,
+  dbIndex: number,
+  done: CountDone,
+  slots?: readonly SlotRange[],
+): StrongRequest {
+  return internalRequest('read', dbIndex, confined(command, slots), reply =>
     done(unavailableIn(reply) ?? { count: Number(reply.toString('latin1', 1)) }),
   );
 }
 
-export function flushRequest(command: 'flushdb' | 'flushall', dbIndex: number, sink: OutcomeSink): StrongRequest {
-  return internalRequest('write', dbIndex, [Buffer.from(command)], reply => {
+export function flushRequest(
+  command: 'flushdb' | 'flushall',
+  dbIndex: number,
+  sink: OutcomeSink,
+  slots?: readonly SlotRange[],
+): StrongRequest {
+  return internalRequest('write', dbIndex, confined(command, slots), reply => {
     const error = reply.toString('utf8', 1, reply.length - 2);
     sink.complete(reply[0] === MINUS ? { status: 'refused', error } : WRITTEN);
   });
+}
+
+function confined(command: string, slots: readonly SlotRange[] | undefined): readonly Buffer[] {
+  return slots === undefined ? commandOf(command) : commandOf(IN_SLOTS, formatRanges(slots), command);
 }

@@ -1,9 +1,11 @@
-import type { ServerKeyspace } from '../../commands/server-ports/keyspaces.ts';
+import type { DatabaseSize, ServerKeyspace } from '../../commands/server-ports/keyspaces.ts';
 import type { Dataset } from '../../data/dataset.ts';
+import { getOrCreate } from '../../lib/get-or-create.ts';
 import { sum } from '../../lib/sum.ts';
 import type { Peer } from '../../peers/peer.ts';
 import type { NodeName } from '../../ports/outbox.ts';
 import { lastDbOf } from '../../redis/databases.ts';
+import type { SlotRange } from '../../redis/slots.ts';
 import type { KeyWatcher } from '../../store/observers.ts';
 import type { OutcomeSink } from '../../store/operations/outcome.ts';
 import { describeEmpty, type StrongDatabase } from '../database.ts';
@@ -18,6 +20,7 @@ import { decodeStrong, shardOf } from './messages.ts';
 import { COUNT_ALL } from './requests/internal-request.ts';
 import { Shard, type ShardPorts } from './shard.ts';
 import { IdleShards } from './shards/idle-shards.ts';
+import { cutByServer } from './shards/shard-map.ts';
 import { ShardMemory } from './shards/shard-memory.ts';
 import { ShardSet } from './shards/shard-set.ts';
 import { KeyspaceCopies } from './snapshot/keyspace-copies.ts';
@@ -163,6 +166,19 @@ export class StrongKeyspace implements StrongDatabase {
     };
   }
 
+  sizesIn(slots: readonly SlotRange[]): readonly DatabaseSize[] {
+    const sizes = new Map<number, { db: number; keys: number; expiring: number }>();
+    for (const { first, last } of slots.flatMap(range => [...cutByServer(this.shards.map, range)]))
+      for (const { dbIndex, store } of this.shards.ownerOf(first).group.machine.databases.filled) {
+        const size = getOrCreate(sizes, dbIndex, () => ({ db: this.policy.db + dbIndex, keys: 0, expiring: 0 }));
+        for (let slot = first; slot <= last; slot++) {
+          size.keys += store.slotCount(slot);
+          size.expiring += store.expiringIn(slot);
+        }
+      }
+    return [...sizes.values()].sort((a, b) => a.db - b.db);
+  }
+
   keysOf(db: number): StrongDatabaseKeys {
     return new StrongDatabaseKeys(db - this.policy.db, this.shards, this.commands, this.#node);
   }
@@ -175,8 +191,8 @@ export class StrongKeyspace implements StrongDatabase {
     this.commands.submit(countRequest(this.#hasSeveralDatabases ? COUNT_ALL : 'dbsize', 0, done));
   }
 
-  flush(sink: OutcomeSink): void {
-    this.commands.submit(flushRequest(this.#hasSeveralDatabases ? 'flushall' : 'flushdb', 0, sink));
+  flush(sink: OutcomeSink, slots?: readonly SlotRange[]): void {
+    this.commands.submit(flushRequest(this.#hasSeveralDatabases ? 'flushall' : 'flushdb', 0, sink, slots));
   }
 
   get #hasSeveralDatabases(): boolean {

@@ -60,9 +60,14 @@ export class ClientQueries {
   }
 
   /** See `Server.queryAllNodes`. */
-  query(query: ClientQuery, take: (answer: ClientQueryResponse) => void, done: (error?: string) => void): void {
+  query(
+    query: ClientQuery,
+    take: (answer: ClientQueryResponse) => void,
+    done: (error?: string) => void,
+    isLocal = false,
+  ): void {
     if (this.#polls.size >= MAX_QUERIES) return done(`UNAVAILABLE ${MAX_QUERIES} such commands are running`);
-    const others = this.#ports.peers().filter(({ isSelf }) => !isSelf);
+    const others = isLocal ? [] : this.#ports.peers().filter(({ isSelf }) => !isSelf);
     const hasMaxAge = query.about === 'kill' && query.filter.minAgeSeconds !== undefined;
     const older = hasMaxAge && others.find(({ features }) => features?.includes('commands-5') === false);
     if (older) return done(`UNAVAILABLE ${older.name} runs a version without MAXAGE: upgrade it first`);

@@ -49,6 +49,10 @@ export class MembershipView implements Membership {
     return `${candidatesSeen} of ${expectNodes} members seen${candidatesSeen < expectNodes ? '' : ', looking for more'}`;
   }
 
+  get hasLeft(): boolean {
+    return this.#member.hasLeft;
+  }
+
   get self(): ServerNode {
     const self = this.#viewOf(this.#options.defaultKeyspace).nodes.find(node => node.isSelf);
     // A node that has left is not listed, but still replies.
@@ -64,7 +68,7 @@ export class MembershipView implements Membership {
   slotRanges(db: number): readonly ServerSlotRange[] {
     const view = this.#viewOf(db);
     const shards = this.#shardsOf(db);
-    if (shards !== undefined) return shardRanges(shards, view.nodes, this.self);
+    if (shards !== undefined) return shardRanges(shards, view.nodes, this.hasLeft ? view.nodes[0]! : this.self);
     view.ranges ??= this.#rangesOf(db, view.nodes);
     return view.ranges;
   }

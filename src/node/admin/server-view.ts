@@ -13,6 +13,7 @@ import { randomBelow, randomHex } from '../../lib/random.ts';
 import { withRecoveryAdvice } from '../../placement-group/requests.ts';
 import { keyspaceWith } from '../../redis/databases.ts';
 import { KEYSPACE_EVENTS, shownEventSelection } from '../../redis/keyspace-event-flags.ts';
+import type { SlotRange } from '../../redis/slots.ts';
 import type { Outcome } from '../../store/operations/outcome.ts';
 import { errorOf } from '../../store/operations/outcome.ts';
 import type { RdbExports } from '../export/rdb-exports.ts';
@@ -31,13 +32,12 @@ import type { NodeStorage } from '../storage/node-storage.ts';
 import type { ClusterUsers } from '../users/cluster-users.ts';
 import type { ClientQueries } from './client-queries.ts';
 import type { Explainer } from './explainer.ts';
-import { MembershipView } from './membership-view.ts';
 import type { MemoryUsage } from './memory-usage.ts';
 import type { RemoteBackups } from './remote-backups.ts';
 import { remoteMembersOf } from './remote-members.ts';
 
 /** The parts of a node that commands reach through the `Server` ports. */
-interface ServerParts extends NodeStatus {
+interface ServerParts extends NodeStatus, Pick<Server, 'membership' | 'clusterView'> {
   readonly clients: Clients;
   readonly clientQueries: ClientQueries;
   readonly counters: ReplicationCounters;
@@ -63,8 +63,7 @@ interface ServerParts extends NodeStatus {
  */
 export function serverOf(node: ServerParts, options: NodeOptions, ports: NodePorts, startedWallMs: number): Server {
   const { clock } = ports;
-  const { storage } = node;
-  const membership = new MembershipView(node.member, options);
+  const { storage, membership } = node;
   /** Only leaderless keyspaces have a quarantine. */
   const leaderless = () => node.cluster?.engines.find(engine => engine instanceof LeaderlessEngine);
   /** Undefined until the cluster is known. */
@@ -78,15 +77,23 @@ export function serverOf(node: ServerParts, options: NodeOptions, ports: NodePor
     options.keyspaces.map(policy => databaseOf(policy.db)?.describe() ?? describeEmpty(policy));
   const changeRing = (refuse: (error: string) => void, change: (ring: RingChanges) => void): void =>
     node.member.ringChanges ? change(node.member.ringChanges) : refuse(membership.bootstrapStatus);
-  const count = (target: () => Pick<DatabaseKeys, 'countKeys'>, done: Parameters<Server['countKeys']>[1]): void => {
+  const count = (
+    target: () => Pick<DatabaseKeys, 'countKeys'>,
+    done: Parameters<Server['countKeys']>[1],
+    slots?: readonly SlotRange[],
+  ): void => {
     const unavailable = node.member.unavailableReason;
-    if (unavailable === undefined) target().countKeys(done);
+    if (unavailable === undefined) target().countKeys(done, slots);
     else done({ unavailable });
   };
-  const flush = (target: () => Pick<DatabaseKeys, 'flush'>, done: (error: string | undefined) => void): void => {
+  const flush = (
+    target: () => Pick<DatabaseKeys, 'flush'>,
+    done: (error: string | undefined) => void,
+    slots?: readonly SlotRange[],
+  ): void => {
     const complete = (outcome: Outcome): void => done(outcome.status === 'written' ? undefined : errorOf(outcome));
     const reason = node.member.unavailableReason;
-    if (reason === undefined) target().flush({ complete });
+    if (reason === undefined) target().flush({ complete }, slots);
     else complete({ status: 'unavailable', reason });
   };
   return {
@@ -121,6 +128,7 @@ export function serverOf(node: ServerParts, options: NodeOptions, ports: NodePor
 
     // The members
     membership,
+    clusterView: node.clusterView,
     clusterEnabled: options.clusterEnabled,
     movesOf: name => node.member.ringChanges?.movesOf(name),
     placementFault: () => node.member.ringChanges?.agent.fault,
@@ -134,16 +142,20 @@ export function serverOf(node: ServerParts, options: NodeOptions, ports: NodePor
 
     // The keyspaces
     keyspaces,
+    sizesIn(db, slots) {
+      const database = databaseOf(db);
+      return database?.commands === undefined ? [] : database.sizesIn(slots);
+    },
     keysInSlot: (db, slot) => (node.cluster === undefined ? 0 : keysIn(db).keysInSlot(slot)),
     listKeys(db, from, limit, done, type) {
       const unavailable = node.member.unavailableReason;
       if (unavailable === undefined) keysIn(db).listKeys(from, limit, done, type);
       else done({ unavailable });
     },
-    countKeys: (db, done) => count(() => keysIn(db), done),
+    countKeys: (db, done, slots) => count(() => keysIn(db), done, slots),
     countKeyspace: (db, done) => count(() => databaseOf(db)!, done),
-    flush: (db, done) => flush(() => keysIn(db), done),
-    flushKeyspace: (db, done) => flush(() => databaseOf(db)!, done),
+    flush: (db, done, slots) => flush(() => keysIn(db), done, slots),
+    flushKeyspace: (db, done, slots) => flush(() => databaseOf(db)!, done, slots),
     explain(db, key, what, done) {
       if (databaseOf(db) === undefined) done([]);
       else node.explainer.explain(db, key, what, done);
@@ -195,7 +207,7 @@ export function serverOf(node: ServerParts, options: NodeOptions, ports: NodePor
     *connections() {
       for (const session of node.clients.sessions.values()) yield session.connection;
     },
-    queryAllNodes: (query, take, done) => node.clientQueries.query(query, take, done),
+    queryAllNodes: (query, take, done, isLocal) => node.clientQueries.query(query, take, done, isLocal),
     disconnect({ id }) {
       const session = node.clients.sessions.get(id);
       node.clients.close(id);

@@ -21,6 +21,8 @@ export class Subscriber {
     pattern: new Set(),
     shard: new Set(),
   };
+  /** As in `ClusterView`. */
+  readonly showsEvents: (db: number, key: Buffer) => boolean;
   readonly #onMessage: () => void;
   readonly #permissions: () => Permissions;
   readonly #unsent = new Fifo<Push>();
@@ -30,7 +32,12 @@ export class Subscriber {
    * @param onMessage called for each message.
    * @param permissions the current permissions of the connection's user.
    */
-  constructor(onMessage: () => void, permissions: () => Permissions) {
+  constructor(
+    onMessage: () => void,
+    permissions: () => Permissions,
+    showsEvents: Subscriber['showsEvents'] = () => true,
+  ) {
+    this.showsEvents = showsEvents;
     this.#onMessage = onMessage;
     this.#permissions = permissions;
   }

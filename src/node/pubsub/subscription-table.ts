@@ -1,6 +1,6 @@
 import { matchesGlobExactly } from '../../commands/core/glob.ts';
 import type { SubscriptionKind } from '../../commands/pubsub/subscriptions.ts';
-import { databaseOfEventChannel } from '../../keyspaces/keyspace-events.ts';
+import { type EventSubject, subjectOfEvent } from '../../keyspaces/keyspace-events.ts';
 import { type Message, PatternMessage } from './message.ts';
 import type { Subscriber } from './subscriber.ts';
 
@@ -64,24 +64,27 @@ export class SubscriptionTable {
   deliver(message: Message): number {
     const name = message.channel.toString('latin1');
     if (message.space === 'shard') return deliverTo(this.#subscribers.shard.get(name), message);
-    const db = databaseOfEventChannel(name);
-    let receivers = deliverTo(permitted(this.#subscribers.channel.get(name), db, name, false), message);
+    const subject = subjectOfEvent(name, message.payload);
+    let receivers = deliverTo(permitted(this.#subscribers.channel.get(name), subject, name, false), message);
     for (const [pattern, subscribers] of this.#subscribers.pattern)
       if (matchesGlobExactly(name, pattern))
-        receivers += deliverTo(permitted(subscribers, db, pattern, true), new PatternMessage(pattern, message));
+        receivers += deliverTo(permitted(subscribers, subject, pattern, true), new PatternMessage(pattern, message));
     return receivers;
   }
 }
 
-/** Filters out subscribers that may not see keyspace events of `db`, which is undefined for ordinary messages. */
+/** Filters out subscribers that may not see a keyspace event. `subject` is undefined for ordinary messages. */
 function permitted(
   subscribers: Iterable<Subscriber> | undefined,
-  db: number | undefined,
+  subject: EventSubject | undefined,
   subscription: string,
   isPattern: boolean,
 ): Iterable<Subscriber> | undefined {
-  if (subscribers === undefined || db === undefined) return subscribers;
-  return [...subscribers].filter(subscriber => subscriber.mayReceiveEvents(db, subscription, isPattern));
+  if (subscribers === undefined || subject === undefined) return subscribers;
+  const { db, key } = subject;
+  return [...subscribers].filter(
+    subscriber => subscriber.mayReceiveEvents(db, subscription, isPattern) && subscriber.showsEvents(db, key),
+  );
 }
 
 function deliverTo(subscribers: Iterable<Subscriber> | undefined, message: Message | PatternMessage): number {

@@ -18,6 +18,8 @@ export interface ClientSocket {
   readonly localAddress: string;
   /** Whether the client has connected to `sentinel-port`. */
   readonly isSentinel?: boolean;
+  /** As in `Connection`. */
+  readonly replicaPort?: number | undefined;
   /** Bytes received but not yet executed, plus bytes written but not yet accepted by the kernel. */
   readonly queuedBytes: number;
   /** Bytes written but not yet accepted by the kernel. */
@@ -53,6 +55,7 @@ export class ClientConnection implements Connection {
   /** The first database of the selected keyspace, which identifies that. */
   firstDb: number;
   isLoader = false;
+  isStandalone = false;
   lastCommand = 'NULL';
   lastHeardMs: number;
   /** The connection closes after the pending replies. */
@@ -111,6 +114,10 @@ export class ClientConnection implements Connection {
 
   get localAddress(): string {
     return this.#socket.localAddress;
+  }
+
+  get replicaPort(): number | undefined {
+    return this.#socket.replicaPort;
   }
 
   get queuedBytes(): number {
@@ -257,6 +264,7 @@ export class ClientConnection implements Connection {
     this.noEvict = false;
     this.noTouch = false;
     this.isReadOnly = false;
+    this.isStandalone = false;
     this.transaction = undefined;
     this.user = this.#initial.user;
     this.login = undefined;

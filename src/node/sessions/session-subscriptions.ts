@@ -29,11 +29,17 @@ export class SessionSubscriptions implements Subscriptions {
    * @param onProgress called when messages are queued, and when a subscription has started.
    * @param permissions the current permissions of the connection's user.
    */
-  constructor(pubsub: PubSub, replies: Replies, onProgress: () => void, permissions: () => Permissions) {
+  constructor(
+    pubsub: PubSub,
+    replies: Replies,
+    onProgress: () => void,
+    permissions: () => Permissions,
+    showsEvents?: Subscriber['showsEvents'],
+  ) {
     this.#pubsub = pubsub;
     this.#replies = replies;
     this.#onProgress = onProgress;
-    this.#subscriber = new Subscriber(onProgress, permissions);
+    this.#subscriber = new Subscriber(onProgress, permissions, showsEvents);
   }
 
   /** Whether a subscription is still pending. Later commands wait for it. */

@@ -124,6 +124,7 @@ export class Session implements CommandContext, ReplyTimer, RequestSource {
       this.#replies,
       this.#progressed,
       () => this.connection.user.rules.permissions,
+      (db, key) => this.server.clusterView.showsEvents(this.connection, db, key),
     );
     return this.connection.subscriptions;
   }
@@ -321,7 +322,7 @@ export class Session implements CommandContext, ReplyTimer, RequestSource {
     const { table, latencies, maxPendingReplies } = this.#environment;
     if (!this.#strong.hasOpenRun || this.#replies.length >= maxPendingReplies || this.#replies.isSaturated)
       return false;
-    const command = table.lookupValid(args, this.connection);
+    const command = table.lookupValid(args, this);
     if (!command?.joinsRuns || !this.#strong.join(args, latencies.of(this.connection.firstDb, command))) return false;
     this.#record(command, args);
     if (this.connection.tracking !== undefined) this.#environment.tracking.clients.trim();

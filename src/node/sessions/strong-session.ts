@@ -29,7 +29,7 @@ export interface StrongRunner {
   submit(database: StrongDatabase, request: StrongRequest): void;
 }
 
-type StrongServer = Pick<Server, 'renames' | 'clusterEnabled' | 'membership'>;
+type StrongServer = Pick<Server, 'renames' | 'clusterEnabled' | 'clusterView' | 'membership'>;
 
 type WriteReply = (reply: ReplyWriter, bytes: Buffer) => void;
 
@@ -120,7 +120,7 @@ export class StrongSession implements StrongTransactions, RequestOwner {
   run(args: readonly Buffer[], command: RegisteredCommand): void {
     const timeoutMs = command.blocking && timeoutIn(args, command.blocking);
     if (timeoutMs !== undefined) return this.#block(args, command, timeoutMs);
-    const caller = this.#callerOf(command.isOnScripts, command.isOnScripts);
+    const caller = command.isOnScripts ? this.#callerOfScript(args, command) : this.#callerOf(false);
     const bytes = caller && bytesOf({ commands: [args], watched: undefined, caller });
     const request = new ClientRequest(this, this.replies.defer(true, bytes), args, command);
     request.caller = caller;
@@ -158,14 +158,28 @@ export class StrongSession implements StrongTransactions, RequestOwner {
     this.#onProgress();
   }
 
+  #callerOfScript(args: readonly Buffer[], command: RegisteredCommand): Caller | undefined {
+    const { clusterView } = this.#server;
+    const isForShards =
+      clusterView.mayRedirect &&
+      this.#connection.strong!.commands.shardCount > 1 &&
+      command.keyIndexes(args).length === 0;
+    return this.#callerOf(true, true, isForShards ? clusterView.endpointOf(this.#connection)?.shards : undefined);
+  }
+
   /** @param hasCommands whether the request contains nested commands, whose permissions only the replicas can check. */
-  #callerOf(hasCommands: boolean, hasScripts = false): Caller | undefined {
+  #callerOf(hasCommands: boolean, hasScripts = false, shards?: Caller['shards']): Caller | undefined {
     const { user, tracking } = this.#connection;
     const renames = hasScripts && !this.#connection.isLoader ? this.#renames : undefined;
-    if (renames === undefined && !tracking?.isNoLoop && (!hasCommands || user.rules.permissions.isUnrestricted))
+    if (
+      renames === undefined &&
+      shards === undefined &&
+      !tracking?.isNoLoop &&
+      (!hasCommands || user.rules.permissions.isUnrestricted)
+    )
       return undefined;
     const { id, db } = this.#connection;
-    return { clientId: id, db, user: user.name, permissions: user.rules.permissions.text, renames };
+    return { clientId: id, db, user: user.name, permissions: user.rules.permissions.text, renames, shards };
   }
 
   /** Runs a blocking command. The connection has no other request in flight, and starts none until it returns. */
@@ -287,7 +301,11 @@ export class StrongSession implements StrongTransactions, RequestOwner {
     // A read that is older than the WATCH before it would let the transaction overwrite a change.
     if (!isReadOnly || this.isWatching) return false;
     // Some cluster clients send `READONLY` on every connection, and expect current data from a slot's master.
-    const { clusterEnabled, membership } = this.#server;
+    const { clusterEnabled, clusterView, membership } = this.#server;
+    const endpoint = clusterView.mayRedirect ? clusterView.endpointOf(this.#connection) : undefined;
+    // A client port may have been a master a moment ago, and its clients may not know better yet.
+    if (endpoint !== undefined)
+      return endpoint.master !== undefined && endpoint.client.port === this.#connection.replicaPort;
     const indexes = clusterEnabled ? knownCommand(args)?.keyIndexes(args) : undefined;
     return !indexes?.some(i => membership.isMasterOf(db, slotOf(args[i]!)));
   }

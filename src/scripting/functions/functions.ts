@@ -29,8 +29,11 @@ export class Functions implements FunctionAccess {
   readonly #executor: Executor;
   readonly #libraries: Libraries;
   readonly #execution: Execution;
+  readonly #mayBeRepeated: () => boolean;
 
-  constructor(executor: Executor, libraries: Libraries, execution: Execution) {
+  /** @param mayBeRepeated whether a change succeeds if it has been made already, as through another master. */
+  constructor(executor: Executor, libraries: Libraries, execution: Execution, mayBeRepeated: () => boolean) {
+    this.#mayBeRepeated = mayBeRepeated;
     this.#executor = executor;
     this.#libraries = libraries;
     this.#execution = execution;
@@ -50,9 +53,13 @@ export class Functions implements FunctionAccess {
 
   load(code: Buffer, replaces: boolean): void {
     const { reply } = this.#executor;
-    const library = this.#libraryOf(code, replaces ? undefined : this.#libraries);
+    const library = this.#libraryOf(code, replaces || this.#isRepeated(code) ? undefined : this.#libraries);
     add([library], this.#libraries);
     reply.bulkString(library.name);
+  }
+
+  #isRepeated(code: Buffer): boolean {
+    return this.#mayBeRepeated() && this.#libraries.get(parseLibraryCode(code).name)?.code.equals(code) === true;
   }
 
   /**
@@ -74,7 +81,7 @@ export class Functions implements FunctionAccess {
 
   delete(name: string): void {
     const { reply } = this.#executor;
-    if (this.#libraries.delete(name)) reply.ok();
+    if (this.#libraries.delete(name) || this.#mayBeRepeated()) reply.ok();
     else reply.error('ERR Library not found');
   }
 
@@ -150,7 +157,9 @@ export class Functions implements FunctionAccess {
   #join(restored: readonly Library[], policy: LibraryPolicy): void {
     const { reply } = this.#executor;
     const existing =
-      policy === 'append' ? restored.find(({ name }) => this.#libraries.get(name) !== undefined) : undefined;
+      policy === 'append'
+        ? restored.find(({ name, code }) => this.#libraries.get(name) !== undefined && !this.#isRepeated(code))
+        : undefined;
     if (existing !== undefined) return reply.error(`ERR Library ${existing.name} already exists`);
     if (policy === 'flush') this.#libraries.clear();
     add(restored, this.#libraries);

@@ -75,6 +75,10 @@ export class SlotAccounts {
     return this.#expiringCount;
   }
 
+  expiringIn(slot: number): number {
+    return this.#expiringIn[slot]!;
+  }
+
   /** Bytes of the records without a value. */
   get tombstoneBytes(): number {
     return this.#tombstoneBytes;

@@ -1,6 +1,6 @@
 import { setTimeout as wait } from 'node:timers/promises';
 import { formatAddress } from '../../../config/address.ts';
-import { authRequests, connectTo, type Endpoint } from '../../endpoint.ts';
+import { authRequests, connectTo, type Endpoint, STANDALONE } from '../../endpoint.ts';
 import { Failure } from '../../failure.ts';
 import { keyspacesIn, type ListedKeyspace } from '../../keyspace-list.ts';
 import { otherNodes } from '../../node-list.ts';
@@ -125,7 +125,8 @@ export class ClusterConnection {
     this.#connection = RespConnection.ofBytes(connectTo(node).setNoDelay(true));
     // Behind NAT, an announced address may belong to another server, such as the source.
     const login = [...authRequests(node, this.#password), ['COTERIE', 'KEYSPACES'], ['SELECT', String(this.#db)]];
-    const keyspaces = throwOnError(await this.#connection.send(login, LOGIN_TIMEOUT_MS)).at(-2)!;
+    const replies = await this.#connection.send([...login, STANDALONE], LOGIN_TIMEOUT_MS);
+    const keyspaces = throwOnError(replies.slice(0, -1)).at(-2)!;
     const obstacle = obstacleIn(keyspacesIn(textOf(keyspaces)).get(this.#db)!);
     if (obstacle !== undefined) throw new Error(obstacle);
     return this.#connection;

@@ -2,7 +2,7 @@ import { formatAddress } from '../../../config/address.ts';
 import { HIGH_DATABASES_VERSION } from '../../../data/log-version.ts';
 import { DEFAULT_DATABASES } from '../../../redis/databases.ts';
 import { CHECKPOINT_KEY } from '../../../redis/key-name.ts';
-import { authRequests, type Endpoint } from '../../endpoint.ts';
+import { authRequests, type Endpoint, STANDALONE } from '../../endpoint.ts';
 import { Failure } from '../../failure.ts';
 import type { ListedKeyspace } from '../../keyspace-list.ts';
 import { noResponse } from '../../node-list.ts';
@@ -26,7 +26,7 @@ export async function refuseUnfinishedImport(
   keyspaces: ReadonlyMap<number, ListedKeyspace>,
   databases: readonly number[],
 ): Promise<void> {
-  const login = authRequests(address, password);
+  const login = [...authRequests(address, password), STANDALONE];
   const names = new Set(databases.map(db => keyspaces.get(db)?.name));
   const strong = [...keyspaces].flatMap(([db, { name, isStrong }]) => (isStrong && names.has(name) ? db : []));
   const reads = strong.flatMap(db => [

@@ -179,6 +179,14 @@ export class GroupView {
     return this.#voters.nodes.flatMap(name => this.#host.peerOf(name) ?? []);
   }
 
+  /** Whether half of the voters are dead or lost. A node that knows no voter goes by the members. */
+  get lacksMajority(): boolean {
+    const isAlive = (name: NodeName): boolean => this.#host.peerOf(name)?.alive === true;
+    const members = this.topology.members.map(({ name }) => name);
+    const alive = (this.isBootstrapped ? this.#survivingVoters() : members).filter(isAlive);
+    return 2 * alive.length <= (this.voterCount || members.length);
+  }
+
   reachableOthers(): readonly Peer[] {
     return this.voters().filter(({ isSelf, reachable }) => !isSelf && reachable);
   }

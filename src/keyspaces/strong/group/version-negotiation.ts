@@ -5,6 +5,7 @@ import {
   FIRST_VERSION,
   higherVersion,
   type LogVersion,
+  MASTERS_VERSION,
   NEWEST_VERSION,
   OLDEST_PROPOSED_VERSION,
 } from '../../../data/log-version.ts';
@@ -90,6 +91,7 @@ export class VersionNegotiation {
 /** Whether a log entry of this version can carry the request. */
 export function fitsVersion(version: LogVersion, { commands, caller }: Request): boolean {
   if (version === NEWEST_VERSION) return true;
+  if (caller?.shards !== undefined && version < MASTERS_VERSION) return false;
   if (caller?.permissions.split(/[ ()]/).some(rule => namesNewerCommand(version, rule))) return false;
   return commands.every(args => logVersionOf(args) <= version);
 }

@@ -3,7 +3,7 @@ import { MINUS } from '../../../resp/ascii.ts';
 import { isRun, lengthOf, type RequestSource, type StrongRequest } from '../../strong-request.ts';
 import { Channel, type ChannelOwner, type OrderedRequest } from '../requests/channel.ts';
 import { errorReply } from '../requests/internal-request.ts';
-import { refusalsOf, scopeOf } from './request-scope.ts';
+import { hasSplitMset, NO_REFUSALS, refusalsOf, scopeOf } from './request-scope.ts';
 import type { ScriptSharing } from './script-sharing.ts';
 import { isSharded, ROOT_SHARD, type ShardId, type ShardMap, serverOf } from './shard-map.ts';
 import type { ShardSet } from './shard-set.ts';
@@ -122,6 +122,7 @@ export class RequestFlow implements ChannelOwner {
       case 'keys':
         return this.#sendParts(splitByKeys(this.#map, request, scope.step), order);
       case 'slots':
+        if (scope.ranges?.length === 0) return this.#send(ROOT_SHARD, routed);
         return this.#sendParts(splitBySlots(this.#map, request, scope.ranges), order);
       case 'run': {
         const ids = scope.slots.map(slot => (slot === undefined ? undefined : serverOf(this.#map, slot)));
@@ -131,9 +132,16 @@ export class RequestFlow implements ChannelOwner {
     }
     const sources = routed.hasSharedScripts ? undefined : this.#ports.scripts.unsharedIn(request);
     if (sources === undefined)
-      return this.#send(scope.kind === 'slot' ? serverOf(this.#map, scope.slot) : ROOT_SHARD, routed);
+      return this.#send(
+        scope.kind === 'slot' ? serverOf(this.#map, scope.slot) : this.#shardOfKeyless(request),
+        routed,
+      );
     this.#hold({ request, order, hasSharedScripts: true });
     this.#ports.scripts.shareSources(sources, this.#pause());
+  }
+
+  #shardOfKeyless({ caller }: StrongRequest): ShardId {
+    return caller?.shards?.find(id => this.#ports.shards.get(id) !== undefined) ?? ROOT_SHARD;
   }
 
   /** The change takes effect after the connection's earlier requests and before its later ones, in all shards. */
@@ -176,7 +184,11 @@ export class RequestFlow implements ChannelOwner {
     const busy = this.#client && !channel.first ? shard.busyScript.replyTo(request) : undefined;
     const rejection = busy ?? (request.isAdmitted ? undefined : shard.admission.admit(request));
     if (rejection !== undefined && isRun(request)) return this.#routeEachCommand(routed);
-    if (!isSharded(this.#map)) for (const { command } of refusalsOf(request)) shards.countRefusal(command);
+    if (!isSharded(this.#map)) {
+      const refusals = refusalsOf(request);
+      for (const { command } of refusals) shards.countRefusal(command);
+      if (refusals !== NO_REFUSALS) shards.hasSplitMset ||= hasSplitMset(request);
+    }
     if (rejection !== undefined) return this.#reply(request, rejection);
     this.#inFlight += lengthOf(request);
     shard.queue.submit(request, channel, order);

@@ -63,7 +63,8 @@ export function scopeOf(request: Calls): Scope {
   return slot === undefined ? KEYLESS : { kind: 'slot', slot };
 }
 
-const NO_REFUSALS: readonly Refusal[] = [];
+/** Stands for a request whose commands each have one key at most. Compare it by identity. */
+export const NO_REFUSALS: readonly Refusal[] = [];
 
 /** What a sharded keyspace would refuse. It hashes no key of most commands. */
 export function refusalsOf(request: Calls): readonly Refusal[] {
@@ -73,6 +74,14 @@ export function refusalsOf(request: Calls): readonly Refusal[] {
   if (watched === undefined && commandsOf(request).every(isSafe)) return NO_REFUSALS;
   const scopes = isRun(request) ? commands.map(args => scopeOfCommand(args)) : [scopeOf(request)];
   return scopes.filter(scope => scope.kind === 'refused').filter(scope => !isFenced(request, scope));
+}
+
+/** Whether the request has an `MSET` that a sharded keyspace would run slot by slot. */
+export function hasSplitMset(request: Calls): boolean {
+  if (request.watched !== undefined) return false;
+  return commandsOf(request).some(
+    (command, i) => command?.fullName === 'mset' && nestedScopeOf(command, request.commands[i]!).kind === 'refused',
+  );
 }
 
 /** Whether the request comes from an import or a restore, and so says nothing about the application. */

@@ -6,7 +6,7 @@ import { sum } from '../../../lib/sum.ts';
 import { MAX_MEMBERS } from '../../../raft/configuration.ts';
 import { pack, unpack } from '../../../raft-host/packed.ts';
 import { MAX_SHARDS } from '../../../redis/databases.ts';
-import { SLOT_COUNT } from '../../../redis/slots.ts';
+import { SLOT_COUNT, type SlotRange } from '../../../redis/slots.ts';
 import type { Generation } from '../group/generation.ts';
 
 /** Ids are never reused, so no message or file of a retired shard can reach a later one. */
@@ -16,9 +16,9 @@ export type ShardId = number;
 export const ROOT_SHARD: ShardId = 0;
 
 const slot = natural.lt(SLOT_COUNT);
-/** Both ends are included. */
 const slotRange = z.object({ first: slot, last: slot });
-export type SlotRange = Parsed<typeof slotRange>;
+
+export type { SlotRange };
 
 export const ALL_SLOTS: SlotRange = { first: 0, last: SLOT_COUNT - 1 };
 

@@ -36,6 +36,8 @@ export class ShardSet {
   readonly root: Shard;
   /** While the keyspace has one shard: the commands of this node's clients that several would have refused. */
   readonly refusals = new Map<string, number>();
+  /** Whether they have sent an `MSET` that several shards would not have run atomically. */
+  hasSplitMset = false;
   journal: ShardJournal | undefined;
   /** When a transfer was last known to advance, on the monotonic clock. */
   progressMs = Number.NEGATIVE_INFINITY;

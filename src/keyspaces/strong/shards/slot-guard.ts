@@ -2,11 +2,13 @@ import type { RegisteredCommand } from '../../../commands/core/registered-comman
 import { slotOf } from '../../../redis/slots.ts';
 import type { Request } from '../../strong-request.ts';
 import { CROSS_SLOT, nestedScopeOf, type Scope, scopeOf } from './request-scope.ts';
-import { cutByServer, FIRST_MAP, isSharded, ROOT_SHARD, serverOf } from './shard-map.ts';
+import { cutByServer, FIRST_MAP, isSharded, ownerOf, ROOT_SHARD, serverOf } from './shard-map.ts';
 import type { ShardState } from './shard-state.ts';
 
 const OTHER_SLOT = 'ERR Script attempted to access keys that do not hash to the same slot';
 const NO_SLOT = 'ERR Script attempted to access a non local key in a cluster node: pass a key of that slot in KEYS';
+const NOT_OWNED = 'ERR Script attempted to access a non local key in a cluster node';
+const FROZEN = 'ERR Script attempted to access a key whose slot is moving to another shard';
 
 /** In the state machine: confines requests and their scripts to the slots that the shard serves. */
 export class SlotGuard {
@@ -53,6 +55,11 @@ export class SlotGuard {
     return this.#scope?.kind === 'scripts';
   }
 
+  /** Whether the client may have sent the admitted request to other masters too. */
+  get mayBeRepeated(): boolean {
+    return this.#request?.caller?.shards !== undefined;
+  }
+
   #covers(scope: Scope, { commands }: Request): boolean {
     switch (scope.kind) {
       case 'keyless':
@@ -87,12 +94,26 @@ export class SlotGuard {
     return undefined;
   }
 
+  /** As in Redis Cluster, a script without `KEYS` may use all keys of its master. That is atomic only within one shard. */
+  #errorOnMaster(command: RegisteredCommand, args: readonly Buffer[], shards: readonly number[]): string | undefined {
+    const listsKeys = command.definition.scope === 'keyspace' && !command.isWrite;
+    const called = listsKeys ? undefined : nestedScopeOf(command, args);
+    if (called?.kind === 'keyless') return undefined;
+    if (called?.kind === 'refused') return called.error === CROSS_SLOT ? OTHER_SLOT : called.error;
+    if (shards.length !== 1 || shards[0] !== this.#shard.id)
+      return `ERR Script without KEYS needs a master with one shard, and this one leads ${shards.length}: pass a key in KEYS, or use SCAN`;
+    if (called?.kind !== 'slot' || this.#serves(called.slot)) return undefined;
+    return ownerOf(this.#map, called.slot) === this.#shard.id ? FROZEN : NOT_OWNED;
+  }
+
   #errorOfCall(command: RegisteredCommand, args: readonly Buffer[]): string | undefined {
     this.#scope ??= scopeOf(this.#request!);
     // The request has been counted as a whole.
     if (this.#scope.kind === 'refused') return undefined;
     if (command.hasOneKey && this.#scope.kind === 'slot')
       return slotOf(args[1]!) === this.#scope.slot ? undefined : OTHER_SLOT;
+    const shards = this.#request!.caller?.shards;
+    if (shards !== undefined) return this.#errorOnMaster(command, args, shards);
     const called = nestedScopeOf(command, args);
     if (called.kind === 'refused') return called.error === CROSS_SLOT ? OTHER_SLOT : called.error;
     if (called.kind !== 'slot') return undefined;

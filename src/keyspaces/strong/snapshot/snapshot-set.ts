@@ -1,7 +1,7 @@
-import { slotOf } from '../../../redis/slots.ts';
+import { SLOT_COUNT, slotOf } from '../../../redis/slots.ts';
 import type { CopyFilter, CopyStep, KeyspaceCopy, WAITING } from '../../keyspace-copy.ts';
 import { Replica } from '../replica.ts';
-import { cutByServer, ownerOf, ROOT_SHARD, type ShardId } from '../shards/shard-map.ts';
+import { ALL_SLOTS, cutByServer, ownerOf, ROOT_SHARD, type ShardId } from '../shards/shard-map.ts';
 import type { ShardSet } from '../shards/shard-set.ts';
 import type { SnapshotSummary } from './copy-messages.ts';
 import type { CopyRequest } from './replica-copy.ts';
@@ -60,11 +60,16 @@ export class SnapshotSet implements KeyspaceCopy {
 
   *keys(filter: CopyFilter, wake: () => void): Generator<CopyStep | typeof WAITING> {
     const coverage = new SlotCoverage(this.#summaries);
-    for (const snapshot of this.#snapshots.values()) {
+    const sources = new Array<SnapshotSummary | undefined>(SLOT_COUNT);
+    for (const { first, last } of filter.slots ?? [ALL_SLOTS])
+      for (let slot = first; slot <= last; slot++) sources[slot] = coverage.sourceOf(slot);
+    const needed = new Set(sources);
+    for (const snapshot of this.#snapshots.values()) if (!needed.has(snapshot.summary)) snapshot.end();
+    for (const snapshot of this.#snapshots.values().filter(({ summary }) => needed.has(summary))) {
       let isWanted = true;
       for (const step of snapshot.keys(copyRequest(this.#shards, this.#firstDb, filter), wake)) {
         const isKey = typeof step === 'object' && !(step instanceof Uint8Array);
-        if (isKey) isWanted = coverage.sourceOf(slotOf(step.key)) === snapshot.summary;
+        if (isKey) isWanted = sources[slotOf(step.key)] === snapshot.summary;
         if (isWanted || typeof step !== 'object') yield step;
       }
       snapshot.end();

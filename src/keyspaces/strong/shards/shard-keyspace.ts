@@ -1,0 +1,35 @@
+import type { Executor } from '../../../data/executor.ts';
+import { WholeKeyspace } from '../../../data/whole-keyspace.ts';
+import { slotOf } from '../../../redis/slots.ts';
+import type { KeyPage, ScanPosition } from '../../../store/operations/key-page.ts';
+import { countSlots, isSharded, ownerOf, runsOf } from './shard-map.ts';
+import type { ShardState } from './shard-state.ts';
+import { countIn } from './slot-keys.ts';
+
+/** Hides from a script the keys that its shard is still receiving, or has given away and not yet deleted. */
+export class ShardKeyspace extends WholeKeyspace {
+  readonly #executor: Executor;
+  readonly #shard: ShardState;
+
+  constructor(executor: Executor, shard: ShardState) {
+    super(executor);
+    this.#executor = executor;
+    this.#shard = shard;
+  }
+
+  override list(from: ScanPosition, limit: number, done: (page: KeyPage) => void, type?: string): void {
+    const { map, id } = this.#shard;
+    const filter = ({ keys, next }: KeyPage): void =>
+      done({ keys: keys.filter(key => ownerOf(map, slotOf(key)) === id), next });
+    super.list(from, limit, isSharded(map) ? filter : done, type);
+  }
+
+  override count(done: (result: { readonly count: number }) => void): void {
+    const { map, id } = this.#shard;
+    if (!isSharded(map)) return super.count(done);
+    const { dataset } = this.#executor;
+    const owned = runsOf(map, id);
+    dataset.work.chargeScript(countSlots(owned));
+    done({ count: countIn(dataset, owned) });
+  }
+}

@@ -1,0 +1,149 @@
+import { isLive } from '../../commands/cluster/cluster-slots.ts';
+import type { Connection } from '../../commands/core/connection.ts';
+import type { Membership, ServerNode } from '../../commands/server-ports/cluster.ts';
+import type { ClusterEndpoint, ClusterView } from '../../commands/server-ports/cluster-view.ts';
+import { CROSS_SLOT } from '../../keyspaces/strong/shards/request-scope.ts';
+import { type DatabaseRange, keyspaceWith, lastDbOf } from '../../redis/databases.ts';
+import { slotOf } from '../../redis/slots.ts';
+import type { NodeOptions, NodePorts } from '../node-options.ts';
+import type { NodeStatus } from '../node-status.ts';
+import type { SharedSettings } from '../settings/shared-settings.ts';
+import { Announcements } from './announcements.ts';
+import { CurrentLayout } from './current-layout.ts';
+import type { EndpointLayout } from './endpoint-layout.ts';
+import { ViewAdvice } from './view-advice.ts';
+
+interface ViewHost extends Pick<NodeStatus, 'cluster'> {
+  readonly membership: Membership;
+  readonly settings: SharedSettings;
+}
+
+/**
+ * Every node can run every command, so a redirection only teaches the client the map, and no guarantee depends on it.
+ * Whenever one could make a command fail, the node runs the command instead.
+ */
+export class NodeClusterView implements ClusterView {
+  mayRedirect: boolean;
+  readonly #node: ViewHost;
+  readonly #options: NodeOptions;
+  readonly #keyspace: DatabaseRange;
+  readonly #announcements: Announcements;
+  readonly #advice: ViewAdvice;
+  /** Undefined in the default view. */
+  readonly #layout: CurrentLayout | undefined;
+
+  constructor(node: ViewHost, options: NodeOptions, { clock, log }: Pick<NodePorts, 'clock' | 'log'>) {
+    const { defaultKeyspace: db, redisView } = options;
+    const announcements = new Announcements(node.settings);
+    const commands = () => node.cluster?.databaseOf(db)?.commands;
+    this.#node = node;
+    this.#options = options;
+    this.#keyspace = keyspaceWith(options.keyspaces, db)!;
+    this.#announcements = announcements;
+    this.#advice = new ViewAdvice(log);
+    this.#layout = redisView && new CurrentLayout({ clock, db, membership: node.membership, announcements, commands });
+    this.mayRedirect = redisView !== undefined;
+  }
+
+  tick(): void {
+    const { cluster, membership } = this.#node;
+    if (cluster === undefined) return;
+    const { name, hostname, redisView, clusterEnabled } = this.#options;
+    if (!membership.hasLeft) this.#announcements.announce(name, hostname, redisView?.replicaPorts);
+    if (this.#layout !== undefined) return void this.#layout.refresh();
+    // Once it has left, a node sends clients away, unless the cluster has only standalone ones.
+    this.mayRedirect = clusterEnabled && this.#announcements.hasClusterClients && membership.self.ring !== 'member';
+    const other = cluster.peers.find(peer => this.#announcements.replicaPortsOf(peer.name) !== undefined);
+    if (other !== undefined) this.#advice.sawOtherView(other.name);
+  }
+
+  // Endpoints
+
+  endpointOf(connection: Connection): ClusterEndpoint | undefined {
+    if (this.#layout === undefined || !this.#appliesTo(connection, connection.db)) return undefined;
+    return this.#endpointIn(this.#layout.cached, connection);
+  }
+
+  endpoints(): readonly ClusterEndpoint[] {
+    return this.#layout!.cached.endpoints;
+  }
+
+  #appliesTo({ isStandalone, isSentinel }: Connection, db: number): boolean {
+    return !isStandalone && !isSentinel && db >= this.#keyspace.db && db <= lastDbOf(this.#keyspace);
+  }
+
+  /** A replica port without a role is another way to the client port. */
+  #endpointIn(layout: EndpointLayout, { replicaPort }: Connection): ClusterEndpoint {
+    const { port } = this.#options.client;
+    return layout.ownAt(replicaPort ?? port) ?? layout.ownAt(port)!;
+  }
+
+  #covers(layout: EndpointLayout, connection: Connection, slot: number, asReplica: boolean): boolean {
+    const endpoint = this.#endpointIn(layout, connection);
+    const master = layout.masterOf(slot);
+    return master === endpoint || (asReplica && master === endpoint.master);
+  }
+
+  showsEvents(connection: Connection, db: number, key: Buffer): boolean {
+    if (this.#layout === undefined || !this.#appliesTo(connection, db)) return true;
+    const slot = slotOf(key);
+    return this.#covers(this.#layout.currentFor(slot), connection, slot, true);
+  }
+
+  // Redirections
+
+  redirect(connection: Connection, keys: readonly Buffer[], isWrite: boolean): string | undefined {
+    if (keys.length === 0 || !this.#appliesTo(connection, connection.db)) return undefined;
+    const slot = slotOf(keys[0]!);
+    if (this.#node.membership.hasLeft) return this.#sendAway(slot);
+    const layout = this.#layout;
+    if (layout === undefined) return undefined;
+    for (let i = 1; i < keys.length; i++) if (slotOf(keys[i]!) !== slot) return CROSS_SLOT;
+    const asReplica = connection.isReadOnly && !isWrite;
+    if (this.#covers(layout.cached, connection, slot, asReplica)) return undefined;
+    if (this.#covers(layout.currentFor(slot), connection, slot, asReplica)) return undefined;
+    const master = layout.cached.masterOf(slot);
+    const isSafe = master.isSelf || (master.linked && master.status === 'alive' && !layout.isHandingOver(slot));
+    return isSafe && layout.hasLeader(slot) ? this.#moved(slot, master) : undefined;
+  }
+
+  /** A node that has left hears no news, but any member is a better choice. */
+  #sendAway(slot: number): string | undefined {
+    const members = this.#node.membership.nodes(this.#keyspace.db).filter(({ isSelf }) => !isSelf);
+    const target = this.#layout?.refresh().masterOf(slot) ?? members.find(isLive) ?? members[0];
+    return target && this.#moved(slot, target);
+  }
+
+  #moved(slot: number, to: ServerNode): string {
+    return `MOVED ${slot} ${this.preferredHostOf(to) ?? ''}:${to.client.port}`;
+  }
+
+  // Addresses
+
+  get availabilityZone(): string | undefined {
+    return this.#options.zone === 'default' ? undefined : this.#options.zone;
+  }
+
+  hostnameOf({ name, isSelf }: ServerNode): string | undefined {
+    return isSelf ? this.#options.hostname : this.#announcements.hostnameOf(name);
+  }
+
+  preferredHostOf(node: ServerNode): string | null {
+    const type = this.#options.settings.get('cluster-preferred-endpoint-type');
+    if (type === 'unknown-endpoint') return null;
+    return (type === 'hostname' && this.hostnameOf(node)) || node.client.host;
+  }
+
+  // Cluster clients in the default view
+
+  sawClusterClient(connection: Connection): void {
+    if (this.#layout !== undefined) return void this.#layout.refresh();
+    this.#announcements.announceClusterClients();
+    this.#advice.sawClusterClient(connection);
+  }
+
+  sawScan(connection: Connection): void {
+    if (this.#appliesTo(connection, connection.db) && this.#node.cluster!.peers.length > 1)
+      this.#advice.sawScan(connection);
+  }
+}
