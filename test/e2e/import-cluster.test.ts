@@ -1,11 +1,11 @@
 // @module-tag slow
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { hashTagOf, slotOf } from '../../src/redis/slots.ts';
-import { coterie } from '../cli/coterie-process.ts';
+import { CoterieProcess, coterie } from '../cli/coterie-process.ts';
 import { run } from '../cli/server-process.ts';
 import { hasRedis, RedisProcess } from '../commands/redis-process.ts';
 import { until } from '../support/until.ts';
-import { proxyTo } from './request-proxy.ts';
+import { deliverLate, proxyTo } from './request-proxy.ts';
 import { freePorts, TestCluster } from './test-cluster.ts';
 
 const KEYS = Array.from({ length: 200 }, (_, i) => `key${i}`);
@@ -76,6 +76,66 @@ describe.runIf(hasRedis())('coterie import from a Redis Cluster', () => {
     await asAdmin(second, 'CLUSTER SETSLOT 0 STABLE');
     expect(await importFrom(first)).toMatchObject(failure('does not own their slot'));
     expect(await run(port, 'DBSIZE')).toEqual([KEYS.length]);
+  });
+
+  describe('with --follow', () => {
+    const [low, high] = [hashTagOf(5), hashTagOf(HALF + 5)];
+    const follow = (to = port, ...flags: readonly string[]): CoterieProcess => {
+      const process = new CoterieProcess([
+        'import',
+        '-p',
+        `${to}`,
+        '--follow',
+        '--cluster',
+        ...flags,
+        `redis://:secret@127.0.0.1:${first}`,
+      ]);
+      onTestFinished(() => void process.child.kill('SIGKILL'));
+      return process;
+    };
+    const inSync = (process: CoterieProcess) =>
+      Promise.all([first, second].map(each => process.printed(new RegExp(`${each} in sync`))));
+
+    it('applies each write once through a crash within a batch, and flushes only the slots of one master', async () => {
+      const crashed = Promise.withResolvers<void>();
+      const proxy = await proxyTo(port, 'INCRBY', (batch, node) => {
+        interrupted.child.kill('SIGKILL');
+        crashed.resolve(deliverLate(batch, node));
+      });
+      const interrupted = follow(proxy);
+      await inSync(interrupted);
+      await asAdmin(first, `INCRBY ${low} 1`);
+      await crashed.promise;
+      await asAdmin(first, `INCRBY ${low} 10`, `EXPIRE ${low} 1000`);
+      await asAdmin(second, 'FLUSHALL', `RPUSH ${high} a b`);
+      const resumed = follow();
+      await inSync(resumed);
+      resumed.child.kill('SIGINT');
+      expect(await resumed.ended, resumed.stderr).toMatchObject({ status: 0 });
+      expect(resumed.stderr).not.toContain('loading a snapshot');
+      const [ttl, ...rest] = await run(port, `TTL ${low}`, `GET ${low}`, `LRANGE ${high} 0 -1`, 'DBSIZE');
+      expect(ttl).toSatisfy((seconds: number) => seconds > 0 && seconds <= 1000);
+      expect(rest).toEqual(['11', ['a', 'b'], Number(await asAdmin(first, 'DBSIZE')) + 1]);
+    });
+
+    it('replaces old keys, and stops for good when a slot migrates', async () => {
+      await run(port, 'SET old 1');
+      const process = follow(port, '--replace');
+      await inSync(process);
+      expect(await run(port, 'EXISTS old')).toEqual([0]);
+      const importing = `CLUSTER SETSLOT 5 IMPORTING ${await asAdmin(first, 'CLUSTER MYID')}`;
+      await asAdmin(
+        second,
+        importing,
+        'ASKING',
+        `SET ${low} moved`,
+        'ASKING',
+        `DEL ${low}`,
+        'CLUSTER SETSLOT 5 STABLE',
+      );
+      expect(await process.ended).toMatchObject({ status: 1 });
+      expect(await coterie(['import', '-p', `${port}`, '--finish', '--cluster'])).toMatchObject(failure('have moved'));
+    });
   });
 
   it('fails if a slot has moved meanwhile', async () => {

@@ -1,10 +1,11 @@
-import { Command, Option } from 'commander';
+import { Command } from 'commander';
 import { Failure } from '../failure.ts';
 import { addNodeOptions, type NodeOptions, nodeOf } from '../node-address.ts';
 import type { Shell } from '../shell.ts';
 import { addTlsOptions, type TlsOptions } from '../tls-options.ts';
 import { defaultDatabaseMap, parseDatabaseMap } from './database-map.ts';
 import { finishImport, follow } from './follow/follow.ts';
+import { finishClusterImport, followCluster } from './follow/follow-cluster.ts';
 import { importPath, importRunning } from './import-source.ts';
 import { Importer } from './importer.ts';
 import { importCluster, isRedisCluster } from './redis-cluster.ts';
@@ -39,12 +40,7 @@ export function importCommand(shell: Shell): Command {
       '--map <from=to,…>',
       'map source databases to cluster databases (default: the database in the URL, or 0, to the first strong keyspace; with preset redis, all to the same numbers)',
     )
-    .addOption(
-      new Option('--cluster', 'import all masters of the Redis Cluster that the URL is a node of').conflicts([
-        'follow',
-        'finish',
-      ]),
-    )
+    .option('--cluster', 'import all masters of the Redis Cluster that the URL is a node of')
     .option('--follow', 'keep applying the writes of a running Redis, as its replica; Ctrl-C cuts over')
     .option('--replace', 'with --follow: first delete the keys and functions in the target databases')
     .option('--finish', 'end a paused --follow without its source, and let its keys expire');
@@ -57,7 +53,8 @@ async function runImport(source: string | undefined, options: Options, shell: Sh
   const { address, password } = nodeOf(options, shell.env);
   const redis =
     source !== undefined && isRedisUrl(source) ? parseRedisUrl(source, tlsOfSource(options), shell.env) : undefined;
-  if (options.cluster && redis === undefined) throw new Failure(2, '--cluster needs the redis:// URL of a node');
+  if (options.cluster && !options.finish && redis === undefined)
+    throw new Failure(2, '--cluster needs the redis:// URL of a node');
   const pairs = parseDatabaseMap(options.map);
   const target = await RestoreTarget.open(address, password);
   try {
@@ -68,10 +65,10 @@ async function runImport(source: string | undefined, options: Options, shell: Sh
     refuseOtherKeyspaces(importer, target);
     if (options.follow || source === undefined) {
       target.close();
-      const cluster = { address, password, keyspaces: target.keyspaces, databases: importer.databases };
-      return await (options.follow
-        ? follow(redis!, cluster, options.replace === true, shell)
-        : finishImport(cluster, shell));
+      const databases = options.cluster ? onlyFirst(importer.databases) : importer.databases;
+      const cluster = { address, password, keyspaces: target.keyspaces, databases };
+      if (!options.follow) return await (options.cluster ? finishClusterImport : finishImport)(cluster, shell);
+      return await (options.cluster ? followCluster : follow)(redis!, cluster, options.replace === true, shell);
     }
     try {
       if (redis === undefined) await importPath(source, importer, shell);
@@ -91,6 +88,13 @@ async function runImport(source: string | undefined, options: Options, shell: Sh
   } finally {
     target.close();
   }
+}
+
+/** A Redis Cluster has only database 0. @throws Failure */
+function onlyFirst(databases: ReadonlyMap<number, number>): ReadonlyMap<number, number> {
+  const db = databases.get(0);
+  if (db === undefined) throw new Failure(2, '--map: a Redis Cluster is followed in database 0; expected 0=<database>');
+  return new Map([[0, db]]);
 }
 
 function tlsOfSource({ sourceCacert, sourceCert, sourceKey, sourceSni, sourceInsecure }: Options): TlsOptions {

@@ -11,7 +11,7 @@ import type { RedisUrl } from './redis-url.ts';
 const TIMEOUT_MS = 60_000;
 
 /** A line of `CLUSTER NODES`. */
-interface ClusterNode {
+export interface ClusterNode {
   readonly address: Endpoint;
   readonly isSelf: boolean;
   readonly slots: ReadonlySet<number>;
@@ -54,8 +54,8 @@ export async function importCluster(seed: RedisUrl, importer: Importer, shell: S
     throw new Failure(1, 'slots of the Redis Cluster have moved meanwhile, so keys may be missing: import it again');
 }
 
-/** The masters as each describes itself. @throws Failure unless each slot has exactly one. */
-async function mastersOf(seed: RedisUrl): Promise<readonly ClusterNode[]> {
+/** The masters as each describes itself, by their first slots. @throws Failure unless each slot has exactly one. */
+export async function mastersOf(seed: RedisUrl): Promise<readonly ClusterNode[]> {
   const masters: ClusterNode[] = [];
   for (const { address } of (await nodesSeenBy(seed)).filter(({ slots }) => slots.size > 0))
     masters.push(...(await nodesSeenBy({ ...seed, address })).filter(({ isSelf }) => isSelf));
@@ -70,7 +70,8 @@ async function mastersOf(seed: RedisUrl): Promise<readonly ClusterNode[]> {
     if (length !== 1)
       throw new Failure(1, `slot ${slot} of the Redis Cluster has ${length} masters: see redis-cli --cluster check`);
   }
-  return masters;
+  const firstOf = ({ slots: [first = 0] }: ClusterNode): number => first;
+  return masters.sort((a, b) => firstOf(a) - firstOf(b));
 }
 
 function layoutOf(masters: readonly ClusterNode[]): string {

@@ -39,6 +39,8 @@ export class RestoreTarget {
   readonly restored = new Map<number, number>();
   /** Whether a string of any length may be sent in one command: no voter runs 0.4.0, and no protocol limit applies. */
   takesLongStrings = false;
+  /** Whether the sender makes a transaction of each slot from the start. */
+  writesBySlot = false;
   /** By keyspace name. */
   readonly #strongSenders = new Map<string, StrongSender>();
   #batch: Step[] = [];
@@ -148,7 +150,7 @@ export class RestoreTarget {
    */
   async add(step: Step): Promise<void> {
     const bytes = bytesOfStep(step);
-    const isSharded = this.#strongSenders.get(this.keyspace.name)?.isSharded;
+    const isSharded = this.writesBySlot || this.#strongSenders.get(this.keyspace.name)?.isSharded;
     const maxSteps = isSharded ? MAX_SHARDED_BATCH : MAX_BATCH;
     const maxBytes = isSharded ? MAX_SHARDED_BATCH_BYTES : MAX_BATCH_BYTES;
     if (bytes >= maxBytes) await this.#send();

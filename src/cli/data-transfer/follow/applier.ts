@@ -34,9 +34,14 @@ repeat
   cursor = page[1]
 until cursor == '0'`;
 
+export interface BatchStore extends Pick<CheckpointStore, 'commit'> {
+  /** As in `RestoreTarget`. */
+  readonly writesBySlot?: boolean;
+}
+
 /** Applies the snapshot and the writes of a source to the cluster, and keeps the checkpoint. */
 export class Applier {
-  readonly #checkpoints: CheckpointStore;
+  readonly #checkpoints: BatchStore;
   readonly #keyspaces: ReadonlyMap<number, ListedKeyspace>;
   readonly #databases: ReadonlyMap<number, number>;
   /** As stored in the cluster. */
@@ -48,7 +53,7 @@ export class Applier {
   /** Whether all complete commands and transactions that have been read from the spool are applied. */
   isReading = false;
 
-  constructor(checkpoints: CheckpointStore, keyspaces: ReadonlyMap<number, ListedKeyspace>, checkpoint: Checkpoint) {
+  constructor(checkpoints: BatchStore, keyspaces: ReadonlyMap<number, ListedKeyspace>, checkpoint: Checkpoint) {
     this.#checkpoints = checkpoints;
     this.#keyspaces = keyspaces;
     this.#databases = new Map(checkpoint.databases);
@@ -81,6 +86,7 @@ export class Applier {
     if (flushes) await this.#flush();
     await this.commit([], { phase: 'snapshot', position: undefined, hasExpiries: false });
     const target = new RestoreTarget('the cluster', this.#keyspaces, (steps, db) => this.#runSteps(steps, db));
+    target.writesBySlot = this.#checkpoints.writesBySlot === true;
     const importer = new Importer(target, this.#databases, postponed);
     this.importer = importer;
     let streamDb: number;
@@ -180,7 +186,7 @@ export class Applier {
 }
 
 /** Explains a rejected batch to the user. Other errors are returned as they are. */
-function failureOf(error: unknown): unknown {
+export function failureOf(error: unknown): unknown {
   if (!(error instanceof RejectedError)) return error;
   const { request, message } = error;
   return new Failure(

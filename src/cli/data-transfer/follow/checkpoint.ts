@@ -12,7 +12,7 @@ const STREAM_POSITION = z.object({
   applied: z.number(),
 });
 
-const CHECKPOINT = z.object({
+const SOURCE_CHECKPOINT = z.object({
   format: z.literal(1),
   /** The source's address. */
   source: z.string(),
@@ -30,6 +30,23 @@ const CHECKPOINT = z.object({
   omittedDatabases: z.array(z.number()).optional(),
 });
 
+const MASTER_PROGRESS = z.object({
+  /** A digest of the master's slots, which identifies it after a failover. */
+  slots: z.string(),
+  /** As in `slot-marks.ts`: the run, and the number of the last write before the checkpoint. */
+  run: z.string(),
+  sequence: z.number(),
+  checkpoint: SOURCE_CHECKPOINT,
+});
+
+const CHECKPOINT = SOURCE_CHECKPOINT.extend({
+  /** Only for a Redis Cluster, in the order of their first slots. */
+  masters: z.array(MASTER_PROGRESS).optional(),
+  /** Why the import of a Redis Cluster can neither be resumed nor finished. */
+  abandoned: z.string().optional(),
+});
+
+export type MasterProgress = Readonly<z.infer<typeof MASTER_PROGRESS>>;
 export type StreamPosition = Readonly<z.infer<typeof STREAM_POSITION>>;
 
 /** The progress of an import, which is stored in the cluster together with the data. */

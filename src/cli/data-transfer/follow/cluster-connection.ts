@@ -14,7 +14,7 @@ const DISCOVERY_MS = 5_000;
 
 /** A batch and its checkpoint are one transaction, whatever their slots. */
 const SHARDED =
-  'import --follow needs a keyspace with one shard: run coterie reshard --shards 1, repeat this command, and reshard after the cut-over';
+  'import --follow needs a keyspace with one shard, unless it has --cluster: run coterie reshard --shards 1, repeat this command, and reshard after the cut-over';
 
 /** Why a node that lists this keyspace cannot take the writes of a source; undefined if it can. */
 export function obstacleIn({ name, hasDefaultTtl }: ListedKeyspace): string | undefined {
@@ -26,16 +26,18 @@ export function obstacleIn({ name, hasDefaultTtl }: ListedKeyspace): string | un
 /** A connection to a cluster, which moves to another node if its own fails. */
 export class ClusterConnection {
   readonly #password: string;
-  readonly #db: number;
+  readonly db: number;
   readonly #log: (text: string) => void;
   readonly #given: Endpoint;
   /** The first one is in use. */
-  #nodes: Endpoint[];
+  #nodes: readonly Endpoint[];
+  /** The connection that discovers the nodes for this one. */
+  #origin: ClusterConnection | undefined;
   #discovery: NodeJS.Timeout | undefined;
   #connection: RespConnection<Buffer> | undefined;
   #isClosed = false;
   /** The kinds of failure, by their first word, that have been logged since the last progress. */
-  readonly #failures = new Set<string>();
+  #failures = new Set<string>();
   /** Called when a failed connection is dropped, and with it the keys that it watches. */
   onDisconnect: () => void = () => {};
 
@@ -44,8 +46,16 @@ export class ClusterConnection {
     this.#given = address;
     this.#nodes = [address];
     this.#password = password;
-    this.#db = db;
+    this.db = db;
     this.#log = log;
+  }
+
+  /** Another connection to the same cluster. A failure of both is logged once. */
+  sibling(): ClusterConnection {
+    const sibling = new ClusterConnection(this.#given, this.#password, this.db, this.#log);
+    sibling.#origin = this;
+    sibling.#failures = this.#failures;
+    return sibling;
   }
 
   /**
@@ -84,8 +94,8 @@ export class ClusterConnection {
       return replies;
     } catch (error) {
       if (error instanceof Failure) throw error;
-      const node = this.#nodes.shift()!;
-      this.#nodes.push(node);
+      const node = this.#nodes[0]!;
+      (this.#origin ?? this).#avoid(node);
       const { message } = error as Error;
       const kind = errorCodeOf(error as Error)!;
       if (!this.#failures.has(kind) && !this.#isClosed)
@@ -117,17 +127,23 @@ export class ClusterConnection {
 
   /** Like `repeat`, in another database. */
   async repeatIn(db: number, requests: readonly Request[]): Promise<readonly Reply<Buffer>[]> {
-    return (await this.repeat([['SELECT', String(db)], ...requests, ['SELECT', String(this.#db)]])).slice(1, -1);
+    return (await this.repeat([['SELECT', String(db)], ...requests, ['SELECT', String(this.db)]])).slice(1, -1);
+  }
+
+  /** Moves on to the next node, unless a sibling has done so already. */
+  #avoid(node: Endpoint): void {
+    if (formatAddress(this.#nodes[0]!) === formatAddress(node)) this.#nodes = [...this.#nodes.slice(1), node];
   }
 
   async #connect(): Promise<RespConnection<Buffer>> {
+    this.#nodes = (this.#origin ?? this).#nodes;
     const [node] = this.#nodes as [Endpoint];
     this.#connection = RespConnection.ofBytes(connectTo(node).setNoDelay(true));
     // Behind NAT, an announced address may belong to another server, such as the source.
-    const login = [...authRequests(node, this.#password), ['COTERIE', 'KEYSPACES'], ['SELECT', String(this.#db)]];
+    const login = [...authRequests(node, this.#password), ['COTERIE', 'KEYSPACES'], ['SELECT', String(this.db)]];
     const replies = await this.#connection.send([...login, STANDALONE], LOGIN_TIMEOUT_MS);
     const keyspaces = throwOnError(replies.slice(0, -1)).at(-2)!;
-    const obstacle = obstacleIn(keyspacesIn(textOf(keyspaces)).get(this.#db)!);
+    const obstacle = obstacleIn(keyspacesIn(textOf(keyspaces)).get(this.db)!);
     if (obstacle !== undefined) throw new Error(obstacle);
     return this.#connection;
   }

@@ -158,26 +158,24 @@ export class Follower {
   }
 
   /**
-   * Resolves when the source has had no writes for a while and the cluster has all earlier ones, or after `stop`.
-   * Deletions do not count as writes, because keys keep expiring.
+   * Observes the source for a while. Deletions do not count as writes, because keys keep expiring.
+   *
+   * @returns a test that passes if the source has had no write since the call and the cluster has all earlier ones, or
+   * after `stop`.
    */
-  async untilIdle(): Promise<void> {
-    while (!this.#isStopped) {
-      const history = this.#history;
-      const { writes } = this.#applier;
-      const isUnchanged = (): boolean =>
-        !this.#isStopped && this.#history === history && this.isConnected && this.#applier.writes === writes;
-      if (history?.appliedOffset === undefined || !isUnchanged()) {
-        await wait(POLL_MS);
-        continue;
-      }
-      const sourceOffset = await this.#link.probe();
-      await wait(QUIET_MS);
-      if (sourceOffset === undefined) continue;
-      const end = Math.max(sourceOffset, history.receivedOffset);
-      while (isUnchanged() && history.appliedOffset < end) await wait(POLL_MS);
-      if (isUnchanged()) return;
-    }
+  async checkIdle(): Promise<() => boolean> {
+    const history = this.#history;
+    const { writes } = this.#applier;
+    const isStopped = (): boolean => this.#isStopped;
+    const isUnchanged = (): boolean =>
+      !this.#isStopped && this.#history === history && this.isConnected && this.#applier.writes === writes;
+    if (history?.appliedOffset === undefined || !isUnchanged()) return wait(POLL_MS, isStopped);
+    const sourceOffset = await this.#link.probe();
+    await wait(QUIET_MS);
+    if (sourceOffset === undefined) return isStopped;
+    const end = Math.max(sourceOffset, history.receivedOffset);
+    while (isUnchanged() && history.appliedOffset < end) await wait(POLL_MS);
+    return isUnchanged() ? () => isStopped() || isUnchanged() : isStopped;
   }
 }
 
