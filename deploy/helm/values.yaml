@@ -43,6 +43,8 @@ maxmemory: ""
 maxmemoryPolicy: noeviction
 
 # Any other setting of config/coterie.yaml, such as `keyspaces`, `shards` or `notify-keyspace-events`.
+# For clients of Redis Cluster, choose the preset redis and { cluster-view: redis, shards: 3 }. They connect to the pods'
+# own addresses, on the ports 6379, 16507 and 16635.
 config: {}
 
 # The volume of each node. Kubernetes does not allow changing these later.

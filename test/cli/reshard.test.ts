@@ -21,6 +21,10 @@ it('names what sharding would refuse at any node, and when forced shows clients 
   const cluster = await startCluster();
   const client = cluster.client(2);
   await client.msetnx('a', 1, 'b', 2);
+  await client.mset('{a}1', 1, '{a}2', 2);
+  expect((await reshard(cluster, 3)).stderr).not.toContain('MSET');
+  await client.mset('a', 1, 'b', 2);
+  expect((await reshard(cluster, 3)).stderr).toContain('MSET with keys of several slots');
   expect(await reshard(cluster, 3)).toMatchObject({ status: 1, stderr: expect.stringContaining('msetnx: 1') });
   expect((await reshard(cluster, 0)).status).toBe(2);
 

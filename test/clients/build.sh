@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Builds the programs in Go, Java and Rust, and installs redis-py.
+# Builds the programs in Go, Java and Rust, and installs redis-py and valkey-glide.
 set -euo pipefail
 cd "$(dirname "$0")"
 
@@ -7,7 +7,8 @@ for tool in go java mvn cargo python3; do
   command -v "$tool" > /dev/null || { echo "npm run test:clients needs $tool" >&2; exit 1; }
 done
 (cd go && go build -o target/client . && go build -o target/failover ./failover && go build -o target/resharding ./resharding)
+(cd go && go build -o target/view ./view)
 (cd java && mvn --quiet dependency:copy-dependencies -DoutputDirectory=target/dependency)
-(cd java && javac -proc:none -cp 'target/dependency/*' -d target/classes Failover.java Resharding.java)
+(cd java && javac -proc:none -cp 'target/dependency/*' -d target/classes Failover.java Resharding.java View.java)
 (cd python && python3 -m venv .venv && .venv/bin/pip install --quiet --disable-pip-version-check -r requirements.txt)
 (cd rust && cargo build --quiet)

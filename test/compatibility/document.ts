@@ -24,7 +24,7 @@ const OTHER_REPLIES = `
 ## Other differences
 
 - The order of \`KEYS\`, \`SCAN\` and \`UNSUBSCRIBE\` replies differs, as do the server details in \`INFO\`, \`CLIENT LIST\`, \`COMMAND\`, \`ROLE\` and \`MEMORY\`.
-- \`SCAN\`, \`KEYS\`, \`DBSIZE\`, \`PUBSUB\`, \`CLIENT LIST\`, \`CLIENT KILL\` and \`CLIENT UNBLOCK\` cover the whole cluster. Use a standalone client for them: a cluster client that sums over all nodes, as go-redis does in \`DBSize\` and \`Scan\`, counts each key once per node.
+- \`SCAN\`, \`KEYS\`, \`DBSIZE\`, \`PUBSUB\`, \`CLIENT LIST\`, \`CLIENT KILL\` and \`CLIENT UNBLOCK\` cover the whole cluster. Use a standalone client for them, or the [view for cluster clients](cluster-clients.md). Otherwise a cluster client that sums over all nodes, as go-redis does in \`DBSize\` and \`Scan\`, counts each key once per node.
 - \`CLIENT PAUSE\` and most of \`INFO\` cover one node. To stop all writes and expiry, pause every node; eviction continues.
 - \`INFO\` omits fields that do not apply. Unless \`cluster-enabled\` is \`no\`, it reports \`cluster_enabled:1\` until the client selects another database.
 - \`SAVE\`, \`BGSAVE\` and \`BGREWRITEAOF\` write [Redis's files](replacing-redis.md#backups), and \`CONFIG REWRITE\` works, only under \`coterie server\`.

@@ -91,10 +91,10 @@ export class Client {
   readonly #nodes: Nodes;
 
   /** @param isSentinel whether it connects to `sentinel-port`. */
-  constructor(nodes: Nodes, name: string, isSentinel = false) {
+  constructor(nodes: Nodes, name: string, isSentinel = false, replicaPort?: number) {
     this.#nodes = nodes;
     const socket = { id: this.id, address: `c:${this.id}`, localAddress: 'n:1', queuedBytes: 0, unreadBytes: 0 };
-    this.session = nodes.nodes.get(name)!.openSession({ ...socket, isSentinel }, () => {});
+    this.session = nodes.nodes.get(name)!.openSession({ ...socket, isSentinel, replicaPort }, () => {});
   }
 
   get isConnected(): boolean {

@@ -9,6 +9,9 @@
 {{- fail (printf "the claims hold a stopped cluster of %d nodes, which can leave only while they run: start it with replicas=%d first, or delete the claims and their data" $members $members) }}
 {{- end }}
 {{- end }}
+{{- if and (eq (toString (get (.Values.config | default dict) "cluster-view")) "redis") (ne .Values.preset "redis") (not (hasKey .Values.config "default-keyspace")) (not (hasKey .Values.config "keyspaces")) }}
+{{- fail "config.cluster-view=redis needs a strong keyspace: set preset=redis, or config.default-keyspace=3" }}
+{{- end }}
 {{- range $name, $_ := .Values.config }}
 {{- if regexMatch "^(name|preset|zone|bind|(bus-|http-|tls-)?port|join|expect-nodes|password|cluster-secret|(data|backup)-dir|maxmemory-(total|policy)|leave-on-shutdown|tls-(cluster|replication|http|auth-clients|(cert|key|ca-cert)-file))$" $name }}
 {{- fail (printf "config.%s is managed by the chart: remove it, and see values.yaml for the value that sets it" $name) }}

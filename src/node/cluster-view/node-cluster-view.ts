@@ -103,7 +103,8 @@ export class NodeClusterView implements ClusterView {
     if (this.#covers(layout.cached, connection, slot, asReplica)) return undefined;
     if (this.#covers(layout.currentFor(slot), connection, slot, asReplica)) return undefined;
     const master = layout.cached.masterOf(slot);
-    const isSafe = master.isSelf || (master.linked && master.status === 'alive' && !layout.isHandingOver(slot));
+    const isReachable = this.#node.cluster?.peerOf(master.name)?.reachable === true;
+    const isSafe = master.isSelf || (isReachable && !layout.isHandingOver(slot));
     return isSafe && layout.hasLeader(slot) ? this.#moved(slot, master) : undefined;
   }
 

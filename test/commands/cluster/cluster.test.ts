@@ -123,10 +123,10 @@ describe('CLUSTER NODES', () => {
 });
 
 describe('CLUSTER INFO', () => {
-  it('is ok once the cluster is bootstrapped, and counts the slots without a live replica', () => {
+  it('fails while a slot has no live replica, and counts such slots', () => {
     const text = clusterOf(WITHOUT_2).run('CLUSTER', 'INFO');
     expect(text).toContain(
-      'cluster_state:ok\r\ncluster_slots_assigned:16384\r\ncluster_slots_ok:16383\r\ncluster_slots_pfail:0\r\ncluster_slots_fail:1\r\ncluster_known_nodes:3\r\ncluster_size:2\r\n',
+      'cluster_state:fail\r\ncluster_slots_assigned:16384\r\ncluster_slots_ok:16383\r\ncluster_slots_pfail:0\r\ncluster_slots_fail:1\r\ncluster_known_nodes:3\r\ncluster_size:2\r\n',
     );
   });
 });

@@ -1,6 +1,7 @@
 import { expect } from 'vitest';
 import type { KeyspacePolicy } from '../../../../src/keyspaces/policy.ts';
 import type { StrongKeyspace } from '../../../../src/keyspaces/strong/strong-keyspace.ts';
+import type { NodeOptions } from '../../../../src/node/node-options.ts';
 import { hashTagOf, SLOT_COUNT } from '../../../../src/redis/slots.ts';
 import { CrdtNodes } from '../../crdt/crdt-nodes.ts';
 import { STRONG } from '../strong-nodes.ts';
@@ -10,8 +11,8 @@ export const [MOVES, STAYS] = [hashTagOf(0), hashTagOf(SLOT_COUNT - 1)];
 
 /** Nodes whose databases 0 to 15 are one strong keyspace. */
 export class ShardedNodes extends CrdtNodes {
-  constructor(policy: Partial<KeyspacePolicy> = {}, count = 3) {
-    super(count, { keyspaces: [{ ...STRONG, db: 0, lastDb: 15, ...policy }] });
+  constructor(policy: Partial<KeyspacePolicy> = {}, count = 3, options: Partial<NodeOptions> = {}) {
+    super(count, { keyspaces: [{ ...STRONG, db: 0, lastDb: 15, ...policy }], ...options });
     if (policy.shards !== undefined) this.awaitShards(policy.shards);
   }
 
