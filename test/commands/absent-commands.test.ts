@@ -8,7 +8,7 @@ const TABLE = createCommandTable();
 
 describe('An ACL rule for a command that Coterie lacks', () => {
   it('changes nothing, and is not passed on to other nodes', () => {
-    const rules = UserRules.read('on +@all -migrate -get +PSYNC -cluster|meet (-pfdebug +set)', TABLE);
+    const rules = UserRules.read('on +@all -migrate -get +PSYNC -cluster|reset (-pfdebug +set)', TABLE);
     expect(rules.text).toBe(UserRules.read('on +@all -get (+set)', TABLE).text);
   });
 

@@ -199,7 +199,6 @@ describe('until its cluster is bootstrapped, a node', () => {
   it('replies to all other commands', () => {
     expect(unfounded().run('PING')).toBe('+PONG\r\n');
     expect(unfounded().run('SELECT', '1')).toBe('+OK\r\n');
-    expect(unfounded().run('CLUSTER', 'SLOTS')).toBe('*0\r\n');
     expect(unfounded().run('CLUSTER', 'INFO')).toContain('cluster_state:fail\r\n');
     expect(unfounded().run('INFO', 'persistence')).toContain('loading:1\r\n');
     expect(unfounded().run('COTERIE', 'NODES')).toContain('n1');

@@ -106,6 +106,8 @@ export function logVersionOf(args: readonly Buffer[]): number {
 function namesNewerCommand(version: LogVersion, rule: string): boolean {
   if (!/^[+-]/.test(rule)) return false;
   const name = rule.slice(1);
+  // Version 4 ignores the rules for those of Redis's subcommands that it lacks, and no replica runs any of these.
+  if (name.startsWith('cluster|')) return false;
   return [name, name.split('|')[0]!].some(
     each => TABLE.lookupFullName(Buffer.from(each, 'latin1'))?.existsIn(version) === false,
   );
