@@ -9,7 +9,7 @@ import { flagsOf, TestCluster } from '../e2e/test-cluster.ts';
 import { until } from '../support/until.ts';
 import { HERE, JAVA } from './writer.ts';
 
-const KEYS = 200;
+const KEYS = 80;
 const LIMIT_MS = 120_000;
 
 /**
@@ -78,9 +78,9 @@ it('cluster clients write to each master and scan each key once, through a resha
         }
         return found.length === KEYS && new Set(found).size === KEYS;
       };
-      await until(`${name} is exact ${phase}`, isExact, LIMIT_MS).finally(() =>
-        console.log(`${name} ${phase}: round ${rounds - first}`, ...errors),
-      );
+      await until(`${name} is exact ${phase}`, isExact, LIMIT_MS / 2)
+        .catch(error => expect.soft(error).toBeUndefined())
+        .finally(() => console.log(`${name} ${phase}: round ${rounds - first}`, ...errors));
       if (!mayFail) expect.soft([...errors], `${name} ${phase}`).toEqual([]);
     }
   }

@@ -14,11 +14,29 @@ import { clientLine } from './client-line.ts';
 /** One node's full response. Texts are produced lazily; undefined marks an item that did not match. */
 export type LocalResponse = { readonly counts: readonly number[] } | { readonly texts: Iterable<string | undefined> };
 
+type QueriedServer = Pick<
+  ServerBase & ClientsPort,
+  'connections' | 'disconnect' | 'idleSeconds' | 'monotonicMs' | 'users'
+> & {
+  readonly channels: Pick<ClientsPort['channels'], 'names' | 'subscribersOf'>;
+};
+
+/** The node with only the clients of the same port as this connection. */
+export function endpointWith({ replicaPort }: Connection, server: QueriedServer): QueriedServer {
+  const connections = [...server.connections()].filter(each => each.replicaPort === replicaPort);
+  const subscribed = connections.flatMap(({ subscriptions }) => subscriptions ?? []);
+  return {
+    ...server,
+    connections: () => connections,
+    channels: {
+      names: kind => subscribed.values().flatMap(each => each.namesOf(kind)),
+      subscribersOf: (space, channel) => subscribed.filter(each => each.namesOf(space).has(channel)).length,
+    },
+  };
+}
+
 /** Runs a query against the clients of this node. */
-export function runLocalQuery(
-  query: Exclude<ClientQuery, { about: 'flush' }>,
-  server: ServerBase & ClientsPort,
-): LocalResponse {
+export function runLocalQuery(query: Exclude<ClientQuery, { about: 'flush' }>, server: QueriedServer): LocalResponse {
   switch (query.about) {
     case 'subscribers': {
       const { space, channels } = query;
@@ -48,14 +66,14 @@ function* namesOf(names: Iterable<string>, pattern: string | undefined): Iterabl
   for (const name of names) yield pattern === undefined || matchesGlobExactly(name, pattern) ? name : undefined;
 }
 
-function* linesOf(server: ServerBase & ClientsPort, filter: ClientFilter): Iterable<string | undefined> {
+function* linesOf(server: QueriedServer, filter: ClientFilter): Iterable<string | undefined> {
   for (const connection of server.connections())
     yield matchesFilter(connection, filter, server.monotonicMs())
       ? clientLine(connection, server.monotonicMs())
       : undefined;
 }
 
-function clientsOf(server: ServerBase & ClientsPort, filter: ClientFilter): readonly Connection[] {
+function clientsOf(server: QueriedServer, filter: ClientFilter): readonly Connection[] {
   return [...server.connections()].filter(connection => matchesFilter(connection, filter, server.monotonicMs()));
 }
 

@@ -4,20 +4,18 @@ import type { ClientQuery, ClientQueryResponse, ClientsPort } from '../server-po
 
 type QueryContext = Pick<CommandContext<ClientsPort>, 'connection' | 'server'>;
 
-/**
- * Cluster clients ask every endpoint for its subscribers and connections, and add them up. So under `cluster-view: redis`
- * a node reports only its own, and counts subscribers only on its client port.
- */
+/** Cluster clients send these queries to every endpoint, and add the replies up. */
+const PER_ENDPOINT: readonly ClientQuery['about'][] = ['names', 'subscribers', 'clients', 'kill'];
+
+/** Like `queryAllNodes`, except that under `cluster-view: redis` an endpoint has only its own clients. */
 export function queryNodes(
   { connection, server }: QueryContext,
   query: ClientQuery,
   take: (response: ClientQueryResponse) => void,
   done: (error?: string) => void,
 ): void {
-  const isOnPubSub = query.about === 'names' || query.about === 'subscribers';
-  const isLocal = (isOnPubSub || query.about === 'clients') && server.clusterView.endpointOf(connection) !== undefined;
-  if (isLocal && isOnPubSub && connection.replicaPort !== undefined) done();
-  else server.queryAllNodes(query, take, done, isLocal);
+  const isLocal = PER_ENDPOINT.includes(query.about) && server.clusterView.endpointOf(connection) !== undefined;
+  server.queryAllNodes(query, take, done, isLocal ? connection : undefined);
 }
 
 /** Queries all nodes for texts. `take` receives one chunk per event-loop iteration; `write` replies after the last. */

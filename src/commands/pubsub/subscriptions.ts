@@ -9,6 +9,8 @@ export type SubscriptionKind = (typeof SUBSCRIPTION_KINDS)[number];
 export interface Subscriptions {
   readonly isSubscribed: boolean;
   count(kind: SubscriptionKind): number;
+  /** In latin1. */
+  namesOf(kind: SubscriptionKind): ReadonlySet<string>;
   /** Subscribes to each name and confirms it, possibly later. The connection runs no other command until then. */
   subscribe(kind: SubscriptionKind, names: readonly Buffer[]): void;
   /** Confirms each name, even if it was not subscribed. @param names empty for all subscriptions of the kind. */

@@ -83,12 +83,14 @@ export interface ClientsPort extends ClusterViewPort {
   /**
    * Queries every node about its clients. `take` receives the responses in chunks. `done` is called once, after all
    * responses or with an error reply. Nodes that time out are omitted.
+   *
+   * @param portOf confines the query to the clients of the same node and port as this connection.
    */
   queryAllNodes(
     query: ClientQuery,
     take: (answer: ClientQueryResponse) => void,
     done: (error?: string) => void,
-    isLocal?: boolean,
+    portOf?: Connection,
   ): void;
   /** At most the time since a client of this node used a key of this name. */
   idleSeconds(key: Buffer): number;

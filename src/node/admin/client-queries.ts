@@ -1,4 +1,5 @@
-import { runLocalQuery } from '../../commands/connection/client-queries.ts';
+import { endpointWith, runLocalQuery } from '../../commands/connection/client-queries.ts';
+import type { Connection } from '../../commands/core/connection.ts';
 import type { Server } from '../../commands/core/server.ts';
 import type { ClientQuery, ClientQueryResponse } from '../../commands/server-ports/clients.ts';
 import { Fifo } from '../../lib/fifo.ts';
@@ -64,17 +65,21 @@ export class ClientQueries {
     query: ClientQuery,
     take: (answer: ClientQueryResponse) => void,
     done: (error?: string) => void,
-    isLocal = false,
+    portOf?: Connection,
   ): void {
     if (this.#polls.size >= MAX_QUERIES) return done(`UNAVAILABLE ${MAX_QUERIES} such commands are running`);
-    const others = isLocal ? [] : this.#ports.peers().filter(({ isSelf }) => !isSelf);
+    const others = portOf !== undefined ? [] : this.#ports.peers().filter(({ isSelf }) => !isSelf);
     const hasMaxAge = query.about === 'kill' && query.filter.minAgeSeconds !== undefined;
     const older = hasMaxAge && others.find(({ features }) => features?.includes('commands-5') === false);
     if (older) return done(`UNAVAILABLE ${older.name} runs a version without MAXAGE: upgrade it first`);
     this.#polls.begin({
       ...awaitReachable(this.#ports.timeoutMs),
       members: [this.#self, ...others],
-      send: (peer, id) => this.#send(peer, { type: 'ask', id, question: query }, false),
+      send: (peer, id) => {
+        if (!peer.isSelf) return this.#send(peer, { type: 'ask', id, question: query }, false);
+        this.#respond(peer, id, query, portOf);
+        return true;
+      },
       onResponse: ({ answer }) => take(answer),
       isComplete: ({ isLast }) => isLast,
       done: () => done(),
@@ -90,7 +95,7 @@ export class ClientQueries {
     this.#polls.tick();
   }
 
-  #respond(to: Peer, id: number, query: ClientQuery): void {
+  #respond(to: Peer, id: number, query: ClientQuery, portOf?: Connection): void {
     const sendCounts = (counts: readonly number[]): void => {
       this.#send(to, { type: 'answer', id, answer: { counts, texts: [] }, isLast: true }, false);
     };
@@ -98,7 +103,7 @@ export class ClientQueries {
       const { disk } = this.#server;
       return disk === undefined ? sendCounts([0]) : disk.save(error => sendCounts([error === undefined ? 1 : 0]));
     }
-    const answer = runLocalQuery(query, this.#server);
+    const answer = runLocalQuery(query, portOf === undefined ? this.#server : endpointWith(portOf, this.#server));
     if ('counts' in answer) return sendCounts(answer.counts);
     if (this.#unsent.length >= MAX_UNSENT) return;
     const receivedMs = this.#ports.clock.monotonicMs();

@@ -207,7 +207,7 @@ export function serverOf(node: ServerParts, options: NodeOptions, ports: NodePor
     *connections() {
       for (const session of node.clients.sessions.values()) yield session.connection;
     },
-    queryAllNodes: (query, take, done, isLocal) => node.clientQueries.query(query, take, done, isLocal),
+    queryAllNodes: (query, take, done, portOf) => node.clientQueries.query(query, take, done, portOf),
     disconnect({ id }) {
       const session = node.clients.sessions.get(id);
       node.clients.close(id);

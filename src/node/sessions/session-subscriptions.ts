@@ -52,6 +52,10 @@ export class SessionSubscriptions implements Subscriptions {
     return channel.size + pattern.size + shard.size > 0;
   }
 
+  namesOf(kind: SubscriptionKind): ReadonlySet<string> {
+    return this.#subscriber.names[kind];
+  }
+
   /** Bytes of messages queued for the client. */
   get unsentBytes(): number {
     return this.#subscriber.unsentBytes;

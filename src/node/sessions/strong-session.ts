@@ -302,10 +302,8 @@ export class StrongSession implements StrongTransactions, RequestOwner {
     if (!isReadOnly || this.isWatching) return false;
     // Some cluster clients send `READONLY` on every connection, and expect current data from a slot's master.
     const { clusterEnabled, clusterView, membership } = this.#server;
-    const endpoint = clusterView.mayRedirect ? clusterView.endpointOf(this.#connection) : undefined;
-    // A client port may have been a master a moment ago, and its clients may not know better yet.
-    if (endpoint !== undefined)
-      return endpoint.master !== undefined && endpoint.client.port === this.#connection.replicaPort;
+    // A replica of `cluster-view: redis` may have been a master a moment ago, and still be one in the client's map.
+    if (clusterView.mayRedirect && clusterView.endpointOf(this.#connection) !== undefined) return false;
     const indexes = clusterEnabled ? knownCommand(args)?.keyIndexes(args) : undefined;
     return !indexes?.some(i => membership.isMasterOf(db, slotOf(args[i]!)));
   }

@@ -115,7 +115,6 @@ describe('With cluster-view redis', () => {
     expect(client.pipeline([a, b, a].map(each => `INCR ${keyOf(each)}`))).toBe(`:1 ${movedTo(b)} :2`);
     expect(client.call('MGET a b')).toMatch(/^-CROSSSLOT/);
     expect(client.pipeline(['MULTI', `INCR ${keyOf(b)}`, 'EXEC'])).toContain(`${movedTo(b)} -EXECABORT`);
-    nodes.advance(200);
     for (const replica of a.replicas.map(each => nodes.on(each))) {
       const lines = [`GET ${keyOf(a)}`, 'READONLY', `GET ${keyOf(a)}`, `INCR ${keyOf(a)}`, `GET ${keyOf(b)}`];
       expect(replica.pipeline(lines)).toBe(`${movedTo(a)} +OK $1 2 ${movedTo(a)} ${movedTo(b)}`);
@@ -162,6 +161,9 @@ describe('With cluster-view redis', () => {
     for (const listener of listeners) listener.pipeline(['SUBSCRIBE c', 'PSUBSCRIBE __key*']);
     nodes.fill();
     expect(listeners.flatMap(each => each.received().match(/k\d+/g)).sort()).toEqual([...KEYS, ...KEYS].sort());
+    const replica = nodes.masters[0]!.replicas[0]!;
+    nodes.on(replica).call('SUBSCRIBE c d');
+    expect(plain(nodes.on(replica).call('PUBSUB CHANNELS'))).toBe('c d');
     expect(total(nodes.onMasters('PUBSUB NUMSUB c'), /:(\d+)/)).toBe(2);
   });
 });
