@@ -30,6 +30,7 @@ import { LMOVE_COMMANDS } from './lists/lmove.ts';
 import { LPOP_COMMANDS } from './lists/lpop.ts';
 import { LPOS_LREM_COMMANDS } from './lists/lpos-lrem.ts';
 import { LPUSH_LRANGE_COMMANDS } from './lists/lpush-lrange.ts';
+import { MODULE_TYPES } from './modules/module-types.ts';
 import { PUBSUB_COMMANDS } from './pubsub/pubsub.ts';
 import { EVAL_COMMANDS } from './scripting/eval.ts';
 import { FUNCTION_COMMANDS } from './scripting/function.ts';
@@ -152,6 +153,7 @@ export function createCommandTable(): CommandTable {
     INCREX,
     MSETEX,
     ...COMPARE_AND_SET_COMMANDS,
+    ...Object.values(MODULE_TYPES).flatMap(({ commands }) => commands),
     ...TRANSACTION_COMMANDS,
     ACL,
     COTERIE,

@@ -182,9 +182,9 @@ export class Dataset implements CollectionRecords {
     return { bytes: tree?.bytes ?? bytes, elements: Math.max(1, tree?.size ?? 1) };
   }
 
-  /** A page of live keys from a scan position on, optionally of one type only. */
+  /** A page of live keys from a scan position on, optionally of one type only, which is given in lower case. */
   list(from: ScanPosition, limit: number, type?: string): PositionedKeys {
-    const isWanted = (ref: RecordRef): boolean => type === undefined || this.typeOf(ref) === type;
+    const isWanted = (ref: RecordRef): boolean => type === undefined || this.typeOf(ref).toLowerCase() === type;
     return pageOf(this.#store, from, limit, ref => isWanted(ref) && this.#isLive(ref));
   }
 

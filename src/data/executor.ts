@@ -1,4 +1,12 @@
-import type { ExpiringHash, Hash, List, MemberSet, SortedMap, SortedSet } from '../commands/core/collections.ts';
+import type {
+  Chunks,
+  ExpiringHash,
+  Hash,
+  List,
+  MemberSet,
+  SortedMap,
+  SortedSet,
+} from '../commands/core/collections.ts';
 import { CommandError, replyingErrors } from '../commands/core/command-error.ts';
 import type {
   DatasetKeys,
@@ -25,7 +33,7 @@ import { conditionHolds, type Mutation, refusalOf, resolveExpiry } from '../stor
 import type { LiveValue } from '../store/operations/outcome.ts';
 import { MAX_EXPECTED } from '../store/record-store.ts';
 import { NEVER } from '../store/records/record.ts';
-import type { CrdtType } from '../store/records/value-type.ts';
+import type { CrdtType, ModuleTypeName } from '../store/records/value-type.ts';
 import type { ChangeListener } from './changes.ts';
 import type { Opened } from './collections/collections.ts';
 import { expiringHashOf, OpenExpiringHash } from './collections/field-expiry/open-expiring-hash.ts';
@@ -145,13 +153,13 @@ export class Executor implements DatasetKeys {
   #runSlice<T>(slice: (argument: T) => void, argument: T): void {
     this.#slices++;
     replyingErrors(this.#reply, slice, argument);
-    if (!this.isRunning) this.#commit();
+    if (!this.isRunning) this.commit();
     this.dataset.store.releaseCursor();
     // Publishing after each slice bounds the notifications that a command on many keys holds.
     if (this.#events !== undefined && !this.dataset.collections.hasChanges) this.#events.publish();
   }
 
-  #commit(): void {
+  commit(): void {
     const { collections } = this.dataset;
     if (this.#events !== undefined) for (const changed of collections.changes) this.#notifyCollection(changed);
     collections.commit();
@@ -213,6 +221,10 @@ export class Executor implements DatasetKeys {
 
   hasMemoryFor(bytes: number): boolean {
     return this.dataset.shared.hasMemoryFor(bytes);
+  }
+
+  countVisits(count: number): void {
+    this.dataset.work.visit(count);
   }
 
   notify(key: Buffer, event?: KeyEvent): void {
@@ -290,7 +302,7 @@ export class Executor implements DatasetKeys {
     );
     const commit = (): void => {
       this.#destination = undefined;
-      store(() => this.#commit());
+      store(() => this.commit());
       done();
     };
     this.#destination = destination;
@@ -327,6 +339,10 @@ export class Executor implements DatasetKeys {
     return this.dataset.collections.open(key, 'stream');
   }
 
+  openChunks(key: Buffer, type: ModuleTypeName): Chunks {
+    return this.dataset.collections.open(key, type);
+  }
+
   newHash(key: Buffer, expiryAtMs?: number): Hash {
     return this.#create(key, 'hash', expiryAtMs);
   }
@@ -353,6 +369,11 @@ export class Executor implements DatasetKeys {
   newStream(key: Buffer, expiryAtMs?: number): SortedMap {
     this.#requireOrder('a stream');
     return this.#create(key, 'stream', expiryAtMs);
+  }
+
+  newChunks(key: Buffer, type: ModuleTypeName, expiryAtMs?: number): Chunks {
+    this.#requireOrder(`a value of the type ${type}`);
+    return this.#create(key, type, expiryAtMs);
   }
 
   scratchSet(): MemberSet {

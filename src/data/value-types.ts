@@ -1,6 +1,6 @@
 import type { ActorIndex, Actors } from '../clock/actors.ts';
 import { MalformedMessageError } from '../lib/byte-reader.ts';
-import type { ValueType } from '../store/records/value-type.ts';
+import { MODULE_TYPE_NAMES, type ValueType } from '../store/records/value-type.ts';
 
 /** Snapshots store a type as its index in this list. */
 const ACTOR_NAMES: readonly (readonly [ValueType, string])[] = [
@@ -10,6 +10,7 @@ const ACTOR_NAMES: readonly (readonly [ValueType, string])[] = [
   ['set', 'log.set'],
   ['zset', 'log.zset'],
   ['stream', 'log.stream'],
+  ...MODULE_TYPE_NAMES.map(type => [type, `log.${type}`] as const),
 ];
 
 const TYPES = ACTOR_NAMES.map(([type]) => type);

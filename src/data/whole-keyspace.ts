@@ -33,7 +33,10 @@ export class WholeKeyspace implements KeyspaceAccess {
   list(from: ScanPosition, limit: number, done: (page: KeyPage) => void, type?: string): void {
     const { keys, next } = liveKeys(this.#dataset, from, limit);
     this.#dataset.work.chargeScript(STEPS_PER_KEY * keys.length);
-    done({ keys: type === undefined ? keys : keys.filter(key => this.#dataset.find(key)!.type === type), next });
+    done({
+      keys: type === undefined ? keys : keys.filter(key => this.#dataset.find(key)!.type?.toLowerCase() === type),
+      next,
+    });
   }
 
   count(done: (result: { readonly count: number }) => void): void {

@@ -1,6 +1,7 @@
+import { readModuleTypeId } from './module-values.ts';
 import { RdbFormatError } from './rdb-error.ts';
 import type { RdbInput } from './rdb-input.ts';
-import { KEY_METADATA, moduleTypeName, skipKeyMetadata } from './unsupported-values.ts';
+import { KEY_METADATA, skipKeyMetadata } from './unsupported-values.ts';
 
 /** The top-level items of an RDB file. */
 export type RdbItem =
@@ -96,7 +97,7 @@ export function readItem(input: RdbInput, version: number): RdbItem {
       case LIBRARY_PRE_GA:
         throw new RdbFormatError('it has functions in the format of a Redis 7.0 release candidate');
       case MODULE: {
-        const name = moduleTypeName(input.uint64());
+        const { name } = readModuleTypeId(input);
         return { kind: 'module', name };
       }
       case IDLE_TIME:

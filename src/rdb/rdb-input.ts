@@ -108,6 +108,11 @@ export class RdbInput {
     }
   }
 
+  /** Like `string`, for a caller that time-slices its work: a payload's limit applies only to a compressed string. */
+  longString(): Buffer {
+    return this.#mayGrow || this.peek() >= INT8 ? this.string() : this.raw(this.length());
+  }
+
   #compressed(): Buffer {
     this.at++;
     const compressedLength = this.#stringLength();

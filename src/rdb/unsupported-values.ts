@@ -1,10 +1,7 @@
-import { RdbFormatError } from './rdb-error.ts';
+import { skipModulePart } from './module-values.ts';
 import type { RdbInput } from './rdb-input.ts';
 
 /** Value types that Coterie does not support. They must still be parsed, to find the values that follow. */
-
-/** The type byte of a module value. */
-export const MODULE_VALUE = 7;
 
 /** The type byte of a sparse array (since Redis 8.8). */
 export const ARRAY = 28;
@@ -35,36 +32,5 @@ export function skipKeyMetadata(input: RdbInput): void {
   for (let left = input.length(); left > 0; left--) {
     input.raw(4);
     while (skipModulePart(input));
-  }
-}
-
-const LETTERS = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_';
-
-/** The name of a module type: 9 characters of 6 bits each, above a 10-bit version. */
-export function moduleTypeName(id: bigint): string {
-  return Array.from({ length: 9 }, (_, i) => LETTERS[Number((id >> BigInt(58 - 6 * i)) & 63n)]).join('');
-}
-
-/** Skips one part of a module's data. @returns whether more follows. */
-export function skipModulePart(input: RdbInput): boolean {
-  const kind = input.length();
-  switch (kind) {
-    case 0:
-      return false;
-    case 1:
-    case 2:
-      input.uint64();
-      return true;
-    case 3:
-      input.raw(4);
-      return true;
-    case 4:
-      input.raw(8);
-      return true;
-    case 5:
-      input.string();
-      return true;
-    default:
-      throw new RdbFormatError(`a module cannot store values of kind ${kind}`);
   }
 }

@@ -252,7 +252,7 @@ function isSortWith(option: string, { name, args, redis, coterie }: Call): boole
 
 /** Commands whose replies are facts about a server, its commands and clients, or random. */
 const FACTS =
-  /^(?:info|lolwut|time|lastsave|randomkey|role|memory\|(?:usage|stats)|slowlog\|(?:get|len)|object\|(?:encoding|refcount)|client\|(?:info|list)|command|command\|(?:count|list|info|docs))$/;
+  /^(?:info|lolwut|time|lastsave|randomkey|role|module\|list|memory\|(?:usage|stats)|slowlog\|(?:get|len)|object\|(?:encoding|refcount)|client\|(?:info|list)|command|command\|(?:count|list|info|docs))$/;
 /** Commands whose replies depend on the moment. */
 const TIMES = /^(?:p?ttl|p?expiretime)$/;
 /** More than any pause of a busy machine between two commands. */

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { CATEGORIES } from '../../src/commands/server/command-details.ts';
+import { CATEGORIES, isModuleCategory } from '../../src/commands/server/command-details.ts';
 import { SeededRandom } from '../../src/lib/seeded-random.ts';
 import { splitInlineArguments } from '../../src/resp/inline-arguments.ts';
 import { hasRedis72, RedisProcess } from '../commands/redis-process.ts';
@@ -36,7 +36,7 @@ const GROUPS: Readonly<Record<string, readonly string[]>> = {
     'ACL SETUSER "a b"',
   ],
   'other subcommands check their arguments': [
-    ...['DELUSER default', 'DELUSER u v', 'CAT', 'CAT foo', 'CAT a b', 'GENPASS 0', 'GENPASS x', 'GENPASS 1 2'],
+    ...['DELUSER default', 'DELUSER u v', 'CAT foo', 'CAT a b', 'GENPASS 0', 'GENPASS x', 'GENPASS 1 2'],
     ...['LOG x', 'LOG -1', 'LOG 1 2', 'LOG RESET', 'LOG', 'WHOAMI', 'DRYRUN u get a', 'DRYRUN default foo'],
     ...['DRYRUN default get', 'DRYRUN default client foo'],
   ].map(line => `ACL ${line}`),
@@ -81,12 +81,14 @@ function splitWords(line: string): string[] {
   return (splitInlineArguments(Buffer.from(line)) as Buffer[]).map(word => word.toString('latin1'));
 }
 
+const CORE_CATEGORIES = CATEGORIES.filter(category => !isModuleCategory(`@${category}`));
+
 function randomRules(random: SeededRandom, keys: readonly string[]): readonly string[] {
   const pick = (items: readonly string[]): string => items[random.uint32() % items.length]!;
   const some = (most: number, make: () => string) => Array.from({ length: random.uint32() % (most + 1) }, make);
   const selector = (): string[] => [
     pick(['+@all', '+@all', '-@all']),
-    ...some(4, () => `${pick(['+', '-'])}@${pick(CATEGORIES)}`),
+    ...some(4, () => `${pick(['+', '-'])}@${pick(CORE_CATEGORIES)}`),
     ...some(2, () => `${pick(['+', '-'])}${pick(['get', 'set', 'xinfo', 'xgroup|create', 'object|encoding'])}`),
     ...some(4, () => `${pick(['~', '%R~', '%W~'])}${pick(['?*', '?', pick(keys), pick(keys)])}`),
     ...some(1, () => `&${pick(['?', 'c*'])}`),
@@ -114,6 +116,11 @@ describe.runIf(hasRedis72())('Users', () => {
       expect(await differences(lines.map(splitWords), protocol)).toEqual([]);
     });
   }
+
+  it('have the categories of Redis 7.2, followed by those of the modules', async () => {
+    const [{ redis, coterie }] = (await differences([['ACL', 'CAT']])) as [Exchange];
+    expect(coterie).toBe(`${redis.replace('*21', '*23')}$4\r\njson\r\n$5\r\nbloom\r\n`);
+  });
 
   it('with random rules may run the same random commands as in Redis', SLOW, async () => {
     const found: Exchange[] = [];

@@ -150,9 +150,9 @@ describe('Three new nodes', () => {
 
   it('serve no client until one of them has loaded its files, even after an interruption', SLOW, async () => {
     const counts = Array(1500).fill('INCR n');
-    const { ports, dirs, start } = await plan(undefined, aofOf(...counts, 'JSON.SET j $ 1'), undefined);
+    const { ports, dirs, start } = await plan(undefined, aofOf(...counts, 'TS.ADD t 1 1'), undefined);
     const [n1, n2, n3] = [start(0), start(1), start(2)];
-    expect([(await n2.ended).status, n2.stderr]).toEqual([1, expect.stringContaining('JSON.SET at byte')]);
+    expect([(await n2.ended).status, n2.stderr]).toEqual([1, expect.stringContaining('TS.ADD at byte')]);
     for (const port of [ports[0]!, ports[2]!]) expect(await run(port, 'GET n', 'SET k v')).toEqual([LOADING, LOADING]);
 
     writeFileSync(join(dirs[1]!, 'appendonly.aof'), aofOf(...counts));

@@ -26,6 +26,8 @@ const READS = [
   'XRANGE s - +',
   'XINFO GROUPS s',
   'EXPIRETIME b',
+  ...['json', 'large-json'].map(key => `JSON.GET ${key}`),
+  ...['bloom', 'large-bloom'].flatMap(key => [`BF.DEBUG ${key}`, `BF.MEXISTS ${key} a b c`]),
 ];
 
 let directory: string;
@@ -78,6 +80,10 @@ beforeAll(async () => {
     'EXPIREAT b 9000000000',
     'XADD s 1-1 f v',
     'XGROUP CREATE s g 0',
+    'JSON.SET json $ [1.0]',
+    `JSON.SET large-json $ ${JSON.stringify(ITEMS)}`,
+    'BF.ADD bloom a',
+    'BF.INSERT large-bloom CAPACITY 1000000 ITEMS a b',
   );
 });
 afterAll(async () => {
@@ -99,7 +105,7 @@ async function expectCopy(...args: readonly string[]): Promise<void> {
   const { status, stdout, stderr } = await intoTarget(...args);
   expect([status, stdout], stderr).toEqual([
     0,
-    expect.stringMatching(/^keyspace 0 \S+ 300 keys\nkeyspace 5 \S+ 3 keys\n/),
+    expect.stringMatching(/^keyspace 0 \S+ 300 keys\nkeyspace 5 \S+ 7 keys\n/),
   ]);
   const { port } = source.nodes.find(({ isRunning }) => isRunning)!;
   expect(await run(target.nodes[0]!.port, ...READS)).toEqual(await run(port, ...READS));

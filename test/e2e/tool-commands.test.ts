@@ -55,7 +55,9 @@ describe('Three nodes with disks', () => {
     await client.set('large', 'x'.repeat(4 << 20));
     expect(await stat('dataset.bytes')).toBeGreaterThanOrEqual(bytes + (4 << 20));
     expect(await stat('keys.count')).toBeGreaterThan(keys);
-    expect(await client.call('MODULE', 'LIST')).toEqual([]);
+    expect(await client.call('MODULE', 'LIST')).toEqual(
+      ['ReJSON', 'bf'].map(name => ['name', name, 'ver', 80_800, 'path', '', 'args', []]),
+    );
   });
 
   it('answer WAITAOF with the acknowledged copies in a sync keyspace', async () => {

@@ -1,7 +1,8 @@
 import type { RdbReader } from '../../io/rdb/rdb-reader.ts';
 import { isKnownVersion, KNOWN_VERSIONS, readHeader, readItem } from '../../rdb/file-items.ts';
+import { skipModulePart } from '../../rdb/module-values.ts';
 import { RdbFormatError } from '../../rdb/rdb-error.ts';
-import { KEY_METADATA_SETS, skipModulePart } from '../../rdb/unsupported-values.ts';
+import { KEY_METADATA_SETS } from '../../rdb/unsupported-values.ts';
 import { readValue } from './imported-value.ts';
 import type { Importer } from './importer.ts';
 

@@ -1,8 +1,13 @@
+import { CommandError } from '../../commands/core/command-error.ts';
+import { Meter } from '../../commands/modules/meter.ts';
+import { moduleTypeFor } from '../../commands/modules/module-types.ts';
 import type { ElementArgs } from '../../io/backup/stored-collection.ts';
 import type { RdbReader } from '../../io/rdb/rdb-reader.ts';
+import { runAllSteps } from '../../lib/steps.ts';
 import { COLLECTION_ENCODINGS, type CollectionEncoding, type RdbElement } from '../../rdb/encodings.ts';
 import { expiringHashEncoding } from '../../rdb/expiring-hashes.ts';
 import { checkValueType } from '../../rdb/file-items.ts';
+import { MODULE_VALUE, ModuleFields, readModuleTypeId, skipModulePart } from '../../rdb/module-values.ts';
 import { RdbFormatError } from '../../rdb/rdb-error.ts';
 import type { RdbInput } from '../../rdb/rdb-input.ts';
 import {
@@ -17,15 +22,9 @@ import {
   type StreamPart,
   type StreamState,
 } from '../../rdb/streams.ts';
-import {
-  ARRAY,
-  MODULE_VALUE,
-  moduleTypeName,
-  skipArrayElement,
-  skipArrayHeader,
-  skipModulePart,
-} from '../../rdb/unsupported-values.ts';
+import { ARRAY, skipArrayElement, skipArrayHeader } from '../../rdb/unsupported-values.ts';
 import { compactScore, ENCODING } from '../../rdb/value-output.ts';
+import { isModuleType } from '../../store/records/value-type.ts';
 import { type KeyRequest, RdbStreamRequests } from './stream-requests.ts';
 import {
   Batch,
@@ -33,6 +32,7 @@ import {
   collectionPart,
   lengthOfArgs,
   lengthOfRequest,
+  moduleParts,
   streamPart,
   type ValuePart,
 } from './value-parts.ts';
@@ -45,7 +45,7 @@ const MAX_HELD_BYTES = 1 << 20;
 
 /** A value that cannot be imported. */
 export interface Unsupported {
-  /** A description, such as `values of the module type ReJSON-RL`. */
+  /** A description, such as `values of the module type TSDB-TYPE`. */
   readonly unsupported: string;
 }
 
@@ -69,17 +69,35 @@ export async function readValue(
   if (collection !== undefined)
     return { type: collection.type, parts: collectionParts(reader, collection, mapFieldExpiry) };
   if (isStream(encoding) || isStreamOfRedis8(encoding)) return { type: 'stream', parts: streamParts(reader, encoding) };
-  if (encoding === MODULE_VALUE) {
-    const name = moduleTypeName(await reader.read(input => input.uint64()));
-    while (await reader.read(skipModulePart));
-    return { unsupported: `values of the module type ${name}` };
-  }
+  if (encoding === MODULE_VALUE) return readModuleValue(reader);
   if (encoding === ARRAY) {
     for (let left = await reader.read(skipArrayHeader); left > 0; )
       left -= (await reader.readSome(Math.min(left, ELEMENTS_PER_READ), skipArrayElement)).length;
     return { unsupported: 'arrays' };
   }
   throw new RdbFormatError(`unknown value type ${encoding}`);
+}
+
+async function readModuleValue(reader: RdbReader): Promise<ChunkedValue | Unsupported> {
+  const id = await reader.read(readModuleTypeId);
+  const type = moduleTypeFor(id);
+  if (type === undefined) {
+    while (await reader.read(skipModulePart));
+    return {
+      unsupported: `values of the module type ${id.name}${isModuleType(id.name) ? `, version ${id.version}` : ''}`,
+    };
+  }
+  const fields = new ModuleFields();
+  while (await reader.read(input => fields.read(input)));
+  try {
+    return {
+      type: type.name,
+      parts: moduleParts(type, runAllSteps(type.fromRdb(fields.all, id.version, new Meter()))),
+    };
+  } catch (error) {
+    if (!(error instanceof CommandError)) throw error;
+    return { unsupported: `values of the module type ${id.name} (${error.message})` };
+  }
 }
 
 type MapExpiry = (atMs: number) => number;

@@ -1,6 +1,9 @@
+import { CommandError } from '../../commands/core/command-error.ts';
+import type { ModuleType } from '../../commands/modules/module-type.ts';
+import { MODULE_TYPES } from '../../commands/modules/module-types.ts';
 import type { StreamId } from '../../commands/streams/stream-id.ts';
-import type { BackupCollection, ElementArgs } from '../../io/backup/stored-collection.ts';
-import type { ValueType } from '../../store/records/value-type.ts';
+import { type BackupCollection, BrokenCollectionError, type ElementArgs } from '../../io/backup/stored-collection.ts';
+import { isModuleType, type ValueType } from '../../store/records/value-type.ts';
 import { entriesAddedBy, type KeyRequest, streamRequests } from './stream-requests.ts';
 
 /** The limits on elements and bytes in one command. A larger element is sent alone. */
@@ -94,10 +97,28 @@ export function storedValue(stored: BackupCollection, onDamagedEntry: (id: Strea
 
 function* partsOf(stored: BackupCollection, onDamagedEntry: (id: StreamId) => void): Generator<ValuePart> {
   const { type } = stored;
-  if (type === 'stream')
+  if (isModuleType(type))
+    yield* moduleParts(
+      MODULE_TYPES[type],
+      Iterator.from(stored.read()).map(([chunk]) => Buffer.from(chunk!)),
+    );
+  else if (type === 'stream')
     for (const requests of batchesOf(streamRequests(stored, onDamagedEntry), lengthOfRequest))
       yield streamPart(requests);
   else for (const elements of batchesOf(stored.read(), lengthOfArgs)) yield collectionPart(type, elements);
+}
+
+/** The whole value counts as one element. */
+export function* moduleParts(type: ModuleType, chunks: Iterable<Buffer>): Generator<ValuePart> {
+  let elements = 1;
+  try {
+    for (const [name, ...args] of type.toCommands(chunks)) {
+      yield { requests: [key => [name, key, ...args]], elements };
+      elements = 0;
+    }
+  } catch (error) {
+    throw error instanceof CommandError ? new BrokenCollectionError(error.message) : error;
+  }
 }
 
 export function* batchesOf<T>(items: Iterable<T>, lengthOf: (item: T) => number): Generator<readonly T[]> {

@@ -2,7 +2,7 @@ import { BrokenCollectionError } from '../../io/backup/stored-collection.ts';
 import { MAX_COLLECTION_KEY_BYTES, MAX_FIELD_BYTES, MAX_FIELDS } from '../../keyspaces/crdt/limits.ts';
 import { sum } from '../../lib/sum.ts';
 import { hashTagOf, slotOf } from '../../redis/slots.ts';
-import { CRDT_TYPES, type ValueType } from '../../store/records/value-type.ts';
+import { CRDT_TYPES, isModuleType, type ValueType } from '../../store/records/value-type.ts';
 import type { Request } from '../resp-client.ts';
 import { uniqueKey } from './fenced-writer.ts';
 import { type Step, transaction } from './restore-step.ts';
@@ -15,14 +15,18 @@ const LEFTOVER_MS = 3_600_000;
 /** How often a collection is built in place, if it is evicted meanwhile. */
 const MAX_BUILDS = 3;
 
-const COUNT: Readonly<Record<ValueType, string>> = {
+const COUNT = {
   string: 'STRLEN',
   hash: 'HLEN',
   list: 'LLEN',
   set: 'SCARD',
   zset: 'ZCARD',
   stream: 'XLEN',
-};
+} as const;
+
+function countCommandOf(type: ValueType): string {
+  return isModuleType(type) ? 'EXISTS' : COUNT[type];
+}
 
 /** The reason given for an empty collection. */
 export const NO_ELEMENTS = 'it has no elements';
@@ -119,7 +123,7 @@ export class ValueRestorer {
     steps: readonly Step[],
     elements: number,
   ): Promise<RestoreFailure | undefined> {
-    const count: Request = [COUNT[type], key];
+    const count: Request = [countCommandOf(type), key];
     for (let builds = 0; builds < MAX_BUILDS; builds++) {
       for (const step of steps) await this.#target.addInOrder({ ...step, completesKey: false });
       const found = Number(await this.#target.request(count));
@@ -186,7 +190,7 @@ export class ValueRestorer {
 
   /** Pages of different ages may repeat elements, and the key may have been evicted, or have expired. */
   async #checkCount(type: ValueType): Promise<void> {
-    const found = await this.#target.request([COUNT[type], this.#temporary]);
+    const found = await this.#target.request([countCommandOf(type), this.#temporary]);
     const most = this.#count + Math.sign(this.#expiring);
     if (typeof found !== 'number' || found > most || found < most - this.#expiring)
       throw new BrokenCollectionError(`${this.#count} elements make a ${type} of ${found}`);
@@ -216,6 +220,7 @@ async function partsWithinLimits(key: Uint8Array, value: ChunkedValue): Promise<
 }
 
 function keyViolation(key: Uint8Array, type: ValueType): string | undefined {
+  if (isModuleType(type)) return `values of the module type ${type}`;
   if (!CRDT_TYPES.some(each => each === type)) return 'lists and streams';
   if (key.length <= MAX_COLLECTION_KEY_BYTES) return undefined;
   return `collections with a key of more than ${MAX_COLLECTION_KEY_BYTES} bytes`;

@@ -108,6 +108,19 @@ export interface SortedMap {
   visit(from: number, count: number, each: (key: Buffer, value: Buffer) => void): void;
 }
 
+/** Replaces `removed` chunks from a position on, by at least one. */
+export interface Splice {
+  readonly position: number;
+  readonly removed: number;
+  readonly added: readonly Uint8Array[];
+}
+
+/** The value of a module type (`modules/module-type.ts`). A change writes only the pages of the chunks that it replaces. */
+export interface Chunks extends Pick<List, 'size' | 'at' | 'visit' | 'insert'> {
+  /** Applies one or more splices in order. */
+  splice(splices: readonly Splice[]): void;
+}
+
 /** A half-open range of positions in a list or sorted set. It is empty if `to <= from`. */
 export interface Span {
   readonly from: number;

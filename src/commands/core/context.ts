@@ -2,8 +2,9 @@ import type { ReplyWriter } from '../../resp/reply-writer.ts';
 import type { KeyPage, ScanPosition } from '../../store/operations/key-page.ts';
 import type { Mutation } from '../../store/operations/mutation.ts';
 import type { LiveValue, Outcome } from '../../store/operations/outcome.ts';
+import type { ModuleTypeName } from '../../store/records/value-type.ts';
 import type { Channels, Subscriptions } from '../pubsub/subscriptions.ts';
-import type { ExpiringHash, Hash, List, MemberSet, SortedMap, SortedSet } from './collections.ts';
+import type { Chunks, ExpiringHash, Hash, List, MemberSet, SortedMap, SortedSet } from './collections.ts';
 import type { Connection, Transaction } from './connection.ts';
 import type { KeyEvent } from './key-events.ts';
 import type { ServerBase } from './server.ts';
@@ -97,6 +98,7 @@ export interface DatasetKeys extends KeyAccess {
   openSortedSet(key: Buffer): SortedSet;
   /** `streams/stream.ts` describes the contents. */
   openStream(key: Buffer): SortedMap;
+  openChunks(key: Buffer, type: ModuleTypeName): Chunks;
   /**
    * Creates an empty collection that replaces the key's value, of any type, when the command ends. If it is still empty
    * then, the key is deleted. Open all sources first, because the key may be one of them.
@@ -109,6 +111,11 @@ export interface DatasetKeys extends KeyAccess {
   newSet(key: Buffer, expiryAtMs?: number): MemberSet;
   newSortedSet(key: Buffer, expiryAtMs?: number): SortedSet;
   newStream(key: Buffer, expiryAtMs?: number): SortedMap;
+  newChunks(key: Buffer, type: ModuleTypeName, expiryAtMs?: number): Chunks;
+  /** Stores the changed collections now, and closes them. Opening a collection takes time for each uncommitted one. */
+  commit(): void;
+  /** Accounts for other work as if this many elements were visited. The count must be the same on all replicas. */
+  countVisits(count: number): void;
   /** A temporary set that belongs to no key and is freed when the command ends. */
   scratchSet(): MemberSet;
   /** A deterministic random integer in [0, bound), the same on all replicas. */

@@ -1,5 +1,6 @@
 import type { Steps } from '../../lib/steps.ts';
 import { ExpiringHashOutput } from '../../rdb/expiring-hashes.ts';
+import { MODULE_VALUE } from '../../rdb/module-values.ts';
 import { Payload } from '../../rdb/payload.ts';
 import { StreamOutput } from '../../rdb/stream-output.ts';
 import {
@@ -14,10 +15,12 @@ import {
 import type { ReplyWriter } from '../../resp/reply-writer.ts';
 import { bytesOf } from '../../store/operations/detached-value.ts';
 import type { LiveValue } from '../../store/operations/outcome.ts';
+import { isModuleType, type ModuleTypeName } from '../../store/records/value-type.ts';
 import { type ExpiringHash, isExpiring, type SortedSet } from '../core/collections.ts';
 import { FIRST_ARGUMENT, type KeyCommand } from '../core/command.ts';
 import type { DatasetKeys, LongRead } from '../core/context.ts';
 import { MAX_REPLY_BYTES, replyTooLong } from '../core/errors.ts';
+import { encodeModuleValue } from '../modules/module-types.ts';
 import { visitReversed } from '../sorted-sets/sorted-set-command.ts';
 import { openStream } from '../streams/stream-command.ts';
 import { writeStream } from '../streams/stream-rdb.ts';
@@ -90,12 +93,27 @@ export function encodeValue(
     const steps = writeStream(stream, output, file !== undefined);
     return runSteps(keys, steps, () => done(output.encoding, output.finish()));
   }
+  if (isModuleType(found.type)) {
+    const parts: Uint8Array[] = [];
+    return runSteps(keys, encodeChunks(keys, key, found.type, parts), () => done(MODULE_VALUE, parts));
+  }
   const { size, output, write } = sourceOf(keys, key, found, file?.hasFieldExpiry ?? true);
   keys.inSlices(
     size,
     (from, to) => write(from, to - from),
     () => done(output.encoding, output.finish()),
   );
+}
+
+function* encodeChunks(keys: DatasetKeys, key: Buffer, type: ModuleTypeName, parts: Uint8Array[]): Steps<void> {
+  const chunks = keys.openChunks(key, type);
+  keys.countVisits(chunks.size);
+  function* readChunks(): Generator<Buffer> {
+    for (let position = 0; position < chunks.size; position++) yield chunks.at(position)!;
+  }
+  for (const part of encodeModuleValue(type, readChunks))
+    if (part === undefined) yield;
+    else parts.push(part);
 }
 
 function runSteps(keys: DatasetKeys, steps: Steps<void>, done: () => void): void {

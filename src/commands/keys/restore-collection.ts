@@ -1,20 +1,24 @@
 import { COLLECTION_ENCODINGS, type CollectionEncoding, elementsIn, type RdbElement } from '../../rdb/encodings.ts';
 import { expiringHashEncoding } from '../../rdb/expiring-hashes.ts';
 import { FIRST_VALKEY_VERSION } from '../../rdb/file-items.ts';
+import { MODULE_VALUE } from '../../rdb/module-values.ts';
 import type { Payload } from '../../rdb/payload.ts';
 import { RdbFormatError, StringTooLongError, UnsupportedError } from '../../rdb/rdb-error.ts';
 import { RdbInput } from '../../rdb/rdb-input.ts';
 import { isStream, isStreamOfRedis8, streamParts } from '../../rdb/streams.ts';
-import { OUT_OF_MEMORY } from '../../store/operations/outcome.ts';
 import { NEVER } from '../../store/records/record.ts';
 import { CommandError } from '../core/command-error.ts';
 import type { DatasetKeys, KeyCommandContext } from '../core/context.ts';
 import { isRedis88 } from '../core/redis-version.ts';
+import { requireMemory } from '../core/require-memory.ts';
 import { takeInSlices } from '../core/time-slicing.ts';
 import { FIELD_EXPIRY_VERSION } from '../hashes/hexpire-httl.ts';
+import { runMetered } from '../modules/metered.ts';
+import { MODULES_VERSION } from '../modules/module-type.ts';
 import { Stream } from '../streams/stream.ts';
 import { storedBytesOf, streamFiller } from '../streams/stream-rdb.ts';
 import { FORMER_NEWEST_VERSION } from './payload-check.ts';
+import { restoreModuleValue } from './restore-module-value.ts';
 
 const BAD_FORMAT = 'ERR Bad data format';
 
@@ -50,6 +54,8 @@ export function restoreCollection(
       byteLength: storedBytesOf,
       fill: () => streamFiller(new Stream(keys.newStream(key, expiry)), keys.logVersion),
     });
+  else if (encoding === MODULE_VALUE && keys.logVersion >= MODULES_VERSION)
+    runMetered(keys, context.reply, meter => checked(restoreModuleValue(context, keys, input(), expiry, meter)));
   else throw new CommandError(isLater ? `${BAD_FORMAT}: value type ${encoding} is not supported` : BAD_FORMAT);
 }
 
@@ -150,9 +156,4 @@ export function rejectCorrupt<T>(read: () => T): T {
     if (error instanceof UnsupportedError) throw new CommandError(`${BAD_FORMAT}: ${error.message}`);
     throw error instanceof RdbFormatError ? new CommandError(BAD_FORMAT) : error;
   }
-}
-
-/** @throws CommandError */
-export function requireMemory(keys: DatasetKeys, bytes: number): void {
-  if (!keys.hasMemoryFor(bytes)) throw new CommandError(OUT_OF_MEMORY.error);
 }

@@ -4,9 +4,10 @@ import { ENCODING } from '../../rdb/value-output.ts';
 import { FIRST_ARGUMENT, type KeyCommand } from '../core/command.ts';
 import { CommandError, replyingErrors } from '../core/command-error.ts';
 import type { DatasetKeys, KeyCommandContext } from '../core/context.ts';
+import { requireMemory } from '../core/require-memory.ts';
 import { isDataset } from '../strings/compare-and-set.ts';
 import { checkPayload } from './payload-check.ts';
-import { rejectCorrupt, requireMemory, restoreCollection } from './restore-collection.ts';
+import { rejectCorrupt, restoreCollection } from './restore-collection.ts';
 import { parseRestoreOptions, parseTtl, type RestoreOptions, restoredExpiry } from './restore-options.ts';
 
 const BUSY_KEY = 'BUSYKEY Target key name already exists.';

@@ -9,6 +9,13 @@ import { type ReplyData, type ReplyFields, SimpleString } from '../core/reply-ma
 import { parseUsage, type UsageArgument } from './argument-syntax.ts';
 import REDIS_FACTS from './redis-facts.json' with { type: 'json' };
 
+const MODULE_CATEGORIES = ['json', 'bloom'] as const;
+
+/** @param target an ACL rule without its `+` or `-`. */
+export function isModuleCategory(target: string): boolean {
+  return MODULE_CATEGORIES.some(category => target === `@${category}`);
+}
+
 /** The order in which Redis lists ACL categories (acl.c, `ACLCommandCategories`). */
 export const CATEGORIES = [
   'keyspace',
@@ -32,6 +39,7 @@ export const CATEGORIES = [
   'connection',
   'transaction',
   'scripting',
+  ...MODULE_CATEGORIES,
 ] as const;
 
 /** The groups whose category has another name. Groups such as `server` have none. */

@@ -8,6 +8,7 @@ import { matchesGlob } from '../core/glob.ts';
 import type { RegisteredCommand } from '../core/registered-command.ts';
 import { writeData } from '../core/reply-map.ts';
 import type { ServerBase } from '../core/server.ts';
+import { MODULE_TYPES } from '../modules/module-types.ts';
 import type { ClusterViewPort } from '../server-ports/cluster-view.ts';
 import { categoriesOf, commandDocs, commandInfo, setOfNames } from './command-details.ts';
 
@@ -152,7 +153,10 @@ function filterOf(args: readonly Buffer[]): ((command: RegisteredCommand) => boo
   const [, , filterBy, kind, argument] = args;
   if (args.length !== 5 || !isKeyword(filterBy!, 'filterby')) return undefined;
   const text = argument!.toString('latin1', 0, MAX_FILTER_BYTES);
-  if (isKeyword(kind!, 'module')) return () => false;
+  if (isKeyword(kind!, 'module')) {
+    const type = Object.values(MODULE_TYPES).find(({ module }) => module === text);
+    return ({ fullName }) => type?.commands.some(({ name }) => name === fullName.split('|')[0]) === true;
+  }
   if (isKeyword(kind!, 'aclcat')) return command => categoriesOf(command).includes(text.toLowerCase());
   if (isKeyword(kind!, 'pattern')) return command => matchesGlob(command.fullName, text);
   return undefined;

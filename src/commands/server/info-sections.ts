@@ -5,6 +5,7 @@ import { replicationOffsets } from '../cluster/slot-map.ts';
 import type { Connection } from '../core/connection.ts';
 import { REDIS_VERSION, redisMode } from '../core/redis-version.ts';
 import type { Server } from '../core/server.ts';
+import { MODULE_INFO } from '../modules/module-types.ts';
 import type { ClusterEndpoint } from '../server-ports/cluster-view.ts';
 import type { ServerKeyspace } from '../server-ports/keyspaces.ts';
 import { groupName } from '../server-ports/replication.ts';
@@ -18,7 +19,8 @@ export interface InfoSection {
   readonly title: string;
   /** Whether the section is shown only on request, by its name or by `all`. */
   readonly isOptional?: true;
-  fields(server: Server, connection: Connection): InfoFields;
+  /** A field with several values has a line for each. */
+  fields(server: Server, connection: Connection): Readonly<Record<string, string | number | readonly string[]>>;
 }
 
 const SECONDS_A_DAY = 86_400;
@@ -365,7 +367,7 @@ export const INFO_SECTIONS: readonly InfoSection[] = [
   { title: 'Stats', fields: stats },
   { title: 'Replication', fields: replication },
   { title: 'CPU', fields: cpu },
-  { title: 'Modules', fields: () => ({}) },
+  { title: 'Modules', fields: () => ({ module: MODULE_INFO }) },
   { title: 'Commandstats', fields: commandstats, isOptional: true },
   { title: 'Errorstats', fields: errorstats },
   { title: 'Latencystats', fields: latencystats, isOptional: true },

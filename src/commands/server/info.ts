@@ -35,7 +35,9 @@ export const INFO: Command = {
       ({ title, isOptional }) => wantsAll || (wantsDefault && !isOptional) || isRequested(title.toLowerCase()),
     );
     const texts = sections.map(({ title, fields }) => {
-      const lines = Object.entries(fields(server, connection)).map(([field, value]) => `${field}:${value}\r\n`);
+      const lines = Object.entries(fields(server, connection)).flatMap(([field, values]) =>
+        [values].flat().map(value => `${field}:${value}\r\n`),
+      );
       return `# ${title}\r\n${lines.join('')}`;
     });
     // Error codes may contain arbitrary bytes.

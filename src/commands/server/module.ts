@@ -1,5 +1,7 @@
 import { ADMIN_DEFAULTS, type ConnectionCommand } from '../core/command.ts';
 import { container } from '../core/container.ts';
+import { writeData } from '../core/reply-map.ts';
+import { MODULE_LIST } from '../modules/module-types.ts';
 
 const LIST: ConnectionCommand = {
   ...ADMIN_DEFAULTS,
@@ -7,11 +9,11 @@ const LIST: ConnectionCommand = {
   logVersion: 3,
   arity: 2,
   flags: ['admin', 'noscript'],
-  summary: 'Reply with an empty list: Coterie has no modules',
-  run: ({ reply }) => reply.array(0),
+  summary: 'List the Redis modules whose types are built in',
+  run: ({ reply }) => writeData(reply, MODULE_LIST),
 };
 
 export const MODULE = container(
-  { name: 'module', summary: 'Show that no modules are loaded', group: 'server', logVersion: 3 },
+  { name: 'module', summary: 'Describe the built-in modules', group: 'server', logVersion: 3 },
   [LIST],
 );

@@ -4,7 +4,7 @@ import { assert } from '../../lib/assert.ts';
 import { type ByteRange, rangeOf, viewOf } from '../../lib/byte-range.ts';
 import type { Steps } from '../../lib/steps.ts';
 import { NEVER } from '../../store/records/record.ts';
-import type { ValueType } from '../../store/records/value-type.ts';
+import { isModuleType, type ModuleTypeName, type ValueType } from '../../store/records/value-type.ts';
 import type { SharedState } from '../shared-state.ts';
 import type { WorkBudget } from '../work-budget.ts';
 import {
@@ -19,6 +19,7 @@ import { ExpiringHashes } from './field-expiry/expiring-hashes.ts';
 import { EXPIRING_HASH_ENCODINGS, expiringHashOf, OpenExpiringHash } from './field-expiry/open-expiring-hash.ts';
 import { PackedExpiringHash } from './field-expiry/packed-expiring-hash.ts';
 import { TreeExpiringHash } from './field-expiry/tree-expiring-hash.ts';
+import { OpenChunks } from './open-chunks.ts';
 import {
   type CollectionHost,
   type CollectionType,
@@ -48,7 +49,7 @@ export interface CollectionRecords {
   readonly shared?: SharedState;
 }
 
-export interface Opened {
+export interface Opened extends Readonly<Record<ModuleTypeName, OpenChunks>> {
   readonly hash: OpenHash;
   readonly list: OpenList;
   readonly set: OpenMemberSet;
@@ -77,12 +78,12 @@ interface CountedTree {
 
 interface RestoredTree {
   readonly key: Buffer;
-  readonly encodings: (typeof ENCODINGS)[CollectionType] | typeof EXPIRING_HASH_ENCODINGS;
+  readonly encodings: (typeof ENCODINGS)[keyof typeof ENCODINGS] | typeof EXPIRING_HASH_ENCODINGS;
   readonly roots: readonly PageNumber[];
 }
 
 /**
- * The hashes, lists, sets, sorted sets and streams of a dataset, and the current command's uncommitted changes to them.
+ * The values of a dataset that are not strings, and the current command's uncommitted changes to them.
  */
 export class Collections implements CollectionHost {
   readonly pages: PageTable;
@@ -181,6 +182,8 @@ export class Collections implements CollectionHost {
         return new OpenSortedSet(key, value, SORTED_SET_ENCODINGS, this);
       case 'stream':
         return new OpenStream(key, value, SORTED_MAP_ENCODINGS, this);
+      default:
+        return new OpenChunks(key, value, type, this);
     }
   }
 
@@ -299,7 +302,7 @@ export class Collections implements CollectionHost {
 
   /** Registers a record from a snapshot or from disk. If it names a tree, `openRestored` will rebuild that. */
   restored(key: Buffer, type: CollectionType, value: Uint8Array): void {
-    const encodings = hasDeadlines(value) ? EXPIRING_HASH_ENCODINGS : ENCODINGS[type];
+    const encodings = hasDeadlines(value) ? EXPIRING_HASH_ENCODINGS : ENCODINGS[isModuleType(type) ? 'list' : type];
     if (isTree(value)) this.#restored.push({ key: Buffer.from(key), encodings, roots: rootsIn(value) });
     else if (hasDeadlines(value))
       this.expiringHashes.set(key, new PackedExpiringHash(rangeOf(Buffer.from(value))).earliestDeadline);

@@ -1,6 +1,6 @@
 import type { Origin } from '../../commands/core/collections.ts';
 import { type ByteRange, rangeOf } from '../../lib/byte-range.ts';
-import type { ValueType } from '../../store/records/value-type.ts';
+import { isModuleType, type ValueType } from '../../store/records/value-type.ts';
 import { digestWith } from '../running-digest.ts';
 import type { Encoding, Encodings, Tree } from './encodings.ts';
 import type { PackedElements } from './packed/packed-elements.ts';
@@ -195,6 +195,7 @@ function rootIn(value: Uint8Array, at: number): PageNumber {
 /** The reply to `OBJECT ENCODING`: what Redis 7.0 would use with its default limits. */
 export function encodingOf(type: CollectionType, value: Buffer): string {
   const isConverted = (value[0]! & IS_CONVERTED) !== 0;
+  if (isModuleType(type)) return 'raw';
   if (type === 'list') return 'quicklist';
   if (type === 'stream') return 'stream';
   if (type === 'hash') return isConverted ? 'hashtable' : hasDeadlines(value) ? 'listpackex' : 'listpack';

@@ -25,6 +25,7 @@ import { scoreOf } from '../../data/collections/tree/score-words.ts';
 import { rangeOf } from '../../lib/byte-range.ts';
 import { MalformedMessageError } from '../../lib/byte-reader.ts';
 import { NEVER } from '../../store/records/record.ts';
+import { isModuleType, type ModuleTypeName } from '../../store/records/value-type.ts';
 
 /**
  * An element as command arguments: a list item, a set member, field and value, or score and member. A field that
@@ -33,7 +34,7 @@ import { NEVER } from '../../store/records/record.ts';
  */
 export type ElementArgs = readonly (string | Uint8Array)[];
 
-/** A hash, list, set, sorted set or stream read from backups. */
+/** A value other than a string, read from backups. The elements of a module type are its chunks. */
 export interface BackupCollection {
   readonly type: CollectionType;
   /** @throws BrokenCollectionError */
@@ -49,7 +50,7 @@ export class BrokenCollectionError extends Error {
 }
 
 /** For each type of large collection: the index of the root to read, and the layout of its leaves. */
-const TREES: Readonly<Record<CollectionType, readonly [root: number, layout: Layout]>> = {
+const TREES: Readonly<Record<Exclude<CollectionType, ModuleTypeName>, readonly [root: number, layout: Layout]>> = {
   hash: [0, FIELDS],
   list: [0, ITEMS],
   set: [0, MEMBERS],
@@ -86,8 +87,9 @@ export class StoredCollection implements BackupCollection {
    */
   *read(): Generator<ElementArgs> {
     if (hasDeadlines(this.#value)) return yield* this.#expiringFields();
-    if (!isTree(this.#value)) return yield* packedElements(this.type, this.#value);
-    for (const element of this.#elementsOf(...TREES[this.type])) yield this.#argsOf(element);
+    const storedAs = isModuleType(this.type) ? 'list' : this.type;
+    if (!isTree(this.#value)) return yield* packedElements(storedAs, this.#value);
+    for (const element of this.#elementsOf(...TREES[storedAs])) yield this.#argsOf(element);
   }
 
   /** In a large hash, the tree of deadlines has the order of the tree of fields, so the two are merged. */

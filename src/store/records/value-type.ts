@@ -1,5 +1,13 @@
+/** The types in `commands/modules/module-types.ts`. Stored formats number them in this order, so only append. */
+export const MODULE_TYPE_NAMES = ['ReJSON-RL', 'MBbloom--'] as const;
+export type ModuleTypeName = (typeof MODULE_TYPE_NAMES)[number];
+
+export function isModuleType(type: string | undefined): type is ModuleTypeName {
+  return MODULE_TYPE_NAMES.includes(type as ModuleTypeName);
+}
+
 /** The type of a key, as `TYPE` reports it. */
-export type ValueType = 'string' | 'hash' | 'list' | 'set' | 'zset' | 'stream';
+export type ValueType = 'string' | 'hash' | 'list' | 'set' | 'zset' | 'stream' | ModuleTypeName;
 
 /** The collection types that are CRDTs in eventual, quorum and mirror keyspaces. */
 export const CRDT_TYPES = ['hash', 'set', 'zset'] as const;

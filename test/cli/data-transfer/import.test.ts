@@ -85,7 +85,7 @@ describe('An RDB file', () => {
       for (const key of ['doc:1', 'doc:2']) {
         output.u8(7);
         output.string(Buffer.from(key));
-        output.count(moduleType('ReJSON-RL'));
+        output.count(moduleType('TSDB-TYPE'));
         addModuleParts(output);
       }
       addString(output, 'k'.repeat(600_000), '1');
@@ -102,7 +102,7 @@ describe('An RDB file', () => {
     });
     expect(stderr.split('\n')).toEqual([
       'coterie: not imported: 1 auxiliary records of modules, such as "search-ix"',
-      'coterie: not imported: 2 values of the module type ReJSON-RL, such as "doc:1"',
+      'coterie: not imported: 2 values of the module type TSDB-TYPE, such as "doc:1"',
       `coterie: not imported: 1 keys with a name of more than 512 KiB, such as "${'k'.repeat(60)}"`,
       '',
     ]);

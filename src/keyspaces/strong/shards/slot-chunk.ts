@@ -1,3 +1,5 @@
+import { MODULE_TYPE_NAMES } from '../../../store/records/value-type.ts';
+
 /*
  * The keys of moving slots travel in chunks, which are part of log version 4. A key may span several pieces, and so
  * several chunks. Times are Unix milliseconds by the source's clock.
@@ -21,7 +23,16 @@
 
 export const Piece = { database: 0, key: 1, expired: 2 } as const;
 
-export const KEY_TYPES = ['string', 'list', 'set', 'zset', 'hash', 'expiring hash', 'stream'] as const;
+export const KEY_TYPES = [
+  'string',
+  'list',
+  'set',
+  'zset',
+  'hash',
+  'expiring hash',
+  'stream',
+  ...MODULE_TYPE_NAMES,
+] as const;
 export type KeyType = (typeof KEY_TYPES)[number];
 
 export type EachElement = (name: Buffer, value: Buffer, number: number) => void;

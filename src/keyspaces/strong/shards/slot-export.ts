@@ -1,4 +1,5 @@
 import { OpenExpiringHash } from '../../../data/collections/field-expiry/open-expiring-hash.ts';
+import { OpenChunks } from '../../../data/collections/open-chunks.ts';
 import { type Databases, INTERNAL_INDEX } from '../../../data/databases.ts';
 import type { Dataset } from '../../../data/dataset.ts';
 import { viewOf } from '../../../lib/byte-range.ts';
@@ -183,7 +184,8 @@ function elementsOf(dataset: Dataset, key: Buffer, type: ValueType): Elements {
   const opened = dataset.collections.open(key, type);
   const visit: Elements['visit'] = (from, count, each) => {
     if (opened instanceof OpenExpiringHash) opened.visitWithExpiry(from, count, each);
-    else if (opened.type === 'list') opened.visit(from, count, item => each(EMPTY, item, 0));
+    else if (opened.type === 'list' || opened instanceof OpenChunks)
+      opened.visit(from, count, item => each(EMPTY, item, 0));
     else if (opened.type === 'set') opened.visit(from, count, member => each(member, EMPTY, 0));
     else if (opened.type === 'zset') opened.visit(from, count, (member, score) => each(member, EMPTY, score));
     else opened.visit(from, count, (name, value) => each(name, value, 0));

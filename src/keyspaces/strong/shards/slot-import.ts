@@ -1,3 +1,4 @@
+import { OpenChunks } from '../../../data/collections/open-chunks.ts';
 import { type Databases, INTERNAL_INDEX } from '../../../data/databases.ts';
 import type { Dataset } from '../../../data/dataset.ts';
 import { assert } from '../../../lib/assert.ts';
@@ -128,7 +129,7 @@ function adderOf(
   // The parts of a string wait in a list. Appending to the string would write all of it to the disk for each chunk.
   const opened = collections.open(key, type === 'string' ? 'list' : type);
   return (name, value, number) => {
-    if (opened.type === 'list') opened.insert(opened.size, value);
+    if (opened.type === 'list' || opened instanceof OpenChunks) opened.insert(opened.size, value);
     else if (opened.type === 'set') opened.add(name);
     else if (opened.type === 'zset') opened.set(name, number);
     else opened.set(name, value);

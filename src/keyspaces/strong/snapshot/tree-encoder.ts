@@ -1,3 +1,4 @@
+import { encodeModuleValue } from '../../../commands/modules/module-types.ts';
 import { Stream } from '../../../commands/streams/stream.ts';
 import { ENTRIES, idIn } from '../../../commands/streams/stream-keys.ts';
 import { pairsOf, writeStreamState } from '../../../commands/streams/stream-rdb.ts';
@@ -13,10 +14,12 @@ import type { LogTime } from '../../../data/execution-context.ts';
 import { assert } from '../../../lib/assert.ts';
 import { readerOf } from '../../../lib/byte-reader.ts';
 import { EXPIRING_HASH } from '../../../rdb/expiring-hashes.ts';
+import { MODULE_VALUE } from '../../../rdb/module-values.ts';
 import { MAX_COMPRESSED_BYTES, RdbOutput } from '../../../rdb/rdb-output.ts';
 import { MAX_NODE_BYTES, MAX_NODE_ENTRIES, StreamOutput, streamNodeParts } from '../../../rdb/stream-output.ts';
 import { countOf, ENCODING } from '../../../rdb/value-output.ts';
 import { NEVER } from '../../../store/records/record.ts';
+import { isModuleType } from '../../../store/records/value-type.ts';
 import { SLICE_BYTES } from './frames.ts';
 
 /** Reads a page of a snapshot. The result is valid until the next call. */
@@ -78,6 +81,7 @@ export class TreeEncoder {
       const output = new StreamOutput(state.idempotency !== undefined);
       return { encoding: output.encoding, parts: this.#stream(first, output) };
     }
+    if (isModuleType(type)) return { encoding: MODULE_VALUE, parts: encodeModuleValue(type, () => this.#items(first)) };
     // The second tree of a sorted set is in the order of the scores.
     const root = type === 'zset' ? second : first;
     this.#out.count(yield* this.#sizeOf(root));
@@ -158,6 +162,10 @@ export class TreeEncoder {
       }
     }
     if (node.length > 0) yield node;
+  }
+
+  *#items(root: PageNumber): Generator<Buffer> {
+    for (const element of this.#elements(root)) if (element !== undefined) yield element.key;
   }
 
   *#write(elements: Iterable<Element | undefined>, write: (element: Element) => void): Parts {

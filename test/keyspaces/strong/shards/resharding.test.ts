@@ -53,10 +53,12 @@ describe('Resharding', () => {
         `HSET %fields ${pairs(size)}`,
         'HEXPIRE %fields 7000 FIELDS 1 f1',
         `EVAL "for i = 1, ${size} do redis.call('xadd', KEYS[1], i, 'f', i) end" 1 %stream`,
+        `JSON.SET %json $ [${'1.5,'.repeat(size)}0]`,
+        `BF.INSERT %bloom CAPACITY ${size} ITEMS a b c d`,
         'XGROUP CREATE %stream g 0',
         'XREADGROUP GROUP g c COUNT 2 STREAMS %stream >',
       ];
-      const keys = ['string', 'empty', 'list', 'set', 'zset', 'hash', 'fields', 'stream'];
+      const keys = ['string', 'empty', 'list', 'set', 'zset', 'hash', 'fields', 'stream', 'json', 'bloom'];
       const run = (lines: readonly string[]): readonly string[] => {
         const client = nodes.at('n1', 5);
         return lines.map(line => client.call(line.replaceAll('%', MOVES)));

@@ -2,6 +2,11 @@
 const HIGH = 0xc6a4a793;
 const LOW = 0x5bd1e995;
 
+export interface Words {
+  readonly high: number;
+  readonly low: number;
+}
+
 /** A 64-bit integer in two words, which is much faster than a BigInt. */
 class Integer64 {
   high = 0;
@@ -36,13 +41,13 @@ class Integer64 {
 /**
  * MurmurHash2 with 64 bits (variant A, by Austin Appleby, https://github.com/aappleby/smhasher).
  *
- * @param seed of 32 bits.
  * @returns two unsigned words.
  */
-export function murmurHash64(bytes: Uint8Array, seed: number): { readonly high: number; readonly low: number } {
+export function murmurHash64(bytes: Uint8Array, seedLow: number, seedHigh = 0): Words {
   const { length } = bytes;
   const hash = new Integer64().set(0, length).multiply();
-  hash.low ^= seed;
+  hash.low ^= seedLow;
+  hash.high ^= seedHigh;
   const block = new Integer64();
   const end = length - (length % 8);
   for (let at = 0; at < end; at += 8) {

@@ -1,0 +1,28 @@
+import { FIRST_ARGUMENT } from '../core/command.ts';
+import { CommandError } from '../core/command-error.ts';
+import type { DatasetContext } from '../core/context.ts';
+import type { Meter } from '../modules/meter.ts';
+import { MODULES_VERSION } from '../modules/module-type.ts';
+import { BloomFilter } from './bloom-filter.ts';
+
+const DEFAULTS = {
+  scope: 'dataset',
+  keys: FIRST_ARGUMENT,
+  group: 'bf',
+  categories: ['bloom'],
+  since: '8.0.0',
+  complexity: 'O(K) for each item and layer, where K is the number of hash functions',
+  logVersion: MODULES_VERSION,
+} as const;
+
+export const BLOOM_READ = { ...DEFAULTS, flags: ['readonly', 'fast'], keyFlags: ['RO', 'access'] } as const;
+export const BLOOM_WRITE = { ...DEFAULTS, flags: ['write', 'denyoom'], keyFlags: ['RW', 'access', 'update'] } as const;
+
+export const NOT_FOUND = 'ERR not found';
+
+/** The filter in the first argument. @throws CommandError */
+export function existingFilter({ args, keys }: DatasetContext, meter: Meter): BloomFilter {
+  const filter = BloomFilter.open(keys, args[1]!, meter);
+  if (filter === undefined) throw new CommandError(NOT_FOUND);
+  return filter;
+}

@@ -1,0 +1,68 @@
+import type { DatasetCommand } from '../core/command.ts';
+import { CommandError } from '../core/command-error.ts';
+import { wrongArity } from '../core/errors.ts';
+import { VALUE_UNITS } from '../modules/meter.ts';
+import { metered } from '../modules/metered.ts';
+import { Document, type Edit, entryOf, outermost, removalsOf, type TextRange } from './document.ts';
+import { JSON_REMOVE, NO_KEY, pathIn } from './json-command.ts';
+import { select } from './path/select.ts';
+import type { JsonKind } from './text/json-node.ts';
+
+const DEL: DatasetCommand = {
+  ...JSON_REMOVE,
+  name: 'json.del',
+  usage: 'key [path]',
+  arity: -2,
+  event: 'json.del',
+  summary: 'Delete the values at a path',
+  run: metered(function* ({ args, keys, reply }, meter) {
+    const { segments } = pathIn(args[2], meter);
+    const document = new Document(keys, args[1]!, meter);
+    if (!document.exists) return reply.integer(0);
+    if (segments.length === 0) return reply.integer(Number(keys.remove(args[1]!, 'json.del')));
+    const entries: TextRange[] = [];
+    for (const node of yield* select(document.root, segments)) {
+      entries.push(entryOf(node));
+      if (meter.spend(VALUE_UNITS)) yield;
+    }
+    const removed = outermost(entries);
+    yield* document.edit(removalsOf(document.root.text, removed));
+    // As in Redis, the key goes with the last element or member of the root.
+    if (removed.length > 0 && !document.root.hasChildren) keys.remove(args[1]!, 'json.del');
+    else document.save();
+    reply.integer(removed.length);
+  }),
+};
+
+const CLEARED: Partial<Record<JsonKind, Buffer>> = {
+  array: Buffer.from('[]'),
+  object: Buffer.from('{}'),
+  number: Buffer.from('0'),
+};
+
+const CLEAR: DatasetCommand = {
+  ...JSON_REMOVE,
+  name: 'json.clear',
+  usage: 'key [path]',
+  arity: -2,
+  summary: 'Empty the arrays and objects at a path, and set its numbers to 0',
+  run: metered(function* ({ args, keys, reply }, meter) {
+    if (args.length > 3) throw new CommandError(wrongArity('json.clear'));
+    const { segments } = pathIn(args[2], meter);
+    const document = new Document(keys, args[1]!, meter);
+    if (!document.exists) throw new CommandError(NO_KEY);
+    const edits: Edit[] = [];
+    for (const node of yield* select(document.root, segments)) {
+      const text = CLEARED[node.kind];
+      if (text !== undefined && (node.isContainer ? node.hasChildren : Number(node.value()) !== 0))
+        edits.push({ start: node.start, end: node.end, text });
+      if (meter.spend(VALUE_UNITS)) yield;
+    }
+    const cleared = outermost(edits);
+    yield* document.edit(cleared);
+    document.save();
+    reply.integer(cleared.length);
+  }),
+};
+
+export const DEL_CLEAR_COMMANDS: readonly DatasetCommand[] = [DEL, { ...DEL, name: 'json.forget' }, CLEAR];

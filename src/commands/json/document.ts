@@ -1,0 +1,191 @@
+import { ByteWriter } from '../../lib/byte-writer.ts';
+import { NO_BYTES } from '../../lib/own-bytes.ts';
+import type { Steps } from '../../lib/steps.ts';
+import type { Chunks, Splice } from '../core/collections.ts';
+import { CommandError } from '../core/command-error.ts';
+import type { DatasetKeys } from '../core/context.ts';
+import { requireMemory } from '../core/require-memory.ts';
+import { type Meter, VALUE_UNITS } from '../modules/meter.ts';
+import { checkSize } from './limits.ts';
+import { ChunkedText } from './text/chunked-text.ts';
+import { CHUNK_BYTES, cutIntoChunks, startDepthOf } from './text/chunks.ts';
+import { JsonNode } from './text/json-node.ts';
+import { COMMA } from './text/tokens.ts';
+
+export const JSON_TYPE_NAME = 'ReJSON-RL';
+
+export interface TextRange {
+  readonly start: number;
+  readonly end: number;
+}
+
+/** Replaces a range of the text. The result must be canonical. */
+export interface Edit extends TextRange {
+  readonly text: Uint8Array;
+}
+
+/** The chunks [first, end), and the edits within them. */
+interface Region {
+  first: number;
+  end: number;
+  growth: number;
+  readonly edits: Edit[];
+}
+
+/** A chunk that shrinks below this is merged with a neighbour. */
+const MIN_CHUNK_BYTES = CHUNK_BYTES / 4;
+
+/** @throws CommandError if the key has another type. */
+export function openJsonChunks(keys: DatasetKeys, key: Buffer): Chunks {
+  try {
+    return keys.openChunks(key, JSON_TYPE_NAME);
+  } catch (error) {
+    throw error instanceof CommandError ? new CommandError('Existing key has wrong Redis type') : error;
+  }
+}
+
+/** A key's document during one command. Changes stay in memory until `save`, so a command that fails changes nothing. */
+export class Document {
+  readonly meter: Meter;
+  readonly #keys: DatasetKeys;
+  readonly #key: Buffer;
+  readonly #storedLength: number;
+  readonly #splices: Splice[] = [];
+  #text: ChunkedText;
+
+  /** @throws CommandError if the key has another type. */
+  constructor(keys: DatasetKeys, key: Buffer, meter: Meter) {
+    this.meter = meter;
+    this.#keys = keys;
+    this.#key = key;
+    const stored = openJsonChunks(keys, key);
+    const chunks: Buffer[] = [];
+    stored.visit(0, stored.size, chunk => chunks.push(chunk));
+    this.#text = new ChunkedText(chunks, meter);
+    this.#storedLength = this.#text.length;
+    meter.allow(this.#storedLength);
+  }
+
+  get exists(): boolean {
+    return this.#text.length > 0;
+  }
+
+  /** Nodes do not see later changes. */
+  get root(): JsonNode {
+    return new JsonNode(this.#text);
+  }
+
+  /** How many bytes the changes add. */
+  get growth(): number {
+    return this.#text.length - this.#storedLength;
+  }
+
+  /** Replaces the whole document by canonical text. */
+  *replace(text: Buffer): Steps<void> {
+    const added = yield* cutIntoChunks(text, 0, this.meter);
+    this.#splices.push({ position: 0, removed: this.#text.chunks.length, added });
+    this.#text = new ChunkedText(added, this.meter);
+  }
+
+  /** Rewrites the chunks that the edits touch. Ignores an edit within the range of another. */
+  *edit(edits: readonly Edit[]): Steps<void> {
+    const text = this.#text;
+    const regions = regionsOf(text, outermost(edits));
+    checkSize(regions.reduce((length, { growth }) => length + growth, text.length));
+    const chunks: Buffer[] = [];
+    let next = 0;
+    for (const [i, region] of regions.entries()) {
+      widenIfSmall(text, region, next, regions[i + 1]?.first ?? text.chunks.length);
+      while (next < region.first) chunks.push(text.chunks[next++]!);
+      const depth = startDepthOf(text.chunks[next]!, next);
+      const added = yield* cutIntoChunks(yield* editedText(text, region), depth, this.meter);
+      this.#splices.push({ position: chunks.length, removed: region.end - region.first, added });
+      for (const chunk of added) chunks.push(chunk);
+      next = region.end;
+    }
+    this.#text = new ChunkedText(chunks.concat(text.chunks.slice(next)), this.meter);
+  }
+
+  /** Stores the changes, if there are any. @throws CommandError if they do not fit in memory. */
+  save(): void {
+    if (this.growth > 0) requireMemory(this.#keys, this.growth);
+    this.saveUnchecked();
+  }
+
+  /** Like `save`, for a command that has checked the memory for all its documents. */
+  saveUnchecked(): void {
+    if (this.#splices.length > 0) openJsonChunks(this.#keys, this.#key).splice(this.#splices);
+  }
+}
+
+/** Sorts ranges, and drops those that repeat another or lie within it. */
+export function outermost<T extends TextRange>(ranges: readonly T[]): readonly T[] {
+  if (ranges.length < 2) return ranges;
+  const kept: T[] = [];
+  for (const range of ranges.toSorted((a, b) => a.start - b.start)) {
+    const last = kept.at(-1);
+    if (last === undefined || (range.start >= last.end && range.start > last.start)) kept.push(range);
+  }
+  return kept;
+}
+
+/** The range of an element, or of a member with its name. */
+export function entryOf({ entryStart, end }: JsonNode): TextRange {
+  return { start: entryStart, end };
+}
+
+/** Removes entries, and one comma with each run of adjacent ones. @param entries a result of `outermost`. */
+export function removalsOf(text: ChunkedText, entries: readonly TextRange[]): Edit[] {
+  const edits: Edit[] = [];
+  for (let i = 0; i < entries.length; i++) {
+    let { start, end } = entries[i]!;
+    while (entries[i + 1]?.start === end + 1) end = entries[++i]!.end;
+    if (text.byteAt(start - 1) === COMMA) start--;
+    else if (text.byteAt(end) === COMMA) end++;
+    edits.push({ start, end, text: NO_BYTES });
+  }
+  return edits;
+}
+
+function regionsOf(text: ChunkedText, edits: readonly Edit[]): readonly Region[] {
+  const regions: Region[] = [];
+  for (const edit of edits) {
+    // A region includes the byte before the edit, so that it still begins with a comma afterwards.
+    const first = text.positionOf(Math.max(0, edit.start - 1));
+    // Adjacent chunks share a region, because all of them may shrink.
+    if (first > (regions.at(-1)?.end ?? -1)) regions.push({ first, end: first, growth: 0, edits: [] });
+    const region = regions.at(-1)!;
+    region.end = text.positionOf(edit.end - 1) + 1;
+    region.growth += edit.text.length - (edit.end - edit.start);
+    region.edits.push(edit);
+  }
+  return regions;
+}
+
+function editedLength(text: ChunkedText, { first, end, growth }: Region): number {
+  return text.offsetOf(end) - text.offsetOf(first) + growth;
+}
+
+/** Adds a neighbouring chunk from [min, max), unless that is oversized. */
+function widenIfSmall(text: ChunkedText, region: Region, min: number, max: number): void {
+  if (editedLength(text, region) >= MIN_CHUNK_BYTES) return;
+  const isRegular = (position: number): boolean => text.offsetOf(position + 1) - text.offsetOf(position) <= CHUNK_BYTES;
+  if (region.first > min && isRegular(region.first - 1)) region.first--;
+  else if (region.end < max && isRegular(region.end)) region.end++;
+}
+
+function* editedText(text: ChunkedText, region: Region): Steps<Buffer> {
+  const length = editedLength(text, region);
+  // This also bounds the memory that a command holds in unsaved chunks.
+  text.meter.spend(2 * length);
+  const out = new ByteWriter(length, true);
+  let at = text.offsetOf(region.first);
+  for (const edit of region.edits) {
+    text.copyTo(out, at, edit.start);
+    out.raw(edit.text);
+    at = edit.end;
+    if (text.meter.spendLinear(VALUE_UNITS)) yield;
+  }
+  text.copyTo(out, at, text.offsetOf(region.end));
+  return out.view();
+}

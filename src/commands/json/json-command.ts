@@ -1,0 +1,153 @@
+import type { Steps } from '../../lib/steps.ts';
+import type { ReplyWriter } from '../../resp/reply-writer.ts';
+import { FIRST_ARGUMENT } from '../core/command.ts';
+import { CommandError } from '../core/command-error.ts';
+import type { DatasetContext } from '../core/context.ts';
+import { type Meter, VALUE_UNITS } from '../modules/meter.ts';
+import { MODULES_VERSION } from '../modules/module-type.ts';
+import { Document, type Edit } from './document.ts';
+import { parsePath } from './path/parse-path.ts';
+import { select } from './path/select.ts';
+import type { Path } from './path/syntax.ts';
+import type { JsonKind, JsonNode } from './text/json-node.ts';
+
+const DEFAULTS = {
+  scope: 'dataset',
+  keys: FIRST_ARGUMENT,
+  group: 'json',
+  since: '8.0.0',
+  complexity: 'O(N) where N is the size of the values that the path visits',
+  logVersion: MODULES_VERSION,
+} as const;
+
+export const JSON_READ = { ...DEFAULTS, flags: ['readonly'], keyFlags: ['RO', 'access'] } as const;
+export const JSON_WRITE = { ...DEFAULTS, flags: ['write', 'denyoom'], keyFlags: ['RW', 'access', 'update'] } as const;
+/** For commands that free memory. */
+export const JSON_REMOVE = { ...JSON_WRITE, flags: ['write'] } as const;
+
+export const NO_KEY = "ERR could not perform this operation on a key that doesn't exist";
+export const NO_PATH = 'ERR Path does not exist';
+
+export function wrongKind(expected: JsonKind): string {
+  return `WRONGTYPE wrong type of path value - expected ${expected}`;
+}
+
+const MAX_CACHED_PATHS = 256;
+const MAX_CACHED_PATH_BYTES = 128;
+const CACHED_PATHS = new Map<string, Path>();
+
+/** `parsePath` with a cache. Replicas differ in what they have cached, so a hit is charged like a miss. */
+export function pathIn(argument: Buffer | undefined, meter: Meter): Path {
+  meter.spendLinear(VALUE_UNITS * (argument?.length ?? 0));
+  if (argument === undefined || argument.length > MAX_CACHED_PATH_BYTES) return parsePath(argument);
+  const text = argument.toString('latin1');
+  if (!CACHED_PATHS.has(text)) {
+    if (CACHED_PATHS.size === MAX_CACHED_PATHS) CACHED_PATHS.clear();
+    CACHED_PATHS.set(text, parsePath(argument));
+  }
+  return CACHED_PATHS.get(text)!;
+}
+
+/** Writes the result for one value. It may return steps, if the result is long. */
+export type WriteResult<T> = (result: T) => Steps<void> | void;
+
+/** A command that reports on each value that its path selects, or on the first one of a legacy path. */
+export interface Inspection {
+  /** Values of other kinds have a null result, or cause this error with a legacy path. */
+  readonly only?: { readonly kind: JsonKind; readonly error: string };
+  /** The error if the key is missing; undefined for a null reply. */
+  readonly noKey: (path: Path) => string | undefined;
+  /** The error if a legacy path selects nothing; undefined for a null reply. */
+  readonly noMatch: string | undefined;
+  readonly write: WriteResult<JsonNode>;
+}
+
+/** Runs an inspection on the arguments `key [path]`. */
+export function* inspect(
+  { args, keys, reply }: Pick<DatasetContext, 'args' | 'keys' | 'reply'>,
+  meter: Meter,
+  { only, noKey, noMatch, write }: Inspection,
+): Steps<void> {
+  const path = pathIn(args[2], meter);
+  const document = new Document(keys, args[1]!, meter);
+  if (!document.exists) return replyAbsent(reply, noKey(path));
+  const nodes = yield* select(document.root, path.segments);
+  if (!path.isLegacy) reply.array(nodes.length);
+  else if (nodes.length === 0) return replyAbsent(reply, noMatch);
+  for (const node of path.isLegacy ? nodes.slice(0, 1) : nodes) {
+    if (only === undefined || node.kind === only.kind) yield* write(node) ?? [];
+    else replyAbsent(reply, path.isLegacy ? only.error : undefined);
+    if (meter.spend(VALUE_UNITS)) yield;
+  }
+}
+
+function replyAbsent(reply: ReplyWriter, error: string | undefined): void {
+  if (error !== undefined) throw new CommandError(error);
+  reply.nullBulk();
+}
+
+/** A command that changes each value of one kind that its path selects. */
+export interface Update<T> {
+  readonly path: Path;
+  readonly kind: keyof typeof NOT_OF_KIND;
+  /** Adds the edits for one value. @returns its result. */
+  change(node: JsonNode, edits: Edit[]): T;
+  /** @param results undefined for each value of another kind. */
+  reply(results: readonly (T | undefined)[]): Steps<void>;
+}
+
+/** Redis's wording. */
+const NOT_OF_KIND = {
+  array: 'not an array',
+  boolean: 'not a bool',
+  number: 'does not contains a number',
+  string: 'not a string',
+} as const;
+
+/** Runs an update on the key in the first argument. */
+export function* update<T>(
+  { args, keys }: DatasetContext,
+  meter: Meter,
+  { path, kind, change, reply }: Update<T>,
+): Steps<void> {
+  const document = new Document(keys, args[1]!, meter);
+  if (!document.exists) throw new CommandError(NO_KEY);
+  const edits: Edit[] = [];
+  const results: (T | undefined)[] = [];
+  for (const node of yield* select(document.root, path.segments)) {
+    results.push(node.kind === kind ? change(node, edits) : undefined);
+    if (meter.spend(2 * VALUE_UNITS)) yield;
+  }
+  if (path.isLegacy && lastResult(results) === undefined) throw new CommandError(`${NO_PATH} or ${NOT_OF_KIND[kind]}`);
+  yield* document.edit(edits);
+  // The reply is metered and can fail, so it precedes the change.
+  yield* reply(results);
+  document.save();
+}
+
+export function lastResult<T>(results: readonly (T | undefined)[]): T | undefined {
+  return results.findLast(result => result !== undefined);
+}
+
+/** The usual reply of an update: an array of all results, or the last one for a legacy path. */
+export function eachResult<T>(
+  reply: ReplyWriter,
+  meter: Meter,
+  isLegacy: boolean,
+  write: WriteResult<T>,
+): (results: readonly (T | undefined)[]) => Steps<void> {
+  return function* (results) {
+    if (!isLegacy) reply.array(results.length);
+    for (const result of isLegacy ? [lastResult(results)] : results) {
+      if (result === undefined) reply.nullBulk();
+      else yield* write(result) ?? [];
+      if (meter.spendLinear(VALUE_UNITS)) yield;
+    }
+  };
+}
+
+/** An update whose results are new lengths. */
+export function updateLengths(context: DatasetContext, meter: Meter, how: Omit<Update<number>, 'reply'>): Steps<void> {
+  const reply = eachResult<number>(context.reply, meter, how.path.isLegacy, length => context.reply.integer(length));
+  return update(context, meter, { ...how, reply });
+}

@@ -1,0 +1,59 @@
+import { runAllSteps } from '../../lib/steps.ts';
+import { RdbFormatError } from '../../rdb/rdb-error.ts';
+import { Meter } from '../modules/meter.ts';
+import type { ModuleType } from '../modules/module-type.ts';
+import { ARRAY_COMMANDS } from './arrays.ts';
+import { cborToJson } from './cbor.ts';
+import { DEL_CLEAR_COMMANDS } from './del-clear.ts';
+import { JSON_TYPE_NAME } from './document.ts';
+import { GET_MGET_COMMANDS } from './get-mget.ts';
+import { INSPECTION_COMMANDS } from './inspection.ts';
+import { SCALAR_COMMANDS } from './scalars.ts';
+import { SET_MERGE_COMMANDS } from './set-merge.ts';
+import { cutIntoChunks, textsOf } from './text/chunks.ts';
+import { parseJson } from './text/parse-json.ts';
+
+/** One string with the text. Every Redis with JSON reads it. */
+const TEXT_VERSION = 3;
+/** The text, followed by fields that are obsolete. */
+const FORMER_TEXT_VERSION = 2;
+const CBOR_VERSION = 4;
+
+const CHUNKS_PER_SLICE = 1_000;
+
+export const JSON_TYPE: ModuleType = {
+  name: JSON_TYPE_NAME,
+  module: 'ReJSON',
+  commands: [
+    ...GET_MGET_COMMANDS,
+    ...SET_MERGE_COMMANDS,
+    ...DEL_CLEAR_COMMANDS,
+    ...ARRAY_COMMANDS,
+    ...SCALAR_COMMANDS,
+    ...INSPECTION_COMMANDS,
+  ],
+  rdbVersions: [TEXT_VERSION, FORMER_TEXT_VERSION, CBOR_VERSION],
+
+  *fromRdb([saved], version, meter) {
+    if (typeof saved !== 'object') throw new RdbFormatError('a JSON document must be a string');
+    const { text } = yield* parseJson(version === CBOR_VERSION ? yield* cborToJson(saved, meter) : saved, meter);
+    return yield* cutIntoChunks(text, 0, meter);
+  },
+
+  *toRdb(readChunks) {
+    let stringBytes = 0;
+    let count = 0;
+    for (const text of textsOf(readChunks())) {
+      stringBytes += text.length;
+      if (++count % CHUNKS_PER_SLICE === 0) yield;
+    }
+    yield { stringBytes };
+    yield* textsOf(readChunks());
+  },
+
+  toCommands(chunks) {
+    // A damaged backup may have pages of different ages.
+    const { text } = runAllSteps(parseJson(Buffer.concat([...textsOf(chunks)]), new Meter()));
+    return [['JSON.SET', '$', text]];
+  },
+};

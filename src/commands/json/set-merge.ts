@@ -1,0 +1,164 @@
+import type { Steps } from '../../lib/steps.ts';
+import { sum } from '../../lib/sum.ts';
+import { keywordIn } from '../core/arguments.ts';
+import type { DatasetCommand } from '../core/command.ts';
+import { CommandError } from '../core/command-error.ts';
+import { SYNTAX_ERROR, wrongArity } from '../core/errors.ts';
+import { requireMemory } from '../core/require-memory.ts';
+import { VALUE_UNITS } from '../modules/meter.ts';
+import { metered } from '../modules/metered.ts';
+import { Document, type Edit, outermost } from './document.ts';
+import { JSON_WRITE, pathIn } from './json-command.ts';
+import { checkDepth, checkName } from './limits.ts';
+import { mergePatch } from './merge-patch.ts';
+import { select } from './path/select.ts';
+import { isSingular, type Path } from './path/syntax.ts';
+import { JsonNode, rootOf } from './text/json-node.ts';
+import { FLOAT_FORMATS, type FloatFormat } from './text/numbers.ts';
+import { type CanonicalJson, parseJson } from './text/parse-json.ts';
+import { COLON, COMMA } from './text/tokens.ts';
+
+interface SetOptions {
+  condition?: 'nx' | 'xx';
+  floatFormat?: FloatFormat;
+}
+
+const SET: DatasetCommand = {
+  ...JSON_WRITE,
+  name: 'json.set',
+  usage: 'key path value [NX|XX] [FPHA type]',
+  arity: -4,
+  summary: 'Set the values at a path, or create a document',
+  run: metered(function* ({ args, keys, reply }, meter) {
+    const { condition, floatFormat } = parseSetOptions(args);
+    const path = pathIn(args[2], meter);
+    const document = new Document(keys, args[1]!, meter);
+    const value = yield* parseJson(args[3]!, meter, floatFormat);
+    if (!(yield* setAt(document, path, value, condition))) return reply.nullBulk();
+    document.save();
+    reply.ok();
+  }),
+};
+
+function parseSetOptions(args: readonly Buffer[]): SetOptions {
+  const options: SetOptions = {};
+  for (let i = 4; i < args.length; i++) {
+    const option = keywordIn(args[i]!, ['nx', 'xx', 'fpha']);
+    if (option === 'fpha' && options.floatFormat === undefined) {
+      if (++i === args.length) throw new CommandError(wrongArity('json.set'));
+      const name = keywordIn(args[i]!, ['fp16', 'bf16', 'fp32', 'fp64']);
+      if (name === undefined) throw new CommandError('ERR invalid FPHA type');
+      options.floatFormat = FLOAT_FORMATS[name];
+    } else if ((option === 'nx' || option === 'xx') && options.condition === undefined) options.condition = option;
+    else throw new CommandError(SYNTAX_ERROR);
+  }
+  return options;
+}
+
+/** @returns whether anything was set. */
+function* setAt(document: Document, path: Path, value: CanonicalJson, condition?: 'nx' | 'xx'): Steps<boolean> {
+  const nodes = document.exists ? yield* select(document.root, path.segments) : [];
+  if (nodes.length === 0) return condition !== 'xx' && (yield* create(document, path, value));
+  if (condition === 'nx') return false;
+  const edits: Edit[] = [];
+  for (const { start, end, depth } of nodes) {
+    checkDepth(depth + value.depth);
+    edits.push({ start, end, text: value.text });
+    if (document.meter.spend(VALUE_UNITS)) yield;
+  }
+  yield* path.segments.length === 0 ? document.replace(value.text) : document.edit(edits);
+  return true;
+}
+
+/** Creates the root, or one member of an existing object. @returns false if there is no such object. */
+function* create(document: Document, { segments }: Path, value: CanonicalJson): Steps<boolean> {
+  const last = segments.at(-1)?.selectors[0];
+  if (last === undefined) {
+    yield* document.replace(value.text);
+    return true;
+  }
+  if (!document.exists) throw new CommandError('ERR new objects must be created at the root');
+  if (!segments.every(isSingular)) throw new CommandError('ERR wrong static path');
+  if (last.kind !== 'name') throw new CommandError('ERR array index out of range');
+  const [parent] = yield* select(document.root, segments.slice(0, -1));
+  if (parent?.kind !== 'object') return false;
+  checkName(last.name.length);
+  checkDepth(segments.length + value.depth);
+  const text = Buffer.concat([Buffer.of(COMMA), last.name, Buffer.of(COLON), value.text]);
+  yield* document.edit([
+    { start: parent.end - 1, end: parent.end - 1, text: text.subarray(parent.hasChildren ? 0 : 1) },
+  ]);
+  return true;
+}
+
+const MSET: DatasetCommand = {
+  ...JSON_WRITE,
+  name: 'json.mset',
+  usage: '(key path value)...',
+  arity: -4,
+  keys: { first: 1, last: -1, step: 3 },
+  summary: 'Set values in several documents atomically',
+  run: metered(function* ({ args, keys, reply }, meter) {
+    if (args.length % 3 !== 1) throw new CommandError(wrongArity('json.mset'));
+    const documents = new Map<string, Document>();
+    let areAllSet = true;
+    for (let i = 1; i < args.length; i += 3) {
+      const name = args[i]!.toString('latin1');
+      const document = documents.get(name) ?? new Document(keys, args[i]!, meter);
+      documents.set(name, document);
+      if (!(yield* setAt(document, pathIn(args[i + 1], meter), yield* parseJson(args[i + 2]!, meter))))
+        areAllSet = false;
+      if (meter.spendLinear(10 * VALUE_UNITS + name.length)) yield;
+    }
+    requireMemory(keys, sum(Array.from(documents.values(), ({ growth }) => growth)));
+    for (const document of documents.values()) {
+      document.saveUnchecked();
+      keys.commit();
+      if (meter.spendLinear(10 * VALUE_UNITS + document.root.end)) yield;
+    }
+    if (areAllSet) reply.ok();
+    else reply.nullBulk();
+  }),
+};
+
+const MERGE: DatasetCommand = {
+  ...JSON_WRITE,
+  name: 'json.merge',
+  usage: 'key path value',
+  arity: 4,
+  summary: 'Apply a merge patch to the values at a path',
+  run: metered(function* ({ args, keys, reply }, meter) {
+    const path = pathIn(args[2], meter);
+    const document = new Document(keys, args[1]!, meter);
+    const value = yield* parseJson(args[3]!, meter);
+    const nodes = document.exists ? yield* select(document.root, path.segments) : [];
+    if (nodes.length > 0) yield* mergeInto(document, nodes, value);
+    // As in Redis, a patch without a target is stored as it is, with its nulls.
+    else if (!(yield* create(document, path, value))) return reply.nullBulk();
+    document.save();
+    reply.ok();
+  }),
+};
+
+function* mergeInto(document: Document, nodes: readonly JsonNode[], value: CanonicalJson): Steps<void> {
+  const { meter } = document;
+  const patch = yield* rootOf(value.text, meter);
+  const targets: Pick<JsonNode, 'start' | 'end' | 'depth'>[] = [];
+  for (const { start, end, depth } of nodes) {
+    checkDepth(depth + value.depth);
+    targets.push({ start, end, depth });
+    if (meter.spend(VALUE_UNITS)) yield;
+  }
+  // The edits of nested targets would conflict, so these are patched one by one. Going backwards keeps their starts valid.
+  const areDisjoint = outermost(targets).length === targets.length;
+  for (const batch of areDisjoint ? [targets] : targets.sort((a, b) => b.start - a.start).map(target => [target])) {
+    const edits: Edit[] = [];
+    for (const { start, depth } of batch) {
+      yield* mergePatch(new JsonNode(document.root.text, start, start, depth), patch, edits);
+      if (meter.spend(VALUE_UNITS)) yield;
+    }
+    yield* document.edit(edits);
+  }
+}
+
+export const SET_MERGE_COMMANDS: readonly DatasetCommand[] = [SET, MSET, MERGE];

@@ -1,0 +1,46 @@
+import type { Steps } from '../../lib/steps.ts';
+import { ModuleFields, readModuleTypeId } from '../../rdb/module-values.ts';
+import { RdbFormatError, UnsupportedError } from '../../rdb/rdb-error.ts';
+import type { RdbInput } from '../../rdb/rdb-input.ts';
+import { NEVER } from '../../store/records/record.ts';
+import type { DatasetKeys, KeyCommandContext } from '../core/context.ts';
+import { MAX_STRING_BYTES } from '../core/errors.ts';
+import { requireMemory } from '../core/require-memory.ts';
+import type { Meter } from '../modules/meter.ts';
+import { moduleTypeFor } from '../modules/module-types.ts';
+
+/**
+ * Restores a value of a module type, and replies.
+ *
+ * @param expiry Unix milliseconds, or `NEVER`.
+ * @throws CommandError or RdbFormatError, before the key changes.
+ */
+export function* restoreModuleValue(
+  { args, reply, server }: KeyCommandContext,
+  keys: DatasetKeys,
+  input: RdbInput,
+  expiry: number,
+  meter: Meter,
+): Steps<void> {
+  const id = readModuleTypeId(input);
+  const type = moduleTypeFor(id);
+  if (type === undefined)
+    throw new UnsupportedError(`version ${id.version} of the module type ${id.name} is not supported`);
+  const fields = new ModuleFields();
+  for (let before = 0; fields.read(input); before = fields.bytes) {
+    if (fields.bytes > MAX_STRING_BYTES) throw new RdbFormatError('a module value is too long');
+    if (meter.spendLinear(fields.bytes - before)) yield;
+  }
+  if (input.remaining > 0) throw new RdbFormatError('there is more than one value');
+  const restored = yield* type.fromRdb(fields.all, id.version, meter);
+  requireMemory(keys, fields.bytes);
+  if (expiry !== NEVER && expiry <= server.wallMs()) keys.remove(args[1]!);
+  else {
+    const chunks = keys.newChunks(args[1]!, type.name, expiry);
+    for (const chunk of restored) {
+      chunks.insert(chunks.size, chunk);
+      if (meter.spendLinear(chunk.length)) yield;
+    }
+  }
+  reply.ok();
+}
