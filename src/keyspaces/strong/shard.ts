@@ -10,7 +10,7 @@ import type { NodeName } from '../../ports/outbox.ts';
 import type { MemberId } from '../../raft/configuration.ts';
 import { chooseVoters, type VoterCandidate } from '../../raft-host/voters.ts';
 import { isLfu } from '../../redis/eviction-policy.ts';
-import { BOOTSTRAP_EPOCH, type Topology } from '../../topology/topology.ts';
+import { allMembers, BOOTSTRAP_EPOCH, type Topology } from '../../topology/topology.ts';
 import type { Durability } from '../durability.ts';
 import type { EngineHost, ScriptingHost } from '../engine-host.ts';
 import type { KeyspacePolicy } from '../policy.ts';
@@ -187,6 +187,10 @@ export class Shard {
       later: action => host.later(action),
       members: () => this.group.configuration?.members().map(nodeOfActor) ?? this.#voters.nodes,
       versionOf: name => this.#versionOf(name),
+      hasOlderNodes: () =>
+        allMembers(this.view.topology).some(
+          ({ name }) => host.peerOf(name)?.features !== undefined && this.#versionOf(name) < NEWEST_VERSION,
+        ),
       send: (to, message) =>
         void this.#sendTo(to, { type: 'raft', generation: this.group.lifeCycle.generation, message }),
     };

@@ -1,4 +1,6 @@
 import { isKeyword } from '../../../commands/core/arguments.ts';
+import { MODULES_VERSION } from '../../../commands/modules/module-type.ts';
+import { isModuleCategory } from '../../../commands/server/command-details.ts';
 import { knownCommand, TABLE } from '../../../data/command-lookup.ts';
 import {
   commonVersion,
@@ -20,6 +22,8 @@ export interface VersionPorts {
   members(): readonly NodeName[];
   /** The highest log version that the node is known to support. */
   versionOf(node: NodeName): LogVersion;
+  /** Whether any node of the cluster, even outside of the group, is known to run the previous release. */
+  hasOlderNodes(): boolean;
 }
 
 /**
@@ -40,6 +44,8 @@ export class VersionNegotiation {
   }
 
   #ofMembers(): LogVersion {
+    // Other nodes read the keys too, when they save a file or receive slots, and must know their types.
+    if (this.#ports.hasOlderNodes()) return OLDEST_PROPOSED_VERSION;
     return commonVersion(this.#ports.members().map(node => this.#ports.versionOf(node)));
   }
 
@@ -50,7 +56,7 @@ export class VersionNegotiation {
 
   /** Whether all members support a higher version than `known`, which the next entry will then have. */
   get canRise(): boolean {
-    return this.#ofMembers() > this.known;
+    return this.known < NEWEST_VERSION && this.#ofMembers() > this.known;
   }
 
   /** Records that all members support this version: an entry of it is committed, or the leader says so. */
@@ -108,6 +114,7 @@ function namesNewerCommand(version: LogVersion, rule: string): boolean {
   const name = rule.slice(1);
   // Version 4 ignores the rules for those of Redis's subcommands that it lacks, and no replica runs any of these.
   if (name.startsWith('cluster|')) return false;
+  if (isModuleCategory(name)) return version < MODULES_VERSION;
   return [name, name.split('|')[0]!].some(
     each => TABLE.lookupFullName(Buffer.from(each, 'latin1'))?.existsIn(version) === false,
   );

@@ -149,16 +149,19 @@ describe('During a rolling upgrade', () => {
     expect(client.call(['HSET', 'h', 'field', 'value'])).toBe(':1\r\n');
   });
 
-  it('a script is refused if the permissions of its user name a command that a voter does not know yet', () => {
-    const nodes = new Nodes();
-    nodes.unknownFeatures.add('commands-5');
-    for (const name of NAMES) nodes.add(name, { keyspaces: [EVENTUAL, STRONG] });
-    linkAll(nodes);
-    nodes.advance(5_000);
-    const client = new StrongClient(nodes, 'n1');
-    for (const line of ['ACL SETUSER u on nopass ~* +@all -coterie|killscript', 'AUTH u any']) client.call(line);
-    expect(client.call(['EVAL', 'return 1', '0'])).toMatch(/^-UNAVAILABLE .* upgrade it first/);
-  });
+  it.each(['coterie|killscript', '@json'])(
+    'a script is refused if its user has a rule that a voter lacks: %s',
+    name => {
+      const nodes = new Nodes();
+      nodes.unknownFeatures.add('commands-5');
+      for (const name of NAMES) nodes.add(name, { keyspaces: [EVENTUAL, STRONG] });
+      linkAll(nodes);
+      nodes.advance(5_000);
+      const client = new StrongClient(nodes, 'n1');
+      for (const line of [`ACL SETUSER u on nopass ~* +@all -${name}`, 'AUTH u any']) client.call(line);
+      expect(client.call(['EVAL', 'return 1', '0'])).toMatch(/^-UNAVAILABLE .* upgrade it first/);
+    },
+  );
 
   it('a read that needs the newest version raises it, and no later write overtakes the read', () => {
     const nodes = duringUpgrade();
@@ -213,7 +216,7 @@ describe('During a rolling upgrade', () => {
   );
 
   it(
-    'a node that cannot run the newest entries does not become a voter, although it was a candidate before',
+    'an older node outside of the group holds the version back, and does not become a voter once that has risen',
     SLOW,
     () => {
       const nodes = new Nodes();
@@ -225,7 +228,11 @@ describe('During a rolling upgrade', () => {
       for (const name of NAMES) nodes.link(name, 'n4');
       nodes.advance(10_000);
       nodes.outdated.delete('n3');
+      expect(runsNewest(nodes, 'n1')).toBe(false);
+      expect(new StrongClient(nodes, 'n1').call('JSON.SET j $ 1')).toMatch(/^-UNAVAILABLE .* upgrade it first/);
+      nodes.outdated.clear();
       expect(runsNewest(nodes, 'n1')).toBe(true);
+      nodes.outdated.add('n4');
       const follower = NAMES.find(name => !groupOf(nodes, name).leads)!;
       const other = NAMES.find(name => name !== follower)!;
       nodes.kill(follower);
