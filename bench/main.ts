@@ -16,6 +16,7 @@ await dispatch(
     tls: { file: 'bench/tls.ts', summary: 'the cost of TLS' },
     idle: { file: 'bench/idle.ts', summary: 'CPU time and memory of idle nodes' },
     collections: { file: 'bench/collections.ts', summary: 'hashes and sorted sets in each kind of keyspace' },
+    modules: { file: 'bench/modules.ts', summary: 'CPU time and memory of JSON, and false positives of Bloom filters' },
     sessions: { file: 'bench/sessions.ts', summary: 'the cost of session guarantees' },
     load: { file: 'bench/load.ts', summary: 'latency and memory under 1,000 connections' },
     'slow-replica': { file: 'bench/slow-replica.ts', summary: 'quorum read latency with one slow replica' },

@@ -2,7 +2,7 @@
  * Simulates a strong keyspace under all faults for many seeds, and checks the client histories. Exits with 1 at the
  * first non-linearizable history, or with `--queues`, `--limits` or `--kills` at the first violation. See docs/internals/reliability.md.
  *
- *     npm run simulate -- strong [--seeds 300 --first 1 --minutes 5 --db 3 --databases 1 --nodes 3 --local-reads --queues --limits --kills]
+ *     npm run simulate -- strong [--seeds 300 --first 1 --minutes 5 --db 3 --databases 1 --nodes 3 --local-reads --modules --queues --limits --kills]
  *
  * Keyspace 3 is in memory, 9 on disk. Several databases need `--minutes 0.2` or less.
  */
@@ -27,6 +27,7 @@ const flags = readFlags({
   databases: { type: 'string', default: '1' },
   nodes: { type: 'string', default: '3' },
   'local-reads': { type: 'boolean', default: false },
+  modules: { type: 'boolean', default: false },
   queues: { type: 'boolean', default: false },
   limits: { type: 'boolean', default: false },
   kills: { type: 'boolean', default: false },
@@ -53,6 +54,7 @@ interface Outcome {
 
 function judgeHistory(seed: number): Outcome {
   const report = simulateStrong({
+    modules: flags.modules,
     ...(flags['local-reads'] && LOCAL_READS),
     seed,
     nodes,

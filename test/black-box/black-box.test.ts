@@ -29,6 +29,7 @@ describe.skipIf(!hasRedis72())('Real nodes under random clients and faults behav
         'compared',
         'jobs',
         'increments',
+        'document updates',
         'departures',
         'stopped scripts',
         'server commands',

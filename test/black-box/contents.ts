@@ -24,6 +24,8 @@ interface Reader {
 const READERS: Readonly<Record<string, Reader>> = {
   none: { commands: key => [['EXISTS', key]] },
   string: { commands: key => [['GET', key]] },
+  'ReJSON-RL': { commands: key => [['JSON.GET', key]] },
+  'MBbloom--': { commands: key => [['DUMP', key]] },
   list: {
     commands: key => [
       ['LRANGE', key, '0', '-1'],

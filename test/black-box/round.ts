@@ -18,6 +18,7 @@ import { Finding, Watchdog } from './watchdog.ts';
 import { BullMq } from './workloads/bullmq.ts';
 import { ComparedClient } from './workloads/compared-client.ts';
 import { Counters } from './workloads/counters.ts';
+import { Documents } from './workloads/documents.ts';
 import { Operator } from './workloads/operator.ts';
 import { populate } from './workloads/population.ts';
 import { Queues } from './workloads/queues.ts';
@@ -222,5 +223,6 @@ function workloadsOf(stage: Stage, rng: Rng): Workload[] {
     new Counters(stage, rng.fork()),
     new Subscribers(stage, rng.fork()),
     new Operator(stage, rng.fork()),
+    new Documents(stage, rng.fork()),
   ];
 }

@@ -38,6 +38,15 @@ describe('a strong keyspace is linearizable', () => {
   });
 
   test.each([
+    { db: 3, faults: LOSING },
+    { db: 9, faults: DURABLE_STRONG_FAULTS },
+  ] as const)('with JSON and Bloom filters: $db', SLOW, options => {
+    const { history } = expectLinearizable({ ...options, modules: true, durationMs: 8_000 });
+    const changes = history.filter(({ reply }) => Number(reply) > 0).map(({ command }) => command[0]);
+    expect(changes).toEqual(expect.arrayContaining(['JSON.ARRAPPEND', 'BF.ADD']));
+  });
+
+  test.each([
     { seed: 1, db: 3, faults: DEFAULT_STRONG_FAULTS },
     { seed: 5, db: 9, faults: { ...DURABLE_STRONG_FAULTS, 'power-cut': 10 } },
   ] as const)('while clients flush it and count its keys: $db', SLOW, options => {

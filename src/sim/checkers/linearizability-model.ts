@@ -12,6 +12,7 @@ import {
 import { HASHES_AND_SETS } from './redis-commands/hashes-and-sets.ts';
 import { KEYS } from './redis-commands/keys.ts';
 import { LISTS, undoOf } from './redis-commands/lists.ts';
+import { MODULES } from './redis-commands/modules.ts';
 import { EVAL } from './redis-commands/scripts.ts';
 import { SORTED_SETS } from './redis-commands/sorted-sets.ts';
 import { STREAMS } from './redis-commands/streams.ts';
@@ -24,6 +25,7 @@ const COMMANDS: Readonly<Record<string, ModelCommand>> = {
   ...HASHES_AND_SETS,
   ...SORTED_SETS,
   ...STREAMS,
+  ...MODULES,
   EVAL,
 };
 

@@ -104,6 +104,17 @@ const OTHER_COMMANDS: Generators = {
   XREADGROUP: [5, pick => ['GROUP', 'g', 'c', 'COUNT', '1', 'STREAMS', pick.keyOf('stream'), '>']],
 };
 
+/** These take the place of `OTHER_COMMANDS`. Documents use the keys of lists, and filters those of hashes. */
+const MODULE_COMMANDS: Generators = {
+  'JSON.SET': [2, pick => [pick.keyOf('list'), '.', `["${pick.value()}"]`]],
+  'JSON.SET NX': [10, pick => [pick.keyOf('list'), '.', '[]', 'NX']],
+  'JSON.ARRAPPEND': [40, pick => [pick.keyOf('list'), '.', `"${pick.value().padEnd(pick.one([0, 3_000]), '-')}"`]],
+  'JSON.ARRPOP': [20, pick => [pick.keyOf('list'), '.', '0']],
+  'JSON.GET': [15, pick => [pick.keyOf('list')]],
+  'BF.ADD': [20, pick => [pick.keyOf('hash'), pick.number(0, 20)]],
+  'BF.CARD': [10, pick => [pick.keyOf('hash')]],
+};
+
 const TIMED_COMMANDS: Generators = {
   BLPOP: [5, blockingPop],
   BRPOP: [4, blockingPop],
@@ -138,6 +149,8 @@ export interface CommandOptions {
   readonly prefix: string;
   /** Whether only string commands are used. */
   readonly onlyStrings?: boolean;
+  /** Whether JSON and Bloom filters replace the collections. */
+  readonly modules?: boolean;
   readonly onlyReads?: boolean;
   /** Whether to include blocking commands and short TTLs. */
   readonly isTimed?: boolean;
@@ -162,7 +175,7 @@ export class RandomCommands {
     this.#args = new RandomArguments(random, keys, prefix, onlyStrings);
     const generators = {
       ...STRING_COMMANDS,
-      ...(onlyStrings ? {} : OTHER_COMMANDS),
+      ...(onlyStrings ? {} : options.modules ? MODULE_COMMANDS : OTHER_COMMANDS),
       ...(isTimed ? TIMED_COMMANDS : {}),
       ...(flushes && !options.hasShards ? KEYSPACE_COMMANDS : {}),
     };

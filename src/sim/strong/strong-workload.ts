@@ -25,6 +25,8 @@ export interface StrongWorkloadOptions {
   readonly watches: number;
   /** Whether clients use only strings, which increases contention. */
   readonly onlyStrings: boolean;
+  /** Whether JSON and Bloom filters replace the collections. */
+  readonly modules?: boolean;
   /** Whether clients also send `FLUSHDB` and `DBSIZE`. Only for runs of up to 12 s. */
   readonly flushes: boolean;
   /**
@@ -106,9 +108,16 @@ export class StrongWorkload implements Workload {
   }
 
   behaviourOf(index: number, random: SeededRandom): Behaviour {
-    const { db, watches, onlyStrings, flushes, clients, readers = 0, shards } = this.#options;
+    const { db, watches, onlyStrings, flushes, clients, readers = 0, shards, modules = false } = this.#options;
     const isTimed = index % TIMED_EVERY === 0 && !onlyStrings && this.#dbs === undefined;
-    const options = { prefix: `c${index}.`, isTimed, onlyStrings, flushes, onlyReads: index >= clients - readers };
+    const options = {
+      prefix: `c${index}.`,
+      isTimed,
+      onlyStrings,
+      modules,
+      flushes,
+      onlyReads: index >= clients - readers,
+    };
     const keysNow = (): readonly string[] => {
       const keys = this.#keysNow();
       return index % 2 === 1 && this.#moving ? this.#moving.current() : keys;
@@ -204,7 +213,7 @@ export class StrongWorkload implements Workload {
   /** @param unread the keys of each period. A pipeline across periods would force the checker to merge their parts. */
   #reader(machine: number, unread: Set<string>[]): Behaviour {
     const read = (connection: Connection, key: string): Request =>
-      this.#begin(connection, { command: ['EXEC'], queued: wholeReads(key) }, operation => {
+      this.#begin(connection, { command: ['EXEC'], queued: wholeReads(key, this.#options.modules) }, operation => {
         if (outcomeOf(operation) === 'completed') unread[0]!.delete(key);
         if (unread[0]!.size === 0) unread.shift();
       });
@@ -214,7 +223,8 @@ export class StrongWorkload implements Workload {
 }
 
 /** Commands that together read the key whatever its type. Most of them fail with `WRONGTYPE`. */
-function wholeReads(key: string): readonly Command[] {
+function wholeReads(key: string, modules = false): readonly Command[] {
+  if (modules) return ['GET', 'JSON.GET', 'BF.CARD'].map(name => [name, key]);
   const ranges = ['LRANGE', 'ZRANGE'].map(name => [name, key, '0', '-1']);
   return [['GET', key], ['HGETALL', key], ['SMEMBERS', key], ranges[0]!, [...ranges[1]!, 'WITHSCORES']];
 }

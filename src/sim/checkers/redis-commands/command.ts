@@ -26,6 +26,8 @@ export interface Contents {
   readonly set: ReadonlySet<string>;
   readonly zset: ReadonlyMap<string, number>;
   readonly stream: ModelStream;
+  readonly 'ReJSON-RL': string;
+  readonly 'MBbloom--': ReadonlySet<string>;
 }
 
 export type Type = keyof Contents;

@@ -36,7 +36,7 @@ const REDIRECTING = 0.08;
 /** Timeout for the last resharding after the last fault. */
 const SETTLE_BOUND_MS = 60_000;
 /** The errors that a single Redis gives to random commands too. */
-const REDIS_ERROR = /^(ERR|WRONGTYPE|BUSYGROUP|NOGROUP) /;
+const REDIS_ERROR = /^(ERR|WRONGTYPE|BUSYGROUP|NOGROUP|Existing) /;
 
 /** Adds an operator to a workload, who reshards its keyspace up and down for as long as the clients run. */
 export class ReshardedWorkload implements Workload {
