@@ -53,3 +53,10 @@ export function copyOf(memory: Buffer, at: number, length: number): Buffer {
   else for (let i = 0; i < length; i++) bytes[i] = memory[at + i]!;
   return bytes;
 }
+
+export function bytesOfText(latin1: string): Buffer {
+  if (latin1.length > SHORT_BYTES) return Buffer.from(latin1, 'latin1');
+  const bytes = Buffer.allocUnsafe(latin1.length);
+  for (let i = 0; i < bytes.length; i++) bytes[i] = latin1.charCodeAt(i);
+  return bytes;
+}

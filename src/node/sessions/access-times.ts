@@ -19,7 +19,7 @@ export class AccessTimes {
   /** Cells to be written. Writing several together overlaps their cache misses. */
   readonly #due = new Int32Array(64);
   #dueCount = 0;
-  /** Whether a command uses its keys, by its id. */
+  /** Whether a command uses its keys, by its id. A script uses only those of the commands that it calls. */
   readonly #usesKeys: (boolean | undefined)[] = [];
 
   constructor(nowMs: number) {
@@ -33,7 +33,7 @@ export class AccessTimes {
 
   /** Records an access to the command's keys. @param isNoTouch whether the client has `CLIENT NO-TOUCH` on. */
   record(command: RegisteredCommand, args: readonly Buffer[], isNoTouch = false): void {
-    this.#usesKeys[command.id] ??= command.hasKeys && !INSPECTS.test(command.fullName);
+    this.#usesKeys[command.id] ??= command.hasKeys && !command.isOnScripts && !INSPECTS.test(command.fullName);
     if (!this.#usesKeys[command.id] || (isNoTouch && !command.isWrite && command.fullName !== 'touch')) return;
     for (const index of command.keyIndexes(args)) {
       this.#due[this.#dueCount++] = cellOf(args[index]!);

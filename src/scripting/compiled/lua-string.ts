@@ -1,4 +1,4 @@
-import { copyOf, SHORT_BYTES } from '../../lua/stack-reader.ts';
+import { bytesOfText, copyOf, SHORT_BYTES } from '../../lua/stack-reader.ts';
 
 /** Up to this length a loop builds a string faster than a call into the runtime. */
 const SHORT_TEXT = 6;
@@ -38,7 +38,8 @@ export class LuaString {
 
   get bytes(): Buffer {
     if (this.#source?.length === this.length) return this.#source;
-    this.#source = this.#source === undefined ? bytesOf(this.#text!) : copyOf(this.#source, this.#start, this.length);
+    this.#source =
+      this.#source === undefined ? bytesOfText(this.#text!) : copyOf(this.#source, this.#start, this.length);
     this.#start = 0;
     return this.#source;
   }
@@ -76,13 +77,6 @@ export class LuaString {
     }
     return LuaString.ofBytes(joined, 0, length);
   }
-}
-
-function bytesOf(latin1: string): Buffer {
-  if (latin1.length > SHORT_BYTES) return Buffer.from(latin1, 'latin1');
-  const bytes = Buffer.allocUnsafe(latin1.length);
-  for (let i = 0; i < bytes.length; i++) bytes[i] = latin1.charCodeAt(i);
-  return bytes;
 }
 
 function latin1Of(bytes: Buffer, from: number, to: number): string {

@@ -23,6 +23,8 @@ interface Slot {
 const NO_SLOTS: readonly Slot[] = [];
 /** Larger integers are never in the array part. */
 const MAX_ARRAY_BITS = 26;
+/** Scratch space of `#rehash`: how many keys need an array part of 2^i elements, and fit no smaller one. */
+const needing = new Int32Array(MAX_ARRAY_BITS + 1);
 const STEPS_PER_SLOT = 40;
 const STEPS_PER_COLLISION = 4;
 
@@ -41,6 +43,10 @@ export class LuaTable {
     meter.spend(STEPS.allocation + STEPS.value * elements);
     this.#array = nils(elements);
     if (fields > 0) this.#allocateSlots(fields);
+  }
+
+  get hasHashPart(): boolean {
+    return this.#slots.length > 0;
   }
 
   get(key: Value): Value {
@@ -105,7 +111,7 @@ export class LuaTable {
   }
 
   #find(key: Value): Slot | undefined {
-    if (this.#slots.length === 0) return undefined;
+    if (!this.hasHashPart) return undefined;
     if (!isKey(key)) return void meter.spend(STEPS_PER_COLLISION * this.#slots.length);
     let slot: Slot | undefined = this.#homeOf(key);
     for (; slot !== undefined && !equal(slot.key, key); slot = slot.next) meter.left -= STEPS_PER_COLLISION;
@@ -127,7 +133,7 @@ export class LuaTable {
 
   #insert(key: Key, value: Value): void {
     meter.spend(STEPS_PER_SLOT);
-    const slot = this.#slots.length === 0 ? undefined : this.#claim(this.#homeOf(key));
+    const slot = this.hasHashPart ? this.#claim(this.#homeOf(key)) : undefined;
     if (slot === undefined) {
       this.#rehash(key);
       return this.set(key, value);
@@ -167,14 +173,13 @@ export class LuaTable {
   /** Makes space for a key. The array part becomes the largest power of two that is more than half full. */
   #rehash(added: Key): void {
     meter.spend(STEPS.value * (this.#array.length + this.#slots.length));
-    // How many keys need an array part of 2^i elements, and not a smaller one.
-    const needing: number[] = [];
+    let maxBits = -1;
     let keys = 0;
     const count = (key: Key): void => {
       keys++;
       if (typeof key !== 'number' || (key | 0) !== key || key < 1 || key > 2 ** MAX_ARRAY_BITS) return;
       const bits = bitsFor(key);
-      while (needing.length <= bits) needing.push(0);
+      while (maxBits < bits) needing[++maxBits] = 0;
       needing[bits]!++;
     };
     for (let i = 0; i < this.#array.length; i++) if (this.#array[i] !== undefined) count(i + 1);
@@ -182,7 +187,7 @@ export class LuaTable {
     count(added);
     let size = 0;
     let inArray = 0;
-    for (let bits = 0, fitting = 0; bits < needing.length; bits++) {
+    for (let bits = 0, fitting = 0; bits <= maxBits; bits++) {
       fitting += needing[bits]!;
       if (2 * fitting <= 1 << bits) continue;
       size = 1 << bits;

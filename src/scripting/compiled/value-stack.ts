@@ -195,7 +195,9 @@ export class ValueStack implements LuaStack {
   }
 
   pushField(table: number, name: string): void {
-    this.#push(toTable(this.#at(table)).get(interned(name)));
+    const fields = toTable(this.#at(table));
+    meter.intern(name.length);
+    this.#push(fields.hasHashPart ? fields.get(LuaString.ofText(name)) : undefined);
   }
 
   setField(table: number, name: string): void {

@@ -12,6 +12,7 @@ import {
 import type { Lua } from '../../lua/lua.ts';
 import type { LuaStack } from '../../lua/lua-stack.ts';
 import type { HostFunction } from '../../lua/machine.ts';
+import { bytesOfText } from '../../lua/stack-reader.ts';
 import { stepsForBytes } from '../../lua/wasm.ts';
 import { printfG } from '../../redis/printf-g.ts';
 import { shortestDouble } from '../../redis/shortest-double.ts';
@@ -250,7 +251,7 @@ function argumentAt(lua: LuaStack, index: number): Buffer {
 /** Lua itself would round a number to 14 digits. */
 function numberArgument({ version }: LuaStack, number: number): Buffer {
   // Adding 0 turns −0 into 0.
-  return Buffer.from(isRedis72(version) ? shortestDouble(number + 0) : printfG(number, 17, version));
+  return bytesOfText(isRedis72(version) ? shortestDouble(number + 0) : printfG(number, 17, version));
 }
 
 function versionFields(logVersion: number): { readonly REDIS_VERSION_NUM: number; readonly REDIS_VERSION: string } {
@@ -297,15 +298,14 @@ function takeArguments(lua: LuaStack): readonly Buffer[] {
  * The fast path of `argumentError` and `takeArguments`. It charges one step for each call of the C API that those make,
  * because replicas of all versions must stop a script at the same point.
  */
-function takeShortArguments(lua: LuaStack, values: readonly (Buffer | number)[]): readonly Buffer[] {
+function takeShortArguments(lua: LuaStack, values: (Buffer | number)[]): readonly Buffer[] {
   let steps = 3 + STEPS_PER_CALL;
-  const args = new Array<Buffer>(values.length);
   for (let i = 0; i < values.length; i++) {
     const value = values[i]!;
     steps += STEPS_PER_ARGUMENT + (typeof value === 'number' ? 5 : 7 + stepsForBytes(value.length));
-    args[i] = typeof value === 'number' ? numberArgument(lua, value) : value;
+    if (typeof value === 'number') values[i] = numberArgument(lua, value);
   }
   lua.burn(steps);
   lua.top = 0;
-  return args;
+  return values as Buffer[];
 }

@@ -62,9 +62,10 @@ export class Scripts implements ScriptAccess {
     const { reply } = this.#executor;
     const callArguments = keysAndArguments(args, NOT_AN_INTEGER);
     if (typeof callArguments === 'string') return reply.error(callArguments);
-    const source = this.#cache.get(sha)?.source ?? given;
+    const cached = this.#cache.get(sha);
+    const source = cached?.source ?? given;
     if (source === undefined) return reply.error(NO_SCRIPT);
-    if (!this.#recordUse(sha, source)) return;
+    if (!cached?.isLoaded && !this.#recordUse(sha, source)) return;
     const shebang =
       source === given ? parseShebang(source) : getOrCreate(this.#shebangs, source, () => parseShebang(source));
     // An earlier release may have cached a script with an overlong shebang.
