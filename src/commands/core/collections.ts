@@ -99,6 +99,8 @@ export interface SortedSet {
 /** A map ordered by key bytes. Streams are stored in one (`streams/stream.ts`). */
 export interface SortedMap {
   readonly size: number;
+  /** About the length of all keys and values. The same on all replicas. */
+  readonly contentBytes: number;
   get(key: Uint8Array): Buffer | undefined;
   /** @returns whether the key is new. */
   set(key: Uint8Array, value: Uint8Array): boolean;

@@ -8,6 +8,10 @@ import { EntryParts, entryBytes, groupBytes, type StreamState, stateBytes, state
 
 /** Redis's `stream-node-max-entries`: an approximate trim removes whole nodes of this size. */
 export const NODE_ENTRIES = 100;
+/** Redis's `stream-node-max-bytes`. */
+const NODE_BYTES = 4_096;
+/** An entry's key takes this much more here than its ID and flags in Redis. */
+const EXTRA_ENTRY_BYTES = 8;
 
 /** An entry during a visit. Its parts are valid until any key changes. */
 export interface Entry {
@@ -51,10 +55,10 @@ export class Stream {
   // Entries
 
   get length(): number {
-    return this.#map.size - this.#firstEntry;
+    return this.#map.size - this.#firstEntry();
   }
 
-  get #firstEntry(): number {
+  #firstEntry(): number {
     return this.#map.countBefore(ENTRIES);
   }
 
@@ -77,7 +81,7 @@ export class Stream {
   }
 
   countBefore(id: StreamId): number {
-    return this.#map.countBefore(keyWithId(ENTRIES, id)) - this.#firstEntry;
+    return this.#map.countBefore(keyWithId(ENTRIES, id)) - this.#firstEntry();
   }
 
   /** Counts the entries with this ID or a lower one. */
@@ -106,24 +110,32 @@ export class Stream {
 
   /** Removes entries by position. Unlike `delete`, this leaves `maxDeletedId` unchanged. */
   trim(position: number, count: number): void {
-    this.#map.remove(this.#firstEntry + position, count);
+    this.#map.remove(this.#firstEntry() + position, count);
+  }
+
+  /** The entries per node: 100, or 10 or 1 if that many of average size would not fit into one of Redis's nodes. */
+  get nodeEntries(): number {
+    const averageBytes = this.#map.contentBytes / this.#map.size - EXTRA_ENTRY_BYTES;
+    let entries = NODE_ENTRIES;
+    while (entries > 1 && entries * averageBytes > NODE_BYTES) entries /= 10;
+    return entries;
   }
 
   /**
    * How many of the first `excess` entries an approximate trim removes: whole nodes, or everything if `excess` covers
-   * the stream. As in Redis, a new node starts after every 100 added entries.
+   * the stream. As in Redis, a new node starts after every `nodeEntries` added entries.
    */
-  wholeNodes(excess: number): number {
+  wholeNodes(excess: number, nodeEntries: number): number {
     const { length } = this;
     if (excess >= length) return length;
     // The entries already removed from the first node. The counter may exceed 2^53.
-    const before = Number((this.#state.entriesAdded - BigInt(length)) % BigInt(NODE_ENTRIES));
-    return Math.max(0, Math.floor((before + excess) / NODE_ENTRIES) * NODE_ENTRIES - before);
+    const before = Number((this.#state.entriesAdded - BigInt(length)) % BigInt(nodeEntries));
+    return Math.max(0, Math.floor((before + excess) / nodeEntries) * nodeEntries - before);
   }
 
   /** Visits entries starting at a position. `each` must not modify any key. */
   visit(position: number, count: number, each: (entry: Entry) => void): void {
-    this.#map.visit(this.#firstEntry + position, count, (key, value) =>
+    this.#map.visit(this.#firstEntry() + position, count, (key, value) =>
       each({ id: idIn(key, ENTRIES), parts: new EntryParts(value) }),
     );
   }

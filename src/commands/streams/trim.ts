@@ -1,5 +1,6 @@
 import type { Steps } from '../../lib/steps.ts';
 import type { DatasetKeys } from '../core/context.ts';
+import { isRedis88 } from '../core/redis-version.ts';
 import { stepInSlices } from '../core/time-slicing.ts';
 import { prepareRemoval } from './references.ts';
 import { NODE_ENTRIES, type Stream } from './stream.ts';
@@ -8,7 +9,7 @@ import type { Trim } from './trim-options.ts';
 /** Removes the oldest entries, time-sliced. @param done gets their number. */
 export function trimStream(keys: DatasetKeys, stream: Stream, trim: Trim, done: (count: number) => void): void {
   if (trim.policy !== 'keepref') return stepInSlices(keys, trimOneByOne(stream, trim), done);
-  const count = trimmedCount(stream, trim);
+  const count = trimmedCount(stream, trim, keys.logVersion);
   keys.inSlices(
     count,
     (from, to) => stream.trim(0, to - from),
@@ -20,11 +21,12 @@ function excessOf(stream: Stream, { keeps }: Trim): number {
   return typeof keeps === 'bigint' ? stream.countBefore(keeps) : Math.max(0, stream.length - keeps);
 }
 
-function trimmedCount(stream: Stream, trim: Trim): number {
+function trimmedCount(stream: Stream, trim: Trim, logVersion: number): number {
   const excess = excessOf(stream, trim);
-  if (!trim.isApproximate) return excess;
-  const whole = stream.wholeNodes(excess);
-  return trim.limit === 0 || whole <= trim.limit ? whole : stream.wholeNodes(trim.limit);
+  if (!trim.isApproximate || excess === 0) return excess;
+  const nodeEntries = isRedis88(logVersion) ? stream.nodeEntries : NODE_ENTRIES;
+  const whole = stream.wholeNodes(excess, nodeEntries);
+  return trim.limit === 0 || whole <= trim.limit ? whole : stream.wholeNodes(trim.limit, nodeEntries);
 }
 
 /**

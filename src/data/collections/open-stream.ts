@@ -18,6 +18,10 @@ export class OpenStream implements SortedMap {
     return this.collection.encoded.size;
   }
 
+  get contentBytes(): number {
+    return this.collection.encoded.contentBytes;
+  }
+
   get(key: Uint8Array): Buffer | undefined {
     return this.collection.encoded.get(key);
   }

@@ -7,6 +7,10 @@ export class PackedSortedMap extends PackedHash implements SortedMap {
     return this.elements.offsetOf(2 * this.countBefore(key));
   }
 
+  get contentBytes(): number {
+    return this.elements.length;
+  }
+
   remove(position: number, count: number): void {
     this.elements.remove(2 * position, 2 * count);
   }

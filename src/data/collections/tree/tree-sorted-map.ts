@@ -13,6 +13,10 @@ export class TreeSortedMap extends SingleTree implements SortedMap {
     super(trees?.[0] ?? new PageTree(table, SORTED_KEYS), KEY_BYTES);
   }
 
+  get contentBytes(): number {
+    return this.tree.contentBytes;
+  }
+
   get(key: Uint8Array): Buffer | undefined {
     return this.#find(key) ? this.tree.value : undefined;
   }
