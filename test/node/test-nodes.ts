@@ -7,6 +7,7 @@ import type { Disk } from '../../src/ports/disk.ts';
 import type { LogFields } from '../../src/ports/log.ts';
 import type { BusFeature } from '../../src/ports/outbox.ts';
 import { RingCache } from '../../src/ring/ring-cache.ts';
+import { ScriptCompiler } from '../../src/scripting/compiled/script-compiler.ts';
 import { SimulatedDisk } from '../../src/sim/disk/simulated-disk.ts';
 import { NO_DISK_FAULTS, SimulatedDrive } from '../../src/sim/disk/simulated-drive.ts';
 import { VirtualTime } from '../../src/sim/world/virtual-clock.ts';
@@ -114,6 +115,7 @@ export class Nodes {
       },
       log: { info: say, warn: say, error },
       lua: LUA_MODULE,
+      scriptCompiler: name === 'n2' ? undefined : new ScriptCompiler(LUA_MODULE, { warmUpRuns: 0 }),
       process: {
         id: 42,
         machine: { os: 'Linux 6.1 x86_64', memoryBytes: 2 ** 34 },
