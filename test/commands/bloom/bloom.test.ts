@@ -41,6 +41,17 @@ it.each(['5000 NONSCALING', '100'])('a filter of capacity %s finds every item, a
   expect(falsePositives).toBeLessThan(260);
 });
 
+// The counts depend on the hashes and the bit positions. RedisBloom's own tests expect the same ones.
+it.each([
+  ['0.01 10', 100, ':99'],
+  ['0.001 100', 4_000, ':3997'],
+])('a filter with the settings %s has as many false positives as in Redis', (settings, count, added) => {
+  const replica = new ModuleReplica();
+  replica.call(`BF.RESERVE k ${settings}`);
+  replica.call('BF.MADD k', ...times(count, String));
+  expect(replica.call('BF.CARD k')).toBe(added);
+});
+
 it('BF.SCANDUMP and BF.LOADCHUNK copy all layers', () => {
   const replica = new ModuleReplica();
   replica.call('BF.INSERT k CAPACITY 50 EXPANSION 20000 ITEMS', ...times(200, String));
