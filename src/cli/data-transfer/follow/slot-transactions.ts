@@ -3,6 +3,8 @@ import { RejectedError } from './checkpoint-store.ts';
 import type { ClusterConnection } from './cluster-connection.ts';
 
 const MAX_CONNECTIONS = 128;
+/** A busy node accepts connections slowly, so more at once would time out. */
+const MAX_OPENING = 4;
 
 /**
  * Chooses the commands of a transaction; none to end without one.
@@ -15,12 +17,14 @@ export type Plan = (stored: string | undefined, mayHaveRun: boolean) => readonly
 /** Runs optimistic transactions side by side. One after `WATCH` cannot be pipelined, so each takes a connection. */
 export class SlotTransactions {
   readonly #all: readonly ClusterConnection[];
+  /** Those that have completed an action. Each admits another to the pool. */
+  readonly #opened = new Set<ClusterConnection>();
   readonly #idle: ClusterConnection[];
   readonly #waiting: ((connection: ClusterConnection) => void)[] = [];
 
   constructor(cluster: ClusterConnection) {
     this.#all = Array.from({ length: MAX_CONNECTIONS }, () => cluster.sibling());
-    this.#idle = [...this.#all];
+    this.#idle = this.#all.slice(0, MAX_OPENING);
   }
 
   /**
@@ -55,10 +59,17 @@ export class SlotTransactions {
     try {
       return await action(connection);
     } finally {
-      const take = this.#waiting.shift();
-      if (take === undefined) this.#idle.push(connection);
-      else take(connection);
+      const next = this.#opened.has(connection) ? undefined : this.#all[MAX_OPENING + this.#opened.size];
+      this.#opened.add(connection);
+      if (next !== undefined) this.#release(next);
+      this.#release(connection);
     }
+  }
+
+  #release(connection: ClusterConnection): void {
+    const take = this.#waiting.shift();
+    if (take === undefined) this.#idle.push(connection);
+    else take(connection);
   }
 
   close(): void {
