@@ -1,5 +1,8 @@
 import io.lettuce.core.ScanArgs;
 import io.lettuce.core.ScanIterator;
+import io.lettuce.core.cluster.ClusterClientOptions;
+import io.lettuce.core.cluster.ClusterTopologyRefreshOptions;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.Scanner;
@@ -23,7 +26,11 @@ public class View {
       serve(client::set, pattern -> scanMasters(provider, pattern));
     } else {
       var url = "redis://127.0.0.1:" + port + "?timeout=10s";
-      var client = io.lettuce.core.cluster.RedisClusterClient.create(url).connect().sync();
+      var cluster = io.lettuce.core.cluster.RedisClusterClient.create(url);
+      // A dead master sends no redirection.
+      var refresh = ClusterTopologyRefreshOptions.builder().enablePeriodicRefresh(Duration.ofSeconds(10)).build();
+      cluster.setOptions(ClusterClientOptions.builder().topologyRefreshOptions(refresh).build());
+      var client = cluster.connect().sync();
       serve(client::set, pattern -> ScanIterator.scan(client, ScanArgs.Builder.matches(pattern).limit(1000)).stream().toList());
     }
   }
