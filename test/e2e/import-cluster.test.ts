@@ -1,10 +1,12 @@
 // @module-tag slow
+
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
+import { sendRequests } from '../../src/cli/resp-client.ts';
 import { hashTagOf, slotOf } from '../../src/redis/slots.ts';
 import { CoterieProcess, coterie } from '../cli/coterie-process.ts';
 import { run } from '../cli/server-process.ts';
 import { hasRedis, RedisProcess } from '../commands/redis-process.ts';
-import { until } from '../support/until.ts';
+import { DEADLINE_MS, until } from '../support/until.ts';
 import { deliverLate, proxyTo } from './request-proxy.ts';
 import { freePorts, TestCluster } from './test-cluster.ts';
 
@@ -118,11 +120,21 @@ describe.runIf(hasRedis())('coterie import from a Redis Cluster', () => {
       expect(rest).toEqual(['11', ['a', 'b'], Number(await asAdmin(first, 'DBSIZE')) + 1]);
     });
 
-    it('replaces old keys, and stops for good when a slot migrates', async () => {
+    it('replaces old keys, loads functions, and stops for good when a slot migrates', async () => {
       await run(port, 'SET old 1');
+      const library = "#!lua name=l\nredis.register_function('f',function()return(7)end)";
+      for (const each of [first, second])
+        await sendRequests(
+          { host: '127.0.0.1', port: each },
+          [
+            ['AUTH', 'secret'],
+            ['FUNCTION', 'LOAD', library],
+          ],
+          DEADLINE_MS,
+        );
       const process = follow(port, '--replace');
       await inSync(process);
-      expect(await run(port, 'EXISTS old')).toEqual([0]);
+      expect(await run(port, 'EXISTS old', 'FCALL f 0')).toEqual([0, 7]);
       const importing = `CLUSTER SETSLOT 5 IMPORTING ${await asAdmin(first, 'CLUSTER MYID')}`;
       await asAdmin(
         second,

@@ -77,6 +77,7 @@ export class MasterStore implements BatchStore {
       if (slot === undefined) {
         await writeSlots();
         await this.#writeKeyless(write, numbering);
+        write.reply = null;
       } else if (this.#slots.has(slot)) getOrCreate(bySlot, slot, () => []).push(write);
       else await this.#target.abandon(SLOTS_MOVED);
     }
