@@ -38,6 +38,7 @@ import { SENTINEL } from './sentinel/sentinel.ts';
 import { commandCommand } from './server/command.ts';
 import { CONFIG } from './server/config.ts';
 import { DEBUG } from './server/debug.ts';
+import { HOTKEYS } from './server/hotkeys.ts';
 import { INFO } from './server/info.ts';
 import { LATENCY } from './server/latency.ts';
 import { MODULE } from './server/module.ts';
@@ -120,6 +121,7 @@ export function createCommandTable(): CommandTable {
     ...WAIT_COMMANDS,
     MODULE,
     SLOWLOG,
+    HOTKEYS,
     LATENCY,
     MONITOR,
     DEBUG,

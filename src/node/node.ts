@@ -186,7 +186,7 @@ export class Node implements NodeStatus {
       send: ({ name }, message) => links.send(name, { kind: 'feed', message }, true),
       soon: action => ports.soon(action),
     };
-    this.clients = new Clients(feedPorts, ports.log);
+    this.clients = new Clients(feedPorts, ports.log, () => ports.process.cpuSeconds());
     this.rdbExports = new RdbExports(this, ports);
     this.saves = ports.dumpFiles && new Saves(this, options, ports.dumpFiles, ports);
     this.runner = requestGate(this, this.keyspaceEvents, this.#guard);

@@ -13,6 +13,7 @@ import type { SettingProblem } from '../../src/commands/server-ports/settings.ts
 import type { ServerDisk } from '../../src/commands/server-ports/storage.ts';
 import type { RemoteMember } from '../../src/lib/remote-regions.ts';
 import { PubSub } from '../../src/node/pubsub/pubsub.ts';
+import { HotKeys } from '../../src/node/sessions/hot-keys.ts';
 import { SlowLog } from '../../src/node/sessions/slow-log.ts';
 import type { BackupResult } from '../../src/ports/disk.ts';
 import type { ReplyWriter } from '../../src/resp/reply-writer.ts';
@@ -133,6 +134,7 @@ export class FakeServer implements Server, Membership {
   readonly shareSettings: Server['shareSettings'] = (_, done) => done();
   readonly rewriteConfig = () => 'The server is running without a config file';
   readonly tuning = new Map<string, string>();
+  readonly hotKeys = new HotKeys({ wallMs: () => 0, monotonicMs: () => 0 }, () => ({ system: 0, user: 0 }));
   readonly slowCommands = new SlowLog();
   readonly spikes = new LatencySpikes();
   readonly monitors = { begin: () => {}, end: () => {} };

@@ -13,6 +13,7 @@ function comparable([name]: readonly string[], replies: string): string {
     .join('')
     .replaceAll('\r\n', ' ');
   if (name === 'XREADGROUP' || name === 'XPENDING') return text.replaceAll(/:\d+ (:\d+)/g, 'idle $1');
+  if (name === 'HOTKEYS') return text.replaceAll(/(-[um]s) :\d+/g, '$1');
   if (name !== 'XINFO') return text;
   return text.replaceAll(/:\d{13} /g, 'time ').replaceAll(/(radix-tree-\w+|entries-read|lag) \S+/g, '$1');
 }
@@ -39,6 +40,31 @@ describe.runIf(hasRedis8())('What Redis has added since 7.2, compared with Redis
       expect(comparable(args, coterie), `${label} ${args.join(' ').slice(0, 200)}`).toBe(comparable(args, redis));
     return exchanges.at(-1)!;
   }
+
+  it.for(['2', '3'])('includes HOTKEYS, in RESP%s', async protocol => {
+    const invalid = [
+      '0',
+      '2 CPU',
+      '2 NET NET',
+      '1 X',
+      '1 CPU COUNT 65',
+      '1 CPU DURATION 0',
+      '1 CPU SAMPLE 0',
+      '1 CPU COUNT',
+    ];
+    const [start, stop, get, reset] = [
+      'HOTKEYS START METRICS 1 NET COUNT 2',
+      'HOTKEYS STOP',
+      'HOTKEYS GET',
+      'HOTKEYS RESET',
+    ] as const;
+    const traffic = ['SET a 12345678', 'GET a', 'MGET a b', 'INCR b', 'GET c', 'PING'];
+    await expectSame(
+      invalid.map(options => `HOTKEYS START METRICS ${options}`),
+      protocol,
+    );
+    await expectSame([get, stop, start, start, reset, ...traffic, get, stop, 'GET a', get, reset, get], protocol);
+  });
 
   it.for(['strings', 'streams'] as const)('has the same replies and keyspace events for %s', async subject => {
     const events = ['CONFIG SET notify-keyspace-events EAnm', 'PSUBSCRIBE __keyevent@3__:*'];

@@ -83,6 +83,7 @@ export class TestSession implements OperationRunner {
       pubsub: server.channels,
       pause: new ClientPause(),
       accessTimes: new AccessTimes(0),
+      hotKeys: server.hotKeys,
       slowLog: new SlowLog(),
       latencies: new CommandLatencies(),
       keyspaces: {

@@ -3,7 +3,7 @@ import REDIS_FACTS from '../../commands/server/redis-facts.json' with { type: 'j
 import type { Directive } from '../../config/redis/directive-syntax.ts';
 
 /** Commands of later versions of Redis and Valkey, which a hardened configuration may disable. */
-const LATER_COMMANDS = ['commandlog', 'hotkeys', 'sflush', 'trimslots'];
+const LATER_COMMANDS = ['commandlog', 'sflush', 'trimslots'];
 
 /**
  * Applies `rename-command` directives in order, so a command can be renamed again, or take a name that was freed.

@@ -1,5 +1,6 @@
 import type { Histogram } from '../../lib/histogram.ts';
 import type { LatencySpikes } from '../server/latency-spikes.ts';
+import type { HotKeyTracking } from './hot-keys.ts';
 
 /** A `SLOWLOG` entry. */
 export interface SlowCommand {
@@ -34,6 +35,7 @@ export interface CommandErrors {
 /** Statistics for `INFO`, `SLOWLOG` and `LATENCY`. */
 export interface StatsPort {
   readonly slowCommands: SlowCommands;
+  readonly hotKeys: HotKeyTracking;
   readonly spikes: LatencySpikes;
   /** The latencies of this node's client commands over all keyspaces, by full command name. */
   latencyByCommand(): ReadonlyMap<string, Histogram>;

@@ -242,6 +242,7 @@ export function serverOf(node: ServerParts, options: NodeOptions, ports: NodePor
 
     // Statistics
     slowCommands: node.clients.slowLog,
+    hotKeys: node.clients.hotKeys,
     spikes: node.clients.spikes,
     latencyByCommand: () => node.clients.latencies.byCommand,
     errorsByCommand: () => node.clients.latencies.errorsByCommand,

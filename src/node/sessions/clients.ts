@@ -11,6 +11,7 @@ import { ClientCounters } from './client-counters.ts';
 import { ClientPause } from './client-pause.ts';
 import { ClientRates } from './client-rates.ts';
 import { CommandLatencies } from './command-latencies.ts';
+import { type CpuSeconds, HotKeys } from './hot-keys.ts';
 import type { Session } from './session.ts';
 import { SlowLog } from './slow-log.ts';
 
@@ -25,6 +26,7 @@ export class Clients {
   /** `busy-reply-threshold`, with Redis's default. */
   readonly longScripts = { busyAfterMs: 5_000, refusesCommands: false };
   readonly accessTimes: AccessTimes;
+  readonly hotKeys: HotKeys;
   readonly failures: CommandFailures;
   readonly monitors: Monitors;
   readonly tracking: KeyTracking;
@@ -32,7 +34,8 @@ export class Clients {
   /** Sessions whose client disconnected during `EXEC`. */
   readonly #finishing = new WeakMap<Connection, Session>();
 
-  constructor(ports: TrackingPorts, log: Log) {
+  constructor(ports: TrackingPorts, log: Log, cpuSeconds: CpuSeconds) {
+    this.hotKeys = new HotKeys(ports.clock, cpuSeconds);
     this.accessTimes = new AccessTimes(ports.clock.monotonicMs());
     this.failures = new CommandFailures(TABLE, log, ports.clock);
     this.monitors = new Monitors(ports, this.#sessions);
@@ -77,6 +80,7 @@ export class Clients {
     this.rates.tick(nowMs);
     this.latencies.tick();
     this.slowLog.copyArguments();
+    this.hotKeys.tick(nowMs);
     this.accessTimes.tick(nowMs);
     if (this.pause.hasExpired(nowMs)) this.resume();
   }

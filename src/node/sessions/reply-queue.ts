@@ -18,7 +18,7 @@ export interface ReplyTimer {
   /** The node's count of error replies. */
   readonly errorReplies: number;
   monotonicMs(): number;
-  answered(args: readonly Buffer[], latency: CommandLatency, ms: number): void;
+  answered(args: readonly Buffer[], latency: CommandLatency, ms: number, replyBytes: number): void;
   /** Called when the command throws. @returns the error for the client. */
   failed(args: readonly Buffer[], error: unknown): string;
 }
@@ -211,7 +211,8 @@ export class ReplyQueue {
     if (timer?.errorReplies !== errorsBefore) for (const { latency } of calls) latency.failedCalls++;
     if (sinceMs !== undefined) {
       const ms = timer!.monotonicMs() - sinceMs;
-      for (const { args, latency } of calls) timer!.answered(args, latency, ms);
+      const replyBytes = Math.floor((reply.byteLength - start) / calls.length);
+      for (const { args, latency } of calls) timer!.answered(args, latency, ms, replyBytes);
     }
     this.#advance();
   }
@@ -228,7 +229,16 @@ export class ReplyQueue {
   /** Call this before a command runs, so that `failCurrent` can discard its partial reply. */
   markCurrent(): void {
     this.deferral = undefined;
-    this.#currentStart = this.#last === undefined ? this.ready.byteLength : (this.#last.tail?.byteLength ?? 0);
+    this.#currentStart = this.#currentEnd();
+  }
+
+  #currentEnd(): number {
+    return this.#last === undefined ? this.ready.byteLength : (this.#last.tail?.byteLength ?? 0);
+  }
+
+  /** The size of the synchronous reply since `markCurrent`. */
+  get currentBytes(): number {
+    return Math.max(0, this.#currentEnd() - this.#currentStart);
   }
 
   /** Replaces the current command's reply with an error, after the command has thrown. */

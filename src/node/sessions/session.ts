@@ -19,6 +19,7 @@ import type { AccessTimes } from './access-times.ts';
 import { ClientConnection, type ClientSocket, type InitialState } from './client-connection.ts';
 import type { ClientPause } from './client-pause.ts';
 import type { CommandLatencies, CommandLatency } from './command-latencies.ts';
+import type { HotKeys } from './hot-keys.ts';
 import type { InFlightBytes } from './in-flight-bytes.ts';
 import type { KeyspaceDirectory } from './observed-versions.ts';
 import { QueuedCommands } from './queued-commands.ts';
@@ -38,6 +39,7 @@ export interface SessionEnvironment extends KeysEnvironment {
   readonly pause: ClientPause;
   readonly accessTimes: AccessTimes;
   readonly slowLog: SlowLog;
+  readonly hotKeys: HotKeys;
   readonly failures: CommandFailures;
   readonly latencies: CommandLatencies;
   readonly spikes: LatencySpikes;
@@ -322,6 +324,8 @@ export class Session implements CommandContext, ReplyTimer, RequestSource {
     const { table, latencies, maxPendingReplies } = this.#environment;
     if (!this.#strong.hasOpenRun || this.#replies.length >= maxPendingReplies || this.#replies.isSaturated)
       return false;
+    // `HOTKEYS` needs the size of each reply.
+    if (this.#environment.hotKeys.isActive) return false;
     const command = table.lookupValid(args, this);
     if (!command?.joinsRuns || !this.#strong.join(args, latencies.of(this.connection.firstDb, command))) return false;
     this.#record(command, args);
@@ -419,12 +423,13 @@ export class Session implements CommandContext, ReplyTimer, RequestSource {
   }
 
   #run(command: RegisteredCommand, args: readonly Buffer[]): void {
-    const { clock, latencies, slowLog, spikes } = this.#environment;
+    const { clock, hotKeys, latencies, slowLog, spikes } = this.#environment;
     const latency = latencies.of(this.connection.firstDb, command);
     this.#isExecuting = true;
     this.#submitRun();
     // CONFIG SET may lower the threshold so far that it counts as slow itself.
-    const isTimed = latencies.takesSample() || slowLog.timesAll || spikes.thresholdMs > 0 || command.isAdmin;
+    const isTimed =
+      latencies.takesSample() || slowLog.timesAll || spikes.thresholdMs > 0 || hotKeys.isActive || command.isAdmin;
     const sinceMs = isTimed ? clock.monotonicMs() : 0;
     this.latency = latency;
     this.#replies.markCurrent();
@@ -443,7 +448,7 @@ export class Session implements CommandContext, ReplyTimer, RequestSource {
     if (deferral === 'timed') return;
     if (!isTimed) return latency.add(latency.sampleMs);
     latency.sampleMs = clock.monotonicMs() - sinceMs;
-    this.answered(args, latency, latency.sampleMs);
+    this.answered(args, latency, latency.sampleMs, deferral === undefined ? this.#replies.currentBytes : 0);
   }
 
   /** Handles a command that threw. The session's state is unknown, so the error is its last reply. */
@@ -458,10 +463,11 @@ export class Session implements CommandContext, ReplyTimer, RequestSource {
   }
 
   /** Records a completed command's latency, also in `SLOWLOG` if it was slow. */
-  answered(args: readonly Buffer[], latency: CommandLatency, ms: number): void {
-    const { clock, slowLog, spikes } = this.#environment;
+  answered(args: readonly Buffer[], latency: CommandLatency, ms: number, replyBytes: number): void {
+    const { clock, hotKeys, slowLog, spikes } = this.#environment;
     const { command } = latency;
     latency.add(ms);
+    if (hotKeys.isActive) hotKeys.record(this.connection.db, command, args, ms, replyBytes);
     if (spikes.thresholdMs > 0) spikes.add(command.has('fast') ? 'fast-command' : 'command', ms, clock.wallMs());
     // An EXEC's commands are logged instead of it, except in a strong keyspace, which runs them as one.
     if (slowLog.isSlow(ms) && (!command.has('skip_slowlog') || this.strong !== undefined))

@@ -1,0 +1,162 @@
+import { SLOT_COUNT } from '../../redis/slots.ts';
+import { isKeyword, parseInteger } from '../core/arguments.ts';
+import type { Command, ConnectionCommand } from '../core/command.ts';
+import { CommandError, replyingErrors } from '../core/command-error.ts';
+import { container } from '../core/container.ts';
+import type { CommandContext } from '../core/context.ts';
+import { SYNTAX_ERROR } from '../core/errors.ts';
+import { writeData } from '../core/reply-map.ts';
+import type { ClientsPort } from '../server-ports/clients.ts';
+import type { HotKeyMetric, HotKeyOptions } from '../server-ports/hot-keys.ts';
+import type { StatsPort } from '../server-ports/stats.ts';
+
+const DEFAULTS = {
+  scope: 'connection',
+  arity: 2,
+  flags: ['admin', 'noscript'],
+  group: 'server',
+  since: '8.6.0',
+  complexity: 'O(1)',
+  tips: ['request_policy:special'],
+} as const;
+
+const METRICS: readonly HotKeyMetric[] = ['cpu', 'net'];
+
+const START: ConnectionCommand<StatsPort> = {
+  ...DEFAULTS,
+  name: 'start',
+  arity: -2,
+  usage: 'METRICS count [CPU] [NET] [COUNT k] [DURATION seconds] [SAMPLE ratio] [SLOTS count slot...]',
+  summary: "Start to measure which keys take this node's time and traffic",
+  run({ args, reply, server: { hotKeys } }) {
+    if (hotKeys.isActive) return reply.error('ERR hotkey tracking session already in progress');
+    const start = (): void => {
+      hotKeys.start(parseOptions(args));
+      reply.ok();
+    };
+    replyingErrors(reply, start);
+  },
+};
+
+/** @throws CommandError */
+function parseOptions(args: readonly Buffer[]): HotKeyOptions {
+  if (args.length < 4 || !isKeyword(args[2]!, 'metrics')) fail('METRICS parameter is required');
+  let at = 3;
+  const integer = (min: number, max: number, error: string): number => {
+    const value = parseInteger(args[at++]!);
+    return value !== undefined && value >= min && value <= max ? value : fail(error);
+  };
+  const metricCount = integer(1, METRICS.length, `METRICS count must be > 0 and <= ${METRICS.length}`);
+  if (at + metricCount > args.length) fail('METRICS count does not match number of metric types provided');
+  const metrics = args.slice(at, at + metricCount).flatMap(name => METRICS.filter(metric => isKeyword(name, metric)));
+  if (metrics.length === 0) fail('METRICS no valid metrics passed. Supported: CPU|NET');
+  if (metrics[0] === metrics[1]) fail(`METRICS ${metrics[0]!.toUpperCase()} defined more than once!`);
+
+  const parseSlots = (): ReadonlySet<number> => {
+    const length = integer(1, SLOT_COUNT, `SLOTS count must be between 1 and ${SLOT_COUNT}`);
+    if (at + length > args.length) fail('not enough slot numbers provided');
+    const slots = new Set(Array.from({ length }, () => integer(0, SLOT_COUNT - 1, 'Invalid or out of range slot')));
+    return slots.size === length ? slots : fail('duplicate slot number');
+  };
+  let [count, seconds, sampleRatio] = [10, Number.POSITIVE_INFINITY, 1];
+  let slots: ReadonlySet<number> | undefined;
+  for (at += metricCount; at < args.length; ) {
+    const option = args[at++]!;
+    const is = (name: string): boolean => at < args.length && isKeyword(option, name);
+    if (is('count')) count = integer(1, 64, 'COUNT must be between 1 and 64');
+    else if (is('duration')) seconds = integer(1, 1_000_000, 'DURATION must be between 1 and 1000000');
+    else if (is('sample')) sampleRatio = integer(1, 2 ** 31 - 1, 'SAMPLE ratio must be positive');
+    else if (is('slots')) slots = slots === undefined ? parseSlots() : fail('SLOTS parameter already specified');
+    else throw new CommandError(SYNTAX_ERROR);
+  }
+  return { metrics, count, durationMs: 1_000 * seconds, sampleRatio, slots };
+}
+
+function fail(text: string): never {
+  throw new CommandError(`ERR ${text}`);
+}
+
+const STOP: ConnectionCommand<StatsPort> = {
+  ...DEFAULTS,
+  name: 'stop',
+  summary: 'Stop measuring, and keep the results',
+  run({ reply, server: { hotKeys } }) {
+    if (!hotKeys.isActive) return reply.nullBulk();
+    hotKeys.stop();
+    reply.ok();
+  },
+};
+
+const RESET: ConnectionCommand<StatsPort> = {
+  ...DEFAULTS,
+  name: 'reset',
+  summary: 'Discard the results',
+  run({ reply, server: { hotKeys } }) {
+    if (hotKeys.isActive) return reply.error('ERR hotkey tracking session in progress, stop tracking first');
+    hotKeys.reset();
+    reply.ok();
+  },
+};
+
+const GET: ConnectionCommand<ClientsPort & StatsPort> = {
+  ...DEFAULTS,
+  name: 'get',
+  tips: ['nondeterministic_output', 'request_policy:special', 'response_policy:special'],
+  summary: 'Show the hottest keys so far',
+  run: get,
+};
+
+function get({ args, connection, reply, server }: CommandContext<ClientsPort & StatsPort>): void {
+  const report = server.hotKeys.report();
+  if (report === undefined) return reply.nullBulk();
+  const { elapsed, usage } = report;
+  const { metrics, count, sampleRatio, slots } = report.options;
+  const command = server.users.table.lookupCall(args)!;
+  const [hasCpu, hasNet, hasSlots] = [metrics.includes('cpu'), metrics.includes('net'), slots !== undefined];
+  const shownIf = (isShown: boolean, amount: number): number | undefined => (isShown ? Math.floor(amount) : undefined);
+  const hottest = (metric: HotKeyMetric): readonly (Buffer | number)[] =>
+    report
+      .keysBy(metric)
+      .filter(({ db }) => connection.user.rules.permissions.mayObserve(db, command, args))
+      .slice(0, count)
+      .flatMap(({ key, amount }) => [key, Math.floor(amount)]);
+  const fields = {
+    'tracking-active': Number(server.hotKeys.isActive),
+    'sample-ratio': sampleRatio,
+    'selected-slots': slots === undefined ? [[0, SLOT_COUNT - 1]] : rangesOf(slots),
+    'sampled-commands-selected-slots-us': shownIf(hasSlots && sampleRatio > 1, usage.sampled.cpu),
+    'all-commands-selected-slots-us': shownIf(hasSlots, usage.selected.cpu),
+    'all-commands-all-slots-us': Math.floor(usage.all.cpu),
+    'net-bytes-sampled-commands-selected-slots': shownIf(hasSlots && sampleRatio > 1, usage.sampled.net),
+    'net-bytes-all-commands-selected-slots': shownIf(hasSlots, usage.selected.net),
+    'net-bytes-all-commands-all-slots': usage.all.net,
+    'collection-start-time-unix-ms': Math.floor(report.startedWallMs),
+    'collection-duration-ms': Math.floor(elapsed.ms),
+    'total-cpu-time-user-ms': shownIf(hasCpu, elapsed.userMs),
+    'total-cpu-time-sys-ms': shownIf(hasCpu, elapsed.systemMs),
+    'total-net-bytes': shownIf(hasNet, usage.keys.net),
+    'by-cpu-time-us': hasCpu ? hottest('cpu') : undefined,
+    'by-net-bytes': hasNet ? hottest('net') : undefined,
+  };
+  writeData(reply, [fields]);
+}
+
+/** The first and the last slot of each run, or its only one. */
+function rangesOf(slots: ReadonlySet<number>): readonly number[][] {
+  const ranges: number[][] = [];
+  for (const slot of Uint16Array.from(slots).sort()) {
+    if (slots.has(slot - 1)) ranges.at(-1)![1] = slot;
+    else ranges.push([slot]);
+  }
+  return ranges;
+}
+
+export const HOTKEYS: Command = container(
+  {
+    name: 'hotkeys',
+    summary: "Find the keys that this node's clients use most",
+    group: 'server',
+    since: DEFAULTS.since,
+  },
+  [START, STOP, GET, RESET],
+);
