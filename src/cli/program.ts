@@ -2,6 +2,7 @@ import { Command, CommanderError } from 'commander';
 import { packageVersion } from '../io/package-version.ts';
 import { AclFileError } from '../io/system-acl-file.ts';
 import { TlsError } from '../io/tls/pem-files.ts';
+import { MissingAddonError } from '../lib/xxh3.ts';
 import { Failure } from './failure.ts';
 import { hintAtServer } from './server/hints.ts';
 import type { Shell } from './shell.ts';
@@ -51,7 +52,9 @@ export async function runProgram(args: readonly string[], shell: Shell): Promise
       return error.exitCode === 0 ? 0 : USAGE_ERROR;
     }
     const failure =
-      error instanceof TlsError || error instanceof AclFileError ? new Failure(USAGE_ERROR, error.message) : error;
+      error instanceof TlsError || error instanceof AclFileError || error instanceof MissingAddonError
+        ? new Failure(USAGE_ERROR, error.message)
+        : error;
     if (!(failure instanceof Failure)) throw failure;
     for (const line of failure.lines) shell.err(`coterie: ${line}\n`);
     return failure.status;

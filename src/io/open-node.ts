@@ -2,6 +2,7 @@ import { hostname } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isLoopback } from '../config/address.ts';
 import type { Config } from '../config/config.ts';
+import { xxh3 } from '../lib/xxh3.ts';
 import type { AclFile } from '../ports/acl-file.ts';
 import type { Log } from '../ports/log.ts';
 import { DataDir } from './data-dir.ts';
@@ -18,9 +19,12 @@ const READER_POLL_MS = 20;
 /**
  * Runs a node with its data directory.
  *
- * @throws DataDirError, TlsError or AclFileError if the operator has to act, and the system error if a port is taken.
+ * @throws DataDirError, TlsError, AclFileError or MissingAddonError if the operator has to act, and the system error if
+ * a port is taken.
  */
 export async function openNode(requested: Config, log: Log, redisFiles?: RedisFilePorts): Promise<RunningNode> {
+  // Without the addon, the first write that needs a digest would stop this replica, and again at each replay.
+  xxh3();
   const config = fitToOpenFiles(requested, log);
   const certificates = config.tls && new Certificates(config.tls, log);
   const aclFile = aclFileOf(config);
