@@ -2,6 +2,7 @@ import type { Steps } from '../../lib/steps.ts';
 import type { DatasetKeys } from '../core/context.ts';
 import { isRedis88 } from '../core/redis-version.ts';
 import { stepInSlices } from '../core/time-slicing.ts';
+import type { ConsumerGroup } from './consumer-group.ts';
 import { prepareRemoval } from './references.ts';
 import { NODE_ENTRIES, type Stream } from './stream.ts';
 import type { Trim } from './trim-options.ts';
@@ -31,13 +32,14 @@ function trimmedCount(stream: Stream, trim: Trim, logVersion: number): number {
 
 /**
  * `DELREF` and `ACKED`. As in Redis, `~` only enables the limit, which counts whole nodes, and the search for
- * acknowledged entries ends with the first node that has more entries than are still in excess.
+ * acknowledged entries ends with the first batch of `NODE_ENTRIES` that has more entries than are still in excess.
  */
 function* trimOneByOne(stream: Stream, trim: Trim): Steps<number> {
   const { keeps, isApproximate, limit, policy } = trim;
-  const { length } = stream;
+  const { length, nodeEntries } = stream;
   const excess = excessOf(stream, trim);
-  const groups = excess === 0 ? [] : stream.groups();
+  if (excess === 0) return 0;
+  const groups = stream.groups();
   let end = typeof keeps === 'bigint' ? excess : length;
   for (const { state } of policy === 'acked' ? groups : []) {
     end = Math.min(end, stream.countUpTo(state.lastDelivered));
@@ -46,10 +48,31 @@ function* trimOneByOne(stream: Stream, trim: Trim): Steps<number> {
   let removed = 0;
   for (let first = 0, isLast = false; first < end && !isLast; first += NODE_ENTRIES) {
     const size = Math.min(NODE_ENTRIES, length - first);
-    if (isApproximate && limit > 0 && removed + size > limit) break;
     isLast = size > excess - removed;
-    for (let i = first; i < Math.min(first + size, end) && removed < excess; i++)
+    if (policy === 'acked' && (yield* areAllPending(stream, groups, first - removed, size))) continue;
+    for (let i = first; i < Math.min(first + size, end) && removed < excess; i++) {
+      const checksLimit = isApproximate && limit > 0 && i % nodeEntries === 0;
+      if (checksLimit && removed + Math.min(nodeEntries, length - i) > limit) return removed;
       if (yield* prepareRemoval(stream.idAt(i - removed)!, groups, policy)) stream.trim(i - removed++, 1);
+    }
   }
   return removed;
+}
+
+/** Whether counting shows that one group has all these entries pending. Every trim has to pass a group's backlog. */
+function* areAllPending(
+  stream: Stream,
+  groups: readonly ConsumerGroup[],
+  position: number,
+  count: number,
+): Steps<boolean> {
+  const firstId = stream.idAt(position)!;
+  // Deleted entries may still be pending, and would be counted.
+  if (firstId < stream.state.maxDeletedId) return false;
+  const lastId = stream.idAt(position + count - 1)!;
+  for (const group of groups) {
+    yield;
+    if (group.pending(lastId) && group.pendingBefore(lastId) - group.pendingBefore(firstId) === count - 1) return true;
+  }
+  return false;
 }

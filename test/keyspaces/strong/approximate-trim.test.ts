@@ -17,3 +17,21 @@ it.each([
     expect([Math.min(...lengths.slice(20)), Math.max(...lengths)]).toEqual([20, longest]);
   },
 );
+
+it.each(['KEEPREF', 'DELREF', 'ACKED'])('%s trims large entries up to a LIMIT below 100', policy => {
+  const machine = testMachine();
+  for (let i = 0; i < 50; i++) runOn(machine, ['XADD', 's', '*', 'f', 'x'.repeat(5_000)]);
+  expect(runOn(machine, ['XTRIM', 's', 'MAXLEN', '~', '20', 'LIMIT', '7', policy])).toBe(':7\r\n');
+});
+
+it('ACKED finds the acknowledged entries in a backlog without visiting all of it', () => {
+  const machine = testMachine();
+  const run = (line: string): string => runOn(machine, line.split(' '));
+  for (let id = 1; id <= 3_000; id++) run(`XADD s ${id} f v`);
+  for (const line of ['XGROUP CREATE s g 0', 'XREADGROUP GROUP g c STREAMS s >', 'XDEL s 5', 'XACK s g 6 1002 2001'])
+    run(line);
+  const { work } = machine.databases.shared;
+  const { visited } = work;
+  expect(run('XTRIM s MAXLEN 10 ACKED')).toBe(':3\r\n');
+  expect(work.visited - visited).toBeLessThan(1_000);
+});
