@@ -119,6 +119,7 @@ export class Shard {
     this.#durability = host.durabilityOf(policy.durability);
     this.#waits = new WaitQueue({
       clock,
+      unixMs: () => this.group.clock.unixMs(),
       isBusy: () => this.group.isApplying,
       keysAt: dbIndex => this.group.machine.keysAt(dbIndex),
       wake: (to, ids) => this.#deliver(to, { type: 'call', ids }),

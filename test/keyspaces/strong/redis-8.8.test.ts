@@ -31,6 +31,18 @@ describe('A client that blocks with CLAIM', () => {
     expect([first.replies(), second.replies()]).toEqual([expect.stringMatching(/1-1.*:200\d\d\r\n:1\r\n$/s), '']);
   });
 
+  it("is not woken early by a wall clock that is ahead of the log's", () => {
+    const { nodes, block } = withPendingEntry();
+    for (const name of nodes.nodes.keys()) nodes.wallOffsetsMs.set(name, 45);
+    const blocked = block('XREADGROUP GROUP g second BLOCK 0 CLAIM 2030 STREAMS s >');
+    const { index } = groupSeenBy(nodes, 'n1').lastEntry!;
+    // Time must pass during a loop of futile attempts, or that would never end.
+    nodes.msALook = 0.001;
+    nodes.advance(3_000);
+    expect(blocked.replies()).toContain('1-1');
+    expect(groupSeenBy(nodes, 'n1').lastEntry!.index).toBe(index + 1);
+  });
+
   it('gets a released entry at once, although a client without CLAIM has waited for longer', () => {
     const { client, block } = withPendingEntry();
     const [plain, claiming] = [block('XREADGROUP GROUP g third BLOCK 0 STREAMS s >'), block(CLAIM)];

@@ -17,7 +17,9 @@ export interface BlockedClient {
 }
 
 export interface WaitQueuePorts {
-  readonly clock: Clock;
+  readonly clock: Pick<Clock, 'monotonicMs'>;
+  /** The Unix time on the log's clock, which a woken client's command will see. The wall clock may be ahead of it. */
+  unixMs(): number;
   /** Whether an entry is being applied, so that keys must not be read. `serve` is called afterwards. */
   isBusy(): boolean;
   keysAt(dbIndex: number): DatasetKeys;
@@ -175,7 +177,7 @@ export class WaitQueue {
   #countAt(name: string, { awaited }: Waiting): number | 'other type' {
     try {
       const key = Buffer.from(name.slice(1), 'latin1');
-      return awaited.countAt(this.#ports.keysAt(dbIndexIn(name)), key, this.#ports.clock.wallMs());
+      return awaited.countAt(this.#ports.keysAt(dbIndexIn(name)), key, this.#ports.unixMs());
     } catch {
       // Wake the client. Its command then hits the same exception where that is reported and contained.
       return Number.POSITIVE_INFINITY;

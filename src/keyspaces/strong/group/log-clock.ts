@@ -34,6 +34,12 @@ export class LogClock {
     return this.#timeAt(this.#monotonicMs);
   }
 
+  /** `now` as a Unix time. */
+  unixMs(): number {
+    const { ms, offsetMs } = this.now();
+    return ms + offsetMs;
+  }
+
   #timeAt(monotonicMs: number): LogTime {
     const { ms, offsetMs } = this.#latest;
     if (this.#sinceMs !== undefined) return { ms: ms + monotonicMs - this.#sinceMs, offsetMs };

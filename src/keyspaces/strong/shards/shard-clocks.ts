@@ -13,6 +13,5 @@ export function clockLeadMs(shards: ShardSet, from: ShardId, to: ShardId): numbe
 
 /** The polls of a leader in another region arrive half a round trip late. */
 function unixMsOf({ group, view }: Shard): number {
-  const { ms, offsetMs } = group.clock.now();
-  return ms + offsetMs + (view.leaderPeer?.roundTripMs ?? 0) / 2;
+  return group.clock.unixMs() + (view.leaderPeer?.roundTripMs ?? 0) / 2;
 }

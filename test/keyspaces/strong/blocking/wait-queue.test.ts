@@ -17,7 +17,8 @@ it.each([
     listenerOf: dataset => ({ changed: (...change) => queue.listenerOf(dataset).changed!(...change) }),
   });
   const queue = new WaitQueue({
-    clock: { monotonicMs: () => 0, wallMs: () => 0 },
+    clock: { monotonicMs: () => 0 },
+    unixMs: () => 0,
     isBusy: () => false,
     keysAt() {
       looks++;
@@ -50,7 +51,8 @@ it("A client blocked on two keys is woken for the second if the first one's elem
   const machine = testMachine();
   const called: number[] = [];
   const queue = new WaitQueue({
-    clock: { monotonicMs: () => 0, wallMs: () => 0 },
+    clock: { monotonicMs: () => 0 },
+    unixMs: () => 0,
     isBusy: () => false,
     keysAt: () => machine.keysAt(0),
     wake: (_, ids) => called.push(...ids),
