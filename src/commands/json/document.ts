@@ -49,7 +49,7 @@ export class Document {
   readonly meter: Meter;
   readonly #keys: DatasetKeys;
   readonly #key: Buffer;
-  readonly #storedLength: number;
+  readonly #stored: ChunkedText;
   readonly #splices: Splice[] = [];
   #text: ChunkedText;
 
@@ -62,8 +62,8 @@ export class Document {
     const chunks: Buffer[] = [];
     stored.visit(0, stored.size, chunk => chunks.push(chunk));
     this.#text = new ChunkedText(chunks, meter);
-    this.#storedLength = this.#text.length;
-    meter.allow(this.#storedLength);
+    this.#stored = this.#text;
+    meter.allow(this.#stored.length);
   }
 
   get exists(): boolean {
@@ -75,9 +75,14 @@ export class Document {
     return new JsonNode(this.#text);
   }
 
+  /** The root before all changes; undefined if the key is missing. */
+  get storedRoot(): JsonNode | undefined {
+    return this.#stored.length > 0 ? new JsonNode(this.#stored) : undefined;
+  }
+
   /** How many bytes the changes add. */
   get growth(): number {
-    return this.#text.length - this.#storedLength;
+    return this.#text.length - this.#stored.length;
   }
 
   /** Replaces the whole document by canonical text. */

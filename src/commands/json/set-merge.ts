@@ -13,7 +13,7 @@ import { checkDepth, checkName } from './limits.ts';
 import { mergePatch } from './merge-patch.ts';
 import { select } from './path/select.ts';
 import { isSingular, type Path } from './path/syntax.ts';
-import { JsonNode, rootOf } from './text/json-node.ts';
+import { counterpartsOf, JsonNode, rootOf } from './text/json-node.ts';
 import { FLOAT_FORMATS, type FloatFormat } from './text/numbers.ts';
 import { type CanonicalJson, parseJson } from './text/parse-json.ts';
 import { COLON, COMMA } from './text/tokens.ts';
@@ -60,35 +60,63 @@ function* setAt(document: Document, path: Path, value: CanonicalJson, condition?
   const nodes = document.exists ? yield* select(document.root, path.segments) : [];
   if (nodes.length === 0) return condition !== 'xx' && (yield* create(document, path, value));
   if (condition === 'nx') return false;
+  yield* path.segments.length === 0 ? document.replace(value.text) : replaceAll(document, nodes, value);
+  return true;
+}
+
+function* replaceAll(document: Document, nodes: readonly JsonNode[], value: CanonicalJson): Steps<void> {
   const edits: Edit[] = [];
   for (const { start, end, depth } of nodes) {
     checkDepth(depth + value.depth);
     edits.push({ start, end, text: value.text });
     if (document.meter.spend(VALUE_UNITS)) yield;
   }
-  yield* path.segments.length === 0 ? document.replace(value.text) : document.edit(edits);
-  return true;
+  yield* document.edit(edits);
 }
 
 /** Creates the root, or one member of an existing object. @returns false if there is no such object. */
 function* create(document: Document, { segments }: Path, value: CanonicalJson): Steps<boolean> {
-  const last = segments.at(-1)?.selectors[0];
-  if (last === undefined) {
+  if (segments.length === 0) {
     yield* document.replace(value.text);
     return true;
   }
-  if (!document.exists) throw new CommandError('ERR new objects must be created at the root');
-  if (!segments.every(isSingular)) throw new CommandError('ERR wrong static path');
-  if (last.kind !== 'name') throw new CommandError('ERR array index out of range');
-  const [parent] = yield* select(document.root, segments.slice(0, -1));
-  if (parent?.kind !== 'object') return false;
-  checkName(last.name.length);
+  const member = yield* newMemberAt(document.exists ? document.root : undefined, segments);
+  if (member === undefined) return false;
+  const { parent, name } = member;
+  checkName(name.length);
   checkDepth(segments.length + value.depth);
-  const text = Buffer.concat([Buffer.of(COMMA), last.name, Buffer.of(COLON), value.text]);
+  const text = Buffer.concat([Buffer.of(COMMA), name, Buffer.of(COLON), value.text]);
   yield* document.edit([
     { start: parent.end - 1, end: parent.end - 1, text: text.subarray(parent.hasChildren ? 0 : 1) },
   ]);
   return true;
+}
+
+/** Where a path that selects nothing would add a member. @throws CommandError if no such path can. */
+function* newMemberAt(
+  root: JsonNode | undefined,
+  segments: Path['segments'],
+): Steps<{ readonly parent: JsonNode; readonly name: Buffer } | undefined> {
+  const last = segments.at(-1)!.selectors[0]!;
+  if (root === undefined) throw new CommandError('ERR new objects must be created at the root');
+  if (!segments.every(isSingular)) throw new CommandError('ERR wrong static path');
+  if (last.kind !== 'name') throw new CommandError('ERR array index out of range');
+  const [parent] = yield* select(root, segments.slice(0, -1));
+  return parent?.kind === 'object' ? { parent, name: last.name } : undefined;
+}
+
+/** `setAt` for a key that `JSON.MSET` repeats. As in Redis, the path selects in the document before the command. */
+function* setAgain(document: Document, path: Path, value: CanonicalJson): Steps<boolean> {
+  const { segments } = path;
+  const { storedRoot } = document;
+  if (segments.length === 0) return yield* setAt(document, path, value);
+  const selected = storedRoot === undefined ? [] : yield* select(storedRoot, segments);
+  if (selected.length === 0)
+    return (yield* newMemberAt(storedRoot, segments)) !== undefined && (yield* setAt(document, path, value, 'nx'));
+  if (segments.every(isSingular)) return yield* setAt(document, path, value, 'xx');
+  const nodes = yield* counterpartsOf(selected, storedRoot!, document.root);
+  yield* replaceAll(document, nodes, value);
+  return nodes.length > 0;
 }
 
 const MSET: DatasetCommand = {
@@ -104,10 +132,10 @@ const MSET: DatasetCommand = {
     let areAllSet = true;
     for (let i = 1; i < args.length; i += 3) {
       const name = args[i]!.toString('latin1');
+      const set = documents.has(name) ? setAgain : setAt;
       const document = documents.get(name) ?? new Document(keys, args[i]!, meter);
       documents.set(name, document);
-      if (!(yield* setAt(document, pathIn(args[i + 1], meter), yield* parseJson(args[i + 2]!, meter))))
-        areAllSet = false;
+      if (!(yield* set(document, pathIn(args[i + 1], meter), yield* parseJson(args[i + 2]!, meter)))) areAllSet = false;
       if (meter.spendLinear(10 * VALUE_UNITS + name.length)) yield;
     }
     requireMemory(keys, sum(Array.from(documents.values(), ({ growth }) => growth)));

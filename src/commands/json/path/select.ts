@@ -21,6 +21,8 @@ export function childOf(node: JsonNode, selector: Selector): JsonNode | undefine
 /** Undefined is the RFC's "Nothing". */
 type Value = Scalar | JsonNode | undefined;
 
+type Operator = Exclude<Comparison, '!='> | RegexOperator;
+
 class Evaluation {
   readonly #root: JsonNode;
   readonly #meter: Meter;
@@ -103,16 +105,36 @@ class Evaluation {
       case 'or':
         for (const each of test.tests) if (yield* this.#holds(each, current)) return true;
         return false;
+      case '!=':
+        return !(yield* this.#holdsForAny('==', test.left, test.right, current));
       default:
-        return yield* this.#compare(
-          test.kind,
-          yield* this.#value(test.left, current),
-          yield* this.#value(test.right, current),
-        );
+        return yield* this.#holdsForAny(test.kind, test.left, test.right, current);
     }
   }
 
-  *#compare(operator: Comparison | RegexOperator, a: Value, b: Value): Steps<boolean> {
+  /** The RFC forbids operands with several values. In Redis, any one of them may satisfy the comparison. */
+  *#holdsForAny(operator: Operator, left: Operand, right: Operand, current: JsonNode): Steps<boolean> {
+    const rights = yield* this.#candidates(right, current);
+    for (const a of yield* this.#candidates(left, current))
+      for (const b of rights) {
+        if (yield* this.#compare(operator, this.#decoded(a), this.#decoded(b))) return true;
+        if (this.#meter.spend(VALUE_UNITS / 4)) yield;
+      }
+    return false;
+  }
+
+  *#candidates(operand: Operand, current: JsonNode): Steps<readonly Value[]> {
+    if (operand.kind !== 'query') return [yield* this.#value(operand, current)];
+    const { count, only } = yield* this.#query(operand, current);
+    return count <= 1 ? [only] : yield* this.select(operand.isRelative ? current : this.#root, operand.segments);
+  }
+
+  #decoded(candidate: Value): Value {
+    if (typeof candidate === 'string') this.#meter.spend(candidate.length);
+    return candidate instanceof JsonNode ? candidate.value() : candidate;
+  }
+
+  *#compare(operator: Operator, a: Value, b: Value): Steps<boolean> {
     if (operator === '=~' || operator === 'match' || operator === 'search')
       return typeof a === 'string' && typeof b === 'string' && matchesRegex(operator, a, b, this.#meter);
     if (operator === '<') return isLess(a, b);
@@ -120,7 +142,7 @@ class Evaluation {
     const isEqual = a instanceof JsonNode && b instanceof JsonNode ? yield* areEqual(a, b, isSame) : isSame(a, b);
     if (operator === '<=') return isEqual || isLess(a, b);
     if (operator === '>=') return isEqual || isLess(b, a);
-    return isEqual === (operator === '==');
+    return isEqual;
   }
 
   *#value(operand: Operand, current: JsonNode): Steps<Value> {

@@ -123,6 +123,33 @@ export function* rootOf(text: Buffer, meter: Meter): Steps<JsonNode> {
   return new JsonNode(new ChunkedText(yield* cutIntoChunks(text, 0, meter), meter));
 }
 
+/**
+ * Finds values of a document in a later version of it, by their names and indexes. Leaves out those that are gone, or lie
+ * within another of them.
+ */
+export function* counterpartsOf(nodes: readonly JsonNode[], oldRoot: JsonNode, newRoot: JsonNode): Steps<JsonNode[]> {
+  const starts = nodes.map(({ start }) => start).sort((a, b) => b - a);
+  const found: JsonNode[] = [];
+  const containsNext = ({ end }: JsonNode): boolean => starts.length > 0 && starts.at(-1)! < end;
+
+  function* descend(old: JsonNode, now: JsonNode | undefined): Steps<void> {
+    if (now !== undefined && starts.at(-1) === old.start) found.push(now);
+    else if (now?.kind === old.kind)
+      for (let child = old.first(), twin = now.first(); child && containsNext(old); child = child.next()) {
+        if (old.text.meter.spend(VALUE_UNITS)) yield;
+        if (containsNext(child)) {
+          const isAligned = old.kind === 'array' || (twin && now.text.has(twin.entryStart, child.nameView()));
+          yield* descend(child, isAligned ? twin : now.member(child.nameView()));
+        }
+        twin = twin?.next();
+      }
+    while (containsNext(old)) starts.pop();
+  }
+
+  yield* descend(oldRoot, newRoot);
+  return found;
+}
+
 /** Deep equality, which ignores the order of members. */
 export function* areEqual(
   a: JsonNode,
