@@ -19,6 +19,7 @@ import { WaitQueue } from './blocking/wait-queue.ts';
 import { WaitReports } from './blocking/wait-reports.ts';
 import { Evictor, type KeyspaceMemory } from './group/evictor.ts';
 import { Expiry } from './group/expiry.ts';
+import { FIRST_GENERATION } from './group/generation.ts';
 import { Group, type GroupPorts, TICK_MS } from './group/group.ts';
 import { GroupLogger } from './group/group-logger.ts';
 import { GroupView } from './group/group-view.ts';
@@ -188,10 +189,7 @@ export class Shard {
       later: action => host.later(action),
       members: () => this.group.configuration?.members().map(nodeOfActor) ?? this.#voters.nodes,
       versionOf: name => this.#versionOf(name),
-      hasOlderNodes: () =>
-        allMembers(this.view.topology).some(
-          ({ name }) => host.peerOf(name)?.features !== undefined && this.#versionOf(name) < NEWEST_VERSION,
-        ),
+      hasOlderNodes: () => this.#hasOlderNodes(),
       send: (to, message) =>
         void this.#sendTo(to, { type: 'raft', generation: this.group.lifeCycle.generation, message }),
     };
@@ -202,6 +200,18 @@ export class Shard {
     if (isSharded(this.#ports.map())) return this.view.voters();
     const { leaderPeer } = this.view;
     return leaderPeer === undefined ? [] : [leaderPeer];
+  }
+
+  /**
+   * With shards, a node that this process has never reached counts too: it may keep another shard at the old version, and
+   * slots may move there. A recovered shard does not wait for such a node, which is probably lost.
+   */
+  #hasOlderNodes(): boolean {
+    const isRecovered = this.group.lifeCycle.generation.number > FIRST_GENERATION.number;
+    if (isSharded(this.#ports.map()) && !isRecovered && !this.#host.allSupport('commands-5')) return true;
+    return allMembers(this.view.topology).some(
+      ({ name }) => this.#host.peerOf(name)?.features !== undefined && this.#versionOf(name) < NEWEST_VERSION,
+    );
   }
 
   #versionOf(name: NodeName): LogVersion {

@@ -22,7 +22,7 @@ export interface VersionPorts {
   members(): readonly NodeName[];
   /** The highest log version that the node is known to support. */
   versionOf(node: NodeName): LogVersion;
-  /** Whether any node of the cluster, even outside of the group, is known to run the previous release. */
+  /** Whether any node of the cluster, even outside of the group, counts as running the previous release. */
   hasOlderNodes(): boolean;
 }
 

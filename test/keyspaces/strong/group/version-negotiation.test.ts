@@ -2,11 +2,13 @@ import { describe, expect, it } from 'vitest';
 import { knownCommand } from '../../../../src/data/command-lookup.ts';
 import { NEWEST_VERSION } from '../../../../src/data/log-version.ts';
 import { Group } from '../../../../src/keyspaces/strong/group/group.ts';
+import { Resharder } from '../../../../src/keyspaces/strong/shards/resharder.ts';
 import type { StrongKeyspace } from '../../../../src/keyspaces/strong/strong-keyspace.ts';
 import { linkAll, Nodes } from '../../../node/test-nodes.ts';
 import { SLOW } from '../../../support/long.ts';
 import { plant } from '../../../support/plant.ts';
 import { EVENTUAL } from '../../leaderless/test-network.ts';
+import { MOVES, ShardedNodes, STAYS } from '../shards/sharded-nodes.ts';
 import { STRONG, StrongClient, threeStrong } from '../strong-nodes.ts';
 
 const NAMES = ['n1', 'n2', 'n3'];
@@ -162,6 +164,33 @@ describe('During a rolling upgrade', () => {
       expect(client.call(['EVAL', 'return 1', '0'])).toMatch(/^-UNAVAILABLE .* upgrade it first/);
     },
   );
+
+  it('an older node that is down holds back all shards, even those whose voters have restarted since', SLOW, () => {
+    class WithOlderNode extends ShardedNodes {
+      override connect(name: string): void {
+        this.unknownFeatures.add('commands-5');
+        super.connect(name);
+      }
+    }
+    plant(Resharder.prototype, 'obstacle', { get: () => undefined });
+    const nodes = new WithOlderNode({ shards: 2, replicas: 3, durability: 'sync' }, 4);
+    nodes.advance(5_000);
+    const { voters } = nodes.keyspaceOf('n1').commands.describeShards().shards[1]!;
+    const older = [...nodes.nodes.keys()].find(name => !voters.includes(name))!;
+    const upgrade = (names: readonly string[]): readonly string[] => {
+      for (const name of names) nodes.start(name);
+      nodes.advance(100);
+      for (const name of names) ShardedNodes.prototype.connect.call(nodes, name);
+      nodes.advance(5_000);
+      const client = nodes.client(voters[0]!, `MSET ${MOVES} 1 ${STAYS} 1`);
+      nodes.advance(1_000);
+      return [MOVES, STAYS].map(tag => client.call(`JSON.SET ${tag}j $ 1`));
+    };
+    for (const name of [older, ...voters]) nodes.kill(name);
+    nodes.unknownFeatures.clear();
+    for (const reply of upgrade(voters)) expect(reply).toMatch(/upgrade it first/);
+    expect(upgrade([older])).toEqual(['+OK', '+OK']);
+  });
 
   it('a read that needs the newest version raises it, and no later write overtakes the read', () => {
     const nodes = duringUpgrade();
