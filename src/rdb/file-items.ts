@@ -15,6 +15,8 @@ export type RdbItem =
   | { readonly kind: 'aof-base' }
   /** The database in which the replication stream continues after this snapshot. */
   | { readonly kind: 'stream-database'; readonly db: number }
+  /** The major version of the Redis that wrote the file. */
+  | { readonly kind: 'redis-version'; readonly major: number }
   /** A key, whose value follows. */
   | RdbKey
   | { readonly kind: 'end' };
@@ -110,6 +112,7 @@ export function readItem(input: RdbInput, version: number): RdbItem {
         const name = input.string().toString('latin1');
         const value = input.string().toString('latin1');
         if (name === 'repl-stream-db') return { kind: 'stream-database', db: Math.max(0, Number(value)) };
+        if (name === 'redis-ver') return { kind: 'redis-version', major: Number.parseInt(value, 10) || 0 };
         if (name === 'aof-base' && value === '1') return { kind: 'aof-base' };
         break;
       }

@@ -19,6 +19,12 @@ export function aofOf(...lines: readonly string[]): Buffer {
   return Buffer.concat(lines.map(line => encodeRequest(line.split(' '))));
 }
 
+/** An RDB file without keys or a checksum. */
+export function emptyRdbOf(redisVersion: string): Buffer {
+  const length = String.fromCharCode(redisVersion.length);
+  return Buffer.from(`REDIS0012\xfa\x09redis-ver${length}${redisVersion}\xff${'\0'.repeat(8)}`, 'latin1');
+}
+
 /** Runs commands on a new connection. Spaces separate the arguments. An error reply becomes `-` and its text. */
 export async function run(port: number, ...lines: readonly string[]): Promise<readonly Reply[]> {
   const requests = lines.map(line => line.split(' '));

@@ -6,7 +6,7 @@ import { describe, expect, it, onTestFinished } from 'vitest';
 import { startNode } from '../../src/index.ts';
 import { encodeRequest } from '../../src/resp/request-encoder.ts';
 import { coterie } from '../cli/coterie-process.ts';
-import { aofOf, run, ServerProcess, temporaryDir } from '../cli/server-process.ts';
+import { aofOf, emptyRdbOf, run, ServerProcess, temporaryDir } from '../cli/server-process.ts';
 import { hasRedis, RedisProcess } from '../commands/redis-process.ts';
 import { valueIn } from '../rdb/value-in.ts';
 import { SLOW } from '../support/long.ts';
@@ -55,6 +55,19 @@ describe('The first start of coterie server', () => {
     await second.kill();
     const renamed = new ServerProcess(dir, port, ...AOF, '--dbfilename', 'cache.rdb');
     expect([(await renamed.ended).status, renamed.stderr]).toEqual([1, expect.stringContaining('may have newer data')]);
+  });
+
+  it.each([
+    ['7.4.0', '{}', FUTURE],
+    ['8.8.0', null, -2],
+  ])('replays the JSON and Bloom commands of Redis %s', SLOW, async (version, document, expiry) => {
+    const history = aofOf(
+      ...['BF.RESERVE f 0.001 1 NONSCALING', 'BF.ADD f a', 'BF.ADD f refused'],
+      ...['JSON.SET j $ {"a":1}', `PEXPIREAT j ${FUTURE}`, 'JSON.DEL j $.a'],
+    );
+    const port = await freePort();
+    await new ServerProcess(dirWith(Buffer.concat([emptyRdbOf(version), history])), port, ...AOF).ready();
+    expect(await run(port, 'BF.CARD f', 'JSON.GET j', 'PEXPIRETIME j')).toEqual([1, document, expiry]);
   });
 
   it.runIf(hasRedis())('has the data and functions of a real Redis, and leaves its files untouched', SLOW, async () => {

@@ -13,11 +13,18 @@ const CHECKSUM_BYTES = 8;
 /** Receives the content of a file. */
 export type FileConsumer = Pick<Importer, 'add' | 'addLibrary' | 'omit' | 'mapFieldExpiry'>;
 
+/** What a file says about the commands that follow it. */
+export interface FileOrigin {
+  /** The database in which the source's replication stream continues. */
+  readonly streamDb: number;
+  /** The source's major version of Redis; 0 if the file has none. */
+  readonly redisMajor: number;
+}
+
 /**
  * Imports an RDB file.
  *
  * @param onAofBase called before the first key if the file is marked as the base of an append-only file.
- * @returns the database in which the source's replication stream continues.
  * @throws RdbFormatError if it is corrupt.
  * @throws Failure
  */
@@ -25,7 +32,7 @@ export async function importFile(
   reader: RdbReader,
   importer: FileConsumer,
   onAofBase?: () => Promise<void>,
-): Promise<{ readonly streamDb: number }> {
+): Promise<FileOrigin> {
   const version = await reader.read(readHeader);
   try {
     return await importItems(reader, version, importer, onAofBase);
@@ -41,14 +48,16 @@ async function importItems(
   version: number,
   importer: FileConsumer,
   onAofBase: (() => Promise<void>) | undefined,
-): Promise<{ readonly streamDb: number }> {
+): Promise<FileOrigin> {
   let db = 0;
   let streamDb = 0;
+  let redisMajor = 0;
   for (;;) {
     const item = await reader.read(input => readItem(input, version));
     if (item.kind === 'end') break;
     if (item.kind === 'database') db = item.db;
     else if (item.kind === 'stream-database') streamDb = item.db;
+    else if (item.kind === 'redis-version') redisMajor = item.major;
     else if (item.kind === 'aof-base') await onAofBase?.();
     else if (item.kind === 'library') await importer.addLibrary(item.source);
     else if (item.kind === 'key') {
@@ -60,7 +69,7 @@ async function importItems(
     }
   }
   if (version >= FIRST_WITH_CHECKSUM) await compareChecksum(reader);
-  return { streamDb };
+  return { streamDb, redisMajor };
 }
 
 async function compareChecksum(reader: RdbReader): Promise<void> {

@@ -74,7 +74,10 @@ export async function loadFiles(
       reader.path = path;
       readers.push(reader);
       try {
-        if (!files.isAppendOnly || (await hasPreamble(reader))) await importFile(reader, importer);
+        if (!files.isAppendOnly || (await hasPreamble(reader))) {
+          const { redisMajor } = await importFile(reader, importer);
+          for (const each of replays) each.redisMajor = redisMajor;
+        }
         await importer.finish();
         if (!files.isAppendOnly || (await replay(reader, replays[index]!, renames, sameNumbers.size))) continue;
         if (!files.allowsTruncation || index < files.paths.length - 1) throw new RdbFormatError('it ends too early');

@@ -112,8 +112,8 @@ function* partsOf(stored: BackupCollection, onDamagedEntry: (id: StreamId) => vo
 export function* moduleParts(type: ModuleType, chunks: Iterable<Buffer>): Generator<ValuePart> {
   let elements = 1;
   try {
-    for (const [name, ...args] of type.toCommands(chunks)) {
-      yield { requests: [key => [name, key, ...args]], elements };
+    for (const commands of batchesOf(type.toCommands(chunks), lengthOfArgs)) {
+      yield { requests: commands.map(command => key => command.toSpliced(1, 0, key)), elements };
       elements = 0;
     }
   } catch (error) {

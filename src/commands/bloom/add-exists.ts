@@ -9,7 +9,7 @@ import { type Meter, VALUE_UNITS } from '../modules/meter.ts';
 import { metered } from '../modules/metered.ts';
 import { BLOOM_READ, BLOOM_WRITE, NOT_FOUND } from './bloom-command.ts';
 import { BLOOM_TYPE_NAME, BloomFilter, MAX_ITEM_BYTES } from './bloom-filter.ts';
-import { MAX_EXPANSION, newHeader } from './header.ts';
+import { MAX_EXPANSION, newHeader, TOO_LARGE } from './header.ts';
 
 /** How to create a filter that is missing. */
 interface Creation {
@@ -148,7 +148,8 @@ function* addAll(context: DatasetContext, meter: Meter, items: readonly Buffer[]
       if (meter.spendLinear(VALUE_UNITS)) yield;
     }
   } catch (error) {
-    if (!(error instanceof CommandError)) throw error;
+    // Redis has no size limit, so an import of its writes must see the command fail.
+    if (!(error instanceof CommandError) || error.message === TOO_LARGE) throw error;
     results.push(error);
   }
   reply.array(results.length);

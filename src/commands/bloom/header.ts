@@ -31,6 +31,7 @@ export const MAX_EXPANSION = 32_768;
 const MAX_LAYERS_AND_HASHES = 1_100;
 
 export const BAD_DATA = 'ERR received bad data';
+export const TOO_LARGE = `ERR a Bloom filter has at most ${MAX_STRING_BYTES} bytes`;
 
 /** @param expansion 0 for a filter that does not scale. @throws CommandError if it is too large. */
 export function newHeader(capacity: number, errorRate: number, expansion: number): Header {
@@ -79,8 +80,7 @@ export function totalOf({ layers }: Header, field: 'bytes' | 'capacity' | 'items
 /** @throws CommandError unless a filter with this header can be used. */
 export function checked(header: Header): Header {
   const { flags, expansion, layers } = header;
-  if (totalOf(header, 'bytes') > MAX_STRING_BYTES)
-    throw new CommandError(`ERR a Bloom filter has at most ${MAX_STRING_BYTES} bytes`);
+  if (totalOf(header, 'bytes') > MAX_STRING_BYTES) throw new CommandError(TOO_LARGE);
   const isValid =
     flags < 2 * NON_SCALING &&
     isWithin(expansion, isScaling(header) ? 1 : 0, MAX_EXPANSION) &&

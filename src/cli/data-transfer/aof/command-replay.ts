@@ -34,6 +34,8 @@ export class CommandReplay {
   #transaction: Logged[] | undefined;
   /** Whether any command has set the expiry of a hash field. */
   hasFieldExpiries = false;
+  /** As in `FileOrigin`. */
+  redisMajor = 0;
 
   constructor(path: string, writer: FencedWriter<Buffer>) {
     this.#path = path;
@@ -59,7 +61,7 @@ export class CommandReplay {
   async #run(logged: Logged): Promise<void> {
     const postponed = withPostponedFields(logged.name, withPostponedExpiry(logged.name, logged.args));
     this.hasFieldExpiries ||= setsFieldExpiry(postponed);
-    for (const request of replayable(logged.name, postponed)) {
+    for (const request of replayable(logged.name, postponed, this.redisMajor)) {
       const bytes = request.reduce((sum, { length }) => sum + length, 0);
       if (this.#batchBytes + bytes > MAX_BATCH_BYTES) await this.flush();
       this.#batch.push({ request, logged });

@@ -35,8 +35,20 @@ const STREAM_OPTIONS: Readonly<Record<string, number>> = {
 /** Longer than any option. */
 const MAX_WORD_BYTES = 16;
 
-/** The requests that have the effect of a command in an append-only file or a replication stream, and that a client may send. */
-export function replayable(name: string, request: Request): Iterable<Request> {
+/** Before Redis 8, a `JSON.DEL` that empties the root keeps the key. */
+const DELETE_KEEPING_ROOT = `
+local empty = redis.call('JSON.TYPE', KEYS[1]) == 'array' and '[]' or '{}'
+local expiry = redis.call('PEXPIRETIME', KEYS[1])
+if redis.call('JSON.DEL', KEYS[1], ARGV[1]) > 0 and redis.call('JSON.SET', KEYS[1], '$', empty, 'NX') and expiry > 0 then
+  redis.call('PEXPIREAT', KEYS[1], expiry)
+end`;
+
+/**
+ * The requests that have the effect of a command in an append-only file or a replication stream, and that a client may send.
+ *
+ * @param redisMajor as in `FileOrigin`.
+ */
+export function replayable(name: string, request: Request, redisMajor = 0): Iterable<Request> {
   if (name === 'SET' || request[0] === 'SET') return setInChunks(request);
   if (name === 'XCLAIM' && isDelivery(request))
     return [request, ['XGROUP', 'SETID', request[1]!, request[2]!, request[5]!]];
@@ -44,6 +56,10 @@ export function replayable(name: string, request: Request): Iterable<Request> {
   // Of Redis 8.4. It is passed on only if it has deleted the key.
   if (name === 'DELEX') return [['DEL', request[1]!]];
   if (name === 'XADD' || name === 'XTRIM') return addAndTrim(request);
+  // Redis also passes on an item that a full filter has refused. `BF.MADD` reports that without failing.
+  if (name === 'BF.ADD') return [request.with(0, 'BF.MADD')];
+  if ((name === 'JSON.DEL' || name === 'JSON.FORGET') && redisMajor < 8 && !/^[$.]$/.test(wordOf(request[2] ?? '$')))
+    return [['EVAL', DELETE_KEEPING_ROOT, '1', request[1]!, request[2]!]];
   const [first, step] = VARIADIC[name] ?? [];
   if (first === undefined) return [request];
   const flags =

@@ -8,7 +8,7 @@ import type { ListedKeyspace } from '../../keyspace-list.ts';
 import { type Reply, type Request, textOf } from '../../resp-client.ts';
 import { postponed, setsExpiry } from '../aof/postponed-expiry.ts';
 import { setsFieldExpiry } from '../aof/postponed-fields.ts';
-import { importFile } from '../import-file.ts';
+import { type FileOrigin, importFile } from '../import-file.ts';
 import { Importer } from '../importer.ts';
 import { commandsOf, type Step } from '../restore-step.ts';
 import { RestoreTarget } from '../restore-target.ts';
@@ -89,9 +89,9 @@ export class Applier {
     target.writesBySlot = this.#checkpoints.writesBySlot === true;
     const importer = new Importer(target, this.#databases, postponed);
     this.importer = importer;
-    let streamDb: number;
+    let origin: FileOrigin;
     try {
-      ({ streamDb } = await importFile(new RdbReader(snapshot), importer));
+      origin = await importFile(new RdbReader(snapshot), importer);
     } finally {
       // No batch may be in flight when the next history begins.
       await importer.finish();
@@ -103,8 +103,9 @@ export class Applier {
         'the writes to this data cannot be followed: remove it from the source',
       );
     const { replicationId, startOffset: offset } = history;
+    const { streamDb, redisMajor } = origin;
     const position = { replicationId, offset, db: streamDb, applied: 0 };
-    await this.commit([], { phase: 'stream', position, omittedDatabases: [...importer.omittedDatabases] });
+    await this.commit([], { phase: 'stream', position, redisMajor, omittedDatabases: [...importer.omittedDatabases] });
     history.appliedOffset = offset;
   }
 
@@ -161,7 +162,7 @@ export class Applier {
   ): Promise<void> {
     const { stream } = history;
     const reader = new RdbReader(stream, () => stream.byteLength > 0);
-    const batcher = new StreamBatcher(this.#databases, this.checkpoint.position!);
+    const batcher = new StreamBatcher(this.#databases, this.checkpoint.position!, this.checkpoint.redisMajor);
     const writesBefore = this.writes;
     for (;;) {
       this.isReading = true;

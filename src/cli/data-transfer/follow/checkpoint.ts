@@ -22,6 +22,8 @@ const SOURCE_CHECKPOINT = z.object({
   phase: z.enum(['snapshot', 'stream', 'finish']),
   /** Absent in the phase `snapshot`. */
   position: STREAM_POSITION.optional(),
+  /** As in `FileOrigin`. */
+  redisMajor: z.number().optional(),
   /** Whether any key has got a postponed expiry. */
   hasExpiries: z.boolean(),
   /** The same for hash fields. */

@@ -25,6 +25,7 @@ export interface StreamBatch {
  */
 export class StreamBatcher {
   readonly #databases: ReadonlyMap<number, number>;
+  readonly #redisMajor: number;
   /** The position at the start of the current unit. */
   #unit: Pick<Position, 'offset' | 'db'>;
   #offset: number;
@@ -46,7 +47,9 @@ export class StreamBatcher {
   /** The source databases that have had writes, but are not mapped. */
   readonly omittedDatabases = new Set<number>();
 
-  constructor(databases: ReadonlyMap<number, number>, { offset, db, applied }: Position) {
+  /** @param redisMajor as in `FileOrigin`. */
+  constructor(databases: ReadonlyMap<number, number>, { offset, db, applied }: Position, redisMajor = 0) {
+    this.#redisMajor = redisMajor;
     this.#databases = databases;
     this.#unit = { offset, db };
     this.#offset = offset;
@@ -62,7 +65,7 @@ export class StreamBatcher {
     if (name === 'SELECT') this.#db = Number(String(args[1]));
     else if (name === 'MULTI' || name === 'EXEC') this.#isInTransaction = name === 'MULTI';
     else {
-      const requests = translate(name, args, this.#db, this.#databases);
+      const requests = translate(name, args, this.#db, this.#databases, this.#redisMajor);
       for (const request of requests) this.#addRequest(request);
       if (requests.length > 0 && !BACKGROUND.has(name)) this.writes++;
       if (!this.#databases.has(this.#db) && isOnKeys(name)) this.omittedDatabases.add(this.#db);

@@ -36,6 +36,7 @@ export function isOnKeys(name: string): boolean {
  * @param name in upper case; not `SELECT`, `MULTI` or `EXEC`.
  * @param sourceDb the database that the stream has selected.
  * @param databases maps source databases to the cluster's.
+ * @param redisMajor as in `FileOrigin`.
  * @throws Failure if the effect depends on a database that is not imported.
  */
 export function translate(
@@ -43,6 +44,7 @@ export function translate(
   args: readonly Buffer[],
   sourceDb: number,
   databases: ReadonlyMap<number, number>,
+  redisMajor: number,
 ): readonly TargetRequest[] {
   const db = databases.get(sourceDb);
   const request: Request = args;
@@ -81,7 +83,7 @@ export function translate(
   if (name === 'PFCOUNT' && args.length === 2) return [{ db, request: ['EVAL', CACHE_COUNT, '1', args[1]!] }];
   const postponed = withPostponedFields(name, withPostponedExpiry(name, args));
   const fields = name.startsWith('RESTORE') ? expiringFieldsIn(args[3]!) : undefined;
-  const requests = fields === undefined ? replayable(name, postponed) : restoreByFields(postponed, fields);
+  const requests = fields === undefined ? replayable(name, postponed, redisMajor) : restoreByFields(postponed, fields);
   return Array.from(requests, each => ({ db, request: each }));
 }
 
