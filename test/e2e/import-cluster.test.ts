@@ -28,7 +28,7 @@ describe.runIf(hasRedis())('coterie import from a Redis Cluster', () => {
     const ports = await freePorts(6);
     [first, second, replica] = ports as [number, number, number];
     for (let i = 0; i < 3; i++) {
-      const options = `--bind 127.0.0.1 --port ${ports[i]} --cluster-port ${ports[3 + i]} --cluster-enabled yes --requirepass secret --masterauth secret --repl-diskless-sync-delay 0`;
+      const options = `--bind 127.0.0.1 --port ${ports[i]} --cluster-port ${ports[3 + i]} --cluster-enabled yes --requirepass secret --masterauth secret --repl-diskless-sync-delay 0 --enable-debug-command yes`;
       servers.push(await RedisProcess.start(...options.split(' ')));
       await asAdmin(
         ports[i]!,
@@ -95,6 +95,15 @@ describe.runIf(hasRedis())('coterie import from a Redis Cluster', () => {
       onTestFinished(() => void process.child.kill('SIGKILL'));
       return process;
     };
+    const loadLibrary = (at: number, name: string) =>
+      sendRequests(
+        { host: '127.0.0.1', port: at },
+        [
+          ['AUTH', 'secret'],
+          ['FUNCTION', 'LOAD', `#!lua name=${name}\nredis.register_function('${name}', function() return 7 end)`],
+        ],
+        DEADLINE_MS,
+      );
     const inSync = (process: CoterieProcess) =>
       Promise.all([first, second].map(each => process.printed(new RegExp(`${each} in sync`))));
 
@@ -120,31 +129,27 @@ describe.runIf(hasRedis())('coterie import from a Redis Cluster', () => {
       expect(rest).toEqual(['11', ['a', 'b'], Number(await asAdmin(first, 'DBSIZE')) + 1]);
     });
 
+    it('keeps the functions of one master when another sends a new snapshot', async () => {
+      await loadLibrary(first, 'g');
+      const process = follow();
+      await inSync(process);
+      await asAdmin(second, 'DEBUG CHANGE-REPL-ID', 'CLIENT KILL TYPE replica', `SET ${high}resynced 1`);
+      await until('the snapshot is loaded', async () => (await run(port, `EXISTS ${high}resynced`))[0] === 1);
+      expect(process.stderr).toContain('which replaces the data');
+      expect(await run(port, 'FCALL g 0')).toEqual([7]);
+    });
+
     it('replaces old keys, loads functions, and stops for good when a slot migrates', async () => {
       await run(port, 'SET old 1');
-      const library = "#!lua name=l\nredis.register_function('f',function()return(7)end)";
-      for (const each of [first, second])
-        await sendRequests(
-          { host: '127.0.0.1', port: each },
-          [
-            ['AUTH', 'secret'],
-            ['FUNCTION', 'LOAD', library],
-          ],
-          DEADLINE_MS,
-        );
+      await asAdmin(first, `SET ${low} moves`);
+      for (const each of [first, second]) await loadLibrary(each, 'f');
       const process = follow(port, '--replace');
       await inSync(process);
       expect(await run(port, 'EXISTS old', 'FCALL f 0')).toEqual([0, 7]);
       const importing = `CLUSTER SETSLOT 5 IMPORTING ${await asAdmin(first, 'CLUSTER MYID')}`;
-      await asAdmin(
-        second,
-        importing,
-        'ASKING',
-        `SET ${low} moved`,
-        'ASKING',
-        `DEL ${low}`,
-        'CLUSTER SETSLOT 5 STABLE',
-      );
+      await asAdmin(second, importing);
+      onTestFinished(async () => void (await asAdmin(second, 'ASKING', `DEL ${low}`, 'CLUSTER SETSLOT 5 STABLE')));
+      expect(await asAdmin(first, `MIGRATE 127.0.0.1 ${second} ${low} 0 ${DEADLINE_MS} AUTH secret`)).toBe('OK');
       expect(await process.ended).toMatchObject({ status: 1 });
       expect(await coterie(['import', '-p', `${port}`, '--finish', '--cluster'])).toMatchObject(failure('have moved'));
     });

@@ -52,6 +52,8 @@ export function replayable(name: string, request: Request, redisMajor = 0): Iter
   if (name === 'SET' || request[0] === 'SET') return setInChunks(request);
   if (name === 'XCLAIM' && isDelivery(request))
     return [request, ['XGROUP', 'SETID', request[1]!, request[2]!, request[5]!]];
+  // What the target of a `MIGRATE` gets in a Redis Cluster.
+  if (name === 'RESTORE-ASKING') return [request.with(0, 'RESTORE')];
   if (name === 'MSETEX') return setsOf(request);
   // Of Redis 8.4. It is passed on only if it has deleted the key.
   if (name === 'DELEX') return [['DEL', request[1]!]];

@@ -37,6 +37,8 @@ until cursor == '0'`;
 export interface BatchStore extends Pick<CheckpointStore, 'commit'> {
   /** As in `RestoreTarget`. */
   readonly writesBySlot?: boolean;
+  /** Whether the cluster also has the functions of other sources, which a snapshot must not delete. */
+  readonly sharesFunctions?: boolean;
 }
 
 /** Applies the snapshot and the writes of a source to the cluster, and keeps the checkpoint. */
@@ -112,7 +114,7 @@ export class Applier {
   /** Stores no checkpoint, because a keyspace at `maxmemory` accepts only a transaction that adds nothing. */
   async #flush(flush: Request = ['FLUSHDB']): Promise<void> {
     const keys = [...this.#databases.values()].flatMap(db => [['SELECT', String(db)], flush]);
-    const requests = [...keys, ['FUNCTION', 'FLUSH']];
+    const requests = this.#checkpoints.sharesFunctions ? keys : [...keys, ['FUNCTION', 'FLUSH']];
     try {
       checkReplies(requests, await this.#checkpoints.commit(requests, undefined));
     } catch (error) {

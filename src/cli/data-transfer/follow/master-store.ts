@@ -17,6 +17,7 @@ const ALREADY_CHANGED = /^ERR Library (?:not found|\S+ already exists)/;
 /** Writes the batches of one master of a Redis Cluster, slot by slot (`slot-marks.ts`). */
 export class MasterStore implements BatchStore {
   readonly writesBySlot = true;
+  readonly sharesFunctions = true;
   readonly #target: ClusterImport;
   readonly #index: number;
   readonly #slots: ReadonlySet<number>;
