@@ -42,6 +42,8 @@ export interface Caller {
    * may send the same command to the other masters. Since log version 5.
    */
   readonly shards?: readonly number[] | undefined;
+  /** With `shards`: whether a replica of that master got the command, so that the script must not write. */
+  readonly isOnReplica?: boolean;
   readonly db: number;
 }
 

@@ -19,6 +19,8 @@ export const LOADING = 'LOADING Redis is loading the dataset in memory';
 /** The reply of a node without a data-dir to commands that need a disk. */
 export const NO_DISK = 'ERR this node keeps everything in memory: it has no data-dir';
 
+export const READ_ONLY = "READONLY You can't write against a read only replica.";
+
 export const NO_AUTH = 'NOAUTH Authentication required.';
 
 /** The limit on the client input that an error echoes (server.c, `commandCheckExistence`). */

@@ -160,11 +160,12 @@ export class StrongSession implements StrongTransactions, RequestOwner {
 
   #callerOfScript(args: readonly Buffer[], command: RegisteredCommand): Caller | undefined {
     const { clusterView } = this.#server;
-    const isForShards =
-      clusterView.mayRedirect &&
-      this.#connection.strong!.commands.shardCount > 1 &&
-      command.keyIndexes(args).length === 0;
-    return this.#callerOf(true, true, isForShards ? clusterView.endpointOf(this.#connection)?.shards : undefined);
+    const isKeyless = clusterView.mayRedirect && command.keyIndexes(args).length === 0;
+    const endpoint = isKeyless ? clusterView.endpointOf(this.#connection) : undefined;
+    if (endpoint === undefined) return this.#callerOf(true, true);
+    const isOnlyMaster = clusterView.endpoints().every(each => each === endpoint || each.master !== undefined);
+    if (isOnlyMaster && this.#connection.strong!.commands.shardCount === 1) return this.#callerOf(true, true);
+    return { ...this.#callerOf(true, true, endpoint.shards)!, isOnReplica: endpoint.master !== undefined };
   }
 
   /** @param hasCommands whether the request contains nested commands, whose permissions only the replicas can check. */

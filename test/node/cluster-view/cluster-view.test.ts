@@ -125,6 +125,20 @@ describe('With cluster-view redis', () => {
     expect(client.call(`CLUSTER REPLICAS ${b.clusterNodeId}`)).toMatch(/^\*2 /);
   });
 
+  it.for([1, 2])('a script without keys writes only through their master, with %i shards', shards => {
+    const nodes = new RedisView(shards, 4);
+    const endpoints = nodes.nodes.get('n1')!.clusterView.endpoints();
+    const append = `EVAL "for _, k in ipairs(redis.call('KEYS', '*')) do redis.call('APPEND', k, '!') end" 0`;
+    for (const endpoint of endpoints) nodes.on(endpoint).call(append);
+    expect(plain(nodes.client('n1', 'COTERIE STANDALONE').call(`MGET ${KEYS.join(' ')}`))).toMatch(/^(v! ?)+$/);
+    const [master] = nodes.masters as [ClusterEndpoint];
+    const replica = nodes.on(master.replicas[0]!);
+    expect(replica.call(append)).toMatch(/^-READONLY/);
+    expect(replica.call(COUNT_KEYS)).toBe(nodes.on(master).call(COUNT_KEYS));
+    for (const each of endpoints.filter(({ master }) => master === undefined))
+      expect(nodes.on(each).call('FUNCTION DELETE l')).toBe('+OK');
+  });
+
   it('finishes a transaction whose slot has moved, and a script sees no key that its shard does not own', SLOW, () => {
     const nodes = new RedisView(3);
     const last = nodes.masters.find(({ shards }) => shards[0] === 2)!;

@@ -165,21 +165,27 @@ function* decodeRequests(input: ByteReader): Steps<readonly Request[]> {
   return requests;
 }
 
-/** Renames and shards follow the permissions, each after a line feed, which no ACL rule contains. */
-function writeCaller(to: ByteWriter, { clientId, db, user, permissions, renames, shards }: Caller): void {
+/** Renames, shards and the role follow the permissions, each after a line feed, which no ACL rule contains. */
+function writeCaller(to: ByteWriter, { clientId, db, user, permissions, renames, shards, isOnReplica }: Caller): void {
   to.f64(clientId);
   to.u8(db);
   to.bytes(Buffer.from(user, 'latin1'));
-  const lines = shards === undefined ? (renames ?? []) : [renames ?? '', shards.join()];
+  const lines = shards === undefined ? (renames ?? []) : [renames ?? '', shards.join(), isOnReplica ? 'replica' : ''];
   to.bytes(Buffer.from([permissions].concat(lines).join('\n'), 'latin1'));
 }
 
 function readCaller(input: ByteReader): Caller {
   const text = (): string => input.bytes().toString('latin1');
   const client = { clientId: input.f64(), db: input.u8(), user: text() };
-  const [permissions = '', renames, shards] = text().split('\n');
+  const [permissions = '', renames, shards, role] = text().split('\n');
   if (shards === undefined) return { ...client, permissions, renames };
-  return { ...client, permissions, renames: renames || undefined, shards: shards.match(/\d+/g)?.map(Number) ?? [] };
+  return {
+    ...client,
+    permissions,
+    renames: renames || undefined,
+    shards: shards.match(/\d+/g)?.map(Number) ?? [],
+    isOnReplica: role === 'replica',
+  };
 }
 
 function readWatched(input: ByteReader, hasDatabases: boolean): readonly WatchedKey[] {

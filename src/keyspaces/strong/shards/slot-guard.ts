@@ -1,3 +1,4 @@
+import { READ_ONLY } from '../../../commands/core/errors.ts';
 import type { RegisteredCommand } from '../../../commands/core/registered-command.ts';
 import { slotOf } from '../../../redis/slots.ts';
 import type { Request } from '../../strong-request.ts';
@@ -87,9 +88,13 @@ export class SlotGuard {
 
   /** @returns the error if a script of the current request may not make this call. */
   checkCall(command: RegisteredCommand, args: readonly Buffer[], isReplying: boolean): string | undefined {
-    if (!this.#isEnforcing && !isReplying) return undefined;
+    const caller = this.#request?.caller;
+    if (caller?.isOnReplica && command.isWrite) return READ_ONLY;
+    // Even a keyspace with one shard may have masters without slots.
+    const isEnforcing = this.#isEnforcing || caller?.shards?.length === 0;
+    if (!isEnforcing && !isReplying) return undefined;
     const error = this.#errorOfCall(command, args);
-    if (error === undefined || this.#isEnforcing) return error;
+    if (error === undefined || isEnforcing) return error;
     this.#wouldRefuse(`${command.fullName} in a script`);
     return undefined;
   }
