@@ -69,7 +69,11 @@ const NODES: ClusterCommand = {
   name: 'nodes',
   arity: 2,
   summary: 'Describe the members and their slots, one on each line',
-  run: withSlotMap((context, map) => context.reply.verbatim('txt', `${nodeLines(context, map).join('\n')}\n`)),
+  run: withSlotMap((context, map) => {
+    // This list always names the node itself, so a client would keep asking it for a map that no longer changes.
+    if (context.server.membership.hasLeft) return context.reply.error('UNAVAILABLE this node has left the cluster');
+    context.reply.verbatim('txt', `${nodeLines(context, map).join('\n')}\n`);
+  }),
 };
 
 const REPLICAS: ClusterCommand = {

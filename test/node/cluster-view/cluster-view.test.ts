@@ -208,6 +208,7 @@ describe('In the default view', () => {
     expect(nodes.client('n4').call('COTERIE NODE LEAVE n4')).toBe('+OK');
     for (let i = 0; i < 100 && !nodes.nodes.get('n4')!.member.hasLeft; i++) nodes.advance(500);
     expect(nodes.client('n4').call('GET k')).toMatch(error);
+    expect(nodes.client('n4').call('CLUSTER NODES')).toMatch(/^-UNAVAILABLE/);
   });
 
   it('a node warns once when a cluster client scans', () => {
