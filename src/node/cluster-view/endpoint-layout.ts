@@ -32,7 +32,8 @@ interface Master extends ClusterEndpoint {
  *     replica port  replica of C     replica of A     replica of B
  *     replica port  replica of B     replica of C     replica of A
  *
- * A node that is dead, or votes nowhere, is a master without slots.
+ * A node that votes nowhere is a master without slots. A dead one is left out once it has none, because Lettuce would
+ * wait for it in every command on all masters.
  */
 export class EndpointLayout {
   readonly endpoints: readonly ClusterEndpoint[];
@@ -48,7 +49,8 @@ export class EndpointLayout {
     assignReplicas(masters, ledBy, nodes);
     const serving = [...masters, ...masters.flatMap(({ replicas }) => replicas)];
     const ids = new Set(serving.map(({ clusterNodeId }) => clusterNodeId));
-    this.endpoints = [...serving, ...all.filter(({ clusterNodeId }) => !ids.has(clusterNodeId))];
+    const idle = all.filter(node => !ids.has(node.clusterNodeId) && (node.isSelf || isLive(node)));
+    this.endpoints = [...serving, ...idle];
     this.#own = this.endpoints.filter(({ isSelf }) => isSelf);
     for (const master of masters)
       for (const { first, last } of master.slots) this.#bySlot.fill(master, first, last + 1);

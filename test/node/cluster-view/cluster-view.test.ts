@@ -105,6 +105,7 @@ describe('With cluster-view redis', () => {
     expect(nodes.client('n2').call(`GET ${key}`)).toBe('$-1');
     nodes.advance(30_000);
     expect(nodes.masters).toHaveLength(3);
+    expect(nodes.client('n2').call('CLUSTER NODES')).not.toContain('fail');
     nodes.expectEachKeyOnce();
   });
 

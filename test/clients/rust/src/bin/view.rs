@@ -32,11 +32,16 @@ fn round(connection: &mut ClusterConnection, prefix: &str) -> Result<Vec<String>
 }
 
 fn main() -> Result<(), Box<dyn Error>> {
-    let mut connection = ClusterClient::new([format!("redis://127.0.0.1:{}", env::var("PORT")?)])?.get_connection()?;
+    let client = ClusterClient::new([format!("redis://127.0.0.1:{}", env::var("PORT")?)])?;
+    let mut connection = client.get_connection()?;
     for prefix in io::stdin().lines() {
         match round(&mut connection, &prefix?) {
             Ok(found) => println!("{}", found.join(" ")),
-            Err(error) => println!("error {error:?}"),
+            Err(error) => {
+                println!("error {error:?}");
+                // The synchronous client renews its map only after a redirection, and a dead master sends none.
+                connection = client.get_connection()?;
+            }
         }
     }
     Ok(())
