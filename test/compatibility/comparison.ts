@@ -53,6 +53,7 @@ export class Comparison {
       keyspaces: [EVENTUAL, MIRROR, { ...STRONG, lastDb: 15 }],
       expectNodes: 1,
       alone: true,
+      zone: 'default',
       settings: SETTINGS,
     });
     nodes.advance(100);

@@ -59,6 +59,7 @@ describe('docs/using/errors.md', () => {
   const OTHER_WORDS = new Set([
     'BCAST',
     'BYRADIUS',
+    'EOF',
     'FORGET',
     'FROMMEMBER',
     'INFO',

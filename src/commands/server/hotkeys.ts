@@ -40,40 +40,40 @@ const START: ConnectionCommand<StatsPort> = {
 
 /** @throws CommandError */
 function parseOptions(args: readonly Buffer[]): HotKeyOptions {
-  if (args.length < 4 || !isKeyword(args[2]!, 'metrics')) fail('METRICS parameter is required');
+  if (args.length < 4 || !isKeyword(args[2]!, 'metrics')) fail('ERR METRICS parameter is required');
   let at = 3;
   const integer = (min: number, max: number, error: string): number => {
     const value = parseInteger(args[at++]!);
     return value !== undefined && value >= min && value <= max ? value : fail(error);
   };
-  const metricCount = integer(1, METRICS.length, `METRICS count must be > 0 and <= ${METRICS.length}`);
-  if (at + metricCount > args.length) fail('METRICS count does not match number of metric types provided');
+  const metricCount = integer(1, METRICS.length, `ERR METRICS count must be > 0 and <= ${METRICS.length}`);
+  if (at + metricCount > args.length) fail('ERR METRICS count does not match number of metric types provided');
   const metrics = args.slice(at, at + metricCount).flatMap(name => METRICS.filter(metric => isKeyword(name, metric)));
-  if (metrics.length === 0) fail('METRICS no valid metrics passed. Supported: CPU|NET');
-  if (metrics[0] === metrics[1]) fail(`METRICS ${metrics[0]!.toUpperCase()} defined more than once!`);
+  if (metrics.length === 0) fail('ERR METRICS no valid metrics passed. Supported: CPU|NET');
+  if (metrics[0] === metrics[1]) fail(`ERR METRICS ${metrics[0]!.toUpperCase()} defined more than once!`);
 
   const parseSlots = (): ReadonlySet<number> => {
-    const length = integer(1, SLOT_COUNT, `SLOTS count must be between 1 and ${SLOT_COUNT}`);
-    if (at + length > args.length) fail('not enough slot numbers provided');
-    const slots = new Set(Array.from({ length }, () => integer(0, SLOT_COUNT - 1, 'Invalid or out of range slot')));
-    return slots.size === length ? slots : fail('duplicate slot number');
+    const length = integer(1, SLOT_COUNT, `ERR SLOTS count must be between 1 and ${SLOT_COUNT}`);
+    if (at + length > args.length) fail('ERR not enough slot numbers provided');
+    const slots = new Set(Array.from({ length }, () => integer(0, SLOT_COUNT - 1, 'ERR Invalid or out of range slot')));
+    return slots.size === length ? slots : fail('ERR duplicate slot number');
   };
   let [count, seconds, sampleRatio] = [10, Number.POSITIVE_INFINITY, 1];
   let slots: ReadonlySet<number> | undefined;
   for (at += metricCount; at < args.length; ) {
     const option = args[at++]!;
     const is = (name: string): boolean => at < args.length && isKeyword(option, name);
-    if (is('count')) count = integer(1, 64, 'COUNT must be between 1 and 64');
-    else if (is('duration')) seconds = integer(1, 1_000_000, 'DURATION must be between 1 and 1000000');
-    else if (is('sample')) sampleRatio = integer(1, 2 ** 31 - 1, 'SAMPLE ratio must be positive');
-    else if (is('slots')) slots = slots === undefined ? parseSlots() : fail('SLOTS parameter already specified');
-    else throw new CommandError(SYNTAX_ERROR);
+    if (is('count')) count = integer(1, 64, 'ERR COUNT must be between 1 and 64');
+    else if (is('duration')) seconds = integer(1, 1_000_000, 'ERR DURATION must be between 1 and 1000000');
+    else if (is('sample')) sampleRatio = integer(1, 2 ** 31 - 1, 'ERR SAMPLE ratio must be positive');
+    else if (is('slots')) slots = slots === undefined ? parseSlots() : fail('ERR SLOTS parameter already specified');
+    else fail(SYNTAX_ERROR);
   }
   return { metrics, count, durationMs: 1_000 * seconds, sampleRatio, slots };
 }
 
 function fail(text: string): never {
-  throw new CommandError(`ERR ${text}`);
+  throw new CommandError(text);
 }
 
 const STOP: ConnectionCommand<StatsPort> = {

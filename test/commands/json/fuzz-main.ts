@@ -1,6 +1,6 @@
 import { fuzz } from './fuzzer.ts';
 
-// Usage: npm run test:fuzz -- [minutes] [first seed]. Prints a line each minute, so silence means a hang.
+// Usage: npm run fuzz:json -- [minutes] [first seed]. Prints a line each minute, so silence means a hang.
 const [minutes = 60, firstSeed = 1] = process.argv.slice(2).map(Number);
 const cpuMs = (): number => Math.round(process.cpuUsage().user / 1_000);
 const startMs = performance.now();

@@ -1,4 +1,4 @@
-/** Compares compiled scripts with WebAssembly: `node test/scripting/compiled/fuzz.ts MINUTES [FIRST_SEED]`. */
+/** Compares compiled scripts with WebAssembly: `npm run fuzz:lua -- MINUTES [FIRST_SEED]`. */
 import type { Request } from '../../../src/keyspaces/strong-request.ts';
 import { SeededRandom } from '../../../src/lib/seeded-random.ts';
 import { RandomScripts } from '../../compatibility/random-scripts.ts';
