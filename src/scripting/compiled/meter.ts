@@ -36,7 +36,7 @@ export interface KnownStrings {
  * Bounds the steps that the current run would have taken in WebAssembly, and falls back before they can reach any of
  * the limits there. A byte of memory costs at least a step, so that also bounds memory.
  */
-class Meter {
+export class Meter {
   /** Generated code subtracts from this directly, and checks it in loops and calls. */
   left = 0;
   #depth = 0;

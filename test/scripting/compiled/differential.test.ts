@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { CallJournal } from '../../../src/scripting/compiled/call-journal.ts';
 import { LuaString } from '../../../src/scripting/compiled/lua-string.ts';
-import { meter } from '../../../src/scripting/compiled/meter.ts';
+import { Meter, meter } from '../../../src/scripting/compiled/meter.ts';
 import { OPERATORS } from '../../../src/scripting/compiled/operators.ts';
 import { LuaTable } from '../../../src/scripting/compiled/table.ts';
 import { isLong, SLOW } from '../../support/long.ts';
@@ -93,6 +93,6 @@ function repeatUntilFallback(statement: string): void {
 it.each(STATEMENTS.trim().split('\n'))('the meter bounds the steps of `%s`', repeatUntilFallback);
 
 it('that check notices a meter that ignores collisions', () => {
-  plant(Object.getPrototypeOf(meter), 'intern', { value: (length: number) => meter.spend(length) });
+  plant(Meter.prototype, 'intern', { value: (length: number) => meter.spend(length) });
   expect(() => repeatUntilFallback(COLLIDING_STRINGS)).toThrow("the meter's bound");
 });
