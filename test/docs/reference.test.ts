@@ -63,6 +63,7 @@ describe('docs/using/errors.md', () => {
     'FORGET',
     'FROMMEMBER',
     'INFO',
+    'METRICS',
     'RESP',
     'RESTORE',
     'STORE',
