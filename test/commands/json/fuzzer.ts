@@ -11,7 +11,8 @@ import { SeededRandom } from '../../../src/lib/seeded-random.ts';
 import type { Steps } from '../../../src/lib/steps.ts';
 
 const NUMBERS = '0 -0 1 -1 1.0 1.50 0.000001 1e3 1E-7 1e308 5e-324 9223372036854775807 18446744073709551616'.split(' ');
-/** No name is a lone backslash: after such a name, V8's `JSON.parse` misreads others that begin with an escape. */
+/** After this name, V8's `JSON.parse` misreads others that begin with an escape. Damage can produce it. */
+const LONE_BACKSLASH = /"\\(?:\\|u005c)"\s*:/i;
 const STRINGS = String.raw`"a" "b" "\u0061" "" "é😀" "\ud83d\ude00" "\"" "z\\" ",]}" "\n\/\u0000" "__proto__"`.split(
   ' ',
 );
@@ -115,6 +116,7 @@ function referenceValue(input: Buffer): unknown {
 export function fuzz(seed: number): number {
   const inputs = new Inputs(seed);
   const input = inputs.damaged(inputs.json());
+  if (LONE_BACKSLASH.test(input.toString('latin1'))) return 0;
   const expected = referenceValue(input);
   const parsed = attempt(meter => parseJson(input, meter));
   if (parsed instanceof CommandError) {
