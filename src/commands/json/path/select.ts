@@ -114,9 +114,9 @@ class Evaluation {
 
   /** The RFC forbids operands with several values. In Redis, any one of them may satisfy the comparison. */
   *#holdsForAny(operator: Operator, left: Operand, right: Operand, current: JsonNode): Steps<boolean> {
-    const rights = yield* this.#candidates(right, current);
+    const rightValues = yield* this.#candidates(right, current);
     for (const a of yield* this.#candidates(left, current))
-      for (const b of rights) {
+      for (const b of rightValues) {
         if (yield* this.#compare(operator, this.#decoded(a), this.#decoded(b))) return true;
         if (this.#meter.spend(VALUE_UNITS / 4)) yield;
       }
