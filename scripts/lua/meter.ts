@@ -79,11 +79,11 @@ function resultsOfFunctions(types: Uint8Array, functions: Uint8Array): number[] 
 function meteredCode(code: Uint8Array, results: readonly number[], fuel: number, depth: number): Uint8Array {
   const input = new WasmReader(code);
   const count = input.u32();
-  const burn = [...changeBy(fuel, OP.i32Sub), ...trapIf(fuel, OP.i32LtS, 0)];
-  const enter = [...burn, ...changeBy(depth, OP.i32Add), ...trapIf(depth, OP.i32GtS, MAX_DEPTH)];
+  const consumeFuel = [...changeBy(fuel, OP.i32Sub), ...trapIf(fuel, OP.i32LtS, 0)];
+  const enter = [...consumeFuel, ...changeBy(depth, OP.i32Add), ...trapIf(depth, OP.i32GtS, MAX_DEPTH)];
   const leave = changeBy(depth, OP.i32Sub);
   const bodies = results.map(result => {
-    const body = meteredBody(input.take(input.u32()), result, { burn, enter, leave });
+    const body = meteredBody(input.take(input.u32()), result, { consumeFuel, enter, leave });
     return Buffer.concat([Buffer.from(u32(body.length)), body]);
   });
   return Buffer.concat([Buffer.from(u32(count)), ...bodies]);
@@ -98,13 +98,13 @@ function trapIf(global: number, comparison: number, bound: number): number[] {
 }
 
 interface Inserts {
-  readonly burn: readonly number[];
+  readonly consumeFuel: readonly number[];
   readonly enter: readonly number[];
   readonly leave: readonly number[];
 }
 
 /** Wraps the body in a block and turns each `return` into a branch to its end, where `depth` is decremented. */
-function meteredBody(body: Uint8Array, result: number, { burn, enter, leave }: Inserts): Uint8Array {
+function meteredBody(body: Uint8Array, result: number, { consumeFuel, enter, leave }: Inserts): Uint8Array {
   const code = new WasmReader(body);
   code.skipVector(() => {
     code.skipLeb();
@@ -123,7 +123,7 @@ function meteredBody(body: Uint8Array, result: number, { burn, enter, leave }: I
     const isLoop = opcode === OP.loop;
     chunks.push(
       body.subarray(copiedTo, isLoop ? code.at : start),
-      Buffer.from(isLoop ? burn : [OP.br, ...u32(nesting)]),
+      Buffer.from(isLoop ? consumeFuel : [OP.br, ...u32(nesting)]),
     );
     copiedTo = code.at;
   }

@@ -411,7 +411,7 @@ export async function runNode(
       prepare(deadlineMs / 4),
       repeatWhile(() => node.handOffWrites(), handOffUntilMs - SYSTEM_CLOCK.monotonicMs()),
     ]);
-    if (!isPrepared) log.warn('stopping before a strong keyspace has transferred leadership or settled its pops', {});
+    if (!isPrepared) log.warn('stopping before a strong keyspace has transferred leadership or resolved its pops', {});
     if (!isHandedOff) log.warn('stopping before the last writes are replicated: raise shutdown-timeout', {});
     await withoutClients?.();
     node.member.leave();

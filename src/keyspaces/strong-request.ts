@@ -181,7 +181,7 @@ export interface StrongCommands {
    */
   stopDelivering(): boolean;
   /**
-   * Transfers leadership, lets this node's read lease end, and settles the pops of this node's clients.
+   * Transfers leadership, lets this node's read lease end, and resolves the pops of this node's clients.
    *
    * @returns whether that is still in progress: call this again a few milliseconds later.
    */

@@ -56,7 +56,7 @@ export class Lua {
    *
    * @param since the first version that charges for this work.
    */
-  burn(steps: number, since: 1 | 2 = 1): void {
+  chargeSteps(steps: number, since: 1 | 2 = 1): void {
     if (steps <= 0 || this.version < since) return;
     const left = this.#exports.fuel.value - steps;
     this.#exports.fuel.value = Math.max(-1, left);
@@ -93,14 +93,14 @@ export class Lua {
   bytes(index: number): Buffer {
     const at = this.#exports.lua_tolstring(this.coroutine, index, 0);
     const length = this.#exports.lua_objlen(this.coroutine, index);
-    this.burn(stepsForBytes(length));
+    this.chargeSteps(stepsForBytes(length));
     return copyOf(this.#memory.bytes, at, length);
   }
 
   text(index: number): string {
     const at = this.#exports.lua_tolstring(this.coroutine, index, 0);
     const length = this.#exports.lua_objlen(this.coroutine, index);
-    this.burn(stepsForBytes(length));
+    this.chargeSteps(stepsForBytes(length));
     return this.#memory.bytes.toString('latin1', at, at + length);
   }
 
@@ -168,7 +168,7 @@ export class Lua {
 
   /** Memory for passing a string to `#pushString`. */
   #allocate(bytes: number): number {
-    this.burn(stepsForBytes(bytes));
+    this.chargeSteps(stepsForBytes(bytes));
     const at = bytes <= SCRATCH_BYTES ? this.#scratch : this.#exports.malloc(bytes);
     if (at === 0) this.fail('not enough memory');
     this.#memory.mark(at, bytes);

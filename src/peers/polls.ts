@@ -83,7 +83,7 @@ export class Polls<Reply> {
       running.unsent.add(peer);
       if (poll.needsAllLinks) this.#end(running, `${peer.name} cannot be reached`);
     }
-    this.#settle(running);
+    this.#endIfDone(running);
     return id;
   }
 
@@ -95,7 +95,7 @@ export class Polls<Reply> {
     poll.onResponse?.(reply, from);
     if (poll.isComplete?.(reply) === false) return;
     running.silent.delete(from);
-    this.#settle(running);
+    this.#endIfDone(running);
   }
 
   /** Fails all polls, or those for which the predicate holds. */
@@ -107,8 +107,8 @@ export class Polls<Reply> {
   }
 
   /** Rechecks `isDone` for all polls, after members have become unreachable. */
-  settle(): void {
-    for (const running of this.#running.values()) this.#settle(running);
+  recheck(): void {
+    for (const running of this.#running.values()) this.#endIfDone(running);
   }
 
   tick(): void {
@@ -117,7 +117,7 @@ export class Polls<Reply> {
     for (const running of this.#running.values()) {
       const { resendMs = Number.POSITIVE_INFINITY, timeoutMs } = running.poll;
       running.waitedMs = Math.max(0, nowMs - running.startedMs - running.roundTripMs);
-      this.#settle(running);
+      this.#endIfDone(running);
       if (!this.#running.has(running.id)) continue;
       if (nowMs >= running.untilMs) this.#end(running, timeoutErrorOf([...running.silent], timeoutMs));
       else if (nowMs - running.sentMs >= resendMs + running.roundTripMs) {
@@ -127,7 +127,7 @@ export class Polls<Reply> {
     }
   }
 
-  #settle(running: Running<Reply>): void {
+  #endIfDone(running: Running<Reply>): void {
     const { poll, silent, unsent, waitedMs } = running;
     const awaited = () => [...silent].filter(peer => !unsent.has(peer));
     if (silent.size === 0 || poll.isDone?.(awaited(), waitedMs)) this.#end(running, undefined);

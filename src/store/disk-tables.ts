@@ -30,8 +30,8 @@ export const DiskTable = {
   /** The pages of large collections in strong keyspaces: two tables, as for the records. */
   strongPage: 14,
   otherStrongPage: 15,
-  /** The keys of mirror keyspaces that a flush has cut, during a catch-up. */
-  mirrorCut: 16,
+  /** The keys of mirror keyspaces that a flush has removed in part, during a catch-up. */
+  mirrorFlushRepair: 16,
   /** The shard map of each strong keyspace, and the tables of all its shards but the first. */
   shard: 17,
 } as const;

@@ -33,11 +33,11 @@ export interface Replicated {
   readonly status: 'stored' | 'behind' | 'rebuilding' | 'overtaken';
   readonly stamp: Stamp;
   /** Optional bytes at the end of the message. */
-  readonly remnants?: Remnants | undefined;
+  readonly unobserved?: UnobservedWrites | undefined;
 }
 
 /** What a replica holds of a key that a `SET` has not replaced, because its coordinator had not observed it. */
-export interface Remnants {
+export interface UnobservedWrites {
   readonly totals: readonly ActorTotal[];
   /** The highest timestamp of the key's fields; `NO_STAMP` if it has none. */
   readonly fieldsStamp: Stamp;
@@ -120,13 +120,13 @@ export class ReplicaMessages {
     return { id, epoch, db, key, record: this.#records.readToEnd(input) };
   }
 
-  encodeReplicated({ id, status, stamp, remnants }: Replicated): Encoded {
+  encodeReplicated({ id, status, stamp, unobserved }: Replicated): Encoded {
     const out = this.#begin(MessageType.replicated, id);
     out.u8(REPLICATED_STATUSES.indexOf(status));
     out.f64(stamp);
-    if (remnants !== undefined) {
-      out.f64(remnants.fieldsStamp);
-      this.#records.counters.writeTotals(out, remnants.totals);
+    if (unobserved !== undefined) {
+      out.f64(unobserved.fieldsStamp);
+      this.#records.counters.writeTotals(out, unobserved.totals);
     }
     return this.#endWithValue(undefined);
   }
@@ -137,7 +137,7 @@ export class ReplicaMessages {
     const stamp = readStamp(input);
     if (input.remaining === 0) return { id, status, stamp };
     const fieldsStamp = readStamp(input);
-    return { id, status, stamp, remnants: { fieldsStamp, totals: this.#records.counters.readTotals(input) } };
+    return { id, status, stamp, unobserved: { fieldsStamp, totals: this.#records.counters.readTotals(input) } };
   }
 
   encodeRead(id: number, epoch: number, db: number, key: Uint8Array, known: KnownVersion | undefined): Encoded {

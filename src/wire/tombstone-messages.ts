@@ -44,10 +44,10 @@ const entry: Field<TombstoneEntry> = {
  * The steps of tombstone garbage collection (`tombstone-collector.ts`).
  *
  * - `propose`: report which of these exact versions are held as tombstones.
- * - `settle`: run a delivery barrier and report its low watermark.
+ * - `barrier`: run a delivery barrier and report its low watermark.
  * - `remove`: remove the tombstones whose timestamps are below `lowWatermark`.
  */
-const step = word(['propose', 'settle', 'remove']);
+const step = word(['propose', 'barrier', 'remove']);
 export type CollectStep = ValueOf<typeof step>;
 
 /** Collector to replica. Each step carries all that it needs, so a replica keeps no state between steps. */
@@ -58,7 +58,7 @@ export const CollectRequest = layout(
 export type CollectRequest = ValueOf<typeof CollectRequest>;
 
 /**
- * `lowWatermark` is the result of `settle`, and `held` that of `propose`: one byte per entry, 1 if the replica holds
+ * `lowWatermark` is the result of `barrier`, and `held` that of `propose`: one byte per entry, 1 if the replica holds
  * it.
  */
 export const CollectReply = layout(MessageType.collectReply, struct({ id: natural, step, lowWatermark, held: rest }));

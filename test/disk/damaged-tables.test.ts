@@ -177,10 +177,13 @@ describe('Tables with a flipped bit', () => {
     const file = filesOf(path, 'ldb')[0]!;
     flipBit(file, readFileSync(file).indexOf('key 000000'), 7);
     const [{ lost }, markers] = [findingsIn(path, true), new DamageMarkers(path)];
-    for (const isSettled of [false, true]) {
-      if (isSettled) markers.settle({ lost, torn: undefined });
+    for (const isDamageAcknowledged of [false, true]) {
+      if (isDamageAcknowledged) markers.acknowledge({ lost, torn: undefined });
       const message = expect.stringContaining('it makes LevelDB abort');
-      expect(await LevelStore.open(path), `settled: ${isSettled}`).toMatchObject({ kind: 'corrupt', message });
+      expect(await LevelStore.open(path), `acknowledged: ${isDamageAcknowledged}`).toMatchObject({
+        kind: 'corrupt',
+        message,
+      });
     }
   });
 

@@ -84,7 +84,7 @@ describe('A LevelDB that failed to apply the WAL', () => {
   it('reports acknowledged damage again to the next process when LevelDB detects corruption', async () => {
     const markers = new DamageMarkers(path);
     const found = { lost: 'a table is damaged', torn: undefined };
-    markers.settle(found);
+    markers.acknowledge(found);
     expect(markers.areNew(found)).toBe(false);
     plant(LevelStore.prototype, 'write', { value: () => Promise.reject(new Error('Corruption: a table')) });
     await expect(store.follow(part)).rejects.toThrow('Corruption');

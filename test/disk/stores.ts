@@ -22,7 +22,7 @@ export async function writeTo(
   for (const [key, value] of changes)
     block.add(value === undefined ? 'delete' : 'put', Buffer.from(key, 'latin1'), Buffer.from(value ?? '', 'latin1'));
   await store.write(block.take());
-  store.markers.settle(store);
+  store.markers.acknowledge(store);
 }
 
 /** Values by their keys; a damaged entry without its value. */

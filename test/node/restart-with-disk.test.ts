@@ -75,21 +75,21 @@ describe('A node of three that restarts with its disk', () => {
     expect(restartThird(nodes, DURABLE).storage!.problem).toEqual({ found: 'unusable', reason: 'the disk is gone' });
   });
 
-  it("takes a generation above its last process's, even if that one had raised its own", () => {
+  it("takes a boot number above its last process's, even if that one had raised its own", () => {
     const nodes = three(DURABLE);
     nodes.kill('n3');
     nodes.drives.delete('n3');
     nodes.wallOffsetsMs.set('n3', -60_000);
-    const generationOf = (node: Node) => node.member.memberOf('n3')!.generation;
+    const bootNumberOf = (node: Node) => node.member.memberOf('n3')!.bootNumber;
     const n3 = restartThird(nodes, DURABLE);
     meetThird(nodes);
     nodes.advance(8_000);
-    const raised = generationOf(nodes.nodes.get('n1')!);
-    expect(generationOf(n3)).toBe(raised);
+    const raised = bootNumberOf(nodes.nodes.get('n1')!);
+    expect(bootNumberOf(n3)).toBe(raised);
     nodes.kill('n3');
-    // No other node can tell it the last generation.
+    // No other node can tell it the last boot number.
     nodes.lost = () => true;
-    expect(generationOf(restartThird(nodes, DURABLE))).toBe(raised + 1);
+    expect(bootNumberOf(restartThird(nodes, DURABLE))).toBe(raised + 1);
   });
 
   it('gives up a new disk if it crashed with a slow clock before it had outranked its predecessor', SLOW, () => {

@@ -55,7 +55,7 @@ function planConnection(
   { pipelined, lost, pauseMs }: AtomicHistoryOptions,
 ): Planned[] {
   const planned: Planned[] = [];
-  let [sentMs, effectMs, repliedMs, life] = [0, 0, 0, 0];
+  let [sentMs, effectMs, repliedMs, reconnects] = [0, 0, 0, 0];
   let isWatching = false;
   for (let i = 0; i < count; i++) {
     const mayPipeline = randomChance(random, pipelined);
@@ -67,7 +67,7 @@ function planConnection(
     const command: Command = isExec ? ['EXEC'] : kind === 1 ? ['WATCH', commands.key()] : commands.next();
     const isLost = randomChance(random, lost);
     const operation: ClientOperation = {
-      connection: `c${index}.${life}`,
+      connection: `c${index}.${reconnects}`,
       command,
       queued: isExec ? commands.nextTransaction() : [],
       sentMs,
@@ -77,11 +77,11 @@ function planConnection(
     planned.push({
       operation,
       effectMs: isLost ? lostEffectMs(random, effectMs) : effectMs,
-      transaction: 1_000_000 * index + life,
+      transaction: 1_000_000 * index + reconnects,
     });
     isWatching = command[0] === 'WATCH' && !isLost;
     // The client reconnects.
-    if (isLost) life++;
+    if (isLost) reconnects++;
   }
   return planned;
 }

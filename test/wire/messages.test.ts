@@ -114,7 +114,7 @@ describe('A message is decoded as it was encoded:', () => {
 
   it('every step of collecting tombstones, with any tombstones, and delivery barriers', () => {
     const anEntry = fc.record({ slot: fc.nat(16_383), hash: u32, version: aVersion });
-    const aStep = fc.constantFrom('propose', 'settle', 'remove');
+    const aStep = fc.constantFrom('propose', 'barrier', 'remove');
     const aWatermark = fc.oneof(fc.constant(Number.POSITIVE_INFINITY), fc.nat());
     fc.assert(
       fc.property(anId, u32, u8, aStep, aWatermark, fc.array(anEntry), (id, epoch, db, step, lowWatermark, drawn) => {

@@ -179,11 +179,11 @@ export class RestoreTarget {
   /** Resolves when the cluster has acknowledged all steps. @throws Failure */
   async finish(): Promise<void> {
     await this.#send();
-    await this.#settle();
+    await this.#drain();
   }
 
   async #send(): Promise<void> {
-    await this.#settle();
+    await this.#drain();
     const batch = this.#batch;
     this.#batch = [];
     this.#batchBytes = 0;
@@ -195,7 +195,7 @@ export class RestoreTarget {
     });
   }
 
-  async #settle(): Promise<void> {
+  async #drain(): Promise<void> {
     await this.#inFlight;
     if (this.#failure !== undefined) throw this.#failure;
   }

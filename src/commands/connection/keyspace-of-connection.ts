@@ -44,11 +44,11 @@ function confined(list: KeyspaceAccess['list'], slots: readonly SlotRange[]): Ke
   return (from, limit, done, type) => {
     const range = rangeFrom(from);
     if (range === undefined) return done({ keys: [], next: END_OF_KEYS });
-    const cut: typeof done = page => {
+    const clipToRange: typeof done = page => {
       if ('unavailable' in page) return done(page);
       const next = Math.min(page.next, scanPositionOf(range.last + 1, 0));
       done({ keys: page.keys.filter(key => slotOf(key) <= range.last), next: rangeFrom(next) ? next : END_OF_KEYS });
     };
-    list(Math.max(from, scanPositionOf(range.first, 0)), limit, cut, type);
+    list(Math.max(from, scanPositionOf(range.first, 0)), limit, clipToRange, type);
   };
 }

@@ -47,7 +47,7 @@ export function textOf(argument: Buffer, logVersion: number): string | undefined
   return argument.length > MAX_TEXT_BYTES && logVersion >= TEXT_LIMIT_VERSION ? undefined : argument.toString('latin1');
 }
 
-/** Decodes as latin1, where an overlong argument may be cut: it is only shown, or is invalid either way. */
+/** Decodes as latin1, where an overlong argument may be truncated: it is only shown, or is invalid either way. */
 export function truncatedText(argument: Buffer): string {
   return argument.toString('latin1', 0, MAX_TEXT_BYTES);
 }

@@ -83,7 +83,7 @@ export function wrongSubcommandCall(args: readonly Buffer[]): string {
   return `ERR unknown subcommand or wrong number of arguments for '${echo(args[1]!)}'. Try ${container} HELP.`;
 }
 
-/** Quotes an argument for an error: latin1, at most `limit` bytes, and cut at a NUL like a C string in Redis. */
+/** Quotes an argument for an error: latin1, at most `limit` bytes, and truncated at a NUL like a C string in Redis. */
 export function echo(argument: Buffer, limit = MAX_ECHOED_BYTES): string {
   const nul = argument.subarray(0, limit).indexOf(0);
   return argument.toString('latin1', 0, nul < 0 ? Math.min(limit, argument.length) : nul);

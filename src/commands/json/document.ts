@@ -8,7 +8,7 @@ import { requireMemory } from '../core/require-memory.ts';
 import { type Meter, VALUE_UNITS } from '../modules/meter.ts';
 import { checkSize } from './limits.ts';
 import { ChunkedText } from './text/chunked-text.ts';
-import { CHUNK_BYTES, cutIntoChunks, startDepthOf } from './text/chunks.ts';
+import { CHUNK_BYTES, splitIntoChunks, startDepthOf } from './text/chunks.ts';
 import { JsonNode } from './text/json-node.ts';
 import { COMMA } from './text/tokens.ts';
 
@@ -87,7 +87,7 @@ export class Document {
 
   /** Replaces the whole document by canonical text. */
   *replace(text: Buffer): Steps<void> {
-    const added = yield* cutIntoChunks(text, 0, this.meter);
+    const added = yield* splitIntoChunks(text, 0, this.meter);
     this.#splices.push({ position: 0, removed: this.#text.chunks.length, added });
     this.#text = new ChunkedText(added, this.meter);
   }
@@ -103,7 +103,7 @@ export class Document {
       widenIfSmall(text, region, next, regions[i + 1]?.first ?? text.chunks.length);
       while (next < region.first) chunks.push(text.chunks[next++]!);
       const depth = startDepthOf(text.chunks[next]!, next);
-      const added = yield* cutIntoChunks(yield* editedText(text, region), depth, this.meter);
+      const added = yield* splitIntoChunks(yield* editedText(text, region), depth, this.meter);
       this.#splices.push({ position: chunks.length, removed: region.end - region.first, added });
       for (const chunk of added) chunks.push(chunk);
       next = region.end;

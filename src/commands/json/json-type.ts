@@ -10,7 +10,7 @@ import { GET_MGET_COMMANDS } from './get-mget.ts';
 import { INSPECTION_COMMANDS } from './inspection.ts';
 import { SCALAR_COMMANDS } from './scalars.ts';
 import { SET_MERGE_COMMANDS } from './set-merge.ts';
-import { cutIntoChunks, textsOf } from './text/chunks.ts';
+import { splitIntoChunks, textsOf } from './text/chunks.ts';
 import { parseJson } from './text/parse-json.ts';
 
 /** One string with the text. Every Redis with JSON reads it. */
@@ -37,7 +37,7 @@ export const JSON_TYPE: ModuleType = {
   *fromRdb([saved], version, meter) {
     if (typeof saved !== 'object') throw new RdbFormatError('a JSON document must be a string');
     const { text } = yield* parseJson(version === CBOR_VERSION ? yield* cborToJson(saved, meter) : saved, meter);
-    return yield* cutIntoChunks(text, 0, meter);
+    return yield* splitIntoChunks(text, 0, meter);
   },
 
   *toRdb(readChunks) {

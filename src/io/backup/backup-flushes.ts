@@ -3,7 +3,7 @@ import { NO_STAMP, type Stamp } from '../../clock/hybrid-clock.ts';
 import type { RecordKey } from '../../keyspaces/record-table.ts';
 import { isFieldKey } from '../../lib/field-key.ts';
 import { afterFlush, type StoredRecord } from '../../store/records/record.ts';
-import { mergeRecordsAcrossLives } from '../../store/records/recreated-keys.ts';
+import { mergeRecreatedRecords } from '../../store/records/recreated-keys.ts';
 import type { Backup } from './backup.ts';
 
 export interface Version {
@@ -47,7 +47,7 @@ export class BackupFlushes {
   }
 
   /** Whether an eviction may leave only a part of the record's key in the backups that precede it. */
-  cuts({ db, key, versions }: Versions): boolean {
+  flushesPartly({ db, key, versions }: Versions): boolean {
     if (!this.#caches.has(db)) return false;
     const unflushed = versions.filter(({ backup }) => this.#lacksFlush(backup, db));
     if (unflushed.length === 0) return false;
@@ -59,19 +59,20 @@ export class BackupFlushes {
   /**
    * Merges the versions of one record. It becomes a tombstone if the flush leaves nothing of them.
    *
-   * @param isCut whether `cuts` holds for any record of the key. Only backups with the flush then contribute values.
+   * @param isPartlyFlushed whether `flushesPartly` holds for any record of the key. Only backups with the flush then
+   * contribute values.
    */
-  merge(db: number, versions: readonly Version[], isCut: boolean): StoredRecord {
+  merge(db: number, versions: readonly Version[], isPartlyFlushed: boolean): StoredRecord {
     const isEvicted = ({ backup, record }: Version): boolean =>
       this.#lacksFlush(backup, db) && this.#afterFlush(db, record)?.value !== undefined;
-    const kept = isCut ? versions.filter(version => !isEvicted(version)) : versions;
+    const kept = isPartlyFlushed ? versions.filter(version => !isEvicted(version)) : versions;
     const merged = this.#merged(kept.length === 0 ? versions : kept);
     const left = kept.length === 0 ? undefined : this.#afterFlush(db, merged);
     return left ?? { dot: merged.dot, vector: merged.vector, value: undefined, expiry: undefined };
   }
 
   #merged(versions: readonly Version[]): StoredRecord {
-    return versions.map(({ record }) => record).reduce((a, b) => mergeRecordsAcrossLives(this.#actors, a, b));
+    return versions.map(({ record }) => record).reduce((a, b) => mergeRecreatedRecords(this.#actors, a, b));
   }
 
   #afterFlush(db: number, record: StoredRecord): StoredRecord | undefined {

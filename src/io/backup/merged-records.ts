@@ -76,10 +76,10 @@ export class MergedRecords {
 
   #merge(group: readonly Versions[]): readonly MergedRecord[] {
     const flushes = this.#flushes!;
-    const isCut = group.some(each => flushes.cuts(each));
+    const isPartlyFlushed = group.some(each => flushes.flushesPartly(each));
     return group.map(({ versions, ...recordKey }) => ({
       ...recordKey,
-      record: flushes.merge(recordKey.db, versions, isCut),
+      record: flushes.merge(recordKey.db, versions, isPartlyFlushed),
     }));
   }
 

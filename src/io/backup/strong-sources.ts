@@ -3,13 +3,13 @@ import { INTERNAL_INDEX } from '../../data/databases.ts';
 import { RecordReader } from '../../keyspaces/record-table.ts';
 import { compareGenerations } from '../../keyspaces/strong/group/generation.ts';
 import {
-  cutByServer,
   decodeMap,
   FIRST_MAP,
   ownerOf,
   runsOf,
   type ShardMap,
   type SlotRange,
+  splitByServer,
 } from '../../keyspaces/strong/shards/shard-map.ts';
 import { MAP_KEY } from '../../keyspaces/strong/shards/shard-state.ts';
 import { SlotCoverage, type SlotHolder } from '../../keyspaces/strong/snapshot/slot-coverage.ts';
@@ -63,7 +63,9 @@ function adoptedMap(backup: Backup, replica: StoredReplica): ShardMap | undefine
 function currentSlots({ shard }: StoredReplica, adopted: ShardMap, nodeMap: ShardMap): readonly SlotRange[] {
   const owned = runsOf(adopted, shard);
   if (nodeMap.version <= adopted.version + 1) return owned;
-  return owned.flatMap(run => [...cutByServer(nodeMap, run)]).filter(({ first }) => ownerOf(nodeMap, first) === shard);
+  return owned
+    .flatMap(run => [...splitByServer(nodeMap, run)])
+    .filter(({ first }) => ownerOf(nodeMap, first) === shard);
 }
 
 /** Leaves out the earlier generations of a shard: a new one discards what only the lost voters had. */

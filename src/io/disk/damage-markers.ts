@@ -8,10 +8,10 @@ import type { Findings } from './store-check.ts';
  *
  * Opening a store destroys the evidence: LevelDB turns its log into tables, and compaction rewrites tables. The node may
  * also crash before its reaction is durable. So findings are written to files before LevelDB opens the store, and are
- * reported at each open until they are settled. A damaged table may stay in use; a settled finding is not repeated.
+ * reported at each open until they are acknowledged. A damaged table may stay in use; an acknowledged finding is not repeated.
  *
  *     lost, torn    findings to report
- *     lost-seen     the settled finding of `lost`
+ *     lost-seen     the acknowledged finding of `lost`
  *
  * Findings are compared as text, across versions: their wording is part of the format on disk.
  */
@@ -22,7 +22,7 @@ export class DamageMarkers {
     this.#directory = directory;
   }
 
-  /** Whether this damage has not been settled yet. */
+  /** Whether this damage has not been acknowledged yet. */
   areNew({ lost, torn }: Findings): boolean {
     return (lost !== undefined && lost !== this.#read('lost-seen')) || torn !== undefined;
   }
@@ -33,12 +33,12 @@ export class DamageMarkers {
     if (torn !== undefined) this.#write('torn', torn);
   }
 
-  get unsettled(): Findings {
+  get unacknowledged(): Findings {
     return { lost: this.#read('lost'), torn: this.#read('torn') };
   }
 
   /** Call this once the node has persisted its reaction to this damage. More may have been recorded since. */
-  settle({ lost, torn }: Findings): void {
+  acknowledge({ lost, torn }: Findings): void {
     if (lost !== undefined) {
       this.#write('lost-seen', lost);
       if (this.#read('lost') === lost) rmSync(this.#path('lost'));
@@ -47,8 +47,8 @@ export class DamageMarkers {
     syncDirectory(this.#directory);
   }
 
-  /** Reports settled damage again at the next open, because LevelDB has failed on it. */
-  unsettle(): void {
+  /** Reports acknowledged damage again at the next open, because LevelDB has failed on it. */
+  reportAgain(): void {
     rmSync(this.#path('lost-seen'), { force: true });
   }
 

@@ -72,7 +72,7 @@ export class LevelDisk implements Disk {
   /** The offset in the current segment up to which LevelDB has been asked to apply it. */
   #followedEnd = 0;
   /** Whether the damage found at open is resolved: there was none, or a batch has been flushed since. */
-  #isSettled: boolean;
+  #isDamageAcknowledged: boolean;
   readonly lost: string | undefined;
   readonly torn: string | undefined;
   readonly isCopy: boolean;
@@ -84,7 +84,7 @@ export class LevelDisk implements Disk {
     this.lost = found.lost;
     this.torn = found.torn;
     this.isCopy = found.isCopy;
-    this.#isSettled = found.lost === undefined && found.torn === undefined;
+    this.#isDamageAcknowledged = found.lost === undefined && found.torn === undefined;
     this.#level = level;
     this.#log = new WalWriter(path, segment);
     this.#directory = openSync(path, 'r');
@@ -321,8 +321,8 @@ export class LevelDisk implements Disk {
     this.#batch = undefined;
     this.#batchCount = 0;
     this.#log.markDurable();
-    if (!this.#isSettled) this.#level.settle();
-    this.#isSettled = true;
+    if (!this.#isDamageAcknowledged) this.#level.acknowledgeDamage();
+    this.#isDamageAcknowledged = true;
     return this.#log.isFull ? this.#seal() : undefined;
   }
 

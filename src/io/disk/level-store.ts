@@ -100,7 +100,7 @@ export class LevelStore {
     this.#db = db;
     this.#reusedBatch = new ReusedBatch(db);
     this.#directory = openSync(path, 'r');
-    this.lost = markers.unsettled.lost;
+    this.lost = markers.unacknowledged.lost;
     this.torn = torn;
     this.markers = markers;
     this.isCopy = readBackupMarker(path) !== undefined;

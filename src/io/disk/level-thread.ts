@@ -10,7 +10,7 @@ import type { Segment } from './wal-segment.ts';
 /** A request to LevelDB's thread. */
 export type ThreadRequest =
   | { readonly kind: 'follow'; readonly part: LogPart }
-  | { readonly kind: 'settle' }
+  | { readonly kind: 'acknowledge-damage' }
   | { readonly kind: 'scan'; readonly id: number; readonly from: Uint8Array; readonly to: Uint8Array }
   | { readonly kind: 'more'; readonly id: number }
   | {
@@ -107,8 +107,8 @@ export class LevelThread {
   }
 
   /** Marks the damage found at open as handled, so that it is not reported again. */
-  settle(): void {
-    this.#send({ kind: 'settle' });
+  acknowledgeDamage(): void {
+    this.#send({ kind: 'acknowledge-damage' });
   }
 
   /** Reopens LevelDB, which then applies the WAL as far as already requested. */

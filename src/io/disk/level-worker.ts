@@ -26,7 +26,8 @@ port.on('message', (request: ThreadRequest) => {
 async function handle(request: ThreadRequest): Promise<void> {
   if (request.kind === 'follow') await follow(request.part);
   // If this fails, the next open reports the damage again.
-  else if (request.kind === 'settle') await attempt('settle what was found', async () => store.settle());
+  else if (request.kind === 'acknowledge-damage')
+    await attempt('acknowledge the damage', async () => store.acknowledgeDamage());
   else if (request.kind === 'retry') send({ kind: 'done', id: request.id, failure: await store.retry() });
   else if (request.kind === 'raise-schema') {
     const { id, version } = request;

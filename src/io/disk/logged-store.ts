@@ -47,7 +47,7 @@ export class LoggedStore {
     this.#last = next.number - 1;
     this.next = next;
     this.schema = store.schema;
-    this.found = { ...store.markers.unsettled, isCopy: store.isCopy };
+    this.found = { ...store.markers.unacknowledged, isCopy: store.isCopy };
   }
 
   /** Opens or creates the store, and replays the WAL of the previous process. */
@@ -69,8 +69,8 @@ export class LoggedStore {
   }
 
   /** Call this once the node has persisted its reaction to the reported damage. */
-  settle(): void {
-    this.#store?.markers.settle(this.found);
+  acknowledgeDamage(): void {
+    this.#store?.markers.acknowledge(this.found);
   }
 
   /** Applies a part of the WAL. @returns false if it must wait for `retry` after a failure. @throws an Error */
@@ -92,7 +92,7 @@ export class LoggedStore {
       try {
         await apply(this.#path, store, part, read);
       } catch (error) {
-        if (failureOf(error, '').kind === 'corrupt') store.markers.unsettle();
+        if (failureOf(error, '').kind === 'corrupt') store.markers.reportAgain();
         throw error;
       }
       this.#end = isSealed ? 0 : end;

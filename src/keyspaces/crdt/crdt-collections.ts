@@ -263,7 +263,7 @@ export class CrdtCollections implements FieldListener {
    * The next step in the garbage collection of an expired key: first its expired fields, then obsolete expiry
    * registers.
    *
-   * @param knownUpToMs see `settledMs` of `obsoleteLifetimes`.
+   * @param knownUpToMs see `causallyStableMs` of `obsoleteLifetimes`.
    */
   sweep(key: Buffer, knownUpToMs: number): SweepStep {
     const { records } = this;

@@ -92,26 +92,27 @@ function chainOf(lifetimes: readonly Lifetime[]): { chain: readonly Lifetime[]; 
 
 /**
  * The registers that can be deleted next, in any order, without expiring a live field. The caller has deleted the fields
- * that had expired by `settledMs`.
+ * that had expired by `causallyStableMs`.
  *
- * @param settledMs all replicas have the writes up to this time, and this node has what they wrote before receiving them.
+ * @param causallyStableMs all replicas have the writes up to this time, and this node has what they wrote before
+ * receiving them.
  */
 export function obsoleteLifetimes(
   lifetimes: readonly Lifetime[],
-  settledMs: number,
+  causallyStableMs: number,
   hasFields: boolean,
 ): readonly Lifetime[] {
-  const known = lifetimes.filter(({ sinceMs }) => sinceMs <= settledMs);
+  const known = lifetimes.filter(({ sinceMs }) => sinceMs <= causallyStableMs);
   const { chain, cutoffMs } = chainOf(known);
   const [newest, oldest] = [chain[0], chain.at(-1)];
   if (newest === undefined || oldest === undefined) return [];
-  const settled = (list: readonly Lifetime[]): readonly Lifetime[] =>
-    list.filter(({ stamp }) => wallMsOf(stamp) <= settledMs);
-  const isExpired = hasPassed(newest.atMs, settledMs);
+  const stable = (list: readonly Lifetime[]): readonly Lifetime[] =>
+    list.filter(({ stamp }) => wallMsOf(stamp) <= causallyStableMs);
+  const isExpired = hasPassed(newest.atMs, causallyStableMs);
   if (lifetimes.length === 1)
-    return isExpired || (newest.atMs === NEVER && cutoffMs <= settledMs) ? settled(known) : [];
+    return isExpired || (newest.atMs === NEVER && cutoffMs <= causallyStableMs) ? stable(known) : [];
   const unused = known.filter(each => (isExpired ? each !== newest : !chain.includes(each)));
-  if (unused.length > 0) return settled(unused);
+  if (unused.length > 0) return stable(unused);
   // A register that revokes its successor's cutoff must stay.
-  return oldest !== newest && (!hasFields || chain.at(-2)!.cutoffMs <= cutoffMs) ? settled([oldest]) : [];
+  return oldest !== newest && (!hasFields || chain.at(-2)!.cutoffMs <= cutoffMs) ? stable([oldest]) : [];
 }

@@ -46,7 +46,7 @@ function stampOfOldest(store: RecordStore, share: number): Stamp {
   return sample.at(-1)!.stamp;
 }
 
-export interface CutKey {
+export interface FlushedKey {
   readonly key: Buffer;
   /** An expired counter: the flush removes its expiry, so its later increments would count again. */
   readonly isRevived: boolean;
@@ -57,8 +57,8 @@ export interface CutKey {
  *
  * @param wantsAll false may omit keys of which nothing remains.
  */
-export function keysCutBy(store: RecordStore, upTo: Stamp, wantsAll: boolean): readonly CutKey[] {
-  const keys = new Map<string, CutKey>();
+export function keysFlushedBy(store: RecordStore, upTo: Stamp, wantsAll: boolean): readonly FlushedKey[] {
+  const keys = new Map<string, FlushedKey>();
   const visit = (ref: RecordRef): void => {
     if (store.beginningOf(ref) > upTo) return;
     const isTombstone = store.isTombstone(ref);

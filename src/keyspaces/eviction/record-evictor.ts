@@ -8,7 +8,7 @@ import type { Durability } from '../durability.ts';
 import type { EngineHost } from '../engine-host.ts';
 import { evictionPolicyOf, type KeyspacePolicy, mayEvictByAge } from '../policy.ts';
 import { tombstoneBytesOf } from '../tombstone-limit.ts';
-import { keysCutBy, nextFlushStamp } from './age-cutoff.ts';
+import { keysFlushedBy, nextFlushStamp } from './age-cutoff.ts';
 import { CatchUp } from './catch-up.ts';
 import { ClockHand } from './clock-hand.ts';
 import { type Eviction, type HitCounters, VICTIMS_PER_STEP } from './eviction.ts';
@@ -311,7 +311,7 @@ export class RecordEvictor implements Eviction {
   }
 
   /**
-   * Applies a flush from any node to the store. A flush in the past may cut through a collection or a counter. The rest
+   * Applies a flush from any node to the store. A flush in the past may remove part of a collection or a counter. The rest
    * would be a value that no client has written, and is evicted too.
    *
    * @param evictLater for a caller that evicts the rest with `evictKey`, once it may write.
@@ -322,11 +322,11 @@ export class RecordEvictor implements Eviction {
     if (!mayEvictByAge(policy) || !store.hasRecordsAfter(upTo)) return store.flush(upTo);
     const events = this.#host.keyspaceEvents;
     const publishes = events.areOn && events.has('evicted');
-    const cut = publishes || this.#hasCompoundKeys ? keysCutBy(store, upTo, publishes) : [];
+    const flushed = publishes || this.#hasCompoundKeys ? keysFlushedBy(store, upTo, publishes) : [];
     const { keys } = sizesOf(this.#keyspace);
     store.flush(upTo);
     const mayWrite = this.#mayWrite;
-    for (const { key, isRevived } of cut) {
+    for (const { key, isRevived } of flushed) {
       const slot = slotOf(key);
       if (evictLater !== undefined) evictLater(key);
       else if (mayWrite && this.#isReplicaOf(slot)) this.evictKey(key);

@@ -262,7 +262,7 @@ export class LeaderlessEngine implements Engine, EngineMembership, Sharding, Rep
     let left = 0;
     let all = 0;
     for (const { pendingSlots, transferring } of this.keyspaces.values()) {
-      if (!isUnchanged) pendingSlots.settleAll();
+      if (!isUnchanged) pendingSlots.completeMerged();
       left += pendingSlots.slotsLeft;
       all += transferring;
     }

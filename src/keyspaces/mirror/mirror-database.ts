@@ -304,7 +304,7 @@ export class MirrorDatabase implements KeyedDatabase {
       return 'skipped';
     this.#stability.reach(stampAt(this.#host.clock.wallMs()));
     const step = (): SweepStep => {
-      const next = collections.sweep(key, wallMsOf(this.#stability.settledUpTo));
+      const next = collections.sweep(key, wallMsOf(this.#stability.causallyStableUpTo));
       keyspace.applyAll(slotOf(key), next.changes);
       return next;
     };

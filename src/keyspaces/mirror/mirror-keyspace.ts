@@ -28,13 +28,13 @@ import type { RecordEvictor } from '../eviction/record-evictor.ts';
 import { type KeyspacePolicy, mayEvictByAge } from '../policy.ts';
 import { hasTooManyTombstones } from '../tombstone-limit.ts';
 import { ChangeLog, dotsToList } from './change-log.ts';
-import { wasCollected } from './counter-lives.ts';
-import { type CutExpiry, expiriesCutBy } from './cut-expiries.ts';
-import { evictRest, keysCutOnArrival, restOf } from './cut-keys.ts';
 import { deltaBytesOf } from './delta-limits.ts';
+import { FlushRepairs } from './flush-repairs.ts';
+import { expiriesFlushedBy, type FlushedExpiry } from './flushed-expiries.ts';
 import { type Change, type DeltaStatus, fillsMessage, sendersBaseOf } from './messages.ts';
 import { withNamedDeletions } from './named-deletions.ts';
-import { PendingCuts } from './pending-cuts.ts';
+import { evictRest, keysPartlyFlushedOnArrival, restOf } from './partly-flushed-keys.ts';
+import { wasCollected } from './recreated-counters.ts';
 import { ReplicaState, type StoredState } from './replica-state.ts';
 import type { SummaryVector } from './summary-vector.ts';
 
@@ -63,7 +63,7 @@ export class MirrorKeyspace {
   readonly conflicts: ConflictJournal;
   readonly state = new ReplicaState();
   readonly log = new ChangeLog();
-  readonly cuts = new PendingCuts();
+  readonly flushRepairs = new FlushRepairs();
   /** See `MirrorLag`. */
   readonly delays = new Histogram();
   /** `MirrorDatabase` sets it at once. */
@@ -288,7 +288,8 @@ export class MirrorKeyspace {
       this.#freeFlushed(usedBytes);
     }
     this.#journal?.commit();
-    if (mayEvictByAge(this.policy)) for (const key of keysCutOnArrival(this.store, changes, stored)) this.#addCut(key);
+    if (mayEvictByAge(this.policy))
+      for (const key of keysPartlyFlushedOnArrival(this.store, changes, stored)) this.#evictRestLater(key);
   }
 
   /**
@@ -313,7 +314,7 @@ export class MirrorKeyspace {
   }
 
   /** Does nothing if the delta has brought an expiry or a new value. */
-  #rewriteExpiry({ key, atMs }: CutExpiry): void {
+  #rewriteExpiry({ key, atMs }: FlushedExpiry): void {
     const { store } = this;
     const slot = slotOf(key);
     const ref = store.find(slot, store.hashOf(key), key);
@@ -344,7 +345,7 @@ export class MirrorKeyspace {
   }
 
   /**
-   * @param sendersBase as `Life.base`.
+   * @param sendersBase as `ReplicaRecord.base`.
    * @returns whether the local record has changed.
    */
   #mergeOne({ key, record }: Change, sendersBase: Stamp | undefined, restores: boolean): boolean {
@@ -397,8 +398,9 @@ export class MirrorKeyspace {
   }
 
   #adoptFlush(upTo: Stamp): void {
-    // A cache evicts the counters that a flush cuts.
-    if (!mayEvictByAge(this.policy)) for (const cut of expiriesCutBy(this.store, upTo)) this.cuts.add(cut);
+    // A cache evicts the counters that a flush removes in part.
+    if (!mayEvictByAge(this.policy))
+      for (const repair of expiriesFlushedBy(this.store, upTo)) this.flushRepairs.add(repair);
     this.summary.flush(upTo);
     this.#flushStore();
   }
@@ -407,15 +409,15 @@ export class MirrorKeyspace {
     const { flushedUpTo } = this.summary;
     if (flushedUpTo <= this.store.flushedUpTo) return;
     this.#host.stamps.observe(flushedUpTo);
-    this.evictor.applyFlush(flushedUpTo, key => this.#addCut(key));
+    this.evictor.applyFlush(flushedUpTo, key => this.#evictRestLater(key));
     this.conflicts.dropUpTo(flushedUpTo);
   }
 
-  #addCut(key: Buffer): void {
-    // A clock may be off for days, and the cuts would pile up.
+  #evictRestLater(key: Buffer): void {
+    // A clock may be off for days, and the repairs would pile up.
     const rest = this.#canTimestamp ? restOf(this, key) : undefined;
     // Copied, because the key may be a view of a message.
-    if (rest !== undefined) this.cuts.add({ ...rest, key: Buffer.from(key) });
+    if (rest !== undefined) this.flushRepairs.add({ ...rest, key: Buffer.from(key) });
   }
 
   #stateChanged(): void {
@@ -423,8 +425,8 @@ export class MirrorKeyspace {
     // slow clock.
     this.#host.stamps.observe(this.summary.base);
     this.#journal?.stateChanged(this.state.stored);
-    if (!this.isComplete || !this.#canTimestamp) return this.cuts.persist();
-    this.cuts.drain(cut => (cut.kind === 'key' ? evictRest(this, cut) : this.#rewriteExpiry(cut)));
+    if (!this.isComplete || !this.#canTimestamp) return this.flushRepairs.persist();
+    this.flushRepairs.drain(repair => (repair.kind === 'key' ? evictRest(this, repair) : this.#rewriteExpiry(repair)));
   }
 
   get #canTimestamp(): boolean {

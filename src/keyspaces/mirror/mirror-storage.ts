@@ -8,10 +8,10 @@ import { BufferedChanges } from '../buffered-changes.ts';
 import type { EngineHost } from '../engine-host.ts';
 import type { Completeness, EngineStorage, Recovered, StoragePorts } from '../engine-storage.ts';
 import { RecordReader, RecordTable } from '../record-table.ts';
-import { CutTable } from './cut-table.ts';
+import { FlushRepairTable } from './flush-repair-table.ts';
+import type { FlushRepair } from './flush-repairs.ts';
 import { type Change, MirrorMessages } from './messages.ts';
 import type { MirrorKeyspace } from './mirror-keyspace.ts';
-import type { Cut } from './pending-cuts.ts';
 import { COVERAGES, type StoredState } from './replica-state.ts';
 import { SummaryVector } from './summary-vector.ts';
 
@@ -26,10 +26,10 @@ interface LoadResult {
   records: number;
   /** The disk keys of corrupt records. */
   readonly damaged: Uint8Array[];
-  cuts: readonly Cut[];
+  repairs: readonly FlushRepair[];
 }
 
-/** Persists mirror keyspaces: their records, summary vectors and pending cuts. */
+/** Persists mirror keyspaces: their records, summary vectors and pending flush repairs. */
 export class MirrorStorage implements EngineStorage {
   readonly #keyspaces: readonly MirrorKeyspace[];
   readonly #ports: StoragePorts;
@@ -54,10 +54,10 @@ export class MirrorStorage implements EngineStorage {
     const next = (index: number): void => {
       const keyspace = this.#keyspaces[index];
       if (keyspace === undefined) return done(undefined, sum);
-      const found: LoadResult = { records: 0, damaged: [], cuts: [] };
+      const found: LoadResult = { records: 0, damaged: [], repairs: [] };
       this.#restoreOne(keyspace, found, failure => {
         if (failure !== undefined) return done(failure, sum);
-        this.#follow(keyspace, found.cuts);
+        this.#follow(keyspace, found.repairs);
         // Delete corrupt entries only now that the persisted summary marks the keyspace as damaged.
         for (const key of found.damaged) this.#ports.disk.delete(key);
         sum.records += found.records;
@@ -74,13 +74,13 @@ export class MirrorStorage implements EngineStorage {
   /**
    * Persists every change from now on. For a keyspace that is now configured as in-memory, deletes its data on disk.
    */
-  #follow(keyspace: MirrorKeyspace, storedCuts: readonly Cut[]): void {
+  #follow(keyspace: MirrorKeyspace, storedRepairs: readonly FlushRepair[]): void {
     const { db } = keyspace.policy;
     const records = new RecordTable(this.#ports.disk, DiskTable.mirrorRecord, db, this.#host.actors);
-    const cuts = new CutTable(this.#ports.disk, db);
+    const repairs = new FlushRepairTable(this.#ports.disk, db);
     if (!keyspace.durability.isOnDisk) {
       records.cleared();
-      cuts.cleared();
+      repairs.cleared();
       return this.#ports.disk.delete(summaryKey(db));
     }
     const buffer = new BufferedChanges(this.#ports.disk);
@@ -96,16 +96,16 @@ export class MirrorStorage implements EngineStorage {
       stateChanged: state => summary.stateChanged(state),
     });
     // Last, so that the node writes nothing while it is still starting.
-    keyspace.cuts.setJournal(cuts, storedCuts);
+    keyspace.flushRepairs.setJournal(repairs, storedRepairs);
   }
 
   #restoreOne(keyspace: MirrorKeyspace, found: LoadResult, done: (failure: DiskFailure | undefined) => void): void {
     if (!keyspace.durability.isOnDisk) return done(undefined);
     this.#readSummary(keyspace.policy.db, (failure, stored) => {
       if (failure !== undefined || stored === undefined) return done(failure);
-      new CutTable(this.#ports.disk, keyspace.policy.db).read((failure, cuts) => {
+      new FlushRepairTable(this.#ports.disk, keyspace.policy.db).read((failure, repairs) => {
         if (failure !== undefined) return done(failure);
-        found.cuts = cuts;
+        found.repairs = repairs;
         this.#readRecords(keyspace, stored, found, done);
       });
     });

@@ -103,7 +103,7 @@ export class OutgoingDelta {
         bytes += deltaBytesOf(store, key, ref);
       }
       budget -= candidate.visited;
-      // A resumed delta must not fetch this key again: another member may still have an earlier life of it.
+      // A resumed delta must not fetch this key again: another member may still have a record from before its deletion.
       position = Math.min(position + 1, END_OF_KEYS - 1);
     }
     this.#sentBytes += bytes;
@@ -111,7 +111,7 @@ export class OutgoingDelta {
     const isRoundOver = position === END_OF_KEYS;
     const isLast = isRoundOver && this.#after.includes(summary);
     if (isRoundOver) this.#endRound();
-    // The receiver applies a flush at once. It would cut keys that were written again before it (`CutKey`), so a round
+    // The receiver applies a flush at once. It would truncate keys that were written again before it, so a round
     // that a flush has overtaken counts only together with the next one.
     if (isRoundOver && !isLast && summary.flushedUpTo > this.#after.flushedUpTo) position = END_OF_KEYS - 1;
     const nextBytes = isLast ? 0 : Math.max(largeBytes, this.#isFirstRound ? 0 : latePartBytes);

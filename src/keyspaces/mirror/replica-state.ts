@@ -44,7 +44,7 @@ export class ReplicaState {
     return this.#summary;
   }
 
-  /** `Life.base` of the records in the store, even if others are corrupt. */
+  /** `ReplicaRecord.base` of the records in the store, even if others are corrupt. */
   get heldBase(): Stamp | undefined {
     const base = Math.max(this.#summary.base, this.#former.base);
     return this.#coverage === 'complete' || base > NO_STAMP ? base : undefined;

@@ -61,7 +61,7 @@ export class Stability {
   /** The stable timestamp, and since when this node has needed a higher one. */
   #stall: { readonly at: Stamp; readonly sinceMs: number } | undefined;
   #awaited: Stamp = 0;
-  #settledUpTo: Stamp = 0;
+  #causallyStableUpTo: Stamp = 0;
   /** The surveys whose writes this node does not all have yet, oldest first. Gossip may take longer than an interval. */
   #surveyed: readonly Survey[] = [];
 
@@ -79,8 +79,8 @@ export class Stability {
    * A stable timestamp S for which this node also has every write that a member made before that member caught up with
    * S.
    */
-  get settledUpTo(): Stamp {
-    return this.#settledUpTo;
+  get causallyStableUpTo(): Stamp {
+    return this.#causallyStableUpTo;
   }
 
   /** Discards surveys after a membership change, since they do not cover all members. */
@@ -181,7 +181,7 @@ export class Stability {
     if (index < 0) return;
     const { stableUpTo, laterAbove } = this.#surveyed[index]!;
     this.#surveyed = this.#surveyed.slice(index + 1);
-    this.#settledUpTo = Math.max(this.#settledUpTo, stableUpTo);
+    this.#causallyStableUpTo = Math.max(this.#causallyStableUpTo, stableUpTo);
     this.#keyspace.raiseBase(laterAbove);
   }
 

@@ -173,11 +173,11 @@ export class KeyspaceCommands implements StrongCommands {
   }
 
   prepareShutdown(): boolean {
-    const arePopsSettled = this.blocked.settlePops();
-    return this.#shards.all.map(shard => shard.prepareShutdown(this.#hasLeft)).includes(true) || !arePopsSettled;
+    const arePopsResolved = this.blocked.resolvePops();
+    return this.#shards.all.map(shard => shard.prepareShutdown(this.#hasLeft)).includes(true) || !arePopsResolved;
   }
 
-  /** Whether a leaving node must stay: a shard has yet to remove it, or its last pops are unsettled. */
+  /** Whether a leaving node must stay: a shard has yet to remove it, or its last pops are unresolved. */
   get delaysDeparture(): boolean {
     return this.#hasMember || (this.#departureError !== undefined && !this.blocked.isIdle);
   }

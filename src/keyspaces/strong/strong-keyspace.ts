@@ -20,7 +20,7 @@ import { decodeStrong, shardOf } from './messages.ts';
 import { COUNT_ALL } from './requests/internal-request.ts';
 import { Shard, type ShardPorts } from './shard.ts';
 import { IdleShards } from './shards/idle-shards.ts';
-import { cutByServer } from './shards/shard-map.ts';
+import { splitByServer } from './shards/shard-map.ts';
 import { ShardMemory } from './shards/shard-memory.ts';
 import { ShardSet } from './shards/shard-set.ts';
 import { KeyspaceCopies } from './snapshot/keyspace-copies.ts';
@@ -168,7 +168,7 @@ export class StrongKeyspace implements StrongDatabase {
 
   sizesIn(slots: readonly SlotRange[]): readonly DatabaseSize[] {
     const sizes = new Map<number, { db: number; keys: number; expiring: number }>();
-    for (const { first, last } of slots.flatMap(range => [...cutByServer(this.shards.map, range)]))
+    for (const { first, last } of slots.flatMap(range => [...splitByServer(this.shards.map, range)]))
       for (const { dbIndex, store } of this.shards.ownerOf(first).group.machine.databases.filled) {
         const size = getOrCreate(sizes, dbIndex, () => ({ db: this.policy.db + dbIndex, keys: 0, expiring: 0 }));
         for (let slot = first; slot <= last; slot++) {

@@ -35,12 +35,12 @@ export function formatIntegers(lua: Lua): void {
   let index = 2;
   while (index <= top && fits(lua.number(index), 'u')) index++;
   if (index > top || lua.typeOf(1) !== 'string') return;
-  lua.burn(STEPS_PER_CALL + lua.lengthOf(1));
+  lua.chargeSteps(STEPS_PER_CALL + lua.lengthOf(1));
   const { integers, text } = formatOf(lua.text(1));
   if (integers.every(item => item.index > top || fits(lua.number(item.index), item.letter))) return;
   for (const item of integers) {
     if (item.index > top) break;
-    lua.burn(STEPS_PER_INTEGER);
+    lua.chargeSteps(STEPS_PER_INTEGER);
     lua.pushText(textOf(lua.checkNumber(item.index), item));
     lua.replace(item.index);
   }

@@ -73,7 +73,7 @@ export class JsonDecoder {
   /** @returns the number of results. */
   *decode(): Task<number> {
     const text = this.#text;
-    this.#lua.burn(text.length >>> 1);
+    this.#lua.chargeSteps(text.length >>> 1);
     if (text.length >= 2 && (text[0] === '\0' || text[1] === '\0'))
       this.#lua.fail('JSON parser does not support UTF-16 or UTF-32');
     yield* this.#push(this.#next(), 0);
@@ -85,7 +85,7 @@ export class JsonDecoder {
   /** Pushes a value. @returns the work that fills it, if it is a table. */
   #push(token: Token, depth: number): Work {
     const lua = this.#lua;
-    lua.burn(STEPS_PER_VALUE, 2);
+    lua.chargeSteps(STEPS_PER_VALUE, 2);
     if (isMark(token, '{') || isMark(token, '[')) {
       if (depth >= this.#maxDepth || !lua.reserve(4))
         lua.fail(`Found too many nested data structures (${depth + 1}) at character ${this.#at}`);
@@ -167,7 +167,7 @@ export class JsonDecoder {
       const character = this.#text[this.#at++];
       if (character === '"') return { type: 'value', name: 'T_STRING', value };
       if (character !== '\\') return this.#error('unexpected end of string', at);
-      this.#lua.burn(STEPS_PER_ESCAPE, 2);
+      this.#lua.chargeSteps(STEPS_PER_ESCAPE, 2);
       const code = this.#text[this.#at++] ?? '';
       const escaped = code === 'u' ? this.#unicode() : ESCAPED[code];
       if (escaped === undefined) return this.#error(`invalid ${code === 'u' ? 'unicode escape' : 'escape'} code`, at);

@@ -41,7 +41,7 @@ export class JsonEncoder {
   /** The JSON of the top value, which stays on the stack; undefined for a table. */
   #scalar(): string | undefined {
     const lua = this.#lua;
-    lua.burn(STEPS_PER_VALUE);
+    lua.chargeSteps(STEPS_PER_VALUE);
     const type = lua.typeOf(-1);
     switch (type) {
       case 'string':
@@ -129,7 +129,7 @@ const STEPS_PER_ADDED = 8;
 function quoted(lua: LuaStack, index: number): string {
   const text = lua.text(index);
   const json = text.replace(lua.version === 1 ? NOT_PLAIN_IN_1 : NOT_PLAIN, escaped);
-  lua.burn(STEPS_PER_ADDED * (json.length - text.length) + (text.length >>> 3), 2);
+  lua.chargeSteps(STEPS_PER_ADDED * (json.length - text.length) + (text.length >>> 3), 2);
   return `"${json}"`;
 }
 

@@ -41,7 +41,7 @@ export class Json {
     lua.setField(-2, 'null');
     if (lua.version === 1) return;
     const pushNew: HostFunction = running => {
-      running.burn(STEPS_PER_NEW);
+      running.chargeSteps(STEPS_PER_NEW);
       const json = new Json();
       running.newTable();
       setFields(running, push, json.libraryOf(running.version));

@@ -31,7 +31,7 @@ function integerAt(lua: LuaStack, index: number, name: string, isOptional: boole
 function* packArguments(lua: LuaStack, isDue: IsDue): Task<number> {
   const { top } = lua;
   if (top === 0) failArgument(lua, 0, 'pack', 'MessagePack pack needs input.');
-  lua.burn(STEPS_PER_CALL, 2);
+  lua.chargeSteps(STEPS_PER_CALL, 2);
   const out = new ByteWriter();
   for (let i = 1; i <= top; i++) {
     if (isDue()) yield;
@@ -44,7 +44,7 @@ function* packArguments(lua: LuaStack, isDue: IsDue): Task<number> {
 
 /** Encodes and pops the top value. For a table, the returned work does that. */
 function pack(lua: LuaStack, out: ByteWriter, nesting: number, isDue: IsDue): Work {
-  lua.burn(STEPS_PER_VALUE, 2);
+  lua.chargeSteps(STEPS_PER_VALUE, 2);
   if (out.length > MAX_BYTES || !lua.reserve(4)) lua.fail('not enough memory');
   const type = lua.typeOf(-1);
   if (type === 'string') packBytes(out, lua.bytes(-1));
@@ -203,7 +203,7 @@ class PackReader {
     const lua = this.#lua;
     if (depth > MAX_DEPTH || !lua.reserve(4))
       lua.fail('too many return values at once; use unpack_one or unpack_limit instead.');
-    lua.burn(STEPS_PER_VALUE, 2);
+    lua.chargeSteps(STEPS_PER_VALUE, 2);
     const opcode = this.#bytes[this.#skip(1)]!;
     if (opcode < 0x80) lua.pushNumber(opcode);
     else if (opcode >= 0xe0) lua.pushNumber(opcode - 256);

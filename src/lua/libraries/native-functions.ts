@@ -85,7 +85,7 @@ function readDigits(lua: Lua): void {
   const base = Math.trunc(lua.number(2));
   if (!(base >= 2 && base <= 36) || base === 10 || !['string', 'number'].includes(lua.typeOf(1))) return;
   const text = lua.text(1);
-  lua.burn(STEPS_PER_DIGIT * (text.length + 10));
+  lua.chargeSteps(STEPS_PER_DIGIT * (text.length + 10));
   const value = unsignedLongOf(text, base);
   lua.top = 0;
   if (value === undefined) lua.pushNil();

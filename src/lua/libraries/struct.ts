@@ -92,7 +92,7 @@ class Format {
 
   constructor(lua: LuaStack, name: string) {
     this.#lua = lua;
-    lua.burn(STEPS_PER_ITEM, 2);
+    lua.chargeSteps(STEPS_PER_ITEM, 2);
     this.#name = name;
     const text = bytesAt(lua, 1, name).toString('latin1');
     // In version 1 a format does not end at a NUL.
@@ -107,7 +107,7 @@ class Format {
   next(position: number): Item | undefined {
     while (this.#at < this.#text.length) {
       const option = this.#text[this.#at++]!;
-      this.#lua.burn(STEPS_PER_ITEM, 2);
+      this.#lua.chargeSteps(STEPS_PER_ITEM, 2);
       const size = this.#sizeOf(option);
       if (size !== undefined) {
         const aligned = option === 'c' ? 0 : Math.min(size, this.#alignment);

@@ -30,17 +30,17 @@ export interface MemberTablePorts {
 }
 
 /**
- * A process younger than this may not yet have heard of a predecessor with a higher generation, which exists if the
+ * A process younger than this may not yet have heard of a predecessor with a higher boot number, which exists if the
  * clock was ahead when the predecessor started.
  */
 const NEWCOMER_MS = 60_000;
 
 /**
- * A diskless process that learns of a predecessor takes its generation + 1000, so that restarts from the predecessor's
+ * A diskless process that learns of a predecessor takes its boot number + 1000, so that restarts from the predecessor's
  * disk (+1 each) still sort lower. A process leaps only once, because two live processes of one name may each mistake
  * the other for the predecessor.
  */
-const GENERATION_LEAP = 1_000;
+const BOOT_NUMBER_LEAP = 1_000;
 
 /** How many earlier actors are remembered for each name. */
 export const FORMER_ACTORS = 8;
@@ -58,19 +58,19 @@ export interface ProcessStart {
 export interface FormerProcesses {
   /** Oldest first. */
   readonly actors: readonly string[];
-  /** The last generation of the last process. */
-  readonly generation: number;
+  /** The last boot number of the last process. */
+  readonly bootNumber: number;
   /** The last known process of each other member. */
   readonly incarnations: ReadonlyMap<NodeName, ProcessIncarnation>;
 }
 
 /**
- * The generation of a new process: the wall time if it has no data, otherwise one more than the last process on its
+ * The boot number of a new process: the wall time if it has no data, otherwise one more than the last process on its
  * disk. So a process with an old disk sorts below any that has started empty since. That one, like the other members,
  * has lost track of writes and deletions that the old disk may still hold.
  */
-export function firstGeneration({ atMs, former }: ProcessStart): number {
-  return former === undefined ? Math.max(1, Math.min(NUMBER_LIMIT / 2, Math.floor(atMs))) : former.generation + 1;
+export function firstBootNumber({ atMs, former }: ProcessStart): number {
+  return former === undefined ? Math.max(1, Math.min(NUMBER_LIMIT / 2, Math.floor(atMs))) : former.bootNumber + 1;
 }
 
 /**
@@ -95,12 +95,12 @@ export class MemberTable {
   constructor(self: PeerIdentity, start: ProcessStart, timings: SwimTimings, ports: MemberTablePorts) {
     this.#timings = timings;
     this.#ports = ports;
-    const generation = firstGeneration(start);
-    this.#startedMs = start.former === undefined ? generation : undefined;
+    const bootNumber = firstBootNumber(start);
+    this.#startedMs = start.former === undefined ? bootNumber : undefined;
     this.#waitedMs = start.waitedMs ?? 0;
     const { name, actor } = self;
     const condition: Condition = { rebuilding: false, clockOff: false };
-    this.#self = { name, actor, generation, incarnation: 0, status: 'alive', identity: self, ...condition };
+    this.#self = { name, actor, bootNumber, incarnation: 0, status: 'alive', identity: self, ...condition };
     this.#members.set(name, this.#self);
     this.#replacedActors.set(name, start.former?.actors ?? []);
     this.#incarnations = start.former?.incarnations;
@@ -160,8 +160,8 @@ export class MemberTable {
   /** A hash of all known states, equal on nodes with equal tables; an unsigned 32-bit integer. */
   digest(): number {
     let sum = 0;
-    for (const { name, actor, generation, incarnation, status } of this.#members.values())
-      if (status !== 'unknown') sum = (sum + fnv1a(`${name} ${actor} ${generation} ${incarnation} ${status}`)) >>> 0;
+    for (const { name, actor, bootNumber, incarnation, status } of this.#members.values())
+      if (status !== 'unknown') sum = (sum + fnv1a(`${name} ${actor} ${bootNumber} ${incarnation} ${status}`)) >>> 0;
     return sum;
   }
 
@@ -259,12 +259,12 @@ export class MemberTable {
     const order = compareMembers(heard, self);
     if (order < 0 && heard.status !== 'alive') this.#ports.peerIsOutdated();
     if (self.status === 'left' || order <= 0) return;
-    const step = self.generation === this.#startedMs ? GENERATION_LEAP : 1;
-    if (heard.generation + step >= NUMBER_LIMIT || heard.incarnation + 1 >= NUMBER_LIMIT) return;
+    const step = self.bootNumber === this.#startedMs ? BOOT_NUMBER_LEAP : 1;
+    if (heard.bootNumber + step >= NUMBER_LIMIT || heard.incarnation + 1 >= NUMBER_LIMIT) return;
     if (heard.actor === self.actor) {
       const incarnation = Math.max(self.incarnation, heard.incarnation) + 1;
-      this.#changeSelf({ generation: Math.max(self.generation, heard.generation), incarnation }, true);
-    } else if (this.#isEarlierProcess(heard, nowMs)) this.#changeSelf({ generation: heard.generation + step }, true);
+      this.#changeSelf({ bootNumber: Math.max(self.bootNumber, heard.bootNumber), incarnation }, true);
+    } else if (this.#isEarlierProcess(heard, nowMs)) this.#changeSelf({ bootNumber: heard.bootNumber + step }, true);
     else this.#ports.superseded(heard);
   }
 
@@ -276,11 +276,11 @@ export class MemberTable {
    *
    * Any other actor supersedes this process, which may hold data whose tombstones have been garbage collected.
    */
-  #isEarlierProcess({ name, actor, generation }: MemberState, nowMs: number): boolean {
+  #isEarlierProcess({ name, actor, bootNumber }: MemberState, nowMs: number): boolean {
     if (this.isSuperseded({ name, actor })) return true;
     const ageMs = nowMs - (this.#sinceMs ?? nowMs);
     if (this.#startedMs === undefined || ageMs >= NEWCOMER_MS) return false;
-    return generation > this.#startedMs + this.#waitedMs + ageMs;
+    return bootNumber > this.#startedMs + this.#waitedMs + ageMs;
   }
 
   #changeSelf(change: Partial<MemberState>, contradicts: boolean): void {
@@ -291,8 +291,8 @@ export class MemberTable {
 }
 
 /** Whether a rumor carries nothing new, as most do. A fast path of `compareMembers` that allocates no `MemberState`. */
-function isKnown([, actor, generation, incarnation, status]: Rumor, held: MemberState): boolean {
-  if (actor !== held.actor || generation !== held.generation) return false;
+function isKnown([, actor, bootNumber, incarnation, status]: Rumor, held: MemberState): boolean {
+  if (actor !== held.actor || bootNumber !== held.bootNumber) return false;
   const order = incarnation - held.incarnation || status - STATUS_RANK[held.status];
   // A suspicion may carry a new witness.
   return order < 0 || (order === 0 && held.status !== 'suspect');

@@ -5,14 +5,14 @@ import type { ClusterMember } from '../../topology/cluster.ts';
 export type MemberStatus = 'alive' | 'suspect' | 'dead' | 'left' | 'unknown';
 
 /**
- * One node's view of a member. States are totally ordered by (generation, actor, incarnation, status), and a node keeps
+ * One node's view of a member. States are totally ordered by (boot number, actor, incarnation, status), and a node keeps
  * the greatest that it has received. So rumors may be reordered or duplicated.
  *
- * - *generation*: orders the processes of one name. It is the start time in ms, or one more than that of the last
- *   process on the disk (`firstGeneration`). Only the process itself raises it, above a predecessor's in case the clock
+ * - *boot number*: orders the processes of one name. It is the start time in ms, or one more than that of the last
+ *   process on the disk (`firstBootNumber`). Only the process itself raises it, above a predecessor's in case the clock
  *   was stepped back; never above a successor's. The actor breaks ties.
  * - *incarnation number*: raised only by the process itself, to refute a suspicion, to leave, or to announce new
- *   addresses, zone, weight or condition. All fields but the status are a function of (generation, actor, incarnation).
+ *   addresses, zone, weight or condition. All fields but the status are a function of (boot number, actor, incarnation).
  * - *status*: with all of these equal, alive < suspect < dead < left (SWIM §4.2).
  */
 export interface MemberState {
@@ -20,7 +20,7 @@ export interface MemberState {
   /** Empty while unknown, unless this node's disk remembers the last process of this name. */
   readonly actor: string;
   /** 0 where `actor` is empty. */
-  readonly generation: number;
+  readonly bootNumber: number;
   readonly incarnation: number;
   readonly status: MemberStatus;
   /** As advertised by the member; while it is unknown, from the member list. */
@@ -42,7 +42,7 @@ export const STATUS_RANK = { unknown: -1, alive: 0, suspect: 1, dead: 2, left: 3
 /** Positive if `a` is the greater state, 0 if they are equal. */
 export function compareMembers(a: MemberState, b: MemberState): number {
   return (
-    a.generation - b.generation ||
+    a.bootNumber - b.bootNumber ||
     (a.actor < b.actor ? -1 : a.actor > b.actor ? 1 : 0) ||
     a.incarnation - b.incarnation ||
     STATUS_RANK[a.status] - STATUS_RANK[b.status]
@@ -50,7 +50,7 @@ export function compareMembers(a: MemberState, b: MemberState): number {
 }
 
 /** Identifies a process of a member. */
-export type ProcessIncarnation = Pick<MemberState, 'actor' | 'generation'>;
+export type ProcessIncarnation = Pick<MemberState, 'actor' | 'bootNumber'>;
 
 /** The initial state of a member. It is lower than any other, except the states of processes before `lastProcess`. */
 export function unknownMember(
@@ -64,7 +64,7 @@ export function unknownMember(
   return { name, ...lastProcess, incarnation: 0, status: 'unknown', identity, ...condition };
 }
 
-const NO_PROCESS: ProcessIncarnation = { actor: '', generation: 0 };
+const NO_PROCESS: ProcessIncarnation = { actor: '', bootNumber: 0 };
 
 export type MembershipEventType = MemberStatusEvent | 'restarted' | 'changed' | 'superseded';
 type MemberStatusEvent = Exclude<MemberStatus, 'unknown'>;

@@ -8,7 +8,7 @@ import { type MemberState, STATUS_RANK } from './member.ts';
 /** The limit on witnesses per rumor. */
 export const MAX_WITNESSES = 8;
 
-/** Generations and incarnation numbers are lower than this, so that adding 1 always gives a safe integer. */
+/** Boot numbers and incarnation numbers are lower than this, so that adding 1 always gives a safe integer. */
 export const NUMBER_LIMIT = 2 ** 52;
 
 /** The member's condition, as bits. */
@@ -23,7 +23,7 @@ const STATUSES = ['alive', 'suspect', 'dead', 'left'] as const;
 export type Rumor = readonly [
   name: NodeName,
   actor: string,
-  generation: number,
+  bootNumber: number,
   incarnation: number,
   status: number,
   /** The sum of `FLAGS`. */
@@ -89,7 +89,7 @@ export function rumorOf(member: MemberState, witnesses: readonly NodeName[]): Ru
   return [
     member.name,
     member.actor,
-    member.generation,
+    member.bootNumber,
     member.incarnation,
     STATUS_RANK[member.status],
     (member.rebuilding ? FLAGS.rebuilding : 0) | (member.clockOff ? FLAGS.clockOff : 0),
@@ -105,17 +105,17 @@ export function rumorOf(member: MemberState, witnesses: readonly NodeName[]): Ru
 
 /** Decodes a rumor that `parseSwimMessage` has validated. */
 export function memberOf(rumor: Rumor, clusterId: string): MemberState {
-  const [name, actor, generation, incarnation, status, flags] = rumor;
+  const [name, actor, bootNumber, incarnation, status, flags] = rumor;
   const [, , , , , , busHost, busPort, clientHost, clientPort, zone, weight] = rumor;
   const bus = { host: busHost, port: busPort };
   const client = { host: clientHost, port: clientPort };
   const identity = { name, actor, clusterId, bus, client, zone, weight };
   const condition = { rebuilding: (flags & FLAGS.rebuilding) !== 0, clockOff: (flags & FLAGS.clockOff) !== 0 };
-  return { name, actor, generation, incarnation, status: STATUSES[status]!, identity, ...condition };
+  return { name, actor, bootNumber, incarnation, status: STATUSES[status]!, identity, ...condition };
 }
 
 /** Turns a rumor of death into a suspicion without witnesses. Other rumors stay as they are. */
 export function asSuspicion(rumor: Rumor): Rumor {
-  const [name, actor, generation, incarnation, status, ...details] = rumor;
-  return status === STATUS_RANK.dead ? [name, actor, generation, incarnation, STATUS_RANK.suspect, ...details] : rumor;
+  const [name, actor, bootNumber, incarnation, status, ...details] = rumor;
+  return status === STATUS_RANK.dead ? [name, actor, bootNumber, incarnation, STATUS_RANK.suspect, ...details] : rumor;
 }

@@ -27,8 +27,8 @@ export function monitorLine(wallMs: number, db: number, source: string, args: re
   let left = MAX_SHOWN_BYTES;
   for (const argument of args) {
     if (left <= 0) break;
-    const cut = argument.length > left ? `... (${argument.length - left} more bytes)` : '';
-    quotedArgs.push(`"${escaped(argument.toString('latin1', 0, left))}${cut}"`);
+    const omitted = argument.length > left ? `... (${argument.length - left} more bytes)` : '';
+    quotedArgs.push(`"${escaped(argument.toString('latin1', 0, left))}${omitted}"`);
     left -= argument.length + 1;
   }
   if (quotedArgs.length < args.length) quotedArgs.push(`"... (${args.length - quotedArgs.length} more arguments)"`);

@@ -95,7 +95,7 @@ export class Announcer {
     }
     const untilMs = this.#host.monotonicMs() + this.#host.timeoutMs + maxRoundTripMs(this.#host.peers());
     this.#waiting.put({ id: this.#lastId, untilMs, done });
-    this.#settle();
+    this.#completeReady();
   }
 
   // Members
@@ -120,7 +120,7 @@ export class Announcer {
     const state = this.#members.get(peer);
     if (state === undefined || id > state.sentId) return;
     state.confirmedId = Math.max(state.confirmedId, id);
-    this.#settle();
+    this.#completeReady();
   }
 
   tick(): void {
@@ -130,7 +130,7 @@ export class Announcer {
       const isLate = state.confirmedId < state.sentId && nowMs - state.sentMs >= RESEND_MS + peer.roundTripMs;
       if (isLate && peer.reachable) this.#sendFullInterest(peer, state);
     }
-    this.#settle();
+    this.#completeReady();
   }
 
   /** Drops former members, and shrinks the announced interest to what is still wanted. */
@@ -160,7 +160,7 @@ export class Announcer {
   }
 
   /** Completes the subscriptions that are acknowledged or have timed out. */
-  #settle(): void {
+  #completeReady(): void {
     for (let next = this.#waiting.peek(); next !== undefined; next = this.#waiting.peek()) {
       if (!this.#isKnown(next.id) && this.#host.monotonicMs() < next.untilMs) return;
       this.#waiting.drop();

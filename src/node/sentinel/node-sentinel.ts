@@ -56,7 +56,7 @@ export class NodeSentinel implements Sentinel {
   #agreedMs = Number.NEGATIVE_INFINITY;
   /** Queries that wait for an election. `pending-limit` bounds them per client. */
   #waiting: ((master: ServerNode | undefined) => void)[] = [];
-  /** When this node last closed connections during the current cut. */
+  /** When this node last closed connections during the current partition. */
   #evictedMs = Number.NEGATIVE_INFINITY;
   /** Whether this node has named a master since it last looked for connections to close. */
   #mayHaveAttracted = false;
@@ -159,7 +159,7 @@ export class NodeSentinel implements Sentinel {
       ({ connection, latency }) => connection.firstDb === this.#db && !latency?.command.isOperational,
     );
     for (const session of evicted) session.kick();
-    // The clients will repeat their writes on another node. A queued one must not overwrite later ones after the cut.
+    // The clients will repeat their writes on another node. A queued one must not overwrite later ones after the partition.
     database.commands.abortRequests();
     this.#mayHaveAttracted = false;
     if (evicted.length > 0) this.#evictedMs = nowMs;

@@ -309,14 +309,14 @@ export class Session implements CommandContext, ReplyTimer, RequestSource {
   #runQueued(): void {
     const queued = this.#queued!;
     queued.waitsForReader = false;
-    const isCut = queued.run(step => {
+    const isUnfinished = queued.run(step => {
       queued.waitsForReader = this.#unreadBytes() >= MAX_UNREAD_BYTES;
       if (queued.waitsForReader) return false;
       if (!Buffer.isBuffer(step)) return this.#begin(step);
       writeReply(this.#replies.current, step);
       return true;
     });
-    if (isCut) this.#onProgress();
+    if (isUnfinished) this.#onProgress();
   }
 
   /** Adds a valid command to the open run. The state of the connection was checked for the run's first command. */

@@ -80,7 +80,7 @@ export class SharedSettings {
     this.#waiting.push(waiting);
     whenDurable(() => {
       waiting.isDurable = true;
-      this.#settle();
+      this.#completeReady();
     });
   }
 
@@ -115,7 +115,7 @@ export class SharedSettings {
       if (this.#entries.get(entry.name) === entry) backlog.names.delete(entry.name);
     backlog.sent = undefined;
     this.#send(from, backlog);
-    this.#settle();
+    this.#completeReady();
   }
 
   /** The peer may have missed values or restarted. It gets all entries, sorted by name. */
@@ -131,7 +131,7 @@ export class SharedSettings {
 
   tick(): void {
     for (const [peer, backlog] of this.#backlogs) this.#send(peer, backlog);
-    if (this.#waiting.length > 0) this.#settle();
+    if (this.#waiting.length > 0) this.#completeReady();
   }
 
   /** At most one message per peer is in flight. */
@@ -158,7 +158,7 @@ export class SharedSettings {
     return entries;
   }
 
-  #settle(): void {
+  #completeReady(): void {
     const nowMs = this.#host.clock.monotonicMs();
     const ready = this.#waiting.filter(each => nowMs >= each.untilMs || this.#unacknowledged(each).length === 0);
     this.#waiting = this.#waiting.filter(each => !ready.includes(each));

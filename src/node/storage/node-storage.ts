@@ -4,7 +4,7 @@ import type { EngineStorage, Recovered, StoragePorts } from '../../keyspaces/eng
 import type { DurabilityMode } from '../../keyspaces/policy.ts';
 import { Histogram } from '../../lib/histogram.ts';
 import type { MemberState, ProcessIncarnation } from '../../membership/swim/member.ts';
-import { FORMER_ACTORS, firstGeneration, type ProcessStart } from '../../membership/swim/member-table.ts';
+import { FORMER_ACTORS, firstBootNumber, type ProcessStart } from '../../membership/swim/member-table.ts';
 import { type GroupDisk, PLACEMENT_LOG } from '../../placement-group/placement-group.ts';
 import type { Clock } from '../../ports/clock.ts';
 import {
@@ -221,13 +221,13 @@ export class NodeStorage {
   }
 
   /** Persists the current process of each member, including this one, for the next start. */
-  persistIncarnations(members: Iterable<Pick<MemberState, 'name' | 'actor' | 'generation' | 'status'>>): void {
-    for (const { name, actor, generation, status } of members) {
+  persistIncarnations(members: Iterable<Pick<MemberState, 'name' | 'actor' | 'bootNumber' | 'status'>>): void {
+    for (const { name, actor, bootNumber, status } of members) {
       const known = this.#incarnations.get(name);
-      if (status === 'unknown' || (known?.actor === actor && known.generation === generation)) continue;
-      this.#incarnations.set(name, { actor, generation });
-      if (name === this.#name) this.#table.putGeneration(generation);
-      else this.#table.putIncarnation({ actor, generation });
+      if (status === 'unknown' || (known?.actor === actor && known.bootNumber === bootNumber)) continue;
+      this.#incarnations.set(name, { actor, bootNumber });
+      if (name === this.#name) this.#table.putBootNumber(bootNumber);
+      else this.#table.putIncarnation({ actor, bootNumber });
     }
   }
 
@@ -344,11 +344,11 @@ export class NodeStorage {
 
   #loadRecords(stored: StoredNode, isDamaged: boolean, cluster: Cluster, found: ClusterReceiver): void {
     const { atMs } = this.#start;
-    // A store with a gap may not have the generation of its last process.
-    const generation = this.#raw.lost === undefined ? (stored.generation ?? atMs) : atMs;
+    // A store with a gap may not have the boot number of its last process.
+    const bootNumber = this.#raw.lost === undefined ? (stored.bootNumber ?? atMs) : atMs;
     const { actors, incarnations } = stored;
     this.#features = stored.features;
-    this.#start = { atMs, former: { actors, generation, incarnations } };
+    this.#start = { atMs, former: { actors, bootNumber, incarnations } };
     for (const [name, incarnation] of incarnations) {
       if (isMember(stored.cluster.topology, name)) this.#incarnations.set(name, incarnation);
       else this.#table.deleteIncarnation(name);
@@ -433,7 +433,7 @@ export class NodeStorage {
     this.#cluster = cluster;
     const formerActors = this.#start.former?.actors ?? [];
     this.#table.putActors([...formerActors, this.#options.actor].slice(-FORMER_ACTORS));
-    this.#table.putGeneration(firstGeneration(this.#start));
+    this.#table.putBootNumber(firstBootNumber(this.#start));
   }
 
   /** Has each engine persist how complete its keyspaces are. */

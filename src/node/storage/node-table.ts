@@ -29,8 +29,8 @@ export interface StoredNode {
   readonly isSuperseded: boolean;
   /** The most recent processes that used this disk, oldest first. */
   readonly actors: readonly string[];
-  /** The generation of the last process. Undefined if the entry is damaged, or the directory predates it. */
-  readonly generation: number | undefined;
+  /** The boot number of the last process. Undefined if the entry is damaged, or the directory predates it. */
+  readonly bootNumber: number | undefined;
   /** The last known process of each other member. */
   readonly incarnations: ReadonlyMap<NodeName, ProcessIncarnation>;
   /** The bus features that all members supported. */
@@ -56,7 +56,7 @@ const SUPERSEDED = 4;
 /** The identity is stored twice, because nothing on the disk can be used without it. */
 const IDENTITY_AGAIN = 5;
 const ACTORS = 6;
-const GENERATION = 7;
+const BOOT_NUMBER = 7;
 const INCARNATION = 8;
 const SETTING = 9;
 const FEATURES = 10;
@@ -70,7 +70,7 @@ const IDENTITY_AGAIN_KEY = Uint8Array.of(DiskTable.node, IDENTITY_AGAIN);
 const SUPERSEDED_KEY = Uint8Array.of(DiskTable.node, SUPERSEDED);
 const LAST_STAMP_KEY = Uint8Array.of(DiskTable.node, LAST_STAMP);
 const ACTORS_KEY = Uint8Array.of(DiskTable.node, ACTORS);
-const GENERATION_KEY = Uint8Array.of(DiskTable.node, GENERATION);
+const BOOT_NUMBER_KEY = Uint8Array.of(DiskTable.node, BOOT_NUMBER);
 const NOTHING = new Uint8Array(0);
 /** Versions up to 0.2.0 read any non-empty value as `missing-tail`. */
 const COMPLETENESS_VALUES = {
@@ -111,8 +111,8 @@ export class NodeTable {
     this.#disk.put(ACTORS_KEY, Buffer.from(JSON.stringify(actors)));
   }
 
-  putGeneration(generation: number): void {
-    this.#disk.put(GENERATION_KEY, numberBytes(generation));
+  putBootNumber(bootNumber: number): void {
+    this.#disk.put(BOOT_NUMBER_KEY, numberBytes(bootNumber));
   }
 
   putFeatures(features: readonly string[]): void {
@@ -124,10 +124,10 @@ export class NodeTable {
     else this.#disk.put(CACHES_KEY, Uint8Array.from(dbs));
   }
 
-  putIncarnation({ actor, generation }: ProcessIncarnation): void {
+  putIncarnation({ actor, bootNumber }: ProcessIncarnation): void {
     this.#disk.put(
       namedKey(INCARNATION, nodeOfActor(actor)),
-      Buffer.concat([numberBytes(generation), Buffer.from(actor)]),
+      Buffer.concat([numberBytes(bootNumber), Buffer.from(actor)]),
     );
   }
 
@@ -158,7 +158,7 @@ export class NodeTable {
     let isDamaged = false;
     let isSuperseded = false;
     let actors: readonly string[] = [];
-    let generation: number | undefined;
+    let bootNumber: number | undefined;
     const incarnations = new Map<NodeName, ProcessIncarnation>();
     let features: readonly string[] = [];
     const settings: SettingEntry[] = [];
@@ -173,7 +173,7 @@ export class NodeTable {
           completeness.set(key[2]!, completenessIn(value));
         } else if (key[1] === SUPERSEDED) isSuperseded = true;
         else if (key[1] === ACTORS) actors = parseActors(value);
-        else if (key[1] === GENERATION && value.length === 8) generation = readerOf(value).f64();
+        else if (key[1] === BOOT_NUMBER && value.length === 8) bootNumber = readerOf(value).f64();
         else if (key[1] === FEATURES) features = value.toString().split(',');
         else if (key[1] === INCARNATION) {
           const incarnation = parseIncarnation(value);
@@ -190,7 +190,7 @@ export class NodeTable {
         else damagedKeys.push(Buffer.from(key));
       },
       end: failure => {
-        const fields = { lastStamp, completeness, isSuperseded, actors, generation, incarnations, features };
+        const fields = { lastStamp, completeness, isSuperseded, actors, bootNumber, incarnations, features };
         done({ stored: identity && { ...identity, ...fields }, settings, damagedKeys, isDamaged }, failure);
       },
     });
@@ -226,7 +226,7 @@ function namedKey(kind: number, name: string): Uint8Array {
 
 function parseIncarnation(value: Buffer): ProcessIncarnation | undefined {
   const actor = Buffer.from(value.subarray(8)).toString();
-  return wire.isActor(actor) ? { actor, generation: readerOf(value).f64() } : undefined;
+  return wire.isActor(actor) ? { actor, bootNumber: readerOf(value).f64() } : undefined;
 }
 
 function numberBytes(value: number): Buffer {

@@ -49,7 +49,7 @@ export class CallJournal implements ScriptHost {
     if (recorded === undefined) return this.#host.call(args, protocol, script);
     assert(args.length === recorded.args.length && args.every((arg, i) => arg.equals(recorded.args[i]!)), MISMATCH);
     this.#replayed++;
-    script.burn(recorded.steps);
+    script.chargeSteps(recorded.steps);
     return recorded.result;
   }
 
@@ -59,12 +59,12 @@ export class CallJournal implements ScriptHost {
     this.#calls.push({ args, result, steps: this.#steps });
     // Only WebAssembly can wait for a command that takes several time slices.
     if (result === undefined || this.#calls.length >= this.#maxCalls) return fallBack();
-    script.burn(this.#steps);
+    script.chargeSteps(this.#steps);
     return result;
   }
 
   /** Holds back the steps of the current command until it is recorded. */
-  burn(steps: number): void {
+  chargeSteps(steps: number): void {
     this.#steps += steps;
   }
 

@@ -55,7 +55,7 @@ export class ValueStack implements LuaStack {
     this.#top -= count;
   }
 
-  burn(steps: number): void {
+  chargeSteps(steps: number): void {
     if (steps > 0) meter.spend(Math.ceil(steps));
   }
 

@@ -146,15 +146,19 @@ export class CommandCalls implements ScriptHost {
   }
 
   /**
-   * Runs a time slice of a command with the script's reply writer. `burn` throws when the script runs out of steps, so
+   * Runs a time slice of a command with the script's reply writer. `chargeSteps` throws when the script runs out of steps, so
    * the command is charged after the slice, never between two related changes. Old log versions stop some in the middle.
    */
   #runSlice(script: StepCounter, slice: () => void): CallResult {
     const { charge } = this;
     const isChargedAfter = this.#isAtomic || this.#policy.version >= SHORT_SCRIPTS_VERSION;
     this.commandSlices++;
-    this.#executor.redirected(this.#reply, slice, isChargedAfter ? this.#addCharge : steps => script.burn(steps));
-    script.burn(this.charge - charge);
+    this.#executor.redirected(
+      this.#reply,
+      slice,
+      isChargedAfter ? this.#addCharge : steps => script.chargeSteps(steps),
+    );
+    script.chargeSteps(this.charge - charge);
     if (this.#executor.isRunning) return undefined;
     const reply = this.#reply.take();
     this.charge += chargeOfCommand(reply);
@@ -207,7 +211,7 @@ export class CommandCalls implements ScriptHost {
   }
 }
 
-const STOPPED_SCRIPT: StepCounter = { burn: () => {} };
+const STOPPED_SCRIPT: StepCounter = { chargeSteps: () => {} };
 
 /** As in Redis. */
 const MAX_LOGGED_LENGTH = 1_024;

@@ -70,7 +70,7 @@ function writeTable(lua: LuaStack, reply: ReplyWriter, protocol: 2 | 3, nesting:
   writeArray(lua, reply, protocol, nesting);
 }
 
-/** A field of the top table, cut at a NUL unless `whole`. @returns undefined if it is not a string. */
+/** A field of the top table, truncated at a NUL unless `whole`. @returns undefined if it is not a string. */
 function textField(lua: LuaStack, name: string, whole = false): string | undefined {
   lua.pushField(-1, name);
   const text = lua.typeOf(-1) === 'string' ? lua.text(-1) : undefined;

@@ -104,7 +104,7 @@ export class RedisLibrary {
     sha1hex(lua) {
       if (lua.top !== 1) raiseError(lua, 'wrong number of arguments');
       const bytes = isText(lua, 1) ? lua.bytes(1) : Buffer.alloc(0);
-      lua.burn(STEPS_PER_CALL + (bytes.length >>> 1));
+      lua.chargeSteps(STEPS_PER_CALL + (bytes.length >>> 1));
       lua.pushText(sha1Hex(bytes));
       return 1;
     },
@@ -181,7 +181,7 @@ export class RedisLibrary {
     const level = Math.trunc(lua.number(1));
     if (!(level >= LOG_LEVELS.LOG_DEBUG && level <= LOG_LEVELS.LOG_WARNING)) raiseError(lua, 'Invalid debug level.');
     if (level < LOG_LEVELS.LOG_NOTICE) return 0;
-    lua.burn(STEPS_PER_LOG_LINE);
+    lua.chargeSteps(STEPS_PER_LOG_LINE);
     limitArguments(lua);
     const texts = Array.from({ length: top - 1 }, (_, i) => (isText(lua, i + 2) ? lua.bytes(i + 2).toString() : ''));
     this.#host!.log(level === LOG_LEVELS.LOG_WARNING, texts.join(' '));
@@ -289,7 +289,7 @@ function takeArguments(lua: LuaStack): readonly Buffer[] {
   limitArguments(lua);
   const args: Buffer[] = [];
   for (let i = 1, { top } = lua; i <= top; i++) args.push(argumentAt(lua, i));
-  lua.burn(STEPS_PER_CALL + STEPS_PER_ARGUMENT * args.length);
+  lua.chargeSteps(STEPS_PER_CALL + STEPS_PER_ARGUMENT * args.length);
   lua.top = 0;
   return args;
 }
@@ -305,7 +305,7 @@ function takeShortArguments(lua: LuaStack, values: (Buffer | number)[]): readonl
     steps += STEPS_PER_ARGUMENT + (typeof value === 'number' ? 5 : 7 + stepsForBytes(value.length));
     if (typeof value === 'number') values[i] = numberArgument(lua, value);
   }
-  lua.burn(steps);
+  lua.chargeSteps(steps);
   lua.top = 0;
   return values as Buffer[];
 }

@@ -1,6 +1,6 @@
 export interface StepCounter {
   /** Charges a script for a command's work, and stops it if no steps are left. */
-  burn(steps: number): void;
+  chargeSteps(steps: number): void;
 }
 
 /** A command's encoded reply, which is valid until the script ends. Undefined if it needs another time slice. */

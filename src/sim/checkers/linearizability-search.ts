@@ -62,7 +62,7 @@ export class LinearizabilitySearch {
   /** @returns whether a linearization exists, or undefined if the step budget ran out. */
   run(): boolean | undefined {
     const start = { first: 0, ahead: [], happened: 0n, uncertain: 0, state: ModelRedis.empty(), due: [] };
-    if (this.#reach(this.#settle(start, []))) return true;
+    if (this.#reach(this.#takeFreeMoves(start, []))) return true;
     for (let task = this.#tasks.take(); task !== undefined; task = this.#tasks.take()) {
       if (this.#stepsLeft <= 0) return undefined;
       for (const next of this.#successors(task)) if (this.#reach(next)) return true;
@@ -113,7 +113,7 @@ export class LinearizabilitySearch {
   }
 
   #complete(from: Configuration, { position, state }: Move): Configuration {
-    return this.#settle({ ...from, ...advance(from, position), state, due: [] }, possibleAt(from));
+    return this.#takeFreeMoves({ ...from, ...advance(from, position), state, due: [] }, possibleAt(from));
   }
 
   #applyUncertain(from: Configuration, position: number): Configuration {
@@ -128,11 +128,11 @@ export class LinearizabilitySearch {
       state,
       due: [...from.due.filter(keys => (keys & step.keys) === 0n), step.keys],
     };
-    return this.#settle(next, possibleAt(from));
+    return this.#takeFreeMoves(next, possibleAt(from));
   }
 
   /** Rule 4. @param possible the operations whose replies were possible before. */
-  #settle(current: SearchState, possible: readonly number[]): Configuration {
+  #takeFreeMoves(current: SearchState, possible: readonly number[]): Configuration {
     let at = current;
     let moves = this.#movesFrom(at);
     for (;;) {

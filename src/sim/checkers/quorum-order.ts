@@ -120,7 +120,7 @@ export class QuorumOrder implements OperationObserver {
       const state = this.#stateOf(key.id);
       if (lowerBounds !== undefined) this.#checkReply(operation, key, state, lowerBounds[i]!, i);
       if (isRepairing) this.#raiseToFound(state, operation.found[i]);
-      this.#settle(operation, state);
+      this.#recordEffect(operation, state);
     }
   }
 
@@ -191,7 +191,7 @@ export class QuorumOrder implements OperationObserver {
   }
 
   /** Records that the operation took effect between its start and now. */
-  #settle(operation: Operation, state: KeyState): void {
+  #recordEffect(operation: Operation, state: KeyState): void {
     const { command, applied, startOrder, endOrder } = operation;
     if (writesValues(operation)) {
       state.openWrites--;

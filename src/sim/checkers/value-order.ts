@@ -32,10 +32,10 @@ export class ValueOrder {
 
   /** A shortest cycle among the values of one key; undefined if there is none. */
   findCycle(): readonly Version[] | undefined {
-    const settled = new Set<Version>();
+    const acyclic = new Set<Version>();
     let shortest: readonly Version[] | undefined;
     for (const start of this.#versions.values()) {
-      if (settled.has(start) || !leadsToCycle(start, settled)) continue;
+      if (acyclic.has(start) || !leadsToCycle(start, acyclic)) continue;
       for (const version of reachableFrom(start)) {
         const cycle = cycleThrough(version);
         if (cycle !== undefined && cycle.length < (shortest?.length ?? Number.POSITIVE_INFINITY)) shortest = cycle;
@@ -47,19 +47,19 @@ export class ValueOrder {
   }
 }
 
-/** Iterative depth-first search. @param settled versions that reach no cycle; the search adds to it. */
-function leadsToCycle(start: Version, settled: Set<Version>): boolean {
+/** Iterative depth-first search. @param acyclic versions that reach no cycle; the search adds to it. */
+function leadsToCycle(start: Version, acyclic: Set<Version>): boolean {
   const path = new Set<Version>([start]);
   const stack = [{ version: start, rest: start.newer.keys() }];
   while (stack.length > 0) {
     const { version, rest } = stack.at(-1)!;
     const next = rest.next();
     if (next.done === true) {
-      settled.add(version);
+      acyclic.add(version);
       path.delete(version);
       stack.pop();
     } else if (path.has(next.value)) return true;
-    else if (!settled.has(next.value)) {
+    else if (!acyclic.has(next.value)) {
       path.add(next.value);
       stack.push({ version: next.value, rest: next.value.newer.keys() });
     }

@@ -24,8 +24,8 @@ export interface MembershipNode {
   readonly index: number;
   readonly name: NodeName;
   swim: Swim;
-  /** Incremented at every crash and restart. Actions scheduled for an earlier life are dropped. */
-  life: number;
+  /** Incremented at every crash and restart. Actions scheduled for an earlier process are dropped. */
+  processId: number;
   running: boolean;
   stalledUntilMs: number;
   /** How far its wall clock is ahead. */
@@ -80,7 +80,7 @@ export class MembershipNetwork {
     this.#lastArrivalMs = new Float64Array(links);
     const names = Array.from({ length: options.nodes }, (_, i) => `n${i + 1}`);
     this.#members = names.map(name => clusterMember(identityOf(name)));
-    const process = { life: 0, running: true, stalledUntilMs: 0, clockAheadMs: 0 };
+    const process = { processId: 0, running: true, stalledUntilMs: 0, clockAheadMs: 0 };
     this.nodes = names.map((name, index) => ({ index, name, swim: this.#newSwim(index, name, 1), ...process }));
     this.#byName = new Map(this.nodes.map(node => [node.name, node]));
     for (const node of this.nodes) this.#startTicks(node);
@@ -123,7 +123,7 @@ export class MembershipNetwork {
   crash(name: NodeName, how: 'reset' | 'silent'): void {
     const node = this.node(name);
     node.running = false;
-    node.life++;
+    node.processId++;
     if (how === 'silent') return;
     for (const other of this.running())
       this.#do(other, 1, () => {
@@ -135,7 +135,7 @@ export class MembershipNetwork {
   restart(name: NodeName, startedAtMs = this.time.nowMs + 1_000_000): void {
     const node = this.node(name);
     node.running = true;
-    node.life++;
+    node.processId++;
     node.swim = this.#newSwim(node.index, name, startedAtMs);
     this.#startTicks(node);
     const identity = identityOf(name);
@@ -188,9 +188,9 @@ export class MembershipNetwork {
   }
 
   #startTicks(node: MembershipNode): void {
-    const { life } = node;
+    const { processId } = node;
     const tick = () => {
-      if (node.life !== life) return;
+      if (node.processId !== processId) return;
       const { nowMs } = this.time;
       if (node.stalledUntilMs > nowMs) return this.time.at(node.stalledUntilMs, tick);
       node.swim.checkClock(nowMs);
@@ -225,9 +225,9 @@ export class MembershipNetwork {
 
   /** Runs an action on this node's event loop: after a stall has ended, and only if the process is still the same. */
   #do(node: MembershipNode, inMs: number, action: () => void): void {
-    const { life } = node;
+    const { processId } = node;
     const attempt = () => {
-      if (node.life !== life) return;
+      if (node.processId !== processId) return;
       if (node.stalledUntilMs > this.time.nowMs) this.time.at(node.stalledUntilMs, attempt);
       else action();
     };

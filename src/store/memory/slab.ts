@@ -31,7 +31,7 @@ const NO_LIST = -1;
 /** Pages returned to the OS per event-loop iteration: about 4 ms. */
 const RELEASED_PER_STEP = 128;
 
-/** Up to a mebibyte, cut into blocks of one size. Only `Slab` changes the fields; other code reads and writes blocks. */
+/** Up to a mebibyte, divided into blocks of one size. Only `Slab` changes the fields; other code reads and writes blocks. */
 export class SlabPage {
   readonly bytes: Buffer;
   /** The same memory in units of 4 and 8 bytes, in this machine's byte order. It never leaves the process. */

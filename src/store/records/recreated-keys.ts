@@ -1,5 +1,7 @@
 /**
- * Merges of two lives of one counter. A replica that has no record of a key, because it has collected the tombstone or
+ * Merges a recreated counter with its deleted or expired predecessor.
+ *
+ * A replica that has no record of a key, because it has collected the tombstone or
  * missed the key, starts a record that names no predecessor. `mergeRecords` takes the two for concurrent versions: the
  * old expiry removes the new increments, the old increments add to a new value, or the old deletion discards the new
  * TTL.
@@ -23,7 +25,7 @@ export function beginningOf({ dot, counter }: StoredRecord): Stamp {
  * The repair only moves a record up in the order of `mergeRecords`, so replicas that compare their records converge.
  * It is not associative, which rules it out for mirror keyspaces.
  */
-export function mergeAcrossLives(
+export function mergeRecreated(
   store: RecordStore,
   slot: number,
   hash: number,
@@ -43,8 +45,8 @@ export function mergeAcrossLives(
   return store.merge(slot, hash, key, incoming);
 }
 
-/** `mergeRecords` with the repair of `mergeAcrossLives`. */
-export function mergeRecordsAcrossLives(actors: Actors, a: StoredRecord, b: StoredRecord): StoredRecord {
+/** `mergeRecords` with the repair of `mergeRecreated`. */
+export function mergeRecreatedRecords(actors: Actors, a: StoredRecord, b: StoredRecord): StoredRecord {
   const order = (a.counter ?? b.counter) === undefined ? 0 : beginningOf(b) - beginningOf(a);
   if (order === 0) return mergeRecords(actors, a, b);
   return mergeRecords(actors, ...(order > 0 ? linked(actors, a, b) : linked(actors, b, a)));

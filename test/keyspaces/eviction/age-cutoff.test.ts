@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { Actors } from '../../../src/clock/actors.ts';
-import { keysCutBy, nextFlushStamp } from '../../../src/keyspaces/eviction/age-cutoff.ts';
+import { keysFlushedBy, nextFlushStamp } from '../../../src/keyspaces/eviction/age-cutoff.ts';
 import { workMeter } from '../../../src/lib/work-meter.ts';
 import { slotOf } from '../../../src/redis/slots.ts';
 import { RecordStore } from '../../../src/store/record-store.ts';
@@ -26,10 +26,10 @@ describe('eviction by age', () => {
     const step = (neededBytes: number): { evicted: number; work: number } => {
       const [{ units }, { keyCount }] = [workMeter, store];
       const upTo = nextFlushStamp(store, 1 / 16, neededBytes);
-      const cut = keysCutBy(store, upTo, true);
+      const flushed = keysFlushedBy(store, upTo, true);
       store.flush(upTo);
-      expect([store.keyCount, cut.length]).toEqual([count - upTo, keyCount - store.keyCount]);
-      return { evicted: cut.length, work: workMeter.units - units };
+      expect([store.keyCount, flushed.length]).toEqual([count - upTo, keyCount - store.keyCount]);
+      return { evicted: flushed.length, work: workMeter.units - units };
     };
     for (let i = 0; i < 10; i++) {
       const { evicted, work } = step(0);

@@ -184,7 +184,7 @@ const samples = (): readonly Buffer[] => {
         lowWatermark: 7,
         entries: [ENTRY],
       }),
-    () => layouts.out.encode(CollectReply, { id: 1, step: 'settle', lowWatermark: 7, held: new Uint8Array(0) }),
+    () => layouts.out.encode(CollectReply, { id: 1, step: 'barrier', lowWatermark: 7, held: new Uint8Array(0) }),
     () => layouts.out.encode(Collected, { epoch: 1, db: 1, entry: ENTRY }),
     () => layouts.out.encode(ListKeys, { id: 1, epoch: 1, db: 1, from: 7, limit: 9 }),
     () => layouts.out.encode(ListedKeys, { id: 1, next: 7, counts: true, keys: [KEY, KEY], positions: [5, 6] }),

@@ -135,7 +135,7 @@ export interface NetworkOptions {
 
 /**
  * Several nodes on one virtual clock, and the queue of messages between them, which a test delivers, drops, holds back,
- * duplicates and shuffles. Nothing happens by itself: `settle` delivers messages, `advance` lets time pass.
+ * duplicates and shuffles. Nothing happens by itself: `barrier` delivers messages, `advance` lets time pass.
  */
 export class TestNetwork {
   readonly nodes = new Map<string, TestNode>();

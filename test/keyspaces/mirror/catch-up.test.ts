@@ -698,7 +698,7 @@ describe('A mirror cache that is catching up', () => {
     expectEvictedWhole();
     nodes.kill('n3');
     const stored = [...nodes.drives.get('n3')!.store(STORE).entries.keys()];
-    expect(stored.filter(key => key.charCodeAt(0) === DiskTable.mirrorCut)).toEqual([]);
+    expect(stored.filter(key => key.charCodeAt(0) === DiskTable.mirrorFlushRepair)).toEqual([]);
   });
 
   it('evicts the rest of a hash that is cut meanwhile', () => {

@@ -30,10 +30,10 @@ describe.each([1, 2, 3, 4] as const)('Logs of version %d that a release has reco
 
   // Version 1 lacks the collections of this log.
   it.runIf(version > 1)('expose a change in what a script is charged', () => {
-    const { burn } = Lua.prototype;
-    plant(Lua.prototype, 'burn', {
+    const { chargeSteps } = Lua.prototype;
+    plant(Lua.prototype, 'chargeSteps', {
       value(this: Lua, steps: number, since?: 1 | 2) {
-        burn.call(this, steps > 500 ? steps - 1 : steps, since);
+        chargeSteps.call(this, steps > 500 ? steps - 1 : steps, since);
       },
     });
     expect(differenceIn(LOGS[0]!)).toHaveLength(1);

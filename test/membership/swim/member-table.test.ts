@@ -30,7 +30,7 @@ class Bench {
   /** Applies a rumor about a member whose first process started at 1,000. */
   hear(name: string, change: Partial<MemberState> = {}, witnesses: readonly string[] = [], nowMs = 0): void {
     const member: MemberState = {
-      ...{ name, actor: `${name}.1`, generation: 1_000, incarnation: 0, status: 'alive', identity: identityOf(name) },
+      ...{ name, actor: `${name}.1`, bootNumber: 1_000, incarnation: 0, status: 'alive', identity: identityOf(name) },
       ...{ rebuilding: false, clockOff: false, ...change },
     };
     this.table.applyRumor(rumorOf(member, witnesses), nowMs);
@@ -50,14 +50,14 @@ function informed(): Bench {
 }
 
 describe("A member's state", () => {
-  it('is alive at first for this node itself, with its start time as the generation', () => {
+  it('is alive at first for this node itself, with its start time as the boot number', () => {
     expect(new Bench().table.self).toMatchObject({
-      ...{ name: 'n1', generation: 1_000, incarnation: 0, status: 'alive', rebuilding: false, clockOff: false },
+      ...{ name: 'n1', bootNumber: 1_000, incarnation: 0, status: 'alive', rebuilding: false, clockOff: false },
     });
-    expect(new Bench({ startedAtMs: -5 }).table.self.generation).toBe(1);
-    expect(new Bench({ startedAtMs: 10.9 }).table.self.generation).toBe(10);
+    expect(new Bench({ startedAtMs: -5 }).table.self.bootNumber).toBe(1);
+    expect(new Bench({ startedAtMs: 10.9 }).table.self.bootNumber).toBe(10);
     // Far from the limit, so that it can be raised above other processes.
-    expect(new Bench({ startedAtMs: 2 ** 60 }).table.self.generation).toBe(NUMBER_LIMIT / 2);
+    expect(new Bench({ startedAtMs: 2 ** 60 }).table.self.bootNumber).toBe(NUMBER_LIMIT / 2);
   });
 
   it('comes from the first rumor, and is replaced only by a greater one', () => {
@@ -67,22 +67,22 @@ describe("A member's state", () => {
     bench.hear('n2', { incarnation: 2, status: 'dead' });
     expect(bench.take()).toEqual(['n2 unknown>alive']);
     bench.hear('n2', { incarnation: 3, status: 'dead' });
-    bench.hear('n2', { generation: 2_000, actor: 'n2.2' });
+    bench.hear('n2', { bootNumber: 2_000, actor: 'n2.2' });
     expect(bench.take()).toEqual(['n2 alive>dead', 'n2 dead>alive']);
   });
 
   it('of a later process marks the other processes of its name as superseded, in any order of arrival', () => {
     const bench = new Bench();
     const isFormer = (actor: string) => bench.table.isSuperseded({ name: 'n2', actor });
-    bench.hear('n2', { actor: 'n2.1', generation: 1_000 });
+    bench.hear('n2', { actor: 'n2.1', bootNumber: 1_000 });
     expect([isFormer('n2.1'), isFormer('n2.2')]).toEqual([false, false]);
-    bench.hear('n2', { actor: 'n2.2', generation: 2_000, status: 'dead' });
-    bench.hear('n2', { actor: 'n2.0', generation: 500 });
+    bench.hear('n2', { actor: 'n2.2', bootNumber: 2_000, status: 'dead' });
+    bench.hear('n2', { actor: 'n2.0', bootNumber: 500 });
     expect(['n2.0', 'n2.1', 'n2.2', 'n2.3'].map(isFormer)).toEqual([true, true, false, false]);
-    // The process has met its successor and raised its own generation.
-    bench.hear('n2', { actor: 'n2.0', generation: 2_001 });
+    // The process has met its successor and raised its own boot number.
+    bench.hear('n2', { actor: 'n2.0', bootNumber: 2_001 });
     expect(['n2.0', 'n2.1', 'n2.2'].map(isFormer)).toEqual([false, true, true]);
-    for (let i = 3; i < 30; i++) bench.hear('n2', { actor: `n2.${i}`, generation: 3_000 + i });
+    for (let i = 3; i < 30; i++) bench.hear('n2', { actor: `n2.${i}`, bootNumber: 3_000 + i });
     expect([isFormer('n2.1'), isFormer('n2.28')]).toEqual([false, true]);
   });
 
@@ -95,13 +95,13 @@ describe("A member's state", () => {
   });
 
   it("that only this node's disk remembers is spread as a suspicion when an earlier process of that name appears", () => {
-    const incarnations = new Map([['n2', { actor: 'n2.9', generation: 5_000 }]]);
-    const bench = new Bench({ former: { actors: ['n1.8'], generation: 1_000, incarnations } });
+    const incarnations = new Map([['n2', { actor: 'n2.9', bootNumber: 5_000 }]]);
+    const bench = new Bench({ former: { actors: ['n1.8'], bootNumber: 1_000, incarnations } });
     expect(bench.table.rumorAbout('n2')).toBeUndefined();
-    bench.hear('n2', { actor: 'n2.8', generation: 4_000 });
+    bench.hear('n2', { actor: 'n2.8', bootNumber: 4_000 });
     expect(bench.take()).toEqual(['n2 unknown>suspect']);
     expect(bench.table.rumorAbout('n2')?.slice(0, 3)).toEqual(['n2', 'n2.9', 5_000]);
-    bench.hear('n2', { actor: 'n2.9', generation: 5_000, incarnation: 1 });
+    bench.hear('n2', { actor: 'n2.9', bootNumber: 5_000, incarnation: 1 });
     expect(bench.take()).toEqual(['n2 suspect>alive']);
     expect(bench.table.isSuperseded({ name: 'n2', actor: 'n2.8' })).toBe(true);
   });
@@ -150,8 +150,8 @@ describe('The rumors to pass on', () => {
     for (const change of [
       { incarnation: 1 },
       { incarnation: 1, status: 'suspect' },
-      { generation: 2_000 },
-      { actor: 'n2.2', generation: 2_000 },
+      { bootNumber: 2_000 },
+      { actor: 'n2.2', bootNumber: 2_000 },
     ] as const) {
       one.hear('n2', change);
       digests.add(one.table.digest());
@@ -252,17 +252,17 @@ describe('A rumor about this node itself', () => {
   it('is refuted with a greater incarnation number, if it is wrong and not outdated', () => {
     const bench = informed();
     expect(ofSelf(bench, { status: 'suspect', incarnation: 4 })).toEqual(['contradicts']);
-    expect(bench.table.self).toMatchObject({ incarnation: 5, generation: 1_000, status: 'alive' });
+    expect(bench.table.self).toMatchObject({ incarnation: 5, bootNumber: 1_000, status: 'alive' });
     expect(ofSelf(bench, { status: 'suspect', incarnation: 4 })).toEqual(['outdated']);
     expect(ofSelf(bench, { incarnation: 4 })).toEqual([]);
     expect(ofSelf(bench, { incarnation: 5 })).toEqual([]);
     expect(ofSelf(bench, { incarnation: 5, status: 'dead' })).toEqual(['contradicts']);
   });
 
-  it('with a greater generation is refuted with that generation', () => {
+  it('with a greater boot number is refuted with that boot number', () => {
     const bench = informed();
-    expect(ofSelf(bench, { status: 'dead', generation: 3_000, incarnation: 2 })).toEqual(['contradicts']);
-    expect(bench.table.self).toMatchObject({ generation: 3_000, incarnation: 3 });
+    expect(ofSelf(bench, { status: 'dead', bootNumber: 3_000, incarnation: 2 })).toEqual(['contradicts']);
+    expect(bench.table.self).toMatchObject({ bootNumber: 3_000, incarnation: 3 });
   });
 
   it('is not refuted after this node has left, but an outdated sender is corrected', () => {
@@ -278,65 +278,65 @@ describe('A rumor about this node itself', () => {
   it('is ignored if its numbers are at their limit', () => {
     const bench = informed();
     expect(ofSelf(bench, { status: 'dead', incarnation: NUMBER_LIMIT - 1 })).toEqual([]);
-    expect(ofSelf(bench, { status: 'dead', generation: NUMBER_LIMIT - 1 })).toEqual([]);
+    expect(ofSelf(bench, { status: 'dead', bootNumber: NUMBER_LIMIT - 1 })).toEqual([]);
     expect(ofSelf(bench, { status: 'dead', incarnation: NUMBER_LIMIT - 2 })).toEqual(['contradicts']);
   });
 
-  it("is about an earlier process if that one's start is in this node's future, and this node takes a greater generation", () => {
+  it("is about an earlier process if that one's start is in this node's future, and this node takes a greater boot number", () => {
     const bench = informed();
-    // The next process on the earlier one's disk takes that one's generation + 1, and must sort below this process.
+    // The next process on the earlier one's disk takes that one's boot number + 1, and must sort below this process.
     const leap = 1_000;
-    expect(ofSelf(bench, { actor: 'n1.9', generation: 5_000 })).toEqual(['contradicts']);
-    expect(bench.table.self).toMatchObject({ generation: 5_000 + leap, incarnation: 1 });
-    expect(ofSelf(bench, { actor: 'n1.9', generation: 5_001 })).toEqual([]);
-    expect(ofSelf(bench, { actor: 'n1.9', generation: 10 * leap })).toEqual(['contradicts']);
-    expect(bench.table.self.generation).toBe(10 * leap + 1);
+    expect(ofSelf(bench, { actor: 'n1.9', bootNumber: 5_000 })).toEqual(['contradicts']);
+    expect(bench.table.self).toMatchObject({ bootNumber: 5_000 + leap, incarnation: 1 });
+    expect(ofSelf(bench, { actor: 'n1.9', bootNumber: 5_001 })).toEqual([]);
+    expect(ofSelf(bench, { actor: 'n1.9', bootNumber: 10 * leap })).toEqual(['contradicts']);
+    expect(bench.table.self.bootNumber).toBe(10 * leap + 1);
   });
 
   it('is about a successor, and never refuted, if that process started while this one was running', () => {
     const bench = informed();
-    bench.hear('n1', { actor: 'n1.9', generation: 5_000 }, [], 4_001);
+    bench.hear('n1', { actor: 'n1.9', bootNumber: 5_000 }, [], 4_001);
     expect(bench.take()).toEqual(['superseded by n1.9']);
-    expect(bench.table.self.generation).toBe(1_000);
+    expect(bench.table.self.bootNumber).toBe(1_000);
   });
 
   it('is about a successor also if this process had to wait long for its cluster', () => {
     const bench = new Bench({ waitedMs: 3_000 });
     bench.hear('n2');
     bench.take();
-    bench.hear('n1', { actor: 'n1.9', generation: 5_000 }, [], 1_001);
+    bench.hear('n1', { actor: 'n1.9', bootNumber: 5_000 }, [], 1_001);
     expect(bench.take()).toEqual(['superseded by n1.9']);
   });
 
   it('is about an earlier process if that one used this disk before, whatever the clocks say and however late it arrives', () => {
     const bench = new Bench({
       startedAtMs: 9_000,
-      former: { actors: ['n1.8', 'n1.9'], generation: 1_000, incarnations: new Map() },
+      former: { actors: ['n1.8', 'n1.9'], bootNumber: 1_000, incarnations: new Map() },
     });
-    expect(bench.table.self.generation).toBe(1_001);
-    bench.hear('n1', { actor: 'n1.9', generation: 1_001 }, [], 0);
+    expect(bench.table.self.bootNumber).toBe(1_001);
+    bench.hear('n1', { actor: 'n1.9', bootNumber: 1_001 }, [], 0);
     expect(bench.take()).toEqual(['contradicts']);
-    expect(bench.table.self.generation).toBe(1_002);
-    bench.hear('n1', { actor: 'n1.8', generation: 5_000 }, [], 90_000);
+    expect(bench.table.self.bootNumber).toBe(1_002);
+    bench.hear('n1', { actor: 'n1.8', bootNumber: 5_000 }, [], 90_000);
     expect(bench.take()).toEqual(['contradicts']);
-    bench.hear('n1', { actor: 'n1.7', generation: 6_000 }, [], 90_000);
+    bench.hear('n1', { actor: 'n1.7', bootNumber: 6_000 }, [], 90_000);
     expect(bench.take()).toEqual(['superseded by n1.7']);
   });
 
   it("is about a successor if that process started without data after this disk's last process, even if it has ended", () => {
     const bench = new Bench({
       startedAtMs: 9_000,
-      former: { actors: ['n1.8'], generation: 1_000, incarnations: new Map() },
+      former: { actors: ['n1.8'], bootNumber: 1_000, incarnations: new Map() },
     });
-    bench.hear('n1', { actor: 'n1.9', generation: 5_000, status: 'dead' });
+    bench.hear('n1', { actor: 'n1.9', bootNumber: 5_000, status: 'dead' });
     expect(bench.take()).toEqual(['superseded by n1.9']);
-    bench.hear('n1', { actor: 'n1.9', generation: 50_000 });
+    bench.hear('n1', { actor: 'n1.9', bootNumber: 50_000 });
     expect(bench.take()).toEqual(['superseded by n1.9']);
   });
 
   it('is about a successor, whatever the clocks say, once this process has been a member for a minute', () => {
     const bench = informed();
-    bench.hear('n1', { actor: 'n1.9', generation: 9_000_000 }, [], 60_000);
+    bench.hear('n1', { actor: 'n1.9', bootNumber: 9_000_000 }, [], 60_000);
     expect(bench.take()).toEqual(['superseded by n1.9']);
   });
 });

@@ -274,7 +274,7 @@ describe('Push-pull', () => {
     bench.sent.length = 0;
     bench.receive('n2', { type: 'sync', digest: offer!.message.digest, rumours: [] });
     expect(bench.sent).toEqual([]);
-    bench.receive('n2', { type: 'state', rumours: [own, bench.rumor('n3'), bench.rumor('n4', { generation: 1 })] });
+    bench.receive('n2', { type: 'state', rumours: [own, bench.rumor('n3'), bench.rumor('n4', { bootNumber: 1 })] });
     expect(bench.ofType('gossip', 'n2')[0]!.message.rumours.map(([name]) => name)).toEqual(['n2', 'n4', 'n5']);
   });
 
@@ -312,22 +312,22 @@ describe('Swim', () => {
 
   it('reports that a later process has taken its name, and does not claim it any more', () => {
     const bench = new Bench();
-    const { generation } = bench.swim.memberOf('n1')!;
-    bench.hear('n1', { actor: 'n1.former', generation: generation + 2_000 });
-    expect(bench.swim.memberOf('n1')!.generation).toBe(generation + 3_000);
+    const { bootNumber } = bench.swim.memberOf('n1')!;
+    bench.hear('n1', { actor: 'n1.former', bootNumber: bootNumber + 2_000 });
+    expect(bench.swim.memberOf('n1')!.bootNumber).toBe(bootNumber + 3_000);
     expect(bench.events).toEqual([]);
     bench.run(60_000);
     bench.events.length = 0;
-    bench.hear('n1', { actor: 'n1.later', generation: generation + 50_000 });
+    bench.hear('n1', { actor: 'n1.later', bootNumber: bootNumber + 50_000 });
     expect(bench.events.map(({ type }) => type)).toEqual(['superseded']);
-    expect(bench.swim.memberOf('n1')!.generation).toBe(generation + 3_000);
+    expect(bench.swim.memberOf('n1')!.bootNumber).toBe(bootNumber + 3_000);
   });
 
   it('tells a replaced process which one has its name now', () => {
     const bench = new Bench();
-    bench.hear('n2', { actor: 'n2.later', generation: 9_000, status: 'left' });
+    bench.hear('n2', { actor: 'n2.later', bootNumber: 9_000, status: 'left' });
     bench.sent.length = 0;
-    const former = bench.rumor('n2', { actor: 'n2.former', generation: 1_000 });
+    const former = bench.rumor('n2', { actor: 'n2.former', bootNumber: 1_000 });
     bench.receive('n2', { type: 'sync', digest: 1, rumours: [former] });
     bench.receive('n2', { type: 'sync', digest: 1, rumours: [former] });
     const notices = bench

@@ -133,7 +133,7 @@ const status = fc.constantFrom<MemberStatus>('alive', 'suspect', 'dead', 'left')
 const anyState: fc.Arbitrary<MemberState> = fc
   .record({
     actor: fc.constantFrom('n.1', 'n.2'),
-    generation: fc.nat(2),
+    bootNumber: fc.nat(2),
     incarnation: fc.nat(2),
     status,
     rebuilding: fc.boolean(),
@@ -167,15 +167,15 @@ describe('The states of a member', () => {
     const alive: MemberState = {
       name: 'n',
       actor: 'n.1',
-      generation: 1,
+      bootNumber: 1,
       incarnation: 0,
       status: 'alive',
       identity: identityOf('n', 'n.1'),
       rebuilding: false,
       clockOff: false,
     };
-    const unknown: MemberState = { ...alive, actor: '', generation: 0, status: 'unknown' };
-    const restarted: MemberState = { ...alive, actor: 'n.2', generation: 2 };
+    const unknown: MemberState = { ...alive, actor: '', bootNumber: 0, status: 'unknown' };
+    const restarted: MemberState = { ...alive, actor: 'n.2', bootNumber: 2 };
     expect(eventsBetween(unknown, alive)).toEqual(['alive']);
     expect(eventsBetween(unknown, { ...alive, status: 'dead' })).toEqual(['dead']);
     expect(eventsBetween(alive, { ...alive, status: 'suspect' })).toEqual(['suspect']);

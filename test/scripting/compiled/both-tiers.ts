@@ -79,11 +79,11 @@ export class BothTiers {
         return host.commandSlices;
       },
       call(args, protocol, script) {
-        const burn = (steps: number): void => {
+        const chargeSteps = (steps: number): void => {
           commandSteps += steps;
-          script.burn(steps);
+          script.chargeSteps(steps);
         };
-        const result = host.call(args, protocol, { burn });
+        const result = host.call(args, protocol, { chargeSteps });
         if (result !== undefined) replies.push(result);
         return result;
       },

@@ -24,7 +24,7 @@ describe('The fuzzer finds', SLOW, () => {
     'another length of a table with holes': [LuaTable.prototype, 'length', { get: lengthToFirstNil }],
     "JavaScript's remainder": [OPERATORS, 'modulo', { value: (a: number, b: number) => a % b }],
     'a wrong comparison': [OPERATORS, 'lessOrEqual', { value: OPERATORS.less }],
-    'steps that a fallback loses': [CallJournal.prototype, 'burn', { value: () => {} }],
+    'steps that a fallback loses': [CallJournal.prototype, 'chargeSteps', { value: () => {} }],
   };
 
   function lengthToFirstNil(this: LuaTable): number {

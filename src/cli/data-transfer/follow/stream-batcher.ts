@@ -81,8 +81,8 @@ export class StreamBatcher {
   #addRequest(request: TargetRequest): void {
     if (this.#unitRequests >= this.#toSkip) {
       const bytes = bytesOf(request);
-      if (this.#complete > 0 && !this.#fits(bytes)) this.#cut(this.#complete, 0);
-      if (this.#pending.length > 0 && !this.#fits(bytes)) this.#cut(this.#pending.length, this.#unitRequests);
+      if (this.#complete > 0 && !this.#fits(bytes)) this.#closeBatch(this.#complete, 0);
+      if (this.#pending.length > 0 && !this.#fits(bytes)) this.#closeBatch(this.#pending.length, this.#unitRequests);
       this.#pending.push(request);
       this.#pendingBytes += bytes;
     }
@@ -95,12 +95,12 @@ export class StreamBatcher {
 
   /** Removes the batches of everything but an incomplete unit. A batch without requests only advances the position. */
   take(): readonly StreamBatch[] {
-    if (this.#unit.offset > this.#takenOffset) this.#cut(this.#complete, 0);
+    if (this.#unit.offset > this.#takenOffset) this.#closeBatch(this.#complete, 0);
     return this.#full.splice(0);
   }
 
   /** Makes a batch of the first `count` pending requests. @param applied as in `StreamPosition`. */
-  #cut(count: number, applied: number): void {
+  #closeBatch(count: number, applied: number): void {
     const requests: Request[] = [];
     let selected: number | undefined;
     for (const each of this.#pending.splice(0, count)) {

@@ -3,7 +3,7 @@ import type { Meter } from '../../modules/meter.ts';
 import { COLON, COMMA, closingQuote, hashOfName, isClosing, isOpening, QUOTE } from './tokens.ts';
 
 /*
- * A document is stored as its canonical text, cut before commas into chunks. No token spans two chunks. Each chunk but
+ * A document is stored as its canonical text, split before commas into chunks. No token spans two chunks. Each chunk but
  * the first begins with a summary, which lets a search skip it:
  *
  *     depth at its start u8 · lowest depth u8 · commas at that depth u16 · offset of the text u16 · name filter · text
@@ -16,7 +16,7 @@ import { COLON, COMMA, closingQuote, hashOfName, isClosing, isOpening, QUOTE } f
  * commas. Edits keep brackets balanced, so they never affect the summaries of other chunks.
  */
 
-/** Only a chunk without a comma to cut at has more text. It then holds at most one scalar. */
+/** Only a chunk without a comma to split at has more text. It then holds at most one scalar. */
 export const CHUNK_BYTES = 8192;
 
 const FILTER_AT = 6;
@@ -61,15 +61,15 @@ export function* textsOf(chunks: Iterable<Buffer>): Generator<Buffer, void> {
 }
 
 /**
- * Cuts canonical text into chunks of similar size.
+ * Splits canonical text into chunks of similar size.
  *
  * @param startDepth 0 if the text begins the document. Otherwise the text begins with a comma.
  */
-export function* cutIntoChunks(text: Buffer, startDepth: number, meter: Meter): Steps<Buffer[]> {
+export function* splitIntoChunks(text: Buffer, startDepth: number, meter: Meter): Steps<Buffer[]> {
   if (startDepth === 0 && text.length <= CHUNK_BYTES) return [text];
   const chunks: Buffer[] = [];
   for (let start = 0, depth = startDepth; start < text.length; ) {
-    const part = text.subarray(start, nextCut(text, start));
+    const part = text.subarray(start, nextBoundary(text, start));
     const summary = summarize(part, depth);
     chunks.push(depth === 0 ? part : withSummary(part, depth, summary));
     depth = summary.endDepth;
@@ -79,16 +79,16 @@ export function* cutIntoChunks(text: Buffer, startDepth: number, meter: Meter): 
   return chunks;
 }
 
-function nextCut(text: Buffer, start: number): number {
+function nextBoundary(text: Buffer, start: number): number {
   const left = text.length - start;
   if (left <= CHUNK_BYTES) return text.length;
   const target = start + Math.min(CHUNK_BYTES, left >>> 1);
-  let cut = start;
-  for (let at = start; at < text.length && (at <= target || cut === start); at++) {
-    if (text[at] === COMMA) cut = at;
-    else if (text[at] === QUOTE) at = closingQuote(text, at, cut === start ? text.length : target);
+  let boundary = start;
+  for (let at = start; at < text.length && (at <= target || boundary === start); at++) {
+    if (text[at] === COMMA) boundary = at;
+    else if (text[at] === QUOTE) at = closingQuote(text, at, boundary === start ? text.length : target);
   }
-  return cut === start ? text.length : cut;
+  return boundary === start ? text.length : boundary;
 }
 
 interface Summary {

@@ -1,7 +1,7 @@
 import type { Steps } from '../../../lib/steps.ts';
 import { type Meter, VALUE_UNITS } from '../../modules/meter.ts';
 import { ChunkedText } from './chunked-text.ts';
-import { cutIntoChunks } from './chunks.ts';
+import { splitIntoChunks } from './chunks.ts';
 import { type JsonNumber, numberIn } from './numbers.ts';
 import { COMMA, isClosing, isOpening, OPEN_ARRAY, OPEN_OBJECT, QUOTE, startsNumber } from './tokens.ts';
 
@@ -120,7 +120,7 @@ export class JsonNode {
 
 /** The root of canonical text that is not stored, such as an argument. */
 export function* rootOf(text: Buffer, meter: Meter): Steps<JsonNode> {
-  return new JsonNode(new ChunkedText(yield* cutIntoChunks(text, 0, meter), meter));
+  return new JsonNode(new ChunkedText(yield* splitIntoChunks(text, 0, meter), meter));
 }
 
 /**

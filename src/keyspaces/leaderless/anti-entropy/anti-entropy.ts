@@ -229,7 +229,7 @@ export class AntiEntropy {
         schedule.timeouts = Math.min(schedule.timeouts + 1, TIMEOUTS_COUNTED);
       } else this.#resendOverdue(schedule, round, nowMs);
     }
-    this.#waits.settle();
+    this.#waits.completeReady();
   }
 
   onRoot(from: Peer, { round: id, rebuilding, transferring, equal }: SyncRoot): void {
@@ -344,7 +344,7 @@ export class AntiEntropy {
   /** Ends a round. @param failure why it is incomplete, as a phrase to follow the peer's name. */
   #close(schedule: SyncSchedule, failure?: string): void {
     this.#end(schedule, failure);
-    this.#waits.settle();
+    this.#waits.completeReady();
   }
 
   /** Aborts a round. An offer is aborted even if its round has not begun: it is made only once. */

@@ -27,7 +27,7 @@ export class SyncWaits {
     if (this.#waits.size >= MAX_WAITS) return done('too many syncs are in progress');
     for (const schedule of schedules) this.#requestRound(schedule);
     this.#waits.add({ rounds: new Map(schedules.map(schedule => [schedule, schedule.next])), done });
-    this.settle();
+    this.completeReady();
   }
 
   /** Fails the calls that wait for a schedule not among these. */
@@ -46,7 +46,7 @@ export class SyncWaits {
   }
 
   /** Completes the calls whose rounds are all complete, and fails those with a round that cannot be. */
-  settle(): void {
+  completeReady(): void {
     for (const wait of this.#waits) {
       const open = [...wait.rounds].filter(([schedule, round]) => !schedule.isComplete(round));
       const failure = open.map(([schedule, round]) => schedule.failureOf(round)).find(reason => reason !== undefined);

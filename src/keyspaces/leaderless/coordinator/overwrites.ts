@@ -4,16 +4,16 @@
  * the `SET` is an ordinary one.
  *
  * Any other `SET` is *blind*, so that an ordinary key takes one round trip. Each replica's acknowledgement lists what it
- * held of the key before the `SET` reached it: its *remnants*. W acknowledgements include every write that was
- * acknowledged before the `SET` began. If any has remnants, the coordinator removes them before it replies:
+ * held of the key before the `SET` reached it: the *unobserved* writes. W acknowledgements include every write that was
+ * acknowledged before the `SET` began. If any lists some, the coordinator removes them before it replies:
  *
  *     n1 (has missed INCRBY c 5)          n2
  *       │──────── c = 0 ────────────────▶│  c is 0 + 5
- *       │◀─────── stored, remnant: 5 ────│
+ *       │◀───── stored, unobserved: 5 ───│
  *       │──────── c = 0, 5 is reset ────▶│  c is 0
  *       │◀─────── stored ────────────────│
  *
- * An increment that was made on top of the new value is never a remnant (`EarlierTotals`). The second round has no
+ * An increment that was made on top of the new value is never listed (`EarlierTotals`). The second round has no
  * timestamp of its own, so it cannot undo a later write.
  */
 import { NO_STAMP, type Stamp } from '../../../clock/hybrid-clock.ts';
@@ -21,7 +21,7 @@ import { isFieldKey } from '../../../lib/field-key.ts';
 import { NO_RECORD } from '../../../store/record-store.ts';
 import type { ActorTotal } from '../../../store/records/counter-crdt.ts';
 import { isSameDot, type StoredRecord } from '../../../store/records/record.ts';
-import type { Remnants } from '../../../wire/replica-messages.ts';
+import type { UnobservedWrites } from '../../../wire/replica-messages.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 
 const NO_TOTALS: readonly ActorTotal[] = [];
@@ -33,12 +33,12 @@ export function heldTotals({ store }: Keyspace, slot: number, key: Uint8Array): 
 }
 
 /** What the `SET` that this replica has just merged has not replaced. Undefined for an ordinary key. */
-export function remnantsOf(
+export function unobservedBy(
   keyspace: Keyspace,
   slot: number,
   key: Uint8Array,
   { dot, value, counter }: StoredRecord,
-): Remnants | undefined {
+): UnobservedWrites | undefined {
   const isOverwrite = value !== undefined && (counter === undefined || isSameDot(counter.base, dot));
   if (!isOverwrite || isFieldKey(key)) return undefined;
   const held = heldTotals(keyspace, slot, key);

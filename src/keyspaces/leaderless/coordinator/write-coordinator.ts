@@ -18,9 +18,9 @@ import {
 } from '../../../store/operations/outcome.ts';
 import { joinTotals } from '../../../store/records/counter-crdt.ts';
 import { NEVER, type StoredRecord, withReset } from '../../../store/records/record.ts';
-import { mergeAcrossLives } from '../../../store/records/recreated-keys.ts';
+import { mergeRecreated } from '../../../store/records/recreated-keys.ts';
 import { isVersion, stampOf, storedVersionOf } from '../../../store/records/versions.ts';
-import type { Remnants, Replicated } from '../../../wire/replica-messages.ts';
+import type { Replicated, UnobservedWrites } from '../../../wire/replica-messages.ts';
 import { fieldsMs } from '../../crdt/limits.ts';
 import { bytesAddedBy, deletionOf, type RecordChange } from '../../crdt/record-changes.ts';
 import { firstOperationId } from '../../operation-id.ts';
@@ -90,7 +90,7 @@ interface PendingWrite {
   awaitsDisk: boolean;
   /** Whether it is a `SET` that has not read the key (`overwrites.ts`), and what the replicas have reported to it. */
   readonly isBlind: boolean;
-  remnants: Remnants | undefined;
+  unobserved: UnobservedWrites | undefined;
 }
 
 /** Extra timeout while a write waits for the local disk, which is more likely slow than gone. */
@@ -314,8 +314,8 @@ export class WriteCoordinator {
     // higher timestamp to a barrier.
     if (hasNewer && index >= write.writers.length) return;
     // A write at W = 1 promises no order, so it replaces only what this node has observed.
-    if (message.remnants !== undefined && write.isBlind && !write.quorum.countsRebuilding)
-      this.#addRemnants(write, message.remnants);
+    if (message.unobserved !== undefined && write.isBlind && !write.quorum.countsRebuilding)
+      this.#addUnobserved(write, message.unobserved);
     // A rebuilding replica that does not count yet may be complete a moment later, so the write is resent to it.
     if (message.status !== 'rebuilding' || write.quorum.countsRebuilding) write.answered |= 1 << index;
     // An EXPIRE or an increment is `behind` only a newer value or expiry. It then counts as having happened just before
@@ -324,18 +324,18 @@ export class WriteCoordinator {
     if (write.quorum.reached) this.#acknowledge(write, message.id);
   }
 
-  #addRemnants(write: PendingWrite, { totals, fieldsStamp }: Remnants): void {
+  #addUnobserved(write: PendingWrite, { totals, fieldsStamp }: UnobservedWrites): void {
     const { actors, guard, stamps } = this.#context;
     const accepted = totals.filter(({ stamp }) => !guard.isTooFarAhead(stamp));
     for (const { stamp } of accepted) stamps.observe(stamp);
-    write.remnants = {
-      totals: joinTotals(actors, write.remnants?.totals ?? [], accepted),
-      fieldsStamp: Math.max(fieldsStamp, write.remnants?.fieldsStamp ?? NO_STAMP),
+    write.unobserved = {
+      totals: joinTotals(actors, write.unobserved?.totals ?? [], accepted),
+      fieldsStamp: Math.max(fieldsStamp, write.unobserved?.fieldsStamp ?? NO_STAMP),
     };
   }
 
   /** The second round of an acknowledged `SET` (`overwrites.ts`). */
-  #removeRemnants(write: PendingWrite, { totals, fieldsStamp }: Remnants): void {
+  #removeUnobserved(write: PendingWrite, { totals, fieldsStamp }: UnobservedWrites): void {
     const { keyspace, slot, key, need, outcome, sink, record } = write;
     if (!keyspace.placement.isWrittenHere(slot))
       return sink.complete(keyspace.policy.sloppy ? outcome : SLOT_HAS_MOVED);
@@ -440,11 +440,11 @@ export class WriteCoordinator {
   #acknowledge(write: PendingWrite, id: number): void {
     this.#pending.remove(id);
     this.#context.timers.completed(write.startedMs);
-    const { keyspace, slot, key, record, mutation, quorum, remnants } = write;
+    const { keyspace, slot, key, record, mutation, quorum, unobserved } = write;
     // Read repair concerns only the region that has read.
     if (quorum.excluded !== 0 && mutation !== undefined) this.relay.send(keyspace, slot, key, record);
-    if (remnants === undefined) write.sink.complete(write.outcome);
-    else this.#removeRemnants(write, remnants);
+    if (unobserved === undefined) write.sink.complete(write.outcome);
+    else this.#removeUnobserved(write, unobserved);
   }
 
   #fail(write: PendingWrite, id: number, outcome: Outcome): void {
@@ -485,7 +485,7 @@ export class WriteCoordinator {
       | 'lastSentMs'
       | 'awaitsDisk'
       | 'isBlind'
-      | 'remnants'
+      | 'unobserved'
       | 'behind'
       | 'overtaken'
       | 'sent'
@@ -512,7 +512,7 @@ export class WriteCoordinator {
       lastSentMs: nowMs,
       awaitsDisk: false,
       isBlind: mutation?.kind === 'set' && !needsRead(mutation) && record.counter === undefined,
-      remnants: undefined,
+      unobserved: undefined,
       behind: 0,
       overtaken: 0,
       sent: 0,
@@ -616,7 +616,7 @@ export class WriteCoordinator {
     const { guard, stamps } = this.#context;
     const { placement } = keyspace;
     if (mutation.kind === 'reset') {
-      mergeAcrossLives(keyspace.store, slot, hash, key, mutation.record);
+      mergeRecreated(keyspace.store, slot, hash, key, mutation.record);
       return mutation.record;
     }
     const stamp = stamps.next(mutation.madeAtMs ?? guard.stampMs());

@@ -6,7 +6,7 @@ import type { Peer } from '../../../peers/peer.ts';
 import type { Log } from '../../../ports/log.ts';
 import type { NodeName } from '../../../ports/outbox.ts';
 import { NO_RECORD } from '../../../store/record-store.ts';
-import { mergeAcrossLives } from '../../../store/records/recreated-keys.ts';
+import { mergeRecreated } from '../../../store/records/recreated-keys.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import type { ReplicationContext } from '../keyspace/replication-context.ts';
 import { recordsUnder } from '../keyspace/slot-pages.ts';
@@ -356,7 +356,7 @@ export class Hints {
       return;
     }
     for (const { key, record } of recordsUnder(keyspace.fallbackStore, slot, [hash])) {
-      mergeAcrossLives(keyspace.store, slot, hash, key, record);
+      mergeRecreated(keyspace.store, slot, hash, key, record);
       keyspace.syncWatermark.arrived(record.dot.stamp);
       keyspace.fallbackStore.remove(slot, hash, key);
     }

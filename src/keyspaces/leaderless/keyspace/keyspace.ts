@@ -233,8 +233,8 @@ export class Keyspace {
       if (placement.mustTransfer(slot)) this.pendingSlots.begin(slot);
     }
     if (isSameSet(placement.lost, before.lost)) return;
-    this.rebuild.settleAll();
-    this.pendingSlots.settleAll();
+    this.rebuild.completeMerged();
+    this.pendingSlots.completeMerged();
   }
 
   /**

@@ -7,7 +7,7 @@ import type { Clock } from '../../../ports/clock.ts';
 import type { ProcessFacts } from '../../../raft-host/group-members.ts';
 import { type MergeOutcome, NO_RECORD } from '../../../store/record-store.ts';
 import type { StoredRecord } from '../../../store/records/record.ts';
-import { mergeAcrossLives } from '../../../store/records/recreated-keys.ts';
+import { mergeRecreated } from '../../../store/records/recreated-keys.ts';
 import { stampOf, versionOf } from '../../../store/records/versions.ts';
 import type { LayoutCodec } from '../../../wire/layout.ts';
 import type { Encoded } from '../../../wire/message-type.ts';
@@ -141,7 +141,7 @@ export function applyForReader(
   }
   const store = keyspace.storeOf(slot);
   if (!isFieldKey(key)) keyspace.earlierTotals.willMerge(store, slot, hash, key, record);
-  const outcome = mergeAcrossLives(store, slot, hash, key, record);
+  const outcome = mergeRecreated(store, slot, hash, key, record);
   if (outcome !== 'stored') return outcome;
   context.heldVersions.add(record.counter?.base ?? record.dot, context.stamps.last);
   keyspace.syncWatermark.arrived(record.dot.stamp);

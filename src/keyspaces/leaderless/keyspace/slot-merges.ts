@@ -54,7 +54,7 @@ export class SlotMerges {
     this.#sources.delete(slot);
     if (this.#pending[slot] === 0) this.#slotsLeft++;
     this.#pending[slot] = 1;
-    this.#settle(slot);
+    this.#completeIfMerged(slot);
   }
 
   /** Makes the slot done. */
@@ -74,17 +74,17 @@ export class SlotMerges {
     const source = this.#sourceOf(slot, peer);
     if (source === undefined) this.#add(slot, { peer, isComplete: peerIsComplete });
     else source.isComplete ||= peerIsComplete;
-    return this.#settle(slot);
+    return this.#completeIfMerged(slot);
   }
 
   /** Rechecks all pending slots, after the set of live or eligible peers has changed. */
-  settleAll(): void {
+  completeMerged(): void {
     if (this.#slotsLeft === 0) return;
-    for (let slot = 0; slot < SLOT_COUNT; slot++) if (this.#pending[slot] === 1) this.#settle(slot);
+    for (let slot = 0; slot < SLOT_COUNT; slot++) if (this.#pending[slot] === 1) this.#completeIfMerged(slot);
   }
 
   /** Ends a pending slot if the predicate allows. @returns whether it did. */
-  #settle(slot: number): boolean {
+  #completeIfMerged(slot: number): boolean {
     this.#checkedSlot = slot;
     if (!this.#isEnough(slot, this.#isMergedFrom, this.#count(slot))) return false;
     this.end(slot);

@@ -14,7 +14,7 @@ import type { BatchedRead, BatchMessages } from '../../../wire/batch-messages.ts
 import { Hinted, type HintHandoff } from '../../../wire/hint-messages.ts';
 import type { ReplicaRead, ReplicaReadReply, Replicate, Replicated } from '../../../wire/replica-messages.ts';
 import { summaryOf } from '../coordinator/field-comparisons.ts';
-import { remnantsOf } from '../coordinator/overwrites.ts';
+import { unobservedBy } from '../coordinator/overwrites.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import { announceLargeValue } from '../keyspace/large-values.ts';
 import { applyRemoteRecord, passesQuarantine, type ReplicationContext } from '../keyspace/replication-context.ts';
@@ -181,8 +181,8 @@ export class Replica {
           ? 'rebuilding'
           : 'stored';
     const stamp = status === 'behind' ? keyspace.maxStamp(slot, key) : stampOf(record);
-    const remnants = outcome === 'behind' ? undefined : remnantsOf(keyspace, slot, key, record);
-    const replicated = { id, status, stamp, remnants } as const;
+    const unobserved = outcome === 'behind' ? undefined : unobservedBy(keyspace, slot, key, record);
+    const replicated = { id, status, stamp, unobserved } as const;
     // This branch is the hot path: it creates no closure.
     if (keyspace.durability.mayAcknowledge) this.#sendReplicated(from, replicated);
     else keyspace.durability.whenMayAcknowledge(() => this.#sendReplicated(from, replicated));

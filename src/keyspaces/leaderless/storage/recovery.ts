@@ -4,7 +4,7 @@ import type { Peer } from '../../../peers/peer.ts';
 import type { Disk, DiskEntry, DiskFailure } from '../../../ports/disk.ts';
 import type { NodeName } from '../../../ports/outbox.ts';
 import { DiskTable } from '../../../store/disk-tables.ts';
-import { mergeAcrossLives } from '../../../store/records/recreated-keys.ts';
+import { mergeRecreated } from '../../../store/records/recreated-keys.ts';
 import { stampOf } from '../../../store/records/versions.ts';
 import { RecordCodec } from '../../../wire/record-codec.ts';
 import type { Recovered } from '../../engine-storage.ts';
@@ -163,7 +163,7 @@ export class Recovery {
       return this.#hints.keep(keyspace, slot, hash, record.dot.stamp, owners);
     }
     // This node became an owner of the slot, but stopped before it had moved the fallback record to its own records.
-    mergeAcrossLives(keyspace.store, slot, hash, key, record);
+    mergeRecreated(keyspace.store, slot, hash, key, record);
     const merged = keyspace.store.read(keyspace.store.find(slot, hash, key));
     new RecordTable(this.#disk, DiskTable.record, db, this.#context.actors).recordStored(slot, key, merged);
     this.#disk.delete(found.key);

@@ -32,7 +32,7 @@ export class CollectingReplica {
     if (collectTombstone(keyspace, entry)) this.#context.counters.tombstonesCollected++;
   }
 
-  /** @param respond may be called later, and is not called if the barrier of `settle` is aborted. */
+  /** @param respond may be called later, and is not called if the delivery barrier is aborted. */
   performStep(keyspace: Keyspace, request: CollectRequest, respond: (reply: CollectReply) => void): void {
     const { id, step, entries, lowWatermark } = request;
     switch (step) {
@@ -45,11 +45,11 @@ export class CollectingReplica {
         // Once other replicas have removed the tombstone, an older value must not reappear from this node's disk.
         return keyspace.durability.whenDurable(() => respond({ id, step, lowWatermark, held }));
       }
-      case 'settle':
-        return this.#barrier.raise(settled => {
-          if (settled === undefined) return;
-          this.#onLowWatermark(settled);
-          respond({ id, step, lowWatermark: settled, held: NOTHING });
+      case 'barrier':
+        return this.#barrier.raise(reached => {
+          if (reached === undefined) return;
+          this.#onLowWatermark(reached);
+          respond({ id, step, lowWatermark: reached, held: NOTHING });
         });
       case 'remove': {
         for (const entry of entries) {

@@ -15,7 +15,7 @@ export class TombstoneBatch {
   }
 
   get request(): Pick<CollectRequest, 'step' | 'lowWatermark' | 'entries'> {
-    const entries = this.#step === 'settle' ? [] : this.#entries;
+    const entries = this.#step === 'barrier' ? [] : this.#entries;
     return { step: this.#step, lowWatermark: this.#lowWatermark, entries };
   }
 
@@ -28,7 +28,7 @@ export class TombstoneBatch {
     if (!this.fits(reply)) return;
     const { step, lowWatermark, held } = reply;
     if (step === 'propose') for (let i = 0; i < held.length; i++) this.#held[i]! &= held[i]!;
-    if (step === 'settle') this.#lowWatermark = Math.min(this.#lowWatermark, lowWatermark);
+    if (step === 'barrier') this.#lowWatermark = Math.min(this.#lowWatermark, lowWatermark);
   }
 
   /**
@@ -39,7 +39,7 @@ export class TombstoneBatch {
   advance(): boolean {
     if (this.#step === 'remove') return false;
     if (this.#step === 'propose') this.#entries = this.#entries.filter((_, i) => this.#held[i] === 1);
-    this.#step = this.#step === 'propose' ? 'settle' : 'remove';
+    this.#step = this.#step === 'propose' ? 'barrier' : 'remove';
     return this.#entries.length > 0;
   }
 }

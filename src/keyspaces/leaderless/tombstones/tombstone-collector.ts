@@ -33,7 +33,7 @@ const RESEND_MS = 1_000;
  *
  * 1. `propose`. Each replica reports which of the tombstones it holds in exactly this version, durably if it has a
  *    disk. The batch keeps those that all of them hold.
- * 2. `settle`. Each replica runs a delivery barrier (`delivery-barrier.ts`), which begins after step 1 is complete, and
+ * 2. `barrier`. Each replica runs a delivery barrier (`delivery-barrier.ts`), which begins after step 1 is complete, and
  *    reports its low watermark.
  * 3. `remove`. Each replica removes the tombstones that are below the minimum watermark and that it still holds in the
  *    same version. It remembers them for a while (`CollectedTombstones`).

@@ -93,7 +93,7 @@ export class Flushes {
     keyspace.lastFlush.confirmedBy(from, flush);
     if (keyspace.flush(flush)) this.#spread(keyspace);
     else if (wantsAnswer) this.#notify(from, keyspace);
-    this.#settle();
+    this.#completeReady();
   }
 
   /** Sends a reachable peer the flushes that it has not confirmed. */
@@ -146,7 +146,7 @@ export class Flushes {
     for (const peer of peers) if (!peer.isSelf) this.#notify(peer, keyspace);
     keyspace.durability.whenMayAcknowledge(() => {
       keyspace.lastFlush.confirmedBy(here, flush);
-      this.#settle();
+      this.#completeReady();
     });
   }
 
@@ -161,7 +161,7 @@ export class Flushes {
   }
 
   /** Completes the flushes that all reachable members and W owners of each slot have confirmed. */
-  #settle(): void {
+  #completeReady(): void {
     if (this.#pending.size === 0) return;
     this.#pending.forEachPending(({ keyspace, sink }, id) => {
       const isKnown = (peer: Peer): boolean => keyspace.lastFlush.isKnownTo(peer);

@@ -73,7 +73,7 @@ export class MemberPolls<Reply> {
   }
 
   linkDown(): void {
-    this.#polls.settle();
+    this.#polls.recheck();
   }
 
   tick(): void {

@@ -82,18 +82,18 @@ export class BlockedClients {
   }
 
   /** @returns whether this process can exit without an element being lost or delivered again. */
-  settlePops(): boolean {
+  resolvePops(): boolean {
     this.#deliveries.expedite();
-    return this.#deliveries.areSettled && !this.#isPopping;
+    return this.#deliveries.areResolved && !this.#isPopping;
   }
 
   get #isPopping(): boolean {
     return [...this.#blocked.values()].some(({ pop }) => pop !== undefined);
   }
 
-  /** Whether no client is blocked, and every pop is settled. */
+  /** Whether no client is blocked, and every pop is resolved. */
   get isIdle(): boolean {
-    return this.#blocked.size === 0 && this.#deliveries.areSettled;
+    return this.#blocked.size === 0 && this.#deliveries.areResolved;
   }
 
   /**

@@ -38,7 +38,7 @@ const DELETE_BYTES = 1 << 20;
 
 const DEL = Buffer.from('del');
 
-/** Settles the pops of this node's clients: confirms or undoes each, and retries until that is committed (`undoable-pops.ts`). */
+/** Resolves the pops of this node's clients: confirms or undoes each until that is committed (`undoable-pops.ts`). */
 export class Deliveries {
   readonly #ports: DeliveryPorts;
   /** The time of each delivery that its client has yet to confirm, oldest first. */
@@ -59,7 +59,7 @@ export class Deliveries {
   }
 
   /** Whether this process can exit without an element being lost or delivered again. */
-  get areSettled(): boolean {
+  get areResolved(): boolean {
     const toConfirm = this.#unconfirmed.size + this.#confirmed.length + this.#submitted.size;
     return this.#toUndo.length + this.#undosInFlight === 0 && (toConfirm === 0 || this.#ports.windowMs === 0);
   }

@@ -7,7 +7,7 @@ import { internalRequest } from '../requests/internal-request.ts';
 import { LegacyDeliveryTimers } from './legacy-deliveries.ts';
 import { ownerOf, UNDO_POP } from './undoable-pops.ts';
 
-/** How long after its window a process must be back to settle its pops itself. */
+/** How long after its window a process must be back to resolve its pops itself. */
 export const GRACE_MS = 5_000;
 
 const SCAN_INTERVAL_MS = 500;
@@ -43,7 +43,7 @@ export class Redelivery {
 
   tick(): void {
     if (this.#group.leads) this.#group.gaps.schedule(this.#scan);
-    // Without a leader no node could settle its pops, so the timers restart.
+    // Without a leader no node could resolve its pops, so the timers restart.
     else for (const timers of [this.#orphans, this.#formerOrphans, this.#legacy]) timers.clear();
   }
 

@@ -17,7 +17,7 @@ import { keyOfPart, popAndRecord, pushBack, type RefusedPush, type RunCommand } 
  *     1. registers the client ───────────── wait ──────────→ queues it under its keys, in memory
  *     2.                      ←──────────── call ─────────── a key has elements: wakes the oldest clients
  *     3. proposes `undoable-pop` ────────── log ───────────→ every replica pops, and stores a record
- *     4. replies, and settles the pop ───── leave ─────────→ forgets the client
+ *     4. replies, and resolves the pop ──── leave ─────────→ forgets the client
  *
  * A pop takes these steps even if its list has elements already, so it cannot overtake an older client. Only in a
  * transaction or a script does it run at once, without blocking.
@@ -26,20 +26,20 @@ import { keyOfPart, popAndRecord, pushBack, type RefusedPush, type RunCommand } 
  * again every second, so a lost message or a new leader only delays them. At the timeout, a linearizable read checks
  * that the keys are empty before the client gets the null reply.
  *
- * The record holds the popped elements, in a dataset that clients cannot see. It exists until the pop is settled:
+ * The record holds the popped elements, in a dataset that clients cannot see. It exists until the pop is resolved:
  *
  *     undoable-pop ─┬─ the client has the reply ───────────→ DEL of the record     by the client's node
  *                   ├─ the client is gone, or no outcome ──→ undo-pop              by the client's node
  *                   └─ the node's process is gone ─┬───────→ undo-pop              by the leader, with redelivery
  *                                                  └───────→ the record expires    without
  *
- * While its process is present, only the client's node settles a pop (`Deliveries`), and retries until it has. So no
+ * While its process is present, only the client's node resolves a pop (`Deliveries`), and retries until it has. So no
  * backlog or delay can make an undo overtake a confirmation.
  *
  * Without `redelivery-window`, a client has the reply once that is written, and delivery is at most once. With it, the
  * client must also send its next command, disconnect, or stay connected for the window. If the process crashes first,
  * or before the `DEL` is committed, the leader undoes the pop (`Redelivery`), and delivery is at least once. A node that
- * stops gracefully settles its pops first.
+ * stops gracefully resolves its pops first.
  *
  * `undo-pop` replaces the record by an empty string, which makes it idempotent and cancels a pop that is still on its
  * way. `FLUSHDB` deletes the records of its database.
@@ -127,15 +127,15 @@ export function dropRecords(databases: Databases, flushed?: Dataset, isFlushed =
   for (const id of ids.sort(Buffer.compare)) records.remove(id);
 }
 
-/** A node that is present settles a pop well within this time. */
-const SETTLED_AFTER_MS = 60_000;
+/** A node that is present resolves a pop well within this time. */
+const RESOLVED_AFTER_MS = 60_000;
 
 /** Whether a pop may yet be undone whose record is not in the slot of its key: one on several slots, or one of 0.4.0. */
 export function hasMisplacedRecords({ internal: records, shared }: Databases): boolean {
   if (records === undefined) return false;
   return findRecords(records, (id, item) => slotOf(id) !== slotOf(keyOfPart(item.subarray(1)))).some(id => {
     const { expiryAtMs } = records.find(id)!;
-    return expiryAtMs === NEVER || shared.nowMs - (expiryAtMs - RECORD_TTL_MS) < SETTLED_AFTER_MS;
+    return expiryAtMs === NEVER || shared.nowMs - (expiryAtMs - RECORD_TTL_MS) < RESOLVED_AFTER_MS;
   });
 }
 

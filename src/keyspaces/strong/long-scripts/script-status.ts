@@ -4,7 +4,7 @@ import { list, natural, type Parsed } from '../../../lib/message-schemas.ts';
 import type { RunningScript } from '../group/applier.ts';
 import type { StateMachine } from '../state-machine.ts';
 
-/** Every poll carries the command, so it is cut to this many arguments of this length. */
+/** Every poll carries the command, so it is truncated to this many arguments of this length. */
 const MAX_ARGUMENTS = 32;
 const MAX_ARGUMENT_BYTES = 256;
 

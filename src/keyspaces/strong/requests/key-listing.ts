@@ -4,7 +4,7 @@ import { readerOf } from '../../../lib/byte-reader.ts';
 import { ByteWriter } from '../../../lib/byte-writer.ts';
 import { LF, MINUS } from '../../../resp/ascii.ts';
 import { type KeyPage, type ScanPosition, scanPositionOf, slotAt } from '../../../store/operations/key-page.ts';
-import { ALL_SLOTS, cutByServer, type ShardMap } from '../shards/shard-map.ts';
+import { ALL_SLOTS, type ShardMap, splitByServer } from '../shards/shard-map.ts';
 
 /*
  * `SCAN`, `KEYS` and `RANDOMKEY` read a strong keyspace page by page. Each page is a linearizable read of the internal
@@ -21,7 +21,7 @@ export function listingCommand(from: ScanPosition, limit: number, type?: string)
 
 /** A page ends where the shard's run of slots does. */
 export function listKeys(keys: Dataset, map: ShardMap, [, from, limit, type]: readonly Buffer[]): Buffer {
-  const [run = ALL_SLOTS] = cutByServer(map, { ...ALL_SLOTS, first: slotAt(Number(from)) });
+  const [run = ALL_SLOTS] = splitByServer(map, { ...ALL_SLOTS, first: slotAt(Number(from)) });
   const end = scanPositionOf(run.last + 1, 0);
   const page = keys.list(Number(from), Number(limit), type?.toString());
   const out = new ByteWriter();

@@ -147,12 +147,12 @@ export class Lane implements LaneQueue {
     if (!this.#isStarting) this.#expected = Math.min(this.length, TARGET_BATCH_LENGTH);
     const replies = outcome.status === 'applied' ? outcome.replies : batch.map(() => LOST);
     const ran = countReplied(requests, replies);
-    const isCut = ran < requests.reduce((length, request) => length + lengthOf(request), 0);
-    this.#maxLength = Math.min(Math.max(MIN_BATCH_LENGTH, 2 * (isCut ? ran : this.#maxLength)), MAX_BATCH_LENGTH);
+    const isPartial = ran < requests.reduce((length, request) => length + lengthOf(request), 0);
+    this.#maxLength = Math.min(Math.max(MIN_BATCH_LENGTH, 2 * (isPartial ? ran : this.#maxLength)), MAX_BATCH_LENGTH);
     this.#respond(batch, replies);
     this.#inFlight = undefined;
-    if (isCut && (ran > 0 || requests.some(isRun))) this.#continueInNextIteration();
-    else if (isCut) this.#stalledUntil = 'tick';
+    if (isPartial && (ran > 0 || requests.some(isRun))) this.#continueInNextIteration();
+    else if (isPartial) this.#stalledUntil = 'tick';
     this.#ports.ended();
   }
 

@@ -22,7 +22,7 @@ export class MapAdoption {
   readonly #isMapConfirmed: () => boolean;
   #isInFlight = false;
   /** The node's and the shard's maps when there was last nothing to do. */
-  #settled = { latest: FIRST_MAP, adopted: FIRST_MAP };
+  #lastChecked = { latest: FIRST_MAP, adopted: FIRST_MAP };
 
   constructor(group: Group, latest: () => ShardMap, isMapConfirmed: () => boolean) {
     this.#group = group;
@@ -38,13 +38,13 @@ export class MapAdoption {
   readonly #step = (): void => {
     const { id, map: adopted } = this.#group.machine.shard;
     const latest = this.#latest();
-    if (this.#isInFlight || (latest === this.#settled.latest && adopted === this.#settled.adopted)) return;
+    if (this.#isInFlight || (latest === this.#lastChecked.latest && adopted === this.#lastChecked.adopted)) return;
     // A shard without a map cannot tell which slots it has given away, and this node may have missed that.
     if (adopted.version === FIRST_MAP.version && !this.#isMapConfirmed()) return;
     const isBehind = latest.version > adopted.version && differFor(id, latest, adopted);
     const requests = isBehind ? [adoptionOf(latest)] : this.#deletions();
     if (requests.length === 0) {
-      this.#settled = { latest, adopted };
+      this.#lastChecked = { latest, adopted };
       return;
     }
     // Set first: with a single voter the entry is applied synchronously.

@@ -3,7 +3,7 @@ import type { RegisteredCommand } from '../../../commands/core/registered-comman
 import { slotOf } from '../../../redis/slots.ts';
 import type { Request } from '../../strong-request.ts';
 import { CROSS_SLOT, nestedScopeOf, type Scope, scopeOf } from './request-scope.ts';
-import { cutByServer, FIRST_MAP, isSharded, ownerOf, ROOT_SHARD, serverOf } from './shard-map.ts';
+import { FIRST_MAP, isSharded, ownerOf, ROOT_SHARD, serverOf, splitByServer } from './shard-map.ts';
 import type { ShardState } from './shard-state.ts';
 
 const OTHER_SLOT = 'ERR Script attempted to access keys that do not hash to the same slot';
@@ -74,7 +74,8 @@ export class SlotGuard {
         return commands[0]!.every((key, i) => i === 0 || (i - 1) % scope.step > 0 || this.#serves(slotOf(key)));
       case 'slots':
         return (
-          scope.ranges?.every(range => cutByServer(this.#map, range).every(({ first }) => this.#serves(first))) === true
+          scope.ranges?.every(range => splitByServer(this.#map, range).every(({ first }) => this.#serves(first))) ===
+          true
         );
       case 'refused':
         // The client's node replies with the error, once it has learned of the shards.

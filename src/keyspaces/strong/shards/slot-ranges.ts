@@ -7,14 +7,14 @@ import { dropRecords } from '../blocking/undoable-pops.ts';
 import { COUNT_ALL } from '../requests/internal-request.ts';
 import type { ShardCommandContext } from './shard-command-context.ts';
 import { parseRanges } from './shard-commands.ts';
-import { ALL_SLOTS, countSlots, cutByServer, includesSlot, ownerOf, type SlotRange } from './shard-map.ts';
+import { ALL_SLOTS, countSlots, includesSlot, ownerOf, type SlotRange, splitByServer } from './shard-map.ts';
 import type { ShardState } from './shard-state.ts';
 import { countIn, keysIn } from './slot-keys.ts';
 
 /** The slots that the shard neither owns nor receives. Keys there are left over from a finished or aborted transfer. */
 export function foreignRanges({ map, id }: ShardState): readonly SlotRange[] {
   const isIncoming = (slot: number): boolean => map.transfer?.to === id && includesSlot(map.transfer, slot);
-  return [...cutByServer(map, ALL_SLOTS)].filter(({ first }) => ownerOf(map, first) !== id && !isIncoming(first));
+  return [...splitByServer(map, ALL_SLOTS)].filter(({ first }) => ownerOf(map, first) !== id && !isIncoming(first));
 }
 
 export function* dropForeign(

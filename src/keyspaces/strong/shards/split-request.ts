@@ -6,7 +6,7 @@ import type { StrongRequest } from '../../strong-request.ts';
 import { errorIn } from '../blocking/undo-pop.ts';
 import { errorReply } from '../requests/internal-request.ts';
 import { commandOf, formatRanges, IN_SLOTS, integerIn } from './shard-commands.ts';
-import { ALL_SLOTS, cutByServer, type ShardId, type ShardMap, type SlotRange, serverOf } from './shard-map.ts';
+import { ALL_SLOTS, type ShardId, type ShardMap, type SlotRange, serverOf, splitByServer } from './shard-map.ts';
 
 /** One shard's part of a request. A part can be split again, so each slot runs the command once while slots move. */
 export interface Part {
@@ -34,7 +34,7 @@ export function splitBySlots(
 ): readonly Part[] {
   const name = request.commands[0]!.at(-1)!;
   const byServer = Map.groupBy(
-    ranges.flatMap(range => [...cutByServer(map, range)]),
+    ranges.flatMap(range => [...splitByServer(map, range)]),
     ({ first }) => serverOf(map, first),
   );
   return partsOf(

@@ -30,7 +30,7 @@ export function framed(out: GatherWriter): Frame {
 
 const LENGTH_BYTES = 4;
 
-/** Cuts the chunks of a snapshot into its frames. A frame that spans chunks is copied as it arrives, and only once. */
+/** Splits the chunks of a snapshot into its frames. A frame that spans chunks is copied as it arrives, and only once. */
 export class FrameAssembler {
   readonly #length = Buffer.alloc(LENGTH_BYTES);
   /** What is being filled: the length prefix, or a frame. */

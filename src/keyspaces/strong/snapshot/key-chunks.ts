@@ -19,7 +19,7 @@ const FAILURE = 2;
 /** A chunk ends after this many time slices, even if it is empty. */
 const SLICES_PER_CHUNK = 8;
 
-/** Cuts the steps of a copy into chunks, on demand. */
+/** Splits the steps of a copy into chunks, on demand. */
 export class KeyChunks {
   readonly #steps: Iterator<CopyStep>;
   /** Parts that have not been sent, except for the first `#sentBytes` of the first one. */

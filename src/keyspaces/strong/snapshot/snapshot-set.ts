@@ -1,7 +1,7 @@
 import { SLOT_COUNT, slotOf } from '../../../redis/slots.ts';
 import type { CopyFilter, CopyStep, KeyspaceCopy, WAITING } from '../../keyspace-copy.ts';
 import { Replica } from '../replica.ts';
-import { ALL_SLOTS, cutByServer, ownerOf, ROOT_SHARD, type ShardId } from '../shards/shard-map.ts';
+import { ALL_SLOTS, ownerOf, ROOT_SHARD, type ShardId, splitByServer } from '../shards/shard-map.ts';
 import type { ShardSet } from '../shards/shard-set.ts';
 import type { SnapshotSummary } from './copy-messages.ts';
 import type { CopyRequest } from './replica-copy.ts';
@@ -32,7 +32,7 @@ export class SnapshotSet implements KeyspaceCopy {
   /** The shards that need a snapshot, or a newer one. */
   get lacking(): ReadonlySet<ShardId> {
     const { map } = this.#shards;
-    const gaps = new SlotCoverage(this.#summaries).missing.flatMap(range => [...cutByServer(map, range)]);
+    const gaps = new SlotCoverage(this.#summaries).missing.flatMap(range => [...splitByServer(map, range)]);
     const targets = this.#summaries.flatMap(({ frozenFor }) => frozenFor ?? []);
     const required = [ROOT_SHARD, ...targets].filter(id => !this.#snapshots.has(id));
     return new Set([...required, ...gaps.map(({ first }) => ownerOf(map, first))]);

@@ -1,11 +1,11 @@
 import type { Group } from '../../../keyspaces/strong/group/group.ts';
 import {
   ALL_SLOTS,
-  cutByServer,
   ownerOf,
   ROOT_SHARD,
   type ShardId,
   type ShardMap,
+  splitByServer,
 } from '../../../keyspaces/strong/shards/shard-map.ts';
 import { keysIn } from '../../../keyspaces/strong/shards/slot-keys.ts';
 import { slotsToMove } from '../../../keyspaces/strong/shards/slot-plan.ts';
@@ -40,7 +40,7 @@ function unfinished(world: VirtualWorld, map: ShardMap): string | undefined {
 
 function checkServers(world: VirtualWorld, map: ShardMap): Violation | undefined {
   const states = map.shards.map(({ id }) => leaderOf(world, id)!.group.machine.shard);
-  const ranges = [map, ...states.map(state => state.map)].flatMap(each => [...cutByServer(each, ALL_SLOTS)]);
+  const ranges = [map, ...states.map(state => state.map)].flatMap(each => [...splitByServer(each, ALL_SLOTS)]);
   for (const { first: slot } of ranges) {
     const servers = states.filter(state => state.serves(slot)).map(({ id }) => id);
     if (servers.length === 1 && servers[0] === ownerOf(map, slot)) continue;

@@ -24,7 +24,7 @@ function waiting() {
   const begin = (schedule: SyncSchedule) => schedule.begin(new SyncRound(1, 1, 0));
   const end = (schedule: SyncSchedule, failure?: string) => {
     schedule.end(failure);
-    waits.settle();
+    waits.completeReady();
   };
   return { schedules, waits, wait, begin, end };
 }
@@ -67,7 +67,7 @@ describe('A call that waits for a round with every replica', () => {
     waits.retain(new Set(schedules));
     expect(outcomes).toEqual([]);
     waits.retain(new Set([schedules[0]]));
-    waits.settle();
+    waits.completeReady();
     expect(outcomes).toEqual(['the ring has changed']);
   });
 

@@ -80,7 +80,7 @@ describe('The merges of a slot', () => {
       [false, true],
     ]);
     isContent = true;
-    merges.settleAll();
+    merges.completeMerged();
     expect(merges.slotsLeft).toBe(0);
   });
 

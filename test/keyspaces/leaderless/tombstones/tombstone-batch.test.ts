@@ -26,15 +26,15 @@ describe('A batch of tombstones', () => {
     const { made, answer } = batch();
     expect(made.request).toMatchObject({ step: 'propose', entries: [entry(1), entry(2)] });
     expect([answer({ held: Uint8Array.of(0, 1) }), answer({ held: Uint8Array.of(1, 1) })]).toEqual([true, true]);
-    expect([made.advance(), made.request]).toMatchObject([true, { step: 'settle', entries: [] }]);
-    for (const lowWatermark of [8, 9]) answer({ step: 'settle', lowWatermark });
+    expect([made.advance(), made.request]).toMatchObject([true, { step: 'barrier', entries: [] }]);
+    for (const lowWatermark of [8, 9]) answer({ step: 'barrier', lowWatermark });
     expect([made.advance(), made.request]).toEqual([true, { step: 'remove', lowWatermark: 8, entries: [entry(2)] }]);
     expect([answer({ step: 'remove', lowWatermark: 8 }), made.advance()]).toEqual([true, false]);
   });
 
   it('ignores responses to another step, and those for another number of tombstones', () => {
     const { made, answer } = batch();
-    for (const reply of [{ held: Uint8Array.of(0) }, { step: 'settle', lowWatermark: 1 }, { step: 'remove' }] as const)
+    for (const reply of [{ held: Uint8Array.of(0) }, { step: 'barrier', lowWatermark: 1 }, { step: 'remove' }] as const)
       expect(answer(reply)).toBe(false);
     made.advance();
     made.advance();

@@ -60,7 +60,7 @@ function undecidedExpire(network: TestNetwork, name: string, key: string): Copie
   return outcomes;
 }
 
-const STEPS: readonly CollectStep[] = ['propose', 'settle', 'remove'];
+const STEPS: readonly CollectStep[] = ['propose', 'barrier', 'remove'];
 
 describe('A tombstone', () => {
   it('is collected when every replica holds it and every member has responded to the barrier', () => {

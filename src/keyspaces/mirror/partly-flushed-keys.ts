@@ -12,12 +12,12 @@ import type { Change } from './messages.ts';
 type Cache = StringsAndCollections & { readonly evictor: RecordEvictor };
 
 /**
- * A collection or counter of a cache that a flush has cut through, until its rest is evicted.
+ * A collection or counter of a cache that a flush has removed in part, until its rest is evicted.
  *
  * That waits for the delta that has brought the flush. The delta may have newer fields of the key, even one that replaces
  * the flushed field. If only the older fields were evicted, every node would be left with a part of the collection.
  */
-export interface CutKey {
+export interface PartlyFlushedKey {
   readonly kind: 'key';
   readonly key: Buffer;
   /** The latest timestamp in the rest. */
@@ -25,7 +25,7 @@ export interface CutKey {
 }
 
 /** Call right after the flush. @returns undefined if nothing of the key remains. */
-export function restOf(cache: Cache, key: Buffer): CutKey | undefined {
+export function restOf(cache: Cache, key: Buffer): PartlyFlushedKey | undefined {
   const newest = liveRefsOf(cache, key).reduce((max, ref) => Math.max(max, cache.store.stampOf(ref)), NO_STAMP);
   return newest > NO_STAMP ? { kind: 'key', key, newest } : undefined;
 }
@@ -35,15 +35,21 @@ export function restOf(cache: Cache, key: Buffer): CutKey | undefined {
  *
  * @param stored those of the changes that have changed the store.
  */
-export function keysCutOnArrival(store: RecordStore, changes: readonly Change[], stored: readonly Change[]): Buffer[] {
-  const isCut = ({ record }: Change): boolean =>
+export function keysPartlyFlushedOnArrival(
+  store: RecordStore,
+  changes: readonly Change[],
+  stored: readonly Change[],
+): Buffer[] {
+  const isFlushed = ({ record }: Change): boolean =>
     record.value !== undefined && afterFlush(store.actors, record, store.flushedUpTo) !== record;
-  const cut = new Set(changes.filter(isCut).map(({ key }) => keyName(clientKeyOf(key))));
-  return cut.size === 0 ? [] : stored.map(({ key }) => clientKeyOf(key)).filter(key => cut.delete(keyName(key)));
+  const flushed = new Set(changes.filter(isFlushed).map(({ key }) => keyName(clientKeyOf(key))));
+  return flushed.size === 0
+    ? []
+    : stored.map(({ key }) => clientKeyOf(key)).filter(key => flushed.delete(keyName(key)));
 }
 
 /** Evicts the key whole, unless its rest is gone: another node has then evicted it, and it may have been refilled. */
-export function evictRest(cache: Cache, { key, newest }: CutKey): void {
+export function evictRest(cache: Cache, { key, newest }: PartlyFlushedKey): void {
   const { store, evictor } = cache;
   if (!liveRefsOf(cache, key).some(ref => store.beginningOf(ref) <= newest)) return;
   evictor.evictKey(key);

@@ -2,7 +2,7 @@ import type { Stamp } from '../../clock/hybrid-clock.ts';
 import type { RecordStore } from '../../store/record-store.ts';
 import { afterFlush, NEVER } from '../../store/records/record.ts';
 
-export interface CutExpiry {
+export interface FlushedExpiry {
   readonly kind: 'expiry';
   readonly key: Buffer;
   /** `NEVER` if the expiry is no longer known. */
@@ -13,9 +13,9 @@ export interface CutExpiry {
  * The counters that survive a flush in part, and may lose an expiry that was set after it (`afterFlush`). A replica
  * that had only the later increments keeps that expiry, and gossip sends no write twice. So these must be written again.
  */
-export function expiriesCutBy(store: RecordStore, upTo: Stamp): readonly CutExpiry[] {
-  const cut: CutExpiry[] = [];
-  if (!store.hasCounters || upTo <= store.flushedUpTo) return cut;
+export function expiriesFlushedBy(store: RecordStore, upTo: Stamp): readonly FlushedExpiry[] {
+  const flushed: FlushedExpiry[] = [];
+  if (!store.hasCounters || upTo <= store.flushedUpTo) return flushed;
   for (const slot of store.slotsFlushedBy(upTo)) {
     if (store.newestStampIn(slot) <= upTo) continue;
     store.scan(slot, 0, Number.POSITIVE_INFINITY, ref => {
@@ -25,10 +25,10 @@ export function expiriesCutBy(store: RecordStore, upTo: Stamp): readonly CutExpi
       const left = afterFlush(store.actors, record, upTo);
       if (left === undefined || left === record || left.counter?.base !== undefined) return;
       const { expiry } = record;
-      if (expiry !== undefined && expiry.dot.stamp > upTo) cut.push({ kind: 'expiry', key, atMs: expiry.atMs });
+      if (expiry !== undefined && expiry.dot.stamp > upTo) flushed.push({ kind: 'expiry', key, atMs: expiry.atMs });
       // A base discards the expiry of a concurrent record that lacks it.
-      else if ((counter.base ?? counter.expired) !== undefined) cut.push({ kind: 'expiry', key, atMs: NEVER });
+      else if ((counter.base ?? counter.expired) !== undefined) flushed.push({ kind: 'expiry', key, atMs: NEVER });
     });
   }
-  return cut;
+  return flushed;
 }
