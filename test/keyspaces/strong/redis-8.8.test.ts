@@ -106,7 +106,7 @@ it.for([
   vi.spyOn(VersionNegotiation.prototype, 'ofLeader').mockReturnValue(4);
   const { client } = withPendingEntry();
   client.call('HSET h f v');
-  expect(client.call(line)).toMatch(/^-UNAVAILABLE a voter runs a version/);
+  expect(client.call(line)).toMatch(/^-UNAVAILABLE a node runs a version/);
   vi.restoreAllMocks();
   expect(client.call(line)).toMatch(reply);
 });

@@ -8,7 +8,7 @@ import type { CommandQueue } from './command-queue.ts';
 import { errorReply, internalRequest } from './internal-request.ts';
 import type { ShardContext } from './shard-context.ts';
 
-const TOO_NEW = 'UNAVAILABLE a voter runs a version that cannot run this command or transaction: upgrade it first';
+const TOO_NEW = 'UNAVAILABLE a node runs a version that cannot run this command or transaction: upgrade it first';
 
 /**
  * Admission control on the client's node. It rejects a request if it is too new for the group's log version, too large,

@@ -132,7 +132,7 @@ describe('During a rolling upgrade', () => {
       return client.call('EXEC').replace('+OK\r\n+QUEUED\r\n+QUEUED\r\n', '');
     };
     for (const name of ['n1', 'n2']) {
-      expect(transact(name, 'ECHO PONG')).toMatch(/^-UNAVAILABLE a voter runs a version that cannot run this/);
+      expect(transact(name, 'ECHO PONG')).toMatch(/^-UNAVAILABLE a node runs a version that cannot run this/);
       expect(transact(name, 'DBSIZE')).toMatch(/^\*2\r\n:\d/);
     }
     nodes.outdated.clear();
@@ -144,7 +144,7 @@ describe('During a rolling upgrade', () => {
     introduce('HSET h f v');
     const script = "return redis.pcall('HSET', 'h', 'field', 'value').err";
     const client = new StrongClient(nodes, 'n1');
-    expect(client.call(['HSET', 'h', 'field', 'value'])).toMatch(/^-UNAVAILABLE a voter runs a version that cannot/);
+    expect(client.call(['HSET', 'h', 'field', 'value'])).toMatch(/^-UNAVAILABLE a node runs a version that cannot/);
     expect(client.call(['EVAL', script, '0'])).toContain('Unknown Redis command called from script');
     expect(client.call(['EXISTS', 'h'])).toBe(':0\r\n');
     nodes.outdated.clear();
@@ -161,7 +161,7 @@ describe('During a rolling upgrade', () => {
       nodes.advance(5_000);
       const client = new StrongClient(nodes, 'n1');
       for (const line of [`ACL SETUSER u on nopass ~* +@all -${name}`, 'AUTH u any']) client.call(line);
-      expect(client.call(['EVAL', 'return 1', '0'])).toMatch(/^-UNAVAILABLE .* upgrade it first/);
+      expect(client.call(['EVAL', 'return 1', '0'])).toMatch(/^-UNAVAILABLE a node runs .* upgrade it first/);
     },
   );
 
@@ -258,7 +258,9 @@ describe('During a rolling upgrade', () => {
       nodes.advance(10_000);
       nodes.outdated.delete('n3');
       expect(runsNewest(nodes, 'n1')).toBe(false);
-      expect(new StrongClient(nodes, 'n1').call('JSON.SET j $ 1')).toMatch(/^-UNAVAILABLE .* upgrade it first/);
+      expect(new StrongClient(nodes, 'n1').call('JSON.SET j $ 1')).toMatch(
+        /^-UNAVAILABLE a node runs .* upgrade it first/,
+      );
       nodes.outdated.clear();
       expect(runsNewest(nodes, 'n1')).toBe(true);
       nodes.outdated.add('n4');
