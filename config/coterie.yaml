@@ -47,7 +47,7 @@ port: 6379
 # Allowed: a path of at most 103 bytes. Default: none.
 # unixsocket:
 
-# The permissions of that socket; 0 leaves them to the umask.
+# The permissions of unixsocket; 0 leaves them to the umask.
 # Allowed: octal permissions such as 770.
 unixsocketperm: 0
 
@@ -116,7 +116,7 @@ cluster-preferred-endpoint-type: ip
 # Allowed: a path. Default: none.
 # tls-cert-file:
 
-# The private key of that certificate in PEM format.
+# The private key of tls-cert-file in PEM format.
 # Allowed: a path. Default: none.
 # tls-key-file:
 
@@ -197,7 +197,7 @@ cluster-secret-optional: no
 # -- Clients -------------------------------------------------------------------------------------------------
 
 # The password that clients must send with AUTH. Trailing line breaks are ignored, because echo appends one to
-# a file.
+# a file. CONFIG SET requirepass changes it for the whole cluster.
 # Allowed: 1 to 512 characters, quoted if they are all digits. Default: none, and clients need no password.
 # password:
 
@@ -228,7 +228,8 @@ tcp-keepalive: 300
 # Allowed: a duration from 1s to 10m.
 auth-timeout: 10s
 
-# How long a command may wait for replicas before it fails with UNAVAILABLE.
+# How long a command may wait for replicas before it fails with UNAVAILABLE. A strong keyspace waits five
+# times as long, to outlast an election.
 # Allowed: a duration from 200ms to 60s.
 request-timeout: 500ms
 

@@ -11,7 +11,7 @@ import type { Shell } from './shell.ts';
 const USAGE_ERROR = 2;
 
 /** Only the invoked command is loaded: loading all of them takes longer than running `status`. */
-const COMMANDS = new Map<string, () => Promise<(shell: Shell) => Command>>([
+export const SUBCOMMANDS = new Map<string, () => Promise<(shell: Shell) => Command>>([
   ['start', async () => (await import('./start.ts')).startCommand],
   // Only for the list of commands: its arguments follow the rules of redis-server, not those of Commander.
   ['server', async () => () => new Command('server').summary('run a node in place of redis-server')],
@@ -31,8 +31,9 @@ export async function runProgram(args: readonly string[], shell: Shell): Promise
   const program = new Command('coterie')
     .description('A distributed, replicated key-value store that speaks the Redis protocol.')
     .version(packageVersion(), '-v, --version');
-  const invoked = COMMANDS.get(args[0] ?? '');
-  for (const load of invoked === undefined ? COMMANDS.values() : [invoked]) program.addCommand((await load())(shell));
+  const invoked = SUBCOMMANDS.get(args[0] ?? '');
+  for (const load of invoked === undefined ? SUBCOMMANDS.values() : [invoked])
+    program.addCommand((await load())(shell));
   for (const command of [program, ...program.commands]) {
     command.exitOverride().configureOutput({
       writeOut: text => shell.out(text),

@@ -74,7 +74,12 @@ export function simulateCommand(shell: Shell): Command {
     )
     .option('--seed <number>', 'the seed of all random choices', String(DEFAULT_SIMULATION.seed))
     .option('--seeds <number>', 'how many seeds to run, starting at --seed', '1')
-    .option('--jobs <number>', 'how many seeds to run in parallel; one with --verbose', String(availableParallelism()))
+    .addOption(
+      new Option('--jobs <number>', 'how many seeds to run in parallel; one with --verbose').default(
+        String(availableParallelism()),
+        'the number of CPUs',
+      ),
+    )
     .option('--minutes <number>', 'the duration in virtual minutes', '1')
     .option(
       '--clients <number>',

@@ -169,7 +169,9 @@ async function whyNoVoter(
   // The user may lack the permission.
   const groups = await listGroups(address, password).catch(() => []);
   const short = groups.find(({ hasVacancy }) => hasVacancy);
-  return short ? `database ${short.db} is short of voters, and this node is none yet` : placementFaultOf(nodes);
+  return short
+    ? `database ${short.db} is short of voters, and this node has not become one yet`
+    : placementFaultOf(nodes);
 }
 
 /** Judges the node's own region: restarts there must be able to go on while another region is away. */

@@ -72,7 +72,7 @@ const listening = {
     'The port on which the node listens for plaintext clients; 0 for any free port, none to use only tls-port or unixsocket.',
   ),
   unixsocket: derived(socketPath(), 'none', 'The path of a Unix socket on which the node also listens for clients.'),
-  unixsocketperm: setting(fileMode(), '0', 'The permissions of that socket; 0 leaves them to the umask.'),
+  unixsocketperm: setting(fileMode(), '0', 'The permissions of unixsocket; 0 leaves them to the umask.'),
   'bus-bind': derived(host(), 'bind', 'The address on which the node listens for other nodes.'),
   'bus-port': derived(
     port(),
@@ -134,7 +134,7 @@ const tls = {
     'none',
     'The certificate of this node in PEM format, followed by any intermediates. The node reloads it, its key and tls-ca-cert-file when they change. CONFIG SET can change these three paths.',
   ),
-  'tls-key-file': derived(path(), 'none', 'The private key of that certificate in PEM format.'),
+  'tls-key-file': derived(path(), 'none', 'The private key of tls-cert-file in PEM format.'),
   'tls-key-file-pass': hidden(
     secret(),
     'none',
@@ -208,7 +208,7 @@ const clients = {
   password: hidden(
     secret(),
     'none, and clients need no password',
-    'The password that clients must send with AUTH. Trailing line breaks are ignored, because echo appends one to a file.',
+    'The password that clients must send with AUTH. Trailing line breaks are ignored, because echo appends one to a file. CONFIG SET requirepass changes it for the whole cluster.',
   ),
   aclfile: derived(
     path(),
@@ -243,7 +243,7 @@ const clients = {
   'request-timeout': setting(
     duration('200ms', '60s'),
     '500ms',
-    'How long a command may wait for replicas before it fails with UNAVAILABLE.',
+    'How long a command may wait for replicas before it fails with UNAVAILABLE. A strong keyspace waits five times as long, to outlast an election.',
   ),
   'session-timeout': setting(
     duration('0ms', '60s'),

@@ -8,6 +8,8 @@ import { CALL, PROTECTED_CALL } from './scripts.ts';
 const TABLE = createCommandTable();
 
 export interface KnownDifference extends Difference {
+  /** The full names of the commands whose entries in the command reference show the reason. */
+  readonly commands?: readonly string[];
   /** Whether the servers have different keys afterwards, so that later replies differ, too. */
   readonly changesKeys?: boolean;
   covers(call: Call): boolean;
@@ -54,6 +56,7 @@ export const KNOWN_DIFFERENCES: readonly KnownDifference[] = [
   },
   {
     example: ['MOVE a 0'],
+    commands: ['move', 'swapdb', 'copy'],
     reason: '`MOVE`, `SWAPDB`, `COPY … DB` and `SELECT` in a script stay within one `strong` keyspace.',
     changesKeys: true,
     covers: ({ redis, coterie }) =>
@@ -62,6 +65,7 @@ export const KNOWN_DIFFERENCES: readonly KnownDifference[] = [
   },
   {
     example: ['CONFIG SET tls-auth-clients no'],
+    commands: ['config|set'],
     reason:
       'Only [some settings](../operating/operations.md#change-a-setting) can change at runtime, some for all nodes.',
     changesKeys: true,
@@ -87,6 +91,7 @@ export const KNOWN_DIFFERENCES: readonly KnownDifference[] = [
   },
   {
     example: ['SET k v', 'EXPIREAT k 9007199254741'],
+    commands: ['expire', 'expireat', 'pexpire', 'pexpireat'],
     reason: 'Expiry times are limited to the year 287396.',
     changesKeys: true,
     covers: ({ coterie, redis }) =>
@@ -94,6 +99,7 @@ export const KNOWN_DIFFERENCES: readonly KnownDifference[] = [
   },
   {
     example: ['MULTI', 'SELECT 0'],
+    commands: ['multi'],
     reason:
       "An atomic transaction stays within one keyspace, and [cannot change the connection's protocol, user or subscriptions](strong.md#transactions).",
     changesKeys: true,
@@ -109,6 +115,7 @@ export const KNOWN_DIFFERENCES: readonly KnownDifference[] = [
   },
   {
     example: ['SET f 1e25', 'INCRBYFLOAT f 1'],
+    commands: ['incrbyfloat', 'hincrbyfloat'],
     reason: 'Sums are exact; Redis rounds to a 64-bit mantissa.',
     changesKeys: true,
     covers: ({ name, args, redis, coterie }) =>
@@ -137,6 +144,7 @@ export const KNOWN_DIFFERENCES: readonly KnownDifference[] = [
   {
     db: 0,
     example: ['ZINCRBY z 1e-20 a', 'ZSCORE z a'],
+    commands: ['zincrby'],
     reason: 'Outside strong keyspaces, `ZINCRBY` stores 17 decimal places.',
     changesKeys: true,
     covers: ({ name, redis, coterie }) =>
@@ -144,19 +152,22 @@ export const KNOWN_DIFFERENCES: readonly KnownDifference[] = [
   },
   {
     example: ['RPUSH l a', 'LSET l 4294967296 b'],
+    commands: ['lset'],
     reason: 'Redis truncates the index to 32 bits.',
     changesKeys: true,
     covers: ({ name, args, redis }) => name === 'lset' && Math.abs(Number(args[2])) >= 2 ** 31 && !isError(redis),
   },
   {
     example: ['RPUSH l a', 'OBJECT ENCODING l'],
+    commands: ['object|encoding', 'dump'],
     reason:
-      '`OBJECT ENCODING` and `DUMP` use the encodings of Redis 7.0, whose payloads both versions accept. They lack the active time of consumers.',
+      '`OBJECT ENCODING` and `DUMP` use the encodings of Redis 7.0, whose payloads both versions accept. The payload of a stream lacks the time at which each consumer was last active.',
     covers: () => false,
   },
   {
     db: 3,
     example: ['RPUSH l a b c d e f g h', 'SORT l BY weight_* ALPHA LIMIT 0 3'],
+    commands: ['sort', 'sort_ro'],
     reason: 'The sort is stable. In Redis, the order of ties is unspecified.',
     changesKeys: true,
     covers: call => isSortWith('by', call) && elements(call.redis).length === elements(call.coterie).length,
@@ -164,6 +175,7 @@ export const KNOWN_DIFFERENCES: readonly KnownDifference[] = [
   {
     db: 3,
     example: ['RPUSH l "a\\x00z" "a\\x00b"', 'SORT l ALPHA'],
+    commands: ['sort', 'sort_ro'],
     reason:
       '`ALPHA` compares all bytes. Unless it stores the result, Redis uses its locale and stops at the first NUL.',
     changesKeys: true,
@@ -179,7 +191,8 @@ export const KNOWN_DIFFERENCES: readonly KnownDifference[] = [
   },
   {
     example: ['RESTORE k 0 "\\x00\\x01v\\x0c\\x00\\x5a\\x7e\\xfa\\x72\\xe3\\x12\\x14\\x87"'],
-    reason: '`RESTORE` also accepts payloads from Redis 7.4 and 8.0.',
+    commands: ['restore'],
+    reason: '`RESTORE` also accepts payloads from [later versions](import.md#other-tools).',
     changesKeys: true,
     covers: ({ name, redis, coterie }) => name === 'restore' && redis.includes(' DUMP payload ') && !isError(coterie),
   },
@@ -189,6 +202,7 @@ export const KNOWN_DIFFERENCES: readonly KnownDifference[] = [
       'GEOSEARCHSTORE near g FROMMEMBER Palermo BYRADIUS 200 km STOREDIST',
       'ZSCORE near Catania',
     ],
+    commands: ['geosearchstore'],
     reason:
       'Coterie has its own sine function, so that all replicas agree. Displayed distances, with four decimals, are equal.',
     changesKeys: true,
@@ -209,6 +223,7 @@ export const KNOWN_DIFFERENCES: readonly KnownDifference[] = [
   },
   {
     example: ['PFADD h a b c', 'PFCOUNT h', 'BITCOUNT h 8 15'],
+    commands: ['pfcount'],
     reason: 'Reads never write, so `PFCOUNT` does not cache the cardinality in the value.',
     covers: ({ name, redis }) => name === 'pfcount' && redis.startsWith('-ERR Write commands are not allowed'),
   },
@@ -223,6 +238,7 @@ export const KNOWN_DIFFERENCES: readonly KnownDifference[] = [
       'PING',
       'EXEC',
     ],
+    commands: ['watch'],
     reason: 'Consumer group state is part of the stream, so `WATCH` detects changes to it.',
     changesKeys: true,
     covers: ({ name, redis, coterie }) => name === 'exec' && !isError(redis) && /^(?:_|\*-1)\r\n$/.test(coterie),
@@ -233,6 +249,7 @@ export const KNOWN_DIFFERENCES: readonly KnownDifference[] = [
       'XGROUP CREATE s g $ ENTRIESREAD 0',
       `EVAL "local group = redis.call('XINFO', 'GROUPS', 's')[1] return {group[11], group[12]}" 0`,
     ],
+    commands: ['xinfo|groups'],
     reason:
       'At either end of a stream, `entries-read` and `lag` are derived from the stream, regardless of `ENTRIESREAD`.',
     covers: ({ name, redis, coterie }) =>
@@ -240,6 +257,7 @@ export const KNOWN_DIFFERENCES: readonly KnownDifference[] = [
   },
   {
     example: ['MULTI', 'OBJECT IDLETIME k', 'SET k v', 'EXEC'],
+    commands: ['exec'],
     reason: "`INFO`, `PUBLISH` and other commands of the client's node run after a transaction's writes.",
     covers: ({ name, redis, coterie }) => name === 'object|idletime' && !isError(redis) && !isError(coterie),
   },

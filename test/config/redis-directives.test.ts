@@ -1,5 +1,4 @@
 import { describe, expect, it } from 'vitest';
-import { withDirectiveTable } from '../../scripts/directive-docs.ts';
 import { type Config, ConfigError } from '../../src/config/config.ts';
 import { parseConfig } from '../../src/config/parse-config.ts';
 import { parseDirectives, parseServerArguments } from '../../src/config/redis/directive-syntax.ts';
@@ -62,11 +61,6 @@ describe('The table of directives', () => {
   it('has each name once', () => {
     const names = [...Object.keys(TRANSLATED), ...WITHOUT_EFFECT, ...UNSUPPORTED.flatMap(({ names }) => names)];
     expect(names.filter((name, i) => names.indexOf(name) < i)).toEqual([]);
-  });
-
-  it('is the one in the documentation (npm run config:write)', () => {
-    const page = readFile('docs/using/replacing-redis.md');
-    expect(page).toBe(withDirectiveTable(page));
   });
 });
 

@@ -17,7 +17,7 @@ import { FirstLoad } from './first-load.ts';
 import { readDirectives } from './read-directives.ts';
 import { supervisorOf } from './supervisor.ts';
 
-const USAGE = `Usage: coterie server [redis.conf] [--directive value…]… [-]
+export const SERVER_USAGE = `Usage: coterie server [redis.conf] [--directive value…]… [-]
 
 Runs one node in place of redis-server, with --preset redis. A new cluster first loads the
 append-only file or dump.rdb in dir, unless load-redis-files is no. To restore a backup,
@@ -33,7 +33,7 @@ With "-", directives are also read from standard input.
 
 /** `coterie server`: runs one node with the arguments of `redis-server`, until it receives a stop request. */
 export async function runServer(args: readonly string[], shell: Shell): Promise<void> {
-  if (args[0] === '-h' || args[0] === '--help') return shell.out(USAGE);
+  if (args[0] === '-h' || args[0] === '--help') return shell.out(SERVER_USAGE);
   // Scripts look for `v=`.
   if (args[0] === '-v' || args[0] === '--version')
     return shell.out(`Coterie ${packageVersion()}, in place of Redis server v=${REDIS_VERSION}\n`);

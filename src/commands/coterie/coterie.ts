@@ -18,6 +18,7 @@ import { CONSISTENCY } from './consistency.ts';
 import { COTERIE_ADMIN_DEFAULTS, COTERIE_DEFAULTS } from './coterie-command.ts';
 import { DEL_IF_FAILED } from './del-if-failed.ts';
 import { LINK } from './fault-injection.ts';
+import { COTERIE_HELP } from './help.ts';
 import { KILL_SCRIPT } from './kill-script.ts';
 import { NODE } from './node.ts';
 import { QUARANTINE } from './quarantine.ts';
@@ -255,53 +256,6 @@ const KEYSPACES: ConnectionCommand<KeyspacesPort> = {
   },
 };
 
-const HELP = [
-  'BACKUP <name> [NODE <node>]',
-  '    Back up the on-disk data of this node, or of another node, under <name>.',
-  'CONFLICTS <key>',
-  '    List the versions of <key> that lost to a concurrent write, newest first.',
-  'CONSISTENCY [READ <count>] [WRITE <count>]',
-  '    Show or set the read quorum (R) and the write quorum (W) of this connection:',
-  "    a number, ONE, QUORUM, ALL, or DEFAULT for the keyspace's own.",
-  'CONVERGED [<db>]',
-  '    Count the slots of a keyspace whose replicas currently differ.',
-  'DELIFFAILED <key>',
-  '    In a transaction of a strong keyspace: delete <key> if an earlier write has failed.',
-  'EXPLAIN <key>',
-  "    Show each replica's version of <key>, and the nodes for which it holds hints.",
-  'GROUPS [BOOTSTRAP <db>|PLACEMENT [FORCE]]',
-  '    List the Raft groups of strong keyspaces: leader, term, members and applied indexes.',
-  "    BOOTSTRAP (or FOUND) starts a new group from this node's data after a majority was lost.",
-  '    FORCE does so even if the other voters may return; writes that only they have are lost.',
-  '    PLACEMENT names the group that commits ring changes.',
-  'KEYSPACES',
-  '    List the keyspaces with their policies and their usage on this node.',
-  'KILLSCRIPT',
-  '    Stop a long script or function even if it has written. Its writes so far remain.',
-  'LINK DOWN|UP <node> <node>',
-  '    Fault injection: cut the link between two nodes, or restore it.',
-  'NODE DOWN|UP <node>',
-  '    Fault injection: isolate a node from all others, or reconnect it.',
-  'NODE FORGET <node>',
-  '    Remove a permanently dead node from the cluster.',
-  'NODE LEAVE [<node>]',
-  '    Decommission a node, by default this one: it hands off its data and leaves.',
-  'NODES',
-  '    List the members of the cluster as this node sees them.',
-  'QUARANTINE LIST | CLEAR | DROP <key>',
-  '    List or drop records that this node withholds because their timestamps are in the future.',
-  'REGION FORGET <region> [<region> ...] [FORCE]',
-  '    Remove all nodes of a permanently dead region. Writes that it has not sent are lost.',
-  '    FORCE does so even if the region held the majority of the placement group.',
-  'RING <key>',
-  '    Show the slot of <key> and its replicas in ring order.',
-  'SESSION [<token>]',
-  "    Return a token for this connection's session, or resume the session of a token:",
-  '    later commands then see everything that it has read and written.',
-  'SYNC [<db>]',
-  '    Run one round of anti-entropy between this node and every other replica now.',
-];
-
 /** The commands for replication, which Redis does not have. */
 export const COTERIE: Command = container(
   { name: 'coterie', summary: 'Inspect and control replication', since: '7.0.0', group: 'coterie' },
@@ -327,5 +281,5 @@ export const COTERIE: Command = container(
     DEL_IF_FAILED,
     KILL_SCRIPT,
   ],
-  HELP,
+  Object.entries(COTERIE_HELP).flatMap(([syntax, lines]) => [syntax, ...lines.map(line => `    ${line}`)]),
 );

@@ -37,7 +37,7 @@ export interface ReplicaConflict {
 
 /** The Raft group of a strong keyspace, as this node sees it. */
 export interface ServerGroup {
-  /** Whether the group is short of voters, and this node is none. */
+  /** Whether the group has fewer voters than it should, and this node is not one of them. */
   readonly hasVacancy?: boolean;
   readonly db: number;
   /** Only in a keyspace with several shards. */

@@ -1,5 +1,5 @@
 // Every directive of Redis up to 8.8 and Valkey up to 9.1, each in one of three classes. `npm run config:write`
-// generates the table in docs/using/replacing-redis.md from these.
+// generates the lists in docs/reference/settings.md from these.
 
 import { DEFAULT_DATABASES, MAX_DB } from '../../redis/databases.ts';
 import { REDIS_TUNING, RUNTIME_NUMBERS, word } from '../../redis/tuning-settings.ts';

@@ -1,8 +1,9 @@
 import { nearest } from '../nearest.ts';
 import { configSchema } from '../schema.ts';
-import { ignore, objectTo, type Rule, setting, single, yesOrNo } from './directive-rules.ts';
+import { ignore, objectTo, type Rule, setting } from './directive-rules.ts';
 import type { Directive, ParsedLine } from './directive-syntax.ts';
 import { TRANSLATED, UNSUPPORTED, WITHOUT_EFFECT } from './directives.ts';
+import { OWN_DIRECTIVES } from './own-directives.ts';
 import { Translation } from './translation.ts';
 
 const REDIS_RULES: ReadonlyMap<string, Rule> = new Map([
@@ -16,27 +17,7 @@ const RULES: ReadonlyMap<string, Rule> = new Map([
   ...Object.keys(configSchema.shape).map(name => [name, setting()] as const),
   ['keyspaces', () => 'keyspaces in the YAML file that COTERIE_CONFIG names'],
   ['join', (directive, to) => void to.set('join', directive.args.join(), directive)],
-  [
-    'load-redis-files',
-    yesOrNo((isOn, { files }) => {
-      files['load-redis-files'] = isOn;
-    }),
-  ],
-  [
-    'restore',
-    single((value, { files }) => {
-      if (!/^([0-9a-f]{8}-[0-9a-f]{8})?$/.test(value))
-        return 'the value that the server prints when it starts with the file in place, such as 5c0f12aa-9e3779b9';
-      files.restore = value;
-      return undefined;
-    }),
-  ],
-  [
-    'accept-nodes',
-    yesOrNo((isOn, to) => {
-      to.acceptsNodes = isOn;
-    }),
-  ],
+  ...Object.entries(OWN_DIRECTIVES).map(([name, { rule }]) => [name, rule] as const),
   ...REDIS_RULES,
 ]);
 
