@@ -1,0 +1,136 @@
+import type { Steps } from '../../lib/steps.ts';
+import { BitSet } from './bit-set.ts';
+import { DistanceHeap } from './distance-heap.ts';
+import type { Graph } from './graph.ts';
+import type { Layer } from './layer.ts';
+import { drainAscending, type Neighbor } from './ranking.ts';
+import type { Probe } from './segment.ts';
+import { NONE } from './slot-lists.ts';
+import type { StepBudget } from './step-budget.ts';
+
+/** What a search of one layer looks for. */
+export interface BeamGoal {
+  /** The number of nearest nodes to keep. */
+  readonly ef: number;
+  /** All nodes within this distance are kept as well. */
+  readonly radius: number;
+  /** The search passes through other nodes, but does not keep them. */
+  readonly admits: ((node: number) => boolean) | undefined;
+  /** The search gives up when its budget has spent this much. */
+  readonly maxSpent: number;
+}
+
+export function nearestNodes(ef: number): BeamGoal {
+  return { ef, radius: Number.NEGATIVE_INFINITY, admits: undefined, maxSpent: Number.POSITIVE_INFINITY };
+}
+
+/** The goal in upper layers. With a single candidate, a search often descends into the wrong cluster. */
+export const DESCENT: BeamGoal = nearestNodes(3);
+
+/** The unvisited neighbors of a node and their slots, during one call of `#expand`. */
+const nodes: number[] = [];
+const slots: number[] = [];
+
+/**
+ * A best-first search for the nodes near a probe, layer by layer from the top (algorithm 2 of the HNSW paper). Nodes
+ * may die between its steps, and other searches may run.
+ */
+export class Beam {
+  readonly #graph: Graph;
+  readonly #probe: Probe;
+  readonly #budget: StepBudget;
+  readonly #kept = new DistanceHeap();
+  /** The nodes to expand, with negated distances, so that the nearest is on top. */
+  #frontier = new DistanceHeap();
+  /** The result of the previous layer. */
+  #entries: readonly Neighbor[] = [];
+
+  constructor(graph: Graph, probe: Probe, budget: StepBudget) {
+    this.#graph = graph;
+    this.#probe = probe;
+    this.#budget = budget;
+  }
+
+  /** Searches all layers down to `level`. @returns nodes of that layer by ascending distance. */
+  *descendTo(level: number, goal: BeamGoal): Steps<readonly Neighbor[]> {
+    const { layers } = this.#graph;
+    for (let upper = layers.length - 1; upper > level; upper--) yield* this.search(layers[upper]!, DESCENT);
+    return yield* this.search(layers[level]!, goal);
+  }
+
+  /** Searches the next lower layer. @returns nodes by ascending distance. */
+  *search(layer: Layer, goal: BeamGoal): Steps<readonly Neighbor[]> {
+    const visited = this.#takeVisited();
+    this.#frontier = new DistanceHeap();
+    for (const { id, distance } of this.#entries.length > 0 ? this.#entries : this.#anyEntry(layer)) {
+      visited.add(id);
+      this.#offer(id, distance, goal);
+    }
+    while (!this.#advance(layer, goal, visited)) yield;
+    this.#graph.spareVisited = visited;
+    this.#entries = yield* drainAscending(this.#kept);
+    return this.#entries;
+  }
+
+  #takeVisited(): BitSet {
+    const { spareVisited, nodeLimit } = this.#graph;
+    this.#graph.spareVisited = undefined;
+    if (spareVisited === undefined || spareVisited.capacity < nodeLimit) return new BitSet(Math.ceil(1.25 * nodeLimit));
+    spareVisited.clear();
+    return spareVisited;
+  }
+
+  /** A live node of the layer, if it has one. */
+  #anyEntry(layer: Layer): Neighbor[] {
+    const graph = this.#graph;
+    for (let row = 0; row <= layer.rowOf(graph.nodeLimit); row++) {
+      const id = layer.nodeAt(row);
+      if (graph.isLive(id)) return [{ id, distance: graph.store.distance(this.#probe, graph.lists.first(id)) }];
+    }
+    return [];
+  }
+
+  /** Runs one step. @returns whether the search of the layer is over. */
+  #advance(layer: Layer, goal: BeamGoal, visited: BitSet): boolean {
+    const frontier = this.#frontier;
+    while (frontier.size > 0 && -frontier.topDistance <= this.#bound(goal) && this.#budget.spent < goal.maxSpent) {
+      if (this.#budget.shouldYield()) return false;
+      const node = frontier.topId;
+      frontier.pop();
+      this.#expand(node, layer, goal, visited);
+    }
+    return true;
+  }
+
+  #expand(node: number, layer: Layer, goal: BeamGoal, visited: BitSet): void {
+    const { lists, store } = this.#graph;
+    const row = layer.rowOf(node);
+    const page = layer.table.pageOf(row);
+    const at = layer.table.offsetOf(row);
+    let count = 0;
+    for (let i = at + page[at]!; i > at; i--) {
+      const neighbor = page[i]!;
+      const slot = visited.add(neighbor) ? lists.first(neighbor) : NONE;
+      if (slot === NONE) continue;
+      nodes[count] = neighbor;
+      slots[count++] = slot;
+    }
+    store.prefetch(slots, count);
+    for (let i = 0; i < count; i++) {
+      const distance = store.distance(this.#probe, slots[i]!);
+      if (distance < this.#bound(goal) || distance <= goal.radius) this.#offer(nodes[i]!, distance, goal);
+    }
+    this.#budget.spent += 1 + count;
+  }
+
+  #offer(node: number, distance: number, { admits, ef, radius }: BeamGoal): void {
+    this.#frontier.push(node, -distance);
+    if (admits !== undefined && !admits(node)) return;
+    this.#kept.push(node, distance);
+    if (this.#kept.size > ef && this.#kept.topDistance > radius) this.#kept.pop();
+  }
+
+  #bound({ ef, radius }: BeamGoal): number {
+    return this.#kept.size < ef ? Number.POSITIVE_INFINITY : Math.max(this.#kept.topDistance, radius);
+  }
+}

@@ -1,0 +1,123 @@
+import type { Steps } from '../../lib/steps.ts';
+import type { BitSet } from './bit-set.ts';
+import { Layer } from './layer.ts';
+import { NONE, SlotLists } from './slot-lists.ts';
+import type { StepBudget } from './step-budget.ts';
+import type { VectorSpec } from './vector-spec.ts';
+import type { VectorStore } from './vector-store.ts';
+
+/** The list of the vectors that await insertion. */
+export const PENDING = 0;
+/** The list of the vector that is being inserted. */
+export const INSERTING = 1;
+/** The list of zero, infinite and NaN vectors. Their distances would mislead the choice of links, so they get none. */
+export const DEGENERATE = 2;
+/** All further lists are nodes. */
+export const FIRST_NODE = 3;
+
+const MIN_M = 2;
+const MAX_M = 512;
+
+/**
+ * The state of an HNSW graph (Malkov and Yashunin, arXiv:1603.09320). `GraphBuilder` links it, and `Beam` searches it.
+ *
+ * A node is a list of slots with the same vector: as separate nodes, duplicates would fill each other's links and trap
+ * searches. A node whose list is empty is dead. Searches skip it, and its number is reused once no link leads to it.
+ */
+export class Graph {
+  readonly m: number;
+  readonly store: VectorStore;
+  readonly lists = new SlotLists();
+  /** From the bottom up. */
+  layers: Layer[] = [];
+  /** All nodes are below this number. */
+  nodeLimit = FIRST_NODE;
+  liveCount = 0;
+  pendingCount = 0;
+  /** The dead nodes to which links may lead, oldest first. */
+  dead: number[] = [];
+  /** The node that has its vector, but not yet all incoming links. */
+  linking = NONE;
+  /** The visited set of a finished search, for the next one. */
+  spareVisited: BitSet | undefined;
+  #free: number[] = [];
+
+  constructor(spec: VectorSpec, store: VectorStore) {
+    this.m = Math.min(Math.max(spec.m, MIN_M), MAX_M);
+    this.store = store;
+  }
+
+  /** The fraction of links that are expected to lead to dead nodes. */
+  get damage(): number {
+    return this.dead.length / Math.max(1, this.dead.length + this.liveCount);
+  }
+
+  isLive(node: number): boolean {
+    return node >= FIRST_NODE && this.lists.first(node) !== NONE;
+  }
+
+  add(slot: number, norm: number): void {
+    const isRegular = norm > 0 && Number.isFinite(norm);
+    this.lists.add(isRegular ? PENDING : DEGENERATE, slot);
+    if (isRegular) this.pendingCount++;
+  }
+
+  /** Follows `VectorStore.swapRemove`. */
+  swapRemove(slot: number, last: number): void {
+    const list = this.lists.listOf(slot);
+    this.lists.swapRemove(slot, last);
+    this.#countRemoval(list);
+  }
+
+  /** Moves a vector of the list `from`, which must have one. */
+  moveFirst(from: number, to: number): void {
+    if (to < FIRST_NODE) this.pendingCount++;
+    else if (!this.isLive(to)) this.liveCount++;
+    this.lists.move(this.lists.first(from), to);
+    this.#countRemoval(from);
+  }
+
+  /** Allocates the rows of the node that `createNode` will create next. @returns that node. @throws RangeError */
+  reserveNode(): number {
+    const node = this.#free.at(-1) ?? this.nodeLimit;
+    this.lists.fit(node + 1, this.store.length);
+    for (let level = 0; ; level++) {
+      const layer = this.layers[level] ?? new Layer(this.m, level);
+      if (!layer.has(node)) return node;
+      layer.table.reserve(layer.rowOf(node) + 1);
+      this.layers[level] = layer;
+    }
+  }
+
+  /** Turns the vector that is being inserted into the reserved node. */
+  createNode(): void {
+    this.moveFirst(INSERTING, this.#free.pop() ?? this.nodeLimit++);
+  }
+
+  /** Allows the reuse of the `count` oldest dead nodes. */
+  release(count: number): void {
+    for (const node of this.dead.splice(0, count)) this.#free.push(node);
+  }
+
+  /** Makes all vectors pending again, and frees the links. */
+  *clear(budget: StepBudget): Steps<void> {
+    for (let node = FIRST_NODE; node < this.nodeLimit; budget.spent++) {
+      if (this.isLive(node)) this.moveFirst(node, PENDING);
+      else node++;
+      if (budget.shouldYield()) yield;
+    }
+    this.layers = [];
+    this.nodeLimit = FIRST_NODE;
+    this.dead = [];
+    this.spareVisited = undefined;
+    this.#free = [];
+  }
+
+  #countRemoval(list: number): void {
+    if (list === PENDING || list === INSERTING) this.pendingCount--;
+    else if (list >= FIRST_NODE && !this.isLive(list)) {
+      this.liveCount--;
+      this.dead.push(list);
+    }
+  }
+}

@@ -1,0 +1,133 @@
+import { assert } from '../../lib/assert.ts';
+import type { Steps } from '../../lib/steps.ts';
+import { FIRST_NODE, Graph } from './graph.ts';
+import { GraphBuilder } from './graph-builder.ts';
+import type { Neighbor } from './ranking.ts';
+import { paddedBytes, toProbe } from './segment.ts';
+import { NONE, SlotLists } from './slot-lists.ts';
+import { type Searchable, type VectorQuery, VectorSearch } from './vector-search.ts';
+import { type VectorSpec, vectorBytes } from './vector-spec.ts';
+import { VectorStore } from './vector-store.ts';
+
+export type { Neighbor, VectorQuery };
+
+const STEPS_PER_MAINTAIN = 5;
+const NORM_BYTES = 8;
+/** A slot's row and a list's head in `SlotLists`. */
+const LIST_BYTES = 16;
+
+interface Contents extends Searchable {
+  documentCount: number;
+  readonly builder: GraphBuilder | undefined;
+}
+
+function emptyContents(spec: VectorSpec): Contents {
+  const store = new VectorStore(spec);
+  const graph = spec.algorithm === 'HNSW' ? new Graph(spec, store) : undefined;
+  const builder = graph && new GraphBuilder(spec, graph);
+  return { spec, store, documents: new SlotLists(), documentCount: 0, graph, builder };
+}
+
+/**
+ * The index of one `VECTOR` field (decision 0050). A search sees each `set` at once: it scans the vectors that
+ * `maintain` has not yet inserted into the graph.
+ *
+ * Searches may interleave, and may be abandoned at any step. No search may continue after `set` or `maintain`.
+ */
+export class VectorIndex {
+  #contents: Contents;
+
+  constructor(spec: VectorSpec) {
+    this.#contents = emptyContents(spec);
+  }
+
+  /** The number of ids that have a vector. */
+  get size(): number {
+    return this.#contents.documentCount;
+  }
+
+  /** The memory in use once the graph is complete. It depends only on the number of vectors, so replicas agree. */
+  get bytes(): number {
+    const { spec, store, graph } = this.#contents;
+    // A row of the bottom layer has 2m + 1 words. The upper layers add about one per node.
+    const graphBytes = graph === undefined ? 0 : LIST_BYTES + 4 * (2 * graph.m + 2);
+    return store.length * (paddedBytes(spec) + NORM_BYTES + LIST_BYTES + graphBytes);
+  }
+
+  /** The number of insertions and deletions that await `maintain`. */
+  get backlog(): number {
+    return this.#contents.builder?.backlog ?? 0;
+  }
+
+  /**
+   * Replaces the vectors of a document, whose distance is that of its nearest vector. A vector that is unchanged and at
+   * the same position stays in the graph.
+   *
+   * @param id a small integer: the index takes four bytes for each number below it.
+   * @param vectors blobs of `vectorBytes`, which are copied. None deletes the document.
+   * @throws RangeError if memory runs out. The index is then unchanged.
+   */
+  set(id: number, vectors: readonly Uint8Array[]): void {
+    const { spec, store, documents, graph } = this.#contents;
+    for (const vector of vectors) this.#checkLength(vector);
+    const old: number[] = [];
+    for (let slot = documents.first(id); slot !== NONE; slot = documents.next(slot)) old.push(slot);
+    if (old.length === 0 && vectors.length === 0) return;
+    this.#fit(id + 1, store.length + vectors.length);
+    for (let i = vectors.length - 1; i >= 0; i--) {
+      if (i < old.length && store.equals(old[i]!, vectors[i]!)) {
+        documents.move(old[i]!, id);
+        old[i] = NONE;
+      } else {
+        const probe = toProbe(spec, vectors[i]!);
+        const slot = store.push(probe);
+        documents.add(id, slot);
+        graph?.add(slot, probe.norm);
+      }
+    }
+    // In descending order, so that no removal moves a slot that is yet to be removed.
+    for (const slot of old.sort((a, b) => b - a)) if (slot !== NONE) this.#remove(slot);
+    this.#contents.documentCount += Math.sign(vectors.length) - Math.sign(old.length);
+    if (store.length === 0) this.dispose();
+  }
+
+  /** The `k` nearest documents, or all if there are fewer, by ascending distance and id. */
+  nearest(query: VectorQuery, k: number): Steps<readonly Neighbor[]> {
+    this.#checkLength(query.vector);
+    return new VectorSearch(this.#contents, query, k, Number.POSITIVE_INFINITY).run();
+  }
+
+  /** The documents at a distance of at most `radius`, by ascending distance and id. */
+  within(query: VectorQuery, radius: number): Steps<readonly Neighbor[]> {
+    this.#checkLength(query.vector);
+    return new VectorSearch(this.#contents, query, Number.POSITIVE_INFINITY, radius).run();
+  }
+
+  /** Works on the backlog for about a millisecond. @throws RangeError if memory runs out. The index remains usable. */
+  maintain(): void {
+    for (let i = 0; i < STEPS_PER_MAINTAIN && this.backlog > 0; i++) this.#contents.builder?.step();
+  }
+
+  /** Empties the index, and leaves its memory to the garbage collector. */
+  dispose(): void {
+    this.#contents = emptyContents(this.#contents.spec);
+  }
+
+  #checkLength(vector: Uint8Array): void {
+    assert(vector.length === vectorBytes(this.#contents.spec), 'Cannot use a vector of the wrong length');
+  }
+
+  #fit(ids: number, slots: number): void {
+    const { store, documents, graph } = this.#contents;
+    store.fit(slots);
+    documents.fit(ids, slots);
+    graph?.lists.fit(FIRST_NODE, slots);
+  }
+
+  #remove(slot: number): void {
+    const { store, documents, graph } = this.#contents;
+    store.swapRemove(slot);
+    documents.swapRemove(slot, store.length);
+    graph?.swapRemove(slot, store.length);
+  }
+}

@@ -1,0 +1,87 @@
+import { MAX_SMALL_BYTES, type Probe, paddedBytes, Segment } from './segment.ts';
+import type { VectorSpec } from './vector-spec.ts';
+
+const MAX_SEGMENT_BYTES = 64 * 2 ** 20;
+
+/**
+ * The vectors of an index, in slots 0 to `length` − 1 without gaps. The first segment doubles while it is small. After
+ * that the store grows and shrinks by whole segments, and copies nothing.
+ */
+export class VectorStore {
+  /** The result of `prefetch`, kept so that the compiler cannot drop its reads. */
+  prefetched = 0;
+  readonly #spec: VectorSpec;
+  readonly #segments: Segment[] = [];
+  /** A full segment has 2^shift slots. */
+  readonly #shift: number;
+  readonly #mask: number;
+  readonly #maxSmallSlots: number;
+  #length = 0;
+
+  constructor(spec: VectorSpec) {
+    this.#spec = spec;
+    this.#shift = 31 - Math.clz32(MAX_SEGMENT_BYTES / paddedBytes(spec));
+    this.#mask = (1 << this.#shift) - 1;
+    this.#maxSmallSlots = MAX_SMALL_BYTES / paddedBytes(spec);
+  }
+
+  get length(): number {
+    return this.#length;
+  }
+
+  get capacity(): number {
+    return this.#segments.length * (this.#segments[0]?.capacity ?? 0);
+  }
+
+  /** Adapts the capacity to `slots`, at least `length`. @throws RangeError, and keeps all vectors. */
+  fit(slots: number): void {
+    const full = this.#mask + 1;
+    const first = 2 * slots <= this.#maxSmallSlots ? 2 * slots : full;
+    const mustGrow = this.capacity < Math.min(slots, full);
+    if (mustGrow || 2 * first < Math.min(this.capacity, this.#maxSmallSlots)) this.#moveTo(first);
+    while (this.capacity < slots) this.#segments.push(new Segment(this.#spec, full));
+    // The margin keeps a length that oscillates from allocating a segment each time.
+    while (this.capacity - slots > 1.125 * full) this.#segments.pop();
+  }
+
+  /** Copies the vector into a slot that `fit` has provided. @returns the slot. */
+  push(vector: Probe): number {
+    this.#write(this.#length, vector);
+    return this.#length++;
+  }
+
+  /** Moves the last vector into `slot`. */
+  swapRemove(slot: number): void {
+    this.#write(slot, this.view(--this.#length));
+  }
+
+  /** Valid until the store changes. */
+  view(slot: number): Probe {
+    return this.#segments[slot >> this.#shift]!.view(slot & this.#mask);
+  }
+
+  equals(slot: number, bytes: Uint8Array): boolean {
+    return Buffer.compare(this.view(slot).bytes, bytes) === 0;
+  }
+
+  distance(probe: Probe, slot: number): number {
+    return this.#segments[slot >> this.#shift]!.distance(probe, slot & this.#mask);
+  }
+
+  /** WebAssembly has no prefetch instruction, but the cache misses of reads in a tight loop overlap as well. */
+  prefetch(slots: readonly number[], count: number): void {
+    let bits = 0;
+    for (let i = 0; i < count; i++) bits ^= this.#segments[slots[i]! >> this.#shift]!.touch(slots[i]! & this.#mask);
+    this.prefetched = bits;
+  }
+
+  #write(slot: number, vector: Probe): void {
+    this.#segments[slot >> this.#shift]!.write(slot & this.#mask, vector);
+  }
+
+  #moveTo(capacity: number): void {
+    const segment = new Segment(this.#spec, capacity);
+    if (this.#length > 0) segment.copyFrom(this.#segments[0]!, this.#length);
+    this.#segments.splice(0, this.#segments.length, segment);
+  }
+}
