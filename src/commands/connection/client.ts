@@ -121,14 +121,13 @@ function listByIds(context: CommandContext<ClientsPort>, ids: readonly number[])
   );
 }
 
-/** @param letter the flag in `CLIENT LIST`. */
-function toggleCommand(name: string, field: 'noEvict' | 'noTouch', letter: string): ConnectionCommand {
+function toggleCommand(name: string, field: 'noEvict' | 'noTouch', summary: string): ConnectionCommand {
   return {
     ...CLIENT_DEFAULTS,
     name,
     usage: '(ON|OFF)',
     arity: 3,
-    summary: `Set or clear the flag ${letter} in CLIENT LIST, which has no other effect`,
+    summary,
     run({ args, connection, reply }) {
       const isOn = isKeyword(args[2]!, 'on');
       if (!isOn && !isKeyword(args[2]!, 'off')) return reply.error(SYNTAX_ERROR);
@@ -167,8 +166,11 @@ export const CLIENT: Command = container(
     INFO,
     LIST,
     REPLY,
-    { ...toggleCommand('no-evict', 'noEvict', 'e'), ...CLIENT_ADMIN_DEFAULTS },
-    toggleCommand('no-touch', 'noTouch', 'T'),
+    {
+      ...toggleCommand('no-evict', 'noEvict', 'Only set or clear the flag e in CLIENT LIST'),
+      ...CLIENT_ADMIN_DEFAULTS,
+    },
+    toggleCommand('no-touch', 'noTouch', "Keep this connection's reads from resetting OBJECT IDLETIME"),
     KILL,
     UNBLOCK,
     PAUSE,

@@ -51,7 +51,7 @@ const EXISTS: KeyCommand = {
 const TOUCH: KeyCommand = {
   ...EXISTS,
   name: 'touch',
-  summary: 'Same as EXISTS: access times are not tracked',
+  summary: 'Reset the idle time of keys, and count how many of them exist',
 };
 
 function countFound({ args, keys }: KeyCommandContext): void {

@@ -27,6 +27,7 @@ const EVAL: ScriptCommand = {
 const EVALSHA: ScriptCommand = {
   ...EVALUATION,
   name: 'evalsha',
+  summary: 'Like EVAL, for a cached script with this SHA-1',
   usage: 'sha1 numkeys [key...] [arg...]',
   run: ({ args, scripts }) => scripts.evaluate(args, { isReadOnly: false, isByHash: true }),
 };
@@ -50,6 +51,7 @@ const EVALSHA_RO: ScriptCommand = {
   ...EVALSHA,
   ...READ_ONLY,
   name: 'evalsha_ro',
+  summary: 'Like EVAL_RO, for a cached script with this SHA-1',
   run: ({ args, scripts }) => scripts.evaluate(args, { isReadOnly: true, isByHash: true }),
 };
 

@@ -114,7 +114,7 @@ const STATS: ScriptCommand = {
   mayWrite: false,
   arity: 2,
   flags: ['noscript', 'allow_busy'],
-  summary: 'Count the libraries and functions',
+  summary: 'Show the running function, and count the libraries and functions',
   run: ({ functions }) => functions.stats(),
 };
 
