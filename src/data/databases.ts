@@ -42,7 +42,7 @@ export class Databases {
 
   /** Those with clients' keys, by index. The same on all replicas. */
   get filled(): readonly Dataset[] {
-    return this.#byIndex.slice(0, INTERNAL_INDEX).flatMap(dataset => (dataset?.store.keyCount ? dataset : []));
+    return this.#byIndex.slice(0, INTERNAL_INDEX).flatMap(dataset => (dataset?.store.accounts.keyCount ? dataset : []));
   }
 
   /** The dataset at `INTERNAL_INDEX`, if that has been used. */
@@ -116,7 +116,7 @@ export class Databases {
 
   /** Whether there is no key at all, not even an internal one. */
   get isEmpty(): boolean {
-    return this.#all.every(({ store }) => store.keyCount === 0);
+    return this.#all.every(({ store }) => store.accounts.keyCount === 0);
   }
 
   /** A total over the clients' datasets. */
@@ -132,7 +132,7 @@ export class Databases {
   }
 
   get keyCount(): number {
-    return this.sum(({ store }) => store.keyCount);
+    return this.sum(({ store }) => store.accounts.keyCount);
   }
 
   get usedBytes(): number {

@@ -33,33 +33,33 @@ export class DatasetValue implements LiveValue {
   /** For a large collection, the size of its elements. */
   get length(): number {
     return this.type === 'string'
-      ? this.#source.store.valueLength(this.#ref)
-      : this.#source.collections.bytesOf(this.#source.store.valueInPlace(this.#ref));
+      ? this.#source.store.records.valueLength(this.#ref)
+      : this.#source.collections.bytesOf(this.#source.store.records.valueView(this.#ref));
   }
 
   get encoding(): string | undefined {
-    return this.type === 'string' ? undefined : encodingOf(this.type, this.#source.store.valueInPlace(this.#ref));
+    return this.type === 'string' ? undefined : encodingOf(this.type, this.#source.store.records.valueView(this.#ref));
   }
 
   get expiryAtMs(): number {
-    const atMs = this.#source.store.expiryAtMs(this.#ref);
+    const atMs = this.#source.store.records.expiryAtMs(this.#ref);
     return atMs === NEVER ? NEVER : atMs + this.#source.context.time.offsetMs;
   }
 
   get hits(): number {
-    return this.#source.store.hitsOf(this.#ref);
+    return this.#source.store.records.hitsOf(this.#ref);
   }
 
   writeValue(sink: ValueSink): void {
     const { store } = this.#source;
     store.countHit(this.#ref);
     // The sink may keep the reference until all replies have been sent.
-    if (store.writeValue(this.#ref, sink)) this.#source.share();
+    if (store.records.writeValue(this.#ref, sink)) this.#source.share();
   }
 
   valueInPlace(): Uint8Array {
     const { store } = this.#source;
     store.countHit(this.#ref);
-    return store.valueInPlace(this.#ref);
+    return store.records.valueView(this.#ref);
   }
 }

@@ -160,7 +160,7 @@ export class Dataset implements CollectionRecords {
   }
 
   typeOf(ref: RecordRef): ValueType {
-    return this.types.typeOf(this.#store.actorOf(ref));
+    return this.types.typeOf(this.#store.records.actorOf(ref));
   }
 
   /** The key's type and number of elements, which is 1 for a string. */
@@ -199,13 +199,13 @@ export class Dataset implements CollectionRecords {
 
   /** By the log's time. */
   #hasExpired({ ref, expiryAtMs }: Found): boolean {
-    return expiryAtMs !== NEVER && !this.#store.isLive(ref, this.shared.context.time.ms);
+    return expiryAtMs !== NEVER && !this.#store.records.isLive(ref, this.shared.context.time.ms);
   }
 
   #isLive(ref: RecordRef): boolean {
     const { time, local } = this.shared.context;
-    if (!this.#store.isLive(ref, time.ms)) return false;
-    if (local === undefined || this.#store.isLive(ref, local.nowMs)) return true;
+    if (!this.#store.records.isLive(ref, time.ms)) return false;
+    if (local === undefined || this.#store.records.isLive(ref, local.nowMs)) return true;
     if (local.expiresKeys) return false;
     this.shared.hasReadExpiring = true;
     return true;
@@ -221,7 +221,7 @@ export class Dataset implements CollectionRecords {
   versionOf(key: Buffer): number {
     const { slot, ref } = this.#store.seek(key);
     if (this.#lookUp(key) === undefined) return -Math.max(this.#removedAt[slot]!, this.swappedAt);
-    return Math.max(this.#store.newestStampOf(ref), this.swappedAt);
+    return Math.max(this.#store.records.newestStampOf(ref), this.swappedAt);
   }
 
   /** By slot, the version of the last removal; 0 if there was none. */
@@ -242,12 +242,12 @@ export class Dataset implements CollectionRecords {
   }
 
   get usedBytes(): number {
-    return this.#store.usedBytes + this.#collections.pages.usedBytes + this.#collections.expiringHashes.usedBytes;
+    return this.#store.memory.usedBytes + this.#collections.pages.usedBytes + this.#collections.expiringHashes.usedBytes;
   }
 
   get reservedBytes(): number {
     return (
-      this.#store.reservedBytes + this.#collections.pages.reservedBytes + this.#collections.expiringHashes.reservedBytes
+      this.#store.memory.reservedBytes + this.#collections.pages.reservedBytes + this.#collections.expiringHashes.reservedBytes
     );
   }
 
@@ -260,7 +260,7 @@ export class Dataset implements CollectionRecords {
     this.#collections.pages.freeReleased(FREED_PER_STEP);
     this.#collections.pages.compact(MOVED_PER_STEP);
     this.#collections.expiringHashes.compact(MOVED_PER_STEP);
-    this.#store.compact(MOVED_PER_STEP);
+    this.#store.memory.compact(MOVED_PER_STEP);
     this.#store.releaseCursor();
   }
 
@@ -325,7 +325,7 @@ export class Dataset implements CollectionRecords {
     const { context, version } = this.shared;
     if (length > MAX_INLINE_VALUE || context.logVersion < LIMITS_VERSION) return 0;
     const { ref, start, end } = this.#store.seek(key);
-    const isRecent = ref !== NO_RECORD && version - this.#store.newestStampOf(ref) < COALESCED_KEYS;
+    const isRecent = ref !== NO_RECORD && version - this.#store.records.newestStampOf(ref) < COALESCED_KEYS;
     return isRecent ? Math.min(length, end - start) : 0;
   }
 
@@ -333,7 +333,7 @@ export class Dataset implements CollectionRecords {
   writeInto(key: Buffer, offset: number, bytes: Uint8Array): number {
     const live = this.#lookUp(key);
     const atMs = this.#keptExpiry(live);
-    const old = live === undefined ? NO_BYTES : this.#store.valueOf(live.ref)!;
+    const old = live === undefined ? NO_BYTES : this.#store.records.valueOf(live.ref)!;
     // A large value may be modified in place, so listeners must see it first.
     const previous = this.#release(key, undefined);
     const length = Math.max(old.length, offset + bytes.length);
@@ -385,13 +385,13 @@ export class Dataset implements CollectionRecords {
     const { slot, hash, ref } = this.#store.seek(key);
     if (ref === NO_RECORD || this.has(key)) return;
     const previous = this.#release(key, undefined);
-    this.#store.removeExpired(slot, hash, key, this.shared.context.time.ms);
+    this.#store.expiry.removeExpired(slot, hash, key, this.shared.context.time.ms);
     this.#removed(slot, hash, key, previous);
   }
 
   /** Deletes expired keys. @param budget how many records to examine. */
   sweepExpired(budget: number): void {
-    for (const key of this.#store.findExpired(this.shared.context.time.ms, budget)) this.removeExpired(key);
+    for (const key of this.#store.expiry.findExpired(this.shared.context.time.ms, budget)) this.removeExpired(key);
   }
 
   clear(): void {
@@ -413,7 +413,7 @@ export class Dataset implements CollectionRecords {
     let hasKeys = false;
     for (let hash = 0; hash >= 0 && !hasKeys; )
       hash = this.#store.scan(slot, hash, 1, ref => {
-        hasKeys ||= this.#store.isLive(ref, this.shared.context.time.ms);
+        hasKeys ||= this.#store.records.isLive(ref, this.shared.context.time.ms);
       });
     return hasKeys;
   }

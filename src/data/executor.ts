@@ -462,7 +462,7 @@ export class Executor implements DatasetKeys {
       for (let i = from; i < to; i++) {
         // A few keys are not worth discarding the hashes of the commands that follow.
         if (i % MAX_EXPECTED === 0 && keys.length >= MAX_EXPECTED)
-          this.dataset.store.lookAhead(keys.slice(i, i + MAX_EXPECTED));
+          this.dataset.store.prefetcher.lookAhead(keys.slice(i, i + MAX_EXPECTED));
         action(keys[i]!, i);
       }
     };

@@ -40,7 +40,7 @@ export class WholeKeyspace implements KeyspaceAccess {
   }
 
   count(done: (result: { readonly count: number }) => void): void {
-    done({ count: this.#dataset.store.keyCount });
+    done({ count: this.#dataset.store.accounts.keyCount });
   }
 
   flush(done: (error: undefined) => void): void {

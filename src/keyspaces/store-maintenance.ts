@@ -52,7 +52,7 @@ export class StoreMaintenance {
 
   /** The number of keys that have expired here since startup. */
   get expiredCount(): number {
-    return this.#keyspace.store.expiredCount + this.#collections.count;
+    return this.#keyspace.store.expiry.expiredCount + this.#collections.count;
   }
 
   tick(): void {
@@ -76,9 +76,9 @@ export class StoreMaintenance {
     const leaves = placement.isSingleNode ? 'nothing' : 'tombstones';
     // Also while the disk rejects writes: replicated values keep arriving, and expired ones would fill the memory.
     const mayDrop = this.#clock.mayDropExpired;
-    const expired = mayDrop ? store.sweepExpired(wallMs, RECORDS_PER_STEP, leaves, this.#publisher()) : 0;
-    const moved = store.compact(RECORDS_PER_STEP);
-    const dropsTombstones = durability.refusal === undefined && placement.isSingleNode && store.tombstoneCount > 0;
+    const expired = mayDrop ? store.expiry.sweep(wallMs, RECORDS_PER_STEP, leaves, this.#publisher()) : 0;
+    const moved = store.memory.compact(RECORDS_PER_STEP);
+    const dropsTombstones = durability.refusal === undefined && placement.isSingleNode && store.accounts.tombstoneCount > 0;
     if (dropsTombstones) this.#dropTombstones();
     return { isIdle: freed === 0 && expired === 0 && moved === 0 && !dropsTombstones, expired };
   }
@@ -88,8 +88,8 @@ export class StoreMaintenance {
     const { store } = this.#keyspace;
     let left = RECORDS_PER_STEP;
     while (left > 0) {
-      const next = store.tombstoneSlotFrom(this.#slot);
-      const slot = next < 0 ? store.tombstoneSlotFrom(0) : next;
+      const next = store.accounts.tombstoneSlots.firstFrom(this.#slot);
+      const slot = next < 0 ? store.accounts.tombstoneSlots.firstFrom(0) : next;
       if (slot < 0) return;
       if (slot !== this.#slot) this.#hash = 0;
       this.#slot = slot;
@@ -105,7 +105,7 @@ export class StoreMaintenance {
     let visited = 0;
     const next = store.scan(this.#slot, this.#hash, limit, (ref, hash) => {
       visited++;
-      if (store.isTombstone(ref)) dead.push({ hash, key: store.keyOf(ref) });
+      if (store.records.isTombstone(ref)) dead.push({ hash, key: store.records.keyOf(ref) });
     });
     for (const { hash, key } of dead) store.remove(this.#slot, hash, key);
     this.#hash = Math.max(0, next);

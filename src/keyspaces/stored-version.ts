@@ -29,7 +29,7 @@ export function describeVersion(
   const node = self.name;
   const lost = what === 'conflicts' ? { conflicts: conflictsOf(key, conflicts, actors) } : {};
   const ref = store.find(slotOf(key), store.hashOf(key), key);
-  const isString = ref !== 0 && store.isLive(ref, clock.wallMs());
+  const isString = ref !== 0 && store.records.isLive(ref, clock.wallMs());
   const { stats, visible, nowMs } = collections.stateOf(key, clock.wallMs());
   if (stats !== undefined && !isString) {
     const expiryAtMs = pendingExpiryOf(stats, nowMs);
@@ -44,14 +44,14 @@ export function describeVersion(
     };
   }
   if (ref === 0) return { node, status: 'absent', ...lost };
-  const { dot, vector } = store.read(ref);
-  const expiryAtMs = store.expiryAtMs(ref);
+  const { dot, vector } = store.records.read(ref);
+  const expiryAtMs = store.records.expiryAtMs(ref);
   return {
     node,
     status: isString ? 'value' : 'tombstone',
     dot: actors.dotText(dot),
     writtenMs: wallMsOf(dot.stamp),
-    length: store.valueLength(ref),
+    length: store.records.valueLength(ref),
     vector: [...vector].map(([actor, stamp]) => actors.dotText({ actor, stamp })),
     ...(expiryAtMs !== NEVER && { expiryAtMs }),
     ...lost,

@@ -5,7 +5,7 @@ const UNLIMITED_TOMBSTONE_BYTES = 1 << 30;
 
 /** The memory that collecting all tombstones would free, including the index entries of deleted collections. */
 export function tombstoneBytesOf({ store, collections }: StringsAndCollections): number {
-  return store.tombstoneBytes + (collections.records.index?.deletedBytes ?? 0);
+  return store.memory.tombstoneBytes + (collections.records.index?.deletedBytes ?? 0);
 }
 
 /**

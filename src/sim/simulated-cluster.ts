@@ -202,11 +202,11 @@ function isReplica({ node }: SimProcess, db: number, slot: number): boolean {
 /** Everything that a process holds of a slot, as a string, except tombstones up to `stableUpTo`. */
 function contentsOf(process: SimProcess, db: number, slot: number, stableUpTo: number): string {
   const keyspace = storedKeyspace(process.node, db)!;
-  if (keyspace.store.slotRecords(slot) === 0) return '';
+  if (keyspace.store.accounts.recordsIn(slot) === 0) return '';
   const contents: string[] = [];
   keyspace.store.scan(slot, 0, Number.POSITIVE_INFINITY, ref => {
-    if (keyspace.store.isTombstone(ref) && keyspace.store.newestStampOf(ref) <= stableUpTo) return;
-    const bytes = keyspace.store.keyOf(ref);
+    if (keyspace.store.records.isTombstone(ref) && keyspace.store.records.newestStampOf(ref) <= stableUpTo) return;
+    const bytes = keyspace.store.records.keyOf(ref);
     const name = bytes.toString('latin1');
     const { dot, value, expiryAtMs, expiryDot } = contentOf(process, keyspace, { bytes, slot })!;
     contents.push(JSON.stringify([name, dot, value?.toString('latin1') ?? null, expiryAtMs, expiryDot]));

@@ -1,11 +1,12 @@
 import { slotOf } from '../redis/slots.ts';
+import type { RecordReader } from './memory/packed-records.ts';
 
 /** The limit of keys between two calls of `take`. Further hits are dropped. */
 const MAX_KEYS = 8_192;
 const FILTER_BITS = 12;
 
 interface LoggedStore {
-  keyInPlace(ref: number): Buffer;
+  readonly records: RecordReader;
   hashOf(key: Uint8Array): number;
 }
 
@@ -19,7 +20,7 @@ export class HitLog {
     const index = Math.imul(ref, 0x9e3779b1) >>> (32 - FILTER_BITS);
     if (this.#logged[index] === ref || this.#positions.length === MAX_KEYS) return;
     this.#logged[index] = ref;
-    const key = store.keyInPlace(ref);
+    const key = store.records.keyView(ref);
     this.#positions.push(slotOf(key) * 2 ** 32 + store.hashOf(key));
   }
 

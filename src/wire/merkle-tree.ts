@@ -56,11 +56,11 @@ export function rangeOf(slots: Uint16Array, block: MerkleBlock): HashRange {
 
 export function digestOf(store: RecordStore, slots: Uint16Array, block: MerkleBlock): Digest {
   const { from, count } = slotsOf(block);
-  if (block.bits >= SLOT_BITS || from >= slots.length) return store.digests.over(slots, from, from + count);
-  return store.digestOfRange(slots[from]!, block.start % TWO_TO_32, block.bits);
+  if (block.bits >= SLOT_BITS || from >= slots.length) return store.digests.bySlot.over(slots, from, from + count);
+  return store.digests.ofRange(slots[from]!, block.start % TWO_TO_32, block.bits);
 }
 
 /** An estimate of how many records this store holds in the block, which must be a slot or a part of one. */
 export function recordsIn(store: RecordStore, slots: Uint16Array, block: MerkleBlock): number {
-  return store.slotRecords(slots[slotsOf(block).from]!) * 2 ** (block.bits - SLOT_BITS);
+  return store.accounts.recordsIn(slots[slotsOf(block).from]!) * 2 ** (block.bits - SLOT_BITS);
 }

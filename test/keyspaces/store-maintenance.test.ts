@@ -49,10 +49,10 @@ describe('Store maintenance', () => {
     const clock = { mayDropExpired: false, wallMs: () => NOW_MS, monotonicMs: () => 0 };
     const maintenance = new StoreMaintenance(keyspace, clock);
     for (let i = 0; i < 200; i++) maintenance.tick();
-    expect(keyspace.store.tombstoneCount).toBe(0);
+    expect(keyspace.store.accounts.tombstoneCount).toBe(0);
     clock.mayDropExpired = true;
     for (let i = 0; i < 200; i++) maintenance.tick();
-    expect(keyspace.store.tombstoneCount).toBe(KEYS / 2);
+    expect(keyspace.store.accounts.tombstoneCount).toBe(KEYS / 2);
   });
 
   it('stops a tick when its time is used up, and continues in the next', () => {
@@ -64,11 +64,11 @@ describe('Store maintenance', () => {
       monotonicMs: () => (nowMs += 3),
     });
     maintenance.tick();
-    const swept = keyspace.store.tombstoneCount;
+    const swept = keyspace.store.accounts.tombstoneCount;
     expect(swept).toBeGreaterThan(0);
     expect(swept).toBeLessThan(KEYS / 4);
     maintenance.tick();
-    expect(keyspace.store.tombstoneCount).toBeGreaterThan(swept);
+    expect(keyspace.store.accounts.tombstoneCount).toBeGreaterThan(swept);
   });
 
   it('takes longer in a late tick while many keys have expired', () => {
@@ -77,10 +77,10 @@ describe('Store maintenance', () => {
     const clock = { mayDropExpired: true, wallMs: () => NOW_MS, monotonicMs: () => (nowMs += 5) };
     const maintenance = new StoreMaintenance(keyspace, clock);
     maintenance.tick();
-    const swept = keyspace.store.tombstoneCount;
+    const swept = keyspace.store.accounts.tombstoneCount;
     nowMs += 80;
     maintenance.tick();
-    expect(keyspace.store.tombstoneCount).toBeGreaterThan(4 * swept);
+    expect(keyspace.store.accounts.tombstoneCount).toBeGreaterThan(4 * swept);
   });
 
   it.each([1, 3])(
@@ -92,7 +92,7 @@ describe('Store maintenance', () => {
       let [nowMs, written] = [0, KEYS];
       // 50,000 writes a second that live for 1 s. Each drop takes 3.8 µs, so 2 of 20 ms suffice for 26,000 a second.
       // Redis holds 68,000 keys then.
-      const monotonicMs = () => nowMs + (written - store.keyCount) * 0.0038;
+      const monotonicMs = () => nowMs + (written - store.accounts.keyCount) * 0.0038;
       const maintenance = new StoreMaintenance(keyspace, {
         mayDropExpired: true,
         wallMs: () => NOW_MS + nowMs,
@@ -105,7 +105,7 @@ describe('Store maintenance', () => {
         }
         maintenance.tick();
       }
-      expect(store.keyCount).toBeLessThan(68_000);
+      expect(store.accounts.keyCount).toBeLessThan(68_000);
     },
   );
 
@@ -118,7 +118,7 @@ describe('Store maintenance', () => {
     };
     const maintenance = new StoreMaintenance(keyspace, { mayDropExpired: true, wallMs: () => NOW_MS, monotonicMs });
     maintenance.tick();
-    expect(keyspace.store.tombstoneCount).toBe(KEYS / 2);
+    expect(keyspace.store.accounts.tombstoneCount).toBe(KEYS / 2);
     tickUntilQuiet(keyspace);
     looks = 0;
     maintenance.tick();
@@ -138,41 +138,41 @@ describe('Store maintenance', () => {
       wallMs: () => NOW_MS,
       monotonicMs: () => (nowMs += 5),
     }).tick();
-    expect(store.tombstoneCount).toBeLessThan(KEYS);
-    expect(store.tombstoneCount).toBeGreaterThan((3 * KEYS) / 4);
+    expect(store.accounts.tombstoneCount).toBeLessThan(KEYS);
+    expect(store.accounts.tombstoneCount).toBeGreaterThan((3 * KEYS) / 4);
     tickUntilQuiet(keyspace);
-    expect(store.tombstoneCount).toBe(0);
+    expect(store.accounts.tombstoneCount).toBe(0);
   });
 
   it('drops expired values, and their tombstones if no other node has the key', () => {
     const keyspace = keyspaceOf(1);
     tickUntilQuiet(keyspace);
-    expect(keyspace.store.keyCount).toBe(KEYS / 2);
-    expect(keyspace.store.tombstoneCount).toBe(0);
+    expect(keyspace.store.accounts.keyCount).toBe(KEYS / 2);
+    expect(keyspace.store.accounts.tombstoneCount).toBe(0);
   });
 
   it('frees the records of a dropped slot a few hundred at a time', () => {
     const keyspace = keyspaceOf(3);
     const { store } = keyspace;
-    const used = store.usedBytes;
+    const used = store.memory.usedBytes;
     for (let slot = 0; slot < SLOT_COUNT; slot++) store.dropSlot(slot);
-    expect(store.keyCount).toBe(0);
+    expect(store.accounts.keyCount).toBe(0);
     let nowMs = 0;
     new StoreMaintenance(keyspace, {
       mayDropExpired: true,
       wallMs: () => NOW_MS,
       monotonicMs: () => (nowMs += 5),
     }).tick();
-    expect(store.usedBytes).toBeGreaterThan(0);
-    expect(store.usedBytes).toBeLessThan(used);
+    expect(store.memory.usedBytes).toBeGreaterThan(0);
+    expect(store.memory.usedBytes).toBeLessThan(used);
     tickUntilQuiet(keyspace);
-    expect(store.usedBytes).toBe(0);
+    expect(store.memory.usedBytes).toBe(0);
   });
 
   it('keeps the tombstones of expired values if there are other replicas', () => {
     const keyspace = keyspaceOf(3);
     tickUntilQuiet(keyspace);
-    expect(keyspace.store.keyCount).toBe(KEYS / 2);
-    expect(keyspace.store.tombstoneCount).toBe(KEYS / 2);
+    expect(keyspace.store.accounts.keyCount).toBe(KEYS / 2);
+    expect(keyspace.store.accounts.tombstoneCount).toBe(KEYS / 2);
   });
 });

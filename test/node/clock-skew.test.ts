@@ -30,7 +30,7 @@ function writtenMs(nodes: Nodes, name: string, key: string, db = 1): number | un
   const { store } = leaderlessOf(nodes.nodes.get(name)!)!.keyspaces.get(db)!;
   const bytes = Buffer.from(key);
   const ref = store.find(slotOf(bytes), store.hashOf(bytes), bytes);
-  return ref === 0 ? undefined : wallMsOf(store.stampOf(ref)) - 1_800_000_000_000;
+  return ref === 0 ? undefined : wallMsOf(store.records.stampOf(ref)) - 1_800_000_000_000;
 }
 
 /** From now on the node trusts its own clock, whatever the others' show. */

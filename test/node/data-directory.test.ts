@@ -155,7 +155,7 @@ describe('A data directory', () => {
       run(nodes, nodes.nodes.get('n1')!, 'SET k v');
       const n2 = nodes.add('n2', { ...ALONE, alone: false });
       nodes.link('n1', 'n2');
-      while (n2.cluster === undefined || storeOf(n2).store.keyCount === 0) nodes.advance(20);
+      while (n2.cluster === undefined || storeOf(n2).store.accounts.keyCount === 0) nodes.advance(20);
       n2.linkDown('n1');
       const n1 = restart(nodes, 'n1');
       nodes.advance(20);

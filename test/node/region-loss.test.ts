@@ -134,7 +134,7 @@ describe('COTERIE REGION FORGET', () => {
       expect(nodes.call('b1', 'COTERIE REGION FORGET a FORCE')).toMatch(/^\+OK/);
       nodes.form('b1 b2 b3').call('b2', 'DEL deleted');
       const survivors = ['b1', 'b2', 'b3'];
-      nodes.until(() => survivors.every(name => storeOf(nodes.node(name)).store.tombstoneCount === 0));
+      nodes.until(() => survivors.every(name => storeOf(nodes.node(name)).store.accounts.tombstoneCount === 0));
       nodes.until(() =>
         survivors.every(name => nodes.node(name).member.ringChanges!.agent.group.configuration?.voters.length === 3),
       );

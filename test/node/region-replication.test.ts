@@ -16,9 +16,9 @@ it('collects tombstones in a few round trips, although each region orders its re
   nodes.roundTripMs = 200;
   nodes.call('a1', `DEL ${keysUpTo(500).join(' ')}`);
   const { store } = storeOf(nodes.node('a1'));
-  expect(store.tombstoneCount).toBe(500);
+  expect(store.accounts.tombstoneCount).toBe(500);
   nodes.advance(3_000);
-  expect(store.tombstoneCount).toBe(0);
+  expect(store.accounts.tombstoneCount).toBe(0);
 });
 
 it('passes writes on in a region whose relay has a full disk', () => {

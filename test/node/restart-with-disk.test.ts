@@ -153,11 +153,11 @@ describe('A node of three that restarts with its disk', () => {
     store.damage([...store.entries.keys()].find(key => key.startsWith('\x03'))!);
     const n3 = restartThird(nodes, DURABLE);
     expect(storeOf(n3).rebuild.slotsLeft).toBeGreaterThan(0);
-    expect(storeOf(n3).store.keyCount).toBe(0);
+    expect(storeOf(n3).store.accounts.keyCount).toBe(0);
     meetThird(nodes);
     nodes.advance(8_000);
     expect(storeOf(n3).rebuild.slotsLeft).toBe(0);
-    expect(storeOf(n3).store.keyCount).toBe(1);
+    expect(storeOf(n3).store.accounts.keyCount).toBe(1);
   });
 
   it('uses a directory whose last batch is torn, but rebuilds all slots, even if it restarts again before that is done', () => {
@@ -168,7 +168,7 @@ describe('A node of three that restarts with its disk', () => {
     const store = nodes.drives.get('n3')!.store(STORE);
     store.torn = 'the last batch is truncated';
     const n3 = restartThird(nodes, DURABLE);
-    expect([n3.storage!.problem, storeOf(n3).store.keyCount]).toEqual([undefined, 1]);
+    expect([n3.storage!.problem, storeOf(n3).store.accounts.keyCount]).toEqual([undefined, 1]);
     expect(storeOf(n3).rebuild.slotsLeft).toBeGreaterThan(0);
     expect(store.torn).toBeUndefined();
     nodes.kill('n3');
@@ -335,11 +335,11 @@ describe('A node of three that restarts with its disk', () => {
     nodes.advance(1_000);
     const { hints } = leaderlessOf(n3)!;
     expect(hints.size).toBeGreaterThan(0);
-    const kept = storeOf(n3).fallbackStore.keyCount;
+    const kept = storeOf(n3).fallbackStore.accounts.keyCount;
     expect(kept).toBeGreaterThan(0);
     nodes.kill('n3');
     const again = restartThird(nodes, changes);
-    expect(storeOf(again).fallbackStore.keyCount).toBe(kept);
+    expect(storeOf(again).fallbackStore.accounts.keyCount).toBe(kept);
     expect(leaderlessOf(again)!.hints.holdsFallbackRecords).toBe(hints.holdsFallbackRecords);
     const owed = (node: Node) =>
       Array.from({ length: 40 }, (_, i) => {

@@ -229,7 +229,7 @@ describe('A disk that accepts no writes', () => {
     nodes.advance(3_000);
     expect(storeOf(n3).durability.refusal).toMatch(/^MISCONF/);
     expect(run(nodes, n1, `SET ${key} v`, 0, 8_000)).toMatch(/^-UNAVAILABLE/);
-    expect(storeOf(n3).fallbackStore.keyCount).toBe(0);
+    expect(storeOf(n3).fallbackStore.accounts.keyCount).toBe(0);
   });
 
   it('does not let a slot count as merged while records are missing', () => {
@@ -249,7 +249,7 @@ describe('A disk that accepts no writes', () => {
     for (let ms = 0; ms < 6_000; ms += 20) {
       nodes.advance(20);
       const keyspace = leaderlessOf(n3)?.keyspaces.get(0);
-      if (keyspace?.rebuild.isPending(slot) === false) expect(keyspace.store.slotRecords(slot)).toBe(60);
+      if (keyspace?.rebuild.isPending(slot) === false) expect(keyspace.store.accounts.recordsIn(slot)).toBe(60);
     }
   });
 

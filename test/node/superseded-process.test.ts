@@ -84,7 +84,7 @@ describe('A process that comes back after another has taken its name', () => {
     heal(nodes, former);
     const { keyspaces, context } = leaderlessOf(former)!;
     const { store } = keyspaces.get(1)!;
-    const record = store.read(store.find(slotOf(KEY), store.hashOf(KEY), KEY));
+    const record = store.records.read(store.find(slotOf(KEY), store.hashOf(KEY), KEY));
     for (const peer of former.cluster!.peers)
       context.send(peer, context.messages.encodeReplicate(0, context.epoch, 1, KEY, record));
     nodes.settle();

@@ -21,7 +21,7 @@ describe('the simulator catches within 50 seeds', () => {
     const { merge } = RecordStore.prototype;
     const older: typeof merge = function (this: RecordStore, slot, hash, key, record) {
       const ref = this.find(slot, hash, key);
-      const isNewer = ref !== 0 && record.dot.stamp > this.stampOf(ref);
+      const isNewer = ref !== 0 && record.dot.stamp > this.records.stampOf(ref);
       return isNewer ? 'stored' : merge.call(this, slot, hash, key, record);
     };
     plant(RecordStore.prototype, 'merge', { value: older });
@@ -81,7 +81,7 @@ describe('the simulator catches within 50 seeds', () => {
     };
     const backward: typeof merge = function (this: RecordStore, slot, hash, key, record) {
       const ref = this.find(slot, hash, key);
-      if (isTaking && ref !== 0 && record.dot.stamp < this.stampOf(ref)) this.remove(slot, hash, key);
+      if (isTaking && ref !== 0 && record.dot.stamp < this.records.stampOf(ref)) this.remove(slot, hash, key);
       return merge.call(this, slot, hash, key, record);
     };
     plant(AntiEntropy.prototype, 'onPageReply', { value: taking });
@@ -104,7 +104,7 @@ describe('the simulator catches within 50 seeds', () => {
     const another: typeof liveHere = function (this: ReadCoordinator, keyspace, slot, key) {
       let found = liveHere.call(this, keyspace, slot, key);
       keyspace.store.scan(slot, 0, Number.POSITIVE_INFINITY, ref => {
-        found ??= liveHere.call(this, keyspace, slot, keyspace.store.keyOf(ref));
+        found ??= liveHere.call(this, keyspace, slot, keyspace.store.records.keyOf(ref));
       });
       return found;
     };

@@ -8,7 +8,7 @@ import { firstRootIn, isTree } from '../../src/data/collections/open-collection.
 import { OpenList } from '../../src/data/collections/open-list.ts';
 import { REPLICAS_DIFFER, StateDigests } from '../../src/keyspaces/strong/state-digests.ts';
 import { NO_FAULTS } from '../../src/sim/faults/fault-kinds.ts';
-import { RecordStore } from '../../src/store/record-store.ts';
+import { PackedRecords } from '../../src/store/memory/packed-records.ts';
 import { SLOW } from '../support/long.ts';
 import { plant } from '../support/plant.ts';
 import { expectCaught } from './planting-strong.ts';
@@ -85,11 +85,11 @@ describe('the simulator catches, in collections of strong keyspaces,', () => {
   });
 
   it('a key that expires too early', SLOW, () => {
-    const { isLive } = RecordStore.prototype;
-    const hasty: typeof isLive = function (this: RecordStore, ref, nowMs) {
+    const { isLive } = PackedRecords.prototype;
+    const hasty: typeof isLive = function (this: PackedRecords, ref, nowMs) {
       return isLive.call(this, ref, nowMs + 300);
     };
-    plant(RecordStore.prototype, 'isLive', { value: hasty });
+    plant(PackedRecords.prototype, 'isLive', { value: hasty });
     expectCaught(3, { faults: NO_FAULTS });
   });
 });

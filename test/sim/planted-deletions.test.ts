@@ -8,6 +8,7 @@ import { TombstoneBatch } from '../../src/keyspaces/leaderless/tombstones/tombst
 import { collectTombstone, tombstonesFrom } from '../../src/keyspaces/leaderless/tombstones/tombstones.ts';
 import { SLOT_COUNT } from '../../src/redis/slots.ts';
 import { NO_FAULTS } from '../../src/sim/index.ts';
+import { RecordExpiry } from '../../src/store/record-expiry.ts';
 import { RecordStore } from '../../src/store/record-store.ts';
 import { SLOW } from '../support/long.ts';
 import { plant } from '../support/plant.ts';
@@ -45,12 +46,12 @@ describe('the simulator catches within 50 seeds', () => {
   });
 
   test('an expired key that repair revives, because expired records leave no tombstone', SLOW, () => {
-    const { dropExpiredValue } = RecordStore.prototype;
-    const forgetting: typeof dropExpiredValue = function (this: RecordStore, slot, hash, key, wallMs) {
-      return dropExpiredValue.call(this, slot, hash, key, wallMs) && this.remove(slot, hash, key);
+    const { sweep, removeExpired } = RecordExpiry.prototype;
+    const forgetting: typeof sweep = function (this: RecordExpiry, wallMs, budget) {
+      return sweep.call(this, wallMs, budget, 'nothing');
     };
-    plant(RecordStore.prototype, 'dropExpiredValue', { value: forgetting });
-    plant(RecordStore.prototype, 'sweepExpired', { value: sweepByForgetting });
+    plant(RecordExpiry.prototype, 'dropExpiredValue', { value: removeExpired });
+    plant(RecordExpiry.prototype, 'sweep', { value: forgetting });
     // Caught on the key itself, by a read that finds the value before the expired one, or by the final check.
     expectCaught(['come-back', 'stale-read'], { seed: 1 }, ['lost-write']);
   });
@@ -81,7 +82,7 @@ function plantCollectionByAge(): void {
       const young = new Set<string>();
       for (const keyspace of this.keyspaces.values()) {
         for (let slot = 0; slot < SLOT_COUNT; slot++) {
-          if (keyspace.store.slotRecords(slot) === keyspace.store.slotCount(slot)) continue;
+          if (keyspace.store.accounts.recordsIn(slot) === keyspace.store.accounts.keysIn(slot)) continue;
           for (const entry of tombstonesFrom(keyspace.store, slot, 0, Number.POSITIVE_INFINITY).entries) {
             const id = `${keyspace.db} ${slot} ${entry.hash} ${entry.dot.stamp}`;
             if (state.young.has(id)) collectTombstone(keyspace, entry);
@@ -95,16 +96,3 @@ function plantCollectionByAge(): void {
   });
 }
 
-function sweepByForgetting(this: RecordStore, wallMs: number): number {
-  let forgotten = 0;
-  for (let slot = 0; slot < SLOT_COUNT && this.expiringCount > 0; slot++) {
-    if (this.slotRecords(slot) === 0) continue;
-    const dead: { hash: number; key: Buffer }[] = [];
-    this.scan(slot, 0, Number.POSITIVE_INFINITY, (ref, hash) => {
-      const isExpired = !this.isTombstone(ref) && !this.isLive(ref, wallMs);
-      if (isExpired) dead.push({ hash, key: this.keyOf(ref) });
-    });
-    for (const { hash, key } of dead) if (this.remove(slot, hash, key)) forgotten++;
-  }
-  return forgotten;
-}

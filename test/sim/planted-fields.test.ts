@@ -25,7 +25,7 @@ describe('the simulator catches within 50 seeds', () => {
     const reviving: typeof merge = function (this: RecordStore, slot, hash, key, record) {
       const ref = this.find(slot, hash, key);
       const isOfDeleted =
-        ref !== NO_RECORD && this.expiryAtMs(ref) === DELETED && this.stampOf(ref) === record.dot.stamp;
+        ref !== NO_RECORD && this.records.expiryAtMs(ref) === DELETED && this.records.stampOf(ref) === record.dot.stamp;
       if (isOfDeleted && record.value !== undefined) this.remove(slot, hash, key);
       else if (ref !== NO_RECORD && record.expiry?.atMs === DELETED) return 'same';
       return merge.call(this, slot, hash, key, record);
@@ -37,7 +37,7 @@ describe('the simulator catches within 50 seeds', () => {
   test('a deletion of a field that removes a later write', SLOW, () => {
     const greedy: typeof merge = function (this: RecordStore, slot, hash, key, record) {
       const ref = this.find(slot, hash, key);
-      if (ref === NO_RECORD || this.expiryAtMs(ref) !== DELETED || record.counter !== undefined)
+      if (ref === NO_RECORD || this.records.expiryAtMs(ref) !== DELETED || record.counter !== undefined)
         return merge.call(this, slot, hash, key, record);
       const expiry = { dot: { ...record.dot, stamp: record.dot.stamp + 1 }, atMs: DELETED };
       return merge.call(this, slot, hash, key, { ...record, value: undefined, expiry: record.expiry ?? expiry });
@@ -50,7 +50,7 @@ describe('the simulator catches within 50 seeds', () => {
     const replacing: typeof merge = function (this: RecordStore, slot, hash, key, record) {
       const ref = this.find(slot, hash, key);
       if (ref === NO_RECORD || record.counter === undefined) return merge.call(this, slot, hash, key, record);
-      if (this.stampOf(ref) >= record.dot.stamp) return 'same';
+      if (this.records.stampOf(ref) >= record.dot.stamp) return 'same';
       this.remove(slot, hash, key);
       return merge.call(this, slot, hash, key, record);
     };
@@ -131,7 +131,7 @@ describe('the simulator catches within 50 seeds', () => {
       const kept: Parameters<RecordStore['put']>[] = [];
       for (const slot of this.slots.toArray()) {
         this.scan(slot, 0, Number.POSITIVE_INFINITY, (ref, hash) => {
-          if (isFieldKey(this.keyOf(ref))) kept.push([slot, hash, this.keyOf(ref), this.read(ref)]);
+          if (isFieldKey(this.records.keyOf(ref))) kept.push([slot, hash, this.records.keyOf(ref), this.records.read(ref)]);
         });
       }
       flush.call(this, stamp);

@@ -8,6 +8,7 @@ import { ReplicaState } from '../../src/keyspaces/mirror/replica-state.ts';
 import { Stability } from '../../src/keyspaces/mirror/stability.ts';
 import { runAllSteps, type Steps } from '../../src/lib/steps.ts';
 import { NO_FAULTS } from '../../src/sim/index.ts';
+import { RecordDigests } from '../../src/store/record-digests.ts';
 import { RecordStore } from '../../src/store/record-store.ts';
 import { plant } from '../support/plant.ts';
 import { expectCaught } from './planting.ts';
@@ -61,10 +62,9 @@ describe('the simulator catches within 50 seeds, in a mirror keyspace,', () => {
   });
 
   test('a repair that no damaged disk explains', () => {
-    const { digestOfLive } = RecordStore.prototype;
-    plant(RecordStore.prototype, 'digestOfLive', {
-      value(this: RecordStore, slot: number, wallMs: number): Digest {
-        return [digestOfLive.call(this, slot, wallMs)[0], this.tombstoneCount];
+    plant(RecordDigests.prototype, 'ofLive', {
+      value(this: RecordDigests, slot: number): Digest {
+        return this.bySlot.of(slot);
       },
     });
     expectCaught('healed', MIRROR, ['not-converged']);

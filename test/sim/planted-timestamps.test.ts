@@ -25,7 +25,7 @@ describe('the simulator catches within 50 seeds', () => {
 
   test('an EXPIRE that revives an old value, because it is a write of the value that its coordinator holds', () => {
     const rewriting: RecordStore['setExpiry'] = function (this: RecordStore, slot, hash, key, atMs, stamp, actor) {
-      const value = this.valueOf(this.find(slot, hash, key));
+      const value = this.records.valueOf(this.find(slot, hash, key));
       return this.putValue(slot, hash, key, value, stamp, actor, atMs);
     };
     plant(RecordStore.prototype, 'setExpiry', { value: rewriting });

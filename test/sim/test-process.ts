@@ -53,7 +53,7 @@ export class TestProcess {
 
   /** Drops a value that has expired by then, as nodes do. */
   dropExpired({ slot, bytes }: SimKey, wallMs: number): this {
-    this.store.dropExpiredValue(slot, this.store.hashOf(bytes), bytes, wallMs);
+    this.store.expiry.dropExpiredValue(slot, this.store.hashOf(bytes), bytes, wallMs);
     return this;
   }
 }

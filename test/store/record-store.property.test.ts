@@ -90,17 +90,17 @@ class Pair {
     if (command.kind === 'sweep') {
       let dropped = 0;
       for (const key of reference.records.keys()) if (reference.dropExpiredValue(key, command.wallMs)) dropped++;
-      expect(store.sweepExpired(command.wallMs, 1000)).toBe(dropped);
+      expect(store.expiry.sweep(command.wallMs, 1000)).toBe(dropped);
       return;
     }
     if (command.kind === 'compact') {
-      store.compact(1000);
+      store.memory.compact(1000);
       return;
     }
     if (command.kind === 'flush') {
       store.flush(this.#stamp - command.writesLeft);
       reference.flush(this.#stamp - command.writesLeft);
-      expect(store.keyCount + store.tombstoneCount).toBe(reference.records.size);
+      expect(store.accounts.keyCount + store.accounts.tombstoneCount).toBe(reference.records.size);
       return;
     }
     if (command.kind === 'drop-slot') return this.#dropSlot(command.slot, command.budget);
@@ -112,7 +112,7 @@ class Pair {
     this.#change(command);
     const held = reference.records.get(command.key);
     const ref = store.find(...this.at(command.key));
-    expect(ref !== 0 ? plain(store.read(ref)) : undefined).toEqual(plain(held));
+    expect(ref !== 0 ? plain(store.records.read(ref)) : undefined).toEqual(plain(held));
     if (held !== undefined) this.past.push({ key: command.key, record: held });
   }
 
@@ -150,7 +150,7 @@ class Pair {
         expect(store.remove(...this.at(key))).toBe(reference.records.delete(key));
         break;
       case 'drop':
-        expect(store.dropExpiredValue(...this.at(key), command.wallMs)).toBe(
+        expect(store.expiry.dropExpiredValue(...this.at(key), command.wallMs)).toBe(
           reference.dropExpiredValue(key, command.wallMs),
         );
     }
@@ -161,17 +161,17 @@ class Pair {
     for (const [key, record] of reference.records) this.#checkRecord(key, record);
     const records = [...reference.records.values()];
     const isExpiring = ({ value, expiry }: StoredRecord) => value !== undefined && (expiry?.atMs ?? NEVER) !== NEVER;
-    expect(store.keyCount).toBe(records.filter(({ value }) => value !== undefined).length);
-    expect(store.tombstoneCount).toBe(records.filter(({ value }) => value === undefined).length);
-    expect(store.expiringCount).toBe(records.filter(isExpiring).length);
+    expect(store.accounts.keyCount).toBe(records.filter(({ value }) => value !== undefined).length);
+    expect(store.accounts.tombstoneCount).toBe(records.filter(({ value }) => value === undefined).length);
+    expect(store.accounts.expiringCount).toBe(records.filter(isExpiring).length);
     for (const slot of [0, SLOT_COUNT - 1]) {
       const keys = keysIn(slot).filter(key => reference.records.has(key));
-      expect(store.digests.of(slot)).toEqual(reference.digest(keys, this.hashOf));
-      expect(store.slotRecords(slot)).toBe(keys.length);
-      expect(store.slotCount(slot)).toBe(keys.filter(key => reference.records.get(key)!.value !== undefined).length);
+      expect(store.digests.bySlot.of(slot)).toEqual(reference.digest(keys, this.hashOf));
+      expect(store.accounts.recordsIn(slot)).toBe(keys.length);
+      expect(store.accounts.keysIn(slot)).toBe(keys.filter(key => reference.records.get(key)!.value !== undefined).length);
       const scanned: [number, string][] = [];
       for (let from = 0; from >= 0; ) {
-        from = store.scan(slot, from, 3, (ref, hash) => scanned.push([hash, store.keyOf(ref).toString('latin1')]));
+        from = store.scan(slot, from, 3, (ref, hash) => scanned.push([hash, store.records.keyOf(ref).toString('latin1')]));
       }
       expect(scanned.map(([hash]) => hash)).toEqual(keys.map(this.hashOf).sort((a, b) => a - b));
       expect(scanned.map(([, key]) => key).sort()).toEqual(keys.map(key => KEYS[key]!.toString('latin1')).sort());
@@ -181,17 +181,17 @@ class Pair {
   #checkRecord(key: number, record: StoredRecord): void {
     const { store, reference } = this;
     const ref = store.find(...this.at(key));
-    expect(plain(store.read(ref))).toEqual(plain(record));
-    expect(store.keyOf(ref).equals(KEYS[key]!)).toBe(true);
-    expect({ actor: store.actorOf(ref), stamp: store.stampOf(ref) }).toEqual(record.dot);
-    expect(store.newestStampOf(ref)).toBe(Math.max(record.dot.stamp, record.expiry?.dot.stamp ?? 0));
-    expect(store.expiryAtMs(ref)).toBe(record.expiry?.atMs ?? NEVER);
-    expect(store.isTombstone(ref)).toBe(record.value === undefined);
-    expect(store.valueLength(ref)).toBe(record.value?.length ?? 0);
-    expect(store.isLive(ref, 1500)).toBe(record.value !== undefined && !reference.isExpired(key, 1500));
+    expect(plain(store.records.read(ref))).toEqual(plain(record));
+    expect(store.records.keyOf(ref).equals(KEYS[key]!)).toBe(true);
+    expect({ actor: store.records.actorOf(ref), stamp: store.records.stampOf(ref) }).toEqual(record.dot);
+    expect(store.records.newestStampOf(ref)).toBe(Math.max(record.dot.stamp, record.expiry?.dot.stamp ?? 0));
+    expect(store.records.expiryAtMs(ref)).toBe(record.expiry?.atMs ?? NEVER);
+    expect(store.records.isTombstone(ref)).toBe(record.value === undefined);
+    expect(store.records.valueLength(ref)).toBe(record.value?.length ?? 0);
+    expect(store.records.isLive(ref, 1500)).toBe(record.value !== undefined && !reference.isExpired(key, 1500));
     if (record.value === undefined) return;
     const written: Uint8Array[] = [];
-    store.writeValue(ref, {
+    store.records.writeValue(ref, {
       bulkRange: (source, start, end) => written.push(source.subarray(start, end)),
       bulk: bytes => written.push(bytes),
     });
@@ -212,7 +212,7 @@ test('the store equals a Map under mergeRecords after any writes, merges, expiri
       }
       pair.checkWhole();
       while (pair.store.freeDropped(50) > 0);
-      expect(pair.store.usedBytes).toBe(0);
+      expect(pair.store.memory.usedBytes).toBe(0);
     }),
     { numRuns: 150 },
   );
@@ -230,12 +230,12 @@ test('two stores that saw the same records in different orders are equal, and so
       for (const { key, record } of shuffled) b.store.merge(...b.at(key), record);
       for (let key = 0; key <= 5; key++) {
         const [inA, inB] = [a.store.find(...a.at(key)), b.store.find(...b.at(key))];
-        expect(inA !== 0 ? plain(a.store.read(inA)) : undefined).toEqual(
-          inB !== 0 ? plain(b.store.read(inB)) : undefined,
+        expect(inA !== 0 ? plain(a.store.records.read(inA)) : undefined).toEqual(
+          inB !== 0 ? plain(b.store.records.read(inB)) : undefined,
         );
       }
       for (const slot of [0, SLOT_COUNT - 1]) {
-        expect(a.store.digests.of(slot)).toEqual(b.store.digests.of(slot));
+        expect(a.store.digests.bySlot.of(slot)).toEqual(b.store.digests.bySlot.of(slot));
       }
     }),
   );
@@ -252,11 +252,11 @@ test('a store that lacks one dot of another has a different digest', () => {
       });
       const dotsOf = (pair: Pair) =>
         KEYS.map((_, key) => pair.store.find(...pair.at(key))).map(
-          ref => ref !== 0 && JSON.stringify([pair.store.dotOf(ref), pair.store.expiryOf(ref)?.dot]),
+          ref => ref !== 0 && JSON.stringify([pair.store.records.dotOf(ref), pair.store.records.expiryOf(ref)?.dot]),
         );
       const areEqual = dotsOf(a).join() === dotsOf(b).join();
       const slots = [0, SLOT_COUNT - 1];
-      expect(slots.every(slot => String(a.store.digests.of(slot)) === String(b.store.digests.of(slot)))).toBe(areEqual);
+      expect(slots.every(slot => String(a.store.digests.bySlot.of(slot)) === String(b.store.digests.bySlot.of(slot)))).toBe(areEqual);
     }),
   );
 });

@@ -35,7 +35,7 @@ function put(name: string | Buffer, value: Uint8Array | string | undefined, expi
 }
 
 const textOf = (name: string | Buffer) => {
-  const value = store.valueOf(find(name));
+  const value = store.records.valueOf(find(name));
   return value === undefined ? undefined : Buffer.from(value).toString('latin1');
 };
 
@@ -67,7 +67,7 @@ describe('keys', () => {
       expect(find(key)).toBe(0);
       put(key, 'value');
       expect(textOf(key)).toBe('value');
-      expect(store.keyOf(find(key)).toString()).toBe(key);
+      expect(store.records.keyOf(find(key)).toString()).toBe(key);
       expect(store.remove(...at(key))).toBe(true);
       expect(find(key)).toBe(0);
     },
@@ -77,7 +77,7 @@ describe('keys', () => {
     const lengths = [0, 1, 255, 256, 8191, 8192, 8193, 65_535, 65_536, 65_537];
     for (const length of lengths) put(Buffer.alloc(length, 'x'), `length ${length}`);
     for (const length of lengths) expect(textOf(Buffer.alloc(length, 'x'))).toBe(`length ${length}`);
-    expect(store.keyCount).toBe(lengths.length);
+    expect(store.accounts.keyCount).toBe(lengths.length);
   });
 
   test('with equal hashes are distinct, inside the slab or outside', () => {
@@ -87,7 +87,7 @@ describe('keys', () => {
       store.putValue(5, 77, key, Buffer.from(String(i)), ++stamp, ME, NEVER);
     });
     keys.forEach((key, i) => {
-      expect(store.valueOf(store.find(5, 77, key))).toEqual(Buffer.from(String(i)));
+      expect(store.records.valueOf(store.find(5, 77, key))).toEqual(Buffer.from(String(i)));
     });
   });
 
@@ -108,11 +108,11 @@ describe('a write', () => {
   test('keeps in its vector the dots of other actors that it supersedes, and not its own', () => {
     store.putValue(...at('k'), Buffer.from('1'), 10, PEER, NEVER);
     store.putValue(...at('k'), Buffer.from('2'), 11, ME, NEVER);
-    expect(store.vectorOf(find('k'))).toEqual(new Map([[PEER, 10]]));
+    expect(store.records.vectorOf(find('k'))).toEqual(new Map([[PEER, 10]]));
     store.putValue(...at('k'), Buffer.from('3'), 12, ME, NEVER);
-    expect(store.vectorOf(find('k'))).toEqual(new Map([[PEER, 10]]));
+    expect(store.records.vectorOf(find('k'))).toEqual(new Map([[PEER, 10]]));
     store.putValue(...at('k'), Buffer.from('4'), 13, PEER, NEVER);
-    expect(store.vectorOf(find('k'))).toEqual(new Map([[ME, 12]]));
+    expect(store.records.vectorOf(find('k'))).toEqual(new Map([[ME, 12]]));
   });
 
   test("whose timestamp is not above the stored record's stops the process (invariant 2)", () => {
@@ -122,7 +122,7 @@ describe('a write', () => {
     expect(() => store.setExpiry(...at('k'), 5, stamp, ME)).toThrow('Invariant 2');
     store.setExpiry(...at('k'), 5, stamp + 2, ME);
     expect(() => store.setExpiry(...at('k'), 6, stamp + 1, PEER)).toThrow('Invariant 2');
-    expect(store.expiryAtMs(find('k'))).toBe(5);
+    expect(store.records.expiryAtMs(find('k'))).toBe(5);
     expect(textOf('k')).toBe('v');
   });
 
@@ -130,7 +130,7 @@ describe('a write', () => {
     const dot = { actor: ME, stamp: 9 };
     const record = { dot, value: Buffer.from('v'), vector: new Map([[PEER, 3]]), expiry: { dot, atMs: 77 } };
     store.put(...at('k'), record);
-    expect(store.read(find('k'))).toEqual(record);
+    expect(store.records.read(find('k'))).toEqual(record);
     expect(() => store.put(...at('k'), record)).toThrow('Invariant 2');
   });
 
@@ -138,7 +138,7 @@ describe('a write', () => {
     for (const size of [0, 1, 63, 64, 5000, 16_384, 16_385, 1_000_000, 16_385, 10, 0]) {
       put('k', Buffer.alloc(size, 'v'));
       expect(textOf('k')).toBe('v'.repeat(size));
-      expect(store.valueLength(find('k'))).toBe(size);
+      expect(store.records.valueLength(find('k'))).toBe(size);
     }
   });
 });
@@ -147,24 +147,24 @@ describe('a large value', () => {
   test('is kept as the given Buffer and read as that Buffer', () => {
     const value = Buffer.allocUnsafeSlow(100_000);
     put('k', value);
-    expect(store.valueOf(find('k'))).toBe(value);
+    expect(store.records.valueOf(find('k'))).toBe(value);
     store.setExpiry(...at('k'), 1234, ++stamp, ME);
-    expect(store.valueOf(find('k'))).toBe(value);
+    expect(store.records.valueOf(find('k'))).toBe(value);
   });
 
   test('is copied if more than a quarter of its length would be pinned beside it', () => {
     const pool = Buffer.allocUnsafeSlow(1_000_000).fill('p');
     put('slice', pool.subarray(5, 20_005));
     put('most', pool.subarray(0, 800_000));
-    expect(store.valueOf(find('slice'))!.buffer).not.toBe(pool.buffer);
-    expect(store.valueOf(find('most'))!.buffer).toBe(pool.buffer);
+    expect(store.records.valueOf(find('slice'))!.buffer).not.toBe(pool.buffer);
+    expect(store.records.valueOf(find('most'))!.buffer).toBe(pool.buffer);
     pool.fill('q');
     expect(textOf('slice')).toBe('p'.repeat(20_000));
   });
 
   test('can be used after its record is gone', () => {
     put('k', Buffer.allocUnsafeSlow(20_000).fill('v'));
-    const held = store.valueOf(find('k'))!;
+    const held = store.records.valueOf(find('k'))!;
     put('k', Buffer.allocUnsafeSlow(20_000).fill('w'));
     store.remove(...at('k'));
     expect(held.every(byte => byte === 0x76)).toBe(true);
@@ -174,34 +174,34 @@ describe('a large value', () => {
 describe('expiry', () => {
   test('hides a value from its exact millisecond on', () => {
     put('k', 'v', 5000);
-    expect(store.isLive(find('k'), 4999)).toBe(true);
-    expect(store.isLive(find('k'), 5000)).toBe(false);
-    expect(store.isTombstone(find('k'))).toBe(false);
-    expect(store.keyCount).toBe(1);
+    expect(store.records.isLive(find('k'), 4999)).toBe(true);
+    expect(store.records.isLive(find('k'), 5000)).toBe(false);
+    expect(store.records.isTombstone(find('k'))).toBe(false);
+    expect(store.accounts.keyCount).toBe(1);
   });
 
   test('drops a value only after its time, and keeps dot, vector, expiry and digest', () => {
     store.putValue(...at('k'), Buffer.from('before'), 1, PEER, NEVER);
     store.putValue(...at('k'), Buffer.from('v'), 2, ME, 5000);
     store.setExpiry(...at('k'), 6000, 3, PEER);
-    const [before, digest] = [store.read(find('k')), store.digests.of(slotOf(Buffer.from('k')))];
-    expect(store.dropExpiredValue(...at('k'), 5999)).toBe(false);
-    expect(store.dropExpiredValue(...at('k'), 6000)).toBe(true);
-    expect(store.dropExpiredValue(...at('k'), 6000)).toBe(false);
-    expect(store.read(find('k'))).toEqual({ ...before, value: undefined });
-    expect(store.digests.of(slotOf(Buffer.from('k')))).toEqual(digest);
-    expect([store.keyCount, store.tombstoneCount, store.expiringCount]).toEqual([0, 1, 0]);
+    const [before, digest] = [store.records.read(find('k')), store.digests.bySlot.of(slotOf(Buffer.from('k')))];
+    expect(store.expiry.dropExpiredValue(...at('k'), 5999)).toBe(false);
+    expect(store.expiry.dropExpiredValue(...at('k'), 6000)).toBe(true);
+    expect(store.expiry.dropExpiredValue(...at('k'), 6000)).toBe(false);
+    expect(store.records.read(find('k'))).toEqual({ ...before, value: undefined });
+    expect(store.digests.bySlot.of(slotOf(Buffer.from('k')))).toEqual(digest);
+    expect([store.accounts.keyCount, store.accounts.tombstoneCount, store.accounts.expiringCount]).toEqual([0, 1, 0]);
   });
 
   test('is removed by PERSIST, and set again by a later EXPIRE', () => {
     put('k', 'v', 5000);
     store.setExpiry(...at('k'), NEVER, ++stamp, ME);
-    expect(store.isLive(find('k'), 10_000)).toBe(true);
-    expect(store.expiringCount).toBe(0);
+    expect(store.records.isLive(find('k'), 10_000)).toBe(true);
+    expect(store.accounts.expiringCount).toBe(0);
     store.setExpiry(...at('k'), 7000, ++stamp, PEER);
-    expect(store.isLive(find('k'), 7000)).toBe(false);
-    expect(store.expiringCount).toBe(1);
-    expect(store.newestStampOf(find('k'))).toBe(stamp);
+    expect(store.records.isLive(find('k'), 7000)).toBe(false);
+    expect(store.accounts.expiringCount).toBe(1);
+    expect(store.records.newestStampOf(find('k'))).toBe(stamp);
   });
 
   test('cannot be set on an absent key or a tombstone', () => {
@@ -216,15 +216,15 @@ describe('expiry', () => {
     let dropped = 0;
     let steps = 0;
     while (dropped < 500 && steps < 1000) {
-      const now = store.sweepExpired(1000, 20);
+      const now = store.expiry.sweep(1000, 20);
       expect(now).toBeLessThan(40);
       dropped += now;
       steps++;
     }
     expect(dropped).toBe(500);
     expect(steps).toBeLessThan(60);
-    expect(store.sweepExpired(1000, 100_000)).toBe(0);
-    expect([store.keyCount, store.tombstoneCount, store.expiringCount]).toEqual([800, 500, 500]);
+    expect(store.expiry.sweep(1000, 100_000)).toBe(0);
+    expect([store.accounts.keyCount, store.accounts.tombstoneCount, store.accounts.expiringCount]).toEqual([800, 500, 500]);
   });
 });
 
@@ -250,40 +250,40 @@ describe('merge returns', () => {
     expect(merge(version(ME, 5, { dot: { actor: ME, stamp: 8 }, atMs: 800 }))).toBe('behind');
     expect(merge(version(ME, 5, { dot: { actor: ME, stamp: 5 }, atMs: 500 }))).toBe('same');
     expect(merge(version(ME, 5))).toBe('same');
-    expect(store.expiryAtMs(find('k'))).toBe(900);
+    expect(store.records.expiryAtMs(find('k'))).toBe(900);
   });
 
   test('`stored` if only the vector gained entries', () => {
     merge(version(ME, 5));
     expect(merge({ ...version(ME, 5), vector: new Map([[PEER, 3]]) })).toBe('stored');
     expect(merge({ ...version(ME, 5), vector: new Map([[PEER, 2]]) })).toBe('same');
-    expect(store.vectorOf(find('k'))).toEqual(new Map([[PEER, 3]]));
+    expect(store.records.vectorOf(find('k'))).toEqual(new Map([[PEER, 3]]));
   });
 
   test('`same` to a value that was dropped after an expiry that its sender does not know: it is no news', () => {
     merge(version(ME, 5, { dot: { actor: PEER, stamp: 6 }, atMs: 500 }));
-    store.sweepExpired(500, 10);
+    store.expiry.sweep(500, 10);
     expect(merge(version(ME, 5))).toBe('same');
-    expect(store.isLive(find('k'), 500)).toBe(false);
+    expect(store.records.isLive(find('k'), 500)).toBe(false);
   });
 
   test('`stored` if a later expiry restores a dropped value', () => {
     const dot = { actor: ME, stamp: 5 };
     merge(version(ME, 5, { dot, atMs: 500 }));
-    store.sweepExpired(500, 10);
-    expect(store.isTombstone(find('k'))).toBe(true);
+    store.expiry.sweep(500, 10);
+    expect(store.records.isTombstone(find('k'))).toBe(true);
     expect(merge(version(ME, 5, { dot: { actor: PEER, stamp: 6 }, atMs: NEVER }))).toBe('stored');
     expect(textOf('k')).toBe(`${ME} 5`);
-    expect(store.isLive(find('k'), 10_000)).toBe(true);
+    expect(store.records.isLive(find('k'), 10_000)).toBe(true);
   });
 });
 
 test('an expired value can become a tombstone even if there is no memory for more values', () => {
   for (let i = 0; i < 1_000; i++) put(`key:${i}`, 'v'.repeat(500), 500);
   plant(Slab.prototype, 'hasSpace', { get: () => false });
-  const { reservedBytes } = store;
-  expect(store.sweepExpired(1_000, 10_000)).toBe(1_000);
-  expect(store.reservedBytes).toBe(reservedBytes);
+  const { reservedBytes } = store.memory;
+  expect(store.expiry.sweep(1_000, 10_000)).toBe(1_000);
+  expect(store.memory.reservedBytes).toBe(reservedBytes);
 });
 
 describe('a scan', () => {
@@ -297,12 +297,12 @@ describe('a scan', () => {
     expect(hashes.length).toBe(50);
     expect(hashes).toEqual([...hashes].sort((a, b) => a - b));
     expect(pages).toBe(8);
-    expect([store.slotRecords(slot), store.slotCount(slot)]).toEqual([50, 40]);
+    expect([store.accounts.recordsIn(slot), store.accounts.keysIn(slot)]).toEqual([50, 40]);
   });
 
   test('of an empty slot ends at once', () => {
     expect(store.scan(3, 0, 10, () => expect.unreachable())).toBe(-1);
-    expect([store.slotRecords(3), store.slotCount(3)]).toEqual([0, 0]);
+    expect([store.accounts.recordsIn(3), store.accounts.keysIn(3)]).toEqual([0, 0]);
   });
 
   test('whose visitor changes the slot stops the process', () => {
@@ -314,9 +314,9 @@ describe('a scan', () => {
 test('prefetching changes nothing, whatever the keys', () => {
   for (let i = 0; i < 5_000; i++) put(`{one slot}${i}`, `${i}`);
   const keys = ['{one slot}7', 'absent', '', '{one slot}absent', ...Array.from({ length: 20 }, (_, i) => `k${i}`)];
-  store.lookAhead([undefined, ...keys.map(key => Buffer.from(key))]);
-  store.lookAhead([]);
-  expect([store.keyCount, textOf('{one slot}7'), find('absent')]).toEqual([5_000, '7', 0]);
+  store.prefetcher.lookAhead([undefined, ...keys.map(key => Buffer.from(key))]);
+  store.prefetcher.lookAhead([]);
+  expect([store.accounts.keyCount, textOf('{one slot}7'), find('absent')]).toEqual([5_000, '7', 0]);
 });
 
 describe('memory', () => {
@@ -325,15 +325,15 @@ describe('memory', () => {
 
   test('of a key of 16 bytes with a value of 64 is less than 130 bytes, table included', SLOW, () => {
     for (let i = 0; i < 100_000; i++) put(`key:${String(i).padStart(12, '0')}`, 'v'.repeat(64));
-    expect(store.usedBytes / store.keyCount).toBeLessThan(130);
-    expect(store.reservedBytes).toBeLessThan(store.usedBytes + SPARE_PAGES * PAGE_BYTES);
+    expect(store.memory.usedBytes / store.accounts.keyCount).toBeLessThan(130);
+    expect(store.memory.reservedBytes).toBeLessThan(store.memory.usedBytes + SPARE_PAGES * PAGE_BYTES);
   });
 
   test('is freed when keys are removed', SLOW, () => {
     for (let i = 0; i < 20_000; i++) put(`key:${i}`, Buffer.alloc(i % 40 === 0 ? 20_000 : 300));
     for (let i = 0; i < 20_000; i++) expect(store.remove(...at(`key:${i}`))).toBe(true);
-    expect([store.keyCount, store.usedBytes]).toEqual([0, 0]);
-    expect(store.reservedBytes).toBeLessThanOrEqual(2 * PAGE_BYTES);
+    expect([store.accounts.keyCount, store.memory.usedBytes]).toEqual([0, 0]);
+    expect(store.memory.reservedBytes).toBeLessThanOrEqual(2 * PAGE_BYTES);
   });
 
   test('is not mapped and unmapped for each slot while keys are loaded in order', () => {
@@ -348,27 +348,27 @@ describe('memory', () => {
   test('is freed in small steps when a scattered tenth of the keys remains, and these stay intact', SLOW, () => {
     for (let i = 0; i < 50_000; i++) put(`key:${i}`, `${i} `.padEnd(300, 'v'));
     for (let i = 0; i < 50_000; i++) if (i % 10 !== 7) store.remove(...at(`key:${i}`));
-    const sparse = store.reservedBytes;
-    for (let looked = 0; looked < 20_000; looked += 100) expect(store.compact(100)).toBeLessThan(110);
-    expect(store.reservedBytes).toBeLessThan(sparse / 3);
-    expect(store.reservedBytes).toBeLessThan(store.usedBytes + SPARE_PAGES * PAGE_BYTES);
+    const sparse = store.memory.reservedBytes;
+    for (let looked = 0; looked < 20_000; looked += 100) expect(store.memory.compact(100)).toBeLessThan(110);
+    expect(store.memory.reservedBytes).toBeLessThan(sparse / 3);
+    expect(store.memory.reservedBytes).toBeLessThan(store.memory.usedBytes + SPARE_PAGES * PAGE_BYTES);
     for (let i = 7; i < 50_000; i += 10) expect(textOf(`key:${i}`)).toBe(`${i} `.padEnd(300, 'v'));
-    expect(store.compact(100)).toBe(0);
+    expect(store.memory.compact(100)).toBe(0);
   });
 
   test('of a large value is all that its Buffer keeps alive', () => {
     put('k', Buffer.allocUnsafeSlow(1_000_000));
-    expect(store.usedBytes).toBeGreaterThan(1_000_000);
+    expect(store.memory.usedBytes).toBeGreaterThan(1_000_000);
     put('k', 'small');
-    expect(store.usedBytes).toBeLessThan(1000);
+    expect(store.memory.usedBytes).toBeLessThan(1000);
   });
 
   test('is freed by clear, which removes everything', () => {
     for (let i = 0; i < 1000; i++) put(`key:${i}`, Buffer.alloc(i * 50), 5000);
     store.clear();
-    expect([store.keyCount, store.tombstoneCount, store.expiringCount]).toEqual([0, 0, 0]);
-    expect([store.usedBytes, store.reservedBytes]).toEqual([0, 0]);
-    for (let slot = 0; slot < SLOT_COUNT; slot++) expect(store.digests.of(slot)).toEqual(EMPTY_DIGEST);
+    expect([store.accounts.keyCount, store.accounts.tombstoneCount, store.accounts.expiringCount]).toEqual([0, 0, 0]);
+    expect([store.memory.usedBytes, store.memory.reservedBytes]).toEqual([0, 0]);
+    for (let slot = 0; slot < SLOT_COUNT; slot++) expect(store.digests.bySlot.of(slot)).toEqual(EMPTY_DIGEST);
     expect(find('key:7')).toBe(0);
     put('key:7', 'again');
     expect(textOf('key:7')).toBe('again');

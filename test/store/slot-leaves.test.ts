@@ -47,15 +47,15 @@ test(
           stamps.set(i, stamp);
         }
       }
-      seen.add(store.digests.leafBits(SLOT));
+      seen.add(store.digests.bySlot.leafBits(SLOT));
       for (const bits of [32, 28, 24, 20, 16, 8]) {
         const fromHash = randomBelow(random, 2 ** (32 - bits)) * 2 ** bits;
-        expect(store.digestOfRange(SLOT, fromHash, bits)).toEqual(expected(fromHash, bits));
+        expect(store.digests.ofRange(SLOT, fromHash, bits)).toEqual(expected(fromHash, bits));
       }
     }
     expect(seen.has(8)).toBe(true);
     store.clear();
-    expect(store.digestOfRange(SLOT, 0, 32)).toEqual([0, 0]);
+    expect(store.digests.ofRange(SLOT, 0, 32)).toEqual([0, 0]);
   },
 );
 
@@ -64,9 +64,9 @@ test('a slot loses its leaves when most of its records have gone', () => {
   const store = new RecordStore({ actors, hashKey: [1, 2] });
   for (let i = 0; i < 600; i++)
     store.putValue(SLOT, store.hashOf(keyOf(i)), keyOf(i), keyOf(i), i + 1, actors.intern('n1.0'), NEVER);
-  expect(store.digests.leafBits(SLOT)).toBe(8);
+  expect(store.digests.bySlot.leafBits(SLOT)).toBe(8);
   for (let i = 100; i < 600; i++) store.remove(SLOT, store.hashOf(keyOf(i)), keyOf(i));
-  expect(store.digests.leafBits(SLOT)).toBe(0);
+  expect(store.digests.bySlot.leafBits(SLOT)).toBe(0);
 });
 
 test('leaves cover expiries too: together they equal the digest of the slot', () => {
@@ -81,11 +81,11 @@ test('leaves cover expiries too: together they equal the digest of the slot', ()
   for (const bits of [28, 16]) {
     const sum = [0, 0];
     for (let fromHash = 0; fromHash < 2 ** 32; fromHash += 2 ** bits) {
-      const [low, high] = store.digestOfRange(SLOT, fromHash, bits);
+      const [low, high] = store.digests.ofRange(SLOT, fromHash, bits);
       sum[0]! ^= low;
       sum[1]! ^= high;
     }
-    expect([sum[0]! >>> 0, sum[1]! >>> 0]).toEqual(store.digests.of(SLOT));
+    expect([sum[0]! >>> 0, sum[1]! >>> 0]).toEqual(store.digests.bySlot.of(SLOT));
   }
 });
 

@@ -68,7 +68,7 @@ export class MergedKeys {
     const elements = records
       .liveOf(key)
       .filter(field => records.isVisible(field, visible))
-      .map(({ name, ref }) => elementArgsOf(type, fieldIn(name), this.#store.valueOf(ref)!));
+      .map(({ name, ref }) => elementArgsOf(type, fieldIn(name), this.#store.records.valueOf(ref)!));
     const value = { type, read: () => elements };
     return { db, key, state: 'live', value, expiryAtMs: pendingExpiryOf(stats!, nowMs) };
   }

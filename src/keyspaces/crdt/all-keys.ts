@@ -20,17 +20,17 @@ export function sizesOf({ store, collections }: StringsAndCollections): {
 } {
   const { index } = collections.records;
   return {
-    keys: store.keyCount - (index?.surplus ?? 0),
-    tombstones: store.tombstoneCount,
-    tombstoneBytes: Math.round(store.tombstoneBytes),
-    expiring: store.expiringCount + (index?.expiringCount ?? 0),
-    usedBytes: store.usedBytes + collections.usedBytes,
-    reservedBytes: store.reservedBytes + collections.reservedBytes,
+    keys: store.accounts.keyCount - (index?.surplus ?? 0),
+    tombstones: store.accounts.tombstoneCount,
+    tombstoneBytes: Math.round(store.memory.tombstoneBytes),
+    expiring: store.accounts.expiringCount + (index?.expiringCount ?? 0),
+    usedBytes: store.memory.usedBytes + collections.usedBytes,
+    reservedBytes: store.memory.reservedBytes + collections.reservedBytes,
   };
 }
 
 export function keysInSlot({ store, collections }: StringsAndCollections, slot: number): number {
-  return store.slotCount(slot) - (collections.records.index?.surplusIn(slot) ?? 0);
+  return store.accounts.keysIn(slot) - (collections.records.index?.surplusIn(slot) ?? 0);
 }
 
 /** Like `pageOf`, for keys of all types. @param isListed selects the slots to list. */
@@ -46,13 +46,13 @@ export function pageOfKeys(
     store,
     from,
     limit,
-    (ref, slot) => isListed(slot) && store.isLive(ref, nowMs) && (entries === undefined || !store.isField(ref)),
+    (ref, slot) => isListed(slot) && store.records.isLive(ref, nowMs) && (entries === undefined || !store.records.isField(ref)),
   );
   if (entries === undefined) return strings;
   const others = pageOf(entries, from, limit, (_, slot) => isListed(slot));
   const hasString = (key: Buffer): boolean => {
     const ref = store.find(slotOf(key), store.hashOf(key), key);
-    return ref !== NO_RECORD && store.isLive(ref, nowMs);
+    return ref !== NO_RECORD && store.records.isLive(ref, nowMs);
   };
   const next = Math.min(strings.next, others.next);
   const positioned = [

@@ -45,7 +45,7 @@ export class CacheLoader {
     }
     const named = names.map(name => ({ name, ref: records.find(fieldKeyOf(key, name)) }));
     const isVisible = (field: NamedRecord): boolean =>
-      field.ref !== NO_RECORD && !this.#store.isTombstone(field.ref) && records.isVisible(field, visible);
+      field.ref !== NO_RECORD && !this.#store.records.isTombstone(field.ref) && records.isVisible(field, visible);
     cache.drop(key);
     cache.put(key, this.#withValues(named.filter(isVisible)));
     // A placeholder represents the other fields, so that the key keeps its type whatever happens to the named ones.
@@ -69,7 +69,7 @@ export class CacheLoader {
   }
 
   #withValues(fields: readonly NamedRecord[]): readonly CachedField[] {
-    return fields.map(({ name, ref }) => ({ name, value: this.#store.valueInPlace(ref) }));
+    return fields.map(({ name, ref }) => ({ name, value: this.#store.records.valueView(ref) }));
   }
 }
 

@@ -392,7 +392,7 @@ export class CrdtCollections implements FieldListener {
       const hasExpired = records.hasExpired(field, visible.cutoffMs);
       const isOfOtherType = !hasExpired && !records.isVisible(field, visible);
       if (isOfOtherType)
-        this.#conflicts.add(field.fieldKey, this.#store.dotOf(field.ref), this.#store.valueOf(field.ref));
+        this.#conflicts.add(field.fieldKey, this.#store.records.dotOf(field.ref), this.#store.records.valueOf(field.ref));
       const mustDelete = hasExpired ? isOverwrite || hasTooManyExpired : isReplaced || isOfOtherType;
       if (mustDelete) toDelete.set(keyName(field.name), field.fieldKey);
     }
@@ -400,7 +400,7 @@ export class CrdtCollections implements FieldListener {
     for (const name of namesWith(true)) {
       const fieldKey = fieldKeyOf(key, name);
       const ref = records.find(fieldKey);
-      if (ref !== NO_RECORD && !this.#store.isTombstone(ref) && records.hasExpired({ name, ref }, visible.cutoffMs))
+      if (ref !== NO_RECORD && !this.#store.records.isTombstone(ref) && records.hasExpired({ name, ref }, visible.cutoffMs))
         toDelete.set(keyName(name), fieldKey);
     }
     return [...toDelete.values()].map(fieldKey => deletionOf(fieldKey, nowMs));
@@ -413,8 +413,8 @@ export class CrdtCollections implements FieldListener {
     const ref = this.records.find(fieldKey);
     if (value === undefined) return ref === NO_RECORD ? undefined : deletionOf(fieldKey, nowMs);
     const isVisible =
-      ref !== NO_RECORD && !this.#store.isTombstone(ref) && this.records.isVisible({ name, ref }, visible);
-    const before = isVisible ? this.#store.valueInPlace(ref) : undefined;
+      ref !== NO_RECORD && !this.#store.records.isTombstone(ref) && this.records.isVisible({ name, ref }, visible);
+    const before = isVisible ? this.#store.records.valueView(ref) : undefined;
     return incrementOf(fieldKey, before, value, nowMs) ?? writeOf(fieldKey, value, nowMs);
   }
 }

@@ -48,11 +48,11 @@ export class FieldIndex implements CollectionRecords {
   }
 
   get usedBytes(): number {
-    return this.entries.usedBytes + this.#registers.usedBytes + this.#names.pages.usedBytes;
+    return this.entries.memory.usedBytes + this.#registers.memory.usedBytes + this.#names.pages.usedBytes;
   }
 
   get reservedBytes(): number {
-    return this.entries.reservedBytes + this.#registers.reservedBytes + this.#names.pages.reservedBytes;
+    return this.entries.memory.reservedBytes + this.#registers.memory.reservedBytes + this.#names.pages.reservedBytes;
   }
 
   get surplus(): number {
@@ -86,7 +86,7 @@ export class FieldIndex implements CollectionRecords {
 
   /** The collection's hit counter. The key must have an entry. */
   hitsOf(key: Uint8Array): number {
-    return this.entries.hitsOf(this.#find(key));
+    return this.entries.records.hitsOf(this.#find(key));
   }
 
   /** A client uses the collection. The key must have an entry. */
@@ -104,7 +104,7 @@ export class FieldIndex implements CollectionRecords {
   /** The `register` of each of the key's live expiry registers. */
   registersOf(key: Buffer, stats: CollectionStats): readonly number[] {
     if (!stats.hasLifetimes) return stats.expiries === 0 ? [] : [0];
-    const bytes = this.#registers.valueInPlace(this.#registers.find(slotOf(key), this.#registers.hashOf(key), key));
+    const bytes = this.#registers.records.valueView(this.#registers.find(slotOf(key), this.#registers.hashOf(key), key));
     return Array.from({ length: bytes.length / 8 }, (_, i) => bytes.readDoubleBE(8 * i));
   }
 
@@ -141,8 +141,8 @@ export class FieldIndex implements CollectionRecords {
     if (stats.records === 0) return void this.entries.remove(slot, hash, key);
     this.#count(slot, key, stats, 1);
     if (ref === NO_RECORD) ref = this.#putValue(key, Buffer.alloc(STATS_BYTES), NEVER);
-    stats.write(this.entries.valueInPlace(ref));
-    const storedMs = this.entries.expiryAtMs(ref);
+    stats.write(this.entries.records.valueView(ref));
+    const storedMs = this.entries.records.expiryAtMs(ref);
     const sweepAtMs = dueAtMs ?? (before?.needsSweep ? storedMs : ALREADY_DUE);
     const atMs = stats.hasStaleExpiry ? sweepAtMs : stats.needsSweep ? Math.min(sweepAtMs, stats.atMs) : stats.atMs;
     if (atMs !== storedMs) this.entries.setExpiry(slot, hash, key, atMs, ++this.#version, this.#actor);
@@ -150,12 +150,12 @@ export class FieldIndex implements CollectionRecords {
 
   /** Keys that have expired or need a sweep. @param budget how many entries to visit. */
   findDue(nowMs: number, budget: number): readonly Buffer[] {
-    return this.entries.findExpired(nowMs, budget);
+    return this.entries.expiry.findExpired(nowMs, budget);
   }
 
   dropSlot(slot: number): void {
     this.entries.scan(slot, 0, Number.POSITIVE_INFINITY, ref => {
-      this.#count(slot, this.entries.keyInPlace(ref), this.#statsAt(ref), -1);
+      this.#count(slot, this.entries.records.keyView(ref), this.#statsAt(ref), -1);
       const names = this.#namesAt(ref);
       if (names.length > 0) this.#names.replaced(rangeOf(names), undefined);
     });
@@ -169,7 +169,7 @@ export class FieldIndex implements CollectionRecords {
   compact(): void {
     for (const store of [this.entries, this.#registers]) {
       store.freeDropped(COMPACTED_PER_STEP);
-      store.compact(COMPACTED_PER_STEP);
+      store.memory.compact(COMPACTED_PER_STEP);
     }
     this.#names.pages.freeReleased(COMPACTED_PER_STEP);
     this.#names.pages.compact(COMPACTED_PER_STEP);
@@ -193,13 +193,13 @@ export class FieldIndex implements CollectionRecords {
 
   #putNames(key: Buffer, names: Buffer): void {
     const ref = this.#find(key);
-    const held = this.entries.valueInPlace(ref);
+    const held = this.entries.records.valueView(ref);
     // A large set is a tree, whose root does not change.
     if (names.compare(held, STATS_BYTES) === 0) return;
-    const hits = this.entries.hitsOf(ref);
+    const hits = this.entries.records.hitsOf(ref);
     const value = Buffer.concat([held.subarray(0, STATS_BYTES), names]);
     // A command counts as one hit, however many names it changes.
-    this.entries.setHits(this.#putValue(key, value, this.entries.expiryAtMs(ref)), hits);
+    this.entries.records.setHits(this.#putValue(key, value, this.entries.records.expiryAtMs(ref)), hits);
   }
 
   #putValue(key: Buffer, value: Buffer, dueAtMs: number): RecordRef {
@@ -221,10 +221,10 @@ export class FieldIndex implements CollectionRecords {
   }
 
   #statsAt(ref: RecordRef): CollectionStats {
-    return CollectionStats.read(this.entries.valueInPlace(ref));
+    return CollectionStats.read(this.entries.records.valueView(ref));
   }
 
   #namesAt(ref: RecordRef): Buffer {
-    return this.entries.valueInPlace(ref).subarray(STATS_BYTES);
+    return this.entries.records.valueView(ref).subarray(STATS_BYTES);
   }
 }

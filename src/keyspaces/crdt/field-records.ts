@@ -99,7 +99,7 @@ export class FieldRecords implements FieldObserver {
 
   #lifetimeAt(key: Buffer, register: number): Lifetime {
     const ref = this.find(fieldKeyOf(key, expiryNameOf(register)));
-    return lifetimeIn(register, this.#store.valueInPlace(ref), this.#store.stampOf(ref));
+    return lifetimeIn(register, this.#store.records.valueView(ref), this.#store.records.stampOf(ref));
   }
 
   /** Returns up to `limit` matching fields, and reads the index only until it has found them. */
@@ -120,7 +120,7 @@ export class FieldRecords implements FieldObserver {
     const fieldKeys: Buffer[] = [];
     if (stats === undefined || stats.records === stats.fields + stats.expiries) return fieldKeys;
     store.scan(slotOf(key), 0, Number.POSITIVE_INFINITY, ref => {
-      if (store.isTombstone(ref) && store.isField(ref)) fieldKeys.push(store.keyOf(ref));
+      if (store.records.isTombstone(ref) && store.records.isField(ref)) fieldKeys.push(store.records.keyOf(ref));
     });
     return fieldKeys.filter(fieldKey => clientKeyOf(fieldKey).equals(key));
   }
@@ -138,7 +138,7 @@ export class FieldRecords implements FieldObserver {
 
   #makeBuckets(key: Buffer, count: number): FieldBuckets {
     const buckets = new FieldBuckets(count);
-    for (const { name, hash, ref } of this.liveOf(key)) buckets.set(name, hash, this.#store.digestOf(hash, ref));
+    for (const { name, hash, ref } of this.liveOf(key)) buckets.set(name, hash, this.#store.digests.ofRecord(hash, ref));
     return buckets;
   }
 
@@ -157,7 +157,7 @@ export class FieldRecords implements FieldObserver {
     const store = this.#store;
     const fields = this.fieldsOf(key).filter(field => !this.hasExpired(field, cutoffMs));
     const isLater = (a: LiveField, b: LiveField): boolean =>
-      (store.stampOf(a.ref) - store.stampOf(b.ref) || a.name[0]! - b.name[0]!) > 0;
+      (store.records.stampOf(a.ref) - store.records.stampOf(b.ref) || a.name[0]! - b.name[0]!) > 0;
     const type = typeOfName(fields.reduce((a, b) => (isLater(a, b) ? a : b)).name);
     const visible = fields.filter(({ name }) => typeOfName(name) === type);
     return { type, size: visible.length, cutoffMs, hidesOtherType: visible.length < size };
@@ -190,7 +190,7 @@ export class FieldRecords implements FieldObserver {
   }
 
   hasExpired({ name, ref }: Pick<LiveField, 'name' | 'ref'>, cutoffMs: number): boolean {
-    return typeOfName(name) !== undefined && wallMsOf(this.#store.stampOf(ref)) < cutoffMs;
+    return typeOfName(name) !== undefined && wallMsOf(this.#store.records.stampOf(ref)) < cutoffMs;
   }
 
   // `FieldObserver`
@@ -208,9 +208,9 @@ export class FieldRecords implements FieldObserver {
     this.#index ??= new FieldIndex(store);
     const stats = this.#index.statsOf(key) ?? new CollectionStats();
     const live = this.#liveRecordAt(hash, ref);
-    const value = live && store.valueInPlace(ref);
+    const value = live && store.records.valueView(ref);
     stats.records += (ref === NO_RECORD ? 0 : 1) - (before === undefined ? 0 : 1);
-    if (ref !== NO_RECORD) stats.newest = Math.max(stats.newest, store.newestStampOf(ref));
+    if (ref !== NO_RECORD) stats.newest = Math.max(stats.newest, store.records.newestStampOf(ref));
     if (before?.live !== undefined) stats.remove(name, before.live);
     if (live !== undefined) stats.add(name, live);
     for (const deleted of [before?.deleted, this.#tombstoneAt(hash, ref)])
@@ -246,12 +246,12 @@ export class FieldRecords implements FieldObserver {
   }
 
   #tombstoneAt(hash: number, ref: RecordRef): Digest | undefined {
-    return ref !== NO_RECORD && this.#store.isTombstone(ref) ? this.#store.digestOf(hash, ref) : undefined;
+    return ref !== NO_RECORD && this.#store.records.isTombstone(ref) ? this.#store.digests.ofRecord(hash, ref) : undefined;
   }
 
   #liveRecordAt(hash: number, ref: RecordRef): LiveRecord | undefined {
     const store = this.#store;
-    if (ref === NO_RECORD || store.isTombstone(ref)) return undefined;
-    return { digest: store.digestOf(hash, ref), bytes: store.bytesOf(ref), writeMs: wallMsOf(store.stampOf(ref)) };
+    if (ref === NO_RECORD || store.records.isTombstone(ref)) return undefined;
+    return { digest: store.digests.ofRecord(hash, ref), bytes: store.records.bytesOf(ref), writeMs: wallMsOf(store.records.stampOf(ref)) };
   }
 }

@@ -23,11 +23,11 @@ const MIN_SCANNED_SLOTS = 256;
 export function nextFlushStamp(store: RecordStore, share: number, neededBytes: number): Stamp {
   const wanted = stampOfOldest(store, share);
   const slots = store.slots.toArray();
-  const records = store.keyCount + store.tombstoneCount;
+  const records = store.accounts.keyCount + store.accounts.tombstoneCount;
   const affordable = Math.max(MIN_SCANNED_SLOTS, (SCANNED_RECORDS * slots.length) / records);
-  const scanned = Math.ceil(affordable + (neededBytes * records) / store.usedBytes);
+  const scanned = Math.ceil(affordable + (neededBytes * records) / store.memory.usedBytes);
   if (scanned >= slots.length) return wanted;
-  const oldest = new Float64Array(slots.map(slot => store.oldestStampIn(slot))).sort();
+  const oldest = new Float64Array(slots.map(slot => store.accounts.oldestStampIn(slot))).sort();
   return Math.min(wanted, Math.max(oldest[scanned - 1]!, store.flushedUpTo + 1));
 }
 
@@ -35,7 +35,7 @@ export function nextFlushStamp(store: RecordStore, share: number, neededBytes: n
 function stampOfOldest(store: RecordStore, share: number): Stamp {
   const sample: { readonly stamp: Stamp; readonly bytes: number }[] = [];
   const perSlot = Math.max(8, Math.ceil(SAMPLED_RECORDS / store.slots.toArray().length));
-  const add = (ref: RecordRef): void => void sample.push({ stamp: store.stampOf(ref), bytes: store.bytesOf(ref) });
+  const add = (ref: RecordRef): void => void sample.push({ stamp: store.records.stampOf(ref), bytes: store.records.bytesOf(ref) });
   for (let i = 0; i < SLOT_COUNT && sample.length < SAMPLED_RECORDS; i++)
     store.scan((i * SLOT_STRIDE) % SLOT_COUNT, 0, perSlot, add);
   let left = share * sample.reduce((sum, { bytes }) => sum + bytes, 0);
@@ -60,18 +60,18 @@ export interface FlushedKey {
 export function keysFlushedBy(store: RecordStore, upTo: Stamp, wantsAll: boolean): readonly FlushedKey[] {
   const keys = new Map<string, FlushedKey>();
   const visit = (ref: RecordRef): void => {
-    if (store.beginningOf(ref) > upTo) return;
-    const isTombstone = store.isTombstone(ref);
-    if (store.counterOf(ref) !== undefined) {
-      const record = store.read(ref);
+    if (store.records.beginningOf(ref) > upTo) return;
+    const isTombstone = store.records.isTombstone(ref);
+    if (store.records.counterOf(ref) !== undefined) {
+      const record = store.records.read(ref);
       const left = afterFlush(store.actors, record, upTo);
       if (left === record || (isTombstone && left?.value === undefined)) return;
-    } else if (isTombstone || !(wantsAll || store.isField(ref))) return;
-    const key = clientKeyOf(store.keyOf(ref));
+    } else if (isTombstone || !(wantsAll || store.records.isField(ref))) return;
+    const key = clientKeyOf(store.records.keyOf(ref));
     const name = keyName(key);
     if (!isTombstone || !keys.has(name)) keys.set(name, { key, isRevived: isTombstone });
   };
-  for (const slot of store.slotsFlushedBy(upTo))
-    if (wantsAll || store.newestStampIn(slot) > upTo) store.scan(slot, 0, Number.POSITIVE_INFINITY, visit);
+  for (const slot of store.accounts.slotsFlushedBy(upTo))
+    if (wantsAll || store.accounts.newestStampIn(slot) > upTo) store.scan(slot, 0, Number.POSITIVE_INFINITY, visit);
   return [...keys.values()];
 }

@@ -118,7 +118,7 @@ export class ClockHand {
       hasPassedCandidate = true;
       if (isSelective && !this.#isVictim(source.store, ref, candidate)) return;
       chosen[this.#sourceIndex]!.add(ref);
-      victims.push({ source, slot: this.#slot, key: source.store.keyOf(ref), bytes: candidate.bytes });
+      victims.push({ source, slot: this.#slot, key: source.store.records.keyOf(ref), bytes: candidate.bytes });
       bytes += candidate.bytes;
       this.#lap.hasEvicted = true;
     };
@@ -167,7 +167,7 @@ export class ClockHand {
   #nextSlot(sources: readonly VictimSource[], onlyExpiring: boolean): boolean {
     let next = SLOT_COUNT;
     for (const { store } of sources) {
-      const slot = (onlyExpiring ? store.expiringSlots : store.slots).firstFrom(this.#slot + 1);
+      const slot = (onlyExpiring ? store.accounts.expiringSlots : store.slots).firstFrom(this.#slot + 1);
       if (slot >= 0 && slot < next) next = slot;
     }
     this.#slot = next % SLOT_COUNT;
@@ -181,8 +181,8 @@ export class ClockHand {
     if (policy === 'volatile-ttl') return this.#ranksLow(expiryAtMs!, 1 / 8);
     if (!usesHits(policy)) return true;
     if (!this.#ranksLow(stamp, 7 / 8)) return false;
-    const hits = store.hitsOf(ref);
-    if (hits > 0) store.setHits(ref, (isLfu(policy) ? hits : Math.min(hits, EXACT_HITS)) - 1);
+    const hits = store.records.hitsOf(ref);
+    if (hits > 0) store.records.setHits(ref, (isLfu(policy) ? hits : Math.min(hits, EXACT_HITS)) - 1);
     this.#lap.hasMetHits ||= hits > 0;
     return hits === 0;
   }

@@ -91,7 +91,7 @@ export class RecordEvictor implements Eviction {
 
   /** The limit, or the lowest usage since that was lowered. Anything above it is due to new writes. */
   #allowedBytes = Number.POSITIVE_INFINITY;
-  /** `RecordStore.collectedCount` at the last tick, and since when clients have waited for it to rise. */
+  /** `SlotAccounts.collectedCount` at the last tick, and since when clients have waited for it to rise. */
   #collectedCount = 0;
   #waitingSinceMs = Number.POSITIVE_INFINITY;
   /** The clients that wait for a catch-up, or for tombstones to be collected. */
@@ -192,7 +192,7 @@ export class RecordEvictor implements Eviction {
   }
 
   #resumeDelayed(): void {
-    const { collectedCount } = this.#keyspace.store;
+    const { collectedCount } = this.#keyspace.store.accounts;
     if (collectedCount !== this.#collectedCount || !(this.#awaitsCollection || this.#isCollectionStalled))
       this.#waitingSinceMs = Number.POSITIVE_INFINITY;
     else this.#waitingSinceMs = Math.min(this.#waitingSinceMs, this.#host.clock.monotonicMs());
@@ -227,11 +227,11 @@ export class RecordEvictor implements Eviction {
   /** Whether a key may consist of several writes: the fields of a collection, or the increments of a counter. */
   get #hasCompoundKeys(): boolean {
     const { store, collections } = this.#keyspace;
-    return collections.records.index !== undefined || store.hasCounters;
+    return collections.records.index !== undefined || store.records.hasCounters;
   }
 
   get #usedBytes(): number {
-    return this.#keyspace.store.usedBytes + this.#keyspace.collections.usedBytes;
+    return this.#keyspace.store.memory.usedBytes + this.#keyspace.collections.usedBytes;
   }
 
   get #mayWrite(): boolean {
@@ -284,7 +284,7 @@ export class RecordEvictor implements Eviction {
   #hasLiveString(slot: number, key: Buffer): boolean {
     const { store } = this.#keyspace;
     const ref = store.find(slot, store.hashOf(key), key);
-    return ref !== NO_RECORD && store.isLive(ref, this.#host.clock.wallMs());
+    return ref !== NO_RECORD && store.records.isLive(ref, this.#host.clock.wallMs());
   }
 
   #isReplicaOf(slot: number): boolean {
@@ -319,7 +319,7 @@ export class RecordEvictor implements Eviction {
   applyFlush(upTo: Stamp, evictLater?: (key: Buffer) => void): void {
     const { policy, store } = this.#keyspace;
     // `FLUSHDB` leaves nothing, unless a write is concurrent with it.
-    if (!mayEvictByAge(policy) || !store.hasRecordsAfter(upTo)) return store.flush(upTo);
+    if (!mayEvictByAge(policy) || !store.accounts.hasRecordsAfter(upTo)) return store.flush(upTo);
     const events = this.#host.keyspaceEvents;
     const publishes = events.areOn && events.has('evicted');
     const flushed = publishes || this.#hasCompoundKeys ? keysFlushedBy(store, upTo, publishes) : [];

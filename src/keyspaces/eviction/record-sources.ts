@@ -23,20 +23,20 @@ export function sourcesOf(
   const strings: VictimSource = {
     store,
     candidateAt(slot, ref) {
-      if (store.isTombstone(ref) || (entries !== undefined && store.isField(ref)) || !isEvictable(slot))
+      if (store.records.isTombstone(ref) || (entries !== undefined && store.records.isField(ref)) || !isEvictable(slot))
         return undefined;
-      const atMs = store.expiryAtMs(ref);
-      const bytes = store.bytesOf(ref) + RECORD_OVERHEAD_BYTES;
-      return { stamp: store.stampOf(ref), expiryAtMs: atMs === NEVER ? undefined : atMs, bytes };
+      const atMs = store.records.expiryAtMs(ref);
+      const bytes = store.records.bytesOf(ref) + RECORD_OVERHEAD_BYTES;
+      return { stamp: store.records.stampOf(ref), expiryAtMs: atMs === NEVER ? undefined : atMs, bytes };
     },
   };
   if (entries === undefined) return [strings];
   const others: VictimSource = {
     store: entries,
     candidateAt(slot, ref) {
-      const { fields, expiries, newest, atMs, lastWriteMs, bytes } = CollectionStats.read(entries.valueInPlace(ref));
+      const { fields, expiries, newest, atMs, lastWriteMs, bytes } = CollectionStats.read(entries.records.valueView(ref));
       if (fields + expiries === 0 || !isEvictable(slot) || mayLackFields(slot)) return undefined;
-      const overhead = entries.bytesOf(ref) + (fields + expiries) * RECORD_OVERHEAD_BYTES;
+      const overhead = entries.records.bytesOf(ref) + (fields + expiries) * RECORD_OVERHEAD_BYTES;
       // Fields that were written after the expiry have no TTL.
       const isPersistent = atMs === NEVER || (fields > 0 && lastWriteMs >= atMs);
       return { stamp: newest, expiryAtMs: isPersistent ? undefined : atMs, bytes: bytes + overhead };
@@ -52,7 +52,7 @@ export function sourcesOf(
 export function liveRecordsOf({ store, collections }: StringsAndCollections, key: Buffer): readonly Buffer[] {
   const slot = slotOf(key);
   const ref = store.find(slot, store.hashOf(key), key);
-  const string = ref === NO_RECORD || store.isTombstone(ref) ? [] : [key];
+  const string = ref === NO_RECORD || store.records.isTombstone(ref) ? [] : [key];
   if (!collections.has(slot, key)) return string;
   const live = collections.records.liveOf(key);
   const ordered = live.toSorted((a, b) => Number(isExpiryName(a.name)) - Number(isExpiryName(b.name)));

@@ -74,7 +74,7 @@ export class LeaderlessDatabase implements KeyedDatabase {
   }
 
   prefetch(keys: readonly (Buffer | undefined)[]): void {
-    this.#keyspace.store.lookAhead(keys);
+    this.#keyspace.store.prefetcher.lookAhead(keys);
   }
 
   findHere(
@@ -89,13 +89,13 @@ export class LeaderlessDatabase implements KeyedDatabase {
     const hash = store.hashOf(key);
     const ref = store.find(slot, hash, key);
     // The time matters only to a record that expires.
-    const wallMs = ref !== 0 && store.expiryAtMs(ref) !== NEVER ? this.#clock.wallMs() : 0;
-    const isLive = ref !== 0 && store.isLive(ref, wallMs);
+    const wallMs = ref !== 0 && store.records.expiryAtMs(ref) !== NEVER ? this.#clock.wallMs() : 0;
+    const isLive = ref !== 0 && store.records.isLive(ref, wallMs);
     if (!isLive && keyspace.collections.has(slot, key)) return NEEDS_PEERS;
     if (state !== undefined && !state.mayRead(store, slot, hash, ref)) return NEEDS_PEERS;
     if (isLive) return this.#found.at(store, ref);
     // A miss must query the other replicas, unless there is a tombstone or no other replica.
-    const isKnown = ref !== 0 && !store.isPrematurelyExpired(ref, wallMs);
+    const isKnown = ref !== 0 && !store.records.isPrematurelyExpired(ref, wallMs);
     return isKnown || keyspace.isSoleReplica ? undefined : NEEDS_PEERS;
   }
 

@@ -100,7 +100,7 @@ export class Comparison {
     const { store } = this.#keyspace;
     const wallMs = this.#host.clock.wallMs();
     for (let slot = 0; slot < SLOT_COUNT; slot++)
-      if (store.slotRecords(slot) > 0) words.set(store.digestOfLive(slot, wallMs), 2 * slot);
+      if (store.accounts.recordsIn(slot) > 0) words.set(store.digests.ofLive(slot, wallMs), 2 * slot);
     return words;
   }
 }

@@ -28,6 +28,6 @@ export function deltaLimits(stagedBytes = 64 << 20): DeltaLimits {
 
 /** The approximate size of a record in a delta. Any write, even of only the expiry, sends the whole record. */
 export function deltaBytesOf(store: RecordStore, key: Uint8Array, ref: RecordRef): number {
-  const totals = store.counterOf(ref)?.totals.length ?? 0;
-  return key.length + store.valueLength(ref) + totals * TOTAL_BYTES + RECORD_OVERHEAD_BYTES;
+  const totals = store.records.counterOf(ref)?.totals.length ?? 0;
+  return key.length + store.records.valueLength(ref) + totals * TOTAL_BYTES + RECORD_OVERHEAD_BYTES;
 }

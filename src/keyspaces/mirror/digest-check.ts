@@ -65,7 +65,7 @@ export class DigestCheck {
     const { clock, random } = this.#host;
     if (clock.monotonicMs() < this.#nextMs) return;
     this.#nextMs = clock.monotonicMs() + INTERVAL_MS;
-    if (!isComplete || store.keyCount === 0) return;
+    if (!isComplete || store.accounts.keyCount === 0) return;
     const peer = randomElement(random, this.#gossip.linkedPeers());
     if (peer === undefined) return;
     const atMs = Math.floor(clock.wallMs()) + EXPIRY_MARGIN_MS;
@@ -84,7 +84,7 @@ export class DigestCheck {
       const first = slot;
       const end = Math.min(first + SLOTS_PER_RUN, SLOT_COUNT);
       for (const limit = records + RECORDS_PER_RUN; slot < end && records < limit; slot++)
-        records += store.slotRecords(slot);
+        records += store.accounts.recordsIn(slot);
       runs.push({ first, last: slot - 1, digest: digestOf(store, first, slot - 1, atMs) });
     }
     this.#nextSlot = slot % SLOT_COUNT;
@@ -121,7 +121,7 @@ export class DigestCheck {
 function digestOf(store: RecordStore, first: number, last: number, atMs: number): Digest {
   let [low, high] = [0, 0];
   for (let slot = store.slots.firstFrom(first); slot >= 0 && slot <= last; slot = store.slots.firstFrom(slot + 1)) {
-    const digest = store.digestOfLive(slot, atMs);
+    const digest = store.digests.ofLive(slot, atMs);
     low ^= digest[0];
     high ^= digest[1];
   }

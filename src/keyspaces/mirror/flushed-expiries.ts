@@ -15,13 +15,13 @@ export interface FlushedExpiry {
  */
 export function expiriesFlushedBy(store: RecordStore, upTo: Stamp): readonly FlushedExpiry[] {
   const flushed: FlushedExpiry[] = [];
-  if (!store.hasCounters || upTo <= store.flushedUpTo) return flushed;
-  for (const slot of store.slotsFlushedBy(upTo)) {
-    if (store.newestStampIn(slot) <= upTo) continue;
+  if (!store.records.hasCounters || upTo <= store.flushedUpTo) return flushed;
+  for (const slot of store.accounts.slotsFlushedBy(upTo)) {
+    if (store.accounts.newestStampIn(slot) <= upTo) continue;
     store.scan(slot, 0, Number.POSITIVE_INFINITY, ref => {
-      const counter = store.counterOf(ref);
-      if (counter === undefined || store.isField(ref) || store.stampOf(ref) <= upTo) return;
-      const [key, record] = [store.keyOf(ref), store.read(ref)];
+      const counter = store.records.counterOf(ref);
+      if (counter === undefined || store.records.isField(ref) || store.records.stampOf(ref) <= upTo) return;
+      const [key, record] = [store.records.keyOf(ref), store.records.read(ref)];
       const left = afterFlush(store.actors, record, upTo);
       if (left === undefined || left === record || left.counter?.base !== undefined) return;
       const { expiry } = record;

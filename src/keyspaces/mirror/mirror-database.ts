@@ -223,7 +223,7 @@ export class MirrorDatabase implements KeyedDatabase {
   }
 
   prefetch(keys: readonly (Buffer | undefined)[]): void {
-    this.keyspace.store.lookAhead(keys);
+    this.keyspace.store.prefetcher.lookAhead(keys);
   }
 
   findHere(
@@ -390,7 +390,7 @@ export class MirrorDatabase implements KeyedDatabase {
     if (declined !== undefined || operation.kind !== 'write' || operation.mutation.kind === 'delete') return declined;
     const bytes = bytesToAdmit(operation.key, operation.mutation);
     if (bytes !== undefined) return this.#outOfMemoryError(bytes);
-    return this.keyspace.store.hasSpace ? undefined : OUT_OF_MEMORY;
+    return this.keyspace.store.memory.hasSpace ? undefined : OUT_OF_MEMORY;
   }
 
   /** Whether this node is merging or catching up, or lacks writes that the session has seen. */
@@ -410,7 +410,7 @@ export class MirrorDatabase implements KeyedDatabase {
 
   /** The error if any member lacks memory for the value: all of them must store it. */
   #outOfMemoryError(valueBytes: number): Extract<Outcome, { status: 'refused' }> | undefined {
-    if (!this.keyspace.store.hasSpace || !this.eviction.admits(valueBytes)) return OUT_OF_MEMORY;
+    if (!this.keyspace.store.memory.hasSpace || !this.eviction.admits(valueBytes)) return OUT_OF_MEMORY;
     if (valueBytes < this.#minFreeBytesElsewhere) return undefined;
     const full = this.#peers.filter(peer => !peer.isSelf && peer.lacksMemoryFor(this.policy.db, valueBytes));
     return full.length === 0 ? undefined : outOfMemoryOn(full.map(({ name }) => name));

@@ -174,7 +174,7 @@ export class MirrorKeyspace {
 
   findString(slot: number, key: Uint8Array, wallMs?: number): LiveValue | undefined {
     const ref = this.store.find(slot, this.store.hashOf(key), key);
-    return ref !== NO_RECORD && this.store.isLive(ref, wallMs ?? this.#host.clock.wallMs())
+    return ref !== NO_RECORD && this.store.records.isLive(ref, wallMs ?? this.#host.clock.wallMs())
       ? this.#found.at(this.store, ref)
       : undefined;
   }
@@ -273,7 +273,7 @@ export class MirrorKeyspace {
     onStored: (change: Change) => void,
   ): Steps<void> {
     this.#journal?.begin();
-    const { usedBytes } = this.store;
+    const { usedBytes } = this.store.memory;
     const senders = status.sender.summary;
     // The flush comes first, or a counter from after it would merge with its flushed predecessor.
     this.#adoptFlush(senders.flushedUpTo);
@@ -297,7 +297,7 @@ export class MirrorKeyspace {
    * beside the keys that replace them, and other keyspaces would evict.
    */
   #freeFlushed(usedBytes: number): void {
-    while (this.store.usedBytes > usedBytes) if (this.store.freeDropped(1) === 0) return;
+    while (this.store.memory.usedBytes > usedBytes) if (this.store.freeDropped(1) === 0) return;
   }
 
   /**
@@ -318,8 +318,8 @@ export class MirrorKeyspace {
     const { store } = this;
     const slot = slotOf(key);
     const ref = store.find(slot, store.hashOf(key), key);
-    if (ref === NO_RECORD || store.isTombstone(ref) || store.expiryOf(ref) !== undefined) return;
-    const counter = store.counterOf(ref);
+    if (ref === NO_RECORD || store.records.isTombstone(ref) || store.records.expiryOf(ref) !== undefined) return;
+    const counter = store.records.counterOf(ref);
     if (counter !== undefined && counter.base === undefined)
       this.#apply(slot, key, { kind: 'expire', atMs, condition: 'always' });
   }
@@ -328,7 +328,7 @@ export class MirrorKeyspace {
   includes({ key, record }: Change): boolean {
     const { store } = this;
     const ref = store.find(slotOf(key), store.hashOf(key), key);
-    return ref !== NO_RECORD && includesRecord(store.actors, store.read(ref), record);
+    return ref !== NO_RECORD && includesRecord(store.actors, store.records.read(ref), record);
   }
 
   /** Stores a record from the disk. Call `restore` after the last one. */
@@ -357,12 +357,12 @@ export class MirrorKeyspace {
     // is new, however, the value had only expired here, and another node extended its TTL in time.
     const ref = store.find(slot, hash, key);
     if (ref === NO_RECORD && !restores && dotsOf(record).every(dot => this.summary.has(dot))) return false;
-    const isCounter = ref !== NO_RECORD && (record.counter ?? store.counterOf(ref)) !== undefined;
-    if (isCounter && beginningOf(record) !== store.beginningOf(ref)) {
-      const held = { record: store.read(ref), base: this.state.heldBase };
+    const isCounter = ref !== NO_RECORD && (record.counter ?? store.records.counterOf(ref)) !== undefined;
+    if (isCounter && beginningOf(record) !== store.records.beginningOf(ref)) {
+      const held = { record: store.records.read(ref), base: this.state.heldBase };
       const received = { record, base: sendersBase };
       if (wasCollected(received, held)) return false;
-      const isCollectable = store.isTombstone(ref) || store.expiryAtMs(ref) !== NEVER;
+      const isCollectable = store.records.isTombstone(ref) || store.records.expiryAtMs(ref) !== NEVER;
       if (isCollectable && wasCollected(held, received)) store.remove(slot, hash, key);
     }
     const { value } = record;

@@ -29,7 +29,7 @@ export function withNamedDeletions(
   for (const name of names) {
     const key = fieldKeyOf(call.key, name);
     const ref = records.find(key);
-    const hasField = ref !== NO_RECORD && !store.isTombstone(ref) && records.isVisible({ name, ref }, visible);
+    const hasField = ref !== NO_RECORD && !store.records.isTombstone(ref) && records.isVisible({ name, ref }, visible);
     if (!hasField) changes.set(keyName(key), { key, mutation: { kind: 'delete' } });
   }
   return { ...effect, changes: [...changes.values()] };

@@ -91,15 +91,15 @@ export class OutgoingDelta {
       position = candidate?.position ?? END_OF_KEYS;
       if (candidate === undefined) break;
       const refs = missingAt(store, candidate);
-      const valueBytes = refs.reduce((sum, ref) => sum + store.valueLength(ref), 0);
+      const valueBytes = refs.reduce((sum, ref) => sum + store.records.valueLength(ref), 0);
       if (valueBytes >= maxBytes && !isAnnounced) {
         this.#announced = candidate;
         largeBytes = valueBytes;
         break;
       }
       for (const ref of refs) {
-        const key = store.keyOf(ref);
-        changes.push({ key, record: store.read(ref) });
+        const key = store.records.keyOf(ref);
+        changes.push({ key, record: store.records.read(ref) });
         bytes += deltaBytesOf(store, key, ref);
       }
       budget -= candidate.visited;
@@ -184,9 +184,9 @@ function missingAt(store: RecordStore, { position, known, isListed }: Candidate)
 }
 
 function isMissing(store: RecordStore, ref: RecordRef, known: SummaryVector, isListed: boolean): boolean {
-  const counter = store.counterOf(ref);
+  const counter = store.records.counterOf(ref);
   // A node that has the expiry's dot also has the value, because setting an expiry requires the value.
-  if (counter === undefined) return !known.has(store.expiryOf(ref)?.dot ?? store.dotOf(ref));
-  if (hasResets(counter) && (isListed || store.newestStampOf(ref) > known.base)) return true;
-  return !dotsOf(store.read(ref)).every(dot => known.has(dot));
+  if (counter === undefined) return !known.has(store.records.expiryOf(ref)?.dot ?? store.records.dotOf(ref));
+  if (hasResets(counter) && (isListed || store.records.newestStampOf(ref) > known.base)) return true;
+  return !dotsOf(store.records.read(ref)).every(dot => known.has(dot));
 }

@@ -26,7 +26,7 @@ export interface PartlyFlushedKey {
 
 /** Call right after the flush. @returns undefined if nothing of the key remains. */
 export function restOf(cache: Cache, key: Buffer): PartlyFlushedKey | undefined {
-  const newest = liveRefsOf(cache, key).reduce((max, ref) => Math.max(max, cache.store.stampOf(ref)), NO_STAMP);
+  const newest = liveRefsOf(cache, key).reduce((max, ref) => Math.max(max, cache.store.records.stampOf(ref)), NO_STAMP);
   return newest > NO_STAMP ? { kind: 'key', key, newest } : undefined;
 }
 
@@ -51,7 +51,7 @@ export function keysPartlyFlushedOnArrival(
 /** Evicts the key whole, unless its rest is gone: another node has then evicted it, and it may have been refilled. */
 export function evictRest(cache: Cache, { key, newest }: PartlyFlushedKey): void {
   const { store, evictor } = cache;
-  if (!liveRefsOf(cache, key).some(ref => store.beginningOf(ref) <= newest)) return;
+  if (!liveRefsOf(cache, key).some(ref => store.records.beginningOf(ref) <= newest)) return;
   evictor.evictKey(key);
   evictor.evictedKeys++;
 }

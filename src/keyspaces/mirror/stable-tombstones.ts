@@ -45,9 +45,9 @@ export class StableTombstones {
   tick(stableUpTo: Stamp): void {
     const { store, evictor } = this.#keyspace;
     const least = evictor.needsCollection ? URGENT_RECORDS_PER_TICK : RECORDS_PER_TICK;
-    const created = Math.max(0, store.tombstoneCount - this.#tombstones);
+    const created = Math.max(0, store.accounts.tombstoneCount - this.#tombstones);
     this.#collect(Math.min(least + created * RECORDS_PER_NEW_TOMBSTONE, MAX_RECORDS_PER_TICK), stableUpTo);
-    this.#tombstones = store.tombstoneCount;
+    this.#tombstones = store.accounts.tombstoneCount;
   }
 
   #collect(budget: number, stableUpTo: Stamp): void {
@@ -55,10 +55,10 @@ export class StableTombstones {
     const nowMs = this.#clock.monotonicMs();
     if (this.#slot < 0) {
       const isDue = stableUpTo > this.#passedUpTo || nowMs >= this.#nextPassMs;
-      if (store.tombstoneCount === 0 || stableUpTo === NO_STAMP || !isDue) return;
+      if (store.accounts.tombstoneCount === 0 || stableUpTo === NO_STAMP || !isDue) return;
       this.#passedUpTo = stableUpTo;
       this.#nextPassMs = nowMs + INTERVAL_MS;
-      this.#slot = store.tombstoneSlotFrom(0);
+      this.#slot = store.accounts.tombstoneSlots.firstFrom(0);
       this.#hash = 0;
     }
     // Each removal needs a disk write.
@@ -74,14 +74,14 @@ export class StableTombstones {
     let visited = 1;
     const next = store.scan(this.#slot, this.#hash, limit, (ref, hash) => {
       visited++;
-      if (!store.isTombstone(ref) || store.isPrematurelyExpired(ref, wallMs)) return;
-      const endStamp = Math.max(store.newestStampOf(ref), stampAt(store.expiryAtMs(ref)));
-      if (endStamp <= stableUpTo) stable.push({ hash, key: store.keyOf(ref) });
+      if (!store.records.isTombstone(ref) || store.records.isPrematurelyExpired(ref, wallMs)) return;
+      const endStamp = Math.max(store.records.newestStampOf(ref), stampAt(store.records.expiryAtMs(ref)));
+      if (endStamp <= stableUpTo) stable.push({ hash, key: store.records.keyOf(ref) });
       else this.#stability.reach(endStamp);
     });
     for (const { hash, key } of stable) store.remove(this.#slot, hash, key);
     this.#hash = Math.max(0, next);
-    if (next < 0) this.#slot = store.tombstoneSlotFrom(this.#slot + 1);
+    if (next < 0) this.#slot = store.accounts.tombstoneSlots.firstFrom(this.#slot + 1);
     return visited;
   }
 }

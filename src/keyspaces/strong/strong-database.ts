@@ -31,7 +31,7 @@ export class StrongDatabaseKeys implements DatabaseKeys {
   }
 
   keysInSlot(slot: number): number {
-    return this.#shards.ownerOf(slot).group.machine.databases.forReading(this.#dbIndex).store.slotCount(slot);
+    return this.#shards.ownerOf(slot).group.machine.databases.forReading(this.#dbIndex).store.accounts.keysIn(slot);
   }
 
   listKeys(from: ScanPosition, limit: number, done: (page: KeyPage | Unavailable) => void, type?: string): void {
@@ -55,14 +55,14 @@ export class StrongDatabaseKeys implements DatabaseKeys {
     const { store } = dataset;
     const { time } = dataset.context;
     const ref = store.find(slotOf(key), store.hashOf(key), key);
-    const expiryAtMs = store.expiryAtMs(ref);
+    const expiryAtMs = store.records.expiryAtMs(ref);
     return {
       node,
       status: 'value',
       refilling: false,
-      dot: `log@${store.newestStampOf(ref)}`,
+      dot: `log@${store.records.newestStampOf(ref)}`,
       type: held.type,
-      ...(held.type === 'string' ? { length: store.valueLength(ref) } : { elements: held.size }),
+      ...(held.type === 'string' ? { length: store.records.valueLength(ref) } : { elements: held.size }),
       ...(expiryAtMs !== NEVER && { expiryAtMs: expiryAtMs + time.offsetMs }),
     };
   }

@@ -152,15 +152,15 @@ export class StrongKeyspace implements StrongDatabase {
       ...(replicas.length > 1 && { shards: replicas.length }),
       readNeed: majority,
       writeNeed: majority,
-      keys: total(({ store }) => store.keyCount),
-      expiring: total(({ store }) => store.expiringCount),
+      keys: total(({ store }) => store.accounts.keyCount),
+      expiring: total(({ store }) => store.accounts.expiringCount),
       usedBytes: total(({ usedBytes }) => usedBytes),
       evictedKeys: this.eviction.evictedKeys,
       reservedBytes: total(({ reservedBytes }) => reservedBytes),
       databases: [...Map.groupBy(filled, ({ dbIndex }) => dbIndex)].map(([dbIndex, datasets]) => ({
         db: this.policy.db + dbIndex,
-        keys: sum(datasets.map(({ store }) => store.keyCount)),
-        expiring: sum(datasets.map(({ store }) => store.expiringCount)),
+        keys: sum(datasets.map(({ store }) => store.accounts.keyCount)),
+        expiring: sum(datasets.map(({ store }) => store.accounts.expiringCount)),
       })),
       lua: { scripts: scripts.count, functions: libraries.functionCount, libraries: libraries.count },
     };
@@ -172,8 +172,8 @@ export class StrongKeyspace implements StrongDatabase {
       for (const { dbIndex, store } of this.shards.ownerOf(first).group.machine.databases.filled) {
         const size = getOrCreate(sizes, dbIndex, () => ({ db: this.policy.db + dbIndex, keys: 0, expiring: 0 }));
         for (let slot = first; slot <= last; slot++) {
-          size.keys += store.slotCount(slot);
-          size.expiring += store.expiringIn(slot);
+          size.keys += store.accounts.keysIn(slot);
+          size.expiring += store.accounts.expiringIn(slot);
         }
       }
     return [...sizes.values()].sort((a, b) => a.db - b.db);

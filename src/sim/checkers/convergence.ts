@@ -56,9 +56,9 @@ export function checkPlacement(processes: readonly SimProcess[], keys: readonly 
     for (const db of new Set(keys.map(key => key.db))) {
       const { store, placement } = storedKeyspace(process.node, db)!;
       for (let slot = 0; slot < SLOT_COUNT; slot++) {
-        if (store.slotRecords(slot) === 0) continue;
+        if (store.accounts.recordsIn(slot) === 0) continue;
         store.scan(slot, 0, Number.POSITIVE_INFINITY, ref => {
-          const key = store.keyOf(ref);
+          const key = store.records.keyOf(ref);
           const name = key.toString();
           if (known.has(name) && slotOf(key) === slot && placement.ownsSlot(slot)) return;
           report({

@@ -78,9 +78,9 @@ export function heldByReplicas(processes: readonly SimProcess[], { db, slot, byt
     const { store, placement } = keyspace;
     flushedUpTo = Math.max(flushedUpTo, store.flushedUpTo);
     // In a large cluster few nodes have records in the slot. The others need not hash the key.
-    const ref = store.slotRecords(slot) === 0 ? 0 : store.find(slot, store.hashOf(bytes), bytes);
+    const ref = store.accounts.recordsIn(slot) === 0 ? 0 : store.find(slot, store.hashOf(bytes), bytes);
     if (!placement.ownsSlot(slot)) {
-      if (ref !== 0) newestElsewhere = Math.max(newestElsewhere, store.stampOf(ref));
+      if (ref !== 0) newestElsewhere = Math.max(newestElsewhere, store.records.stampOf(ref));
       continue;
     }
     if (isRemoved(process, newest)) continue;
@@ -90,7 +90,7 @@ export function heldByReplicas(processes: readonly SimProcess[], { db, slot, byt
     if (running > 1 && known !== epoch) areOfOneRing = false;
     epoch = known;
     if (ref === 0) continue;
-    held.push({ process, stamp: store.stampOf(ref), actor: store.actorOf(ref), hasValue: !store.isTombstone(ref) });
+    held.push({ process, stamp: store.records.stampOf(ref), actor: store.records.actorOf(ref), hasValue: !store.records.isTombstone(ref) });
   }
   return {
     held,
@@ -140,7 +140,7 @@ export function contentOf(
   const ref = store.find(slot, store.hashOf(bytes), bytes);
   if (ref === 0) return undefined;
   const { actors } = leaderlessOf(process.node)!.context;
-  const { dot, value, expiry } = store.read(ref);
+  const { dot, value, expiry } = store.records.read(ref);
   return {
     dot: actors.dotText(dot),
     value: value && Buffer.from(value),

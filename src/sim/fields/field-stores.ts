@@ -206,10 +206,10 @@ function recordsOf({ node }: SimProcess, { db, slot, bytes }: SimKey, withTombst
   if (store === undefined) return [];
   const records: LiveRecord[] = [];
   store.scan(slot, 0, Number.POSITIVE_INFINITY, ref => {
-    const key = store.keyOf(ref);
-    if ((store.isTombstone(ref) && !withTombstones) || !isFieldKey(key) || !bytes.equals(clientKeyOf(key))) return;
-    const stamp = store.stampOf(ref);
-    records.push({ name: nameIn(key), value: store.valueOf(ref), stamp, writtenMs: wallMsOf(stamp) });
+    const key = store.records.keyOf(ref);
+    if ((store.records.isTombstone(ref) && !withTombstones) || !isFieldKey(key) || !bytes.equals(clientKeyOf(key))) return;
+    const stamp = store.records.stampOf(ref);
+    records.push({ name: nameIn(key), value: store.records.valueOf(ref), stamp, writtenMs: wallMsOf(stamp) });
   });
   return records;
 }
@@ -269,5 +269,5 @@ function versionAt({ node }: SimProcess, { db, slot, bytes }: SimKey): string | 
   const { store } = storedKeyspace(node, db)!;
   const hash = store.hashOf(bytes);
   const ref = store.find(slot, hash, bytes);
-  return ref === 0 ? undefined : String(store.digestOf(hash, ref));
+  return ref === 0 ? undefined : String(store.digests.ofRecord(hash, ref));
 }

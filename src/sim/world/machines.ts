@@ -159,7 +159,7 @@ export class Machines {
   tombstones(dbs: readonly number[]): number {
     let count = 0;
     for (const { node } of this.running()) {
-      for (const db of dbs) count += storedKeyspace(node, db)?.store.tombstoneCount ?? 0;
+      for (const db of dbs) count += storedKeyspace(node, db)?.store.accounts.tombstoneCount ?? 0;
     }
     return count;
   }

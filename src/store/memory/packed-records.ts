@@ -3,7 +3,8 @@ import type { Stamp } from '../../clock/hybrid-clock.ts';
 import { type Dot, EMPTY_VECTOR, type VersionVector } from '../../clock/version-vector.ts';
 import { assert } from '../../lib/assert.ts';
 import { copyBytes } from '../../lib/byte-range.ts';
-import type { Counter } from '../records/counter-crdt.ts';
+import { isFieldKey } from '../../lib/field-key.ts';
+import { type Counter, oldestStampOf } from '../records/counter-crdt.ts';
 import { type Expiry, NEVER, type StoredRecord } from '../records/record.ts';
 import type { RecordDraft, VectorDraft } from '../records/record-draft.ts';
 import type { ValueSink } from '../records/value-type.ts';
@@ -32,6 +33,9 @@ import { type BlockRef, byteOffset, doubleOffset, type Slab, type SlabPage, word
 
 /** A record's position in the store; 0 for none. Valid until the store changes. */
 export type RecordRef = BlockRef;
+
+/** `PackedRecords` without the changes that must go through the store. */
+export type RecordReader = Omit<PackedRecords, 'add' | 'replace' | 'reuse' | 'remove' | 'relocate' | 'clear' | 'countHit'>;
 
 /** Up to this many bytes a loop is faster than creating a view and copying that. */
 const SHORT_KEY = 64;
@@ -135,6 +139,41 @@ export class PackedRecords {
     return (this.#shapeOf(ref) & HAS_VALUE) !== 0;
   }
 
+  /** Whether the record has no value: it was deleted, or its value was dropped after it expired. */
+  isTombstone(ref: RecordRef): boolean {
+    return (this.#shapeOf(ref) & HAS_VALUE) === 0;
+  }
+
+  /** Whether the record has a value that has not expired. */
+  isLive(ref: RecordRef, wallMs: number): boolean {
+    if (!this.hasValue(ref)) return false;
+    const atMs = this.expiryAtMs(ref);
+    return atMs === NEVER || atMs > wallMs;
+  }
+
+  /** Whether a fast clock dropped the value before its expiry. The record then does not show whether the key exists. */
+  isPrematurelyExpired(ref: RecordRef, wallMs: number): boolean {
+    return !this.hasValue(ref) && this.expiryAtMs(ref) > wallMs;
+  }
+
+  /** The highest timestamp of the record's value and expiry. A new write must exceed it to win. */
+  newestStampOf(ref: RecordRef): Stamp {
+    return Math.max(this.stampOf(ref), this.expiryStamp(ref));
+  }
+
+  bytesOf(ref: RecordRef): number {
+    return this.lengthWithoutValue(ref) + this.valueLength(ref);
+  }
+
+  isField(ref: RecordRef): boolean {
+    return this.#firstKeyByte(ref) === 0 && isFieldKey(this.keyView(ref));
+  }
+
+  /** The timestamp of the first write that the record is built on. A flush up to a lower one leaves it unchanged. */
+  beginningOf(ref: RecordRef): Stamp {
+    return oldestStampOf(this.stampOf(ref), this.counterOf(ref));
+  }
+
   stampOf(ref: RecordRef): Stamp {
     return this.#slab.pageOf(ref).doubles[doubleOffset(ref) + 1]!;
   }
@@ -143,6 +182,7 @@ export class PackedRecords {
     return (this.#slab.pageOf(ref).words[wordOffset(ref) + 1]! >>> ACTOR_SHIFT) & (MAX_ACTORS - 1);
   }
 
+  /** The record's hit counter (`hit-counter.ts`). Reads and overwrites raise it, and eviction lowers it. */
   hitsOf(ref: RecordRef): number {
     return this.#slab.pageOf(ref).words[wordOffset(ref) + 1]! >>> HITS_SHIFT;
   }
@@ -283,7 +323,7 @@ export class PackedRecords {
   }
 
   /** Allocates no view. Arbitrary for an empty key. */
-  firstKeyByte(ref: RecordRef): number | undefined {
+  #firstKeyByte(ref: RecordRef): number | undefined {
     const shape = this.#shapeOf(ref);
     if (shape & LARGE) return this.keyView(ref)[0];
     return this.#slab.pageOf(ref).bytes[byteOffset(ref) + prefixBytes(shape)];
@@ -301,7 +341,7 @@ export class PackedRecords {
     return this.#largeValue(ref)?.length ?? this.#slab.pageOf(ref).words[wordOffset(ref)]! >>> LENGTH_BITS;
   }
 
-  /** See `RecordStore`. */
+  /** Passes the record's value to the sink without a copy. @returns whether it is large, so that the sink may keep it. */
   writeValue(ref: RecordRef, sink: ValueSink): boolean {
     const page = this.#slab.pageOf(ref);
     const header = page.words[wordOffset(ref) + 1]!;
@@ -313,9 +353,8 @@ export class PackedRecords {
     return large !== undefined;
   }
 
-  /** A view of the value, valid until the store changes; undefined for a tombstone. */
-  valueView(ref: RecordRef): Buffer | undefined {
-    if (!this.hasValue(ref)) return undefined;
+  /** A view of the value, valid until the store changes. The record must have a value. */
+  valueView(ref: RecordRef): Buffer {
     const large = this.#largeValue(ref);
     if (large !== undefined) return large;
     const page = this.#slab.pageOf(ref);
@@ -325,8 +364,8 @@ export class PackedRecords {
 
   /** A value that the caller may keep: a copy, or the immutable large Buffer. Undefined for a tombstone. */
   valueOf(ref: RecordRef): Uint8Array | undefined {
-    const view = this.valueView(ref);
-    return view === undefined || this.#largeValue(ref) !== undefined ? view : Buffer.from(view);
+    if (!this.hasValue(ref)) return undefined;
+    return this.#largeValue(ref) ?? Buffer.from(this.valueView(ref));
   }
 
   #shapeOf(ref: RecordRef): number {

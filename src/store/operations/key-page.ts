@@ -65,7 +65,7 @@ export function pageOf(
     const nextHash = store.scan(slot, hashAt(position), Math.min(limit - examined, RECORDS_PER_STEP), (ref, hash) => {
       examined++;
       if (!isLive(ref, slot)) return;
-      const key = store.keyOf(ref);
+      const key = store.records.keyOf(ref);
       keys.push(key);
       positions.push(scanPositionOf(slot, hash));
       bytes += key.length;

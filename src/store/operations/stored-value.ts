@@ -15,24 +15,24 @@ export class StoredValue implements LiveValue {
   }
 
   get length(): number {
-    return this.#store!.valueLength(this.#ref);
+    return this.#store!.records.valueLength(this.#ref);
   }
 
   get expiryAtMs(): number {
-    return this.#store!.expiryAtMs(this.#ref);
+    return this.#store!.records.expiryAtMs(this.#ref);
   }
 
   get hits(): number {
-    return this.#store!.hitsOf(this.#ref);
+    return this.#store!.records.hitsOf(this.#ref);
   }
 
   writeValue(sink: ValueSink): void {
     this.#store!.countHit(this.#ref);
-    this.#store!.writeValue(this.#ref, sink);
+    this.#store!.records.writeValue(this.#ref, sink);
   }
 
   valueInPlace(): Uint8Array {
     this.#store!.countHit(this.#ref);
-    return this.#store!.valueInPlace(this.#ref);
+    return this.#store!.records.valueView(this.#ref);
   }
 }

@@ -132,7 +132,7 @@ export class RecordMerger {
     const records = this.#records;
     draft.stamp = records.stampOf(ref);
     draft.actor = records.actorOf(ref);
-    draft.value = records.valueView(ref);
+    draft.value = records.hasValue(ref) ? records.valueView(ref) : undefined;
     draft.valueInPlace = draft.value !== undefined;
     draft.expires = records.hasExpiry(ref);
     draft.expiryAtMs = records.expiryAtMs(ref);

@@ -32,12 +32,12 @@ export function mergeRecreated(
   key: Uint8Array,
   record: StoredRecord,
 ): MergeOutcome {
-  const ref = record.counter !== undefined || store.hasCounters ? store.find(slot, hash, key) : NO_RECORD;
-  if (ref === NO_RECORD || (record.counter ?? store.counterOf(ref)) === undefined)
+  const ref = record.counter !== undefined || store.records.hasCounters ? store.find(slot, hash, key) : NO_RECORD;
+  if (ref === NO_RECORD || (record.counter ?? store.records.counterOf(ref)) === undefined)
     return store.merge(slot, hash, key, record);
-  const order = beginningOf(record) - store.beginningOf(ref);
+  const order = beginningOf(record) - store.records.beginningOf(ref);
   if (order === 0) return store.merge(slot, hash, key, record);
-  const held = store.read(ref);
+  const held = store.records.read(ref);
   const [first, second] = order > 0 ? [held, record] : [record, held];
   const [earlier, later] = linked(store.actors, first, second);
   const [repaired, incoming] = order > 0 ? [earlier, later] : [later, earlier];

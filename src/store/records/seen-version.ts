@@ -36,12 +36,12 @@ export interface SeenFields {
 /** The version that a store holds of a key; undefined without a record. */
 export function seenIn(store: RecordStore, ref: RecordRef): SeenVersion | undefined {
   if (ref === NO_RECORD) return undefined;
-  const expiryAtMs = store.expiryAtMs(ref);
+  const expiryAtMs = store.records.expiryAtMs(ref);
   return {
-    stamp: store.stampOf(ref),
-    actor: store.actorOf(ref),
-    expiryStamp: store.newestStampOf(ref),
-    absentAtMs: expiryAtMs > NEVER ? expiryAtMs : store.isTombstone(ref) ? 0 : Number.POSITIVE_INFINITY,
+    stamp: store.records.stampOf(ref),
+    actor: store.records.actorOf(ref),
+    expiryStamp: store.records.newestStampOf(ref),
+    absentAtMs: expiryAtMs > NEVER ? expiryAtMs : store.records.isTombstone(ref) ? 0 : Number.POSITIVE_INFINITY,
   };
 }
 

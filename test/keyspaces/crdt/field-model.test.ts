@@ -45,7 +45,7 @@ class Replica {
 
   get version(): Version | undefined {
     const ref = this.#store.find(...this.#place);
-    return ref === NO_RECORD ? undefined : { record: this.#store.read(ref), commands: this.#commands };
+    return ref === NO_RECORD ? undefined : { record: this.#store.records.read(ref), commands: this.#commands };
   }
 
   reset(): void {

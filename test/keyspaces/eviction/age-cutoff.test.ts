@@ -24,11 +24,11 @@ describe('eviction by age', () => {
     const count = 200_000;
     const store = storeOf(count);
     const step = (neededBytes: number): { evicted: number; work: number } => {
-      const [{ units }, { keyCount }] = [workMeter, store];
+      const [{ units }, { keyCount }] = [workMeter, store.accounts];
       const upTo = nextFlushStamp(store, 1 / 16, neededBytes);
       const flushed = keysFlushedBy(store, upTo, true);
       store.flush(upTo);
-      expect([store.keyCount, flushed.length]).toEqual([count - upTo, keyCount - store.keyCount]);
+      expect([store.accounts.keyCount, flushed.length]).toEqual([count - upTo, keyCount - store.accounts.keyCount]);
       return { evicted: flushed.length, work: workMeter.units - units };
     };
     for (let i = 0; i < 10; i++) {
@@ -36,7 +36,7 @@ describe('eviction by age', () => {
       expect(evicted).toBeGreaterThan(2_000);
       expect(work).toBeLessThan(count / 2);
     }
-    expect(step(store.usedBytes / 40).evicted).toBeGreaterThan(6_000);
+    expect(step(store.memory.usedBytes / 40).evicted).toBeGreaterThan(6_000);
   });
 
   it('finds a counter by its first increment, and leaves younger counters alone', () => {
@@ -49,8 +49,8 @@ describe('eviction by age', () => {
     const changed: string[] = [];
     store.watcher = { changed: (_, key) => changed.push(String(key)), changedAll: () => changed.push('all') };
     store.flush(10);
-    expect([store.keyCount, changed]).toEqual([1, ['{a}old']]);
+    expect([store.accounts.keyCount, changed]).toEqual([1, ['{a}old']]);
     store.flush(11);
-    expect(store.keyCount).toBe(0);
+    expect(store.accounts.keyCount).toBe(0);
   });
 });

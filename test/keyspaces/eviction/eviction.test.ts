@@ -455,7 +455,7 @@ describe('eviction', () => {
     cache.client.call('SET coterie:import-checkpoint x');
     cache.fill(400);
     const spared = cache.client.call('EXISTS coterie:unconfirmed coterie:import-checkpoint');
-    expect([internal.store.keyCount, spared]).toEqual([1, ':2']);
+    expect([internal.store.accounts.keyCount, spared]).toEqual([1, ':2']);
   });
 
   it.each(['allkeys-random', 'volatile-ttl'] as const)(

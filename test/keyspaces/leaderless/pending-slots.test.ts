@@ -154,7 +154,7 @@ describe('A node that is to own slots', () => {
       network.advance(20);
     }
     const { store } = network.keyspace('n4', DB);
-    expect(counters.transferBytes / (store.keyCount * (64 + 'key:1234'.length + 100))).toBeLessThan(1.1);
+    expect(counters.transferBytes / (store.accounts.keyCount * (64 + 'key:1234'.length + 100))).toBeLessThan(1.1);
   });
 
   it(

@@ -625,9 +625,9 @@ describe('Hints', () => {
     network.del('n1', 'k');
     network.adopt(merge);
     network.advance(30_000);
-    expect(network.keyspace('n1', DB).store.tombstoneCount).toBe(1);
+    expect(network.keyspace('n1', DB).store.accounts.tombstoneCount).toBe(1);
     finish(network, merge);
     network.advance(30_000);
-    expect(network.keyspace('n1', DB).store.tombstoneCount).toBe(0);
+    expect(network.keyspace('n1', DB).store.accounts.tombstoneCount).toBe(0);
   });
 });

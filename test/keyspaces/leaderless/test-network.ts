@@ -377,7 +377,7 @@ export class TestNetwork {
     const { store } = this.keyspace(name, db);
     const bytes = Buffer.from(key);
     const ref = store.find(slotOf(bytes), store.hashOf(bytes), bytes);
-    return ref === 0 ? undefined : store.read(ref);
+    return ref === 0 ? undefined : store.records.read(ref);
   }
 
   /** The value in a node's own store: `undefined` for nothing, `null` for a tombstone. */

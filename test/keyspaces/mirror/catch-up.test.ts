@@ -55,7 +55,7 @@ function advanceUntil(isReached: () => boolean): void {
 
 const messagesOf = ({ store }: MirrorKeyspace): MirrorMessages => new MirrorMessages(new RecordCodec(store.actors));
 const isComplete = (name: string): boolean => keyspaceOf(nodes, name).isComplete;
-const keysOn = (name: string): number => keyspaceOf(nodes, name).store.keyCount;
+const keysOn = (name: string): number => keyspaceOf(nodes, name).store.accounts.keyCount;
 
 /** n3 misses a large backlog, and has merged a part of it. A part takes 40 ms from then on. */
 function beginCatchUp(...stillCut: string[]): void {
@@ -166,12 +166,12 @@ describe('A mirror replica that lags a little', () => {
     call('n3', `DEL ${key}`);
     call('n1', `EXPIRE ${key} 7200`);
     beginTransfer(30);
-    advanceUntil(() => keyspaceOf(nodes, 'n1').store.tombstoneCount === 1);
+    advanceUntil(() => keyspaceOf(nodes, 'n1').store.accounts.tombstoneCount === 1);
     const { greatest } = keyspaceOf(nodes, 'n1').summary;
     for (const name of ['n1', 'n3']) keyspaceOf(nodes, name).markStable(greatest);
     advanceUntil(() => keysOn('n3') >= 32);
     expect(call('n3', `GET ${key}`)).toBe('$-1');
-    advanceUntil(() => keyspaceOf(nodes, 'n3').store.tombstoneCount === 0);
+    advanceUntil(() => keyspaceOf(nodes, 'n3').store.accounts.tombstoneCount === 0);
   });
 
   it('gets what its sender has written meanwhile and no longer lists', () => {
@@ -392,7 +392,7 @@ describe('A mirror replica that lags far behind', () => {
   it('replies LOADING while it catches up, and keeps its keys', () => {
     start();
     beginCatchUp();
-    expect(keyspaceOf(nodes, 'n3').store.keyCount).toBeGreaterThan(2);
+    expect(keyspaceOf(nodes, 'n3').store.accounts.keyCount).toBeGreaterThan(2);
     expect(call('n3', 'GET old')).toMatch(/^-LOADING/);
     advanceUntil(() => isComplete('n3'));
     expect([call('n3', 'DBSIZE'), call('n3', 'INCR hits')]).toEqual([`:${KEYS + 2}`, ':501']);
@@ -811,7 +811,7 @@ describe('A mirror replica beside one that waits for a dead source', () => {
 
 describe('A mirror replica keeps recreated counters, although its source still has their tombstones,', SLOW, () => {
   const keys = Array.from({ length: 100 }, (_, i) => `c${i}`);
-  const tombstonesOn = (name: string): number => keyspaceOf(nodes, name).store.tombstoneCount;
+  const tombstonesOn = (name: string): number => keyspaceOf(nodes, name).store.accounts.tombstoneCount;
 
   function recreateWithoutN2(durability: 'none' | 'sync'): void {
     start(durability);

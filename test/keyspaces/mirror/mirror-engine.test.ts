@@ -93,7 +93,7 @@ describe('A mirror keyspace of three nodes', () => {
     expect(asks[1]!('HDEL k f', 'SREM k g')).toMatch(/^:0\r\n-WRONGTYPE/);
     nodes.advance(1_000);
     expect(asks.map(ask => ask('HKEYS k'))).toEqual(Array(3).fill('*1\r\n$1\r\ng\r\n'));
-    expect(keyspaceOf(nodes, 'n1').store.tombstoneCount).toBe(1);
+    expect(keyspaceOf(nodes, 'n1').store.accounts.tombstoneCount).toBe(1);
   });
 
   it('replicates options, expiries and deletions to all nodes', () => {
@@ -227,7 +227,7 @@ describe('A mirror keyspace of three nodes', () => {
       keyspace.markStable(keyspace.summary.greatest);
       nodes.advance(20);
     }
-    expect(keyspace.store.tombstoneCount).toBeLessThanOrEqual(4_000);
+    expect(keyspace.store.accounts.tombstoneCount).toBeLessThanOrEqual(4_000);
   });
 
   it('uses a survey whose writes arrive only after the next survey', SLOW, () => {
@@ -406,7 +406,7 @@ describe('A node of a mirror keyspace', () => {
       progress: { position: END_OF_KEYS, summary: later },
     };
     runAllSteps(keyspaceOf(nodes, 'n1').mergeDelta([{ key: Buffer.from('k'), record }], status, false));
-    expect(store.keyCount).toBe(1);
+    expect(store.accounts.keyCount).toBe(1);
     nodes.advance(20_000);
     const warnings = nodes.logged.filter(event => event.includes('a timestamp from the future'));
     expect(warnings.length).toBeGreaterThan(0);
@@ -455,7 +455,7 @@ describe('A node that leaves with a mirror keyspace', () => {
     for (const name of ['n1', 'n2', 'n3']) nodes.kill(name);
     for (const name of ['n1', 'n2']) nodes.add(name, options);
     nodes.advance(1_000);
-    return ['n1', 'n2'].map(name => keyspaceOf(nodes, name).store.keyCount);
+    return ['n1', 'n2'].map(name => keyspaceOf(nodes, name).store.accounts.keyCount);
   }
 
   it('acknowledges a write only once it is on the disk of a member that stays', () => {
@@ -599,7 +599,7 @@ describe('A mirror keyspace with a member down', () => {
       const ask = asker(nodes, 'n1');
       for (let i = 0; i < 2_000; i++) ask(line.replace('$', String(i)));
       const { store, collections } = keyspaceOf(nodes, 'n1');
-      expect(store.usedBytes + collections.usedBytes).toBeLessThan(maxMemoryBytes / 2);
+      expect(store.memory.usedBytes + collections.usedBytes).toBeLessThan(maxMemoryBytes / 2);
       expect(ask('SET k v')).toBe('+OK\r\n');
     },
   );

@@ -12,7 +12,7 @@ const KEYS = Array.from({ length: 150 }, (_, i) => `k${i}`);
 let nodes: LinkedNodes;
 
 const clientOf = (name: string): Client => nodes.client(name, 'SELECT 2');
-const merged = (): number => keyspaceOf(nodes, 'n3').store.keyCount;
+const merged = (): number => keyspaceOf(nodes, 'n3').store.accounts.keyCount;
 
 /** Returns when n3 has merged the first of the keys that it has missed. */
 function beginMerge(lost = without()): void {
@@ -74,12 +74,12 @@ it('A merge frees the keys that its delta has flushed as fast as it stores new o
   // A key that survives the flush keeps n3 from discarding its whole store.
   asker(nodes, 'n3')('SET own v');
   const { store } = keyspaceOf(nodes, 'n3');
-  const { usedBytes } = store;
+  const { usedBytes } = store.memory;
   nodes.areSlow = true;
   nodes.lost = without();
   for (let turn = 0; turn < 500; turn++) {
     nodes.advance(20);
-    expect(store.usedBytes).toBeLessThan(1.1 * usedBytes);
+    expect(store.memory.usedBytes).toBeLessThan(1.1 * usedBytes);
   }
   expect([store.flushedUpTo > 0, merged()]).toEqual([true, KEYS.length + 1]);
 });

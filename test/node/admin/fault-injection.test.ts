@@ -79,7 +79,7 @@ describe('A node that is to be isolated', () => {
     expect(n1!.cluster!.peerOf('n2')!.linked).toBe(true);
     run(nodes, 'n1', 'SET k v');
     const { store } = leaderlessOf(n2!)!.keyspaces.get(0)!;
-    expect(store.keyCount).toBe(0);
+    expect(store.accounts.keyCount).toBe(0);
     const before = n2!.member.memberOf('n1')!;
     n1!.cluster!.beginRebuild();
     nodes.lost = envelope => envelope.from === 'n2' || envelope.to === 'n3';

@@ -57,20 +57,20 @@ test('a store equals replicas under mergeRecords, and the same version has the s
       for (const record of held) {
         store.merge(...at, record);
         expected = expected === undefined ? record : mergeRecords(actors, expected, record);
-        expect(shown(store.read(store.find(...at)))).toEqual(shown(expected));
+        expect(shown(store.records.read(store.find(...at)))).toEqual(shown(expected));
       }
       for (const record of held.toReversed()) other.merge(...at, record);
-      expect(other.digests.of(0)).toEqual(store.digests.of(0));
+      expect(other.digests.bySlot.of(0)).toEqual(store.digests.bySlot.of(0));
       for (const record of held) {
         const single = newStore();
         single.merge(...at, record);
-        const isEqual = String(single.digests.of(0)) === String(store.digests.of(0));
+        const isEqual = String(single.digests.bySlot.of(0)) === String(store.digests.bySlot.of(0));
         const wasDropped = [record, expected].some(each => each?.value === undefined && each?.expiry !== undefined);
         if (isEqual && !wasDropped) expect(plain(record)?.value).toEqual(plain(expected)?.value);
         expect(isVersion(record, storedVersionOf(store, store.find(...at)))).toBe(isEqual);
       }
       store.remove(...at);
-      expect(store.usedBytes).toBe(0);
+      expect(store.memory.usedBytes).toBe(0);
     }),
     { numRuns: isLong ? 1000 : 400 },
   );

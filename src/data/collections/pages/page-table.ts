@@ -178,7 +178,7 @@ export class PageTable {
     return freed;
   }
 
-  /** Defragments memory, like `RecordStore.compact`. */
+  /** Defragments memory, like `StoreMemory.compact`. */
   compact(budget: number): number {
     return this.memory.compact(budget);
   }

@@ -491,7 +491,7 @@ export class AntiEntropy {
 
   #partFinished(schedule: SyncSchedule, round: SyncRound, slot: number): void {
     // While the store is full, records may be missing here, so the slot does not count as merged.
-    if (!round.partFinished(slot) || !mustMerge(schedule) || !schedule.keyspace.store.hasSpace) return;
+    if (!round.partFinished(slot) || !mustMerge(schedule) || !schedule.keyspace.store.memory.hasSpace) return;
     schedule.keyspace.durability.whenDurable(() => this.#slotMerged(schedule, round, slot));
   }
 

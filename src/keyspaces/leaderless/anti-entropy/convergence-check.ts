@@ -101,7 +101,7 @@ function held({ store, rebuild }: Keyspace): Reply {
   const words = new Uint32Array(2 * SLOT_COUNT);
   const rebuilding = new Uint8Array(SLOT_COUNT);
   for (let slot = 0; slot < SLOT_COUNT; slot++) {
-    if (store.slotRecords(slot) > 0) words.set(store.digests.of(slot), 2 * slot);
+    if (store.accounts.recordsIn(slot) > 0) words.set(store.digests.bySlot.of(slot), 2 * slot);
     if (rebuild.isPending(slot)) rebuilding[slot] = 1;
   }
   return { words, rebuilding };

@@ -56,7 +56,7 @@ export class SyncResponder {
     if (pair === undefined) return;
     const { keyspace, slots } = pair;
     if (offered === undefined && !this.#hasSamePlacement(from, keyspace, owners)) return;
-    const [low, high] = keyspace.store.digests.over(slots, 0, slots.length);
+    const [low, high] = keyspace.store.digests.bySlot.over(slots, 0, slots.length);
     const equal = low === root[0] && high === root[1];
     const rebuilding = keyspace.rebuild.slotsLeft > 0;
     const transferring = keyspace.pendingSlots.slotsLeft > 0;

@@ -94,7 +94,7 @@ export class BatchedReads {
     if (peer === undefined) return false;
     const hash = store.hashOf(key);
     const ref = store.find(slot, hash, key);
-    if (ref === 0 || !store.isLive(ref, this.#context.clock.wallMs())) return false;
+    if (ref === 0 || !store.records.isLive(ref, this.#context.clock.wallMs())) return false;
     const version = storedVersionOf(store, ref)!;
     if (version.mark !== undefined) return false;
     this.#addToBatch(peer, { ...read, hash, version });
@@ -127,8 +127,8 @@ export class BatchedReads {
 
   #lookAhead({ keyspace: { store }, reads }: Batch, from: number): void {
     const end = Math.min(reads.length, from + MAX_EXPECTED);
-    for (let i = from; i < end; i++) store.expect(reads[i]!.operation.slot, reads[i]!.hash);
-    store.load();
+    for (let i = from; i < end; i++) store.prefetcher.expect(reads[i]!.operation.slot, reads[i]!.hash);
+    store.prefetcher.load();
   }
 
   ringChanged(): void {
@@ -166,7 +166,7 @@ export class BatchedReads {
     const { slot, key } = operation;
     const ref = store.find(slot, hash, key);
     const isUnchanged = isSameVersion(version, storedVersionOf(store, ref));
-    if (!isUnchanged || !store.isLive(ref, this.#context.clock.wallMs())) return this.#readUnbatched(read, startedMs);
+    if (!isUnchanged || !store.records.isLive(ref, this.#context.clock.wallMs())) return this.#readUnbatched(read, startedMs);
     keyspace.reads.record(slot);
     sink.complete({ status: 'read', found: this.#found.at(store, ref) });
   }

@@ -186,7 +186,7 @@ export class Coordinator {
       const bytes = Buffer.from(key);
       const hasString = this.reads.liveHere(keyspace, slot, key) !== undefined;
       const upTo = hasString ? Math.max(record.dot.stamp, fieldsStamp) : record.dot.stamp;
-      const fields = collections.records.fieldsOf(bytes).filter(({ ref }) => store.stampOf(ref) <= upTo);
+      const fields = collections.records.fieldsOf(bytes).filter(({ ref }) => store.records.stampOf(ref) <= upTo);
       const deletions = fields.map(({ fieldKey }) => deletionOf(fieldKey));
       collections.uncache(bytes);
       this.writes.writeAll(keyspace, slot, deletions, need, outcome, sink);

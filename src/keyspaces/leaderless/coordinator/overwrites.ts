@@ -28,8 +28,8 @@ const NO_TOTALS: readonly ActorTotal[] = [];
 
 /** The key's totals in this node's store; undefined if it has no counter. */
 export function heldTotals({ store }: Keyspace, slot: number, key: Uint8Array): readonly ActorTotal[] | undefined {
-  const ref = store.hasCounters ? store.find(slot, store.hashOf(key), key) : NO_RECORD;
-  return ref === NO_RECORD ? undefined : store.counterOf(ref)?.totals;
+  const ref = store.records.hasCounters ? store.find(slot, store.hashOf(key), key) : NO_RECORD;
+  return ref === NO_RECORD ? undefined : store.records.counterOf(ref)?.totals;
 }
 
 /** What the `SET` that this replica has just merged has not replaced. Undefined for an ordinary key. */
@@ -52,5 +52,5 @@ export function unobservedBy(
 function newestFieldStamp({ store, collections }: Keyspace, slot: number, key: Uint8Array): Stamp {
   if (collections.fieldCount(slot, key) === 0) return NO_STAMP;
   const fields = collections.records.fieldsOf(Buffer.from(key));
-  return fields.reduce((newest, { ref }) => Math.max(newest, store.stampOf(ref)), NO_STAMP);
+  return fields.reduce((newest, { ref }) => Math.max(newest, store.records.stampOf(ref)), NO_STAMP);
 }

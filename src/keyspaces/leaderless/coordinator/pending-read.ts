@@ -88,7 +88,7 @@ export class LocalRecordView implements Merged {
 
   get hasString(): boolean {
     const { ref } = this;
-    return ref !== NO_RECORD && this.keyspace.store.isLive(ref, this.#context.clock.wallMs());
+    return ref !== NO_RECORD && this.keyspace.store.records.isLive(ref, this.#context.clock.wallMs());
   }
 
   get hasValue(): boolean {
@@ -104,6 +104,6 @@ export class LocalRecordView implements Merged {
 
   get isPrematurelyExpired(): boolean {
     const { ref } = this;
-    return ref !== NO_RECORD && this.keyspace.store.isPrematurelyExpired(ref, this.#context.clock.wallMs());
+    return ref !== NO_RECORD && this.keyspace.store.records.isPrematurelyExpired(ref, this.#context.clock.wallMs());
   }
 }

@@ -11,7 +11,7 @@ const MAX_READS_IN_FLIGHT = 64;
 const INTERVAL_MS = 10_000;
 
 /**
- * Restores values that were dropped before their expiry because a clock was ahead (`RecordStore.isPrematurelyExpired`).
+ * Restores values that were dropped before their expiry because a clock was ahead (`PackedRecords.isPrematurelyExpired`).
  * Once the clock is correct, it reads every such key, which fetches the value from the other replicas.
  *
  * Client reads do the same, but until then the key is under-replicated. Anti-entropy does not notice: digests cover
@@ -40,14 +40,14 @@ export class PrematurelyExpired {
     const { clock } = this.#context;
     const { store } = this.#keyspace;
     const wallMs = clock.wallMs();
-    this.#latestExpiryMs = Math.max(this.#latestExpiryMs, store.takeLatestDroppedExpiryMs());
+    this.#latestExpiryMs = Math.max(this.#latestExpiryMs, store.accounts.takeLatestDroppedExpiryMs());
     if (!this.#isScanning) {
       if (this.#latestExpiryMs <= wallMs || clock.monotonicMs() < this.#dueMs) return;
       this.#isScanning = true;
       this.#latestExpiryMs = NEVER;
     }
     for (let left = RECORDS_PER_TICK; left > 0 && this.#readsInFlight < MAX_READS_IN_FLIGHT; ) {
-      const slot = store.tombstoneSlotFrom(this.#slot);
+      const slot = store.accounts.tombstoneSlots.firstFrom(this.#slot);
       if (slot < 0) {
         this.#slot = 0;
         this.#isScanning = false;
@@ -68,8 +68,8 @@ export class PrematurelyExpired {
     let visited = 0;
     const next = store.scan(slot, this.#hash, MAX_READS_IN_FLIGHT, ref => {
       visited++;
-      if (store.isTombstone(ref)) this.#latestExpiryMs = Math.max(this.#latestExpiryMs, store.expiryAtMs(ref));
-      if (store.isPrematurelyExpired(ref, wallMs)) lost.push(store.keyOf(ref));
+      if (store.records.isTombstone(ref)) this.#latestExpiryMs = Math.max(this.#latestExpiryMs, store.records.expiryAtMs(ref));
+      if (store.records.isPrematurelyExpired(ref, wallMs)) lost.push(store.records.keyOf(ref));
     });
     this.#hash = Math.max(0, next);
     if (next < 0) this.#slot++;

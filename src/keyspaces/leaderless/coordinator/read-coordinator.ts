@@ -120,7 +120,7 @@ export class ReadCoordinator {
   liveHere(keyspace: Keyspace, slot: number, key: Uint8Array, wallMs?: number): StoredValue | undefined {
     const store = keyspace.storeOf(slot);
     const ref = store.find(slot, store.hashOf(key), key);
-    if (ref === 0 || !store.isLive(ref, wallMs ?? this.#context.clock.wallMs())) return undefined;
+    if (ref === 0 || !store.records.isLive(ref, wallMs ?? this.#context.clock.wallMs())) return undefined;
     return this.#found.at(store, ref);
   }
 
@@ -351,9 +351,9 @@ export class ReadCoordinator {
     if (stale.length === 0) return;
     const { keyspace, key, ref } = here;
     // If the caller has written the key by now, the replicas have already been sent that write.
-    if (ref === 0 || keyspace.store.newestStampOf(ref) !== newestStampOf(found)) return;
+    if (ref === 0 || keyspace.store.records.newestStampOf(ref) !== newestStampOf(found)) return;
     const { messages, epoch, counters } = this.#context;
-    const message = messages.encodeReplicate(0, epoch, keyspace.db, key, keyspace.store.read(ref));
+    const message = messages.encodeReplicate(0, epoch, keyspace.db, key, keyspace.store.records.read(ref));
     counters.readRepairs += stale.length;
     for (const { peer } of stale) this.#context.send(peer, message);
   }

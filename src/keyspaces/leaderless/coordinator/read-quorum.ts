@@ -40,7 +40,7 @@ export interface Merged {
   readonly hasValue: boolean;
   /** Neither a record nor a field, not even a deleted one. */
   readonly isUnknown: boolean;
-  /** `RecordStore.isPrematurelyExpired`. */
+  /** `PackedRecords.isPrematurelyExpired`. */
   readonly isPrematurelyExpired: boolean;
 }
 

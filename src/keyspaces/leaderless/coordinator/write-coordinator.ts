@@ -269,7 +269,7 @@ export class WriteCoordinator {
   ): void {
     const { store } = keyspace;
     const hash = store.hashOf(key);
-    const record = store.read(store.find(slot, hash, key));
+    const record = store.records.read(store.find(slot, hash, key));
     const quorum = this.quorumHeldBy(keyspace, slot, need, holders);
     if (quorum.reached) return sink.complete(WRITTEN);
     const pending = { keyspace, slot, hash, key, mutation: undefined, need, outcome: WRITTEN, sink, quorum, record };
@@ -287,8 +287,8 @@ export class WriteCoordinator {
     const ref = store.putValue(slot, hash, key, value, stamp, self, NEVER);
     if (keyspace.isSoleReplica) return;
     const dot = { actor: self, stamp };
-    const vector = store.vectorOf(ref);
-    const counter = store.counterOf(ref);
+    const vector = store.records.vectorOf(ref);
+    const counter = store.records.counterOf(ref);
     this.#replicateAcknowledged(keyspace, slot, key, { dot, value, vector, expiry: undefined, counter }, 0);
   }
 
@@ -570,7 +570,7 @@ export class WriteCoordinator {
     const { limits, counters } = this.#context;
     const { placement, durability } = keyspace;
     // An expiry makes the record longer.
-    if (mutation.kind !== 'delete' && !keyspace.store.hasSpace) return this.#outOfMemory(keyspace);
+    if (mutation.kind !== 'delete' && !keyspace.store.memory.hasSpace) return this.#outOfMemory(keyspace);
     if (durability.refusal !== undefined) return durability.refused;
     if (!placement.ownsSlot(slot)) {
       const value = mutation.kind === 'set' ? mutation.value : undefined;
@@ -600,7 +600,7 @@ export class WriteCoordinator {
     const unreachablePeers = this.#context.peers.filter(peer => !peer.isSelf && !(peer.linked && peer.alive));
     if (unreachablePeers.length === 0 || !hasTooManyTombstones) return OUT_OF_MEMORY;
     const names = unreachablePeers.map(({ name }) => name).join(', ');
-    const cause = `${store.tombstoneCount} deleted or expired keys stay in memory until ${names} can be reached`;
+    const cause = `${store.accounts.tombstoneCount} deleted or expired keys stay in memory until ${names} can be reached`;
     const advice = `start the down nodes, or remove them with ${removalCommand(unreachablePeers, this.#context.peers)}`;
     return { status: 'refused', error: `${OUT_OF_MEMORY.error} ${cause}: ${advice}` };
   }
@@ -635,18 +635,18 @@ export class WriteCoordinator {
   ): StoredRecord {
     const { self } = this.#context;
     const store = keyspace.storeOf(slot);
-    if (mutation.kind === 'expire') return store.read(store.setExpiry(slot, hash, key, mutation.atMs, stamp, self));
-    if (mutation.kind === 'delete') return store.read(store.putValue(slot, hash, key, undefined, stamp, self, NEVER));
+    if (mutation.kind === 'expire') return store.records.read(store.setExpiry(slot, hash, key, mutation.atMs, stamp, self));
+    if (mutation.kind === 'delete') return store.records.read(store.putValue(slot, hash, key, undefined, stamp, self, NEVER));
     const dot = { actor: self, stamp };
     if (mutation.kind === 'add') {
       const wallMs = mutation.readAtMs ?? this.#context.clock.wallMs();
-      return store.read(store.addUnits(slot, hash, key, unitsOf(mutation), dot, wallMs));
+      return store.records.read(store.addUnits(slot, hash, key, unitsOf(mutation), dot, wallMs));
     }
     const { expiry: expiryAtMs } = mutation;
     assert(expiryAtMs !== 'keep', 'Cannot timestamp a SET: KEEPTTL was not resolved');
     const ref = store.putValue(slot, hash, key, mutation.value, stamp, self, expiryAtMs);
     const expiry = expiryAtMs === NEVER ? undefined : { dot, atMs: expiryAtMs };
-    return { dot, value: mutation.value, vector: store.vectorOf(ref), expiry, counter: store.counterOf(ref) };
+    return { dot, value: mutation.value, vector: store.records.vectorOf(ref), expiry, counter: store.records.counterOf(ref) };
   }
 
   #restamp(write: PendingWrite, mutation: Mutation | Reset, id: number): void {
@@ -740,7 +740,7 @@ function isStoredLocally({ keyspace, slot, hash, key, record }: PendingWrite): b
   const { placement, store } = keyspace;
   if (!placement.ownsSlot(slot)) return false;
   const ref = store.find(slot, hash, key);
-  return isVersion(record, storedVersionOf(store, ref)) && !store.isTombstone(ref);
+  return isVersion(record, storedVersionOf(store, ref)) && !store.records.isTombstone(ref);
 }
 
 /**

@@ -17,8 +17,8 @@ export class EarlierTotals {
 
   /** Call this before the store merges a record from a peer. */
   willMerge(store: RecordStore, slot: number, hash: number, key: Uint8Array, incoming: StoredRecord): void {
-    const ref = store.hasCounters ? store.find(slot, hash, key) : NO_RECORD;
-    const held = ref === NO_RECORD ? undefined : store.counterOf(ref);
+    const ref = store.records.hasCounters ? store.find(slot, hash, key) : NO_RECORD;
+    const held = ref === NO_RECORD ? undefined : store.records.counterOf(ref);
     const base = incoming.counter === undefined ? incoming.dot : incoming.counter.base;
     if (held === undefined || base === undefined) return;
     if (held.base !== undefined && compareDots(store.actors, held.base, base) >= 0) return;

@@ -183,7 +183,7 @@ export class Keyspace {
 
   /** The memory used by fallback records. */
   get fallbackBytes(): number {
-    return this.#fallbackStore?.usedBytes ?? 0;
+    return this.#fallbackStore?.memory.usedBytes ?? 0;
   }
 
   dropFallbackStore(): void {
@@ -304,7 +304,7 @@ export class Keyspace {
 
   /** Whether more values, of this total length, fit into the store and the memory limit, if necessary by eviction. */
   hasMemoryFor(valueBytes: number): boolean {
-    return this.store.hasSpace && this.evictor.admits(valueBytes);
+    return this.store.memory.hasSpace && this.evictor.admits(valueBytes);
   }
 
   /** Whether a value fits into the memory limit of every other member, as far as they have reported. */
@@ -328,7 +328,7 @@ export class Keyspace {
 
   /** Whether a record from another replica can be stored. The policy's memory limit does not apply to it. */
   canHold(record: StoredRecord): boolean {
-    return record.value === undefined || this.store.hasSpace;
+    return record.value === undefined || this.store.memory.hasSpace;
   }
 
   /**
@@ -377,7 +377,7 @@ export class Keyspace {
   maxStamp(slot: number, key: Uint8Array): Stamp {
     const store = this.storeOf(slot);
     const ref = store.find(slot, store.hashOf(key), key);
-    return ref === 0 ? store.flushedUpTo : store.newestStampOf(ref);
+    return ref === 0 ? store.flushedUpTo : store.records.newestStampOf(ref);
   }
 
   /**

@@ -109,7 +109,7 @@ export class Quarantine {
 
 function holdsItsValue({ keyspace: { store }, slot, key, record }: QuarantineEntry): boolean {
   const ref = store.find(slot, store.hashOf(key), key);
-  return isSameDot(record.dot, storedVersionOf(store, ref)?.dot) && !store.isTombstone(ref);
+  return isSameDot(record.dot, storedVersionOf(store, ref)?.dot) && !store.records.isTombstone(ref);
 }
 
 function idOf(db: number, key: Uint8Array): string {

@@ -36,7 +36,7 @@ export function respondToPage(store: RecordStore, page: SyncPage): SyncPageReply
   let bytes = 0;
   const compare = (ref: RecordRef, hash: number): void => {
     if (removeMatching(theirs, store, ref, hash) || page.isOffer) return;
-    const record = { key: store.keyOf(ref), record: store.read(ref) };
+    const record = { key: store.records.keyOf(ref), record: store.records.read(ref) };
     records.push(record);
     bytes += sizeOf(record);
   };
@@ -61,7 +61,7 @@ export function recordsUnder(store: RecordStore, slot: number, hashes: readonly 
   const records: KeyedRecord[] = [];
   for (const wanted of hashes) {
     store.scan(slot, wanted, 1, (ref, hash) => {
-      if (hash === wanted) records.push({ key: store.keyOf(ref), record: store.read(ref) });
+      if (hash === wanted) records.push({ key: store.records.keyOf(ref), record: store.records.read(ref) });
     });
   }
   return records;

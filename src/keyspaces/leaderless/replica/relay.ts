@@ -41,7 +41,7 @@ export class Relay {
     const ref = store.find(slot, store.hashOf(key), key);
     if (ref === NO_RECORD) return;
     const { messages, epoch, sendBatched } = this.#context;
-    const message = messages.encodeReplicate(0, epoch, db, key, store.read(ref));
+    const message = messages.encodeReplicate(0, epoch, db, key, store.records.read(ref));
     for (const peer of placement.writersOf(slot)) {
       if (peer.isSelf || peer.isRemote) continue;
       if (!sendBatched(peer, message) || !peer.reachable) this.#addHints([peer], keyspace, slot, key);
@@ -57,7 +57,7 @@ export class Relay {
     const { messages, epoch, clock, sendBatched } = this.#context;
     const ref = store.find(slot, store.hashOf(key), key);
     const isNewer = stampOf(record) > keyspace.maxStamp(slot, key);
-    if (!isNewer || (ref !== NO_RECORD && !store.isLive(ref, clock.wallMs()))) return;
+    if (!isNewer || (ref !== NO_RECORD && !store.records.isLive(ref, clock.wallMs()))) return;
     const message = messages.encodeReplicate(0, epoch, db, key, record);
     for (const peer of placement.writersOf(slot)) if (!peer.isSelf && !peer.isRemote) sendBatched(peer, message);
   }

@@ -59,7 +59,7 @@ export class Replica {
 
   /** Prefetches the keys of the next writes, which are usually all of one keyspace. */
   lookAhead(writes: readonly Replicate[]): void {
-    this.#context.keyspaces.get(writes[0]!.db)?.store.lookAhead(writes.map(({ key }) => key));
+    this.#context.keyspaces.get(writes[0]!.db)?.store.prefetcher.lookAhead(writes.map(({ key }) => key));
   }
 
   /** @returns false as `onReplicate` does. */
@@ -81,7 +81,7 @@ export class Replica {
     const others: number[] = [];
     for (const [index, { key, version }] of keys.entries()) {
       if (index % MAX_EXPECTED === 0)
-        keyspace?.store.lookAhead(keys.slice(index, index + MAX_EXPECTED).map(each => each.key));
+        keyspace?.store.prefetcher.lookAhead(keys.slice(index, index + MAX_EXPECTED).map(each => each.key));
       const slot = slotOf(key);
       if (keyspace !== undefined && this.#holds(keyspace, slot, key, version, epoch)) keyspace.reads.record(slot);
       else others.push(index);
@@ -114,7 +114,7 @@ export class Replica {
       held === undefined && flushed === undefined ? 'absent' : isSameVersion(held, message.known) ? 'same' : 'record';
     const rebuilding = keyspace.rebuild.isPending(slot);
     const { id } = message;
-    const record = status === 'record' ? (flushed ?? this.#withoutExpired(store.read(ref))) : undefined;
+    const record = status === 'record' ? (flushed ?? this.#withoutExpired(store.records.read(ref))) : undefined;
     const fields = summaryOf(this.#context, keyspace, slot, message.key);
     const reply = { id, rebuilding, status, record, fields } as const;
     // With blocking read repair the response also acknowledges that this node holds the version.
@@ -207,7 +207,7 @@ export class Replica {
     if (ref === NO_RECORD || isVersion(record, storedVersionOf(store, ref))) return;
     const { messages, epoch, counters } = this.#context;
     counters.readRepairs++;
-    const newer = store.read(ref);
+    const newer = store.records.read(ref);
     const send = (): void => void this.#context.send(from, messages.encodeReplicate(0, epoch, keyspace.db, key, newer));
     // A sender that no longer owns the slot will remove its record, so the newer one has to be durable here first.
     if (keyspace.placement.writersOf(slot).includes(from)) send();

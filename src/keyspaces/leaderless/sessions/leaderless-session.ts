@@ -118,7 +118,7 @@ export class LeaderlessSession implements SessionState {
   /** Like `recordLocalKey`, for a key without fields whose record is at hand. Allocates nothing if all owners have it. */
   recordLocal(store: RecordStore, slot: number, hash: number, ref: RecordRef): void {
     if (this.#isHolder) return;
-    const stamp = ref === 0 ? store.flushedUpTo : store.newestStampOf(ref);
+    const stamp = ref === 0 ? store.flushedUpTo : store.records.newestStampOf(ref);
     if (this.#mustTrack(stamp)) this.#here.set(slot, hash, seenIn(store, ref) ?? this.#keyspace.lastFlush.seen!);
   }
 

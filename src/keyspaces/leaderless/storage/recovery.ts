@@ -164,7 +164,7 @@ export class Recovery {
     }
     // This node became an owner of the slot, but stopped before it had moved the fallback record to its own records.
     mergeRecreated(keyspace.store, slot, hash, key, record);
-    const merged = keyspace.store.read(keyspace.store.find(slot, hash, key));
+    const merged = keyspace.store.records.read(keyspace.store.find(slot, hash, key));
     new RecordTable(this.#disk, DiskTable.record, db, this.#context.actors).recordStored(slot, key, merged);
     this.#disk.delete(found.key);
   }

@@ -19,7 +19,7 @@ export function tombstonesFrom(store: RecordStore, slot: number, fromHash: numbe
   let visited = 0;
   const nextHash = store.scan(slot, fromHash, limit, (ref, hash) => {
     visited++;
-    if (store.isTombstone(ref)) entries.push({ slot, hash, ...storedVersionOf(store, ref)! });
+    if (store.records.isTombstone(ref)) entries.push({ slot, hash, ...storedVersionOf(store, ref)! });
   });
   return { entries, nextHash, visited };
 }
@@ -31,7 +31,7 @@ export function tombstonesFrom(store: RecordStore, slot: number, fromHash: numbe
 export function holdsTombstone({ store }: Keyspace, entry: TombstoneEntry, wallMs: number): boolean {
   const ref = recordOf(store, entry);
   if (ref === NO_RECORD) return false;
-  return store.isTombstone(ref) || store.dropExpiredValue(entry.slot, entry.hash, store.keyOf(ref), wallMs);
+  return store.records.isTombstone(ref) || store.expiry.dropExpiredValue(entry.slot, entry.hash, store.records.keyOf(ref), wallMs);
 }
 
 /**
@@ -43,9 +43,9 @@ export function holdsTombstone({ store }: Keyspace, entry: TombstoneEntry, wallM
 export function collectTombstone({ store, collected }: Keyspace, entry: TombstoneEntry): boolean {
   const { slot, hash } = entry;
   const ref = recordOf(store, entry);
-  if (ref === NO_RECORD || !store.isTombstone(ref)) return false;
-  const isEvicted = store.expiryAtMs(ref) === DELETED && !store.isField(ref);
-  store.remove(slot, hash, store.keyOf(ref));
+  if (ref === NO_RECORD || !store.records.isTombstone(ref)) return false;
+  const isEvicted = store.records.expiryAtMs(ref) === DELETED && !store.records.isField(ref);
+  store.remove(slot, hash, store.records.keyOf(ref));
   if (!isEvicted) collected.add(slot, hash, entry);
   return true;
 }

@@ -122,7 +122,7 @@ function countHere(keyspace: Keyspace): Reply {
   const reply = emptyCounts();
   for (const slot of store.slots.toArray()) {
     if (!placement.ownsSlot(slot)) continue;
-    reply.digests.set(store.digests.of(slot), 2 * slot);
+    reply.digests.set(store.digests.bySlot.of(slot), 2 * slot);
     reply.keys[slot] = keysInSlot(keyspace, slot);
   }
   if (rebuild.slotsLeft > 0)

@@ -86,7 +86,7 @@ export class Evictor implements HitCounters {
   get canEvict(): boolean {
     const policy = evictionPolicyOf(this.#policy);
     if (policy === 'noeviction') return false;
-    return !isVolatile(policy) || this.#group.machine.databases.sum(({ store }) => store.expiringCount) > 0;
+    return !isVolatile(policy) || this.#group.machine.databases.sum(({ store }) => store.accounts.expiringCount) > 0;
   }
 
   /** The memory limit for the leader's next entry. While keys can be evicted, it only rejects runaway commands. */
@@ -238,14 +238,14 @@ function sourceOf(
       if (!isServed(slot)) return undefined;
       const type = dataset.typeOf(ref);
       // Losing the delivery records would lose elements that no client has received.
-      if (type === 'hash' && store.keyInPlace(ref).equals(REDELIVERY_KEY)) return undefined;
+      if (type === 'hash' && store.records.keyView(ref).equals(REDELIVERY_KEY)) return undefined;
       // An import could neither continue nor restore its expiry times without its checkpoint.
-      if (type === 'string' && store.keyInPlace(ref).equals(CHECKPOINT_KEY)) return undefined;
-      const atMs = store.expiryAtMs(ref);
-      const bytes = KEY_BYTES + (type === 'string' ? store.bytesOf(ref) : collections.bytesOf(store.valueInPlace(ref)));
+      if (type === 'string' && store.records.keyView(ref).equals(CHECKPOINT_KEY)) return undefined;
+      const atMs = store.records.expiryAtMs(ref);
+      const bytes = KEY_BYTES + (type === 'string' ? store.records.bytesOf(ref) : collections.bytesOf(store.records.valueView(ref)));
       // A restore cannot build a value again. The TTL of its temporary keys only cleans up after an interruption.
-      if (atMs !== NEVER && 2 * bytes <= maxMemoryBytes && isOfRestore(store.keyInPlace(ref))) return undefined;
-      return { stamp: store.stampOf(ref), expiryAtMs: atMs === NEVER ? undefined : atMs, bytes };
+      if (atMs !== NEVER && 2 * bytes <= maxMemoryBytes && isOfRestore(store.records.keyView(ref))) return undefined;
+      return { stamp: store.records.stampOf(ref), expiryAtMs: atMs === NEVER ? undefined : atMs, bytes };
     },
   };
 }

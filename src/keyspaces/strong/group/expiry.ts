@@ -37,7 +37,7 @@ export class Expiry {
     const nowMs = clock.now().ms;
     const budget = new KeyBudget();
     const requests = [
-      ...divide(EXAMINED_RECORDS, all, ({ store }) => store.expiringCount).flatMap(({ dataset, share }) =>
+      ...divide(EXAMINED_RECORDS, all, ({ store }) => store.accounts.expiringCount).flatMap(({ dataset, share }) =>
         this.#of(dataset).keyRequests(nowMs, share, budget),
       ),
       ...divide(NAMED_HASHES, all, ({ collections }) => collections.expiringHashes.size).flatMap(({ dataset, share }) =>
@@ -60,7 +60,7 @@ export class Expiry {
 }
 
 function mayExpire({ store, collections }: Dataset): boolean {
-  return store.expiringCount > 0 || collections.expiringHashes.size > 0;
+  return store.accounts.expiringCount > 0 || collections.expiringHashes.size > 0;
 }
 
 /** Divides an amount among the datasets that have a weight: in proportion to that, but at least equally. */
@@ -92,8 +92,8 @@ class DatasetExpiry {
 
   keyRequests(nowMs: number, share: number, budget: KeyBudget): readonly StrongRequest[] {
     const { store } = this.#dataset;
-    const limit = share * this.#keyEffort.next(this.#hasKeyBacklog, store.expiringCount);
-    const expired = store.findExpired(nowMs, limit);
+    const limit = share * this.#keyEffort.next(this.#hasKeyBacklog, store.accounts.expiringCount);
+    const expired = store.expiry.findExpired(nowMs, limit);
     this.#hasKeyBacklog = expired.length > BACKLOG_SHARE * limit;
     return this.#requests(REMOVE_EXPIRED, expired, budget);
   }

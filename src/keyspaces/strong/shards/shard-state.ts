@@ -40,17 +40,17 @@ class Register<T> {
     const store = this.#databases.internal?.store;
     if (store === undefined) return undefined;
     const seen = this.#seen;
-    if (seen.version === this.#databases.shared.version && seen.keyCount === store.keyCount)
+    if (seen.version === this.#databases.shared.version && seen.keyCount === store.accounts.keyCount)
       return this.#decoded?.value;
     seen.version = this.#databases.shared.version;
-    seen.keyCount = store.keyCount;
+    seen.keyCount = store.accounts.keyCount;
     const ref = store.find(slotOf(this.#key), store.hashOf(this.#key), this.#key);
     if (ref === NO_RECORD) {
       this.#decoded = undefined;
       return undefined;
     }
-    const version = store.newestStampOf(ref);
-    if (this.#decoded?.version !== version) this.#decoded = { version, value: this.#decode(store.valueInPlace(ref)) };
+    const version = store.records.newestStampOf(ref);
+    if (this.#decoded?.version !== version) this.#decoded = { version, value: this.#decode(store.records.valueView(ref)) };
     return this.#decoded.value;
   }
 

@@ -46,7 +46,7 @@ function lastSlotOfTransfer({ all }: Databases, { first, last }: SlotRange, scal
   const limit = Math.min(last, first + TRANSFER_SLOTS - 1);
   let [bytes, keys] = [0, 0];
   for (let slot = first; slot <= limit; slot++)
-    for (const dataset of all.filter(({ store }) => store.slotCount(slot) > 0))
+    for (const dataset of all.filter(({ store }) => store.accounts.keysIn(slot) > 0))
       for (const { key } of keysIn(dataset, { first: slot, last: slot })) {
         bytes += bytesOfKey(dataset, key);
         if (bytes > maxBytes || ++keys > maxKeys) return Math.max(first, slot - 1);

@@ -34,7 +34,7 @@ export function compareKeys(a: SlotKey, b: SlotKey): number {
 
 export function countIn({ store }: Dataset, ranges: readonly SlotRange[]): number {
   let count = 0;
-  for (const { first, last } of ranges) for (let slot = first; slot <= last; slot++) count += store.slotCount(slot);
+  for (const { first, last } of ranges) for (let slot = first; slot <= last; slot++) count += store.accounts.keysIn(slot);
   return count;
 }
 

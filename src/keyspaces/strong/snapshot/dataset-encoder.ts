@@ -102,7 +102,7 @@ export class DatasetEncoder {
   #preserve(slot: number, hash: number, ref: RecordRef): void {
     const isAhead = slot > this.#nextSlot || (slot === this.#nextSlot && hash >= this.#nextHash);
     if (!isAhead && this.#changed === undefined) return;
-    if (ref === NO_RECORD || this.#store.newestStampOf(ref) > this.#version) return;
+    if (ref === NO_RECORD || this.#store.records.newestStampOf(ref) > this.#version) return;
     this.#beginSlot(slot);
     this.#writeKey(ref);
     const frame = this.#framed();
@@ -127,7 +127,7 @@ export class DatasetEncoder {
     let hash = this.#nextHash;
     while (hash >= 0 && out.totalLength < FRAME_BYTES)
       hash = store.scan(slot, hash, KEYS_PER_SCAN, ref => {
-        if (store.newestStampOf(ref) <= this.#version) this.#writeKey(ref);
+        if (store.records.newestStampOf(ref) <= this.#version) this.#writeKey(ref);
       });
     if (hash < 0) this.#nextSlot++;
     this.#nextHash = Math.max(0, hash);
@@ -148,11 +148,11 @@ export class DatasetEncoder {
 
   #writeKey(ref: RecordRef): void {
     const store = this.#store;
-    out.bytes(store.keyOf(ref));
-    if (this.#types !== undefined) out.u8(this.#types.numberOf(store.actorOf(ref)));
-    out.f64(store.newestStampOf(ref));
-    out.f64(store.expiryAtMs(ref));
-    out.bytes(store.valueInPlace(ref));
+    out.bytes(store.records.keyOf(ref));
+    if (this.#types !== undefined) out.u8(this.#types.numberOf(store.records.actorOf(ref)));
+    out.f64(store.records.newestStampOf(ref));
+    out.f64(store.records.expiryAtMs(ref));
+    out.bytes(store.records.valueView(ref));
   }
 
   /** The next pages; empty if there are none. */

@@ -110,8 +110,8 @@ describe('Anti-entropy', () => {
     }
     network.sent.length = 0;
     network.advance(ANTI_ENTROPY.intervalMs + 100);
-    expect(network.keyspace('n1', 0).store.tombstoneCount).toBe(network.keyspace('n2', 0).store.tombstoneCount);
-    expect(network.keyspace('n1', 0).store.keyCount).toBe(network.keyspace('n2', 0).store.keyCount);
+    expect(network.keyspace('n1', 0).store.accounts.tombstoneCount).toBe(network.keyspace('n2', 0).store.accounts.tombstoneCount);
+    expect(network.keyspace('n1', 0).store.accounts.keyCount).toBe(network.keyspace('n2', 0).store.accounts.keyCount);
     const pages = network.sent.filter(ofType('syncPageReply'));
     expect(pages.length).toBeGreaterThan(3);
     for (const { bytes } of pages) expect(bytes.length).toBeLessThan(256 * 1024);
@@ -133,7 +133,7 @@ describe('Anti-entropy', () => {
     const random = new SeededRandom(1);
     network.drop(message => isSync(message) && randomChance(random, 0.4));
     network.advance(12 * ANTI_ENTROPY.intervalMs);
-    expect(network.keyspace('n1', 0).store.keyCount).toBe(2000);
+    expect(network.keyspace('n1', 0).store.accounts.keyCount).toBe(2000);
     expect(network.node('n1').counters.resends + network.node('n2').counters.resends).toBeGreaterThan(0);
   });
 
@@ -191,14 +191,14 @@ describe('Anti-entropy', () => {
     let pages = 0;
     network.drop(message => message.type === 'syncPageReply' && ++pages > 1);
     network.advance(ANTI_ENTROPY.intervalMs + 20);
-    const half = network.keyspace('n1', 0).store.keyCount;
+    const half = network.keyspace('n1', 0).store.accounts.keyCount;
     expect(half).toBeGreaterThan(0);
     expect(half).toBeLessThan(3000);
     network.cut('n1', 'n2');
     network.drop(() => false);
     network.heal('n1', 'n2');
     network.advance(40);
-    expect(network.keyspace('n1', 0).store.keyCount).toBe(3000);
+    expect(network.keyspace('n1', 0).store.accounts.keyCount).toBe(3000);
   });
 
   it('sends a peer newer records, but not those that it has just received from it', () => {
@@ -374,7 +374,7 @@ describe('Anti-entropy', () => {
     network.release();
     network.advance(1000);
     expect(network.sent.filter(ofType('replicate'))).toHaveLength(200);
-    expect(network.keyspace('n2', 0).store.keyCount).toBe(200);
+    expect(network.keyspace('n2', 0).store.accounts.keyCount).toBe(200);
   });
 
   it('does not time out while large values are in flight to the peer', () => {
@@ -392,7 +392,7 @@ describe('Anti-entropy', () => {
     }
     network.advance(100);
     expect([outcomes, sentRecords()]).toEqual([[undefined], 4]);
-    expect(network.keyspace('n2', 0).store.keyCount).toBe(4);
+    expect(network.keyspace('n2', 0).store.accounts.keyCount).toBe(4);
   });
 
   it('requests a large value once, and waits for it', () => {
@@ -438,7 +438,7 @@ describe('A node that rebuilds its data', () => {
     network.heal('n1', 'n2');
     network.advance(6000);
     expect(network.keyspace('n1', 0).rebuild.slotsLeft).toBe(0);
-    expect(network.keyspace('n1', 0).store.keyCount).toBe(2000);
+    expect(network.keyspace('n1', 0).store.accounts.keyCount).toBe(2000);
     expect([before > 250, counters.syncRecords]).toEqual([true, 2000]);
     // Only records that were in flight at the break were sent again.
     expect(counters.syncBytes).toBeLessThan(2016 * 600);
@@ -500,7 +500,7 @@ describe('A node that rebuilds its data', () => {
     network.restartEmpty('n1');
     network.advance(3000);
     const { counters } = network.node('n1');
-    const [held, rounds] = [network.keyspace('n1', 0).store.keyCount, counters.syncRounds];
+    const [held, rounds] = [network.keyspace('n1', 0).store.accounts.keyCount, counters.syncRounds];
     expect(held).toBeGreaterThan(50);
     expect(held).toBeLessThan(200);
     // The next page is sent up to one tick later than the rate allows.
@@ -512,7 +512,7 @@ describe('A node that rebuilds its data', () => {
     for (let i = 0; i < 500 && !isHeld; i++) network.advance(20);
     network.advance(100);
     network.release();
-    expect(network.keyspace('n1', 0).store.keyCount).toBeGreaterThan(held);
+    expect(network.keyspace('n1', 0).store.accounts.keyCount).toBeGreaterThan(held);
     expect(counters.syncRounds).toBe(rounds);
   });
 
@@ -524,12 +524,12 @@ describe('A node that rebuilds its data', () => {
     network.drop(message => message.type === 'syncPageReply' && ++pages > 2);
     network.restartEmpty('n1');
     network.advance(1000);
-    expect(network.keyspace('n1', 0).store.keyCount).toBeGreaterThan(0);
+    expect(network.keyspace('n1', 0).store.accounts.keyCount).toBeGreaterThan(0);
     expect(network.keyspace('n1', 0).rebuild.slotsLeft).toBe(1);
     network.drop(() => false);
     network.advance(4000);
     expect(network.keyspace('n1', 0).rebuild.slotsLeft).toBe(0);
-    expect(network.keyspace('n1', 0).store.keyCount).toBe(2000);
+    expect(network.keyspace('n1', 0).store.accounts.keyCount).toBe(2000);
   });
 
   it('does not count records that arrived while its disk refused writes, and begins no round until the disk accepts them', () => {

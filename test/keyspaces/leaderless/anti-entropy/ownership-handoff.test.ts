@@ -55,12 +55,12 @@ describe('A record of a slot that the node no longer owns', () => {
     expect(network.node(leaves).engine.handoff.any).toBe(true);
     network.advance(3_000);
     expect(network.node(leaves).engine.handoff.any).toBe(false);
-    expect(network.keyspace(leaves, DB).store.slotRecords(slot)).toBe(0);
+    expect(network.keyspace(leaves, DB).store.accounts.recordsIn(slot)).toBe(0);
     for (const name of [...stays, 'n4']) expect(network.valueAt(name, key)).toBe('late');
     let elsewhere = 0;
     for (const name of network.nodes.keys()) {
       const { store, placement } = network.keyspace(name, DB);
-      for (let each = 0; each < SLOT_COUNT; each++) if (!placement.ownsSlot(each)) elsewhere += store.slotRecords(each);
+      for (let each = 0; each < SLOT_COUNT; each++) if (!placement.ownsSlot(each)) elsewhere += store.accounts.recordsIn(each);
     }
     expect(elsewhere).toBe(0);
   });
@@ -106,7 +106,7 @@ describe('A record of a slot that the node no longer owns', () => {
     network.release();
     network.advance(10_000);
     expect(network.node(leaves).engine.handoff.any).toBe(false);
-    expect(network.keyspace(leaves, DB).store.slotRecords(slot)).toBe(0);
+    expect(network.keyspace(leaves, DB).store.accounts.recordsIn(slot)).toBe(0);
     for (const name of [...stays, 'n4']) expect(network.valueAt(name, key)).toBe('new');
   });
 
@@ -120,7 +120,7 @@ describe('A record of a slot that the node no longer owns', () => {
       network.write(stays[0], key, kind === 'set' ? setTo(`${i}`) : { kind, atMs, condition: 'always' });
       network.advance(20);
     }
-    expect([leftovers.any, network.keyspace(leaves, DB).store.slotRecords(slot)]).toEqual([false, 0]);
+    expect([leftovers.any, network.keyspace(leaves, DB).store.accounts.recordsIn(slot)]).toEqual([false, 0]);
     for (const name of [...stays, 'n4']) expect(network.valueAt(name, key)).toBe(kind === 'set' ? '249' : 'v');
   });
 
@@ -131,7 +131,7 @@ describe('A record of a slot that the node no longer owns', () => {
     expect(only(outcomes)).toMatchObject({ status: 'written', applied: true });
     network.release();
     network.advance(10_000);
-    expect(network.keyspace(leaves, DB).store.slotRecords(slot)).toBe(0);
+    expect(network.keyspace(leaves, DB).store.accounts.recordsIn(slot)).toBe(0);
     expect(network.heldAt('n4', key)?.expiry?.atMs).toBe(4_000_000_000_000);
   });
 
@@ -143,7 +143,7 @@ describe('A record of a slot that the node no longer owns', () => {
     for (const name of [...stays, 'n4']) expect(network.valueAt(name, key)).toBeNull();
     network.release();
     network.advance(10_000);
-    expect(network.keyspace(leaves, DB).store.slotRecords(slot)).toBe(0);
+    expect(network.keyspace(leaves, DB).store.accounts.recordsIn(slot)).toBe(0);
     for (const name of [...stays, 'n4']) expect(network.valueAt(name, key)).not.toBe('v');
   });
 

@@ -80,7 +80,7 @@ describe('A value that was dropped early by a clock that was ahead', () => {
     network.advance(15_000);
     network.kill('n1');
     network.del('n2', 'a tombstone that stays', DB);
-    const looks = vi.spyOn(network.keyspace('n2', DB).store, 'isPrematurelyExpired');
+    const looks = vi.spyOn(network.keyspace('n2', DB).store.records, 'isPrematurelyExpired');
     network.advance(30_000);
     expect(looks).not.toHaveBeenCalled();
   });

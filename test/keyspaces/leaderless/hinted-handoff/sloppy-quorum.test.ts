@@ -40,7 +40,7 @@ function keptAt(network: TestNetwork, name: string, key = KEY): string | null | 
   const bytes = Buffer.from(key);
   const ref = fallbackStore.find(slotOf(bytes), fallbackStore.hashOf(bytes), bytes);
   if (ref === 0) return undefined;
-  const value = fallbackStore.valueOf(ref);
+  const value = fallbackStore.records.valueOf(ref);
   return value === undefined ? null : Buffer.from(value).toString();
 }
 
@@ -169,7 +169,7 @@ describe('When no replica can be reached', () => {
     const { actors } = network.node(fallbacks[0]).engine.context;
     const { fallbackStore } = network.keyspace(fallbacks[0], DB);
     const bytes = Buffer.from(KEY);
-    const { dot } = fallbackStore.read(fallbackStore.find(slotOf(bytes), fallbackStore.hashOf(bytes), bytes));
+    const { dot } = fallbackStore.records.read(fallbackStore.find(slotOf(bytes), fallbackStore.hashOf(bytes), bytes));
     expect(actors.nameOf(dot.actor)).toMatch(new RegExp(`^${fallbacks[0]}\\.`));
     bringBack(network, ...replicas);
     network.advance(200);
@@ -496,7 +496,7 @@ describe('A fallback replica', () => {
     bringBack(network, ...owners);
     network.advance(100);
     expect(owners.map(name => network.valueAt(name, KEY, DB))).toEqual(['v', 'v', 'v']);
-    expect(network.keyspace(last, DB).fallbackStore.reservedBytes).toBe(0);
+    expect(network.keyspace(last, DB).fallbackStore.memory.reservedBytes).toBe(0);
   });
 
   it('keeps a record until every owner has it, though the ring changes during a handoff', () => {

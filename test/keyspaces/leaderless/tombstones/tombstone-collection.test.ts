@@ -253,9 +253,9 @@ describe('A tombstone', () => {
     for (let i = 0; i < 3_000; i++) network.del('n1', `k${i}`);
     network.settle();
     network.sent.length = 0;
-    expect(network.keyspace('n2').store.tombstoneCount).toBe(3_000);
+    expect(network.keyspace('n2').store.accounts.tombstoneCount).toBe(3_000);
     network.advance(2 * ROUND_MS);
-    for (const name of NAMES) expect(network.keyspace(name).store.tombstoneCount).toBe(0);
+    for (const name of NAMES) expect(network.keyspace(name).store.accounts.tombstoneCount).toBe(0);
     expect(network.sent.filter(ofType('collect')).length).toBeLessThan(100);
   });
 });

@@ -305,7 +305,7 @@ describe('Blocked clients', () => {
     const { databases } = (nodes.nodes.get('n1')!.cluster!.databases.get(3) as StrongKeyspace).group.machine;
     const client = new StrongClient(nodes, 'n1');
     for (const command of ['RPUSH jobs 1', 'BLPOP jobs 0']) client.call(command);
-    expect(databases.at(INTERNAL_INDEX).store.keyCount).toBe(1);
+    expect(databases.at(INTERNAL_INDEX).store.accounts.keyCount).toBe(1);
     expect([client.call('DBSIZE'), client.call('INFO keyspace')]).toEqual([
       ':0\r\n',
       expect.not.stringContaining('db'),
