@@ -1,5 +1,6 @@
 import { NO_STAMP, type Stamp } from '../../clock/hybrid-clock.ts';
 import type { Digest } from '../../digest/contribution.ts';
+import { getOrCreate } from '../../lib/get-or-create.ts';
 import { randomElement } from '../../lib/random.ts';
 import type { Steps } from '../../lib/steps.ts';
 import { transferMs } from '../../lib/transfer-ms.ts';
@@ -11,6 +12,7 @@ import type { EngineHost } from '../engine-host.ts';
 import { firstOperationId, isStaleOperationId } from '../operation-id.ts';
 import { CatchUp } from './catch-up.ts';
 import type { DeltaLimits } from './delta-limits.ts';
+import { GossipPeer } from './gossip-peer.ts';
 import { IncomingDelta } from './incoming-delta.ts';
 import type { MergeLock } from './merge-lock.ts';
 import type { DeltaPart, KeyRange, MirrorMessage, MirrorMessages } from './messages.ts';
@@ -20,14 +22,8 @@ import type { SummaryVector } from './summary-vector.ts';
 
 /** Each node sends its digest to a random peer ten times a second. */
 const GREETING_INTERVAL_MS = 100;
-/** The timeout of a pull, beyond the round trip to another region. It doubles after each timeout, until a pull completes. */
-const MIN_PULL_TIMEOUT_MS = 250;
-const MAX_PULL_TIMEOUT_MS = 8_000;
 /** See `remoteDelayMs`. */
 const EXCHANGE_ROUND_TRIPS = 8;
-
-/** How long a peer is not pulled from after it has sent a delta that this node cannot use. */
-const REFUSAL_MS = 5_000;
 
 /** How long a peer that requests or sends no further part still slows this node's writes, beyond the time of the transfer. */
 const THROTTLE_MS = 1_000;
@@ -50,19 +46,6 @@ interface Pull {
   writeLimit: number;
   /** Until when that limit applies. */
   throttlesUntilMs: number;
-}
-
-/** A member is skipped for a while after it has sent a useless delta. */
-interface Refusal {
-  readonly cause: 'catching-up' | 'future';
-  readonly untilMs: number;
-}
-
-/** A pull that this node is answering. */
-interface Answer {
-  readonly delta: OutgoingDelta;
-  /** Until when it slows this node's writes. */
-  untilMs: number;
 }
 
 /**
@@ -88,27 +71,16 @@ export class Gossip {
   #peers: readonly Peer[] = [];
   /** The peers that are not being removed as lost. */
   #sources: readonly Peer[] = [];
+  readonly #states = new Map<Peer, GossipPeer>();
   #greetedMs = 0;
   /** The monotonic time at which this node last caught up with a complete member, or had no other member. */
   #caughtUpMs = 0;
-  /** The same for each member, even one that is itself catching up. */
-  readonly #caughtUpWithMs = new WeakMap<Peer, number>();
   #nextId: number;
-  /** The timeout of each member whose last pull has timed out. */
-  readonly #backoffsMs = new WeakMap<Peer, number>();
   #pull: Pull | undefined;
   /** Members to pull from after the current pull. */
   readonly #next = new Set<Peer>();
-  /** The keys to fetch again in the next pull from a member. */
-  readonly #repairs = new Map<Peer, readonly KeyRange[]>();
-  readonly #answers = new Map<Peer, Answer>();
-  /** The id of each member's latest pull. */
-  readonly #answeredIds = new WeakMap<Peer, number>();
   /** The lowest `writeLimit` of the pull and the answers in progress. */
   #writeLimit = Number.POSITIVE_INFINITY;
-  /** Each member's last known summary vector. */
-  readonly #known = new Map<Peer, SummaryVector>();
-  readonly #refusals = new Map<Peer, Refusal>();
 
   constructor(
     keyspace: MirrorKeyspace,
@@ -131,7 +103,15 @@ export class Gossip {
     if (this.#peers.length === 0) this.#caughtUpMs = this.#host.clock.monotonicMs();
     this.#peers = peers.filter(({ isSelf }) => !isSelf);
     this.#sources = this.#peers.filter(({ name }) => !lostMembers(topology).includes(name));
-    for (const peer of [...this.#known.keys()]) if (!peers.includes(peer)) this.linkDown(peer);
+    for (const peer of [...this.#states.keys()]) {
+      if (peers.includes(peer)) continue;
+      this.#states.delete(peer);
+      this.linkDown(peer);
+    }
+  }
+
+  #stateOf(peer: Peer): GossipPeer {
+    return getOrCreate(this.#states, peer, () => new GossipPeer());
   }
 
   /** Whether another member has everything that this node has. */
@@ -150,17 +130,14 @@ export class Gossip {
    */
   get caughtUpMs(): number {
     if (this.#peers.length === 0) return Number.POSITIVE_INFINITY;
-    const times = this.#peers.filter(({ isConnected }) => isConnected).map(peer => this.#lastCaughtUpMs(peer));
+    const times = this.#peers.filter(({ isConnected }) => isConnected).map(peer => this.#stateOf(peer).caughtUpMs);
     return times.length === 0 ? Number.NEGATIVE_INFINITY : Math.min(this.#caughtUpMs, ...times);
   }
 
   /** Makes `caughtUpMs` pass this time. Greetings do not suffice: a member that is catching up sends none. */
   catchUp(missedMs: number): void {
-    if (this.#keyspace.isComplete) this.pullFromAny(this.#peers.filter(peer => this.#lastCaughtUpMs(peer) <= missedMs));
-  }
-
-  #lastCaughtUpMs(peer: Peer): number {
-    return this.#caughtUpWithMs.get(peer) ?? Number.NEGATIVE_INFINITY;
+    if (this.#keyspace.isComplete)
+      this.pullFromAny(this.#peers.filter(peer => this.#stateOf(peer).caughtUpMs <= missedMs));
   }
 
   /** See `MirrorLag`. */
@@ -198,14 +175,14 @@ export class Gossip {
    * may be waiting.
    */
   has(peer: Peer, summary: SummaryVector): boolean {
-    return !this.#lock.isHeld && this.#known.get(peer)?.includes(summary) === true;
+    return !this.#lock.isHeld && this.#states.get(peer)?.summary?.includes(summary) === true;
   }
 
   tick(): void {
     const nowMs = this.#host.clock.monotonicMs();
     if (this.#pull?.waitsForDisk === true) this.#requestNextPart(this.#pull);
     else if (this.#pull !== undefined && nowMs > this.#pull.untilMs) {
-      this.#backoffsMs.set(this.#pull.from, Math.min(2 * this.#timeoutMs(this.#pull.from), MAX_PULL_TIMEOUT_MS));
+      this.#stateOf(this.#pull.from).pullTimedOut();
       this.#endPull();
     }
     this.#updateWriteLimit();
@@ -220,12 +197,13 @@ export class Gossip {
     switch (message.kind) {
       case 'greeting': {
         this.#keyspace.markStable(message.stableUpTo);
-        if (this.#refusals.get(from)?.cause === 'catching-up') this.#refusals.delete(from);
+        const state = this.#stateOf(from);
+        state.greeted();
         const [low, high] = this.#digest();
         // Only complete members greet, and a node that started empty needs the delta of one, even an empty delta.
         const startedEmpty = this.#keyspace.state.coverage === 'partial';
         if (startedEmpty || low !== message.digest[0] || high !== message.digest[1]) return this.pullFrom(from);
-        this.#known.set(from, this.#keyspace.summary.copy());
+        state.summary = this.#keyspace.summary.copy();
         return this.#markCaughtUp(from);
       }
       case 'pull':
@@ -243,8 +221,9 @@ export class Gossip {
     if (this.#isRefused(peer) || !this.#keyspace.durability.hasBufferSpace) return;
     const id = this.#nextId++;
     const { summary } = this.#keyspace;
-    const repairs = this.#repairs.get(peer);
-    this.#repairs.delete(peer);
+    const state = this.#stateOf(peer);
+    const { repairs } = state;
+    state.repairs = undefined;
     const ranges = repairs ?? this.#fetchedRange();
     if (!this.#send(peer, ranges ? { kind: 'pullRanges', id, summary, ranges } : { kind: 'pull', id, summary })) return;
     const delta = new IncomingDelta(this.#keyspace, this.#limits.stagedBytes, repairs !== undefined);
@@ -258,14 +237,14 @@ export class Gossip {
     if (this.#pull !== undefined) return;
     const useful = this.linkedPeers(peers).filter(peer => !this.#catchUp.isExhausted(peer) && !this.#isPostponed(peer));
     // A pull from a member that cannot respond blocks all others until it times out. A catch-up may need each member.
-    const responding = this.#keyspace.isComplete ? useful.filter(peer => !this.#backoffsMs.has(peer)) : [];
+    const responding = this.#keyspace.isComplete ? useful.filter(peer => this.#stateOf(peer).isResponding) : [];
     const peer = randomElement(this.#host.random, responding.length > 0 ? responding : useful);
     if (peer !== undefined) this.pullFrom(peer);
   }
 
   /** Fetches ranges of keys again, whatever the summary vector says. */
   repairFrom(peer: Peer, ranges: readonly KeyRange[]): void {
-    this.#repairs.set(peer, ranges);
+    this.#stateOf(peer).repairs = ranges;
     this.pullFrom(peer);
   }
 
@@ -282,12 +261,8 @@ export class Gossip {
     return [{ from: FIRST_POSITION, to: progress.position, summary }];
   }
 
-  /** The peer may restart without its keys. */
   linkDown(peer: Peer): void {
-    this.#known.delete(peer);
-    this.#refusals.delete(peer);
-    this.#answers.delete(peer);
-    this.#repairs.delete(peer);
+    this.#states.get(peer)?.linkDown();
     this.#catchUp.linkDown();
     this.#next.delete(peer);
     if (this.#pull?.from === peer) this.#endPull();
@@ -295,11 +270,7 @@ export class Gossip {
 
   /** @param bytes the size of an announced large value. */
   #deadlineMs(peer: Peer, bytes: number): number {
-    return this.#host.clock.monotonicMs() + this.#timeoutMs(peer) + peer.roundTripMs + transferMs(bytes);
-  }
-
-  #timeoutMs(peer: Peer): number {
-    return this.#backoffsMs.get(peer) ?? MIN_PULL_TIMEOUT_MS;
+    return this.#host.clock.monotonicMs() + this.#stateOf(peer).pullTimeoutMs + peer.roundTripMs + transferMs(bytes);
   }
 
   linkedPeers(peers = this.#peers): readonly Peer[] {
@@ -317,29 +288,31 @@ export class Gossip {
   }
 
   #onPull(from: Peer, id: number, known: SummaryVector, ranges: readonly KeyRange[]): void {
+    const state = this.#stateOf(from);
     // A pull is answered once. The receiver could not tell the parts of two answers apart, and would miss writes.
-    if (isStaleOperationId(id, this.#answeredIds.get(from))) return;
-    this.#answeredIds.set(from, id);
-    this.#known.set(from, known);
+    if (isStaleOperationId(id, state.answeredId)) return;
+    state.answeredId = id;
+    state.summary = known;
     const delta = new OutgoingDelta(id, this.#keyspace, this.#limits, known, ranges);
-    const previous = this.#answers.get(from);
+    const previous = state.answer;
     // The peer is still behind, or has timed out and merged nothing. Neither earns a new allowance.
     if (previous !== undefined && this.#host.clock.monotonicMs() < previous.untilMs)
       delta.writeLimit = Math.min(delta.writeLimit, previous.delta.writeLimit);
-    this.#answers.set(from, { delta, untilMs: 0 });
+    state.answer = { delta, untilMs: 0 };
     this.#sendPart(from, id);
     if (this.#keyspace.isComplete && !this.#keyspace.summary.includes(known)) this.pullFrom(from);
   }
 
   #sendPart(to: Peer, id: number): void {
-    const answer = this.#answers.get(to);
+    const state = this.#stateOf(to);
+    const { answer } = state;
     if (answer?.delta.id !== id) return;
     const part = answer.delta.makePart();
     const encoded = this.#messages.encode(this.#keyspace.policy.db, { kind: 'delta', ...part });
     const bytes = encoded.head.length + (encoded.body?.length ?? 0);
     answer.untilMs = this.#host.clock.monotonicMs() + THROTTLE_MS + to.roundTripMs + transferMs(bytes);
     // The peer takes a while to merge a large delta, so the limit outlasts the last part.
-    if (part.isLast && !answer.delta.isLarge) this.#answers.delete(to);
+    if (part.isLast && !answer.delta.isLarge) state.answer = undefined;
     this.#updateWriteLimit();
     this.#host.send(to, encoded);
   }
@@ -348,7 +321,8 @@ export class Gossip {
     const nowMs = this.#host.clock.monotonicMs();
     const pull = this.#pull;
     this.#writeLimit = pull !== undefined && nowMs < pull.throttlesUntilMs ? pull.writeLimit : Number.POSITIVE_INFINITY;
-    for (const [peer, answer] of this.#answers) {
+    for (const [peer, { answer }] of this.#states) {
+      if (answer === undefined) continue;
       if (this.has(peer, this.#keyspace.summary)) answer.untilMs = 0;
       if (nowMs < answer.untilMs) this.#writeLimit = Math.min(this.#writeLimit, answer.delta.writeLimit);
     }
@@ -370,20 +344,22 @@ export class Gossip {
     pull.throttlesUntilMs =
       this.#host.clock.monotonicMs() + THROTTLE_MS + from.roundTripMs + transferMs(part.nextBytes);
     if (needsMore) return this.#requestNextPart(pull);
+    const state = this.#stateOf(from);
     // Only now: a timeout discards the staged parts, so the next attempt needs the longer one throughout.
-    if (part.isLast) this.#backoffsMs.delete(from);
-    if (sender !== undefined) this.#known.set(from, sender.summary);
+    if (part.isLast) state.pullCompleted();
+    if (sender !== undefined) state.summary = sender.summary;
     if (sender !== undefined && this.#keyspace.isComplete) {
       if (sender.isComplete) this.#markCaughtUp(from);
-      else if (!this.#keyspace.summary.includes(sender.summary)) this.#refuse(from, 'catching-up');
-      else this.#caughtUpWithMs.set(from, this.#host.clock.monotonicMs());
+      else if (!this.#keyspace.summary.includes(sender.summary))
+        state.refuse('catching-up', this.#host.clock.monotonicMs());
+      else state.caughtUpMs = this.#host.clock.monotonicMs();
     }
     this.#endPull();
   }
 
   #markCaughtUp(peer: Peer): void {
     this.#caughtUpMs = this.#host.clock.monotonicMs();
-    this.#caughtUpWithMs.set(peer, this.#caughtUpMs);
+    this.#stateOf(peer).caughtUpMs = this.#caughtUpMs;
   }
 
   #requestNextPart(pull: Pull): void {
@@ -410,7 +386,7 @@ export class Gossip {
     const stamps = [...changes.map(({ record }) => stampOf(record)), status?.sender.summary.flushedUpTo ?? NO_STAMP];
     const ahead = stamps.find(stamp => clock.isTooFarAhead(stamp));
     if (ahead === undefined) return false;
-    this.#refuse(from, 'future');
+    this.#stateOf(from).refuse('future', clock.monotonicMs());
     log.warn('a peer has sent a timestamp from the future: its writes are rejected until that time', {
       peer: from.name,
       db: this.#keyspace.policy.db,
@@ -419,12 +395,8 @@ export class Gossip {
     return true;
   }
 
-  #refuse(peer: Peer, cause: Refusal['cause']): void {
-    this.#refusals.set(peer, { cause, untilMs: this.#host.clock.monotonicMs() + REFUSAL_MS });
-  }
-
   #isRefused(peer: Peer): boolean {
-    return this.#host.clock.monotonicMs() < (this.#refusals.get(peer)?.untilMs ?? 0);
+    return this.#stateOf(peer).isRefused(this.#host.clock.monotonicMs());
   }
 
   #isPostponed(peer: Peer): boolean {
