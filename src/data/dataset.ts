@@ -242,12 +242,16 @@ export class Dataset implements CollectionRecords {
   }
 
   get usedBytes(): number {
-    return this.#store.memory.usedBytes + this.#collections.pages.usedBytes + this.#collections.expiringHashes.usedBytes;
+    return (
+      this.#store.memory.usedBytes + this.#collections.pages.usedBytes + this.#collections.expiringHashes.usedBytes
+    );
   }
 
   get reservedBytes(): number {
     return (
-      this.#store.memory.reservedBytes + this.#collections.pages.reservedBytes + this.#collections.expiringHashes.reservedBytes
+      this.#store.memory.reservedBytes +
+      this.#collections.pages.reservedBytes +
+      this.#collections.expiringHashes.reservedBytes
     );
   }
 

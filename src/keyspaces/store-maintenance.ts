@@ -78,7 +78,8 @@ export class StoreMaintenance {
     const mayDrop = this.#clock.mayDropExpired;
     const expired = mayDrop ? store.expiry.sweep(wallMs, RECORDS_PER_STEP, leaves, this.#publisher()) : 0;
     const moved = store.memory.compact(RECORDS_PER_STEP);
-    const dropsTombstones = durability.refusal === undefined && placement.isSingleNode && store.accounts.tombstoneCount > 0;
+    const dropsTombstones =
+      durability.refusal === undefined && placement.isSingleNode && store.accounts.tombstoneCount > 0;
     if (dropsTombstones) this.#dropTombstones();
     return { isIdle: freed === 0 && expired === 0 && moved === 0 && !dropsTombstones, expired };
   }

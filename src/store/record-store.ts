@@ -22,18 +22,11 @@ import type { FieldObserver, KeyWatcher, RecordJournal } from './observers.ts';
 import { Prefetcher } from './prefetcher.ts';
 import { RecordDigests } from './record-digests.ts';
 import { RecordExpiry } from './record-expiry.ts';
-import { StoreMemory } from './store-memory.ts';
 import type { ConflictJournal } from './records/conflict-journal.ts';
 import { MAX_TOTALS } from './records/counter-crdt.ts';
-import {
-  afterFlush,
-  DELETED,
-  NEVER,
-  type StoredRecord,
-  withDeletion,
-  withIncrement,
-} from './records/record.ts';
+import { afterFlush, DELETED, NEVER, type StoredRecord, withDeletion, withIncrement } from './records/record.ts';
 import { type MergeOutcome, RecordMerger } from './records/record-merger.ts';
+import { StoreMemory } from './store-memory.ts';
 
 export { MAX_EXPECTED } from './memory/key-index.ts';
 export type { RecordRef } from './memory/packed-records.ts';
@@ -97,7 +90,8 @@ export class RecordStore {
     this.memory = new StoreMemory(this.#slab, this.#records, this.#index, this.#accounts, this.#cursor);
     this.expiry = new RecordExpiry(this, this.#records, this.#index, this.#accounts);
     this.prefetcher = new Prefetcher(this.#hasher, this.#index);
-    if (options.hasDigests ?? true) this.#digests = new RecordDigests(this.actors, this.#records, this.#index, this.#accounts);
+    if (options.hasDigests ?? true)
+      this.#digests = new RecordDigests(this.actors, this.#records, this.#index, this.#accounts);
   }
 
   get digests(): RecordDigests {
@@ -151,7 +145,8 @@ export class RecordStore {
       const oldest = this.#records.beginningOf(ref);
       if (oldest > stamp) oldestKept = Math.min(oldestKept, oldest);
       else {
-        const left = this.#records.stampOf(ref) <= stamp ? undefined : afterFlush(this.actors, this.#records.read(ref), stamp);
+        const left =
+          this.#records.stampOf(ref) <= stamp ? undefined : afterFlush(this.actors, this.#records.read(ref), stamp);
         flushed.push({ hash, key: this.#records.keyOf(ref), left });
       }
     });
@@ -365,7 +360,7 @@ export class RecordStore {
     const observer = isFieldKey(key) ? this.fieldObserver : undefined;
     observer?.willChange(hash, ref);
     this.#accounts.remove(slot, ref);
-this.#digests?.toggle(slot, hash, ref);
+    this.#digests?.toggle(slot, hash, ref);
     this.#records.remove(ref);
     this.#index.remove(slot, cell);
     this.#digests?.resizeLeaves(slot);
@@ -384,7 +379,7 @@ this.#digests?.toggle(slot, hash, ref);
     if (count === 0) return 0;
     this.#cursor.isStale = true;
     this.#accounts.drop(slot);
-this.#digests?.bySlot.drop(slot);
+    this.#digests?.bySlot.drop(slot);
     this.#dropped.add(this.#index.drop(slot));
     this.fieldObserver?.slotDropped(slot);
     this.#journal?.slotDropped(slot);
@@ -429,7 +424,7 @@ this.#digests?.bySlot.drop(slot);
     this.#dropped.clear();
     this.#records.clear();
     this.#accounts.clear();
-this.#digests?.bySlot.clear();
+    this.#digests?.bySlot.clear();
     this.fieldObserver?.cleared();
     this.#journal?.cleared();
     this.watcher?.changedAll();
@@ -464,13 +459,13 @@ this.#digests?.bySlot.clear();
       ref = this.#records.add(key, draft);
       this.#index.insert(slot, hash, ref);
       this.#accounts.add(slot, ref);
-this.#digests?.toggle(slot, hash, ref);
+      this.#digests?.toggle(slot, hash, ref);
       this.#digests?.resizeLeaves(slot);
     } else {
       const held = this.#index.refAt(slot, cell);
       observer?.willChange(hash, held);
       this.#accounts.remove(slot, held);
-this.#digests?.toggle(slot, hash, held);
+      this.#digests?.toggle(slot, hash, held);
       const isUsed = value !== undefined && this.#records.hasValue(held);
       const hits = isUsed ? this.#records.hitsOf(held) : 0;
       ref = this.#records.replace(held, key, draft);
@@ -478,7 +473,7 @@ this.#digests?.toggle(slot, hash, held);
       if (isUsed && !valueInPlace) this.#records.countHit(ref);
       if (ref !== held) this.#index.setRef(slot, cell, ref);
       this.#accounts.add(slot, ref);
-this.#digests?.toggle(slot, hash, ref);
+      this.#digests?.toggle(slot, hash, ref);
     }
     draft.value = undefined;
     observer?.changed(hash, key, ref);
@@ -491,7 +486,6 @@ this.#digests?.toggle(slot, hash, ref);
     }
     return ref;
   }
-
 }
 
 function partOf(source: Uint8Array, start: number, end: number): Uint8Array {

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { WriteCoordinator } from '../../src/keyspaces/leaderless/coordinator/write-coordinator.ts';
+import { Replicator } from '../../src/keyspaces/leaderless/coordinator/replicator.ts';
 import { simulateStrongCache } from '../../src/sim/index.ts';
 import { SLOW } from '../support/long.ts';
 import { plant } from '../support/plant.ts';
@@ -20,8 +20,8 @@ describe('a simulated cache under faults', () => {
   });
 
   it('is caught within 50 seeds if a replica evicts by dropping its record', SLOW, () => {
-    const drop: WriteCoordinator['evict'] = ({ store }, slot, key) => void store.remove(slot, store.hashOf(key), key);
-    plant(WriteCoordinator.prototype, 'evict', { value: drop });
+    const drop: Replicator['evict'] = ({ store }, slot, key) => void store.remove(slot, store.hashOf(key), key);
+    plant(Replicator.prototype, 'evict', { value: drop });
     expectCaught(['stale-read', 'step-back', 'come-back'], { ...CACHE, keyspaces: [0, 1], seed: 2 }, ['divergence']);
   });
 });

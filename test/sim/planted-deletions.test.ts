@@ -9,7 +9,6 @@ import { collectTombstone, tombstonesFrom } from '../../src/keyspaces/leaderless
 import { SLOT_COUNT } from '../../src/redis/slots.ts';
 import { NO_FAULTS } from '../../src/sim/index.ts';
 import { RecordExpiry } from '../../src/store/record-expiry.ts';
-import { RecordStore } from '../../src/store/record-store.ts';
 import { SLOW } from '../support/long.ts';
 import { plant } from '../support/plant.ts';
 import { expectCaught } from './planting.ts';
@@ -95,4 +94,3 @@ function plantCollectionByAge(): void {
     },
   });
 }
-

@@ -131,7 +131,8 @@ describe('the simulator catches within 50 seeds', () => {
       const kept: Parameters<RecordStore['put']>[] = [];
       for (const slot of this.slots.toArray()) {
         this.scan(slot, 0, Number.POSITIVE_INFINITY, (ref, hash) => {
-          if (isFieldKey(this.records.keyOf(ref))) kept.push([slot, hash, this.records.keyOf(ref), this.records.read(ref)]);
+          if (isFieldKey(this.records.keyOf(ref)))
+            kept.push([slot, hash, this.records.keyOf(ref), this.records.read(ref)]);
         });
       }
       flush.call(this, stamp);

@@ -9,7 +9,6 @@ import { Stability } from '../../src/keyspaces/mirror/stability.ts';
 import { runAllSteps, type Steps } from '../../src/lib/steps.ts';
 import { NO_FAULTS } from '../../src/sim/index.ts';
 import { RecordDigests } from '../../src/store/record-digests.ts';
-import { RecordStore } from '../../src/store/record-store.ts';
 import { plant } from '../support/plant.ts';
 import { expectCaught } from './planting.ts';
 

@@ -168,10 +168,14 @@ class Pair {
       const keys = keysIn(slot).filter(key => reference.records.has(key));
       expect(store.digests.bySlot.of(slot)).toEqual(reference.digest(keys, this.hashOf));
       expect(store.accounts.recordsIn(slot)).toBe(keys.length);
-      expect(store.accounts.keysIn(slot)).toBe(keys.filter(key => reference.records.get(key)!.value !== undefined).length);
+      expect(store.accounts.keysIn(slot)).toBe(
+        keys.filter(key => reference.records.get(key)!.value !== undefined).length,
+      );
       const scanned: [number, string][] = [];
       for (let from = 0; from >= 0; ) {
-        from = store.scan(slot, from, 3, (ref, hash) => scanned.push([hash, store.records.keyOf(ref).toString('latin1')]));
+        from = store.scan(slot, from, 3, (ref, hash) =>
+          scanned.push([hash, store.records.keyOf(ref).toString('latin1')]),
+        );
       }
       expect(scanned.map(([hash]) => hash)).toEqual(keys.map(this.hashOf).sort((a, b) => a - b));
       expect(scanned.map(([, key]) => key).sort()).toEqual(keys.map(key => KEYS[key]!.toString('latin1')).sort());
@@ -256,7 +260,9 @@ test('a store that lacks one dot of another has a different digest', () => {
         );
       const areEqual = dotsOf(a).join() === dotsOf(b).join();
       const slots = [0, SLOT_COUNT - 1];
-      expect(slots.every(slot => String(a.store.digests.bySlot.of(slot)) === String(b.store.digests.bySlot.of(slot)))).toBe(areEqual);
+      expect(
+        slots.every(slot => String(a.store.digests.bySlot.of(slot)) === String(b.store.digests.bySlot.of(slot))),
+      ).toBe(areEqual);
     }),
   );
 });

@@ -224,7 +224,9 @@ describe('expiry', () => {
     expect(dropped).toBe(500);
     expect(steps).toBeLessThan(60);
     expect(store.expiry.sweep(1000, 100_000)).toBe(0);
-    expect([store.accounts.keyCount, store.accounts.tombstoneCount, store.accounts.expiringCount]).toEqual([800, 500, 500]);
+    expect([store.accounts.keyCount, store.accounts.tombstoneCount, store.accounts.expiringCount]).toEqual([
+      800, 500, 500,
+    ]);
   });
 });
 

@@ -27,7 +27,12 @@ function put(store: RecordStore, slot: number, name: string, value: string | und
 
 function slotsOf(store: RecordStore): number[] {
   const slots: number[] = [];
-  for (let slot = store.accounts.tombstoneSlots.firstFrom(0); slot >= 0; slot = store.accounts.tombstoneSlots.firstFrom(slot + 1)) slots.push(slot);
+  for (
+    let slot = store.accounts.tombstoneSlots.firstFrom(0);
+    slot >= 0;
+    slot = store.accounts.tombstoneSlots.firstFrom(slot + 1)
+  )
+    slots.push(slot);
   return slots;
 }
 

@@ -46,7 +46,8 @@ export function pageOfKeys(
     store,
     from,
     limit,
-    (ref, slot) => isListed(slot) && store.records.isLive(ref, nowMs) && (entries === undefined || !store.records.isField(ref)),
+    (ref, slot) =>
+      isListed(slot) && store.records.isLive(ref, nowMs) && (entries === undefined || !store.records.isField(ref)),
   );
   if (entries === undefined) return strings;
   const others = pageOf(entries, from, limit, (_, slot) => isListed(slot));

@@ -392,7 +392,11 @@ export class CrdtCollections implements FieldListener {
       const hasExpired = records.hasExpired(field, visible.cutoffMs);
       const isOfOtherType = !hasExpired && !records.isVisible(field, visible);
       if (isOfOtherType)
-        this.#conflicts.add(field.fieldKey, this.#store.records.dotOf(field.ref), this.#store.records.valueOf(field.ref));
+        this.#conflicts.add(
+          field.fieldKey,
+          this.#store.records.dotOf(field.ref),
+          this.#store.records.valueOf(field.ref),
+        );
       const mustDelete = hasExpired ? isOverwrite || hasTooManyExpired : isReplaced || isOfOtherType;
       if (mustDelete) toDelete.set(keyName(field.name), field.fieldKey);
     }
@@ -400,7 +404,11 @@ export class CrdtCollections implements FieldListener {
     for (const name of namesWith(true)) {
       const fieldKey = fieldKeyOf(key, name);
       const ref = records.find(fieldKey);
-      if (ref !== NO_RECORD && !this.#store.records.isTombstone(ref) && records.hasExpired({ name, ref }, visible.cutoffMs))
+      if (
+        ref !== NO_RECORD &&
+        !this.#store.records.isTombstone(ref) &&
+        records.hasExpired({ name, ref }, visible.cutoffMs)
+      )
         toDelete.set(keyName(name), fieldKey);
     }
     return [...toDelete.values()].map(fieldKey => deletionOf(fieldKey, nowMs));

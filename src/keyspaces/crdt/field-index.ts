@@ -104,7 +104,9 @@ export class FieldIndex implements CollectionRecords {
   /** The `register` of each of the key's live expiry registers. */
   registersOf(key: Buffer, stats: CollectionStats): readonly number[] {
     if (!stats.hasLifetimes) return stats.expiries === 0 ? [] : [0];
-    const bytes = this.#registers.records.valueView(this.#registers.find(slotOf(key), this.#registers.hashOf(key), key));
+    const bytes = this.#registers.records.valueView(
+      this.#registers.find(slotOf(key), this.#registers.hashOf(key), key),
+    );
     return Array.from({ length: bytes.length / 8 }, (_, i) => bytes.readDoubleBE(8 * i));
   }
 

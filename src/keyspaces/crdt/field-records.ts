@@ -138,7 +138,8 @@ export class FieldRecords implements FieldObserver {
 
   #makeBuckets(key: Buffer, count: number): FieldBuckets {
     const buckets = new FieldBuckets(count);
-    for (const { name, hash, ref } of this.liveOf(key)) buckets.set(name, hash, this.#store.digests.ofRecord(hash, ref));
+    for (const { name, hash, ref } of this.liveOf(key))
+      buckets.set(name, hash, this.#store.digests.ofRecord(hash, ref));
     return buckets;
   }
 
@@ -246,12 +247,18 @@ export class FieldRecords implements FieldObserver {
   }
 
   #tombstoneAt(hash: number, ref: RecordRef): Digest | undefined {
-    return ref !== NO_RECORD && this.#store.records.isTombstone(ref) ? this.#store.digests.ofRecord(hash, ref) : undefined;
+    return ref !== NO_RECORD && this.#store.records.isTombstone(ref)
+      ? this.#store.digests.ofRecord(hash, ref)
+      : undefined;
   }
 
   #liveRecordAt(hash: number, ref: RecordRef): LiveRecord | undefined {
     const store = this.#store;
     if (ref === NO_RECORD || store.records.isTombstone(ref)) return undefined;
-    return { digest: store.digests.ofRecord(hash, ref), bytes: store.records.bytesOf(ref), writeMs: wallMsOf(store.records.stampOf(ref)) };
+    return {
+      digest: store.digests.ofRecord(hash, ref),
+      bytes: store.records.bytesOf(ref),
+      writeMs: wallMsOf(store.records.stampOf(ref)),
+    };
   }
 }

@@ -35,7 +35,8 @@ export function nextFlushStamp(store: RecordStore, share: number, neededBytes: n
 function stampOfOldest(store: RecordStore, share: number): Stamp {
   const sample: { readonly stamp: Stamp; readonly bytes: number }[] = [];
   const perSlot = Math.max(8, Math.ceil(SAMPLED_RECORDS / store.slots.toArray().length));
-  const add = (ref: RecordRef): void => void sample.push({ stamp: store.records.stampOf(ref), bytes: store.records.bytesOf(ref) });
+  const add = (ref: RecordRef): void =>
+    void sample.push({ stamp: store.records.stampOf(ref), bytes: store.records.bytesOf(ref) });
   for (let i = 0; i < SLOT_COUNT && sample.length < SAMPLED_RECORDS; i++)
     store.scan((i * SLOT_STRIDE) % SLOT_COUNT, 0, perSlot, add);
   let left = share * sample.reduce((sum, { bytes }) => sum + bytes, 0);

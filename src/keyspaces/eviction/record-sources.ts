@@ -34,7 +34,9 @@ export function sourcesOf(
   const others: VictimSource = {
     store: entries,
     candidateAt(slot, ref) {
-      const { fields, expiries, newest, atMs, lastWriteMs, bytes } = CollectionStats.read(entries.records.valueView(ref));
+      const { fields, expiries, newest, atMs, lastWriteMs, bytes } = CollectionStats.read(
+        entries.records.valueView(ref),
+      );
       if (fields + expiries === 0 || !isEvictable(slot) || mayLackFields(slot)) return undefined;
       const overhead = entries.records.bytesOf(ref) + (fields + expiries) * RECORD_OVERHEAD_BYTES;
       // Fields that were written after the expiry have no TTL.

@@ -106,7 +106,7 @@ export class LeaderlessDatabase implements KeyedDatabase {
     if (!keyspace.peersHaveMemoryFor(value.length) || keyspace.collections.has(slot, key)) return false;
     if (context.guard.cannotTimestampReason !== undefined || this.policy.ttlMs) return false;
     const hash = keyspace.store.hashOf(key);
-    coordinator.writes.setHere(keyspace, slot, hash, key, value);
+    coordinator.replicator.setHere(keyspace, slot, hash, key, value);
     state?.recordWrite(slot, hash, context.stamps.last);
     return true;
   }

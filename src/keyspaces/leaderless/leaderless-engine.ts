@@ -158,7 +158,7 @@ export class LeaderlessEngine implements Engine, EngineMembership, Sharding, Rep
     });
     this.collectingReplica = new CollectingReplica(this.context, this.barrier);
     this.collector = new TombstoneCollector(this.context, this.collectingReplica, options.collector);
-    this.replica = new Replica(this.context, codecs.batches, this.coordinator.writes.relay);
+    this.replica = new Replica(this.context, codecs.batches, this.coordinator.replicator.relay);
     this.#router = new MessageRouter(codecs, this, this.#futureEpoch);
     for (const keyspace of keyspaces) keyspace.evictor = this.#makeEvictor(keyspace);
     this.databases = new Map(keyspaces.map(keyspace => [keyspace.db, new LeaderlessDatabase(keyspace, this)]));
@@ -173,7 +173,7 @@ export class LeaderlessEngine implements Engine, EngineMembership, Sharding, Rep
       caughtUpMs: () => this.antiEntropy.caughtUpMs(keyspace),
       catchUp: missedMs => this.antiEntropy.catchUp(keyspace, missedMs),
       isCollectionBlocked: () => this.collector.isBlocked,
-      expire: (slot, key) => this.coordinator.writes.evict(keyspace, slot, key),
+      expire: (slot, key) => this.coordinator.replicator.evict(keyspace, slot, key),
       flush: upTo => this.flushes.flushUpTo(keyspace, upTo),
     });
   }

@@ -202,7 +202,9 @@ export class BatchExecution {
   #prefetch({ selection }: Request): void {
     const at = this.#position++;
     if (at % MAX_EXPECTED === 0 && at + 1 < this.#keys.length)
-      this.#databases.forReading(selection?.dbIndex ?? 0).store.prefetcher.lookAhead(this.#keys.slice(at, at + MAX_EXPECTED));
+      this.#databases
+        .forReading(selection?.dbIndex ?? 0)
+        .store.prefetcher.lookAhead(this.#keys.slice(at, at + MAX_EXPECTED));
   }
 
   #chargeRead({ selection }: Request, command: Command, args: readonly Buffer[]): void {

@@ -81,7 +81,8 @@ export class StrongEngine implements Engine, EngineMembership {
 
   gauges(): Partial<EngineGauges> {
     let expiredKeys = 0;
-    for (const { group } of this.#shards) expiredKeys += group.machine.databases.sum(({ store }) => store.expiry.expiredCount);
+    for (const { group } of this.#shards)
+      expiredKeys += group.machine.databases.sum(({ store }) => store.expiry.expiredCount);
     return { expiredKeys };
   }
 }

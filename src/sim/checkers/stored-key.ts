@@ -90,7 +90,12 @@ export function heldByReplicas(processes: readonly SimProcess[], { db, slot, byt
     if (running > 1 && known !== epoch) areOfOneRing = false;
     epoch = known;
     if (ref === 0) continue;
-    held.push({ process, stamp: store.records.stampOf(ref), actor: store.records.actorOf(ref), hasValue: !store.records.isTombstone(ref) });
+    held.push({
+      process,
+      stamp: store.records.stampOf(ref),
+      actor: store.records.actorOf(ref),
+      hasValue: !store.records.isTombstone(ref),
+    });
   }
   return {
     held,

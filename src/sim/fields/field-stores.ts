@@ -207,7 +207,8 @@ function recordsOf({ node }: SimProcess, { db, slot, bytes }: SimKey, withTombst
   const records: LiveRecord[] = [];
   store.scan(slot, 0, Number.POSITIVE_INFINITY, ref => {
     const key = store.records.keyOf(ref);
-    if ((store.records.isTombstone(ref) && !withTombstones) || !isFieldKey(key) || !bytes.equals(clientKeyOf(key))) return;
+    if ((store.records.isTombstone(ref) && !withTombstones) || !isFieldKey(key) || !bytes.equals(clientKeyOf(key)))
+      return;
     const stamp = store.records.stampOf(ref);
     records.push({ name: nameIn(key), value: store.records.valueOf(ref), stamp, writtenMs: wallMsOf(stamp) });
   });

@@ -35,7 +35,10 @@ import { type BlockRef, byteOffset, doubleOffset, type Slab, type SlabPage, word
 export type RecordRef = BlockRef;
 
 /** `PackedRecords` without the changes that must go through the store. */
-export type RecordReader = Omit<PackedRecords, 'add' | 'replace' | 'reuse' | 'remove' | 'relocate' | 'clear' | 'countHit'>;
+export type RecordReader = Omit<
+  PackedRecords,
+  'add' | 'replace' | 'reuse' | 'remove' | 'relocate' | 'clear' | 'countHit'
+>;
 
 /** Up to this many bytes a loop is faster than creating a view and copying that. */
 const SHORT_KEY = 64;

@@ -26,7 +26,11 @@ export function versionOf({ dot, expiry, counter }: Versioned): KnownVersion {
 /** The version of a stored record, without reading its value. */
 export function storedVersionOf(store: RecordStore, ref: RecordRef): KnownVersion | undefined {
   if (ref === NO_RECORD) return undefined;
-  return versionOf({ dot: store.records.dotOf(ref), expiry: store.records.expiryOf(ref), counter: store.records.counterOf(ref) });
+  return versionOf({
+    dot: store.records.dotOf(ref),
+    expiry: store.records.expiryOf(ref),
+    counter: store.records.counterOf(ref),
+  });
 }
 
 /** Whether `held` is the version of this record, including its expiry. */

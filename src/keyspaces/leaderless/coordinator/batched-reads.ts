@@ -166,7 +166,8 @@ export class BatchedReads {
     const { slot, key } = operation;
     const ref = store.find(slot, hash, key);
     const isUnchanged = isSameVersion(version, storedVersionOf(store, ref));
-    if (!isUnchanged || !store.records.isLive(ref, this.#context.clock.wallMs())) return this.#readUnbatched(read, startedMs);
+    if (!isUnchanged || !store.records.isLive(ref, this.#context.clock.wallMs()))
+      return this.#readUnbatched(read, startedMs);
     keyspace.reads.record(slot);
     sink.complete({ status: 'read', found: this.#found.at(store, ref) });
   }

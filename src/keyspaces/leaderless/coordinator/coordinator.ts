@@ -33,6 +33,7 @@ import { BulkWrites, LARGE_WRITE_RECORDS, UNKNOWN_RECORDS } from './bulk-writes.
 import { heldTotals } from './overwrites.ts';
 import { MOVED, type ReadResult } from './pending-read.ts';
 import { failureOf, ReadCoordinator } from './read-coordinator.ts';
+import { Replicator } from './replicator.ts';
 import { type DeleteHiddenFields, WriteCoordinator } from './write-coordinator.ts';
 
 /** Forwards an operation that has had no effect yet to a node that may run it. */
@@ -44,6 +45,7 @@ export type ForwardOperation = (keyspace: Keyspace, operation: KeyOperation, sin
  */
 export class Coordinator {
   readonly reads: ReadCoordinator;
+  readonly replicator: Replicator;
   readonly writes: WriteCoordinator;
 
   readonly #context: ReplicationContext;
@@ -56,7 +58,14 @@ export class Coordinator {
     this.#context = context;
     this.#hints = hints;
     this.#forward = forward;
-    this.writes = new WriteCoordinator(context, hints, new SloppyQuorum(context), this.#deleteHiddenFields);
+    this.replicator = new Replicator(context, hints);
+    this.writes = new WriteCoordinator(
+      context,
+      this.replicator,
+      hints,
+      new SloppyQuorum(context),
+      this.#deleteHiddenFields,
+    );
     this.reads = new ReadCoordinator(context, this.writes, batchMessages);
     this.#bulk = new BulkWrites(context, this.writes);
   }
@@ -179,7 +188,8 @@ export class Coordinator {
    * has replaced the string. It is the former if a replica had it before this read, and the read still finds a string.
    */
   readonly #deleteHiddenFields: DeleteHiddenFields = (write, fieldsStamp) => {
-    const { keyspace, slot, key, record, need, outcome, sink } = write;
+    const { keyspace, slot, key, need, outcome, sink } = write;
+    const { record } = write.attempt;
     const { collections, store } = keyspace;
     const deleteFields = (): void => {
       if (!keyspace.placement.ownsSlot(slot)) return sink.complete(failureOf(MOVED));

@@ -68,7 +68,8 @@ export class PrematurelyExpired {
     let visited = 0;
     const next = store.scan(slot, this.#hash, MAX_READS_IN_FLIGHT, ref => {
       visited++;
-      if (store.records.isTombstone(ref)) this.#latestExpiryMs = Math.max(this.#latestExpiryMs, store.records.expiryAtMs(ref));
+      if (store.records.isTombstone(ref))
+        this.#latestExpiryMs = Math.max(this.#latestExpiryMs, store.records.expiryAtMs(ref));
       if (store.records.isPrematurelyExpired(ref, wallMs)) lost.push(store.records.keyOf(ref));
     });
     this.#hash = Math.max(0, next);

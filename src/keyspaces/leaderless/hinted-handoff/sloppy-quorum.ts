@@ -9,9 +9,11 @@ interface WriteToKeep {
   readonly keyspace: Keyspace;
   readonly slot: number;
   readonly key: Uint8Array;
-  readonly record: StoredRecord;
-  /** Bit i: writer i has acknowledged the version; the fallback replicas' bits follow the writers'. */
-  readonly answered: number;
+  readonly attempt: {
+    readonly record: StoredRecord;
+    /** Bit i: writer i has acknowledged the version; the fallback replicas' bits follow the writers'. */
+    readonly answered: number;
+  };
   /** The number of fallback replicas to write to, nearest reachable first. */
   readonly fallbacks: number;
 }
@@ -61,7 +63,8 @@ export class SloppyQuorum {
   /** Sends the version to the fallback replicas that have not responded, to hold for the replicas that lack it. */
   send(write: WriteToKeep, id: number): void {
     if (write.fallbacks === 0) return;
-    const { keyspace, slot, key, record, answered } = write;
+    const { keyspace, slot, key } = write;
+    const { record, answered } = write.attempt;
     const { length } = keyspace.placement.writersOf(slot);
     const { epoch, counters } = this.#context;
     const replicas = unacknowledged(keyspace, slot, answered);

@@ -98,7 +98,11 @@ export class TombstoneScan {
 function slotGroupsOf(keyspace: Keyspace): SlotGroup[] {
   const { store, placement } = keyspace;
   const slotsOf = new Map<readonly Peer[], number[]>();
-  for (let slot = store.accounts.tombstoneSlots.firstFrom(0); slot >= 0; slot = store.accounts.tombstoneSlots.firstFrom(slot + 1)) {
+  for (
+    let slot = store.accounts.tombstoneSlots.firstFrom(0);
+    slot >= 0;
+    slot = store.accounts.tombstoneSlots.firstFrom(slot + 1)
+  ) {
     const replicas = placement.replicasOf(slot);
     if (!replicas[0]!.isSelf) continue;
     const slots = slotsOf.get(replicas);

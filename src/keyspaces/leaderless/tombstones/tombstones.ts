@@ -31,7 +31,10 @@ export function tombstonesFrom(store: RecordStore, slot: number, fromHash: numbe
 export function holdsTombstone({ store }: Keyspace, entry: TombstoneEntry, wallMs: number): boolean {
   const ref = recordOf(store, entry);
   if (ref === NO_RECORD) return false;
-  return store.records.isTombstone(ref) || store.expiry.dropExpiredValue(entry.slot, entry.hash, store.records.keyOf(ref), wallMs);
+  return (
+    store.records.isTombstone(ref) ||
+    store.expiry.dropExpiredValue(entry.slot, entry.hash, store.records.keyOf(ref), wallMs)
+  );
 }
 
 /**

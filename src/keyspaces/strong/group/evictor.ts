@@ -242,7 +242,9 @@ function sourceOf(
       // An import could neither continue nor restore its expiry times without its checkpoint.
       if (type === 'string' && store.records.keyView(ref).equals(CHECKPOINT_KEY)) return undefined;
       const atMs = store.records.expiryAtMs(ref);
-      const bytes = KEY_BYTES + (type === 'string' ? store.records.bytesOf(ref) : collections.bytesOf(store.records.valueView(ref)));
+      const bytes =
+        KEY_BYTES +
+        (type === 'string' ? store.records.bytesOf(ref) : collections.bytesOf(store.records.valueView(ref)));
       // A restore cannot build a value again. The TTL of its temporary keys only cleans up after an interruption.
       if (atMs !== NEVER && 2 * bytes <= maxMemoryBytes && isOfRestore(store.records.keyView(ref))) return undefined;
       return { stamp: store.records.stampOf(ref), expiryAtMs: atMs === NEVER ? undefined : atMs, bytes };

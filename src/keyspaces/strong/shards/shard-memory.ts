@@ -137,7 +137,9 @@ export class ShardMemory implements Eviction, KeyspaceMemory {
     const { databases, shard } = group.machine;
     const bytes = Math.ceil(eviction.usedBytes());
     const onlyExpiring = isVolatile(evictionPolicyOf(this.#policy));
-    const candidates = databases.sum(({ store }) => (onlyExpiring ? store.accounts.expiringCount : store.accounts.keyCount));
+    const candidates = databases.sum(({ store }) =>
+      onlyExpiring ? store.accounts.expiringCount : store.accounts.keyCount,
+    );
     if (before?.map === map && before.bytes === bytes && before.candidates === candidates) return;
     const others = map.runs.filter(run => run.shard !== id);
     // Until a large slot that has left is deleted, the whole shard is exempt. A low estimate would evict keys needlessly.

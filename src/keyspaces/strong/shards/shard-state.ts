@@ -50,7 +50,8 @@ class Register<T> {
       return undefined;
     }
     const version = store.records.newestStampOf(ref);
-    if (this.#decoded?.version !== version) this.#decoded = { version, value: this.#decode(store.records.valueView(ref)) };
+    if (this.#decoded?.version !== version)
+      this.#decoded = { version, value: this.#decode(store.records.valueView(ref)) };
     return this.#decoded.value;
   }
 

@@ -34,7 +34,8 @@ export function compareKeys(a: SlotKey, b: SlotKey): number {
 
 export function countIn({ store }: Dataset, ranges: readonly SlotRange[]): number {
   let count = 0;
-  for (const { first, last } of ranges) for (let slot = first; slot <= last; slot++) count += store.accounts.keysIn(slot);
+  for (const { first, last } of ranges)
+    for (let slot = first; slot <= last; slot++) count += store.accounts.keysIn(slot);
   return count;
 }
 

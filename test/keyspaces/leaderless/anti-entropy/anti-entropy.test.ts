@@ -110,7 +110,9 @@ describe('Anti-entropy', () => {
     }
     network.sent.length = 0;
     network.advance(ANTI_ENTROPY.intervalMs + 100);
-    expect(network.keyspace('n1', 0).store.accounts.tombstoneCount).toBe(network.keyspace('n2', 0).store.accounts.tombstoneCount);
+    expect(network.keyspace('n1', 0).store.accounts.tombstoneCount).toBe(
+      network.keyspace('n2', 0).store.accounts.tombstoneCount,
+    );
     expect(network.keyspace('n1', 0).store.accounts.keyCount).toBe(network.keyspace('n2', 0).store.accounts.keyCount);
     const pages = network.sent.filter(ofType('syncPageReply'));
     expect(pages.length).toBeGreaterThan(3);

@@ -60,7 +60,8 @@ describe('A record of a slot that the node no longer owns', () => {
     let elsewhere = 0;
     for (const name of network.nodes.keys()) {
       const { store, placement } = network.keyspace(name, DB);
-      for (let each = 0; each < SLOT_COUNT; each++) if (!placement.ownsSlot(each)) elsewhere += store.accounts.recordsIn(each);
+      for (let each = 0; each < SLOT_COUNT; each++)
+        if (!placement.ownsSlot(each)) elsewhere += store.accounts.recordsIn(each);
     }
     expect(elsewhere).toBe(0);
   });

@@ -57,7 +57,11 @@ function stallAfter(nodes: Nodes, name: string, maxBytes: number): void {
 describe('A voter that receives a snapshot', () => {
   it('frees its old keys first, and serves its clients through other voters', () => {
     const { nodes, keysOf, follower, before } = receiving();
-    expect([keysOf(follower), before.keyCount, before.at(0).store.memory.reservedBytes < 1 << 20]).toEqual([0, 0, true]);
+    expect([keysOf(follower), before.keyCount, before.at(0).store.memory.reservedBytes < 1 << 20]).toEqual([
+      0,
+      0,
+      true,
+    ]);
     const client = new StrongClient(nodes, follower);
     nodes.lost = ({ to, bytes }) => to === follower && bytes.length > VALUE.length;
     client.send('GET old');

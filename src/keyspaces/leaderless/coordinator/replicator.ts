@@ -1,0 +1,157 @@
+import type { Stamp } from '../../../clock/hybrid-clock.ts';
+import { assert } from '../../../lib/assert.ts';
+import type { Peer } from '../../../peers/peer.ts';
+import { unitsOf } from '../../../store/operations/increment.ts';
+import type { Mutation } from '../../../store/operations/mutation.ts';
+import { NEVER, type StoredRecord } from '../../../store/records/record.ts';
+import { mergeRecreated } from '../../../store/records/recreated-keys.ts';
+import { deletionOf } from '../../crdt/record-changes.ts';
+import type { Hints } from '../hinted-handoff/hints.ts';
+import { unacknowledged } from '../hinted-handoff/sloppy-quorum.ts';
+import type { Keyspace } from '../keyspace/keyspace.ts';
+import type { ReplicationContext } from '../keyspace/replication-context.ts';
+import { Relay } from '../replica/relay.ts';
+
+/** The second round of a `SET` that has left increments in place (`overwrites.ts`). */
+export interface Reset {
+  readonly kind: 'reset';
+  readonly record: StoredRecord;
+}
+
+/**
+ * Timestamps and stores this node's writes, and sends them to the other writers, with a hint for each that may miss one.
+ * It waits for no response: that is `WriteCoordinator`'s job.
+ */
+export class Replicator {
+  readonly relay: Relay;
+  readonly #context: ReplicationContext;
+  readonly #hints: Hints;
+
+  constructor(context: ReplicationContext, hints: Hints) {
+    this.#context = context;
+    this.#hints = hints;
+    this.relay = new Relay(context, hints);
+  }
+
+  /**
+   * The hot path: an unconditional SET for which this node's acknowledgement suffices. The caller waits for the disk if
+   * necessary.
+   */
+  setHere(keyspace: Keyspace, slot: number, hash: number, key: Uint8Array, value: Uint8Array): void {
+    const { store } = keyspace;
+    const { stamps, guard, self } = this.#context;
+    const stamp = stamps.next(guard.stampMs());
+    const ref = store.putValue(slot, hash, key, value, stamp, self, NEVER);
+    if (keyspace.isSoleReplica) return;
+    const dot = { actor: self, stamp };
+    const vector = store.records.vectorOf(ref);
+    const counter = store.records.counterOf(ref);
+    this.replicateAcknowledged(keyspace, slot, key, { dot, value, vector, expiry: undefined, counter }, 0);
+  }
+
+  /** Evicts a live record. Like a write at W = 1 it is not acknowledged: hints and anti-entropy repair a loss. */
+  evict(keyspace: Keyspace, slot: number, key: Uint8Array): void {
+    const record = this.storeLocally(keyspace, slot, keyspace.store.hashOf(key), key, deletionOf(key).mutation);
+    this.replicateAcknowledged(keyspace, slot, key, record, 0);
+  }
+
+  /** Stores the mutation locally, under a new timestamp unless it is a reset. @returns the new version. */
+  storeLocally(
+    keyspace: Keyspace,
+    slot: number,
+    hash: number,
+    key: Uint8Array,
+    mutation: Mutation | Reset,
+  ): StoredRecord {
+    const { guard, stamps } = this.#context;
+    const { placement } = keyspace;
+    if (mutation.kind === 'reset') {
+      mergeRecreated(keyspace.store, slot, hash, key, mutation.record);
+      return mutation.record;
+    }
+    const stamp = stamps.next(mutation.madeAtMs ?? guard.stampMs());
+    const record = this.#put(keyspace, slot, hash, key, mutation, stamp);
+    if (!placement.isWrittenHere(slot)) this.#hints.keep(keyspace, slot, hash, stamp, placement.writersOf(slot));
+    return record;
+  }
+
+  #put(
+    keyspace: Keyspace,
+    slot: number,
+    hash: number,
+    key: Uint8Array,
+    mutation: Mutation,
+    stamp: Stamp,
+  ): StoredRecord {
+    const { self } = this.#context;
+    const store = keyspace.storeOf(slot);
+    if (mutation.kind === 'expire')
+      return store.records.read(store.setExpiry(slot, hash, key, mutation.atMs, stamp, self));
+    if (mutation.kind === 'delete')
+      return store.records.read(store.putValue(slot, hash, key, undefined, stamp, self, NEVER));
+    const dot = { actor: self, stamp };
+    if (mutation.kind === 'add') {
+      const wallMs = mutation.readAtMs ?? this.#context.clock.wallMs();
+      return store.records.read(store.addUnits(slot, hash, key, unitsOf(mutation), dot, wallMs));
+    }
+    const { expiry: expiryAtMs } = mutation;
+    assert(expiryAtMs !== 'keep', 'Cannot timestamp a SET: KEEPTTL was not resolved');
+    const ref = store.putValue(slot, hash, key, mutation.value, stamp, self, expiryAtMs);
+    const expiry = expiryAtMs === NEVER ? undefined : { dot, atMs: expiryAtMs };
+    return {
+      dot,
+      value: mutation.value,
+      vector: store.records.vectorOf(ref),
+      expiry,
+      counter: store.records.counterOf(ref),
+    };
+  }
+
+  /** Sends a version that needs no further acknowledgement to the writers of this region, and to the other regions. */
+  replicateAcknowledged(keyspace: Keyspace, slot: number, key: Uint8Array, record: StoredRecord, id: number): void {
+    const remote = keyspace.placement.remoteWriters(slot);
+    this.replicate(keyspace, slot, key, record, id, remote);
+    if (remote !== 0) this.relay.send(keyspace, slot, key, record);
+  }
+
+  /**
+   * Sends a version to the other writers, except those whose bit is set in `skipped`. Stores a hint for each writer
+   * that the message cannot be sent to, or that is unreachable: its link may break and lose the message.
+   *
+   * @returns the bits of the writers that it was sent to.
+   */
+  replicate(
+    keyspace: Keyspace,
+    slot: number,
+    key: Uint8Array,
+    record: StoredRecord,
+    id: number,
+    skipped: number,
+  ): number {
+    const writers = keyspace.placement.writersOf(slot);
+    let sent = 0;
+    if (writers.length === 1) return sent;
+    const { messages, epoch } = this.#context;
+    const message = messages.encodeReplicate(id, epoch, keyspace.db, key, record);
+    for (let i = 0; i < writers.length; i++) {
+      const peer = writers[i]!;
+      if (peer.isSelf || (skipped & (1 << i)) !== 0) continue;
+      const isSent = this.#context.sendBatched(peer, message);
+      if (isSent) sent |= 1 << i;
+      if (!isSent || !peer.reachable) this.#addHint(peer, keyspace, slot, key);
+    }
+    return sent;
+  }
+
+  /** Kept out of `replicate`, which is on the hot path of every SET. */
+  #addHint(peer: Peer, keyspace: Keyspace, slot: number, key: Uint8Array): void {
+    this.#hints.store(peer, keyspace, slot, keyspace.store.hashOf(key));
+  }
+
+  /** Stores a hint for each other writer whose bit is not set in `answered`. */
+  hintUnacknowledged(keyspace: Keyspace, slot: number, key: Uint8Array, answered: number): void {
+    const absent = unacknowledged(keyspace, slot, answered);
+    for (const [i, peer] of keyspace.placement.writersOf(slot).entries())
+      if ((absent & (1 << i)) !== 0) this.#addHint(peer, keyspace, slot, key);
+  }
+}
