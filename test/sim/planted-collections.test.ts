@@ -90,6 +90,6 @@ describe('the simulator catches, in collections of strong keyspaces,', () => {
       return isLive.call(this, ref, nowMs + 300);
     };
     plant(PackedRecords.prototype, 'isLive', { value: hasty });
-    expectCaught(3, { faults: NO_FAULTS });
+    expectCaught(1, { faults: NO_FAULTS });
   });
 });

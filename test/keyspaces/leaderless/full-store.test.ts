@@ -3,7 +3,7 @@ import { ofType, only, read, TestNetwork, WRITTEN } from './test-network.ts';
 
 /** Simulates a store whose address space, 32 GiB, is full, or has free memory again. */
 function setFreeMemory(network: TestNetwork, name: string, hasSpace: boolean, db = 1): void {
-  Object.defineProperty(network.keyspace(name, db).store, 'hasSpace', { value: hasSpace, configurable: true });
+  Object.defineProperty(network.keyspace(name, db).store.memory, 'hasSpace', { value: hasSpace, configurable: true });
 }
 
 describe('A node whose store is full', () => {
