@@ -139,6 +139,40 @@ describe.runIf(hasRedis())('coterie import from a Redis Cluster', () => {
       expect(await run(port, 'FCALL g 0')).toEqual([7]);
     });
 
+    describe('--finish', () => {
+      const finish = (...args: readonly string[]) =>
+        coterie(['import', '-p', `${port}`, '--finish', '--cluster', ...args]);
+      const finishChecked = () => finish(`redis://:secret@127.0.0.1:${first}`);
+      const moveEmptySlot = async (from: number, to: number): Promise<void> => {
+        const move = `CLUSTER SETSLOT 2 NODE ${await asAdmin(to, 'CLUSTER MYID')}`;
+        await asAdmin(to, `CLUSTER SETSLOT 2 IMPORTING ${await asAdmin(from, 'CLUSTER MYID')}`, move);
+        await until('the former master has heard of the move', async () =>
+          String(await asAdmin(from, `GET ${hashTagOf(2)}`)).startsWith('-MOVED'),
+        );
+      };
+
+      beforeEach(async () => {
+        const process = follow();
+        await inSync(process);
+        process.child.kill('SIGTERM');
+        await process.ended;
+      });
+
+      it('needs the source, and ends the import if no slot has moved', async () => {
+        expect(await finish()).toMatchObject({ status: 2, stderr: expect.stringContaining('give the redis:// URL') });
+        expect(await finishChecked()).toMatchObject({ status: 0 });
+        expect(await finishChecked()).toMatchObject(failure('holds no import'));
+      });
+
+      it('refuses after a move that the import has not seen, even there and back, unless forced', async () => {
+        await moveEmptySlot(first, second);
+        expect(await finishChecked()).toMatchObject(failure('have moved'));
+        await moveEmptySlot(second, first);
+        expect(await finishChecked()).toMatchObject(failure('cut over with --follow'));
+        expect(await finish('--force')).toMatchObject({ status: 0, stderr: expect.stringContaining('may be missing') });
+      });
+    });
+
     it('replaces old keys, loads functions, and stops for good when a slot migrates', async () => {
       await run(port, 'SET old 1');
       await asAdmin(first, `SET ${low} moves`);

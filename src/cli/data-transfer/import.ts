@@ -18,6 +18,7 @@ interface Options extends NodeOptions {
   readonly replace?: true;
   readonly cluster?: true;
   readonly finish?: true;
+  readonly force?: true;
   readonly sourceCacert?: string;
   readonly sourceCert?: string;
   readonly sourceKey?: string;
@@ -43,7 +44,8 @@ export function importCommand(shell: Shell): Command {
     .option('--cluster', 'import all masters of the Redis Cluster that the URL is a node of')
     .option('--follow', 'keep applying the writes of a running Redis, as its replica; Ctrl-C cuts over')
     .option('--replace', 'with --follow: first delete the keys and functions in the target databases')
-    .option('--finish', 'end a paused --follow without its source, and let its keys expire');
+    .option('--finish', 'end a paused --follow, and let its keys expire; takes a source only with --cluster')
+    .option('--force', 'with --finish --cluster, if the source is gone: do not check that no slot has moved');
   addTlsOptions(addNodeOptions(command), '--source-', "the source's");
   return command.action((source: string | undefined, options: Options) => runImport(source, options, shell));
 }
@@ -53,7 +55,7 @@ async function runImport(source: string | undefined, options: Options, shell: Sh
   const { address, password } = nodeOf(options, shell.env);
   const redis =
     source !== undefined && isRedisUrl(source) ? parseRedisUrl(source, tlsOfSource(options), shell.env) : undefined;
-  if (options.cluster && !options.finish && redis === undefined)
+  if (options.cluster && source !== undefined && redis === undefined)
     throw new Failure(2, '--cluster needs the redis:// URL of a node');
   const pairs = parseDatabaseMap(options.map);
   const target = await RestoreTarget.open(address, password);
@@ -63,15 +65,17 @@ async function runImport(source: string | undefined, options: Options, shell: Sh
       new Map(pairs.length > 0 ? pairs : defaultDatabaseMap(redis?.db, target.keyspaces)),
     );
     refuseOtherKeyspaces(importer, target);
-    if (options.follow || source === undefined) {
+    if (options.follow || options.finish) {
       target.close();
       const databases = options.cluster ? onlyFirst(importer.databases) : importer.databases;
       const cluster = { address, password, keyspaces: target.keyspaces, databases };
-      if (!options.follow) return await (options.cluster ? finishClusterImport : finishImport)(cluster, shell);
+      if (options.finish && options.cluster)
+        return await finishClusterImport(options.force ? 'force' : redis, cluster, shell);
+      if (options.finish) return await finishImport(cluster, shell);
       return await (options.cluster ? followCluster : follow)(redis!, cluster, options.replace === true, shell);
     }
     try {
-      if (redis === undefined) await importPath(source, importer, shell);
+      if (redis === undefined) await importPath(source!, importer, shell);
       else if (options.cluster) await importCluster(redis, importer, shell);
       else {
         if (await isRedisCluster(redis))
@@ -103,8 +107,10 @@ function tlsOfSource({ sourceCacert, sourceCert, sourceKey, sourceSni, sourceIns
 
 /** @throws Failure with status 2 */
 function checkMode(source: string | undefined, options: Options): void {
-  if (options.finish && (source !== undefined || options.follow))
+  if (options.finish && ((source !== undefined && !options.cluster) || options.follow))
     throw new Failure(2, '--finish: expected neither a source nor --follow');
+  if (options.force && !(options.finish && options.cluster && source === undefined))
+    throw new Failure(2, '--force: expected --finish --cluster, and no source');
   if (!options.finish && source === undefined) throw new Failure(2, "missing required argument 'source'");
   if (options.follow && !isRedisUrl(source!))
     throw new Failure(2, '--follow: a file has no later writes; expected redis://host[:port] as the source');

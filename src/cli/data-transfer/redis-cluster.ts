@@ -15,6 +15,8 @@ export interface ClusterNode {
   readonly address: Endpoint;
   readonly isSelf: boolean;
   readonly slots: ReadonlySet<number>;
+  /** The configuration epoch, which rises when a master takes slots over, unless it already has the highest. */
+  readonly epoch: number;
   /** A node tells this only of itself. */
   readonly isMigrating: boolean;
 }
@@ -110,5 +112,5 @@ function parseNode(line: string, queried: Endpoint): ClusterNode {
   // A certificate names the host rather than its address.
   const host = (queried.tls && hostname) || ip || queried.host;
   const address = isSelf ? queried : { ...queried, host, port: Number(port) };
-  return { address, isSelf, slots, isMigrating: ranges.some(range => range.startsWith('[')) };
+  return { address, isSelf, slots, epoch: Number(rest[3]), isMigrating: ranges.some(range => range.startsWith('[')) };
 }

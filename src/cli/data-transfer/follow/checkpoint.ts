@@ -44,6 +44,8 @@ const MASTER_PROGRESS = z.object({
 const CHECKPOINT = SOURCE_CHECKPOINT.extend({
   /** Only for a Redis Cluster, in the order of their first slots. */
   masters: z.array(MASTER_PROGRESS).optional(),
+  /** The masters' configuration epochs when the import began. */
+  epochs: z.array(z.number()).optional(),
   /** Why the import of a Redis Cluster can neither be resumed nor finished. */
   abandoned: z.string().optional(),
 });

@@ -16,6 +16,13 @@ import { Follower } from './follower.ts';
 import { MasterStore, SLOTS_MOVED } from './master-store.ts';
 import { writeFenced } from './slot-marks.ts';
 
+const NEEDS_SOURCE =
+  '--finish --cluster must check that no slot has moved: give the redis:// URL of a node, or --force if the source is gone';
+const EPOCH_CHANGED =
+  'the Redis Cluster has had a failover or has moved a slot since the import began: cut over with --follow';
+const UNCHECKED =
+  'the source was not checked: if it has moved a slot during the import, keys of that slot may be missing';
+
 /** Like `follow`, for all masters of a Redis Cluster, and into any number of shards. @throws Failure */
 export async function followCluster(
   seed: RedisUrl,
@@ -60,8 +67,17 @@ export async function followCluster(
   });
 }
 
-/** Like `finishImport`. @throws Failure */
-export async function finishClusterImport(target: FollowTarget, shell: Shell): Promise<void> {
+/**
+ * Like `finishImport`, but needs the source (`checkNoSlotMoved`).
+ *
+ * @param seed `force` to go without, at the risk of missing keys.
+ * @throws Failure
+ */
+export async function finishClusterImport(
+  seed: RedisUrl | 'force' | undefined,
+  target: FollowTarget,
+  shell: Shell,
+): Promise<void> {
   await withImport(target, shell, async into => {
     if (into.checkpoint === undefined)
       throw new Failure(1, 'this database holds no import: give the --map that it had');
@@ -69,12 +85,30 @@ export async function finishClusterImport(target: FollowTarget, shell: Shell): P
     const incomplete = masters.find(({ position }) => position === undefined || position.applied > 0);
     if (incomplete !== undefined)
       throw new Failure(1, `the import from ${incomplete.source} is incomplete: resume it with --follow`);
+    // A cut-over that has begun has passed the check.
+    if (into.checkpoint.phase !== 'finish') {
+      if (seed === 'force') logTo(shell)(UNCHECKED);
+      else await checkNoSlotMoved(into.checkpoint, seed);
+    }
     await finish(into, shell);
     for (const { source, position } of masters)
       shell.out(
         `finished: the cluster has the writes of ${source} up to offset ${position!.offset}${exceptions(target, masters)}\n`,
       );
   });
+}
+
+/**
+ * A key that migrates is deleted in one master's stream and restored in another's. An import that has paused between the
+ * two lacks the key, and only the source can tell. A slot that has moved there and back shows in the epochs.
+ *
+ * @throws Failure
+ */
+async function checkNoSlotMoved(checkpoint: Checkpoint, seed: RedisUrl | undefined): Promise<void> {
+  if (seed === undefined) throw new Failure(2, NEEDS_SOURCE);
+  const masters = await mastersOf(seed);
+  if (!hasSlotsOf(checkpoint, masters)) throw new Failure(1, SLOTS_MOVED);
+  if (masters.some(({ epoch }, i) => epoch !== checkpoint.epochs?.[i])) throw new Failure(1, EPOCH_CHANGED);
 }
 
 async function withImport(
@@ -113,6 +147,7 @@ function firstCheckpoint(seed: RedisUrl, masters: readonly ClusterNode[], { data
   });
   return {
     ...of(seed),
+    epochs: masters.map(({ epoch }) => epoch),
     masters: masters.map(each => ({ slots: digestOf(each), run: randomUUID(), sequence: 0, checkpoint: of(each) })),
   };
 }
