@@ -31,13 +31,18 @@ export const MAX_EXPANSION = 32_768;
 const MAX_LAYERS_AND_HASHES = 1_100;
 
 export const BAD_DATA = 'ERR received bad data';
+/** A shard runs no other command while it allocates a layer. Only an imported filter can have a larger one. */
+const MAX_NEW_LAYER_BYTES = 128 << 20;
+
 export const TOO_LARGE = `ERR a Bloom filter has at most ${MAX_STRING_BYTES} bytes`;
 
 /** @param expansion 0 for a filter that does not scale. @throws CommandError if it is too large. */
 export function newHeader(capacity: number, errorRate: number, expansion: number): Header {
   // The rates of all layers add up to `errorRate`.
-  const layers = [newLayer(capacity, expansion === 0 ? errorRate : errorRate / 2)];
-  return checked({ flags: EXACT_SIZE | HASH_64 | (expansion === 0 ? NON_SCALING : 0), expansion, layers });
+  const layer = newLayer(capacity, expansion === 0 ? errorRate : errorRate / 2);
+  if (layer.capacity < capacity)
+    throw new CommandError(`ERR at this error rate the initial capacity is at most ${layer.capacity}`);
+  return checked({ flags: EXACT_SIZE | HASH_64 | (expansion === 0 ? NON_SCALING : 0), expansion, layers: [layer] });
 }
 
 /** @throws CommandError if the filter cannot grow. */
@@ -47,9 +52,11 @@ export function withNextLayer(header: Header): Header {
   return checked({ ...header, layers: [...header.layers, newLayer(capacity * header.expansion, errorRate / 2)] });
 }
 
-function newLayer(capacity: number, errorRate: number): Layer {
+/** The layer has less than the wanted capacity if that would exceed `MAX_NEW_LAYER_BYTES`. */
+function newLayer(wantedCapacity: number, errorRate: number): Layer {
   if (errorRate === 0) throw new CommandError('ERR problem inserting into filter');
   const bitsPerItem = -logarithm(errorRate) / LN2_SQUARED;
+  const capacity = Math.min(wantedCapacity, Math.floor((8 * MAX_NEW_LAYER_BYTES) / bitsPerItem));
   const bytes = 8 * Math.max(1, Math.ceil(Math.floor(capacity * bitsPerItem) / 64));
   return { bytes, capacity, errorRate, bitsPerItem, hashes: Math.ceil(LN2 * bitsPerItem), log2Bits: 0, items: 0 };
 }

@@ -1,4 +1,5 @@
 import { expect, it } from 'vitest';
+import { newHeader, withNextLayer } from '../../../src/commands/bloom/header.ts';
 import { SLOW } from '../../support/long.ts';
 import { ModuleReplica, times } from '../modules/module-replica.ts';
 
@@ -19,7 +20,7 @@ it('Bloom commands reply as in Redis', () => {
     ['BF.DEBUG k', '*2 size:2 bytes:200 bits:1600 hashes:11 hashwidth:64 capacity:100 size:2 ratio:0.0005'],
     ['BF.INSERT n NOCREATE ITEMS a', '-ERR not found'],
     ['BF.RESERVE n 1 1', '-ERR error rate must be in the range (0.000000, 1.000000)'],
-    ['BF.RESERVE n 0.01 1000000000', '-ERR a Bloom filter has at most 536870912 bytes'],
+    ['BF.RESERVE n 0.01 97367232', '-ERR at this error rate the initial capacity is at most 97367231'],
     ['BF.CARD n', ':0'],
     ['BF.INSERT n CAPACITY 2 NONSCALING ITEMS a b c d', '*3 :1 :1 -ERR non scaling filter is full'],
     ['BF.INFO n EXPANSION', '*1 $-1'],
@@ -61,6 +62,12 @@ it('BF.SCANDUMP and BF.LOADCHUNK copy all layers', () => {
       '+OK',
     );
   expect(replica.bytes('DUMP copy').equals(replica.bytes('DUMP k'))).toBe(true);
+});
+
+it('a filter grows to 512 MiB in layers of at most 128 MiB', () => {
+  const header = withNextLayer(withNextLayer(withNextLayer(newHeader(97_367_231, 0.01, 2))));
+  expect(header.layers.map(({ bytes }) => bytes)).toEqual(times(4, () => 128 << 20));
+  expect(() => withNextLayer(header)).toThrow('a Bloom filter has at most 536870912 bytes');
 });
 
 it('a filter is neither created nor grown beyond the memory limit', () => {
