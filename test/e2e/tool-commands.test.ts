@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Redis } from 'ioredis';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { encodeRequest } from '../../src/resp/request-encoder.ts';
 import { SLOW } from '../support/long.ts';
 import { until } from '../support/until.ts';
 import { TestCluster } from './test-cluster.ts';
@@ -36,6 +37,23 @@ describe('Three nodes with disks', () => {
     );
     expect(await field(client, 'cmdstat_time')).toMatch(/^calls=1,.*,rejected_calls=0,failed_calls=0$/);
     expect(await field(client, 'cmdstat_select')).toMatch(/^calls=1,.*,rejected_calls=0,failed_calls=1$/);
+  });
+
+  it.each([0, 3])('rank keys by their bytes with HOTKEYS in database %d, after their client has left', async db => {
+    const [operator, client] = [cluster.client(0), cluster.client(0, db)];
+    await operator.call('HOTKEYS', 'START', 'METRICS', 1, 'NET', 'COUNT', 2);
+    await client.set('large', 'x'.repeat(1 << 20));
+    await client.getBuffer('large');
+    await client.pipeline(Array.from({ length: 50 }, () => ['get', 'often'])).exec();
+    await client.get('once');
+    await client.quit();
+    await operator.call('HOTKEYS', 'STOP');
+    const [report] = (await operator.call('HOTKEYS', 'GET')) as [unknown[]];
+    const [set, get] = [encodeRequest(['set', 'large', 'x'.repeat(1 << 20)]), encodeRequest(['get', 'large'])];
+    const largeBytes = set.length + get.length + '+OK\r\n$1048576\r\n\r\n'.length + (1 << 20);
+    expect(report.slice(-2)).toEqual(['by-net-bytes', ['large', largeBytes, 'often', expect.any(Number)]]);
+    await operator.call('HOTKEYS', 'RESET');
+    expect(await operator.call('HOTKEYS', 'GET')).toBeNull();
   });
 
   it('count a blocking command that fails', async () => {

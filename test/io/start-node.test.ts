@@ -4,7 +4,9 @@ import { connect } from 'node:net';
 import os, { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished, vi } from 'vitest';
+import { fieldOf, type Reply } from '../../src/cli/resp-client.ts';
 import { startNode } from '../../src/index.ts';
+import { run } from '../cli/server-process.ts';
 import { until } from '../support/until.ts';
 
 const ANY_PORTS = { port: 0, 'bus-port': 0, 'log-level': 'silent' } as const;
@@ -26,7 +28,13 @@ it.each(['eventual', 'quorum', 'mirror', 'strong'] as const)(
   'an application can give a keyspace the policy %s',
   async policy => {
     const node = await startNode({ ...ANY_PORTS, keyspaces: [{ db: 0, name: 'mine', policy }] });
-    await node.stop();
+    onTestFinished(() => node.stop());
+    await until('the keyspace takes a write', async () => (await run(node.client.port, 'SET k v'))[0] === 'OK');
+    const [value, keyspaces] = await run(node.client.port, 'GET k', 'COTERIE KEYSPACES');
+    expect(value).toBe('v');
+    expect((keyspaces as Reply[]).map(each => [fieldOf(each, 'name'), fieldOf(each, 'policy')])).toEqual([
+      ['mine', policy],
+    ]);
   },
 );
 

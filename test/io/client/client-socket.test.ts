@@ -111,9 +111,16 @@ it('a pipeline of slow commands yields earlier than one of cheap commands', asyn
 
 it('a command with more keys than one event-loop iteration handles completes over several iterations', async () => {
   const { client, test } = await connected();
-  test.run = (_keyspace, _operation, sink) => sink.complete(READ_NOTHING);
+  let reads = 0;
+  const firstIteration = Promise.withResolvers<number>();
+  test.run = (_keyspace, _operation, sink) => {
+    if (reads++ === 0) setImmediate(() => firstIteration.resolve(reads));
+    sink.complete(READ_NOTHING);
+  };
   client.write(`EXISTS ${[...Array(5000).keys()].join(' ')}\r\n`);
-  await readBytes(client, ':0\r\n'.length);
+  expect(String(await once(client, 'data'))).toBe(':0\r\n');
+  expect(await firstIteration.promise).toBeLessThan(5000);
+  expect(reads).toBe(5000);
 });
 
 it('a command with very many keys runs in the event-loop iteration after the one that decoded it', async () => {
