@@ -73,7 +73,7 @@ export async function bundleProgram(folder: string): Promise<string> {
     cwd: ROOT,
     platform: 'node',
     // Their native addons must stay beside them.
-    external: ['classic-level', 'msgpackr-extract'],
+    external: ['@node-rs/xxhash', 'classic-level', 'msgpackr-extract'],
     // The global is a getter, which V8 calls at every use.
     transform: { inject: { Buffer: ['node:buffer', 'Buffer'] } },
     checks: { ineffectiveDynamicImport: false },

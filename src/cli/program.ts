@@ -2,7 +2,7 @@ import { Command, CommanderError } from 'commander';
 import { packageVersion } from '../io/package-version.ts';
 import { AclFileError } from '../io/system-acl-file.ts';
 import { TlsError } from '../io/tls/pem-files.ts';
-import { MissingAddonError } from '../lib/xxh3.ts';
+import { MissingAddonError, requireXxhashAddon } from '../package/xxhash-addon.ts';
 import { Failure } from './failure.ts';
 import { hintAtServer } from './server/hints.ts';
 import type { Shell } from './shell.ts';
@@ -28,23 +28,11 @@ export const SUBCOMMANDS = new Map<string, () => Promise<(shell: Shell) => Comma
 
 /** Runs the subcommand that `args` names. @returns the exit status. */
 export async function runProgram(args: readonly string[], shell: Shell): Promise<number> {
-  const program = new Command('coterie')
-    .description('A distributed, replicated key-value store that speaks the Redis protocol.')
-    .version(packageVersion(), '-v, --version');
-  const invoked = SUBCOMMANDS.get(args[0] ?? '');
-  for (const load of invoked === undefined ? SUBCOMMANDS.values() : [invoked])
-    program.addCommand((await load())(shell));
-  for (const command of [program, ...program.commands]) {
-    command.exitOverride().configureOutput({
-      writeOut: text => shell.out(text),
-      writeErr: text => shell.err(text),
-      outputError: text => shell.err(`coterie: ${toSingleLine(text)}\n`),
-    });
-  }
   try {
+    requireXxhashAddon();
     const serverArgs = args[0] === 'server' ? args.slice(1) : args.join(' ') === 'help server' && ['--help'];
     if (serverArgs) await (await import('./server/server.ts')).runServer(serverArgs, shell);
-    else await program.parseAsync(args, { from: 'user' });
+    else await (await programFor(args[0] ?? '', shell)).parseAsync(args, { from: 'user' });
     return 0;
   } catch (error) {
     if (error instanceof CommanderError) {
@@ -60,6 +48,24 @@ export async function runProgram(args: readonly string[], shell: Shell): Promise
     for (const line of failure.lines) shell.err(`coterie: ${line}\n`);
     return failure.status;
   }
+}
+
+/** The parser for this subcommand, or for all if there is none of that name. */
+async function programFor(name: string, shell: Shell): Promise<Command> {
+  const program = new Command('coterie')
+    .description('A distributed, replicated key-value store that speaks the Redis protocol.')
+    .version(packageVersion(), '-v, --version');
+  const invoked = SUBCOMMANDS.get(name);
+  for (const load of invoked === undefined ? SUBCOMMANDS.values() : [invoked])
+    program.addCommand((await load())(shell));
+  for (const command of [program, ...program.commands]) {
+    command.exitOverride().configureOutput({
+      writeOut: text => shell.out(text),
+      writeErr: text => shell.err(text),
+      outputError: text => shell.err(`coterie: ${toSingleLine(text)}\n`),
+    });
+  }
+  return program;
 }
 
 /** Commander's message on one line, without its prefix, and without the text after a `=`, which may be a password. */

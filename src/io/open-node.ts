@@ -2,7 +2,7 @@ import { hostname } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isLoopback } from '../config/address.ts';
 import type { Config } from '../config/config.ts';
-import { xxh3 } from '../lib/xxh3.ts';
+import { requireXxhashAddon } from '../package/xxhash-addon.ts';
 import type { AclFile } from '../ports/acl-file.ts';
 import type { Log } from '../ports/log.ts';
 import { DataDir } from './data-dir.ts';
@@ -23,8 +23,7 @@ const READER_POLL_MS = 20;
  * a port is taken.
  */
 export async function openNode(requested: Config, log: Log, redisFiles?: RedisFilePorts): Promise<RunningNode> {
-  // Without the addon, the first write that needs a digest would stop this replica, and again at each replay.
-  xxh3();
+  requireXxhashAddon();
   const config = fitToOpenFiles(requested, log);
   const certificates = config.tls && new Certificates(config.tls, log);
   const aclFile = aclFileOf(config);

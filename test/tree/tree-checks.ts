@@ -157,7 +157,7 @@ export function importCycles(tree: Tree): string[] {
 export function runtimeModules(tree: Tree): string[] {
   const faults: string[] = [];
   for (const [path, source] of tree) {
-    if (!isCore(path) || /lib\/(sha|xxh3)\.ts$/.test(path)) continue;
+    if (!isCore(path) || path.endsWith('lib/sha.ts')) continue;
     for (const { from, isTypeOnly } of importsOf(source)) {
       if (from.startsWith('node:') && !isTypeOnly) faults.push(`${path} imports ${from}`);
     }

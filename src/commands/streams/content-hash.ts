@@ -1,5 +1,5 @@
+import { xxh3 } from '@node-rs/xxhash';
 import type { Steps } from '../../lib/steps.ts';
-import { xxh3 } from '../../lib/xxh3.ts';
 
 /**
  * The message ID of `IDMPAUTO`: 16 bytes that do not depend on the order of the fields. It equals Redis's, because RDB
@@ -12,7 +12,7 @@ export function* contentHash(parts: readonly Uint8Array[]): Steps<Buffer> {
   let [lowSum, highSum, parity] = [0n, 0n, 0n];
   for (let i = 0; i + 1 < parts.length; i += 2) {
     fieldLength.writeUInt32LE(parts[i]!.length);
-    const hash = xxh3().xxh128(Buffer.concat([parts[i]!, fieldLength, parts[i + 1]!]));
+    const hash = xxh3.xxh128(Buffer.concat([parts[i]!, fieldLength, parts[i + 1]!]));
     lowSum += low(hash);
     highSum += hash >> 64n;
     parity ^= hash;

@@ -1,4 +1,4 @@
-import { xxh3 } from '../../lib/xxh3.ts';
+import { xxh3 } from '@node-rs/xxhash';
 import { bytesOf } from '../../store/operations/detached-value.ts';
 import type { LiveValue } from '../../store/operations/outcome.ts';
 import { keywordIn } from '../core/arguments.ts';
@@ -129,7 +129,7 @@ const COST_OF_BLOCK = 10;
 /** Hashes a string in time slices. @param done gets lower-case hexadecimal digits. */
 function computeDigest({ keys, keyspace }: DatasetContext, found: LiveValue, done: (digest: string) => void): void {
   const value = found.valueInPlace();
-  const hash = xxh3().Xxh3.withSeed();
+  const hash = xxh3.Xxh3.withSeed();
   const slice = (from: number, to: number): void => {
     keyspace.countSteps(COST_OF_BLOCK * (to - from));
     hash.update(value.subarray(from * BLOCK_BYTES, to * BLOCK_BYTES));
