@@ -17,6 +17,7 @@ export const GROUPS: Readonly<Record<string, readonly [title: string, ...introdu
   geo: ['Geo'],
   json: ['JSON', 'See [paths, limits and differences](../using/json.md).'],
   bf: ['Bloom filters', 'See [cost and limits](../using/bloom.md).'],
+  search: ['Search', 'See [queries, limits and differences](../using/search.md).'],
   transactions: [
     'Transactions',
     'A transaction is [atomic](../using/strong.md#transactions) only in a strong keyspace.',

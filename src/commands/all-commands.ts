@@ -34,6 +34,7 @@ import { MODULE_TYPES } from './modules/module-types.ts';
 import { PUBSUB_COMMANDS } from './pubsub/pubsub.ts';
 import { EVAL_COMMANDS } from './scripting/eval.ts';
 import { FUNCTION_COMMANDS } from './scripting/function.ts';
+import { SEARCH_COMMANDS } from './search/search-commands.ts';
 import { SENTINEL } from './sentinel/sentinel.ts';
 import { commandCommand } from './server/command.ts';
 import { CONFIG } from './server/config.ts';
@@ -156,6 +157,7 @@ export function createCommandTable(): CommandTable {
     MSETEX,
     ...COMPARE_AND_SET_COMMANDS,
     ...Object.values(MODULE_TYPES).flatMap(({ commands }) => commands),
+    ...SEARCH_COMMANDS,
     ...TRANSACTION_COMMANDS,
     ACL,
     COTERIE,

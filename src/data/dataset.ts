@@ -71,6 +71,8 @@ export class Dataset implements CollectionRecords {
   homeIndex = 0;
   /** The version of the last `SWAPDB` that moved it; 0 if there was none. */
   swappedAt = 0;
+  /** The memory of its search indexes, which differs between replicas. They keep it up to date. */
+  indexBytes = 0;
   readonly shared: SharedState;
   readonly types: ValueTypes;
   readonly work: WorkBudget;
@@ -243,7 +245,10 @@ export class Dataset implements CollectionRecords {
 
   get usedBytes(): number {
     return (
-      this.#store.memory.usedBytes + this.#collections.pages.usedBytes + this.#collections.expiringHashes.usedBytes
+      this.#store.memory.usedBytes +
+      this.#collections.pages.usedBytes +
+      this.#collections.expiringHashes.usedBytes +
+      this.indexBytes
     );
   }
 
@@ -251,7 +256,8 @@ export class Dataset implements CollectionRecords {
     return (
       this.#store.memory.reservedBytes +
       this.#collections.pages.reservedBytes +
-      this.#collections.expiringHashes.reservedBytes
+      this.#collections.expiringHashes.reservedBytes +
+      this.indexBytes
     );
   }
 

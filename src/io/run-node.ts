@@ -9,6 +9,7 @@ import { Node } from '../node/node.ts';
 import type { ConfigChanges } from '../node/settings/unsaved-config.ts';
 import type { UsersByName } from '../node/users/configured-users.ts';
 import { LUA_MODULE } from '../package/lua-module.ts';
+import { snowballStem } from '../package/stemmer.ts';
 import { isRetryable } from '../placement-group/requests.ts';
 import type { Disk } from '../ports/disk.ts';
 import type { DumpFiles } from '../ports/dump-files.ts';
@@ -243,6 +244,7 @@ export async function runNode(
       later: (action: () => void) => void setImmediate(() => diskClosed === undefined && action()),
       rings: new RingCache(),
       lua: LUA_MODULE,
+      stemmer: snowballStem,
       scriptCompiler: config['compile-scripts'] ? new ScriptCompiler(LUA_MODULE) : undefined,
       stop: shutdownRequested.resolve,
       reconfigure: (values: ReadonlyMap<string, string>) => live.change(values),

@@ -14,6 +14,7 @@ import type { Random } from '../ports/random.ts';
 import type { ProcessFacts } from '../raft-host/group-members.ts';
 import type { ChannelSpace } from '../redis/channel-space.ts';
 import type { FastTier } from '../scripting/scripts/short-runs.ts';
+import type { Stemmer } from '../search/text/stems.ts';
 import type { Topology } from '../topology/topology.ts';
 import type { Encoded } from '../wire/message-type.ts';
 import type { Durability } from './durability.ts';
@@ -73,6 +74,7 @@ export interface EngineHost extends NodeHost, ClusterHost {}
 export interface ScriptingHost {
   /** The WebAssembly module in which scripts run. */
   readonly lua: Uint8Array;
+  readonly stemmer: Stemmer;
   /** Undefined if `compile-scripts` is off. */
   readonly scriptCompiler?: FastTier | undefined;
   /** Publishes a message for a script, to the subscribers on all nodes. */

@@ -150,6 +150,16 @@ export interface BlockedRequest {
   abandon(): void;
 }
 
+/** An `FT.*` command outside of a transaction. */
+export interface SearchCall extends Pick<StrongRequest, 'protocol' | 'selection' | 'caller' | 'mayGrow' | 'complete'> {
+  readonly args: readonly Buffer[];
+  readonly user: string;
+  /** Sends a request on the client's behalf. */
+  submit(request: StrongRequest): void;
+  /** Whether the connection has closed, or is about to. */
+  isAbandoned(): boolean;
+}
+
 /** The commands of a linearizable keyspace. */
 export interface StrongCommands {
   /** Whether this node has a voter that cannot serve requests, and so may be stale for a long time. */
@@ -163,6 +173,7 @@ export interface StrongCommands {
   readonly reachableLeader: string | undefined;
   submit(request: StrongRequest): void;
   wait(request: BlockingRequest): BlockedRequest;
+  search(call: SearchCall): void;
   /** Kills the long scripts in all shards. */
   killScripts(target: KillTarget, done: KillDone): void;
   /** Fails the requests of this node's clients now. Those that have not left this node will never run. */

@@ -79,6 +79,21 @@ export class ByteReader {
     return this.#bytes.toString('utf8', start, start + length);
   }
 
+  varint(): number {
+    let value = 0;
+    for (let shift = 0, byte = 0x80; byte >= 0x80; shift += 7) {
+      byte = this.u8();
+      value |= (byte & 0x7f) << shift;
+    }
+    return value >>> 0;
+  }
+
+  latin1(): string {
+    const length = this.varint();
+    const start = this.#advance(length);
+    return this.#bytes.toString('latin1', start, start + length);
+  }
+
   rest(): Buffer {
     return this.raw(this.remaining);
   }

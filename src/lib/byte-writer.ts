@@ -92,6 +92,23 @@ export class ByteWriter {
     this.raw(bytes);
   }
 
+  /** Writes an integer below 2^32 in groups of seven bits, the lowest first. All bytes but the last have the high bit. */
+  varint(value: number): void {
+    let rest = value;
+    for (; rest >= 0x80; rest >>>= 7) this.u8(rest | 0x80);
+    this.u8(rest);
+  }
+
+  /** Writes the length as a `varint`, then one byte for each character. */
+  latin1(text: string): void {
+    const { length } = text;
+    this.varint(length);
+    this.#reserve(length);
+    if (length > LOOP_PART_BYTES) this.#bytes.write(text, this.#length, 'latin1');
+    else for (let i = 0; i < length; i++) this.#bytes[this.#length + i] = text.charCodeAt(i);
+    this.#length += length;
+  }
+
   /** Writes a 32-bit count, then each item as `bytes` does. */
   list(items: readonly Uint8Array[]): void {
     this.u32(items.length);

@@ -14,6 +14,7 @@ import type { BusAddress, NodeName, Outbox } from '../ports/outbox.ts';
 import type { Random } from '../ports/random.ts';
 import type { RingCache } from '../ring/ring-cache.ts';
 import type { FastTier } from '../scripting/scripts/short-runs.ts';
+import type { Stemmer } from '../search/text/stems.ts';
 import type { ConfigOrigin } from './settings/config-edits.ts';
 import type { ConfigChanges } from './settings/unsaved-config.ts';
 import type { NodeDiskOptions } from './storage/node-disk.ts';
@@ -105,6 +106,7 @@ export interface NodePorts {
   readonly rings: RingCache;
   /** The WebAssembly module in which scripts run. It must be the same on all nodes. */
   readonly lua: Uint8Array;
+  readonly stemmer: Stemmer;
   /** Undefined if `compile-scripts` is off. */
   readonly scriptCompiler?: FastTier | undefined;
   /** The node's data on disk. Undefined for a node that keeps everything in memory. */

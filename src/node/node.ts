@@ -416,6 +416,7 @@ export class Node implements NodeStatus {
       actor: this.actor,
       log: this.#ports.log,
       lua: this.#ports.lua,
+      stemmer: this.#ports.stemmer,
       scriptCompiler: this.#ports.scriptCompiler,
       keyspaceEvents: this.keyspaceEvents,
       publish: (space, channel, payload) => this.pubsub.publish(space, channel, payload),

@@ -3,6 +3,7 @@ import type { EngineFactory } from '../../src/node/make-engines.ts';
 import { Node } from '../../src/node/node.ts';
 import type { NodeOptions, NodePorts } from '../../src/node/node-options.ts';
 import { LUA_MODULE } from '../../src/package/lua-module.ts';
+import { snowballStem } from '../../src/package/stemmer.ts';
 import type { Disk } from '../../src/ports/disk.ts';
 import type { LogFields } from '../../src/ports/log.ts';
 import type { BusFeature } from '../../src/ports/outbox.ts';
@@ -115,6 +116,7 @@ export class Nodes {
       },
       log: { info: say, warn: say, error },
       lua: LUA_MODULE,
+      stemmer: snowballStem,
       scriptCompiler: name === 'n2' ? undefined : new ScriptCompiler(LUA_MODULE, { warmUpRuns: 0 }),
       process: {
         id: 42,

@@ -7,6 +7,9 @@ export const READ = 1;
 export const WRITE = 2;
 export const READ_WRITE = READ | WRITE;
 
+/** The `*` is neither escaped nor in an unclosed class. */
+const ENDS_WITH_WILDCARD = /^(?:[^[\\]|\\.|\[(?:[^\]\\]|\\.)*(?<!-)\])*\*$/s;
+
 /** The key patterns or the channel patterns of a selector. */
 export class Patterns {
   readonly #subject: 'keys' | 'channels';
@@ -48,6 +51,16 @@ export class Patterns {
     for (const [pattern, allowed] of this.#access)
       if ((allowed & access) === access && matchesGlobExactly(text, pattern)) return true;
     return false;
+  }
+
+  /** Like `allow`, for all names with this prefix. A final `*` that matches the prefix also matches what follows it. */
+  allowPrefix(prefix: string, access: number): boolean {
+    const covers = (pattern: string): boolean =>
+      pattern === '*' || (ENDS_WITH_WILDCARD.test(pattern) && matchesGlobExactly(prefix, pattern));
+    return (
+      this.#areAll ||
+      this.#access.entries().some(([pattern, allowed]) => (allowed & access) === access && covers(pattern))
+    );
   }
 
   /** Whether this literal pattern is listed and grants all bits of `access`. */

@@ -48,6 +48,11 @@ export class Permissions {
     return this.selectors.some(selector => selector.hasDatabase(db) && selector.hasChannel(name, isPattern));
   }
 
+  /** Whether the user has this access to all keys with the prefix, which is in latin1. */
+  hasPrefix(db: number, prefix: string, access: number): boolean {
+    return this.selectors.some(selector => selector.hasDatabase(db) && selector.keys.allowPrefix(prefix, access));
+  }
+
   mayRead(db: number, key: Buffer): boolean {
     return this.selectors.some(selector => selector.hasDatabase(db) && selector.keys.allow(key, READ));
   }

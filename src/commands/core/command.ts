@@ -7,6 +7,7 @@ import type {
   CommandContext,
   DatabasesContext,
   DatasetContext,
+  IndexContext,
   KeyCommandContext,
   KeyspaceContext,
   PublisherContext,
@@ -49,6 +50,7 @@ export type Command =
   | DatabasesCommand
   | AllKeyspacesCommand
   | PublisherCommand
+  | IndexCommand
   | ScriptCommand;
 
 export interface ConnectionCommand<Ports = unknown> extends Description {
@@ -106,6 +108,12 @@ export interface PublisherCommand extends Description {
   readonly scope: 'channels';
   run(context: CommandContext<ClientsPort>): void;
   runOnReplica(context: PublisherContext): void;
+}
+
+/** A command on the search indexes of a strong keyspace. Outside of a transaction, the client's node coordinates it. */
+export interface IndexCommand extends Description {
+  readonly scope: 'indexes';
+  run(context: IndexContext): void;
 }
 
 /** A command on the scripts and functions of a strong keyspace. */

@@ -284,8 +284,13 @@ export interface ScriptContext extends AnyContext {
   readonly functions: FunctionAccess;
 }
 
+export interface IndexContext extends AnyContext {
+  /** Writes the reply. */
+  readonly indexes: { run(args: readonly Buffer[], isWrite: boolean): void };
+}
+
 /** The context of a command on a replica of a strong keyspace. */
-export type ReplicaContext = DatabasesContext & KeyspaceContext & PublisherContext & ScriptContext;
+export type ReplicaContext = DatabasesContext & KeyspaceContext & PublisherContext & ScriptContext & IndexContext;
 
 /** The context of a command on the client's node. `Ports` are the parts of `Server` that the command uses. */
 export interface CommandContext<Ports = unknown> extends KeyCommandContext, KeyspaceContext {

@@ -45,6 +45,7 @@ export class RegisteredCommand implements CommandSpec {
   readonly mayGrow: boolean;
   /** Whether the command runs, loads or lists scripts or functions. */
   readonly isOnScripts: boolean;
+  readonly isOnIndexes: boolean;
   readonly isNoScript: boolean;
   readonly isPubSub: boolean;
   /** Whether the command leaves the replica unchanged. Even a read-only script may be added to the cache. */
@@ -84,12 +85,13 @@ export class RegisteredCommand implements CommandSpec {
     this.#optionalKeyIndexes = definition.optionalKeyIndexes;
     const isElsewhere = this.#keyCountAt !== undefined || this.#optionalKeyIndexes !== undefined;
     this.hasKeys = (keys.first > 0 || isElsewhere) && !definition.keyFlags?.includes('not_key');
-    this.isReplicated = scope === 'keys' || scope === 'dataset' || scope === 'databases' || scope === 'scripts';
+    this.isOnIndexes = scope === 'indexes';
+    this.isReplicated = ['keys', 'dataset', 'databases', 'scripts', 'indexes'].includes(scope);
     this.isOnFields = definition.crdt === true && (scope === 'dataset' || scope === 'databases');
     this.isReplicable = scope !== 'connection' || definition.runOnReplica !== undefined;
     const needsNode = scope === 'connection' || scope === 'channels';
     this.inTransaction = this.fullName === 'select' ? 'both' : needsNode ? 'node' : 'replicas';
-    const isOnAllKeys = scope === 'keyspace' || scope === 'all-keyspaces';
+    const isOnAllKeys = scope === 'keyspace' || scope === 'all-keyspaces' || scope === 'indexes';
     this.usesKeyspace = this.hasKeys || isOnAllKeys || scope === 'databases' || scope === 'scripts';
     this.needsCluster = this.usesKeyspace || scope === 'channels';
     this.blocking = scope === 'dataset' ? definition.blocking : undefined;
@@ -223,7 +225,8 @@ function handlerOnReplica(definition: Command): (context: ReplicaContext) => voi
 function handlerOnNode(definition: Command): (context: CommandContext<Server>) => void {
   if (definition.scope === 'scripts')
     return definition.runWithoutScripts ?? (({ reply }) => reply.error(NEEDS_SCRIPTS));
-  if (definition.scope !== 'dataset' && definition.scope !== 'databases') return definition.run;
+  if (definition.scope !== 'dataset' && definition.scope !== 'databases' && definition.scope !== 'indexes')
+    return definition.run;
   const error = needsStrong(definition.name.toUpperCase());
   return ({ reply }) => reply.error(error);
 }

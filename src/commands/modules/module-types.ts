@@ -13,7 +13,7 @@ export const MODULE_TYPES: Readonly<Record<ModuleTypeName, ModuleType>> = {
 /** The version of the modules in Redis 8.8. */
 const VERSION = 80_800;
 
-const MODULES = Object.values(MODULE_TYPES).map(({ module }) => module);
+const MODULES = [...Object.values(MODULE_TYPES).map(({ module }) => module), 'search'];
 
 /** The reply to `MODULE LIST`. */
 export const MODULE_LIST: ReplyData = MODULES.map(name => ({ name, ver: VERSION, path: '', args: [] }));

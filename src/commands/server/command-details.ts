@@ -9,7 +9,7 @@ import { type ReplyData, type ReplyFields, SimpleString } from '../core/reply-ma
 import { parseUsage, type UsageArgument } from './argument-syntax.ts';
 import REDIS_FACTS from './redis-facts.json' with { type: 'json' };
 
-const MODULE_CATEGORIES = ['json', 'bloom'] as const;
+const MODULE_CATEGORIES = ['json', 'bloom', 'search'] as const;
 
 /** @param target an ACL rule without its `+` or `-`. */
 export function isModuleCategory(target: string): boolean {

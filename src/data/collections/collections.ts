@@ -122,6 +122,11 @@ export class Collections implements CollectionHost {
     return this.#make(key, type, this.#records.valueInPlace(key, type)) as Opened[T];
   }
 
+  /** Opens the value of a record for reading. Unlike `open`, it counts as no use of the key. */
+  peek<T extends CollectionType>(key: Buffer, type: T, value: ByteRange): Opened[T] {
+    return this.#make(key, type, value) as Opened[T];
+  }
+
   /**
    * An empty collection that replaces the key's value when the command ends. Collections that are already open stay
    * readable until then.

@@ -14,7 +14,6 @@ import type { CommandRunner } from './command-runner.ts';
 import { EntryBudget } from './entry-budget.ts';
 import { joinReplies } from './join-replies.ts';
 import { writeIndex } from './requests/run-reply.ts';
-import { markScriptsChanged } from './shards/script-copies.ts';
 import { NOT_SERVED } from './shards/shard-state.ts';
 
 interface BatchMode extends Pick<RequestMode, 'isLocal' | 'isReplying'> {
@@ -104,7 +103,7 @@ export class BatchExecution {
     const { slots, reply, shard } = this.#runner;
     const isServed = slots.admits(request);
     if (!isServed) reply.raw(NOT_SERVED);
-    else if (slots.changesSharedScripts) markScriptsChanged(shard, this.#shared.nowMs);
+    else if (slots.changesSharedScripts) shard.markScriptsChanged();
     return isServed;
   }
 

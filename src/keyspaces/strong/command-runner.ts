@@ -19,13 +19,17 @@ import { dropRecords } from './blocking/undoable-pops.ts';
 import { INTERNAL_COMMANDS, type InternalContext } from './internal-commands.ts';
 import type { Replica } from './replica.ts';
 import { CallerPermissions } from './requests/caller-permissions.ts';
+import { ReplicaSearch, type ReplicaSearchPorts } from './search/replica-search.ts';
 import { ShardKeyspace } from './shards/shard-keyspace.ts';
 import type { ShardId } from './shards/shard-map.ts';
 import { ShardState } from './shards/shard-state.ts';
 import { SlotGuard } from './shards/slot-guard.ts';
 import { type SideEffectPorts, SideEffects } from './side-effects.ts';
 
-export interface RunnerPorts extends SideEffectPorts, Pick<ScriptingHost, 'lua' | 'scriptCompiler'> {
+export interface RunnerPorts
+  extends SideEffectPorts,
+    ReplicaSearchPorts,
+    Pick<ScriptingHost, 'lua' | 'scriptCompiler'> {
   /** By default the root shard. */
   readonly shardId?: ShardId;
   /** A script of this node's client has made a call that a sharded keyspace would refuse. */
@@ -49,6 +53,7 @@ export class CommandRunner {
   readonly effects: SideEffects;
   readonly shard: ShardState;
   readonly slots: SlotGuard;
+  readonly search: ReplicaSearch;
   readonly #databases: Databases;
   readonly #shared: SharedState;
   readonly #permissions: CallerPermissions;
@@ -63,7 +68,10 @@ export class CommandRunner {
     const { databases } = replica;
     const { shared } = databases;
     const executor = new Executor(databases.at(0), this.reply);
-    const selection = new DatabaseSelection(databases, executor, ports.firstDb, () => dropRecords(databases));
+    const selection = new DatabaseSelection(databases, executor, ports.firstDb, () => {
+      dropRecords(databases);
+      this.search.flushed();
+    });
     const effects = new SideEffects(replica, executor, selection, ports);
     this.executor = executor;
     this.selection = selection;
@@ -84,6 +92,12 @@ export class CommandRunner {
     const { log, lua, scriptCompiler } = ports;
     this.shard = new ShardState(databases, ports.shardId);
     this.slots = new SlotGuard(this.shard, command => ports.wouldRefuse?.(command));
+    this.search = new ReplicaSearch(
+      databases,
+      this.shard,
+      { executor, effects, permissions: this.#permissions },
+      ports,
+    );
     this.execution = new Execution({
       executor,
       permissions: this.#permissions,
@@ -100,7 +114,8 @@ export class CommandRunner {
       keys: executor,
       request: this.request,
       databases: selection,
-      keyspace: new ShardKeyspace(executor, this.shard),
+      keyspace: new ShardKeyspace(executor, this.shard, dataset => this.search.flushed(dataset)),
+      indexes: this.search,
       scripts,
       functions: new Functions(executor, replica.libraries, this.execution, () => this.slots.mayBeRepeated),
       server: { wallMs: () => shared.nowMs, wallMicros: () => shared.nowMs * 1_000 },
@@ -116,6 +131,7 @@ export class CommandRunner {
       keys: executor,
       replica,
       shard: this.shard,
+      search: this.search,
       scripts,
       databases,
       effects,

@@ -5,6 +5,7 @@ import { type Executor, SLICE_SIZE } from '../../data/executor.ts';
 import type { Steps } from '../../lib/steps.ts';
 import { slotOf } from '../../redis/slots.ts';
 import type { Scripts } from '../../scripting/scripts/scripts.ts';
+import { SHARD_OPERATIONS } from '../../search/shard-operations.ts';
 import { NEVER } from '../../store/records/record.ts';
 import { CONFIRM, confirm, HAND_OVER, handOver, PUT_BACK, putBack } from './blocking/legacy-deliveries.ts';
 import { HAS_ELEMENTS, RESOLVE, replyHasElements, replyResolved } from './blocking/readiness.ts';
@@ -73,6 +74,7 @@ export const INTERNAL_COMMANDS: ReadonlyMap<string, Handler> = new Map<string, H
   [LIST_SCRIPTS, listScripts],
   [EXPORT_SCRIPTS, exportScripts],
   [IMPORT_SCRIPTS, importScripts],
+  ...SHARD_OPERATIONS.map((name): [string, Handler] => [name, ({ search }, args) => search.start(args)]),
   // The applier has read it ahead of its turn.
   [GRANT_STEPS, ({ keys }) => keys.reply.ok()],
   // Only 0.3.0 and 0.4.0 propose these.

@@ -6,13 +6,14 @@ import { MINUS } from '../../resp/ascii.ts';
 import { isMember } from '../../topology/topology.ts';
 import type { EngineHost } from '../engine-host.ts';
 import type { KeyspacePolicy } from '../policy.ts';
-import type { BlockedRequest, BlockingRequest, StrongCommands, StrongRequest } from '../strong-request.ts';
+import type { BlockedRequest, BlockingRequest, SearchCall, StrongCommands, StrongRequest } from '../strong-request.ts';
 import { BlockedClients } from './blocking/blocked-clients.ts';
 import { errorIn, MAY_HAVE_LOST } from './blocking/undo-pop.ts';
 import type { KeyspaceMemory } from './group/evictor.ts';
 import { logVersionOf } from './group/version-negotiation.ts';
 import { Recovery } from './recovery/recovery.ts';
 import { errorReply, internalRequest } from './requests/internal-request.ts';
+import { ClientSearches } from './search/client-searches.ts';
 import { refusalsOf } from './shards/request-scope.ts';
 import { Resharder } from './shards/resharder.ts';
 import { ScriptSharing } from './shards/script-sharing.ts';
@@ -27,6 +28,7 @@ import { SlotRouter } from './shards/slot-router.ts';
  *
  *     submit → SlotRouter → Shard
  *     wait → BlockedClients → SlotRouter → Shard
+ *     search → ClientSearches → SlotRouter → all shards
  */
 export class KeyspaceCommands implements StrongCommands {
   readonly blocked: BlockedClients;
@@ -37,6 +39,7 @@ export class KeyspaceCommands implements StrongCommands {
   readonly #host: EngineHost;
   readonly #scripts: ScriptSharing;
   readonly #resharder: Resharder;
+  readonly #searches: ClientSearches;
 
   constructor(shards: ShardSet, memory: KeyspaceMemory, policy: KeyspacePolicy, host: EngineHost, timeoutMs: number) {
     this.#shards = shards;
@@ -44,6 +47,7 @@ export class KeyspaceCommands implements StrongCommands {
     this.#host = host;
     this.#scripts = new ScriptSharing(shards, host.clock);
     this.#resharder = new Resharder(shards, memory, policy, host, timeoutMs);
+    this.#searches = new ClientSearches(host);
     this.router = new SlotRouter(shards, this.#scripts, host.clock, timeoutMs);
     this.recovery = new Recovery(shards, policy.db, host);
     this.blocked = this.#makeBlockedClients();
@@ -81,6 +85,10 @@ export class KeyspaceCommands implements StrongCommands {
     return this.blocked.wait(request);
   }
 
+  search(call: SearchCall): void {
+    this.#searches.start(call);
+  }
+
   killScripts(target: KillTarget, done: KillDone): void {
     const { all } = this.#shards;
     const doneInShard = joinKills(all.length, done);
@@ -111,6 +119,7 @@ export class KeyspaceCommands implements StrongCommands {
     this.blocked.tick();
     this.router.retry();
     this.#scripts.tick();
+    this.#searches.tick();
     this.#resharder.tick();
     this.recovery.tick();
   }

@@ -173,6 +173,8 @@ export class Shard {
           evicted: this.#ports.evicted,
           wouldRefuse: this.#ports.wouldRefuse,
           hasDiskBacklog: () => this.#durability.hasBacklog,
+          monotonicMs: () => host.clock.monotonicMs(),
+          mayBuildIndex: () => this.#ports.memory().hasRoomForIndexes,
           isLfu: () => isLfu(this.#policy.evictionPolicy),
         }),
       applied: () => {
@@ -247,7 +249,9 @@ export class Shard {
   get keptBytes(): number {
     const { databases } = this.group.machine;
     if (this.lags || !this.view.reachesLeader || this.#durability.refusal !== undefined) return 0;
-    const bytes = databases.sum(dataset => (dataset.collections.pages.hasReleased ? dataset.bytes : dataset.usedBytes));
+    const bytes = databases.sum(dataset =>
+      dataset.collections.pages.hasReleased ? dataset.bytes + dataset.indexBytes : dataset.usedBytes,
+    );
     return bytes - this.#ports.memory().transitBytesOf(this.id);
   }
 

@@ -9,6 +9,7 @@ import { assert } from '../../lib/assert.ts';
 import type { HashKey } from '../../lib/half-sip-hash.ts';
 import type { Steps } from '../../lib/steps.ts';
 import type { Execution } from '../../scripting/scripts/execution.ts';
+import type { IndexSet } from '../../search/index/index-set.ts';
 import { RecordStore } from '../../store/record-store.ts';
 import type { NodeHost } from '../engine-host.ts';
 import type { Request } from '../strong-request.ts';
@@ -45,6 +46,7 @@ export class StateMachine {
   readonly databases: Databases;
   readonly effects: SideEffects;
   readonly shard: ShardState;
+  readonly indexes: IndexSet;
   readonly #shared: SharedState;
   readonly #runner: CommandRunner;
   readonly #batch: BatchExecution;
@@ -60,6 +62,7 @@ export class StateMachine {
     this.#runner = new CommandRunner(this.replica, ports);
     this.effects = this.#runner.effects;
     this.shard = this.#runner.shard;
+    this.indexes = this.#runner.search.indexes;
     this.#batch = new BatchExecution(this.#runner, databases, ports);
     databases.observe(dataset => {
       // A replica is also cleared when it is discarded, perhaps with half of a snapshot.
@@ -131,6 +134,7 @@ export class StateMachine {
       replica.resetDigest();
     }
     const joining = yield* this.#batch.run(requests, { version, isLocal: false, isReplying: wantsReplies });
+    if (this.indexes.isBehind) yield* this.indexes.catchUp();
     const replies = yield* joining;
     if (!replica.expiresByLog) databases.at(0).sweepExpired(SWEPT_PER_BATCH + SWEPT_PER_REQUEST * requests.length);
     return replies;

@@ -18,6 +18,7 @@ import type { LogLimits } from './group/log-limits.ts';
 import { KeyspaceCommands } from './keyspace-commands.ts';
 import { decodeStrong, shardOf } from './messages.ts';
 import { COUNT_ALL } from './requests/internal-request.ts';
+import { IndexBuilder } from './search/index-builder.ts';
 import { Shard, type ShardPorts } from './shard.ts';
 import { IdleShards } from './shards/idle-shards.ts';
 import { splitByServer } from './shards/shard-map.ts';
@@ -41,6 +42,7 @@ export class StrongKeyspace implements StrongDatabase {
   readonly eviction: ShardMemory;
   readonly copies: KeyspaceCopies;
   readonly #idle: IdleShards;
+  readonly #indexBuilder: IndexBuilder;
   readonly #node: NodeName;
   #watcher: KeyWatcher | undefined;
 
@@ -61,6 +63,7 @@ export class StrongKeyspace implements StrongDatabase {
       applied: shard => {
         this.shards.learn(shard.group.machine.shard.map);
         this.eviction.changed(shard);
+        this.#indexBuilder.check(shard);
       },
       wake: ids => this.commands.blocked.wake(ids),
       evicted: () => this.eviction.evictedKeys++,
@@ -74,6 +77,7 @@ export class StrongKeyspace implements StrongDatabase {
     this.commands = new KeyspaceCommands(this.shards, this.eviction, policy, host, ports.timeoutMs);
     this.copies = new KeyspaceCopies(this.shards, policy.db, host);
     this.#idle = new IdleShards(this.shards, policy.db, host);
+    this.#indexBuilder = new IndexBuilder(this.eviction, host.later);
     this.#node = host.self.name;
   }
 
@@ -103,7 +107,10 @@ export class StrongKeyspace implements StrongDatabase {
 
   tick(): void {
     this.eviction.measureAll();
-    for (const shard of this.shards.all) shard.tick();
+    for (const shard of this.shards.all) {
+      shard.tick();
+      this.#indexBuilder.check(shard);
+    }
     this.#idle.tick();
     this.shards.tick();
     this.commands.tick();

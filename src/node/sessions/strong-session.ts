@@ -78,6 +78,7 @@ export class StrongSession implements StrongTransactions, RequestOwner {
   /** The last request until `flush`. Further commands may join it. */
   #open: ClientRequest | undefined;
   #watched: Watched | undefined;
+  #isClosed = false;
   readonly #server: StrongServer;
   /** As `CommandRenames.text`. */
   readonly #renames: string | undefined;
@@ -118,6 +119,7 @@ export class StrongSession implements StrongTransactions, RequestOwner {
 
   /** Starts a request for a command on keys or scripts. Call `flush` before this, and after it. */
   run(args: readonly Buffer[], command: RegisteredCommand): void {
+    if (command.isOnIndexes) return this.#search(args, command);
     const timeoutMs = command.blocking && timeoutIn(args, command.blocking);
     if (timeoutMs !== undefined) return this.#block(args, command, timeoutMs);
     const caller = command.isOnScripts ? this.#callerOfScript(args, command) : this.#callerOf(false);
@@ -152,7 +154,7 @@ export class StrongSession implements StrongTransactions, RequestOwner {
     this.#runner.submit(this.#connection.strong!, request);
   }
 
-  completed({ commands, pending }: ClientRequest, reply: Buffer): void {
+  completed({ commands, pending }: Pick<ClientRequest, 'commands' | 'pending'>, reply: Buffer): void {
     this.#inFlight -= commands.length;
     this.replies.fill(pending, writeReply, reply);
     this.#onProgress();
@@ -183,6 +185,23 @@ export class StrongSession implements StrongTransactions, RequestOwner {
     return { clientId: id, db, user: user.name, permissions: user.rules.permissions.text, renames, shards };
   }
 
+  #search(args: readonly Buffer[], { mayGrow }: RegisteredCommand): void {
+    const { protocol, strong, selection, user } = this.#connection;
+    const pending = this.replies.defer();
+    this.#inFlight++;
+    strong!.commands.search({
+      args,
+      protocol,
+      selection,
+      mayGrow,
+      caller: this.#callerOf(true),
+      user: user.name,
+      submit: request => this.#runner.submit(strong!, Object.assign(request, { source: this.source })),
+      isAbandoned: () => this.#isClosed || this.#connection.isClosing,
+      complete: reply => this.completed({ commands: [args], pending }, reply),
+    });
+  }
+
   /** Runs a blocking command. The connection has no other request in flight, and starts none until it returns. */
   #block(args: readonly Buffer[], command: RegisteredCommand, timeoutMs: number): void {
     const connection = this.#connection;
@@ -211,6 +230,7 @@ export class StrongSession implements StrongTransactions, RequestOwner {
 
   /** Called when the client disconnects. */
   close(): void {
+    this.#isClosed = true;
     // If this node closed the connection, it may be about to exit, and the client has confirmed nothing.
     if (!this.#connection.isClosing) this.onInput();
     this.#connection.blocked?.abandon();

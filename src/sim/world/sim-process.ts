@@ -5,6 +5,7 @@ import { workMeter } from '../../lib/work-meter.ts';
 import { Node } from '../../node/node.ts';
 import { DEFAULT_HINTS, defaultNodeOptions, type NodeOptions } from '../../node/node-options.ts';
 import { LUA_MODULE } from '../../package/lua-module.ts';
+import { snowballStem } from '../../package/stemmer.ts';
 import type { Disk } from '../../ports/disk.ts';
 import type { Log, LogFields } from '../../ports/log.ts';
 import type { NodeName, PeerIdentity } from '../../ports/outbox.ts';
@@ -139,6 +140,7 @@ export class SimProcess implements Endpoint {
         later: action => time.in(TIME_SLICE_MS, () => this.enter(action)),
         rings: world.rings,
         lua: LUA_MODULE,
+        stemmer: snowballStem,
         // Replicas with and without compiled scripts must stay equal.
         scriptCompiler: index % 2 === 0 ? new ScriptCompiler(LUA_MODULE, { warmUpRuns: index }) : undefined,
         disk: this.#drive && this.#openDisk(this.#drive),

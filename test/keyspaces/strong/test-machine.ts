@@ -4,6 +4,7 @@ import { type LogVersion, NEWEST_VERSION } from '../../../src/data/log-version.t
 import { StateMachine, type StateMachinePorts } from '../../../src/keyspaces/strong/state-machine.ts';
 import type { Request } from '../../../src/keyspaces/strong-request.ts';
 import { LUA_MODULE } from '../../../src/package/lua-module.ts';
+import { snowballStem } from '../../../src/package/stemmer.ts';
 
 /** A replica without keys, whose log and publications go nowhere. */
 export function testMachine(outlets: Partial<StateMachinePorts> = {}, actors = new Actors()): StateMachine {
@@ -12,6 +13,9 @@ export function testMachine(outlets: Partial<StateMachinePorts> = {}, actors = n
     firstDb: 0,
     log,
     lua: LUA_MODULE,
+    stemmer: snowballStem,
+    monotonicMs: () => 0,
+    mayBuildIndex: () => true,
     publish: () => {},
     commandFailed: RETHROW,
     ...outlets,

@@ -33,6 +33,8 @@ const MAX_HELD = 1_000;
 export interface KeyspaceMemory {
   /** Whether any shard can. */
   readonly canEvict: boolean;
+  /** Whether search indexes may continue to be built. */
+  readonly hasRoomForIndexes: boolean;
   /** The size at which the shard would fill `maxmemory`; 0 if that is unlimited. */
   limitOf(id: ShardId): number;
   /** The size down to which the shard evicts, so that all together use this share of `maxmemory`. */
@@ -94,7 +96,8 @@ export class Evictor implements HitCounters {
     const { maxMemoryBytes } = this.#policy;
     if (maxMemoryBytes === 0) return 0;
     const { databases, shard } = this.#group.machine;
-    const limit = this.#memory().limitOf(shard.id);
+    // Replicas differ in the size of their indexes, so the leader's decide.
+    const limit = Math.max(1, this.#memory().limitOf(shard.id) - databases.sum(({ indexBytes }) => indexBytes));
     const overshoot = Math.max(maxMemoryBytes, MIN_OVERSHOOT_BYTES);
     if (!this.canEvict) return this.#memory().canEvict ? limit + overshoot : limit;
     return this.#isExhausted ? limit : Math.max(databases.shared.bytes, limit) + overshoot;
@@ -182,8 +185,12 @@ export class Evictor implements HitCounters {
 
   /** Pages of deleted collections do not count, although they are freed only gradually. */
   usedBytes(): number {
-    return this.#group.machine.databases.sum(({ bytes, usedBytes, collections }) =>
-      collections.pages.hasReleased ? bytes : Math.max(bytes, Math.min(usedBytes, MAX_OVERHEAD * bytes)),
+    return this.#group.machine.databases.sum(
+      ({ bytes, usedBytes, indexBytes, collections }) =>
+        indexBytes +
+        (collections.pages.hasReleased
+          ? bytes
+          : Math.max(bytes, Math.min(usedBytes - indexBytes, MAX_OVERHEAD * bytes))),
     );
   }
 
@@ -231,6 +238,7 @@ function sourceOf(
   isServed: (slot: number) => boolean,
 ): VictimSource & { readonly dbIndex: number } {
   const { store, dbIndex, collections } = dataset;
+  const indexFactor = 1 + dataset.indexBytes / dataset.bytes;
   return {
     store,
     dbIndex,
@@ -247,7 +255,11 @@ function sourceOf(
         (type === 'string' ? store.records.bytesOf(ref) : collections.bytesOf(store.records.valueView(ref)));
       // A restore cannot build a value again. The TTL of its temporary keys only cleans up after an interruption.
       if (atMs !== NEVER && 2 * bytes <= maxMemoryBytes && isOfRestore(store.records.keyView(ref))) return undefined;
-      return { stamp: store.records.stampOf(ref), expiryAtMs: atMs === NEVER ? undefined : atMs, bytes };
+      return {
+        stamp: store.records.stampOf(ref),
+        expiryAtMs: atMs === NEVER ? undefined : atMs,
+        bytes: indexFactor * bytes,
+      };
     },
   };
 }

@@ -97,6 +97,7 @@ export class MemberKeys {
   #release(machine: StateMachine | undefined): void {
     if (machine === undefined) return;
     const { replica } = machine;
+    machine.indexes.dispose();
     replica.setJournals(() => NO_JOURNAL);
     for (const dataset of replica.databases.all) dataset.clear();
     this.#released = [...this.#released, replica];
@@ -123,6 +124,7 @@ export class MemberKeys {
     // While a snapshot is being installed, the state machine is not the one on disk.
     if (this.isReceiving || this.hasReceived) return;
     for (const dataset of this.machine.databases.all) dataset.compact();
+    this.machine.indexes.compact();
     this.disk?.compact(this.machine.databases);
   }
 }

@@ -1,4 +1,4 @@
-import { isKeyword } from '../../../commands/core/arguments.ts';
+import { isKeyword, keywordIn } from '../../../commands/core/arguments.ts';
 import { MODULES_VERSION } from '../../../commands/modules/module-type.ts';
 import { isModuleCategory } from '../../../commands/server/command-details.ts';
 import { knownCommand, TABLE } from '../../../data/command-lookup.ts';
@@ -13,9 +13,11 @@ import {
 } from '../../../data/log-version.ts';
 import type { NodeName } from '../../../ports/outbox.ts';
 import type { Entry } from '../../../raft/entry.ts';
+import { SHARD_OPERATIONS } from '../../../search/shard-operations.ts';
 import type { Request } from '../../strong-request.ts';
 import { RESOLVE } from '../blocking/readiness.ts';
 import { versionOf } from '../requests/batch.ts';
+import { IN_SLOTS } from '../shards/shard-commands.ts';
 
 export interface VersionPorts {
   /** The nodes in the group, as far as this node knows, even if it is not one of them. */
@@ -105,6 +107,8 @@ export function fitsVersion(version: LogVersion, { commands, caller }: Request):
 /** The first log version that can carry the call. */
 export function logVersionOf(args: readonly Buffer[]): number {
   if (isKeyword(args[0]!, RESOLVE)) return logVersionOf(args.slice(1));
+  if (isKeyword(args[0]!, IN_SLOTS)) return logVersionOf(args.slice(2));
+  if (keywordIn(args[0]!, SHARD_OPERATIONS) !== undefined) return MODULES_VERSION;
   return knownCommand(args)?.logVersionOf(args) ?? FIRST_VERSION;
 }
 

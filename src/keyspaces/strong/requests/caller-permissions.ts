@@ -48,6 +48,13 @@ export class CallerPermissions {
     return this.#denialOf(command, args) === undefined;
   }
 
+  /** As `Permissions.hasPrefix`. */
+  allowPrefix(prefix: string, access: number): boolean {
+    return (
+      this.#caller === undefined || this.#permissionsOf(this.#caller).hasPrefix(this.#selectedDb(), prefix, access)
+    );
+  }
+
   /** @returns the error if the client may not run the command. */
   check(command: RegisteredCommand, args: readonly Buffer[], context: 'multi' | 'lua'): string | undefined {
     const denial = this.#denialOf(command, args);

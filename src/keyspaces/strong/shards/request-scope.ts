@@ -3,6 +3,7 @@ import { keyPatternsOf } from '../../../commands/keys/sort-options.ts';
 import { commandsOf, knownCommand } from '../../../data/command-lookup.ts';
 import { MAX_KEY_BYTES, RESTORE_PREFIX } from '../../../redis/key-name.ts';
 import { slotOf } from '../../../redis/slots.ts';
+import { DEFINE_INDEX, DELETE_DOCUMENTS, READ_INDEX } from '../../../search/shard-operations.ts';
 import { slotAt } from '../../../store/operations/key-page.ts';
 import { isRun, type Request } from '../../strong-request.ts';
 import { HAS_ELEMENTS, RESOLVE } from '../blocking/readiness.ts';
@@ -20,7 +21,7 @@ export type Scope =
   | { readonly kind: 'keys'; readonly step: number }
   /** One command on whole slots: on all, unless it is wrapped in `IN_SLOTS`. */
   | { readonly kind: 'slots'; readonly ranges?: readonly SlotRange[] }
-  /** A change of scripts or functions, which all shards need. */
+  /** A change of scripts, functions or search indexes, which all shards need. */
   | { readonly kind: 'scripts' }
   /** A run, with the slot of each command; undefined for one that does not have exactly one. */
   | { readonly kind: 'run'; readonly slots: readonly (number | undefined)[] }
@@ -113,10 +114,13 @@ function scopeOfInternal(args: readonly Buffer[]): Scope {
     case LIST_KEYS:
       return { kind: 'slot', slot: slotAt(Number(args[1])) };
     case COUNT_ALL:
+    case READ_INDEX:
+    case DELETE_DOCUMENTS:
       return { kind: 'slots' };
     case IN_SLOTS:
       return { kind: 'slots', ranges: parseRanges(args[1]!) };
     case CACHE_SCRIPT:
+    case DEFINE_INDEX:
       return { kind: 'scripts' };
     default:
       return KEYLESS;
@@ -157,7 +161,7 @@ function hasPatterns({ definition }: RegisteredCommand): boolean {
 }
 
 function isOnAllKeys({ definition: { scope } }: RegisteredCommand): boolean {
-  return scope === 'keyspace' || scope === 'all-keyspaces';
+  return scope === 'keyspace' || scope === 'all-keyspaces' || scope === 'indexes';
 }
 
 function changesScripts({ definition, isWrite, hasKeys }: RegisteredCommand): boolean {

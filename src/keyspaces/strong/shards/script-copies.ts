@@ -2,30 +2,27 @@ import { type ByteReader, readerOf } from '../../../lib/byte-reader.ts';
 import { ByteWriter } from '../../../lib/byte-writer.ts';
 import { type Library, readLibrary, writeLibrary } from '../../../scripting/functions/libraries.ts';
 import { type CachedScript, readScript, writeScript } from '../../../scripting/scripts/script-cache.ts';
+import { decodeCatalog, encodeCatalog, NO_INDEXES } from '../../../search/schema/catalog.ts';
 import type { Replica } from '../replica.ts';
 import type { ShardCommandContext } from './shard-command-context.ts';
 import { encodeMap, ROOT_SHARD } from './shard-map.ts';
 import type { ShardState } from './shard-state.ts';
 
 /*
- * Scripts and functions change in the root shard. The others hold versioned copies, so concurrent and interrupted changes
- * cannot leave them different (`script-sharing.ts`). A copy omits the code that its receiver has listed.
+ * Scripts, functions and the definitions of search indexes change in the root shard. The others hold versioned copies, so
+ * concurrent and interrupted changes cannot leave them different (`script-sharing.ts`). A copy omits the code that its
+ * receiver has listed.
  *
- *     copy     version f64 · scripts u32, then each script · libraries u32, then each library
+ *     copy     version f64 · scripts u32, then each script · libraries u32, then each library · the catalog, if any
  *     script   SHA-1 · whether the source is omitted u8 · as `writeScript`
  *     library  SHA-1 · whether it is omitted u8 · otherwise as `writeLibrary`
  */
 
 const OMITTED = Buffer.alloc(0);
 
-/** The version follows the clock, so it also rises after the root shard was bootstrapped again without its data. */
-export function markScriptsChanged({ scriptsVersion }: ShardState, nowMs: number): void {
-  scriptsVersion.set(Buffer.from(String(Math.max((scriptsVersion.get() ?? 0) + 1, nowMs))));
-}
-
 /** Changes are not versioned while there is one shard. What they have left still outranks an empty copy. */
-function versionOf({ id, scriptsVersion }: ShardState, { scripts, libraries }: Replica): number {
-  return scriptsVersion.get() ?? Number(id === ROOT_SHARD && scripts.count + libraries.count > 0);
+function versionOf({ id, scriptsVersion, catalog }: ShardState, { scripts, libraries }: Replica): number {
+  return scriptsVersion.get() ?? Number(id === ROOT_SHARD && scripts.count + libraries.count + catalog.length > 0);
 }
 
 export function listScripts({ keys, replica: { scripts, libraries } }: ShardCommandContext): void {
@@ -53,6 +50,7 @@ export function exportScripts(
     out.u8(Number(listed.has(library.sha)));
     if (!listed.has(library.sha)) writeLibrary(out, library);
   }
+  if (shard.catalog.length > 0) out.raw(encodeCatalog(shard.catalog));
   reply.array(2);
   reply.bulk(encodeMap(shard.map));
   reply.bulk(out.view());
@@ -74,6 +72,7 @@ export function importScripts(
   const held = replica.libraries.all();
   for (const library of held) if (!libraries.includes(library)) replica.libraries.delete(library.name);
   replica.libraries.add(libraries.filter(library => !held.includes(library)));
+  shard.catalog = input.remaining > 0 ? decodeCatalog(input.rest()) : NO_INDEXES;
   shard.scriptsVersion.set(Buffer.from(String(version)));
   reply.integer(1);
 }

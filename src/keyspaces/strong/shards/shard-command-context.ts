@@ -1,6 +1,7 @@
 import type { Executor } from '../../../data/executor.ts';
 import type { Steps } from '../../../lib/steps.ts';
 import type { Replica } from '../replica.ts';
+import type { ReplicaSearch } from '../search/replica-search.ts';
 import type { SideEffects } from '../side-effects.ts';
 import type { ShardState } from './shard-state.ts';
 
@@ -11,6 +12,7 @@ export interface ShardCommandContext {
   readonly replica: Replica;
   readonly effects: SideEffects;
   readonly shard: ShardState;
+  readonly search: ReplicaSearch;
   /** Yields if the time slice is used up. */
   pause(): Steps<void>;
 }

@@ -6,7 +6,7 @@ import type { SlotRange } from './shard-map.ts';
 export const ADOPT_MAP = 'adopt-map';
 /** `want-shards count`, in the root shard: starts or redirects a resharding. */
 export const WANT_SHARDS = 'want-shards';
-/** `in-slots ranges command`: runs `dbsize`, `count-all`, `flushdb` or `flushall` on these slots only. */
+/** `in-slots ranges command`: runs `dbsize`, `count-all`, `flushdb`, `flushall` or a part of a search on these slots only. */
 export const IN_SLOTS = 'in-slots';
 /** `drop-foreign key…`: deletes those of the keys whose slots the shard neither owns nor receives. */
 export const DROP_FOREIGN = 'drop-foreign';

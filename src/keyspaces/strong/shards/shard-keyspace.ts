@@ -1,3 +1,4 @@
+import type { Dataset } from '../../../data/dataset.ts';
 import type { Executor } from '../../../data/executor.ts';
 import { WholeKeyspace } from '../../../data/whole-keyspace.ts';
 import { slotOf } from '../../../redis/slots.ts';
@@ -10,11 +11,18 @@ import { countIn } from './slot-keys.ts';
 export class ShardKeyspace extends WholeKeyspace {
   readonly #executor: Executor;
   readonly #shard: ShardState;
+  readonly #flushed: (dataset: Dataset) => void;
 
-  constructor(executor: Executor, shard: ShardState) {
+  constructor(executor: Executor, shard: ShardState, flushed: (dataset: Dataset) => void) {
     super(executor);
     this.#executor = executor;
     this.#shard = shard;
+    this.#flushed = flushed;
+  }
+
+  override flush(done: (error: undefined) => void): void {
+    this.#flushed(this.#executor.dataset);
+    super.flush(done);
   }
 
   override list(from: ScanPosition, limit: number, done: (page: KeyPage) => void, type?: string): void {

@@ -15,6 +15,9 @@ import { bytesOfKey, countIn, keysIn } from './slot-keys.ts';
 /** Up to this many keys in transit are measured one by one. Only a large slot, which moves alone, has more. */
 const MEASURED_KEYS = 4_096;
 
+/** An index that has filled `maxmemory` must fit again after a restart, although its size varies. */
+const INDEX_BUILD_SHARE = 1.25;
+
 interface Usage {
   readonly bytes: number;
   /** The part of `bytes` in slots that another shard owns: those that are arriving, or have left. */
@@ -60,6 +63,11 @@ export class ShardMemory implements Eviction, KeyspaceMemory {
     )
       return false;
     return this.#shards.all.some(({ eviction }) => eviction.canEvict);
+  }
+
+  get hasRoomForIndexes(): boolean {
+    const limit = INDEX_BUILD_SHARE * this.#policy.maxMemoryBytes;
+    return limit === 0 || sum(this.#shards.all.map(({ eviction }) => eviction.usedBytes())) <= limit;
   }
 
   get hitCounters(): readonly HitCounters[] {

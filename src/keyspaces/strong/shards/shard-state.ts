@@ -1,5 +1,6 @@
 import { type Databases, INTERNAL_INDEX } from '../../../data/databases.ts';
 import { slotOf } from '../../../redis/slots.ts';
+import { type Catalog, decodeCatalog, encodeCatalog, NO_INDEXES } from '../../../search/schema/catalog.ts';
 import { NO_RECORD } from '../../../store/record-store.ts';
 import { NEVER } from '../../../store/records/record.ts';
 import { decodeMap, encodeMap, FIRST_MAP, ROOT_SHARD, type ShardId, type ShardMap, serverOf } from './shard-map.ts';
@@ -14,11 +15,12 @@ export function isNotServed(reply: Buffer): boolean {
 export const MAP_KEY = Buffer.from('shard:map');
 const WANTED_KEY = Buffer.from('shard:wanted');
 const SCRIPTS_KEY = Buffer.from('shard:scripts');
+export const CATALOG_KEY = Buffer.from('shard:indexes');
 const PARTIAL_KEY = Buffer.from('shard:partial');
 
 /** Whether a key of the internal dataset belongs to the shard. All others belong to their slots, and move with them. */
 export function isShardKey(key: Buffer): boolean {
-  return [MAP_KEY, WANTED_KEY, SCRIPTS_KEY, PARTIAL_KEY].some(each => each.equals(key));
+  return [MAP_KEY, WANTED_KEY, SCRIPTS_KEY, CATALOG_KEY, PARTIAL_KEY].some(each => each.equals(key));
 }
 
 /** A value in the internal dataset, which snapshots and the disk therefore carry. It is decoded once per change. */
@@ -69,11 +71,12 @@ export class ShardState {
   readonly id: ShardId;
   /** In the root shard: the number of shards that an operator has last asked for. */
   readonly wanted: Register<number>;
-  /** The version of the root shard's scripts and functions that this shard has (`script-copies.ts`). */
+  /** The version of the root shard's scripts, functions and catalog that this shard has (`script-copies.ts`). */
   readonly scriptsVersion: Register<number>;
   /** What the latest transfer has added to `Dataset.bytes` in this process. It is not replicated. */
   importedBytes = 0;
   readonly #map: Register<ShardMap>;
+  readonly #catalog: Register<Catalog>;
   /** The key of which only a part has arrived, after the index of its database (u16). Empty if there is none. */
   readonly #partial: Register<Buffer>;
   readonly #databases: Databases;
@@ -83,6 +86,7 @@ export class ShardState {
     this.wanted = new Register(databases, WANTED_KEY, Number);
     this.scriptsVersion = new Register(databases, SCRIPTS_KEY, Number);
     this.#map = new Register(databases, MAP_KEY, decodeMap);
+    this.#catalog = new Register(databases, CATALOG_KEY, decodeCatalog);
     this.#partial = new Register(databases, PARTIAL_KEY, bytes => Buffer.from(bytes));
     this.#databases = databases;
   }
@@ -90,6 +94,22 @@ export class ShardState {
   /** The latest map that this shard has adopted. It skips those that change nothing for it. */
   get map(): ShardMap {
     return this.#map.get() ?? FIRST_MAP;
+  }
+
+  /** The definitions of the search indexes. It stays the same object until they change. */
+  get catalog(): Catalog {
+    return this.#catalog.get() ?? NO_INDEXES;
+  }
+
+  set catalog(catalog: Catalog) {
+    const encoded = encodeCatalog(catalog);
+    if (!encoded.equals(encodeCatalog(this.catalog))) this.#catalog.set(encoded);
+  }
+
+  /** The version follows the clock, so it also rises after the root shard was bootstrapped again without its data. */
+  markScriptsChanged(): void {
+    const version = Math.max((this.scriptsVersion.get() ?? 0) + 1, this.#databases.shared.nowMs);
+    this.scriptsVersion.set(Buffer.from(String(version)));
   }
 
   /** @returns false unless the map is newer. So of two successors of one map, the root shard commits only the first. */

@@ -2,6 +2,7 @@ import { assert } from '../../../lib/assert.ts';
 import type { Steps } from '../../../lib/steps.ts';
 import { sum } from '../../../lib/sum.ts';
 import { slotOf } from '../../../redis/slots.ts';
+import { DELETE_DOCUMENTS, READ_INDEX } from '../../../search/shard-operations.ts';
 import type { RunCommand } from '../blocking/undo-pop.ts';
 import { dropRecords } from '../blocking/undoable-pops.ts';
 import { COUNT_ALL } from '../requests/internal-request.ts';
@@ -35,22 +36,24 @@ export function* dropForeign(
 /** `SlotGuard` has checked that the shard serves the slots. */
 export function* runInSlots(
   context: ShardCommandContext,
-  [, text, command]: readonly Buffer[],
+  [, text, ...command]: readonly Buffer[],
   run: RunCommand,
 ): Steps<void> {
-  const { keys, replica, shard, pause } = context;
-  const [ranges, name] = [parseRanges(text!), String(command)];
+  const { keys, replica, search, shard, pause } = context;
+  const [ranges, name] = [parseRanges(text!), String(command[0])];
+  if (name === READ_INDEX || name === DELETE_DOCUMENTS) return search.start(command, ranges);
   const isOnAll = name === COUNT_ALL || name === 'flushall';
   const datasets = isOnAll ? replica.databases.filled : [keys.dataset];
   if (!name.startsWith('flush')) return keys.reply.integer(sum(datasets.map(dataset => countIn(dataset, ranges))));
   // Clearing a whole dataset takes constant time.
   if (countSlots([...ranges, ...foreignRanges(shard)]) === countSlots([ALL_SLOTS]))
-    return keys.reply.raw(yield* run([command!]));
+    return keys.reply.raw(yield* run(command));
   for (const dataset of datasets)
     for (const { key } of ranges.values().flatMap(range => keysIn(dataset, range))) {
       dataset.remove(key);
       if (dataset.work.isSpent) yield* pause();
     }
+  search.flushed(isOnAll ? undefined : keys.dataset);
   dropRecords(replica.databases, isOnAll ? undefined : keys.dataset, id => isIn(ranges, id));
   keys.reply.ok();
 }

@@ -1,3 +1,4 @@
+import { isKeyword } from '../../../commands/core/arguments.ts';
 import { MAX_REPLY_BYTES, replyTooLong } from '../../../commands/core/errors.ts';
 import { sum } from '../../../lib/sum.ts';
 import { slotOf } from '../../../redis/slots.ts';
@@ -32,21 +33,22 @@ export function splitBySlots(
   request: StrongRequest,
   ranges: readonly SlotRange[] = [ALL_SLOTS],
 ): readonly Part[] {
-  const name = request.commands[0]!.at(-1)!;
+  const args = request.commands[0]!;
+  const command = isKeyword(args[0]!, IN_SLOTS) ? args.slice(2) : args;
   const byServer = Map.groupBy(
     ranges.flatMap(range => [...splitByServer(map, range)]),
     ({ first }) => serverOf(map, first),
   );
   return partsOf(
     request,
-    new Map([...byServer].map(([shard, own]) => [shard, commandOf(IN_SLOTS, formatRanges(own), name)])),
+    new Map([...byServer].map(([shard, own]) => [shard, [...commandOf(IN_SLOTS, formatRanges(own)), ...command]])),
     [],
   );
 }
 
 type ByServer<T> = ReadonlyMap<Part['shard'], T>;
 
-/** @param servers the server of each key. */
+/** @param servers the server of each key; empty for a command on slots. */
 function partsOf(
   request: StrongRequest,
   commands: ByServer<readonly Buffer[]>,
@@ -71,11 +73,17 @@ function join(replies: ByServer<Buffer>, servers: readonly Part['shard'][], isRe
   if (all[0]![0] !== STAR) return all[0]!;
   const bytes = sum(all.map(({ length }) => length));
   if (bytes > MAX_REPLY_BYTES) return errorReply(replyTooLong(MAX_REPLY_BYTES, bytes));
+  if (servers.length === 0) return concatenated(all);
   const values = new Map([...replies].map(([shard, reply]) => [shard, valuesIn(reply)]));
   return Buffer.concat([
     Buffer.from(`*${servers.length}\r\n`),
     ...servers.map(shard => values.get(shard)!.next().value!),
   ]);
+}
+
+function concatenated(arrays: readonly Buffer[]): Buffer {
+  const length = sum(arrays.map(array => integerIn(array.subarray(0, array.indexOf(LF)))));
+  return Buffer.concat([Buffer.from(`*${length}\r\n`), ...arrays.map(array => array.subarray(array.indexOf(LF) + 1))]);
 }
 
 /** Any other error would claim that nothing has been written. */

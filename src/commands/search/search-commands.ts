@@ -1,0 +1,100 @@
+import type { IndexCommand } from '../core/command.ts';
+import { MODULES_VERSION } from '../modules/module-type.ts';
+
+/**
+ * No script may call these: a replica's index may be incomplete, and its approximate results differ from another's.
+ * `src/search` has their implementation.
+ */
+const READ = {
+  scope: 'indexes',
+  flags: ['readonly', 'noscript'],
+  group: 'search',
+  since: '8.0.0',
+  complexity: 'O(1)',
+  logVersion: MODULES_VERSION,
+  run: ({ args, indexes }) => indexes.run(args, false),
+} as const satisfies Partial<IndexCommand>;
+
+const WRITE = {
+  ...READ,
+  flags: ['write', 'noscript'],
+  run: ({ args, indexes }) => indexes.run(args, true),
+} as const satisfies Partial<IndexCommand>;
+const BUILD = {
+  ...WRITE,
+  flags: ['write', 'denyoom', 'noscript'],
+  complexity: 'O(N) in the background, where N is the number of keys',
+} as const;
+const QUERY = {
+  ...READ,
+  arity: -3,
+  complexity: 'O(N) where N is the number of matches of the most selective clause',
+} as const;
+
+const QUERY_OPTIONS =
+  '[VERBATIM] [SCORER scorer] [TIMEOUT milliseconds] [PARAMS (count (name value)...)] [DIALECT dialect]';
+
+export const SEARCH_COMMANDS: readonly IndexCommand[] = [
+  {
+    ...BUILD,
+    name: 'ft.create',
+    usage:
+      'name [ON (HASH|JSON)] [PREFIX (count prefix...)] [FILTER expression] [LANGUAGE language] [STOPWORDS (count [word...])] SCHEMA (field [AS alias] (TEXT|TAG|NUMERIC|GEO|VECTOR) [option...])...',
+    arity: -5,
+    summary: 'Create an index of hashes or JSON documents',
+  },
+  {
+    ...BUILD,
+    name: 'ft.alter',
+    usage: 'name SCHEMA ADD (field type [option...])...',
+    arity: -6,
+    summary: 'Add fields to an index',
+  },
+  {
+    ...WRITE,
+    name: 'ft.dropindex',
+    usage: 'name [DD]',
+    arity: -2,
+    categories: ['search', 'dangerous'],
+    complexity: 'O(1), or with DD O(N) where N is the number of keys',
+    summary: 'Delete an index, and with DD its documents',
+  },
+  { ...WRITE, name: 'ft.aliasadd', usage: 'alias name', arity: 3, summary: 'Give an index another name' },
+  { ...WRITE, name: 'ft.aliasupdate', usage: 'alias name', arity: 3, summary: 'Point an alias at an index' },
+  { ...WRITE, name: 'ft.aliasdel', usage: 'alias', arity: 2, summary: 'Delete an alias' },
+  { ...READ, name: 'ft._list', arity: 1, summary: 'List the indexes of the database' },
+  {
+    ...READ,
+    name: 'ft.info',
+    usage: 'name',
+    arity: 2,
+    summary: 'Return the definition, size and progress of an index',
+  },
+  {
+    ...READ,
+    name: 'ft.tagvals',
+    usage: 'name field',
+    arity: 3,
+    complexity: 'O(N) where N is the number of tags',
+    summary: 'List the distinct tags of a field',
+  },
+  {
+    ...QUERY,
+    name: 'ft.search',
+    usage: `name query [NOCONTENT] [WITHSCORES] [WITHSORTKEYS] [RETURN (count (field [AS alias])...)] [SORTBY field [ASC|DESC]] [LIMIT (offset count)] [INKEYS (count id...)] [INFIELDS (count field...)] [SLOP slop] [INORDER] [LANGUAGE language] ${QUERY_OPTIONS}`,
+    summary: 'Return the documents that match a query',
+  },
+  {
+    ...QUERY,
+    name: 'ft.aggregate',
+    usage: `name query [ADDSCORES] [LOAD (count field...)] [GROUPBY (count property...) [REDUCE (function count [argument...] [AS alias])]...] [APPLY expression AS alias] [FILTER expression] [SORTBY (count (property [ASC|DESC])...) [MAX count]] [LIMIT (offset count)] [WITHCURSOR [COUNT count] [MAXIDLE milliseconds]] ${QUERY_OPTIONS}`,
+    summary: 'Group, sort and transform the documents that match a query',
+  },
+  {
+    ...READ,
+    name: 'ft.cursor',
+    usage: '(READ|DEL) name cursor [COUNT count]',
+    arity: -4,
+    summary: 'Continue or end an aggregation',
+  },
+];

@@ -1,0 +1,110 @@
+import { CommandError } from '../../../commands/core/command-error.ts';
+import { COPIED_PER_SLICE, concatInSlices } from '../../../lib/concat-in-slices.ts';
+import { Fifo } from '../../../lib/fifo.ts';
+import { MINUS } from '../../../resp/ascii.ts';
+import { BlockPool } from '../../../resp/block-pool.ts';
+import { ReplyWriter } from '../../../resp/reply-writer.ts';
+import { Cursors } from '../../../search/aggregate/cursors.ts';
+import { decodeArguments } from '../../../search/arguments.ts';
+import { Coordinator, type Waiting } from '../../../search/coordinator.ts';
+import { MemoryAccount } from '../../../search/memory-account.ts';
+import { STEPS_PER_SLICE } from '../../../search/pace.ts';
+import { LIST_INDEXES, READ_INDEX, type ShardOperation } from '../../../search/shard-operations.ts';
+import type { NodeHost } from '../../engine-host.ts';
+import type { SearchCall } from '../../strong-request.ts';
+import { stringsIn } from '../blocking/undo-pop.ts';
+import { resultOf } from '../shards/shard-tasks.ts';
+
+/** Starts something, and calls `resume` once when that has ended. */
+type Wait = (resume: () => void) => void;
+type Search<T> = Waiting<Wait, T>;
+
+/** How often a query asks whether an index has been built. */
+const RETRY_MS = 100;
+
+/** Coordinates the `FT.*` commands of this node's clients, outside of transactions. */
+export class ClientSearches {
+  readonly #host: NodeHost;
+  readonly #pool = new BlockPool(2);
+  readonly #memory = { bytes: 0 };
+  #cursors: Cursors | undefined;
+  /** Commands that wait to ask the shards again. */
+  readonly #delayed: (() => void)[] = [];
+  #retryMs = 0;
+  /** Commands that wait for their next time slice. They share one in each event-loop iteration. */
+  readonly #runnable = new Fifo<() => void>();
+
+  constructor(host: NodeHost) {
+    this.#host = host;
+  }
+
+  start(call: SearchCall): void {
+    this.#resume(this.#run(call), call);
+  }
+
+  tick(): void {
+    this.#cursors?.tick();
+    if (this.#delayed.length === 0 || this.#host.clock.monotonicMs() < this.#retryMs) return;
+    this.#retryMs = this.#host.clock.monotonicMs() + RETRY_MS;
+    for (const resume of this.#delayed.splice(0)) resume();
+  }
+
+  #resume(search: Search<Buffer>, call: SearchCall): void {
+    const resume = (): void => this.#resume(search, call);
+    for (let left = STEPS_PER_SLICE; left > 0; left--) {
+      const { done, value } = search.next();
+      if (done) return call.complete(value);
+      if (value !== undefined) return value(resume);
+    }
+    if (this.#runnable.isEmpty) this.#host.later(this.#runNext);
+    this.#runnable.put(resume);
+  }
+
+  readonly #runNext = (): void => {
+    const resume = this.#runnable.peek()!;
+    this.#runnable.drop();
+    if (!this.#runnable.isEmpty) this.#host.later(this.#runNext);
+    resume();
+  };
+
+  readonly #random = (bound: number): number => this.#host.random.uint32() % bound;
+
+  /** @returns the reply. */
+  *#run(call: SearchCall): Search<Buffer> {
+    const { clock, random } = this.#host;
+    const reply = new ReplyWriter(this.#pool);
+    reply.protocol = call.protocol;
+    this.#cursors ??= new Cursors(clock, random.uint32());
+    try {
+      yield* new Coordinator<Wait>(decodeArguments(call.args), reply, {
+        ask: operation => ask(operation, call),
+        delay: resume => this.#delayed.push(resume),
+        cursors: { all: this.#cursors, owner: `${call.selection?.dbIndex} ${call.user}` },
+        memory: new MemoryAccount(this.#memory),
+        random: this.#random,
+        monotonicMs: () => clock.monotonicMs(),
+      }).run();
+    } catch (error) {
+      reply.truncate(0);
+      reply.error(error instanceof CommandError ? error.message : this.#host.commandFailed(call.args, error));
+    }
+    const { byteLength } = reply;
+    const segments = reply.takeSegments();
+    const joined =
+      byteLength <= COPIED_PER_SLICE ? Buffer.concat(segments) : yield* concatInSlices(segments, byteLength);
+    reply.recycle();
+    return joined;
+  }
+}
+
+function* ask(operation: ShardOperation, call: SearchCall): Search<readonly Buffer[]> {
+  const { args, selection, caller, mayGrow } = call;
+  const isRead = operation === READ_INDEX || operation === LIST_INDEXES;
+  if (isRead && call.isAbandoned()) throw new CommandError('UNAVAILABLE the connection is closing');
+  const commands = [[Buffer.from(operation), ...args]];
+  const reply = yield* resultOf<Buffer>(complete =>
+    call.submit({ protocol: 2, isRead, commands, watched: undefined, selection, caller, mayGrow, complete }),
+  );
+  if (reply[0] === MINUS) throw new CommandError(reply.toString('utf8', 1, reply.length - 2));
+  return [...stringsIn(reply)];
+}

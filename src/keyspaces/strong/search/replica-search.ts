@@ -1,0 +1,152 @@
+import { READ, READ_WRITE } from '../../../commands/acl/patterns.ts';
+import { writeData } from '../../../commands/core/reply-map.ts';
+import type { Databases } from '../../../data/databases.ts';
+import type { Dataset } from '../../../data/dataset.ts';
+import type { Executor } from '../../../data/executor.ts';
+import { SeededRandom } from '../../../lib/seeded-random.ts';
+import type { Steps } from '../../../lib/steps.ts';
+import type { SlotRange } from '../../../redis/slots.ts';
+import { decodeArguments } from '../../../search/arguments.ts';
+import { Coordinator } from '../../../search/coordinator.ts';
+import { DocumentReader } from '../../../search/documents/document-reader.ts';
+import { fail } from '../../../search/errors.ts';
+import { IndexSet } from '../../../search/index/index-set.ts';
+import type { IndexPorts } from '../../../search/index/live-index.ts';
+import { MemoryAccount } from '../../../search/memory-account.ts';
+import { LOOKUP_NS, Pace, STEPS_PER_SLICE } from '../../../search/pace.ts';
+import { readIndex } from '../../../search/read-index.ts';
+import { changeCatalog, unknownIndex } from '../../../search/schema/catalog.ts';
+import type { Schema } from '../../../search/schema/schema.ts';
+import { DEFINE_INDEX, LIST_INDEXES, READ_INDEX, type ShardOperation } from '../../../search/shard-operations.ts';
+import type { CallerPermissions } from '../requests/caller-permissions.ts';
+import { ALL_SLOTS, isSharded, ROOT_SHARD } from '../shards/shard-map.ts';
+import type { ShardState } from '../shards/shard-state.ts';
+import { keysIn } from '../shards/slot-keys.ts';
+import type { SideEffects } from '../side-effects.ts';
+
+export interface ReplicaSearchPorts extends IndexPorts {
+  monotonicMs(): number;
+  /** Whether this node has the memory to continue building an index. */
+  mayBuildIndex(): boolean;
+}
+
+/** The request that the replica is running. */
+interface CurrentRequest {
+  readonly executor: Executor;
+  readonly permissions: CallerPermissions;
+  readonly effects: Pick<SideEffects, 'isReplying'>;
+}
+
+/** A step of a search takes about as long as visiting this many elements. */
+const VISITS_PER_STEP = 500;
+
+/**
+ * Runs search commands on a replica. Only the catalog is replicated. Each replica derives its indexes from that and its
+ * keys, at its own pace, so no write may depend on their content.
+ */
+export class ReplicaSearch {
+  readonly indexes: IndexSet;
+  readonly #shard: ShardState;
+  readonly #request: CurrentRequest;
+  readonly #ports: ReplicaSearchPorts;
+
+  constructor(databases: Databases, shard: ShardState, request: CurrentRequest, ports: ReplicaSearchPorts) {
+    this.indexes = new IndexSet(databases, () => shard.catalog, ports);
+    this.#shard = shard;
+    this.#request = request;
+    this.#ports = ports;
+  }
+
+  /** Runs a whole `FT.*` command of a transaction. The keyspace then has only this shard. */
+  run(command: readonly Buffer[], isWrite: boolean): void {
+    const { executor, effects } = this.#request;
+    if (!isWrite && !effects.isReplying) return executor.reply.nullBulk();
+    const args = decodeArguments(command);
+    // The executor's random numbers are the same on all replicas only if all draw them.
+    const random = new SeededRandom(executor.dataset.shared.nowMs);
+    const coordinator = new Coordinator(args, executor.reply, {
+      ask: operation => this.#answer(operation, args, undefined, Number.POSITIVE_INFINITY),
+      delay: undefined,
+      cursors: undefined,
+      memory: new MemoryAccount(),
+      random: bound => random.uint32() % bound,
+      monotonicMs: this.#ports.monotonicMs,
+    });
+    this.#runInSlices(coordinator.run());
+  }
+
+  /** Starts this shard's share of a command that the client's node coordinates. */
+  start([operation, ...command]: readonly Buffer[], slots?: readonly SlotRange[]): void {
+    const { executor } = this.#request;
+    const steps = this.#answer(String(operation) as ShardOperation, decodeArguments(command), slots, STEPS_PER_SLICE);
+    executor.run(() => this.#runInSlices(steps, chunks => writeData(executor.reply, chunks)));
+  }
+
+  #runInSlices<T>(steps: Steps<T>, done: (result: T) => void = () => {}): void {
+    const { executor } = this.#request;
+    const { reply } = executor;
+    const replyStart = reply.byteLength;
+    const runSlice = (): void => {
+      try {
+        for (let left = STEPS_PER_SLICE; left > 0; left--) {
+          // Bounds a batch of reads. The steps of a write may differ between replicas, and must not be charged.
+          if (executor.isLocal) executor.countVisits(VISITS_PER_STEP);
+          const step = steps.next();
+          if (step.done) return done(step.value);
+        }
+        executor.runLater(runSlice);
+      } catch (error) {
+        reply.truncate(replyStart);
+        throw error;
+      }
+    };
+    runSlice();
+  }
+
+  *#answer(
+    operation: ShardOperation,
+    args: readonly string[],
+    slots: readonly SlotRange[] | undefined,
+    buildSteps: number,
+  ): Steps<readonly Buffer[]> {
+    const { dbIndex } = this.#request.executor.dataset;
+    const { catalog } = this.#shard;
+    if (operation === LIST_INDEXES)
+      return catalog.filter(each => each.dbIndex === dbIndex).map(({ name }) => Buffer.from(name, 'latin1'));
+    if (operation === DEFINE_INDEX) {
+      this.#shard.catalog = changeCatalog(catalog, dbIndex, args, schema => this.#authorize(schema, READ));
+      return [];
+    }
+    const defined = this.indexes.find(dbIndex, args[1]!) ?? unknownIndex(args[0]!.toLowerCase(), args[1]!);
+    this.#authorize(defined.index.schema, operation === READ_INDEX ? READ : READ_WRITE);
+    const { mayBuildIndex: mayBuild, monotonicMs } = this.#ports;
+    if (operation === READ_INDEX) return yield* readIndex(defined, { args, slots, buildSteps, mayBuild, monotonicMs });
+    yield* this.#deleteDocuments(defined.index.schema, slots ?? [ALL_SLOTS]);
+    return [];
+  }
+
+  /** As in Redis, a user needs all keys that the index could have. Counts and scores would reveal the others. */
+  #authorize({ prefixes }: Schema, access: number): void {
+    if (!prefixes.every(prefix => this.#request.permissions.allowPrefix(prefix, access)))
+      fail('NOPERM User does not have the required permissions to query the index');
+  }
+
+  *#deleteDocuments(schema: Schema, slots: readonly SlotRange[]): Steps<void> {
+    const { executor } = this.#request;
+    const pace = new Pace();
+    for (const { key } of slots.values().flatMap(range => keysIn(executor.dataset, range))) {
+      const reader = new DocumentReader(executor.dataset, schema, pace);
+      if (schema.hasPrefixOf(key.toString('latin1')) && (yield* reader.read(key))) executor.remove(key);
+      if (pace.spend(4 * LOOKUP_NS + reader.bytes)) yield;
+    }
+  }
+
+  /** As in Redis, a flush drops the indexes. The root shard decides that for all. @param dataset undefined for all. */
+  flushed(dataset?: Dataset): void {
+    const shard = this.#shard;
+    const kept = shard.catalog.filter(({ dbIndex }) => dataset !== undefined && dbIndex !== dataset.dbIndex);
+    if (shard.id !== ROOT_SHARD || kept.length === shard.catalog.length) return;
+    shard.catalog = kept;
+    if (isSharded(shard.map)) shard.markScriptsChanged();
+  }
+}

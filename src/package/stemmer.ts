@@ -1,0 +1,30 @@
+import { readFileSync } from 'node:fs';
+import { createRequire, findPackageJSON } from 'node:module';
+import { join } from 'node:path';
+import { getOrCreate } from '../lib/get-or-create.ts';
+
+interface SnowballStemmer {
+  stem(word: string): string;
+}
+
+/** The bindings of the package's WebAssembly module. */
+interface Snowball {
+  initSync(options: { readonly module: Uint8Array }): void;
+  readonly Languages: Readonly<Record<string, number>>;
+  readonly Stemmer: new (language: number) => SnowballStemmer;
+}
+
+const STEMMERS = new Map<string, SnowballStemmer>();
+
+/** The package's entry point has a top-level `await`, so it could be loaded neither on demand nor by `require`. */
+function loadStemmer(language: string): SnowballStemmer {
+  const folder = join(findPackageJSON('multilingual-stemmer', import.meta.url)!, '../dist/browser');
+  const snowball = createRequire(import.meta.url)(join(folder, 'index.js')) as Snowball;
+  snowball.initSync({ module: readFileSync(join(folder, 'index_bg.wasm')) });
+  return new snowball.Stemmer(snowball.Languages[language[0]!.toUpperCase() + language.slice(1)]!);
+}
+
+/** For `NodePorts.stemmer`. */
+export function snowballStem(language: string, word: string): string {
+  return getOrCreate(STEMMERS, language, () => loadStemmer(language)).stem(word);
+}

@@ -1,0 +1,194 @@
+import { Arguments } from '../arguments.ts';
+import type { Projected, Projection } from '../documents/content.ts';
+import { fail } from '../errors.ts';
+import { type Expression, parseExpression } from '../expression/parse-expression.ts';
+import {
+  parseProjected,
+  QueryOptions,
+  type Retrieval,
+  type SortKey,
+  unknownProperty,
+  withoutAt,
+} from '../query/options.ts';
+import type { Schema } from '../schema/schema.ts';
+import { parseReducer, type Reducer } from './reducers.ts';
+
+export interface Grouping {
+  readonly kind: 'group';
+  readonly by: readonly string[];
+  readonly reducers: readonly Reducer[];
+}
+
+/** `SORTBY`, `LIMIT`, or both. */
+export interface Arrangement {
+  readonly kind: 'arrange';
+  keys: readonly SortKey[];
+  offset: number;
+  limit: number;
+}
+
+export type Stage =
+  | { readonly kind: 'apply'; readonly expression: Expression; readonly as: string }
+  | { readonly kind: 'filter'; readonly expression: Expression }
+  | Grouping
+  | Arrangement;
+
+export interface CursorOptions {
+  readonly count: number;
+  readonly maxIdleMs: number;
+}
+
+export const SCORE_PROPERTY = '__score';
+
+const MAX_STAGES = 256;
+const MAX_EXPRESSION_BYTES = 256 << 10;
+
+// Redis's defaults.
+const SORTED_ROWS = 10;
+const CURSOR: CursorOptions = { count: 1_000, maxIdleMs: 300_000 };
+
+/** The parsed arguments of `FT.AGGREGATE`. Shards match and load the rows, and the client's node runs the stages. */
+export class AggregateRequest implements Retrieval {
+  readonly options: QueryOptions;
+  readonly stages: Stage[] = [];
+  readonly cursor: CursorOptions | undefined;
+  readonly hasScores: boolean = false;
+  readonly sortBy = undefined;
+  readonly isRanked = false;
+  readonly offset: number = 0;
+  readonly limit: number = Number.POSITIVE_INFINITY;
+  readonly #loaded: Projected[] = [];
+  #loadsAll = false;
+  /** The properties that rows have after the stages so far. */
+  #known = new Set<string>();
+  /** Those that stages read without a `LOAD`. They must be in the schema. */
+  readonly #implied: string[] = [];
+  #isGrouped = false;
+  /** The last one since the last grouping. As in Redis, `SORTBY` and `LIMIT` share it wherever they stand. */
+  #arrangement: Arrangement | undefined;
+  #expressionBytes = 0;
+
+  /** @throws CommandError */
+  constructor(command: readonly string[]) {
+    const args = new Arguments(command, 2);
+    this.options = new QueryOptions(args.text());
+    while (args.hasMore) {
+      const option = args.keyword();
+      if (option === 'LOAD') this.#parseLoad(args);
+      else if (option === 'APPLY') this.#parseApply(args);
+      else if (option === 'FILTER') this.stages.push({ kind: 'filter', expression: this.#expression(args.text()) });
+      else if (option === 'GROUPBY') this.#parseGrouping(args);
+      else if (option === 'SORTBY') this.#parseSort(args);
+      else if (option === 'LIMIT') this.#parseLimit(args);
+      else if (option === 'WITHCURSOR') this.cursor = parseCursor(args);
+      else if (option === 'ADDSCORES') this.hasScores = true;
+      else this.options.parse(option, args);
+      if (this.stages.length > MAX_STAGES || this.#expressionBytes > MAX_EXPRESSION_BYTES)
+        fail(`ERR an aggregation has at most ${MAX_STAGES} steps, and ${MAX_EXPRESSION_BYTES} bytes of expressions`);
+    }
+    const [first] = this.stages;
+    if (first?.kind !== 'arrange' || first.keys.length > 0) return;
+    // Shards then load only the rows of the page.
+    [this.offset, this.limit] = [first.offset, first.limit];
+    this.stages.shift();
+  }
+
+  project(schema: Schema, distances: readonly string[]): Projection {
+    const implied = this.#implied.filter(
+      name => !distances.includes(name) && !(this.hasScores && name === SCORE_PROPERTY),
+    );
+    for (const name of implied) if (!schema.field(name) && !this.#loadsAll && name !== '__key') unknownProperty(name);
+    const named = (name: string): Projected => ({ source: name, as: name });
+    return {
+      hasAll: this.#loadsAll,
+      fields: [...distances.map(named), ...this.#loaded, ...implied.map(named)],
+      isTyped: true,
+    };
+  }
+
+  readonly #use = (property: string): string => {
+    const name = withoutAt(property);
+    if (this.#known.has(name)) return name;
+    if (this.#isGrouped) fail(`Property \`${name}\` not loaded nor in pipeline`);
+    this.#implied.push(name);
+    this.#known.add(name);
+    return name;
+  };
+
+  #expression(text: string): Expression {
+    const expression = parseExpression(text);
+    this.#expressionBytes += text.length;
+    for (const name of expression.properties) this.#use(name);
+    return expression;
+  }
+
+  #parseLoad(args: Arguments): void {
+    if (this.#isGrouped) fail('LOAD cannot be applied after projectors or reducers');
+    if (args.accept('*')) this.#loadsAll = true;
+    else
+      for (const field of parseProjected(args.nested(), withoutAt)) {
+        this.#loaded.push(field);
+        this.#known.add(field.as);
+      }
+  }
+
+  #parseApply(args: Arguments): void {
+    const expression = this.#expression(args.text());
+    const as = args.accept('AS') ? args.text() : expression.text;
+    this.stages.push({ kind: 'apply', expression, as });
+    this.#known.add(as);
+  }
+
+  #parseGrouping(args: Arguments): void {
+    const by = args
+      .list()
+      .map(name =>
+        name.startsWith('@')
+          ? this.#use(name)
+          : args.reject(`Unknown property \`${name}\`. Did you mean \`@${name}\`?`),
+      );
+    const reducers: Reducer[] = [];
+    while (args.accept('REDUCE')) reducers.push(parseReducer(args, this.#use));
+    this.stages.push({ kind: 'group', by, reducers });
+    this.#known = new Set();
+    for (const name of [...by, ...reducers.map(({ as }) => as)]) {
+      if (this.#known.has(name)) fail(`Property \`${name}\` specified more than once`);
+      this.#known.add(name);
+    }
+    this.#isGrouped = true;
+    this.#arrangement = undefined;
+  }
+
+  #parseSort(args: Arguments): void {
+    const list = args.nested();
+    const keys: SortKey[] = [];
+    while (list.hasMore)
+      keys.push({ name: this.#use(list.text()), isDescending: list.accept('ASC', 'DESC') === 'DESC' });
+    // The keys may come from a stage after an earlier `LIMIT`.
+    const limited = this.#arrangement?.keys.length === 0 ? this.#arrangement : undefined;
+    if (limited !== undefined) this.stages.splice(this.stages.indexOf(limited), 1);
+    const limit = (args.accept('MAX') && args.count()) || (limited?.limit ?? SORTED_ROWS);
+    this.#arrange(keys, limited?.offset ?? 0, limit);
+  }
+
+  #parseLimit(args: Arguments): void {
+    const [offset, limit] = [args.count(), args.count()];
+    if (limit === 0 && offset > 0) fail('The `offset` of the LIMIT must be 0 when `num` is 0');
+    if (this.#arrangement === undefined) this.#arrange([], offset, limit);
+    else Object.assign(this.#arrangement, { offset, limit });
+  }
+
+  #arrange(keys: readonly SortKey[], offset: number, limit: number): void {
+    this.#arrangement = { kind: 'arrange', keys, offset, limit };
+    this.stages.push(this.#arrangement);
+  }
+}
+
+function parseCursor(args: Arguments): CursorOptions {
+  let { count, maxIdleMs } = CURSOR;
+  for (;;) {
+    if (args.accept('COUNT')) count = args.count(1);
+    else if (args.accept('MAXIDLE')) maxIdleMs = Math.min(args.count(1), CURSOR.maxIdleMs);
+    else return { count, maxIdleMs };
+  }
+}

@@ -1,0 +1,164 @@
+import { writeData } from '../commands/core/reply-map.ts';
+import type { Steps } from '../lib/steps.ts';
+import { sum } from '../lib/sum.ts';
+import type { ReplyWriter } from '../resp/reply-writer.ts';
+import { AggregateRequest } from './aggregate/aggregate-request.ts';
+import type { Cursor, Cursors } from './aggregate/cursors.ts';
+import { Pipeline } from './aggregate/pipeline.ts';
+import type { ReducerPorts } from './aggregate/reducers.ts';
+import { Arguments, parseCount } from './arguments.ts';
+import { fail, unsupported } from './errors.ts';
+import type { MemoryAccount } from './memory-account.ts';
+import { LOOKUP_NS, Pace } from './pace.ts';
+import { SearchRequest } from './query/search-request.ts';
+import { writeInfo } from './results/info-reply.ts';
+import { merged } from './results/merge.ts';
+import { decodeParts, type Part, valuesOfPart } from './results/part.ts';
+import { writeElements, writeHits, writeRows } from './results/replies.ts';
+import { DEFINE_INDEX, DELETE_DOCUMENTS, LIST_INDEXES, READ_INDEX, type ShardOperation } from './shard-operations.ts';
+import { DEFAULT_TIMEOUT_MS, TIMED_OUT, withTimeout } from './timeout.ts';
+import { compareValues, heapBytesOf, type Value } from './value.ts';
+
+/** Like `Steps`, and may also yield something to wait for. */
+// biome-ignore lint/suspicious/noConfusingVoidType: it is what `Steps` yield.
+export type Waiting<Wait, T> = Generator<Wait | void, T, void>;
+
+export interface CoordinatorPorts<Wait> extends ReducerPorts {
+  /** @returns the joined replies of the shards. @throws CommandError if any has failed. */
+  ask(operation: ShardOperation): Waiting<Wait, readonly Buffer[]>;
+  /** What to yield before the shards are asked again. */
+  readonly delay: Wait;
+  /** Undefined in a transaction. */
+  readonly cursors: { readonly all: Cursors; readonly owner: string } | undefined;
+  monotonicMs(): number;
+}
+
+/** Runs one `FT.*` command: it asks the shards, and merges their parts into the reply. */
+export class Coordinator<Wait> {
+  readonly #args: readonly string[];
+  readonly #reply: ReplyWriter;
+  readonly #ports: CoordinatorPorts<Wait>;
+  /** Undefined once a cursor owns it. */
+  #memory: MemoryAccount | undefined;
+
+  constructor(args: readonly string[], reply: ReplyWriter, ports: CoordinatorPorts<Wait>) {
+    this.#args = args;
+    this.#reply = reply;
+    this.#ports = ports;
+    this.#memory = ports.memory;
+  }
+
+  /** @throws CommandError, possibly after a part of the reply. */
+  *run(): Waiting<Wait, void> {
+    const { ask } = this.#ports;
+    try {
+      switch (this.#args[0]!.toLowerCase()) {
+        case 'ft.search':
+          return yield* this.#search(new SearchRequest(this.#args));
+        case 'ft.aggregate':
+          return yield* this.#aggregate(new AggregateRequest(this.#args));
+        case 'ft.cursor':
+          return yield* this.#continueCursor(new Arguments(this.#args, 1));
+        case 'ft.tagvals':
+          return yield* this.#listTags();
+        case 'ft.info':
+          return writeInfo(this.#reply, yield* this.#gather(undefined));
+        case 'ft._list':
+          return writeData(this.#reply, new Set(yield* ask(LIST_INDEXES)));
+        case 'ft.dropindex':
+          if (deletesDocuments(new Arguments(this.#args, 2))) yield* ask(DELETE_DOCUMENTS);
+      }
+      yield* ask(DEFINE_INDEX);
+      this.#reply.ok();
+    } finally {
+      this.#memory?.release();
+    }
+  }
+
+  /**
+   * Asks until all shards have the same definition, and have built the index. A build always ends or fails, so only an
+   * explicit `TIMEOUT` limits the wait for it.
+   */
+  *#gather(timeoutMs: number | undefined): Waiting<Wait, readonly Part[]> {
+    const { ask, memory, delay, monotonicMs } = this.#ports;
+    const startMs = monotonicMs();
+    for (let agreedMs = startMs; ; yield delay) {
+      const chunks = yield* ask(READ_INDEX);
+      const parts = decodeParts(chunks);
+      const progress = Math.min(...parts.map(part => (part.info === undefined ? part.progress : 1)));
+      const doAgree = parts.every(({ fingerprint }) => fingerprint === parts[0]!.fingerprint);
+      if (doAgree && progress === 1) {
+        memory.hold(sum(chunks.map(({ length }) => length)));
+        return parts;
+      }
+      if (doAgree) agreedMs = monotonicMs();
+      else if (monotonicMs() - agreedMs > DEFAULT_TIMEOUT_MS)
+        fail('UNAVAILABLE a change of the index has not reached all shards');
+      if (timeoutMs !== undefined && monotonicMs() - startMs > timeoutMs)
+        fail(`${TIMED_OUT}: the index is ${Math.floor(100 * progress)}% built`);
+    }
+  }
+
+  *#search(request: SearchRequest): Waiting<Wait, void> {
+    yield* writeHits(this.#reply, request, yield* this.#gather(request.options.timeoutMs), this.#ports.memory);
+  }
+
+  *#aggregate(request: AggregateRequest): Waiting<Wait, void> {
+    const { timeoutMs } = request.options;
+    const cursor = request.cursor && { ...request.cursor, owner: this.#cursors.owner, timeoutMs };
+    const { memory, random, monotonicMs } = this.#ports;
+    const pipeline = new Pipeline(request, yield* this.#gather(timeoutMs), { memory, random });
+    if (cursor !== undefined) return yield* this.#readCursor(this.#cursors.all.newId(), { ...cursor, pipeline });
+    yield* withTimeout(writeRows(this.#reply, pipeline, Number.POSITIVE_INFINITY), timeoutMs, monotonicMs);
+  }
+
+  get #cursors(): NonNullable<CoordinatorPorts<Wait>['cursors']> {
+    return this.#ports.cursors ?? unsupported('a cursor in a transaction');
+  }
+
+  *#continueCursor(args: Arguments): Steps<void> {
+    const action = args.oneOf('READ', 'DEL');
+    args.text();
+    const id = parseCount(args.text()) ?? fail('Bad cursor ID');
+    const count = args.accept('COUNT') && args.count();
+    args.end();
+    const cursor =
+      this.#cursors.all.take(id, this.#cursors.owner) ??
+      fail(action === 'DEL' ? 'Cursor does not exist' : `Cursor not found, id: ${id}`);
+    this.#memory = cursor.pipeline.memory;
+    if (action === 'DEL') this.#reply.ok();
+    else yield* this.#readCursor(id, { ...cursor, count: count || cursor.count });
+  }
+
+  *#readCursor(id: number, cursor: Cursor): Steps<void> {
+    this.#reply.array(2);
+    const rows = writeRows(this.#reply, cursor.pipeline, cursor.count);
+    const hasMore = yield* withTimeout(rows, cursor.timeoutMs, this.#ports.monotonicMs);
+    this.#reply.integer(hasMore ? id : 0);
+    if (!hasMore) return;
+    this.#cursors.all.put(id, cursor);
+    this.#memory = undefined;
+  }
+
+  *#listTags(): Waiting<Wait, void> {
+    const pace = new Pace();
+    const parts = yield* this.#gather(undefined);
+    const tags: Value[] = [];
+    for (const tag of merged(
+      parts.map(part => valuesOfPart(part, pace)),
+      compareValues,
+    )) {
+      this.#ports.memory.hold(heapBytesOf(tag));
+      if (tag !== tags.at(-1)) tags.push(tag);
+      if (pace.spend(LOOKUP_NS)) yield;
+    }
+    this.#reply.set(tags.length);
+    yield* writeElements(this.#reply, tags, pace);
+  }
+}
+
+function deletesDocuments(args: Arguments): boolean {
+  const deletes = args.accept('DD') !== undefined;
+  args.end();
+  return deletes;
+}

@@ -1,0 +1,108 @@
+import type { OpenHash } from '../../data/collections/open-hash.ts';
+import type { Dataset } from '../../data/dataset.ts';
+import { assert } from '../../lib/assert.ts';
+import type { Steps } from '../../lib/steps.ts';
+import { NO_RECORD } from '../../store/record-store.ts';
+import { fail } from '../errors.ts';
+import { LOOKUP_NS, type Pace } from '../pace.ts';
+import { type Location, locationOf } from '../schema/field.ts';
+import type { Schema } from '../schema/schema.ts';
+import type { Row } from '../value.ts';
+import { typedValue } from './document-reader.ts';
+import { StoredJson } from './stored-json.ts';
+
+/** A field of `RETURN` or `LOAD`. */
+export interface Projected {
+  /** A field's name, a hash field or a JSONPath. */
+  readonly source: string;
+  readonly as: string;
+}
+
+/** Which fields a result has. */
+export interface Projection {
+  readonly hasAll: boolean;
+  readonly fields: readonly Projected[];
+  /** Whether `NUMERIC` fields become numbers. Otherwise they keep their text. */
+  readonly isTyped: boolean;
+}
+
+const MAX_CONTENT_BYTES = 256 << 20;
+const FIELD_OVERHEAD_BYTES = 64;
+const WHOLE_JSON = locationOf('$', true);
+
+/** Loads the content of results from their keys. The dataset must not change between its steps. */
+export class ContentLoader {
+  readonly #dataset: Dataset;
+  readonly #schema: Schema;
+  readonly #pace: Pace;
+  readonly #projection: Projection;
+  readonly #locations: readonly (Location | undefined)[];
+  /** The size of the current result. */
+  #bytes = 0;
+
+  constructor(dataset: Dataset, schema: Schema, projection: Projection, pace: Pace) {
+    this.#dataset = dataset;
+    this.#schema = schema;
+    this.#pace = pace;
+    this.#projection = projection;
+    this.#locations = projection.fields.map(({ source }) => schema.locate(source));
+  }
+
+  /** @param computed the distances of the document from the query's vectors. */
+  *load(key: string, computed: Row): Steps<Row> {
+    const { fields, hasAll } = this.#projection;
+    const row: Row = new Map();
+    let stored: OpenHash | StoredJson | undefined;
+    this.#bytes = 0;
+    for (let i = 0; i < fields.length; i++) {
+      const { source, as } = fields[i]!;
+      const location = this.#locations[i];
+      if (computed.has(source)) row.set(as, computed.get(source)!);
+      else if (source === '__key') this.#add(row, source, as, key);
+      else if (location !== undefined) {
+        stored ??= this.#open(key);
+        this.#add(
+          row,
+          source,
+          as,
+          stored instanceof StoredJson ? yield* stored.load(location) : stored.get(location.bytes),
+        );
+      }
+      if (this.#pace.spend(LOOKUP_NS)) yield;
+    }
+    if (hasAll) yield* this.#addAll(row, stored ?? this.#open(key));
+    return row;
+  }
+
+  *#addAll(row: Row, stored: OpenHash | StoredJson): Steps<void> {
+    if (stored instanceof StoredJson) return this.#add(row, '$', '$', (yield* stored.select(WHOLE_JSON))[0]!.view());
+    const add = (field: Buffer, value: Buffer): void => {
+      this.#count(field.length);
+      const name = field.toString('latin1');
+      if (!row.has(name) && !this.#schema.isMetadata(name)) this.#add(row, name, name, value);
+    };
+    yield* this.#pace.inBlocks(0, stored.size, LOOKUP_NS, (from, to) => stored.visit(from, to - from, add));
+  }
+
+  #open(name: string): OpenHash | StoredJson {
+    const { collections, store } = this.#dataset;
+    const key = Buffer.from(name, 'latin1');
+    const record = store.seek(key);
+    assert(record.ref !== NO_RECORD, 'Cannot load a result: the index has a key that the dataset lacks');
+    const opened = collections.peek(key, this.#schema.keyType, record);
+    return opened.type === 'hash' ? opened : new StoredJson(opened, this.#pace);
+  }
+
+  #add(row: Row, source: string, as: string, value: Buffer | string | null | undefined): void {
+    if (value === undefined) return;
+    this.#count(FIELD_OVERHEAD_BYTES + (value?.length ?? 0));
+    const text = Buffer.isBuffer(value) ? value.toString('latin1') : value;
+    row.set(as, this.#projection.isTyped ? typedValue(this.#schema.field(source), text) : text);
+  }
+
+  #count(bytes: number): void {
+    this.#bytes += bytes;
+    if (this.#bytes > MAX_CONTENT_BYTES)
+      fail(`ERR a result has at most ${MAX_CONTENT_BYTES} bytes: return fewer fields`);
+  }
+}

@@ -1,0 +1,180 @@
+import { CommandError } from '../../commands/core/command-error.ts';
+import { OpenExpiringHash } from '../../data/collections/field-expiry/open-expiring-hash.ts';
+import type { OpenHash } from '../../data/collections/open-hash.ts';
+import type { Dataset } from '../../data/dataset.ts';
+import type { Steps } from '../../lib/steps.ts';
+import { NO_RECORD } from '../../store/record-store.ts';
+import { NEVER } from '../../store/records/record.ts';
+import { fail } from '../errors.ts';
+import type { Expression } from '../expression/parse-expression.ts';
+import { LOOKUP_NS, type Pace } from '../pace.ts';
+import { asPoint } from '../point.ts';
+import type { Field, Location } from '../schema/field.ts';
+import type { Schema } from '../schema/schema.ts';
+import { LANGUAGES } from '../text/stems.ts';
+import { toUtf8 } from '../text/unicode.ts';
+import { asNumber, isTrue, type Row, type Value } from '../value.ts';
+import { encodeVector, type VectorSpec, vectorBytes } from '../vector/vector-spec.ts';
+import { StoredJson, textOfNode } from './stored-json.ts';
+
+/** The numbers or strings of a field, or the bytes of its vectors; null if the document lacks the field. */
+export type FieldValues = readonly (number | string)[] | null;
+
+/** What an index takes from a key. */
+export interface IndexedDocument {
+  readonly slot: number;
+  /** The key's version. It orders ties alike on all replicas. */
+  readonly version: number;
+  readonly score: number;
+  readonly language: string;
+  /** By the position of the field. */
+  readonly fields: readonly FieldValues[];
+}
+
+const MAX_INDEXED_BYTES = 16 << 20;
+const VALUE_OVERHEAD_BYTES = 16;
+
+/** No finite number in canonical JSON is longer, with its comma. */
+const MAX_JSON_NUMBER_BYTES = 32;
+
+/**
+ * Reads one key for an index, as of the log's time. Replicas do this at different moments, so it leaves no trace in the
+ * dataset: no hit, no event and no charged work.
+ *
+ * `FT.DROPINDEX DD` deletes the keys that this accepts, so a change of its rules needs a new log version.
+ */
+export class DocumentReader {
+  /** The log time at which the key, or a field that was read, expires. */
+  validUntilMs = Number.POSITIVE_INFINITY;
+  /** Why the key cannot be indexed. As in Redis, one invalid field excludes the whole document. */
+  problem: string | undefined;
+  readonly #dataset: Dataset;
+  readonly #schema: Schema;
+  readonly #pace: Pace;
+  #bytes = 0;
+
+  constructor(dataset: Dataset, schema: Schema, pace: Pace) {
+    this.#dataset = dataset;
+    this.#schema = schema;
+    this.#pace = pace;
+  }
+
+  /** The first step takes all that it needs from the dataset. @returns undefined unless the key belongs in the index. */
+  *read(key: Buffer): Steps<IndexedDocument | undefined> {
+    const { store, types, collections } = this.#dataset;
+    const schema = this.#schema;
+    const record = store.seek(key);
+    if (record.ref === NO_RECORD || types.typeOf(record.actor) !== schema.keyType) return undefined;
+    if (!this.#isLive(record.expiryAtMs)) return undefined;
+    const [slot, version] = [record.slot, store.records.stampOf(record.ref)];
+    const opened = collections.peek(key, schema.keyType, record);
+    const source = opened.type === 'hash' ? opened : new StoredJson(opened, this.#pace);
+    try {
+      if (schema.filter !== undefined && !(yield* this.#passes(schema.filter, source, key))) return undefined;
+      const fields: FieldValues[] = [];
+      for (let i = 0; i < schema.fields.length; i++) {
+        const field = schema.fields[i]!;
+        fields.push(source instanceof StoredJson ? yield* this.#inJson(source, field) : this.#inHash(source, field));
+      }
+      const score = schema.scoreField && asNumber((yield* this.#load(source, schema.scoreField)) ?? null);
+      const named = schema.languageField && (yield* this.#load(source, schema.languageField))?.toLowerCase();
+      const language = named !== undefined && LANGUAGES.has(named) ? named : schema.language;
+      return { slot, version, score: Number.isFinite(score) ? score! : schema.score, language, fields };
+    } catch (error) {
+      if (!(error instanceof CommandError)) throw error;
+      this.problem = toUtf8(error.message);
+      return undefined;
+    }
+  }
+
+  /** The size of what was read. */
+  get bytes(): number {
+    return this.#bytes;
+  }
+
+  #isLive(deadline: number): boolean {
+    if (deadline === NEVER) return true;
+    if (deadline <= this.#dataset.context.time.ms) return false;
+    this.validUntilMs = Math.min(this.validUntilMs, deadline);
+    return true;
+  }
+
+  #count(bytes: number): void {
+    this.#bytes += VALUE_OVERHEAD_BYTES + bytes;
+    if (this.#bytes > MAX_INDEXED_BYTES) fail(`The indexed fields have more than ${MAX_INDEXED_BYTES} bytes`);
+  }
+
+  *#passes(filter: Expression, source: OpenHash | StoredJson, key: Buffer): Steps<boolean> {
+    const row: Row = new Map([['__key', key.toString('latin1')]]);
+    for (const name of filter.properties) {
+      const location = row.has(name) ? undefined : this.#schema.locate(name);
+      const value = location && (yield* this.#load(source, location));
+      if (value !== undefined) row.set(name, typedValue(this.#schema.field(name), value));
+    }
+    try {
+      return isTrue(filter.evaluate(row));
+    } catch (error) {
+      if (error instanceof CommandError) return false;
+      throw error;
+    }
+  }
+
+  *#load(source: OpenHash | StoredJson, location: Location): Steps<string | null | undefined> {
+    return source instanceof StoredJson ? yield* source.load(location) : this.#hashField(source, location);
+  }
+
+  #hashField(hash: OpenHash, { bytes }: Location): string | undefined {
+    const value = hash.collection.encoded.get(bytes);
+    if (value === undefined) return undefined;
+    if (hash instanceof OpenExpiringHash && !this.#isLive(hash.collection.encoded.deadlineOf(bytes))) return undefined;
+    this.#count(value.length);
+    return value.toString('latin1');
+  }
+
+  #inHash(hash: OpenHash, field: Field): FieldValues {
+    const text = this.#hashField(hash, field);
+    return text === undefined ? null : [validated(field, text)];
+  }
+
+  *#inJson(json: StoredJson, field: Field): Steps<FieldValues> {
+    if (field.vector !== undefined) return yield* this.#vectorsIn(json, field, field.vector);
+    const values: (number | string)[] = [];
+    const exists = yield* json.scalars(field, node => {
+      const { kind } = node;
+      const fits =
+        kind === (field.type === 'NUMERIC' ? 'number' : 'string') || (field.type === 'TAG' && kind === 'boolean');
+      if (!fits) fail(`Invalid JSON type: ${kind} cannot represent the ${field.type} field ${field.name}`);
+      this.#count(node.end - node.start);
+      values.push(validated(field, textOfNode(node)));
+    });
+    return exists ? values : null;
+  }
+
+  *#vectorsIn(json: StoredJson, field: Field, spec: VectorSpec): Steps<FieldValues> {
+    const nodes = (yield* json.select(field)).filter(({ kind }) => kind !== 'null');
+    const vectors: string[] = [];
+    for (const node of nodes) {
+      const mayFit = node.kind === 'array' && node.end - node.start <= MAX_JSON_NUMBER_BYTES * spec.dimensions;
+      const numbers = mayFit ? (JSON.parse(textOfNode(node)) as unknown[]) : [];
+      if (numbers.length !== spec.dimensions || !numbers.every(each => typeof each === 'number'))
+        fail(`Invalid vector in ${field.name}: expected an array of ${spec.dimensions} numbers`);
+      this.#count(vectorBytes(spec));
+      vectors.push(Buffer.from(encodeVector(spec, numbers)).toString('latin1'));
+      if (this.#pace.spend(LOOKUP_NS + 100 * spec.dimensions)) yield;
+    }
+    return nodes.length > 0 ? vectors : null;
+  }
+}
+
+/** In expressions, the value of a `NUMERIC` field is a number. */
+export function typedValue(field: Field | undefined, text: string | null): Value {
+  return field?.type === 'NUMERIC' ? (asNumber(text) ?? text) : text;
+}
+
+function validated({ type, vector }: Field, text: string): number | string {
+  if (type === 'NUMERIC') return asNumber(text) ?? fail(`Invalid numeric value: '${text}'`);
+  if (type === 'GEO' && asPoint(text) === undefined) fail(`Invalid geo string: '${text}'`);
+  if (vector !== undefined && text.length !== vectorBytes(vector))
+    fail(`Could not add vector with blob size ${text.length} (expected size ${vectorBytes(vector)})`);
+  return text;
+}

@@ -1,0 +1,63 @@
+import { select } from '../../commands/json/path/select.ts';
+import { ChunkedText } from '../../commands/json/text/chunked-text.ts';
+import { JsonNode } from '../../commands/json/text/json-node.ts';
+import { Meter } from '../../commands/modules/meter.ts';
+import type { OpenChunks } from '../../data/collections/open-chunks.ts';
+import type { Steps } from '../../lib/steps.ts';
+import { LOOKUP_NS, type Pace } from '../pace.ts';
+import type { Location } from '../schema/field.ts';
+import { toUtf8 } from '../text/unicode.ts';
+
+/** A JSON document, for reading. It has its own copy of the text, so the dataset may change between its steps. */
+export class StoredJson {
+  readonly #root: JsonNode;
+  readonly #meter = new Meter();
+  readonly #pace: Pace;
+
+  constructor({ collection: { encoded } }: OpenChunks, pace: Pace) {
+    const chunks: Buffer[] = [];
+    encoded.visit(0, encoded.size, chunk => chunks.push(Buffer.from(chunk)));
+    this.#root = new JsonNode(new ChunkedText(chunks, this.#meter));
+    this.#meter.allow(this.#root.end);
+    this.#meter.spendLinear(this.#root.end >> 1);
+    this.#pace = pace;
+  }
+
+  /** @throws CommandError if the path takes too long. */
+  *select({ path }: Location): Steps<readonly JsonNode[]> {
+    const steps = select(this.#root, path!.segments);
+    for (;;) {
+      const { done, value } = steps.next();
+      if (this.#pace.spend(LOOKUP_NS + 2 * this.#meter.endSlice())) yield;
+      if (done) return value;
+      while (this.#pace.spend(0)) yield;
+    }
+  }
+
+  /** The first match as replies show it: a string without its quotes, a Boolean as 1 or 0, and otherwise JSON. */
+  *load(location: Location): Steps<string | null | undefined> {
+    const [node] = yield* this.select(location);
+    if (node?.kind === 'null') return null;
+    return node && (node.kind === 'boolean' ? String(Number(node.value())) : textOfNode(node));
+  }
+
+  /** Visits the matches other than null, and the elements of an array in its place. @returns whether there are any. */
+  *scalars(location: Location, each: (node: JsonNode) => void): Steps<boolean> {
+    const nodes = (yield* this.select(location)).filter(({ kind }) => kind !== 'null');
+    for (const node of nodes) {
+      const isArray = node.kind === 'array';
+      for (let scalar = isArray ? node.first() : node; scalar; scalar = isArray ? scalar.next() : undefined) {
+        if (scalar.kind !== 'null') each(scalar);
+        if (this.#pace.spend(LOOKUP_NS)) yield;
+      }
+    }
+    return nodes.length > 0;
+  }
+}
+
+/** The content of a string, and the JSON text of any other value. */
+export function textOfNode(node: JsonNode): string {
+  const text = node.view().toString('latin1');
+  if (node.kind !== 'string') return text;
+  return text.includes('\\') ? toUtf8(node.value() as string) : text.slice(1, -1);
+}

@@ -1,0 +1,16 @@
+import { CommandError } from '../commands/core/command-error.ts';
+
+const MAX_MESSAGE_BYTES = 512;
+
+/**
+ * Ends a command with an error. Libraries match Redis Stack's texts, which have no error code.
+ *
+ * @param message in latin1, because it may quote a client's bytes.
+ */
+export function fail(message: string): never {
+  throw new CommandError(Buffer.from(message.slice(0, MAX_MESSAGE_BYTES), 'latin1').toString());
+}
+
+export function unsupported(what: string): never {
+  return fail(`ERR ${what} is not supported`);
+}

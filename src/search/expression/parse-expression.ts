@@ -1,0 +1,117 @@
+import { fail } from '../errors.ts';
+import { Scanner } from '../query/scanner.ts';
+import { unescaped } from '../text/words.ts';
+import { asNumber, isTrue, type Row, type Value } from '../value.ts';
+import { functionNamed } from './functions.ts';
+import { OPERATORS } from './operators.ts';
+
+/** An expression of `APPLY` or `FILTER`. */
+export interface Expression {
+  readonly text: string;
+  readonly properties: ReadonlySet<string>;
+  /** @throws CommandError */
+  readonly evaluate: Evaluate;
+}
+
+type Evaluate = (row: Row) => Value;
+
+const MAX_EXPRESSION_BYTES = 64 << 10;
+const NUMBER = /[+-]?(?:inf\b|\d+(?:\.\d+)?(?:e[+-]?\d+)?)/iy;
+
+/** The binary operators, from the loosest. `!` binds tighter than the first two, and `^` tighter than all. */
+const LEVELS = [/\|\|/y, /&&/y, /[=!]=|[<>]=?/y, /[+-]/y, /[*/%]/y];
+const COMPARISON_LEVEL = 2;
+
+/** @throws CommandError */
+export function parseExpression(text: string): Expression {
+  if (text.length > MAX_EXPRESSION_BYTES) fail(`ERR an expression has at most ${MAX_EXPRESSION_BYTES} bytes`);
+  const input = new Scanner(text, /[ \t\r\n]*/y);
+  const parser = new ExpressionParser(input);
+  const evaluate = parser.binary(0);
+  return input.peek() === '' ? { text, properties: parser.properties, evaluate } : input.reject();
+}
+
+class ExpressionParser {
+  readonly properties = new Set<string>();
+  readonly #input: Scanner;
+
+  constructor(input: Scanner) {
+    this.#input = input;
+  }
+
+  binary(level: number): Evaluate {
+    const operators = LEVELS[level];
+    if (operators === undefined) return this.#input.nested(() => this.#power());
+    const first = this.binary(level + 1);
+    const rest: [operator: string, operand: Evaluate][] = [];
+    for (let next = this.#input.match(operators); next; next = this.#input.match(operators))
+      rest.push([next, this.binary(level + 1)]);
+    if (rest.length === 0) return first;
+    return row =>
+      rest.reduce((left, [operator, right]) => {
+        if (operator === '||') return Number(isTrue(left) || isTrue(right(row)));
+        if (operator === '&&') return Number(isTrue(left) && isTrue(right(row)));
+        return Number(OPERATORS[operator]!(left, right(row)));
+      }, first(row));
+  }
+
+  #power(): Evaluate {
+    const base = this.#primary();
+    if (!this.#input.accept('^')) return base;
+    const exponent = this.binary(LEVELS.length);
+    return row => Number(OPERATORS['^']!(base(row), exponent(row)));
+  }
+
+  #primary(): Evaluate {
+    const input = this.#input;
+    if (input.accept('(')) return this.#closed(this.binary(0));
+    if (input.accept('!')) {
+      const operand = this.binary(COMPARISON_LEVEL);
+      return row => Number(!isTrue(operand(row)));
+    }
+    if (input.accept('@')) {
+      const name = this.#property();
+      return row =>
+        row.has(name)
+          ? (row.get(name) as Value)
+          : fail(`Could not find the value for a parameter name, consider using EXISTS if applicable for ${name}`);
+    }
+    const literal = this.#literal();
+    return literal === undefined
+      ? this.#call((input.match(/[a-z]\w*/iy) ?? input.reject()).toLowerCase())
+      : () => literal;
+  }
+
+  #literal(): Value | undefined {
+    const input = this.#input;
+    const quoted = input.quoted();
+    if (quoted !== undefined) return unescaped(quoted);
+    return input.match(/NULL\b/y) ? null : asNumber(input.match(NUMBER) ?? null);
+  }
+
+  #property(): string {
+    const name = this.#input.word();
+    this.properties.add(name);
+    return name;
+  }
+
+  #call(name: string): Evaluate {
+    const input = this.#input;
+    if (!input.accept('(')) fail(`Unknown symbol '${name}'`);
+    if (name === 'exists' && input.accept('@')) {
+      const property = this.#closed(this.#property());
+      return row => Number((row.get(property) ?? null) !== null);
+    }
+    const operands: Evaluate[] = [];
+    while (input.peek() !== ')' && (operands.length === 0 || input.accept(','))) operands.push(this.binary(0));
+    input.expect(')');
+    if (name === 'case' && operands.length === 3) return row => operands[isTrue(operands[0]!(row)) ? 1 : 2]!(row);
+    const call = functionNamed(name, operands.length);
+    return row => call(operands.map(operand => operand(row)));
+  }
+
+  #closed<T>(parsed: T): T {
+    this.#input.expect(')');
+    return parsed;
+  }
+}

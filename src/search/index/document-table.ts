@@ -1,0 +1,96 @@
+import type { PageTable } from '../../data/collections/pages/page-table.ts';
+import { FIELDS } from '../../data/collections/tree/layout.ts';
+import { PageTree } from '../../data/collections/tree/page-tree.ts';
+import { TreeHash } from '../../data/collections/tree/tree-hash.ts';
+import { assert } from '../../lib/assert.ts';
+import { type ByteReader, readerOf } from '../../lib/byte-reader.ts';
+import { ByteWriter } from '../../lib/byte-writer.ts';
+import { NO_BYTES } from '../../lib/own-bytes.ts';
+import type { Steps } from '../../lib/steps.ts';
+import type { FieldValues, IndexedDocument } from '../documents/document-reader.ts';
+import type { Pace } from '../pace.ts';
+import { decodeFirst, decodeValue, encodeValue } from '../value.ts';
+import { Column, IdPool } from './column.ts';
+import { scratchBytes, scratchId } from './scratch.ts';
+
+/** What the postings of a document were made from, and so what has to be removed when it changes. */
+export type DocumentRecord = readonly [key: string, language: string, fields: readonly FieldValues[]];
+
+const out = new ByteWriter();
+
+/** The documents of an index. Their ids are local to one replica, so no reply may depend on them. */
+export class DocumentTable {
+  readonly slots = new Column();
+  readonly versions = new Column();
+  readonly scores = new Column();
+  readonly #ids = new IdPool();
+  readonly #idsByKey: TreeHash;
+  /** The sort word is the id, and the value a `DocumentRecord`. */
+  readonly #records: PageTree;
+
+  constructor(pages: PageTable) {
+    this.#idsByKey = new TreeHash(pages);
+    this.#records = new PageTree(pages, FIELDS);
+  }
+
+  get size(): number {
+    return this.#records.size;
+  }
+
+  /** Above all ids. */
+  get idLimit(): number {
+    return this.#ids.end;
+  }
+
+  idOf(key: string): number | undefined {
+    return this.#idsByKey.get(scratchBytes(key))?.readUInt32BE();
+  }
+
+  recordOf(id: number): DocumentRecord {
+    return decodeValue(this.#read(id)) as DocumentRecord;
+  }
+
+  keyOf(id: number): string {
+    return decodeFirst(this.#read(id)) as string;
+  }
+
+  #read(id: number): ByteReader {
+    assert(this.#records.find(id, 0, NO_BYTES), 'Cannot read a document: a posting has outlived it');
+    return readerOf(this.#records.value);
+  }
+
+  /** @returns the id of a new document, which needs a `put`. */
+  add(key: string): number {
+    const id = this.#ids.take();
+    this.#idsByKey.set(scratchBytes(key), scratchId(id));
+    return id;
+  }
+
+  put(id: number, record: DocumentRecord, { slot, version, score }: IndexedDocument): void {
+    encodeValue(out, record);
+    if (this.#records.find(id, 0, NO_BYTES)) this.#records.replace(NO_BYTES, out.view());
+    else this.#records.insert(NO_BYTES, out.view(), id);
+    out.reset();
+    this.slots.set(id, slot);
+    this.versions.set(id, version);
+    this.scores.set(id, score);
+  }
+
+  delete(key: string, id: number): void {
+    this.#idsByKey.delete(scratchBytes(key));
+    this.#records.find(id, 0, NO_BYTES);
+    this.#records.remove();
+    this.versions.set(id, Number.NaN);
+    this.#ids.giveBack(id);
+  }
+
+  /** In ascending order. */
+  *allIds(pace: Pace): Steps<Uint32Array> {
+    const ids = new Uint32Array(this.size);
+    let count = 0;
+    yield* pace.inBlocks(0, this.idLimit, 5, (from, to) => {
+      for (let id = from; id < to; id++) if (!Number.isNaN(this.versions.get(id))) ids[count++] = id;
+    });
+    return ids;
+  }
+}

@@ -1,0 +1,61 @@
+import type { PageTable } from '../../data/collections/pages/page-table.ts';
+import { RANKING } from '../../data/collections/tree/layout.ts';
+import { PageTree } from '../../data/collections/tree/page-tree.ts';
+import { firstWordOf, secondWordOf } from '../../data/collections/tree/score-words.ts';
+import { NO_BYTES } from '../../lib/own-bytes.ts';
+import type { Steps } from '../../lib/steps.ts';
+import type { Pace } from '../pace.ts';
+import { scratchId } from './scratch.ts';
+
+export interface NumberBounds {
+  readonly min: number;
+  readonly max: number;
+  readonly excludesMin?: boolean;
+  readonly excludesMax?: boolean;
+}
+
+export function isInBounds(number: number, { min, max, excludesMin, excludesMax }: NumberBounds): boolean {
+  return (excludesMin ? number > min : number >= min) && (excludesMax ? number < max : number <= max);
+}
+
+const AFTER_ALL_IDS = Buffer.alloc(5, 0xff);
+
+/** Documents in the order of a number. */
+export class NumberIndex {
+  /** The sort words are the number, and the key is the document's id. */
+  readonly #tree: PageTree;
+
+  constructor(pages: PageTable) {
+    this.#tree = new PageTree(pages, RANKING);
+  }
+
+  add(number: number, document: number): void {
+    const key = scratchId(document);
+    if (!this.#seek(number, key)) this.#tree.insert(key, NO_BYTES, firstWordOf(number), secondWordOf(number));
+  }
+
+  remove(number: number, document: number): void {
+    if (this.#seek(number, scratchId(document))) this.#tree.remove();
+  }
+
+  /** The number of values within the bounds, in logarithmic time. */
+  count({ min, max, excludesMin = false, excludesMax }: NumberBounds): number {
+    return Math.max(0, this.#countBelow(max, !excludesMax) - this.#countBelow(min, excludesMin));
+  }
+
+  visit(bounds: NumberBounds, pace: Pace, each: (document: number) => void): Steps<void> {
+    const start = this.#countBelow(bounds.min, bounds.excludesMin === true);
+    return pace.inBlocks(start, start + this.count(bounds), 40, (from, to) =>
+      this.#tree.visit(from, to - from, (leaf, slot) => each(leaf.bytes.readUInt32BE(leaf.entryOffsetAt(slot)))),
+    );
+  }
+
+  #countBelow(number: number, countsEqual: boolean): number {
+    this.#seek(number, countsEqual ? AFTER_ALL_IDS : NO_BYTES);
+    return this.#tree.position;
+  }
+
+  #seek(number: number, key: Uint8Array): boolean {
+    return this.#tree.find(firstWordOf(number), secondWordOf(number), key);
+  }
+}

@@ -1,0 +1,184 @@
+import type { Steps } from '../../lib/steps.ts';
+import { fail } from '../errors.ts';
+import type { IndexContent } from '../index/index-content.ts';
+import type { TermIndex } from '../index/term-index.ts';
+import { MemoryAccount } from '../memory-account.ts';
+import { LOOKUP_NS } from '../pace.ts';
+import type { Neighbor } from '../vector/ranking.ts';
+import type { VectorIndex } from '../vector/vector-index.ts';
+import type { VectorQuery } from '../vector/vector-search.ts';
+import { filterIds, IdCollector, type Ids, positionIn } from './ids.ts';
+import { complement, everything, intersection, type Matcher, optional, union, weighted } from './matcher.ts';
+import type { QueryOptions } from './options.ts';
+import { parseQuery } from './parse-query.ts';
+import { inBounds, inCircle } from './range-matcher.ts';
+import type { Clause, Knn, Pattern, VectorClause } from './syntax.ts';
+import { anyTerm, anyWord, expand } from './term-matcher.ts';
+
+const DISTANCE_BYTES = 128;
+
+export interface Matches {
+  readonly ids: Ids;
+  /** The relevance of each of `ids`, if it was wanted and the query has words. */
+  readonly relevance: Float64Array | undefined;
+}
+
+/** One run of a query on the content of an index, which must not change between its steps. */
+export class Evaluation {
+  readonly knn: Knn | undefined;
+  /** For each vector clause that has a name: the distances of its matches. */
+  readonly distances = new Map<string, Map<number, number>>();
+  readonly memory = new MemoryAccount();
+  readonly #content: IndexContent;
+  readonly #options: QueryOptions;
+  readonly #filter: Clause;
+  readonly #isVisible: ((id: number) => boolean) | undefined;
+
+  /** @param isVisible confines the query to some documents. @throws CommandError */
+  constructor(content: IndexContent, options: QueryOptions, isVisible: ((id: number) => boolean) | undefined) {
+    const { filter, knn } = parseQuery(content.schema, options);
+    const further = options.filters.map(clauseOf => clauseOf(content.schema));
+    this.knn = knn;
+    this.#content = content;
+    this.#options = options;
+    this.#filter = further.length === 0 ? filter : { kind: 'and', clauses: [filter, ...further] };
+    this.#isVisible = isVisible;
+  }
+
+  *run(wantsRelevance: boolean): Steps<Matches> {
+    const matcher = yield* this.#bind(this.#filter);
+    const ids = yield* this.#select(matcher);
+    if (!wantsRelevance || matcher.score === undefined || this.#options.scorer === 'DOCSCORE')
+      return { ids, relevance: undefined };
+    const relevance = new Float64Array(ids.length);
+    yield* matcher.score(ids, (id, score) => {
+      relevance[positionIn(ids, id)]! += score;
+    });
+    return { ids, relevance };
+  }
+
+  *#select(matcher: Matcher): Steps<Ids> {
+    const { knn } = this;
+    if (knn === undefined) {
+      const ids = yield* matcher.select(undefined);
+      return this.#isVisible === undefined ? ids : yield* filterIds(ids, this.#content.pace, 20, this.#isVisible);
+    }
+    const among = this.#filter.kind === 'all' ? undefined : yield* matcher.select(undefined);
+    return yield* this.#neighbors(knn, (vectors, query) => vectors.nearest(query, knn.k)).select(among);
+  }
+
+  *#bind(clause: Clause): Steps<Matcher> {
+    const content = this.#content;
+    if ('field' in clause && clause.kind !== 'missing' && clause.field.flags.has('NOINDEX')) return union(content, []);
+    switch (clause.kind) {
+      case 'all':
+        return everything(content);
+      case 'and': {
+        const { slop = this.#options.slop, isInOrder = this.#options.isInOrder } = clause;
+        return intersection(content, yield* this.#bindAll(clause.clauses), { slop, isInOrder });
+      }
+      case 'or':
+        return union(content, yield* this.#bindAll(clause.clauses));
+      case 'not':
+        return complement(content, yield* this.#bind(clause.clause));
+      case 'optional':
+        return optional(content, yield* this.#bind(clause.clause));
+      case 'weighted':
+        return weighted(yield* this.#bind(clause.clause), clause.weight);
+      case 'text':
+        return anyWord(
+          content,
+          yield* this.#expand(content.text.terms, this.#formsOf(clause.pattern, clause.fields)),
+          clause.fields,
+        );
+      case 'tag': {
+        const tags = content.tags.get(clause.field)!;
+        return anyTerm(content, tags, yield* this.#expand(tags, clause.patterns));
+      }
+      case 'missing':
+        return anyTerm(
+          content,
+          content.missing,
+          yield* this.#expand(content.missing, [{ kind: 'exact', text: clause.field.name }]),
+        );
+      case 'number':
+        return inBounds(content, clause.field, clause.bounds);
+      case 'geo':
+        return inCircle(content, clause.field, clause.center, clause.radiusM);
+      case 'vector-range':
+        return this.#neighbors(clause, (vectors, query) => vectors.within(query, clause.radius));
+      case 'keys':
+        return this.#withKeys(clause.keys);
+    }
+  }
+
+  *#bindAll(clauses: readonly Clause[]): Steps<readonly Matcher[]> {
+    const matchers: Matcher[] = [];
+    for (const clause of clauses) matchers.push(yield* this.#bind(clause));
+    return matchers;
+  }
+
+  #formsOf(pattern: Pattern, fields = this.#content.text.fields): readonly Pattern[] {
+    const { isVerbatim, language = this.#content.schema.language } = this.#options;
+    if (pattern.kind !== 'word' || isVerbatim || fields.every(({ flags }) => flags.has('NOSTEM'))) return [pattern];
+    return this.#content.text.formsOf(pattern.text, language).map(text => ({ kind: 'exact', text }));
+  }
+
+  *#expand(index: TermIndex, patterns: readonly Pattern[]): Steps<readonly number[]> {
+    const { pace, text } = this.#content;
+    const terms: number[] = [];
+    for (const pattern of patterns) {
+      const found = yield* expand(index, pattern, pace, index === text.terms);
+      this.memory.hold(32 * found.length);
+      for (const term of found) terms.push(term);
+    }
+    return terms;
+  }
+
+  #withKeys(keys: readonly string[]): Matcher {
+    const { documents, pace } = this.#content;
+    return {
+      estimate: keys.length,
+      *select(among) {
+        const found = new IdCollector(documents.idLimit);
+        for (const key of keys) {
+          const id = documents.idOf(key);
+          if (id !== undefined && (among === undefined || positionIn(among, id) >= 0)) found.add(id);
+          if (pace.spend(LOOKUP_NS)) yield;
+        }
+        return yield* found.finish(pace);
+      },
+    };
+  }
+
+  #neighbors(
+    clause: VectorClause,
+    search: (vectors: VectorIndex, query: VectorQuery) => Steps<readonly Neighbor[]>,
+  ): Matcher {
+    const { documents, pace, schema, vectors } = this.#content;
+    const { memory } = this;
+    const accepts = this.#isVisible ?? (() => true);
+    const distances = new Map<number, number>();
+    if (clause.as !== undefined) {
+      if (schema.field(clause.as) !== undefined) fail(`Property \`${clause.as}\` already exists in schema`);
+      if (this.distances.has(clause.as)) fail(`Property \`${clause.as}\` specified more than once`);
+      this.distances.set(clause.as, distances);
+    }
+    return {
+      // Distances cost more than any other test, so they are computed last.
+      estimate: Number.MAX_SAFE_INTEGER,
+      *select(among) {
+        const found = new IdCollector(documents.idLimit);
+        const neighbors = yield* search(vectors.get(clause.field)!, { ...clause, among, accepts });
+        memory.hold(DISTANCE_BYTES * neighbors.length);
+        yield* pace.inBlocks(0, neighbors.length, 100, (from, to) => {
+          for (const { id, distance } of neighbors.slice(from, to)) {
+            found.add(id);
+            distances.set(id, distance);
+          }
+        });
+        return yield* found.finish(pace);
+      },
+    };
+  }
+}

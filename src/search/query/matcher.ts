@@ -1,0 +1,127 @@
+import type { Steps } from '../../lib/steps.ts';
+import { sum } from '../../lib/sum.ts';
+import type { IndexContent } from '../index/index-content.ts';
+import { LOOKUP_NS } from '../pace.ts';
+import { filterIds, IdCollector, type Ids, positionIn } from './ids.ts';
+import type { Proximity } from './syntax.ts';
+
+/** A clause of a query, bound to the content of an index. */
+export interface Matcher {
+  /** An upper bound of the matches. An intersection starts with its smallest part. */
+  readonly estimate: number;
+  /** @param among undefined for all documents. */
+  select(among: Ids | undefined): Steps<Ids>;
+  /** Reports the relevance of documents that match. Absent if the clause has no words. */
+  readonly score?: ((ids: Ids, add: (id: number, score: number) => void) => Steps<void>) | undefined;
+  /** Where the clause's words are in a document, in any order. */
+  readonly positions?: ((id: number) => number[]) | undefined;
+}
+
+export function everything({ documents, pace }: IndexContent): Matcher {
+  return {
+    estimate: documents.size,
+    *select(among) {
+      return among ?? (yield* documents.allIds(pace));
+    },
+  };
+}
+
+export function complement(content: IndexContent, excluded: Matcher): Matcher {
+  return {
+    estimate: content.documents.size,
+    *select(among) {
+      const matches = yield* excluded.select(among);
+      return yield* filterIds(
+        yield* everything(content).select(among),
+        content.pace,
+        30,
+        id => positionIn(matches, id) < 0,
+      );
+    },
+  };
+}
+
+/** Matches everything, and raises the score of what the part matches. */
+export function optional(content: IndexContent, part: Matcher): Matcher {
+  return { ...everything(content), score: scoreOfAny([part]) };
+}
+
+export function weighted(part: Matcher, weight: number): Matcher {
+  const { score } = part;
+  return { ...part, score: score && ((ids, add) => score(ids, (id, value) => add(id, weight * value))) };
+}
+
+export function union({ documents, pace }: IndexContent, parts: readonly Matcher[]): Matcher {
+  return {
+    estimate: sum(parts.map(({ estimate }) => estimate)),
+    *select(among) {
+      const found = new IdCollector(documents.idLimit);
+      for (const part of parts) {
+        const ids = yield* part.select(among);
+        yield* pace.inBlocks(0, ids.length, 10, (from, to) => {
+          for (let i = from; i < to; i++) found.add(ids[i]!);
+        });
+      }
+      return yield* found.finish(pace);
+    },
+    score: scoreOfAny(parts),
+    positions: positionsOfAll(parts),
+  };
+}
+
+export function intersection({ pace }: IndexContent, parts: readonly Matcher[], proximity: Proximity): Matcher {
+  const bySize = parts.toSorted((a, b) => a.estimate - b.estimate);
+  const scores = parts.flatMap(({ score }) => score ?? []);
+  const placed =
+    proximity.isInOrder || proximity.slop !== undefined ? parts.flatMap(({ positions }) => positions ?? []) : [];
+  function* score(ids: Ids, add: (id: number, score: number) => void): Steps<void> {
+    for (const each of scores) yield* each(ids, add);
+  }
+  const isNear = (id: number): boolean =>
+    areNear(
+      placed.map(positions => new Uint32Array(positions(id)).sort()),
+      proximity,
+    );
+  return {
+    estimate: bySize[0]!.estimate,
+    *select(among) {
+      let ids = yield* bySize[0]!.select(among);
+      for (let i = 1; i < bySize.length && ids.length > 0; i++) ids = yield* bySize[i]!.select(ids);
+      return placed.length > 1 ? yield* filterIds(ids, pace, LOOKUP_NS, isNear) : ids;
+    },
+    score: scores.length > 0 ? score : undefined,
+    positions: positionsOfAll(parts),
+  };
+}
+
+function scoreOfAny(parts: readonly Matcher[]): Matcher['score'] {
+  if (!parts.some(({ score }) => score)) return undefined;
+  return function* (ids, add) {
+    for (const part of parts) if (part.score !== undefined) yield* part.score(yield* part.select(ids), add);
+  };
+}
+
+function positionsOfAll(parts: readonly Matcher[]): Matcher['positions'] {
+  const all = parts.flatMap(({ positions }) => positions ?? []);
+  return all.length === 0 ? undefined : id => all.flatMap(positions => positions(id));
+}
+
+/** Whether one position of each ascending list can be chosen so that at most `slop` other words are between them. */
+function areNear(all: readonly Uint32Array[], { slop = Number.POSITIVE_INFINITY, isInOrder }: Proximity): boolean {
+  // A union may have matched by a part without words.
+  const lists = all.filter(({ length }) => length > 0);
+  const cursors = lists.map(() => 0);
+  const at = (i: number): number => lists[i]![cursors[i]!] ?? Number.POSITIVE_INFINITY;
+  while (lists.length > 1) {
+    let [first, last] = [0, 0];
+    for (let i = 0; i < lists.length; i++) {
+      if (isInOrder && i > 0) while (at(i) <= at(i - 1)) cursors[i]!++;
+      if (at(i) === Number.POSITIVE_INFINITY) return false;
+      if (at(i) < at(first)) first = i;
+      if (at(i) > at(last)) last = i;
+    }
+    if (at(last) - at(first) - (lists.length - 1) <= slop) break;
+    cursors[first]!++;
+  }
+  return true;
+}

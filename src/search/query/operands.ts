@@ -1,0 +1,141 @@
+import type { GeoPoint } from '../../commands/geo/geohash.ts';
+import { fail } from '../errors.ts';
+import type { NumberBounds } from '../index/number-index.ts';
+import { asPoint } from '../point.ts';
+import type { Field, FieldType } from '../schema/field.ts';
+import type { Schema } from '../schema/schema.ts';
+import { trimBytes } from '../text/unicode.ts';
+import { asNumber } from '../value.ts';
+import { vectorBytes } from '../vector/vector-spec.ts';
+import type { QueryOptions } from './options.ts';
+import type { Scanner } from './scanner.ts';
+import type { Pattern } from './syntax.ts';
+
+const NUMBER = /[+-]?(?:inf(?:inity)?|(?:\d+(?:\.\d*)?|\.\d+)(?:e[+-]?\d+)?)(?![\w\x80-\xff\\])/iy;
+const METERS: ReadonlyMap<string, number> = new Map(Object.entries({ m: 1, km: 1_000, mi: 1_609.34, ft: 0.3048 }));
+
+/** A parameter may be used many times. */
+const MAX_EXPANDED_BYTES = 16 << 20;
+
+/** Reads the operands in a query: fields, numbers, words and tags. Each but a field may be a `$parameter`. */
+export class Operands {
+  readonly #input: Scanner;
+  readonly #schema: Schema;
+  readonly #options: QueryOptions;
+  #expandedBytes = 0;
+
+  constructor(input: Scanner, schema: Schema, options: QueryOptions) {
+    this.#input = input;
+    this.#schema = schema;
+    this.#options = options;
+  }
+
+  /** Reads the name after an `@`. In dialect 1, an unknown field is no error, and matches nothing. */
+  field(): Field | undefined {
+    const { at } = this.#input;
+    const name = this.#input.word();
+    const field = this.#schema.field(name);
+    return field ?? (this.#options.dialect === 1 ? undefined : fail(`Unknown field at offset ${at - 1} near ${name}`));
+  }
+
+  hasType(field: Field | undefined, type: FieldType): field is Field {
+    if (field?.type !== type && this.#options.dialect > 1) fail(`Expected a ${type} field near ${field?.name}`);
+    return field?.type === type;
+  }
+
+  parameter(): string | undefined {
+    if (this.#input.text[this.#input.at] !== '$') return undefined;
+    if (this.#options.dialect === 1) this.#input.reject('Syntax error: parameters need DIALECT 2');
+    this.#input.at++;
+    const name = this.#input.word();
+    const value = this.#options.parameters.get(name) ?? fail(`No such parameter \`${name}\``);
+    this.#expandedBytes += value.length;
+    if (this.#expandedBytes > MAX_EXPANDED_BYTES)
+      fail(`ERR a query uses at most ${MAX_EXPANDED_BYTES} bytes of parameters`);
+    return value;
+  }
+
+  text(): string {
+    this.#input.peek();
+    return this.parameter() ?? this.#input.adjacent(NUMBER) ?? this.#input.word();
+  }
+
+  /** A number, which a `(` makes an exclusive bound. */
+  bound(): string {
+    const bracket = this.#input.accept('(') ? '(' : '';
+    const sign = this.#input.match(/[+-](?=\$)/y);
+    const text = this.parameter() ?? this.#input.adjacent(NUMBER) ?? this.#input.reject();
+    return bracket + (sign === '-' ? String(-parseNumber(text)) : text);
+  }
+
+  vector(field: Field): Uint8Array {
+    this.#input.peek();
+    const blob = this.parameter() ?? this.#input.reject();
+    const expected = vectorBytes(field.vector!);
+    if (blob.length === expected) return Buffer.from(blob, 'latin1');
+    return fail(
+      `Error parsing vector similarity query: query vector blob size (${blob.length}) does not match index's expected size (${expected}).`,
+    );
+  }
+
+  /** Reads `w'…'`, or an operand with optional stars around it. */
+  pattern(plain: 'exact' | 'word', operand: () => string): Pattern {
+    const input = this.#input;
+    if (this.#options.dialect > 1 && input.adjacent(/w(?=['"])/y))
+      return { kind: 'wildcard', text: input.quoted() ?? input.reject() };
+    const hasLeadingStar = input.adjacent(/\*/y);
+    const text = this.parameter() ?? operand();
+    if (input.adjacent(/\*/y)) return { kind: hasLeadingStar ? 'infix' : 'prefix', text };
+    return { kind: hasLeadingStar ? 'suffix' : plain, text };
+  }
+
+  /** Punctuation without a meaning in a list of tags stands for itself, also without the backslash that Redis needs. */
+  tag(): Pattern {
+    const input = this.#input;
+    input.adjacent(/[ \t\r\n]*/y);
+    return this.pattern('exact', () => {
+      const text = input.quoted() ?? input.adjacent(/(?:[^|{}*\\]|\\.)+/sy) ?? input.reject();
+      return trimBytes(text.replace(/\\([^a-z0-9\x80-\xff])/gi, '$1'));
+    });
+  }
+
+  /** Reads `=>{$name: value; …}`, if that is next. The names are in lower case. */
+  attributes(): [name: string, value: string][] {
+    const input = this.#input;
+    const attributes: [string, string][] = [];
+    if (!input.match(/=>\s*\{/y)) return attributes;
+    while (input.accept('$')) {
+      const name = input.word().toLowerCase();
+      input.expect(':');
+      attributes.push([name, this.text()]);
+      if (!input.accept(';')) break;
+    }
+    input.expect('}');
+    return attributes;
+  }
+}
+
+export function parseNumber(text: string, min = Number.NEGATIVE_INFINITY): number {
+  const number = asNumber(text);
+  return number !== undefined && number >= min ? number : fail(`Invalid numeric value (${text})`);
+}
+
+export function parseBounds(min: string, max: string): NumberBounds {
+  const [excludesMin, excludesMax] = [min.startsWith('('), max.startsWith('(')];
+  return {
+    min: parseNumber(min.slice(Number(excludesMin))),
+    max: parseNumber(max.slice(Number(excludesMax))),
+    excludesMin,
+    excludesMax,
+  };
+}
+
+export function parseCircle([longitude, latitude, radius, unit]: readonly string[]): {
+  center: GeoPoint;
+  radiusM: number;
+} {
+  return {
+    center: asPoint(`${longitude},${latitude}`) ?? fail('Invalid GeoFilter lat/lon'),
+    radiusM: parseNumber(radius!, 0) * (METERS.get(unit!.toLowerCase()) ?? fail('Invalid GeoFilter unit')),
+  };
+}

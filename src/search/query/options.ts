@@ -1,0 +1,103 @@
+import type { Arguments } from '../arguments.ts';
+import type { Projected, Projection } from '../documents/content.ts';
+import { fail, unsupported } from '../errors.ts';
+import type { Schema } from '../schema/schema.ts';
+import { parseLanguage } from '../text/stems.ts';
+import type { Clause } from './syntax.ts';
+
+/** What `FT.SEARCH` and `FT.AGGREGATE` have in common: which documents match, and how they score. */
+export class QueryOptions {
+  readonly query: string;
+  readonly parameters = new Map<string, string>();
+  /** Further conditions, from options such as `INKEYS`. */
+  readonly filters: ((schema: Schema) => Clause)[] = [];
+  dialect = 1;
+  /** Undefined without `TIMEOUT`. */
+  timeoutMs: number | undefined;
+  isVerbatim = false;
+  language: string | undefined;
+  inFields: ReadonlySet<string> | undefined;
+  slop: number | undefined;
+  isInOrder = false;
+  scorer: 'BM25STD' | 'DOCSCORE' = 'BM25STD';
+
+  constructor(query: string) {
+    this.query = query;
+  }
+
+  /** Reads the arguments of an option. @throws CommandError, also if the option is unknown. */
+  parse(option: string, args: Arguments): void {
+    if (option === 'PARAMS') this.#parseParameters(args.list());
+    else if (option === 'DIALECT') {
+      this.dialect = args.count(1);
+      if (this.dialect > 2) unsupported(`DIALECT ${this.dialect}`);
+    } else if (option === 'TIMEOUT') this.timeoutMs = args.count() || Number.POSITIVE_INFINITY;
+    else if (option === 'VERBATIM') this.isVerbatim = true;
+    else if (option === 'LANGUAGE') this.language = parseLanguage(args.text());
+    else if (option === 'INFIELDS') {
+      const names = args.list();
+      this.inFields = names.length > 0 ? new Set(names) : undefined;
+    } else if (option === 'INKEYS') {
+      const keys = args.list();
+      this.filters.push(() => ({ kind: 'keys', keys }));
+    } else if (option === 'SLOP') this.slop = args.accept('-1') ? undefined : args.count();
+    else if (option === 'INORDER') this.isInOrder = true;
+    else if (option === 'SCORER')
+      this.scorer = args.accept('BM25STD', 'DOCSCORE') ?? unsupported(`SCORER ${args.text()}`);
+    else
+      args.rejectKeyword(
+        'HIGHLIGHT',
+        'SUMMARIZE',
+        'EXPANDER',
+        'EXPLAINSCORE',
+        'PAYLOAD',
+        'FORMAT',
+        'NOSTOPWORDS',
+        'WITHPAYLOADS',
+      );
+  }
+
+  #parseParameters(list: readonly string[]): void {
+    if (list.length % 2 > 0) fail('Parameters must be specified in PARAM VALUE pairs');
+    for (let i = 0; i < list.length; i += 2) {
+      if (this.parameters.has(list[i]!)) fail(`Duplicate parameter \`${list[i]}\``);
+      this.parameters.set(list[i]!, list[i + 1]!);
+    }
+  }
+}
+
+export interface SortKey {
+  readonly name: string;
+  readonly isDescending: boolean;
+}
+
+/** What each shard returns for a query. */
+export interface Retrieval {
+  readonly options: QueryOptions;
+  /** Without it, results are in the order of their distances, of their scores if `isRanked`, and of their last writes. */
+  readonly sortBy: SortKey | undefined;
+  readonly isRanked: boolean;
+  readonly hasScores: boolean;
+  readonly offset: number;
+  readonly limit: number;
+  /** @param distances the names of the query's vector clauses. @throws CommandError */
+  project(schema: Schema, distances: readonly string[]): Projection;
+}
+
+/** Parses the list of `RETURN` or `LOAD`. */
+export function parseProjected(args: Arguments, nameOf = (text: string): string => text): readonly Projected[] {
+  const fields: Projected[] = [];
+  while (args.hasMore) {
+    const source = nameOf(args.text());
+    fields.push({ source, as: args.accept('AS') ? args.text() : source });
+  }
+  return fields;
+}
+
+export function unknownProperty(name: string): never {
+  return fail(`Property \`${name}\` not loaded nor in schema`);
+}
+
+export function withoutAt(name: string): string {
+  return name.startsWith('@') ? name.slice(1) : name;
+}

@@ -1,0 +1,242 @@
+import { parseCount } from '../arguments.ts';
+import { fail } from '../errors.ts';
+import { normalizedTag } from '../index/index-content.ts';
+import type { Field } from '../schema/field.ts';
+import type { Schema } from '../schema/schema.ts';
+import { lowerCase } from '../text/unicode.ts';
+import { unescaped, wordsOf } from '../text/words.ts';
+import { withAttribute, withVectorAttribute } from './attributes.ts';
+import { Operands, parseBounds, parseCircle, parseNumber } from './operands.ts';
+import type { QueryOptions } from './options.ts';
+import { Scanner } from './scanner.ts';
+import { type Clause, type Knn, NOTHING, type ParsedQuery, type Pattern } from './syntax.ts';
+
+const MAX_QUERY_BYTES = 1 << 20;
+const MAX_CLAUSES = 16_384;
+const MAX_EDITS = 3;
+
+/** Whitespace, and punctuation without a meaning. An apostrophe opens a phrase only at the start of a word. */
+const IGNORED = /(?:[^!-\xff]|[!#&,/<>?^`\x7f]|=(?!>)|\+(?![\d$.]|inf)|\.(?!\d)|(?<=[\w\x80-\xff])['.+])*/iy;
+const WORD_START = /[\w\x80-\xff\\]/y;
+
+/** Undefined for stop words, which neither match nor exclude anything. */
+type Parsed = Clause | undefined;
+
+/** @throws CommandError */
+export function parseQuery(schema: Schema, options: QueryOptions): ParsedQuery {
+  if (options.query.length > MAX_QUERY_BYTES) fail(`ERR a query has at most ${MAX_QUERY_BYTES} bytes`);
+  return new QueryParser(schema, options).query();
+}
+
+function joined(kind: 'and' | 'or', parts: readonly Parsed[]): Parsed {
+  const clauses = parts.filter(part => part !== undefined);
+  return clauses.length > 1 ? { kind, clauses } : clauses[0];
+}
+
+/**
+ * A recursive descent parser. The dialects differ in precedence, from the tightest:
+ *
+ *     dialect 2    @field: - ~    intersection    |
+ *     dialect 1    adjacent words    |    @field:    intersection    -    ~
+ */
+class QueryParser {
+  readonly #input: Scanner;
+  readonly #operands: Operands;
+  readonly #schema: Schema;
+  readonly #isFirstDialect: boolean;
+  /** The fields to which words are confined. */
+  #fields: readonly Field[] | undefined;
+  #clauses = 0;
+
+  constructor(schema: Schema, options: QueryOptions) {
+    this.#input = new Scanner(options.query, IGNORED);
+    this.#operands = new Operands(this.#input, schema, options);
+    this.#schema = schema;
+    this.#isFirstDialect = options.dialect === 1;
+    this.#fields = options.inFields && schema.fields.filter(({ name }) => options.inFields!.has(name));
+  }
+
+  query(): ParsedQuery {
+    const input = this.#input;
+    const filter = (input.peek() === '' ? undefined : this.#expression()) ?? NOTHING;
+    const knn = input.accept('=>') ? this.#knn() : undefined;
+    return input.peek() === '' ? { filter, knn } : input.reject();
+  }
+
+  #expression(): Parsed {
+    return this.#isFirstDialect ? this.#intersection() : this.#union();
+  }
+
+  #union(): Parsed {
+    const parts: Parsed[] = [];
+    do parts.push(this.#isFirstDialect ? this.#unary() : this.#intersection());
+    while (this.#input.accept('|'));
+    return joined('or', parts);
+  }
+
+  /** @param ends further characters at which it ends. */
+  #intersection(ends = ''): Parsed {
+    const parts: Parsed[] = [];
+    do parts.push(this.#isFirstDialect ? this.#union() : this.#unary());
+    while (!`)|=${ends}`.includes(this.#input.peek()));
+    return joined('and', parts);
+  }
+
+  #unary(): Parsed {
+    const input = this.#input;
+    this.#countClause();
+    return input.nested(() => {
+      const operator = input.match(/[-~]/y);
+      if (operator === undefined) return this.#withAttributes(this.#primary());
+      const clause = this.#isFirstDialect ? this.#intersection(operator === '-' ? '-~"' : '~') : this.#unary();
+      return clause && { kind: operator === '-' ? 'not' : 'optional', clause };
+    });
+  }
+
+  #countClause(): void {
+    if (++this.#clauses > MAX_CLAUSES) fail(`ERR a query has at most ${MAX_CLAUSES} terms and clauses`);
+  }
+
+  #withAttributes(parsed: Parsed): Parsed {
+    return this.#operands
+      .attributes()
+      .reduce((clause, [name, value]) => clause && withAttribute(clause, name, value), parsed);
+  }
+
+  #primary(): Parsed {
+    const input = this.#input;
+    if (input.accept('(')) return this.#closedBy(')', this.#expression());
+    if (input.accept('@')) return this.#inField();
+    if (input.match(/\*(?![\w\x80-\xff\\$"'])/y)) return { kind: 'all' };
+    if (!this.#isFirstDialect && input.match(/ismissing\s*\(\s*@/iy)) return this.#closedBy(')', this.#missing());
+    if (input.peek() === '%') return this.#fuzzy();
+    if (!this.#isFirstDialect || !input.sees(WORD_START)) return this.#term();
+    const words: Parsed[] = [];
+    while (input.sees(WORD_START)) words.push(this.#term());
+    return joined('and', words);
+  }
+
+  #closedBy<T>(token: string, parsed: T): T {
+    this.#input.expect(token);
+    return parsed;
+  }
+
+  // Text
+
+  #term(): Parsed {
+    const input = this.#input;
+    let phrase: string | undefined;
+    // A sign or a decimal point separates words, as it does in documents.
+    input.adjacent(/[+.]*/y);
+    const pattern = this.#operands.pattern('word', () => {
+      phrase = input.quoted();
+      return phrase === undefined ? input.word() : unescaped(phrase);
+    });
+    return phrase !== undefined && pattern.kind === 'word' ? this.#phrase(phrase) : this.#text(pattern);
+  }
+
+  #phrase(text: string): Parsed {
+    if (text === '') {
+      this.#requireEmptyValues(this.#fields ?? this.#schema.fields);
+      return this.#text({ kind: 'exact', text });
+    }
+    const words = joined(
+      'and',
+      Array.from(wordsOf(text), word => this.#text({ kind: 'exact', text: word })),
+    );
+    return words?.kind === 'and' ? { ...words, slop: 0, isInOrder: true } : words;
+  }
+
+  #fuzzy(): Parsed {
+    const marks = this.#input.match(/%+/y)!;
+    if (marks.length > MAX_EDITS) this.#input.reject();
+    return this.#closedBy(marks, this.#text({ kind: 'fuzzy', text: this.#operands.text(), edits: marks.length }));
+  }
+
+  #text(pattern: Pattern): Parsed {
+    this.#countClause();
+    const text = lowerCase(pattern.text);
+    if ((pattern.kind === 'word' || pattern.kind === 'exact') && this.#schema.stopWords.has(text)) return undefined;
+    return { kind: 'text', fields: this.#fields, pattern: { ...pattern, text } };
+  }
+
+  #requireEmptyValues(fields: readonly Field[]): void {
+    if (!fields.some(({ flags }) => flags.has('INDEXEMPTY')))
+      fail('Use `INDEXEMPTY` in field creation in order to index and query for empty strings');
+  }
+
+  // Fields
+
+  #inField(): Parsed {
+    const input = this.#input;
+    const fields = [this.#operands.field()];
+    const operator = this.#isFirstDialect ? undefined : input.adjacent(/\s*(?:[!=]=|[<>]=?)/y);
+    if (operator !== undefined) return this.#comparison(fields[0], operator.trim());
+    while (input.match(/\|\s*@?/y)) fields.push(this.#operands.field());
+    input.expect(':');
+    if (fields.length === 1 && input.accept('{')) return this.#closedBy('}', this.#tags(fields[0]));
+    if (fields.length === 1 && input.accept('[')) return this.#closedBy(']', this.#range(fields[0]));
+
+    const outer = this.#fields;
+    this.#fields = [...new Set(fields)]
+      .filter(field => this.#operands.hasType(field, 'TEXT'))
+      .filter(field => outer?.includes(field) !== false);
+    const parsed = this.#isFirstDialect ? this.#union() : this.#unary();
+    this.#fields = outer;
+    return parsed;
+  }
+
+  #missing(): Clause {
+    const field = this.#operands.field()!;
+    if (!field.flags.has('INDEXMISSING'))
+      fail(`'ismissing' requires field '${field.name}' to be defined with 'INDEXMISSING'`);
+    return { kind: 'missing', field };
+  }
+
+  #tags(field: Field | undefined): Clause {
+    const patterns: Pattern[] = [];
+    do {
+      this.#countClause();
+      patterns.push(this.#operands.tag());
+    } while (this.#input.accept('|'));
+    if (!this.#operands.hasType(field, 'TAG')) return NOTHING;
+    if (patterns.some(({ text }) => text === '')) this.#requireEmptyValues([field]);
+    return { kind: 'tag', field, patterns: patterns.map(each => ({ ...each, text: normalizedTag(field, each.text) })) };
+  }
+
+  #comparison(field: Field | undefined, operator: string): Clause {
+    const bound = (operator.length === 1 ? '(' : '') + this.#operands.bound();
+    const clause = this.#numbers(field, operator[0] === '<' ? '-inf' : bound, operator[0] === '>' ? 'inf' : bound);
+    return operator === '!=' ? { kind: 'not', clause } : clause;
+  }
+
+  #numbers(field: Field | undefined, min: string, max: string): Clause {
+    return this.#operands.hasType(field, 'NUMERIC')
+      ? { kind: 'number', field, bounds: parseBounds(min, max) }
+      : NOTHING;
+  }
+
+  #range(field: Field | undefined): Clause {
+    const [input, operands] = [this.#input, this.#operands];
+    if (input.match(/vector_range\b/iy) && operands.hasType(field, 'VECTOR'))
+      return { kind: 'vector-range', field, radius: parseNumber(operands.bound(), 0), vector: operands.vector(field) };
+    const first = operands.bound();
+    const second = input.peek() === ']' && !this.#isFirstDialect ? first : operands.bound();
+    if (input.peek() === ']') return this.#numbers(field, first, second);
+    const circle = parseCircle([first, second, operands.bound(), operands.text()]);
+    return operands.hasType(field, 'GEO') ? { kind: 'geo', field, ...circle } : NOTHING;
+  }
+
+  #knn(): Knn {
+    const [input, operands] = [this.#input, this.#operands];
+    if (this.#isFirstDialect) input.reject('Syntax error: KNN needs DIALECT 2');
+    if (!input.match(/\[\s*knn\b/iy)) input.reject();
+    const k = parseCount(operands.text()) ?? input.reject();
+    input.expect('@');
+    const field = operands.field();
+    if (!operands.hasType(field, 'VECTOR')) return input.reject();
+    let knn: Knn = { field, k, vector: operands.vector(field), as: `__${field.name}_score` };
+    while (!input.accept(']')) knn = withVectorAttribute(knn, operands.text().toLowerCase(), operands.text());
+    return operands.attributes().reduce((clause, [name, value]) => withVectorAttribute(clause, name, value), knn);
+  }
+}

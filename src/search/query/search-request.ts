@@ -1,0 +1,70 @@
+import { Arguments } from '../arguments.ts';
+import type { Projected, Projection } from '../documents/content.ts';
+import { fail } from '../errors.ts';
+import type { Field, FieldType } from '../schema/field.ts';
+import type { Schema } from '../schema/schema.ts';
+import { parseBounds, parseCircle } from './operands.ts';
+import { parseProjected, QueryOptions, type Retrieval, type SortKey, withoutAt } from './options.ts';
+import type { Clause } from './syntax.ts';
+
+/** Redis's default of `search-max-search-results`. */
+const MAX_RESULTS = 1_000_000;
+
+/** The parsed arguments of `FT.SEARCH`. */
+export class SearchRequest implements Retrieval {
+  readonly options: QueryOptions;
+  readonly isRanked = true;
+  readonly sortBy: SortKey | undefined;
+  readonly offset: number = 0;
+  readonly limit: number = 10;
+  readonly hasContent: boolean = true;
+  readonly hasScores: boolean = false;
+  readonly hasSortKeys: boolean = false;
+  readonly #returned: readonly Projected[] | undefined;
+
+  /** @throws CommandError */
+  constructor(command: readonly string[]) {
+    const args = new Arguments(command, 2);
+    this.options = new QueryOptions(args.text());
+    while (args.hasMore) {
+      const option = args.keyword();
+      if (option === 'LIMIT') [this.offset, this.limit] = [args.count(), args.count()];
+      else if (option === 'SORTBY')
+        this.sortBy = { name: withoutAt(args.text()), isDescending: args.accept('ASC', 'DESC') === 'DESC' };
+      else if (option === 'RETURN') this.#returned = parseProjected(args.nested());
+      else if (option === 'NOCONTENT') this.hasContent = false;
+      else if (option === 'WITHSCORES') this.hasScores = true;
+      else if (option === 'WITHSORTKEYS') this.hasSortKeys = true;
+      else if (option === 'FILTER' || option === 'GEOFILTER') this.options.filters.push(parseFilter(option, args));
+      // The count is always exact, which both allow.
+      else if (option !== 'WITHCOUNT' && option !== 'WITHOUTCOUNT') this.options.parse(option, args);
+    }
+    if (this.#returned?.length === 0) this.hasContent = false;
+    if (this.limit > MAX_RESULTS) fail(`LIMIT exceeds maximum of ${MAX_RESULTS}`);
+    if (this.offset > MAX_RESULTS) fail(`OFFSET exceeds maximum of ${MAX_RESULTS}`);
+  }
+
+  project(_schema: Schema, distances: readonly string[]): Projection {
+    if (!this.hasContent) return { hasAll: false, fields: [], isTyped: false };
+    // As in Redis, the distances and the sort key come first.
+    const leading = this.sortBy === undefined ? distances : [...distances, this.sortBy.name];
+    const rank = ({ as }: Projected): number => Number(!leading.includes(as));
+    const fields =
+      this.#returned?.toSorted((a, b) => rank(a) - rank(b)) ?? leading.map(name => ({ source: name, as: name }));
+    return { hasAll: this.#returned === undefined, fields, isTyped: false };
+  }
+}
+
+function parseFilter(option: 'FILTER' | 'GEOFILTER', args: Arguments): (schema: Schema) => Clause {
+  const name = args.text();
+  const fieldIn = (schema: Schema, type: FieldType): Field => {
+    const field = schema.field(name);
+    return field?.type === type ? field : fail(`Expected a ${type} field near ${name}`);
+  };
+  if (option === 'FILTER') {
+    const bounds = parseBounds(args.text(), args.text());
+    return schema => ({ kind: 'number', field: fieldIn(schema, 'NUMERIC'), bounds });
+  }
+  const circle = parseCircle([args.text(), args.text(), args.text(), args.text()]);
+  return schema => ({ kind: 'geo', field: fieldIn(schema, 'GEO'), ...circle });
+}

@@ -1,0 +1,142 @@
+import { matchesKeyPattern } from '../../commands/core/glob.ts';
+import { NO_BYTES } from '../../lib/own-bytes.ts';
+import type { Steps } from '../../lib/steps.ts';
+import { fail } from '../errors.ts';
+import type { IndexContent } from '../index/index-content.ts';
+import type { TermIndex } from '../index/term-index.ts';
+import { visitOccurrences } from '../index/text-index.ts';
+import { LOOKUP_NS, type Pace } from '../pace.ts';
+import type { Field } from '../schema/field.ts';
+import { isWithinEdits } from '../text/edit-distance.ts';
+import { STEM_MARK } from '../text/stems.ts';
+import { fromUtf8 } from '../text/unicode.ts';
+import { IdCollector, type Ids, positionIn } from './ids.ts';
+import type { Matcher } from './matcher.ts';
+import type { Pattern } from './syntax.ts';
+
+/** Looking up one posting takes about as long as scanning this many. */
+const SCANNED_PER_LOOKUP = 8;
+
+/** The parameters of Okapi BM25 in Redis's `BM25STD`. */
+const K1 = 1.2;
+const B = 0.75;
+
+const MAX_WILDCARD_STEPS = 10_000_000;
+
+/** The ids of the terms that match. Unlike Redis, this does not stop at 200, which would drop results in silence. */
+export function* expand(index: TermIndex, pattern: Pattern, pace: Pace, skipsStems = false): Steps<number[]> {
+  if (pace.spend(LOOKUP_NS)) yield;
+  if (pattern.kind === 'exact' || pattern.kind === 'word') return [index.idOf(pattern.text) ?? []].flat();
+  const { prefix = '', matches } = testOf(pattern, pace);
+  const ids: number[] = [];
+  for (const [term, id] of index.terms(prefix)) {
+    if (!(skipsStems && term.startsWith(STEM_MARK)) && matches(term)) ids.push(id);
+    if (pace.spend(LOOKUP_NS + term.length)) yield;
+  }
+  return ids;
+}
+
+function testOf(pattern: Pattern, pace: Pace): { readonly prefix?: string; matches(term: string): boolean } {
+  const { kind, text } = pattern;
+  if (kind === 'prefix') return { prefix: text, matches: () => true };
+  if (kind === 'suffix') return { matches: term => term.endsWith(text) };
+  if (kind === 'infix') return { matches: term => term.includes(text) };
+  const decoded = fromUtf8(text);
+  if (pattern.kind === 'fuzzy') return { matches: term => isWithinEdits(decoded, fromUtf8(term), pattern.edits) };
+  const glob = decoded.replace(/\\.|\[/gs, match => (match === '[' ? '\\[' : match));
+  return {
+    prefix: /^[^*?\\]*/.exec(text)![0],
+    matches(term) {
+      const budget = { stepsLeft: MAX_WILDCARD_STEPS };
+      const isMatch = matchesKeyPattern(fromUtf8(term), glob, budget);
+      pace.add(10 * (MAX_WILDCARD_STEPS - budget.stepsLeft));
+      return budget.stepsLeft < 0 ? fail('ERR the wildcard pattern takes too long to match') : isMatch;
+    },
+  };
+}
+
+type Visitor = (document: number, payload: Buffer) => void;
+
+/** Scans a term's postings, or looks up those of the candidates if that is faster. */
+function visitAmong(
+  index: TermIndex,
+  term: number,
+  among: Ids | undefined,
+  wantsPayloads: boolean,
+  pace: Pace,
+  each: Visitor,
+): Steps<void> {
+  pace.add(LOOKUP_NS);
+  if (among === undefined) return index.visit(term, wantsPayloads, pace, each);
+  if (index.countOf(term) < SCANNED_PER_LOOKUP * among.length)
+    return index.visit(term, wantsPayloads, pace, (id, payload) => positionIn(among, id) >= 0 && each(id, payload));
+  return pace.inBlocks(0, among.length, LOOKUP_NS, (from, to) => {
+    for (let i = from; i < to; i++) {
+      const payload = index.payloadOf(term, among[i]!);
+      if (payload !== undefined) each(among[i]!, payload);
+    }
+  });
+}
+
+/** Matches the documents with any of the terms. */
+export function anyTerm(
+  { documents, pace }: IndexContent,
+  index: TermIndex,
+  terms: readonly number[],
+  accepts?: (payload: Buffer) => boolean,
+): Matcher {
+  return {
+    estimate: terms.reduce((count, term) => count + index.countOf(term), 0),
+    *select(among) {
+      const found = new IdCollector(documents.idLimit);
+      const add: Visitor = (id, payload) => accepts?.(payload) !== false && found.add(id);
+      for (const term of terms) yield* visitAmong(index, term, among, accepts !== undefined, pace, add);
+      return yield* found.finish(pace);
+    },
+  };
+}
+
+/** Like `anyTerm`, in `TEXT` fields. @param fields undefined for all. */
+export function anyWord(
+  content: IndexContent,
+  terms: readonly number[],
+  fields: readonly Field[] | undefined,
+): Matcher {
+  const { documents, pace, schema, text } = content;
+  const wanted = fields && new Set(fields.map(({ position }) => position));
+  const positionsIn = (payload: Buffer = NO_BYTES): number[] => {
+    const positions: number[] = [];
+    pace.add(20 * payload.length);
+    visitOccurrences(payload, (field, position) => wanted?.has(field) !== false && positions.push(position));
+    return positions;
+  };
+  const frequencyIn = (payload: Buffer): number => {
+    let frequency = 0;
+    pace.add(5 * payload.length);
+    visitOccurrences(payload, field => {
+      if (wanted?.has(field) !== false) frequency += schema.fields[field]!.weight;
+    });
+    return schema.flags.has('NOFREQS') ? Math.sign(frequency) : frequency;
+  };
+  return {
+    ...anyTerm(content, text.terms, terms, wanted && (payload => positionsIn(payload).length > 0)),
+    positions(id) {
+      pace.add(LOOKUP_NS * terms.length);
+      return terms.flatMap(term => positionsIn(text.terms.payloadOf(term, id)));
+    },
+    *score(ids, add) {
+      const averageLength = text.totalLength / documents.size || 1;
+      for (const term of terms) {
+        const count = text.terms.countOf(term);
+        const idf = Math.log(1 + (documents.size - count + 0.5) / (count + 0.5));
+        yield* visitAmong(text.terms, term, ids, true, pace, (id, payload) => {
+          const frequency = frequencyIn(payload);
+          add(
+            id,
+            (idf * frequency * (K1 + 1)) / (frequency + K1 * (1 - B + (B * text.lengths.get(id)) / averageLength)),
+          );
+        });
+      }
+    },
+  };
+}

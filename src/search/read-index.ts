@@ -1,0 +1,102 @@
+import type { Steps } from '../lib/steps.ts';
+import { sum } from '../lib/sum.ts';
+import { SLOT_COUNT, type SlotRange } from '../redis/slots.ts';
+import { AggregateRequest } from './aggregate/aggregate-request.ts';
+import { fail } from './errors.ts';
+import type { IndexContent } from './index/index-content.ts';
+import type { DefinedIndex } from './index/index-set.ts';
+import { filterIds } from './query/ids.ts';
+import type { Retrieval } from './query/options.ts';
+import { SearchRequest } from './query/search-request.ts';
+import { anyTerm } from './query/term-matcher.ts';
+import { type IndexStatus, PartWriter } from './results/part.ts';
+import { retrieve } from './retrieve.ts';
+import { withTimeout } from './timeout.ts';
+
+export interface IndexRead {
+  /** `FT.SEARCH`, `FT.AGGREGATE`, `FT.TAGVALS` or `FT.INFO`. */
+  readonly args: readonly string[];
+  /** The slots to answer for; undefined for all. While slots move, a shard also has keys of others. */
+  readonly slots: readonly SlotRange[] | undefined;
+  /** For how many steps to continue building the index, if it is incomplete. */
+  readonly buildSteps: number;
+  mayBuild(): boolean;
+  monotonicMs(): number;
+}
+
+/**
+ * Answers a read on one replica, between two commands of its log. Nothing else may run there between the steps, so the
+ * result is that of one point in time.
+ *
+ * @returns the chunks of its part of the result.
+ */
+export function readIndex(defined: DefinedIndex, read: IndexRead): Steps<readonly Buffer[]> {
+  const command = read.args[0]!.toLowerCase();
+  const request =
+    command === 'ft.search'
+      ? new SearchRequest(read.args)
+      : command === 'ft.aggregate'
+        ? new AggregateRequest(read.args)
+        : undefined;
+  return withTimeout(answer(defined, read, request ?? command), request?.options.timeoutMs, read.monotonicMs);
+}
+
+function* answer(defined: DefinedIndex, read: IndexRead, request: Retrieval | string): Steps<readonly Buffer[]> {
+  const { index, fingerprint } = defined;
+  const { content, dataset } = index;
+  const building = index.build();
+  for (let left = read.buildSteps; index.isBuilding && left > 0 && read.mayBuild() && !building.next().done; left--)
+    yield;
+  yield* index.refresh();
+  if (index.failure !== undefined) fail(`ERR the index has failed on this node: ${index.failure}`);
+  // As for a single key, only the log may decide that a document has expired.
+  const { local } = dataset.context;
+  if (local !== undefined && index.hasExpiredBy(local.nowMs)) {
+    dataset.shared.hasReadExpiring = true;
+    return [];
+  }
+
+  const isVisible = read.slots && visibilityIn(content, read.slots);
+  const header = { fingerprint, progress: index.progress };
+  if (request === 'ft.info')
+    return new PartWriter({ ...header, info: yield* statusOf(defined, isVisible) }, content.pace).finish();
+  if (!index.isBuilding && typeof request !== 'string') return yield* retrieve(defined, request, isVisible);
+  const part = new PartWriter(header, content.pace);
+  if (!index.isBuilding) yield* listTags(content, read.args[2]!, isVisible, part);
+  else if (!read.mayBuild()) fail('OOM the index cannot be completed: raise maxmemory, delete keys or drop an index');
+  return part.finish();
+}
+
+type Visibility = ((id: number) => boolean) | undefined;
+
+function visibilityIn({ documents }: IndexContent, slots: readonly SlotRange[]): Visibility {
+  const isWanted = new Uint8Array(SLOT_COUNT);
+  for (const { first, last } of slots) isWanted.fill(1, first, last + 1);
+  return id => isWanted[documents.slots.get(id)] === 1;
+}
+
+function* statusOf(
+  { definition, index: { content, rejections } }: DefinedIndex,
+  isVisible: Visibility,
+): Steps<IndexStatus> {
+  const { documents, pace, tags, text } = content;
+  const visible = isVisible && (yield* filterIds(yield* documents.allIds(pace), pace, 20, isVisible));
+  const counts = {
+    documents: visible?.length ?? documents.size,
+    terms: text.terms.termCount,
+    postings: sum([text.terms, ...tags.values()].map(({ postingCount }) => postingCount)),
+    bytes: content.bytes,
+    vectorBytes: content.sumOfVectors('bytes'),
+    backlog: content.sumOfVectors('backlog'),
+    rejections: rejections.count,
+  };
+  return { definition, counts, lastRejection: [rejections.lastProblem, rejections.lastKey] };
+}
+
+function* listTags(content: IndexContent, name: string, isVisible: Visibility, part: PartWriter): Steps<void> {
+  const tags = content.tags.get(content.schema.field(name) ?? fail('No such field')) ?? fail('Not a tag field');
+  for (const [tag, id] of tags.terms('')) {
+    const isUsed = isVisible === undefined || (yield* anyTerm(content, tags, [id]).select(undefined)).some(isVisible);
+    if (isUsed && part.add(tag)) yield;
+  }
+}

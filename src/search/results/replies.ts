@@ -1,0 +1,137 @@
+import { MAX_REPLY_BYTES, replyTooLong } from '../../commands/core/errors.ts';
+import type { Steps } from '../../lib/steps.ts';
+import { printfG } from '../../redis/printf-g.ts';
+import { ReplyWriter } from '../../resp/reply-writer.ts';
+import type { Pipeline } from '../aggregate/pipeline.ts';
+import { fail } from '../errors.ts';
+import { scratchBytes } from '../index/scratch.ts';
+import type { MemoryAccount } from '../memory-account.ts';
+import { Pace } from '../pace.ts';
+import type { SearchRequest } from '../query/search-request.ts';
+import { asText, heapBytesOf, isList, type Row, type Value } from '../value.ts';
+import { pageOfHits, totalOf } from './merge.ts';
+import type { Part } from './part.ts';
+
+/** Room for the framing of the values that the shards have returned. */
+const MAX_BYTES = 2 * MAX_REPLY_BYTES;
+
+function writeString(reply: ReplyWriter, latin1: string): void {
+  reply.bulk(scratchBytes(latin1));
+}
+
+function writeScalar(reply: ReplyWriter, value: Value): void {
+  if (value === null) reply.nullBulk();
+  else writeString(reply, asText(value));
+  if (reply.byteLength > MAX_BYTES) fail(replyTooLong(MAX_BYTES, reply.byteLength));
+}
+
+function* writeList(reply: ReplyWriter, values: readonly Value[], pace: Pace): Steps<void> {
+  reply.array(values.length);
+  yield* writeElements(reply, values, pace);
+}
+
+export function* writeElements(reply: ReplyWriter, values: readonly Value[], pace: Pace): Steps<void> {
+  for (const value of values) {
+    if (isList(value)) yield* writeList(reply, value, pace);
+    else writeScalar(reply, value);
+    if (pace.spend(100 + heapBytesOf(value))) yield;
+  }
+}
+
+function* writeRow(reply: ReplyWriter, row: Row, pace: Pace): Steps<void> {
+  if (reply.protocol === 3) reply.simple('extra_attributes');
+  reply.map(row.size);
+  for (const [name, value] of row) {
+    writeString(reply, name);
+    if (isList(value)) yield* writeList(reply, value, pace);
+    else writeScalar(reply, value);
+    if (pace.spend(200 + heapBytesOf(value))) yield;
+  }
+}
+
+function writeEmpty(reply: ReplyWriter, name: string): void {
+  if (reply.protocol === 2) return;
+  reply.simple(name);
+  reply.array(0);
+}
+
+/** Precedes the results. @param width the elements of each in RESP2. */
+function beginResults(reply: ReplyWriter, total: number, count: number, width: number): void {
+  if (reply.protocol === 2) {
+    reply.array(1 + count * width);
+    return reply.integer(total);
+  }
+  reply.map(5);
+  writeEmpty(reply, 'attributes');
+  for (const text of ['format', 'STRING', 'results']) reply.simple(text);
+  reply.array(count);
+}
+
+function endResults(reply: ReplyWriter, total: number): void {
+  if (reply.protocol === 2) return;
+  reply.simple('total_results');
+  reply.integer(total);
+  writeEmpty(reply, 'warning');
+}
+
+/** The reply to `FT.SEARCH`. */
+export function* writeHits(
+  reply: ReplyWriter,
+  request: SearchRequest,
+  parts: readonly Part[],
+  memory: MemoryAccount,
+): Steps<void> {
+  const { offset, limit, hasContent, hasScores, hasSortKeys } = request;
+  const pace = new Pace();
+  const total = totalOf(parts);
+  const width = 1 + Number(hasContent) + Number(hasScores) + Number(hasSortKeys);
+  const named = (name: string): ReplyWriter => {
+    if (reply.protocol === 3) reply.simple(name);
+    return reply;
+  };
+  beginResults(reply, total, Math.max(0, Math.min(limit, total - offset)), width);
+  for (const hit of pageOfHits(request, parts, memory, pace)) {
+    if (hit === undefined) {
+      yield;
+      continue;
+    }
+    if (reply.protocol === 3) reply.map(width + 1);
+    writeString(named('id'), hit.key);
+    if (hasScores) named('score').double(hit.score);
+    if (hasSortKeys) writeScalar(named('sortkey'), sortKeyText(hit.sortKey));
+    if (hasContent) yield* writeRow(reply, hit.row, pace);
+    writeEmpty(reply, 'values');
+  }
+  endResults(reply, total);
+}
+
+function sortKeyText(value: Value): string | null {
+  if (typeof value === 'number') return `#${printfG(value, 17)}`;
+  return value === null ? null : `$${value}`;
+}
+
+/** The reply to `FT.AGGREGATE`, with the next rows of a pipeline. @returns whether there may be more. */
+export function* writeRows(reply: ReplyWriter, pipeline: Pipeline, limit: number): Steps<boolean> {
+  const body = new ReplyWriter();
+  body.protocol = reply.protocol;
+  let count = 0;
+  let firstTotal: number | undefined;
+  while (count < limit) {
+    const { done, value: row } = pipeline.rows.next();
+    if (done) break;
+    if (row === undefined) {
+      yield;
+      continue;
+    }
+    count++;
+    firstTotal ??= pipeline.total;
+    if (body.protocol === 3) body.map(2);
+    yield* writeRow(body, row, pipeline.pace);
+    writeEmpty(body, 'values');
+  }
+  // In RESP2, Redis sends the count as soon as it has one row.
+  beginResults(reply, firstTotal ?? pipeline.total, count, 1);
+  for (const segment of body.takeSegments()) reply.raw(segment);
+  endResults(reply, pipeline.total);
+  return count === limit;
+}

@@ -1,0 +1,122 @@
+import type { Steps } from '../lib/steps.ts';
+import { ContentLoader } from './documents/content.ts';
+import { unsupported } from './errors.ts';
+import type { IndexContent } from './index/index-content.ts';
+import type { DefinedIndex } from './index/index-set.ts';
+import type { MemoryAccount } from './memory-account.ts';
+import type { Pace } from './pace.ts';
+import { Evaluation, type Matches } from './query/evaluation.ts';
+import { type Retrieval, type SortKey, unknownProperty } from './query/options.ts';
+import { BY_DISTANCE, hitToValue, orderOf, type Rank } from './results/hit.ts';
+import { PartWriter } from './results/part.ts';
+import { lowerCase } from './text/unicode.ts';
+import { TopK } from './top-k.ts';
+import { heapBytesOf, type Row, type Value } from './value.ts';
+
+/** An aggregation of more rows gets them in no particular order, which saves sorting them. */
+const MAX_ORDERED_ROWS = 100_000;
+const CANDIDATE_BYTES = 96;
+
+interface Candidate extends Rank {
+  readonly id: number;
+}
+
+/**
+ * Runs a query on one replica. Neither its keys nor its index may change between the steps.
+ *
+ * @param isVisible undefined if this shard answers for all slots.
+ * @returns the chunks of its part of the result.
+ */
+export function* retrieve(
+  { index, fingerprint }: DefinedIndex,
+  request: Retrieval,
+  isVisible: ((id: number) => boolean) | undefined,
+): Steps<readonly Buffer[]> {
+  const { content, dataset, schema } = index;
+  const { documents, pace } = content;
+  const evaluation = new Evaluation(content, request.options, isVisible);
+  const { distances } = evaluation;
+  const knn = evaluation.knn && { k: evaluation.knn.k, as: evaluation.knn.as };
+  const isByScore = request.isRanked && request.sortBy === undefined && knn === undefined;
+  const matches = yield* evaluation.run(request.limit > 0 && (isByScore || request.hasScores));
+  const total = matches.ids.length;
+  const loader = new ContentLoader(dataset, schema, request.project(schema, [...distances.keys()]), pace);
+  const candidateAt = ranker(content, evaluation, matches, request.sortBy);
+
+  // Which of these neighbours are among the nearest of all shards is not known yet, so no other order can drop any.
+  const order = orderOf(request, knn);
+  const needsAll = knn !== undefined && order !== BY_DISTANCE;
+  const end = request.limit === 0 ? 0 : Math.min(total, needsAll ? total : request.offset + request.limit);
+  const skipped = isVisible === undefined && !needsAll ? request.offset : 0;
+  const isUnordered = knn === undefined && request.limit === Number.POSITIVE_INFINITY && total > MAX_ORDERED_ROWS;
+  const top = new TopK<Candidate>(end, needsAll ? BY_DISTANCE : order);
+  const sorted =
+    isUnordered || end === 0 ? undefined : yield* selectTop(top, total, candidateAt, evaluation.memory, pace);
+
+  const part = new PartWriter({ fingerprint, progress: 1, total, skipped, knn }, pace);
+  const computed: Row = new Map();
+  for (let i = skipped; i < end; i++) {
+    const candidate = sorted?.[i] ?? candidateAt(i);
+    const key = documents.keyOf(candidate.id);
+    for (const [name, byId] of distances)
+      if (byId.has(candidate.id)) computed.set(name, byId.get(candidate.id)!);
+      else computed.delete(name);
+    if (part.add(hitToValue(key, candidate, yield* loader.load(key, computed)))) yield;
+  }
+  return part.finish();
+}
+
+function ranker(
+  content: IndexContent,
+  { distances, knn }: Evaluation,
+  { ids, relevance }: Matches,
+  sortBy: SortKey | undefined,
+): (position: number) => Candidate {
+  const { versions, scores } = content.documents;
+  const nearest = knn && distances.get(knn.as);
+  const sortKeyOf = sortBy && sortKeyReader(content, sortBy.name, distances.get(sortBy.name));
+  return position => {
+    const id = ids[position]!;
+    return {
+      id,
+      version: versions.get(id),
+      score: scores.get(id) * (relevance?.[position] ?? 1),
+      distance: nearest?.get(id) ?? 0,
+      sortKey: sortKeyOf?.(id) ?? null,
+    };
+  };
+}
+
+function sortKeyReader(
+  content: IndexContent,
+  name: string,
+  distances: ReadonlyMap<number, number> | undefined,
+): (id: number) => Value | undefined {
+  if (distances !== undefined) return id => distances.get(id);
+  const field = content.schema.field(name) ?? unknownProperty(name);
+  if (field.type === 'VECTOR') unsupported('SORTBY with a VECTOR field');
+  const column = content.columns.get(field);
+  const ignoresCase = field.flags.has('SORTABLE') && !field.flags.has('UNF') && !content.schema.isJson;
+  return id => {
+    const only = column?.get(id) ?? Number.NaN;
+    const first = Number.isNaN(only) ? content.valuesOf(id, field)[0] : only;
+    return ignoresCase && typeof first === 'string' ? lowerCase(first) : first;
+  };
+}
+
+function* selectTop(
+  top: TopK<Candidate>,
+  count: number,
+  candidateAt: (position: number) => Candidate,
+  memory: MemoryAccount,
+  pace: Pace,
+): Steps<readonly Candidate[]> {
+  for (let i = 0; i < count; i++) {
+    const candidate = candidateAt(i);
+    const dropped = top.add(candidate);
+    if (dropped !== candidate)
+      memory.hold(heapBytesOf(candidate.sortKey) + (dropped ? -heapBytesOf(dropped.sortKey) : CANDIDATE_BYTES));
+    if (pace.spend(dropped === candidate ? 40 : 200)) yield;
+  }
+  return yield* top.sorted(pace);
+}

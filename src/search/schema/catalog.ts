@@ -1,0 +1,96 @@
+import { Arguments } from '../arguments.ts';
+import { fail, unsupported } from '../errors.ts';
+import { parseField } from './field.ts';
+import { Schema } from './schema.ts';
+
+/** All that is replicated and saved of an index. */
+export interface Definition {
+  readonly dbIndex: number;
+  readonly name: string;
+  /** The arguments of `FT.CREATE` after the name, followed by the fields that `FT.ALTER` has added. */
+  readonly args: readonly string[];
+  readonly aliases: readonly string[];
+}
+
+/** The indexes of a keyspace. It is stored as JSON, in latin1. */
+export type Catalog = readonly Definition[];
+
+export const NO_INDEXES: Catalog = [];
+
+/** Each change rewrites the catalog. */
+const MAX_INDEXES = 4_096;
+const MAX_CATALOG_BYTES = 4 << 20;
+
+export function encodeCatalog(catalog: Catalog): Buffer {
+  return Buffer.from(JSON.stringify(catalog), 'latin1');
+}
+
+export function decodeCatalog(bytes: Buffer): Catalog {
+  return JSON.parse(bytes.toString('latin1')) as Catalog;
+}
+
+/** @param name that of the index, or an alias. */
+export function findDefinition(catalog: Catalog, dbIndex: number, name: string): Definition | undefined {
+  return catalog.find(each => each.dbIndex === dbIndex && (each.name === name || each.aliases.includes(name)));
+}
+
+/** Redis Stack words this error differently for each command, and libraries compare the whole text. */
+export function unknownIndex(command: string, name: string): never {
+  if (command === 'ft.search' || command === 'ft.aggregate') fail(`No such index ${name}`);
+  return fail(command === 'ft.dropindex' ? 'Unknown Index name' : 'Unknown index name');
+}
+
+/**
+ * Applies a command such as `FT.CREATE`.
+ *
+ * @param authorize throws unless the client may use that index.
+ * @throws CommandError
+ */
+export function changeCatalog(
+  catalog: Catalog,
+  dbIndex: number,
+  args: readonly string[],
+  authorize: (schema: Schema) => void,
+): Catalog {
+  const [command, name] = [args[0]!.toLowerCase(), args[1]!];
+  const named = findDefinition(catalog, dbIndex, name);
+  const edited = [...catalog];
+  const checked = (definition: Definition | undefined): Definition => {
+    authorize(new Schema((definition ?? unknownIndex(command, name)).args));
+    return definition!;
+  };
+  const update = (definition: Definition, change: Partial<Definition>): void => {
+    edited[edited.indexOf(definition)] = checked({ ...definition, ...change });
+  };
+
+  if (command === 'ft.create') {
+    if (named !== undefined) fail('Index already exists');
+    edited.push(checked({ dbIndex, name, args: args.slice(2), aliases: [] }));
+  } else if (command === 'ft.dropindex') edited.splice(edited.indexOf(checked(named)), 1);
+  else if (command === 'ft.alter') update(checked(named), { args: [...named!.args, ...addedFields(args)] });
+  else {
+    const isAlias = named !== undefined && named.name !== name;
+    if (command === 'ft.aliasdel' && !isAlias) fail('Alias does not exist');
+    if (command === 'ft.aliasadd' && isAlias) fail('Alias already exists');
+    if (named?.name === name) fail('Alias conflicts with an existing index name');
+    if (isAlias) update(named, { aliases: named.aliases.filter(alias => alias !== name) });
+    if (command !== 'ft.aliasdel') {
+      const target = findDefinition(edited, dbIndex, args[2]!);
+      if (target === undefined || target.name !== args[2]) fail('Unknown index name (or name is an alias itself)');
+      update(target, { aliases: [...target.aliases, name] });
+    }
+  }
+  if (edited.length > MAX_INDEXES || encodeCatalog(edited).length > MAX_CATALOG_BYTES)
+    fail(`ERR a keyspace has at most ${MAX_INDEXES} indexes, and ${MAX_CATALOG_BYTES} bytes of definitions`);
+  return edited;
+}
+
+function addedFields(args: readonly string[]): readonly string[] {
+  const options = new Arguments(args, 2);
+  if (options.accept('SKIPINITIALSCAN')) unsupported('SKIPINITIALSCAN');
+  if (!options.accept('SCHEMA')) fail('ALTER must be followed by SCHEMA');
+  if (!options.accept('ADD')) fail('Unknown action passed to ALTER SCHEMA');
+  // Appended to the definition, a stray option would change the last field.
+  parseField(options, 0, false);
+  return args.slice(4);
+}

@@ -1,0 +1,30 @@
+function isAscii(bytes: string): boolean {
+  return !/[\x80-\xff]/.test(bytes);
+}
+
+export function fromUtf8(bytes: string): string {
+  return isAscii(bytes) ? bytes : Buffer.from(bytes, 'latin1').toString();
+}
+
+export function toUtf8(text: string): string {
+  return Buffer.from(text).toString('latin1');
+}
+
+/** Changes text in UTF-8. Of other bytes, only the ASCII letters change. */
+export function mapText(bytes: string, change: (text: string) => string): string {
+  if (isAscii(bytes)) return change(bytes);
+  const text = fromUtf8(bytes);
+  return toUtf8(text) === bytes ? toUtf8(change(text)) : bytes.replace(/[a-z]+/gi, change);
+}
+
+export function lowerCase(bytes: string): string {
+  return mapText(bytes, text => text.toLowerCase());
+}
+
+/** `String.trim` would also remove 0xa0, which ends many UTF-8 sequences. */
+export function trimBytes(bytes: string, characters = ' \t\r\n'): string {
+  let [start, end] = [0, bytes.length];
+  while (start < end && characters.includes(bytes[start]!)) start++;
+  while (end > start && characters.includes(bytes[end - 1]!)) end--;
+  return bytes.slice(start, end);
+}

@@ -1,0 +1,18 @@
+import type { Steps } from '../lib/steps.ts';
+import { fail } from './errors.ts';
+
+/** A query that times out returns no result at all, so this is ten times Redis's default. */
+export const DEFAULT_TIMEOUT_MS = 5_000;
+
+export const TIMED_OUT = 'Timeout limit was reached';
+
+/** Fails steps that take too long. @param timeoutMs undefined for the default. */
+export function* withTimeout<T>(steps: Steps<T>, timeoutMs: number | undefined, monotonicMs: () => number): Steps<T> {
+  const untilMs = monotonicMs() + (timeoutMs ?? DEFAULT_TIMEOUT_MS);
+  for (;;) {
+    const step = steps.next();
+    if (step.done) return step.value;
+    if (monotonicMs() > untilMs) fail(TIMED_OUT);
+    yield;
+  }
+}
