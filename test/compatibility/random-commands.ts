@@ -12,7 +12,7 @@ import { CALL, FUNCTIONS, PROTECTED_CALL, SCRIPTS } from './scripts.ts';
  * or reply at random; commands that Redis 7.2 lacks; and commands that `sequence` inserts itself.
  */
 const LEFT_OUT =
-  /^(?:quit|shutdown|sync|debug\b.*|client\|(?:reply|pause)|delifeq|hp?(?:expire.*|ttl)|hpersist|h[gs]etex|hgetdel|hotkeys\b.*|(?:json|bf)\..*|save|bgsave|bgrewriteaof|coterie\b.*|client\|kill|wait|monitor|client\|tracking|latency\|(?:doctor|histogram|help)|acl\|(?!whoami|dryrun).*|config\|set|sentinel\b.*|multi|exec|discard|watch|select|reset)$/;
+  /^(?:quit|shutdown|sync|debug\b.*|client\|(?:reply|pause)|delifeq|hp?(?:expire.*|ttl)|hpersist|h[gs]etex|hgetdel|hotkeys\b.*|(?:json|bf|ft)\..*|save|bgsave|bgrewriteaof|coterie\b.*|client\|kill|wait|monitor|client\|tracking|latency\|(?:doctor|histogram|help)|acl\|(?!whoami|dryrun).*|config\|set|sentinel\b.*|multi|exec|discard|watch|select|reset)$/;
 
 /** An option of SET that Redis 7.2 does not have. */
 const NOT_IN_REDIS = /^ifeq$/i;

@@ -142,7 +142,10 @@ describe('A redis.conf', () => {
     ['maxclients many', 'redis.conf:1: maxclients: "many" is not allowed; expected a whole number from 1 to 1000000'],
     ['hz fast', "redis.conf:1: hz: expected a valid value: argument couldn't be parsed into an integer"],
     ['replicaof 10.0.0.1 6379', 'redis.conf:1: replicaof: list all nodes in join instead'],
-    ['loadmodule a.so', 'redis.conf:1: loadmodule: modules cannot be loaded; JSON and Bloom filters are built in'],
+    [
+      'loadmodule a.so',
+      'redis.conf:1: loadmodule: modules cannot be loaded; JSON, search and Bloom filters are built in',
+    ],
     ['user a\naclfile f', 'redis.conf:1: user: cannot be combined with aclfile; expected the user in that file'],
   ])('with %j is refused', (text, problem) => {
     expect(configure(text)).toEqual(new ConfigError([problem]));

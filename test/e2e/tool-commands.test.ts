@@ -74,7 +74,7 @@ describe('Three nodes with disks', () => {
     expect(await stat('dataset.bytes')).toBeGreaterThanOrEqual(bytes + (4 << 20));
     expect(await stat('keys.count')).toBeGreaterThan(keys);
     expect(await client.call('MODULE', 'LIST')).toEqual(
-      ['ReJSON', 'bf'].map(name => ['name', name, 'ver', 80_800, 'path', '', 'args', []]),
+      ['ReJSON', 'bf', 'search'].map(name => ['name', name, 'ver', 80_800, 'path', '', 'args', []]),
     );
   });
 

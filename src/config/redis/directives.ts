@@ -224,7 +224,7 @@ function warned(names: string, advice: string, harmless = OFF): Unsupported {
 export const UNSUPPORTED: readonly Unsupported[] = [
   refused('replicaof slaveof', 'list all nodes in join instead', /^(|no one)$/),
   refused('sentinel', 'every node is a sentinel; see sentinel-port'),
-  refused('loadmodule', 'modules cannot be loaded; JSON and Bloom filters are built in'),
+  refused('loadmodule', 'modules cannot be loaded; JSON, search and Bloom filters are built in'),
   refused('tls-ca-cert-dir', 'use tls-ca-cert-file instead', OFF),
   refused('tls-auth-clients-user', 'clients must use AUTH instead', OFF),
   refused('unixsocketgroup', "set the setgid bit of the socket's directory instead", /^$/),
