@@ -6,7 +6,7 @@ import { afterEach, expect, it, onTestFinished } from 'vitest';
 import { cpuWarning, MAX_NODES, NODES_PER_CPU, planNodes } from '../../src/cli/cluster-plan.ts';
 import { SLOW } from '../support/long.ts';
 import { DEADLINE_MS, until } from '../support/until.ts';
-import { CoterieProcess, coterie, freePorts, isFree } from './coterie-process.ts';
+import { CoterieProcess, coterie, freePortRange, isFree } from './coterie-process.ts';
 
 const running: CoterieProcess[] = [];
 afterEach(() => {
@@ -14,7 +14,7 @@ afterEach(() => {
 });
 
 async function startCluster(nodes: number, flags: readonly string[] = [], env: Record<string, string> = {}) {
-  return startAt(await freePorts(nodes), nodes, flags, env);
+  return startAt(await freePortRange(nodes), nodes, flags, env);
 }
 
 async function startAt(
@@ -106,14 +106,14 @@ async function consolePortOf(cluster: CoterieProcess): Promise<number> {
 }
 
 it('serves the console on the client port + 1000, and prints its address', async () => {
-  let port = await freePorts(1);
+  let port = await freePortRange(1);
   while (!(await Promise.all([0, 1000, 10_000].map(offset => isFree(port + offset)))).every(Boolean)) port++;
   const { cluster } = await startAt(port, 1);
   expect(await consolePortOf(cluster)).toBe(port + 1000);
 });
 
 it('serves the console on a free port if its default port is taken', SLOW, async () => {
-  const port = await freePorts(2);
+  const port = await freePortRange(2);
   await occupy(port + 1000);
   const { cluster } = await startAt(port, 2);
   expect(await consolePortOf(cluster)).not.toBe(port + 1000);

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { SLOW } from '../support/long.ts';
-import { CoterieProcess, freePorts } from './coterie-process.ts';
+import { CoterieProcess, freePortRange } from './coterie-process.ts';
 
 describe('The compile cache', () => {
   let home: string;
@@ -34,7 +34,7 @@ describe('The compile cache', () => {
   });
 
   it('is kept as soon as a node of a local cluster listens, for the nodes that start later', SLOW, async () => {
-    const flags = ['cluster', '--nodes', '1', '--port', String(await freePorts(1))];
+    const flags = ['cluster', '--nodes', '1', '--port', String(await freePortRange(1))];
     const cluster = new CoterieProcess(flags, { HOME: home, XDG_CACHE_HOME: '', NODE_COMPILE_CACHE: '' });
     await cluster.printed(/^coterie \| ready/m);
     const files = readdirSync(home, { recursive: true }).length;

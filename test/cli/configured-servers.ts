@@ -1,27 +1,27 @@
-import { type ChildProcess, spawn } from 'node:child_process';
-import { once } from 'node:events';
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { onTestFinished } from 'vitest';
+import { inject, onTestFinished } from 'vitest';
 import { freePorts } from '../e2e/test-cluster.ts';
 import { until } from '../support/until.ts';
+import { CoterieProcess } from './coterie-process.ts';
 import { run, temporaryDir } from './server-process.ts';
-
-const PROGRAM = join(import.meta.dirname, '../../src/main.ts');
 
 /** `coterie server` with a redis.conf, which a test can edit between restarts. It is killed after the test. */
 export class ConfiguredServer {
   readonly port: number;
   readonly dir = temporaryDir();
   readonly file = join(this.dir, 'redis.conf');
-  /** What the current process has printed. */
-  output = '';
-  #child: ChildProcess | undefined;
+  #process: CoterieProcess | undefined;
 
   constructor(port: number, ...lines: readonly string[]) {
     this.port = port;
     writeFileSync(this.file, [`port ${port}`, 'bind 127.0.0.1', `dir ${this.dir}`, ...lines, ''].join('\n'));
     onTestFinished(() => this.stop('SIGKILL'));
+  }
+
+  /** What the last process has printed. */
+  get output(): string {
+    return this.#process?.output ?? '';
   }
 
   get text(): string {
@@ -32,17 +32,14 @@ export class ConfiguredServer {
     writeFileSync(this.file, this.text.replace(pattern, replacement));
   }
 
-  start({ program = PROGRAM, args = [] as readonly string[], env = {} } = {}): this {
-    this.output = '';
-    const child = spawn(process.execPath, [program, 'server', this.file, ...args], { env: { ...process.env, ...env } });
-    for (const stream of [child.stdout, child.stderr]) stream.on('data', text => (this.output += text));
-    this.#child = child;
+  start({ program = inject('program'), args = [] as readonly string[], env = {} } = {}): this {
+    this.#process = new CoterieProcess(['server', this.file, ...args], env, { program });
     return this;
   }
 
   async printed(text: string): Promise<void> {
     await until(`${this.port} prints "${text}"`, () => {
-      if (this.#child!.exitCode !== null && !this.output.includes(text)) throw new Error(this.output);
+      if (!this.#process!.isRunning && !this.output.includes(text)) throw new Error(this.output);
       return this.output.includes(text);
     });
   }
@@ -58,7 +55,7 @@ export class ConfiguredServer {
   }
 
   async stop(signal: NodeJS.Signals = 'SIGTERM'): Promise<void> {
-    if (this.#child?.kill(signal)) await once(this.#child, 'exit');
+    await this.#process?.end(signal);
   }
 
   async restart(options?: Parameters<ConfiguredServer['start']>[0]): Promise<void> {

@@ -5,15 +5,14 @@ import { sendRequests } from '../../src/cli/resp-client.ts';
 import { TRANSLATED } from '../../src/config/redis/directives.ts';
 import { SLOW } from '../support/long.ts';
 import { DEADLINE_MS } from '../support/until.ts';
-import { freePorts } from './coterie-process.ts';
-import { run, temporaryDir } from './server-process.ts';
-import { startWithFile } from './server-with-file.ts';
+import { freePortRange } from './coterie-process.ts';
+import { run, startWithFile, temporaryDir } from './server-process.ts';
 
 const set = async (port: number, ...pairs: readonly string[]) =>
   String((await sendRequests({ host: '127.0.0.1', port }, [['CONFIG', 'SET', ...pairs]], DEADLINE_MS))[0]);
 
 it('CONFIG REWRITE keeps what CONFIG SET has changed across a restart, and the rest of the file', SLOW, async () => {
-  const [dir, port] = [temporaryDir(), await freePorts(1)];
+  const [dir, port] = [temporaryDir(), await freePortRange(1)];
   const file = join(dir, 'redis.conf');
   mkdirSync(join(dir, 'new dir'));
   const head = `# caf\xe9\r\nport ${port}\r\nenable-protected-configs local\r\ninclude ${dir}/new*\r\n`;
@@ -30,14 +29,14 @@ it('CONFIG REWRITE keeps what CONFIG SET has changed across a restart, and the r
   const shown = (before as string[]).filter((_, i) => i % 2 === 0);
   expect(Object.keys(TRANSLATED).filter(name => !shown.includes(name))).toEqual(['include', 'user', 'rename-command']);
 
-  await first.kill();
+  await first.end('SIGKILL');
   await startWithFile(file);
   expect(await run(port, 'CONFIG GET *', 'GET k')).toEqual([before, 'v']);
   expect(existsSync(join(dir, 'new dir', 'coterie'))).toBe(false);
 });
 
 it('a server without a data directory refuses appendonly, and keeps a new password in its file', SLOW, async () => {
-  const [dir, port] = [temporaryDir(), await freePorts(1)];
+  const [dir, port] = [temporaryDir(), await freePortRange(1)];
   const file = join(dir, 'redis.conf');
   writeFileSync(file, `port ${port}\ndir ${dir}\nsave ""\nmaxmemory 32mb\n`);
   const first = await startWithFile(file);
@@ -47,13 +46,13 @@ it('a server without a data directory refuses appendonly, and keeps a new passwo
   const [info] = await run(port, 'INFO memory');
   expect(Math.round(Number(/used_memory:(\d+)/.exec(String(info))![1]) / 2 ** 20)).toBe(1);
   expect(await run(port, 'CONFIG SET requirepass sesame', 'CONFIG REWRITE')).toEqual(['OK', 'OK']);
-  await first.kill();
+  await first.end('SIGKILL');
   await startWithFile(file);
   expect(await run(port, 'PING', 'AUTH sesame')).toEqual([expect.stringMatching(/^-NOAUTH/), 'OK']);
 });
 
 it('the memory limit and policy change on all nodes, and the latest CONFIG SET outlasts restarts', SLOW, async () => {
-  const base = await freePorts(3);
+  const base = await freePortRange(3);
   const ports = [base, base + 1, base + 2];
   const files = ports.map(() => join(temporaryDir(), 'redis.conf'));
   const peers = ports.map(port => `127.0.0.1:${port + 10_000}`).join(' ');
@@ -70,7 +69,7 @@ it('the memory limit and policy change on all nodes, and the latest CONFIG SET o
   expect(await set(base, 'maxmemory', '16mb', 'notify-keyspace-events', 'Ex')).toBe('OK');
   expect(await shown()).toEqual(expected);
 
-  await servers[1]!.stop();
+  await servers[1]!.end('SIGTERM');
   expect(readFileSync(files[1]!, 'utf8')).toContain('maxmemory 8388608');
   await startWithFile(files[1]!);
   expect(await shown()).toEqual(expected);

@@ -2,7 +2,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { SLOW } from '../support/long.ts';
-import { freePorts } from './coterie-process.ts';
+import { freePortRange } from './coterie-process.ts';
 import { aofOf, run, ServerProcess, temporaryDir } from './server-process.ts';
 
 const PROBLEM = 'database 40 is in use, but databases is 16: set databases to 41 or more';
@@ -16,7 +16,7 @@ it.each([
   ['data directory', []],
   ['dump.rdb', ['--save', '']],
 ])('a server refuses a %s with keys beyond databases, until those are deleted', SLOW, async (_, args) => {
-  const [dir, port] = [temporaryDir(), await freePorts(1)];
+  const [dir, port] = [temporaryDir(), await freePortRange(1)];
   const runWith64 = async (...lines: readonly string[]) => {
     const server = await new ServerProcess(dir, port, ...args, '--databases', '64').ready();
     const replies = await run(port, ...lines, 'SAVE');
@@ -34,11 +34,11 @@ it.each([
 it('a server refuses an append-only file that selects a database beyond databases', SLOW, async () => {
   const dir = temporaryDir();
   writeFileSync(join(dir, 'appendonly.aof'), aofOf('SELECT 40', 'SET k v'));
-  await expectRefusal(new ServerProcess(dir, await freePorts(1), '--appendonly', 'yes'));
+  await expectRefusal(new ServerProcess(dir, await freePortRange(1), '--appendonly', 'yes'));
 });
 
 it('a node with fewer databases than another keeps serving, but saves no incomplete file', SLOW, async () => {
-  const base = await freePorts(3);
+  const base = await freePortRange(3);
   const peers = [0, 1, 2].map(i => `127.0.0.1:${base + i + 10_000}`).join();
   const start = (databases: string, i: number) =>
     new ServerProcess(temporaryDir(), base + i, '--join', peers, '--databases', databases).ready();

@@ -45,7 +45,14 @@ export class ServerProcess extends CoterieProcess {
   }
 
   async kill(): Promise<void> {
-    this.child.kill('SIGKILL');
-    await this.ended;
+    await this.end('SIGKILL');
   }
+}
+
+/** Like `ServerProcess`, from a redis.conf. Resolves when the server is ready. */
+export async function startWithFile(file: string, env: Record<string, string> = {}): Promise<CoterieProcess> {
+  const server = new CoterieProcess(['server', file, '--bind', '127.0.0.1'], env);
+  onTestFinished(async () => void (await server.end('SIGKILL')));
+  await server.printed(/Ready to accept connections/);
+  return server;
 }

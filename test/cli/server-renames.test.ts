@@ -6,7 +6,7 @@ import { hasRedis } from '../commands/redis-process.ts';
 import { RedisServer } from '../migration/redis-server.ts';
 import { SLOW } from '../support/long.ts';
 import { until } from '../support/until.ts';
-import { CoterieProcess, coterie, freePorts } from './coterie-process.ts';
+import { CoterieProcess, coterie, freePortRange } from './coterie-process.ts';
 import { aofOf, run, ServerProcess, temporaryDir } from './server-process.ts';
 
 const rename = (...pairs: readonly string[]) => pairs.flatMap(pair => ['--rename-command', ...pair.split('=')]);
@@ -26,7 +26,7 @@ it('renames apply in order, and those of unknown or taken names are refused', as
 });
 
 it('rename-command holds for clients, transactions and scripts, but not for ACLs or the first load', SLOW, async () => {
-  const [dir, port] = [temporaryDir(), await freePorts(1)];
+  const [dir, port] = [temporaryDir(), await freePortRange(1)];
   writeFileSync(
     join(dir, 'appendonly.aof'),
     aofOf('SET gone 1', 'wipe', 'SET k v', 'put e 1 PXAT 1000', 'PERSIST e', 'bump n'),
@@ -58,7 +58,7 @@ it(
   'replicas without the directive run a script as the node of its client does, also after a restart',
   SLOW,
   async () => {
-    const base = await freePorts(3);
+    const base = await freePortRange(3);
     const ports = [base, base + 1, base + 2];
     const dirs = ports.map(temporaryDir);
     const peers = ['--join', ports.map(port => `127.0.0.1:${port + 10_000}`).join()];
@@ -75,7 +75,7 @@ it(
 );
 
 it.runIf(hasRedis())('import --follow --replace empties a full cluster whose FLUSHDB is disabled', SLOW, async () => {
-  const [source, port] = [await RedisServer.start(), await freePorts(1)];
+  const [source, port] = [await RedisServer.start(), await freePortRange(1)];
   onTestFinished(() => source.stop());
   await source.client.set('new', '1');
   await new ServerProcess(temporaryDir(), port, ...rename('FLUSHDB=', 'FLUSHALL=')).ready();

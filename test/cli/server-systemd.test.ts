@@ -5,9 +5,8 @@ import { basename, join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { SLOW } from '../support/long.ts';
 import { readFile } from '../support/read-file.ts';
-import { coterie, freePorts } from './coterie-process.ts';
-import { run, temporaryDir } from './server-process.ts';
-import { startWithFile } from './server-with-file.ts';
+import { coterie, freePortRange } from './coterie-process.ts';
+import { run, startWithFile, temporaryDir } from './server-process.ts';
 
 const has = (program: string) => spawnSync(program, ['--version']).status === 0;
 
@@ -58,7 +57,7 @@ it.runIf(has('systemd-notify') && has('python3'))(
   'a supervised server reports readiness once it serves',
   SLOW,
   async () => {
-    const [dir, port] = [temporaryDir(), await freePorts(1)];
+    const [dir, port] = [temporaryDir(), await freePortRange(1)];
     const [file, socket] = [join(dir, 'redis.conf'), join(dir, 'notify')];
     writeFileSync(file, `port ${port}\ndir ${dir}\nsupervised auto\ndaemonize yes\npidfile pid\n`);
     const failed = await coterie(['server', file, '--bind', '127.0.0.1'], { NOTIFY_SOCKET: socket });

@@ -7,7 +7,7 @@ import { LevelDisk } from '../../src/io/disk/level-disk.ts';
 import { SLOW } from '../support/long.ts';
 import { mayMount, SmallFileSystem } from '../support/small-file-system.ts';
 import { until } from '../support/until.ts';
-import { CoterieProcess, freePorts } from './coterie-process.ts';
+import { CoterieProcess, freePortRange } from './coterie-process.ts';
 
 const running: CoterieProcess[] = [];
 afterEach(() => {
@@ -20,8 +20,11 @@ async function start(
   openFiles?: number,
   output?: number,
 ) {
-  const port = await freePorts(1);
-  const node = new CoterieProcess(['start', '--port', String(port), '--name', 'n1', ...args], env, openFiles, output);
+  const port = await freePortRange(1);
+  const node = new CoterieProcess(['start', '--port', String(port), '--name', 'n1', ...args], env, {
+    openFiles,
+    output,
+  });
   running.push(node);
   await answering(port);
   return { node, port };

@@ -6,7 +6,7 @@ import { hasRedisTls, RedisProcess } from '../commands/redis-process.ts';
 import { flagsOf } from '../e2e/test-cluster.ts';
 import { Authority } from '../io/tls/authority.ts';
 import { DEADLINE_MS, until } from '../support/until.ts';
-import { CoterieProcess, coterie, freePorts } from './coterie-process.ts';
+import { CoterieProcess, coterie, freePortRange } from './coterie-process.ts';
 
 const authority = new Authority();
 const foreign = new Authority('foreign');
@@ -22,7 +22,7 @@ describe('with a coterie cluster that accepts only TLS', () => {
     sendRequests({ host: '127.0.0.1', port, tls: clientOptions }, requests, DEADLINE_MS);
 
   beforeAll(async () => {
-    port = await freePorts(4);
+    port = await freePortRange(4);
     node = ['-p', String(port)];
     const ports = { nodes: 2, port: 'none', 'tls-port': port, 'http-port': port + 2 };
     const settings = { ...FILES, 'tls-cluster': 'yes', 'data-dir': join(authority.directory, 'data') };
@@ -68,7 +68,7 @@ describe('with a coterie cluster that accepts only TLS', () => {
   });
 
   it.runIf(hasRedisTls())('import reads from a Redis with TLS and its own CA', async () => {
-    const redisPort = await freePorts(1);
+    const redisPort = await freePortRange(1);
     const redis = await RedisProcess.start(
       ...flagsOf({ ...foreign.settingsFor('redis'), 'tls-port': redisPort, 'repl-diskless-sync-delay': 0 }),
     );

@@ -5,7 +5,7 @@ import { expect, inject, it, onTestFinished } from 'vitest';
 import { hasRedisCli } from '../commands/redis-process.ts';
 import { SLOW } from '../support/long.ts';
 import { readFile } from '../support/read-file.ts';
-import { freePorts } from './coterie-process.ts';
+import { freePortRange } from './coterie-process.ts';
 import { temporaryDir } from './server-process.ts';
 
 const NEXT_COMMAND = '--- next command\n';
@@ -39,7 +39,7 @@ function withPorts(page: string, first: number): string {
 }
 
 it.runIf(hasRedisCli())('The tutorial prints what it shows', SLOW, async () => {
-  const steps = stepsOf(withPorts(readFile('docs/using/tutorial.md'), await freePorts(3)));
+  const steps = stepsOf(withPorts(readFile('docs/using/tutorial.md'), await freePortRange(3)));
   const script = PRELUDE + steps.map(({ command }) => `${command}\nprintf -- '${NEXT_COMMAND}'\n`).join('');
   const env = { PATH: process.env['PATH'], NODE: process.execPath, PROGRAM: inject('program') };
   const shell = spawn('bash', ['-c', script], { cwd: temporaryDir(), env, detached: true });

@@ -6,7 +6,7 @@ import type { Redis } from 'ioredis';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { Backup } from '../../src/io/backup/backup.ts';
 import { MergedRecords } from '../../src/io/backup/merged-records.ts';
-import { coterie, freePorts } from '../cli/coterie-process.ts';
+import { coterie, freePortRange } from '../cli/coterie-process.ts';
 import { until } from '../support/until.ts';
 import { TestCluster } from './test-cluster.ts';
 
@@ -231,7 +231,7 @@ it('a backup names the keyspaces that evict by age when it is made', async () =>
 
 it('backup --all reaches nodes that announce an address which only their clients can use', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'coterie-backup-'));
-  const unused = String(await freePorts(1));
+  const unused = String(await freePortRange(1));
   const cluster = await TestCluster.start(2, name => ['--data-dir', join(directory, name), '--announce-port', unused]);
   onTestFinished(async () => {
     await cluster.stop();

@@ -8,7 +8,7 @@ import { Importer } from '../../src/cli/data-transfer/importer.ts';
 import { RestoreTarget } from '../../src/cli/data-transfer/restore-target.ts';
 import { connectTo } from '../../src/cli/endpoint.ts';
 import { type Connection, RespConnection } from '../../src/cli/resp-client.ts';
-import { coterie, freePorts } from '../cli/coterie-process.ts';
+import { coterie, freePortRange } from '../cli/coterie-process.ts';
 import { hasRedis, RedisProcess } from '../commands/redis-process.ts';
 import { valueIn } from '../rdb/value-in.ts';
 import { SLOW } from '../support/long.ts';
@@ -50,7 +50,7 @@ describe.runIf(hasRedis())('coterie import', () => {
 
   beforeAll(async () => {
     directory = mkdtempSync(join(tmpdir(), 'coterie-import-'));
-    const port = await freePorts(1);
+    const port = await freePortRange(1);
     redis = await RedisProcess.start('--port', `${port}`, '--dir', directory, '--requirepass', PASSWORD);
     source = new Redis(port, '127.0.0.1', { password: PASSWORD });
     await source.eval(FILL, 0);

@@ -1,10 +1,8 @@
-import { type ChildProcess, spawn } from 'node:child_process';
-import { once } from 'node:events';
 import type { ConnectionOptions } from 'node:tls';
 import { Redis } from 'ioredis';
 import { inject } from 'vitest';
 import { isReady } from '../../src/cli/node-list.ts';
-import { isFree } from '../cli/coterie-process.ts';
+import { CoterieProcess, isFree } from '../cli/coterie-process.ts';
 import type { Authority } from '../io/tls/authority.ts';
 import { DEADLINE_MS, until } from '../support/until.ts';
 
@@ -21,8 +19,7 @@ export class TestNode {
   subcommand: 'start' | 'server' = 'start';
   readonly #arguments: readonly string[];
   readonly #environment: Readonly<Record<string, string>>;
-  #process: ChildProcess | undefined;
-  #output = '';
+  #process: CoterieProcess | undefined;
 
   constructor(
     name: string,
@@ -41,50 +38,36 @@ export class TestNode {
 
   /** What the process has written to its standard output and error since its last start. */
   get output(): string {
-    return this.#output;
+    return this.#process?.output ?? '';
   }
 
   /** The exit code of the process, null while it runs and when a signal ended it. */
   get exitCode(): number | null {
-    return this.#process?.exitCode ?? null;
+    return this.isRunning ? null : (this.#process?.child.exitCode ?? null);
   }
 
   get pid(): number {
-    return this.#process!.pid!;
+    return this.#process!.child.pid!;
   }
 
   get isRunning(): boolean {
-    return this.#process?.exitCode === null && this.#process.signalCode === null;
+    return this.#process?.isRunning === true;
   }
 
   /** @param more flags for this start only, which override the others. */
   start(more: readonly string[] = []): void {
-    this.#output = '';
-    const child = spawn(process.execPath, [this.program, this.subcommand, ...this.#arguments, ...more], {
-      stdio: ['ignore', 'pipe', 'pipe'],
-      env: { ...process.env, ...this.#environment },
+    this.#process = new CoterieProcess([this.subcommand, ...this.#arguments, ...more], this.#environment, {
+      program: this.program,
     });
-    for (const stream of [child.stdout, child.stderr]) {
-      stream.on('data', chunk => {
-        this.#output += chunk;
-      });
-    }
-    this.#process = child;
   }
 
   /** Signals the process and waits until it is gone. @returns its exit code, null when the signal ended it. */
   async end(signal: NodeJS.Signals): Promise<number | null> {
-    const child = this.#process;
-    this.#process = undefined;
-    if (child === undefined || child.exitCode !== null || child.signalCode !== null) return child?.exitCode ?? null;
-    const exited = once(child, 'exit');
-    child.kill(signal);
-    const [code] = (await exited) as [number | null];
-    return code;
+    return (await this.#process?.end(signal)) ?? null;
   }
 
   signal(signal: NodeJS.Signals): void {
-    this.#process?.kill(signal);
+    this.#process?.child.kill(signal);
   }
 }
 

@@ -55,24 +55,12 @@ export class LinkedNodes extends Nodes {
   }
 
   connect(name: string): void {
-    for (const [other, node] of this.nodes) {
-      if (other === name) continue;
-      this.broken.delete(`${name}>${other}`);
-      this.broken.delete(`${other}>${name}`);
-      node.heard(this.nodes.get(name)!.member.identity());
-      this.nodes.get(name)!.heard(node.member.identity());
-      this.link(name, other);
-    }
+    for (const other of this.nodes.keys()) if (other !== name) this.restoreLink(name, other);
   }
 
   disconnect(name: string): void {
     this.lost = ({ from, to }) => this.broken.has(`${from}>${to}`);
-    for (const [other, node] of this.nodes) {
-      if (other === name) continue;
-      this.broken.add(`${name}>${other}`).add(`${other}>${name}`);
-      node.linkDown(name);
-      this.nodes.get(name)!.linkDown(other);
-    }
+    for (const other of this.nodes.keys()) if (other !== name) this.breakLink(name, other);
   }
 
   /** @param lines what the client sends first. */

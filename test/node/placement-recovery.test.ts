@@ -26,7 +26,7 @@ describe(BOOTSTRAP, () => {
 
   it('lets the ring change again after two of three nodes have lost their volumes', () => {
     const nodes = threeNodes();
-    nodes.stop('x2', 'x3');
+    nodes.crash('x2', 'x3');
     for (const name of ['x2', 'x3']) nodes.drives.delete(name);
     for (const name of ['x2', 'x3']) nodes.start(name);
     const refusal = nodes.form().call('x1', 'COTERIE NODE LEAVE x3');
@@ -39,7 +39,7 @@ describe(BOOTSTRAP, () => {
 
   it('needs FORCE while members are down, which can then be forgotten', SLOW, () => {
     const nodes = threeNodes();
-    nodes.stop('x2', 'x3');
+    nodes.crash('x2', 'x3');
     expect(nodes.call('x1', BOOTSTRAP)).toBe(
       '-ERR cannot reach x2, x3: start them, or add the word FORCE if they are down for good',
     );
@@ -59,7 +59,7 @@ describe(BOOTSTRAP, () => {
       agents().every(({ topology, group }) => topology.forced && group.configuration?.voters.length === 3),
     );
     nodes.advance(1_200);
-    nodes.stop(...names);
+    nodes.crash(...names);
     for (const name of names) nodes.start(name);
     expect(nodes.form().call('x3', 'COTERIE NODE LEAVE x1')).toBe('+OK');
     nodes.form('x2 x3');
@@ -71,7 +71,7 @@ describe('COTERIE NODES', () => {
     /placement \$\d+ (\S+)/.exec(nodes.call(name, 'COTERIE NODES'))?.[1];
 
   function replaceDisks(nodes: RegionNodes, ...names: readonly string[]): void {
-    nodes.stop(...names);
+    nodes.crash(...names);
     for (const name of names) nodes.drives.delete(name);
     for (const name of names) nodes.start(name);
     nodes.form();

@@ -31,7 +31,7 @@ describe('Commands on a whole keyspace at local-one use another region', () => {
   it('while the local replica of a slot is down', () => {
     const nodes = new RegionNodes('a1 b1 b2', { keyspaces: [{ ...LOCAL, replicas: 1 }] }).form();
     for (const key of KEYS) nodes.call('a1', `SET ${key} v`);
-    nodes.stop('b2');
+    nodes.crash('b2');
     expectWholeKeyspace(nodes, 'b1');
   });
 });
@@ -47,7 +47,7 @@ describe('A cluster client', () => {
         .join();
     };
     expect(['SLOTS', 'SHARDS', 'NODES'].map(listedBy)).toEqual(['b1,b2', 'b1,b2', 'b1,b2']);
-    nodes.stop('b2');
+    nodes.crash('b2');
     nodes.until(() => nodes.node('b1').member.memberOf('b2')!.status === 'dead');
     expect(['SLOTS', 'SHARDS', 'NODES'].map(listedBy)).toEqual(['b1', 'b1', 'b1,b2']);
     expect(nodes.call('b1', 'CLUSTER SLOTS')).toMatch(/^\*1 \*3 :0 :16383 /);

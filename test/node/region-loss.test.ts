@@ -139,12 +139,12 @@ describe('COTERIE REGION FORGET', () => {
         survivors.every(name => nodes.node(name).member.ringChanges!.agent.group.configuration?.voters.length === 3),
       );
       nodes.advance(1_200);
-      nodes.stop(...survivors);
+      nodes.crash(...survivors);
       for (const name of survivors) nodes.start(name);
       nodes.until(() => ['a1', 'a2', 'a3'].every(name => nodes.node(name).member.hasLeft));
       nodes.advance(1_200);
       expect(nodes.start('a1').storage!.problem?.reason).toBe('a1 is no longer a member of the cluster');
-      nodes.stop('a1', 'a2', 'a3');
+      nodes.crash('a1', 'a2', 'a3');
       nodes.start('a4', { expectNodes: 99 });
       nodes.form('a4 b1 b2 b3');
       for (const name of ['a4', 'b1']) expect(nodes.call(name, 'GET deleted')).toBe('$-1');

@@ -31,31 +31,23 @@ export class RegionNodes extends Nodes {
 
   /** Starts or restarts a node, and links it once it has read its disk. */
   start(name: string, changes: Partial<NodeOptions> = {}): Node {
-    if (this.nodes.has(name)) this.stop(name);
+    if (this.nodes.has(name)) this.crash(name);
     const region = name[0] === 'x' ? undefined : name[0];
     const node = this.add(name, { ...this.#options, region, ...changes });
     if (node.member.isLoading) this.advance(100);
-    if (!node.member.isLoading) for (const other of this.nodes.keys()) if (other !== name) this.#connect(name, other);
+    if (!node.member.isLoading)
+      for (const other of this.nodes.keys()) if (other !== name) this.restoreLink(name, other);
     return node;
-  }
-
-  stop(...names: readonly string[]): void {
-    for (const name of names) this.kill(name);
-    for (const name of names) for (const node of this.nodes.values()) node.linkDown(name);
   }
 
   /** Cuts off the nodes whose names start with `prefix`. */
   cut(prefix: string): void {
-    for (const [name, other] of this.#pairsAcross(prefix)) {
-      this.broken.add(`${name}>${other}`).add(`${other}>${name}`);
-      this.node(name).linkDown(other);
-      this.node(other).linkDown(name);
-    }
+    for (const [name, other] of this.#pairsAcross(prefix)) this.breakLink(other, name);
   }
 
   heal(prefix: string): void {
     for (const [name, other] of this.#pairsAcross(prefix))
-      if (this.broken.has(`${name}>${other}`)) this.#connect(name, other);
+      if (this.broken.has(`${name}>${other}`)) this.restoreLink(name, other);
   }
 
   #pairsAcross(prefix: string): (readonly [string, string])[] {
@@ -63,14 +55,6 @@ export class RegionNodes extends Nodes {
       name.startsWith(prefix) ? 'inside' : 'outside',
     );
     return inside.flatMap(name => outside.map(other => [name, other] as const));
-  }
-
-  #connect(a: string, b: string): void {
-    this.broken.delete(`${a}>${b}`);
-    this.broken.delete(`${b}>${a}`);
-    this.node(a).heard(this.node(b).member.identity());
-    this.node(b).heard(this.node(a).member.identity());
-    this.link(a, b);
   }
 
   override advance(ms: number): void {
@@ -86,8 +70,7 @@ export class RegionNodes extends Nodes {
 
   /** Lets time pass until the condition holds. @throws after a virtual minute. */
   until(holds: () => boolean): void {
-    for (const endMs = this.nowMs + 60_000; !holds(); this.advance(100))
-      if (this.nowMs > endMs) throw new Error(`never true: ${holds}\n${this.logged.slice(-20).join('\n')}`);
+    this.advanceUntil(holds, 100, 60_000);
   }
 
   /** Lets time pass until these nodes, and no others, are the members of a settled ring, and see each other alive. */
@@ -100,10 +83,6 @@ export class RegionNodes extends Nodes {
     };
     this.until(() => names.split(' ').every(isReady));
     return this;
-  }
-
-  node(name: string): Node {
-    return this.nodes.get(name)!;
   }
 
   /** All members, as this node knows them. */

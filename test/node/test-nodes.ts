@@ -19,6 +19,9 @@ import { nodeOptions } from '../support/node-options.ts';
 /** The name of a node's store on its drive. */
 export const STORE = 'data';
 
+/** Rings are immutable and slow to build, so all tests share them. */
+const RINGS = new RingCache();
+
 export interface Envelope {
   readonly from: string;
   readonly to: string;
@@ -65,7 +68,6 @@ export class Nodes {
   readonly drives = new Map<string, SimulatedDrive>();
   /** The time of the drives. It follows `nowMs`. */
   readonly #time = new VirtualTime();
-  readonly #rings = new RingCache();
   #envelopes: Envelope[] = [];
   /** Messages that arrive in the next iteration, after the short ones. */
   #late: Envelope[] = [];
@@ -126,7 +128,7 @@ export class Nodes {
       },
       soon: action => (this.defersSoon ? void this.#soon.push({ name, action }) : action()),
       later: action => void this.#later.push({ name, action }),
-      rings: this.#rings,
+      rings: RINGS,
       disk:
         ports.disk ??
         (options.keyspaces.some(({ durability }) => durability !== 'none') ? this.diskOf(name) : undefined),
@@ -147,6 +149,16 @@ export class Nodes {
     this.drives.get(name)?.crash(STORE);
   }
 
+  /** Kills nodes at the same moment, and tells the others that their links are down. */
+  crash(...names: readonly string[]): void {
+    for (const name of names) this.kill(name);
+    for (const name of names) for (const node of this.nodes.values()) node.linkDown(name);
+  }
+
+  node(name: string): Node {
+    return this.nodes.get(name)!;
+  }
+
   diskOf(name: string): Disk {
     const drive = this.drives.get(name) ?? new SimulatedDrive(new SeededRandom(1), this.#time, NO_DISK_FAULTS);
     this.drives.set(name, drive);
@@ -165,6 +177,29 @@ export class Nodes {
   link(a: string, b: string): void {
     this.nodes.get(a)!.linkUp(this.nodes.get(b)!.member.identity());
     this.nodes.get(b)!.linkUp(this.nodes.get(a)!.member.identity());
+  }
+
+  /** Brings up the links in both directions, also after `breakLink`. */
+  restoreLink(a: string, b: string): void {
+    this.broken.delete(`${a}>${b}`);
+    this.broken.delete(`${b}>${a}`);
+    this.node(b).heard(this.node(a).member.identity());
+    this.node(a).heard(this.node(b).member.identity());
+    this.link(a, b);
+  }
+
+  breakLink(a: string, b: string): void {
+    this.broken.add(`${a}>${b}`).add(`${b}>${a}`);
+    this.node(b).linkDown(a);
+    this.node(a).linkDown(b);
+  }
+
+  /** Lets time pass until the condition holds. @throws after `limitMs` of virtual time. */
+  advanceUntil(holds: () => boolean, stepMs = 20, limitMs = 200_000): void {
+    for (let passedMs = 0; !holds(); passedMs += stepMs) {
+      if (passedMs > limitMs) throw new Error(`never true: ${holds}\n${this.logged.slice(-20).join('\n')}`);
+      this.advance(stepMs);
+    }
   }
 
   settle(): void {

@@ -1,19 +1,18 @@
-import { type ChildProcess, spawn } from 'node:child_process';
-import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect, it, onTestFinished } from 'vitest';
+import { expect, inject, it, onTestFinished } from 'vitest';
+import { CoterieProcess } from '../cli/coterie-process.ts';
 import { run, temporaryDir } from '../cli/server-process.ts';
 import { freePorts } from '../e2e/test-cluster.ts';
 import { until } from '../support/until.ts';
 import { extractRelease } from './old-program.ts';
 
-const NEW_PROGRAM = join(import.meta.dirname, '../../src/main.ts');
+const NEW_PROGRAM = inject('program');
 
 it('A cluster with only a password gets a secret in two rolling restarts, and fails no write', async () => {
   const [stranger, ...ports] = (await freePorts(4)) as [number, ...number[]];
   const dirs = new Map([stranger, ...ports].map(port => [port, temporaryDir()]));
-  const running = new Map<number, ChildProcess>();
+  const running = new Map<number, CoterieProcess>();
   onTestFinished(() => Promise.all([...running.keys()].map(port => stop(port, 'SIGKILL'))).then(() => {}));
 
   /** @returns the output so far. */
@@ -24,20 +23,12 @@ it('A cluster with only a password gets a secret in two rolling restarts, and fa
       file,
       [`dir ${dirs.get(port)}`, 'bind 127.0.0.1', `port ${port}`, `join ${seeds}`, ...lines].join('\n'),
     );
-    const child = spawn(process.execPath, [program, 'server', file], { stdio: ['ignore', 'pipe', 'inherit'] });
-    running.set(port, child);
-    let output = '';
-    child.stdout.on('data', text => {
-      output += text;
-    });
-    return () => output;
+    const server = new CoterieProcess(['server', file], {}, { program });
+    running.set(port, server);
+    return () => server.stdout;
   }
 
-  async function stop(port: number, signal: NodeJS.Signals): Promise<void> {
-    const child = running.get(port)!;
-    if (child.kill(signal)) await once(child, 'exit');
-  }
-
+  const stop = (port: number, signal: NodeJS.Signals) => running.get(port)!.end(signal);
   const call = async (port: number, line: string) => (await run(port, 'AUTH p', line))[1];
   const serves = (port: number) =>
     until(`${port} serves`, async () => (await call(port, 'SET probe 1').catch(() => {})) === 'OK');

@@ -51,7 +51,7 @@ export class TwinConnection {
   async run(commands: readonly Args[]): Promise<boolean> {
     const batch = new Batch(commands, this.#db, this.#rng);
     const sentAtMs = Date.now();
-    return this.#settle(batch.results(await this.ours.pipeline(batch.requests)), sentAtMs);
+    return this.#compare(batch.results(await this.ours.pipeline(batch.requests)), sentAtMs);
   }
 
   /** Sends commands, or the first bytes of them, and disconnects without waiting for the replies. */
@@ -63,7 +63,7 @@ export class TwinConnection {
     if (rng.chance(0.5)) await this.#stage.watchdog.pause(rng.logUniform(20));
     await this.ours.leave(rng.pick(DEPARTURES));
     this.#stage.tally.add('departures');
-    await this.#settle(batch.results(await Promise.all(replies)), sentAtMs);
+    await this.#compare(batch.results(await Promise.all(replies)), sentAtMs);
   }
 
   #giveUp(keys: readonly string[]): void {
@@ -110,7 +110,7 @@ export class TwinConnection {
     return this.#stage.uncertainKeys.has(key) || this.#expiring.has(key);
   }
 
-  async #settle(results: readonly Result[], sentAtMs: number): Promise<boolean> {
+  async #compare(results: readonly Result[], sentAtMs: number): Promise<boolean> {
     const ran = results.filter(({ outcome }) => outcome === 'ran');
     const replies = await this.redis.pipeline(ran.map(replayOf));
     const delayMs = Date.now() - sentAtMs;

@@ -1,8 +1,7 @@
-import { type ChildProcess, spawn } from 'node:child_process';
-import { once } from 'node:events';
 import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type Reply, type Request, sendRequests } from '../../../src/cli/resp-client.ts';
+import { CoterieProcess } from '../../cli/coterie-process.ts';
 import { DEADLINE_MS } from '../../support/until.ts';
 
 /** A machine that runs `coterie server` from its own `redis.conf`. */
@@ -11,11 +10,9 @@ export class Machine {
   readonly port: number;
   readonly busPort: number;
   readonly dir: string;
-  /** Of the last process. */
-  output = '';
   readonly #program: string;
   readonly #conf: string;
-  #process: ChildProcess | undefined;
+  #process: CoterieProcess | undefined;
 
   constructor(program: string, root: string, name: string, [port, busPort]: readonly number[]) {
     this.name = name;
@@ -28,12 +25,17 @@ export class Machine {
     writeFileSync(this.#conf, `bind 127.0.0.1\nport ${port}\ndir ${this.dir}\n`);
   }
 
+  /** What the last process has printed. */
+  get output(): string {
+    return this.#process?.output ?? '';
+  }
+
   get dump(): string {
     return join(this.dir, 'dump.rdb');
   }
 
   get isRunning(): boolean {
-    return this.#process !== undefined;
+    return this.#process?.isRunning === true;
   }
 
   /** Replaces the lines of `redis.conf` that match by one at its end. */
@@ -48,25 +50,15 @@ export class Machine {
   start(seeds: readonly Machine[], flags: readonly string[] = []): void {
     const peers = seeds.length === 0 ? [] : ['--join', seeds.map(({ busPort }) => `127.0.0.1:${busPort}`).join()];
     const own = ['--name', this.name, '--bus-port', String(this.busPort), '--request-timeout', '1s'];
-    const child = spawn(process.execPath, [this.#program, 'server', this.#conf, ...own, ...peers, ...flags], {
-      stdio: ['ignore', 'pipe', 'pipe'],
-    });
-    this.output = '';
-    for (const stream of [child.stdout, child.stderr])
-      stream.on('data', chunk => {
-        this.output += chunk;
-      });
-    child.once('close', () => {
-      this.#process = undefined;
-    });
-    this.#process = child;
+    this.#process = new CoterieProcess(
+      ['server', this.#conf, ...own, ...peers, ...flags],
+      {},
+      { program: this.#program },
+    );
   }
 
   async stop(signal: 'SIGTERM' | 'SIGKILL'): Promise<void> {
-    if (this.#process === undefined) return;
-    const closed = once(this.#process, 'close');
-    this.#process.kill(signal);
-    await closed;
+    await this.#process?.end(signal);
   }
 
   /** Leaves only `redis.conf`. */

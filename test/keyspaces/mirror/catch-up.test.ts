@@ -525,7 +525,7 @@ describe('A mirror replica that lags far behind', () => {
     expect(keyspaceOf(nodes, 'n3').slotsLeft).toBe(slotsLeft);
   });
 
-  it('keeps the TTL of a counter that a flush has cut, across a restart', () => {
+  it('keeps the TTL of a counter that a flush has removed in part, across a restart', () => {
     start('sync');
     nodes.lost = without('n1n2', 'n1n3', 'n2n3');
     for (const [name, line] of [
@@ -691,7 +691,7 @@ describe('A mirror cache that is catching up', () => {
     expect(['n1', 'n2', 'n3'].map(name => call(name, 'HLEN user'))).toEqual([':0', ':0', ':0']);
   }
 
-  it('evicts the rest of a cut hash after a restart', () => {
+  it('evicts the rest of a partly flushed hash after a restart', () => {
     writeHash()();
     beginCatchUp();
     restartWithPages('n3');
@@ -701,7 +701,7 @@ describe('A mirror cache that is catching up', () => {
     expect(stored.filter(key => key.charCodeAt(0) === DiskTable.mirrorFlushRepair)).toEqual([]);
   });
 
-  it('evicts the rest of a hash that is cut meanwhile', () => {
+  it('evicts the rest of a hash that is partly flushed meanwhile', () => {
     const flush = writeHash();
     write('n1', KEYS);
     nodes.areSlow = true;

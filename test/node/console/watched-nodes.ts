@@ -1,7 +1,6 @@
 import type { KeyspacePolicy } from '../../../src/keyspaces/policy.ts';
 import { overviewOf } from '../../../src/node/console/overview.ts';
 import type { Overview } from '../../../src/node/console/views.ts';
-import type { Node } from '../../../src/node/node.ts';
 import type { NodeOptions } from '../../../src/node/node-options.ts';
 import type { Backups } from '../../../src/ports/disk.ts';
 import { EVENTUAL, MIRROR, QUORUM } from '../../keyspaces/leaderless/test-network.ts';
@@ -38,22 +37,12 @@ export class WatchedNodes extends Nodes {
     this.advance(3_000);
   }
 
-  node(name: string): Node {
-    return this.nodes.get(name)!;
-  }
-
   /** Starts nodes, lets them read their disks, and links them with all others. */
   start(...names: readonly string[]): void {
     for (const name of names) this.add(name, { ...this.#options, ...this.#optionsOf(name) }, { backups: BACKUPS });
     this.advance(20);
     const all = [...this.nodes.keys()];
     for (const a of names) for (const b of all) if (!names.includes(b) || a < b) this.link(a, b);
-  }
-
-  /** Kills nodes at the same moment. The others lose their links to them. */
-  crash(...names: readonly string[]): void {
-    for (const name of names) this.kill(name);
-    for (const node of this.nodes.values()) for (const name of names) node.linkDown(name);
   }
 
   /** What the page gets from this node. */

@@ -38,11 +38,4 @@ export class ShardedNodes extends CrdtNodes {
       });
     });
   }
-
-  advanceUntil(isReached: () => boolean): void {
-    for (let turns = 0; !isReached(); turns++) {
-      expect(turns).toBeLessThan(10_000);
-      this.advance(20);
-    }
-  }
 }
