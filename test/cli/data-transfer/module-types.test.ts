@@ -1,9 +1,12 @@
 import { tmpdir } from 'node:os';
-import { describe, expect, it, onTestFinished } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { Applier, type BatchStore } from '../../../src/cli/data-transfer/follow/applier.ts';
 import { parseCheckpoint } from '../../../src/cli/data-transfer/follow/checkpoint.ts';
 import { moduleParts } from '../../../src/cli/data-transfer/value-parts.ts';
+import { BloomFilter } from '../../../src/commands/bloom/bloom-filter.ts';
 import { BLOOM_TYPE } from '../../../src/commands/bloom/bloom-type.ts';
+import { TOO_LARGE } from '../../../src/commands/bloom/header.ts';
+import { CommandError } from '../../../src/commands/core/command-error.ts';
 import { Spool } from '../../../src/io/rdb/spool.ts';
 import { ModuleReplica, times } from '../../commands/modules/module-replica.ts';
 import { aofOf, emptyRdbOf } from '../server-process.ts';
@@ -43,10 +46,15 @@ describe('import --follow', () => {
   });
 
   it('stops at a filter that outgrows the size limit', async () => {
-    const items = times(20_100, String).join(' ');
-    await expect(follow('8.8.0', `BF.INSERT f CAPACITY 20000 EXPANSION 32768 ITEMS ${items}`)).rejects.toThrow(
-      'at most',
-    );
+    // Reaching the limit would take hundreds of megabytes.
+    vi.spyOn(BloomFilter.prototype, 'add').mockImplementation(() => {
+      throw new CommandError(TOO_LARGE);
+    });
+    await expect(follow('8.8.0', 'BF.MADD f a b')).rejects.toThrow(TOO_LARGE);
+  });
+
+  it('stops at a filter whose first layer is too large', async () => {
+    await expect(follow('8.8.0', 'BF.INSERT f CAPACITY 100000000 ITEMS a')).rejects.toThrow('capacity is at most');
   });
 
   it.each([
