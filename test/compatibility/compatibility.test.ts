@@ -1,15 +1,15 @@
 import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { hasRedis72, RedisProcess } from '../commands/redis-process.ts';
-import { isLong, SLOW } from '../support/long.ts';
+import { SLOW, seedCount } from '../support/long.ts';
 import { Comparison } from './comparison.ts';
 import { compatibilityDocument } from './document.ts';
 import { areEquivalent, callOf } from './known-differences.ts';
 import { compareScripts, compareSeed, PROTOCOLS, SUBJECTS } from './search.ts';
 
-const SEEDS = isLong ? 2_000 : 25;
+const SEEDS = seedCount(2_000, 25);
 /** Each has 50 scripts. */
-const SCRIPT_SEEDS = isLong ? 2_000 : 20;
+const SCRIPT_SEEDS = seedCount(2_000, 20);
 
 /** Sequences that only a rare seed generates. Arguments are separated by spaces. */
 const RARE: Readonly<Record<string, readonly string[]>> = {

@@ -2,11 +2,11 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { SeededRandom } from '../../src/lib/seeded-random.ts';
 import { hasRedis8, REDIS_8 } from '../commands/redis-8.ts';
 import { RedisProcess } from '../commands/redis-process.ts';
-import { isLong } from '../support/long.ts';
+import { seedCount } from '../support/long.ts';
 import { Comparison } from './comparison.ts';
 import { elements, split, textOf } from './replies.ts';
 
-const SEEDS = isLong ? 400 : 4;
+const SEEDS = seedCount(400, 4);
 const COMMANDS_PER_SEED = 120;
 
 /** In the year 2033. Absolute times give both servers the same expiries. */

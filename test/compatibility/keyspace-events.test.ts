@@ -1,13 +1,13 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { SeededRandom } from '../../src/lib/seeded-random.ts';
 import { hasRedis72, RedisProcess } from '../commands/redis-process.ts';
-import { isLong, SLOW } from '../support/long.ts';
+import { SLOW, seedCount } from '../support/long.ts';
 import { Comparison } from './comparison.ts';
 import { areEquivalent, type Call, callOf, KNOWN_DIFFERENCES } from './known-differences.ts';
 import { RandomCommands } from './random-commands.ts';
 import { elements, split, textOf } from './replies.ts';
 
-const SEEDS = isLong ? 1_000 : 10;
+const SEEDS = seedCount(1_000, 10);
 const GROUPS = [
   undefined,
   'string',

@@ -1,6 +1,7 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { SeededRandom } from '../../src/lib/seeded-random.ts';
 import { hasRedis72, RedisProcess } from '../commands/redis-process.ts';
+import { SLOW } from '../support/long.ts';
 import { Comparison } from './comparison.ts';
 import { PROTOCOLS } from './search.ts';
 
@@ -44,7 +45,7 @@ describe.runIf(hasRedis72())('CLIENT TRACKING', () => {
     return exchanges.filter(({ redis, coterie }) => redis !== coterie);
   }
 
-  it.each(PROTOCOLS)('accepts random options as Redis 7.2 does in RESP%s', async protocol => {
+  it.each(PROTOCOLS)('accepts random options as Redis 7.2 does in RESP%s', SLOW, async protocol => {
     const random = new SeededRandom(1);
     const pick = (items: readonly string[]): string => items[random.uint32() % items.length]!;
     const tracking = (): string => {

@@ -17,9 +17,10 @@ it('a release run continues after a failed suite, reports each suite in a line, 
   const suite = (name: string, script: string, ...tools: string[]): Suite => ({
     name,
     command: ['sh', '-c', script],
+    env: { STATE: 'broken' },
     missing: () => tools,
   });
-  const suites = [suite('a', 'echo broken >&2; exit 3'), suite('b', 'exit 1', 'go', 'mvn'), suite('c', 'true')];
+  const suites = [suite('a', 'echo $STATE >&2; exit 3'), suite('b', 'exit 1', 'go', 'mvn'), suite('c', 'true')];
   const folder = temporaryDir();
   let output = '';
   const write = (text: string): void => {

@@ -18,7 +18,7 @@ export async function runSuites(
   mkdirSync(logFolder, { recursive: true });
   const width = Math.max(...suites.map(({ name }) => name.length));
   let hasFailed = false;
-  for (const { name, command, missing } of suites) {
+  for (const { name, command, env, missing } of suites) {
     write(`${name.padEnd(width)}  `);
     const tools = missing();
     if (tools.length > 0) {
@@ -27,7 +27,7 @@ export async function runSuites(
     }
     const logFile = join(logFolder, `${name}.log`);
     const startMs = performance.now();
-    const hasPassed = await succeeds(command, logFile);
+    const hasPassed = await succeeds(command, env, logFile);
     const seconds = Math.round((performance.now() - startMs) / 1_000);
     write(hasPassed ? `passed in ${seconds} s\n` : `failed in ${seconds} s: see ${logFile}\n`);
     hasFailed ||= !hasPassed;
@@ -35,10 +35,13 @@ export async function runSuites(
   return !hasFailed;
 }
 
-async function succeeds([executable, ...args]: Suite['command'], logFile: string): Promise<boolean> {
+async function succeeds([executable, ...args]: Suite['command'], env: Suite['env'], logFile: string): Promise<boolean> {
   const log = openSync(logFile, 'w');
   try {
-    const [status] = await once(spawn(executable, args, { stdio: ['ignore', log, log] }), 'exit');
+    const [status] = await once(
+      spawn(executable, args, { env: { ...process.env, ...env }, stdio: ['ignore', log, log] }),
+      'exit',
+    );
     return status === 0;
   } finally {
     closeSync(log);

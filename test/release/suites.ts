@@ -6,6 +6,8 @@ import { findExecutable } from '../support/tools.ts';
 export interface Suite {
   readonly name: string;
   readonly command: readonly [executable: string, ...args: string[]];
+  /** Further environment variables. */
+  readonly env?: Readonly<Record<string, string>>;
   /** The tools that the suite needs and this machine lacks. */
   missing(): readonly string[];
 }
@@ -14,6 +16,8 @@ const absent = (...executables: readonly string[]): string[] => executables.filt
 const unless = (isPresent: boolean, tool: string): string[] => (isPresent ? [] : [tool]);
 const succeeds = (executable: string, ...args: readonly string[]): boolean => spawnSync(executable, args).status === 0;
 
+const needsRedis72 = (): string[] => unless(hasRedis72(), 'Redis 7.2');
+
 /** The image for the Kubernetes suite. Setting it also consents to the use of kubectl's current context. */
 const IMAGE = process.env['KUBERNETES_IMAGE'];
 
@@ -21,7 +25,10 @@ function script(name: string, missing: Suite['missing'], ...args: readonly strin
   return { name, command: ['npm', 'run', `test:${name}`, '--', ...args], missing };
 }
 
-/** The longest come last. */
+/**
+ * The longest come last. To fit into two hours they run every scenario, but with fewer repetitions or less data than by
+ * default, and without what `.ci/run` covers.
+ */
 export const SUITES: readonly Suite[] = [
   script('regions', () => []),
   script('large-cluster', () => []),
@@ -39,9 +46,11 @@ export const SUITES: readonly Suite[] = [
     () => [...absent('kubectl', 'helm', 'openssl'), ...unless(IMAGE !== undefined, 'KUBERNETES_IMAGE=IMAGE:TAG')],
     IMAGE ?? '',
   ),
-  script('limits', () => unless(hasRedis72(), 'Redis 7.2')),
-  script('black-box', () => unless(hasRedis72(), 'Redis 7.2')),
-  script('resharding', () => unless(hasRedis72(), 'Redis 7.2')),
-  script('migration', () => unless(hasRedis(), 'Redis 7.0 or 7.2')),
-  script('long', () => []),
+  // Four rounds have each layout once, with every fault that fits it.
+  script('black-box', needsRedis72, '--rounds', '4', '--steps', '4', '--minutes', '60'),
+  script('resharding', needsRedis72, '--rounds', '1'),
+  { ...script('migration', () => unless(hasRedis(), 'Redis 7.0 or 7.2')), env: { KEYS: '400000' } },
+  // `test:slow` has the scenarios on one node, with every policy in every database.
+  script('limits', needsRedis72, ...'--nodes 3 --burst-mib 192 --catch-up-mib 1024 --cache-policies 2'.split(' ')),
+  { ...script('long', () => []), env: { SEED_SHARE: '0.1' } },
 ];

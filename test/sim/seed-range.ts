@@ -1,9 +1,9 @@
-import { isLong } from '../support/long.ts';
+import { isLong, seedCount } from '../support/long.ts';
 
 const FIRST = Number(process.env['SEEDS_FROM'] ?? 1);
 
-/** @returns seeds 1 to `last` in `test:long`, and otherwise `count` seeds from 1 or `SEEDS_FROM`. */
-export function seedRange(last: number, count: number): readonly number[] {
-  const [first, length] = isLong ? [1, last] : [FIRST, count];
-  return Array.from({ length }, (_, i) => first + i);
+/** @returns `seedCount` seeds from 1 or `SEEDS_FROM`. `test:long` skips those that every commit runs. */
+export function seedRange(long: number, short: number): readonly number[] {
+  const first = isLong ? FIRST + short : FIRST;
+  return Array.from({ length: seedCount(long, short) }, (_, i) => first + i);
 }

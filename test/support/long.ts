@@ -1,8 +1,21 @@
 /** Whether `npm run test:long` is running: every seed, and the largest clusters. */
 export const isLong = process.env['TEST_LONG'] === 'yes';
 
+/** The share of its seeds that `test:long` runs. Sizes and scenarios do not depend on it. */
+const SEED_SHARE = Number(process.env['SEED_SHARE'] ?? 1);
+
+/** How many seeds a test runs: its share of `long` in `test:long`, and otherwise `short`. */
+export function seedCount(long: number, short: number): number {
+  return isLong ? Math.max(short, Math.round(long * SEED_SHARE)) : short;
+}
+
 /**
  * Options for a test that takes more than about half a second. `npm test` skips it; CI and `npm run test:long` run
  * it. The comment `@module-tag` does the same for a whole file. Each promise keeps a test without this tag.
  */
 export const SLOW = { tags: ['slow'] };
+
+/** The options for one of several seeds of a test, of which `npm test` runs only the first. */
+export function slowUnlessFirst(index: number): Partial<typeof SLOW> {
+  return index === 0 ? {} : SLOW;
+}

@@ -24,10 +24,12 @@ const KEYS_PER_READ = 500;
 
 /** Writes more than twice the limit under each policy that evicts. Every key that is written can be evicted. */
 export async function fullCache(trial: Trial): Promise<void> {
-  const { server, observe } = trial;
+  const { server, sizes, observe } = trial;
+  const count = Math.min(POLICIES.length, sizes.cachePolicies ?? POLICIES.length);
   await server.configure('maxmemory', `${MAX_BYTES}`);
   for (const db of DATABASES)
-    for (const [i, policy] of POLICIES.entries()) {
+    for (let i = 0; i < count; i++) {
+      const policy = POLICIES[(db + i * DATABASES.length) % POLICIES.length]!;
       await server.configure('maxmemory-policy', policy);
       const named: Trial['observe'] = (name, value) => observe(`${policy}, database ${db}: ${name}`, value);
       await overfill({ ...trial, observe: named }, server.connect(db, i), policy);

@@ -29,6 +29,7 @@ const command = new Command('npm run test:limits --')
   .option('--burst-mib <n>', 'the size of a burst; its large replies have four times as much', parseCount, 512)
   .option('--backlog-seconds <n>', 'how long the writes in a backlog take', parseCount, 12)
   .option('--catch-up-mib <n>', 'maxmemory during the catch-up; needs four times as much memory', parseCount, 2048)
+  .option('--cache-policies <n>', 'eviction policies for each database, in rotation (default: all)', parseCount)
   .option('--request-timeout <time>', "the nodes' setting", '2s')
   .option('--program <main.js>', 'test this executable, such as an earlier release')
   .parse();

@@ -25,6 +25,8 @@ export interface Sizes {
   readonly burstMib: number;
   readonly backlogSeconds: number;
   readonly catchUpMib: number;
+  /** How many eviction policies each database gets, in rotation. By default all. */
+  readonly cachePolicies?: number;
 }
 
 /** One run of a scenario on one server. Redis and Coterie get equal sizes and generators. */

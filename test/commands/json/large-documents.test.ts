@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { isLong, SLOW } from '../../support/long.ts';
+import { SLOW, seedCount } from '../../support/long.ts';
 import { ModuleReplica, times } from '../modules/module-replica.ts';
 import { fuzz, Inputs } from './fuzzer.ts';
 
@@ -18,7 +18,7 @@ function merged(target: unknown, patch: unknown): unknown {
   return result;
 }
 
-it.each(times(isLong ? 100 : 3, i => i + 1))(
+it.each(times(seedCount(100, 3), i => i + 1))(
   'random changes across chunks match those of a plain value: seed %i',
   seed => {
     const random = new Inputs(seed);

@@ -4,12 +4,12 @@ import { LuaString } from '../../../src/scripting/compiled/lua-string.ts';
 import { Meter, meter } from '../../../src/scripting/compiled/meter.ts';
 import { OPERATORS } from '../../../src/scripting/compiled/operators.ts';
 import { LuaTable } from '../../../src/scripting/compiled/table.ts';
-import { isLong, SLOW } from '../../support/long.ts';
+import { SLOW, seedCount } from '../../support/long.ts';
 import { plant } from '../../support/plant.ts';
 import { BothTiers } from './both-tiers.ts';
 import { fuzz } from './fuzz.ts';
 
-it.each(Array.from({ length: isLong ? 200 : 2 }, (_, i) => i + 1))(
+it.each(Array.from({ length: seedCount(200, 2) }, (_, i) => i + 1))(
   'both tiers agree on the random scripts of seed %i',
   seed => {
     const { runs, fallbacks } = fuzz(seed).compiler.stats;
