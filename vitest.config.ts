@@ -14,6 +14,16 @@ const ALONE = 'test/disk/low-priority.test.ts';
 /** The files of a project share the workers' processes, and what these have loaded and compiled. */
 const SHARING = { isolate: false, restoreMocks: true } as const;
 
+/**
+ * Each node that a test creates in its own process allocates megabytes outside the heap. By default V8 responds with a
+ * full garbage collection every few tests.
+ */
+const FEWER_COLLECTIONS = [
+  '--external-memory-accounted-in-global-limit',
+  '--initial-old-space-size=512',
+  '--min-semi-space-size=32',
+];
+
 /** Twice as many as CI has CPUs, because tests of real nodes often wait. The clusters of a long run keep a CPU busy. */
 const MAX_WORKERS = isLong ? availableParallelism() : 4;
 
@@ -85,6 +95,7 @@ export default defineConfig({
           // These tests never wait, and each further worker loads and compiles all the code again.
           maxWorkers: Math.min(MAX_WORKERS, availableParallelism()),
           sequence: { groupOrder: 1 },
+          execArgv: FEWER_COLLECTIONS,
           ...SHARING,
         },
       },

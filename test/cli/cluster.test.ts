@@ -105,7 +105,7 @@ async function consolePortOf(cluster: CoterieProcess): Promise<number> {
   return Number(new URL(url!).port);
 }
 
-it('serves the console on the client port + 1000, and prints its address', async () => {
+it('serves the console on the client port + 1000, and prints its address', SLOW, async () => {
   let port = await freePortRange(1);
   while (!(await Promise.all([0, 1000, 10_000].map(offset => isFree(port + offset)))).every(Boolean)) port++;
   const { cluster } = await startAt(port, 1);

@@ -1,5 +1,6 @@
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { SLOW } from '../support/long.ts';
 import { type Request, sendRequests } from '../../src/cli/resp-client.ts';
 import { startNode } from '../../src/index.ts';
 import { hasRedisTls, RedisProcess } from '../commands/redis-process.ts';
@@ -106,7 +107,7 @@ describe('with a coterie cluster that accepts only TLS', () => {
   });
 });
 
-it('status --tls reports that a port does not speak TLS', async () => {
+it('status --tls reports that a port does not speak TLS', SLOW, async () => {
   const node = await startNode({ port: 0, 'bus-port': 0, 'log-level': 'silent' });
   onTestFinished(() => node.stop());
   const { stderr } = await coterie(['status', '-p', String(node.client.port), ...TLS]);

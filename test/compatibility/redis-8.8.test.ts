@@ -1,4 +1,5 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { SLOW } from '../support/long.ts';
 import { hasRedis8, REDIS_8 } from '../commands/redis-8.ts';
 import { RedisProcess } from '../commands/redis-process.ts';
 import { seedRange } from '../sim/seed-range.ts';
@@ -102,7 +103,7 @@ describe.runIf(hasRedis8())('What Redis has added since 7.2, compared with Redis
     ]);
   });
 
-  it('has the same replies for values that take several time slices', async () => {
+  it('has the same replies for values that take several time slices', SLOW, async () => {
     const ids = Array.from({ length: 2_500 }, (_, i) => `${i + 1}`);
     await expectSame([
       'SETRANGE a 5000000 end',

@@ -208,7 +208,7 @@ describe('The write-ahead log', () => {
       return segmentPath(path, segment);
     }
 
-    it("keeps everything and reports nothing, however much of the segment LevelDB's log holds", async () => {
+    it("keeps everything and reports nothing, however much of the segment LevelDB's log holds", SLOW, async () => {
       await takenOver();
       const levelLog = filesOf(path, 'log').at(-1)!;
       truncateSync(levelLog, statSync(levelLog).size - 100);
@@ -224,7 +224,7 @@ describe('The write-ahead log', () => {
       expect(segmentsIn(path)).toHaveLength(1);
     });
 
-    it("reports data loss when LevelDB's log is torn and the segment is gone", async () => {
+    it("reports data loss when LevelDB's log is torn and the segment is gone", SLOW, async () => {
       rmSync(await takenOver());
       const levelLog = filesOf(path, 'log').at(-1)!;
       truncateSync(levelLog, statSync(levelLog).size - 100);

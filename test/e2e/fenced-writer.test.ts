@@ -6,6 +6,7 @@ import { RestoreTarget } from '../../src/cli/data-transfer/restore-target.ts';
 import { collectionPart } from '../../src/cli/data-transfer/value-parts.ts';
 import { ValueRestorer } from '../../src/cli/data-transfer/value-restorer.ts';
 import { type Connection, type Reply, type Request, RespConnection } from '../../src/cli/resp-client.ts';
+import { SLOW } from '../support/long.ts';
 import { deliverLate, proxyTo } from './request-proxy.ts';
 import { TestCluster } from './test-cluster.ts';
 
@@ -113,7 +114,7 @@ it.each(['~string +@all', '~* +@all -watch', '~* +@all -@transaction'])(
   },
 );
 
-it('a user of one database survives unknown outcomes too', async () => {
+it('a user of one database survives unknown outcomes too', SLOW, async () => {
   const client = cluster.client(0, 6);
   await client.call('ACL', 'SETUSER', 'tenant', 'reset', 'on', 'nopass', '~*', '+@all', 'db=6');
   const connection = new UncertainConnection(6, 'at once');

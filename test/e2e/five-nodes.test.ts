@@ -30,7 +30,7 @@ describe('five nodes, of which three hold a key', () => {
     },
   );
 
-  it('a value of a megabyte is forwarded whole', async () => {
+  it('a value of a megabyte is forwarded whole', SLOW, async () => {
     const value = 'm'.repeat(1024 * 1024);
     for (let i = 0; i < 5; i++) {
       await cluster.client(i, 1).set(`mega:${i}`, value);

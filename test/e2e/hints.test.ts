@@ -36,7 +36,7 @@ describe('hints between real processes', () => {
     rmSync(directory, { recursive: true });
   });
 
-  it('a paused node receives the writes that it missed when it resumes', async () => {
+  it('a paused node receives the writes that it missed when it resumes', SLOW, async () => {
     cluster.nodes[4]!.signal('SIGSTOP');
     const others = clients.slice(0, 4);
     await until('the node is missed', async () => (await sum('nodes_alive', others)) === 4 * 4);

@@ -121,7 +121,7 @@ describe('A node that is killed', () => {
 });
 
 describe('Nodes given by name', () => {
-  it('find each other', async () => {
+  it('find each other', SLOW, async () => {
     expect(await cluster.client(0, 1).set('k', 'v')).toBe('OK');
     expect(await cluster.client(2, 1).get('k')).toBe('v');
   });

@@ -27,6 +27,7 @@ describe('keyspace 1 when nodes are lost one after another', () => {
 
   it.each(isLong ? [0, 1, 2] : [0])(
     'node %i is killed: every acknowledged key reads back, writes continue, and it rebuilds after an empty restart',
+    SLOW,
     async lost => {
       const round = `round${lost}`;
       const [one, other] = [0, 1, 2].filter(index => index !== lost) as [number, number];

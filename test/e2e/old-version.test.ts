@@ -106,7 +106,7 @@ it(
 it.each([
   ['0.1.0', 1, 'quorum'],
   ['0.2.0', 3, 'strong'],
-] as const)('a backup of %s is restored', async (version, db, name) => {
+] as const)('a backup of %s is restored', SLOW, async (version, db, name) => {
   unpack(version);
   cluster = await TestCluster.start(1);
   const port = String(cluster.nodes[0]!.port);

@@ -1,6 +1,7 @@
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { SLOW } from '../support/long.ts';
 import { until } from '../support/until.ts';
 import { TestCluster } from './test-cluster.ts';
 
@@ -47,7 +48,7 @@ describe('a node with misbehaving clients', () => {
     expect(await bystander.get('bystander')).toBe('alive');
   });
 
-  it("a client library's transaction runs in order, even if it spans several event-loop iterations", async () => {
+  it("a client library's transaction runs in order, even if it spans several event-loop iterations", SLOW, async () => {
     const client = cluster.client(0);
     const replies = await client.multi().set('tx', 'a').get('tx').ping().del('tx').get('tx').exec();
     expect(replies!.map(([, reply]) => reply)).toEqual(['OK', 'a', 'PONG', 1, null]);
@@ -133,7 +134,7 @@ describe('a node with misbehaving clients', () => {
     expect(await client.exists('brief')).toBe(0);
   });
 
-  it('SHUTDOWN stops the node as SIGTERM does', async () => {
+  it('SHUTDOWN stops the node as SIGTERM does', SLOW, async () => {
     const ended = await TestCluster.start(1);
     const node = ended.nodes[0]!;
     expect(await exchange(node.port, 'SET k v\r\nSHUTDOWN\r\nPING\r\n', closes)).toBe('+OK\r\n');

@@ -11,7 +11,7 @@ import { until } from '../support/until.ts';
 import { SHORT_TIMEOUT, TestCluster, type TestNode } from './test-cluster.ts';
 
 /** The full test runs 300 seconds; `npm test` runs fewer. */
-const SECONDS = Number(process.env['STRONG_SECONDS'] ?? 12);
+const SECONDS = Number(process.env['STRONG_SECONDS'] ?? 5);
 const CLIENTS = 10;
 const KEYS = ['a', 'b', 'c', 'd'];
 /** How long clients use the same keys. The checker checks each key separately, so its histories stay short. */

@@ -3,6 +3,7 @@ import { once } from 'node:events';
 import { Cluster } from 'ioredis';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { hasRedisCli, REDIS_CLI } from '../commands/redis-process.ts';
+import { SLOW } from '../support/long.ts';
 import { until } from '../support/until.ts';
 import { TestCluster } from './test-cluster.ts';
 
@@ -49,7 +50,7 @@ describe('three nodes on one machine', () => {
     );
   });
 
-  it('a burst of medium values arrives intact beside a large one', async () => {
+  it('a burst of medium values arrives intact beside a large one', SLOW, async () => {
     const sizes = [4 << 20, ...Array.from({ length: 600 }, (_, i) => 16_384 + 7 * i)];
     // With long keys, the size limit of a write to the bus often falls between a key and its value.
     const values = new Map(sizes.map((bytes, i) => [`{burst}${i}`.padEnd(3_900), Buffer.alloc(bytes, `<${i}>`)]));

@@ -3,6 +3,7 @@ import { promisify } from 'node:util';
 import { Cluster, Redis } from 'ioredis';
 import { createClient, createCluster } from 'redis';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
+import { SLOW } from '../support/long.ts';
 import { coterie } from '../cli/coterie-process.ts';
 import { hasRedisTls, REDIS_CLI } from '../commands/redis-process.ts';
 import { Authority } from '../io/tls/authority.ts';
@@ -58,7 +59,7 @@ it.each<[string, () => Redis | Cluster]>([
   await expectToWork(client);
 });
 
-it('node-redis works with TLS and a user, as a client of one node and as a cluster client', async () => {
+it('node-redis works with TLS and a user, as a client of one node and as a cluster client', SLOW, async () => {
   const url = `rediss://${first.host}:${first.port}`;
   const defaults = { ...LOGIN, socket: { tls: true as const, ...tls } };
   for (const client of [createClient({ url, ...defaults }), createCluster({ rootNodes: [{ url }], defaults })]) {

@@ -4,6 +4,7 @@ import { BufferedChanges } from '../../src/keyspaces/buffered-changes.ts';
 import type { Changes } from '../../src/keyspaces/record-table.ts';
 import { SeededRandom } from '../../src/lib/seeded-random.ts';
 import { stageFor } from '../../src/sim/disk/staged-changes.ts';
+import { SLOW } from '../support/long.ts';
 
 const bufferFor = (disk: Changes) => new BufferedChanges(Object.assign(disk, { stage: () => stageFor(disk) }));
 
@@ -57,7 +58,7 @@ test('Of many large values, most reach the disk by reference', () => {
   expect(put.mock.calls.filter(([, , tail]) => tail === value).length).toBeGreaterThan(180);
 });
 
-test('The last value of each key wins among more keys than are coalesced', () => {
+test('The last value of each key wins among more keys than are coalesced', SLOW, () => {
   const rounds = new Uint8Array(COALESCED_KEYS + 10_000);
   const put: Changes['put'] = (key, value) => rounds.set([value[0]!], Number(String(key)));
   const held = bufferFor({ put, delete() {}, deleteRange() {} });

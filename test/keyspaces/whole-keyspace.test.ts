@@ -78,7 +78,7 @@ describe.each([
     for (const each of clients) expect([each.call('GET', 'k'), each.call('DBSIZE')]).toEqual(['new', 1]);
   });
 
-  it('FLUSHDB also applies to a node that was down or partitioned', () => {
+  it('FLUSHDB also applies to a node that was down or partitioned', SLOW, () => {
     const [n1, n2, n3, n4, n5] = clients as [
       SimulatedClient,
       SimulatedClient,

@@ -2,6 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { SavePacer } from '../../src/node/export/save-pacer.ts';
 import type { DumpEvents, DumpFiles, DumpKind, DumpWriter } from '../../src/ports/dump-files.ts';
 import { STRONG } from '../keyspaces/strong/strong-nodes.ts';
+import { SLOW } from '../support/long.ts';
 import { client, linkAll, Nodes } from './test-nodes.ts';
 
 /** A snapshot whose disk finishes when the test says so. */
@@ -135,7 +136,7 @@ describe('A save', () => {
     expect(written[1]!.kinds).toEqual(['rdb', 'aof']);
   });
 
-  it('fails without a leader, and leaves the file alone', () => {
+  it('fails without a leader, and leaves the file alone', SLOW, () => {
     const { nodes, written, send, info } = cluster();
     for (const name of ['n2', 'n3']) nodes.kill(name);
     const replies = [send('SAVE'), send('SHUTDOWN SAVE')];

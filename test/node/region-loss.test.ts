@@ -42,7 +42,7 @@ describe('A region that is away', () => {
     }
   }
 
-  it('stays a member beyond the horizon even if it has one node, and the errors name the remedy', () => {
+  it('stays a member beyond the horizon even if it has one node, and the errors name the remedy', SLOW, () => {
     const nodes = cutOff(new RegionNodes('a1 a2 b1', horizon(LOCAL)).form(), 'b');
     nodes.call('b1', 'SET only-here v');
     expect(fillWithTombstones(nodes)).toMatch(/until b1 can be reached: .* with COTERIE REGION FORGET b$/);
@@ -69,7 +69,7 @@ describe('A region that is away', () => {
 });
 
 describe('COTERIE REGION FORGET', () => {
-  it('refuses a live region, the last one and an unknown one, and removes a dead one in one epoch', () => {
+  it('refuses a live region, the last one and an unknown one, and removes a dead one in one epoch', SLOW, () => {
     const nodes = new RegionNodes('a1 a2 b1 b2', IN_MEMORY).form();
     expect(['b', 'a b', 'c', 'b FORCE'].map(words => nodes.call('a1', `COTERIE REGION FORGET ${words}`))).toEqual([
       "-ERR b1 in region b is alive: let the region's nodes leave, or stop them first",

@@ -25,9 +25,13 @@ describe('a strong keyspace with tiny limits', () => {
     expect(Math.min(counts.writes, counts.replacements)).toBeGreaterThan(0);
   }
 
-  it.each<EvictionPolicy>(['noeviction', 'volatile-lru'])('slows bursts, and runs transactions whole: %s', policy => {
-    expectCorrect({ ...CALM, policy });
-  });
+  it.each<EvictionPolicy>(['noeviction', 'volatile-lru'])(
+    'slows bursts, and runs transactions whole: %s',
+    SLOW,
+    policy => {
+      expectCorrect({ ...CALM, policy });
+    },
+  );
 
   // Eight consecutive seeds have every policy.
   it.each(seedRange(40, 8))('is correct without faults, and with all of them: seed %i', SLOW, seed => {

@@ -42,7 +42,7 @@ describe('the simulator catches within 50 seeds', () => {
     expectCaught('stale-read', { seed: 3 });
   });
 
-  test('a rebuilding replica that responds as if it were complete', () => {
+  test('a rebuilding replica that responds as if it were complete', SLOW, () => {
     plantUnmarkedRebuild();
     expectCaught('stale-read', { seed: 3 });
   });

@@ -55,7 +55,7 @@ describe('the simulator catches within 50 seeds', () => {
     expectCaught(['come-back', 'stale-read'], { seed: 1 }, ['lost-write']);
   });
 
-  test('a DEL that writes no tombstone where the key was absent', () => {
+  test('a DEL that writes no tombstone where the key was absent', SLOW, () => {
     const { read } = ReadCoordinator.prototype;
     const here: typeof read = function (this: ReadCoordinator, keyspace, operation, purpose, done, startedMs) {
       const isAbsent = purpose === 'removal' && this.liveHere(keyspace, operation.slot, operation.key) === undefined;

@@ -12,7 +12,7 @@ const BATCHED = [7];
 const SYNC_ALONE = [8];
 
 describe('the simulator catches within 50 seeds', () => {
-  test('a write that is acknowledged before it is flushed', () => {
+  test('a write that is acknowledged before it is flushed', SLOW, () => {
     plant(Durability.prototype, 'mayAcknowledge', { get: () => true });
     const faults = { ...NO_FAULTS, 'power-cut': 20, 'torn-batch': 6, 'slow-flush': 20 };
     expectCaught('stale-read', { keyspaces: SYNC, faults });

@@ -1,14 +1,15 @@
 import { expect, test } from 'vitest';
 import { DEFAULT_RATES } from '../../src/sim/index.ts';
-import { isLong, SLOW } from '../support/long.ts';
+import { SLOW, slowUnlessFirst } from '../support/long.ts';
 import { seedRange } from './seed-range.ts';
 import { expectSound } from './seeds.ts';
 
-test.each(seedRange(200, 2))('five nodes keep every guarantee under all faults: seed %i', seed => {
-  const { availability } = expectSound(seed);
-  expect(availability['fault-free'].operations).toBeGreaterThan(0);
-  expect(availability['one-down'].operations).toBeGreaterThan(0);
-});
+for (const [i, seed] of seedRange(200, 2).entries())
+  test(`five nodes keep every guarantee under all faults: seed ${seed}`, slowUnlessFirst(i), () => {
+    const { availability } = expectSound(seed);
+    expect(availability['fault-free'].operations).toBeGreaterThan(0);
+    expect(availability['one-down'].operations).toBeGreaterThan(0);
+  });
 
 const CHURN_SEEDS = seedRange(30, 1);
 
@@ -19,5 +20,5 @@ test(`a ring that changes keeps every guarantee under all faults: seeds ${CHURN_
     for (const kind of Object.keys(sum) as (keyof typeof sum)[]) sum[kind] += churn[kind];
   }
   // Few seeds need not have every kind of change; simulation.test.ts has one that does.
-  if (isLong) for (const count of Object.values(sum)) expect(count).toBeGreaterThan(0);
+  if (CHURN_SEEDS.length >= 30) for (const count of Object.values(sum)) expect(count).toBeGreaterThan(0);
 });

@@ -9,7 +9,7 @@ import {
   type StrongSimulationReport,
   simulateStrong,
 } from '../../src/sim/strong/simulate-strong.ts';
-import { SLOW } from '../support/long.ts';
+import { SLOW, slowUnlessFirst } from '../support/long.ts';
 import { seedRange } from './seed-range.ts';
 
 /** So that a short run surely loses a node. */
@@ -31,11 +31,12 @@ describe('a strong keyspace is linearizable', () => {
     expect(expectLinearizable(options).trace).toBe(trace);
   });
 
-  test.each([4, 15, 16])('in memory, while nodes and links fail: seed %i', seed => {
-    const { operations, faults } = expectLinearizable({ seed, faults: LOSING });
-    expect(operations.completed).toBeGreaterThan(100);
-    expect(faults.crash + faults.restart).toBeGreaterThan(0);
-  });
+  for (const [i, seed] of [4, 15, 16].entries())
+    test(`in memory, while nodes and links fail: seed ${seed}`, slowUnlessFirst(i), () => {
+      const { operations, faults } = expectLinearizable({ seed, faults: LOSING });
+      expect(operations.completed).toBeGreaterThan(100);
+      expect(faults.crash + faults.restart).toBeGreaterThan(0);
+    });
 
   test.each([
     { db: 3, faults: LOSING },

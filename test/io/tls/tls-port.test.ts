@@ -160,7 +160,7 @@ it('plaintext gets a one-line explanation, garbage is disconnected, and each is 
   expect(logged).toEqual(['a TLS handshake failed']);
 });
 
-it('handshakes count towards maxclients until they time out, however their bytes trickle', async () => {
+it('handshakes count towards maxclients until they time out, however their bytes trickle', SLOW, async () => {
   const { address, logged } = await start({ maxclients: 2, 'auth-timeout': '10m' });
   vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
   onTestFinished(() => void vi.useRealTimers());

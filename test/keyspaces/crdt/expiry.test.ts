@@ -58,7 +58,7 @@ describe.each([0, 2])('the expiry of a collection in database %i', db => {
       { lines: ['HSET h c 3', 'EXPIRE h 1000', 'PERSIST h'], later: 'PING', expected: '1 2 3' },
       { lines: ['SET h lock NX PX 100'], later: 'PING', expected: '1 2 $-1' },
       { lines: ['HSETNX h c 3'], later: 'PING', expected: '1 2 3' },
-    ])('runs $lines', ({ lines, later, expected }) => {
+    ])('runs $lines', SLOW, ({ lines, later, expected }) => {
       const nodes = new CrdtNodes();
       nodes.client('n1', `SELECT ${db}`, 'HSET h a 1 b 2', 'PEXPIRE h 2000');
       nodes.advance(1_000);

@@ -330,7 +330,7 @@ describe.each([EVENTUAL, MIRROR])('an expired counter in a full $name keyspace',
 });
 
 describe.each([EVENTUAL, MIRROR])('a full $name keyspace whose tombstones cannot be collected', kind => {
-  it.each(['INCR k%', 'SADD k% member'])('keeps most of its keys: %s', line => {
+  it.each(['INCR k%', 'SADD k% member'])('keeps most of its keys: %s', SLOW, line => {
     const cache = new Cache(kind, 'allkeys-lru');
     cache.nodes.disconnect('n3');
     cache.nodes.advance(8_000);
@@ -426,7 +426,7 @@ describe('eviction', () => {
     expect(cache.at('n1').usedBytes).toBeLessThan(1.25 * LIMIT);
   });
 
-  it('takes a CRDT collection that is in constant use if nothing else frees memory', () => {
+  it('takes a CRDT collection that is in constant use if nothing else frees memory', SLOW, () => {
     const cache = new Cache(EVENTUAL, 'allkeys-lru', { maxMemoryBytes: 10 * LIMIT }, 1);
     let peakBytes = 0;
     for (let i = 0; i < 150; i++) {

@@ -69,17 +69,21 @@ describe('a cluster with two regions', () => {
     expect(cluster.client('n3').call('MGET', ...KEYS)).toEqual(KEYS.map(() => 'v'));
   });
 
-  it('needs no other region for a key that a session has read, and whose tombstone has been collected since', () => {
-    const regions = new TwoRegions(4);
-    const [reader, writer] = [regions.cluster.client('n1'), regions.cluster.client('n3')];
-    writer.call('SET', 'k', 'v');
-    regions.cluster.advance(ROUND_TRIP_MS);
-    expect(reader.call('GET', 'k')).toBe('v');
-    writer.call('DEL', 'k');
-    regions.cluster.advance(6_000);
-    regions.partition('cut');
-    expect(reader.call('GET', 'k')).toBeNull();
-  });
+  it(
+    'needs no other region for a key that a session has read, and whose tombstone has been collected since',
+    SLOW,
+    () => {
+      const regions = new TwoRegions(4);
+      const [reader, writer] = [regions.cluster.client('n1'), regions.cluster.client('n3')];
+      writer.call('SET', 'k', 'v');
+      regions.cluster.advance(ROUND_TRIP_MS);
+      expect(reader.call('GET', 'k')).toBe('v');
+      writer.call('DEL', 'k');
+      regions.cluster.advance(6_000);
+      regions.partition('cut');
+      expect(reader.call('GET', 'k')).toBeNull();
+    },
+  );
 
   it('waits for the other region at quorum, without an error or a resend', SLOW, () => {
     const regions = new TwoRegions(8);
@@ -96,7 +100,7 @@ describe('a cluster with two regions', () => {
     expect(resends()).toEqual(before);
   });
 
-  it.each(LEVELS)('keeps both sides of a partition writing to database %i at %s, and merges them', (db, level) => {
+  it.each(LEVELS)('keeps both sides of a partition writing to database %i at %s, and merges them', SLOW, (db, level) => {
     const regions = new TwoRegions(6);
     const clients = [regions.client('n1', db, level), regions.client('n4', db, level)];
     clients[0]!.call('SET', 'deleted', 'v');
@@ -143,7 +147,7 @@ describe('a cluster with two regions', () => {
     expect(() => moved().call('HGET', 'hash', 'f')).toThrow(/^STALE/);
   });
 
-  it('lets the other region stand in at local-one, but not at local-quorum', () => {
+  it('lets the other region stand in at local-one, but not at local-quorum', SLOW, () => {
     const regions = new TwoRegions(8);
     const one = regions.client('n1', 0, 'local-one');
     for (const node of regions.near.slice(1)) regions.cluster.down(node);

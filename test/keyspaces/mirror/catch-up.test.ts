@@ -118,7 +118,7 @@ describe('A mirror replica that lags a little', () => {
     expect([...counts]).toEqual([2, 22]);
   });
 
-  it('keeps serving clients if a scan brings many reset counters that it has', () => {
+  it('keeps serving clients if a scan brings many reset counters that it has', SLOW, () => {
     start();
     nodes.lost = without('n1n3', 'n2n3');
     for (let i = 0; i < 1_000; i++) asker(nodes, 'n1')(`INCR c${i}`, `SET c${i} 0`);
@@ -245,7 +245,7 @@ describe('A mirror replica that lags a little', () => {
     expect(keysOn('n1') - seen).toBeLessThan(60);
   });
 
-  it.each(['n1 n2', 'n1 n2 n3'])('slows bursts on %s at once, and no node has to catch up', writing => {
+  it.each(['n1 n2', 'n1 n2 n3'])('slows bursts on %s at once, and no node has to catch up', SLOW, writing => {
     start();
     nodes.areSlow = true;
     const writers = writing.split(' ').flatMap(name => [new Client(nodes, name), new Client(nodes, name)]);
@@ -262,7 +262,7 @@ describe('A mirror replica that lags a little', () => {
     expect(sent).toBeGreaterThan(500);
   });
 
-  it('slows the renewal of TTLs, which sends the values again', () => {
+  it('slows the renewal of TTLs, which sends the values again', SLOW, () => {
     start();
     write('n1', KEYS);
     nodes.advance(3_000);
@@ -412,7 +412,7 @@ describe('A mirror replica that lags far behind', () => {
   it.each([
     ['is killed', (): void => restart('n3')],
     ['loses its link', (): void => ['n1', 'n2'].forEach(name => void nodes.nodes.get('n3')!.linkDown(name))],
-  ])('resumes where it was if it %s again and again', (kind, interrupt) => {
+  ])('resumes where it was if it %s again and again', SLOW, (kind, interrupt) => {
     start('sync');
     beginCatchUp();
     let interruptions = 0;
@@ -456,7 +456,7 @@ describe('A mirror replica that lags far behind', () => {
     expect([call('n3', 'GET hits'), call('n3', 'PERSIST hits')]).toEqual(['$1 1', ':1']);
   });
 
-  it('catches up in turn with a node that lags as far behind it', () => {
+  it('catches up in turn with a node that lags as far behind it', SLOW, () => {
     start();
     nodes.lost = without('n1n2', 'n1n3', 'n2n3');
     write('n1', KEYS, 'first');
@@ -766,7 +766,7 @@ describe('A mirror replica beside one that waits for a dead source', () => {
     only();
   });
 
-  it('copies a complete member after it has started empty, although it asks the waiting one first', () => {
+  it('copies a complete member after it has started empty, although it asks the waiting one first', SLOW, () => {
     nodes.kill('n1');
     restart('n4');
     nodes.areSlow = false;
@@ -777,7 +777,7 @@ describe('A mirror replica beside one that waits for a dead source', () => {
     expect(call('n4', 'DBSIZE')).toBe(':1');
   });
 
-  it('resumes its own catch-up from a complete member, although it asks the waiting one first', () => {
+  it('resumes its own catch-up from a complete member, although it asks the waiting one first', SLOW, () => {
     nodes.kill('n1');
     write('n2', KEYS, 'other');
     only('n2n4');

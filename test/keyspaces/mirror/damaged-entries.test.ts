@@ -110,7 +110,7 @@ describe('A node of a mirror keyspace whose disk has damaged an entry', () => {
     expect(call('n1', 'PERSIST visits')).toBe(':1');
   });
 
-  it('gets it from a node that has lost another entry at the same time', () => {
+  it('gets it from a node that has lost another entry at the same time', SLOW, () => {
     nodes.kill('n3');
     nodes.kill('n2');
     damage('n2', 'pears');

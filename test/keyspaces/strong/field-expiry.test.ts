@@ -11,7 +11,7 @@ import { type EngineFactory, makeEngines } from '../../../src/node/make-engines.
 import { DATABASES_SCHEMA } from '../../../src/store/disk-tables.ts';
 import { elements, textOf } from '../../compatibility/replies.ts';
 import { linkAll, Nodes, STORE } from '../../node/test-nodes.ts';
-import { isLong } from '../../support/long.ts';
+import { SLOW, seedCount } from '../../support/long.ts';
 import { EVENTUAL } from '../leaderless/test-network.ts';
 import { ON_DISK, STRONG, StrongClient, threeStrong } from './strong-nodes.ts';
 import { testMachine } from './test-machine.ts';
@@ -49,7 +49,7 @@ describe('Hash fields that expire', () => {
     ['small', 8],
     ['large', 400],
   ])('behave like a model in a %s hash, and leave a replica that skips the reads equal', (_, fieldCount) => {
-    for (let seed = 1; seed <= (isLong ? 100 : 1); seed++) {
+    for (let seed = 1; seed <= seedCount(100, 1); seed++) {
       const random = new SeededRandom(seed);
       const below = (bound: number): number => random.uint32() % bound;
       const [machine, follower] = [testMachine(), testMachine()];
@@ -191,7 +191,7 @@ describe('In a cluster, hash fields that expire', () => {
     expect(NAMES.map(name => machineOf(nodes, name).databases.keyCount)).toEqual([0, 0, 0]);
   });
 
-  it('reach a voter by a snapshot, and still expire after all nodes have restarted', () => {
+  it('reach a voter by a snapshot, and still expire after all nodes have restarted', SLOW, () => {
     const withShortLogs: EngineFactory = (options, host, counters) => {
       const limits = { ...DEFAULT_LOG_LIMITS, compactAfterEntries: 4 };
       const strong = new StrongEngine([ON_DISK], host, options.replication.requestTimeoutMs, limits);

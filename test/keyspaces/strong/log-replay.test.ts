@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { SLOW } from '../../support/long.ts';
 import { decodeBatch } from '../../../src/keyspaces/strong/requests/batch.ts';
 import { runAllSteps } from '../../../src/lib/steps.ts';
 import { Lua } from '../../../src/lua/lua.ts';
@@ -23,7 +24,7 @@ function differenceIn(log: readonly RecordedEntry[]): object[] {
 describe.each([1, 2, 3, 4] as const)('Logs of version %d that a release has recorded', version => {
   const LOGS = readRecording(version);
 
-  it('replay with the same replies, digests and script steps', () => {
+  it('replay with the same replies, digests and script steps', version < 4 ? SLOW : {}, () => {
     expect(LOGS.flat().length).toBeGreaterThan(1_000);
     expect(LOGS.flatMap(differenceIn)).toEqual([]);
   });

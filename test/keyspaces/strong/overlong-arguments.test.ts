@@ -72,7 +72,7 @@ describe('A write that throws', () => {
     expect(throwing(noMemory, 'before', 'SET k v')).toThrow('allocation failed');
   });
 
-  it('is told apart by the errors of this version of V8', () => {
+  it('is told apart by the errors of this version of V8', SLOW, () => {
     const overflow = (): number => 1 + overflow();
     const actions = [
       () => 1n << (2n ** 31n),

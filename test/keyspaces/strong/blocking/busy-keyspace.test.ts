@@ -43,7 +43,7 @@ describe.each([
   ['repeats no confirmed job', true, ':1\r\n'],
   ['loses no job that it has not delivered', false, ':2\r\n'],
 ])('A node that stops during a long script %s', (_, isDelivered, left) => {
-  it('because it proposes the outcome at once', () => expect(leftAfterStop(isDelivered)).toBe(left));
+  it('because it proposes the outcome at once', SLOW, () => expect(leftAfterStop(isDelivered)).toBe(left));
 
   it('unless that waits in its queue (planted)', SLOW, () => {
     plant(Deliveries.prototype, 'expedite', { value: () => {} });

@@ -103,7 +103,7 @@ describe('Active expiry', () => {
     },
   );
 
-  it('gives a database with many expired keys most of each entry, but no more than usual', () => {
+  it('gives a database with many expired keys most of each entry, but no more than usual', SLOW, () => {
     const { nodes, client } = nodeWithTtlsEverywhere();
     const databases = databasesOn(nodes, 'n1');
     const before = databases.keyCount;

@@ -3,6 +3,7 @@ import { describe, expect, it, vi } from 'vitest';
 import { RequestRouter } from '../../../../src/keyspaces/strong/requests/request-router.ts';
 import { ReplyWriter } from '../../../../src/resp/reply-writer.ts';
 import { LinkedNodes } from '../../../node/linked-nodes.ts';
+import { SLOW } from '../../../support/long.ts';
 import { plant } from '../../../support/plant.ts';
 import { MOVES, ShardedNodes, STAYS } from '../shards/sharded-nodes.ts';
 import { groupSeenBy } from '../strong-nodes.ts';
@@ -113,7 +114,7 @@ describe('The commands of one socket read', () => {
     expect(nodes.sortedReplies(0, 'SMEMBERS s')).toHaveLength(1);
   });
 
-  it('keep their order while their slots move', () => {
+  it('keep their order while their slots move', SLOW, () => {
     const nodes = cluster();
     const clients = ['n1', 'n2', 'n3'].map(name => nodes.client(name));
     let rounds = 0;

@@ -16,7 +16,7 @@ it('every slot has a hash tag', () => {
 });
 
 describe('Resharding', () => {
-  it('sends a large key more slowly while the disks are behind, but does not stop', () => {
+  it('sends a large key more slowly while the disks are behind, but does not stop', SLOW, () => {
     const backlog = vi.spyOn(Durability.prototype, 'hasBacklog', 'get');
     onTestFinished(() => backlog.mockRestore());
     const frozenTicks = (hasBacklog: boolean): number => {

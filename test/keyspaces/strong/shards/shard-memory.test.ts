@@ -66,6 +66,7 @@ describe('A sharded keyspace', () => {
 
   it.each(['allkeys-lru', 'volatile-lru'] as const)(
     'makes room in all shards for a large key that is in use, under %s',
+    SLOW,
     evictionPolicy => {
       const nodes = new ShardedNodes({ shards: 6, maxMemoryBytes: LIMIT, evictionPolicy }, 1);
       expect(repeat(nodes, 500, i => `SET k${i} ${VALUE} EX 9000`)).toEqual([]);
