@@ -44,6 +44,7 @@ export class Beam {
   #frontier = new DistanceHeap();
   /** The result of the previous layer. */
   #entries: readonly Neighbor[] = [];
+  #seedRow = 0;
 
   constructor(graph: Graph, probe: Probe, budget: StepBudget) {
     this.#graph = graph;
@@ -62,7 +63,8 @@ export class Beam {
   *search(layer: Layer, goal: BeamGoal): Steps<readonly Neighbor[]> {
     const visited = this.#takeVisited();
     this.#frontier = new DistanceHeap();
-    for (const { id, distance } of this.#entries.length > 0 ? this.#entries : this.#anyEntry(layer)) {
+    this.#seedRow = 0;
+    for (const { id, distance } of this.#entries) {
       visited.add(id);
       this.#offer(id, distance, goal);
     }
@@ -80,26 +82,33 @@ export class Beam {
     return spareVisited;
   }
 
-  /** A live node of the layer, if it has one. */
-  #anyEntry(layer: Layer): Neighbor[] {
-    const graph = this.#graph;
-    for (let row = 0; row <= layer.rowOf(graph.nodeLimit); row++) {
-      const id = layer.nodeAt(row);
-      if (graph.isLive(id)) return [{ id, distance: graph.store.distance(this.#probe, graph.lists.first(id)) }];
-    }
-    return [];
-  }
-
   /** Runs one step. @returns whether the search of the layer is over. */
   #advance(layer: Layer, goal: BeamGoal, visited: BitSet): boolean {
     const frontier = this.#frontier;
-    while (frontier.size > 0 && -frontier.topDistance <= this.#bound(goal) && this.#budget.spent < goal.maxSpent) {
+    while (this.#budget.spent < goal.maxSpent) {
       if (this.#budget.shouldYield()) return false;
-      const node = frontier.topId;
-      frontier.pop();
-      this.#expand(node, layer, goal, visited);
+      if (frontier.size > 0) {
+        if (-frontier.topDistance > this.#bound(goal)) break;
+        const node = frontier.topId;
+        frontier.pop();
+        this.#expand(node, layer, goal, visited);
+      } else {
+        if (this.#kept.size >= goal.ef || this.#seedRow > layer.rowOf(this.#graph.nodeLimit)) break;
+        this.#seed(layer.nodeAt(this.#seedRow++), goal, visited);
+      }
     }
     return true;
+  }
+
+  /**
+   * Continues from an arbitrary node, because the links have led to too few. This starts the search in the top layer,
+   * and lets it leave an island that deletions have cut off.
+   */
+  #seed(node: number, goal: BeamGoal, visited: BitSet): void {
+    const graph = this.#graph;
+    this.#budget.spent++;
+    if (graph.isLive(node) && visited.add(node))
+      this.#offer(node, graph.store.distance(this.#probe, graph.lists.first(node)), goal);
   }
 
   #expand(node: number, layer: Layer, goal: BeamGoal, visited: BitSet): void {

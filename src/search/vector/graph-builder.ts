@@ -82,6 +82,8 @@ export class GraphBuilder {
       if (layer.has(node)) layer.setLinks(node, yield* this.#select(found, [], graph.m));
     }
     if (graph.lists.first(INSERTING) === NONE) return;
+    // If all candidates have died meanwhile, the next insertion starts over with this vector.
+    if (graph.liveCount > 0 && graph.layers[0]!.linksOf(node).length === 0) return;
     const duplicate = this.#duplicateAmong(found, probe);
     if (duplicate !== undefined) return graph.moveFirst(INSERTING, duplicate.id);
     graph.createNode();
@@ -140,6 +142,8 @@ export class GraphBuilder {
         : yield* new Beam(graph, this.#copyOf(node), this.#budget).descendTo(level, this.#goal);
     const candidates = found.filter(({ id }) => id !== node && !kept.includes(id));
     const links = yield* this.#select(candidates, kept, Math.max(before.length, graph.m));
+    // All candidates may have died meanwhile, and no sweep would return to a node without links.
+    if (links.length === 0 && candidates.length > 0 && graph.isLive(node)) return yield* this.#repair(level, node);
     layer.setLinks(node, links);
     for (const neighbor of links.slice(kept.length)) yield* this.#link(layer, neighbor, node);
   }
