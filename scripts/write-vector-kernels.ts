@@ -82,7 +82,7 @@ function kernel(name: string, element: Element, term: (a: string, b: string) => 
   });
   const sums = times(SUMS, i => `(local.get $sum${i})`);
   return `
-    (func (export "${name}") (param $a i32) (param $b i32) (param $bytes i32) (result f64)
+    (func $${name} (export "${name}") (param $a i32) (param $b i32) (param $bytes i32) (result f64)
       (local $x v128) ${times(SUMS, i => `(local $sum${i} v128)`).join(' ')}
       (loop $block
         ${additions.join('\n')}
@@ -93,6 +93,33 @@ function kernel(name: string, element: Element, term: (a: string, b: string) => 
       ${fold('f64.add', lanes)})`;
 }
 
+/** Adds to a local variable, and tests whether it is still below another. */
+const advance = (variable: string, step: number, end: string): string =>
+  `(i32.lt_u (local.tee ${variable} (i32.add (local.get ${variable}) (i32.const ${step}))) (local.get ${end}))`;
+
+/**
+ * Applies a kernel to the vector at address 0 and each vector whose address is in a nonempty queue.
+ *
+ * It first reads a word of each cache line. WebAssembly has no prefetch instruction, but the cache misses of so tight a
+ * loop overlap. Returning the words keeps the compiler from dropping the reads.
+ */
+const batchKernel = (name: string): string => `
+  (func (export "batch_${name}") (param $queue i32) (param $end i32) (param $sums i32) (param $bytes i32) (result i32)
+    (local $offset i32) (local $at i32) (local $words i32) (local $withNorm i32)
+    (local.set $withNorm (i32.add (local.get $bytes) (i32.const 8)))
+    (loop $line
+      (local.set $at (local.get $queue))
+      (loop $vector
+        (local.set $words
+          (i32.xor (local.get $words) (i32.load (i32.add (i32.load (local.get $at)) (local.get $offset)))))
+        (br_if $vector ${advance('$at', 4, '$end')}))
+      (br_if $line ${advance('$offset', BLOCK_BYTES, '$withNorm')}))
+    (loop $vector
+      (f64.store (local.get $sums) (call $${name} (i32.const 0) (i32.load (local.get $queue)) (local.get $bytes)))
+      (local.set $sums (i32.add (local.get $sums) (i32.const 8)))
+      (br_if $vector ${advance('$queue', 4, '$end')}))
+    (local.get $words))`;
+
 /** @returns the module in Base64. */
 export async function assembleKernels(): Promise<string> {
   const kernels = Object.entries(ELEMENTS).flatMap(([type, element]) => {
@@ -100,6 +127,8 @@ export async function assembleKernels(): Promise<string> {
     return [
       kernel(`dot_${type}`, element, (a, b) => `(${multiply} ${a} ${b})`),
       kernel(`l2_${type}`, element, (a, b) => `(${multiply} (local.tee $x (${subtract} ${a} ${b})) (local.get $x))`),
+      batchKernel(`dot_${type}`),
+      batchKernel(`l2_${type}`),
     ];
   });
   const text = `(module (import "env" "memory" (memory 1)) ${kernels.join('\n')})`;

@@ -4,7 +4,7 @@ import { DistanceHeap } from './distance-heap.ts';
 import type { Graph } from './graph.ts';
 import type { Layer } from './layer.ts';
 import { drainAscending, type Neighbor } from './ranking.ts';
-import type { Probe } from './segment.ts';
+import { Batch, type Probe } from './segment.ts';
 import { NONE } from './slot-lists.ts';
 import type { StepBudget } from './step-budget.ts';
 
@@ -27,9 +27,9 @@ export function nearestNodes(ef: number): BeamGoal {
 /** The goal in upper layers. With a single candidate, a search often descends into the wrong cluster. */
 export const DESCENT: BeamGoal = nearestNodes(3);
 
-/** The unvisited neighbors of a node and their slots, during one call of `#expand`. */
-const nodes: number[] = [];
-const slots: number[] = [];
+/** The unvisited neighbors of a node and their vectors, during one call of `#expand`. */
+const nodes = new Batch();
+const vectors = new Batch();
 
 /**
  * A best-first search for the nodes near a probe, layer by layer from the top (algorithm 2 of the HNSW paper). Nodes
@@ -38,6 +38,7 @@ const slots: number[] = [];
 export class Beam {
   readonly #graph: Graph;
   readonly #probe: Probe;
+  readonly #sketch: Probe | undefined;
   readonly #budget: StepBudget;
   readonly #kept = new DistanceHeap();
   /** The nodes to expand, with negated distances, so that the nearest is on top. */
@@ -49,6 +50,7 @@ export class Beam {
   constructor(graph: Graph, probe: Probe, budget: StepBudget) {
     this.#graph = graph;
     this.#probe = probe;
+    this.#sketch = graph.sketches?.sketchOf(probe);
     this.#budget = budget;
   }
 
@@ -111,25 +113,33 @@ export class Beam {
       this.#offer(node, graph.store.distance(this.#probe, graph.lists.first(node)), goal);
   }
 
-  #expand(node: number, layer: Layer, goal: BeamGoal, visited: BitSet): void {
-    const { lists, store } = this.#graph;
+  /** Fills `nodes` with the unvisited neighbors. */
+  #visitNeighbors(node: number, layer: Layer, visited: BitSet): void {
     const row = layer.rowOf(node);
     const page = layer.table.pageOf(row);
     const at = layer.table.offsetOf(row);
     let count = 0;
-    for (let i = at + page[at]!; i > at; i--) {
-      const neighbor = page[i]!;
-      const slot = visited.add(neighbor) ? lists.first(neighbor) : NONE;
-      if (slot === NONE) continue;
-      nodes[count] = neighbor;
-      slots[count++] = slot;
-    }
-    store.prefetch(slots, count);
-    for (let i = 0; i < count; i++) {
-      const distance = store.distance(this.#probe, slots[i]!);
-      if (distance < this.#bound(goal) || distance <= goal.radius) this.#offer(nodes[i]!, distance, goal);
-    }
+    for (let i = at + 1, end = i + page[at]!; i < end; i++) if (visited.add(page[i]!)) nodes.slots[count++] = page[i]!;
+    nodes.count = count;
     this.#budget.spent += 1 + count;
+  }
+
+  #expand(node: number, layer: Layer, goal: BeamGoal, visited: BitSet): void {
+    const { lists, store, sketches } = this.#graph;
+    this.#visitNeighbors(node, layer, visited);
+    if (this.#kept.size >= goal.ef) sketches?.filter(nodes, this.#sketch!, this.#probe.norm, this.#bound(goal));
+    vectors.count = 0;
+    for (let i = 0; i < nodes.count; i++) {
+      const slot = lists.first(nodes.slots[i]!);
+      if (slot === NONE) continue;
+      nodes.slots[vectors.count] = nodes.slots[i]!;
+      vectors.slots[vectors.count++] = slot;
+    }
+    store.measure(this.#probe, vectors);
+    for (let i = 0; i < vectors.count; i++) {
+      const distance = vectors.distances[i]!;
+      if (distance < this.#bound(goal) || distance <= goal.radius) this.#offer(nodes.slots[i]!, distance, goal);
+    }
   }
 
   #offer(node: number, distance: number, { admits, ef, radius }: BeamGoal): void {

@@ -13,7 +13,7 @@ const SWEEP_DAMAGE = 1 / 256;
 /** Beyond this fraction of dead nodes, a new graph is cheaper than the repair. */
 const REBUILD_DAMAGE = 1 / 2;
 /** A graph that has shrunk to this fraction of its peak is rebuilt, to free its tables. */
-const REBUILD_OCCUPANCY = 1 / 8;
+const REBUILD_OCCUPANCY = 1 / 4;
 /** Cosine distances below this are rounding errors: the vectors have the same direction. */
 const SAME_DIRECTION = 5e-7;
 const MAX_EF_CONSTRUCTION = 4096;
@@ -75,6 +75,7 @@ export class GraphBuilder {
     const node = graph.reserveNode();
     if (graph.lists.first(INSERTING) === NONE) graph.moveFirst(PENDING, INSERTING);
     const probe = this.#copyOf(INSERTING);
+    graph.sketches?.set(node, probe);
     const beam = new Beam(graph, probe, this.#budget);
     let found: readonly Neighbor[] = [];
     for (const layer of graph.layers.toReversed()) {

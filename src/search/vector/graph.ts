@@ -1,9 +1,10 @@
 import type { Steps } from '../../lib/steps.ts';
 import type { BitSet } from './bit-set.ts';
 import { Layer } from './layer.ts';
+import { Sketches } from './sketches.ts';
 import { NONE, SlotLists } from './slot-lists.ts';
 import type { StepBudget } from './step-budget.ts';
-import type { VectorSpec } from './vector-spec.ts';
+import { MAX_M, type VectorSpec } from './vector-spec.ts';
 import type { VectorStore } from './vector-store.ts';
 
 /** The list of the vectors that await insertion. */
@@ -16,7 +17,6 @@ export const DEGENERATE = 2;
 export const FIRST_NODE = 3;
 
 const MIN_M = 2;
-const MAX_M = 512;
 
 /**
  * The state of an HNSW graph (Malkov and Yashunin, arXiv:1603.09320). `GraphBuilder` links it, and `Beam` searches it.
@@ -28,6 +28,7 @@ export class Graph {
   readonly m: number;
   readonly store: VectorStore;
   readonly lists = new SlotLists();
+  readonly sketches: Sketches | undefined;
   /** From the bottom up. */
   layers: Layer[] = [];
   /** All nodes are below this number. */
@@ -45,6 +46,7 @@ export class Graph {
   constructor(spec: VectorSpec, store: VectorStore) {
     this.m = Math.min(Math.max(spec.m, MIN_M), MAX_M);
     this.store = store;
+    this.sketches = Sketches.suit(spec) ? new Sketches(spec, store, this.lists) : undefined;
   }
 
   /** The fraction of links that are expected to lead to dead nodes. */
@@ -107,6 +109,7 @@ export class Graph {
       if (budget.shouldYield()) yield;
     }
     this.layers = [];
+    this.sketches?.clear();
     this.nodeLimit = FIRST_NODE;
     this.dead = [];
     this.spareVisited = undefined;

@@ -1,5 +1,5 @@
 import { KERNEL_MODULE_BASE64 } from './kernel-module.ts';
-import { BLOCK_BYTES, MAX_DIMENSIONS, type VectorSpec, type VectorType, vectorBytes } from './vector-spec.ts';
+import { BLOCK_BYTES, MAX_DIMENSIONS, MAX_M, type VectorSpec, type VectorType, vectorBytes } from './vector-spec.ts';
 
 /** The parts of the WebAssembly API that this file uses. TypeScript declares it only with the DOM types. */
 declare const WebAssembly: {
@@ -9,7 +9,9 @@ declare const WebAssembly: {
 };
 
 type Kernel = (addressA: number, addressB: number, bytes: number) => number;
-type Kernels = Readonly<Record<`${'dot' | 'l2'}_${VectorType}`, Kernel>>;
+type BatchKernel = (queueStart: number, queueEnd: number, sumsAddress: number, bytes: number) => void;
+type KernelName = `${'dot' | 'l2'}_${VectorType}`;
+type Kernels = Readonly<Record<KernelName, Kernel> & Record<`batch_${KernelName}`, BatchKernel>>;
 
 /** A vector to measure distances from. Its bytes must not change while it is in use. */
 export interface Probe {
@@ -23,28 +25,54 @@ export const MAX_SMALL_BYTES = 2 * 2 ** 20;
 
 const WASM_PAGE_BYTES = 65_536;
 const MAX_VECTOR_BYTES = 8 * MAX_DIMENSIONS;
-const CACHE_LINE_BYTES = 64;
+const MAX_BATCH = 2 * MAX_M;
+/** A memory holds the latest probe at address 0, then the addresses and sums of a batch, then vectors. */
+const QUEUE_ADDRESS = MAX_VECTOR_BYTES;
+const SUMS_ADDRESS = QUEUE_ADDRESS + 4 * MAX_BATCH;
+const DATA_ADDRESS = SUMS_ADDRESS + 8 * MAX_BATCH;
 
-export function paddedBytes(spec: VectorSpec): number {
+/** Slots to measure together, so that their cache misses overlap, and the results. It holds all links of a node. */
+export class Batch {
+  count = 0;
+  readonly slots = new Int32Array(MAX_BATCH);
+  readonly distances = new Float64Array(MAX_BATCH);
+  readonly norms = new Float64Array(MAX_BATCH);
+}
+
+/** Each queued address's position in its batch, during one call of `measure`. */
+const positions = new Int32Array(MAX_BATCH);
+
+function paddedBytes(spec: VectorSpec): number {
   return Math.ceil(vectorBytes(spec) / BLOCK_BYTES) * BLOCK_BYTES;
+}
+
+/** A vector's norm follows it, which saves a cache miss. It is padded so that the next vector is aligned. */
+const NORM_BYTES = 16;
+
+/** The memory per stored vector. */
+export function slotBytes(spec: VectorSpec): number {
+  return paddedBytes(spec) + NORM_BYTES;
 }
 
 let kernelModule: object | undefined;
 let scratch: KernelMemory | undefined;
 
-/** A WebAssembly memory of fixed size, which starts with a copy of the latest probe. The OS commits it on first use. */
+/** A WebAssembly memory of fixed size. The OS commits it on first use. */
 class KernelMemory {
   readonly kernels: Kernels;
   readonly bytes: Uint8Array;
+  readonly addresses: Int32Array;
+  readonly sums: Float64Array;
   #probe: Probe | undefined;
 
-  /** @param dataBytes the space after the probe, from address `MAX_VECTOR_BYTES`. */
   constructor(dataBytes: number) {
-    const pages = Math.ceil((MAX_VECTOR_BYTES + dataBytes) / WASM_PAGE_BYTES);
+    const pages = Math.ceil((DATA_ADDRESS + dataBytes) / WASM_PAGE_BYTES);
     const memory = new WebAssembly.Memory({ initial: pages, maximum: pages });
     kernelModule ??= new WebAssembly.Module(Buffer.from(KERNEL_MODULE_BASE64, 'base64'));
     this.kernels = new WebAssembly.Instance(kernelModule, { env: { memory } }).exports;
     this.bytes = new Uint8Array(memory.buffer);
+    this.addresses = new Int32Array(memory.buffer, QUEUE_ADDRESS, MAX_BATCH);
+    this.sums = new Float64Array(memory.buffer, SUMS_ADDRESS, MAX_BATCH);
   }
 
   load(probe: Probe, paddedLength: number): void {
@@ -76,69 +104,101 @@ export function toProbe(spec: VectorSpec, bytes: Uint8Array): Probe {
  */
 export class Segment {
   readonly capacity: number;
-  readonly #metric: VectorSpec['metric'];
+  readonly #isL2: boolean;
+  readonly #isCosine: boolean;
   readonly #isDouble: boolean;
   readonly #isSmall: boolean;
   readonly #vectorBytes: number;
+  readonly #paddedBytes: number;
   readonly #stride: number;
   readonly #memory: KernelMemory;
   readonly #kernel: Kernel;
+  readonly #batchKernel: BatchKernel;
   readonly #vectors: Uint8Array;
+  /** The same memory as `#vectors`. */
   readonly #norms: Float64Array;
 
   /** @throws RangeError if the memory cannot be allocated. */
   constructor(spec: VectorSpec, capacity: number) {
     this.capacity = capacity;
-    this.#metric = spec.metric;
+    this.#isL2 = spec.metric === 'L2';
+    this.#isCosine = spec.metric === 'COSINE';
     this.#isDouble = spec.type === 'FLOAT64';
     this.#vectorBytes = vectorBytes(spec);
-    this.#stride = paddedBytes(spec);
+    this.#paddedBytes = paddedBytes(spec);
+    this.#stride = slotBytes(spec);
     const bytes = capacity * this.#stride;
     this.#isSmall = bytes <= MAX_SMALL_BYTES;
     this.#memory = this.#isSmall ? scratchMemory() : new KernelMemory(bytes);
-    this.#kernel = this.#memory.kernels[`${spec.metric === 'L2' ? 'l2' : 'dot'}_${spec.type}`];
-    this.#vectors = this.#isSmall ? new Uint8Array(bytes) : this.#memory.bytes.subarray(MAX_VECTOR_BYTES);
-    this.#norms = new Float64Array(capacity);
+    const name: KernelName = `${this.#isL2 ? 'l2' : 'dot'}_${spec.type}`;
+    this.#kernel = this.#memory.kernels[name];
+    this.#batchKernel = this.#memory.kernels[`batch_${name}`];
+    this.#vectors = this.#isSmall ? new Uint8Array(bytes) : this.#memory.bytes.subarray(DATA_ADDRESS);
+    this.#norms = new Float64Array(this.#vectors.buffer, this.#vectors.byteOffset);
   }
 
   /** Copies the first `count` vectors of `source`. */
   copyFrom(source: Segment, count: number): void {
     this.#vectors.set(source.#vectors.subarray(0, count * this.#stride));
-    this.#norms.set(source.#norms.subarray(0, count));
   }
 
   write(index: number, { bytes, norm }: Probe): void {
     this.#vectors.set(bytes, index * this.#stride);
-    this.#norms[index] = norm;
+    this.#norms[this.#normAt(index)] = norm;
   }
 
   /** Valid until the next write. */
   view(index: number): Probe {
     const at = index * this.#stride;
-    return { bytes: this.#vectors.subarray(at, at + this.#vectorBytes), norm: this.#norms[index]! };
+    return { bytes: this.#vectors.subarray(at, at + this.#vectorBytes), norm: this.normOf(index) };
   }
 
-  /** Reads the start of a vector into the CPU's cache. @returns a number that depends on the bytes read. */
-  touch(index: number): number {
-    const at = index * this.#stride;
-    return this.#vectors[at]! ^ this.#vectors[at + this.#stride - CACHE_LINE_BYTES]!;
+  normOf(index: number): number {
+    return this.#norms[this.#normAt(index)]!;
   }
 
   /** Never NaN: an undefined distance is infinite. The cosine with a zero vector counts as 0. */
   distance(probe: Probe, index: number): number {
-    let sum = this.#sum(probe, index);
-    if (this.#metric === 'COSINE' && sum !== 0) sum = Math.min(1, sum / (probe.norm * this.#norms[index]!));
-    const distance = this.#round(this.#metric === 'L2' ? sum : 1 - this.#round(sum));
+    return this.#toDistance(this.#sum(probe, index), probe.norm * this.normOf(index));
+  }
+
+  /** Measures those slots of a batch, from position `from`, that are in this segment, whose first slot is `base`. */
+  measure(probe: Probe, { slots, count, distances, norms }: Batch, from: number, base: number): void {
+    const { addresses, sums } = this.#memory;
+    let queued = 0;
+    for (let at = from; at < count; at++) {
+      const index = slots[at]! - base;
+      if (index < 0 || index >= this.capacity) continue;
+      addresses[queued] = DATA_ADDRESS + index * this.#stride;
+      positions[queued++] = at;
+    }
+    this.#memory.load(probe, this.#paddedBytes);
+    if (this.#isSmall) for (let i = 0; i < queued; i++) sums[i] = this.#sum(probe, slots[positions[i]!]! - base);
+    else this.#batchKernel(QUEUE_ADDRESS, QUEUE_ADDRESS + 4 * queued, SUMS_ADDRESS, this.#paddedBytes);
+    for (let i = 0; i < queued; i++) {
+      const at = positions[i]!;
+      norms[at] = this.normOf(slots[at]! - base);
+      distances[at] = this.#toDistance(sums[i]!, probe.norm * norms[at]!);
+    }
+  }
+
+  #normAt(index: number): number {
+    return (index * this.#stride + this.#paddedBytes) >> 3;
+  }
+
+  #toDistance(sum: number, normProduct: number): number {
+    const scaled = this.#isCosine && sum !== 0 ? Math.min(1, sum / normProduct) : sum;
+    const distance = this.#round(this.#isL2 ? sum : 1 - this.#round(scaled));
     return Number.isNaN(distance) ? Number.POSITIVE_INFINITY : distance;
   }
 
   #sum(probe: Probe, index: number): number {
-    const stride = this.#stride;
-    const at = index * stride;
-    this.#memory.load(probe, stride);
-    if (!this.#isSmall) return this.#kernel(0, MAX_VECTOR_BYTES + at, stride);
-    this.#memory.bytes.set(this.#vectors.subarray(at, at + stride), MAX_VECTOR_BYTES);
-    return this.#kernel(0, MAX_VECTOR_BYTES, stride);
+    const bytes = this.#paddedBytes;
+    const at = index * this.#stride;
+    this.#memory.load(probe, bytes);
+    if (!this.#isSmall) return this.#kernel(0, DATA_ADDRESS + at, bytes);
+    this.#memory.bytes.set(this.#vectors.subarray(at, at + bytes), DATA_ADDRESS);
+    return this.#kernel(0, DATA_ADDRESS, bytes);
   }
 
   #round(value: number): number {

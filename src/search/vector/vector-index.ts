@@ -3,7 +3,7 @@ import type { Steps } from '../../lib/steps.ts';
 import { FIRST_NODE, Graph } from './graph.ts';
 import { GraphBuilder } from './graph-builder.ts';
 import type { Neighbor } from './ranking.ts';
-import { paddedBytes, toProbe } from './segment.ts';
+import { slotBytes, toProbe } from './segment.ts';
 import { NONE, SlotLists } from './slot-lists.ts';
 import { type Searchable, type VectorQuery, VectorSearch } from './vector-search.ts';
 import { type VectorSpec, vectorBytes } from './vector-spec.ts';
@@ -12,7 +12,6 @@ import { VectorStore } from './vector-store.ts';
 export type { Neighbor, VectorQuery };
 
 const STEPS_PER_MAINTAIN = 5;
-const NORM_BYTES = 8;
 /** A slot's row and a list's head in `SlotLists`. */
 const LIST_BYTES = 16;
 
@@ -51,7 +50,8 @@ export class VectorIndex {
     const { spec, store, graph } = this.#contents;
     // A row of the bottom layer has 2m + 1 words. The upper layers add about one per node.
     const graphBytes = graph === undefined ? 0 : LIST_BYTES + 4 * (2 * graph.m + 2);
-    return store.length * (paddedBytes(spec) + NORM_BYTES + LIST_BYTES + graphBytes);
+    const sketchBytes = graph?.sketches === undefined ? 0 : slotBytes(graph.sketches.spec);
+    return store.length * (slotBytes(spec) + LIST_BYTES + graphBytes + sketchBytes);
   }
 
   /** The number of insertions and deletions that await `maintain`. */

@@ -1,15 +1,14 @@
-import { MAX_SMALL_BYTES, type Probe, paddedBytes, Segment } from './segment.ts';
+import { type Batch, MAX_SMALL_BYTES, type Probe, Segment, slotBytes } from './segment.ts';
 import type { VectorSpec } from './vector-spec.ts';
 
 const MAX_SEGMENT_BYTES = 64 * 2 ** 20;
+const UNMEASURED = -1;
 
 /**
  * The vectors of an index, in slots 0 to `length` − 1 without gaps. The first segment doubles while it is small. After
  * that the store grows and shrinks by whole segments, and copies nothing.
  */
 export class VectorStore {
-  /** The result of `prefetch`, kept so that the compiler cannot drop its reads. */
-  prefetched = 0;
   readonly #spec: VectorSpec;
   readonly #segments: Segment[] = [];
   /** A full segment has 2^shift slots. */
@@ -20,9 +19,9 @@ export class VectorStore {
 
   constructor(spec: VectorSpec) {
     this.#spec = spec;
-    this.#shift = 31 - Math.clz32(MAX_SEGMENT_BYTES / paddedBytes(spec));
+    this.#shift = 31 - Math.clz32(MAX_SEGMENT_BYTES / slotBytes(spec));
     this.#mask = (1 << this.#shift) - 1;
-    this.#maxSmallSlots = MAX_SMALL_BYTES / paddedBytes(spec);
+    this.#maxSmallSlots = MAX_SMALL_BYTES / slotBytes(spec);
   }
 
   get length(): number {
@@ -44,20 +43,31 @@ export class VectorStore {
     while (this.capacity - slots > 1.125 * full) this.#segments.pop();
   }
 
-  /** Copies the vector into a slot that `fit` has provided. @returns the slot. */
+  /** Copies the vector into a slot that `fit` has provided. */
+  write(slot: number, vector: Probe): void {
+    this.#segments[slot >> this.#shift]!.write(slot & this.#mask, vector);
+    this.#length = Math.max(this.#length, slot + 1);
+  }
+
+  /** Writes the slot after the last one. @returns that slot. */
   push(vector: Probe): number {
-    this.#write(this.#length, vector);
-    return this.#length++;
+    this.write(this.#length, vector);
+    return this.#length - 1;
   }
 
   /** Moves the last vector into `slot`. */
   swapRemove(slot: number): void {
-    this.#write(slot, this.view(--this.#length));
+    this.write(slot, this.view(this.#length - 1));
+    this.#length--;
   }
 
   /** Valid until the store changes. */
   view(slot: number): Probe {
     return this.#segments[slot >> this.#shift]!.view(slot & this.#mask);
+  }
+
+  normOf(slot: number): number {
+    return this.#segments[slot >> this.#shift]!.normOf(slot & this.#mask);
   }
 
   equals(slot: number, bytes: Uint8Array): boolean {
@@ -68,15 +78,15 @@ export class VectorStore {
     return this.#segments[slot >> this.#shift]!.distance(probe, slot & this.#mask);
   }
 
-  /** WebAssembly has no prefetch instruction, but the cache misses of reads in a tight loop overlap as well. */
-  prefetch(slots: readonly number[], count: number): void {
-    let bits = 0;
-    for (let i = 0; i < count; i++) bits ^= this.#segments[slots[i]! >> this.#shift]!.touch(slots[i]! & this.#mask);
-    this.prefetched = bits;
-  }
-
-  #write(slot: number, vector: Probe): void {
-    this.#segments[slot >> this.#shift]!.write(slot & this.#mask, vector);
+  /** Fills in the distances and norms of a batch. */
+  measure(probe: Probe, batch: Batch): void {
+    const { slots, count, norms } = batch;
+    for (let at = 0; at < count; at++) norms[at] = UNMEASURED;
+    for (let at = 0; at < count; at++) {
+      if (norms[at] !== UNMEASURED) continue;
+      const segment = slots[at]! >> this.#shift;
+      this.#segments[segment]!.measure(probe, batch, at, segment << this.#shift);
+    }
   }
 
   #moveTo(capacity: number): void {

@@ -2,6 +2,7 @@ import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { runAllSteps } from '../../../src/lib/steps.ts';
 import { Graph } from '../../../src/search/vector/graph.ts';
 import { Layer } from '../../../src/search/vector/layer.ts';
+import { Sketches } from '../../../src/search/vector/sketches.ts';
 import type { VectorQuery } from '../../../src/search/vector/vector-index.ts';
 import { VectorStore } from '../../../src/search/vector/vector-store.ts';
 import { plant } from '../../support/plant.ts';
@@ -13,7 +14,13 @@ const QUERIES = 30;
 /** Counts the distances that are computed during the running test. */
 function countDistances(): { count: number } {
   const counter = { count: 0 };
-  const { distance } = VectorStore.prototype;
+  const { distance, measure } = VectorStore.prototype;
+  plant(VectorStore.prototype, 'measure', {
+    value(this: VectorStore, ...[probe, batch]: Parameters<typeof measure>) {
+      counter.count += batch.count;
+      measure.call(this, probe, batch);
+    },
+  });
   plant(VectorStore.prototype, 'distance', {
     value(this: VectorStore, ...args: Parameters<typeof distance>) {
       counter.count++;
@@ -119,6 +126,27 @@ describe('HNSW finds nine of the ten nearest', () => {
     expectGood(measure(model.catchUp()));
     const query = model.query(common[1]!, { accepts: id => id > 1000 && id < 2000 });
     expect(runAllSteps(model.index.within(query, 1e-5))).toHaveLength(100);
+  });
+});
+
+describe('Sketches', () => {
+  it.each([
+    ['COSINE', 0],
+    ['IP', 0],
+    ['L2', 0],
+    ['L2', 20_000],
+  ] as const)('do not change the results in %s, for vectors around %i', (metric, offset) => {
+    const model = new Model({ metric, dimensions: 130, m: 4, efConstruction: 8 });
+    const point = (): Point => model.randomPoint().map(x => x + offset);
+    for (let id = 0; id < 600; id++) model.set(id, point());
+    const { index } = model.catchUp();
+    const queries = [...times(20, point), Array(130).fill(0)].map(each => model.query(each));
+    const results = () => queries.map(query => runAllSteps(index.nearest(query, 10)));
+    const withSketches = results();
+    const filter = vi.fn();
+    plant(Sketches.prototype, 'filter', { value: filter });
+    expect(withSketches).toEqual(results());
+    expect(filter).toHaveBeenCalled();
   });
 });
 

@@ -3,13 +3,13 @@ import { assembleKernels } from '../../../scripts/write-vector-kernels.ts';
 import { runAllSteps } from '../../../src/lib/steps.ts';
 import { IntTable } from '../../../src/search/vector/int-table.ts';
 import { KERNEL_MODULE_BASE64 } from '../../../src/search/vector/kernel-module.ts';
-import { toProbe } from '../../../src/search/vector/segment.ts';
+import { Batch, toProbe } from '../../../src/search/vector/segment.ts';
 import { encodeVector, MAX_DIMENSIONS, type VectorSpec } from '../../../src/search/vector/vector-spec.ts';
 import { VectorStore } from '../../../src/search/vector/vector-store.ts';
 import { plant } from '../../support/plant.ts';
 import { Model, SPEC, times } from './model.ts';
 
-/** 256 of these vectors fill a segment. */
+/** 128 of these vectors fill a segment. */
 const LARGEST: VectorSpec = { ...SPEC, type: 'FLOAT64', dimensions: MAX_DIMENSIONS };
 
 function refuseMemories(): void {
@@ -53,8 +53,8 @@ describe('Vector storage', () => {
     const expected: number[] = [];
     for (const [length, maxCapacity] of [
       [3, 8],
-      [260, 512],
-      [200, 256],
+      [130, 256],
+      [100, 128],
       [1, 8],
     ] as const) {
       while (store.length < length) {
@@ -67,6 +67,10 @@ describe('Vector storage', () => {
         expected[0] = expected.pop()!;
       }
       expect(times(length, slot => store.distance(origin, slot))).toEqual(expected);
+      const batch = Object.assign(new Batch(), { count: 3 });
+      batch.slots.set([0, length - 1, length >> 1]);
+      store.measure(origin, batch);
+      expect(times(3, i => batch.distances[i])).toEqual(times(3, i => expected[batch.slots[i]!]));
       expect(store.capacity).toBeLessThanOrEqual(maxCapacity);
     }
   });
@@ -85,9 +89,9 @@ describe('Vector storage', () => {
   it('needs no WebAssembly memory for a small index, and is unchanged if a large one gets none', () => {
     new Model().fill(1);
     refuseMemories();
-    const model = new Model({ dimensions: 8192, type: 'FLOAT64' }).fill(16);
+    const model = new Model({ dimensions: 8192, type: 'FLOAT64' }).fill(12);
     const point = model.randomPoint();
-    expect(() => model.set(0, ...times(20, () => point))).toThrow(RangeError);
+    expect(() => model.set(0, ...times(24, () => point))).toThrow(RangeError);
     expect(runAllSteps(model.index.nearest(model.query(point), 99))).toEqual(model.scan(point, model.query(point)));
   });
 
