@@ -1,6 +1,9 @@
 /** `npm run bench -- <name>`. The header of each benchmark lists its options. */
 import { dispatch } from './harness/dispatch.ts';
 
+// `--only` otherwise chooses among the throughput cases.
+if (process.argv[2] === '--only' && process.argv[3] === 'search') process.argv.splice(2, 1);
+
 await dispatch(
   'bench',
   {
@@ -17,6 +20,10 @@ await dispatch(
     idle: { file: 'bench/idle.ts', summary: 'CPU time and memory of idle nodes' },
     collections: { file: 'bench/collections.ts', summary: 'hashes and sorted sets in each kind of keyspace' },
     modules: { file: 'bench/modules.ts', summary: 'CPU time and memory of JSON, and false positives of Bloom filters' },
+    search: {
+      file: 'bench/search.ts',
+      summary: 'vector search against hnswlib and FAISS, filters, and indexed writes',
+    },
     sessions: { file: 'bench/sessions.ts', summary: 'the cost of session guarantees' },
     load: { file: 'bench/load.ts', summary: 'latency and memory under 1,000 connections' },
     'slow-replica': { file: 'bench/slow-replica.ts', summary: 'quorum read latency with one slow replica' },
