@@ -1,5 +1,4 @@
 import { describe, test } from 'vitest';
-import { SlotDigests } from '../../src/digest/slot-digests.ts';
 import { AntiEntropy } from '../../src/keyspaces/leaderless/anti-entropy/anti-entropy.ts';
 import { Forwarder } from '../../src/keyspaces/leaderless/coordinator/forwarder.ts';
 import { ReadCoordinator } from '../../src/keyspaces/leaderless/coordinator/read-coordinator.ts';
@@ -10,6 +9,7 @@ import { SlotMerges } from '../../src/keyspaces/leaderless/keyspace/slot-merges.
 import { WriteQuorum } from '../../src/keyspaces/leaderless/keyspace/write-quorum.ts';
 import { NO_FAULTS } from '../../src/sim/index.ts';
 import { SlotAccounts } from '../../src/store/memory/slot-accounts.ts';
+import { RecordDigests } from '../../src/store/record-digests.ts';
 import { RecordStore } from '../../src/store/record-store.ts';
 import { BatchMessages } from '../../src/wire/batch-messages.ts';
 import { SLOW } from '../support/long.ts';
@@ -55,18 +55,18 @@ describe('the simulator catches within 50 seeds', () => {
 
   test('a digest that forgets to subtract', SLOW, () => {
     const { remove } = SlotAccounts.prototype;
-    const { toggle } = SlotDigests.prototype;
+    const { toggle } = RecordDigests.prototype;
     let leaving = false;
     const forgetful: typeof remove = function (this: SlotAccounts, ...record) {
       leaving = true;
       remove.apply(this, record);
+    };
+    const adding: typeof toggle = function (this: RecordDigests, ...record) {
+      if (!leaving) toggle.apply(this, record);
       leaving = false;
     };
-    const adding: typeof toggle = function (this: SlotDigests, ...dot) {
-      if (!leaving) toggle.apply(this, dot);
-    };
     plant(SlotAccounts.prototype, 'remove', { value: forgetful });
-    plant(SlotDigests.prototype, 'toggle', { value: adding });
+    plant(RecordDigests.prototype, 'toggle', { value: adding });
     expectCaught('not-converged', { seed: 5, nodes: 3, durationMs: 4_000, keyspaces: [0], faults: NO_FAULTS });
   });
 
