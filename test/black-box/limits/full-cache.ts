@@ -29,7 +29,7 @@ export async function fullCache(trial: Trial): Promise<void> {
   await server.configure('maxmemory', `${MAX_BYTES}`);
   for (const db of DATABASES)
     for (let i = 0; i < count; i++) {
-      const policy = POLICIES[(db + i * DATABASES.length) % POLICIES.length]!;
+      const policy = POLICIES[(db * count + i) % POLICIES.length]!;
       await server.configure('maxmemory-policy', policy);
       const named: Trial['observe'] = (name, value) => observe(`${policy}, database ${db}: ${name}`, value);
       await overfill({ ...trial, observe: named }, server.connect(db, i), policy);
