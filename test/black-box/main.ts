@@ -29,7 +29,7 @@ const options = new Command('npm run test:black-box --')
   .option('--faults <list>', `none, or some of ${Object.keys(FAULTS).join()} (default: all)`, parseFaults)
   .option(
     '--soak <minutes>',
-    'one long round with disks, BullMQ and a kill every minute, after any resharding',
+    'one long round with disks, BullMQ, churn and a kill every minute, after any resharding; memory must level off',
     parseNumber,
   )
   .option(

@@ -12,7 +12,7 @@ import { Load, type Workload } from './load.ts';
 import { DATABASES, STRONG } from './outcome.ts';
 import { reshardWithKills } from './resharding.ts';
 import { Rng, times } from './rng.ts';
-import { soak } from './soak.ts';
+import { churnWorkloads, soak } from './soak.ts';
 import { type Stage, Tally } from './stage.ts';
 import { Finding, Watchdog } from './watchdog.ts';
 import { BullMq } from './workloads/bullmq.ts';
@@ -34,7 +34,7 @@ export interface RoundOptions {
   readonly faults?: readonly FaultName[] | undefined;
   /** How many steps the slowest workload makes before, between and after the faults. */
   readonly steps: number;
-  /** Makes the round a soak of this length, with disks: BullMQ runs too, and kills are the only faults. */
+  /** Makes the round a soak of this length, with disks: BullMQ and `churnWorkloads` run too. */
   readonly soakMinutes?: number | undefined;
   /** Makes the round reshard five nodes with disks to each of these counts, with BullMQ and kills. */
   readonly shards?: readonly number[] | undefined;
@@ -124,6 +124,7 @@ export async function runRound(options: RoundOptions): Promise<Tally> {
     },
   };
   const bullMq = isPlain ? undefined : new BullMq(stage);
+  const churn = soakMinutes === undefined ? [] : churnWorkloads(stage, new Rng(-seed));
   const disturb = async (load: Load, rng: Rng): Promise<void> => {
     await load.advance(steps);
     for (const count of shards ?? []) {
@@ -140,7 +141,7 @@ export async function runRound(options: RoundOptions): Promise<Tally> {
   let report: string | undefined;
   try {
     await Promise.race([
-      play(stage, spare, new Rng(seed), bullMq === undefined ? [] : [bullMq], disturb),
+      play(stage, spare, new Rng(seed), bullMq === undefined ? [] : [bullMq, ...churn], disturb),
       watchdog.failed,
     ]);
     return stage.tally;

@@ -1,33 +1,45 @@
-import { median } from '../../bench/harness/statistics.ts';
-import type { Load } from './load.ts';
+import type { Load, Workload } from './load.ts';
+import { MemoryWatch } from './memory-watch.ts';
 import type { NodeProcess } from './node-process.ts';
 import { DATABASES } from './outcome.ts';
 import type { Rng } from './rng.ts';
 import type { Stage } from './stage.ts';
-import { Finding } from './watchdog.ts';
+import { ConnectionChurn } from './workloads/connection-churn.ts';
+import { ScriptChurn } from './workloads/script-churn.ts';
 
 const KILL_INTERVAL_MS = 60_000;
 /** Keys that a client has abandoned are deleted this many kills later, so that the dataset stays level. */
 const KILLS_UNTIL_DELETION = 3;
-/** How much the memory beside the dataset may grow from the first third of the soak to the last. */
-const MAX_GROWTH = 1.25;
+const FREEZE_MS = 4_000;
+const SAMPLES_PER_KILL = 12;
 
-/** Kills a node every minute under load, in turn the leader and a follower, and checks that memory stays level. */
+/** The workloads that only a soak has. Each keeps creating and discarding something that a node could leak. */
+export function churnWorkloads(stage: Stage, rng: Rng): Workload[] {
+  return [new ConnectionChurn(stage, rng.fork()), new ScriptChurn(stage, rng.fork())];
+}
+
+/**
+ * Kills a node every minute under load, in turn the leader and a follower. The first leader is never killed, because a
+ * restart would hide a leak: its memory must level off.
+ */
 export async function soak(stage: Stage, load: Load, rng: Rng, minutes: number): Promise<void> {
   const { cluster, watchdog, tally, uncertainKeys } = stage;
-  const overheadsMib: number[] = [];
+  const survivor = await cluster.leader();
+  const memory = new MemoryWatch(survivor);
   const abandonedCounts: number[] = [];
   const startMs = performance.now();
   for (let kill = 1; kill <= minutes; kill++) {
     await load.advance(1);
-    await watchdog.pause(Math.max(0, startMs + kill * KILL_INTERVAL_MS - performance.now()));
-    const leader = await cluster.leader();
-    const victim = kill % 2 === 1 ? leader : rng.pick(cluster.nodes.filter(node => node !== leader));
-    const memories = await Promise.all(cluster.nodes.map(memoryOf));
-    overheadsMib.push(median(memories.map(({ residentMib, datasetMib }) => residentMib - datasetMib)));
-    const described = memories.map(({ residentMib, datasetMib }) => `${residentMib} (${datasetMib})`).join(', ');
-    stage.log(`kill ${kill}: ${victim.name}; ${leader.name} leads; resident (dataset) MiB: ${described}`);
+    for (let left = SAMPLES_PER_KILL; left > 0; left--) {
+      await watchdog.pause(Math.max(0, startMs + kill * KILL_INTERVAL_MS - performance.now()) / left);
+      await memory.sample();
+    }
     stage.disturbances++;
+    if (kill % 2 === 1) await depose(stage, survivor);
+    const leader = await cluster.leader();
+    const followers = cluster.nodes.filter(node => node !== leader && node !== survivor);
+    const victim = kill % 2 === 1 && leader !== survivor ? leader : rng.pick(followers);
+    stage.log(`kill ${kill}: ${victim.name}; ${leader.name} leads; ${memory}`);
     await victim.stop('SIGKILL');
     victim.start();
     await cluster.untilHealthy();
@@ -37,24 +49,19 @@ export async function soak(stage: Stage, load: Load, rng: Rng, minutes: number):
     const [from = 0, to = 0] = [-2, -1].map(offset => abandonedCounts.at(offset - KILLS_UNTIL_DELETION));
     await deleteKeys(leader, [...uncertainKeys].slice(from, to));
   }
-  checkLevel(stage, overheadsMib);
+  memory.judge(stage, minutes);
 }
 
-async function memoryOf(node: NodeProcess): Promise<{ readonly residentMib: number; readonly datasetMib: number }> {
-  const info = await node.visit(0, connection => connection.must('INFO', 'memory'));
-  const mibOf = (field: string): number => Math.round(Number(new RegExp(`${field}:(\\d+)`).exec(info)![1]) / 2 ** 20);
-  return { residentMib: mibOf('used_memory_rss'), datasetMib: mibOf('used_memory_dataset') };
+/** If the node leads, freezes it for long enough that the others elect another. */
+async function depose({ cluster, watchdog }: Stage, node: NodeProcess): Promise<void> {
+  if ((await cluster.leader()) !== node) return;
+  node.signal('SIGSTOP');
+  await watchdog.pause(FREEZE_MS);
+  node.signal('SIGCONT');
+  await cluster.untilHealthy();
 }
 
 /** Nothing is expected of these keys, except that their replicas agree. So a failed deletion does no harm. */
 async function deleteKeys(node: NodeProcess, keys: readonly string[]): Promise<void> {
   for (const db of DATABASES) await node.visit(db, connection => connection.pipeline(keys.map(key => ['DEL', key])));
-}
-
-function checkLevel(stage: Stage, overheadsMib: readonly number[]): void {
-  const third = Math.ceil(overheadsMib.length / 3);
-  const [first, last] = [median(overheadsMib.slice(0, third)), median(overheadsMib.slice(-third))];
-  const summary = `memory beside the dataset was ${first} MiB in the first third, and ${last} MiB in the last`;
-  if (last > MAX_GROWTH * first) throw new Finding(`The nodes have grown: ${summary}`);
-  stage.log(summary);
 }

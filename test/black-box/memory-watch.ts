@@ -1,0 +1,52 @@
+import { getOrCreate } from '../../src/lib/get-or-create.ts';
+import { trendOf } from './memory-trend.ts';
+import type { NodeProcess } from './node-process.ts';
+import type { Stage } from './stage.ts';
+import { Finding } from './watchdog.ts';
+
+/** In a shorter run the warm-up outlasts the first third. */
+const MIN_JUDGED_MINUTES = 30;
+
+type Gauge = (infoField: (name: string) => number) => number;
+
+/** What must level off, in bytes. The dataset is up to the workloads, and the final checks see that it is freed. */
+const GAUGES: Readonly<Record<string, Gauge>> = {
+  'resident beside the dataset': field => field('used_memory_rss') - field('used_memory_dataset'),
+  'allocated beside the dataset': field => field('used_memory') - field('used_memory_dataset'),
+};
+
+/** Samples the memory of one process, which must not restart meanwhile. */
+export class MemoryWatch {
+  readonly #node: NodeProcess;
+  readonly #samplesMib = new Map<string, number[]>();
+
+  constructor(node: NodeProcess) {
+    this.#node = node;
+  }
+
+  async sample(): Promise<void> {
+    const info = await this.#node.visit(0, connection => connection.must('INFO', 'everything'));
+    const field = (name: string): number => Number(new RegExp(`^${name}:(\\d+)`, 'm').exec(info)![1]);
+    for (const [name, gauge] of Object.entries(GAUGES))
+      getOrCreate(this.#samplesMib, name, () => []).push(Math.round(gauge(field) / 2 ** 20));
+  }
+
+  /** The latest sample. */
+  toString(): string {
+    const parts = Array.from(this.#samplesMib, ([name, samples]) => `${samples.at(-1)} MiB ${name}`);
+    return `${this.#node.name} has ${parts.join(', ')}`;
+  }
+
+  /** Logs each trend. @throws a finding if one still rises. */
+  judge({ log }: Stage, minutes: number): void {
+    const trends = Array.from(this.#samplesMib, ([name, samples]) => ({ name, ...trendOf(samples) }));
+    for (const { name, thirdsMib } of trends)
+      log(`${this.#node.name}, MiB ${name} in each third: ${thirdsMib.join(', ')}`);
+    if (minutes < MIN_JUDGED_MINUTES)
+      return log(`memory is judged only in a soak of ${MIN_JUDGED_MINUTES} minutes or more`);
+    const rising = trends.find(({ isLevel }) => !isLevel);
+    if (rising !== undefined)
+      throw new Finding(`The memory of ${this.#node.name} that is ${rising.name} does not level off`);
+    log('memory has levelled off');
+  }
+}
