@@ -1,11 +1,11 @@
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import { SLOW } from '../support/long.ts';
 import { type Request, sendRequests } from '../../src/cli/resp-client.ts';
 import { startNode } from '../../src/index.ts';
 import { hasRedisTls, RedisProcess } from '../commands/redis-process.ts';
 import { flagsOf } from '../e2e/test-cluster.ts';
 import { Authority } from '../io/tls/authority.ts';
+import { SLOW } from '../support/long.ts';
 import { DEADLINE_MS, until } from '../support/until.ts';
 import { CoterieProcess, coterie, freePortRange } from './coterie-process.ts';
 

@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { SLOW } from '../support/long.ts';
 import { hasRedis8, REDIS_8 } from '../commands/redis-8.ts';
 import { RedisProcess } from '../commands/redis-process.ts';
 import { seedRange } from '../sim/seed-range.ts';
+import { SLOW } from '../support/long.ts';
 import { Comparison, type Exchange } from './comparison.ts';
 import { AT_MS, redis88Commands } from './redis-8.8-commands.ts';
 import { split, textOf } from './replies.ts';

@@ -3,10 +3,10 @@ import { promisify } from 'node:util';
 import { Cluster, Redis } from 'ioredis';
 import { createClient, createCluster } from 'redis';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
-import { SLOW } from '../support/long.ts';
 import { coterie } from '../cli/coterie-process.ts';
 import { hasRedisTls, REDIS_CLI } from '../commands/redis-process.ts';
 import { Authority } from '../io/tls/authority.ts';
+import { SLOW } from '../support/long.ts';
 import { TestCluster } from './test-cluster.ts';
 
 const authority = new Authority();

@@ -100,30 +100,34 @@ describe('a cluster with two regions', () => {
     expect(resends()).toEqual(before);
   });
 
-  it.each(LEVELS)('keeps both sides of a partition writing to database %i at %s, and merges them', SLOW, (db, level) => {
-    const regions = new TwoRegions(6);
-    const clients = [regions.client('n1', db, level), regions.client('n4', db, level)];
-    clients[0]!.call('SET', 'deleted', 'v');
-    regions.cluster.advance(ROUND_TRIP_MS);
-    regions.partition('cut');
-    for (let second = 0; second < 10; second++) {
-      for (const [side, client] of clients.entries()) {
-        expect(client.call('INCR', 'count')).toBe(second + 1);
-        expect(client.call('SADD', 'set', `${side}:${second}`)).toBe(1);
+  it.each(LEVELS)(
+    'keeps both sides of a partition writing to database %i at %s, and merges them',
+    SLOW,
+    (db, level) => {
+      const regions = new TwoRegions(6);
+      const clients = [regions.client('n1', db, level), regions.client('n4', db, level)];
+      clients[0]!.call('SET', 'deleted', 'v');
+      regions.cluster.advance(ROUND_TRIP_MS);
+      regions.partition('cut');
+      for (let second = 0; second < 10; second++) {
+        for (const [side, client] of clients.entries()) {
+          expect(client.call('INCR', 'count')).toBe(second + 1);
+          expect(client.call('SADD', 'set', `${side}:${second}`)).toBe(1);
+        }
+        regions.cluster.advance(1_000);
       }
-      regions.cluster.advance(1_000);
-    }
-    expect(clients[1]!.call('DEL', 'deleted')).toBe(1);
-    expect(() => regions.client('n1', db, 'quorum').call('SET', 'k', 'v')).toThrow(/^UNAVAILABLE 3 of 4/);
-    regions.partition('mend');
-    regions.cluster.advance(8_000);
-    for (const client of clients)
-      expect([client.call('GET', 'count'), client.call('SCARD', 'set'), client.call('GET', 'deleted')]).toEqual([
-        '20',
-        20,
-        null,
-      ]);
-  });
+      expect(clients[1]!.call('DEL', 'deleted')).toBe(1);
+      expect(() => regions.client('n1', db, 'quorum').call('SET', 'k', 'v')).toThrow(/^UNAVAILABLE 3 of 4/);
+      regions.partition('mend');
+      regions.cluster.advance(8_000);
+      for (const client of clients)
+        expect([client.call('GET', 'count'), client.call('SCARD', 'set'), client.call('GET', 'deleted')]).toEqual([
+          '20',
+          20,
+          null,
+        ]);
+    },
+  );
 
   it.each(LEVELS)('gives a session that changes region current data or STALE in database %i at %s', (db, level) => {
     const regions = new TwoRegions(6);

@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
-import { SLOW } from '../../support/long.ts';
 import { decodeBatch } from '../../../src/keyspaces/strong/requests/batch.ts';
 import { runAllSteps } from '../../../src/lib/steps.ts';
 import { Lua } from '../../../src/lua/lua.ts';
 import { ScriptRunner } from '../../../src/scripting/scripts/script-runner.ts';
+import { SLOW } from '../../support/long.ts';
 import { plant } from '../../support/plant.ts';
 import { applyAndObserve, type RecordedEntry, readRecording } from '../../upgrade/log-recording.ts';
 import { testMachine } from './test-machine.ts';

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { SLOW } from '../../../support/long.ts';
 import { GRACE_MS } from '../../../../src/keyspaces/strong/blocking/redelivery.ts';
 import type { Nodes } from '../../../node/test-nodes.ts';
+import { SLOW } from '../../../support/long.ts';
 import { STRONG, StrongClient, threeStrong } from '../strong-nodes.ts';
 
 const JOBS = Array.from({ length: 500 }, (_, i) => `job${i}`);
@@ -22,7 +22,8 @@ function leave(nodes: Nodes, meanwhile = (): void => {}): void {
 
 describe('A node that leaves the cluster', () => {
   it.each([0, 2_000])(
-    'neither loses nor repeats a job of its busy workers, with a redelivery-window of %i ms', SLOW,
+    'neither loses nor repeats a job of its busy workers, with a redelivery-window of %i ms',
+    SLOW,
     windowMs => {
       const nodes = threeStrong({ ...STRONG, redeliveryWindowMs: windowMs });
       const producer = new StrongClient(nodes, 'n1');
