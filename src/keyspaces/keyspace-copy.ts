@@ -1,4 +1,5 @@
 import type { EncodedKey } from '../rdb/file-output.ts';
+import type { SavedIndex } from '../rdb/search-indexes.ts';
 import type { SlotRange } from '../redis/slots.ts';
 
 /** Why a copy of a keyspace cannot be completed. */
@@ -25,6 +26,7 @@ export interface CopyFilter {
 export interface KeyspaceCopy {
   /** The code of each function library, by name. */
   readonly libraries: ReadonlyMap<string, Buffer>;
+  readonly indexes: readonly SavedIndex[];
   /** The databases that have keys, once for each shard. */
   readonly databases: readonly { readonly db: number; readonly hasFieldExpiry: boolean }[];
   /** The count of changes that it includes, by shard. */

@@ -1,6 +1,7 @@
 import { readModuleTypeId } from './module-values.ts';
 import { RdbFormatError } from './rdb-error.ts';
 import type { RdbInput } from './rdb-input.ts';
+import { decodeIndex, INDEX_FIELD, type SavedIndex } from './search-indexes.ts';
 import { KEY_METADATA, skipKeyMetadata } from './unsupported-values.ts';
 
 /** The top-level items of an RDB file. */
@@ -9,6 +10,7 @@ export type RdbItem =
   | { readonly kind: 'database'; readonly db: number }
   /** A function library. */
   | { readonly kind: 'library'; readonly source: Buffer }
+  | { readonly kind: 'index'; readonly index: SavedIndex }
   /** A module's auxiliary data. Parts for `skipModulePart` follow. */
   | { readonly kind: 'module'; readonly name: string }
   /** The file is the snapshot of a multi-part append-only file (Redis 7): later writes are in other files. */
@@ -110,6 +112,7 @@ export function readItem(input: RdbInput, version: number): RdbItem {
         break;
       case AUX: {
         const name = input.string().toString('latin1');
+        if (name === INDEX_FIELD) return { kind: 'index', index: decodeIndex(input.string()) };
         const value = input.string().toString('latin1');
         if (name === 'repl-stream-db') return { kind: 'stream-database', db: Math.max(0, Number(value)) };
         if (name === 'redis-ver') return { kind: 'redis-version', major: Number.parseInt(value, 10) || 0 };

@@ -1,6 +1,7 @@
 import { Crc64 } from './crc64.ts';
 import { AUX, DATABASE, END, EXPIRY_MS, LIBRARY } from './file-items.ts';
 import { RdbOutput } from './rdb-output.ts';
+import { INDEX_FIELD, type SavedIndex } from './search-indexes.ts';
 
 /** A longer part of a value is not copied as a whole. */
 const CHUNK_BYTES = 256 << 10;
@@ -42,6 +43,10 @@ export class RdbFileOutput {
   addLibrary(code: Uint8Array): void {
     this.#short.u8(LIBRARY);
     this.#short.string(code);
+  }
+
+  addIndex(index: SavedIndex): void {
+    this.addAuxiliary(INDEX_FIELD, JSON.stringify(index));
   }
 
   addKey(db: number, { key, expiryAtMs, encoding, parts }: EncodedKey): void {

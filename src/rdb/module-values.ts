@@ -36,7 +36,7 @@ export function readModuleTypeId(input: RdbInput): ModuleTypeId {
 }
 
 /** @returns undefined at the end of the value. */
-function readModuleField(input: RdbInput): ModuleField | undefined {
+export function readModuleField(input: RdbInput): ModuleField | undefined {
   const kind = input.length();
   switch (kind) {
     case END:

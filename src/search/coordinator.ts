@@ -68,8 +68,9 @@ export class Coordinator<Wait> {
         case 'ft.dropindex':
           if (deletesDocuments(new Arguments(this.#args, 2))) yield* ask(DELETE_DOCUMENTS);
       }
-      yield* ask(DEFINE_INDEX);
-      this.#reply.ok();
+      const [refusal] = yield* ask(DEFINE_INDEX);
+      if (refusal === undefined) this.#reply.ok();
+      else this.#reply.bulk(refusal);
     } finally {
       this.#memory?.release();
     }

@@ -26,6 +26,7 @@ const READS = [
   'XRANGE s - +',
   'XINFO GROUPS s',
   'EXPIRETIME b',
+  'FT.SEARCH alias * NOCONTENT',
   ...['json', 'large-json'].map(key => `JSON.GET ${key}`),
   ...['bloom', 'large-bloom'].flatMap(key => [`BF.DEBUG ${key}`, `BF.MEXISTS ${key} a b c`]),
 ];
@@ -82,6 +83,8 @@ beforeAll(async () => {
     'XGROUP CREATE s g 0',
     'JSON.SET json $ [1.0]',
     `JSON.SET large-json $ ${JSON.stringify(ITEMS)}`,
+    'FT.CREATE numbers ON JSON PREFIX 1 json SCHEMA $[0] AS first NUMERIC',
+    'FT.ALIASADD alias numbers',
     'BF.ADD bloom a',
     'BF.INSERT large-bloom CAPACITY 1000000 ITEMS a b',
   );
@@ -125,6 +128,11 @@ it('the backups of all nodes restore a sharded keyspace, and those that lack slo
     stderr: expect.stringContaining('the backups lack slots'),
   });
   await expectCopy('restore', '--from', ...source.nodes.map(pathOf));
+  await run(target.nodes[0]!.port, 'SELECT 5', 'FT.ALTER numbers SCHEMA ADD $[1] NUMERIC');
+  expect(await intoTarget('restore', '--from', ...source.nodes.map(pathOf))).toMatchObject({
+    status: 1,
+    stderr: expect.stringContaining('not restored: search index "numbers" of database 5 (the name is in use'),
+  });
 });
 
 it('a node that lacks shards exports all of them', async () => {

@@ -188,7 +188,7 @@ async function exportRunning(
     );
     for (const [db, keys] of target.restored) if (keys > 0) shell.out(`database ${db}: ${keys} keys\n`);
     shell.out(`left out: ${importer.expired} expired\n`);
-    const losses = importer.hasAllKeys ? [] : [...importer.omissionsOf('exported')];
+    const losses = [...importer.omissionsOf('exported')];
     const evicted = (await evictedKeysOf(connection)) - evictedBefore;
     if (evicted > 0) losses.push(`${name} has evicted ${evicted} keys meanwhile: raise its maxmemory`);
     if (losses.length > 0) throw new Failure(1, ...losses);

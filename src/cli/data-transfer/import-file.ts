@@ -1,17 +1,19 @@
 import type { RdbReader } from '../../io/rdb/rdb-reader.ts';
 import { isKnownVersion, KNOWN_VERSIONS, readHeader, readItem } from '../../rdb/file-items.ts';
-import { skipModulePart } from '../../rdb/module-values.ts';
+import { readModuleField } from '../../rdb/module-values.ts';
 import { RdbFormatError } from '../../rdb/rdb-error.ts';
+import { REDIS_SEARCH_RECORDS, type SavedIndex } from '../../rdb/search-indexes.ts';
 import { KEY_METADATA_SETS } from '../../rdb/unsupported-values.ts';
 import { readValue } from './imported-value.ts';
 import type { Importer } from './importer.ts';
+import { quoted } from './omissions.ts';
 
 /** Older files end without a checksum. */
 const FIRST_WITH_CHECKSUM = 5;
 const CHECKSUM_BYTES = 8;
 
 /** Receives the content of a file. */
-export type FileConsumer = Pick<Importer, 'add' | 'addLibrary' | 'omit' | 'mapFieldExpiry'>;
+export type FileConsumer = Pick<Importer, 'add' | 'addLibrary' | 'addIndex' | 'omit' | 'omitIndex' | 'mapFieldExpiry'>;
 
 /** What a file says about the commands that follow it. */
 export interface FileOrigin {
@@ -52,6 +54,7 @@ async function importItems(
   let db = 0;
   let streamDb = 0;
   let redisMajor = 0;
+  const indexes: SavedIndex[] = [];
   for (;;) {
     const item = await reader.read(input => readItem(input, version));
     if (item.kind === 'end') break;
@@ -60,16 +63,26 @@ async function importItems(
     else if (item.kind === 'redis-version') redisMajor = item.major;
     else if (item.kind === 'aof-base') await onAofBase?.();
     else if (item.kind === 'library') await importer.addLibrary(item.source);
+    else if (item.kind === 'index') indexes.push(item.index);
     else if (item.kind === 'key') {
       if (item.hasMetadata) importer.omit(KEY_METADATA_SETS, item.key, false);
       await importer.add({ ...item, db }, await readValue(reader, item.encoding, version, importer.mapFieldExpiry));
-    } else {
-      while (await reader.read(skipModulePart));
-      importer.omit('auxiliary records of modules', Buffer.from(item.name), false);
-    }
+    } else await omitModuleRecord(reader, item.name, importer);
   }
   if (version >= FIRST_WITH_CHECKSUM) await compareChecksum(reader);
+  for (const index of indexes) await importer.addIndex(index);
   return { streamDb, redisMajor };
+}
+
+async function omitModuleRecord(reader: RdbReader, type: string, importer: FileConsumer): Promise<void> {
+  const head: string[] = [];
+  for (let field = await reader.read(readModuleField); field !== undefined; field = await reader.read(readModuleField))
+    // Names end with a zero byte.
+    if (head.length < 3) head.push(Buffer.isBuffer(field) ? quoted(field.subarray(0, -1)) : String(field));
+  const [, count, firstName] = head;
+  const what = REDIS_SEARCH_RECORDS.get(type);
+  if (what === undefined) importer.omit('auxiliary records of modules', Buffer.from(type), false);
+  else if (firstName !== undefined) importer.omitIndex(`${count} ${what} in Redis's own format, such as ${firstName}`);
 }
 
 async function compareChecksum(reader: RdbReader): Promise<void> {

@@ -2,12 +2,14 @@ import { RdbReader } from '../../io/rdb/rdb-reader.ts';
 import { isKnownVersion, KNOWN_VERSIONS } from '../../rdb/file-items.ts';
 import { Payload } from '../../rdb/payload.ts';
 import { RdbFormatError } from '../../rdb/rdb-error.ts';
+import type { SavedIndex } from '../../rdb/search-indexes.ts';
 import { KEY_METADATA, KEY_METADATA_SETS, skipKeyMetadata } from '../../rdb/unsupported-values.ts';
 import { DEFAULT_DATABASES } from '../../redis/databases.ts';
 import { Failure } from '../failure.ts';
 import { type Connection, type Reply, type Request, throwOnError } from '../resp-client.ts';
 import { readValue } from './imported-value.ts';
 import type { Importer } from './importer.ts';
+import { quoted } from './omissions.ts';
 
 const TIMEOUT_MS = 60_000;
 const TTL_OF_MISSING_KEY = -2;
@@ -30,6 +32,7 @@ export async function importKeys(
   importer: Importer,
 ): Promise<void> {
   for (const args of login) await request(source, [args]);
+  const indexes: SavedIndex[] = [];
   let selected = 0;
   for (const db of importer.databases.keys()) {
     const select = ['SELECT', String(db)];
@@ -53,8 +56,10 @@ export async function importKeys(
         count = Math.max(1, Math.min(MAX_KEYS, Math.floor((some.length * WANTED_BYTES) / (bytes + 1)), 2 * count));
       }
     } while (cursor.toString() !== '0');
+    indexes.push(...(await readIndexes(source, db, importer)));
   }
   await importLibraries(source, importer);
+  for (const index of indexes) await importer.addIndex(index);
 }
 
 /** The source databases that have keys but are not imported. Empty if the source rejects `INFO`. */
@@ -75,6 +80,25 @@ async function importLibraries(source: Connection<Buffer>, importer: Importer): 
     const at = fields.findIndex((field, i) => i % 2 === 0 && String(field) === 'library_code');
     await importer.addLibrary(fields[at + 1]!);
   }
+}
+
+/** The indexes of the selected database. Only Coterie's `FT.INFO` has a whole definition, so others are omitted. */
+async function readIndexes(source: Connection<Buffer>, db: number, importer: Importer): Promise<readonly SavedIndex[]> {
+  const [names] = await source.send([['FT._LIST']], TIMEOUT_MS).catch(failure);
+  if (names instanceof Error && names.message.startsWith('NOPERM'))
+    importer.omitIndex(`any search indexes (${names.message})`);
+  const indexes: SavedIndex[] = [];
+  for (const listed of Array.isArray(names) ? (names as readonly Buffer[]) : []) {
+    const name = Buffer.from(listed);
+    const info = ((await requestIfSupported(source, ['FT.INFO', name])) ?? []) as readonly Reply<Buffer>[];
+    const [args, aliases] = ['create_arguments', 'aliases'].map(field => {
+      const list = info.find((_, i) => i % 2 === 1 && String(info[i - 1]) === field) as readonly Buffer[] | undefined;
+      return list?.map(each => each.toString('latin1'));
+    });
+    if (args && aliases) indexes.push({ db, name: name.toString('latin1'), args, aliases });
+    else importer.omitIndex(`search index ${quoted(name)} (the source does not tell its definition)`);
+  }
+  return indexes;
 }
 
 /** @returns undefined if the server rejects the request. @throws Failure if it does not reply. */

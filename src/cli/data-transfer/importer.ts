@@ -1,10 +1,12 @@
 import { BrokenCollectionError } from '../../io/backup/stored-collection.ts';
 import { isFieldKey } from '../../lib/field-key.ts';
+import type { SavedIndex } from '../../rdb/search-indexes.ts';
 import { MAX_KEY_BYTES } from '../../redis/key-name.ts';
 import { slotOf } from '../../redis/slots.ts';
 import { Failure } from '../failure.ts';
 import { isInterruption } from '../transient-errors.ts';
 import type { Unsupported } from './imported-value.ts';
+import { createIndex, describeIndex } from './index-transfer.ts';
 import { KeyOrigins } from './key-origins.ts';
 import { Omissions } from './omissions.ts';
 import type { RestoreTarget } from './restore-target.ts';
@@ -44,7 +46,9 @@ export class Importer {
   hasAllKeys = true;
   /** The source databases that have keys, but are not mapped. */
   readonly omittedDatabases = new Set<number>();
-  /** Set if a function library was omitted only because of an election or a partition. */
+  /** Describes the search indexes that were left out. They do not count against `hasAllKeys`. */
+  readonly omittedIndexes = new Set<string>();
+  /** Set if a function library or an index was omitted only because of an election or a partition. */
   interruption: Failure | undefined;
 
   /** @param mapExpiry changes each expiry time, in Unix milliseconds. */
@@ -113,6 +117,25 @@ export class Importer {
     }
   }
 
+  /** Call this after the keys, so that the index takes no memory from those. @throws Failure */
+  async addIndex(index: SavedIndex): Promise<void> {
+    const db = this.databases.get(index.db);
+    if (db === undefined) return this.omitIndex(describeIndex(index, 'that database is not imported'));
+    await this.finish();
+    await this.#target.select(db);
+    try {
+      for (const what of await createIndex(this.#target, index)) this.omitIndex(what);
+    } catch (error) {
+      if (!(error instanceof Failure)) throw error;
+      if (isInterruption(error)) this.interruption = error;
+      this.omitIndex(describeIndex(index, error.message.replace(/, with args beginning with.*/s, '')));
+    }
+  }
+
+  omitIndex(what: string): void {
+    this.omittedIndexes.add(what);
+  }
+
   /** Resolves when the cluster has acknowledged all keys so far. @throws Failure */
   finish(): Promise<void> {
     return this.#target.finish();
@@ -135,6 +158,11 @@ export class Importer {
   }
 
   omissionsOf(verb: 'imported' | 'exported'): readonly string[] {
+    return [...this.omittedData(verb), ...Array.from(this.omittedIndexes, what => `not ${verb}: ${what}`)];
+  }
+
+  /** Like `omissionsOf`, without the indexes. */
+  omittedData(verb: 'imported' | 'exported'): readonly string[] {
     return [...this.#omissions.lines(verb), ...this.#otherOmissions];
   }
 

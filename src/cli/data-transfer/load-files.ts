@@ -15,6 +15,7 @@ import { ConnectionPool } from './connection-pool.ts';
 import { FencedWriter } from './fenced-writer.ts';
 import { importFile } from './import-file.ts';
 import { Importer } from './importer.ts';
+import { REPLAY } from './index-transfer.ts';
 import { LocalConnection } from './local-connection.ts';
 import { transaction } from './restore-step.ts';
 import { RestoreTarget } from './restore-target.ts';
@@ -35,6 +36,8 @@ export interface LoadObserver {
   /** Called every few seconds, with text such as `12 of 80 MB`. */
   progress(text: string): void;
   warn(text: string): void;
+  /** Describes a search index, or a change of one, that was left out. */
+  omitIndex(what: string): void;
   readonly signal?: AbortSignal;
 }
 
@@ -67,7 +70,7 @@ export async function loadFiles(
     const importer = new Importer(target, sameNumbers, files.isAppendOnly ? postponed : undefined);
     const renamed = node.config().redisConf?.renames;
     const renames = renamed === undefined ? undefined : CommandRenames.parse(renamed);
-    const replays = files.paths.map(path => new CommandReplay(path, writer));
+    const replays = files.paths.map(path => new CommandReplay(path, writer, what => importer.omitIndex(what)));
     for (const [index, path] of files.paths.entries()) {
       const stream = createReadStream(path, { highWaterMark: CHUNK_BYTES });
       const reader = new RdbReader(stream);
@@ -92,7 +95,9 @@ export async function loadFiles(
     if (importer.interruption !== undefined) throw importer.interruption;
     const hasFields = [importer, ...replays].some(({ hasFieldExpiries }) => hasFieldExpiries);
     if (files.isAppendOnly) await restoreAllExpiries(connection, target, hasFields);
-    const { omissions, omittedDatabases } = importer;
+    const { omittedDatabases, omittedIndexes } = importer;
+    for (const what of omittedIndexes) observer.omitIndex(what);
+    const omissions = importer.omittedData('imported');
     if (omissions.length === 0 || omittedDatabases.size === 0) return omissions;
     return [tooFewDatabases(Math.max(...omittedDatabases), sameNumbers.size)];
   } finally {
@@ -125,6 +130,9 @@ async function deleteAll(connection: Connection<Buffer>, target: RestoreTarget, 
   for (const db of target.keyspaces.keys()) {
     await read('SELECT', String(db));
     await target.select(db);
+    // While a node runs 0.5.0, this is an error, and there are no indexes.
+    const [indexes] = await connection.send([['FT._LIST']], TIMEOUT_MS);
+    for (const name of Array.isArray(indexes) ? indexes : []) await target.request([REPLAY, 'FT.DROPINDEX', name]);
     let cursor = '0';
     do {
       const [next, keys] = (await read('SCAN', cursor, 'COUNT', '1000')) as [Buffer, readonly Buffer[]];

@@ -1,5 +1,10 @@
 const MAX_SHOWN_BYTES = 60;
 
+/** The beginning of a name, for a message. */
+export function quoted(name: Buffer): string {
+  return JSON.stringify(name.toString('utf8', 0, MAX_SHOWN_BYTES));
+}
+
 interface Omission {
   count: number;
   readonly example: string;
@@ -14,7 +19,7 @@ export class Omissions {
   add(what: string, example: Buffer): void {
     const omission = this.#omissions.get(what);
     if (omission !== undefined) omission.count++;
-    else this.#omissions.set(what, { count: 1, example: JSON.stringify(example.toString('utf8', 0, MAX_SHOWN_BYTES)) });
+    else this.#omissions.set(what, { count: 1, example: quoted(example) });
   }
 
   /** One line per kind. */

@@ -41,6 +41,8 @@ export class RestoreTarget {
   takesLongStrings = false;
   /** Whether the sender makes a transaction of each slot from the start. */
   writesBySlot = false;
+  /** Whether the target may be a Redis server, which lacks Coterie's own commands. */
+  isRedis = false;
   /** By keyspace name. */
   readonly #strongSenders = new Map<string, StrongSender>();
   #batch: Step[] = [];
@@ -60,7 +62,9 @@ export class RestoreTarget {
   /** For a Redis server. @param connection needs no authentication. @param name for messages. */
   static on(connection: Connection, name: string, keyspaces: ReadonlyMap<number, ListedKeyspace>): RestoreTarget {
     const send: StepSender = steps => sendPipelined(requestsOver(connection, name), steps);
-    return new RestoreTarget(name, keyspaces, send, () => connection.close());
+    const target = new RestoreTarget(name, keyspaces, send, () => connection.close());
+    target.isRedis = true;
+    return target;
   }
 
   /** Like `on`, for a node. Its strong keyspaces may have elections meanwhile. */

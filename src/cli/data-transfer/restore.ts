@@ -14,6 +14,7 @@ import { allMembers } from '../../topology/topology.ts';
 import { Failure } from '../failure.ts';
 import { addNodeOptions, type NodeOptions, nodeOf } from '../node-address.ts';
 import type { Shell } from '../shell.ts';
+import { createIndex, describeIndex } from './index-transfer.ts';
 import { Omissions } from './omissions.ts';
 import { RestoreTarget } from './restore-target.ts';
 import { storedValue } from './value-parts.ts';
@@ -127,11 +128,13 @@ async function restoreAll(
     streamEntries: new Omissions(),
   };
   const checkpoints: BackupKey[] = [];
+  let omittedIndexes: readonly string[];
   try {
     await loadAll(strong, target);
     await setAll(new MergedKeys(records).read(), target, skipped);
     await setAll(withoutCheckpoints(strong.read(), checkpoints), target, skipped);
     await target.finish();
+    omittedIndexes = await createIndexes(strong, target);
     // An import that resumes from a checkpoint relies on all other keys.
     await setAll(checkpoints, target, skipped);
     await target.finish();
@@ -146,6 +149,7 @@ async function restoreAll(
   const losses = [
     ...skipped.unfit.lines('restored'),
     ...skipped.streamEntries.lines('restored'),
+    ...omittedIndexes.map(what => `not restored: ${what}`),
     ...missingSlots(sources),
     ...damage,
     ...checkpoints.map(
@@ -162,6 +166,18 @@ async function loadAll(strong: StrongRecords, target: RestoreTarget): Promise<vo
     await target.select(db);
     await target.request(['FUNCTION', 'LOAD', 'REPLACE', code]);
   }
+}
+
+/** Indexes come after the keys, so that they take no memory from those. @returns as `createIndex`. */
+async function createIndexes(strong: StrongRecords, target: RestoreTarget): Promise<readonly string[]> {
+  const omitted: string[] = [];
+  for (const index of strong.indexes()) {
+    if (target.keyspaces.has(index.db)) {
+      await target.select(index.db);
+      omitted.push(...(await createIndex(target, index)));
+    } else omitted.push(describeIndex(index, 'the cluster has no such database'));
+  }
+  return omitted;
 }
 
 /** @param checkpoints receives those of unfinished imports. */

@@ -3,6 +3,7 @@ import { firstErrorIn, type Reply } from '../resp-client.ts';
 import { errorCodeOf, transientKindOf } from '../transient-errors.ts';
 import type { ConnectionPool } from './connection-pool.ts';
 import { FencedWriter, type WriteOutcome } from './fenced-writer.ts';
+import { REPLAY } from './index-transfer.ts';
 import {
   bytesOfStep,
   commandsOf,
@@ -70,9 +71,9 @@ export class StrongSender {
   }
 
   async #sendBySlot(steps: readonly Step[], db: number, mark: string | undefined): Promise<readonly Reply[]> {
-    // A library goes to all shards, so no transaction can fence it.
-    if (steps[0]!.requests[0]![0] === 'FUNCTION')
-      return (await sendPipelined(this.#send, steps)).map(retryableIfUnknown);
+    // A library or an index goes to all shards, so no transaction can fence it.
+    const [name] = steps[0]!.requests[0]!;
+    if (name === 'FUNCTION' || name === REPLAY) return (await sendPipelined(this.#send, steps)).map(retryableIfUnknown);
     const replies = new Map<Step, Reply>();
     /** Ends the attempt. Each further slot of a shard without a leader would wait for its own timeout. */
     let failure: Reply | undefined;

@@ -176,6 +176,7 @@ export class FirstLoad {
     const omissions = await loadFiles({ ...files, isAppendOnly: hasCommands }, node, {
       progress: progress => this.#log.info('loading the files of Redis', { progress }),
       warn: text => this.#log.warn(text),
+      omitIndex: what => this.#log.warn(`not loaded: ${what}`),
       signal,
     });
     if (omissions.length > 0) throw new Failure(1, ...omissions);

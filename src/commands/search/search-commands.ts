@@ -62,6 +62,14 @@ export const SEARCH_COMMANDS: readonly IndexCommand[] = [
   { ...WRITE, name: 'ft.aliasadd', usage: 'alias name', arity: 3, summary: 'Give an index another name' },
   { ...WRITE, name: 'ft.aliasupdate', usage: 'alias name', arity: 3, summary: 'Point an alias at an index' },
   { ...WRITE, name: 'ft.aliasdel', usage: 'alias', arity: 2, summary: 'Delete an alias' },
+  {
+    ...BUILD,
+    name: 'ft._replay',
+    usage: 'command name [argument...]',
+    arity: -3,
+    categories: ['search', 'dangerous'],
+    summary: 'For imports: change an index or alias idempotently, and return OK or the reason for a refusal',
+  },
   { ...READ, name: 'ft._list', arity: 1, summary: 'List the indexes of the database' },
   {
     ...READ,

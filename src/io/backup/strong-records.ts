@@ -3,16 +3,19 @@ import { INTERNAL_INDEX } from '../../data/databases.ts';
 import { ValueTypes } from '../../data/value-types.ts';
 import { RecordReader } from '../../keyspaces/record-table.ts';
 import { ROOT_SHARD } from '../../keyspaces/strong/shards/shard-map.ts';
+import { CATALOG_KEY } from '../../keyspaces/strong/shards/shard-state.ts';
 import type { StoredState } from '../../keyspaces/strong/storage/replica-disk.ts';
 import { MalformedMessageError, readerOf } from '../../lib/byte-reader.ts';
+import type { SavedIndex } from '../../rdb/search-indexes.ts';
 import { slotOf } from '../../redis/slots.ts';
 import { readLibrary } from '../../scripting/functions/libraries.ts';
+import { savedIndexes } from '../../search/schema/catalog.ts';
 import { NEVER, type StoredRecord } from '../../store/records/record.ts';
 import { type BackupKey, keyOfRecord } from './backup-key.ts';
 import { StoredCollection } from './stored-collection.ts';
-import type { StrongSource, StrongSources } from './strong-sources.ts';
+import { internalValue, type StrongSource, type StrongSources } from './strong-sources.ts';
 
-/** The keys and function libraries of strong keyspaces in several backups. */
+/** The keys, function libraries and search indexes of strong keyspaces in several backups. */
 export class StrongRecords {
   readonly #sources: StrongSources;
   readonly #reader: RecordReader;
@@ -30,17 +33,23 @@ export class StrongRecords {
   /** The source code of each function library, with its database number. @throws BackupError */
   async *libraries(): AsyncGenerator<{ readonly db: number; readonly code: Buffer }> {
     for (const [db, { sources }] of this.#sources) {
-      const roots = sources
-        .filter(({ shard }) => shard === ROOT_SHARD)
-        .sort((a, b) => b.state.applied - a.state.applied);
-      // The other shards copy the libraries of the root shard.
-      const source = roots[0] ?? sources[0];
+      const source = latestRoot(sources);
       for await (const entries of source?.backup.strongLibraries(source) ?? [])
         for (const [, value] of entries) {
           const code = value && codeIn(value);
           if (code === undefined) this.damaged++;
           else yield { db, code };
         }
+    }
+  }
+
+  /** @throws BackupError */
+  *indexes(): Generator<SavedIndex> {
+    for (const [db, { sources }] of this.#sources) {
+      const source = latestRoot(sources);
+      const catalog = source && internalValue(source.backup, source, CATALOG_KEY);
+      if (catalog === 'damaged') this.damaged++;
+      else if (catalog !== undefined) yield* savedIndexes(catalog, db);
     }
   }
 
@@ -84,6 +93,12 @@ export class StrongRecords {
       throw error;
     }
   }
+}
+
+/** Falls back on another shard, because all copy the libraries and the catalog of the root shard. */
+function latestRoot(sources: readonly StrongSource[]): StrongSource | undefined {
+  const roots = sources.filter(({ shard }) => shard === ROOT_SHARD);
+  return roots.sort((a, b) => b.state.applied - a.state.applied)[0] ?? sources[0];
 }
 
 function codeIn(value: Uint8Array): Buffer | undefined {

@@ -46,12 +46,18 @@ export async function chooseSources(backups: readonly Backup[]): Promise<StrongS
   return new Map([...candidates].map(([db, sources]) => [db, new SlotCoverage(oldestFirst(sources))]));
 }
 
+/** A value of the replica's `ShardState`. */
+export function internalValue(backup: Backup, replica: StoredReplica, key: Buffer): Uint8Array | 'damaged' | undefined {
+  const position = replica.state.placements.findIndex(({ dbIndex }) => dbIndex === INTERNAL_INDEX);
+  const stored = position < 0 ? undefined : backup.strongRecord(replica, position, key);
+  return typeof stored === 'object' ? new RecordReader(new Actors()).record(Buffer.from(stored)).value! : stored;
+}
+
 /** @returns undefined if it is damaged. */
 function adoptedMap(backup: Backup, replica: StoredReplica): ShardMap | undefined {
-  const position = replica.state.placements.findIndex(({ dbIndex }) => dbIndex === INTERNAL_INDEX);
-  const stored = position < 0 ? undefined : backup.strongRecord(replica, position, MAP_KEY);
+  const stored = internalValue(backup, replica, MAP_KEY);
   if (stored === undefined) return FIRST_MAP;
-  if (stored !== 'damaged') return decodeMap(new RecordReader(new Actors()).record(Buffer.from(stored)).value!);
+  if (stored !== 'damaged') return decodeMap(stored);
   backup.reportUnreadable(replica);
   return undefined;
 }

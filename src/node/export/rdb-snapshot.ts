@@ -130,6 +130,8 @@ export class RdbSnapshot {
     for (const [name, value] of Object.entries(auxiliary)) file.addAuxiliary(name, value);
     for (const code of librariesOf(copies.values())) file.addLibrary(code);
     for (const keyspace of hasKeys ? this.#keyspaces : []) {
+      for (const index of copies.get(keyspace)?.indexes ?? [])
+        if (databases.has(index.db)) file.addIndex({ ...index, db: databases.get(index.db)! });
       const steps =
         keyspace.commands === undefined
           ? new ScannedKeys(keyspace, () => this.#schedule()).keys()

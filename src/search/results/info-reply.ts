@@ -34,6 +34,8 @@ export function writeInfo(reply: ReplyWriter, parts: readonly Part[]): void {
     indexing: Number(progress < 1),
     vector_backlog: total('backlog'),
     stopwords_list: schema.stopWords === STOP_WORDS ? undefined : Array.from(schema.stopWords, bytes),
+    create_arguments: definition.args.map(bytes),
+    aliases: definition.aliases.map(bytes),
     'Index Errors': {
       'indexing failures': total('rejections'),
       'last indexing error': bytes(lastRejection[0]),

@@ -1,3 +1,4 @@
+import type { SavedIndex } from '../../rdb/search-indexes.ts';
 import { Arguments } from '../arguments.ts';
 import { fail, unsupported } from '../errors.ts';
 import { parseField } from './field.ts';
@@ -27,6 +28,11 @@ export function encodeCatalog(catalog: Catalog): Buffer {
 
 export function decodeCatalog(bytes: Buffer): Catalog {
   return JSON.parse(bytes.toString('latin1')) as Catalog;
+}
+
+/** @param firstDb the number of the keyspace's first database. */
+export function savedIndexes(encoded: Uint8Array, firstDb: number): readonly SavedIndex[] {
+  return decodeCatalog(Buffer.from(encoded)).map(({ dbIndex, ...rest }) => ({ db: firstDb + dbIndex, ...rest }));
 }
 
 /** @param name that of the index, or an alias. */
@@ -83,6 +89,38 @@ export function changeCatalog(
   if (edited.length > MAX_INDEXES || encodeCatalog(edited).length > MAX_CATALOG_BYTES)
     fail(`ERR a keyspace has at most ${MAX_INDEXES} indexes, and ${MAX_CATALOG_BYTES} bytes of definitions`);
   return edited;
+}
+
+/** Like `changeCatalog`, but a command whose result is there already changes nothing. */
+export const replayChange: typeof changeCatalog = (catalog, dbIndex, args, authorize) => {
+  const named = findDefinition(catalog, dbIndex, args[1]!);
+  if (!isInEffect(args, named)) return changeCatalog(catalog, dbIndex, args, authorize);
+  if (named !== undefined) authorize(new Schema(named.args));
+  return catalog;
+};
+
+function isInEffect([command, name, ...rest]: readonly string[], named: Definition | undefined): boolean {
+  const endsWith = (tail: readonly string[]): boolean =>
+    tail.length > 0 && tail.every((arg, i) => arg === named?.args.at(i - tail.length));
+  switch (command!.toLowerCase()) {
+    case 'ft.create':
+      if (named === undefined) return false;
+      return (
+        (named.name === name && named.args.length === rest.length && endsWith(rest)) ||
+        fail('the name is in use, with another definition')
+      );
+    case 'ft.alter':
+      return endsWith(rest.slice(2));
+    case 'ft.aliasadd':
+    case 'ft.aliasupdate':
+      return named?.aliases.includes(name!) === true && named.name === rest[0];
+    case 'ft.dropindex':
+    case 'ft.aliasdel':
+      new Arguments(rest).end();
+      return named === undefined;
+    default:
+      return unsupported(command!);
+  }
 }
 
 function addedFields(args: readonly string[]): readonly string[] {

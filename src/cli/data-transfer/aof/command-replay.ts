@@ -1,6 +1,7 @@
 import { Failure } from '../../failure.ts';
 import type { Request } from '../../resp-client.ts';
 import type { FencedWriter, WriteOutcome } from '../fenced-writer.ts';
+import { refusedChanges } from '../index-transfer.ts';
 import { withPostponedExpiry } from './postponed-expiry.ts';
 import { setsFieldExpiry, withPostponedFields } from './postponed-fields.ts';
 import { replayable } from './replayable.ts';
@@ -26,6 +27,7 @@ interface Logged {
 export class CommandReplay {
   readonly #path: string;
   readonly #writer: FencedWriter<Buffer>;
+  readonly #omitIndex: (what: string) => void;
   /** The `SELECT` that is in effect before the batch. Every file begins in database 0. */
   #select = SELECT_FIRST;
   #batch: { readonly request: Request; readonly logged: Logged }[] = [];
@@ -37,9 +39,10 @@ export class CommandReplay {
   /** As in `FileOrigin`. */
   redisMajor = 0;
 
-  constructor(path: string, writer: FencedWriter<Buffer>) {
+  constructor(path: string, writer: FencedWriter<Buffer>, omitIndex: (what: string) => void) {
     this.#path = path;
     this.#writer = writer;
+    this.#omitIndex = omitIndex;
   }
 
   get isInTransaction(): boolean {
@@ -93,6 +96,7 @@ export class CommandReplay {
       const outcome = await this.#writer.write(0, requests);
       if (outcome.kind === 'failed') return outcome;
       if (outcome.kind !== 'ran') continue;
+      for (const what of refusedChanges(requests, outcome.replies)) this.#omitIndex(what);
       const at = outcome.replies.findIndex(reply => reply instanceof Error);
       return at < 0 ? undefined : { kind: 'failed', error: outcome.replies[at] as Error, request: requests[at] };
     }

@@ -28,7 +28,12 @@ export async function importAof(paths: readonly string[], importer: Importer, sh
   const print = (text: string): void => shell.err(`coterie: ${text}\n`);
   try {
     const files = { paths, isAppendOnly: true, allowsTruncation: true };
-    importer.addOmissions(await loadFiles(files, node, { progress: text => print(`replayed ${text}`), warn: print }));
+    const omissions = await loadFiles(files, node, {
+      progress: text => print(`replayed ${text}`),
+      warn: print,
+      omitIndex: what => importer.omitIndex(what),
+    });
+    importer.addOmissions(omissions);
     await importKeys(source, [], importer);
     for (const db of await unmappedDatabases(source, importer))
       importer.addOmissions([`not imported: the keys of database ${db} (see --map)`]);

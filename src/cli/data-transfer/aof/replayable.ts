@@ -1,6 +1,7 @@
 import { contentHash } from '../../../commands/streams/content-hash.ts';
 import { runAllSteps } from '../../../lib/steps.ts';
 import type { Request } from '../../resp-client.ts';
+import { replayableOnIndex } from '../index-transfer.ts';
 import { MAX_ARGUMENT_BYTES } from '../value-parts.ts';
 
 /** Commands that take any number of elements: the index of the first element, and the arguments of each. */
@@ -62,6 +63,8 @@ export function replayable(name: string, request: Request, redisMajor = 0): Iter
   if (name === 'BF.ADD') return [request.with(0, 'BF.MADD')];
   if ((name === 'JSON.DEL' || name === 'JSON.FORGET') && redisMajor < 8 && !/^[$.]$/.test(wordOf(request[2] ?? '$')))
     return [['EVAL', DELETE_KEEPING_ROOT, '1', request[1]!, request[2]!]];
+  const onIndex = replayableOnIndex(name, request);
+  if (onIndex !== undefined) return [onIndex];
   const [first, step] = VARIADIC[name] ?? [];
   if (first === undefined) return [request];
   const flags =

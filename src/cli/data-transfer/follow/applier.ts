@@ -10,6 +10,7 @@ import { postponed, setsExpiry } from '../aof/postponed-expiry.ts';
 import { setsFieldExpiry } from '../aof/postponed-fields.ts';
 import { type FileOrigin, importFile } from '../import-file.ts';
 import { Importer } from '../importer.ts';
+import { refusedChanges } from '../index-transfer.ts';
 import { commandsOf, type Step } from '../restore-step.ts';
 import { RestoreTarget } from '../restore-target.ts';
 import type { Checkpoint, StreamPosition } from './checkpoint.ts';
@@ -154,13 +155,13 @@ export class Applier {
    * transaction is ignored.
    *
    * @param onApplied called after each batch, with `StreamBatcher.ackRequestOffset`.
-   * @param onOmitted called at the first write to a database that is not imported.
+   * @param onOmitted called at the first write to a database that is not imported, and for a refused change of an index.
    * @throws Failure, RdbFormatError or DiscardedError
    */
   async stream(
     history: History,
     onApplied: (ackRequestOffset: number | undefined) => void,
-    onOmitted: (db: number) => void,
+    onOmitted: (what: string) => void,
   ): Promise<void> {
     const { stream } = history;
     const reader = new RdbReader(stream, () => stream.byteLength > 0);
@@ -179,8 +180,10 @@ export class Applier {
         const position: StreamPosition = { ...batch.position, replicationId: history.replicationId };
         const known = this.checkpoint.omittedDatabases ?? [];
         const omitted = [...batcher.omittedDatabases].filter(db => !known.includes(db));
-        await this.commit(batch.requests, { position, omittedDatabases: [...known, ...omitted] });
-        for (const db of omitted) onOmitted(db);
+        const replies = await this.#commit(batch.requests, { position, omittedDatabases: [...known, ...omitted] });
+        checkReplies(batch.requests, replies);
+        for (const db of omitted) onOmitted(`the writes to database ${db} (see --map)`);
+        for (const what of refusedChanges(batch.requests, replies)) onOmitted(what);
         history.appliedOffset = position.offset;
         onApplied(batcher.ackRequestOffset);
       }

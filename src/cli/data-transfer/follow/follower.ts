@@ -134,7 +134,7 @@ export class Follower {
     await this.#applier.stream(
       history,
       ackRequestOffset => acknowledger.applied(ackRequestOffset),
-      db => log(`not imported: the writes to database ${db} (see --map)`),
+      what => log(`not imported: ${what}`),
     );
   }
 
@@ -188,7 +188,9 @@ async function countKeys(file: AsyncIterable<Buffer>, databases: ReadonlyMap<num
       if ('parts' in value) await drain(value.parts);
     },
     async addLibrary() {},
+    async addIndex() {},
     omit() {},
+    omitIndex() {},
     mapFieldExpiry: atMs => atMs,
   });
   return keys;

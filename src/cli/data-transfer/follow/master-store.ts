@@ -77,15 +77,14 @@ export class MasterStore implements BatchStore {
       const slot = slotOfRequest(write.request);
       if (slot === undefined) {
         await writeSlots();
-        await this.#writeKeyless(write, numbering);
-        write.reply = null;
+        write.reply = await this.#writeKeyless(write, numbering);
       } else if (this.#slots.has(slot)) getOrCreate(bySlot, slot, () => []).push(write);
       else await this.#target.abandon(SLOTS_MOVED);
     }
     await writeSlots();
   }
 
-  async #writeKeyless({ request, sequence }: NumberedWrite, numbering: Numbering): Promise<void> {
+  async #writeKeyless({ request, sequence }: NumberedWrite, numbering: Numbering): Promise<Reply<Buffer>> {
     const { transactions } = this.#target;
     if (String(request[0]).toUpperCase() === 'FLUSHDB') {
       for await (const keys of this.#keys())
@@ -94,10 +93,12 @@ export class MasterStore implements BatchStore {
           keys.map(key => ['UNLINK', key]),
           mark => !hasRun(sequence, mark, numbering),
         );
-      return;
+      return null;
     }
     const reply = await transactions.send(request);
-    if (reply instanceof Error && !ALREADY_CHANGED.test(reply.message)) throw new RejectedError(reply, request);
+    if (!(reply instanceof Error)) return reply;
+    if (ALREADY_CHANGED.test(reply.message)) return null;
+    throw new RejectedError(reply, request);
   }
 
   /** The number of imported keys in the master's slots. */

@@ -1,4 +1,5 @@
 import { READ, READ_WRITE } from '../../../commands/acl/patterns.ts';
+import { CommandError } from '../../../commands/core/command-error.ts';
 import { writeData } from '../../../commands/core/reply-map.ts';
 import type { Databases } from '../../../data/databases.ts';
 import type { Dataset } from '../../../data/dataset.ts';
@@ -15,7 +16,7 @@ import type { IndexPorts } from '../../../search/index/live-index.ts';
 import { MemoryAccount } from '../../../search/memory-account.ts';
 import { LOOKUP_NS, Pace, STEPS_PER_SLICE } from '../../../search/pace.ts';
 import { readIndex } from '../../../search/read-index.ts';
-import { changeCatalog, unknownIndex } from '../../../search/schema/catalog.ts';
+import { changeCatalog, replayChange, unknownIndex } from '../../../search/schema/catalog.ts';
 import type { Schema } from '../../../search/schema/schema.ts';
 import { DEFINE_INDEX, LIST_INDEXES, READ_INDEX, type ShardOperation } from '../../../search/shard-operations.ts';
 import type { CallerPermissions } from '../requests/caller-permissions.ts';
@@ -113,16 +114,26 @@ export class ReplicaSearch {
     const { catalog } = this.#shard;
     if (operation === LIST_INDEXES)
       return catalog.filter(each => each.dbIndex === dbIndex).map(({ name }) => Buffer.from(name, 'latin1'));
-    if (operation === DEFINE_INDEX) {
-      this.#shard.catalog = changeCatalog(catalog, dbIndex, args, schema => this.#authorize(schema, READ));
-      return [];
-    }
+    if (operation === DEFINE_INDEX) return this.#define(dbIndex, args);
     const defined = this.indexes.find(dbIndex, args[1]!) ?? unknownIndex(args[0]!.toLowerCase(), args[1]!);
     this.#authorize(defined.index.schema, operation === READ_INDEX ? READ : READ_WRITE);
     const { mayBuildIndex: mayBuild, monotonicMs } = this.#ports;
     if (operation === READ_INDEX) return yield* readIndex(defined, { args, slots, buildSteps, mayBuild, monotonicMs });
     yield* this.#deleteDocuments(defined.index.schema, slots ?? [ALL_SLOTS]);
     return [];
+  }
+
+  /** @returns the reason if `FT._REPLAY` is refused. An error would end the import whose transaction it is part of. */
+  #define(dbIndex: number, args: readonly string[]): readonly Buffer[] {
+    const isReplay = args[0]!.toLowerCase() === 'ft._replay';
+    const [change, command] = isReplay ? [replayChange, args.slice(1)] : [changeCatalog, args];
+    try {
+      this.#shard.catalog = change(this.#shard.catalog, dbIndex, command, schema => this.#authorize(schema, READ));
+      return [];
+    } catch (error) {
+      if (isReplay && error instanceof CommandError) return [Buffer.from(error.message)];
+      throw error;
+    }
   }
 
   /** As in Redis, a user needs all keys that the index could have. Counts and scores would reveal the others. */

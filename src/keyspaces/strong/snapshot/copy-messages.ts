@@ -19,6 +19,8 @@ const summary = z.object({
   databases: list(z.object({ dbIndex: natural, hasFieldExpiry: z.boolean() })),
   /** Empty except in the root shard. */
   libraries: list(z.object({ name: z.string(), code: bytes })),
+  /** The root shard's search indexes, as `encodeCatalog`. 0.5.0 has none, and ignores this. */
+  catalog: bytes.optional(),
 });
 
 /** What an RDB file must know of a shard's snapshot before its first key. */

@@ -1,4 +1,5 @@
 import type { ChunkData } from '../../../raft/snapshot.ts';
+import { encodeCatalog } from '../../../search/schema/catalog.ts';
 import type { CopyStep, WAITING } from '../../keyspace-copy.ts';
 import { ROOT_SHARD, runsOf } from '../shards/shard-map.ts';
 import type { StateMachine } from '../state-machine.ts';
@@ -22,7 +23,7 @@ export class LocalSnapshot implements ShardSnapshot {
   readonly #encoder: SnapshotEncoder;
 
   /** The state machine must be between two log entries. */
-  constructor({ replica, shard: { id, map } }: StateMachine) {
+  constructor({ replica, shard: { id, map, catalog } }: StateMachine) {
     const { databases, libraries } = replica;
     this.summary = {
       mapVersion: map.version,
@@ -34,6 +35,7 @@ export class LocalSnapshot implements ShardSnapshot {
         hasFieldExpiry: collections.expiringHashes.size > 0,
       })),
       libraries: id === ROOT_SHARD ? libraries.all().map(({ name, code }) => ({ name, code })) : [],
+      ...(id === ROOT_SHARD && { catalog: encodeCatalog(catalog) }),
     };
     this.#encoder = new SnapshotEncoder(0, replica, { outlivesFlush: true });
   }

@@ -1,4 +1,5 @@
 import { SLOT_COUNT, slotOf } from '../../../redis/slots.ts';
+import { savedIndexes } from '../../../search/schema/catalog.ts';
 import type { CopyFilter, CopyStep, KeyspaceCopy, WAITING } from '../../keyspace-copy.ts';
 import { Replica } from '../replica.ts';
 import { ALL_SLOTS, ownerOf, ROOT_SHARD, type ShardId, splitByServer } from '../shards/shard-map.ts';
@@ -46,6 +47,11 @@ export class SnapshotSet implements KeyspaceCopy {
     return new Map(
       this.#snapshots.get(ROOT_SHARD)!.summary.libraries.map(({ name, code }) => [name, Buffer.from(code)]),
     );
+  }
+
+  get indexes(): KeyspaceCopy['indexes'] {
+    const { catalog } = this.#snapshots.get(ROOT_SHARD)!.summary;
+    return catalog === undefined ? [] : savedIndexes(catalog, this.#firstDb);
   }
 
   get databases(): KeyspaceCopy['databases'] {

@@ -1,0 +1,146 @@
+// @module-tag slow
+
+import { once } from 'node:events';
+import { copyFileSync, writeFileSync } from 'node:fs';
+import { type AddressInfo, createServer } from 'node:net';
+import { join } from 'node:path';
+import { afterAll, beforeAll, beforeEach, expect, it, onTestFinished } from 'vitest';
+import { RdbFileOutput } from '../../src/rdb/file-output.ts';
+import { moduleValueParts } from '../../src/rdb/module-values.ts';
+import { CoterieProcess, coterie } from '../cli/coterie-process.ts';
+import { aofOf, emptyRdbOf, run, ServerProcess, temporaryDir } from '../cli/server-process.ts';
+import { hasRedis, RedisProcess } from '../commands/redis-process.ts';
+import { DEADLINE_MS } from '../support/until.ts';
+import { freePorts, TestCluster } from './test-cluster.ts';
+
+const BOOKS = [
+  'HSET b:1 title dune year 1965',
+  'FT.CREATE bücher PREFIX 1 b: SCHEMA title TEXT',
+  'FT.ALTER bücher SCHEMA ADD year NUMERIC',
+  'FT.ALIASADD shelf bücher',
+];
+const SEARCH = 'FT.SEARCH shelf @year>1960 NOCONTENT DIALECT 2';
+const FOUND = [1, 'b:1'];
+
+/** `BOOKS` among other changes, under the names that Redis logs. */
+const LOGGED = aofOf(
+  'SELECT 0',
+  'FT._CREATEIFNX old SCHEMA title TAG',
+  'FT._ALIASADDIFNX shelf old',
+  '_FT._CREATEIFNX bücher PREFIX 1 b: SCHEMA title TEXT',
+  'HSET b:1 title dune year 1965',
+  'FT._ALTERIFNX bücher SCHEMA ADD year NUMERIC',
+  'FT._ALTERIFNX bücher SCHEMA ADD year NUMERIC',
+  'FT.ALIASUPDATE shelf bücher',
+  'FT._DROPINDEXIFX old _FORCEKEEPDOCS',
+  'FT._DROPINDEXIFX absent _FORCEKEEPDOCS',
+  'FT._ALIASDELIFX absent',
+  'FT._CREATEIFNX shapes SCHEMA area GEOSHAPE',
+  'FT.SYNUPDATE bücher group a b',
+);
+const REFUSALS = [
+  `1 search indexes in Redis's own format, such as "stack"`,
+  'FT.CREATE "shapes" (ERR GEOSHAPE is not supported)',
+  'FT.SYNUPDATE "bücher" (ERR FT.SYNUPDATE is not supported)',
+];
+
+/** The beginning of an index, and the empty list of dictionaries that Redis Stack always writes. */
+const STACK_RDB = Buffer.concat([
+  emptyRdbOf('7.4.0').subarray(0, -9),
+  Buffer.of(247),
+  ...moduleValueParts({ name: 'ft_index0', version: 24 }, [1n, 1n, { stringBytes: 6 }, Buffer.from('stack\0'), 51n]),
+  Buffer.of(247),
+  ...moduleValueParts({ name: 'scdtype00', version: 1 }, [2n, 0n]),
+  emptyRdbOf('7.4.0').subarray(-9),
+] as Uint8Array[]);
+
+let cluster: TestCluster;
+let port: number;
+
+beforeAll(async () => {
+  cluster = await TestCluster.start(1, ['--preset', 'redis']);
+  port = cluster.nodes[0]!.port;
+});
+afterAll(() => cluster?.stop());
+beforeEach(() => run(port, 'FLUSHALL'));
+
+const onCluster = (...args: readonly string[]) => coterie([...args, '-p', `${port}`]);
+
+it('an index alone is an unsaved change, and comes back from dump.rdb', async () => {
+  const [dir, other, [own]] = [temporaryDir(), temporaryDir(), await freePorts(1)];
+  const first = await new ServerProcess(dir, own!, '--save', '3600', '1').ready();
+  const replies = await run(own!, 'SELECT 5', ...BOOKS.toSpliced(1, 0, 'SAVE'), 'INFO persistence');
+  expect(replies.at(-1)).toMatch(/rdb_changes_since_last_save:[1-9]/);
+  first.child.kill('SIGTERM');
+  await first.ended;
+  copyFileSync(join(dir, 'dump.rdb'), join(other, 'dump.rdb'));
+  await new ServerProcess(other, own!).ready();
+  expect(await run(own!, 'FT._LIST', 'SELECT 5', SEARCH)).toEqual([[], 'OK', FOUND]);
+});
+
+it('an import maps the database of an index, accepts an equal one, and replaces no other index or alias', async () => {
+  const path = join(temporaryDir(), 'export.rdb');
+  await run(port, 'SELECT 1', ...BOOKS, 'SELECT 2', ...BOOKS, 'SELECT 3', ...BOOKS, 'SELECT 4', ...BOOKS);
+  await onCluster('export', path, '--map', '1=0,2=2,3=3,4=4');
+  await run(port, 'SELECT 6', 'FT.CREATE bücher SCHEMA x TAG', 'SELECT 7', 'FT.CREATE shelf SCHEMA x TAG');
+  expect(await onCluster('import', path, '--map', '0=5,2=2,3=6,4=7')).toMatchObject({
+    status: 1,
+    stderr:
+      'coterie: not imported: search index "bücher" of database 3 (the name is in use, with another definition)\n' +
+      'coterie: not imported: alias "shelf" of search index "bücher" of database 4 (Alias conflicts with an existing index name)\n',
+  });
+  expect(await run(port, 'SELECT 5', SEARCH)).toEqual(['OK', FOUND]);
+  expect(await run(port, 'SELECT 6', 'DBSIZE', 'FT.TAGVALS bücher x')).toEqual(['OK', 1, []]);
+});
+
+it.runIf(hasRedis())('Redis loads a file with indexes, and an export names those that Redis refuses', async () => {
+  const [dir, [other]] = [temporaryDir(), await freePorts(1)];
+  await run(port, ...BOOKS);
+  await onCluster('export', join(dir, 'dump.rdb'));
+  const redis = await RedisProcess.start('--port', `${other}`, '--dir', dir);
+  onTestFinished(() => redis.stop());
+  expect(await run(other!, 'DEL b:1')).toEqual([1]);
+  expect(await onCluster('export', `redis://127.0.0.1:${other}`)).toMatchObject({
+    status: 1,
+    stdout: expect.stringContaining('1 keys'),
+    stderr: expect.stringMatching(/not exported: search index "bücher" .* unknown command 'FT.CREATE'/),
+  });
+});
+
+it('an append-only file is loaded and imported with its indexes, and the others are named', async () => {
+  const [dir, [own]] = [temporaryDir(), await freePorts(1)];
+  writeFileSync(join(dir, 'appendonly.aof'), Buffer.concat([STACK_RDB, LOGGED]));
+  expect(await onCluster('import', join(dir, 'appendonly.aof'))).toMatchObject({
+    status: 1,
+    stderr: expect.stringContaining(REFUSALS.map(what => `coterie: not imported: ${what}\n`).join('')),
+  });
+  const server = await new ServerProcess(dir, own!, '--appendonly', 'yes').ready();
+  expect(server.stdout.match(/not loaded: /g)).toHaveLength(REFUSALS.length);
+  for (const each of [port, own!]) expect(await run(each, 'FT._LIST', SEARCH)).toEqual([['bücher'], FOUND]);
+});
+
+it('a followed stream changes indexes, and continues after one that is refused', async () => {
+  const header = new RdbFileOutput(11);
+  header.addIndex({ db: 0, name: 'first', args: ['SCHEMA', 'x', 'TAG'], aliases: [] });
+  const snapshot = Buffer.concat([header.take(), STACK_RDB.subarray(9)]);
+  const sync = Buffer.concat([
+    Buffer.from(`+FULLRESYNC ${'a'.repeat(40)} 0\r\n$${snapshot.length}\r\n`),
+    snapshot,
+    LOGGED,
+  ]);
+  // Plays Redis Stack, which the tests do not have.
+  const master = createServer(socket =>
+    socket
+      .on('data', request => request.includes('ACK') || socket.write(request.includes('PSYNC') ? sync : '+OK\r\n'))
+      .on('error', () => {}),
+  ).listen(0, '127.0.0.1');
+  await once(master, 'listening');
+  const url = `redis://127.0.0.1:${(master.address() as AddressInfo).port}`;
+  const follower = new CoterieProcess(['import', '--follow', url, '-p', `${port}`]);
+  onTestFinished(() => {
+    follower.child.kill('SIGKILL');
+    master.close();
+  });
+  for (const what of REFUSALS) await expect.poll(() => follower.stderr, { timeout: DEADLINE_MS }).toContain(what);
+  expect(await run(port, 'FT._LIST', SEARCH)).toEqual([['first', 'bücher'], FOUND]);
+});
