@@ -35,14 +35,16 @@ export class TextIndex {
   /** The number of words in each document and in all of them, weighted by their fields. */
   readonly lengths = new Column();
   totalLength = 0;
-  readonly #stopWords: ReadonlySet<string>;
+  /** The weighted frequency of each document's most frequent term. */
+  readonly maxFrequencies = new Column();
+  readonly #schema: Schema;
   readonly #stemmer: Stemmer;
   readonly #pace: Pace;
 
   constructor(schema: Schema, pages: PageTable, stemmer: Stemmer, pace: Pace) {
     this.terms = new TermIndex(pages);
     this.fields = schema.fields.filter(({ type, flags }) => type === 'TEXT' && !flags.has('NOINDEX'));
-    this.#stopWords = schema.stopWords;
+    this.#schema = schema;
     this.#stemmer = stemmer;
     this.#pace = pace;
   }
@@ -56,15 +58,20 @@ export class TextIndex {
       if (!occurrences.has(term)) this.terms.remove(term, id);
       if (this.#pace.spend(2 * LOOKUP_NS)) yield;
     }
+    let maxFrequency = 0;
     for (const [term, list] of occurrences) {
+      let frequency = 0;
       out.reset();
       for (let i = 0; i < list.length; i += 2) {
+        frequency += this.#schema.fields[list[i]!]!.weight;
         out.varint(list[i]!);
         out.varint(list[i + 1]! - (i === 0 ? 0 : list[i - 1]!));
       }
+      maxFrequency = Math.max(maxFrequency, frequency);
       this.terms.add(term, id, out.view());
       if (this.#pace.spend(3 * LOOKUP_NS)) yield;
     }
+    this.maxFrequencies.set(id, maxFrequency);
   }
 
   /** @returns for each term, the field and the position of each occurrence. */
@@ -77,7 +84,7 @@ export class TextIndex {
         if (text === '' && field.flags.has('INDEXEMPTY')) add('');
         for (const word of wordsOf(text)) {
           if (this.#pace.spend(LOOKUP_NS)) yield;
-          if (this.#stopWords.has(word)) continue;
+          if (this.#schema.stopWords.has(word)) continue;
           const stem = field.flags.has('NOSTEM') ? word : stemOf(word, language, this.#stemmer);
           add(word);
           if (stem !== word) add(STEM_MARK + stem);

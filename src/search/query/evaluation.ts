@@ -19,7 +19,7 @@ const DISTANCE_BYTES = 128;
 
 export interface Matches {
   readonly ids: Ids;
-  /** The relevance of each of `ids`, if it was wanted and the query has words. */
+  /** The relevance of each of `ids`, if it was wanted and is not 1 for all. */
   readonly relevance: Float64Array | undefined;
 }
 
@@ -48,13 +48,22 @@ export class Evaluation {
   *run(wantsRelevance: boolean): Steps<Matches> {
     const matcher = yield* this.#bind(this.#filter);
     const ids = yield* this.#select(matcher);
-    if (!wantsRelevance || matcher.score === undefined || this.#options.scorer === 'DOCSCORE')
-      return { ids, relevance: undefined };
+    return { ids, relevance: wantsRelevance ? yield* this.#relevanceOf(ids, matcher) : undefined };
+  }
+
+  *#relevanceOf(ids: Ids, { score }: Matcher): Steps<Float64Array | undefined> {
+    const { scorer } = this.#options;
+    if (scorer === undefined || (score === undefined && !scorer.scoresAnyQuery)) return undefined;
     const relevance = new Float64Array(ids.length);
-    yield* matcher.score(ids, (id, score) => {
-      relevance[positionIn(ids, id)]! += score;
-    });
-    return { ids, relevance };
+    if (score === undefined)
+      yield* this.#content.pace.inBlocks(0, ids.length, 20, (from, to) => {
+        for (let i = from; i < to; i++) relevance[i] = scorer.tf(1, ids[i]!, this.#content);
+      });
+    else
+      yield* score(ids, (id, value) => {
+        relevance[positionIn(ids, id)]! += value;
+      });
+    return relevance;
   }
 
   *#select(matcher: Matcher): Steps<Ids> {
@@ -90,6 +99,7 @@ export class Evaluation {
           content,
           yield* this.#expand(content.text.terms, this.#formsOf(clause.pattern, clause.fields)),
           clause.fields,
+          this.#options.scorer,
         );
       case 'tag': {
         const tags = content.tags.get(clause.field)!;

@@ -3,6 +3,7 @@ import type { Projected, Projection } from '../documents/content.ts';
 import { fail, unsupported } from '../errors.ts';
 import type { Schema } from '../schema/schema.ts';
 import { parseLanguage } from '../text/stems.ts';
+import { SCORERS } from './scorers.ts';
 import type { Clause } from './syntax.ts';
 
 /** What `FT.SEARCH` and `FT.AGGREGATE` have in common: which documents match, and how they score. */
@@ -19,7 +20,7 @@ export class QueryOptions {
   inFields: ReadonlySet<string> | undefined;
   slop: number | undefined;
   isInOrder = false;
-  scorer: 'BM25STD' | 'DOCSCORE' = 'BM25STD';
+  scorer = SCORERS['BM25STD'];
 
   constructor(query: string) {
     this.query = query;
@@ -43,7 +44,7 @@ export class QueryOptions {
     } else if (option === 'SLOP') this.slop = args.accept('-1') ? undefined : args.count();
     else if (option === 'INORDER') this.isInOrder = true;
     else if (option === 'SCORER')
-      this.scorer = args.accept('BM25STD', 'DOCSCORE') ?? unsupported(`SCORER ${args.text()}`);
+      this.scorer = SCORERS[args.accept(...Object.keys(SCORERS)) ?? unsupported(`SCORER ${args.text()}`)];
     else
       args.rejectKeyword(
         'HIGHLIGHT',

@@ -12,14 +12,11 @@ import { STEM_MARK } from '../text/stems.ts';
 import { fromUtf8 } from '../text/unicode.ts';
 import { IdCollector, type Ids, positionIn } from './ids.ts';
 import type { Matcher } from './matcher.ts';
+import type { Scorer } from './scorers.ts';
 import type { Pattern } from './syntax.ts';
 
 /** Looking up one posting takes about as long as scanning this many. */
 const SCANNED_PER_LOOKUP = 8;
-
-/** The parameters of Okapi BM25 in Redis's `BM25STD`. */
-const K1 = 1.2;
-const B = 0.75;
 
 const MAX_WILDCARD_STEPS = 10_000_000;
 
@@ -101,6 +98,7 @@ export function anyWord(
   content: IndexContent,
   terms: readonly number[],
   fields: readonly Field[] | undefined,
+  scorer: Scorer | undefined,
 ): Matcher {
   const { documents, pace, schema, text } = content;
   const wanted = fields && new Set(fields.map(({ position }) => position));
@@ -124,19 +122,15 @@ export function anyWord(
       pace.add(LOOKUP_NS * terms.length);
       return terms.flatMap(term => positionsIn(text.terms.payloadOf(term, id)));
     },
-    *score(ids, add) {
-      const averageLength = text.totalLength / documents.size || 1;
-      for (const term of terms) {
-        const count = text.terms.countOf(term);
-        const idf = Math.log(1 + (documents.size - count + 0.5) / (count + 0.5));
-        yield* visitAmong(text.terms, term, ids, true, pace, (id, payload) => {
-          const frequency = frequencyIn(payload);
-          add(
-            id,
-            (idf * frequency * (K1 + 1)) / (frequency + K1 * (1 - B + (B * text.lengths.get(id)) / averageLength)),
+    score:
+      scorer &&
+      function* (ids, add) {
+        for (const term of terms) {
+          const idf = scorer.idf(documents.size, text.terms.countOf(term));
+          yield* visitAmong(text.terms, term, ids, true, pace, (id, payload) =>
+            add(id, idf * scorer.tf(frequencyIn(payload), id, content)),
           );
-        });
-      }
-    },
+        }
+      },
   };
 }
