@@ -1,4 +1,4 @@
-import { type ReplyData, type ReplyFields, writeFields } from '../../commands/core/reply-map.ts';
+import { type ReplyData, type ReplyFields, writeData } from '../../commands/core/reply-map.ts';
 import { sum } from '../../lib/sum.ts';
 import type { ReplyWriter } from '../../resp/reply-writer.ts';
 import type { Field } from '../schema/field.ts';
@@ -6,34 +6,49 @@ import { Schema } from '../schema/schema.ts';
 import { STOP_WORDS } from '../text/words.ts';
 import type { IndexStatus, Part } from './part.ts';
 
+/** For figures that describe Redis's storage. */
+const NOT_MEASURED = Number.NaN;
+const DOUBLES = /_mb$|_avg$|^percent_/;
+
 function bytes(latin1: string): Buffer {
   return Buffer.from(latin1, 'latin1');
 }
 
-/** The reply to `FT.INFO`. */
+/** The reply to `FT.INFO`. node-redis 4 reads the fields up to `stopwords_list` by position. */
 export function writeInfo(reply: ReplyWriter, parts: readonly Part[]): void {
   const statuses = parts.map(({ info }) => info!);
   const total = (name: keyof IndexStatus['counts']): number => sum(statuses.map(({ counts }) => counts[name]));
   const { definition, lastRejection } = statuses.find(({ counts }) => counts.rejections > 0) ?? statuses[0]!;
   const schema = new Schema(definition.args);
   const progress = sum(parts.map(part => part.progress)) / parts.length;
-  const doubles = {
-    percent_indexed: progress,
-    vector_index_sz_mb: total('vectorBytes') / 2 ** 20,
-    total_index_memory_sz_mb: total('bytes') / 2 ** 20,
-  };
-  const fields: ReplyFields = {
+  const fields: Readonly<Record<string, ReplyData>> = {
     index_name: bytes(definition.name),
     index_options: [...schema.flags],
     index_definition: describeKeys(schema),
     attributes: schema.fields.map(field => describeField(field, reply.protocol)),
     num_docs: total('documents'),
+    max_doc_id: total('documents'),
     num_terms: total('terms'),
     num_records: total('postings'),
+    inverted_sz_mb: NOT_MEASURED,
+    vector_index_sz_mb: total('vectorBytes') / 2 ** 20,
+    total_inverted_index_blocks: 0,
+    offset_vectors_sz_mb: NOT_MEASURED,
+    doc_table_size_mb: NOT_MEASURED,
+    sortable_values_size_mb: NOT_MEASURED,
+    key_table_size_mb: NOT_MEASURED,
+    records_per_doc_avg: total('postings') / total('documents'),
+    bytes_per_record_avg: NOT_MEASURED,
+    offsets_per_term_avg: NOT_MEASURED,
+    offset_bits_per_record_avg: NOT_MEASURED,
     hash_indexing_failures: total('rejections'),
     indexing: Number(progress < 1),
+    percent_indexed: progress,
+    gc_stats: {},
+    cursor_stats: {},
+    ...(schema.stopWords !== STOP_WORDS && { stopwords_list: Array.from(schema.stopWords, bytes) }),
+    total_index_memory_sz_mb: total('bytes') / 2 ** 20,
     vector_backlog: total('backlog'),
-    stopwords_list: schema.stopWords === STOP_WORDS ? undefined : Array.from(schema.stopWords, bytes),
     create_arguments: definition.args.map(bytes),
     aliases: definition.aliases.map(bytes),
     'Index Errors': {
@@ -42,10 +57,11 @@ export function writeInfo(reply: ReplyWriter, parts: readonly Part[]): void {
       'last indexing error key': bytes(lastRejection[1]),
     },
   };
-  writeFields(reply, fields, Object.keys(doubles).length);
-  for (const [name, value] of Object.entries(doubles)) {
+  reply.map(Object.keys(fields).length);
+  for (const [name, value] of Object.entries(fields)) {
     reply.bulkString(name);
-    reply.double(value);
+    if (DOUBLES.test(name)) reply.double(value as number);
+    else writeData(reply, value);
   }
 }
 
