@@ -89,7 +89,7 @@ export const SEARCH_COMMANDS: readonly IndexCommand[] = [
   {
     ...QUERY,
     name: 'ft.search',
-    usage: `name query [NOCONTENT] [WITHSCORES] [WITHSORTKEYS] [RETURN (count (field [AS alias])...)] [SORTBY field [ASC|DESC]] [LIMIT (offset count)] [INKEYS (count id...)] [INFIELDS (count field...)] [SLOP slop] [INORDER] [LANGUAGE language] ${QUERY_OPTIONS}`,
+    usage: `name query [NOCONTENT] [WITHSCORES] [WITHPAYLOADS] [WITHSORTKEYS] [RETURN (count (field [AS alias])...)] [SORTBY field [ASC|DESC]] [LIMIT (offset count)] [INKEYS (count id...)] [INFIELDS (count field...)] [SLOP slop] [INORDER] [LANGUAGE language] ${QUERY_OPTIONS}`,
     summary: 'Return the documents that match a query',
   },
   {

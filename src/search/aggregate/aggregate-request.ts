@@ -1,6 +1,6 @@
 import { Arguments } from '../arguments.ts';
 import type { Projected, Projection } from '../documents/content.ts';
-import { fail } from '../errors.ts';
+import { fail, unsupported } from '../errors.ts';
 import { type Expression, parseExpression } from '../expression/parse-expression.ts';
 import {
   parseProjected,
@@ -94,6 +94,8 @@ export class AggregateRequest implements Retrieval {
   }
 
   project(schema: Schema, distances: readonly string[]): Projection {
+    if (schema.isJson && this.options.dialect > 2)
+      unsupported(`DIALECT ${this.options.dialect} in an aggregation of JSON`);
     const implied = this.#implied.filter(
       name => !distances.includes(name) && !(this.hasScores && name === SCORE_PROPERTY),
     );

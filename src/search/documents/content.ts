@@ -24,6 +24,8 @@ export interface Projection {
   readonly fields: readonly Projected[];
   /** Whether `NUMERIC` fields become numbers. Otherwise they keep their text. */
   readonly isTyped: boolean;
+  /** Whether a JSONPath yields an array of all its matches, as from dialect 3 on. Otherwise it yields the first. */
+  readonly hasAllMatches?: boolean;
 }
 
 const MAX_CONTENT_BYTES = 256 << 20;
@@ -65,7 +67,7 @@ export class ContentLoader {
           row,
           source,
           as,
-          stored instanceof StoredJson ? yield* stored.load(location) : stored.get(location.bytes),
+          stored instanceof StoredJson ? yield* this.#loadJson(stored, location) : stored.get(location.bytes),
         );
       }
       if (this.#pace.spend(LOOKUP_NS)) yield;
@@ -75,13 +77,32 @@ export class ContentLoader {
   }
 
   *#addAll(row: Row, stored: OpenHash | StoredJson): Steps<void> {
-    if (stored instanceof StoredJson) return this.#add(row, '$', '$', (yield* stored.select(WHOLE_JSON))[0]!.view());
+    if (stored instanceof StoredJson) {
+      const whole = this.#projection.hasAllMatches
+        ? yield* this.#loadJson(stored, WHOLE_JSON)
+        : (yield* stored.select(WHOLE_JSON))[0]!.view();
+      return this.#add(row, '$', '$', whole);
+    }
     const add = (field: Buffer, value: Buffer): void => {
       this.#count(field.length);
       const name = field.toString('latin1');
       if (!row.has(name) && !this.#schema.isMetadata(name)) this.#add(row, name, name, value);
     };
     yield* this.#pace.inBlocks(0, stored.size, LOOKUP_NS, (from, to) => stored.visit(from, to - from, add));
+  }
+
+  *#loadJson(stored: StoredJson, location: Location): Steps<string | null | undefined> {
+    if (!this.#projection.hasAllMatches) return yield* stored.load(location);
+    const texts: string[] = [];
+    let bytes = 0;
+    for (const node of yield* stored.select(location)) {
+      const text = node.view();
+      bytes += text.length + 1;
+      checkSize(bytes);
+      texts.push(text.toString('latin1'));
+      if (this.#pace.spend(LOOKUP_NS + text.length)) yield;
+    }
+    return texts.length === 0 ? undefined : `[${texts.join()}]`;
   }
 
   #open(name: string): OpenHash | StoredJson {
@@ -102,7 +123,10 @@ export class ContentLoader {
 
   #count(bytes: number): void {
     this.#bytes += bytes;
-    if (this.#bytes > MAX_CONTENT_BYTES)
-      fail(`ERR a result has at most ${MAX_CONTENT_BYTES} bytes: return fewer fields`);
+    checkSize(this.#bytes);
   }
+}
+
+function checkSize(bytes: number): void {
+  if (bytes > MAX_CONTENT_BYTES) fail(`ERR a result has at most ${MAX_CONTENT_BYTES} bytes: return fewer fields`);
 }

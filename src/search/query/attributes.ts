@@ -40,6 +40,9 @@ export function withVectorAttribute<T extends VectorClause>(clause: T, name: str
       return { ...clause, ef: parseCount(value) || invalid(name, value) };
     case 'epsilon':
       return { ...clause, epsilon: parseNumber(value, 0) };
+    // Tunes Redis's filtered search, and changes no result.
+    case 'batch_size':
+      return parseCount(value) ? clause : invalid(name, value);
     case 'hybrid_policy':
       return { ...clause, isExact: /^adhoc_bf$/i.test(value) || (!/^batches$/i.test(value) && invalid(name, value)) };
     default:

@@ -29,10 +29,8 @@ export class QueryOptions {
   /** Reads the arguments of an option. @throws CommandError, also if the option is unknown. */
   parse(option: string, args: Arguments): void {
     if (option === 'PARAMS') this.#parseParameters(args.list());
-    else if (option === 'DIALECT') {
-      this.dialect = args.count(1);
-      if (this.dialect > 2) unsupported(`DIALECT ${this.dialect}`);
-    } else if (option === 'TIMEOUT') this.timeoutMs = args.count() || Number.POSITIVE_INFINITY;
+    else if (option === 'DIALECT') this.dialect = args.count(1, 4);
+    else if (option === 'TIMEOUT') this.timeoutMs = args.count() || Number.POSITIVE_INFINITY;
     else if (option === 'VERBATIM') this.isVerbatim = true;
     else if (option === 'LANGUAGE') this.language = parseLanguage(args.text());
     else if (option === 'INFIELDS') {

@@ -10,6 +10,9 @@ import type { Clause } from './syntax.ts';
 /** Redis's default of `search-max-search-results`. */
 const MAX_RESULTS = 1_000_000;
 
+/** The name under which a result's row carries its payload to the coordinator. */
+export const PAYLOAD = '\0payload';
+
 /** The parsed arguments of `FT.SEARCH`. */
 export class SearchRequest implements Retrieval {
   readonly options: QueryOptions;
@@ -19,6 +22,7 @@ export class SearchRequest implements Retrieval {
   readonly limit: number = 10;
   readonly hasContent: boolean = true;
   readonly hasScores: boolean = false;
+  readonly hasPayloads: boolean = false;
   readonly hasSortKeys: boolean = false;
   readonly #returned: readonly Projected[] | undefined;
 
@@ -34,6 +38,7 @@ export class SearchRequest implements Retrieval {
       else if (option === 'RETURN') this.#returned = parseProjected(args.nested());
       else if (option === 'NOCONTENT') this.hasContent = false;
       else if (option === 'WITHSCORES') this.hasScores = true;
+      else if (option === 'WITHPAYLOADS') this.hasPayloads = true;
       else if (option === 'WITHSORTKEYS') this.hasSortKeys = true;
       else if (option === 'FILTER' || option === 'GEOFILTER') this.options.filters.push(parseFilter(option, args));
       // The count is always exact, which both allow.
@@ -44,14 +49,20 @@ export class SearchRequest implements Retrieval {
     if (this.offset > MAX_RESULTS) fail(`OFFSET exceeds maximum of ${MAX_RESULTS}`);
   }
 
-  project(_schema: Schema, distances: readonly string[]): Projection {
-    if (!this.hasContent) return { hasAll: false, fields: [], isTyped: false };
+  project({ payloadField }: Schema, distances: readonly string[]): Projection {
+    const payload = this.hasPayloads && payloadField ? [{ source: payloadField.identifier, as: PAYLOAD }] : [];
+    if (!this.hasContent) return { hasAll: false, fields: payload, isTyped: false };
     // As in Redis, the distances and the sort key come first.
     const leading = this.sortBy === undefined ? distances : [...distances, this.sortBy.name];
     const rank = ({ as }: Projected): number => Number(!leading.includes(as));
     const fields =
       this.#returned?.toSorted((a, b) => rank(a) - rank(b)) ?? leading.map(name => ({ source: name, as: name }));
-    return { hasAll: this.#returned === undefined, fields, isTyped: false };
+    return {
+      hasAll: this.#returned === undefined,
+      fields: [...fields, ...payload],
+      isTyped: false,
+      hasAllMatches: this.options.dialect > 2,
+    };
   }
 }
 

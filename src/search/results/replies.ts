@@ -7,7 +7,7 @@ import { fail } from '../errors.ts';
 import { scratchBytes } from '../index/scratch.ts';
 import type { MemoryAccount } from '../memory-account.ts';
 import { Pace } from '../pace.ts';
-import type { SearchRequest } from '../query/search-request.ts';
+import { PAYLOAD, type SearchRequest } from '../query/search-request.ts';
 import { asText, heapBytesOf, isList, type Row, type Value } from '../value.ts';
 import { pageOfHits, totalOf } from './merge.ts';
 import type { Part } from './part.ts';
@@ -81,10 +81,10 @@ export function* writeHits(
   parts: readonly Part[],
   memory: MemoryAccount,
 ): Steps<void> {
-  const { offset, limit, hasContent, hasScores, hasSortKeys } = request;
+  const { offset, limit, hasContent, hasScores, hasPayloads, hasSortKeys } = request;
   const pace = new Pace();
   const total = totalOf(parts);
-  const width = 1 + Number(hasContent) + Number(hasScores) + Number(hasSortKeys);
+  const width = 1 + Number(hasContent) + Number(hasScores) + Number(hasPayloads) + Number(hasSortKeys);
   const named = (name: string): ReplyWriter => {
     if (reply.protocol === 3) reply.simple(name);
     return reply;
@@ -98,6 +98,10 @@ export function* writeHits(
     if (reply.protocol === 3) reply.map(width + 1);
     writeString(named('id'), hit.key);
     if (hasScores) named('score').double(hit.score);
+    if (hasPayloads) {
+      writeScalar(named('payload'), hit.row.get(PAYLOAD) ?? null);
+      hit.row.delete(PAYLOAD);
+    }
     if (hasSortKeys) writeScalar(named('sortkey'), sortKeyText(hit.sortKey));
     if (hasContent) yield* writeRow(reply, hit.row, pace);
     writeEmpty(reply, 'values');
