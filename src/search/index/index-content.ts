@@ -19,7 +19,7 @@ import { TextIndex } from './text-index.ts';
 const NO_DOCUMENT: DocumentRecord = ['', '', []];
 
 /** The columns of `DocumentTable` and `TextIndex`. */
-const COMMON_COLUMNS = 4;
+const COMMON_COLUMNS = 5;
 
 export function normalizedTag({ flags }: Field, tag: string): string {
   return flags.has('CASESENSITIVE') ? tag : lowerCase(tag);

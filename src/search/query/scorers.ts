@@ -24,7 +24,7 @@ function classic(tf: Scorer['tf']): Scorer {
 }
 
 function ratio(part: number, whole: number): number {
-  return whole === 0 ? 0 : part / whole;
+  return whole > 0 ? part / whole : 0;
 }
 
 /** By Redis's names. `DOCSCORE` ignores the query. */
