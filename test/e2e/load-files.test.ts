@@ -31,7 +31,11 @@ afterAll(async () => {
 function load(lines: readonly string[]): Promise<readonly string[]> {
   const path = join(temporaryDir(), 'appendonly.aof');
   writeFileSync(path, aofOf(...lines));
-  return loadFiles({ paths: [path], isAppendOnly: true, allowsTruncation: false }, node, { progress() {}, warn() {} });
+  return loadFiles({ paths: [path], isAppendOnly: true, allowsTruncation: false }, node, {
+    progress() {},
+    warn() {},
+    omitIndex() {},
+  });
 }
 
 it.each(['FLUSHALL', 'INCR', 'PEXPIREAT'])('a late %s of an interrupted load has no effect', async command => {
