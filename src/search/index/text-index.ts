@@ -12,8 +12,8 @@ import { Column } from './column.ts';
 import type { DocumentRecord } from './document-table.ts';
 import { TermIndex } from './term-index.ts';
 
-/** The distance between two values or fields, so that no phrase spans them. */
-const POSITION_GAP = 100;
+/** The distance between two values of a field, as in Redis. Two fields are one word apart, so that no phrase spans them. */
+const VALUE_DISTANCE = 100;
 
 const out = new ByteWriter();
 const input = new ByteReader();
@@ -80,7 +80,8 @@ export class TextIndex {
     let [position, length] = [0, 0];
     for (const field of this.fields) {
       const add = (term: string): number => getOrCreate(occurrences, term, () => []).push(field.position, position);
-      for (const text of (values[field.position] ?? []) as readonly string[]) {
+      for (const [i, text] of ((values[field.position] ?? []) as readonly string[]).entries()) {
+        position += i === 0 ? 1 : VALUE_DISTANCE - 1;
         if (text === '' && field.flags.has('INDEXEMPTY')) add('');
         for (const word of wordsOf(text)) {
           if (this.#pace.spend(LOOKUP_NS)) yield;
@@ -91,7 +92,6 @@ export class TextIndex {
           position++;
           length += field.weight;
         }
-        position += POSITION_GAP;
       }
     }
     // Whole numbers add up to the same total in any order, and so on all replicas.
