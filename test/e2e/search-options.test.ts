@@ -36,6 +36,8 @@ it.each([
   ['FT.SEARCH words * WITHPAYLOADS', [2, 'a', 'secret', ['t', 'cat,dog,dog,dog'], 'b', null, ['v', 'x']]],
   ['FT.SEARCH words * WITHPAYLOADS NOCONTENT', [2, 'a', 'secret', 'b', null]],
   ['FT.SEARCH words *=>[KNN\t1\t@v\t$v\tBATCH_SIZE\t5] NOCONTENT PARAMS 2 v y DIALECT 4', [1, 'b']],
+  ["FT.SEARCH words (@t:'dogs,cats') NOCONTENT", [1, 'a']],
+  ["FT.SEARCH words (@t:'dogs,cats') NOCONTENT DIALECT 2", [0]],
   ['FT.SEARCH json * RETURN 2 tags $.absent DIALECT 3', [1, 'j', ['tags', '["x","y"]']]],
   ['FT.SEARCH json * DIALECT 3', [1, 'j', ['$', '[{"tags":["x","y"]}]']]],
   ['FT.AGGREGATE json * DIALECT 3', '-ERR DIALECT 3 in an aggregation of JSON is not supported'],

@@ -16,7 +16,10 @@ const MAX_CLAUSES = 16_384;
 const MAX_EDITS = 3;
 
 /** Whitespace, and punctuation without a meaning. An apostrophe opens a phrase only at the start of a word. */
-const IGNORED = /(?:[^!-\xff]|[!#&,/<>?^`\x7f]|=(?!>)|\+(?![\d$.]|inf)|\.(?!\d)|(?<=[\w\x80-\xff])['.+])*/iy;
+const FILLER = /[^!-\xff]|[!#&,/<>?^`\x7f]|=(?!>)|\+(?![\d$.]|inf)|\.(?!\d)|(?<=[\w\x80-\xff])['.+]/.source;
+const IGNORED = new RegExp(`(?:${FILLER})*`, 'iy');
+/** Dialect 1 ignores all apostrophes. Redis OM puts a pair around words that it wants stemmed, and in any order. */
+const IGNORED_IN_FIRST_DIALECT = new RegExp(`(?:${FILLER}|')*`, 'iy');
 const WORD_START = /[\w\x80-\xff\\]/y;
 
 /** Undefined for stop words, which neither match nor exclude anything. */
@@ -49,7 +52,7 @@ class QueryParser {
   #clauses = 0;
 
   constructor(schema: Schema, options: QueryOptions) {
-    this.#input = new Scanner(options.query, IGNORED);
+    this.#input = new Scanner(options.query, options.dialect === 1 ? IGNORED_IN_FIRST_DIALECT : IGNORED);
     this.#operands = new Operands(this.#input, schema, options);
     this.#schema = schema;
     this.#isFirstDialect = options.dialect === 1;
