@@ -1,11 +1,11 @@
 import { Redis } from 'ioredis';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { RedisProcess } from '../commands/redis-process.ts';
-import { freePorts, TestCluster, type TestNode } from '../e2e/test-cluster.ts';
+import { freePorts, TestCluster } from '../e2e/test-cluster.ts';
 import { until } from '../support/until.ts';
 import { type Addresses, type Application, RunningApplication } from './application.ts';
 import { APPLICATIONS, ON_EVENTUAL, ON_REDIS } from './applications.ts';
-import { leaderOf } from './leader-of.ts';
+import { masterOf } from './leader-of.ts';
 import { RedisSentinel } from './redis-sentinel.ts';
 
 /** The shops do not retry, and with the default a node on a busy machine may reply UNAVAILABLE. */
@@ -44,14 +44,6 @@ async function doHalf(
     });
     return new Map(await Promise.all(answers));
   };
-}
-
-/** Sentinel clients use the leader. */
-async function masterOf(cluster: TestCluster): Promise<{ master: TestNode; addresses: Addresses }> {
-  const leader = await leaderOf(cluster.nodes[0]!.port);
-  const nodes = cluster.nodes.toSorted((a, b) => Number(b.name === leader) - Number(a.name === leader));
-  const sentinels = nodes.map(node => `127.0.0.1:${node.port}`);
-  return { master: nodes[0]!, addresses: { sentinels, otherNodes: sentinels.slice(1) } };
 }
 
 /** The second half starts at once, on connections to the dead node and during the election. */

@@ -1,7 +1,7 @@
 import { fileURLToPath } from 'node:url';
 import type { Application } from './application.ts';
 
-const python = (name: string): string => fileURLToPath(new URL(`.venv/bin/${name}`, import.meta.url));
+export const python = (name: string): string => fileURLToPath(new URL(`.venv/bin/${name}`, import.meta.url));
 
 /** A quick start matters more here than quick code. */
 const JAVA = ['java', '-XX:TieredStopAtLevel=1', '-XX:+UseSerialGC', '-cp', 'target/classes:target/dependency/*'];
