@@ -7,6 +7,7 @@ import { KEY_METADATA, KEY_METADATA_SETS, skipKeyMetadata } from '../../rdb/unsu
 import { DEFAULT_DATABASES } from '../../redis/databases.ts';
 import { Failure } from '../failure.ts';
 import { type Connection, type Reply, type Request, throwOnError } from '../resp-client.ts';
+import { errorCodeOf, transientKindOf } from '../transient-errors.ts';
 import { readValue } from './imported-value.ts';
 import type { Importer } from './importer.ts';
 import { quoted } from './omissions.ts';
@@ -85,7 +86,8 @@ async function importLibraries(source: Connection<Buffer>, importer: Importer): 
 /** The indexes of the selected database. Only Coterie's `FT.INFO` has a whole definition, so others are omitted. */
 async function readIndexes(source: Connection<Buffer>, db: number, importer: Importer): Promise<readonly SavedIndex[]> {
   const [names] = await source.send([['FT._LIST']], TIMEOUT_MS).catch(failure);
-  if (names instanceof Error && names.message.startsWith('NOPERM'))
+  // Other errors mean that the server or the keyspace has no search.
+  if (names instanceof Error && (errorCodeOf(names) === 'NOPERM' || transientKindOf(names) !== undefined))
     importer.omitIndex(`any search indexes (${names.message})`);
   const indexes: SavedIndex[] = [];
   for (const listed of Array.isArray(names) ? (names as readonly Buffer[]) : []) {
