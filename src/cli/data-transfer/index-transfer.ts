@@ -4,10 +4,8 @@
 import type { SavedIndex } from '../../rdb/search-indexes.ts';
 import type { Reply, Request } from '../resp-client.ts';
 import { quoted } from './omissions.ts';
+import { REPLAY } from './restore-step.ts';
 import type { RestoreTarget } from './restore-target.ts';
-
-/** Precedes a command that changes an index. It is then idempotent, and replies with `OK` or the reason for a refusal. */
-export const REPLAY = 'FT._REPLAY';
 
 /** Redis logs `FT.CREATE` as `FT._CREATEIFNX` or `_FT._CREATEIFNX`, and the others likewise. */
 const LOGGED_NAME =

@@ -15,9 +15,8 @@ import { ConnectionPool } from './connection-pool.ts';
 import { FencedWriter } from './fenced-writer.ts';
 import { importFile } from './import-file.ts';
 import { Importer } from './importer.ts';
-import { REPLAY } from './index-transfer.ts';
 import { LocalConnection } from './local-connection.ts';
-import { transaction } from './restore-step.ts';
+import { REPLAY, transaction } from './restore-step.ts';
 import { RestoreTarget } from './restore-target.ts';
 
 const CHUNK_BYTES = 1 << 20;

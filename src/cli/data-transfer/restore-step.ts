@@ -1,5 +1,8 @@
 import { firstErrorIn, type Reply, type Request } from '../resp-client.ts';
 
+/** Precedes a command that changes an index. It is then idempotent, and replies with `OK` or the reason for a refusal. */
+export const REPLAY = 'FT._REPLAY';
+
 /** Requests that succeed or are retried together: a single one, or a transaction. */
 export interface Step {
   readonly requests: readonly Request[];

@@ -3,11 +3,11 @@ import { firstErrorIn, type Reply } from '../resp-client.ts';
 import { errorCodeOf, transientKindOf } from '../transient-errors.ts';
 import type { ConnectionPool } from './connection-pool.ts';
 import { FencedWriter, type WriteOutcome } from './fenced-writer.ts';
-import { REPLAY } from './index-transfer.ts';
 import {
   bytesOfStep,
   commandsOf,
   outcomesOf,
+  REPLAY,
   RetryableError,
   type SendRequests,
   type Step,
