@@ -17,6 +17,8 @@ const REBUILD_OCCUPANCY = 1 / 4;
 /** Cosine distances below this are rounding errors: the vectors have the same direction. */
 const SAME_DIRECTION = 5e-7;
 const MAX_EF_CONSTRUCTION = 4096;
+/** Limits the candidates of a repair, which are measured in one step. */
+const MAX_RANKED = 1024;
 
 /**
  * Inserts the pending vectors into a graph, and repairs it after deletions.
@@ -136,10 +138,10 @@ export class GraphBuilder {
     const layer = graph.layers[level]!;
     const before = layer.linksOf(node);
     const kept = before.filter(link => graph.isLive(link));
-    const nearby = new Set(before.flatMap(link => (graph.isLive(link) ? [] : layer.linksOf(link))));
+    const lost = before.filter(link => !graph.isLive(link));
     const found =
-      2 * kept.length > before.length
-        ? this.#rank(node, nearby)
+      lost.length < kept.length && lost.length * layer.maxLinks <= MAX_RANKED
+        ? this.#rank(node, new Set(lost.flatMap(link => layer.linksOf(link))))
         : yield* new Beam(graph, this.#copyOf(node), this.#budget).descendTo(level, this.#goal);
     const candidates = found.filter(({ id }) => id !== node && !kept.includes(id));
     const links = yield* this.#select(candidates, kept, Math.max(before.length, graph.m));
