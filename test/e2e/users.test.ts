@@ -6,7 +6,6 @@ import { createClient } from 'redis';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { SystemAclFile } from '../../src/io/system-acl-file.ts';
 import { CoterieProcess } from '../cli/coterie-process.ts';
-import { SLOW } from '../support/long.ts';
 import { until } from '../support/until.ts';
 import { TestCluster } from './test-cluster.ts';
 
@@ -60,7 +59,7 @@ describe('Three nodes with disks and an aclfile', () => {
     await until('it is shown', () => seen.includes('3 set,seen,a b'));
   });
 
-  it('have the users that they have acknowledged after all were killed', SLOW, async () => {
+  it('have the users that they have acknowledged after all were killed', async () => {
     await cluster.client(0).call('ACL', 'SETUSER', 'bob', 'on', '>b', '+ping', '+info');
     await cluster.client(0).call('ACL', 'SETUSER', 'ann', '-get');
     await Promise.all(cluster.nodes.map(node => node.end('SIGKILL')));
