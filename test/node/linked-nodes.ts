@@ -6,6 +6,7 @@ import type { Backups } from '../../src/ports/disk.ts';
 import { splitInlineArguments } from '../../src/resp/inline-arguments.ts';
 import { EVENTUAL, QUORUM } from '../keyspaces/leaderless/test-network.ts';
 import { STRONG } from '../keyspaces/strong/strong-nodes.ts';
+import { type Reply, replyIn } from '../resp/reference-reply-decoder.ts';
 import { Nodes } from './test-nodes.ts';
 
 export class FileInMemory implements AclFile {
@@ -108,6 +109,17 @@ export class Client {
 
   /** Like `call`, for all replies. */
   pipeline(lines: readonly string[]): string {
+    this.#run(lines);
+    return this.received();
+  }
+
+  /** Like `call`, with the structure of the reply. */
+  ask(line: string): Reply {
+    this.#run([line]);
+    return replyIn(Buffer.concat(this.session.output.takeSegments()));
+  }
+
+  #run(lines: readonly string[]): void {
     for (let turn = 0, begun = 0; turn < 500; turn++) {
       begun += this.sendTogether(lines.slice(begun));
       this.#nodes.settle();
@@ -115,7 +127,6 @@ export class Client {
       if (begun === lines.length && (!this.session.isWaiting || this.session.connection.blocked)) break;
       this.#nodes.advance(20);
     }
-    return this.received();
   }
 
   /** All that has come since the last call. */

@@ -51,3 +51,16 @@ export function decodeReplies(bytes: Uint8Array): Decoded[] {
     return { type: AGGREGATES[type as keyof typeof AGGREGATES], items };
   }
 }
+
+/** A reply as client libraries return it. An error is its text after a `-`, and a map its keys and values in turn. */
+export type Reply = string | number | boolean | null | readonly Reply[];
+
+export function replyIn(bytes: Uint8Array): Reply {
+  const simplified = (reply: Decoded): Reply => {
+    if ('items' in reply) return reply.items.map(simplified);
+    if (!('text' in reply)) return 'value' in reply ? reply.value : null;
+    if (reply.type === 'error') return `-${reply.text}`;
+    return reply.type === 'integer' || reply.type === 'double' ? Number(reply.text) : reply.text;
+  };
+  return simplified(decodeReplies(bytes)[0]!);
+}

@@ -1,0 +1,60 @@
+// @module-tag slow
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import { leaderOf } from '../programs/leader-of.ts';
+import { until } from '../support/until.ts';
+import { TestCluster } from './test-cluster.ts';
+
+let cluster: TestCluster;
+beforeAll(async () => {
+  cluster = await TestCluster.start(3);
+});
+afterAll(() => cluster.stop());
+
+function connect(node: number) {
+  const client = cluster.client(node, 3);
+  const call = (line: string, ...more: readonly (string | Buffer)[]) => {
+    const [name, ...args] = line.split(' ');
+    return client.call(name!, ...args, ...more) as Promise<unknown>;
+  };
+  const count = async (index: string, query = '*'): Promise<number> =>
+    Number(/\d+/.exec(JSON.stringify(await call(`FT.SEARCH ${index} ${query} LIMIT 0 0`))));
+  return { client, call, count };
+}
+
+it('other keyspaces say where search works', () =>
+  expect(cluster.client(0).call('FT._LIST')).rejects.toThrow('SELECT 3'));
+
+it('large documents are found and returned whole, also after clients have left in the middle', async () => {
+  const { call, count } = connect(0);
+  const text = Array.from({ length: 200_000 }, (_, i) => `word${i % 50_000}`).join(' ');
+  await call('FT.CREATE large PREFIX 1 large: SCHEMA text TEXT');
+  await call('HSET large:1 text', text, 'attachment', 'x'.repeat(8 << 20));
+  for (const { client, call: send } of [0, 1, 2].map(connect)) {
+    await client.ping();
+    send('FT.SEARCH large *ord*').catch(() => {});
+    client.disconnect();
+  }
+  expect(await count('large', 'word49999')).toBe(1);
+  expect(JSON.stringify(await connect(1).call('FT.SEARCH large word4*')).includes(text)).toBe(true);
+  await call('CONFIG SET maxmemory 11mb');
+  await expect(call('HSET large:2 text small')).rejects.toThrow('OOM');
+  expect(await count('large')).toBe(1);
+  await call('FT.DROPINDEX large DD');
+  await call('CONFIG SET maxmemory 0');
+});
+
+it('each node finds each acknowledged write, also right after the leader is killed', async () => {
+  const leaderName = await leaderOf(cluster.nodes[0]!.port);
+  const leader = cluster.nodes.findIndex(({ name }) => name === leaderName);
+  const [writer, ...readers] = [0, 1, 2].map(offset => connect((leader + offset) % 3));
+  await writer!.call('FT.CREATE notes ON JSON SCHEMA $.n AS n NUMERIC');
+  for (let n = 1; n <= 100; n++) {
+    await writer!.call(`JSON.SET note:${n} $ {"n":${n}}`);
+    expect(await readers[n % 2]!.count('notes')).toBe(n);
+  }
+  await writer!.call('DEL note:1');
+  await cluster.nodes[leader]!.end('SIGKILL');
+  const counts: number[] = [];
+  for (const { count } of readers) await until('a search succeeds', async () => counts.push(await count('notes')) > 0);
+  expect(counts).toEqual([99, 99]);
+});

@@ -1,0 +1,181 @@
+import { describe, expect, it } from 'vitest';
+import { ReplicaSearch } from '../../src/keyspaces/strong/search/replica-search.ts';
+import { NumberIndex } from '../../src/search/index/number-index.ts';
+import { ShardedNodes } from '../keyspaces/strong/shards/sharded-nodes.ts';
+import type { Client } from '../node/linked-nodes.ts';
+import type { Reply } from '../resp/reference-reply-decoder.ts';
+import { SLOW } from '../support/long.ts';
+import { plant } from '../support/plant.ts';
+
+const CREATE = 'FT.CREATE i PREFIX 1 d: SCHEMA n NUMERIC t TEXT';
+const COUNT = 'FT.SEARCH i * LIMIT 0 0';
+
+function fill(client: Client, count: number): string {
+  let replies = '';
+  for (let from = 0; from < count; from += 100)
+    replies += client.pipeline(
+      Array.from({ length: Math.min(100, count - from) }, (_, i) => `HSET d:${from + i} n ${from + i} t w${from + i}`),
+    );
+  return replies;
+}
+
+function infoOf(client: Client, name: string): number {
+  const info = client.ask('FT.INFO i') as Reply[];
+  return Number(info[info.indexOf(name) + 1]);
+}
+
+describe('While slots move', SLOW, () => {
+  function countsDuringResharding(): ReadonlySet<string> {
+    const nodes = new ShardedNodes();
+    const client = nodes.client('n2', CREATE, 'FT.ALIASADD alias i');
+    const counts = new Set<string>();
+    fill(client, 500);
+    nodes.areSlow = true;
+    for (const shards of [3, 1])
+      nodes.reshard(shards, () => counts.add(String(client.ask('FT.SEARCH alias * LIMIT 0 0'))));
+    return counts;
+  }
+
+  it('a search counts each key once', () => expect(countsDuringResharding()).toEqual(new Set(['500'])));
+
+  it('unless shards answer for all keys that they have', () => {
+    const { start } = ReplicaSearch.prototype;
+    plant(ReplicaSearch.prototype, 'start', {
+      value(args: readonly Buffer[]) {
+        start.call(this, args);
+      },
+    });
+    expect(countsDuringResharding().size).toBeGreaterThan(1);
+  });
+});
+
+describe.for([1, 3])('With %i shards', shards => {
+  it('definitions change everywhere, survive a restart, and end with a flush of their database', () => {
+    const nodes = new ShardedNodes({ shards, durability: 'sync' });
+    fill(nodes.client('n1', CREATE, 'FT.CREATE j PREFIX 1 d:1 SCHEMA t TAG', 'FT.ALIASADD a i'), 30);
+    nodes.client('n2', 'FT.ALIASUPDATE a j', 'FT.ALTER a SCHEMA ADD n NUMERIC', 'SELECT 1', CREATE);
+    nodes.restartAll();
+    const client = nodes.client('n3');
+    expect(client.ask('FT.SEARCH a "@n:[0 11]" NOCONTENT SORTBY n')).toEqual([3, 'd:1', 'd:10', 'd:11']);
+    expect(client.ask('FT.TAGVALS a t')).toHaveLength(11);
+    expect(client.pipeline(['SET d:1x string', 'FT.DROPINDEX a DD', 'DBSIZE', COUNT])).toBe('+OK +OK :20 *1 :19');
+    expect(client.pipeline(['FLUSHDB', COUNT, 'SELECT 1', COUNT])).toBe('+OK -No such index i +OK *1 :0');
+    expect(client.pipeline(['SELECT 0', 'FLUSHALL', 'SELECT 1', 'FT._LIST'])).toBe('+OK +OK +OK *0');
+  });
+
+  it('pages from different nodes have each document once', () => {
+    const nodes = new ShardedNodes({ shards, durability: 'sync' });
+    fill(nodes.client('n1', CREATE), 90);
+    nodes.kill('n2');
+    nodes.start('n2');
+    nodes.advance(100);
+    nodes.connect('n2');
+    nodes.advance(3_000);
+    const pages = [0, 1, 2].map(i => nodes.client(`n${i + 1}`).ask(`FT.SEARCH i * NOCONTENT LIMIT ${30 * i} 30`));
+    expect(new Set(pages.flatMap(page => (page as Reply[]).slice(1))).size).toBe(90);
+  });
+});
+
+it('a search waits for the build, while writes and FT.INFO do not', () => {
+  const nodes = new ShardedNodes({}, 1);
+  const [client, searcher] = [nodes.client('n1'), nodes.client('n1')];
+  fill(client, 12_000);
+  nodes.areSlow = true;
+  client.call(CREATE);
+  searcher.send(COUNT);
+  expect(client.call('DEL d:1 d:2')).toBe(':2');
+  expect(client.call(`${COUNT} TIMEOUT 1`)).toMatch(/^-Timeout limit was reached/);
+  expect(infoOf(client, 'percent_indexed')).toBeLessThan(1);
+  expect(searcher.pipeline([])).toBe('*1 :11998');
+});
+
+it('a long query yields, times out, and deposes no leader', SLOW, () => {
+  const nodes = new ShardedNodes();
+  const terms = () => ['n1', 'n2', 'n3'].map(name => nodes.keyspaceOf(name).group.raft!.term);
+  const client = nodes.client(nodes.keyspaceOf('n1').commands.reachableLeader!, CREATE);
+  const before = terms();
+  fill(client, 2_000);
+  nodes.areSlow = true;
+  expect(client.call(`FT.SEARCH i ${'*x*|'.repeat(5_000)}x`)).toBe('-Timeout limit was reached');
+  expect(client.ask(COUNT)).toEqual([2_000]);
+  expect(terms()).toEqual(before);
+});
+
+it('a search sees the earlier commands of its transaction, and replicas stay equal', () => {
+  const nodes = new ShardedNodes();
+  const client = nodes.client('n2', 'HSET d:0 n 0', 'MULTI', CREATE, 'HSET d:1 n 1', COUNT, 'FT.DROPINDEX i DD');
+  expect(client.ask('EXEC')).toEqual(['OK', 1, [2], 'OK']);
+  nodes.advance(1_000);
+  expect(new Set(['n1', 'n2', 'n3'].map(name => nodes.keyspaceOf(name).group.machine.replica.header.digest)).size).toBe(
+    1,
+  );
+});
+
+it('a cursor returns the rows of its start, only to its user, until it is idle', () => {
+  const nodes = new ShardedNodes({}, 1);
+  const client = nodes.client('n1', CREATE, 'ACL SETUSER other on nopass ~* +@all');
+  fill(client, 3);
+  const open = () => (client.ask('FT.AGGREGATE i * LOAD 1 n WITHCURSOR COUNT 2 MAXIDLE 500') as Reply[])[1];
+  const [read, idle] = [open(), open()].map(id => `FT.CURSOR READ i ${id}`) as [string, string];
+  client.call('DEL d:2');
+  expect(nodes.client('n1', 'AUTH other x').call(read)).toContain('Cursor not found');
+  expect(client.ask(read)).toEqual([[expect.any(Number), ['n', '2']], 0]);
+  nodes.advance(600);
+  expect(client.call(idle)).toContain('Cursor not found');
+});
+
+it.for([
+  ['~d:*', COUNT, true],
+  ['%R~[a-e]*', COUNT, true],
+  ['~d:', COUNT, false],
+  ['~d?', COUNT, false],
+  ['~d:1*', COUNT, false],
+  ['%W~d:*', COUNT, false],
+  ['~e:*', 'FT.INFO i', false],
+  ['~e:*', 'FT.CREATE all SCHEMA n TAG', false],
+  ['%R~d:*', 'FT.DROPINDEX i DD', false],
+] as const)('a user with %s may run %s: %s', ([keys, line, isAllowed]) => {
+  const client = new ShardedNodes({}, 1).client(
+    'n1',
+    CREATE,
+    `ACL SETUSER u on nopass ${keys} +@search +@transaction`,
+    'AUTH u x',
+  );
+  for (const lines of [[line], ['MULTI', line, 'EXEC']])
+    expect(client.pipeline(lines).includes('NOPERM')).toBe(!isAllowed);
+});
+
+describe('Indexes count towards maxmemory', () => {
+  const maxMemoryBytes = 300_000;
+
+  it.for(['noeviction', 'allkeys-lru'] as const)('with %s', evictionPolicy => {
+    const [plain, indexed] = ['PING', CREATE].map(line => {
+      const nodes = new ShardedNodes({ maxMemoryBytes, evictionPolicy });
+      const client = nodes.client('n1', line);
+      expect(fill(client, 4_000).includes('OOM')).toBe(evictionPolicy === 'noeviction');
+      nodes.advance(2_000);
+      const keys = client.ask('DBSIZE') as number;
+      if (line === CREATE) expect(nodes.replies(0, COUNT)).toEqual([`:${keys}`]);
+      return keys;
+    });
+    expect(indexed).toBeLessThan(plain! / 2);
+    expect(indexed).toBeGreaterThan(plain! / 6);
+  });
+
+  it('and a build pauses until there is room', () => {
+    const client = new ShardedNodes({ maxMemoryBytes }, 1).client('n1');
+    fill(client, 3_000);
+    expect(client.pipeline([CREATE, COUNT])).toMatch(/^\+OK -OOM the index cannot be completed/);
+    client.call(`DEL ${Array.from({ length: 2_500 }, (_, i) => `d:${i}`).join(' ')}`);
+    expect(client.ask(COUNT)).toEqual([500]);
+  });
+});
+
+it('an index that throws fails its searches, and no write', () => {
+  const nodes = new ShardedNodes({}, 1);
+  const client = nodes.client('n1', CREATE);
+  plant(NumberIndex.prototype, 'add', { value: () => new ArrayBuffer(2 ** 52) });
+  expect(client.pipeline(['HSET d:1 n 1', 'HSET d:2 n 1', COUNT])).toMatch(
+    /^:1 :1 -ERR the index has failed.*RangeError/,
+  );
+});
