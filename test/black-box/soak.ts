@@ -5,6 +5,7 @@ import { DATABASES } from './outcome.ts';
 import type { Rng } from './rng.ts';
 import type { Stage } from './stage.ts';
 import { ConnectionChurn } from './workloads/connection-churn.ts';
+import { IndexChurn } from './workloads/index-churn.ts';
 import { ScriptChurn } from './workloads/script-churn.ts';
 
 const KILL_INTERVAL_MS = 60_000;
@@ -15,7 +16,7 @@ const SAMPLES_PER_KILL = 12;
 
 /** The workloads that only a soak has. Each keeps creating and discarding something that a node could leak. */
 export function churnWorkloads(stage: Stage, rng: Rng): Workload[] {
-  return [new ConnectionChurn(stage, rng.fork()), new ScriptChurn(stage, rng.fork())];
+  return [ConnectionChurn, ScriptChurn, IndexChurn].map(Churn => new Churn(stage, rng.fork()));
 }
 
 /**

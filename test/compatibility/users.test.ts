@@ -119,7 +119,7 @@ describe.runIf(hasRedis72())('Users', () => {
 
   it('have the categories of Redis 7.2, followed by those of the modules', async () => {
     const [{ redis, coterie }] = (await differences([['ACL', 'CAT']])) as [Exchange];
-    expect(coterie).toBe(`${redis.replace('*21', '*23')}$4\r\njson\r\n$5\r\nbloom\r\n`);
+    expect(coterie).toBe(`${redis.replace('*21', '*24')}$4\r\njson\r\n$5\r\nbloom\r\n$6\r\nsearch\r\n`);
   });
 
   it('with random rules may run the same random commands as in Redis', SLOW, async () => {

@@ -1,5 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { Expiry } from '../../src/keyspaces/strong/group/expiry.ts';
 import { LiveIndex } from '../../src/search/index/live-index.ts';
 import { NumberIndex } from '../../src/search/index/number-index.ts';
 import { Schema } from '../../src/search/schema/schema.ts';
@@ -121,14 +122,18 @@ function expected(docs: Docs, { matches }: Condition): unknown {
 function compareWithScans(seed: number, rounds: number): void {
   const dice = new Dice(seed);
   const nodes = new ShardedNodes({ durability: 'sync' }, NODES.length);
+  const activeExpiry = vi.spyOn(Expiry.prototype, 'tick');
+  onTestFinished(() => activeExpiry.mockRestore());
   let compared = 0;
   for (let round = 0; round < rounds; round++) {
+    // Expired keys and fields then stay in the dataset.
+    if (round % 4 === 0) activeExpiry.mockImplementation(() => {});
+    else if (round % 4 === 3) activeExpiry.mockReset();
     injectFault(nodes, dice);
     nodes
       .client(dice.pick(NODES))
       .pipeline([...Array.from({ length: 30 }, () => randomCommand(dice)), ...TYPES.map(createCommand)]);
-    // Without ticks, keys expire but are not deleted.
-    nodes.nowMs += dice.below(100);
+    nodes.advance(dice.below(100));
     for (const type of TYPES) {
       const client = nodes.client(dice.pick(NODES));
       const conditions = Array.from({ length: 5 }, () => dice.condition());
@@ -152,9 +157,9 @@ describe('Every index equals a scan of the keys', () => {
   it.for(seedRange(60, 3))('with seed %i', SLOW, seed => compareWithScans(seed, 30));
 
   it.for([
-    ['expired documents stay', LiveIndex.prototype, 'hasExpiredBy', { value: () => false }],
+    ['expired documents stay', LiveIndex.prototype, 'hasExpiredBy', { value: (): boolean => false }],
     ['old numbers stay', NumberIndex.prototype, 'remove', { value: () => {} }],
-    ['existing keys are skipped', Schema.prototype, 'hasPrefixOf', { value: () => false }],
+    ['existing keys are skipped', Schema.prototype, 'hasPrefixOf', { value: (): boolean => false }],
   ] as const)('unless %s', SLOW, ([, prototype, name, bug]) => {
     plant(prototype, name, bug);
     expectSomeSeed(1, seed => {

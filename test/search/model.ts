@@ -128,8 +128,9 @@ export class Dice {
     const field = this.pick(['title', 'body', undefined] as const);
     return {
       text: field === undefined ? text : `@${field}:${text}`,
+      // Fields are one word apart: a slop can span them, and a phrase cannot.
       matches: doc =>
-        (field === undefined ? [doc.title, doc.body] : [doc[field]]).some(value => value?.split(' ').some(isAt)),
+        (field === undefined ? `${doc.title ?? ''}  ${doc.body ?? ''}` : (doc[field] ?? '')).split(' ').some(isAt),
     };
   }
 

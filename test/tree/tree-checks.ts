@@ -56,7 +56,7 @@ export const ENTRIES: readonly string[] = [
 
 /** Globals that give a core access to time, randomness, the process or a later event-loop iteration. */
 const WORLD =
-  /\b(?:Date|Math\.random|setTimeout|setInterval|setImmediate|clearTimeout|clearInterval|performance|queueMicrotask|globalThis|fetch|crypto|console|process\.(?:arch|argv|cwd|emit\w*|env|exit\w*|hrtime|kill|memoryUsage|nextTick|off|on|once|pid|platform|resourceUsage|stderr|stdin|stdout|title|uptime|version|versions))\b(?!\s*[:?])/g;
+  /\b(?:Date\.now|Date(?=\(\))|new Date(?!\()|Math\.random|setTimeout|setInterval|setImmediate|clearTimeout|clearInterval|performance|queueMicrotask|globalThis|fetch|crypto|console|process\.(?:arch|argv|cwd|emit\w*|env|exit\w*|hrtime|kill|memoryUsage|nextTick|off|on|once|pid|platform|resourceUsage|stderr|stdin|stdout|title|uptime|version|versions))\b(?!\s*[:?])/g;
 const LATER = /\b(?:async|await|Promise)\b/g;
 const ANY = /(?::|\bas|<|,|\||&|=>|\()\s*any\b(?!\s*[:=])|\bany\[\]/g;
 

@@ -170,6 +170,7 @@ describe('The checks detect', () => {
       'process.isUp;',
       'this.#process.memory();',
       'const Update = Dated;',
+      'const day: Date = new Date(Date.UTC(year));',
     ].join('\n');
     expect(reachingForTheWorld(tree({ 'node/a.ts': source }))).toEqual([]);
     expect(withoutText(source).split('\n')).toHaveLength(source.split('\n').length);
