@@ -14,7 +14,10 @@ interface Snowball {
   readonly Stemmer: new (language: number) => SnowballStemmer;
 }
 
-const STEMMERS = new Map<string, SnowballStemmer>();
+const STEMMERS = new Map<string, { readonly stemmer: SnowballStemmer; readonly stems: Map<string, string> }>();
+
+/** A few thousand words make up most of any text. */
+const MAX_CACHED_STEMS = 8_192;
 
 /** The package's entry point has a top-level `await`, so it could be loaded neither on demand nor by `require`. */
 function loadStemmer(language: string): SnowballStemmer {
@@ -26,5 +29,15 @@ function loadStemmer(language: string): SnowballStemmer {
 
 /** For `NodePorts.stemmer`. */
 export function snowballStem(language: string, word: string): string {
-  return getOrCreate(STEMMERS, language, () => loadStemmer(language)).stem(word);
+  const { stemmer, stems } = getOrCreate(STEMMERS, language, () => ({
+    stemmer: loadStemmer(language),
+    stems: new Map<string, string>(),
+  }));
+  const cached = stems.get(word);
+  if (cached !== undefined) return cached;
+  if (stems.size === MAX_CACHED_STEMS) stems.clear();
+  const stem = stemmer.stem(word);
+  // A substring would keep its whole document in memory.
+  stems.set(Buffer.from(word).toString(), stem);
+  return stem;
 }

@@ -51,6 +51,11 @@ export function isList(value: Value): value is readonly Value[] {
   return Array.isArray(value);
 }
 
+/** For lists of scalars. */
+export function areSame(a: readonly Value[] | null = null, b: readonly Value[] | null = null): boolean {
+  return a === null || b === null ? a === b : a.length === b.length && a.every((value, i) => value === b[i]);
+}
+
 /** An estimate of the heap that the value takes. */
 export function heapBytesOf(value: Value): number {
   if (isList(value)) return value.reduce<number>((bytes, each) => bytes + heapBytesOf(each), 48);

@@ -8,7 +8,7 @@ import type { Field } from '../schema/field.ts';
 import type { Schema } from '../schema/schema.ts';
 import type { Stemmer } from '../text/stems.ts';
 import { lowerCase, trimBytes } from '../text/unicode.ts';
-import { heapBytesOf } from '../value.ts';
+import { areSame, heapBytesOf } from '../value.ts';
 import { VectorIndex } from '../vector/vector-index.ts';
 import { Column } from './column.ts';
 import { type DocumentRecord, DocumentTable } from './document-table.ts';
@@ -23,10 +23,6 @@ const COMMON_COLUMNS = 5;
 
 export function normalizedTag({ flags }: Field, tag: string): string {
   return flags.has('CASESENSITIVE') ? tag : lowerCase(tag);
-}
-
-function areSame(a: FieldValues = null, b: FieldValues = null): boolean {
-  return a === null || b === null ? a === b : a.length === b.length && a.every((value, i) => value === b[i]);
 }
 
 /**

@@ -8,6 +8,7 @@ import type { Field } from '../schema/field.ts';
 import type { Schema } from '../schema/schema.ts';
 import { STEM_MARK, type Stemmer, stemOf } from '../text/stems.ts';
 import { wordsOf } from '../text/words.ts';
+import { areSame } from '../value.ts';
 import { Column } from './column.ts';
 import type { DocumentRecord } from './document-table.ts';
 import { TermIndex } from './term-index.ts';
@@ -68,7 +69,7 @@ export class TextIndex {
         out.varint(list[i + 1]! - (i === 0 ? 0 : list[i - 1]!));
       }
       maxFrequency = Math.max(maxFrequency, frequency);
-      this.terms.add(term, id, out.view());
+      if (!areSame(old.occurrences.get(term), list)) this.terms.add(term, id, out.view());
       if (this.#pace.spend(3 * LOOKUP_NS)) yield;
     }
     this.maxFrequencies.set(id, maxFrequency);

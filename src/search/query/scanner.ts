@@ -1,6 +1,8 @@
 import { fail } from '../errors.ts';
 import { endOfWord, unescaped } from '../text/words.ts';
 
+const MAX_DEPTH = 256;
+
 /** A cursor in the text of a query or an expression. Patterns must be sticky. */
 export class Scanner {
   readonly text: string;
@@ -75,5 +77,3 @@ export class Scanner {
     return fail(`${problem} at offset ${this.at} near ${this.text.slice(this.at, this.at + 20)}`);
   }
 }
-
-const MAX_DEPTH = 256;

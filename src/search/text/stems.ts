@@ -23,6 +23,6 @@ export function parseLanguage(name: string): string {
 }
 
 export function stemOf(word: string, language: string, stemmer: Stemmer): string {
-  if (word.length < MIN_STEMMED_BYTES || word.length > MAX_STEMMED_BYTES) return word;
+  if (word.length < MIN_STEMMED_BYTES || word.length > MAX_STEMMED_BYTES || /^\d+$/.test(word)) return word;
   return mapText(word, text => stemmer(language, text));
 }
