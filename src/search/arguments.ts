@@ -91,3 +91,8 @@ export class Arguments {
     return fail(`Unknown argument \`${this.#args[this.#at - 1]}\``);
   }
 }
+
+/** The inverse of `decodeArguments`. */
+export function encodeArguments(args: readonly string[]): readonly Buffer[] {
+  return args.map(arg => Buffer.from(arg, 'latin1'));
+}

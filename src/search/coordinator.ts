@@ -6,7 +6,7 @@ import { AggregateRequest } from './aggregate/aggregate-request.ts';
 import type { Cursor, Cursors } from './aggregate/cursors.ts';
 import { Pipeline } from './aggregate/pipeline.ts';
 import type { ReducerPorts } from './aggregate/reducers.ts';
-import { Arguments, parseCount } from './arguments.ts';
+import { Arguments, decodeArguments, parseCount } from './arguments.ts';
 import { fail, unsupported } from './errors.ts';
 import type { MemoryAccount } from './memory-account.ts';
 import { LOOKUP_NS, Pace } from './pace.ts';
@@ -15,7 +15,14 @@ import { writeInfo } from './results/info-reply.ts';
 import { merged } from './results/merge.ts';
 import { decodeParts, type Part, valuesOfPart } from './results/part.ts';
 import { writeElements, writeHits, writeRows } from './results/replies.ts';
-import { DEFINE_INDEX, DELETE_DOCUMENTS, LIST_INDEXES, READ_INDEX, type ShardOperation } from './shard-operations.ts';
+import {
+  DEFINE_INDEX,
+  DELETE_DOCUMENTS,
+  LIST_INDEXES,
+  READ_INDEX,
+  RESOLVE_INDEX,
+  type ShardOperation,
+} from './shard-operations.ts';
 import { DEFAULT_TIMEOUT_MS, TIMED_OUT, withTimeout } from './timeout.ts';
 import { compareValues, heapBytesOf, type Value } from './value.ts';
 
@@ -24,8 +31,12 @@ import { compareValues, heapBytesOf, type Value } from './value.ts';
 export type Waiting<Wait, T> = Generator<Wait | void, T, void>;
 
 export interface CoordinatorPorts<Wait> extends ReducerPorts {
-  /** @returns the joined replies of the shards. @throws CommandError if any has failed. */
-  ask(operation: ShardOperation): Waiting<Wait, readonly Buffer[]>;
+  /**
+   * @param operands by default the client's command.
+   * @returns the joined replies of the shards.
+   * @throws CommandError if any has failed.
+   */
+  ask(operation: ShardOperation, operands?: readonly string[]): Waiting<Wait, readonly Buffer[]>;
   /** What to yield before the shards are asked again. */
   readonly delay: Wait;
   /** Undefined in a transaction. */
@@ -66,7 +77,7 @@ export class Coordinator<Wait> {
         case 'ft._list':
           return writeData(this.#reply, new Set(yield* ask(LIST_INDEXES)));
         case 'ft.dropindex':
-          if (deletesDocuments(new Arguments(this.#args, 2))) yield* ask(DELETE_DOCUMENTS);
+          if (deletesDocuments(new Arguments(this.#args, 2))) return yield* this.#dropWithDocuments();
       }
       const [refusal] = yield* ask(DEFINE_INDEX);
       if (refusal === undefined) this.#reply.ok();
@@ -74,6 +85,15 @@ export class Coordinator<Wait> {
     } finally {
       this.#memory?.release();
     }
+  }
+
+  /** The root shard decides what is deleted. Another shard may still have an old index or alias of that name. */
+  *#dropWithDocuments(): Waiting<Wait, void> {
+    const { ask } = this.#ports;
+    const [name, ...definition] = decodeArguments(yield* ask(RESOLVE_INDEX));
+    yield* ask(DELETE_DOCUMENTS, definition);
+    yield* ask(DEFINE_INDEX, ['ft.dropindex', name!]);
+    this.#reply.ok();
   }
 
   /**

@@ -17,6 +17,8 @@ const MAX_CHANGED_KEYS = 1 << 20;
 export interface IndexPorts {
   readonly stemmer: Stemmer;
   readonly log: Log;
+  /** Whether the key is still arriving from another shard. It changes again when it is complete. */
+  isPartial(dbIndex: number, key: Buffer): boolean;
 }
 
 /** Keeps the content of an index equal to the keys of a dataset: it scans them once, and then follows their changes. */
@@ -27,7 +29,7 @@ export class LiveIndex {
   readonly rejections = { count: 0, lastProblem: 'N/A', lastKey: 'N/A' };
   /** An exception has left the content unusable. The keys are not affected, so the replica carries on. */
   failure: string | undefined;
-  readonly #log: Log;
+  readonly #ports: IndexPorts;
   /** Keys by the log time at which they, or one of their indexed fields, expire. */
   readonly #deadlines: TreeSortedSet;
   /** The keys that have to be read again. */
@@ -41,7 +43,7 @@ export class LiveIndex {
     this.schema = schema;
     this.dataset = dataset;
     this.content = new IndexContent(schema, dataset.store.hashKey, ports.stemmer, pace);
-    this.#log = ports.log;
+    this.#ports = ports;
     this.#deadlines = new TreeSortedSet(this.content.pages);
     this.#scanned = dataset.store.accounts.keyCount === 0 ? END_OF_KEYS : FIRST_POSITION;
   }
@@ -120,7 +122,8 @@ export class LiveIndex {
       this.#changed.delete(name);
       const key = Buffer.from(name, 'latin1');
       const reader = new DocumentReader(this.dataset, this.schema, pace);
-      yield* this.content.update(name, yield* reader.read(key));
+      const isPartial = this.#ports.isPartial(this.dataset.dbIndex, key);
+      yield* this.content.update(name, isPartial ? undefined : yield* reader.read(key));
       if (Number.isFinite(reader.validUntilMs)) this.#deadlines.set(key, reader.validUntilMs);
       else if (this.#deadlines.size > 0) this.#deadlines.delete(key);
       if (reader.problem !== undefined)
@@ -140,7 +143,7 @@ export class LiveIndex {
       this.#count(this.content.bytes);
     } catch (error) {
       this.failure = String(error);
-      this.#log.error('a search index has failed: restart this node, or create the index again', {
+      this.#ports.log.error('a search index has failed: restart this node, or create the index again', {
         prefixes: this.schema.prefixes.join(),
         error: error instanceof Error ? (error.stack ?? this.failure) : this.failure,
       });

@@ -5,11 +5,11 @@ import { MINUS } from '../../../resp/ascii.ts';
 import { BlockPool } from '../../../resp/block-pool.ts';
 import { ReplyWriter } from '../../../resp/reply-writer.ts';
 import { Cursors } from '../../../search/aggregate/cursors.ts';
-import { decodeArguments } from '../../../search/arguments.ts';
+import { decodeArguments, encodeArguments } from '../../../search/arguments.ts';
 import { Coordinator, type Waiting } from '../../../search/coordinator.ts';
 import { MemoryAccount } from '../../../search/memory-account.ts';
 import { STEPS_PER_SLICE } from '../../../search/pace.ts';
-import { LIST_INDEXES, READ_INDEX, type ShardOperation } from '../../../search/shard-operations.ts';
+import { DEFINE_INDEX, DELETE_DOCUMENTS, READ_INDEX, type ShardOperation } from '../../../search/shard-operations.ts';
 import type { NodeHost } from '../../engine-host.ts';
 import type { SearchCall } from '../../strong-request.ts';
 import { stringsIn } from '../blocking/undo-pop.ts';
@@ -77,7 +77,7 @@ export class ClientSearches {
     this.#cursors ??= new Cursors(clock, random.uint32());
     try {
       yield* new Coordinator<Wait>(decodeArguments(call.args), reply, {
-        ask: operation => ask(operation, call),
+        ask: (operation, operands) => ask(operation, operands ? encodeArguments(operands) : call.args, call),
         delay: resume => this.#delayed.push(resume),
         cursors: { all: this.#cursors, owner: `${call.selection?.dbIndex} ${call.user}` },
         memory: new MemoryAccount(this.#memory),
@@ -97,10 +97,10 @@ export class ClientSearches {
   }
 }
 
-function* ask(operation: ShardOperation, call: SearchCall): Search<readonly Buffer[]> {
-  const { args, selection, caller, mayGrow } = call;
-  const isRead = operation === READ_INDEX || operation === LIST_INDEXES;
-  if (isRead && call.isAbandoned()) throw new CommandError('UNAVAILABLE the connection is closing');
+function* ask(operation: ShardOperation, args: readonly Buffer[], call: SearchCall): Search<readonly Buffer[]> {
+  const { selection, caller, mayGrow } = call;
+  const isRead = operation !== DEFINE_INDEX && operation !== DELETE_DOCUMENTS;
+  if (operation === READ_INDEX && call.isAbandoned()) throw new CommandError('UNAVAILABLE the connection is closing');
   const commands = [[Buffer.from(operation), ...args]];
   const reply = yield* resultOf<Buffer>(complete =>
     call.submit({ protocol: 2, isRead, commands, watched: undefined, selection, caller, mayGrow, complete }),

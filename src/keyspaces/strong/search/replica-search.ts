@@ -7,7 +7,7 @@ import type { Executor } from '../../../data/executor.ts';
 import { SeededRandom } from '../../../lib/seeded-random.ts';
 import type { Steps } from '../../../lib/steps.ts';
 import type { SlotRange } from '../../../redis/slots.ts';
-import { decodeArguments } from '../../../search/arguments.ts';
+import { decodeArguments, encodeArguments } from '../../../search/arguments.ts';
 import { Coordinator } from '../../../search/coordinator.ts';
 import { DocumentReader } from '../../../search/documents/document-reader.ts';
 import { fail } from '../../../search/errors.ts';
@@ -16,16 +16,22 @@ import type { IndexPorts } from '../../../search/index/live-index.ts';
 import { MemoryAccount } from '../../../search/memory-account.ts';
 import { LOOKUP_NS, Pace, STEPS_PER_SLICE } from '../../../search/pace.ts';
 import { readIndex } from '../../../search/read-index.ts';
-import { changeCatalog, replayChange, unknownIndex } from '../../../search/schema/catalog.ts';
-import type { Schema } from '../../../search/schema/schema.ts';
-import { DEFINE_INDEX, LIST_INDEXES, READ_INDEX, type ShardOperation } from '../../../search/shard-operations.ts';
+import { changeCatalog, findDefinition, replayChange, unknownIndex } from '../../../search/schema/catalog.ts';
+import { Schema } from '../../../search/schema/schema.ts';
+import {
+  DEFINE_INDEX,
+  DELETE_DOCUMENTS,
+  LIST_INDEXES,
+  RESOLVE_INDEX,
+  type ShardOperation,
+} from '../../../search/shard-operations.ts';
 import type { CallerPermissions } from '../requests/caller-permissions.ts';
 import { ALL_SLOTS, isSharded, ROOT_SHARD } from '../shards/shard-map.ts';
 import type { ShardState } from '../shards/shard-state.ts';
 import { keysIn } from '../shards/slot-keys.ts';
 import type { SideEffects } from '../side-effects.ts';
 
-export interface ReplicaSearchPorts extends IndexPorts {
+export interface ReplicaSearchPorts extends Omit<IndexPorts, 'isPartial'> {
   monotonicMs(): number;
   /** Whether this node has the memory to continue building an index. */
   mayBuildIndex(): boolean;
@@ -52,7 +58,11 @@ export class ReplicaSearch {
   readonly #ports: ReplicaSearchPorts;
 
   constructor(databases: Databases, shard: ShardState, request: CurrentRequest, ports: ReplicaSearchPorts) {
-    this.indexes = new IndexSet(databases, () => shard.catalog, ports);
+    this.indexes = new IndexSet(databases, () => shard.catalog, {
+      stemmer: ports.stemmer,
+      log: ports.log,
+      isPartial: (dbIndex, key) => shard.isPartial(dbIndex, key),
+    });
     this.#shard = shard;
     this.#request = request;
     this.#ports = ports;
@@ -66,7 +76,7 @@ export class ReplicaSearch {
     // The executor's random numbers are the same on all replicas only if all draw them.
     const random = new SeededRandom(executor.dataset.shared.nowMs);
     const coordinator = new Coordinator(args, executor.reply, {
-      ask: operation => this.#answer(operation, args, undefined, Number.POSITIVE_INFINITY),
+      ask: (operation, operands = args) => this.#answer(operation, operands, undefined, Number.POSITIVE_INFINITY),
       delay: undefined,
       cursors: undefined,
       memory: new MemoryAccount(),
@@ -113,14 +123,21 @@ export class ReplicaSearch {
     const { dbIndex } = this.#request.executor.dataset;
     const { catalog } = this.#shard;
     if (operation === LIST_INDEXES)
-      return catalog.filter(each => each.dbIndex === dbIndex).map(({ name }) => Buffer.from(name, 'latin1'));
+      return encodeArguments(catalog.filter(each => each.dbIndex === dbIndex).map(({ name }) => name));
     if (operation === DEFINE_INDEX) return this.#define(dbIndex, args);
-    const defined = this.indexes.find(dbIndex, args[1]!) ?? unknownIndex(args[0]!.toLowerCase(), args[1]!);
-    this.#authorize(defined.index.schema, operation === READ_INDEX ? READ : READ_WRITE);
+    if (operation === DELETE_DOCUMENTS) {
+      yield* this.#deleteDocuments(new Schema(args), slots ?? [ALL_SLOTS]);
+      return [];
+    }
+    const unknown = (): never => unknownIndex(args[0]!.toLowerCase(), args[1]!);
+    if (operation === RESOLVE_INDEX) {
+      const definition = findDefinition(catalog, dbIndex, args[1]!) ?? unknown();
+      return encodeArguments([definition.name, ...definition.args]);
+    }
+    const defined = this.indexes.find(dbIndex, args[1]!) ?? unknown();
+    this.#authorize(defined.index.schema, READ);
     const { mayBuildIndex: mayBuild, monotonicMs } = this.#ports;
-    if (operation === READ_INDEX) return yield* readIndex(defined, { args, slots, buildSteps, mayBuild, monotonicMs });
-    yield* this.#deleteDocuments(defined.index.schema, slots ?? [ALL_SLOTS]);
-    return [];
+    return yield* readIndex(defined, { args, slots, buildSteps, mayBuild, monotonicMs });
   }
 
   /** @returns the reason if `FT._REPLAY` is refused. An error would end the import whose transaction it is part of. */
@@ -145,6 +162,7 @@ export class ReplicaSearch {
   *#deleteDocuments(schema: Schema, slots: readonly SlotRange[]): Steps<void> {
     const { executor } = this.#request;
     const pace = new Pace();
+    this.#authorize(schema, READ_WRITE);
     for (const { key } of slots.values().flatMap(range => keysIn(executor.dataset, range))) {
       const reader = new DocumentReader(executor.dataset, schema, pace);
       if (schema.hasPrefixOf(key.toString('latin1')) && (yield* reader.read(key))) executor.remove(key);

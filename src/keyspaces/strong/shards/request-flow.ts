@@ -23,6 +23,9 @@ interface Routed extends OrderedRequest {
 
 const MAX_PART_BYTES = 32 << 20;
 
+/** A client goes on to use an index, field or library that exists, although its creator may still be copying it. */
+const EXISTS = /already exists|^-Duplicate field/;
+
 /** `NOT_SERVED` for a request that its flow has recalled. Compare it by identity. */
 const RECALLED = Buffer.from(NOT_SERVED);
 
@@ -155,8 +158,9 @@ export class RequestFlow implements ChannelOwner {
         request.complete(error || reply);
         resume();
       };
-      if (reply[0] === MINUS) end();
-      else this.#ports.scripts.shareChange(end);
+      if (reply[0] !== MINUS) this.#ports.scripts.shareChange(end);
+      else if (EXISTS.test(String(reply))) this.#ports.scripts.shareChange(() => end());
+      else end();
     };
     this.#send(ROOT_SHARD, { request: { ...request, complete }, order });
   }

@@ -78,7 +78,7 @@ export class ShardState {
   readonly #map: Register<ShardMap>;
   readonly #catalog: Register<Catalog>;
   /** The key of which only a part has arrived, after the index of its database (u16). Empty if there is none. */
-  readonly #partial: Register<Buffer>;
+  readonly #partial: Register<{ readonly dbIndex: number; readonly key: Buffer } | undefined>;
   readonly #databases: Databases;
 
   constructor(databases: Databases, id: ShardId = ROOT_SHARD) {
@@ -87,7 +87,9 @@ export class ShardState {
     this.scriptsVersion = new Register(databases, SCRIPTS_KEY, Number);
     this.#map = new Register(databases, MAP_KEY, decodeMap);
     this.#catalog = new Register(databases, CATALOG_KEY, decodeCatalog);
-    this.#partial = new Register(databases, PARTIAL_KEY, bytes => Buffer.from(bytes));
+    this.#partial = new Register(databases, PARTIAL_KEY, bytes =>
+      bytes.length === 0 ? undefined : { dbIndex: bytes.readUInt16BE(), key: Buffer.from(bytes.subarray(2)) },
+    );
     this.#databases = databases;
   }
 
@@ -122,7 +124,19 @@ export class ShardState {
   /** Call this after each chunk of a transfer. @param key the one that the next chunk continues. */
   notePartial(dbIndex: number, key: Buffer | undefined): void {
     if (key !== undefined) this.#partial.set(Buffer.concat([Buffer.of(dbIndex >> 8, dbIndex), key]));
-    else if (this.#partial.get()?.length) this.#partial.set(Buffer.alloc(0));
+    else if (this.#partial.get() !== undefined) this.#partial.set(Buffer.alloc(0));
+  }
+
+  /** Whether only a part of the key has arrived. The first part of a JSON document is not valid JSON. */
+  isPartial(dbIndex: number, key: Buffer): boolean {
+    const partial = this.#partial.get();
+    return partial?.dbIndex === dbIndex && partial.key.equals(key) && !this.serves(slotOf(key));
+  }
+
+  get hasPartialKey(): boolean {
+    const partial = this.#partial.get();
+    if (partial === undefined || this.serves(slotOf(partial.key))) return false;
+    return this.#databases.forReading(partial.dbIndex).has(partial.key);
   }
 
   /**
@@ -131,7 +145,7 @@ export class ShardState {
    */
   recover(): void {
     const partial = this.#partial.get();
-    if (partial?.length) this.#databases.at(partial.readUInt16BE()).remove(partial.subarray(2));
+    if (partial !== undefined) this.#databases.at(partial.dbIndex).remove(partial.key);
     this.notePartial(0, undefined);
     if (this.id !== ROOT_SHARD) this.#map.set(encodeMap(FIRST_MAP));
   }

@@ -22,10 +22,11 @@ function hasKeysIn({ all }: Databases, range: SlotRange): boolean {
 }
 
 export function prepareImport(
-  { keys: { reply }, replica: { databases } }: ShardCommandContext,
+  { keys: { reply }, replica: { databases }, shard }: ShardCommandContext,
   [, text]: readonly Buffer[],
 ): void {
-  if (hasKeysIn(databases, parseRanges(text!)[0]!)) reply.error(HAS_LEFTOVERS);
+  // A shard remembers only one partial key, so that of an aborted transfer has to be deleted first.
+  if (shard.hasPartialKey || hasKeysIn(databases, parseRanges(text!)[0]!)) reply.error(HAS_LEFTOVERS);
   else reply.integer(Math.floor(databases.shared.nowMs));
 }
 

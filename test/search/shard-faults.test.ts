@@ -1,0 +1,49 @@
+import { expect, it } from 'vitest';
+import { ScriptSharing } from '../../src/keyspaces/strong/shards/script-sharing.ts';
+import { MOVES, ShardedNodes } from '../keyspaces/strong/shards/sharded-nodes.ts';
+import { plant } from '../support/plant.ts';
+
+const CREATE = 'FT.CREATE i PREFIX 1 d: SCHEMA n NUMERIC';
+const documents = (prefix: string): string[] => Array.from({ length: 20 }, (_, i) => `HSET ${prefix}${i} n ${i}`);
+
+/** Runs a command in the root shard only, as if its node had died before it could copy the catalog. */
+function interrupt(nodes: ShardedNodes, line: string): void {
+  const { shareChange } = ScriptSharing.prototype;
+  let isInterrupted = true;
+  plant(ScriptSharing.prototype, 'tick', { value: () => {} });
+  plant(ScriptSharing.prototype, 'shareChange', {
+    value(done: Parameters<typeof shareChange>[0]) {
+      if (isInterrupted) done('interrupted');
+      else shareChange.call(this, done);
+    },
+  });
+  expect(nodes.client('n1').call(line)).toMatch(/^-INDETERMINATE/);
+  isInterrupted = false;
+}
+
+it('a JSON document that moves in several chunks is indexed once it is complete', () => {
+  const nodes = new ShardedNodes({}, 1);
+  const client = nodes.client('n1', 'FT.CREATE i ON JSON SCHEMA $[-1] AS n NUMERIC', `JSON.SET ${MOVES} $ []`);
+  for (let i = 0; i < 30; i++) client.call(`JSON.ARRAPPEND ${MOVES} $ '"${'x'.repeat(50_000)}"' ${i}`);
+  nodes.reshard(2);
+  expect(client.ask('FT.SEARCH i "@n:[29 29]" NOCONTENT')).toEqual([1, MOVES]);
+});
+
+it('FT.DROPINDEX DD deletes nothing once a flush has dropped the index', () => {
+  const client = new ShardedNodes({ shards: 3 }, 1).client('n1', CREATE, 'FLUSHDB', ...documents('d:'));
+  expect(client.pipeline(['FT.DROPINDEX i DD', 'DBSIZE'])).toBe('-Unknown Index name :20');
+});
+
+it('FT.DROPINDEX DD resolves an alias once for all shards', () => {
+  const nodes = new ShardedNodes({ shards: 3 }, 1);
+  const client = nodes.client('n1', CREATE, 'FT.CREATE j PREFIX 1 e: SCHEMA n TAG', 'FT.ALIASADD a i');
+  client.pipeline([...documents('d:'), ...documents('e:')]);
+  interrupt(nodes, 'FT.ALIASUPDATE a j');
+  expect(client.pipeline(['FT.DROPINDEX a DD', 'DBSIZE', 'FT.SEARCH i * LIMIT 0 0'])).toBe('+OK :20 *1 :20');
+});
+
+it('an index that is reported to exist can be searched', () => {
+  const nodes = new ShardedNodes({ shards: 3 }, 1);
+  interrupt(nodes, CREATE);
+  expect(nodes.client('n1').pipeline([CREATE, 'FT.SEARCH i *'])).toBe('-Index already exists *1 :0');
+});
