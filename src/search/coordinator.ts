@@ -179,7 +179,8 @@ export class Coordinator<Wait> {
 }
 
 function deletesDocuments(args: Arguments): boolean {
-  const deletes = args.accept('DD') !== undefined;
+  // Older versions of redis-py send an empty argument instead of none.
+  const deletes = args.accept('DD', '') === 'DD';
   args.end();
   return deletes;
 }

@@ -135,6 +135,7 @@ describe('Aggregations', () => {
 
 describe('Bad input', () => {
   it.for([
+    ['FT.DROPINDEX j ""', 'Unknown Index name'],
     ['FT.SEARCH j *', 'No such index j'],
     ['FT.CREATE i SCHEMA t TEXT', 'Index already exists'],
     ['FT.CREATE j TEMPORARY 5 SCHEMA t TEXT', 'TEMPORARY is not supported'],
