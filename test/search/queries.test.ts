@@ -52,6 +52,17 @@ describe('Queries', () => {
     expect(shop.find('$t', 'PARAMS 2 t red|blue DIALECT 2')).toBe('');
   });
 
+  it.for([
+    ['try', 'a'],
+    ['ΟΔΟΣ*', 'a'],
+    ['@g:{new\\ *}', 'a'],
+    ['@g:{*\\ york}', 'a'],
+    ['@g:{ new* }', 'a b'],
+  ])('%s finds "%s" among similar words', ([query, keys]) => {
+    const documents = ['HSET a t "tried ΟΔΟΣΤΡΩΜΑ" g "New York"', 'HSET b t tree g newyork'];
+    expect(new SearchReplica(['FT.CREATE i SCHEMA t TEXT g TAG', ...documents]).find(query!)).toBe(keys);
+  });
+
   it('score by BM25', () => {
     const replica = new SearchReplica(['FT.CREATE i SCHEMA t TEXT', 'HSET a t "x x y"', 'HSET b t z']);
     const [, , score] = replica.ask('FT.SEARCH i x NOCONTENT WITHSCORES') as string[];

@@ -101,7 +101,7 @@ export class TextIndex {
 
   /** The terms that match a query's word: itself, its stem, and the words that have that stem. */
   formsOf(word: string, language: string): readonly string[] {
-    const stem = stemOf(word, language, this.#stemmer);
+    const stem = stemOf(word, language, this.#stemmer, 1);
     return [word, STEM_MARK + stem, ...(stem === word ? [] : [stem])];
   }
 }

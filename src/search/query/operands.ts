@@ -94,8 +94,12 @@ export class Operands {
     const input = this.#input;
     input.adjacent(/[ \t\r\n]*/y);
     return this.pattern('exact', () => {
+      const hasLeadingStar = input.text[input.at - 1] === '*';
       const text = input.quoted() ?? input.adjacent(/(?:[^|{}*\\]|\\.)+/sy) ?? input.reject();
-      return trimBytes(text.replace(/\\([^a-z0-9\x80-\xff])/gi, '$1'));
+      const tag = text.replace(/\\([^a-z0-9\x80-\xff])/gi, '$1');
+      // A space next to a star is inside the tag: `new\ *` does not match `newark`.
+      const [before, after] = [hasLeadingStar ? '*' : '', input.text[input.at] === '*' ? '*' : ''];
+      return trimBytes(before + tag + after).slice(before.length, after ? -1 : undefined);
     });
   }
 

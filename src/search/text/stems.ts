@@ -22,7 +22,8 @@ export function parseLanguage(name: string): string {
   return LANGUAGES.has(name.toLowerCase()) ? name.toLowerCase() : unsupported(`the language '${name}'`);
 }
 
-export function stemOf(word: string, language: string, stemmer: Stemmer): string {
-  if (word.length < MIN_STEMMED_BYTES || word.length > MAX_STEMMED_BYTES || /^\d+$/.test(word)) return word;
+/** @param minBytes as in Redis, short words are stemmed only in queries: `try` finds `tried`. */
+export function stemOf(word: string, language: string, stemmer: Stemmer, minBytes = MIN_STEMMED_BYTES): string {
+  if (word.length < minBytes || word.length > MAX_STEMMED_BYTES || /^\d+$/.test(word)) return word;
   return mapText(word, text => stemmer(language, text));
 }

@@ -17,8 +17,9 @@ export function mapText(bytes: string, change: (text: string) => string): string
   return toUtf8(text) === bytes ? toUtf8(change(text)) : bytes.replace(/[a-z]+/gi, change);
 }
 
+/** `toLowerCase` has a special sigma for the end of a word, with which a prefix would not match its words. */
 export function lowerCase(bytes: string): string {
-  return mapText(bytes, text => text.toLowerCase());
+  return isAscii(bytes) ? bytes.toLowerCase() : mapText(bytes, text => text.toLowerCase().replaceAll('ς', 'σ'));
 }
 
 /** `String.trim` would also remove 0xa0, which ends many UTF-8 sequences. */
