@@ -1,4 +1,5 @@
 import { writeData } from '../commands/core/reply-map.ts';
+import { concatInSlices } from '../lib/concat-in-slices.ts';
 import type { Steps } from '../lib/steps.ts';
 import { sum } from '../lib/sum.ts';
 import type { ReplyWriter } from '../resp/reply-writer.ts';
@@ -128,7 +129,9 @@ export class Coordinator<Wait> {
     const { timeoutMs } = request.options;
     const cursor = request.cursor && { ...request.cursor, owner: this.#cursors.owner, timeoutMs };
     const { memory, random, monotonicMs } = this.#ports;
-    const pipeline = new Pipeline(request, yield* this.#gather(timeoutMs), { memory, random });
+    const parts = yield* this.#gather(timeoutMs);
+    if (cursor !== undefined) yield* copyChunks(parts);
+    const pipeline = new Pipeline(request, parts, { memory, random });
     if (cursor !== undefined) return yield* this.#readCursor(this.#cursors.all.newId(), { ...cursor, pipeline });
     yield* withTimeout(writeRows(this.#reply, pipeline, Number.POSITIVE_INFINITY), timeoutMs, monotonicMs);
   }
@@ -176,6 +179,12 @@ export class Coordinator<Wait> {
     this.#reply.set(tags.length);
     yield* writeElements(this.#reply, tags, pace);
   }
+}
+
+/** A chunk is a view of the replies to a whole batch, which a cursor must not keep in memory. */
+function* copyChunks(parts: readonly Part[]): Steps<void> {
+  for (const { chunks } of parts)
+    for (const [i, chunk] of chunks.entries()) chunks[i] = yield* concatInSlices([chunk], chunk.length);
 }
 
 function deletesDocuments(args: Arguments): boolean {

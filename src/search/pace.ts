@@ -5,6 +5,9 @@ const STEP_NS = 200_000;
 /** About 3 ms. */
 export const STEPS_PER_SLICE = 16;
 
+/** A time slice also ends by the clock, because a step on a large value takes many times as long as others. */
+export const MAX_SLICE_MS = 10;
+
 /** The estimated time to find an element of a B+ tree. */
 export const LOOKUP_NS = 500;
 

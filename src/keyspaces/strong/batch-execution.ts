@@ -1,3 +1,4 @@
+import { isKeyword } from '../../commands/core/arguments.ts';
 import type { RegisteredCommand } from '../../commands/core/registered-command.ts';
 import { commandsOf, isOnScripts } from '../../data/command-lookup.ts';
 import type { Databases } from '../../data/databases.ts';
@@ -6,6 +7,7 @@ import type { SharedState } from '../../data/shared-state.ts';
 import { isSizeLimitError } from '../../lib/size-limit-error.ts';
 import type { Steps } from '../../lib/steps.ts';
 import type { RequestMode } from '../../scripting/scripts/execution.ts';
+import { READ_INDEX } from '../../search/shard-operations.ts';
 import { OUT_OF_MEMORY } from '../../store/operations/outcome.ts';
 import { MAX_EXPECTED } from '../../store/record-store.ts';
 import type { NodeHost } from '../engine-host.ts';
@@ -14,6 +16,7 @@ import type { CommandRunner } from './command-runner.ts';
 import { EntryBudget } from './entry-budget.ts';
 import { joinReplies } from './join-replies.ts';
 import { writeIndex } from './requests/run-reply.ts';
+import { IN_SLOTS } from './shards/shard-commands.ts';
 import { NOT_SERVED } from './shards/shard-state.ts';
 
 interface BatchMode extends Pick<RequestMode, 'isLocal' | 'isReplying'> {
@@ -67,12 +70,14 @@ export class BatchExecution {
     slots.beginBatch();
     execution.beginBatch(mode.version);
     const ends: number[] = [];
+    const lastReplicated = mode.isLocal ? -1 : requests.findLastIndex(each => !each.isRead || isOnScripts(each));
     // Indexes, because V8 allocates an iterator for each `for…of` in a generator.
     for (let r = 0; r < requests.length; r++) {
       const request = requests[r]!;
       if (this.#hasTurn() && this.#serves(request)) {
         yield* request.watched === undefined ? this.#runCommands(request) : this.#runTransaction(request);
         this.#budget.chargeScripts(execution.share);
+        if (!mode.isLocal && isSearch(request)) this.#chargeSearch(r > lastReplicated);
       }
       ends.push(reply.byteLength);
     }
@@ -211,6 +216,17 @@ export class BatchExecution {
       this.#budget.chargeRead(this.#databases.forReading(selection?.dbIndex ?? 0), command, args);
   }
 
+  /**
+   * Only the replica that replies knows what a search has cost. It may end the entry for that reason if the others
+   * skip the rest anyway. Otherwise all replicas end it here.
+   */
+  #chargeSearch(doOthersSkipRest: boolean): void {
+    const { replyBytes, visited } = this.#start;
+    if (!doOthersSkipRest) this.#budget.exhaust();
+    else if (this.#mode.isReplying)
+      this.#budget.chargeWork(this.#runner.reply.byteLength - replyBytes, this.#shared.work.visited - visited);
+  }
+
   // Commands
 
   /** Runs a command. @returns its remaining steps, if it needs more than the current time slice. */
@@ -281,6 +297,12 @@ export class BatchExecution {
     do yield* this.#runner.runToEnd();
     while (this.#runner.freeOverdue());
   }
+}
+
+function isSearch(request: Request): boolean {
+  const args = request.commands[0];
+  if (!request.isRead || args === undefined || commandsOf(request)[0] !== undefined) return false;
+  return isKeyword(args[isKeyword(args[0]!, IN_SLOTS) ? 2 : 0]!, READ_INDEX);
 }
 
 function mayGrow(request: Request): boolean {

@@ -45,6 +45,10 @@ export class EntryBudget {
     return this.#used >= this.#limit;
   }
 
+  exhaust(): void {
+    this.#used += this.#limit;
+  }
+
   /** @param share as `Execution.share`. */
   chargeScripts(share: number): void {
     this.#used += share;

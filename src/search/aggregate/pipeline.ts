@@ -90,7 +90,10 @@ export class Pipeline {
     this.total = groups.size;
     for (const { values, states } of groups.values()) {
       const row: Row = new Map(by.map((name, i) => [name, values[i]!]));
-      for (const [i, { as }] of reducers.entries()) row.set(as, states[i]!.result());
+      for (const [i, { as }] of reducers.entries()) {
+        row.set(as, states[i]!.result());
+        if (this.pace.spend(states[i]!.resultNs ?? 0)) yield;
+      }
       yield row;
       if (this.pace.spend(2 * bytesOfRow(row))) yield;
     }

@@ -1,3 +1,4 @@
+import { sha256Hex } from '../../lib/sha.ts';
 import { Arguments } from '../arguments.ts';
 import { unsupported } from '../errors.ts';
 import type { MemoryAccount } from '../memory-account.ts';
@@ -9,6 +10,8 @@ import { asNumber, compareSortKeys, heapBytesOf, isList, type Row, type Value } 
 export interface Accumulator {
   add(row: Row): void;
   result(): Value;
+  /** The estimated time that `result` takes, if that grows with the group. */
+  resultNs?: number;
 }
 
 export interface ReducerPorts {
@@ -25,10 +28,14 @@ export interface Reducer {
 const MAX_SAMPLE = 1_000;
 const MAP_ENTRY_BYTES = 64;
 
-/** Equal for equal values. */
+/** V8 hashes a longer string by its length alone, so a map of such keys takes quadratic time. */
+const MAX_HASHED_LENGTH = 16_383;
+
+/** A key for a map, which is equal for equal values. */
 export function identityOf(value: Value): string | number | null {
-  if (typeof value === 'string') return `"${value}`;
-  return isList(value) ? JSON.stringify(value.map(each => String(identityOf(each)))) : value;
+  if (value === null || typeof value === 'number') return value;
+  const text = isList(value) ? JSON.stringify(value.map(each => String(identityOf(each)))) : `"${value}`;
+  return text.length > MAX_HASHED_LENGTH ? sha256Hex(Buffer.from(text, 'latin1')) : text;
 }
 
 /** Parses what follows `REDUCE`. @param use registers a property that the reducer reads, and returns its name. */
@@ -115,11 +122,12 @@ function quantile(property: string, share: number): Reducer['begin'] {
   return ({ memory, random }) => {
     let numbers: number[] = [];
     return {
+      resultNs: 0,
       add(row) {
         const number = asNumber(row.get(property) ?? null);
         if (number === undefined || Number.isNaN(number)) return;
         memory.hold(heapBytesOf(number));
-        numbers.push(number);
+        this.resultNs = 100 * numbers.push(number);
       },
       // Quickselect takes linear time.
       result() {

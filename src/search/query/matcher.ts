@@ -13,8 +13,8 @@ export interface Matcher {
   select(among: Ids | undefined): Steps<Ids>;
   /** Reports the relevance of documents that match. Absent if the clause has no words. */
   readonly score?: ((ids: Ids, add: (id: number, score: number) => void) => Steps<void>) | undefined;
-  /** Where the clause's words are in a document, in any order. */
-  readonly positions?: ((id: number) => number[]) | undefined;
+  /** Appends where the clause's words are in a document, in any order. */
+  readonly positions?: ((id: number, list: number[]) => void) | undefined;
 }
 
 export function everything({ documents, pace }: IndexContent): Matcher {
@@ -79,7 +79,7 @@ export function intersection({ pace }: IndexContent, parts: readonly Matcher[], 
   }
   const isNear = (id: number): boolean =>
     areNear(
-      placed.map(positions => new Uint32Array(positions(id)).sort()),
+      placed.map(positions => ascending(positions, id)),
       proximity,
     );
   return {
@@ -103,11 +103,23 @@ function scoreOfAny(parts: readonly Matcher[]): Matcher['score'] {
 
 function positionsOfAll(parts: readonly Matcher[]): Matcher['positions'] {
   const all = parts.flatMap(({ positions }) => positions ?? []);
-  return all.length === 0 ? undefined : id => all.flatMap(positions => positions(id));
+  if (all.length === 0) return undefined;
+  return (id, list) => {
+    for (const positions of all) positions(id, list);
+  };
+}
+
+function ascending(positions: NonNullable<Matcher['positions']>, id: number): ArrayLike<number> {
+  const list: number[] = [];
+  positions(id, list);
+  return list.every((position, i) => i === 0 || list[i - 1]! <= position) ? list : new Uint32Array(list).sort();
 }
 
 /** Whether one position of each ascending list can be chosen so that at most `slop` other words are between them. */
-function areNear(all: readonly Uint32Array[], { slop = Number.POSITIVE_INFINITY, isInOrder }: Proximity): boolean {
+function areNear(
+  all: readonly ArrayLike<number>[],
+  { slop = Number.POSITIVE_INFINITY, isInOrder }: Proximity,
+): boolean {
   // A union may have matched by a part without words.
   const lists = all.filter(({ length }) => length > 0);
   const cursors = lists.map(() => 0);

@@ -10,6 +10,7 @@ import type { Field } from '../schema/field.ts';
 import { isWithinEdits } from '../text/edit-distance.ts';
 import { STEM_MARK } from '../text/stems.ts';
 import { fromUtf8 } from '../text/unicode.ts';
+import { wordsOf } from '../text/words.ts';
 import { IdCollector, type Ids, positionIn } from './ids.ts';
 import type { Matcher } from './matcher.ts';
 import type { Scorer } from './scorers.ts';
@@ -17,6 +18,12 @@ import type { Pattern } from './syntax.ts';
 
 /** Looking up one posting takes about as long as scanning this many. */
 const SCANNED_PER_LOOKUP = 8;
+
+/** A longer payload would make a block of postings take too long. */
+const MAX_SHORT_PAYLOAD_BYTES = 512;
+
+/** More terms than this come from a pattern, and so include no stems. */
+const MAX_FORMS = 3;
 
 const MAX_WILDCARD_STEPS = 10_000_000;
 
@@ -75,6 +82,24 @@ function visitAmong(
   });
 }
 
+/** Like `visitAmong` with payloads. It visits the long ones last, and can pause after each. */
+function* visitPayloads(
+  index: TermIndex,
+  term: number,
+  among: Ids | undefined,
+  pace: Pace,
+  each: Visitor,
+): Steps<void> {
+  const long: number[] = [];
+  yield* visitAmong(index, term, among, true, pace, (id, payload) =>
+    payload.length > MAX_SHORT_PAYLOAD_BYTES ? long.push(id) : each(id, payload),
+  );
+  for (const id of long) {
+    each(id, index.payloadOf(term, id)!);
+    if (pace.spend(LOOKUP_NS)) yield;
+  }
+}
+
 /** Matches the documents with any of the terms. */
 export function anyTerm(
   { documents, pace }: IndexContent,
@@ -87,9 +112,29 @@ export function anyTerm(
     *select(among) {
       const found = new IdCollector(documents.idLimit);
       const add: Visitor = (id, payload) => accepts?.(payload) !== false && found.add(id);
-      for (const term of terms) yield* visitAmong(index, term, among, accepts !== undefined, pace, add);
+      for (const term of terms)
+        yield* accepts
+          ? visitPayloads(index, term, among, pace, add)
+          : visitAmong(index, term, among, false, pace, add);
       return yield* found.finish(pace);
     },
+  };
+}
+
+/** Lists those of the terms that a document may have. A prefix often has more terms than a document has words. */
+function candidateTerms(content: IndexContent, terms: readonly number[]): (id: number) => readonly number[] {
+  const { pace, text } = content;
+  let isWanted: Uint8Array | undefined;
+  return id => {
+    if (terms.length <= Math.max(MAX_FORMS, text.lengths.get(id))) return terms;
+    if (isWanted === undefined) {
+      isWanted = new Uint8Array(1 + terms.reduce((a, b) => Math.max(a, b)));
+      for (const term of terms) isWanted[term] = 1;
+    }
+    const values = text.fields.flatMap(field => content.valuesOf(id, field) as readonly string[]);
+    const words = new Set(values.values().flatMap(wordsOf));
+    pace.add(2 * LOOKUP_NS * words.size);
+    return [...words].flatMap(word => text.terms.idOf(word) ?? []).filter(term => isWanted![term] === 1);
   };
 }
 
@@ -102,8 +147,8 @@ export function anyWord(
 ): Matcher {
   const { documents, pace, schema, text } = content;
   const wanted = fields && new Set(fields.map(({ position }) => position));
-  const positionsIn = (payload: Buffer = NO_BYTES): number[] => {
-    const positions: number[] = [];
+  const termsIn = candidateTerms(content, terms);
+  const positionsIn = (payload: Buffer = NO_BYTES, positions: number[] = []): number[] => {
     pace.add(20 * payload.length);
     visitOccurrences(payload, (field, position) => wanted?.has(field) !== false && positions.push(position));
     return positions;
@@ -118,16 +163,17 @@ export function anyWord(
   };
   return {
     ...anyTerm(content, text.terms, terms, wanted && (payload => positionsIn(payload).length > 0)),
-    positions(id) {
-      pace.add(LOOKUP_NS * terms.length);
-      return terms.flatMap(term => positionsIn(text.terms.payloadOf(term, id)));
+    positions(id, list) {
+      const candidates = termsIn(id);
+      pace.add(LOOKUP_NS * candidates.length);
+      for (const term of candidates) positionsIn(text.terms.payloadOf(term, id), list);
     },
     score:
       scorer &&
       function* (ids, add) {
         for (const term of terms) {
           const idf = scorer.idf(documents.size, text.terms.countOf(term));
-          yield* visitAmong(text.terms, term, ids, true, pace, (id, payload) =>
+          yield* visitPayloads(text.terms, term, ids, pace, (id, payload) =>
             add(id, idf * scorer.tf(frequencyIn(payload), id, content)),
           );
         }

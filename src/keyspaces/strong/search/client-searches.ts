@@ -8,7 +8,7 @@ import { Cursors } from '../../../search/aggregate/cursors.ts';
 import { decodeArguments, encodeArguments } from '../../../search/arguments.ts';
 import { Coordinator, type Waiting } from '../../../search/coordinator.ts';
 import { MemoryAccount } from '../../../search/memory-account.ts';
-import { STEPS_PER_SLICE } from '../../../search/pace.ts';
+import { MAX_SLICE_MS, STEPS_PER_SLICE } from '../../../search/pace.ts';
 import { DEFINE_INDEX, DELETE_DOCUMENTS, READ_INDEX, type ShardOperation } from '../../../search/shard-operations.ts';
 import type { NodeHost } from '../../engine-host.ts';
 import type { SearchCall } from '../../strong-request.ts';
@@ -49,15 +49,18 @@ export class ClientSearches {
     for (const resume of this.#delayed.splice(0)) resume();
   }
 
-  #resume(search: Search<Buffer>, call: SearchCall): void {
-    const resume = (): void => this.#resume(search, call);
-    for (let left = STEPS_PER_SLICE; left > 0; left--) {
+  /** Any number of commands may start or get their parts at once. While others wait, each runs one step out of turn. */
+  #resume(search: Search<Buffer>, call: SearchCall, hasTurn = this.#runnable.isEmpty): void {
+    const { clock } = this.#host;
+    const untilMs = clock.monotonicMs() + MAX_SLICE_MS;
+    for (let left = hasTurn ? STEPS_PER_SLICE : 1; left > 0; left--) {
       const { done, value } = search.next();
       if (done) return call.complete(value);
-      if (value !== undefined) return value(resume);
+      if (value !== undefined) return value(() => this.#resume(search, call));
+      if (clock.monotonicMs() > untilMs) break;
     }
     if (this.#runnable.isEmpty) this.#host.later(this.#runNext);
-    this.#runnable.put(resume);
+    this.#runnable.put(() => this.#resume(search, call, true));
   }
 
   readonly #runNext = (): void => {

@@ -14,7 +14,7 @@ import { fail } from '../../../search/errors.ts';
 import { IndexSet } from '../../../search/index/index-set.ts';
 import type { IndexPorts } from '../../../search/index/live-index.ts';
 import { MemoryAccount } from '../../../search/memory-account.ts';
-import { LOOKUP_NS, Pace, STEPS_PER_SLICE } from '../../../search/pace.ts';
+import { LOOKUP_NS, MAX_SLICE_MS, Pace, STEPS_PER_SLICE } from '../../../search/pace.ts';
 import { readIndex } from '../../../search/read-index.ts';
 import { changeCatalog, findDefinition, replayChange, unknownIndex } from '../../../search/schema/catalog.ts';
 import { Schema } from '../../../search/schema/schema.ts';
@@ -46,6 +46,9 @@ interface CurrentRequest {
 
 /** A step of a search takes about as long as visiting this many elements. */
 const VISITS_PER_STEP = 500;
+
+/** How long a search may run outside the log. */
+const MAX_LOCAL_MS = 50;
 
 /**
  * Runs search commands on a replica. Only the catalog is replicated. Each replica derives its indexes from that and its
@@ -97,13 +100,18 @@ export class ReplicaSearch {
     const { executor } = this.#request;
     const { reply } = executor;
     const replyStart = reply.byteLength;
+    const localUntilMs = this.#ports.monotonicMs() + MAX_LOCAL_MS;
     const runSlice = (): void => {
+      const startMs = this.#ports.monotonicMs();
+      // Outside the log, slices run without a pause. Using them up sends the read through the log.
+      if (startMs > localUntilMs && executor.dataset.context.local !== undefined) return executor.runLater(runSlice);
       try {
         for (let left = STEPS_PER_SLICE; left > 0; left--) {
           // Bounds a batch of reads. The steps of a write may differ between replicas, and must not be charged.
           if (executor.isLocal) executor.countVisits(VISITS_PER_STEP);
           const step = steps.next();
           if (step.done) return done(step.value);
+          if (this.#ports.monotonicMs() - startMs > MAX_SLICE_MS) break;
         }
         executor.runLater(runSlice);
       } catch (error) {
