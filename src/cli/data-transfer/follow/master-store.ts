@@ -11,6 +11,9 @@ import { hasRun, type NumberedWrite, type Numbering, slotOfRequest, writeFenced,
 export const SLOTS_MOVED =
   'slots of the Redis Cluster have moved, so keys may be missing: start again with --replace when they are at rest';
 
+const DOCUMENTS_DELETED =
+  'a master has dropped a search index with its documents, which cannot be followed: start again with --replace';
+
 /** Each master repeats a change of functions. */
 const ALREADY_CHANGED = /^ERR Library (?:not found|\S+ already exists)/;
 
@@ -95,6 +98,8 @@ export class MasterStore implements BatchStore {
         );
       return null;
     }
+    // Only the form with DD has this name. It would also delete the newer keys of masters that are ahead.
+    if (request[0] === 'FT.DROPINDEX') return this.#target.abandon(DOCUMENTS_DELETED);
     const reply = await transactions.send(request);
     if (!(reply instanceof Error)) return reply;
     if (ALREADY_CHANGED.test(reply.message)) return null;
