@@ -166,6 +166,7 @@ describe('Indexes count towards maxmemory', () => {
     const client = new ShardedNodes({ maxMemoryBytes }, 1).client('n1');
     fill(client, 3_000);
     expect(client.pipeline([CREATE, COUNT])).toMatch(/^\+OK -OOM the index cannot be completed/);
+    expect(client.pipeline(['FT._REPLAY FT.ALIASADD a i', 'FT._REPLAY FT.DROPINDEX j'])).toBe('+OK +OK');
     client.call(`DEL ${Array.from({ length: 2_500 }, (_, i) => `d:${i}`).join(' ')}`);
     expect(client.ask(COUNT)).toEqual([500]);
   });

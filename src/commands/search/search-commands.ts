@@ -65,6 +65,8 @@ export const SEARCH_COMMANDS: readonly IndexCommand[] = [
   {
     ...BUILD,
     name: 'ft._replay',
+    // A load defines its indexes when its keys may have filled the memory, and drops them before it starts again.
+    flags: WRITE.flags,
     usage: 'command name [argument...]',
     arity: -3,
     categories: ['search', 'dangerous'],
