@@ -113,6 +113,17 @@ describe("The client's node", () => {
     expect(searcher.replies).toHaveLength(3);
   });
 
+  it('does not count the turns of other aggregations towards a timeout', () => {
+    const searcher = new Searcher();
+    slowDown();
+    searcher.start(ALL);
+    for (let i = 0; i < 50; i++) searcher.start('FT.AGGREGATE i * GROUPBY 0 REDUCE COUNT 0 AS n TIMEOUT 3000');
+    searcher.finish();
+    expect(searcher.replies.filter(reply => (reply as Reply[])[0] !== DOCUMENTS)).toEqual(
+      Array(50).fill([1, ['n', String(DOCUMENTS)]]),
+    );
+  });
+
   it("keeps no view of a batch's replies in a cursor", () => {
     const searcher = new Searcher();
     searcher.start('FT.AGGREGATE i * LOAD 1 t WITHCURSOR COUNT 1');

@@ -35,6 +35,27 @@ export function* filterIds(ids: Ids, pace: Pace, nsEach: number, keeps: (id: num
   return kept.subarray(0, count);
 }
 
+/** Copies the runs between the excluded ids, so that a long list of negations stays cheap. */
+export function* withoutIds(ids: Ids, excluded: Ids, pace: Pace): Steps<Ids> {
+  if (excluded.length === 0) return ids;
+  const kept = ids.slice();
+  let [count, runStart] = [0, 0];
+  const endRun = (end: number): void => {
+    if (end > runStart) kept.copyWithin(count, runStart, end);
+    count += end - runStart;
+    runStart = end + 1;
+  };
+  pace.add(2 * ids.length);
+  yield* pace.inBlocks(0, excluded.length, 60, (from, to) => {
+    for (let i = from; i < to; i++) {
+      const at = positionIn(ids, excluded[i]!);
+      if (at >= 0) endRun(at);
+    }
+  });
+  endRun(ids.length);
+  return kept.subarray(0, count);
+}
+
 /** Collects ids in any order, and any number of times each. */
 export class IdCollector {
   readonly #idLimit: number;

@@ -2,7 +2,7 @@ import type { Steps } from '../../lib/steps.ts';
 import { sum } from '../../lib/sum.ts';
 import type { IndexContent } from '../index/index-content.ts';
 import { LOOKUP_NS } from '../pace.ts';
-import { filterIds, IdCollector, type Ids, positionIn } from './ids.ts';
+import { filterIds, IdCollector, type Ids, withoutIds } from './ids.ts';
 import type { Proximity } from './syntax.ts';
 
 /** A clause of a query, bound to the content of an index. */
@@ -31,12 +31,7 @@ export function complement(content: IndexContent, excluded: Matcher): Matcher {
     estimate: content.documents.size,
     *select(among) {
       const matches = yield* excluded.select(among);
-      return yield* filterIds(
-        yield* everything(content).select(among),
-        content.pace,
-        30,
-        id => positionIn(matches, id) < 0,
-      );
+      return yield* withoutIds(yield* everything(content).select(among), matches, content.pace);
     },
   };
 }

@@ -33,6 +33,8 @@ export class ClientSearches {
   #retryMs = 0;
   /** Commands that wait for their next time slice. They share one in each event-loop iteration. */
   readonly #runnable = new Fifo<() => void>();
+  /** How long a command has waited for the slices of others. If timeouts counted that, a burst would fail as a whole. */
+  readonly #queuedMs = new WeakMap<SearchCall, number>();
 
   constructor(host: NodeHost) {
     this.#host = host;
@@ -52,15 +54,20 @@ export class ClientSearches {
   /** Any number of commands may start or get their parts at once. While others wait, each runs one step out of turn. */
   #resume(search: Search<Buffer>, call: SearchCall, hasTurn = this.#runnable.isEmpty): void {
     const { clock } = this.#host;
-    const untilMs = clock.monotonicMs() + MAX_SLICE_MS;
+    const startMs = clock.monotonicMs();
     for (let left = hasTurn ? STEPS_PER_SLICE : 1; left > 0; left--) {
       const { done, value } = search.next();
       if (done) return call.complete(value);
       if (value !== undefined) return value(() => this.#resume(search, call));
-      if (clock.monotonicMs() > untilMs) break;
+      if (clock.monotonicMs() - startMs > MAX_SLICE_MS) break;
     }
     if (this.#runnable.isEmpty) this.#host.later(this.#runNext);
-    this.#runnable.put(() => this.#resume(search, call, true));
+    const sinceMs = this.#runnable.isEmpty ? undefined : clock.monotonicMs();
+    this.#runnable.put(() => {
+      if (sinceMs !== undefined)
+        this.#queuedMs.set(call, (this.#queuedMs.get(call) ?? 0) + clock.monotonicMs() - sinceMs);
+      this.#resume(search, call, true);
+    });
   }
 
   readonly #runNext = (): void => {
@@ -85,7 +92,7 @@ export class ClientSearches {
         cursors: { all: this.#cursors, owner: `${call.selection?.dbIndex} ${call.user}` },
         memory: new MemoryAccount(this.#memory),
         random: this.#random,
-        monotonicMs: () => clock.monotonicMs(),
+        monotonicMs: () => clock.monotonicMs() - (this.#queuedMs.get(call) ?? 0),
       }).run();
     } catch (error) {
       reply.truncate(0);
