@@ -2,7 +2,7 @@ import type { Steps } from '../../lib/steps.ts';
 import { sum } from '../../lib/sum.ts';
 import type { IndexContent } from '../index/index-content.ts';
 import { LOOKUP_NS } from '../pace.ts';
-import { filterIds, IdCollector, type Ids, withoutIds } from './ids.ts';
+import { IdCollector, type Ids, withoutIds } from './ids.ts';
 import type { Proximity } from './syntax.ts';
 
 /** A clause of a query, bound to the content of an index. */
@@ -72,17 +72,27 @@ export function intersection({ pace }: IndexContent, parts: readonly Matcher[], 
   function* score(ids: Ids, add: (id: number, score: number) => void): Steps<void> {
     for (const each of scores) yield* each(ids, add);
   }
-  const isNear = (id: number): boolean =>
-    areNear(
-      placed.map(positions => ascending(positions, id)),
-      proximity,
-    );
+  function* near(ids: Ids): Steps<Ids> {
+    const kept = new Uint32Array(ids.length);
+    let count = 0;
+    for (const id of ids) {
+      const lists: ArrayLike<number>[] = [];
+      // One word may have a million positions in a document.
+      for (const positions of placed) {
+        lists.push(ascending(positions, id));
+        if (pace.spend(LOOKUP_NS)) yield;
+      }
+      if (areNear(lists, proximity)) kept[count++] = id;
+      if (pace.spend(20 * lists[0]!.length)) yield;
+    }
+    return kept.subarray(0, count);
+  }
   return {
     estimate: bySize[0]!.estimate,
     *select(among) {
       let ids = yield* bySize[0]!.select(among);
       for (let i = 1; i < bySize.length && ids.length > 0; i++) ids = yield* bySize[i]!.select(ids);
-      return placed.length > 1 ? yield* filterIds(ids, pace, LOOKUP_NS, isNear) : ids;
+      return placed.length > 1 ? yield* near(ids) : ids;
     },
     score: scores.length > 0 ? score : undefined,
     positions: positionsOfAll(parts),
