@@ -166,6 +166,14 @@ describe('Bad input', () => {
     expect(String(replica.ask('FT.INFO i'))).toContain("Invalid numeric value: 'one',last indexing error key,b");
   });
 
+  it('of more than 16 MiB is refused in a command, and left out in a document', () => {
+    const replica = new SearchReplica(['FT.CREATE i SCHEMA t TAG']);
+    const huge = 'x'.repeat(16 << 20);
+    expect(replica.find(huge)).toContain('a search command has at most');
+    expect(replica.ask(['HSET', 'a', 't', huge])).toBe(1);
+    expect(String(replica.ask('FT.INFO i'))).toContain('The indexed fields have more than');
+  });
+
   it.for(seedRange(100, 1))('throws nothing, with seed %i', seed => expect(fuzz(seed, 2_000)).toBeGreaterThan(100));
 
   it('that makes the parser throw is found by the fuzzer', () => {
