@@ -2,7 +2,7 @@ import { parsePath } from '../../commands/json/path/parse-path.ts';
 import type { Path } from '../../commands/json/path/syntax.ts';
 import type { Arguments } from '../arguments.ts';
 import { fail, unsupported } from '../errors.ts';
-import { MAX_DIMENSIONS, type VectorSpec } from '../vector/vector-spec.ts';
+import { MAX_DIMENSIONS, MAX_EF_CONSTRUCTION, MAX_M, type VectorSpec } from '../vector/vector-spec.ts';
 
 /** Where a value is in a document. */
 export interface Location {
@@ -39,9 +39,6 @@ export interface Field extends Location {
   readonly separator: string;
   readonly vector: VectorSpec | undefined;
 }
-
-const MAX_LINKS = 512;
-const MAX_EF_CONSTRUCTION = 4_096;
 
 /** @throws CommandError for an invalid path. */
 export function locationOf(identifier: string, isJson: boolean): Location {
@@ -89,7 +86,7 @@ function parseVectorSpec(outer: Arguments): VectorSpec {
     // Hints for Redis's allocator, which change no result.
     else if (option === 'INITIAL_CAP' || option === 'BLOCK_SIZE') args.count();
     else if (algorithm === 'FLAT') args.rejectKeyword();
-    else if (option === 'M') graph.m = args.count(2, MAX_LINKS);
+    else if (option === 'M') graph.m = args.count(2, MAX_M);
     else if (option === 'EF_CONSTRUCTION') graph.efConstruction = args.count(1, MAX_EF_CONSTRUCTION);
     else if (option === 'EF_RUNTIME') graph.efRuntime = args.count(1);
     else if (option === 'EPSILON') graph.epsilon = args.number(0);

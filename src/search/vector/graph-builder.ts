@@ -7,6 +7,7 @@ import type { Probe } from './segment.ts';
 import { NONE } from './slot-lists.ts';
 import { StepBudget } from './step-budget.ts';
 import type { VectorSpec } from './vector-spec.ts';
+import { MAX_EF_CONSTRUCTION } from './vector-spec.ts';
 
 /** A sweep reads all links, so it waits until this fraction of the nodes is dead. */
 const SWEEP_DAMAGE = 1 / 256;
@@ -16,7 +17,6 @@ const REBUILD_DAMAGE = 1 / 2;
 const REBUILD_OCCUPANCY = 1 / 4;
 /** Cosine distances below this are rounding errors: the vectors have the same direction. */
 const SAME_DIRECTION = 5e-7;
-const MAX_EF_CONSTRUCTION = 4096;
 /** Limits the candidates of a repair, which are measured in one step. */
 const MAX_RANKED = 1024;
 

@@ -1,4 +1,5 @@
 import type { Steps } from '../../lib/steps.ts';
+import { positionIn } from '../query/ids.ts';
 import { Beam, type BeamGoal } from './beam.ts';
 import { BitSet } from './bit-set.ts';
 import { DEGENERATE, type Graph, INSERTING, PENDING } from './graph.ts';
@@ -166,13 +167,6 @@ export class VectorSearch {
 
   #isAmong(id: number): boolean {
     const { among } = this.#query;
-    if (among === undefined) return true;
-    let low = 0;
-    for (let high = among.length - 1; low < high; ) {
-      const middle = (low + high) >>> 1;
-      if (among[middle]! < id) low = middle + 1;
-      else high = middle;
-    }
-    return among[low] === id;
+    return among === undefined || positionIn(among, id) >= 0;
   }
 }

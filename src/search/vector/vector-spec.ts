@@ -1,6 +1,7 @@
 export type VectorType = 'FLOAT32' | 'FLOAT64' | 'FLOAT16' | 'BFLOAT16' | 'INT8' | 'UINT8';
 
 export const MAX_DIMENSIONS = 32_768;
+export const MAX_EF_CONSTRUCTION = 4_096;
 export const MAX_M = 512;
 
 /** The kernels process this many bytes at a time, so stored vectors are padded with zeros to a multiple. */
