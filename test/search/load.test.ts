@@ -4,6 +4,7 @@ import type { NodeHost } from '../../src/keyspaces/engine-host.ts';
 import { ClientSearches } from '../../src/keyspaces/strong/search/client-searches.ts';
 import type { Request } from '../../src/keyspaces/strong-request.ts';
 import { identityOf } from '../../src/search/aggregate/reducers.ts';
+import { parseExpression } from '../../src/search/expression/parse-expression.ts';
 import { TermIndex } from '../../src/search/index/term-index.ts';
 import { READ_INDEX } from '../../src/search/shard-operations.ts';
 import { applyOn, requestOf } from '../keyspaces/strong/test-machine.ts';
@@ -41,6 +42,18 @@ describe('A replica', () => {
   it.for([true, false])('ends an entry at a search that precedes a write (replying: %s)', wantsReplies => {
     applyOn(replica.machine, [searchOf(ALL), requestOf('SET k v')], { wantsReplies });
     expect(replica.ask('EXISTS k')).toBe(0);
+  });
+
+  it('ends an entry at a transaction with a search', () => {
+    const replies = applyOn(replica.machine, Array(2).fill({ ...requestOf(ALL), watched: [] }));
+    expect(replies.indexOf('')).toBe(1);
+  });
+
+  it('bounds the bytes that an expression handles for each row', () => {
+    const row = new Map([['t', 'x'.repeat(1 << 20)]]);
+    const [short, long] = [40, 70].map(depth => parseExpression(`${'to_str('.repeat(depth)}@t${')'.repeat(depth)}`));
+    for (let i = 0; i < 2; i++) expect(short!.evaluate(row)).toHaveLength(1 << 20);
+    expect(() => long!.evaluate(row)).toThrow('ERR an expression reads and produces at most');
   });
 
   it('sends a search with few but slow steps through the log, and pauses between them', () => {

@@ -77,7 +77,7 @@ export class BatchExecution {
       if (this.#hasTurn() && this.#serves(request)) {
         yield* request.watched === undefined ? this.#runCommands(request) : this.#runTransaction(request);
         this.#budget.chargeScripts(execution.share);
-        if (!mode.isLocal && isSearch(request)) this.#chargeSearch(r > lastReplicated);
+        if (!mode.isLocal && isSearch(request)) this.#chargeSearch(r > lastReplicated && !request.watched);
       }
       ends.push(reply.byteLength);
     }
@@ -218,7 +218,7 @@ export class BatchExecution {
 
   /**
    * Only the replica that replies knows what a search has cost. It may end the entry for that reason if the others
-   * skip the rest anyway. Otherwise all replicas end it here.
+   * skip the rest anyway. Otherwise, and after a transaction, all replicas end it here.
    */
   #chargeSearch(doOthersSkipRest: boolean): void {
     const { replyBytes, visited } = this.#start;
@@ -300,6 +300,8 @@ export class BatchExecution {
 }
 
 function isSearch(request: Request): boolean {
+  if (request.watched !== undefined)
+    return commandsOf(request).some(command => command?.definition.scope === 'indexes' && !command.isWrite);
   const args = request.commands[0];
   if (!request.isRead || args === undefined || commandsOf(request)[0] !== undefined) return false;
   return isKeyword(args[isKeyword(args[0]!, IN_SLOTS) ? 2 : 0]!, READ_INDEX);

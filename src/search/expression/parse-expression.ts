@@ -1,7 +1,7 @@
 import { fail } from '../errors.ts';
 import { Scanner } from '../query/scanner.ts';
 import { unescaped } from '../text/words.ts';
-import { asNumber, isTrue, type Row, type Value } from '../value.ts';
+import { asNumber, heapBytesOf, isTrue, type Row, type Value } from '../value.ts';
 import { functionNamed } from './functions.ts';
 import { OPERATORS } from './operators.ts';
 
@@ -16,6 +16,8 @@ export interface Expression {
 type Evaluate = (row: Row) => Value;
 
 const MAX_EXPRESSION_BYTES = 64 << 10;
+/** An evaluation cannot pause. This bounds the properties that it reads plus the results of its functions. */
+const MAX_EVALUATED_BYTES = 64 << 20;
 const NUMBER = /[+-]?(?:inf\b|\d+(?:\.\d+)?(?:e[+-]?\d+)?)/iy;
 
 /** The binary operators, from the loosest. `!` binds tighter than the first two, and `^` tighter than all. */
@@ -27,25 +29,41 @@ export function parseExpression(text: string): Expression {
   if (text.length > MAX_EXPRESSION_BYTES) fail(`ERR an expression has at most ${MAX_EXPRESSION_BYTES} bytes`);
   const input = new Scanner(text, /[ \t\r\n]*/y);
   const parser = new ExpressionParser(input);
-  const evaluate = parser.binary(0);
+  const evaluate = parser.whole();
   return input.peek() === '' ? { text, properties: parser.properties, evaluate } : input.reject();
 }
 
 class ExpressionParser {
   readonly properties = new Set<string>();
   readonly #input: Scanner;
+  #evaluatedBytes = 0;
 
   constructor(input: Scanner) {
     this.#input = input;
   }
 
-  binary(level: number): Evaluate {
+  whole(): Evaluate {
+    const evaluate = this.#binary(0);
+    return row => {
+      this.#evaluatedBytes = 0;
+      return evaluate(row);
+    };
+  }
+
+  #counted(value: Value): Value {
+    this.#evaluatedBytes += heapBytesOf(value);
+    if (this.#evaluatedBytes > MAX_EVALUATED_BYTES)
+      fail(`ERR an expression reads and produces at most ${MAX_EVALUATED_BYTES} bytes for one row`);
+    return value;
+  }
+
+  #binary(level: number): Evaluate {
     const operators = LEVELS[level];
     if (operators === undefined) return this.#input.nested(() => this.#power());
-    const first = this.binary(level + 1);
+    const first = this.#binary(level + 1);
     const rest: [operator: string, operand: Evaluate][] = [];
     for (let next = this.#input.match(operators); next; next = this.#input.match(operators))
-      rest.push([next, this.binary(level + 1)]);
+      rest.push([next, this.#binary(level + 1)]);
     if (rest.length === 0) return first;
     return row =>
       rest.reduce((left, [operator, right]) => {
@@ -58,22 +76,22 @@ class ExpressionParser {
   #power(): Evaluate {
     const base = this.#primary();
     if (!this.#input.accept('^')) return base;
-    const exponent = this.binary(LEVELS.length);
+    const exponent = this.#binary(LEVELS.length);
     return row => Number(OPERATORS['^']!(base(row), exponent(row)));
   }
 
   #primary(): Evaluate {
     const input = this.#input;
-    if (input.accept('(')) return this.#closed(this.binary(0));
+    if (input.accept('(')) return this.#closed(this.#binary(0));
     if (input.accept('!')) {
-      const operand = this.binary(COMPARISON_LEVEL);
+      const operand = this.#binary(COMPARISON_LEVEL);
       return row => Number(!isTrue(operand(row)));
     }
     if (input.accept('@')) {
       const name = this.#property();
       return row =>
         row.has(name)
-          ? (row.get(name) as Value)
+          ? this.#counted(row.get(name) as Value)
           : fail(`Could not find the value for a parameter name, consider using EXISTS if applicable for ${name}`);
     }
     const literal = this.#literal();
@@ -103,11 +121,11 @@ class ExpressionParser {
       return row => Number((row.get(property) ?? null) !== null);
     }
     const operands: Evaluate[] = [];
-    while (input.peek() !== ')' && (operands.length === 0 || input.accept(','))) operands.push(this.binary(0));
+    while (input.peek() !== ')' && (operands.length === 0 || input.accept(','))) operands.push(this.#binary(0));
     input.expect(')');
     if (name === 'case' && operands.length === 3) return row => operands[isTrue(operands[0]!(row)) ? 1 : 2]!(row);
     const call = functionNamed(name, operands.length);
-    return row => call(operands.map(operand => operand(row)));
+    return row => this.#counted(call(operands.map(operand => operand(row))));
   }
 
   #closed<T>(parsed: T): T {
