@@ -73,5 +73,5 @@ function toEntry(fields: Reply): NodeEntry {
 export function placementFaultOf(nodes: readonly NodeEntry[]): string | undefined {
   const fault = nodes.find(node => node.has('placement'))?.get('placement');
   if (fault !== 'no-leader') return fault && 'the placement group is short of voters';
-  return 'the placement group has no leader; if most of its voters have lost their data, run COTERIE GROUPS BOOTSTRAP PLACEMENT';
+  return 'the placement group has no leader yet; only if most of its voters have lost their data, run COTERIE GROUPS BOOTSTRAP PLACEMENT';
 }
