@@ -1,5 +1,6 @@
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { ReplicaSearch } from '../../src/keyspaces/strong/search/replica-search.ts';
+import { IndexSet } from '../../src/search/index/index-set.ts';
 import { NumberIndex } from '../../src/search/index/number-index.ts';
 import { ShardedNodes } from '../keyspaces/strong/shards/sharded-nodes.ts';
 import type { Client } from '../node/linked-nodes.ts';
@@ -160,6 +161,20 @@ describe('Indexes count towards maxmemory', () => {
     });
     expect(indexed).toBeLessThan(plain! / 2);
     expect(indexed).toBeGreaterThan(plain! / 6);
+  });
+
+  it.for([1, 2])('and keep their share during a rebuild, with %i shards', shards => {
+    const nodes = new ShardedNodes({ maxMemoryBytes, shards, durability: 'sync' }, 1);
+    expect(fill(nodes.client('n1', CREATE), 2_000)).toContain('OOM');
+    const slowBuild = vi.spyOn(IndexSet.prototype, 'work').mockReturnValue(false);
+    nodes.restartAll();
+    const client = nodes.client('n1');
+    fill(client, 4_000);
+    slowBuild.mockRestore();
+    nodes.advance(1_000);
+    expect(client.ask(COUNT)).toEqual([client.ask('DBSIZE')]);
+    client.call('FT.DROPINDEX i');
+    expect(fill(client, 2_000)).not.toContain('OOM');
   });
 
   it('and a build pauses until there is room', () => {

@@ -12,7 +12,14 @@ import { HAS_ELEMENTS, RESOLVE, replyHasElements, replyResolved } from './blocki
 import type { RunCommand } from './blocking/undo-pop.ts';
 import { UNDO_POP, UNDOABLE_POP, undoablePop, undoPop } from './blocking/undoable-pops.ts';
 import { GRANT_STEPS } from './long-scripts/grants.ts';
-import { COUNT_ALL, EVICT, errorReply, REMOVE_EXPIRED, REMOVE_EXPIRED_FIELDS } from './requests/internal-request.ts';
+import {
+  COUNT_ALL,
+  EVICT,
+  errorReply,
+  RECORD_INDEX_BYTES,
+  REMOVE_EXPIRED,
+  REMOVE_EXPIRED_FIELDS,
+} from './requests/internal-request.ts';
 import { LIST_KEYS, listKeys } from './requests/key-listing.ts';
 import { exportScripts, importScripts, listScripts } from './shards/script-copies.ts';
 import type { ShardCommandContext } from './shards/shard-command-context.ts';
@@ -62,7 +69,7 @@ export const INTERNAL_COMMANDS: ReadonlyMap<string, Handler> = new Map<string, H
   [UNDOABLE_POP, ({ keys, databases, run }, args) => undoablePop(keys, databases, args, run)],
   [UNDO_POP, undoServedPop],
   [ADOPT_MAP, ({ keys, shard }, [, map]) => keys.reply.integer(Number(shard.adopt(map!)))],
-  [WANT_SHARDS, wantShards],
+  [WANT_SHARDS, setRegister('wanted')],
   [IN_SLOTS, (context, args) => runInSlots(context, args, context.run)],
   [DROP_FOREIGN, dropForeign],
   [MEASURE_SLOTS, measureSlots],
@@ -74,6 +81,7 @@ export const INTERNAL_COMMANDS: ReadonlyMap<string, Handler> = new Map<string, H
   [LIST_SCRIPTS, listScripts],
   [EXPORT_SCRIPTS, exportScripts],
   [IMPORT_SCRIPTS, importScripts],
+  [RECORD_INDEX_BYTES, setRegister('indexBytes')],
   ...SHARD_OPERATIONS.map((name): [string, Handler] => [name, ({ search }, args) => search.start(args)]),
   // The applier has read it ahead of its turn.
   [GRANT_STEPS, ({ keys }) => keys.reply.ok()],
@@ -108,9 +116,11 @@ function undoServedPop(
   return undoPop(keys, databases, args, runIfServed, push => effects.lost(push));
 }
 
-function wantShards({ keys, shard }: InternalContext, [, count]: readonly Buffer[]): void {
-  shard.wanted.set(count!);
-  keys.reply.ok();
+function setRegister(name: 'wanted' | 'indexBytes'): Handler {
+  return ({ keys, shard }, [, value]) => {
+    shard[name].set(value!);
+    keys.reply.ok();
+  };
 }
 
 /** For `WATCH`. The session keeps the versions. */

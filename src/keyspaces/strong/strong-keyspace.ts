@@ -106,7 +106,7 @@ export class StrongKeyspace implements StrongDatabase {
   }
 
   tick(): void {
-    this.eviction.measureAll();
+    this.eviction.tick();
     for (const shard of this.shards.all) {
       shard.tick();
       this.#indexBuilder.check(shard);

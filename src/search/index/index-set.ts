@@ -67,6 +67,11 @@ export class IndexSet {
     this.#changed.clear();
   }
 
+  /** Whether an index may lack documents. */
+  get isBuilding(): boolean {
+    return this.#adopted !== this.#catalog() || this.#busy.values().some(({ isBuilding }) => isBuilding);
+  }
+
   get hasBackgroundWork(): boolean {
     return this.#busy.size > 0 || this.#adopted !== this.#catalog();
   }

@@ -38,3 +38,6 @@ export const EVICT = 'evict';
 
 /** An internal command that counts the keys of all databases. From log version 3 on. */
 export const COUNT_ALL = 'count-all';
+
+/** `record-index-bytes count`: an internal command that sets `ShardState.indexBytes`. From log version 5 on. */
+export const RECORD_INDEX_BYTES = 'record-index-bytes';

@@ -6,6 +6,7 @@ import type { LapEnd } from '../../eviction/clock-hand.ts';
 import type { Eviction, HitCounters } from '../../eviction/eviction.ts';
 import { evictionPolicyOf, type KeyspacePolicy } from '../../policy.ts';
 import { type KeyspaceMemory, START_SHARE } from '../group/evictor.ts';
+import { IndexReserve } from '../search/index-reserve.ts';
 import type { Shard } from '../shard.ts';
 import { EvictionRounds } from './eviction-rounds.ts';
 import { isSharded, type ShardId, type ShardMap, type SlotRange } from './shard-map.ts';
@@ -43,6 +44,7 @@ export class ShardMemory implements Eviction, KeyspaceMemory {
   readonly #policy: KeyspacePolicy;
   readonly #clock: Clock;
   readonly #rounds = new EvictionRounds();
+  readonly #indexReserve = new IndexReserve();
   /** Empty unless there are several shards and a limit. */
   readonly #usages = new Map<ShardId, Usage>();
   /** The sum of all usages, without what is in transit. */
@@ -80,7 +82,9 @@ export class ShardMemory implements Eviction, KeyspaceMemory {
 
   limitOf(id: ShardId): number {
     const { maxMemoryBytes } = this.#policy;
-    return maxMemoryBytes && Math.max(1, maxMemoryBytes - this.#totalBytes + (this.#usages.get(id)?.bytes ?? 0));
+    if (maxMemoryBytes === 0) return 0;
+    const ofOthers = this.#totalBytes - (this.#usages.get(id)?.bytes ?? 0);
+    return Math.max(1, maxMemoryBytes - ofOthers - this.#indexReserve.bytes);
   }
 
   levelOf(id: ShardId, share: number): number {
@@ -103,7 +107,12 @@ export class ShardMemory implements Eviction, KeyspaceMemory {
     };
   }
 
-  /** Call this at each tick, and when the map has changed. */
+  tick(): void {
+    if (this.#policy.maxMemoryBytes > 0) for (const shard of this.#shards.all) this.#indexReserve.tick(shard);
+    this.measureAll();
+  }
+
+  /** Call this when the map has changed. */
   measureAll(): void {
     const isShared = this.#isShared;
     for (const id of this.#usages.keys()) if (!isShared || !this.#shards.get(id)?.hasMember) this.#set(id, undefined);
@@ -114,6 +123,7 @@ export class ShardMemory implements Eviction, KeyspaceMemory {
 
   /** The shard has applied entries. */
   changed(shard: Shard): void {
+    if (this.#policy.maxMemoryBytes > 0) this.#indexReserve.check(shard);
     if (!this.#isShared) return;
     this.#measure(shard);
     this.#evictIfFull();

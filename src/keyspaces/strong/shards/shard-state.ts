@@ -16,11 +16,12 @@ export const MAP_KEY = Buffer.from('shard:map');
 const WANTED_KEY = Buffer.from('shard:wanted');
 const SCRIPTS_KEY = Buffer.from('shard:scripts');
 export const CATALOG_KEY = Buffer.from('shard:indexes');
+const INDEX_BYTES_KEY = Buffer.from('shard:index-bytes');
 const PARTIAL_KEY = Buffer.from('shard:partial');
 
 /** Whether a key of the internal dataset belongs to the shard. All others belong to their slots, and move with them. */
 export function isShardKey(key: Buffer): boolean {
-  return [MAP_KEY, WANTED_KEY, SCRIPTS_KEY, CATALOG_KEY, PARTIAL_KEY].some(each => each.equals(key));
+  return [MAP_KEY, WANTED_KEY, SCRIPTS_KEY, CATALOG_KEY, INDEX_BYTES_KEY, PARTIAL_KEY].some(each => each.equals(key));
 }
 
 /** A value in the internal dataset, which snapshots and the disk therefore carry. It is decoded once per change. */
@@ -73,6 +74,8 @@ export class ShardState {
   readonly wanted: Register<number>;
   /** The version of the root shard's scripts, functions and catalog that this shard has (`script-copies.ts`). */
   readonly scriptsVersion: Register<number>;
+  /** Roughly what the leader's search indexes took when they were last complete. It is kept only under `maxmemory`. */
+  readonly indexBytes: Register<number>;
   /** What the latest transfer has added to `Dataset.bytes` in this process. It is not replicated. */
   importedBytes = 0;
   readonly #map: Register<ShardMap>;
@@ -85,6 +88,7 @@ export class ShardState {
     this.id = id;
     this.wanted = new Register(databases, WANTED_KEY, Number);
     this.scriptsVersion = new Register(databases, SCRIPTS_KEY, Number);
+    this.indexBytes = new Register(databases, INDEX_BYTES_KEY, Number);
     this.#map = new Register(databases, MAP_KEY, decodeMap);
     this.#catalog = new Register(databases, CATALOG_KEY, decodeCatalog);
     this.#partial = new Register(databases, PARTIAL_KEY, bytes =>

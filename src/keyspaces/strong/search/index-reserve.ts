@@ -1,0 +1,57 @@
+import { MODULES_VERSION } from '../../../commands/modules/module-type.ts';
+import { internalRequest, RECORD_INDEX_BYTES } from '../requests/internal-request.ts';
+import type { Shard } from '../shard.ts';
+import { commandOf } from '../shards/shard-commands.ts';
+
+/** The recorded size of a shard's indexes may be off by this share, plus this much. */
+const TOLERANCE = 1 / 32;
+const TOLERANCE_BYTES = 4_096;
+
+/**
+ * Keeps writes from taking the memory of search indexes that are being rebuilt, as after a restart. Without eviction,
+ * they could never be completed. Each leader records their size in its log, and a rebuild reserves that much.
+ */
+export class IndexReserve {
+  readonly #building = new Set<Shard>();
+  readonly #recording = new WeakSet<Shard>();
+
+  get bytes(): number {
+    let bytes = 0;
+    for (const shard of this.#building)
+      if (isBuilding(shard)) bytes += Math.max(0, recordedBytesOf(shard) - actualBytesOf(shard));
+      else this.#building.delete(shard);
+    return bytes;
+  }
+
+  /** Call this when the shard has applied entries. */
+  check(shard: Shard): void {
+    if (isBuilding(shard)) this.#building.add(shard);
+  }
+
+  tick(shard: Shard): void {
+    const { group } = shard;
+    if (isBuilding(shard)) this.#building.add(shard);
+    else if (group.leads && !group.isApplying && !this.#recording.has(shard)) this.#record(shard);
+  }
+
+  #record(shard: Shard): void {
+    const bytes = actualBytesOf(shard);
+    const isCurrent = Math.abs(bytes - recordedBytesOf(shard)) <= TOLERANCE * bytes + TOLERANCE_BYTES;
+    if (isCurrent || shard.group.logVersion < MODULES_VERSION) return;
+    const request = internalRequest('write', 0, commandOf(RECORD_INDEX_BYTES, bytes));
+    this.#recording.add(shard);
+    if (!shard.group.propose([request], () => this.#recording.delete(shard))) this.#recording.delete(shard);
+  }
+}
+
+function isBuilding({ hasMember, group }: Shard): boolean {
+  return hasMember && group.machine.indexes.isBuilding;
+}
+
+function actualBytesOf({ group }: Shard): number {
+  return group.machine.databases.sum(({ indexBytes }) => indexBytes);
+}
+
+function recordedBytesOf({ group }: Shard): number {
+  return group.machine.shard.indexBytes.get() ?? 0;
+}
