@@ -169,7 +169,7 @@ describe('Indexes count towards maxmemory', () => {
     const slowBuild = vi.spyOn(IndexSet.prototype, 'work').mockReturnValue(false);
     nodes.restartAll();
     const client = nodes.client('n1');
-    fill(client, 4_000);
+    for (let i = 0; i < 100; i++) client.call(`SET s:${i} ${'x'.repeat(3_000)}`);
     slowBuild.mockRestore();
     nodes.advance(1_000);
     expect(client.ask(COUNT)).toEqual([client.ask('DBSIZE')]);
