@@ -26,6 +26,11 @@ interface LifeCyclePorts {
   bootstrapWith(snapshot: GroupSnapshot): void;
 }
 
+interface NextGeneration {
+  readonly generation: Generation;
+  readonly prepare: () => void;
+}
+
 /**
  * How this node's member ends, and what becomes of its keys.
  *
@@ -40,7 +45,7 @@ export class LifeCycle {
   readonly #applier: Applier;
   readonly #ports: LifeCyclePorts;
   /** The generation that `rebootstrap` is about to start. */
-  #nextGeneration: Generation | undefined;
+  #nextGeneration: NextGeneration | undefined;
   #isSettingAside = false;
   /** How many member ids this process has retired. */
   #endedMembers = 0;
@@ -116,10 +121,12 @@ export class LifeCycle {
   /**
    * Bootstraps a new generation with this node as the only voter, once it has applied everything in its log. The other
    * nodes set their replicas aside when they see the new generation.
+   *
+   * @param prepare may change the state machine after the old log, and before the first entry of the new one.
    */
-  rebootstrap(number: number): void {
+  rebootstrap(number: number, prepare: () => void): void {
     assert(number > this.generation.number, `Cannot bootstrap generation ${number}: it is not the latest`);
-    this.#nextGeneration = { number, by: this.#ports.actor };
+    this.#nextGeneration = { generation: { number, by: this.#ports.actor }, prepare };
     this.#endAfterWholeLog();
   }
 
@@ -155,11 +162,12 @@ export class LifeCycle {
     this.#applier.recover(index => log && entryAt(log, index), rest, done);
   }
 
-  #beginGeneration(generation: Generation, index: number): void {
+  #beginGeneration({ generation, prepare }: NextGeneration, index: number): void {
     this.#isSettingAside = false;
     this.#nextGeneration = undefined;
     this.generation = generation;
     this.#keys.machine.shard.recover();
+    prepare();
     this.#ports.bootstrapWith(
       snapshotAt({ index, term: BOOTSTRAP_TERM, configuration: new Configuration([this.#member.id]) }),
     );

@@ -7,8 +7,11 @@ import type { EngineHost } from '../../engine-host.ts';
 import { FIRST_GENERATION } from '../group/generation.ts';
 import type { Group } from '../group/group.ts';
 import { encodeStrong } from '../messages.ts';
-import { isSharded, ROOT_SHARD, type ShardId } from '../shards/shard-map.ts';
+import { recoverScripts } from '../shards/script-copies.ts';
+import { fetchCopies } from '../shards/script-sharing.ts';
+import { encodeMap, isSharded, ROOT_SHARD, type ShardId } from '../shards/shard-map.ts';
 import type { ShardSet } from '../shards/shard-set.ts';
+import { runTask, type Task } from '../shards/shard-tasks.ts';
 import { chooseReplica, hasLeaderError, type Survey, stillApplying } from './choose-replica.ts';
 import type { RecoveryMessage, ReplicaReport } from './recovery-messages.ts';
 
@@ -161,24 +164,51 @@ export class Recovery {
 
   /** Starts the generation from this node's replica. @param done gets an error reply if that is no longer right. */
   #bootstrap(id: ShardId, generation: number, done: Done): void {
+    const obstacle = this.#obstacleTo(id, generation);
+    if (obstacle !== undefined) done(obstacle);
+    else if (id !== ROOT_SHARD || !isSharded(this.#shards.map)) this.#start(id, generation, done);
+    else runTask(this.#startRoot(generation, done), problem => problem && done(`UNAVAILABLE ${problem}: try again`));
+  }
+
+  #obstacleTo(id: ShardId, generation: number): string | undefined {
     const { all, map } = this.#shards;
     const shard = this.#shards.get(id);
-    if (shard === undefined) return done(`ERR the keyspace has no shard ${id}`);
+    if (shard === undefined) return `ERR the keyspace has no shard ${id}`;
     const { group, view } = shard;
-    if (view.liveLeader !== undefined) return done(hasLeaderError(view.liveLeader));
-    if (generation <= group.lifeCycle.generation.number || group.lifeCycle.isSettingAside) return done(IN_PROGRESS);
+    if (view.liveLeader !== undefined) return hasLeaderError(view.liveLeader);
+    if (generation <= group.lifeCycle.generation.number || group.lifeCycle.isSettingAside) return IN_PROGRESS;
     // The recovered root shard makes this node's map final. A shard that is down may have given slots away since.
     const down = id === ROOT_SHARD ? all.filter(other => other !== shard && !other.view.confirms(map)) : [];
-    if (down.length > 0) {
-      const names = down.map(other => `${this.#db}/${other.id}`).join(', ');
-      return done(`ERR shard 0 comes last: first start the voters of ${names}, or recover those shards`);
-    }
+    if (down.length === 0) return undefined;
+    const names = down.map(other => `${this.#db}/${other.id}`).join(', ');
+    return `ERR shard 0 comes last: first start the voters of ${names}, or recover those shards`;
+  }
+
+  /**
+   * The root shard takes its scripts, functions and search indexes back from the others before it runs any command. Its
+   * first change, even the script of an `EVAL`, replaces their copies.
+   */
+  *#startRoot(generation: number, done: Done): Task<void> {
+    const copies = yield* fetchCopies(this.#shards);
+    const obstacle = this.#obstacleTo(ROOT_SHARD, generation);
+    if (obstacle !== undefined) return done(obstacle);
+    this.#start(ROOT_SHARD, generation, done, () => {
+      const { shard, replica } = this.#shards.root.group.machine;
+      recoverScripts(shard, replica, copies);
+      // A replica that knows of no other shard would not version its changes.
+      shard.adopt(encodeMap(this.#shards.map));
+    });
+  }
+
+  /** @param prepare as for `LifeCycle.rebootstrap`. */
+  #start(id: ShardId, generation: number, done: Done, prepare = (): void => {}): void {
+    const { group } = this.#shards.get(id)!;
     this.#host.log.warn('a client has bootstrapped a strong keyspace again from the data of this node', {
       db: this.#db,
       ...(id !== ROOT_SHARD && { shard: id }),
       keys: group.machine.databases.keyCount,
     });
-    group.lifeCycle.rebootstrap(generation);
+    group.lifeCycle.rebootstrap(generation, prepare);
     const starting = { group, deadlineMs: this.#host.clock.monotonicMs() + APPLY_MS, done };
     this.#starting.add(starting);
     this.#respondIfDue(starting);

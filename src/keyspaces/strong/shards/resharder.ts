@@ -183,8 +183,6 @@ export class Resharder {
   *#supersede(map: ShardMap): Task<void> {
     yield* call(this.#shards, ROOT_SHARD, 'write', WANT_SHARDS, map.wanted);
     yield* this.#commit(map, { transfer: null });
-    // Otherwise its next change would replace the functions of the surviving shards.
-    for (const { id } of map.shards.slice(1)) runTask(copyScripts(this.#shards, ROOT_SHARD, id), () => {});
   }
 
   /** Only the process that commits a new shard bootstraps it, as its only voter. So no shard is bootstrapped twice. */

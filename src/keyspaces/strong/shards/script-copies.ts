@@ -57,24 +57,37 @@ export function exportScripts(
 }
 
 /** Replies 0 if the copy omits code that the shard has dropped since it listed that, and otherwise 1. */
-export function importScripts(
-  { keys: { reply }, replica, shard }: ShardCommandContext,
-  [, copy]: readonly Buffer[],
-): void {
-  const input = readerOf(copy!);
+export function importScripts({ keys, replica, shard }: ShardCommandContext, [, copy]: readonly Buffer[]): void {
+  keys.reply.integer(Number(versionOfCopy(copy!) <= versionOf(shard, replica) || loadCopy(shard, replica, copy!)));
+}
+
+/**
+ * Gives a root shard that is bootstrapped again the latest of the other shards' complete copies, unless it has a later
+ * version. A copy wins a tie, because the root's replica may have missed changes that were not versioned.
+ */
+export function recoverScripts(shard: ShardState, replica: Replica, copies: readonly Buffer[]): void {
+  const [latest] = copies.toSorted((a, b) => versionOfCopy(b) - versionOfCopy(a));
+  if (latest !== undefined && versionOfCopy(latest) >= versionOf(shard, replica)) loadCopy(shard, replica, latest);
+}
+
+function versionOfCopy(copy: Buffer): number {
+  return readerOf(copy).f64();
+}
+
+/** @returns false, and changes nothing, if the copy omits code that the replica lacks. */
+function loadCopy(shard: ShardState, replica: Replica, copy: Buffer): boolean {
+  const input = readerOf(copy);
   const version = input.f64();
-  if (version <= versionOf(shard, replica)) return reply.integer(1);
   const scripts = Array.from({ length: input.u32() }, () => scriptIn(input, replica));
   const libraries = Array.from({ length: input.u32() }, () => libraryIn(input, replica));
-  if (!scripts.every(each => each !== undefined) || !libraries.every(each => each !== undefined))
-    return reply.integer(0);
+  if (!scripts.every(each => each !== undefined) || !libraries.every(each => each !== undefined)) return false;
   replica.scripts.replaceAll(scripts);
   const held = replica.libraries.all();
   for (const library of held) if (!libraries.includes(library)) replica.libraries.delete(library.name);
   replica.libraries.add(libraries.filter(library => !held.includes(library)));
   shard.catalog = input.remaining > 0 ? decodeCatalog(input.rest()) : NO_INDEXES;
   shard.scriptsVersion.set(Buffer.from(String(version)));
-  reply.integer(1);
+  return true;
 }
 
 function scriptIn(input: ByteReader, { scripts }: Replica): readonly [string, CachedScript] | undefined {

@@ -6,7 +6,7 @@ import { stringsIn } from '../blocking/undo-pop.ts';
 import { CACHE_SCRIPT, EXPORT_SCRIPTS, IMPORT_SCRIPTS, integerIn, LIST_SCRIPTS } from './shard-commands.ts';
 import { decodeMap, isSharded, ROOT_SHARD, runsOf, type ShardId } from './shard-map.ts';
 import type { ShardSet } from './shard-set.ts';
-import { call, resultOf, runTask, type Task, TaskError } from './shard-tasks.ts';
+import { call, runForEach, runTask, type Task, TaskError } from './shard-tasks.ts';
 
 /** How long a node assumes that all shards have a script of `EVAL`, and for how many. Caches evict such scripts. */
 const SHARED_MS = 60_000;
@@ -23,16 +23,28 @@ function checkLeader(shards: ShardSet, id: ShardId): void {
   if (view?.isBootstrapped && !view.hasLeader && !view.hasHeardLeader) throw new TaskError(`shard ${id} has no leader`);
 }
 
-/** Gives a shard the scripts and functions that another has now, if they are newer (`script-copies.ts`). */
-export function* copyScripts(shards: ShardSet, to: ShardId, from = ROOT_SHARD): Task<void> {
-  for (const id of [from, to]) checkLeader(shards, id);
+/** Gives a shard the scripts and functions that the root shard has now, if they are newer (`script-copies.ts`). */
+export function* copyScripts(shards: ShardSet, to: ShardId): Task<void> {
+  for (const id of [ROOT_SHARD, to]) checkLeader(shards, id);
   for (let attempt = 0; attempt < MAX_COPY_ATTEMPTS; attempt++) {
     const [listed] = stringsIn(yield* call(shards, to, 'read', LIST_SCRIPTS));
-    const [map, copy] = stringsIn(yield* call(shards, from, 'read', EXPORT_SCRIPTS, listed!));
+    const [map, copy] = stringsIn(yield* call(shards, ROOT_SHARD, 'read', EXPORT_SCRIPTS, listed!));
     shards.learn(decodeMap(map!));
     if (integerIn(yield* call(shards, to, 'write', IMPORT_SCRIPTS, copy!)) === 1) return;
   }
   throw new TaskError(`shard ${to}: its scripts change faster than they can be copied`);
+}
+
+/** The complete copies that all shards but the root have. @throws TaskError if any does not respond. */
+export function* fetchCopies(shards: ShardSet): Task<readonly Buffer[]> {
+  const ids = shards.map.shards.map(({ id }) => id).filter(id => id !== ROOT_SHARD);
+  const copies: Buffer[] = [];
+  const problems = yield* runForEach(ids, function* (id) {
+    const [, copy] = stringsIn(yield* call(shards, id, 'read', EXPORT_SCRIPTS, ''));
+    copies.push(copy!);
+  });
+  for (const problem of problems.values()) if (problem !== undefined) throw new TaskError(problem);
+  return copies;
 }
 
 /** Makes the scripts and functions that a client sends available in all shards, before its next command runs. */
@@ -134,14 +146,7 @@ export class ScriptSharing {
     for (;;) {
       const ids = this.#shards.map.shards.map(({ id }) => id).filter(id => !copied.has(id));
       if (ids.length === 0) return;
-      const problems = yield* resultOf<ReadonlyMap<ShardId, string | undefined>>(done => {
-        const results = new Map<ShardId, string | undefined>();
-        for (const id of ids)
-          runTask(
-            copyScripts(this.#shards, id),
-            problem => results.set(id, problem).size === ids.length && done(results),
-          );
-      });
+      const problems = yield* runForEach(ids, id => copyScripts(this.#shards, id));
       const { map } = this.#shards;
       for (const [id, problem] of problems) {
         if (problem !== undefined && (runsOf(map, id).length > 0 || map.transfer?.to === id))

@@ -37,6 +37,18 @@ export function* resultOf<T>(begin: (done: (result: T) => void) => void): Task<T
   return result;
 }
 
+/** Runs a task for each of one or more shards, concurrently. @returns what `runTask` has reported for each. */
+export function runForEach(
+  ids: readonly ShardId[],
+  taskOf: (id: ShardId) => Task<void>,
+): Task<ReadonlyMap<ShardId, string | undefined>> {
+  return resultOf(done => {
+    const problems = new Map<ShardId, string | undefined>();
+    for (const id of ids)
+      runTask(taskOf(id), problem => problems.set(id, problem).size === ids.length && done(problems));
+  });
+}
+
 /**
  * Runs an internal command in a shard, at most once.
  *

@@ -164,3 +164,25 @@ it('without the root shard the others stay ready, and give it their functions ba
     [`EVAL "return 1" 1 ${STAYS}`, `FCALL f 1 ${key}`, `FCALL f 1 ${STAYS}`].map(line => client.call(line)),
   ).toEqual([':1', ':7', ':7']);
 });
+
+it('commands that wait for a lost root shard replace no functions and indexes of the others', SLOW, () => {
+  const nodes = new ShardedNodes({ shards: 2, replicas: 1, durability: 'sync' });
+  const load = `FUNCTION LOAD "#!lua name=l\\nredis.register_function('f', function() return 7 end)"`;
+  nodes.client('n1', load, 'FT.CREATE old SCHEMA n TAG', `HSET ${MOVES} n 1`);
+  nodes.advance(10_000);
+  const { shards } = nodes.keyspaceOf('n1').commands.describeShards();
+  const [lost, survivor] = shards.map(({ voters }) => voters[0]!) as [string, string];
+  nodes.disconnect(lost);
+  nodes.kill(lost);
+  nodes.advance(3_000);
+  nodes.client(survivor).send('COTERIE GROUPS BOOTSTRAP 0/0 FORCE');
+  for (let i = 0; i < 30; i++) {
+    nodes.client(survivor).send('FT.CREATE new SCHEMA n TAG');
+    nodes.advance(10);
+  }
+  const lines = [`FCALL f 1 ${MOVES}`, `FCALL f 1 ${STAYS}`, 'FT.TAGVALS old n', 'FT.TAGVALS new n'];
+  nodes.advance(2_000);
+  expect(nodes.client(survivor).pipeline(lines)).toBe(':7 :7 *1 $1 1 *1 $1 1');
+  nodes.restartAll();
+  expect(nodes.client(survivor).pipeline(lines)).toBe(':7 :7 *1 $1 1 *1 $1 1');
+});
