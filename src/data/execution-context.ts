@@ -27,6 +27,11 @@ export interface LocalRead {
   readonly expiresKeys: boolean;
 }
 
+/** The log time up to which keys and fields count as expired. */
+export function expiredUntilMs({ time, local }: ExecutionContext): number {
+  return local?.expiresKeys ? Math.max(time.ms, local.nowMs) : time.ms;
+}
+
 export const INITIAL_CONTEXT: ExecutionContext = {
   time: { ms: 0, offsetMs: 0 },
   logVersion: FIRST_VERSION,

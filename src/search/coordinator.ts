@@ -1,3 +1,4 @@
+import { CommandError } from '../commands/core/command-error.ts';
 import { writeData } from '../commands/core/reply-map.ts';
 import { concatInSlices } from '../lib/concat-in-slices.ts';
 import type { Steps } from '../lib/steps.ts';
@@ -93,7 +94,13 @@ export class Coordinator<Wait> {
     const { ask } = this.#ports;
     const [name, ...definition] = decodeArguments(yield* ask(RESOLVE_INDEX));
     yield* ask(DELETE_DOCUMENTS, definition);
-    yield* ask(DEFINE_INDEX, ['ft.dropindex', name!]);
+    try {
+      // Another client may have dropped the index meanwhile.
+      yield* ask(DEFINE_INDEX, ['ft._replay', 'ft.dropindex', name!]);
+    } catch (error) {
+      if (!(error instanceof CommandError)) throw error;
+      throw new CommandError(`INDETERMINATE the documents were deleted, but the index may remain: ${error.message}`);
+    }
     this.#reply.ok();
   }
 

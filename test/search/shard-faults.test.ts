@@ -1,5 +1,9 @@
 import { expect, it } from 'vitest';
+import { Admission } from '../../src/keyspaces/strong/requests/admission.ts';
+import { errorReply } from '../../src/keyspaces/strong/requests/internal-request.ts';
 import { ScriptSharing } from '../../src/keyspaces/strong/shards/script-sharing.ts';
+import type { StrongRequest } from '../../src/keyspaces/strong-request.ts';
+import { DEFINE_INDEX } from '../../src/search/shard-operations.ts';
 import { MOVES, ShardedNodes } from '../keyspaces/strong/shards/sharded-nodes.ts';
 import { plant } from '../support/plant.ts';
 
@@ -46,4 +50,25 @@ it('an index that is reported to exist can be searched', () => {
   const nodes = new ShardedNodes({ shards: 3 }, 1);
   interrupt(nodes, CREATE);
   expect(nodes.client('n1').pipeline([CREATE, 'FT.SEARCH i *'])).toBe('-Index already exists *1 :0');
+});
+
+it('FT.DROPINDEX DD does not claim to have had no effect once it has deleted documents', () => {
+  const client = new ShardedNodes({}, 1).client('n1', CREATE, ...documents('d:'));
+  plant(Admission.prototype, 'admit', {
+    value: ({ commands }: StrongRequest) =>
+      String(commands[0]![0]) === DEFINE_INDEX ? errorReply('UNAVAILABLE no leader') : undefined,
+  });
+  expect(client.pipeline(['FT.DROPINDEX i DD', 'DBSIZE'])).toMatch(/^-INDETERMINATE .*no leader :0$/);
+});
+
+it('a single node with a full disk keeps searching while documents and fields expire', () => {
+  const nodes = new ShardedNodes({ durability: 'sync' }, 1);
+  const client = nodes.client('n1', CREATE, ...documents('d:'), 'HSET d:1 other 1');
+  const count = () => client.pipeline(['FT.SEARCH i * LIMIT 0 0', 'FT.SEARCH i "@n:[0 99]" LIMIT 0 0']);
+  client.pipeline(['EXPIRE d:0 5', 'HEXPIRE d:1 5 FIELDS 1 n']);
+  for (const isFull of [true, false]) {
+    nodes.drives.get('n1')!.isFull = isFull;
+    nodes.advance(10_000);
+    expect(count()).toBe('*1 :19 *1 :18');
+  }
 });

@@ -2,6 +2,7 @@ import { CommandError } from '../../commands/core/command-error.ts';
 import { OpenExpiringHash } from '../../data/collections/field-expiry/open-expiring-hash.ts';
 import type { OpenHash } from '../../data/collections/open-hash.ts';
 import type { Dataset } from '../../data/dataset.ts';
+import { expiredUntilMs } from '../../data/execution-context.ts';
 import type { Steps } from '../../lib/steps.ts';
 import { NO_RECORD } from '../../store/record-store.ts';
 import { NEVER } from '../../store/records/record.ts';
@@ -94,7 +95,7 @@ export class DocumentReader {
 
   #isLive(deadline: number): boolean {
     if (deadline === NEVER) return true;
-    if (deadline <= this.#dataset.context.time.ms) return false;
+    if (deadline <= expiredUntilMs(this.#dataset.context)) return false;
     this.validUntilMs = Math.min(this.validUntilMs, deadline);
     return true;
   }

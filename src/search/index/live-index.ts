@@ -1,5 +1,6 @@
 import { TreeSortedSet } from '../../data/collections/tree/tree-sorted-set.ts';
 import type { Dataset } from '../../data/dataset.ts';
+import { expiredUntilMs } from '../../data/execution-context.ts';
 import type { Steps } from '../../lib/steps.ts';
 import type { Log } from '../../ports/log.ts';
 import { END_OF_KEYS, FIRST_POSITION, pageOf, type ScanPosition } from '../../store/operations/key-page.ts';
@@ -83,7 +84,7 @@ export class LiveIndex {
 
   /** Like `catchUp`, and removes what has expired but has yet to be deleted. */
   *refresh(): Steps<void> {
-    const { ms } = this.dataset.context.time;
+    const ms = expiredUntilMs(this.dataset.context);
     for (yield* this.catchUp(); this.hasExpiredBy(ms); yield* this.catchUp())
       this.#deadlines.visit(0, 1, key => this.noteChange(key.toString('latin1')));
   }

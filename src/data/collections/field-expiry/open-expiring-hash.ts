@@ -1,6 +1,7 @@
 import type { ExpiringHash, Origin } from '../../../commands/core/collections.ts';
 import type { ByteRange } from '../../../lib/byte-range.ts';
 import { NEVER } from '../../../store/records/record.ts';
+import { expiredUntilMs } from '../../execution-context.ts';
 import { digestWith } from '../../running-digest.ts';
 import type { SharedState } from '../../shared-state.ts';
 import type { Encodings } from '../encodings.ts';
@@ -95,8 +96,7 @@ export class OpenExpiringHash extends OpenHash implements ExpiringHash {
   }
 
   expiredPositions(from: number, count: number): number[] {
-    const { time, local } = this.#shared.context;
-    const ms = local?.expiresKeys ? Math.max(time.ms, local.nowMs) : time.ms;
+    const ms = expiredUntilMs(this.#shared.context);
     this.collection.willVisit(from, count);
     return this.collection.encoded.dueFields(ms, from, count).map(field => this.collection.encoded.positionOf(field));
   }
