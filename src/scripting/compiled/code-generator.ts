@@ -39,8 +39,14 @@ export function generate(main: Prototype): Generated {
   };
 }
 
-export function instantiate({ source, constants }: Generated, globals: LibraryTable): LuaFunction {
-  return new Function('operators', 'k', 'globals', source)(OPERATORS, constants, globals);
+/** @returns undefined if Node.js runs with `--disallow-code-generation-from-strings`. */
+export function instantiate({ source, constants }: Generated, globals: LibraryTable): LuaFunction | undefined {
+  try {
+    return new Function('operators', 'k', 'globals', source)(OPERATORS, constants, globals);
+  } catch (error) {
+    if (error instanceof EvalError) return undefined;
+    throw error;
+  }
 }
 
 /** The output for all functions of a script. */

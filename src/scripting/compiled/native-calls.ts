@@ -8,6 +8,9 @@ import type { Value } from './table.ts';
 
 const EMPTY_SCRIPT: ScriptSource = { sha: 'empty', source: Buffer.alloc(0) };
 
+/** Each call restores Lua's memory, which takes about 5 µs. A run that makes many is faster after a fallback. */
+const STEPS_PER_RESTORE = 10_000;
+
 /** What the compiled tier asks of Lua in WebAssembly. */
 export class NativeCalls {
   readonly #version: LogVersion;
@@ -46,7 +49,7 @@ export class NativeCalls {
         if (lua.call(args.length, ALL_RESULTS)) results = valuesFrom(lua, first);
       }),
     );
-    meter.spend(steps);
+    meter.spend(STEPS_PER_RESTORE + steps);
     if (results === undefined || results.length > MAX_VALUES) return fallBack();
     for (const value of results)
       if (value instanceof LuaString) meter.intern(value.length <= MAX_BUILT_LENGTH ? value.length : fallBack());

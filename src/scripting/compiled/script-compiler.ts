@@ -126,10 +126,12 @@ export class ScriptCompiler implements FastTier {
     if (instructions > MAX_INSTRUCTIONS) return undefined;
     const generated = generate(main);
     if (generated.source.length > MAX_GENERATED_BYTES) return undefined;
+    const compiled = instantiate(generated, this.#runtime.globals);
+    if (compiled === undefined) return undefined;
     return {
       source: ownCopy(call.source),
       copies: new WeakSet(),
-      main: instantiate(generated, this.#runtime.globals),
+      main: compiled,
       strings: collisionsOf(strings),
       compileSteps: dumped.steps,
       bytes: call.source.length + generated.source.length,

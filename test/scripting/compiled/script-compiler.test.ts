@@ -1,9 +1,11 @@
+import { createContext, runInContext } from 'node:vm';
 import { describe, expect, it } from 'vitest';
 import { NEWEST_VERSION } from '../../../src/data/log-version.ts';
 import { LUA_MODULE } from '../../../src/package/lua-module.ts';
 import { ScriptCompiler } from '../../../src/scripting/compiled/script-compiler.ts';
 import { applyOn, requestOf, runOn, testMachine, transactionOf } from '../../keyspaces/strong/test-machine.ts';
 import { SLOW } from '../../support/long.ts';
+import { plant } from '../../support/plant.ts';
 import { BothTiers } from './both-tiers.ts';
 
 const INCREMENT = "redis.call('incr', 'n')";
@@ -37,6 +39,14 @@ describe('A script is compiled', () => {
     expect(stats.bytes).toBe(0);
   });
 
+  it('only if the runtime allows code generation', () => {
+    const { stats, evaluate } = compilingMachine(0);
+    const restricted = createContext({}, { codeGeneration: { strings: false } });
+    for (const name of ['Function', 'EvalError']) plant(globalThis, name, { value: runInContext(name, restricted) });
+    expect([1, 2].map(() => evaluate(`return ${INCREMENT}`))).toEqual([':1\r\n', ':2\r\n']);
+    expect(stats.runs).toBe(0);
+  });
+
   it('in a time slice of its own if that takes long', () => {
     const { machine, stats } = compilingMachine(0);
     const requests = [1, 2, 3].map(id => requestOf(['eval', scriptOf(2_000, id), '0']));
@@ -58,6 +68,12 @@ it('a script that keeps falling back is rarely tried', () => {
   const { stats, evaluate } = compilingMachine(10);
   for (let i = 0; i < 500; i++) evaluate('return getmetatable({})');
   expect(stats.fallbacks).toBe(10);
+});
+
+it("a run with many calls of Lua's own functions is left to WebAssembly, where they are faster", () => {
+  const { stats, evaluate } = compilingMachine(0);
+  for (const calls of [5, 30]) evaluate(`for i = 1, ${calls} do string.byte('a') end`);
+  expect(stats).toMatchObject({ runs: 1, fallbacks: 1 });
 });
 
 it.each([
