@@ -48,7 +48,7 @@ export class KeyspaceCommands implements StrongCommands {
     this.#scripts = new ScriptSharing(shards, host.clock);
     this.#resharder = new Resharder(shards, memory, policy, host, timeoutMs);
     this.#searches = new ClientSearches(host);
-    this.router = new SlotRouter(shards, this.#scripts, host.clock, timeoutMs);
+    this.router = new SlotRouter(shards, this.#scripts, host, timeoutMs);
     this.recovery = new Recovery(shards, policy.db, host);
     this.blocked = this.#makeBlockedClients();
   }

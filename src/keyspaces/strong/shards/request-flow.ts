@@ -1,5 +1,6 @@
 import { getOrCreate } from '../../../lib/get-or-create.ts';
 import { MINUS } from '../../../resp/ascii.ts';
+import type { NodeHost } from '../../engine-host.ts';
 import { isRun, lengthOf, type RequestSource, type StrongRequest } from '../../strong-request.ts';
 import { Channel, type ChannelOwner, type OrderedRequest } from '../requests/channel.ts';
 import { errorReply } from '../requests/internal-request.ts';
@@ -10,7 +11,7 @@ import type { ShardSet } from './shard-set.ts';
 import { isNotServed, NOT_SERVED } from './shard-state.ts';
 import { type Part, splitByKeys, splitBySlots } from './split-request.ts';
 
-export interface FlowPorts {
+export interface FlowPorts extends Pick<NodeHost, 'later'> {
   readonly shards: ShardSet;
   readonly scripts: ScriptSharing;
   /** The flow has requests that wait for `retry`. */
@@ -123,10 +124,10 @@ export class RequestFlow implements ChannelOwner {
       case 'scripts':
         return this.#changeScripts(routed);
       case 'keys':
-        return this.#sendParts(splitByKeys(this.#map, request, scope.step), order);
+        return this.#sendParts(splitByKeys(this.#map, request, this.#ports.later, scope.step), order);
       case 'slots':
         if (scope.ranges?.length === 0) return this.#send(ROOT_SHARD, routed);
-        return this.#sendParts(splitBySlots(this.#map, request, scope.ranges), order);
+        return this.#sendParts(splitBySlots(this.#map, request, this.#ports.later, scope.ranges), order);
       case 'run': {
         const ids = scope.slots.map(slot => (slot === undefined ? undefined : serverOf(this.#map, slot)));
         const hasOneShard = ids.every(id => id !== undefined && id === ids[0]);

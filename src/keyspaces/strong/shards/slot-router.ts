@@ -1,5 +1,6 @@
 import { getOrCreate } from '../../../lib/get-or-create.ts';
 import type { Clock } from '../../../ports/clock.ts';
+import type { NodeHost } from '../../engine-host.ts';
 import type { RequestSource, StrongRequest } from '../../strong-request.ts';
 import { errorReply } from '../requests/internal-request.ts';
 import { type FlowPorts, RequestFlow } from './request-flow.ts';
@@ -21,10 +22,10 @@ export class SlotRouter {
   /** The flows with requests to retry, and since when they have made no progress. */
   readonly #stalled = new Map<RequestFlow, { readonly sinceMs: number; readonly replies: number }>();
 
-  constructor(shards: ShardSet, scripts: ScriptSharing, clock: Clock, timeoutMs: number) {
+  constructor(shards: ShardSet, scripts: ScriptSharing, { clock, later }: NodeHost, timeoutMs: number) {
     this.#clock = clock;
     this.#timeoutMs = TIMEOUT_FACTOR * timeoutMs;
-    this.#ports = { shards, scripts, stalled: flow => this.#noteStalled(flow) };
+    this.#ports = { shards, scripts, later, stalled: flow => this.#noteStalled(flow) };
   }
 
   submit(request: StrongRequest): void {

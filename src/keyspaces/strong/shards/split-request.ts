@@ -1,8 +1,11 @@
 import { isKeyword } from '../../../commands/core/arguments.ts';
 import { MAX_REPLY_BYTES, replyTooLong } from '../../../commands/core/errors.ts';
+import { COPIED_PER_SLICE, concatInSlices } from '../../../lib/concat-in-slices.ts';
+import { runInSlices, type Steps } from '../../../lib/steps.ts';
 import { sum } from '../../../lib/sum.ts';
 import { slotOf } from '../../../redis/slots.ts';
 import { COLON, DOLLAR, LF, MINUS, STAR } from '../../../resp/ascii.ts';
+import type { NodeHost } from '../../engine-host.ts';
 import type { StrongRequest } from '../../strong-request.ts';
 import { errorIn } from '../blocking/undo-pop.ts';
 import { errorReply } from '../requests/internal-request.ts';
@@ -16,21 +19,24 @@ export interface Part {
   readonly request: StrongRequest;
 }
 
+type Later = NodeHost['later'];
+
 /** Splits a command such as `MGET`. @param step the arguments per key. */
-export function splitByKeys(map: ShardMap, request: StrongRequest, step: number): readonly Part[] {
+export function splitByKeys(map: ShardMap, request: StrongRequest, later: Later, step: number): readonly Part[] {
   const args = request.commands[0]!;
   const servers = Array.from({ length: (args.length - 1) / step }, (_, i) =>
     serverOf(map, slotOf(args[1 + i * step]!)),
   );
   const commands = new Map([...new Set(servers)].map(shard => [shard, [args[0]!]]));
   for (let i = 1; i < args.length; i++) commands.get(servers[Math.floor((i - 1) / step)])!.push(args[i]!);
-  return partsOf(request, commands, servers);
+  return partsOf(request, commands, servers, later);
 }
 
 /** Splits a command such as `DBSIZE`. */
 export function splitBySlots(
   map: ShardMap,
   request: StrongRequest,
+  later: Later,
   ranges: readonly SlotRange[] = [ALL_SLOTS],
 ): readonly Part[] {
   const args = request.commands[0]!;
@@ -43,6 +49,7 @@ export function splitBySlots(
     request,
     new Map([...byServer].map(([shard, own]) => [shard, [...commandOf(IN_SLOTS, formatRanges(own)), ...command]])),
     [],
+    later,
   );
 }
 
@@ -53,19 +60,20 @@ function partsOf(
   request: StrongRequest,
   commands: ByServer<readonly Buffer[]>,
   servers: readonly Part['shard'][],
+  later: Later,
 ): readonly Part[] {
   const replies = new Map<Part['shard'], Buffer>();
   return [...commands].map(([shard, args]) => {
     const complete = (reply: Buffer): void => {
       if (commands.size === 1) request.complete(reply);
       else if (replies.set(shard, reply).size === commands.size)
-        request.complete(join(replies, servers, request.isRead));
+        runInSlices(join(replies, servers, request.isRead), later, joined => request.complete(joined));
     };
     return { shard, request: { ...request, commands: [args], resolved: undefined, complete } };
   });
 }
 
-function join(replies: ByServer<Buffer>, servers: readonly Part['shard'][], isRead: boolean): Buffer {
+function* join(replies: ByServer<Buffer>, servers: readonly Part['shard'][], isRead: boolean): Steps<Buffer> {
   const all = [...replies.values()];
   const errors = all.filter(reply => reply[0] === MINUS).map(errorIn);
   if (errors.length > 0) return errorReply(joinErrors(errors, !isRead && errors.length < all.length));
@@ -73,17 +81,19 @@ function join(replies: ByServer<Buffer>, servers: readonly Part['shard'][], isRe
   if (all[0]![0] !== STAR) return all[0]!;
   const bytes = sum(all.map(({ length }) => length));
   if (bytes > MAX_REPLY_BYTES) return errorReply(replyTooLong(MAX_REPLY_BYTES, bytes));
-  if (servers.length === 0) return concatenated(all);
-  const values = new Map([...replies].map(([shard, reply]) => [shard, valuesIn(reply)]));
-  return Buffer.concat([
-    Buffer.from(`*${servers.length}\r\n`),
-    ...servers.map(shard => values.get(shard)!.next().value!),
-  ]);
+  const chunks = servers.length === 0 ? concatenated(all) : inKeyOrder(replies, servers);
+  if (bytes <= COPIED_PER_SLICE) return Buffer.concat(chunks);
+  return yield* concatInSlices(chunks, sum(chunks.map(({ length }) => length)));
 }
 
-function concatenated(arrays: readonly Buffer[]): Buffer {
+function inKeyOrder(replies: ByServer<Buffer>, servers: readonly Part['shard'][]): readonly Buffer[] {
+  const values = new Map([...replies].map(([shard, reply]) => [shard, valuesIn(reply)]));
+  return [Buffer.from(`*${servers.length}\r\n`), ...servers.map(shard => values.get(shard)!.next().value!)];
+}
+
+function concatenated(arrays: readonly Buffer[]): readonly Buffer[] {
   const length = sum(arrays.map(array => integerIn(array.subarray(0, array.indexOf(LF)))));
-  return Buffer.concat([Buffer.from(`*${length}\r\n`), ...arrays.map(array => array.subarray(array.indexOf(LF) + 1))]);
+  return [Buffer.from(`*${length}\r\n`), ...arrays.map(array => array.subarray(array.indexOf(LF) + 1))];
 }
 
 /** Any other error would claim that nothing has been written. */
