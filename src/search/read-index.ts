@@ -5,6 +5,7 @@ import { AggregateRequest } from './aggregate/aggregate-request.ts';
 import { fail } from './errors.ts';
 import type { IndexContent } from './index/index-content.ts';
 import type { DefinedIndex } from './index/index-set.ts';
+import { STEPS_PER_SLICE } from './pace.ts';
 import { filterIds } from './query/ids.ts';
 import type { Retrieval } from './query/options.ts';
 import { SearchRequest } from './query/search-request.ts';
@@ -18,9 +19,10 @@ export interface IndexRead {
   readonly args: readonly string[];
   /** The slots to answer for; undefined for all. While slots move, a shard also has keys of others. */
   readonly slots: readonly SlotRange[] | undefined;
-  /** For how many steps to continue building the index, if it is incomplete. */
-  readonly buildSteps: number;
+  /** Whether the caller can repeat the read later if the index is incomplete. A transaction cannot. */
+  readonly mayRetry: boolean;
   mayBuild(): boolean;
+  canEvict(): boolean;
   monotonicMs(): number;
 }
 
@@ -45,8 +47,8 @@ function* answer(defined: DefinedIndex, read: IndexRead, request: Retrieval | st
   const { index, fingerprint } = defined;
   const { content, dataset } = index;
   const building = index.build();
-  for (let left = read.buildSteps; index.isBuilding && left > 0 && read.mayBuild() && !building.next().done; left--)
-    yield;
+  const buildSteps = read.mayRetry ? STEPS_PER_SLICE : Number.POSITIVE_INFINITY;
+  for (let left = buildSteps; index.isBuilding && left > 0 && read.mayBuild() && !building.next().done; left--) yield;
   yield* index.refresh();
   if (index.failure !== undefined) fail(`ERR the index has failed on this node: ${index.failure}`);
   // As for a single key, only the log may decide that a document has expired.
@@ -63,7 +65,8 @@ function* answer(defined: DefinedIndex, read: IndexRead, request: Retrieval | st
   if (!index.isBuilding && typeof request !== 'string') return yield* retrieve(defined, request, isVisible);
   const part = new PartWriter(header, content.pace);
   if (!index.isBuilding) yield* listTags(content, read.args[2]!, isVisible, part);
-  else if (!read.mayBuild()) fail('OOM the index cannot be completed: raise maxmemory, delete keys or drop an index');
+  else if (!read.mayBuild() && !(read.mayRetry && read.canEvict()))
+    fail('OOM the index cannot be completed: raise maxmemory, delete keys or drop an index');
   return part.finish();
 }
 

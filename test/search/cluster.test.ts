@@ -177,6 +177,15 @@ describe('Indexes count towards maxmemory', () => {
     expect(fill(client, 2_000)).not.toContain('OOM');
   });
 
+  it('and a search waits for a build that has outrun eviction', () => {
+    const nodes = new ShardedNodes({ maxMemoryBytes: 4_000_000, evictionPolicy: 'allkeys-lru' });
+    const client = nodes.client('n1');
+    client.pipeline(Array.from({ length: 900 }, (_, i) => `HSET d:${i} v ${'x'.repeat(4_000)}`));
+    nodes.areSlow = true;
+    client.call('FT.CREATE i SCHEMA v VECTOR FLAT 6 TYPE UINT8 DIM 4000 DISTANCE_METRIC L2');
+    expect(client.call(COUNT)).toMatch(/^\*1 :\d{3}$/);
+  });
+
   it('and a build pauses until there is room', () => {
     const client = new ShardedNodes({ maxMemoryBytes }, 1).client('n1');
     fill(client, 3_000);

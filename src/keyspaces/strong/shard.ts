@@ -175,6 +175,7 @@ export class Shard {
           hasDiskBacklog: () => this.#durability.hasBacklog,
           monotonicMs: () => host.clock.monotonicMs(),
           mayBuildIndex: () => this.#ports.memory().hasRoomForIndexes,
+          canEvict: () => this.#ports.memory().canEvict && !this.group.isStuckOnDisk,
           isLfu: () => isLfu(this.#policy.evictionPolicy),
         }),
       applied: () => {

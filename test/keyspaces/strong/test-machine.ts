@@ -16,6 +16,7 @@ export function testMachine(outlets: Partial<StateMachinePorts> = {}, actors = n
     stemmer: snowballStem,
     monotonicMs: () => 0,
     mayBuildIndex: () => true,
+    canEvict: () => false,
     publish: () => {},
     commandFailed: RETHROW,
     ...outlets,

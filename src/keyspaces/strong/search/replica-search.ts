@@ -35,6 +35,8 @@ export interface ReplicaSearchPorts extends Omit<IndexPorts, 'isPartial'> {
   monotonicMs(): number;
   /** Whether this node has the memory to continue building an index. */
   mayBuildIndex(): boolean;
+  /** Whether eviction can free memory on this node. */
+  canEvict(): boolean;
 }
 
 /** The request that the replica is running. */
@@ -79,7 +81,7 @@ export class ReplicaSearch {
     // The executor's random numbers are the same on all replicas only if all draw them.
     const random = new SeededRandom(executor.dataset.shared.nowMs);
     const coordinator = new Coordinator(args, executor.reply, {
-      ask: (operation, operands = args) => this.#answer(operation, operands, undefined, Number.POSITIVE_INFINITY),
+      ask: (operation, operands = args) => this.#answer(operation, operands, undefined, false),
       delay: undefined,
       cursors: undefined,
       memory: new MemoryAccount(),
@@ -92,7 +94,7 @@ export class ReplicaSearch {
   /** Starts this shard's share of a command that the client's node coordinates. */
   start([operation, ...command]: readonly Buffer[], slots?: readonly SlotRange[]): void {
     const { executor } = this.#request;
-    const steps = this.#answer(String(operation) as ShardOperation, decodeArguments(command), slots, STEPS_PER_SLICE);
+    const steps = this.#answer(String(operation) as ShardOperation, decodeArguments(command), slots, true);
     executor.run(() => this.#runInSlices(steps, chunks => writeData(executor.reply, chunks)));
   }
 
@@ -126,7 +128,7 @@ export class ReplicaSearch {
     operation: ShardOperation,
     args: readonly string[],
     slots: readonly SlotRange[] | undefined,
-    buildSteps: number,
+    mayRetry: boolean,
   ): Steps<readonly Buffer[]> {
     const { dbIndex } = this.#request.executor.dataset;
     const { catalog } = this.#shard;
@@ -144,8 +146,8 @@ export class ReplicaSearch {
     }
     const defined = this.indexes.find(dbIndex, args[1]!) ?? unknown();
     this.#authorize(defined.index.schema, READ);
-    const { mayBuildIndex: mayBuild, monotonicMs } = this.#ports;
-    return yield* readIndex(defined, { args, slots, buildSteps, mayBuild, monotonicMs });
+    const { mayBuildIndex: mayBuild, canEvict, monotonicMs } = this.#ports;
+    return yield* readIndex(defined, { args, slots, mayRetry, mayBuild, canEvict, monotonicMs });
   }
 
   /** @returns the reason if `FT._REPLAY` is refused. An error would end the import whose transaction it is part of. */
