@@ -16,12 +16,21 @@ let store: LoggedStore;
 /** By scan id: resumes the scan after a chunk has been consumed. */
 const resume = new Map<number, () => void>();
 let hasLowPriority = false;
+const queue: ThreadRequest[] = [];
 let inOrder: Promise<void> = open();
 
 port.on('message', (request: ThreadRequest) => {
   if (request.kind === 'more') resume.get(request.id)?.();
-  else inOrder = inOrder.then(() => handle(request));
+  else enqueue(request);
 });
+
+/** All flushes wait for a new schema version, so it overtakes the backlog of the WAL, which can take a minute. */
+function enqueue(request: ThreadRequest): void {
+  if (request.kind === 'raise-schema')
+    queue.splice(queue.findLastIndex(({ kind }) => kind !== 'follow') + 1, 0, request);
+  else queue.push(request);
+  inOrder = inOrder.then(() => handle(queue.shift()!));
+}
 
 async function handle(request: ThreadRequest): Promise<void> {
   if (request.kind === 'follow') await follow(request.part);
