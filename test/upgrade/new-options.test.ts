@@ -1,5 +1,6 @@
 import { dirname, join } from 'node:path';
 import { expect, it } from 'vitest';
+import { TABLE } from '../../src/data/command-lookup.ts';
 import { decodeBatch, encodeBatch } from '../../src/keyspaces/strong/requests/batch.ts';
 import { runAllSteps } from '../../src/lib/steps.ts';
 import { ScriptRunner } from '../../src/scripting/scripts/script-runner.ts';
@@ -10,8 +11,19 @@ import { extractRelease } from './old-program.ts';
 
 const CALL = 'return {redis.REDIS_VERSION, redis.pcall(unpack(ARGV))}';
 
+const old = (path: string) => import(join(dirname(extractRelease('0.5.0')), path));
+
+it('log version 4 has exactly the commands of 0.5.0, because scripts and ACL rules can name any of them', async () => {
+  const namesIn = ({ all }: typeof TABLE): readonly string[] =>
+    all
+      .flatMap(command => [command, ...(command.subcommands?.all ?? [])])
+      .filter(command => command.existsIn(4))
+      .map(({ fullName }) => fullName)
+      .sort();
+  expect(namesIn(TABLE)).toEqual(namesIn((await old('data/command-lookup.ts')).TABLE));
+});
+
 it('in log version 4, the commands of Redis 8.8 have the replies, effects and script steps of 0.5.0', async () => {
-  const old = (path: string) => import(join(dirname(extractRelease('0.5.0')), path));
   const { Actors } = await old('clock/actors.ts');
   const { StateMachine } = await old('keyspaces/strong/state-machine.ts');
   const { LUA_MODULE } = await old('package/lua-module.ts');

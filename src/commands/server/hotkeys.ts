@@ -16,6 +16,7 @@ const DEFAULTS = {
   flags: ['admin', 'noscript'],
   group: 'server',
   since: '8.6.0',
+  logVersion: 5,
   complexity: 'O(1)',
   tips: ['request_policy:special'],
 } as const;
@@ -157,6 +158,7 @@ export const HOTKEYS: Command = container(
     summary: "Find the keys that this node's clients use most",
     group: 'server',
     since: DEFAULTS.since,
+    logVersion: DEFAULTS.logVersion,
   },
   [START, STOP, GET, RESET],
 );
