@@ -271,8 +271,6 @@ export class Shard {
     const voters = chooseVoters(bootstrapMembers, replicasWanted(this.#policy, bootstrapMembers.length));
     if (this.view.topology.epoch !== BOOTSTRAP_EPOCH || !voters.includes(this.#host.actor)) return;
     this.group.bootstrap(voters);
-    // The version cannot rise while a voter is down, and the newer commands would be unavailable for that long.
-    this.admission.wantsNewVersion = true;
     if (!this.#durability.isOnDisk) {
       this.#log.info(
         'a strong keyspace is in memory only: it is lost if a majority of its voters stop at the same time',

@@ -284,6 +284,11 @@ export class Group extends RaftMember<BatchResult> {
     return this.versions.known;
   }
 
+  /** Whether this node leads, and its next entry would raise the log version. */
+  get canRaiseVersion(): boolean {
+    return this.leads && this.versions.canRise;
+  }
+
   /** On the leader: whether the node supports the versions of all entries in the log. */
   canAdd(node: NodeName): boolean {
     return this.#ports.versionOf(node) >= this.versions.ofLeader(this.raft?.term ?? 0);

@@ -122,8 +122,8 @@ export class Quiescence {
   }
 
   get #isBusy(): boolean {
-    const { isAwaited, isApplying, isSilent } = this.#group;
-    return isAwaited || isApplying || isSilent || this.#ports.hasRequests();
+    const { isAwaited, isApplying, isSilent, canRaiseVersion } = this.#group;
+    return isAwaited || isApplying || isSilent || canRaiseVersion || this.#ports.hasRequests();
   }
 
   #isIdleSince(sinceMs: number): boolean {

@@ -15,8 +15,6 @@ const TOO_NEW = 'UNAVAILABLE a node runs a version that cannot run this command 
  * or memory is full.
  */
 export class Admission {
-  /** Whether to raise the log version as soon as all members support a higher one, and not only with the next write. */
-  wantsNewVersion = false;
   #isProbing = false;
   readonly #queue: CommandQueue;
   readonly #shard: ShardContext;
@@ -38,7 +36,6 @@ export class Admission {
   waitsForVersion(request: StrongRequest): boolean {
     const { group, view } = this.#shard;
     if (fitsVersion(group.logVersion, request)) return false;
-    this.#raiseVersion();
     return !view.hasHeardLeader || group.versions.canRise;
   }
 
@@ -76,11 +73,11 @@ export class Admission {
 
   tick(): void {
     this.#leastFreeBytes = undefined;
-    if (this.wantsNewVersion) this.#raiseVersion();
+    if (!this.#isProbing && this.#shard.group.canRaiseVersion) this.#raiseVersion();
   }
 
+  /** An idle shard must not wait for a write: meanwhile it could add an older node, which the other shards refuse. */
   #raiseVersion(): void {
-    if (this.#isProbing || !this.#shard.group.versions.canRise) return;
     this.#isProbing = true;
     // An entry without effect carries the new version.
     const probe = internalRequest('write', 0, [Buffer.from('ping')], () => {

@@ -1,8 +1,9 @@
+import { MODULES_VERSION } from '../../../commands/modules/module-type.ts';
 import { type ByteReader, readerOf } from '../../../lib/byte-reader.ts';
 import { ByteWriter } from '../../../lib/byte-writer.ts';
 import { type Library, readLibrary, writeLibrary } from '../../../scripting/functions/libraries.ts';
 import { type CachedScript, readScript, writeScript } from '../../../scripting/scripts/script-cache.ts';
-import { decodeCatalog, encodeCatalog, NO_INDEXES } from '../../../search/schema/catalog.ts';
+import { type Catalog, decodeCatalog, encodeCatalog, NO_INDEXES } from '../../../search/schema/catalog.ts';
 import type { Replica } from '../replica.ts';
 import type { ShardCommandContext } from './shard-command-context.ts';
 import { encodeMap, ROOT_SHARD } from './shard-map.ts';
@@ -17,6 +18,14 @@ import type { ShardState } from './shard-state.ts';
  *     script   SHA-1 · whether the source is omitted u8 · as `writeScript`
  *     library  SHA-1 · whether it is omitted u8 · otherwise as `writeLibrary`
  */
+
+/** A script or library is undefined if the copy omits its code, and the receiver lacks it. */
+interface Copy {
+  readonly version: number;
+  readonly scripts: readonly (readonly [sha: string, CachedScript] | undefined)[];
+  readonly libraries: readonly (Library | undefined)[];
+  readonly catalog: Catalog;
+}
 
 const OMITTED = Buffer.alloc(0);
 
@@ -57,8 +66,12 @@ export function exportScripts(
 }
 
 /** Replies 0 if the copy omits code that the shard has dropped since it listed that, and otherwise 1. */
-export function importScripts({ keys, replica, shard }: ShardCommandContext, [, copy]: readonly Buffer[]): void {
-  keys.reply.integer(Number(versionOfCopy(copy!) <= versionOf(shard, replica) || loadCopy(shard, replica, copy!)));
+export function importScripts({ keys, replica, shard }: ShardCommandContext, [, bytes]: readonly Buffer[]): void {
+  const copy = readCopy(bytes!, replica);
+  if (copy.version > versionOf(shard, replica) && !loadCode(shard, replica, copy)) return keys.reply.integer(0);
+  // A replica on 0.5.0 ignores the catalog, so all must. The shard gets the copy again once its log version has risen.
+  if (copy.version === versionOf(shard, replica) && keys.logVersion >= MODULES_VERSION) shard.catalog = copy.catalog;
+  keys.reply.integer(1);
 }
 
 /**
@@ -66,26 +79,29 @@ export function importScripts({ keys, replica, shard }: ShardCommandContext, [, 
  * version. A copy wins a tie, because the root's replica may have missed changes that were not versioned.
  */
 export function recoverScripts(shard: ShardState, replica: Replica, copies: readonly Buffer[]): void {
-  const [latest] = copies.toSorted((a, b) => versionOfCopy(b) - versionOfCopy(a));
-  if (latest !== undefined && versionOfCopy(latest) >= versionOf(shard, replica)) loadCopy(shard, replica, latest);
+  const [latest] = copies.map(bytes => readCopy(bytes, replica)).sort((a, b) => b.version - a.version);
+  if (latest === undefined || latest.version < versionOf(shard, replica)) return;
+  loadCode(shard, replica, latest);
+  shard.catalog = latest.catalog;
 }
 
-function versionOfCopy(copy: Buffer): number {
-  return readerOf(copy).f64();
+function readCopy(bytes: Buffer, replica: Replica): Copy {
+  const input = readerOf(bytes);
+  return {
+    version: input.f64(),
+    scripts: Array.from({ length: input.u32() }, () => scriptIn(input, replica)),
+    libraries: Array.from({ length: input.u32() }, () => libraryIn(input, replica)),
+    catalog: input.remaining > 0 ? decodeCatalog(input.rest()) : NO_INDEXES,
+  };
 }
 
 /** @returns false, and changes nothing, if the copy omits code that the replica lacks. */
-function loadCopy(shard: ShardState, replica: Replica, copy: Buffer): boolean {
-  const input = readerOf(copy);
-  const version = input.f64();
-  const scripts = Array.from({ length: input.u32() }, () => scriptIn(input, replica));
-  const libraries = Array.from({ length: input.u32() }, () => libraryIn(input, replica));
+function loadCode(shard: ShardState, replica: Replica, { version, scripts, libraries }: Copy): boolean {
   if (!scripts.every(each => each !== undefined) || !libraries.every(each => each !== undefined)) return false;
   replica.scripts.replaceAll(scripts);
   const held = replica.libraries.all();
   for (const library of held) if (!libraries.includes(library)) replica.libraries.delete(library.name);
   replica.libraries.add(libraries.filter(library => !held.includes(library)));
-  shard.catalog = input.remaining > 0 ? decodeCatalog(input.rest()) : NO_INDEXES;
   shard.scriptsVersion.set(Buffer.from(String(version)));
   return true;
 }

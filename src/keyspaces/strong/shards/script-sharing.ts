@@ -113,10 +113,10 @@ export class ScriptSharing {
     )
       return;
     this.#checkMs = this.#clock.monotonicMs() + CHECK_INTERVAL_MS;
-    // A shard that was bootstrapped again may have lost its copy.
+    // A shard that was bootstrapped again may have lost its copy. One at an older log version ignores the catalog.
     const state = [
       root.group.machine.shard.scriptsVersion.get(),
-      ...this.#shards.all.map(({ group }) => group.lifeCycle.generation.number),
+      ...this.#shards.all.flatMap(({ group }) => [group.lifeCycle.generation.number, group.logVersion]),
     ].join();
     if (state === this.#copiedState) return;
     this.#copyToAll(problem => {

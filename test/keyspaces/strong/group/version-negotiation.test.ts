@@ -1,4 +1,4 @@
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { knownCommand } from '../../../../src/data/command-lookup.ts';
 import { NEWEST_VERSION } from '../../../../src/data/log-version.ts';
 import { Group } from '../../../../src/keyspaces/strong/group/group.ts';
@@ -38,6 +38,85 @@ function introduce(command: string, version: number = NEWEST_VERSION): void {
 function groupOf(nodes: Nodes, name: string): Group {
   return (nodes.nodes.get(name)!.cluster!.databases.get(3) as StrongKeyspace).group;
 }
+
+/** Two shards at log version 4, on nodes that count as 0.5.0 until `unknownFeatures` is cleared. */
+function shardsBeforeUpgrade(count: number): ShardedNodes {
+  class OlderNodes extends ShardedNodes {
+    override connect(name: string): void {
+      this.unknownFeatures.add('commands-5');
+      super.connect(name);
+    }
+  }
+  plant(Resharder.prototype, 'obstacle', { get: () => undefined });
+  const nodes = new OlderNodes({ shards: 2, replicas: 3, durability: 'sync' }, count);
+  nodes.advance(5_000);
+  return nodes;
+}
+
+/** Upgrades all nodes without a restart, whose elections would write to every shard. */
+function upgradeLinks(nodes: ShardedNodes): void {
+  nodes.unknownFeatures.clear();
+  for (const { cluster } of nodes.nodes.values()) for (const peer of cluster!.peers) peer.features = ['commands-5'];
+  nodes.advance(2_000);
+}
+
+function shardVersions(nodes: ShardedNodes): readonly (number | undefined)[] {
+  const groups = nodes.keyspaceOf('n1').commands.describeGroups();
+  return groups.map(({ logVersion }) => logVersion);
+}
+
+describe('After a rolling upgrade', () => {
+  it('idle shards raise their versions without a write', () => {
+    const nodes = shardsBeforeUpgrade(3);
+    expect(shardVersions(nodes)).toEqual([4, 4]);
+    upgradeLinks(nodes);
+    expect(shardVersions(nodes)).toEqual([5, 5]);
+  });
+});
+
+describe('A shard whose version lags behind that of another', () => {
+  /** The shard behaves as if it had an older voter, until `catchUp`. */
+  function withLaggingShard(id: 0 | 1): { nodes: ShardedNodes; catchUp: () => void } {
+    const nodes = shardsBeforeUpgrade(3);
+    const spies = NAMES.flatMap(name => {
+      const { versions } = nodes.keyspaceOf(name).shards.get(id)!.group;
+      return [
+        vi.spyOn(versions, 'ofLeader').mockReturnValue(4),
+        vi.spyOn(versions, 'canRise', 'get').mockReturnValue(false),
+      ];
+    });
+    upgradeLinks(nodes);
+    expect(shardVersions(nodes)).toEqual([5, 5].with(id, 4));
+    const catchUp = (): void => {
+      for (const spy of spies) spy.mockRestore();
+      nodes.advance(3_000);
+    };
+    return { nodes, catchUp };
+  }
+
+  it('stores the definition of an index only once it has caught up, because 0.5.0 would not', SLOW, () => {
+    const { nodes, catchUp } = withLaggingShard(1);
+    const client = nodes.client('n1', `HSET ${MOVES} tag a`, 'FT.CREATE index SCHEMA tag TAG');
+    nodes.advance(3_000);
+    expect(nodes.keyspaceOf('n1').shards.get(1)!.group.machine.shard.catalog).toEqual([]);
+    catchUp();
+    expect(client.call('FT.SEARCH index @tag:{a} NOCONTENT')).toContain(MOVES);
+  });
+
+  it('receives slots only once it has caught up, because 0.5.0 cannot import a JSON document', SLOW, () => {
+    const { nodes, catchUp } = withLaggingShard(0);
+    const client = nodes.client('n1', `JSON.SET ${MOVES} $ 7`);
+    nodes.beginReshard(1);
+    nodes.advance(3_000);
+    expect(nodes.keyspaceOf('n1').commands.describeShards()).toMatchObject({
+      slotsToMove: 8192,
+      problem: expect.stringContaining('shard 0 has an older log version'),
+    });
+    catchUp();
+    nodes.awaitShards(1);
+    expect(client.call(`JSON.GET ${MOVES}`)).toContain('7');
+  });
+});
 
 describe('A new cluster', () => {
   it('reaches the newest version although a voter has stopped before the first write', () => {
@@ -151,7 +230,7 @@ describe('During a rolling upgrade', () => {
     expect(client.call(['HSET', 'h', 'field', 'value'])).toBe(':1\r\n');
   });
 
-  it.each(['coterie|killscript', '@json'])(
+  it.each(['coterie|killscript', 'hotkeys', '@json'])(
     'a script is refused if its user has a rule that a voter lacks: %s',
     name => {
       const nodes = new Nodes();
@@ -166,15 +245,7 @@ describe('During a rolling upgrade', () => {
   );
 
   it('an older node that is down holds back all shards, even those whose voters have restarted since', SLOW, () => {
-    class WithOlderNode extends ShardedNodes {
-      override connect(name: string): void {
-        this.unknownFeatures.add('commands-5');
-        super.connect(name);
-      }
-    }
-    plant(Resharder.prototype, 'obstacle', { get: () => undefined });
-    const nodes = new WithOlderNode({ shards: 2, replicas: 3, durability: 'sync' }, 4);
-    nodes.advance(5_000);
+    const nodes = shardsBeforeUpgrade(4);
     const { voters } = nodes.keyspaceOf('n1').commands.describeShards().shards[1]!;
     const older = [...nodes.nodes.keys()].find(name => !voters.includes(name))!;
     const upgrade = (names: readonly string[]): readonly string[] => {
@@ -192,7 +263,7 @@ describe('During a rolling upgrade', () => {
     expect(upgrade([older])).toEqual(['+OK', '+OK']);
   });
 
-  it('a read that needs the newest version raises it, and no later write overtakes the read', () => {
+  it('a read that needs the newest version waits for it, and no later write overtakes the read', () => {
     const nodes = duringUpgrade();
     introduce('HGET h f');
     nodes.outdated.clear();
