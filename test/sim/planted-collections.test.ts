@@ -42,13 +42,13 @@ const CRASHES = { faults: { ...NO_FAULTS, crash: 30 } };
 describe('the simulator catches, in collections of strong keyspaces,', () => {
   it('a large list that has lost an element in a snapshot: the digests of the replicas differ', SLOW, () => {
     plantInSnapshots(list => list.remove(0, 1));
-    expectCaught(3, CRASHES, 'failed', REPLICAS_DIFFER);
+    expectCaught(2, CRASHES, 'failed', REPLICAS_DIFFER);
   });
 
   it('a large list that has another element in a snapshot, also without the digests', SLOW, () => {
     plantInSnapshots(list => list.set(0, Buffer.from('other')));
     plant(StateDigests.prototype, 'differFrom', { value: () => false });
-    expectCaught(10, CRASHES);
+    expectCaught(3, CRASHES);
   });
 
   it('a blocked client that gets an empty reply although there are elements', SLOW, () => {

@@ -35,7 +35,7 @@ describe('the simulator catches, while slots move,', SLOW, () => {
       return true;
     };
     plant(SlotGuard.prototype, 'admits', { value: lax });
-    expectCaught(2, { ...RESHARDING, nodes: 4, clients: 12, faults: { ...NO_FAULTS, delay: 0.01 } });
+    expectCaught(3, { ...RESHARDING, nodes: 4, clients: 12, faults: { ...NO_FAULTS, delay: 0.01 } });
   });
 
   it('a slot with no owner, because its new shard never leaves the transfer', () => {

@@ -33,12 +33,12 @@ describe('the simulator catches, in strong keyspaces,', () => {
 
   it("a read before the leader's first own commit", () => {
     plant(Leader.prototype, 'hasCommittedOwnTerm', { get: () => true });
-    expectCaught(31, { ...STRINGS, db: 9, faults: { ...NO_FAULTS, crash: 60, partition: 30, loss: 0.02 } });
+    expectCaught(222, { ...STRINGS, db: 9, faults: { ...NO_FAULTS, crash: 60, partition: 30, loss: 0.02 } });
   });
 
   it('a command that is applied twice after a retry', SLOW, () => {
     plant(ForwardedCommands.prototype, 'outcomeOf', { value: () => undefined });
-    expectCaught(3, STRINGS);
+    expectCaught(1, STRINGS);
   });
 
   it.each([
@@ -62,7 +62,7 @@ describe('the simulator catches, in strong keyspaces,', () => {
       return snapshotMeta.call(this, Math.max(this.log.snapshot.index, index - 3));
     };
     plant(Raft.prototype, 'snapshotMeta', { value: older });
-    expectCaught(4, STRINGS, 'failed', REPLICAS_DIFFER);
+    expectCaught(5, STRINGS, 'failed', REPLICAS_DIFFER);
   });
 });
 
@@ -87,6 +87,6 @@ describe('the simulator catches, with reads: local,', SLOW, () => {
 
   it('a read that overtakes a write of its key', () => {
     plant(PendingWrites.prototype, 'timeFor', { value: (...[, , , , time]: Arguments) => time.ms });
-    expectCaught(2, { ...READING, faults: { ...NO_FAULTS, delay: 0.01 } });
+    expectCaught(7, { ...READING, faults: { ...NO_FAULTS, delay: 0.01 } });
   });
 });
