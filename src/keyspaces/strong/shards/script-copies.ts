@@ -79,10 +79,13 @@ export function importScripts({ keys, replica, shard }: ShardCommandContext, [, 
  * version. A copy wins a tie, because the root's replica may have missed changes that were not versioned.
  */
 export function recoverScripts(shard: ShardState, replica: Replica, copies: readonly Buffer[]): void {
-  const [latest] = copies.map(bytes => readCopy(bytes, replica)).sort((a, b) => b.version - a.version);
+  const [latest] = copies
+    .map(bytes => readCopy(bytes, replica))
+    .sort((a, b) => b.version - a.version || b.catalog.length - a.catalog.length);
   if (latest === undefined || latest.version < versionOf(shard, replica)) return;
+  // A shard at log version 4 has the version of a copy, but not its catalog.
+  if (latest.catalog.length > 0 || latest.version > versionOf(shard, replica)) shard.catalog = latest.catalog;
   loadCode(shard, replica, latest);
-  shard.catalog = latest.catalog;
 }
 
 function readCopy(bytes: Buffer, replica: Replica): Copy {
