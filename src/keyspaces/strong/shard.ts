@@ -423,7 +423,6 @@ export class Shard {
   #report(): StrongMessage & { readonly type: 'report' } {
     const { id, isDurable, raft } = this.group;
     const applied = raft?.log.applied ?? 0;
-    const { latest } = this.group.digests;
     const { leaderRegion, maxMemoryBytes } = this.#policy;
     const member = { member: id, keepsLog: isDurable, ...(leaderRegion !== undefined && { leaderRegion }) };
     const isDrained = this.view.isDraining && !this.group.isAwaited;
@@ -435,7 +434,7 @@ export class Shard {
       ...(this.#isStopping && { isStopping: true }),
       ...(isDrained && { isDrained }),
       applied,
-      checkpoint: latest,
+      checkpoint: raft && this.group.digests.nextToReport(),
     };
   }
 

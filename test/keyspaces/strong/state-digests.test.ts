@@ -31,13 +31,14 @@ it('Replicas that have run the same commands agree, also after a restart and aft
   expect(alarms(nodes)).toBe(0);
 });
 
-it("A leader logs it when a replica's keys differ from its own", () => {
+it.each([1, 200])("A leader logs it when a replica's keys differ from its own, and %i writes follow", count => {
   const nodes = threeStrong();
   write(nodes, 10);
   const [strong] = [...nodes.nodes.get('n2')!.cluster!.databases.values()].filter(({ policy }) => policy.db === 3);
   (strong as unknown as StrongKeyspace).group.machine.databases
     .at(0)
     .put(Buffer.from('flipped'), Buffer.from('bit'), 0);
-  write(nodes, 200);
+  write(nodes, count);
+  nodes.advance(4_000);
   expect(alarms(nodes)).toBeGreaterThan(0);
 });
