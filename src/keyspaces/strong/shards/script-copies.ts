@@ -24,7 +24,8 @@ interface Copy {
   readonly version: number;
   readonly scripts: readonly (readonly [sha: string, CachedScript] | undefined)[];
   readonly libraries: readonly (Library | undefined)[];
-  readonly catalog: Catalog;
+  /** Undefined unless the shard has had an index. One at log version 4 has the version of a copy, but not its catalog. */
+  readonly catalog: Catalog | undefined;
 }
 
 const OMITTED = Buffer.alloc(0);
@@ -59,7 +60,7 @@ export function exportScripts(
     out.u8(Number(listed.has(library.sha)));
     if (!listed.has(library.sha)) writeLibrary(out, library);
   }
-  if (shard.catalog.length > 0) out.raw(encodeCatalog(shard.catalog));
+  if (shard.hasHadIndexes) out.raw(encodeCatalog(shard.catalog));
   reply.array(2);
   reply.bulk(encodeMap(shard.map));
   reply.bulk(out.view());
@@ -70,7 +71,8 @@ export function importScripts({ keys, replica, shard }: ShardCommandContext, [, 
   const copy = readCopy(bytes!, replica);
   if (copy.version > versionOf(shard, replica) && !loadCode(shard, replica, copy)) return keys.reply.integer(0);
   // A replica on 0.5.0 ignores the catalog, so all must. The shard gets the copy again once its log version has risen.
-  if (copy.version === versionOf(shard, replica) && keys.logVersion >= MODULES_VERSION) shard.catalog = copy.catalog;
+  if (copy.version === versionOf(shard, replica) && keys.logVersion >= MODULES_VERSION)
+    shard.catalog = copy.catalog ?? NO_INDEXES;
   keys.reply.integer(1);
 }
 
@@ -79,13 +81,12 @@ export function importScripts({ keys, replica, shard }: ShardCommandContext, [, 
  * version. A copy wins a tie, because the root's replica may have missed changes that were not versioned.
  */
 export function recoverScripts(shard: ShardState, replica: Replica, copies: readonly Buffer[]): void {
-  const [latest] = copies
+  const latestFirst = copies
     .map(bytes => readCopy(bytes, replica))
-    .sort((a, b) => b.version - a.version || b.catalog.length - a.catalog.length);
-  if (latest === undefined || latest.version < versionOf(shard, replica)) return;
-  // A shard at log version 4 has the version of a copy, but not its catalog.
-  if (latest.catalog.length > 0 || latest.version > versionOf(shard, replica)) shard.catalog = latest.catalog;
-  loadCode(shard, replica, latest);
+    .filter(({ version }) => version >= versionOf(shard, replica))
+    .sort((a, b) => b.version - a.version);
+  shard.catalog = latestFirst.find(({ catalog }) => catalog !== undefined)?.catalog ?? shard.catalog;
+  if (latestFirst[0] !== undefined) loadCode(shard, replica, latestFirst[0]);
 }
 
 function readCopy(bytes: Buffer, replica: Replica): Copy {
@@ -94,7 +95,7 @@ function readCopy(bytes: Buffer, replica: Replica): Copy {
     version: input.f64(),
     scripts: Array.from({ length: input.u32() }, () => scriptIn(input, replica)),
     libraries: Array.from({ length: input.u32() }, () => libraryIn(input, replica)),
-    catalog: input.remaining > 0 ? decodeCatalog(input.rest()) : NO_INDEXES,
+    catalog: input.remaining > 0 ? decodeCatalog(input.rest()) : undefined,
   };
 }
 

@@ -112,6 +112,10 @@ export class ShardState {
     if (!encoded.equals(encodeCatalog(this.catalog))) this.#catalog.set(encoded);
   }
 
+  get hasHadIndexes(): boolean {
+    return this.#catalog.get() !== undefined;
+  }
+
   /** The version follows the clock, so it also rises after the root shard was bootstrapped again without its data. */
   markScriptsChanged(): void {
     const version = Math.max((this.scriptsVersion.get() ?? 0) + 1, this.#databases.shared.nowMs);

@@ -25,5 +25,6 @@ it('A recovered root shard loses its indexes to a later copy, but not to a shard
   };
   expect(catalogAfter(copyOf(7), copyOf(7, CATALOG))).toEqual(CATALOG);
   expect(catalogAfter(copyOf(7))).toEqual(CATALOG);
-  expect(catalogAfter(copyOf(7, CATALOG), copyOf(8))).toEqual([]);
+  expect(catalogAfter(copyOf(6, []), copyOf(8))).toEqual(CATALOG);
+  expect(catalogAfter(copyOf(8, CATALOG), copyOf(9, []), copyOf(10))).toEqual([]);
 });
