@@ -19,7 +19,7 @@ const ADD_FORCE = 'to give those up, add the word FORCE';
  * Chooses the node that bootstraps a group again, and the number of the new generation. The most up-to-date log wins, as
  * in an election (Raft, §5.4.1). The choice does not depend on who asks, so concurrent recoveries agree.
  *
- * @param isForced whether to give up the writes of members that have not reported. It never overrides a report.
+ * @param isForced whether to give up the writes of members that are down. It never gives up those of a live one.
  */
 export function chooseReplica(survey: Survey, isForced: boolean): Choice {
   const error = obstacleIn(survey) ?? (isForced ? undefined : riskIn(survey));
@@ -36,19 +36,19 @@ export function stillApplying(node: NodeName): string {
   return `${node} starts the new group once it has applied its log: COTERIE KILLSCRIPT on that node stops a script that does not end`;
 }
 
-function obstacleIn({ reports }: Survey): string | undefined {
+function obstacleIn({ reports, outdated }: Survey): string | undefined {
   for (const { leader } of reports.values()) if (leader !== null) return hasLeaderError(leader);
   for (const [node, { isBootstrapping }] of reports) if (isBootstrapping) return `UNAVAILABLE ${stillApplying(node)}`;
   for (const [node, { needsRestart }] of reports)
     if (needsRestart) return `ERR ${node} was receiving a snapshot, and has its data only on disk: restart it first`;
+  if (outdated.length > 0)
+    return `ERR upgrade ${outdated.join(' and ')} first: an older node cannot report its replica, and would delete it`;
   return undefined;
 }
 
 /** Why a new group may lose writes that could still be saved. */
-function riskIn({ reports, unreachable, outdated }: Survey): string | undefined {
+function riskIn({ reports, unreachable }: Survey): string | undefined {
   if (unreachable.length > 0) return `ERR ${unreachable.join(' and ')} may come back, with later writes: ${ADD_FORCE}`;
-  if (outdated.length > 0)
-    return `ERR ${outdated.join(' and ')} may have later writes, and must be upgraded to report them: ${ADD_FORCE}`;
   const logs = [...reports.values()].flatMap(({ log }) => log ?? []);
   const running = new Set(logs.filter(({ hasFailed }) => !hasFailed).map(({ member }) => member));
   if (logs.some(({ voters }) => 2 * voters.filter(id => running.has(id)).length > voters.length))

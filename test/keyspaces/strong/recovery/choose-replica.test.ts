@@ -38,7 +38,6 @@ it.for([
 
 it.for([
   ['a member is down', surveyOf({ n1: EMPTY }, { unreachable: ['n2'] }), 'n2 may come back'],
-  ['a member cannot report', surveyOf({ n1: EMPTY }, { outdated: ['n2'] }), 'n2 may have later writes'],
   [
     'an election can succeed',
     surveyOf({ n1: voter('a', 1, 1), n2: voter('b', 1, 1), n3: voter('c', 1, 1) }),
@@ -52,4 +51,10 @@ it.for([
 it('not even FORCE replaces a leader that any member knows of', () => {
   const survey = surveyOf({ n1: EMPTY, n2: { ...EMPTY, leader: 'n3' } });
   expect(chooseReplica(survey, true)).toEqual({ error: expect.stringContaining('has a leader, n3') });
+});
+
+it('FORCE for a member that is down does not give up the replica of a live, older one', () => {
+  const survey = surveyOf({ n1: EMPTY }, { unreachable: ['n2'], outdated: ['n3'] });
+  for (const isForced of [false, true])
+    expect(chooseReplica(survey, isForced)).toEqual({ error: expect.stringContaining('upgrade n3 first') });
 });
