@@ -1,6 +1,6 @@
 import { Databases, type Placement } from '../../data/databases.ts';
 import type { LogTime } from '../../data/execution-context.ts';
-import { FIRST_VERSION, type LogVersion } from '../../data/log-version.ts';
+import { FIRST_VERSION, higherVersion, type LogVersion } from '../../data/log-version.ts';
 import { Libraries } from '../../scripting/functions/libraries.ts';
 import { ScriptCache } from '../../scripting/scripts/script-cache.ts';
 import type { RecordJournal } from '../../store/observers.ts';
@@ -56,6 +56,12 @@ export class Replica {
     this.databases.shared.version = version;
     this.databases.shared.enter({ time, logVersion, limitBytes: 0 });
     this.databases.shared.digest = digest | 0;
+  }
+
+  /** Raises the log version without an entry. Call this only while the group has no other replica. */
+  raiseVersion(version: LogVersion): void {
+    const { shared } = this.databases;
+    shared.enter({ ...shared.context, logVersion: higherVersion(shared.context.logVersion, version) });
   }
 
   resetDigest(): void {

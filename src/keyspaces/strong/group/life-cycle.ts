@@ -166,7 +166,12 @@ export class LifeCycle {
     this.#isSettingAside = false;
     this.#nextGeneration = undefined;
     this.generation = generation;
-    this.#keys.machine.shard.recover();
+    const { replica, shard } = this.#keys.machine;
+    // No entry repeats the following changes. Without a former member, the replica is not on disk yet, and has log
+    // version 1, whose stored state and snapshots omit the shard's.
+    this.#keys.disk?.persist(replica);
+    replica.raiseVersion(this.#member.versions.known);
+    shard.recover();
     prepare();
     this.#ports.bootstrapWith(
       snapshotAt({ index, term: BOOTSTRAP_TERM, configuration: new Configuration([this.#member.id]) }),

@@ -1,0 +1,42 @@
+import { describe, expect, it } from 'vitest';
+import { Resharder } from '../../../../src/keyspaces/strong/shards/resharder.ts';
+import { SLOW } from '../../../support/long.ts';
+import { plant } from '../../../support/plant.ts';
+import { MOVES, ShardedNodes } from './sharded-nodes.ts';
+
+const RECOVER = 'COTERIE GROUPS BOOTSTRAP 0/0 FORCE';
+
+/** Two shards with an index. The only voter of the root shard is gone, and `idle` has no shard. */
+function withLostRoot(): { nodes: ShardedNodes; survivor: string; idle: string } {
+  const nodes = new ShardedNodes({ shards: 2, replicas: 1, durability: 'sync' });
+  nodes.client('n1', 'FT.CREATE index SCHEMA n TAG', `HSET ${MOVES} n 1`);
+  nodes.advance(3_000);
+  const { shards } = nodes.keyspaceOf('n1').commands.describeShards();
+  const [lost, survivor] = shards.map(({ voters }) => voters[0]!) as [string, string];
+  nodes.disconnect(lost);
+  nodes.kill(lost);
+  nodes.advance(3_000);
+  return { nodes, survivor, idle: [...nodes.nodes.keys()].find(name => name !== survivor)! };
+}
+
+describe('A root shard that is recovered without a replica', () => {
+  it('keeps its indexes through a restart, even before its first entry', SLOW, () => {
+    const { nodes, survivor } = withLostRoot();
+    plant(Resharder.prototype, 'tick', { value: () => {} });
+    nodes.client(survivor, RECOVER);
+    nodes.restartAll();
+    expect(nodes.client(survivor).pipeline(['FT._LIST', 'FT.TAGVALS index n'])).toBe('*1 $5 index *1 $1 1');
+  });
+
+  it('takes the log version of the others, so that no older node gets its indexes', SLOW, () => {
+    const { nodes, survivor, idle } = withLostRoot();
+    nodes.outdated.add(idle);
+    nodes.restartAll();
+    nodes.disconnect(idle);
+    nodes.client(survivor, RECOVER);
+    nodes.connect(idle);
+    nodes.advance(1_000);
+    const { group } = nodes.keyspaceOf(survivor);
+    expect([group.machine.shard.catalog.length, group.logVersion, group.canAdd(idle)]).toEqual([1, 5, false]);
+  });
+});
