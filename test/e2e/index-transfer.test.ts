@@ -93,6 +93,18 @@ it('an import maps the database of an index, accepts an equal one, and replaces 
   expect(await run(port, 'SELECT 6', 'DBSIZE', 'FT.TAGVALS bücher x')).toEqual(['OK', 1, []]);
 });
 
+it('an import creates indexes and aliases when the keys have filled the memory', async () => {
+  const path = join(temporaryDir(), 'export.rdb');
+  await run(port, ...BOOKS.slice(1));
+  await onCluster('export', path);
+  await run(port, 'FLUSHALL', BOOKS[0]!, 'SETRANGE filler 1100000 x');
+  expect(await run(port, 'CONFIG SET maxmemory 1mb', 'SET a b')).toEqual(['OK', expect.stringMatching(/^-OOM/)]);
+  const imported = await onCluster('import', path);
+  await run(port, 'CONFIG SET maxmemory 0');
+  expect(imported).toMatchObject({ status: 0, stderr: '' });
+  expect(await run(port, SEARCH)).toEqual([FOUND]);
+});
+
 it.runIf(hasRedis())('Redis loads a file with indexes, and an export names those that Redis refuses', async () => {
   const [dir, [other]] = [temporaryDir(), await freePorts(1)];
   await run(port, ...BOOKS);

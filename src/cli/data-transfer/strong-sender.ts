@@ -1,5 +1,5 @@
 import { slotOf } from '../../redis/slots.ts';
-import { firstErrorIn, type Reply } from '../resp-client.ts';
+import { firstErrorIn, type Reply, type Request } from '../resp-client.ts';
 import { errorCodeOf, transientKindOf } from '../transient-errors.ts';
 import type { ConnectionPool } from './connection-pool.ts';
 import { FencedWriter, type WriteOutcome } from './fenced-writer.ts';
@@ -46,7 +46,15 @@ export class StrongSender {
     if (steps[0] !== this.#first) this.#batches++;
     this.#first = steps[0]!;
     const mark = this.#first.runsOnce ? String(this.#batches) : undefined;
-    return this.isSharded ? this.#sendBySlot(steps, db, mark) : this.#sendWhole(steps, db, mark);
+    if (this.isSharded) return this.#sendBySlot(steps, db, mark);
+    const replies = await this.#sendWhole(steps, db, mark);
+    // Indexes come last, when the memory may be full. Defining one needs no free memory, but the fence does.
+    return firstCommandOf(steps) === REPLAY && errorCodeOf(replies[0]!) === 'OOM' ? this.#sendUnfenced(steps) : replies;
+  }
+
+  /** @param steps must be idempotent. */
+  async #sendUnfenced(steps: readonly Step[]): Promise<readonly Reply[]> {
+    return (await sendPipelined(this.#send, steps)).map(retryableIfUnknown);
   }
 
   async #sendWhole(steps: readonly Step[], db: number, mark: string | undefined): Promise<readonly Reply[]> {
@@ -72,8 +80,8 @@ export class StrongSender {
 
   async #sendBySlot(steps: readonly Step[], db: number, mark: string | undefined): Promise<readonly Reply[]> {
     // A library or an index goes to all shards, so no transaction can fence it.
-    const [name] = steps[0]!.requests[0]!;
-    if (name === 'FUNCTION' || name === REPLAY) return (await sendPipelined(this.#send, steps)).map(retryableIfUnknown);
+    const name = firstCommandOf(steps);
+    if (name === 'FUNCTION' || name === REPLAY) return this.#sendUnfenced(steps);
     const replies = new Map<Step, Reply>();
     /** Ends the attempt. Each further slot of a shard without a leader would wait for its own timeout. */
     let failure: Reply | undefined;
@@ -87,6 +95,10 @@ export class StrongSender {
     });
     return steps.map(step => (replies.has(step) ? replies.get(step)! : failure!));
   }
+}
+
+function firstCommandOf(steps: readonly Step[]): Request[number] {
+  return steps[0]!.requests[0]![0]!;
 }
 
 function slotOfStep(step: Step): number {
