@@ -47,3 +47,10 @@ export function hashTagOf(slot: number): string {
   }
   return `{${tags.toString('latin1', 3 * slot, 3 * slot + 3)}}`;
 }
+
+/** Tests in constant time whether a slot is in any of the ranges. */
+export function slotFilter(ranges: readonly SlotRange[]): (slot: number) => boolean {
+  const isIncluded = new Uint8Array(SLOT_COUNT);
+  for (const { first, last } of ranges) isIncluded.fill(1, first, last + 1);
+  return slot => isIncluded[slot] === 1;
+}

@@ -1,6 +1,6 @@
 import type { Steps } from '../lib/steps.ts';
 import { sum } from '../lib/sum.ts';
-import { SLOT_COUNT, type SlotRange } from '../redis/slots.ts';
+import { type SlotRange, slotFilter } from '../redis/slots.ts';
 import { AggregateRequest } from './aggregate/aggregate-request.ts';
 import { fail } from './errors.ts';
 import type { IndexContent } from './index/index-content.ts';
@@ -73,9 +73,8 @@ function* answer(defined: DefinedIndex, read: IndexRead, request: Retrieval | st
 type Visibility = ((id: number) => boolean) | undefined;
 
 function visibilityIn({ documents }: IndexContent, slots: readonly SlotRange[]): Visibility {
-  const isWanted = new Uint8Array(SLOT_COUNT);
-  for (const { first, last } of slots) isWanted.fill(1, first, last + 1);
-  return id => isWanted[documents.slots.get(id)] === 1;
+  const isWanted = slotFilter(slots);
+  return id => isWanted(documents.slots.get(id));
 }
 
 function* statusOf(

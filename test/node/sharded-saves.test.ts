@@ -208,3 +208,14 @@ it('an RDB file has the writes to a new shard of which the source of its slots h
   nodes.lost = envelope => kindOf(envelope) === 'open';
   expect(new Save(nodes, 'n1').finish().names).toEqual(['<key1>']);
 });
+
+it('an RDB file is complete while only a part of a Bloom filter has reached its new shard', () => {
+  const nodes = new ShardedNodes();
+  const { shards } = nodes.keyspaceOf('n1');
+  nodes.client('n1', `BF.RESERVE ${hashTagOf(4_000)}<key1> 0.01 3000000`);
+  nodes.beginReshard(2);
+  nodes.areSlow = true;
+  nodes.advanceUntil(() => shards.get(1)?.group.machine.shard.hasPartialKey === true);
+  const save = new Save(nodes, 'n1').finish();
+  expect([save.result, save.names]).toEqual(['complete', ['<key1>']]);
+});

@@ -59,7 +59,7 @@ export class RemoteSnapshot {
         keys: (request, wake) =>
           message.encodesKeys
             ? this.#keys(request, wake)
-            : new ReplicaCopy(request, undefined).keys(this.#slices(wake)),
+            : new ReplicaCopy(request, message.summary.slots, undefined).keys(this.#slices(wake)),
         end: () => this.#end(),
       });
     else if (message.kind === 'chunk' && message.offset === this.#offset) {

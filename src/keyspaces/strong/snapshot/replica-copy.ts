@@ -8,7 +8,7 @@ import type { Dataset } from '../../../data/dataset.ts';
 import { Executor } from '../../../data/executor.ts';
 import type { EncodedKey } from '../../../rdb/file-output.ts';
 import { ENCODING, stringParts } from '../../../rdb/value-output.ts';
-import { slotOf } from '../../../redis/slots.ts';
+import { type SlotRange, slotFilter, slotOf } from '../../../redis/slots.ts';
 import { ReplyWriter } from '../../../resp/reply-writer.ts';
 import { NEVER } from '../../../store/records/record.ts';
 import { CopyError, type CopyFilter, type CopyStep, type WAITING } from '../../keyspace-copy.ts';
@@ -35,6 +35,7 @@ interface ArrivedKey extends SnapshotRecord {
  */
 export class ReplicaCopy {
   readonly #request: CopyRequest;
+  readonly #isOwned: (slot: number) => boolean;
   /** Has the snapshot's header, and one small collection at a time. */
   readonly #scratch: Replica;
   readonly #pages: readonly PageSnapshot[] | undefined;
@@ -44,11 +45,13 @@ export class ReplicaCopy {
   readonly #executor: Executor;
 
   /**
+   * @param slots those that the shard owns. A key in another one may have arrived only in part, and cannot be encoded.
    * @param pages by the position of their dataset. Undefined if the snapshot has them, as when 0.5.0 sends it. They then
    * come last and in any order, so all large collections are in memory at once.
    */
-  constructor(request: CopyRequest, pages: readonly PageSnapshot[] | undefined) {
+  constructor(request: CopyRequest, slots: readonly SlotRange[], pages: readonly PageSnapshot[] | undefined) {
     this.#request = request;
+    this.#isOwned = slotFilter(slots);
     this.#scratch = request.newScratch();
     this.#pages = pages;
     const first = this.#scratch.databases.at(0);
@@ -64,7 +67,7 @@ export class ReplicaCopy {
       this.#scratch,
       () => {},
       (dataset, key, record) => {
-        if (!this.#isWanted(dataset, record)) return;
+        if (!this.#isWanted(dataset, record) || !this.#isOwned(slotOf(key))) return;
         if (this.#pages !== undefined || !isLarge(record)) arrived.push({ ...record, dataset, key });
         else postponed.push({ ...record, dataset, key: Buffer.from(key), value: Buffer.from(record.value) });
       },

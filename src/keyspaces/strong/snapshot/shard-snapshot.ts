@@ -46,7 +46,7 @@ export class LocalSnapshot implements ShardSnapshot {
   }
 
   keys(request: CopyRequest): Generator<CopyStep> {
-    return new ReplicaCopy(request, this.#encoder.lendPages()).keys<never>(this.#slices());
+    return new ReplicaCopy(request, this.summary.slots, this.#encoder.lendPages()).keys<never>(this.#slices());
   }
 
   *#slices(): Generator<Uint8Array> {
