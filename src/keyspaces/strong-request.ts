@@ -166,6 +166,7 @@ export interface StrongCommands {
   readonly lags: boolean;
   /**
    * The memory of this node's replica that counts against new writes, without deleted collections that are being freed.
+   * For a whole keyspace, it includes what rebuilds of search indexes reserve.
    * It is 0 while the replica is stalled, since no deletion could lower it. The leader's limit applies in any case.
    */
   readonly keptBytes: number;

@@ -186,6 +186,28 @@ describe('Indexes count towards maxmemory', () => {
     expect(client.call(COUNT)).toMatch(/^\*1 :\d{3}$/);
   });
 
+  it('and keep it on a node that has more shards than their leaders', SLOW, () => {
+    const nodes = new ShardedNodes({ maxMemoryBytes, shards: 2, replicas: 3, durability: 'sync' }, 5);
+    nodes.advance(20_000);
+    const [first, second] = nodes.keyspaceOf('n1').commands.describeShards().shards;
+    const fullest = first!.voters.find(name => second!.voters.includes(name))!;
+    expect(fill(nodes.client(fullest, CREATE), 2_000)).toContain('OOM');
+    nodes.advance(100);
+    nodes.kill(fullest);
+    nodes.advance(2_000);
+    const slowBuild = vi.spyOn(IndexSet.prototype, 'work').mockReturnValue(false);
+    nodes.start(fullest);
+    nodes.advance(100);
+    nodes.connect(fullest);
+    nodes.advance(1_000);
+    const client = nodes.client(first!.voters.find(name => name !== fullest)!);
+    const documents = client.ask('DBSIZE');
+    for (let i = 0; i < 100; i++) client.call(`SET s:${i} ${'x'.repeat(3_000)}`);
+    slowBuild.mockRestore();
+    nodes.advance(1_000);
+    expect(nodes.client(fullest).ask(COUNT)).toEqual([documents]);
+  });
+
   it('and a build pauses until there is room', () => {
     const client = new ShardedNodes({ maxMemoryBytes }, 1).client('n1');
     fill(client, 3_000);

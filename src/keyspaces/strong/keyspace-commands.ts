@@ -14,6 +14,7 @@ import { logVersionOf } from './group/version-negotiation.ts';
 import { Recovery } from './recovery/recovery.ts';
 import { errorReply, internalRequest } from './requests/internal-request.ts';
 import { ClientSearches } from './search/client-searches.ts';
+import { reservedBytesOf } from './search/index-reserve.ts';
 import { refusalsOf } from './shards/request-scope.ts';
 import { Resharder } from './shards/resharder.ts';
 import { ScriptSharing } from './shards/script-sharing.ts';
@@ -110,7 +111,12 @@ export class KeyspaceCommands implements StrongCommands {
   }
 
   get keptBytes(): number {
-    return sum(this.#shards.all.map(({ keptBytes }) => keptBytes));
+    return sum(
+      this.#shards.all.map(shard => {
+        const { keptBytes } = shard;
+        return keptBytes === 0 ? 0 : keptBytes + reservedBytesOf(shard);
+      }),
+    );
   }
 
   tick(): void {

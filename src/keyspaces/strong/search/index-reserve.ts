@@ -18,7 +18,7 @@ export class IndexReserve {
   get bytes(): number {
     let bytes = 0;
     for (const shard of this.#building)
-      if (isBuilding(shard)) bytes += Math.max(0, recordedBytesOf(shard) - actualBytesOf(shard));
+      if (isBuilding(shard)) bytes += reservedBytesOf(shard);
       else this.#building.delete(shard);
     return bytes;
   }
@@ -42,6 +42,11 @@ export class IndexReserve {
     this.#recording.add(shard);
     if (!shard.group.propose([request], () => this.#recording.delete(shard))) this.#recording.delete(shard);
   }
+}
+
+/** The memory that the shard's rebuild has yet to take. */
+export function reservedBytesOf(shard: Shard): number {
+  return isBuilding(shard) ? Math.max(0, recordedBytesOf(shard) - actualBytesOf(shard)) : 0;
 }
 
 function isBuilding({ hasMember, group }: Shard): boolean {
