@@ -20,7 +20,7 @@ function fillSegment(log: WalWriter): LogPart {
   return part;
 }
 
-it('a new schema version does not wait until LevelDB has caught up with the WAL', async () => {
+it('a new schema version does not wait until LevelDB has caught up with the WAL, even if a backup does', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'level-thread-'));
   onTestFinished(() => rmSync(directory, { recursive: true }));
   const path = join(directory, 'store');
@@ -34,7 +34,9 @@ it('a new schema version does not wait until LevelDB has caught up with the WAL'
   log.close();
 
   for (const part of parts) thread.follow(part);
+  const backup = new Promise(resolve => thread.backup(join(directory, 'backup'), resolve));
   thread.raiseSchema(SHARDS_SCHEMA, failure => events.push(failure?.message ?? 'raised'));
+  expect(await backup).toBeUndefined();
   await new Promise<void>(resolve => thread.close(resolve));
 
   expect(events.toSorted()).toEqual([...Array(SEGMENTS).fill('followed'), 'raised']);

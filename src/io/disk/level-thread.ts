@@ -61,7 +61,7 @@ function pinAddon(): void {
 
 /**
  * The main thread's handle to the LevelDB worker thread (`LoggedStore`). The worker handles requests in order, except
- * that scans and backups continue in the background, and `raiseSchema` overtakes `follow`.
+ * that scans and backups continue in the background, and `raiseSchema` overtakes all that are queued.
  */
 export class LevelThread {
   readonly opened: OpenedStore;

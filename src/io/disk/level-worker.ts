@@ -26,8 +26,7 @@ port.on('message', (request: ThreadRequest) => {
 
 /** All flushes wait for a new schema version, so it overtakes the backlog of the WAL, which can take a minute. */
 function enqueue(request: ThreadRequest): void {
-  if (request.kind === 'raise-schema')
-    queue.splice(queue.findLastIndex(({ kind }) => kind !== 'follow') + 1, 0, request);
+  if (request.kind === 'raise-schema') queue.unshift(request);
   else queue.push(request);
   inOrder = inOrder.then(() => handle(queue.shift()!));
 }
