@@ -9,7 +9,7 @@ import { ClockHand, type LapEnd, type VictimSource } from '../../eviction/clock-
 import { type HitCounters, VICTIMS_PER_STEP } from '../../eviction/eviction.ts';
 import { evictionPolicyOf, type KeyspacePolicy } from '../../policy.ts';
 import { EVICT, internalRequest } from '../requests/internal-request.ts';
-import { type ShardId, serverOf } from '../shards/shard-map.ts';
+import { isSharded, type ShardId, serverOf } from '../shards/shard-map.ts';
 import type { Group } from './group.ts';
 import { KeyBudget } from './key-budget.ts';
 
@@ -99,8 +99,9 @@ export class Evictor implements HitCounters {
     // Replicas differ in the size of their indexes, so the leader's decide.
     const limit = Math.max(1, this.#memory().limitOf(shard.id) - databases.sum(({ indexBytes }) => indexBytes));
     const overshoot = Math.max(maxMemoryBytes, MIN_OVERSHOOT_BYTES);
-    if (!this.canEvict) return this.#memory().canEvict ? limit + overshoot : limit;
-    return this.#isExhausted ? limit : Math.max(databases.shared.bytes, limit) + overshoot;
+    if (this.canEvict && !this.#isExhausted) return Math.max(databases.shared.bytes, limit) + overshoot;
+    // Other shards evict for one that has no victims, for example because all its keys are moving.
+    return isSharded(shard.map) && this.#memory().canEvict ? limit + overshoot : limit;
   }
 
   /** Whether this node's member can take a write. @param keptBytes `StrongCommands.keptBytes` of the shard. */

@@ -5,6 +5,7 @@ import { commandOf, WANT_SHARDS } from '../../../../src/keyspaces/strong/shards/
 import { ALL_SLOTS } from '../../../../src/keyspaces/strong/shards/shard-map.ts';
 import { keysIn } from '../../../../src/keyspaces/strong/shards/slot-keys.ts';
 import { sum } from '../../../../src/lib/sum.ts';
+import { RESTORE_PREFIX } from '../../../../src/redis/key-name.ts';
 import { hashTagOf } from '../../../../src/redis/slots.ts';
 import { SLOW } from '../../../support/long.ts';
 import { MOVES, ShardedNodes, STAYS } from './sharded-nodes.ts';
@@ -143,6 +144,23 @@ describe('A sharded keyspace', () => {
     nodes.reshard(3, () => client.send(`SET ${STAYS} v`));
     expect(client.received()).not.toContain('OOM');
     expect(nodes.client('n1').call('DBSIZE')).toBe(':52');
+  });
+
+  it('makes room in other shards for one whose own keys must not be evicted', SLOW, () => {
+    const nodes = new ShardedNodes({ shards: 2, maxMemoryBytes: LIMIT, evictionPolicy: 'allkeys-lru' });
+    const key = `${RESTORE_PREFIX}${MOVES}`;
+    const client = nodes.client('n1', `SET ${key} "" EX 9000`);
+    repeat(nodes, 40, i => `SET ${STAYS}${i} ${VALUE.repeat(10)}`);
+    nodes.areSlow = true;
+    for (let i = 0; i < 30; i++) {
+      nodes.client('n2').send(`SET ${STAYS}more${i} ${VALUE.repeat(10)}`);
+      client.send(`APPEND ${key} ${VALUE.repeat(5)}`);
+      nodes.advance(20);
+    }
+    nodes.advance(2_000);
+    expect(client.received()).not.toContain('OOM');
+    expect(client.call(`STRLEN ${key}`)).toBe(':150000');
+    expect(nodes.keyspaceOf('n1').describe().usedBytes).toBeLessThan(1.05 * LIMIT);
   });
 
   it('limits the keys without a TTL, although some shard always has a new one with a TTL', SLOW, () => {
