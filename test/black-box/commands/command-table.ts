@@ -23,9 +23,14 @@ const NOT_IN_REDIS_7_2 = /^(?:hp?(?:expire.*|ttl)|hpersist|h[gs]etex|hgetdel|(?:
 /** Commands that would move keys into databases that no check reads. */
 const ACROSS_DATABASES = /^(?:move|swapdb)$/;
 
+/** A random index would cover the keys of all workloads, and a random `FT.DROPINDEX DD` would then delete them. */
+const CREATES_INDEXES = /^ft\.(?:create|_replay)$/;
+
 const DRAWN = ALL.filter(({ definition }) => !isOfRedis88(definition)).filter(
   ({ fullName }) =>
-    ![SENT_IN_CONTEXT, DISRUPTIVE, NOT_IN_REDIS_7_2, ACROSS_DATABASES].some(names => names.test(fullName)),
+    ![SENT_IN_CONTEXT, DISRUPTIVE, NOT_IN_REDIS_7_2, ACROSS_DATABASES, CREATES_INDEXES].some(names =>
+      names.test(fullName),
+    ),
 );
 
 function isOnData({ definition: { scope } }: RegisteredCommand): boolean {
