@@ -1,4 +1,5 @@
 import type { Dataset } from '../../../data/dataset.ts';
+import { NEWEST_VERSION } from '../../../data/log-version.ts';
 import { maxRoundTripMs } from '../../../peers/peer.ts';
 import { CHECKPOINT_KEY } from '../../../redis/key-name.ts';
 import { slotOf } from '../../../redis/slots.ts';
@@ -220,8 +221,9 @@ export class Resharder {
     yield* this.#awaitLogVersion(move);
     yield* this.#awaitDisk(move.to);
     const roundTripMs = Math.round(maxRoundTripMs(shards.peers()));
+    const measure = [MEASURE_SLOTS, formatRanges([move]), roundTripMs, NEWEST_VERSION];
     // Both shards must respond before anything is frozen.
-    const last = integerIn(yield* call(shards, move.from, 'read', MEASURE_SLOTS, formatRanges([move]), roundTripMs));
+    const last = integerIn(yield* call(shards, move.from, 'read', ...measure));
     const transfer = { ...move, last };
     const targetMs = integerIn(yield* call(shards, move.to, 'ordered read', PREPARE_IMPORT, formatRanges([transfer])));
     const frozen = yield* this.#commit(map, { transfer });

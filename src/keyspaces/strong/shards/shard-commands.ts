@@ -11,7 +11,10 @@ export const IN_SLOTS = 'in-slots';
 /** `drop-foreign key…`: deletes those of the keys whose slots the shard neither owns nor receives. */
 export const DROP_FOREIGN = 'drop-foreign';
 
-/** `measure-slots range round-trip-ms`: replies with the last slot that the range's first transfer should have. */
+/**
+ * `measure-slots range round-trip-ms log-version`: replies with the last slot that the range's first transfer should have.
+ * The log version is the newest that the caller supports; 0.5.0 omits it.
+ */
 export const MEASURE_SLOTS = 'measure-slots';
 /** `prepare-import range`: replies with the shard's Unix time, or with an error if it cannot take the slots now. */
 export const PREPARE_IMPORT = 'prepare-import';

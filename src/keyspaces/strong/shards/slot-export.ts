@@ -2,6 +2,7 @@ import { OpenExpiringHash } from '../../../data/collections/field-expiry/open-ex
 import { OpenChunks } from '../../../data/collections/open-chunks.ts';
 import { type Databases, INTERNAL_INDEX } from '../../../data/databases.ts';
 import type { Dataset } from '../../../data/dataset.ts';
+import { OLDEST_PROPOSED_VERSION } from '../../../data/log-version.ts';
 import { viewOf } from '../../../lib/byte-range.ts';
 import { readerOf } from '../../../lib/byte-reader.ts';
 import { ByteWriter } from '../../../lib/byte-writer.ts';
@@ -33,8 +34,11 @@ const EMPTY = Buffer.alloc(0);
 
 export function measureSlots(
   { keys, replica: { databases } }: ShardCommandContext,
-  [, text, roundTripMs]: readonly Buffer[],
+  [, text, roundTripMs, logVersion]: readonly Buffer[],
 ): void {
+  // An older caller does not check that the target's voters know the types of these keys.
+  if (Number(logVersion ?? OLDEST_PROPOSED_VERSION) < keys.logVersion)
+    return keys.reply.error('UNAVAILABLE the leader of shard 0 runs an older version: upgrade it');
   if (hasMisplacedRecords(databases) || databases.filled.some(dataset => dataset.has(REDELIVERY_KEY)))
     return keys.reply.error('UNAVAILABLE blocking pops from before the resharding have yet to be confirmed');
   const scale = Math.min(MAX_SCALE, 1 + Number(roundTripMs) / SCALE_STEP_MS);

@@ -3,6 +3,7 @@ import { knownCommand } from '../../../../src/data/command-lookup.ts';
 import { NEWEST_VERSION } from '../../../../src/data/log-version.ts';
 import { Group } from '../../../../src/keyspaces/strong/group/group.ts';
 import { Resharder } from '../../../../src/keyspaces/strong/shards/resharder.ts';
+import { formatRanges, MEASURE_SLOTS } from '../../../../src/keyspaces/strong/shards/shard-commands.ts';
 import type { StrongKeyspace } from '../../../../src/keyspaces/strong/strong-keyspace.ts';
 import { linkAll, Nodes } from '../../../node/test-nodes.ts';
 import { SLOW } from '../../../support/long.ts';
@@ -10,6 +11,7 @@ import { plant } from '../../../support/plant.ts';
 import { EVENTUAL } from '../../leaderless/test-network.ts';
 import { MOVES, ShardedNodes, STAYS } from '../shards/sharded-nodes.ts';
 import { STRONG, StrongClient, threeStrong } from '../strong-nodes.ts';
+import { runOn, testMachine } from '../test-machine.ts';
 
 const NAMES = ['n1', 'n2', 'n3'];
 const ON_DISK = { ...STRONG, durability: 'sync' } as const;
@@ -116,6 +118,12 @@ describe('A shard whose version lags behind that of another', () => {
     nodes.awaitShards(1);
     expect(client.call(`JSON.GET ${MOVES}`)).toContain('7');
   });
+});
+
+it('A leader of shard 0 on 0.5.0 cannot move slots out of a shard with a later version', () => {
+  const measure = [MEASURE_SLOTS, formatRanges([{ first: 0, last: 9 }]), '1'];
+  expect(runOn(testMachine(), measure, 4)).toBe(':9\r\n');
+  expect(runOn(testMachine(), measure, 5)).toContain('runs an older version');
 });
 
 describe('A new cluster', () => {
