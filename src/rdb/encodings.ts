@@ -1,6 +1,6 @@
 import { intsetElements, listpackElements, ziplistElements, zipmapElements } from './packed-collections.ts';
 import { RdbFormatError } from './rdb-error.ts';
-import type { RdbInput } from './rdb-input.ts';
+import { MAX_PAYLOAD_STRING_BYTES, type RdbInput } from './rdb-input.ts';
 
 /** A list item, a set or sorted set member, or a hash field. */
 export interface RdbElement {
@@ -91,11 +91,9 @@ function scoreIn(input: RdbInput): number {
   return length === 253 ? checked(Number.NaN) : parseScore(input.raw(length));
 }
 
-/** Far longer than any score that Redis writes. */
-const MAX_SCORE_BYTES = 4_096;
-
+/** Only a file can exceed the limit. A lower one would change the effect of `RESTORE` in old log entries. */
 function parseScore(bytes: Buffer): number {
-  const text = bytes.length > MAX_SCORE_BYTES ? '' : bytes.toString('latin1');
+  const text = bytes.length > MAX_PAYLOAD_STRING_BYTES ? '' : bytes.toString('latin1');
   if (/^[+-]?inf$/.test(text)) return text.startsWith('-') ? Number.NEGATIVE_INFINITY : Number.POSITIVE_INFINITY;
   return checked(text === '' ? Number.NaN : Number(text));
 }

@@ -4,7 +4,7 @@ import { MissingBytesError, RdbFormatError, StringTooLongError } from './rdb-err
 /** Redis's limit on a listpack, which a file stores as a string. One with an element of 512 MiB exceeds that size. */
 const MAX_STRING_BYTES = 1 << 30;
 /** Decompressing a longer string would block a node for too long. */
-const MAX_PAYLOAD_STRING_BYTES = 16 << 20;
+export const MAX_PAYLOAD_STRING_BYTES = 16 << 20;
 
 /** The prefixes of lengths that do not fit in 14 bits. */
 const IN_32_BITS = 0x80;

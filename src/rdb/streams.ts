@@ -77,6 +77,9 @@ export const SINCE_8_8 = 27;
 /** The first RDB version with that type. */
 export const SINCE_8_8_VERSION = 14;
 
+/** A sign and the digits of 64 bits. */
+const MAX_INTEGER_BYTES = 21;
+
 const DELETED = 1n;
 export const SAME_FIELDS = 2n;
 const ID_BYTES = 16;
@@ -129,11 +132,12 @@ const NEEDS_REDIS_88 = 'streams that use IDMP or XNACK are not supported';
 /**
  * All parts of a fully buffered stream.
  *
- * @param isRedis88 if false, a stream with producers or released entries is refused.
+ * @param isRedis88 if false, a stream with producers or released entries is refused, and integers may have any length.
  * @throws RdbFormatError
  */
 export function* streamParts(input: RdbInput, encoding: number, isRedis88 = true): Generator<StreamPart> {
-  for (let left = input.length(); left > 0; left--) yield* readStreamNode(input);
+  const maxIntegerBytes = isRedis88 ? MAX_INTEGER_BYTES : Number.POSITIVE_INFINITY;
+  for (let left = input.length(); left > 0; left--) yield* readStreamNode(input, maxIntegerBytes);
   yield readStreamState(input, encoding);
   for (let left = input.length(); left > 0; left--) {
     const parts = readStreamGroup(input, encoding);
@@ -149,25 +153,29 @@ export function* streamParts(input: RdbInput, encoding: number, isRedis88 = true
 }
 
 /** Reads the entries of one listpack node. */
-export function readStreamNode(input: RdbInput): Iterable<StreamEntry> {
+export function readStreamNode(input: RdbInput, maxIntegerBytes = MAX_INTEGER_BYTES): Iterable<StreamEntry> {
   const key = input.string();
   if (key.length !== ID_BYTES) throw new RdbFormatError(`the ID of an entry cannot have ${key.length} bytes`);
-  return entriesOf(idIn(key), listpackElements(input.string()));
+  return entriesOf(idIn(key), listpackElements(input.string()), maxIntegerBytes);
 }
 
 /**
  * The entries of a node. Their IDs are deltas from the node's ID. The master fields come first; most entries share them
  * and store only values.
  */
-function* entriesOf(nodeId: bigint, elements: Iterator<Buffer, unknown>): Generator<StreamEntry> {
+function* entriesOf(
+  nodeId: bigint,
+  elements: Iterator<Buffer, unknown>,
+  maxIntegerBytes: number,
+): Generator<StreamEntry> {
   const next = (): Buffer => {
     const element = elements.next();
     if (element.done) throw new RdbFormatError('a stream entry is incomplete');
     return element.value;
   };
   const integer = (): bigint => {
-    const text = next().toString('latin1', 0, 22);
-    if (/^-?\d{1,20}$/.test(text)) return BigInt(text);
+    const text = next().toString('latin1', 0, maxIntegerBytes + 1);
+    if (text.length <= maxIntegerBytes && /^-?\d+$/.test(text)) return BigInt(text);
     throw new RdbFormatError('a stream entry has text instead of a number');
   };
   const take = (count: bigint | number): Buffer[] => {

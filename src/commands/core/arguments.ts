@@ -39,12 +39,17 @@ export function parseInteger(argument: Buffer): number | undefined {
  */
 export const MAX_TEXT_BYTES = 64 << 10;
 
-/** The first log version with that limit for numbers and function names. */
+/** The first log version with that limit. */
 const TEXT_LIMIT_VERSION = 5;
+
+/** `MAX_TEXT_BYTES` for code that applies log entries. Replicas on 0.5.0 have no limit, and all must agree. */
+export function maxTextBytesIn(logVersion: number): number {
+  return logVersion >= TEXT_LIMIT_VERSION ? MAX_TEXT_BYTES : Number.POSITIVE_INFINITY;
+}
 
 /** Decodes as latin1; undefined if the argument is too long in this log version. */
 export function textOf(argument: Buffer, logVersion: number): string | undefined {
-  return argument.length > MAX_TEXT_BYTES && logVersion >= TEXT_LIMIT_VERSION ? undefined : argument.toString('latin1');
+  return argument.length > maxTextBytesIn(logVersion) ? undefined : argument.toString('latin1');
 }
 
 /** Decodes as latin1, where an overlong argument may be truncated: it is only shown, or is invalid either way. */

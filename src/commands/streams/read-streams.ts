@@ -72,7 +72,7 @@ export function* findClaims({ keys, server }: DatasetContext, options: ReadOptio
 
 /** Replies to `XREAD` or `XREADGROUP`. */
 export function readStreams(context: DatasetContext, options: ReadOptions, claims?: Claims): void {
-  const { keys, reply } = context;
+  const { keys } = context;
   const { reader } = options;
   const parts: Part[] = [];
   /** New entries already claimed by earlier occurrences of the same stream. */
@@ -82,7 +82,7 @@ export function readStreams(context: DatasetContext, options: ReadOptions, claim
       const key = options.keys[i]!;
       const stream = openStream(keys, key);
       if (reader !== undefined && stream.group(reader.group) === undefined) {
-        refuseGroup(reply, key, reader.group, ' in XREADGROUP with GROUP option');
+        refuseGroup(context, key, reader.group, ' in XREADGROUP with GROUP option');
         return true;
       }
       const part = partOf(stream, key, options.ids[i]!, options, taken, claims?.[i] ?? NO_IDS, keys.logVersion);

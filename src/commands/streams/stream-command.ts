@@ -1,9 +1,10 @@
 import { MAX_INT64 } from '../../resp/int64.ts';
 import type { ReplyWriter } from '../../resp/reply-writer.ts';
+import { maxTextBytesIn } from '../core/arguments.ts';
 import { FIRST_ARGUMENT } from '../core/command.ts';
 import { CommandError } from '../core/command-error.ts';
 import type { DatasetContext, DatasetKeys } from '../core/context.ts';
-import { quote } from '../core/errors.ts';
+import { echo } from '../core/errors.ts';
 import { isRedis72, isRedis88, REDIS_88_VERSION } from '../core/redis-version.ts';
 import { eachInSlices } from '../core/time-slicing.ts';
 import type { Consumer, ConsumerGroup } from './consumer-group.ts';
@@ -124,8 +125,13 @@ export function writeEntryOf(reply: ReplyWriter, stream: Stream, id: StreamId): 
 }
 
 /** Replies with `NOGROUP`. */
-export function refuseGroup(reply: ReplyWriter, key: Buffer, group: Buffer, where = ''): void {
-  reply.errorBytes(`NOGROUP No such key '${quote(key)}' or consumer group '${quote(group)}'${where}`);
+export function refuseGroup({ keys, reply }: DatasetContext, key: Buffer, group: Buffer, where = ''): void {
+  reply.errorBytes(`NOGROUP No such key '${quoteIn(keys, key)}' or consumer group '${quoteIn(keys, group)}'${where}`);
+}
+
+/** Like `quote`. The length of a write's reply decides where its log entry ends, so all replicas must truncate alike. */
+export function quoteIn({ logVersion }: DatasetKeys, argument: Buffer): string {
+  return echo(argument, maxTextBytesIn(logVersion));
 }
 
 /** Writes `count` entries starting at a position, without the array header. */

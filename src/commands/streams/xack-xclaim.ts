@@ -1,8 +1,8 @@
 import { integerFrom, integerOf, isKeyword } from '../core/arguments.ts';
 import type { DatasetCommand } from '../core/command.ts';
 import { CommandError } from '../core/command-error.ts';
-import type { DatasetContext } from '../core/context.ts';
-import { quote, SYNTAX_ERROR } from '../core/errors.ts';
+import type { DatasetContext, DatasetKeys } from '../core/context.ts';
+import { SYNTAX_ERROR } from '../core/errors.ts';
 import { isRedis72 } from '../core/redis-version.ts';
 import { replyCount } from '../core/replies.ts';
 import { eachInSlices } from '../core/time-slicing.ts';
@@ -13,6 +13,7 @@ import {
   openStream,
   parseIds,
   parseRangeStart,
+  quoteIn,
   refuseGroup,
   STREAM_DEFAULTS,
   touchConsumer,
@@ -112,10 +113,10 @@ const XCLAIM: DatasetCommand = {
   keyFlags: ['RW', 'update'],
   summary: 'Transfer the given pending entries to a consumer if they have been idle long enough',
   run(context) {
-    const { args, keys, reply, server } = context;
+    const { args, keys, server } = context;
     const stream = openStream(keys, args[1]!);
     const group = stream.group(args[2]!);
-    if (group === undefined) return refuseGroup(reply, args[1]!, args[2]!);
+    if (group === undefined) return refuseGroup(context, args[1]!, args[2]!);
     const minIdleMs = Math.max(0, integerOf(args[4]!, 'ERR Invalid min-idle-time argument for XCLAIM'));
     const ids: StreamId[] = [];
     const parseSome = (from: number, to: number): boolean => {
@@ -124,7 +125,7 @@ const XCLAIM: DatasetCommand = {
       return some.length < to - from;
     };
     keys.searchInSlices(args.length - 5, parseSome, () => {
-      const { lastId, ...options } = parseClaimOptions(args.slice(5 + ids.length), server.wallMs());
+      const { lastId, ...options } = parseClaimOptions(keys, args.slice(5 + ids.length), server.wallMs());
       if (lastId > group.state.lastDelivered) group.change({ lastDelivered: lastId });
       const claim = new Claim(context, stream, group, { minIdleMs, ...options });
       const add = (i: number) => claim.add(ids[i]!);
@@ -146,6 +147,7 @@ function idsAmong(args: readonly Buffer[]): readonly StreamId[] {
 
 /** @throws CommandError */
 function parseClaimOptions(
+  keys: DatasetKeys,
   options: readonly Buffer[],
   nowMs: number,
 ): Omit<ClaimOptions, 'minIdleMs'> & { readonly lastId: StreamId } {
@@ -160,14 +162,14 @@ function parseClaimOptions(
     const integer = (name: string): number => integerOf(value!, `ERR Invalid ${name} option argument for XCLAIM`);
     if (isKeyword(option, 'force')) isForced = true;
     else if (isKeyword(option, 'justid')) justId = true;
-    else if (value === undefined) throw unknownOption(option);
+    else if (value === undefined) throw unknownOption(keys, option);
     else {
       if (isKeyword(option, 'idle')) deliveredMs = nowMs - integer('IDLE');
       else if (isKeyword(option, 'time')) deliveredMs = integer('TIME');
       else if (isKeyword(option, 'retrycount'))
         deliveries = integer('RETRYCOUNT') < 0 ? undefined : BigInt(value.toString('latin1'));
       else if (isKeyword(option, 'lastid')) lastId = parseId(value);
-      else throw unknownOption(option);
+      else throw unknownOption(keys, option);
       i++;
     }
   }
@@ -176,8 +178,8 @@ function parseClaimOptions(
   return { deliveredMs, deliveries, isForced, justId, lastId };
 }
 
-function unknownOption(option: Buffer): CommandError {
-  return new CommandError(`ERR Unrecognized XCLAIM option '${quote(option)}'`);
+function unknownOption(keys: DatasetKeys, option: Buffer): CommandError {
+  return new CommandError(`ERR Unrecognized XCLAIM option '${quoteIn(keys, option)}'`);
 }
 
 /** `XAUTOCLAIM` examines this many pending entries for each one that it may claim. */
@@ -202,7 +204,7 @@ const XAUTOCLAIM: DatasetCommand = {
     const { count, justId } = parseAutoClaimOptions(args.slice(6));
     const stream = openStream(keys, args[1]!);
     const group = stream.group(args[2]!);
-    if (group === undefined) return refuseGroup(reply, args[1]!, args[2]!);
+    if (group === undefined) return refuseGroup(context, args[1]!, args[2]!);
     const options = { minIdleMs, justId, deliveredMs: server.wallMs(), deliveries: undefined, isForced: false };
     const claim = new Claim(context, stream, group, options);
     let position = group.pendingBefore(start);

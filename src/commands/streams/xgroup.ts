@@ -4,12 +4,12 @@ import { type DatasetCommand, SECOND_ARGUMENT } from '../core/command.ts';
 import { CommandError } from '../core/command-error.ts';
 import { container } from '../core/container.ts';
 import type { DatasetContext, DatasetKeys } from '../core/context.ts';
-import { quote, wrongSubcommandCall } from '../core/errors.ts';
+import { wrongSubcommandCall } from '../core/errors.ts';
 import { isRedis72 } from '../core/redis-version.ts';
 import { replyBoolean } from '../core/replies.ts';
 import type { ConsumerGroup } from './consumer-group.ts';
 import type { Stream } from './stream.ts';
-import { openStream, STREAM_DEFAULTS } from './stream-command.ts';
+import { openStream, quoteIn, STREAM_DEFAULTS } from './stream-command.ts';
 import { parseId, parseIdOrEnd } from './stream-id.ts';
 import { NEVER_ACTIVE, UNKNOWN } from './stream-values.ts';
 
@@ -148,22 +148,19 @@ const DELCONSUMER: DatasetCommand = {
 };
 
 /** Finds the group of `XGROUP subcommand key group`. Replies with an error if it does not exist. */
-function findGroup({
-  args,
-  keys,
-  reply,
-}: DatasetContext): { readonly stream: Stream; readonly group: ConsumerGroup } | undefined {
+function findGroup(context: DatasetContext): { readonly stream: Stream; readonly group: ConsumerGroup } | undefined {
+  const { args, keys, reply } = context;
   const stream = openStream(keys, args[2]!);
   const group = stream.group(args[3]!);
   if (group !== undefined) return { stream, group };
-  if (stream.exists) refuseNamedGroup(reply, args);
+  if (stream.exists) refuseNamedGroup(context);
   else reply.error(NEEDS_KEY);
   return undefined;
 }
 
 /** The `NOGROUP` error of `XGROUP` and `XINFO`. */
-export function refuseNamedGroup(reply: DatasetContext['reply'], [, , key, group]: readonly Buffer[]): void {
-  reply.errorBytes(`NOGROUP No such consumer group '${quote(group!)}' for key name '${quote(key!)}'`);
+export function refuseNamedGroup({ args: [, , key, group], keys, reply }: DatasetContext): void {
+  reply.errorBytes(`NOGROUP No such consumer group '${quoteIn(keys, group!)}' for key name '${quoteIn(keys, key!)}'`);
 }
 
 export const XGROUP = container(

@@ -193,11 +193,12 @@ const CONSUMERS: DatasetCommand = {
   usage: 'key groupname',
   arity: 4,
   summary: 'Show the pending count and idle time of each consumer in a group',
-  run({ args, keys, reply, server }) {
+  run(context) {
+    const { args, keys, reply, server } = context;
     const stream = openStream(keys, args[2]!);
     if (!stream.exists) return reply.error(NO_KEY);
     const group = stream.group(args[3]!);
-    if (group === undefined) return refuseNamedGroup(reply, args);
+    if (group === undefined) return refuseNamedGroup(context);
     const consumers = group.consumers();
     reply.array(consumers.length);
     eachInSlices(keys, consumers.length, i => {

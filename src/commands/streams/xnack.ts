@@ -25,10 +25,10 @@ export const XNACK: DatasetCommand = {
   summary: 'Release pending entries, so that any consumer can claim them at once',
   since: '8.8.0',
   run(context) {
-    const { args, keys, reply } = context;
+    const { args, keys } = context;
     const stream = openStream(keys, args[1]!);
     const group = stream.group(args[2]!);
-    if (group === undefined) return refuseGroup(reply, args[1]!, args[2]!);
+    if (group === undefined) return refuseGroup(context, args[1]!, args[2]!);
     const { mode, texts, retryCount, isForced } = parseOptions(args);
     const release = (id: StreamId): boolean => {
       const pending = group.pending(id);

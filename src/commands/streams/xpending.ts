@@ -19,10 +19,10 @@ const XPENDING: DatasetCommand = {
   keyFlags: ['RO', 'access'],
   summary: "Show a consumer group's delivered but unacknowledged entries",
   run(context) {
-    const { args, keys, reply } = context;
+    const { args, keys } = context;
     const filter = parseFilter(args);
     const group = openStream(keys, args[1]!).group(args[2]!);
-    if (group === undefined) refuseGroup(reply, args[1]!, args[2]!);
+    if (group === undefined) refuseGroup(context, args[1]!, args[2]!);
     else if (filter === undefined) replySummary(context, group);
     else replyPending(context, group, filter);
   },

@@ -1,4 +1,4 @@
-import { MAX_TEXT_BYTES, textOf } from '../../commands/core/arguments.ts';
+import { maxTextBytesIn, textOf } from '../../commands/core/arguments.ts';
 import { CommandError } from '../../commands/core/command-error.ts';
 import type { FunctionAccess, LibraryPolicy, ListedLibraries } from '../../commands/core/context.ts';
 import { matchesGlob } from '../../commands/core/glob.ts';
@@ -59,7 +59,8 @@ export class Functions implements FunctionAccess {
   }
 
   #isRepeated(code: Buffer): boolean {
-    return this.#mayBeRepeated() && this.#libraries.get(parseLibraryCode(code).name)?.code.equals(code) === true;
+    if (!this.#mayBeRepeated()) return false;
+    return this.#libraries.get(parseLibraryCode(code, this.#executor.logVersion).name)?.code.equals(code) === true;
   }
 
   /**
@@ -69,7 +70,7 @@ export class Functions implements FunctionAccess {
    * @throws CommandError if the code is not a valid library.
    */
   #libraryOf(code: Buffer, others: Libraries | undefined): Library {
-    const { name, source } = parseLibraryCode(code);
+    const { name, source } = parseLibraryCode(code, this.#executor.logVersion);
     if (others?.get(name) !== undefined) throw new CommandError(`ERR Library '${name}' already exists`);
     const sha = sha1Hex(code);
     const { error, steps, functions } = this.#execution.load({ sha, source });
@@ -174,13 +175,13 @@ function add(added: readonly Library[], to: Libraries): void {
 }
 
 /** @throws CommandError if the first line is malformed (functions.c, `functionExtractLibMetaData`). */
-function parseLibraryCode(code: Buffer): LibraryCode {
+function parseLibraryCode(code: Buffer, logVersion: number): LibraryCode {
   const fail = (text: string): never => {
     throw new CommandError(`ERR ${text}`);
   };
   if (code.toString('latin1', 0, 2) !== '#!') return fail('Missing library metadata');
   const end = code.indexOf(LF);
-  const tokens = end < 0 || end > MAX_TEXT_BYTES ? undefined : splitInlineArguments(code.subarray(0, end));
+  const tokens = end < 0 || end > maxTextBytesIn(logVersion) ? undefined : splitInlineArguments(code.subarray(0, end));
   if (tokens === undefined) return fail('Invalid library metadata');
   const [engine, ...options] = tokens.map(String) as [string, ...string[]];
   const other = options.find(option => !/^name=/i.test(option));

@@ -1,3 +1,4 @@
+import { maxTextBytesIn } from '../../commands/core/arguments.ts';
 import type { ScriptAccess } from '../../commands/core/context.ts';
 import { NOT_AN_INTEGER } from '../../commands/core/errors.ts';
 import type { Executor } from '../../data/executor.ts';
@@ -18,7 +19,7 @@ export class Scripts implements ScriptAccess {
   readonly #cache: ScriptCache;
   readonly #execution: Execution;
   /** By the source in the cache. */
-  readonly #shebangs = new WeakMap<Buffer, Shebang | string>();
+  readonly #shebangs = new WeakMap<Buffer, Shebang>();
 
   constructor(executor: Executor, cache: ScriptCache, execution: Execution) {
     this.#executor = executor;
@@ -66,10 +67,8 @@ export class Scripts implements ScriptAccess {
     const source = cached?.source ?? given;
     if (source === undefined) return reply.error(NO_SCRIPT);
     if (!cached?.isLoaded && !this.#recordUse(sha, source)) return;
-    const shebang =
-      source === given ? parseShebang(source) : getOrCreate(this.#shebangs, source, () => parseShebang(source));
-    // An earlier release may have cached a script with an overlong shebang.
-    if (typeof shebang === 'string') return reply.errorBytes(shebang);
+    const parse = (): Shebang => parseShebang(source) as Shebang;
+    const shebang = source === given ? parse() : getOrCreate(this.#shebangs, source, parse);
     const call = { sha, source: shebang.source, keys: callArguments.keys, args: callArguments.args };
     this.#execution.run(call, shebang, isReadOnly);
   }
@@ -96,7 +95,7 @@ export class Scripts implements ScriptAccess {
 
   /** Why the source is not a valid script, in latin1. */
   #compileErrorOf(sha: string, source: Buffer): string | undefined {
-    const shebang = parseShebang(source);
+    const shebang = parseShebang(source, maxTextBytesIn(this.#executor.logVersion));
     if (typeof shebang === 'string') return shebang;
     const error = this.#execution.check({ sha, source: shebang.source });
     return error && `ERR Error compiling script (new function): ${error}`;

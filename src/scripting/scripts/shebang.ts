@@ -1,4 +1,3 @@
-import { MAX_TEXT_BYTES } from '../../commands/core/arguments.ts';
 import { LF } from '../../resp/ascii.ts';
 import { splitInlineArguments } from '../../resp/inline-arguments.ts';
 
@@ -19,11 +18,11 @@ export interface Shebang extends ScriptFlags {
 export const SCRIPT_FLAGS = ['no-writes', 'allow-oom', 'allow-stale', 'no-cluster', 'allow-cross-slot-keys'] as const;
 export type ScriptFlag = (typeof SCRIPT_FLAGS)[number];
 
-/** @returns an error for clients if the line is malformed. */
-export function parseShebang(source: Buffer): Shebang | string {
+/** @returns an error for clients if the line is malformed or too long. */
+export function parseShebang(source: Buffer, maxLineBytes = Number.POSITIVE_INFINITY): Shebang | string {
   if (source[0] !== 0x23 || source[1] !== 0x21) return { isDeclared: false, has: () => false, source };
   const end = source.indexOf(LF);
-  if (end < 0 || end > MAX_TEXT_BYTES) return 'ERR Invalid script shebang';
+  if (end < 0 || end > maxLineBytes) return 'ERR Invalid script shebang';
   const [engine, ...options] = (splitInlineArguments(source.subarray(0, end)) ?? []).map(each =>
     each.toString('latin1'),
   );

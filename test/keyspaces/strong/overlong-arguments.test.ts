@@ -2,6 +2,8 @@ import { describe, expect, it } from 'vitest';
 import { RegisteredCommand } from '../../../src/commands/core/registered-command.ts';
 import type { Request } from '../../../src/keyspaces/strong-request.ts';
 import { isSizeLimitError } from '../../../src/lib/size-limit-error.ts';
+import { ListpackBuilder } from '../../../src/rdb/listpack-builder.ts';
+import { Payload } from '../../../src/rdb/payload.ts';
 import { isLong, SLOW } from '../../support/long.ts';
 import { plant } from '../../support/plant.ts';
 import { applyOn, requestOf, runOn, testMachine } from './test-machine.ts';
@@ -26,6 +28,55 @@ it('A number may have 64 KiB, and any length in an entry of 0.5.0', () => {
   const replyTo = (bytes: number, version: 4 | 5) =>
     runOn(testMachine(), ['ZADD', 'z', '1.'.padEnd(bytes, '0'), 'm'], version);
   expect([replyTo(65_536, 5), replyTo(65_537, 5), replyTo(65_537, 4)]).toEqual([':1\r\n', NOT_A_FLOAT, ':1\r\n']);
+});
+
+describe('An entry of 0.5.0 has no limit on the length of', () => {
+  const PADDING = ' '.repeat(70_000);
+
+  it('a shebang, whose script stays usable', () => {
+    const [machine, call] = [testMachine(), ['EVAL', `#!lua${PADDING}\nreturn redis.call('INCR', 'n')`, '0']];
+    const replies = ([4, 5] as const).map(version => runOn(machine, call, version));
+    expect(replies).toEqual([':1\r\n', ':2\r\n']);
+    expect(runOn(testMachine(), call, 5)).toContain('Invalid script shebang');
+  });
+
+  it("a library's first line", () => {
+    const call = ['FUNCTION', 'LOAD', `#!lua name=l${PADDING}\nredis.register_function('f', function() end)`];
+    expect(runOn(testMachine(), call, 4)).toBe('$1\r\nl\r\n');
+    expect(runOn(testMachine(), call, 5)).toContain('Invalid library metadata');
+  });
+
+  it.each(['XCLAIM s ? c 0 1', 'XCLAIM s g c 0 1 ?', 'XGROUP SETID s ? 0'])('the error of %s', line => {
+    const requests = ['XGROUP CREATE s g 0 MKSTREAM', line.replace('?', 'x'.repeat(70_000))].map(requestOf);
+    const isWhole = (version: 4 | 5) => applyOn(testMachine(), requests, { version })[1]!.length > 70_000;
+    expect([isWhole(4), isWhole(5)]).toEqual([true, false]);
+  });
+
+  /** An RDB string of less than 16 KiB. */
+  function listpackOf(...elements: readonly string[]): readonly Buffer[] {
+    const builder = new ListpackBuilder();
+    for (const element of elements) builder.add(Buffer.from(element));
+    const bytes = builder.finish();
+    return [Buffer.of(0x40 | (bytes.length >> 8), bytes.length), bytes];
+  }
+
+  function restore(encoding: number, value: readonly Buffer[], version: 4 | 5): string {
+    const payload = Payload.of(encoding, value);
+    payload.addBlocks(0, payload.blocks);
+    const request = requestOf('RESTORE k 0');
+    const commands = [[...request.commands[0]!, payload.seal()]];
+    return applyOn(testMachine(), [{ ...request, commands }], { version })[0]!;
+  }
+
+  it('a score in a payload', () => {
+    expect(restore(17, listpackOf('m', '1.'.padEnd(5_000, '0')), 4)).toBe('+OK\r\n');
+  });
+
+  it("an integer in a stream's payload", () => {
+    const node = listpackOf('1'.padStart(30, '0'), ...'0 1 f 0 2 1 0 v 4'.split(' '));
+    const value = [Buffer.of(1, 16), Buffer.alloc(16), ...node, Buffer.of(1, 1, 0, 0)];
+    expect([restore(15, value, 4), restore(15, value, 5)]).toEqual(['+OK\r\n', '-ERR Bad data format\r\n']);
+  });
 });
 
 describe('An entry at which 0.5.0 has stopped gets an error, and the next request runs', () => {
