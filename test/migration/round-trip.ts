@@ -10,6 +10,8 @@ import { RedisServer } from './redis-server.ts';
 import { fill, Writer } from './workload.ts';
 
 const DEADLINE_MS = 3_000_000;
+/** By default V8 enlarges its heap by some 150 MiB during a long import, whatever is live. That would look like a leak. */
+const SMALL_HEAP = { NODE_OPTIONS: '--max-semi-space-size=4 --max-old-space-size=64' };
 
 export interface RoundTrip {
   readonly keys: number;
@@ -41,13 +43,10 @@ export async function roundTrip({ keys, redisServer, log }: RoundTrip): Promise<
 
   // The importer's own node dies, so the outcome of its batch in flight is unknown.
   const leader = await leaderOf(cluster);
-  const importer = new CoterieProcess([
-    'import',
-    '--follow',
-    '-p',
-    `${cluster.nodes[leader]!.port}`,
-    source.replicaUrl,
-  ]);
+  const importer = new CoterieProcess(
+    ['import', '--follow', '-p', `${cluster.nodes[leader]!.port}`, source.replicaUrl],
+    SMALL_HEAP,
+  );
   onTestFinished(() => void importer.child.kill('SIGKILL'));
   const catchUp = async (event: string): Promise<void> => {
     const offset = await source.info('master_repl_offset');
