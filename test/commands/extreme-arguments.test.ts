@@ -25,6 +25,8 @@ const IN_SCRIPT = callOf(['EVAL', 'return redis.pcall(unpack(ARGV))', '0']);
 
 /** The strings and errors of scripts, which the memory of Lua limits. */
 const FROM_LUA = /^src\/lua\/|\/write-reply\.ts/;
+/** Such an error as a reply, which the code of shards reads. It quotes the invalid token. */
+const COMPILE_ERROR = '-ERR Error compiling ';
 /** Search takes commands and documents of up to 16 MiB. `test/search/queries.test.ts` checks these limits. */
 const FROM_SEARCH = /^src\/search\//;
 /** Their callers are reported instead. */
@@ -68,7 +70,8 @@ class Trial {
     const report = (fault: string): void => this.#report(fault);
     function watched(this: Buffer, encoding?: BufferEncoding, start = 0, end = this.length): string {
       // An end beyond the buffer is a fixed limit.
-      const callers = end - start > MAX_KEY_BYTES && end <= this.length ? callersOf(new Error()) : [];
+      const isWhole = end - start > MAX_KEY_BYTES && end <= this.length;
+      const callers = isWhole && !this.includes(COMPILE_ERROR) ? callersOf(new Error()) : [];
       if (callers.length > 0 && !callers.some(caller => FROM_LUA.test(caller) || FROM_SEARCH.test(caller)))
         report(`${callers.find(caller => !HELPERS.test(caller))} converts a whole argument to a string`);
       return convert.call(this, encoding, start, end);
