@@ -25,7 +25,7 @@ const IN_SCRIPT = callOf(['EVAL', 'return redis.pcall(unpack(ARGV))', '0']);
 
 /** The strings and errors of scripts, which the memory of Lua limits. */
 const FROM_LUA = /^src\/lua\/|\/write-reply\.ts/;
-/** Such an error as a reply, which the code of shards reads. It quotes the invalid token. */
+/** With shards, this reply is also decoded outside `src/lua`. It quotes the invalid token, within Lua's memory limit. */
 const COMPILE_ERROR = '-ERR Error compiling ';
 /** Search takes commands and documents of up to 16 MiB. `test/search/queries.test.ts` checks these limits. */
 const FROM_SEARCH = /^src\/search\//;
