@@ -1,3 +1,4 @@
+import type { WorkingLimits } from '../lib/working-memory.ts';
 import { FIRST_VERSION, type LogVersion } from './log-version.ts';
 
 /** A time on the log's clock. Keys expire by `ms`, which never goes back. Clients see the Unix time `ms + offsetMs`. */
@@ -13,6 +14,8 @@ export interface ExecutionContext {
   readonly logVersion: LogVersion;
   /** Memory limit in bytes; 0 means unlimited. */
   readonly limitBytes: number;
+  /** The working memory that one request may need. Undefined means unlimited, as in entries before log version 6. */
+  readonly workingLimits?: WorkingLimits | undefined;
   /** Only for a read outside the log. */
   readonly local?: LocalRead | undefined;
 }

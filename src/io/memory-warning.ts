@@ -1,14 +1,8 @@
 import type { Config } from '../config/config.ts';
+import { baseBytesOf, DATA_FACTOR } from '../node/memory-plan.ts';
 import type { Log } from '../ports/log.ts';
 
 const MIB = 2 ** 20;
-/**
- * Node.js, the code, the JavaScript heap under load, and the buffers of logs and links take three quarters of a small
- * container (`isSmallContainer`), within these bounds.
- */
-const [MIN_BASE_BYTES, MAX_BASE_BYTES] = [192 * MIB, 384 * MIB];
-/** Partly used pages, and what arrives before eviction or a refusal takes effect. */
-const RECORD_FACTOR = 1.25;
 
 /**
  * The resident memory to expect when the node is full; undefined without a limit. Without `maxmemory-total` it assumes
@@ -17,15 +11,15 @@ const RECORD_FACTOR = 1.25;
 function expectedResidentBytes(config: Config, baseBytes: number): number | undefined {
   const limits = config.keyspaces.map(({ maxMemoryBytes }) => maxMemoryBytes || config.maxmemory);
   const recordBytes = config['maxmemory-total'] || Math.max(...limits);
-  return recordBytes === 0 ? undefined : baseBytes + RECORD_FACTOR * recordBytes;
+  return recordBytes === 0 ? undefined : baseBytes + DATA_FACTOR * recordBytes;
 }
 
 /** @param limitBytes the memory limit of the process's cgroup; 0 if it has none. */
 export function warnOfMemoryLimit(config: Config, limitBytes: number, log: Log): void {
-  const baseBytes = Math.min(Math.max(0.75 * limitBytes, MIN_BASE_BYTES), MAX_BASE_BYTES);
+  const baseBytes = baseBytesOf(limitBytes);
   const neededBytes = expectedResidentBytes(config, baseBytes);
   if (neededBytes === undefined || limitBytes === 0 || limitBytes >= neededBytes) return;
-  const fitsMib = Math.floor((limitBytes - baseBytes) / RECORD_FACTOR / MIB);
+  const fitsMib = Math.floor((limitBytes - baseBytes) / DATA_FACTOR / MIB);
   const remedy = fitsMib < 1 ? 'raise the limit' : `raise the limit, or set maxmemory-total to ${fitsMib}mb`;
   log.warn(`the container's memory limit is too low for maxmemory, so the kernel may kill this node; ${remedy}`, {
     limitMib: Math.floor(limitBytes / MIB),

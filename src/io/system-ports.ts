@@ -1,5 +1,6 @@
 import { randomFillSync } from 'node:crypto';
 import { machine, release, totalmem, type } from 'node:os';
+import { getHeapStatistics } from 'node:v8';
 import type { ProcessFacts } from '../node/node-options.ts';
 import type { Clock } from '../ports/clock.ts';
 import type { Random } from '../ports/random.ts';
@@ -28,6 +29,10 @@ export const SYSTEM_PROCESS: ProcessFacts = {
   id: process.pid,
   executable: process.argv[1] ?? process.execPath,
   machine: { os: `${type()} ${release()} ${machine()}`, memoryBytes: totalmem() },
+  limits: {
+    residentBytes: Math.min(process.constrainedMemory() || totalmem(), totalmem()),
+    heapBytes: getHeapStatistics().heap_size_limit,
+  },
   memory: () => {
     const { rss, heapUsed } = process.memoryUsage();
     return { residentBytes: rss, heapUsedBytes: heapUsed };

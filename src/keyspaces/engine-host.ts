@@ -6,6 +6,7 @@ import type { CommandFailed } from '../commands/core/command-failures.ts';
 import type { RegisteredCommand } from '../commands/core/registered-command.ts';
 import type { LongScripts } from '../commands/server-ports/scripts.ts';
 import type { HashKey } from '../lib/half-sip-hash.ts';
+import type { WorkingMemory } from '../lib/working-memory.ts';
 import type { Peer } from '../peers/peer.ts';
 import type { EpochMembers } from '../placement/members.ts';
 import type { Log } from '../ports/log.ts';
@@ -59,6 +60,7 @@ export interface NodeHost {
   /** Whether a new cluster is still loading the files of Redis. */
   isLoadingFiles?(): boolean;
   readonly keyspaceEvents: KeyspaceEvents;
+  readonly workingMemory: WorkingMemory;
   readonly commandFailed: CommandFailed;
   /** Runs the action at the end of this event-loop iteration. */
   soon(action: () => void): void;

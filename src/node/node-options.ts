@@ -15,6 +15,7 @@ import type { Random } from '../ports/random.ts';
 import type { RingCache } from '../ring/ring-cache.ts';
 import type { FastTier } from '../scripting/scripts/short-runs.ts';
 import type { Stemmer } from '../search/text/stems.ts';
+import type { ProcessLimits } from './memory-plan.ts';
 import type { ConfigOrigin } from './settings/config-edits.ts';
 import type { ConfigChanges } from './settings/unsaved-config.ts';
 import type { NodeDiskOptions } from './storage/node-disk.ts';
@@ -137,6 +138,8 @@ export interface ProcessFacts {
   readonly executable?: string;
   /** The operating system, as `uname -srm` names it, and the memory of the machine. */
   readonly machine: { readonly os: string; readonly memoryBytes: number };
+  /** Undefined if working memory is unlimited. */
+  readonly limits?: ProcessLimits | undefined;
   memory(): { readonly residentBytes: number; readonly heapUsedBytes: number };
   /** CPU time of all threads since the start. */
   cpuSeconds(): { readonly system: number; readonly user: number };

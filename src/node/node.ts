@@ -13,6 +13,7 @@ import { ReplicationCounters } from '../keyspaces/leaderless/keyspace/counters.t
 import { firstOperationId } from '../keyspaces/operation-id.ts';
 import { MalformedMessageError } from '../lib/byte-reader.ts';
 import { randomHex } from '../lib/random.ts';
+import { WorkingMemory } from '../lib/working-memory.ts';
 import type { Peer } from '../peers/peer.ts';
 import type { NodeName, PeerIdentity } from '../ports/outbox.ts';
 import { KEYSPACE_EVENTS, parseEventSelection } from '../redis/keyspace-event-flags.ts';
@@ -67,6 +68,7 @@ const SETTING_TIMEOUT_FACTOR = 5;
  */
 export class Node implements NodeStatus {
   readonly counters = new ReplicationCounters();
+  readonly workingMemory = new WorkingMemory();
   readonly member: ClusterMember;
   readonly clients: Clients;
   readonly rdbExports: RdbExports;
@@ -215,7 +217,7 @@ export class Node implements NodeStatus {
         settings,
         parts: [this.clusterConfig, this.users],
       });
-    this.memoryUsage = new MemoryUsage(ports.process, this.server, options.preset !== undefined);
+    this.memoryUsage = new MemoryUsage(ports.process, this.server, this.workingMemory, options.preset !== undefined);
     this.clientQueries = new ClientQueries(
       {
         self: options.name,
@@ -423,6 +425,7 @@ export class Node implements NodeStatus {
       calledByScript: (db, command, args) => this.clients.calledByScript(db, command, args),
       longScripts: () => this.clients.longScripts,
       isLoadingFiles: () => !this.initialLoad.allowsShards,
+      workingMemory: this.workingMemory,
       commandFailed: (args, error) => this.clients.failures.report(args, error),
       countReads: (hits, misses) => this.clients.counters.countReads(hits, misses),
       refused: refusal => this.users.log.add(refusal),

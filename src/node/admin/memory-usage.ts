@@ -1,23 +1,33 @@
 import type { Server } from '../../commands/core/server.ts';
 import type { ServerMemory } from '../../commands/server-ports/process.ts';
+import type { WorkingMemory } from '../../lib/working-memory.ts';
+import { workingLimitsOf } from '../memory-plan.ts';
 import type { ProcessFacts } from '../node-options.ts';
 
 /** The sampling interval for the peak. `INFO` takes samples too. */
 const INTERVAL_MS = 1_000;
 
-/** Measures this node's memory usage and tracks its peak. */
+/** Measures this node's memory usage, tracks its peak, and gives what the data leaves to working memory. */
 export class MemoryUsage {
   readonly #process: ProcessFacts;
   readonly #server: Pick<Server, 'connections' | 'keyspaces'>;
+  readonly #working: WorkingMemory;
   readonly #isPreset: boolean;
   #peakBytes = 0;
   #peakRecordBytes = 0;
   #nextMs = 0;
 
-  constructor(process: ProcessFacts, server: Pick<Server, 'connections' | 'keyspaces'>, isPreset: boolean) {
+  constructor(
+    process: ProcessFacts,
+    server: Pick<Server, 'connections' | 'keyspaces'>,
+    working: WorkingMemory,
+    isPreset: boolean,
+  ) {
     this.#isPreset = isPreset;
     this.#process = process;
     this.#server = server;
+    this.#working = working;
+    this.#limitWorkingMemory(0);
   }
 
   measure(): ServerMemory {
@@ -30,10 +40,16 @@ export class MemoryUsage {
       usedBytes += keyspace.reservedBytes;
       recordBytes += keyspace.usedBytes;
     }
+    this.#limitWorkingMemory(recordBytes);
     this.#peakRecordBytes = Math.max(this.#peakRecordBytes, recordBytes);
     this.#peakBytes = Math.max(this.#peakBytes, usedBytes);
     const limited = this.#isPreset ? { usedBytes: recordBytes, peakBytes: this.#peakRecordBytes } : undefined;
     return { residentBytes, usedBytes, peakBytes: this.#peakBytes, clientBytes, limited };
+  }
+
+  #limitWorkingMemory(dataBytes: number): void {
+    const { limits } = this.#process;
+    if (limits !== undefined) this.#working.limits = workingLimitsOf(limits, dataBytes);
   }
 
   tick(nowMs: number): void {

@@ -14,6 +14,7 @@ import { assert } from '../../../src/lib/assert.ts';
 import { randomBelow } from '../../../src/lib/random.ts';
 import type { ReplicaCount } from '../../../src/lib/replica-count.ts';
 import { SeededRandom } from '../../../src/lib/seeded-random.ts';
+import { WorkingMemory } from '../../../src/lib/working-memory.ts';
 import { Cluster, type ClusterPorts } from '../../../src/node/cluster.ts';
 import type { NodeOptions } from '../../../src/node/node-options.ts';
 import type { Log, LogFields } from '../../../src/ports/log.ts';
@@ -495,6 +496,7 @@ export class TestNetwork {
       soon: action => void (this.#turn === undefined ? action() : this.#turn.push(action)),
       later: action => action(),
       whenDurable: done => done(),
+      workingMemory: new WorkingMemory(),
       commandFailed: RETHROW,
       keyspaceEvents: new KeyspaceEvents(() => {}),
       sawEpoch: (from, epoch) => void this.epochsSeen.push({ node: name, from: from.name, epoch }),

@@ -1,0 +1,42 @@
+/** How a node divides its memory among the runtime, working memory and data. */
+import type { WorkingLimits } from '../lib/working-memory.ts';
+
+const MIB = 2 ** 20;
+
+/** What the process may use, in bytes. */
+export interface ProcessLimits {
+  /** The limit of its cgroup, or else the machine's memory. */
+  readonly residentBytes: number;
+  /** V8's limit on the heap. */
+  readonly heapBytes: number;
+}
+
+/** Resident bytes per byte of data: partly used pages, and what arrives before eviction or a refusal takes effect. */
+export const DATA_FACTOR = 1.25;
+
+const [MIN_BASE_BYTES, MAX_BASE_BYTES] = [192 * MIB, 384 * MIB];
+/** The part of the base that is working memory. The rest is Node.js, the code, and the buffers of logs and links. */
+const WORKING_SHARE = 1 / 3;
+/** V8's young generation, and the objects of an idle node. */
+const RUNTIME_HEAP_BYTES = 96 * MIB;
+/** The heap may double between full garbage collections. */
+const HEAP_GROWTH = 2;
+/** The part of V8's limit that live objects can fill before the process does little but collect garbage. */
+const USABLE_HEAP_SHARE = 0.6;
+const MIN_WORKING_HEAP_BYTES = 8 * MIB;
+
+/** The memory that a node needs beside its data: three quarters of a small container, within bounds. */
+export function baseBytesOf(residentLimitBytes: number): number {
+  return Math.min(Math.max(0.75 * residentLimitBytes, MIN_BASE_BYTES), MAX_BASE_BYTES);
+}
+
+/** Working memory has its share of the base, and whatever the data leaves of the rest. */
+export function workingLimitsOf({ residentBytes, heapBytes }: ProcessLimits, dataBytes: number): WorkingLimits {
+  const baseBytes = baseBytesOf(residentBytes);
+  const totalBytes = WORKING_SHARE * baseBytes + Math.max(0, residentBytes - baseBytes - DATA_FACTOR * dataBytes);
+  const usableHeapBytes = Math.max(MIN_WORKING_HEAP_BYTES, USABLE_HEAP_SHARE * (heapBytes - RUNTIME_HEAP_BYTES));
+  return {
+    totalBytes: Math.floor(totalBytes),
+    heapBytes: Math.floor(Math.min(usableHeapBytes, totalBytes / HEAP_GROWTH)),
+  };
+}
