@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { gunzipSync } from 'node:zlib';
+import { STEPS_PER_GRANT } from '../../src/keyspaces/strong/long-scripts/grants.ts';
 
 /** A log entry, and what a release made of it. */
 export interface RecordedEntry {
@@ -18,12 +19,13 @@ export interface EntryOutcome {
   readonly steps: number;
 }
 
-/** Gzipped JSON, by log version. Those of 0.4.0 and 0.5.0 include a log at the limits of memory, scripts and replies. */
+/** Gzipped JSON, by log version. From version 3 on, they include a log at the limits of memory, scripts and replies. */
 export const RECORDINGS = {
   1: new URL('../keyspaces/strong/logs-0.5.0-version-1.json.gz', import.meta.url),
   2: new URL('../keyspaces/strong/logs-0.3.0.json.gz', import.meta.url),
   3: new URL('../keyspaces/strong/logs-0.4.0.json.gz', import.meta.url),
   4: new URL('../keyspaces/strong/logs-0.5.0.json.gz', import.meta.url),
+  5: new URL('../keyspaces/strong/logs-0.6.0.json.gz', import.meta.url),
 };
 
 /** A list of logs, each of which starts from an empty replica. */
@@ -36,6 +38,8 @@ type Run = (...args: never[]) => number | undefined;
 interface Machine<Batch> {
   apply(batch: Batch, wantsReplies: true): readonly Buffer[] | undefined;
   resume(): readonly Buffer[] | undefined;
+  /** From 0.6.0 on. */
+  readonly script?: { readonly needsGrant: boolean; grant(steps: number): void };
 }
 
 /** Applies a batch to a state machine of either version. @param runner the prototype of its `ScriptRunner`. */
@@ -54,7 +58,10 @@ export function applyAndObserve<Batch>(
     };
   try {
     let replies = machine.apply(batch, true);
-    while (replies === undefined) replies = machine.resume();
+    while (replies === undefined) {
+      if (machine.script?.needsGrant) machine.script.grant(STEPS_PER_GRANT);
+      replies = machine.resume();
+    }
     return { replies: createHash('sha1').update(Buffer.concat(replies)).digest('base64').slice(0, 8), steps };
   } finally {
     Object.assign(runner, original);

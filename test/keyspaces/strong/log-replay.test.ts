@@ -16,15 +16,21 @@ function differenceIn(log: readonly RecordedEntry[]): object[] {
     const { replies, steps } = applyAndObserve(machine, batch, ScriptRunner.prototype);
     const { digest } = machine.replica.header;
     if (replies !== expected.replies || steps !== expected.steps || digest !== expected.digest)
-      return [{ command: batch.requests[0]!.commands[0]!.join(' '), expected, actual: { replies, steps, digest } }];
+      return [
+        {
+          command: batch.requests[0]!.commands[0]!.join(' ').slice(0, 200),
+          expected,
+          actual: { replies, steps, digest },
+        },
+      ];
   }
   return [];
 }
 
-describe.each([1, 2, 3, 4] as const)('Logs of version %d that a release has recorded', version => {
+describe.each([1, 2, 3, 4, 5] as const)('Logs of version %d that a release has recorded', version => {
   const LOGS = readRecording(version);
 
-  it('replay with the same replies, digests and script steps', version < 4 ? SLOW : {}, () => {
+  it('replay with the same replies, digests and script steps', version === 4 ? {} : SLOW, () => {
     expect(LOGS.flat().length).toBeGreaterThan(1_000);
     expect(LOGS.flatMap(differenceIn)).toEqual([]);
   });
