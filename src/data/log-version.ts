@@ -12,13 +12,17 @@ import { assert } from '../lib/assert.ts';
  * | 3 | 0.4.0 |
  * | 4 | 0.5.0 |
  * | 5 | 0.6.0 |
+ * | 6 | 0.7.0 |
  */
-export type LogVersion = 1 | 2 | 3 | 4 | 5;
+export type LogVersion = 1 | 2 | 3 | 4 | 5 | 6;
 
 export const FIRST_VERSION: LogVersion = 1;
-export const NEWEST_VERSION: LogVersion = 5;
+export const NEWEST_VERSION: LogVersion = 6;
 
-/** The version of the previous release, which every peer supports. Earlier ones are only replayed. */
+/**
+ * The version that is assumed of a member until there has been a link to it. It may run 0.5.0: this release refuses
+ * such a peer, but a leader on 0.6.0 would send it this node's entries. Earlier versions are only replayed.
+ */
 export const OLDEST_PROPOSED_VERSION: LogVersion = 4;
 
 /** The first version in which a keyspace can have several databases. */
@@ -40,6 +44,9 @@ export const SHORT_SCRIPTS_VERSION: LogVersion = 5;
 
 /** The first version with `Caller.shards`. */
 export const MASTERS_VERSION: LogVersion = 5;
+
+/** The first version whose entries carry `ExecutionContext.workingLimits`. */
+export const WORKING_LIMITS_VERSION: LogVersion = 6;
 
 /** Validates the version of a committed entry or a snapshot. A replica can neither apply nor skip a newer one. */
 export function knownVersion(version: number): LogVersion {

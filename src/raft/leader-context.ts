@@ -20,6 +20,6 @@ export interface LeaderContext {
   readonly transfers: Map<MemberId, OutgoingSnapshot>;
   readonly lease: Lease | undefined;
   /** See `RaftPorts.complete`. */
-  complete(data: Uint8Array): void;
+  complete(data: Uint8Array): Uint8Array;
   send(to: MemberId, body: MessageBody): void;
 }

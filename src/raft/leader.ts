@@ -86,8 +86,8 @@ export class Leader {
     const body: EntryBody = { kind: 'command', proposal, data };
     const refusal = this.#refusalOf(entryBytes(body));
     if (refusal !== undefined) return refusal;
-    this.#context.complete(data);
-    this.#append(body);
+    const completed = this.#context.complete(data);
+    this.#append(completed === data ? body : { ...body, data: completed });
     return undefined;
   }
 

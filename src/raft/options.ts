@@ -84,8 +84,8 @@ export interface DurableState {
 export interface RaftPorts {
   readonly random: Random;
   readonly snapshots: SnapshotReader;
-  /** On a leader: completes a command, in place, right before it becomes an entry. */
-  complete?(data: Uint8Array): void;
+  /** On a leader: completes a command right before it becomes an entry, in place or in a slightly longer copy. */
+  complete?(data: Uint8Array): Uint8Array;
   /** Without it the member makes no promises, and holds no leases. */
   readonly lease?: Lease;
 }

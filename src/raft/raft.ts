@@ -417,7 +417,7 @@ export class Raft {
       snapshots: this.#ports.snapshots,
       transfers: this.#transfers,
       lease: this.#ports.lease,
-      complete: data => this.#ports.complete?.(data),
+      complete: data => this.#ports.complete?.(data) ?? data,
       send: (to, body) => this.#send(to, body),
     });
     this.#reads.resend();

@@ -54,9 +54,9 @@ export class Nodes {
   lost: (envelope: Envelope) => boolean = () => false;
   /** Broken links, as `n1>n2`. */
   readonly broken = new Set<string>();
-  /** Kinds of message that no peer knows, as if all were of version 0.5.0. */
+  /** Features that no peer has. Without `commands-5`, groups stay at log version 4. */
   readonly unknownFeatures = new Set<BusFeature>();
-  /** Nodes of version 0.5.0, whose links have none of the negotiated features. */
+  /** Nodes of version 0.6.0, whose links lack `commands-6`. */
   readonly outdated = new Set<string>();
   /** An event-loop iteration takes 20 ms instead of no time, and messages are in flight for one iteration. */
   areSlow = false;
@@ -112,7 +112,8 @@ export class Nodes {
         sendOrdered: (to, head, body) => this.#post(name, to, head, body, true),
         hasLinkFrom: from => !this.broken.has(`${from}>${name}`),
         supports: (peer, feature) =>
-          !this.unknownFeatures.has(feature) && !this.outdated.has(peer) && !this.outdated.has(name),
+          !this.unknownFeatures.has(feature) &&
+          (feature !== 'commands-6' || !(this.outdated.has(peer) || this.outdated.has(name))),
         dial: ({ host }) => void dialled.add(host),
         disconnect: ({ host }) => void dialled.delete(host),
       },

@@ -8,7 +8,7 @@ import { extractRelease } from './old-program.ts';
 import { DEPLOYMENTS, httpPortOf, UpgradingCluster } from './upgrading-cluster.ts';
 import { Writers } from './writers.ts';
 
-const OLD_VERSION = '0.5.0';
+const OLD_VERSION = '0.6.0';
 const OLD_PROGRAM = extractRelease(OLD_VERSION);
 
 /** Every node knows the version of every other one, and its console finds the cluster healthy. */

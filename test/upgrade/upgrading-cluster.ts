@@ -10,7 +10,7 @@ import { until } from '../support/until.ts';
 
 const BASE_PORT = Number(process.env['BASE_PORT'] ?? 7700);
 const NODES = 4;
-const OLD_LOG_VERSION = 4;
+const OLD_LOG_VERSION = 5;
 /** On a busy machine hardly a write would be acknowledged within the default. */
 const FLAGS = ['--request-timeout', '5s', '--session-timeout', '5s'];
 

@@ -74,7 +74,7 @@ export interface ProtocolOffer {
   readonly required?: readonly string[];
 }
 
-/** The features of 0.5.0, which this node uses unconditionally. The hello lists them, because 0.5.0 checks for each. */
+/** The features of 0.6.0, which every link has. The hello lists them, because 0.6.0 checks for each. */
 const REQUIRED_FEATURES = [
   'mirror',
   'keys',
@@ -97,18 +97,19 @@ const REQUIRED_FEATURES = [
   'regions',
   'commands-4',
   'mirror-ranges',
+  'commands-5',
 ];
 
 export const PROTOCOL_OFFER: ProtocolOffer = {
   versionMin: 1,
   versionMax: 1,
-  features: [...REQUIRED_FEATURES, ...BUS_FEATURES],
+  features: [...new Set([...REQUIRED_FEATURES, ...BUS_FEATURES])],
   required: REQUIRED_FEATURES,
 };
 
 /** Both nodes log this. */
 const TOO_OLD =
-  'one of the two nodes runs a version before 0.5.0: upgrade all nodes to 0.5.0 before any runs a later version';
+  'one of the two nodes runs a version before 0.6.0: upgrade all nodes to 0.6.0 before any runs a later version';
 
 export type HandshakeOutcome =
   /** The exchange continues: send `reply`. It is undefined while a frame is incomplete. */

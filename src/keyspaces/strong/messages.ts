@@ -105,6 +105,9 @@ const groupStatus = z.object({
 });
 export type GroupStatus = Parsed<typeof groupStatus>;
 
+/** Infinite limits count as absent. */
+const workingLimits = z.object({ totalBytes: z.number(), heapBytes: z.number() }).optional().catch(undefined);
+
 const report = z.object({
   actor,
   member: actor,
@@ -115,6 +118,7 @@ const report = z.object({
   leaderRegion: name.optional(),
   /** The node's memory limit for the keyspace; 0 means unlimited. */
   maxMemoryBytes: z.number().optional(),
+  workingLimits,
   /** Whether the node has no member, and declines to become one. */
   isFull: z.boolean().optional(),
   /** Whether the member is `draining`, and no request waits for it any more. */
@@ -128,9 +132,11 @@ const poll = groupStatus.extend({
   type: z.literal('poll'),
   /**
    * The leader's log version, or the receiver's highest if that is lower. An unknown version is treated as absent. The
-   * field's name is wire format: 0.5.0 reads it.
+   * field's name is wire format: 0.6.0 reads it.
    */
-  commandVersion: z.literal([1, 2, 3, 4, 5]).optional().catch(undefined),
+  commandVersion: z.literal([1, 2, 3, 4, 5, 6]).optional().catch(undefined),
+  /** The least of the members' limits. */
+  workingLimits,
   /** The log's clock on the leader. */
   time: z.object({ ms: z.number(), offsetMs: z.number() }).optional(),
   /** Whether the leader is applying a long entry. */

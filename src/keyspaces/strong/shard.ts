@@ -2,7 +2,7 @@ import { nodeOfActor } from '../../clock/actors.ts';
 import { describeFailure } from '../../commands/core/command-failures.ts';
 import { groupName } from '../../commands/server-ports/replication.ts';
 import { TABLE } from '../../data/command-lookup.ts';
-import { type LogVersion, NEWEST_VERSION, OLDEST_PROPOSED_VERSION } from '../../data/log-version.ts';
+import { commonVersion, type LogVersion, NEWEST_VERSION, OLDEST_PROPOSED_VERSION } from '../../data/log-version.ts';
 import { assert } from '../../lib/assert.ts';
 import type { Peer } from '../../peers/peer.ts';
 import { type Log, withFields } from '../../ports/log.ts';
@@ -25,6 +25,7 @@ import { GroupLogger } from './group/group-logger.ts';
 import { GroupView } from './group/group-view.ts';
 import { type LogLimits, maxLogBytes } from './group/log-limits.ts';
 import { Quiescence } from './group/quiescence.ts';
+import { versionWith } from './group/version-negotiation.ts';
 import { replicasWanted, Voters } from './group/voters.ts';
 import { BusyScript } from './long-scripts/busy-script.ts';
 import { ScriptSupervisor } from './long-scripts/script-supervisor.ts';
@@ -192,7 +193,8 @@ export class Shard {
       later: action => host.later(action),
       members: () => this.group.configuration?.members().map(nodeOfActor) ?? this.#voters.nodes,
       versionOf: name => this.#versionOf(name),
-      hasOlderNodes: () => this.#hasOlderNodes(),
+      clusterVersion: () => this.#clusterVersion(),
+      workingLimits: () => host.workingMemory.limits,
       send: (to, message) =>
         void this.#sendTo(to, { type: 'raft', generation: this.group.lifeCycle.generation, message }),
     };
@@ -209,12 +211,16 @@ export class Shard {
    * With shards, a node that this process has never reached counts too: it may keep another shard at the old version, and
    * slots may move there. A recovered shard does not wait for such a node, which is probably lost.
    */
-  #hasOlderNodes(): boolean {
+  #clusterVersion(): LogVersion {
     const isRecovered = this.group.lifeCycle.generation.number > FIRST_GENERATION.number;
-    if (isSharded(this.#ports.map()) && !isRecovered && !this.#host.allSupport('commands-5')) return true;
-    return allMembers(this.view.topology).some(
-      ({ name }) => this.#host.peerOf(name)?.features !== undefined && this.#versionOf(name) < NEWEST_VERSION,
+    const countsAll = isSharded(this.#ports.map()) && !isRecovered;
+    const reached = allMembers(this.view.topology).filter(
+      ({ name }) => this.#host.peerOf(name)?.features !== undefined,
     );
+    return commonVersion([
+      countsAll ? versionWith(feature => this.#host.allSupport(feature)) : NEWEST_VERSION,
+      ...reached.map(({ name }) => this.#versionOf(name)),
+    ]);
   }
 
   #versionOf(name: NodeName): LogVersion {
@@ -222,8 +228,9 @@ export class Shard {
     if (peer === undefined) return OLDEST_PROPOSED_VERSION;
     if (peer.isSelf) return NEWEST_VERSION;
     // A member that is down counts with its last release. Otherwise it would hold back the newer commands.
-    const isNewest = peer.linked ? this.#host.supports(peer, 'commands-5') : peer.features?.includes('commands-5');
-    return isNewest ? NEWEST_VERSION : OLDEST_PROPOSED_VERSION;
+    return versionWith(feature =>
+      peer.linked ? this.#host.supports(peer, feature) : peer.features?.includes(feature) === true,
+    );
   }
 
   // Requests
@@ -323,6 +330,7 @@ export class Shard {
     this.#voters.polled(poll);
     const isFromLeader = this.view.polled(from, poll);
     if (isFromLeader) this.group.versions.learn(poll.commandVersion ?? OLDEST_PROPOSED_VERSION);
+    if (isFromLeader && !this.group.leads) this.group.memberLimits.announced(poll.workingLimits);
     if (isFromLeader && poll.time !== undefined && !this.group.leads) this.group.clock.synchronize(poll.time);
     // A leader on 0.5.0 would otherwise add any node, whatever the map says.
     const declines = this.group.lifeCycle.isSettingAside || (!this.hasMember && this.#voters.excludesThisNode);
@@ -431,6 +439,7 @@ export class Shard {
       actor: this.#host.actor,
       ...member,
       maxMemoryBytes,
+      workingLimits: this.#host.workingMemory.limits,
       ...(this.#isStopping && { isStopping: true }),
       ...(isDrained && { isDrained }),
       applied,

@@ -8,6 +8,7 @@ import type { SharedState } from '../../data/shared-state.ts';
 import { assert } from '../../lib/assert.ts';
 import type { HashKey } from '../../lib/half-sip-hash.ts';
 import type { Steps } from '../../lib/steps.ts';
+import type { WorkingLimits } from '../../lib/working-memory.ts';
 import type { Execution } from '../../scripting/scripts/execution.ts';
 import type { IndexSet } from '../../search/index/index-set.ts';
 import { RecordStore } from '../../store/record-store.ts';
@@ -119,13 +120,14 @@ export class StateMachine {
     return value;
   }
 
-  *#runBatch({ version, time, limitBytes, requests }: Batch, wantsReplies: boolean): Steps<Replies> {
+  *#runBatch({ version, time, limitBytes, workingLimits, requests }: Batch, wantsReplies: boolean): Steps<Replies> {
     const { replica, databases } = this;
     const previous = this.#shared.context;
     this.#shared.enter({
       time: { ms: Math.max(previous.time.ms, time.ms), offsetMs: time.offsetMs },
       logVersion: higherVersion(previous.logVersion, version),
       limitBytes,
+      workingLimits,
     });
     if (previous.logVersion === FIRST_VERSION && replica.expiresByLog) {
       // Until now each replica has deleted expired keys on its own schedule. From here on they must agree.
@@ -149,18 +151,25 @@ export class StateMachine {
   /**
    * Runs read-only requests outside the log.
    *
+   * @param workingLimits this node's own.
    * @returns the steps that join the replies (see `apply`), or undefined if the requests must go through the log. That
    * is the case if they need time slicing, or read a key that has expired by the local clock but not by the log's: it
    * could be missing in one reply, and back in a later one from another node.
    */
-  read(requests: readonly Request[], local: LocalRead, version: LogVersion): Steps<Replies> | undefined {
+  read(
+    requests: readonly Request[],
+    local: LocalRead,
+    version: LogVersion,
+    workingLimits?: WorkingLimits,
+  ): Steps<Replies> | undefined {
     assert(this.#paused === undefined, 'Cannot read: an entry has not ended');
     if (requests.some(mayTakeLong)) return undefined;
-    const { time, logVersion, limitBytes } = this.#shared.context;
-    this.#shared.enter({ time, logVersion, limitBytes, local });
+    const { context } = this.#shared;
+    const { time, logVersion, limitBytes } = context;
+    this.#shared.enter({ time, logVersion, limitBytes, workingLimits, local });
     this.effects.events.isDeferred = true;
     const replies = this.#readNow(requests, version);
-    this.#shared.enter({ time, logVersion, limitBytes });
+    this.#shared.enter(context);
     this.effects.events.isDeferred = false;
     if (replies === undefined) this.effects.events.drop();
     else this.effects.events.publish();

@@ -1,4 +1,4 @@
-import { type LogVersion, NEWEST_VERSION } from '../../data/log-version.ts';
+import { type LogVersion, NEWEST_VERSION, SHORT_SCRIPTS_VERSION } from '../../data/log-version.ts';
 import { ownCopy } from '../../lib/own-bytes.ts';
 import type { ReplyWriter } from '../../resp/reply-writer.ts';
 import type { ScriptHost } from '../scripts/script-host.ts';
@@ -83,7 +83,8 @@ export class ScriptCompiler implements FastTier {
   }
 
   run(call: ScriptCall, version: LogVersion, host: ScriptHost, reply: ReplyWriter): FastRun | undefined {
-    if (version !== NEWEST_VERSION || call.source.length > MAX_SOURCE_BYTES) return undefined;
+    // Lua's libraries are the same in all these versions, so one runtime serves them.
+    if (version < SHORT_SCRIPTS_VERSION || call.source.length > MAX_SOURCE_BYTES) return undefined;
     const script = this.#scripts.get(call.sha) ?? this.#add(call.sha);
     if (script.skippedRuns > 0) return void script.skippedRuns--;
     const isNew = script.program === undefined;

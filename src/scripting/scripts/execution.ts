@@ -38,6 +38,7 @@ const LIMITS: Readonly<Record<LogVersion, { readonly request: number; readonly e
   3: { request: 100_000_000, entry: 20_000_000 },
   4: { request: DEFAULT_SCRIPT_STEPS, entry: 20_000_000 },
   5: { request: DEFAULT_SCRIPT_STEPS, entry: 20_000_000 },
+  6: { request: DEFAULT_SCRIPT_STEPS, entry: 20_000_000 },
 };
 
 /**

@@ -3,6 +3,7 @@ import { RETHROW } from '../../../src/commands/core/command-failures.ts';
 import { type LogVersion, NEWEST_VERSION } from '../../../src/data/log-version.ts';
 import { StateMachine, type StateMachinePorts } from '../../../src/keyspaces/strong/state-machine.ts';
 import type { Request } from '../../../src/keyspaces/strong-request.ts';
+import type { WorkingLimits } from '../../../src/lib/working-memory.ts';
 import { LUA_MODULE } from '../../../src/package/lua-module.ts';
 import { snowballStem } from '../../../src/package/stemmer.ts';
 
@@ -41,6 +42,7 @@ export function transactionOf(...lines: readonly Line[]): Request {
 interface EntryOptions {
   readonly version?: LogVersion | undefined;
   readonly limitBytes?: number;
+  readonly workingLimits?: WorkingLimits | undefined;
   readonly wantsReplies?: boolean;
 }
 
@@ -48,9 +50,12 @@ interface EntryOptions {
 export function applyOn(
   machine: StateMachine,
   requests: readonly Request[],
-  { version = NEWEST_VERSION, limitBytes = 0, wantsReplies = true }: EntryOptions = {},
+  { version = NEWEST_VERSION, limitBytes = 0, workingLimits, wantsReplies = true }: EntryOptions = {},
 ): readonly string[] {
-  let replies = machine.apply({ version, time: { ms: 1_000, offsetMs: 0 }, limitBytes, requests }, wantsReplies);
+  let replies = machine.apply(
+    { version, time: { ms: 1_000, offsetMs: 0 }, limitBytes, workingLimits, requests },
+    wantsReplies,
+  );
   while (replies === undefined) replies = machine.resume();
   return replies.map(reply => reply.toString('latin1'));
 }

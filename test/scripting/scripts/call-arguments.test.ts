@@ -6,7 +6,7 @@ import { LUA_MODULE } from '../../../src/package/lua-module.ts';
 import { ReplyWriter } from '../../../src/resp/reply-writer.ts';
 import { ScriptRunner } from '../../../src/scripting/scripts/script-runner.ts';
 
-const RUNNERS = new Map(([1, 2, 3, 4, 5] as const).map(version => [version, new ScriptRunner(version, LUA_MODULE)]));
+const RUNNERS = new Map(([1, 2, 3, 4, 5, 6] as const).map(version => [version, new ScriptRunner(version, LUA_MODULE)]));
 
 const ARGUMENT = fc.oneof(
   fc.double().map(value => (Number.isFinite(value) ? String(value) : '0/0')),

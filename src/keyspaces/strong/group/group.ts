@@ -27,7 +27,7 @@ import {
   type BatchResult,
   encodeBatch,
   encodeLargeBatch,
-  setHeader,
+  withHeader,
 } from '../requests/batch.ts';
 import { StateDigests } from '../state-digests.ts';
 import type { StateMachine } from '../state-machine.ts';
@@ -39,6 +39,7 @@ import { LogClock } from './log-clock.ts';
 import { LogCompaction, snapshotAt } from './log-compaction.ts';
 import { DEFAULT_LOG_LIMITS } from './log-limits.ts';
 import { MemberKeys } from './member-keys.ts';
+import { type LimitPorts, MemberLimits } from './member-limits.ts';
 import { Reads } from './reads.ts';
 import { MAX_ENTRY_BYTES } from './request-size.ts';
 import { fitsVersion, VersionNegotiation, type VersionPorts } from './version-negotiation.ts';
@@ -55,7 +56,7 @@ const LIMITS: Partial<RaftLimits> = {
   broadcastsCommits: false,
 };
 
-export interface GroupPorts extends MemberPorts, ScriptEvents, VersionPorts {
+export interface GroupPorts extends MemberPorts, ScriptEvents, VersionPorts, LimitPorts {
   readonly clock: Clock;
   /** The keyspace's memory limit on this node in bytes; 0 means unlimited. */
   limitBytes(): number;
@@ -90,6 +91,7 @@ export class Group extends RaftMember<BatchResult> {
   readonly compaction: LogCompaction;
   readonly lifeCycle: LifeCycle;
   readonly versions: VersionNegotiation;
+  readonly memberLimits: MemberLimits;
   readonly clock: LogClock;
   readonly digests = new StateDigests();
   /** The last index that was in the log when this process started. */
@@ -115,6 +117,7 @@ export class Group extends RaftMember<BatchResult> {
     this.#keys = keys;
     this.#ports = ports;
     this.versions = new VersionNegotiation(ports);
+    this.memberLimits = new MemberLimits(ports);
     this.clock = new LogClock(ports.clock);
     const applier = this.#makeApplier(ports);
     this.#applier = applier;
@@ -122,6 +125,7 @@ export class Group extends RaftMember<BatchResult> {
     this.compaction = new LogCompaction(this, keys, logLimits);
     this.reads = new Reads(this, applier, {
       localReadIndex: () => this.localReadIndex(),
+      workingLimits: ports.workingLimits,
       allowTimeFor: bytes => this.allowTimeFor(bytes),
       later: ports.later,
     });
@@ -197,11 +201,12 @@ export class Group extends RaftMember<BatchResult> {
     this.clock.restore(this.#appliedTime);
     this.#adoptState();
     this.lastRestored = entries.at(-1)?.index ?? this.lastApplied;
-    const complete = (data: Uint8Array): void =>
-      setHeader(data, {
+    const complete = (data: Uint8Array): Uint8Array =>
+      withHeader(data, {
         version: this.versions.append(this.raft!.term),
         time: this.clock.next(this.#appliedTime.ms),
         limitBytes: this.#ports.limitBytes(),
+        workingLimits: this.memberLimits.least,
       });
     const lease = new Lease(this.#ports.clock, this.#ports.usesLeases);
     // This process has bootstrapped the group again, and a survivor of the previous generation may still hold a lease.

@@ -1,6 +1,7 @@
 import { type LogVersion, OLDEST_PROPOSED_VERSION } from '../../../data/log-version.ts';
 import { NO_BYTES } from '../../../lib/own-bytes.ts';
 import { runInSlices } from '../../../lib/steps.ts';
+import type { WorkingLimits } from '../../../lib/working-memory.ts';
 import type { RaftMember } from '../../../raft-host/raft-member.ts';
 import { isRun, type Request } from '../../strong-request.ts';
 import type { BatchDone, BatchResult } from '../requests/batch.ts';
@@ -29,6 +30,7 @@ interface ReadingMember extends Pick<RaftMember<BatchResult>, 'raft' | 'whenUpTo
 
 interface ReadPorts {
   localReadIndex(): number | undefined;
+  workingLimits(): WorkingLimits;
   allowTimeFor(bytes: number): void;
   later(action: () => void): void;
 }
@@ -81,7 +83,7 @@ export class Reads {
     const local = { nowMs: Math.max(leastMs ?? 0, clock.readMs()), expiresKeys: false };
     // Commands have the semantics of the last applied entry. If an older release wrote that, a new entry updates them.
     const isOutdated = machine.databases.shared.context.logVersion < OLDEST_PROPOSED_VERSION;
-    const joining = isOutdated ? undefined : machine.read(requests, local, logVersion);
+    const joining = isOutdated ? undefined : machine.read(requests, local, logVersion, this.#ports.workingLimits());
     if (joining === undefined) {
       if (!this.#member.propose(requests, done)) done({ status: 'not-applied' });
       return;
@@ -120,7 +122,7 @@ export class Reads {
   #readWithoutLog(requests: readonly Request[], refusal: Buffer, done: BatchDone): void {
     const { clock, machine, logVersion } = this.#member;
     const read = (some: readonly Request[]) =>
-      machine.read(some, { nowMs: clock.readMs(), expiresKeys: true }, logVersion);
+      machine.read(some, { nowMs: clock.readMs(), expiresKeys: true }, logVersion, this.#ports.workingLimits());
     const end = (replies: readonly Buffer[]): void =>
       done({ status: 'applied', replies: requests.map((_, i) => replies[i] ?? NO_BYTES) });
     // Which command needs the log is unknown, so the batch ends after its first. A run comes back as single commands.

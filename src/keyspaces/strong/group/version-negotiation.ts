@@ -11,7 +11,7 @@ import {
   NEWEST_VERSION,
   OLDEST_PROPOSED_VERSION,
 } from '../../../data/log-version.ts';
-import type { NodeName } from '../../../ports/outbox.ts';
+import type { BusFeature, NodeName } from '../../../ports/outbox.ts';
 import type { Entry } from '../../../raft/entry.ts';
 import { SHARD_OPERATIONS } from '../../../search/shard-operations.ts';
 import type { Request } from '../../strong-request.ts';
@@ -24,8 +24,8 @@ export interface VersionPorts {
   members(): readonly NodeName[];
   /** The highest log version that the node is known to support. */
   versionOf(node: NodeName): LogVersion;
-  /** Whether any node of the cluster, even outside of the group, counts as running the previous release. */
-  hasOlderNodes(): boolean;
+  /** The highest log version that all nodes of the cluster count as supporting, even those outside of the group. */
+  clusterVersion(): LogVersion;
 }
 
 /**
@@ -46,9 +46,9 @@ export class VersionNegotiation {
   }
 
   #ofMembers(): LogVersion {
+    const ofGroup = commonVersion(this.#ports.members().map(node => this.#ports.versionOf(node)));
     // Other nodes read the keys too, when they save a file or receive slots, and must know their types.
-    if (this.#ports.hasOlderNodes()) return OLDEST_PROPOSED_VERSION;
-    return commonVersion(this.#ports.members().map(node => this.#ports.versionOf(node)));
+    return commonVersion([ofGroup, this.#ports.clusterVersion()]);
   }
 
   /** The version that any node may rely on. It does not decrease while a member is unreachable. */
@@ -94,6 +94,12 @@ export class VersionNegotiation {
     this.#known = OLDEST_PROPOSED_VERSION;
     this.#appended = { term: 0, version: OLDEST_PROPOSED_VERSION };
   }
+}
+
+/** The highest log version of a node with these features. */
+export function versionWith(has: (feature: BusFeature) => boolean): LogVersion {
+  if (!has('commands-5')) return OLDEST_PROPOSED_VERSION;
+  return has('commands-6') ? 6 : 5;
 }
 
 /** Whether a log entry of this version can carry the request. */

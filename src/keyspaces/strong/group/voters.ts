@@ -171,6 +171,7 @@ export class Voters {
     this.#members.reported(from, report);
     this.#reports.set(from, report);
     if (!this.#group.leads) return;
+    this.#group.memberLimits.reported(from, report.workingLimits);
     this.#applied.set(report.member, report.applied);
     this.#leaderRegion.reported(report.member, report.applied);
     this.#drain?.reported(report);
@@ -218,6 +219,7 @@ export class Voters {
     if (step === undefined) return this.#moveLeader(living, topology, nowMs);
     // A leader transfers leadership instead of removing itself, which would cost an election timeout.
     if (step.member !== this.#group.id || !this.transferLeadership()) this.#group.changeMembers(step);
+    this.#group.memberLimits.update();
   }
 
   #nextStep(pool: VoterPool, topology: Topology): ConfigurationChange | undefined {
@@ -334,6 +336,7 @@ export class Voters {
         ...(script && { script }),
         ...(this.mapVersion > 0 && { mapVersion: this.mapVersion }),
         commandVersion: logVersion,
+        workingLimits: this.#group.memberLimits.least,
         isUnheard,
         ...(this.#drain && { draining: this.#drain.member }),
       });

@@ -1,11 +1,18 @@
 import { knownCommand } from '../../../data/command-lookup.ts';
 import type { LogTime } from '../../../data/execution-context.ts';
-import { FIRST_VERSION, higherVersion, knownVersion, type LogVersion } from '../../../data/log-version.ts';
+import {
+  FIRST_VERSION,
+  higherVersion,
+  knownVersion,
+  type LogVersion,
+  WORKING_LIMITS_VERSION,
+} from '../../../data/log-version.ts';
 import { ByteReader } from '../../../lib/byte-reader.ts';
 import { ByteWriter } from '../../../lib/byte-writer.ts';
 import { concatInSlices } from '../../../lib/concat-in-slices.ts';
 import { GatherWriter } from '../../../lib/gather-writer.ts';
 import { runAllSteps, type Steps } from '../../../lib/steps.ts';
+import { NO_WORKING_LIMITS, type WorkingLimits } from '../../../lib/working-memory.ts';
 import type { Outcome } from '../../../raft-host/raft-member.ts';
 import type { Caller, Request, WatchedKey } from '../../strong-request.ts';
 import { readDbIndex, writeDbIndex } from '../placements.ts';
@@ -16,6 +23,8 @@ export interface Batch {
   readonly time: LogTime;
   /** Memory limit in bytes; 0 means unlimited. */
   readonly limitBytes: number;
+  /** From log version 6 on. */
+  readonly workingLimits?: WorkingLimits | undefined;
   readonly requests: readonly Request[];
 }
 
@@ -31,14 +40,12 @@ const SCRIPT_STEPS = 128;
 const out = new ByteWriter();
 
 /** The fields of an entry that the leader sets. */
-export type EntryHeader = Pick<Batch, 'version' | 'time' | 'limitBytes'>;
-
-/** The offset of the header, from log version 2 on. */
-const HEADER_AT = 1;
+export type EntryHeader = Omit<Batch, 'requests'>;
 
 /**
  *     batch      version u8 · header · requests u32, then each request
- *     header     time f64 · offset f64 · limit f64; in log version 1 only Unix milliseconds f64
+ *     header     time f64 · offset f64 · limit f64 · [working memory f64 · its heap part f64, from log version 6 on];
+ *                in log version 1 only Unix milliseconds f64
  *     caller     client id f64 · database u8 · user · permissions; not in log version 1
  *     selection  database index, as `writeDbIndex` · databases u8, 0 for 256; from log version 3 on
  *     watched    keys u32, each: version f64 · key · with a selection, its database index
@@ -47,14 +54,19 @@ const HEADER_AT = 1;
  *
  * A request with several commands and no `watched` is a run, from log version 5 on.
  */
-export function writeBatch(to: ByteWriter, { version, time, limitBytes, requests }: Batch): void {
-  to.u8(version);
-  to.f64(time.ms);
-  if (version !== FIRST_VERSION) {
-    to.f64(time.offsetMs);
-    to.f64(limitBytes);
-  }
-  writeRequests(to, requests);
+export function writeBatch(to: ByteWriter, batch: Batch): void {
+  to.u8(batch.version);
+  for (const field of fieldsOf(batch, batch.version)) to.f64(field);
+  writeRequests(to, batch.requests);
+}
+
+function fieldsOf(
+  { time, limitBytes, workingLimits = NO_WORKING_LIMITS }: EntryHeader,
+  version: LogVersion,
+): readonly number[] {
+  if (version === FIRST_VERSION) return [time.ms];
+  if (version < WORKING_LIMITS_VERSION) return [time.ms, time.offsetMs, limitBytes];
+  return [time.ms, time.offsetMs, limitBytes, workingLimits.totalBytes, workingLimits.heapBytes];
 }
 
 export function encodeBatch(batch: Batch): Buffer {
@@ -77,16 +89,33 @@ export function* decodeBatch(bytes: Buffer, known?: readonly Request[]): Steps<B
   const version = knownVersion(input.u8());
   const ms = input.f64();
   const [offsetMs, limitBytes] = version === FIRST_VERSION ? [0, 0] : [input.f64(), input.f64()];
-  return { version, time: { ms, offsetMs }, limitBytes, requests: known ?? (yield* decodeRequests(input)) };
+  const workingLimits =
+    version < WORKING_LIMITS_VERSION ? undefined : { totalBytes: input.f64(), heapBytes: input.f64() };
+  return {
+    version,
+    time: { ms, offsetMs },
+    limitBytes,
+    workingLimits,
+    requests: known ?? (yield* decodeRequests(input)),
+  };
 }
 
-/** Writes the leader's header into an encoded batch. A batch of log version 1 keeps its proposer's. */
-export function setHeader(batch: Uint8Array, { version, time, limitBytes }: EntryHeader): void {
-  if (versionOf(batch) === FIRST_VERSION) return;
-  // All later versions have the same layout.
-  batch[0] = higherVersion(versionOf(batch), version);
-  const view = new DataView(batch.buffer, batch.byteOffset + HEADER_AT);
-  for (const [i, value] of [time.ms, time.offsetMs, limitBytes].entries()) view.setFloat64(8 * i, value);
+/**
+ * Writes the leader's header into an encoded batch. A batch of log version 1 keeps its proposer's.
+ *
+ * @returns the batch, or a copy if it is raised to a version with a longer header.
+ */
+export function withHeader(batch: Uint8Array, header: EntryHeader): Uint8Array {
+  const proposed = versionOf(batch);
+  if (proposed === FIRST_VERSION) return batch;
+  const version = higherVersion(proposed, header.version);
+  const fields = fieldsOf(header, version);
+  const missing = fields.length - fieldsOf(header, proposed).length;
+  const entry = missing === 0 ? batch : Buffer.concat([Buffer.alloc(8 * missing), batch]);
+  entry[0] = version;
+  const view = new DataView(entry.buffer, entry.byteOffset + 1);
+  for (let i = 0; i < fields.length; i++) view.setFloat64(8 * i, fields[i]!);
+  return entry;
 }
 
 export function versionOf(batch: Uint8Array): LogVersion {

@@ -5,6 +5,7 @@ import { Group } from '../../../../src/keyspaces/strong/group/group.ts';
 import { Resharder } from '../../../../src/keyspaces/strong/shards/resharder.ts';
 import { formatRanges, MEASURE_SLOTS } from '../../../../src/keyspaces/strong/shards/shard-commands.ts';
 import type { StrongKeyspace } from '../../../../src/keyspaces/strong/strong-keyspace.ts';
+import { BUS_FEATURES } from '../../../../src/ports/outbox.ts';
 import { linkAll, Nodes } from '../../../node/test-nodes.ts';
 import { SLOW } from '../../../support/long.ts';
 import { plant } from '../../../support/plant.ts';
@@ -16,7 +17,7 @@ import { runOn, testMachine } from '../test-machine.ts';
 const NAMES = ['n1', 'n2', 'n3'];
 const ON_DISK = { ...STRONG, durability: 'sync' } as const;
 
-/** Three nodes, of which n3 still runs version 0.5.0. */
+/** Three nodes, of which n3 still runs version 0.6.0. */
 function duringUpgrade(): Nodes {
   const nodes = new Nodes();
   nodes.outdated.add('n3');
@@ -58,7 +59,7 @@ function shardsBeforeUpgrade(count: number): ShardedNodes {
 /** Upgrades all nodes without a restart, whose elections would write to every shard. */
 function upgradeLinks(nodes: ShardedNodes): void {
   nodes.unknownFeatures.clear();
-  for (const { cluster } of nodes.nodes.values()) for (const peer of cluster!.peers) peer.features = ['commands-5'];
+  for (const { cluster } of nodes.nodes.values()) for (const peer of cluster!.peers) peer.features = BUS_FEATURES;
   nodes.advance(2_000);
 }
 
@@ -72,7 +73,7 @@ describe('After a rolling upgrade', () => {
     const nodes = shardsBeforeUpgrade(3);
     expect(shardVersions(nodes)).toEqual([4, 4]);
     upgradeLinks(nodes);
-    expect(shardVersions(nodes)).toEqual([5, 5]);
+    expect(shardVersions(nodes)).toEqual([6, 6]);
   });
 });
 
@@ -88,7 +89,7 @@ describe('A shard whose version lags behind that of another', () => {
       ];
     });
     upgradeLinks(nodes);
-    expect(shardVersions(nodes)).toEqual([5, 5].with(id, 4));
+    expect(shardVersions(nodes)).toEqual([6, 6].with(id, 4));
     const catchUp = (): void => {
       for (const spy of spies) spy.mockRestore();
       nodes.advance(3_000);
@@ -159,11 +160,13 @@ describe('During a rolling upgrade', () => {
     expect(versionsAfterWrite()).toEqual([4, 4, 4]);
     restart();
     expect(versionsAfterWrite()).toEqual([4, 4, 4]);
-    nodes.unknownFeatures.clear();
+    nodes.unknownFeatures.add('commands-6').delete('commands-5');
     expect(versionsAfterWrite()).toEqual([5, 5, 5]);
+    nodes.unknownFeatures.clear();
+    expect(versionsAfterWrite()).toEqual([6, 6, 6]);
     nodes.unknownFeatures.add('commands-5');
     restart();
-    expect(groupOf(nodes, 'n1').logVersion).toBe(5);
+    expect(groupOf(nodes, 'n1').logVersion).toBe(6);
   });
 
   it('a follower does not raise the version by what it knows of the members, which may be out of date', () => {
@@ -337,9 +340,6 @@ describe('During a rolling upgrade', () => {
       nodes.advance(10_000);
       nodes.outdated.delete('n3');
       expect(runsNewest(nodes, 'n1')).toBe(false);
-      expect(new StrongClient(nodes, 'n1').call('JSON.SET j $ 1')).toMatch(
-        /^-UNAVAILABLE a node runs .* upgrade it first/,
-      );
       nodes.outdated.clear();
       expect(runsNewest(nodes, 'n1')).toBe(true);
       nodes.outdated.add('n4');
