@@ -2,11 +2,12 @@ import { CommandError } from '../commands/core/command-error.ts';
 import { WRONG_TYPE } from '../commands/core/errors.ts';
 import { Stream } from '../commands/streams/stream.ts';
 import type { ByteRange } from '../lib/byte-range.ts';
+import type { ChunkedArray } from '../lib/chunked-array.ts';
 import { NO_BYTES, ownCopy } from '../lib/own-bytes.ts';
 import { workMeter } from '../lib/work-meter.ts';
-import { SLOT_COUNT } from '../redis/slots.ts';
 import type { RecordCursor } from '../store/memory/record-cursor.ts';
 import { MAX_INLINE_VALUE } from '../store/memory/record-layout.ts';
+import { slotArray } from '../store/memory/slot-array.ts';
 import { bytesOf } from '../store/operations/detached-value.ts';
 import { type PositionedKeys, pageOf, type ScanPosition } from '../store/operations/key-page.ts';
 import type { LiveValue } from '../store/operations/outcome.ts';
@@ -82,7 +83,7 @@ export class Dataset implements CollectionRecords {
   #collections: Collections;
   readonly #found: DatasetValue;
   readonly #growing = new GrowingValues();
-  readonly #removedAt = new Float64Array(SLOT_COUNT);
+  readonly #removedAt = slotArray(Float64Array);
   #listeners = listenersOf([]);
   #recordBytes = 0;
   #hasHadCollections = false;
@@ -222,17 +223,17 @@ export class Dataset implements CollectionRecords {
    */
   versionOf(key: Buffer): number {
     const { slot, ref } = this.#store.seek(key);
-    if (this.#lookUp(key) === undefined) return -Math.max(this.#removedAt[slot]!, this.swappedAt);
+    if (this.#lookUp(key) === undefined) return -Math.max(this.#removedAt.get(slot), this.swappedAt);
     return Math.max(this.#store.records.newestStampOf(ref), this.swappedAt);
   }
 
   /** By slot, the version of the last removal; 0 if there was none. */
-  get removedAt(): Readonly<Float64Array> {
+  get removedAt(): Pick<ChunkedArray, 'get' | 'clone'> {
     return this.#removedAt;
   }
 
   recordRemoval(slot: number, version: number): void {
-    this.#removedAt[slot] = version;
+    this.#removedAt.set(slot, version);
     this.slotsWithRemovals.add(slot);
   }
 
@@ -259,6 +260,11 @@ export class Dataset implements CollectionRecords {
       this.#collections.expiringHashes.reservedBytes +
       this.indexBytes
     );
+  }
+
+  /** `Slab.filledPages` of its fullest slab. */
+  get filledPages(): number {
+    return Math.max(this.#store.memory.filledPages, this.#collections.pages.memory.slab.filledPages);
   }
 
   get hasHadCollections(): boolean {

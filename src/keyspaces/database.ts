@@ -170,6 +170,7 @@ export function describeEmpty(policy: KeyspacePolicy): ServerKeyspace {
     expiring: 0,
     usedBytes: 0,
     reservedBytes: 0,
+    filledPages: 0,
     maxMemoryBytes: policy.maxMemoryBytes,
     evictionPolicy: evictionPolicyOf(policy),
     ttlMs: policy.ttlMs ?? 0,

@@ -77,11 +77,11 @@ export class StoreMaintenance {
     // Also while the disk rejects writes: replicated values keep arriving, and expired ones would fill the memory.
     const mayDrop = this.#clock.mayDropExpired;
     const expired = mayDrop ? store.expiry.sweep(wallMs, RECORDS_PER_STEP, leaves, this.#publisher()) : 0;
-    const moved = store.memory.compact(RECORDS_PER_STEP);
+    const hasMoved = store.memory.compact(RECORDS_PER_STEP);
     const dropsTombstones =
       durability.refusal === undefined && placement.isSingleNode && store.accounts.tombstoneCount > 0;
     if (dropsTombstones) this.#dropTombstones();
-    return { isIdle: freed === 0 && expired === 0 && moved === 0 && !dropsTombstones, expired };
+    return { isIdle: freed === 0 && expired === 0 && !hasMoved && !dropsTombstones, expired };
   }
 
   /** In a cluster of one member no older version can return, so tombstones are not needed. */

@@ -6,12 +6,28 @@
 /** Bytes are kept by reference if their backing buffer exceeds their length by at most this fraction. */
 const MAX_WASTE = 0.25;
 
+const reused = new WeakSet<ArrayBufferLike>();
+
+/** Declares that the memory will be overwritten, so that `adopt` and `stable` copy views of it. The slab's pages are. */
+export function markReused(memory: ArrayBufferLike): void {
+  reused.add(memory);
+}
+
+export function isReused(bytes: Uint8Array): boolean {
+  return reused.has(bytes.buffer);
+}
+
+/** Stored bytes in a form that survives changes of the store: a copy, unless they are immutable. */
+export function stable(bytes: Buffer): Buffer {
+  return isReused(bytes) ? Buffer.from(bytes) : bytes;
+}
+
 /**
  * Returns the same bytes, or a copy if they are a small part of a larger buffer. The caller transfers ownership: the
- * bytes must never change again. For a view of reused memory use `ownCopy`.
+ * bytes must never change again, unless their memory is marked as reused.
  */
 export function adopt(bytes: Uint8Array): Buffer {
-  if (bytes.buffer.byteLength - bytes.length > MAX_WASTE * bytes.length) return ownCopy(bytes);
+  if (bytes.buffer.byteLength - bytes.length > MAX_WASTE * bytes.length || isReused(bytes)) return ownCopy(bytes);
   return Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
 }
 

@@ -1,5 +1,7 @@
 import type { Database } from '../keyspaces/database.ts';
 import type { KeyspacePolicy } from '../keyspaces/policy.ts';
+import { MAX_PAGES } from '../store/memory/slab.ts';
+import type { NodeOptions } from './node-options.ts';
 
 /** A keyspace's claim on the node's memory. */
 export interface Claim {
@@ -37,25 +39,40 @@ function fairShareOf(bytes: number, demands: readonly number[]): number {
   return left;
 }
 
-/** Enforces `maxmemory-total` by lowering the memory limits of the node's keyspaces. */
+/** The ceilings change slowly, and a slab has a large reserve above its own. */
+const CEILING_INTERVAL_MS = 1_000;
+
+/** The size at which a keyspace would fill `maxPages` of one slab; infinite while that is far off. */
+function ceilingOf(database: Database | undefined, maxPages: number): number {
+  const { usedBytes = 0, filledPages = 0 } = database?.describe() ?? {};
+  return filledPages < maxPages / 2 ? Number.POSITIVE_INFINITY : Math.ceil((usedBytes * maxPages) / filledPages);
+}
+
+/** Enforces `maxmemory-total` and the capacity of slabs by lowering the memory limits of the node's keyspaces. */
 export class MemoryBudget {
   /** The configured keyspaces, with their current limits. */
   readonly keyspaces: readonly KeyspacePolicy[];
   readonly #configured: readonly KeyspacePolicy[];
   readonly #totalBytes: () => number;
-  /** In the order of the keyspaces. Empty without a total limit. */
-  #shares: readonly number[] = [];
+  readonly #maxSlabPages: number;
+  /** In the order of the keyspaces; infinite for no limit. */
+  #ceilings: readonly number[];
+  /** The same, with the shares of `maxmemory-total`. */
+  #limits: readonly number[];
+  #nextCeilingsMs = 0;
 
-  /**
-   * @param totalBytes 0 means unlimited.
-   * @param isSuspended whether no limit applies for now.
-   */
-  constructor(keyspaces: readonly KeyspacePolicy[], totalBytes: () => number, isSuspended: () => boolean) {
+  /** @param isSuspended whether no limit applies for now. */
+  constructor({ keyspaces, maxMemoryTotalBytes, maxSlabPages }: NodeOptions, isSuspended: () => boolean) {
     this.#configured = keyspaces;
-    this.#totalBytes = totalBytes;
+    this.#totalBytes = maxMemoryTotalBytes ?? (() => 0);
+    this.#maxSlabPages = maxSlabPages ?? MAX_PAGES;
+    this.#ceilings = keyspaces.map(() => Number.POSITIVE_INFINITY);
+    this.#limits = this.#ceilings;
     this.keyspaces = keyspaces.map((policy, index) => {
-      const limitOf = (own: number): number =>
-        this.#shares.length === 0 ? own : Math.min(own || Number.POSITIVE_INFINITY, this.#shares[index]!);
+      const limitOf = (own: number): number => {
+        const limit = this.#limits[index]!;
+        return limit < (own || Number.POSITIVE_INFINITY) ? limit : own;
+      };
       return {
         ...policy,
         get evictionPolicy() {
@@ -68,7 +85,11 @@ export class MemoryBudget {
     });
   }
 
-  tick(databases: ReadonlyMap<number, Database>): void {
+  tick(nowMs: number, databases: ReadonlyMap<number, Database>): void {
+    if (nowMs >= this.#nextCeilingsMs) {
+      this.#nextCeilingsMs = nowMs + CEILING_INTERVAL_MS;
+      this.#ceilings = this.#configured.map(({ db }) => ceilingOf(databases.get(db), this.#maxSlabPages));
+    }
     const totalBytes = this.#totalBytes();
     const claimOf = ({ db, maxMemoryBytes }: KeyspacePolicy): Claim => ({
       usedBytes: databases.get(db)?.describe().usedBytes ?? 0,
@@ -76,6 +97,9 @@ export class MemoryBudget {
       canEvict: databases.get(db)?.eviction?.canEvict === true,
       isPaused: databases.get(db)?.eviction?.isPaused === true,
     });
-    this.#shares = totalBytes === 0 ? [] : sharesOf(totalBytes, this.#configured.map(claimOf));
+    this.#limits =
+      totalBytes === 0
+        ? this.#ceilings
+        : sharesOf(totalBytes, this.#configured.map(claimOf)).map((share, i) => Math.min(share, this.#ceilings[i]!));
   }
 }

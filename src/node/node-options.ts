@@ -46,6 +46,8 @@ export interface NodeOptions extends LeaderlessOptions {
   readonly datasetOffer?: DatasetOffer | undefined;
   /** The current limit on the records of all keyspaces together. Absent or 0 means unlimited. */
   readonly maxMemoryTotalBytes?: () => number;
+  /** Overrides `MAX_PAGES` of the slabs. */
+  readonly maxSlabPages?: number | undefined;
   /** Overrides `DeltaLimits.stagedBytes` of mirror keyspaces. */
   readonly mirrorStagingBytes?: number | undefined;
   /** Overrides the work in a slice of a mirror keyspace's merge. */

@@ -121,11 +121,7 @@ export class Node implements NodeStatus {
     this.#makeEngines = engines;
     this.#options = options;
     this.#ports = ports;
-    this.#memoryBudget = new MemoryBudget(
-      options.keyspaces,
-      () => options.maxMemoryTotalBytes?.() ?? 0,
-      () => this.initialLoad.isPending,
-    );
+    this.#memoryBudget = new MemoryBudget(options, () => this.initialLoad.isPending);
     this.#guard = new ClockGuard(
       ports.clock,
       options.maxClockDriftMs,
@@ -342,7 +338,7 @@ export class Node implements NodeStatus {
     }
     member.ringChanges?.prepareNext();
     if (this.cluster !== undefined) {
-      this.#memoryBudget.tick(this.cluster.databases);
+      this.#memoryBudget.tick(nowMs, this.cluster.databases);
       this.cluster.tick();
       if (!member.hasLeft) this.#configEdits?.tick(name => this.cluster!.peerOf(name) !== undefined);
       this.#hitReports.tick(nowMs, this.cluster.databases, this.cluster.peers.length);

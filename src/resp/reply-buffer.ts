@@ -1,4 +1,5 @@
 import { bufferView } from '../lib/buffer-view.ts';
+import { isReused } from '../lib/own-bytes.ts';
 import { poison } from '../lib/poison.ts';
 import { BlockPool } from './block-pool.ts';
 
@@ -143,9 +144,10 @@ export class ReplyBuffer {
     }
   }
 
-  /** Appends a payload. A large one is kept by reference and must never change again. */
+  /** Appends a payload. A large one is kept by reference and must never change again, unless it `isReused`. */
   add(bytes: Uint8Array): void {
-    if (bytes.length > BY_REFERENCE_BYTES) this.#append(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length));
+    if (bytes.length > BY_REFERENCE_BYTES && !isReused(bytes))
+      this.#append(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length));
     else this.copy(bytes, 0, bytes.length);
   }
 

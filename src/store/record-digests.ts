@@ -58,7 +58,7 @@ export class RecordDigests {
     const records = this.#records;
     this.bySlot.toggle(slot, hash, records.stampOf(ref), this.#actors.wordOf(records.actorOf(ref)));
     if (records.hasExpiryDot(ref)) this.bySlot.toggle(slot, hash, records.expiryStamp(ref), this.#expiryWord(ref));
-    const mark = records.counterOf(ref)?.mark ?? 0;
+    const mark = records.markOf(ref);
     if (mark !== 0) this.bySlot.toggle(slot, hash, mark, COUNTER_TAG);
   }
 
@@ -95,7 +95,7 @@ export class RecordDigests {
     const records = this.#records;
     leaves.toggle(hash, records.stampOf(ref), this.#actors.wordOf(records.actorOf(ref)));
     if (records.hasExpiryDot(ref)) leaves.toggle(hash, records.expiryStamp(ref), this.#expiryWord(ref));
-    const mark = records.counterOf(ref)?.mark ?? 0;
+    const mark = records.markOf(ref);
     if (mark !== 0) leaves.toggle(hash, mark, COUNTER_TAG);
   }
 

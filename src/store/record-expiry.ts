@@ -1,7 +1,7 @@
 import { slotOf } from '../redis/slots.ts';
 import type { KeyIndex } from './memory/key-index.ts';
 import type { RecordReader, RecordRef } from './memory/packed-records.ts';
-import { NO_BLOCK } from './memory/slab.ts';
+import { NO_BLOCK } from './memory/slab-page.ts';
 import type { SlotAccounts } from './memory/slot-accounts.ts';
 import { NO_CELL } from './memory/slot-table.ts';
 import { SlotWalk } from './memory/slot-walk.ts';

@@ -62,8 +62,7 @@ export class RecordStore {
   readonly prefetcher: Prefetcher;
   readonly #digests: RecordDigests | undefined;
   readonly #hasher: KeyHasher;
-  /** Two spare pages: while keys are loaded in order, each slot's table moves from one unused size class to the next. */
-  readonly #slab = new Slab(undefined, 2);
+  readonly #slab = new Slab();
   readonly #records = new PackedRecords(this.#slab);
   readonly #merger: RecordMerger;
   readonly #index = new KeyIndex(this.#records, this.#slab);

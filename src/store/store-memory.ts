@@ -7,7 +7,8 @@ import { SlotWalk } from './memory/slot-walk.ts';
 
 /** Measures and defragments the memory of a store. */
 export class StoreMemory {
-  readonly #compactionWalk = new SlotWalk();
+  readonly #recordWalk = new SlotWalk();
+  readonly #blobWalk = new SlotWalk();
   readonly #slab: Slab;
   readonly #records: PackedRecords;
   readonly #index: KeyIndex;
@@ -24,12 +25,15 @@ export class StoreMemory {
 
   /** Bytes of records, large values and tables. */
   get usedBytes(): number {
-    return this.#slab.usedBytes + this.#records.largeBytes + this.#index.largeBytes;
+    const { blobs } = this.#records;
+    return this.#slab.usedBytes + blobs.slab.usedBytes + blobs.bufferBytes + this.#index.largeBytes;
   }
 
   /** Bytes reserved for records, large values and tables. */
   get reservedBytes(): number {
-    return this.#slab.reservedBytes + this.#records.largeBytes + this.#index.largeBytes;
+    const { blobs } = this.#records;
+    const slotBytes = this.#index.slotBytes + this.#accounts.slotBytes;
+    return this.#slab.reservedBytes + blobs.slab.reservedBytes + blobs.bufferBytes + this.#index.largeBytes + slotBytes;
   }
 
   /** Bytes of the records without a value, and of their share of the tables. */
@@ -38,32 +42,38 @@ export class StoreMemory {
     return tombstoneBytes + (this.#index.usedBytes * tombstoneCount) / Math.max(1, recordCount);
   }
 
-  /**
-   * Whether more values fit. Tables and records of up to 16 KiB are limited to 32 GiB; larger records are unlimited.
-   */
-  get hasSpace(): boolean {
-    return this.#slab.hasSpace;
+  /** `Slab.filledPages` of the fuller slab. */
+  get filledPages(): number {
+    return Math.max(this.#slab.filledPages, this.#records.blobs.slab.filledPages);
   }
 
-  /**
-   * Defragments: moves records out of the emptiest pages, so that those can be returned to the OS. Returns quickly
-   * unless the free blocks of a size class add up to a page.
-   *
-   * @param budget how many records to visit.
-   * @returns how many records were moved.
-   */
-  compact(budget: number): number {
-    if (this.#slab.evacuatingCount === 0 && this.#slab.choosePagesToEvacuate() === 0) return 0;
-    this.#cursor.isStale = true;
-    this.#index.relocateTables(budget);
-    let moved = 0;
-    this.#compactionWalk.step(this.#index, budget, this.#index.slots, (slot, cell) => {
-      const ref = this.#index.refAt(slot, cell);
-      const to = this.#records.relocate(ref);
-      if (to === ref) return;
-      this.#index.setRef(slot, cell, to);
-      moved++;
-    });
-    return moved;
+  /** Whether more values fit, even if they are exempt from `maxmemory`. */
+  get hasSpace(): boolean {
+    return this.#slab.hasSpace && this.#records.blobs.slab.hasSpace;
   }
+
+  /** One step of `Slab.defragment`. @returns whether there was anything to do. */
+  compact(budget: number): boolean {
+    const hasMovedRecords = this.#slab.defragment(budget, this.#relocateRecords);
+    const hasMoved = this.#records.blobs.slab.defragment(budget, this.#relocateBlobs) || hasMovedRecords;
+    if (hasMoved) this.#cursor.isStale = true;
+    return hasMoved;
+  }
+
+  readonly #relocateRecords = (count: number): void => {
+    const index = this.#index;
+    index.relocateTables(count);
+    this.#recordWalk.step(index, count, index.slots, (slot, cell) => {
+      const ref = index.refAt(slot, cell);
+      const to = this.#slab.relocate(ref);
+      if (to !== ref) index.setRef(slot, cell, to);
+    });
+  };
+
+  readonly #relocateBlobs = (count: number): void => {
+    const index = this.#index;
+    this.#blobWalk.step(index, count, index.slots, (slot, cell) =>
+      this.#records.relocateBlobs(index.refAt(slot, cell)),
+    );
+  };
 }

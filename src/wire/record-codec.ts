@@ -3,11 +3,12 @@ import type { Stamp } from '../clock/hybrid-clock.ts';
 import { type Dot, EMPTY_VECTOR, type VersionVector } from '../clock/version-vector.ts';
 import { type ByteReader, MalformedMessageError } from '../lib/byte-reader.ts';
 import type { ByteWriter } from '../lib/byte-writer.ts';
+import { CounterCodec } from '../store/records/counter-codec.ts';
+import { type Counter, markOf } from '../store/records/counter-crdt.ts';
 import { DELETED, type Expiry, type StoredRecord } from '../store/records/record.ts';
 import type { KnownVersion } from '../store/records/versions.ts';
 import { ActorCodec } from './actor-codec.ts';
 import { naturalOf, readNatural, readStamp } from './checked-reads.ts';
-import { CounterCodec } from './counter-codec.ts';
 
 const TOMBSTONE = 1;
 const EXPIRY = 2;
@@ -28,11 +29,13 @@ const MARK = 4;
  */
 export class RecordCodec {
   readonly actors: ActorCodec;
-  readonly counters: CounterCodec;
+  readonly counters: CounterCodec = new CounterCodec(this);
+  readonly readStamp = readStamp;
+  readonly #markOf: (counter: Omit<Counter, 'mark'>) => number;
 
   constructor(actors: Actors) {
     this.actors = new ActorCodec(actors);
-    this.counters = new CounterCodec(actors, this);
+    this.#markOf = counter => markOf(actors, counter);
   }
 
   /** Writes everything of a record except its value. */
@@ -119,7 +122,7 @@ export class RecordCodec {
       expiry = { atMs, dot: flags & EXPIRY_OF_VALUE ? dot : this.readDot(input) };
     }
     const vector = flags & VECTOR ? this.#readVector(input) : EMPTY_VECTOR;
-    const counter = flags & COUNTER ? this.counters.read(input) : undefined;
+    const counter = flags & COUNTER ? this.counters.read(input, this.#markOf) : undefined;
     const bytes = valueIsRest ? input.rest() : input.bytes();
     const value = flags & TOMBSTONE ? undefined : bytes;
     return counter === undefined ? { dot, value, vector, expiry } : { dot, value, vector, expiry, counter };

@@ -65,6 +65,7 @@ const KEYSPACE: ServerKeyspace = {
   expiring: 0,
   usedBytes: 0,
   reservedBytes: 0,
+  filledPages: 0,
   maxMemoryBytes: 0,
   evictionPolicy: 'noeviction',
   evictedKeys: 0,

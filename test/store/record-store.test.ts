@@ -6,7 +6,8 @@ import { halfSipHash } from '../../src/lib/half-sip-hash.ts';
 import { workMeter } from '../../src/lib/work-meter.ts';
 import { SLOT_COUNT, slotOf } from '../../src/redis/slots.ts';
 import { PAGE_BYTES } from '../../src/store/memory/size-classes.ts';
-import { Slab, SlabPage } from '../../src/store/memory/slab.ts';
+import { Slab } from '../../src/store/memory/slab.ts';
+import { SlabPage } from '../../src/store/memory/slab-page.ts';
 import { RecordStore } from '../../src/store/record-store.ts';
 import { NEVER, type StoredRecord } from '../../src/store/records/record.ts';
 import { SLOW } from '../support/long.ts';
@@ -283,9 +284,9 @@ describe('merge returns', () => {
 test('an expired value can become a tombstone even if there is no memory for more values', () => {
   for (let i = 0; i < 1_000; i++) put(`key:${i}`, 'v'.repeat(500), 500);
   plant(Slab.prototype, 'hasSpace', { get: () => false });
-  const { reservedBytes } = store.memory;
+  const { usedBytes } = store.memory;
   expect(store.expiry.sweep(1_000, 10_000)).toBe(1_000);
-  expect(store.memory.reservedBytes).toBe(reservedBytes);
+  expect(store.memory.usedBytes).toBeLessThan(usedBytes / 4);
 });
 
 describe('a scan', () => {
@@ -335,6 +336,7 @@ describe('memory', () => {
     for (let i = 0; i < 20_000; i++) put(`key:${i}`, Buffer.alloc(i % 40 === 0 ? 20_000 : 300));
     for (let i = 0; i < 20_000; i++) expect(store.remove(...at(`key:${i}`))).toBe(true);
     expect([store.accounts.keyCount, store.memory.usedBytes]).toEqual([0, 0]);
+    for (let i = 0; i < 2; i++) store.memory.compact(1);
     expect(store.memory.reservedBytes).toBeLessThanOrEqual(2 * PAGE_BYTES);
   });
 
@@ -351,11 +353,13 @@ describe('memory', () => {
     for (let i = 0; i < 50_000; i++) put(`key:${i}`, `${i} `.padEnd(300, 'v'));
     for (let i = 0; i < 50_000; i++) if (i % 10 !== 7) store.remove(...at(`key:${i}`));
     const sparse = store.memory.reservedBytes;
-    for (let looked = 0; looked < 20_000; looked += 100) expect(store.memory.compact(100)).toBeLessThan(110);
+    let steps = 0;
+    while (store.memory.compact(10)) steps++;
+    expect(steps).toBeGreaterThan(15);
+    store.memory.compact(10);
     expect(store.memory.reservedBytes).toBeLessThan(sparse / 3);
     expect(store.memory.reservedBytes).toBeLessThan(store.memory.usedBytes + SPARE_PAGES * PAGE_BYTES);
     for (let i = 7; i < 50_000; i += 10) expect(textOf(`key:${i}`)).toBe(`${i} `.padEnd(300, 'v'));
-    expect(store.memory.compact(100)).toBe(0);
   });
 
   test('of a large value is all that its Buffer keeps alive', () => {

@@ -2,7 +2,7 @@
  * The collection types, as commands see them.
  *
  * Elements are returned as views of the store's memory, valid until any key changes. `ReplyWriter.bulk` accepts them
- * directly: it copies short ones, and long ones are immutable. Arguments are copied.
+ * directly: it copies them unless they are immutable. Arguments are copied.
  *
  * Every method takes at most O(log n) for n elements, plus O(1) per visited element. Positions start at 0. `visit`
  * stops at the end of the collection, and its callback must not modify any key.

@@ -1,5 +1,5 @@
 import { HEADER_BYTES } from '../../store/memory/record-layout.ts';
-import { blockUnitsOf, MAX_BLOCK_BYTES, sizeClassOf, UNIT_BYTES } from '../../store/memory/size-classes.ts';
+import { blockBytesOf, MAX_SMALL_BLOCK_BYTES, sizeClassOf } from '../../store/memory/size-classes.ts';
 import { bytesOf } from '../../store/operations/detached-value.ts';
 import type { LiveValue } from '../../store/operations/outcome.ts';
 import { NEVER } from '../../store/records/record.ts';
@@ -183,7 +183,7 @@ const USAGE: KeyCommand = {
 /** The memory of the key on one replica: its block and its hash table entry. */
 function memoryOf(key: Buffer, { length, expiryAtMs }: LiveValue): number {
   const bytes = HEADER_BYTES + (expiryAtMs === NEVER ? 0 : 8) + key.length + length;
-  const block = bytes > MAX_BLOCK_BYTES ? bytes : blockUnitsOf(sizeClassOf(bytes)) * UNIT_BYTES;
+  const block = bytes > MAX_SMALL_BLOCK_BYTES ? bytes : blockBytesOf(sizeClassOf(bytes));
   return block + TABLE_BYTES;
 }
 

@@ -24,6 +24,8 @@ export interface ServerKeyspace {
   readonly expiring: number;
   readonly usedBytes: number;
   readonly reservedBytes: number;
+  /** `Slab.filledPages` of its fullest slab. */
+  readonly filledPages: number;
   readonly maxMemoryBytes: number;
   readonly evictionPolicy: string;
   /** The TTL of keys that are written without one; 0 for none. */

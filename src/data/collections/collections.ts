@@ -4,7 +4,7 @@ import { assert } from '../../lib/assert.ts';
 import { type ByteRange, rangeOf, viewOf } from '../../lib/byte-range.ts';
 import type { Steps } from '../../lib/steps.ts';
 import { NEVER } from '../../store/records/record.ts';
-import { isModuleType, type ModuleTypeName, type ValueType } from '../../store/records/value-type.ts';
+import type { ModuleTypeName, ValueType } from '../../store/records/value-type.ts';
 import type { SharedState } from '../shared-state.ts';
 import type { WorkBudget } from '../work-budget.ts';
 import {
@@ -16,7 +16,7 @@ import {
   type Tree,
 } from './encodings.ts';
 import { ExpiringHashes } from './field-expiry/expiring-hashes.ts';
-import { EXPIRING_HASH_ENCODINGS, expiringHashOf, OpenExpiringHash } from './field-expiry/open-expiring-hash.ts';
+import { expiringHashOf, OpenExpiringHash } from './field-expiry/open-expiring-hash.ts';
 import { PackedExpiringHash } from './field-expiry/packed-expiring-hash.ts';
 import { TreeExpiringHash } from './field-expiry/tree-expiring-hash.ts';
 import { OpenChunks } from './open-chunks.ts';
@@ -27,7 +27,6 @@ import {
   hasDeadlines,
   isTree,
   type OpenCollection,
-  rootsIn,
 } from './open-collection.ts';
 import { OpenHash } from './open-hash.ts';
 import { OpenList } from './open-list.ts';
@@ -36,6 +35,8 @@ import { OpenSortedSet } from './open-sorted-set.ts';
 import { OpenStream } from './open-stream.ts';
 import type { PageNumber } from './pages/page-memory.ts';
 import type { PageTable } from './pages/page-table.ts';
+import { RestoredTrees } from './restored-trees.ts';
+import { StoredTrees } from './stored-trees.ts';
 import { BrokenTreeError, openTrees } from './tree/open-tree.ts';
 
 export interface CollectionRecords {
@@ -59,28 +60,13 @@ export interface Opened extends Readonly<Record<ModuleTypeName, OpenChunks>> {
 
 const NO_KEY = Buffer.alloc(0);
 
-const ENCODINGS = {
-  hash: HASH_ENCODINGS,
-  list: LIST_ENCODINGS,
-  set: SET_ENCODINGS,
-  zset: SORTED_SET_ENCODINGS,
-  stream: SORTED_MAP_ENCODINGS,
-} as const;
-
 /** Changing an element costs as much as visiting this many. */
 const VISITS_PER_CHANGE = 10;
 
-interface CountedTree {
-  readonly tree: Tree;
-  /** The tree's size as last added to `treeBytes`. */
-  countedBytes: number;
-}
-
-interface RestoredTree {
-  readonly key: Buffer;
-  readonly encodings: (typeof ENCODINGS)[keyof typeof ENCODINGS] | typeof EXPIRING_HASH_ENCODINGS;
-  readonly roots: readonly PageNumber[];
-}
+/** `openRestored` yields after collections of this total size: a few milliseconds. */
+const OPENED_BYTES_PER_STEP = 2 << 20;
+/** What even the smallest collection adds to that. */
+const BYTES_PER_OPENED_TREE = 4 << 10;
 
 /**
  * The values of a dataset that are not strings, and the current command's uncommitted changes to them.
@@ -92,11 +78,8 @@ export class Collections implements CollectionHost {
   /** Usually empty or one collection. */
   #changed: OpenCollection[] = [];
   readonly #scratch: OpenCollection[] = [];
-  /** The large collections, by the first leaf of their first tree. */
-  readonly #trees = new Map<PageNumber, CountedTree>();
-  /** The size of the large collections. The same on all replicas. */
-  #treeBytes = 0;
-  #restored: RestoredTree[] = [];
+  readonly #trees: StoredTrees;
+  #restored: RestoredTrees | undefined;
   #opening: Steps<readonly Buffer[]> | undefined;
   /** Whether all pages have been dropped. The caller that persists pages resets it. */
   wasCleared = false;
@@ -104,11 +87,13 @@ export class Collections implements CollectionHost {
   constructor(records: CollectionRecords, pages: PageTable) {
     this.#records = records;
     this.pages = pages;
+    this.#trees = new StoredTrees(pages);
     this.expiringHashes = new ExpiringHashes(pages.hashKey);
   }
 
+  /** The size of the large collections. The same on all replicas. */
   get treeBytes(): number {
-    return this.#treeBytes;
+    return this.#trees.bytes;
   }
 
   /** @throws CommandError if the key has a value of another type. */
@@ -166,11 +151,10 @@ export class Collections implements CollectionHost {
     const value = Buffer.from(viewOf(this.#records.valueInPlace(from, type)!));
     const moved = this.#make(to, type, rangeOf(value)).collection;
     moved.expiry = expiry;
-    const held = isTree(value) ? this.#trees.get(firstRootIn(value)) : undefined;
     // Unregistering the tree keeps `remove` from releasing its pages.
-    if (held !== undefined) this.#trees.delete(held.tree.roots[0]!);
+    const tree = isTree(value) ? this.#trees.take(firstRootIn(value)) : undefined;
     this.#records.remove(from);
-    if (held !== undefined) this.#trees.set(held.tree.roots[0]!, held);
+    if (tree !== undefined) this.#trees.put(tree);
     this.#put(moved);
   }
 
@@ -193,9 +177,7 @@ export class Collections implements CollectionHost {
   }
 
   treeAt(root: PageNumber): Tree {
-    const held = this.#trees.get(root);
-    assert(held !== undefined, 'Cannot open a collection: its tree is missing');
-    return held.tree;
+    return this.#trees.at(root);
   }
 
   changed(collection: OpenCollection): void {
@@ -248,25 +230,16 @@ export class Collections implements CollectionHost {
     if (this.#changed.length === 0) return;
     for (const collection of this.#changed) {
       const { tree } = collection;
-      if (tree !== undefined) this.#count(tree);
+      if (tree !== undefined) this.#trees.put(tree);
       if (!collection.isEmpty) this.#put(collection);
       else {
         this.#records.remove(collection.key);
         // The tree may never have been stored, so `remove` has not released it.
-        if (tree !== undefined) this.#release(tree.roots[0]!);
+        if (tree !== undefined) this.#trees.take(tree.roots[0]!)?.release();
       }
     }
     // Unlike `length = 0`, this keeps the array's capacity.
     while (this.#changed.length > 0) this.#changed.pop()!.close();
-  }
-
-  #count(tree: Tree): void {
-    const root = tree.roots[0]!;
-    const { bytes } = tree;
-    const held = this.#trees.get(root);
-    this.#treeBytes += bytes - (held?.countedBytes ?? 0);
-    if (held === undefined) this.#trees.set(root, { tree, countedBytes: bytes });
-    else held.countedBytes = bytes;
   }
 
   /** The size of a collection's elements, given the value of its record. */
@@ -286,20 +259,11 @@ export class Collections implements CollectionHost {
     if (hasDeadlines(bytes, start) && expiringHashOf(by) === undefined) this.expiringHashes.set(key, NEVER);
     if (!isTree(bytes, start)) return;
     const root = firstRootIn(bytes, start);
-    if (by?.tree?.roots[0] !== root) this.#release(root);
-  }
-
-  #release(root: PageNumber): void {
-    const held = this.#trees.get(root);
-    if (held === undefined) return;
-    this.#trees.delete(root);
-    this.#treeBytes -= held.countedBytes;
-    held.tree.release();
+    if (by?.tree?.roots[0] !== root) this.#trees.take(root)?.release();
   }
 
   clear(): void {
     this.#trees.clear();
-    this.#treeBytes = 0;
     this.pages.clear();
     this.expiringHashes.clear();
     this.wasCleared = true;
@@ -307,15 +271,16 @@ export class Collections implements CollectionHost {
 
   /** Registers a record from a snapshot or from disk. If it names a tree, `openRestored` will rebuild that. */
   restored(key: Buffer, type: CollectionType, value: Uint8Array): void {
-    const encodings = hasDeadlines(value) ? EXPIRING_HASH_ENCODINGS : ENCODINGS[isModuleType(type) ? 'list' : type];
-    if (isTree(value)) this.#restored.push({ key: Buffer.from(key), encodings, roots: rootsIn(value) });
-    else if (hasDeadlines(value))
+    if (isTree(value)) {
+      this.#restored ??= new RestoredTrees();
+      this.#restored.add(key, type, value);
+    } else if (hasDeadlines(value))
       this.expiringHashes.set(key, new PackedExpiringHash(rangeOf(Buffer.from(value))).earliestDeadline);
   }
 
   /** Runs one step of `openRestored` for an installed snapshot. @returns whether it has finished. */
   openSome(): boolean {
-    if (this.#opening === undefined && this.#restored.length === 0 && this.pages.restored.isEmpty) return true;
+    if (this.#opening === undefined && this.#restored === undefined && this.pages.restored.isEmpty) return true;
     this.#opening ??= this.openRestored();
     const { done, value } = this.#opening.next();
     if (!done) return false;
@@ -331,17 +296,23 @@ export class Collections implements CollectionHost {
    */
   *openRestored(): Steps<readonly Buffer[]> {
     const broken: Buffer[] = [];
-    for (const { key, encodings, roots } of this.#restored.splice(0)) {
+    let openedBytes = 0;
+    for (const { key, encodings, roots } of this.#restored?.drain() ?? []) {
       const { layouts, makeTree } = encodings;
       try {
         const tree = makeTree(this.pages, yield* openTrees(this.pages, layouts, roots));
-        this.#count(tree);
+        this.#trees.put(tree);
+        openedBytes += BYTES_PER_OPENED_TREE + tree.bytes;
         if (tree instanceof TreeExpiringHash) this.expiringHashes.set(key, tree.earliestDeadline);
       } catch (error) {
         if (!(error instanceof BrokenTreeError)) throw error;
-        broken.push(key);
+        broken.push(Buffer.from(key));
       }
+      if (openedBytes < OPENED_BYTES_PER_STEP) continue;
+      openedBytes = 0;
+      yield;
     }
+    this.#restored = undefined;
     yield* this.pages.freeUnclaimed();
     return broken;
   }

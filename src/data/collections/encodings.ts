@@ -89,3 +89,11 @@ export const SORTED_MAP_ENCODINGS: Encodings<SortedMap> = {
   makeTree: (pages, trees) => new TreeSortedMap(pages, trees),
   copy: (from, to, position, count) => from.visit(position, count, (key, value) => to.set(key, value)),
 };
+
+export const ENCODINGS = {
+  hash: HASH_ENCODINGS,
+  list: LIST_ENCODINGS,
+  set: SET_ENCODINGS,
+  zset: SORTED_SET_ENCODINGS,
+  stream: SORTED_MAP_ENCODINGS,
+} as const;

@@ -17,6 +17,7 @@ export function sizesOf({ store, collections }: StringsAndCollections): {
   readonly expiring: number;
   readonly usedBytes: number;
   readonly reservedBytes: number;
+  readonly filledPages: number;
 } {
   const { index } = collections.records;
   return {
@@ -26,6 +27,7 @@ export function sizesOf({ store, collections }: StringsAndCollections): {
     expiring: store.accounts.expiringCount + (index?.expiringCount ?? 0),
     usedBytes: store.memory.usedBytes + collections.usedBytes,
     reservedBytes: store.memory.reservedBytes + collections.reservedBytes,
+    filledPages: store.memory.filledPages,
   };
 }
 

@@ -164,6 +164,7 @@ export class StrongKeyspace implements StrongDatabase {
       usedBytes: total(({ usedBytes }) => usedBytes),
       evictedKeys: this.eviction.evictedKeys,
       reservedBytes: total(({ reservedBytes }) => reservedBytes),
+      filledPages: Math.max(0, ...filled.map(({ filledPages }) => filledPages)),
       databases: [...Map.groupBy(filled, ({ dbIndex }) => dbIndex)].map(([dbIndex, datasets]) => ({
         db: this.policy.db + dbIndex,
         keys: sum(datasets.map(({ store }) => store.accounts.keyCount)),

@@ -1,21 +1,19 @@
 import { MAX_BLOCK_BYTES } from './size-classes.ts';
-import { byteOffset, type Slab } from './slab.ts';
+import type { Slab } from './slab.ts';
+import { FIRST_BLOCK } from './slab-page.ts';
 
-/** The location of a table's cells; 0 for none. */
+/** The location of a table's cells: a block, or below `FIRST_BLOCK` the index of a separate array; 0 for none. */
 export type CellsRef = number;
 
 const CELL_BYTES = 8;
 
-/** Refs from this value up denote separate arrays, not slab blocks. */
-const FIRST_ARRAY = 0x8000_0000;
-
 /**
- * Allocates a store's hash tables. A table of up to 32 KiB is a slab block, so a lookup reaches the cells through only
+ * Allocates a store's hash tables. A table of up to 256 KiB is a slab block, so a lookup reaches the cells through only
  * a few objects, which stay in the CPU cache. A larger table gets its own array.
  */
 export class CellMemory {
   readonly #slab: Slab;
-  readonly #arrays: (Uint32Array | undefined)[] = [];
+  readonly #arrays: (Uint32Array | undefined)[] = [undefined];
   readonly #freeIndexes: number[] = [];
   #usedBytes = 0;
   #arrayBytes = 0;
@@ -40,44 +38,43 @@ export class CellMemory {
     const ref = bytes > MAX_BLOCK_BYTES ? this.#addArray(cells) : this.#slab.allocate(bytes);
     const from = this.fromOf(ref);
     const length = this.lengthOf(ref);
-    if (ref < FIRST_ARRAY) this.wordsOf(ref).fill(0, from, from + length);
+    if (ref >= FIRST_BLOCK) this.wordsOf(ref).fill(0, from, from + length);
     this.#usedBytes += 4 * length;
     return ref;
   }
 
   free(ref: CellsRef): void {
     this.#usedBytes -= 4 * this.lengthOf(ref);
-    if (ref < FIRST_ARRAY) return this.#slab.free(ref);
-    const index = ref - FIRST_ARRAY;
-    this.#arrayBytes -= this.#arrays[index]!.byteLength;
-    this.#arrays[index] = undefined;
-    this.#freeIndexes.push(index);
+    if (ref >= FIRST_BLOCK) return this.#slab.free(ref);
+    this.#arrayBytes -= this.#arrays[ref]!.byteLength;
+    this.#arrays[ref] = undefined;
+    this.#freeIndexes.push(ref);
   }
 
   /** The array that contains the table. */
   wordsOf(ref: CellsRef): Uint32Array {
-    return ref < FIRST_ARRAY ? this.#slab.pageOf(ref).words : this.#arrays[ref - FIRST_ARRAY]!;
+    return ref >= FIRST_BLOCK ? this.#slab.pageOf(ref).words : this.#arrays[ref]!;
   }
 
   /** The index of the first cell in `wordsOf`. */
   fromOf(ref: CellsRef): number {
-    return ref < FIRST_ARRAY ? byteOffset(ref) >>> 2 : 0;
+    return ref >= FIRST_BLOCK ? this.#slab.pageOf(ref).wordOffset(ref) : 0;
   }
 
   /** The table's length in words. */
   lengthOf(ref: CellsRef): number {
-    return ref < FIRST_ARRAY ? this.#slab.lengthOf(ref) >>> 2 : this.#arrays[ref - FIRST_ARRAY]!.length;
+    return ref >= FIRST_BLOCK ? this.#slab.lengthOf(ref) >>> 2 : this.#arrays[ref]!.length;
   }
 
   /** Moves the cells if their page is being evacuated. @returns their new ref. */
   relocate(ref: CellsRef): CellsRef {
-    return ref < FIRST_ARRAY && this.#slab.isEvacuating(ref) ? this.#slab.move(ref) : ref;
+    return ref >= FIRST_BLOCK ? this.#slab.relocate(ref) : ref;
   }
 
   /** Call after clearing the slab. */
   clear(): void {
     this.#usedBytes = 0;
-    this.#arrays.length = 0;
+    this.#arrays.length = 1;
     this.#freeIndexes.length = 0;
     this.#arrayBytes = 0;
   }
@@ -87,6 +84,6 @@ export class CellMemory {
     const index = this.#freeIndexes.pop() ?? this.#arrays.length;
     this.#arrays[index] = words;
     this.#arrayBytes += words.byteLength;
-    return FIRST_ARRAY + index;
+    return index;
   }
 }

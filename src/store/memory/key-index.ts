@@ -3,13 +3,14 @@ import { SLOT_COUNT } from '../../redis/slots.ts';
 import { CellMemory, type CellsRef } from './cell-memory.ts';
 import type { PackedRecords, RecordRef } from './packed-records.ts';
 import type { Slab } from './slab.ts';
+import { slotArray } from './slot-array.ts';
 import { SlotSet } from './slot-set.ts';
 import { FAR_CELL, firstCell, homeOf, NO_CELL, nextCell, SlotTable } from './slot-table.ts';
 
 /** A table is resized at a load factor above 3/4 or below 1/4, to 5/3 home cells per record. */
 const [FULLEST, EMPTIEST, HOMES_PER_RECORD] = [3 / 4, 1 / 4, 5 / 3];
-/** The limit of home cells (1 GiB). A slot with more records only becomes slower. */
-const MAX_HOMES = 1 << 27;
+/** A slab has fewer records than this. */
+const MAX_HOMES = 2 ** 31;
 
 /** Uniform hashes never displace an entry this far from its home cell, nor move this many entries. */
 const MAX_SHIFT = 256;
@@ -28,8 +29,8 @@ export class KeyIndex {
   readonly #records: PackedRecords;
   readonly #memory: CellMemory;
   /** For each slot: the ref of its cells, and the number of home cells. */
-  readonly #tables = new Uint32Array(2 * SLOT_COUNT);
-  readonly #counts = new Uint32Array(SLOT_COUNT);
+  readonly #tables = slotArray(Uint32Array);
+  readonly #counts = slotArray(Uint32Array);
   /** For the few slots with skewed hashes: the record count at which to retry shrinking the table. */
   readonly #shrinkAt = new Map<number, number>();
   /** The last slot that `relocateTables` has visited. */
@@ -61,6 +62,11 @@ export class KeyIndex {
     return this.#memory.arrayBytes;
   }
 
+  /** Bytes of the arrays by slot. */
+  get slotBytes(): number {
+    return this.#tables.byteLength + this.#counts.byteLength;
+  }
+
   /** Changes whenever cells may have moved. */
   get changeCount(): number {
     return this.#changeCount;
@@ -68,20 +74,20 @@ export class KeyIndex {
 
   /** Records in the slot. */
   countOf(slot: number): number {
-    return this.#counts[slot]!;
+    return this.#counts.get(slot);
   }
 
   /** A view of the slot's table, valid until a key is added to the slot or removed from it. */
   tableOf(slot: number): SlotTable | undefined {
-    return this.#counts[slot] === 0 ? undefined : this.#show(slot, new SlotTable());
+    return this.#counts.get(slot) === 0 ? undefined : this.#show(slot, new SlotTable());
   }
 
   locate(slot: number, hash: number, key: Uint8Array): number {
     workMeter.units++;
-    const ref = this.#tables[2 * slot]!;
+    const ref = this.#tables.get(2 * slot);
     if (ref === 0) return NO_CELL;
     const words = this.#memory.wordsOf(ref);
-    let cell = firstCell(words, homeOf(this.#memory.fromOf(ref), this.#tables[2 * slot + 1]!, hash), hash);
+    let cell = firstCell(words, homeOf(this.#memory.fromOf(ref), this.#tables.get(2 * slot + 1), hash), hash);
     if (cell === FAR_CELL) cell = this.#show(slot, this.#table).find(hash);
     while (cell !== NO_CELL && !this.#records.keyEquals(words[cell + 1]!, key)) cell = nextCell(words, cell);
     return cell;
@@ -89,17 +95,17 @@ export class KeyIndex {
 
   firstWithHash(slot: number, hash: number): number {
     workMeter.units++;
-    return this.#tables[2 * slot] === 0 ? NO_CELL : this.#show(slot, this.#table).find(hash);
+    return this.#tables.get(2 * slot) === 0 ? NO_CELL : this.#show(slot, this.#table).find(hash);
   }
 
   /** Queues a key for prefetching. `load` must follow before the index changes. */
   expect(slot: number, hash: number): void {
-    const ref = this.#tables[2 * slot]!;
+    const ref = this.#tables.get(2 * slot);
     if (ref === 0 || this.#expected === MAX_EXPECTED) return;
     const i = this.#expected++;
     this.#expectedTables[i] = ref;
     this.#expectedHashes[i] = hash;
-    this.#expectedHomes[i] = homeOf(this.#memory.fromOf(ref), this.#tables[2 * slot + 1]!, hash);
+    this.#expectedHomes[i] = homeOf(this.#memory.fromOf(ref), this.#tables.get(2 * slot + 1), hash);
   }
 
   /**
@@ -126,7 +132,7 @@ export class KeyIndex {
 
   /** The record in a cell, or 0 for `NO_CELL`. */
   refAt(slot: number, cell: number): RecordRef {
-    return cell === NO_CELL ? 0 : this.#memory.wordsOf(this.#tables[2 * slot]!)[cell + 1]!;
+    return cell === NO_CELL ? 0 : this.#memory.wordsOf(this.#tables.get(2 * slot))[cell + 1]!;
   }
 
   hashAt(slot: number, cell: number): number {
@@ -140,14 +146,14 @@ export class KeyIndex {
 
   /** The index must not have the key yet. */
   insert(slot: number, hash: number, ref: RecordRef): void {
-    const count = this.#counts[slot]! + 1;
-    const homes = this.#tables[2 * slot + 1]!;
+    const count = this.#counts.get(slot) + 1;
+    const homes = this.#tables.get(2 * slot + 1);
     if (count > FULLEST * homes && homes < MAX_HOMES) this.#resize(slot, count);
     let moved = this.#show(slot, this.#table).insert(hash, ref);
     for (; moved === NO_CELL; moved = this.#show(slot, this.#table).insert(hash, ref))
       this.#resize(slot, count, 2 * this.#spillOf(slot));
     if (moved > MAX_SHIFT) this.#spread(slot, count);
-    this.#counts[slot] = count;
+    this.#counts.set(slot, count);
     this.#changeCount++;
     this.slots.add(slot);
   }
@@ -157,7 +163,7 @@ export class KeyIndex {
    * each insertion shifts the rest of the run. Such a table grows early, since it will need the space.
    */
   #spread(slot: number, count: number): void {
-    const homes = this.#tables[2 * slot + 1]!;
+    const homes = this.#tables.get(2 * slot + 1);
     if (homes > MAX_HOMES_PER_RECORD * count || homes >= MAX_HOMES) return;
     this.#resize(slot, (2 * homes) / HOMES_PER_RECORD);
     this.#shrinkAt.set(slot, count >>> 1);
@@ -167,9 +173,9 @@ export class KeyIndex {
   remove(slot: number, cell: number): void {
     this.#show(slot, this.#table).remove(cell);
     this.#changeCount++;
-    const count = --this.#counts[slot]!;
+    const count = this.#counts.add(slot, -1);
     if (count === 0) this.#memory.free(this.drop(slot));
-    else if (count < EMPTIEST * this.#tables[2 * slot + 1]!) this.#shrink(slot, count);
+    else if (count < EMPTIEST * this.#tables.get(2 * slot + 1)) this.#shrink(slot, count);
   }
 
   /**
@@ -185,10 +191,10 @@ export class KeyIndex {
 
   /** Detaches the slot's table. @returns its ref; 0 if there is none. */
   drop(slot: number): CellsRef {
-    const ref = this.#tables[2 * slot]!;
-    this.#tables[2 * slot] = 0;
-    this.#tables[2 * slot + 1] = 0;
-    this.#counts[slot] = 0;
+    const ref = this.#tables.get(2 * slot);
+    this.#tables.set(2 * slot, 0);
+    this.#tables.set(2 * slot + 1, 0);
+    this.#counts.set(slot, 0);
     this.#shrinkAt.delete(slot);
     this.#changeCount++;
     this.slots.delete(slot);
@@ -213,22 +219,22 @@ export class KeyIndex {
   relocateTables(budget: number): void {
     for (let i = 0; i < budget; i++) {
       this.#relocated = (this.#relocated + 1) % SLOT_COUNT;
-      const ref = this.#tables[2 * this.#relocated]!;
-      if (ref !== 0) this.#tables[2 * this.#relocated] = this.#memory.relocate(ref);
+      const ref = this.#tables.get(2 * this.#relocated);
+      if (ref !== 0) this.#tables.set(2 * this.#relocated, this.#memory.relocate(ref));
     }
   }
 
   clear(): void {
     this.#memory.clear();
-    this.#tables.fill(0);
-    this.#counts.fill(0);
+    this.#tables.clear();
+    this.#counts.clear();
     this.#shrinkAt.clear();
     this.#changeCount++;
     this.slots.clear();
   }
 
   #show(slot: number, view: SlotTable): SlotTable {
-    return this.#view(view, this.#tables[2 * slot]!, this.#tables[2 * slot + 1]!);
+    return this.#view(view, this.#tables.get(2 * slot), this.#tables.get(2 * slot + 1));
   }
 
   #view(view: SlotTable, ref: CellsRef, homes: number): SlotTable {
@@ -241,15 +247,15 @@ export class KeyIndex {
    */
   #resize(slot: number, count: number, leastSpill = 0): void {
     const memory = this.#memory;
-    const from = this.#tables[2 * slot]!;
+    const from = this.#tables.get(2 * slot);
     this.#shrinkAt.delete(slot);
     const leastHomes = Math.min(MAX_HOMES, Math.ceil(count * HOMES_PER_RECORD));
     for (let spill = Math.max(leastSpill, usualSpill(leastHomes)); ; spill *= 2) {
       const to = memory.allocate(lengthFor(leastHomes + spill));
       const homes = memory.lengthOf(to) / 2 - spill;
       if (from === 0 || this.#show(slot, this.#table).copyTo(this.#view(new SlotTable(), to, homes))) {
-        this.#tables[2 * slot] = to;
-        this.#tables[2 * slot + 1] = homes;
+        this.#tables.set(2 * slot, to);
+        this.#tables.set(2 * slot + 1, homes);
         if (from !== 0) memory.free(from);
         return;
       }
@@ -258,7 +264,7 @@ export class KeyIndex {
   }
 
   #spillOf(slot: number): number {
-    return this.#memory.lengthOf(this.#tables[2 * slot]!) / 2 - this.#tables[2 * slot + 1]!;
+    return this.#memory.lengthOf(this.#tables.get(2 * slot)) / 2 - this.#tables.get(2 * slot + 1);
   }
 }
 

@@ -4,20 +4,25 @@ import { type Dot, EMPTY_VECTOR, type VersionVector } from '../../clock/version-
 import { assert } from '../../lib/assert.ts';
 import { copyBytes } from '../../lib/byte-range.ts';
 import { isFieldKey } from '../../lib/field-key.ts';
-import { type Counter, oldestStampOf } from '../records/counter-crdt.ts';
+import { isReused, stable } from '../../lib/own-bytes.ts';
+import type { Counter } from '../records/counter-crdt.ts';
 import { type Expiry, NEVER, type StoredRecord } from '../records/record.ts';
 import type { RecordDraft, VectorDraft } from '../records/record-draft.ts';
 import type { ValueSink } from '../records/value-type.ts';
+import { type BlobRef, Blobs } from './blobs.ts';
 import { HitCounter } from './hit-counter.ts';
-import { counterBytes, LargeTable } from './large-table.ts';
+import { PackedCounters } from './packed-counters.ts';
 import type { RecordCursor } from './record-cursor.ts';
 import {
   ACTOR_SHIFT,
+  BLOB_WORDS,
+  COUNTER_BLOB,
   EXPIRES,
   EXPIRY_DOT,
   expiryActorWord,
   HAS_VALUE,
   HITS_SHIFT,
+  KEY_BLOB,
   LARGE,
   largeWord,
   MAX_ACTORS,
@@ -25,11 +30,13 @@ import {
   MAX_INLINE_VALUE,
   prefixBytes,
   SHAPE_MASK,
+  VALUE_BLOB,
   VECTOR_MASK,
   vectorDouble,
   vectorWord,
 } from './record-layout.ts';
-import { type BlockRef, byteOffset, doubleOffset, type Slab, type SlabPage, wordOffset } from './slab.ts';
+import { Slab } from './slab.ts';
+import { type BlockRef, NO_BLOCK, type SlabPage } from './slab-page.ts';
 
 /** A record's position in the store; 0 for none. Valid until the store changes. */
 export type RecordRef = BlockRef;
@@ -37,7 +44,7 @@ export type RecordRef = BlockRef;
 /** `PackedRecords` without the changes that must go through the store. */
 export type RecordReader = Omit<
   PackedRecords,
-  'add' | 'replace' | 'reuse' | 'remove' | 'relocate' | 'clear' | 'countHit'
+  'add' | 'replace' | 'reuse' | 'remove' | 'relocateBlobs' | 'blobs' | 'clear' | 'countHit'
 >;
 
 /** Up to this many bytes a loop is faster than creating a view and copying that. */
@@ -48,20 +55,17 @@ const LENGTH_MASK = 0xffff;
 /** Encodes records into slab blocks and reads them field by field. `record-layout.ts` describes the format. */
 export class PackedRecords {
   readonly #slab: Slab;
-  readonly #large = new LargeTable();
+  /** The parts of records that are not in their blocks. */
+  readonly blobs = new Blobs(new Slab());
+  readonly #counters = new PackedCounters(this.blobs);
   readonly #hitCounter = new HitCounter();
 
   constructor(slab: Slab) {
     this.#slab = slab;
   }
 
-  /** Bytes of keys and values that are not in the slab. */
-  get largeBytes(): number {
-    return this.#large.bytes;
-  }
-
   get hasCounters(): boolean {
-    return this.#large.counterCount > 0;
+    return this.#counters.count > 0;
   }
 
   /** Packs the draft into a new block. */
@@ -89,14 +93,14 @@ export class PackedRecords {
   decode(cursor: RecordCursor): void {
     const { ref } = cursor;
     const page = this.#slab.pageOf(ref);
-    const lengths = page.words[wordOffset(ref)]!;
-    const header = page.words[wordOffset(ref) + 1]!;
+    const lengths = page.words[page.wordOffset(ref)]!;
+    const header = page.words[page.wordOffset(ref) + 1]!;
     const large = header & LARGE ? this.#largeValue(ref) : undefined;
     cursor.actor = (header >>> ACTOR_SHIFT) & (MAX_ACTORS - 1);
-    cursor.expiryAtMs = header & EXPIRES ? page.doubles[doubleOffset(ref) + 2]! : NEVER;
+    cursor.expiryAtMs = header & EXPIRES ? page.doubles[page.doubleOffset(ref) + 2]! : NEVER;
     cursor.bytes = large ?? page.bytes;
     cursor.start =
-      large === undefined ? byteOffset(ref) + prefixBytes(header & SHAPE_MASK) + (lengths & LENGTH_MASK) : 0;
+      large === undefined ? page.byteOffset(ref) + prefixBytes(header & SHAPE_MASK) + (lengths & LENGTH_MASK) : 0;
     cursor.end = large?.length ?? cursor.start + (lengths >>> LENGTH_BITS);
   }
 
@@ -108,34 +112,49 @@ export class PackedRecords {
    */
   reuse(cursor: RecordCursor, length: number, stamp: Stamp, expiryAtMs: number): boolean {
     const { ref, start } = cursor;
-    const { words, doubles } = this.#slab.pageOf(ref);
-    const at = wordOffset(ref);
+    const page = this.#slab.pageOf(ref);
+    const { words, doubles } = page;
+    const at = page.wordOffset(ref);
     if ((words[at + 1]! & SHAPE_MASK) !== (expiryAtMs === NEVER ? HAS_VALUE : HAS_VALUE | EXPIRES)) return false;
     if (start + length !== cursor.end) {
-      if (length > MAX_INLINE_VALUE || !this.#slab.fits(ref, start + length - byteOffset(ref))) return false;
+      if (length > MAX_INLINE_VALUE || !this.#slab.fits(ref, start + length - page.byteOffset(ref))) return false;
       words[at] = (length << LENGTH_BITS) | (words[at]! & LENGTH_MASK);
       cursor.end = start + length;
     }
-    doubles[doubleOffset(ref) + 1] = stamp;
-    if (expiryAtMs !== NEVER) doubles[doubleOffset(ref) + 2] = expiryAtMs;
+    doubles[page.doubleOffset(ref) + 1] = stamp;
+    if (expiryAtMs !== NEVER) doubles[page.doubleOffset(ref) + 2] = expiryAtMs;
     cursor.expiryAtMs = expiryAtMs;
     this.countHit(ref);
     return true;
   }
 
   remove(ref: RecordRef): void {
-    if (this.#shapeOf(ref) & LARGE) this.#large.remove(this.#largeIndex(ref));
+    if (this.#shapeOf(ref) & LARGE) this.#freeBlobs(ref);
     this.#slab.free(ref);
   }
 
-  /** Moves the record if its page is being evacuated. @returns the record's new ref. */
-  relocate(ref: RecordRef): RecordRef {
-    return this.#slab.isEvacuating(ref) ? this.#slab.move(ref) : ref;
+  #freeBlobs(ref: RecordRef): void {
+    for (let part = 0; part < BLOB_WORDS; part++) {
+      const blob = this.#blobOf(ref, part);
+      if (blob !== NO_BLOCK) (part === COUNTER_BLOB ? this.#counters : this.blobs).free(blob);
+    }
+  }
+
+  /** Moves the record's blobs out of pages that are being evacuated. */
+  relocateBlobs(ref: RecordRef): void {
+    const shape = this.#shapeOf(ref);
+    if ((shape & LARGE) === 0) return;
+    const page = this.#slab.pageOf(ref);
+    const first = page.wordOffset(ref) + largeWord(shape);
+    for (let at = first; at < first + BLOB_WORDS; at++)
+      if (page.words[at] !== NO_BLOCK) page.words[at] = this.blobs.relocate(page.words[at]!);
+    this.#counters.dropCache();
   }
 
   /** Call after clearing the slab. */
   clear(): void {
-    this.#large.clear();
+    this.blobs.clear();
+    this.#counters.clear();
   }
 
   hasValue(ref: RecordRef): boolean {
@@ -174,31 +193,39 @@ export class PackedRecords {
 
   /** The timestamp of the first write that the record is built on. A flush up to a lower one leaves it unchanged. */
   beginningOf(ref: RecordRef): Stamp {
-    return oldestStampOf(this.stampOf(ref), this.counterOf(ref));
+    const counter = this.#counterBlob(ref);
+    return counter === NO_BLOCK
+      ? this.stampOf(ref)
+      : Math.min(this.stampOf(ref), this.#counters.oldestStampOf(counter));
   }
 
   stampOf(ref: RecordRef): Stamp {
-    return this.#slab.pageOf(ref).doubles[doubleOffset(ref) + 1]!;
+    const page = this.#slab.pageOf(ref);
+    return page.doubles[page.doubleOffset(ref) + 1]!;
   }
 
   actorOf(ref: RecordRef): ActorIndex {
-    return (this.#slab.pageOf(ref).words[wordOffset(ref) + 1]! >>> ACTOR_SHIFT) & (MAX_ACTORS - 1);
+    const page = this.#slab.pageOf(ref);
+    return (page.words[page.wordOffset(ref) + 1]! >>> ACTOR_SHIFT) & (MAX_ACTORS - 1);
   }
 
   /** The record's hit counter (`hit-counter.ts`). Reads and overwrites raise it, and eviction lowers it. */
   hitsOf(ref: RecordRef): number {
-    return this.#slab.pageOf(ref).words[wordOffset(ref) + 1]! >>> HITS_SHIFT;
+    const page = this.#slab.pageOf(ref);
+    return page.words[page.wordOffset(ref) + 1]! >>> HITS_SHIFT;
   }
 
   setHits(ref: RecordRef, hits: number): void {
-    const { words } = this.#slab.pageOf(ref);
-    const at = wordOffset(ref) + 1;
+    const page = this.#slab.pageOf(ref);
+    const { words } = page;
+    const at = page.wordOffset(ref) + 1;
     words[at] = (words[at]! & ((1 << HITS_SHIFT) - 1)) | (hits << HITS_SHIFT);
   }
 
   countHit(ref: RecordRef): void {
-    const { words } = this.#slab.pageOf(ref);
-    const at = wordOffset(ref) + 1;
+    const page = this.#slab.pageOf(ref);
+    const { words } = page;
+    const at = page.wordOffset(ref) + 1;
     if (this.#hitCounter.counts(words[at]! >>> HITS_SHIFT)) words[at]! += 1 << HITS_SHIFT;
   }
 
@@ -217,19 +244,22 @@ export class PackedRecords {
 
   /** Unix milliseconds; `NEVER` without an expiry. */
   expiryAtMs(ref: RecordRef): number {
-    return this.hasExpiry(ref) ? this.#slab.pageOf(ref).doubles[doubleOffset(ref) + 2]! : NEVER;
+    const page = this.#slab.pageOf(ref);
+    return this.hasExpiry(ref) ? page.doubles[page.doubleOffset(ref) + 2]! : NEVER;
   }
 
   /** The timestamp of the expiry's dot, which is the value's dot if both were written together. */
   expiryStamp(ref: RecordRef): Stamp {
-    return this.hasExpiryDot(ref) ? this.#slab.pageOf(ref).doubles[doubleOffset(ref) + 3]! : this.stampOf(ref);
+    const page = this.#slab.pageOf(ref);
+    return this.hasExpiryDot(ref) ? page.doubles[page.doubleOffset(ref) + 3]! : this.stampOf(ref);
   }
 
   /** The actor of the expiry's dot, which is the value's dot if both were written together. */
   expiryActor(ref: RecordRef): ActorIndex {
     const shape = this.#shapeOf(ref);
     if ((shape & EXPIRY_DOT) === 0) return this.actorOf(ref);
-    return this.#slab.pageOf(ref).words[wordOffset(ref) + expiryActorWord(shape)]!;
+    const page = this.#slab.pageOf(ref);
+    return page.words[page.wordOffset(ref) + expiryActorWord(shape)]!;
   }
 
   expiryOf(ref: RecordRef): Expiry | undefined {
@@ -242,9 +272,10 @@ export class PackedRecords {
     const shape = this.#shapeOf(ref);
     const size = shape & VECTOR_MASK;
     if (size === 0) return EMPTY_VECTOR;
-    const { doubles, words } = this.#slab.pageOf(ref);
-    const stamps = doubleOffset(ref) + vectorDouble(shape);
-    const actors = wordOffset(ref) + vectorWord(shape);
+    const page = this.#slab.pageOf(ref);
+    const { doubles, words } = page;
+    const stamps = page.doubleOffset(ref) + vectorDouble(shape);
+    const actors = page.wordOffset(ref) + vectorWord(shape);
     const vector = new Map<ActorIndex, Stamp>();
     for (let i = 0; i < size; i++) vector.set(words[actors + i]!, doubles[stamps + i]!);
     return vector;
@@ -252,9 +283,10 @@ export class PackedRecords {
 
   joinVector(ref: RecordRef, into: VectorDraft): void {
     const shape = this.#shapeOf(ref);
-    const { doubles, words } = this.#slab.pageOf(ref);
-    const stamps = doubleOffset(ref) + vectorDouble(shape);
-    const actors = wordOffset(ref) + vectorWord(shape);
+    const page = this.#slab.pageOf(ref);
+    const { doubles, words } = page;
+    const stamps = page.doubleOffset(ref) + vectorDouble(shape);
+    const actors = page.wordOffset(ref) + vectorWord(shape);
     for (let i = 0; i < (shape & VECTOR_MASK); i++) into.add(words[actors + i]!, doubles[stamps + i]!);
   }
 
@@ -262,9 +294,10 @@ export class PackedRecords {
   vectorIs(ref: RecordRef, vector: VectorDraft): boolean {
     const shape = this.#shapeOf(ref);
     if ((shape & VECTOR_MASK) !== vector.size) return false;
-    const { doubles, words } = this.#slab.pageOf(ref);
-    const stamps = doubleOffset(ref) + vectorDouble(shape);
-    const actors = wordOffset(ref) + vectorWord(shape);
+    const page = this.#slab.pageOf(ref);
+    const { doubles, words } = page;
+    const stamps = page.doubleOffset(ref) + vectorDouble(shape);
+    const actors = page.wordOffset(ref) + vectorWord(shape);
     for (let i = 0; i < vector.size; i++) {
       if (words[actors + i] !== vector.actors[i] || doubles[stamps + i] !== vector.stamps[i]) return false;
     }
@@ -273,8 +306,19 @@ export class PackedRecords {
 
   /** Undefined if the key was never incremented. */
   counterOf(ref: RecordRef): Counter | undefined {
-    if (this.#large.counterCount === 0) return undefined;
-    return this.#shapeOf(ref) & LARGE ? this.#large.counterAt(this.#largeIndex(ref)) : undefined;
+    const counter = this.#counterBlob(ref);
+    return counter === NO_BLOCK ? undefined : this.#counters.read(counter);
+  }
+
+  /** `Counter.mark`; 0 without a counter. */
+  markOf(ref: RecordRef): number {
+    const counter = this.#counterBlob(ref);
+    return counter === NO_BLOCK ? 0 : this.#counters.markOf(counter);
+  }
+
+  /** Most stores have no counters, and skip the lookup on each write. */
+  #counterBlob(ref: RecordRef): BlobRef {
+    return this.#counters.count === 0 ? NO_BLOCK : this.#blobOf(ref, COUNTER_BLOB);
   }
 
   /** A copy of the record. @param value saves the copy of its value. */
@@ -285,21 +329,22 @@ export class PackedRecords {
 
   /** Prefetches the record's first two cache lines. */
   load(ref: RecordRef): number {
-    const { words } = this.#slab.pageOf(ref);
-    const at = wordOffset(ref);
-    return words[at]! ^ words[(at + 16) & (words.length - 1)]!;
+    const page = this.#slab.pageOf(ref);
+    const { words } = page;
+    const at = page.wordOffset(ref);
+    return words[at]! ^ words[Math.min(at + 16, words.length - 1)]!;
   }
 
   keyEquals(ref: RecordRef, key: Uint8Array): boolean {
     const page = this.#slab.pageOf(ref);
-    const at = wordOffset(ref);
+    const at = page.wordOffset(ref);
     const shape = page.words[at + 1]! & SHAPE_MASK;
     if ((shape & LARGE) !== 0 && key.length > MAX_INLINE_KEY) {
-      return this.#large.keyAt(this.#largeIndex(ref))?.equals(key) === true;
+      return this.#hasLargeKey(ref, shape) && this.keyView(ref).equals(key);
     }
     if ((page.words[at]! & LENGTH_MASK) !== key.length || this.#hasLargeKey(ref, shape)) return false;
     const { bytes } = page;
-    const start = byteOffset(ref) + prefixBytes(shape);
+    const start = page.byteOffset(ref) + prefixBytes(shape);
     for (let i = 0; i < key.length; i++) if (bytes[start + i] !== key[i]) return false;
     return true;
   }
@@ -307,11 +352,12 @@ export class PackedRecords {
   /** A copy of the key. */
   keyOf(ref: RecordRef): Buffer {
     const shape = this.#shapeOf(ref);
-    const { bytes, words } = this.#slab.pageOf(ref);
-    const length = words[wordOffset(ref)]! & LENGTH_MASK;
-    if (shape & LARGE || length > SHORT_KEY) return Buffer.from(this.keyView(ref));
+    const page = this.#slab.pageOf(ref);
+    const { bytes, words } = page;
+    const length = words[page.wordOffset(ref)]! & LENGTH_MASK;
+    if (length > SHORT_KEY || this.#hasLargeKey(ref, shape)) return Buffer.from(this.keyView(ref));
     const key = Buffer.allocUnsafe(length);
-    const start = byteOffset(ref) + prefixBytes(shape);
+    const start = page.byteOffset(ref) + prefixBytes(shape);
     for (let i = 0; i < length; i++) key[i] = bytes[start + i]!;
     return key;
   }
@@ -319,41 +365,46 @@ export class PackedRecords {
   /** A view of the key, valid until the store changes. */
   keyView(ref: RecordRef): Buffer {
     const shape = this.#shapeOf(ref);
-    if (this.#hasLargeKey(ref, shape)) return this.#large.keyAt(this.#largeIndex(ref))!;
+    if (this.#hasLargeKey(ref, shape)) return this.blobs.view(this.#blobOf(ref, KEY_BLOB));
     const page = this.#slab.pageOf(ref);
-    const start = byteOffset(ref) + prefixBytes(shape);
-    return page.bytes.subarray(start, start + (page.words[wordOffset(ref)]! & LENGTH_MASK));
+    const start = page.byteOffset(ref) + prefixBytes(shape);
+    return page.bytes.subarray(start, start + (page.words[page.wordOffset(ref)]! & LENGTH_MASK));
   }
 
   /** Allocates no view. Arbitrary for an empty key. */
   #firstKeyByte(ref: RecordRef): number | undefined {
     const shape = this.#shapeOf(ref);
-    if (shape & LARGE) return this.keyView(ref)[0];
-    return this.#slab.pageOf(ref).bytes[byteOffset(ref) + prefixBytes(shape)];
+    if (this.#hasLargeKey(ref, shape)) return this.keyView(ref)[0];
+    const page = this.#slab.pageOf(ref);
+    return page.bytes[page.byteOffset(ref) + prefixBytes(shape)];
   }
 
   lengthWithoutValue(ref: RecordRef): number {
     const shape = this.#shapeOf(ref);
-    const largeKey = shape & LARGE ? this.#large.keyAt(this.#largeIndex(ref)) : undefined;
-    const keyBytes = largeKey?.length ?? this.#slab.pageOf(ref).words[wordOffset(ref)]! & LENGTH_MASK;
-    return prefixBytes(shape) + keyBytes + counterBytes(this.counterOf(ref));
+    const page = this.#slab.pageOf(ref);
+    const inlineBytes = prefixBytes(shape) + (page.words[page.wordOffset(ref)]! & LENGTH_MASK);
+    if ((shape & LARGE) === 0) return inlineBytes;
+    return inlineBytes + this.#blobLength(ref, KEY_BLOB) + this.#blobLength(ref, COUNTER_BLOB);
   }
 
   /** Length in bytes; 0 without a value. */
   valueLength(ref: RecordRef): number {
-    return this.#largeValue(ref)?.length ?? this.#slab.pageOf(ref).words[wordOffset(ref)]! >>> LENGTH_BITS;
+    const page = this.#slab.pageOf(ref);
+    return page.words[page.wordOffset(ref)]! >>> LENGTH_BITS || this.#blobLength(ref, VALUE_BLOB);
   }
 
-  /** Passes the record's value to the sink without a copy. @returns whether it is large, so that the sink may keep it. */
+  /** Passes the record's value to the sink without a copy. @returns whether the sink may keep it. */
   writeValue(ref: RecordRef, sink: ValueSink): boolean {
     const page = this.#slab.pageOf(ref);
-    const header = page.words[wordOffset(ref) + 1]!;
+    const header = page.words[page.wordOffset(ref) + 1]!;
     assert(header & HAS_VALUE, 'Cannot write a value: the record is a tombstone');
     const large = header & LARGE ? this.#largeValue(ref) : undefined;
     const start = this.#valueStart(ref, page);
-    if (large !== undefined) sink.bulk(large);
-    else sink.bulkRange(page.bytes, start, start + (page.words[wordOffset(ref)]! >>> LENGTH_BITS));
-    return large !== undefined;
+    const isImmutable = large !== undefined && !isReused(large);
+    if (isImmutable) sink.bulk(large);
+    else if (large !== undefined) sink.bulkRange(large, 0, large.length);
+    else sink.bulkRange(page.bytes, start, start + (page.words[page.wordOffset(ref)]! >>> LENGTH_BITS));
+    return isImmutable;
   }
 
   /** A view of the value, valid until the store changes. The record must have a value. */
@@ -362,41 +413,54 @@ export class PackedRecords {
     if (large !== undefined) return large;
     const page = this.#slab.pageOf(ref);
     const start = this.#valueStart(ref, page);
-    return page.bytes.subarray(start, start + (page.words[wordOffset(ref)]! >>> LENGTH_BITS));
+    return page.bytes.subarray(start, start + (page.words[page.wordOffset(ref)]! >>> LENGTH_BITS));
   }
 
   /** A value that the caller may keep: a copy, or the immutable large Buffer. Undefined for a tombstone. */
   valueOf(ref: RecordRef): Uint8Array | undefined {
     if (!this.hasValue(ref)) return undefined;
-    return this.#largeValue(ref) ?? Buffer.from(this.valueView(ref));
+    const view = this.valueView(ref);
+    return view.length > MAX_INLINE_VALUE ? stable(view) : Buffer.from(view);
   }
 
   #shapeOf(ref: RecordRef): number {
-    return this.#slab.pageOf(ref).words[wordOffset(ref) + 1]! & SHAPE_MASK;
+    const page = this.#slab.pageOf(ref);
+    return page.words[page.wordOffset(ref) + 1]! & SHAPE_MASK;
   }
 
   #valueStart(ref: RecordRef, page: SlabPage): number {
-    const at = wordOffset(ref);
-    return byteOffset(ref) + prefixBytes(page.words[at + 1]! & SHAPE_MASK) + (page.words[at]! & LENGTH_MASK);
+    const at = page.wordOffset(ref);
+    return page.byteOffset(ref) + prefixBytes(page.words[at + 1]! & SHAPE_MASK) + (page.words[at]! & LENGTH_MASK);
   }
 
-  #largeIndex(ref: RecordRef): number {
-    return this.#slab.pageOf(ref).words[wordOffset(ref) + largeWord(this.#shapeOf(ref))]!;
+  /** @param part `KEY_BLOB`, `VALUE_BLOB` or `COUNTER_BLOB`. */
+  #blobOf(ref: RecordRef, part: number): BlobRef {
+    const page = this.#slab.pageOf(ref);
+    const at = page.wordOffset(ref);
+    const shape = page.words[at + 1]! & SHAPE_MASK;
+    return shape & LARGE ? page.words[at + largeWord(shape) + part]! : NO_BLOCK;
+  }
+
+  #blobLength(ref: RecordRef, part: number): number {
+    const blob = this.#blobOf(ref, part);
+    return blob === NO_BLOCK ? 0 : this.blobs.lengthOf(blob);
   }
 
   #largeValue(ref: RecordRef): Buffer | undefined {
-    return this.#shapeOf(ref) & LARGE ? this.#large.valueAt(this.#largeIndex(ref)) : undefined;
+    const blob = this.#blobOf(ref, VALUE_BLOB);
+    return blob === NO_BLOCK ? undefined : this.blobs.view(blob);
   }
 
   #hasLargeKey(ref: RecordRef, shape: number): boolean {
-    return (shape & LARGE) !== 0 && this.#large.keyAt(this.#largeIndex(ref)) !== undefined;
+    return (shape & LARGE) !== 0 && this.#blobOf(ref, KEY_BLOB) !== NO_BLOCK;
   }
 
   /** @param hasKey whether the block already has the key where this shape needs it. */
   #write(ref: RecordRef, shape: number, key: Uint8Array, draft: RecordDraft, hasKey: boolean): void {
-    const { bytes, words, doubles } = this.#slab.pageOf(ref);
-    const word = wordOffset(ref);
-    const double = doubleOffset(ref);
+    const page = this.#slab.pageOf(ref);
+    const { bytes, words, doubles } = page;
+    const word = page.wordOffset(ref);
+    const double = page.doubleOffset(ref);
     const keyLength = inlineKeyLength(key);
     const valueLength = inlineValueLength(draft.value);
     assert(draft.actor < MAX_ACTORS, 'Cannot pack a record: more than 2^20 actors are known');
@@ -409,17 +473,17 @@ export class PackedRecords {
       words[word + expiryActorWord(shape)] = draft.expiryActor;
     }
     if (shape & LARGE) {
-      words[word + largeWord(shape)] = this.#large.add(
-        keyLength < key.length ? key : undefined,
-        draft.value !== undefined && valueLength < draft.value.length ? draft.value : undefined,
-        draft.counter,
-      );
+      const { value, counter } = draft;
+      const at = word + largeWord(shape);
+      words[at + KEY_BLOB] = keyLength < key.length ? this.blobs.copy(key) : NO_BLOCK;
+      words[at + VALUE_BLOB] = value !== undefined && valueLength < value.length ? this.blobs.keep(value) : NO_BLOCK;
+      words[at + COUNTER_BLOB] = counter === undefined ? NO_BLOCK : this.#counters.add(counter);
     }
     for (let i = 0; i < draft.vector.size; i++) {
       doubles[double + vectorDouble(shape) + i] = draft.vector.stamps[i]!;
       words[word + vectorWord(shape) + i] = draft.vector.actors[i]!;
     }
-    const start = byteOffset(ref) + prefixBytes(shape);
+    const start = page.byteOffset(ref) + prefixBytes(shape);
     if (!hasKey) copyBytes(key, 0, bytes, start, keyLength);
     if (valueLength > 0) copyBytes(draft.value!, 0, bytes, start + keyLength, valueLength);
   }

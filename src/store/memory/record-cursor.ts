@@ -2,7 +2,7 @@ import type { ActorIndex } from '../../clock/actors.ts';
 import type { ByteRange } from '../../lib/byte-range.ts';
 import { NO_BYTES } from '../../lib/own-bytes.ts';
 import { NEVER } from '../records/record.ts';
-import { type BlockRef, NO_BLOCK } from './slab.ts';
+import { type BlockRef, NO_BLOCK } from './slab-page.ts';
 import { NO_CELL } from './slot-table.ts';
 
 /** The result of `RecordStore.seek`: a key's position, and the header of its record. The range is the record's value. */

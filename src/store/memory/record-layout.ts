@@ -1,14 +1,14 @@
 /**
  * A record packed into a block of the slab:
  *
- *     word 0     lengths: key (16 bits) and value (16 bits above); 0 for what is in the large table
+ *     word 0     lengths: key (16 bits) and value (16 bits above); 0 for what is in a blob
  *     word 1     shape (8 bits), the actor of the dot (20 bits above) and the hit counter (4 bits)
  *     double     stamp of the dot
  *     double     time of expiry                    if the shape has EXPIRES
  *     double     stamp of the expiry's dot         if the shape has EXPIRY_DOT
  *     doubles    stamps of the vector              as many as the shape says
  *     word       actor of the expiry's dot         if the shape has EXPIRY_DOT
- *     word       index in the large table          if the shape has LARGE
+ *     3 words    blobs of key, value and counter   if the shape has LARGE; 0 for none
  *     words      actors of the vector              as many as the shape says
  *     bytes      the key, then the value
  *
@@ -24,8 +24,10 @@ export const HAS_VALUE = 0x10;
 export const EXPIRES = 0x20;
 /** The expiry was written separately (`EXPIRE`, `PERSIST`) and has a dot of its own. */
 export const EXPIRY_DOT = 0x40;
-/** The value, the key, a counter or several of them are in the large table. */
+/** The value, the key, a counter or several of them are in blobs. */
 export const LARGE = 0x80;
+/** The words from `largeWord` on. */
+export const [KEY_BLOB, VALUE_BLOB, COUNTER_BLOB, BLOB_WORDS] = [0, 1, 2, 3];
 
 export const SHAPE_MASK = 0xff;
 export const ACTOR_SHIFT = 8;
@@ -34,14 +36,14 @@ export const MAX_ACTORS = 1 << 20;
 /** The hit counter is local to a node. It is neither replicated nor persisted. */
 export const HITS_SHIFT = 28;
 
-/** Longer keys and values are stored outside the slab. */
+/** Longer keys and values are stored in blobs. */
 export const MAX_INLINE_KEY = 8 * 1024;
 export const MAX_INLINE_VALUE = 16 * 1024;
 
 /** Bytes before the key, by shape. */
 const PREFIX_BYTES = new Uint8Array(256);
 for (let shape = 0; shape < 256; shape++) {
-  const words = (shape & EXPIRY_DOT ? 1 : 0) + (shape & LARGE ? 1 : 0) + (shape & VECTOR_MASK);
+  const words = (shape & EXPIRY_DOT ? 1 : 0) + (shape & LARGE ? BLOB_WORDS : 0) + (shape & VECTOR_MASK);
   PREFIX_BYTES[shape] = doubleCount(shape) * 8 + words * 4;
 }
 
@@ -65,12 +67,12 @@ export function expiryActorWord(shape: number): number {
   return doubleCount(shape) * 2;
 }
 
-/** Index in words of the record's index in the large table. */
+/** Index in words of the refs of the record's blobs. */
 export function largeWord(shape: number): number {
   return doubleCount(shape) * 2 + (shape & EXPIRY_DOT ? 1 : 0);
 }
 
 /** Index in words of the first actor of the vector. */
 export function vectorWord(shape: number): number {
-  return largeWord(shape) + (shape & LARGE ? 1 : 0);
+  return largeWord(shape) + (shape & LARGE ? BLOB_WORDS : 0);
 }

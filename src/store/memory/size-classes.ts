@@ -1,71 +1,64 @@
-/** A full-sized page. */
+/** The usual size of a page. */
 export const PAGE_BYTES = 1 << 20;
-const MIN_PAGE_BYTES = 64 << 10;
+const MIN_PAGE_BYTES = 4 << 10;
+const MAX_PAGE_BYTES = 64 << 20;
+/** A `BlockRef` has 16 bits for the block. */
+export const MAX_BLOCKS_PER_PAGE = 1 << 16;
+/** Limits the unused end of a page of large blocks. */
+const MIN_BLOCKS_PER_FULL_PAGE = 32;
+/** A large slab doubles with this many new pages. */
+const PAGES_PER_DOUBLING = 1024;
+
 /** The alignment of blocks and of their lengths. */
-export const UNIT_BYTES = 16;
-const UNITS_PER_PAGE = PAGE_BYTES / UNIT_BYTES;
-/** The first unit of a page belongs to no block, so that no block has the ref 0. */
-const FIRST_UNIT = 1;
-const MIN_BLOCK_UNITS = 2;
-/** 32 KiB. */
-export const MAX_BLOCK_BYTES = 32 * 1024;
+const UNIT_BYTES = 16;
+const MIN_BLOCK_BYTES = 32;
+/** The sizes of the classes up to here show in `MEMORY USAGE`, which scripts can call. They must not change. */
+export const MAX_SMALL_BLOCK_BYTES = 32 << 10;
+export const MAX_BLOCK_BYTES = 256 << 10;
 
 /**
- * The block sizes of the slab. Each is about an eighth above the one before, and then as large as possible without
- * reducing the number of blocks in a page. So a block wastes at most 11 % of its size, once sizes are far above the
- * unit of 16 bytes (J. Bonwick, "The Slab Allocator", 1994, §3.2; jemalloc spaces its classes twice as far apart).
+ * The block sizes of the slab. Each is about an eighth above the one before, so a block wastes at most 11 % of its
+ * size, once sizes are far above the unit (J. Bonwick, "The Slab Allocator", 1994, §3.2; jemalloc spaces its classes
+ * twice as far apart). A small block is then enlarged as far as possible without reducing the number in a usual page.
  */
-const BLOCK_UNITS: readonly number[] = blockUnits();
+const BLOCK_BYTES: readonly number[] = blockSizes();
 
-function blockUnits(): number[] {
-  const usable = UNITS_PER_PAGE - FIRST_UNIT;
+function blockSizes(): number[] {
+  const pageUnits = PAGE_BYTES / UNIT_BYTES - 1;
   const sizes: number[] = [];
-  let units = MIN_BLOCK_UNITS;
-  while (sizes.length === 0 || sizes[sizes.length - 1]! * UNIT_BYTES < MAX_BLOCK_BYTES) {
-    const perPage = Math.floor(usable / units);
-    units = Math.floor(usable / perPage);
-    sizes.push(units);
+  for (let units = MIN_BLOCK_BYTES / UNIT_BYTES; units * UNIT_BYTES < MAX_BLOCK_BYTES; ) {
+    if ((sizes.at(-1) ?? 0) < MAX_SMALL_BLOCK_BYTES) units = Math.floor(pageUnits / Math.floor(pageUnits / units));
+    sizes.push(units * UNIT_BYTES);
     units = Math.max(units + 1, Math.floor((units * 9) / 8));
   }
-  return sizes;
+  return [...sizes, MAX_BLOCK_BYTES];
 }
 
 /** The size class by the number of units. */
-const CLASS_OF_UNITS = new Uint8Array(BLOCK_UNITS[BLOCK_UNITS.length - 1]! + 1);
-for (let units = 0, sizeClass = 0; units < CLASS_OF_UNITS.length; units++) {
-  if (units > BLOCK_UNITS[sizeClass]!) sizeClass++;
-  CLASS_OF_UNITS[units] = sizeClass;
-}
-
-export const SIZE_CLASS_COUNT = BLOCK_UNITS.length;
-
-const BLOCKS_PER_PAGE = BLOCK_UNITS.map(units => Math.floor((UNITS_PER_PAGE - FIRST_UNIT) / units));
+const CLASS_OF_UNITS = new Uint8Array(MAX_BLOCK_BYTES / UNIT_BYTES + 1);
+for (const [sizeClass, bytes] of BLOCK_BYTES.entries()) CLASS_OF_UNITS.fill(sizeClass + 1, bytes / UNIT_BYTES + 1);
 
 /** The smallest class whose blocks can hold `bytes`, at most `MAX_BLOCK_BYTES`. */
 export function sizeClassOf(bytes: number): number {
   return CLASS_OF_UNITS[(bytes + UNIT_BYTES - 1) >>> 4]!;
 }
 
-/** Length of this class's blocks in units. */
-export function blockUnitsOf(sizeClass: number): number {
-  return BLOCK_UNITS[sizeClass]!;
-}
-
-/** How many blocks of this class a page holds. */
-export function blocksPerPage(sizeClass: number, pageBytes = PAGE_BYTES): number {
-  if (pageBytes === PAGE_BYTES) return BLOCKS_PER_PAGE[sizeClass]!;
-  return Math.floor((pageBytes / UNIT_BYTES - FIRST_UNIT) / BLOCK_UNITS[sizeClass]!);
+export function blockBytesOf(sizeClass: number): number {
+  return BLOCK_BYTES[sizeClass]!;
 }
 
 /**
- * The size of the next page of a class whose pages have this many bytes: a power of two, and at most a quarter more. Each
- * database of each shard has its own pages, so full-sized ones would waste a mebibyte for every class that it uses.
+ * The size of a class's next page. It adds at most a quarter to the class, because each database of each shard has its
+ * own pages. Above 2 GiB pages grow with the slab, so that refs reach 1.6 TiB.
+ *
+ * @param classBytes the allocated blocks of the class.
+ * @param slabBytes the allocated blocks of all classes.
  */
-export function nextPageBytes(classBytes: number): number {
-  return 2 ** Math.floor(Math.log2(Math.min(PAGE_BYTES, Math.max(MIN_PAGE_BYTES, classBytes / 4))));
-}
-
-/** The unit at which the `index`-th block of a page of this class begins. */
-export function unitOfBlock(sizeClass: number, index: number): number {
-  return FIRST_UNIT + index * BLOCK_UNITS[sizeClass]!;
+export function nextPageBytes(blockBytes: number, classBytes: number, slabBytes: number): number {
+  const fullBytes = Math.max(PAGE_BYTES, MIN_BLOCKS_PER_FULL_PAGE * blockBytes, slabBytes / PAGES_PER_DOUBLING);
+  const wantedBytes = Math.max(MIN_PAGE_BYTES, Math.min(classBytes / 4, fullBytes, MAX_PAGE_BYTES));
+  // Classes can use each other's spare pages if their sizes are powers of two.
+  const bytes = 1 << (31 - Math.clz32(wantedBytes));
+  const blocks = Math.max(1, Math.min(Math.floor(bytes / blockBytes), MAX_BLOCKS_PER_PAGE));
+  return blocks < MIN_BLOCKS_PER_FULL_PAGE / 2 || blocks === MAX_BLOCKS_PER_PAGE ? blocks * blockBytes : bytes;
 }

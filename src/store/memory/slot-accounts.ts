@@ -1,7 +1,8 @@
 import { NO_STAMP, type Stamp } from '../../clock/hybrid-clock.ts';
-import { SLOT_COUNT } from '../../redis/slots.ts';
+import type { ChunkedArray } from '../../lib/chunked-array.ts';
 import { NEVER } from '../records/record.ts';
 import type { PackedRecords, RecordRef } from './packed-records.ts';
+import { slotArray } from './slot-array.ts';
 import { SlotSet } from './slot-set.ts';
 
 /** The indexes of a slot's three numbers in `#valuesAndStamps`. */
@@ -25,10 +26,10 @@ export class SlotAccounts {
   readonly #slots: SlotSet;
   readonly #records: PackedRecords;
   /** For each slot, its value count, `newestStampIn` and `oldestStampIn`. Every write uses them, so they are adjacent. */
-  readonly #valuesAndStamps = new Float64Array(3 * SLOT_COUNT);
-  readonly #expiringIn = new Uint32Array(SLOT_COUNT);
-  readonly #tombstonesIn = new Uint32Array(SLOT_COUNT);
-  readonly #tombstoneBytesIn = new Uint32Array(SLOT_COUNT);
+  readonly #valuesAndStamps = slotArray(Float64Array);
+  readonly #expiringIn = slotArray(Uint32Array);
+  readonly #tombstonesIn = slotArray(Uint32Array);
+  readonly #tombstoneBytesIn = slotArray(Float64Array);
   #recordCount = 0;
   #keyCount = 0;
   #expiringCount = 0;
@@ -44,6 +45,12 @@ export class SlotAccounts {
   constructor(records: PackedRecords, slots: SlotSet) {
     this.#slots = slots;
     this.#records = records;
+  }
+
+  /** Bytes of the arrays by slot. */
+  get slotBytes(): number {
+    const arrays = [this.#valuesAndStamps, this.#expiringIn, this.#tombstonesIn, this.#tombstoneBytesIn];
+    return arrays.reduce((bytes, { byteLength }) => bytes + byteLength, 0);
   }
 
   get recordCount(): number {
@@ -65,7 +72,7 @@ export class SlotAccounts {
   }
 
   expiringIn(slot: number): number {
-    return this.#expiringIn[slot]!;
+    return this.#expiringIn.get(slot);
   }
 
   /** Bytes of the records without a value. */
@@ -74,12 +81,12 @@ export class SlotAccounts {
   }
 
   keysIn(slot: number): number {
-    return this.#valuesAndStamps[valuesAt(slot)]!;
+    return this.#valuesAndStamps.get(valuesAt(slot));
   }
 
   /** Includes tombstones. */
   recordsIn(slot: number): number {
-    return this.keysIn(slot) + this.#tombstonesIn[slot]!;
+    return this.keysIn(slot) + this.#tombstonesIn.get(slot);
   }
 
   /** Whether a flush up to this timestamp may leave any record. */
@@ -94,24 +101,24 @@ export class SlotAccounts {
 
   /** An upper bound for the timestamps of the slot's values and tombstones. */
   newestStampIn(slot: number): Stamp {
-    return this.#valuesAndStamps[newestAt(slot)]!;
+    return this.#valuesAndStamps.get(newestAt(slot));
   }
 
   /** A flush up to a lower timestamp changes nothing in the slot, which must have records. */
   oldestStampIn(slot: number): Stamp {
-    return this.#valuesAndStamps[oldestAt(slot)]!;
+    return this.#valuesAndStamps.get(oldestAt(slot));
   }
 
   /** Tightens `oldestStampIn` after a scan of the slot. Removals do not raise it. */
   setOldestStamp(slot: number, stamp: Stamp): void {
-    this.#valuesAndStamps[oldestAt(slot)] = stamp;
+    this.#valuesAndStamps.set(oldestAt(slot), stamp);
   }
 
   add(slot: number, ref: RecordRef): void {
     const stamp = this.#records.stampOf(ref);
     const oldest = this.#records.beginningOf(ref);
     if (oldest < this.oldestStampIn(slot) || this.newestStampIn(slot) === NO_STAMP) this.setOldestStamp(slot, oldest);
-    if (stamp > this.newestStampIn(slot)) this.#valuesAndStamps[newestAt(slot)] = stamp;
+    if (stamp > this.newestStampIn(slot)) this.#valuesAndStamps.set(newestAt(slot), stamp);
     this.#count(slot, ref, 1);
   }
 
@@ -122,12 +129,12 @@ export class SlotAccounts {
   /** Removes all records of the slot at once. */
   drop(slot: number): void {
     const values = this.keysIn(slot);
-    this.#recordCount -= values + this.#tombstonesIn[slot]!;
+    this.#recordCount -= values + this.#tombstonesIn.get(slot);
     this.#keyCount -= values;
-    this.#expiringCount -= this.#expiringIn[slot]!;
-    this.#tombstoneBytes -= this.#tombstoneBytesIn[slot]!;
-    this.#valuesAndStamps.fill(0, valuesAt(slot), valuesAt(slot + 1));
-    for (const counts of [this.#expiringIn, this.#tombstonesIn, this.#tombstoneBytesIn]) counts[slot] = 0;
+    this.#expiringCount -= this.#expiringIn.get(slot);
+    this.#tombstoneBytes -= this.#tombstoneBytesIn.get(slot);
+    for (const at of [valuesAt, newestAt, oldestAt]) this.#valuesAndStamps.set(at(slot), 0);
+    for (const counts of [this.#expiringIn, this.#tombstonesIn, this.#tombstoneBytesIn]) counts.set(slot, 0);
     for (const slots of [this.expiringSlots, this.tombstoneSlots]) slots.delete(slot);
   }
 
@@ -142,10 +149,10 @@ export class SlotAccounts {
   }
 
   clear(): void {
-    this.#valuesAndStamps.fill(0);
-    this.#expiringIn.fill(0);
-    this.#tombstonesIn.fill(0);
-    this.#tombstoneBytesIn.fill(0);
+    this.#valuesAndStamps.clear();
+    this.#expiringIn.clear();
+    this.#tombstonesIn.clear();
+    this.#tombstoneBytesIn.clear();
     this.expiringSlots.clear();
     this.tombstoneSlots.clear();
     this.#recordCount = 0;
@@ -161,12 +168,12 @@ export class SlotAccounts {
     if (!this.#records.hasValue(ref)) {
       const bytes = change * this.#records.lengthWithoutValue(ref);
       this.#tombstoneBytes += bytes;
-      this.#tombstoneBytesIn[slot]! += bytes;
+      this.#tombstoneBytesIn.add(slot, bytes);
       if (change > 0) this.#droppedUpToMs = Math.max(this.#droppedUpToMs, expiryAtMs);
       return countIn(this.#tombstonesIn, this.tombstoneSlots, slot, change);
     }
     this.#keyCount += change;
-    this.#valuesAndStamps[valuesAt(slot)]! += change;
+    this.#valuesAndStamps.add(valuesAt(slot), change);
     if (expiryAtMs === NEVER) return;
     if (expiryAtMs < this.earliestExpiryMs) this.earliestExpiryMs = expiryAtMs;
     this.#expiringCount += change;
@@ -175,9 +182,7 @@ export class SlotAccounts {
 }
 
 /** Updates the slot's count, and the set of slots whose count is not 0. */
-function countIn(counts: Uint32Array, slots: SlotSet, slot: number, change: 1 | -1): void {
-  const count = counts[slot]! + change;
-  counts[slot] = count;
-  if (count === 0) slots.delete(slot);
+function countIn(counts: ChunkedArray, slots: SlotSet, slot: number, change: 1 | -1): void {
+  if (counts.add(slot, change) === 0) slots.delete(slot);
   else slots.add(slot);
 }

@@ -179,11 +179,11 @@ export class SlotTable {
 }
 
 /**
- * The home cell of a hash in the table that starts at `from`. With up to 2^27 homes the product is rounded, but stays
+ * The home cell of a hash in the table that starts at `from`. The product may be rounded, but stays
  * monotonic and below `homes`.
  */
 export function homeOf(from: number, homes: number, hash: number): number {
-  return from + (((hash * homes) / TWO_TO_32) << 1);
+  return from + 2 * (((hash * homes) / TWO_TO_32) >>> 0);
 }
 
 /** The fast path of `SlotTable.find`: the cell, `NO_CELL`, or `FAR_CELL` if the hash is not near its home. */

@@ -24,9 +24,15 @@ class Cache {
   client: ReturnType<CrdtNodes['at']>;
   readonly #db: number;
 
-  constructor(kind: KeyspacePolicy, evictionPolicy: EvictionPolicy, more: Partial<KeyspacePolicy> = {}, count = 3) {
+  constructor(
+    kind: KeyspacePolicy,
+    evictionPolicy: EvictionPolicy,
+    more: Partial<KeyspacePolicy> = {},
+    count = 3,
+    maxSlabPages?: number,
+  ) {
     const keyspaces = [{ ...kind, maxMemoryBytes: LIMIT, evictionPolicy, ...more }];
-    this.nodes = new CrdtNodes(count, { keyspaces, defaultKeyspace: kind.db });
+    this.nodes = new CrdtNodes(count, { keyspaces, defaultKeyspace: kind.db, maxSlabPages });
     this.client = this.nodes.at('n1', kind.db);
     this.#db = kind.db;
   }
@@ -60,6 +66,24 @@ class Cache {
     return Number(this.client.call(`EXISTS ${keys.join(' ')}`).slice(1));
   }
 }
+
+describe.each(KINDS)('a $name keyspace without maxmemory, at the capacity of its slab', kind => {
+  const atCapacity = (policy: EvictionPolicy): Cache => new Cache(kind, policy, { maxMemoryBytes: 0 }, 3, 40);
+
+  it('evicts', SLOW, () => {
+    const cache = atCapacity('allkeys-lru');
+    expect(cache.fill(2_000)).toEqual(['+OK']);
+    expect(cache.at('n1').evictedKeys).toBeGreaterThan(0);
+    expect(cache.at('n1').filledPages).toBeLessThan(44);
+  });
+
+  it('refuses writes under noeviction, until keys are deleted', () => {
+    const cache = atCapacity('noeviction');
+    expect(new Set(cache.fill(1_500).map(reply => reply.split(' ')[0]))).toEqual(new Set(['+OK', '-OOM']));
+    expect(cache.run(300, i => `DEL k${i}`)).toEqual([':1']);
+    expect(cache.fill(1)).toEqual(['+OK']);
+  });
+});
 
 describe.each(KINDS)('a full $name keyspace', kind => {
   it('accepts ten times its limit, and all replicas keep the same, most recent keys', () => {

@@ -7,6 +7,7 @@ import { StrongEngine } from '../../../src/keyspaces/strong/strong-engine.ts';
 import type { StrongKeyspace } from '../../../src/keyspaces/strong/strong-keyspace.ts';
 import { type EngineFactory, makeEngines } from '../../../src/node/make-engines.ts';
 import { MAX_KEY_BYTES } from '../../../src/redis/key-name.ts';
+import { SLOT_COUNT } from '../../../src/redis/slots.ts';
 import { MessageType } from '../../../src/wire/message-type.ts';
 import { linkAll, Nodes } from '../../node/test-nodes.ts';
 import { SLOW } from '../../support/long.ts';
@@ -50,7 +51,12 @@ describe('A keyspace with several databases', () => {
     for (let i = 0; i < 12; i++) client.call('INCR k');
     const stateOf = (name: string): unknown => {
       const { databases, replica } = machineOf(nodes, name);
-      const contents = databases.filled.map(each => [each.dbIndex, each.bytes, each.swappedAt, each.removedAt]);
+      const contents = databases.filled.map(each => [
+        each.dbIndex,
+        each.bytes,
+        each.swappedAt,
+        Float64Array.from({ length: SLOT_COUNT }, (_, slot) => each.removedAt.get(slot)),
+      ]);
       return [replica.header.digest, contents, databases.at(2).versionOf(Buffer.from('stale'))];
     };
     restart('n3');

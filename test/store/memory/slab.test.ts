@@ -1,64 +1,64 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import {
-  blocksPerPage,
-  blockUnitsOf,
+  blockBytesOf,
   MAX_BLOCK_BYTES,
+  MAX_BLOCKS_PER_PAGE,
+  nextPageBytes,
   PAGE_BYTES,
-  SIZE_CLASS_COUNT,
   sizeClassOf,
-  UNIT_BYTES,
 } from '../../../src/store/memory/size-classes.ts';
-import { byteOffset, doubleOffset, Slab, type SlabPage, wordOffset } from '../../../src/store/memory/slab.ts';
-import { SLOW } from '../../support/long.ts';
+import { MAX_PAGES, Slab } from '../../../src/store/memory/slab.ts';
+import { SlabPage } from '../../../src/store/memory/slab-page.ts';
 
 const aSize = fc.oneof(fc.integer({ min: 1, max: 200 }), fc.integer({ min: 1, max: MAX_BLOCK_BYTES }));
 
 test('a block is at least as large as requested, and wastes little', () => {
   for (let bytes = 1; bytes <= MAX_BLOCK_BYTES; bytes++) {
-    const block = blockUnitsOf(sizeClassOf(bytes)) * UNIT_BYTES;
-    if (block < bytes || block >= Math.max(33, bytes * 1.16 + UNIT_BYTES)) expect.fail(`${bytes} get ${block}`);
+    const block = blockBytesOf(sizeClassOf(bytes));
+    if (block < bytes || block >= Math.max(33, bytes * 1.16 + 16)) expect.fail(`${bytes} get ${block}`);
   }
 });
 
-test('the blocks of every class fill all but 2 % of a page', () => {
-  for (let sizeClass = 0; sizeClass < SIZE_CLASS_COUNT; sizeClass++) {
-    const bytes = blocksPerPage(sizeClass) * blockUnitsOf(sizeClass) * UNIT_BYTES;
-    expect(bytes).toBeLessThan(PAGE_BYTES);
-    expect(bytes).toBeGreaterThan(PAGE_BYTES * 0.98);
+const BLOCK_SIZES = Array.from({ length: sizeClassOf(MAX_BLOCK_BYTES) + 1 }, (_, sizeClass) => blockBytesOf(sizeClass));
+const GIB = 2 ** 30;
+
+test.for([0, 2 ** 20, GIB, 1024 * GIB])(
+  'blocks fill all but 6 percent of a page, in a class of %i bytes',
+  classBytes => {
+    for (const blockBytes of BLOCK_SIZES) {
+      const bytes = nextPageBytes(blockBytes, classBytes, classBytes);
+      expect(bytes % blockBytes).toBeLessThan(0.06 * bytes);
+      expect(bytes / blockBytes).toBeLessThanOrEqual(MAX_BLOCKS_PER_PAGE);
+    }
+  },
+);
+
+/** The pages of a slab that gets this many bytes in blocks of each size, in turn. */
+function pagesFor(classes: readonly (readonly [blockBytes: number, bytes: number])[]): number {
+  let [pages, slabBytes] = [0, 0];
+  for (const [blockBytes, bytes] of classes) {
+    for (let classBytes = 0; classBytes < bytes; pages++)
+      classBytes += blockBytes * Math.floor(nextPageBytes(blockBytes, classBytes, slabBytes + classBytes) / blockBytes);
+    slabBytes += bytes;
   }
+  return pages;
+}
+
+test('a billion small blocks and 256 GiB of larger ones fit together, and so does a tebibyte', () => {
+  const large = BLOCK_SIZES.filter(bytes => bytes >= 1024);
+  const mixed = large.map(bytes => [bytes, (256 * GIB) / large.length] as const);
+  for (const small of [32, 96, 256]) expect(pagesFor([...mixed, [small, 1e9 * small]])).toBeLessThan(MAX_PAGES);
+  for (const bytes of large) expect(pagesFor([[bytes, 1024 * GIB]])).toBeLessThan(MAX_PAGES);
 });
 
-test('reports that it is full while some pages are left for tombstones and moved blocks', () => {
-  const slab = new Slab(256);
-  const pages = new Set<SlabPage>();
-  const fillPages = (count: number) => {
-    for (const goal = pages.size + count; pages.size < goal; ) pages.add(slab.pageOf(slab.allocate(MAX_BLOCK_BYTES)));
-  };
-  fillPages(253);
-  expect(slab.hasSpace).toBe(true);
-  fillPages(1);
-  expect(slab.hasSpace).toBe(false);
-  fillPages(2);
-  expect(() => fillPages(1)).toThrow('all pages are in use');
-});
-
-test('when full, keeps a shrinking record in its block, and accepts allocations again after a free', SLOW, () => {
-  const slab = new Slab(256);
-  const refs: number[] = [];
-  while (slab.hasSpace) refs.push(slab.allocate(4096));
-  // More than would fit into the pages that are left.
-  const smaller = refs.filter((_, i) => i % 3 === 1);
-  for (const ref of smaller) expect(slab.fits(ref, 2048)).toBe(true);
-  expect(slab.fits(refs[0]!, 8192)).toBe(false);
-  for (const ref of smaller) slab.free(ref);
-  expect(slab.hasSpace).toBe(false);
-  slab.choosePagesToEvacuate();
-  for (const [i, ref] of refs.entries()) if (i % 3 !== 1 && slab.isEvacuating(ref)) slab.move(ref);
-  expect(slab.evacuatingCount).toBe(0);
-  expect(slab.hasSpace).toBe(true);
-  expect(slab.reservedBytes).toBeLessThan(180 * PAGE_BYTES);
-  expect(slab.fits(slab.allocate(4096), 2048)).toBe(false);
+test('the refs of the last page are unsigned 32-bit integers that find their blocks', () => {
+  const page = new SlabPage(32 * MAX_BLOCKS_PER_PAGE);
+  page.format(0xffff, sizeClassOf(32));
+  const last = Array.from({ length: page.capacity }, () => page.allocate()).at(-1)!;
+  expect([last, page.byteOffset(last)]).toEqual([2 ** 32 - 1, page.bytes.length - 32]);
+  page.free(last);
+  expect(page.allocate()).toBe(last);
 });
 
 interface Held {
@@ -67,13 +67,26 @@ interface Held {
   readonly mark: number;
 }
 
-function paint(slab: Slab, { ref, bytes, mark }: Held): void {
-  slab.pageOf(ref).bytes.fill(mark, byteOffset(ref), byteOffset(ref) + bytes);
+function viewOf(slab: Slab, { ref, bytes }: Held): Buffer {
+  const page = slab.pageOf(ref);
+  return page.bytes.subarray(page.byteOffset(ref), page.byteOffset(ref) + bytes);
 }
 
-function isIntact(slab: Slab, { ref, bytes, mark }: Held): boolean {
-  const block = slab.pageOf(ref).bytes.subarray(byteOffset(ref), byteOffset(ref) + bytes);
-  return block.length === bytes && block.every(byte => byte === mark);
+function paint(slab: Slab, block: Held): void {
+  viewOf(slab, block).fill(block.mark);
+}
+
+function isIntact(slab: Slab, block: Held): boolean {
+  return viewOf(slab, block).equals(Buffer.alloc(block.bytes, block.mark));
+}
+
+/** Runs `defragment` until it has nothing left to do. */
+function settle(slab: Slab, held: Held[] = []): void {
+  const relocateAll = (): void => {
+    for (const [i, block] of held.entries()) held[i] = { ...block, ref: slab.relocate(block.ref) };
+  };
+  for (let step = 0; step < 10; step++) slab.defragment(1, relocateAll);
+  expect(slab.defragment(1, relocateAll)).toBe(false);
 }
 
 test('blocks never overlap, in any sequence of allocations, frees and moves', () => {
@@ -100,12 +113,12 @@ test('blocks never overlap, in any sequence of allocations, frees and moves', ()
             slab.free(block.ref);
             held.splice(at, 1);
           } else {
-            held[at] = { ...block, ref: slab.move(block.ref) };
+            held[at] = { ...block, ref: slab.reallocate(block.ref, block.bytes) };
           }
         }
       }
       expect(held.every(block => isIntact(slab, block))).toBe(true);
-      const used = held.reduce((sum, { bytes }) => sum + blockUnitsOf(sizeClassOf(bytes)) * UNIT_BYTES, 0);
+      const used = held.reduce((sum, { bytes }) => sum + blockBytesOf(sizeClassOf(bytes)), 0);
       expect(slab.usedBytes).toBe(used);
     }),
     { numRuns: 60 },
@@ -117,28 +130,18 @@ test('words and doubles of a block are aligned views of its bytes', () => {
   slab.allocate(40);
   const ref = slab.allocate(40);
   const page = slab.pageOf(ref);
-  page.doubles[doubleOffset(ref) + 1] = Math.PI;
-  page.words[wordOffset(ref)] = 0xfedcba98;
-  const view = new DataView(page.bytes.buffer, byteOffset(ref), 40);
+  page.doubles[page.doubleOffset(ref) + 1] = Math.PI;
+  page.words[page.wordOffset(ref)] = 0xfedcba98;
+  const view = new DataView(page.bytes.buffer, page.byteOffset(ref), 40);
   expect([view.getFloat64(8, true), view.getFloat64(8, false)]).toContain(Math.PI);
   expect([view.getUint32(0, true), view.getUint32(0, false)]).toContain(0xfedcba98);
 });
 
-test('a page is freed with its last block, except for one that is kept in reserve', () => {
-  const slab = new Slab();
-  const refs: number[] = [];
-  while (slab.reservedBytes < 10 * PAGE_BYTES) refs.push(slab.allocate(1000));
-  for (const ref of refs) slab.free(ref);
-  expect(slab.usedBytes).toBe(0);
-  expect(slab.reservedBytes).toBe(PAGE_BYTES);
-  expect(refs.filter(ref => slab.pageOf(ref) !== undefined)).toEqual([]);
-});
-
 test('an empty page is used again by another class', () => {
   const slab = new Slab();
-  slab.free(slab.allocate(1000));
+  slab.free(slab.allocate(100));
   const { reservedBytes } = slab;
-  slab.allocate(5000);
+  slab.allocate(200);
   expect(slab.reservedBytes).toBe(reservedBytes);
 });
 
@@ -146,7 +149,7 @@ test.for([1, 30, 300])('%i blocks of every class take little more than their own
   const slab = new Slab();
   for (let bytes = 32; bytes <= 4096; bytes = Math.ceil(bytes * 1.125))
     for (let i = 0; i < count; i++) slab.allocate(bytes);
-  expect(slab.reservedBytes).toBeLessThan(1.25 * slab.usedBytes + 3 * PAGE_BYTES);
+  expect(slab.reservedBytes).toBeLessThan(1.25 * slab.usedBytes + PAGE_BYTES / 4);
 });
 
 test('freed blocks are used again before a new page is', () => {
@@ -162,66 +165,46 @@ test('freed blocks are used again before a new page is', () => {
   expect(new Set(refs).size).toBe(refs.length);
 });
 
-test('sparse pages are evacuated by moving their blocks, and get no new ones meanwhile', () => {
+test.for([0.1, 55, 85])('the memory shrinks to what a scattered %d percent of the blocks need', percent => {
   const slab = new Slab();
-  let held: Held[] = [];
-  for (let i = 0; i < 10_000; i++) held.push({ ref: slab.allocate(1000), bytes: 1000, mark: i % 251 });
-  for (const block of held) paint(slab, block);
-  held
-    .filter((_, i) => i % 10 !== 0)
-    .forEach(({ ref }) => {
-      slab.free(ref);
-    });
-  held = held.filter((_, i) => i % 10 === 0);
-  const sparse = slab.reservedBytes;
-  expect(slab.choosePagesToEvacuate()).toBeGreaterThan(6);
-  const added: Held = { ref: slab.allocate(1000), bytes: 1000, mark: 255 };
-  expect(slab.isEvacuating(added.ref)).toBe(false);
-  paint(slab, added);
-  held = held.map(block => (slab.isEvacuating(block.ref) ? { ...block, ref: slab.move(block.ref) } : block));
-  expect([...held, added].every(block => isIntact(slab, block))).toBe(true);
-  expect(slab.evacuatingCount).toBe(0);
-  expect(slab.reservedBytes).toBeLessThan(sparse / 4);
-  expect(slab.choosePagesToEvacuate()).toBe(0);
+  const all = Array.from({ length: 30_000 }, (_, i) => ({ ref: slab.allocate(1000), bytes: 1000, mark: i % 251 }));
+  for (const block of all) paint(slab, block);
+  const { kept = [], freed = [] } = Object.groupBy(all, (_, i) => ((i * 37) % 1000 < 10 * percent ? 'kept' : 'freed'));
+  for (const { ref } of freed) slab.free(ref);
+  settle(slab, kept);
+  expect(kept.every(block => isIntact(slab, block))).toBe(true);
+  expect(slab.reservedBytes).toBeLessThan(1.1 * slab.usedBytes + PAGE_BYTES / 8);
 });
 
-test('the largest block can be moved, although blocks of its class are somewhat larger', () => {
+test('a block of more than 256 KiB is refused, and freeing in an empty page stops the process', () => {
   const slab = new Slab();
-  const block: Held = { ref: slab.allocate(MAX_BLOCK_BYTES), bytes: MAX_BLOCK_BYTES, mark: 9 };
-  paint(slab, block);
-  expect(isIntact(slab, { ...block, ref: slab.move(block.ref) })).toBe(true);
-});
-
-test('a block of more than 32 KiB is refused, and freeing in an empty page stops the process', () => {
-  const slab = new Slab();
-  expect(() => slab.allocate(MAX_BLOCK_BYTES + 1)).toThrow('larger than 32 KiB');
+  expect(() => slab.allocate(MAX_BLOCK_BYTES + 1)).toThrow('larger than 256 KiB');
   const ref = slab.allocate(100);
   slab.free(ref);
   expect(() => slab.free(ref)).toThrow('its page holds none');
 });
 
-test('a freed page returns its memory to the system at once, except for one that is kept in reserve', () => {
+test('a freed page returns its memory to the system at once, except for a few that are kept until the slab is idle', () => {
   const slab = new Slab();
   const pages: SlabPage[] = [];
   const refs: number[] = [];
-  for (let i = 0; i < 8 * blocksPerPage(sizeClassOf(MAX_BLOCK_BYTES)); i++) {
-    const ref = slab.allocate(MAX_BLOCK_BYTES);
+  for (let i = 0; i < 12 * 31; i++) {
+    const ref = slab.allocate(32 << 10);
     refs.push(ref);
     pages.push(slab.pageOf(ref));
   }
   const lengths = () => [...new Set(pages)].map(({ bytes }) => bytes.length).filter(length => length > 0);
   expect(lengths().slice(-4)).toEqual(Array(4).fill(PAGE_BYTES));
   for (const ref of refs) slab.free(ref);
-  expect(lengths()).toEqual([PAGE_BYTES]);
-  expect(slab.reservedBytes).toBe(PAGE_BYTES);
-  slab.clear();
-  expect(lengths()).toEqual([]);
+  expect(lengths()).toHaveLength(4);
+  settle(slab);
+  expect([lengths(), slab.usedBytes, slab.reservedBytes]).toEqual([[], 0, 0]);
 });
 
 test('a cleared slab returns its memory in steps, or uses it again', () => {
   const slab = new Slab();
   const fill = (pages: number): void => {
-    for (let i = 0; i < pages * 31; i++) slab.allocate(MAX_BLOCK_BYTES);
+    for (let i = 0; i < pages * 31; i++) slab.allocate(32 << 10);
   };
   fill(400);
   const { reservedBytes } = slab;
@@ -231,6 +214,6 @@ test('a cleared slab returns its memory in steps, or uses it again', () => {
   fill(200);
   expect(slab.reservedBytes).toBeLessThan(reservedBytes);
   slab.clear();
-  for (let i = 0; i < 5; i++) slab.choosePagesToEvacuate();
+  settle(slab);
   expect(slab.reservedBytes).toBe(0);
 });

@@ -17,7 +17,7 @@ export class PageSnapshot {
   readonly #pages: PageSource;
   readonly #end: PageNumber;
   readonly #ended: (copy: PageSnapshot) => void;
-  readonly #preserved: PreservedPages;
+  readonly #preserved = new PreservedPages();
   #next: PageNumber = 1;
   #isAborted = false;
   /** Whether pages are still preserved after they have been read, for `rewind`. Set it before the first read. */
@@ -27,7 +27,6 @@ export class PageSnapshot {
   constructor(pages: PageSource, ended: (copy: PageSnapshot) => void) {
     this.#pages = pages;
     this.#end = pages.end;
-    this.#preserved = new PreservedPages(pages.end);
     this.#ended = ended;
   }
 

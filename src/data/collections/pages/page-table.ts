@@ -1,8 +1,8 @@
 import { assert } from '../../../lib/assert.ts';
 import { readerOf } from '../../../lib/byte-reader.ts';
 import { ByteWriter } from '../../../lib/byte-writer.ts';
+import { NumberList } from '../../../lib/chunked-array.ts';
 import { type HashKey, halfSipHash } from '../../../lib/half-sip-hash.ts';
-import { ownCopy } from '../../../lib/own-bytes.ts';
 import type { Steps } from '../../../lib/steps.ts';
 import { Cursor } from '../tree/cursor.ts';
 import { InnerNode } from '../tree/inner-node.ts';
@@ -14,6 +14,7 @@ import { NumberSet } from './number-set.ts';
 import { type EncodedPage, PageMemory, type PageNumber } from './page-memory.ts';
 import { PageSnapshot } from './page-snapshot.ts';
 import { RestoredLeaves } from './restored-leaves.ts';
+import { TreeHeaders } from './tree-headers.ts';
 
 export interface PageTableOptions {
   /** The cluster's key for hashing fields and members. */
@@ -35,6 +36,8 @@ const FREED_PER_NEW_PAGE = 2;
 const LARGE_TAG = 0;
 const LARGE_CONTENT = Buffer.from([LARGE_TAG]);
 
+const out = new ByteWriter();
+
 /**
  * The pages of a dataset's large collections. Leaves and overflow pages are persistent: they go to disk and into
  * snapshots. Inner nodes are rebuilt from the leaves.
@@ -42,6 +45,7 @@ const LARGE_CONTENT = Buffer.from([LARGE_TAG]);
 export class PageTable {
   /** For reading. Modify a page only through this class, or after calling `beforeChange`. */
   readonly memory = new PageMemory();
+  readonly headers = new TreeHeaders();
   readonly leafBytes: number;
   readonly fanOut: number;
   readonly #hash: (bytes: Uint8Array, key: HashKey) => number;
@@ -50,14 +54,13 @@ export class PageTable {
   readonly #inner: InnerNode;
   readonly #cursors: readonly Cursor[];
   /** Persistent pages that were changed or freed since the last `takeChanged`. */
-  readonly #changed = new NumberSet();
+  #changed = new NumberSet();
   readonly #snapshots = new Set<PageSnapshot>();
   /** Roots of subtrees that are waiting to be freed. */
-  #released: PageNumber[] = [];
+  #released = new NumberList();
   /** How many released pages `freeOverdue` owes for new allocations. */
   #overdue = 0;
   #restored = new RestoredLeaves();
-  readonly #out = new ByteWriter();
 
   constructor({ hashKey, hash = halfSipHash, leafBytes = 1024, fanOut = 64 }: PageTableOptions) {
     assert(leafBytes <= 4096, 'Cannot create a table of pages: two of the largest entries must fit into a block');
@@ -72,11 +75,11 @@ export class PageTable {
   }
 
   get usedBytes(): number {
-    return this.memory.usedBytes;
+    return this.memory.usedBytes + this.headers.usedBytes;
   }
 
   get reservedBytes(): number {
-    return this.memory.reservedBytes;
+    return this.memory.reservedBytes + this.headers.reservedBytes;
   }
 
   hash(key: Uint8Array): number {
@@ -115,7 +118,7 @@ export class PageTable {
   addLarge(element: Uint8Array): PageNumber {
     const page = this.#takeNumber();
     this.beforeChange(page);
-    this.memory.addLarge(page, ownCopy(element));
+    this.memory.addLarge(page, element);
     return page;
   }
 
@@ -134,6 +137,7 @@ export class PageTable {
   free(page: PageNumber): void {
     if (!this.memory.isInner(page)) this.beforeChange(page);
     this.memory.free(page);
+    this.headers.pageFreed(page);
   }
 
   /** Whether `usedBytes` includes trees that are waiting for `freeReleased`. */
@@ -179,7 +183,8 @@ export class PageTable {
   }
 
   /** Defragments memory, like `StoreMemory.compact`. */
-  compact(budget: number): number {
+  compact(budget: number): boolean {
+    this.headers.releaseSpares();
     return this.memory.compact(budget);
   }
 
@@ -189,10 +194,11 @@ export class PageTable {
    */
   clear(): void {
     for (const snapshot of this.#snapshots) snapshot.abort();
-    this.#changed.take();
-    this.#released = [];
+    this.#changed = new NumberSet();
+    this.#released = new NumberList();
     this.#restored = new RestoredLeaves();
     this.memory.clear();
+    this.headers.clear();
   }
 
   // Persistence and snapshots
@@ -237,14 +243,14 @@ export class PageTable {
     return snapshot;
   }
 
-  /** The content is valid until the next call. Undefined if there is no such page, or it is an inner node. */
+  /** The content is valid until any table's next call. Undefined if there is no such page, or it is an inner node. */
   encode(page: PageNumber): EncodedPage | undefined {
     const kind = this.memory.kindOf(page);
     if (kind === 'large') return { page, content: LARGE_CONTENT, tail: this.memory.largeAt(page) };
     if (kind !== 'leaf') return undefined;
-    this.#out.reset();
-    writeLeaf(this.#leafOf(layoutOf(this.memory, page)).open(page), this.#out);
-    return { page, content: this.#out.view(), tail: undefined };
+    out.reset();
+    writeLeaf(this.#leafOf(layoutOf(this.memory, page)).open(page), out);
+    return { page, content: out.view(), tail: undefined };
   }
 
   /**
@@ -259,7 +265,7 @@ export class PageTable {
     const bytes = Buffer.from(content.buffer, content.byteOffset, content.length);
     this.memory.restoreNumber(page);
     if (bytes[0] === LARGE_TAG) {
-      this.memory.addLarge(page, ownCopy(bytes.subarray(1)));
+      this.memory.addLarge(page, bytes.subarray(1));
       return this.#restored.addLarge(page);
     }
     const reader = readerOf(bytes);

@@ -1,72 +1,50 @@
-import { MAX_BLOCK_BYTES } from '../../../store/memory/size-classes.ts';
-import { byteOffset, NO_BLOCK, Slab } from '../../../store/memory/slab.ts';
+import { ChunkedArray } from '../../../lib/chunked-array.ts';
+import { stable } from '../../../lib/own-bytes.ts';
+import { Blobs } from '../../../store/memory/blobs.ts';
+import { Slab } from '../../../store/memory/slab.ts';
+import { FIRST_BLOCK, NO_BLOCK } from '../../../store/memory/slab-page.ts';
 import type { EncodedPage, PageNumber } from './page-memory.ts';
 
 /** Marks a page that did not exist when the snapshot began. */
-const ABSENT = 0xffff_ffff;
+const ABSENT = FIRST_BLOCK - 1;
 
-/** Each block starts with the length of its content. */
-const LENGTH_BYTES = 4;
-
-/**
- * Pages as they were when a snapshot began. They are kept off the JavaScript heap: with a million Buffers, each garbage
- * collection would take more than 100 ms.
- */
+/** Pages as they were when a snapshot began, outside the JavaScript heap. */
 export class PreservedPages {
-  readonly #slab = new Slab();
-  readonly #blocks: Uint32Array;
-  /** The data of overflow pages, kept by reference. */
-  readonly #tails = new Map<PageNumber, Buffer>();
-  readonly #taken = Buffer.allocUnsafeSlow(MAX_BLOCK_BYTES);
-
-  /** @param end one more than the highest page number. */
-  constructor(end: PageNumber) {
-    this.#blocks = new Uint32Array(end);
-  }
+  readonly #blobs = new Blobs(new Slab());
+  readonly #contents = new ChunkedArray(Uint32Array);
+  readonly #tails = new ChunkedArray(Uint32Array);
 
   has(page: PageNumber): boolean {
-    return this.#blocks[page] !== NO_BLOCK;
+    return this.#contents.get(page) !== NO_BLOCK;
   }
 
-  /** Copies a page, but not its tail. @param encoded undefined if there is no such page. */
+  /** @param encoded undefined if there is no such page. */
   add(page: PageNumber, encoded: EncodedPage | undefined): void {
-    if (encoded === undefined) {
-      this.#blocks[page] = ABSENT;
-      return;
-    }
-    const { content, tail } = encoded;
-    const block = this.#slab.allocate(LENGTH_BYTES + content.length);
-    const { bytes } = this.#slab.pageOf(block);
-    const at = byteOffset(block);
-    bytes.writeUInt32LE(content.length, at);
-    content.copy(bytes, at + LENGTH_BYTES);
-    this.#blocks[page] = block;
-    if (tail !== undefined) this.#tails.set(page, tail);
+    this.#contents.set(page, encoded === undefined ? ABSENT : this.#blobs.copy(encoded.content));
+    if (encoded?.tail !== undefined) this.#tails.set(page, this.#blobs.clone(encoded.tail));
   }
 
-  /** Removes and returns a page. The result is valid until the next call. */
+  /** Removes and returns a page. */
   take(page: PageNumber): EncodedPage | undefined {
-    const encoded = this.get(page);
-    if (encoded !== undefined) this.#slab.free(this.#blocks[page]!);
-    this.#blocks[page] = NO_BLOCK;
-    this.#tails.delete(page);
-    return encoded;
+    const held = this.get(page);
+    const taken = held && { page, content: stable(held.content), tail: held.tail && stable(held.tail) };
+    for (const refs of [this.#contents, this.#tails]) {
+      if (refs.get(page) >= FIRST_BLOCK) this.#blobs.free(refs.get(page));
+      refs.set(page, NO_BLOCK);
+    }
+    return taken;
   }
 
-  /** The result is valid until the next call. */
+  /** The result is valid until the page is removed. */
   get(page: PageNumber): EncodedPage | undefined {
-    const block = this.#blocks[page]!;
-    if (block === ABSENT) return undefined;
-    const { bytes } = this.#slab.pageOf(block);
-    const at = byteOffset(block);
-    const content = this.#taken.subarray(0, bytes.readUInt32LE(at));
-    bytes.copy(this.#taken, 0, at + LENGTH_BYTES, at + LENGTH_BYTES + content.length);
-    return { page, content, tail: this.#tails.get(page) };
+    const [content, tail] = [this.#contents.get(page), this.#tails.get(page)];
+    if (content === ABSENT) return undefined;
+    return { page, content: this.#blobs.view(content), tail: tail === NO_BLOCK ? undefined : this.#blobs.view(tail) };
   }
 
   clear(): void {
-    this.#slab.clear();
+    this.#blobs.clear();
+    this.#contents.clear();
     this.#tails.clear();
-    this.#blocks.fill(NO_BLOCK);
   }
 }

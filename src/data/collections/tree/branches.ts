@@ -1,16 +1,9 @@
 import { assert } from '../../../lib/assert.ts';
 import { NO_PAGE, type PageNumber } from '../pages/page-memory.ts';
 import type { PageTable } from '../pages/page-table.ts';
+import type { TreeHeader } from '../pages/tree-headers.ts';
 import type { Cursor } from './cursor.ts';
 import type { InnerNode } from './inner-node.ts';
-
-export interface Root {
-  readonly page: PageNumber;
-  /** Levels of inner nodes; 0 if the root is a leaf. */
-  readonly height: number;
-  /** Number of elements. */
-  readonly size: number;
-}
 
 /**
  * The inner nodes of a B+ tree. Seeks record their path in the cursor. Every inner node has at least two children, so
@@ -22,29 +15,20 @@ export interface Root {
 export class Branches {
   readonly #table: PageTable;
   readonly #cursor: Cursor;
-  #root: PageNumber;
-  #height: number;
-  #size: number;
+  readonly #header: TreeHeader;
 
-  constructor(table: PageTable, cursor: Cursor, root: Root) {
+  constructor(table: PageTable, cursor: Cursor, header: TreeHeader) {
     this.#table = table;
     this.#cursor = cursor;
-    this.#root = root.page;
-    this.#height = root.height;
-    this.#size = root.size;
-  }
-
-  /** Number of elements in the tree. */
-  get size(): number {
-    return this.#size;
+    this.#header = header;
   }
 
   // Seeking
 
   /** Descends to the leaf where an element belongs. The caller searches the leaf. */
   seek(first: number, second: number, key: Uint8Array): void {
-    let page = this.#root;
-    for (let level = 0; level < this.#height; level++) {
+    let page = this.#header.root;
+    for (let level = 0, { height } = this.#header; level < height; level++) {
       const node = this.#cursor.node.open(page);
       let low = 1;
       let high = node.count;
@@ -62,10 +46,10 @@ export class Branches {
 
   /** Moves the cursor to a position; `size` means after the last element. */
   seekPosition(position: number): void {
-    let page = this.#root;
+    let page = this.#header.root;
     let left = position;
-    let size = this.#size;
-    for (let level = 0; level < this.#height; level++) {
+    let size = this.#header.size;
+    for (let level = 0, { height } = this.#header; level < height; level++) {
       const node = this.#cursor.node.open(page);
       let index = 0;
       // Count from the nearer end, because lists are mostly used at their ends.
@@ -87,7 +71,7 @@ export class Branches {
   /** The position of the first element of the cursor's leaf. */
   get start(): number {
     let start = 0;
-    for (let level = 0; level < this.#height; level++) {
+    for (let level = 0, { height } = this.#header; level < height; level++) {
       const node = this.#cursor.node.open(this.#cursor.pages[level]!);
       for (let index = this.#cursor.indexes[level]! - 1; index >= 0; index--) start += node.sizeAt(index);
     }
@@ -95,7 +79,8 @@ export class Branches {
   }
 
   get isAtFirst(): boolean {
-    for (let level = 0; level < this.#height; level++) if (this.#cursor.indexes[level] !== 0) return false;
+    for (let level = 0, { height } = this.#header; level < height; level++)
+      if (this.#cursor.indexes[level] !== 0) return false;
     return true;
   }
 
@@ -103,8 +88,8 @@ export class Branches {
 
   /** Updates the counts along the cursor's path. */
   addToSize(difference: number): void {
-    this.#size += difference;
-    for (let level = 0; level < this.#height; level++) {
+    this.#header.addToSize(difference);
+    for (let level = 0, { height } = this.#header; level < height; level++) {
       this.#cursor.node.open(this.#cursor.pages[level]!).addToSize(this.#cursor.indexes[level]!, difference);
     }
   }
@@ -114,7 +99,7 @@ export class Branches {
    */
   addLeaf(leaf: PageNumber, size: number, first: number, second: number): void {
     let added = { page: leaf, size, first, second };
-    for (let level = this.#height - 1; level >= 0; level--) {
+    for (let level = this.#header.height - 1; level >= 0; level--) {
       const node = this.#cursor.node.open(this.#cursor.pages[level]!);
       const index = this.#cursor.indexes[level]!;
       node.addToSize(index, -added.size);
@@ -129,10 +114,9 @@ export class Branches {
       added = { page: other.page, size: other.size, first: other.firstWordAt(0), second: other.secondWordAt(0) };
     }
     const root = this.#cursor.node.open(this.#table.addInner());
-    root.insert(0, this.#root, this.#size - added.size, 0, 0);
+    root.insert(0, this.#header.root, this.#header.size - added.size, 0, 0);
     root.insert(1, added.page, added.size, added.first, added.second);
-    this.#root = root.page;
-    this.#height++;
+    this.#header.setRoot(root.page, this.#header.height + 1);
   }
 
   /**
@@ -140,17 +124,17 @@ export class Branches {
    * leaf.
    */
   siblings(): readonly [left: PageNumber, right: PageNumber] | undefined {
-    if (this.#height === 0) return undefined;
-    const node = this.#cursor.node.open(this.#cursor.pages[this.#height - 1]!);
-    const left = leftOfPair(node, this.#cursor.indexes[this.#height - 1]!);
+    if (this.#header.height === 0) return undefined;
+    const node = this.#cursor.node.open(this.#cursor.pages[this.#header.height - 1]!);
+    const left = leftOfPair(node, this.#cursor.indexes[this.#header.height - 1]!);
     return [node.pageAt(left), node.pageAt(left + 1)];
   }
 
   /** Unlinks the right one of the `siblings`, whose elements have been moved to the left one, and rebalances. */
   mergeSiblings(): void {
-    const node = this.#cursor.node.open(this.#cursor.pages[this.#height - 1]!);
-    mergePair(node, leftOfPair(node, this.#cursor.indexes[this.#height - 1]!));
-    for (let level = this.#height - 1; level > 0; level--) {
+    const node = this.#cursor.node.open(this.#cursor.pages[this.#header.height - 1]!);
+    mergePair(node, leftOfPair(node, this.#cursor.indexes[this.#header.height - 1]!));
+    for (let level = this.#header.height - 1; level > 0; level--) {
       if (this.#cursor.node.open(this.#cursor.pages[level]!).count >= Math.max(2, this.#table.fanOut >> 2)) return;
       const parent = this.#cursor.parent.open(this.#cursor.pages[level - 1]!);
       if (!this.#mergeOrBalance(parent, leftOfPair(parent, this.#cursor.indexes[level - 1]!))) return;
@@ -160,9 +144,8 @@ export class Branches {
 
   /** Detaches the nodes. @returns the root, for freeing. */
   release(): PageNumber {
-    const root = this.#root;
-    this.#root = NO_PAGE;
-    this.#height = 0;
+    const root = this.#header.root;
+    this.#header.setRoot(NO_PAGE, 0);
     return root;
   }
 
@@ -222,10 +205,9 @@ export class Branches {
   }
 
   #dropIdleRoot(): void {
-    const root = this.#cursor.node.open(this.#root);
+    const root = this.#cursor.node.open(this.#header.root);
     if (root.count > 1) return;
-    this.#root = root.pageAt(0);
-    this.#height--;
+    this.#header.setRoot(root.pageAt(0), this.#header.height - 1);
     this.#table.free(root.page);
   }
 }

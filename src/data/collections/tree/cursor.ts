@@ -4,13 +4,13 @@ import { InnerNode } from './inner-node.ts';
 import type { Layout } from './layout.ts';
 import { Leaf } from './leaf.ts';
 
-/** Enough for 2^32 elements, because each inner node has at least two children. */
+/** Enough for 2^32 leaves, because each inner node has at least two children. */
 const MAX_HEIGHT = 32;
 
 /**
  * A position in a tree: the path from the root to a slot of a leaf, with reusable views of the nodes. It is needed only
  * during one call of a collection's method, so all trees of a layout share one cursor. That keeps operations free of
- * allocations, and trees small: there may be millions.
+ * allocations, and trees cheap to open.
  */
 export class Cursor {
   readonly layout: Layout;

@@ -1,29 +1,32 @@
-import { wordOffset } from '../../../store/memory/slab.ts';
+import type { NumberList } from '../../../lib/chunked-array.ts';
 import type { PageMemory, PageNumber } from '../pages/page-memory.ts';
 
-/** The words of the header and of each child, so that children are aligned to 16 bytes. */
-const STRIDE = 4;
+/** The words of the header and of each child. */
+const STRIDE = 6;
 /** The initial capacity of a node. */
-const FIRST_CHILDREN = 7;
+const FIRST_CHILDREN = 5;
 
 const FIRST = 0;
 const SECOND = 1;
 const PAGE = 2;
-const SIZE = 3;
+const SIZE = 4;
 
 const NO_WORDS = new Uint32Array(0);
+const NO_DOUBLES = new Float64Array(0);
 
 /**
  * A reusable view of an inner node's block.
  *
- *     header     number of children u32 · 12 unused bytes
- *     children   for each: two sort words, a lower bound of its elements · its page u32 · number of its elements u32
+ *     header     number of children u32 · 20 unused bytes
+ *     children   for each: two sort words, a lower bound of its elements · its page u32 · 4 unused bytes ·
+ *                number of its elements f64
  *
  * The first child's sort words equal this node's in its parent. Searches ignore them.
  */
 export class InnerNode {
   readonly #memory: PageMemory;
   #words: Uint32Array = NO_WORDS;
+  #doubles: Float64Array = NO_DOUBLES;
   #head = 0;
   page: PageNumber = 0;
 
@@ -34,8 +37,10 @@ export class InnerNode {
   /** Points this view at a node. It is valid until the node is changed through another view. */
   open(page: PageNumber): this {
     const block = this.#memory.blockOf(page);
-    this.#words = this.#memory.slab.pageOf(block).words;
-    this.#head = wordOffset(block);
+    const slabPage = this.#memory.slab.pageOf(block);
+    this.#words = slabPage.words;
+    this.#doubles = slabPage.doubles;
+    this.#head = slabPage.wordOffset(block);
     this.page = page;
     return this;
   }
@@ -65,7 +70,7 @@ export class InnerNode {
   }
 
   sizeAt(index: number): number {
-    return this.#words[this.#childAt(index) + SIZE]!;
+    return this.#doubles[(this.#childAt(index) + SIZE) >> 1]!;
   }
 
   firstWordAt(index: number): number {
@@ -77,8 +82,7 @@ export class InnerNode {
   }
 
   addToSize(index: number, difference: number): void {
-    const at = this.#childAt(index) + SIZE;
-    this.#words[at] = this.#words[at]! + difference;
+    this.#doubles[(this.#childAt(index) + SIZE) >> 1]! += difference;
   }
 
   setWords(index: number, first: number, second: number): void {
@@ -92,7 +96,7 @@ export class InnerNode {
     const at = this.#childAt(index);
     this.setWords(index, first, second);
     this.#words[at + PAGE] = page;
-    this.#words[at + SIZE] = size;
+    this.#doubles[(at + SIZE) >> 1] = size;
   }
 
   /** Moves the children `[start, end)` of another node to this one, before `index`. */
@@ -109,7 +113,7 @@ export class InnerNode {
     this.#words[this.#head] = this.count - (end - start);
   }
 
-  addChildrenTo(pages: PageNumber[]): void {
+  addChildrenTo(pages: NumberList): void {
     for (let index = this.count - 1; index >= 0; index--) pages.push(this.pageAt(index));
   }
 

@@ -1,7 +1,7 @@
 import { assert } from '../../../lib/assert.ts';
 import { copyBytes } from '../../../lib/byte-range.ts';
 import { NO_BYTES } from '../../../lib/own-bytes.ts';
-import { type BlockRef, wordOffset } from '../../../store/memory/slab.ts';
+import type { BlockRef } from '../../../store/memory/slab-page.ts';
 import { digestWith } from '../../running-digest.ts';
 import { NO_PAGE, type PageMemory, type PageNumber } from '../pages/page-memory.ts';
 import {
@@ -63,7 +63,7 @@ export class Leaf {
     const page = this.#memory.slab.pageOf(block);
     this.#words = page.words;
     this.#bytes = page.bytes;
-    this.#head = wordOffset(block);
+    this.#head = page.wordOffset(block);
     return this;
   }
 
@@ -370,6 +370,6 @@ export class Leaf {
 
 export function layoutOf(memory: PageMemory, page: PageNumber): Layout {
   const block = memory.blockOf(page);
-  const { words } = memory.slab.pageOf(block);
-  return LAYOUTS[(words[wordOffset(block)]! >>> 16) - 1]!;
+  const slabPage = memory.slab.pageOf(block);
+  return LAYOUTS[(slabPage.words[slabPage.wordOffset(block)]! >>> 16) - 1]!;
 }

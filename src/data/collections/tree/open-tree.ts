@@ -1,3 +1,4 @@
+import { ChunkedArray, NumberList } from '../../../lib/chunked-array.ts';
 import type { Steps } from '../../../lib/steps.ts';
 import { NO_PAGE, type PageNumber } from '../pages/page-memory.ts';
 import type { PageTable } from '../pages/page-table.ts';
@@ -16,19 +17,33 @@ const READ_PER_STEP = 10_000;
 /** Inner nodes built per step. */
 const BUILT_PER_STEP = 500;
 
+interface Node {
+  readonly page: PageNumber;
+  readonly size: number;
+  /** The sort words that bound its elements from below. */
+  readonly first: number;
+  readonly second: number;
+}
+
+const NODE_WORDS = 3;
+
 /** The nodes of one level, from left to right. */
 class Level {
-  readonly pages: PageNumber[] = [];
-  readonly sizes: number[] = [];
-  /** The sort words that bound each node's elements from below. */
-  readonly firsts: number[] = [];
-  readonly seconds: number[] = [];
+  readonly #words = new NumberList();
+  readonly #sizes = new ChunkedArray(Float64Array);
 
-  add(page: PageNumber, size: number, first: number, second: number): void {
-    this.pages.push(page);
-    this.sizes.push(size);
-    this.firsts.push(first);
-    this.seconds.push(second);
+  get length(): number {
+    return this.#words.length / NODE_WORDS;
+  }
+
+  add({ page, size, first, second }: Node): void {
+    this.#sizes.set(this.length, size);
+    for (const word of [page, first, second]) this.#words.push(word);
+  }
+
+  at(index: number): Node {
+    const [words, at] = [this.#words, NODE_WORDS * index];
+    return { page: words.at(at), size: this.#sizes.get(index), first: words.at(at + 1), second: words.at(at + 2) };
   }
 }
 
@@ -62,9 +77,12 @@ function* openTree(table: PageTable, layout: Layout, first: PageNumber): Steps<P
   const chain = new LeafChain(table, layout, first);
   let level = yield* chain.read();
   let height = 0;
-  for (; level.pages.length > 1; height++) level = yield* buildParents(table, level);
-  const { size, contentBytes } = chain;
-  return new PageTree(table, layout, { first, page: level.pages[0]!, height, size, contentBytes });
+  for (; level.length > 1; height++) level = yield* buildParents(table, level);
+  const header = table.headers.create(first);
+  header.setRoot(level.at(0).page, height);
+  header.addToSize(chain.size);
+  header.addToContent(chain.contentBytes);
+  return new PageTree(table, layout, first);
 }
 
 /** Validates the leaves of a tree, mostly from their summaries in `RestoredLeaves`. */
@@ -75,7 +93,7 @@ class LeafChain {
   readonly #layout: Layout;
   readonly #first: PageNumber;
   /** Pages that belong to this tree. */
-  readonly #claimed: PageNumber[] = [];
+  readonly #claimed = new NumberList();
   /** The sort words of the last element so far. */
   #lastFirst = 0;
   #lastSecond = 0;
@@ -92,7 +110,7 @@ class LeafChain {
     for (let page = this.#first; page !== NO_PAGE; ) {
       const leaf = this.#check(page);
       const { next, size, first, second } = leaf;
-      level.add(page, size, first, second);
+      level.add({ page, size, first, second });
       this.size += size;
       this.contentBytes += leaf.contentBytes;
       left--;
@@ -142,7 +160,7 @@ class LeafChain {
 
   /** Frees the pages claimed so far, which would otherwise leak, and throws. */
   #refuse(page: PageNumber, fault: string): never {
-    for (const claimed of this.#claimed) this.#table.free(claimed);
+    while (this.#claimed.length > 0) this.#table.free(this.#claimed.pop()!);
     throw new BrokenTreeError(`Cannot open the tree that begins at page ${this.#first}: page ${page} ${fault}`);
   }
 }
@@ -150,17 +168,17 @@ class LeafChain {
 /** Builds the parents of a level of at least two nodes, each about three quarters full. */
 function* buildParents(table: PageTable, children: Level): Steps<Level> {
   const parents = new Level();
-  const total = children.pages.length;
+  const total = children.length;
   const count = Math.ceil(total / ((table.fanOut * 3) >> 2));
   const node = new InnerNode(table.memory);
   for (let i = 0, child = 0; i < count; i++) {
     node.open(table.addInner());
     const start = child;
     for (const end = Math.floor(((i + 1) * total) / count); child < end; child++) {
-      const { pages, sizes, firsts, seconds } = children;
-      node.insert(child - start, pages[child]!, sizes[child]!, firsts[child]!, seconds[child]!);
+      const { page, size, first, second } = children.at(child);
+      node.insert(child - start, page, size, first, second);
     }
-    parents.add(node.page, node.size, children.firsts[start]!, children.seconds[start]!);
+    parents.add({ ...children.at(start), page: node.page, size: node.size });
     if (i % BUILT_PER_STEP === BUILT_PER_STEP - 1) yield;
   }
   return parents;

@@ -2,18 +2,14 @@ import { assert } from '../../../lib/assert.ts';
 import { NO_BYTES } from '../../../lib/own-bytes.ts';
 import { NO_PAGE, type PageNumber } from '../pages/page-memory.ts';
 import type { PageTable } from '../pages/page-table.ts';
-import { Branches, type Root } from './branches.ts';
+import type { TreeHeader } from '../pages/tree-headers.ts';
+import { Branches } from './branches.ts';
 import type { Cursor } from './cursor.ts';
 import type { Layout } from './layout.ts';
 import { HEADER_BYTES, Leaf } from './leaf.ts';
 
 /** The block size of a new tree's leaf. */
 const FIRST_BYTES = 128;
-
-export interface OpenedTree extends Root {
-  readonly first: PageNumber;
-  readonly contentBytes: number;
-}
 
 /**
  * A counted B+ tree (D. Comer, "The Ubiquitous B-Tree", 1979, §3, plus the size of each subtree), which finds elements
@@ -27,28 +23,28 @@ export interface OpenedTree extends Root {
 export class PageTree {
   /** The first leaf. */
   readonly first: PageNumber;
+  readonly header: TreeHeader;
   readonly #table: PageTable;
   readonly #cursor: Cursor;
   readonly #branches: Branches;
-  #contentBytes: number;
 
-  /** @param opened a rebuilt tree; omitted for an empty one. */
-  constructor(table: PageTable, layout: Layout, opened?: OpenedTree) {
+  /** @param first the first leaf of an existing tree; omitted for a new one. */
+  constructor(table: PageTable, layout: Layout, first?: PageNumber) {
     this.#table = table;
     this.#cursor = table.cursorOf(layout);
-    this.first = opened?.first ?? table.addLeaf(layout, FIRST_BYTES, NO_PAGE);
-    this.#branches = new Branches(table, this.#cursor, opened ?? { page: this.first, height: 0, size: 0 });
-    this.#contentBytes = opened?.contentBytes ?? 0;
+    this.first = first ?? table.addLeaf(layout, FIRST_BYTES, NO_PAGE);
+    this.header = first === undefined ? table.headers.create(this.first) : table.headers.of(first)!;
+    this.#branches = new Branches(table, this.#cursor, this.header);
   }
 
   /** Number of elements. */
   get size(): number {
-    return this.#branches.size;
+    return this.header.size;
   }
 
   /** The total length of all keys and values. */
   get contentBytes(): number {
-    return this.#contentBytes;
+    return this.header.contentBytes;
   }
 
   /** Releases all pages. The tree must not be used afterwards. */
@@ -168,7 +164,7 @@ export class PageTree {
     let bytes = HEADER_BYTES;
     for (let slot = start; slot < end; slot++) {
       bytes += from.bytesAt(slot);
-      this.#contentBytes += from.contentBytesAt(slot);
+      this.header.addToContent(from.contentBytesAt(slot));
     }
     this.seek(this.size);
     this.#table.beforeChange(this.#cursor.page);
@@ -189,7 +185,7 @@ export class PageTree {
     if (leaf.overwrite(slot, hasValue ? value : key)) return;
     const keyPage = leaf.keyPageAt(slot);
     const replaced = hasValue ? leaf.valuePageAt(slot) : keyPage;
-    this.#contentBytes -= leaf.contentBytesAt(slot);
+    this.header.addToContent(-leaf.contentBytesAt(slot));
     if (replaced !== NO_PAGE) this.#table.free(replaced);
     for (let i = 0; i < words; i++) this.#cursor.entry.words[i] = leaf.wordAt(slot, i);
     this.#cursor.entry.keyPage = hasValue ? keyPage : this.#pageFor(key);
@@ -241,7 +237,7 @@ export class PageTree {
     }
     this.#cursor.leaf.insert(this.#cursor.slot, entry);
     this.#branches.addToSize(1);
-    this.#contentBytes += key.length + value.length;
+    this.header.addToContent(key.length + value.length);
     entry.clear();
   }
 
@@ -302,7 +298,7 @@ export class PageTree {
     const { leaf } = this.#cursor;
     this.#table.beforeChange(this.#cursor.page);
     for (let slot = this.#cursor.slot; slot < this.#cursor.slot + count; slot++) {
-      this.#contentBytes -= leaf.contentBytesAt(slot);
+      this.header.addToContent(-leaf.contentBytesAt(slot));
       if (leaf.hasLargeAt(slot)) for (const large of leaf.largePagesAt(slot)) this.#table.free(large);
     }
     leaf.remove(this.#cursor.slot, count);

@@ -2,6 +2,7 @@ import type { EncodedPage } from '../../../data/collections/pages/page-memory.ts
 import type { PageSnapshot } from '../../../data/collections/pages/page-snapshot.ts';
 import type { Dataset } from '../../../data/dataset.ts';
 import type { ValueTypes } from '../../../data/value-types.ts';
+import type { ChunkedArray } from '../../../lib/chunked-array.ts';
 import { Fifo } from '../../../lib/fifo.ts';
 import { GatherWriter } from '../../../lib/gather-writer.ts';
 import { SLOT_COUNT } from '../../../redis/slots.ts';
@@ -29,7 +30,7 @@ export class DatasetEncoder {
   readonly #shareOfPages: number;
   /** The number of changes that the snapshot includes. */
   readonly #version: number;
-  readonly #removedAt: Float64Array;
+  readonly #removedAt: ChunkedArray;
   /** Frames with the old records of keys that have changed ahead of the cursor. */
   #preserved = new Fifo<Frame>();
   /** If the encoder can be rewound: the frames of all keys that have changed. */
@@ -46,7 +47,7 @@ export class DatasetEncoder {
     this.#store = dataset.store;
     this.#types = hasTypes ? dataset.types : undefined;
     this.#version = dataset.shared.version;
-    this.#removedAt = dataset.removedAt.slice();
+    this.#removedAt = dataset.removedAt.clone();
     this.#pages = pages.snapshot();
     this.#pages.isRewindable = isRewindable;
     this.#changed = isRewindable ? [] : undefined;
@@ -131,7 +132,7 @@ export class DatasetEncoder {
       });
     if (hash < 0) this.#nextSlot++;
     this.#nextHash = Math.max(0, hash);
-    return out.totalLength === headerBytes && this.#removedAt[slot] === 0 ? [] : this.#framed();
+    return out.totalLength === headerBytes && this.#removedAt.get(slot) === 0 ? [] : this.#framed();
   }
 
   #framed(): Frame {
@@ -143,7 +144,7 @@ export class DatasetEncoder {
   #beginSlot(slot: number): void {
     out.reset();
     out.u16(slot);
-    out.f64(this.#removedAt[slot]!);
+    out.f64(this.#removedAt.get(slot));
   }
 
   #writeKey(ref: RecordRef): void {

@@ -13,6 +13,7 @@ import { TreeSortedMap } from '../../../data/collections/tree/tree-sorted-map.ts
 import type { LogTime } from '../../../data/execution-context.ts';
 import { assert } from '../../../lib/assert.ts';
 import { readerOf } from '../../../lib/byte-reader.ts';
+import { stable } from '../../../lib/own-bytes.ts';
 import { EXPIRING_HASH } from '../../../rdb/expiring-hashes.ts';
 import { MODULE_VALUE } from '../../../rdb/module-values.ts';
 import { MAX_COMPRESSED_BYTES, RdbOutput } from '../../../rdb/rdb-output.ts';
@@ -221,7 +222,7 @@ export class TreeEncoder {
   }
 
   #bytesOf(part: StoredPart): Buffer {
-    return typeof part === 'number' ? this.#page(part).tail! : part;
+    return typeof part === 'number' ? stable(this.#page(part).tail!) : part;
   }
 
   #page(page: PageNumber): EncodedPage {

@@ -233,7 +233,7 @@ export class ReplicaDisk {
     const { collections, slotsWithRemovals, removedAt } = dataset;
     for (const slot of slotsWithRemovals.take()) {
       out.reset();
-      out.f64(removedAt[slot]!);
+      out.f64(removedAt.get(slot));
       this.#disk.put(this.#removalKey(side, slot, position), out.view());
     }
     const pages = this.#pagesOf(position, side);

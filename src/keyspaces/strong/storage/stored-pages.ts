@@ -2,6 +2,7 @@ import type { PageNumber } from '../../../data/collections/pages/page-memory.ts'
 import type { PageTable } from '../../../data/collections/pages/page-table.ts';
 import { MalformedMessageError } from '../../../lib/byte-reader.ts';
 import { ByteWriter } from '../../../lib/byte-writer.ts';
+import { Bitmap, NumberList } from '../../../lib/chunked-array.ts';
 import { NO_BYTES } from '../../../lib/own-bytes.ts';
 import type { DiskFailure, TableDisk } from '../../../ports/disk.ts';
 import { LARGE_BYTES } from '../../record-table.ts';
@@ -42,11 +43,12 @@ export class StoredPages {
   readonly #disk: TableDisk;
   readonly #from: Buffer;
   readonly #to: Buffer;
-  readonly #locations = new Locations();
+  /** The current location of each page. */
+  readonly #locations = new Bitmap();
   /** Pages that were written or freed early, by entries that the persisted state does not include yet. */
-  #early: PageNumber[] = [];
+  #early = new NumberList();
   /** Pages whose old location has yet to be deleted; both locations if the page was freed. */
-  #outdated: PageNumber[] = [];
+  #outdated = new NumberList();
   /** The last entry that the persisted state includes. */
   #entry = 0;
   readonly #out = new ByteWriter();
@@ -87,7 +89,7 @@ export class StoredPages {
     this.#putChanged(pages, Number.POSITIVE_INFINITY);
     if (this.#early.length === 0) return;
     this.#outdated = this.#early;
-    this.#early = [];
+    this.#early = new NumberList();
   }
 
   /** One step of deleting obsolete pages. Call this only when all applied entries have been written. */
@@ -105,8 +107,8 @@ export class StoredPages {
   clear(): void {
     this.#disk.deleteRange(this.#from, this.#to);
     this.#locations.clear();
-    this.#early = [];
-    this.#outdated = [];
+    this.#early = new NumberList();
+    this.#outdated = new NumberList();
   }
 
   /**
@@ -128,7 +130,7 @@ export class StoredPages {
         if (isSecond && last.isDamaged) return this.#disk.delete(key);
         if (isSecond) this.#disk.delete(this.#keyOf(page, 0));
         Object.assign(last, { page, entry: writtenBy, isDamaged: false });
-        this.#locations.set(page, location);
+        if (this.#locations.get(page) !== location) this.#locations.toggle(page);
         restorePage(pages, page, value.subarray(ENTRY_BYTES));
       },
       damaged: key => {
@@ -143,7 +145,7 @@ export class StoredPages {
 
   #putChanged(pages: PageTable, most: number): void {
     pages.takeChanged((page, content, tail) => {
-      if (content === undefined) this.#disk.delete(this.#keyOf(page, this.#locations.of(page)));
+      if (content === undefined) this.#disk.delete(this.#keyOf(page, this.#locations.get(page)));
       else this.#write(page, this.#entry, content, tail);
     }, most);
   }
@@ -153,15 +155,15 @@ export class StoredPages {
     out.reset();
     out.f64(entry);
     out.raw(content);
-    const key = this.#keyOf(page, this.#locations.of(page));
+    const key = this.#keyOf(page, this.#locations.get(page));
     if (tail !== undefined && tail.length >= LARGE_BYTES) return this.#disk.put(key, out.view(), tail);
     if (tail !== undefined) out.raw(tail);
     this.#disk.put(key, out.view());
   }
 
   #removeOutdated(pages: PageTable): void {
-    for (const page of this.#outdated.splice(-PAGES_PER_SLICE)) {
-      const location = this.#locations.of(page);
+    for (const page of this.#outdated.take(PAGES_PER_SLICE)) {
+      const location = this.#locations.get(page);
       this.#disk.delete(this.#keyOf(page, location === 0 ? 1 : 0));
       if (pages.isGone(page)) this.#disk.delete(this.#keyOf(page, location));
     }
@@ -206,32 +208,5 @@ function restorePage(pages: PageTable, page: PageNumber, content: Buffer): void 
     pages.restore(page, content);
   } catch (error) {
     if (!(error instanceof MalformedMessageError)) throw error;
-  }
-}
-
-/** The current location of each page. */
-class Locations {
-  #locations = new Uint8Array(1024);
-
-  of(page: PageNumber): Location {
-    return this.#locations[page] === 1 ? 1 : 0;
-  }
-
-  set(page: PageNumber, location: Location): void {
-    if (page >= this.#locations.length) {
-      if (location === 0) return;
-      const grown = new Uint8Array(Math.max(page + 1, 2 * this.#locations.length));
-      grown.set(this.#locations);
-      this.#locations = grown;
-    }
-    this.#locations[page] = location;
-  }
-
-  toggle(page: PageNumber): void {
-    this.set(page, this.of(page) === 0 ? 1 : 0);
-  }
-
-  clear(): void {
-    this.#locations.fill(0);
   }
 }

@@ -43,7 +43,7 @@ test('Compaction frees pages that deletions have left nearly empty', SLOW, () =>
   for (let i = 0; i < count; i++) if (i % 20 !== 0) hash.delete(Buffer.from(`field ${i}`));
   const before = table.reservedBytes;
   let moved = 0;
-  for (let i = 0; i < 2000; i++) moved += table.compact(200);
+  for (let i = 0; i < 2000; i++) moved += Number(table.compact(200));
   expect(moved).toBeGreaterThan(0);
   expect(table.reservedBytes).toBeLessThan(before * 0.7);
   let found = 0;
@@ -65,14 +65,14 @@ test('Pages of a released collection are freed incrementally', () => {
   expect(table.usedBytes).toBe(0);
 });
 
-test('A large element is copied once, and goes to disk and into snapshots by reference', () => {
+test('An element above 256 KiB is copied once, and goes to disk and into snapshots by reference', () => {
   const table = aTable();
   const list = new TreeList(table);
-  const reused = Buffer.allocUnsafeSlow(100_000).fill('x');
+  const reused = Buffer.allocUnsafeSlow(300_000).fill('x');
   list.insert(0, reused);
   reused.fill('y');
   const large = list.at(0);
-  expect(String(large)).toBe('x'.repeat(100_000));
+  expect(String(large)).toBe('x'.repeat(300_000));
   const tails: unknown[] = [];
   const snapshot = table.snapshot();
   table.takeChanged((_page, _content, tail) => tails.push(tail));

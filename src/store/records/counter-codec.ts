@@ -1,15 +1,16 @@
-import type { ActorIndex, Actors } from '../clock/actors.ts';
-import type { Stamp } from '../clock/hybrid-clock.ts';
-import type { Dot } from '../clock/version-vector.ts';
-import { type ByteReader, MalformedMessageError } from '../lib/byte-reader.ts';
-import type { ByteWriter } from '../lib/byte-writer.ts';
-import { type ActorTotal, type Counter, MAX_NUMBER_BYTES, markOf } from '../store/records/counter-crdt.ts';
-import { readStamp } from './checked-reads.ts';
+import type { ActorIndex } from '../../clock/actors.ts';
+import type { Stamp } from '../../clock/hybrid-clock.ts';
+import type { Dot } from '../../clock/version-vector.ts';
+import { type ByteReader, MalformedMessageError } from '../../lib/byte-reader.ts';
+import type { ByteWriter } from '../../lib/byte-writer.ts';
+import { type ActorTotal, type Counter, MAX_NUMBER_BYTES } from './counter-crdt.ts';
 
 const BASE = 1;
 const ON_VALUE = 2;
 const BASE_VALUE = 4;
 const EXPIRED = 8;
+
+const [ZERO, NINE, LOWER_A] = [0x30, 0x39, 0x61];
 
 /** A total has at least an actor of one byte, three timestamps, and two integers. */
 const LEAST_TOTAL_BYTES = 28;
@@ -17,6 +18,7 @@ const LEAST_TOTAL_BYTES = 28;
 interface DotCodec {
   writeDot(out: ByteWriter, actor: ActorIndex, stamp: Stamp): void;
   readDot(input: ByteReader): Dot;
+  readStamp(input: ByteReader): Stamp;
 }
 
 /**
@@ -29,11 +31,9 @@ interface DotCodec {
  * A sum is an integer of any size: a length (u8), then twice its magnitude, plus 1 if it is negative.
  */
 export class CounterCodec {
-  readonly #actors: Actors;
   readonly #dots: DotCodec;
 
-  constructor(actors: Actors, dots: DotCodec) {
-    this.#actors = actors;
+  constructor(dots: DotCodec) {
     this.#dots = dots;
   }
 
@@ -63,15 +63,16 @@ export class CounterCodec {
     }
   }
 
-  read(input: ByteReader): Counter {
+  read(input: ByteReader, markOf: (counter: Omit<Counter, 'mark'>) => number): Counter {
     const flags = input.u8();
     const base = flags & BASE ? this.#dots.readDot(input) : undefined;
     const expired = flags & EXPIRED ? this.#dots.readDot(input) : undefined;
     // A copy, because the store keeps it longer than the message.
     const baseValue = flags & BASE_VALUE ? Buffer.from(input.raw(lengthOf(input))) : undefined;
     const totals = this.readTotals(input);
-    const counter = { base, expired, isOnValue: (flags & ON_VALUE) !== 0, baseValue, totals };
-    return { ...counter, mark: markOf(this.#actors, counter) };
+    const counter = { base, expired, isOnValue: (flags & ON_VALUE) !== 0, baseValue, totals, mark: 0 };
+    counter.mark = markOf(counter);
+    return counter;
   }
 
   readTotals(input: ByteReader): readonly ActorTotal[] {
@@ -83,8 +84,8 @@ export class CounterCodec {
       );
     for (let left = count; left > 0; left--) {
       const { actor, stamp } = this.#dots.readDot(input);
-      const [since, sum] = [readStamp(input), readSum(input)];
-      totals.push({ actor, since, sum, stamp, replacedStamp: readStamp(input), replaced: readSum(input) });
+      const [since, sum] = [this.#dots.readStamp(input), readSum(input)];
+      totals.push({ actor, since, sum, stamp, replacedStamp: this.#dots.readStamp(input), replaced: readSum(input) });
     }
     return totals;
   }
@@ -101,12 +102,21 @@ function lengthOf(input: ByteReader): number {
 
 function writeSum(out: ByteWriter, sum: bigint): void {
   const hex = (sum < 0n ? -2n * sum + 1n : 2n * sum).toString(16);
-  const bytes = Buffer.from(hex.length % 2 === 0 ? hex : `0${hex}`, 'hex');
-  out.u8(bytes.length);
-  out.raw(bytes);
+  out.u8((hex.length + 1) >> 1);
+  for (let at = -(hex.length % 2); at < hex.length; at += 2)
+    out.u8((at < 0 ? 0 : hexDigitAt(hex, at) << 4) | hexDigitAt(hex, at + 1));
+}
+
+function hexDigitAt(hex: string, at: number): number {
+  const code = hex.charCodeAt(at);
+  return code <= NINE ? code - ZERO : code - LOWER_A + 10;
 }
 
 function readSum(input: ByteReader): bigint {
-  const code = BigInt(`0x0${input.raw(input.u8()).toString('hex')}`);
-  return code % 2n === 0n ? code / 2n : -(code / 2n);
+  let left = input.u8();
+  let head = 0;
+  for (; left % 4 !== 0; left--) head = (head << 8) | input.u8();
+  let code = BigInt(head);
+  for (; left > 0; left -= 4) code = (code << 32n) | BigInt(input.u32());
+  return (code & 1n) === 0n ? code >> 1n : -(code >> 1n);
 }

@@ -1,0 +1,29 @@
+import fc from 'fast-check';
+import { expect, test } from 'vitest';
+import { ChunkedArray, NumberList } from '../../src/lib/chunked-array.ts';
+
+test('a chunked array equals a Map with the default 0, and its clone is independent', () => {
+  const anIndex = fc.oneof(fc.nat(200), fc.integer({ min: 2 ** 32 - 100, max: 2 ** 32 - 1 }));
+  fc.assert(
+    fc.property(fc.array(fc.tuple(anIndex, fc.nat())), additions => {
+      const [array, model] = [new ChunkedArray(Float64Array), new Map<number, number>()];
+      for (const [index, value] of additions) {
+        model.set(index, (model.get(index) ?? 0) + value);
+        expect(array.add(index, value)).toBe(model.get(index));
+      }
+      const clone = array.clone();
+      for (const index of model.keys()) array.set(index, 0);
+      for (const index of [7, 70_000, ...model.keys()]) expect(clone.get(index)).toBe(model.get(index) ?? 0);
+    }),
+    { numRuns: 30 },
+  );
+});
+
+test('a list spans chunks, and can be filled again', () => {
+  const list = new NumberList();
+  for (const offset of [1, 0]) {
+    for (let i = 0; i < 70_000; i++) list.push(i + offset);
+    expect(list.take(69_998).every((number, i) => number === i + 2 + offset)).toBe(true);
+    expect([list.take(5), list.pop()]).toEqual([[offset, offset + 1], undefined]);
+  }
+});
