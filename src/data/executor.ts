@@ -7,7 +7,8 @@ import type {
   SortedMap,
   SortedSet,
 } from '../commands/core/collections.ts';
-import { CommandError, replyingErrors } from '../commands/core/command-error.ts';
+import { CommandError } from '../commands/core/command-error.ts';
+import { CommandMemory, WorkingMemoryError } from '../commands/core/command-memory.ts';
 import type {
   DatasetKeys,
   LongRead,
@@ -22,6 +23,7 @@ import { MAX_REPLY_BYTES, needsStrong, replyTooLong } from '../commands/core/err
 import { eventsOf, type KeyEvent } from '../commands/core/key-events.ts';
 import { SLICE_SIZE } from '../commands/core/time-slicing.ts';
 import { type ByteRange, copyBytes } from '../lib/byte-range.ts';
+import { halfSipHash } from '../lib/half-sip-hash.ts';
 import { SeededRandom } from '../lib/seeded-random.ts';
 import { MINUS } from '../resp/ascii.ts';
 import { MAX_DECIMAL_BYTES, writeDecimal } from '../resp/decimal.ts';
@@ -66,6 +68,10 @@ export class Executor implements DatasetKeys {
   dataset: Dataset;
   /** Whether other replicas skip this request. It must then not affect the random numbers of later ones. */
   isLocal = false;
+  /** Unlimited, unless the caller sets limits before each command. */
+  readonly memory = new CommandMemory(() => this.#hasChangedKeys());
+  /** Whether the current command's reply counts towards `memory`. */
+  countsReply = true;
   readonly #isCrdt: boolean;
   #reply: ReplyWriter;
   #events: CommandEvents | undefined;
@@ -73,6 +79,7 @@ export class Executor implements DatasetKeys {
   /** Part of the random seed of local requests, so that two in the same millisecond differ. */
   #localRequests = 0;
   #replyStart = 0;
+  #changesAtStart = 0;
   #slices = 0;
   #nextSlice: (() => void) | undefined;
   /** Another dataset, in which the current command is building a collection. */
@@ -121,6 +128,7 @@ export class Executor implements DatasetKeys {
   /** Runs a command's first time slice. @param argument is passed to it, which saves a closure. */
   run<T = undefined>(command: (argument: T) => void, argument?: T): void {
     this.#replyStart = this.#reply.byteLength;
+    this.#changesAtStart = this.dataset.shared.version;
     this.#slices = 0;
     this.#runSlice(command, argument as T);
   }
@@ -152,11 +160,28 @@ export class Executor implements DatasetKeys {
 
   #runSlice<T>(slice: (argument: T) => void, argument: T): void {
     this.#slices++;
-    replyingErrors(this.#reply, slice, argument);
+    const reply = this.#reply;
+    if (this.countsReply) reply.budget = this.memory;
+    try {
+      slice(argument);
+    } catch (error) {
+      if (!(error instanceof CommandError)) throw error;
+      if (error instanceof WorkingMemoryError) {
+        reply.truncate(this.#replyStart);
+        this.abandon();
+      }
+      reply.error(error.message);
+    } finally {
+      reply.budget = undefined;
+    }
     if (!this.isRunning) this.commit();
     this.dataset.store.releaseCursor();
     // Publishing after each slice bounds the notifications that a command on many keys holds.
     if (this.#events !== undefined && !this.dataset.collections.hasChanges) this.#events.publish();
+  }
+
+  #hasChangedKeys(): boolean {
+    return this.dataset.shared.version !== this.#changesAtStart || this.dataset.collections.hasChanges;
   }
 
   commit(): void {
@@ -217,6 +242,14 @@ export class Executor implements DatasetKeys {
 
   findString(key: Buffer): LiveValue | undefined {
     return this.dataset.findString(key);
+  }
+
+  hashOf(bytes: Uint8Array): number {
+    return halfSipHash(bytes, this.dataset.collections.pages.hashKey);
+  }
+
+  bytesOf(key: Buffer): number {
+    return this.dataset.valueSizeOf(key)?.bytes ?? 0;
   }
 
   hasMemoryFor(bytes: number): boolean {
@@ -500,6 +533,7 @@ export class Executor implements DatasetKeys {
 
   /** Replaces an oversized reply by an error, unless the command has already changed something. */
   #refuseLongReply(): void {
+    if (this.memory.usedBytes > this.memory.maxBytes) this.memory.exceeded();
     const bytes = this.#reply.byteLength - this.#replyStart;
     if (bytes <= MAX_REPLY_BYTES + PROTOCOL_BYTES || this.dataset.collections.hasChanges) return;
     this.#reply.truncate(this.#replyStart);

@@ -6,6 +6,8 @@ import { poison } from './poison.ts';
  * is valid only until the next `reset()`.
  */
 export class ByteWriter {
+  /** Called before the capacity grows by this many bytes. It may throw. */
+  willGrow: ((bytes: number) => void) | undefined = undefined;
   #bytes: Buffer;
   #view: DataView;
   #length = 0;
@@ -126,7 +128,9 @@ export class ByteWriter {
 
   #reserve(more: number): void {
     if (this.#length + more <= this.#bytes.length) return;
-    const larger = Buffer.allocUnsafeSlow(Math.max(this.#bytes.length * 2, this.#length + more));
+    const capacity = Math.max(this.#bytes.length * 2, this.#length + more);
+    this.willGrow?.(capacity - this.#bytes.length);
+    const larger = Buffer.allocUnsafeSlow(capacity);
     this.#bytes.copy(larger, 0, 0, this.#length);
     this.#replace(larger);
   }

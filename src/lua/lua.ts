@@ -14,6 +14,10 @@ const FIRST_UPVALUE = GLOBALS - 1;
 
 const SCRATCH_BYTES = 1_024;
 
+/** The range of `Lua.maxBufferBytes`. A compiled script runs out of steps far below it. */
+export const MIN_BUFFER_BYTES = 8 << 20;
+export const MAX_BUFFER_BYTES = 64 << 20;
+
 /**
  * The stack through which a running script and the host exchange values, as in Lua's C API: 1 is the current function's
  * first value, and −1 the top. Text is latin1, so it is binary-safe.
@@ -26,6 +30,11 @@ export class Lua {
   readonly pauses: Pauses;
   /** The libraries' behaviour: 1 is as in Coterie 0.2.0, 2 matches Redis, and 3 adds pauses inside them. */
   version = 2;
+  /**
+   * The limit on what the host builds from Lua's values: a reply, the arguments of a command, or an encoding. Lua's own
+   * memory does not bound these, since a table can reference one long string many times.
+   */
+  maxBufferBytes = MAX_BUFFER_BYTES;
   readonly #exports: LuaExports;
   /** A scratch buffer for passing short strings to Lua. */
   readonly #scratch: number;

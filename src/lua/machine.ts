@@ -1,5 +1,5 @@
 import { assert } from '../lib/assert.ts';
-import { Lua } from './lua.ts';
+import { Lua, MAX_BUFFER_BYTES } from './lua.ts';
 import { type Image, type LuaMemory, PAGE_BYTES } from './memory-image.ts';
 import { LIBRARIES_PAUSE_VERSION } from './pauses.ts';
 import { instantiateLua, isTrap, type LuaExports } from './wasm.ts';
@@ -47,7 +47,8 @@ interface Paused {
 const MAX_STEPS = 2 ** 31 - 1;
 /** The limit on steps between two points where a script can pause: 0.15 s. */
 const MAX_STEPS_AT_A_TIME = 15_000_000;
-const MAX_MEMORY_BYTES = 64 << 20;
+/** Even the smallest node has this much working memory. */
+export const MAX_MEMORY_BYTES = 64 << 20;
 /** An instance with more memory is discarded after the script, because WebAssembly memory never shrinks. */
 const MAX_KEPT_BYTES = 16 << 20;
 
@@ -177,6 +178,11 @@ export class LuaMachine {
     return this.#paused!.steps;
   }
 
+  /** The memory of the paused script. */
+  get memoryBytes(): number {
+    return heapBytesOf(this.#paused!.instance);
+  }
+
   /** Takes the remaining steps from the paused script. */
   exhaust(): void {
     this.#paused!.steps = 0;
@@ -303,6 +309,7 @@ export class LuaMachine {
     exports.setTempRet0(0);
     exports.fuel.value = steps;
     lua.coroutine = main;
+    lua.maxBufferBytes = MAX_BUFFER_BYTES;
     return instance;
   }
 

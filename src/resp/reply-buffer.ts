@@ -85,6 +85,8 @@ export class ReplyBuffer {
   /** Discards pending bytes beyond `byteLength`. */
   truncate(byteLength: number): void {
     this.#seal();
+    // The remaining segments keep their blocks alive. The others become garbage now, not with the next `takeSegments`.
+    this.#full = [];
     while (this.#segmentsBytes > byteLength) {
       const last = this.#segments.pop()!;
       this.#segmentsBytes -= last.length;
@@ -101,6 +103,14 @@ export class ReplyBuffer {
     if (this.byteLength > 0 || this.#block === NO_BLOCK) return;
     this.#release(this.#block, this.#end);
     this.#use(NO_BLOCK);
+  }
+
+  /** Like `takeSegments`, but the caller owns the result: its blocks are never reused. */
+  detachSegments(): Buffer[] {
+    const segments = this.takeSegments();
+    this.#lent = [];
+    this.#use(NO_BLOCK);
+    return segments;
   }
 
   #release(block: Buffer, usedBytes: number): void {

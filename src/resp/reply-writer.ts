@@ -33,6 +33,17 @@ export interface ErrorObserver {
   countError(latin1: string): void;
 }
 
+/** A reply is in memory twice: as it is written, and joined into one buffer. */
+export const REPLY_COPIES = 2;
+
+/** The memory that replies count towards. */
+export interface ReplyBudget {
+  usedBytes: number;
+  readonly maxBytes: number;
+  /** Called before each bulk string beyond the limit. It may throw. */
+  exceeded(): void;
+}
+
 /**
  * Writes RESP2 or RESP3 replies into one buffer. `ReplyBuffer` describes who owns the memory.
  *
@@ -42,6 +53,7 @@ export interface ErrorObserver {
 export class ReplyWriter {
   /** The protocol chosen by `HELLO`, for all replies from the next one on. */
   protocol: 2 | 3 = 2;
+  budget: ReplyBudget | undefined = undefined;
   readonly #buffer: ReplyBuffer;
   readonly #errors: ErrorObserver | undefined;
 
@@ -69,6 +81,11 @@ export class ReplyWriter {
   /** All pending bytes, lent to the socket until `recycle`. */
   takeSegments(): Buffer[] {
     return this.#buffer.takeSegments();
+  }
+
+  /** Like `takeSegments`, but the caller owns the result. */
+  detachSegments(): Buffer[] {
+    return this.#buffer.detachSegments();
   }
 
   /** Like `takeSegments`, in one piece. */
@@ -167,8 +184,9 @@ export class ReplyWriter {
 
   /** A preformatted double. In RESP2 a bulk string. */
   decimal(text: string): void {
-    if (this.protocol === 3) this.#line(COMMA, text);
-    else this.bulkString(text);
+    if (this.protocol === 2) return this.bulkString(text);
+    this.#line(COMMA, text);
+    if (this.budget !== undefined) this.budget.usedBytes += REPLY_COPIES * (text.length + 3);
   }
 
   /** In RESP2 the integer 1 or 0. */
@@ -211,13 +229,18 @@ export class ReplyWriter {
 
   #header(type: number, value: number): void {
     const block = this.#buffer.reserve(HEADER_BYTES);
-    let at = this.#buffer.end;
+    const start = this.#buffer.end;
+    let at = start;
     block[at++] = type;
     if (value < 0) block[at++] = MINUS;
     at = writeDecimal(block, at, value < 0 ? -value : value);
     block[at++] = CR;
     block[at++] = LF;
     this.#buffer.advanceTo(at);
+    const { budget } = this;
+    if (budget === undefined) return;
+    budget.usedBytes += REPLY_COPIES * (at - start + (type === DOLLAR ? value + 2 : 0));
+    if (budget.usedBytes > budget.maxBytes && type === DOLLAR) budget.exceeded();
   }
 
   #crlf(): void {

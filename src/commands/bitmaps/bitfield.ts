@@ -1,7 +1,6 @@
-import { OUT_OF_MEMORY } from '../../store/operations/outcome.ts';
 import type { DatasetCommand, KeyCommand } from '../core/command.ts';
-import { CommandError } from '../core/command-error.ts';
 import type { DatasetContext } from '../core/context.ts';
+import { requireMemory } from '../core/require-memory.ts';
 import { BITMAP_DEFAULTS, byteOfBit, stringAt } from './bitmap-command.ts';
 import { type BitFieldOperation, bytesWithField, parseBitFields, readField, resultOf } from './integer-fields.ts';
 
@@ -44,7 +43,7 @@ function extendFor(operations: readonly BitFieldOperation[], { args, keys }: Dat
   const length = stringAt(keys, args[1]!).length;
   const needed = byteOfBit(written.reduce((greatest, end) => Math.max(greatest, end), 0) + 7);
   if (needed <= length) return false;
-  if (!keys.hasMemoryFor(needed - length)) throw new CommandError(OUT_OF_MEMORY.error);
+  requireMemory(keys, needed - length, needed);
   keys.writeInto(args[1]!, needed - 1, Buffer.of(0));
   return true;
 }

@@ -1,4 +1,3 @@
-import { OUT_OF_MEMORY } from '../../store/operations/outcome.ts';
 import { NEVER } from '../../store/records/record.ts';
 import { keywordIn } from '../core/arguments.ts';
 import type { DatasetCommand } from '../core/command.ts';
@@ -7,6 +6,7 @@ import type { DatasetContext } from '../core/context.ts';
 import type { KeyPositions } from '../core/description.ts';
 import { SYNTAX_ERROR } from '../core/errors.ts';
 import { isRedis88 } from '../core/redis-version.ts';
+import { requireMemory } from '../core/require-memory.ts';
 import { eachInSlices } from '../core/time-slicing.ts';
 import { BITMAP_DEFAULTS, BYTES_PER_STEP, stringAt } from './bitmap-command.ts';
 
@@ -63,7 +63,8 @@ function combine(
     keys.remove(destination);
     return reply.integer(0);
   }
-  if (!keys.hasMemoryFor(length)) throw new CommandError(OUT_OF_MEMORY.error);
+  requireMemory(keys, length);
+  keys.memory.hold(length);
   const result = Buffer.alloc(length);
   // A comparison takes the union first, so its first source comes last.
   const ordered = isComparison(operation) ? sources.toReversed() : sources;

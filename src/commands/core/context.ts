@@ -5,6 +5,7 @@ import type { LiveValue, Outcome } from '../../store/operations/outcome.ts';
 import type { ModuleTypeName } from '../../store/records/value-type.ts';
 import type { Channels, Subscriptions } from '../pubsub/subscriptions.ts';
 import type { Chunks, ExpiringHash, Hash, List, MemberSet, SortedMap, SortedSet } from './collections.ts';
+import type { CommandMemory } from './command-memory.ts';
 import type { Connection, Transaction } from './connection.ts';
 import type { KeyEvent } from './key-events.ts';
 import type { ServerBase } from './server.ts';
@@ -80,6 +81,11 @@ export interface StrongTransactions {
 export interface DatasetKeys extends KeyAccess {
   /** The highest version of the log entries applied so far (`log-version.ts`). The same on all replicas. */
   readonly logVersion: number;
+  readonly memory: CommandMemory;
+  /** A 32-bit hash that clients cannot predict. */
+  hashOf(bytes: Uint8Array): number;
+  /** The size of a key's value; 0 if it is missing. Does not count as a lookup. */
+  bytesOf(key: Buffer): number;
   /** The key's live value, valid until any key changes. */
   find(key: Buffer): LiveValue | undefined;
   /** Like `find`. @throws CommandError if the value is not a string. */

@@ -2,11 +2,12 @@ import type { DatasetKeys } from './context.ts';
 
 /** A time-sliced merge sort of the indexes [0, count). It is stable, so slice boundaries do not affect the result. */
 export function sortInSlices(
-  keys: Pick<DatasetKeys, 'inSlices'>,
+  keys: Pick<DatasetKeys, 'inSlices' | 'memory'>,
   count: number,
   compare: (a: number, b: number) => number,
   done: (sorted: Uint32Array) => void,
 ): void {
+  keys.memory.hold(2 * Uint32Array.BYTES_PER_ELEMENT * count);
   let [source, target] = [new Uint32Array(count), new Uint32Array(count)];
 
   /** Merges adjacent pairs of the sorted runs that end at these offsets. */

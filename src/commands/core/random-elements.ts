@@ -57,6 +57,7 @@ export function visitRandom(
   const visited = size === 0 ? 0 : count < 0 ? -count : Math.min(count, size);
   begin(visited);
   if (count >= size) return keys.inSlices(size, (from, to) => visit(from, to - from));
+  if (count > FEW_SAMPLES) keys.memory.hold(size);
   const random = (bound: number): number => keys.random(bound);
   const nextPosition = count < 0 ? () => random(size) : sampleDistinct(size, visited, random);
   eachInSlices(keys, visited, () => visit(nextPosition(), 1));

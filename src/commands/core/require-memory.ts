@@ -1,8 +1,50 @@
+import { REPLY_COPIES } from '../../resp/reply-writer.ts';
 import { OUT_OF_MEMORY } from '../../store/operations/outcome.ts';
 import { CommandError } from './command-error.ts';
 import type { DatasetKeys } from './context.ts';
 
-/** @throws CommandError */
-export function requireMemory(keys: DatasetKeys, bytes: number): void {
-  if (!keys.hasMemoryFor(bytes)) throw new CommandError(OUT_OF_MEMORY.error);
+/** New data counts as working memory until its request ends: once in the dataset, and once on its way to the disk. */
+export const STORED_COPIES = 2;
+
+/** About what a collection or a reply adds to the length of an element. */
+export const ELEMENT_BYTES = 16;
+
+/** The objects of an open collection, on the heap. */
+export const OPEN_KEY_BYTES = 512;
+
+/**
+ * Call this before a write that stores more than its arguments.
+ *
+ * @param addedBytes counts towards `maxmemory`.
+ * @param writtenBytes includes what is rewritten, such as the rest of a string that grows.
+ * @throws CommandError
+ */
+export function requireMemory(keys: DatasetKeys, addedBytes: number, writtenBytes = addedBytes): void {
+  if (!keys.hasMemoryFor(addedBytes)) throw new CommandError(OUT_OF_MEMORY.error);
+  if (writtenBytes > 0) keys.memory.require(STORED_COPIES * writtenBytes);
+}
+
+/** The elements of a reply that has not been written yet. */
+export interface PlannedReply {
+  readonly count: number;
+  /** An upper bound on their total size. If that fits, as it nearly always does, they are not measured. */
+  readonly maxBytes: number;
+  /** Called for ascending indexes. */
+  bytesAt(index: number): number;
+}
+
+/**
+ * For a command that changes a collection while it replies, and so cannot be refused once it has started.
+ *
+ * @param run is called if the reply fits, possibly in a later time slice.
+ * @throws CommandError
+ */
+export function requireReply(keys: DatasetKeys, { count, maxBytes, bytesAt }: PlannedReply, run: () => void): void {
+  if (keys.memory.fits(REPLY_COPIES * maxBytes)) return run();
+  let bytes = 0;
+  const measure = (from: number, to: number): void => {
+    for (let index = from; index < to; index++) bytes += bytesAt(index);
+    keys.memory.require(REPLY_COPIES * bytes);
+  };
+  keys.inSlices(count, measure, run);
 }

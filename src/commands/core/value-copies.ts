@@ -1,5 +1,6 @@
 import { assert } from '../../lib/assert.ts';
 import { CommandError } from './command-error.ts';
+import type { CommandMemory } from './command-memory.ts';
 import { MAX_REPLY_BYTES, replyTooLong } from './errors.ts';
 
 /** Values share blocks of at most this size. A longer value has a block of its own. */
@@ -28,14 +29,17 @@ export class ValueCopies {
   /** For each value: block index × BLOCK_BYTES + offset in the block. */
   readonly #locations: Float64Array;
   readonly #blocks: Buffer[] = [];
+  readonly #memory: CommandMemory;
   readonly #maxBytes: number;
   /** The first free offset in the last block. */
   #end = 0;
 
   /** @throws CommandError if the capacity exceeds the size limit. */
-  constructor(capacity: number, maxBytes = MAX_REPLY_BYTES) {
+  constructor(memory: CommandMemory, capacity: number, maxBytes = MAX_REPLY_BYTES) {
+    this.#memory = memory;
     this.#maxBytes = maxBytes;
     refuseAbove(maxBytes, capacity * VALUE_BYTES);
+    memory.hold(capacity * VALUE_BYTES);
     this.#lengths = new Uint32Array(capacity);
     this.#locations = new Float64Array(capacity);
   }
@@ -55,6 +59,7 @@ export class ValueCopies {
     // Even an empty value must start inside its block.
     if (last === undefined || this.#end + length >= last.length) {
       const shared = Math.min(BLOCK_BYTES, last === undefined ? FIRST_BLOCK_BYTES : GROWTH * last.length);
+      this.#memory.hold(Math.max(length, shared));
       this.#blocks.push(Buffer.allocUnsafeSlow(Math.max(length, shared)));
       this.#end = 0;
     }

@@ -1,4 +1,5 @@
 import type { SortedSet } from '../core/collections.ts';
+import type { CommandMemory } from '../core/command-memory.ts';
 import type { DatasetContext, DatasetKeys } from '../core/context.ts';
 import { sortInSlices } from '../core/incremental-sort.ts';
 import { eachInSlices } from '../core/time-slicing.ts';
@@ -17,8 +18,9 @@ class FoundMembers {
   readonly distances: Float64Array;
   readonly #max: number;
 
-  constructor(max: number) {
-    this.members = new ValueCopies(max, Number.POSITIVE_INFINITY);
+  constructor(memory: CommandMemory, max: number) {
+    memory.hold(2 * Float64Array.BYTES_PER_ELEMENT * max);
+    this.members = new ValueCopies(memory, max, Number.POSITIVE_INFINITY);
     this.scores = new Float64Array(max);
     this.distances = new Float64Array(max);
     this.#max = max;
@@ -65,7 +67,7 @@ function find(
   { centre, shape, isAny, count }: SearchOptions,
   done: (found: FoundMembers) => void,
 ): void {
-  if (members.size === 0) return done(new FoundMembers(0));
+  if (members.size === 0) return done(new FoundMembers(keys.memory, 0));
   const area: Area = { centre: centre!, shape: shape! };
   const spans = cellsOf(area).map(cell => {
     const first = scoreOf(cell);
@@ -73,7 +75,7 @@ function find(
     return { from, size: members.countBelow(first + scoresIn(cell.steps), false) - from };
   });
   const candidates = spans.reduce((sum, { size }) => sum + size, 0);
-  const found = new FoundMembers(isAny ? Math.min(count, candidates) : candidates);
+  const found = new FoundMembers(keys.memory, isAny ? Math.min(count, candidates) : candidates);
   const add = (member: Buffer, score: number): void => {
     if (found.isFull) return;
     const distance = distanceWithin(area, decodePoint(score));
@@ -117,7 +119,7 @@ function storeMembers(
   { destination, storesDistance, unit }: SearchOptions,
   indexOfRank: (rank: number) => number,
 ): void {
-  const stored = new ScoredMembers(shown);
+  const stored = new ScoredMembers(context.keys.memory, shown);
   const add = (rank: number): void => {
     const at = indexOfRank(rank);
     stored.add(members.at(at)!, storesDistance ? distances[at]! / unit : scores[at]!);

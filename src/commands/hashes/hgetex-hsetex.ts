@@ -1,10 +1,11 @@
 import { NEVER } from '../../store/records/record.ts';
-import type { ExpiringHash } from '../core/collections.ts';
+import type { ExpiringHash, Hash } from '../core/collections.ts';
 import type { DatasetCommand } from '../core/command.ts';
 import type { DatasetContext } from '../core/context.ts';
 import { replyBulk } from '../core/replies.ts';
+import { ELEMENT_BYTES, requireReply } from '../core/require-memory.ts';
 import { eachInSlices } from '../core/time-slicing.ts';
-import { type AccessOptions, parseAccessOptions, parseOnlyFields } from './field-arguments.ts';
+import { type AccessOptions, type FieldList, parseAccessOptions, parseOnlyFields } from './field-arguments.ts';
 import { FIELD_EXPIRY_DEFAULTS, replyForFields } from './hexpire-httl.ts';
 
 const TIMES = 'EX seconds|PX milliseconds|EXAT unix-time-seconds|PXAT unix-time-milliseconds';
@@ -19,7 +20,7 @@ const HGETDEL: DatasetCommand = {
   run(context) {
     const { args, keys, reply } = context;
     const hash = keys.openHash(args[1]!);
-    replyForFields(context, parseOnlyFields(args), field => {
+    replyWithValues(context, hash, parseOnlyFields(args), field => {
       replyBulk(reply, hash.get(field));
       hash.delete(field);
     });
@@ -49,11 +50,27 @@ const HGETEX: DatasetCommand = {
       if (isPast) hash.delete(field);
       else hash.expireAt(field, atMs);
     };
-    replyForFields(context, options, access, () => {
+    replyWithValues(context, hash, options, access, () => {
       if (hasChanged) keys.notify(args[1]!, atMs === NEVER ? 'hpersist' : isPast ? 'hdel' : 'hexpire');
     });
   },
 };
+
+/** `replyForFields` for a command that changes the fields whose values it returns. */
+function replyWithValues(
+  context: DatasetContext,
+  hash: Hash,
+  fields: FieldList,
+  write: (field: Buffer) => void,
+  done?: () => void,
+): void {
+  const { args, keys } = context;
+  const { first, count } = fields;
+  const bytesAt = (index: number): number => ELEMENT_BYTES + (hash.get(args[first + index]!)?.length ?? 0);
+  requireReply(keys, { count, maxBytes: count * keys.bytesOf(args[1]!), bytesAt }, () =>
+    replyForFields(context, fields, write, done),
+  );
+}
 
 const HSETEX: DatasetCommand = {
   ...FIELD_EXPIRY_DEFAULTS,

@@ -1,4 +1,3 @@
-import { ByteWriter } from '../../lib/byte-writer.ts';
 import { NO_BYTES } from '../../lib/own-bytes.ts';
 import type { Steps } from '../../lib/steps.ts';
 import { integerOf, isKeyword } from '../core/arguments.ts';
@@ -8,7 +7,7 @@ import type { DatasetContext } from '../core/context.ts';
 import { wrongArity } from '../core/errors.ts';
 import { type Meter, VALUE_UNITS } from '../modules/meter.ts';
 import { metered } from '../modules/metered.ts';
-import { entryOf, removalsOf } from './document.ts';
+import { addRemovals, entryOf } from './edits.ts';
 import {
   eachResult,
   inspect,
@@ -23,7 +22,7 @@ import {
 } from './json-command.ts';
 import { replyFormatIn, writeValue } from './json-replies.ts';
 import { checkDepth, checkSize } from './limits.ts';
-import { areEqual, type JsonNode, rootOf } from './text/json-node.ts';
+import { areEqual, JsonNode, rootOf } from './text/json-node.ts';
 import { parseJson } from './text/parse-json.ts';
 import { COMMA } from './text/tokens.ts';
 
@@ -53,7 +52,7 @@ function* insert(
   values: readonly Buffer[],
 ): Steps<void> {
   const path = pathIn(context.args[2], meter);
-  const out = new ByteWriter(64, true);
+  const out = meter.writer(64);
   let depth = 0;
   out.u8(COMMA);
   for (const argument of values) {
@@ -65,6 +64,11 @@ function* insert(
     meter.spendLinear(2 * VALUE_UNITS);
   }
   const betweenCommas = out.view();
+  const [inserted, appended, alone] = [
+    betweenCommas.subarray(1),
+    betweenCommas.subarray(0, -1),
+    betweenCommas.subarray(1, -1),
+  ];
   yield* updateLengths(context, meter, {
     path,
     kind: 'array',
@@ -74,7 +78,7 @@ function* insert(
       if (position < 0 || position > size) throw new CommandError('ERR index out of bounds');
       checkDepth(array.depth + 1 + depth);
       const at = position < size ? array.element(position)!.start : array.end - 1;
-      const text = position < size ? betweenCommas.subarray(1) : betweenCommas.subarray(size > 0 ? 0 : 1, -1);
+      const text = position < size ? inserted : size > 0 ? appended : alone;
       edits.push({ start: at, end: at, text });
       return size + values.length;
     },
@@ -95,18 +99,17 @@ const ARRPOP: DatasetCommand = {
     if (surplus !== undefined) throw new CommandError(wrongArity('json.arrpop'));
     const path = pathIn(pathArgument, meter);
     const index = indexArgument === undefined ? -1 : integerOf(indexArgument);
-    return update<JsonNode | null>(context, meter, {
+    return update<JsonNode>(context, meter, {
       path,
       kind: 'array',
       change(array, edits) {
-        if (!array.hasChildren) return null;
+        if (!array.hasChildren) return undefined;
         const element = array.element(clamped(index, array.size()))!;
-        edits.push(...removalsOf(array.text, [entryOf(element)]));
+        addRemovals(edits, array.text, [entryOf(element)]);
         return element;
       },
-      reply: eachResult(reply, meter, path.isLegacy, element =>
-        element === null ? reply.nullBulk() : writeValue(reply, element, format),
-      ),
+      codecFor: JsonNode.codecFor,
+      reply: eachResult(reply, meter, path.isLegacy, element => writeValue(reply, element, format)),
     });
   }),
 };

@@ -1,4 +1,3 @@
-import { ByteWriter } from '../../lib/byte-writer.ts';
 import type { Steps } from '../../lib/steps.ts';
 import { RdbFormatError } from '../../rdb/rdb-error.ts';
 import { RdbInput } from '../../rdb/rdb-input.ts';
@@ -44,7 +43,7 @@ const STRING_STEP_BYTES = 1 << 16;
  */
 export function* cborToJson(bytes: Buffer, meter: Meter): Steps<Buffer> {
   const input = new RdbInput(bytes);
-  const out = new ByteWriter(256, true);
+  const out = meter.writer(256);
 
   /** @returns whether to yield. */
   function write(latin1: string): boolean {

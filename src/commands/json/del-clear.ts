@@ -3,7 +3,8 @@ import { CommandError } from '../core/command-error.ts';
 import { wrongArity } from '../core/errors.ts';
 import { VALUE_UNITS } from '../modules/meter.ts';
 import { metered } from '../modules/metered.ts';
-import { Document, type Edit, entryOf, outermost, removalsOf, type TextRange } from './document.ts';
+import { Document } from './document.ts';
+import { addRemovals, entryOf, newEdits, outermost } from './edits.ts';
 import { JSON_REMOVE, NO_KEY, pathIn } from './json-command.ts';
 import { select } from './path/select.ts';
 import type { JsonKind } from './text/json-node.ts';
@@ -20,13 +21,15 @@ const DEL: DatasetCommand = {
     const document = new Document(keys, args[1]!, meter);
     if (!document.exists) return reply.integer(0);
     if (segments.length === 0) return reply.integer(Number(keys.remove(args[1]!, 'json.del')));
-    const entries: TextRange[] = [];
+    const entries = newEdits(meter);
     for (const node of yield* select(document.root, segments)) {
       entries.push(entryOf(node));
       if (meter.spend(VALUE_UNITS)) yield;
     }
-    const removed = outermost(entries);
-    yield* document.edit(removalsOf(document.root.text, removed));
+    const removed = outermost(entries, meter);
+    const edits = newEdits(meter);
+    addRemovals(edits, document.root.text, removed);
+    yield* document.edit(edits);
     // As in Redis, the key goes with the last element or member of the root.
     if (removed.length > 0 && !document.root.hasChildren) keys.remove(args[1]!, 'json.del');
     else document.save();
@@ -51,14 +54,14 @@ const CLEAR: DatasetCommand = {
     const { segments } = pathIn(args[2], meter);
     const document = new Document(keys, args[1]!, meter);
     if (!document.exists) throw new CommandError(NO_KEY);
-    const edits: Edit[] = [];
+    const edits = newEdits(meter);
     for (const node of yield* select(document.root, segments)) {
       const text = CLEARED[node.kind];
       if (text !== undefined && (node.isContainer ? node.hasChildren : Number(node.value()) !== 0))
         edits.push({ start: node.start, end: node.end, text });
       if (meter.spend(VALUE_UNITS)) yield;
     }
-    const cleared = outermost(edits);
+    const cleared = outermost(edits, meter);
     yield* document.edit(cleared);
     document.save();
     reply.integer(cleared.length);

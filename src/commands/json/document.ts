@@ -1,39 +1,31 @@
-import { ByteWriter } from '../../lib/byte-writer.ts';
-import { NO_BYTES } from '../../lib/own-bytes.ts';
 import type { Steps } from '../../lib/steps.ts';
 import type { Chunks, Splice } from '../core/collections.ts';
 import { CommandError } from '../core/command-error.ts';
+import type { Sequence } from '../core/compact-list.ts';
 import type { DatasetKeys } from '../core/context.ts';
 import { requireMemory } from '../core/require-memory.ts';
 import { type Meter, VALUE_UNITS } from '../modules/meter.ts';
+import { type Edit, outermost } from './edits.ts';
 import { checkSize } from './limits.ts';
 import { ChunkedText } from './text/chunked-text.ts';
 import { CHUNK_BYTES, splitIntoChunks, startDepthOf } from './text/chunks.ts';
 import { JsonNode } from './text/json-node.ts';
-import { COMMA } from './text/tokens.ts';
 
 export const JSON_TYPE_NAME = 'ReJSON-RL';
 
-export interface TextRange {
-  readonly start: number;
-  readonly end: number;
-}
-
-/** Replaces a range of the text. The result must be canonical. */
-export interface Edit extends TextRange {
-  readonly text: Uint8Array;
-}
-
-/** The chunks [first, end), and the edits within them. */
+/** The chunks [first, end), and the edits [firstEdit, endEdit) within them. */
 interface Region {
   first: number;
   end: number;
   growth: number;
-  readonly edits: Edit[];
+  readonly firstEdit: number;
+  endEdit: number;
 }
 
 /** A chunk that shrinks below this is merged with a neighbour. */
 const MIN_CHUNK_BYTES = CHUNK_BYTES / 4;
+/** The objects of an unsaved change, without its text. */
+const SPLICE_BYTES = 256;
 
 /** @throws CommandError if the key has another type. */
 export function openJsonChunks(keys: DatasetKeys, key: Buffer): Chunks {
@@ -93,9 +85,10 @@ export class Document {
   }
 
   /** Rewrites the chunks that the edits touch. Ignores an edit within the range of another. */
-  *edit(edits: readonly Edit[]): Steps<void> {
+  *edit(edits: Sequence<Edit>): Steps<void> {
     const text = this.#text;
-    const regions = regionsOf(text, outermost(edits));
+    const sorted = outermost(edits, this.meter);
+    const regions = regionsOf(text, sorted);
     checkSize(regions.reduce((length, { growth }) => length + growth, text.length));
     const chunks: Buffer[] = [];
     let next = 0;
@@ -103,7 +96,8 @@ export class Document {
       widenIfSmall(text, region, next, regions[i + 1]?.first ?? text.chunks.length);
       while (next < region.first) chunks.push(text.chunks[next++]!);
       const depth = startDepthOf(text.chunks[next]!, next);
-      const added = yield* splitIntoChunks(yield* editedText(text, region), depth, this.meter);
+      const added = yield* splitIntoChunks(yield* editedText(text, region, sorted), depth, this.meter);
+      this.meter.memory.hold(SPLICE_BYTES, 'heap');
       this.#splices.push({ position: chunks.length, removed: region.end - region.first, added });
       for (const chunk of added) chunks.push(chunk);
       next = region.end;
@@ -123,46 +117,18 @@ export class Document {
   }
 }
 
-/** Sorts ranges, and drops those that repeat another or lie within it. */
-export function outermost<T extends TextRange>(ranges: readonly T[]): readonly T[] {
-  if (ranges.length < 2) return ranges;
-  const kept: T[] = [];
-  for (const range of ranges.toSorted((a, b) => a.start - b.start)) {
-    const last = kept.at(-1);
-    if (last === undefined || (range.start >= last.end && range.start > last.start)) kept.push(range);
-  }
-  return kept;
-}
-
-/** The range of an element, or of a member with its name. */
-export function entryOf({ entryStart, end }: JsonNode): TextRange {
-  return { start: entryStart, end };
-}
-
-/** Removes entries, and one comma with each run of adjacent ones. @param entries a result of `outermost`. */
-export function removalsOf(text: ChunkedText, entries: readonly TextRange[]): Edit[] {
-  const edits: Edit[] = [];
-  for (let i = 0; i < entries.length; i++) {
-    let { start, end } = entries[i]!;
-    while (entries[i + 1]?.start === end + 1) end = entries[++i]!.end;
-    if (text.byteAt(start - 1) === COMMA) start--;
-    else if (text.byteAt(end) === COMMA) end++;
-    edits.push({ start, end, text: NO_BYTES });
-  }
-  return edits;
-}
-
-function regionsOf(text: ChunkedText, edits: readonly Edit[]): readonly Region[] {
+function regionsOf(text: ChunkedText, edits: Sequence<Edit>): readonly Region[] {
   const regions: Region[] = [];
-  for (const edit of edits) {
+  for (let i = 0; i < edits.length; i++) {
+    const edit = edits.at(i)!;
     // A region includes the byte before the edit, so that it still begins with a comma afterwards.
     const first = text.positionOf(Math.max(0, edit.start - 1));
     // Adjacent chunks share a region, because all of them may shrink.
-    if (first > (regions.at(-1)?.end ?? -1)) regions.push({ first, end: first, growth: 0, edits: [] });
+    if (first > (regions.at(-1)?.end ?? -1)) regions.push({ first, end: first, growth: 0, firstEdit: i, endEdit: i });
     const region = regions.at(-1)!;
     region.end = text.positionOf(edit.end - 1) + 1;
     region.growth += edit.text.length - (edit.end - edit.start);
-    region.edits.push(edit);
+    region.endEdit++;
   }
   return regions;
 }
@@ -179,13 +145,14 @@ function widenIfSmall(text: ChunkedText, region: Region, min: number, max: numbe
   else if (region.end < max && isRegular(region.end)) region.end++;
 }
 
-function* editedText(text: ChunkedText, region: Region): Steps<Buffer> {
+function* editedText(text: ChunkedText, region: Region, edits: Sequence<Edit>): Steps<Buffer> {
   const length = editedLength(text, region);
   // This also bounds the memory that a command holds in unsaved chunks.
   text.meter.spend(2 * length);
-  const out = new ByteWriter(length, true);
+  const out = text.meter.writer(length);
   let at = text.offsetOf(region.first);
-  for (const edit of region.edits) {
+  for (let i = region.firstEdit; i < region.endEdit; i++) {
+    const edit = edits.at(i)!;
     text.copyTo(out, at, edit.start);
     out.raw(edit.text);
     at = edit.end;

@@ -1,9 +1,10 @@
-import { ByteWriter } from '../../lib/byte-writer.ts';
+import type { ByteWriter } from '../../lib/byte-writer.ts';
 import { NO_BYTES } from '../../lib/own-bytes.ts';
 import type { Steps } from '../../lib/steps.ts';
 import { keywordIn } from '../core/arguments.ts';
 import { ALL_BUT_LAST, type DatasetCommand } from '../core/command.ts';
 import { CommandError } from '../core/command-error.ts';
+import type { Sequence } from '../core/compact-list.ts';
 import type { DatasetContext } from '../core/context.ts';
 import { wrongArity } from '../core/errors.ts';
 import { Meter, VALUE_UNITS } from '../modules/meter.ts';
@@ -27,6 +28,7 @@ import { CLOSE_ARRAY, CLOSE_OBJECT, COMMA, OPEN_ARRAY, OPEN_OBJECT } from './tex
 
 /** For all paths and options of one `JSON.GET`, which are parsed before any is used. */
 const MAX_ARGUMENT_BYTES = 1 << 20;
+const PARSED_BYTES_PER_BYTE = 200;
 const OPTIONS = ['indent', 'newline', 'space', 'format', 'noescape'] as const;
 const FIRST_CAPACITY = 128;
 const SCRATCH = Buffer.alloc(CHUNK_BYTES + 2);
@@ -85,6 +87,7 @@ function* parseOptions({ args, reply }: DatasetContext, meter: Meter): Steps<Get
     if (meter.spendLinear(VALUE_UNITS)) yield;
     const option = keywordIn(argument, OPTIONS);
     if (option === 'noescape') continue;
+    meter.memory.hold(PARSED_BYTES_PER_BYTE * (argument.length + 1), 'heap');
     if (option === undefined) options.paths.push({ argument, path: pathIn(argument, meter) });
     else if (++i === args.length) throw new CommandError(wrongArity('json.get'));
     else if (option === 'format') options.format = replyFormatIn(args[i]!, 'string', reply);
@@ -117,7 +120,7 @@ function* get(context: DatasetContext, meter: Meter): Steps<void> {
 /** Several paths give an object, with each path as the name of its result. */
 function* textAt(root: JsonNode, paths: GetOptions['paths']): Steps<Buffer> {
   const isLegacy = paths.every(({ path }) => path.isLegacy);
-  const out = new ByteWriter(FIRST_CAPACITY, true);
+  const out = root.text.meter.writer(FIRST_CAPACITY);
   if (paths.length === 1) yield* writeText(out, yield* select(root, paths[0]!.path.segments), isLegacy);
   else {
     for (const [name, path] of new Map(paths.map(({ argument, path }) => [argument.toString(), path]))) {
@@ -131,11 +134,11 @@ function* textAt(root: JsonNode, paths: GetOptions['paths']): Steps<Buffer> {
 }
 
 /** Writes an array of the values, or the first one for a legacy path. */
-function* writeText(out: ByteWriter, nodes: readonly JsonNode[], isLegacy: boolean): Steps<void> {
+function* writeText(out: ByteWriter, nodes: Sequence<JsonNode>, isLegacy: boolean): Steps<void> {
   if (!isLegacy) out.u8(OPEN_ARRAY);
   else if (nodes.length === 0) throw new CommandError(NO_PATH);
   for (let i = 0; i < (isLegacy ? 1 : nodes.length); i++) {
-    const { text, start, end } = nodes[i]!;
+    const { text, start, end } = nodes.at(i)!;
     checkReplySize(out.length + end - start);
     if (i > 0) out.u8(COMMA);
     text.copyTo(out, start, end);
@@ -160,7 +163,7 @@ const MGET: DatasetCommand = {
       const nodes = isDocument ? yield* select(new Document(keys, key, meter).root, segments) : undefined;
       if (nodes === undefined || (isLegacy && nodes.length === 0)) reply.nullBulk();
       else {
-        const out = new ByteWriter(FIRST_CAPACITY, true);
+        const out = meter.writer(FIRST_CAPACITY);
         yield* writeText(out, nodes, isLegacy);
         reply.bulk(out.view());
       }

@@ -2,13 +2,16 @@ import type { Steps } from '../../lib/steps.ts';
 import type { ReplyWriter } from '../../resp/reply-writer.ts';
 import { FIRST_ARGUMENT } from '../core/command.ts';
 import { CommandError } from '../core/command-error.ts';
+import { type Codec, CompactList, NUMBERS, type Sequence } from '../core/compact-list.ts';
 import type { DatasetContext } from '../core/context.ts';
 import { type Meter, VALUE_UNITS } from '../modules/meter.ts';
 import { MODULES_VERSION } from '../modules/module-type.ts';
-import { Document, type Edit } from './document.ts';
+import { Document } from './document.ts';
+import { type Edits, newEdits } from './edits.ts';
 import { parsePath } from './path/parse-path.ts';
 import { select } from './path/select.ts';
 import type { Path } from './path/syntax.ts';
+import type { ChunkedText } from './text/chunked-text.ts';
 import type { JsonKind, JsonNode } from './text/json-node.ts';
 
 const DEFAULTS = {
@@ -74,7 +77,7 @@ export function* inspect(
   const nodes = yield* select(document.root, path.segments);
   if (!path.isLegacy) reply.array(nodes.length);
   else if (nodes.length === 0) return replyAbsent(reply, noMatch);
-  for (const node of path.isLegacy ? nodes.slice(0, 1) : nodes) {
+  for (const node of path.isLegacy ? [nodes.at(0)!] : nodes) {
     if (only === undefined || node.kind === only.kind) yield* write(node) ?? [];
     else replyAbsent(reply, path.isLegacy ? only.error : undefined);
     if (meter.spend(VALUE_UNITS)) yield;
@@ -90,10 +93,11 @@ function replyAbsent(reply: ReplyWriter, error: string | undefined): void {
 export interface Update<T> {
   readonly path: Path;
   readonly kind: keyof typeof NOT_OF_KIND;
-  /** Adds the edits for one value. @returns its result. */
-  change(node: JsonNode, edits: Edit[]): T;
-  /** @param results undefined for each value of another kind. */
-  reply(results: readonly (T | undefined)[]): Steps<void>;
+  /** Adds the edits for one value. @returns its result, if it has one. */
+  change(node: JsonNode, edits: Edits): T | undefined;
+  codecFor(text: ChunkedText): Codec<T>;
+  /** @param results undefined for each value of another kind. For a legacy path, only that of the last value of this kind. */
+  reply(results: Sequence<T | undefined>): Steps<void>;
 }
 
 /** Redis's wording. */
@@ -108,25 +112,36 @@ const NOT_OF_KIND = {
 export function* update<T>(
   { args, keys }: DatasetContext,
   meter: Meter,
-  { path, kind, change, reply }: Update<T>,
+  { path, kind, change, codecFor, reply }: Update<T>,
 ): Steps<void> {
   const document = new Document(keys, args[1]!, meter);
   if (!document.exists) throw new CommandError(NO_KEY);
-  const edits: Edit[] = [];
-  const results: (T | undefined)[] = [];
-  for (const node of yield* select(document.root, path.segments)) {
-    results.push(node.kind === kind ? change(node, edits) : undefined);
+  const edits = newEdits(meter);
+  const { root } = document;
+  const all = new CompactList(optional(codecFor(root.text)), meter.memory);
+  const last: (T | undefined)[] = [];
+  for (const node of yield* select(root, path.segments)) {
+    const isOfKind = node.kind === kind;
+    const result = isOfKind ? change(node, edits) : undefined;
+    if (!path.isLegacy) all.push(result);
+    else if (isOfKind) last[0] = result;
     if (meter.spend(2 * VALUE_UNITS)) yield;
   }
-  if (path.isLegacy && lastResult(results) === undefined) throw new CommandError(`${NO_PATH} or ${NOT_OF_KIND[kind]}`);
+  if (path.isLegacy && last.length === 0) throw new CommandError(`${NO_PATH} or ${NOT_OF_KIND[kind]}`);
   yield* document.edit(edits);
   // The reply is metered and can fail, so it precedes the change.
-  yield* reply(results);
+  yield* reply(path.isLegacy ? last : all);
   document.save();
 }
 
-export function lastResult<T>(results: readonly (T | undefined)[]): T | undefined {
-  return results.findLast(result => result !== undefined);
+function optional<T>(codec: Codec<T>): Codec<T | undefined> {
+  return {
+    write(out, item) {
+      out.u8(item === undefined ? 0 : 1);
+      if (item !== undefined) codec.write(out, item);
+    },
+    read: input => (input.u8() === 0 ? undefined : codec.read(input)),
+  };
 }
 
 /** The usual reply of an update: an array of all results, or the last one for a legacy path. */
@@ -135,10 +150,10 @@ export function eachResult<T>(
   meter: Meter,
   isLegacy: boolean,
   write: WriteResult<T>,
-): (results: readonly (T | undefined)[]) => Steps<void> {
+): (results: Sequence<T | undefined>) => Steps<void> {
   return function* (results) {
     if (!isLegacy) reply.array(results.length);
-    for (const result of isLegacy ? [lastResult(results)] : results) {
+    for (const result of results) {
       if (result === undefined) reply.nullBulk();
       else yield* write(result) ?? [];
       if (meter.spendLinear(VALUE_UNITS)) yield;
@@ -147,7 +162,11 @@ export function eachResult<T>(
 }
 
 /** An update whose results are new lengths. */
-export function updateLengths(context: DatasetContext, meter: Meter, how: Omit<Update<number>, 'reply'>): Steps<void> {
+export function updateLengths(
+  context: DatasetContext,
+  meter: Meter,
+  how: Omit<Update<number>, 'codecFor' | 'reply'>,
+): Steps<void> {
   const reply = eachResult<number>(context.reply, meter, how.path.isLegacy, length => context.reply.integer(length));
-  return update(context, meter, { ...how, reply });
+  return update(context, meter, { ...how, codecFor: () => NUMBERS, reply });
 }

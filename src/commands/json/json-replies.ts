@@ -1,4 +1,3 @@
-import { ByteWriter } from '../../lib/byte-writer.ts';
 import type { Steps } from '../../lib/steps.ts';
 import type { ReplyWriter } from '../../resp/reply-writer.ts';
 import { keywordIn } from '../core/arguments.ts';
@@ -63,7 +62,7 @@ export type Layout = Record<'indent' | 'newline' | 'space', Uint8Array>;
 
 /** Adds white space to canonical text. */
 export function* prettyPrint(text: Buffer, { indent, newline, space }: Layout, meter: Meter): Steps<Buffer> {
-  const out = new ByteWriter(text.length, true);
+  const out = meter.writer(text.length);
   let depth = 0;
   const breakLine = (): void => {
     checkReplySize(out.length + newline.length + depth * indent.length);

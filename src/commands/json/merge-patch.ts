@@ -1,28 +1,29 @@
-import { ByteWriter } from '../../lib/byte-writer.ts';
+import type { ByteWriter } from '../../lib/byte-writer.ts';
 import type { Steps } from '../../lib/steps.ts';
 import { VALUE_UNITS } from '../modules/meter.ts';
-import { type Edit, entryOf, outermost, removalsOf, type TextRange } from './document.ts';
+import { addRemovals, type Edits, entryOf, newEdits, outermost } from './edits.ts';
 import type { JsonNode } from './text/json-node.ts';
 import { CLOSE_OBJECT, COMMA, OPEN_OBJECT } from './text/tokens.ts';
 
 const FIRST_CAPACITY = 32;
 
 /** Adds the edits that apply a JSON merge patch (RFC 7396) to a value. */
-export function* mergePatch(target: JsonNode, patch: JsonNode, edits: Edit[]): Steps<void> {
+export function* mergePatch(target: JsonNode, patch: JsonNode, edits: Edits): Steps<void> {
   if (patch.kind !== 'object' || target.kind !== 'object') {
     edits.push({ start: target.start, end: target.end, text: yield* withoutNulls(patch) });
     return;
   }
-  const removed: TextRange[] = [];
-  const added = new ByteWriter(FIRST_CAPACITY, true);
+  const { meter } = patch.text;
+  const removed = newEdits(meter);
+  const added = meter.writer(FIRST_CAPACITY);
   for (let member = patch.first(); member !== undefined; member = member.next()) {
-    if (patch.text.meter.spend(2 * VALUE_UNITS)) yield;
+    if (meter.spend(2 * VALUE_UNITS)) yield;
     const old = target.member(member.nameView());
     if (old === undefined) yield* writeMember(added, member, true);
     else if (member.kind === 'null') removed.push(entryOf(old));
     else yield* mergePatch(old, member, edits);
   }
-  for (const edit of removalsOf(target.text, outermost(removed))) edits.push(edit);
+  addRemovals(edits, target.text, outermost(removed, meter));
   if (added.length === 0) return;
   const text = added.view().subarray(target.size() > removed.length ? 0 : 1);
   edits.push({ start: target.end - 1, end: target.end - 1, text });
@@ -30,7 +31,7 @@ export function* mergePatch(target: JsonNode, patch: JsonNode, edits: Edit[]): S
 
 /** The result of applying a patch to nothing. */
 function* withoutNulls(patch: JsonNode): Steps<Buffer> {
-  const out = new ByteWriter(FIRST_CAPACITY, true);
+  const out = patch.text.meter.writer(FIRST_CAPACITY);
   yield* writeWithoutNulls(out, patch);
   return out.view();
 }

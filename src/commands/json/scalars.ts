@@ -2,15 +2,16 @@ import type { Steps } from '../../lib/steps.ts';
 import type { ReplyWriter } from '../../resp/reply-writer.ts';
 import type { DatasetCommand } from '../core/command.ts';
 import { CommandError } from '../core/command-error.ts';
+import { type Codec, NUMBERS, type Sequence } from '../core/compact-list.ts';
 import { wrongArity } from '../core/errors.ts';
 import { type Meter, VALUE_UNITS } from '../modules/meter.ts';
 import { metered } from '../modules/metered.ts';
-import { eachResult, JSON_WRITE, lastResult, pathIn, update, updateLengths, wrongKind } from './json-command.ts';
+import { eachResult, JSON_WRITE, pathIn, update, updateLengths, wrongKind } from './json-command.ts';
 import { writeScalar } from './json-replies.ts';
 import { rootOf } from './text/json-node.ts';
 import { isInt64, type JsonNumber, numberIn, numberText } from './text/numbers.ts';
 import { parseJson } from './text/parse-json.ts';
-import { startsNumber } from './text/tokens.ts';
+import { CLOSE_ARRAY, COMMA, OPEN_ARRAY, startsNumber } from './text/tokens.ts';
 
 /** As in Redis, the result is a float unless both operands are signed 64-bit integers. */
 type Operation = (a: JsonNumber, b: JsonNumber) => JsonNumber;
@@ -34,6 +35,8 @@ function checked(result: JsonNumber): JsonNumber {
   return result;
 }
 
+const NUMBER_TEXTS: Codec<string> = { write: (out, text) => out.latin1(text), read: input => input.latin1() };
+
 /** @param units the cost of one operation. */
 function arithmetic(name: string, summary: string, operation: Operation, units = VALUE_UNITS): DatasetCommand {
   return {
@@ -48,19 +51,20 @@ function arithmetic(name: string, summary: string, operation: Operation, units =
       const { text } = yield* parseJson(args[3]!, meter);
       if (!startsNumber(text[0]!)) throw new CommandError('ERR bad input number');
       const operand = numberIn(text.toString());
-      yield* update<JsonNumber>(context, meter, {
+      yield* update<string>(context, meter, {
         // In RESP3, a legacy path gets an array too.
         path: { segments, isLegacy: isLegacy && reply.protocol === 2 },
         kind: 'number',
         change(node, edits) {
           meter.spend(units);
-          const result = operation(node.value() as JsonNumber, operand);
-          edits.push({ start: node.start, end: node.end, text: Buffer.from(numberText(result)) });
+          const result = numberText(operation(node.value() as JsonNumber, operand));
+          edits.push({ start: node.start, end: node.end, text: Buffer.from(result) });
           return result;
         },
+        codecFor: () => NUMBER_TEXTS,
         reply:
           reply.protocol === 3
-            ? eachResult(reply, meter, false, result => writeScalar(reply, result))
+            ? eachResult(reply, meter, false, result => writeScalar(reply, numberIn(result)))
             : results => replyAsText(reply, meter, isLegacy, results),
       });
     }),
@@ -71,15 +75,19 @@ function* replyAsText(
   reply: ReplyWriter,
   meter: Meter,
   isLegacy: boolean,
-  results: readonly (JsonNumber | undefined)[],
+  results: Sequence<string | undefined>,
 ): Steps<void> {
-  if (isLegacy) return reply.bulkString(numberText(lastResult(results)!));
-  const texts: string[] = [];
+  if (isLegacy) return reply.bulkString(results.at(0)!);
+  const out = meter.writer(32);
+  out.u8(OPEN_ARRAY);
   for (const result of results) {
-    texts.push(result === undefined ? 'null' : numberText(result));
+    const text = result ?? 'null';
+    if (out.length > 1) out.u8(COMMA);
+    for (let i = 0; i < text.length; i++) out.u8(text.charCodeAt(i));
     if (meter.spendLinear(VALUE_UNITS)) yield;
   }
-  reply.bulkString(`[${texts.join(',')}]`);
+  out.u8(CLOSE_ARRAY);
+  reply.bulk(out.view());
 }
 
 const TRUE = Buffer.from('true');
@@ -94,16 +102,17 @@ const TOGGLE: DatasetCommand = {
   run: metered((context, meter) => {
     const { args, reply } = context;
     const path = pathIn(args[2], meter);
-    return update<boolean>(context, meter, {
+    return update<number>(context, meter, {
       path,
       kind: 'boolean',
       change(node, edits) {
         const value = !node.value();
         edits.push({ start: node.start, end: node.end, text: value ? TRUE : FALSE });
-        return value;
+        return Number(value);
       },
+      codecFor: () => NUMBERS,
       reply: eachResult(reply, meter, path.isLegacy, value =>
-        path.isLegacy ? reply.bulkString(String(value)) : reply.integer(Number(value)),
+        path.isLegacy ? reply.bulkString(String(value === 1)) : reply.integer(value),
       ),
     });
   }),

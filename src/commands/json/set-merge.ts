@@ -3,11 +3,13 @@ import { sum } from '../../lib/sum.ts';
 import { keywordIn } from '../core/arguments.ts';
 import type { DatasetCommand } from '../core/command.ts';
 import { CommandError } from '../core/command-error.ts';
+import { type Codec, CompactList, itemsAt, type Sequence } from '../core/compact-list.ts';
 import { SYNTAX_ERROR, wrongArity } from '../core/errors.ts';
 import { requireMemory } from '../core/require-memory.ts';
 import { VALUE_UNITS } from '../modules/meter.ts';
 import { metered } from '../modules/metered.ts';
-import { Document, type Edit, outermost } from './document.ts';
+import { Document } from './document.ts';
+import { newEdits, orderOf, outermost } from './edits.ts';
 import { JSON_WRITE, pathIn } from './json-command.ts';
 import { checkDepth, checkName } from './limits.ts';
 import { mergePatch } from './merge-patch.ts';
@@ -64,8 +66,8 @@ function* setAt(document: Document, path: Path, value: CanonicalJson, condition?
   return true;
 }
 
-function* replaceAll(document: Document, nodes: readonly JsonNode[], value: CanonicalJson): Steps<void> {
-  const edits: Edit[] = [];
+function* replaceAll(document: Document, nodes: Sequence<JsonNode>, value: CanonicalJson): Steps<void> {
+  const edits = newEdits(document.meter);
   for (const { start, end, depth } of nodes) {
     checkDepth(depth + value.depth);
     edits.push({ start, end, text: value.text });
@@ -119,6 +121,9 @@ function* setAgain(document: Document, path: Path, value: CanonicalJson): Steps<
   return nodes.length > 0;
 }
 
+/** The objects of a small `Document` with one change. */
+const DOCUMENT_BYTES = 1_536;
+
 const MSET: DatasetCommand = {
   ...JSON_WRITE,
   name: 'json.mset',
@@ -134,6 +139,7 @@ const MSET: DatasetCommand = {
       const name = args[i]!.toString('latin1');
       const set = documents.has(name) ? setAgain : setAt;
       const document = documents.get(name) ?? new Document(keys, args[i]!, meter);
+      if (!documents.has(name)) meter.memory.hold(DOCUMENT_BYTES + name.length, 'heap');
       documents.set(name, document);
       if (!(yield* set(document, pathIn(args[i + 1], meter), yield* parseJson(args[i + 2]!, meter)))) areAllSet = false;
       if (meter.spendLinear(10 * VALUE_UNITS + name.length)) yield;
@@ -168,25 +174,38 @@ const MERGE: DatasetCommand = {
   }),
 };
 
-function* mergeInto(document: Document, nodes: readonly JsonNode[], value: CanonicalJson): Steps<void> {
+type Target = Pick<JsonNode, 'start' | 'end' | 'depth'>;
+
+const TARGETS: Codec<Target> = {
+  write(out, { start, end, depth }) {
+    out.u32(start);
+    out.u32(end);
+    out.u8(depth);
+  },
+  read: input => ({ start: input.u32(), end: input.u32(), depth: input.u8() }),
+};
+
+function* mergeInto(document: Document, nodes: Sequence<JsonNode>, value: CanonicalJson): Steps<void> {
   const { meter } = document;
   const patch = yield* rootOf(value.text, meter);
-  const targets: Pick<JsonNode, 'start' | 'end' | 'depth'>[] = [];
+  const targets = new CompactList(TARGETS, meter.memory);
   for (const { start, end, depth } of nodes) {
     checkDepth(depth + value.depth);
     targets.push({ start, end, depth });
     if (meter.spend(VALUE_UNITS)) yield;
   }
+  if (outermost(targets, meter).length === targets.length) return yield* patchAll(document, targets, patch);
   // The edits of nested targets would conflict, so these are patched one by one. Going backwards keeps their starts valid.
-  const areDisjoint = outermost(targets).length === targets.length;
-  for (const batch of areDisjoint ? [targets] : targets.sort((a, b) => b.start - a.start).map(target => [target])) {
-    const edits: Edit[] = [];
-    for (const { start, depth } of batch) {
-      yield* mergePatch(new JsonNode(document.root.text, start, start, depth), patch, edits);
-      if (meter.spend(VALUE_UNITS)) yield;
-    }
-    yield* document.edit(edits);
+  for (const target of itemsAt(targets, orderOf(targets, meter).reverse())) yield* patchAll(document, [target], patch);
+}
+
+function* patchAll(document: Document, targets: Iterable<Target>, patch: JsonNode): Steps<void> {
+  const edits = newEdits(document.meter);
+  for (const { start, depth } of targets) {
+    yield* mergePatch(new JsonNode(document.root.text, start, start, depth), patch, edits);
+    if (document.meter.spend(VALUE_UNITS)) yield;
   }
+  yield* document.edit(edits);
 }
 
 export const SET_MERGE_COMMANDS: readonly DatasetCommand[] = [SET, MSET, MERGE];

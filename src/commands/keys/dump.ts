@@ -13,6 +13,7 @@ import {
   TableOutput,
 } from '../../rdb/value-output.ts';
 import type { ReplyWriter } from '../../resp/reply-writer.ts';
+import { REPLY_COPIES } from '../../resp/reply-writer.ts';
 import { bytesOf } from '../../store/operations/detached-value.ts';
 import type { LiveValue } from '../../store/operations/outcome.ts';
 import { isModuleType, type ModuleTypeName } from '../../store/records/value-type.ts';
@@ -62,6 +63,8 @@ function dumpInSlices(keys: DatasetKeys, key: Buffer, reply: ReplyWriter): void 
   const found = keys.find(key);
   if (found === undefined) return reply.nullBulk();
   if (found.length > MAX_REPLY_BYTES) return reply.error(replyTooLong(MAX_REPLY_BYTES, found.length));
+  keys.memory.hold(found.length);
+  keys.memory.require(REPLY_COPIES * found.length);
   encodeValue(keys, key, found, (encoding, parts) => {
     const payload = Payload.of(encoding, parts);
     keys.inSlices(

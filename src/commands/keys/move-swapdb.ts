@@ -2,6 +2,7 @@ import { NO_SUCH_DATABASE, parseInteger } from '../core/arguments.ts';
 import { type DatabasesCommand, FIRST_ARGUMENT } from '../core/command.ts';
 import { databaseIn } from '../core/database-argument.ts';
 import { SAME_OBJECT } from '../core/errors.ts';
+import { STORED_COPIES } from '../core/require-memory.ts';
 
 /** Each database has its own memory, so a collection is copied element by element. */
 const MOVE: DatabasesCommand = {
@@ -22,6 +23,7 @@ const MOVE: DatabasesCommand = {
     const db = databaseIn(databases, args[2]!);
     if (db === databases.selected) return reply.error(SAME_OBJECT);
     if (keys.find(key) === undefined || databases.in(db, () => keys.find(key)) !== undefined) return reply.integer(0);
+    keys.memory.require(STORED_COPIES * keys.bytesOf(key));
     databases.copy(key, db, key, () => {
       keys.remove(key, 'move_from');
       databases.in(db, () => keys.notify(key, 'move_to'));

@@ -1,10 +1,10 @@
 import { DEFAULT_DATABASES } from '../../redis/databases.ts';
-import { OUT_OF_MEMORY } from '../../store/operations/outcome.ts';
 import { isKeyword, NO_SUCH_DATABASE, parseDatabase } from '../core/arguments.ts';
 import { type DatasetCommand, TWO_KEYS } from '../core/command.ts';
 import { CommandError } from '../core/command-error.ts';
 import type { DatabaseAccess } from '../core/context.ts';
 import { SAME_OBJECT, SYNTAX_ERROR } from '../core/errors.ts';
+import { requireMemory } from '../core/require-memory.ts';
 
 const NO_SUCH_KEY = 'ERR no such key';
 const TWO_KEY_DEFAULTS = {
@@ -69,7 +69,7 @@ const COPY: DatasetCommand = {
     if (isLocal && from.equals(to)) return reply.error(SAME_OBJECT);
     const bytes = keys.find(from)?.length;
     if (bytes === undefined) return reply.integer(0);
-    if (!keys.hasMemoryFor(bytes)) return reply.error(OUT_OF_MEMORY.error);
+    requireMemory(keys, bytes);
     const exists = (): boolean => keys.find(to) !== undefined;
     if (!replaces && (isLocal ? exists() : databases!.in(db, exists))) return reply.integer(0);
     if (isLocal) keys.copy(from, to, () => reply.integer(1));

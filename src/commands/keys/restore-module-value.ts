@@ -29,6 +29,7 @@ export function* restoreModuleValue(
   const fields = new ModuleFields();
   for (let before = 0; fields.read(input); before = fields.bytes) {
     if (fields.bytes > MAX_STRING_BYTES) throw new RdbFormatError('a module value is too long');
+    keys.memory.hold(fields.bytes - before);
     if (meter.spendLinear(fields.bytes - before)) yield;
   }
   if (input.remaining > 0) throw new RdbFormatError('there is more than one value');

@@ -1,4 +1,5 @@
 import { keyspaceWith } from '../../redis/databases.ts';
+import { ReplyWriter } from '../../resp/reply-writer.ts';
 import { END_OF_KEYS, FIRST_POSITION, type KeyPage, type ScanPosition } from '../../store/operations/key-page.ts';
 import { isKeyword, parseName } from '../core/arguments.ts';
 import type { AllKeyspacesCommand, Command, KeyspaceCommand } from '../core/command.ts';
@@ -55,11 +56,13 @@ const KEYS: KeyspaceCommand = {
   categories: ['keyspace', 'dangerous'],
   summary: 'List all matching keys of the whole keyspace in one reply',
   tips: ['nondeterministic_output_order'],
-  run({ args, keyspace }) {
+  run({ args, keyspace, reply }) {
     const pattern = patternOf(args[1]!);
     const fill = keyspace.deferReply();
     const fail = (error: string): void => fill(later => later.error(error));
-    const found: Buffer[] = [];
+    const found = new ReplyWriter();
+    found.budget = reply.budget;
+    let count = 0;
     let bytes = 0;
     const readFrom = (position: ScanPosition): void =>
       keyspace.list(position, PAGE_KEYS, page => {
@@ -67,15 +70,16 @@ const KEYS: KeyspaceCommand = {
         const keys = matching(page.keys, key => key, pattern, keyspace);
         if (keys === undefined) return fail(TOO_SLOW);
         for (const key of keys) {
-          found.push(key);
+          found.bulk(key);
+          count++;
           bytes += key.length;
         }
         if (bytes > keyspace.maxReplyBytes)
           return fail(`ERR one reply has at most ${keyspace.maxReplyBytes} bytes of keys: use SCAN`);
         if (page.next < END_OF_KEYS) return keyspace.runLater(() => readFrom(page.next));
         fill(later => {
-          later.array(found.length);
-          for (const key of found) later.bulk(key);
+          later.array(count);
+          for (const segment of found.detachSegments()) later.raw(segment);
         });
       });
     readFrom(FIRST_POSITION);

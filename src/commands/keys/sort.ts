@@ -1,6 +1,5 @@
 import { NO_BYTES } from '../../lib/own-bytes.ts';
 import { parseDouble } from '../../redis/parse-double.ts';
-import { OUT_OF_MEMORY } from '../../store/operations/outcome.ts';
 import type { List, MemberSet, SortedSet } from '../core/collections.ts';
 import { type DatasetCommand, FIRST_ARGUMENT } from '../core/command.ts';
 import { CommandError } from '../core/command-error.ts';
@@ -8,6 +7,7 @@ import type { DatasetContext, DatasetKeys } from '../core/context.ts';
 import { WRONG_TYPE } from '../core/errors.ts';
 import { sortInSlices } from '../core/incremental-sort.ts';
 import { replyBulk } from '../core/replies.ts';
+import { ELEMENT_BYTES, requireMemory } from '../core/require-memory.ts';
 import { eachInSlices } from '../core/time-slicing.ts';
 import { ValueCopies } from '../core/value-copies.ts';
 import { destinationIndexes, namedValue, parseSortOptions, patternIndex, type SortOptions } from './sort-options.ts';
@@ -124,7 +124,7 @@ function copyElements(
   count: number,
   done: (elements: ValueCopies) => void,
 ): void {
-  const elements = new ValueCopies(count);
+  const elements = new ValueCopies(keys.memory, count);
   const copySlice = (from: number, to: number): void =>
     source.visit(first + from, to - from, (element: Buffer) => elements.add(element));
   keys.inSlices(count, copySlice, () => done(elements));
@@ -145,6 +145,7 @@ function compareBy(
     return by === undefined ? element : namedValue(keys, by, element);
   };
   if (!isAlpha) {
+    keys.memory.hold(Float64Array.BYTES_PER_ELEMENT * size);
     const scores = new Float64Array(size);
     const parseSlice = (from: number, to: number): void => {
       for (let i = from; i < to; i++) scores[i] = scoreOf(valueAt(i));
@@ -157,7 +158,7 @@ function compareBy(
     keys.inSlices(size, parseSlice, () => done(compare));
   } else if (by === undefined) done((a, b) => elements.compare(a, b));
   else {
-    const values = new ValueCopies(size);
+    const values = new ValueCopies(keys.memory, size);
     const copy = (i: number) => values.add(valueAt(i));
     eachInSlices(keys, size, copy, () => done((a, b) => values.compare(a, b)));
   }
@@ -193,7 +194,7 @@ function getValues(
   done: (values: ValueCopies) => void,
 ): void {
   const patterns = gets.length > 0 ? gets : (['element'] as const);
-  const values = new ValueCopies(selection.size * patterns.length);
+  const values = new ValueCopies(keys.memory, selection.size * patterns.length);
   const get = (i: number): void => {
     const element = selection.at(Math.floor(i / patterns.length));
     values.add(namedValue(keys, patterns[i % patterns.length]!, element));
@@ -207,7 +208,7 @@ function replyValues({ keys, reply }: DatasetContext, values: ValueCopies): void
 }
 
 function storeValues({ keys, reply }: DatasetContext, destination: Buffer, values: ValueCopies): void {
-  if (!keys.hasMemoryFor(values.byteLength)) throw new CommandError(OUT_OF_MEMORY.error);
+  requireMemory(keys, values.byteLength, values.byteLength + ELEMENT_BYTES * values.size);
   const list = keys.newList(destination);
   const add = (i: number) => list.insert(i, values.at(i) ?? NO_BYTES);
   eachInSlices(keys, values.size, add, () => reply.integer(values.size));

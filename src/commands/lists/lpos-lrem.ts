@@ -2,6 +2,7 @@ import { integerFrom, integerOf, isKeyword } from '../core/arguments.ts';
 import type { List } from '../core/collections.ts';
 import type { DatasetCommand } from '../core/command.ts';
 import { CommandError } from '../core/command-error.ts';
+import { CompactList, NUMBERS } from '../core/compact-list.ts';
 import type { DatasetKeys } from '../core/context.ts';
 import { SYNTAX_ERROR } from '../core/errors.ts';
 import { isRedis72 } from '../core/redis-version.ts';
@@ -21,18 +22,18 @@ const LPOS: DatasetCommand = {
     const list = keys.openList(args[1]!);
     const end = rank < 0 ? 'right' : 'left';
     const wanted = count === 0 ? Number.POSITIVE_INFINITY : (count ?? 1);
-    const positions: number[] = [];
+    const positions = new CompactList(NUMBERS, keys.memory);
     let skipped = Math.abs(rank) - 1;
     const isEnough = (found: readonly number[]): boolean => {
       const rest = found.slice(skipped);
       skipped -= found.length - rest.length;
-      positions.push(...rest.slice(0, wanted - positions.length));
+      for (const position of rest.slice(0, wanted - positions.length)) positions.push(position);
       return positions.length === wanted;
     };
     searchList(keys, list, { element: args[2]!, end, maxLength }, isEnough, () => {
       if (count === undefined && positions.length === 0) return reply.nullBulk();
       if (count !== undefined) reply.array(positions.length);
-      eachInSlices(keys, positions.length, i => reply.integer(positions[i]!));
+      eachInSlices(keys, positions.length, i => reply.integer(positions.at(i)!));
     });
   },
 };

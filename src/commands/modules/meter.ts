@@ -1,4 +1,6 @@
+import { ByteWriter } from '../../lib/byte-writer.ts';
 import { CommandError } from '../core/command-error.ts';
+import { type CommandMemory, UNLIMITED_MEMORY } from '../core/command-memory.ts';
 
 /** The cost of handling one value, as opposed to one byte. */
 export const VALUE_UNITS = 100;
@@ -13,9 +15,22 @@ const MAX_LIMIT = 1_000_000_000;
  * A unit is one scanned byte. Replicas must stop at the same point, so all costs are part of the log version.
  */
 export class Meter {
+  readonly memory: CommandMemory;
   #sliceUnits = 0;
   #limitedUnits = 0;
   #limit = BASE_LIMIT;
+
+  constructor(memory = UNLIMITED_MEMORY) {
+    this.memory = memory;
+  }
+
+  /** A short-lived writer whose capacity counts towards `memory`. */
+  writer(capacity: number): ByteWriter {
+    this.memory.hold(capacity);
+    const out = new ByteWriter(capacity, true);
+    out.willGrow = bytes => this.memory.hold(bytes);
+    return out;
+  }
 
   /** Raises the limit for an input of this size. */
   allow(bytes: number): void {

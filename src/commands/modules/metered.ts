@@ -14,7 +14,7 @@ export function metered(
 
 /** Runs steps that yield when their meter says so, one in each time slice. An error replaces their reply so far. */
 export function runMetered(keys: DatasetKeys, reply: ReplyWriter, begin: (meter: Meter) => Iterator<void, void>): void {
-  const meter = new Meter();
+  const meter = new Meter(keys.memory);
   const steps = begin(meter);
   const replyStart = reply.byteLength;
   const runSlice = (): boolean => {

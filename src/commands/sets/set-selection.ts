@@ -1,6 +1,7 @@
 import type { ReplyWriter } from '../../resp/reply-writer.ts';
 import type { MemberSet } from '../core/collections.ts';
 import type { DatasetKeys } from '../core/context.ts';
+import { ELEMENT_BYTES, STORED_COPIES } from '../core/require-memory.ts';
 
 /** The part of a set that a selection needs. Slices are visited in order. */
 type Visited = Pick<MemberSet, 'size' | 'visit'>;
@@ -74,6 +75,7 @@ export function replyMembers(keys: DatasetKeys, reply: ReplyWriter, set: MemberS
 /** Replies with the selected members. The count comes first, so the set is visited twice. */
 export function replySelection(keys: DatasetKeys, reply: ReplyWriter, selection: Selection): void {
   const { set } = selection;
+  keys.memory.hold(set.size);
   const isSelected = new Uint8Array(set.size);
   let selected = 0;
   visitSelection(keys, selection, {
@@ -103,11 +105,18 @@ export function replySize(keys: DatasetKeys, reply: ReplyWriter, selection: Sele
 
 export function addSelection(keys: DatasetKeys, selection: Selection, target: MemberSet, done: () => void): void {
   const copies: Buffer[] = [];
+  let copiedBytes = 0;
   visitSelection(keys, selection, {
-    each: member => copies.push(Buffer.from(member)),
+    each(member) {
+      copiedBytes += member.length;
+      keys.memory.require(copiedBytes);
+      copies.push(Buffer.from(member));
+    },
     endSlice() {
-      for (const member of copies) target.add(member);
+      for (const member of copies)
+        if (target.add(member)) keys.memory.hold(STORED_COPIES * (member.length + ELEMENT_BYTES));
       copies.length = 0;
+      copiedBytes = 0;
       return false;
     },
     done,

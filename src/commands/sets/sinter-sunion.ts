@@ -3,6 +3,7 @@ import type { MemberSet } from '../core/collections.ts';
 import { type DatasetCommand, EVERY_ARGUMENT, NO_KEYS } from '../core/command.ts';
 import type { DatasetContext, DatasetKeys } from '../core/context.ts';
 import { SYNTAX_ERROR } from '../core/errors.ts';
+import { OPEN_KEY_BYTES } from '../core/require-memory.ts';
 import { eachInSlices } from '../core/time-slicing.ts';
 import { SET_DEFAULTS } from './sadd-smembers.ts';
 import { addSelection, allOf, replyMembers, replySelection, replySize, type Selection } from './set-selection.ts';
@@ -107,6 +108,7 @@ const SDIFFSTORE: DatasetCommand = {
 
 /** @throws CommandError if one of the keys has a value of another type. */
 function openSets(keys: DatasetKeys, names: readonly Buffer[], done: (sets: readonly MemberSet[]) => void): void {
+  keys.memory.hold(OPEN_KEY_BYTES * names.length, 'heap');
   const sets: MemberSet[] = [];
   const open = (i: number) => sets.push(keys.openSet(names[i]!));
   eachInSlices(keys, names.length, open, () => done(sets));

@@ -1,9 +1,11 @@
+import { REPLY_COPIES } from '../../resp/reply-writer.ts';
 import { parseInteger } from '../core/arguments.ts';
 import type { MemberSet } from '../core/collections.ts';
 import type { DatasetCommand } from '../core/command.ts';
 import type { DatasetContext } from '../core/context.ts';
 import { SYNTAX_ERROR } from '../core/errors.ts';
 import { parseRandomCount, visitRandom } from '../core/random-elements.ts';
+import { ELEMENT_BYTES } from '../core/require-memory.ts';
 import { eachInSlices } from '../core/time-slicing.ts';
 import { SET_DEFAULTS } from './sadd-smembers.ts';
 import { replyMembers } from './set-selection.ts';
@@ -55,6 +57,8 @@ function popSeveral({ args, keys, reply }: DatasetContext): void {
     return replyMembers(keys, reply, set, () => keys.remove(key));
   }
   const popped = Math.min(count, set.size);
+  // Random members have about the average size.
+  if (popped > 0) keys.memory.require(REPLY_COPIES * popped * (keys.bytesOf(key) / set.size + ELEMENT_BYTES));
   reply.set(popped);
   eachInSlices(keys, popped, () => reply.bulk(popAny(keys, set)));
 }

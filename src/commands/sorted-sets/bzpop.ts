@@ -37,7 +37,7 @@ function popOne(context: DatasetContext, isMax: boolean): void {
     args.slice(1, -1),
     key => keys.openSortedSet(key),
     (key, members) =>
-      popMembers(context, members, 1, isMax, (member, score) => {
+      popMembers(context, key, members, 1, isMax, (member, score) => {
         reply.array(3);
         reply.bulk(key);
         reply.bulk(member);

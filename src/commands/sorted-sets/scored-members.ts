@@ -1,14 +1,12 @@
-import { OUT_OF_MEMORY } from '../../store/operations/outcome.ts';
 import { CommandError } from '../core/command-error.ts';
+import type { CommandMemory } from '../core/command-memory.ts';
 import type { DatasetContext } from '../core/context.ts';
 import { MAX_REPLY_BYTES, replyTooLong } from '../core/errors.ts';
 import { sortInSlices } from '../core/incremental-sort.ts';
+import { ELEMENT_BYTES, requireMemory } from '../core/require-memory.ts';
 import { eachInSlices } from '../core/time-slicing.ts';
 import { ValueCopies } from '../core/value-copies.ts';
 import { beginMembers, writeMember } from './sorted-set-command.ts';
-
-/** A sorted set's overhead per member. */
-const MEMBER_BYTES = 16;
 
 /**
  * Collects copies of members with their scores, in any order, for a reply or a new sorted set. Long operations are
@@ -19,8 +17,9 @@ export class ScoredMembers {
   readonly #scores: Float64Array;
   #isSorted = true;
 
-  constructor(capacity: number) {
-    this.#members = new ValueCopies(capacity, Number.POSITIVE_INFINITY);
+  constructor(memory: CommandMemory, capacity: number) {
+    memory.hold(Float64Array.BYTES_PER_ELEMENT * capacity);
+    this.#members = new ValueCopies(memory, capacity, Number.POSITIVE_INFINITY);
     this.#scores = new Float64Array(capacity);
   }
 
@@ -33,6 +32,10 @@ export class ScoredMembers {
     this.#members.add(member);
     this.#scores[last] = score;
     if (last > 0 && this.#isBefore(last, last - 1)) this.#isSorted = false;
+  }
+
+  memberAt(index: number): Buffer {
+    return this.#members.at(index)!;
   }
 
   scoreAt(index: number): number {
@@ -71,8 +74,9 @@ export class ScoredMembers {
    * @throws CommandError if they exceed the memory limit.
    */
   store({ keys, reply }: DatasetContext, key: Buffer): void {
-    if (!keys.hasMemoryFor(this.#members.byteLength + MEMBER_BYTES * this.size))
-      throw new CommandError(OUT_OF_MEMORY.error);
+    const bytes = this.#members.byteLength + ELEMENT_BYTES * this.size;
+    // A sorted set has each member in two trees.
+    requireMemory(keys, bytes, 2 * bytes);
     const stored = keys.newSortedSet(key);
     const add = (i: number) => stored.set(this.#members.at(i)!, this.#scores[i]!);
     eachInSlices(keys, this.size, add, () => reply.integer(stored.size));

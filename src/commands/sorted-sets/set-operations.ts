@@ -1,31 +1,23 @@
-import { fnv1a } from '../../lib/fnv1a.ts';
-import { keyName } from '../../redis/key-name.ts';
-import { CommandError } from '../core/command-error.ts';
 import type { DatasetKeys } from '../core/context.ts';
+import { DistinctMembers } from './distinct-members.ts';
 import { ScoredMembers } from './scored-members.ts';
 import type { Aggregate, SetQuery, WeightedSet } from './weighted-sets.ts';
 
 /** Passes the result to `done`, possibly in a later event-loop iteration. */
 export type SetOperation = (keys: DatasetKeys, query: SetQuery, done: (result: ScoredMembers) => void) => void;
 
-/** The maximum size of a JavaScript `Map` or `Set`. */
-const MAX_ENTRIES = 2 ** 24;
-
-/** A union is sharded over several maps, because rehashing a large one stalls the event loop. */
-const MAPS = 16;
+/** A difference from a larger set looks up each member. Scripts are charged by the method, so this is part of the log version. */
+const MAX_REMOVED = 2 ** 24;
 
 export const union: SetOperation = (keys, { sets, aggregate }, done) => {
-  const result = new ScoredMembers(sets.reduce((sum, { members }) => sum + members.size, 0));
-  /** Each member's index in the result. */
-  const indexes = Array.from({ length: MAPS }, () => new Map<string, number>());
+  const distinct = new DistinctMembers(
+    keys,
+    sets.reduce((sum, { members }) => sum + members.size, 0),
+  );
+  const result = distinct.members;
   const add = (member: Buffer, score: number): void => {
-    const name = keyName(member);
-    const map = indexes[fnv1a(name) % MAPS]!;
-    const index = map.get(name);
-    if (index !== undefined) return result.setScore(index, aggregated(result.scoreAt(index), score, aggregate));
-    if (map.size === MAX_ENTRIES) throw new CommandError('ERR the union has too many members');
-    map.set(name, result.size);
-    result.add(member, score);
+    const index = distinct.add(member, score);
+    if (index !== undefined) result.setScore(index, aggregated(result.scoreAt(index), score, aggregate));
   };
   // The order matters: floating-point addition is not associative.
   visitAll(
@@ -37,7 +29,7 @@ export const union: SetOperation = (keys, { sets, aggregate }, done) => {
 };
 
 export const intersection: SetOperation = (keys, query, done) => {
-  const result = new ScoredMembers(bySize(query.sets)[0]!.members.size);
+  const result = new ScoredMembers(keys.memory, bySize(query.sets)[0]!.members.size);
   const add = (member: Buffer, score: number): void => result.add(member, score);
   visitCommon(keys, query, add, () => done(result));
 };
@@ -61,7 +53,7 @@ export const difference: SetOperation = (keys, { sets }, done) => {
   const [first, ...rest] = sets;
   // Largest first: a large set is the most likely to contain a member.
   const others = bySize(rest).reverse();
-  const result = new ScoredMembers(first!.members.size);
+  const result = new ScoredMembers(keys.memory, first!.members.size);
   const addUnless = (isElsewhere: (member: Buffer) => boolean, cost: number): void => {
     const add = (member: Buffer, score: number): void => {
       if (!isElsewhere(member)) result.add(member, score);
@@ -71,13 +63,13 @@ export const difference: SetOperation = (keys, { sets }, done) => {
   const { size } = first!.members;
   const total = sets.reduce((sum, { members }) => sum + members.size, 0);
   // Redis's heuristic: looking up each member in all sets is slower if there are many small ones.
-  if ((size * sets.length) / 2 <= total || size > MAX_ENTRIES)
+  if ((size * sets.length) / 2 <= total || size > MAX_REMOVED)
     return addUnless(member => others.some(other => other.members.score(member) !== undefined), sets.length);
-  const removed = new Set<string>();
+  const removed = new DistinctMembers(keys, Math.min(size, total - size));
   const record = (member: Buffer): void => {
-    if (first!.members.score(member) !== undefined) removed.add(keyName(member));
+    if (first!.members.score(member) !== undefined) removed.add(member, 0);
   };
-  visitAll(keys, others, record, () => addUnless(member => removed.has(keyName(member)), 1));
+  visitAll(keys, others, record, () => addUnless(member => removed.has(member), 1));
 };
 
 /**

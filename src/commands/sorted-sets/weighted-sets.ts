@@ -4,6 +4,7 @@ import { CommandError } from '../core/command-error.ts';
 import type { DatasetKeys } from '../core/context.ts';
 import { SYNTAX_ERROR } from '../core/errors.ts';
 import { isRedis88 } from '../core/redis-version.ts';
+import { OPEN_KEY_BYTES } from '../core/require-memory.ts';
 import { parseScore } from './member-range.ts';
 
 /** One input of `ZUNION`, `ZINTER` or `ZDIFF`. */
@@ -42,6 +43,7 @@ export function openSets(
   const count = integerOf(args[0]!);
   if (count < 1) throw new CommandError(`ERR at least 1 input key is needed for '${name}' command`);
   if (count >= args.length) throw new CommandError(SYNTAX_ERROR);
+  keys.memory.hold(OPEN_KEY_BYTES * count, 'heap');
   const sets: WeightedSet[] = [];
   const open = (from: number, to: number): void => {
     for (let i = from; i < to; i++) sets.push({ members: openAny(keys, args[1 + i]!), weight: 1 });

@@ -5,6 +5,7 @@ import { CommandError } from '../core/command-error.ts';
 import type { DatasetContext } from '../core/context.ts';
 import { SYNTAX_ERROR } from '../core/errors.ts';
 import { findFirst, type MultiplePop, parseMultiplePop } from '../core/multiple-pop.ts';
+import { requireReply } from '../core/require-memory.ts';
 import { beginMembers, SORTED_SET_DEFAULTS, visitReversed, writeMember, writeScore } from './sorted-set-command.ts';
 
 function popCommand(name: string, isMax: boolean): DatasetCommand {
@@ -30,16 +31,20 @@ function popFromKey(context: DatasetContext, isMax: boolean): void {
   const isPair = count === undefined && popped === 1;
   if (isPair) reply.array(2);
   else beginMembers(reply, popped, true);
-  popMembers(context, members, popped, isMax, (member, score) => {
+  popMembers(context, args[1]!, members, popped, isMax, (member, score) => {
     if (!isPair) return writeMember(context, member, score, true);
     reply.bulk(member);
     writeScore(context, score);
   });
 }
 
+/** A score and the framing of a member in a reply. */
+const SCORE_BYTES = 48;
+
 /** Pops members from the lowest or the highest score. */
 export function popMembers(
   { keys }: DatasetContext,
+  key: Buffer,
   members: SortedSet,
   count: number,
   isMax: boolean,
@@ -52,7 +57,18 @@ export function popMembers(
     else members.visit(first, to - from, write);
     members.remove(first, to - from);
   };
-  keys.inSlices(count, slice);
+  // A single member is written before it is removed.
+  if (count <= 1) return keys.inSlices(count, slice);
+  const bytesAt = (index: number): number => {
+    let bytes = SCORE_BYTES;
+    members.visit(isMax ? members.size - 1 - index : index, 1, member => {
+      bytes += member.length;
+    });
+    return bytes;
+  };
+  requireReply(keys, { count, maxBytes: keys.bytesOf(key) + SCORE_BYTES * count, bytesAt }, () =>
+    keys.inSlices(count, slice),
+  );
 }
 
 const ZMPOP: DatasetCommand = {
@@ -84,7 +100,7 @@ export function popFromFirst(context: DatasetContext, { names, end, count }: Mul
     reply.array(2);
     reply.bulk(key);
     reply.array(popped);
-    popMembers(context, members, popped, end, (member, score) => {
+    popMembers(context, key, members, popped, end, (member, score) => {
       reply.array(2);
       reply.bulk(member);
       writeScore(context, score);

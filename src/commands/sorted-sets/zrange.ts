@@ -76,7 +76,7 @@ const ZRANGESTORE: DatasetCommand = {
     const { range, isReversed, offset, count } = parseQuery(args.slice(3), { isStored: true }, keys.logVersion);
     const members = keys.openSortedSet(args[2]!);
     const span = applyLimit(range(members), offset, count, isReversed);
-    const found = new ScoredMembers(Math.max(0, span.to - span.from));
+    const found = new ScoredMembers(keys.memory, Math.max(0, span.to - span.from));
     const add = (member: Buffer, score: number): void => found.add(member, score);
     visitSpan(keys, members, span, false, add, () => found.store(context, args[1]!));
   },

@@ -1,6 +1,8 @@
 import { NO_BYTES } from '../../lib/own-bytes.ts';
 import type { Steps } from '../../lib/steps.ts';
 import type { SortedMap } from '../core/collections.ts';
+import { UNLIMITED_MEMORY } from '../core/command-memory.ts';
+import { type Codec, CompactList, type Sequence } from '../core/compact-list.ts';
 import { idAt, type StreamId } from './stream-id.ts';
 import {
   consumerKey,
@@ -33,6 +35,14 @@ import {
 export interface Consumer extends ConsumerState {
   readonly name: Buffer;
 }
+
+export const CONSUMERS: Codec<Consumer> = {
+  write(out, consumer) {
+    out.bytes(consumer.name);
+    out.bytes(consumerBytes(consumer));
+  },
+  read: input => ({ name: input.bytes(), ...consumerIn(input.bytes()) }),
+};
 
 /** A consumer group of a stream, in the stream's sorted map (`stream-keys.ts`). */
 export class ConsumerGroup {
@@ -70,8 +80,8 @@ export class ConsumerGroup {
   }
 
   /** All consumers, sorted by name. */
-  consumers(): readonly Consumer[] {
-    const found: Consumer[] = [];
+  consumers(): Sequence<Consumer> {
+    const found = new CompactList(CONSUMERS, UNLIMITED_MEMORY);
     const prefix = consumersOf(this.#number);
     const { from, count } = keysWith(this.#map, prefix);
     this.#map.visit(from, count, (key, value) =>

@@ -3,8 +3,10 @@ import { DOLLAR, PLUS } from '../../resp/ascii.ts';
 import type { ReplyWriter } from '../../resp/reply-writer.ts';
 import { isSymbol } from '../core/arguments.ts';
 import { CommandError } from '../core/command-error.ts';
+import { CompactList, type Sequence } from '../core/compact-list.ts';
 import type { DatasetContext } from '../core/context.ts';
 import { isRedis72, isRedis88 } from '../core/redis-version.ts';
+import { OPEN_KEY_BYTES, type PlannedReply, requireReply } from '../core/require-memory.ts';
 import { eachInSlices } from '../core/time-slicing.ts';
 import type { Consumer, ConsumerGroup } from './consumer-group.ts';
 import { afterDelivery } from './read-counter.ts';
@@ -19,7 +21,7 @@ import {
   writeEntryOf,
   writeId,
 } from './stream-command.ts';
-import { LAST_ID, parseId, type StreamId } from './stream-id.ts';
+import { LAST_ID, parseId, STREAM_IDS, type StreamId } from './stream-id.ts';
 
 export const GREATER = 0x3e;
 
@@ -32,19 +34,19 @@ interface Part {
   /** The position of the first entry: in the stream, or for history in the consumer's PEL. */
   readonly position: number;
   /** The pending entries that precede those. */
-  readonly claimed: readonly StreamId[];
+  readonly claimed: Sequence<StreamId>;
   /** Includes the claimed entries. */
   readonly count: number;
   readonly isHistory: boolean;
 }
 
-type Claims = readonly (readonly StreamId[] | undefined)[];
+type Claims = readonly (Sequence<StreamId> | undefined)[];
 
-const NO_IDS: readonly StreamId[] = [];
+const NO_IDS: Sequence<StreamId> = [];
 
 /** For each stream of the command, the pending entries that `CLAIM` takes. Errors are left to `readStreams`. */
 export function* findClaims({ keys, server }: DatasetContext, options: ReadOptions): Steps<Claims> {
-  const claims: StreamId[][] = [];
+  const claims: Sequence<StreamId>[] = [];
   /** Entries already claimed by earlier occurrences of the same stream. */
   const taken = new Map<string, number>();
   for (const [i, key] of options.keys.entries()) {
@@ -55,7 +57,7 @@ export function* findClaims({ keys, server }: DatasetContext, options: ReadOptio
     if (group === undefined) continue;
     yield* group.buildIndex();
     const first = taken.get(key.toString('latin1')) ?? 0;
-    const ids: StreamId[] = [];
+    const ids = new CompactList(STREAM_IDS, keys.memory);
     const idle = group.countDeliveredBy(server.wallMs() - options.minIdleMs!);
     for (let left = idle - first; left > 0 && ids.length < options.count; left--) {
       const id = group.indexedId(first + ids.length);
@@ -74,7 +76,9 @@ export function* findClaims({ keys, server }: DatasetContext, options: ReadOptio
 export function readStreams(context: DatasetContext, options: ReadOptions, claims?: Claims): void {
   const { keys } = context;
   const { reader } = options;
+  keys.memory.hold(OPEN_KEY_BYTES * options.keys.length, 'heap');
   const parts: Part[] = [];
+  let maxBytes = 0;
   /** New entries already claimed by earlier occurrences of the same stream. */
   const taken = new Map<string, number>();
   const findParts = (from: number, to: number): boolean => {
@@ -86,7 +90,9 @@ export function readStreams(context: DatasetContext, options: ReadOptions, claim
         return true;
       }
       const part = partOf(stream, key, options.ids[i]!, options, taken, claims?.[i] ?? NO_IDS, keys.logVersion);
-      if (part !== undefined) parts.push(part);
+      if (part === undefined) continue;
+      parts.push(part);
+      maxBytes += stream.maxReplyBytes(part.count);
     }
     return false;
   };
@@ -96,13 +102,47 @@ export function readStreams(context: DatasetContext, options: ReadOptions, claim
     // The consumer is seen also in streams that have nothing for it.
     const touch = (key: Buffer) =>
       touchConsumer(context, key, openStream(keys, key).group(reader.group)!, reader.consumer);
-    eachInSlices(
-      keys,
-      options.keys.length,
-      i => touch(options.keys[i]!),
-      () => readParts(context, options, parts),
+    requireReply(keys, plannedReply(context, options, parts, maxBytes), () =>
+      eachInSlices(
+        keys,
+        options.keys.length,
+        i => touch(options.keys[i]!),
+        () => readParts(context, options, parts),
+      ),
     );
   });
+}
+
+function plannedReply(
+  { keys }: DatasetContext,
+  { reader }: ReadOptions,
+  parts: readonly Part[],
+  maxBytes: number,
+): PlannedReply {
+  let sizes: Iterator<number> | undefined;
+  return {
+    count: parts.reduce((sum, { count }) => sum + count, 0),
+    maxBytes,
+    bytesAt() {
+      sizes ??= entrySizes(keys, reader!, parts);
+      return sizes.next().value;
+    },
+  };
+}
+
+function* entrySizes(
+  keys: DatasetContext['keys'],
+  reader: NonNullable<ReadOptions['reader']>,
+  parts: readonly Part[],
+): Generator<number> {
+  for (const { key, position, claimed, count, isHistory } of parts) {
+    const stream = openStream(keys, key);
+    const group = stream.group(reader.group)!;
+    const consumer = group.consumer(reader.consumer);
+    for (const id of claimed) yield stream.replyBytesOf(id);
+    for (let at = position; at < position + count - claimed.length; at++)
+      yield stream.replyBytesOf(isHistory ? group.pendingIds(at, 1, consumer)[0]! : stream.idAt(at)!);
+  }
 }
 
 function readParts(context: DatasetContext, options: ReadOptions, parts: readonly Part[]): void {
@@ -154,7 +194,7 @@ function partOf(
   id: Buffer,
   { reader, count }: ReadOptions,
   taken: Map<string, number>,
-  claimed: readonly StreamId[],
+  claimed: Sequence<StreamId>,
   logVersion: number,
 ): Part | undefined {
   const group = reader && stream.group(reader.group)!;
@@ -213,7 +253,7 @@ class PartReader {
   read(limit: number): number {
     const { position, claimed, count, isHistory } = this.#part;
     if (this.#done < claimed.length) {
-      this.#claim(claimed[this.#done++]!);
+      this.#claim(claimed.at(this.#done++)!);
       return 1;
     }
     const from = position + this.#done - claimed.length;

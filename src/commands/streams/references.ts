@@ -12,7 +12,7 @@ export type ReferencePolicy = (typeof REFERENCE_POLICIES)[number];
 /** Applies the policy to an entry, one group per step. @returns whether the entry may be removed. */
 export function* prepareRemoval(
   id: StreamId,
-  groups: readonly ConsumerGroup[],
+  groups: Iterable<ConsumerGroup>,
   policy: ReferencePolicy,
 ): Steps<boolean> {
   yield;

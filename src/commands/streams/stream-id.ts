@@ -1,4 +1,5 @@
 import { CommandError } from '../core/command-error.ts';
+import type { Codec } from '../core/compact-list.ts';
 
 /** An entry ID, `milliseconds-sequence`, as one 128-bit integer. IDs compare numerically, and the next is `id + 1`. */
 export type StreamId = bigint;
@@ -81,3 +82,8 @@ function numberOf(text: string): bigint {
   if (magnitude > MAX_NUMBER || isCanonicalNegative) throw new CommandError(INVALID_ID);
   return BigInt.asUintN(64, value);
 }
+
+export const STREAM_IDS: Codec<StreamId> = {
+  write: (out, id) => out.latin1(id.toString(16)),
+  read: input => BigInt(`0x${input.latin1()}`),
+};

@@ -51,7 +51,9 @@ export function* writeStreamState(
 ): Steps<void> {
   const { state } = stream;
   output.setState({ ...state, length: BigInt(length) }, firstId, stream.groupCount);
-  for (const [i, group] of stream.groups().entries()) {
+  const groups = stream.groups();
+  for (let i = 0; i < groups.length; i++) {
+    const group = groups.at(i)!;
     const { entriesRead } = group.state;
     yield* writeGroup(group, isForFile && entriesRead > state.entriesAdded ? state.entriesAdded : entriesRead, output);
     if ((i + 1) % STEP === 0) yield;
@@ -86,7 +88,9 @@ function* writeGroup(group: ConsumerGroup, entriesRead: bigint, output: StreamOu
     output.addPending(id, deliveredMs, deliveries);
   });
   output.addConsumerCount(group.consumerCount);
-  for (const [i, consumer] of group.consumers().entries()) {
+  const consumers = group.consumers();
+  for (let i = 0; i < consumers.length; i++) {
+    const consumer = consumers.at(i)!;
     output.addConsumer(consumer.name, consumer.seenMs, group.pendingCount(consumer), activeMsOf(consumer));
     yield* eachPending(group, consumer, id => output.addPendingId(id));
     if ((i + 1) % STEP === 0) yield;

@@ -1,5 +1,7 @@
 import { DEFAULT_IDEMPOTENCY, type Idempotency } from '../../rdb/streams.ts';
 import type { SortedMap } from '../core/collections.ts';
+import { UNLIMITED_MEMORY } from '../core/command-memory.ts';
+import { BYTES, type Codec, CompactList, type Sequence } from '../core/compact-list.ts';
 import { ConsumerGroup } from './consumer-group.ts';
 import { Producers } from './producers.ts';
 import { FIRST_ID, LAST_ID, type StreamId } from './stream-id.ts';
@@ -12,6 +14,10 @@ export const NODE_ENTRIES = 100;
 const NODE_BYTES = 4_096;
 /** An entry's key takes this much more here than its ID and flags in Redis. */
 const EXTRA_ENTRY_BYTES = 8;
+
+/** What a reply takes for an entry's ID and framing, and for the framing of each field and value. */
+export const ID_REPLY_BYTES = 64;
+const PART_REPLY_BYTES = 6;
 
 /** An entry during a visit. Its parts are valid until any key changes. */
 export interface Entry {
@@ -78,6 +84,18 @@ export class Stream {
 
   has(id: StreamId): boolean {
     return this.#map.get(keyWithId(ENTRIES, id)) !== undefined;
+  }
+
+  /** About the size of an entry in a reply, even if it has been deleted. */
+  replyBytesOf(id: StreamId): number {
+    const value = this.#map.get(keyWithId(ENTRIES, id));
+    if (value === undefined) return ID_REPLY_BYTES;
+    return ID_REPLY_BYTES + value.length + PART_REPLY_BYTES * (new EntryParts(value).count() ?? 0);
+  }
+
+  /** An upper bound on the sum of `replyBytesOf` for this many different IDs. */
+  maxReplyBytes(count: number): number {
+    return ID_REPLY_BYTES * count + (1 + PART_REPLY_BYTES) * this.#map.contentBytes;
   }
 
   countBefore(id: StreamId): number {
@@ -174,11 +192,18 @@ export class Stream {
   }
 
   /** All groups, sorted by name. */
-  groups(): readonly ConsumerGroup[] {
-    const names: Buffer[] = [];
-    const { from, count } = keysWith(this.#map, GROUPS);
-    this.#map.visit(from, count, key => names.push(Buffer.from(key.subarray(GROUPS.length))));
-    return names.map(name => new ConsumerGroup(this.#map, name));
+  groups(): Sequence<ConsumerGroup> {
+    const map = this.#map;
+    const codec: Codec<ConsumerGroup> = {
+      write: (out, { name }) => out.bytes(name),
+      read: input => new ConsumerGroup(map, input.bytes()),
+    };
+    const names = new CompactList(BYTES, UNLIMITED_MEMORY);
+    const groups = new CompactList(codec, UNLIMITED_MEMORY);
+    const { from, count } = keysWith(map, GROUPS);
+    map.visit(from, count, key => names.push(Buffer.from(key.subarray(GROUPS.length))));
+    for (const name of names) groups.push(new ConsumerGroup(map, name));
+    return groups;
   }
 
   /** Removes elements of groups or producers by their positions in the map. */

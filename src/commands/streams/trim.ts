@@ -62,7 +62,7 @@ function* trimOneByOne(stream: Stream, trim: Trim): Steps<number> {
 /** Whether counting shows that one group has all these entries pending. Every trim has to pass a group's backlog. */
 function* areAllPending(
   stream: Stream,
-  groups: readonly ConsumerGroup[],
+  groups: Iterable<ConsumerGroup>,
   position: number,
   count: number,
 ): Steps<boolean> {

@@ -1,13 +1,17 @@
 import { integerFrom, integerOf, isKeyword } from '../core/arguments.ts';
 import type { DatasetCommand } from '../core/command.ts';
 import { CommandError } from '../core/command-error.ts';
+import { UNLIMITED_MEMORY } from '../core/command-memory.ts';
+import { CompactList } from '../core/compact-list.ts';
 import type { DatasetContext, DatasetKeys } from '../core/context.ts';
 import { SYNTAX_ERROR } from '../core/errors.ts';
 import { isRedis72 } from '../core/redis-version.ts';
 import { replyCount } from '../core/replies.ts';
+import { requireReply } from '../core/require-memory.ts';
 import { eachInSlices } from '../core/time-slicing.ts';
 import type { ConsumerGroup } from './consumer-group.ts';
 import type { Stream } from './stream.ts';
+import { ID_REPLY_BYTES } from './stream.ts';
 import {
   nextDeliveries,
   openStream,
@@ -20,7 +24,7 @@ import {
   writeEntryOf,
   writeId,
 } from './stream-command.ts';
-import { FIRST_ID, parseId, type StreamId } from './stream-id.ts';
+import { FIRST_ID, parseId, STREAM_IDS, type StreamId } from './stream-id.ts';
 import { isIdleFor } from './stream-values.ts';
 
 const XACK: DatasetCommand = {
@@ -53,9 +57,9 @@ interface ClaimOptions {
 
 /** Transfers entries to the consumer of `XCLAIM key group consumer …`, and records the claimed IDs. */
 class Claim {
-  readonly claimed: StreamId[] = [];
+  readonly claimed = new CompactList(STREAM_IDS, UNLIMITED_MEMORY);
   /** Pending IDs whose entries have been deleted from the stream. */
-  readonly deleted: StreamId[] = [];
+  readonly deleted = new CompactList(STREAM_IDS, UNLIMITED_MEMORY);
   readonly #context: DatasetContext;
   readonly #stream: Stream;
   readonly #group: ConsumerGroup;
@@ -99,7 +103,7 @@ class Claim {
     const { keys, reply } = this.#context;
     reply.array(claimed.length);
     const write = (id: StreamId) => (this.#options.justId ? writeId(reply, id) : writeEntryOf(reply, this.#stream, id));
-    eachInSlices(keys, claimed.length, i => write(claimed[i]!), done);
+    eachInSlices(keys, claimed.length, i => write(claimed.at(i)!), done);
   }
 }
 
@@ -126,10 +130,13 @@ const XCLAIM: DatasetCommand = {
     };
     keys.searchInSlices(args.length - 5, parseSome, () => {
       const { lastId, ...options } = parseClaimOptions(keys, args.slice(5 + ids.length), server.wallMs());
-      if (lastId > group.state.lastDelivered) group.change({ lastDelivered: lastId });
-      const claim = new Claim(context, stream, group, { minIdleMs, ...options });
-      const add = (i: number) => claim.add(ids[i]!);
-      eachInSlices(keys, ids.length, add, () => claim.reply(() => {}));
+      const bytesAt = (i: number): number => (options.justId ? ID_REPLY_BYTES : stream.replyBytesOf(ids[i]!));
+      requireReply(keys, { count: ids.length, maxBytes: ids.length * stream.maxReplyBytes(1), bytesAt }, () => {
+        if (lastId > group.state.lastDelivered) group.change({ lastDelivered: lastId });
+        const claim = new Claim(context, stream, group, { minIdleMs, ...options });
+        const add = (i: number) => claim.add(ids[i]!);
+        eachInSlices(keys, ids.length, add, () => claim.reply(() => {}));
+      });
     });
   },
 };
@@ -198,7 +205,7 @@ const XAUTOCLAIM: DatasetCommand = {
   keyFlags: ['RW', 'delete'],
   summary: 'Scan for idle pending entries, and transfer them to a consumer',
   run(context) {
-    const { args, keys, reply, server } = context;
+    const { args, keys, server } = context;
     const minIdleMs = Math.max(0, integerOf(args[4]!, 'ERR Invalid min-idle-time argument for XAUTOCLAIM'));
     const start = parseRangeStart(args[5]!);
     const { count, justId } = parseAutoClaimOptions(args.slice(6));
@@ -206,26 +213,48 @@ const XAUTOCLAIM: DatasetCommand = {
     const group = stream.group(args[2]!);
     if (group === undefined) return refuseGroup(context, args[1]!, args[2]!);
     const options = { minIdleMs, justId, deliveredMs: server.wallMs(), deliveries: undefined, isForced: false };
-    const claim = new Claim(context, stream, group, options);
-    let position = group.pendingBefore(start);
-    const claimSome = (from: number, to: number): boolean => {
-      const ids = group.pendingIds(position, to - from);
-      for (const id of ids) {
-        if (claim.add(id) !== 'deleted') position++;
-        if (claim.claimed.length + claim.deleted.length === count) return true;
-      }
-      return ids.length < to - from;
+    const first = group.pendingBefore(start);
+    const attempts = Math.min(ATTEMPTS * count, group.pendingCount() - first);
+    let left = count;
+    const bytesAt = (i: number): number => {
+      if (left === 0) return 0;
+      const id = group.pendingIds(first + i, 1)[0]!;
+      if (stream.has(id) && !isIdleFor(group.pending(id)!, minIdleMs, server.wallMs())) return 0;
+      left--;
+      return justId ? ID_REPLY_BYTES : stream.replyBytesOf(id);
     };
-    keys.searchInSlices(ATTEMPTS * count, claimSome, () => {
-      reply.array(3);
-      writeId(reply, group.pendingIds(position, 1)[0] ?? FIRST_ID);
-      claim.reply(() => {
-        reply.array(claim.deleted.length);
-        for (const id of claim.deleted) writeId(reply, id);
-      });
-    });
+    requireReply(keys, { count: attempts, maxBytes: stream.maxReplyBytes(attempts), bytesAt }, () =>
+      claimFrom(context, new Claim(context, stream, group, options), group, first, count),
+    );
   },
 };
+
+/** Claims up to `count` entries from a position among the pending ones, and replies. */
+function claimFrom(
+  { keys, reply }: DatasetContext,
+  claim: Claim,
+  group: ConsumerGroup,
+  first: number,
+  count: number,
+): void {
+  let position = first;
+  const claimSome = (from: number, to: number): boolean => {
+    const ids = group.pendingIds(position, to - from);
+    for (const id of ids) {
+      if (claim.add(id) !== 'deleted') position++;
+      if (claim.claimed.length + claim.deleted.length === count) return true;
+    }
+    return ids.length < to - from;
+  };
+  keys.searchInSlices(ATTEMPTS * count, claimSome, () => {
+    reply.array(3);
+    writeId(reply, group.pendingIds(position, 1)[0] ?? FIRST_ID);
+    claim.reply(() => {
+      reply.array(claim.deleted.length);
+      for (const id of claim.deleted) writeId(reply, id);
+    });
+  });
+}
 
 /** @throws CommandError */
 function parseAutoClaimOptions(options: readonly Buffer[]): { readonly count: number; readonly justId: boolean } {

@@ -180,7 +180,7 @@ const GROUPS: DatasetCommand = {
     const groups = stream.groups();
     reply.array(groups.length);
     eachInSlices(keys, groups.length, i => {
-      const group = groups[i]!;
+      const group = groups.at(i)!;
       const counts = { consumers: group.consumerCount, pending: group.pendingCount() };
       writeFields(reply, { name: group.name, ...counts, ...readFields(stream, group, keys.logVersion) });
     });
@@ -202,7 +202,7 @@ const CONSUMERS: DatasetCommand = {
     const consumers = group.consumers();
     reply.array(consumers.length);
     eachInSlices(keys, consumers.length, i => {
-      const consumer = consumers[i]!;
+      const consumer = consumers.at(i)!;
       const idle = Math.max(0, server.wallMs() - consumer.seenMs);
       const inactive = isRedis72(keys.logVersion) ? inactiveMs(consumer, server.wallMs()) : undefined;
       writeFields(reply, { name: consumer.name, pending: group.pendingCount(consumer), idle, inactive });

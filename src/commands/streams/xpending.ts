@@ -1,13 +1,15 @@
 import { integerOf, isKeyword } from '../core/arguments.ts';
 import type { DatasetCommand } from '../core/command.ts';
 import { CommandError } from '../core/command-error.ts';
+import { CompactList } from '../core/compact-list.ts';
 import type { DatasetContext } from '../core/context.ts';
 import { SYNTAX_ERROR } from '../core/errors.ts';
 import { writeData } from '../core/reply-map.ts';
 import { eachInSlices } from '../core/time-slicing.ts';
 import type { ConsumerGroup } from './consumer-group.ts';
+import { CONSUMERS } from './consumer-group.ts';
 import { type IdRange, openStream, parseIdRange, refuseGroup, STREAM_DEFAULTS, writeId } from './stream-command.ts';
-import { LAST_ID, type StreamId, textOfId } from './stream-id.ts';
+import { LAST_ID, STREAM_IDS, textOfId } from './stream-id.ts';
 import { isIdleFor, RELEASED } from './stream-values.ts';
 
 const XPENDING: DatasetCommand = {
@@ -58,12 +60,15 @@ function replySummary({ keys, reply }: DatasetContext, group: ConsumerGroup): vo
   writeId(reply, group.pendingIds(0, 1)[0]!);
   writeId(reply, group.pendingIds(count - 1, 1)[0]!);
   const consumers = group.consumers();
-  const busy: (readonly [name: Buffer, pending: string])[] = [];
+  const busy = new CompactList(CONSUMERS, keys.memory);
   const record = (i: number): void => {
-    const pending = group.pendingCount(consumers[i]!);
-    if (pending > 0) busy.push([consumers[i]!.name, String(pending)]);
+    const consumer = consumers.at(i)!;
+    if (group.pendingCount(consumer) > 0) busy.push(consumer);
   };
-  eachInSlices(keys, consumers.length, record, () => writeData(reply, busy));
+  eachInSlices(keys, consumers.length, record, () => {
+    reply.array(busy.length);
+    for (const consumer of busy) writeData(reply, [consumer.name, String(group.pendingCount(consumer))]);
+  });
 }
 
 function replyPending(
@@ -76,7 +81,7 @@ function replyPending(
   const nowMs = server.wallMs();
   const first = group.pendingBefore(from, consumer);
   const end = to === LAST_ID ? group.pendingCount(consumer) : group.pendingBefore(to + 1n, consumer);
-  const found: StreamId[] = [];
+  const found = new CompactList(STREAM_IDS, keys.memory);
   const isEnough = (begin: number, last: number): boolean => {
     for (const id of found.length < count ? group.pendingIds(first + begin, last - begin, consumer) : []) {
       if (minIdleMs === 0 || isIdleFor(group.listed(id, consumer), minIdleMs, nowMs)) found.push(id);
@@ -87,9 +92,10 @@ function replyPending(
   keys.searchInSlices(Math.max(0, end - first), isEnough, () => {
     reply.array(found.length);
     eachInSlices(keys, found.length, i => {
-      const { consumer: owner, deliveredMs, deliveries } = group.listed(found[i]!, consumer);
+      const id = found.at(i)!;
+      const { consumer: owner, deliveredMs, deliveries } = group.listed(id, consumer);
       const idleMs = owner === RELEASED ? -1 : Math.max(0, nowMs - deliveredMs);
-      writeData(reply, [textOfId(found[i]!), group.nameOf(owner), idleMs, deliveries]);
+      writeData(reply, [textOfId(id), group.nameOf(owner), idleMs, deliveries]);
     });
   });
 }

@@ -33,6 +33,7 @@ export const LCS: DatasetCommand = {
     // Redis rejects inputs whose table of 32-bit integers would exceed this limit.
     if (4 * (a.length + 1) * (b.length + 1) > MAX_STRING_BYTES)
       throw new CommandError('ERR Insufficient memory, transient memory for LCS exceeds proto-max-bulk-len');
+    keys.memory.hold(Math.ceil((a.length * b.length) / 8));
     const common = new CommonSubsequence(a, b);
     const compare = (from: number, to: number): void => {
       keyspace.countSteps(COST_OF_STEP * (to - from));

@@ -13,6 +13,7 @@ import { MAX_EXPECTED } from '../../store/record-store.ts';
 import type { NodeHost } from '../engine-host.ts';
 import { bytesOf, isRun, type Request } from '../strong-request.ts';
 import type { CommandRunner } from './command-runner.ts';
+import { isQuery } from './command-runner.ts';
 import { EntryBudget } from './entry-budget.ts';
 import { joinReplies } from './join-replies.ts';
 import { writeIndex } from './requests/run-reply.ts';
@@ -28,8 +29,6 @@ type Command = RegisteredCommand | undefined;
 
 /** Reads of more keys or elements go through the log, where they can be time-sliced. */
 export const MAX_LOCAL_READ = 10_000;
-/** Once the replies to a batch of reads reach this size, its remaining reads wait for the next batch. */
-const MAX_READ_BYTES = 64 << 20;
 
 const NO_COMMAND: readonly Buffer[] = [];
 
@@ -45,6 +44,8 @@ export class BatchExecution {
   #budget = new EntryBudget(false);
   /** Whether the commands of an entry count towards its budget. Scripts always do. */
   #chargesCommands = false;
+  /** Whether other replicas skip the rest of the batch, so that this one may end it by the real size of its replies. */
+  #doOthersSkipRest = false;
   /** The current command: whether it counts as a read, and the counters at its start. */
   readonly #start = { isReadOnly: false, replyBytes: 0, changes: 0, visited: 0, writtenBytes: 0, db: 0 };
   /** The first key of each command outside transactions, and how many of them have had their turn. */
@@ -63,7 +64,7 @@ export class BatchExecution {
     const { reply, execution, executor, slots } = this.#runner;
     const isAlone = requests.length === 1 && !isRun(requests[0]!);
     this.#mode = mode;
-    this.#budget = new EntryBudget(mode.isLocal);
+    this.#budget = new EntryBudget(mode.isLocal, this.#shared.context.workingLimits);
     this.#chargesCommands = mode.version >= LIMITS_VERSION && !mode.isLocal && !isAlone;
     this.#keys = isAlone ? NO_COMMAND : firstKeysOf(requests);
     this.#position = 0;
@@ -74,20 +75,18 @@ export class BatchExecution {
     // Indexes, because V8 allocates an iterator for each `for…of` in a generator.
     for (let r = 0; r < requests.length; r++) {
       const request = requests[r]!;
+      this.#doOthersSkipRest = r > lastReplicated;
       if (this.#hasTurn() && this.#serves(request)) {
         yield* request.watched === undefined ? this.#runCommands(request) : this.#runTransaction(request);
         this.#budget.chargeScripts(execution.share);
-        if (!mode.isLocal && isSearch(request)) this.#chargeSearch(r > lastReplicated && !request.watched);
+        if (!mode.isLocal && isSearch(request)) this.#chargeSearch(this.#doOthersSkipRest && !request.watched);
       }
       ends.push(reply.byteLength);
     }
     this.#keys = NO_COMMAND;
     executor.endRequest();
     slots.endBatch();
-    const segments = reply.takeSegments();
-    const replies = mode.isReplying ? joinReplies(segments, ends) : joinReplies([], []);
-    reply.recycle();
-    return replies;
+    return joinReplies(reply, mode.isReplying ? ends : []);
   }
 
   /** Gives up a batch that has thrown or yielded. Its changes so far remain. */
@@ -100,7 +99,11 @@ export class BatchExecution {
   /** Whether another request, or another command of a run, may start. */
   #hasTurn(): boolean {
     const { slots, reply } = this.#runner;
-    return !this.#budget.isSpent && !slots.endsBatch && !(this.#mode.isLocal && reply.byteLength >= MAX_READ_BYTES);
+    return (
+      !this.#budget.isSpent &&
+      !slots.endsBatch &&
+      !(this.#doOthersSkipRest && reply.byteLength >= this.#budget.maxReplyBytes)
+    );
   }
 
   /** Turns the request away unless this shard serves its slots. */
@@ -159,6 +162,7 @@ export class BatchExecution {
       const replyStart = reply.byteLength;
       const rest = this.#call(command, commands[c]!, request.isRead);
       if (rest !== undefined) yield* rest;
+      if (command !== undefined) this.#runner.replied(command, reply.byteLength - replyStart);
       const isError = reply.isErrorAt(replyStart);
       // The errors of reads may differ between replicas.
       if (isError && command?.isReplicable && !command.isPureRead) this.#runner.request.hasFailedWrite = true;
@@ -301,7 +305,7 @@ export class BatchExecution {
 
 function isSearch(request: Request): boolean {
   if (request.watched !== undefined)
-    return commandsOf(request).some(command => command?.definition.scope === 'indexes' && !command.isWrite);
+    return commandsOf(request).some(command => command !== undefined && isQuery(command));
   const args = request.commands[0];
   if (!request.isRead || args === undefined || commandsOf(request)[0] !== undefined) return false;
   return isKeyword(args[isKeyword(args[0]!, IN_SLOTS) ? 2 : 0]!, READ_INDEX);

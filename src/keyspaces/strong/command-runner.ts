@@ -1,5 +1,6 @@
 import type { ReplicaContext } from '../../commands/core/context.ts';
 import type { RegisteredCommand } from '../../commands/core/registered-command.ts';
+import { STORED_COPIES } from '../../commands/core/require-memory.ts';
 import { isOnScripts, replicatedCommand } from '../../data/command-lookup.ts';
 import { DatabaseSelection } from '../../data/database-selection.ts';
 import type { Databases } from '../../data/databases.ts';
@@ -7,8 +8,9 @@ import { Executor } from '../../data/executor.ts';
 import type { SharedState } from '../../data/shared-state.ts';
 import { assert } from '../../lib/assert.ts';
 import type { Steps } from '../../lib/steps.ts';
+import { MAX_MEMORY_BYTES as LUA_BYTES } from '../../lua/machine.ts';
 import { BlockPool } from '../../resp/block-pool.ts';
-import { ReplyWriter } from '../../resp/reply-writer.ts';
+import { REPLY_COPIES, ReplyWriter } from '../../resp/reply-writer.ts';
 import { Functions } from '../../scripting/functions/functions.ts';
 import { Execution } from '../../scripting/scripts/execution.ts';
 import { Scripts } from '../../scripting/scripts/scripts.ts';
@@ -41,6 +43,9 @@ export interface RunnerPorts
 const MAX_REPLY_BYTES = 1 << 30;
 const REPLIES_TOO_LONG = `ERR the replies to these commands have more than ${MAX_REPLY_BYTES} bytes: send fewer at once`;
 
+/** Replies up to this length may differ between replicas, like that of `OBJECT FREQ`, so later commands ignore them. */
+const SHORT_REPLY_BYTES = 256;
+
 const NO_ARGUMENTS: readonly Buffer[] = [];
 
 /** Runs single commands on a replica, with their client's permissions and in time slices. */
@@ -61,8 +66,17 @@ export class CommandRunner {
   readonly #innerReply = new ReplyWriter();
   /** Reused for all commands. Those that a script calls replace its `args` and `reply`. */
   readonly #context: { -readonly [K in keyof ReplicaContext]: ReplicaContext[K] };
-  readonly #callHandler = (command: RegisteredCommand): void => command.runOnReplica(this.#context);
+  readonly #callHandler = (command: RegisteredCommand): void => {
+    const { memory } = this.executor;
+    if (memory.usedBytes > memory.maxBytes) memory.exceeded();
+    command.runOnReplica(this.#context);
+  };
   readonly #internalContext: InternalContext;
+  /** The replies so far to the current transaction, as far as they are the same on all replicas. */
+  #repliedBytes = 0;
+  /** The size of the keyspace before the current transaction or script first ran a command that may grow it. */
+  #bytesBefore: number | undefined;
+  #isTransaction = false;
 
   constructor(replica: Replica, ports: RunnerPorts) {
     const { databases } = replica;
@@ -87,7 +101,7 @@ export class CommandRunner {
       effects.calledByScript(command, args);
       // A script may replace large collections many times before it ends.
       while (this.freeOverdue());
-      this.#run(command, args);
+      this.#run(command, args, this.#requestBytes(command) + Math.min(LUA_BYTES, executor.memory.maxBytes / 2));
     };
     const { log, lua, scriptCompiler } = ports;
     this.shard = new ShardState(databases, ports.shardId);
@@ -146,6 +160,9 @@ export class CommandRunner {
     this.selection.begin(selection?.dbIndex ?? 0, selection?.count ?? 1, isRead);
     this.#permissions.begin(caller);
     this.request.hasFailedWrite = false;
+    this.#repliedBytes = 0;
+    this.#bytesBefore = undefined;
+    this.#isTransaction = request.watched !== undefined;
     this.#shared.defaultTtlMs = ttlMs;
     this.reply.protocol = protocol;
     const events = this.effects.beginRequest(request, isReplying);
@@ -158,7 +175,29 @@ export class CommandRunner {
     if (denied !== undefined) this.reply.errorBytes(denied);
     else if (!this.#hasMemoryFor(command, args)) this.reply.error(OUT_OF_MEMORY.error);
     else if (this.reply.byteLength >= MAX_REPLY_BYTES && command.isPureRead) this.reply.error(REPLIES_TOO_LONG);
-    else this.#run(command, args);
+    else if (this.executor.isLocal ? !command.isOnScripts : this.#isTransaction && isQuery(command))
+      // No other replica depends on the outcome, so the replies that only this one holds can count too.
+      this.#run(command, args, REPLY_COPIES * this.reply.byteLength);
+    else this.#run(command, args, this.#isTransaction ? this.#requestBytes(command) : 0);
+  }
+
+  /** Call this after each command of a transaction. */
+  replied(command: RegisteredCommand, bytes: number): void {
+    if (bytes > SHORT_REPLY_BYTES && !isQuery(command)) this.#repliedBytes += bytes;
+  }
+
+  /** The working memory that the current transaction or script holds. What it has stored limits only further growth. */
+  #requestBytes(command: RegisteredCommand): number {
+    const replyBytes = REPLY_COPIES * this.#repliedBytes;
+    if (!command.mayGrow) return replyBytes;
+    const { bytes } = this.#shared;
+    this.#bytesBefore ??= bytes;
+    return replyBytes + STORED_COPIES * Math.max(0, bytes - this.#bytesBefore);
+  }
+
+  /** About the working memory of the batch that has yielded. */
+  get heldBytes(): number {
+    return Math.max(this.executor.memory.usedBytes, this.reply.byteLength + this.execution.memoryBytes);
   }
 
   /** Checks a single command, and before log version 4 each command of a transaction. */
@@ -169,12 +208,16 @@ export class CommandRunner {
     return this.#shared.hasMemoryFor(bytes);
   }
 
-  #run(command: RegisteredCommand, args: readonly Buffer[]): void {
+  /** @param heldBytes the part of the working memory that is not available to the command. */
+  #run(command: RegisteredCommand, args: readonly Buffer[], heldBytes: number): void {
     const executor = this.executor;
     const context = this.#context;
     context.args = args;
     context.reply = executor.reply;
     if (command.isOnScripts) executor.isLocal = false;
+    executor.memory.begin(this.#shared.context.workingLimits, heldBytes);
+    // Scripts and queries limit their own replies.
+    executor.countsReply = !command.isOnScripts && command.definition.scope !== 'indexes';
     this.effects.beginCommand(command, args);
     executor.run(this.#callHandler, command);
     // The arguments would keep their log entry in memory.
@@ -184,6 +227,7 @@ export class CommandRunner {
 
   /** Runs a command that only the keyspace itself can send. */
   *runInternal(args: readonly Buffer[]): Steps<void> {
+    this.executor.memory.begin();
     const name = args[0]!.toString('latin1');
     const handler = INTERNAL_COMMANDS.get(name);
     // Replying with an error instead would make this replica diverge.
@@ -195,7 +239,9 @@ export class CommandRunner {
   /** Runs a command to completion. @returns its reply. */
   *#runInner(args: readonly Buffer[]): Steps<Buffer> {
     this.#innerReply.protocol = this.reply.protocol;
-    this.executor.redirected(this.#innerReply, () => this.#run(replicatedCommand(args)!, args));
+    // The other half is for what the caller makes of the reply, such as an undo record.
+    const heldBytes = Math.min((this.#shared.context.workingLimits?.totalBytes ?? 0) / 2, MAX_REPLY_BYTES);
+    this.executor.redirected(this.#innerReply, () => this.#run(replicatedCommand(args)!, args, heldBytes));
     yield* this.runToEnd(this.#innerReply);
     const reply = Buffer.concat(this.#innerReply.takeSegments());
     this.#innerReply.recycle();
@@ -232,4 +278,9 @@ export class CommandRunner {
     this.reply.truncate(replyStart);
     this.#innerReply.truncate(0);
   }
+}
+
+/** Whether the command reads an index, which may differ between replicas. */
+export function isQuery({ definition, isWrite }: RegisteredCommand): boolean {
+  return definition.scope === 'indexes' && !isWrite;
 }

@@ -1,6 +1,7 @@
 import { parseInteger } from '../../commands/core/arguments.ts';
 import type { RegisteredCommand } from '../../commands/core/registered-command.ts';
 import type { Dataset, ValueSize } from '../../data/dataset.ts';
+import { NO_WORKING_LIMITS } from '../../lib/working-memory.ts';
 
 /** The reply bytes of one entry. */
 const MAX_BYTES = 64 << 20;
@@ -9,7 +10,9 @@ const MAX_ELEMENTS = 250_000;
 /** The keys and values that one entry stores, from log version 5 on. The next entry's flush has to write them. */
 const MAX_STORED_BYTES = 8 << 20;
 /** Most reads of a large collection return a small part of it, so an entry has room for at least eight of them. */
-const MAX_COLLECTION_BYTES = MAX_BYTES / 8;
+const MAX_COLLECTION_SHARE = 1 / 8;
+/** Any request may need all the working memory, so those before it in the entry may leave only this share in use. */
+const WORKING_SHARE = 1 / 16;
 
 /** Reads outside the log cannot pause, so a batch of them gets only this share of an entry's time. */
 const LOCAL_SHARE = 0.1;
@@ -32,12 +35,16 @@ const RETURN_WHOLE_VALUES: ReadonlySet<string> = new Set([
  * size of its keys, which all replicas know. Before log version 4 only scripts are charged.
  */
 export class EntryBudget {
+  readonly maxReplyBytes: number;
+  readonly #maxStoredBytes: number;
   /** The fraction that has been used. */
   #used = 0;
   readonly #limit: number;
 
   /** @param isLocal whether the batch runs outside the log. */
-  constructor(isLocal: boolean) {
+  constructor(isLocal: boolean, { totalBytes } = NO_WORKING_LIMITS) {
+    this.maxReplyBytes = Math.min(MAX_BYTES, WORKING_SHARE * totalBytes);
+    this.#maxStoredBytes = Math.min(MAX_STORED_BYTES, WORKING_SHARE * totalBytes);
     this.#limit = isLocal ? LOCAL_SHARE : 1;
   }
 
@@ -55,23 +62,28 @@ export class EntryBudget {
   }
 
   chargeWork(replyBytes: number, visitedElements: number): void {
-    this.#used += replyBytes / MAX_BYTES + visitedElements / MAX_ELEMENTS;
+    this.#used += replyBytes / this.maxReplyBytes + visitedElements / MAX_ELEMENTS;
   }
 
   chargeStored(bytes: number): void {
-    this.#used += bytes / MAX_STORED_BYTES;
+    this.#used += bytes / this.#maxStoredBytes;
   }
 
   chargeRead(dataset: Dataset, command: RegisteredCommand, args: readonly Buffer[]): void {
     for (const index of command.keyIndexes(args)) {
       const size = dataset.valueSizeOf(args[index]!);
-      if (size !== undefined) this.#used += replyBytesOf(command, args, size) / MAX_BYTES;
+      if (size !== undefined) this.#used += replyBytesOf(command, args, size, this.maxReplyBytes) / this.maxReplyBytes;
     }
   }
 }
 
 /** An estimate of how much of a value the read returns. */
-function replyBytesOf(command: RegisteredCommand, args: readonly Buffer[], { bytes, elements }: ValueSize): number {
+function replyBytesOf(
+  command: RegisteredCommand,
+  args: readonly Buffer[],
+  { bytes, elements }: ValueSize,
+  maxReplyBytes: number,
+): number {
   if (RETURN_WHOLE_VALUES.has(command.name)) return bytes;
   if (command.name === 'getrange' || command.name === 'substr') {
     const [start = 0, end = -1] = [parseInteger(args[2]!), parseInteger(args[3]!)];
@@ -81,5 +93,5 @@ function replyBytesOf(command: RegisteredCommand, args: readonly Buffer[], { byt
   if (elements === undefined) return 0;
   // A fast command reads at most one element for each argument.
   const share = command.has('fast') ? Math.min(args.length / elements, 1) : 1;
-  return Math.min(share * bytes, Math.max(MAX_COLLECTION_BYTES, bytes / elements));
+  return Math.min(share * bytes, Math.max(MAX_COLLECTION_SHARE * maxReplyBytes, bytes / elements));
 }

@@ -1,18 +1,19 @@
 import { COPIED_PER_SLICE, concatInSlices } from '../../lib/concat-in-slices.ts';
 import type { Steps } from '../../lib/steps.ts';
-import { BLOCK_BYTES } from '../../resp/block-pool.ts';
+import type { ReplyWriter } from '../../resp/reply-writer.ts';
 
 /**
- * Turns the segments of a reply writer into one reply per request. All are views of one buffer, because most are short.
- * Only large values are copied in the returned steps, so the writer may be recycled at once.
+ * Empties a reply writer into one reply per request. All are views of one buffer, because most are short.
+ * The writer may be used again before the returned steps have run.
  *
- * @param ends the offset at which each reply ends.
+ * @param ends the offset at which each reply ends. None to discard the replies.
  */
-export function joinReplies(segments: readonly Buffer[], ends: readonly number[]): Steps<readonly Buffer[]> {
+export function joinReplies(reply: ReplyWriter, ends: readonly number[]): Steps<readonly Buffer[]> {
   const length = ends.at(-1) ?? 0;
-  if (length <= COPIED_PER_SLICE) return split(Buffer.concat(segments, length), ends);
-  const owned = segments.map(segment => (segment.length <= BLOCK_BYTES ? Buffer.from(segment) : segment));
-  return split(concatInSlices(owned, length), ends);
+  if (length > COPIED_PER_SLICE) return split(concatInSlices(reply.detachSegments(), length), ends);
+  const joined = Buffer.concat(reply.takeSegments(), length);
+  reply.recycle();
+  return split(joined, ends);
 }
 
 function* split(joined: Buffer | Steps<Buffer>, ends: readonly number[]): Steps<readonly Buffer[]> {

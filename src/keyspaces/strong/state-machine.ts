@@ -17,6 +17,7 @@ import type { Request } from '../strong-request.ts';
 import { BatchExecution, MAX_LOCAL_READ } from './batch-execution.ts';
 import { dropRecords } from './blocking/undoable-pops.ts';
 import { CommandRunner, type RunnerPorts } from './command-runner.ts';
+import { EntryMemory } from './entry-memory.ts';
 import { Replica } from './replica.ts';
 import type { Batch } from './requests/batch.ts';
 import type { ShardState } from './shards/shard-state.ts';
@@ -26,7 +27,7 @@ import type { SideEffects } from './side-effects.ts';
 const SWEPT_PER_REQUEST = 4;
 const SWEPT_PER_BATCH = 64;
 
-export interface StateMachinePorts extends RunnerPorts, Pick<NodeHost, 'commandFailed'> {
+export interface StateMachinePorts extends RunnerPorts, Pick<NodeHost, 'commandFailed' | 'workingMemory'> {
   /** For `OBJECT FREQ`. */
   readonly isLfu?: () => boolean;
 }
@@ -48,6 +49,7 @@ export class StateMachine {
   readonly effects: SideEffects;
   readonly shard: ShardState;
   readonly indexes: IndexSet;
+  readonly entryMemory: EntryMemory;
   readonly #shared: SharedState;
   readonly #runner: CommandRunner;
   readonly #batch: BatchExecution;
@@ -61,6 +63,7 @@ export class StateMachine {
     this.#shared = databases.shared;
     if (ports.isLfu !== undefined) this.#shared.isLfu = ports.isLfu;
     this.#runner = new CommandRunner(this.replica, ports);
+    this.entryMemory = new EntryMemory(ports.workingMemory);
     this.effects = this.#runner.effects;
     this.shard = this.#runner.shard;
     this.indexes = this.#runner.search.indexes;
@@ -75,6 +78,7 @@ export class StateMachine {
   /** The keys of a database, for reading between entries. Valid until the next call. */
   keysAt(dbIndex: number): Executor {
     const { executor } = this.#runner;
+    executor.memory.begin();
     executor.dataset = this.databases.forReading(dbIndex);
     return executor;
   }
@@ -115,7 +119,8 @@ export class StateMachine {
   /** Runs the next time slice of the batch. @returns as `apply`. */
   resume(): Replies | undefined {
     const { done, value } = this.#paused!.next();
-    if (!done) return undefined;
+    if (!done) return void this.entryMemory.resize(this.#runner.heldBytes, this.#runner.executor.memory.heapBytes);
+    this.entryMemory.release();
     this.#paused = undefined;
     return value;
   }
@@ -145,6 +150,7 @@ export class StateMachine {
   /** Skips the rest of an entry that has thrown or yielded. Its changes so far remain. */
   abandonEntry(): void {
     this.#paused = undefined;
+    this.entryMemory.release();
     this.#batch.abandon();
   }
 

@@ -4,9 +4,6 @@ import { isInt } from './c-integers.ts';
 import { type JsonSettings, MAX_DEPTH } from './json-settings.ts';
 import type { IsDue, Task } from './time-slices.ts';
 
-/** A table can reference one long string many times. */
-const MAX_LENGTH = 64 << 20;
-
 const ESCAPES: Readonly<Record<string, string>> = {
   '"': '\\"',
   '\\': '\\\\',
@@ -19,12 +16,20 @@ const ESCAPES: Readonly<Record<string, string>> = {
 };
 
 const STEPS_PER_VALUE = 150;
+const MAX_TAIL_LENGTH = 1 << 16;
+
+/** In earlier versions the size limit applies to each table, without the text before it. */
+const TOTAL_LIMIT_VERSION = 6;
 
 /** Encodes Lua values as JSON, in latin1. Only tables use generators, which would slow down scalars. */
 export class JsonEncoder {
   readonly #lua: LuaStack;
   readonly #settings: JsonSettings;
   readonly #isDue: IsDue;
+  /** The text so far: these buffers, then `#tail`. A string of many small parts takes many times its length. */
+  readonly #buffers: Buffer[] = [];
+  #tail = '';
+  #length = 0;
 
   constructor(lua: LuaStack, settings: JsonSettings, isDue: IsDue) {
     this.#lua = lua;
@@ -34,8 +39,32 @@ export class JsonEncoder {
 
   /** Pushes the JSON of the top value. @returns the number of results. */
   *encode(): Task<number> {
-    this.#lua.pushText(this.#scalar() ?? (yield* this.#table(0)));
+    if (!this.#writeScalar()) yield* this.#table(0);
+    if (this.#buffers.length === 0) this.#lua.pushText(this.#tail);
+    else this.#lua.pushBytes(Buffer.concat([...this.#buffers, Buffer.from(this.#tail, 'latin1')]));
     return 1;
+  }
+
+  #write(text: string): void {
+    this.#tail += text;
+    this.#length += text.length;
+    if (this.#tail.length < MAX_TAIL_LENGTH) return;
+    this.#buffers.push(Buffer.from(this.#tail, 'latin1'));
+    this.#tail = '';
+  }
+
+  /** @param start where the current table begins. */
+  #checkLength(start: number): void {
+    const lua = this.#lua;
+    if (this.#length - (lua.version < TOTAL_LIMIT_VERSION ? start : 0) > lua.maxBufferBytes)
+      lua.fail('not enough memory');
+  }
+
+  /** @returns false if the top value is a table. */
+  #writeScalar(): boolean {
+    const text = this.#scalar();
+    if (text !== undefined) this.#write(text);
+    return text !== undefined;
   }
 
   /** The JSON of the top value, which stays on the stack; undefined for a table. */
@@ -61,44 +90,44 @@ export class JsonEncoder {
     }
   }
 
-  *#table(depth: number): Task<string> {
+  *#table(depth: number): Task {
     const lua = this.#lua;
     if (depth >= Math.min(this.#settings.encodeDepth, MAX_DEPTH) || !lua.reserve(4))
       lua.fail(`Cannot serialise, excessive nesting (${depth + 1})`);
     const length = yield* arrayLength(lua, this.#settings, this.#isDue);
-    return yield* length > 0 ? this.#array(depth + 1, length) : this.#object(depth + 1);
+    this.#checkLength(this.#length);
+    yield* length > 0 ? this.#array(depth + 1, length) : this.#object(depth + 1);
   }
 
-  *#array(depth: number, length: number): Task<string> {
+  *#array(depth: number, length: number): Task {
     const lua = this.#lua;
-    let json = '[';
+    const start = this.#length;
+    this.#write('[');
     for (let i = 1; i <= length; i++) {
       if (this.#isDue()) yield;
       lua.pushElement(-1, i);
-      json = joined(lua, json, (i > 1 ? ',' : '') + (this.#scalar() ?? ((yield this.#table(depth)) as string)));
+      if (i > 1) this.#write(',');
+      if (!this.#writeScalar()) yield this.#table(depth);
+      this.#checkLength(start);
       lua.pop();
     }
-    return `${json}]`;
+    this.#write(']');
   }
 
-  *#object(depth: number): Task<string> {
+  *#object(depth: number): Task {
     const lua = this.#lua;
-    let json = '{';
+    const start = this.#length;
+    this.#write('{');
     lua.pushNil();
     while (lua.next(-2)) {
       if (this.#isDue()) yield;
-      const key = keyText(lua, this.#settings);
-      const value = this.#scalar() ?? ((yield this.#table(depth)) as string);
-      json = joined(lua, json, `${json === '{' ? '' : ','}${key}:${value}`);
+      this.#write(`${this.#length > start + 1 ? ',' : ''}${keyText(lua, this.#settings)}:`);
+      if (!this.#writeScalar()) yield this.#table(depth);
+      this.#checkLength(start);
       lua.pop();
     }
-    return `${json}}`;
+    this.#write('}');
   }
-}
-
-function joined(lua: LuaStack, json: string, more: string): string {
-  if (json.length + more.length > MAX_LENGTH) lua.fail('not enough memory');
-  return json + more;
 }
 
 function keyText(lua: LuaStack, settings: JsonSettings): string {

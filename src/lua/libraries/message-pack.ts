@@ -8,7 +8,6 @@ import { type IsDue, NO_WORK, runInSlices, type Task, type Work } from './time-s
 const MAX_NESTING = 16;
 /** The nesting limit when unpacking. */
 const MAX_DEPTH = 500;
-const MAX_BYTES = 64 << 20;
 
 const STEPS_PER_VALUE = 25;
 const STEPS_PER_CALL = 150;
@@ -45,7 +44,7 @@ function* packArguments(lua: LuaStack, isDue: IsDue): Task<number> {
 /** Encodes and pops the top value. For a table, the returned work does that. */
 function pack(lua: LuaStack, out: ByteWriter, nesting: number, isDue: IsDue): Work {
   lua.chargeSteps(STEPS_PER_VALUE, 2);
-  if (out.length > MAX_BYTES || !lua.reserve(4)) lua.fail('not enough memory');
+  if (out.length > lua.maxBufferBytes || !lua.reserve(4)) lua.fail('not enough memory');
   const type = lua.typeOf(-1);
   if (type === 'string') packBytes(out, lua.bytes(-1));
   else if (type === 'number') packNumber(lua, out, lua.number(-1));

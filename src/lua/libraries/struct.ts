@@ -2,9 +2,7 @@ import type { LuaStack } from '../lua-stack.ts';
 import { toUnsignedLong } from './c-integers.ts';
 import { bytesAt, failArgument, type Library, numberAt, optionalLongAt } from './library.ts';
 
-/** The size limits of an integer and of a packed string. */
 const MAX_INTEGER_BYTES = 32;
-const MAX_BYTES = 64 << 20;
 
 /** Charged per format item, and once per call. */
 const STEPS_PER_ITEM = 150;
@@ -23,7 +21,7 @@ export const STRUCT: Library = {
     for (let item = format.next(at); item !== undefined; item = format.next(at)) {
       const bytes = item.option === 'x' ? Buffer.alloc(1) : packed(lua, item, argument++);
       at += item.padding + bytes.length;
-      if (at > MAX_BYTES) lua.fail('not enough memory');
+      if (at > lua.maxBufferBytes) lua.fail('not enough memory');
       chunks.push(Buffer.alloc(item.padding), bytes);
     }
     lua.pushBytes(Buffer.concat(chunks));

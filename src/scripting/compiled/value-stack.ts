@@ -1,5 +1,6 @@
 import type { StackFunction } from '../../lua/libraries/library.ts';
 import type { LuaType } from '../../lua/lua.ts';
+import { MIN_BUFFER_BYTES } from '../../lua/lua.ts';
 import type { LuaStack } from '../../lua/lua-stack.ts';
 import { interned, isTrue, parseNumber, toNumber, toTable, toText, typeOf } from './conversions.ts';
 import { LuaString } from './lua-string.ts';
@@ -20,6 +21,7 @@ const NO_PAUSES: LuaStack['pauses'] = {
  */
 export class ValueStack implements LuaStack {
   readonly version: number;
+  readonly maxBufferBytes = MIN_BUFFER_BYTES;
   readonly coroutine = 0;
   readonly pauses = NO_PAUSES;
   #values: Value[] = [];

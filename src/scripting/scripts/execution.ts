@@ -7,6 +7,7 @@ import {
   NEWEST_VERSION,
   SHORT_SCRIPTS_VERSION,
 } from '../../data/log-version.ts';
+import { MAX_BUFFER_BYTES, MIN_BUFFER_BYTES } from '../../lua/lua.ts';
 import { CommandCalls, LOG_ONLY, type ScriptPorts } from './command-calls.ts';
 import type { ScriptHost } from './script-host.ts';
 import {
@@ -57,6 +58,9 @@ const MAX_LOCAL_STEPS = 15_000_000;
 const MAX_STEPS_TO_LOAD = 5_000_000;
 /** The number of steps that take as long as one key operation. */
 const STEPS_PER_WORK = 200;
+
+/** `Lua.maxBufferBytes` as a share of the working memory. Lua may take half of that, and a buffer has up to four copies. */
+const BUFFER_SHARE = 1 / 8;
 
 const NEEDS_ALLOW_OOM = "OOM allow-oom flag is not set on the script, can not run it when used memory > 'maxmemory'";
 
@@ -178,6 +182,11 @@ export class Execution {
     return this.#paused !== undefined || this.#calls.mustProceed;
   }
 
+  /** The memory of the paused script, if any. */
+  get memoryBytes(): number {
+    return this.#paused?.memoryBytes ?? 0;
+  }
+
   /** The script that is paused. */
   get pausedRun(): ScriptRun | undefined {
     return this.#paused && this.#run;
@@ -286,7 +295,9 @@ export class Execution {
       takesGrants: this.#version >= GRANTS_VERSION,
     };
     this.#grantedDownTo = this.#stepsAtCommand - STEPS_WITHOUT_GRANT;
-    this.#ran(runner, runner.run(call, this.#steps + this.#freeSteps, host, this.#executor.reply));
+    const { memory, reply } = this.#executor;
+    const maxBufferBytes = Math.min(Math.max(BUFFER_SHARE * memory.maxBytes, MIN_BUFFER_BYTES), MAX_BUFFER_BYTES);
+    this.#ran(runner, runner.run(call, this.#steps + this.#freeSteps, host, reply, maxBufferBytes));
   }
 
   /** @param steps the steps that the script has used; undefined if it has paused. */

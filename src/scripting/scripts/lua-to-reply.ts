@@ -7,8 +7,6 @@ import type { ReplyWriter } from '../../resp/reply-writer.ts';
 
 /** The limit on table nesting. Redis allows about 8,000 levels, more than any client can parse. */
 const MAX_NESTING = 250;
-/** A table can reference one long string many times. */
-const MAX_REPLY_BYTES = 64 << 20;
 
 /**
  * Pops the top of the stack and writes it as a reply, converted as in Redis (script_lua.c, `luaReplyToRedisReply`).
@@ -16,7 +14,7 @@ const MAX_REPLY_BYTES = 64 << 20;
  * @param protocol the RESP version that the script has chosen, which determines how booleans convert.
  */
 export function writeResult(lua: LuaStack, reply: ReplyWriter, protocol: 2 | 3, nesting = 0): void {
-  if (reply.byteLength > MAX_REPLY_BYTES) lua.fail(`the reply has more than ${MAX_REPLY_BYTES >> 20} MiB`);
+  if (reply.byteLength > lua.maxBufferBytes) lua.fail(`the reply has more than ${lua.maxBufferBytes >> 20} MiB`);
   switch (lua.typeOf(-1)) {
     case 'string':
       reply.bulk(lua.bytes(-1));

@@ -27,9 +27,6 @@ const REPLICATION = { REPL_NONE: 0, REPL_AOF: 1, REPL_SLAVE: 2, REPL_REPLICA: 2,
 const STEPS_PER_CALL = 400;
 const STEPS_PER_ARGUMENT = 100;
 
-/** One long string can be passed as many arguments. */
-const MAX_CALL_BYTES = 64 << 20;
-
 /** Prevents a script from filling the disk with log lines. */
 export const STEPS_PER_LOG_LINE = 500_000;
 
@@ -222,7 +219,7 @@ export function catchText(native: HostFunction): HostFunction {
 function limitArguments(lua: LuaStack): void {
   let bytes = 0;
   for (let i = 1; i <= lua.top; i++) bytes += lua.typeOf(i) === 'string' ? lua.lengthOf(i) : 0;
-  if (bytes > MAX_CALL_BYTES) raiseError(lua, `the arguments have more than ${MAX_CALL_BYTES >> 20} MiB`);
+  if (bytes > lua.maxBufferBytes) raiseError(lua, `the arguments have more than ${lua.maxBufferBytes >> 20} MiB`);
 }
 
 function argumentError(lua: LuaStack): string | undefined {

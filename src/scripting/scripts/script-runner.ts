@@ -8,6 +8,7 @@ import { MESSAGE_PACK } from '../../lua/libraries/message-pack.ts';
 import { adaptNativeFunctions } from '../../lua/libraries/native-functions.ts';
 import { STRUCT } from '../../lua/libraries/struct.ts';
 import type { Lua } from '../../lua/lua.ts';
+import { MAX_BUFFER_BYTES } from '../../lua/lua.ts';
 import type { LuaStack } from '../../lua/lua-stack.ts';
 import { type Chunk, type HostFunction, LuaMachine, type ScriptOutcome } from '../../lua/machine.ts';
 import { BlockPool } from '../../resp/block-pool.ts';
@@ -84,7 +85,13 @@ export class ScriptRunner {
    * @param steps the step limit.
    * @returns the steps used; undefined if the script has paused, which version 1 scripts never do.
    */
-  run(call: ScriptCall, steps: number, host: ScriptHost, reply: ReplyWriter): number | undefined {
+  run(
+    call: ScriptCall,
+    steps: number,
+    host: ScriptHost,
+    reply: ReplyWriter,
+    maxBufferBytes = MAX_BUFFER_BYTES,
+  ): number | undefined {
     this.#library.begin(host);
     this.#json.reset();
     this.#reply.protocol = reply.protocol;
@@ -95,7 +102,10 @@ export class ScriptRunner {
       this.version === FIRST_VERSION
         ? this.#machine.run(chunk, steps, lua => this.#runWithoutPauses(lua, call))
         : this.#machine.start(chunk, steps, {
-            prepare: lua => pushArguments(lua, call),
+            prepare: lua => {
+              lua.maxBufferBytes = maxBufferBytes;
+              return pushArguments(lua, call);
+            },
             finish: (lua, how) => this.#finish(lua, how, call),
           }),
     );
@@ -109,6 +119,11 @@ export class ScriptRunner {
   /** The steps that the paused script has left. */
   get stepsLeft(): number {
     return this.#machine.stepsLeft;
+  }
+
+  /** As `LuaMachine.memoryBytes`. */
+  get memoryBytes(): number {
+    return this.#machine.memoryBytes;
   }
 
   /** As `LuaMachine.compileSteps`. */

@@ -80,7 +80,7 @@ export class ContentLoader {
     if (stored instanceof StoredJson) {
       const whole = this.#projection.hasAllMatches
         ? yield* this.#loadJson(stored, WHOLE_JSON)
-        : (yield* stored.select(WHOLE_JSON))[0]!.view();
+        : (yield* stored.select(WHOLE_JSON)).at(0)!.view();
       return this.#add(row, '$', '$', whole);
     }
     const add = (field: Buffer, value: Buffer): void => {

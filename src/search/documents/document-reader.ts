@@ -152,9 +152,10 @@ export class DocumentReader {
   }
 
   *#vectorsIn(json: StoredJson, field: Field, spec: VectorSpec): Steps<FieldValues> {
-    const nodes = (yield* json.select(field)).filter(({ kind }) => kind !== 'null');
+    const nodes = yield* json.select(field);
     const vectors: string[] = [];
     for (const node of nodes) {
+      if (node.kind === 'null') continue;
       const mayFit = node.kind === 'array' && node.end - node.start <= MAX_JSON_NUMBER_BYTES * spec.dimensions;
       const numbers = mayFit ? (JSON.parse(textOfNode(node)) as unknown[]) : [];
       if (numbers.length !== spec.dimensions || !numbers.every(each => typeof each === 'number'))
@@ -163,7 +164,7 @@ export class DocumentReader {
       vectors.push(Buffer.from(encodeVector(spec, numbers)).toString('latin1'));
       if (this.#pace.spend(LOOKUP_NS + 100 * spec.dimensions)) yield;
     }
-    return nodes.length > 0 ? vectors : null;
+    return vectors.length > 0 ? vectors : null;
   }
 }
 

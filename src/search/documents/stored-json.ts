@@ -1,3 +1,4 @@
+import type { Sequence } from '../../commands/core/compact-list.ts';
 import { select } from '../../commands/json/path/select.ts';
 import { ChunkedText } from '../../commands/json/text/chunked-text.ts';
 import { JsonNode } from '../../commands/json/text/json-node.ts';
@@ -24,7 +25,7 @@ export class StoredJson {
   }
 
   /** @throws CommandError if the path takes too long. */
-  *select({ path }: Location): Steps<readonly JsonNode[]> {
+  *select({ path }: Location): Steps<Sequence<JsonNode>> {
     const steps = select(this.#root, path!.segments);
     for (;;) {
       const { done, value } = steps.next();
@@ -43,15 +44,17 @@ export class StoredJson {
 
   /** Visits the matches other than null, and the elements of an array in its place. @returns whether there are any. */
   *scalars(location: Location, each: (node: JsonNode) => void): Steps<boolean> {
-    const nodes = (yield* this.select(location)).filter(({ kind }) => kind !== 'null');
-    for (const node of nodes) {
+    let hasAny = false;
+    for (const node of yield* this.select(location)) {
+      if (node.kind === 'null') continue;
+      hasAny = true;
       const isArray = node.kind === 'array';
       for (let scalar = isArray ? node.first() : node; scalar; scalar = isArray ? scalar.next() : undefined) {
         if (scalar.kind !== 'null') each(scalar);
         if (this.#pace.spend(LOOKUP_NS)) yield;
       }
     }
-    return nodes.length > 0;
+    return hasAny;
   }
 }
 

@@ -1,10 +1,12 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
+import { UNLIMITED_MEMORY } from '../../../src/commands/core/command-memory.ts';
 import { sortInSlices } from '../../../src/commands/core/incremental-sort.ts';
 
 /** Runs all time slices at once. */
 function slicesOf(size: number) {
   return {
+    memory: UNLIMITED_MEMORY,
     inSlices(count: number, slice: (from: number, to: number) => void, done: () => void): void {
       for (let from = 0; from === 0 || from < count; from += size) slice(from, Math.min(from + size, count));
       done();

@@ -1,5 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { UNLIMITED_MEMORY } from '../../../src/commands/core/command-memory.ts';
 import { ValueCopies } from '../../../src/commands/core/value-copies.ts';
 import { SLOW } from '../../support/long.ts';
 
@@ -11,7 +12,7 @@ describe('Copies of values', () => {
   it('are the values, and are compared by their bytes, a missing one first', SLOW, () => {
     fc.assert(
       fc.property(values, all => {
-        const copies = new ValueCopies(all.length);
+        const copies = new ValueCopies(UNLIMITED_MEMORY, all.length);
         for (const each of all) copies.add(each);
         for (const [i, each] of all.entries()) expect(copies.at(i)?.equals(each!)).toBe(each && true);
         for (let i = 1; i < all.length; i++) {
@@ -25,8 +26,8 @@ describe('Copies of values', () => {
   });
 
   it('are refused when they have more bytes than a reply', () => {
-    expect(() => new ValueCopies(2 ** 26)).toThrow('one reply has at most 536870912 bytes');
-    const copies = new ValueCopies(2);
+    expect(() => new ValueCopies(UNLIMITED_MEMORY, 2 ** 26)).toThrow('one reply has at most 536870912 bytes');
+    const copies = new ValueCopies(UNLIMITED_MEMORY, 2);
     copies.add(Buffer.alloc(1_000));
     expect(() => copies.add(Buffer.alloc(512 << 20))).toThrow('one reply has at most 536870912 bytes');
   });

@@ -132,7 +132,7 @@ export function fuzz(seed: number): number {
       const { segments } = parsePath(inputs.damaged(inputs.path()));
       const root = yield* rootOf(parsed.text, meter);
       const nodes = yield* select(root, segments);
-      for (const node of nodes.slice(0, 20)) JSON.parse(node.view().toString());
+      for (const node of [...nodes].slice(0, 20)) JSON.parse(node.view().toString());
       return nodes.length > 0;
     }),
   );

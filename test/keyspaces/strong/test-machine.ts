@@ -4,6 +4,7 @@ import { type LogVersion, NEWEST_VERSION } from '../../../src/data/log-version.t
 import { StateMachine, type StateMachinePorts } from '../../../src/keyspaces/strong/state-machine.ts';
 import type { Request } from '../../../src/keyspaces/strong-request.ts';
 import type { WorkingLimits } from '../../../src/lib/working-memory.ts';
+import { WorkingMemory } from '../../../src/lib/working-memory.ts';
 import { LUA_MODULE } from '../../../src/package/lua-module.ts';
 import { snowballStem } from '../../../src/package/stemmer.ts';
 
@@ -19,6 +20,7 @@ export function testMachine(outlets: Partial<StateMachinePorts> = {}, actors = n
     mayBuildIndex: () => true,
     canEvict: () => false,
     publish: () => {},
+    workingMemory: new WorkingMemory(),
     commandFailed: RETHROW,
     ...outlets,
   });

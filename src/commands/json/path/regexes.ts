@@ -9,6 +9,7 @@ const MAX_EXPANDED_LENGTH = 10_000;
 const MAX_MATCH_STEPS = 5_000_000;
 /** Patterns can come from the document, and each compiled one may hold megabytes of automaton states. */
 const MAX_PATTERNS = 32;
+const PATTERN_BYTES = 8 << 20;
 
 const COMPILE_UNITS_PER_CHARACTER = 20_000;
 const UNITS_PER_MATCH_STEP = 4;
@@ -45,6 +46,7 @@ function compiled(operator: RegexOperator, pattern: string, meter: Meter): Compi
       throw new CommandError(`ERR a command uses at most ${MAX_PATTERNS} regular expressions`);
     const size = expandedLength(pattern);
     meter.spend(COMPILE_UNITS_PER_CHARACTER * pattern.length + VALUE_UNITS * size);
+    meter.memory.hold(PATTERN_BYTES, 'heap');
     cache.set(key, { regex: compile(operator === '=~' ? pattern : fromIRegexp(pattern)), size });
   }
   return cache.get(key)!;

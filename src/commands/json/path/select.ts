@@ -1,5 +1,6 @@
 import type { Steps } from '../../../lib/steps.ts';
 import { CommandError } from '../../core/command-error.ts';
+import { type Codec, CompactList, type Sequence } from '../../core/compact-list.ts';
 import { type Meter, VALUE_UNITS } from '../../modules/meter.ts';
 import { MAX_MATCHES } from '../limits.ts';
 import { areEqual, JsonNode, type Scalar } from '../text/json-node.ts';
@@ -8,7 +9,7 @@ import { matchesRegex } from './regexes.ts';
 import type { Comparison, Operand, Query, RegexOperator, Segment, Selector, Slice, Test } from './syntax.ts';
 
 /** The values that a path selects, in the order of RFC 9535. @throws CommandError beyond a limit. */
-export function select(root: JsonNode, segments: readonly Segment[]): Steps<readonly JsonNode[]> {
+export function select(root: JsonNode, segments: readonly Segment[]): Steps<Sequence<JsonNode>> {
   return new Evaluation(root).select(root, segments);
 }
 
@@ -26,18 +27,20 @@ type Operator = Exclude<Comparison, '!='> | RegexOperator;
 class Evaluation {
   readonly #root: JsonNode;
   readonly #meter: Meter;
+  readonly #codec: Codec<JsonNode>;
   /** A query from `$` has the same result for every value that its filter tests. */
   #absoluteResults: Map<Query, QueryResult> | undefined;
 
   constructor(root: JsonNode) {
     this.#root = root;
     this.#meter = root.text.meter;
+    this.#codec = JsonNode.codecFor(root.text);
   }
 
-  *select(from: JsonNode, segments: readonly Segment[]): Steps<readonly JsonNode[]> {
-    let nodes = [from];
+  *select(from: JsonNode, segments: readonly Segment[]): Steps<Sequence<JsonNode>> {
+    let nodes: Sequence<JsonNode> = [from];
     for (let i = 0; i < segments.length && nodes.length > 0; i++) {
-      const found: JsonNode[] = [];
+      const found = new CompactList(this.#codec, this.#meter.memory);
       for (const node of nodes) yield* this.#segment(node, segments[i]!, found);
       nodes = found;
     }
@@ -45,7 +48,7 @@ class Evaluation {
   }
 
   /** Descends without recursion, since nested filters would multiply the depth of the stack. */
-  *#segment(top: JsonNode, { isDescendant, selectors }: Segment, found: JsonNode[]): Steps<void> {
+  *#segment(top: JsonNode, { isDescendant, selectors }: Segment, found: CompactList<JsonNode>): Steps<void> {
     const pending: (JsonNode | undefined)[] = [top];
     while (pending.length > 0) {
       const node = pending.pop();
@@ -64,7 +67,7 @@ class Evaluation {
     }
   }
 
-  *#children(node: JsonNode, test: Test | undefined, found: JsonNode[]): Steps<void> {
+  *#children(node: JsonNode, test: Test | undefined, found: CompactList<JsonNode>): Steps<void> {
     for (let child = node.first(); child !== undefined; child = child.next()) {
       if (this.#meter.spend(VALUE_UNITS)) yield;
       if (test === undefined || (yield* this.#holds(test, child))) add(found, child);
@@ -72,7 +75,7 @@ class Evaluation {
   }
 
   /** RFC 9535, section 2.3.4.2. The text is read forwards even for a negative step. */
-  *#slice(node: JsonNode, { start, end, step }: Slice, found: JsonNode[]): Steps<void> {
+  *#slice(node: JsonNode, { start, end, step }: Slice, found: CompactList<JsonNode>): Steps<void> {
     if (node.kind !== 'array' || step === 0) return;
     const size = node.size();
     const [min, max] = step > 0 ? [0, size] : [-1, size - 1];
@@ -81,15 +84,15 @@ class Evaluation {
     const to = end === undefined ? (step > 0 ? max : min) : clamp(end);
     const distance = Math.min(size, Math.abs(step));
     const count = Math.ceil((Math.sign(step) * (to - from)) / distance);
-    const elements: JsonNode[] = [];
+    const elements = new CompactList(this.#codec, this.#meter.memory);
     for (let i = 0; i < count; i++) {
       add(
         elements,
-        i > 0 ? elements[i - 1]!.next(distance) : node.element(step > 0 ? from : from - (count - 1) * distance),
+        i > 0 ? elements.at(i - 1)!.next(distance) : node.element(step > 0 ? from : from - (count - 1) * distance),
       );
       if (this.#meter.spend(VALUE_UNITS)) yield;
     }
-    for (const element of step > 0 ? elements : elements.reverse()) add(found, element);
+    for (let i = 0; i < count; i++) add(found, elements.at(step > 0 ? i : count - 1 - i));
   }
 
   *#holds(test: Test, current: JsonNode): Steps<boolean> {
@@ -116,14 +119,17 @@ class Evaluation {
   *#holdsForAny(operator: Operator, left: Operand, right: Operand, current: JsonNode): Steps<boolean> {
     const rightValues = yield* this.#candidates(right, current);
     for (const a of yield* this.#candidates(left, current))
-      for (const b of rightValues) {
+      for (let i = 0; i < rightValues.length; i++) {
+        const b = rightValues.at(i);
         if (yield* this.#compare(operator, this.#decoded(a), this.#decoded(b))) return true;
+        // The comparison may have found the node's end.
+        if (rightValues instanceof CompactList) rightValues.update(i, b);
         if (this.#meter.spend(VALUE_UNITS / 4)) yield;
       }
     return false;
   }
 
-  *#candidates(operand: Operand, current: JsonNode): Steps<readonly Value[]> {
+  *#candidates(operand: Operand, current: JsonNode): Steps<Sequence<Value>> {
     if (operand.kind !== 'query') return [yield* this.#value(operand, current)];
     const { count, only } = yield* this.#query(operand, current);
     return count <= 1 ? [only] : yield* this.select(operand.isRelative ? current : this.#root, operand.segments);
@@ -176,13 +182,13 @@ interface QueryResult {
   readonly only: JsonNode | undefined;
 }
 
-function resultOf(nodes: readonly JsonNode[]): QueryResult {
-  return { count: nodes.length, only: nodes.length === 1 ? nodes[0] : undefined };
+function resultOf(nodes: Sequence<JsonNode>): QueryResult {
+  return { count: nodes.length, only: nodes.length === 1 ? nodes.at(0) : undefined };
 }
 
-function add(found: JsonNode[], node: JsonNode | undefined): void {
-  if (node !== undefined && found.push(node) > MAX_MATCHES)
-    throw new CommandError(`ERR a JSON path selects at most ${MAX_MATCHES} values`);
+function add(found: CompactList<JsonNode>, node: JsonNode | undefined): void {
+  if (node !== undefined) found.push(node);
+  if (found.length > MAX_MATCHES) throw new CommandError(`ERR a JSON path selects at most ${MAX_MATCHES} values`);
 }
 
 /** In a filter, `1` equals `1.0`. */

@@ -1,5 +1,5 @@
 import { assert } from '../../../lib/assert.ts';
-import { ByteWriter } from '../../../lib/byte-writer.ts';
+import type { ByteWriter } from '../../../lib/byte-writer.ts';
 import type { Meter } from '../../modules/meter.ts';
 import { MAX_NAME_BYTES } from '../limits.ts';
 import { commasOf, lowestDepthOf, mayHaveName, startDepthOf, textStartOf } from './chunks.ts';
@@ -82,7 +82,7 @@ export class ChunkedText {
     const position = this.positionOf(start);
     const shift = this.#shiftOf(position);
     if (end <= this.#offsets[position + 1]!) return this.chunks[position]!.subarray(start + shift, end + shift);
-    const out = new ByteWriter(end - start, true);
+    const out = this.meter.writer(end - start);
     this.copyTo(out, start, end);
     return out.view();
   }

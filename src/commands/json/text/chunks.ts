@@ -67,6 +67,7 @@ export function* textsOf(chunks: Iterable<Buffer>): Generator<Buffer, void> {
  */
 export function* splitIntoChunks(text: Buffer, startDepth: number, meter: Meter): Steps<Buffer[]> {
   if (startDepth === 0 && text.length <= CHUNK_BYTES) return [text];
+  meter.memory.hold(text.length);
   const chunks: Buffer[] = [];
   for (let start = 0, depth = startDepth; start < text.length; ) {
     const part = text.subarray(start, nextBoundary(text, start));

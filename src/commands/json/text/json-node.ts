@@ -1,4 +1,5 @@
 import type { Steps } from '../../../lib/steps.ts';
+import { type Codec, CompactList, type Sequence } from '../../core/compact-list.ts';
 import { type Meter, VALUE_UNITS } from '../../modules/meter.ts';
 import { ChunkedText } from './chunked-text.ts';
 import { splitIntoChunks } from './chunks.ts';
@@ -28,6 +29,23 @@ export class JsonNode {
     this.entryStart = entryStart;
     this.depth = depth;
     this.#end = depth === 0 ? text.length : -1;
+  }
+
+  /** Keeps the end of a node if that is known, because finding it again would be metered again. */
+  static codecFor(text: ChunkedText): Codec<JsonNode> {
+    return {
+      write(out, node) {
+        out.u32(node.start);
+        out.u32(node.entryStart);
+        out.u8(node.depth);
+        out.u32(node.#end + 1);
+      },
+      read(input) {
+        const node = new JsonNode(text, input.u32(), input.u32(), input.u8());
+        node.#end = input.u32() - 1;
+        return node;
+      },
+    };
   }
 
   get end(): number {
@@ -70,6 +88,8 @@ export class JsonNode {
   value(): Scalar | JsonNode {
     if (this.isContainer) return this;
     this.text.meter.spend(VALUE_UNITS + this.end - this.start);
+    // Two strings, with up to two bytes for each character.
+    this.text.meter.memory.require(4 * (this.end - this.start), 'heap');
     const text = this.view().toString();
     return this.kind === 'number' ? numberIn(text) : (JSON.parse(text) as Scalar);
   }
@@ -127,13 +147,18 @@ export function* rootOf(text: Buffer, meter: Meter): Steps<JsonNode> {
  * Finds values of a document in a later version of it, by their names and indexes. Leaves out those that are gone, or lie
  * within another of them.
  */
-export function* counterpartsOf(nodes: readonly JsonNode[], oldRoot: JsonNode, newRoot: JsonNode): Steps<JsonNode[]> {
-  const starts = nodes.map(({ start }) => start).sort((a, b) => b - a);
-  const found: JsonNode[] = [];
-  const containsNext = ({ end }: JsonNode): boolean => starts.length > 0 && starts.at(-1)! < end;
+export function* counterpartsOf(
+  nodes: Sequence<JsonNode>,
+  oldRoot: JsonNode,
+  newRoot: JsonNode,
+): Steps<Sequence<JsonNode>> {
+  const starts = new Uint32Array(nodes.length).map((_, i) => nodes.at(i)!.start).sort();
+  const found = new CompactList(JsonNode.codecFor(newRoot.text), newRoot.text.meter.memory);
+  let next = 0;
+  const containsNext = ({ end }: JsonNode): boolean => next < starts.length && starts[next]! < end;
 
   function* descend(old: JsonNode, now: JsonNode | undefined): Steps<void> {
-    if (now !== undefined && starts.at(-1) === old.start) found.push(now);
+    if (now !== undefined && starts[next] === old.start) found.push(now);
     else if (now?.kind === old.kind)
       for (let child = old.first(), twin = now.first(); child && containsNext(old); child = child.next()) {
         if (old.text.meter.spend(VALUE_UNITS)) yield;
@@ -143,7 +168,7 @@ export function* counterpartsOf(nodes: readonly JsonNode[], oldRoot: JsonNode, n
         }
         twin = twin?.next();
       }
-    while (containsNext(old)) starts.pop();
+    while (containsNext(old)) next++;
   }
 
   yield* descend(oldRoot, newRoot);

@@ -1,4 +1,4 @@
-import { ByteWriter } from '../../../lib/byte-writer.ts';
+import type { ByteWriter } from '../../../lib/byte-writer.ts';
 import type { Steps } from '../../../lib/steps.ts';
 import { CommandError } from '../../core/command-error.ts';
 import { type Meter, VALUE_UNITS } from '../../modules/meter.ts';
@@ -49,6 +49,9 @@ const MAX_NUMBER_BYTES = 4096;
 const EXACT_BYTES = 16;
 /** The input bytes of a string between two chances to yield. Any valid name fits, even if it is all escapes. */
 const STRING_STEP_BYTES = 6 * MAX_NAME_BYTES;
+/** What `removeDuplicateNames` needs for a member. Small objects are not counted: they are soon garbage. */
+const MEMBER_BYTES = 64;
+const MEMBERS_PER_CHARGE = 4_096;
 
 class JsonParser {
   readonly #input: Buffer;
@@ -65,7 +68,7 @@ class JsonParser {
     this.#input = input;
     this.#meter = meter;
     this.#floatFormat = floatFormat;
-    this.#out = new ByteWriter(input.length + EXACT_BYTES, true);
+    this.#out = meter.writer(input.length + EXACT_BYTES);
   }
 
   *parse(): Steps<CanonicalJson> {
@@ -93,7 +96,8 @@ class JsonParser {
     const starts: number[] = [];
     do {
       const start = this.#out.length;
-      starts.push(start);
+      if (starts.push(start) % MEMBERS_PER_CHARGE === 0)
+        this.#meter.memory.hold(MEMBERS_PER_CHARGE * MEMBER_BYTES, 'heap');
       if (!this.#accept(QUOTE)) this.#fail('key must be a string', 'an object');
       this.#stringStep();
       checkName(this.#out.length - start);
@@ -129,6 +133,7 @@ class JsonParser {
 
   /** Rounds the numbers that have been written since `start`. */
   *#narrow(start: number, format: FloatFormat): Steps<void> {
+    this.#meter.memory.require(this.#out.length - start, 'heap');
     const numbers = this.#out.view().toString('latin1', start);
     this.#out.truncate(start);
     for (const [text] of numbers.matchAll(/[^,]+/g)) {

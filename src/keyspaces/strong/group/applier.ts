@@ -236,6 +236,7 @@ export class Applier {
       } catch (error) {
         this.#script = undefined;
         this.#ports.failed({ index: entry.index, args: machine.currentCommand, error });
+        machine.entryMemory.release();
         yield 'failed';
         machine.abandonEntry();
       }
@@ -262,6 +263,7 @@ export class Applier {
       if (run !== this.#script?.run) this.#script = run && { run, sinceMs: this.#ports.monotonicMs(), grants };
       yield 'soon';
       if (machine.script.needsGrant) machine.script.grant(yield* this.#awaitGrant(grants));
+      while (!this.#isFinishing && !machine.entryMemory.takeTurn()) yield 'soon';
       const replies = machine.resume();
       if (replies === undefined) continue;
       this.#script = undefined;

@@ -1,0 +1,161 @@
+import { describe, expect, it } from 'vitest';
+import { NEWEST_VERSION } from '../../../src/data/log-version.ts';
+import type { StateMachine } from '../../../src/keyspaces/strong/state-machine.ts';
+import type { Request } from '../../../src/keyspaces/strong-request.ts';
+import { WorkingMemory } from '../../../src/lib/working-memory.ts';
+import { times } from '../../commands/modules/module-replica.ts';
+import { applyOn, requestOf, testMachine, transactionOf } from './test-machine.ts';
+
+const workingLimits = { totalBytes: 64_000, heapBytes: 32_000 };
+const OOM = /^-OOM the request needs more than \d+ bytes of working memory[^\r]*\r\n$/;
+
+const words = (count: number, word: (index: number) => string): string => times(count, word).join(' ');
+const long = (index: number): string => String(index).padStart(40, '0');
+
+/** By the name of their key. */
+const VALUES: Readonly<Record<string, readonly string[]>> = {
+  text: ['SETRANGE text 9999 x'],
+  short: ['SETRANGE short 99 x'],
+  small: ['SADD small x'],
+  list: [`RPUSH list ${words(2_000, long)}`],
+  same: [`RPUSH same ${words(9_000, () => 'x')}`],
+  set: [`SADD set ${words(2_000, long)}`],
+  hash: [`HSET hash ${words(10, i => `${i} ${'x'.repeat(10_000)}`)}`],
+  geo: [`GEOADD geo ${words(2_000, i => `1 ${i / 1_000} ${long(i)}`)}`],
+  doc: [`JSON.SET doc $ [${times(3_000, () => '[1]')}]`],
+  stream: [
+    ...times(10, i => `XADD stream ${i + 1} f ${'x'.repeat(10_000)}`),
+    'XGROUP CREATE stream g 0',
+    'XREADGROUP GROUP g old COUNT 5 STREAMS stream >',
+  ],
+};
+
+/** A replica with the keys that a command names. */
+function machineFor(line: string, workingMemory = new WorkingMemory()): StateMachine {
+  const machine = testMachine({ workingMemory });
+  for (const word of new Set(line.split(' ')))
+    for (const each of VALUES[word] ?? []) applyOn(machine, [requestOf(each)]);
+  return machine;
+}
+
+function stateOf({ databases: { shared } }: StateMachine): readonly number[] {
+  return [shared.version, shared.digest, shared.bytes];
+}
+
+const limited = (machine: StateMachine, request: Request): string => applyOn(machine, [request], { workingLimits })[0]!;
+
+describe('a command that needs more working memory than its entry allows', () => {
+  it.each([
+    'MGET text text text text',
+    'LCS text short LEN',
+    'SETRANGE text 40000 x',
+    'SETBIT text 400000 1',
+    'BITFIELD text SET u8 400000 1',
+    'BF.RESERVE to 0.01 100000',
+    'LRANGE list 0 -1',
+    'LPOP list 1999',
+    'LPOS same x COUNT 0',
+    'SORT list LIMIT 0 1 STORE to',
+    'COPY list to',
+    'DUMP list',
+    'SPOP set 1999',
+    'SPOP set 2000',
+    'SRANDMEMBER set -5000',
+    'SUNIONSTORE set set',
+    'HGETDEL hash FIELDS 4 0 1 2 3',
+    'HGETEX hash EX 9 FIELDS 4 0 0 0 0',
+    'ZPOPMAX geo 2000',
+    'ZUNIONSTORE to 2 geo set',
+    'ZRANGESTORE to geo 0 -1',
+    'GEOSEARCH geo FROMLONLAT 1 1 BYRADIUS 999 km COUNT 1',
+    'XREADGROUP GROUP g new STREAMS stream >',
+    'XREADGROUP GROUP g old STREAMS stream 0',
+    'XCLAIM stream g new 0 1 1 1 1',
+    'XAUTOCLAIM stream g new 0 0',
+    'XINFO STREAM stream FULL',
+    'JSON.NUMINCRBY doc $[*][0] 1',
+    'JSON.DEL doc $..*',
+    'JSON.GET doc INDENT ________',
+  ])('is refused without a change, and runs in an entry of version 5: %s', line => {
+    const machine = machineFor(line);
+    const before = stateOf(machine);
+    expect(limited(machine, requestOf(line))).toMatch(OOM);
+    expect(stateOf(machine)).toEqual(before);
+    expect(applyOn(machine, [requestOf(line)], { version: 5 })[0]![0]).not.toBe('-');
+  });
+
+  it.each([
+    'ZPOPMAX geo 10',
+    'SPOP set 10',
+    'HGETDEL hash FIELDS 2 0 1',
+    'XREADGROUP GROUP g new COUNT 2 STREAMS stream >',
+    'XCLAIM stream g new 0 1 2',
+    'XAUTOCLAIM stream g new 0 0 COUNT 2',
+    'XAUTOCLAIM stream g new 0 0 JUSTID',
+    'XAUTOCLAIM stream g new 1000 0',
+  ])('runs on a part of the same key: %s', line => {
+    expect(limited(machineFor(line), requestOf(line))).toBe(applyOn(machineFor(line), [requestOf(line)])[0]);
+  });
+});
+
+describe('the working memory of a request', () => {
+  it.each(['GET text', 'GETEX text EX 9'])('includes the earlier replies of a transaction: %s', line => {
+    const reply = limited(machineFor(line), transactionOf(...times(100, () => line)));
+    expect(reply.match(/-OOM/g)!.length).toBeGreaterThanOrEqual(96);
+    expect(reply.match(/\$10000/g)!.length).toBeGreaterThanOrEqual(3);
+  });
+
+  it.each([
+    transactionOf(...times(100, i => `COPY text ${i}`)),
+    requestOf(['EVAL', "for i = 1, 100 do redis.call('SET', i, string.rep('x', 10000)) end", '0']),
+  ])('includes what a transaction or script has stored: %#', request => {
+    const machine = machineFor('text');
+    expect(limited(machine, request)).toContain('OOM the request');
+    expect(machine.databases.shared.bytes).toBeLessThan(workingLimits.totalBytes);
+  });
+
+  it('does not depend on the reads that only one replica runs', () => {
+    const read = { ...requestOf('SRANDMEMBER small -3000'), isRead: true };
+    const write = transactionOf('SRANDMEMBER set -400', 'SPOP set 10');
+    const [replying, other] = [true, false].map(wantsReplies => {
+      const machine = machineFor('small set');
+      applyOn(machine, [read, write], { workingLimits, wantsReplies });
+      expect(limited(machine, requestOf('SCARD set'))).toBe(':1990\r\n');
+      return stateOf(machine);
+    });
+    expect(replying).toEqual(other);
+  });
+
+  it('is not taken by other reads: those wait for the next entry', () => {
+    const read = { ...requestOf('LRANGE list 0 500'), isRead: true };
+    const replies = applyOn(machineFor('list'), [read, read], { workingLimits });
+    expect(replies.map(reply => reply.slice(0, 4))).toEqual(['*501', '']);
+  });
+
+  it.each(['return t', 'return #cjson.encode(t)', 'return #cmsgpack.pack(t)', "return redis.call('DEL', unpack(t))"])(
+    'limits what a script makes of many references to one string: %s',
+    code => {
+      const request = requestOf([
+        'EVAL',
+        `local s, t = string.rep('x', 1e5), {} for i = 1, 100 do t[i] = s end ${code}`,
+        '0',
+      ]);
+      expect(limited(testMachine(), request).slice(0, 200)).toMatch(/not enough memory|more than 8 MiB/);
+      expect(applyOn(testMachine(), [request], { version: 5 })[0]![0]).not.toBe('-');
+    },
+  );
+
+  it("counts towards the node's while it runs, and entries that exhaust that take turns", () => {
+    const memory = new WorkingMemory(workingLimits);
+    const [first, second] = [machineFor('list', memory), machineFor('list', memory)] as const;
+    const requests = [requestOf('SORT list')];
+    for (const machine of [first, second])
+      machine.apply({ version: NEWEST_VERSION, time: { ms: 0, offsetMs: 0 }, limitBytes: 0, requests }, true);
+    expect(memory.usedBytes).toBeGreaterThan(2 * 40_000);
+    expect([first.entryMemory.takeTurn(), second.entryMemory.takeTurn()]).toEqual([true, false]);
+    while (first.resume() === undefined);
+    expect(second.entryMemory.takeTurn()).toBe(true);
+    second.abandonEntry();
+    expect(memory.usedBytes).toBe(0);
+  });
+});
