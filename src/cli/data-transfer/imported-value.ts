@@ -1,6 +1,7 @@
 import { CommandError } from '../../commands/core/command-error.ts';
 import { Meter } from '../../commands/modules/meter.ts';
 import { moduleTypeFor } from '../../commands/modules/module-types.ts';
+import { NEWEST_VERSION } from '../../data/log-version.ts';
 import type { ElementArgs } from '../../io/backup/stored-collection.ts';
 import type { RdbReader } from '../../io/rdb/rdb-reader.ts';
 import { runAllSteps } from '../../lib/steps.ts';
@@ -92,7 +93,7 @@ async function readModuleValue(reader: RdbReader): Promise<ChunkedValue | Unsupp
   try {
     return {
       type: type.name,
-      parts: moduleParts(type, runAllSteps(type.fromRdb(fields.all, id.version, new Meter()))),
+      parts: moduleParts(type, runAllSteps(type.fromRdb(fields.all, id.version, new Meter(), NEWEST_VERSION))),
     };
   } catch (error) {
     if (!(error instanceof CommandError)) throw error;

@@ -3,7 +3,7 @@ import { RdbFormatError } from '../../rdb/rdb-error.ts';
 import { RdbInput } from '../../rdb/rdb-input.ts';
 import { type Meter, VALUE_UNITS } from '../modules/meter.ts';
 import { checkDepth, checkSize } from './limits.ts';
-import { FLOAT_FORMATS, type JsonNumber, narrowed, numberText } from './text/numbers.ts';
+import { FLOAT_FORMATS, type FloatFormat, type JsonNumber, narrowed, numberText } from './text/numbers.ts';
 
 const MAJOR = { unsigned: 0, negative: 1, bytes: 2, text: 3, array: 4, map: 5, tag: 6, simple: 7 } as const;
 
@@ -27,11 +27,28 @@ const TYPED_ELEMENTS: Readonly<Record<number, (input: RdbInput) => JsonNumber>> 
   77: input => BigInt(input.raw(2).readInt16LE()),
   78: input => BigInt(input.raw(4).readInt32LE()),
   79: input => input.raw(8).readBigInt64LE(),
-  84: input => narrowed(halfFloat(input.unsigned(2)), FLOAT_FORMATS.fp16),
-  85: input => narrowed(input.raw(4).readFloatLE(), FLOAT_FORMATS.fp32),
+  84: input => halfFloat(input.unsigned(2)),
+  85: input => input.raw(4).readFloatLE(),
   86: input => input.double(),
-  65536: input => narrowed(Buffer.of(0, 0, input.u8(), input.u8()).readFloatLE(), FLOAT_FORMATS.bf16),
+  65536: input => Buffer.of(0, 0, input.u8(), input.u8()).readFloatLE(),
 };
+
+/**
+ * Redis saves floats in the narrowest type that holds them exactly. Earlier log versions take the shortest decimal that
+ * is unique within that type, which turns 8192 into 8190.
+ */
+const EXACT_FLOATS_VERSION = 6;
+const NARROW_FORMATS: Readonly<Record<number, FloatFormat>> = {
+  84: FLOAT_FORMATS.fp16,
+  85: FLOAT_FORMATS.fp32,
+  65536: FLOAT_FORMATS.bf16,
+};
+
+function elementReaderOf(tag: number, logVersion: number): (input: RdbInput) => JsonNumber {
+  const read = TYPED_ELEMENTS[tag] ?? malformed();
+  const format = logVersion < EXACT_FLOATS_VERSION ? NARROW_FORMATS[tag] : undefined;
+  return format === undefined ? read : input => narrowed(Number(read(input)), format);
+}
 
 const STRING_STEP_BYTES = 1 << 16;
 
@@ -41,7 +58,7 @@ const STRING_STEP_BYTES = 1 << 16;
  *
  * @throws RdbFormatError or CommandError
  */
-export function* cborToJson(bytes: Buffer, meter: Meter): Steps<Buffer> {
+export function* cborToJson(bytes: Buffer, meter: Meter, logVersion: number): Steps<Buffer> {
   const input = new RdbInput(bytes);
   const out = meter.writer(256);
 
@@ -60,7 +77,7 @@ export function* cborToJson(bytes: Buffer, meter: Meter): Steps<Buffer> {
     if (major === MAJOR.unsigned) write(String(argument));
     else if (major === MAJOR.negative) write(String(-1n - argument));
     else if (major === MAJOR.text) yield* string(input.raw(Number(argument)));
-    else if (major === MAJOR.tag) yield* typedArray(TYPED_ELEMENTS[Number(argument)] ?? malformed());
+    else if (major === MAJOR.tag) yield* typedArray(elementReaderOf(Number(argument), logVersion));
     else if (major === MAJOR.bytes) malformed();
     else yield* container(major === MAJOR.map, Number(argument), depth + 1);
   }

@@ -34,9 +34,12 @@ export const JSON_TYPE: ModuleType = {
   ],
   rdbVersions: [TEXT_VERSION, FORMER_TEXT_VERSION, CBOR_VERSION],
 
-  *fromRdb([saved], version, meter) {
+  *fromRdb([saved], version, meter, logVersion) {
     if (typeof saved !== 'object') throw new RdbFormatError('a JSON document must be a string');
-    const { text } = yield* parseJson(version === CBOR_VERSION ? yield* cborToJson(saved, meter) : saved, meter);
+    const { text } = yield* parseJson(
+      version === CBOR_VERSION ? yield* cborToJson(saved, meter, logVersion) : saved,
+      meter,
+    );
     return yield* splitIntoChunks(text, 0, meter);
   },
 

@@ -33,7 +33,7 @@ export function* restoreModuleValue(
     if (meter.spendLinear(fields.bytes - before)) yield;
   }
   if (input.remaining > 0) throw new RdbFormatError('there is more than one value');
-  const restored = yield* type.fromRdb(fields.all, id.version, meter);
+  const restored = yield* type.fromRdb(fields.all, id.version, meter, keys.logVersion);
   requireMemory(keys, fields.bytes);
   if (expiry !== NEVER && expiry <= server.wallMs()) keys.remove(args[1]!);
   else {

@@ -22,7 +22,7 @@ export interface ModuleType {
   /** The versions of the type's RDB format that `fromRdb` reads. `toRdb` writes the first. */
   readonly rdbVersions: readonly [number, ...number[]];
   /** @returns the chunks. @throws CommandError or RdbFormatError if the value is malformed or beyond a limit. */
-  fromRdb(fields: readonly ModuleField[], version: number, meter: Meter): Steps<Iterable<Buffer>>;
+  fromRdb(fields: readonly ModuleField[], version: number, meter: Meter, logVersion: number): Steps<Iterable<Buffer>>;
   /** @param readChunks starts again with each call. */
   toRdb(readChunks: () => Iterable<Buffer>): Iterable<ModuleOutput>;
   /** The commands that recreate a value under a missing key, for imports and restores. @throws CommandError if it is damaged. */

@@ -53,6 +53,16 @@ describe('The RDB form', () => {
     expect(replica.bytes('DUMP k').subarray(0, -10).toString('hex')).toBe('078145e25238df912c0305035b315d00');
   });
 
+  it.each([
+    [6, '[[8192.0],[149.75],[131072.0],[1700000128.0]]'],
+    [5, '[[8190.0],[149.8],[131000.0],[1700000100.0]]'],
+  ] as const)('has exact floats from log version 6 on: version %i', (version, text) => {
+    const replica = new ModuleReplica();
+    replica.version = version;
+    replica.call('RESTORE k 0', cborPayload('84d854420070d85442ae58da00010000420048d85544e3a7ca4e'));
+    expect(replica.call('JSON.GET k')).toBe(text);
+  });
+
   // The first ones are examples of RFC 8949, appendix A.
   it.each([
     ['a26161016162820203', '{"a":1,"b":[2,3]}'],
@@ -61,7 +71,7 @@ describe('The RDB form', () => {
       '[18446744073709551615,-1000,1.0,100000.0,1.1,null]',
     ],
     ['8362225c62c3bcf5', String.raw`["\"\\","ü",true]`],
-    ['83d84842ff01d85544cdcccc3dda0001000042c03f', '[[-1,1],[0.1],[1.5]]'],
+    ['83d84842ff01d85544cdcccc3dda0001000042c03f', '[[-1,1],[0.10000000149011612],[1.5]]'],
   ])('of Redis 8.8 is read: %s', (hex, text) => {
     const replica = new ModuleReplica();
     expect(replica.call('RESTORE k 0', cborPayload(hex))).toBe('+OK');
