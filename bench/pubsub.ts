@@ -57,6 +57,7 @@ function measure(size: number, withPatterns: boolean): readonly string[] {
   sent.clear();
   for (const [index, node] of nodes.entries()) {
     const subscriber = new Subscriber(
+      { countMessage: () => {} },
       () => subscriber.drop(),
       () => PERMISSIONS,
     );

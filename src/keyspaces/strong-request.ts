@@ -82,6 +82,8 @@ export interface RequestSource {
   readonly isCongested: boolean;
   /** Whether many bytes of its replies wait for an earlier one. */
   readonly hasReplyBacklog?: boolean;
+  /** Whether it loads a server's first data, which is never refused for lack of working memory. */
+  readonly isLoader?: boolean;
 }
 
 /** A client's request. */

@@ -67,7 +67,7 @@ export interface NodeOptions extends LeaderlessOptions {
   readonly password: string;
   /** The number of pending replies at which a connection's next command has to wait. */
   readonly maxPendingReplies: number;
-  /** The argument bytes that a connection may have in flight; by default 2 MiB. See `InFlightBytes`. */
+  /** The argument bytes that a connection may have in flight; by default 2 MiB. See `RequestMemory`. */
   readonly maxInFlightBytes?: number;
   /** The limit on the bytes of values in one reply. */
   readonly maxReplyBytes: number;

@@ -163,6 +163,7 @@ export class Node implements NodeStatus {
     const timeoutMs = options.replication.requestTimeoutMs;
     const firstId = firstOperationId({ actors: this.#actors, self: this.#actors.intern(actor) });
     this.pubsub = new PubSub({
+      workingMemory: this.workingMemory,
       clock: ports.clock,
       firstId,
       log: ports.log,
@@ -176,6 +177,7 @@ export class Node implements NodeStatus {
     this.initialLoad = new InitialLoad(this.settings, ports.log);
     this.users = this.#makeUsers();
     const feedPorts: TrackingPorts = {
+      workingMemory: this.workingMemory,
       cluster: () => this.cluster,
       clock: this.#guard,
       firstId,
@@ -184,7 +186,7 @@ export class Node implements NodeStatus {
       send: ({ name }, message) => links.send(name, { kind: 'feed', message }, true),
       soon: action => ports.soon(action),
     };
-    this.clients = new Clients(feedPorts, ports.log, () => ports.process.cpuSeconds());
+    this.clients = new Clients(feedPorts, ports.log, () => ports.process.cpuSeconds(), options.maxInFlightBytes);
     this.rdbExports = new RdbExports(this, ports);
     this.saves = ports.dumpFiles && new Saves(this, options, ports.dumpFiles, ports);
     this.runner = requestGate(this, this.keyspaceEvents, this.#guard);

@@ -40,6 +40,7 @@ export class CommandFramer {
   #number = '';
   /** Whether the previous byte was the CR that ends a header or a payload. */
   #crSeen = false;
+  #argumentCount = 0;
   #argumentsLeft = 0;
   #payloadLeft = 0;
 
@@ -55,6 +56,11 @@ export class CommandFramer {
   /** Why the command was `refused`: the error text without `-ERR `. */
   get refusal(): string {
     return this.#refusal;
+  }
+
+  /** The complete arguments of the current multibulk command. */
+  get argumentsRead(): number {
+    return this.#argumentCount - this.#argumentsLeft;
   }
 
   /** The remaining bytes of the current argument, plus slack for the options that usually follow a value. */
@@ -110,6 +116,7 @@ export class CommandFramer {
   }
 
   #beginCommand(bytes: Buffer, at: number): number {
+    this.#argumentCount = 0;
     if (bytes[at] === STAR) {
       this.#beginHeader('count');
       return at + 1;
@@ -157,6 +164,7 @@ export class CommandFramer {
     else if (!authenticated && count > maxUnauthenticatedArguments) this.#refuse(PROTOCOL_ERROR.unauthenticatedCount);
     else if (count <= 0) this.#finish('empty');
     else {
+      this.#argumentCount = count;
       this.#argumentsLeft = count;
       this.#part = 'dollar';
     }

@@ -1,11 +1,16 @@
 import type { Steps } from '../lib/steps.ts';
+import { WorkingMemory } from '../lib/working-memory.ts';
 import { ChunkQueue } from './chunk-queue.ts';
 import { CommandFramer } from './command-framer.ts';
 import { argumentsInSteps, argumentsOf, endOfCompleteCommand, NOT_COMPLETE } from './complete-command.ts';
 import { splitInlineArguments } from './inline-arguments.ts';
 import { PartialCommand } from './partial-command.ts';
 import { CROSS_PROTOCOL, PROTOCOL_ERROR } from './protocol-error.ts';
+import { ARGUMENT_BYTES, memoryErrorOf } from './request-cost.ts';
 import type { RequestLimits } from './request-limits.ts';
+
+/** Takes the place of a command that was skipped. Compare it by identity; `RequestDecoder.memoryError` is its reply. */
+export const SKIPPED: Buffer[] = [];
 
 /**
  * Decodes a client's bytes into requests, in order. A command is framed and validated before it is decoded:
@@ -24,6 +29,10 @@ export class RequestDecoder {
    * validated one at a time as they are requested, so an AUTH among them takes effect immediately.
    */
   authenticated = false;
+  /** A command that this could never hold is discarded as it arrives. */
+  memory = new WorkingMemory();
+  /** Why the last `SKIPPED` command did not fit. */
+  memoryError = '';
 
   readonly #limits: RequestLimits;
   readonly #framer: CommandFramer;
@@ -33,6 +42,9 @@ export class RequestDecoder {
   #decoding: Steps<Buffer[]> | undefined;
   #error: string | undefined;
   #crossProtocol = false;
+  #isSkipping = false;
+  /** The memory of the command that `#framer` has scanned, until it has `started`. */
+  #framedBytes = 0;
 
   constructor(limits: RequestLimits) {
     // Not copied: `CONFIG SET` changes them.
@@ -56,6 +68,16 @@ export class RequestDecoder {
    */
   get bufferedBytes(): number {
     return this.#partial.byteLength + this.#input.byteLength;
+  }
+
+  /** The memory that the buffered input needs once it is decoded, including a large request that was just taken. */
+  get heldBytes(): number {
+    return this.#framedBytes + this.#input.byteLength;
+  }
+
+  /** The last request has started, and no longer counts towards `heldBytes`. */
+  started(): void {
+    this.#framedBytes = 0;
   }
 
   /**
@@ -106,7 +128,7 @@ export class RequestDecoder {
 
   /** Decodes the next command if it is complete in its chunk and valid. */
   #decodeComplete(): Buffer[] | undefined {
-    if (this.#partial.byteLength > 0) return undefined;
+    if (this.#partial.byteLength > 0 || this.#isSkipping) return undefined;
     const { current: chunk, offset, memory } = this.#input;
     const limits = this.#limits;
     const maxArguments = this.authenticated
@@ -131,6 +153,10 @@ export class RequestDecoder {
       return undefined;
     }
     this.#input.advanceTo(end);
+    if (this.#isSkipping || !this.#admit(this.#partial.byteLength + end - offset)) {
+      this.#isSkipping = outcome === 'incomplete';
+      return this.#isSkipping ? undefined : SKIPPED;
+    }
     if (outcome === 'incomplete') {
       this.#partial.append(chunk, offset, end, this.#framer.expectedBytes);
       return undefined;
@@ -139,6 +165,17 @@ export class RequestDecoder {
     if (outcome === 'inline') return this.#decodeInline(command);
     if (outcome !== 'empty') this.#decoding = argumentsInSteps(command);
     return undefined;
+  }
+
+  /** Counts the current command with its bytes so far, or frees it if it is too large. */
+  #admit(bytes: number): boolean {
+    const { argumentsRead, expectedBytes } = this.#framer;
+    const error = memoryErrorOf(bytes + expectedBytes, argumentsRead, this.memory.limits);
+    this.#framedBytes = error === undefined ? bytes + ARGUMENT_BYTES * argumentsRead : 0;
+    if (error === undefined) return true;
+    this.memoryError = error;
+    this.#partial.release();
+    return false;
   }
 
   #decodeInline(command: Buffer): Buffer[] | undefined {
@@ -159,6 +196,7 @@ export class RequestDecoder {
 
   #refuse(text: string): void {
     this.#error = text;
+    this.#framedBytes = 0;
     this.#input.clear();
     this.#partial.clear();
   }

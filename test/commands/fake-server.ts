@@ -12,6 +12,7 @@ import { type KillDone, NOT_BUSY } from '../../src/commands/server-ports/scripts
 import type { SettingProblem } from '../../src/commands/server-ports/settings.ts';
 import type { ServerDisk } from '../../src/commands/server-ports/storage.ts';
 import type { RemoteMember } from '../../src/lib/remote-regions.ts';
+import { WorkingMemory } from '../../src/lib/working-memory.ts';
 import { PubSub } from '../../src/node/pubsub/pubsub.ts';
 import { HotKeys } from '../../src/node/sessions/hot-keys.ts';
 import { SlowLog } from '../../src/node/sessions/slow-log.ts';
@@ -76,6 +77,7 @@ const KEYSPACE: ServerKeyspace = {
 export class FakeServer implements Server, Membership {
   readonly membership: Membership = this;
   readonly channels = new PubSub({
+    workingMemory: new WorkingMemory(),
     clock: { wallMs: () => this.wallMs(), monotonicMs: () => this.monotonicMs() },
     log: { info: () => {}, warn: () => {}, error: () => {} },
     timeoutMs: 500,

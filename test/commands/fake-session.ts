@@ -48,6 +48,7 @@ export class FakeSession implements CommandContext {
     this.subscriptions = new SessionSubscriptions(
       this.server.channels,
       replies,
+      { countMessage: () => {} },
       () => {},
       () => connection.user.rules.permissions,
     );

@@ -9,6 +9,7 @@ import { LeaderlessDatabase } from '../../src/keyspaces/leaderless/leaderless-da
 import type { LeaderlessEngine } from '../../src/keyspaces/leaderless/leaderless-engine.ts';
 import type { KeyspacePolicy } from '../../src/keyspaces/policy.ts';
 import { runAllSteps } from '../../src/lib/steps.ts';
+import { WorkingMemory } from '../../src/lib/working-memory.ts';
 import { KeyTracking } from '../../src/node/feeds/key-tracking.ts';
 import { Monitors } from '../../src/node/feeds/monitors.ts';
 import { AccessTimes } from '../../src/node/sessions/access-times.ts';
@@ -16,8 +17,9 @@ import type { ClientSocket } from '../../src/node/sessions/client-connection.ts'
 import { ClientCounters } from '../../src/node/sessions/client-counters.ts';
 import { ClientPause } from '../../src/node/sessions/client-pause.ts';
 import { CommandLatencies } from '../../src/node/sessions/command-latencies.ts';
-import { InFlightBytes } from '../../src/node/sessions/in-flight-bytes.ts';
 import { SharedBudget } from '../../src/node/sessions/operation-window.ts';
+import { ReplyMemory } from '../../src/node/sessions/reply-memory.ts';
+import { RequestMemory } from '../../src/node/sessions/request-memory.ts';
 import { Session, type SessionEnvironment } from '../../src/node/sessions/session.ts';
 import type { OperationRunner } from '../../src/node/sessions/session-keys.ts';
 import { SlowLog } from '../../src/node/sessions/slow-log.ts';
@@ -67,6 +69,7 @@ export class TestSession implements OperationRunner {
     const server = new FakeServer();
     const clock = { wallMs: () => WALL_MS, monotonicMs: () => this.nowMs };
     const alone = { clock, firstId: 1, timeoutMs: 500, peers: () => [], send: () => false, soon: () => {} };
+    const { workingMemory = new WorkingMemory() } = changes;
     const environment: SessionEnvironment = {
       clock,
       failures: new CommandFailures(
@@ -76,7 +79,7 @@ export class TestSession implements OperationRunner {
       ),
       spikes: server.spikes,
       monitors: new Monitors(alone, new Map()),
-      tracking: new KeyTracking({ ...alone, cluster: () => undefined }, new Map()),
+      tracking: new KeyTracking({ ...alone, workingMemory, cluster: () => undefined }, new Map()),
       table: TABLE,
       budget: new SharedBudget(),
       server,
@@ -98,7 +101,9 @@ export class TestSession implements OperationRunner {
       counters: new ClientCounters(),
       initial: { db: 0, user: server.users.default },
       maxPendingReplies: 100,
-      inFlight: new InFlightBytes(),
+      workingMemory,
+      requestMemory: new RequestMemory(workingMemory),
+      replyMemory: new ReplyMemory(workingMemory),
       maxReplyBytes: 512 << 20,
       tickedMs: 0,
       ...changes,

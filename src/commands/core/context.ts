@@ -316,4 +316,6 @@ export interface CommandContext<Ports = unknown> extends KeyCommandContext, Keys
   runQueued(commands: readonly (readonly Buffer[])[]): void;
   /** Like `StrongTransactions.transact`, for a transaction that needs this node too. Later commands wait. */
   runSplit(transaction: Transaction): void;
+  /** Reserves working memory until the open transaction has ended. @returns false if that much is not free. */
+  holdForTransaction?(heapBytes: number, externalBytes: number): boolean;
 }

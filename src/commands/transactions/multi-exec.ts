@@ -1,4 +1,5 @@
 import { keyspaceWith } from '../../redis/databases.ts';
+import { ARGUMENT_BYTES, SMALL_REQUEST_BYTES } from '../../resp/request-cost.ts';
 import { parseInteger } from '../core/arguments.ts';
 import { type Command, type ConnectionCommand, EVERY_ARGUMENT, type PlainCommand } from '../core/command.ts';
 import type { Transaction } from '../core/connection.ts';
@@ -17,8 +18,11 @@ import type { KeyspacesPort } from '../server-ports/keyspaces.ts';
 /** Redis's text. Client libraries then report the error of the first rejected command. */
 const ABORTED = 'EXECABORT Transaction discarded because of previous errors.';
 
-/** The memory overhead of a queued argument. */
-const ARGUMENT_BYTES = 100;
+const NO_MEMORY =
+  'OOM this node has no working memory left for the transaction: split it, or give the node more memory';
+
+/** The array of a queued command, and the buffer of its copy. */
+const COMMAND_BYTES = 250;
 
 /** The first commands of a transaction are queued without copying: most transactions are short, and copies are slow. */
 const UNCOPIED_COMMANDS = 100;
@@ -139,17 +143,17 @@ export function queueCommand(
   command: RegisteredCommand,
 ): boolean {
   if (NOT_QUEUED.has(command.fullName)) return false;
-  const { args, connection, reply, server } = context;
+  const { args, connection, reply } = context;
   const transaction = connection.transaction!;
   let bytes = 0;
   for (const { length } of args) bytes += ARGUMENT_BYTES + length;
   transaction.bytes += bytes;
-  const error = command.fullName === 'select' ? queueSelect(context) : rejectionOf(command, transaction);
-  // The loader writes even the largest value in a transaction, which a client could write without one.
-  if (error !== undefined || (transaction.bytes > server.maxReplyBytes && connection.isLoader !== true)) {
+  const rejection = command.fullName === 'select' ? queueSelect(context) : rejectionOf(command, transaction);
+  const error = rejection ?? reserveMemory(context, bytes);
+  if (error !== undefined) {
     transaction.isAborted = true;
     transaction.commands.length = 0;
-    reply.error(error ?? `ERR the commands of a transaction have at most ${server.maxReplyBytes} bytes`);
+    reply.error(error);
     return true;
   }
   // Arguments are views, so each command may pin a separate buffer that other clients' requests have filled.
@@ -160,6 +164,19 @@ export function queueCommand(
   transaction.hasNodeCommands ||= command.inTransaction === 'node';
   reply.simple('QUEUED');
   return true;
+}
+
+/** @param bytes the memory of the current command. @returns the error if the transaction cannot hold it. */
+function reserveMemory(context: CommandContext<ClusterPort & KeyspacesPort>, bytes: number): string | undefined {
+  const { args, connection, server } = context;
+  const transaction = connection.transaction!;
+  // The loader writes even the largest value in a transaction, which a client could write without one.
+  if (connection.isLoader) return undefined;
+  if (transaction.bytes > server.maxReplyBytes)
+    return `ERR the commands of a transaction have at most ${server.maxReplyBytes} bytes`;
+  if (transaction.isAborted || transaction.bytes < SMALL_REQUEST_BYTES) return undefined;
+  const heapBytes = ARGUMENT_BYTES * args.length;
+  return context.holdForTransaction?.(COMMAND_BYTES + heapBytes, bytes - heapBytes) === false ? NO_MEMORY : undefined;
 }
 
 /** Copies the arguments into one dedicated buffer. */

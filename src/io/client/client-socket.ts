@@ -1,8 +1,10 @@
 import type { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
 import { MAX_CLIENT_UNITS_PER_ITERATION, workMeter } from '../../lib/work-meter.ts';
-import type { Session } from '../../node/sessions/session.ts';
-import { RequestDecoder } from '../../resp/request-decoder.ts';
+import type { Reader } from '../../node/sessions/reply-memory.ts';
+import type { Sender } from '../../node/sessions/request-memory.ts';
+import type { ClientMemory, Session } from '../../node/sessions/session.ts';
+import { RequestDecoder, SKIPPED } from '../../resp/request-decoder.ts';
 import type { RequestLimits } from '../../resp/request-limits.ts';
 import { requestNextRead } from '../request-next-read.ts';
 import { CommandPipeline } from './command-pipeline.ts';
@@ -62,13 +64,13 @@ export interface ClientSocketHost {
  * are written at the end of the event-loop iteration. A reply wakes the client's process, so all requests of an
  * iteration run before the first reply is written (decision 0008).
  *
- * Reading stops while a command has to wait, and under backpressure from the bus or the disk. It continues while
+ * Reading stops while a command has to wait, and under backpressure from the bus, the disk or memory. It continues while
  * commands wait only for the client to read its replies, because many clients send a whole pipeline before reading. It
  * also continues while the client is blocked.
  *
  * The commands of a client that has gone still run, up to a blocking one, and their replies are discarded.
  */
-export class ClientSocketPump {
+export class ClientSocketPump implements Sender, Reader {
   readonly id: number;
   readonly address: string;
   readonly localAddress: string;
@@ -84,6 +86,9 @@ export class ClientSocketPump {
   readonly #unread: UnreadReplies;
   readonly #limiter = new OutputLimiter(() => this.#enforceClassLimit());
   #session!: Session;
+  #memory!: ClientMemory;
+  /** This connection's part of `#memory`. */
+  readonly #counted = { input: 0, output: 0 };
   /** `orphaned`: the client has reset the connection, and its remaining commands run. `closed`: none run. */
   #state: 'open' | 'orphaned' | 'closed' = 'open';
   /** Whether the client's FIN has been read. */
@@ -120,6 +125,9 @@ export class ClientSocketPump {
   /** Starts reading from the socket. */
   open(session: Session): void {
     this.#session = session;
+    this.#memory = session.memory;
+    this.#memory.replyMemory.readers.add(this);
+    this.#decoder.memory = this.#memory.workingMemory;
     this.#authenticationChanged();
     const socket = this.#socket;
     socket.setNoDelay(true);
@@ -133,6 +141,8 @@ export class ClientSocketPump {
       this.#bytesToRun += chunk.length;
       const isCaughtUp = this.#runCommands();
       const { output, connection } = this.#session;
+      this.#countMemory();
+      if (!this.#mayRead()) socket.pause();
       // With all replies still pending there is nothing to write yet.
       if (!isCaughtUp || output.byteLength > 0 || connection.isClosing) this.wake();
       else if (this.#decoder.bufferedBytes > this.#limits.queryBufferLimitBytes) this.#dropOversizedQuery();
@@ -170,7 +180,41 @@ export class ClientSocketPump {
     clearTimeout(this.#readerTimer);
     this.#limiter.reset();
     this.#decoder.release();
+    this.#countMemory();
+    this.#memory.requestMemory.leave(this);
+    this.#memory.replyMemory.readers.delete(this);
     this.#host.closed(this);
+  }
+
+  #countMemory(): void {
+    const { requestMemory, replyMemory } = this.#memory;
+    const counted = this.#counted;
+    const input = this.#isReleased ? 0 : this.#decoder.heldBytes;
+    const output = this.#isReleased ? 0 : this.unreadBytes + this.#session.replyBytes;
+    requestMemory.bufferedBytes += input - counted.input;
+    counted.input = input;
+    if (output !== counted.output) counted.output = replyMemory.countReplies(output, counted.output);
+  }
+
+  #mayRead(): boolean {
+    return this.#memory.requestMemory.mayRead(this, this.#counted.input);
+  }
+
+  get receivedBytes(): number {
+    return this.#socket.bytesRead;
+  }
+
+  get backlogBytes(): number {
+    return this.unreadBytes + this.#session.replyBytes + this.#session.unsentBytes;
+  }
+
+  /** The limit on commands that are read although they cannot run yet. */
+  get #readAheadBytes(): number {
+    return Math.min(this.#limits.queryBufferLimitBytes, this.#memory.workingMemory.limits.totalBytes / 2);
+  }
+
+  get #highWaterBytes(): number {
+    return this.#memory.replyMemory.backlogLimit(OUTPUT_HIGH_WATER_BYTES);
   }
 
   get queuedBytes(): number {
@@ -238,10 +282,12 @@ export class ClientSocketPump {
     const isCaughtUp = this.#runCommands();
     this.#flush();
     this.#enforceClassLimit();
+    this.#countMemory();
     const { isClosing, blocked } = this.#session.connection;
     const isDone = isClosing || (this.#hasReadAll && isCaughtUp);
     // The client may keep its side open indefinitely; this side closes once all replies are written.
     if (isDone && !this.#session.isWaiting && !this.#unread.isWaiting) this.#socket.destroySoon();
+    else if (!this.#mayRead()) this.#socket.pause();
     else if (blocked !== undefined) this.#watchBlockedClient();
     else if (isCaughtUp || this.#mayReadAhead()) this.#socket.resume();
     else this.#socket.pause();
@@ -283,7 +329,7 @@ export class ClientSocketPump {
     const { connection } = this.#session;
     let untilMs: number | undefined;
     for (let count = 1; !connection.isClosing; count++) {
-      if (this.#isPaused || this.#outputIsFull()) return false;
+      if (this.#isPaused || this.#memory.replyMemory.isFull || this.#outputIsFull()) return false;
       if (count % COMMANDS_PER_CLOCK_READING === 0) {
         const nowMs = performance.now();
         untilMs ??= nowMs + MAX_RUN_MS;
@@ -306,7 +352,9 @@ export class ClientSocketPump {
         return false;
       }
       const { units } = workMeter;
-      if (!this.#session.executePipelined(args)) return false;
+      const hasBegun =
+        args === SKIPPED ? this.#session.reject(this.#decoder.memoryError) : this.#session.executePipelined(args);
+      if (!hasBegun) return false;
       this.#unitsRun += workMeter.units - units;
       this.#commands.drop();
       this.#argumentsRun += args.length;
@@ -334,19 +382,20 @@ export class ClientSocketPump {
     }
     const { output, unsentBytes } = this.#session;
     if (output.byteLength >= OUTPUT_HIGH_WATER_BYTES || unsentBytes > 0) this.#flush();
-    return this.#unread.byteLength >= OUTPUT_HIGH_WATER_BYTES || (unsentBytes > 0 && this.#session.unsentBytes > 0);
+    const { byteLength } = this.#unread;
+    return (byteLength > 0 && byteLength >= this.#highWaterBytes) || (unsentBytes > 0 && this.#session.unsentBytes > 0);
   }
 
   /** Keeps reading while the client is blocked, as Redis does, because its FIN arrives only after all its data. */
   #watchBlockedClient(): void {
-    if (this.#decoder.bufferedBytes > this.#limits.queryBufferLimitBytes) this.#dropOversizedQuery();
+    if (this.#decoder.bufferedBytes > this.#readAheadBytes) this.#dropOversizedQuery();
     else this.#socket.resume();
   }
 
   /** Whether commands wait only for the client to read its replies, and the query buffer has space for more. */
   #mayReadAhead(): boolean {
     if (this.#isPaused || !this.#decoder.authenticated || !this.#outputIsFull()) return false;
-    if (this.#decoder.bufferedBytes < this.#limits.queryBufferLimitBytes) return true;
+    if (this.#decoder.bufferedBytes < this.#readAheadBytes) return true;
     this.#watchReader();
     return false;
   }
@@ -374,7 +423,7 @@ export class ClientSocketPump {
     // A full socket signals when it has drained.
     if (!this.#unread.isFull && session.maySendMessages) {
       if (this.#host.mayPublish(Math.min(unsentBytes, OUTPUT_HIGH_WATER_BYTES)))
-        session.sendMessages(OUTPUT_HIGH_WATER_BYTES);
+        session.sendMessages(this.#highWaterBytes);
       if (session.unsentBytes > 0) this.wake();
     }
     if (session.unsentBytes > this.#limits.outputBufferLimitBytes) this.#dropSlowSubscriber();
@@ -387,7 +436,7 @@ export class ClientSocketPump {
     const limit = connection.subscriptions?.isSubscribed ? classLimits.pubsub : classLimits.normal;
     const bytes = this.#unread.byteLength + unsentBytes;
     if (this.#limiter.isExceeded(limit, bytes))
-      this.#disconnect('closed a connection above client-output-buffer-limit', bytes);
+      this.disconnect('closed a connection above client-output-buffer-limit', bytes);
   }
 
   #repliesWritten(): void {
@@ -403,14 +452,14 @@ export class ClientSocketPump {
    */
   #watchReader(): void {
     if (this.#readerTimer !== undefined) return;
-    const { outputBufferLimitBytes, queryBufferLimitBytes, unreadTimeoutMs } = this.#limits;
+    const { outputBufferLimitBytes, unreadTimeoutMs } = this.#limits;
     const unread = this.#unread;
     const enoughBytes = unread.readBytes + Math.min(unread.byteLength, outputBufferLimitBytes);
     this.#readerTimer = setTimeout(() => {
       this.#readerTimer = undefined;
       const isAboveLimit =
         unread.byteLength > outputBufferLimitBytes ||
-        (unread.byteLength >= OUTPUT_HIGH_WATER_BYTES && this.#decoder.bufferedBytes >= queryBufferLimitBytes);
+        (unread.byteLength >= this.#highWaterBytes && this.#decoder.bufferedBytes >= this.#readAheadBytes);
       if (!isAboveLimit) return;
       if (unread.readBytes < enoughBytes) this.#dropSlowReader();
       else this.#watchReader();
@@ -440,18 +489,18 @@ export class ClientSocketPump {
   }
 
   #dropSlowReader(): void {
-    this.#disconnect('closed a connection that does not read its replies', this.#unread.byteLength);
+    this.disconnect('closed a connection that does not read its replies', this.#unread.byteLength);
   }
 
   #dropSlowSubscriber(): void {
-    this.#disconnect('closed a subscriber that reads too slowly', this.#session.unsentBytes);
+    this.disconnect('closed a subscriber that reads too slowly', this.#session.unsentBytes);
   }
 
   #dropOversizedQuery(): void {
-    this.#disconnect('closed a connection whose command is above query-buffer-limit', this.#decoder.bufferedBytes);
+    this.disconnect('closed a connection whose command is above query-buffer-limit', this.#decoder.bufferedBytes);
   }
 
-  #disconnect(event: string, bytes: number): void {
+  disconnect(event: string, bytes = this.#decoder.heldBytes + this.backlogBytes): void {
     this.#host.log(event, { client: this.address, bytes });
     this.destroy();
   }

@@ -35,6 +35,7 @@ export class CommandPipeline {
 
   /** Removes the next command after it has run. */
   drop(): void {
+    this.#decoder.started();
     this.#next = this.#later.pop();
   }
 

@@ -1,6 +1,7 @@
 import type { Connection, TrackingOptions } from '../../commands/core/connection.ts';
 import type { Tracking } from '../../commands/server-ports/clients.ts';
 import type { Database } from '../../keyspaces/database.ts';
+import type { WorkingMemory } from '../../lib/working-memory.ts';
 import type { Peer } from '../../peers/peer.ts';
 import type { KeyWatcher } from '../../store/observers.ts';
 import type { Cluster } from '../cluster.ts';
@@ -9,6 +10,7 @@ import type { FeedSession } from './feed-session.ts';
 import { TrackingClients } from './tracking-clients.ts';
 
 export interface TrackingPorts extends FeedPorts {
+  readonly workingMemory: WorkingMemory;
   cluster(): Cluster | undefined;
 }
 
@@ -39,7 +41,7 @@ export class KeyTracking implements Tracking {
   constructor(ports: TrackingPorts, sessions: ReadonlyMap<number, FeedSession>) {
     this.#ports = ports;
     this.#sessions = sessions;
-    this.clients = new TrackingClients(sessions);
+    this.clients = new TrackingClients(sessions, ports.workingMemory);
     this.feed = new Feed('changes', ports, {
       isListening: () => this.clients.size > 0,
       take: item =>

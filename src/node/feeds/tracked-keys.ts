@@ -1,8 +1,11 @@
+import { Reservation, type WorkingMemory } from '../../lib/working-memory.ts';
+
 /** The memory overhead per key, and per client that has read it. */
 const KEY_BYTES = 250;
 const READER_BYTES = 40;
 
-/** Above this, as above `tracking-table-max-keys`, the oldest keys are evicted. */
+/** Above this share of the working heap or this size, as above `tracking-table-max-keys`, the oldest keys are evicted. */
+const HEAP_SHARE = 1 / 3;
 const MAX_BYTES = 512 << 20;
 
 /** The tracking table: which clients may have cached which keys. As in Redis, it ignores database numbers. */
@@ -15,7 +18,13 @@ export class TrackedKeys {
   readonly #readers = new Map<string, Set<number>>();
   /** Reused, because a new iterator would have to skip all previously deleted keys. */
   #oldest: Iterator<string> | undefined;
-  #keyBytes = 0;
+  readonly #memory: WorkingMemory;
+  readonly #held: Reservation;
+
+  constructor(memory: WorkingMemory) {
+    this.#memory = memory;
+    this.#held = new Reservation(memory, 'heap');
+  }
 
   get size(): number {
     return this.#readers.size;
@@ -26,9 +35,11 @@ export class TrackedKeys {
     if (readers === undefined) {
       readers = new Set();
       this.#readers.set(name, readers);
-      this.#keyBytes += KEY_BYTES + name.length;
+      this.#held.resize(this.#held.bytes + KEY_BYTES + name.length);
     }
-    if (!readers.has(id)) this.items++;
+    if (readers.has(id)) return;
+    this.items++;
+    this.#held.resize(this.#held.bytes + READER_BYTES);
     readers.add(id);
   }
 
@@ -37,7 +48,7 @@ export class TrackedKeys {
     const readers = this.#readers.get(name);
     if (readers === undefined) return [];
     this.#readers.delete(name);
-    this.#keyBytes -= KEY_BYTES + name.length;
+    this.#held.resize(this.#held.bytes - KEY_BYTES - name.length - READER_BYTES * readers.size);
     this.items -= readers.size;
     return readers;
   }
@@ -45,7 +56,8 @@ export class TrackedKeys {
   /** The oldest key, if the table is over its limit. Remove it with `take` before the next call. */
   surplus(): string | undefined {
     const isOverLimit = this.maxKeys > 0 && this.size > this.maxKeys;
-    if (!isOverLimit && this.#keyBytes + READER_BYTES * this.items <= MAX_BYTES) return undefined;
+    if (!isOverLimit && this.#held.bytes <= Math.min(MAX_BYTES, HEAP_SHARE * this.#memory.limitOf('heap')))
+      return undefined;
     this.#oldest ??= this.#readers.keys();
     return this.#oldest.next().value;
   }
@@ -58,7 +70,7 @@ export class TrackedKeys {
   clear(): void {
     this.#readers.clear();
     this.dropIterator();
-    this.#keyBytes = 0;
+    this.#held.release();
     this.items = 0;
   }
 }

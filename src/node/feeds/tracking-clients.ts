@@ -1,18 +1,20 @@
 import type { Connection, TrackingOptions } from '../../commands/core/connection.ts';
 import type { RegisteredCommand } from '../../commands/core/registered-command.ts';
+import type { WorkingMemory } from '../../lib/working-memory.ts';
 import type { FeedSession } from './feed-session.ts';
 import { invalidate, reportBrokenRedirect } from './invalidation.ts';
 import { TrackedKeys } from './tracked-keys.ts';
 
 /** The local clients that use client-side caching, and the keys and prefixes that each tracks. */
 export class TrackingClients {
-  readonly keys = new TrackedKeys();
+  readonly keys: TrackedKeys;
   readonly #sessions: ReadonlyMap<number, FeedSession>;
   readonly #clients = new Set<FeedSession>();
   /** `BCAST` clients, by prefix in latin1. */
   readonly #byPrefix = new Map<string, Set<FeedSession>>();
 
-  constructor(sessions: ReadonlyMap<number, FeedSession>) {
+  constructor(sessions: ReadonlyMap<number, FeedSession>, memory: WorkingMemory) {
+    this.keys = new TrackedKeys(memory);
     this.#sessions = sessions;
   }
 

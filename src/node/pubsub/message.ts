@@ -13,6 +13,7 @@ const PMESSAGE = Buffer.from('pmessage');
 
 /** A published message queued for clients. All subscribers share one object. */
 export class Message {
+  holders = 0;
   readonly space: ChannelSpace;
   readonly channel: Buffer;
   readonly payload: Buffer;
@@ -36,6 +37,7 @@ export class Message {
 }
 
 export class PatternMessage {
+  holders = 0;
   readonly #pattern: Buffer;
   readonly #message: Message;
 

@@ -1,6 +1,7 @@
 import { truncatedText } from '../../commands/core/arguments.ts';
 import type { Channels, SubscriptionKind } from '../../commands/pubsub/subscriptions.ts';
 import { ByteReader, MalformedMessageError } from '../../lib/byte-reader.ts';
+import type { WorkingMemory } from '../../lib/working-memory.ts';
 import type { Peer } from '../../peers/peer.ts';
 import type { PollPorts } from '../../peers/polls.ts';
 import type { Log } from '../../ports/log.ts';
@@ -19,6 +20,7 @@ import { SubscriptionTable } from './subscription-table.ts';
 
 export interface PubSubHost extends PollPorts {
   readonly log: Log;
+  readonly workingMemory: WorkingMemory;
   /** How long a subscription or a publication waits for the other members' responses. */
   readonly timeoutMs: number;
   /** The members of the cluster, this node included. */
@@ -40,9 +42,6 @@ interface Member {
   readonly inbox: OrderedInbox;
 }
 
-/** The limit on subscriptions across all clients of a node. */
-const MAX_SUBSCRIPTIONS = 1_000_000;
-
 const QUEUE_IS_FULL = 'dropped a published message: the send queue is full';
 
 /** Message loss is logged at most once per interval. */
@@ -55,7 +54,7 @@ const LOG_INTERVAL_MS = 10_000;
  */
 export class PubSub implements Channels {
   readonly #host: PubSubHost;
-  readonly #table = new SubscriptionTable();
+  readonly #table: SubscriptionTable;
   readonly #announcer: Announcer;
   readonly #receivers: ReceiverCounts;
   readonly #messages = new PubSubMessages();
@@ -72,6 +71,7 @@ export class PubSub implements Channels {
 
   constructor(host: PubSubHost) {
     this.#host = host;
+    this.#table = new SubscriptionTable(host.workingMemory);
     this.#receivers = new ReceiverCounts(host, host.timeoutMs);
     this.#announcer = new Announcer({
       monotonicMs: () => host.clock.monotonicMs(),
@@ -102,9 +102,8 @@ export class PubSub implements Channels {
 
   // Subscriptions
 
-  /** Whether this many more subscriptions fit within the limit. */
-  hasCapacityFor(subscriptions: number): boolean {
-    return this.#table.size + subscriptions <= MAX_SUBSCRIPTIONS;
+  refusalOf(names: readonly Buffer[]): string | undefined {
+    return this.#table.refusalOf(names);
   }
 
   /** Calls `done` once it is safe to `add`: no later publication of a reachable member will be missed. */

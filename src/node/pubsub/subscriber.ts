@@ -7,8 +7,18 @@ import type { ReplyWriter } from '../../resp/reply-writer.ts';
 export interface Push {
   /** Its size, including memory overhead. */
   readonly byteLength: number;
+  /** The number of subscribers that have it queued. They maintain this. */
+  holders?: number;
   write(reply: ReplyWriter): void;
 }
+
+/** As `ReplyMemory`. */
+export interface MessageMemory {
+  countMessage(bytes: number): void;
+}
+
+/** A position in a subscriber's queue. */
+const REFERENCE_BYTES = 8;
 
 /**
  * One connection's subscriptions and unsent messages. Messages are encoded only when the socket accepts them, so a
@@ -23,6 +33,7 @@ export class Subscriber {
   };
   /** As in `ClusterView`. */
   readonly showsEvents: (db: number, key: Buffer) => boolean;
+  readonly #memory: MessageMemory;
   readonly #onMessage: () => void;
   readonly #permissions: () => Permissions;
   readonly #unsent = new Fifo<Push>();
@@ -33,10 +44,12 @@ export class Subscriber {
    * @param permissions the current permissions of the connection's user.
    */
   constructor(
+    memory: MessageMemory,
     onMessage: () => void,
     permissions: () => Permissions,
     showsEvents: Subscriber['showsEvents'] = () => true,
   ) {
+    this.#memory = memory;
     this.showsEvents = showsEvents;
     this.#onMessage = onMessage;
     this.#permissions = permissions;
@@ -56,6 +69,8 @@ export class Subscriber {
   }
 
   deliver(message: Push): void {
+    message.holders = (message.holders ?? 0) + 1;
+    this.#memory.countMessage(REFERENCE_BYTES + (message.holders === 1 ? message.byteLength : 0));
     this.#unsent.put(message);
     this.#unsentBytes += message.byteLength;
     this.#onMessage();
@@ -63,17 +78,19 @@ export class Subscriber {
 
   /** Writes the oldest messages, until `output` has at least `maxBytes` or there are no more. */
   writeTo(output: ReplyWriter, maxBytes: number): void {
-    for (let next = this.#unsent.peek(); next !== undefined; next = this.#unsent.peek()) {
-      if (output.byteLength >= maxBytes) return;
-      this.#unsent.drop();
-      this.#unsentBytes -= next.byteLength;
-      next.write(output);
-    }
+    while (!this.#unsent.isEmpty && output.byteLength < maxBytes) this.#take().write(output);
   }
 
   /** Discards all queued messages. */
   drop(): void {
-    while (!this.#unsent.isEmpty) this.#unsent.drop();
-    this.#unsentBytes = 0;
+    while (!this.#unsent.isEmpty) this.#take();
+  }
+
+  #take(): Push {
+    const message = this.#unsent.peek()!;
+    this.#unsent.drop();
+    this.#unsentBytes -= message.byteLength;
+    this.#memory.countMessage(-REFERENCE_BYTES - (--message.holders! === 0 ? message.byteLength : 0));
+    return message;
   }
 }

@@ -1,8 +1,15 @@
 import { matchesGlobExactly } from '../../commands/core/glob.ts';
 import type { SubscriptionKind } from '../../commands/pubsub/subscriptions.ts';
 import { type EventSubject, subjectOfEvent } from '../../keyspaces/keyspace-events.ts';
+import { Reservation, type WorkingMemory } from '../../lib/working-memory.ts';
 import { type Message, PatternMessage } from './message.ts';
 import type { Subscriber } from './subscriber.ts';
+
+/** The limits on the subscriptions of all clients: their number, and their share of the working heap. */
+const MAX_SUBSCRIPTIONS = 1_000_000;
+const HEAP_SHARE = 1 / 2;
+/** The memory of a subscription, besides its name. */
+const SUBSCRIPTION_BYTES = 300;
 
 /** The subscriptions of all clients of this node. Names are in latin1. */
 export class SubscriptionTable {
@@ -13,9 +20,21 @@ export class SubscriptionTable {
   };
   /** The subscriptions of all kinds: two clients of one channel count twice. */
   #size = 0;
+  readonly #memory: WorkingMemory;
+  readonly #held: Reservation;
 
-  get size(): number {
-    return this.#size;
+  constructor(memory: WorkingMemory) {
+    this.#memory = memory;
+    this.#held = new Reservation(memory, 'heap');
+  }
+
+  /** The error if subscriptions to these names would exceed a limit. */
+  refusalOf(names: readonly Buffer[]): string | undefined {
+    if (this.#size + names.length > MAX_SUBSCRIPTIONS)
+      return 'ERR the clients of this node have too many subscriptions';
+    const bytes = names.reduce((sum, { length }) => sum + SUBSCRIPTION_BYTES + length, this.#held.bytes);
+    if (bytes <= HEAP_SHARE * this.#memory.limitOf('heap')) return undefined;
+    return `OOM this node has ${this.#size} subscriptions, and no working memory for these: give it more memory`;
   }
 
   names(kind: SubscriptionKind): Iterable<string> {
@@ -35,6 +54,7 @@ export class SubscriptionTable {
     if (subscriber.names[kind].has(name)) return false;
     subscriber.names[kind].add(name);
     this.#size++;
+    this.#held.resize(this.#held.bytes + SUBSCRIPTION_BYTES + name.length);
     const others = this.#subscribers[kind].get(name);
     if (others === undefined) this.#subscribers[kind].set(name, new Set([subscriber]));
     else others.add(subscriber);
@@ -45,6 +65,7 @@ export class SubscriptionTable {
   remove(kind: SubscriptionKind, name: string, subscriber: Subscriber): boolean {
     if (!subscriber.names[kind].delete(name)) return false;
     this.#size--;
+    this.#held.resize(this.#held.bytes - SUBSCRIPTION_BYTES - name.length);
     const subscribers = this.#subscribers[kind].get(name)!;
     subscribers.delete(subscriber);
     return subscribers.size === 0 && this.#subscribers[kind].delete(name);

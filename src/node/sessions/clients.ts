@@ -3,6 +3,7 @@ import type { Connection } from '../../commands/core/connection.ts';
 import type { RegisteredCommand } from '../../commands/core/registered-command.ts';
 import { LatencySpikes } from '../../commands/server/latency-spikes.ts';
 import { TABLE } from '../../data/command-lookup.ts';
+import type { WorkingMemory } from '../../lib/working-memory.ts';
 import type { Log } from '../../ports/log.ts';
 import { KeyTracking, type TrackingPorts } from '../feeds/key-tracking.ts';
 import { Monitors } from '../feeds/monitors.ts';
@@ -12,6 +13,8 @@ import { ClientPause } from './client-pause.ts';
 import { ClientRates } from './client-rates.ts';
 import { CommandLatencies } from './command-latencies.ts';
 import { type CpuSeconds, HotKeys } from './hot-keys.ts';
+import { ReplyMemory } from './reply-memory.ts';
+import { RequestMemory } from './request-memory.ts';
 import type { Session } from './session.ts';
 import { SlowLog } from './slow-log.ts';
 
@@ -26,6 +29,9 @@ export class Clients {
   /** `busy-reply-threshold`, with Redis's default. */
   readonly longScripts = { busyAfterMs: 5_000, refusesCommands: false };
   readonly accessTimes: AccessTimes;
+  readonly workingMemory: WorkingMemory;
+  readonly requestMemory: RequestMemory;
+  readonly replyMemory: ReplyMemory;
   readonly hotKeys: HotKeys;
   readonly failures: CommandFailures;
   readonly monitors: Monitors;
@@ -34,7 +40,10 @@ export class Clients {
   /** Sessions whose client disconnected during `EXEC`. */
   readonly #finishing = new WeakMap<Connection, Session>();
 
-  constructor(ports: TrackingPorts, log: Log, cpuSeconds: CpuSeconds) {
+  constructor(ports: TrackingPorts, log: Log, cpuSeconds: CpuSeconds, maxInFlightBytes?: number) {
+    this.workingMemory = ports.workingMemory;
+    this.requestMemory = new RequestMemory(ports.workingMemory, maxInFlightBytes);
+    this.replyMemory = new ReplyMemory(ports.workingMemory);
     this.hotKeys = new HotKeys(ports.clock, cpuSeconds);
     this.accessTimes = new AccessTimes(ports.clock.monotonicMs());
     this.failures = new CommandFailures(TABLE, log, ports.clock);
@@ -77,6 +86,8 @@ export class Clients {
   }
 
   tick(nowMs: number): void {
+    this.requestMemory.tick(nowMs);
+    this.replyMemory.tick(nowMs);
     this.rates.tick(nowMs);
     this.latencies.tick();
     this.slowLog.copyArguments();

@@ -38,7 +38,7 @@ export class SharedBudget {
 /**
  * Flow control for one connection's operations on keys. The node's budget is divided equally among the connections that
  * have operations in flight, and each may always have one. So a burst waits in its clients' sockets, and the queues
- * between nodes stay short for everyone else. The bytes of arguments have their own limit, `InFlightBytes`.
+ * between nodes stay short for everyone else. The bytes of arguments have their own limit, `RequestMemory`.
  *
  * The length of a reply is unknown in advance. A read that is not alone in the window therefore accepts only a value as
  * long as the connection's recent ones. If the value is longer, the read is repeated once the window has room for it.

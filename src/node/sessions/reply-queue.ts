@@ -1,8 +1,10 @@
 import { bytesIn } from '../../keyspaces/strong-request.ts';
+import { WorkingMemory } from '../../lib/working-memory.ts';
 import type { BlockPool } from '../../resp/block-pool.ts';
 import { type ErrorObserver, ReplyWriter } from '../../resp/reply-writer.ts';
+import { ARGUMENT_BYTES } from '../../resp/request-cost.ts';
 import type { CommandLatency } from './command-latencies.ts';
-import { InFlightBytes } from './in-flight-bytes.ts';
+import { RequestMemory } from './request-memory.ts';
 
 /** A client's command, with the statistics that it counts towards. */
 export interface Call {
@@ -36,8 +38,10 @@ export class PendingReply {
   readonly isSuppressed: boolean;
   /** Empty in a queue without a timer. */
   readonly calls: Call[];
-  /** What its commands count towards `InFlightBytes`. */
+  /** What its commands count towards `RequestMemory`. */
   inFlightBytes = 0;
+  /** Their objects count only towards the node's limit. */
+  argumentCount = 0;
   /** Undefined if the command is not timed. */
   sinceMs: number | undefined;
   isFilled = false;
@@ -81,7 +85,7 @@ export class ReplyQueue {
   deferral: 'timed' | 'untimed' | undefined;
   /** Bytes of all bodies, and of all tails except the last, which may still grow. */
   #heldBytes = 0;
-  readonly #inFlight: InFlightBytes;
+  readonly #inFlight: RequestMemory;
   /** This connection's part of `#inFlight`. */
   #inFlightBytes = 0;
 
@@ -91,7 +95,7 @@ export class ReplyQueue {
     sidePool = pool,
     errors?: ErrorObserver,
     timer?: ReplyTimer,
-    inFlight = new InFlightBytes(),
+    inFlight = new RequestMemory(new WorkingMemory()),
   ) {
     this.#inFlight = inFlight;
     this.#timer = timer;
@@ -112,7 +116,7 @@ export class ReplyQueue {
 
   /** Whether the commands without a reply are so large that the next one must wait. */
   get isSaturated(): boolean {
-    return !this.#inFlight.admits(this.#inFlightBytes);
+    return !this.#inFlight.mayStart(this.#inFlightBytes);
   }
 
   /** The writer for a synchronous reply to the current command. */
@@ -134,13 +138,17 @@ export class ReplyQueue {
    * @param isTimed false for a blocking command, whose wait is not latency.
    * @param bytes the size of the request; by default the length of the current command's arguments.
    */
-  defer(isTimed = true, bytes = bytesIn(this.#timer?.args ?? [])): PendingReply {
+  defer(
+    isTimed = true,
+    bytes = bytesIn(this.#timer?.args ?? []),
+    argumentCount = this.#timer?.args.length ?? 0,
+  ): PendingReply {
     const timer = this.#timer;
     const calls = timer?.latency === undefined ? [] : [{ args: timer.args, latency: timer.latency }];
     const pending = new PendingReply(this, this.protocol, this.suppressed > 0, calls);
     if (isTimed) pending.sinceMs = timer?.monotonicMs();
     this.deferral = isTimed ? 'timed' : 'untimed';
-    this.#addBytes(pending, bytes);
+    this.#addBytes(pending, bytes, argumentCount);
     this.#length++;
     this.#heldBytes = this.heldBytes;
     if (this.#last === undefined) this.#first = pending;
@@ -159,7 +167,7 @@ export class ReplyQueue {
     if (pending !== this.#last || pending.tail !== undefined || pending.callbacks !== undefined) return false;
     if (pending.isSuppressed !== this.suppressed > 0 || pending.inFlightBytes + bytes > maxBytes) return false;
     pending.calls.push(call);
-    this.#addBytes(pending, bytes);
+    this.#addBytes(pending, bytes, call.args.length);
     this.#length++;
     return true;
   }
@@ -184,17 +192,18 @@ export class ReplyQueue {
     return all;
   }
 
-  #addBytes(pending: PendingReply, bytes: number): void {
+  #addBytes(pending: PendingReply, bytes: number, argumentCount: number): void {
+    pending.argumentCount += argumentCount;
     pending.inFlightBytes += bytes;
     this.#inFlightBytes += bytes;
-    this.#inFlight.total += bytes;
+    this.#inFlight.inFlightBytes += bytes + ARGUMENT_BYTES * argumentCount;
   }
 
   /** Like `PendingReply.fill`, for callers that would otherwise need a closure. */
   fill<T>(pending: PendingReply, write: (reply: ReplyWriter, value: T) => void, value: T): void {
     if (pending.isFilled) return;
     pending.isFilled = true;
-    this.#addBytes(pending, -pending.inFlightBytes);
+    this.#addBytes(pending, -pending.inFlightBytes, -pending.argumentCount);
     const { calls, sinceMs } = pending;
     const timer = this.#timer;
     const reply = this.#writerFor(pending);

@@ -6,7 +6,6 @@ import type { NodeOptions } from '../node-options.ts';
 import type { NodeStatus } from '../node-status.ts';
 import type { ClusterUsers } from '../users/cluster-users.ts';
 import type { Clients } from './clients.ts';
-import { InFlightBytes } from './in-flight-bytes.ts';
 import { SharedBudget } from './operation-window.ts';
 import type { SessionEnvironment } from './session.ts';
 
@@ -46,7 +45,6 @@ export function makeEnvironment(node: SessionHost, clock: Clock, options: NodeOp
     sidePool: new BlockPool(SIDE_BLOCKS, SIDE_BLOCK_BYTES),
     initial: { db: options.defaultKeyspace, user: node.users.default },
     maxPendingReplies: options.maxPendingReplies,
-    inFlight: new InFlightBytes(options.maxInFlightBytes),
     maxReplyBytes: options.maxReplyBytes,
     tickedMs: clock.monotonicMs(),
   };

@@ -3,7 +3,7 @@ import { CHANNEL_TOO_LONG } from '../../commands/core/errors.ts';
 import { MAX_PATTERN_BYTES } from '../../commands/core/glob.ts';
 import { SUBSCRIPTION_KINDS, type SubscriptionKind, type Subscriptions } from '../../commands/pubsub/subscriptions.ts';
 import type { PubSub } from '../pubsub/pubsub.ts';
-import { type Push, Subscriber } from '../pubsub/subscriber.ts';
+import { type MessageMemory, type Push, Subscriber } from '../pubsub/subscriber.ts';
 import type { ReplyQueue } from './reply-queue.ts';
 
 const REPLY_TYPES: Readonly<Record<SubscriptionKind, readonly [Buffer, Buffer]>> = {
@@ -32,6 +32,7 @@ export class SessionSubscriptions implements Subscriptions {
   constructor(
     pubsub: PubSub,
     replies: Replies,
+    memory: MessageMemory,
     onProgress: () => void,
     permissions: () => Permissions,
     showsEvents?: Subscriber['showsEvents'],
@@ -39,7 +40,7 @@ export class SessionSubscriptions implements Subscriptions {
     this.#pubsub = pubsub;
     this.#replies = replies;
     this.#onProgress = onProgress;
-    this.#subscriber = new Subscriber(onProgress, permissions, showsEvents);
+    this.#subscriber = new Subscriber(memory, onProgress, permissions, showsEvents);
   }
 
   /** Whether a subscription is still pending. Later commands wait for it. */
@@ -76,7 +77,7 @@ export class SessionSubscriptions implements Subscriptions {
 
   /** Queues a push that is not a published message. */
   push(message: Push): void {
-    this.#subscriber.deliver(message);
+    if (!this.#isClosed) this.#subscriber.deliver(message);
   }
 
   /** Moves messages to the output, until it has at least `maxBytes` or there are no more. */
@@ -144,8 +145,6 @@ export class SessionSubscriptions implements Subscriptions {
 
   #errorOf(names: readonly Buffer[]): string | undefined {
     if (names.some(name => name.length > MAX_PATTERN_BYTES)) return CHANNEL_TOO_LONG;
-    return this.#pubsub.hasCapacityFor(names.length)
-      ? undefined
-      : 'ERR the clients of this node have too many subscriptions';
+    return this.#pubsub.refusalOf(names);
   }
 }

@@ -9,6 +9,7 @@ import type { RegisteredCommand } from '../../commands/core/registered-command.t
 import type { Server } from '../../commands/core/server.ts';
 import type { LatencySpikes } from '../../commands/server/latency-spikes.ts';
 import type { RequestSource } from '../../keyspaces/strong-request.ts';
+import type { WorkingMemory } from '../../lib/working-memory.ts';
 import type { BlockPool } from '../../resp/block-pool.ts';
 import type { ReplyWriter } from '../../resp/reply-writer.ts';
 import { writeReply } from '../../resp/write-reply.ts';
@@ -19,19 +20,28 @@ import type { AccessTimes } from './access-times.ts';
 import { ClientConnection, type ClientSocket, type InitialState } from './client-connection.ts';
 import type { ClientPause } from './client-pause.ts';
 import type { CommandLatencies, CommandLatency } from './command-latencies.ts';
+import { HeldArguments } from './held-arguments.ts';
 import type { HotKeys } from './hot-keys.ts';
-import type { InFlightBytes } from './in-flight-bytes.ts';
 import type { KeyspaceDirectory } from './observed-versions.ts';
 import { QueuedCommands } from './queued-commands.ts';
+import type { ReplyMemory } from './reply-memory.ts';
 import { ReplyQueue, type ReplyTimer } from './reply-queue.ts';
+import type { RequestMemory } from './request-memory.ts';
 import { type KeysEnvironment, SessionKeys } from './session-keys.ts';
 import { SessionSubscriptions } from './session-subscriptions.ts';
 import type { SlowLog } from './slow-log.ts';
 import { SplitTransaction } from './split-transaction.ts';
 import { type StrongRunner, StrongSession } from './strong-session.ts';
 
+/** The node's working memory, and the parts that its clients' traffic holds. */
+export interface ClientMemory {
+  readonly workingMemory: WorkingMemory;
+  readonly requestMemory: RequestMemory;
+  readonly replyMemory: ReplyMemory;
+}
+
 /** What all sessions of a node share. */
-export interface SessionEnvironment extends KeysEnvironment {
+export interface SessionEnvironment extends KeysEnvironment, ClientMemory {
   readonly runner: KeysEnvironment['runner'] & StrongRunner;
   readonly server: Server;
   readonly keyspaces: KeyspaceDirectory;
@@ -50,7 +60,6 @@ export interface SessionEnvironment extends KeysEnvironment {
   readonly sidePool: BlockPool;
   readonly initial: InitialState;
   readonly maxPendingReplies: number;
-  readonly inFlight: InFlightBytes;
   /** The monotonic time of the node's last tick. */
   tickedMs: number;
 }
@@ -91,6 +100,8 @@ export class Session implements CommandContext, ReplyTimer, RequestSource {
   #last: RegisteredCommand | undefined;
   /** The commands of a transaction, until all have replied. */
   #queued: QueuedCommands | undefined;
+  /** The memory of a large transaction that is being queued. */
+  #held: HeldArguments | undefined;
   #isClosed = false;
   /** Whether a command has thrown. Its operations may then be counted as in flight forever. */
   #hasFailed = false;
@@ -106,10 +117,18 @@ export class Session implements CommandContext, ReplyTimer, RequestSource {
     this.#onProgress = onProgress;
     this.#socket = socket;
     this.server = server;
-    this.#replies = new ReplyQueue(pool, sidePool, counters, this, environment.inFlight);
+    this.#replies = new ReplyQueue(pool, sidePool, counters, this, environment.requestMemory);
     this.connection = new ClientConnection(socket, this.#replies, keyspaces, initial, clock.monotonicMs());
     this.keys = new SessionKeys(this.connection, this.#replies, environment, onProgress);
-    this.#strong = new StrongSession(this.connection, runner, this.#replies, this, this.#progressed, server);
+    this.#strong = new StrongSession(
+      this.connection,
+      runner,
+      this.#replies,
+      this,
+      this.#progressed,
+      server,
+      environment.workingMemory,
+    );
   }
 
   readonly #progressed = (): void => {
@@ -124,6 +143,7 @@ export class Session implements CommandContext, ReplyTimer, RequestSource {
     this.connection.subscriptions ??= new SessionSubscriptions(
       this.#environment.pubsub,
       this.#replies,
+      this.#environment.replyMemory,
       this.#progressed,
       () => this.connection.user.rules.permissions,
       (db, key) => this.server.clusterView.showsEvents(this.connection, db, key),
@@ -133,6 +153,14 @@ export class Session implements CommandContext, ReplyTimer, RequestSource {
 
   get keyspace(): KeyspaceAccess {
     return keyspaceOf(this.server, this.connection, this.connection.sessionState);
+  }
+
+  get memory(): ClientMemory {
+    return this.#environment;
+  }
+
+  get isLoader(): boolean {
+    return this.connection.isLoader;
   }
 
   get isInExec(): boolean {
@@ -146,6 +174,11 @@ export class Session implements CommandContext, ReplyTimer, RequestSource {
   /** The replies that can be sent. */
   get output(): ReplyWriter {
     return this.#replies.ready;
+  }
+
+  /** Bytes of `output`, and of the replies that wait for an earlier one. */
+  get replyBytes(): number {
+    return this.#replies.ready.byteLength + this.#replies.heldBytes;
   }
 
   /** Bytes of published messages that are not in `output` yet. */
@@ -197,11 +230,13 @@ export class Session implements CommandContext, ReplyTimer, RequestSource {
   }
 
   get hasReplyBacklog(): boolean {
-    return this.#replies.heldBytes >= CONGESTED_BYTES;
+    return this.#replies.heldBytes >= this.#environment.replyMemory.backlogLimit(CONGESTED_BYTES);
   }
 
   get isCongested(): boolean {
-    return this.#unreadBytes() >= CONGESTED_BYTES;
+    const { replyMemory } = this.#environment;
+    const bytes = this.#unreadBytes();
+    return replyMemory.isFull || (bytes > 0 && bytes >= replyMemory.backlogLimit(CONGESTED_BYTES));
   }
 
   /**
@@ -254,6 +289,21 @@ export class Session implements CommandContext, ReplyTimer, RequestSource {
     return true;
   }
 
+  /** Replies to a command that could not be decoded. @returns as `execute`. */
+  reject(error: string): boolean {
+    if (this.isInTransaction || this.#isBusy()) return false;
+    const { transaction } = this.connection;
+    if (transaction !== undefined) transaction.isAborted = true;
+    this.#replies.current.error(error);
+    this.#endCommand(false);
+    return true;
+  }
+
+  holdForTransaction(heapBytes: number, externalBytes: number): boolean {
+    this.#held ??= new HeldArguments(this.#environment.workingMemory);
+    return this.#held.tryGrow(heapBytes, externalBytes);
+  }
+
   /** Submits the commands that wait for others to join them. */
   flush(): void {
     this.#submitRun();
@@ -272,6 +322,10 @@ export class Session implements CommandContext, ReplyTimer, RequestSource {
   #endCommand(isClientCommand: boolean): void {
     const { tracking, transaction } = this.connection;
     this.#replies.next();
+    if (this.#held !== undefined && transaction === undefined) {
+      this.#replies.whenReady(this.#held.release.bind(this.#held));
+      this.#held = undefined;
+    }
     if (tracking !== undefined && transaction === undefined && !isClientCommand) tracking.isNextOverridden = false;
   }
 
@@ -514,6 +568,7 @@ export class Session implements CommandContext, ReplyTimer, RequestSource {
     this.#environment.tracking.end(this.connection);
     this.connection.subscriptions?.close();
     this.#strong.close();
+    this.#held?.release();
     // A transaction that has started runs to completion.
     if (this.#queued !== undefined) this.#onProgress();
   }

@@ -8,6 +8,7 @@ import type { Server } from '../../commands/core/server.ts';
 import { isOnScripts, knownCommand } from '../../data/command-lookup.ts';
 import type { StrongDatabase } from '../../keyspaces/database.ts';
 import {
+  argumentsIn,
   bytesOf,
   type Caller,
   type Request,
@@ -15,6 +16,7 @@ import {
   type StrongRequest,
   type WatchedKey,
 } from '../../keyspaces/strong-request.ts';
+import type { WorkingMemory } from '../../lib/working-memory.ts';
 import { slotOf } from '../../redis/slots.ts';
 import { COLON, MINUS, STAR } from '../../resp/ascii.ts';
 import type { ReplyWriter } from '../../resp/reply-writer.ts';
@@ -22,6 +24,7 @@ import { writeReply } from '../../resp/write-reply.ts';
 import type { ClientConnection } from './client-connection.ts';
 import { ClientRequest, type RequestOwner } from './client-request.ts';
 import type { CommandLatency } from './command-latencies.ts';
+import { HeldArguments } from './held-arguments.ts';
 import type { ReplyQueue } from './reply-queue.ts';
 
 /** Submits whole commands to a strong keyspace. */
@@ -48,6 +51,7 @@ interface Watched {
   /** The keys in latin1, each after the index of its database. */
   readonly names: Set<string>;
   bytes: number;
+  readonly held: HeldArguments;
   /** A `WATCH` failed, so its keys are missing. */
   hasFailed: boolean;
 }
@@ -66,6 +70,11 @@ const MAX_WATCHED_BYTES = 128 << 20;
 const WATCHED_KEY_BYTES = 100;
 const TOO_MANY_WATCHED = `ERR the watched keys of a client have at most ${MAX_WATCHED_BYTES} bytes`;
 
+/** The objects of a watched key. */
+const WATCHED_HEAP_BYTES = 300;
+const NO_MEMORY_TO_WATCH =
+  'OOM this node has no working memory left to watch these keys: watch fewer, or give it more memory';
+
 /** Turns a connection's commands in strong keyspaces into requests. */
 export class StrongSession implements StrongTransactions, RequestOwner {
   readonly replies: ReplyQueue;
@@ -80,6 +89,7 @@ export class StrongSession implements StrongTransactions, RequestOwner {
   #watched: Watched | undefined;
   #isClosed = false;
   readonly #server: StrongServer;
+  readonly #memory: WorkingMemory;
   /** As `CommandRenames.text`. */
   readonly #renames: string | undefined;
   /** Confirms the last elements delivered to the client; see `BlockingRequest.complete`. */
@@ -92,7 +102,9 @@ export class StrongSession implements StrongTransactions, RequestOwner {
     source: RequestSource,
     onProgress: () => void,
     server: StrongServer,
+    memory: WorkingMemory,
   ) {
+    this.#memory = memory;
     this.#connection = connection;
     this.#runner = runner;
     this.#server = server;
@@ -207,7 +219,7 @@ export class StrongSession implements StrongTransactions, RequestOwner {
     const connection = this.#connection;
     const { protocol, strong, selection } = connection;
     if (connection.hasEndedInput) return connection.closeAfterReply();
-    const pending = this.replies.defer(false, 0);
+    const pending = this.replies.defer(false, 0, 0);
     let hasEnded = false;
     const complete = (bytes: Buffer, confirm?: () => void): void => {
       hasEnded = true;
@@ -231,6 +243,7 @@ export class StrongSession implements StrongTransactions, RequestOwner {
   /** Called when the client disconnects. */
   close(): void {
     this.#isClosed = true;
+    this.unwatch();
     // If this node closed the connection, it may be about to exit, and the client has confirmed nothing.
     if (!this.#connection.isClosing) this.onInput();
     this.#connection.blocked?.abandon();
@@ -243,7 +256,7 @@ export class StrongSession implements StrongTransactions, RequestOwner {
   ): void {
     const { protocol, strong: database, selection } = this.#connection;
     const watched = this.#watched;
-    this.#watched = undefined;
+    this.unwatch();
     if (watched !== undefined && (watched.database !== database || watched.hasFailed)) {
       this.replies.current.error(watched.database === database ? UNGUARDED : WATCHED_ELSEWHERE);
       return remainder?.run(undefined);
@@ -266,7 +279,14 @@ export class StrongSession implements StrongTransactions, RequestOwner {
 
   watch(keys: readonly Buffer[]): void {
     const database = this.#connection.strong!;
-    this.#watched ??= { database, keys: [], names: new Set(), bytes: 0, hasFailed: false };
+    this.#watched ??= {
+      database,
+      keys: [],
+      names: new Set(),
+      bytes: 0,
+      held: new HeldArguments(this.#memory),
+      hasFailed: false,
+    };
     const watched = this.#watched;
     if (watched.database !== database) {
       watched.hasFailed = true;
@@ -278,8 +298,14 @@ export class StrongSession implements StrongTransactions, RequestOwner {
       watched.hasFailed ||= isError || watched.bytes >= MAX_WATCHED_BYTES;
       if (isError) return writeReply(reply, bytes);
       if (watched.bytes >= MAX_WATCHED_BYTES) return reply.error(TOO_MANY_WATCHED);
-      for (const [i, version] of versionsIn(bytes).entries()) addTo(watched, dbIndex, keys[i]!, version);
-      reply.ok();
+      // After UNWATCH or a failure, no transaction needs the versions.
+      const isNeeded = watched === this.#watched && !watched.hasFailed;
+      if (!isNeeded || versionsIn(bytes).every((version, i) => addTo(watched, dbIndex, keys[i]!, version)))
+        return reply.ok();
+      watched.hasFailed = true;
+      watched.keys.length = 0;
+      watched.names.clear();
+      reply.error(NO_MEMORY_TO_WATCH);
     };
     this.#submit(this.#readOf([WATCH, ...keys]), write);
   }
@@ -296,6 +322,7 @@ export class StrongSession implements StrongTransactions, RequestOwner {
   /** @returns whether keys were watched. */
   unwatch(): boolean {
     const wasWatching = this.isWatching;
+    this.#watched?.held.release();
     this.#watched = undefined;
     return wasWatching;
   }
@@ -306,7 +333,7 @@ export class StrongSession implements StrongTransactions, RequestOwner {
   }
 
   #submit(request: Omit<StrongRequest, 'complete'>, write: WriteReply, remainder?: Remainder): void {
-    const pending = this.replies.defer(true, bytesOf(request));
+    const pending = this.replies.defer(true, bytesOf(request), argumentsIn(request));
     const complete = (bytes: Buffer): void => {
       this.#inFlight--;
       this.replies.fill(pending, write, bytes);
@@ -346,13 +373,15 @@ function timeoutIn(args: readonly Buffer[], blocking: Blocking): number | undefi
   }
 }
 
-/** An already watched key keeps its version. */
-function addTo(watched: Watched, dbIndex: number, key: Buffer, version: number): void {
+/** An already watched key keeps its version. @returns false if memory is lacking. */
+function addTo(watched: Watched, dbIndex: number, key: Buffer, version: number): boolean {
   const name = `${dbIndex}:${key.toString('latin1')}`;
-  if (watched.names.has(name)) return;
+  if (watched.names.has(name)) return true;
+  if (!watched.held.tryGrow(WATCHED_HEAP_BYTES + name.length, key.length)) return false;
   watched.names.add(name);
   watched.keys.push({ dbIndex, key: Buffer.from(key), version });
   watched.bytes += key.length + WATCHED_KEY_BYTES;
+  return true;
 }
 
 /** Parses an encoded array of integers. */

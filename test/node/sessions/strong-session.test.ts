@@ -1,7 +1,9 @@
 // @module-tag slow
+
 import { expect, it } from 'vitest';
 import type { Database } from '../../../src/keyspaces/database.ts';
 import type { StrongRequest } from '../../../src/keyspaces/strong-request.ts';
+import { WorkingMemory } from '../../../src/lib/working-memory.ts';
 import type { ClientConnection } from '../../../src/node/sessions/client-connection.ts';
 import { ReplyQueue } from '../../../src/node/sessions/reply-queue.ts';
 import { StrongSession } from '../../../src/node/sessions/strong-session.ts';
@@ -26,6 +28,7 @@ function sessionOnNothing() {
     { isCongested: false },
     () => {},
     new FakeServer(),
+    new WorkingMemory(),
   );
   return { session, requests, output: () => Buffer.concat(replies.ready.takeSegments()).toString() };
 }

@@ -64,6 +64,11 @@ export class Quiescence {
     this.#state = undefined;
   }
 
+  /** A request was rejected, perhaps by limits that only new polls would update. */
+  rejected(): void {
+    this.#hasWorked = true;
+  }
+
   /** Call this before a message of the group is sent or handled. */
   observe(message: StrongMessage): void {
     const { type } = message.type === 'raft' ? message.message : message;

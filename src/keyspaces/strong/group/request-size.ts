@@ -1,4 +1,6 @@
-import { argumentsIn, type Request } from '../../strong-request.ts';
+import { memoryErrorOf, SMALL_REQUEST_BYTES } from '../../../resp/request-cost.ts';
+import { argumentsIn, type Request, type StrongRequest } from '../../strong-request.ts';
+import type { MemberLimits } from './member-limits.ts';
 
 /** A log entry travels in one bus message of at most 513 MiB. The rest is for the message's other fields. */
 export const MAX_ENTRY_BYTES = (513 << 20) - (64 << 10);
@@ -10,10 +12,18 @@ const MAX_REQUEST_BYTES = (512 << 20) + (768 << 10);
 const LENGTH_BYTES = 4;
 const WATCH_BYTES = 13;
 
-/** The error for a request that does not fit in an entry. @param bytes its `bytesOf`. */
-export function sizeErrorOf(request: Request, bytes: number): string | undefined {
-  const { commands, watched } = request;
-  const total = bytes + LENGTH_BYTES * (argumentsIn(request) + commands.length) + WATCH_BYTES * (watched?.length ?? 0);
-  if (total <= MAX_REQUEST_BYTES) return undefined;
-  return `ERR a command or transaction in a strong keyspace may have ${MAX_REQUEST_BYTES} bytes, and this one has ${total}`;
+/** The error for a request that does not fit in an entry, or in the memory of a member. @param bytes its `bytesOf`. */
+export function sizeErrorOf(
+  request: Request & Pick<StrongRequest, 'source'>,
+  bytes: number,
+  limits: Pick<MemberLimits, 'least'>,
+): string | undefined {
+  const { commands, watched, source } = request;
+  const count = argumentsIn(request);
+  const total = bytes + LENGTH_BYTES * (count + commands.length) + WATCH_BYTES * (watched?.length ?? 0);
+  if (total < SMALL_REQUEST_BYTES) return undefined;
+  if (total > MAX_REQUEST_BYTES)
+    return `ERR a command or transaction in a strong keyspace may have ${MAX_REQUEST_BYTES} bytes, and this one has ${total}`;
+  if (source === undefined || source.isLoader) return undefined;
+  return memoryErrorOf(total, count + (watched?.length ?? 0), limits.least);
 }

@@ -56,7 +56,8 @@ export class Admission {
     // A script may free memory, so it runs, restricted.
     if (hasScripts && !request.mayGrow && !request.isRead)
       request.isOutOfMemory = this.#checkMemory(bytes) !== undefined;
-    const error = sizeErrorOf(request, bytes) ?? (request.mayGrow ? this.#checkMemory(bytes) : undefined);
+    const error =
+      sizeErrorOf(request, bytes, group.memberLimits) ?? (request.mayGrow ? this.#checkMemory(bytes) : undefined);
     return error === undefined ? undefined : errorReply(error);
   }
 

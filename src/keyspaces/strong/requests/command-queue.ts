@@ -37,7 +37,7 @@ export const NEEDS_LEADER = Buffer.from('needs a leader');
  * Batches the requests of this node's clients to one shard, and enforces their timeouts. Requests wait in the `Channel`
  * of their connection, from which three lanes take their batches.
  *
- * The queue has no limit of its own: sessions stop reading from their clients (`InFlightBytes`). A timeout counts from
+ * The queue has no limit of its own: sessions stop reading from their clients (`RequestMemory`). A timeout counts from
  * the last progress, so a long queue slows its clients down, and only a stalled one fails their requests.
  */
 export class CommandQueue {

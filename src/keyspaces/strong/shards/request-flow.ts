@@ -188,6 +188,7 @@ export class RequestFlow implements ChannelOwner {
     // As in Redis, the commands that follow a script on its own connection wait for it.
     const busy = this.#client && !channel.first ? shard.busyScript.replyTo(request) : undefined;
     const rejection = busy ?? (request.isAdmitted ? undefined : shard.admission.admit(request));
+    if (rejection !== undefined) shard.quiescence.rejected();
     if (rejection !== undefined && isRun(request)) return this.#routeEachCommand(routed);
     if (!isSharded(this.#map)) {
       const refusals = refusalsOf(request);

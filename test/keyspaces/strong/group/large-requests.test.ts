@@ -5,6 +5,7 @@ import { MAX_ENTRY_BYTES, sizeErrorOf } from '../../../../src/keyspaces/strong/g
 import { encodeBatch, encodeLargeBatch } from '../../../../src/keyspaces/strong/requests/batch.ts';
 import type { Request } from '../../../../src/keyspaces/strong-request.ts';
 import { bytesOf } from '../../../../src/keyspaces/strong-request.ts';
+import { NO_WORKING_LIMITS } from '../../../../src/lib/working-memory.ts';
 import { SimulatedDisk } from '../../../../src/sim/disk/simulated-disk.ts';
 import type { Nodes } from '../../../node/test-nodes.ts';
 import { SLOW } from '../../../support/long.ts';
@@ -85,7 +86,7 @@ describe('A request above 16 MiB', () => {
   it('may have the largest value under the largest key, and always fits in a bus message', () => {
     // Uninitialized, so that the memory is never touched.
     const set = [Buffer.from('SET'), Buffer.allocUnsafe(512 << 10), Buffer.allocUnsafe(512 << 20)];
-    const errorOf = (request: Request) => sizeErrorOf(request, bytesOf(request));
+    const errorOf = (request: Request) => sizeErrorOf(request, bytesOf(request), { least: NO_WORKING_LIMITS });
     expect(errorOf(requestOf(set))).toBeUndefined();
     const emptyArguments = Array<Buffer>((MAX_ENTRY_BYTES - (512 << 20) - (512 << 10)) / 4).fill(Buffer.alloc(0));
     expect(errorOf(requestOf(set, emptyArguments))).toMatch(/^ERR .* may have 537657344 bytes, and this one has \d+$/);
