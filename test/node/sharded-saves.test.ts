@@ -3,7 +3,6 @@ import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { PageTable } from '../../src/data/collections/pages/page-table.ts';
 import { decodeStrong } from '../../src/keyspaces/strong/messages.ts';
 import type { CopyMessage } from '../../src/keyspaces/strong/snapshot/copy-messages.ts';
-import { RemoteSnapshot } from '../../src/keyspaces/strong/snapshot/remote-snapshot.ts';
 import { LocalSnapshot } from '../../src/keyspaces/strong/snapshot/shard-snapshot.ts';
 import { DumpStatus, versionOf } from '../../src/node/export/dump-status.ts';
 import { type RdbSink, RdbSnapshot } from '../../src/node/export/rdb-snapshot.ts';
@@ -92,21 +91,10 @@ describe('An RDB file from a node that lacks a shard', () => {
     expect(save.text.match(/<item\d+>/g)).toHaveLength(1_000);
   });
 
-  it.each([
-    ['this version', false],
-    ['0.5.0', true],
-  ])('has large collections as they were before a flush, from a voter of %s', (_, isOld) => {
+  it('has large collections as they were before a flush', () => {
     const { nodes, reader, tag } = cluster();
-    const { receive } = RemoteSnapshot.prototype;
-    const spies = [
-      vi.spyOn(PageTable.prototype, 'restore'),
-      vi.spyOn(RemoteSnapshot.prototype, 'receive').mockImplementation(function (this: RemoteSnapshot, message) {
-        receive.call(this, isOld && message.kind === 'opened' ? { ...message, encodesKeys: undefined } : message);
-      }),
-    ];
-    onTestFinished(() => {
-      for (const spy of spies) spy.mockRestore();
-    });
+    const restore = vi.spyOn(PageTable.prototype, 'restore');
+    onTestFinished(() => restore.mockRestore());
     const items = Array.from({ length: 20_000 }, (_, i) => `<item${i}>`);
     const client = nodes.client('n1');
     for (const key of [tag, hashTagOf(0)]) client.call(`RPUSH ${key} ${items.join(' ')}`);
@@ -114,8 +102,8 @@ describe('An RDB file from a node that lacks a shard', () => {
     for (const key of [tag, hashTagOf(0)]) client.call(`LTRIM ${key} 5000 6000`);
     expect(client.call('FLUSHALL')).toBe('+OK');
     expect(save.finish().text.match(/<item\d+>/g)).toEqual([...items, ...items]);
-    // Only 0.5.0 sends pages, which the reader must hold.
-    expect(spies[0]!.mock.calls.length > 0).toBe(isOld);
+    // The reader holds no pages.
+    expect(restore).not.toHaveBeenCalled();
   });
 
   it('is known to the node that serves the shard, until it is complete', () => {

@@ -27,7 +27,7 @@ import { type CopyMessage, parseCopyMessage } from './snapshot/copy-messages.ts'
  *   progress.
  * - `run` → `ran`: a node forwards its clients' requests to a voter.
  * - `wait` → `call` → `wait` or `leave`: a node registers blocked clients, and the leader wakes them.
- * - `kill` → `killed`: a node asks the leader to kill a long script. Only with the feature `commands-5`.
+ * - `kill` → `killed`: a node asks the leader to kill a long script.
  * - `copy`: snapshots for RDB files, about the whole keyspace.
  * - `recovery`: `COTERIE GROUPS BOOTSTRAP`.
  * - `map-version` → `map`: the shard map, for a node that has an older one.
@@ -183,8 +183,6 @@ const KIND = {
   kill: 32,
   killed: 33,
 } as const;
-/** A `wait` without the database of each client. 0.5.0 sends it if all are in the first. */
-const WAIT_IN_FIRST_DATABASE = 5;
 /** This byte and the shard's id u32 precede the kind, except in the root shard. */
 const IN_SHARD = 9;
 const STATUSES = ['applied', 'not-applied', 'unknown'] as const;
@@ -344,12 +342,11 @@ function read(input: ByteReader, kind: number): StrongMessage | undefined {
     case KIND.ran:
       return readOutcome(input);
     case KIND.wait:
-    case WAIT_IN_FIRST_DATABASE:
       return {
         type: 'wait',
         actor: input.text(),
         areAll: input.u8() === 1,
-        clients: [...readWaiting(input, kind === KIND.wait)],
+        clients: [...readWaiting(input)],
       };
     case KIND.call:
       return { type: 'call', ids: [...readIds(input)] };
@@ -375,9 +372,9 @@ function* readIds(input: ByteReader): Generator<number> {
   while (input.remaining > 0) yield input.f64();
 }
 
-function* readWaiting(input: ByteReader, hasDatabases: boolean): Generator<BlockedClient> {
+function* readWaiting(input: ByteReader): Generator<BlockedClient> {
   while (input.remaining > 0) {
-    const dbIndex = hasDatabases ? readDbIndex(input) : 0;
+    const dbIndex = readDbIndex(input);
     const [id, ageMs] = [input.f64(), input.f64()];
     const args = Array.from({ length: input.count(4) }, () => Buffer.from(input.bytes()));
     if (!(ageMs >= 0) || awaitedBy(args) === undefined)

@@ -69,9 +69,6 @@ export class ClientQueries {
   ): void {
     if (this.#polls.size >= MAX_QUERIES) return done(`UNAVAILABLE ${MAX_QUERIES} such commands are running`);
     const others = portOf !== undefined ? [] : this.#ports.peers().filter(({ isSelf }) => !isSelf);
-    const hasMaxAge = query.about === 'kill' && query.filter.minAgeSeconds !== undefined;
-    const older = hasMaxAge && others.find(({ features }) => features?.includes('commands-5') === false);
-    if (older) return done(`UNAVAILABLE ${older.name} runs a version without MAXAGE: upgrade it first`);
     this.#polls.begin({
       ...awaitReachable(this.#ports.timeoutMs),
       members: [this.#self, ...others],

@@ -1,6 +1,5 @@
 import { busyError, type KillDone, type KillTarget, NOT_BUSY } from '../../../commands/server-ports/scripts.ts';
 import { knownCommand } from '../../../data/command-lookup.ts';
-import type { Peer } from '../../../peers/peer.ts';
 import { ReplyWriter } from '../../../resp/reply-writer.ts';
 import { writeFunctionStats } from '../../../scripting/functions/function-stats.ts';
 import type { Request } from '../../strong-request.ts';
@@ -8,7 +7,7 @@ import { errorReply } from '../requests/internal-request.ts';
 import type { RequestRouter } from '../requests/request-router.ts';
 import type { ShardContext } from '../requests/shard-context.ts';
 import type { ScriptStatus } from './script-status.ts';
-import { type SupervisorPorts, TOO_OLD } from './script-supervisor.ts';
+import type { SupervisorPorts } from './script-supervisor.ts';
 
 /** A kill is repeated at this interval, because the leader may change and messages may be lost. */
 const REPEAT_MS = 500;
@@ -92,15 +91,9 @@ export class BusyScript {
       if (nowMs >= kill.deadlineMs) this.#fail(id);
       else if (leader !== undefined && nowMs >= kill.repeatMs) {
         kill.repeatMs = nowMs + REPEAT_MS;
-        this.#send(leader, id, kill.target);
+        this.#ports.deliver(leader, { type: 'kill', id, target: kill.target });
       }
     }
-  }
-
-  #send(leader: Peer, id: number, target: KillTarget): void {
-    const { host, view } = this.#shard;
-    if (leader.isSelf || host.supports(leader, 'commands-5')) this.#ports.deliver(leader, { type: 'kill', id, target });
-    else this.killed(id, view.isLeaderBusy ? TOO_OLD : NOT_BUSY);
   }
 
   /** Fails all kills now, as if they had timed out. */

@@ -10,7 +10,7 @@ import { grantRequest } from './grants.ts';
 const HAS_WRITTEN =
   'UNKILLABLE Sorry the script already executed write commands against the dataset. You can either wait the script termination or stop it with COTERIE KILLSCRIPT, which keeps its writes so far.';
 
-export const TOO_OLD =
+const TOO_OLD =
   'UNKILLABLE The script started before all voters ran 0.6.0. It ends at its script-step-limit at the latest.';
 
 export interface SupervisorPorts {

@@ -7,8 +7,6 @@ export interface Survey {
   readonly reports: ReadonlyMap<NodeName, ReplicaReport>;
   /** Members that are down, and have not been forgotten. */
   readonly unreachable: readonly NodeName[];
-  /** Live members whose release cannot report. */
-  readonly outdated: readonly NodeName[];
 }
 
 export type Choice = { readonly error: string } | { readonly node: NodeName; readonly generation: number };
@@ -36,13 +34,11 @@ export function stillApplying(node: NodeName): string {
   return `${node} starts the new group once it has applied its log: COTERIE KILLSCRIPT on that node stops a script that does not end`;
 }
 
-function obstacleIn({ reports, outdated }: Survey): string | undefined {
+function obstacleIn({ reports }: Survey): string | undefined {
   for (const { leader } of reports.values()) if (leader !== null) return hasLeaderError(leader);
   for (const [node, { isBootstrapping }] of reports) if (isBootstrapping) return `UNAVAILABLE ${stillApplying(node)}`;
   for (const [node, { needsRestart }] of reports)
     if (needsRestart) return `ERR ${node} was receiving a snapshot, and has its data only on disk: restart it first`;
-  if (outdated.length > 0)
-    return `ERR upgrade ${outdated.join(' and ')} first: an older node cannot report its replica, and would delete it`;
   return undefined;
 }
 

@@ -73,9 +73,7 @@ export class Recovery {
     const others = allMembers(topology)
       .flatMap(({ name }) => this.#host.peerOf(name) ?? [])
       .filter(({ name, isSelf }) => !isSelf && !lostMembers(topology).includes(name));
-    const live = others.filter(({ isConnected }) => isConnected);
-    const members = live.filter(peer => this.#host.supports(peer, 'commands-5'));
-    const outdated = live.filter(peer => !members.includes(peer)).map(({ name }) => name);
+    const members = others.filter(({ isConnected }) => isConnected);
     const reports = new Map<NodeName, ReplicaReport>();
     this.#surveys.begin({
       members,
@@ -86,10 +84,8 @@ export class Recovery {
       isDone: () => members.every(({ name, isConnected }) => reports.has(name) || !isConnected),
       done: failure => {
         if (failure !== undefined) return done(`UNAVAILABLE ${failure}: try again`);
-        const unreachable = others
-          .map(({ name }) => name)
-          .filter(name => !reports.has(name) && !outdated.includes(name));
-        done({ reports: reports.set(this.#host.self.name, this.#describe(shard)), unreachable, outdated });
+        const unreachable = others.map(({ name }) => name).filter(name => !reports.has(name));
+        done({ reports: reports.set(this.#host.self.name, this.#describe(shard)), unreachable });
       },
     });
   }

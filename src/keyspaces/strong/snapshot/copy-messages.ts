@@ -19,7 +19,7 @@ const summary = z.object({
   databases: list(z.object({ dbIndex: natural, hasFieldExpiry: z.boolean() })),
   /** Empty except in the root shard. */
   libraries: list(z.object({ name: z.string(), code: bytes })),
-  /** The root shard's search indexes, as `encodeCatalog`. 0.5.0 has none, and ignores this. */
+  /** The root shard's search indexes, as `encodeCatalog`. */
   catalog: bytes.optional(),
 });
 
@@ -30,8 +30,8 @@ const filter = z.object({ databases: list(natural, MAX_DB + 1), hasFieldExpiry: 
 
 const copyMessage = z.discriminatedUnion('kind', [
   z.object({ kind: z.literal('open'), id, shard: uint32 }),
-  z.object({ kind: z.literal('opened'), id, summary, encodesKeys: z.boolean().optional() }),
-  z.object({ kind: z.literal('read'), id, offset: natural, filter: filter.optional() }),
+  z.object({ kind: z.literal('opened'), id, summary, encodesKeys: z.literal(true) }),
+  z.object({ kind: z.literal('read'), id, offset: natural, filter }),
   z.object({ kind: z.literal('chunk'), id, offset: natural, data: bytes, isLast: z.boolean() }),
   z.object({ kind: z.literal('keep'), id }),
   z.object({ kind: z.literal('close'), id }),
@@ -42,9 +42,8 @@ const copyMessage = z.discriminatedUnion('kind', [
 
 /**
  * With these messages a node saves or exports the shards of which it has no replica:
- * - `open` → `opened`: a voter takes a snapshot that has all acknowledged writes.
- * - `read` → `chunk`: the reader pulls it at its own pace. With a `filter`, which needs `encodesKeys`, the chunks are
- *   those of `KeyChunks`. Between this version and 0.5.0 they are those of `SnapshotEncoder`.
+ * - `open` → `opened`: a voter takes a snapshot that has all acknowledged writes. A reader on 0.6.0 needs `encodesKeys`.
+ * - `read` → `chunk`: the reader pulls it at its own pace. The chunks are those of `KeyChunks`.
  * - `keep`, `close`: the reader still needs it, or no longer does.
  * - `gone`: the response if the voter has no such snapshot, or cannot take one.
  * - `count` → `counts`: the changes in each shard of the receiver, for the save rules.

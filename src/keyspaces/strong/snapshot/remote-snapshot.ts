@@ -4,9 +4,8 @@ import type { ChunkData } from '../../../raft/snapshot.ts';
 import { CopyError, type CopyStep, WAITING } from '../../keyspace-copy.ts';
 import type { ShardId } from '../shards/shard-map.ts';
 import type { CopyMessage, SendCopyMessage } from './copy-messages.ts';
-import { SLICE_BYTES } from './frames.ts';
 import { stepsIn } from './key-chunks.ts';
-import { type CopyRequest, ReplicaCopy } from './replica-copy.ts';
+import type { CopyRequest } from './replica-copy.ts';
 import type { ShardSnapshot } from './shard-snapshot.ts';
 
 /** After this long a `read` is repeated, or a `keep` is sent. */
@@ -29,8 +28,8 @@ export class RemoteSnapshot {
   #opened: SnapshotDone | undefined;
   /** Set while a `read` awaits its response. */
   #offset: number | undefined;
-  /** Set if the voter encodes the keys. */
-  #filter: Extract<CopyMessage, { kind: 'read' }>['filter'];
+  /** Set before the first `read`. */
+  #filter: Extract<CopyMessage, { kind: 'read' }>['filter'] | undefined;
   #chunk: ChunkData | undefined;
   #wake: (() => void) | undefined;
   #sentMs = 0;
@@ -56,10 +55,7 @@ export class RemoteSnapshot {
     else if (message.kind === 'opened' && this.#opened !== undefined)
       this.#resume({
         summary: message.summary,
-        keys: (request, wake) =>
-          message.encodesKeys
-            ? this.#keys(request, wake)
-            : new ReplicaCopy(request, message.summary.slots, undefined).keys(this.#slices(wake)),
+        keys: (request, wake) => this.#keys(request, wake),
         end: () => this.#end(),
       });
     else if (message.kind === 'chunk' && message.offset === this.#offset) {
@@ -80,13 +76,6 @@ export class RemoteSnapshot {
     for (const chunk of this.#chunks(wake)) {
       if (chunk !== WAITING) yield* stepsIn(chunk);
       yield chunk === WAITING ? WAITING : undefined;
-    }
-  }
-
-  *#slices(wake: () => void): Generator<Uint8Array | typeof WAITING> {
-    for (const chunk of this.#chunks(wake)) {
-      if (chunk === WAITING) yield WAITING;
-      else for (let at = 0; at < chunk.length; at += SLICE_BYTES) yield chunk.subarray(at, at + SLICE_BYTES);
     }
   }
 
@@ -118,7 +107,7 @@ export class RemoteSnapshot {
   }
 
   #readAt(offset: number): CopyMessage {
-    return { kind: 'read', id: this.#id, offset, ...(this.#filter && { filter: this.#filter }) };
+    return { kind: 'read', id: this.#id, offset, filter: this.#filter! };
   }
 
   /** Ends the wait for a response. */

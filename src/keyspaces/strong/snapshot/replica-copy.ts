@@ -11,7 +11,7 @@ import { ENCODING, stringParts } from '../../../rdb/value-output.ts';
 import { type SlotRange, slotFilter, slotOf } from '../../../redis/slots.ts';
 import { ReplyWriter } from '../../../resp/reply-writer.ts';
 import { NEVER } from '../../../store/records/record.ts';
-import { CopyError, type CopyFilter, type CopyStep, type WAITING } from '../../keyspace-copy.ts';
+import { CopyError, type CopyFilter, type CopyStep } from '../../keyspace-copy.ts';
 import type { Replica } from '../replica.ts';
 import { SnapshotInstaller, type SnapshotRecord } from './install-snapshot.ts';
 import { type PageSource, TreeEncoder } from './tree-encoder.ts';
@@ -38,7 +38,7 @@ export class ReplicaCopy {
   readonly #isOwned: (slot: number) => boolean;
   /** Has the snapshot's header, and one small collection at a time. */
   readonly #scratch: Replica;
-  readonly #pages: readonly PageSnapshot[] | undefined;
+  readonly #pages: readonly PageSnapshot[];
   readonly #scratchPages: PageTable;
   /** Receives only errors. */
   readonly #reply = new ReplyWriter();
@@ -46,10 +46,9 @@ export class ReplicaCopy {
 
   /**
    * @param slots those that the shard owns. A key in another one may have arrived only in part, and cannot be encoded.
-   * @param pages by the position of their dataset. Undefined if the snapshot has them, as when 0.5.0 sends it. They then
-   * come last and in any order, so all large collections are in memory at once.
+   * @param pages by the position of their dataset.
    */
-  constructor(request: CopyRequest, slots: readonly SlotRange[], pages: readonly PageSnapshot[] | undefined) {
+  constructor(request: CopyRequest, slots: readonly SlotRange[], pages: readonly PageSnapshot[]) {
     this.#request = request;
     this.#isOwned = slotFilter(slots);
     this.#scratch = request.newScratch();
@@ -60,29 +59,21 @@ export class ReplicaCopy {
   }
 
   /** As `KeyspaceCopy.keys`. */
-  *keys<Pause extends typeof WAITING = never>(slices: Iterable<Uint8Array | Pause>): Generator<CopyStep | Pause> {
+  *keys(slices: Iterable<Uint8Array>): Generator<CopyStep> {
     const arrived: ArrivedKey[] = [];
-    const postponed: ArrivedKey[] = [];
     const installer = new SnapshotInstaller(
       this.#scratch,
       () => {},
       (dataset, key, record) => {
-        if (!this.#isWanted(dataset, record) || !this.#isOwned(slotOf(key))) return;
-        if (this.#pages !== undefined || !isLarge(record)) arrived.push({ ...record, dataset, key });
-        else postponed.push({ ...record, dataset, key: Buffer.from(key), value: Buffer.from(record.value) });
+        if (this.#isWanted(dataset, record) && this.#isOwned(slotOf(key))) arrived.push({ ...record, dataset, key });
       },
     );
     for (const slice of slices) {
-      if (!(slice instanceof Uint8Array)) {
-        yield slice;
-        continue;
-      }
       installer.add(slice);
       for (const each of arrived.splice(0)) yield* this.#encode(each);
       for (const dataset of this.#scratch.databases.all) dataset.compact();
       yield;
     }
-    for (const each of postponed) yield* this.#encode(each);
   }
 
   #isWanted({ dbIndex, shared }: Dataset, { expiryAtMs }: SnapshotRecord): boolean {
@@ -108,8 +99,8 @@ export class ReplicaCopy {
   }
 
   *#encodeTree({ dataset, value }: ArrivedKey, type: CollectionType, head: KeyHead): Generator<CopyStep> {
-    const lent = this.#pages?.[this.#scratch.databases.all.indexOf(dataset)];
-    const pageAt: PageSource = page => (lent === undefined ? dataset.collections.pages.encode(page) : lent.at(page));
+    const lent = this.#pages[this.#scratch.databases.all.indexOf(dataset)]!;
+    const pageAt: PageSource = page => lent.at(page);
     const encoder = new TreeEncoder(pageAt, dataset.shared.context.time, this.#scratchPages);
     const tree = yield* encoder.encode(type, value, this.#request.hasFieldExpiry);
     if (tree === undefined) return;
@@ -141,7 +132,3 @@ export class ReplicaCopy {
 }
 
 type KeyHead = Pick<EncodedKey, 'key' | 'expiryAtMs'> & { readonly db: number };
-
-function isLarge({ type, value }: SnapshotRecord): boolean {
-  return type !== 'string' && isTree(value);
-}

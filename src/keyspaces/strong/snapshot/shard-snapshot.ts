@@ -1,4 +1,3 @@
-import type { ChunkData } from '../../../raft/snapshot.ts';
 import { encodeCatalog } from '../../../search/schema/catalog.ts';
 import type { CopyStep, WAITING } from '../../keyspace-copy.ts';
 import { ROOT_SHARD, runsOf } from '../shards/shard-map.ts';
@@ -40,18 +39,13 @@ export class LocalSnapshot implements ShardSnapshot {
     this.#encoder = new SnapshotEncoder(0, replica, { outlivesFlush: true });
   }
 
-  /** As `SnapshotEncoder.read`, for a reader of 0.5.0. It excludes `keys`. */
-  read(offset: number, maxBytes: number): ChunkData | undefined {
-    return this.#encoder.read(offset, maxBytes);
-  }
-
   keys(request: CopyRequest): Generator<CopyStep> {
-    return new ReplicaCopy(request, this.summary.slots, this.#encoder.lendPages()).keys<never>(this.#slices());
+    return new ReplicaCopy(request, this.summary.slots, this.#encoder.lendPages()).keys(this.#slices());
   }
 
   *#slices(): Generator<Uint8Array> {
     for (let offset = 0; ; ) {
-      const { data, isLast } = this.read(offset, SLICE_BYTES)!;
+      const { data, isLast } = this.#encoder.read(offset, SLICE_BYTES)!;
       yield data;
       if (isLast) return;
       offset += data.length;

@@ -14,7 +14,7 @@ const IDLE_TIMEOUT_MS = 15_000;
 interface Served {
   /** Undefined until the leader has confirmed that the replica is up to date. */
   snapshot?: LocalSnapshot;
-  /** Undefined until the first `read` with a filter. */
+  /** Undefined until the first `read`. */
   keys?: KeyChunks;
   heardMs: number;
 }
@@ -53,12 +53,12 @@ export class SnapshotServer {
     const snapshot = this.keep(from, id);
     if (snapshot === undefined) return;
     const served = this.#served.get(id)!;
-    if (filter !== undefined && served.keys === undefined) {
+    if (served.keys === undefined) {
       const databases = new Map(filter.databases.map(db => [db, db]));
       served.keys = new KeyChunks(snapshot.keys(this.#requestFor({ ...filter, databases })));
     }
     // Only a delayed duplicate has an offset that is no longer available.
-    const chunk = (served.keys ?? snapshot).read(offset, CHUNK_BYTES);
+    const chunk = served.keys.read(offset, CHUNK_BYTES);
     if (chunk !== undefined) this.#send(from, { kind: 'chunk', id, offset, data: chunk.data, isLast: chunk.isLast });
   }
 

@@ -17,7 +17,7 @@ function voter(member: string, lastTerm: number, lastIndex: number, generation =
 }
 
 function surveyOf(reports: Record<string, ReplicaReport>, silent: Partial<Survey> = {}): Survey {
-  return { reports: new Map(Object.entries(reports)), unreachable: [], outdated: [], ...silent };
+  return { reports: new Map(Object.entries(reports)), unreachable: [], ...silent };
 }
 
 it.for([
@@ -51,10 +51,4 @@ it.for([
 it('not even FORCE replaces a leader that any member knows of', () => {
   const survey = surveyOf({ n1: EMPTY, n2: { ...EMPTY, leader: 'n3' } });
   expect(chooseReplica(survey, true)).toEqual({ error: expect.stringContaining('has a leader, n3') });
-});
-
-it('FORCE for a member that is down does not give up the replica of a live, older one', () => {
-  const survey = surveyOf({ n1: EMPTY }, { unreachable: ['n2'], outdated: ['n3'] });
-  for (const isForced of [false, true])
-    expect(chooseReplica(survey, isForced)).toEqual({ error: expect.stringContaining('upgrade n3 first') });
 });
