@@ -80,7 +80,7 @@ export async function bundleProgram(folder: string): Promise<string> {
     treeshake: { moduleSideEffects: 'no-external' },
   };
   const output = { dir: folder, chunkFileNames: '[name].js', comments: false };
-  for (const input of globSync('src/io/**/*-{worker,probe}.ts', { cwd: ROOT }))
+  for (const input of globSync(['src/io/**/*-{worker,probe}.ts', 'src/cli/image-command.ts'], { cwd: ROOT }))
     await build({ ...options, input, plugins: [REWRITE], output });
   const groups = Object.entries(CHUNKS).map(([name, modules], i) => ({
     name,

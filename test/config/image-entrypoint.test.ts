@@ -10,13 +10,17 @@ const SUBCOMMANDS = Array.from(
   ([, name]) => name!,
 );
 
-/** Runs the entry point among programs that print their command lines. */
-function commandFor(...args: readonly string[]): string {
+/** A directory of programs that print their command lines. */
+function stubs(): string {
   const bin = temporaryDir();
   for (const name of ['node', 'coterie-server', 'redis-cli'])
     writeFileSync(join(bin, name), `#!/bin/sh\necho ${name} "$@"\n`, { mode: 0o755 });
   writeFileSync(join(bin, 'id'), '#!/bin/sh\necho 1000\n', { mode: 0o755 });
-  const options = { env: { PATH: bin }, encoding: 'utf8' } as const;
+  return bin;
+}
+
+function commandFor(...args: readonly string[]): string {
+  const options = { env: { PATH: stubs() }, encoding: 'utf8' } as const;
   return spawnSync('/bin/sh', [pathOf('deploy/image/entrypoint'), ...args], options).stdout.trim();
 }
 
@@ -34,4 +38,26 @@ it.each([
   ['/bin/echo a', 'a'],
 ])("the image's entry point runs %j as the image of Redis does", (line, expected) => {
   expect(commandFor(...line.split(' '))).toBe(expected);
+});
+
+it.each<[string, string, Record<string, string>, string?]>([
+  ['server', 'no settings', {}],
+  ['server', 'service links', { COTERIE_SERVICE_HOST: '127.0.0.1', COTERIE_PORT: 'tcp://127.0.0.1:6379' }],
+  ['server', 'empty variables', { COTERIE_PASSWORD: '', COTERIE_CONFIG: '' }],
+  ['server', 'the preset', { COTERIE_PRESET: 'redis', COTERIE_DATA_DIR: '/data' }],
+  ['server', 'a setting and the data of Redis', { COTERIE_PASSWORD: 'p' }, 'dump.rdb'],
+  ['start', 'a setting', { COTERIE_PASSWORD: 'p' }],
+  ['start', 'a configuration file', { COTERIE_CONFIG: 'node.yaml' }, 'dump.rdb'],
+])('without a command the image runs %s if it has %s', (expected, _, variables, file) => {
+  const [bin, volume] = [stubs(), temporaryDir()];
+  if (file !== undefined) writeFileSync(join(volume, file), '');
+  const script = readFile('deploy/image/entrypoint').replace(
+    'node /app/dist/bin/image-command.js /data',
+    `'${process.execPath}' '${pathOf('src/cli/image-command.ts')}' '${volume}'`,
+  );
+  const ofImage = readFile('Dockerfile')
+    .matchAll(/^ +(COTERIE_\w+)=(\S+)/gm)
+    .map(match => match.slice(1));
+  const env = { PATH: bin, ...Object.fromEntries(ofImage), ...variables };
+  expect(spawnSync('/bin/sh', ['-c', script], { env, encoding: 'utf8' }).stdout).toMatch(new RegExp(`${expected}\n$`));
 });

@@ -47,6 +47,7 @@ export const ENTRIES: readonly string[] = [
   'main.ts',
   'server-main.ts',
   'index.ts',
+  'cli/image-command.ts',
   'cli/simulate-worker.ts',
   'sim/index.ts',
   'io/disk/file-sync-worker.ts',
