@@ -119,6 +119,8 @@ describe(`A rolling upgrade from ${OLD_VERSION} and a resharding lose no acknowl
       // Without a disk a voter ends with its process. If it is the last old one, the log moves on, and it cannot come back.
       if (!hasDisks) await restart('voter', 'old');
       await restart('voter', 'new');
+      // Slots move between shards whose voters run both releases.
+      if (shards > 1) for (const count of [shards + 1, shards]) await reshard(count);
       // A new leader serves an old follower that has restarted.
       if (hasDisks)
         do await restart('voter', 'old');
