@@ -107,6 +107,8 @@ export class Shard {
   readonly #waits: WaitQueue;
   /** Members that have been reported as diverged. */
   readonly #diverged = new Set<MemberId>();
+  /** Those of saves and exports. */
+  readonly #snapshots = new Set<LocalSnapshot>();
   #nextTickMs = 0;
   #isStopping = false;
 
@@ -194,7 +196,7 @@ export class Shard {
       members: () => this.group.configuration?.members().map(nodeOfActor) ?? this.#voters.nodes,
       versionOf: name => this.#versionOf(name),
       clusterVersion: () => this.#clusterVersion(),
-      workingLimits: () => host.workingMemory.limits,
+      workingMemory: host.workingMemory,
       send: (to, message) =>
         void this.#sendTo(to, { type: 'raft', generation: this.group.lifeCycle.generation, message }),
     };
@@ -264,7 +266,11 @@ export class Shard {
   }
 
   snapshot(done: (snapshot: LocalSnapshot | undefined) => void): void {
-    const begin = (isUpToDate: boolean): void => done(isUpToDate ? new LocalSnapshot(this.group.machine) : undefined);
+    const begin = (isUpToDate: boolean): void => {
+      const snapshot = isUpToDate ? new LocalSnapshot(this.group.machine) : undefined;
+      if (snapshot !== undefined) this.#snapshots.add(snapshot);
+      done(snapshot);
+    };
     if (!this.#router.canRunHere || !this.group.whenUpToDate(begin)) done(undefined);
   }
 
@@ -378,6 +384,10 @@ export class Shard {
   }
 
   tick(): void {
+    for (const snapshot of this.#snapshots) {
+      if (snapshot.hasEnded) this.#snapshots.delete(snapshot);
+      else snapshot.checkMemory(this.#host.workingMemory);
+    }
     if (this.quiescence.isQuiescent) return this.#expire();
     const nowMs = this.#host.clock.monotonicMs();
     const isDue = nowMs >= this.#nextTickMs;

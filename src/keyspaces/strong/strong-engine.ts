@@ -7,7 +7,7 @@ import type { EngineHost, ScriptingHost } from '../engine-host.ts';
 import type { EngineGauges } from '../engine-stats.ts';
 import type { EngineStorage, StoragePorts } from '../engine-storage.ts';
 import type { KeyspacePolicy } from '../policy.ts';
-import { DEFAULT_LOG_LIMITS } from './group/log-limits.ts';
+import { logLimitsWithin } from './group/log-limits.ts';
 import { databaseOf } from './messages.ts';
 import type { Shard } from './shard.ts';
 import { StrongStorage } from './storage/strong-storage.ts';
@@ -24,7 +24,7 @@ export class StrongEngine implements Engine, EngineMembership {
     policies: readonly KeyspacePolicy[],
     host: EngineHost & ScriptingHost,
     requestTimeoutMs: number,
-    logLimits = DEFAULT_LOG_LIMITS,
+    logLimits = logLimitsWithin(host.workingMemory),
   ) {
     this.#host = host;
     this.databases = new Map(

@@ -35,6 +35,10 @@ export class PageSnapshot {
     return this.#isAborted;
   }
 
+  get preservedBytes(): number {
+    return this.#preserved.usedBytes;
+  }
+
   get isAtEnd(): boolean {
     return this.#next === this.#end;
   }

@@ -10,9 +10,14 @@ const ABSENT = FIRST_BLOCK - 1;
 
 /** Pages as they were when a snapshot began, outside the JavaScript heap. */
 export class PreservedPages {
-  readonly #blobs = new Blobs(new Slab());
+  readonly #slab = new Slab();
+  readonly #blobs = new Blobs(this.#slab);
   readonly #contents = new ChunkedArray(Uint32Array);
   readonly #tails = new ChunkedArray(Uint32Array);
+
+  get usedBytes(): number {
+    return this.#slab.usedBytes + this.#blobs.bufferBytes;
+  }
 
   has(page: PageNumber): boolean {
     return this.#contents.get(page) !== NO_BLOCK;

@@ -125,7 +125,7 @@ export class Group extends RaftMember<BatchResult> {
     this.compaction = new LogCompaction(this, keys, logLimits);
     this.reads = new Reads(this, applier, {
       localReadIndex: () => this.localReadIndex(),
-      workingLimits: ports.workingLimits,
+      workingLimits: () => ports.workingMemory.limits,
       allowTimeFor: bytes => this.allowTimeFor(bytes),
       later: ports.later,
     });
@@ -361,7 +361,7 @@ export class Group extends RaftMember<BatchResult> {
     } else if (!this.isFailing) {
       this.#applier.tick();
       this.gaps.schedule(this.#keys.outgoing.expireReservation);
-      this.#keys.outgoing.tick(this.raft?.log, member => this.raft?.matchOf(member) ?? 0);
+      this.#keys.outgoing.tick(this.raft?.log, member => this.raft?.matchOf(member) ?? 0, this.#ports.workingMemory);
     }
     super.tick();
   }

@@ -1,3 +1,4 @@
+import type { WorkingMemory } from '../../../lib/working-memory.ts';
 import type { RaftView } from '../../../raft-host/raft-member.ts';
 
 export interface LogLimits {
@@ -20,6 +21,16 @@ export const DEFAULT_LOG_LIMITS: LogLimits = {
   compactAfterEntries: 16_384,
   maxBytes: 256 << 20,
 };
+
+/** The default limits, of which `maxBytes` is at most half of the current working memory. */
+export function logLimitsWithin(memory: WorkingMemory): LogLimits {
+  return {
+    ...DEFAULT_LOG_LIMITS,
+    get maxBytes(): number {
+      return Math.min(DEFAULT_LOG_LIMITS.maxBytes, memory.limitOf('external') / 2);
+    },
+  };
+}
 
 /** A group of one has no follower to keep entries for. Most then leave the WAL before LevelDB would get them. */
 const COMPACT_ALONE_AFTER = 256 << 10;

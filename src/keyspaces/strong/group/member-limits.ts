@@ -1,11 +1,10 @@
-import { NO_WORKING_LIMITS, type WorkingLimits } from '../../../lib/working-memory.ts';
+import { NO_WORKING_LIMITS, type WorkingLimits, type WorkingMemory } from '../../../lib/working-memory.ts';
 import type { NodeName } from '../../../ports/outbox.ts';
 
 export interface LimitPorts {
   /** The nodes in the group, including learners. */
   members(): readonly NodeName[];
-  /** This node's own limits. */
-  workingLimits(): WorkingLimits;
+  readonly workingMemory: WorkingMemory;
 }
 
 /**
@@ -26,7 +25,7 @@ export class MemberLimits {
   }
 
   get least(): WorkingLimits {
-    return leastOf(this.#ofMembers, this.#ports.workingLimits());
+    return leastOf(this.#ofMembers, this.#ports.workingMemory.limits);
   }
 
   /** On the leader. A node of 0.6.0 reports no limits. */

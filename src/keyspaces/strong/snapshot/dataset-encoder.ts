@@ -3,11 +3,11 @@ import type { PageSnapshot } from '../../../data/collections/pages/page-snapshot
 import type { Dataset } from '../../../data/dataset.ts';
 import type { ValueTypes } from '../../../data/value-types.ts';
 import type { ChunkedArray } from '../../../lib/chunked-array.ts';
-import { Fifo } from '../../../lib/fifo.ts';
 import { GatherWriter } from '../../../lib/gather-writer.ts';
 import { SLOT_COUNT } from '../../../redis/slots.ts';
 import { NO_RECORD, type RecordRef, type RecordStore } from '../../../store/record-store.ts';
 import { LARGE_BYTES } from '../../record-table.ts';
+import { FrameQueue } from './frame-queue.ts';
 import { type Frame, framed, PAGES } from './frames.ts';
 
 /**
@@ -32,9 +32,9 @@ export class DatasetEncoder {
   readonly #version: number;
   readonly #removedAt: ChunkedArray;
   /** Frames with the old records of keys that have changed ahead of the cursor. */
-  #preserved = new Fifo<Frame>();
+  #preserved = new FrameQueue();
   /** If the encoder can be rewound: the frames of all keys that have changed. */
-  #changed: Frame[] | undefined;
+  #changed: FrameQueue | undefined;
   #nextSlot = 0;
   #nextHash = 0;
   #hasLentPages = false;
@@ -50,7 +50,7 @@ export class DatasetEncoder {
     this.#removedAt = dataset.removedAt.clone();
     this.#pages = pages.snapshot();
     this.#pages.isRewindable = isRewindable;
-    this.#changed = isRewindable ? [] : undefined;
+    this.#changed = isRewindable ? new FrameQueue() : undefined;
     this.#shareOfPages = pages.usedBytes / this.bytes;
     this.#unlisten = dataset.listen({
       readsStore: true,
@@ -69,11 +69,16 @@ export class DatasetEncoder {
   }
 
   get hasPreserved(): boolean {
-    return !this.#preserved.isEmpty;
+    return this.#preserved.byteLength > 0;
+  }
+
+  /** The memory of the old keys and pages. */
+  get preservedBytes(): number {
+    return this.#preserved.byteLength + (this.#changed?.byteLength ?? 0) + this.#pages.preservedBytes;
   }
 
   get isComplete(): boolean {
-    return this.#nextSlot === SLOT_COUNT && this.#preserved.isEmpty && (this.#hasLentPages || this.#pages.isAtEnd);
+    return this.#nextSlot === SLOT_COUNT && !this.hasPreserved && (this.#hasLentPages || this.#pages.isAtEnd);
   }
 
   /** Leaves the pages out of the frames. The caller may read them in any order until `end`. */
@@ -87,14 +92,13 @@ export class DatasetEncoder {
     this.#pages.rewind();
     this.#nextSlot = 0;
     this.#nextHash = 0;
-    this.#preserved = new Fifo();
-    for (const frame of this.#changed!) this.#preserved.put(frame);
+    this.#preserved = this.#changed!.clone();
   }
 
   /** Stops copying on write and frees the preserved records. */
   end(): void {
     this.#unlisten();
-    this.#preserved = new Fifo();
+    this.#preserved = new FrameQueue();
     this.#changed = undefined;
     this.#pages.end();
   }
@@ -108,15 +112,13 @@ export class DatasetEncoder {
     this.#writeKey(ref);
     const frame = this.#framed();
     if (isAhead) this.#preserved.put(frame);
-    this.#changed?.push(frame);
+    this.#changed?.put(frame);
   }
 
-  /** The next frame. May be empty. */
+  /** The next frame, or several preserved ones. May be empty. */
   takeFrame(): Frame {
-    const preserved = this.#preserved.peek();
-    if (preserved === undefined) return this.#nextSlot < SLOT_COUNT ? this.#takeKeys() : this.#takePages();
-    this.#preserved.drop();
-    return preserved;
+    if (this.hasPreserved) return this.#preserved.take();
+    return this.#nextSlot < SLOT_COUNT ? this.#takeKeys() : this.#takePages();
   }
 
   /** The next keys of the cursor's slot; empty if the slot has never had any. */

@@ -1,3 +1,4 @@
+import { WorkingMemory } from '../../../lib/working-memory.ts';
 import type { MemberId } from '../../../raft/configuration.ts';
 import type { Log } from '../../../raft/log.ts';
 import type { ChunkData, SnapshotReader } from '../../../raft/snapshot.ts';
@@ -8,7 +9,7 @@ import { SnapshotEncoder } from './snapshot.ts';
 const IDLE_TICKS = 200;
 /** How long a transfer may stall. A follower whose disk stalls now and then would never finish if it had to start again. */
 const STALL_TICKS = 1_200;
-/** A follower that has made no progress for this many ticks no longer throttles writes. */
+/** A follower that has made no progress for this many ticks no longer throttles writes, or holds scarce memory. */
 const SLOW_TICKS = 20;
 /** A reservation ends after this many ticks between entries, because it keeps the old values of changed keys. */
 const RESERVED_TICKS = 20;
@@ -137,7 +138,11 @@ export class OutgoingSnapshots implements SnapshotReader {
    *
    * @param log undefined unless this node is a member.
    */
-  tick(log: Pick<Log, 'first' | 'applied'> | undefined, matchOf: (member: MemberId) => number): void {
+  tick(
+    log: Pick<Log, 'first' | 'applied'> | undefined,
+    matchOf: (member: MemberId) => number,
+    memory = new WorkingMemory(),
+  ): void {
     for (const [member, transfer] of this.#transfers) {
       const match = matchOf(member);
       transfer.idleTicks = match > transfer.match ? 0 : transfer.idleTicks + 1;
@@ -146,7 +151,8 @@ export class OutgoingSnapshots implements SnapshotReader {
       // The follower has this state, perhaps from another leader, and needs only the log after it.
       if (match >= index) transfer.snapshot.end();
       const canResume = transfer.match < index && log !== undefined && log.first <= index + 1;
-      const isIdle = transfer.idleTicks >= (canResume ? STALL_TICKS : IDLE_TICKS);
+      const timeoutTicks = canResume ? STALL_TICKS : IDLE_TICKS;
+      const isIdle = transfer.idleTicks >= (transfer.snapshot.fitsIn(memory) ? timeoutTicks : SLOW_TICKS);
       if (isIdle && index !== log?.applied && !this.#isReserved(member)) this.#drop(member);
     }
   }

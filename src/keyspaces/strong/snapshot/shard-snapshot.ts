@@ -1,11 +1,15 @@
+import type { WorkingMemory } from '../../../lib/working-memory.ts';
 import { encodeCatalog } from '../../../search/schema/catalog.ts';
-import type { CopyStep, WAITING } from '../../keyspace-copy.ts';
+import { CopyError, type CopyStep, type WAITING } from '../../keyspace-copy.ts';
 import { ROOT_SHARD, runsOf } from '../shards/shard-map.ts';
 import type { StateMachine } from '../state-machine.ts';
 import type { SnapshotSummary } from './copy-messages.ts';
 import { SLICE_BYTES } from './frames.ts';
 import { type CopyRequest, ReplicaCopy } from './replica-copy.ts';
 import { SnapshotEncoder } from './snapshot.ts';
+
+const NO_MEMORY =
+  'too many keys have changed meanwhile to keep their old values: try again, or give the node more memory';
 
 /** A shard at one log index, on this node or another one. */
 export interface ShardSnapshot {
@@ -19,6 +23,7 @@ export interface ShardSnapshot {
 /** A copy-on-write snapshot of this node's replica. It outlives that replica. */
 export class LocalSnapshot implements ShardSnapshot {
   readonly summary: SnapshotSummary;
+  hasEnded = false;
   readonly #encoder: SnapshotEncoder;
 
   /** The state machine must be between two log entries. */
@@ -39,8 +44,19 @@ export class LocalSnapshot implements ShardSnapshot {
     this.#encoder = new SnapshotEncoder(0, replica, { outlivesFlush: true });
   }
 
-  keys(request: CopyRequest): Generator<CopyStep> {
-    return new ReplicaCopy(request, this.summary.slots, this.#encoder.lendPages()).keys(this.#slices());
+  *keys(request: CopyRequest): Generator<CopyStep> {
+    const steps = new ReplicaCopy(request, this.summary.slots, this.#encoder.lendPages()).keys(this.#slices());
+    while (!this.hasEnded) {
+      const { done, value } = steps.next();
+      if (done) return;
+      yield value;
+    }
+    throw new CopyError(NO_MEMORY);
+  }
+
+  /** Ends the snapshot if its old values do not fit, which makes `keys` fail. Call this often. */
+  checkMemory(memory: WorkingMemory): void {
+    if (!this.#encoder.fitsIn(memory)) this.end();
   }
 
   *#slices(): Generator<Uint8Array> {
@@ -53,6 +69,7 @@ export class LocalSnapshot implements ShardSnapshot {
   }
 
   end(): void {
+    this.hasEnded = true;
     this.#encoder.end();
   }
 }

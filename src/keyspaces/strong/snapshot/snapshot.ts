@@ -2,6 +2,7 @@ import type { PageSnapshot } from '../../../data/collections/pages/page-snapshot
 import { DATABASES_VERSION } from '../../../data/log-version.ts';
 import { Fifo } from '../../../lib/fifo.ts';
 import { GatherWriter } from '../../../lib/gather-writer.ts';
+import { Reservation, type WorkingMemory } from '../../../lib/working-memory.ts';
 import type { ChunkData } from '../../../raft/snapshot.ts';
 import { MAX_CHUNKS_IN_FLIGHT } from '../../../raft/snapshot-transfer.ts';
 import { writeLibrary } from '../../../scripting/functions/libraries.ts';
@@ -11,6 +12,11 @@ import { writePlacements, writePosition } from '../placements.ts';
 import type { Replica } from '../replica.ts';
 import { DatasetEncoder } from './dataset-encoder.ts';
 import { DATASET, type Frame, framed } from './frames.ts';
+
+/** Old values up to this share of the data fit into the memory that is planned for the data. */
+const UNCOUNTED_SHARE = 1 / 8;
+/** Giving up a snapshot with less than this share of the working memory would not help. */
+const SMALL_SHARE = 1 / 16;
 
 const out = new GatherWriter(LARGE_BYTES);
 
@@ -26,6 +32,7 @@ export class SnapshotEncoder {
   #current: DatasetEncoder | undefined;
   /** Undefined unless the snapshot can be read again from its start. */
   #header: Frame | undefined;
+  #held: Reservation | undefined;
   #hasEnded = false;
   #hasLentPages = false;
   /** Encoded parts that have not been read yet, except for the first `#readBytes` of the first one. */
@@ -119,9 +126,18 @@ export class SnapshotEncoder {
     return this.#datasets.every(({ isComplete }) => isComplete);
   }
 
+  /** Counts the preserved values as working memory. Call this often. @returns false if the node cannot afford them. */
+  fitsIn(memory: WorkingMemory): boolean {
+    const bytes = this.#datasets.reduce((sum, each) => sum + each.preservedBytes - UNCOUNTED_SHARE * each.bytes, 0);
+    this.#held ??= new Reservation(memory, 'external');
+    this.#held.resize(Math.max(0, Math.floor(bytes)));
+    return memory.freeBytesOf('external') >= 0 || bytes < SMALL_SHARE * memory.limitOf('external');
+  }
+
   /** Stops copying on write and frees the preserved records. A follower that still needs a snapshot gets a new one. */
   end(): void {
     this.#hasEnded = true;
+    this.#held?.release();
     for (const dataset of this.#datasets) dataset.end();
     this.#datasets = [];
     this.#header = undefined;
