@@ -5,8 +5,10 @@
  *
  * The nodes run in this process, without sockets. Each has subscribers on 100 distinct channels.
  */
+
 import { UserRules } from '../src/commands/acl/user-rules.ts';
 import { createCommandTable } from '../src/commands/all-commands.ts';
+import { WorkingMemory } from '../src/lib/working-memory.ts';
 import { PubSub } from '../src/node/pubsub/pubsub.ts';
 import { Subscriber } from '../src/node/pubsub/subscriber.ts';
 import { Peer } from '../src/peers/peer.ts';
@@ -29,6 +31,7 @@ function makeNodes(size: number): readonly PubSub[] {
       new PubSub({
         clock: { wallMs: () => 0, monotonicMs: () => 0 },
         log: { info() {}, warn() {}, error() {} },
+        workingMemory: new WorkingMemory(),
         timeoutMs: 500,
         peers: () => peers,
         firstId: 1,

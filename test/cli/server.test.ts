@@ -60,7 +60,7 @@ describe('coterie server with a redis.conf', () => {
   });
 
   it('logs what it does not do', () => {
-    expect(server.stdout).toContain('--maxmemory-clients: clients are limited individually');
+    expect(server.stdout).toContain('--maxmemory-clients: clients share the working memory');
     expect(server.stdout).toContain('"directives":"hz"');
   });
 

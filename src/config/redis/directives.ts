@@ -230,7 +230,7 @@ export const UNSUPPORTED: readonly Unsupported[] = [
   refused('unixsocketgroup', "set the setgid bit of the socket's directory instead", /^$/),
   refused('rdma-port import-mode bind-source-addr socket-mark-id', 'not supported', OFF),
   warned('min-replicas-to-write min-slaves-to-write', 'a write needs a majority of the replicas instead'),
-  warned('maxmemory-clients', 'clients are limited individually'),
+  warned('maxmemory-clients', 'clients share the working memory'),
   warned('acl-pubsub-default', 'new users get no channels', /^resetchannels$/),
   warned('aof-load-corrupt-tail-max-size', 'a corrupt file is not loaded'),
   warned('syslog-enabled', 'the log goes to logfile or standard output'),

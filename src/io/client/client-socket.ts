@@ -200,8 +200,8 @@ export class ClientSocketPump implements Sender, Reader {
     return this.#memory.requestMemory.mayRead(this, this.#counted.input);
   }
 
-  get receivedBytes(): number {
-    return this.#socket.bytesRead;
+  get transferredBytes(): number {
+    return this.#socket.bytesRead + this.#unread.readBytes;
   }
 
   get backlogBytes(): number {
@@ -242,7 +242,7 @@ export class ClientSocketPump implements Sender, Reader {
    */
   idleMs(nowMs: number): number {
     const { isWaiting, connection } = this.#session;
-    const bytes = this.#socket.bytesRead + this.#unread.readBytes;
+    const bytes = this.transferredBytes;
     const isListening = connection.isMonitor || connection.subscriptions?.isSubscribed === true;
     if (bytes !== this.#activeBytes || isWaiting || isListening || this.#commands.isReady || this.#isPaused) {
       this.#activeBytes = bytes;
@@ -310,6 +310,8 @@ export class ClientSocketPump implements Sender, Reader {
   #runOrphaned(): void {
     if (this.#session.isClosed || this.#runCommands()) this.destroy();
     else this.#discardOutput();
+    this.#countMemory();
+    this.#memory.requestMemory.leave(this);
   }
 
   #discardOutput(): void {

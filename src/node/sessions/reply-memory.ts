@@ -12,6 +12,7 @@ const MAX_PAUSE_MS = 1_000;
 export interface Reader {
   /** Its replies and messages. */
   readonly backlogBytes: number;
+  /** It should count its replies again, and run its commands if it may. */
   wake(): void;
   disconnect(reason: string): void;
 }
@@ -62,6 +63,8 @@ export class ReplyMemory {
     const maxMessageBytes = Math.min(this.#limit, this.#memory.limits.heapBytes);
     if (this.#messageBytes > maxMessageBytes) this.#evict(this.#messageBytes - maxMessageBytes / 2);
     else if (this.#bytes > this.#limit) {
+      // A socket does not report the end of a short write, so some counts may be too high.
+      this.#wakeAll();
       this.#fullSinceMs ??= nowMs;
       if (nowMs - this.#fullSinceMs >= MAX_PAUSE_MS) this.#evict(this.#bytes - this.#limit / 2);
     } else this.#resume();
@@ -71,6 +74,10 @@ export class ReplyMemory {
     this.#fullSinceMs = undefined;
     if (!this.isFull) return;
     this.isFull = false;
+    this.#wakeAll();
+  }
+
+  #wakeAll(): void {
     for (const reader of this.readers) reader.wake();
   }
 

@@ -10,12 +10,12 @@ const CONNECTIONS_AT_LIMIT = 16;
 /** The requests' share of the working memory, and of its heap part. Their copies take several times as much. */
 const [TOTAL_SHARE, HEAP_SHARE] = [1 / 8, 1 / 2];
 
-/** While others wait, the client whose turn it is must send `SMALL_REQUEST_BYTES` in this time. */
+/** While others wait, the client whose turn it is must transfer `SMALL_REQUEST_BYTES` in this time. */
 const STALL_MS = 5_000;
 
 export interface Sender {
-  /** The bytes since it has connected. */
-  readonly receivedBytes: number;
+  /** The bytes that it has sent or read since it connected. */
+  readonly transferredBytes: number;
   /** Whether it waits for its earlier commands, other than a blocking one. */
   readonly isRunning: boolean;
   /** It should call `mayRead` again. */
@@ -41,7 +41,7 @@ export class RequestMemory {
   readonly #connectionLimit: number;
   readonly #line = new Set<Sender>();
   /** The last progress of the first in line. */
-  #progress: { readonly receivedBytes: number; readonly ms: number } | undefined;
+  #progress: { readonly transferredBytes: number; readonly ms: number } | undefined;
   #limit = 0;
   #inFlightLimit = 0;
 
@@ -86,14 +86,14 @@ export class RequestMemory {
     first.wake();
   }
 
-  #hasStalled({ receivedBytes, isRunning }: Sender, nowMs: number): boolean {
+  #hasStalled({ transferredBytes, isRunning }: Sender, nowMs: number): boolean {
     const isExcused = isRunning || this.#line.size === 1 || this.inFlightBytes >= this.#limit;
     if (
       isExcused ||
       this.#progress === undefined ||
-      receivedBytes >= this.#progress.receivedBytes + SMALL_REQUEST_BYTES
+      transferredBytes >= this.#progress.transferredBytes + SMALL_REQUEST_BYTES
     )
-      this.#progress = { receivedBytes, ms: nowMs };
+      this.#progress = { transferredBytes, ms: nowMs };
     return nowMs - this.#progress.ms >= STALL_MS;
   }
 

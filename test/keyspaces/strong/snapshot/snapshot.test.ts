@@ -11,6 +11,7 @@ import { ByteWriter } from '../../../../src/lib/byte-writer.ts';
 import { randomBelow } from '../../../../src/lib/random.ts';
 import { SeededRandom } from '../../../../src/lib/seeded-random.ts';
 import { workMeter } from '../../../../src/lib/work-meter.ts';
+import { WorkingMemory } from '../../../../src/lib/working-memory.ts';
 import { RandomCommands } from '../../../compatibility/random-commands.ts';
 import { SLOW } from '../../../support/long.ts';
 import { runOn, testMachine } from '../test-machine.ts';
@@ -239,6 +240,24 @@ describe('A snapshot', () => {
     const setAside = vi.spyOn(PreservedPages.prototype, 'add');
     runOn(source, ['LSET', 'list', '0', 'changed']);
     expect(setAside).not.toHaveBeenCalled();
+  });
+
+  it('is dropped after a second if its reader has stalled, and its old values exceed the working memory', () => {
+    const source = machine();
+    const memory = new WorkingMemory({ totalBytes: 100_000, heapBytes: 50_000 });
+    const setAll = (): string =>
+      runOn(source, ['MSET', ...Array.from({ length: 300 }, (_, i) => [`${i}`, 'x'.repeat(1_000)]).flat()]);
+    setAll();
+    const snapshots = new OutgoingSnapshots(() => source.replica);
+    snapshots.read(1, 0, 100, 'reader');
+    snapshots.begin(1);
+    setAll();
+    const used = Array.from({ length: 20 }, () => {
+      snapshots.tick({ first: 2, applied: 5 }, () => 0, memory);
+      return memory.usedBytes;
+    });
+    expect(used[0]).toBeGreaterThan(100_000);
+    expect(used.at(-1)).toBe(0);
   });
 
   it('takes bounded work for each chunk and each change, even if all keys are in one slot', SLOW, () => {

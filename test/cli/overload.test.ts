@@ -1,0 +1,71 @@
+// @module-tag slow
+import { connect, type Socket } from 'node:net';
+import { Redis } from 'ioredis';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { freePorts } from '../e2e/test-cluster.ts';
+import { until } from '../support/until.ts';
+import { CoterieProcess } from './coterie-process.ts';
+import { run } from './server-process.ts';
+
+const MIB = 1 << 20;
+
+describe('A node with 64 MiB of working memory', () => {
+  let server: CoterieProcess;
+  let port: number;
+
+  beforeAll(async () => {
+    [port] = (await freePorts(1)) as [number];
+    const flags = ['--bind', '127.0.0.1', '--port', String(port), '--request-timeout', '30s'];
+    server = new CoterieProcess(['start', ...flags], {
+      NODE_OPTIONS: '--import=data:text/javascript,process.constrainedMemory=()=>192*2**20',
+    });
+    await until('it serves', async () => (await run(port, 'SELECT 3', 'SET small v'))[1] === 'OK');
+  });
+  afterAll(() => server.end('SIGKILL'));
+
+  function client(db = 3): Redis {
+    const redis = new Redis(port, '127.0.0.1', { db, retryStrategy: () => null });
+    onTestFinished(() => redis.disconnect());
+    return redis;
+  }
+
+  /** Sends this, and reads nothing. */
+  function stuckClient(text: string): Socket {
+    const socket = connect(port, '127.0.0.1').on('error', () => {});
+    onTestFinished(() => void socket.destroy());
+    socket.write(text);
+    return socket;
+  }
+
+  it.each([0, 3])('skips a command that can never fit, and keeps the connection, in database %d', async db => {
+    const redis = client(db);
+    // The value must not be mistaken for commands.
+    const value = Buffer.alloc(12 * MIB, '*1\r\n$4\r\nQUIT\r\n');
+    const keys = Array<string>(200_000).fill('k');
+    const replies = await redis.pipeline().incr('n').set('k', value).incr('n').exec();
+    expect(replies!.map(([error, reply]) => error?.message ?? reply)).toEqual([1, expect.stringMatching(/^OOM/), 2]);
+    await expect(redis.del(keys)).rejects.toThrow(/^OOM .* heap for its arguments/);
+    await expect(redis.multi().incr('n').set('k', value).exec()).rejects.toThrow(/^EXECABORT/);
+    expect(await redis.get('n')).toBe('2');
+  });
+
+  it('runs large commands that only fit in turn, after it has closed a client that stopped in the middle of one', async () => {
+    const value = 'x'.repeat(5 * MIB);
+    for (let i = 0; i < 2; i++) stuckClient(`*2\r\n$4\r\nECHO\r\n$${6 * MIB}\r\n${value}`);
+    const admin = client();
+    const queuedBytes = async (): Promise<number> => Number(/mem_clients_normal:(\d+)/.exec(await admin.info())![1]);
+    await until('both have been read', async () => (await queuedBytes()) >= 8 * MIB);
+    const writes = Array.from({ length: 6 }, () => client().set('large', value));
+    expect(await admin.get('small')).toBe('v');
+    expect(new Set(await Promise.all(writes))).toEqual(new Set(['OK']));
+    await server.printed(/unfinished command holds memory/);
+  });
+
+  it('closes clients that together leave too many replies unread, and serves the others', async () => {
+    const redis = client();
+    await redis.set('large', Buffer.alloc(6 * MIB));
+    for (let i = 0; i < 20; i++) stuckClient(`SELECT 3\r\n${'GET large\r\n'.repeat(5)}`);
+    await server.printed(/unread replies hold memory/);
+    expect(await redis.get('small')).toBe('v');
+  });
+});
