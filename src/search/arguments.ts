@@ -3,12 +3,18 @@ import { asNumber } from './value.ts';
 
 const MAX_ARGUMENTS = 1 << 17;
 const MAX_BYTES = 16 << 20;
+const PARSED_ARGUMENT_BYTES = 192;
 
 /** @throws CommandError if the command is too large. */
 export function decodeArguments(args: readonly Buffer[]): readonly string[] {
   if (args.length > MAX_ARGUMENTS || args.reduce((bytes, { length }) => bytes + length, 0) > MAX_BYTES)
     fail(`ERR a search command has at most ${MAX_ARGUMENTS} arguments and ${MAX_BYTES} bytes`);
   return args.map(argument => argument.toString('latin1'));
+}
+
+/** The heap of a command's arguments, and of the options, fields and steps that are parsed from them. */
+export function heapBytesOfCommand(args: readonly string[]): number {
+  return args.reduce((bytes, { length }) => bytes + PARSED_ARGUMENT_BYTES + length, 0);
 }
 
 export function parseCount(text: string): number | undefined {

@@ -8,7 +8,7 @@ import { AggregateRequest } from './aggregate/aggregate-request.ts';
 import type { Cursor, Cursors } from './aggregate/cursors.ts';
 import { Pipeline } from './aggregate/pipeline.ts';
 import type { ReducerPorts } from './aggregate/reducers.ts';
-import { Arguments, decodeArguments, parseCount } from './arguments.ts';
+import { Arguments, decodeArguments, heapBytesOfCommand, parseCount } from './arguments.ts';
 import { fail, unsupported } from './errors.ts';
 import type { MemoryAccount } from './memory-account.ts';
 import { LOOKUP_NS, Pace } from './pace.ts';
@@ -51,17 +51,16 @@ export class Coordinator<Wait> {
   readonly #args: readonly string[];
   readonly #reply: ReplyWriter;
   readonly #ports: CoordinatorPorts<Wait>;
-  /** Undefined once a cursor owns it. */
-  #memory: MemoryAccount | undefined;
+  /** The memory of the cursor that this command has opened or taken, until the cursor is put back. */
+  #cursorMemory: MemoryAccount | undefined;
 
   constructor(args: readonly string[], reply: ReplyWriter, ports: CoordinatorPorts<Wait>) {
     this.#args = args;
     this.#reply = reply;
     this.#ports = ports;
-    this.#memory = ports.memory;
   }
 
-  /** @throws CommandError, possibly after a part of the reply. */
+  /** @throws CommandError, possibly after a part of the reply. The caller releases `ports.memory`. */
   *run(): Waiting<Wait, void> {
     const { ask } = this.#ports;
     try {
@@ -85,7 +84,7 @@ export class Coordinator<Wait> {
       if (refusal === undefined) this.#reply.ok();
       else this.#reply.bulk(refusal);
     } finally {
-      this.#memory?.release();
+      this.#cursorMemory?.release();
     }
   }
 
@@ -111,13 +110,14 @@ export class Coordinator<Wait> {
   *#gather(timeoutMs: number | undefined): Waiting<Wait, readonly Part[]> {
     const { ask, memory, delay, monotonicMs } = this.#ports;
     const startMs = monotonicMs();
+    memory.hold(heapBytesOfCommand(this.#args));
     for (let agreedMs = startMs; ; yield delay) {
       const chunks = yield* ask(READ_INDEX);
       const parts = decodeParts(chunks);
       const progress = Math.min(...parts.map(part => (part.info === undefined ? part.progress : 1)));
       const doAgree = parts.every(({ fingerprint }) => fingerprint === parts[0]!.fingerprint);
       if (doAgree && progress === 1) {
-        memory.hold(sum(chunks.map(({ length }) => length)));
+        memory.hold(sum(chunks.map(({ length }) => length)), 'external');
         return parts;
       }
       if (doAgree) agreedMs = monotonicMs();
@@ -136,11 +136,20 @@ export class Coordinator<Wait> {
     const { timeoutMs } = request.options;
     const cursor = request.cursor && { ...request.cursor, owner: this.#cursors.owner, timeoutMs };
     const { memory, random, monotonicMs } = this.#ports;
+    memory.hold(request.heapBytes);
     const parts = yield* this.#gather(timeoutMs);
-    if (cursor !== undefined) yield* copyChunks(parts);
+    if (cursor !== undefined) return yield* this.#openCursor(request, parts, cursor);
     const pipeline = new Pipeline(request, parts, { memory, random });
-    if (cursor !== undefined) return yield* this.#readCursor(this.#cursors.all.newId(), { ...cursor, pipeline });
-    yield* withTimeout(writeRows(this.#reply, pipeline, Number.POSITIVE_INFINITY), timeoutMs, monotonicMs);
+    yield* withTimeout(writeRows(this.#reply, pipeline, Number.POSITIVE_INFINITY, memory), timeoutMs, monotonicMs);
+  }
+
+  *#openCursor(request: AggregateRequest, parts: readonly Part[], options: Omit<Cursor, 'pipeline'>): Steps<void> {
+    const { id, memory } = this.#cursors.all.open();
+    this.#cursorMemory = memory;
+    memory.hold(heapBytesOfCommand(this.#args) + request.heapBytes);
+    yield* copyChunks(parts, memory);
+    const pipeline = new Pipeline(request, parts, { memory, random: this.#ports.random });
+    yield* this.#readCursor(id, { ...options, pipeline });
   }
 
   get #cursors(): NonNullable<CoordinatorPorts<Wait>['cursors']> {
@@ -156,19 +165,19 @@ export class Coordinator<Wait> {
     const cursor =
       this.#cursors.all.take(id, this.#cursors.owner) ??
       fail(action === 'DEL' ? 'Cursor does not exist' : `Cursor not found, id: ${id}`);
-    this.#memory = cursor.pipeline.memory;
+    this.#cursorMemory = cursor.pipeline.memory;
     if (action === 'DEL') this.#reply.ok();
     else yield* this.#readCursor(id, { ...cursor, count: count || cursor.count });
   }
 
   *#readCursor(id: number, cursor: Cursor): Steps<void> {
     this.#reply.array(2);
-    const rows = writeRows(this.#reply, cursor.pipeline, cursor.count);
+    const rows = writeRows(this.#reply, cursor.pipeline, cursor.count, this.#ports.memory);
     const hasMore = yield* withTimeout(rows, cursor.timeoutMs, this.#ports.monotonicMs);
     this.#reply.integer(hasMore ? id : 0);
     if (!hasMore) return;
     this.#cursors.all.put(id, cursor);
-    this.#memory = undefined;
+    this.#cursorMemory = undefined;
   }
 
   *#listTags(): Waiting<Wait, void> {
@@ -176,7 +185,7 @@ export class Coordinator<Wait> {
     const parts = yield* this.#gather(undefined);
     const tags: Value[] = [];
     for (const tag of merged(
-      parts.map(part => valuesOfPart(part, pace)),
+      parts.map(part => valuesOfPart(part, this.#ports.memory, pace)),
       compareValues,
     )) {
       this.#ports.memory.hold(heapBytesOf(tag));
@@ -184,14 +193,17 @@ export class Coordinator<Wait> {
       if (pace.spend(LOOKUP_NS)) yield;
     }
     this.#reply.set(tags.length);
-    yield* writeElements(this.#reply, tags, pace);
+    yield* writeElements(this.#reply, tags, this.#ports.memory, pace);
   }
 }
 
 /** A chunk is a view of the replies to a whole batch, which a cursor must not keep in memory. */
-function* copyChunks(parts: readonly Part[]): Steps<void> {
+function* copyChunks(parts: readonly Part[], memory: MemoryAccount): Steps<void> {
   for (const { chunks } of parts)
-    for (const [i, chunk] of chunks.entries()) chunks[i] = yield* concatInSlices([chunk], chunk.length);
+    for (const [i, chunk] of chunks.entries()) {
+      memory.hold(chunk.length, 'external');
+      chunks[i] = yield* concatInSlices([chunk], chunk.length);
+    }
 }
 
 function deletesDocuments(args: Arguments): boolean {

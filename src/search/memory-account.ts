@@ -1,27 +1,48 @@
+import { type MemoryKind, Reservation, type WorkingMemory } from '../lib/working-memory.ts';
 import { fail } from './errors.ts';
 
-/** For all queries and cursors that one node coordinates in a keyspace, and for each query in a shard. */
-const MAX_BYTES = 1 << 30;
+/** Queries leave this share of the working memory to other requests. */
+const SPARED_SHARE = 1 / 4;
 
-/** Bounds the intermediate results of queries, most of which are on the JavaScript heap. */
+/** Up to this much of each kind is counted but never refused, so that large work does not make small queries fail. */
+const SMALL_BYTES = 64 << 10;
+
+/** The working memory of one query or cursor. Its owner must `release` it. */
 export class MemoryAccount {
-  readonly #total: { bytes: number };
-  #bytes = 0;
+  readonly #memory: WorkingMemory;
+  readonly #heap: Reservation;
+  readonly #external: Reservation;
 
-  /** @param total shared by the accounts that have one limit. */
-  constructor(total = { bytes: 0 }) {
-    this.#total = total;
+  constructor(memory: WorkingMemory) {
+    this.#memory = memory;
+    this.#heap = new Reservation(memory, 'heap');
+    this.#external = new Reservation(memory, 'external');
   }
 
-  /** @param bytes negative to give memory back. @throws CommandError above the limit. */
-  hold(bytes: number): void {
-    if (this.#total.bytes + bytes > MAX_BYTES)
-      fail(`OOM queries and cursors would hold more than ${MAX_BYTES} bytes: match or load less`);
-    this.#total.bytes += bytes;
-    this.#bytes += bytes;
+  get heapBytes(): number {
+    return this.#heap.bytes;
+  }
+
+  get totalBytes(): number {
+    return this.#heap.bytes + this.#external.bytes;
+  }
+
+  /** @param bytes negative to give memory back. @throws CommandError if they are not free. */
+  hold(bytes: number, kind: MemoryKind = 'heap'): void {
+    const reservation = kind === 'heap' ? this.#heap : this.#external;
+    if (bytes > 0 && reservation.bytes + bytes > SMALL_BYTES) this.requireFree(bytes, kind);
+    reservation.resize(reservation.bytes + bytes);
+  }
+
+  /** @throws CommandError unless queries may take this many more bytes. */
+  requireFree(bytes: number, kind: MemoryKind): void {
+    const available = this.#memory.freeBytesOf(kind) - SPARED_SHARE * this.#memory.limitOf(kind);
+    if (bytes > available)
+      fail(`OOM not enough working memory for a query of ${this.totalBytes + bytes} bytes or more: match or load less`);
   }
 
   release(): void {
-    this.hold(-this.#bytes);
+    this.#heap.release();
+    this.#external.release();
   }
 }

@@ -2,11 +2,12 @@ import type { Steps } from '../lib/steps.ts';
 import { sum } from '../lib/sum.ts';
 import { type SlotRange, slotFilter } from '../redis/slots.ts';
 import { AggregateRequest } from './aggregate/aggregate-request.ts';
+import { heapBytesOfCommand } from './arguments.ts';
 import { fail } from './errors.ts';
 import type { IndexContent } from './index/index-content.ts';
 import type { DefinedIndex } from './index/index-set.ts';
+import type { MemoryAccount } from './memory-account.ts';
 import { STEPS_PER_SLICE } from './pace.ts';
-import { filterIds } from './query/ids.ts';
 import type { Retrieval } from './query/options.ts';
 import { SearchRequest } from './query/search-request.ts';
 import { anyTerm } from './query/term-matcher.ts';
@@ -21,6 +22,7 @@ export interface IndexRead {
   readonly slots: readonly SlotRange[] | undefined;
   /** Whether the caller can repeat the read later if the index is incomplete. A transaction cannot. */
   readonly mayRetry: boolean;
+  readonly memory: MemoryAccount;
   mayBuild(): boolean;
   canEvict(): boolean;
   monotonicMs(): number;
@@ -33,6 +35,7 @@ export interface IndexRead {
  * @returns the chunks of its part of the result.
  */
 export function readIndex(defined: DefinedIndex, read: IndexRead): Steps<readonly Buffer[]> {
+  read.memory.hold(heapBytesOfCommand(read.args));
   const command = read.args[0]!.toLowerCase();
   const request =
     command === 'ft.search'
@@ -61,9 +64,10 @@ function* answer(defined: DefinedIndex, read: IndexRead, request: Retrieval | st
   const isVisible = read.slots && visibilityIn(content, read.slots);
   const header = { fingerprint, progress: index.progress };
   if (request === 'ft.info')
-    return new PartWriter({ ...header, info: yield* statusOf(defined, isVisible) }, content.pace).finish();
-  if (!index.isBuilding && typeof request !== 'string') return yield* retrieve(defined, request, isVisible);
-  const part = new PartWriter(header, content.pace);
+    return new PartWriter({ ...header, info: yield* statusOf(defined, isVisible) }, read.memory, content.pace).finish();
+  if (!index.isBuilding && typeof request !== 'string')
+    return yield* retrieve(defined, request, isVisible, read.memory);
+  const part = new PartWriter(header, read.memory, content.pace);
   if (!index.isBuilding) yield* listTags(content, read.args[2]!, isVisible, part);
   else if (!read.mayBuild() && !(read.mayRetry && read.canEvict()))
     fail('OOM the index cannot be completed: raise maxmemory, delete keys or drop an index');
@@ -82,9 +86,8 @@ function* statusOf(
   isVisible: Visibility,
 ): Steps<IndexStatus> {
   const { documents, pace, tags, text } = content;
-  const visible = isVisible && (yield* filterIds(yield* documents.allIds(pace), pace, 20, isVisible));
   const counts = {
-    documents: visible?.length ?? documents.size,
+    documents: isVisible ? yield* documents.count(isVisible, pace) : documents.size,
     terms: text.terms.termCount,
     postings: sum([text.terms, ...tags.values()].map(({ postingCount }) => postingCount)),
     bytes: content.bytes,

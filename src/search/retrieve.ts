@@ -15,7 +15,7 @@ import { heapBytesOf, type Row, type Value } from './value.ts';
 
 /** An aggregation of more rows gets them in no particular order, which saves sorting them. */
 const MAX_ORDERED_ROWS = 100_000;
-const CANDIDATE_BYTES = 96;
+const CANDIDATE_BYTES = 128;
 
 interface Candidate extends Rank {
   readonly id: number;
@@ -31,16 +31,17 @@ export function* retrieve(
   { index, fingerprint }: DefinedIndex,
   request: Retrieval,
   isVisible: ((id: number) => boolean) | undefined,
+  memory: MemoryAccount,
 ): Steps<readonly Buffer[]> {
   const { content, dataset, schema } = index;
   const { documents, pace } = content;
-  const evaluation = new Evaluation(content, request.options, isVisible);
+  const evaluation = new Evaluation(content, request.options, isVisible, memory);
   const { distances } = evaluation;
   const knn = evaluation.knn && { k: evaluation.knn.k, as: evaluation.knn.as };
   const isByScore = request.isRanked && request.sortBy === undefined && knn === undefined;
   const matches = yield* evaluation.run(request.limit > 0 && (isByScore || request.hasScores));
   const total = matches.ids.length;
-  const loader = new ContentLoader(dataset, schema, request.project(schema, [...distances.keys()]), pace);
+  const loader = new ContentLoader(dataset, schema, request.project(schema, [...distances.keys()]), memory, pace);
   const candidateAt = ranker(content, evaluation, matches, request.sortBy);
 
   // Which of these neighbours are among the nearest of all shards is not known yet, so no other order can drop any.
@@ -50,10 +51,9 @@ export function* retrieve(
   const skipped = isVisible === undefined && !needsAll ? request.offset : 0;
   const isUnordered = knn === undefined && request.limit === Number.POSITIVE_INFINITY && total > MAX_ORDERED_ROWS;
   const top = new TopK<Candidate>(end, needsAll ? BY_DISTANCE : order);
-  const sorted =
-    isUnordered || end === 0 ? undefined : yield* selectTop(top, total, candidateAt, evaluation.memory, pace);
+  const sorted = isUnordered || end === 0 ? undefined : yield* selectTop(top, total, candidateAt, memory, pace);
 
-  const part = new PartWriter({ fingerprint, progress: 1, total, skipped, knn }, pace);
+  const part = new PartWriter({ fingerprint, progress: 1, total, skipped, knn }, memory, pace);
   const computed: Row = new Map();
   for (let i = skipped; i < end; i++) {
     const candidate = sorted?.[i] ?? candidateAt(i);

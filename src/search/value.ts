@@ -59,7 +59,29 @@ export function areSame(a: readonly Value[] | null = null, b: readonly Value[] |
 /** An estimate of the heap that the value takes. */
 export function heapBytesOf(value: Value): number {
   if (isList(value)) return value.reduce<number>((bytes, each) => bytes + heapBytesOf(each), 48);
-  return 24 + (typeof value === 'string' ? value.length : 0);
+  return 32 + (typeof value === 'string' ? value.length : 0);
+}
+
+/** An entry of a `Map` whose table has just doubled, without its key and value. */
+export const MAP_ENTRY_BYTES = 56;
+
+/** A `Map` of up to four entries. */
+export const MAP_BYTES = 192;
+
+export function heapBytesOfRow(row: Row): number {
+  let bytes = MAP_BYTES;
+  for (const [name, value] of row) bytes += MAP_ENTRY_BYTES + heapBytesOf(name) + heapBytesOf(value);
+  return bytes;
+}
+
+/** V8 copies a shorter substring. */
+const MIN_SLICED_LENGTH = 13;
+
+/** A copy that takes only its `heapBytesOf`. A substring would keep the whole string in memory. */
+export function detached(value: Value): Value {
+  if (isList(value)) return value.map(detached);
+  const maySlice = typeof value === 'string' && value.length >= MIN_SLICED_LENGTH;
+  return maySlice ? Buffer.from(value, 'latin1').toString('latin1') : value;
 }
 
 const MAX_NUMBER_BYTES = 1_024;

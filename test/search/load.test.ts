@@ -1,15 +1,14 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { NEWEST_VERSION } from '../../src/data/log-version.ts';
-import type { NodeHost } from '../../src/keyspaces/engine-host.ts';
-import { ClientSearches } from '../../src/keyspaces/strong/search/client-searches.ts';
 import type { Request } from '../../src/keyspaces/strong-request.ts';
 import { identityOf } from '../../src/search/aggregate/reducers.ts';
 import { parseExpression } from '../../src/search/expression/parse-expression.ts';
 import { TermIndex } from '../../src/search/index/term-index.ts';
 import { READ_INDEX } from '../../src/search/shard-operations.ts';
 import { applyOn, requestOf } from '../keyspaces/strong/test-machine.ts';
-import { type Reply, replyIn } from '../resp/reference-reply-decoder.ts';
+import type { Reply } from '../resp/reference-reply-decoder.ts';
 import { SearchReplica } from './replica.ts';
+import { Searcher } from './searcher.ts';
 
 const DOCUMENTS = 300;
 const ALL = `FT.SEARCH i * LIMIT 0 ${DOCUMENTS}`;
@@ -83,39 +82,8 @@ describe('A replica', () => {
 });
 
 describe("The client's node", () => {
-  class Searcher {
-    readonly replies: Reply[] = [];
-    /** What the shard has replied. */
-    readonly parts: Buffer[] = [];
-    readonly #later: (() => void)[] = [];
-    readonly #searches = new ClientSearches({
-      clock,
-      random: { uint32: () => 0 },
-      later: (action: () => void) => this.#later.push(action),
-    } as unknown as NodeHost);
-
-    start(line: string): void {
-      this.#searches.start({
-        args: requestOf(line).commands[0]!,
-        protocol: 2,
-        user: 'default',
-        mayGrow: false,
-        isAbandoned: () => false,
-        submit: request => {
-          this.parts.push(Buffer.from(applyOn(replica.machine, [request])[0]!, 'latin1'));
-          request.complete(this.parts.at(-1)!);
-        },
-        complete: reply => this.replies.push(replyIn(reply)),
-      });
-    }
-
-    finish(): void {
-      while (this.#later.length > 0) this.#later.shift()!();
-    }
-  }
-
   it('ends a time slice of slow steps early, and lets only short commands overtake', () => {
-    const searcher = new Searcher();
+    const searcher = new Searcher(replica, clock);
     slowDown();
     searcher.start(ALL);
     clock.stepMs = 0;
@@ -127,7 +95,7 @@ describe("The client's node", () => {
   });
 
   it('does not count the turns of other aggregations towards a timeout', () => {
-    const searcher = new Searcher();
+    const searcher = new Searcher(replica, clock);
     slowDown();
     searcher.start(ALL);
     for (let i = 0; i < 50; i++) searcher.start('FT.AGGREGATE i * GROUPBY 0 REDUCE COUNT 0 AS n TIMEOUT 3000');
@@ -138,7 +106,7 @@ describe("The client's node", () => {
   });
 
   it("keeps no view of a batch's replies in a cursor", () => {
-    const searcher = new Searcher();
+    const searcher = new Searcher(replica, clock);
     searcher.start('FT.AGGREGATE i * LOAD 1 t WITHCURSOR COUNT 1');
     searcher.parts[0]!.fill(0);
     searcher.start('FT.CURSOR READ i 1');

@@ -275,6 +275,7 @@ export class CommandRunner {
   abandon(replyStart: number): void {
     this.execution.abandon();
     this.executor.abandon();
+    this.search.abandon();
     this.reply.truncate(replyStart);
     this.#innerReply.truncate(0);
   }

@@ -43,6 +43,9 @@ export const SCORE_PROPERTY = '__score';
 const MAX_STAGES = 256;
 const MAX_EXPRESSION_BYTES = 256 << 10;
 
+/** The heap that a byte of an expression can take once it is parsed. */
+const PARSED_BYTES = 128;
+
 // Redis's defaults.
 const SORTED_ROWS = 10;
 const CURSOR: CursorOptions = { count: 1_000, maxIdleMs: 300_000 };
@@ -91,6 +94,11 @@ export class AggregateRequest implements Retrieval {
     // Shards then load only the rows of the page.
     [this.offset, this.limit] = [first.offset, first.limit];
     this.stages.shift();
+  }
+
+  /** The heap of the parsed expressions. */
+  get heapBytes(): number {
+    return PARSED_BYTES * this.#expressionBytes;
   }
 
   project(schema: Schema, distances: readonly string[]): Projection {

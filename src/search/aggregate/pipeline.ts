@@ -1,11 +1,21 @@
 import { getOrCreate } from '../../lib/get-or-create.ts';
+import { sum } from '../../lib/sum.ts';
 import type { Expression } from '../expression/parse-expression.ts';
 import type { MemoryAccount } from '../memory-account.ts';
 import { LOOKUP_NS, Pace, pausing } from '../pace.ts';
 import { pageOfHits, totalOf } from '../results/merge.ts';
 import type { Part } from '../results/part.ts';
 import { TopK } from '../top-k.ts';
-import { compareSortKeys, heapBytesOf, isList, isTrue, type Row, type Value } from '../value.ts';
+import {
+  compareSortKeys,
+  detached,
+  heapBytesOf,
+  heapBytesOfRow,
+  isList,
+  isTrue,
+  type Row,
+  type Value,
+} from '../value.ts';
 import {
   type AggregateRequest,
   type Arrangement,
@@ -13,19 +23,13 @@ import {
   SCORE_PROPERTY,
   type Stage,
 } from './aggregate-request.ts';
-import { type Accumulator, identityOf, type ReducerPorts } from './reducers.ts';
+import { bytesWithIdentity, identityOf, type ReducerPorts } from './reducers.ts';
 
 /** A stream of rows. Undefined marks the end of a step. */
 type Rows = Generator<Row | undefined, void>;
 
-const ROW_BYTES = 256;
-const ACCUMULATOR_BYTES = 384;
-
-function bytesOfRow(row: Row): number {
-  let bytes = ROW_BYTES;
-  for (const [name, value] of row) bytes += heapBytesOf(name) + heapBytesOf(value);
-  return bytes;
-}
+/** What a sort keeps beside a row and its keys. */
+const SORTED_BYTES = 112;
 
 /** Runs the stages of an aggregation, as far as its reader asks for rows. */
 export class Pipeline {
@@ -60,7 +64,7 @@ export class Pipeline {
   /** @param as undefined for a filter. */
   *#evaluated({ evaluate, text }: Expression, as: string | undefined, rows: Rows): Rows {
     for (const row of rows) {
-      if (row === undefined || this.pace.spend(20 * text.length + bytesOfRow(row))) yield;
+      if (row === undefined || this.pace.spend(20 * text.length + heapBytesOfRow(row))) yield;
       if (row === undefined) continue;
       const value = evaluate(row);
       if (as === undefined && !isTrue(value)) {
@@ -68,34 +72,37 @@ export class Pipeline {
         continue;
       }
       this.memory.hold(heapBytesOf(value));
-      yield as === undefined ? row : row.set(as, value);
+      yield as === undefined ? row : row.set(as, detached(value));
       this.memory.hold(-heapBytesOf(value));
     }
   }
 
   *#grouped({ by, reducers }: Grouping, rows: Rows): Rows {
-    const groups = new Map<unknown, { readonly values: readonly Value[]; readonly states: readonly Accumulator[] }>();
+    const groups = new Map<unknown, number>();
+    const keys: (readonly Value[])[] = [];
+    const states = reducers.map(({ begin }) => begin(this.#ports));
+    const stateBytes = sum(states.map(({ groupBytes }) => groupBytes));
     for (const row of rows) {
       if (row === undefined) yield;
       else
         for (const values of combinations(by.map(name => row.get(name) ?? null))) {
-          const { states } = getOrCreate(groups, identityOf(by.length === 1 ? values[0]! : values), () => {
-            this.memory.hold(ROW_BYTES + 2 * heapBytesOf(values) + ACCUMULATOR_BYTES * reducers.length);
-            return { values, states: reducers.map(({ begin }) => begin(this.#ports)) };
+          const group = getOrCreate(groups, identityOf(by.length === 1 ? values[0]! : values), () => {
+            this.memory.hold(bytesWithIdentity(values) + stateBytes);
+            return keys.push(values) - 1;
           });
-          for (const state of states) state.add(row);
+          for (const state of states) state.add(group, row);
           if (this.pace.spend(LOOKUP_NS + 100 * (by.length + states.length))) yield;
         }
     }
     this.total = groups.size;
-    for (const { values, states } of groups.values()) {
+    for (const [group, values] of keys.entries()) {
       const row: Row = new Map(by.map((name, i) => [name, values[i]!]));
       for (const [i, { as }] of reducers.entries()) {
-        row.set(as, states[i]!.result());
-        if (this.pace.spend(states[i]!.resultNs ?? 0)) yield;
+        row.set(as, states[i]!.result(group, this.pace));
+        if (this.pace.spend(0)) yield;
       }
       yield row;
-      if (this.pace.spend(2 * bytesOfRow(row))) yield;
+      if (this.pace.spend(2 * heapBytesOfRow(row))) yield;
     }
   }
 
@@ -114,9 +121,11 @@ export class Pipeline {
       if (row === undefined || this.pace.spend(LOOKUP_NS * keys.length)) yield;
       if (row === undefined) continue;
       const dropped = top.add({ row, values: keys.map(({ name }) => row.get(name) ?? null), order: order++ })?.row;
-      if (dropped !== row) this.memory.hold(bytesOfRow(row) - (dropped === undefined ? 0 : bytesOfRow(dropped)));
+      if (dropped !== row)
+        this.memory.hold(heapBytesOfRow(row) + (dropped ? -heapBytesOfRow(dropped) : SORTED_BYTES + 8 * keys.length));
     }
-    for (const { row } of yield* pausing(top.sorted(this.pace))) yield row;
+    // Later steps add properties, which the sorted rows must not keep.
+    for (const { row } of yield* pausing(top.sorted(this.pace))) yield new Map(row);
   }
 
   /** With a limit of 0, it reads all rows for their count. */

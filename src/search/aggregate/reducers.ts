@@ -2,16 +2,26 @@ import { sha256Hex } from '../../lib/sha.ts';
 import { Arguments } from '../arguments.ts';
 import { unsupported } from '../errors.ts';
 import type { MemoryAccount } from '../memory-account.ts';
+import type { Pace } from '../pace.ts';
 import { type SortKey, withoutAt } from '../query/options.ts';
 import { lowerCase } from '../text/unicode.ts';
-import { asNumber, compareSortKeys, heapBytesOf, isList, type Row, type Value } from '../value.ts';
+import {
+  asNumber,
+  compareSortKeys,
+  heapBytesOf,
+  isList,
+  MAP_BYTES,
+  MAP_ENTRY_BYTES,
+  type Row,
+  type Value,
+} from '../value.ts';
 
-/** The state of a reducer for one group. */
+/** The state of a reducer for all groups. They are numbered from 0, in the order of their first rows. */
 export interface Accumulator {
-  add(row: Row): void;
-  result(): Value;
-  /** The estimated time that `result` takes, if that grows with the group. */
-  resultNs?: number;
+  /** The heap that each group takes at first. `add` holds what it needs beyond that. */
+  readonly groupBytes: number;
+  add(group: number, row: Row): void;
+  result(group: number, pace: Pace): Value;
 }
 
 export interface ReducerPorts {
@@ -26,7 +36,10 @@ export interface Reducer {
 }
 
 const MAX_SAMPLE = 1_000;
-const MAP_ENTRY_BYTES = 64;
+/** An element of an array that has just grown. */
+const ELEMENT_BYTES = 12;
+/** An array after its first `push`. */
+const ARRAY_BYTES = 200;
 
 /** V8 hashes a longer string by its length alone, so a map of such keys takes quadratic time. */
 const MAX_HASHED_LENGTH = 16_383;
@@ -34,8 +47,17 @@ const MAX_HASHED_LENGTH = 16_383;
 /** A key for a map, which is equal for equal values. */
 export function identityOf(value: Value): string | number | null {
   if (value === null || typeof value === 'number') return value;
-  const text = isList(value) ? JSON.stringify(value.map(each => String(identityOf(each)))) : `"${value}`;
+  const text = isList(value) ? value.map(each => withLength(String(identityOf(each)))).join() : `"${value}`;
   return text.length > MAX_HASHED_LENGTH ? sha256Hex(Buffer.from(text, 'latin1')) : text;
+}
+
+function withLength(text: string): string {
+  return `${text.length}:${text}`;
+}
+
+/** The heap of a value, its identity, and an entry of a map. */
+export function bytesWithIdentity(value: Value): number {
+  return MAP_ENTRY_BYTES + 2 * heapBytesOf(value);
 }
 
 /** Parses what follows `REDUCE`. @param use registers a property that the reducer reads, and returns its name. */
@@ -56,15 +78,15 @@ function parseOperands(name: string, args: Arguments, property: () => string): R
     case 'COUNT':
       return countRows;
     case 'SUM':
-      return summary(property(), ({ sum }) => sum);
+      return fold(property(), 0, (sum, number) => sum + number);
     case 'MIN':
-      return summary(property(), ({ min }) => min);
+      return fold(property(), Number.POSITIVE_INFINITY, Math.min);
     case 'MAX':
-      return summary(property(), ({ max }) => max);
+      return fold(property(), Number.NEGATIVE_INFINITY, Math.max);
     case 'AVG':
-      return summary(property(), ({ sum, count }) => sum / count);
+      return average(property());
     case 'STDDEV':
-      return summary(property(), ({ squares, count }) => (count > 1 ? Math.sqrt(squares / (count - 1)) : 0));
+      return standardDeviation(property());
     case 'QUANTILE':
       return quantile(property(), args.number(0, 1));
     case 'COUNT_DISTINCT':
@@ -85,52 +107,85 @@ function parseOperands(name: string, args: Arguments, property: () => string): R
 }
 
 function countRows(): Accumulator {
-  let count = 0;
-  return { add: () => void count++, result: () => count };
+  const counts: number[] = [];
+  return {
+    groupBytes: ELEMENT_BYTES,
+    add(group) {
+      counts[group] = (counts[group] ?? 0) + 1;
+    },
+    result: group => counts[group]!,
+  };
 }
 
-/** `squares` is the sum of squared deviations from the mean, by Welford's method. */
-type Summary = Record<'count' | 'sum' | 'min' | 'max' | 'mean' | 'squares', number>;
-
-function summary(property: string, resultOf: (summary: Summary) => number): Reducer['begin'] {
+function fold(
+  property: string,
+  initial: number,
+  combine: (result: number, number: number) => number,
+): Reducer['begin'] {
   return () => {
-    const state = {
-      count: 0,
-      sum: 0,
-      min: Number.POSITIVE_INFINITY,
-      max: Number.NEGATIVE_INFINITY,
-      mean: 0,
-      squares: 0,
-    };
+    const results: number[] = [];
     return {
-      add(row) {
+      groupBytes: ELEMENT_BYTES,
+      add(group, row) {
+        const number = asNumber(row.get(property) ?? null);
+        results[group] ??= initial;
+        if (number !== undefined) results[group] = combine(results[group], number);
+      },
+      result: group => results[group]!,
+    };
+  };
+}
+
+function average(property: string): Reducer['begin'] {
+  return () => {
+    const [sums, counts]: [number[], number[]] = [[], []];
+    return {
+      groupBytes: 2 * ELEMENT_BYTES,
+      add(group, row) {
+        const number = asNumber(row.get(property) ?? null);
+        sums[group] = (sums[group] ?? 0) + (number ?? 0);
+        counts[group] = (counts[group] ?? 0) + Number(number !== undefined);
+      },
+      result: group => sums[group]! / counts[group]!,
+    };
+  };
+}
+
+/** Welford's method. `squares` are the sums of squared deviations from the means. */
+function standardDeviation(property: string): Reducer['begin'] {
+  return () => {
+    const [counts, means, squares]: [number[], number[], number[]] = [[], [], []];
+    return {
+      groupBytes: 3 * ELEMENT_BYTES,
+      add(group, row) {
+        if (group === counts.length) for (const column of [counts, means, squares]) column.push(0);
         const number = asNumber(row.get(property) ?? null);
         if (number === undefined) return;
-        const deviation = number - state.mean;
-        state.mean += deviation / ++state.count;
-        state.squares += deviation * (number - state.mean);
-        state.sum += number;
-        state.min = Math.min(state.min, number);
-        state.max = Math.max(state.max, number);
+        const deviation = number - means[group]!;
+        means[group]! += deviation / ++counts[group]!;
+        squares[group]! += deviation * (number - means[group]!);
       },
-      result: () => resultOf(state),
+      result: group => (counts[group]! > 1 ? Math.sqrt(squares[group]! / (counts[group]! - 1)) : 0),
     };
   };
 }
 
 function quantile(property: string, share: number): Reducer['begin'] {
   return ({ memory, random }) => {
-    let numbers: number[] = [];
+    const lists: number[][] = [];
     return {
-      resultNs: 0,
-      add(row) {
+      groupBytes: ARRAY_BYTES,
+      add(group, row) {
         const number = asNumber(row.get(property) ?? null);
+        lists[group] ??= [];
         if (number === undefined || Number.isNaN(number)) return;
         memory.hold(heapBytesOf(number));
-        this.resultNs = 100 * numbers.push(number);
+        lists[group].push(number);
       },
       // Quickselect takes linear time.
-      result() {
+      result(group, pace) {
+        let numbers = lists[group]!;
+        pace.add(100 * numbers.length);
         for (let rank = Math.max(0, Math.ceil(share * numbers.length) - 1); numbers.length > 0; ) {
           const pivot = numbers[random(numbers.length)]!;
           const [lower, higher] = [numbers.filter(each => each < pivot), numbers.filter(each => each > pivot)];
@@ -147,31 +202,35 @@ function quantile(property: string, share: number): Reducer['begin'] {
 
 function distinct(property: string, resultOf: (values: ReadonlyMap<unknown, Value>) => Value): Reducer['begin'] {
   return ({ memory }) => {
-    const values = new Map<unknown, Value>();
+    const maps: Map<unknown, Value>[] = [];
     return {
-      add(row) {
+      groupBytes: MAP_BYTES,
+      add(group, row) {
         const value = row.get(property) ?? [];
+        maps[group] ??= new Map();
         for (const each of isList(value) ? value : [value]) {
-          const { size } = values;
-          if (values.set(identityOf(each), each).size > size) memory.hold(MAP_ENTRY_BYTES + 2 * heapBytesOf(each));
+          const { size } = maps[group];
+          if (maps[group].set(identityOf(each), each).size > size) memory.hold(bytesWithIdentity(each));
         }
       },
-      result: () => resultOf(values),
+      result: group => resultOf(maps[group]!),
     };
   };
 }
 
 function firstValue(property: string, order: SortKey | undefined): Reducer['begin'] {
   return ({ memory }) => {
-    let first: readonly [value: Value, sortKey: Value] | null = null;
+    const firsts: (readonly [value: Value, sortKey: Value])[] = [];
     return {
-      add(row) {
+      groupBytes: ELEMENT_BYTES,
+      add(group, row) {
+        const first = firsts[group];
         const next = [row.get(property) ?? null, (order && row.get(order.name)) ?? null] as const;
-        if (first !== null && compareSortKeys(next[1], first[1], order?.isDescending === true) >= 0) return;
-        memory.hold(heapBytesOf(next) - heapBytesOf(first));
-        first = next;
+        if (first !== undefined && compareSortKeys(next[1], first[1], order?.isDescending === true) >= 0) return;
+        memory.hold(heapBytesOf(next) - (first === undefined ? 0 : heapBytesOf(first)));
+        firsts[group] = next;
       },
-      result: () => first?.[0] ?? null,
+      result: group => firsts[group]![0],
     };
   };
 }
@@ -179,18 +238,21 @@ function firstValue(property: string, order: SortKey | undefined): Reducer['begi
 /** Reservoir sampling. */
 function sample(property: string, size: number): Reducer['begin'] {
   return ({ memory, random }) => {
-    const values: Value[] = [];
-    let seen = 0;
+    const samples: Value[][] = [];
+    const seen: number[] = [];
     return {
-      add(row) {
-        const value = row.get(property);
+      groupBytes: ARRAY_BYTES + ELEMENT_BYTES,
+      add(group, row) {
+        samples[group] ??= [];
+        seen[group] ??= 0;
+        const [value, values] = [row.get(property), samples[group]];
         if (value === undefined) return;
-        const at = ++seen <= size ? values.length : random(seen);
+        const at = ++seen[group] <= size ? values.length : random(seen[group]);
         if (at >= size) return;
         memory.hold(heapBytesOf(value) - (at < values.length ? heapBytesOf(values[at]!) : 0));
         values[at] = value;
       },
-      result: () => values,
+      result: group => samples[group]!,
     };
   };
 }

@@ -4,10 +4,11 @@ import { assert } from '../../lib/assert.ts';
 import type { Steps } from '../../lib/steps.ts';
 import { NO_RECORD } from '../../store/record-store.ts';
 import { fail } from '../errors.ts';
+import type { MemoryAccount } from '../memory-account.ts';
 import { LOOKUP_NS, type Pace } from '../pace.ts';
 import { type Location, locationOf } from '../schema/field.ts';
 import type { Schema } from '../schema/schema.ts';
-import type { Row } from '../value.ts';
+import { heapBytesOf, type Row } from '../value.ts';
 import { typedValue } from './document-reader.ts';
 import { StoredJson } from './stored-json.ts';
 
@@ -30,21 +31,25 @@ export interface Projection {
 
 const MAX_CONTENT_BYTES = 256 << 20;
 const FIELD_OVERHEAD_BYTES = 64;
+const STRING_BYTES = heapBytesOf('');
 const WHOLE_JSON = locationOf('$', true);
 
 /** Loads the content of results from their keys. The dataset must not change between its steps. */
 export class ContentLoader {
   readonly #dataset: Dataset;
   readonly #schema: Schema;
+  readonly #memory: MemoryAccount;
   readonly #pace: Pace;
   readonly #projection: Projection;
   readonly #locations: readonly (Location | undefined)[];
   /** The size of the current result. */
   #bytes = 0;
+  #heapBytes = 0;
 
-  constructor(dataset: Dataset, schema: Schema, projection: Projection, pace: Pace) {
+  constructor(dataset: Dataset, schema: Schema, projection: Projection, memory: MemoryAccount, pace: Pace) {
     this.#dataset = dataset;
     this.#schema = schema;
+    this.#memory = memory;
     this.#pace = pace;
     this.#projection = projection;
     this.#locations = projection.fields.map(({ source }) => schema.locate(source));
@@ -55,6 +60,8 @@ export class ContentLoader {
     const { fields, hasAll } = this.#projection;
     const row: Row = new Map();
     let stored: OpenHash | StoredJson | undefined;
+    this.#memory.hold(-this.#heapBytes);
+    this.#heapBytes = 0;
     this.#bytes = 0;
     for (let i = 0; i < fields.length; i++) {
       const { source, as } = fields[i]!;
@@ -99,6 +106,7 @@ export class ContentLoader {
       const text = node.view();
       bytes += text.length + 1;
       checkSize(bytes);
+      this.#hold(text.length);
       texts.push(text.toString('latin1'));
       if (this.#pace.spend(LOOKUP_NS + text.length)) yield;
     }
@@ -124,6 +132,13 @@ export class ContentLoader {
   #count(bytes: number): void {
     this.#bytes += bytes;
     checkSize(this.#bytes);
+    this.#hold(bytes);
+  }
+
+  /** Holds a string until the next result. */
+  #hold(length: number): void {
+    this.#memory.hold(STRING_BYTES + length);
+    this.#heapBytes += STRING_BYTES + length;
   }
 }
 

@@ -84,6 +84,14 @@ export class DocumentTable {
     this.#ids.giveBack(id);
   }
 
+  *count(matches: (id: number) => boolean, pace: Pace): Steps<number> {
+    let count = 0;
+    yield* pace.inBlocks(0, this.idLimit, 25, (from, to) => {
+      for (let id = from; id < to; id++) if (!Number.isNaN(this.versions.get(id)) && matches(id)) count++;
+    });
+    return count;
+  }
+
   /** In ascending order. */
   *allIds(pace: Pace): Steps<Uint32Array> {
     const ids = new Uint32Array(this.size);

@@ -2,7 +2,7 @@ import type { Steps } from '../../lib/steps.ts';
 import { fail } from '../errors.ts';
 import type { IndexContent } from '../index/index-content.ts';
 import type { TermIndex } from '../index/term-index.ts';
-import { MemoryAccount } from '../memory-account.ts';
+import type { MemoryAccount } from '../memory-account.ts';
 import { LOOKUP_NS } from '../pace.ts';
 import type { Neighbor } from '../vector/ranking.ts';
 import type { VectorIndex } from '../vector/vector-index.ts';
@@ -15,7 +15,14 @@ import { inBounds, inCircle } from './range-matcher.ts';
 import type { Clause, Knn, Pattern, VectorClause } from './syntax.ts';
 import { anyTerm, anyWord, expand } from './term-matcher.ts';
 
-const DISTANCE_BYTES = 128;
+/** An entry of a map of distances. */
+const DISTANCE_BYTES = 72;
+/** A term in the lists of its matcher. */
+const TERM_BYTES = 24;
+/** A parsed clause with its matcher. */
+const CLAUSE_BYTES = 1_536;
+/** The ids of a clause with fewer matches are not worth counting. */
+const MIN_COUNTED_IDS = 1_024;
 
 export interface Matches {
   readonly ids: Ids;
@@ -28,17 +35,23 @@ export class Evaluation {
   readonly knn: Knn | undefined;
   /** For each vector clause that has a name: the distances of its matches. */
   readonly distances = new Map<string, Map<number, number>>();
-  readonly memory = new MemoryAccount();
+  readonly #memory: MemoryAccount;
   readonly #content: IndexContent;
   readonly #options: QueryOptions;
   readonly #filter: Clause;
   readonly #isVisible: ((id: number) => boolean) | undefined;
 
   /** @param isVisible confines the query to some documents. @throws CommandError */
-  constructor(content: IndexContent, options: QueryOptions, isVisible: ((id: number) => boolean) | undefined) {
+  constructor(
+    content: IndexContent,
+    options: QueryOptions,
+    isVisible: ((id: number) => boolean) | undefined,
+    memory: MemoryAccount,
+  ) {
     const { filter, knn } = parseQuery(content.schema, options);
     const further = options.filters.map(clauseOf => clauseOf(content.schema));
     this.knn = knn;
+    this.#memory = memory;
     this.#content = content;
     this.#options = options;
     this.#filter = further.length === 0 ? filter : { kind: 'and', clauses: [filter, ...further] };
@@ -48,12 +61,14 @@ export class Evaluation {
   *run(wantsRelevance: boolean): Steps<Matches> {
     const matcher = yield* this.#bind(this.#filter);
     const ids = yield* this.#select(matcher);
+    this.#memory.hold(ids.byteLength, 'external');
     return { ids, relevance: wantsRelevance ? yield* this.#relevanceOf(ids, matcher) : undefined };
   }
 
   *#relevanceOf(ids: Ids, { score }: Matcher): Steps<Float64Array | undefined> {
     const { scorer } = this.#options;
     if (scorer === undefined || (score === undefined && !scorer.scoresAnyQuery)) return undefined;
+    this.#memory.hold(Float64Array.BYTES_PER_ELEMENT * ids.length, 'external');
     const relevance = new Float64Array(ids.length);
     if (score === undefined)
       yield* this.#content.pace.inBlocks(0, ids.length, 20, (from, to) => {
@@ -77,6 +92,25 @@ export class Evaluation {
   }
 
   *#bind(clause: Clause): Steps<Matcher> {
+    const memory = this.#memory;
+    memory.hold(CLAUSE_BYTES);
+    const matcher = yield* this.#matcherOf(clause);
+    const most = Math.min(matcher.estimate, this.#content.documents.size);
+    if (most < MIN_COUNTED_IDS) return matcher;
+    return {
+      ...matcher,
+      *select(among) {
+        // A selection has up to two lists of ids, beside those of its parts.
+        const bytes = 2 * Uint32Array.BYTES_PER_ELEMENT * (among?.length ?? most);
+        memory.hold(bytes, 'external');
+        const ids = yield* matcher.select(among);
+        memory.hold(-bytes, 'external');
+        return ids;
+      },
+    };
+  }
+
+  *#matcherOf(clause: Clause): Steps<Matcher> {
     const content = this.#content;
     if ('field' in clause && clause.kind !== 'missing' && clause.field.flags.has('NOINDEX')) return union(content, []);
     switch (clause.kind) {
@@ -84,7 +118,7 @@ export class Evaluation {
         return everything(content);
       case 'and': {
         const { slop = this.#options.slop, isInOrder = this.#options.isInOrder } = clause;
-        return intersection(content, yield* this.#bindAll(clause.clauses), { slop, isInOrder });
+        return intersection(content, yield* this.#bindAll(clause.clauses), { slop, isInOrder }, this.#memory);
       }
       case 'or':
         return union(content, yield* this.#bindAll(clause.clauses));
@@ -100,6 +134,7 @@ export class Evaluation {
           yield* this.#expand(content.text.terms, this.#formsOf(clause.pattern, clause.fields)),
           clause.fields,
           this.#options.scorer,
+          this.#memory,
         );
       case 'tag': {
         const tags = content.tags.get(clause.field)!;
@@ -137,11 +172,11 @@ export class Evaluation {
   *#expand(index: TermIndex, patterns: readonly Pattern[]): Steps<readonly number[]> {
     const { pace, text } = this.#content;
     const terms: number[] = [];
-    for (const pattern of patterns) {
-      const found = yield* expand(index, pattern, pace, index === text.terms);
-      this.memory.hold(32 * found.length);
-      for (const term of found) terms.push(term);
-    }
+    const add = (term: number): void => {
+      this.#memory.hold(TERM_BYTES);
+      terms.push(term);
+    };
+    for (const pattern of patterns) yield* expand(index, pattern, pace, index === text.terms, add);
     return terms;
   }
 
@@ -166,7 +201,7 @@ export class Evaluation {
     search: (vectors: VectorIndex, query: VectorQuery) => Steps<readonly Neighbor[]>,
   ): Matcher {
     const { documents, pace, schema, vectors } = this.#content;
-    const { memory } = this;
+    const memory = this.#memory;
     const accepts = this.#isVisible ?? (() => true);
     const distances = new Map<number, number>();
     if (clause.as !== undefined) {
@@ -179,7 +214,7 @@ export class Evaluation {
       estimate: Number.MAX_SAFE_INTEGER,
       *select(among) {
         const found = new IdCollector(documents.idLimit);
-        const neighbors = yield* search(vectors.get(clause.field)!, { ...clause, among, accepts });
+        const neighbors = yield* search(vectors.get(clause.field)!, { ...clause, among, accepts, memory });
         memory.hold(DISTANCE_BYTES * neighbors.length);
         yield* pace.inBlocks(0, neighbors.length, 100, (from, to) => {
           for (const { id, distance } of neighbors.slice(from, to)) {

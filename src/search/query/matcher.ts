@@ -1,6 +1,7 @@
 import type { Steps } from '../../lib/steps.ts';
 import { sum } from '../../lib/sum.ts';
 import type { IndexContent } from '../index/index-content.ts';
+import type { MemoryAccount } from '../memory-account.ts';
 import { LOOKUP_NS } from '../pace.ts';
 import { IdCollector, type Ids, withoutIds } from './ids.ts';
 import type { Proximity } from './syntax.ts';
@@ -13,7 +14,7 @@ export interface Matcher {
   select(among: Ids | undefined): Steps<Ids>;
   /** Reports the relevance of documents that match. Absent if the clause has no words. */
   readonly score?: ((ids: Ids, add: (id: number, score: number) => void) => Steps<void>) | undefined;
-  /** Appends where the clause's words are in a document, in any order. */
+  /** Appends where the clause's words are in a document, in any order. The caller gives their memory back. */
   readonly positions?: ((id: number, list: number[]) => void) | undefined;
 }
 
@@ -64,7 +65,12 @@ export function union({ documents, pace }: IndexContent, parts: readonly Matcher
   };
 }
 
-export function intersection({ pace }: IndexContent, parts: readonly Matcher[], proximity: Proximity): Matcher {
+export function intersection(
+  { pace }: IndexContent,
+  parts: readonly Matcher[],
+  proximity: Proximity,
+  memory: MemoryAccount,
+): Matcher {
   const bySize = parts.toSorted((a, b) => a.estimate - b.estimate);
   const scores = parts.flatMap(({ score }) => score ?? []);
   const placed =
@@ -74,6 +80,7 @@ export function intersection({ pace }: IndexContent, parts: readonly Matcher[], 
   }
   function* near(ids: Ids): Steps<Ids> {
     const kept = new Uint32Array(ids.length);
+    const { heapBytes } = memory;
     let count = 0;
     for (const id of ids) {
       const lists: ArrayLike<number>[] = [];
@@ -83,6 +90,7 @@ export function intersection({ pace }: IndexContent, parts: readonly Matcher[], 
         if (pace.spend(LOOKUP_NS)) yield;
       }
       if (areNear(lists, proximity)) kept[count++] = id;
+      memory.hold(heapBytes - memory.heapBytes);
       if (pace.spend(20 * lists[0]!.length)) yield;
     }
     return kept.subarray(0, count);

@@ -5,6 +5,7 @@ import { fail } from '../errors.ts';
 import type { IndexContent } from '../index/index-content.ts';
 import type { TermIndex } from '../index/term-index.ts';
 import { visitOccurrences } from '../index/text-index.ts';
+import type { MemoryAccount } from '../memory-account.ts';
 import { LOOKUP_NS, type Pace } from '../pace.ts';
 import type { Field } from '../schema/field.ts';
 import { isWithinEdits } from '../text/edit-distance.ts';
@@ -25,19 +26,30 @@ const MAX_SHORT_PAYLOAD_BYTES = 512;
 /** More terms than this come from a pattern, and so include no stems. */
 const MAX_FORMS = 3;
 
+/** An occurrence takes at least 2 bytes in a payload, and up to 20 in an array while that grows. */
+const DECODED_PAYLOAD_FACTOR = 10;
+
 const MAX_WILDCARD_STEPS = 10_000_000;
 
-/** The ids of the terms that match. Unlike Redis, this does not stop at 200, which would drop results in silence. */
-export function* expand(index: TermIndex, pattern: Pattern, pace: Pace, skipsStems = false): Steps<number[]> {
+/** Reports the terms that match. Unlike Redis, this does not stop at 200, which would drop results in silence. */
+export function* expand(
+  index: TermIndex,
+  pattern: Pattern,
+  pace: Pace,
+  skipsStems: boolean,
+  add: (id: number) => void,
+): Steps<void> {
   if (pace.spend(LOOKUP_NS)) yield;
-  if (pattern.kind === 'exact' || pattern.kind === 'word') return [index.idOf(pattern.text) ?? []].flat();
+  if (pattern.kind === 'exact' || pattern.kind === 'word') {
+    const id = index.idOf(pattern.text);
+    if (id !== undefined) add(id);
+    return;
+  }
   const { prefix = '', matches } = testOf(pattern, pace);
-  const ids: number[] = [];
   for (const [term, id] of index.terms(prefix)) {
-    if (!(skipsStems && term.startsWith(STEM_MARK)) && matches(term)) ids.push(id);
+    if (!(skipsStems && term.startsWith(STEM_MARK)) && matches(term)) add(id);
     if (pace.spend(LOOKUP_NS + term.length)) yield;
   }
-  return ids;
 }
 
 function testOf(pattern: Pattern, pace: Pace): { readonly prefix?: string; matches(term: string): boolean } {
@@ -124,17 +136,18 @@ export function anyTerm(
 /** Lists those of the terms that a document may have. A prefix often has more terms than a document has words. */
 function candidateTerms(content: IndexContent, terms: readonly number[]): (id: number) => readonly number[] {
   const { pace, text } = content;
-  let isWanted: Uint8Array | undefined;
+  let sorted: Uint32Array | undefined;
   return id => {
     if (terms.length <= Math.max(MAX_FORMS, text.lengths.get(id))) return terms;
-    if (isWanted === undefined) {
-      isWanted = new Uint8Array(1 + terms.reduce((a, b) => Math.max(a, b)));
-      for (const term of terms) isWanted[term] = 1;
-    }
+    sorted ??= new Uint32Array(terms).sort();
     const values = text.fields.flatMap(field => content.valuesOf(id, field) as readonly string[]);
-    const words = new Set(values.values().flatMap(wordsOf));
-    pace.add(2 * LOOKUP_NS * words.size);
-    return [...words].flatMap(word => text.terms.idOf(word) ?? []).filter(term => isWanted![term] === 1);
+    const found = new Set<number>();
+    for (const word of values.values().flatMap(wordsOf)) {
+      const term = text.terms.idOf(word);
+      if (term !== undefined && positionIn(sorted, term) >= 0) found.add(term);
+      pace.add(2 * LOOKUP_NS);
+    }
+    return [...found];
   };
 }
 
@@ -144,14 +157,18 @@ export function anyWord(
   terms: readonly number[],
   fields: readonly Field[] | undefined,
   scorer: Scorer | undefined,
+  memory: MemoryAccount,
 ): Matcher {
   const { documents, pace, schema, text } = content;
   const wanted = fields && new Set(fields.map(({ position }) => position));
   const termsIn = candidateTerms(content, terms);
-  const positionsIn = (payload: Buffer = NO_BYTES, positions: number[] = []): number[] => {
-    pace.add(20 * payload.length);
-    visitOccurrences(payload, (field, position) => wanted?.has(field) !== false && positions.push(position));
-    return positions;
+  const isInFields = (payload: Buffer): boolean => {
+    let isFound = false;
+    pace.add(5 * payload.length);
+    visitOccurrences(payload, field => {
+      isFound ||= wanted!.has(field);
+    });
+    return isFound;
   };
   const frequencyIn = (payload: Buffer): number => {
     let frequency = 0;
@@ -162,11 +179,16 @@ export function anyWord(
     return schema.flags.has('NOFREQS') ? Math.sign(frequency) : frequency;
   };
   return {
-    ...anyTerm(content, text.terms, terms, wanted && (payload => positionsIn(payload).length > 0)),
+    ...anyTerm(content, text.terms, terms, wanted && isInFields),
     positions(id, list) {
       const candidates = termsIn(id);
       pace.add(LOOKUP_NS * candidates.length);
-      for (const term of candidates) positionsIn(text.terms.payloadOf(term, id), list);
+      for (const term of candidates) {
+        const payload = text.terms.payloadOf(term, id) ?? NO_BYTES;
+        pace.add(20 * payload.length);
+        memory.hold(DECODED_PAYLOAD_FACTOR * payload.length);
+        visitOccurrences(payload, (field, position) => wanted?.has(field) !== false && list.push(position));
+      }
     },
     score:
       scorer &&

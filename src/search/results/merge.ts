@@ -4,11 +4,11 @@ import type { MemoryAccount } from '../memory-account.ts';
 import { LOOKUP_NS, type Pace, pausing } from '../pace.ts';
 import type { Retrieval } from '../query/options.ts';
 import { TopK } from '../top-k.ts';
-import { compareValues, heapBytesOf } from '../value.ts';
+import { compareValues, heapBytesOf, heapBytesOfRow } from '../value.ts';
 import { BY_DISTANCE, type Hit, hitFromValue, orderOf } from './hit.ts';
 import { type Part, valuesOfPart } from './part.ts';
 
-const HIT_BYTES = 512;
+const HIT_BYTES = 128;
 
 export function totalOf(parts: readonly Part[]): number {
   return Math.min(sum(parts.map(({ total }) => total!)), parts[0]!.knn?.k ?? Number.POSITIVE_INFINITY);
@@ -43,7 +43,7 @@ export function* pageOfHits(
   const end = Math.min(totalOf(parts), request.offset + request.limit);
   // Versions are unique only within a shard.
   const all = merged(
-    parts.map(part => valuesOfPart(part, pace).map(hitFromValue)),
+    parts.map(part => valuesOfPart(part, memory, pace).map(hitFromValue)),
     (a, b) => partOrder(a, b) || compareValues(a.key, b.key),
   );
   const hits =
@@ -60,8 +60,13 @@ export function* pageOfHits(
 
 function* reordered(hits: Iterable<Hit>, top: TopK<Hit>, memory: MemoryAccount, pace: Pace): Steps<readonly Hit[]> {
   for (const hit of hits) {
-    if (top.add(hit) === undefined) memory.hold(HIT_BYTES + heapBytesOf([...hit.row]));
+    const dropped = top.add(hit);
+    if (dropped !== hit) memory.hold(heapBytesOfHit(hit) - (dropped ? heapBytesOfHit(dropped) : 0));
     if (pace.spend(4 * LOOKUP_NS)) yield;
   }
   return yield* top.sorted(pace);
+}
+
+function heapBytesOfHit({ key, sortKey, row }: Hit): number {
+  return HIT_BYTES + heapBytesOf(key) + heapBytesOf(sortKey) + heapBytesOfRow(row);
 }

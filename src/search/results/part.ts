@@ -2,9 +2,10 @@ import { MAX_REPLY_BYTES, replyTooLong } from '../../commands/core/errors.ts';
 import { readerOf } from '../../lib/byte-reader.ts';
 import { ByteWriter } from '../../lib/byte-writer.ts';
 import { fail } from '../errors.ts';
+import type { MemoryAccount } from '../memory-account.ts';
 import { LOOKUP_NS, type Pace } from '../pace.ts';
 import type { Definition } from '../schema/catalog.ts';
-import { decodeValue, encodeValue, type Value } from '../value.ts';
+import { decodeValue, encodeValue, isList, type Value } from '../value.ts';
 
 /*
  * One shard's part of a result is a list of chunks, and so are the joined parts of several shards:
@@ -38,18 +39,26 @@ export interface Part extends PartHeader {
   readonly chunks: Buffer[];
 }
 
+/** A reply is in memory twice while its segments are joined. */
+export const REPLY_COPIES = 2;
+
+/** A name or value in a decoded row, without its characters. */
+const DECODED_BYTES = 64;
+
 const HEADER_START = 0x7b;
 const CHUNK_BYTES = 256 << 10;
 const FIRST_CAPACITY = 2_048;
 
 export class PartWriter {
   readonly #chunks: Buffer[];
+  readonly #memory: MemoryAccount;
   readonly #pace: Pace;
   #out = new ByteWriter(FIRST_CAPACITY, true);
   #bytes = 0;
 
-  constructor(header: PartHeader, pace: Pace) {
+  constructor(header: PartHeader, memory: MemoryAccount, pace: Pace) {
     this.#chunks = [Buffer.from(JSON.stringify(header))];
+    this.#memory = memory;
     this.#pace = pace;
   }
 
@@ -60,6 +69,7 @@ export class PartWriter {
     const added = this.#out.length - before;
     this.#bytes += added;
     if (this.#bytes > MAX_REPLY_BYTES) fail(replyTooLong(MAX_REPLY_BYTES, this.#bytes));
+    this.#memory.hold(REPLY_COPIES * added, 'external');
     if (this.#out.length >= CHUNK_BYTES) {
       this.#chunks.push(this.#out.view());
       this.#out = new ByteWriter(CHUNK_BYTES + CHUNK_BYTES / 8, true);
@@ -80,12 +90,15 @@ export function decodeParts(chunks: readonly Buffer[]): readonly Part[] {
   return parts;
 }
 
-export function* valuesOfPart({ chunks }: Part, pace: Pace): Generator<Value, undefined> {
+export function* valuesOfPart({ chunks }: Part, memory: MemoryAccount, pace: Pace): Generator<Value, undefined> {
   for (const chunk of chunks)
     for (const input = readerOf(chunk); input.remaining > 0; ) {
       const { remaining } = input;
       const value = decodeValue(input);
       pace.add(remaining - input.remaining);
+      const heapBytes = remaining - input.remaining + (isList(value) ? DECODED_BYTES * value.length : 0);
+      memory.hold(heapBytes);
       yield value;
+      memory.hold(-heapBytes);
     }
 }

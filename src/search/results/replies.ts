@@ -10,41 +10,53 @@ import { Pace } from '../pace.ts';
 import { PAYLOAD, type SearchRequest } from '../query/search-request.ts';
 import { asText, heapBytesOf, isList, type Row, type Value } from '../value.ts';
 import { pageOfHits, totalOf } from './merge.ts';
-import type { Part } from './part.ts';
+import { type Part, REPLY_COPIES } from './part.ts';
 
 /** Room for the framing of the values that the shards have returned. */
 const MAX_BYTES = 2 * MAX_REPLY_BYTES;
 
-function writeString(reply: ReplyWriter, latin1: string): void {
+/** The header and the line ends of a short bulk string. */
+const FRAMING_BYTES = 8;
+/** The headers and fixed names of a result, by protocol. */
+const ROW_FRAMING_BYTES = { 2: 4, 3: 48 };
+
+function writeString(reply: ReplyWriter, latin1: string, memory: MemoryAccount): void {
+  memory.hold(REPLY_COPIES * (FRAMING_BYTES + latin1.length), 'external');
   reply.bulk(scratchBytes(latin1));
 }
 
-function writeScalar(reply: ReplyWriter, value: Value): void {
+function writeScalar(reply: ReplyWriter, value: Value, memory: MemoryAccount): void {
   if (value === null) reply.nullBulk();
-  else writeString(reply, asText(value));
+  else writeString(reply, asText(value), memory);
   if (reply.byteLength > MAX_BYTES) fail(replyTooLong(MAX_BYTES, reply.byteLength));
 }
 
-function* writeList(reply: ReplyWriter, values: readonly Value[], pace: Pace): Steps<void> {
+function* writeList(reply: ReplyWriter, values: readonly Value[], memory: MemoryAccount, pace: Pace): Steps<void> {
   reply.array(values.length);
-  yield* writeElements(reply, values, pace);
+  yield* writeElements(reply, values, memory, pace);
 }
 
-export function* writeElements(reply: ReplyWriter, values: readonly Value[], pace: Pace): Steps<void> {
+export function* writeElements(
+  reply: ReplyWriter,
+  values: readonly Value[],
+  memory: MemoryAccount,
+  pace: Pace,
+): Steps<void> {
   for (const value of values) {
-    if (isList(value)) yield* writeList(reply, value, pace);
-    else writeScalar(reply, value);
+    if (isList(value)) yield* writeList(reply, value, memory, pace);
+    else writeScalar(reply, value, memory);
     if (pace.spend(100 + heapBytesOf(value))) yield;
   }
 }
 
-function* writeRow(reply: ReplyWriter, row: Row, pace: Pace): Steps<void> {
+function* writeRow(reply: ReplyWriter, row: Row, memory: MemoryAccount, pace: Pace): Steps<void> {
+  memory.hold(REPLY_COPIES * ROW_FRAMING_BYTES[reply.protocol], 'external');
   if (reply.protocol === 3) reply.simple('extra_attributes');
   reply.map(row.size);
   for (const [name, value] of row) {
-    writeString(reply, name);
-    if (isList(value)) yield* writeList(reply, value, pace);
-    else writeScalar(reply, value);
+    writeString(reply, name, memory);
+    if (isList(value)) yield* writeList(reply, value, memory, pace);
+    else writeScalar(reply, value, memory);
     if (pace.spend(200 + heapBytesOf(value))) yield;
   }
 }
@@ -96,14 +108,14 @@ export function* writeHits(
       continue;
     }
     if (reply.protocol === 3) reply.map(width + 1);
-    writeString(named('id'), hit.key);
+    writeString(named('id'), hit.key, memory);
     if (hasScores) named('score').double(hit.score);
     if (hasPayloads) {
-      writeScalar(named('payload'), hit.row.get(PAYLOAD) ?? null);
+      writeScalar(named('payload'), hit.row.get(PAYLOAD) ?? null, memory);
       hit.row.delete(PAYLOAD);
     }
-    if (hasSortKeys) writeScalar(named('sortkey'), sortKeyText(hit.sortKey));
-    if (hasContent) yield* writeRow(reply, hit.row, pace);
+    if (hasSortKeys) writeScalar(named('sortkey'), sortKeyText(hit.sortKey), memory);
+    if (hasContent) yield* writeRow(reply, hit.row, memory, pace);
     writeEmpty(reply, 'values');
   }
   endResults(reply, total);
@@ -115,7 +127,12 @@ function sortKeyText(value: Value): string | null {
 }
 
 /** The reply to `FT.AGGREGATE`, with the next rows of a pipeline. @returns whether there may be more. */
-export function* writeRows(reply: ReplyWriter, pipeline: Pipeline, limit: number): Steps<boolean> {
+export function* writeRows(
+  reply: ReplyWriter,
+  pipeline: Pipeline,
+  limit: number,
+  memory: MemoryAccount,
+): Steps<boolean> {
   const body = new ReplyWriter();
   body.protocol = reply.protocol;
   let count = 0;
@@ -130,7 +147,7 @@ export function* writeRows(reply: ReplyWriter, pipeline: Pipeline, limit: number
     count++;
     firstTotal ??= pipeline.total;
     if (body.protocol === 3) body.map(2);
-    yield* writeRow(body, row, pipeline.pace);
+    yield* writeRow(body, row, memory, pipeline.pace);
     writeEmpty(body, 'values');
   }
   // In RESP2, Redis sends the count as soon as it has one row.

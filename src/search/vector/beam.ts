@@ -1,4 +1,5 @@
 import type { Steps } from '../../lib/steps.ts';
+import type { MemoryAccount } from '../memory-account.ts';
 import { BitSet } from './bit-set.ts';
 import { DistanceHeap } from './distance-heap.ts';
 import type { Graph } from './graph.ts';
@@ -40,18 +41,22 @@ export class Beam {
   readonly #probe: Probe;
   readonly #sketch: Probe | undefined;
   readonly #budget: StepBudget;
-  readonly #kept = new DistanceHeap();
+  readonly #memory: MemoryAccount | undefined;
+  readonly #kept: DistanceHeap;
   /** The nodes to expand, with negated distances, so that the nearest is on top. */
-  #frontier = new DistanceHeap();
+  #frontier: DistanceHeap;
   /** The result of the previous layer. */
   #entries: readonly Neighbor[] = [];
   #seedRow = 0;
 
-  constructor(graph: Graph, probe: Probe, budget: StepBudget) {
+  constructor(graph: Graph, probe: Probe, budget: StepBudget, memory?: MemoryAccount) {
     this.#graph = graph;
     this.#probe = probe;
     this.#sketch = graph.sketches?.sketchOf(probe);
     this.#budget = budget;
+    this.#memory = memory;
+    this.#kept = new DistanceHeap(memory);
+    this.#frontier = new DistanceHeap(memory);
   }
 
   /** Searches all layers down to `level`. @returns nodes of that layer by ascending distance. */
@@ -64,7 +69,7 @@ export class Beam {
   /** Searches the next lower layer. @returns nodes by ascending distance. */
   *search(layer: Layer, goal: BeamGoal): Steps<readonly Neighbor[]> {
     const visited = this.#takeVisited();
-    this.#frontier = new DistanceHeap();
+    this.#frontier = new DistanceHeap(this.#memory);
     this.#seedRow = 0;
     for (const { id, distance } of this.#entries) {
       visited.add(id);

@@ -1,7 +1,20 @@
+import type { MemoryAccount } from '../memory-account.ts';
+
+/** An entry, and the `Neighbor` that it becomes. */
+const ENTRY_BYTES = 96;
+const ENTRIES_PER_HOLD = 1_024;
+
 /** A binary heap of ids whose top has the greatest distance, and among equal distances the greatest id. */
 export class DistanceHeap {
   readonly #ids: number[] = [];
   readonly #distances: number[] = [];
+  readonly #memory: MemoryAccount | undefined;
+  #nextHoldAt = ENTRIES_PER_HOLD;
+
+  /** @param memory pays for a large heap. */
+  constructor(memory: MemoryAccount | undefined) {
+    this.#memory = memory;
+  }
 
   get size(): number {
     return this.#ids.length;
@@ -17,6 +30,10 @@ export class DistanceHeap {
 
   push(id: number, distance: number): void {
     let at = this.size;
+    if (at === this.#nextHoldAt) {
+      this.#memory?.hold(ENTRIES_PER_HOLD * ENTRY_BYTES);
+      this.#nextHoldAt += ENTRIES_PER_HOLD;
+    }
     while (at > 0) {
       const parent = (at - 1) >> 1;
       if (this.#exceeds(parent, id, distance)) break;

@@ -1,4 +1,5 @@
 import type { Steps } from '../../lib/steps.ts';
+import type { MemoryAccount } from '../memory-account.ts';
 import { DistanceHeap } from './distance-heap.ts';
 
 export interface Neighbor {
@@ -21,11 +22,12 @@ export function* drainAscending(heap: DistanceHeap): Steps<Neighbor[]> {
 
 /** The `limit` nearest ids within a radius. */
 export class Ranking {
-  readonly #heap = new DistanceHeap();
+  readonly #heap: DistanceHeap;
   readonly #limit: number;
   readonly #radius: number;
 
-  constructor(limit: number, radius: number) {
+  constructor(limit: number, radius: number, memory: MemoryAccount | undefined) {
+    this.#heap = new DistanceHeap(memory);
     this.#limit = limit;
     this.#radius = radius;
   }

@@ -1,4 +1,5 @@
 import type { Steps } from '../../lib/steps.ts';
+import type { MemoryAccount } from '../memory-account.ts';
 import { positionIn } from '../query/ids.ts';
 import { Beam, type BeamGoal } from './beam.ts';
 import { BitSet } from './bit-set.ts';
@@ -17,6 +18,8 @@ export interface VectorQuery {
   readonly among: Uint32Array | undefined;
   /** A further filter, which should be cheap and rarely false. */
   accepts(id: number): boolean;
+  /** Pays for the candidates and the results. */
+  readonly memory?: MemoryAccount;
   /** Overrides `efRuntime`. */
   readonly ef?: number | undefined;
   readonly epsilon?: number | undefined;
@@ -73,7 +76,7 @@ export class VectorSearch {
   }
 
   *#scan(): Steps<Ranking> {
-    const ranking = new Ranking(this.#limit, this.#radius);
+    const ranking = new Ranking(this.#limit, this.#radius, this.#query.memory);
     for (let at = this.#scanStep(ranking, 0); at !== NONE; at = this.#scanStep(ranking, at)) yield;
     return ranking;
   }
@@ -114,9 +117,10 @@ export class VectorSearch {
     const { store, documentCount } = this.#index;
     const unranked = [PENDING, INSERTING, DEGENERATE];
     if (graph.linking !== NONE) unranked.push(graph.linking);
-    const nodes = yield* new Beam(graph, this.#probe, this.#budget).descendTo(0, this.#goal(graph, ef, unranked));
+    const beam = new Beam(graph, this.#probe, this.#budget, this.#query.memory);
+    const nodes = yield* beam.descendTo(0, this.#goal(graph, ef, unranked));
     if (nodes.length < ef || this.#budget.spent >= this.#scanCost) return undefined;
-    const ranking = new Ranking(this.#limit, this.#radius);
+    const ranking = new Ranking(this.#limit, this.#radius, this.#query.memory);
     const seen = store.length > documentCount ? new BitSet(store.length) : undefined;
     for (const { id, distance } of nodes) {
       if (distance > ranking.bound) break;

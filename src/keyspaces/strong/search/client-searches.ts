@@ -26,7 +26,6 @@ const RETRY_MS = 100;
 export class ClientSearches {
   readonly #host: NodeHost;
   readonly #pool = new BlockPool(2);
-  readonly #memory = { bytes: 0 };
   #cursors: Cursors | undefined;
   /** Commands that wait to ask the shards again. */
   readonly #delayed: (() => void)[] = [];
@@ -81,16 +80,17 @@ export class ClientSearches {
 
   /** @returns the reply. */
   *#run(call: SearchCall): Search<Buffer> {
-    const { clock, random } = this.#host;
+    const { clock, random, workingMemory } = this.#host;
+    const memory = new MemoryAccount(workingMemory);
     const reply = new ReplyWriter(this.#pool);
     reply.protocol = call.protocol;
-    this.#cursors ??= new Cursors(clock, random.uint32());
+    this.#cursors ??= new Cursors(clock, workingMemory, random.uint32());
     try {
       yield* new Coordinator<Wait>(decodeArguments(call.args), reply, {
         ask: (operation, operands) => ask(operation, operands ? encodeArguments(operands) : call.args, call),
         delay: resume => this.#delayed.push(resume),
         cursors: { all: this.#cursors, owner: `${call.selection?.dbIndex} ${call.user}` },
-        memory: new MemoryAccount(this.#memory),
+        memory,
         random: this.#random,
         monotonicMs: () => clock.monotonicMs() - (this.#queuedMs.get(call) ?? 0),
       }).run();
@@ -103,6 +103,7 @@ export class ClientSearches {
     const joined =
       byteLength <= COPIED_PER_SLICE ? Buffer.concat(segments) : yield* concatInSlices(segments, byteLength);
     reply.recycle();
+    memory.release();
     return joined;
   }
 }

@@ -6,6 +6,7 @@ import type { Dataset } from '../../../data/dataset.ts';
 import type { Executor } from '../../../data/executor.ts';
 import { SeededRandom } from '../../../lib/seeded-random.ts';
 import type { Steps } from '../../../lib/steps.ts';
+import type { WorkingMemory } from '../../../lib/working-memory.ts';
 import type { SlotRange } from '../../../redis/slots.ts';
 import { decodeArguments, encodeArguments } from '../../../search/arguments.ts';
 import { Coordinator } from '../../../search/coordinator.ts';
@@ -32,6 +33,7 @@ import { keysIn } from '../shards/slot-keys.ts';
 import type { SideEffects } from '../side-effects.ts';
 
 export interface ReplicaSearchPorts extends Omit<IndexPorts, 'isPartial'> {
+  readonly workingMemory: WorkingMemory;
   monotonicMs(): number;
   /** Whether this node has the memory to continue building an index. */
   mayBuildIndex(): boolean;
@@ -61,6 +63,8 @@ export class ReplicaSearch {
   readonly #shard: ShardState;
   readonly #request: CurrentRequest;
   readonly #ports: ReplicaSearchPorts;
+  /** For the current command. Only reads use it, because it can fail on one replica alone. */
+  readonly #memory: MemoryAccount;
 
   constructor(databases: Databases, shard: ShardState, request: CurrentRequest, ports: ReplicaSearchPorts) {
     this.indexes = new IndexSet(databases, () => shard.catalog, {
@@ -71,6 +75,7 @@ export class ReplicaSearch {
     this.#shard = shard;
     this.#request = request;
     this.#ports = ports;
+    this.#memory = new MemoryAccount(ports.workingMemory);
   }
 
   /** Runs a whole `FT.*` command of a transaction. The keyspace then has only this shard. */
@@ -84,7 +89,7 @@ export class ReplicaSearch {
       ask: (operation, operands = args) => this.#answer(operation, operands, undefined, false),
       delay: undefined,
       cursors: undefined,
-      memory: new MemoryAccount(),
+      memory: this.#memory,
       random: bound => random.uint32() % bound,
       monotonicMs: this.#ports.monotonicMs,
     });
@@ -96,6 +101,11 @@ export class ReplicaSearch {
     const { executor } = this.#request;
     const steps = this.#answer(String(operation) as ShardOperation, decodeArguments(command), slots, true);
     executor.run(() => this.#runInSlices(steps, chunks => writeData(executor.reply, chunks)));
+  }
+
+  /** The current command gets no further time slice. */
+  abandon(): void {
+    this.#memory.release();
   }
 
   #runInSlices<T>(steps: Steps<T>, done: (result: T) => void = () => {}): void {
@@ -112,11 +122,15 @@ export class ReplicaSearch {
           // Bounds a batch of reads. The steps of a write may differ between replicas, and must not be charged.
           if (executor.isLocal) executor.countVisits(VISITS_PER_STEP);
           const step = steps.next();
-          if (step.done) return done(step.value);
+          if (step.done) {
+            this.#memory.release();
+            return done(step.value);
+          }
           if (this.#ports.monotonicMs() - startMs > MAX_SLICE_MS) break;
         }
         executor.runLater(runSlice);
       } catch (error) {
+        this.#memory.release();
         reply.truncate(replyStart);
         throw error;
       }
@@ -147,7 +161,7 @@ export class ReplicaSearch {
     const defined = this.indexes.find(dbIndex, args[1]!) ?? unknown();
     this.#authorize(defined.index.schema, READ);
     const { mayBuildIndex: mayBuild, canEvict, monotonicMs } = this.#ports;
-    return yield* readIndex(defined, { args, slots, mayRetry, mayBuild, canEvict, monotonicMs });
+    return yield* readIndex(defined, { args, slots, mayRetry, memory: this.#memory, mayBuild, canEvict, monotonicMs });
   }
 
   /** @returns the reason if `FT._REPLAY` is refused. An error would end the import whose transaction it is part of. */
