@@ -82,7 +82,7 @@ function visibilityIn({ documents }: IndexContent, slots: readonly SlotRange[]):
 }
 
 function* statusOf(
-  { definition, index: { content, rejections } }: DefinedIndex,
+  { definition, index: { content, rejections, bytes } }: DefinedIndex,
   isVisible: Visibility,
 ): Steps<IndexStatus> {
   const { documents, pace, tags, text } = content;
@@ -90,7 +90,7 @@ function* statusOf(
     documents: isVisible ? yield* documents.count(isVisible, pace) : documents.size,
     terms: text.terms.termCount,
     postings: sum([text.terms, ...tags.values()].map(({ postingCount }) => postingCount)),
-    bytes: content.bytes,
+    bytes,
     vectorBytes: content.sumOfVectors('bytes'),
     backlog: content.sumOfVectors('backlog'),
     rejections: rejections.count,

@@ -208,6 +208,28 @@ describe('Indexes count towards maxmemory', () => {
     expect(nodes.client(fullest).ask(COUNT)).toEqual([documents]);
   });
 
+  /** A transaction whose postings take several times as much as its keys. */
+  function wordyWrites(first: number, count: number): readonly string[] {
+    const text = Array.from({ length: 200 }, (_, i) => i).join();
+    return ['MULTI', ...Array.from({ length: count }, (_, i) => `HSET d:${first + i} t ${text}`), 'EXEC'];
+  }
+
+  it('before their writes are accepted', () => {
+    const client = new ShardedNodes({ maxMemoryBytes }, 1).client('n1', CREATE);
+    expect(client.pipeline(wordyWrites(0, 35))).not.toContain('OOM');
+    expect(client.pipeline(wordyWrites(100, 35))).toContain('OOM');
+    expect(client.pipeline(wordyWrites(100, 3))).not.toContain('OOM');
+  });
+
+  it('and are rebuilt even if they have exceeded it', () => {
+    const nodes = new ShardedNodes({ maxMemoryBytes, durability: 'sync' }, 1);
+    nodes.client('n1', CREATE).pipeline(wordyWrites(0, 90));
+    expect(infoOf(nodes.client('n1'), 'total_index_memory_sz_mb') * 2 ** 20).toBeGreaterThan(1.25 * maxMemoryBytes);
+    nodes.advance(100);
+    nodes.restartAll();
+    expect(nodes.client('n1').ask(COUNT)).toEqual([90]);
+  });
+
   it('and a build pauses until there is room', () => {
     const client = new ShardedNodes({ maxMemoryBytes }, 1).client('n1');
     fill(client, 3_000);
@@ -218,11 +240,12 @@ describe('Indexes count towards maxmemory', () => {
   });
 });
 
-it('an index that throws fails its searches, and no write', () => {
+it('an index that throws fails its searches, and no write or other index', () => {
   const nodes = new ShardedNodes({}, 1);
-  const client = nodes.client('n1', CREATE);
+  const client = nodes.client('n1', CREATE, 'FT.CREATE j SCHEMA n TAG');
   plant(NumberIndex.prototype, 'add', { value: () => new ArrayBuffer(2 ** 52) });
   expect(client.pipeline(['HSET d:1 n 1', 'HSET d:2 n 1', COUNT])).toMatch(
     /^:1 :1 -ERR the index has failed.*RangeError/,
   );
+  expect(client.ask('FT.SEARCH j @n:{1} LIMIT 0 0')).toEqual([2]);
 });

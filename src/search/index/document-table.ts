@@ -10,11 +10,16 @@ import type { Steps } from '../../lib/steps.ts';
 import type { FieldValues, IndexedDocument } from '../documents/document-reader.ts';
 import type { Pace } from '../pace.ts';
 import { decodeFirst, decodeValue, encodeValue } from '../value.ts';
-import { Column, IdPool } from './column.ts';
+import { Column } from './column.ts';
 import { scratchBytes, scratchId } from './scratch.ts';
 
 /** What the postings of a document were made from, and so what has to be removed when it changes. */
 export type DocumentRecord = readonly [key: string, language: string, fields: readonly FieldValues[]];
+
+/** Vector indexes store ids as signed 32-bit integers. */
+const MAX_DOCUMENTS = 2 ** 31;
+const MAX_IDS_PER_DOCUMENT = 4;
+const SPARE_IDS = 64;
 
 const out = new ByteWriter();
 
@@ -23,10 +28,12 @@ export class DocumentTable {
   readonly slots = new Column();
   readonly versions = new Column();
   readonly scores = new Column();
-  readonly #ids = new IdPool();
   readonly #idsByKey: TreeHash;
   /** The sort word is the id, and the value a `DocumentRecord`. */
   readonly #records: PageTree;
+  #idLimit = 0;
+  /** All ids below this one are in use. */
+  #usedBelow = 0;
 
   constructor(pages: PageTable) {
     this.#idsByKey = new TreeHash(pages);
@@ -39,7 +46,12 @@ export class DocumentTable {
 
   /** Above all ids. */
   get idLimit(): number {
-    return this.#ids.end;
+    return this.#idLimit;
+  }
+
+  /** Whether so few ids are in use that the last document should get a lower one, to let the columns shrink. */
+  get isSparse(): boolean {
+    return this.#idLimit > MAX_IDS_PER_DOCUMENT * this.size + SPARE_IDS;
   }
 
   idOf(key: string): number | undefined {
@@ -61,9 +73,29 @@ export class DocumentTable {
 
   /** @returns the id of a new document, which needs a `put`. */
   add(key: string): number {
-    const id = this.#ids.take();
+    assert(this.size < MAX_DOCUMENTS, 'Cannot index a document: an index has at most 2^31 in one shard');
+    const id = this.#lowestUnusedId();
+    this.#usedBelow = id + 1;
+    this.#idLimit = Math.max(this.#idLimit, id + 1);
     this.#idsByKey.set(scratchBytes(key), scratchId(id));
     return id;
+  }
+
+  /** Up to the first gap, each record's position equals its id. */
+  #lowestUnusedId(): number {
+    let [low, high] = [this.#usedBelow, this.size];
+    if (high === this.#idLimit) return high;
+    while (!Number.isNaN(this.versions.get(low))) {
+      const middle = (low + high) >>> 1;
+      if (this.#idAt(middle) === middle) low = middle + 1;
+      else high = middle;
+    }
+    return low;
+  }
+
+  #idAt(position: number): number {
+    this.#records.seek(position);
+    return this.#records.wordAt(0);
   }
 
   put(id: number, record: DocumentRecord, { slot, version, score }: IndexedDocument): void {
@@ -81,7 +113,13 @@ export class DocumentTable {
     this.#records.find(id, 0, NO_BYTES);
     this.#records.remove();
     this.versions.set(id, Number.NaN);
-    this.#ids.giveBack(id);
+    this.#usedBelow = Math.min(this.#usedBelow, id);
+    if (id === this.#idLimit - 1) this.#idLimit = this.size === 0 ? 0 : this.#idAt(this.size - 1) + 1;
+  }
+
+  release(): void {
+    this.#idsByKey.release();
+    this.#records.release();
   }
 
   *count(matches: (id: number) => boolean, pace: Pace): Steps<number> {

@@ -1,5 +1,4 @@
-import { PageTable } from '../../data/collections/pages/page-table.ts';
-import type { HashKey } from '../../lib/half-sip-hash.ts';
+import type { PageTable } from '../../data/collections/pages/page-table.ts';
 import type { Steps } from '../../lib/steps.ts';
 import type { FieldValues, IndexedDocument } from '../documents/document-reader.ts';
 import { LOOKUP_NS, type Pace } from '../pace.ts';
@@ -9,7 +8,7 @@ import type { Schema } from '../schema/schema.ts';
 import type { Stemmer } from '../text/stems.ts';
 import { lowerCase, trimBytes } from '../text/unicode.ts';
 import { areSame, heapBytesOf } from '../value.ts';
-import { VectorIndex } from '../vector/vector-index.ts';
+import { type Blobs, VectorIndex } from '../vector/vector-index.ts';
 import { Column } from './column.ts';
 import { type DocumentRecord, DocumentTable } from './document-table.ts';
 import { NumberIndex } from './number-index.ts';
@@ -18,8 +17,9 @@ import { TextIndex } from './text-index.ts';
 
 const NO_DOCUMENT: DocumentRecord = ['', '', []];
 
-/** The columns of `DocumentTable` and `TextIndex`. */
-const COMMON_COLUMNS = 5;
+/** The heap objects of an index and of each field, whatever the number of documents. */
+const INDEX_BYTES = 7_168;
+const FIELD_BYTES = 1_536;
 
 export function normalizedTag({ flags }: Field, tag: string): string {
   return flags.has('CASESENSITIVE') ? tag : lowerCase(tag);
@@ -32,7 +32,6 @@ export function normalizedTag({ flags }: Field, tag: string): string {
 export class IndexContent {
   readonly schema: Schema;
   readonly pace: Pace;
-  readonly pages: PageTable;
   readonly documents: DocumentTable;
   readonly text: TextIndex;
   /** For `INDEXMISSING`. The terms are the names of fields. */
@@ -43,12 +42,13 @@ export class IndexContent {
   /** For `NUMERIC` fields: each document's value, or NaN unless it has exactly one. */
   readonly columns = new Map<Field, Column>();
   readonly vectors = new Map<Field, VectorIndex>();
+  /** All columns with a number for each document. */
+  readonly #columns: readonly Column[];
+  readonly #termIndexes: readonly TermIndex[];
 
-  constructor(schema: Schema, hashKey: HashKey, stemmer: Stemmer, pace: Pace) {
-    const pages = new PageTable({ hashKey });
+  constructor(schema: Schema, pages: PageTable, stemmer: Stemmer, pace: Pace) {
     this.schema = schema;
     this.pace = pace;
-    this.pages = pages;
     this.documents = new DocumentTable(pages);
     this.text = new TextIndex(schema, pages, stemmer, pace);
     this.missing = new TermIndex(pages);
@@ -59,11 +59,18 @@ export class IndexContent {
       else if (field.type === 'TAG') this.tags.set(field, new TermIndex(pages));
       else this.numbers.set(field, new NumberIndex(pages));
     }
+    const { documents, text } = this;
+    const common = [documents.slots, documents.versions, documents.scores, text.lengths, text.maxFrequencies];
+    this.#columns = [...common, ...this.columns.values()];
+    this.#termIndexes = [text.terms, this.missing, ...this.tags.values()];
   }
 
-  get bytes(): number {
-    const columnBytes = Column.BYTES_PER_ID * (COMMON_COLUMNS + this.columns.size) * this.documents.size;
-    return this.pages.usedBytes + columnBytes + this.sumOfVectors('bytes');
+  /** The memory beside the pages of the trees. */
+  get unpagedBytes(): number {
+    let bytes = INDEX_BYTES + FIELD_BYTES * this.schema.fields.length + this.sumOfVectors('bytes');
+    for (const column of this.#columns) bytes += column.bytes;
+    for (const terms of this.#termIndexes) bytes += terms.columnBytes;
+    return bytes;
   }
 
   sumOfVectors(measure: 'bytes' | 'backlog'): number {
@@ -93,11 +100,7 @@ export class IndexContent {
       const field = this.schema.fields[i]!;
       const [old, values] = [before[2][i], document?.fields[i]];
       if (field.flags.has('INDEXMISSING')) this.missing[values === null ? 'add' : 'remove'](field.name, id);
-      if (field.type === 'VECTOR')
-        this.vectors.get(field)!.set(
-          id,
-          (values ?? []).map(bytes => Buffer.from(bytes as string, 'latin1')),
-        );
+      if (field.type === 'VECTOR') this.vectors.get(field)!.set(id, blobsOf(values));
       else if (areSame(old, values)) continue;
       else if (field.type === 'TEXT') hasNewText = true;
       else {
@@ -107,6 +110,12 @@ export class IndexContent {
       }
     }
     if (hasNewText && this.text.fields.length > 0) yield* this.text.update(id, before, after);
+    if (id >= this.documents.idLimit) this.#trim(this.documents.idLimit);
+  }
+
+  #trim(idLimit: number): void {
+    for (const column of this.#columns) column.trim(idLimit);
+    for (const vectors of this.vectors.values()) vectors.trim(idLimit);
   }
 
   /** A vector index has its own copy of the vectors. */
@@ -131,8 +140,18 @@ export class IndexContent {
     }
   }
 
+  releasePages(): void {
+    for (const part of [this.documents, ...this.#termIndexes, ...this.numbers.values()]) part.release();
+  }
+
+  /** Frees the memory beside the pages. */
   dispose(): void {
-    this.pages.clear();
+    this.#trim(0);
     for (const vectors of this.vectors.values()) vectors.dispose();
   }
+}
+
+/** A document may have a million vectors, which would fill the heap as Buffers. */
+function blobsOf(values: FieldValues | undefined): Blobs {
+  return { length: values?.length ?? 0, at: i => Buffer.from(values![i] as string, 'latin1') };
 }

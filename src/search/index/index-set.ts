@@ -1,5 +1,5 @@
 import type { ChangeListener } from '../../data/changes.ts';
-import type { PageTable } from '../../data/collections/pages/page-table.ts';
+import { PageTable } from '../../data/collections/pages/page-table.ts';
 import type { Databases } from '../../data/databases.ts';
 import { getOrCreate } from '../../lib/get-or-create.ts';
 import { sha1Hex } from '../../lib/sha.ts';
@@ -8,9 +8,16 @@ import type { ValueType } from '../../store/records/value-type.ts';
 import { Pace, STEPS_PER_SLICE } from '../pace.ts';
 import { type Catalog, type Definition, encodeCatalog, findDefinition, NO_INDEXES } from '../schema/catalog.ts';
 import { Schema } from '../schema/schema.ts';
-import { type IndexPorts, LiveIndex } from './live-index.ts';
+import { type IndexHost, type IndexPorts, LiveIndex } from './live-index.ts';
 
 const MOVED_PER_STEP = 500;
+const FREED_PER_SLICE = 5_000;
+
+/** The pages of all indexes of a replica, so that a small index takes little memory. */
+class IndexPages extends PageTable {
+  /** They go neither to disk nor into snapshots, so their changes are not tracked. */
+  override beforeChange(): void {}
+}
 
 /** An index with what it was made from. */
 export interface DefinedIndex {
@@ -25,7 +32,8 @@ export class IndexSet {
   readonly #databases: Databases;
   readonly #catalog: () => Catalog;
   readonly #ports: IndexPorts;
-  readonly #pace = new Pace();
+  /** Undefined until the first index. */
+  #host: IndexHost | undefined;
   /** The catalog that `#all` was made from; undefined if an index has to be replaced. */
   #adopted: Catalog | undefined = NO_INDEXES;
   #all = new Map<Definition, DefinedIndex>();
@@ -36,8 +44,6 @@ export class IndexSet {
   readonly #changed = new Set<LiveIndex>();
   /** Those that may have background work, in the order of their turns. */
   readonly #busy = new Set<LiveIndex>();
-  /** Pages that may have memory to give back, in the order of their turns. */
-  readonly #fragmented = new Set<PageTable>();
 
   constructor(databases: Databases, catalog: () => Catalog, ports: IndexPorts) {
     this.#databases = databases;
@@ -62,7 +68,6 @@ export class IndexSet {
     for (const index of this.#changed) {
       for (const _ of index.catchUp()) if (++steps % STEPS_PER_SLICE === 0) yield;
       if (index.hasBacklog) this.#busy.add(index);
-      this.#fragmented.add(index.content.pages);
     }
     this.#changed.clear();
   }
@@ -73,15 +78,16 @@ export class IndexSet {
   }
 
   get hasBackgroundWork(): boolean {
-    return this.#busy.size > 0 || this.#adopted !== this.#catalog();
+    return this.#busy.size > 0 || this.#adopted !== this.#catalog() || this.#host?.pages.hasReleased === true;
   }
 
-  /** One time slice of building an index or a graph. Call this between entries. @returns false if there was no work. */
+  /** One time slice of freeing or building an index. Call this between entries. @returns false if there was no work. */
   work(mayBuild: boolean): boolean {
     this.#adopt();
+    if (this.#host?.pages.freeReleased(FREED_PER_SLICE)) return true;
     const index = this.#busy.values().find(each => mayBuild || !each.isBuilding);
     if (index === undefined) return false;
-    const steps = index.build();
+    const steps = index.isBuilding ? index.build() : index.renumber();
     let left = STEPS_PER_SLICE;
     while (left > 0 && !steps.next().done) left--;
     if (left > 0) index.linkVectors();
@@ -92,12 +98,7 @@ export class IndexSet {
 
   /** One step of defragmenting memory. Call this between entries. */
   compact(): void {
-    const [pages] = this.#fragmented;
-    if (pages === undefined) return;
-    const { reservedBytes } = pages;
-    pages.compact(MOVED_PER_STEP);
-    this.#fragmented.delete(pages);
-    if (pages.memory.slab.evacuatingCount > 0 || pages.reservedBytes < reservedBytes) this.#fragmented.add(pages);
+    this.#host?.pages.compact(MOVED_PER_STEP);
   }
 
   /** Frees all indexes of a replica that is given up. */
@@ -107,19 +108,13 @@ export class IndexSet {
 
   #adopt(catalog = this.#catalog()): Catalog {
     if (catalog === this.#adopted) return catalog;
-    const valid = this.#all.values().filter(({ index }) => !this.#obsolete.has(index));
-    const unused = new Map(valid.map(({ fingerprint, index }) => [fingerprint, index]));
+    const fingerprints = catalog.map(definition => sha1Hex(encodeCatalog([{ ...definition, aliases: [] }])));
+    const kept = this.#keepOnly(new Set(fingerprints));
     this.#all = new Map();
-    for (const definition of catalog) {
-      const fingerprint = sha1Hex(encodeCatalog([{ ...definition, aliases: [] }]));
-      this.#all.set(definition, {
-        definition,
-        fingerprint,
-        index: unused.get(fingerprint) ?? this.#create(definition),
-      });
-      unused.delete(fingerprint);
+    for (const [i, definition] of catalog.entries()) {
+      const fingerprint = fingerprints[i]!;
+      this.#all.set(definition, { definition, fingerprint, index: kept.get(fingerprint) ?? this.#create(definition) });
     }
-    for (const index of [...unused.values(), ...this.#obsolete]) this.#drop(index);
 
     for (const unlisten of this.#unlisten) unlisten();
     const byDataset = Map.groupBy(
@@ -132,15 +127,33 @@ export class IndexSet {
   }
 
   #create({ dbIndex, args }: Definition): LiveIndex {
-    const index = new LiveIndex(new Schema(args), this.#databases.at(dbIndex), this.#ports, this.#pace);
+    const dataset = this.#databases.at(dbIndex);
+    this.#host ??= {
+      ...this.#ports,
+      pages: new IndexPages({ hashKey: dataset.store.hashKey }),
+      pace: new Pace(),
+      // The others are built again, on cleared pages.
+      failed: () => this.#replace(Array.from(this.#all.values(), ({ index }) => index).filter(hasPages)),
+    };
+    const index = new LiveIndex(new Schema(args), dataset, this.#host);
     if (index.isBuilding) this.#busy.add(index);
     return index;
   }
 
+  /** Drops the other indexes, and the obsolete ones. @returns the remaining ones by their fingerprints. */
+  #keepOnly(fingerprints: ReadonlySet<string>): ReadonlyMap<string, LiveIndex> {
+    const kept = new Map<string, LiveIndex>();
+    for (const { fingerprint, index } of this.#all.values())
+      if (fingerprints.has(fingerprint) && !this.#obsolete.has(index)) kept.set(fingerprint, index);
+      else this.#drop(index);
+    if (!kept.values().some(hasPages)) this.#host?.pages.clear();
+    return kept;
+  }
+
   #drop(index: LiveIndex): void {
-    if (index.failure === undefined) index.dispose();
+    if (hasPages(index)) index.releasePages();
+    index.dispose();
     for (const set of [this.#obsolete, this.#changed, this.#busy]) set.delete(index);
-    this.#fragmented.add(index.content.pages);
   }
 
   #replace(indexes: readonly LiveIndex[]): void {
@@ -159,8 +172,8 @@ export class IndexSet {
       for (const length of lengths)
         for (const index of byPrefix.get(key.slice(0, length)) ?? []) {
           if (this.#obsolete.has(index)) continue;
-          if (index.noteChange(key)) this.#changed.add(index);
-          else this.#replace([index]);
+          index.noteChange(key);
+          this.#changed.add(index);
         }
     };
     return {
@@ -172,4 +185,8 @@ export class IndexSet {
       swapped: () => this.#replace(indexes),
     };
   }
+}
+
+function hasPages({ failure }: LiveIndex): boolean {
+  return failure === undefined;
 }

@@ -1,3 +1,4 @@
+import type { PageTable } from '../../data/collections/pages/page-table.ts';
 import { TreeSortedSet } from '../../data/collections/tree/tree-sorted-set.ts';
 import type { Dataset } from '../../data/dataset.ts';
 import { expiredUntilMs } from '../../data/execution-context.ts';
@@ -8,18 +9,24 @@ import { DocumentReader } from '../documents/document-reader.ts';
 import { LOOKUP_NS, type Pace } from '../pace.ts';
 import type { Schema } from '../schema/schema.ts';
 import type { Stemmer } from '../text/stems.ts';
+import { ChangedKeys } from './changed-keys.ts';
 import { IndexContent } from './index-content.ts';
 
 const SCANNED_PER_PAGE = 32;
-
-/** An entry that changes more keys than this, such as a long script, has the index built again. */
-const MAX_CHANGED_KEYS = 1 << 20;
 
 export interface IndexPorts {
   readonly stemmer: Stemmer;
   readonly log: Log;
   /** Whether the key is still arriving from another shard. It changes again when it is complete. */
   isPartial(dbIndex: number, key: Buffer): boolean;
+}
+
+/** What the indexes of a replica share. */
+export interface IndexHost extends IndexPorts {
+  readonly pages: PageTable;
+  readonly pace: Pace;
+  /** An index has thrown, perhaps in the middle of a change to the pages. */
+  failed(): void;
 }
 
 /** Keeps the content of an index equal to the keys of a dataset: it scans them once, and then follows their changes. */
@@ -30,23 +37,33 @@ export class LiveIndex {
   readonly rejections = { count: 0, lastProblem: 'N/A', lastKey: 'N/A' };
   /** An exception has left the content unusable. The keys are not affected, so the replica carries on. */
   failure: string | undefined;
-  readonly #ports: IndexPorts;
+  readonly #host: IndexHost;
   /** Keys by the log time at which they, or one of their indexed fields, expire. */
   readonly #deadlines: TreeSortedSet;
-  /** The keys that have to be read again. */
-  readonly #changed = new Set<string>();
+  readonly #changed: ChangedKeys;
   /** Works through `#changed`. It outlives an abandoned query, so that no document stays half updated. */
   #updates: Steps<void> | undefined;
   #scanned: ScanPosition;
+  /** This index's part of the shared pages. */
+  #pageBytes: number;
   #countedBytes = 0;
 
-  constructor(schema: Schema, dataset: Dataset, ports: IndexPorts, pace: Pace) {
+  constructor(schema: Schema, dataset: Dataset, host: IndexHost) {
+    const { pages } = host;
+    const { usedBytes } = pages;
     this.schema = schema;
     this.dataset = dataset;
-    this.content = new IndexContent(schema, dataset.store.hashKey, ports.stemmer, pace);
-    this.#ports = ports;
-    this.#deadlines = new TreeSortedSet(this.content.pages);
+    this.content = new IndexContent(schema, pages, host.stemmer, host.pace);
+    this.#host = host;
+    this.#deadlines = new TreeSortedSet(pages);
+    this.#changed = new ChangedKeys(pages);
     this.#scanned = dataset.store.accounts.keyCount === 0 ? END_OF_KEYS : FIRST_POSITION;
+    this.#pageBytes = pages.usedBytes - usedBytes;
+    this.#count();
+  }
+
+  get bytes(): number {
+    return this.#countedBytes;
   }
 
   /** From 0 to 1. */
@@ -59,12 +76,12 @@ export class LiveIndex {
   }
 
   get hasBacklog(): boolean {
-    return this.failure === undefined && (this.#updates !== undefined || this.content.sumOfVectors('backlog') > 0);
+    if (this.failure !== undefined) return false;
+    return this.#updates !== undefined || this.content.documents.isSparse || this.content.sumOfVectors('backlog') > 0;
   }
 
-  /** @returns false if the index has fallen so far behind that it has to be replaced. */
-  noteChange(key: string): boolean {
-    return this.failure !== undefined || this.#changed.add(key).size <= MAX_CHANGED_KEYS;
+  noteChange(key: string): void {
+    this.#guarded(() => this.#changed.add(key));
   }
 
   hasExpiredBy(ms: number): boolean {
@@ -73,11 +90,13 @@ export class LiveIndex {
 
   /** Indexes the changed keys. The steps may be abandoned, and entries may be applied between them. */
   *catchUp(): Steps<void> {
-    while (this.#updates !== undefined || this.#changed.size > 0) {
+    while (this.failure === undefined && (this.#updates !== undefined || !this.#changed.isEmpty)) {
       this.#guarded(() => {
         this.#updates ??= this.#updateChanged();
         if (this.#updates.next().done) this.#updates = undefined;
       });
+      this.#count();
+      this.dataset.store.releaseCursor();
       if (this.#updates !== undefined) yield;
     }
   }
@@ -107,6 +126,23 @@ export class LiveIndex {
     }
   }
 
+  /** Gives the last documents lower ids, after most others were deleted. Its steps are like those of `catchUp`. */
+  *renumber(): Steps<void> {
+    const { documents, pace } = this.content;
+    for (yield* this.catchUp(); this.failure === undefined && documents.isSparse; yield* this.catchUp()) {
+      this.#updates = this.#reinsertLast();
+      if (pace.spend(6 * LOOKUP_NS)) yield;
+    }
+  }
+
+  *#reinsertLast(): Steps<void> {
+    const { documents } = this.content;
+    const key = documents.keyOf(documents.idLimit - 1);
+    yield* this.content.update(key, undefined);
+    this.#changed.add(key);
+    yield* this.#updateChanged();
+  }
+
   /** About a millisecond of inserting vectors into their graphs. */
   linkVectors(): void {
     this.#guarded(() =>
@@ -115,15 +151,16 @@ export class LiveIndex {
         .find(({ backlog }) => backlog > 0)
         ?.maintain(),
     );
+    this.#count();
   }
 
   *#updateChanged(): Steps<void> {
     const { pace } = this.content;
-    for (const name of this.#changed) {
-      this.#changed.delete(name);
+    while (!this.#changed.isEmpty) {
+      const name = this.#changed.take();
       const key = Buffer.from(name, 'latin1');
       const reader = new DocumentReader(this.dataset, this.schema, pace);
-      const isPartial = this.#ports.isPartial(this.dataset.dbIndex, key);
+      const isPartial = this.#host.isPartial(this.dataset.dbIndex, key);
       yield* this.content.update(name, isPartial ? undefined : yield* reader.read(key));
       if (Number.isFinite(reader.validUntilMs)) this.#deadlines.set(key, reader.validUntilMs);
       else if (this.#deadlines.size > 0) this.#deadlines.delete(key);
@@ -139,27 +176,35 @@ export class LiveIndex {
 
   #guarded(change: () => void): void {
     if (this.failure !== undefined) return;
+    const { pages } = this.#host;
+    const { usedBytes } = pages;
     try {
       change();
-      this.#count(this.content.bytes);
+      this.#pageBytes += pages.usedBytes - usedBytes;
     } catch (error) {
       this.failure = String(error);
-      this.#ports.log.error('a search index has failed: restart this node, or create the index again', {
+      this.#host.log.error('a search index has failed: restart this node, or create the index again', {
         prefixes: this.schema.prefixes.join(),
         error: error instanceof Error ? (error.stack ?? this.failure) : this.failure,
       });
       this.dispose();
+      this.#host.failed();
     }
-    this.dataset.store.releaseCursor();
   }
 
-  #count(bytes: number): void {
+  #count(bytes = this.failure === undefined ? this.#pageBytes + this.content.unpagedBytes : 0): void {
     this.dataset.indexBytes += bytes - this.#countedBytes;
     this.#countedBytes = bytes;
   }
 
+  releasePages(): void {
+    this.#changed.release();
+    this.#deadlines.release();
+    this.content.releasePages();
+  }
+
+  /** Frees the memory beside the pages. */
   dispose(): void {
-    this.#changed.clear();
     this.#updates = undefined;
     this.content.dispose();
     this.#count(0);

@@ -38,6 +38,10 @@ export class NumberIndex {
     if (this.#seek(number, scratchId(document))) this.#tree.remove();
   }
 
+  release(): void {
+    this.#tree.release();
+  }
+
   /** The number of values within the bounds, in logarithmic time. */
   count({ min, max, excludesMin = false, excludesMax }: NumberBounds): number {
     return Math.max(0, this.#countBelow(max, !excludesMax) - this.#countBelow(min, excludesMin));

@@ -2,11 +2,14 @@ import type { PageTable } from '../../data/collections/pages/page-table.ts';
 import { firstWordOfKey, secondWordOfKey } from '../../data/collections/tree/key-words.ts';
 import { SORTED_KEYS } from '../../data/collections/tree/layout.ts';
 import { PageTree } from '../../data/collections/tree/page-tree.ts';
+import { assert } from '../../lib/assert.ts';
 import { NO_BYTES } from '../../lib/own-bytes.ts';
 import type { Steps } from '../../lib/steps.ts';
 import type { Pace } from '../pace.ts';
-import { Column, IdPool } from './column.ts';
+import { Column } from './column.ts';
 import { scratchBytes, scratchId } from './scratch.ts';
+
+const MAX_TERMS = 2 ** 32;
 
 /** An inverted index: a sorted dictionary of terms, and for each term its documents in the order of their ids. */
 export class TermIndex {
@@ -14,12 +17,17 @@ export class TermIndex {
   readonly #dictionary: PageTree;
   /** The sort words are the ids of a term and a document. The value is the posting's payload. */
   readonly #postings: PageTree;
-  readonly #counts = new Column();
-  readonly #ids = new IdPool();
+  /** The number of each term's documents. For an unused id it is the next unused one. */
+  #counts = new Column();
+  #firstUnused = 0;
 
   constructor(pages: PageTable) {
     this.#dictionary = new PageTree(pages, SORTED_KEYS);
     this.#postings = new PageTree(pages, SORTED_KEYS);
+  }
+
+  get columnBytes(): number {
+    return this.#counts.bytes;
   }
 
   get termCount(): number {
@@ -40,7 +48,9 @@ export class TermIndex {
 
   /** The dictionary's cursor must be at the term's place. */
   #insertTerm(term: string): number {
-    const id = this.#ids.take();
+    const id = this.#firstUnused;
+    assert(id < MAX_TERMS, 'Cannot index a term: a field has at most 2^32 in one shard');
+    this.#firstUnused = Number.isNaN(this.#counts.get(id)) ? id + 1 : this.#counts.get(id);
     const key = scratchBytes(term);
     this.#dictionary.insert(key, scratchId(id), firstWordOfKey(key), secondWordOfKey(key));
     this.#counts.set(id, 0);
@@ -56,7 +66,14 @@ export class TermIndex {
     if (this.countOf(id) > 0) return;
     this.#seek(term);
     this.#dictionary.remove();
-    this.#ids.giveBack(id);
+    this.#counts.set(id, this.#firstUnused);
+    this.#firstUnused = id;
+    if (this.termCount === 0) [this.#counts, this.#firstUnused] = [new Column(), 0];
+  }
+
+  release(): void {
+    this.#dictionary.release();
+    this.#postings.release();
   }
 
   idOf(term: string): number | undefined {

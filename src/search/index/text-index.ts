@@ -16,6 +16,15 @@ import { TermIndex } from './term-index.ts';
 /** The distance between two values of a field, as in Redis. Two fields are one word apart, so that no phrase spans them. */
 const VALUE_DISTANCE = 100;
 
+/** A long document is indexed in batches of at most this size, which bounds the heap that it needs. */
+const MAX_BATCH_TERMS = 1 << 14;
+const MAX_BATCH_WORDS = 1 << 17;
+
+/** For each term, the field and the position of each occurrence. */
+type Batch = ReadonlyMap<string, readonly number[]>;
+
+const NO_TERMS: Batch = new Map();
+
 const out = new ByteWriter();
 const input = new ByteReader();
 
@@ -50,37 +59,72 @@ export class TextIndex {
     this.#pace = pace;
   }
 
+  /** Postings that a short document keeps are left alone. Those of a long one are all replaced. */
   *update(id: number, before: DocumentRecord, after: DocumentRecord): Steps<void> {
-    const old = yield* this.#analyze(before);
-    const { occurrences, length } = yield* this.#analyze(after);
-    this.totalLength += length - old.length;
+    let old = NO_TERMS;
+    const oldLength = yield* this.#analyze(before, (batch, isFirst, isLast) => {
+      if (!isFirst || !isLast) return this.#remove(id, batch, NO_TERMS);
+      old = batch;
+      return [];
+    });
+    this.maxFrequencies.set(id, 0);
+    const length = yield* this.#analyze(after, (batch, isFirst) => this.#post(id, batch, isFirst ? old : undefined));
+    this.totalLength += length - oldLength;
     this.lengths.set(id, length);
-    for (const term of old.occurrences.keys()) {
-      if (!occurrences.has(term)) this.terms.remove(term, id);
+  }
+
+  *#remove(id: number, batch: Batch, kept: Batch): Steps<void> {
+    for (const term of batch.keys()) {
+      if (!kept.has(term)) this.terms.remove(term, id);
       if (this.#pace.spend(2 * LOOKUP_NS)) yield;
     }
-    let maxFrequency = 0;
-    for (const [term, list] of occurrences) {
-      let frequency = 0;
-      out.reset();
-      for (let i = 0; i < list.length; i += 2) {
-        frequency += this.#schema.fields[list[i]!]!.weight;
-        out.varint(list[i]!);
-        out.varint(list[i + 1]! - (i === 0 ? 0 : list[i - 1]!));
-      }
-      maxFrequency = Math.max(maxFrequency, frequency);
-      if (!areSame(old.occurrences.get(term), list)) this.terms.add(term, id, out.view());
-      if (this.#pace.spend(3 * LOOKUP_NS)) yield;
+  }
+
+  /** @param replaced the document's current postings; undefined to append to them. */
+  *#post(id: number, batch: Batch, replaced: Batch | undefined): Steps<void> {
+    if (replaced?.size) yield* this.#remove(id, replaced, batch);
+    let maxFrequency = this.maxFrequencies.get(id);
+    for (const [term, list] of batch) {
+      const termId = replaced === undefined ? this.terms.idOf(term) : undefined;
+      const earlier = termId === undefined ? undefined : this.terms.payloadOf(termId, id);
+      maxFrequency = Math.max(maxFrequency, this.#encode(earlier, list));
+      if (!areSame(replaced?.get(term), list)) this.terms.add(term, id, out.view());
+      if (this.#pace.spend(3 * LOOKUP_NS + 5 * out.length)) yield;
     }
     this.maxFrequencies.set(id, maxFrequency);
   }
 
-  /** @returns for each term, the field and the position of each occurrence. */
-  *#analyze([, language, values]: DocumentRecord): Steps<{ occurrences: Map<string, number[]>; length: number }> {
-    const occurrences = new Map<string, number[]>();
-    let [position, length] = [0, 0];
+  /** Writes a payload to `out`, with the occurrences of an earlier one and of a list. @returns their weighted number. */
+  #encode(earlier: Buffer | undefined, list: readonly number[]): number {
+    const { fields } = this.#schema;
+    let frequency = 0;
+    let last = 0;
+    out.reset();
+    if (earlier !== undefined) {
+      out.raw(earlier);
+      visitOccurrences(earlier, (field, position) => {
+        frequency += fields[field]!.weight;
+        last = position;
+      });
+    }
+    for (let i = 0; i < list.length; i += 2) {
+      frequency += fields[list[i]!]!.weight;
+      out.varint(list[i]!);
+      out.varint(list[i + 1]! - last);
+      last = list[i + 1]!;
+    }
+    return frequency;
+  }
+
+  /** @param each returns the steps that handle a batch. @returns the weighted number of words. */
+  *#analyze(
+    [, language, values]: DocumentRecord,
+    each: (batch: Batch, isFirst: boolean, isLast: boolean) => Iterable<void, void, void>,
+  ): Steps<number> {
+    let batch = new Map<string, number[]>();
+    let [position, length, words, batches] = [0, 0, 0, 0];
     for (const field of this.fields) {
-      const add = (term: string): number => getOrCreate(occurrences, term, () => []).push(field.position, position);
+      const add = (term: string): number => getOrCreate(batch, term, () => []).push(field.position, position);
       for (const [i, text] of ((values[field.position] ?? []) as readonly string[]).entries()) {
         position += i === 0 ? 1 : VALUE_DISTANCE - 1;
         if (text === '' && field.flags.has('INDEXEMPTY')) add('');
@@ -92,11 +136,15 @@ export class TextIndex {
           if (stem !== word) add(STEM_MARK + stem);
           position++;
           length += field.weight;
+          if (++words < MAX_BATCH_WORDS && batch.size < MAX_BATCH_TERMS) continue;
+          yield* each(batch, batches++ === 0, false);
+          [batch, words] = [new Map(), 0];
         }
       }
     }
+    yield* each(batch, batches === 0, true);
     // Whole numbers add up to the same total in any order, and so on all replicas.
-    return { occurrences, length: Math.ceil(length) };
+    return Math.ceil(length);
   }
 
   /** The terms that match a query's word: itself, its stem, and the words that have that stem. */

@@ -46,7 +46,7 @@ export class GraphBuilder {
   /** The number of vectors to insert and of dead nodes to unlink. */
   get backlog(): number {
     const { pendingCount, damage, dead } = this.#graph;
-    return Math.max(pendingCount + (damage > SWEEP_DAMAGE ? dead.length : 0), this.#work === undefined ? 0 : 1);
+    return Math.max(pendingCount + (damage > SWEEP_DAMAGE ? dead.linkedCount : 0), this.#work === undefined ? 0 : 1);
   }
 
   /** @throws RangeError if memory runs out. A later step tries again. */
@@ -117,7 +117,7 @@ export class GraphBuilder {
 
   *#sweep(): Steps<void> {
     const graph = this.#graph;
-    const count = graph.dead.length;
+    const count = graph.dead.linkedCount;
     for (let level = graph.layers.length - 1; level >= 0; level--) {
       const layer = graph.layers[level]!;
       for (let row = 0; row <= layer.rowOf(graph.nodeLimit); row++) {
@@ -129,7 +129,7 @@ export class GraphBuilder {
         if (this.#budget.shouldYield()) yield;
       }
     }
-    graph.release(count);
+    graph.dead.release(count);
   }
 
   /** Replaces a node's dead links by their neighbors, or through a new search if it has lost many. */

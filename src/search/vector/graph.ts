@@ -1,6 +1,8 @@
 import type { Steps } from '../../lib/steps.ts';
 import type { BitSet } from './bit-set.ts';
+import { DeadNodes } from './dead-nodes.ts';
 import { Layer } from './layer.ts';
+import { slotBytes } from './segment.ts';
 import { Sketches } from './sketches.ts';
 import { NONE, SlotLists } from './slot-lists.ts';
 import type { StepBudget } from './step-budget.ts';
@@ -35,13 +37,11 @@ export class Graph {
   nodeLimit = FIRST_NODE;
   liveCount = 0;
   pendingCount = 0;
-  /** The dead nodes to which links may lead, oldest first. */
-  dead: number[] = [];
+  dead = new DeadNodes();
   /** The node that has its vector, but not yet all incoming links. */
   linking = NONE;
   /** The visited set of a finished search, for the next one. */
   spareVisited: BitSet | undefined;
-  #free: number[] = [];
 
   constructor(spec: VectorSpec, store: VectorStore) {
     this.m = Math.min(Math.max(spec.m, MIN_M), MAX_M);
@@ -49,9 +49,19 @@ export class Graph {
     this.sketches = Sketches.suit(spec) ? new Sketches(spec, store, this.lists) : undefined;
   }
 
+  /** The memory in use, and what the pending vectors will take. */
+  get bytes(): number {
+    const { lists, dead, layers, sketches } = this;
+    // A row of the bottom layer has 2m + 1 words. The upper layers, `lists` and `dead` add about one each.
+    const nodeBytes = 4 * (2 * this.m + 4) + (sketches === undefined ? 0 : slotBytes(sketches.spec));
+    const newNodes = Math.max(0, FIRST_NODE + this.liveCount + this.pendingCount - this.nodeLimit);
+    const linkBytes = layers.reduce((bytes, { table }) => bytes + table.bytes, 0);
+    return lists.bytes + dead.bytes + linkBytes + (sketches?.bytes ?? 0) + newNodes * nodeBytes;
+  }
+
   /** The fraction of links that are expected to lead to dead nodes. */
   get damage(): number {
-    return this.dead.length / Math.max(1, this.dead.length + this.liveCount);
+    return this.dead.linkedCount / Math.max(1, this.dead.linkedCount + this.liveCount);
   }
 
   isLive(node: number): boolean {
@@ -81,7 +91,8 @@ export class Graph {
 
   /** Allocates the rows of the node that `createNode` will create next. @returns that node. @throws RangeError */
   reserveNode(): number {
-    const node = this.#free.at(-1) ?? this.nodeLimit;
+    const node = this.dead.firstFree ?? this.nodeLimit;
+    this.dead.reserve(node + 1);
     this.lists.fit(node + 1, this.store.length);
     for (let level = 0; ; level++) {
       const layer = this.layers[level] ?? new Layer(this.m, level);
@@ -93,12 +104,7 @@ export class Graph {
 
   /** Turns the vector that is being inserted into the reserved node. */
   createNode(): void {
-    this.moveFirst(INSERTING, this.#free.pop() ?? this.nodeLimit++);
-  }
-
-  /** Allows the reuse of the `count` oldest dead nodes. */
-  release(count: number): void {
-    for (const node of this.dead.splice(0, count)) this.#free.push(node);
+    this.moveFirst(INSERTING, this.dead.takeFree() ?? this.nodeLimit++);
   }
 
   /** Makes all vectors pending again, and frees the links. */
@@ -111,16 +117,16 @@ export class Graph {
     this.layers = [];
     this.sketches?.clear();
     this.nodeLimit = FIRST_NODE;
-    this.dead = [];
+    this.dead = new DeadNodes();
     this.spareVisited = undefined;
-    this.#free = [];
+    this.lists.trim(FIRST_NODE);
   }
 
   #countRemoval(list: number): void {
     if (list === PENDING || list === INSERTING) this.pendingCount--;
     else if (list >= FIRST_NODE && !this.isLive(list)) {
       this.liveCount--;
-      this.dead.push(list);
+      this.dead.add(list);
     }
   }
 }

@@ -19,6 +19,10 @@ export class IntTable {
     return this.#capacity;
   }
 
+  get bytes(): number {
+    return Int32Array.BYTES_PER_ELEMENT * this.#columns * this.#capacity;
+  }
+
   get(row: number, column: number): number {
     return this.pageOf(row)[this.offsetOf(row) + column]!;
   }
@@ -27,7 +31,7 @@ export class IntTable {
     this.pageOf(row)[this.offsetOf(row) + column] = value;
   }
 
-  /** Valid until the table grows. */
+  /** Valid until the table grows or shrinks. */
   pageOf(row: number): Int32Array {
     return this.#pages[row >> this.#shift]!;
   }
@@ -40,7 +44,7 @@ export class IntTable {
   reserve(rows: number): void {
     while (this.#capacity < rows) {
       const index = this.#capacity >> this.#shift;
-      const pageRows = Math.min(2 * rows, this.#mask + 1);
+      const pageRows = Math.min(withMargin(rows), this.#mask + 1);
       const page = new Int32Array(pageRows * this.#columns);
       page.set(this.#pages[index] ?? []);
       this.#pages[index] = page;
@@ -48,11 +52,19 @@ export class IntTable {
     }
   }
 
-  /** Frees the pages after the first `rows` rows, except for a spare one. */
+  /** Frees the memory after the first `rows` rows, except for a margin. */
   trim(rows: number): void {
-    while (this.#capacity - rows >= 2 << this.#shift) {
+    const kept = withMargin(rows);
+    while (this.#capacity - kept >= 1 << this.#shift) {
       this.#pages.pop();
       this.#capacity -= 1 << this.#shift;
     }
+    if (this.#pages.length > 1 || this.#capacity <= withMargin(kept)) return;
+    this.#pages[0] = this.#pages[0]!.slice(0, kept * this.#columns);
+    this.#capacity = kept;
   }
+}
+
+function withMargin(rows: number): number {
+  return rows + (rows >> 2) + 4;
 }

@@ -21,7 +21,10 @@ export interface Probe {
 }
 
 /** V8 reserves 8 GiB or more of address space per WebAssembly memory, so segments up to this size do without one. */
-export const MAX_SMALL_BYTES = 2 * 2 ** 20;
+export const MAX_SMALL_BYTES = 1.25 * 2 ** 20;
+
+/** More memories would leave too little of a 47-bit address space to scripts. They hold at least 256 GiB when full. */
+const MAX_MEMORIES = 8_192;
 
 const WASM_PAGE_BYTES = 65_536;
 const MAX_VECTOR_BYTES = 8 * MAX_DIMENSIONS;
@@ -56,6 +59,8 @@ export function slotBytes(spec: VectorSpec): number {
 
 let kernelModule: object | undefined;
 let scratch: KernelMemory | undefined;
+/** How many more segments of this process may get a memory of their own. */
+let memoriesLeft = MAX_MEMORIES;
 
 /** A WebAssembly memory of fixed size. The OS commits it on first use. */
 class KernelMemory {
@@ -83,10 +88,23 @@ class KernelMemory {
   }
 }
 
-/** The memory that all small segments share. It holds one vector besides the probe. */
+/** The memory that all plain segments share. It holds one vector besides the probe. */
 function scratchMemory(): KernelMemory {
   scratch ??= new KernelMemory(MAX_VECTOR_BYTES);
   return scratch;
+}
+
+/** @returns undefined if the process is short of address space. */
+function ownMemory(dataBytes: number): KernelMemory | undefined {
+  if (memoriesLeft === 0) return undefined;
+  try {
+    const memory = new KernelMemory(dataBytes);
+    memoriesLeft--;
+    return memory;
+  } catch (error) {
+    if (!(error instanceof RangeError)) throw error;
+    return undefined;
+  }
 }
 
 /** @returns a probe that refers to `bytes`. */
@@ -100,14 +118,15 @@ export function toProbe(spec: VectorSpec, bytes: Uint8Array): Probe {
 
 /**
  * An array of vectors with a fixed capacity. A large segment is a WebAssembly memory, which the kernels read in place.
- * A small one is a plain buffer, and copies each vector to a shared memory to measure it.
+ * A small one, or one that gets no such memory, is a plain buffer. It copies each vector to a shared memory to
+ * measure it.
  */
 export class Segment {
   readonly capacity: number;
   readonly #isL2: boolean;
   readonly #isCosine: boolean;
   readonly #isDouble: boolean;
-  readonly #isSmall: boolean;
+  readonly #isPlain: boolean;
   readonly #vectorBytes: number;
   readonly #paddedBytes: number;
   readonly #stride: number;
@@ -128,13 +147,19 @@ export class Segment {
     this.#paddedBytes = paddedBytes(spec);
     this.#stride = slotBytes(spec);
     const bytes = capacity * this.#stride;
-    this.#isSmall = bytes <= MAX_SMALL_BYTES;
-    this.#memory = this.#isSmall ? scratchMemory() : new KernelMemory(bytes);
+    const own = bytes > MAX_SMALL_BYTES ? ownMemory(bytes) : undefined;
+    this.#isPlain = own === undefined;
+    this.#memory = own ?? scratchMemory();
     const name: KernelName = `${this.#isL2 ? 'l2' : 'dot'}_${spec.type}`;
     this.#kernel = this.#memory.kernels[name];
     this.#batchKernel = this.#memory.kernels[`batch_${name}`];
-    this.#vectors = this.#isSmall ? new Uint8Array(bytes) : this.#memory.bytes.subarray(DATA_ADDRESS);
+    this.#vectors = this.#isPlain ? new Uint8Array(bytes) : this.#memory.bytes.subarray(DATA_ADDRESS);
     this.#norms = new Float64Array(this.#vectors.buffer, this.#vectors.byteOffset);
+  }
+
+  /** Call this once, when the segment is left to the garbage collector. */
+  release(): void {
+    if (!this.#isPlain) memoriesLeft++;
   }
 
   /** Copies the first `count` vectors of `source`. */
@@ -173,7 +198,7 @@ export class Segment {
       positions[queued++] = at;
     }
     this.#memory.load(probe, this.#paddedBytes);
-    if (this.#isSmall) for (let i = 0; i < queued; i++) sums[i] = this.#sum(probe, slots[positions[i]!]! - base);
+    if (this.#isPlain) for (let i = 0; i < queued; i++) sums[i] = this.#sum(probe, slots[positions[i]!]! - base);
     else this.#batchKernel(QUEUE_ADDRESS, QUEUE_ADDRESS + 4 * queued, SUMS_ADDRESS, this.#paddedBytes);
     for (let i = 0; i < queued; i++) {
       const at = positions[i]!;
@@ -196,7 +221,7 @@ export class Segment {
     const bytes = this.#paddedBytes;
     const at = index * this.#stride;
     this.#memory.load(probe, bytes);
-    if (!this.#isSmall) return this.#kernel(0, DATA_ADDRESS + at, bytes);
+    if (!this.#isPlain) return this.#kernel(0, DATA_ADDRESS + at, bytes);
     this.#memory.bytes.set(this.#vectors.subarray(at, at + bytes), DATA_ADDRESS);
     return this.#kernel(0, DATA_ADDRESS, bytes);
   }

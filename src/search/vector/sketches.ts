@@ -20,7 +20,7 @@ export class Sketches {
   readonly #vectors: VectorStore;
   readonly #lists: SlotLists;
   /** Its slots are nodes. */
-  #codes: VectorStore;
+  readonly #codes: VectorStore;
 
   static suit({ type, dimensions }: VectorSpec): boolean {
     return type === 'FLOAT32' && dimensions >= MIN_DIMENSIONS;
@@ -33,6 +33,10 @@ export class Sketches {
     this.#vectors = vectors;
     this.#lists = lists;
     this.#codes = new VectorStore(this.spec);
+  }
+
+  get bytes(): number {
+    return this.#codes.bytes;
   }
 
   /** Scales a vector so that its largest element is ±127. */
@@ -54,7 +58,7 @@ export class Sketches {
   }
 
   clear(): void {
-    this.#codes = new VectorStore(this.spec);
+    this.#codes.clear();
   }
 
   /** Keeps the nodes that may be within `bound` of a probe. @param norm of the probe itself, not of its sketch. */

@@ -13,7 +13,16 @@ export class SlotLists {
   readonly #heads = new IntTable(1);
   readonly #slots = new IntTable(3);
 
-  /** Only this method allocates. @throws RangeError, and keeps all lists. */
+  get bytes(): number {
+    return this.#heads.bytes + this.#slots.bytes;
+  }
+
+  /** Frees the lists from this number on, which must be empty. */
+  trim(lists: number): void {
+    this.#heads.trim(lists);
+  }
+
+  /** Makes room, so that changes allocate nothing. @throws RangeError, and keeps all lists. */
   fit(lists: number, slots: number): void {
     this.#heads.reserve(lists);
     this.#slots.reserve(slots);

@@ -3,7 +3,7 @@ import type { Steps } from '../../lib/steps.ts';
 import { FIRST_NODE, Graph } from './graph.ts';
 import { GraphBuilder } from './graph-builder.ts';
 import type { Neighbor } from './ranking.ts';
-import { slotBytes, toProbe } from './segment.ts';
+import { toProbe } from './segment.ts';
 import { NONE, SlotLists } from './slot-lists.ts';
 import { type Searchable, type VectorQuery, VectorSearch } from './vector-search.ts';
 import { type VectorSpec, vectorBytes } from './vector-spec.ts';
@@ -11,9 +11,13 @@ import { VectorStore } from './vector-store.ts';
 
 export type { Neighbor, VectorQuery };
 
+export type Blobs = Pick<readonly Uint8Array[], 'length' | 'at'>;
+
 const STEPS_PER_MAINTAIN = 5;
-/** A slot's row and a list's head in `SlotLists`. */
-const LIST_BYTES = 16;
+/** Slots and nodes are signed 32-bit integers. */
+const MAX_VECTORS = 2_000_000_000;
+/** The heap objects of a store, a graph and their tables. */
+const FIXED_BYTES = 4_096;
 
 interface Contents extends Searchable {
   documentCount: number;
@@ -45,13 +49,10 @@ export class VectorIndex {
     return this.#contents.documentCount;
   }
 
-  /** The memory in use once the graph is complete. It depends only on the number of vectors, so replicas agree. */
+  /** The memory in use once the graph is complete, including what deleted vectors still take. */
   get bytes(): number {
-    const { spec, store, graph } = this.#contents;
-    // A row of the bottom layer has 2m + 1 words. The upper layers add about one per node.
-    const graphBytes = graph === undefined ? 0 : LIST_BYTES + 4 * (2 * graph.m + 2);
-    const sketchBytes = graph?.sketches === undefined ? 0 : slotBytes(graph.sketches.spec);
-    return store.length * (slotBytes(spec) + LIST_BYTES + graphBytes + sketchBytes);
+    const { store, documents, graph } = this.#contents;
+    return FIXED_BYTES + store.bytes + documents.bytes + (graph?.bytes ?? 0);
   }
 
   /** The number of insertions and deletions that await `maintain`. */
@@ -67,19 +68,20 @@ export class VectorIndex {
    * @param vectors blobs of `vectorBytes`, which are copied. None deletes the document.
    * @throws RangeError if memory runs out. The index is then unchanged.
    */
-  set(id: number, vectors: readonly Uint8Array[]): void {
+  set(id: number, vectors: Blobs): void {
     const { spec, store, documents, graph } = this.#contents;
-    for (const vector of vectors) this.#checkLength(vector);
     const old: number[] = [];
     for (let slot = documents.first(id); slot !== NONE; slot = documents.next(slot)) old.push(slot);
     if (old.length === 0 && vectors.length === 0) return;
     this.#fit(id + 1, store.length + vectors.length);
     for (let i = vectors.length - 1; i >= 0; i--) {
-      if (i < old.length && store.equals(old[i]!, vectors[i]!)) {
+      const vector = vectors.at(i)!;
+      this.#checkLength(vector);
+      if (i < old.length && store.equals(old[i]!, vector)) {
         documents.move(old[i]!, id);
         old[i] = NONE;
       } else {
-        const probe = toProbe(spec, vectors[i]!);
+        const probe = toProbe(spec, vector);
         const slot = store.push(probe);
         documents.add(id, slot);
         graph?.add(slot, probe.norm);
@@ -108,8 +110,15 @@ export class VectorIndex {
     for (let i = 0; i < STEPS_PER_MAINTAIN && this.backlog > 0; i++) this.#contents.builder?.step();
   }
 
+  /** Frees the memory for the ids from `idLimit` on, which must have no vectors. */
+  trim(idLimit: number): void {
+    this.#contents.documents.trim(idLimit);
+  }
+
   /** Empties the index, and leaves its memory to the garbage collector. */
   dispose(): void {
+    this.#contents.store.clear();
+    this.#contents.graph?.sketches?.clear();
     this.#contents = emptyContents(this.#contents.spec);
   }
 
@@ -119,6 +128,7 @@ export class VectorIndex {
 
   #fit(ids: number, slots: number): void {
     const { store, documents, graph } = this.#contents;
+    assert(slots <= MAX_VECTORS, 'Cannot index a vector: a field has at most two billion in one shard');
     store.fit(slots);
     documents.fit(ids, slots);
     graph?.lists.fit(FIRST_NODE, slots);

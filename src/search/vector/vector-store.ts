@@ -2,11 +2,12 @@ import { type Batch, MAX_SMALL_BYTES, type Probe, Segment, slotBytes } from './s
 import type { VectorSpec } from './vector-spec.ts';
 
 const MAX_SEGMENT_BYTES = 64 * 2 ** 20;
+const GROWTH = 1.25;
 const UNMEASURED = -1;
 
 /**
- * The vectors of an index, in slots 0 to `length` − 1 without gaps. The first segment doubles while it is small. After
- * that the store grows and shrinks by whole segments, and copies nothing.
+ * The vectors of an index, in slots 0 to `length` − 1 without gaps. The first segment is copied to grow while it is
+ * small, and to shrink once half of its vectors are gone. Beyond it, the store grows and shrinks by whole segments.
  */
 export class VectorStore {
   readonly #spec: VectorSpec;
@@ -16,6 +17,8 @@ export class VectorStore {
   readonly #mask: number;
   readonly #maxSmallSlots: number;
   #length = 0;
+  /** The slots that take memory. The OS commits a large segment as it is written, and gets no part of it back. */
+  #committed = 0;
 
   constructor(spec: VectorSpec) {
     this.#spec = spec;
@@ -28,6 +31,10 @@ export class VectorStore {
     return this.#length;
   }
 
+  get bytes(): number {
+    return this.#committed * slotBytes(this.#spec);
+  }
+
   get capacity(): number {
     return this.#segments.length * (this.#segments[0]?.capacity ?? 0);
   }
@@ -35,12 +42,20 @@ export class VectorStore {
   /** Adapts the capacity to `slots`, at least `length`. @throws RangeError, and keeps all vectors. */
   fit(slots: number): void {
     const full = this.#mask + 1;
-    const first = 2 * slots <= this.#maxSmallSlots ? 2 * slots : full;
+    const wanted = Math.ceil(GROWTH * slots);
     const mustGrow = this.capacity < Math.min(slots, full);
-    if (mustGrow || 2 * first < Math.min(this.capacity, this.#maxSmallSlots)) this.#moveTo(first);
+    if (mustGrow || 2 * slots + 1 < Math.min(this.#committed, full))
+      this.#moveTo(wanted <= this.#maxSmallSlots ? wanted : full);
     while (this.capacity < slots) this.#segments.push(new Segment(this.#spec, full));
     // The margin keeps a length that oscillates from allocating a segment each time.
-    while (this.capacity - slots > 1.125 * full) this.#segments.pop();
+    while (this.capacity - slots > 1.125 * full) this.#segments.pop()!.release();
+    this.#committed = Math.min(Math.max(this.#committed, slots), this.capacity);
+  }
+
+  clear(): void {
+    for (const segment of this.#segments.splice(0)) segment.release();
+    this.#length = 0;
+    this.#committed = 0;
   }
 
   /** Copies the vector into a slot that `fit` has provided. */
@@ -92,6 +107,7 @@ export class VectorStore {
   #moveTo(capacity: number): void {
     const segment = new Segment(this.#spec, capacity);
     if (this.#length > 0) segment.copyFrom(this.#segments[0]!, this.#length);
-    this.#segments.splice(0, this.#segments.length, segment);
+    for (const old of this.#segments.splice(0, this.#segments.length, segment)) old.release();
+    this.#committed = capacity <= this.#maxSmallSlots ? capacity : this.#length;
   }
 }

@@ -75,23 +75,25 @@ describe('Vector storage', () => {
     }
   });
 
-  it('returns a large result in steps, and counts deleted vectors no longer', () => {
+  it('returns a large result in steps, and counts deleted vectors until their memory is freed', () => {
     const model = new Model({ dimensions: 1 });
     for (let id = 0; id < 70_000; id++) model.index.set(id, [encodeVector(model.spec, [id])]);
     const { bytes } = model.index;
     for (let id = 0; id < 35_000; id++) model.set(id);
-    expect(model.index.bytes).toBe(bytes / 2);
+    expect(model.index.bytes).toBeGreaterThan(0.6 * bytes);
     const search = () => model.index.nearest(model.query([0]), 1e6);
     expect(runAllSteps(search()).filter(({ id }, i) => id === 35_000 + i)).toHaveLength(35_000);
     expect([...search()].length).toBeGreaterThan(45);
+    for (let id = 35_000; id < 40_000; id++) model.set(id);
+    expect(model.index.bytes).toBeLessThan(0.5 * bytes);
   });
 
-  it('needs no WebAssembly memory for a small index, and is unchanged if a large one gets none', () => {
+  it('works without further WebAssembly memories', () => {
     new Model().fill(1);
     refuseMemories();
     const model = new Model({ dimensions: 8192, type: 'FLOAT64' }).fill(12);
     const point = model.randomPoint();
-    expect(() => model.set(0, ...times(24, () => point))).toThrow(RangeError);
+    model.set(0, ...times(24, () => point));
     expect(runAllSteps(model.index.nearest(model.query(point), 99))).toEqual(model.scan(point, model.query(point)));
   });
 

@@ -9,6 +9,7 @@ import { ClockHand, type LapEnd, type VictimSource } from '../../eviction/clock-
 import { type HitCounters, VICTIMS_PER_STEP } from '../../eviction/eviction.ts';
 import { evictionPolicyOf, type KeyspacePolicy } from '../../policy.ts';
 import { EVICT, internalRequest } from '../requests/internal-request.ts';
+import { limitOfKeys } from '../search/limit-of-keys.ts';
 import { isSharded, type ShardId, serverOf } from '../shards/shard-map.ts';
 import type { Group } from './group.ts';
 import { KeyBudget } from './key-budget.ts';
@@ -96,8 +97,7 @@ export class Evictor implements HitCounters {
     const { maxMemoryBytes } = this.#policy;
     if (maxMemoryBytes === 0) return 0;
     const { databases, shard } = this.#group.machine;
-    // Replicas differ in the size of their indexes, so the leader's decide.
-    const limit = Math.max(1, this.#memory().limitOf(shard.id) - databases.sum(({ indexBytes }) => indexBytes));
+    const limit = limitOfKeys(this.#memory().limitOf(shard.id), databases);
     const overshoot = Math.max(maxMemoryBytes, MIN_OVERSHOOT_BYTES);
     if (this.canEvict && !this.#isExhausted) return Math.max(databases.shared.bytes, limit) + overshoot;
     // Other shards evict for one that has no victims, for example because all its keys are moving.

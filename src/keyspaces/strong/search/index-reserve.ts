@@ -53,10 +53,10 @@ function isBuilding({ hasMember, group }: Shard): boolean {
   return hasMember && group.machine.indexes.isBuilding;
 }
 
-function actualBytesOf({ group }: Shard): number {
+export function actualBytesOf({ group }: Shard): number {
   return group.machine.databases.sum(({ indexBytes }) => indexBytes);
 }
 
-function recordedBytesOf({ group }: Shard): number {
+export function recordedBytesOf({ group }: Shard): number {
   return group.machine.shard.indexBytes.get() ?? 0;
 }

@@ -6,7 +6,7 @@ import type { LapEnd } from '../../eviction/clock-hand.ts';
 import type { Eviction, HitCounters } from '../../eviction/eviction.ts';
 import { evictionPolicyOf, type KeyspacePolicy } from '../../policy.ts';
 import { type KeyspaceMemory, START_SHARE } from '../group/evictor.ts';
-import { IndexReserve } from '../search/index-reserve.ts';
+import { actualBytesOf, IndexReserve, recordedBytesOf } from '../search/index-reserve.ts';
 import type { Shard } from '../shard.ts';
 import { EvictionRounds } from './eviction-rounds.ts';
 import { isSharded, type ShardId, type ShardMap, type SlotRange } from './shard-map.ts';
@@ -67,9 +67,12 @@ export class ShardMemory implements Eviction, KeyspaceMemory {
     return this.#shards.all.some(({ eviction }) => eviction.canEvict);
   }
 
+  /** Indexes may regain their recorded size whatever the limit is. */
   get hasRoomForIndexes(): boolean {
     const limit = INDEX_BUILD_SHARE * this.#policy.maxMemoryBytes;
-    return limit === 0 || sum(this.#shards.all.map(({ eviction }) => eviction.usedBytes())) <= limit;
+    const { all } = this.#shards;
+    if (limit === 0 || sum(all.map(({ eviction }) => eviction.usedBytes())) <= limit) return true;
+    return sum(all.map(actualBytesOf)) < INDEX_BUILD_SHARE * sum(all.map(recordedBytesOf));
   }
 
   get hitCounters(): readonly HitCounters[] {

@@ -1,0 +1,39 @@
+import type { PageTable } from '../../data/collections/pages/page-table.ts';
+import { TreeMemberSet } from '../../data/collections/tree/tree-member-set.ts';
+import { scratchBytes } from './scratch.ts';
+
+const MAX_HEAP_KEYS = 256;
+const MAX_HEAP_KEY_BYTES = 256;
+
+/** The keys that an index has to read again. One script may change millions, so all but a few wait outside the heap. */
+export class ChangedKeys {
+  readonly #few = new Set<string>();
+  readonly #rest: TreeMemberSet;
+
+  constructor(pages: PageTable) {
+    this.#rest = new TreeMemberSet(pages);
+  }
+
+  get isEmpty(): boolean {
+    return this.#few.size === 0 && this.#rest.size === 0;
+  }
+
+  add(key: string): void {
+    if (this.#few.size < MAX_HEAP_KEYS && key.length <= MAX_HEAP_KEY_BYTES) this.#few.add(key);
+    else if (!this.#few.has(key)) this.#rest.add(scratchBytes(key));
+  }
+
+  /** Removes any key. The set must not be empty. */
+  take(): string {
+    for (const key of this.#few) if (this.#few.delete(key)) return key;
+    const { tree } = this.#rest;
+    tree.seek(tree.size - 1);
+    const key = tree.key.toString('latin1');
+    tree.remove();
+    return key;
+  }
+
+  release(): void {
+    this.#rest.release();
+  }
+}
