@@ -138,7 +138,7 @@ describe('The working memory of a node', () => {
 
   it.for([1, 3])('is released when the leader dies and clients leave, with %i shards', SLOW, shards => {
     const { nodes, leader, name, client, memory } = start(shards);
-    const leaving = nodes.client(name, 'CLIENT SETNAME leaving');
+    const leaving = nodes.client(name);
     const id = leaving.ask('CLIENT ID');
     nodes.kill(leader);
     for (const each of [client, leaving]) each.sendTogether([ALL, 'SET k v', ALL, `${ALL} TIMEOUT 1`]);
@@ -159,7 +159,6 @@ describe('An index', () => {
     const [before, smallBytes] = [liveMemory(), indexBytesOf(replica)];
     create('1');
     const [after, largeBytes] = [liveMemory(), indexBytesOf(replica) - smallBytes];
-    process.stderr.write();
     expect(after.heapBytes - before.heapBytes).toBeLessThan(16 * 40_000);
     expect(after.bufferBytes - before.bufferBytes).toBeLessThan(1.25 * largeBytes);
     load(replica, 39_600, i => `DEL d:${100_400 + i}`);

@@ -23,14 +23,18 @@ export class ChangedKeys {
     else if (!this.#few.has(key)) this.#rest.add(scratchBytes(key));
   }
 
-  /** Removes any key. The set must not be empty. */
-  take(): string {
-    for (const key of this.#few) if (this.#few.delete(key)) return key;
-    const { tree } = this.#rest;
-    tree.seek(tree.size - 1);
-    const key = tree.key.toString('latin1');
-    tree.remove();
-    return key;
+  /** Removes each key as it yields it. Keys that are added meanwhile may remain. */
+  *drain(): Generator<string, void> {
+    for (const key of this.#few) {
+      this.#few.delete(key);
+      yield key;
+    }
+    for (const { tree } = this.#rest; tree.size > 0; ) {
+      tree.seek(tree.size - 1);
+      const key = tree.key.toString('latin1');
+      tree.remove();
+      yield key;
+    }
   }
 
   release(): void {

@@ -156,8 +156,7 @@ export class LiveIndex {
 
   *#updateChanged(): Steps<void> {
     const { pace } = this.content;
-    while (!this.#changed.isEmpty) {
-      const name = this.#changed.take();
+    for (const name of this.#changed.drain()) {
       const key = Buffer.from(name, 'latin1');
       const reader = new DocumentReader(this.dataset, this.schema, pace);
       const isPartial = this.#host.isPartial(this.dataset.dbIndex, key);

@@ -61,16 +61,22 @@ export class TextIndex {
 
   /** Postings that a short document keeps are left alone. Those of a long one are all replaced. */
   *update(id: number, before: DocumentRecord, after: DocumentRecord): Steps<void> {
-    let old = NO_TERMS;
-    const oldLength = yield* this.#analyze(before, (batch, isFirst, isLast) => {
-      if (!isFirst || !isLast) return this.#remove(id, batch, NO_TERMS);
-      old = batch;
-      return [];
-    });
+    const old = before[2].length === 0 ? NO_TERMS : yield* this.#retract(id, before);
     this.maxFrequencies.set(id, 0);
     const length = yield* this.#analyze(after, (batch, isFirst) => this.#post(id, batch, isFirst ? old : undefined));
-    this.totalLength += length - oldLength;
+    this.totalLength += length;
     this.lengths.set(id, length);
+  }
+
+  /** Subtracts a document's length. @returns its postings if they are one batch; otherwise it removes them. */
+  *#retract(id: number, record: DocumentRecord): Steps<Batch> {
+    let remaining = NO_TERMS;
+    this.totalLength -= yield* this.#analyze(record, (batch, isFirst, isLast) => {
+      if (!isFirst || !isLast) return this.#remove(id, batch, NO_TERMS);
+      remaining = batch;
+      return [];
+    });
+    return remaining;
   }
 
   *#remove(id: number, batch: Batch, kept: Batch): Steps<void> {

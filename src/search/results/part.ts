@@ -1,6 +1,7 @@
 import { MAX_REPLY_BYTES, replyTooLong } from '../../commands/core/errors.ts';
 import { readerOf } from '../../lib/byte-reader.ts';
 import { ByteWriter } from '../../lib/byte-writer.ts';
+import { REPLY_COPIES } from '../../resp/reply-writer.ts';
 import { fail } from '../errors.ts';
 import type { MemoryAccount } from '../memory-account.ts';
 import { LOOKUP_NS, type Pace } from '../pace.ts';
@@ -38,9 +39,6 @@ export interface IndexStatus {
 export interface Part extends PartHeader {
   readonly chunks: Buffer[];
 }
-
-/** A reply is in memory twice while its segments are joined. */
-export const REPLY_COPIES = 2;
 
 /** A name or value in a decoded row, without its characters. */
 const DECODED_BYTES = 64;

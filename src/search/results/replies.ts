@@ -1,7 +1,7 @@
 import { MAX_REPLY_BYTES, replyTooLong } from '../../commands/core/errors.ts';
 import type { Steps } from '../../lib/steps.ts';
 import { printfG } from '../../redis/printf-g.ts';
-import { ReplyWriter } from '../../resp/reply-writer.ts';
+import { REPLY_COPIES, ReplyWriter } from '../../resp/reply-writer.ts';
 import type { Pipeline } from '../aggregate/pipeline.ts';
 import { fail } from '../errors.ts';
 import { scratchBytes } from '../index/scratch.ts';
@@ -10,7 +10,7 @@ import { Pace } from '../pace.ts';
 import { PAYLOAD, type SearchRequest } from '../query/search-request.ts';
 import { asText, heapBytesOf, isList, type Row, type Value } from '../value.ts';
 import { pageOfHits, totalOf } from './merge.ts';
-import { type Part, REPLY_COPIES } from './part.ts';
+import type { Part } from './part.ts';
 
 /** Room for the framing of the values that the shards have returned. */
 const MAX_BYTES = 2 * MAX_REPLY_BYTES;

@@ -16,7 +16,6 @@ export function testMachine(outlets: Partial<StateMachinePorts> = {}, actors = n
     log,
     lua: LUA_MODULE,
     stemmer: snowballStem,
-    workingMemory: new WorkingMemory(),
     monotonicMs: () => 0,
     mayBuildIndex: () => true,
     canEvict: () => false,

@@ -83,6 +83,7 @@ export class ReplicaSearch {
     const { executor, effects } = this.#request;
     if (!isWrite && !effects.isReplying) return executor.reply.nullBulk();
     const args = decodeArguments(command);
+    if (!isWrite) this.#memory.hold(executor.reply.byteLength, 'external');
     // The executor's random numbers are the same on all replicas only if all draw them.
     const random = new SeededRandom(executor.dataset.shared.nowMs);
     const coordinator = new Coordinator(args, executor.reply, {
