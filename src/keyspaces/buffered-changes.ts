@@ -11,6 +11,9 @@ const COALESCE_AFTER_BYTES = 2 << 20;
 /** Copying a value below `LARGE_BYTES` makes its flush faster, but copying many at once would block the node. */
 const MAX_COPIED_BYTES = 8 << 20;
 
+/** The keys of coalesced writes are on the heap, so long ones are staged sooner. */
+const MAX_COALESCED_KEY_BYTES = 8 << 20;
+
 type StagingDisk = Changes & Pick<Disk, 'stage'>;
 
 interface Put {
@@ -37,6 +40,8 @@ export class BufferedChanges implements Changes {
   /** Puts that come after all buffered changes of their key, by key in latin1. */
   readonly #latest = new Map<string, Put>();
   #maxLatest = COALESCED_KEYS;
+  /** The keys that were added to `#latest` since the last spill. */
+  #newKeyBytes = 0;
 
   constructor(disk: StagingDisk) {
     this.#staged = disk.stage();
@@ -46,8 +51,10 @@ export class BufferedChanges implements Changes {
   put(key: Uint8Array, value: Uint8Array, tail?: Uint8Array): void {
     if (tail === undefined && (this.#stagedBytes < COALESCE_AFTER_BYTES || value.length < MIN_COALESCED_BYTES))
       return this.#hold(key, value);
+    const { size } = this.#latest;
     this.#latest.set(nameOf(key), { value: ownCopy(value), tail });
-    if (this.#latest.size > this.#maxLatest) this.#spill();
+    if (this.#latest.size > size) this.#newKeyBytes += key.length;
+    if (this.#latest.size > this.#maxLatest || this.#newKeyBytes > MAX_COALESCED_KEY_BYTES) this.#spill();
   }
 
   /** Stages the copied values of `#latest`, which is more compact. */
@@ -55,6 +62,7 @@ export class BufferedChanges implements Changes {
     for (const [name, { value, tail }] of this.#latest)
       if (tail === undefined) this.#hold(Buffer.from(name, 'latin1'), value);
     this.#maxLatest = this.#latest.size + COALESCED_KEYS;
+    this.#newKeyBytes = 0;
   }
 
   delete(key: Uint8Array): void {
@@ -117,6 +125,7 @@ export class BufferedChanges implements Changes {
     this.#stagedBytes = 0;
     if (this.#latest.size > 0) this.#latest.clear();
     this.#maxLatest = COALESCED_KEYS;
+    this.#newKeyBytes = 0;
   }
 }
 

@@ -4,6 +4,7 @@ import { BufferedChanges } from '../../src/keyspaces/buffered-changes.ts';
 import type { Changes } from '../../src/keyspaces/record-table.ts';
 import { SeededRandom } from '../../src/lib/seeded-random.ts';
 import { stageFor } from '../../src/sim/disk/staged-changes.ts';
+import { liveMemory } from '../support/live-memory.ts';
 import { SLOW } from '../support/long.ts';
 
 const bufferFor = (disk: Changes) => new BufferedChanges(Object.assign(disk, { stage: () => stageFor(disk) }));
@@ -56,6 +57,14 @@ test('Of many large values, most reach the disk by reference', () => {
   for (let key = 0; key < 200; key++) held.put(Buffer.of(key), Buffer.of(), value);
   held.release();
   expect(put.mock.calls.filter(([, , tail]) => tail === value).length).toBeGreaterThan(180);
+});
+
+test('Long keys do not pile up on the heap', SLOW, () => {
+  const held = bufferFor({ put() {}, delete() {}, deleteRange() {} });
+  const before = liveMemory().heapBytes;
+  for (let i = 0; i < 3_000; i++) held.put(Buffer.alloc(10_000, `${i} `), Buffer.alloc(MIN_COALESCED_BYTES));
+  expect(liveMemory().heapBytes - before).toBeLessThan(12 << 20);
+  held.release();
 });
 
 test('The last value of each key wins among more keys than are coalesced', SLOW, () => {

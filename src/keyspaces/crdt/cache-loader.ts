@@ -1,10 +1,9 @@
 import type { Call } from '../../commands/core/key-operation.ts';
 import { fieldKeyOf } from '../../lib/field-key.ts';
-import { keyName } from '../../redis/key-name.ts';
 import { NO_RECORD, type RecordStore } from '../../store/record-store.ts';
 import type { CrdtType } from '../../store/records/value-type.ts';
 import type { CachedField, CollectionCache } from './collection-cache.ts';
-import { NO_VALUE, nameOf } from './field-names.ts';
+import { idOfName, NO_VALUE, nameOf } from './field-names.ts';
 import type { FieldRecords, KeyState, LiveField } from './field-records.ts';
 import { namesIn } from './named-fields.ts';
 
@@ -13,6 +12,12 @@ const MAX_BYTES_LOADED_WHOLE = 8 << 10;
 
 /** A collection with more fields never has a compact encoding. */
 const MAX_COMPACT_FIELDS = 512;
+
+/** A name is copied from the index, and then into the cache. */
+const LOADED_COPIES = 2;
+
+/** A hash with a value of this size never has a compact encoding. */
+const LARGE_VALUE_BYTES = 8 << 10;
 
 type NamedRecord = Pick<LiveField, 'name' | 'ref'>;
 
@@ -30,15 +35,17 @@ export class CacheLoader {
    * Loads what the call needs of the key's visible state. For a large, uncached collection that is only the named
    * fields, which `CollectionCache.touch` drops again.
    *
-   * @returns how many of the collection's fields were not loaded.
+   * @returns how many of the collection's fields were not loaded, or an error if it is too large.
    */
-  load(cache: CollectionCache, call: Call, state: KeyState): number {
+  load(cache: CollectionCache, call: Call, state: KeyState): number | string {
     if (isCached(cache, state)) return 0;
     const records = this.#records;
     const { key, stats, visible } = state;
     const { type } = visible;
     const names = type !== undefined && stats!.bytes > MAX_BYTES_LOADED_WHOLE ? namesIn(call, type) : undefined;
     if (type === undefined || names === undefined) {
+      const refusal = type && cache.refusalOf(stats!.bytes - stats!.expiredBytes, LOADED_COPIES);
+      if (refusal !== undefined) return refusal;
       const fields = type === undefined ? [] : records.fieldsOf(key).filter(field => records.isVisible(field, visible));
       cache.load(key, this.#withValues(fields), visible.cutoffMs);
       return 0;
@@ -61,7 +68,10 @@ export class CacheLoader {
         this.#records.isVisible(field, visible),
       );
       cache.drop(key);
-      cache.put(key, this.#withValues(fields));
+      cache.put(
+        key,
+        this.#withValues(fields).map(({ name, value }) => ({ name, value: value?.subarray(0, LARGE_VALUE_BYTES) })),
+      );
     }
     const { encoding } = cache.find(key)!;
     cache.touch(key);
@@ -79,9 +89,9 @@ function isCached(cache: CollectionCache, { key, visible }: KeyState): boolean {
 
 /** Returns a field name that is not in `names`. */
 function nameBesides(names: readonly Buffer[], type: CrdtType): Buffer {
-  const taken = new Set(names.map(keyName));
+  const taken = new Set(names.map(idOfName));
   for (let number = 0; ; number++) {
     const name = nameOf(type, Buffer.from(String(number)));
-    if (!taken.has(keyName(name))) return name;
+    if (!taken.has(idOfName(name))) return name;
   }
 }

@@ -5,7 +5,9 @@ import { CommandEvents } from '../../data/command-events.ts';
 import { Dataset } from '../../data/dataset.ts';
 import { Executor, SLICE_SIZE } from '../../data/executor.ts';
 import { NEWEST_VERSION } from '../../data/log-version.ts';
+import { Reservation, type WorkingMemory } from '../../lib/working-memory.ts';
 import { keyName } from '../../redis/key-name.ts';
+import { MINUS } from '../../resp/ascii.ts';
 import { BlockPool } from '../../resp/block-pool.ts';
 import { ReplyWriter } from '../../resp/reply-writer.ts';
 import type { LiveValue } from '../../store/operations/outcome.ts';
@@ -14,7 +16,7 @@ import { NEVER } from '../../store/records/record.ts';
 import type { CrdtType } from '../../store/records/value-type.ts';
 import { EditRecorder, type FieldEdit, type KeyEdits } from './edit-recorder.ts';
 import { fieldIn, NO_VALUE, nameOf, scoreIn, typeOfName, valueOfScore } from './field-names.ts';
-import { MAX_ELEMENTS_OF_COMMAND, TOO_MANY_ELEMENTS } from './limits.ts';
+import { MAX_ELEMENTS_OF_COMMAND, TOO_MANY_ELEMENTS, tooLittleMemory } from './limits.ts';
 
 /** A command iterates over its elements up to three times: to read, to store and to reply. */
 const MAX_SLICES = (3 * MAX_ELEMENTS_OF_COMMAND) / SLICE_SIZE;
@@ -24,24 +26,25 @@ const MAX_BYTES = 1 << 30;
 
 /** The cache's limit, excluding its largest collection, which would otherwise be reloaded for each command. */
 const MAX_CACHED_BYTES = 32 << 20;
+/** The same limit, and that of the largest collection, as shares of the working memory. */
+const CACHED_SHARE = 1 / 16;
+const LARGEST_SHARE = 1 / 8;
 
 /** Eviction frees this much extra: finding the first entry of a `Map` is slow after many deletions at its start. */
 const EVICTION_BATCH_BYTES = 256 << 10;
 
-/** The approximate heap size of an `Entry`. */
-const ENTRY_BYTES = 256;
+/** The approximate heap size of an entry, without its key. */
+const ENTRY_BYTES = 128;
+
+export interface CacheHost {
+  readonly commandFailed: CommandFailed;
+  readonly workingMemory: WorkingMemory;
+}
 
 /** An undefined value deletes the field. */
 export interface CachedField {
   readonly name: Buffer;
   readonly value: Buffer | undefined;
-}
-
-/** A collection that stays in the cache between commands. */
-interface Entry {
-  readonly key: Buffer;
-  /** The cache has the key's fields of one type that were written at or after this time. */
-  readonly cutoffMs: number;
 }
 
 /** The result of a command. */
@@ -61,17 +64,23 @@ export class CollectionCache {
   readonly #dataset: Dataset;
   readonly #executor: Executor;
   readonly #edits = new EditRecorder();
-  readonly #failed: CommandFailed;
-  /** By `keyName`, the most recently used last. */
-  readonly #entries = new Map<string, Entry>();
+  readonly #host: CacheHost;
+  readonly #reservation: Reservation;
+  /**
+   * The collections that stay between commands, by `keyName` and the most recently used last. Each has its fields of one
+   * type that were written at or after this time.
+   */
+  readonly #entries = new Map<string, number>();
+  #entryBytes = 0;
   /** The largest collection, with its size when it was loaded. */
   #largest: { readonly name: string; readonly bytes: number } | undefined;
   #events: KeyEvent[] = [];
   readonly #eventsOfCommand = new CommandEvents(({ event }) => this.#events.push(event));
 
   /** @param store the keyspace's store. */
-  constructor(store: RecordStore, failed: CommandFailed) {
-    this.#failed = failed;
+  constructor(store: RecordStore, host: CacheHost) {
+    this.#host = host;
+    this.#reservation = new Reservation(host.workingMemory, 'external');
     this.#dataset = new Dataset(store.createEmpty(false));
     this.#dataset.listen(this.#edits);
     this.#executor = new Executor(this.#dataset, this.#reply, true);
@@ -87,7 +96,7 @@ export class CollectionCache {
 
   /** The expiry cutoff with which the key was loaded; undefined if it is not cached. */
   cutoffOf(key: Buffer): number | undefined {
-    return this.#entries.get(keyName(key))?.cutoffMs;
+    return this.#entries.get(keyName(key));
   }
 
   /** Replaces the key with all its fields that are visible at this expiry cutoff. */
@@ -97,29 +106,48 @@ export class CollectionCache {
     this.put(key, fields);
     const [name, bytes] = [keyName(key), this.#dataset.bytes - before];
     if (bytes > (this.#largest?.bytes ?? 0)) this.#largest = { name, bytes };
-    this.#entries.set(name, { key: Buffer.from(key), cutoffMs });
+    this.#entries.set(name, cutoffMs);
+    this.#entryBytes += ENTRY_BYTES + key.length;
   }
 
   /** Call after a command. Marks a fully loaded key as most recently used, and drops any other. */
   touch(key: Buffer): void {
     const name = keyName(key);
-    const entry = this.#entries.get(name);
-    if (entry === undefined || this.find(key) === undefined) return this.drop(key);
+    const cutoffMs = this.#entries.get(name);
+    if (cutoffMs === undefined || this.find(key) === undefined) return this.drop(key);
     this.#entries.delete(name);
-    this.#entries.set(name, entry);
+    this.#entries.set(name, cutoffMs);
     this.#evict();
   }
 
   #evict(): void {
+    const largest = this.#largest;
+    if (largest !== undefined && largest.bytes > LARGEST_SHARE * this.#host.workingMemory.limits.totalBytes)
+      this.drop(Buffer.from(largest.name, 'latin1'));
     if (this.#excessBytes <= 0) return;
-    for (const { key } of this.#entries.values()) {
-      this.drop(key);
+    for (const name of this.#entries.keys()) {
+      this.drop(Buffer.from(name, 'latin1'));
       if (this.#excessBytes <= -EVICTION_BATCH_BYTES) return;
     }
   }
 
   get #excessBytes(): number {
-    return this.#dataset.bytes + ENTRY_BYTES * this.#entries.size - MAX_CACHED_BYTES - (this.#largest?.bytes ?? 0);
+    const limit = Math.min(MAX_CACHED_BYTES, CACHED_SHARE * this.#host.workingMemory.limits.totalBytes);
+    return this.#bytes - limit - (this.#largest?.bytes ?? 0);
+  }
+
+  get #bytes(): number {
+    return this.#dataset.bytes + this.#entryBytes;
+  }
+
+  /** @returns an error unless the working memory allows this many copies of collections of this size. */
+  refusalOf(bytes: number, copies: number): string | undefined {
+    const { totalBytes } = this.#host.workingMemory.limits;
+    return copies * bytes > totalBytes ? tooLittleMemory(copies * bytes, totalBytes) : undefined;
+  }
+
+  bytesOf(key: Buffer): number {
+    return this.#executor.bytesOf(key);
   }
 
   /** The number of the key's elements. */
@@ -161,7 +189,7 @@ export class CollectionCache {
 
   drop(key: Buffer): void {
     const name = keyName(key);
-    this.#entries.delete(name);
+    if (this.#entries.delete(name)) this.#entryBytes -= ENTRY_BYTES + key.length;
     if (this.#largest?.name === name) this.#largest = undefined;
     this.#dataset.remove(key);
     // The next collection may be loaded before `compact` runs, and reuses these pages.
@@ -173,6 +201,11 @@ export class CollectionCache {
     // Replicated writes also make the cache grow.
     this.#evict();
     this.#dataset.compact();
+    this.#reservation.resize(this.#bytes);
+  }
+
+  dispose(): void {
+    this.#reservation.release();
   }
 
   /** Runs a command on hashes, sets or sorted sets to completion. */
@@ -183,6 +216,8 @@ export class CollectionCache {
     const context = { args, reply, keys, server, keyspace: { countSteps: () => {} } };
     reply.protocol = protocol;
     this.#dataset.shared.enter({ time: { ms: nowMs, offsetMs: 0 }, logVersion: NEWEST_VERSION, limitBytes: MAX_BYTES });
+    const { limits } = this.#host.workingMemory;
+    keys.memory.begin(limits, Math.min(this.#bytes, limits.totalBytes / 2));
     keys.beginRequest(true, wantsEvents ? this.#eventsOfCommand : undefined);
     keys.events?.begin(command?.event, []);
     const error = this.#runToEnd(args, () => {
@@ -198,7 +233,7 @@ export class CollectionCache {
     const run = { reply: Buffer.concat(reply.takeSegments()), edits: this.#edits.take(), events: this.#events };
     reply.recycle();
     this.#events = [];
-    if (error === undefined) return run;
+    if (error === undefined && !isOutOfMemory(run.reply)) return run;
     for (const { key } of run.edits) this.drop(key);
     return { reply: run.reply, edits: [], events: [] };
   }
@@ -211,7 +246,12 @@ export class CollectionCache {
       while (keys.isRunning && keys.slices < MAX_SLICES) keys.proceed();
       return keys.isRunning ? TOO_MANY_ELEMENTS : undefined;
     } catch (error) {
-      return this.#failed(args, error);
+      return this.#host.commandFailed(args, error);
     }
   }
+}
+
+/** Such a command may have reported edits that the executor has discarded. */
+function isOutOfMemory(reply: Buffer): boolean {
+  return reply[0] === MINUS && reply.toString('latin1', 1, 4) === 'OOM';
 }

@@ -1,12 +1,12 @@
 import type { ActorIndex } from '../../clock/actors.ts';
 import { type HybridClock, type Stamp, stampAt, wallMsOf } from '../../clock/hybrid-clock.ts';
 import { isKeyword } from '../../commands/core/arguments.ts';
-import { type CommandFailed, RETHROW } from '../../commands/core/command-failures.ts';
+import { RETHROW } from '../../commands/core/command-failures.ts';
 import type { KeyEvent } from '../../commands/core/key-events.ts';
 import type { Call, KeyCall } from '../../commands/core/key-operation.ts';
 import { fieldKeyOf } from '../../lib/field-key.ts';
+import { WorkingMemory } from '../../lib/working-memory.ts';
 import type { Clock } from '../../ports/clock.ts';
-import { keyName } from '../../redis/key-name.ts';
 import { slotOf } from '../../redis/slots.ts';
 import { DetachedValue } from '../../store/operations/detached-value.ts';
 import { TOO_MANY_COUNTER_ACTORS } from '../../store/operations/increment.ts';
@@ -16,7 +16,7 @@ import { NO_RECORD, type RecordStore } from '../../store/record-store.ts';
 import type { ConflictJournal } from '../../store/records/conflict-journal.ts';
 import { NEVER } from '../../store/records/record.ts';
 import { CacheLoader } from './cache-loader.ts';
-import { CollectionCache } from './collection-cache.ts';
+import { type CacheHost, CollectionCache } from './collection-cache.ts';
 import type { FieldEdit, KeyEdits } from './edit-recorder.ts';
 import {
   cutoffOf,
@@ -30,7 +30,7 @@ import {
   valueOfExpiry,
 } from './expiry-crdt.ts';
 import { ALREADY_DUE } from './field-index.ts';
-import { typeOfName } from './field-names.ts';
+import { idOfName, typeOfName } from './field-names.ts';
 import { type FieldListener, FieldRecords, type KeyState, NOTHING_VISIBLE } from './field-records.ts';
 import {
   FIELD_IS_TOO_LONG,
@@ -39,6 +39,7 @@ import {
   MAX_FIELD_BYTES,
   MAX_FIELDS,
   TOO_MANY_FIELDS,
+  tooLittleMemory,
 } from './limits.ts';
 import { isSizeQuery } from './named-fields.ts';
 import {
@@ -53,6 +54,9 @@ import {
 
 /** Up to three arguments per field (GEOADD), plus the command name, the key and options. */
 const MAX_ARGUMENTS = 3 * MAX_FIELDS + 8;
+
+/** An allowance for the heap that the deletion of a field takes until it is acknowledged. */
+const DELETION_BYTES = 1_024;
 
 /** The limit of fields that one sweep step deletes. */
 export const FIELDS_PER_SWEEP = 1_000;
@@ -111,12 +115,16 @@ export class CrdtCollections implements FieldListener {
   defaultTtlMs = 0;
   readonly #store: RecordStore;
   readonly #conflicts: ConflictJournal;
-  readonly #failed: CommandFailed;
+  readonly #host: CacheHost;
   readonly #loader: CacheLoader;
   #cache: CollectionCache | undefined;
 
-  constructor(store: RecordStore, conflicts: ConflictJournal, failed = RETHROW) {
-    this.#failed = failed;
+  constructor(
+    store: RecordStore,
+    conflicts: ConflictJournal,
+    host: CacheHost = { commandFailed: RETHROW, workingMemory: new WorkingMemory() },
+  ) {
+    this.#host = host;
     this.#store = store;
     this.#conflicts = conflicts;
     this.records = new FieldRecords(store, this);
@@ -124,7 +132,7 @@ export class CrdtCollections implements FieldListener {
   }
 
   get cache(): CollectionCache {
-    this.#cache ??= new CollectionCache(this.#store, this.#failed);
+    this.#cache ??= new CollectionCache(this.#store, this.#host);
     return this.#cache;
   }
 
@@ -179,7 +187,10 @@ export class CrdtCollections implements FieldListener {
     self: ActorIndex,
     wantsEvents: boolean,
   ): Effect {
-    if (call.args.length > MAX_ARGUMENTS && call.command?.mayGrow) return refusal(TOO_MANY_FIELDS);
+    if (call.args.length > MAX_ARGUMENTS && call.isWrite) {
+      const error = call.command?.mayGrow ? TOO_MANY_FIELDS : this.refusalOfDeletions(call.args.length);
+      if (error !== undefined) return refusal(error);
+    }
     const state = this.stateOf(call.key, time.nowMs);
     if (state.visible.type !== undefined) this.records.index!.countHit(call.key);
     const effect = this.#run(call, string, state, time.lastStamp, self, wantsEvents);
@@ -208,6 +219,7 @@ export class CrdtCollections implements FieldListener {
         events: [],
       };
     const unloaded = this.#load(call, string, state);
+    if (typeof unloaded === 'string') return refusal(unloaded);
     const { reply, edits, events } = cache.run(call, nowMs, wantsEvents);
     const edited = edits.find(each => each.key.equals(key));
     // Only a faulty node would send a call that names other keys.
@@ -220,6 +232,13 @@ export class CrdtCollections implements FieldListener {
     if (typeof changes === 'string') return refusal(changes);
     if (edited !== undefined && string !== undefined) changes.push({ key, mutation: { kind: 'delete' } });
     return { outcome: { status: 'replied', reply, expiryAtMs }, changes, events };
+  }
+
+  /** @returns an error if so many deletions in one command would exceed the working memory. */
+  refusalOfDeletions(count: number): string | undefined {
+    const { heapBytes } = this.#host.workingMemory.limits;
+    const bytes = DELETION_BYTES * count;
+    return count > MAX_ARGUMENTS && bytes > heapBytes ? tooLittleMemory(bytes, heapBytes) : undefined;
   }
 
   /** Call before deleting all of the key's records. */
@@ -306,6 +325,7 @@ export class CrdtCollections implements FieldListener {
   }
 
   fieldsDropped(): void {
+    this.#cache?.dispose();
     this.#cache = undefined;
   }
 
@@ -323,8 +343,8 @@ export class CrdtCollections implements FieldListener {
     return write(lifetimes.length < MAX_LIFETIMES ? nowMs : lifetimes[MAX_LIFETIMES / 2]!.register, nowMs);
   }
 
-  /** @returns how many of the collection's fields were not loaded. */
-  #load(call: Call, string: LiveValue | undefined, state: KeyState): number {
+  /** @returns as `CacheLoader.load`. */
+  #load(call: Call, string: LiveValue | undefined, state: KeyState): number | string {
     if (string === undefined) return this.#loader.load(this.cache, call, state);
     this.cache.drop(state.key);
     this.cache.putString(state.key, string.valueInPlace());
@@ -398,9 +418,9 @@ export class CrdtCollections implements FieldListener {
           this.#store.records.valueOf(field.ref),
         );
       const mustDelete = hasExpired ? isOverwrite || hasTooManyExpired : isReplaced || isOfOtherType;
-      if (mustDelete) toDelete.set(keyName(field.name), field.fieldKey);
+      if (mustDelete) toDelete.set(idOfName(field.name), field.fieldKey);
     }
-    for (const name of namesWith(false)) toDelete.delete(keyName(name));
+    for (const name of namesWith(false)) toDelete.delete(idOfName(name));
     for (const name of namesWith(true)) {
       const fieldKey = fieldKeyOf(key, name);
       const ref = records.find(fieldKey);
@@ -409,7 +429,7 @@ export class CrdtCollections implements FieldListener {
         !this.#store.records.isTombstone(ref) &&
         records.hasExpired({ name, ref }, visible.cutoffMs)
       )
-        toDelete.set(keyName(name), fieldKey);
+        toDelete.set(idOfName(name), fieldKey);
     }
     return [...toDelete.values()].map(fieldKey => deletionOf(fieldKey, nowMs));
   }

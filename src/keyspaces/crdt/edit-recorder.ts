@@ -1,7 +1,7 @@
 import type { Origin } from '../../commands/core/collections.ts';
 import type { ChangeListener, ElementChange } from '../../data/changes.ts';
 import { keyName } from '../../redis/key-name.ts';
-import { nameOf, valueOfScore } from './field-names.ts';
+import { idOfName, nameOf, valueOfScore } from './field-names.ts';
 import { MAX_FIELD_BYTES } from './limits.ts';
 
 export interface FieldEdit {
@@ -16,7 +16,7 @@ export interface KeyEdits {
   readonly key: Buffer;
   /** Whether the key was deleted or replaced as a whole. Then `fields` does not describe its content. */
   isReplaced: boolean;
-  /** The last edit of each field, by the `keyName` of its name. */
+  /** The last edit of each field, by the `idOfName` of its name. */
   readonly fields: Map<string, FieldEdit>;
 }
 
@@ -42,7 +42,7 @@ export class EditRecorder implements ChangeListener {
     const name = nameOf(type, element);
     const edit = { name, value: typeof value === 'number' ? valueOfScore(value) : value, origin };
     // An overlong field is never stored, so its start is enough to tell it from the valid ones.
-    const id = keyName(element.length > MAX_FIELD_BYTES ? name.subarray(0, MAX_FIELD_BYTES + 2) : name);
+    const id = idOfName(element.length > MAX_FIELD_BYTES ? name.subarray(0, MAX_FIELD_BYTES + 2) : name);
     this.#editsOf(key).fields.set(id, edit);
   }
 

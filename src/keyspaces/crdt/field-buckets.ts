@@ -1,5 +1,5 @@
 import type { Digest } from '../../digest/contribution.ts';
-import { keyName } from '../../redis/key-name.ts';
+import { idOfName } from './field-names.ts';
 
 /** A live field and the digest of its version. */
 export interface FieldVersion {
@@ -9,6 +9,9 @@ export interface FieldVersion {
 
 /** The bucket count of a large collection. */
 export const MAX_BUCKETS = 256;
+
+/** The heap of a field, without its name. */
+const FIELD_BYTES = 300;
 
 /** Keeps buckets at about 40 fields or fewer. */
 export function bucketCountFor(fields: number): number {
@@ -21,13 +24,18 @@ export function bucketCountFor(fields: number): number {
  * buckets.
  */
 export class FieldBuckets {
-  /** By `keyName` of the fields' names. */
+  /** By `idOfName` of the fields' names. */
   readonly #buckets: readonly Map<string, FieldVersion>[];
   readonly #words: Uint32Array;
+  #bytes = 0;
 
   constructor(count: number) {
     this.#buckets = Array.from({ length: count }, () => new Map());
     this.#words = new Uint32Array(2 * count);
+  }
+
+  get bytes(): number {
+    return this.#bytes;
   }
 
   get digests(): readonly Digest[] {
@@ -38,13 +46,15 @@ export class FieldBuckets {
   set(name: Uint8Array, hash: number, digest: Digest | undefined): void {
     const bucket = hash % this.#buckets.length;
     const fields = this.#buckets[bucket]!;
-    const text = keyName(name);
+    const text = idOfName(name);
     for (const toggled of [fields.get(text)?.digest, digest]) {
       this.#words[2 * bucket]! ^= toggled?.[0] ?? 0;
       this.#words[2 * bucket + 1]! ^= toggled?.[1] ?? 0;
     }
+    const { size } = fields;
     if (digest === undefined) fields.delete(text);
     else fields.set(text, { name: Buffer.from(name), digest });
+    this.#bytes += (fields.size - size) * (FIELD_BYTES + name.length + text.length);
   }
 
   /** The buckets whose digests differ from another replica's, and their fields. */
@@ -57,7 +67,7 @@ export class FieldBuckets {
   unmatchedIn({ buckets, fields }: DifferingBuckets): readonly Uint8Array[] {
     const unmatched = new Map(buckets.flatMap(bucket => [...(this.#buckets[bucket] ?? [])]));
     for (const field of fields) {
-      const text = keyName(field.name);
+      const text = idOfName(field.name);
       if (isSameDigest(field.digest, unmatched.get(text)?.digest)) unmatched.delete(text);
       else unmatched.set(text, field);
     }

@@ -3,6 +3,7 @@ import { type CollectionRecords, Collections } from '../../data/collections/coll
 import type { OpenCollection } from '../../data/collections/open-collection.ts';
 import { PageTable } from '../../data/collections/pages/page-table.ts';
 import { type ByteRange, rangeOf, viewOf } from '../../lib/byte-range.ts';
+import { fieldKeyOf } from '../../lib/field-key.ts';
 import { SLOT_COUNT, slotOf } from '../../redis/slots.ts';
 import { NO_RECORD, type RecordRef, type RecordStore } from '../../store/record-store.ts';
 import { NEVER } from '../../store/records/record.ts';
@@ -94,11 +95,11 @@ export class FieldIndex implements CollectionRecords {
     this.entries.countHit(this.#find(key));
   }
 
-  /** Copies up to `count` names of the key's live records, starting at index `first`. */
-  namesOf(key: Buffer, first: number, count: number): Buffer[] {
-    const names: Buffer[] = [];
-    this.#names.open(key, 'set').visit(first, count, name => names.push(Buffer.from(name)));
-    return names;
+  /** The keys of up to `count` of the key's live records, starting at index `first`. */
+  fieldKeysOf(key: Buffer, first: number, count: number): Buffer[] {
+    const fieldKeys: Buffer[] = [];
+    this.#names.open(key, 'set').visit(first, count, name => fieldKeys.push(fieldKeyOf(key, name)));
+    return fieldKeys;
   }
 
   /** The `register` of each of the key's live expiry registers. */

@@ -1,4 +1,6 @@
+import { sha256Hex } from '../../lib/sha.ts';
 import { isInfinite } from '../../redis/decimals.ts';
+import { keyName } from '../../redis/key-name.ts';
 import { latin1Of } from '../../store/records/counter-crdt.ts';
 import { CRDT_TYPES, type CrdtType } from '../../store/records/value-type.ts';
 
@@ -46,6 +48,16 @@ export function typeOfName(name: Uint8Array): CrdtType | undefined {
 
 export function fieldIn<N extends Uint8Array>(name: N): N {
   return name.subarray(1) as N;
+}
+
+const MAX_PLAIN_ID_BYTES = 256;
+
+/**
+ * A key for a `Map` of names or field keys. A collection's long names would fill the heap, so they are hashed. No name
+ * begins with a hexadecimal digit.
+ */
+export function idOfName(name: Uint8Array): string {
+  return name.length > MAX_PLAIN_ID_BYTES ? sha256Hex(name) : keyName(name);
 }
 
 export const NO_VALUE = Buffer.alloc(0);

@@ -46,6 +46,7 @@ const NAMES_PER_PAGE = 256;
 
 /** Buckets are cached for this many large collections. They take 3 MB for 10,000 fields. */
 const MAX_KEPT_BUCKETS = 8;
+const MAX_KEPT_BUCKET_BYTES = 16 << 20;
 
 /** Is notified synchronously when fields change. */
 export interface FieldListener {
@@ -85,10 +86,9 @@ export class FieldRecords implements FieldObserver {
   /** The key's live records, including its expiry registers. */
   liveOf(key: Buffer, first = 0, count = Number.POSITIVE_INFINITY): readonly LiveField[] {
     const slot = slotOf(key);
-    return (this.#index?.namesOf(key, first, count) ?? []).map(name => {
-      const fieldKey = fieldKeyOf(key, name);
+    return (this.#index?.fieldKeysOf(key, first, count) ?? []).map(fieldKey => {
       const hash = this.#store.hashOf(fieldKey);
-      return { name, fieldKey, hash, ref: this.#store.find(slot, hash, fieldKey) };
+      return { name: nameIn(fieldKey), fieldKey, hash, ref: this.#store.find(slot, hash, fieldKey) };
     });
   }
 
@@ -120,9 +120,10 @@ export class FieldRecords implements FieldObserver {
     const fieldKeys: Buffer[] = [];
     if (stats === undefined || stats.records === stats.fields + stats.expiries) return fieldKeys;
     store.scan(slotOf(key), 0, Number.POSITIVE_INFINITY, ref => {
-      if (store.records.isTombstone(ref) && store.records.isField(ref)) fieldKeys.push(store.records.keyOf(ref));
+      if (!store.records.isTombstone(ref) || !store.records.isField(ref)) return;
+      if (clientKeyOf(store.records.keyView(ref)).equals(key)) fieldKeys.push(store.records.keyOf(ref));
     });
-    return fieldKeys.filter(fieldKey => clientKeyOf(fieldKey).equals(key));
+    return fieldKeys;
   }
 
   /** The result may be cached, and then reflects later changes. */
@@ -131,9 +132,19 @@ export class FieldRecords implements FieldObserver {
     const text = keyName(key);
     const buckets = this.#buckets.get(text) ?? this.#makeBuckets(key, count);
     this.#buckets.delete(text);
-    if (this.#buckets.size === MAX_KEPT_BUCKETS) this.#buckets.delete(this.#buckets.keys().next().value!);
     this.#buckets.set(text, buckets);
+    this.#evictBuckets();
     return buckets;
+  }
+
+  #evictBuckets(): void {
+    let bytes = 0;
+    for (const buckets of this.#buckets.values()) bytes += buckets.bytes;
+    for (const [text, buckets] of this.#buckets) {
+      if (this.#buckets.size <= MAX_KEPT_BUCKETS && bytes <= MAX_KEPT_BUCKET_BYTES) return;
+      this.#buckets.delete(text);
+      bytes -= buckets.bytes;
+    }
   }
 
   #makeBuckets(key: Buffer, count: number): FieldBuckets {
@@ -221,7 +232,9 @@ export class FieldRecords implements FieldObserver {
     if (live === undefined && before?.live !== undefined) this.#index.setName(key, name, false);
     this.#index.put(key, stats);
     if (live !== undefined && before?.live === undefined) this.#index.setName(key, name, true);
-    if (this.#buckets.size > 0) this.#buckets.get(keyName(key))?.set(name, hash, live?.digest);
+    const buckets = this.#buckets.size > 0 ? this.#buckets.get(keyName(key)) : undefined;
+    buckets?.set(name, hash, live?.digest);
+    if (buckets !== undefined) this.#evictBuckets();
     this.#listener.fieldChanged(key, name, value, live?.writeMs ?? 0);
   }
 

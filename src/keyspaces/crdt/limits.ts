@@ -24,6 +24,10 @@ export function forwardedFieldsMs(count: number): number {
   return 2 * fieldsMs(count);
 }
 
+export function tooLittleMemory(bytes: number, limitBytes: number): string {
+  return `OOM the command needs about ${bytes} bytes of working memory, and this node has ${limitBytes}`;
+}
+
 export const TOO_MANY_FIELDS = needsStrong(`a collection of more than ${MAX_FIELDS} elements`);
 export const KEY_IS_TOO_LONG = needsStrong(`a collection with a key of more than ${MAX_COLLECTION_KEY_BYTES} bytes`);
 export const FIELD_IS_TOO_LONG = needsStrong(`a field or member of more than ${MAX_FIELD_BYTES} bytes`);

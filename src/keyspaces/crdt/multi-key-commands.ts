@@ -24,6 +24,14 @@ export interface FollowUp {
 
 const REMOVALS = { hash: 'hdel', set: 'srem', zset: 'zrem' } as const;
 
+/** The sources and the result are each in memory as a payload and as a collection. */
+const COPIES = 4;
+
+/** @returns an error if the keys of one command are too large together. */
+export function refusalOfCopies(cache: CollectionCache, elements: number, bytes: number): string | undefined {
+  return elements > MAX_ELEMENTS_OF_COMMAND ? TOO_MANY_ELEMENTS : cache.refusalOf(bytes, COPIES);
+}
+
 export function dumpOf(key: Buffer): Call {
   return callOf('dump', key);
 }
@@ -38,8 +46,11 @@ export function runOnCopies(
   for (const { key } of copies) cache.drop(key);
   const error = restoreAll(cache, copies, nowMs);
   const { reply, edits } = error === undefined ? cache.run(call, nowMs) : { reply: error, edits: [] };
-  const followUps = edits.map(edited => followUpOf(cache, edited, nowMs));
+  const results = edits.map(edited => followUpOf(cache, edited, nowMs));
   for (const { key } of copies) cache.drop(key);
+  const refusal = results.find(each => Buffer.isBuffer(each));
+  if (refusal !== undefined) return { reply: refusal, followUps: [] };
+  const followUps = results as readonly FollowUp[];
   // Write the destination before the source, so that a failure loses nothing.
   return { reply, followUps: [...followUps.filter(each => each.adds), ...followUps.filter(each => !each.adds)] };
 }
@@ -47,22 +58,28 @@ export function runOnCopies(
 /** @returns an encoded error if there is one. */
 function restoreAll(cache: CollectionCache, copies: readonly Copy[], nowMs: number): Buffer | undefined {
   let elements = 0;
+  let bytes = 0;
   for (const { key, reply, expiryAtMs } of copies) {
     if (reply[0] === MINUS) return reply;
     const payload = bulkIn(reply);
     const restored = payload && cache.run(callOf('restore', key, expiryAtMs, payload, 'absttl'), nowMs).reply;
     if (restored?.[0] === MINUS) return restored;
     elements += cache.sizeOf(key);
-    if (elements > MAX_ELEMENTS_OF_COMMAND) return Buffer.from(`-${TOO_MANY_ELEMENTS}\r\n`);
+    bytes += cache.bytesOf(key);
+    const error = refusalOfCopies(cache, elements, bytes);
+    if (error !== undefined) return Buffer.from(`-${error}\r\n`);
   }
   return undefined;
 }
 
-function followUpOf(cache: CollectionCache, { key, isReplaced, fields }: KeyEdits, nowMs: number): FollowUp {
+/** @returns an encoded error if the key cannot be serialized. */
+function followUpOf(cache: CollectionCache, { key, isReplaced, fields }: KeyEdits, nowMs: number): FollowUp | Buffer {
   if (isReplaced) {
     const expiryAtMs = cache.find(key)?.expiryAtMs;
     if (expiryAtMs === undefined) return { key, args: undefined, adds: false };
-    const payload = bulkIn(cache.run(dumpOf(key), nowMs).reply)!;
+    const { reply } = cache.run(dumpOf(key), nowMs);
+    const payload = bulkIn(reply);
+    if (payload === undefined) return reply;
     return { key, args: callOf('restore', key, expiryAtMs, payload, 'replace', 'absttl').args, adds: true };
   }
   // Only SMOVE adds to a key without replacing it. No command both adds to a key and removes from it.

@@ -1,4 +1,6 @@
 import type { Stamp } from '../../clock/hybrid-clock.ts';
+import { readerOf } from '../../lib/byte-reader.ts';
+import { ByteWriter } from '../../lib/byte-writer.ts';
 import { clientKeyOf } from '../../lib/field-key.ts';
 import { keyName } from '../../redis/key-name.ts';
 import { SLOT_COUNT } from '../../redis/slots.ts';
@@ -54,12 +56,14 @@ export interface FlushedKey {
 }
 
 /**
- * The clients' keys that lose a value, a field, an increment or an expiry in a flush.
+ * The clients' keys that lose a value, a field, an increment or an expiry in a flush. That may be all keys, so they are
+ * listed outside the heap. The store may change while the list is read.
  *
  * @param wantsAll false may omit keys of which nothing remains.
  */
-export function keysFlushedBy(store: RecordStore, upTo: Stamp, wantsAll: boolean): readonly FlushedKey[] {
-  const keys = new Map<string, FlushedKey>();
+export function keysFlushedBy(store: RecordStore, upTo: Stamp, wantsAll: boolean): Iterable<FlushedKey> {
+  const list = new ByteWriter();
+  const inSlot = new Map<string, boolean>();
   const visit = (ref: RecordRef): void => {
     if (store.records.beginningOf(ref) > upTo) return;
     const isTombstone = store.records.isTombstone(ref);
@@ -68,11 +72,21 @@ export function keysFlushedBy(store: RecordStore, upTo: Stamp, wantsAll: boolean
       const left = afterFlush(store.actors, record, upTo);
       if (left === record || (isTombstone && left?.value === undefined)) return;
     } else if (isTombstone || !(wantsAll || store.records.isField(ref))) return;
-    const key = clientKeyOf(store.records.keyOf(ref));
-    const name = keyName(key);
-    if (!isTombstone || !keys.has(name)) keys.set(name, { key, isRevived: isTombstone });
+    const name = keyName(clientKeyOf(store.records.keyView(ref)));
+    if (!isTombstone || !inSlot.has(name)) inSlot.set(name, isTombstone);
   };
-  for (const slot of store.accounts.slotsFlushedBy(upTo))
+  for (const slot of store.accounts.slotsFlushedBy(upTo)) {
     if (wantsAll || store.accounts.newestStampIn(slot) > upTo) store.scan(slot, 0, Number.POSITIVE_INFINITY, visit);
-  return [...keys.values()];
+    for (const [name, isRevived] of inSlot) {
+      list.latin1(name);
+      list.u8(Number(isRevived));
+    }
+    if (inSlot.size > 0) inSlot.clear();
+  }
+  return keysIn(list.view());
+}
+
+function* keysIn(list: Buffer): Generator<FlushedKey, void> {
+  for (const input = readerOf(list); input.remaining > 0; )
+    yield { key: Buffer.from(input.raw(input.varint())), isRevived: input.u8() === 1 };
 }

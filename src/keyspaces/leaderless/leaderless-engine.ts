@@ -113,7 +113,9 @@ export class LeaderlessEngine implements Engine, EngineMembership, Sharding, Rep
     const codecs = new Codecs(new RecordCodec(host.actors));
     this.#batchedWrites = new BatchedWrites(host, peer => this.antiEntropy.syncSoon(peer));
     this.context = this.#makeContext(options, counters, codecs);
-    this.hints = new Hints(this.context, options.hints, log, peer => this.antiEntropy.syncSoon(peer));
+    this.hints = new Hints(this.context, options.hints, log, host.workingMemory, peer =>
+      this.antiEntropy.syncSoon(peer),
+    );
     this.hintReplay = new HintReplay(this.context, this.hints, options.hints.replayRate);
     this.fallback = new FallbackReplica(this.context, this.hints);
     this.coordinator = new Coordinator(this.context, this.hints, codecs.batches, (keyspace, operation, sink) =>
@@ -485,7 +487,7 @@ function makeKeyspaces(
   { keyspaces, conflictJournalBytes }: LeaderlessOptions,
   host: EngineHost,
 ): ReadonlyMap<number, Keyspace> {
-  const { members, hashKey, actors, commandFailed } = host;
+  const { members, hashKey, actors } = host;
   const placements = new Map<number | 'all', Placement>();
   const make = (policy: KeyspacePolicy): Keyspace => {
     const { replicas } = policy;
@@ -493,7 +495,7 @@ function makeKeyspaces(
     placements.set(replicas, placement);
     const conflicts = new ConflictJournal(conflictJournalBytes);
     const store = new RecordStore({ actors, hashKey, conflicts });
-    return new Keyspace(policy, store, placement, conflicts, host.durabilityOf(policy.durability), commandFailed);
+    return new Keyspace(policy, store, placement, conflicts, host.durabilityOf(policy.durability), host);
   };
   return new Map(keyspaces.map(policy => [policy.db, make(policy)]));
 }

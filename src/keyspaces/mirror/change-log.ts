@@ -1,6 +1,8 @@
 import type { ActorIndex } from '../../clock/actors.ts';
 import { NO_STAMP, type Stamp } from '../../clock/hybrid-clock.ts';
 import type { Dot } from '../../clock/version-vector.ts';
+import { sum } from '../../lib/sum.ts';
+import { Reservation, type WorkingMemory } from '../../lib/working-memory.ts';
 import { SlotSet } from '../../store/memory/slot-set.ts';
 import { type ScanPosition, slotAt } from '../../store/operations/key-page.ts';
 import type { Counter } from '../../store/records/counter-crdt.ts';
@@ -28,8 +30,11 @@ export function dotsToList(record: StoredRecord, received: SummaryVector): reado
   return [...dotsOf(record), ...latest, { actor: ANY_ACTOR, stamp: received.base }];
 }
 
-/** About 32 MB. */
 const MAX_WRITES = 2_000_000;
+/** The writes take at most this share of the working memory. */
+const MAX_MEMORY_SHARE = 1 / 8;
+const GROWTH = 1.5;
+const WRITE_BYTES = 2 * Float64Array.BYTES_PER_ELEMENT;
 
 /**
  * An index of a keyspace's recent writes, by actor and in timestamp order. It finds what another node lacks without
@@ -37,12 +42,18 @@ const MAX_WRITES = 2_000_000;
  */
 export class ChangeLog {
   readonly #byActor = new Map<ActorIndex, ActorLog>();
-  readonly #maxWrites: number;
+  readonly #memory: WorkingMemory;
+  readonly #reservation: Reservation;
   #size = 0;
   #floor: Stamp = NO_STAMP;
 
-  constructor(maxWrites = MAX_WRITES) {
-    this.#maxWrites = maxWrites;
+  constructor(memory: WorkingMemory) {
+    this.#memory = memory;
+    this.#reservation = new Reservation(memory, 'external');
+  }
+
+  get #maxWrites(): number {
+    return Math.min(MAX_WRITES, (MAX_MEMORY_SHARE * this.#memory.limits.totalBytes) / WRITE_BYTES);
   }
 
   get size(): number {
@@ -59,11 +70,10 @@ export class ChangeLog {
     if (stamp <= this.#floor) return;
     let log = this.#byActor.get(actor);
     if (log === undefined) {
-      log = new ActorLog();
+      log = new ActorLog(this.#reservation);
       this.#byActor.set(actor, log);
     }
-    log.stamps.push(stamp);
-    log.positions.push(position);
+    log.add(stamp, position);
     if (++this.#size > this.#maxWrites) this.#discardOlderHalf();
   }
 
@@ -89,9 +99,12 @@ export class ChangeLog {
 
   /** The distinct positions in [`from`, `to`) that have listed writes which `known` does not include, ascending. */
   positionsMissingIn(known: SummaryVector, from: ScanPosition, to: ScanPosition): Float64Array {
-    const sorted = new Float64Array(
-      this.#missingIn(known).filter(position => position >= from && position < to),
-    ).sort();
+    const lists = this.#missingIn(known);
+    const found = new Float64Array(sum(lists.map(({ length }) => length)));
+    let count = 0;
+    for (const list of lists)
+      for (const position of list) if (position >= from && position < to) found[count++] = position;
+    const sorted = found.subarray(0, count).sort();
     let distinct = 0;
     for (const position of sorted)
       if (distinct === 0 || position !== sorted[distinct - 1]) sorted[distinct++] = position;
@@ -100,12 +113,12 @@ export class ChangeLog {
 
   slotsMissingIn(known: SummaryVector): SlotSet {
     const slots = new SlotSet();
-    for (const position of this.#missingIn(known)) slots.add(slotAt(position));
+    for (const list of this.#missingIn(known)) for (const position of list) slots.add(slotAt(position));
     return slots;
   }
 
-  #missingIn(known: SummaryVector): readonly ScanPosition[] {
-    return ([] as ScanPosition[]).concat(...[...this.#byActor].map(([actor, log]) => log.above(known.upTo(actor))));
+  #missingIn(known: SummaryVector): readonly Float64Array[] {
+    return Array.from(this.#byActor, ([actor, log]) => log.above(known.upTo(actor)));
   }
 
   /** Repeatedly halves the log's time span, until at most half of the writes remain. */
@@ -123,29 +136,53 @@ export class ChangeLog {
   }
 }
 
-/** One actor's writes, in two arrays of numbers: an object per write would take five times the memory. */
+/** One actor's writes, outside the heap. */
 class ActorLog {
-  stamps: number[] = [];
-  positions: ScanPosition[] = [];
+  readonly #reservation: Reservation;
+  #stamps = new Float64Array(0);
+  #positions = new Float64Array(0);
+  #length = 0;
+
+  constructor(reservation: Reservation) {
+    this.#reservation = reservation;
+  }
+
+  get stamps(): Float64Array {
+    return this.#stamps.subarray(0, this.#length);
+  }
+
+  add(stamp: Stamp, position: ScanPosition): void {
+    if (this.#length === this.#stamps.length) this.#keepFrom(0, Math.ceil(GROWTH * this.#length) + 8);
+    this.#stamps[this.#length] = stamp;
+    this.#positions[this.#length++] = position;
+  }
 
   discard(upTo: Stamp): number {
     const count = this.#indexAbove(upTo);
-    this.stamps = this.stamps.slice(count);
-    this.positions = this.positions.slice(count);
+    if (count > 0) this.#keepFrom(count, Math.ceil(GROWTH * (this.#length - count)));
     return count;
   }
 
-  above(stamp: Stamp): readonly ScanPosition[] {
-    return this.positions.slice(this.#indexAbove(stamp));
+  above(stamp: Stamp): Float64Array {
+    return this.#positions.subarray(this.#indexAbove(stamp), this.#length);
+  }
+
+  #keepFrom(first: number, capacity: number): void {
+    const [stamps, positions] = [new Float64Array(capacity), new Float64Array(capacity)];
+    stamps.set(this.#stamps.subarray(first, this.#length));
+    positions.set(this.#positions.subarray(first, this.#length));
+    this.#reservation.resize(this.#reservation.bytes + WRITE_BYTES * (capacity - this.#stamps.length));
+    [this.#stamps, this.#positions] = [stamps, positions];
+    this.#length -= first;
   }
 
   /** The index of the first write after the timestamp. */
   #indexAbove(stamp: Stamp): number {
     let low = 0;
-    let high = this.stamps.length;
+    let high = this.#length;
     while (low < high) {
       const middle = (low + high) >>> 1;
-      if (this.stamps[middle]! <= stamp) low = middle + 1;
+      if (this.#stamps[middle]! <= stamp) low = middle + 1;
       else high = middle;
     }
     return low;

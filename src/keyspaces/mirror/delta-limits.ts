@@ -1,9 +1,12 @@
+import type { WorkingLimits } from '../../lib/working-memory.ts';
 import type { RecordRef, RecordStore } from '../../store/record-store.ts';
 
 /** About what a record takes in a delta besides its key, its value and its counter. */
 const RECORD_OVERHEAD_BYTES = 48;
 /** About what a counter takes for each process that has incremented it. */
 const TOTAL_BYTES = 57;
+
+const MAX_STAGED_BYTES = 64 << 20;
 
 /** The sizes that govern deltas. They derive from one limit, which the simulator makes tiny. */
 export interface DeltaLimits {
@@ -17,7 +20,12 @@ export interface DeltaLimits {
   readonly writeAllowanceBytes: number;
 }
 
-export function deltaLimits(stagedBytes = 64 << 20): DeltaLimits {
+/** A delta may take half of the heap that work has. */
+export function stagedBytesOf({ heapBytes }: WorkingLimits): number {
+  return Math.min(MAX_STAGED_BYTES, heapBytes / 2);
+}
+
+export function deltaLimits(stagedBytes: number): DeltaLimits {
   return {
     stagedBytes,
     partBytes: stagedBytes / 64,

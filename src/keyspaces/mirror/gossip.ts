@@ -65,7 +65,7 @@ export class Gossip {
   readonly #keyspace: MirrorKeyspace;
   readonly #host: EngineHost;
   readonly #messages: MirrorMessages;
-  readonly #limits: DeltaLimits;
+  readonly #limits: () => DeltaLimits;
   readonly #lock: MergeLock;
   readonly #catchUp: CatchUp;
   #peers: readonly Peer[] = [];
@@ -86,7 +86,7 @@ export class Gossip {
     keyspace: MirrorKeyspace,
     host: EngineHost,
     messages: MirrorMessages,
-    limits: DeltaLimits,
+    limits: () => DeltaLimits,
     lock: MergeLock,
   ) {
     this.#keyspace = keyspace;
@@ -226,8 +226,13 @@ export class Gossip {
     state.repairs = undefined;
     const ranges = repairs ?? this.#fetchedRange();
     if (!this.#send(peer, ranges ? { kind: 'pullRanges', id, summary, ranges } : { kind: 'pull', id, summary })) return;
-    const delta = new IncomingDelta(this.#keyspace, this.#limits.stagedBytes, repairs !== undefined);
-    const writeLimit = this.#keyspace.writtenBytes + this.#limits.writeAllowanceBytes;
+    const delta = new IncomingDelta(
+      this.#keyspace,
+      this.#host.workingMemory,
+      this.#limits().stagedBytes,
+      repairs !== undefined,
+    );
+    const writeLimit = this.#keyspace.writtenBytes + this.#limits().writeAllowanceBytes;
     const untilMs = this.#deadlineMs(peer, 0);
     this.#pull = { id, from: peer, untilMs, delta, parts: 0, waitsForDisk: false, writeLimit, throttlesUntilMs: 0 };
   }
@@ -293,7 +298,7 @@ export class Gossip {
     if (isStaleOperationId(id, state.answeredId)) return;
     state.answeredId = id;
     state.summary = known;
-    const delta = new OutgoingDelta(id, this.#keyspace, this.#limits, known, ranges);
+    const delta = new OutgoingDelta(id, this.#keyspace, this.#limits(), known, ranges);
     const previous = state.answer;
     // The peer is still behind, or has timed out and merged nothing. Neither earns a new allowance.
     if (previous !== undefined && this.#host.clock.monotonicMs() < previous.untilMs)
@@ -370,6 +375,7 @@ export class Gossip {
   }
 
   #endPull(): void {
+    this.#pull?.delta.release();
     this.#pull = undefined;
     for (const peer of this.#next) {
       this.#next.delete(peer);

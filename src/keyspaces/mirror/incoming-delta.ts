@@ -1,5 +1,6 @@
 import { NO_STAMP, type Stamp } from '../../clock/hybrid-clock.ts';
 import type { Steps } from '../../lib/steps.ts';
+import { Reservation, type WorkingMemory } from '../../lib/working-memory.ts';
 import { END_OF_KEYS } from '../../store/operations/key-page.ts';
 import { dotsOf } from '../../store/records/record.ts';
 import { hasResets } from './change-log.ts';
@@ -23,15 +24,17 @@ export class IncomingDelta {
   readonly #maxStagedBytes: number;
   readonly #isRepair: boolean;
   #staged: ReceivedChange[] = [];
-  #stagedBytes = 0;
+  /** For `#staged`, until it is merged. */
+  readonly #reservation: Reservation;
   /** The base of the sender's summary vector when it sent the first part. */
   #firstBase: Stamp | undefined;
 
   /** @param isRepair whether this node may lack records that its summary vector covers. */
-  constructor(keyspace: MirrorKeyspace, maxStagedBytes: number, isRepair: boolean) {
+  constructor(keyspace: MirrorKeyspace, memory: WorkingMemory, maxStagedBytes: number, isRepair: boolean) {
     this.stableUpTo = keyspace.stableUpTo;
     this.#keyspace = keyspace;
     this.#maxStagedBytes = maxStagedBytes;
+    this.#reservation = new Reservation(memory, 'heap');
     this.#isRepair = isRepair;
   }
 
@@ -39,7 +42,7 @@ export class IncomingDelta {
   *add({ changes, status, isLast }: DeltaPart, bytes: number): Steps<boolean> {
     const keyspace = this.#keyspace;
     if (status === undefined) return false;
-    const isFull = this.#stagedBytes > this.#maxStagedBytes;
+    const isFull = this.#reservation.bytes > this.#maxStagedBytes;
     const sendersBase = sendersBaseOf(status);
     this.#firstBase ??= sendersBase ?? NO_STAMP;
     this.#stage(changes, bytes, sendersBase);
@@ -52,7 +55,13 @@ export class IncomingDelta {
       if (!status.sender.isComplete) return false;
       yield* keyspace.mergePage(this.#take(), status, restores);
     }
+    if (this.#staged.length === 0) this.release();
     return !isLast;
+  }
+
+  /** Call this when the delta ends or is abandoned. */
+  release(): void {
+    this.#reservation.release();
   }
 
   /**
@@ -62,11 +71,12 @@ export class IncomingDelta {
   #stage(changes: readonly Change[], messageBytes: number, sendersBase: Stamp | undefined): void {
     const news = changes.filter(change => !hasResets(change.record.counter) || !this.#keyspace.includes(change));
     const keepsMessage = news.length === changes.length;
-    if (keepsMessage) this.#stagedBytes += messageBytes;
+    let bytes = keepsMessage ? messageBytes : 0;
     for (const { key, record } of keepsMessage ? news : news.map(copyOf)) {
       this.#staged.push({ key, record, sendersBase });
-      this.#stagedBytes += CHANGE_BYTES + (keepsMessage ? 0 : key.length + (record.value?.length ?? 0));
+      bytes += CHANGE_BYTES + (keepsMessage ? 0 : key.length + (record.value?.length ?? 0));
     }
+    this.#reservation.resize(this.#reservation.bytes + bytes);
   }
 
   /** Whether the staged changes are exactly the writes of a summary vector. */
@@ -85,7 +95,6 @@ export class IncomingDelta {
   #take(): readonly ReceivedChange[] {
     const staged = this.#staged;
     this.#staged = [];
-    this.#stagedBytes = 0;
     return staged;
   }
 }

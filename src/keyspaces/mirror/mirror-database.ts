@@ -30,7 +30,7 @@ import type { KeyspacePolicy } from '../policy.ts';
 import { StoreMaintenance } from '../store-maintenance.ts';
 import { describeVersion } from '../stored-version.ts';
 import { Comparison } from './comparison.ts';
-import { deltaLimits } from './delta-limits.ts';
+import { type DeltaLimits, deltaLimits, stagedBytesOf } from './delta-limits.ts';
 import { Departure } from './departure.ts';
 import { DigestCheck } from './digest-check.ts';
 import { Gossip } from './gossip.ts';
@@ -92,7 +92,9 @@ export class MirrorDatabase implements KeyedDatabase {
     this.#lock = new MergeLock(host);
     this.keyspace = new MirrorKeyspace(policy, host, options.conflictJournalBytes, options.mirrorSliceUnits);
     this.durability = this.keyspace.durability;
-    this.gossip = new Gossip(this.keyspace, host, messages, deltaLimits(options.mirrorStagingBytes), this.#lock);
+    const limits = (): DeltaLimits =>
+      deltaLimits(options.mirrorStagingBytes ?? stagedBytesOf(host.workingMemory.limits));
+    this.gossip = new Gossip(this.keyspace, host, messages, limits, this.#lock);
     this.digestCheck = new DigestCheck(this.keyspace, host, messages, this.gossip);
     this.#stability = new Stability(this.keyspace, host, messages, this.#lock);
     this.#comparison = new Comparison(this.keyspace, host, messages, this.gossip, this.#lock.clock);

@@ -62,7 +62,7 @@ export class MirrorKeyspace {
   readonly collections: CrdtCollections;
   readonly conflicts: ConflictJournal;
   readonly state = new ReplicaState();
-  readonly log = new ChangeLog();
+  readonly log: ChangeLog;
   readonly flushRepairs = new FlushRepairs();
   /** See `MirrorLag`. */
   readonly delays = new Histogram();
@@ -86,12 +86,13 @@ export class MirrorKeyspace {
   ) {
     this.policy = policy;
     this.#host = host;
+    this.log = new ChangeLog(host.workingMemory);
     this.#self = host.actors.intern(host.actor);
     this.#sliceUnits = sliceUnits;
     this.durability = host.durabilityOf(policy.durability);
     this.conflicts = new ConflictJournal(conflictJournalBytes);
     this.store = new RecordStore({ actors: host.actors, hashKey: host.hashKey, conflicts: this.conflicts });
-    this.collections = new CrdtCollections(this.store, this.conflicts, host.commandFailed);
+    this.collections = new CrdtCollections(this.store, this.conflicts, host);
     this.collections.defaultTtlMs = policy.ttlMs ?? 0;
   }
 

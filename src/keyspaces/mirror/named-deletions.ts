@@ -1,9 +1,9 @@
 import type { KeyCall } from '../../commands/core/key-operation.ts';
 import { fieldKeyOf } from '../../lib/field-key.ts';
-import { keyName } from '../../redis/key-name.ts';
 import { NO_RECORD } from '../../store/record-store.ts';
 import type { StringsAndCollections } from '../crdt/all-keys.ts';
 import type { Effect } from '../crdt/crdt-collections.ts';
+import { idOfName } from '../crdt/field-names.ts';
 import { MAX_COLLECTION_KEY_BYTES } from '../crdt/limits.ts';
 import { namesDeletedBy } from '../crdt/named-fields.ts';
 
@@ -25,12 +25,12 @@ export function withNamedDeletions(
   const { store, collections } = keyspace;
   const { records } = collections;
   const { visible } = collections.stateOf(call.key, nowMs);
-  const changes = new Map(effect.changes.map(change => [keyName(change.key), change]));
+  const changes = new Map(effect.changes.map(change => [idOfName(change.key), change]));
   for (const name of names) {
     const key = fieldKeyOf(call.key, name);
     const ref = records.find(key);
     const hasField = ref !== NO_RECORD && !store.records.isTombstone(ref) && records.isVisible({ name, ref }, visible);
-    if (!hasField) changes.set(keyName(key), { key, mutation: { kind: 'delete' } });
+    if (!hasField) changes.set(idOfName(key), { key, mutation: { kind: 'delete' } });
   }
   return { ...effect, changes: [...changes.values()] };
 }

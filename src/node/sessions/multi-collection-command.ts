@@ -1,8 +1,13 @@
 import type { Call } from '../../commands/core/key-operation.ts';
 import { knownCommand } from '../../data/command-lookup.ts';
 import type { CrdtCollections } from '../../keyspaces/crdt/crdt-collections.ts';
-import { MAX_ELEMENTS_OF_COMMAND, TOO_MANY_ELEMENTS } from '../../keyspaces/crdt/limits.ts';
-import { type Copy, dumpOf, type FollowUp, runOnCopies } from '../../keyspaces/crdt/multi-key-commands.ts';
+import {
+  type Copy,
+  dumpOf,
+  type FollowUp,
+  refusalOfCopies,
+  runOnCopies,
+} from '../../keyspaces/crdt/multi-key-commands.ts';
 import { forEachLimit } from '../../lib/for-each-limit.ts';
 import { MINUS } from '../../resp/ascii.ts';
 import { isFailure, type Outcome, type OutcomeSink } from '../../store/operations/outcome.ts';
@@ -25,6 +30,7 @@ export function runOnCollections(host: CollectionsHost, call: Call, keys: readon
   let failure: Outcome | undefined;
   // A lower bound: it counts only keys that this node replicates.
   let elements = 0;
+  let bytes = 0;
   const copy = (key: Buffer, next: () => void): void => {
     if (failure !== undefined) return next();
     host.run(key, dumpOf(key), false, {
@@ -32,7 +38,9 @@ export function runOnCollections(host: CollectionsHost, call: Call, keys: readon
         if (outcome.status === 'replied') copies.push({ key, ...outcome });
         else failure ??= outcome;
         elements += host.collections.stateOf(key, host.wallMs()).visible.size;
-        if (elements > MAX_ELEMENTS_OF_COMMAND) failure ??= { status: 'refused', error: TOO_MANY_ELEMENTS };
+        if (outcome.status === 'replied') bytes += outcome.reply.length;
+        const error = refusalOfCopies(host.collections.cache, elements, bytes);
+        if (error !== undefined) failure ??= { status: 'refused', error };
         next();
       },
     });

@@ -26,7 +26,7 @@ describe('eviction by age', () => {
     const step = (neededBytes: number): { evicted: number; work: number } => {
       const [{ units }, { keyCount }] = [workMeter, store.accounts];
       const upTo = nextFlushStamp(store, 1 / 16, neededBytes);
-      const flushed = keysFlushedBy(store, upTo, true);
+      const flushed = [...keysFlushedBy(store, upTo, true)];
       store.flush(upTo);
       expect([store.accounts.keyCount, flushed.length]).toEqual([count - upTo, keyCount - store.accounts.keyCount]);
       return { evicted: flushed.length, work: workMeter.units - units };

@@ -207,7 +207,7 @@ describe('A mirror replica that lags a little', () => {
     const { head } = messagesOf(sender).encode(MIRROR.db, { kind: 'delta', ...sent });
     const whole = messagesOf(receiver).decode(Buffer.from(head)).message as DeltaPart;
     const status = whole.status!;
-    const incoming = new IncomingDelta(receiver, limits.stagedBytes, false);
+    const incoming = new IncomingDelta(receiver, nodes.node('n2').workingMemory, limits.stagedBytes, false);
     runAllSteps(
       incoming.add(
         { ...whole, isLast: false, status: { ...status, progress: { ...status.progress, position: 0 } } },
@@ -847,7 +847,7 @@ describe('A mirror replica keeps recreated counters, although its source still h
     nodes.lost = without('n1n2', 'n1n3', 'n2n3');
     restart('n3');
     const source = keyspaceOf(nodes, 'n1');
-    const part = new OutgoingDelta(1, source, deltaLimits(undefined), new SummaryVector(), []).makePart();
+    const part = new OutgoingDelta(1, source, deltaLimits(64 << 20), new SummaryVector(), []).makePart();
     const { head } = messagesOf(source).encode(2, { kind: 'delta', ...part });
     const empty = keyspaceOf(nodes, 'n3');
     const summary = new SummaryVector();
@@ -920,4 +920,20 @@ describe('A mirror replica that must catch up before it evicts', () => {
     });
     expect(isComplete('n3')).toBe(false);
   });
+});
+
+it('a node stages what its working memory allows, and releases that when the link breaks', () => {
+  nodes = new LinkedNodes({ keyspaces: [EVENTUAL, MIRROR] });
+  const heapBytes = 2 * STAGING_BYTES;
+  for (const node of nodes.nodes.values()) node.workingMemory.limits = { totalBytes: 1 << 30, heapBytes };
+  const stagedBytes = (): number => heapBytes - nodes.node('n3').workingMemory.freeBytesOf('heap');
+  nodes.advance(1_000);
+  beginTransfer(KEYS);
+  advanceUntil(() => stagedBytes() > STAGING_BYTES / 2);
+  nodes.breakLink('n1', 'n3');
+  expect(stagedBytes()).toBe(0);
+  nodes.restoreLink('n1', 'n3');
+  advanceUntil(() => !isComplete('n3'));
+  advanceUntil(() => isComplete('n3'));
+  expect([keysOn('n3'), stagedBytes()]).toEqual([KEYS, 0]);
 });

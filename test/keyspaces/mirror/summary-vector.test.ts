@@ -3,6 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { Actors } from '../../../src/clock/actors.ts';
 import { ChangeLog } from '../../../src/keyspaces/mirror/change-log.ts';
 import { SummaryVector } from '../../../src/keyspaces/mirror/summary-vector.ts';
+import { WorkingMemory } from '../../../src/lib/working-memory.ts';
 import { END_OF_KEYS } from '../../../src/store/operations/key-page.ts';
 
 const ACTORS = 4;
@@ -82,7 +83,7 @@ describe('A change log', () => {
     });
     fc.assert(
       fc.property(writes, vectors, fc.integer({ min: 0, max: STAMPS }), (writes, lacking, forgotten) => {
-        const log = new ChangeLog();
+        const log = new ChangeLog(new WorkingMemory());
         const has = new SummaryVector();
         for (const [actor, stamp] of writes.toSorted((a, b) => a[1] - b[1])) {
           log.add(actor, stamp, stamp);
@@ -98,7 +99,8 @@ describe('A change log', () => {
   });
 
   it('drops the oldest writes at its limit, and knows that it no longer covers them', () => {
-    const log = new ChangeLog(100);
+    const memory = new WorkingMemory({ totalBytes: 12_800, heapBytes: 0 });
+    const log = new ChangeLog(memory);
     const has = new SummaryVector();
     for (let stamp = 1; stamp <= 1_000; stamp++) {
       log.add(stamp % 3, stamp, stamp);
@@ -108,10 +110,13 @@ describe('A change log', () => {
     expect(log.coversDelta(has, new SummaryVector(1))).toBe(false);
     expect(log.coversDelta(has, new SummaryVector(999))).toBe(true);
     expect(positionsMissingIn(log, new SummaryVector(998))).toEqual([999, 1000]);
+    expect(memory.usedBytes).toBeGreaterThanOrEqual(16 * log.size);
+    log.discard(1_000);
+    expect(memory.usedBytes).toBe(0);
   });
 
   it('does not list writes up to its floor, which it could never drop', () => {
-    const log = new ChangeLog(100);
+    const log = new ChangeLog(new WorkingMemory());
     log.discard(10);
     log.add(0, 5, 5);
     log.add(0, 11, 11);

@@ -173,10 +173,13 @@ export class Coordinator {
     const { collections } = keyspace;
     if (!collections.has(slot, key)) return this.#writeString(keyspace, operation, mutation, before, outcome, sink);
     const { clock, stamps } = this.#context;
+    const repeats = mustRepeatDeletions(keyspace, operation);
+    const error = repeats
+      ? collections.refusalOfDeletions(collections.records.index!.statsOf(key)!.records)
+      : undefined;
+    if (error !== undefined) return sink.complete({ status: 'refused', error });
     const changes = collections.changesFor(key, mutation, before, readAtMs ?? collectionTime(clock.wallMs(), stamps));
-    const repeated = mustRepeatDeletions(keyspace, operation)
-      ? collections.records.deletedOf(key).map(fieldKey => deletionOf(fieldKey))
-      : [];
+    const repeated = repeats ? collections.records.deletedOf(key).map(fieldKey => deletionOf(fieldKey)) : [];
     const all = this.#withDefaultExpiry(keyspace, [...repeated, ...changes], mutation, before);
     this.writes.writeAll(keyspace, slot, all, need, outcome, sink);
   }

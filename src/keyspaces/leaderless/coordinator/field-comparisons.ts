@@ -2,13 +2,12 @@ import type { Call } from '../../../commands/core/key-operation.ts';
 import { fieldKeyOf } from '../../../lib/field-key.ts';
 import type { Peer } from '../../../peers/peer.ts';
 import { Polls } from '../../../peers/polls.ts';
-import { keyName } from '../../../redis/key-name.ts';
 import { slotOf } from '../../../redis/slots.ts';
 import { CompareFields, DifferingFields } from '../../../wire/field-messages.ts';
 import type { FieldsSummary } from '../../../wire/replica-messages.ts';
 import { collectionTime } from '../../crdt/crdt-collections.ts';
 import { bucketCountFor } from '../../crdt/field-buckets.ts';
-import { EXPIRY_NAME } from '../../crdt/field-names.ts';
+import { EXPIRY_NAME, idOfName } from '../../crdt/field-names.ts';
 import { namesIn } from '../../crdt/named-fields.ts';
 import { firstOperationId } from '../../operation-id.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
@@ -73,7 +72,7 @@ export class FieldComparisons {
       needsAllLinks: true,
       send: (peer, id) => send(peer, codec.encode(CompareFields, { id, epoch, db: keyspace.db, key, digests })),
       onResponse: answer => {
-        for (const name of own.unmatchedIn(answer)) fieldKeys.set(keyName(name), fieldKeyOf(key, name));
+        for (const name of own.unmatchedIn(answer)) fieldKeys.set(idOfName(name), fieldKeyOf(key, name));
       },
       done: failure => done(failure ?? [...fieldKeys.values()]),
     });

@@ -2,6 +2,7 @@ import type { Stamp } from '../../../clock/hybrid-clock.ts';
 import { getOrCreate } from '../../../lib/get-or-create.ts';
 import { resolveCount } from '../../../lib/replica-count.ts';
 import type { Steps } from '../../../lib/steps.ts';
+import { Reservation, type WorkingMemory } from '../../../lib/working-memory.ts';
 import type { Peer } from '../../../peers/peer.ts';
 import type { Log } from '../../../ports/log.ts';
 import type { NodeName } from '../../../ports/outbox.ts';
@@ -40,6 +41,11 @@ const SWEPT_PER_TICK = 2_000;
 
 /** Memory of an average record besides its key and value. */
 const RECORD_OVERHEAD_BYTES = 96;
+/** An entry of `#references`. */
+const REFERENCE_BYTES = 72;
+
+/** Hints take at most this share of the working memory, whatever `maxBytes` allows. */
+const MAX_MEMORY_SHARE = 1 / 2;
 
 /**
  * Hinted handoff (Dynamo §4.6): for each peer, the keys whose newest record could not be sent to it (decision 0010).
@@ -57,6 +63,8 @@ export class Hints {
   readonly #context: ReplicationContext;
   readonly #options: HintOptions;
   readonly #log: Log;
+  readonly #memory: WorkingMemory;
+  readonly #reservation: Reservation;
   readonly #queues = new Map<Peer, HintQueue>();
   /** The reference count of each fallback record, by hint: the queues and handoffs that contain it. */
   #references = new Map<Hint, number>();
@@ -76,10 +84,18 @@ export class Hints {
   #journal: HintJournal | undefined;
 
   /** @param syncWith requests a round of anti-entropy with a peer. */
-  constructor(context: ReplicationContext, options: HintOptions, log: Log, syncWith: (peer: Peer) => void) {
+  constructor(
+    context: ReplicationContext,
+    options: HintOptions,
+    log: Log,
+    memory: WorkingMemory,
+    syncWith: (peer: Peer) => void,
+  ) {
     this.#context = context;
     this.#options = options;
     this.#log = log;
+    this.#memory = memory;
+    this.#reservation = new Reservation(memory, 'external');
     this.#syncWith = syncWith;
   }
 
@@ -110,7 +126,8 @@ export class Hints {
 
   /** Memory taken by the hints and the fallback records. */
   get byteLength(): number {
-    let bytes = 0;
+    let bytes = REFERENCE_BYTES * this.#references.size;
+    for (const { size } of this.#formerReferences) bytes += REFERENCE_BYTES * size;
     for (const queue of this.#queues.values()) bytes += queue.byteLength;
     for (const keyspace of this.#context.keyspaces.values()) bytes += keyspace.fallbackBytes;
     return bytes;
@@ -268,6 +285,7 @@ export class Hints {
       while (left > 0 && this.#expireSome(peer, queue)) left--;
       if (queue.size === 0) this.#queues.delete(peer);
     }
+    this.#reservation.resize(this.byteLength);
     for (const peer of this.#owedSync) {
       if (!peer.reachable || this.#queues.has(peer)) continue;
       this.#owedSync.delete(peer);
@@ -383,7 +401,9 @@ export class Hints {
   }
 
   #hasMemory(moreBytes: number): boolean {
-    return this.byteLength + moreBytes <= this.#options.maxBytes;
+    return (
+      this.byteLength + moreBytes <= Math.min(this.#options.maxBytes, MAX_MEMORY_SHARE * this.#memory.limits.totalBytes)
+    );
   }
 
   #nowSeconds(): number {

@@ -1,6 +1,5 @@
 import type { Stamp } from '../../../clock/hybrid-clock.ts';
 import type { Dot } from '../../../clock/version-vector.ts';
-import type { CommandFailed } from '../../../commands/core/command-failures.ts';
 import { isLocalLevel, quorumsOverlap, type ReplicaCount, resolveCount } from '../../../lib/replica-count.ts';
 import type { Peer } from '../../../peers/peer.ts';
 import type { Placement } from '../../../placement/placement.ts';
@@ -11,6 +10,7 @@ import type { RecordJournal } from '../../../store/observers.ts';
 import type { RecordStore } from '../../../store/record-store.ts';
 import type { ConflictJournal } from '../../../store/records/conflict-journal.ts';
 import type { StoredRecord } from '../../../store/records/record.ts';
+import type { CacheHost } from '../../crdt/collection-cache.ts';
 import { CrdtCollections } from '../../crdt/crdt-collections.ts';
 import { type Durability, IN_MEMORY } from '../../durability.ts';
 import type { Completeness } from '../../engine-storage.ts';
@@ -100,13 +100,13 @@ export class Keyspace {
     placement: Placement,
     conflicts: ConflictJournal,
     durability = IN_MEMORY,
-    commandFailed?: CommandFailed,
+    host?: CacheHost,
   ) {
     this.durability = durability;
     this.conflicts = conflicts;
     this.policy = policy;
     this.store = store;
-    this.collections = new CrdtCollections(store, conflicts, commandFailed);
+    this.collections = new CrdtCollections(store, conflicts, host);
     this.collections.defaultTtlMs = policy.ttlMs ?? 0;
     this.#placement = placement;
     this.#beginPendingSlots();

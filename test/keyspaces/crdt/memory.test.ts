@@ -1,0 +1,77 @@
+import { describe, expect, it } from 'vitest';
+import { liveMemory } from '../../support/live-memory.ts';
+import { SLOW } from '../../support/long.ts';
+import { EVENTUAL, MIRROR } from '../leaderless/test-network.ts';
+import { keyspaceOf } from '../mirror/mirror-nodes.ts';
+import { CrdtNodes, pairs } from './crdt-nodes.ts';
+
+const MIB = 2 ** 20;
+const OOM = /^-OOM .* working memory/;
+
+function start(db: number) {
+  const nodes = new CrdtNodes(1);
+  const memory = nodes.node('n1').workingMemory;
+  const client = nodes.at('n1', db);
+  memory.limits = { totalBytes: 4 * MIB, heapBytes: 4 * MIB };
+  /** Adds members of 10 kB. */
+  const fill = (key: string, count: number): void => {
+    for (let i = 0; i < count; i++) client.call(`SADD ${key} ${String(i).padStart(10_000, 'x')}`);
+  };
+  return { nodes, memory, client, fill };
+}
+
+describe.for([EVENTUAL, MIRROR])('With little working memory, the keyspace $name', ({ db }) => {
+  it('loads no large collection, but reads its fields and deletes it', () => {
+    const { client, fill } = start(db);
+    fill('s', 250);
+    expect(client.call('SPOP s')).toMatch(OOM);
+    expect(client.pipeline(['SADD s a', 'SISMEMBER s a', 'SCARD s', 'DEL s'])).toBe(':1 :1 :251 :1');
+  });
+
+  it('counts its cache, and keeps it small', () => {
+    const { nodes, memory, client, fill } = start(db);
+    for (const [i, count] of [100, 10, 10, 10, 10, 10, 10, 10].entries()) {
+      fill(`s${i}`, count);
+      expect(client.ask(`SRANDMEMBER s${i}`)).toHaveLength(10_000);
+    }
+    nodes.advance(200);
+    expect(memory.usedBytes).toBeGreaterThan(100_000);
+    expect(memory.usedBytes).toBeLessThan(MIB / 2);
+    client.call('FLUSHDB');
+    nodes.advanceUntil(() => memory.usedBytes === 0);
+  });
+
+  it('refuses large commands whole', SLOW, () => {
+    const { client, fill } = start(db);
+    for (const key of ['a', 'b']) fill(key, 60);
+    expect(client.call('SUNIONSTORE a a b')).toMatch(OOM);
+    expect(client.call(`SREM a ${pairs(16_000)}`)).toMatch(OOM);
+    expect(client.call('SRANDMEMBER a -1000')).toMatch(OOM);
+    expect(client.call('SCARD a')).toBe(':60');
+  });
+});
+
+it('the buckets of long fields take little heap, and are not cached', SLOW, () => {
+  const { nodes, fill } = start(MIRROR.db);
+  const { records } = keyspaceOf(nodes, 'n1').collections;
+  fill('s', 2_000);
+  const before = liveMemory().heapBytes;
+  const buckets = records.bucketsOf(Buffer.from('s'), 256);
+  expect(liveMemory().heapBytes - before).toBeLessThan(4 * MIB);
+  expect(records.bucketsOf(Buffer.from('s'), 256) === buckets).toBe(false);
+});
+
+it.for([
+  [4 * MIB, true],
+  [MIB / 8, false],
+] as const)('hints draw on a working memory of %i bytes: %s', ([totalBytes, areKept]) => {
+  const nodes = new CrdtNodes();
+  const memory = nodes.node('n1').workingMemory;
+  memory.limits = { totalBytes, heapBytes: totalBytes };
+  nodes.whileCut(EVENTUAL.db, client => {
+    client.call('SET k v');
+    nodes.advance(1_000);
+    expect(memory.usedBytes > 0).toBe(areKept);
+  });
+  expect([nodes.replies(EVENTUAL.db, 'GET k'), memory.usedBytes]).toEqual([['v'], 0]);
+});
