@@ -1,6 +1,6 @@
-import { getHeapSpaceStatistics, getHeapStatistics, setFlagsFromString } from 'node:v8';
-import { runInNewContext } from 'node:vm';
+import { getHeapSpaceStatistics, getHeapStatistics } from 'node:v8';
 import { workMeter } from '../lib/work-meter.ts';
+import { collectGarbage } from './collect-garbage.ts';
 
 const CHECK_INTERVAL_MS = 10_000;
 /** A smaller young generation is not worth a full collection. */
@@ -10,8 +10,6 @@ const MAX_HEAP_BYTES = 96 << 20;
 /** The client traffic per interval that health checks may cause. More is load, even if it accesses no key (pub/sub). */
 const MAX_IDLE_CLIENT_BYTES = 64 << 10;
 
-type CollectGarbage = (options: { type: 'major'; execution: 'sync'; flavor: 'last-resort' }) => void;
-
 /**
  * Shrinks V8's young generation whenever the process has been idle for a while. Startup and load grow it to 32 MiB,
  * and V8 leaves it at that (decision 0014). Only for a process that runs nothing but the node.
@@ -19,7 +17,6 @@ type CollectGarbage = (options: { type: 'major'; execution: 'sync'; flavor: 'las
  * @param clientBytes as `RunningNode.clientBytes`.
  */
 export function releaseMemoryWhenIdle(clientBytes: () => number): void {
-  let collect: CollectGarbage | undefined;
   let workUnits = workMeter.units;
   let bytes = clientBytes();
   setInterval(() => {
@@ -27,18 +24,10 @@ export function releaseMemoryWhenIdle(clientBytes: () => number): void {
     workUnits = workMeter.units;
     bytes = clientBytes();
     if (!isIdle || youngGenerationBytes() < MIN_RELEASED_BYTES) return;
-    if (getHeapStatistics().used_heap_size > MAX_HEAP_BYTES) return;
-    collect ??= garbageCollector();
-    collect({ type: 'major', execution: 'sync', flavor: 'last-resort' });
+    if (getHeapStatistics().used_heap_size <= MAX_HEAP_BYTES) collectGarbage('last-resort');
   }, CHECK_INTERVAL_MS).unref();
 }
 
 function youngGenerationBytes(): number {
   return getHeapSpaceStatistics().find(({ space_name }) => space_name === 'new_space')?.physical_space_size ?? 0;
-}
-
-/** The flag takes effect in contexts that are created afterwards. */
-function garbageCollector(): CollectGarbage {
-  setFlagsFromString('--expose-gc');
-  return runInNewContext('gc');
 }

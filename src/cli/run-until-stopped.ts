@@ -6,6 +6,7 @@ import type { RedisFilePorts, RunningNode } from '../io/run-node.ts';
 import type { Log } from '../ports/log.ts';
 import { Failure } from './failure.ts';
 import { releaseMemoryWhenIdle } from './idle-memory.ts';
+import { releaseMemoryUnderPressure } from './memory-pressure.ts';
 import { explainListenError } from './ports.ts';
 import { limitV8Memory } from './process-tuning.ts';
 import { onStopSignals } from './signals.ts';
@@ -53,6 +54,8 @@ export async function runUntilStopped(config: Config, log: Log, options: RunOpti
   if (options.endsWithParent) process.once('disconnect', () => stop('the parent process has exited'));
 
   // A stop request may arrive while the node still waits for its disk.
+  // Before the start, which may replay large requests.
+  releaseMemoryUnderPressure();
   running = await Promise.race([started, stopped.promise]).catch((error: unknown) => {
     throw error instanceof DataDirError ? new Failure(1, error.message).causedBy(error) : explainListenError(error);
   });

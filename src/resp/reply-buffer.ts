@@ -11,6 +11,16 @@ const LOOP_WHOLE_BYTES = 12;
 const LOOP_PART_BYTES = 40;
 const NO_BLOCK: Buffer = Buffer.alloc(0);
 
+/** Beyond this many pending bytes, blocks are so large that the allocator returns them to the system. They are not pooled. */
+const LONG_REPLY_BYTES = 4 << 20;
+export const LARGE_BLOCK_BYTES = 1 << 20;
+
+interface LargeBlock {
+  readonly memory: ArrayBuffer;
+  /** The number of pending bytes before it. */
+  readonly offset: number;
+}
+
 /**
  * Bytes to be sent to a socket, in order: small ones copied into blocks, large payloads by reference.
  *
@@ -40,6 +50,8 @@ export class ReplyBuffer {
   #full: Buffer[] = [];
   /** Full blocks whose bytes were lent by the last `takeSegments`. */
   #lent: Buffer[] = [];
+  /** Those that have never been lent. They are freed explicitly: the garbage collector would let several replies pile up. */
+  #large: LargeBlock[] = [];
 
   constructor(pool = new BlockPool()) {
     this.#pool = pool;
@@ -70,6 +82,7 @@ export class ReplyBuffer {
     this.#segmentsBytes = 0;
     this.#lent = this.#full;
     this.#full = [];
+    if (this.#large.length > 0) this.#large = [];
     return segments;
   }
 
@@ -94,6 +107,10 @@ export class ReplyBuffer {
       if (kept.length > 0) this.#segments.push(kept);
       this.#segmentsBytes += kept.length;
     }
+    while (this.#large.length > 0 && this.#large.at(-1)!.offset >= byteLength) {
+      this.#use(NO_BLOCK);
+      this.#large.pop()!.memory.transfer(0);
+    }
   }
 
   /** Call this when the socket no longer reads any bytes taken so far. Pending bytes are not affected. */
@@ -113,7 +130,14 @@ export class ReplyBuffer {
     return segments;
   }
 
+  /** Like `detachSegments`, for a caller that copies them. Each is valid only until the next is requested. */
+  drain(): Iterable<Buffer> {
+    const large = this.#large;
+    return freeing(this.detachSegments(), large);
+  }
+
   #release(block: Buffer, usedBytes: number): void {
+    if (block.length === LARGE_BLOCK_BYTES) return;
     poison(block, 0, usedBytes);
     this.#pool.release(block);
   }
@@ -139,7 +163,7 @@ export class ReplyBuffer {
 
   /** Copies `source[start, end)`, of any size. */
   copy(source: Uint8Array, start: number, end: number): void {
-    if (end - start > BY_REFERENCE_BYTES) {
+    if (end - start > BY_REFERENCE_BYTES && this.#segmentsBytes < LONG_REPLY_BYTES) {
       const own = Buffer.allocUnsafeSlow(end - start);
       own.set(source.subarray(start, end));
       this.#append(own);
@@ -191,7 +215,10 @@ export class ReplyBuffer {
   #nextBlock(): void {
     this.#seal();
     if (this.#block !== NO_BLOCK) this.#full.push(this.#block);
-    this.#use(this.#pool.acquire());
+    if (this.#segmentsBytes < LONG_REPLY_BYTES) return this.#use(this.#pool.acquire());
+    const block = Buffer.allocUnsafeSlow(LARGE_BLOCK_BYTES);
+    this.#large.push({ memory: block.buffer, offset: this.#segmentsBytes });
+    this.#use(block);
   }
 
   #use(block: Buffer): void {
@@ -199,5 +226,15 @@ export class ReplyBuffer {
     this.#memory = undefined;
     this.#start = 0;
     this.#end = 0;
+  }
+}
+
+/** Frees each block but the last, once the segments before the next one have been used. */
+function* freeing(segments: readonly Buffer[], blocks: readonly LargeBlock[]): Generator<Buffer, void> {
+  let [offset, next] = [0, 1];
+  for (const segment of segments) {
+    yield segment;
+    offset += segment.length;
+    for (; next < blocks.length && blocks[next]!.offset <= offset; next++) blocks[next - 1]!.memory.transfer(0);
   }
 }

@@ -3,7 +3,7 @@ import { shortestDouble } from '../redis/shortest-double.ts';
 import { COLON, CR, DOLLAR, LF, MINUS, PLUS, STAR } from './ascii.ts';
 import type { BlockPool } from './block-pool.ts';
 import { MAX_DECIMAL_BYTES, writeDecimal } from './decimal.ts';
-import { ReplyBuffer } from './reply-buffer.ts';
+import { LARGE_BLOCK_BYTES, ReplyBuffer } from './reply-buffer.ts';
 
 /** Type bytes that only RESP3 has (Redis's RESP3 specification). */
 const UNDERSCORE = 0x5f;
@@ -33,8 +33,8 @@ export interface ErrorObserver {
   countError(latin1: string): void;
 }
 
-/** A reply is in memory twice: as it is written, and joined into one buffer. */
-export const REPLY_COPIES = 2;
+/** A reply is written, joined into one buffer, and copied to a connection, a script or another node. */
+export const REPLY_COPIES = 3;
 
 /** The memory that replies count towards. */
 export interface ReplyBudget {
@@ -86,6 +86,11 @@ export class ReplyWriter {
   /** Like `takeSegments`, but the caller owns the result. */
   detachSegments(): Buffer[] {
     return this.#buffer.detachSegments();
+  }
+
+  /** Like `detachSegments`, for a caller that copies them. Each is valid only until the next is requested. */
+  drain(): Iterable<Buffer> {
+    return this.#buffer.drain();
   }
 
   /** Like `takeSegments`, in one piece. */
@@ -221,9 +226,11 @@ export class ReplyWriter {
     this.#buffer.copy(bytes, 0, bytes.length);
   }
 
-  /** Moves all pending bytes of another writer to this one, by copying. */
+  /** Moves all pending bytes of another writer to this one. It copies all but payloads that are larger than any block. */
   append(other: ReplyWriter): void {
-    for (const segment of other.takeSegments()) this.#buffer.copy(segment, 0, segment.length);
+    for (const segment of other.takeSegments())
+      if (segment.length > LARGE_BLOCK_BYTES) this.#buffer.add(segment);
+      else this.#buffer.copy(segment, 0, segment.length);
     other.recycle();
   }
 

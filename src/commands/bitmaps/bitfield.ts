@@ -1,6 +1,6 @@
 import type { DatasetCommand, KeyCommand } from '../core/command.ts';
 import type { DatasetContext } from '../core/context.ts';
-import { requireMemory } from '../core/require-memory.ts';
+import { requireString } from '../core/require-memory.ts';
 import { BITMAP_DEFAULTS, byteOfBit, stringAt } from './bitmap-command.ts';
 import { type BitFieldOperation, bytesWithField, parseBitFields, readField, resultOf } from './integer-fields.ts';
 
@@ -43,7 +43,7 @@ function extendFor(operations: readonly BitFieldOperation[], { args, keys }: Dat
   const length = stringAt(keys, args[1]!).length;
   const needed = byteOfBit(written.reduce((greatest, end) => Math.max(greatest, end), 0) + 7);
   if (needed <= length) return false;
-  requireMemory(keys, needed - length, needed);
+  requireString(keys, needed, length);
   keys.writeInto(args[1]!, needed - 1, Buffer.of(0));
   return true;
 }

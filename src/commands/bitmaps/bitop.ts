@@ -6,7 +6,7 @@ import type { DatasetContext } from '../core/context.ts';
 import type { KeyPositions } from '../core/description.ts';
 import { SYNTAX_ERROR } from '../core/errors.ts';
 import { isRedis88 } from '../core/redis-version.ts';
-import { requireMemory } from '../core/require-memory.ts';
+import { requireString } from '../core/require-memory.ts';
 import { eachInSlices } from '../core/time-slicing.ts';
 import { BITMAP_DEFAULTS, BYTES_PER_STEP, stringAt } from './bitmap-command.ts';
 
@@ -63,7 +63,7 @@ function combine(
     keys.remove(destination);
     return reply.integer(0);
   }
-  requireMemory(keys, length);
+  requireString(keys, length);
   keys.memory.hold(length);
   const result = Buffer.alloc(length);
   // A comparison takes the union first, so its first source comes last.

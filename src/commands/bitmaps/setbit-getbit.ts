@@ -1,6 +1,6 @@
 import { parseInteger } from '../core/arguments.ts';
 import type { DatasetCommand, KeyCommand } from '../core/command.ts';
-import { requireMemory } from '../core/require-memory.ts';
+import { requireString } from '../core/require-memory.ts';
 import { BITMAP_DEFAULTS, bitAt, byteOfBit, NOT_A_BIT_OFFSET, parseBitOffset, stringAt } from './bitmap-command.ts';
 
 export const GETBIT: KeyCommand = {
@@ -38,7 +38,7 @@ export const SETBIT: DatasetCommand = {
     if (bit !== 0 && bit !== 1) return reply.error('ERR bit is not an integer or out of range');
     const value = stringAt(keys, key);
     const index = byteOfBit(offset);
-    if (index >= value.length) requireMemory(keys, index + 1 - value.length, index + 1);
+    if (index >= value.length) requireString(keys, index + 1, value.length);
     const before = bitAt(value, offset);
     const mask = 0x80 >> (offset % 8);
     const byte = value[index] ?? 0;

@@ -3,8 +3,11 @@ import { OUT_OF_MEMORY } from '../../store/operations/outcome.ts';
 import { CommandError } from './command-error.ts';
 import type { DatasetKeys } from './context.ts';
 
-/** New data counts as working memory until its request ends: once in the dataset, and once on its way to the disk. */
-export const STORED_COPIES = 2;
+/** New data counts as working memory until its request ends: once in the dataset, and twice on its way to the disk. */
+export const STORED_COPIES = 3;
+
+/** A string is not written in pages. The WAL, the disk thread, LevelDB's batch, memtable and table each hold all of it. */
+export const STRING_COPIES = 6;
 
 /** About what a collection or a reply adds to the length of an element. */
 export const ELEMENT_BYTES = 16;
@@ -16,12 +19,18 @@ export const OPEN_KEY_BYTES = 512;
  * Call this before a write that stores more than its arguments.
  *
  * @param addedBytes counts towards `maxmemory`.
- * @param writtenBytes includes what is rewritten, such as the rest of a string that grows.
+ * @param writtenBytes includes the overhead of elements.
  * @throws CommandError
  */
 export function requireMemory(keys: DatasetKeys, addedBytes: number, writtenBytes = addedBytes): void {
   if (!keys.hasMemoryFor(addedBytes)) throw new CommandError(OUT_OF_MEMORY.error);
   if (writtenBytes > 0) keys.memory.require(STORED_COPIES * writtenBytes);
+}
+
+/** `requireMemory` for a string that grows to this length. */
+export function requireString(keys: DatasetKeys, length: number, oldLength = 0): void {
+  requireMemory(keys, length - oldLength);
+  keys.memory.require(STRING_COPIES * length);
 }
 
 /** The elements of a reply that has not been written yet. */

@@ -1,3 +1,4 @@
+import type { WorkingMemory } from '../../lib/working-memory.ts';
 import type { ReplyWriter } from '../../resp/reply-writer.ts';
 import type { ClientsPort } from '../server-ports/clients.ts';
 import type { ClusterPort } from '../server-ports/cluster.ts';
@@ -24,6 +25,7 @@ export interface ServerBase {
   random(bound: number): number;
   /** The limit on the bytes of values or keys in one reply. */
   readonly maxReplyBytes: number;
+  readonly workingMemory: Pick<WorkingMemory, 'limits'>;
   /** Undefined without `rename-command`. */
   readonly renames?: CommandRenames | undefined;
   /** Reserves the next position in the connection's reply order. The returned function writes the reply later. */

@@ -4,7 +4,7 @@ import { type DatasetCommand, TWO_KEYS } from '../core/command.ts';
 import { CommandError } from '../core/command-error.ts';
 import type { DatabaseAccess } from '../core/context.ts';
 import { SAME_OBJECT, SYNTAX_ERROR } from '../core/errors.ts';
-import { requireMemory } from '../core/require-memory.ts';
+import { requireMemory, requireString } from '../core/require-memory.ts';
 
 const NO_SUCH_KEY = 'ERR no such key';
 const TWO_KEY_DEFAULTS = {
@@ -67,9 +67,10 @@ const COPY: DatasetCommand = {
     }
     const isLocal = db === undefined || db === databases!.selected;
     if (isLocal && from.equals(to)) return reply.error(SAME_OBJECT);
-    const bytes = keys.find(from)?.length;
-    if (bytes === undefined) return reply.integer(0);
-    requireMemory(keys, bytes);
+    const found = keys.find(from);
+    if (found === undefined) return reply.integer(0);
+    if (found.type === 'string') requireString(keys, found.length);
+    else requireMemory(keys, found.length);
     const exists = (): boolean => keys.find(to) !== undefined;
     if (!replaces && (isLocal ? exists() : databases!.in(db, exists))) return reply.integer(0);
     if (isLocal) keys.copy(from, to, () => reply.integer(1));

@@ -10,7 +10,7 @@ import { NEVER } from '../../store/records/record.ts';
 import { CommandError } from '../core/command-error.ts';
 import type { DatasetKeys, KeyCommandContext } from '../core/context.ts';
 import { isRedis88 } from '../core/redis-version.ts';
-import { ELEMENT_BYTES, requireMemory } from '../core/require-memory.ts';
+import { ELEMENT_BYTES, requireMemory, STORED_COPIES } from '../core/require-memory.ts';
 import { takeInSlices } from '../core/time-slicing.ts';
 import { FIELD_EXPIRY_VERSION } from '../hashes/hexpire-httl.ts';
 import { runMetered } from '../modules/metered.ts';
@@ -105,11 +105,12 @@ function restoreParts<T>(
   const measure = (part: T): void => {
     count++;
     bytes += byteLength(part);
-    keys.memory.require(bytes + ELEMENT_BYTES * count);
+    // Each of the two passes may decompress the elements.
+    keys.memory.require(2 * bytes + STORED_COPIES * (bytes + ELEMENT_BYTES * count));
   };
   takeInSlices(keys, checked(read()), measure, () => {
     if (count === 0) throw new CommandError(BAD_FORMAT);
-    requireMemory(keys, bytes, bytes + ELEMENT_BYTES * count);
+    requireMemory(keys, bytes);
     if (expiry === NEVER || expiry > server.wallMs())
       return takeInSlices(keys, checked(read()), fill(), () => reply.ok());
     keys.remove(args[1]!);

@@ -4,7 +4,7 @@ import { ENCODING } from '../../rdb/value-output.ts';
 import { FIRST_ARGUMENT, type KeyCommand } from '../core/command.ts';
 import { CommandError, replyingErrors } from '../core/command-error.ts';
 import type { DatasetKeys, KeyCommandContext } from '../core/context.ts';
-import { requireMemory } from '../core/require-memory.ts';
+import { requireString } from '../core/require-memory.ts';
 import { isDataset } from '../strings/compare-and-set.ts';
 import { checkPayload } from './payload-check.ts';
 import { rejectCorrupt, restoreCollection } from './restore-collection.ts';
@@ -75,7 +75,7 @@ function restoreInSlices(
     const value = rejectCorrupt(() => stringIn(payload, keys.logVersion));
     const expiry = restoredExpiry(ttl, isAbsolute, server.wallMs());
     if (value === undefined) return restoreCollection(context, keys, payload, expiry);
-    requireMemory(keys, value.length);
+    requireString(keys, value.length);
     keys.put(key!, value, expiry);
     reply.ok();
   };

@@ -20,6 +20,10 @@ const COMMAND_DEFAULTS = {
   group: 'server',
 } as const;
 
+/** Several times the number of commands. A name may be repeated, and its description is far longer. */
+const MAX_NAMES = 4_096;
+const TOO_MANY_NAMES = `ERR one call describes at most ${MAX_NAMES} commands`;
+
 /** `COMMAND` and its subcommands. They describe the table that contains them, so they resolve it lazily. */
 export function commandCommand(table: () => CommandTable): ConnectionCommand<ClusterViewPort> {
   const others = subcommands(table);
@@ -102,6 +106,7 @@ function find(table: CommandTable, name: Buffer, { renames }: ServerBase): Regis
 
 /** `COMMAND INFO [name …]`: null for an unknown name. */
 function replyInfo({ args, connection, reply, server }: CommandContext<ClusterViewPort>, table: CommandTable): void {
+  if (args.length - 2 > MAX_NAMES) return reply.error(TOO_MANY_NAMES);
   const isClusterEndpoint = server.clusterView.endpointOf(connection) !== undefined;
   const commands = args.length <= 2 ? enabled(table.all, server) : args.slice(2).map(name => find(table, name, server));
   reply.array(commands.length);
@@ -111,6 +116,7 @@ function replyInfo({ args, connection, reply, server }: CommandContext<ClusterVi
 
 /** `COMMAND DOCS [name …]`: unknown names are left out. */
 function replyDocs({ args, reply, server }: CommandContext, table: CommandTable): void {
+  if (args.length - 2 > MAX_NAMES) return reply.error(TOO_MANY_NAMES);
   const commands =
     args.length === 2 ? enabled(table.all, server) : args.slice(2).flatMap(name => find(table, name, server) ?? []);
   reply.map(commands.length);

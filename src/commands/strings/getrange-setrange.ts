@@ -2,7 +2,7 @@ import { NO_BYTES } from '../../lib/own-bytes.ts';
 import { parseInteger } from '../core/arguments.ts';
 import type { Command, DatasetCommand, KeyCommand } from '../core/command.ts';
 import { MAX_STRING_BYTES, NOT_AN_INTEGER, STRING_TOO_LONG } from '../core/errors.ts';
-import { requireMemory, STORED_COPIES } from '../core/require-memory.ts';
+import { requireString, STRING_COPIES } from '../core/require-memory.ts';
 import { STRING_DEFAULTS } from './get-set.ts';
 
 const PART_DEFAULTS = {
@@ -45,7 +45,7 @@ const APPEND: DatasetCommand = {
     const [, key, more] = args;
     const length = keys.findString(key!)?.length ?? 0;
     if (length + more!.length > MAX_STRING_BYTES) return reply.error(STRING_TOO_LONG);
-    keys.memory.require(STORED_COPIES * (length + more!.length));
+    keys.memory.require(STRING_COPIES * (length + more!.length));
     reply.integer(keys.writeInto(key!, length, more!));
   },
 };
@@ -68,7 +68,7 @@ const SETRANGE: DatasetCommand = {
     if (bytes!.length === 0) return reply.integer(length);
     const end = offset + bytes!.length;
     if (end > MAX_STRING_BYTES) return reply.error(STRING_TOO_LONG);
-    if (end > length) requireMemory(keys, end - length, end);
+    if (end > length) requireString(keys, end, length);
     reply.integer(keys.writeInto(key!, offset, bytes!));
   },
 };

@@ -10,7 +10,8 @@ import type { ReplyWriter } from '../../resp/reply-writer.ts';
  */
 export function joinReplies(reply: ReplyWriter, ends: readonly number[]): Steps<readonly Buffer[]> {
   const length = ends.at(-1) ?? 0;
-  if (length > COPIED_PER_SLICE) return split(concatInSlices(reply.detachSegments(), length), ends);
+  if (length > COPIED_PER_SLICE) return split(concatInSlices(reply.drain(), length), ends);
+  if (length === 0 && reply.byteLength > COPIED_PER_SLICE) reply.truncate(0);
   const joined = Buffer.concat(reply.takeSegments(), length);
   reply.recycle();
   return split(joined, ends);

@@ -9,6 +9,7 @@ import { LF } from '../../resp/ascii.ts';
 import { splitInlineArguments } from '../../resp/inline-arguments.ts';
 import { keysAndArguments } from '../scripts/call-arguments.ts';
 import type { Execution } from '../scripts/execution.ts';
+import { HEAP_BYTES_PER_SCRIPT } from '../scripts/script-cache.ts';
 import { writeFunctionStats } from './function-stats.ts';
 import { Libraries, type Library, type LibraryFunction } from './libraries.ts';
 import { codesIn, payloadOf } from './library-payload.ts';
@@ -74,6 +75,10 @@ export class Functions implements FunctionAccess {
     if (others?.get(name) !== undefined) throw new CommandError(`ERR Library '${name}' already exists`);
     const sha = sha1Hex(code);
     const { error, steps, functions } = this.#execution.load({ sha, source });
+    const { memory } = this.#executor;
+    memory.hold(code.length);
+    memory.hold(HEAP_BYTES_PER_SCRIPT * functions.length, 'heap');
+    memory.require(HEAP_BYTES_PER_SCRIPT * this.#libraries.functionCount, 'heap');
     if (error !== undefined) throw new CommandError(`ERR ${Buffer.from(error, 'latin1')}`);
     if (functions.length === 0) throw new CommandError('ERR No functions registered');
     // Copy the code, so that its log entry is not retained.
@@ -136,8 +141,9 @@ export class Functions implements FunctionAccess {
   }
 
   restore(bytes: Buffer, policy: LibraryPolicy): void {
+    const { logVersion, memory } = this.#executor;
     const payload = new Payload(bytes);
-    this.#check(payload, () => this.#restoreNext(codesIn(payload, this.#executor.logVersion), new Libraries(), policy));
+    this.#check(payload, () => this.#restoreNext(codesIn(payload, logVersion, memory), new Libraries(), policy));
   }
 
   /** Computes a payload's checksum in time slices. */

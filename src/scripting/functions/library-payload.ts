@@ -1,10 +1,12 @@
 import { CommandError } from '../../commands/core/command-error.ts';
+import { type CommandMemory, UNLIMITED_MEMORY } from '../../commands/core/command-memory.ts';
 import { checkPayload } from '../../commands/keys/payload-check.ts';
 import { LIBRARY } from '../../rdb/file-items.ts';
 import { Payload } from '../../rdb/payload.ts';
 import { RdbFormatError } from '../../rdb/rdb-error.ts';
 import { RdbInput } from '../../rdb/rdb-input.ts';
 import { RdbOutput } from '../../rdb/rdb-output.ts';
+import { HEAP_BYTES_PER_SCRIPT } from '../scripts/script-cache.ts';
 import type { Library } from './libraries.ts';
 
 /** The payload of `FUNCTION DUMP`, without its checksum. */
@@ -18,7 +20,11 @@ export function payloadOf(libraries: readonly Library[]): Payload {
 }
 
 /** The code of each library. @throws CommandError if the payload contains anything else. */
-export function codesIn(payload: Payload, logVersion: number): readonly Buffer[] {
+export function codesIn(
+  payload: Payload,
+  logVersion: number,
+  memory: CommandMemory = UNLIMITED_MEMORY,
+): readonly Buffer[] {
   checkPayload(payload, logVersion);
   const input = new RdbInput(payload.value);
   const codes: Buffer[] = [];
@@ -26,6 +32,8 @@ export function codesIn(payload: Payload, logVersion: number): readonly Buffer[]
     while (input.remaining > 0) {
       if (input.u8() !== LIBRARY) throw new CommandError('ERR given type is not a function');
       codes.push(input.string());
+      memory.hold(codes.at(-1)!.length);
+      memory.require(HEAP_BYTES_PER_SCRIPT * codes.length, 'heap');
     }
   } catch (error) {
     throw error instanceof RdbFormatError ? new CommandError('ERR Failed loading library payload') : error;

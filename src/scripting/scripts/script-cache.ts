@@ -27,6 +27,12 @@ const MAX_RECENT_BYTES = 4 << 20;
 const MAX_LOADED_BYTES = 16 << 20;
 
 /**
+ * A loaded script or function needs this much of the heap's working memory. Its objects take about a tenth of that, but
+ * they stay, and each shard has its own.
+ */
+export const HEAP_BYTES_PER_SCRIPT = 4_096;
+
+/**
  * A replica's scripts by SHA-1, for `EVALSHA`. The cache is replicated state, so it is snapshotted and persisted with
  * the keys. Scripts added by `EVAL` are evicted in LRU order.
  */

@@ -145,7 +145,7 @@ export class ScriptRunner {
     if (ended === undefined) return undefined;
     if (ended.error === undefined) this.#replyTo!.append(this.#reply);
     else {
-      this.#reply.takeSegments();
+      this.#reply.truncate(0);
       this.#reply.recycle();
       this.#replyTo!.errorBytes(`ERR ${ended.error} script: ${nameOf(this.#call!)}`);
     }

@@ -7,6 +7,7 @@ import { sha1Hex } from '../../lib/sha.ts';
 import { keysAndArguments } from './call-arguments.ts';
 import type { Execution } from './execution.ts';
 import type { ScriptCache } from './script-cache.ts';
+import { HEAP_BYTES_PER_SCRIPT } from './script-cache.ts';
 import { parseShebang, type Shebang } from './shebang.ts';
 
 const NO_SCRIPT = 'NOSCRIPT No matching script. Please use EVAL.';
@@ -28,8 +29,9 @@ export class Scripts implements ScriptAccess {
   }
 
   load(source: Buffer): void {
-    const { reply } = this.#executor;
+    const { reply, memory } = this.#executor;
     const sha = sha1Hex(source);
+    if (!this.#cache.get(sha)?.isLoaded) memory.require(HEAP_BYTES_PER_SCRIPT * this.#cache.count, 'heap');
     const error = this.#compileErrorOf(sha, source) ?? (this.#cache.load(sha, source) ? undefined : CACHE_IS_FULL);
     if (error === undefined) reply.bulkString(sha);
     else reply.errorBytes(error);

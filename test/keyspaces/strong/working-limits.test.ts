@@ -6,7 +6,7 @@ import { WorkingMemory } from '../../../src/lib/working-memory.ts';
 import { times } from '../../commands/modules/module-replica.ts';
 import { applyOn, requestOf, testMachine, transactionOf } from './test-machine.ts';
 
-const workingLimits = { totalBytes: 64_000, heapBytes: 32_000 };
+const workingLimits = { totalBytes: 96_000, heapBytes: 32_000 };
 const OOM = /^-OOM the request needs more than \d+ bytes of working memory[^\r]*\r\n$/;
 
 const words = (count: number, word: (index: number) => string): string => times(count, word).join(' ');
@@ -15,6 +15,7 @@ const long = (index: number): string => String(index).padStart(40, '0');
 /** By the name of their key. */
 const VALUES: Readonly<Record<string, readonly string[]>> = {
   text: ['SETRANGE text 9999 x'],
+  keys: [`MSET ${words(4_000, long)}`],
   short: ['SETRANGE short 99 x'],
   small: ['SADD small x'],
   list: [`RPUSH list ${words(2_000, long)}`],
@@ -52,6 +53,7 @@ describe('a command that needs more working memory than its entry allows', () =>
     'SETBIT text 400000 1',
     'BITFIELD text SET u8 400000 1',
     'BF.RESERVE to 0.01 100000',
+    'SCAN 0 COUNT 5000 MATCH keys MATCH *',
     'LRANGE list 0 -1',
     'LPOP list 1999',
     'LPOS same x COUNT 0',
@@ -144,6 +146,15 @@ describe('the working memory of a request', () => {
       expect(applyOn(testMachine(), [request], { version: 5 })[0]![0]).not.toBe('-');
     },
   );
+
+  it.each([
+    (i: number) => ['SCRIPT', 'LOAD', `return ${i}`],
+    (i: number) => ['FUNCTION', 'LOAD', `#!lua name=l${i}\nredis.register_function('f${i}', function() end)`],
+  ])('limits the number of loaded scripts and functions: %#', load => {
+    const machine = testMachine();
+    const replies = times(10, i => limited(machine, requestOf(load(i))));
+    expect([replies[5]![0], replies[9]]).toEqual(['$', expect.stringMatching(OOM)]);
+  });
 
   it("counts towards the node's while it runs, and entries that exhaust that take turns", () => {
     const memory = new WorkingMemory(workingLimits);

@@ -1,0 +1,47 @@
+import { totalmem } from 'node:os';
+import { getHeapStatistics } from 'node:v8';
+import { collectGarbage } from './collect-garbage.ts';
+
+const CHECK_INTERVAL_MS = 50;
+/** The garbage that V8 lets pile up by itself, and the working memory of one more request. */
+const HEADROOM_BYTES = 224 << 20;
+const MIN_GROWTH_BYTES = 32 << 20;
+/** What was in use during a collection is usually garbage soon after. So close to the limit, a second one follows. */
+const CHECKS_TO_SECOND = 4;
+
+/** Decides when a process near its memory limit collects garbage: after each burst of growth, and never at a steady size. */
+export class MemoryPressure {
+  readonly #thresholdBytes: number;
+  /** The least that was allocated since the last collection. */
+  #lowestBytes = Number.POSITIVE_INFINITY;
+  #checksSinceGrowth = Number.POSITIVE_INFINITY;
+
+  constructor(limitBytes: number) {
+    this.#thresholdBytes = limitBytes - Math.min(HEADROOM_BYTES, limitBytes / 2);
+  }
+
+  /** @param allocatedBytes V8's heap and buffers. Unlike resident memory, it leaves out what glibc retains. */
+  shouldCollect(residentBytes: number, allocatedBytes: number): boolean {
+    const isDue = residentBytes > this.#thresholdBytes && allocatedBytes > this.#lowestBytes + MIN_GROWTH_BYTES;
+    if (isDue || allocatedBytes < this.#lowestBytes) this.#lowestBytes = allocatedBytes;
+    this.#checksSinceGrowth = isDue ? 0 : this.#checksSinceGrowth + 1;
+    return (
+      isDue ||
+      (this.#checksSinceGrowth === CHECKS_TO_SECOND && residentBytes > this.#thresholdBytes + HEADROOM_BYTES / 2)
+    );
+  }
+}
+
+/**
+ * V8 paces its collections by its heap, and knows no limit for buffers and WebAssembly memory. So the garbage of a few
+ * large requests could fill a container. Only for a process that runs nothing but the node.
+ */
+export function releaseMemoryUnderPressure(): void {
+  const limitBytes = process.constrainedMemory();
+  if (limitBytes === 0 || limitBytes > totalmem()) return;
+  const pressure = new MemoryPressure(limitBytes);
+  setInterval(() => {
+    const { total_heap_size, external_memory } = getHeapStatistics();
+    if (pressure.shouldCollect(process.memoryUsage.rss(), total_heap_size + external_memory)) collectGarbage('regular');
+  }, CHECK_INTERVAL_MS).unref();
+}

@@ -1,0 +1,8 @@
+import { expect, it } from 'vitest';
+import { MemoryPressure } from '../../src/cli/memory-pressure.ts';
+
+it('A process near its memory limit collects garbage after it has grown, and not at a steady size', () => {
+  const pressure = new MemoryPressure(512 << 20);
+  const sizes = [50, 150, 200, 201, 220, 240, 160, 195, 196, 350, 351, 352, 353, 354, 355];
+  expect(sizes.filter(mib => pressure.shouldCollect((100 + mib) << 20, mib << 20))).toEqual([200, 240, 195, 350, 354]);
+});
