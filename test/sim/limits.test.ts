@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { SharedState } from '../../src/data/shared-state.ts';
 import { ClockHand } from '../../src/keyspaces/eviction/clock-hand.ts';
+import { StateMachine } from '../../src/keyspaces/strong/state-machine.ts';
 import { Session } from '../../src/node/sessions/session.ts';
 import type { EvictionPolicy } from '../../src/redis/eviction-policy.ts';
 import {
@@ -22,7 +23,7 @@ describe('a strong keyspace with tiny limits', () => {
   function expectCorrect(options: Partial<LimitsSimulationOptions>): void {
     const { violation, counts } = simulateLimits(options);
     expect(violation).toBeUndefined();
-    expect(Math.min(counts.writes, counts.replacements)).toBeGreaterThan(0);
+    expect(Math.min(counts.writes, counts.replacements, counts.overBudget)).toBeGreaterThan(0);
   }
 
   it.each<EvictionPolicy>(['noeviction', 'volatile-lru'])(
@@ -54,6 +55,15 @@ describe('with tiny limits the simulator catches', SLOW, () => {
     }
     plant(SharedState.prototype, 'hasMemoryFor', { value: checksAgain });
     expectCaught('partial-write', 24, 'noeviction');
+  });
+
+  it('a replica that ignores the working memory in an entry', () => {
+    const { apply } = StateMachine.prototype;
+    const ignores: typeof apply = function (this: StateMachine, batch, wantsReplies) {
+      return apply.call(this, wantsReplies ? batch : { ...batch, workingLimits: undefined }, wantsReplies);
+    };
+    plant(StateMachine.prototype, 'apply', { value: ignores });
+    expectCaught('divergence', 1, 'allkeys-lru');
   });
 
   it('a connection that rejects a command instead of waiting', () => {

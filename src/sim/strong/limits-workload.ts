@@ -1,4 +1,5 @@
 import { randomBelow, randomChance, randomElement, randomFraction, randomLogUniform } from '../../lib/random.ts';
+import type { ProcessLimits } from '../../node/memory-plan.ts';
 import type { Random } from '../../ports/random.ts';
 import { type EvictionPolicy, isVolatile } from '../../redis/eviction-policy.ts';
 import { evictedKeysOf } from '../cache-limits.ts';
@@ -22,6 +23,16 @@ const TOKENS = ['token:0', 'token:1', 'token:2', 'token:3'];
 const MAX_TOKEN_BYTES = 6 << 10;
 const REPLACE = "redis.call('DEL', KEYS[1]) return redis.call(unpack(ARGV))";
 
+/**
+ * Each regular expression of a JSON path counts 8 MiB of heap, and costs the simulation little. The nodes have working
+ * memory for one, two or three.
+ */
+const MAX_PATTERNS = 4;
+
+export function processLimitsOf(index: number): ProcessLimits {
+  return { residentBytes: (192 + 32 * index) * 2 ** 20, heapBytes: (116 + 14 * (index % 3)) * 2 ** 20 };
+}
+
 const PACE: Pace = { waitsForReplies: true, pauseMs: random => 200 * randomFraction(random), timeoutMs: () => 15_000 };
 
 /** What a run has checked. */
@@ -30,6 +41,8 @@ export interface LimitsCounts {
   /** Transactions and scripts that ran. */
   replacements: number;
   oomErrors: number;
+  /** Commands that needed more working memory than their entry allowed. */
+  overBudget: number;
 }
 
 interface Options {
@@ -54,7 +67,7 @@ export class LimitsWorkload implements Workload {
       if (!this.#hasEvicted && this.counts.oomErrors === 0) this.#fail('idle', 'the memory was never full');
     },
   };
-  readonly counts: LimitsCounts = { writes: 0, replacements: 0, oomErrors: 0 };
+  readonly counts: LimitsCounts = { writes: 0, replacements: 0, oomErrors: 0, overBudget: 0 };
   readonly #world: VirtualWorld;
   readonly #options: Options;
   /** The tokens with an acknowledged write. */
@@ -68,7 +81,8 @@ export class LimitsWorkload implements Workload {
   }
 
   behaviourOf(index: number, random: Random): Behaviour {
-    const next = (): readonly Request[] => (index % 2 === 0 ? this.#burst(random) : this.#replacement(random));
+    const next = (): readonly Request[] =>
+      index % 2 === 0 ? this.#burst(random) : [...this.#replacement(random), this.#costlyWrite(random)];
     return { db: this.#options.db, pace: PACE, next };
   }
 
@@ -108,6 +122,26 @@ export class LimitsWorkload implements Workload {
         if (mustExist && exists === 0) this.#fail('partial-write', `${token} was deleted, but not created again`);
       }),
     ];
+  }
+
+  /** A write that only some nodes could afford. Their digests show whether all have decided alike. */
+  #costlyWrite(random: Random): Request {
+    const tests = Array.from({ length: 1 + randomBelow(random, MAX_PATTERNS) }, (_, i) => `@=~"a|${i}"`);
+    const commands = [
+      ['MULTI'],
+      ['JSON.SET', 'document', '$', '["a"]'],
+      ['JSON.SET', 'document', `$[?(${tests.join('&&')})]`, '1'],
+      ['JSON.GET', 'document'],
+      ['EXEC'],
+    ];
+    return this.#request(commands, replies => {
+      const [, outcome, text] = replies as readonly unknown[];
+      const isRefused = outcome instanceof Error;
+      if (isRefused) this.counts.overBudget++;
+      if (isRefused && tests.length === 1) this.#fail('needless-oom', `a write that fits every node got ${outcome}`);
+      if (String(text) !== (isRefused ? '["a"]' : '[1]'))
+        this.#fail('partial-write', `JSON.SET got ${outcome}, and left ${text}`);
+    });
   }
 
   #request(commands: readonly Args[], onReply?: (reply: unknown) => void): Request {

@@ -1,7 +1,13 @@
 import { EVICTION_POLICIES, type EvictionPolicy } from '../../redis/eviction-policy.ts';
 import { Simulation } from '../simulation.ts';
 import type { Violation } from '../violation.ts';
-import { type LimitsCounts, LimitsWorkload, MAX_IN_FLIGHT_BYTES, MAX_MEMORY_BYTES } from './limits-workload.ts';
+import {
+  type LimitsCounts,
+  LimitsWorkload,
+  MAX_IN_FLIGHT_BYTES,
+  MAX_MEMORY_BYTES,
+  processLimitsOf,
+} from './limits-workload.ts';
 import { DEFAULT_STRONG_SIMULATION, type StrongSimulationOptions, strongWorld } from './simulate-strong.ts';
 
 export interface LimitsSimulationOptions
@@ -30,6 +36,7 @@ export function simulateLimits(options: Partial<LimitsSimulationOptions> = {}): 
   const policy = options.policy ?? EVICTION_POLICIES[all.seed % EVICTION_POLICIES.length]!;
   const { world, faults, events } = strongWorld(all, {
     cache: { maxMemoryBytes: MAX_MEMORY_BYTES, evictionPolicy: policy },
+    processLimitsOf,
     maxInFlightBytes: MAX_IN_FLIGHT_BYTES,
   });
   const hasFaults = Object.values(faults).some(rate => rate > 0);

@@ -2,6 +2,7 @@ import type { HintOptions } from '../../keyspaces/leaderless/hinted-handoff/hint
 import type { CollectorOptions } from '../../keyspaces/leaderless/tombstones/tombstone-collector.ts';
 import { assert } from '../../lib/assert.ts';
 import { workMeter } from '../../lib/work-meter.ts';
+import type { ProcessLimits } from '../../node/memory-plan.ts';
 import { Node } from '../../node/node.ts';
 import { DEFAULT_HINTS, defaultNodeOptions, type NodeOptions } from '../../node/node-options.ts';
 import { LUA_MODULE } from '../../package/lua-module.ts';
@@ -56,6 +57,8 @@ export interface NodeSettings {
   readonly cache?: CacheLimits | undefined;
   /** The bytes at which a connection gets backpressure; by default as in a real node. */
   readonly maxInFlightBytes?: number | undefined;
+  /** The memory of the node with this index; by default unlimited. */
+  readonly processLimitsOf?: ((index: number) => ProcessLimits) | undefined;
   /** The `leader-region` of strong keyspaces. */
   readonly leaderRegion?: string | undefined;
   /** The `reads` setting of strong keyspaces. */
@@ -132,6 +135,7 @@ export class SimProcess implements Endpoint {
         log: this.#log(),
         process: {
           id: index + 1,
+          ...(world.settings.processLimitsOf && { limits: world.settings.processLimitsOf(index) }),
           machine: { os: 'simulated', memoryBytes: 0 },
           memory: () => ({ residentBytes: 0, heapUsedBytes: 0 }),
           cpuSeconds: () => ({ system: 0, user: 0 }),
