@@ -46,6 +46,7 @@ export const SUITES: readonly Suite[] = [
     () => [...absent('kubectl', 'helm', 'openssl'), ...unless(IMAGE !== undefined, 'KUBERNETES_IMAGE=IMAGE:TAG')],
     IMAGE ?? '',
   ),
+  script('container', () => unless(succeeds('docker', 'info'), 'a running Docker engine')),
   // Four rounds have each layout once, with every fault that fits it.
   script('black-box', needsRedis72, '--rounds', '4', '--steps', '4', '--minutes', '60'),
   script('resharding', needsRedis72, '--rounds', '1'),
