@@ -385,7 +385,7 @@ max-clock-drift: 2s
 
 # The maximum size of the hints for hinted handoff, which record the writes that an unreachable node has
 # missed. Above it the node leaves the repair to anti-entropy, and accepts no more writes as a fallback
-# replica (sloppy). Hints also take at most half of the working memory.
+# replica (sloppy). Hints also take at most a quarter of the working memory.
 # Allowed: a size from 1mb to 1gb.
 hint-max-bytes: 64mb
 

@@ -391,7 +391,7 @@ const replication = {
   'hint-max-bytes': setting(
     size('1mb', '1gb'),
     '64mb',
-    'The maximum size of the hints for hinted handoff, which record the writes that an unreachable node has missed. Above it the node leaves the repair to anti-entropy, and accepts no more writes as a fallback replica (sloppy). Hints also take at most half of the working memory.',
+    'The maximum size of the hints for hinted handoff, which record the writes that an unreachable node has missed. Above it the node leaves the repair to anti-entropy, and accepts no more writes as a fallback replica (sloppy). Hints also take at most a quarter of the working memory.',
   ),
   'hint-max-age': setting(
     duration('1m', '30d'),

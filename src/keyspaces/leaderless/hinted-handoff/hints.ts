@@ -45,7 +45,7 @@ const RECORD_OVERHEAD_BYTES = 96;
 const REFERENCE_BYTES = 72;
 
 /** Hints take at most this share of the working memory, whatever `maxBytes` allows. */
-const MAX_MEMORY_SHARE = 1 / 2;
+const MAX_MEMORY_SHARE = 1 / 4;
 
 /**
  * Hinted handoff (Dynamo §4.6): for each peer, the keys whose newest record could not be sent to it (decision 0010).
