@@ -154,7 +154,7 @@ export class Shard {
       isPresent: owner =>
         host.processes.actorOf(nodeOfActor(owner)) === owner && this.#voters.isReachable(nodeOfActor(owner)),
     });
-    this.#expiry = new Expiry(group);
+    this.#expiry = new Expiry(group, action => host.later(action));
     this.#logger = new GroupLogger(group, policy.db, this.#log);
   }
 

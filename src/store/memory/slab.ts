@@ -12,8 +12,8 @@ const PAGE_SHIFT = 16;
 
 /** A growing table or leaf passes through the size classes, and may be alone in each. So empty pages are soon reused. */
 const SPARE_PAGES = 4;
-/** Returned to the OS per event-loop iteration: about 4 ms. */
-const RELEASED_BYTES_PER_STEP = 128 << 20;
+/** Returned to the OS per event-loop iteration: a few milliseconds. */
+const RELEASED_BYTES_PER_STEP = 32 << 20;
 
 /** Defragmentation starts when it would free this share of the used bytes, and at least `MIN_WASTED_BYTES`. */
 const WASTED_SHARE = 1 / 16;
@@ -244,7 +244,8 @@ export class Slab {
     sizeClass.capacity -= page.capacity;
     this.#pages[page.index] = undefined;
     this.#freeIndexes.push(page.index);
-    if (this.#spares.push(page) > SPARE_PAGES) this.#releaseOldestSpare();
+    // Evacuated pages all become empty at about the same time, so `defragment` releases those in steps.
+    if (this.#spares.push(page) > SPARE_PAGES && !page.isEvacuating) this.#releaseOldestSpare();
   }
 
   /** One step of returning empty pages to the OS. */

@@ -85,7 +85,7 @@ function settle(slab: Slab, held: Held[] = []): void {
   const relocateAll = (): void => {
     for (const [i, block] of held.entries()) held[i] = { ...block, ref: slab.relocate(block.ref) };
   };
-  for (let step = 0; step < 10; step++) slab.defragment(1, relocateAll);
+  for (let step = 0; step < 20; step++) slab.defragment(1, relocateAll);
   expect(slab.defragment(1, relocateAll)).toBe(false);
 }
 

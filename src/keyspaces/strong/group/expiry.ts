@@ -1,4 +1,5 @@
 import type { Dataset } from '../../../data/dataset.ts';
+import type { Steps } from '../../../lib/steps.ts';
 import { sum } from '../../../lib/sum.ts';
 import type { StrongRequest } from '../../strong-request.ts';
 import { internalRequest, REMOVE_EXPIRED, REMOVE_EXPIRED_FIELDS } from '../requests/internal-request.ts';
@@ -7,6 +8,8 @@ import { KeyBudget } from './key-budget.ts';
 
 /** How many records the leader examines for one entry, times the `ExpiryEffort`. */
 const EXAMINED_RECORDS = 5_000;
+/** How many of those it examines in one event-loop iteration: about 10 ms. */
+const EXAMINED_PER_STEP = 20_000;
 /** How many hashes with expired fields it names in one entry, times the `ExpiryEffort`. */
 const NAMED_HASHES = 2_000;
 /** As in Redis, there is a backlog while more than this share of the examined records has expired. */
@@ -19,31 +22,45 @@ const BACKLOG_SHARE = 0.1;
 export class Expiry {
   readonly #group: Group;
   readonly #byDataset = new WeakMap<Dataset, DatasetExpiry>();
+  readonly #later: (action: () => void) => void;
+  #search: Steps<readonly StrongRequest[]> | undefined;
   #isInFlight = false;
 
-  constructor(group: Group) {
+  /** @param later runs an action in a later event-loop iteration. */
+  constructor(group: Group, later: (action: () => void) => void) {
     this.#group = group;
+    this.#later = later;
   }
 
   tick(): void {
-    if (this.#group.leads) this.#group.gaps.schedule(this.#step);
+    if (this.#group.leads && this.#search === undefined) this.#group.gaps.schedule(this.#step);
   }
 
   readonly #step = (): void => {
-    const { leads, machine, clock } = this.#group;
-    if (!leads || this.#isInFlight || !machine.replica.expiresByLog) return;
-    const { all } = machine.databases;
-    if (!all.some(mayExpire)) return;
-    const nowMs = clock.now().ms;
+    const { leads, machine, gaps } = this.#group;
+    const search = this.#search;
+    this.#search = undefined;
+    if (!leads || this.#isInFlight || !machine.replica.expiresByLog || !machine.databases.all.some(mayExpire)) return;
+    const steps = search ?? this.#findExpired(machine.databases.all);
+    const { done, value } = steps.next();
+    if (done) return this.#propose(value);
+    this.#search = steps;
+    this.#later(() => gaps.schedule(this.#step));
+  };
+
+  /** The keys may change between steps. That is harmless, because the entry removes only what has expired. */
+  *#findExpired(all: readonly Dataset[]): Steps<readonly StrongRequest[]> {
+    const nowMs = this.#group.clock.now().ms;
     const budget = new KeyBudget();
-    const requests = [
-      ...divide(EXAMINED_RECORDS, all, ({ store }) => store.accounts.expiringCount).flatMap(({ dataset, share }) =>
-        this.#of(dataset).keyRequests(nowMs, share, budget),
-      ),
-      ...divide(NAMED_HASHES, all, ({ collections }) => collections.expiringHashes.size).flatMap(({ dataset, share }) =>
-        this.#of(dataset).fieldRequests(nowMs, share, budget),
-      ),
-    ];
+    const requests: StrongRequest[] = [];
+    for (const { dataset, share } of divide(EXAMINED_RECORDS, all, ({ store }) => store.accounts.expiringCount))
+      requests.push(...(yield* this.#of(dataset).keyRequests(nowMs, share, budget)));
+    for (const { dataset, share } of divide(NAMED_HASHES, all, ({ collections }) => collections.expiringHashes.size))
+      requests.push(...this.#of(dataset).fieldRequests(nowMs, share, budget));
+    return requests;
+  }
+
+  #propose(requests: readonly StrongRequest[]): void {
     if (requests.length === 0) return;
     // Set first: with a single voter the entry is applied synchronously.
     this.#isInFlight = true;
@@ -51,7 +68,7 @@ export class Expiry {
       this.#isInFlight = false;
     });
     if (!hasBegun) this.#isInFlight = false;
-  };
+  }
 
   #of(dataset: Dataset): DatasetExpiry {
     if (!this.#byDataset.has(dataset)) this.#byDataset.set(dataset, new DatasetExpiry(dataset));
@@ -90,12 +107,19 @@ class DatasetExpiry {
     this.#dataset = dataset;
   }
 
-  keyRequests(nowMs: number, share: number, budget: KeyBudget): readonly StrongRequest[] {
+  *keyRequests(nowMs: number, share: number, budget: KeyBudget): Steps<readonly StrongRequest[]> {
     const { store } = this.#dataset;
     const limit = share * this.#keyEffort.next(this.#hasKeyBacklog, store.accounts.expiringCount);
-    const expired = store.expiry.findExpired(nowMs, limit);
-    this.#hasKeyBacklog = expired.length > BACKLOG_SHARE * limit;
-    return this.#requests(REMOVE_EXPIRED, expired, budget);
+    const requests: StrongRequest[] = [];
+    let found = 0;
+    for (let examined = 0; examined < Math.min(limit, store.accounts.recordCount); examined += EXAMINED_PER_STEP) {
+      if (examined > 0) yield;
+      const expired = store.expiry.findExpired(nowMs, Math.min(limit - examined, EXAMINED_PER_STEP));
+      requests.push(...this.#requests(REMOVE_EXPIRED, expired, budget));
+      found += expired.length;
+    }
+    this.#hasKeyBacklog = found > BACKLOG_SHARE * limit;
+    return requests;
   }
 
   /** Fields get an expiry only from log version 3 on, so all replicas know the command. */
@@ -122,7 +146,7 @@ class DatasetExpiry {
   }
 }
 
-/** At most 160,000 records are then examined at once, which takes some tens of milliseconds. */
+/** At most 160,000 records are then examined for one entry. */
 const MAX_FACTOR = 32;
 
 /**
