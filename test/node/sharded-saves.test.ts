@@ -208,12 +208,13 @@ it('an RDB file is complete while only a part of a Bloom filter has reached its 
   expect([save.result, save.names]).toEqual(['complete', ['<key1>']]);
 });
 
-it('a save fails, and frees its memory, if the old values of changed keys do not fit', () => {
+it.each(['changed', 'flushed'])('a save fails, and frees its memory, if the old values of %s keys do not fit', how => {
   const nodes = new ShardedNodes();
   const { workingMemory } = nodes.nodes.get('n1')!;
   setAll(nodes, 'x'.repeat(10_000));
   const save = new Save(nodes, 'n1');
-  setAll(nodes, 'after');
+  if (how === 'changed') setAll(nodes, 'after');
+  else nodes.client('n1', 'FLUSHDB');
   workingMemory.limits = { totalBytes: 1 << 20, heapBytes: 1 << 19 };
   nodes.advance(200);
   expect(workingMemory.usedBytes).toBe(0);

@@ -10,13 +10,12 @@ const ABSENT = FIRST_BLOCK - 1;
 
 /** Pages as they were when a snapshot began, outside the JavaScript heap. */
 export class PreservedPages {
-  readonly #slab = new Slab();
-  readonly #blobs = new Blobs(this.#slab);
+  readonly #blobs = new Blobs(new Slab());
   readonly #contents = new ChunkedArray(Uint32Array);
   readonly #tails = new ChunkedArray(Uint32Array);
 
   get usedBytes(): number {
-    return this.#slab.usedBytes + this.#blobs.bufferBytes;
+    return this.#blobs.slab.usedBytes + this.#blobs.bufferBytes;
   }
 
   has(page: PageNumber): boolean {

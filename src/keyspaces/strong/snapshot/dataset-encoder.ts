@@ -72,9 +72,10 @@ export class DatasetEncoder {
     return this.#preserved.byteLength > 0;
   }
 
-  /** The memory of the old keys and pages. */
+  /** The memory of the old keys and pages. After a flush, all of them are old. */
   get preservedBytes(): number {
-    return this.#preserved.byteLength + (this.#changed?.byteLength ?? 0) + this.#pages.preservedBytes;
+    const flushedBytes = this.#store === this.#dataset.store ? 0 : this.bytes;
+    return flushedBytes + this.#preserved.byteLength + (this.#changed?.byteLength ?? 0) + this.#pages.preservedBytes;
   }
 
   get isComplete(): boolean {
