@@ -11,7 +11,7 @@ const POLL_MS = 5;
 const READY_TIMEOUT_MS = 120_000;
 
 /** Starts a server that keeps its data in `directory`, and does not wait until it responds. */
-export type Starter = (port: number, directory: string) => ServerProcess;
+export type Starter = (port: number, directory: string, ...directives: readonly string[]) => ServerProcess;
 
 /** Bundles this checkout as the build does, with an empty compile cache. @returns the path of `coterie`. */
 export async function installCoterie(): Promise<string> {
@@ -26,16 +26,16 @@ export async function installCoterie(): Promise<string> {
  *
  * @param limitMib the container's memory limit that the process is told. Nothing enforces it.
  */
-export function coterieServer(program: string, limitMib?: number): Starter {
+export function coterieServer(program: string, limitMib?: number, nodeFlags: readonly string[] = []): Starter {
   const limit =
     limitMib === undefined ? [] : [`--import=data:text/javascript,process.constrainedMemory=()=>${limitMib}*2**20`];
-  const args = [...limit, join(program, '../server-main.js')];
-  return (port, directory) =>
-    new ServerProcess('coterie-server', port, process.execPath, [...args, ...directivesOf(port, directory)]);
+  const args = [...nodeFlags, ...limit, join(program, '../server-main.js')];
+  return (port, directory, ...more) =>
+    new ServerProcess('coterie-server', port, process.execPath, [...args, ...directivesOf(port, directory), ...more]);
 }
 
-export const redisServer: Starter = (port, directory) =>
-  new ServerProcess('Redis', port, 'redis-server', directivesOf(port, directory));
+export const redisServer: Starter = (port, directory, ...more) =>
+  new ServerProcess('Redis', port, 'redis-server', [...directivesOf(port, directory), ...more]);
 
 function directivesOf(port: number, directory: string): string[] {
   return ['--port', String(port), '--bind', '127.0.0.1', '--dir', directory, '--appendonly', 'yes', '--save', ''];
