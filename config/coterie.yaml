@@ -338,8 +338,8 @@ query-buffer-limit: 1gb
 pending-limit: 1024
 
 # The maximum size of the records that this node stores for each keyspace without a maxmemory of its own. At
-# this size, maxmemory-policy applies. 0 leaves only the fixed limit of 32 GiB, which does not count records
-# above 16 KiB.
+# this size, maxmemory-policy applies. 0 leaves only the capacity of a database, about 2 billion keys or 1.6
+# TiB.
 # Allowed: a size from 1mb to 1000gb, or 0. CONFIG SET can change it.
 maxmemory: 0
 

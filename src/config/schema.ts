@@ -343,7 +343,7 @@ const limits = {
   maxmemory: mutable(
     size('1mb', '1000gb', true),
     '0',
-    'The maximum size of the records that this node stores for each keyspace without a maxmemory of its own. At this size, maxmemory-policy applies. 0 leaves only the fixed limit of 32 GiB, which does not count records above 16 KiB.',
+    'The maximum size of the records that this node stores for each keyspace without a maxmemory of its own. At this size, maxmemory-policy applies. 0 leaves only the capacity of a database, about 2 billion keys or 1.6 TiB.',
   ),
   'maxmemory-policy': mutable(
     evictionPolicy(),

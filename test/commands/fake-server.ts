@@ -386,6 +386,12 @@ export class FakeServer implements Server, Membership {
   }
 
   memory(): ServerMemory {
-    return { residentBytes: 20_971_520, usedBytes: 10_486_784, peakBytes: 15_728_640, clientBytes: 1_000 };
+    return {
+      residentBytes: 20_971_520,
+      usedBytes: 10_486_784,
+      peakBytes: 15_728_640,
+      clientBytes: 1_000,
+      working: { usedBytes: 2_000, limits: { totalBytes: 128 << 20, heapBytes: 64 << 20 } },
+    };
   }
 }

@@ -1,3 +1,5 @@
+import type { WorkingMemory } from '../../lib/working-memory.ts';
+
 /** The memory of this node's process. */
 export interface ServerMemory {
   /** Physical memory. */
@@ -6,6 +8,7 @@ export interface ServerMemory {
   readonly usedBytes: number;
   readonly peakBytes: number;
   readonly clientBytes: number;
+  readonly working: Readonly<Pick<WorkingMemory, 'usedBytes' | 'limits'>>;
   /** Only under the preset: the records, which `maxmemory` limits. */
   readonly limited?: { readonly usedBytes: number; readonly peakBytes: number } | undefined;
 }

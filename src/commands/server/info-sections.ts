@@ -79,7 +79,7 @@ function clients(of: Server): InfoFields {
 /** `maxmemory` is the setting, which limits the records of each keyspace that has no limit of its own. */
 function memory(of: Server): InfoFields {
   const measured = of.memory();
-  const { residentBytes, clientBytes, usedBytes: allocatedBytes } = measured;
+  const { residentBytes, clientBytes, working, usedBytes: allocatedBytes } = measured;
   // Monitors divide `used_memory` by `maxmemory`.
   const { usedBytes, peakBytes } = measured.limited ?? measured;
   const keyspaces = of.keyspaces();
@@ -108,6 +108,9 @@ function memory(of: Server): InfoFields {
     maxmemory_human: humanBytes(maxBytes),
     maxmemory_policy: of.settings().get('maxmemory-policy') ?? 'noeviction',
     maxmemory_total: Number(of.settings().get('maxmemory-total') ?? 0),
+    working_memory: Math.round(working.usedBytes),
+    working_memory_limit: working.limits.totalBytes,
+    working_memory_heap_limit: working.limits.heapBytes,
     mem_fragmentation_ratio: (residentBytes / Math.max(1, allocatedBytes)).toFixed(2),
     mem_fragmentation_bytes: residentBytes - allocatedBytes,
     mem_not_counted_for_evict: 0,

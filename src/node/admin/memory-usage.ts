@@ -44,7 +44,7 @@ export class MemoryUsage {
     this.#peakRecordBytes = Math.max(this.#peakRecordBytes, recordBytes);
     this.#peakBytes = Math.max(this.#peakBytes, usedBytes);
     const limited = this.#isPreset ? { usedBytes: recordBytes, peakBytes: this.#peakRecordBytes } : undefined;
-    return { residentBytes, usedBytes, peakBytes: this.#peakBytes, clientBytes, limited };
+    return { residentBytes, usedBytes, peakBytes: this.#peakBytes, clientBytes, working: this.#working, limited };
   }
 
   #limitWorkingMemory(dataBytes: number): void {

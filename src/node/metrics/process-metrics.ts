@@ -49,6 +49,18 @@ export const PROCESS_METRICS: readonly Metric[] = [
     read: ({ node }) => node.vitals?.memoryLimitBytes,
   },
   {
+    type: 'gauge',
+    name: 'working_memory_bytes',
+    help: 'What requests, replies, queries, scripts and transfers hold.',
+    read: ({ memory }) => Math.round(memory.working.usedBytes),
+  },
+  {
+    type: 'gauge',
+    name: 'working_memory_limit_bytes',
+    help: 'The working memory at which they wait or fail.',
+    read: ({ memory }) => memory.working.limits.totalBytes,
+  },
+  {
     type: 'histogram',
     name: 'disk_flush_duration_seconds',
     help: 'Time from a flush request until the changes are durable.',
