@@ -2,12 +2,12 @@ import { CommandError } from '../commands/core/command-error.ts';
 import { WRONG_TYPE } from '../commands/core/errors.ts';
 import { Stream } from '../commands/streams/stream.ts';
 import type { ByteRange } from '../lib/byte-range.ts';
-import type { ChunkedArray } from '../lib/chunked-array.ts';
+import type { ChunkedDoubles } from '../lib/chunked-array.ts';
 import { NO_BYTES, ownCopy } from '../lib/own-bytes.ts';
 import { workMeter } from '../lib/work-meter.ts';
 import type { RecordCursor } from '../store/memory/record-cursor.ts';
 import { MAX_INLINE_VALUE } from '../store/memory/record-layout.ts';
-import { slotArray } from '../store/memory/slot-array.ts';
+import { slotDoubles } from '../store/memory/slot-array.ts';
 import { bytesOf } from '../store/operations/detached-value.ts';
 import { type PositionedKeys, pageOf, type ScanPosition } from '../store/operations/key-page.ts';
 import type { LiveValue } from '../store/operations/outcome.ts';
@@ -83,7 +83,7 @@ export class Dataset implements CollectionRecords {
   #collections: Collections;
   readonly #found: DatasetValue;
   readonly #growing = new GrowingValues();
-  readonly #removedAt = slotArray(Float64Array);
+  readonly #removedAt = slotDoubles();
   #listeners = listenersOf([]);
   #recordBytes = 0;
   #hasHadCollections = false;
@@ -228,7 +228,7 @@ export class Dataset implements CollectionRecords {
   }
 
   /** By slot, the version of the last removal; 0 if there was none. */
-  get removedAt(): Pick<ChunkedArray, 'get' | 'clone'> {
+  get removedAt(): Pick<ChunkedDoubles, 'get' | 'clone'> {
     return this.#removedAt;
   }
 

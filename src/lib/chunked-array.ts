@@ -1,41 +1,29 @@
-type Chunk = Uint32Array | Float64Array;
-type ChunkType = Uint32ArrayConstructor | Float64ArrayConstructor;
-
 const MIN_CHUNK_LENGTH = 16;
 
 /**
  * A sparse array of up to 2^32 numbers outside the JavaScript heap, all initially 0. It allocates a chunk when an element
  * of it is set, so an empty array costs nothing, and growth never copies more than one chunk.
+ *
+ * Each subclass has its own `get` and `set`, so that V8 compiles them for one type of element.
  */
-export class ChunkedArray {
-  readonly #type: ChunkType;
-  readonly #shift: number;
-  readonly #mask: number;
-  #chunks: (Chunk | undefined)[] = [];
+abstract class ChunkedArray<Chunk extends Uint32Array | Float64Array> {
+  protected readonly shift: number;
+  protected readonly mask: number;
+  protected chunks: (Chunk | undefined)[] = [];
   #byteLength = 0;
 
   /** @param chunkLength a power of two. */
-  constructor(type: ChunkType, chunkLength = 1 << 16) {
-    this.#type = type;
-    this.#shift = 31 - Math.clz32(chunkLength);
-    this.#mask = chunkLength - 1;
+  constructor(chunkLength = 1 << 16) {
+    this.shift = 31 - Math.clz32(chunkLength);
+    this.mask = chunkLength - 1;
   }
+
+  abstract get(index: number): number;
+  abstract set(index: number, value: number): void;
+  protected abstract allocate(length: number): Chunk;
 
   get byteLength(): number {
     return this.#byteLength;
-  }
-
-  get(index: number): number {
-    const chunk = this.#chunks[index >>> this.#shift];
-    const at = index & this.#mask;
-    return chunk === undefined || at >= chunk.length ? 0 : chunk[at]!;
-  }
-
-  set(index: number, value: number): void {
-    const chunk = this.#chunks[index >>> this.#shift];
-    const at = index & this.#mask;
-    if (chunk !== undefined && at < chunk.length) chunk[at] = value;
-    else if (value !== 0) this.#grow(index)[at] = value;
   }
 
   /** @returns the sum. */
@@ -45,26 +33,61 @@ export class ChunkedArray {
     return sum;
   }
 
-  clone(): ChunkedArray {
-    const clone = new ChunkedArray(this.#type, this.#mask + 1);
-    clone.#chunks = this.#chunks.map(chunk => chunk?.slice());
+  clone(): this {
+    const clone: this = Reflect.construct(this.constructor, [this.mask + 1]);
+    clone.chunks = this.chunks.map(chunk => chunk?.slice() as Chunk | undefined);
     clone.#byteLength = this.#byteLength;
     return clone;
   }
 
   clear(): void {
-    this.#chunks = [];
+    this.chunks = [];
     this.#byteLength = 0;
   }
 
-  /** The first chunk starts small, and doubles. */
-  #grow(index: number): Chunk {
-    const old = this.#chunks[index >>> this.#shift];
-    const chunk = new this.#type(Math.min(Math.max(MIN_CHUNK_LENGTH, 2 * index), this.#mask + 1));
+  /** Sets an element that no chunk has yet. The first chunk starts small, and doubles. */
+  protected extend(index: number, value: number): void {
+    if (value === 0) return;
+    const old = this.chunks[index >>> this.shift];
+    const chunk = this.allocate(Math.min(Math.max(MIN_CHUNK_LENGTH, 2 * index), this.mask + 1));
     if (old !== undefined) chunk.set(old);
+    chunk[index & this.mask] = value;
     this.#byteLength += chunk.byteLength - (old?.byteLength ?? 0);
-    this.#chunks[index >>> this.#shift] = chunk;
-    return chunk;
+    this.chunks[index >>> this.shift] = chunk;
+  }
+}
+
+export class ChunkedWords extends ChunkedArray<Uint32Array> {
+  get(index: number): number {
+    const chunk = this.chunks[index >>> this.shift];
+    return chunk !== undefined && (index & this.mask) < chunk.length ? chunk[index & this.mask]! : 0;
+  }
+
+  set(index: number, value: number): void {
+    const chunk = this.chunks[index >>> this.shift];
+    if (chunk !== undefined && (index & this.mask) < chunk.length) chunk[index & this.mask] = value;
+    else this.extend(index, value);
+  }
+
+  protected allocate(length: number): Uint32Array {
+    return new Uint32Array(length);
+  }
+}
+
+export class ChunkedDoubles extends ChunkedArray<Float64Array> {
+  get(index: number): number {
+    const chunk = this.chunks[index >>> this.shift];
+    return chunk !== undefined && (index & this.mask) < chunk.length ? chunk[index & this.mask]! : 0;
+  }
+
+  set(index: number, value: number): void {
+    const chunk = this.chunks[index >>> this.shift];
+    if (chunk !== undefined && (index & this.mask) < chunk.length) chunk[index & this.mask] = value;
+    else this.extend(index, value);
+  }
+
+  protected allocate(length: number): Float64Array {
+    return new Float64Array(length);
   }
 }
 
@@ -73,7 +96,7 @@ const MAX_IDLE_BYTES = 64 << 10;
 
 /** A stack of unsigned 32-bit integers outside the JavaScript heap. */
 export class NumberList {
-  readonly #numbers = new ChunkedArray(Uint32Array);
+  readonly #numbers = new ChunkedWords();
   #length = 0;
 
   get length(): number {
@@ -105,7 +128,7 @@ export class NumberList {
 
 /** An array of bits outside the JavaScript heap, all initially 0. */
 export class Bitmap {
-  readonly #words = new ChunkedArray(Uint32Array);
+  readonly #words = new ChunkedWords();
 
   get(index: number): 0 | 1 {
     return ((this.#words.get(index >>> 5) >>> (index & 31)) & 1) as 0 | 1;

@@ -34,6 +34,9 @@ export type { MergeOutcome } from './records/record-merger.ts';
 
 export const NO_RECORD: RecordRef = 0;
 
+/** A slot may have all keys, so a flush copies only this many to the heap at once. */
+const FLUSHED_PER_PAGE = 1_000;
+
 interface StoreOptions {
   readonly actors: Actors;
   readonly hashKey: HashKey;
@@ -138,22 +141,26 @@ export class RecordStore {
   }
 
   #flushSlot(slot: number, stamp: Stamp): void {
-    const flushed: { readonly hash: number; readonly key: Buffer; readonly left: StoredRecord | undefined }[] = [];
     let oldestKept = Number.POSITIVE_INFINITY;
-    this.scan(slot, 0, Number.POSITIVE_INFINITY, (ref, hash) => {
-      const oldest = this.#records.beginningOf(ref);
-      if (oldest > stamp) oldestKept = Math.min(oldestKept, oldest);
-      else {
-        const left =
-          this.#records.stampOf(ref) <= stamp ? undefined : afterFlush(this.actors, this.#records.read(ref), stamp);
-        flushed.push({ hash, key: this.#records.keyOf(ref), left });
-      }
-    });
     this.#accounts.setOldestStamp(slot, oldestKept);
-    for (const { hash, key, left } of flushed) {
-      this.remove(slot, hash, key);
-      if (left !== undefined) this.merge(slot, hash, key, left);
+    for (let fromHash = 0; fromHash >= 0; ) {
+      const flushed: { readonly hash: number; readonly key: Buffer; readonly left: StoredRecord | undefined }[] = [];
+      fromHash = this.scan(slot, fromHash, FLUSHED_PER_PAGE, (ref, hash) => {
+        const oldest = this.#records.beginningOf(ref);
+        if (oldest > stamp) oldestKept = Math.min(oldestKept, oldest);
+        else {
+          const left =
+            this.#records.stampOf(ref) <= stamp ? undefined : afterFlush(this.actors, this.#records.read(ref), stamp);
+          flushed.push({ hash, key: this.#records.keyOf(ref), left });
+        }
+      });
+      for (const { hash, key, left } of flushed) {
+        this.remove(slot, hash, key);
+        if (left !== undefined) this.merge(slot, hash, key, left);
+      }
     }
+    // What is left of counters has lowered the bound meanwhile.
+    this.#accounts.setOldestStamp(slot, Math.min(oldestKept, this.#accounts.oldestStampIn(slot)));
   }
 
   /** The hash that orders tables and digests. Nodes with the same `hashKey` agree on it. */

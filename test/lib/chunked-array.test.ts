@@ -1,12 +1,12 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { ChunkedArray, NumberList } from '../../src/lib/chunked-array.ts';
+import { ChunkedDoubles, NumberList } from '../../src/lib/chunked-array.ts';
 
 test('a chunked array equals a Map with the default 0, and its clone is independent', () => {
   const anIndex = fc.oneof(fc.nat(200), fc.integer({ min: 2 ** 32 - 100, max: 2 ** 32 - 1 }));
   fc.assert(
     fc.property(fc.array(fc.tuple(anIndex, fc.nat())), additions => {
-      const [array, model] = [new ChunkedArray(Float64Array), new Map<number, number>()];
+      const [array, model] = [new ChunkedDoubles(), new Map<number, number>()];
       for (const [index, value] of additions) {
         model.set(index, (model.get(index) ?? 0) + value);
         expect(array.add(index, value)).toBe(model.get(index));

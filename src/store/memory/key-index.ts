@@ -3,7 +3,7 @@ import { SLOT_COUNT } from '../../redis/slots.ts';
 import { CellMemory, type CellsRef } from './cell-memory.ts';
 import type { PackedRecords, RecordRef } from './packed-records.ts';
 import type { Slab } from './slab.ts';
-import { slotArray } from './slot-array.ts';
+import { slotWords } from './slot-array.ts';
 import { SlotSet } from './slot-set.ts';
 import { FAR_CELL, firstCell, homeOf, NO_CELL, nextCell, SlotTable } from './slot-table.ts';
 
@@ -29,8 +29,8 @@ export class KeyIndex {
   readonly #records: PackedRecords;
   readonly #memory: CellMemory;
   /** For each slot: the ref of its cells, and the number of home cells. */
-  readonly #tables = slotArray(Uint32Array);
-  readonly #counts = slotArray(Uint32Array);
+  readonly #tables = slotWords();
+  readonly #counts = slotWords();
   /** For the few slots with skewed hashes: the record count at which to retry shrinking the table. */
   readonly #shrinkAt = new Map<number, number>();
   /** The last slot that `relocateTables` has visited. */

@@ -67,6 +67,7 @@ export class PackedCounters {
   }
 
   oldestStampOf(ref: BlobRef): Stamp {
+    if (ref === this.#cachedRef) return oldestStampOf(Number.POSITIVE_INFINITY, this.#cached);
     return this.#blobs.view(ref).readDoubleBE(OLDEST_AT);
   }
 

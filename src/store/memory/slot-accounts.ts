@@ -1,8 +1,8 @@
 import { NO_STAMP, type Stamp } from '../../clock/hybrid-clock.ts';
-import type { ChunkedArray } from '../../lib/chunked-array.ts';
+import type { ChunkedWords } from '../../lib/chunked-array.ts';
 import { NEVER } from '../records/record.ts';
 import type { PackedRecords, RecordRef } from './packed-records.ts';
-import { slotArray } from './slot-array.ts';
+import { slotDoubles, slotWords } from './slot-array.ts';
 import { SlotSet } from './slot-set.ts';
 
 /** The indexes of a slot's three numbers in `#valuesAndStamps`. */
@@ -26,10 +26,10 @@ export class SlotAccounts {
   readonly #slots: SlotSet;
   readonly #records: PackedRecords;
   /** For each slot, its value count, `newestStampIn` and `oldestStampIn`. Every write uses them, so they are adjacent. */
-  readonly #valuesAndStamps = slotArray(Float64Array);
-  readonly #expiringIn = slotArray(Uint32Array);
-  readonly #tombstonesIn = slotArray(Uint32Array);
-  readonly #tombstoneBytesIn = slotArray(Float64Array);
+  readonly #valuesAndStamps = slotDoubles();
+  readonly #expiringIn = slotWords();
+  readonly #tombstonesIn = slotWords();
+  readonly #tombstoneBytesIn = slotDoubles();
   #recordCount = 0;
   #keyCount = 0;
   #expiringCount = 0;
@@ -182,7 +182,7 @@ export class SlotAccounts {
 }
 
 /** Updates the slot's count, and the set of slots whose count is not 0. */
-function countIn(counts: ChunkedArray, slots: SlotSet, slot: number, change: 1 | -1): void {
+function countIn(counts: ChunkedWords, slots: SlotSet, slot: number, change: 1 | -1): void {
   if (counts.add(slot, change) === 0) slots.delete(slot);
   else slots.add(slot);
 }

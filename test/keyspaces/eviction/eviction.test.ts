@@ -364,8 +364,8 @@ describe.each([EVENTUAL, MIRROR])('a full $name keyspace whose tombstones cannot
       most = Math.max(most, keys);
       leastShare = Math.min(leastShare, keys / most);
     };
-    cache.run(600, i => line.replace('%', `${i}`), observe);
-    expect(most).toBeLessThan(500);
+    cache.run(900, i => line.replace('%', `${i}`), observe);
+    expect(most).toBeLessThan(750);
     expect(leastShare).toBeGreaterThan(0.5);
   });
 });

@@ -1,5 +1,5 @@
 import { assert } from '../../../lib/assert.ts';
-import { ChunkedArray } from '../../../lib/chunked-array.ts';
+import { ChunkedWords } from '../../../lib/chunked-array.ts';
 import { Blobs } from '../../../store/memory/blobs.ts';
 import { Slab } from '../../../store/memory/slab.ts';
 import type { BlockRef } from '../../../store/memory/slab-page.ts';
@@ -26,8 +26,8 @@ export class PageMemory {
   readonly slab = new Slab();
   readonly #blobs = new Blobs(this.slab);
   /** A page's block; for a free number, the next one in the free list. */
-  readonly #blocks = new ChunkedArray(Uint32Array);
-  readonly #kinds = new ChunkedArray(Uint32Array);
+  readonly #blocks = new ChunkedWords();
+  readonly #kinds = new ChunkedWords();
   /** The head of the free list. Undefined while pages are being restored, and rebuilt on the next allocation. */
   #firstFree: PageNumber | undefined = NO_PAGE;
   #end = 1;

@@ -1,4 +1,4 @@
-import { ChunkedArray } from '../../../lib/chunked-array.ts';
+import { ChunkedWords } from '../../../lib/chunked-array.ts';
 import { stable } from '../../../lib/own-bytes.ts';
 import { Blobs } from '../../../store/memory/blobs.ts';
 import { Slab } from '../../../store/memory/slab.ts';
@@ -11,8 +11,8 @@ const ABSENT = FIRST_BLOCK - 1;
 /** Pages as they were when a snapshot began, outside the JavaScript heap. */
 export class PreservedPages {
   readonly #blobs = new Blobs(new Slab());
-  readonly #contents = new ChunkedArray(Uint32Array);
-  readonly #tails = new ChunkedArray(Uint32Array);
+  readonly #contents = new ChunkedWords();
+  readonly #tails = new ChunkedWords();
 
   get usedBytes(): number {
     return this.#blobs.slab.usedBytes + this.#blobs.bufferBytes;

@@ -1,4 +1,4 @@
-import { ChunkedArray } from '../../../lib/chunked-array.ts';
+import { ChunkedWords } from '../../../lib/chunked-array.ts';
 import { Slab } from '../../../store/memory/slab.ts';
 import { type BlockRef, NO_BLOCK, type SlabPage } from '../../../store/memory/slab-page.ts';
 import type { PageNumber } from './page-memory.ts';
@@ -78,7 +78,7 @@ export class TreeHeader {
 /** The headers of a table's trees, by first leaf. They are outside the JavaScript heap, and never move. */
 export class TreeHeaders {
   readonly #slab = new Slab();
-  readonly #blocks = new ChunkedArray(Uint32Array);
+  readonly #blocks = new ChunkedWords();
 
   get usedBytes(): number {
     return this.#slab.usedBytes;

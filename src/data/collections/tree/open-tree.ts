@@ -1,4 +1,4 @@
-import { ChunkedArray, NumberList } from '../../../lib/chunked-array.ts';
+import { ChunkedDoubles, NumberList } from '../../../lib/chunked-array.ts';
 import type { Steps } from '../../../lib/steps.ts';
 import { NO_PAGE, type PageNumber } from '../pages/page-memory.ts';
 import type { PageTable } from '../pages/page-table.ts';
@@ -30,7 +30,7 @@ const NODE_WORDS = 3;
 /** The nodes of one level, from left to right. */
 class Level {
   readonly #words = new NumberList();
-  readonly #sizes = new ChunkedArray(Float64Array);
+  readonly #sizes = new ChunkedDoubles();
 
   get length(): number {
     return this.#words.length / NODE_WORDS;

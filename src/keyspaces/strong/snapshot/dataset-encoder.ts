@@ -2,7 +2,7 @@ import type { EncodedPage } from '../../../data/collections/pages/page-memory.ts
 import type { PageSnapshot } from '../../../data/collections/pages/page-snapshot.ts';
 import type { Dataset } from '../../../data/dataset.ts';
 import type { ValueTypes } from '../../../data/value-types.ts';
-import type { ChunkedArray } from '../../../lib/chunked-array.ts';
+import type { ChunkedDoubles } from '../../../lib/chunked-array.ts';
 import { GatherWriter } from '../../../lib/gather-writer.ts';
 import { SLOT_COUNT } from '../../../redis/slots.ts';
 import { NO_RECORD, type RecordRef, type RecordStore } from '../../../store/record-store.ts';
@@ -30,7 +30,7 @@ export class DatasetEncoder {
   readonly #shareOfPages: number;
   /** The number of changes that the snapshot includes. */
   readonly #version: number;
-  readonly #removedAt: ChunkedArray;
+  readonly #removedAt: ChunkedDoubles;
   /** Frames with the old records of keys that have changed ahead of the cursor. */
   #preserved = new FrameQueue();
   /** If the encoder can be rewound: the frames of all keys that have changed. */
