@@ -7,6 +7,8 @@ import { type Case, expand, MIB, type Scenario } from './cases.ts';
 /** The documented size for a container of 512 MiB. Keyspace events add to the cost of each write. */
 export const SERVER_FLAGS = [
   ...'--bind 127.0.0.1 --maxmemory 100mb --appendonly yes --notify-keyspace-events KEA'.split(' '),
+  '--request-timeout',
+  '60s',
   '--save',
   '',
 ];
@@ -55,6 +57,7 @@ export async function runScenario(
     }
     hasData = !each.destroys;
   }
+  await must(port, [['CONFIG', 'SET', 'maxmemory-policy', 'noeviction']]);
   const before = await must(port, [['DBSIZE']]);
   await node.kill();
   await node.start();

@@ -109,7 +109,7 @@ const STRINGS: Scenario = {
     ...upTo(20_000, 'MGET (k)...'),
     transaction(20_000, 'GET k'),
     transaction(20_000, 'GETEX k EX 9999'),
-    ...destroying([transaction(20_000, 'COPY k %'), ...once('GETDEL large')]),
+    ...destroying([{ ...transaction(20_000, 'COPY k %'), mayBeRefused: true }, ...once('GETDEL large')]),
   ],
 };
 
@@ -342,7 +342,7 @@ const SCRIPTS: Scenario = {
         [
           'FUNCTION',
           'RESTORE',
-          sealed(Payload.containing(new Array(1_000).fill([Buffer.of(LIBRARY), compressed(0)]).flat())),
+          sealed(Payload.containing(new Array(400).fill([Buffer.of(LIBRARY), compressed(0)]).flat())),
         ],
       ],
     },

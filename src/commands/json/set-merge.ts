@@ -121,8 +121,8 @@ function* setAgain(document: Document, path: Path, value: CanonicalJson): Steps<
   return nodes.length > 0;
 }
 
-/** The objects of a small `Document` with one change. */
-const DOCUMENT_BYTES = 1_536;
+/** The objects of a small `Document` with one change, and their garbage. */
+const DOCUMENT_BYTES = 4_096;
 
 const MSET: DatasetCommand = {
   ...JSON_WRITE,

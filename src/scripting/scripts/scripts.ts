@@ -13,6 +13,8 @@ import { parseShebang, type Shebang } from './shebang.ts';
 const NO_SCRIPT = 'NOSCRIPT No matching script. Please use EVAL.';
 const CACHE_IS_FULL = 'ERR the cache has no room for more scripts: SCRIPT FLUSH empties it';
 const SHA_LENGTH = 40;
+/** A large source is compiled twice, each time into Lua's memory and an image of that, beside the request's own copies. */
+const SOURCE_COPIES = 12;
 
 /** `EVAL` and `SCRIPT`, as the replicas of a strong keyspace execute them. */
 export class Scripts implements ScriptAccess {
@@ -99,6 +101,7 @@ export class Scripts implements ScriptAccess {
   #compileErrorOf(sha: string, source: Buffer): string | undefined {
     const shebang = parseShebang(source, maxTextBytesIn(this.#executor.logVersion));
     if (typeof shebang === 'string') return shebang;
+    this.#executor.memory.require(SOURCE_COPIES * source.length);
     const error = this.#execution.check({ sha, source: shebang.source });
     return error && `ERR Error compiling script (new function): ${error}`;
   }

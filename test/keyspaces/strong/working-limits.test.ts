@@ -156,6 +156,10 @@ describe('the working memory of a request', () => {
     expect([replies[5]![0], replies[9]]).toEqual(['$', expect.stringMatching(OOM)]);
   });
 
+  it('includes the copies of a script while it is compiled', () => {
+    expect(limited(testMachine(), requestOf(`EVAL --${'x'.repeat(10_000)} 0`))).toMatch(OOM);
+  });
+
   it("counts towards the node's while it runs, and entries that exhaust that take turns", () => {
     const memory = new WorkingMemory(workingLimits);
     const [first, second] = [machineFor('list', memory), machineFor('list', memory)] as const;
