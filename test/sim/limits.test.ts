@@ -34,6 +34,14 @@ describe('a strong keyspace with tiny limits', () => {
     },
   );
 
+  it.each<EvictionPolicy>(['noeviction', 'allkeys-lru'])(
+    'treats the capacity of a slab as maxmemory: %s',
+    SLOW,
+    policy => {
+      expectCorrect({ policy, maxSlabPages: 20, durationMs: 10_000, db: 9, faults: DURABLE_STRONG_FAULTS });
+    },
+  );
+
   // Eight consecutive seeds have every policy.
   it.each(seedRange(40, 8))('is correct without faults, and with all of them: seed %i', SLOW, seed => {
     expectCorrect({ ...CALM, seed });

@@ -14,6 +14,8 @@ export interface LimitsSimulationOptions
   extends Pick<StrongSimulationOptions, 'seed' | 'nodes' | 'durationMs' | 'db' | 'faults'> {
   /** By default consecutive seeds have different ones. */
   readonly policy: EvictionPolicy;
+  /** Replaces `maxmemory` by this capacity of the slabs. */
+  readonly maxSlabPages?: number;
 }
 
 export interface LimitsSimulationReport {
@@ -35,7 +37,8 @@ export function simulateLimits(options: Partial<LimitsSimulationOptions> = {}): 
   const all = { ...DEFAULT_STRONG_SIMULATION, ...options };
   const policy = options.policy ?? EVICTION_POLICIES[all.seed % EVICTION_POLICIES.length]!;
   const { world, faults, events } = strongWorld(all, {
-    cache: { maxMemoryBytes: MAX_MEMORY_BYTES, evictionPolicy: policy },
+    cache: { maxMemoryBytes: all.maxSlabPages === undefined ? MAX_MEMORY_BYTES : 0, evictionPolicy: policy },
+    maxSlabPages: all.maxSlabPages,
     processLimitsOf,
     maxInFlightBytes: MAX_IN_FLIGHT_BYTES,
   });

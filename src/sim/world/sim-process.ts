@@ -59,6 +59,8 @@ export interface NodeSettings {
   readonly maxInFlightBytes?: number | undefined;
   /** The memory of the node with this index; by default unlimited. */
   readonly processLimitsOf?: ((index: number) => ProcessLimits) | undefined;
+  /** The capacity of a slab; by default as in a real node. */
+  readonly maxSlabPages?: number | undefined;
   /** The `leader-region` of strong keyspaces. */
   readonly leaderRegion?: string | undefined;
   /** The `reads` setting of strong keyspaces. */
@@ -352,6 +354,7 @@ function optionsOf(index: number, world: World, replaces: NodeName | undefined):
     databases = 1,
     cache,
     maxInFlightBytes,
+    maxSlabPages,
     mirrorStagingBytes,
     mirrorSliceUnits,
     leaderRegion,
@@ -377,6 +380,7 @@ function optionsOf(index: number, world: World, replaces: NodeName | undefined):
     defaultKeyspace: dbs[0]!,
     maxPendingReplies: 1024,
     ...(maxInFlightBytes !== undefined && { maxInFlightBytes }),
+    maxSlabPages,
     mirrorStagingBytes,
     mirrorSliceUnits,
     hints: index % 3 === 2 && !keyspaces.some(({ sloppy }) => sloppy) ? SCARCE_HINTS : DEFAULT_HINTS,
