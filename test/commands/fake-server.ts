@@ -150,7 +150,6 @@ export class FakeServer implements Server, Membership {
   /** The keys of every keyspace, or why they are unavailable. */
   liveKeys: () => readonly Buffer[] | string = () => [];
   maxReplyBytes = 512 << 20;
-  readonly workingMemory = new WorkingMemory();
   machine = { os: 'Linux 6.1 x86_64', memoryBytes: 2 ** 34 };
   /** Deletes the keys of every keyspace. @returns an error if that fails. */
   flushed: () => string | undefined = () => undefined;

@@ -1,5 +1,4 @@
 import { type SlotRange, slotOf } from '../../redis/slots.ts';
-import { REPLY_COPIES } from '../../resp/reply-writer.ts';
 import { END_OF_KEYS, type ScanPosition, scanPositionOf, slotAt } from '../../store/operations/key-page.ts';
 import type { Connection } from '../core/connection.ts';
 import type { KeyspaceAccess, Unavailable } from '../core/context.ts';
@@ -35,7 +34,8 @@ export function keyspaceOf(
     runLater: slice => server.runLater(connection, slice),
     random: bound => server.random(bound),
     countSteps: () => {},
-    maxReplyBytes: Math.min(server.maxReplyBytes, Math.floor(server.workingMemory.limits.totalBytes / REPLY_COPIES)),
+    resizeReply: (fromBytes, toBytes) => server.resizeReply?.(connection, fromBytes, toBytes) ?? true,
+    maxReplyBytes: server.maxReplyBytes,
   };
 }
 

@@ -192,6 +192,13 @@ export interface KeyspaceAccess {
   countSteps(steps: number): void;
   /** As in `DatasetKeys`, on a replica of a strong keyspace. */
   readonly logVersion?: number;
+  /**
+   * Changes the working memory of a reply that is being collected. Its size must return to 0. Absent on a replica, where
+   * the reply counts towards the command's memory.
+   *
+   * @returns false, without a change, if that much is not free.
+   */
+  resizeReply?(fromBytes: number, toBytes: number): boolean;
   /** The limit on the bytes of keys in one reply. */
   readonly maxReplyBytes: number;
 }

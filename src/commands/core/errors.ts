@@ -95,3 +95,6 @@ export function quote(argument: Buffer): string {
 }
 
 export const SAME_OBJECT = 'ERR source and destination objects are the same';
+
+export const NO_MEMORY_FOR_REPLY =
+  'OOM this node has no working memory left for the reply: read fewer keys at once, or give the node more memory';

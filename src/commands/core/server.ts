@@ -1,4 +1,3 @@
-import type { WorkingMemory } from '../../lib/working-memory.ts';
 import type { ReplyWriter } from '../../resp/reply-writer.ts';
 import type { ClientsPort } from '../server-ports/clients.ts';
 import type { ClusterPort } from '../server-ports/cluster.ts';
@@ -25,11 +24,12 @@ export interface ServerBase {
   random(bound: number): number;
   /** The limit on the bytes of values or keys in one reply. */
   readonly maxReplyBytes: number;
-  readonly workingMemory: Pick<WorkingMemory, 'limits'>;
   /** Undefined without `rename-command`. */
   readonly renames?: CommandRenames | undefined;
   /** Reserves the next position in the connection's reply order. The returned function writes the reply later. */
   deferReply(connection: Connection): (fill: (reply: ReplyWriter) => void) => void;
+  /** As `KeyspaceAccess.resizeReply`. */
+  resizeReply?(connection: Connection, fromBytes: number, toBytes: number): boolean;
   /** Runs the next slice of a long command in a later event-loop iteration, unless the client has disconnected. */
   runLater(connection: Connection, slice: () => void): void;
 }

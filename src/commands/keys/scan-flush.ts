@@ -4,7 +4,7 @@ import { END_OF_KEYS, FIRST_POSITION, type KeyPage, type ScanPosition } from '..
 import { isKeyword, parseName } from '../core/arguments.ts';
 import type { AllKeyspacesCommand, Command, KeyspaceCommand } from '../core/command.ts';
 import type { AnyContext, Unavailable } from '../core/context.ts';
-import { SYNTAX_ERROR } from '../core/errors.ts';
+import { NO_MEMORY_FOR_REPLY, SYNTAX_ERROR } from '../core/errors.ts';
 import { replyOutcome } from '../core/replies.ts';
 import { writeData } from '../core/reply-map.ts';
 import { INVALID_CURSOR, matching, parseCursor, parseScanOptions, patternOf, TOO_SLOW } from '../core/scan-options.ts';
@@ -58,7 +58,12 @@ const KEYS: KeyspaceCommand = {
   tips: ['nondeterministic_output_order'],
   run({ args, keyspace, reply }) {
     const pattern = patternOf(args[1]!);
-    const fill = keyspace.deferReply();
+    const deferred = keyspace.deferReply();
+    let heldBytes = 0;
+    const fill: typeof deferred = write => {
+      keyspace.resizeReply?.(heldBytes, 0);
+      deferred(write);
+    };
     const fail = (error: string): void => fill(later => later.error(error));
     const found = new ReplyWriter();
     found.budget = reply.budget;
@@ -76,6 +81,8 @@ const KEYS: KeyspaceCommand = {
         }
         if (bytes > keyspace.maxReplyBytes)
           return fail(`ERR one reply has at most ${keyspace.maxReplyBytes} bytes of keys: use SCAN`);
+        if (keyspace.resizeReply?.(heldBytes, found.byteLength) === false) return fail(NO_MEMORY_FOR_REPLY);
+        heldBytes = found.byteLength;
         if (page.next < END_OF_KEYS) return keyspace.runLater(() => readFrom(page.next));
         fill(later => {
           later.array(count);

@@ -10,7 +10,6 @@ import type { ReplicationCounters } from '../../keyspaces/leaderless/keyspace/co
 import { LeaderlessEngine } from '../../keyspaces/leaderless/leaderless-engine.ts';
 import { mayEvictByAge } from '../../keyspaces/policy.ts';
 import { randomBelow, randomHex } from '../../lib/random.ts';
-import type { WorkingMemory } from '../../lib/working-memory.ts';
 import { withRecoveryAdvice } from '../../placement-group/requests.ts';
 import { keyspaceWith } from '../../redis/databases.ts';
 import { KEYSPACE_EVENTS, shownEventSelection } from '../../redis/keyspace-event-flags.ts';
@@ -39,7 +38,6 @@ import { remoteMembersOf } from './remote-members.ts';
 
 /** The parts of a node that commands reach through the `Server` ports. */
 interface ServerParts extends NodeStatus, Pick<Server, 'membership' | 'clusterView'> {
-  readonly workingMemory: WorkingMemory;
   readonly clients: Clients;
   readonly clientQueries: ClientQueries;
   readonly counters: ReplicationCounters;
@@ -202,9 +200,10 @@ export function serverOf(node: ServerParts, options: NodeOptions, ports: NodePor
     monitors: node.clients.monitors,
     tracking: node.clients.tracking,
     maxReplyBytes: options.maxReplyBytes,
-    workingMemory: node.workingMemory,
     renames: options.renames === undefined ? undefined : CommandRenames.parse(options.renames),
     deferReply: connection => node.clients.sessionOf(connection)?.defer() ?? (() => {}),
+    resizeReply: (connection, fromBytes, toBytes) =>
+      node.clients.sessionOf(connection)?.keys.partialReplies.resize(fromBytes, toBytes) ?? false,
     runLater: (connection, slice) => node.clients.sessionOf(connection)?.runLater(slice),
     idleSeconds: key => node.clients.accessTimes.idleSeconds(key),
     *connections() {

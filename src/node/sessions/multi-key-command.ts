@@ -1,8 +1,9 @@
-import { replyTooLong } from '../../commands/core/errors.ts';
+import { NO_MEMORY_FOR_REPLY, replyTooLong } from '../../commands/core/errors.ts';
 import { isWrite, type KeyOperation, valueBytesOf } from '../../commands/core/key-operation.ts';
 import { Fifo } from '../../lib/fifo.ts';
 import { DetachedValue } from '../../store/operations/detached-value.ts';
 import { isCollection, type Outcome, type OutcomeSink, READ_NOTHING } from '../../store/operations/outcome.ts';
+import type { PartialReplies } from './partial-replies.ts';
 import type { SlotCounts } from './slot-counts.ts';
 
 /** What a command needs from its connection. */
@@ -11,6 +12,7 @@ export interface MultiKeyHost {
   readonly inFlight: SlotCounts;
   /** The limit on the bytes of values in one reply. */
   readonly maxReplyBytes: number;
+  readonly partialReplies: PartialReplies;
   run(operation: KeyOperation, sink: OutcomeSink): void;
   /** The number of the key's fields on this node. A write may delete each of them. */
   fieldCount(operation: KeyOperation): number;
@@ -121,7 +123,10 @@ export class MultiKeyCommand {
     // Pause even after the last operation, so that a pipeline of such commands does not starve other clients.
     this.#isPaused = this.#completedInSlice >= MAX_COMPLETED_PER_SLICE;
     if (this.#isPaused) this.#host.pause(this);
-    else if (this.#inProgress === 0) this.#done(this.#outcomes);
+    else if (this.#inProgress === 0) {
+      this.#setFoundBytes(0);
+      this.#done(this.#outcomes);
+    }
   }
 
   /** Copies a found value, because the original is valid only during this call. */
@@ -130,14 +135,23 @@ export class MultiKeyCommand {
     const wantsValue = operation.kind === 'read' && operation.maxValueBytes > 0;
     // As in Redis, MGET returns nil for other types.
     if (wantsValue && isCollection(outcome.found)) return READ_NOTHING;
-    if (wantsValue) this.#foundBytes += outcome.found.length;
-    if (this.#foundBytes > this.#host.maxReplyBytes) return this.#refuse();
+    const bytes = this.#foundBytes + (wantsValue ? outcome.found.length : 0);
+    if (bytes > this.#host.maxReplyBytes) return this.#refuse(replyTooLong(this.#host.maxReplyBytes, bytes));
+    if (!this.#setFoundBytes(bytes)) return this.#refuse(NO_MEMORY_FOR_REPLY);
     return { status: 'read', found: DetachedValue.copyOf(outcome.found, wantsValue) };
   }
 
+  /** @returns false if working memory is lacking. */
+  #setFoundBytes(bytes: number): boolean {
+    if (!this.#host.partialReplies.resize(this.#foundBytes, bytes)) return false;
+    this.#foundBytes = bytes;
+    return true;
+  }
+
   /** Releases the values found so far (invariant 10). */
-  #refuse(): Outcome {
-    this.#refusal = { status: 'refused', error: replyTooLong(this.#host.maxReplyBytes, this.#foundBytes) };
+  #refuse(error: string): Outcome {
+    this.#setFoundBytes(0);
+    this.#refusal = { status: 'refused', error };
     this.#outcomes.fill(this.#refusal);
     return this.#refusal;
   }

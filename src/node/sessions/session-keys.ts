@@ -15,6 +15,7 @@ import { MAX_KEYS_OF_COMMAND, TOO_MANY_KEYS } from '../../keyspaces/crdt/limits.
 import { type KeyedDatabase, NEEDS_PEERS } from '../../keyspaces/database.ts';
 import type { SessionState } from '../../keyspaces/session-state.ts';
 import { Fifo } from '../../lib/fifo.ts';
+import type { WorkingMemory } from '../../lib/working-memory.ts';
 import type { Clock } from '../../ports/clock.ts';
 import { isLfu } from '../../redis/eviction-policy.ts';
 import { keyName } from '../../redis/key-name.ts';
@@ -31,6 +32,7 @@ import type { ClientCounters } from './client-counters.ts';
 import { type CollectionsHost, runOnCollections } from './multi-collection-command.ts';
 import { firstReadMaxBytes, MultiKeyCommand, type MultiKeyHost } from './multi-key-command.ts';
 import { type OperationStarter, OperationWindow, type SharedBudget } from './operation-window.ts';
+import { PartialReplies } from './partial-replies.ts';
 import type { PendingReply, ReplyQueue } from './reply-queue.ts';
 import { SlotCounts } from './slot-counts.ts';
 
@@ -61,6 +63,7 @@ export interface KeysEnvironment {
   readonly table: CommandTable;
   readonly clock: Clock;
   readonly counters: ClientCounters;
+  readonly workingMemory: WorkingMemory;
   /** The limit on the bytes of values in one reply. */
   readonly maxReplyBytes: number;
 }
@@ -70,6 +73,7 @@ export interface KeysEnvironment {
  * Otherwise the command reserves a position in the reply queue.
  */
 export class SessionKeys implements CrdtKeys {
+  readonly partialReplies: PartialReplies;
   readonly #connection: ClientConnection;
   readonly #replies: ReplyQueue;
   readonly #runner: OperationRunner;
@@ -91,7 +95,7 @@ export class SessionKeys implements CrdtKeys {
   constructor(
     connection: ClientConnection,
     replies: ReplyQueue,
-    { runner, budget, table, clock, counters, maxReplyBytes }: KeysEnvironment,
+    { runner, budget, table, clock, counters, maxReplyBytes, workingMemory }: KeysEnvironment,
     onProgress: () => void,
   ) {
     this.#connection = connection;
@@ -101,6 +105,7 @@ export class SessionKeys implements CrdtKeys {
     this.#table = table;
     this.#clock = clock;
     this.#counters = counters;
+    this.partialReplies = new PartialReplies(workingMemory);
     this.#maxReplyBytes = maxReplyBytes;
     this.#onProgress = onProgress;
   }
@@ -327,6 +332,7 @@ export class SessionKeys implements CrdtKeys {
     const { sessionState } = this.#connection;
     const host: MultiKeyHost = {
       inFlight: this.#inFlight,
+      partialReplies: this.partialReplies,
       maxReplyBytes: this.#maxReplyBytes,
       run: (operation, sink) => this.#window.run(database, operation, sink, sessionState),
       fieldCount: ({ slot, key }) => database.collections.fieldCount(slot, key),

@@ -568,6 +568,7 @@ export class Session implements CommandContext, ReplyTimer, RequestSource {
     this.#environment.tracking.end(this.connection);
     this.connection.subscriptions?.close();
     this.#strong.close();
+    this.keys.partialReplies.close();
     this.#held?.release();
     // A transaction that has started runs to completion.
     if (this.#queued !== undefined) this.#onProgress();
