@@ -19,7 +19,7 @@ const STEP = 0.7;
 
 /** Errors that state a limit. Any other is a mistake in the case, or a failure. */
 const REFUSAL =
-  /OOM|memory|at most|more than|too (long|large|many|big)|exceeds|out of range|Protocol error|EXECABORT|no room|Timeout limit|CLOSED/;
+  /OOM|memory|at most|more than|too (long|large|many|big)|exceeds|out of range|Protocol error|EXECABORT|no room|CLOSED/;
 
 /** A `coterie server` with little memory, which keeps its data directory between starts. */
 export interface SmallNode {

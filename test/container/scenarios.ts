@@ -359,15 +359,15 @@ const SEARCH: Scenario = {
   cases: [
     ...upTo(
       200_000,
-      'FT.SEARCH i * SORTBY t LIMIT 0 #',
-      'FT.SEARCH i word* LIMIT 0 #',
-      'FT.AGGREGATE i * LOAD * SORTBY 1 @t MAX #',
-      'FT.AGGREGATE i * LIMIT 0 # GROUPBY 1 @t REDUCE TOLIST 1 @w REDUCE COUNT_DISTINCT 1 @n',
+      'FT.SEARCH i * TIMEOUT 60000 SORTBY t LIMIT 0 #',
+      'FT.SEARCH i word* TIMEOUT 60000 LIMIT 0 #',
+      'FT.AGGREGATE i * TIMEOUT 60000 LOAD * SORTBY 1 @t MAX #',
+      'FT.AGGREGATE i * TIMEOUT 60000 LIMIT 0 # GROUPBY 1 @t REDUCE TOLIST 1 @w REDUCE COUNT_DISTINCT 1 @n',
     ),
     {
       name: 'FT.AGGREGATE with many cursors',
       maxSize: 8,
-      commands: size => times(size, () => 'FT.AGGREGATE i * LOAD * WITHCURSOR COUNT 1'.split(' ')),
+      commands: size => times(size, () => 'FT.AGGREGATE i * TIMEOUT 60000 LOAD * WITHCURSOR COUNT 1'.split(' ')),
       mayBeRefused: true,
     },
     ...once(
