@@ -11,12 +11,14 @@ export interface ProcessLimits {
   readonly heapBytes: number;
 }
 
-/** Resident bytes per byte of data: partly used pages, and what arrives before eviction or a refusal takes effect. */
+/** Resident bytes per byte of data. An eighth is for partly used pages, and a sixteenth for the old values of snapshots. */
 export const DATA_FACTOR = 1.25;
+/** The rest of that factor is working memory, so that a large node runs large commands even when it is full. */
+const WORKING_SHARE_OF_DATA = 1 / 16;
 
 const [MIN_BASE_BYTES, MAX_BASE_BYTES] = [192 * MIB, 384 * MIB];
 /** The part of the base that is working memory. The rest is Node.js, the code, and the buffers of logs and links. */
-const WORKING_SHARE = 1 / 3;
+const WORKING_SHARE_OF_BASE = 1 / 3;
 /** V8's young generation, and the objects of an idle node. */
 const RUNTIME_HEAP_BYTES = 96 * MIB;
 /** The heap may double between full garbage collections. */
@@ -30,10 +32,11 @@ export function baseBytesOf(residentLimitBytes: number): number {
   return Math.min(Math.max(0.75 * residentLimitBytes, MIN_BASE_BYTES), MAX_BASE_BYTES);
 }
 
-/** Working memory has its share of the base, and whatever the data leaves of the rest. */
+/** Working memory has its shares of the base and of the data's memory, and whatever these two leave. */
 export function workingLimitsOf({ residentBytes, heapBytes }: ProcessLimits, dataBytes: number): WorkingLimits {
   const baseBytes = baseBytesOf(residentBytes);
-  const totalBytes = WORKING_SHARE * baseBytes + Math.max(0, residentBytes - baseBytes - DATA_FACTOR * dataBytes);
+  const unusedBytes = Math.max(0, residentBytes - baseBytes - DATA_FACTOR * dataBytes);
+  const totalBytes = WORKING_SHARE_OF_BASE * baseBytes + WORKING_SHARE_OF_DATA * dataBytes + unusedBytes;
   const usableHeapBytes = Math.max(MIN_WORKING_HEAP_BYTES, USABLE_HEAP_SHARE * (heapBytes - RUNTIME_HEAP_BYTES));
   return {
     totalBytes: Math.floor(totalBytes),

@@ -14,7 +14,7 @@ import { DatasetEncoder } from './dataset-encoder.ts';
 import { DATASET, type Frame, framed } from './frames.ts';
 
 /** Old values up to this share of the data fit into the memory that is planned for the data. */
-const UNCOUNTED_SHARE = 1 / 8;
+const UNCOUNTED_SHARE = 1 / 16;
 /** Giving up a snapshot with less than this share of the working memory would not help. */
 const SMALL_SHARE = 1 / 16;
 
