@@ -226,6 +226,11 @@ export class ClientSocketPump implements Sender, Reader {
     return this.#state === 'orphaned' ? 0 : this.#unread.byteLength;
   }
 
+  get waitsForNode(): boolean {
+    if (this.isRunning || this.#isPaused || this.#memory.replyMemory.isFull) return true;
+    return this.#commands.isReady && this.#session.connection.blocked === undefined && this.backlogBytes === 0;
+  }
+
   /** See `Session.isRunning`. */
   get isRunning(): boolean {
     return this.#session.isRunning;

@@ -16,8 +16,8 @@ const STALL_MS = 5_000;
 export interface Sender {
   /** The bytes that it has sent or read since it connected. */
   readonly transferredBytes: number;
-  /** Whether it waits for its earlier commands, other than a blocking one. */
-  readonly isRunning: boolean;
+  /** Whether the node makes it wait: for its earlier commands other than a blocking one, a pause, or backpressure. */
+  readonly waitsForNode: boolean;
   /** It should call `mayRead` again. */
   wake(): void;
   disconnect(reason: string): void;
@@ -86,8 +86,8 @@ export class RequestMemory {
     first.wake();
   }
 
-  #hasStalled({ transferredBytes, isRunning }: Sender, nowMs: number): boolean {
-    const isExcused = isRunning || this.#line.size === 1 || this.inFlightBytes >= this.#limit;
+  #hasStalled({ transferredBytes, waitsForNode }: Sender, nowMs: number): boolean {
+    const isExcused = waitsForNode || this.#line.size === 1 || this.inFlightBytes >= this.#limit;
     if (
       isExcused ||
       this.#progress === undefined ||

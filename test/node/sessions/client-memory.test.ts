@@ -8,7 +8,7 @@ const MIB = 1 << 20;
 const LIMITS = { totalBytes: 8 * MIB, heapBytes: MIB };
 
 function peer(backlogBytes = 0) {
-  return { backlogBytes, transferredBytes: 0, isRunning: false, wake: vi.fn(), disconnect: vi.fn() };
+  return { backlogBytes, transferredBytes: 0, waitsForNode: false, wake: vi.fn(), disconnect: vi.fn() };
 }
 
 describe('When requests fill their share', () => {
