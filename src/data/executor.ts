@@ -72,6 +72,8 @@ export class Executor implements DatasetKeys {
   readonly memory = new CommandMemory(() => this.#hasChangedKeys());
   /** Whether the current command's reply counts towards `memory`. */
   countsReply = true;
+  /** The commands so far that have been refused for lack of `memory`. */
+  memoryRefusals = 0;
   readonly #isCrdt: boolean;
   #reply: ReplyWriter;
   #events: CommandEvents | undefined;
@@ -167,6 +169,7 @@ export class Executor implements DatasetKeys {
     } catch (error) {
       if (!(error instanceof CommandError)) throw error;
       if (error instanceof WorkingMemoryError) {
+        this.memoryRefusals++;
         reply.truncate(this.#replyStart);
         this.abandon();
       }

@@ -1,5 +1,6 @@
 import { isKeyword } from '../../commands/core/arguments.ts';
 import type { RegisteredCommand } from '../../commands/core/registered-command.ts';
+import { DEL_IF_FAILED } from '../../commands/coterie/del-if-failed.ts';
 import { commandsOf, isOnScripts } from '../../data/command-lookup.ts';
 import type { Databases } from '../../data/databases.ts';
 import { LIMITS_VERSION, type LogVersion, NEWEST_VERSION, RUNS_VERSION } from '../../data/log-version.ts';
@@ -29,6 +30,8 @@ type Command = RegisteredCommand | undefined;
 
 /** Reads of more keys or elements go through the log, where they can be time-sliced. */
 export const MAX_LOCAL_READ = 10_000;
+
+const SKIPPED_WRITE = 'OOM skipped, because an earlier command of the transaction needed too much working memory';
 
 const NO_COMMAND: readonly Buffer[] = [];
 
@@ -144,7 +147,7 @@ export class BatchExecution {
   }
 
   *#runTransaction(request: Request): Steps<void> {
-    const { reply, execution } = this.#runner;
+    const { reply, execution, executor } = this.#runner;
     const { commands, watched } = request;
     const resolved = commandsOf(request);
     // Whether the transaction began with memory full, and has not written yet.
@@ -156,15 +159,20 @@ export class BatchExecution {
     if (isUndecided && mayGrow(request)) return reply.error(OUT_OF_MEMORY.error);
     if (watched!.some(({ dbIndex = 0, key, version }) => this.#databases.at(dbIndex).versionOf(key) !== version))
       return reply.nullArray();
+    // Redis would have run a refused command. Later writes may rely on it, as a DEL does on the LRANGE before it.
+    let skipsWrites = false;
     reply.array(commands.length);
     for (let c = 0; c < commands.length; c++) {
       const command = resolved[c];
       const replyStart = reply.byteLength;
-      const rest = this.#call(command, commands[c]!, request.isRead);
+      const { memoryRefusals } = executor;
+      const isSkipped = skipsWrites && command?.isWrite && command.definition !== DEL_IF_FAILED;
+      const rest = isSkipped ? void reply.error(SKIPPED_WRITE) : this.#call(command, commands[c]!, request.isRead);
       if (rest !== undefined) yield* rest;
       if (command !== undefined) this.#runner.replied(command, reply.byteLength - replyStart);
       const isError = reply.isErrorAt(replyStart);
-      // The errors of reads may differ between replicas.
+      if (isError && executor.memoryRefusals > memoryRefusals && command && !isQuery(command)) skipsWrites = true;
+      // The other errors of reads may differ between replicas.
       if (isError && command?.isReplicable && !command.isPureRead) this.#runner.request.hasFailedWrite = true;
       if (!isUndecided) continue;
       const hasChangedLibraries = command?.isOnScripts && command.has('write') && !isError;

@@ -1,4 +1,5 @@
 import { isRedis72 } from '../../commands/core/redis-version.ts';
+import { MAX_BUFFER_BYTES } from '../../lua/lua.ts';
 import type { LuaStack } from '../../lua/lua-stack.ts';
 import { printfG } from '../../redis/printf-g.ts';
 import { shortestDouble } from '../../redis/shortest-double.ts';
@@ -14,7 +15,9 @@ const MAX_NESTING = 250;
  * @param protocol the RESP version that the script has chosen, which determines how booleans convert.
  */
 export function writeResult(lua: LuaStack, reply: ReplyWriter, protocol: 2 | 3, nesting = 0): void {
-  if (reply.byteLength > lua.maxBufferBytes) lua.fail(`the reply has more than ${lua.maxBufferBytes >> 20} MiB`);
+  // This is room for the longest reply of a command, so a script can return what it has read and then deleted.
+  const maxBytes = Math.min(2 * lua.maxBufferBytes, MAX_BUFFER_BYTES);
+  if (reply.byteLength > maxBytes) lua.fail(`the reply has more than ${maxBytes >> 20} MiB`);
   switch (lua.typeOf(-1)) {
     case 'string':
       reply.bulk(lua.bytes(-1));

@@ -116,6 +116,13 @@ describe('the working memory of a request', () => {
     expect(machine.databases.shared.bytes).toBeLessThan(workingLimits.totalBytes);
   });
 
+  it.each([true, false])('keeps a transaction from deleting what it could not return: replying %s', wantsReplies => {
+    const machine = machineFor('list small');
+    const drain = transactionOf('LRANGE list 0 -1', 'DEL list', 'COTERIE DELIFFAILED small');
+    applyOn(machine, [drain], { workingLimits, wantsReplies });
+    expect(limited(machine, transactionOf('LLEN list', 'EXISTS small'))).toBe('*2\r\n:2000\r\n:0\r\n');
+  });
+
   it('does not depend on the reads that only one replica runs', () => {
     const read = { ...requestOf('SRANDMEMBER small -3000'), isRead: true };
     const write = transactionOf('SRANDMEMBER set -400', 'SPOP set 10');
@@ -139,10 +146,10 @@ describe('the working memory of a request', () => {
     code => {
       const request = requestOf([
         'EVAL',
-        `local s, t = string.rep('x', 1e5), {} for i = 1, 100 do t[i] = s end ${code}`,
+        `local s, t = string.rep('x', 1e5), {} for i = 1, 200 do t[i] = s end ${code}`,
         '0',
       ]);
-      expect(limited(testMachine(), request).slice(0, 200)).toMatch(/not enough memory|more than 8 MiB/);
+      expect(limited(testMachine(), request).slice(0, 200)).toMatch(/not enough memory|more than (8|16) MiB/);
       expect(applyOn(testMachine(), [request], { version: 5 })[0]![0]).not.toBe('-');
     },
   );
