@@ -12,18 +12,26 @@ const CHECKS_TO_SECOND = 4;
 /** Decides when a process near its memory limit collects garbage: after each burst of growth, and never at a steady size. */
 export class MemoryPressure {
   readonly #thresholdBytes: number;
-  /** The least that was allocated since the last collection. */
-  #lowestBytes = Number.POSITIVE_INFINITY;
+  /** The least sizes since the last collection. */
+  readonly #lowest = { residentBytes: Number.POSITIVE_INFINITY, allocatedBytes: Number.POSITIVE_INFINITY };
   #checksSinceGrowth = Number.POSITIVE_INFINITY;
 
   constructor(limitBytes: number) {
     this.#thresholdBytes = limitBytes - Math.min(HEADROOM_BYTES, limitBytes / 2);
   }
 
-  /** @param allocatedBytes V8's heap and buffers. Unlike resident memory, it leaves out what glibc retains. */
+  /**
+   * Either size can grow alone: glibc reuses memory that is still resident, and a large buffer becomes resident only as
+   * it is filled.
+   *
+   * @param allocatedBytes V8's heap and buffers.
+   */
   shouldCollect(residentBytes: number, allocatedBytes: number): boolean {
-    const isDue = residentBytes > this.#thresholdBytes && allocatedBytes > this.#lowestBytes + MIN_GROWTH_BYTES;
-    if (isDue || allocatedBytes < this.#lowestBytes) this.#lowestBytes = allocatedBytes;
+    const lowest = this.#lowest;
+    const growth = Math.max(residentBytes - lowest.residentBytes, allocatedBytes - lowest.allocatedBytes);
+    const isDue = residentBytes > this.#thresholdBytes && growth > MIN_GROWTH_BYTES;
+    if (isDue || residentBytes < lowest.residentBytes) lowest.residentBytes = residentBytes;
+    if (isDue || allocatedBytes < lowest.allocatedBytes) lowest.allocatedBytes = allocatedBytes;
     this.#checksSinceGrowth = isDue ? 0 : this.#checksSinceGrowth + 1;
     return (
       isDue ||
