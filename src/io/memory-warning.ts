@@ -1,16 +1,13 @@
 import type { Config } from '../config/config.ts';
-import { baseBytesOf, DATA_FACTOR } from '../node/memory-plan.ts';
+import { baseBytesOf, DATA_FACTOR, fullBytesOf } from '../node/memory-plan.ts';
 import type { Log } from '../ports/log.ts';
 
 const MIB = 2 ** 20;
 
-/**
- * The resident memory to expect when the node is full; undefined without a limit. Without `maxmemory-total` it assumes
- * that only the keyspace with the highest limit fills up.
- */
+/** The resident memory to expect when the node is full; undefined without a limit. */
 function expectedResidentBytes(config: Config, baseBytes: number): number | undefined {
   const limits = config.keyspaces.map(({ maxMemoryBytes }) => maxMemoryBytes || config.maxmemory);
-  const recordBytes = config['maxmemory-total'] || Math.max(...limits);
+  const recordBytes = fullBytesOf(config['maxmemory-total'], limits);
   return recordBytes === 0 ? undefined : baseBytes + DATA_FACTOR * recordBytes;
 }
 

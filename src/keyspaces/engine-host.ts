@@ -57,8 +57,8 @@ export interface NodeHost {
   durabilityOf(mode: DurabilityMode): Durability;
   /** Calls back when all changes so far are durable; immediately if the node has no disk. */
   whenDurable(done: () => void): void;
-  /** Whether a new cluster is still loading the files of Redis. */
-  isLoadingFiles?(): boolean;
+  /** As `InitialLoad`: whether a new cluster is still loading the files of Redis. */
+  readonly initialLoad?: { readonly isPending: boolean; readonly allowsShards: boolean };
   readonly keyspaceEvents: KeyspaceEvents;
   readonly workingMemory: WorkingMemory;
   readonly commandFailed: CommandFailed;

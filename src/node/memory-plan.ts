@@ -32,9 +32,27 @@ export function baseBytesOf(residentLimitBytes: number): number {
   return Math.min(Math.max(0.75 * residentLimitBytes, MIN_BASE_BYTES), MAX_BASE_BYTES);
 }
 
-/** Working memory has its shares of the base and of the data's memory, and whatever these two leave. */
-export function workingLimitsOf({ residentBytes, heapBytes }: ProcessLimits, dataBytes: number): WorkingLimits {
+/**
+ * The size of the data of a full node; 0 without a limit. Without `maxmemory-total` it assumes that only the keyspace
+ * with the highest limit fills up.
+ */
+export function fullBytesOf(totalLimitBytes: number, keyspaceLimits: readonly number[]): number {
+  return totalLimitBytes || Math.max(...keyspaceLimits);
+}
+
+/**
+ * Working memory has its shares of the base and of the data's memory, and whatever these two leave.
+ *
+ * If the node has room for `fullBytes`, that room is kept free from the start. Otherwise it would accept a value while it
+ * is empty that it could neither rewrite nor restore once it is full.
+ */
+export function workingLimitsOf(
+  { residentBytes, heapBytes }: ProcessLimits,
+  usedBytes: number,
+  fullBytes = 0,
+): WorkingLimits {
   const baseBytes = baseBytesOf(residentBytes);
+  const dataBytes = baseBytes + DATA_FACTOR * fullBytes <= residentBytes ? Math.max(usedBytes, fullBytes) : usedBytes;
   const unusedBytes = Math.max(0, residentBytes - baseBytes - DATA_FACTOR * dataBytes);
   const totalBytes = WORKING_SHARE_OF_BASE * baseBytes + WORKING_SHARE_OF_DATA * dataBytes + unusedBytes;
   const usableHeapBytes = Math.max(MIN_WORKING_HEAP_BYTES, USABLE_HEAP_SHARE * (heapBytes - RUNTIME_HEAP_BYTES));

@@ -215,7 +215,7 @@ export class Node implements NodeStatus {
         settings,
         parts: [this.clusterConfig, this.users],
       });
-    this.memoryUsage = new MemoryUsage(ports.process, this.server, this.workingMemory, options.preset !== undefined);
+    this.memoryUsage = new MemoryUsage(ports.process, this.server, this.workingMemory, options);
     this.clientQueries = new ClientQueries(
       {
         self: options.name,
@@ -422,7 +422,7 @@ export class Node implements NodeStatus {
       publish: (space, channel, payload) => this.pubsub.publish(space, channel, payload),
       calledByScript: (db, command, args) => this.clients.calledByScript(db, command, args),
       longScripts: () => this.clients.longScripts,
-      isLoadingFiles: () => !this.initialLoad.allowsShards,
+      initialLoad: this.initialLoad,
       workingMemory: this.workingMemory,
       commandFailed: (args, error) => this.clients.failures.report(args, error),
       countReads: (hits, misses) => this.clients.counters.countReads(hits, misses),

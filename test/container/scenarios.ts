@@ -91,7 +91,7 @@ const MANY_ARGUMENTS: Scenario = {
 
 const STRINGS: Scenario = {
   name: 'strings',
-  data: () => [expand('SETRANGE large # x', 40 * MIB), expand('SET k <bytes>', 11_000)],
+  data: () => [expand('SETRANGE large # x', 22 * MIB), expand('SET k <bytes>', 11_000)],
   cases: [
     ...once(
       'GET|GETEX|DIGEST|BITCOUNT|DUMP large',

@@ -18,3 +18,9 @@ it.each([
     expect([limits.totalBytes, limits.heapBytes].map(bytes => Math.floor(bytes / MIB))).toEqual(expected);
   },
 );
+
+it('an empty node keeps the memory for its limit free, if that fits', () => {
+  const limits = { residentBytes: 512 * MIB, heapBytes: 304 * MIB };
+  expect(workingLimitsOf(limits, 0, 100 * MIB)).toEqual(workingLimitsOf(limits, 100 * MIB));
+  expect(workingLimitsOf(limits, 0, 400 * MIB)).toEqual(workingLimitsOf(limits, 0));
+});

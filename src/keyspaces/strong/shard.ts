@@ -197,6 +197,7 @@ export class Shard {
       versionOf: name => this.#versionOf(name),
       clusterVersion: () => this.#clusterVersion(),
       workingMemory: host.workingMemory,
+      initialLoad: host.initialLoad,
       send: (to, message) =>
         void this.#sendTo(to, { type: 'raft', generation: this.group.lifeCycle.generation, message }),
     };

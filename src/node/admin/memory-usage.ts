@@ -1,8 +1,8 @@
 import type { Server } from '../../commands/core/server.ts';
 import type { ServerMemory } from '../../commands/server-ports/process.ts';
 import type { WorkingMemory } from '../../lib/working-memory.ts';
-import { workingLimitsOf } from '../memory-plan.ts';
-import type { ProcessFacts } from '../node-options.ts';
+import { fullBytesOf, workingLimitsOf } from '../memory-plan.ts';
+import type { NodeOptions, ProcessFacts } from '../node-options.ts';
 
 /** The sampling interval for the peak. `INFO` takes samples too. */
 const INTERVAL_MS = 1_000;
@@ -12,7 +12,7 @@ export class MemoryUsage {
   readonly #process: ProcessFacts;
   readonly #server: Pick<Server, 'connections' | 'keyspaces'>;
   readonly #working: WorkingMemory;
-  readonly #isPreset: boolean;
+  readonly #options: NodeOptions;
   #peakBytes = 0;
   #peakRecordBytes = 0;
   #nextMs = 0;
@@ -21,9 +21,9 @@ export class MemoryUsage {
     process: ProcessFacts,
     server: Pick<Server, 'connections' | 'keyspaces'>,
     working: WorkingMemory,
-    isPreset: boolean,
+    options: NodeOptions,
   ) {
-    this.#isPreset = isPreset;
+    this.#options = options;
     this.#process = process;
     this.#server = server;
     this.#working = working;
@@ -43,13 +43,17 @@ export class MemoryUsage {
     this.#limitWorkingMemory(recordBytes);
     this.#peakRecordBytes = Math.max(this.#peakRecordBytes, recordBytes);
     this.#peakBytes = Math.max(this.#peakBytes, usedBytes);
-    const limited = this.#isPreset ? { usedBytes: recordBytes, peakBytes: this.#peakRecordBytes } : undefined;
+    const limited =
+      this.#options.preset !== undefined ? { usedBytes: recordBytes, peakBytes: this.#peakRecordBytes } : undefined;
     return { residentBytes, usedBytes, peakBytes: this.#peakBytes, clientBytes, working: this.#working, limited };
   }
 
   #limitWorkingMemory(dataBytes: number): void {
     const { limits } = this.#process;
-    if (limits !== undefined) this.#working.limits = workingLimitsOf(limits, dataBytes);
+    if (limits === undefined) return;
+    const { keyspaces, maxMemoryTotalBytes } = this.#options;
+    const ownLimits = keyspaces.map(({ maxMemoryBytes }) => maxMemoryBytes);
+    this.#working.limits = workingLimitsOf(limits, dataBytes, fullBytesOf(maxMemoryTotalBytes?.() ?? 0, ownLimits));
   }
 
   tick(nowMs: number): void {

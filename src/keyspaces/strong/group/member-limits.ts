@@ -5,6 +5,8 @@ export interface LimitPorts {
   /** The nodes in the group, including learners. */
   members(): readonly NodeName[];
   readonly workingMemory: WorkingMemory;
+  /** No limits apply while the cluster loads the files of Redis, whose commands cannot be refused. */
+  readonly initialLoad?: { readonly isPending: boolean } | undefined;
 }
 
 /**
@@ -25,6 +27,7 @@ export class MemberLimits {
   }
 
   get least(): WorkingLimits {
+    if (this.#ports.initialLoad?.isPending) return NO_WORKING_LIMITS;
     return leastOf(this.#ofMembers, this.#ports.workingMemory.limits);
   }
 

@@ -156,7 +156,8 @@ export class Resharder {
     if (committed === undefined && map === FIRST_MAP && configured > 1) return this.#applySetting(configured);
     const wanted = committed ?? map.wanted;
     // The commands of an append-only file cross slots.
-    if ((wanted === 1 && !isSharded(map) && map.wanted === 1) || this.#host.isLoadingFiles?.()) return undefined;
+    if ((wanted === 1 && !isSharded(map) && map.wanted === 1) || this.#host.initialLoad?.allowsShards === false)
+      return undefined;
     if (wanted !== map.wanted) return this.#resize(map, wanted);
     const shards = this.#balancer.rebalance(map);
     if (shards !== undefined) return this.#replan(map, shards);
