@@ -1,13 +1,16 @@
 // @module-tag slow
+import { writeFileSync } from 'node:fs';
 import { connect, type Socket } from 'node:net';
+import { join } from 'node:path';
 import { Redis } from 'ioredis';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { freePorts } from '../e2e/test-cluster.ts';
 import { until } from '../support/until.ts';
-import { CoterieProcess } from './coterie-process.ts';
-import { run } from './server-process.ts';
+import { CoterieProcess, freePortRange } from './coterie-process.ts';
+import { aofOf, run, temporaryDir } from './server-process.ts';
 
 const MIB = 1 << 20;
+const SMALL = { NODE_OPTIONS: '--import=data:text/javascript,process.constrainedMemory=()=>192*2**20' };
 
 describe('A node with 64 MiB of working memory', () => {
   let server: CoterieProcess;
@@ -16,9 +19,7 @@ describe('A node with 64 MiB of working memory', () => {
   beforeAll(async () => {
     [port] = (await freePorts(1)) as [number];
     const flags = ['--bind', '127.0.0.1', '--port', String(port), '--request-timeout', '30s'];
-    server = new CoterieProcess(['start', ...flags], {
-      NODE_OPTIONS: '--import=data:text/javascript,process.constrainedMemory=()=>192*2**20',
-    });
+    server = new CoterieProcess(['start', ...flags], SMALL);
     await until('it serves', async () => (await run(port, 'SELECT 3', 'SET small v'))[1] === 'OK');
   });
   afterAll(() => server.end('SIGKILL'));
@@ -61,6 +62,14 @@ describe('A node with 64 MiB of working memory', () => {
     await server.printed(/unfinished command holds memory/);
   });
 
+  it('keeps clients whose large commands wait for CLIENT PAUSE', async () => {
+    const writers = Array.from({ length: 30 }, () => client());
+    await Promise.all(writers.map(writer => writer.ping()));
+    await client().client('PAUSE', 7_000, 'WRITE');
+    const writes = writers.map(writer => writer.set('large', Buffer.alloc(MIB / 2)));
+    expect(new Set(await Promise.all(writes))).toEqual(new Set(['OK']));
+  });
+
   it('closes clients that together leave too many replies unread, and serves the others', async () => {
     const redis = client();
     await redis.set('large', Buffer.alloc(6 * MIB));
@@ -68,4 +77,15 @@ describe('A node with 64 MiB of working memory', () => {
     await server.printed(/unread replies hold memory/);
     expect(await redis.get('small')).toBe('v');
   });
+});
+
+it('A first load runs a command that a client could not', async () => {
+  const [dir, port] = [temporaryDir(), await freePortRange(1)];
+  writeFileSync(join(dir, 'appendonly.aof'), aofOf(`SETRANGE loaded ${12 * MIB} x`));
+  const flags = ['--bind', '127.0.0.1', '--port', String(port), '--dir', dir, '--appendonly', 'yes'];
+  const server = new CoterieProcess(['server', ...flags], SMALL);
+  onTestFinished(async () => void (await server.end('SIGKILL')));
+  await server.printed(/Ready to accept connections/);
+  const replies = await run(port, 'STRLEN loaded', `SETRANGE new ${12 * MIB} x`);
+  expect(replies).toEqual([12 * MIB + 1, expect.stringMatching(/^-OOM/)]);
 });
