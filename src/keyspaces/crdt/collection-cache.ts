@@ -5,6 +5,7 @@ import { CommandEvents } from '../../data/command-events.ts';
 import { Dataset } from '../../data/dataset.ts';
 import { Executor, SLICE_SIZE } from '../../data/executor.ts';
 import { NEWEST_VERSION } from '../../data/log-version.ts';
+import { sum } from '../../lib/sum.ts';
 import { Reservation, type WorkingMemory } from '../../lib/working-memory.ts';
 import { keyName } from '../../redis/key-name.ts';
 import { MINUS } from '../../resp/ascii.ts';
@@ -29,6 +30,8 @@ const MAX_CACHED_BYTES = 32 << 20;
 /** The same limit, and that of the largest collection, as shares of the working memory. */
 const CACHED_SHARE = 1 / 16;
 const LARGEST_SHARE = 1 / 8;
+/** A larger one stays for this many calls of `compact` after its last use, so that a scan loads it only once. */
+const MAX_IDLE_TICKS = 50;
 
 /** Eviction frees this much extra: finding the first entry of a `Map` is slow after many deletions at its start. */
 const EVICTION_BATCH_BYTES = 256 << 10;
@@ -73,7 +76,7 @@ export class CollectionCache {
   readonly #entries = new Map<string, number>();
   #entryBytes = 0;
   /** The largest collection, with its size when it was loaded. */
-  #largest: { readonly name: string; readonly bytes: number } | undefined;
+  #largest: { readonly name: string; readonly bytes: number; idleTicks: number } | undefined;
   #events: KeyEvent[] = [];
   readonly #eventsOfCommand = new CommandEvents(({ event }) => this.#events.push(event));
 
@@ -102,10 +105,12 @@ export class CollectionCache {
   /** Replaces the key with all its fields that are visible at this expiry cutoff. */
   load(key: Buffer, fields: readonly CachedField[], cutoffMs: number): void {
     this.drop(key);
+    // Two oversized collections may not fit together.
+    if (this.#largest !== undefined && sum(fields.map(bytesOfField)) > this.#cachedLimit) this.#dropIfOversized();
     const before = this.#dataset.bytes;
     this.put(key, fields);
     const [name, bytes] = [keyName(key), this.#dataset.bytes - before];
-    if (bytes > (this.#largest?.bytes ?? 0)) this.#largest = { name, bytes };
+    if (bytes > (this.#largest?.bytes ?? 0)) this.#largest = { name, bytes, idleTicks: 0 };
     this.#entries.set(name, cutoffMs);
     this.#entryBytes += ENTRY_BYTES + key.length;
   }
@@ -117,13 +122,17 @@ export class CollectionCache {
     if (cutoffMs === undefined || this.find(key) === undefined) return this.drop(key);
     this.#entries.delete(name);
     this.#entries.set(name, cutoffMs);
+    if (this.#largest?.name === name) this.#largest.idleTicks = 0;
     this.#evict();
   }
 
-  #evict(): void {
+  #dropIfOversized(): void {
     const largest = this.#largest;
     if (largest !== undefined && largest.bytes > LARGEST_SHARE * this.#host.workingMemory.limits.totalBytes)
       this.drop(Buffer.from(largest.name, 'latin1'));
+  }
+
+  #evict(): void {
     if (this.#excessBytes <= 0) return;
     for (const name of this.#entries.keys()) {
       this.drop(Buffer.from(name, 'latin1'));
@@ -131,9 +140,12 @@ export class CollectionCache {
     }
   }
 
+  get #cachedLimit(): number {
+    return Math.min(MAX_CACHED_BYTES, CACHED_SHARE * this.#host.workingMemory.limits.totalBytes);
+  }
+
   get #excessBytes(): number {
-    const limit = Math.min(MAX_CACHED_BYTES, CACHED_SHARE * this.#host.workingMemory.limits.totalBytes);
-    return this.#bytes - limit - (this.#largest?.bytes ?? 0);
+    return this.#bytes - this.#cachedLimit - (this.#largest?.bytes ?? 0);
   }
 
   get #bytes(): number {
@@ -198,6 +210,7 @@ export class CollectionCache {
 
   /** Frees memory incrementally. */
   compact(): void {
+    if (this.#largest !== undefined && ++this.#largest.idleTicks > MAX_IDLE_TICKS) this.#dropIfOversized();
     // Replicated writes also make the cache grow.
     this.#evict();
     this.#dataset.compact();
@@ -249,6 +262,10 @@ export class CollectionCache {
       return this.#host.commandFailed(args, error);
     }
   }
+}
+
+function bytesOfField({ name, value }: CachedField): number {
+  return name.length + (value?.length ?? 0);
 }
 
 /** Such a command may have reported edits that the executor has discarded. */

@@ -1,4 +1,6 @@
 import { MalformedMessageError } from '../../lib/byte-reader.ts';
+import { sum } from '../../lib/sum.ts';
+import { Reservation } from '../../lib/working-memory.ts';
 import type { Peer } from '../../peers/peer.ts';
 import type { VoterCandidate } from '../../raft-host/voters.ts';
 import { MessageType } from '../../wire/message-type.ts';
@@ -7,7 +9,7 @@ import type { EngineHost, ScriptingHost } from '../engine-host.ts';
 import type { EngineGauges } from '../engine-stats.ts';
 import type { EngineStorage, StoragePorts } from '../engine-storage.ts';
 import type { KeyspacePolicy } from '../policy.ts';
-import { logLimitsWithin } from './group/log-limits.ts';
+import { type LogLimits, logLimitsWithin } from './group/log-limits.ts';
 import { databaseOf } from './messages.ts';
 import type { Shard } from './shard.ts';
 import { StrongStorage } from './storage/strong-storage.ts';
@@ -19,6 +21,9 @@ export class StrongEngine implements Engine, EngineMembership {
   readonly messageTypes = [MessageType.strong];
   readonly databases: ReadonlyMap<number, StrongKeyspace>;
   readonly #host: EngineHost;
+  readonly #logLimits: LogLimits;
+  /** What the logs retain for lagging followers, beyond their usual size. */
+  readonly #logMemory: Reservation;
 
   constructor(
     policies: readonly KeyspacePolicy[],
@@ -27,6 +32,8 @@ export class StrongEngine implements Engine, EngineMembership {
     logLimits = logLimitsWithin(host.workingMemory),
   ) {
     this.#host = host;
+    this.#logLimits = logLimits;
+    this.#logMemory = new Reservation(host.workingMemory, 'external');
     this.databases = new Map(
       policies.map(policy => [policy.db, new StrongKeyspace(policy, host, requestTimeoutMs, logLimits)]),
     );
@@ -53,6 +60,10 @@ export class StrongEngine implements Engine, EngineMembership {
 
   tick(): void {
     for (const keyspace of this.databases.values()) keyspace.tick();
+    const { compactAfter, maxBytes } = this.#logLimits;
+    const logBytes = sum(this.#shards.map(({ group }) => group.raft?.log.bytes ?? 0));
+    // More would take all working memory, including that of the snapshot for which the log is retained.
+    this.#logMemory.resize(Math.floor(Math.min(Math.max(0, logBytes - 2 * compactAfter), maxBytes)));
   }
 
   // Strong keyspaces are not on the ring: their leaders choose the voters.

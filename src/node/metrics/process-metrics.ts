@@ -58,7 +58,8 @@ export const PROCESS_METRICS: readonly Metric[] = [
     type: 'gauge',
     name: 'working_memory_limit_bytes',
     help: 'The working memory at which they wait or fail.',
-    read: ({ memory }) => memory.working.limits.totalBytes,
+    read: ({ memory: { working } }) =>
+      Number.isFinite(working.limits.totalBytes) ? working.limits.totalBytes : undefined,
   },
   {
     type: 'histogram',

@@ -1,4 +1,5 @@
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
+import { CollectionCache } from '../../../src/keyspaces/crdt/collection-cache.ts';
 import { liveMemory } from '../../support/live-memory.ts';
 import { SLOW } from '../../support/long.ts';
 import { EVENTUAL, MIRROR } from '../leaderless/test-network.ts';
@@ -34,11 +35,22 @@ describe.for([EVENTUAL, MIRROR])('With little working memory, the keyspace $name
       fill(`s${i}`, count);
       expect(client.ask(`SRANDMEMBER s${i}`)).toHaveLength(10_000);
     }
-    nodes.advance(200);
+    nodes.advance(6_000);
     expect(memory.usedBytes).toBeGreaterThan(100_000);
     expect(memory.usedBytes).toBeLessThan(MIB / 2);
     client.call('FLUSHDB');
     nodes.advanceUntil(() => memory.usedBytes === 0);
+  });
+
+  it('loads a large collection once for a whole scan', () => {
+    const { nodes, client, fill } = start(db);
+    fill('s', 100);
+    const load = vi.spyOn(CollectionCache.prototype, 'load');
+    for (let i = 0; i < 10; i++) {
+      client.call('SSCAN s 0 COUNT 1');
+      nodes.advance(200);
+    }
+    expect(load).toHaveBeenCalledOnce();
   });
 
   it('refuses large commands whole', SLOW, () => {
