@@ -82,6 +82,8 @@ export interface RequestSource {
   readonly isCongested: boolean;
   /** Whether many bytes of its replies wait for an earlier one. */
   readonly hasReplyBacklog?: boolean;
+  /** Counts the replies of shards that wait for those of others, as `KeyspaceAccess.resizeReply` does. */
+  readonly partialReplies?: { resize(fromBytes: number, toBytes: number): boolean };
   /** Whether it loads a server's first data, which is never refused for lack of working memory. */
   readonly isLoader?: boolean;
 }

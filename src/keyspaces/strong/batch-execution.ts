@@ -64,10 +64,10 @@ export class BatchExecution {
 
   /** @returns the steps that join the replies. Other batches may run between them. */
   *run(requests: readonly Request[], mode: BatchMode): Steps<Steps<readonly Buffer[]>> {
-    const { reply, execution, executor, slots } = this.#runner;
+    const { reply, execution, executor, slots, shard } = this.#runner;
     const isAlone = requests.length === 1 && !isRun(requests[0]!);
     this.#mode = mode;
-    this.#budget = new EntryBudget(mode.isLocal, this.#shared.context.workingLimits);
+    this.#budget = new EntryBudget(mode.isLocal, this.#shared.context.workingLimits, shard.map.shards.length);
     this.#chargesCommands = mode.version >= LIMITS_VERSION && !mode.isLocal && !isAlone;
     this.#keys = isAlone ? NO_COMMAND : firstKeysOf(requests);
     this.#position = 0;

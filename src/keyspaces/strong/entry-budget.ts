@@ -41,10 +41,14 @@ export class EntryBudget {
   #used = 0;
   readonly #limit: number;
 
-  /** @param isLocal whether the batch runs outside the log. */
-  constructor(isLocal: boolean, { totalBytes } = NO_WORKING_LIMITS) {
-    this.maxReplyBytes = Math.min(MAX_BYTES, WORKING_SHARE * totalBytes);
-    this.#maxStoredBytes = Math.min(MAX_STORED_BYTES, WORKING_SHARE * totalBytes);
+  /**
+   * @param isLocal whether the batch runs outside the log.
+   * @param shards those of the keyspace. A node may run a batch for each of them at once.
+   */
+  constructor(isLocal: boolean, { totalBytes } = NO_WORKING_LIMITS, shards = 1) {
+    const workingBytes = (WORKING_SHARE * totalBytes) / shards;
+    this.maxReplyBytes = Math.min(MAX_BYTES, workingBytes);
+    this.#maxStoredBytes = Math.min(MAX_STORED_BYTES, workingBytes);
     this.#limit = isLocal ? LOCAL_SHARE : 1;
   }
 

@@ -23,6 +23,7 @@ import type { CommandLatencies, CommandLatency } from './command-latencies.ts';
 import { HeldArguments } from './held-arguments.ts';
 import type { HotKeys } from './hot-keys.ts';
 import type { KeyspaceDirectory } from './observed-versions.ts';
+import type { PartialReplies } from './partial-replies.ts';
 import { QueuedCommands } from './queued-commands.ts';
 import type { ReplyMemory } from './reply-memory.ts';
 import { ReplyQueue, type ReplyTimer } from './reply-queue.ts';
@@ -159,6 +160,10 @@ export class Session implements CommandContext, ReplyTimer, RequestSource {
     return this.#environment;
   }
 
+  get partialReplies(): PartialReplies {
+    return this.keys.partialReplies;
+  }
+
   get isLoader(): boolean {
     return this.connection.isLoader;
   }
@@ -236,7 +241,9 @@ export class Session implements CommandContext, ReplyTimer, RequestSource {
   get isCongested(): boolean {
     const { replyMemory } = this.#environment;
     const bytes = this.#unreadBytes();
-    return replyMemory.isFull || (bytes > 0 && bytes >= replyMemory.backlogLimit(CONGESTED_BYTES));
+    if (bytes > 0 && bytes >= replyMemory.backlogLimit(CONGESTED_BYTES)) return true;
+    // Replies that wait for an earlier one can be read, and freed, only if that request runs.
+    return replyMemory.isFull && !this.hasReplyBacklog;
   }
 
   /**

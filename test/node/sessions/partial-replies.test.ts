@@ -1,5 +1,7 @@
 import { expect, it } from 'vitest';
+import { hashTagOf } from '../../../src/redis/slots.ts';
 import { CrdtNodes } from '../../keyspaces/crdt/crdt-nodes.ts';
+import { ShardedNodes } from '../../keyspaces/strong/shards/sharded-nodes.ts';
 
 const KEYS = Array.from({ length: 100 }, (_, i) => `${i}`.padEnd(1_000, 'k'));
 
@@ -16,6 +18,20 @@ it.each([
   expect(client.call(line)).toMatch(/^-OOM this node has no working memory left for the reply/);
   workingMemory.count('external', -1e7);
   expect(client.call(line).length).toBeGreaterThan(100_000);
+  nodes.advance(100);
+  expect(workingMemory.usedBytes).toBe(0);
+});
+
+it('MGET fails if the replies of its shards fit only one by one, and keeps no memory', () => {
+  const nodes = new ShardedNodes();
+  nodes.reshard(4);
+  const keys = [0, 5_000, 10_000, 15_000].map(hashTagOf);
+  const client = nodes.client('n1');
+  const { workingMemory } = nodes.nodes.get('n1')!;
+  for (const key of keys) client.call(`SETRANGE ${key} 99999 x`);
+  workingMemory.limits = { totalBytes: 1e6, heapBytes: 5e5 };
+  expect(client.call(`MGET ${keys.join(' ')}`).slice(0, 100)).toMatch(/^-OOM this node has no working memory left/);
+  expect(client.call(`MGET ${keys.slice(1).join(' ')}`).length).toBeGreaterThan(300_000);
   nodes.advance(100);
   expect(workingMemory.usedBytes).toBe(0);
 });

@@ -3,8 +3,8 @@ import { bytesOf, lengthOf, type StrongRequest } from '../../strong-request.ts';
 
 /** The submitter of a channel's requests. */
 export interface ChannelOwner {
-  /** Whether the channel's requests must wait, because their replies would pile up. */
-  isCongested(channel: Channel): boolean;
+  /** Whether a request with this `order` must wait, because replies would pile up. */
+  isCongested(channel: Channel, order: number): boolean;
   ended(request: OrderedRequest, reply: Buffer): void;
 }
 
@@ -53,7 +53,11 @@ export class Channel {
   }
 
   get isCongested(): boolean {
-    return this.#owner.isCongested(this);
+    return this.#owner.isCongested(this, this.first!.order);
+  }
+
+  mustWait({ order }: Queued): boolean {
+    return this.#owner.isCongested(this, order);
   }
 
   put(request: StrongRequest, order: number, lane: LaneQueue, sinceMs: number): void {

@@ -131,7 +131,7 @@ export class Lane implements LaneQueue {
     };
     for (const channel of this.turns) if (!channel.isCongested && !add(channel.first!)) return batch;
     // This also visits the requests that it adds.
-    for (const { next } of batch) if (next?.lane === this && !add(next)) break;
+    for (const { next } of batch) if (next?.lane === this && !next.channel.mustWait(next) && !add(next)) break;
     return batch;
   }
 

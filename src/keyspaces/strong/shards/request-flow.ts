@@ -223,10 +223,12 @@ export class RequestFlow implements ChannelOwner {
   // Replies
 
   /** Replies are sent in order, so those of a fast shard would pile up behind one of a slow shard. */
-  isCongested(channel: Channel): boolean {
-    if (this.#client?.isCongested) return true;
+  isCongested(channel: Channel, order: number): boolean {
+    if (order === channel.first!.order && this.#client?.isCongested) return true;
     if (this.#channels.size === 1 || (this.#partBytes < MAX_PART_BYTES && !this.#client?.hasReplyBacklog)) return false;
-    return this.#channels.values().some(({ first }) => first !== undefined && first.order < channel.first!.order);
+    return this.#channels
+      .values()
+      .some(other => other !== channel && other.first !== undefined && other.first.order < order);
   }
 
   ended({ request, order }: OrderedRequest, reply: Buffer): void {

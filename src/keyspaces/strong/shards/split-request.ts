@@ -1,5 +1,5 @@
 import { isKeyword } from '../../../commands/core/arguments.ts';
-import { MAX_REPLY_BYTES, replyTooLong } from '../../../commands/core/errors.ts';
+import { MAX_REPLY_BYTES, NO_MEMORY_FOR_REPLY, replyTooLong } from '../../../commands/core/errors.ts';
 import { COPIED_PER_SLICE, concatInSlices } from '../../../lib/concat-in-slices.ts';
 import { runInSlices, type Steps } from '../../../lib/steps.ts';
 import { sum } from '../../../lib/sum.ts';
@@ -63,11 +63,29 @@ function partsOf(
   later: Later,
 ): readonly Part[] {
   const replies = new Map<Part['shard'], Buffer>();
+  const memory = request.isRead ? request.source?.partialReplies : undefined;
+  let [left, heldBytes, isRefused] = [commands.size, 0, false];
+  const release = (): void => {
+    memory?.resize(heldBytes, 0);
+    heldBytes = 0;
+    replies.clear();
+  };
+  const collect = (shard: Part['shard'], reply: Buffer): void => {
+    isRefused ||= memory?.resize(heldBytes, heldBytes + reply.length) === false;
+    if (isRefused) return release();
+    heldBytes += reply.length;
+    replies.set(shard, reply);
+  };
   return [...commands].map(([shard, args]) => {
     const complete = (reply: Buffer): void => {
-      if (commands.size === 1) request.complete(reply);
-      else if (replies.set(shard, reply).size === commands.size)
-        runInSlices(join(replies, servers, request.isRead), later, joined => request.complete(joined));
+      if (commands.size === 1) return request.complete(reply);
+      collect(shard, reply);
+      if (--left > 0) return;
+      if (isRefused) return request.complete(errorReply(NO_MEMORY_FOR_REPLY));
+      runInSlices(join(replies, servers, request.isRead), later, joined => {
+        release();
+        request.complete(joined);
+      });
     };
     return { shard, request: { ...request, commands: [args], resolved: undefined, complete } };
   });
