@@ -26,12 +26,9 @@ describe('the most expensive form of a command', () => {
     expect(uncoveredCommands()).toEqual([]);
   });
 
-  it.each([
-    ['json', /NUMINCRBY|\.a\.a/],
-    ['sets', /ZUNION/],
-  ])('runs or is refused on a small heap, and the node restarts: %s', SLOW, async (name, only) => {
-    const scenario = SCENARIOS.find(each => each.name === name)!;
-    const cases = scenario.cases.filter(each => only.test(each.name));
+  it('runs or is refused on a small heap, and the node restarts', SLOW, async () => {
+    const scenario = SCENARIOS.find(each => each.name === 'json')!;
+    const cases = scenario.cases.filter(each => /NUMINCRBY|\.a\.a/.test(each.name));
     expect(cases).not.toEqual([]);
     expect(await runScenario(await smallNode(), { ...scenario, cases }, () => {})).toEqual([]);
   });

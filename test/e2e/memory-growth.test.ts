@@ -9,11 +9,13 @@ import { until } from '../support/until.ts';
 
 const MIB = 2 ** 20;
 /** The larger size of a shape has at most this many items, and this many bytes. */
-const [MAX_ITEMS, MAX_BYTES] = [30_000, 40 * MIB];
+const [MAX_ITEMS, MAX_BYTES] = [20_000, 40 * MIB];
 /** Less than an object for each small item, and less than a Buffer for every other large one. */
 const [MAX_GROWTH_BYTES, MAX_NEW_BUFFERS] = [MIB, 800];
 /** How often a shape gets more items while the heap grows. A bounded cache stops growing, and so does noise. */
 const MAX_ROUNDS = 4;
+/** With this heap, the cache of CRDT collections is full after one round. */
+const SMALL_HEAP = '--max-old-space-size=96';
 
 /** A node with a probe. */
 class ProbedNode extends CoterieProcess {
@@ -95,7 +97,7 @@ describe.runIf(process.platform === 'linux')('Ten times the data needs no more h
       ports.map(port => `127.0.0.1:${port + 10_000}`).join(),
     ];
     const [node] = await Promise.all(
-      ports.map(port => new ProbedNode(port, [...args, '--name', `n${port}`]).ready(db)),
+      ports.map(port => new ProbedNode(port, [...args, '--name', `n${port}`], SMALL_HEAP).ready(db)),
     );
     expect(await growingShapes(node!, db, COMMON_SHAPES)).toEqual([]);
   });

@@ -27,8 +27,9 @@ const MAX_BYTES = 1 << 30;
 
 /** The cache's limit, excluding its largest collection, which would otherwise be reloaded for each command. */
 const MAX_CACHED_BYTES = 32 << 20;
-/** The same limit, and that of the largest collection, as shares of the working memory. */
-const CACHED_SHARE = 1 / 16;
+/** The same limit as a share of the working memory's heap, where each collection has an entry. */
+const CACHED_SHARE = 1 / 8;
+/** The limit of the largest collection, as a share of the working memory. */
 const LARGEST_SHARE = 1 / 8;
 /** A larger one stays for this many calls of `compact` after its last use, so that a scan loads it only once. */
 const MAX_IDLE_TICKS = 50;
@@ -141,7 +142,7 @@ export class CollectionCache {
   }
 
   get #cachedLimit(): number {
-    return Math.min(MAX_CACHED_BYTES, CACHED_SHARE * this.#host.workingMemory.limits.totalBytes);
+    return Math.min(MAX_CACHED_BYTES, CACHED_SHARE * this.#host.workingMemory.limits.heapBytes);
   }
 
   get #excessBytes(): number {

@@ -234,7 +234,7 @@ export class CrdtCollections implements FieldListener {
     return { outcome: { status: 'replied', reply, expiryAtMs }, changes, events };
   }
 
-  /** @returns an error if so many deletions in one command would exceed the working memory. */
+  /** @returns an error if this many deletions in one command would exceed the working memory. */
   refusalOfDeletions(count: number): string | undefined {
     const { heapBytes } = this.#host.workingMemory.limits;
     const bytes = DELETION_BYTES * count;
