@@ -35,6 +35,7 @@ export class RestoredTrees {
       const roots = rootsIn(record.subarray(2, keyAt));
       yield { key: record.subarray(keyAt), encodings: ALL_ENCODINGS[record[0]!]!, roots };
       this.#blobs.free(this.#records.at(i));
+      this.#blobs.slab.releaseSpares();
     }
     this.#blobs.clear();
   }

@@ -11,7 +11,7 @@ const ADDRESSABLE_PAGES = 1 << 16;
 const PAGE_SHIFT = 16;
 
 /** A growing table or leaf passes through the size classes, and may be alone in each. So empty pages are soon reused. */
-const SPARE_PAGES = 4;
+export const SPARE_PAGES = 4;
 /** Returned to the OS per event-loop iteration: a few milliseconds. */
 const RELEASED_BYTES_PER_STEP = 32 << 20;
 
@@ -67,6 +67,8 @@ export class Slab {
   readonly #spares: SlabPage[] = [];
   #usedBytes = 0;
   #reservedBytes = 0;
+  /** What may still be returned to the OS until the next `releaseSpares`. */
+  #releasableBytes = RELEASED_BYTES_PER_STEP;
   #evacuatingCount = 0;
   /** Whether a block has been freed since the last `defragment`. */
   #hasFreed = false;
@@ -233,6 +235,7 @@ export class Slab {
   #takePage(bytes: number): SlabPage {
     const spareAt = this.#spares.findLastIndex(page => page.bytes.length === bytes);
     if (spareAt >= 0) return this.#spares.splice(spareAt, 1)[0]!;
+    this.releaseSpares(SPARE_PAGES);
     this.#reservedBytes += bytes;
     return new SlabPage(bytes);
   }
@@ -244,19 +247,20 @@ export class Slab {
     sizeClass.capacity -= page.capacity;
     this.#pages[page.index] = undefined;
     this.#freeIndexes.push(page.index);
-    // Evacuated pages all become empty at about the same time, so `defragment` releases those in steps.
-    if (this.#spares.push(page) > SPARE_PAGES && !page.isEvacuating) this.#releaseOldestSpare();
+    // When blocks are freed in random order, nearly all pages become empty at the same time.
+    if (this.#spares.push(page) > SPARE_PAGES && this.#releasableBytes > 0) this.#releaseOldestSpare();
   }
 
   /** One step of returning empty pages to the OS. */
   releaseSpares(keptCount = 0): void {
-    const goalBytes = this.#reservedBytes - RELEASED_BYTES_PER_STEP;
-    while (this.#spares.length > keptCount && this.#reservedBytes > goalBytes) this.#releaseOldestSpare();
+    this.#releasableBytes = RELEASED_BYTES_PER_STEP;
+    while (this.#spares.length > keptCount && this.#releasableBytes > 0) this.#releaseOldestSpare();
   }
 
   #releaseOldestSpare(): void {
     const page = this.#spares.shift()!;
     this.#reservedBytes -= page.bytes.length;
+    this.#releasableBytes -= page.bytes.length;
     page.release();
   }
 }

@@ -217,3 +217,13 @@ test('a cleared slab returns its memory in steps, or uses it again', () => {
   settle(slab);
   expect(slab.reservedBytes).toBe(0);
 });
+
+test('Pages that become empty together are returned in steps', () => {
+  const slab = new Slab();
+  const refs = Array.from({ length: 512 }, () => slab.allocate(MAX_BLOCK_BYTES));
+  const fullBytes = slab.reservedBytes;
+  for (const ref of refs) slab.free(ref);
+  expect(slab.reservedBytes).toBeGreaterThan(fullBytes / 2);
+  for (let step = 0; step < 8; step++) slab.defragment(1, () => {});
+  expect(slab.reservedBytes).toBe(0);
+});

@@ -1,7 +1,7 @@
 import { ChunkedWords } from '../../../lib/chunked-array.ts';
 import { stable } from '../../../lib/own-bytes.ts';
 import { Blobs } from '../../../store/memory/blobs.ts';
-import { Slab } from '../../../store/memory/slab.ts';
+import { Slab, SPARE_PAGES } from '../../../store/memory/slab.ts';
 import { FIRST_BLOCK, NO_BLOCK } from '../../../store/memory/slab-page.ts';
 import type { EncodedPage, PageNumber } from './page-memory.ts';
 
@@ -36,6 +36,7 @@ export class PreservedPages {
       if (refs.get(page) >= FIRST_BLOCK) this.#blobs.free(refs.get(page));
       refs.set(page, NO_BLOCK);
     }
+    this.#blobs.slab.releaseSpares(SPARE_PAGES);
     return taken;
   }
 
