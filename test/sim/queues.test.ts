@@ -1,5 +1,4 @@
 import { describe, expect, it } from 'vitest';
-import { PageTable } from '../../src/data/collections/pages/page-table.ts';
 import type { LogTime } from '../../src/data/execution-context.ts';
 import { Executor } from '../../src/data/executor.ts';
 import { WaitQueue } from '../../src/keyspaces/strong/blocking/wait-queue.ts';
@@ -12,6 +11,7 @@ import {
   simulateQueues,
   type ViolationKind,
 } from '../../src/sim/index.ts';
+import { type BlobRef, Blobs } from '../../src/store/memory/blobs.ts';
 import { expectSomeSeed } from '../support/catching.ts';
 import { SLOW } from '../support/long.ts';
 import { plant } from '../support/plant.ts';
@@ -76,13 +76,18 @@ describe('the simulator catches', () => {
   });
 
   it('a page that keeps a view of a reused buffer', SLOW, () => {
-    const { addLarge } = PageTable.prototype;
-    const keepsView: typeof addLarge = function (this: PageTable, element) {
-      const page = addLarge.call(this, element);
-      this.memory.addLarge(page, element as Buffer);
-      return page;
-    };
-    plant(PageTable.prototype, 'addLarge', { value: keepsView });
+    const { copy, view } = Blobs.prototype;
+    const views = new WeakMap<Blobs, Map<BlobRef, Buffer>>();
+    function keepView(this: Blobs, bytes: Uint8Array): BlobRef {
+      const ref = copy.call(this, bytes);
+      views.set(this, (views.get(this) ?? new Map()).set(ref, bytes));
+      return ref;
+    }
+    function keptView(this: Blobs, ref: BlobRef): Buffer {
+      return views.get(this)?.get(ref) ?? view.call(this, ref);
+    }
+    plant(Blobs.prototype, 'copy', { value: keepView });
+    plant(Blobs.prototype, 'view', { value: keptView });
     expectCaught('invented-value', 1);
   });
 });
