@@ -80,7 +80,7 @@ describe('the simulator catches', () => {
     const views = new WeakMap<Blobs, Map<BlobRef, Buffer>>();
     function keepView(this: Blobs, bytes: Uint8Array): BlobRef {
       const ref = copy.call(this, bytes);
-      views.set(this, (views.get(this) ?? new Map()).set(ref, bytes));
+      views.set(this, (views.get(this) ?? new Map()).set(ref, bytes as Buffer));
       return ref;
     }
     function keptView(this: Blobs, ref: BlobRef): Buffer {
