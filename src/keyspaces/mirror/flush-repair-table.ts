@@ -1,6 +1,6 @@
 import type { Disk, DiskFailure } from '../../ports/disk.ts';
 import { DiskTable } from '../../store/disk-tables.ts';
-import type { FlushRepair, FlushRepairJournal } from './flush-repairs.ts';
+import { type FlushRepair, type FlushRepairJournal, newRepairList, type RepairList } from './flush-repairs.ts';
 
 const KINDS = ['key', 'expiry'] as const;
 const PREFIX_BYTES = 3;
@@ -33,8 +33,8 @@ export class FlushRepairTable implements FlushRepairJournal {
   }
 
   /** Skips corrupt entries, which no other node has. */
-  read(done: (failure: DiskFailure | undefined, repairs: readonly FlushRepair[]) => void): void {
-    const repairs: FlushRepair[] = [];
+  read(done: (failure: DiskFailure | undefined, repairs: RepairList) => void): void {
+    const repairs = newRepairList();
     this.#disk.scan(this.#from, this.#to, {
       entry: ({ key: diskKey, value }) => {
         const kind = KINDS[diskKey[PREFIX_BYTES - 1]!];

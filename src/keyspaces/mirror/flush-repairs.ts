@@ -1,8 +1,29 @@
+import { UNLIMITED_MEMORY } from '../../commands/core/command-memory.ts';
+import { type Codec, CompactList } from '../../commands/core/compact-list.ts';
 import type { FlushedExpiry } from './flushed-expiries.ts';
 import type { PartlyFlushedKey } from './partly-flushed-keys.ts';
 
 /** A key that a flush has removed in part, and that needs another write. */
 export type FlushRepair = PartlyFlushedKey | FlushedExpiry;
+
+export type RepairList = CompactList<FlushRepair>;
+
+const REPAIRS: Codec<FlushRepair> = {
+  write(out, repair) {
+    out.u8(Number(repair.kind === 'key'));
+    out.bytes(repair.key);
+    out.f64(repair.kind === 'key' ? repair.newest : repair.atMs);
+  },
+  read: input =>
+    input.u8() === 1
+      ? { kind: 'key', key: input.bytes(), newest: input.f64() }
+      : { kind: 'expiry', key: input.bytes(), atMs: input.f64() },
+};
+
+/** After a partition every key may need a repair, so they are listed outside the heap. */
+export function newRepairList(): RepairList {
+  return new CompactList(REPAIRS, UNLIMITED_MEMORY);
+}
 
 export interface FlushRepairJournal {
   added(repair: FlushRepair): void;
@@ -14,16 +35,17 @@ export interface FlushRepairJournal {
  * records are gone, so nothing else shows that a key is incomplete.
  */
 export class FlushRepairs {
-  #repairs: FlushRepair[] = [];
+  #repairs = newRepairList();
   #journal: FlushRepairJournal | undefined;
   /** How many of `#repairs` are in the journal. */
   #persisted = 0;
 
-  /** @param stored the repairs that the journal has. */
-  setJournal(journal: FlushRepairJournal, stored: readonly FlushRepair[]): void {
+  /** @param stored the repairs that the journal has. This object takes over the list. */
+  setJournal(journal: FlushRepairJournal, stored: RepairList): void {
     this.#journal = journal;
-    this.#repairs = stored.concat(this.#repairs);
     this.#persisted = stored.length;
+    for (const repair of this.#repairs) stored.push(repair);
+    this.#repairs = stored;
   }
 
   add(repair: FlushRepair): void {
@@ -33,14 +55,16 @@ export class FlushRepairs {
   /** Call if the repairs cannot be made in the event-loop iteration of their flush. */
   persist(): void {
     while (this.#persisted < this.#repairs.length) {
-      const repair = this.#repairs[this.#persisted++]!;
+      const repair = this.#repairs.at(this.#persisted++)!;
       this.#journal?.added(repair);
     }
   }
 
   /** Passes each repair to `write`, and forgets them. */
   drain(write: (repair: FlushRepair) => void): void {
-    for (const repair of this.#repairs.splice(0)) write(repair);
+    const repairs = this.#repairs;
+    if (repairs.length > 0) this.#repairs = newRepairList();
+    for (const repair of repairs) write(repair);
     if (this.#persisted > 0) this.#journal?.cleared();
     this.#persisted = 0;
   }

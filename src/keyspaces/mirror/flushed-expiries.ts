@@ -10,12 +10,11 @@ export interface FlushedExpiry {
 }
 
 /**
- * The counters that survive a flush in part, and may lose an expiry that was set after it (`afterFlush`). A replica
+ * Visits the counters that survive a flush in part, and may lose an expiry set after it (`afterFlush`). A replica
  * that had only the later increments keeps that expiry, and gossip sends no write twice. So these must be written again.
  */
-export function expiriesFlushedBy(store: RecordStore, upTo: Stamp): readonly FlushedExpiry[] {
-  const flushed: FlushedExpiry[] = [];
-  if (!store.records.hasCounters || upTo <= store.flushedUpTo) return flushed;
+export function forEachFlushedExpiry(store: RecordStore, upTo: Stamp, visit: (expiry: FlushedExpiry) => void): void {
+  if (!store.records.hasCounters || upTo <= store.flushedUpTo) return;
   for (const slot of store.accounts.slotsFlushedBy(upTo)) {
     if (store.accounts.newestStampIn(slot) <= upTo) continue;
     store.scan(slot, 0, Number.POSITIVE_INFINITY, ref => {
@@ -25,10 +24,9 @@ export function expiriesFlushedBy(store: RecordStore, upTo: Stamp): readonly Flu
       const left = afterFlush(store.actors, record, upTo);
       if (left === undefined || left === record || left.counter?.base !== undefined) return;
       const { expiry } = record;
-      if (expiry !== undefined && expiry.dot.stamp > upTo) flushed.push({ kind: 'expiry', key, atMs: expiry.atMs });
+      if (expiry !== undefined && expiry.dot.stamp > upTo) visit({ kind: 'expiry', key, atMs: expiry.atMs });
       // A base discards the expiry of a concurrent record that lacks it.
-      else if ((counter.base ?? counter.expired) !== undefined) flushed.push({ kind: 'expiry', key, atMs: NEVER });
+      else if ((counter.base ?? counter.expired) !== undefined) visit({ kind: 'expiry', key, atMs: NEVER });
     });
   }
-  return flushed;
 }

@@ -30,7 +30,7 @@ import { hasTooManyTombstones } from '../tombstone-limit.ts';
 import { ChangeLog, dotsToList } from './change-log.ts';
 import { deltaBytesOf } from './delta-limits.ts';
 import { FlushRepairs } from './flush-repairs.ts';
-import { expiriesFlushedBy, type FlushedExpiry } from './flushed-expiries.ts';
+import { type FlushedExpiry, forEachFlushedExpiry } from './flushed-expiries.ts';
 import { type Change, type DeltaStatus, fillsMessage, sendersBaseOf } from './messages.ts';
 import { withNamedDeletions } from './named-deletions.ts';
 import { evictRest, keysPartlyFlushedOnArrival, restOf } from './partly-flushed-keys.ts';
@@ -400,8 +400,7 @@ export class MirrorKeyspace {
 
   #adoptFlush(upTo: Stamp): void {
     // A cache evicts the counters that a flush removes in part.
-    if (!mayEvictByAge(this.policy))
-      for (const repair of expiriesFlushedBy(this.store, upTo)) this.flushRepairs.add(repair);
+    if (!mayEvictByAge(this.policy)) forEachFlushedExpiry(this.store, upTo, repair => this.flushRepairs.add(repair));
     this.summary.flush(upTo);
     this.#flushStore();
   }

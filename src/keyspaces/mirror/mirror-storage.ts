@@ -9,7 +9,7 @@ import type { EngineHost } from '../engine-host.ts';
 import type { Completeness, EngineStorage, Recovered, StoragePorts } from '../engine-storage.ts';
 import { RecordReader, RecordTable } from '../record-table.ts';
 import { FlushRepairTable } from './flush-repair-table.ts';
-import type { FlushRepair } from './flush-repairs.ts';
+import { newRepairList, type RepairList } from './flush-repairs.ts';
 import { type Change, MirrorMessages } from './messages.ts';
 import type { MirrorKeyspace } from './mirror-keyspace.ts';
 import { COVERAGES, type StoredState } from './replica-state.ts';
@@ -26,7 +26,7 @@ interface LoadResult {
   records: number;
   /** The disk keys of corrupt records. */
   readonly damaged: Uint8Array[];
-  repairs: readonly FlushRepair[];
+  repairs: RepairList;
 }
 
 /** Persists mirror keyspaces: their records, summary vectors and pending flush repairs. */
@@ -42,7 +42,7 @@ export class MirrorStorage implements EngineStorage {
   }
 
   begin(): void {
-    for (const keyspace of this.#keyspaces) this.#follow(keyspace, []);
+    for (const keyspace of this.#keyspaces) this.#follow(keyspace, newRepairList());
   }
 
   restore(
@@ -54,7 +54,7 @@ export class MirrorStorage implements EngineStorage {
     const next = (index: number): void => {
       const keyspace = this.#keyspaces[index];
       if (keyspace === undefined) return done(undefined, sum);
-      const found: LoadResult = { records: 0, damaged: [], repairs: [] };
+      const found: LoadResult = { records: 0, damaged: [], repairs: newRepairList() };
       this.#restoreOne(keyspace, found, failure => {
         if (failure !== undefined) return done(failure, sum);
         this.#follow(keyspace, found.repairs);
@@ -74,7 +74,7 @@ export class MirrorStorage implements EngineStorage {
   /**
    * Persists every change from now on. For a keyspace that is now configured as in-memory, deletes its data on disk.
    */
-  #follow(keyspace: MirrorKeyspace, storedRepairs: readonly FlushRepair[]): void {
+  #follow(keyspace: MirrorKeyspace, storedRepairs: RepairList): void {
     const { db } = keyspace.policy;
     const records = new RecordTable(this.#ports.disk, DiskTable.mirrorRecord, db, this.#host.actors);
     const repairs = new FlushRepairTable(this.#ports.disk, db);
