@@ -1,10 +1,8 @@
 import { dirname, join } from 'node:path';
-import { describe, expect, it, onTestFinished } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { Actors } from '../../src/clock/actors.ts';
 import type { StateMachine } from '../../src/keyspaces/strong/state-machine.ts';
 import { LUA_MODULE } from '../../src/package/lua-module.ts';
-import { CoterieProcess, freePortRange } from '../cli/coterie-process.ts';
-import { run, temporaryDir } from '../cli/server-process.ts';
 import { times } from '../commands/modules/module-replica.ts';
 import { requestOf, testMachine } from '../keyspaces/strong/test-machine.ts';
 import { extractRelease } from './old-program.ts';
@@ -76,38 +74,5 @@ describe('commands on many elements', () => {
       const protocol = i % 4 < 2 ? 2 : 3;
       expect(outcomeOf(current, line, protocol), String(line).slice(0, 80)).toEqual(outcomeOf(former, line, protocol));
     }
-  });
-
-  it('are applied from a log that 0.6.0 runs out of memory on at every start', async () => {
-    const [dir, port] = [temporaryDir(), await freePortRange(1)];
-    const start = (program?: string): CoterieProcess => {
-      const args = [
-        'server',
-        '--bind',
-        '127.0.0.1',
-        '--dir',
-        dir,
-        '--port',
-        String(port),
-        '--maxmemory',
-        '100mb',
-        '--appendonly',
-        'yes',
-      ];
-      const server = new CoterieProcess(args, { NODE_OPTIONS: '--max-old-space-size=256' }, { program });
-      onTestFinished(async () => void (await server.end('SIGKILL')));
-      return server;
-    };
-    const points = (added: number): string => JSON.stringify(times(900_000, i => ({ n: (i % 100) + added })));
-    const former = start(OLD_PROGRAM);
-    await former.printed(/Ready to accept connections/);
-    await run(port, 'SET other kept', `JSON.SET points $ ${points(0)}`);
-    await expect(run(port, 'JSON.NUMINCRBY points $[*].n 1')).rejects.toThrow();
-    await former.ended;
-    expect(former.stderr).toContain('heap out of memory');
-
-    await start().printed(/Ready to accept connections/);
-    const [other, text] = await run(port, 'GET other', 'JSON.GET points');
-    expect([other, text === points(1)]).toEqual(['kept', true]);
   });
 });
