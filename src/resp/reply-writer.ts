@@ -228,7 +228,7 @@ export class ReplyWriter {
 
   /** Moves all pending bytes of another writer to this one. It copies all but payloads that are larger than any block. */
   append(other: ReplyWriter): void {
-    for (const segment of other.takeSegments())
+    for (const segment of other.byteLength > LARGE_BLOCK_BYTES ? other.drain() : other.takeSegments())
       if (segment.length > LARGE_BLOCK_BYTES) this.#buffer.add(segment);
       else this.#buffer.copy(segment, 0, segment.length);
     other.recycle();

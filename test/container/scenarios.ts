@@ -317,6 +317,8 @@ const SCRIPTS: Scenario = {
       "return redis.call('RPUSH', 'to', unpack(t))",
     ].map(code => script(1_000, `${REFERENCES} ${code}`)),
     script(1_000, `${FULL_MEMORY} ${REFERENCES} return t`),
+    script(1_000, `${FULL_MEMORY} ${REFERENCES} return #cjson.encode(t)`),
+    ...destroying([script(1_000, "local t = {} for i = 1, n do t[i] = redis.call('LPOP', 'k') end return t")]),
     script(1_000, `${FULL_MEMORY} return #redis.call('LRANGE', 'k', 0, n)`),
     script(3 * MILLION, 'local t = {} for i = 1, n do t[i] = {} end'),
     script(26, 'local t = {1} for i = 1, n do t = {t, t} end return #cjson.encode(t)'),

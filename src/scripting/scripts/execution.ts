@@ -59,8 +59,8 @@ const MAX_STEPS_TO_LOAD = 5_000_000;
 /** The number of steps that take as long as one key operation. */
 const STEPS_PER_WORK = 200;
 
-/** `Lua.maxBufferBytes` as a share of the working memory. Lua may take half of that, and a buffer has up to four copies. */
-const BUFFER_SHARE = 1 / 8;
+/** `Lua.maxBufferBytes` as a share of the working memory. Lua may take half of that, and a buffer has two copies. */
+const BUFFER_SHARE = 1 / 4;
 
 const NEEDS_ALLOW_OOM = "OOM allow-oom flag is not set on the script, can not run it when used memory > 'maxmemory'";
 

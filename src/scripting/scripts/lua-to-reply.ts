@@ -15,7 +15,7 @@ const MAX_NESTING = 250;
  * @param protocol the RESP version that the script has chosen, which determines how booleans convert.
  */
 export function writeResult(lua: LuaStack, reply: ReplyWriter, protocol: 2 | 3, nesting = 0): void {
-  // This is room for the longest reply of a command, so a script can return what it has read and then deleted.
+  // A reply is moved, not copied. With 128 MiB of working memory, a script can return whatever it has room to pop.
   const maxBytes = Math.min(2 * lua.maxBufferBytes, MAX_BUFFER_BYTES);
   if (reply.byteLength > maxBytes) lua.fail(`the reply has more than ${maxBytes >> 20} MiB`);
   switch (lua.typeOf(-1)) {

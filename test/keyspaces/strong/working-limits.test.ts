@@ -155,6 +155,18 @@ describe('the working memory of a request', () => {
   );
 
   it.each([
+    ['t', 500],
+    ['cjson.encode(t)', 190],
+  ])('lets a script on a full node of 512 MiB return what it has popped: %s', (result, count) => {
+    const machine = testMachine();
+    for (let i = 0; i < count; i++) applyOn(machine, [requestOf(['RPUSH', 'jobs', String(i).padEnd(1e5)])]);
+    const code = `local t = {} for i = 1, ${count} do t[i] = redis.call('LPOP', 'jobs') end return ${result}`;
+    const ofSmallNode = { totalBytes: 128 << 20, heapBytes: 64 << 20 };
+    const [reply] = applyOn(machine, [requestOf(['EVAL', code, '0'])], { workingLimits: ofSmallNode });
+    expect(reply!.length, reply!.slice(0, 80)).toBeGreaterThan(count * 1e5);
+  });
+
+  it.each([
     (i: number) => ['SCRIPT', 'LOAD', `return ${i}`],
     (i: number) => ['FUNCTION', 'LOAD', `#!lua name=l${i}\nredis.register_function('f${i}', function() end)`],
   ])('limits the number of loaded scripts and functions: %#', load => {
