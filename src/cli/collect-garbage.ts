@@ -3,7 +3,7 @@ import { runInNewContext } from 'node:vm';
 
 type Flavor = 'regular' | 'last-resort';
 
-let collect: ((options: { type: 'major'; execution: 'sync'; flavor: Flavor }) => void) | undefined;
+let collect: ((options: { type: 'major' | 'minor'; execution: 'sync'; flavor?: Flavor }) => void) | undefined;
 
 /** Runs a full garbage collection. */
 export function collectGarbage(flavor: Flavor): void {
@@ -13,4 +13,6 @@ export function collectGarbage(flavor: Flavor): void {
     collect = runInNewContext('gc');
   }
   collect!({ type: 'major', execution: 'sync', flavor });
+  // A background thread frees dead buffers, which may take long on a busy machine. The next collection waits for it.
+  collect!({ type: 'minor', execution: 'sync' });
 }

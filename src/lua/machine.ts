@@ -52,6 +52,8 @@ export const MAX_MEMORY_BYTES = 64 << 20;
 /** An instance with more memory is discarded after the script, because WebAssembly memory never shrinks. */
 const MAX_KEPT_BYTES = 16 << 20;
 
+const NO_TASK = (): number => 0;
+
 /** The limits on cached images of compiled scripts: in total, and each. */
 const MAX_IMAGES_BYTES = 16 << 20;
 const MAX_IMAGE_BYTES = 2 << 20;
@@ -100,7 +102,7 @@ export class LuaMachine {
   readonly #setUp: SetUp;
   readonly #functions: HostFunction[] = [];
   /** The host's current task. It runs in a protected call, because any allocation can fail. */
-  #task: () => number = () => 0;
+  #task = NO_TASK;
   #instance: Instance | undefined;
   /** An LRU cache of compiled images, most recent last. */
   readonly #images = new Map<string, CompiledImage>();
@@ -236,7 +238,12 @@ export class LuaMachine {
   }
 
   #ended(steps: number, error: string | undefined): ScriptOutcome {
-    if (this.#instance!.memory.bytes.length > MAX_KEPT_BYTES) this.#instance = undefined;
+    if (this.#instance!.memory.bytes.length > MAX_KEPT_BYTES) {
+      this.#instance = undefined;
+      // These closures would keep its memory alive.
+      this.#functions.length = 0;
+      this.#task = NO_TASK;
+    }
     return { steps, error };
   }
 

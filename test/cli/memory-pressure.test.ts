@@ -1,4 +1,5 @@
 import { expect, it } from 'vitest';
+import { collectGarbage } from '../../src/cli/collect-garbage.ts';
 import { MemoryPressure } from '../../src/cli/memory-pressure.ts';
 
 it('A process near its memory limit collects garbage after it has grown, and not at a steady size', () => {
@@ -10,4 +11,13 @@ it('A process near its memory limit collects garbage after it has grown, and not
 it('It also collects while buffers that were allocated earlier become resident', () => {
   const pressure = new MemoryPressure(512 << 20);
   expect([300, 320, 340, 360, 380].filter(mib => pressure.shouldCollect(mib << 20, 400 << 20))).toEqual([340, 380]);
+});
+
+it('A collection has freed dead buffers when it returns', () => {
+  const buffers = Array.from({ length: 100 }, () => Buffer.alloc(2 << 20, 1));
+  collectGarbage('regular');
+  const before = process.memoryUsage().arrayBuffers;
+  buffers.length = 0;
+  collectGarbage('regular');
+  expect(before - process.memoryUsage().arrayBuffers).toBeGreaterThan(190 << 20);
 });

@@ -1,5 +1,7 @@
+import { setImmediate } from 'node:timers/promises';
 import { describe, expect, it } from 'vitest';
 import { meteredLua } from '../../scripts/write-lua.ts';
+import { collectGarbage } from '../../src/cli/collect-garbage.ts';
 import { LuaMachine, type ScriptOutcome } from '../../src/lua/machine.ts';
 import { LUA_MODULE } from '../../src/package/lua-module.ts';
 import { SLOW } from '../support/long.ts';
@@ -118,4 +120,18 @@ it('NaN looks the same, however far the engine has optimised the code', () => {
   const results = Array.from({ length: 100 }, () => run(lua, source));
   expect(new Set(results.map(result => JSON.stringify(result))).size).toBe(1);
   expect(JSON.stringify(results[0])).toContain('-nan -nan -nan -nan -nan -nan');
+});
+
+it('A machine keeps no reference to the instance of a script that used much memory', async () => {
+  const lua = machine();
+  let instance: WeakRef<object> | undefined;
+  lua.run({ id: 'large', source: Buffer.from('return string.rep("x", 2e7)') }, STEPS, stack => {
+    instance = new WeakRef(stack);
+    stack.call(0, 1);
+  });
+  // A WeakRef keeps its target until the end of the current job.
+  await setImmediate();
+  collectGarbage('regular');
+  expect(instance!.deref() === undefined).toBe(true);
+  expect(run(lua, 'return host("it")').result).toBe('host has it');
 });
