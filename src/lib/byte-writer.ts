@@ -103,8 +103,13 @@ export class ByteWriter {
 
   /** Writes the length as a `varint`, then one byte for each character. */
   latin1(text: string): void {
+    this.varint(text.length);
+    this.rawLatin1(text);
+  }
+
+  /** Like `latin1`, without the length. */
+  rawLatin1(text: string): void {
     const { length } = text;
-    this.varint(length);
     this.#reserve(length);
     if (length > LOOP_PART_BYTES) this.#bytes.write(text, this.#length, 'latin1');
     else for (let i = 0; i < length; i++) this.#bytes[this.#length + i] = text.charCodeAt(i);

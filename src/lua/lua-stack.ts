@@ -1,7 +1,7 @@
 import type { Lua } from './lua.ts';
 import type { Pauses } from './pauses.ts';
 
-type Reading = 'typeOf' | 'isGiven' | 'isNumeric' | 'boolean' | 'number' | 'bytes' | 'text' | 'lengthOf';
+type Reading = 'typeOf' | 'isGiven' | 'isNumeric' | 'boolean' | 'number' | 'bytes' | 'view' | 'text' | 'lengthOf';
 type Arguments = 'checkNumber' | 'checkString' | 'shortArguments';
 type Pushing = 'pushNil' | 'pushBoolean' | 'pushNumber' | 'pushNull' | 'pushBytes' | 'pushText';
 type Moving = 'top' | 'pop' | 'reserve' | 'copy' | 'insert' | 'replace';

@@ -106,6 +106,14 @@ export class Lua {
     return copyOf(this.#memory.bytes, at, length);
   }
 
+  /** Like `bytes`, without the copy. It is valid only until Lua runs or allocates. */
+  view(index: number): Buffer {
+    const at = this.#exports.lua_tolstring(this.coroutine, index, 0);
+    const length = this.#exports.lua_objlen(this.coroutine, index);
+    this.chargeSteps(stepsForBytes(length));
+    return this.#memory.bytes.subarray(at, at + length);
+  }
+
   text(index: number): string {
     const at = this.#exports.lua_tolstring(this.coroutine, index, 0);
     const length = this.#exports.lua_objlen(this.coroutine, index);

@@ -125,7 +125,7 @@ it('NaN looks the same, however far the engine has optimised the code', () => {
 it('A machine keeps no reference to the instance of a script that used much memory', async () => {
   const lua = machine();
   let instance: WeakRef<object> | undefined;
-  lua.run({ id: 'large', source: Buffer.from('return string.rep("x", 2e7)') }, STEPS, stack => {
+  lua.run({ id: 'large', source: Buffer.from('local s = "x" for i = 1, 23 do s = s .. s end') }, STEPS, stack => {
     instance = new WeakRef(stack);
     stack.call(0, 1);
   });

@@ -1,3 +1,4 @@
+import { ByteWriter } from '../../lib/byte-writer.ts';
 import { printfG } from '../../redis/printf-g.ts';
 import type { LuaStack } from '../lua-stack.ts';
 import { isInt } from './c-integers.ts';
@@ -26,8 +27,8 @@ export class JsonEncoder {
   readonly #lua: LuaStack;
   readonly #settings: JsonSettings;
   readonly #isDue: IsDue;
-  /** The text so far: these buffers, then `#tail`. A string of many small parts takes many times its length. */
-  readonly #buffers: Buffer[] = [];
+  /** The text so far: these bytes, then `#tail`. A string of many small parts takes many times its length. */
+  #head: ByteWriter | undefined;
   #tail = '';
   #length = 0;
 
@@ -40,17 +41,22 @@ export class JsonEncoder {
   /** Pushes the JSON of the top value. @returns the number of results. */
   *encode(): Task<number> {
     if (!this.#writeScalar()) yield* this.#table(0);
-    if (this.#buffers.length === 0) this.#lua.pushText(this.#tail);
-    else this.#lua.pushBytes(Buffer.concat([...this.#buffers, Buffer.from(this.#tail, 'latin1')]));
+    if (this.#head === undefined) this.#lua.pushText(this.#tail);
+    else this.#lua.pushBytes(this.#flushTail().view());
     return 1;
   }
 
   #write(text: string): void {
     this.#tail += text;
     this.#length += text.length;
-    if (this.#tail.length < MAX_TAIL_LENGTH) return;
-    this.#buffers.push(Buffer.from(this.#tail, 'latin1'));
+    if (this.#tail.length >= MAX_TAIL_LENGTH) this.#flushTail();
+  }
+
+  #flushTail(): ByteWriter {
+    this.#head ??= new ByteWriter();
+    this.#head.rawLatin1(this.#tail);
     this.#tail = '';
+    return this.#head;
   }
 
   /** @param start where the current table begins. */

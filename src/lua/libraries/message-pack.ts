@@ -46,7 +46,7 @@ function pack(lua: LuaStack, out: ByteWriter, nesting: number, isDue: IsDue): Wo
   lua.chargeSteps(STEPS_PER_VALUE, 2);
   if (out.length > lua.maxBufferBytes || !lua.reserve(4)) lua.fail('not enough memory');
   const type = lua.typeOf(-1);
-  if (type === 'string') packBytes(out, lua.bytes(-1));
+  if (type === 'string') packBytes(out, lua.view(-1));
   else if (type === 'number') packNumber(lua, out, lua.number(-1));
   else if (type === 'boolean') out.u8(lua.boolean(-1) ? 0xc3 : 0xc2);
   else if (type === 'table' && nesting < MAX_NESTING) return [packTable(lua, out, nesting + 1, isDue)];

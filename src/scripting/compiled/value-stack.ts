@@ -128,6 +128,10 @@ export class ValueStack implements LuaStack {
     return this.#string(index).bytes;
   }
 
+  view(index: number): Buffer {
+    return this.bytes(index);
+  }
+
   lengthOf(index: number): number {
     return this.#string(index).length;
   }

@@ -19,9 +19,11 @@ export function writeResult(lua: LuaStack, reply: ReplyWriter, protocol: 2 | 3, 
   const maxBytes = Math.min(2 * lua.maxBufferBytes, MAX_BUFFER_BYTES);
   if (reply.byteLength > maxBytes) lua.fail(`the reply has more than ${maxBytes >> 20} MiB`);
   switch (lua.typeOf(-1)) {
-    case 'string':
-      reply.bulk(lua.bytes(-1));
+    case 'string': {
+      const bytes = lua.view(-1);
+      reply.bulkRange(bytes, 0, bytes.length);
       break;
+    }
     case 'number':
       reply.integer(integerOf(lua.number(-1)));
       break;
