@@ -53,9 +53,9 @@ export async function runUntilStopped(config: Config, log: Log, options: RunOpti
   onStopSignals(stopAfterSave, forceStop, options.ignoredSignals);
   if (options.endsWithParent) process.once('disconnect', () => stop('the parent process has exited'));
 
-  // A stop request may arrive while the node still waits for its disk.
   // Before the start, which may replay large requests.
   releaseMemoryUnderPressure();
+  // A stop request may arrive while the node still waits for its disk.
   running = await Promise.race([started, stopped.promise]).catch((error: unknown) => {
     throw error instanceof DataDirError ? new Failure(1, error.message).causedBy(error) : explainListenError(error);
   });
