@@ -5,6 +5,7 @@
  *
  *     npm run bench -- size [--gigabytes 10 --million-keys 50 --only mixed,keys --servers coterie,redis --in-memory]
  */
+
 import { rmSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { baseBytesOf, DATA_FACTOR } from '../src/node/memory-plan.ts';
@@ -12,13 +13,14 @@ import { command } from './harness/contestant.ts';
 import { commandLine, listFlag, numberFlag, orRefuse, readFlags } from './harness/flags.ts';
 import { freePorts } from './harness/free-ports.ts';
 import { describeMachine, machineLine } from './harness/machine.ts';
-import { PROBE_FLAG, probe } from './harness/probe-report.ts';
+import { PAUSE_PROBE, type PauseReport, probe } from './harness/probe-report.ts';
 import { cpuSeconds, memoryOf, residentAtRest } from './harness/proc.ts';
 import { grouped, markdownTable, mib } from './harness/report.ts';
 import type { ServerProcess } from './harness/server-process.ts';
 import { addItems, COMMON_SHAPES, type Shape, STRONG_SHAPES } from './harness/shapes.ts';
 import { requireRedis } from './harness/start-redis.ts';
 import { coterieServer, installCoterie, redisServer, timeToFirstWrite } from './harness/start-server.ts';
+import { longestWaitDuring } from './harness/steady-writer.ts';
 import { temporaryDirectory } from './harness/temporary-directory.ts';
 
 const MAX_PAUSE_MS = 100;
@@ -80,7 +82,7 @@ async function flush(server: ServerProcess): Promise<void> {
   await command(server, 'FLUSHALL', 'ASYNC');
 }
 
-const starters = { coterie: coterieServer(await installCoterie(), undefined, [PROBE_FLAG]), redis: redisServer };
+const starters = { coterie: coterieServer(await installCoterie(), undefined, [PAUSE_PROBE]), redis: redisServer };
 // Both write every change to disk, and neither takes a snapshot.
 const ON_DISK = ['--save', '86400 1', '--auto-aof-rewrite-percentage', '0'];
 const directives = flags['in-memory'] ? ['--appendonly', 'no'] : ON_DISK;
@@ -90,15 +92,14 @@ let isWithinLimits = true;
 async function measure(name: string, dataset: Dataset, kind: keyof typeof starters): Promise<void> {
   const [[port], directory] = [await freePorts(1), temporaryDirectory()];
   const { server } = await timeToFirstWrite(() => starters[kind](port!, directory, ...directives));
-  const report = async () => (kind === 'coterie' ? probe(server.pid, () => server.lines) : undefined);
+  const report = async () => (kind === 'coterie' ? probe<PauseReport>(server.pid, () => server.lines) : undefined);
   await report();
   let allowedBytes = 0;
   for (const [phase, run] of Object.entries({ fill, expire, flush })) {
     const startSeconds = cpuSeconds(server.pid);
-    await run(server, dataset);
-    const residentBytes = await residentAtRest(server.pid);
+    const waitMs = await longestWaitDuring(port!, () => run(server, dataset).then(() => residentAtRest(server.pid)));
     const [usedBytes, probed] = [await infoOf(server, 'used_memory'), await report()];
-    const { peakBytes } = memoryOf(server.pid);
+    const { residentBytes, peakBytes } = memoryOf(server.pid);
     allowedBytes = Math.max(allowedBytes, baseBytesOf(Number.POSITIVE_INFINITY) + DATA_FACTOR * usedBytes);
     if (probed !== undefined) isWithinLimits &&= peakBytes <= allowedBytes && probed.longestPauseMs <= MAX_PAUSE_MS;
     rows.push([
@@ -106,9 +107,8 @@ async function measure(name: string, dataset: Dataset, kind: keyof typeof starte
       grouped(Number(await command(server, 'DBSIZE'))),
       `${grouped(cpuSeconds(server.pid) - startSeconds)} s`,
       ...[usedBytes, residentBytes, peakBytes].map(mib),
-      ...(probed
-        ? [mib(allowedBytes), mib(probed.liveHeapBytes), `${grouped(probed.longestPauseMs)} ms`]
-        : ['', '', '']),
+      ...(probed ? [mib(allowedBytes), `${grouped(probed.longestPauseMs)} ms`] : ['', '']),
+      `${grouped(waitMs)} ms`,
     ]);
     process.stderr.write(`${rows.at(-1)!.join(' | ')}\n`);
   }
@@ -120,7 +120,7 @@ for (const name of datasets) {
   const dataset = name === 'mixed' ? mixedDataset() : [{ shape: COMMON_SHAPES['small strings'], count: keys }];
   for (const kind of servers) await measure(name, dataset, kind);
 }
-const headings = ['', 'keys', 'CPU', '`used_memory`', 'resident', 'peak', 'allowed', 'live heap', 'longest pause'];
+const headings = ['', 'keys', 'CPU', '`used_memory`', 'resident', 'peak', 'allowed', 'longest pause', 'slowest `SET`'];
 process.stdout.write(
   `\n${markdownTable(headings, rows)}\n\n\`${commandLine('bench -- size')}\`. ${machineLine(describeMachine())}\n`,
 );

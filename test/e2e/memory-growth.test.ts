@@ -1,5 +1,5 @@
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { PROBE_FLAG, type ProbeReport, probe } from '../../bench/harness/probe-report.ts';
+import { HEAP_PROBE, type HeapReport, probe } from '../../bench/harness/probe-report.ts';
 import { addItems, COMMON_SHAPES, REDIS_8_SHAPES, type Shape, STRONG_SHAPES } from '../../bench/harness/shapes.ts';
 import { CoterieProcess, freePortRange } from '../cli/coterie-process.ts';
 import { run, temporaryDir } from '../cli/server-process.ts';
@@ -22,7 +22,7 @@ class ProbedNode extends CoterieProcess {
   readonly port: number;
 
   constructor(port: number, args: readonly string[], nodeFlags = '') {
-    super([...args, '--bind', '127.0.0.1', '--port', String(port)], { NODE_OPTIONS: `${PROBE_FLAG} ${nodeFlags}` });
+    super([...args, '--bind', '127.0.0.1', '--port', String(port)], { NODE_OPTIONS: `${HEAP_PROBE} ${nodeFlags}` });
     this.port = port;
     onTestFinished(async () => void (await this.end('SIGKILL')));
   }
@@ -32,7 +32,7 @@ class ProbedNode extends CoterieProcess {
     return this;
   }
 
-  probe(): Promise<ProbeReport> {
+  probe(): Promise<HeapReport> {
     return probe(this.child.pid!, () => this.stdout.split('\n'));
   }
 
@@ -47,7 +47,7 @@ class ProbedNode extends CoterieProcess {
   }
 }
 
-function hasGrown(before: ProbeReport, { liveHeapBytes, liveBuffers }: ProbeReport): boolean {
+function hasGrown(before: HeapReport, { liveHeapBytes, liveBuffers }: HeapReport): boolean {
   return liveHeapBytes > before.liveHeapBytes + MAX_GROWTH_BYTES || liveBuffers > before.liveBuffers + MAX_NEW_BUFFERS;
 }
 
