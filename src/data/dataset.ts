@@ -22,7 +22,7 @@ import { PageTable } from './collections/pages/page-table.ts';
 import { DatasetValue } from './dataset-value.ts';
 import type { ExecutionContext } from './execution-context.ts';
 import { GrowingValues } from './growing-values.ts';
-import { FIRST_VERSION, LIMITS_VERSION } from './log-version.ts';
+import { FIRST_VERSION, LIMITS_VERSION, WORKING_LIMITS_VERSION } from './log-version.ts';
 import { digestWith, digestWithWords } from './running-digest.ts';
 import { SharedState } from './shared-state.ts';
 import { ValueTypes } from './value-types.ts';
@@ -36,8 +36,10 @@ const FREED_PER_STEP = 2_000;
 const MOVED_PER_STEP = 500;
 const FREED_PER_WORK_UNIT = 10;
 
-/** What changing a key adds to `workMeter` besides its lookup: releasing the old value, and storing the change. */
+/** The work of changing a key besides its lookup: releasing the old value, and storing the change. */
 const UNITS_PER_CHANGE = 2;
+/** From log version 6 on, a flush assumes that a slot with more keys has a live one, so that it never scans all keys. */
+const MAX_EXAMINED_KEYS = 4;
 
 export interface ValueSize {
   readonly bytes: number;
@@ -380,6 +382,7 @@ export class Dataset implements CollectionRecords {
     if (this.#isPast(atMs)) return void this.remove(key);
     const { slot, hash, ref, actor } = this.#store.seek(key);
     for (const listener of this.#listeners.beforeChange) listener.beforeChange!(slot, hash, ref);
+    this.work.spend(UNITS_PER_CHANGE);
     this.#store.setExpiry(slot, hash, key, atMs, ++this.shared.version, actor);
     this.#recordExpiry(slot, atMs);
     for (const listener of this.#listeners.all) listener.expiryChanged?.(slot, key);
@@ -412,9 +415,9 @@ export class Dataset implements CollectionRecords {
 
   clear(): void {
     this.shared.version++;
-    // Expired keys do not count: replicas may differ in which of them are left.
+    // As in Redis, flushing an expired key does not abort a transaction that watches it.
     for (const slot of this.#store.slots.toArray())
-      if (this.#hasLiveKeys(slot)) this.recordRemoval(slot, this.shared.version);
+      if (this.#mayHaveLiveKeys(slot)) this.recordRemoval(slot, this.shared.version);
     if (this.#listeners.all.some(({ readsStore }) => readsStore)) {
       this.#store = this.#store.handOver();
       this.#collections = this.#newCollections();
@@ -425,7 +428,9 @@ export class Dataset implements CollectionRecords {
     for (const listener of this.#listeners.all) listener.cleared?.();
   }
 
-  #hasLiveKeys(slot: number): boolean {
+  #mayHaveLiveKeys(slot: number): boolean {
+    const isCrowded = this.#store.accounts.keysIn(slot) > MAX_EXAMINED_KEYS;
+    if (isCrowded && this.shared.context.logVersion >= WORKING_LIMITS_VERSION) return true;
     let hasKeys = false;
     for (let hash = 0; hash >= 0 && !hasKeys; )
       hash = this.#store.scan(slot, hash, 1, ref => {
@@ -443,6 +448,7 @@ export class Dataset implements CollectionRecords {
   #release(key: Buffer, successor: OpenCollection | undefined): ValueType | undefined {
     const record = this.#store.seek(key);
     workMeter.units += UNITS_PER_CHANGE;
+    this.work.spend(UNITS_PER_CHANGE);
     const { beforeChange } = this.#listeners;
     for (let i = 0; i < beforeChange.length; i++) beforeChange[i]!.beforeChange!(record.slot, record.hash, record.ref);
     if (record.ref === NO_RECORD) return undefined;

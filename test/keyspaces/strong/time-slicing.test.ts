@@ -1,4 +1,4 @@
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { GrowingValues } from '../../../src/data/growing-values.ts';
 import { NEWEST_VERSION } from '../../../src/data/log-version.ts';
 import type { StrongKeyspace } from '../../../src/keyspaces/strong/strong-keyspace.ts';
@@ -7,7 +7,7 @@ import { runAllSteps } from '../../../src/lib/steps.ts';
 import { slotOf } from '../../../src/redis/slots.ts';
 import { SLOW } from '../../support/long.ts';
 import { STRONG, StrongClient, threeStrong } from './strong-nodes.ts';
-import { runOn, testMachine } from './test-machine.ts';
+import { requestOf, runOn, testMachine } from './test-machine.ts';
 
 /** Runs one command. @returns its reply, and the number of event-loop iterations that it took. */
 function runner(machine = testMachine()) {
@@ -34,6 +34,15 @@ describe('A command of a strong keyspace', () => {
     expect(run('MGET', ...keys).reply).toBe(`*20000\r\n${'$1\r\nv\r\n'.repeat(20_000)}`);
     expect(run('DEL', ...keys, 'absent')).toMatchObject({ reply: ':20000\r\n' });
     expect(run('DBSIZE').reply).toBe(':0\r\n');
+  });
+
+  it('flushes expired keys without visiting each', () => {
+    const machine = testMachine();
+    for (let i = 0; i < 100; i++) runOn(machine, ['SET', `{slot}${i}`, 'v', 'PX', '1']);
+    const isLive = vi.spyOn(machine.databases.at(0).store.records, 'isLive');
+    const time = { ms: 2_000, offsetMs: 0 };
+    machine.apply({ version: NEWEST_VERSION, time, limitBytes: 0, requests: [requestOf('FLUSHALL')] }, true);
+    expect([machine.databases.shared.bytes, isLive.mock.calls.length]).toEqual([0, 0]);
   });
 
   it('on long strings runs in time slices', SLOW, () => {
