@@ -28,7 +28,7 @@ await dispatch(
     load: { file: 'bench/load.ts', summary: 'latency and memory under 1,000 connections' },
     'slow-replica': { file: 'bench/slow-replica.ts', summary: 'quorum read latency with one slow replica' },
     memory: { file: 'bench/memory.ts', summary: 'memory per key or element against Redis' },
-    size: { file: 'bench/size.ts', summary: 'memory and pauses with 10 GB and with 50 million keys, beside Redis' },
+    size: { file: 'bench/size.ts', summary: 'memory, pauses, saves and restarts with gigabytes, beside Redis' },
     endurance: { file: 'bench/endurance.ts', summary: 'memory of three nodes over an hour' },
     expiry: { file: 'bench/expiry.ts', summary: 'memory released when a million keys expire' },
     cache: { file: 'bench/cache.ts', summary: 'miss ratio and throughput of a full cache against Redis' },

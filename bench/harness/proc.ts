@@ -50,9 +50,14 @@ export function threadSeconds(pid: number): Record<'main' | 'v8' | 'disk', numbe
   return seconds;
 }
 
-/** The CPU time of this process's exited children, in seconds. */
-export function endedChildrenSeconds(): number {
-  const fields = statFields('self');
+/** The bytes that a process has caused to be written to storage. */
+export function writtenBytes(pid: number): number {
+  return Number(/^write_bytes: (\d+)$/m.exec(readFileSync(`/proc/${pid}/io`, 'utf8'))![1]);
+}
+
+/** The CPU time of a process's exited children, in seconds. */
+export function endedChildrenSeconds(pid: number | 'self' = 'self'): number {
+  const fields = statFields(pid);
   return (fields[13]! + fields[14]!) / TICKS_PER_SECOND;
 }
 
