@@ -1,7 +1,7 @@
 import { workMeter } from '../lib/work-meter.ts';
 
-/** The units of one time slice: about 10 ms. */
-const UNITS_PER_SLICE = 5_000;
+/** The units of one time slice: about 5 ms, and several times that while V8 recompiles. */
+const UNITS_PER_SLICE = 2_500;
 const ELEMENTS_PER_UNIT = 10;
 /** What a script pays for each element that its commands visit. */
 const STEPS_PER_ELEMENT = 15;

@@ -5,6 +5,9 @@ import type { Slab } from './memory/slab.ts';
 import type { AccountsReader } from './memory/slot-accounts.ts';
 import { SlotWalk } from './memory/slot-walk.ts';
 
+/** A record's ref is visited in its table. Visiting a table or a record's blobs misses the CPU cache, and costs this many. */
+const VISITS_PER_MISS = 4;
+
 /** Measures and defragments the memory of a store. */
 export class StoreMemory {
   readonly #recordWalk = new SlotWalk();
@@ -62,7 +65,7 @@ export class StoreMemory {
 
   readonly #relocateRecords = (count: number): void => {
     const index = this.#index;
-    index.relocateTables(count);
+    index.relocateTables(count / VISITS_PER_MISS);
     this.#recordWalk.step(index, count, index.slots, (slot, cell) => {
       const ref = index.refAt(slot, cell);
       const to = this.#slab.relocate(ref);
@@ -72,7 +75,7 @@ export class StoreMemory {
 
   readonly #relocateBlobs = (count: number): void => {
     const index = this.#index;
-    this.#blobWalk.step(index, count, index.slots, (slot, cell) =>
+    this.#blobWalk.step(index, count / VISITS_PER_MISS, index.slots, (slot, cell) =>
       this.#records.relocateBlobs(index.refAt(slot, cell)),
     );
   };

@@ -8,8 +8,8 @@ import { KeyBudget } from './key-budget.ts';
 
 /** How many records the leader examines for one entry, times the `ExpiryEffort`. */
 const EXAMINED_RECORDS = 5_000;
-/** How many of those it examines in one event-loop iteration: about 10 ms. */
-const EXAMINED_PER_STEP = 20_000;
+/** How many of those it examines in one event-loop iteration: about 5 ms. */
+const EXAMINED_PER_STEP = 10_000;
 /** How many hashes with expired fields it names in one entry, times the `ExpiryEffort`. */
 const NAMED_HASHES = 2_000;
 /** As in Redis, there is a backlog while more than this share of the examined records has expired. */
