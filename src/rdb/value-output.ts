@@ -18,6 +18,29 @@ export const ENCODING = {
   stream: 19,
 } as const;
 
+/** The type bytes of a count that is followed by as many calls of `writeElement`. */
+export const TABLE_ENCODINGS = {
+  list: ENCODING.plainList,
+  set: ENCODING.setTable,
+  hash: ENCODING.hashTable,
+  zset: ENCODING.sortedSetTable,
+} as const;
+
+export type TableType = keyof typeof TABLE_ENCODINGS;
+
+/** @param name an item, member or field. Only a hash uses `value`, and only a sorted set `score`. */
+export function writeElement(
+  out: RdbOutput,
+  type: TableType,
+  name: Uint8Array,
+  value: Uint8Array,
+  score: number,
+): void {
+  out.string(name);
+  if (type === 'hash') out.string(value);
+  else if (type === 'zset') out.double(score);
+}
+
 /** Encodes a collection as Redis 7.0 does: `add` each element, then `finish`. */
 export interface CollectionOutput {
   /** The type byte. */

@@ -50,6 +50,7 @@ describe.runIf(hasRedis())('An export', () => {
       'SET s 1 EX 3600',
       'INCR n',
       'HSET h a 1',
+      ...[1, 2, 3].map(n => `HSET paged ${n} ${'y'.repeat(200_000)}`),
       'SADD set a',
       'EXPIRE set 3600',
       'ZADD z 0.5 a',

@@ -12,11 +12,12 @@ import { DetachedValue } from '../../store/operations/detached-value.ts';
 import { TOO_MANY_COUNTER_ACTORS } from '../../store/operations/increment.ts';
 import type { Mutation } from '../../store/operations/mutation.ts';
 import type { LiveValue, Outcome } from '../../store/operations/outcome.ts';
-import { NO_RECORD, type RecordStore } from '../../store/record-store.ts';
+import { NO_RECORD, type RecordRef, type RecordStore } from '../../store/record-store.ts';
 import type { ConflictJournal } from '../../store/records/conflict-journal.ts';
 import { NEVER } from '../../store/records/record.ts';
 import { CacheLoader } from './cache-loader.ts';
 import { type CacheHost, CollectionCache } from './collection-cache.ts';
+import { CollectionSnapshot } from './collection-snapshot.ts';
 import type { FieldEdit, KeyEdits } from './edit-recorder.ts';
 import {
   cutoffOf,
@@ -42,6 +43,7 @@ import {
   tooLittleMemory,
 } from './limits.ts';
 import { isSizeQuery } from './named-fields.ts';
+import { opensDump, PagedDumps, readsPage } from './paged-dumps.ts';
 import {
   bytesAddedBy,
   deletionOf,
@@ -111,6 +113,7 @@ export function commandTimeOf(clock: Clock, stamps: HybridClock): CommandTime {
  */
 export class CrdtCollections implements FieldListener {
   readonly records: FieldRecords;
+  readonly dumps: PagedDumps;
   /** The TTL of collections that are created without one; 0 for none. */
   defaultTtlMs = 0;
   readonly #store: RecordStore;
@@ -128,6 +131,7 @@ export class CrdtCollections implements FieldListener {
     this.#store = store;
     this.#conflicts = conflicts;
     this.records = new FieldRecords(store, this);
+    this.dumps = new PagedDumps(host.workingMemory);
     this.#loader = new CacheLoader(store, this.records);
   }
 
@@ -212,12 +216,9 @@ export class CrdtCollections implements FieldListener {
     const { cache } = this;
     const { key, nowMs, stats, visible } = state;
     const expiryAtMs = pendingExpiryOf(stats ?? NO_EXPIRY, nowMs);
-    if (string === undefined && visible.type !== undefined && isSizeQuery(call, visible.type))
-      return {
-        outcome: { status: 'replied', reply: Buffer.from(`:${visible.size}\r\n`), expiryAtMs },
-        changes: [],
-        events: [],
-      };
+    const direct = this.#replyWithoutCache(call, string, state, self);
+    if (direct !== undefined)
+      return { outcome: { status: 'replied', reply: direct, expiryAtMs }, changes: [], events: [] };
     const unloaded = this.#load(call, string, state);
     if (typeof unloaded === 'string') return refusal(unloaded);
     const { reply, edits, events } = cache.run(call, nowMs, wantsEvents);
@@ -232,6 +233,15 @@ export class CrdtCollections implements FieldListener {
     if (typeof changes === 'string') return refusal(changes);
     if (edited !== undefined && string !== undefined) changes.push({ key, mutation: { kind: 'delete' } });
     return { outcome: { status: 'replied', reply, expiryAtMs }, changes, events };
+  }
+
+  #replyWithoutCache(call: Call, string: LiveValue | undefined, state: KeyState, self: ActorIndex): Buffer | undefined {
+    const { type, size } = state.visible;
+    if (readsPage(call)) return this.dumps.read(call);
+    if (string !== undefined || type === undefined) return undefined;
+    if (isSizeQuery(call, type)) return Buffer.from(`:${size}\r\n`);
+    if (!opensDump(call)) return undefined;
+    return this.dumps.open(new CollectionSnapshot(this.#store, this.records, state), this.#store.actors.nameOf(self));
   }
 
   /** @returns an error if this many deletions in one command would exceed the working memory. */
@@ -315,6 +325,11 @@ export class CrdtCollections implements FieldListener {
   compact(): void {
     this.records.index?.compact();
     this.#cache?.compact();
+    this.dumps.tick();
+  }
+
+  fieldWillChange(hash: number, ref: RecordRef): void {
+    this.dumps.willChange(hash, ref);
   }
 
   fieldChanged(key: Buffer, name: Buffer, value: Buffer | undefined, writeMs: number): void {
@@ -324,7 +339,8 @@ export class CrdtCollections implements FieldListener {
     cache.put(key, [{ name, value: writeMs < cutoffMs ? undefined : value }]);
   }
 
-  fieldsDropped(): void {
+  fieldsDropped(slot?: number): void {
+    this.dumps.drop(slot);
     this.#cache?.dispose();
     this.#cache = undefined;
   }

@@ -50,10 +50,12 @@ const MAX_KEPT_BUCKET_BYTES = 16 << 20;
 
 /** Is notified synchronously when fields change. */
 export interface FieldListener {
+  /** The record is about to be replaced or removed. */
+  fieldWillChange(hash: number, ref: RecordRef): void;
   /** @param value undefined if the field was deleted. @param writeMs when the value was written. */
   fieldChanged(key: Buffer, name: Buffer, value: Buffer | undefined, writeMs: number): void;
   /** A slot or the whole store was dropped. */
-  fieldsDropped(): void;
+  fieldsDropped(slot?: number): void;
 }
 
 /** The field records in a keyspace's store, grouped by collection. */
@@ -208,6 +210,7 @@ export class FieldRecords implements FieldObserver {
   // `FieldObserver`
 
   willChange(hash: number, ref: RecordRef): void {
+    this.#listener.fieldWillChange(hash, ref);
     this.#before = { live: this.#liveRecordAt(hash, ref), deleted: this.#tombstoneAt(hash, ref) };
   }
 
@@ -250,7 +253,7 @@ export class FieldRecords implements FieldObserver {
     if (!this.#index?.entries.slots.has(slot)) return;
     this.#index.dropSlot(slot);
     this.#buckets.clear();
-    this.#listener.fieldsDropped();
+    this.#listener.fieldsDropped(slot);
   }
 
   cleared(): void {

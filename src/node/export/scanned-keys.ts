@@ -1,12 +1,13 @@
 import { ANY_LENGTH } from '../../commands/core/key-operation.ts';
 import { knownCommand } from '../../data/command-lookup.ts';
+import { PAGE_MARK, PAGED } from '../../keyspaces/crdt/paged-dumps.ts';
 import type { KeyedDatabase } from '../../keyspaces/database.ts';
 import { CopyError, type CopyStep, WAITING } from '../../keyspaces/keyspace-copy.ts';
 import type { EncodedKey } from '../../rdb/file-output.ts';
 import { Payload } from '../../rdb/payload.ts';
 import { ENCODING, stringOf } from '../../rdb/value-output.ts';
 import { slotOf } from '../../redis/slots.ts';
-import { DOLLAR, LF } from '../../resp/ascii.ts';
+import { DOLLAR, LF, MINUS } from '../../resp/ascii.ts';
 import { END_OF_KEYS, FIRST_POSITION, type ScanPosition } from '../../store/operations/key-page.ts';
 import { errorOf, isCollection, type Outcome } from '../../store/operations/outcome.ts';
 import { NEVER } from '../../store/records/record.ts';
@@ -14,7 +15,8 @@ import { NEVER } from '../../store/records/record.ts';
 const KEYS_PER_PAGE = 200;
 /** The keys of a page are read together up to this length. Longer strings are read one by one. */
 const SHORT_BYTES = 64 << 10;
-/** The number of collections that are read together. Their sizes are limited, but not known in advance. */
+/** Collections are read together up to this size. Larger ones are read page by page. */
+const SMALL_COLLECTION_BYTES = 256 << 10;
 const COLLECTIONS_AT_ONCE = 16;
 
 /** A read fails if one of its replicas dies meanwhile. The transfer pauses before each retry. */
@@ -33,7 +35,9 @@ type Operation<T> = (done: (result: T | CopyError) => void) => void;
 type Page = Exclude<Parameters<Parameters<KeyedDatabase['listKeys']>[2]>[0], { readonly unavailable: string }>;
 
 /** What a read has found: a value, no key, or something that needs another read. */
-type Read = EncodedKey | undefined | 'long' | 'collection';
+type Read = EncodedKey | undefined | 'long' | 'collection' | 'large collection';
+
+type Replied = Extract<Outcome, { readonly status: 'replied' }>;
 
 /**
  * The keys of a keyspace that is not strong, read as a client would with `SCAN` and `DUMP`. Every key that exists
@@ -59,13 +63,27 @@ export class ScannedKeys {
         let read = reads[i];
         if (read === 'long') [read] = yield* this.#all<Read>([done => this.#read(key, ANY_LENGTH, done)]);
         if (read === 'collection') collections.push(key);
+        else if (read === 'large collection') yield* this.#pagesOf(key);
         else yield* this.#found([read]);
       }
       while (collections.length > 0) {
         const some = collections.splice(0, COLLECTIONS_AT_ONCE);
-        yield* this.#found(yield* this.#all<Read>(some.map(key => done => this.#dump(key, done))));
+        const dumps = yield* this.#all<Replied>(some.map(key => done => this.#dump(key, [], done)));
+        yield* this.#found(dumps.map((dump, i) => valueIn(some[i]!, dump)));
       }
       from = next;
+    }
+  }
+
+  *#pagesOf(key: Buffer): Generator<CopyStep | Pause> {
+    const opened = (yield* this.#all<Replied>([done => this.#dump(key, [PAGED], done)]))[0]!;
+    if (opened.reply[0] === DOLLAR) return yield* this.#found([valueIn(key, opened)]);
+    for (let page = 0; ; page++, yield) {
+      const args = [opened.reply.subarray(1, -2), Buffer.from(String(page))];
+      const bytes = (yield* this.#all<Replied>([done => this.#dump(key, args, done)]))[0]!.reply.subarray(1);
+      if (bytes.length === 0) return;
+      if (page > 0) yield bytes;
+      else yield* this.#found([{ key, expiryAtMs: expiryOf(opened), encoding: bytes[0]!, parts: [bytes.subarray(1)] }]);
     }
   }
 
@@ -111,7 +129,7 @@ export class ScannedKeys {
       if (outcome.status !== 'read') return done(this.#failure(errorOf(outcome)));
       const { found } = outcome;
       if (found === undefined) return done(undefined);
-      if (isCollection(found)) return done('collection');
+      if (isCollection(found)) return done(found.length > SMALL_COLLECTION_BYTES ? 'large collection' : 'collection');
       if (found.length > maxValueBytes) return done('long');
       const parts = [stringOf(found.valueInPlace())];
       done({ key, expiryAtMs: expiryOf(found), encoding: ENCODING.string, parts });
@@ -119,19 +137,17 @@ export class ScannedKeys {
     this.#database.run({ kind: 'read', db, slot: slotOf(key), key, need, maxValueBytes }, { complete });
   }
 
-  #dump(key: Buffer, done: (read: Read | CopyError) => void): void {
+  /** @param paging see `paged-dumps.ts`. */
+  #dump(key: Buffer, paging: readonly Buffer[], done: (dump: Replied | CopyError) => void): void {
     const { db, read: need } = this.#database.policy;
     const complete = (outcome: Outcome): void => {
       if (outcome.status !== 'replied') return done(this.#failure(errorOf(outcome)));
       const { reply } = outcome;
-      if (reply[0] !== DOLLAR) return done(this.#failure(reply.toString('utf8', 1).trim()));
-      const bulk = reply.subarray(reply.indexOf(LF) + 1, -2);
-      // The key has been deleted since.
-      if (bulk.length === 0) return done(undefined);
-      const { value } = new Payload(Buffer.from(bulk));
-      done({ key, expiryAtMs: expiryOf(outcome), encoding: value[0]!, parts: [value.subarray(1)] });
+      if (reply[0] === MINUS) return done(this.#failure(reply.toString('utf8', 1).trim()));
+      if (paging.length > 1 && reply[0] !== PAGE_MARK[0]) return done(this.#failure('an older replica has responded'));
+      done({ ...outcome, reply: Buffer.from(reply) });
     };
-    const args = [DUMP, key];
+    const args = [DUMP, key, ...paging];
     const call = { kind: 'call', command: knownCommand(args), args, protocol: 2, isWrite: false } as const;
     this.#database.run({ ...call, db, slot: slotOf(key), key, need, readNeed: need }, { complete });
   }
@@ -139,6 +155,14 @@ export class ScannedKeys {
   #failure(error: string): CopyError {
     return new CopyError(`a key of database ${this.#database.policy.db} cannot be read: ${error}`);
   }
+}
+
+/** @returns undefined if the key has been deleted since it was listed. */
+function valueIn(key: Buffer, dump: Replied): EncodedKey | undefined {
+  const bulk = dump.reply.subarray(dump.reply.indexOf(LF) + 1, -2);
+  if (bulk.length === 0) return undefined;
+  const { value } = new Payload(bulk);
+  return { key, expiryAtMs: expiryOf(dump), encoding: value[0]!, parts: [value.subarray(1)] };
 }
 
 function expiryOf({ expiryAtMs }: { readonly expiryAtMs: number }): number | undefined {

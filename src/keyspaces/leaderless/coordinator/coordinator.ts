@@ -23,6 +23,7 @@ import { NEVER } from '../../../store/records/record.ts';
 import type { BatchMessages } from '../../../wire/batch-messages.ts';
 import { collectionTime, commandTimeOf } from '../../crdt/crdt-collections.ts';
 import { forwardedFieldsMs } from '../../crdt/limits.ts';
+import { NO_SUCH_DUMP } from '../../crdt/paged-dumps.ts';
 import { deletionOf, type RecordChange } from '../../crdt/record-changes.ts';
 import { withDefaultExpiry } from '../../eviction/default-ttl.ts';
 import type { Hints } from '../hinted-handoff/hints.ts';
@@ -244,8 +245,9 @@ export class Coordinator {
   }
 
   /** Why this node must decline to coordinate the operation; undefined if it can coordinate. */
-  declineReason({ durability }: Keyspace, operation: KeyOperation): string | undefined {
+  declineReason({ durability, collections }: Keyspace, operation: KeyOperation): string | undefined {
     const { guard, actors, self } = this.#context;
+    if (operation.kind === 'call' && collections.dumps.lacks(operation)) return NO_SUCH_DUMP;
     if (!isWrite(operation)) return undefined;
     if (durability.refusal !== undefined) return `the disk of ${nodeOfActor(actors.nameOf(self))} refuses writes`;
     if (guard.cannotTimestampReason === undefined) return undefined;

@@ -1,0 +1,78 @@
+import type { Stamp } from '../../clock/hybrid-clock.ts';
+import { clientKeyOf, nameIn } from '../../lib/field-key.ts';
+import { getOrCreate } from '../../lib/get-or-create.ts';
+import { ChunkedOutput } from '../../rdb/chunked-output.ts';
+import { TABLE_ENCODINGS, writeElement } from '../../rdb/value-output.ts';
+import { slotOf } from '../../redis/slots.ts';
+import type { RecordRef, RecordStore } from '../../store/record-store.ts';
+import type { CrdtType } from '../../store/records/value-type.ts';
+import { fieldIn, scoreIn } from './field-names.ts';
+import type { FieldRecords, KeyState } from './field-records.ts';
+
+/** The bytes of records that one `take` encodes. */
+const STEP_BYTES = 256 << 10;
+const NAMES_PER_READ = 256;
+
+/**
+ * Encodes a collection as an RDB value, as it was when the snapshot was created. The format has the number of fields,
+ * then the fields in any order, so a field that is about to change is encoded ahead of its turn (copy-on-write).
+ */
+export class CollectionSnapshot {
+  readonly slot: number;
+  readonly #key: Buffer;
+  readonly #type: CrdtType;
+  readonly #store: RecordStore;
+  /** The timestamps of the fields that are not encoded yet, by the hashes of their records. Names may be long. */
+  readonly #pending = new Map<number, Stamp[]>();
+  readonly #out = new ChunkedOutput();
+  #preservedBytes = 0;
+
+  /** The key must hold a collection. */
+  constructor(store: RecordStore, records: FieldRecords, { key, stats, visible }: KeyState) {
+    this.slot = slotOf(key);
+    this.#key = Buffer.from(key);
+    this.#type = visible.type!;
+    this.#store = store;
+    for (let first = 0, left = visible.size; left > 0 && first < stats!.records; first += NAMES_PER_READ)
+      for (const field of records.liveOf(key, first, NAMES_PER_READ)) {
+        if (!records.isVisible(field, visible)) continue;
+        getOrCreate(this.#pending, field.hash, () => []).push(store.records.stampOf(field.ref));
+        left--;
+      }
+    this.#out.u8(TABLE_ENCODINGS[this.#type]);
+    this.#out.count(visible.size);
+  }
+
+  /** Roughly the memory of the old fields. */
+  get preservedBytes(): number {
+    return Math.min(this.#preservedBytes, this.#out.unreadBytes);
+  }
+
+  /** Call this before any field record changes. */
+  willChange(hash: number, ref: RecordRef): void {
+    this.#preservedBytes += this.#encode(hash, ref);
+  }
+
+  /** The next bytes; none at the end. */
+  take(): Uint8Array {
+    let bytes = this.#out.unreadBytes;
+    for (const hash of this.#pending.keys()) {
+      if (bytes >= STEP_BYTES) break;
+      this.#store.scan(this.slot, hash, 1, ref => (bytes += this.#encode(hash, ref)), hash);
+    }
+    return this.#out.take();
+  }
+
+  /** Encodes a record if the snapshot still needs it. @returns its size, or 0. */
+  #encode(hash: number, ref: RecordRef): number {
+    const { records } = this.#store;
+    const stamps = this.#pending.get(hash);
+    if (!stamps?.includes(records.stampOf(ref)) || !records.isField(ref) || records.isTombstone(ref)) return 0;
+    const [fieldKey, value] = [records.keyView(ref), records.valueView(ref)];
+    if (!clientKeyOf(fieldKey).equals(this.#key)) return 0;
+    stamps.splice(stamps.indexOf(records.stampOf(ref)), 1);
+    if (stamps.length === 0) this.#pending.delete(hash);
+    writeElement(this.#out, this.#type, fieldIn(nameIn(fieldKey)), value, this.#type === 'zset' ? scoreIn(value) : 0);
+    return records.bytesOf(ref);
+  }
+}

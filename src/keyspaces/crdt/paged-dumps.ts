@@ -1,0 +1,91 @@
+import type { Call } from '../../commands/core/key-operation.ts';
+import { NO_BYTES } from '../../lib/own-bytes.ts';
+import { Reservation, type WorkingMemory } from '../../lib/working-memory.ts';
+import type { RecordRef } from '../../store/record-store.ts';
+import type { CollectionSnapshot } from './collection-snapshot.ts';
+
+/*
+ * An export reads a large collection from one replica with two forms of `DUMP` that clients cannot send:
+ *
+ *     DUMP key PAGED      replies with the ID of a new snapshot, as a simple string. 0.6.0 replies as to `DUMP key`.
+ *     DUMP key id page    replies with `=` and the page's bytes, from page 0 on. The last page is empty.
+ */
+export const PAGED = Buffer.from('paged');
+export const PAGE_MARK = Buffer.from('=');
+
+export const NO_SUCH_DUMP = 'the collection was flushed or moved, or changed too much meanwhile: try again';
+
+/** Longer than an export waits for its client. */
+const MAX_IDLE_TICKS = 5_000;
+/** Snapshots that are complete, or that a hedged request has opened in vain, end when there are more than this many. */
+const MAX_UNUSED = 8;
+/** Giving up snapshots with less than this share of the working memory would not help. */
+const SMALL_SHARE = 1 / 16;
+
+interface Dump {
+  readonly snapshot: CollectionSnapshot;
+  /** The last page and its bytes, for a retry. */
+  page: number;
+  bytes: Uint8Array;
+  idleTicks: number;
+}
+
+export function opensDump({ args, command }: Call): boolean {
+  return args.length === 3 && command?.fullName === 'dump';
+}
+
+export function readsPage({ args, command }: Call): boolean {
+  return args.length === 4 && command?.fullName === 'dump';
+}
+
+/** The snapshots of collections that exports are reading from this replica. */
+export class PagedDumps {
+  readonly #dumps = new Map<string, Dump>();
+  readonly #memory: WorkingMemory;
+  readonly #preserved: Reservation;
+  #count = 0;
+
+  constructor(memory: WorkingMemory) {
+    this.#memory = memory;
+    this.#preserved = new Reservation(memory, 'external');
+  }
+
+  /** @param actor identifies this process. @returns the reply. */
+  open(snapshot: CollectionSnapshot, actor: string): Buffer {
+    const unused = [...this.#dumps].filter(([, { bytes }]) => bytes.length === 0);
+    if (unused.length >= MAX_UNUSED) this.#dumps.delete(unused[0]![0]);
+    const id = `${actor}:${this.#count++}`;
+    this.#dumps.set(id, { snapshot, page: -1, bytes: NO_BYTES, idleTicks: 0 });
+    return Buffer.from(`+${id}\r\n`);
+  }
+
+  /** Whether the call reads a snapshot that this replica does not have. Another one may. */
+  lacks(call: Call): boolean {
+    return readsPage(call) && !this.#dumps.has(String(call.args[2]));
+  }
+
+  /** @returns the reply. */
+  read({ args }: Call): Buffer {
+    const [dump, page] = [this.#dumps.get(String(args[2])), Number(args[3])];
+    if (dump?.page === page - 1) Object.assign(dump, { page, bytes: dump.snapshot.take(), idleTicks: 0 });
+    return dump?.page === page ? Buffer.concat([PAGE_MARK, dump.bytes]) : Buffer.from(`-ERR ${NO_SUCH_DUMP}\r\n`);
+  }
+
+  willChange(hash: number, ref: RecordRef): void {
+    if (this.#dumps.size > 0) for (const { snapshot } of this.#dumps.values()) snapshot.willChange(hash, ref);
+  }
+
+  /** @param slot by default all. */
+  drop(slot?: number): void {
+    for (const [id, { snapshot }] of this.#dumps) if (snapshot.slot === (slot ?? snapshot.slot)) this.#dumps.delete(id);
+  }
+
+  tick(): void {
+    let bytes = 0;
+    for (const [id, dump] of this.#dumps)
+      if (++dump.idleTicks > MAX_IDLE_TICKS) this.#dumps.delete(id);
+      else bytes += dump.snapshot.preservedBytes;
+    this.#preserved.resize(bytes);
+    if (bytes > SMALL_SHARE * this.#memory.limitOf('external') && this.#memory.freeBytesOf('external') < 0) this.drop();
+  }
+}
