@@ -1,4 +1,4 @@
-import type { EncodedKey } from '../rdb/file-output.ts';
+import type { KeyOutput } from '../rdb/file-output.ts';
 import type { SavedIndex } from '../rdb/search-indexes.ts';
 import type { SlotRange } from '../redis/slots.ts';
 
@@ -7,11 +7,11 @@ export class CopyError extends Error {
   override readonly name = 'CopyError';
 }
 
-/** A key and its database's number; a further part of the last key's value; or a request to yield to the event loop. */
-export type CopyStep = (EncodedKey & { readonly db: number }) | Uint8Array | undefined;
-
 /** Asks the caller to resume only after `wake`. */
 export const WAITING: unique symbol = Symbol('waiting');
+
+/** Yields undefined after each time slice. */
+export type CopySteps = Iterable<undefined | typeof WAITING>;
 
 export interface CopyFilter {
   /** Its keys are the numbers of the wanted databases. */
@@ -31,8 +31,8 @@ export interface KeyspaceCopy {
   readonly databases: readonly { readonly db: number; readonly hasFieldExpiry: boolean }[];
   /** The count of changes that it includes, by shard. */
   readonly changes: ReadonlyMap<number, number>;
-  /** Can be read once. @throws CopyError */
-  keys(filter: CopyFilter, wake: () => void): Iterable<CopyStep | typeof WAITING>;
+  /** Can be run once. @throws CopyError */
+  writeKeys(filter: CopyFilter, output: KeyOutput, wake: () => void): CopySteps;
   /** Stops copying on write. Call this in any case. */
   end(): void;
 }

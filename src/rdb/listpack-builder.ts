@@ -7,8 +7,12 @@ const MAX_COUNT = 0xffff;
 
 /** Builds a listpack as Redis 7.0 does, element by element. `packed-collections.ts` reads it. */
 export class ListpackBuilder {
-  readonly #elements = new RdbOutput();
+  readonly #elements: RdbOutput;
   size = 0;
+
+  constructor(capacity?: number) {
+    this.#elements = new RdbOutput(capacity);
+  }
 
   get byteLength(): number {
     return FRAME_BYTES + this.#elements.length;
@@ -51,17 +55,14 @@ export class ListpackBuilder {
     this.size++;
   }
 
-  /** Appends the elements of another builder. */
-  addAll(other: ListpackBuilder): void {
-    this.#elements.raw(other.#elements.view());
-    this.size += other.size;
-  }
-
-  finish(): Buffer {
-    const output = new RdbOutput(this.byteLength);
-    output.littleEndian(this.byteLength, 4);
-    output.littleEndian(Math.min(this.size, MAX_COUNT), 2);
+  /** @param rest has further elements. */
+  finish(rest?: ListpackBuilder): Buffer {
+    const byteLength = this.#elements.length + (rest?.byteLength ?? FRAME_BYTES);
+    const output = new RdbOutput(byteLength);
+    output.littleEndian(byteLength, 4);
+    output.littleEndian(Math.min(this.size + (rest?.size ?? 0), MAX_COUNT), 2);
     output.raw(this.#elements.view());
+    if (rest !== undefined) output.raw(rest.#elements.view());
     output.u8(END);
     return output.view();
   }

@@ -42,75 +42,88 @@ export function decompress(input: Uint8Array, length: number): Buffer {
   return output;
 }
 
-/** The last offset of each three-byte sequence, by hash. */
+/** The last position of each three-byte sequence, by hash. Positions continue across inputs, so none needs to clear it. */
 const SEEN = new Int32Array(1 << 16);
+let nextBase = 0;
+const MAX_BASE = 1 << 29;
+
+/** The output for all but long inputs. */
+const SCRATCH = Buffer.allocUnsafeSlow(64 << 10);
+
+/** A fast search widens its step by one byte for every 2^this bytes since the last match, as LZ4 does. */
+const SKIP_SHIFT = 5;
+const MAX_SKIP = 30;
 
 function hashAt(input: Uint8Array, at: number): number {
   const three = (input[at]! << 16) | (input[at + 1]! << 8) | input[at + 2]!;
   return ((three >>> 8) - three * 5) & 0xffff;
 }
 
-/** Clears the entries that the input can hit. For a short one, clearing all would take longer than compressing it. */
-function clearSeen(input: Uint8Array): void {
-  if (input.length > SEEN.length / 32) SEEN.fill(0);
-  else for (let at = 0; at + 2 < input.length; at++) SEEN[hashAt(input, at)] = 0;
-}
-
 /**
  * Compresses exactly as Redis does: the same hash and limits find the same matches, so the output is identical. A match
  * never starts at the first byte.
  *
- * @returns undefined unless that saves more than four bytes.
+ * @param isFast gives that up, and skips ahead where it finds no matches.
+ * @returns undefined unless that saves more than four bytes. The result is valid until the next call.
  */
-export function compress(input: Uint8Array): Buffer | undefined {
+export function compress(input: Uint8Array, isFast = false): Buffer | undefined {
   const limit = input.length - 4;
   if (limit <= 0) return undefined;
-  const output = Buffer.allocUnsafe(limit + 1);
+  const output = limit < SCRATCH.length ? SCRATCH : Buffer.allocUnsafe(limit + 1);
   const lastStart = input.length - 2;
-  clearSeen(input);
-  let literals = 0;
-  let from = 0;
-  /** The byte before the literals is their control byte. */
-  let to = 1;
-  const endLiterals = (): void => {
-    if (literals === 0) to--;
-    else output[to - literals - 1] = literals - 1;
-    literals = 0;
-  };
-  const copyLiteral = (): void => {
-    output[to++] = input[from++]!;
-    if (++literals < MAX_LITERALS) return;
-    endLiterals();
-    to++;
-  };
-
-  while (from < lastStart) {
+  const base = takePositions(input.length);
+  /** The input before this offset is in the output. */
+  let done = 0;
+  let to = 0;
+  for (let from = 0; from < lastStart; ) {
     const hash = hashAt(input, from);
-    const source = SEEN[hash]!;
-    SEEN[hash] = from;
+    const source = SEEN[hash]! - base;
+    SEEN[hash] = base + from;
     const distance = from - source - 1;
-    if (source === 0 || distance >= MAX_DISTANCE || !hasCommonPrefix(input, source, from)) {
-      if (to >= limit) return undefined;
-      copyLiteral();
+    const isMatch = source > 0 && distance < MAX_DISTANCE && hasCommonPrefix(input, source, from);
+    const length = isMatch ? matchLength(input, source, from) : 0;
+    const skip = isFast ? Math.min(MAX_SKIP, (from - done) >> SKIP_SHIFT) : 0;
+    // After many literals, a shortest match is an accident.
+    if (length <= (skip > 1 ? 3 : 0)) {
+      from += 1 + skip;
       continue;
     }
-    if (to - (literals === 0 ? 1 : 0) + 4 >= limit) return undefined;
-    endLiterals();
-    const length = matchLength(input, source, from);
+    if (to + from - done + Math.ceil((from - done) / MAX_LITERALS) + 4 >= limit) return undefined;
+    to = copyLiterals(input, done, from, output, to);
     const count = length - 2;
     output[to++] = (Math.min(count, 7) << 5) | (distance >> 8);
     if (count >= 7) output[to++] = count - 7;
     output[to++] = distance;
-    to++;
     from += length;
+    done = from;
     if (from >= lastStart) break;
-    SEEN[hashAt(input, from - 2)] = from - 2;
-    SEEN[hashAt(input, from - 1)] = from - 1;
+    SEEN[hashAt(input, from - 2)] = base + from - 2;
+    SEEN[hashAt(input, from - 1)] = base + from - 1;
   }
-  if (to + 3 > limit) return undefined;
-  while (from < input.length) copyLiteral();
-  endLiterals();
-  return output.subarray(0, to);
+  const searched = Math.max(0, lastStart - done);
+  if (to + searched + Math.floor(searched / MAX_LITERALS) + 4 > limit) return undefined;
+  return output.subarray(0, copyLiterals(input, done, input.length, output, to));
+}
+
+/** @returns the position in `SEEN` of the first byte of a new input. */
+function takePositions(count: number): number {
+  if (nextBase > MAX_BASE) {
+    SEEN.fill(0);
+    nextBase = 0;
+  }
+  nextBase += count;
+  return nextBase - count;
+}
+
+/** @returns the offset in the output after them. */
+function copyLiterals(input: Uint8Array, start: number, end: number, output: Buffer, at: number): number {
+  let to = at;
+  for (let from = start; from < end; ) {
+    const runEnd = Math.min(end, from + MAX_LITERALS);
+    output[to++] = runEnd - from - 1;
+    while (from < runEnd) output[to++] = input[from++]!;
+  }
+  return to;
 }
 
 function hasCommonPrefix(input: Uint8Array, a: number, b: number): boolean {

@@ -1,4 +1,5 @@
 import { ByteWriter } from '../lib/byte-writer.ts';
+import { MINUS, ZERO } from '../resp/ascii.ts';
 import { parseExactInt64 } from '../resp/int64.ts';
 import { compress } from './lzf.ts';
 import { INT8, LZF } from './rdb-input.ts';
@@ -8,11 +9,13 @@ const MAX_INTEGER_BYTES = 11;
 /** Shorter strings are not compressed. */
 const MIN_COMPRESSED_BYTES = 21;
 /** Compressing a longer string would take more than about 40 ms. */
-export const MAX_COMPRESSED_BYTES = 2 << 20;
+const MAX_COMPRESSED_BYTES = 2 << 20;
 
 /** Writes the numbers and strings that `RdbInput` reads, as Redis does with its default settings. */
 export class RdbOutput extends ByteWriter {
-  /** A save creates several for each key. */
+  /** `exact` gives Redis's bytes. `fast` spends less time on strings that do not shrink. */
+  compression: 'exact' | 'fast' | 'none' = 'exact';
+
   constructor(capacity = 256) {
     super(capacity, true);
   }
@@ -33,8 +36,12 @@ export class RdbOutput extends ByteWriter {
 
   /** A little-endian integer of up to 8 bytes. */
   littleEndian(value: number | bigint, byteCount: number): void {
-    let rest = BigInt(value);
-    for (let i = 0; i < byteCount; i++, rest >>= 8n) this.u8(Number(rest & 255n));
+    if (typeof value === 'bigint') SCRATCH_VIEW.setBigInt64(0, value, true);
+    else {
+      SCRATCH_VIEW.setInt32(0, value, true);
+      SCRATCH_VIEW.setInt32(4, Math.floor(value / 2 ** 32), true);
+    }
+    this.raw(SCRATCH, 0, byteCount);
   }
 
   double(value: number): void {
@@ -44,15 +51,16 @@ export class RdbOutput extends ByteWriter {
 
   /** A string, integer-encoded or compressed where possible. */
   string(value: Uint8Array): void {
-    const integer = value.length <= MAX_INTEGER_BYTES ? integerIn(value) : undefined;
-    if (integer !== undefined && fits(integer, 4)) {
-      const size = fits(integer, 1) ? 0 : fits(integer, 2) ? 1 : 2;
+    const integer = value.length <= MAX_INTEGER_BYTES ? int32In(value) : undefined;
+    if (integer !== undefined) {
+      const size = (integer << 24) >> 24 === integer ? 0 : (integer << 16) >> 16 === integer ? 1 : 2;
       this.u8(INT8 + size);
-      this.littleEndian(integer, 2 ** size);
+      this.littleEndian(integer, 1 << size);
       return;
     }
     const mayShrink = value.length >= MIN_COMPRESSED_BYTES && value.length <= MAX_COMPRESSED_BYTES;
-    const compressed = mayShrink ? compress(value) : undefined;
+    const compressed =
+      mayShrink && this.compression !== 'none' ? compress(value, this.compression === 'fast') : undefined;
     if (compressed !== undefined) {
       this.u8(LZF);
       this.count(compressed.length);
@@ -63,6 +71,21 @@ export class RdbOutput extends ByteWriter {
 }
 
 const SCRATCH = Buffer.alloc(8);
+const SCRATCH_VIEW = new DataView(SCRATCH.buffer, SCRATCH.byteOffset);
+
+/** Like `integerIn`, for 32 bits and without allocating. */
+function int32In(bytes: Uint8Array): number | undefined {
+  const start = bytes[0] === MINUS ? 1 : 0;
+  if (start === bytes.length || (bytes[start] === ZERO && bytes.length > 1)) return undefined;
+  let value = 0;
+  for (let at = start; at < bytes.length; at++) {
+    const digit = bytes[at]! - ZERO;
+    if (digit < 0 || digit > 9) return undefined;
+    value = 10 * value + digit;
+  }
+  const signed = start === 0 ? value : -value;
+  return (signed | 0) === signed ? signed : undefined;
+}
 
 /** Parses the bytes as an integer in canonical form. */
 export function integerIn(bytes: Uint8Array): bigint | undefined {

@@ -1,32 +1,30 @@
 import { ListpackBuilder } from './listpack-builder.ts';
 import { RdbOutput } from './rdb-output.ts';
-import {
-  type Idempotency,
-  type ProducedMessage,
-  SAME_FIELDS,
-  SINCE_8_8,
-  type StreamEntry,
-  type StreamState,
-} from './streams.ts';
-import { countOf, ENCODING, stringOf, stringParts } from './value-output.ts';
+import { type Idempotency, type ProducedMessage, SAME_FIELDS, SINCE_8_8, type StreamState } from './streams.ts';
+import { countOf, ENCODING } from './value-output.ts';
 
 /** Redis starts a new node when one has this many entries, or would have this many bytes. */
 export const MAX_NODE_ENTRIES = 100;
 export const MAX_NODE_BYTES = 4096;
 /** A node's header: the counts of its live and deleted entries. */
 const COUNTS_BYTES = 4;
+const NODE_SPARE_BYTES = 512;
 
 /** Writes the value of a stream as Redis 7.0 or 8.8 does, in the order of `StreamPart`. */
 export class StreamOutput {
   readonly #nodes = new RdbOutput();
   #nodeCount = 0;
   #node: StreamNode | undefined;
-  readonly #rest = new RdbOutput();
+  readonly #rest: RdbOutput;
   /** The value's type byte. */
   readonly encoding: number;
 
-  /** @param isRedis88 whether the stream may have released entries, and ends with its producers. */
-  constructor(isRedis88 = false) {
+  /**
+   * @param isRedis88 whether the stream may have released entries, and ends with its producers.
+   * @param rest takes what follows the nodes, for a caller that writes those itself.
+   */
+  constructor(isRedis88 = false, rest = new RdbOutput()) {
+    this.#rest = rest;
     this.encoding = isRedis88 ? SINCE_8_8 : ENCODING.stream;
   }
 
@@ -111,18 +109,12 @@ export class StreamOutput {
   }
 
   finish(): readonly Uint8Array[] {
-    return [countOf(this.#nodeCount), this.#nodes.view(), this.afterNodes];
-  }
-
-  /** The state and the groups, for a caller that writes the nodes with `streamNodeParts`. */
-  get afterNodes(): Uint8Array {
-    return this.#rest.view();
+    return [countOf(this.#nodeCount), this.#nodes.view(), this.#rest.view()];
   }
 
   #endNode(): void {
     if (this.#node === undefined) return;
-    this.#nodes.string(idBytes(this.#node.id));
-    this.#nodes.string(this.#node.finish());
+    this.#node.writeTo(this.#nodes);
     this.#nodeCount++;
     this.#node = undefined;
   }
@@ -133,18 +125,11 @@ export class StreamOutput {
   }
 }
 
-/** Encodes one node with these entries, of which there must be at least one. */
-export function streamNodeParts(entries: readonly Omit<StreamEntry, 'kind'>[]): readonly Uint8Array[] {
-  const node = new StreamNode(entries[0]!.id, entries[0]!.pairs);
-  for (const { id, pairs } of entries) node.add(id, pairs);
-  return [stringOf(idBytes(node.id)), ...stringParts(node.finish())];
-}
-
 /** A listpack of entries, which omit field names that equal the first entry's. `streams.ts` reads them. */
-class StreamNode {
+export class StreamNode {
   readonly id: bigint;
   readonly #names: readonly Buffer[];
-  readonly #elements = new ListpackBuilder();
+  readonly #elements = new ListpackBuilder(MAX_NODE_BYTES + NODE_SPARE_BYTES);
   #count = 0;
 
   constructor(id: bigint, pairs: readonly Buffer[]) {
@@ -173,12 +158,12 @@ class StreamNode {
     this.#count++;
   }
 
-  finish(): Buffer {
-    const whole = new ListpackBuilder();
-    whole.addInteger(BigInt(this.#count));
-    whole.addInteger(0n);
-    whole.addAll(this.#elements);
-    return whole.finish();
+  writeTo(out: RdbOutput): void {
+    const counts = new ListpackBuilder(COUNTS_BYTES);
+    counts.addInteger(BigInt(this.#count));
+    counts.addInteger(0n);
+    out.string(idBytes(this.id));
+    out.string(counts.finish(this.#elements));
   }
 }
 

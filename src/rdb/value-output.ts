@@ -1,7 +1,7 @@
 import { printfG } from '../redis/printf-g.ts';
 import { PACKED } from './encodings.ts';
 import { ListpackBuilder } from './listpack-builder.ts';
-import { fits, integerIn, MAX_COMPRESSED_BYTES, RdbOutput } from './rdb-output.ts';
+import { fits, integerIn, RdbOutput } from './rdb-output.ts';
 
 /** The type bytes that Redis 7.0 writes. */
 export const ENCODING = {
@@ -28,6 +28,10 @@ export const TABLE_ENCODINGS = {
 
 export type TableType = keyof typeof TABLE_ENCODINGS;
 
+export function isTableType(type: string): type is TableType {
+  return type in TABLE_ENCODINGS;
+}
+
 /** @param name an item, member or field. Only a hash uses `value`, and only a sorted set `score`. */
 export function writeElement(
   out: RdbOutput,
@@ -46,7 +50,7 @@ export interface CollectionOutput {
   /** The type byte. */
   readonly encoding: number;
   /** Adds an item, or a field or member with its value or score. */
-  add(item: Uint8Array, companion?: Uint8Array | number): void;
+  add(item: Uint8Array, companion?: Uint8Array | number, expiryAtMs?: number): void;
   /** The encoded value after the type byte, in chunks. */
   finish(): readonly Uint8Array[];
 }
@@ -148,11 +152,6 @@ export function stringOf(bytes: Uint8Array): Uint8Array {
   const output = new RdbOutput(MAX_HEADER_BYTES + bytes.length);
   output.string(bytes);
   return output.view();
-}
-
-/** Like `stringOf`, but a long string is not copied, and so must not change later. */
-export function stringParts(bytes: Uint8Array): readonly Uint8Array[] {
-  return bytes.length > MAX_COMPRESSED_BYTES ? [countOf(bytes.length), bytes] : [stringOf(bytes)];
 }
 
 export function countOf(count: number): Uint8Array {

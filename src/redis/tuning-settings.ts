@@ -2,7 +2,7 @@ import { parseSize } from '../lib/units.ts';
 
 /**
  * A Redis setting that tunes a mechanism which Coterie does not have. Configuration files and `CONFIG SET` may set it,
- * and `CONFIG GET` returns it, but it has no effect.
+ * and `CONFIG GET` returns it, but only `rdbcompression` has an effect.
  */
 export interface TuningSetting {
   /** Redis's default. */

@@ -13,7 +13,7 @@ import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { sendRequests } from '../../src/cli/resp-client.ts';
 import { RdbFileOutput } from '../../src/rdb/file-output.ts';
-import { ENCODING, stringOf } from '../../src/rdb/value-output.ts';
+import { ENCODING } from '../../src/rdb/value-output.ts';
 import { aofOf, run, ServerProcess, temporaryDir } from '../cli/server-process.ts';
 import { SLOW } from '../support/long.ts';
 import { mayMount, SmallFileSystem } from '../support/small-file-system.ts';
@@ -26,8 +26,8 @@ const SHUTDOWN_FAILED = '-ERR Errors trying to SHUTDOWN. Check logs.';
 /** An RDB file that Coterie has not saved, with the key `k`. */
 function dumpOf(value: string): Buffer {
   const file = new RdbFileOutput(10);
-  const parts = [stringOf(Buffer.from(value))];
-  file.addKey(0, { key: Buffer.from('k'), expiryAtMs: undefined, encoding: ENCODING.string, parts });
+  file.beginKey(0, Buffer.from('k'), undefined, ENCODING.string);
+  file.value.string(Buffer.from(value));
   return Buffer.from(file.finish());
 }
 

@@ -149,6 +149,8 @@ describe('LZF', () => {
   it('decompresses what it has compressed, and saves more than four bytes', () => {
     fc.assert(
       fc.property(fc.oneof(repetitive, fc.uint8Array({ maxLength: 300 }).map(Buffer.from)), bytes => {
+        const fast = compress(bytes, true);
+        if (fast !== undefined) expect(decompress(fast, bytes.length).equals(bytes)).toBe(true);
         const compressed = compress(bytes);
         if (compressed === undefined) return;
         expect(compressed.length).toBeLessThan(bytes.length - 3);

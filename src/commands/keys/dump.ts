@@ -17,9 +17,10 @@ import { REPLY_COPIES } from '../../resp/reply-writer.ts';
 import { bytesOf } from '../../store/operations/detached-value.ts';
 import type { LiveValue } from '../../store/operations/outcome.ts';
 import { isModuleType, type ModuleTypeName } from '../../store/records/value-type.ts';
-import { type ExpiringHash, isExpiring, type SortedSet } from '../core/collections.ts';
+import { isExpiring, type SortedSet } from '../core/collections.ts';
 import { FIRST_ARGUMENT, type KeyCommand } from '../core/command.ts';
 import type { DatasetKeys, LongRead } from '../core/context.ts';
+import { type AnyCollection, type EachElement, visitElements } from '../core/elements.ts';
 import { MAX_REPLY_BYTES, replyTooLong } from '../core/errors.ts';
 import { encodeModuleValue } from '../modules/module-types.ts';
 import { visitReversed } from '../sorted-sets/sorted-set-command.ts';
@@ -79,31 +80,36 @@ function dumpInSlices(keys: DatasetKeys, key: Buffer, reply: ReplyWriter): void 
  * Encodes a key's value in time slices.
  *
  * @param done gets the RDB type byte and what follows it.
- * @param file given if the value is for an RDB file. Without `hasFieldExpiry`, the live fields of a hash are encoded as
- * if they never expired.
  */
-export function encodeValue(
+function encodeValue(
   keys: DatasetKeys,
   key: Buffer,
   found: LiveValue,
   done: (encoding: number, parts: readonly Uint8Array[]) => void,
-  file?: { readonly hasFieldExpiry: boolean },
 ): void {
   if (found.type === 'string') return done(ENCODING.string, [stringOf(bytesOf(found))]);
   if (found.type === 'stream') {
     const stream = openStream(keys, key);
     const output = new StreamOutput(stream.state.idempotency !== undefined);
-    const steps = writeStream(stream, output, file !== undefined);
+    const steps = writeStream(stream, output);
     return runSteps(keys, steps, () => done(output.encoding, output.finish()));
   }
   if (isModuleType(found.type)) {
     const parts: Uint8Array[] = [];
     return runSteps(keys, encodeChunks(keys, key, found.type, parts), () => done(MODULE_VALUE, parts));
   }
-  const { size, output, write } = sourceOf(keys, key, found, file?.hasFieldExpiry ?? true);
+  const type = found.type!;
+  const [collection, output] = openWithOutput(keys, key, found);
+  const { size } = collection;
+  const add: EachElement = (name, value, number) =>
+    output.add(name, type === 'zset' ? number : type === 'hash' ? value : undefined, number);
   keys.inSlices(
     size,
-    (from, to) => write(from, to - from),
+    (from, to) =>
+      // Redis writes a large sorted set in reverse order.
+      output.encoding === ENCODING.sortedSetTable
+        ? visitReversed(collection as SortedSet, size - to, to - from, (member, score) => output.add(member, score))
+        : visitElements(type, collection, from, to - from, add),
     () => done(output.encoding, output.finish()),
   );
 }
@@ -127,57 +133,21 @@ function payloadOf(text: Uint8Array): Payload {
   return Payload.of(ENCODING.string, [stringOf(text)]);
 }
 
-/** A collection's elements and a writer for the encoding that Redis would choose. */
-interface Source {
-  readonly size: number;
-  readonly output: Omit<CollectionOutput, 'add'>;
-  write(from: number, count: number): void;
-}
-
-function sourceOf(keys: DatasetKeys, key: Buffer, { type, encoding }: LiveValue, keepsFieldExpiry: boolean): Source {
-  switch (type) {
-    case 'list': {
-      const list = keys.openList(key);
-      const output = new ListOutput();
-      return { size: list.size, output, write: (from, count) => list.visit(from, count, item => output.add(item)) };
-    }
-    case 'set': {
-      const set = keys.openSet(key);
-      const output = encoding === 'intset' ? new IntsetOutput() : new TableOutput(ENCODING.setTable);
-      return { size: set.size, output, write: (from, count) => set.visit(from, count, member => output.add(member)) };
-    }
-    case 'hash': {
-      const hash = keys.openHash(key);
-      if (isExpiring(hash) && keepsFieldExpiry) return expiringHashSource(hash);
-      const output =
-        encoding === 'listpack' ? new ListpackOutput(ENCODING.hashListpack) : new TableOutput(ENCODING.hashTable);
-      const write = (from: number, count: number): void =>
-        hash.visit(from, count, (field, value) => output.add(field, value));
-      return { size: hash.size, output, write };
-    }
-    default:
-      return sortedSetSource(keys.openSortedSet(key), encoding === 'listpack');
-  }
-}
-
-function expiringHashSource(hash: ExpiringHash): Source {
-  const output = new ExpiringHashOutput(hash.earliestExpiry);
-  const write = (from: number, count: number): void =>
-    hash.visitWithExpiry(from, count, (field, value, atMs) => output.add(field, value, atMs));
-  return { size: hash.size, output, write };
-}
-
-function sortedSetSource(members: SortedSet, isSmall: boolean): Source {
-  const { size } = members;
-  if (isSmall) {
-    const output = new ListpackOutput(ENCODING.sortedSetListpack);
-    const write = (from: number, count: number): void =>
-      members.visit(from, count, (member, score) => output.add(member, score));
-    return { size, output, write };
-  }
-  const output = new TableOutput(ENCODING.sortedSetTable);
-  // Redis writes the members in reverse order.
-  const write = (from: number, count: number): void =>
-    visitReversed(members, size - from - count, count, (member, score) => output.add(member, score));
-  return { size, output, write };
+/** A collection, and an output for the encoding that Redis would choose. */
+function openWithOutput(
+  keys: DatasetKeys,
+  key: Buffer,
+  { type, encoding }: LiveValue,
+): [AnyCollection, CollectionOutput] {
+  const pairs = (listpack: number, table: number): CollectionOutput =>
+    encoding === 'listpack' ? new ListpackOutput(listpack) : new TableOutput(table);
+  if (type === 'list') return [keys.openList(key), new ListOutput()];
+  if (type === 'set')
+    return [keys.openSet(key), encoding === 'intset' ? new IntsetOutput() : new TableOutput(ENCODING.setTable)];
+  if (type === 'zset') return [keys.openSortedSet(key), pairs(ENCODING.sortedSetListpack, ENCODING.sortedSetTable)];
+  const hash = keys.openHash(key);
+  return [
+    hash,
+    isExpiring(hash) ? new ExpiringHashOutput(hash.earliestExpiry) : pairs(ENCODING.hashListpack, ENCODING.hashTable),
+  ];
 }

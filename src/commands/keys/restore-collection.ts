@@ -1,3 +1,4 @@
+import { NO_BYTES } from '../../lib/own-bytes.ts';
 import { COLLECTION_ENCODINGS, type CollectionEncoding, elementsIn, type RdbElement } from '../../rdb/encodings.ts';
 import { expiringHashEncoding } from '../../rdb/expiring-hashes.ts';
 import { FIRST_VALKEY_VERSION } from '../../rdb/file-items.ts';
@@ -9,6 +10,7 @@ import { isStream, isStreamOfRedis8, streamParts } from '../../rdb/streams.ts';
 import { NEVER } from '../../store/records/record.ts';
 import { CommandError } from '../core/command-error.ts';
 import type { DatasetKeys, KeyCommandContext } from '../core/context.ts';
+import { type AnyCollection, elementWriter } from '../core/elements.ts';
 import { isRedis88 } from '../core/redis-version.ts';
 import { ELEMENT_BYTES, requireMemory, STORED_COPIES } from '../core/require-memory.ts';
 import { takeInSlices } from '../core/time-slicing.ts';
@@ -21,6 +23,8 @@ import { FORMER_NEWEST_VERSION } from './payload-check.ts';
 import { restoreModuleValue } from './restore-module-value.ts';
 
 const BAD_FORMAT = 'ERR Bad data format';
+
+const CREATE = { list: 'newList', set: 'newSet', hash: 'newHash', zset: 'newSortedSet' } as const;
 
 /**
  * Restores a collection and replies. A first pass validates all elements before any is stored.
@@ -45,7 +49,7 @@ export function restoreCollection(
     restoreParts(context, keys, expiry, {
       read: () => elementsIn(input(), collection),
       byteLength: ({ item, value }) => item.length + (value?.length ?? 0),
-      fill: () => filler(keys, key, collection, expiry),
+      fill: () => filler(collection.type, keys[CREATE[collection.type]](key, expiry), 0),
     });
   else if (expiring !== undefined) restoreExpiringHash(context, keys, expiry, () => elementsIn(input(), expiring));
   else if (isStream(encoding) || (isStreamOfRedis8(encoding) && isLater && version < FIRST_VALKEY_VERSION))
@@ -59,7 +63,7 @@ export function restoreCollection(
   else throw new CommandError(isLater ? `${BAD_FORMAT}: value type ${encoding} is not supported` : BAD_FORMAT);
 }
 
-/** Fields that have expired are left out. Redis also uses these encodings for a hash whose fields once had an expiry. */
+/** Redis also uses these encodings for a hash whose fields once had an expiry. */
 function restoreExpiringHash(
   context: KeyCommandContext,
   keys: DatasetKeys,
@@ -74,15 +78,7 @@ function restoreExpiringHash(
       hasExpiry ||= expiryAtMs !== undefined;
       return item.length + value!.length;
     },
-    fill() {
-      if (!hasExpiry) return filler(keys, key, { type: 'hash' }, expiry);
-      const hash = keys.newExpiringHash(key, expiry);
-      return ({ item, value, expiryAtMs = NEVER }) => {
-        if (expiryAtMs !== NEVER && expiryAtMs <= context.server.wallMs()) return;
-        hash.set(item, value!);
-        hash.expireAt(item, expiryAtMs);
-      };
-    },
+    fill: () => filler('hash', keys[hasExpiry ? 'newExpiringHash' : 'newHash'](key, expiry), context.server.wallMs()),
   });
 }
 
@@ -118,31 +114,16 @@ function restoreParts<T>(
   });
 }
 
-/** Creates a collection, and returns a function that adds an element. */
-function filler(
-  keys: DatasetKeys,
-  key: Buffer,
-  { type }: Pick<CollectionEncoding, 'type'>,
-  expiry: number,
+/** Returns a function that adds an element, unless it is a field that has expired by `nowMs`. */
+export function filler(
+  type: CollectionEncoding['type'],
+  collection: AnyCollection,
+  nowMs: number,
 ): (element: RdbElement) => void {
-  switch (type) {
-    case 'list': {
-      const list = keys.newList(key, expiry);
-      return ({ item }) => list.insert(list.size, item);
-    }
-    case 'set': {
-      const set = keys.newSet(key, expiry);
-      return ({ item }) => void set.add(item);
-    }
-    case 'hash': {
-      const hash = keys.newHash(key, expiry);
-      return ({ item, value }) => void hash.set(item, value!);
-    }
-    case 'zset': {
-      const members = keys.newSortedSet(key, expiry);
-      return ({ item, score }) => void members.set(item, score!);
-    }
-  }
+  const add = elementWriter(type, collection);
+  return ({ item, value = NO_BYTES, score, expiryAtMs = NEVER }) => {
+    if (expiryAtMs === NEVER || expiryAtMs > nowMs) add(item, value, score ?? expiryAtMs);
+  };
 }
 
 function checked<T>(parts: Iterator<T, void>): Iterator<T, void> {

@@ -11,6 +11,8 @@ export interface RdbRequest {
   readonly hasKeys: boolean;
   /** False to leave out the expiry of hash fields, which Redis has only since 7.4. */
   readonly hasFieldExpiry: boolean;
+  /** `rdbcompression`; by default true. */
+  readonly compresses?: boolean;
   /** As in `CopyFilter`. */
   readonly slots?: readonly SlotRange[] | undefined;
 }

@@ -8,7 +8,7 @@ export interface SettingProblem {
 export interface SettingsPort {
   /** The configuration for `CONFIG GET`, under Redis's names where Redis has the setting. Contains no secrets. */
   settings(): ReadonlyMap<string, string>;
-  /** The settings of `REDIS_TUNING` that were set on this node. Only `CONFIG GET` reads them. */
+  /** The settings of `REDIS_TUNING` that were set on this node. Only `rdbcompression` has an effect. */
   readonly tuning: Map<string, string>;
   /** Changes startup settings atomically: all or none. */
   reconfigure(values: ReadonlyMap<string, string>): SettingProblem | undefined;

@@ -7,6 +7,7 @@ import { NOT_AN_INTEGER, quote, SYNTAX_ERROR } from '../core/errors.ts';
 import type { ClusterViewPort } from '../server-ports/cluster-view.ts';
 import type { KeyspacesPort } from '../server-ports/keyspaces.ts';
 import type { RdbExportPort } from '../server-ports/rdb-export.ts';
+import type { SettingsPort } from '../server-ports/settings.ts';
 
 const ONLY_SNAPSHOTS =
   'ERR this server has no replication stream, and sends only RDB files: use redis-cli --rdb 7.0 or later, or coterie export';
@@ -63,7 +64,7 @@ const REPLCONF: ConnectionCommand<KeyspacesPort> = {
   },
 };
 
-const SYNC: ConnectionCommand<KeyspacesPort & RdbExportPort & ClusterViewPort> = {
+const SYNC: ConnectionCommand<KeyspacesPort & RdbExportPort & ClusterViewPort & SettingsPort> = {
   ...ADMIN_DEFAULTS,
   name: 'sync',
   logVersion: 3,
@@ -87,7 +88,14 @@ const SYNC: ConnectionCommand<KeyspacesPort & RdbExportPort & ClusterViewPort> =
     const shown =
       slots === undefined ? allDatabases(server) : databasesIn(keyspaceWith(server.keyspaces(), connection.db)!);
     const all = new Map(shown.map(db => [db, db]));
-    const error = server.sendRdb(connection, { databases: databases ?? all, hasKeys, hasFieldExpiry, slots });
+    const compresses = server.tuning.get('rdbcompression') !== 'no';
+    const error = server.sendRdb(connection, {
+      databases: databases ?? all,
+      hasKeys,
+      hasFieldExpiry,
+      compresses,
+      slots,
+    });
     if (error !== undefined) reply.error(error);
   },
 };

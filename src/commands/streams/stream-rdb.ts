@@ -12,13 +12,8 @@ import { activeMsOf, RELEASED } from './stream-values.ts';
 /** Entries, groups or consumers per time slice. */
 const STEP = 1_000;
 
-/**
- * Serializes a whole stream.
- *
- * @param isForFile Redis after 8.8.0 rejects a file in which a group has read more entries than were added. `XGROUP`
- * and `XSETID` can cause that, so the count is then lowered, as those releases do when it is set.
- */
-export function* writeStream(stream: Stream, output: StreamOutput, isForFile: boolean): Steps<void> {
+/** Serializes a whole stream. */
+export function* writeStream(stream: Stream, output: StreamOutput): Steps<void> {
   // A script pays for each lookup, so further ones would change the result of old log entries.
   let length = 0;
   let firstId: StreamId | undefined;
@@ -31,7 +26,7 @@ export function* writeStream(stream: Stream, output: StreamOutput, isForFile: bo
     stream.visit(position, STEP, add);
     yield;
   }
-  yield* writeStreamState(stream, { length, firstId }, output, isForFile);
+  yield* writeStreamState(stream, { length, firstId }, output, false);
 }
 
 /** @throws CommandError if the entry is corrupt. */
@@ -42,7 +37,12 @@ export function pairsOf({ id, parts }: Entry): readonly Buffer[] {
   return pairs;
 }
 
-/** Serializes what follows the entries. The stream need not have them. */
+/**
+ * Serializes what follows the entries. The stream need not have them.
+ *
+ * @param isForFile Redis after 8.8.0 rejects a file in which a group has read more entries than were added. `XGROUP`
+ * and `XSETID` can cause that, so the count is then lowered, as those releases do when it is set.
+ */
 export function* writeStreamState(
   stream: Stream,
   { length, firstId = 0n }: { readonly length: number; readonly firstId: StreamId | undefined },

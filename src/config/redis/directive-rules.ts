@@ -64,6 +64,14 @@ export function stored({ parse }: TuningSetting): Rule {
   };
 }
 
+/** Keeps the value if it is a setting of `REDIS_TUNING`. */
+export const tunable: Rule = ({ name, args }, { tunables }) => {
+  const value = REDIS_TUNING.get(name)?.parse(args.join(' '));
+  if (typeof value === 'object') return `a valid value: ${value.reason}`;
+  if (value !== undefined) tunables.set(name, value);
+  return undefined;
+};
+
 export function fileName(name: 'dbfilename' | 'appenddirname' | 'appendfilename'): Rule {
   return single((value, { files }) => {
     if (!/^[^/\0]+$/.test(value)) return 'a name without a directory';
@@ -82,13 +90,10 @@ export function runtimeNumber({ min, max = Number.MAX_SAFE_INTEGER }: NumberRang
 }
 
 /** Accepts a directive without effect, and keeps the value if `CONFIG GET` shows it. */
-export const ignore: Rule = ({ name, args }, to) => {
-  if (args.length === 0) return 'a value';
-  to.ignored.add(name);
-  const value = REDIS_TUNING.get(name)?.parse(args.join(' '));
-  if (typeof value === 'object') return `a valid value: ${value.reason}`;
-  if (value !== undefined) to.tunables.set(name, value);
-  return undefined;
+export const ignore: Rule = (directive, to) => {
+  if (directive.args.length === 0) return 'a value';
+  to.ignored.add(directive.name);
+  return tunable(directive, to);
 };
 
 /** A directive that would mislead if it were ignored. */

@@ -14,6 +14,7 @@ import {
   single,
   sizeUpTo,
   stored,
+  tunable,
   type Unsupported,
   unlessZero,
   yesOrNo,
@@ -164,6 +165,7 @@ export const TRANSLATED: Readonly<Record<string, Rule>> = {
   }),
   // Every value is satisfied, because every write is on disk before its reply.
   appendfsync: stored(SERVER_SETTINGS.appendfsync),
+  rdbcompression: tunable,
   'shutdown-on-sigterm': stored(SERVER_SETTINGS['shutdown-on-sigterm']),
   'shutdown-on-sigint': stored(SERVER_SETTINGS['shutdown-on-sigint']),
   'enable-protected-configs': stored(word('no', 'yes', 'local')),
@@ -193,7 +195,7 @@ export const TRANSLATED: Readonly<Record<string, Rule>> = {
 
 /** Those outside `REDIS_TUNING` are accepted only at startup. */
 export const WITHOUT_EFFECT: readonly string[] = [
-  ...REDIS_TUNING.keys(),
+  ...REDIS_TUNING.keys().filter(name => !(name in TRANSLATED)),
   ...`active-defrag-cycle-us always-show-logo aof-disable-auto-gc aof-rewrite-cpulist aof_rewrite_cpulist
   array-slice-size array-sparse-kmax array-sparse-kmin bgsave-cpulist bgsave_cpulist bio-cpulist bio_cpulist
   cluster-blacklist-ttl cluster-compatibility-sample-ratio cluster-config-file cluster-config-save-behavior

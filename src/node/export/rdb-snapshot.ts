@@ -5,7 +5,7 @@ import { isSharded } from '../../keyspaces/strong/shards/shard-map.ts';
 import { StrongKeyspace } from '../../keyspaces/strong/strong-keyspace.ts';
 import type { Clock } from '../../ports/clock.ts';
 import { EXPIRING_HASH_VERSION } from '../../rdb/expiring-hashes.ts';
-import { RdbFileOutput } from '../../rdb/file-output.ts';
+import { type KeyOutput, RdbFileOutput } from '../../rdb/file-output.ts';
 import { WRITTEN_VERSION } from '../../rdb/payload.ts';
 import { CHECKPOINT_KEY } from '../../redis/key-name.ts';
 import { hiddenKeysProblem } from '../hidden-databases.ts';
@@ -127,6 +127,8 @@ export class RdbSnapshot {
     const file = new RdbFileOutput(
       hasKeys && hasFieldExpiry && expiresFields ? EXPIRING_HASH_VERSION : WRITTEN_VERSION,
     );
+    file.value.compression = this.#request.compresses === false ? 'none' : 'fast';
+    const output = this.#keysInto(file);
     for (const [name, value] of Object.entries(auxiliary)) file.addAuxiliary(name, value);
     for (const code of librariesOf(copies.values())) file.addLibrary(code);
     for (const keyspace of hasKeys ? this.#keyspaces : []) {
@@ -134,22 +136,28 @@ export class RdbSnapshot {
         if (databases.has(index.db)) file.addIndex({ ...index, db: databases.get(index.db)! });
       const steps =
         keyspace.commands === undefined
-          ? new ScannedKeys(keyspace, () => this.#schedule()).keys()
-          : copies.get(keyspace)!.keys(this.#request, () => this.#schedule());
+          ? new ScannedKeys(keyspace, output, () => this.#schedule()).write()
+          : copies.get(keyspace)!.writeKeys(this.#request, output, () => this.#schedule());
       for (const step of steps) {
-        if (step === WAITING || step === RETRYING) yield step;
-        else if (step === undefined) yield file.take();
-        else if (step instanceof Uint8Array) file.addPart(step);
-        else if (CHECKPOINT_KEY.equals(step.key))
-          throw new CopyError(`the import into database ${step.db} has not ended, so its keys would never expire`);
-        else {
-          this.#keys++;
-          file.addKey(databases.get(step.db)!, step);
-        }
-        while (file.isFull) yield file.take();
+        yield step ?? file.take();
+        while (file.value.isFull) yield file.take();
       }
     }
+    while (file.value.isFull) yield file.take();
     yield file.finish();
+  }
+
+  /** Checks and counts the keys, and renumbers their databases. */
+  #keysInto(file: RdbFileOutput): KeyOutput {
+    return {
+      value: file.value,
+      beginKey: (db, key, expiryAtMs, encoding) => {
+        if (key.length === CHECKPOINT_KEY.length && CHECKPOINT_KEY.equals(key))
+          throw new CopyError(`the import into database ${db} has not ended, so its keys would never expire`);
+        this.#keys++;
+        file.beginKey(this.#request.databases.get(db)!, key, expiryAtMs, encoding);
+      },
+    };
   }
 
   #schedule(): void {

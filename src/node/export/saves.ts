@@ -1,3 +1,4 @@
+import type { Server } from '../../commands/core/server.ts';
 import type { SaveCause, SavedFile, ServerSaves, ShutdownOptions } from '../../commands/server-ports/saves.ts';
 import type { Database } from '../../keyspaces/database.ts';
 import { CopyError } from '../../keyspaces/keyspace-copy.ts';
@@ -24,7 +25,11 @@ const REPLACED = 'ERR a newer snapshot replaces this one';
 const WRITE_FAILED = 'ERR cannot write the file';
 const NONE: ReadonlySet<SaveCause> = new Set();
 
-type SavingNode = NodeStatus & { readonly clients: Clients; readonly initialLoad: InitialLoad };
+type SavingNode = NodeStatus & {
+  readonly clients: Clients;
+  readonly initialLoad: InitialLoad;
+  readonly server: Pick<Server, 'tuning'>;
+};
 type Ports = Pick<NodePorts, 'clock' | 'log' | 'later' | 'disk'>;
 
 /** The requests that one snapshot serves. */
@@ -261,7 +266,8 @@ export class Saves implements ServerSaves {
     const refusal = this.refusal();
     if (refusal !== undefined) return this.#end(job, refusal);
     const databases = new Map(this.#options.keyspaces.flatMap(each => databasesIn(each)).map(db => [db, db]));
-    const request = { databases, hasKeys: true, hasFieldExpiry: true };
+    const compresses = this.#node.server.tuning.get('rdbcompression') !== 'no';
+    const request = { databases, hasKeys: true, hasFieldExpiry: true, compresses };
     job.snapshot = new RdbSnapshot(request, this.#keyspaces, this.#sinkOf(job), clock, job.startTimeoutMs);
     job.snapshot.tick(job.startedMs);
   }

@@ -2,10 +2,10 @@ import { ANY_LENGTH } from '../../commands/core/key-operation.ts';
 import { knownCommand } from '../../data/command-lookup.ts';
 import { PAGE_MARK, PAGED } from '../../keyspaces/crdt/paged-dumps.ts';
 import type { KeyedDatabase } from '../../keyspaces/database.ts';
-import { CopyError, type CopyStep, WAITING } from '../../keyspaces/keyspace-copy.ts';
-import type { EncodedKey } from '../../rdb/file-output.ts';
+import { CopyError, WAITING } from '../../keyspaces/keyspace-copy.ts';
+import type { KeyOutput } from '../../rdb/file-output.ts';
 import { Payload } from '../../rdb/payload.ts';
-import { ENCODING, stringOf } from '../../rdb/value-output.ts';
+import { ENCODING } from '../../rdb/value-output.ts';
 import { slotOf } from '../../redis/slots.ts';
 import { DOLLAR, LF, MINUS } from '../../resp/ascii.ts';
 import { END_OF_KEYS, FIRST_POSITION, type ScanPosition } from '../../store/operations/key-page.ts';
@@ -34,8 +34,16 @@ type Operation<T> = (done: (result: T | CopyError) => void) => void;
 
 type Page = Exclude<Parameters<Parameters<KeyedDatabase['listKeys']>[2]>[0], { readonly unavailable: string }>;
 
+interface FoundKey {
+  readonly key: Buffer;
+  readonly expiryAtMs: number | undefined;
+  /** A string, or else a value in RDB format with its type byte. */
+  readonly value: Buffer;
+  readonly isString?: true;
+}
+
 /** What a read has found: a value, no key, or something that needs another read. */
-type Read = EncodedKey | undefined | 'long' | 'collection' | 'large collection';
+type Read = FoundKey | undefined | 'long' | 'collection' | 'large collection';
 
 type Replied = Extract<Outcome, { readonly status: 'replied' }>;
 
@@ -45,15 +53,17 @@ type Replied = Extract<Outcome, { readonly status: 'replied' }>;
  */
 export class ScannedKeys {
   readonly #database: KeyedDatabase;
+  readonly #output: KeyOutput;
   readonly #wake: () => void;
 
-  constructor(database: KeyedDatabase, wake: () => void) {
+  constructor(database: KeyedDatabase, output: KeyOutput, wake: () => void) {
+    this.#output = output;
     this.#database = database;
     this.#wake = wake;
   }
 
   /** @throws CopyError */
-  *keys(): Generator<CopyStep | Pause> {
+  *write(): Generator<undefined | Pause> {
     for (let from = FIRST_POSITION; from !== END_OF_KEYS; yield) {
       const [page] = yield* this.#all<Page>([done => this.#list(from, done)]);
       const { keys, next } = page!;
@@ -75,20 +85,26 @@ export class ScannedKeys {
     }
   }
 
-  *#pagesOf(key: Buffer): Generator<CopyStep | Pause> {
+  *#pagesOf(key: Buffer): Generator<undefined | Pause> {
     const opened = (yield* this.#all<Replied>([done => this.#dump(key, [PAGED], done)]))[0]!;
     if (opened.reply[0] === DOLLAR) return yield* this.#found([valueIn(key, opened)]);
     for (let page = 0; ; page++, yield) {
       const args = [opened.reply.subarray(1, -2), Buffer.from(String(page))];
       const bytes = (yield* this.#all<Replied>([done => this.#dump(key, args, done)]))[0]!.reply.subarray(1);
       if (bytes.length === 0) return;
-      if (page > 0) yield bytes;
-      else yield* this.#found([{ key, expiryAtMs: expiryOf(opened), encoding: bytes[0]!, parts: [bytes.subarray(1)] }]);
+      if (page > 0) this.#output.value.raw(bytes);
+      else yield* this.#found([{ key, expiryAtMs: expiryOf(opened), value: bytes }]);
     }
   }
 
-  *#found(reads: readonly Read[]): Generator<CopyStep> {
-    for (const read of reads) if (typeof read === 'object') yield { db: this.#database.policy.db, ...read };
+  *#found(reads: readonly Read[]): Generator<undefined> {
+    const output = this.#output;
+    for (const { key, expiryAtMs, value, isString } of reads.filter(read => typeof read === 'object')) {
+      output.beginKey(this.#database.policy.db, key, expiryAtMs, isString ? ENCODING.string : value[0]!);
+      if (isString) output.value.string(value);
+      else output.value.raw(value, 1);
+      if (output.value.isFull) yield;
+    }
   }
 
   /** Runs the operations, and retries those that fail. @throws CopyError */
@@ -131,8 +147,7 @@ export class ScannedKeys {
       if (found === undefined) return done(undefined);
       if (isCollection(found)) return done(found.length > SMALL_COLLECTION_BYTES ? 'large collection' : 'collection');
       if (found.length > maxValueBytes) return done('long');
-      const parts = [stringOf(found.valueInPlace())];
-      done({ key, expiryAtMs: expiryOf(found), encoding: ENCODING.string, parts });
+      done({ key, expiryAtMs: expiryOf(found), value: Buffer.from(found.valueInPlace()), isString: true });
     };
     this.#database.run({ kind: 'read', db, slot: slotOf(key), key, need, maxValueBytes }, { complete });
   }
@@ -158,11 +173,11 @@ export class ScannedKeys {
 }
 
 /** @returns undefined if the key has been deleted since it was listed. */
-function valueIn(key: Buffer, dump: Replied): EncodedKey | undefined {
+function valueIn(key: Buffer, dump: Replied): FoundKey | undefined {
   const bulk = dump.reply.subarray(dump.reply.indexOf(LF) + 1, -2);
   if (bulk.length === 0) return undefined;
   const { value } = new Payload(bulk);
-  return { key, expiryAtMs: expiryOf(dump), encoding: value[0]!, parts: [value.subarray(1)] };
+  return { key, expiryAtMs: expiryOf(dump), value };
 }
 
 function expiryOf({ expiryAtMs }: { readonly expiryAtMs: number }): number | undefined {

@@ -18,12 +18,13 @@ export function firstWord(layout: Layout, size: number): number {
   return (size & HAS_LARGE_KEY) === 0 ? layout.keyWords : 0;
 }
 
-export function writeLeaf(leaf: Leaf, out: ByteWriter): void {
+export function writeLeaf(leaf: Leaf, out: ByteWriter, isHeaderEnough = false): void {
   const { layout, size: count, bytes } = leaf;
   out.u8(layout.id);
   out.u32(leaf.next);
   out.u16(count);
   out.u16(leaf.entryBytes);
+  if (isHeaderEnough) return;
   for (let slot = 0; slot < count; slot++) {
     const size = leaf.entryWordAt(slot) & SIZE_MASK;
     let rest = size;

@@ -6,7 +6,7 @@ export interface PageSource {
   /** One more than the highest page number. */
   readonly end: PageNumber;
   /** Undefined if there is no such page or it is not persistent. Valid until the next call. */
-  encode(page: PageNumber): EncodedPage | undefined;
+  encode(page: PageNumber, isHeaderEnough?: boolean): EncodedPage | undefined;
 }
 
 /**
@@ -69,10 +69,25 @@ export class PageSnapshot {
     this.#next = 1;
   }
 
-  /** Any page that `next` has not passed, as often as needed. Valid until the next call or change. */
-  at(page: PageNumber): EncodedPage | undefined {
-    assert(page >= this.#next && page < this.#end, 'Cannot read a page: it is not in the snapshot');
-    return this.#preserved.has(page) ? this.#preserved.get(page) : this.#pages.encode(page);
+  /** As in `StoredPages`. */
+  leaf(page: PageNumber, isHeaderEnough: boolean): Buffer {
+    const { content } = this.#at(page, isHeaderEnough);
+    return isHeaderEnough ? content : Buffer.from(content);
+  }
+
+  /** As in `StoredPages`. Valid until the next change. */
+  large(page: PageNumber): Buffer {
+    return this.#at(page, false).tail!;
+  }
+
+  /** Any page that `next` has not passed, as often as needed. */
+  #at(page: PageNumber, isHeaderEnough: boolean): EncodedPage {
+    const encoded = this.#preserved.has(page) ? this.#preserved.get(page) : this.#pages.encode(page, isHeaderEnough);
+    assert(
+      encoded !== undefined && page >= this.#next && page < this.#end,
+      'Cannot read a page: it is not in the snapshot',
+    );
+    return encoded;
   }
 
   /** Discards the unread pages. */

@@ -237,19 +237,19 @@ export class PageTable {
 
   /** Starts a snapshot of the persistent pages. */
   snapshot(): PageSnapshot {
-    const pages = { end: this.memory.end, encode: (page: PageNumber) => this.encode(page) };
+    const pages = { end: this.memory.end, encode: this.encode.bind(this) };
     const snapshot = new PageSnapshot(pages, ended => this.#snapshots.delete(ended));
     this.#snapshots.add(snapshot);
     return snapshot;
   }
 
   /** The content is valid until any table's next call. Undefined if there is no such page, or it is an inner node. */
-  encode(page: PageNumber): EncodedPage | undefined {
+  encode(page: PageNumber, isHeaderEnough = false): EncodedPage | undefined {
     const kind = this.memory.kindOf(page);
     if (kind === 'large') return { page, content: LARGE_CONTENT, tail: this.memory.largeAt(page) };
     if (kind !== 'leaf') return undefined;
     out.reset();
-    writeLeaf(this.#leafOf(layoutOf(this.memory, page)).open(page), out);
+    writeLeaf(this.#leafOf(layoutOf(this.memory, page)).open(page), out, isHeaderEnough);
     return { page, content: out.view(), tail: undefined };
   }
 

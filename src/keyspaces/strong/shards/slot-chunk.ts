@@ -1,4 +1,4 @@
-import { MODULE_TYPE_NAMES } from '../../../store/records/value-type.ts';
+import { isModuleType, MODULE_TYPE_NAMES } from '../../../store/records/value-type.ts';
 
 /*
  * The keys of moving slots travel in chunks, which are part of log version 4. A key may span several pieces, and so
@@ -11,12 +11,7 @@ import { MODULE_TYPE_NAMES } from '../../../store/records/value-type.ts';
  *       expired   key: its earlier pieces are void
  *     element   name · value · number f64
  *
- * | type | name | value | number |
- * | --- | --- | --- | --- |
- * | string, list | | a part; an item | |
- * | set, zset | member | | score |
- * | hash, expiring hash | field | value | expiry |
- * | stream | a key of its sorted map | value | |
+ * Elements are those of `EachElement`, except as `isSequence` says.
  *
  * The items of an undo record begin with the index of their database, because home indexes differ between shards.
  */
@@ -35,4 +30,7 @@ export const KEY_TYPES = [
 ] as const;
 export type KeyType = (typeof KEY_TYPES)[number];
 
-export type EachElement = (name: Buffer, value: Buffer, number: number) => void;
+/** Whether the elements have no name, and a part of a string, an item or a chunk as their value. */
+export function isSequence(type: KeyType): boolean {
+  return type === 'string' || type === 'list' || isModuleType(type);
+}

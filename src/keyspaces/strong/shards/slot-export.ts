@@ -1,5 +1,5 @@
+import { type EachElement, visitElements } from '../../../commands/core/elements.ts';
 import { OpenExpiringHash } from '../../../data/collections/field-expiry/open-expiring-hash.ts';
-import { OpenChunks } from '../../../data/collections/open-chunks.ts';
 import { type Databases, INTERNAL_INDEX } from '../../../data/databases.ts';
 import type { Dataset } from '../../../data/dataset.ts';
 import { OLDEST_PROPOSED_VERSION } from '../../../data/log-version.ts';
@@ -14,7 +14,7 @@ import type { ShardCommandContext } from './shard-command-context.ts';
 import { parseRanges } from './shard-commands.ts';
 import type { SlotRange } from './shard-map.ts';
 import { NOT_SERVED } from './shard-state.ts';
-import { type EachElement, KEY_TYPES, type KeyType, Piece } from './slot-chunk.ts';
+import { isSequence, KEY_TYPES, type KeyType, Piece } from './slot-chunk.ts';
 import { bytesOfKey, compareKeys, keysIn, type SlotKey } from './slot-keys.ts';
 
 /** A chunk ends at either limit: some ten milliseconds of work. One element may be larger. */
@@ -186,13 +186,7 @@ function elementsOf(dataset: Dataset, key: Buffer, type: ValueType): Elements {
     };
   }
   const opened = dataset.collections.open(key, type);
-  const visit: Elements['visit'] = (from, count, each) => {
-    if (opened instanceof OpenExpiringHash) opened.visitWithExpiry(from, count, each);
-    else if (opened.type === 'list' || opened instanceof OpenChunks)
-      opened.visit(from, count, item => each(EMPTY, item, 0));
-    else if (opened.type === 'set') opened.visit(from, count, member => each(member, EMPTY, 0));
-    else if (opened.type === 'zset') opened.visit(from, count, (member, score) => each(member, EMPTY, score));
-    else opened.visit(from, count, (name, value) => each(name, value, 0));
-  };
+  const visit: Elements['visit'] = (from, count, each) =>
+    visitElements(type, opened, from, count, isSequence(type) ? item => each(EMPTY, item, 0) : each);
   return { type: opened instanceof OpenExpiringHash ? 'expiring hash' : type, size: opened.size, visit };
 }

@@ -1,4 +1,4 @@
-import { OpenChunks } from '../../../data/collections/open-chunks.ts';
+import { type EachElement, elementWriter } from '../../../commands/core/elements.ts';
 import { type Databases, INTERNAL_INDEX } from '../../../data/databases.ts';
 import type { Dataset } from '../../../data/dataset.ts';
 import { assert } from '../../../lib/assert.ts';
@@ -12,7 +12,7 @@ import type { ShardCommandContext } from './shard-command-context.ts';
 import { parseRanges } from './shard-commands.ts';
 import { includesSlot, type SlotRange } from './shard-map.ts';
 import { NOT_SERVED } from './shard-state.ts';
-import { type EachElement, KEY_TYPES, type KeyType, Piece } from './slot-chunk.ts';
+import { isSequence, KEY_TYPES, type KeyType, Piece } from './slot-chunk.ts';
 import { keysIn } from './slot-keys.ts';
 
 const HAS_LEFTOVERS = 'UNAVAILABLE the keys of an earlier transfer have yet to be deleted';
@@ -121,20 +121,13 @@ function adderOf(
   toOwnTime: (atMs: number) => number,
 ): EachElement {
   if (type === 'expiring hash') {
-    const hash = collections.openExpiringHash(key);
-    return (field, value, atMs) => {
-      hash.set(field, value);
-      hash.expireAt(field, toOwnTime(atMs));
-    };
+    const add = elementWriter('hash', collections.openExpiringHash(key));
+    return (field, value, atMs) => add(field, value, toOwnTime(atMs));
   }
   // The parts of a string wait in a list. Appending to the string would write all of it to the disk for each chunk.
   const opened = collections.open(key, type === 'string' ? 'list' : type);
-  return (name, value, number) => {
-    if (opened.type === 'list' || opened instanceof OpenChunks) opened.insert(opened.size, value);
-    else if (opened.type === 'set') opened.add(name);
-    else if (opened.type === 'zset') opened.set(name, number);
-    else opened.set(name, value);
-  };
+  const add = elementWriter(opened.type, opened);
+  return isSequence(type) ? (empty, item) => add(item, empty, 0) : add;
 }
 
 /** All parts but the last have the same length. */

@@ -26,7 +26,11 @@ const summary = z.object({
 /** What an RDB file must know of a shard's snapshot before its first key. */
 export type SnapshotSummary = Parsed<typeof summary>;
 
-const filter = z.object({ databases: list(natural, MAX_DB + 1), hasFieldExpiry: z.boolean() });
+const filter = z.object({
+  databases: list(natural, MAX_DB + 1),
+  hasFieldExpiry: z.boolean(),
+  compresses: z.boolean().optional(),
+});
 
 const copyMessage = z.discriminatedUnion('kind', [
   z.object({ kind: z.literal('open'), id, shard: uint32 }),

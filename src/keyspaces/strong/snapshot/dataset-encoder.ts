@@ -1,14 +1,22 @@
 import type { EncodedPage } from '../../../data/collections/pages/page-memory.ts';
 import type { PageSnapshot } from '../../../data/collections/pages/page-snapshot.ts';
+import type { StoredPages } from '../../../data/collections/stored-elements.ts';
 import type { Dataset } from '../../../data/dataset.ts';
 import type { ValueTypes } from '../../../data/value-types.ts';
+import { readerOf } from '../../../lib/byte-reader.ts';
 import type { ChunkedDoubles } from '../../../lib/chunked-array.ts';
 import { GatherWriter } from '../../../lib/gather-writer.ts';
+import type { Reservation, WorkingMemory } from '../../../lib/working-memory.ts';
 import { SLOT_COUNT } from '../../../redis/slots.ts';
+import { MAX_INLINE_VALUE } from '../../../store/memory/record-layout.ts';
 import { NO_RECORD, type RecordRef, type RecordStore } from '../../../store/record-store.ts';
+import type { ValueType } from '../../../store/records/value-type.ts';
 import { LARGE_BYTES } from '../../record-table.ts';
 import { FrameQueue } from './frame-queue.ts';
 import { type Frame, framed, PAGES } from './frames.ts';
+
+/** The views are valid until the dataset changes. @param deadline the expiry on the log's clock. */
+export type EachRecord = (key: Buffer, type: ValueType, deadline: number, value: Buffer) => void;
 
 /**
  * Encodes the keys and pages of a dataset as they were when the encoder was created.
@@ -37,7 +45,6 @@ export class DatasetEncoder {
   #changed: FrameQueue | undefined;
   #nextSlot = 0;
   #nextHash = 0;
-  #hasLentPages = false;
 
   /** @param onCleared called if the dataset is cleared. The encoder then goes on with the old store. */
   constructor(dataset: Dataset, hasTypes: boolean, onCleared: () => void, isRewindable = false) {
@@ -79,13 +86,52 @@ export class DatasetEncoder {
   }
 
   get isComplete(): boolean {
-    return this.#nextSlot === SLOT_COUNT && !this.hasPreserved && (this.#hasLentPages || this.#pages.isAtEnd);
+    return this.#nextSlot === SLOT_COUNT && !this.hasPreserved && this.#pages.isAtEnd;
   }
 
-  /** Leaves the pages out of the frames. The caller may read them in any order until `end`. */
-  lendPages(): PageSnapshot {
-    this.#hasLentPages = true;
+  /** For the caller of `visitRecords`, who may read them in any order until `end`. */
+  get pages(): StoredPages {
     return this.#pages;
+  }
+
+  /** Reads the next few keys in place, instead of `takeFrame`. @returns false if there were no more. */
+  visitRecords(isWanted: (slot: number) => boolean, each: EachRecord): boolean {
+    const { records } = this.#store;
+    const types = this.#types!;
+    if (this.hasPreserved) this.#visitPreserved(isWanted, each);
+    else if (this.#nextSlot === SLOT_COUNT) return false;
+    else if (!isWanted(this.#nextSlot)) this.#nextSlot++;
+    else {
+      // The visitor may keep a large value by reference.
+      this.#scan(KEYS_PER_VISIT, ref => {
+        const value = records.valueView(ref);
+        if (value.length > MAX_INLINE_VALUE) this.#dataset.share();
+        each(records.keyView(ref), types.typeOf(records.actorOf(ref)), records.expiryAtMs(ref), value);
+      });
+    }
+    return true;
+  }
+
+  #visitPreserved(isWanted: (slot: number) => boolean, each: EachRecord): void {
+    const parts = this.#preserved.take();
+    // Each frame has one key. One in several parts ends with its value, which may be too long to copy.
+    const long = parts.length > 2 && parts.at(-1)!.length > MAX_COPIED_BYTES ? (parts.at(-1) as Buffer) : undefined;
+    for (const input = readerOf(Buffer.concat(long ? parts.slice(0, -1) : parts)); input.remaining > 0; ) {
+      const [_length, slot, _removedAt, key] = [input.u32(), input.u16(), input.f64(), input.bytes()];
+      const [type, _version, deadline, length] = [input.u8(), input.f64(), input.f64(), input.u32()];
+      const value = long ?? input.raw(length);
+      if (isWanted(slot)) each(key, this.#types!.typeAt(type), deadline, value);
+    }
+  }
+
+  /** Advances the cursor by about this many keys of its slot, and visits those that have not changed. */
+  #scan(count: number, visit: (ref: RecordRef) => void): void {
+    const { records } = this.#store;
+    const hash = this.#store.scan(this.#nextSlot, this.#nextHash, count, ref => {
+      if (records.newestStampOf(ref) <= this.#version) visit(ref);
+    });
+    if (hash < 0) this.#nextSlot++;
+    this.#nextHash = Math.max(0, hash);
   }
 
   /** Starts again at the first key. The frames may differ from those of the last pass. */
@@ -124,17 +170,11 @@ export class DatasetEncoder {
 
   /** The next keys of the cursor's slot; empty if the slot has never had any. */
   #takeKeys(): Frame {
-    const store = this.#store;
     const slot = this.#nextSlot;
     this.#beginSlot(slot);
     const headerBytes = out.totalLength;
-    let hash = this.#nextHash;
-    while (hash >= 0 && out.totalLength < FRAME_BYTES)
-      hash = store.scan(slot, hash, KEYS_PER_SCAN, ref => {
-        if (store.records.newestStampOf(ref) <= this.#version) this.#writeKey(ref);
-      });
-    if (hash < 0) this.#nextSlot++;
-    this.#nextHash = Math.max(0, hash);
+    while (this.#nextSlot === slot && out.totalLength < FRAME_BYTES)
+      this.#scan(KEYS_PER_SCAN, ref => this.#writeKey(ref));
     return out.totalLength === headerBytes && this.#removedAt.get(slot) === 0 ? [] : this.#framed();
   }
 
@@ -177,6 +217,25 @@ export class DatasetEncoder {
 const FRAME_BYTES = 64 << 10;
 /** Keys that are encoded between two checks of the frame's length. */
 const KEYS_PER_SCAN = 4;
+const KEYS_PER_VISIT = 16;
+/** A longer part of a frame can only be a value that is kept by reference. */
+const MAX_COPIED_BYTES = 2 * LARGE_BYTES;
+
+/** Old values up to this share of the data fit into the memory that is planned for the data. */
+const UNCOUNTED_SHARE = 1 / 16;
+/** Giving up a snapshot with less than this share of the working memory would not help. */
+const SMALL_SHARE = 1 / 16;
+
+/** Counts the preserved values as working memory. @returns false if the node cannot afford them. */
+export function reservePreserved(
+  datasets: readonly DatasetEncoder[],
+  held: Reservation,
+  memory: WorkingMemory,
+): boolean {
+  const bytes = datasets.reduce((sum, each) => sum + each.preservedBytes - UNCOUNTED_SHARE * each.bytes, 0);
+  held.resize(Math.max(0, Math.floor(bytes)));
+  return memory.freeBytesOf('external') >= 0 || bytes < SMALL_SHARE * memory.limitOf('external');
+}
 
 const out = new GatherWriter(LARGE_BYTES);
 

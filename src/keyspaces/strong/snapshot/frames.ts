@@ -15,9 +15,6 @@ import type { GatherWriter } from '../../../lib/gather-writer.ts';
 export const PAGES = 0xffff;
 export const DATASET = 0xfffe;
 
-/** The snapshot bytes per time slice of a copy: a few milliseconds of small keys. */
-export const SLICE_BYTES = 32 << 10;
-
 /** A frame in parts, some of which are large values by reference. Empty if there is nothing to send. */
 export type Frame = readonly Uint8Array[];
 

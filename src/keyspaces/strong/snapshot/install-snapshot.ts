@@ -4,24 +4,12 @@ import { DATABASES_VERSION, knownVersion } from '../../../data/log-version.ts';
 import { type ByteReader, MalformedMessageError, readerOf } from '../../../lib/byte-reader.ts';
 import { readLibrary } from '../../../scripting/functions/libraries.ts';
 import { readScript } from '../../../scripting/scripts/script-cache.ts';
-import type { ValueType } from '../../../store/records/value-type.ts';
 import { ONLY_FIRST_DATABASE, readPlacements, readPosition } from '../placements.ts';
 import type { Replica } from '../replica.ts';
 import { DATASET, FrameAssembler, PAGES } from './frames.ts';
 
 /** @param position the dataset's, in `Databases.all`. */
 type OnPage = (position: number, page: PageNumber, content: Uint8Array) => void;
-
-/** A key's record in a snapshot. Times are on the log's clock. */
-export interface SnapshotRecord {
-  readonly type: ValueType;
-  readonly version: number;
-  readonly expiryAtMs: number;
-  readonly value: Buffer;
-}
-
-/** Receives a key in place of the replica. The key and the value are views of a chunk, or own their memory. */
-type OnKey = (dataset: Dataset, key: Buffer, record: SnapshotRecord) => void;
 
 /**
  * Snapshot installation (Raft's InstallSnapshot): decodes the chunks of a `SnapshotEncoder` into an empty replica.
@@ -30,15 +18,13 @@ type OnKey = (dataset: Dataset, key: Buffer, record: SnapshotRecord) => void;
 export class SnapshotInstaller {
   readonly #replica: Replica;
   readonly #onPage: OnPage;
-  readonly #onKey: OnKey | undefined;
   readonly #frames = new FrameAssembler();
   #hasBegun = false;
   /** The position of the dataset that the frames belong to. */
   #position = 0;
 
   /** @param onPage called for each page of a large collection. */
-  constructor(replica: Replica, onPage: OnPage, onKey?: OnKey) {
-    this.#onKey = onKey;
+  constructor(replica: Replica, onPage: OnPage) {
     this.#replica = replica;
     this.#onPage = onPage;
   }
@@ -65,8 +51,7 @@ export class SnapshotInstaller {
       const key = input.bytes();
       const type = this.#dataset.types.typeAt(this.#replica.expiresByLog ? input.u8() : 0);
       const record = { type, version: input.f64(), expiryAtMs: input.f64(), value: input.bytes() };
-      if (this.#onKey === undefined) this.#dataset.restore(slot, key, record);
-      else this.#onKey(this.#dataset, key, record);
+      this.#dataset.restore(slot, key, record);
     }
   }
 

@@ -1,12 +1,16 @@
 import { readerOf } from '../../../lib/byte-reader.ts';
 import { ByteWriter } from '../../../lib/byte-writer.ts';
 import { Fifo } from '../../../lib/fifo.ts';
+import type { Steps } from '../../../lib/steps.ts';
 import type { ChunkData } from '../../../raft/snapshot.ts';
+import { ChunkedOutput } from '../../../rdb/chunked-output.ts';
+import type { KeyOutput } from '../../../rdb/file-output.ts';
+import { slotOf } from '../../../redis/slots.ts';
 import { NEVER } from '../../../store/records/record.ts';
-import { CopyError, type CopyStep } from '../../keyspace-copy.ts';
+import { CopyError } from '../../keyspace-copy.ts';
 
 /*
- * The steps of a copy on their way to the node that writes the file. A chunk has whole items:
+ * The keys of a copy on their way to the node that writes the file. A chunk has whole items:
  *
  *     key       0 · database u16 · key · expiry f64 · type byte u8
  *     part      1 · bytes of the last key's value
@@ -17,21 +21,40 @@ const PART = 1;
 const FAILURE = 2;
 
 /** A chunk ends after this many time slices, even if it is empty. */
-const SLICES_PER_CHUNK = 8;
+const SLICES_PER_CHUNK = 4;
 
-/** Splits the steps of a copy into chunks, on demand. */
-export class KeyChunks {
-  readonly #steps: Iterator<CopyStep>;
-  /** Parts that have not been sent, except for the first `#sentBytes` of the first one. */
-  readonly #parts = new Fifo<Uint8Array>();
-  #sentBytes = 0;
+/** Encodes the keys of a copy in chunks, on demand. */
+export class KeyChunks implements KeyOutput {
+  readonly value = new ChunkedOutput();
+  readonly #steps: Steps<void>;
+  /** Each writes an item that has not been sent. They precede what is in `value`. */
+  readonly #items = new Fifo<(out: ByteWriter) => void>();
   #last: (ChunkData & { readonly offset: number }) | undefined;
 
-  constructor(steps: Iterator<CopyStep>) {
-    this.#steps = steps;
+  constructor(writeKeys: (output: KeyOutput) => Steps<void>) {
+    this.#steps = writeKeys(this);
   }
 
-  /** As `SnapshotEncoder.read`. A chunk is never empty, so that each has its own offset. */
+  beginKey(db: number, view: Uint8Array, expiryAtMs: number | undefined, encoding: number): void {
+    const key = Buffer.from(view);
+    this.#queueParts();
+    this.#items.put(out => {
+      out.u8(KEY);
+      out.u16(db);
+      out.bytes(key);
+      out.f64(expiryAtMs ?? NEVER);
+      out.u8(encoding);
+    });
+  }
+
+  #queueParts(): void {
+    while (this.value.unreadBytes > 0) {
+      const part = this.value.take();
+      this.#items.put(out => writePart(out, part));
+    }
+  }
+
+  /** As `SnapshotEncoder.read`, but the last item may exceed `maxBytes`. No chunk is empty, so each has its own offset. */
   read(offset: number, maxBytes: number): ChunkData | undefined {
     const last = this.#last;
     if (offset === last?.offset) return last;
@@ -53,27 +76,14 @@ export class KeyChunks {
   /** @returns whether the copy has ended. */
   #fill(out: ByteWriter, maxBytes: number): boolean {
     for (let slices = 0; out.length < maxBytes && slices < SLICES_PER_CHUNK; ) {
-      const part = this.#parts.peek();
-      if (part !== undefined) {
-        const piece = part.subarray(this.#sentBytes, this.#sentBytes + maxBytes - out.length);
-        writePart(out, piece);
-        this.#sentBytes += piece.length;
-        if (this.#sentBytes < part.length) continue;
-        this.#parts.drop();
-        this.#sentBytes = 0;
-        continue;
-      }
-      const { done, value: step } = this.#steps.next() as IteratorResult<CopyStep, undefined>;
-      if (done) return true;
-      if (step === undefined) slices++;
-      else if (step instanceof Uint8Array) this.#parts.put(step);
-      else {
-        out.u8(KEY);
-        out.u16(step.db);
-        out.bytes(step.key);
-        out.f64(step.expiryAtMs ?? NEVER);
-        out.u8(step.encoding);
-        for (const each of step.parts) this.#parts.put(each);
+      if (this.#items.isEmpty) {
+        const { done } = this.#steps.next();
+        this.#queueParts();
+        if (done && this.#items.isEmpty) return true;
+        slices++;
+      } else {
+        this.#items.peek()!(out);
+        this.#items.drop();
       }
     }
     return false;
@@ -85,15 +95,21 @@ function writePart(out: ByteWriter, part: Uint8Array): void {
   out.bytes(part);
 }
 
-/** Decodes a chunk of `KeyChunks`. The steps are views of it. @throws CopyError */
-export function* stepsIn(chunk: Uint8Array): Generator<CopyStep> {
-  for (const input = readerOf(Buffer.from(chunk.buffer, chunk.byteOffset, chunk.length)); input.remaining > 0; ) {
-    const kind = input.u8();
-    if (kind === FAILURE) throw new CopyError(input.bytes().toString());
-    if (kind === PART) yield input.bytes();
-    else {
-      const [db, key, atMs, encoding] = [input.u16(), input.bytes(), input.f64(), input.u8()];
-      yield { db, key, expiryAtMs: atMs === NEVER ? undefined : atMs, encoding, parts: [] };
+/** Returns a function that copies the wanted keys from each chunk in turn. It may throw a `CopyError`. */
+export function chunkReader(output: KeyOutput, isWanted: (slot: number) => boolean): (chunk: Uint8Array) => void {
+  let isCopying = false;
+  return ({ buffer, byteOffset, length }) => {
+    for (const input = readerOf(Buffer.from(buffer, byteOffset, length)); input.remaining > 0; ) {
+      const kind = input.u8();
+      if (kind === FAILURE) throw new CopyError(input.bytes().toString());
+      if (kind === PART) {
+        const part = input.bytes();
+        if (isCopying) output.value.raw(part);
+      } else {
+        const [db, key, atMs, encoding] = [input.u16(), input.bytes(), input.f64(), input.u8()];
+        isCopying = isWanted(slotOf(key));
+        if (isCopying) output.beginKey(db, key, atMs === NEVER ? undefined : atMs, encoding);
+      }
     }
-  }
+  };
 }

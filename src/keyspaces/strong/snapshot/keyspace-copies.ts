@@ -9,7 +9,7 @@ import { ChangeCounts } from './change-counts.ts';
 import type { CopyMessage, SendCopyMessage } from './copy-messages.ts';
 import { RemoteSnapshot, type SnapshotDone } from './remote-snapshot.ts';
 import { SnapshotServer } from './snapshot-server.ts';
-import { copyRequest, SnapshotSet } from './snapshot-set.ts';
+import { SnapshotSet } from './snapshot-set.ts';
 
 const ID_BYTES = 12;
 /** A copy that still lacks a shard after this long releases the snapshots of the others. */
@@ -39,7 +39,7 @@ export class KeyspaceCopies {
     this.#db = db;
     this.#host = host;
     this.#send = (to, message) => void host.send(to, encodeStrong(db, { type: 'copy', message }));
-    this.#server = new SnapshotServer(host.clock, this.#send, filter => copyRequest(shards, db, filter));
+    this.#server = new SnapshotServer(host.clock, this.#send, db);
     this.changes = new ChangeCounts(shards, host.clock, this.#send);
   }
 

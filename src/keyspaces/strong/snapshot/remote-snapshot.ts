@@ -1,12 +1,12 @@
 import type { Peer } from '../../../peers/peer.ts';
 import type { Clock } from '../../../ports/clock.ts';
 import type { ChunkData } from '../../../raft/snapshot.ts';
-import { CopyError, type CopyStep, WAITING } from '../../keyspace-copy.ts';
+import type { KeyOutput } from '../../../rdb/file-output.ts';
+import { CopyError, type CopySteps, WAITING } from '../../keyspace-copy.ts';
 import type { ShardId } from '../shards/shard-map.ts';
 import type { CopyMessage, SendCopyMessage } from './copy-messages.ts';
-import { stepsIn } from './key-chunks.ts';
-import type { CopyRequest } from './replica-copy.ts';
-import type { ShardSnapshot } from './shard-snapshot.ts';
+import { chunkReader } from './key-chunks.ts';
+import type { CopyRequest, ShardSnapshot } from './shard-snapshot.ts';
 
 /** After this long a `read` is repeated, or a `keep` is sent. */
 const RESEND_MS = 1_000;
@@ -55,7 +55,7 @@ export class RemoteSnapshot {
     else if (message.kind === 'opened' && this.#opened !== undefined)
       this.#resume({
         summary: message.summary,
-        keys: (request, wake) => this.#keys(request, wake),
+        writeKeys: (request, output, wake) => this.#writeKeys(request, output, wake),
         end: () => this.#end(),
       });
     else if (message.kind === 'chunk' && message.offset === this.#offset) {
@@ -71,10 +71,15 @@ export class RemoteSnapshot {
       this.#send(offset === undefined ? { kind: 'keep', id } : this.#readAt(offset));
   }
 
-  *#keys({ databases, hasFieldExpiry }: CopyRequest, wake: () => void): Generator<CopyStep | typeof WAITING> {
-    this.#filter = { databases: [...databases.keys()], hasFieldExpiry };
+  *#writeKeys({ databases, hasFieldExpiry, isWanted }: CopyRequest, output: KeyOutput, wake: () => void): CopySteps {
+    this.#filter = {
+      databases: [...databases.keys()],
+      hasFieldExpiry,
+      compresses: output.value.compression !== 'none',
+    };
+    const read = chunkReader(output, isWanted);
     for (const chunk of this.#chunks(wake)) {
-      if (chunk !== WAITING) yield* stepsIn(chunk);
+      if (chunk !== WAITING) read(chunk);
       yield chunk === WAITING ? WAITING : undefined;
     }
   }

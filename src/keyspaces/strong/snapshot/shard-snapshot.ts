@@ -1,21 +1,32 @@
-import type { WorkingMemory } from '../../../lib/working-memory.ts';
+import { PageTable } from '../../../data/collections/pages/page-table.ts';
+import type { LogTime } from '../../../data/execution-context.ts';
+import type { Steps } from '../../../lib/steps.ts';
+import { Reservation, type WorkingMemory } from '../../../lib/working-memory.ts';
+import type { KeyOutput } from '../../../rdb/file-output.ts';
+import { slotFilter } from '../../../redis/slots.ts';
 import { encodeCatalog } from '../../../search/schema/catalog.ts';
-import { CopyError, type CopyStep, type WAITING } from '../../keyspace-copy.ts';
+import { CopyError, type CopyFilter, type CopySteps } from '../../keyspace-copy.ts';
 import { ROOT_SHARD, runsOf } from '../shards/shard-map.ts';
 import type { StateMachine } from '../state-machine.ts';
 import type { SnapshotSummary } from './copy-messages.ts';
-import { SLICE_BYTES } from './frames.ts';
-import { type CopyRequest, ReplicaCopy } from './replica-copy.ts';
-import { SnapshotEncoder } from './snapshot.ts';
+import { DatasetEncoder, reservePreserved } from './dataset-encoder.ts';
+import { KeyEncoder } from './key-encoder.ts';
 
 const NO_MEMORY =
   'too many keys have changed meanwhile to keep their old values: try again, or give the node more memory';
 
+/** What a copy reads of a shard. */
+export interface CopyRequest extends Omit<CopyFilter, 'slots'> {
+  /** The number of the keyspace's first database. */
+  readonly firstDb: number;
+  isWanted(slot: number): boolean;
+}
+
 /** A shard at one log index, on this node or another one. */
 export interface ShardSnapshot {
   readonly summary: SnapshotSummary;
-  /** As `KeyspaceCopy.keys`. */
-  keys(request: CopyRequest, wake: () => void): Iterable<CopyStep | typeof WAITING>;
+  /** As in `KeyspaceCopy`. */
+  writeKeys(request: CopyRequest, output: KeyOutput, wake: () => void): CopySteps;
   /** Stops copying on write. Call this in any case. */
   end(): void;
 }
@@ -24,7 +35,11 @@ export interface ShardSnapshot {
 export class LocalSnapshot implements ShardSnapshot {
   readonly summary: SnapshotSummary;
   hasEnded = false;
-  readonly #encoder: SnapshotEncoder;
+  /** Those that have yet to be read, by the index of their database. */
+  readonly #datasets = new Map<number, DatasetEncoder>();
+  readonly #time: LogTime;
+  readonly #scratch: PageTable;
+  #held: Reservation | undefined;
 
   /** The state machine must be between two log entries. */
   constructor({ replica, shard: { id, map, catalog } }: StateMachine) {
@@ -41,35 +56,49 @@ export class LocalSnapshot implements ShardSnapshot {
       libraries: id === ROOT_SHARD ? libraries.all().map(({ name, code }) => ({ name, code })) : [],
       ...(id === ROOT_SHARD && { catalog: encodeCatalog(catalog) }),
     };
-    this.#encoder = new SnapshotEncoder(0, replica, { outlivesFlush: true });
+    this.#time = { ...replica.header.time };
+    this.#scratch = new PageTable({ hashKey: databases.at(0).store.hashKey });
+    for (const each of databases.filled) this.#datasets.set(each.dbIndex, new DatasetEncoder(each, true, () => {}));
   }
 
-  *keys(request: CopyRequest): Generator<CopyStep> {
-    const steps = new ReplicaCopy(request, this.summary.slots, this.#encoder.lendPages()).keys(this.#slices());
-    while (!this.hasEnded) {
-      const { done, value } = steps.next();
-      if (done) return;
-      yield value;
-    }
+  *writeKeys(request: CopyRequest, output: KeyOutput): Generator<undefined, void> {
+    for (const steps = this.#write(request, output); !this.hasEnded; yield) if (steps.next().done) return;
     throw new CopyError(NO_MEMORY);
   }
 
-  /** Ends the snapshot if its old values do not fit, which makes `keys` fail. Call this often. */
-  checkMemory(memory: WorkingMemory): void {
-    if (!this.#encoder.fitsIn(memory)) this.end();
+  *#write({ databases, firstDb, hasFieldExpiry, ...request }: CopyRequest, output: KeyOutput): Steps<void> {
+    // A key in a slot that the shard does not own may have arrived only in part.
+    const isOwned = slotFilter(this.summary.slots);
+    const isWanted = (slot: number): boolean => isOwned(slot) && request.isWanted(slot);
+    const source = { time: this.#time, scratch: this.#scratch, hasFieldExpiry, isWanted };
+    for (const dbIndex of this.#datasets.keys()) if (!databases.has(firstDb + dbIndex)) this.#release(dbIndex);
+    const encoders = new Map<number, KeyEncoder>();
+    for (const [dbIndex, dataset] of this.#datasets)
+      encoders.set(dbIndex, new KeyEncoder({ ...source, dataset, db: firstDb + dbIndex }, output));
+    for (const [dbIndex, encoder] of encoders) {
+      while (yield* encoder.writeSome())
+        // Old records hold memory, so those of later databases do not wait for their turn.
+        for (const [other, dataset] of this.#datasets)
+          if (dataset.hasPreserved) yield* encoders.get(other)!.writeSome();
+      this.#release(dbIndex);
+      encoders.delete(dbIndex);
+    }
   }
 
-  *#slices(): Generator<Uint8Array> {
-    for (let offset = 0; ; ) {
-      const { data, isLast } = this.#encoder.read(offset, SLICE_BYTES)!;
-      yield data;
-      if (isLast) return;
-      offset += data.length;
-    }
+  #release(dbIndex: number): void {
+    this.#datasets.get(dbIndex)!.end();
+    this.#datasets.delete(dbIndex);
+  }
+
+  /** Ends the snapshot if its old values do not fit, which makes `writeKeys` fail. Call this often. */
+  checkMemory(memory: WorkingMemory): void {
+    this.#held ??= new Reservation(memory, 'external');
+    if (!reservePreserved([...this.#datasets.values()], this.#held, memory)) this.end();
   }
 
   end(): void {
     this.hasEnded = true;
-    this.#encoder.end();
+    this.#held?.release();
+    for (const dbIndex of this.#datasets.keys()) this.#release(dbIndex);
   }
 }

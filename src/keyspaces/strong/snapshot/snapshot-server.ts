@@ -1,10 +1,8 @@
 import type { Peer } from '../../../peers/peer.ts';
 import type { Clock } from '../../../ports/clock.ts';
-import type { CopyFilter } from '../../keyspace-copy.ts';
 import type { Shard } from '../shard.ts';
 import type { CopyMessage, SendCopyMessage } from './copy-messages.ts';
 import { KeyChunks } from './key-chunks.ts';
-import type { CopyRequest } from './replica-copy.ts';
 import type { LocalSnapshot } from './shard-snapshot.ts';
 
 const CHUNK_BYTES = 128 << 10;
@@ -23,11 +21,11 @@ interface Served {
 export class SnapshotServer {
   readonly #clock: Clock;
   readonly #send: SendCopyMessage;
-  readonly #requestFor: (filter: CopyFilter) => CopyRequest;
+  readonly #firstDb: number;
   readonly #served = new Map<string, Served>();
 
-  constructor(clock: Clock, send: SendCopyMessage, requestFor: (filter: CopyFilter) => CopyRequest) {
-    this.#requestFor = requestFor;
+  constructor(clock: Clock, send: SendCopyMessage, firstDb: number) {
+    this.#firstDb = firstDb;
     this.#clock = clock;
     this.#send = send;
   }
@@ -55,7 +53,9 @@ export class SnapshotServer {
     const served = this.#served.get(id)!;
     if (served.keys === undefined) {
       const databases = new Map(filter.databases.map(db => [db, db]));
-      served.keys = new KeyChunks(snapshot.keys(this.#requestFor({ ...filter, databases })));
+      const request = { ...filter, databases, firstDb: this.#firstDb, isWanted: () => true };
+      served.keys = new KeyChunks(output => snapshot.writeKeys(request, output));
+      served.keys.value.compression = filter.compresses === false ? 'none' : 'fast';
     }
     // Only a delayed duplicate has an offset that is no longer available.
     const chunk = served.keys.read(offset, CHUNK_BYTES);

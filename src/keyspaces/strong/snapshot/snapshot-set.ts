@@ -1,11 +1,10 @@
-import { SLOT_COUNT, slotOf } from '../../../redis/slots.ts';
+import type { KeyOutput } from '../../../rdb/file-output.ts';
+import { SLOT_COUNT } from '../../../redis/slots.ts';
 import { savedIndexes } from '../../../search/schema/catalog.ts';
-import type { CopyFilter, CopyStep, KeyspaceCopy, WAITING } from '../../keyspace-copy.ts';
-import { Replica } from '../replica.ts';
+import type { CopyFilter, CopySteps, KeyspaceCopy } from '../../keyspace-copy.ts';
 import { ALL_SLOTS, ownerOf, ROOT_SHARD, type ShardId, splitByServer } from '../shards/shard-map.ts';
 import type { ShardSet } from '../shards/shard-set.ts';
 import type { SnapshotSummary } from './copy-messages.ts';
-import type { CopyRequest } from './replica-copy.ts';
 import type { ShardSnapshot } from './shard-snapshot.ts';
 import { SlotCoverage } from './slot-coverage.ts';
 
@@ -64,7 +63,7 @@ export class SnapshotSet implements KeyspaceCopy {
     return new Map(Array.from(this.#snapshots, ([id, { summary }]) => [id, summary.changes]));
   }
 
-  *keys(filter: CopyFilter, wake: () => void): Generator<CopyStep | typeof WAITING> {
+  *writeKeys(filter: CopyFilter, output: KeyOutput, wake: () => void): CopySteps {
     const coverage = new SlotCoverage(this.#summaries);
     const sources = new Array<SnapshotSummary | undefined>(SLOT_COUNT);
     for (const { first, last } of filter.slots ?? [ALL_SLOTS])
@@ -72,12 +71,8 @@ export class SnapshotSet implements KeyspaceCopy {
     const needed = new Set(sources);
     for (const snapshot of this.#snapshots.values()) if (!needed.has(snapshot.summary)) snapshot.end();
     for (const snapshot of this.#snapshots.values().filter(({ summary }) => needed.has(summary))) {
-      let isWanted = true;
-      for (const step of snapshot.keys(copyRequest(this.#shards, this.#firstDb, filter), wake)) {
-        const isKey = typeof step === 'object' && !(step instanceof Uint8Array);
-        if (isKey) isWanted = sources[slotOf(step.key)] === snapshot.summary;
-        if (isWanted || typeof step !== 'object') yield step;
-      }
+      const isWanted = (slot: number): boolean => sources[slot] === snapshot.summary;
+      yield* snapshot.writeKeys({ ...filter, firstDb: this.#firstDb, isWanted }, output, wake);
       snapshot.end();
     }
   }
@@ -85,9 +80,4 @@ export class SnapshotSet implements KeyspaceCopy {
   end(): void {
     for (const snapshot of this.#snapshots.values()) snapshot.end();
   }
-}
-
-export function copyRequest(shards: ShardSet, firstDb: number, { databases, hasFieldExpiry }: CopyFilter): CopyRequest {
-  const { store } = shards.root.group.machine.databases.at(0);
-  return { databases, hasFieldExpiry, firstDb, newScratch: () => new Replica(() => store.createEmpty()) };
 }

@@ -1,4 +1,3 @@
-import type { PageSnapshot } from '../../../data/collections/pages/page-snapshot.ts';
 import { DATABASES_VERSION } from '../../../data/log-version.ts';
 import { Fifo } from '../../../lib/fifo.ts';
 import { GatherWriter } from '../../../lib/gather-writer.ts';
@@ -10,13 +9,8 @@ import { writeScript } from '../../../scripting/scripts/script-cache.ts';
 import { LARGE_BYTES } from '../../record-table.ts';
 import { writePlacements, writePosition } from '../placements.ts';
 import type { Replica } from '../replica.ts';
-import { DatasetEncoder } from './dataset-encoder.ts';
+import { DatasetEncoder, reservePreserved } from './dataset-encoder.ts';
 import { DATASET, type Frame, framed } from './frames.ts';
-
-/** Old values up to this share of the data fit into the memory that is planned for the data. */
-const UNCOUNTED_SHARE = 1 / 16;
-/** Giving up a snapshot with less than this share of the working memory would not help. */
-const SMALL_SHARE = 1 / 16;
 
 const out = new GatherWriter(LARGE_BYTES);
 
@@ -34,7 +28,6 @@ export class SnapshotEncoder {
   #header: Frame | undefined;
   #held: Reservation | undefined;
   #hasEnded = false;
-  #hasLentPages = false;
   /** Encoded parts that have not been read yet, except for the first `#readBytes` of the first one. */
   #unread = new Fifo<Uint8Array>();
   #readBytes = 0;
@@ -63,12 +56,6 @@ export class SnapshotEncoder {
     this.#readBytes = 0;
     this.#recent = [];
     for (const part of header) this.#unread.put(part);
-  }
-
-  /** As `DatasetEncoder.lendPages`, by the position of the dataset. Call this before the first `read`. */
-  lendPages(): readonly PageSnapshot[] {
-    this.#hasLentPages = true;
-    return this.#datasets.map(dataset => dataset.lendPages());
   }
 
   /** @returns undefined if the offset is neither the next nor a recent one, or the snapshot has ended. */
@@ -128,10 +115,8 @@ export class SnapshotEncoder {
 
   /** Counts the preserved values as working memory. Call this often. @returns false if the node cannot afford them. */
   fitsIn(memory: WorkingMemory): boolean {
-    const bytes = this.#datasets.reduce((sum, each) => sum + each.preservedBytes - UNCOUNTED_SHARE * each.bytes, 0);
     this.#held ??= new Reservation(memory, 'external');
-    this.#held.resize(Math.max(0, Math.floor(bytes)));
-    return memory.freeBytesOf('external') >= 0 || bytes < SMALL_SHARE * memory.limitOf('external');
+    return reservePreserved(this.#datasets, this.#held, memory);
   }
 
   /** Stops copying on write and frees the preserved records. A follower that still needs a snapshot gets a new one. */
@@ -151,7 +136,7 @@ export class SnapshotEncoder {
     const next = datasets.find(({ hasPreserved }) => hasPreserved) ?? datasets.find(({ isComplete }) => !isComplete)!;
     if (next === this.#current) {
       const frame = next.takeFrame();
-      if (next.isComplete && !this.#hasLentPages && this.#header === undefined) next.end();
+      if (next.isComplete && this.#header === undefined) next.end();
       return frame;
     }
     this.#current = next;

@@ -1,0 +1,227 @@
+import { CommandError } from '../../../commands/core/command-error.ts';
+import { visitElements } from '../../../commands/core/elements.ts';
+import { encodeModuleValue } from '../../../commands/modules/module-types.ts';
+import { Stream } from '../../../commands/streams/stream.ts';
+import { ENTRIES, idIn } from '../../../commands/streams/stream-keys.ts';
+import { pairsOf, writeStreamState } from '../../../commands/streams/stream-rdb.ts';
+import { EntryParts } from '../../../commands/streams/stream-values.ts';
+import { ENCODINGS } from '../../../data/collections/encodings.ts';
+import { hasDeadlines, isTree } from '../../../data/collections/open-collection.ts';
+import type { PageTable } from '../../../data/collections/pages/page-table.ts';
+import { type StoredElement, StoredElements } from '../../../data/collections/stored-elements.ts';
+import { TreeSortedMap } from '../../../data/collections/tree/tree-sorted-map.ts';
+import type { LogTime } from '../../../data/execution-context.ts';
+import { rangeOf } from '../../../lib/byte-range.ts';
+import { stable } from '../../../lib/own-bytes.ts';
+import type { Steps } from '../../../lib/steps.ts';
+import { EXPIRING_HASH } from '../../../rdb/expiring-hashes.ts';
+import type { KeyOutput } from '../../../rdb/file-output.ts';
+import { MODULE_VALUE } from '../../../rdb/module-values.ts';
+import type { RdbOutput } from '../../../rdb/rdb-output.ts';
+import { MAX_NODE_BYTES, MAX_NODE_ENTRIES, StreamNode, StreamOutput } from '../../../rdb/stream-output.ts';
+import { ENCODING, isTableType, TABLE_ENCODINGS, type TableType, writeElement } from '../../../rdb/value-output.ts';
+import { MAX_INLINE_VALUE } from '../../../store/memory/record-layout.ts';
+import { NEVER } from '../../../store/records/record.ts';
+import { isModuleType, type ModuleTypeName, type ValueType } from '../../../store/records/value-type.ts';
+import { CopyError } from '../../keyspace-copy.ts';
+import type { DatasetEncoder, EachRecord } from './dataset-encoder.ts';
+
+/** The work of one time slice, in bytes: a few milliseconds. */
+const SLICE_BYTES = 256 << 10;
+/** What a key, an element or a leaf counts as, besides its bytes. */
+const ITEM_BYTES = 128;
+const FREED_PAGES_PER_SLICE = 500;
+
+export interface KeySource {
+  readonly dataset: DatasetEncoder;
+  readonly db: number;
+  /** That of the snapshot. */
+  readonly time: LogTime;
+  /** Holds the consumer groups of one stream at a time. */
+  readonly scratch: PageTable;
+  readonly hasFieldExpiry: boolean;
+  isWanted(slot: number): boolean;
+}
+
+/** Begins the current key with this type byte. @returns the output for its value. */
+type Begin = (encoding: number) => RdbOutput;
+
+/**
+ * Writes the keys of a dataset's snapshot in RDB format, straight from their records and pages. Collections get the
+ * plain encodings, which Redis converts to its compact ones as it loads them. Those have a count first, so a large
+ * collection is read twice.
+ */
+export class KeyEncoder {
+  readonly #source: KeySource;
+  readonly #output: KeyOutput;
+  /** The keys that may take more than a time slice. The store must not change during a scan, so they wait for its end. */
+  readonly #deferred: Steps<void>[] = [];
+  #spentBytes = 0;
+  #slices = 0;
+
+  constructor(source: KeySource, output: KeyOutput) {
+    this.#source = source;
+    this.#output = output;
+  }
+
+  /** Writes whole keys, for about one time slice. @returns false at the end. @throws CopyError */
+  *writeSome(): Steps<boolean> {
+    const { dataset, isWanted } = this.#source;
+    for (const slices = this.#slices; slices === this.#slices; ) {
+      if (!dataset.visitRecords(isWanted, this.#visit)) return false;
+      while (this.#deferred.length > 0) yield* this.#deferred.pop()!;
+      if (this.#spend(0)) yield;
+    }
+    return true;
+  }
+
+  /** @returns whether the time slice has ended. */
+  #spend(bytes: number): boolean {
+    this.#spentBytes += ITEM_BYTES + bytes;
+    if (this.#spentBytes < SLICE_BYTES) return false;
+    this.#spentBytes = 0;
+    this.#slices++;
+    return true;
+  }
+
+  readonly #visit: EachRecord = (key, type, deadline, record) => {
+    this.#spentBytes += ITEM_BYTES + key.length + record.length;
+    if (!this.#isLive(deadline)) return;
+    const isLong = record.length > MAX_INLINE_VALUE;
+    if (type === 'string' && record.length < SLICE_BYTES / 4)
+      this.#begin(key, deadline, ENCODING.string).string(record);
+    else if (isTableType(type) && !isTree(record) && !hasDeadlines(record))
+      this.#writePacked(type, record, this.#begin(key, deadline, TABLE_ENCODINGS[type]));
+    else
+      this.#deferred.push(this.#write(Buffer.from(key), type, deadline, isLong ? stable(record) : Buffer.from(record)));
+  };
+
+  #isLive(deadline: number): boolean {
+    return deadline === NEVER || deadline > this.#source.time.ms;
+  }
+
+  #begin(key: Buffer, deadline: number, encoding: number): RdbOutput {
+    const { db, time } = this.#source;
+    this.#output.beginKey(db, key, deadline === NEVER ? undefined : deadline + time.offsetMs, encoding);
+    return this.#output.value;
+  }
+
+  #writePacked(type: TableType, record: Buffer, out: RdbOutput): void {
+    const packed = ENCODINGS[type].pack(rangeOf(record));
+    out.count(packed.size);
+    visitElements(type, packed, 0, packed.size, (name, value, score) => writeElement(out, type, name, value, score));
+    this.#spentBytes += ITEM_BYTES * packed.size;
+  }
+
+  *#write(key: Buffer, type: ValueType, deadline: number, record: Buffer): Steps<void> {
+    const begin: Begin = encoding => this.#begin(key, deadline, encoding);
+    if (type === 'string') {
+      begin(ENCODING.string).string(record);
+      return yield;
+    }
+    const elements = new StoredElements(type, record, this.#source.dataset.pages);
+    try {
+      if (type === 'stream') yield* this.#writeStream(elements, begin);
+      else if (isModuleType(type)) yield* this.#writeModuleValue(type, elements, begin(MODULE_VALUE));
+      else if (hasDeadlines(record)) yield* this.#writeExpiringHash(elements, begin);
+      else yield* this.#writeTree(type, elements, begin(TABLE_ENCODINGS[type]));
+    } catch (error) {
+      if (!(error instanceof CommandError)) throw error;
+      const name = JSON.stringify(key.toString());
+      throw new CopyError(`the key ${name} of database ${this.#source.db} cannot be read: ${error.message}`);
+    }
+  }
+
+  *#forEach(elements: StoredElements, each: (element: StoredElement) => void): Steps<void> {
+    for (const element of elements.read()) {
+      each(element);
+      if (this.#spend(element.name.length + element.value.length)) yield;
+    }
+  }
+
+  *#writeTree(type: TableType, elements: StoredElements, out: RdbOutput): Steps<void> {
+    let count = 0;
+    for (const size of elements.leafSizes()) {
+      count += size;
+      if (this.#spend(0)) yield;
+    }
+    out.count(count);
+    yield* this.#forEach(elements, ({ name, value, number }) => writeElement(out, type, name, value, number));
+  }
+
+  *#writeExpiringHash(fields: StoredElements, begin: Begin): Steps<void> {
+    const unixMs = (deadline: number): number => Math.round(deadline + this.#source.time.offsetMs);
+    let [count, earliestMs] = [0, Number.POSITIVE_INFINITY];
+    yield* this.#forEach(fields, ({ number: deadline }) => {
+      if (!this.#isLive(deadline)) return;
+      count++;
+      if (deadline !== NEVER) earliestMs = Math.min(earliestMs, unixMs(deadline));
+    });
+    if (count === 0) return;
+    const expires = this.#source.hasFieldExpiry && earliestMs !== Number.POSITIVE_INFINITY;
+    const out = begin(expires ? EXPIRING_HASH : ENCODING.hashTable);
+    if (expires) out.littleEndian(earliestMs, 8);
+    out.count(count);
+    yield* this.#forEach(fields, ({ name, value, number: deadline }) => {
+      if (!this.#isLive(deadline)) return;
+      if (expires) out.count(deadline === NEVER ? 0 : unixMs(deadline) - earliestMs + 1);
+      writeElement(out, 'hash', name, value, 0);
+    });
+  }
+
+  *#writeModuleValue(type: ModuleTypeName, chunks: StoredElements, out: RdbOutput): Steps<void> {
+    for (const part of encodeModuleValue(type, () => Iterator.from(chunks.read()).map(({ name }) => stable(name)))) {
+      if (part !== undefined) out.raw(part);
+      if (this.#spend(part?.length ?? SLICE_BYTES)) yield;
+    }
+  }
+
+  /** The state and the groups come before the entries in the sorted map, and after them in the file. */
+  *#writeStream(elements: StoredElements, begin: Begin): Steps<void> {
+    const { scratch } = this.#source;
+    const metadata = new TreeSortedMap(scratch);
+    const startsNode = nodeSplitter();
+    let [nodeCount, length] = [0, 0];
+    let firstId: bigint | undefined;
+    yield* this.#forEach(elements, ({ name, value }) => {
+      if (name[0] !== ENTRIES[0]) return void metadata.set(name, value);
+      if (startsNode(value)) nodeCount++;
+      length++;
+      firstId ??= idIn(name, ENTRIES);
+    });
+    const stream = new Stream(metadata);
+    const rest = new StreamOutput(stream.state.idempotency !== undefined, this.#output.value);
+    begin(rest.encoding).count(nodeCount);
+    yield* this.#writeNodes(elements, this.#output.value);
+    for (const _ of writeStreamState(stream, { length, firstId }, rest, true)) yield;
+    metadata.release();
+    while (scratch.freeReleased(FREED_PAGES_PER_SLICE) === FREED_PAGES_PER_SLICE) yield;
+  }
+
+  *#writeNodes(elements: StoredElements, out: RdbOutput): Steps<void> {
+    const startsNode = nodeSplitter();
+    let node: StreamNode | undefined;
+    yield* this.#forEach(elements, ({ name, value }) => {
+      if (name[0] !== ENTRIES[0]) return;
+      const id = idIn(name, ENTRIES);
+      const pairs = pairsOf({ id, parts: new EntryParts(value) });
+      if (startsNode(value)) {
+        node?.writeTo(out);
+        node = new StreamNode(id, pairs);
+      }
+      node!.add(id, pairs);
+    });
+    node?.writeTo(out);
+  }
+}
+
+/** Returns a function that tells for each entry of a stream in turn whether it begins a node. */
+function nodeSplitter(): (entry: Buffer) => boolean {
+  let [count, bytes] = [MAX_NODE_ENTRIES, 0];
+  return ({ length }) => {
+    bytes += length;
+    if (++count <= MAX_NODE_ENTRIES && bytes <= MAX_NODE_BYTES) return false;
+    [count, bytes] = [1, length];
+    return true;
+  };
+}
