@@ -48,6 +48,9 @@ export const MASTERS_VERSION: LogVersion = 5;
 /** The first version whose entries carry `ExecutionContext.workingLimits`. */
 export const WORKING_LIMITS_VERSION: LogVersion = 6;
 
+/** The first version with the internal command `load-keys`. */
+export const LOAD_VERSION: LogVersion = 6;
+
 /** Validates the version of a committed entry or a snapshot. A replica can neither apply nor skip a newer one. */
 export function knownVersion(version: number): LogVersion {
   assert(

@@ -2,6 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { ServerNode } from '../commands/server-ports/cluster.ts';
 import type { ServerKeyspace } from '../commands/server-ports/keyspaces.ts';
 import type { Config } from '../config/config.ts';
+import { StrongKeyspace } from '../keyspaces/strong/strong-keyspace.ts';
 import type { DatasetOffer } from '../membership/bootstrap/initial-dataset.ts';
 import type { Saves } from '../node/export/saves.ts';
 import type { InitialLoad } from '../node/initial-load.ts';
@@ -73,6 +74,8 @@ export interface RunningNode {
   clientBytes(): number;
   /** @param onProgress see `Session`. */
   openLoaderSession(onProgress: () => void): LoaderSession;
+  /** Undefined for a database of another kind. */
+  strongKeyspace(db: number): StrongKeyspace | undefined;
   /** The members of the cluster, as this node sees them. */
   members(): readonly ServerNode[];
   /** This node's replicas. Empty until it knows its cluster. */
@@ -325,6 +328,7 @@ export async function runNode(
     config: () => live.current,
     clientBytes: () => node.clients.counters.totalNetInputBytes + node.clients.counters.totalNetOutputBytes,
     openLoaderSession: onProgress => openLoaderSession(node, clients.takeId(), onProgress),
+    strongKeyspace: db => [node.cluster?.databaseOf(db)].find(each => each instanceof StrongKeyspace),
     members: () => node.server.membership.nodes(config['default-keyspace']),
     leave,
     drain,

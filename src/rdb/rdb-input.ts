@@ -1,3 +1,4 @@
+import { NO_BYTES } from '../lib/own-bytes.ts';
 import { decompress, MAX_RATIO } from './lzf.ts';
 import { MissingBytesError, RdbFormatError, StringTooLongError } from './rdb-error.ts';
 
@@ -25,6 +26,9 @@ export class RdbInput {
   readonly #mayGrow: boolean;
   /** The read offset. */
   at = 0;
+  #isSkipping = false;
+  /** What the skipped strings would grow by when they are decompressed. */
+  #expansion = 0;
 
   /**
    * @param mayGrow whether the input is a file, of which more may follow. Truncation then throws `MissingBytesError`,
@@ -94,8 +98,38 @@ export class RdbInput {
     return this.#bytes.readDoubleLE(this.#advance(8));
   }
 
+  /** The bytes from an offset up to the read offset, as a view. */
+  since(start: number): Buffer {
+    return this.#bytes.subarray(start, this.at);
+  }
+
+  /** Calls `read`, to which all strings appear empty. @returns the decompressed size of what it has consumed. */
+  skip(read: (input: RdbInput) => unknown): number {
+    const start = this.at;
+    this.#isSkipping = true;
+    this.#expansion = 0;
+    try {
+      read(this);
+    } finally {
+      this.#isSkipping = false;
+    }
+    return this.at - start + this.#expansion;
+  }
+
+  #skipString(): Buffer {
+    const first = this.peek();
+    if (first === LZF) {
+      this.at++;
+      const compressedLength = this.#stringLength();
+      this.#expansion += Math.max(0, this.#stringLength(MAX_RATIO) - compressedLength);
+      this.#advance(compressedLength);
+    } else this.#advance(first >= INT8 && first <= INT32 ? 1 + (1 << (first - INT8)) : this.#stringLength());
+    return NO_BYTES;
+  }
+
   /** A string, which may be a view. */
   string(): Buffer {
+    if (this.#isSkipping) return this.#skipString();
     switch (this.peek()) {
       case INT8:
       case INT16:

@@ -1,3 +1,4 @@
+import { randomBytes } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Redis } from 'ioredis';
@@ -8,7 +9,13 @@ import { type Config, ConfigError } from '../../src/config/config.ts';
 import { parseConfig } from '../../src/config/parse-config.ts';
 import { thisMachine } from '../../src/io/machine.ts';
 import { type RunningNode, runNode } from '../../src/io/run-node.ts';
+import { errorReply, LOAD_KEYS } from '../../src/keyspaces/strong/requests/internal-request.ts';
+import type { StrongRequest } from '../../src/keyspaces/strong-request.ts';
+import { RdbFileOutput } from '../../src/rdb/file-output.ts';
+import { Payload } from '../../src/rdb/payload.ts';
+import { ENCODING } from '../../src/rdb/value-output.ts';
 import { aofOf, temporaryDir } from '../cli/server-process.ts';
+import { SLOW } from '../support/long.ts';
 import { freePorts } from './test-cluster.ts';
 
 const FUTURE = Date.now() + 3_600_000;
@@ -28,10 +35,11 @@ afterAll(async () => {
   await node.drain();
 });
 
-function load(lines: readonly string[]): Promise<readonly string[]> {
+function load(content: readonly string[] | Buffer): Promise<readonly string[]> {
+  const isAppendOnly = !Buffer.isBuffer(content);
   const path = join(temporaryDir(), 'appendonly.aof');
-  writeFileSync(path, aofOf(...lines));
-  return loadFiles({ paths: [path], isAppendOnly: true, allowsTruncation: false }, node, {
+  writeFileSync(path, isAppendOnly ? aofOf(...content) : content);
+  return loadFiles({ paths: [path], isAppendOnly, allowsTruncation: false }, node, {
     progress() {},
     warn() {},
     omitIndex() {},
@@ -68,4 +76,78 @@ it('a load replaces the data of a keyspace at maxmemory', async () => {
   await client.config('SET', 'maxmemory', '1mb');
   await load(['SET new 1']);
   expect(await client.keys('*')).toEqual(['new']);
+});
+
+/** @param values each with its type byte. */
+function rdbOf(values: readonly (readonly [key: string, value: Buffer])[], expiryAtMs = FUTURE): Buffer {
+  const file = new RdbFileOutput(14);
+  const chunks: Uint8Array[] = [];
+  for (const [key, value] of values) {
+    file.beginKey(0, Buffer.from(key), expiryAtMs, value[0]!);
+    file.value.raw(value, 1);
+  }
+  while (file.value.isFull) chunks.push(file.take());
+  return Buffer.concat([...chunks, file.finish()]);
+}
+
+const ONE_ITEM = Buffer.of(ENCODING.plainList, 1, 1, 0x61);
+
+/** Intercepts the requests that carry keys. */
+function onChunks(handle: (request: StrongRequest, submit: (request: StrongRequest) => void) => void): void {
+  const { queue } = node.strongKeyspace(0)!.shards.root;
+  const submit = queue.submit.bind(queue);
+  onTestFinished(() => void vi.restoreAllMocks());
+  vi.spyOn(queue, 'submit').mockImplementation((request, ...rest) => {
+    const [name, , , pieces] = request.commands[0] ?? [];
+    return String(name) === LOAD_KEYS && pieces!.length > 0 ? handle(request, submit) : submit(request, ...rest);
+  });
+}
+
+it('loads collections in bounded chunks, and each chunk once although its reply is lost', SLOW, async () => {
+  await client.flushall();
+  await client.config('SET', 'maxmemory', 0);
+  const fill = client.pipeline();
+  for (let i = 1; i <= 150; i++) {
+    const text = randomBytes(700).toString('hex');
+    fill
+      .rpush('list', text.repeat(8), i)
+      .sadd('set', text)
+      .zadd('zset', i / 2, text)
+      .hset('hash', i, text);
+    fill.xadd('stream', `${i}-1`, 'f', text).call('HSETEX', 'timed', 'PXAT', FUTURE + i, 'FIELDS', 1, i, text);
+  }
+  fill.xgroup('CREATE', 'stream', 'g', 0).xreadgroup('GROUP', 'g', 'c', 'COUNT', 3, 'STREAMS', 'stream', '>');
+  await fill.xdel('stream', '2-1').set('string', 7).call('JSON.SET', 'json', '$', '[1]').exec();
+  const keys = (await client.keys('*')).sort();
+  const read = () =>
+    Promise.all(keys.map(async key => [key, new Payload(await client.dumpBuffer(key)).value] as const));
+  const before = await read();
+  let sent = 0;
+  onChunks((request, submit) =>
+    submit(sent++ % 2 ? request : { ...request, complete: () => request.complete(errorReply('INDETERMINATE lost')) }),
+  );
+  expect(await load(rdbOf(before))).toEqual([]);
+  expect((await read()).map(([, value], i) => value.equals(before[i]![1]))).toEqual(Array(8).fill(true));
+  for (const key of keys) expect(await client.pexpiretime(key)).toBe(FUTURE);
+  expect(sent).toBeGreaterThan(6);
+});
+
+it('a late chunk of an interrupted load has no effect, and a load leaves no mark', async () => {
+  let resume: (() => Promise<Buffer>) | undefined;
+  onChunks((request, submit) => {
+    if (resume !== undefined) return submit(request);
+    resume = () => new Promise(complete => submit({ ...request, complete }));
+    request.complete(errorReply('ERR interrupted'));
+  });
+  await expect(load(rdbOf([['k', ONE_ITEM]]))).rejects.toThrow('interrupted');
+  await load(rdbOf([['k', ONE_ITEM]]));
+  expect(await client.lpop('k')).toBe('a');
+  await resume!();
+  expect(node.strongKeyspace(0)!.group.machine.databases.isEmpty).toBe(true);
+});
+
+it('names a key whose value is corrupt, and leaves out one that has expired', async () => {
+  const corrupt = Buffer.of(ENCODING.hashListpack, 2, 0, 0);
+  await expect(load(rdbOf([['bad', corrupt]]))).rejects.toThrow('the key "bad" cannot be read');
+  expect([await load(rdbOf([['k', ONE_ITEM]], 0)), await client.dbsize()]).toEqual([[], 0]);
 });

@@ -6,6 +6,7 @@ import { REDIS_SEARCH_RECORDS, type SavedIndex } from '../../rdb/search-indexes.
 import { KEY_METADATA_SETS } from '../../rdb/unsupported-values.ts';
 import { readValue } from './imported-value.ts';
 import type { Importer } from './importer.ts';
+import type { KeyLoader } from './key-loader.ts';
 import { quoted } from './omissions.ts';
 
 /** Older files end without a checksum. */
@@ -27,6 +28,7 @@ export interface FileOrigin {
  * Imports an RDB file.
  *
  * @param onAofBase called before the first key if the file is marked as the base of an append-only file.
+ * @param loader takes the keys that it can, instead of the importer.
  * @throws RdbFormatError if it is corrupt.
  * @throws Failure
  */
@@ -34,10 +36,11 @@ export async function importFile(
   reader: RdbReader,
   importer: FileConsumer,
   onAofBase?: () => Promise<void>,
+  loader?: KeyLoader,
 ): Promise<FileOrigin> {
   const version = await reader.read(readHeader);
   try {
-    return await importItems(reader, version, importer, onAofBase);
+    return await importItems(reader, version, importer, onAofBase, loader);
   } catch (error) {
     // Most of a later version is readable, so it is rejected only now.
     if (!(error instanceof RdbFormatError) || isKnownVersion(version)) throw error;
@@ -50,12 +53,14 @@ async function importItems(
   version: number,
   importer: FileConsumer,
   onAofBase: (() => Promise<void>) | undefined,
+  loader: KeyLoader | undefined,
 ): Promise<FileOrigin> {
   let db = 0;
   let streamDb = 0;
   let redisMajor = 0;
   const indexes: SavedIndex[] = [];
   for (;;) {
+    if (loader !== undefined) await loader.copyKeys(reader, db, version);
     const item = await reader.read(input => readItem(input, version));
     if (item.kind === 'end') break;
     if (item.kind === 'database') db = item.db;
@@ -70,6 +75,7 @@ async function importItems(
     } else await omitModuleRecord(reader, item.name, importer);
   }
   if (version >= FIRST_WITH_CHECKSUM) await compareChecksum(reader);
+  await loader?.flush();
   for (const index of indexes) await importer.addIndex(index);
   return { streamDb, redisMajor };
 }

@@ -5,9 +5,9 @@ import { NEWEST_VERSION } from '../../data/log-version.ts';
 import type { ElementArgs } from '../../io/backup/stored-collection.ts';
 import type { RdbReader } from '../../io/rdb/rdb-reader.ts';
 import { runAllSteps } from '../../lib/steps.ts';
-import { COLLECTION_ENCODINGS, type CollectionEncoding, type RdbElement } from '../../rdb/encodings.ts';
-import { expiringHashEncoding } from '../../rdb/expiring-hashes.ts';
+import type { CollectionEncoding, RdbElement } from '../../rdb/encodings.ts';
 import { checkValueType } from '../../rdb/file-items.ts';
+import { collectionEncodingOf } from '../../rdb/key-pieces.ts';
 import { MODULE_VALUE, ModuleFields, readModuleTypeId, skipModulePart } from '../../rdb/module-values.ts';
 import { RdbFormatError } from '../../rdb/rdb-error.ts';
 import type { RdbInput } from '../../rdb/rdb-input.ts';
@@ -66,7 +66,7 @@ export async function readValue(
 ): Promise<Uint8Array | ChunkedValue | Unsupported> {
   checkValueType(version, encoding);
   if (encoding === ENCODING.string) return reader.read(input => input.string());
-  const collection = COLLECTION_ENCODINGS[encoding] ?? expiringHashEncoding(encoding, version);
+  const collection = collectionEncodingOf(encoding, version);
   if (collection !== undefined)
     return { type: collection.type, parts: collectionParts(reader, collection, mapFieldExpiry) };
   if (isStream(encoding) || isStreamOfRedis8(encoding)) return { type: 'stream', parts: streamParts(reader, encoding) };

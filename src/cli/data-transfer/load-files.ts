@@ -15,11 +15,12 @@ import { ConnectionPool } from './connection-pool.ts';
 import { FencedWriter } from './fenced-writer.ts';
 import { importFile } from './import-file.ts';
 import { Importer } from './importer.ts';
+import { KeyLoader } from './key-loader.ts';
 import { LocalConnection } from './local-connection.ts';
 import { REPLAY, transaction } from './restore-step.ts';
 import { RestoreTarget } from './restore-target.ts';
 
-const CHUNK_BYTES = 1 << 20;
+const CHUNK_BYTES = 512 << 10;
 const REPORT_MS = 5_000;
 const TIMEOUT_MS = 60_000;
 
@@ -63,6 +64,7 @@ export async function loadFiles(
   const writer = new FencedWriter(requests => connection.send(requests), 0);
   const timer = setInterval(report, REPORT_MS);
   try {
+    const loader = await KeyLoader.begin(node.strongKeyspace(0)!, files.isAppendOnly, observer.signal);
     // An interrupted load may have left data behind.
     await deleteAll(connection, target, (node.keyspaces()[0]!.shards ?? 1) > 1);
     const sameNumbers = new Map([...target.keyspaces.keys()].map(db => [db, db]));
@@ -77,7 +79,7 @@ export async function loadFiles(
       readers.push(reader);
       try {
         if (!files.isAppendOnly || (await hasPreamble(reader))) {
-          const { redisMajor } = await importFile(reader, importer);
+          const { redisMajor } = await importFile(reader, importer, undefined, loader);
           for (const each of replays) each.redisMajor = redisMajor;
         }
         await importer.finish();
@@ -91,6 +93,7 @@ export async function loadFiles(
         stream.destroy();
       }
     }
+    await loader?.end();
     if (importer.interruption !== undefined) throw importer.interruption;
     const hasFields = [importer, ...replays].some(({ hasFieldExpiries }) => hasFieldExpiries);
     if (files.isAppendOnly) await restoreAllExpiries(connection, target, hasFields);

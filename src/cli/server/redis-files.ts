@@ -36,6 +36,7 @@ export function fingerprintOf({ paths }: DataFiles): string {
 /** Equal for files with the same contents. */
 export async function digestOf({ paths }: DataFiles): Promise<string> {
   const hash = createHash('sha256');
-  for (const path of paths) for await (const chunk of createReadStream(path)) hash.update(chunk as Buffer);
+  for (const path of paths)
+    for await (const chunk of createReadStream(path, { highWaterMark: 512 << 10 })) hash.update(chunk as Buffer);
   return hash.digest('hex').slice(0, 32);
 }

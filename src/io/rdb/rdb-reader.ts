@@ -48,13 +48,19 @@ export class RdbReader {
     }
   }
 
-  /** Repeats `read` while buffered bytes suffice: at least once, at most `most` times. */
+  /** Repeats `read` while buffered bytes suffice: at least once, at most `limit` times. */
   async readSome<T>(limit: number, read: (input: RdbInput) => T): Promise<readonly T[]> {
-    const found: T[] = [await this.read(read)];
-    while (found.length < limit) {
+    const found: T[] = [];
+    await this.readWhile(input => found.push(read(input)) < limit);
+    return found;
+  }
+
+  /** Repeats `read` while it returns true and buffered bytes suffice, but at least once. */
+  async readWhile(read: (input: RdbInput) => boolean): Promise<void> {
+    for (let continues = await this.read(read); continues; ) {
       const start = this.#input.at;
       try {
-        found.push(read(this.#input));
+        continues = read(this.#input);
       } catch (error) {
         // The next call reports the error or fetches more bytes.
         if (!(error instanceof RdbFormatError)) throw error;
@@ -62,7 +68,6 @@ export class RdbReader {
         break;
       }
     }
-    return found;
   }
 
   /** Reads what follows with a second reader, and leaves this one where it is. Requires `path`. */

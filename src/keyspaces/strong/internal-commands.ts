@@ -11,11 +11,13 @@ import { CONFIRM, confirm, HAND_OVER, handOver, PUT_BACK, putBack } from './bloc
 import { HAS_ELEMENTS, RESOLVE, replyHasElements, replyResolved } from './blocking/readiness.ts';
 import type { RunCommand } from './blocking/undo-pop.ts';
 import { UNDO_POP, UNDOABLE_POP, undoablePop, undoPop } from './blocking/undoable-pops.ts';
+import { loadKeys } from './load-keys.ts';
 import { GRANT_STEPS } from './long-scripts/grants.ts';
 import {
   COUNT_ALL,
   EVICT,
   errorReply,
+  LOAD_KEYS,
   RECORD_INDEX_BYTES,
   REMOVE_EXPIRED,
   REMOVE_EXPIRED_FIELDS,
@@ -77,6 +79,7 @@ export const INTERNAL_COMMANDS: ReadonlyMap<string, Handler> = new Map<string, H
   [HAS_BACKLOG, ({ keys, hasDiskBacklog }) => keys.reply.integer(Number(hasDiskBacklog()))],
   [EXPORT_SLOTS, exportSlots],
   [IMPORT_SLOTS, importSlots],
+  [LOAD_KEYS, loadKeys],
   [CACHE_SCRIPT, ({ scripts }, [, source]) => scripts.cache(source!)],
   [LIST_SCRIPTS, listScripts],
   [EXPORT_SCRIPTS, exportScripts],

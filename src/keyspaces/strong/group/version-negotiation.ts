@@ -6,6 +6,7 @@ import {
   commonVersion,
   FIRST_VERSION,
   higherVersion,
+  LOAD_VERSION,
   type LogVersion,
   MASTERS_VERSION,
   NEWEST_VERSION,
@@ -17,6 +18,7 @@ import { SHARD_OPERATIONS } from '../../../search/shard-operations.ts';
 import type { Request } from '../../strong-request.ts';
 import { RESOLVE } from '../blocking/readiness.ts';
 import { versionOf } from '../requests/batch.ts';
+import { LOAD_KEYS } from '../requests/internal-request.ts';
 import { IN_SLOTS } from '../shards/shard-commands.ts';
 
 export interface VersionPorts {
@@ -114,6 +116,7 @@ export function fitsVersion(version: LogVersion, { commands, caller }: Request):
 export function logVersionOf(args: readonly Buffer[]): number {
   if (isKeyword(args[0]!, RESOLVE)) return logVersionOf(args.slice(1));
   if (isKeyword(args[0]!, IN_SLOTS)) return logVersionOf(args.slice(2));
+  if (isKeyword(args[0]!, LOAD_KEYS)) return LOAD_VERSION;
   if (keywordIn(args[0]!, SHARD_OPERATIONS) !== undefined) return MODULES_VERSION;
   return knownCommand(args)?.logVersionOf(args) ?? FIRST_VERSION;
 }

@@ -41,3 +41,6 @@ export const COUNT_ALL = 'count-all';
 
 /** `record-index-bytes count`: an internal command that sets `ShardState.indexBytes`. From log version 5 on. */
 export const RECORD_INDEX_BYTES = 'record-index-bytes';
+
+/** An internal command that stores keys of an RDB file (`load-keys.ts`). From log version 6 on. */
+export const LOAD_KEYS = 'load-keys';

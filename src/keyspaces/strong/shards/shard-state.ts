@@ -18,10 +18,13 @@ const SCRIPTS_KEY = Buffer.from('shard:scripts');
 export const CATALOG_KEY = Buffer.from('shard:indexes');
 const INDEX_BYTES_KEY = Buffer.from('shard:index-bytes');
 const PARTIAL_KEY = Buffer.from('shard:partial');
+export const LOAD_MARK_KEY = Buffer.from('shard:load');
 
 /** Whether a key of the internal dataset belongs to the shard. All others belong to their slots, and move with them. */
 export function isShardKey(key: Buffer): boolean {
-  return [MAP_KEY, WANTED_KEY, SCRIPTS_KEY, CATALOG_KEY, INDEX_BYTES_KEY, PARTIAL_KEY].some(each => each.equals(key));
+  return [MAP_KEY, WANTED_KEY, SCRIPTS_KEY, CATALOG_KEY, INDEX_BYTES_KEY, PARTIAL_KEY, LOAD_MARK_KEY].some(each =>
+    each.equals(key),
+  );
 }
 
 /** A value in the internal dataset, which snapshots and the disk therefore carry. It is decoded once per change. */

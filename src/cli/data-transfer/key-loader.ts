@@ -1,0 +1,116 @@
+import type { RdbReader } from '../../io/rdb/rdb-reader.ts';
+import {
+  isSharded,
+  ownerOf,
+  ROOT_SHARD,
+  type ShardId,
+  type ShardMap,
+} from '../../keyspaces/strong/shards/shard-map.ts';
+import type { StrongKeyspace } from '../../keyspaces/strong/strong-keyspace.ts';
+import { isFieldKey } from '../../lib/field-key.ts';
+import { expiringHashEncoding } from '../../rdb/expiring-hashes.ts';
+import { readItem } from '../../rdb/file-items.ts';
+import { canCut, ValueCutter } from '../../rdb/key-pieces.ts';
+import type { RdbInput } from '../../rdb/rdb-input.ts';
+import { lastDbOf } from '../../redis/databases.ts';
+import { MAX_KEY_BYTES } from '../../redis/key-name.ts';
+import { slotOf } from '../../redis/slots.ts';
+import { postponed } from './aof/postponed-expiry.ts';
+import { ShardLoader } from './shard-loader.ts';
+
+/** The decompressed size of the open chunks of all shards together, and the least of one. From 1 MiB on, memory is not reused. */
+const CHUNK_BYTES = 768 << 10;
+const MIN_CHUNK_BYTES = 64 << 10;
+/** What a piece counts as, besides its bytes. */
+const PIECE_BYTES = 64;
+
+/**
+ * Copies the keys of an RDB file into the logs of a strong keyspace, whose replicas decode them. It leaves to an
+ * `Importer` what must be converted, or reported as left out.
+ */
+export class KeyLoader {
+  readonly #map: ShardMap;
+  readonly #lastDb: number;
+  readonly #shards: ReadonlyMap<ShardId, ShardLoader>;
+  readonly #postponesExpiry: boolean;
+  /** The key of which only some pieces have been copied. */
+  #partial: ValueCutter | undefined;
+
+  private constructor({ shards, policy }: StrongKeyspace, postponesExpiry: boolean, signal: AbortSignal | undefined) {
+    this.#map = shards.map;
+    this.#lastDb = lastDbOf(policy);
+    this.#shards = new Map(shards.all.map(shard => [shard.id, new ShardLoader(shard, signal)]));
+    this.#postponesExpiry = postponesExpiry;
+  }
+
+  /**
+   * @param keyspace must begin at database 0.
+   * @param postponesExpiry whether the commands of an append-only file follow.
+   * @returns undefined while a member runs 0.6.0.
+   * @throws Failure
+   */
+  static async begin(
+    keyspace: StrongKeyspace,
+    postponesExpiry: boolean,
+    signal?: AbortSignal,
+  ): Promise<KeyLoader | undefined> {
+    const loader = new KeyLoader(keyspace, postponesExpiry, signal);
+    if ((await loader.#inAllShards(shard => shard.isSupported())).includes(false)) return undefined;
+    await loader.#inAllShards(shard => shard.begin());
+    return loader;
+  }
+
+  /** Copies keys up to the first item that it cannot take. @throws Failure, RdbFormatError */
+  async copyKeys(reader: RdbReader, db: number, version: number): Promise<void> {
+    const maxWeight = Math.max(MIN_CHUNK_BYTES, CHUNK_BYTES / this.#shards.size);
+    while (db <= this.#lastDb) {
+      let shard: ShardLoader | undefined;
+      await reader.readWhile(input => {
+        shard = this.#copyPiece(input, db, version);
+        return shard !== undefined && shard.weight < maxWeight;
+      });
+      if (shard === undefined) return;
+      if (shard.weight >= maxWeight) await shard.send();
+    }
+  }
+
+  /** Resolves when all keys so far have been stored. @throws Failure */
+  async flush(): Promise<void> {
+    await this.#inAllShards(shard => shard.flush());
+  }
+
+  /** @throws Failure */
+  async end(): Promise<void> {
+    await this.#inAllShards(shard => shard.end());
+  }
+
+  /** @returns the piece's shard; undefined if nothing was consumed. */
+  #copyPiece(input: RdbInput, db: number, version: number): ShardLoader | undefined {
+    const start = input.at;
+    const cutter = this.#partial ?? this.#readKey(input, db, version);
+    if (cutter === undefined) {
+      input.at = start;
+      return undefined;
+    }
+    const { key } = cutter.header;
+    const shard = this.#shards.get(isSharded(this.#map) ? ownerOf(this.#map, slotOf(key)) : ROOT_SHARD)!;
+    shard.weight += PIECE_BYTES + key.length + cutter.copyPiece(input, shard.chunk);
+    this.#partial = cutter.isDone ? undefined : cutter;
+    return shard;
+  }
+
+  #readKey(input: RdbInput, db: number, version: number): ValueCutter | undefined {
+    const item = readItem(input, version);
+    if (item.kind !== 'key' || item.hasMetadata) return undefined;
+    const { key, encoding, expiryAtMs: atMs } = item;
+    if (!canCut(encoding, version) || key.length > MAX_KEY_BYTES || isFieldKey(key)) return undefined;
+    if (this.#postponesExpiry && expiringHashEncoding(encoding, version) !== undefined) return undefined;
+    const expiryAtMs = atMs !== undefined && this.#postponesExpiry ? postponed(atMs) : atMs;
+    if (expiryAtMs !== undefined && !(expiryAtMs > Date.now() && Number.isSafeInteger(expiryAtMs))) return undefined;
+    return new ValueCutter({ encoding, version, db, key, expiryAtMs });
+  }
+
+  #inAllShards<T>(action: (shard: ShardLoader) => Promise<T>): Promise<T[]> {
+    return Promise.all(this.#shards.values().map(action));
+  }
+}
