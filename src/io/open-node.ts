@@ -73,11 +73,11 @@ async function drain(started: Promise<RunningNode>, config: Config, log: Log): P
   const startTimer = () =>
     setTimeout(timeIsUp.resolve, boundMs, 'stopped before all commands in progress were finished');
   let timer = startTimer();
-  /** As in Redis, the last save takes as long as it needs. */
+  /** As in Redis, a last save that is requested, or is the only copy, takes as long as it needs. */
   const save = async ({ saves }: RunningNode): Promise<void> => {
     if (saves === undefined) return;
     clearTimeout(timer);
-    await new Promise<void>(resolve => saves.close(resolve));
+    await new Promise<void>(resolve => saves.close(boundMs / 2, resolve));
     // When all nodes stop at once, their last saves need each other's shards.
     const untilMs = performance.now() + boundMs / 2;
     while (saves.hasRemoteReaders && performance.now() < untilMs) await sleep(READER_POLL_MS);

@@ -172,6 +172,16 @@ describe('coterie server', () => {
     expect([(await server.ended).status, has('last')]).toEqual([0, saves]);
   });
 
+  it('honours rdbcompression', SLOW, async () => {
+    const { port, start, has } = await site();
+    const value = 'x'.repeat(100);
+    await start('--rdbcompression', 'no').ready();
+    await run(port, `SET k ${value}`, 'SAVE');
+    expect(has(value)).toBe(true);
+    await run(port, 'CONFIG SET rdbcompression yes', 'SAVE');
+    expect(has(value)).toBe(false);
+  });
+
   it('accepts writes after a failed background save, whatever stop-writes-on-bgsave-error says', SLOW, async () => {
     const { port, dump, start } = await site();
     const first = await start('--stop-writes-on-bgsave-error', 'yes').ready();

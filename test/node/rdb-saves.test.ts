@@ -148,11 +148,20 @@ describe('A save', () => {
     expect([written, info('rdb_last_bgsave_status')]).toEqual([[], 'err']);
   });
 
+  it('has the old value of a long string that is modified before its turn', SLOW, () => {
+    const { nodes, written, send } = cluster({}, 0);
+    for (const line of ['SETRANGE k 2200000 before', 'BGSAVE', 'SETRANGE k 2200000 after!']) send(line);
+    expect(send('GETRANGE k -6 -1')()).toContain('after!');
+    written[0]!.capacity = Number.POSITIVE_INFINITY;
+    nodes.advanceUntil(() => written[0]!.state !== 'open');
+    expect(['before', 'after!'].map(text => written[0]!.has(text))).toEqual([true, false]);
+  });
+
   it('is cancelled by a shutdown, which waits until the temporary file is gone', () => {
     const { node, written, send } = cluster({}, 0);
     send('BGSAVE');
     let isClosed = false;
-    node.saves!.close(() => {
+    node.saves!.close(5_000, () => {
       isClosed = true;
     });
     expect([written[0]!.state, isClosed]).toEqual(['aborted', false]);

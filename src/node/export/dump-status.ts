@@ -13,6 +13,9 @@ const RETRY_MS = 5_000;
 /** And at least this multiple of the failed attempt's duration, so that retries take little of the node's time. */
 const RETRY_FACTOR = 10;
 
+/** With a data directory, the rules pause for this multiple of a save's duration: it saves a tenth of the time at most. */
+const PAUSE_FACTOR = 9;
+
 /** Identifies the state of the keyspaces. */
 export interface DataVersion {
   /** The changes of keys since the bootstrap. All replicas count alike, and the count survives a restart. */
@@ -101,10 +104,13 @@ export class DumpStatus {
     return now.isResharded ? Math.max(1, Math.abs(difference)) : Math.max(0, difference);
   }
 
-  isDue(rules: readonly SaveRule[], missingChanges: number, wallMs: number): boolean {
-    const failed = this.#failures > 0 ? this.#last : undefined;
-    if (failed && Math.abs(wallMs - failed.endedWallMs) < Math.max(RETRY_MS, RETRY_FACTOR * failed.durationMs))
-      return false;
+  /** @param isOnlyCopy whether the node has no data directory, so that the rules bound what a crash loses. */
+  isDue(rules: readonly SaveRule[], missingChanges: number, wallMs: number, isOnlyCopy: boolean): boolean {
+    if (this.#last !== undefined) {
+      const { durationMs, endedWallMs } = this.#last;
+      const retryMs = this.#failures > 0 ? Math.max(RETRY_MS, RETRY_FACTOR * durationMs) : 0;
+      if (Math.abs(wallMs - endedWallMs) < Math.max(retryMs, isOnlyCopy ? 0 : PAUSE_FACTOR * durationMs)) return false;
+    }
     // A clock that was set back must not postpone the next save.
     const ageMs = Math.abs(wallMs - this.#savedWallMs);
     return rules.some(({ seconds, changes }) => missingChanges >= changes && ageMs >= Math.max(1, seconds) * 1000);

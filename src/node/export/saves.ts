@@ -21,6 +21,8 @@ const RULE_INTERVAL_MS = 100;
 const SHUTDOWN_START_TIMEOUT_MS = 2_000;
 const NO_LEADER = 'UNAVAILABLE no leader has confirmed that this node has all writes';
 const CANCELLED = 'ERR the server is shutting down';
+const TOO_SLOW =
+  'ERR it needs more than half of shutdown-timeout, so only the data directory has the latest writes: to wait for it, use SHUTDOWN or shutdown-on-sigterm save';
 const REPLACED = 'ERR a newer snapshot replaces this one';
 const WRITE_FAILED = 'ERR cannot write the file';
 const NONE: ReadonlySet<SaveCause> = new Set();
@@ -71,6 +73,9 @@ export class Saves implements ServerSaves {
   #shutdown: ShutdownOptions | undefined;
   /** The files that were saved for the shutdown, while clients could still write. */
   #savedForShutdown: readonly DumpKind[] = [];
+  /** Whether the last save is neither requested nor needed for durability, and a supervisor may be counting. */
+  #isLastSaveOptional = false;
+  #deadlineMs = Number.POSITIVE_INFINITY;
 
   constructor(node: SavingNode, options: NodeOptions, files: DumpFiles, ports: Ports) {
     this.#node = node;
@@ -150,11 +155,17 @@ export class Saves implements ServerSaves {
     const isDurable = saves === undefined && this.#ports.disk !== undefined;
     // The nodes of a cluster share their directives, but one without a replica could never stop.
     const isForced = words.includes('force') || isDurable || this.refusal() !== undefined;
+    this.#isLastSaveOptional = isDurable;
     this.prepareShutdown({ saves, isForced }, done);
   }
 
-  /** Call this once no client can write. It cancels a save in progress, and writes the last one if it is wanted. */
-  close(done: () => void): void {
+  /**
+   * Call this once no client can write. It cancels a save in progress, and writes the last one if it is wanted.
+   *
+   * @param optionalMs how long that may take after a signal, if the data directory has all data.
+   */
+  close(optionalMs: number, done: () => void): void {
+    if (this.#isLastSaveOptional) this.#deadlineMs = this.#ports.clock.monotonicMs() + optionalMs;
     this.#shutdown ??= { saves: false, isForced: true };
     const kinds = this.#kindsAtShutdown(this.#shutdown).filter(
       kind =>
@@ -172,6 +183,7 @@ export class Saves implements ServerSaves {
   }
 
   tick(nowMs: number): void {
+    if (this.#running?.snapshot?.isOver === false && nowMs >= this.#deadlineMs) this.#abort(this.#running, TOO_SLOW);
     this.#running?.pacer.tick(nowMs, this.#operations);
     this.#running?.snapshot?.tick(nowMs);
     if (this.#running !== undefined || this.#shutdown !== undefined || nowMs < this.#nextRuleCheckMs) return;
@@ -187,8 +199,9 @@ export class Saves implements ServerSaves {
     const { settings } = this.#options;
     const isSwitchedOn = isAppendOnly(settings) && !this.#wasAppendOnly;
     this.#wasAppendOnly = isAppendOnly(settings);
+    const { clock, disk } = this.#ports;
     const isDue = (kind: DumpKind): boolean =>
-      this.#status[kind].isDue(rulesOf(settings, kind), this.#missingChanges(kind), this.#ports.clock.wallMs());
+      this.#status[kind].isDue(rulesOf(settings, kind), this.#missingChanges(kind), clock.wallMs(), disk === undefined);
     if (isSwitchedOn) this.request('bgrewriteaof');
     else if (isDue('rdb')) this.#startByRule('bgsave');
     else if (isDue('aof')) this.#startByRule('bgrewriteaof');
