@@ -68,7 +68,7 @@ export class FileSync {
   }
 
   /**
-   * Starts the worker. Call this when LevelDB gets work, which occupies the pool and lowers its priority. A node that
+   * Starts the worker. Call this when LevelDB gets work, which occupies the pool. A node that
    * has written little does without the worker's memory and startup time. The pool serves until the worker has loaded:
    * that takes a hundred times as long as a fast fsync, and on a busy machine would look like a hung disk.
    */

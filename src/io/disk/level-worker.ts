@@ -4,7 +4,6 @@ import type { DiskFailure } from '../../ports/disk.ts';
 import { failureOf } from './level-failure.ts';
 import type { ThreadMessage, ThreadRequest } from './level-thread.ts';
 import { LoggedStore, type LogPart } from './logged-store.ts';
-import { lowerPriority } from './low-priority.ts';
 import type { StoreScan } from './store-scan.ts';
 
 /** The flow-control window of a scan, in chunks. With fewer, a pause of either thread soon stops the other. */
@@ -15,7 +14,6 @@ const port = parentPort!;
 let store: LoggedStore;
 /** By scan id: resumes the scan after a chunk has been consumed. */
 const resume = new Map<number, () => void>();
-let hasLowPriority = false;
 const queue: ThreadRequest[] = [];
 let inOrder: Promise<void> = open();
 
@@ -57,9 +55,6 @@ async function open(): Promise<void> {
 }
 
 async function follow(part: LogPart): Promise<void> {
-  // Not earlier: a starting node waits for what this thread reads.
-  if (!hasLowPriority) lowerPriority();
-  hasLowPriority = true;
   const failure = await attempt(`write to ${path}`, async () => {
     if ((await store.follow(part)) && part.isSealed) send({ kind: 'followed', bytes: part.end });
   });
