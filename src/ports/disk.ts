@@ -112,8 +112,8 @@ export interface Disk {
   put(key: Uint8Array, value: Uint8Array, tail?: Uint8Array): void;
   delete(key: Uint8Array): void;
   /**
-   * Deletes every key in [`from`, `to`), including those in the open batch. The flush takes time and memory for each
-   * key.
+   * Deletes every key in [`from`, `to`), including those in the open batch. A large range takes no longer than a small
+   * one: its space is reclaimed in the background.
    */
   deleteRange(from: Uint8Array, to: Uint8Array): void;
   /** Creates a buffer for changes that must join one batch together, but take several iterations to make. */

@@ -57,4 +57,7 @@ export const SPLIT_BATCHES_SCHEMA = 6;
 /** The schema version of a store with a shard map. */
 export const SHARDS_SCHEMA = 6;
 
-export const NEWEST_SCHEMA = SPLIT_BATCHES_SCHEMA;
+/** The schema version of a store that has had a range tombstone (`io/disk/range-tombstones.ts`). */
+export const RANGE_TOMBSTONES_SCHEMA = 7;
+
+export const NEWEST_SCHEMA = RANGE_TOMBSTONES_SCHEMA;

@@ -6,7 +6,7 @@ import { setImmediate as turn } from 'node:timers/promises';
 import { ClassicLevel } from 'classic-level';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { LevelDisk } from '../../src/io/disk/level-disk.ts';
-import { withChecksum } from '../../src/io/disk/level-store.ts';
+import { withChecksum } from '../../src/io/disk/stored-value.ts';
 import { segmentPath, segmentsIn } from '../../src/io/disk/wal-segment.ts';
 import type { DiskFailure } from '../../src/ports/disk.ts';
 import { mayMount, SmallFileSystem } from '../support/small-file-system.ts';

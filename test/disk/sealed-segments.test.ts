@@ -43,6 +43,21 @@ describe('SealedSegments', () => {
     expect(vi.getTimerCount()).toBe(0);
   });
 
+  it('tells a segment the ranges that later ones delete, except in the last batch, which recovery may drop', () => {
+    const parts: LogPart[] = [];
+    sealed = new SealedSegments(
+      part => parts.push(part),
+      () => true,
+    );
+    const range = (first: number) => [Buffer.of(first), Buffer.of(first + 1)] as const;
+    for (const number of [1, 2, 3]) {
+      sealed.written(MIB, [range(number)]);
+      sealed.add({ segment: { number, mark: 0 }, end: MIB, isSealed: true });
+    }
+    sealed.handOverAll();
+    expect(parts.map(({ deletedLater }) => deletedLater)).toEqual([[range(2)], [], []]);
+  });
+
   it('keeps waiting while the WAL is being written', () => {
     seal(1);
     for (let tick = 0; tick < 10; tick++) {

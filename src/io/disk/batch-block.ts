@@ -65,14 +65,14 @@ export class BlockWriter {
   }
 
   /**
-   * Adds an entry in its stored form, where the checksum of key and value follows the value. An entry with a wrong
-   * checksum is added as `damaged`.
+   * Adds an entry in its stored form, where the checksum of key and value follows the value.
    *
    * @param key a buffer that begins with the key.
    * @param from start of the value in `source`.
    * @param to end of its checksum.
+   * @returns false, and adds nothing, if the checksum does not match.
    */
-  addStored(key: Buffer, keyBytes: number, source: Buffer, from: number, to: number): void {
+  addStored(key: Buffer, keyBytes: number, source: Buffer, from: number, to: number): boolean {
     const at = this.#length;
     const keyAt = at + HEADER_BYTES;
     const valueAt = keyAt + keyBytes;
@@ -86,8 +86,14 @@ export class BlockWriter {
     const isIntact =
       to - from >= CHECKSUM_BYTES &&
       entryCrc(block, keyAt, end - CHECKSUM_BYTES) === block.readUInt32LE(end - CHECKSUM_BYTES);
-    if (!isIntact) return this.add('damaged', key.subarray(0, keyBytes), NOTHING);
-    this.#length = end;
+    if (isIntact) this.#length = end;
+    return isIntact;
+  }
+
+  /** Adds an entry that a scan has decoded, unless it is deleted. */
+  addDecoded(key: Uint8Array, value: Uint8Array | 'damaged' | undefined): void {
+    if (value === 'damaged') this.add('damaged', key, NOTHING);
+    else if (value !== undefined) this.add('put', key, value);
   }
 
   /** Moves the entries of another writer here. That one keeps its memory. */

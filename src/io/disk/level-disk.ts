@@ -26,6 +26,8 @@ const MAX_SEGMENTS_BEHIND = 32;
 const MAX_BYTES_BEHIND = 1 << 30;
 /** A group commit waits at most this many event-loop iterations for more changes. */
 const MAX_GROUP_COMMIT_ITERATIONS = 10;
+/** LevelDB gets a range deletion this long after the last one at the latest, so that an idle disk frees the space too. */
+const DELETION_DELAY_MS = 3_000;
 
 /**
  * The real disk: a WAL written by the main thread, and a LevelDB that applies it in a worker thread (`LoggedStore`). A
@@ -71,6 +73,8 @@ export class LevelDisk implements Disk {
   #lagBytes = 0;
   /** The offset in the current segment up to which LevelDB has been asked to apply it. */
   #followedEnd = 0;
+  /** Runs while the current segment has a range deletion that LevelDB has not got. */
+  #deletionTimer: NodeJS.Timeout | undefined;
   /** Whether the damage found at open is resolved: there was none, or a batch has been flushed since. */
   #isDamageAcknowledged: boolean;
   readonly lost: string | undefined;
@@ -207,6 +211,7 @@ export class LevelDisk implements Disk {
     this.flush(failure => {
       this.#isClosed = true;
       this.#sealed.stop();
+      clearTimeout(this.#deletionTimer);
       this.#level.close(() => {
         this.#log.close();
         closeSync(this.#directory);
@@ -315,9 +320,10 @@ export class LevelDisk implements Disk {
 
   /** @returns the failure that prevents further flushes, if any. */
   #batchIsDurable(): DiskFailure | undefined {
-    const { block } = this.#batch!;
+    const { block, byteLength, deletedRanges } = this.#batch!;
     if (block.length <= MAX_SPARE_BYTES) this.#spare = block;
-    this.#sealed.written(this.#batch!.byteLength);
+    this.#sealed.written(byteLength, deletedRanges);
+    if (deletedRanges.length > 0) this.#followSoon();
     this.#batch = undefined;
     this.#batchCount = 0;
     this.#log.markDurable();
@@ -335,6 +341,7 @@ export class LevelDisk implements Disk {
       return failureOf(error, 'begin a segment of the log');
     }
     this.#followedEnd = 0;
+    clearTimeout(this.#deletionTimer);
     this.#sealed.add({ segment, end: durableEnd, isSealed: true });
     return undefined;
   }
@@ -366,6 +373,15 @@ export class LevelDisk implements Disk {
     const { segment, durableEnd } = this.#log;
     if (durableEnd > this.#followedEnd) this.#level.follow({ segment, end: durableEnd, isSealed: false });
     this.#followedEnd = durableEnd;
+  }
+
+  #followSoon(): void {
+    clearTimeout(this.#deletionTimer);
+    this.#deletionTimer = setTimeout(() => {
+      // The first write to LevelDB would slow down the rest of a node's startup.
+      if (this.#level.isScanning || this.failure !== undefined) this.#followSoon();
+      else this.#follow();
+    }, DELETION_DELAY_MS).unref();
   }
 
   #fail(failure: DiskFailure): void {

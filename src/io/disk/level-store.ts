@@ -1,9 +1,8 @@
 import { closeSync, existsSync, fsyncSync, mkdirSync, openSync, readFileSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { crc32 } from 'node:zlib';
 import { ClassicLevel } from 'classic-level';
 import { type DiskFailure, type KeyRange, RESERVED_FIRST_BYTE } from '../../ports/disk.ts';
-import { NEWEST_SCHEMA } from '../../store/disk-tables.ts';
+import { NEWEST_SCHEMA, RANGE_TOMBSTONES_SCHEMA } from '../../store/disk-tables.ts';
 import { isSmallContainer } from '../small-container.ts';
 import { readBackupMarker, syncDirectory, writeBackup } from './backup-files.ts';
 import { BlockReader, CHECKSUM_BYTES, type FilledBlock, lastChangesIn } from './batch-block.ts';
@@ -13,17 +12,11 @@ import { entryCrc } from './entry-crc.ts';
 import { crashesOnOpen } from './level-abort-check.ts';
 import { ArrayBatch, type LevelBatch, ReusedBatch } from './level-batch.ts';
 import { failureOf } from './level-failure.ts';
+import { RangeSweep } from './range-sweep.ts';
+import { RangeTombstones } from './range-tombstones.ts';
 import { type Findings, findingsIn } from './store-check.ts';
-import {
-  type Cursor,
-  chunksOf,
-  type Entry,
-  isIntact,
-  type StoreScan,
-  scanTables,
-  scanThroughLevel,
-  verifiedValue,
-} from './store-scan.ts';
+import { type Cursor, chunksOf, type Entry, type StoreScan, scanTables, scanThroughLevel } from './store-scan.ts';
+import { decodeValue, withChecksum, withEpoch } from './stored-value.ts';
 import { CHUNK_BYTES, runsOf, TableScan } from './table-scan.ts';
 
 /**
@@ -34,10 +27,14 @@ const FIRST_SCHEMA = 2;
 
 const SCHEMA_KEY = Buffer.from([RESERVED_FIRST_BYTE, ...Buffer.from('schema')]);
 const SEGMENT_KEY = Buffer.from([RESERVED_FIRST_BYTE, ...Buffer.from('segment')]);
+const TOMBSTONES_KEY = Buffer.from([RESERVED_FIRST_BYTE, ...Buffer.from('tombstones')]);
 const SEGMENT_NUMBER_BYTES = 6;
 const AFTER_RESERVED = Buffer.of(RESERVED_FIRST_BYTE + 1);
-/** Limit on deletions per batch for range deletes, since a batch is held in memory. */
-const MAX_DELETIONS_PER_BATCH = 20_000;
+/**
+ * One write deletes at most this much of its ranges key by key, and leaves the rest to tombstones. The compaction of a
+ * Raft log stays below that, so that ordinary use keeps a downgrade possible.
+ */
+const DIRECT_DELETION_LIMITS = { keys: 40_000, keyBytes: 8 << 20, tableBytes: 256 << 20 };
 /** Larger blocks bypass the reused batch, which would retain that much memory. */
 export const MAX_REUSED_BYTES = 16 << 20;
 /**
@@ -88,6 +85,9 @@ export class LevelStore {
   #directoryChangedMs = 0;
   #isInTables = true;
   #schema = FIRST_SCHEMA;
+  #tombstones = new RangeTombstones();
+  #sweep: RangeSweep | undefined;
+  directDeletionLimits = DIRECT_DELETION_LIMITS;
   /** See `Disk.lost`: damage found in LevelDB's files, and damage recorded earlier. */
   readonly lost: string | undefined;
   /** Where LevelDB's own log is torn. This is not persisted, because the WAL still has the missing data. */
@@ -139,13 +139,29 @@ export class LevelStore {
         await db.close();
         throw error;
       }
-      const failure = await store.#checkSchema().catch(error => failureOf(error, `open ${path}`));
+      const failure = await store.#load().catch(error => failureOf(error, `open ${path}`));
       if (failure === undefined) return store;
       await store.close();
       return failure;
     } catch (error) {
       return failureOf(error, `open ${path}`);
     }
+  }
+
+  async #load(): Promise<DiskFailure | undefined> {
+    const failure = await this.#checkSchema();
+    if (failure !== undefined) return failure;
+    const stored = await this.#readReserved(TOMBSTONES_KEY, 'the list of deleted ranges');
+    if (stored !== undefined) this.#tombstones = RangeTombstones.decode(stored);
+    return undefined;
+  }
+
+  /** @throws an Error if the entry is damaged. */
+  async #readReserved(key: Bytes, description: string): Promise<Bytes | undefined> {
+    const stored = await this.#db.get(key);
+    const value = stored && decodeValue(key, stored);
+    if (value === 'damaged') throw new Error(`Corruption: ${description} is damaged`);
+    return value;
   }
 
   async #checkSchema(): Promise<DiskFailure | undefined> {
@@ -162,7 +178,7 @@ export class LevelStore {
       syncDirectory(dirname(this.#path));
       return undefined;
     }
-    if (!isIntact(SCHEMA_KEY, found)) {
+    if (decodeValue(SCHEMA_KEY, found) === 'damaged') {
       return { kind: 'corrupt', message: `Cannot open ${this.#path}: its schema version is damaged` };
     }
     const version = found[0]!;
@@ -194,45 +210,69 @@ export class LevelStore {
    * @throws an Error if the entry is damaged.
    */
   async lastSegment(): Promise<number | undefined> {
-    const found = await this.#db.get(SEGMENT_KEY);
-    if (found === undefined) return undefined;
-    if (!isIntact(SEGMENT_KEY, found)) throw new Error('Corruption: the number of the last log segment is damaged');
-    return Buffer.from(found).readUIntLE(0, SEGMENT_NUMBER_BYTES);
+    const found = await this.#readReserved(SEGMENT_KEY, 'the number of the last log segment');
+    return found && Buffer.from(found).readUIntLE(0, SEGMENT_NUMBER_BYTES);
   }
 
   /**
-   * Applies a batch durably. A batch with range deletes is written in chunks, with the puts in the last one. That is
-   * not atomic, but the WAL replays the batch after a crash. Only one write may be in flight.
+   * Applies a batch atomically and durably. Only one write may be in flight.
    *
    * @param segment the WAL segment that this batch completes, if any.
+   * @param deletedLater ranges whose changes may be skipped, because they are deleted before the next read.
    */
-  async write(filled: FilledBlock, segment?: number): Promise<void> {
+  async write(filled: FilledBlock, segment?: number, deletedLater: readonly KeyRange[] = []): Promise<void> {
     if (filled.length > 0) this.#isInTables = false;
     const batch = filled.length > MAX_REUSED_BYTES ? new ArrayBatch(this.#db) : this.#reusedBatch;
-    const ranges = new DeletedRanges(rangesIn(filled));
-    await this.#deleteStoredKeys(ranges, batch);
-    addChanges(batch, filled, ranges);
+    const ranges = rangesIn(filled);
+    const remaining = await this.#deleteDirectly([...new DeletedRanges(ranges).union()], batch);
+    if (remaining.length > 0) await this.raiseSchema(RANGE_TOMBSTONES_SCHEMA);
+    const tombstones = remaining.length > 0 ? this.#tombstones.with(remaining) : this.#tombstones;
+    const later = deletedLater.map(([from, to]) => ({ at: filled.length, from, to }));
+    addChanges(batch, filled, new DeletedRanges([...ranges, ...later]), tombstones);
     if (segment !== undefined) batch.put(SEGMENT_KEY, withChecksum(SEGMENT_KEY, bytesOf(segment)));
+    await this.#commit(batch, tombstones);
+  }
+
+  async #commit(batch: LevelBatch, tombstones: RangeTombstones): Promise<void> {
+    if (tombstones !== this.#tombstones) batch.put(TOMBSTONES_KEY, withChecksum(TOMBSTONES_KEY, tombstones.encode()));
     if (batch.length === 0) return;
     await batch.write();
+    this.#tombstones = tombstones;
     this.#syncNames();
   }
 
-  /** LevelDB cannot delete ranges, so this deletes each stored key in them. The last deletions stay in the batch. */
-  async #deleteStoredKeys(ranges: DeletedRanges, batch: LevelBatch): Promise<void> {
-    let bytes = 0;
-    for (const [gte, lt] of ranges.union()) {
-      const stored = this.#db.keys({ gte, lt, fillCache: false } as object);
-      for await (const keys of chunksOf<Bytes>(stored)) {
+  /** Adds a deletion of each stored key in the ranges, up to the limits. @returns the ranges that it did not finish. */
+  async #deleteDirectly(ranges: readonly KeyRange[], batch: LevelBatch): Promise<readonly KeyRange[]> {
+    const left = { ...this.directDeletionLimits };
+    for (const [i, [gte, lt]] of ranges.entries()) {
+      left.tableBytes -= await this.#db.approximateSize(gte, lt);
+      if (left.tableBytes < 0) return ranges.slice(i);
+      for await (const keys of chunksOf<Bytes>(this.#db.keys({ gte, lt, fillCache: false } as object)))
         for (const key of keys) {
+          left.keyBytes -= key.length;
+          if (--left.keys < 0 || left.keyBytes < 0) return ranges.slice(i);
           batch.delete(key);
-          bytes += key.length;
         }
-        if (batch.length < MAX_DELETIONS_PER_BATCH && bytes < MAX_REUSED_BYTES) continue;
-        await batch.write();
-        bytes = 0;
-      }
     }
+    return [];
+  }
+
+  get needsSweep(): boolean {
+    return !this.#tombstones.isEmpty;
+  }
+
+  /** Deletes some entries under the tombstones, and at last the tombstones. This counts as a write. */
+  async sweep(): Promise<void> {
+    if (this.#sweep === undefined || this.#sweep.isComplete) this.#sweep = new RangeSweep(this.#db, this.#tombstones);
+    this.#isInTables = false;
+    await this.#sweep.step(this.#reusedBatch);
+    const { isComplete, tombstones: swept } = this.#sweep;
+    await this.#commit(this.#reusedBatch, isComplete ? this.#tombstones.after(swept.epoch) : this.#tombstones);
+  }
+
+  /** Frees the space of what `sweep` has deleted. Writes may go on meanwhile. */
+  async compactSwept(): Promise<void> {
+    await this.#sweep?.compact();
   }
 
   /** Whether nothing has been written since the store was opened, so that all data is in SSTables. */
@@ -245,13 +285,14 @@ export class LevelStore {
    * `isInTables`.
    */
   async scan(from: Bytes, to: Bytes): Promise<StoreScan> {
-    if (!this.#isInTables || this.#hasLongKeys()) return scanThroughLevel(this.#iterator(from, to));
+    const tombstones = this.#tombstones;
+    if (!this.#isInTables || this.#hasLongKeys()) return scanThroughLevel(this.#iterator(from, to), tombstones);
     for (;;) {
       const listed = this.#db.getProperty('leveldb.sstables');
       // LevelDB does not delete tables that an open iterator may need.
       const pin = this.#iterator(from, to);
       if (listed === this.#db.getProperty('leveldb.sstables'))
-        return scanTables(new TableScan(runsOf(this.#path, listed), from, to), pin);
+        return scanTables(new TableScan(runsOf(this.#path, listed), from, to, tombstones), pin, tombstones);
       await pin.close();
     }
   }
@@ -266,8 +307,12 @@ export class LevelStore {
    * value.
    */
   async *read(from: Bytes, to?: Bytes): AsyncGenerator<readonly (readonly [Bytes, Bytes | undefined])[]> {
+    const tombstones = this.#tombstones;
     for await (const entries of chunksOf<Entry>(this.#iterator(from, to)))
-      yield entries.map(([key, stored]) => [key, verifiedValue(key, stored)] as const);
+      yield entries.flatMap(([key, stored]) => {
+        const value = tombstones.visibleValue(key, stored);
+        return value === undefined ? [] : [[key, value === 'damaged' ? undefined : value] as const];
+      });
   }
 
   /**
@@ -277,14 +322,15 @@ export class LevelStore {
    */
   get(key: Bytes): Bytes | 'damaged' | undefined {
     const stored = this.#db.getSync(key);
-    return stored && (verifiedValue(key, stored) ?? 'damaged');
+    return stored && this.#tombstones.visibleValue(key, stored);
   }
 
   /** Copies a snapshot of the store, including damaged entries. */
   async backup(to: string, ranges?: readonly KeyRange[]): Promise<void> {
+    const tombstones = this.#tombstones;
     const iterators = ranges?.map(range => this.#iterator(...range)) ?? [this.#iterator(AFTER_RESERVED)];
     try {
-      await writeBackup(to, path => this.#fill(path, iterators));
+      await writeBackup(to, path => this.#fill(path, iterators, tombstones));
     } finally {
       for (const iterator of iterators) await iterator.close();
     }
@@ -294,7 +340,7 @@ export class LevelStore {
    * Fills a backup and moves all its data into tables, because one wrong byte in a log makes LevelDB drop a whole
    * batch. @returns the number of entries.
    */
-  async #fill(path: string, iterators: readonly Cursor[]): Promise<number> {
+  async #fill(path: string, iterators: readonly Cursor[], tombstones: RangeTombstones): Promise<number> {
     const copy = new ClassicLevel<Bytes, Bytes>(path, OPTIONS);
     let count = 0;
     try {
@@ -303,9 +349,9 @@ export class LevelStore {
       const batch = new ReusedBatch(copy);
       for (const iterator of iterators)
         for await (const entries of chunksOf<Entry>(iterator)) {
-          for (const [key, stored] of entries) batch.put(key, stored);
-          await batch.write();
-          count += entries.length;
+          for (const [key, stored] of entries) if (!tombstones.hides(key, stored)) batch.put(key, stored);
+          count += batch.length;
+          if (batch.length > 0) await batch.write();
         }
     } finally {
       await copy.close();
@@ -358,7 +404,7 @@ function rangesIn(filled: FilledBlock): DeletedRange[] {
  * Adds the changes that no later one of the block overrides. They are sorted, because LevelDB's skip list then finds
  * most of each search path in the CPU cache.
  */
-function addChanges(batch: LevelBatch, filled: FilledBlock, ranges: DeletedRanges): void {
+function addChanges(batch: LevelBatch, filled: FilledBlock, ranges: DeletedRanges, tombstones: RangeTombstones): void {
   const reader = new BlockReader(filled);
   const { buffer, byteOffset } = filled.block;
   for (const at of lastChangesIn(filled)) {
@@ -366,19 +412,14 @@ function addChanges(batch: LevelBatch, filled: FilledBlock, ranges: DeletedRange
     const { bytes, operation, keyAt, valueAt, end } = reader;
     const key = new Uint8Array(buffer, byteOffset + keyAt, valueAt - keyAt);
     if (ranges.lastCovering(key) > at) continue;
+    const epoch = tombstones.epochOver(key);
     if (operation === 'delete') batch.delete(key);
+    else if (epoch > 0) batch.put(key, withEpoch(key, reader.value, epoch));
     else {
       bytes.writeUInt32LE(entryCrc(bytes, keyAt, end), end);
       batch.put(key, new Uint8Array(buffer, byteOffset + valueAt, end + CHECKSUM_BYTES - valueAt));
     }
   }
-}
-
-/** Appends the checksum of key and value to the value, as it is stored. */
-export function withChecksum(key: Bytes, value: Bytes): Bytes {
-  const all = Buffer.concat([value, Buffer.alloc(CHECKSUM_BYTES)]);
-  all.writeUInt32LE(crc32(value, crc32(key)), value.length);
-  return all;
 }
 
 /**

@@ -102,6 +102,10 @@ export class LevelThread {
     this.#host = host;
   }
 
+  get isScanning(): boolean {
+    return this.#readers.size > 0;
+  }
+
   follow(part: LogPart): void {
     this.#send({ kind: 'follow', part });
   }

@@ -14,7 +14,10 @@ const port = parentPort!;
 let store: LoggedStore;
 /** By scan id: resumes the scan after a chunk has been consumed. */
 const resume = new Map<number, () => void>();
-const queue: ThreadRequest[] = [];
+type Task = ThreadRequest | { readonly kind: 'sweep' };
+const queue: Task[] = [];
+/** Whether a step of the sweep is queued, running, or waiting for its compaction. */
+let isSweeping = false;
 let inOrder: Promise<void> = open();
 
 port.on('message', (request: ThreadRequest) => {
@@ -23,14 +26,15 @@ port.on('message', (request: ThreadRequest) => {
 });
 
 /** All flushes wait for a new schema version, so it overtakes the backlog of the WAL, which can take a minute. */
-function enqueue(request: ThreadRequest): void {
+function enqueue(request: Task): void {
   if (request.kind === 'raise-schema') queue.unshift(request);
   else queue.push(request);
   inOrder = inOrder.then(() => handle(queue.shift()!));
 }
 
-async function handle(request: ThreadRequest): Promise<void> {
+async function handle(request: Task): Promise<void> {
   if (request.kind === 'follow') await follow(request.part);
+  else if (request.kind === 'sweep') await sweep();
   // If this fails, the next open reports the damage again.
   else if (request.kind === 'acknowledge-damage')
     await attempt('acknowledge the damage', async () => store.acknowledgeDamage());
@@ -59,6 +63,24 @@ async function follow(part: LogPart): Promise<void> {
     if ((await store.follow(part)) && part.isSealed) send({ kind: 'followed', bytes: part.end });
   });
   if (failure !== undefined) send({ kind: 'failed', failure });
+  scheduleSweep();
+}
+
+/** Each step goes to the end of the queue, so the sweep neither holds writes up nor starves. */
+function scheduleSweep(): void {
+  if (isSweeping || !store.needsSweep) return;
+  isSweeping = true;
+  enqueue({ kind: 'sweep' });
+}
+
+async function sweep(): Promise<void> {
+  const failure = store.needsSweep ? await attempt(`write to ${path}`, () => store.sweep()) : undefined;
+  if (failure !== undefined) send({ kind: 'failed', failure });
+  // LevelDB reports a failed compaction to the next write.
+  void attempt(`compact ${path}`, () => store.complete.compactSwept()).then(() => {
+    isSweeping = false;
+    scheduleSweep();
+  });
 }
 
 /** Takes the snapshot immediately, before later parts of the WAL are applied. */

@@ -1,5 +1,5 @@
 import { closeSync, openSync, renameSync, rmSync } from 'node:fs';
-import type { Disk, DiskFailure } from '../../ports/disk.ts';
+import type { Disk, DiskFailure, KeyRange } from '../../ports/disk.ts';
 import { syncDirectory } from './backup-files.ts';
 import { failureOf } from './level-failure.ts';
 import { LevelStore } from './level-store.ts';
@@ -12,6 +12,8 @@ export interface LogPart {
   readonly segment: Segment;
   readonly end: number;
   readonly isSealed: boolean;
+  /** Ranges that durable batches of later segments delete. LevelDB need not get this part's changes to them. */
+  readonly deletedLater?: readonly KeyRange[];
 }
 
 /** The damage found at open. */
@@ -142,13 +144,29 @@ export class LoggedStore {
     return { kind: 'io', message: `Cannot go on with ${this.#path}: another process has opened it` };
   }
 
-  /** After a failure, all later writes wait for `retry`. @throws an Error */
-  async raiseSchema(version: number): Promise<void> {
+  /** @throws an Error */
+  raiseSchema(version: number): Promise<void> {
+    return this.#write(store => store.raiseSchema(version));
+  }
+
+  /** False after a failure, until `retry`. */
+  get needsSweep(): boolean {
+    return this.#unapplied.length === 0 && this.#store?.needsSweep === true;
+  }
+
+  /** As `LevelStore.sweep`. @throws an Error */
+  sweep(): Promise<void> {
+    return this.#write(store => store.sweep());
+  }
+
+  /** After a failure, all later writes wait for `retry`. */
+  async #write(write: (store: LevelStore) => Promise<void>): Promise<void> {
     try {
-      await this.complete.raiseSchema(version);
+      await write(this.complete);
     } catch (error) {
       const store = this.#store;
       this.#store = undefined;
+      if (failureOf(error, '').kind === 'corrupt') store?.markers.reportAgain();
       await store?.close();
       throw error;
     }
@@ -162,7 +180,9 @@ export class LoggedStore {
   }
 
   async close(): Promise<void> {
-    await this.#store?.close();
+    const store = this.#store;
+    this.#store = undefined;
+    await store?.close();
   }
 }
 
@@ -170,11 +190,11 @@ export class LoggedStore {
 async function apply(
   path: string,
   store: LevelStore,
-  { segment, isSealed }: Pick<LogPart, 'segment' | 'isSealed'>,
+  { segment, isSealed, deletedLater }: Omit<LogPart, 'end'>,
   checked: CheckedSegment,
 ): Promise<void> {
   for (const block of blocksOf(path, segment, checked))
-    await store.write(block, isSealed && block.isLast ? segment.number : undefined);
+    await store.write(block, isSealed && block.isLast ? segment.number : undefined, deletedLater);
 }
 
 /** Replays the segments left by the previous process. @returns the segment in which the WAL continues. */

@@ -1,12 +1,11 @@
-import { crc32 } from 'node:zlib';
 import type { ClassicLevel, Iterator } from 'classic-level';
-import { BlockWriter, CHECKSUM_BYTES, type FilledBlock } from './batch-block.ts';
+import { BlockWriter, type FilledBlock } from './batch-block.ts';
+import type { RangeTombstones } from './range-tombstones.ts';
 import { CompressedTable } from './table-run.ts';
 import { CHUNK_BYTES, type TableScan } from './table-scan.ts';
 
 /** Limit on the entries fetched from LevelDB per call. */
 const MAX_ENTRIES_PER_FETCH = 2_000;
-const NOTHING = Buffer.alloc(0);
 
 type Bytes = Uint8Array;
 
@@ -30,7 +29,7 @@ export type Cursor = Iterator<ClassicLevel<Bytes, Bytes>, Bytes, Bytes>;
  *
  * @param iterator an unused iterator over the same entries.
  */
-export function scanTables(tables: TableScan, iterator: Cursor): StoreScan {
+export function scanTables(tables: TableScan, iterator: Cursor, tombstones: RangeTombstones): StoreScan {
   let rest: StoreScan | undefined;
   const next = (): ReturnType<StoreScan['next']> => {
     if (rest !== undefined) return rest.next();
@@ -39,7 +38,7 @@ export function scanTables(tables: TableScan, iterator: Cursor): StoreScan {
     } catch (error) {
       if (!(error instanceof CompressedTable)) throw error;
       iterator.seek(tables.resumeAt);
-      rest = scanThroughLevel(iterator);
+      rest = scanThroughLevel(iterator, tombstones);
       return rest.next();
     }
   };
@@ -51,18 +50,14 @@ export function scanTables(tables: TableScan, iterator: Cursor): StoreScan {
 }
 
 /** Slower than `scanTables`, but includes entries that LevelDB has only in memory. */
-export function scanThroughLevel(iterator: Cursor): StoreScan {
+export function scanThroughLevel(iterator: Cursor, tombstones: RangeTombstones): StoreScan {
   const fetched = chunksOf<Entry>(iterator);
   const chunk = new BlockWriter();
   const next = async (): Promise<FilledBlock | undefined> => {
     while (chunk.length < CHUNK_BYTES) {
       const { value: entries } = await fetched.next();
       if (entries === undefined) break;
-      for (const [key, stored] of entries) {
-        const value = verifiedValue(key, stored);
-        if (value === undefined) chunk.add('damaged', key, NOTHING);
-        else chunk.add('put', key, value);
-      }
+      for (const [key, stored] of entries) chunk.addDecoded(key, tombstones.visibleValue(key, stored));
     }
     return chunk.length > 0 ? chunk.take() : undefined;
   };
@@ -87,16 +82,4 @@ export async function* chunksOf<Item>(iterator: {
   } finally {
     await iterator.close();
   }
-}
-
-/** The value without its checksum; undefined when the checksum is wrong. */
-export function verifiedValue(key: Bytes, stored: Bytes): Bytes | undefined {
-  return isIntact(key, stored) ? stored.subarray(0, stored.length - CHECKSUM_BYTES) : undefined;
-}
-
-export function isIntact(key: Bytes, stored: Bytes): boolean {
-  const at = stored.length - CHECKSUM_BYTES;
-  if (at < 0) return false;
-  const sum = crc32(stored.subarray(0, at), crc32(key));
-  return sum === (stored[at]! | (stored[at + 1]! << 8) | (stored[at + 2]! << 16) | (stored[at + 3]! << 24)) >>> 0;
 }

@@ -1,5 +1,6 @@
 import { join } from 'node:path';
 import { BlockWriter, type FilledBlock } from './batch-block.ts';
+import { RangeTombstones } from './range-tombstones.ts';
 import { fileName } from './store-check.ts';
 import { compareKeys, type TableFile, TableRun } from './table-run.ts';
 
@@ -13,6 +14,7 @@ export const CHUNK_BYTES = 256 << 10;
 export class TableScan {
   readonly #from: Uint8Array;
   readonly #to: Uint8Array;
+  readonly #tombstones: RangeTombstones;
   #tables: readonly (readonly TableFile[])[];
   /** Sorted by their current entries. */
   readonly #runs: TableRun[] = [];
@@ -23,7 +25,13 @@ export class TableScan {
   #resumeAt: Uint8Array;
 
   /** Reads the range [`from`, `to`). @param tables sorted runs: groups of ordered, non-overlapping tables. */
-  constructor(tables: readonly (readonly TableFile[])[], from: Uint8Array, to: Uint8Array) {
+  constructor(
+    tables: readonly (readonly TableFile[])[],
+    from: Uint8Array,
+    to: Uint8Array,
+    tombstones = new RangeTombstones(),
+  ) {
+    this.#tombstones = tombstones;
     this.#tables = tables;
     this.#from = from;
     this.#to = to;
@@ -49,7 +57,7 @@ export class TableScan {
       if (compareKeys(run.key, run.keyBytes, this.#to, this.#to.length) >= 0) break;
       if (!this.#isOlder(run)) {
         this.#rememberKey(run);
-        if (run.isPut) chunk.addStored(run.key, run.keyBytes, run.bytes, run.valueAt, run.valueEnd);
+        if (run.isPut) this.#add(run);
       }
       this.#advance();
     }
@@ -58,6 +66,13 @@ export class TableScan {
 
   close(): void {
     for (const run of this.#runs) run.close();
+  }
+
+  #add({ key, keyBytes, bytes, valueAt, valueEnd }: TableRun): void {
+    // The usual entry needs no views.
+    if (this.#tombstones.isEmpty && this.#chunk.addStored(key, keyBytes, bytes, valueAt, valueEnd)) return;
+    const exactKey = key.subarray(0, keyBytes);
+    this.#chunk.addDecoded(exactKey, this.#tombstones.visibleValue(exactKey, bytes.subarray(valueAt, valueEnd)));
   }
 
   #begin(): void {
