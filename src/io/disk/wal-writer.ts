@@ -26,6 +26,8 @@ export const SEGMENT_BYTES = 4 << 20;
 export const MAX_RECORD_BYTES = 128 << 20;
 /** The file is preallocated with zeros, because extending a file costs as much as the flush itself. */
 const ZEROS = Buffer.alloc(256 << 10);
+/** Zeros after a larger record would serve few flushes, and double what is written. */
+const MAX_PREALLOCATING_BYTES = ZEROS.length / 2;
 /** The main thread checksums this many bytes at a time, in about 1 ms. */
 const CHUNK_BYTES = 1 << 20;
 
@@ -85,7 +87,7 @@ export class WalWriter {
     const { block, length } = batch;
     const bytes = RECORD_HEADER_BYTES + length;
     // An empty last buffer would cost a system call of its own.
-    const zeros = this.#end + bytes > this.#fileBytes ? [ZEROS] : [];
+    const zeros = this.#end + bytes > this.#fileBytes && bytes <= MAX_PREALLOCATING_BYTES ? [ZEROS] : [];
     writeHeader(this.#header, this.#segment, this.#records, batch);
     let written = 0;
     // On a full disk the write is partial, and only the next call reports the error.
