@@ -1,3 +1,5 @@
+import type { ScratchSpace } from './scratch-space.ts';
+
 /**
  * Why a disk operation failed, classified by what the node can do about it.
  *
@@ -103,6 +105,7 @@ export interface Disk {
   readonly torn: string | undefined;
   /** Whether this directory was created by `backup`. */
   readonly isCopy: boolean;
+  readonly scratch: ScratchSpace;
 
   /**
    * Adds a change to the open batch. Key and value are copied before the call returns.
@@ -161,6 +164,7 @@ export type TableDisk = Pick<
   | 'pendingBytes'
   | 'backlogBytes'
   | 'lost'
+  | 'scratch'
   | 'put'
   | 'delete'
   | 'deleteRange'

@@ -40,3 +40,16 @@ export function entryBytes(entry: EntryBody): number {
       return FRAME_BYTES + entry.configuration.members().reduce((sum, id) => sum + id.length + 2, 0);
   }
 }
+
+/** The first entries of `all[start, end)`, up to `maxBytes` but at least one. */
+export function entriesWithin(all: readonly Entry[], start: number, end: number, maxBytes: number): Entry[] {
+  const entries: Entry[] = [];
+  let bytes = 0;
+  for (let at = start; at < end; at++) {
+    const entry = all[at]!;
+    bytes += entryBytes(entry);
+    if (bytes > maxBytes && entries.length > 0) break;
+    entries.push(entry);
+  }
+  return entries;
+}

@@ -2,6 +2,7 @@ import type { MemberId } from './configuration.ts';
 import type { Lease } from './lease.ts';
 import type { Log } from './log.ts';
 import type { MessageBody } from './messages.ts';
+import type { OlderEntries } from './older-entries.ts';
 import type { RaftLimits } from './options.ts';
 import type { SnapshotReader } from './snapshot.ts';
 import type { OutgoingSnapshot } from './snapshot-transfer.ts';
@@ -13,6 +14,7 @@ export interface LeaderContext {
   readonly log: Log;
   readonly limits: RaftLimits;
   readonly snapshots: SnapshotReader;
+  readonly older: OlderEntries | undefined;
   /**
    * This member's unfinished snapshot transfers, which outlive its term. If the receiver is needed for a majority, each
    * stall of its disk ends the term, and a transfer that started again would never finish.

@@ -1,7 +1,7 @@
 import { assert } from '../lib/assert.ts';
 import { adopt } from '../lib/own-bytes.ts';
 import { ConfigurationHistory } from './configuration-history.ts';
-import { type Entry, type EntryBody, entryBytes, type Position } from './entry.ts';
+import { type Entry, type EntryBody, entriesWithin, entryBytes, type Position } from './entry.ts';
 import type { SnapshotMeta } from './snapshot.ts';
 
 /**
@@ -16,7 +16,7 @@ import type { SnapshotMeta } from './snapshot.ts';
  *   to be persisted; the rest will be. A leader counts itself towards a majority only up to `stable`, so `commit` may
  *   be above it.
  *
- * Limit: the whole log is in memory. The caller bounds it by calling `compact`; `bytes` is its size.
+ * The caller bounds its size, `bytes`, by calling `compact`, and may keep what that drops as `OlderEntries`.
  */
 export class Log {
   /** The position before the first entry. */
@@ -124,15 +124,7 @@ export class Log {
       from >= this.first && to <= this.last,
       `Cannot read ${from} to ${to}: the log is ${this.first} to ${this.last}`,
     );
-    const entries: Entry[] = [];
-    let bytes = 0;
-    for (let at = from - this.first; at <= to - this.first; at++) {
-      const entry = this.#entries[at]!;
-      bytes += entryBytes(entry);
-      if (bytes > maxBytes && entries.length > 0) break;
-      entries.push(entry);
-    }
-    return entries;
+    return entriesWithin(this.#entries, from - this.first, to - this.first + 1, maxBytes);
   }
 
   /**

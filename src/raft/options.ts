@@ -4,6 +4,7 @@ import type { MemberId } from './configuration.ts';
 import type { HardState } from './effects.ts';
 import type { Entry } from './entry.ts';
 import type { Lease } from './lease.ts';
+import type { OlderEntries } from './older-entries.ts';
 import type { Refusal } from './refusal.ts';
 import type { SnapshotMeta, SnapshotReader } from './snapshot.ts';
 
@@ -27,6 +28,8 @@ export interface RaftLimits {
   /** The limit on this member's pending reads. */
   readonly maxPendingReads: number;
   readonly snapshotChunkBytes: number;
+  /** The rate limit of each snapshot transfer. The last chunk of a tick may exceed it. */
+  readonly snapshotBytesPerTick: number;
   /**
    * Whether a follower gives up its log and its state machine when a snapshot of several chunks begins, so that it never
    * holds two states in memory (`Log.discard`).
@@ -53,6 +56,7 @@ const DEFAULT_LIMITS: RaftLimits = {
   maxUncommittedBytes: 16 << 20,
   maxPendingReads: 65_536,
   snapshotChunkBytes: 256 << 10,
+  snapshotBytesPerTick: Number.POSITIVE_INFINITY,
   discardsBeforeSnapshot: false,
   maxWaitingMessages: 16_384,
   broadcastsCommits: true,
@@ -84,6 +88,7 @@ export interface DurableState {
 export interface RaftPorts {
   readonly random: Random;
   readonly snapshots: SnapshotReader;
+  readonly older?: OlderEntries | undefined;
   /** On a leader: completes a command right before it becomes an entry, in place or in a slightly longer copy. */
   complete?(data: Uint8Array): Uint8Array;
   /** Without it the member makes no promises, and holds no leases. */

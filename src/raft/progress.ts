@@ -126,6 +126,10 @@ class Inflights {
     this.#max = max;
   }
 
+  get size(): number {
+    return this.#lasts.length;
+  }
+
   get isFull(): boolean {
     return this.#lasts.length >= this.#max;
   }

@@ -415,6 +415,7 @@ export class Raft {
       log: this.#log,
       limits: this.#limits,
       snapshots: this.#ports.snapshots,
+      older: this.#ports.older,
       transfers: this.#transfers,
       lease: this.#ports.lease,
       complete: data => this.#ports.complete?.(data) ?? data,

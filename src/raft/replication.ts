@@ -2,10 +2,13 @@ import type { MemberId } from './configuration.ts';
 import { entryBytes } from './entry.ts';
 import type { LeaderContext } from './leader-context.ts';
 import type { MessageOf } from './messages.ts';
+import type { EntryRun } from './older-entries.ts';
 import { Progress } from './progress.ts';
 import { OutgoingSnapshot } from './snapshot-transfer.ts';
 
 const MAX_PROBE_BYTES = 1 << 20;
+/** The limit on messages in flight with older entries. Each is full, and its memory is in addition to the log's. */
+const MAX_OLDER_INFLIGHT = 8;
 
 /**
  * Tracks what each follower has, sends it what it lacks, and advances the commit index (§5.3, §5.4).
@@ -141,18 +144,37 @@ export class Replication {
   }
 
   #sendAppends(member: MemberId, progress: Progress): void {
-    const { log, limits, send } = this.#context;
+    const { log, send } = this.#context;
     while (progress.canSend && this.#isDue(progress)) {
-      if (progress.next < log.first)
+      if (progress.next < this.#first)
         return progress.needsSnapshot(this.#resumeTransfer(member) ?? this.#beginTransfer(member));
-      const next = log.slice(progress.next, log.last, limits.maxBatchBytes);
+      const run = this.#nextEntries(member, progress);
+      if (run === undefined) return;
+      const { prevTerm, entries: next } = run;
       // A probe is repeated at every heartbeat, so it does not carry an oversized entry.
       const isTooLarge = progress.state === 'probe' && next.length === 1 && entryBytes(next[0]!) > MAX_PROBE_BYTES;
       const entries = isTooLarge ? [] : next;
       const prevIndex = progress.next - 1;
-      send(member, { type: 'append', prevIndex, prevTerm: log.termAt(prevIndex)!, commit: log.commit, entries });
+      send(member, { type: 'append', prevIndex, prevTerm, commit: log.commit, entries });
       progress.sent(prevIndex + entries.length, log.commit);
     }
+  }
+
+  /** The first entry that can be sent. */
+  get #first(): number {
+    const { log, older } = this.#context;
+    return Math.min(log.first, older?.first ?? log.first);
+  }
+
+  /** Undefined if the follower has to wait for them. */
+  #nextEntries(member: MemberId, { next, inflights, isAppendDue }: Progress): EntryRun | undefined {
+    const { log, older, limits } = this.#context;
+    if (next >= log.first)
+      return { prevTerm: log.termAt(next - 1)!, entries: log.slice(next, log.last, limits.maxBatchBytes) };
+    if (inflights.size < MAX_OLDER_INFLIGHT) return older!.read(next, limits.maxBatchBytes, member);
+    // The reply to an empty append shows whether those in flight have arrived.
+    const run = isAppendDue ? older!.read(next, 0, member) : undefined;
+    return run && { prevTerm: run.prevTerm, entries: [] };
   }
 
   #isDue(progress: Progress): boolean {
@@ -171,9 +193,8 @@ export class Replication {
 
   /** @returns the transfer of an earlier term, if the log still has the entries after its snapshot. */
   #resumeTransfer(member: MemberId): OutgoingSnapshot | undefined {
-    const { log, transfers } = this.#context;
-    const outgoing = transfers.get(member);
-    if (outgoing === undefined || outgoing.snapshot.index + 1 < log.first) return undefined;
+    const outgoing = this.#context.transfers.get(member);
+    if (outgoing === undefined || outgoing.snapshot.index + 1 < this.#first) return undefined;
     outgoing.resume();
     return outgoing;
   }
@@ -182,7 +203,7 @@ export class Replication {
     const { log, limits, snapshots, send } = this.#context;
     const outgoing = progress.outgoing!;
     const { snapshot } = outgoing;
-    while (outgoing.isDue) {
+    while (outgoing.isDue && outgoing.bytesInTick < limits.snapshotBytesPerTick) {
       const { offset } = outgoing;
       const chunk = snapshots.read(snapshot.index, offset, limits.snapshotChunkBytes, member);
       if (chunk === undefined) {

@@ -58,6 +58,8 @@ const MAX_BACKOFF = 32;
  */
 export class OutgoingSnapshot {
   readonly snapshot: SnapshotMeta;
+  /** What has been sent since the last tick. */
+  bytesInTick = 0;
   /** The follower has all bytes before this offset. */
   #received = 0;
   /** The end offset of each chunk in flight, ascending, and the tick at which it was sent. */
@@ -90,6 +92,7 @@ export class OutgoingSnapshot {
   sent({ data, isLast }: ChunkData): void {
     this.#inFlight.push({ end: this.offset + data.length, sentAt: this.#now });
     this.#hasSentLast = isLast;
+    this.bytesInTick += data.length;
   }
 
   /** The next chunk is not available yet. The next heartbeat retries. */
@@ -99,6 +102,7 @@ export class OutgoingSnapshot {
 
   tick(): void {
     this.#now++;
+    this.bytesInTick = 0;
     if (this.#inFlight.length > 0) this.#idleTicks++;
   }
 

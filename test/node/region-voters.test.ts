@@ -1,6 +1,8 @@
 import { describe, expect, it } from 'vitest';
+import { Group } from '../../src/keyspaces/strong/group/group.ts';
 import { groupSeenBy, STRONG, votersSeenBy } from '../keyspaces/strong/strong-nodes.ts';
 import { isLong, SLOW } from '../support/long.ts';
+import { plant } from '../support/plant.ts';
 import { Client } from './linked-nodes.ts';
 import { RegionNodes } from './region-nodes.ts';
 
@@ -30,6 +32,15 @@ describe('leader-region', () => {
       nodes.advance(100);
     }
     expect(leaderRegion(nodes)).toBe('b');
+  });
+
+  it('does not move a leader that is sending a snapshot', SLOW, () => {
+    plant(Group.prototype, 'isSendingSnapshot', { get: () => true });
+    const nodes = new RegionNodes('a1 a2', ledFrom('b')).form();
+    nodes.start('b1', { expectNodes: 99 });
+    nodes.form().until(() => votersSeenBy(nodes, 'a1').includes('b1'));
+    nodes.advance(38_000);
+    expect(leaderRegion(nodes)).toBe('a');
   });
 
   it.runIf(isLong)(

@@ -60,6 +60,8 @@ export class Nodes {
   readonly outdated = new Set<string>();
   /** An event-loop iteration takes 20 ms instead of no time, and messages are in flight for one iteration. */
   areSlow = false;
+  /** The scratch space of nodes that start from now on. Without any, a voter that misses a compaction gets a snapshot. */
+  scratchBytes = 0;
   /** Actions for the end of an event-loop iteration run then, as in a real node, instead of at once. */
   defersSoon = false;
   /** Messages of the long lane arrive one iteration later than short ones. */
@@ -163,6 +165,7 @@ export class Nodes {
   diskOf(name: string): Disk {
     const drive = this.drives.get(name) ?? new SimulatedDrive(new SeededRandom(1), this.#time, NO_DISK_FAULTS);
     this.drives.set(name, drive);
+    drive.scratchBytes = this.scratchBytes;
     const disk = drive.open(STORE);
     if (!(disk instanceof SimulatedDisk)) throw new Error(disk.message);
     return disk;

@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
 import type { Message, MessageOf } from '../../src/raft/messages.ts';
-import { Group, type Peer } from './group.ts';
+import { Group, type Peer, TIGHT_LIMITS } from './group.ts';
 
 /** A group in which c has missed everything, and the leader a has compacted what c needs. */
-function behind(): Group {
-  const group = new Group(['a', 'b', 'c']);
+function behind(limits = TIGHT_LIMITS): Group {
+  const group = new Group(['a', 'b', 'c'], { limits });
   group.raft('a').campaign();
   group.work(group.peer('a'));
   group.settle();
@@ -65,6 +65,20 @@ describe('Compaction (§7)', () => {
 });
 
 describe('A follower that needs compacted entries', () => {
+  it('gets the snapshot no faster than the rate limit', () => {
+    const group = behind({ ...TIGHT_LIMITS, snapshotBytesPerTick: 1 });
+    const chunksPerTick = Array.from({ length: 100 }, () => {
+      let count = 0;
+      for (const peer of group.running()) group.tick(peer);
+      for (let message = group.wire.shift(); message !== undefined; message = group.wire.shift()) {
+        if (message.type === 'snapshot') count++;
+        group.deliver(message);
+      }
+      return count;
+    });
+    expect([Math.max(...chunksPerTick), commands(group.peer('c'))]).toEqual([1, 12]);
+  });
+
   it('gets the snapshot in chunks, more and more at a time, and then the log', () => {
     const group = behind();
     let most = 0;

@@ -1,4 +1,5 @@
 import { closeSync, openSync } from 'node:fs';
+import { join } from 'node:path';
 import type { Disk, DiskDone, DiskFailure, DiskReader, KeyRange, StagedChanges } from '../../ports/disk.ts';
 import { SPLIT_BATCHES_SCHEMA } from '../../store/disk-tables.ts';
 import { type Batch, BatchWriter } from './batch-writer.ts';
@@ -6,6 +7,7 @@ import { FileSync } from './file-sync.ts';
 import { failureOf } from './level-failure.ts';
 import { LevelThread } from './level-thread.ts';
 import type { LogPart } from './logged-store.ts';
+import { ScratchDirectory } from './scratch-directory.ts';
 import { SealedSegments } from './sealed-segments.ts';
 import { MAX_RECORD_BYTES, SEGMENT_BYTES, WalWriter } from './wal-writer.ts';
 
@@ -80,6 +82,7 @@ export class LevelDisk implements Disk {
   readonly lost: string | undefined;
   readonly torn: string | undefined;
   readonly isCopy: boolean;
+  readonly scratch: ScratchDirectory;
 
   /** @throws the system error */
   private constructor(path: string, level: LevelThread) {
@@ -93,6 +96,7 @@ export class LevelDisk implements Disk {
     this.#log = new WalWriter(path, segment);
     this.#directory = openSync(path, 'r');
     this.#sync = new FileSync(failure => this.#threadExited(failure));
+    this.scratch = new ScratchDirectory(join(path, 'scratch'));
     level.serve({
       followed: bytes => {
         this.#bytesBehind -= bytes;
@@ -208,6 +212,7 @@ export class LevelDisk implements Disk {
   }
 
   close(done: DiskDone): void {
+    const scratchClosed = this.scratch.close();
     this.flush(failure => {
       this.#isClosed = true;
       this.#sealed.stop();
@@ -215,7 +220,7 @@ export class LevelDisk implements Disk {
       this.#level.close(() => {
         this.#log.close();
         closeSync(this.#directory);
-        this.#sync.end().then(() => done(failure));
+        Promise.all([this.#sync.end(), scratchClosed]).then(() => done(failure));
       });
     });
   }

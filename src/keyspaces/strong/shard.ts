@@ -191,7 +191,8 @@ export class Shard {
         this.#log.error(ENTRY_FAILED, { db, index, ...describeFailure(TABLE, args, error) }),
       needsGrant: () => this.#supervisor.check(),
       killed: script => this.#supervisor.killed(script),
-      appliedByVoters: () => this.#voters.status.members.filter(({ isVoter }) => isVoter),
+      appliedByMembers: () => this.#voters.status.members,
+      isReachable: member => this.#voters.isReachable(nodeOfActor(member)),
       later: action => host.later(action),
       members: () => this.group.configuration?.members().map(nodeOfActor) ?? this.#voters.nodes,
       versionOf: name => this.#versionOf(name),
@@ -436,7 +437,8 @@ export class Shard {
     const live = this.#voters.status.members.filter(({ id }) => this.#voters.isReachable(nodeOfActor(id)));
     const upTo = Math.min(log.applied, ...live.map(({ applied }) => applied));
     const maxBytes = maxLogBytes(this.#ports.logLimits, length * this.group.machine.databases.usedBytes);
-    this.group.trimLog(length * log.bytes < maxBytes ? Math.min(upTo, this.group.compaction.retainAfterIndex) : upTo);
+    const mayRetain = this.group.leads && length * log.bytes < maxBytes;
+    this.group.trimLog(mayRetain ? Math.min(upTo, this.group.retention.inMemoryAfter) : upTo);
   }
 
   #report(): StrongMessage & { readonly type: 'report' } {

@@ -29,13 +29,13 @@ export class StrongEngine implements Engine, EngineMembership {
     policies: readonly KeyspacePolicy[],
     host: EngineHost & ScriptingHost,
     requestTimeoutMs: number,
-    logLimits = logLimitsWithin(host.workingMemory),
+    logLimits?: LogLimits,
   ) {
     this.#host = host;
-    this.#logLimits = logLimits;
     this.#logMemory = new Reservation(host.workingMemory, 'external');
+    this.#logLimits = logLimits ?? logLimitsWithin(host.workingMemory, this.#logMemory);
     this.databases = new Map(
-      policies.map(policy => [policy.db, new StrongKeyspace(policy, host, requestTimeoutMs, logLimits)]),
+      policies.map(policy => [policy.db, new StrongKeyspace(policy, host, requestTimeoutMs, this.#logLimits)]),
     );
   }
 
@@ -60,10 +60,10 @@ export class StrongEngine implements Engine, EngineMembership {
 
   tick(): void {
     for (const keyspace of this.databases.values()) keyspace.tick();
-    const { compactAfter, maxBytes } = this.#logLimits;
+    const { compactAfter, memoryBytes } = this.#logLimits;
     const logBytes = sum(this.#shards.map(({ group }) => group.raft?.log.bytes ?? 0));
-    // More would take all working memory, including that of the snapshot for which the log is retained.
-    this.#logMemory.resize(Math.floor(Math.min(Math.max(0, logBytes - 2 * compactAfter), maxBytes)));
+    // Only large entries exceed the limit, and they must not keep other work out until the next compaction.
+    this.#logMemory.resize(Math.floor(Math.min(Math.max(0, logBytes - 2 * compactAfter), memoryBytes)));
   }
 
   // Strong keyspaces are not on the ring: their leaders choose the voters.

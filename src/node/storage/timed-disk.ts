@@ -1,6 +1,7 @@
 import type { Histogram } from '../../lib/histogram.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Disk, DiskDone, DiskFailure, DiskReader, KeyRange, StagedChanges } from '../../ports/disk.ts';
+import type { ScratchSpace } from '../../ports/scratch-space.ts';
 
 /**
  * Measures the latency of each `flush`, including the wait for the previous one. It wraps the port, because the Raft
@@ -46,6 +47,10 @@ export class TimedDisk implements Disk {
 
   get openBatch(): number {
     return this.#disk.openBatch;
+  }
+
+  get scratch(): ScratchSpace {
+    return this.#disk.scratch;
   }
 
   get lost(): string | undefined {

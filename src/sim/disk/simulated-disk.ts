@@ -10,6 +10,7 @@ import {
   type StagedChanges,
 } from '../../ports/disk.ts';
 import type { VirtualTime } from '../world/virtual-clock.ts';
+import { type ScratchDrive, SimulatedScratch } from './simulated-scratch.ts';
 import type { Change, SimulatedStore } from './simulated-store.ts';
 import { stageFor } from './staged-changes.ts';
 
@@ -20,7 +21,7 @@ import { stageFor } from './staged-changes.ts';
 export type DiskMoment = 'put' | 'flush' | 'flushed';
 
 /** The part of `SimulatedDrive` that an open store uses. */
-export interface Drive {
+export interface Drive extends ScratchDrive {
   readonly time: VirtualTime;
   refusal(doing: string): DiskFailure | undefined;
   flushMs(): number;
@@ -44,6 +45,7 @@ export class SimulatedDisk implements Disk {
   readonly lost: string | undefined;
   readonly torn: string | undefined;
   readonly isCopy: boolean;
+  readonly scratch: SimulatedScratch;
   #open: Change[] = [];
   #openBatch = 0;
   #inFlight: Change[] | undefined;
@@ -66,6 +68,7 @@ export class SimulatedDisk implements Disk {
     this.lost = store.lost;
     this.torn = store.torn;
     this.isCopy = store.isCopy;
+    this.scratch = new SimulatedScratch(drive, action => this.#runLater(drive.flushMs(), () => enter(action)));
   }
 
   get failure(): DiskFailure | undefined {

@@ -15,7 +15,7 @@ import { SimulatedStore, TAIL_BATCHES } from './simulated-store.ts';
  *   the process was not told.
  * - `lost-tail`: after a crash flushed batches are lost too. The store reports that when it is opened (`Disk.lost`),
  *   until the next write.
- * - `damage`: after a crash an entry is damaged.
+ * - `damage`: after a crash an entry is damaged. So is a scratch file when it is read.
  *
  * The simulation's episodes set `isFull` and `isReadOnly`. `damageOne` may be called at any time.
  */
@@ -45,6 +45,8 @@ export class SimulatedDrive implements Drive {
   rates: DiskFaultRates;
   /** The maximum duration of a slow flush. */
   slowFlushMs = SLOW_FLUSH_MS;
+  /** The space for scratch files. */
+  scratchBytes = 2 ** 40;
   isFull = false;
   isReadOnly = false;
   /** Called at each moment at which a test may kill the process. Within a `put` the process must not be killed. */
@@ -83,6 +85,14 @@ export class SimulatedDrive implements Drive {
     if (this.isReadOnly) return { kind: 'read-only', message: `Cannot ${doing}: Read-only file system` };
     if (this.isFull) return { kind: 'full', message: `Cannot ${doing}: No space left on device` };
     return undefined;
+  }
+
+  get scratchLimitBytes(): number {
+    return this.isFull || this.isReadOnly ? 0 : this.scratchBytes;
+  }
+
+  damagesScratch(): boolean {
+    return this.#occurs('damage');
   }
 
   flushMs(): number {
@@ -155,7 +165,7 @@ export class SimulatedDrive implements Drive {
     return true;
   }
 
-  #occurs(kind: 'slow-flush' | 'torn-batch'): boolean {
+  #occurs(kind: DiskFaultKind): boolean {
     const rate = this.rates[kind];
     if (rate === 0 || !randomChance(this.#random, rate)) return false;
     this.counts[kind]++;

@@ -18,9 +18,9 @@ import {
   type RaftView,
   type Results,
 } from '../../../raft-host/raft-member.ts';
+import { SpilledLog } from '../../../raft-host/spilled-log.ts';
 import { bytesOf, type Request } from '../../strong-request.ts';
 import { type ScriptStatus, statusOf } from '../long-scripts/script-status.ts';
-import type { MemberStatus } from '../messages.ts';
 import {
   type Batch,
   type BatchDone,
@@ -38,6 +38,7 @@ import { entryAt, LifeCycle } from './life-cycle.ts';
 import { LogClock } from './log-clock.ts';
 import { LogCompaction, snapshotAt } from './log-compaction.ts';
 import { DEFAULT_LOG_LIMITS } from './log-limits.ts';
+import { LogRetention, type RetentionPorts } from './log-retention.ts';
 import { MemberKeys } from './member-keys.ts';
 import { type LimitPorts, MemberLimits } from './member-limits.ts';
 import { Reads } from './reads.ts';
@@ -52,11 +53,16 @@ const LIMITS: Partial<RaftLimits> = {
   maxBatchBytes: 1 << 20,
   maxCommandBytes: MAX_ENTRY_BYTES,
   maxUncommittedBytes: 64 << 20,
+  // 100 MiB/s.
+  snapshotBytesPerTick: 5 << 20,
   discardsBeforeSnapshot: true,
   broadcastsCommits: false,
 };
 
-export interface GroupPorts extends MemberPorts, ScriptEvents, VersionPorts, LimitPorts {
+/** A follower that catches up accepts no more while it has this much to apply. */
+const MAX_UNAPPLIED_BYTES = 16 << 20;
+
+export interface GroupPorts extends MemberPorts, ScriptEvents, VersionPorts, LimitPorts, RetentionPorts {
   readonly clock: Clock;
   /** The keyspace's memory limit on this node in bytes; 0 means unlimited. */
   limitBytes(): number;
@@ -64,8 +70,6 @@ export interface GroupPorts extends MemberPorts, ScriptEvents, VersionPorts, Lim
   readonly usesLeases: boolean;
   readonly heartbeatTicks: number;
   makeMachine(): StateMachine;
-  /** The voters and their progress, as the leader last reported it. */
-  appliedByVoters(): readonly MemberStatus[];
   /** Entries have been applied, and the keys can be read. */
   applied(): void;
   /** An entry has thrown, and this member has stopped. */
@@ -81,7 +85,8 @@ export interface GroupPorts extends MemberPorts, ScriptEvents, VersionPorts, Lim
  *     MemberKeys       the state machine, its disk and its snapshots
  *     Reads            reads that need no entry
  *     EntryGaps        work that waits until no entry is being applied
- *     LogCompaction    when to drop entries
+ *     LogCompaction    when to drop entries from memory
+ *     LogRetention     which of them other members still need
  *     LifeCycle        the member's end, and the group's generations
  */
 export class Group extends RaftMember<BatchResult> {
@@ -89,6 +94,7 @@ export class Group extends RaftMember<BatchResult> {
   readonly reads: Reads;
   readonly gaps: EntryGaps;
   readonly compaction: LogCompaction;
+  readonly retention: LogRetention;
   readonly lifeCycle: LifeCycle;
   readonly versions: VersionNegotiation;
   readonly memberLimits: MemberLimits;
@@ -122,6 +128,7 @@ export class Group extends RaftMember<BatchResult> {
     const applier = this.#makeApplier(ports);
     this.#applier = applier;
     this.gaps = new EntryGaps(applier);
+    this.retention = new LogRetention(this, keys, logLimits, ports);
     this.compaction = new LogCompaction(this, keys, logLimits);
     this.reads = new Reads(this, applier, {
       localReadIndex: () => this.localReadIndex(),
@@ -131,7 +138,10 @@ export class Group extends RaftMember<BatchResult> {
     });
     this.lifeCycle = new LifeCycle(this, keys, applier, {
       actor,
-      end: nextId => this.end(nextId),
+      end: nextId => {
+        this.retention.clear();
+        this.end(nextId);
+      },
       bootstrapWith: snapshot => this.bootstrapWith(snapshot),
     });
   }
@@ -141,7 +151,7 @@ export class Group extends RaftMember<BatchResult> {
       machine: () => this.machine,
       monotonicMs: () => ports.clock.monotonicMs(),
       committedAt: index => (index <= (this.raft?.log.commit ?? 0) ? entryAt(this.raft!.log, index) : undefined),
-      beforeScripts: () => this.compaction.reservationFor(ports.appliedByVoters),
+      beforeScripts: () => this.compaction.reservationFor(ports.appliedByMembers),
       needsGrant: ports.needsGrant,
       killed: ports.killed,
       isOwn: ({ proposal }) => this.callbackOf(proposal) !== undefined,
@@ -179,6 +189,7 @@ export class Group extends RaftMember<BatchResult> {
   setDisk(disk: ReplicaDisk): void {
     this.setLog(disk.log);
     this.#keys.disk = disk;
+    this.retention.spilled = new SpilledLog(disk.scratch, () => this.run());
   }
 
   /** Resumes the member that was persisted before a restart. Its dataset has already been loaded. */
@@ -212,7 +223,7 @@ export class Group extends RaftMember<BatchResult> {
     // This process has bootstrapped the group again, and a survivor of the previous generation may still hold a lease.
     if (lease.isEnabled && this.lifeCycle.generation.by === this.#actor) lease.promise();
     this.#lease = lease;
-    return { snapshots: this.#keys.outgoing, complete, lease };
+    return { snapshots: this.#keys.outgoing, older: this.retention.spilled, complete, lease };
   }
 
   // Status
@@ -263,6 +274,10 @@ export class Group extends RaftMember<BatchResult> {
   /** Whether this member has no keys in memory, because it is receiving a snapshot. With a disk, a restart reloads them. */
   get hasDiscardedKeys(): boolean {
     return this.#keys.isReceiving || this.raft?.log.isDiscarded === true;
+  }
+
+  get isSendingSnapshot(): boolean {
+    return this.#keys.outgoing.isSending;
   }
 
   /** Whether this member is between entries, and cannot go on because its disk rejects writes. */
@@ -348,9 +363,19 @@ export class Group extends RaftMember<BatchResult> {
 
   override receive(message: Message): void {
     if (this.lifeCycle.isSettingAside) return;
-    // A snapshot replaces the state machine, which would have to finish a long entry at once. The leader retransmits.
-    // But a script's grant may be among the entries that the snapshot replaces.
-    if (message.type !== 'snapshot' || !this.#applier.isBusy || this.#applier.waitsForGrant) super.receive(message);
+    // A script's grant may be among the entries that the message brings or replaces.
+    if (this.#applier.waitsForGrant || !this.#isTooEarly(message)) super.receive(message);
+  }
+
+  /** Whether to ignore a message until more entries are applied. The leader retransmits. */
+  #isTooEarly(message: Message): boolean {
+    // A snapshot replaces the state machine, which would have to finish a long entry at once.
+    if (message.type === 'snapshot') return this.#applier.isBusy;
+    // The leader reads old entries faster than they are applied, and has more of them than fit into memory.
+    if (message.type !== 'append' || message.commit <= message.prevIndex + message.entries.length) return false;
+    const log = this.raft?.log;
+    if (log === undefined || log.bytes < MAX_UNAPPLIED_BYTES) return false;
+    return log.slice(log.applied + 1, log.commit, MAX_UNAPPLIED_BYTES).length < log.commit - log.applied;
   }
 
   /** Call this every `TICK_MS`. */
@@ -361,13 +386,17 @@ export class Group extends RaftMember<BatchResult> {
     } else if (!this.isFailing) {
       this.#applier.tick();
       this.gaps.schedule(this.#keys.outgoing.expireReservation);
-      this.#keys.outgoing.tick(this.raft?.log, member => this.raft?.matchOf(member) ?? 0, this.#ports.workingMemory);
+      const log = this.raft && { first: this.retention.first, applied: this.raft.log.applied };
+      this.#keys.outgoing.tick(log, member => this.raft?.matchOf(member) ?? 0, this.#ports.workingMemory);
+      this.compaction.tick();
     }
+    this.retention.tick();
     super.tick();
   }
 
-  /** Whether this member has a lease to renew, bulk data to wait for, or memory to free. */
+  /** Whether this member has a lease to renew, bulk data to wait for, or memory or files to free. */
   get needsTicks(): boolean {
+    if (this.retention.spilled?.isEmpty === false) return true;
     return this.#lease?.isWanted === true || this.hasBulkInFlight || this.#keys.hasMemoryToFree;
   }
 
@@ -428,6 +457,7 @@ export class Group extends RaftMember<BatchResult> {
   protected receiveChunk(chunk: SnapshotChunk): GroupSnapshot | undefined {
     if (chunk.offset === 0) {
       this.lifeCycle.finishApplying();
+      this.retention.clear();
       // Memory never holds two large replicas: the Raft core has discarded the log, and the keys go with it.
       if (!chunk.isLast) {
         this.#keys.discard();

@@ -3,15 +3,16 @@ import type { GroupSnapshot } from '../../../raft-host/group-log.ts';
 import type { Compaction, RaftMember, RaftView } from '../../../raft-host/raft-member.ts';
 import type { MemberStatus } from '../messages.ts';
 import type { BatchResult } from '../requests/batch.ts';
-import { isCompactionDue, type LogLimits, maxLogBytes } from './log-limits.ts';
+import { isCompactionDue, type LogLimits } from './log-limits.ts';
+import type { LogRetention } from './log-retention.ts';
 import type { MemberKeys } from './member-keys.ts';
 
 interface CompactingMember extends Pick<RaftMember<BatchResult>, 'raft' | 'id' | 'isApplying'> {
-  readonly leads: boolean;
+  readonly retention: LogRetention;
   readonly lastApplied: number;
 }
 
-/** Decides when a member drops log entries, and which of them it retains for lagging followers. */
+/** Decides when a member drops log entries from memory. */
 export class LogCompaction {
   readonly #member: CompactingMember;
   readonly #keys: MemberKeys;
@@ -25,11 +26,27 @@ export class LogCompaction {
     this.#limits = limits;
   }
 
+  takeSnapshot(raft: RaftView): Compaction | undefined {
+    const compaction = this.#choose(raft);
+    if (compaction !== undefined)
+      this.#member.retention.dropping(raft, compaction.snapshot.meta.index - compaction.retained);
+    return compaction;
+  }
+
+  /** Has the next compaction drop what is retained for snapshots, if other work now needs that memory. */
+  tick(): void {
+    const { raft, retention } = this.#member;
+    if (raft === undefined) return;
+    const { first, snapshot, bytes, grownBytes } = raft.log;
+    const isRetaining = retention.inMemoryAfter >= first - 1 && retention.inMemoryAfter < snapshot.index;
+    if (isRetaining && bytes - grownBytes > retention.maxMemoryBytes) this.trimUpTo = snapshot.index;
+  }
+
   /**
    * Compacts the older half of a long log. Followers that need a snapshot get one of the current state, and the entries
    * after it are retained until they have caught up.
    */
-  takeSnapshot(raft: RaftView): Compaction | undefined {
+  #choose(raft: RaftView): Compaction | undefined {
     const { log } = raft;
     const isDue = isCompactionDue(this.#limits, log);
     if (this.#member.isApplying) return this.#takeReserved(raft);
@@ -39,17 +56,19 @@ export class LogCompaction {
     if (meta.index === log.snapshot.index) return undefined;
     // By count alone, many short entries would keep a few large ones in memory.
     const half = Math.min(Math.floor((log.applied - log.first + 1) / 2), log.countLatest(log.bytes / 2));
-    const retained =
-      log.bytes > this.#maxLogBytes ? half : Math.max(half, log.applied - this.#keys.outgoing.retainAfterIndex);
+    const { inMemoryAfter, maxMemoryBytes } = this.#member.retention;
+    const retained = log.bytes > maxMemoryBytes ? half : Math.max(half, log.applied - inMemoryAfter);
     return { snapshot: snapshotAt(meta), retained };
   }
 
   /** The action that keeps the current state for voters that may need a snapshot; undefined if none does. */
-  reservationFor(voters: () => readonly MemberStatus[]): (() => void) | undefined {
+  reservationFor(members: () => readonly MemberStatus[]): (() => void) | undefined {
     const { raft, id: self } = this.#member;
     if (raft === undefined || raft.log.first <= 1) return undefined;
     const { first, snapshot } = raft.log;
-    const lagging = voters().flatMap(({ id, applied }) => (id !== self && applied < first - 1 ? id : []));
+    const lagging = members().flatMap(({ id, isVoter, applied }) =>
+      isVoter && id !== self && applied < first - 1 ? id : [],
+    );
     if (lagging.length === 0) return undefined;
     return () => this.#keys.outgoing.reserve(this.#member.lastApplied, lagging, snapshot.index);
   }
@@ -68,26 +87,6 @@ export class LogCompaction {
     this.trimUpTo = 0;
     if (upTo < first) return undefined;
     return { snapshot: snapshotAt(raft.snapshotMeta()), retained: applied - upTo };
-  }
-
-  /** Followers need the entries after this index once they have their snapshots. Infinite unless this member leads. */
-  get retainAfterIndex(): number {
-    return this.#member.leads ? this.#keys.outgoing.retainAfterIndex : Number.POSITIVE_INFINITY;
-  }
-
-  get #maxLogBytes(): number {
-    return maxLogBytes(this.#limits, this.#keys.machine.databases.usedBytes);
-  }
-
-  /**
-   * Whether the log is on course to reach its limit before a follower has its snapshot. The first quarter of the limit
-   * is always allowed, the next half in proportion to the transfer's progress, and the last quarter is for writes in
-   * flight.
-   */
-  get outgrowsSnapshots(): boolean {
-    const { progress } = this.#keys.outgoing;
-    if (progress === undefined || this.#member.raft === undefined) return false;
-    return this.#member.raft.log.bytes > this.#maxLogBytes * (0.25 + 0.5 * progress);
   }
 }
 

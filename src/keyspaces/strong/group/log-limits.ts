@@ -1,4 +1,4 @@
-import type { WorkingMemory } from '../../../lib/working-memory.ts';
+import type { Reservation, WorkingMemory } from '../../../lib/working-memory.ts';
 import type { RaftView } from '../../../raft-host/raft-member.ts';
 
 export interface LogLimits {
@@ -10,24 +10,33 @@ export interface LogLimits {
   /** The same limit in entries, whose objects take several times the memory of a short command. */
   readonly compactAfterEntries: number;
   /**
-   * Above this many bytes, compaction also drops entries that a follower needs after its snapshot. It then gets a new
+   * How much is retained for a follower while it gets a snapshot of a small dataset. Beyond the limit it needs a new
    * one.
    */
   readonly maxBytes: number;
+  /** The most that may be retained in memory now, whatever the size of the dataset. */
+  readonly memoryBytes: number;
 }
 
 export const DEFAULT_LOG_LIMITS: LogLimits = {
   compactAfter: 8 << 20,
   compactAfterEntries: 16_384,
   maxBytes: 256 << 20,
+  memoryBytes: Number.POSITIVE_INFINITY,
 };
 
-/** The default limits, of which `maxBytes` is at most half of the current working memory. */
-export function logLimitsWithin(memory: WorkingMemory): LogLimits {
+/**
+ * The default limits, within half of the working memory and three quarters of what other work leaves of it. There is
+ * always space for a log of the usual size, so that it throttles no writes.
+ *
+ * @param held what the logs have reserved.
+ */
+export function logLimitsWithin(memory: WorkingMemory, held: Reservation): LogLimits {
   return {
     ...DEFAULT_LOG_LIMITS,
-    get maxBytes(): number {
-      return Math.min(DEFAULT_LOG_LIMITS.maxBytes, memory.limitOf('external') / 2);
+    get memoryBytes(): number {
+      const bytes = Math.min(memory.limitOf('external') / 2, 0.75 * (held.bytes + memory.freeBytesOf('external')));
+      return Math.max(bytes, 3 * DEFAULT_LOG_LIMITS.compactAfter);
     },
   };
 }
@@ -41,7 +50,7 @@ export function isCompactionDue({ compactAfter, compactAfterEntries }: LogLimits
   return voters.length + learners.length === 1 && log.grownBytes >= COMPACT_ALONE_AFTER;
 }
 
-/** The log limit for a dataset of this size. A larger snapshot takes longer to send, so more is written meanwhile. */
-export function maxLogBytes({ maxBytes }: LogLimits, keyBytes: number): number {
-  return Math.max(maxBytes, keyBytes / 4);
+/** The limit in memory for a dataset of this size. A larger snapshot takes longer to send, so more is written meanwhile. */
+export function maxLogBytes({ maxBytes, memoryBytes }: LogLimits, keyBytes: number): number {
+  return Math.min(Math.max(maxBytes, keyBytes / 4), memoryBytes);
 }

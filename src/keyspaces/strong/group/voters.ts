@@ -286,6 +286,8 @@ export class Voters {
 
   #moveLeader(living: readonly VoterCandidate[], topology: Topology, nowMs: number): void {
     const { id, configuration, raft } = this.#group;
+    // Another leader would start the snapshot again.
+    if (this.#group.isSendingSnapshot) return;
     const voting = living.filter(each => configuration!.isVoter(each.id) && !this.#reports.get(each.name)?.isStopping);
     const planned = voting.find(({ name }) => name === this.#planned[0]);
     if (planned !== undefined && this.#isHandoverDue && this.#isCurrent(planned)) {

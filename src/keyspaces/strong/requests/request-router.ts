@@ -34,7 +34,7 @@ export class RequestRouter implements BatchRunner {
     this.#outage = new Outage(group, shard.view, shard.timeoutMs, answered =>
       this.read([], ({ status }) => status === 'applied' && answered()),
     );
-    this.#throttle = new WriteThrottle(() => group.leads && group.compaction.outgrowsSnapshots);
+    this.#throttle = new WriteThrottle(() => group.leads && group.retention.outgrowsSnapshots);
   }
 
   write(requests: readonly Request[], done: BatchDone): boolean {

@@ -49,7 +49,19 @@ export class OutgoingSnapshots implements SnapshotReader {
    * The entries after this index must stay in the log, because followers need them next. Infinite without snapshots.
    */
   get retainAfterIndex(): number {
-    return Math.min(...[...this.#transfers.values()].map(({ snapshot, match }) => Math.max(snapshot.index, match)));
+    return Math.min(...this.positions);
+  }
+
+  /** The last entry that each follower has, or will have with its snapshot. */
+  get positions(): readonly number[] {
+    return [...this.#transfers.values()].map(({ snapshot, match }) => Math.max(snapshot.index, match));
+  }
+
+  /** Whether a follower lacks its snapshot, and has recently been sent a part of it. */
+  get isSending(): boolean {
+    return this.#transfers
+      .values()
+      .some(({ snapshot, match, idleTicks }) => match < snapshot.index && idleTicks < IDLE_TICKS);
   }
 
   /** The fraction that the slowest follower has been sent. Undefined if no transfer is making progress. */

@@ -1,5 +1,6 @@
 import { ByteWriter } from '../../../lib/byte-writer.ts';
 import type { DiskDone, DiskReader, StagedChanges, TableDisk } from '../../../ports/disk.ts';
+import type { ScratchSpace } from '../../../ports/scratch-space.ts';
 
 /** The keys of a disk that begin with a prefix, as a disk of their own. Batches and flushes are shared. */
 export class PrefixedDisk implements TableDisk {
@@ -18,6 +19,10 @@ export class PrefixedDisk implements TableDisk {
 
   get backlogBytes(): number {
     return this.#disk.backlogBytes;
+  }
+
+  get scratch(): ScratchSpace {
+    return this.#disk.scratch;
   }
 
   get lost(): string | undefined {

@@ -7,6 +7,7 @@ import { type ByteReader, MalformedMessageError, readerOf } from '../../../lib/b
 import { ByteWriter } from '../../../lib/byte-writer.ts';
 import { runInSlices, type Steps } from '../../../lib/steps.ts';
 import type { DiskFailure, KeyRange, TableDisk } from '../../../ports/disk.ts';
+import type { ScratchSpace } from '../../../ports/scratch-space.ts';
 import {
   GroupLog,
   LogKeys,
@@ -133,6 +134,10 @@ export class ReplicaDisk {
     this.#stateKey = Buffer.of(DiskTable.strongState, db);
     this.#logKeys = new LogKeys([DiskTable.strongLog, db], () => true);
     this.#log = new GroupLog(disk, undefined, this.#logKeys, true);
+  }
+
+  get scratch(): ScratchSpace {
+    return this.#disk.scratch;
   }
 
   get log(): GroupLog {
