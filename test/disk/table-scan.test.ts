@@ -1,8 +1,9 @@
 // @module-tag slow
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { TableScan } from '../../src/io/disk/table-scan.ts';
 import { randomBelow } from '../../src/lib/random.ts';
 import { SeededRandom } from '../../src/lib/seeded-random.ts';
 import { contentsOf, filesOf, iterate, openStore, readAll, writeTo } from './stores.ts';
@@ -45,6 +46,27 @@ describe('A scan, which reads the tables itself', () => {
     }
     expect((await contentsOf(store)).size).toBeGreaterThan(300);
     await store.close();
+  });
+
+  it('finds the start of a range among the tables of a run', async () => {
+    const keyOf = (i: number): string => `key ${100 + i}`;
+    let store = await openStore(path);
+    // Fewer tables than start a compaction, of several blocks each.
+    for (const first of [0, 10, 20]) {
+      await writeTo(
+        store,
+        Array.from({ length: 10 }, (_, i) => [keyOf(first + i), 'v'.repeat(30_000)] as const),
+      );
+      await store.close();
+      store = await openStore(path);
+    }
+    await store.close();
+    const run = filesOf(path, 'ldb').map(file => ({ path: file, bytes: statSync(file).size }));
+    expect(run).toHaveLength(3);
+    for (let i = 0; i <= 30; i++) {
+      const scan = new TableScan([run], Buffer.from(keyOf(i)), Buffer.of(255));
+      expect((await readAll({ next: () => scan.next(), close: async () => scan.close() })).size).toBe(30 - i);
+    }
   });
 
   it('returns the data as of its start, even if that is overwritten and its tables are compacted', async () => {

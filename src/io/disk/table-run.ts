@@ -42,7 +42,9 @@ export class TableRun {
   valueAt = 0;
   valueEnd = 0;
 
-  readonly #tables: Iterator<TableFile>;
+  readonly #tables: readonly TableFile[];
+  /** Undefined before the first table is opened. */
+  #nextTable: number | undefined;
   /** Entries with smaller keys are skipped. */
   readonly #from: Uint8Array;
   #path = '';
@@ -57,7 +59,7 @@ export class TableRun {
   #end = 0;
 
   constructor(tables: readonly TableFile[], from: Uint8Array) {
-    this.#tables = tables.values();
+    this.#tables = tables;
     this.#from = from;
   }
 
@@ -150,10 +152,36 @@ export class TableRun {
   }
 
   #openTable(): boolean {
+    this.#nextTable ??= this.#firstTableInRange();
+    const table = this.#tables[this.#nextTable++];
+    if (table === undefined) this.close();
+    else this.#blocks = this.#open(table).blocks.values();
+    return table !== undefined;
+  }
+
+  /** A binary search, because a node scans hundreds of ranges, and a run may have thousands of tables. */
+  #firstTableInRange(): number {
+    let [low, high] = [0, this.#tables.length - 1];
+    while (low < high) {
+      const middle = (low + high + 1) >> 1;
+      if (this.#beginsBeforeRange(this.#tables[middle]!)) low = middle;
+      else high = middle - 1;
+    }
+    return low;
+  }
+
+  /** False if that is unknown: an unreadable table must fail only the scans that reach it. */
+  #beginsBeforeRange(table: TableFile): boolean {
+    try {
+      return this.#open(table).skipped > 0;
+    } catch {
+      return false;
+    }
+  }
+
+  /** @returns the blocks that may have keys from `#from` on, and the number of those before them. */
+  #open({ path, bytes }: TableFile): { readonly blocks: readonly ListedBlock[]; readonly skipped: number } {
     this.close();
-    const next = this.#tables.next();
-    if (next.done) return false;
-    const { path, bytes } = next.value;
     this.#path = path;
     this.#file = openSync(path, 'r');
     this.#footerAt = bytes - FOOTER_BYTES;
@@ -166,8 +194,9 @@ export class TableRun {
     const isIntact = isIntactBlock(this.bytes, index.size);
     const mayBeInRange = ({ key }: ListedBlock) =>
       !isIntact || compareKeys(key, key.length - SUFFIX_BYTES, this.#from, this.#from.length) >= 0;
-    this.#blocks = readHandles(this.bytes.subarray(0, index.size)).filter(mayBeInRange).values();
-    return true;
+    const all = readHandles(this.bytes.subarray(0, index.size));
+    const blocks = all.filter(mayBeInRange);
+    return { blocks, skipped: all.length - blocks.length };
   }
 
   #expectUncompressed(at: number, size: number): void {
