@@ -2,7 +2,7 @@ import { existsSync, rmSync, writeFileSync } from 'node:fs';
 import { rename } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { CANNOT_START_FROM_BACKUP, type DiskFailure } from '../ports/disk.ts';
+import { CANNOT_START_FROM_BACKUP, type DiskFailure, type ReadProgress } from '../ports/disk.ts';
 import { makeDirectory, readBackupMarker, syncDirectory } from './disk/backup-files.ts';
 import { LevelDisk } from './disk/level-disk.ts';
 
@@ -32,6 +32,8 @@ export class DataDir {
   readonly #store: string;
   /** Resolves with the open store. Rejects with a DataDirError. */
   readonly disk: Promise<LevelDisk>;
+  /** How far the store's tables have been checked, which takes most of the time to open it. */
+  checked: ReadProgress = { readBytes: 0, totalBytes: 0 };
 
   /** Starts opening the store in a worker thread, without blocking the caller. */
   constructor(path: string) {
@@ -110,7 +112,9 @@ export class DataDir {
   async #openUnlocked(store: string): Promise<LevelDisk | DiskFailure> {
     let lockedSinceMs: number | undefined;
     for (;;) {
-      const opened = await LevelDisk.open(store);
+      const opened = await LevelDisk.open(store, progress => {
+        this.checked = progress;
+      });
       if (opened instanceof LevelDisk || opened.kind !== 'locked') return opened;
       lockedSinceMs ??= performance.now();
       if (performance.now() - lockedSinceMs > LOCK_TIMEOUT_MS) return opened;

@@ -1,3 +1,4 @@
+import { LOADING } from '../commands/core/errors.ts';
 import type { Node } from '../node/node.ts';
 import type { DiskProblem } from '../node/storage/node-storage.ts';
 import type { Disk } from '../ports/disk.ts';
@@ -7,6 +8,9 @@ import { CorruptStoreError, type DataDir, DataDirError } from './data-dir.ts';
 
 /** How often to poll whether the node has loaded its data. */
 const CHECK_MS = 5;
+/** Clients wait for a smaller store to open. */
+const LARGE_STORE_BYTES = 256 << 20;
+const REFUSE_EVERY_MS = 500;
 
 /** The node has lost its data, and cannot get it from another node. Its store is unchanged. */
 export class LostDataError extends DataDirError {
@@ -69,6 +73,22 @@ export async function loadNode(
   const second = await load(dataDir.reopen(), formerCluster);
   if ('found' in second) throw refusalOf(dataDir.path, second);
   return second;
+}
+
+/**
+ * Gives clients `LOADING` while a large store is being opened. No command can run yet, not even `INFO`, because the
+ * users and their passwords are in the store.
+ *
+ * @param refuse sends an error to the clients that are waiting.
+ */
+export function refuseWhileOpening(dataDir: Pick<DataDir, 'checked' | 'disk'>, refuse: (error: string) => void): void {
+  const timer = setInterval(() => {
+    const { readBytes, totalBytes } = dataDir.checked;
+    if (totalBytes >= LARGE_STORE_BYTES)
+      refuse(`${LOADING}: ${Math.floor((100 * readBytes) / totalBytes)}% of the data directory is verified`);
+  }, REFUSE_EVERY_MS);
+  const stop = (): void => clearInterval(timer);
+  dataDir.disk.then(stop, stop);
 }
 
 const WAITING_FOR_MEMBERS =

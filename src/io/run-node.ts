@@ -30,7 +30,7 @@ import type { DataDir } from './data-dir.ts';
 import { FlushQueue } from './flush-queue.ts';
 import { HttpServer } from './http/http-server.ts';
 import { LiveConfig } from './live-config.ts';
-import { loadNode, type Rejoining } from './load-node.ts';
+import { loadNode, type Rejoining, refuseWhileOpening } from './load-node.ts';
 import { type LoaderSession, openLoaderSession } from './loader-session.ts';
 import { NameClaim } from './name-claim.ts';
 import { nodeOptionsOf } from './node-options.ts';
@@ -269,6 +269,7 @@ export async function runNode(
     http?.serve(made);
     return made;
   };
+  if (dataDir !== undefined) refuseWhileOpening(dataDir, error => clients.refuseEarly(error));
   const loadOptions = { hasSeeds: config.join.length > 0, isRestoring, log };
   node =
     dataDir === undefined

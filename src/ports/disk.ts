@@ -50,6 +50,12 @@ export interface DiskReader {
   end(failure: DiskFailure | undefined): void;
 }
 
+/** How much of a store has been read. */
+export interface ReadProgress {
+  readonly readBytes: number;
+  readonly totalBytes: number;
+}
+
 /** The keys in [`from`, `to`). */
 export type KeyRange = readonly [from: Uint8Array, to: Uint8Array];
 
@@ -106,6 +112,8 @@ export interface Disk {
   /** Whether this directory was created by `backup`. */
   readonly isCopy: boolean;
   readonly scratch: ScratchSpace;
+  /** What scans have delivered, of the store's size at opening. An estimate: that includes overwritten entries. */
+  readonly loadProgress?: ReadProgress | undefined;
 
   /**
    * Adds a change to the open batch. Key and value are copied before the call returns.

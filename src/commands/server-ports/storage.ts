@@ -1,4 +1,4 @@
-import type { BackupResult } from '../../ports/disk.ts';
+import type { BackupResult, ReadProgress } from '../../ports/disk.ts';
 import type { ServerSaves } from './saves.ts';
 
 export interface ServerDisk {
@@ -6,6 +6,8 @@ export interface ServerDisk {
   readonly lastFlushWallMs: number;
   /** The error reply while the disk rejects writes. */
   readonly refusal: string | undefined;
+  /** As `Disk.loadProgress`. */
+  readonly loadProgress?: ReadProgress | undefined;
   /** Changes that are not durable yet. */
   readonly pendingChanges: number;
   /** Flushes all changes. `done` is called once, asynchronously, with an error reply on failure. */

@@ -14,11 +14,22 @@ export function persistence(of: Server): Fields {
   return {
     loading: loading ? 1 : 0,
     async_loading: 0,
-    ...(loading ? { loading_eta_seconds: 1 } : {}),
+    ...(loading ? { ...progressFields(of), loading_eta_seconds: 1 } : {}),
     ...(saves === undefined ? flushFields(of) : rdbFields(saves)),
     aof_enabled: disk === undefined ? 0 : 1,
     ...rewriteFields(saves),
     aof_last_write_status: disk?.refusal === undefined ? 'ok' : 'err',
+  };
+}
+
+/** A node has no cluster until it has read its disk. */
+function progressFields(of: Server): Fields {
+  const progress = of.isLoading() && of.membership.cluster === undefined ? of.disk?.loadProgress : undefined;
+  if (!progress?.totalBytes) return {};
+  return {
+    loading_total_bytes: progress.totalBytes,
+    loading_loaded_bytes: progress.readBytes,
+    loading_loaded_perc: ((100 * progress.readBytes) / progress.totalBytes).toFixed(2),
   };
 }
 

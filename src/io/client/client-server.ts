@@ -157,6 +157,12 @@ export class ClientServer {
     this.#early.clear();
   }
 
+  /** Closes the connections that wait for `serve`, with an error reply. */
+  refuseEarly(error: string): void {
+    for (const socket of this.#early) socket.resume().end(`-${error}\r\n`, () => socket.destroy());
+    this.#early.clear();
+  }
+
   /** Pauses or resumes the commands of all clients (`ClientBackpressure`). */
   setPaused(on: boolean): void {
     this.#isPaused = on;

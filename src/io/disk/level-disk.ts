@@ -1,6 +1,14 @@
 import { closeSync, openSync } from 'node:fs';
 import { join } from 'node:path';
-import type { Disk, DiskDone, DiskFailure, DiskReader, KeyRange, StagedChanges } from '../../ports/disk.ts';
+import type {
+  Disk,
+  DiskDone,
+  DiskFailure,
+  DiskReader,
+  KeyRange,
+  ReadProgress,
+  StagedChanges,
+} from '../../ports/disk.ts';
 import { SPLIT_BATCHES_SCHEMA } from '../../store/disk-tables.ts';
 import { type Batch, BatchWriter } from './batch-writer.ts';
 import { FileSync } from './file-sync.ts';
@@ -9,6 +17,7 @@ import { LevelThread } from './level-thread.ts';
 import type { LogPart } from './logged-store.ts';
 import { ScratchDirectory } from './scratch-directory.ts';
 import { SealedSegments } from './sealed-segments.ts';
+import type { OnChecked } from './store-check.ts';
 import { MAX_RECORD_BYTES, SEGMENT_BYTES, WalWriter } from './wal-writer.ts';
 
 /** A block that grew beyond this for one large batch is not reused. */
@@ -110,8 +119,8 @@ export class LevelDisk implements Disk {
   }
 
   /** Opens the store in the directory `path`, or creates it. */
-  static async open(path: string): Promise<LevelDisk | DiskFailure> {
-    const level = await LevelThread.open(path);
+  static async open(path: string, onChecked?: OnChecked): Promise<LevelDisk | DiskFailure> {
+    const level = await LevelThread.open(path, onChecked);
     if (!(level instanceof LevelThread)) return level;
     try {
       return new LevelDisk(path, level);
@@ -135,6 +144,10 @@ export class LevelDisk implements Disk {
 
   get pendingChanges(): number {
     return this.#open.count + this.#batchCount;
+  }
+
+  get loadProgress(): ReadProgress {
+    return this.#level.loadProgress;
   }
 
   get openBatch(): number {

@@ -14,7 +14,7 @@ import { ArrayBatch, type LevelBatch, ReusedBatch } from './level-batch.ts';
 import { failureOf } from './level-failure.ts';
 import { RangeSweep } from './range-sweep.ts';
 import { RangeTombstones } from './range-tombstones.ts';
-import { type Findings, findingsIn } from './store-check.ts';
+import { type Findings, findingsIn, type OnChecked } from './store-check.ts';
 import { type Cursor, chunksOf, type Entry, type StoreScan, scanTables, scanThroughLevel } from './store-scan.ts';
 import { decodeValue, withChecksum, withEpoch } from './stored-value.ts';
 import { CHUNK_BYTES, runsOf, TableScan } from './table-scan.ts';
@@ -111,12 +111,12 @@ export class LevelStore {
    *
    * @param isChecked skips the table check and the crash probe, which have already run.
    */
-  static async open(path: string, isChecked = false): Promise<LevelStore | DiskFailure> {
-    const opened = await LevelStore.#open(path, isChecked);
+  static async open(path: string, isChecked = false, onChecked?: OnChecked): Promise<LevelStore | DiskFailure> {
+    const opened = await LevelStore.#open(path, isChecked, onChecked);
     return opened instanceof LevelStore ? opened : confirmCorruption(path, opened);
   }
 
-  static async #open(path: string, isChecked: boolean): Promise<LevelStore | DiskFailure> {
+  static async #open(path: string, isChecked: boolean, onChecked?: OnChecked): Promise<LevelStore | DiskFailure> {
     try {
       let damage = damageOf(path);
       if (damage !== undefined) {
@@ -127,7 +127,7 @@ export class LevelStore {
       if (damage !== undefined) return { kind: 'corrupt', message: `Cannot open ${path}: ${damage}` };
       mkdirSync(path, { recursive: true });
       const markers = new DamageMarkers(path);
-      const { lost, torn } = await recordFindings(path, markers, !isChecked);
+      const { lost, torn } = await recordFindings(path, markers, !isChecked, onChecked);
       if (!isChecked && lost !== undefined && (await crashesOnOpen(path)))
         return { kind: 'corrupt', message: `Cannot open ${path}: it makes LevelDB abort: ${lost}` };
       const db = new ClassicLevel<Bytes, Bytes>(path, OPTIONS);
@@ -426,10 +426,15 @@ function addChanges(batch: LevelBatch, filled: FilledBlock, ranges: DeletedRange
  * Checks the files and persists any damage found, because opening the store destroys the evidence. @throws if another
  * process has the store open.
  */
-async function recordFindings(path: string, markers: DamageMarkers, withTables: boolean): Promise<Findings> {
+async function recordFindings(
+  path: string,
+  markers: DamageMarkers,
+  withTables: boolean,
+  onChecked?: OnChecked,
+): Promise<Findings> {
   if (!existsSync(join(path, 'CURRENT'))) return { lost: undefined, torn: undefined };
   try {
-    const findings = findingsIn(path, withTables);
+    const findings = findingsIn(path, withTables, onChecked);
     if (!markers.areNew(findings)) return findings;
   } catch {
     // Checked again below.

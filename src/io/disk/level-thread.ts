@@ -1,10 +1,11 @@
 import { createRequire } from 'node:module';
 import { Worker } from 'node:worker_threads';
 import { poison } from '../../lib/poison.ts';
-import type { DiskDone, DiskFailure, DiskReader, KeyRange } from '../../ports/disk.ts';
+import type { DiskDone, DiskFailure, DiskReader, KeyRange, ReadProgress } from '../../ports/disk.ts';
 import { BlockReader, type FilledBlock } from './batch-block.ts';
 import { failureOf } from './level-failure.ts';
 import type { LogPart, StoreCondition } from './logged-store.ts';
+import type { OnChecked } from './store-check.ts';
 import type { Segment } from './wal-segment.ts';
 
 /** A request to LevelDB's thread. */
@@ -33,6 +34,7 @@ export interface OpenedStore {
 
 /** A message from LevelDB's thread. */
 export type ThreadMessage =
+  | { readonly kind: 'checked'; readonly progress: ReadProgress }
   | OpenedStore
   | { readonly kind: 'followed'; readonly bytes: number }
   | { readonly kind: 'failed'; readonly failure: DiskFailure }
@@ -71,10 +73,13 @@ export class LevelThread {
   readonly #callbacks = new Map<number, DiskDone>();
   readonly #readers = new Map<number, DiskReader>();
   #nextId = 0;
+  readonly #tableBytes: number;
+  #scannedBytes = 0;
   /** Undelivered scan chunks, and the completions queued after them. */
   readonly #undelivered: (() => void)[] = [];
 
-  private constructor(worker: Worker, opened: OpenedStore) {
+  private constructor(worker: Worker, opened: OpenedStore, tableBytes: number) {
+    this.#tableBytes = tableBytes;
     this.#worker = worker;
     this.opened = opened;
     worker.on('message', (message: ThreadMessage) => this.#receive(message));
@@ -83,15 +88,20 @@ export class LevelThread {
   }
 
   /** Opens the store in the directory `path`, or creates it. */
-  static open(path: string): Promise<LevelThread | DiskFailure> {
+  static open(path: string, onChecked?: OnChecked): Promise<LevelThread | DiskFailure> {
     return new Promise(resolve => {
       const worker = new Worker(WORKER, { workerData: { path } });
       pinAddon();
       const fail = (error: unknown) => resolve(failureOf(error, `open ${path}`));
       worker.once('error', fail);
-      worker.once('message', (message: ThreadMessage) => {
-        worker.off('error', fail);
-        if (message.kind === 'opened') resolve(new LevelThread(worker, message));
+      let tableBytes = 0;
+      worker.on('message', function whileOpening(message: ThreadMessage) {
+        if (message.kind === 'checked') {
+          tableBytes = message.progress.totalBytes;
+          return onChecked?.(message.progress);
+        }
+        worker.off('error', fail).off('message', whileOpening);
+        if (message.kind === 'opened') resolve(new LevelThread(worker, message, tableBytes));
         else if (message.kind === 'failed') worker.terminate().then(() => resolve(message.failure));
       });
     });
@@ -100,6 +110,10 @@ export class LevelThread {
   /** Call this once, before anything else. */
   serve(host: LevelThreadHost): void {
     this.#host = host;
+  }
+
+  get loadProgress(): ReadProgress {
+    return { readBytes: Math.min(this.#scannedBytes, this.#tableBytes), totalBytes: this.#tableBytes };
   }
 
   get isScanning(): boolean {
@@ -184,6 +198,7 @@ export class LevelThread {
     // The disk has been closed.
     if (reader === undefined) return;
     this.#send({ kind: 'more', id });
+    this.#scannedBytes += chunk.length;
     const found = new BlockReader(chunk);
     while (found.next()) {
       if (found.operation === 'damaged') reader.damaged(found.key);

@@ -52,7 +52,7 @@ async function handle(request: Task): Promise<void> {
 }
 
 async function open(): Promise<void> {
-  const opened = await LoggedStore.open(path);
+  const opened = await LoggedStore.open(path, progress => send({ kind: 'checked', progress }));
   if (!(opened instanceof LoggedStore)) return send({ kind: 'failed', failure: opened });
   store = opened;
   send({ kind: 'opened', found: store.found, segment: store.next, schema: store.schema });

@@ -3,7 +3,7 @@ import type { Disk, DiskFailure, KeyRange } from '../../ports/disk.ts';
 import { syncDirectory } from './backup-files.ts';
 import { failureOf } from './level-failure.ts';
 import { LevelStore } from './level-store.ts';
-import type { Findings } from './store-check.ts';
+import type { Findings, OnChecked } from './store-check.ts';
 import { blocksOf, type CheckedSegment, checkSegment } from './wal-reader.ts';
 import { makeSegment, type Segment, segmentPath, segmentsIn } from './wal-segment.ts';
 
@@ -53,8 +53,8 @@ export class LoggedStore {
   }
 
   /** Opens or creates the store, and replays the WAL of the previous process. */
-  static async open(path: string): Promise<LoggedStore | DiskFailure> {
-    const store = await LevelStore.open(path);
+  static async open(path: string, onChecked?: OnChecked): Promise<LoggedStore | DiskFailure> {
+    const store = await LevelStore.open(path, false, onChecked);
     if (!(store instanceof LevelStore)) return store;
     let next: Segment;
     try {

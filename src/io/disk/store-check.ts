@@ -1,5 +1,6 @@
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
+import type { ReadProgress } from '../../ports/disk.ts';
 import { HEAD_BYTES, type LogReading, readLog } from './level-log.ts';
 import { versionOf } from './level-manifest.ts';
 import { faultOfTable } from './level-table.ts';
@@ -9,6 +10,9 @@ export interface Findings {
   readonly lost: string | undefined;
   readonly torn: string | undefined;
 }
+
+/** Called after each table that has been checked. */
+export type OnChecked = (progress: ReadProgress) => void;
 
 /** Limit on the gap between the sequence numbers of consecutive records, which count entries. */
 const MAX_SEQUENCE_STEP = 2 ** 32;
@@ -24,21 +28,25 @@ const MAX_NAMED = 3;
  * @param withTables whether to check the tables too, which reads the whole store.
  * @throws the system error if a file is unreadable, which does not prove damage.
  */
-export function findingsIn(path: string, withTables: boolean): Findings {
+export function findingsIn(path: string, withTables: boolean, onChecked?: OnChecked): Findings {
   const version = versionOf(path);
   const logs = readLogs(path, version.firstLog);
   const faults = [version.isBroken ? 'its manifest is damaged' : undefined, logs.lost];
-  if (withTables) faults.push(faultOfTables(path, version.tables));
+  if (withTables) faults.push(faultOfTables(path, version.tables, onChecked));
   const lost = faults.filter(fault => fault !== undefined);
   return { lost: lost.length === 0 ? undefined : lost.join('; '), torn: logs.torn };
 }
 
-function faultOfTables(path: string, tables: ReadonlyMap<number, number>): string | undefined {
+function faultOfTables(path: string, tables: ReadonlyMap<number, number>, onChecked?: OnChecked): string | undefined {
   const faults: string[] = [];
+  const totalBytes = tables.values().reduce((sum, bytes) => sum + bytes, 0);
+  let readBytes = 0;
   for (const [number, bytes] of tables) {
     const name = fileName(number, 'ldb');
     const fault = faultOfTable(join(path, name), bytes);
     if (fault !== undefined) faults.push(`${name} is damaged: ${fault}`);
+    readBytes += bytes;
+    onChecked?.({ readBytes, totalBytes });
   }
   const named = faults.slice(0, MAX_NAMED).join('; ');
   if (faults.length <= MAX_NAMED) return named || undefined;

@@ -1,6 +1,6 @@
 import type { FlushPort } from '../../keyspaces/durability.ts';
 import { Fifo } from '../../lib/fifo.ts';
-import type { Disk, DiskFailure } from '../../ports/disk.ts';
+import type { Disk, DiskFailure, ReadProgress } from '../../ports/disk.ts';
 import type { Log } from '../../ports/log.ts';
 import { DiskBackpressure, LOW_WATER_BYTES } from './disk-backpressure.ts';
 import { DiskWatchdog } from './disk-watchdog.ts';
@@ -91,6 +91,10 @@ export class NodeDisk implements FlushPort {
 
   get hasBufferSpace(): boolean {
     return this.#disk.pendingBytes <= this.#options.maxPendingBytes;
+  }
+
+  get loadProgress(): ReadProgress | undefined {
+    return this.#disk.loadProgress;
   }
 
   get hasBacklog(): boolean {

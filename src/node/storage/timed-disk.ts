@@ -1,6 +1,14 @@
 import type { Histogram } from '../../lib/histogram.ts';
 import type { Clock } from '../../ports/clock.ts';
-import type { Disk, DiskDone, DiskFailure, DiskReader, KeyRange, StagedChanges } from '../../ports/disk.ts';
+import type {
+  Disk,
+  DiskDone,
+  DiskFailure,
+  DiskReader,
+  KeyRange,
+  ReadProgress,
+  StagedChanges,
+} from '../../ports/disk.ts';
 import type { ScratchSpace } from '../../ports/scratch-space.ts';
 
 /**
@@ -51,6 +59,10 @@ export class TimedDisk implements Disk {
 
   get scratch(): ScratchSpace {
     return this.#disk.scratch;
+  }
+
+  get loadProgress(): ReadProgress | undefined {
+    return this.#disk.loadProgress;
   }
 
   get lost(): string | undefined {
