@@ -20,7 +20,7 @@ const NONE = Number.POSITIVE_INFINITY;
 
 /** The entries that have left memory while a member was unreachable: those after `after`, up to `last`. */
 interface Missed {
-  readonly after: number;
+  after: number;
   readonly last: number;
 }
 
@@ -125,13 +125,17 @@ export class LogRetention {
     const others = this.#ports.appliedByMembers().filter(({ id }) => id !== raft.id);
     return Math.min(
       ...this.#keys.outgoing.positions.map(index => within(this.#maxDiskBytes, index)),
-      ...others.map(member => within(maxBytes, raft.matchOf(member.id) || this.#estimatedPosition(member))),
+      ...others.map(member => within(maxBytes, this.#positionOf(member, raft.matchOf(member.id)))),
     );
   }
 
-  #estimatedPosition({ id, applied }: MemberStatus): number {
+  /** @param match 0 unless this member leads, and has heard from the other in its term. */
+  #positionOf({ id, applied }: MemberStatus, match: number): number {
     const missed = this.#missed.get(id);
-    return missed === undefined || applied >= missed.last ? NONE : Math.max(applied, missed.after);
+    if (missed === undefined) return match || NONE;
+    // After a crash a member reports less than before, although its log has those entries.
+    missed.after = Math.max(missed.after, applied, match);
+    return match || (missed.after < missed.last ? missed.after : NONE);
   }
 
   /** False if the disk is so full that memory holds more. */

@@ -2,6 +2,7 @@ import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { Group } from '../../../../src/keyspaces/strong/group/group.ts';
 import { DEFAULT_LOG_LIMITS, logLimitsWithin, maxLogBytes } from '../../../../src/keyspaces/strong/group/log-limits.ts';
 import { MemberKeys } from '../../../../src/keyspaces/strong/group/member-keys.ts';
+import { Voters } from '../../../../src/keyspaces/strong/group/voters.ts';
 import { StrongEngine } from '../../../../src/keyspaces/strong/strong-engine.ts';
 import { Reservation, WorkingMemory } from '../../../../src/lib/working-memory.ts';
 import type { EngineFactory } from '../../../../src/node/make-engines.ts';
@@ -91,6 +92,21 @@ describe('A follower that was down', () => {
     nodes.kill(leader);
     restart([other]);
     expect(catchUp()).toBe(0);
+  });
+
+  it('is still provided for if it reports less progress after its restart than before', SLOW, () => {
+    const { nodes, follower, other, miss, restart, spilledBytesOf } = filled();
+    nodes.advance(2_000);
+    miss(30);
+    nodes.lost = ({ to, isInLongLane }) => to === follower && isInLongLane;
+    const { reported } = Voters.prototype;
+    vi.spyOn(Voters.prototype, 'reported').mockImplementation(function (this: Voters, from, report) {
+      reported.call(this, from, from === follower ? { ...report, applied: 0 } : report);
+    });
+    const before = spilledBytesOf(other);
+    restart();
+    nodes.advance(2_000);
+    expect(spilledBytesOf(other)).toBe(before);
   });
 
   it('gets it although a whole window of messages is lost', SLOW, () => {
