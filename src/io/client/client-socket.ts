@@ -47,8 +47,8 @@ const MAX_ARGUMENTS_PER_ITERATION = 10_000;
 const MAX_BYTES_PER_ITERATION = 2 * 1024 * 1024;
 
 /** Those limits assume cheap commands. Thousands of CRDT updates take far longer, so a pipeline is also timed. */
-const MAX_RUN_MS = 5;
-const COMMANDS_PER_CLOCK_READING = 128;
+const MAX_RUN_MS = 20;
+const COMMANDS_PER_CLOCK_READING = 512;
 
 export interface ClientSocketHost {
   /** Schedules one call of `flush` at the end of this event-loop iteration. Not called again until then. */
