@@ -8,9 +8,6 @@ import { isLong } from './test/support/long.ts';
 /** Folders whose tests have real processes, sockets or disks. */
 const REAL = 'test/{black-box,cli,disk,e2e,io}/**/*.test.ts';
 
-/** This test watches the priorities of its process's threads, which stay low once a disk has lowered them. */
-const ALONE = 'test/disk/low-priority.test.ts';
-
 /** The files of a project share the workers' processes, and what these have loaded and compiled. */
 const SHARING = { isolate: false, restoreMocks: true } as const;
 
@@ -43,7 +40,7 @@ const NODE_COMPILE_CACHE = fileURLToPath(new URL('node_modules/.cache/compiled',
  * Processes are shared only by files of one project that follow each other. Vitest begins with the largest files. The
  * simulator's are small and take longest, so they come first in their project: otherwise the last one runs alone.
  */
-const ORDER = ['alone', 'real', 'simulator', 'shared'];
+const ORDER = ['real', 'simulator', 'shared'];
 
 class SimulatorFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
@@ -73,7 +70,6 @@ export default defineConfig({
         extends: true as const,
         test: { name, include: [testsOf(name)], globalSetup: 'test/support/program.ts' },
       })),
-      { extends: true, test: { name: 'alone', include: [ALONE] } },
       {
         extends: true,
         test: {
@@ -81,7 +77,6 @@ export default defineConfig({
           include: [REAL],
           // With the default, a node on a busy machine answers UNAVAILABLE although nothing is wrong.
           provide: { nodeFlags: ['--request-timeout', '10s'] },
-          exclude: [...configDefaults.exclude, ALONE],
           globalSetup: 'test/support/program.ts',
           ...SHARING,
         },

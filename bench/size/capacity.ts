@@ -14,7 +14,9 @@ import { infoOf } from './servers.ts';
 const MAX_PAUSE_MS = 100;
 /** One key in this many expires. */
 const EXPIRING_EVERY = 5;
-const POLL_INTERVAL_MS = 2_000;
+const POLL_INTERVAL_MS = 5_000;
+/** With fewer keys per interval, expiry counts as finished. Redis finds the last ones only slowly. */
+const MIN_EXPIRED = 2_500;
 
 export const CAPACITY_HEADINGS = [
   '',
@@ -67,7 +69,11 @@ async function expire(server: ServerProcess, dataset: Dataset): Promise<void> {
     const expiry: Shape = { bytes: 1, add: i => ['EXPIRE', shape.add(i)[1]!, '1'] };
     await addItems(server.port, 0, expiry, 0, Math.round(count / EXPIRING_EVERY));
   }
-  for (let [before, now] = [-1, 0]; now > before; [before, now] = [now, await infoOf(server, 'expired_keys')])
+  for (
+    let [before, now] = [-MIN_EXPIRED, 0];
+    now - before >= MIN_EXPIRED;
+    [before, now] = [now, await infoOf(server, 'expired_keys')]
+  )
     await sleep(POLL_INTERVAL_MS);
 }
 
