@@ -1,6 +1,7 @@
+import { NumberList } from '../lib/chunked-array.ts';
 import { listpackElements } from './packed-collections.ts';
 import { RdbFormatError, UnsupportedError } from './rdb-error.ts';
-import type { RdbInput } from './rdb-input.ts';
+import { RdbInput } from './rdb-input.ts';
 
 /**
  * The parts of a stream, in this order: its entries; its state; then each group, followed by its consumers, each
@@ -141,7 +142,7 @@ export function* streamParts(input: RdbInput, encoding: number, isRedis88 = true
   yield readStreamState(input, encoding);
   for (let left = input.length(); left > 0; left--) {
     const parts = readStreamGroup(input, encoding);
-    if (!isRedis88 && parts.at(-1)!.kind === 'released') throw new UnsupportedError(NEEDS_REDIS_88);
+    if (!isRedis88 && parts.hasReleased) throw new UnsupportedError(NEEDS_REDIS_88);
     yield* parts;
   }
   if (isStreamOfRedis8(encoding)) {
@@ -209,32 +210,82 @@ export function readStreamState(input: RdbInput, encoding: number): StreamState 
   return { kind: 'state', length, lastId, maxDeletedId: readId(input), entriesAdded: input.uint64() };
 }
 
-/** Reads a consumer group with its consumers and pending entries. */
-export function readStreamGroup(input: RdbInput, encoding: number): readonly StreamPart[] {
+/**
+ * Reads and validates a consumer group with its consumers and pending entries. There may be millions of these, so the
+ * result decodes them again each time that it is iterated.
+ */
+export function readStreamGroup(
+  input: RdbInput,
+  encoding: number,
+): Iterable<StreamPart> & { readonly hasReleased: boolean } {
   const name = input.string();
   const lastId = readId(input);
   const entriesRead = encoding === SINCE_5_0 ? UNKNOWN : BigInt.asIntN(64, input.uint64());
-  const parts: StreamPart[] = [];
-  const pending = new Map<bigint, PendingEntry>();
+  const pendingOf = indexPending(input);
+  const start = input.at;
+  let hasReleased = false;
+  for (const { kind } of consumerParts(input, encoding, pendingOf)) hasReleased ||= kind === 'released';
+  const consumers = input.since(start);
+  return {
+    hasReleased,
+    *[Symbol.iterator]() {
+      yield { kind: 'group', name, lastId, entriesRead, ...(hasReleased && { hasReleased }) };
+      yield* consumerParts(new RdbInput(consumers, true), encoding, pendingOf);
+    },
+  };
+}
+
+type PendingLookup = (id: Buffer) => PendingEntry | undefined;
+
+/** Reads the pending entries of a group, and keeps only their offsets. Of two with the same ID, the last one counts. */
+function indexPending(input: RdbInput): PendingLookup {
+  const [found, start] = [new NumberList(), input.at];
   for (let left = input.length(); left > 0; left--) {
-    const id = idIn(input.raw(ID_BYTES));
-    pending.set(id, { kind: 'pending', id, deliveredMs: readMs(input), deliveries: input.uint64() });
+    found.push(input.at - start);
+    readPending(input);
   }
+  const bytes = input.since(start);
+  const entries = new RdbInput(bytes);
+  const offsets = new Uint32Array(found.length).map((_, i) => found.at(i));
+  const byId = (a: number, b: number): number => compareIds(bytes, a, bytes, b) || a - b;
+  // Redis writes them in order.
+  if (offsets.some((at, i) => i > 0 && byId(offsets[i - 1]!, at) > 0)) offsets.sort(byId);
+  return id => {
+    let [low, high] = [0, offsets.length];
+    while (low < high) {
+      const middle = (low + high) >>> 1;
+      if (compareIds(bytes, offsets[middle]!, id, 0) <= 0) low = middle + 1;
+      else high = middle;
+    }
+    if (low === 0 || compareIds(bytes, offsets[low - 1]!, id, 0) !== 0) return undefined;
+    entries.at = offsets[low - 1]!;
+    return readPending(entries);
+  };
+}
+
+function compareIds(a: Buffer, aAt: number, b: Buffer, bAt: number): number {
+  for (let i = 0; i < ID_BYTES; i++) if (a[aAt + i] !== b[bAt + i]) return a[aAt + i]! - b[bAt + i]!;
+  return 0;
+}
+
+function readPending(input: RdbInput): PendingEntry {
+  return { kind: 'pending', id: idIn(input.raw(ID_BYTES)), deliveredMs: readMs(input), deliveries: input.uint64() };
+}
+
+function* consumerParts(input: RdbInput, encoding: number, pendingOf: PendingLookup): Generator<StreamPart> {
   for (let left = input.length(); left > 0; left--) {
     const consumer = { kind: 'consumer', name: input.string(), seenMs: readMs(input) } as const;
-    parts.push(encoding >= SINCE_7_2 ? { ...consumer, activeMs: readActiveMs(input) } : consumer);
+    yield encoding >= SINCE_7_2 ? { ...consumer, activeMs: readActiveMs(input) } : consumer;
     for (let count = input.length(); count > 0; count--) {
-      const entry = pending.get(idIn(input.raw(ID_BYTES)));
+      const entry = pendingOf(input.raw(ID_BYTES));
       if (entry === undefined) throw new RdbFormatError('a consumer has a pending entry that its group lacks');
-      parts.push(entry);
+      yield entry;
     }
   }
-  const released = encoding === SINCE_8_8 ? input.length() : 0;
-  for (let left = released; left > 0; left--) {
-    const id = idIn(input.raw(ID_BYTES));
-    parts.push({ kind: 'released', id, deliveries: pending.get(id)?.deliveries ?? 0n });
+  for (let left = encoding === SINCE_8_8 ? input.length() : 0; left > 0; left--) {
+    const id = input.raw(ID_BYTES);
+    yield { kind: 'released', id: idIn(id), deliveries: pendingOf(id)?.deliveries ?? 0n };
   }
-  return [{ kind: 'group', name, lastId, entriesRead, ...(released > 0 && { hasReleased: true }) }, ...parts];
 }
 
 function readId(input: RdbInput): bigint {

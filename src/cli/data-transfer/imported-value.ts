@@ -178,11 +178,11 @@ async function readStreamEnd(
   for (let left = nodeCount; left > 0; )
     left -= (await reader.readSome(Math.min(left, ELEMENTS_PER_READ), readStreamNode)).length;
   const state = await reader.read(input => readStreamState(input, encoding));
-  const groups: (readonly StreamPart[])[] = [];
+  const groups: Iterable<StreamPart>[] = [];
   for (let left = await reader.read(readCount); left > 0; left--)
     groups.push(await reader.read(input => readStreamGroup(input, encoding)));
   if (isStreamOfRedis8(encoding)) groups.push(producerParts(await reader.read(readProducers)));
-  return { state, groups: groups.flat() };
+  return { state, groups: groups.flatMap(parts => [...parts]) };
 }
 
 function* entriesIn(nodes: Iterable<Iterable<StreamEntry>>): Generator<StreamEntry> {
