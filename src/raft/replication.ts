@@ -7,7 +7,7 @@ import { Progress } from './progress.ts';
 import { OutgoingSnapshot } from './snapshot-transfer.ts';
 
 const MAX_PROBE_BYTES = 1 << 20;
-/** The limit on messages in flight with older entries. Each is full, and its memory is in addition to the log's. */
+/** The limit on messages in flight with older entries, whose memory is in addition to the log's. Oversized ones count more. */
 const MAX_OLDER_INFLIGHT = 8;
 
 /**
@@ -171,10 +171,12 @@ export class Replication {
     const { log, older, limits } = this.#context;
     if (next >= log.first)
       return { prevTerm: log.termAt(next - 1)!, entries: log.slice(next, log.last, limits.maxBatchBytes) };
-    if (inflights.size < MAX_OLDER_INFLIGHT) return older!.read(next, limits.maxBatchBytes, member);
+    const run = older!.read(next, limits.maxBatchBytes, member);
+    if (run === undefined) return undefined;
+    const weight = Math.max(1, entryBytes(run.entries[0]!) / limits.maxBatchBytes);
+    if (inflights.size * weight < MAX_OLDER_INFLIGHT) return run;
     // The reply to an empty append shows whether those in flight have arrived.
-    const run = isAppendDue ? older!.read(next, 0, member) : undefined;
-    return run && { prevTerm: run.prevTerm, entries: [] };
+    return isAppendDue ? { prevTerm: run.prevTerm, entries: [] } : undefined;
   }
 
   #isDue(progress: Progress): boolean {
