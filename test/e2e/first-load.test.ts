@@ -4,8 +4,10 @@ import { join } from 'node:path';
 import { Redis } from 'ioredis';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { startNode } from '../../src/index.ts';
+import { RdbFileOutput } from '../../src/rdb/file-output.ts';
+import { ENCODING } from '../../src/rdb/value-output.ts';
 import { encodeRequest } from '../../src/resp/request-encoder.ts';
-import { coterie } from '../cli/coterie-process.ts';
+import { CoterieProcess, coterie } from '../cli/coterie-process.ts';
 import { aofOf, emptyRdbOf, run, ServerProcess, temporaryDir } from '../cli/server-process.ts';
 import { hasRedis, RedisProcess } from '../commands/redis-process.ts';
 import { valueIn } from '../rdb/value-in.ts';
@@ -30,6 +32,23 @@ async function freePort(): Promise<number> {
 }
 
 describe('The first start of coterie server', () => {
+  it('refuses a string that would exhaust its memory, and loads it with more', SLOW, async () => {
+    const [dir, port, file] = [temporaryDir(), await freePort(), new RdbFileOutput(10)];
+    file.beginKey(0, Buffer.from('long'), undefined, ENCODING.string);
+    file.value.string(Buffer.alloc(30 << 20));
+    const chunks: Uint8Array[] = [];
+    while (file.value.isFull) chunks.push(file.take());
+    writeFileSync(join(dir, 'dump.rdb'), Buffer.concat([...chunks, file.finish()]));
+    const small = new CoterieProcess(['server', '--bind', '127.0.0.1', '--dir', dir, '--port', String(port)], {
+      NODE_OPTIONS: '--import=data:text/javascript,process.constrainedMemory=()=>2**28',
+    });
+    onTestFinished(async () => void (await small.end('SIGKILL')));
+    expect(await small.ended).toMatchObject({ status: 1 });
+    expect(small.output).toContain('MiB in one piece: give the node');
+    await new ServerProcess(dir, port).ready();
+    expect(await run(port, 'STRLEN long')).toEqual([30 << 20]);
+  });
+
   it('replays an append-only file as Redis does, and never again', async () => {
     const history = aofOf(
       ...['SET gone 1', 'FLUSHALL', 'INCR n', 'SELECT 7', 'MULTI', 'RPUSH l a b', 'LPOP l', 'EXEC', 'SELECT 0'],

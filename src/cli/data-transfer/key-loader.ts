@@ -1,4 +1,5 @@
 import type { RdbReader } from '../../io/rdb/rdb-reader.ts';
+import { SYSTEM_PROCESS } from '../../io/system-ports.ts';
 import {
   isSharded,
   ownerOf,
@@ -8,6 +9,7 @@ import {
 } from '../../keyspaces/strong/shards/shard-map.ts';
 import type { StrongKeyspace } from '../../keyspaces/strong/strong-keyspace.ts';
 import { isFieldKey } from '../../lib/field-key.ts';
+import { workingLimitsOf } from '../../node/memory-plan.ts';
 import { expiringHashEncoding } from '../../rdb/expiring-hashes.ts';
 import { readItem } from '../../rdb/file-items.ts';
 import { canCut, ValueCutter } from '../../rdb/key-pieces.ts';
@@ -15,6 +17,7 @@ import type { RdbInput } from '../../rdb/rdb-input.ts';
 import { lastDbOf } from '../../redis/databases.ts';
 import { MAX_KEY_BYTES } from '../../redis/key-name.ts';
 import { slotOf } from '../../redis/slots.ts';
+import { Failure } from '../failure.ts';
 import { postponed } from './aof/postponed-expiry.ts';
 import { ShardLoader } from './shard-loader.ts';
 
@@ -23,6 +26,12 @@ const CHUNK_BYTES = 768 << 10;
 const MIN_CHUNK_BYTES = 64 << 10;
 /** What a piece counts as, besides its bytes. */
 const PIECE_BYTES = 64;
+/**
+ * A string or an element is one piece, and is copied this often on its way to the disk. Once in the log, one that does
+ * not fit would stop the node at every start. No client competes with a load, so it gets the budget of an empty node.
+ */
+const PIECE_COPIES = 5;
+const MAX_PIECE_BYTES = workingLimitsOf(SYSTEM_PROCESS.limits!, 0).totalBytes / PIECE_COPIES;
 
 /**
  * Copies the keys of an RDB file into the logs of a strong keyspace, whose replicas decode them. It leaves to an
@@ -94,7 +103,9 @@ export class KeyLoader {
     }
     const { key } = cutter.header;
     const shard = this.#shards.get(isSharded(this.#map) ? ownerOf(this.#map, slotOf(key)) : ROOT_SHARD)!;
-    shard.weight += PIECE_BYTES + key.length + cutter.copyPiece(input, shard.chunk);
+    const bytes = cutter.copyPiece(input, shard.chunk);
+    if (bytes > MAX_PIECE_BYTES) throw tooLarge(key, bytes);
+    shard.weight += PIECE_BYTES + key.length + bytes;
     this.#partial = cutter.isDone ? undefined : cutter;
     return shard;
   }
@@ -113,4 +124,13 @@ export class KeyLoader {
   #inAllShards<T>(action: (shard: ShardLoader) => Promise<T>): Promise<T[]> {
     return Promise.all(this.#shards.values().map(action));
   }
+}
+
+function tooLarge(key: Buffer, bytes: number): Failure {
+  const name = JSON.stringify(key.toString('utf8', 0, 100));
+  const [mib, missingMib] = [bytes, PIECE_COPIES * (bytes - MAX_PIECE_BYTES)].map(each => Math.ceil(each / 2 ** 20));
+  return new Failure(
+    1,
+    `the key ${name} has ${mib} MiB in one piece: give the node at least ${missingMib} MiB more memory`,
+  );
 }
