@@ -203,11 +203,12 @@ export function* streamRequests(stored: BackupCollection, onDamaged: (id: Stream
 
 /** The IDs that a group or a producer refers to, and that have no intact entry, ascending. */
 function deletedPendingIds(stored: BackupCollection): StreamId[] {
-  const ids = new Set<StreamId>();
-  for (const [id] of elementsById(stored, 'pending', 'message')) ids.add(id);
+  // V8 hashes a BigInt by its low 64 bits, which most IDs share.
+  const ids = new Set<string>();
+  for (const [id] of elementsById(stored, 'pending', 'message')) ids.add(String(id));
   if (ids.size === 0) return [];
-  for (const [id, value] of elementsById(stored, 'entry')) if (isIntact(value)) ids.delete(id);
-  return [...ids].toSorted((a, b) => (a < b ? -1 : 1));
+  for (const [id, value] of elementsById(stored, 'entry')) if (isIntact(value)) ids.delete(String(id));
+  return Array.from(ids, BigInt).sort((a, b) => (a < b ? -1 : 1));
 }
 
 function* elementsById(
