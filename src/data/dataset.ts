@@ -380,9 +380,10 @@ export class Dataset implements CollectionRecords {
   expireAt(key: Buffer, expiryAtMs: number): void {
     const atMs = this.#toLogTime(expiryAtMs);
     if (this.#isPast(atMs)) return void this.remove(key);
-    const { slot, hash, ref, actor } = this.#store.seek(key);
+    const { slot, hash, ref, actor, start, end } = this.#store.seek(key);
     for (const listener of this.#listeners.beforeChange) listener.beforeChange!(slot, hash, ref);
-    this.work.spend(UNITS_PER_CHANGE);
+    this.work.spend(UNITS_PER_CHANGE + ((end - start) >>> 10));
+    if (this.shared.context.logVersion >= WORKING_LIMITS_VERSION) this.shared.rewrittenBytes += end - start;
     this.#store.setExpiry(slot, hash, key, atMs, ++this.shared.version, actor);
     this.#recordExpiry(slot, atMs);
     for (const listener of this.#listeners.all) listener.expiryChanged?.(slot, key);

@@ -12,6 +12,8 @@ export class SharedState {
   digest = 0;
   /** The bytes of keys and values written so far. */
   writtenBytes = 0;
+  /** From log version 6 on: the values that were stored again only because their expiry has changed. */
+  rewrittenBytes = 0;
   /** Whether a lookup in this context found a key that is live by the log's time but expired by the local clock. */
   hasReadExpiring = false;
   /** The TTL of keys that the current request writes without one; 0 for none. */

@@ -50,7 +50,7 @@ export class BatchExecution {
   /** Whether other replicas skip the rest of the batch, so that this one may end it by the real size of its replies. */
   #doOthersSkipRest = false;
   /** The current command: whether it counts as a read, and the counters at its start. */
-  readonly #start = { isReadOnly: false, replyBytes: 0, changes: 0, visited: 0, writtenBytes: 0, db: 0 };
+  readonly #start = { isReadOnly: false, replyBytes: 0, changes: 0, visited: 0, storedBytes: 0, db: 0 };
   /** The first key of each command outside transactions, and how many of them have had their turn. */
   #keys: readonly (Buffer | undefined)[] = [];
   #position = 0;
@@ -250,7 +250,7 @@ export class BatchExecution {
     start.replyBytes = runner.reply.byteLength;
     start.changes = this.#shared.version;
     start.visited = this.#shared.work.visited;
-    start.writtenBytes = this.#shared.writtenBytes;
+    start.storedBytes = this.#storedBytes;
     start.db = runner.selection.selected;
     this.currentCommand = args;
     if (command === undefined || args.length > MAX_LOCAL_READ) return this.#callInSlices(command, false);
@@ -301,8 +301,12 @@ export class BatchExecution {
     if (this.#chargesCommands && (isScript || (!start.isReadOnly && command?.isWrite !== false)))
       this.#budget.chargeWork(reply.byteLength - start.replyBytes, isScript ? 0 : visited);
     else if (this.#mode.isLocal) this.#budget.chargeWork(0, visited);
-    if (this.#mode.version >= RUNS_VERSION) this.#budget.chargeStored(this.#shared.writtenBytes - start.writtenBytes);
+    if (this.#mode.version >= RUNS_VERSION) this.#budget.chargeStored(this.#storedBytes - start.storedBytes);
     return this.#runner.freeOverdue() ? this.#freeOverdue() : undefined;
+  }
+
+  get #storedBytes(): number {
+    return this.#shared.writtenBytes + this.#shared.rewrittenBytes;
   }
 
   *#freeOverdue(): Steps<void> {
