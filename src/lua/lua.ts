@@ -17,6 +17,7 @@ const SCRATCH_BYTES = 1_024;
 /** The range of `Lua.maxBufferBytes`. A compiled script runs out of steps far below it. */
 export const MIN_BUFFER_BYTES = 8 << 20;
 export const MAX_BUFFER_BYTES = 64 << 20;
+export const DEFAULT_BUFFER_LIMIT = (): number => MAX_BUFFER_BYTES;
 
 /**
  * The stack through which a running script and the host exchange values, as in Lua's C API: 1 is the current function's
@@ -34,7 +35,7 @@ export class Lua {
    * The limit on what the host builds from Lua's values: a reply, the arguments of a command, or an encoding. Lua's own
    * memory does not bound these, since a table can reference one long string many times.
    */
-  maxBufferBytes = MAX_BUFFER_BYTES;
+  maxBufferBytes = DEFAULT_BUFFER_LIMIT;
   readonly #exports: LuaExports;
   /** A scratch buffer for passing short strings to Lua. */
   readonly #scratch: number;

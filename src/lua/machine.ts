@@ -1,5 +1,5 @@
 import { assert } from '../lib/assert.ts';
-import { Lua, MAX_BUFFER_BYTES } from './lua.ts';
+import { DEFAULT_BUFFER_LIMIT, Lua } from './lua.ts';
 import { type Image, type LuaMemory, PAGE_BYTES } from './memory-image.ts';
 import { LIBRARIES_PAUSE_VERSION } from './pauses.ts';
 import { instantiateLua, isTrap, type LuaExports } from './wasm.ts';
@@ -316,7 +316,7 @@ export class LuaMachine {
     exports.setTempRet0(0);
     exports.fuel.value = steps;
     lua.coroutine = main;
-    lua.maxBufferBytes = MAX_BUFFER_BYTES;
+    lua.maxBufferBytes = DEFAULT_BUFFER_LIMIT;
     return instance;
   }
 

@@ -62,7 +62,7 @@ export class JsonEncoder {
   /** @param start where the current table begins. */
   #checkLength(start: number): void {
     const lua = this.#lua;
-    if (this.#length - (lua.version < TOTAL_LIMIT_VERSION ? start : 0) > lua.maxBufferBytes)
+    if (this.#length - (lua.version < TOTAL_LIMIT_VERSION ? start : 0) > lua.maxBufferBytes())
       lua.fail('not enough memory');
   }
 

@@ -44,7 +44,7 @@ function* packArguments(lua: LuaStack, isDue: IsDue): Task<number> {
 /** Encodes and pops the top value. For a table, the returned work does that. */
 function pack(lua: LuaStack, out: ByteWriter, nesting: number, isDue: IsDue): Work {
   lua.chargeSteps(STEPS_PER_VALUE, 2);
-  if (out.length > lua.maxBufferBytes || !lua.reserve(4)) lua.fail('not enough memory');
+  if (out.length > lua.maxBufferBytes() || !lua.reserve(4)) lua.fail('not enough memory');
   const type = lua.typeOf(-1);
   if (type === 'string') packBytes(out, lua.view(-1));
   else if (type === 'number') packNumber(lua, out, lua.number(-1));

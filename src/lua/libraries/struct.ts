@@ -21,7 +21,7 @@ export const STRUCT: Library = {
     for (let item = format.next(at); item !== undefined; item = format.next(at)) {
       const bytes = item.option === 'x' ? Buffer.alloc(1) : packed(lua, item, argument++);
       at += item.padding + bytes.length;
-      if (at > lua.maxBufferBytes) lua.fail('not enough memory');
+      if (at > lua.maxBufferBytes()) lua.fail('not enough memory');
       chunks.push(Buffer.alloc(item.padding), bytes);
     }
     lua.pushBytes(Buffer.concat(chunks));

@@ -21,7 +21,7 @@ const NO_PAUSES: LuaStack['pauses'] = {
  */
 export class ValueStack implements LuaStack {
   readonly version: number;
-  readonly maxBufferBytes = MIN_BUFFER_BYTES;
+  readonly maxBufferBytes = (): number => MIN_BUFFER_BYTES;
   readonly coroutine = 0;
   readonly pauses = NO_PAUSES;
   #values: Value[] = [];

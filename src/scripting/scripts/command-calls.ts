@@ -109,8 +109,8 @@ export class CommandCalls implements ScriptHost {
     return this.#policy.version >= LIMITS_VERSION ? writtenBytes + KEY_BYTES * version : writtenBytes;
   }
 
-  /** `#writtenBytes` misses the elements of large collections. */
-  #grownBytes(): number {
+  /** Negative if the keyspace has shrunk. Unlike `#writtenBytes`, it counts the elements of large collections. */
+  grownBytes(): number {
     return this.#policy.version < LIMITS_VERSION ? 0 : this.#executor.dataset.shared.bytes - this.#bytesBefore;
   }
 
@@ -189,7 +189,7 @@ export class CommandCalls implements ScriptHost {
     if (!this.#policy.mayWrite) return 'ERR Write commands are not allowed from read-only scripts.';
     // As in Redis, a script that has already written may continue to write.
     if (command.mayGrow && !this.#policy.mayGrow && !this.#hasWritten) return OUT_OF_MEMORY.error;
-    return Math.max(this.#writtenBytes() - this.#writtenBytesBefore, this.#grownBytes()) > this.#writeLimit()
+    return Math.max(this.#writtenBytes() - this.#writtenBytesBefore, this.grownBytes()) > this.#writeLimit()
       ? `ERR the script has written more than ${Math.floor(this.#writeLimit() / 2 ** 20)} MiB`
       : undefined;
   }

@@ -7,6 +7,7 @@ import {
   NEWEST_VERSION,
   SHORT_SCRIPTS_VERSION,
 } from '../../data/log-version.ts';
+import { NO_WORKING_LIMITS } from '../../lib/working-memory.ts';
 import { MAX_BUFFER_BYTES, MIN_BUFFER_BYTES } from '../../lua/lua.ts';
 import { CommandCalls, LOG_ONLY, type ScriptPorts } from './command-calls.ts';
 import type { ScriptHost } from './script-host.ts';
@@ -59,8 +60,8 @@ const MAX_STEPS_TO_LOAD = 5_000_000;
 /** The number of steps that take as long as one key operation. */
 const STEPS_PER_WORK = 200;
 
-/** `Lua.maxBufferBytes` as a share of the working memory. Lua may take half of that, and a buffer has two copies. */
-const BUFFER_SHARE = 1 / 4;
+/** `Lua.maxBufferBytes` as a share of the working memory. Lua may take half of that, and a buffer has up to four copies. */
+const BUFFER_SHARE = 1 / 8;
 
 const NEEDS_ALLOW_OOM = "OOM allow-oom flag is not set on the script, can not run it when used memory > 'maxmemory'";
 
@@ -295,10 +296,17 @@ export class Execution {
       takesGrants: this.#version >= GRANTS_VERSION,
     };
     this.#grantedDownTo = this.#stepsAtCommand - STEPS_WITHOUT_GRANT;
-    const { memory, reply } = this.#executor;
-    const maxBufferBytes = Math.min(Math.max(BUFFER_SHARE * memory.maxBytes, MIN_BUFFER_BYTES), MAX_BUFFER_BYTES);
-    this.#ran(runner, runner.run(call, this.#steps + this.#freeSteps, host, reply, maxBufferBytes));
+    const { reply } = this.#executor;
+    this.#ran(runner, runner.run(call, this.#steps + this.#freeSteps, host, reply, this.#maxBufferBytes));
   }
+
+  /** What the script has deleted is extra, so that it can return whatever it has popped. */
+  readonly #maxBufferBytes = (): number => {
+    const { totalBytes } = this.#executor.dataset.shared.context.workingLimits ?? NO_WORKING_LIMITS;
+    const bytes = Math.max(BUFFER_SHARE * totalBytes, MIN_BUFFER_BYTES);
+    if (bytes >= MAX_BUFFER_BYTES) return MAX_BUFFER_BYTES;
+    return Math.min(bytes + Math.max(0, -this.#calls.grownBytes()), MAX_BUFFER_BYTES);
+  };
 
   /** @param steps the steps that the script has used; undefined if it has paused. */
   #ran(runner: ScriptRunner, steps: number | undefined): void {

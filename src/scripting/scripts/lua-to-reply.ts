@@ -15,10 +15,13 @@ const MAX_NESTING = 250;
  * @param protocol the RESP version that the script has chosen, which determines how booleans convert.
  */
 export function writeResult(lua: LuaStack, reply: ReplyWriter, protocol: 2 | 3, nesting = 0): void {
-  // A reply is moved, not copied. With 128 MiB of working memory, a script can return whatever it has room to pop.
-  const maxBytes = Math.min(2 * lua.maxBufferBytes, MAX_BUFFER_BYTES);
-  if (reply.byteLength > maxBytes) lua.fail(`the reply has more than ${maxBytes >> 20} MiB`);
-  switch (lua.typeOf(-1)) {
+  // This is room for the longest reply of a command, and for the framing of what the script has popped.
+  const maxBytes = Math.min(2 * lua.maxBufferBytes(), MAX_BUFFER_BYTES);
+  const type = lua.typeOf(-1);
+  // At the highest limit the last string is free, as before log version 6.
+  const nextBytes = type === 'string' && maxBytes < MAX_BUFFER_BYTES ? lua.lengthOf(-1) : 0;
+  if (reply.byteLength + nextBytes > maxBytes) lua.fail(`the reply has more than ${maxBytes >> 20} MiB`);
+  switch (type) {
     case 'string': {
       const bytes = lua.view(-1);
       reply.bulkRange(bytes, 0, bytes.length);

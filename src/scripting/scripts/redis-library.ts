@@ -219,7 +219,7 @@ export function catchText(native: HostFunction): HostFunction {
 function limitArguments(lua: LuaStack): void {
   let bytes = 0;
   for (let i = 1; i <= lua.top; i++) bytes += lua.typeOf(i) === 'string' ? lua.lengthOf(i) : 0;
-  if (bytes > lua.maxBufferBytes) raiseError(lua, `the arguments have more than ${lua.maxBufferBytes >> 20} MiB`);
+  if (bytes > lua.maxBufferBytes()) raiseError(lua, `the arguments have more than ${lua.maxBufferBytes() >> 20} MiB`);
 }
 
 function argumentError(lua: LuaStack): string | undefined {

@@ -8,7 +8,7 @@ import { MESSAGE_PACK } from '../../lua/libraries/message-pack.ts';
 import { adaptNativeFunctions } from '../../lua/libraries/native-functions.ts';
 import { STRUCT } from '../../lua/libraries/struct.ts';
 import type { Lua } from '../../lua/lua.ts';
-import { MAX_BUFFER_BYTES } from '../../lua/lua.ts';
+import { DEFAULT_BUFFER_LIMIT } from '../../lua/lua.ts';
 import type { LuaStack } from '../../lua/lua-stack.ts';
 import { type Chunk, type HostFunction, LuaMachine, type ScriptOutcome } from '../../lua/machine.ts';
 import { BlockPool } from '../../resp/block-pool.ts';
@@ -90,7 +90,7 @@ export class ScriptRunner {
     steps: number,
     host: ScriptHost,
     reply: ReplyWriter,
-    maxBufferBytes = MAX_BUFFER_BYTES,
+    maxBufferBytes = DEFAULT_BUFFER_LIMIT,
   ): number | undefined {
     this.#library.begin(host);
     this.#json.reset();

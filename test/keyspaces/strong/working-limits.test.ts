@@ -135,6 +135,11 @@ describe('the working memory of a request', () => {
     expect(replying).toEqual(other);
   });
 
+  it('is not taken by values that are stored again with a new expiry', () => {
+    const requests = [requestOf('EXPIRE text 100'), requestOf('PERSIST text')];
+    expect(applyOn(machineFor('text'), requests, { workingLimits })).toEqual([':1\r\n', '']);
+  });
+
   it('is not taken by other reads: those wait for the next entry', () => {
     const read = { ...requestOf('LRANGE list 0 500'), isRead: true };
     const replies = applyOn(machineFor('list'), [read, read], { workingLimits });
@@ -153,6 +158,11 @@ describe('the working memory of a request', () => {
       expect(applyOn(testMachine(), [request], { version: 5 })[0]![0]).not.toBe('-');
     },
   );
+
+  it("includes the last string of a script's reply", () => {
+    const request = requestOf(['EVAL', "local s = 'x' for i = 1, 23 do s = s .. s end return {s:sub(99), s, s}", '0']);
+    expect(limited(testMachine(), request).slice(0, 200)).toContain('more than 16 MiB');
+  });
 
   it.each([
     ['t', 500],
