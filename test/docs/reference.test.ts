@@ -1,9 +1,10 @@
 import { readdirSync } from 'node:fs';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { METRICS } from '../../src/node/metrics/exposition.ts';
+import { TimedDisk } from '../../src/node/storage/timed-disk.ts';
 import { EVENTUAL } from '../keyspaces/leaderless/test-network.ts';
 import { WatchedNodes } from '../node/console/watched-nodes.ts';
-import { alone, run } from '../node/nodes-with-disks.ts';
+import { alone, restart, run } from '../node/nodes-with-disks.ts';
 import { Nodes } from '../node/test-nodes.ts';
 import { pathOf, readFile } from '../support/read-file.ts';
 
@@ -21,15 +22,21 @@ it('docs/operating/monitoring.md has each metric with its type, labels and help,
 });
 
 describe('docs/operating/info.md', () => {
-  /** The INFO lines of a node with a disk, a key and an error, of a node that waits for bootstrap, and of one with another region. */
+  /** The INFO lines of a node with a disk, a key and an error, and of nodes that load, wait for bootstrap, or have regions. */
   function infoLines(): readonly string[] {
     const nodes = alone();
     const node = nodes.nodes.get('n1')!;
     for (const command of ['SET k v', 'NONSENSE']) run(nodes, node, command);
     const waiting = new Nodes();
     const regions = new WatchedNodes([EVENTUAL], 2, name => ({ region: name }));
+    const restarting = alone();
+    const loading = restart(restarting, 'n1');
+    vi.spyOn(loading.storage!, 'retryUntilDurable').mockImplementation(() => {});
+    restarting.advance(100);
+    vi.spyOn(TimedDisk.prototype, 'loadProgress', 'get').mockReturnValue({ readBytes: 1, totalBytes: 2 });
     return [
       run(nodes, node, 'INFO everything'),
+      run(restarting, loading, 'INFO persistence'),
       run(waiting, waiting.add('n1'), 'INFO everything'),
       run(regions, regions.node('n1'), 'INFO coterie'),
     ].flatMap(reply => reply.split('\r\n').slice(1));
