@@ -2,7 +2,7 @@ import { describe, expect, it, onTestFinished } from 'vitest';
 import { uncoveredCommands } from '../container/coverage.ts';
 import { runScenario, SERVER_FLAGS, type SmallNode } from '../container/run-scenario.ts';
 import { SCENARIOS } from '../container/scenarios.ts';
-import { SLOW } from '../support/long.ts';
+import { isLong } from '../support/long.ts';
 import { CoterieProcess, freePortRange } from './coterie-process.ts';
 import { temporaryDir } from './server-process.ts';
 
@@ -26,7 +26,7 @@ describe('the most expensive form of a command', () => {
     expect(uncoveredCommands()).toEqual([]);
   });
 
-  it('runs or is refused on a small heap, and the node restarts', SLOW, async () => {
+  it.runIf(isLong)('runs or is refused on a small heap, and the node restarts', async () => {
     const scenario = SCENARIOS.find(each => each.name === 'json')!;
     const cases = scenario.cases.filter(each => /NUMINCRBY|\.a\.a/.test(each.name));
     expect(cases).not.toEqual([]);

@@ -51,7 +51,7 @@ export const SUITES: readonly Suite[] = [
   script('black-box', needsRedis72, '--rounds', '4', '--steps', '4', '--minutes', '60'),
   script('resharding', needsRedis72, '--rounds', '1'),
   { ...script('migration', () => unless(hasRedis(), 'Redis 7.0 or 7.2')), env: { KEYS: '400000' } },
-  // `test:slow` has the scenarios on one node, with every policy in every database.
+  // `test:long` has the scenarios on one node, with every policy in every database.
   script('limits', needsRedis72, ...'--nodes 3 --burst-mib 192 --catch-up-mib 1024 --cache-policies 2'.split(' ')),
   { ...script('long', () => []), env: { SEED_SHARE: '0.1' } },
 ];

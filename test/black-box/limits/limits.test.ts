@@ -1,10 +1,10 @@
 import { describe, expect, inject, it } from 'vitest';
 import { hasRedis72 } from '../../commands/redis-process.ts';
-import { SLOW } from '../../support/long.ts';
+import { isLong, SLOW } from '../../support/long.ts';
 import { compare } from './compare.ts';
 
-/** A burst of large values still exceeds every queue of a node. */
-const SIZES = { burstMib: 192, backlogSeconds: 8, catchUpMib: 0 };
+/** A burst of large values still exceeds every queue of a node. With two policies per database, each policy runs once. */
+const SIZES = { burstMib: 192, backlogSeconds: 8, catchUpMib: 0, ...(!isLong && { cachePolicies: 2 }) };
 
 describe.runIf(hasRedis72())('At its limits a node behaves as Redis does', SLOW, () => {
   it.each(['full-memory', 'full-cache', 'bursts', 'backlog'] as const)('%s', async name => {
