@@ -37,6 +37,8 @@ it('large documents are found and returned whole, also after clients have left i
   expect(await count('large', 'word49999')).toBe(1);
   expect(JSON.stringify(await connect(1).call('FT.SEARCH large word4*')).includes(text)).toBe(true);
   await call('CONFIG SET maxmemory 11mb');
+  // A node admits writes by the size of its own replica, which may still be indexing.
+  await until('the limit applies', async () => String(await call('SET other 1').catch(String)).includes('OOM'));
   await expect(call('HSET large:2 text small')).rejects.toThrow('OOM');
   expect(await count('large')).toBe(1);
   await call('FT.DROPINDEX large DD');
