@@ -55,6 +55,8 @@ describe.runIf(hasRedis72())('a strong keyspace replies like Redis 7.2', () => {
         const theirs = await redis.run(args);
         nodes.wallOffsetsMs.set('n1', Date.now() - 1_800_000_000_000 - nodes.nowMs);
         ours.session.execute(args);
+        // A time slice may end with this command.
+        nodes.settle();
         expect(`${line} -> ${factsIn(line, ours.replies())}`).toBe(`${line} -> ${factsIn(line, theirs)}`);
       }
     });
