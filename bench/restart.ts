@@ -79,7 +79,7 @@ async function prepare(starter: Starter): Promise<() => ServerProcess> {
   if (starter === redisServer) await rewriteAof(server);
   await untilAtRest(server);
   await server.kill();
-  // The first restart turns LevelDB's log into a table, which may start a compaction.
+  // The first restart turns the WAL into a table, which may start a compaction.
   const again = (await timeToFirstWrite(start)).server;
   await untilAtRest(again);
   await again.kill();

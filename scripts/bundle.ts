@@ -73,14 +73,14 @@ export async function bundleProgram(folder: string): Promise<string> {
     cwd: ROOT,
     platform: 'node',
     // Their native addons must stay beside them.
-    external: ['@node-rs/xxhash', 'classic-level', 'msgpackr-extract'],
+    external: ['@node-rs/xxhash', 'msgpackr-extract'],
     // The global is a getter, which V8 calls at every use.
     transform: { inject: { Buffer: ['node:buffer', 'Buffer'] } },
     checks: { ineffectiveDynamicImport: false },
     treeshake: { moduleSideEffects: 'no-external' },
   };
   const output = { dir: folder, chunkFileNames: '[name].js', comments: false };
-  for (const input of globSync(['src/io/**/*-{worker,probe}.ts', 'src/cli/image-command.ts'], { cwd: ROOT }))
+  for (const input of globSync(['src/io/**/*-worker.ts', 'src/cli/image-command.ts'], { cwd: ROOT }))
     await build({ ...options, input, plugins: [REWRITE], output });
   const groups = Object.entries(CHUNKS).map(([name, modules], i) => ({
     name,

@@ -12,7 +12,7 @@ import { PASSWORD, startServers } from './builds.ts';
 import { type Comparison, medianOf, noiseCell, ratioCell } from './comparison.ts';
 import { DURABLE_KEYS, DURABLE_WARM_UP_TURNS, loadOn, unpipelinedSide, warmedUp } from './loads.ts';
 
-/** LevelDB begins its deferred work within this time after a load. That belongs to the load's turn, not the next side's. */
+/** The disk thread finishes its checkpoint within this time after a load. That belongs to the load's turn, not the next side's. */
 const DEFERRED_WORK_MS = 250;
 
 /** The load of `bench/durable.ts`, at the leader. */

@@ -88,7 +88,6 @@ export class Dataset implements CollectionRecords {
   readonly #removedAt = slotDoubles();
   #listeners = listenersOf([]);
   #recordBytes = 0;
-  #hasHadCollections = false;
 
   /** @param store must be empty. Its slot digests are not maintained. */
   constructor(store: RecordStore, shared: SharedState = new SharedState(() => this.bytes)) {
@@ -269,10 +268,6 @@ export class Dataset implements CollectionRecords {
     return Math.max(this.#store.memory.filledPages, this.#collections.pages.memory.slab.filledPages);
   }
 
-  get hasHadCollections(): boolean {
-    return this.#hasHadCollections;
-  }
-
   /** One step of freeing the pages of deleted collections and defragmenting memory. */
   compact(): void {
     this.#collections.pages.freeReleased(FREED_PER_STEP);
@@ -304,7 +299,6 @@ export class Dataset implements CollectionRecords {
   }
 
   putCollection(collection: OpenCollection): void {
-    this.#hasHadCollections = true;
     const { bytes, start, end } = collection.value;
     this.#put(collection.key, bytes, start, end, collection.expiry, collection);
   }
@@ -532,10 +526,7 @@ export class Dataset implements CollectionRecords {
 
   restore(slot: number, key: Buffer, { type, version, expiryAtMs, value }: RestoredValue): void {
     this.#recordBytes += KEY_BYTES + key.length + value.length;
-    if (type !== 'string') {
-      this.#hasHadCollections = true;
-      this.#collections.restored(key, type, value);
-    }
+    if (type !== 'string') this.#collections.restored(key, type, value);
     // The store keeps a large value by reference, and the disk reuses its read buffers.
     const kept = value.length > MAX_INLINE_VALUE ? ownCopy(value) : value;
     this.#store.putValue(slot, this.#store.hashOf(key), key, kept, version, this.types.actorOf(type), expiryAtMs);

@@ -3,15 +3,16 @@ import { rename } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { CANNOT_START_FROM_BACKUP, type DiskFailure, type ReadProgress } from '../ports/disk.ts';
-import { makeDirectory, readBackupMarker, syncDirectory } from './disk/backup-files.ts';
-import { LevelDisk } from './disk/level-disk.ts';
+import { readBackupMarker } from './disk/backup-files.ts';
+import { makeDirectory, syncDirectory } from './disk/blocking-files.ts';
+import { FileDisk } from './disk/file-disk.ts';
 
 /** The data directory cannot be used. The message tells the operator what to do. */
 export class DataDirError extends Error {
   override readonly name: string = 'DataDirError';
 }
 
-/** LevelDB cannot open the store, which is unchanged. */
+/** The store is too damaged to open, and is unchanged. */
 export class CorruptStoreError extends DataDirError {
   override readonly name = 'CorruptStoreError';
 }
@@ -31,8 +32,8 @@ export class DataDir {
   readonly path: string;
   readonly #store: string;
   /** Resolves with the open store. Rejects with a DataDirError. */
-  readonly disk: Promise<LevelDisk>;
-  /** How far the store's tables have been checked, which takes most of the time to open it. */
+  readonly disk: Promise<FileDisk>;
+  /** How far the store's tables have been checked or migrated, which takes most of the time to open it. */
   checked: ReadProgress = { readBytes: 0, totalBytes: 0 };
 
   /** Starts opening the store in a worker thread, without blocking the caller. */
@@ -69,7 +70,7 @@ export class DataDir {
    * @returns where the old store is now.
    * @throws DataDirError
    */
-  replaceStore(fill?: (disk: LevelDisk) => void): Promise<string> {
+  replaceStore(fill?: (disk: FileDisk) => void): Promise<string> {
     return this.#explainErrors(async () => {
       const [next, aside] = [`${this.#store}.new`, join(this.path, `set-aside-${Date.now()}`)];
       if (fill !== undefined) {
@@ -86,11 +87,11 @@ export class DataDir {
   }
 
   /** Opens the store again after `replaceStore`. @throws DataDirError */
-  reopen(): Promise<LevelDisk> {
+  reopen(): Promise<FileDisk> {
     return this.#explainErrors(() => this.#open(this.#store));
   }
 
-  /** Creates the directory if it is missing. Rejects a backup, and a directory that is itself a LevelDB store. */
+  /** Creates the directory if it is missing. Rejects a backup, and a directory that is itself a store. */
   #prepare(): void {
     const { path } = this;
     if (readBackupMarker(path) !== undefined) throw new DataDirError(`${path}: ${CANNOT_START_FROM_BACKUP}`);
@@ -99,9 +100,9 @@ export class DataDir {
     makeDirectory(path);
   }
 
-  async #open(store: string): Promise<LevelDisk> {
+  async #open(store: string): Promise<FileDisk> {
     const opened = await this.#openUnlocked(store);
-    if (opened instanceof LevelDisk) return opened;
+    if (opened instanceof FileDisk) return opened;
     throw opened.kind === 'corrupt' ? new CorruptStoreError(opened.message) : this.#refusal(opened);
   }
 
@@ -109,13 +110,13 @@ export class DataDir {
    * Waits up to 3 s for another process to release the store: the node's previous process while it shuts down, or one
    * started concurrently that will exit because its port is taken.
    */
-  async #openUnlocked(store: string): Promise<LevelDisk | DiskFailure> {
+  async #openUnlocked(store: string): Promise<FileDisk | DiskFailure> {
     let lockedSinceMs: number | undefined;
     for (;;) {
-      const opened = await LevelDisk.open(store, progress => {
+      const opened = await FileDisk.open(store, progress => {
         this.checked = progress;
       });
-      if (opened instanceof LevelDisk || opened.kind !== 'locked') return opened;
+      if (opened instanceof FileDisk || opened.kind !== 'locked') return opened;
       lockedSinceMs ??= performance.now();
       if (performance.now() - lockedSinceMs > LOCK_TIMEOUT_MS) return opened;
       await sleep(LOCK_RETRY_MS);

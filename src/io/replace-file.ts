@@ -12,7 +12,7 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { dirname } from 'node:path';
-import { syncDirectory } from './disk/backup-files.ts';
+import { syncDirectory } from './disk/blocking-files.ts';
 
 /** Replaces a file atomically and durably, preserving its permissions and any symbolic link to it. */
 export function replaceFile(path: string, text: Buffer): void {

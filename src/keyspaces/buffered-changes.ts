@@ -78,10 +78,6 @@ export class BufferedChanges implements Changes {
     this.#staged.deleteRange(from, to);
   }
 
-  requireSchema(version: number): void {
-    this.#disk.requireSchema?.(version);
-  }
-
   #hold(key: Uint8Array, value: Uint8Array): void {
     if (this.#latest.size > 0) this.#latest.delete(nameOf(key));
     if (this.#heldKey.length !== key.length || !this.#heldKey.has(0, key)) {

@@ -1,9 +1,8 @@
 import type { Actors } from '../clock/actors.ts';
 import { ByteReader } from '../lib/byte-reader.ts';
 import { ByteWriter } from '../lib/byte-writer.ts';
-import { isFieldKey } from '../lib/field-key.ts';
 import type { Disk } from '../ports/disk.ts';
-import { type DiskTable, FIELDS_SCHEMA } from '../store/disk-tables.ts';
+import type { DiskTable } from '../store/disk-tables.ts';
 import { MAX_INLINE_VALUE } from '../store/memory/record-layout.ts';
 import type { RecordJournal } from '../store/observers.ts';
 import type { StoredRecord } from '../store/records/record.ts';
@@ -23,8 +22,8 @@ export interface RecordKey {
  */
 export const LARGE_BYTES = 1 << 20;
 
-/** The write operations of a disk. Only the records of CRDT fields need `requireSchema`. */
-export interface Changes extends Pick<Disk, 'put' | 'delete' | 'deleteRange'>, Partial<Pick<Disk, 'requireSchema'>> {
+/** The write operations of a disk. */
+export interface Changes extends Pick<Disk, 'put' | 'delete' | 'deleteRange'> {
   /** Overrides `LARGE_BYTES`. */
   readonly largeBytes?: number;
 }
@@ -54,7 +53,6 @@ export class RecordTable implements RecordJournal {
   }
 
   recordStored(slot: number, key: Uint8Array, record: StoredRecord): void {
-    if (isFieldKey(key)) this.#disk.requireSchema?.(FIELDS_SCHEMA);
     const out = this.#value;
     out.reset();
     this.#codec.writeVersion(out, record);

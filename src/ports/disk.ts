@@ -87,7 +87,7 @@ export interface Disk {
    */
   readonly pendingBytes: number;
   /**
-   * `pendingBytes`, plus the bytes that are in the WAL but not yet in the database, of which large values count only a
+   * `pendingBytes`, plus the bytes that are in the WAL and overdue for a checkpoint, of which large values count only a
    * part. If this keeps growing, the disk is slower than its writers.
    */
   readonly backlogBytes: number;
@@ -130,11 +130,6 @@ export interface Disk {
   /** Creates a buffer for changes that must join one batch together, but take several iterations to make. */
   stage(): StagedChanges;
   /**
-   * Raises the store's schema version to at least `version` before the open batch becomes durable, because older
-   * releases would misread what is put from now on. The version never falls.
-   */
-  requireSchema(version: number): void;
-  /**
    * Calls back when everything put before is durable, or with the failure.
    *
    * @param isAwaited whether clients wait for the flush. A fast disk may then block the main thread, which is quicker
@@ -142,7 +137,7 @@ export interface Disk {
    */
   flush(done: DiskDone, isAwaited?: boolean): void;
   /**
-   * After a failure, tries again to make everything put before durable, on a reopened store if necessary. Without a
+   * After a failure, tries again to make everything put before durable. Without a
    * failure it is the same as `flush`.
    */
   retry(done: DiskDone): void;
@@ -169,17 +164,7 @@ export interface StagedChanges extends Pick<Disk, 'put' | 'delete' | 'deleteRang
 /** What the owner of some tables needs. */
 export type TableDisk = Pick<
   Disk,
-  | 'pendingBytes'
-  | 'backlogBytes'
-  | 'lost'
-  | 'scratch'
-  | 'put'
-  | 'delete'
-  | 'deleteRange'
-  | 'stage'
-  | 'requireSchema'
-  | 'flush'
-  | 'scan'
+  'pendingBytes' | 'backlogBytes' | 'lost' | 'scratch' | 'put' | 'delete' | 'deleteRange' | 'stage' | 'flush' | 'scan'
 >;
 
 /**

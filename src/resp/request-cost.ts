@@ -6,7 +6,7 @@ export const ARGUMENT_BYTES = 100;
 /** A request below this size never waits for working memory, and is never refused for lack of it. */
 export const SMALL_REQUEST_BYTES = 64 << 10;
 
-/** A request's bytes are in memory as input, as a log entry, and twice each on their way to LevelDB as entry and value. */
+/** A request's bytes are in memory as input, as a log entry, and twice each on their way to the disk as entry and value. */
 const BYTE_COPIES = 6;
 /** Most commands create an object for each argument. */
 const ARGUMENT_COPIES = 2;

@@ -36,28 +36,5 @@ export const DiskTable = {
   shard: 17,
 } as const;
 
-/**
- * The schema version of a store with hashes, lists, sets, sorted sets or functions. A store without any keeps a lower
- * version, so that older releases can still open it.
- */
-export const COLLECTIONS_SCHEMA = 3;
-
-/** The schema version of a store with field records (`lib/field-key.ts`). */
-export const FIELDS_SCHEMA = 4;
-
-/** The schema version of a store in which a strong keyspace has more than one dataset, or hash fields that expire. */
-export const DATABASES_SCHEMA = 5;
-
-/** The schema version of a store whose cluster has a member outside the default region. */
-export const REGIONS_SCHEMA = 5;
-
-/** The schema version of a store whose WAL has had a batch of several records (`io/disk/wal-segment.ts`). */
-export const SPLIT_BATCHES_SCHEMA = 6;
-
-/** The schema version of a store with a shard map. */
-export const SHARDS_SCHEMA = 6;
-
-/** The schema version of a store that has had a range tombstone (`io/disk/range-tombstones.ts`). */
-export const RANGE_TOMBSTONES_SCHEMA = 7;
-
-export const NEWEST_SCHEMA = RANGE_TOMBSTONES_SCHEMA;
+/** Covers the files of a store and the layout of its entries. A release rejects a store of a later version. */
+export const STORE_SCHEMA = 7;

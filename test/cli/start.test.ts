@@ -3,7 +3,7 @@ import { connect, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, expect, it, onTestFinished } from 'vitest';
-import { LevelDisk } from '../../src/io/disk/level-disk.ts';
+import { FileDisk } from '../../src/io/disk/file-disk.ts';
 import { SLOW } from '../support/long.ts';
 import { mayMount, SmallFileSystem } from '../support/small-file-system.ts';
 import { until } from '../support/until.ts';
@@ -54,7 +54,7 @@ it.each([
 ])('SIGTERM stops a node that is still waiting for its disk%s', SLOW, async (_, flags) => {
   const directory = mkdtempSync(join(tmpdir(), 'start-'));
   onTestFinished(() => rmSync(directory, { recursive: true }));
-  const holder = (await LevelDisk.open(join(directory, 'store'))) as LevelDisk;
+  const holder = (await FileDisk.open(join(directory, 'store'))) as FileDisk;
   const { node } = await start(['--data-dir', directory, '--shutdown-timeout', '1s', ...flags]);
   node.child.kill('SIGTERM');
   expect(await node.ended).toEqual({ status: 0, signal: null });

@@ -27,9 +27,3 @@ it('No two services of a compose file build the same tag', () => {
     expect(tags).toEqual([...new Set(tags)]);
   }
 });
-
-it('classic-level is pinned, because the disk uses its private API', () => {
-  const lock = JSON.parse(readFile('package-lock.json'));
-  const { dependencies } = JSON.parse(readFile('package.json'));
-  expect(dependencies['classic-level']).toBe(lock.packages['node_modules/classic-level'].version);
-});

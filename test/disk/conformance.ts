@@ -1,5 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { Disk, DiskDone, DiskFailure } from '../../src/ports/disk.ts';
+import { STORE_SCHEMA } from '../../src/store/disk-tables.ts';
 
 /** The harness that lets the same tests run on the real and the simulated disk. Stores are identified by name. */
 export interface DiskBench {
@@ -344,29 +345,8 @@ export function describeDisk(kind: string, makeBench: () => Promise<DiskBench>, 
         kind: 'newer-schema',
         message: expect.stringContaining('is 99'),
       });
-      await bench.setSchemaVersion('store', 1);
+      await bench.setSchemaVersion('store', STORE_SCHEMA);
       expect(await contents(await open())).toEqual(['a=1']);
-    });
-
-    it('is refused by releases that do not know the schema version that its data needs, from the next flush on', async () => {
-      const disk = await open();
-      put(disk, 'a=1');
-      await flush(disk);
-      disk.requireSchema(99);
-      disk.requireSchema(98);
-      await close(disk);
-      const again = await open();
-      again.requireSchema(99);
-      put(again, 'b=2');
-      await flush(again);
-      put(again, 'c=3');
-      await close(again);
-      expect(await bench.open('store')).toMatchObject({
-        kind: 'newer-schema',
-        message: expect.stringContaining('is 99'),
-      });
-      await bench.setSchemaVersion('store', 1);
-      expect(await contents(await open())).toEqual(['a=1', 'b=2', 'c=3']);
     });
 
     it('backs up what was durable at that moment while writes continue, and the backup opens as a store', async () => {

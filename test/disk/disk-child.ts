@@ -2,17 +2,16 @@
  * A child process with a disk, for tests that kill it or may crash it:
  * - `write DIR` writes batches and prints each number once the batch is durable.
  * - `read DIR` prints the contents as JSON.
- * - `close DIR` closes the disk and prints which native code is still loaded.
  * - `fill DIR` writes until a write fails, reports that, and retries.
  * - `starve DIR` does the same with all file descriptors in use, and frees them before it retries.
  */
 import { closeSync, openSync } from 'node:fs';
-import { LevelDisk } from '../../src/io/disk/level-disk.ts';
+import { FileDisk } from '../../src/io/disk/file-disk.ts';
 import type { Disk } from '../../src/ports/disk.ts';
 import { batchOf, type Found, scanAll } from './batches.ts';
 
 const [mode, path = ''] = process.argv.slice(2);
-const disk = await LevelDisk.open(path);
+const disk = await FileDisk.open(path);
 if ('kind' in disk) {
   await say(JSON.stringify({ failure: disk.kind } satisfies Found));
   process.exit(0);
@@ -20,7 +19,6 @@ if ('kind' in disk) {
 if (mode === 'write') await write(disk);
 else if (mode === 'fill') await fill(disk, []);
 else if (mode === 'starve') await starve(disk);
-else if (mode === 'close') await close(disk);
 else await say(JSON.stringify(await scanAll(disk)));
 process.exit(0);
 
@@ -36,11 +34,6 @@ async function write(disk: Disk): Promise<void> {
     await new Promise<void>(resolve => disk.flush(() => resolve(), number % 2 === 0));
     await say(String(number));
   }
-}
-
-async function close(disk: Disk): Promise<void> {
-  await new Promise<void>(resolve => disk.close(() => resolve()));
-  await say(JSON.stringify((process.report.getReport() as { sharedObjects: string[] }).sharedObjects));
 }
 
 /** The disk's threads must have started already: they need file descriptors, too. */

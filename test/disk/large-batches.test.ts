@@ -2,44 +2,34 @@ import { closeSync, mkdtempSync, openSync, rmSync, statSync, truncateSync, write
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
-import { ClassicLevel } from 'classic-level';
-import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { BlockWriter } from '../../src/io/disk/batch-block.ts';
 import { type Batch, BatchWriter } from '../../src/io/disk/batch-writer.ts';
-import { LevelDisk } from '../../src/io/disk/level-disk.ts';
-import { LevelStore } from '../../src/io/disk/level-store.ts';
 import { LoggedStore } from '../../src/io/disk/logged-store.ts';
+import { LsmTree } from '../../src/io/disk/lsm/lsm-tree.ts';
 import { checkSegment } from '../../src/io/disk/wal-reader.ts';
 import { beginHeader, RECORD_HEADER_BYTES, type Segment, segmentPath } from '../../src/io/disk/wal-segment.ts';
 import { MAX_RECORD_BYTES, WalWriter } from '../../src/io/disk/wal-writer.ts';
-import { SPLIT_BATCHES_SCHEMA } from '../../src/store/disk-tables.ts';
 import { SLOW } from '../support/long.ts';
-import { plant } from '../support/plant.ts';
 import { contentsOf, flipBit } from './stores.ts';
 
 let path: string;
 let segment: Segment;
 
-beforeEach(async () => {
+beforeEach(() => {
   path = mkdtempSync(join(tmpdir(), 'large-batches-'));
-  const store = await open();
+  const store = LoggedStore.open(path);
   segment = store.next;
-  await store.close();
+  store.close();
 });
 
 afterEach(() => rmSync(path, { recursive: true }));
 
-async function open(): Promise<LoggedStore> {
-  const opened = await LoggedStore.open(path);
-  if (opened instanceof LoggedStore) return opened;
-  throw new Error(opened.message);
-}
-
 /** Opens the store as after a crash. @returns the damage that it reports, and the length of each key's value. */
-async function recovered() {
-  const store = await open();
-  const lengths = [...(await contentsOf(store.complete))].map(([key, value]) => [key, value?.length] as const);
-  await store.close();
+function recovered() {
+  const store = LoggedStore.open(path);
+  const lengths = contentsOf(store).map(([key, value]) => [key, value?.length] as const);
+  store.close();
   const { lost, torn } = store.found;
   return { isLost: lost !== undefined, isTorn: torn !== undefined, lengths: Object.fromEntries(lengths) };
 }
@@ -64,63 +54,33 @@ describe('A batch of several records', () => {
   it('is recovered whole', async () => {
     await write(100, FIRST, SPLIT, { d: 1 });
     expect(checkSegment(path, segment).records).toEqual([0, 5]);
-    expect(await recovered()).toEqual({ isLost: false, isTorn: false, lengths: { ...FIRST, ...SPLIT, d: 1 } });
+    expect(recovered()).toEqual({ isLost: false, isTorn: false, lengths: { ...FIRST, ...SPLIT, d: 1 } });
   });
 
   it.each([startOf(2), startOf(3), startOf(3) + 50])('is dropped whole when the log ends at byte %i', async end => {
     await write(100, FIRST, SPLIT);
     truncateSync(segmentPath(path, segment), end);
-    expect(await recovered()).toEqual({ isLost: false, isTorn: true, lengths: FIRST });
+    expect(recovered()).toEqual({ isLost: false, isTorn: true, lengths: FIRST });
   });
 
   it.each([1, 2, 3])('is dropped whole and reported when record %i is damaged', async record => {
     await write(100, FIRST, SPLIT, { d: 1 });
     flipBit(segmentPath(path, segment), startOf(record) + 30);
-    expect(await recovered()).toEqual({ isLost: true, isTorn: false, lengths: { ...FIRST, d: 1 } });
-  });
-
-  it('makes older releases reject the store', SLOW, async () => {
-    const disk = (await LevelDisk.open(path)) as LevelDisk;
-    disk.put(Buffer.from('key'), Buffer.from('head'), Buffer.alloc(MAX_RECORD_BYTES));
-    await new Promise(resolve => disk.close(resolve));
-    const store = await open();
-    expect([store.schema, store.complete.get(Buffer.from('key'))?.length]).toEqual([
-      SPLIT_BATCHES_SCHEMA,
-      MAX_RECORD_BYTES + 4,
-    ]);
-    await store.close();
+    expect(recovered()).toEqual({ isLost: true, isTorn: false, lengths: { ...FIRST, d: 1 } });
   });
 });
 
-it('A large batch is held and applied in blocks, and a crash between two of them loses nothing', SLOW, async () => {
-  const lengths = Object.fromEntries(Array.from({ length: 300 }, (_, i) => [`key ${i}`, 100_000 + i]));
+it('A large batch is held and applied in blocks', SLOW, async () => {
+  const lengths = Object.fromEntries(Array.from({ length: 600 }, (_, i) => [`key ${i}`, 100_000 + i]));
   const { parts, block } = batchOf(lengths);
   expect(Math.max(...[...parts, block].map(({ buffer }) => buffer.byteLength))).toBeLessThanOrEqual(8 << 20);
   await write(MAX_RECORD_BYTES, lengths);
-  const { write: writeBlock } = LevelStore.prototype;
-  const written: number[] = [];
-  plant(LevelStore.prototype, 'write', {
-    value(this: LevelStore, ...args: Parameters<LevelStore['write']>) {
-      written.push(args[0].length);
-      return written.length === 3 ? Promise.reject(new Error('No space left on device')) : writeBlock.apply(this, args);
-    },
-  });
-  expect(await LoggedStore.open(path)).toMatchObject({ kind: 'full' });
-  expect(await recovered()).toEqual({ isLost: false, isTorn: false, lengths });
-  expect(Math.max(...written)).toBeLessThanOrEqual(8 << 20);
-});
-
-it('A backup leaves no batches to the garbage collector, which does not know their size', async () => {
-  await write(MAX_RECORD_BYTES, { a: 300_000, b: 300_000, c: 300_000 });
-  const store = await open();
-  const newBatch = vi.spyOn(ClassicLevel.prototype, 'batch');
-  await store.complete.backup(join(path, 'backup'));
-  await store.close();
-  expect(newBatch).toHaveBeenCalledTimes(1);
+  expect(recovered()).toEqual({ isLost: false, isTorn: false, lengths });
+  expect(LsmTree.open(path).version.runs.length).toBeGreaterThan(1);
 });
 
 it('A record of more than 2 GiB, as 0.4.0 wrote them, is recovered', SLOW, async () => {
-  // Deletions of an empty range whose end is 4 MiB of zeros keep the file sparse, and cost LevelDB nothing.
+  // Deletions of an empty range whose end is 4 MiB of zeros keep the file sparse, and cost the tree nothing.
   const filler = new BlockWriter();
   filler.add('deleteRange', Buffer.from('z'), Buffer.alloc(4 << 20));
   const blocks = [batchOf({ first: 5 }), ...Array(520).fill(filler.take()), batchOf({ last: 7 })] as Batch[];
@@ -138,5 +98,5 @@ it('A record of more than 2 GiB, as 0.4.0 wrote them, is recovered', SLOW, async
   writeSync(file, header, 0, header.length, 0);
   closeSync(file);
   expect(statSync(segmentPath(path, segment)).size).toBeGreaterThan(2 ** 31);
-  expect(await recovered()).toEqual({ isLost: false, isTorn: false, lengths: { first: 5, last: 7 } });
+  expect(recovered()).toEqual({ isLost: false, isTorn: false, lengths: { first: 5, last: 7 } });
 });

@@ -1,61 +1,58 @@
-import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import fs, { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { syncBuiltinESMExports } from 'node:module';
 import { join } from 'node:path';
-import { BlockReader, BlockWriter } from '../../src/io/disk/batch-block.ts';
-import { LevelStore } from '../../src/io/disk/level-store.ts';
-import type { StoreScan } from '../../src/io/disk/store-scan.ts';
+import { vi } from 'vitest';
+import { BlockWriter, type FilledBlock } from '../../src/io/disk/batch-block.ts';
+import type { LsmTree, Snapshot } from '../../src/io/disk/lsm/lsm-tree.ts';
 
-const FIRST = Buffer.of(1);
-const LAST = Buffer.alloc(64, 255);
+/** A put, a delete, or the deletion of a range. */
+export type Change = readonly [key: string, value: string | undefined | { readonly to: string }];
 
-export async function openStore(path: string): Promise<LevelStore> {
-  const store = await LevelStore.open(path);
-  if (!(store instanceof LevelStore)) throw new Error(store.message);
-  return store;
-}
+/** In key order. A damaged entry has no value. */
+export type Contents = (readonly [key: string, value: string | undefined])[];
 
-/** Writes one batch and acknowledges the store's damage reports. `undefined` deletes a key. */
-export async function writeTo(
-  store: LevelStore,
-  changes: Iterable<readonly [string, string | undefined]>,
-): Promise<void> {
+export const bytes = (text: string): Buffer => Buffer.from(text, 'latin1');
+
+export function blockOf(changes: Iterable<Change>): FilledBlock {
   const block = new BlockWriter();
   for (const [key, value] of changes)
-    block.add(value === undefined ? 'delete' : 'put', Buffer.from(key, 'latin1'), Buffer.from(value ?? '', 'latin1'));
-  await store.write(block.take());
-  store.markers.acknowledge(store);
+    if (typeof value === 'object') block.add('deleteRange', bytes(key), bytes(value.to));
+    else block.add(value === undefined ? 'delete' : 'put', bytes(key), bytes(value ?? ''));
+  return block.take();
 }
 
-/** Values by their keys; a damaged entry without its value. */
-export type Contents = Map<string, string | undefined>;
+/** What a store must contain. */
+export class Model extends Map<string, string> {
+  apply(changes: Iterable<Change>): void {
+    for (const [key, value] of changes)
+      if (value === undefined) this.delete(key);
+      else if (typeof value === 'string') this.set(key, value);
+      else for (const each of this.keys()) if (each >= key && each < value.to) this.delete(each);
+  }
 
-export async function contentsOf(store: LevelStore): Promise<Contents> {
-  return readAll(await store.scan(FIRST, LAST));
+  get contents(): Contents {
+    return [...this].sort(([a], [b]) => (a < b ? -1 : 1));
+  }
 }
 
-/** Reads the rest of a scan, by key, and closes it. */
-export async function readAll(scan: StoreScan): Promise<Contents> {
-  const found: Contents = new Map();
-  for (let chunk = await scan.next(); chunk !== undefined; chunk = await scan.next())
-    for (const entry = new BlockReader(chunk); entry.next(); )
-      found.set(textOf(entry.key), entry.operation === 'damaged' ? undefined : textOf(entry.value));
-  await scan.close();
-  return found;
+/** Reads a snapshot, and closes it. */
+export function drain(snapshot: Snapshot, from = '', to = '\xff'): Contents {
+  try {
+    return Array.from(snapshot.entries(bytes(from), bytes(to)), ({ key, value, operation }) => [
+      key.toString('latin1'),
+      operation === 'put' ? value.toString('latin1') : undefined,
+    ]);
+  } finally {
+    snapshot.close();
+  }
 }
 
-/** Reads with a LevelDB iterator, which unlike a scan leaves the store's files unchanged. */
-export async function iterate(store: LevelStore, from = FIRST, to = LAST): Promise<Contents> {
-  const found: Contents = new Map();
-  for await (const entries of store.read(from, to))
-    for (const [key, value] of entries) found.set(textOf(key), value && textOf(value));
-  return found;
-}
-
-function textOf(bytes: Uint8Array): string {
-  return Buffer.from(bytes).toString('latin1');
+export function contentsOf(store: Pick<LsmTree, 'snapshot'>): Contents {
+  return drain(store.snapshot());
 }
 
 /** The paths of a store's files of that kind, in the order of their numbers. */
-export function filesOf(path: string, kind: 'log' | 'ldb'): string[] {
+export function filesOf(path: string, kind: 'table' | 'damaged' | 'log' | 'ldb'): string[] {
   const names = readdirSync(path).filter(name => name.endsWith(`.${kind}`));
   return names.sort().map(name => join(path, name));
 }
@@ -70,4 +67,34 @@ export function flipBit(path: string, at: number, bit = 0): void {
     bytes[at] = bytes[at]! ^ (1 << bit);
     return bytes;
   });
+}
+
+const FILE_CHANGES = ['writeFileSync', 'fdatasyncSync', 'fsyncSync', 'renameSync', 'rmSync'] as const;
+
+/** Runs `work`, and calls `before` ahead of each of its changes to a file. If that throws, the change fails. */
+export function interceptChanges<Result>(
+  before: (call: (typeof FILE_CHANGES)[number], args: readonly unknown[]) => void,
+  work: () => Result,
+): Result {
+  let isNested = false;
+  const spies = FILE_CHANGES.map(name => {
+    const real = fs[name] as (...args: unknown[]) => void;
+    return vi.spyOn(fs, name).mockImplementation((...args: unknown[]) => {
+      if (isNested) return real(...args);
+      isNested = true;
+      try {
+        before(name, args);
+        real(...args);
+      } finally {
+        isNested = false;
+      }
+    });
+  });
+  syncBuiltinESMExports();
+  try {
+    return work();
+  } finally {
+    for (const spy of spies) spy.mockRestore();
+    syncBuiltinESMExports();
+  }
 }

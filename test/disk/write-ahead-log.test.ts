@@ -1,11 +1,10 @@
-import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdtempSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { BlockWriter } from '../../src/io/disk/batch-block.ts';
 import { BatchWriter } from '../../src/io/disk/batch-writer.ts';
-import { LevelDisk } from '../../src/io/disk/level-disk.ts';
-import { LevelStore } from '../../src/io/disk/level-store.ts';
+import { FileDisk } from '../../src/io/disk/file-disk.ts';
 import { blocksOf, checkSegment } from '../../src/io/disk/wal-reader.ts';
 import {
   makeSegment,
@@ -21,14 +20,14 @@ import { SeededRandom } from '../../src/lib/seeded-random.ts';
 import type { Disk, DiskFailure } from '../../src/ports/disk.ts';
 import { SLOW } from '../support/long.ts';
 import { type Found, scanAll } from './batches.ts';
-import { changeFile, filesOf, flipBit, openStore, writeTo } from './stores.ts';
+import { changeFile, flipBit } from './stores.ts';
 
 const BATCHES = 20;
 const VALUE = 'v'.repeat(700);
 
 /** The batches of a segment up to the offset `to`. */
 function textOf(path: string, segment: Segment, to?: number): string {
-  const blocks = blocksOf(path, segment, checkSegment(path, segment, 0, to));
+  const blocks = blocksOf(path, [checkSegment(path, segment, 0, to)]);
   return Array.from(blocks, ({ block, length }) => Buffer.from(block).toString('latin1', 0, length)).join('');
 }
 
@@ -43,9 +42,9 @@ describe('The write-ahead log', () => {
 
   afterEach(() => rmSync(directory, { recursive: true }));
 
-  async function open(at = path): Promise<LevelDisk> {
-    const disk = await LevelDisk.open(at);
-    if (disk instanceof LevelDisk) return disk;
+  async function open(at = path): Promise<FileDisk> {
+    const disk = await FileDisk.open(at);
+    if (disk instanceof FileDisk) return disk;
     throw new Error(disk.message);
   }
 
@@ -132,7 +131,7 @@ describe('The write-ahead log', () => {
     await closed(disk);
   });
 
-  it('is applied to LevelDB one segment at a time, and deleted', SLOW, async () => {
+  it('is deleted after a checkpoint', SLOW, async () => {
     const disk = await open();
     const value = Buffer.alloc(100_000, 'v');
     const count = Math.ceil((3 * SEGMENT_BYTES) / value.length);
@@ -193,57 +192,6 @@ describe('The write-ahead log', () => {
     const [begins] = await write();
     changeFile(logFile(), bytes => bytes.fill(0, begins - 4, begins - 4 + RECORD_HEADER_BYTES));
     expect(await found()).toMatchObject({ torn: true, lost: false, entries: upTo(BATCHES - 1) });
-  });
-
-  describe('when the power failed while LevelDB was applying a segment', () => {
-    /** A store whose segment is both in LevelDB's own log and still on disk. @returns its path. */
-    async function takenOver(): Promise<string> {
-      await write();
-      const segment = segmentsIn(path).at(-1)!;
-      writeFileSync(segmentPath(path, makeSegment(segment.number + 1)), '');
-      const store = await openStore(path);
-      for (const block of blocksOf(path, segment, checkSegment(path, segment)))
-        await store.write(block, segment.number);
-      await store.close();
-      return segmentPath(path, segment);
-    }
-
-    it("keeps everything and reports nothing, however much of the segment LevelDB's log holds", SLOW, async () => {
-      await takenOver();
-      const levelLog = filesOf(path, 'log').at(-1)!;
-      truncateSync(levelLog, statSync(levelLog).size - 100);
-      expect(await found()).toMatchObject({ torn: false, lost: false, entries: upTo(BATCHES) });
-    });
-
-    it('does not overwrite new values with old ones', async () => {
-      await takenOver();
-      const store = await openStore(path);
-      await writeTo(store, [['count', 'newer']]);
-      await store.close();
-      expect((await found()).entries).toMatchObject({ count: 'newer' });
-      expect(segmentsIn(path)).toHaveLength(1);
-    });
-
-    it("reports data loss when LevelDB's log is torn and the segment is gone", SLOW, async () => {
-      rmSync(await takenOver());
-      const levelLog = filesOf(path, 'log').at(-1)!;
-      truncateSync(levelLog, statSync(levelLog).size - 100);
-      expect(await found()).toMatchObject({ lost: true });
-    });
-  });
-
-  it('is created in a store that had none, and a tear in LevelDB’s log is reported there', async () => {
-    const store = await openStore(path);
-    await writeTo(store, [['a', '1']]);
-    await writeTo(store, [['a', '2']]);
-    await store.close();
-    const copy = join(directory, 'copy');
-    cpSync(path, copy, { recursive: true });
-    expect(await found()).toMatchObject({ torn: false, lost: false, entries: { a: '2' } });
-    expect(existsSync(logFile())).toBe(true);
-    const levelLog = filesOf(copy, 'log').at(-1)!;
-    truncateSync(levelLog, statSync(levelLog).size - 1);
-    expect(await found(copy)).toMatchObject({ torn: true, lost: false, entries: { a: '1' } });
   });
 
   it('reads a part of a segment as it reads the whole', async () => {
@@ -316,13 +264,14 @@ describe('The write-ahead log', () => {
     },
   );
 
-  it('accepts small writes while LevelDB applies a large value', SLOW, async () => {
+  it('accepts small writes during the checkpoint of a large value', SLOW, async () => {
     const disk = await open();
     disk.put(Buffer.from('large'), Buffer.alloc(130 << 20));
     await flushed(disk);
+    expect(disk.backlogBytes).toBe(0);
     disk.put(Buffer.from('small'), Buffer.alloc(10));
     await flushed(disk);
-    expect(disk.backlogBytes).toBeGreaterThan(SEGMENT_BYTES);
+    expect(segmentsIn(path)).toHaveLength(2);
     await closed(disk);
   });
 
@@ -341,7 +290,7 @@ describe('The write-ahead log', () => {
     expect(reported[0]).not.toBe(reported[1]);
   });
 
-  it('is not deleted if it was corrupted before LevelDB applied it: the disk fails, and the next open reports it', async () => {
+  it('is not deleted if it was corrupted before its checkpoint: the disk fails, and the next open reports it', async () => {
     const disk = await open();
     for (const key of ['a', 'b', 'c']) {
       disk.put(Buffer.from(key), Buffer.from(VALUE));
@@ -355,11 +304,5 @@ describe('The write-ahead log', () => {
     expect(await Promise.all([again, flushed(disk)])).toMatchObject([{ kind: 'io' }, { kind: 'io' }]);
     await closed(disk);
     expect(await found()).toMatchObject({ lost: true });
-  });
-
-  it('is locked with LevelDB', async () => {
-    const disk = await open();
-    expect(await LevelStore.open(path)).toMatchObject({ kind: 'locked' });
-    await closed(disk);
   });
 });

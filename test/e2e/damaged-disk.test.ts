@@ -6,7 +6,7 @@ import type { Redis } from 'ioredis';
 import { afterEach, describe, expect, it } from 'vitest';
 import { SeededRandom } from '../../src/lib/seeded-random.ts';
 import { until } from '../support/until.ts';
-import { freePorts, TestCluster, TestNode } from './test-cluster.ts';
+import { TestCluster } from './test-cluster.ts';
 
 const KEYS = 450;
 const VALUE_BYTES = 50_000;
@@ -18,12 +18,11 @@ keyspaces:
   - { db: 1, name: quorum, policy: quorum, durability: sync }
 `;
 
-/** The kinds of file in a data directory, except LevelDB's lock and info log. */
+/** The kinds of file in a data directory, except the lock. */
 const KINDS = {
-  'a table': /^\d+\.ldb$/,
-  'the log in front': /^wal-/,
-  "LevelDB's log": /^\d+\.log$/,
-  'the manifest': /^MANIFEST-/,
+  'a table': /^\d+\.table$/,
+  'the WAL': /^wal-/,
+  'the manifest': /^MANIFEST$/,
   CURRENT: /^CURRENT$/,
 } as const;
 
@@ -60,25 +59,6 @@ describe('a data directory with a flipped bit', () => {
     rmSync(directory, { recursive: true, force: true });
   });
 
-  // Unloading crashes the process only if a compaction is ending, so the test reads the trace of glibc's loader.
-  it.runIf(process.platform === 'linux')('is set aside without unloading LevelDB', async () => {
-    directory = mkdtempSync(join(tmpdir(), 'coterie-damaged-'));
-    const [port, busPort, seedPort] = await freePorts(3);
-    const node = new TestNode('n1', port!, busPort!, ['--data-dir', directory]);
-    cluster = new TestCluster([node]);
-    node.start();
-    await cluster.untilWhole();
-    await node.end('SIGKILL');
-    flipIn(join(directory, 'store'), KINDS.CURRENT, new SeededRandom(1));
-    const flags = ['--data-dir', directory, '--join', `127.0.0.1:${seedPort}`];
-    const again = new TestNode('n1', port!, busPort!, flags, { LD_DEBUG: 'files' });
-    cluster = new TestCluster([again]);
-    again.start();
-    await until('the store is set aside', () => again.output.includes('moved it aside'));
-    expect(again.output).toMatch(/classic-level.*generating link map/);
-    expect(again.output).not.toMatch(/classic-level.*destroying link map/);
-  });
-
   it('never serves corrupt data or crashes the node: the damage is detected, dropped and repaired from other replicas', async () => {
     directory = mkdtempSync(join(tmpdir(), 'coterie-damaged-'));
     const config = join(directory, 'coterie.yaml');
@@ -89,7 +69,7 @@ describe('a data directory with a flipped bit', () => {
     for (let i = 0; i < KEYS; i += 10) await writer.del(`key ${i}`);
     const n1 = cluster.nodes[0]!;
     const random = new SeededRandom(1);
-    // On opening LevelDB makes a table of its log.
+    // A restart makes a table of the WAL.
     await n1.end('SIGKILL');
     n1.start();
     await cluster.untilWhole();

@@ -5,7 +5,6 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Redis } from 'ioredis';
 import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
-import { LevelStore } from '../../src/io/disk/level-store.ts';
 import { coterie } from '../cli/coterie-process.ts';
 import { SLOW } from '../support/long.ts';
 import { until } from '../support/until.ts';
@@ -52,12 +51,6 @@ async function expectStrings(client: Redis): Promise<void> {
   }
 }
 
-async function schemaOf(path: string): Promise<number> {
-  const store = (await LevelStore.open(path)) as LevelStore;
-  await store.close();
-  return store.schema;
-}
-
 it('a node opens the data directory of 0.1.0, and gains the keyspaces that were added later', async () => {
   unpack('0.1.0');
   cluster = await TestCluster.start(1, ['--data-dir', join(directory, 'data')]);
@@ -66,42 +59,20 @@ it('a node opens the data directory of 0.1.0, and gains the keyspaces that were 
   for (const db of [0, 1, 2, 3]) expect(await cluster.client(0, db).hset('hash', 'field', 'value')).toBe(1);
 });
 
-it(
-  'a node opens the data directory of 0.2.0, which keeps its schema version until a collection, then a field, is written',
-  SLOW,
-  async () => {
-    unpack('0.2.0');
-    const options = ['--data-dir', join(directory, 'data')];
-    const store = join(directory, 'data', 'store');
-    cluster = await TestCluster.start(1, options);
-    await expectStrings(cluster.client(0, 3));
-    expect(await cluster.client(0, 1).get('quorum')).toBe('yes');
-    expect(await cluster.client(0).get('eventual')).toBe('yes');
-    await cluster.client(0, 3).set('plain', STRINGS['plain']!);
-    // These write no field.
-    expect([await cluster.client(0).hgetall('hash'), await cluster.client(0).hdel('hash', 'field')]).toEqual([{}, 0]);
-    await cluster.client(0).del('hash');
-    await cluster.client(0).save();
-    await cluster.stop();
-    expect(await schemaOf(store)).toBe(2);
-
-    cluster = await TestCluster.start(1, options);
-    await cluster.client(0, 3).rpush('list', 'a', 'b');
-    // Until then only the log has it, which is replayed after a restart.
-    await cluster.client(0).save();
-    await cluster.stop();
-    expect(await schemaOf(store)).toBe(3);
-    cluster = await TestCluster.start(1, options);
-    expect(await cluster.client(0, 3).lrange('list', 0, -1)).toEqual(['a', 'b']);
-    await cluster.client(0, 3).del('list');
-    await expectStrings(cluster.client(0, 3));
-
-    await cluster.client(0).hset('hash', 'field', 'value');
-    const backup = (await cluster.client(0).call('COTERIE', 'BACKUP', 'fields')) as string;
-    await cluster.stop();
-    expect([await schemaOf(store), await schemaOf(backup)]).toEqual([4, 4]);
-  },
-);
+it('a node opens the data directory of 0.2.0, and adds collections to it', SLOW, async () => {
+  unpack('0.2.0');
+  const options = ['--data-dir', join(directory, 'data')];
+  cluster = await TestCluster.start(1, options);
+  await expectStrings(cluster.client(0, 3));
+  expect(await cluster.client(0, 1).get('quorum')).toBe('yes');
+  expect(await cluster.client(0).get('eventual')).toBe('yes');
+  await cluster.client(0, 3).rpush('list', 'a', 'b');
+  await cluster.stop();
+  cluster = await TestCluster.start(1, options);
+  expect(await cluster.client(0, 3).lrange('list', 0, -1)).toEqual(['a', 'b']);
+  await cluster.client(0, 3).del('list');
+  await expectStrings(cluster.client(0, 3));
+});
 
 it.each([
   ['0.1.0', 1, 'quorum'],

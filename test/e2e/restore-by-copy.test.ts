@@ -176,7 +176,7 @@ describe('A single server with a damaged store', () => {
   }
 
   it.each([
-    ['manifest', (store: string) => flipBit(store, /^MANIFEST/)],
+    ['manifest', (store: string) => flipBit(store, /^MANIFEST$/)],
     ['directory', (store: string) => rmSync(store, { recursive: true })],
   ])('(%s) refuses to start each time, and restores dump.rdb with the flag that it names', SLOW, async (_, damage) => {
     const { port, store, start } = await stoppedServer();

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { DataDir, DataDirError } from '../../src/io/data-dir.ts';
-import { LevelDisk } from '../../src/io/disk/level-disk.ts';
+import { FileDisk } from '../../src/io/disk/file-disk.ts';
 import { LostDataError, loadNode } from '../../src/io/load-node.ts';
 import type { Node } from '../../src/node/node.ts';
 import type { DiskProblem } from '../../src/node/storage/node-storage.ts';
@@ -151,7 +151,7 @@ describe('loadNode', () => {
     const files = readdirSync(dataDir);
     await expect(load(undefined)).rejects.toThrow('it is a backup');
     dataDir = join(root, 'bare');
-    await ended((await LevelDisk.open(dataDir)) as LevelDisk);
+    await ended((await FileDisk.open(dataDir)) as FileDisk);
     await expect(load(undefined)).rejects.toThrow('it is itself a store');
     expect(readdirSync(join(root, 'copy'))).toEqual(files);
   });

@@ -1,7 +1,7 @@
 import { expect, it, onTestFinished } from 'vitest';
 import { ClientServer, type ClientServerOptions } from '../../src/io/client/client-server.ts';
 import { DataDir } from '../../src/io/data-dir.ts';
-import type { LevelDisk } from '../../src/io/disk/level-disk.ts';
+import type { FileDisk } from '../../src/io/disk/file-disk.ts';
 import { refuseWhileOpening } from '../../src/io/load-node.ts';
 import { run, temporaryDir } from '../cli/server-process.ts';
 import { SLOW } from '../support/long.ts';
@@ -9,7 +9,7 @@ import { SLOW } from '../support/long.ts';
 it('Clients get LOADING with the progress while a large store is being opened', async () => {
   const clients = new ClientServer({ host: '127.0.0.1', port: 0, maxClients: 1 } as ClientServerOptions);
   const { plain } = await clients.listen();
-  const opening = Promise.withResolvers<LevelDisk>();
+  const opening = Promise.withResolvers<FileDisk>();
   onTestFinished(() => clients.close(0).then(opening.reject));
   const checked = { readBytes: 1e9, totalBytes: 4e9 };
   refuseWhileOpening({ checked, disk: opening.promise }, error => clients.refuseEarly(error));

@@ -1,6 +1,5 @@
-import { describe, expect, it, vi } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import type { KeyspacePolicy } from '../../src/keyspaces/policy.ts';
-import { SimulatedDisk } from '../../src/sim/disk/simulated-disk.ts';
 import { EVENTUAL, QUORUM } from '../keyspaces/leaderless/test-network.ts';
 import { STRONG } from '../keyspaces/strong/strong-nodes.ts';
 import { SLOW } from '../support/long.ts';
@@ -15,19 +14,6 @@ const TOO_MANY =
 const NOT_SLOPPY = 'cannot have 2 regions, because database 1 is sloppy, which needs a single region: set sloppy: no';
 const MOVED =
   'b1 is a member in region b, and cannot move to c: start it with --region b, or remove it from the cluster first';
-
-describe('A node with a region, and a release without regions', () => {
-  it('the store gets schema 5, which the old release rejects, only when a region joins', SLOW, () => {
-    const required = vi.spyOn(SimulatedDisk.prototype, 'requireSchema');
-    const nodes = new RegionNodes('x1 x2', { keyspaces: [SYNC] }).form();
-    expect(required).not.toHaveBeenCalled();
-    nodes.start('b1', LATER);
-    nodes.form();
-    expect(new Set(required.mock.contexts).size).toBe(3);
-    expect(required).toHaveBeenCalledWith(5);
-    required.mockRestore();
-  });
-});
 
 describe('A new node without a region', () => {
   it('is refused by a cluster in which all members have one', () => {

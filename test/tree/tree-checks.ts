@@ -51,8 +51,7 @@ export const ENTRIES: readonly string[] = [
   'cli/simulate-worker.ts',
   'sim/index.ts',
   'io/disk/file-sync-worker.ts',
-  'io/disk/level-probe.ts',
-  'io/disk/level-worker.ts',
+  'io/disk/disk-worker.ts',
 ];
 
 /** Globals that give a core access to time, randomness, the process or a later event-loop iteration. */

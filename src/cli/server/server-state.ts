@@ -1,7 +1,7 @@
 import { globSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { z } from 'zod';
-import { makeDirectory, syncDirectory } from '../../io/disk/backup-files.ts';
+import { makeDirectory, syncDirectory } from '../../io/disk/blocking-files.ts';
 import { Failure } from '../failure.ts';
 
 const FILE = 'server.json';

@@ -6,7 +6,7 @@ import type { DatasetKeys } from './context.ts';
 /** New data counts as working memory until its request ends: once in the dataset, and twice on its way to the disk. */
 export const STORED_COPIES = 3;
 
-/** A string is not written in pages. The WAL, the disk thread, LevelDB's batch, memtable and table each hold all of it. */
+/** A string is not written in pages. Each step on its way through the WAL, a checkpoint and a merge holds all of it. */
 export const STRING_COPIES = 6;
 
 /** About what a collection or a reply adds to the length of an element. */

@@ -11,23 +11,19 @@ import { decodeState, librariesKey, type StoredState } from '../../keyspaces/str
 import { keysOfPage, pageAfter } from '../../keyspaces/strong/storage/stored-pages.ts';
 import { shardMapKey, shardPrefix } from '../../keyspaces/strong/storage/strong-storage.ts';
 import { CACHES_KEY, IDENTITY_KEY, parseIdentity, type StoredNode } from '../../node/storage/node-table.ts';
-import type { DiskFailure } from '../../ports/disk.ts';
 import type { NodeName } from '../../ports/outbox.ts';
 import { slotOf } from '../../redis/slots.ts';
 import { DiskTable } from '../../store/disk-tables.ts';
 import type { Topology } from '../../topology/topology.ts';
 import { RecordCodec } from '../../wire/record-codec.ts';
 import { readBackupMarker } from '../disk/backup-files.ts';
-import { failureOf } from '../disk/level-failure.ts';
-import { LevelStore } from '../disk/level-store.ts';
+import { failureOf } from '../disk/disk-failure.ts';
+import { type BackupEntry, BackupStore } from './backup-store.ts';
 
 /** A backup cannot be read. The message is one sentence for the operator. */
 export class BackupError extends Error {
   override readonly name = 'BackupError';
 }
-
-/** An entry of a backup. A damaged entry has no value. */
-export type BackupEntry = readonly [key: Uint8Array, value: Uint8Array | undefined];
 
 /** The tables that `MergedRecords` reads. */
 export const RECORD_TABLES = [DiskTable.record, DiskTable.fallbackRecord, DiskTable.mirrorRecord] as const;
@@ -50,7 +46,7 @@ const MAX_DB = 255;
 /** Sorts after every disk key. */
 const END = Uint8Array.of(0xff);
 
-/** A backup opened for reading. Opening it modifies only LevelDB's bookkeeping files. */
+/** A backup opened for reading. */
 export class Backup {
   readonly path: string;
   /** The node that made it. */
@@ -58,7 +54,7 @@ export class Backup {
   readonly clusterId: string;
   /** The cluster's members, as that node knew them. */
   readonly topology: Topology;
-  readonly #store: LevelStore;
+  readonly #store: BackupStore;
   /** The entry count when the backup was made; undefined if its marker file is unreadable. */
   readonly #entries: number | undefined;
   /** Entries read so far from the record tables. */
@@ -66,7 +62,7 @@ export class Backup {
   /** One line for each damaged entry found so far that affects a whole keyspace. */
   readonly keyspaceDamage = new Set<string>();
 
-  private constructor(path: string, { name, cluster }: Identity, store: LevelStore, entries: number | undefined) {
+  private constructor(path: string, { name, cluster }: Identity, store: BackupStore, entries: number | undefined) {
     this.path = path;
     this.node = name;
     this.clusterId = cluster.id;
@@ -80,11 +76,10 @@ export class Backup {
     if (!existsSync(path)) throw new BackupError(`${path} is not a backup: no such directory`);
     const marker = readBackupMarker(path);
     if (marker === undefined) throw new BackupError(`${path} is not a backup: it was not created by COTERIE BACKUP`);
-    const store = await LevelStore.open(path);
-    if (!(store instanceof LevelStore)) throw new BackupError(explain(path, store));
-    const identity = await identityIn(store);
+    const store = openStore(path);
+    const identity = identityIn(store);
     if (identity !== undefined) return new Backup(path, identity, store, marker.entries);
-    await store.close();
+    store.close();
     throw new BackupError(`${path} cannot be used: its cluster identity is damaged`);
   }
 
@@ -247,7 +242,7 @@ export class Backup {
   }
 
   /**
-   * Counts the entries lost since the backup was made: LevelDB silently drops the unreadable part of a damaged log.
+   * Counts the entries lost since the backup was made, which damage has made unreadable.
    * Call this after reading all record tables to the end.
    *
    * @returns undefined if the original count is unknown.
@@ -271,8 +266,8 @@ export class Backup {
     return Math.max(0, this.#entries - count);
   }
 
-  close(): Promise<void> {
-    return this.#store.close();
+  async close(): Promise<void> {
+    this.#store.close();
   }
 
   async #firstFrom(from: Uint8Array, to: Uint8Array): Promise<Uint8Array | undefined> {
@@ -286,16 +281,15 @@ function keyIn({ db, shard }: ShardName, key: Iterable<number>): Uint8Array {
   return Uint8Array.of(...(shard === ROOT_SHARD ? [] : shardPrefix(db, shard)), ...key);
 }
 
-async function identityIn(store: LevelStore): Promise<Identity | undefined> {
-  for await (const [entry] of store.read(IDENTITY_KEY, Buffer.concat([IDENTITY_KEY, Uint8Array.of(0)]))) {
-    const value = entry?.[1];
-    return value && parseIdentity(value);
+function openStore(path: string): BackupStore {
+  try {
+    return BackupStore.open(path);
+  } catch (error) {
+    throw new BackupError(failureOf(error, `open ${path}`).message);
   }
-  return undefined;
 }
 
-function explain(path: string, { kind, message }: DiskFailure): string {
-  if (kind === 'locked') return `${path} is in use: another process is reading it, or it is listed twice`;
-  if (kind === 'read-only') return `${path} cannot be opened in a read-only location: copy it to a writable one`;
-  return message;
+function identityIn(store: BackupStore): Identity | undefined {
+  const value = store.get(IDENTITY_KEY);
+  return value instanceof Uint8Array ? parseIdentity(value) : undefined;
 }

@@ -3,8 +3,9 @@ import { type RecordKey, RecordReader } from '../../keyspaces/record-table.ts';
 import { MalformedMessageError } from '../../lib/byte-reader.ts';
 import { clientKeyOf, isFieldKey } from '../../lib/field-key.ts';
 import type { StoredRecord } from '../../store/records/record.ts';
-import { type Backup, type BackupEntry, RECORD_TABLES, type RecordTableNumber } from './backup.ts';
+import { type Backup, RECORD_TABLES, type RecordTableNumber } from './backup.ts';
 import { BackupFlushes, type Version, type Versions } from './backup-flushes.ts';
+import type { BackupEntry } from './backup-store.ts';
 
 /** A key or field, with its versions from all backups merged. */
 export interface MergedRecord extends RecordKey {

@@ -1,25 +1,21 @@
-import {
-  closeSync,
-  existsSync,
-  fsyncSync,
-  mkdirSync,
-  openSync,
-  readFileSync,
-  renameSync,
-  rmdirSync,
-  rmSync,
-  writeFileSync,
-} from 'node:fs';
-import { basename, dirname, join, resolve } from 'node:path';
+import { existsSync, mkdirSync, readFileSync, renameSync, rmdirSync, rmSync, writeFileSync } from 'node:fs';
+import { basename, dirname, join } from 'node:path';
+import { setImmediate } from 'node:timers/promises';
+import { NO_BYTES } from '../../lib/own-bytes.ts';
+import type { KeyRange } from '../../ports/disk.ts';
+import type { BlockReader } from './batch-block.ts';
+import { makeDirectory, syncDirectory } from './blocking-files.ts';
+import { markAsTree } from './leveldb/migration.ts';
+import { LsmTree, type Snapshot } from './lsm/lsm-tree.ts';
 
 /**
  * The marker file of a backup. It lets a node recognise a backup, which may be far older than its own data, and tells
- * `coterie restore` how many entries to expect: LevelDB silently drops the unreadable part of a damaged log.
+ * `coterie restore` how many entries to expect, because damage can make some unreadable.
  */
 const MARKER_FILE = 'BACKUP';
 
 export interface BackupMarker {
-  /** The number of entries, excluding reserved keys; undefined if the file is unreadable. */
+  /** The number of entries; undefined if the file is unreadable. */
   readonly entries: number | undefined;
 }
 
@@ -34,9 +30,14 @@ export function readBackupMarker(path: string): BackupMarker | undefined {
 /**
  * Builds a backup beside `to`, and renames it once it is complete and durable. A failed backup is removed.
  *
- * @param fill fills a store in the given directory, and returns the number of entries.
+ * @param ranges the keys to copy; by default all.
  */
-export async function writeBackup(to: string, fill: (path: string) => Promise<number>): Promise<void> {
+export async function writeBackup(
+  to: string,
+  snapshot: Snapshot,
+  ranges?: readonly KeyRange[],
+  signal?: AbortSignal,
+): Promise<void> {
   if (existsSync(to)) throw new Error('it exists');
   const parent = dirname(to);
   const isNew = makeDirectory(parent);
@@ -44,7 +45,7 @@ export async function writeBackup(to: string, fill: (path: string) => Promise<nu
   const unfinished = join(parent, `.${basename(to)}.unfinished`);
   rmSync(unfinished, { recursive: true, force: true });
   try {
-    const entries = await fill(unfinished);
+    const entries = await fill(unfinished, snapshot, ranges, signal);
     const marker = { entries, made: new Date().toISOString() };
     writeFileSync(join(unfinished, MARKER_FILE), `${JSON.stringify(marker)}\n`, { flush: true });
     syncDirectory(unfinished);
@@ -57,13 +58,25 @@ export async function writeBackup(to: string, fill: (path: string) => Promise<nu
   syncDirectory(parent);
 }
 
-/** Creates a directory and its missing parents durably. @returns whether it was missing. */
-export function makeDirectory(path: string): boolean {
-  const first = mkdirSync(path, { recursive: true });
-  if (first === undefined) return false;
-  const { length } = resolve(first);
-  for (let made = resolve(path); made.length >= length; made = dirname(made)) syncDirectory(dirname(made));
-  return true;
+/** @returns the number of entries. */
+async function fill(
+  path: string,
+  snapshot: Snapshot,
+  ranges?: readonly KeyRange[],
+  signal?: AbortSignal,
+): Promise<number> {
+  let count = 0;
+  function* entries(): Generator<BlockReader> {
+    for (const [from, to] of ranges?.toSorted(([a], [b]) => Buffer.compare(a, b)) ?? [[NO_BYTES]])
+      for (const entry of snapshot.entries(from, to)) {
+        count++;
+        yield entry;
+      }
+  }
+  mkdirSync(path);
+  for (const _ of LsmTree.create(path).load(entries())) await setImmediate(undefined, { signal });
+  markAsTree(path);
+  return count;
 }
 
 function removeIfEmpty(path: string): void {
@@ -71,15 +84,5 @@ function removeIfEmpty(path: string): void {
     rmdirSync(path);
   } catch {
     // Another backup is in it.
-  }
-}
-
-/** Fsyncs a directory, which makes its entries durable. */
-export function syncDirectory(path: string): void {
-  const directory = openSync(path, 'r');
-  try {
-    fsyncSync(directory);
-  } finally {
-    closeSync(directory);
   }
 }

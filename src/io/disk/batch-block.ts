@@ -2,12 +2,13 @@ import type { DiskEntry } from '../../ports/disk.ts';
 import { entryCrc } from './entry-crc.ts';
 
 /**
- * The format of a batch of changes and of a chunk of entries, both in the log (`wal-segment.ts`) and between threads.
+ * The format of a batch of changes and of a chunk of entries, in the WAL, in tables and between threads.
  * It is one block of memory, in which each entry is
  *
- *     operation (1 byte) · key length (4) · value length (4) · key · value · space for a checksum (4)
+ *     operation (1 byte) · key length (4) · value length (4) · key · value · CRC-32 of all these (4)
  *
- * Numbers are little-endian. In a `deleteRange` the key is the start of the range and the value its end.
+ * Numbers are little-endian. The checksum is 0 in the WAL.
+ * In a `deleteRange` the key is the start of the range and the value its end.
  */
 export type BatchOperation = 'put' | 'delete' | 'deleteRange' | 'damaged';
 
@@ -15,13 +16,11 @@ export type BatchOperation = 'put' | 'delete' | 'deleteRange' | 'damaged';
 const OPERATIONS: readonly BatchOperation[] = ['put', 'delete', 'deleteRange', 'damaged'];
 const CODES = { put: 0, delete: 1, deleteRange: 2, damaged: 3 } as const satisfies Record<BatchOperation, number>;
 
-const HEADER_BYTES = 9;
+export const HEADER_BYTES = 9;
 export const CHECKSUM_BYTES = 4;
 const MIN_BYTES = 64 << 10;
 /** Up to this size a loop is faster than `set`. */
 const SHORT_BYTES = 32;
-
-const NOTHING = new Uint8Array(0);
 
 /** Blocks are transferred between threads, so they must own their memory. */
 type Block = Buffer<ArrayBuffer>;
@@ -64,36 +63,8 @@ export class BlockWriter {
     this.#length = end;
   }
 
-  /**
-   * Adds an entry in its stored form, where the checksum of key and value follows the value.
-   *
-   * @param key a buffer that begins with the key.
-   * @param from start of the value in `source`.
-   * @param to end of its checksum.
-   * @returns false, and adds nothing, if the checksum does not match.
-   */
-  addStored(key: Buffer, keyBytes: number, source: Buffer, from: number, to: number): boolean {
-    const at = this.#length;
-    const keyAt = at + HEADER_BYTES;
-    const valueAt = keyAt + keyBytes;
-    const end = valueAt + to - from;
-    const block = this.#blockOf(end);
-    block[at] = CODES.put;
-    block.writeUInt32LE(keyBytes, at + 1);
-    block.writeUInt32LE(Math.max(0, to - from - CHECKSUM_BYTES), at + 5);
-    copyRange(key, 0, keyBytes, block, keyAt);
-    copyRange(source, from, to, block, valueAt);
-    const isIntact =
-      to - from >= CHECKSUM_BYTES &&
-      entryCrc(block, keyAt, end - CHECKSUM_BYTES) === block.readUInt32LE(end - CHECKSUM_BYTES);
-    if (isIntact) this.#length = end;
-    return isIntact;
-  }
-
-  /** Adds an entry that a scan has decoded, unless it is deleted. */
-  addDecoded(key: Uint8Array, value: Uint8Array | 'damaged' | undefined): void {
-    if (value === 'damaged') this.add('damaged', key, NOTHING);
-    else if (value !== undefined) this.add('put', key, value);
+  addEntry({ bytes, at, byteLength }: BlockReader): void {
+    this.#length += bytes.copy(this.#blockOf(this.#length + byteLength), this.#length, at, at + byteLength);
   }
 
   /** Moves the entries of another writer here. That one keeps its memory. */
@@ -109,6 +80,11 @@ export class BlockWriter {
     this.#block = next === undefined ? undefined : Buffer.from(next.buffer, next.byteOffset, next.length);
     this.#length = 0;
     return filled;
+  }
+
+  /** Like `take`, but the block is only valid until the next entry is added. */
+  takeBorrowed(): FilledBlock {
+    return this.take(this.#block);
   }
 
   #blockOf(end: number): Block {
@@ -128,11 +104,6 @@ function copy(source: Uint8Array, target: Block, at: number): void {
   const { length } = source;
   if (length <= SHORT_BYTES) for (let i = 0; i < length; i++) target[at + i] = source[i]!;
   else target.set(source, at);
-}
-
-function copyRange(source: Buffer, from: number, to: number, target: Block, at: number): void {
-  if (to - from <= SHORT_BYTES) for (let i = from; i < to; i++) target[at++] = source[i]!;
-  else source.copy(target, at, from, to);
 }
 
 /** Where the entry at `at` ends, which may be beyond `bytes`. Undefined if even its header is incomplete. */
@@ -156,7 +127,7 @@ export class BlockReader implements DiskEntry {
 
   /** Advances to the next entry; the first call moves to the first. @returns false at the end. */
   next(): boolean {
-    if (this.#next === this.bytes.length) return false;
+    if (this.#next >= this.bytes.length) return false;
     this.seek(this.#next);
     return true;
   }
@@ -183,49 +154,34 @@ export class BlockReader implements DiskEntry {
   get value(): Buffer {
     return this.bytes.subarray(this.valueAt, this.end);
   }
-}
 
-/** The offsets of the last `put` or `delete` of each key in a block, in key order. */
-export function lastChangesIn(filled: FilledBlock): Uint32Array {
-  const reader = new BlockReader(filled);
-  const { bytes } = reader;
-  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
-  // Most keys differ within a few bytes, which is less work than a native call.
-  const compareKeys = (a: number, b: number): number => {
-    const lengthA = view.getUint32(a + 1, true);
-    const lengthB = view.getUint32(b + 1, true);
-    for (let i = HEADER_BYTES, end = i + Math.min(lengthA, lengthB); i < end; i++)
-      if (bytes[a + i] !== bytes[b + i]) return bytes[a + i]! - bytes[b + i]!;
-    return lengthA - lengthB;
-  };
-  let count = 0;
-  while (reader.next()) if (reader.operation !== 'deleteRange') count++;
-  const offsets = new Uint32Array(count);
-  for (let i = 0, entry = new BlockReader(filled); entry.next(); )
-    if (entry.operation !== 'deleteRange') offsets[i++] = entry.at;
-  const sorted = mergeSort(offsets, compareKeys);
-  let kept = 0;
-  for (let i = 0; i < count; i++)
-    if (i === count - 1 || compareKeys(sorted[i]!, sorted[i + 1]!) !== 0) sorted[kept++] = sorted[i]!;
-  return sorted.subarray(0, kept);
-}
-
-/**
- * A stable sort that overwrites its input. V8's own works on copies in the heap, which survive collections and so make
- * the thread's young generation grow.
- */
-function mergeSort(items: Uint32Array, compare: (a: number, b: number) => number): Uint32Array {
-  const { length } = items;
-  let from = items;
-  let to: Uint32Array = new Uint32Array(length);
-  for (let width = 1; width < length; width *= 2) {
-    for (let start = 0; start < length; start += 2 * width) {
-      const middle = Math.min(start + width, length);
-      const end = Math.min(middle + width, length);
-      for (let i = start, a = start, b = middle; i < end; i++)
-        to[i] = b === end || (a < middle && compare(from[a]!, from[b]!) <= 0) ? from[a++]! : from[b++]!;
-    }
-    [from, to] = [to, from];
+  get byteLength(): number {
+    return this.#next - this.at;
   }
-  return from;
+
+  /** Compares the current key with `other[from, to)`. Most differ within a few bytes, before a native call would pay. */
+  compareKey(other: Uint8Array, from = 0, to = other.length): number {
+    const { bytes, keyAt, valueAt } = this;
+    for (let i = 0, end = Math.min(valueAt - keyAt, to - from); i < end; i++)
+      if (bytes[keyAt + i] !== other[from + i]) return bytes[keyAt + i]! - other[from + i]!;
+    return valueAt - keyAt - (to - from);
+  }
+
+  get isIntact(): boolean {
+    return entryCrc(this.bytes, this.at, this.end) === this.bytes.readUInt32LE(this.end);
+  }
+
+  setChecksum(): void {
+    this.bytes.writeUInt32LE(entryCrc(this.bytes, this.at, this.end), this.end);
+  }
+
+  markDamaged(): void {
+    this.operation = 'damaged';
+    this.bytes[this.at] = CODES.damaged;
+  }
+}
+
+/** Frees memory by detaching its buffer. The garbage collector would wait until about 64 MiB accumulate. */
+export function free({ buffer }: Uint8Array<ArrayBuffer>): void {
+  buffer.transfer(0);
 }

@@ -1,6 +1,6 @@
 import { assert } from '../../lib/assert.ts';
-import { NO_BYTES, ownCopy } from '../../lib/own-bytes.ts';
-import { type KeyRange, RESERVED_FIRST_BYTE } from '../../ports/disk.ts';
+import { NO_BYTES } from '../../lib/own-bytes.ts';
+import { RESERVED_FIRST_BYTE } from '../../ports/disk.ts';
 import { type BatchOperation, BlockWriter, CHECKSUM_BYTES, type FilledBlock } from './batch-block.ts';
 
 /** A block is closed at this size, so that a large batch is never reallocated as a whole. */
@@ -12,7 +12,7 @@ export interface Batch extends FilledBlock {
   readonly parts: readonly Uint8Array[];
   /** Including the parts. */
   readonly byteLength: number;
-  readonly deletedRanges: readonly KeyRange[];
+  readonly deletesRange: boolean;
 }
 
 /** Accumulates the open batch, or staged changes. */
@@ -21,7 +21,7 @@ export class BatchWriter {
   #parts: Uint8Array[] = [];
   #partBytes = 0;
   #count = 0;
-  #deletedRanges: KeyRange[] = [];
+  #deletesRange = false;
 
   get byteLength(): number {
     return this.#block.length + this.#partBytes;
@@ -46,7 +46,7 @@ export class BatchWriter {
   deleteRange(from: Uint8Array, to: Uint8Array): void {
     assertOwn(from);
     this.add('deleteRange', from, to);
-    this.#deletedRanges.push([ownCopy(from), ownCopy(to)]);
+    this.#deletesRange = true;
   }
 
   /** Moves the changes of another writer here. Only its last block is copied. */
@@ -55,7 +55,7 @@ export class BatchWriter {
     for (const part of other.#parts) this.#addParts(part);
     this.#block.moveFrom(other.#block);
     this.#count += other.#count;
-    for (const range of other.#deletedRanges) this.#deletedRanges.push(range);
+    this.#deletesRange ||= other.#deletesRange;
     other.#reset();
     if (this.#block.length >= BLOCK_BYTES) this.#addParts(this.#closeBlock());
   }
@@ -88,7 +88,7 @@ export class BatchWriter {
   take(next?: Uint8Array<ArrayBuffer>): Batch {
     const { byteLength } = this;
     const { block, length } = this.#block.take(next);
-    const batch = { block, length, parts: this.#parts, byteLength, deletedRanges: this.#deletedRanges };
+    const batch = { block, length, parts: this.#parts, byteLength, deletesRange: this.#deletesRange };
     this.#reset();
     return batch;
   }
@@ -97,7 +97,7 @@ export class BatchWriter {
     this.#parts = [];
     this.#partBytes = 0;
     this.#count = 0;
-    this.#deletedRanges = [];
+    this.#deletesRange = false;
   }
 }
 

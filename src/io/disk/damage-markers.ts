@@ -1,14 +1,22 @@
-import { existsSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { syncDirectory } from './backup-files.ts';
-import type { Findings } from './store-check.ts';
+import { replaceDurably, syncDirectory } from './blocking-files.ts';
+
+/** Descriptions of damage in a store: see `Disk.lost` and `Disk.torn`. */
+export interface Findings {
+  readonly lost: string | undefined;
+  readonly torn: string | undefined;
+}
+
+/** Limit on the files named in one description. */
+const MAX_NAMED = 3;
 
 /**
  * Persists the damage found in a store's files until the node has handled it.
  *
- * Opening a store destroys the evidence: LevelDB turns its log into tables, and compaction rewrites tables. The node may
- * also crash before its reaction is durable. So findings are written to files before LevelDB opens the store, and are
- * reported at each open until they are acknowledged. A damaged table may stay in use; an acknowledged finding is not repeated.
+ * Recovery and compaction destroy the evidence, and the node may crash before its reaction is durable. So findings are
+ * written to files first, and are reported at each open until they are acknowledged. A damaged table may stay in use; an
+ * acknowledged finding is not repeated.
  *
  *     lost, torn    findings to report
  *     lost-seen     the acknowledged finding of `lost`
@@ -22,9 +30,10 @@ export class DamageMarkers {
     this.#directory = directory;
   }
 
-  /** Whether this damage has not been acknowledged yet. */
-  areNew({ lost, torn }: Findings): boolean {
-    return (lost !== undefined && lost !== this.#read('lost-seen')) || torn !== undefined;
+  /** @param losses one description for each damaged file. */
+  addLosses(losses: readonly string[]): void {
+    const others = losses.length > MAX_NAMED ? [`and ${losses.length - MAX_NAMED} other tables are damaged`] : [];
+    if (losses.length > 0) this.add({ lost: [...losses.slice(0, MAX_NAMED), ...others].join('; '), torn: undefined });
   }
 
   /** Adds new damage to that found at earlier opens. */
@@ -47,22 +56,13 @@ export class DamageMarkers {
     syncDirectory(this.#directory);
   }
 
-  /** Reports acknowledged damage again at the next open, because LevelDB has failed on it. */
-  reportAgain(): void {
-    rmSync(this.#path('lost-seen'), { force: true });
-  }
-
   #read(name: string): string | undefined {
     const path = this.#path(name);
     return existsSync(path) ? readFileSync(path, 'utf8') : undefined;
   }
 
   #write(name: string, text: string): void {
-    const path = this.#path(name);
-    const unfinished = `${path}.unfinished`;
-    writeFileSync(unfinished, text, { flush: true });
-    renameSync(unfinished, path);
-    syncDirectory(this.#directory);
+    replaceDurably(this.#path(name), text);
   }
 
   #path(name: string): string {

@@ -2,7 +2,7 @@ import { fdatasync, fdatasyncSync, fsync, fsyncSync } from 'node:fs';
 import { promisify } from 'node:util';
 import { Worker } from 'node:worker_threads';
 import type { DiskDone, DiskFailure } from '../../ports/disk.ts';
-import { failureOf } from './level-failure.ts';
+import { failureOf } from './disk-failure.ts';
 
 /** The file to fsync, and its directory if the file is new (-1 otherwise). */
 export interface FilesToSync {
@@ -68,7 +68,7 @@ export class FileSync {
   }
 
   /**
-   * Starts the worker. Call this when LevelDB gets work, which occupies the pool. A node that
+   * Starts the worker, whose fsyncs wait for no other work. A node that
    * has written little does without the worker's memory and startup time. The pool serves until the worker has loaded:
    * that takes a hundred times as long as a fast fsync, and on a busy machine would look like a hung disk.
    */

@@ -1,7 +1,7 @@
 import { closeSync, fstatSync, openSync, readSync } from 'node:fs';
 import { crc32 } from 'node:zlib';
 import { isSmallContainer } from '../small-container.ts';
-import { endOfEntry, type FilledBlock } from './batch-block.ts';
+import { endOfEntry, type FilledBlock, free } from './batch-block.ts';
 import { HAS_NEXT, HAS_PREVIOUS, RECORD_HEADER_BYTES, type Segment, segmentPath } from './wal-segment.ts';
 
 /*
@@ -11,8 +11,10 @@ import { HAS_NEXT, HAS_PREVIOUS, RECORD_HEADER_BYTES, type Segment, segmentPath 
 
 /** The size of one read from the file. */
 const WINDOW_BYTES = 1 << 20;
-/** The most that LevelDB gets in one write, unless a single entry is larger. An ordinary segment fits in the larger size. */
-const BLOCK_BYTES = isSmallContainer() ? 2 << 20 : 8 << 20;
+/** How much of the WAL is sorted into one run. With more, runs are fewer and a restart takes longer. */
+export const CHECKPOINT_BYTES = isSmallContainer() ? 8 << 20 : 32 << 20;
+/** The most that is sorted in memory, unless a single entry is larger. The last segment of a checkpoint fits too. */
+const BLOCK_BYTES = 1.5 * CHECKPOINT_BYTES;
 
 /** The bytes [`from`, `to`) of a segment's file. */
 interface Extent {
@@ -22,6 +24,7 @@ interface Extent {
 
 /** The content of a segment. */
 export interface CheckedSegment {
+  readonly segment: Segment;
   /** The payloads of the records of all complete batches. */
   readonly extents: readonly Extent[];
   /** Where the last complete batch ends. */
@@ -46,13 +49,13 @@ export function checkSegment(
 ): CheckedSegment {
   const file = new SegmentFile(directory, segment, to);
   try {
-    return check(file, from);
+    return { segment, ...check(file, from) };
   } finally {
     file.close();
   }
 }
 
-function check(file: SegmentFile, from: number): CheckedSegment {
+function check(file: SegmentFile, from: number): Omit<CheckedSegment, 'segment'> {
   const extents: Extent[] = [];
   /** The records so far of a batch that has lost none. Undefined between batches, and after damage. */
   let begun: Extent[] | undefined;
@@ -83,30 +86,21 @@ function check(file: SegmentFile, from: number): CheckedSegment {
   return { extents, end, badAt, hasLaterRecords, records };
 }
 
-/**
- * Yields the entries of a checked segment, in at least one block. A block is valid until the next one is requested.
- *
- * @throws the system error
- */
-export function* blocksOf(
-  directory: string,
-  segment: Segment,
-  { extents }: CheckedSegment,
-): Generator<FilledBlock & { readonly isLast: boolean }> {
-  let unread = extents.reduce((sum, { from, to }) => sum + to - from, 0);
-  const file = new SegmentFile(directory, segment);
+/** Yields the entries of checked segments. A block is valid until the next one is requested. @throws the system error */
+export function* blocksOf(directory: string, segments: readonly CheckedSegment[]): Generator<FilledBlock> {
+  let unread = segments.flatMap(({ extents }) => extents).reduce((sum, { from, to }) => sum + to - from, 0);
   let block = Buffer.allocUnsafeSlow(Math.min(unread, BLOCK_BYTES));
   let filled = 0;
   try {
-    for (const { from, to } of extents) {
-      for (let at = from; at < to; ) {
-        const copied = file.view(at, to).copy(block, filled);
+    for (const bytes of payloadsOf(directory, segments)) {
+      for (let at = 0; at < bytes.length; ) {
+        const copied = bytes.copy(block, filled, at);
         at += copied;
         filled += copied;
         unread -= copied;
         if (filled < block.length || unread === 0) continue;
         const length = lengthOfWholeEntries(block);
-        if (length > 0) yield { block, length, isLast: false };
+        if (length > 0) yield { block, length };
         // The next block begins with the incomplete entry, and has space for all of it.
         const next = Buffer.allocUnsafeSlow(Math.max(BLOCK_BYTES, (endOfEntry(block, length) ?? 0) - length));
         filled = block.copy(next, 0, length);
@@ -114,10 +108,20 @@ export function* blocksOf(
         block = next;
       }
     }
-    yield { block, length: filled, isLast: true };
+    yield { block, length: filled };
   } finally {
     free(block);
-    file.close();
+  }
+}
+
+function* payloadsOf(directory: string, segments: readonly CheckedSegment[]): Generator<Buffer> {
+  for (const { segment, extents } of segments) {
+    const file = new SegmentFile(directory, segment);
+    try {
+      for (const { from, to } of extents) yield* file.views(from, to);
+    } finally {
+      file.close();
+    }
   }
 }
 
@@ -127,11 +131,6 @@ function lengthOfWholeEntries(block: Buffer): number {
     if (end === undefined || end > block.length) return at;
     at = end;
   }
-}
-
-/** Frees memory by detaching its buffer. The garbage collector would wait until about 64 MiB accumulate. */
-function free({ buffer }: Buffer<ArrayBuffer>): void {
-  buffer.transfer(0);
 }
 
 /** An intact record. The extent is its payload. */
@@ -178,7 +177,7 @@ class SegmentFile {
     if (flags > (HAS_PREVIOUS | HAS_NEXT) || record.to > this.end) return undefined;
     const expected = header.readUInt32LE(0);
     let sum = 0;
-    for (const bytes of this.#views(at + 4, record.to)) sum = crc32(bytes, sum);
+    for (const bytes of this.views(at + 4, record.to)) sum = crc32(bytes, sum);
     return sum === expected ? record : undefined;
   }
 
@@ -199,12 +198,12 @@ class SegmentFile {
   }
 
   isZeroFrom(from: number): boolean {
-    for (const bytes of this.#views(from, this.end))
+    for (const bytes of this.views(from, this.end))
       for (let i = 0; i < bytes.length; i++) if (bytes[i] !== 0) return false;
     return true;
   }
 
-  *#views(from: number, to: number): Generator<Buffer> {
+  *views(from: number, to: number): Generator<Buffer> {
     for (let at = from; at < to; ) {
       const bytes = this.view(at, to);
       at += bytes.length;

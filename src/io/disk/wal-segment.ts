@@ -5,7 +5,7 @@ import { crc32 } from 'node:zlib';
 import type { FilledBlock } from './batch-block.ts';
 
 /**
- * A segment of the write-ahead log (WAL), which holds flushed changes until LevelDB has applied them. Each segment is a
+ * A segment of the write-ahead log (WAL), which holds flushed changes until a checkpoint has them. Each segment is a
  * file, named by a number and a random mark (`wal-7-9f3ac210`), with records followed by zeros:
  *
  *     CRC-32 of all that follows (4 bytes) · length of the payload (4) · the segment's mark XOR the flags (4) ·

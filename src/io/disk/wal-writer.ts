@@ -14,15 +14,8 @@ import {
   writeHeader,
 } from './wal-segment.ts';
 
-/**
- * LevelDB applies a segment as one batch: large enough for efficient writes, small enough for a short replay after a
- * restart.
- */
 export const SEGMENT_BYTES = 4 << 20;
-/**
- * A larger batch takes several records, which 0.4.0 cannot read. The limit is above what a stalled disk accumulates, so
- * that ordinary use keeps a downgrade possible.
- */
+/** A larger batch takes several records. */
 export const MAX_RECORD_BYTES = 128 << 20;
 /** The file is preallocated with zeros, because extending a file costs as much as the flush itself. */
 const ZEROS = Buffer.alloc(256 << 10);

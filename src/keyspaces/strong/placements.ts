@@ -25,16 +25,6 @@ export function readPlacements(input: ByteReader): readonly Placement[] {
   }));
 }
 
-/** Whether a dataset belongs to a database above 15. */
-export function hasManyDatabases(firstDb: number, placements: readonly Placement[]): boolean {
-  return placements.some(({ dbIndex }) => isHighDatabase(firstDb, dbIndex));
-}
-
-/** Whether the index is that of a database above 15, which log versions before 4 lack. */
-function isHighDatabase(firstDb: number, dbIndex: number): boolean {
-  return dbIndex !== INTERNAL_INDEX && firstDb + dbIndex >= DEFAULT_DATABASES;
-}
-
 export function writeDbIndex(out: ByteWriter, dbIndex: number): void {
   writePosition(out, storedIndexOf(dbIndex));
 }

@@ -1,4 +1,4 @@
-/** Below this backlog clients never wait. LevelDB receives 4 MiB at a time. */
+/** Below this backlog clients never wait. The disk thread receives 4 MiB at a time. */
 export const LOW_WATER_BYTES = 8 << 20;
 /** At or above this backlog, clients wait in every tick. */
 const HIGH_WATER_BYTES = 24 << 20;

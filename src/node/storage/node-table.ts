@@ -7,9 +7,8 @@ import { FORMER_ACTORS } from '../../membership/swim/member-table.ts';
 import type { Disk, DiskFailure } from '../../ports/disk.ts';
 import type { NodeName } from '../../ports/outbox.ts';
 import { DEFAULT_TOKENS } from '../../ring/tokens.ts';
-import { DiskTable, REGIONS_SCHEMA } from '../../store/disk-tables.ts';
-import { usesRegions } from '../../topology/region-rules.ts';
-import { allMembers, type ClusterIdentity } from '../../topology/topology.ts';
+import { DiskTable } from '../../store/disk-tables.ts';
+import type { ClusterIdentity } from '../../topology/topology.ts';
 import { parseCluster } from '../../topology/topology-wire.ts';
 import { parseSettingEntry, type SettingEntry } from '../settings/setting-messages.ts';
 
@@ -93,7 +92,6 @@ export class NodeTable {
   }
 
   putCluster(cluster: ClusterIdentity): void {
-    if (usesRegions(allMembers(cluster.topology))) this.#disk.requireSchema(REGIONS_SCHEMA);
     const identity = Buffer.from(JSON.stringify({ ...storedName(this.#name, cluster), ...cluster }));
     this.#disk.put(IDENTITY_KEY, identity);
     this.#disk.put(IDENTITY_AGAIN_KEY, identity);

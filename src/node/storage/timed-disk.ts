@@ -93,10 +93,6 @@ export class TimedDisk implements Disk {
     return this.#disk.stage();
   }
 
-  requireSchema(version: number): void {
-    this.#disk.requireSchema(version);
-  }
-
   retry(done: DiskDone): void {
     this.#disk.retry(done);
   }

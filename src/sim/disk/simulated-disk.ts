@@ -57,7 +57,6 @@ export class SimulatedDisk implements Disk {
   #retried: DiskFailure | undefined;
   #openBytes = 0;
   #inFlightBytes = 0;
-  #neededSchema = 0;
 
   /** @param enter runs a callback in the process, when it is not paused. */
   constructor(drive: Drive, name: string, store: SimulatedStore, enter: (action: () => void) => void) {
@@ -113,10 +112,6 @@ export class SimulatedDisk implements Disk {
     this.#open.push(change);
     this.#openBytes += bytes;
     this.#drive.notify('put');
-  }
-
-  requireSchema(version: number): void {
-    this.#neededSchema = Math.max(this.#neededSchema, version);
   }
 
   flush(done: DiskDone): void {
@@ -203,7 +198,6 @@ export class SimulatedDisk implements Disk {
     if (this.#failure !== undefined) return call(served, this.#failure);
     if (this.#open.length === 0) this.#retried = undefined;
     if (this.#open.length === 0) return call(served, undefined);
-    this.#store.schemaVersion = Math.max(this.#store.schemaVersion, this.#neededSchema);
     this.#inFlight = this.#open;
     this.#inFlightBytes = this.#openBytes;
     this.#open = [];

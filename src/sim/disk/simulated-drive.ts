@@ -2,7 +2,7 @@ import { assert } from '../../lib/assert.ts';
 import { randomBelow, randomChance, randomFraction } from '../../lib/random.ts';
 import type { DiskFailure } from '../../ports/disk.ts';
 import type { Random } from '../../ports/random.ts';
-import { NEWEST_SCHEMA } from '../../store/disk-tables.ts';
+import { STORE_SCHEMA } from '../../store/disk-tables.ts';
 import type { VirtualTime } from '../world/virtual-clock.ts';
 import { type DiskMoment, type Drive, SimulatedDisk } from './simulated-disk.ts';
 import { SimulatedStore, TAIL_BATCHES } from './simulated-store.ts';
@@ -31,8 +31,6 @@ export const NO_DISK_FAULTS: DiskFaultRates = { 'slow-flush': 0, 'torn-batch': 0
 const FLUSH_MS = 0.3;
 const FLUSH_JITTER_MS = 1.2;
 const SLOW_FLUSH_MS = 5_000;
-
-const FIRST_SCHEMA = 1;
 
 /** A machine's drive: stores by name, which survive the processes that open them. */
 export class SimulatedDrive implements Drive {
@@ -63,8 +61,8 @@ export class SimulatedDrive implements Drive {
     if (this.#holders.has(name)) return { kind: 'locked', message: `Cannot open ${name}: another process holds it` };
     const store = this.#stores.get(name) ?? this.#make(name);
     if (!(store instanceof SimulatedStore)) return store;
-    if (store.schemaVersion > NEWEST_SCHEMA) {
-      const message = `Cannot open ${name}: its schema version is ${store.schemaVersion}, and this release supports up to ${NEWEST_SCHEMA}`;
+    if (store.schemaVersion > STORE_SCHEMA) {
+      const message = `Cannot open ${name}: its schema version is ${store.schemaVersion}, and this release supports up to ${STORE_SCHEMA}`;
       return { kind: 'newer-schema', message };
     }
     const disk = new SimulatedDisk(this, name, store, enter);
@@ -75,7 +73,7 @@ export class SimulatedDrive implements Drive {
   #make(name: string): SimulatedStore | DiskFailure {
     const refusal = this.refusal(`make ${name}`);
     if (refusal !== undefined) return refusal;
-    const store = new SimulatedStore(FIRST_SCHEMA);
+    const store = new SimulatedStore(STORE_SCHEMA);
     this.#stores.set(name, store);
     return store;
   }
@@ -116,7 +114,7 @@ export class SimulatedDrive implements Drive {
   setAside(name: string): void {
     this.#holders.get(name)?.die();
     this.#holders.delete(name);
-    this.#stores.set(name, new SimulatedStore(FIRST_SCHEMA));
+    this.#stores.set(name, new SimulatedStore(STORE_SCHEMA));
   }
 
   released(name: string): void {

@@ -1,4 +1,4 @@
-import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type Reply, type Request, sendRequests } from '../../../src/cli/resp-client.ts';
 import { CoterieProcess } from '../../cli/coterie-process.ts';
@@ -69,8 +69,7 @@ export class Machine {
 
   /** Flips a bit in the file that lists the tables of the store. */
   damageManifest(): void {
-    const store = join(this.dir, 'coterie/store');
-    const path = join(store, readdirSync(store).find(name => name.startsWith('MANIFEST'))!);
+    const path = join(this.dir, 'coterie/store/MANIFEST');
     const bytes = readFileSync(path);
     bytes[bytes.length >> 1]! ^= 0x10;
     writeFileSync(path, bytes);

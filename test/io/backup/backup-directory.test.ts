@@ -3,16 +3,16 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { BackupDirectory } from '../../../src/io/backup/backup-directory.ts';
-import { LevelDisk } from '../../../src/io/disk/level-disk.ts';
+import { FileDisk } from '../../../src/io/disk/file-disk.ts';
 import type { BackupResult } from '../../../src/ports/disk.ts';
 import { SLOW } from '../../support/long.ts';
 import { mayMount, SmallFileSystem } from '../../support/small-file-system.ts';
 
 let root: string;
-let disk: LevelDisk;
+let disk: FileDisk;
 beforeEach(async () => {
   root = mkdtempSync(join(tmpdir(), 'coterie-backups-'));
-  disk = (await LevelDisk.open(join(root, 'data'))) as LevelDisk;
+  disk = (await FileDisk.open(join(root, 'data'))) as FileDisk;
   for (let i = 0; i < 6; i++) disk.put(Buffer.of(3, i), Buffer.alloc(1 << 20, i));
   await new Promise(resolve => disk.flush(resolve));
 });
@@ -63,7 +63,7 @@ it.skipIf(!mayMount)('removes a backup for which there is no space, and the node
   try {
     const directory = new BackupDirectory(disk, 'n1', join(root, 'data'), join(small.path, 'copies'));
     expect(await make(directory, 'monday')).toEqual({
-      error: expect.stringMatching(/^ERR .*No space left on device$/),
+      error: expect.stringMatching(/^ERR .*no space left on device/),
     });
     expect(readdirSync(join(small.path, 'copies'))).toEqual([]);
     expect(disk.failure).toBeUndefined();

@@ -6,7 +6,7 @@ import { Actors } from '../../../src/clock/actors.ts';
 import type { Executor } from '../../../src/data/executor.ts';
 import { OLDEST_PROPOSED_VERSION } from '../../../src/data/log-version.ts';
 import { BlockWriter } from '../../../src/io/disk/batch-block.ts';
-import { LevelStore } from '../../../src/io/disk/level-store.ts';
+import { LoggedStore } from '../../../src/io/disk/logged-store.ts';
 import { writeFlush } from '../../../src/keyspaces/leaderless/storage/flush-table.ts';
 import { RecordTable } from '../../../src/keyspaces/record-table.ts';
 import { FIRST_GENERATION } from '../../../src/keyspaces/strong/group/generation.ts';
@@ -82,17 +82,15 @@ export class BackupMaker {
     fillStrong?: (keys: Executor) => void,
   ): Promise<string> {
     const number = ++this.#count;
-    const store = await LevelStore.open(join(this.root, `data${number}`));
-    if (!(store instanceof LevelStore)) throw new Error(store.message);
+    const store = LoggedStore.open(join(this.root, `data${number}`));
     const batch = new BlockWriter();
     // Tests make many stores, so this uses no thread.
     const disk: Disk = {
       put: (key, value, tail = NO_BYTES) => batch.add('put', key, Buffer.concat([value, tail])),
       delete: key => batch.add('delete', key, NO_BYTES),
       deleteRange: (from, to) => batch.add('deleteRange', from, to),
-      requireSchema: () => {},
       stage: () => ({ ...disk, commit: () => {} }),
-    } as Pick<Disk, 'put' | 'delete' | 'deleteRange' | 'requireSchema' | 'stage'> as Disk;
+    } as Pick<Disk, 'put' | 'delete' | 'deleteRange' | 'stage'> as Disk;
     const { name, members, epoch } = this.origin;
     const topology = { ...bootstrapTopology(members.map(each => ({ ...MEMBER, name: each, place: each }))), epoch };
     const node = new NodeTable(disk, name);
@@ -116,9 +114,9 @@ export class BackupMaker {
     if (fillStrong !== undefined) writeStrong(disk, actors, fillStrong, this.origin);
     if (this.shard !== undefined) writeShard(disk, actors, this.shard);
     const path = join(this.root, `backup${number}`, 'n1');
-    await store.write(batch.take());
+    store.tree.write([batch.take()], store.tree.version.applied);
     await store.backup(path);
-    await store.close();
+    store.close();
     return path;
   }
 }

@@ -251,11 +251,8 @@ describe('a path that is not a readable backup', () => {
     expect(await refusal(data)).toMatch(/ is not a backup: it was not created by COTERIE BACKUP$/);
   });
 
-  it('may be a backup with missing files, or one in use', async () => {
+  it('may be a backup with missing files', async () => {
     const path = await maker.make([]);
-    const backup = await Backup.open(path);
-    expect(await refusal(path)).toMatch(/ is in use: another process is reading it, or it is listed twice$/);
-    await backup.close();
     rmSync(join(path, 'CURRENT'));
     expect(await refusal(path)).toMatch(/CURRENT is missing$/);
   });

@@ -8,9 +8,8 @@ import type { StrongKeyspace } from '../../../src/keyspaces/strong/strong-keyspa
 import { SeededRandom } from '../../../src/lib/seeded-random.ts';
 import { runAllSteps } from '../../../src/lib/steps.ts';
 import { type EngineFactory, makeEngines } from '../../../src/node/make-engines.ts';
-import { DATABASES_SCHEMA } from '../../../src/store/disk-tables.ts';
 import { elements, textOf } from '../../compatibility/replies.ts';
-import { linkAll, Nodes, STORE } from '../../node/test-nodes.ts';
+import { linkAll, Nodes } from '../../node/test-nodes.ts';
 import { SLOW, seedCount } from '../../support/long.ts';
 import { EVENTUAL } from '../leaderless/test-network.ts';
 import { ON_DISK, STRONG, StrongClient, threeStrong } from './strong-nodes.ts';
@@ -219,8 +218,6 @@ describe('In a cluster, hash fields that expire', () => {
     start('n3');
     expect([before[0], stateOf('n3')]).toEqual([2, before]);
     for (const name of NAMES) nodes.kill(name);
-    // A 0.3.0 node or restore refuses this schema.
-    expect(nodes.drives.get('n1')!.store(STORE).schemaVersion).toBe(DATABASES_SCHEMA);
     start(...NAMES);
     expect(NAMES.map(stateOf)).toEqual([before, before, before]);
     const later = new StrongClient(nodes, 'n3');

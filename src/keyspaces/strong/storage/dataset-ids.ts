@@ -1,5 +1,5 @@
 import { DEFAULT_DATABASES, MAX_DB } from '../../../redis/databases.ts';
-import { DiskTable, SPLIT_BATCHES_SCHEMA } from '../../../store/disk-tables.ts';
+import { DiskTable } from '../../../store/disk-tables.ts';
 
 /*
  * The disk keys of a dataset's records and pages begin with a table and an id, one byte each.
@@ -17,9 +17,6 @@ export type Side = 0 | 1;
 export type Content = 'records' | 'pages';
 
 export type DatasetPrefix = readonly [table: number, id: number];
-
-/** The schema version of a store with a database above 15. */
-export const MANY_DATABASES_SCHEMA = SPLIT_BATCHES_SCHEMA;
 
 /** By side. */
 const SHARED_TABLES = {

@@ -51,10 +51,6 @@ export class PrefixedDisk implements TableDisk {
     };
   }
 
-  requireSchema(version: number): void {
-    this.#disk.requireSchema(version);
-  }
-
   flush(done: DiskDone, isAwaited?: boolean): void {
     this.#disk.flush(done, isAwaited);
   }

@@ -18,21 +18,14 @@ import {
 } from '../../../raft-host/group-log.ts';
 import { readLibrary, writeLibrary } from '../../../scripting/functions/libraries.ts';
 import { type CachedScript, readScript, writeScript } from '../../../scripting/scripts/script-cache.ts';
-import { COLLECTIONS_SCHEMA, DATABASES_SCHEMA, DiskTable } from '../../../store/disk-tables.ts';
+import { DiskTable } from '../../../store/disk-tables.ts';
 import { BufferedChanges } from '../../buffered-changes.ts';
 import type { StoragePorts } from '../../engine-storage.ts';
 import { RecordReader, RecordTable } from '../../record-table.ts';
 import type { Generation } from '../group/generation.ts';
-import {
-  hasManyDatabases,
-  ONLY_FIRST_DATABASE,
-  readPlacements,
-  readPosition,
-  writePlacements,
-  writePosition,
-} from '../placements.ts';
+import { ONLY_FIRST_DATABASE, readPlacements, readPosition, writePlacements, writePosition } from '../placements.ts';
 import type { Replica, ReplicaHeader } from '../replica.ts';
-import { datasetPrefix, datasetRanges, MANY_DATABASES_SCHEMA, type Side } from './dataset-ids.ts';
+import { datasetPrefix, datasetRanges, type Side } from './dataset-ids.ts';
 import { StoredPages } from './stored-pages.ts';
 
 /** Pseudo slots, above all real ones. */
@@ -184,7 +177,6 @@ export class ReplicaDisk {
       return 'tick';
     }
     this.refusesPages = false;
-    this.#disk.requireSchema(position === 0 ? COLLECTIONS_SCHEMA : DATABASES_SCHEMA);
     pages.putEarly(all[position]!.collections.pages, applied);
     return 'soon';
   }
@@ -203,11 +195,6 @@ export class ReplicaDisk {
   putState(applied: number, replica: Replica, generation: Generation, side = this.#side): void {
     const datasets = replica.databases.all;
     const { version, time, logVersion, digest, placements } = replica.header;
-    if (hasManyDatabases(this.#db, placements)) this.#disk.requireSchema(MANY_DATABASES_SCHEMA);
-    else if (datasets.length > 1 || datasets[0]!.collections.expiringHashes.size > 0)
-      this.#disk.requireSchema(DATABASES_SCHEMA);
-    else if (datasets[0]!.hasHadCollections || replica.libraries.count > 0)
-      this.#disk.requireSchema(COLLECTIONS_SCHEMA);
     this.#changes.release();
     out.reset();
     out.u8(side);

@@ -1,5 +1,5 @@
 import type { DiskFailure, KeyRange } from '../../../ports/disk.ts';
-import { DiskTable, SHARDS_SCHEMA } from '../../../store/disk-tables.ts';
+import { DiskTable } from '../../../store/disk-tables.ts';
 import type { EngineHost } from '../../engine-host.ts';
 import type { Completeness, EngineStorage, Recovered, StoragePorts } from '../../engine-storage.ts';
 import type { Shard } from '../shard.ts';
@@ -106,7 +106,6 @@ export class StrongStorage implements EngineStorage {
     const { disk } = this.#ports;
     shards.journal = {
       mapChanged: map => {
-        disk.requireSchema(SHARDS_SCHEMA);
         disk.put(shardMapKey(db), encodeMap(map));
       },
       added: shard => {

@@ -1,5 +1,5 @@
 import { closeSync, openSync, readSync } from 'node:fs';
-import { crc32c, maskCrc } from './crc32c.ts';
+import { crc32c, maskCrc } from '../crc32c.ts';
 
 /**
  * LevelDB's format of logs and manifests (its doc/log_format.md): blocks of 32 KiB with fragments of records,
@@ -18,8 +18,6 @@ export interface LogReading {
   mayBegin(head: Buffer): boolean;
   /** Receives each intact record before the first damage. */
   take(record: Buffer): void;
-  /** `take` receives at most this many bytes of each record. */
-  readonly wantedBytes: number;
 }
 
 export const HEAD_BYTES = 12;
@@ -46,6 +44,14 @@ export function readLog(path: string, reading: LogReading, isAfterTear = false):
   } finally {
     closeSync(file);
   }
+}
+
+/** A log of one short record. */
+export function encodeRecord(record: Buffer): Buffer {
+  const log = Buffer.concat([Buffer.alloc(HEADER_BYTES, KIND.full), record]);
+  log.writeUInt16LE(record.length, 4);
+  log.writeUInt32LE(maskCrc(crc32c(log, 6)), 0);
+  return log;
 }
 
 class LogScan {
@@ -100,8 +106,7 @@ class LogScan {
     if (isBeginning) this.#partial = { at, parts: [], bytes: 0 };
     const begun = this.#partial;
     if (begun === undefined) return this.#recordDamage(at);
-    const wanted = Math.min(bytes.length, this.#reading.wantedBytes - begun.bytes);
-    if (wanted > 0) begun.parts.push(Buffer.from(bytes.subarray(0, wanted)));
+    begun.parts.push(Buffer.from(bytes));
     begun.bytes += bytes.length;
     if (kind === KIND.first || kind === KIND.middle) return;
     this.#partial = undefined;

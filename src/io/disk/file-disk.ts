@@ -9,16 +9,14 @@ import type {
   ReadProgress,
   StagedChanges,
 } from '../../ports/disk.ts';
-import { SPLIT_BATCHES_SCHEMA } from '../../store/disk-tables.ts';
 import { type Batch, BatchWriter } from './batch-writer.ts';
+import { failureOf } from './disk-failure.ts';
+import { DiskThread } from './disk-thread.ts';
 import { FileSync } from './file-sync.ts';
-import { failureOf } from './level-failure.ts';
-import { LevelThread } from './level-thread.ts';
-import type { LogPart } from './logged-store.ts';
+import type { OnProgress } from './lsm/lsm-tree.ts';
 import { ScratchDirectory } from './scratch-directory.ts';
-import { SealedSegments } from './sealed-segments.ts';
-import type { OnChecked } from './store-check.ts';
-import { MAX_RECORD_BYTES, SEGMENT_BYTES, WalWriter } from './wal-writer.ts';
+import { CHECKPOINT_BYTES } from './wal-reader.ts';
+import { SEGMENT_BYTES, WalWriter } from './wal-writer.ts';
 
 /** A block that grew beyond this for one large batch is not reused. */
 const MAX_SPARE_BYTES = 4 << 20;
@@ -29,31 +27,24 @@ const EARLY_BYTES = 1 << 20;
  * it for more changes.
  */
 const MAX_AWAITED_BYTES = 128 << 10;
-/**
- * Flushes pause while LevelDB lags this far behind the WAL: 128 MiB, or 1 GiB if large values fill the segments. On a
- * busy machine LevelDB takes many seconds for such a segment.
- */
+/** Flushes pause while the disk thread lags this far behind: 128 MiB, or 1 GiB if large values fill the segments. */
 const MAX_SEGMENTS_BEHIND = 32;
 const MAX_BYTES_BEHIND = 1 << 30;
 /** A group commit waits at most this many event-loop iterations for more changes. */
 const MAX_GROUP_COMMIT_ITERATIONS = 10;
-/** LevelDB gets a range deletion this long after the last one at the latest, so that an idle disk frees the space too. */
-const DELETION_DELAY_MS = 3_000;
+/** A checkpoint follows this long after the last full segment or range deletion, so that an idle disk frees space too. */
+const IDLE_CHECKPOINT_MS = 5_000;
 
 /**
- * The real disk: a WAL written by the main thread, and a LevelDB that applies it in a worker thread (`LoggedStore`). A
+ * The real disk: a WAL written by the main thread, and an LSM tree that applies it in a worker thread (`LoggedStore`). A
  * change costs the main thread one memory copy; a flush is one write to the WAL and one `fdatasync` (`FileSync`).
  * Flushes requested in the same event-loop iteration, or during another flush, are merged (group commit). See decision
  * 0019 for reasons and figures.
  */
-export class LevelDisk implements Disk {
-  readonly #level: LevelThread;
+export class FileDisk implements Disk {
+  readonly #thread: DiskThread;
   readonly #log: WalWriter;
   readonly #sync: FileSync;
-  readonly #sealed = new SealedSegments(
-    part => this.#handOver(part),
-    () => this.#segmentsBehind === 0,
-  );
   readonly #directory: number;
   readonly #open = new BatchWriter();
   /** The batch that is being flushed, or whose flush has failed. */
@@ -62,9 +53,6 @@ export class LevelDisk implements Disk {
   /** Bytes of a large batch that are already on disk. */
   #progressBytes = 0;
   #openBatch = 0;
-  /** The store's current and required schema versions. */
-  #schema: number;
-  #neededSchema = 0;
   #spare: Uint8Array<ArrayBuffer> | undefined;
   #isBusy = false;
   /** After `close`, the log's descriptor may belong to another file, so nothing is flushed any more. */
@@ -82,10 +70,7 @@ export class LevelDisk implements Disk {
   #segmentsBehind = 0;
   /** `#bytesBehind`, weighted by `lagOf`. */
   #lagBytes = 0;
-  /** The offset in the current segment up to which LevelDB has been asked to apply it. */
-  #followedEnd = 0;
-  /** Runs while the current segment has a range deletion that LevelDB has not got. */
-  #deletionTimer: NodeJS.Timeout | undefined;
+  #idleTimer: NodeJS.Timeout | undefined;
   /** Whether the damage found at open is resolved: there was none, or a batch has been flushed since. */
   #isDamageAcknowledged: boolean;
   readonly lost: string | undefined;
@@ -94,19 +79,18 @@ export class LevelDisk implements Disk {
   readonly scratch: ScratchDirectory;
 
   /** @throws the system error */
-  private constructor(path: string, level: LevelThread) {
-    const { found, segment, schema } = level.opened;
-    this.#schema = schema;
+  private constructor(path: string, thread: DiskThread) {
+    const { found, segment } = thread.opened;
     this.lost = found.lost;
     this.torn = found.torn;
     this.isCopy = found.isCopy;
     this.#isDamageAcknowledged = found.lost === undefined && found.torn === undefined;
-    this.#level = level;
+    this.#thread = thread;
     this.#log = new WalWriter(path, segment);
     this.#directory = openSync(path, 'r');
     this.#sync = new FileSync(failure => this.#threadExited(failure));
     this.scratch = new ScratchDirectory(join(path, 'scratch'));
-    level.serve({
+    thread.serve({
       followed: bytes => {
         this.#bytesBehind -= bytes;
         this.#lagBytes -= lagOf(bytes);
@@ -119,13 +103,13 @@ export class LevelDisk implements Disk {
   }
 
   /** Opens the store in the directory `path`, or creates it. */
-  static async open(path: string, onChecked?: OnChecked): Promise<LevelDisk | DiskFailure> {
-    const level = await LevelThread.open(path, onChecked);
-    if (!(level instanceof LevelThread)) return level;
+  static async open(path: string, onChecked?: OnProgress): Promise<FileDisk | DiskFailure> {
+    const thread = await DiskThread.open(path, onChecked);
+    if (!(thread instanceof DiskThread)) return thread;
     try {
-      return new LevelDisk(path, level);
+      return new FileDisk(path, thread);
     } catch (error) {
-      await new Promise<void>(resolve => level.close(resolve));
+      await new Promise<void>(resolve => thread.close(resolve));
       return failureOf(error, `open ${path}`);
     }
   }
@@ -139,7 +123,8 @@ export class LevelDisk implements Disk {
   }
 
   get backlogBytes(): number {
-    return this.pendingBytes - this.#progressBytes + this.#lagBytes;
+    // The next checkpoint's segments are written during the current one.
+    return this.pendingBytes - this.#progressBytes + Math.max(0, this.#lagBytes - CHECKPOINT_BYTES);
   }
 
   get pendingChanges(): number {
@@ -147,7 +132,7 @@ export class LevelDisk implements Disk {
   }
 
   get loadProgress(): ReadProgress {
-    return this.#level.loadProgress;
+    return this.#thread.loadProgress;
   }
 
   get openBatch(): number {
@@ -180,10 +165,6 @@ export class LevelDisk implements Disk {
     if (this.#open.byteLength >= EARLY_BYTES) this.#scheduleFlush();
   }
 
-  requireSchema(version: number): void {
-    this.#neededSchema = Math.max(this.#neededSchema, version);
-  }
-
   flush(done: DiskDone, isAwaited = false): void {
     this.#waiting.push(done);
     if (isAwaited) this.#isAwaited = true;
@@ -194,8 +175,7 @@ export class LevelDisk implements Disk {
     // If a flush or another retry is in progress, wait for its outcome.
     if (this.#failure === undefined || this.#isBusy) return this.flush(done);
     this.#isBusy = true;
-    this.#sealed.handOverAll();
-    this.#level.retry(failure => {
+    this.#thread.retry(failure => {
       this.#isBusy = false;
       const remaining = failure ?? this.#startNewSegment();
       if (remaining === undefined) return this.#flushAgain(done);
@@ -215,22 +195,21 @@ export class LevelDisk implements Disk {
   }
 
   scan(from: Uint8Array, to: Uint8Array, reader: DiskReader): void {
-    this.#follow();
-    this.#level.scan(from, to, reader);
+    this.#checkpoint();
+    this.#thread.scan(from, to, reader);
   }
 
   backup(to: string, done: DiskDone, ranges?: readonly KeyRange[]): void {
-    this.#follow();
-    this.#level.backup(to, done, ranges);
+    this.#checkpoint();
+    this.#thread.backup(to, done, ranges);
   }
 
   close(done: DiskDone): void {
     const scratchClosed = this.scratch.close();
     this.flush(failure => {
       this.#isClosed = true;
-      this.#sealed.stop();
-      clearTimeout(this.#deletionTimer);
-      this.#level.close(() => {
+      clearTimeout(this.#idleTimer);
+      this.#thread.close(() => {
         this.#log.close();
         closeSync(this.#directory);
         Promise.all([this.#sync.end(), scratchClosed]).then(() => done(failure));
@@ -272,23 +251,10 @@ export class LevelDisk implements Disk {
       this.#batchCount = this.#open.count;
       this.#batch = this.#open.take(this.#spare);
       this.#spare = undefined;
-      if (this.#batch.byteLength > MAX_RECORD_BYTES) this.requireSchema(SPLIT_BATCHES_SCHEMA);
       this.#served = this.#takeWaiting();
     }
     this.#isBusy = true;
-    if (this.#neededSchema > this.#schema) this.#raiseSchema(this.#batch);
-    else this.#write(this.#batch, isAwaited);
-  }
-
-  /** The store must reject older versions before the batch reaches the WAL. This happens once in a store's lifetime. */
-  #raiseSchema(batch: Batch): void {
-    const version = this.#neededSchema;
-    this.#level.raiseSchema(version, failure => {
-      // An earlier LevelDB failure takes precedence.
-      if (failure !== undefined) return this.#flushed(this.#failure ?? failure);
-      this.#schema = version;
-      this.#write(batch, false);
-    });
+    this.#write(this.#batch, isAwaited);
   }
 
   #write(batch: Batch, isAwaited: boolean): void {
@@ -338,19 +304,18 @@ export class LevelDisk implements Disk {
 
   /** @returns the failure that prevents further flushes, if any. */
   #batchIsDurable(): DiskFailure | undefined {
-    const { block, byteLength, deletedRanges } = this.#batch!;
+    const { block, deletesRange } = this.#batch!;
     if (block.length <= MAX_SPARE_BYTES) this.#spare = block;
-    this.#sealed.written(byteLength, deletedRanges);
-    if (deletedRanges.length > 0) this.#followSoon();
+    if (deletesRange) this.#checkpointWhenIdle();
     this.#batch = undefined;
     this.#batchCount = 0;
     this.#log.markDurable();
-    if (!this.#isDamageAcknowledged) this.#level.acknowledgeDamage();
+    if (!this.#isDamageAcknowledged) this.#thread.acknowledgeDamage();
     this.#isDamageAcknowledged = true;
     return this.#log.isFull ? this.#seal() : undefined;
   }
 
-  /** Seals the current segment for LevelDB and begins the next one. */
+  /** Seals the current segment and begins the next one. */
   #seal(): DiskFailure | undefined {
     const { segment, durableEnd } = this.#log;
     try {
@@ -358,25 +323,17 @@ export class LevelDisk implements Disk {
     } catch (error) {
       return failureOf(error, 'begin a segment of the log');
     }
-    this.#followedEnd = 0;
-    clearTimeout(this.#deletionTimer);
-    this.#sealed.add({ segment, end: durableEnd, isSealed: true });
+    this.#bytesBehind += durableEnd;
+    this.#lagBytes += lagOf(durableEnd);
+    this.#segmentsBehind++;
+    if (!this.#isClosed) this.#sync.leavePool();
+    this.#thread.follow({ segment, end: durableEnd, isSealed: true });
+    this.#checkpointWhenIdle();
     return undefined;
   }
 
-  #handOver(part: LogPart): void {
-    this.#bytesBehind += part.end;
-    this.#lagBytes += lagOf(part.end);
-    this.#segmentsBehind++;
-    if (!this.#isClosed) this.#sync.leavePool();
-    this.#level.follow(part);
-  }
-
-  /** After a failure, once LevelDB has applied all durable records: starts a new segment for the failed batch. */
+  /** After a failure, once a checkpoint has all durable records: starts a new segment for the failed batch. */
   #startNewSegment(): DiskFailure | undefined {
-    this.#bytesBehind = 0;
-    this.#segmentsBehind = 0;
-    this.#lagBytes = 0;
     try {
       this.#log.abandon();
     } catch (error) {
@@ -385,21 +342,15 @@ export class LevelDisk implements Disk {
     return this.#seal();
   }
 
-  /** Asks LevelDB to apply the WAL up to its durable end. */
-  #follow(): void {
-    this.#sealed.handOverAll();
+  /** Asks the disk thread to apply the WAL up to its durable end. */
+  #checkpoint(): void {
     const { segment, durableEnd } = this.#log;
-    if (durableEnd > this.#followedEnd) this.#level.follow({ segment, end: durableEnd, isSealed: false });
-    this.#followedEnd = durableEnd;
+    this.#thread.follow({ segment, end: durableEnd, isSealed: false });
   }
 
-  #followSoon(): void {
-    clearTimeout(this.#deletionTimer);
-    this.#deletionTimer = setTimeout(() => {
-      // The first write to LevelDB would slow down the rest of a node's startup.
-      if (this.#level.isScanning || this.failure !== undefined) this.#followSoon();
-      else this.#follow();
-    }, DELETION_DELAY_MS).unref();
+  #checkpointWhenIdle(): void {
+    this.#idleTimer ??= setTimeout(() => this.#checkpoint(), IDLE_CHECKPOINT_MS).unref();
+    this.#idleTimer.refresh();
   }
 
   #fail(failure: DiskFailure): void {
@@ -426,8 +377,8 @@ export class LevelDisk implements Disk {
 }
 
 /**
- * The contribution of an unapplied segment to `backlogBytes`. Bytes beyond the usual segment size count little: one 150
- * MiB value causes no backpressure, but three do.
+ * The contribution of an unapplied segment to `backlogBytes`. Bytes beyond the usual segment size count little, so that a
+ * single large value causes no backpressure.
  */
 function lagOf(segmentBytes: number): number {
   return Math.min(segmentBytes, SEGMENT_BYTES + Math.floor(segmentBytes / 32));

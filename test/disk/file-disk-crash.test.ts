@@ -3,7 +3,7 @@ import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, write
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { LevelDisk } from '../../src/io/disk/level-disk.ts';
+import { FileDisk } from '../../src/io/disk/file-disk.ts';
 import { segmentPath, segmentsIn } from '../../src/io/disk/wal-segment.ts';
 import { randomBelow } from '../../src/lib/random.ts';
 import { SeededRandom } from '../../src/lib/seeded-random.ts';
@@ -16,12 +16,12 @@ const CHILD = new URL('./disk-child.ts', import.meta.url).pathname;
 const KILLS = Number(process.env['DISK_KILLS'] ?? (isLong ? 6 : 3));
 const FLIPS = Number(process.env['DISK_FLIPS'] ?? (isLong ? 12 : 4));
 
-describe('LevelDisk in a process that crashes', () => {
+describe('FileDisk in a process that crashes', () => {
   let dir: string;
   let path: string;
 
   beforeEach(() => {
-    dir = mkdtempSync(join(tmpdir(), 'level-crash-'));
+    dir = mkdtempSync(join(tmpdir(), 'disk-crash-'));
     path = join(dir, 'store');
   });
 
@@ -67,20 +67,15 @@ describe('LevelDisk in a process that crashes', () => {
     }
   });
 
-  it("keeps LevelDB's code loaded after the worker exits, because LevelDB's background thread would otherwise crash", () => {
-    const { stdout } = spawnSync(process.execPath, [CHILD, 'close', path], { encoding: 'utf8' });
-    expect((JSON.parse(stdout) as string[]).some(library => library.includes('classic-level'))).toBe(true);
-  });
-
   it('is locked by another process, and free once that is dead', SLOW, async () => {
     const child = spawn(process.execPath, [CHILD, 'write', path], { stdio: ['ignore', 'pipe', 'inherit'] });
     await new Promise(resolve => child.stdout.once('data', resolve));
     // The other process keeps writing, so its log may look torn; that must not be reported.
-    for (let round = 0; round < 5; round++) expect(await LevelDisk.open(path)).toMatchObject({ kind: 'locked' });
+    for (let round = 0; round < 5; round++) expect(await FileDisk.open(path)).toMatchObject({ kind: 'locked' });
     expect(readdirSync(path).filter(name => /^(lost|torn)/.test(name))).toEqual([]);
     child.kill('SIGKILL');
     await new Promise(resolve => child.on('close', resolve));
-    expect(await LevelDisk.open(path).then(async disk => 'kind' in disk || (await closed(disk)))).toBeUndefined();
+    expect(await FileDisk.open(path).then(async disk => 'kind' in disk || (await closed(disk)))).toBeUndefined();
   });
 
   // A file may not grow beyond 2 MiB: the system refuses as it does on a full disk, and needs no full disk for it.
@@ -110,7 +105,7 @@ describe('LevelDisk in a process that crashes', () => {
     flipBit(segmentPath(path, segmentsIn(path).at(-1)!), 10_000);
     const output: (string | undefined)[] = [];
     for (let opening = 0; opening < 4; opening++) {
-      const disk = await LevelDisk.open(path);
+      const disk = await FileDisk.open(path);
       if ('kind' in disk) throw new Error(disk.message);
       output.push(disk.lost);
       if (opening === 2) disk.put(Buffer.of(1), Buffer.of(1));
@@ -135,9 +130,7 @@ describe('LevelDisk in a process that crashes', () => {
     for (let flip = 0; flip < FLIPS; flip++) {
       const broken = join(dir, 'broken');
       cpSync(path, broken, { recursive: true });
-      const files = readdirSync(broken).filter(
-        file => statSync(join(broken, file)).size > 0 && !file.startsWith('LOG'),
-      );
+      const files = readdirSync(broken).filter(file => statSync(join(broken, file)).size > 0 && file !== 'scratch');
       const file = files[flip % files.length]!;
       const bytes = readFileSync(join(broken, file));
       bytes[randomBelow(random, bytes.length)]! ^= 1 + randomBelow(random, 255);
@@ -158,6 +151,6 @@ describe('LevelDisk in a process that crashes', () => {
   });
 });
 
-function closed(disk: LevelDisk): Promise<unknown> {
+function closed(disk: FileDisk): Promise<unknown> {
   return new Promise(resolve => disk.close(resolve));
 }

@@ -1,19 +1,18 @@
-import { createRequire } from 'node:module';
 import { Worker } from 'node:worker_threads';
 import { poison } from '../../lib/poison.ts';
 import type { DiskDone, DiskFailure, DiskReader, KeyRange, ReadProgress } from '../../ports/disk.ts';
 import { BlockReader, type FilledBlock } from './batch-block.ts';
-import { failureOf } from './level-failure.ts';
+import { failureOf } from './disk-failure.ts';
 import type { LogPart, StoreCondition } from './logged-store.ts';
-import type { OnChecked } from './store-check.ts';
+import type { OnProgress } from './lsm/lsm-tree.ts';
 import type { Segment } from './wal-segment.ts';
 
-/** A request to LevelDB's thread. */
+/** A request to the disk thread. */
 export type ThreadRequest =
   | { readonly kind: 'follow'; readonly part: LogPart }
   | { readonly kind: 'acknowledge-damage' }
   | { readonly kind: 'scan'; readonly id: number; readonly from: Uint8Array; readonly to: Uint8Array }
-  | { readonly kind: 'more'; readonly id: number }
+  | { readonly kind: 'more'; readonly id: number; readonly consumedBytes: number }
   | {
       readonly kind: 'backup';
       readonly id: number;
@@ -21,7 +20,6 @@ export type ThreadRequest =
       readonly ranges: readonly KeyRange[] | undefined;
     }
   | { readonly kind: 'retry'; readonly id: number }
-  | { readonly kind: 'raise-schema'; readonly id: number; readonly version: number }
   | { readonly kind: 'close'; readonly id: number };
 
 /** The damage found at open, and the segment in which the WAL continues. */
@@ -29,10 +27,10 @@ export interface OpenedStore {
   readonly kind: 'opened';
   readonly found: StoreCondition;
   readonly segment: Segment;
-  readonly schema: number;
+  readonly tableBytes: number;
 }
 
-/** A message from LevelDB's thread. */
+/** A message from the disk thread. */
 export type ThreadMessage =
   | { readonly kind: 'checked'; readonly progress: ReadProgress }
   | OpenedStore
@@ -41,45 +39,32 @@ export type ThreadMessage =
   | { readonly kind: 'chunk'; readonly id: number; readonly chunk: FilledBlock }
   | { readonly kind: 'done'; readonly id: number; readonly failure: DiskFailure | undefined };
 
-export interface LevelThreadHost {
-  /** LevelDB has fully applied another segment of `bytes` bytes, which has been deleted. */
+export interface DiskThreadHost {
+  /** The thread has handled another sealed segment. */
   followed(bytes: number): void;
-  /** LevelDB cannot apply the WAL. It stops until `retry`. */
+  /** A checkpoint or a compaction has failed. */
   failed(failure: DiskFailure): void;
   /** The thread has exited and handles no more requests. */
   exited(failure: DiskFailure): void;
 }
 
 /** Uses this module's extension: `.ts` in the sources, `.js` when built. */
-const WORKER = new URL(`./level-worker${import.meta.url.slice(-3)}`, import.meta.url);
+const WORKER = new URL(`./disk-worker${import.meta.url.slice(-3)}`, import.meta.url);
 
-/**
- * Loads LevelDB in this thread too. Node.js unloads an addon with the last thread that uses it, and LevelDB's own
- * background thread, which outlives the worker, would crash the process. The bundler would drop an unused `import`.
- */
-function pinAddon(): void {
-  createRequire(import.meta.url)('classic-level/binding.js');
-}
-
-/**
- * The main thread's handle to the LevelDB worker thread (`LoggedStore`). The worker handles requests in order, except
- * that scans and backups continue in the background, and `raiseSchema` overtakes all that are queued.
- */
-export class LevelThread {
+/** The main thread's handle to the disk thread, which owns the `LoggedStore`. */
+export class DiskThread {
   readonly opened: OpenedStore;
   readonly #worker: Worker;
-  #host: LevelThreadHost | undefined;
+  #host: DiskThreadHost | undefined;
   #exitFailure: DiskFailure | undefined;
   readonly #callbacks = new Map<number, DiskDone>();
   readonly #readers = new Map<number, DiskReader>();
   #nextId = 0;
-  readonly #tableBytes: number;
   #scannedBytes = 0;
   /** Undelivered scan chunks, and the completions queued after them. */
   readonly #undelivered: (() => void)[] = [];
 
-  private constructor(worker: Worker, opened: OpenedStore, tableBytes: number) {
-    this.#tableBytes = tableBytes;
+  private constructor(worker: Worker, opened: OpenedStore) {
     this.#worker = worker;
     this.opened = opened;
     worker.on('message', (message: ThreadMessage) => this.#receive(message));
@@ -88,36 +73,27 @@ export class LevelThread {
   }
 
   /** Opens the store in the directory `path`, or creates it. */
-  static open(path: string, onChecked?: OnChecked): Promise<LevelThread | DiskFailure> {
+  static open(path: string, onChecked?: OnProgress): Promise<DiskThread | DiskFailure> {
     return new Promise(resolve => {
       const worker = new Worker(WORKER, { workerData: { path } });
-      pinAddon();
       const fail = (error: unknown) => resolve(failureOf(error, `open ${path}`));
       worker.once('error', fail);
-      let tableBytes = 0;
       worker.on('message', function whileOpening(message: ThreadMessage) {
-        if (message.kind === 'checked') {
-          tableBytes = message.progress.totalBytes;
-          return onChecked?.(message.progress);
-        }
+        if (message.kind === 'checked') return onChecked?.(message.progress);
         worker.off('error', fail).off('message', whileOpening);
-        if (message.kind === 'opened') resolve(new LevelThread(worker, message, tableBytes));
+        if (message.kind === 'opened') resolve(new DiskThread(worker, message));
         else if (message.kind === 'failed') worker.terminate().then(() => resolve(message.failure));
       });
     });
   }
 
   /** Call this once, before anything else. */
-  serve(host: LevelThreadHost): void {
+  serve(host: DiskThreadHost): void {
     this.#host = host;
   }
 
   get loadProgress(): ReadProgress {
-    return { readBytes: Math.min(this.#scannedBytes, this.#tableBytes), totalBytes: this.#tableBytes };
-  }
-
-  get isScanning(): boolean {
-    return this.#readers.size > 0;
+    return { readBytes: Math.min(this.#scannedBytes, this.opened.tableBytes), totalBytes: this.opened.tableBytes };
   }
 
   follow(part: LogPart): void {
@@ -129,14 +105,9 @@ export class LevelThread {
     this.#send({ kind: 'acknowledge-damage' });
   }
 
-  /** Reopens LevelDB, which then applies the WAL as far as already requested. */
+  /** Applies the WAL as far as already requested. */
   retry(done: DiskDone): void {
     this.#send({ kind: 'retry', id: this.#register(done) });
-  }
-
-  /** Persists the schema version, so that older releases reject the store. */
-  raiseSchema(version: number, done: DiskDone): void {
-    this.#send({ kind: 'raise-schema', id: this.#register(done), version });
   }
 
   /** Scans the store, including everything passed to `follow` so far. */
@@ -197,7 +168,7 @@ export class LevelThread {
     const reader = this.#readers.get(id);
     // The disk has been closed.
     if (reader === undefined) return;
-    this.#send({ kind: 'more', id });
+    this.#send({ kind: 'more', id, consumedBytes: chunk.length });
     this.#scannedBytes += chunk.length;
     const found = new BlockReader(chunk);
     while (found.next()) {

@@ -1,0 +1,54 @@
+// File operations that block the calling thread. All throw the system error.
+
+import { closeSync, fsyncSync, mkdirSync, openSync, readSync, renameSync, statSync, writeFileSync } from 'node:fs';
+import { basename, dirname, resolve } from 'node:path';
+import { StoreError } from './disk-failure.ts';
+
+/** Fsyncs a directory, which makes its entries durable. */
+export function syncDirectory(path: string): void {
+  const directory = openSync(path, 'r');
+  try {
+    fsyncSync(directory);
+  } finally {
+    closeSync(directory);
+  }
+}
+
+/** Creates a directory and its missing parents durably. @returns whether it was missing. */
+export function makeDirectory(path: string): boolean {
+  const first = mkdirSync(path, { recursive: true });
+  if (first === undefined) return false;
+  const { length } = resolve(first);
+  for (let made = resolve(path); made.length >= length; made = dirname(made)) syncDirectory(dirname(made));
+  return true;
+}
+
+/** Creates or replaces a file atomically and durably. @param beforeRename from its call on, a failure may leave either content. */
+export function replaceDurably(path: string, content: string | Uint8Array, beforeRename?: () => void): void {
+  writeFileSync(`${path}.unfinished`, content, { flush: true });
+  beforeRename?.();
+  renameSync(`${path}.unfinished`, path);
+  syncDirectory(dirname(path));
+}
+
+/** The size of a file that a store needs. @throws StoreError if it is missing. */
+export function requireFile(path: string): number {
+  const stats = statSync(path, { throwIfNoEntry: false });
+  if (stats === undefined) throw new StoreError('corrupt', `its file ${basename(path)} is missing`);
+  return stats.size;
+}
+
+/** Fills `target` from a file, and with zeros past its end. No descriptor stays open, so their limit does not matter. */
+export function readInto<Target extends Buffer>(target: Target, path: string, position: number): Target {
+  const file = openSync(path, 'r');
+  try {
+    for (let filled = 0; filled < target.length; ) {
+      const count = readSync(file, target, filled, target.length - filled, position + filled);
+      if (count === 0) return target.fill(0, filled);
+      filled += count;
+    }
+    return target;
+  } finally {
+    closeSync(file);
+  }
+}

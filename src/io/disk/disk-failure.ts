@@ -1,0 +1,31 @@
+import type { DiskFailure, DiskFailureKind } from '../../ports/disk.ts';
+
+/** A failure that the store has detected itself. */
+export class StoreError extends Error {
+  override readonly name: string = 'StoreError';
+  readonly kind: DiskFailureKind;
+
+  constructor(kind: DiskFailureKind, message: string) {
+    super(message);
+    this.kind = kind;
+  }
+}
+
+/** `full` includes quotas and file descriptors. */
+const BY_CODE: Readonly<Record<string, DiskFailureKind>> = {
+  ENOSPC: 'full',
+  EDQUOT: 'full',
+  EFBIG: 'full',
+  EMFILE: 'full',
+  ENFILE: 'full',
+  EROFS: 'read-only',
+  EACCES: 'read-only',
+  EPERM: 'read-only',
+};
+
+/** Classifies an error by what the node can do about it. Unknown errors are `io`. */
+export function failureOf(error: unknown, doing: string): DiskFailure {
+  const { message = String(error), code = '' } = error as NodeJS.ErrnoException;
+  const kind = error instanceof StoreError ? error.kind : (BY_CODE[code] ?? 'io');
+  return { kind, message: `Cannot ${doing}: ${message}` };
+}

@@ -1,0 +1,140 @@
+/** The disk thread, driven by `DiskThread`. It handles requests in order; scans, backups and merges go on between them. */
+import { parentPort, workerData } from 'node:worker_threads';
+import type { DiskFailure } from '../../ports/disk.ts';
+import { BlockWriter, type FilledBlock } from './batch-block.ts';
+import { Compactor } from './compactor.ts';
+import { failureOf } from './disk-failure.ts';
+import type { ThreadMessage, ThreadRequest } from './disk-thread.ts';
+import { LoggedStore, type LogPart } from './logged-store.ts';
+import { bytesOf } from './lsm/manifest.ts';
+
+const CHUNK_BYTES = 256 << 10;
+/** The flow-control window of a scan. With less, a pause of either thread soon stops the other. */
+const MAX_BYTES_AHEAD = 8 * CHUNK_BYTES;
+
+const { path } = workerData as { readonly path: string };
+const port = parentPort!;
+const scans = new Map<number, { readonly chunks: Iterator<FilledBlock>; bytesAhead: number }>();
+const closing = new AbortController();
+let backups: Promise<unknown> = Promise.resolve();
+let store: LoggedStore;
+let compactor: Compactor;
+
+// Some versions of Node.js would print that the SQLite of `lockStore` is experimental.
+process.removeAllListeners('warning');
+report(attempt(`open ${path}`, open));
+
+function open(): void {
+  store = LoggedStore.open(path, progress => send({ kind: 'checked', progress }));
+  compactor = new Compactor(store, error => report(failureOf(error, `compact ${path}`)));
+  port.on('message', handle);
+  send({ kind: 'opened', found: store.found, segment: store.next, tableBytes: bytesOf(store.tree.version.runs) });
+}
+
+function handle(request: ThreadRequest): void {
+  // No file may change once the lock is released.
+  if (closing.signal.aborted) return;
+  switch (request.kind) {
+    case 'follow':
+      return follow(request.part);
+    case 'acknowledge-damage':
+      // If this fails, the next open reports the damage again.
+      return void attempt('acknowledge the damage', () => store.acknowledgeDamage());
+    case 'retry':
+      return finish(request.id, attempt(`write to ${path}`, checkpoint));
+    case 'scan':
+      scans.set(request.id, { chunks: chunksOf(request.from, request.to), bytesAhead: 0 });
+      return sendChunks(request.id, 0);
+    case 'more':
+      return sendChunks(request.id, request.consumedBytes);
+    case 'backup':
+      backups = Promise.all([backups, backup(request)]).then(() => {});
+      return;
+    case 'close':
+      return void close(request.id);
+  }
+}
+
+function follow(part: LogPart): void {
+  const failure = attempt(`write to ${path}`, () => {
+    store.follow(part);
+    if (part.isSealed && !store.isCheckpointDue) return;
+    if (part.isSealed) compactor.keepPace();
+    checkpoint();
+  });
+  report(failure);
+  if (part.isSealed) send({ kind: 'followed', bytes: part.end });
+}
+
+function checkpoint(): void {
+  store.checkpoint();
+  compactor.wake();
+}
+
+function* chunksOf(from: Uint8Array, to: Uint8Array): Generator<FilledBlock> {
+  const snapshot = store.snapshot();
+  const chunk = new BlockWriter(CHUNK_BYTES);
+  try {
+    for (const entry of snapshot.entries(from, to)) {
+      if (chunk.length > 0 && chunk.length + entry.byteLength > CHUNK_BYTES) yield chunk.take();
+      chunk.addEntry(entry);
+    }
+    if (chunk.length > 0) yield chunk.take();
+  } finally {
+    snapshot.close();
+  }
+}
+
+function sendChunks(id: number, consumedBytes: number): void {
+  const scan = scans.get(id);
+  if (scan === undefined) return;
+  let isDone = false;
+  const failure = attempt(`read ${path}`, () => {
+    for (scan.bytesAhead -= consumedBytes; scan.bytesAhead < MAX_BYTES_AHEAD; ) {
+      const { done = false, value: chunk } = scan.chunks.next();
+      isDone = done;
+      if (isDone) return;
+      scan.bytesAhead += chunk.length;
+      send({ kind: 'chunk', id, chunk });
+    }
+  });
+  if (!isDone && failure === undefined) return;
+  scans.delete(id);
+  finish(id, failure);
+}
+
+function backup({ id, to, ranges }: ThreadRequest & { kind: 'backup' }): Promise<void> {
+  return store.backup(to, ranges, closing.signal).then(
+    () => finish(id, undefined),
+    error => finish(id, failureOf(error, `back ${path} up to ${to}`)),
+  );
+}
+
+async function close(id: number): Promise<void> {
+  compactor.stop();
+  closing.abort();
+  await backups;
+  store.close();
+  finish(id, undefined);
+}
+
+function attempt(doing: string, run: () => void): DiskFailure | undefined {
+  try {
+    run();
+    return undefined;
+  } catch (error) {
+    return failureOf(error, doing);
+  }
+}
+
+function report(failure: DiskFailure | undefined): void {
+  if (failure !== undefined) send({ kind: 'failed', failure });
+}
+
+function finish(id: number, failure: DiskFailure | undefined): void {
+  send({ kind: 'done', id, failure });
+}
+
+function send(message: ThreadMessage): void {
+  port.postMessage(message, message.kind === 'chunk' ? [message.chunk.block.buffer] : []);
+}

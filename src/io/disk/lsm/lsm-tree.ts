@@ -1,0 +1,208 @@
+import { readdirSync, renameSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import type { ReadProgress } from '../../../ports/disk.ts';
+import type { BlockReader, FilledBlock } from '../batch-block.ts';
+import { replaceDurably, syncDirectory } from '../blocking-files.ts';
+import { DeletedRanges } from './deleted-ranges.ts';
+import {
+  bytesOf,
+  encodeManifest,
+  type LogPosition,
+  MANIFEST_FILE,
+  type Run,
+  readManifest,
+  tablesOf,
+  type Version,
+} from './manifest.ts';
+import { MergingCursor } from './merging-cursor.ts';
+import { rangesIn, sortedChanges } from './sorted-changes.ts';
+import { type SSTable, TABLE_NAME, TableWriter } from './sstable.ts';
+
+/** A merge frees its inputs table by table, so tables are small compared to the store. */
+const TABLES_PER_STORE = 256;
+const MIN_TABLE_BYTES = 4 << 20;
+const MAX_TABLE_BYTES = 64 << 20;
+
+export type OnProgress = (progress: ReadProgress) => void;
+
+/** A state of the tree, whose tables stay until `close`. */
+export interface Snapshot {
+  /** Yields the entries in [`from`, `to`), including damaged ones. Each is valid until the next is requested. */
+  entries(from: Uint8Array, to?: Uint8Array): Generator<BlockReader>;
+  close(): void;
+}
+
+/**
+ * A log-structured merge tree that is only ever scanned, so it has no memtable, cache or filters (decision 0053). Each
+ * change writes new tables, and then replaces the manifest. A change that throws has no effect, and can be repeated.
+ */
+export class LsmTree {
+  readonly directory: string;
+  minTableBytes = MIN_TABLE_BYTES;
+  #version: Version;
+  #nextTable: number;
+  /** Finished tables whose files exist. */
+  readonly #tables: Set<SSTable>;
+  readonly #snapshots = new Map<Snapshot, Version>();
+  /** Versions whose commit has failed so late that they may be durable. */
+  #uncertain: Version[] = [];
+
+  private constructor(directory: string, version: Version, nextTable: number) {
+    this.directory = directory;
+    this.#version = version;
+    this.#nextTable = nextTable;
+    this.#tables = new Set(tablesOf(version.runs));
+  }
+
+  /** An empty tree, which has no files until its first change. */
+  static create(directory: string): LsmTree {
+    return new LsmTree(directory, { runs: [], deleted: new DeletedRanges(), applied: undefined }, 1);
+  }
+
+  /** Verifies all tables, and writes nothing. @throws StoreError, or the system error. */
+  static open(directory: string, onProgress?: OnProgress): LsmTree {
+    const tree = new LsmTree(directory, ...readManifest(directory));
+    const totalBytes = tree.#tables.values().reduce((sum, { bytes }) => sum + bytes, 0);
+    let readBytes = 0;
+    for (const table of tree.#tables) {
+      table.verify();
+      readBytes += table.bytes;
+      onProgress?.({ readBytes, totalBytes });
+    }
+    return tree;
+  }
+
+  get version(): Version {
+    return this.#version;
+  }
+
+  /** Describes each damaged table. */
+  get damage(): readonly string[] {
+    return tablesOf(this.#version.runs).flatMap(table => table.damage ?? []);
+  }
+
+  /** Deletes the tables that an earlier process left outside the manifest. */
+  deleteOrphans(): void {
+    // That process may have ended before its last manifest was durable.
+    syncDirectory(this.directory);
+    const used = new Set(this.#tables.values().map(table => table.path));
+    for (const name of readdirSync(this.directory))
+      if (TABLE_NAME.test(name) && !used.has(join(this.directory, name))) rmSync(join(this.directory, name));
+  }
+
+  snapshot(): Snapshot {
+    const version = this.#version;
+    const snapshot: Snapshot = {
+      entries: (from, to) => entriesOf(version, from, to),
+      close: () => {
+        this.#snapshots.delete(snapshot);
+        this.#deleteUnused();
+      },
+    };
+    this.#snapshots.set(snapshot, version);
+    return snapshot;
+  }
+
+  /** Applies blocks of changes atomically, each as a run. */
+  write(blocks: Iterable<FilledBlock>, applied?: LogPosition): void {
+    const runs = [...this.#version.runs];
+    const deleted = [...this.#version.deleted.all];
+    try {
+      for (const block of blocks) {
+        const ranges = rangesIn(block);
+        for (const range of ranges.all) deleted.push({ ...range, at: this.#nextTable });
+        const tables = [...this.#writeTables(sortedChanges(block, ranges))];
+        runs.push({ tier: 0, tables, start: 0 });
+      }
+      // A deletion is obsolete once all tables are newer.
+      const oldest = tablesOf(runs).reduce((least, { number }) => Math.min(least, number), this.#nextTable);
+      this.#commit({ runs, deleted: new DeletedRanges(deleted.filter(({ at }) => at > oldest)), applied });
+    } finally {
+      this.#deleteUnused();
+    }
+  }
+
+  /** Fills an empty tree from sorted entries with checksums. Yields after each table. */
+  *load(entries: Iterable<BlockReader>): Generator<void> {
+    const tables: SSTable[] = [];
+    try {
+      for (const table of this.#writeTables(entries)) yield void tables.push(table);
+      // The tier keeps this run out of merges with the far smaller ones that follow.
+      this.#commit({ ...this.#version, runs: [{ tier: tables.length, tables, start: 0 }] });
+    } finally {
+      this.#deleteUnused();
+    }
+  }
+
+  /** Replaces adjacent runs by others with the same content. */
+  replaceRuns(first: number, count: number, replacement: readonly Run[]): void {
+    for (const table of tablesOf(replacement)) this.#tables.add(table);
+    try {
+      this.#commit({ ...this.#version, runs: this.#version.runs.toSpliced(first, count, ...replacement) });
+    } finally {
+      this.#deleteUnused();
+    }
+  }
+
+  /** Begins a table. Later range deletions apply to it, and earlier ones do not. */
+  newTable(): TableWriter {
+    const bytes = Math.min(bytesOf(this.#version.runs) / TABLES_PER_STORE, MAX_TABLE_BYTES);
+    return new TableWriter(this.directory, this.#nextTable++, Math.max(bytes, this.minTableBytes));
+  }
+
+  *#writeTables(entries: Iterable<BlockReader>): Generator<SSTable> {
+    let writer = this.newTable();
+    const finish = (): readonly SSTable[] => {
+      const tables = writer.finish();
+      for (const table of tables) this.#tables.add(table);
+      return tables;
+    };
+    try {
+      for (const entry of entries) {
+        writer.add(entry);
+        if (!writer.isFull) continue;
+        yield* finish();
+        writer.close();
+        writer = this.newTable();
+      }
+      yield* finish();
+    } finally {
+      writer.close();
+    }
+  }
+
+  #commit(changed: Version): void {
+    const version = { ...changed, runs: changed.runs.filter(run => run.tables.length > 0) };
+    // The names of new tables, and of the WAL's next segment, must be durable first.
+    syncDirectory(this.directory);
+    const manifest = encodeManifest(version, this.#nextTable);
+    replaceDurably(join(this.directory, MANIFEST_FILE), manifest, () => this.#uncertain.push(version));
+    this.#version = version;
+    this.#uncertain = [];
+  }
+
+  #deleteUnused(): void {
+    const versions = new Set([this.#version, ...this.#uncertain, ...this.#snapshots.values()]);
+    const used = new Set([...versions].flatMap(({ runs }) => tablesOf(runs)));
+    for (const table of this.#tables) {
+      if (used.has(table)) continue;
+      this.#tables.delete(table);
+      // A damaged table is kept for inspection.
+      if (table.damage === undefined) rmSync(table.path, { force: true });
+      else renameSync(table.path, `${table.path}.damaged`);
+    }
+  }
+}
+
+function* entriesOf({ runs, deleted }: Version, from: Uint8Array, to?: Uint8Array): Generator<BlockReader> {
+  const merged = new MergingCursor(runs, deleted);
+  try {
+    for (merged.seek(from); merged.current !== undefined; merged.next()) {
+      const head = merged.current.head!;
+      if (to !== undefined && head.compareKey(to) >= 0) return;
+      if (head.operation !== 'delete') yield merged.current.whole();
+    }
+  } finally {
+    merged.close();
+  }
+}
