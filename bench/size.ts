@@ -61,8 +61,8 @@ async function operationsTable(): Promise<string> {
   const rows = new Map<string, string[]>();
   for (const gigabytes of [operationsGigabytes / 10, operationsGigabytes])
     for (const kind of servers) {
-      const start = kind === 'redis' ? redisServer : coterieServer(program);
-      const costs = await measureOperations(start, mixedDataset(1e9 * gigabytes), kind === 'redis');
+      const costs = await measureOperations(kind === 'redis' ? undefined : program, mixedDataset(1e9 * gigabytes));
+      process.stderr.write(`${JSON.stringify(costs)}\n`);
       headings.push(`${kind}, ${gigabytes} GB`);
       for (const [name, cost] of Object.entries(costs))
         rows.set(name, [...(rows.get(name) ?? [name]), cost.toFixed(1)]);

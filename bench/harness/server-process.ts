@@ -70,10 +70,10 @@ export class ServerProcess {
     await this.#ended;
   }
 
-  /** Stops the process, by force after 5 s. */
-  async stop(): Promise<void> {
+  /** Stops the process, by force after the timeout. */
+  async stop(timeoutMs = STOP_TIMEOUT_MS): Promise<void> {
     this.#child.kill('SIGTERM');
-    const timer = setTimeout(() => this.#child.kill('SIGKILL'), STOP_TIMEOUT_MS);
+    const timer = setTimeout(() => this.#child.kill('SIGKILL'), timeoutMs);
     await this.#ended;
     clearTimeout(timer);
   }

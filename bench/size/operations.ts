@@ -1,4 +1,5 @@
-/** What loading, saving, restarting and flushing cost one server. */
+/** What loading, saving, restarting and flushing cost. */
+
 import { renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -7,27 +8,24 @@ import { freePorts } from '../harness/free-ports.ts';
 import { cpuSeconds, endedChildrenSeconds, writtenBytes } from '../harness/proc.ts';
 import type { ServerProcess } from '../harness/server-process.ts';
 import { addItems, COMMON_SHAPES } from '../harness/shapes.ts';
-import type { Starter } from '../harness/start-server.ts';
+import { coterieServer, redisServer } from '../harness/start-server.ts';
 import { longestWaitDuring } from '../harness/steady-writer.ts';
 import { temporaryDirectory } from '../harness/temporary-directory.ts';
+import { measureReplica, measureVoter } from './catch-up.ts';
 import { type Dataset, fill } from './datasets.ts';
-import { infoOf, ON_DISK } from './servers.ts';
+import { IN_MEMORY, infoOf, ON_DISK, POLL_INTERVAL_MS, untilDiskRests, untilLoaded } from './servers.ts';
 
-const POLL_INTERVAL_MS = 100;
-const REST_INTERVAL_MS = 2_000;
-/** A server that writes less in that interval has finished its compactions. */
-const MAX_BYTES_AT_REST = 1 << 20;
 /** About 200 MB. */
 const WRITES_AFTER_FLUSH = 10_000;
 
-/** @param isRedis Redis restarts from its RDB file, which is faster than from its AOF. */
+/** @param program undefined for Redis, which restarts from its RDB file, which is faster than from its AOF. */
 export async function measureOperations(
-  starter: Starter,
+  program: string | undefined,
   dataset: Dataset,
-  isRedis: boolean,
 ): Promise<Readonly<Record<string, number>>> {
+  const isRedis = program === undefined;
+  const starter = isRedis ? redisServer : coterieServer(program);
   const [[port], directory, other] = [await freePorts(1), temporaryDirectory(), temporaryDirectory()];
-  const load = (from: string) => starter(port!, from, ...ON_DISK, ...(isRedis ? ['--appendonly', 'no'] : []));
 
   let server = starter(port!, directory, ...ON_DISK);
   await untilLoaded(server);
@@ -38,11 +36,12 @@ export async function measureOperations(
   const saveSeconds = await save(server);
   await server.kill();
 
-  server = load(directory);
+  server = starter(port!, directory, ...ON_DISK, ...(isRedis ? IN_MEMORY : []));
   const silentSeconds = await untilLoaded(server, keys);
   const restartSeconds = cpuSeconds(server.pid);
+  const file = join(other, 'dump.rdb');
   // Redis would overwrite the file at the flush.
-  renameSync(join(directory, 'dump.rdb'), join(other, 'dump.rdb'));
+  renameSync(join(directory, 'dump.rdb'), file);
   const flushWaitMs = await longestWaitDuring(port!, async () => {
     await command(server, 'FLUSHALL', 'ASYNC');
     await addItems(port!, 0, COMMON_SHAPES['large strings'], 0, WRITES_AFTER_FLUSH);
@@ -50,11 +49,7 @@ export async function measureOperations(
   await server.kill();
   rmSync(directory, { recursive: true });
 
-  server = load(other);
-  await untilLoaded(server, keys);
-  await untilDiskRests(server);
-  const loadSeconds = cpuSeconds(server.pid);
-  await server.kill();
+  const replicated = await (isRedis ? measureReplica(file, keys) : measureVoter(program, file, keys));
   rmSync(other, { recursive: true });
   return {
     'Bytes written per byte received': amplification,
@@ -62,27 +57,10 @@ export async function measureOperations(
     'Restart, CPU seconds': restartSeconds,
     'Restart, seconds to the first reply': silentSeconds,
     'Slowest `SET` after `FLUSHALL ASYNC`, seconds': flushWaitMs / 1000,
-    'First load of `dump.rdb`, CPU seconds': loadSeconds,
+    'First load of `dump.rdb`, CPU seconds': replicated.loadSeconds,
+    'The same on a follower': replicated.followerSeconds,
+    'MB that a follower receives after missing 60': replicated.receivedBytes / 1e6,
   };
-}
-
-/** @returns the seconds until the server's first reply, which may be `LOADING`. @throws if it has another number of keys. */
-async function untilLoaded(server: ServerProcess, keys: unknown = 0): Promise<number> {
-  const startMs = performance.now();
-  for (let repliedMs: number | undefined; !server.hasEnded; await sleep(POLL_INTERVAL_MS)) {
-    const reply = await command(server, 'DBSIZE').catch((error: Error) => error);
-    if (!(reply instanceof Error) || reply.message.startsWith('LOADING')) repliedMs ??= performance.now();
-    if (reply === keys) return (repliedMs! - startMs) / 1000;
-    if (!(reply instanceof Error)) throw new Error(`${server.name} has ${reply} keys instead of ${keys}`);
-  }
-  throw new Error(`${server.name} has exited:\n${server.lines.slice(-20).join('\n')}`);
-}
-
-async function untilDiskRests({ pid }: ServerProcess): Promise<void> {
-  for (let before = Number.NEGATIVE_INFINITY; writtenBytes(pid) - before > MAX_BYTES_AT_REST; ) {
-    before = writtenBytes(pid);
-    await sleep(REST_INTERVAL_MS);
-  }
 }
 
 /** @returns its CPU seconds, including those of a child process. */

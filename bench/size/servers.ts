@@ -1,10 +1,36 @@
+import { setTimeout as sleep } from 'node:timers/promises';
 import { command } from '../harness/contestant.ts';
+import { writtenBytes } from '../harness/proc.ts';
 import type { ServerProcess } from '../harness/server-process.ts';
 
 /** With these directives both servers write every change to disk, and neither takes a snapshot. */
 export const ON_DISK = ['--save', '86400 1', '--auto-aof-rewrite-percentage', '0'];
 export const IN_MEMORY = ['--appendonly', 'no'];
 
+export const POLL_INTERVAL_MS = 100;
+const REST_INTERVAL_MS = 8_000;
+/** A server that writes less in that interval, which exceeds the pause between two merges, has finished its compactions. */
+const MAX_BYTES_AT_REST = 1 << 20;
+
 export async function infoOf(server: ServerProcess, field: string): Promise<number> {
   return Number(new RegExp(`^${field}:(\\d+)`, 'm').exec(String(await command(server, 'INFO')))![1]);
+}
+
+/** @returns the seconds until the server's first reply, which may be `LOADING`. @throws if it has another number of keys. */
+export async function untilLoaded(server: ServerProcess, keys: unknown = 0): Promise<number> {
+  const startMs = performance.now();
+  for (let repliedMs: number | undefined; !server.hasEnded; await sleep(POLL_INTERVAL_MS)) {
+    const reply = await command(server, 'DBSIZE').catch((error: Error) => error);
+    if (!(reply instanceof Error) || reply.message.startsWith('LOADING')) repliedMs ??= performance.now();
+    if (reply === keys) return (repliedMs! - startMs) / 1000;
+    if (!(reply instanceof Error)) throw new Error(`${server.name} has ${reply} keys instead of ${keys}`);
+  }
+  throw new Error(`${server.name} has exited:\n${server.lines.slice(-20).join('\n')}`);
+}
+
+export async function untilDiskRests({ pid }: ServerProcess): Promise<void> {
+  for (let before = Number.NEGATIVE_INFINITY; writtenBytes(pid) - before > MAX_BYTES_AT_REST; ) {
+    before = writtenBytes(pid);
+    await sleep(REST_INTERVAL_MS);
+  }
 }
