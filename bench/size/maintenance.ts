@@ -113,7 +113,9 @@ class Scenario {
       snapshots,
       mib(residentBytes),
     ];
-    process.stderr.write(`${[...lines.filter(line => /warn|error/i.test(line)), row.join(' | ')].join('\n')}\n`);
+    process.stderr.write(
+      `${[...lines.filter(line => line.includes('"level":"error"')), row.join(' | ')].join('\n')}\n`,
+    );
     this.#rows.push(row.map(String));
     return snapshots;
   }
