@@ -35,11 +35,11 @@ afterAll(async () => {
   await node.drain();
 });
 
-function load(content: readonly string[] | Buffer): Promise<readonly string[]> {
+function load(content: readonly string[] | Buffer, into = node): Promise<readonly string[]> {
   const isAppendOnly = !Buffer.isBuffer(content);
   const path = join(temporaryDir(), 'appendonly.aof');
   writeFileSync(path, isAppendOnly ? aofOf(...content) : content);
-  return loadFiles({ paths: [path], isAppendOnly, allowsTruncation: false }, node, {
+  return loadFiles({ paths: [path], isAppendOnly, allowsTruncation: false }, into, {
     progress() {},
     warn() {},
     omitIndex() {},
@@ -64,6 +64,16 @@ it.each(['FLUSHALL', 'INCR', 'PEXPIREAT'])('a late %s of an interrupted load has
   await client.persist('lease');
   await resume!();
   expect([await client.get('n'), await client.ttl('lease'), await client.dbsize()]).toEqual(['1', -1, 2]);
+});
+
+it('a load waits until its node has bootstrapped the cluster', async () => {
+  let polls = 0;
+  await load(['SET k v'], {
+    ...node,
+    clusterId: () => (++polls > 2 ? node.clusterId() : undefined),
+    strongKeyspace: db => (polls > 2 ? node.strongKeyspace(db) : undefined),
+  });
+  expect(await client.get('k')).toBe('v');
 });
 
 it('a load keeps the selected database from one batch to the next', async () => {

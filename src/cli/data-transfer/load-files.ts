@@ -1,5 +1,6 @@
 import { createReadStream } from 'node:fs';
 import { stat } from 'node:fs/promises';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { CommandRenames } from '../../commands/core/command-renames.ts';
 import { RdbReader } from '../../io/rdb/rdb-reader.ts';
 import type { RunningNode } from '../../io/run-node.ts';
@@ -21,6 +22,7 @@ import { REPLAY, transaction } from './restore-step.ts';
 import { RestoreTarget } from './restore-target.ts';
 
 const CHUNK_BYTES = 512 << 10;
+const POLL_MS = 20;
 const REPORT_MS = 5_000;
 const TIMEOUT_MS = 60_000;
 
@@ -53,6 +55,8 @@ export async function loadFiles(
   node: RunningNode,
   observer: LoadObserver,
 ): Promise<readonly string[]> {
+  // Even a single node bootstraps its cluster only after it has started.
+  while (node.clusterId() === undefined) await sleep(POLL_MS, undefined, { signal: observer.signal });
   const sizes = await Promise.all(files.paths.map(async path => (await stat(path)).size));
   const megabytes = (bytes: readonly number[]) => Math.round(bytes.reduce((sum, each) => sum + each, 0) / 1e6);
   const readers: RdbReader[] = [];
