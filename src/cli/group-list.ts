@@ -7,6 +7,7 @@ export interface GroupEntry {
   /** `3`, or `3/1` for a shard. */
   readonly db: string;
   readonly hasVacancy: boolean;
+  readonly isLagging: boolean;
   readonly commit: number;
   readonly members: readonly { readonly node: string; readonly isVoter: boolean; readonly applied: number }[];
 }
@@ -16,6 +17,7 @@ export async function listGroups(address: Endpoint, password: string): Promise<G
   return groups.map(group => ({
     db: ['db', 'shard'].flatMap(field => fieldOf(group, field) ?? []).join('/'),
     hasVacancy: fieldOf(group, 'vacancy') === 'yes',
+    isLagging: fieldOf(group, 'lagging') === 'yes',
     commit: Number(fieldOf(group, 'commit')),
     members: (fieldOf(group, 'members') as readonly Reply[]).map(member => ({
       node: String(fieldOf(member, 'node')),

@@ -159,7 +159,7 @@ function whyIncomplete(self: NodeEntry): string | undefined {
   return self.get('refilling') === 'no' ? undefined : 'it does not have all its data yet';
 }
 
-/** While a member is down, a group may have no leader that could add this node. */
+/** While a member is down, a group may have no leader that could add this node, or bring it up to date. */
 async function whyNoVoter(
   nodes: readonly NodeEntry[],
   address: Endpoint,
@@ -169,9 +169,9 @@ async function whyNoVoter(
   // The user may lack the permission.
   const groups = await listGroups(address, password).catch(() => []);
   const short = groups.find(({ hasVacancy }) => hasVacancy);
-  return short
-    ? `database ${short.db} is short of voters, and this node has not become one yet`
-    : placementFaultOf(nodes);
+  if (short) return `database ${short.db} is short of voters, and this node has not become one yet`;
+  const lagging = groups.find(({ isLagging }) => isLagging);
+  return placementFaultOf(nodes) ?? (lagging && `it is catching up in database ${lagging.db}`);
 }
 
 /** Judges the node's own region: restarts there must be able to go on while another region is away. */

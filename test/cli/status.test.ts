@@ -76,15 +76,18 @@ it.each([
   expect(stderr).toContain(reason);
 });
 
-it('with --ready waits for a shard that is short of voters', async () => {
+it.for([
+  ['vacancy', 'database 3/1 is short of voters'],
+  ['lagging', 'it is catching up in database 3/1'],
+] as const)('with --ready waits for a shard that reports %s', async ([field, reason]) => {
   const node = fields({ name: 'n1', myself: 'yes', status: 'alive', ring: 'member', refilling: 'no' });
-  const group = array([...['db', '3', 'shard', '1', 'vacancy', 'yes', 'members'].map(bulk), array([])]);
+  const group = array([...['db', '3', 'shard', '1', field, 'yes', 'members'].map(bulk), array([])]);
   const fake = await FakeCluster.start();
   onTestFinished(() => fake.stop());
   fake.nodes = [node];
   fake.answer = ([, subcommand]) => (subcommand === 'GROUPS' ? array([group]) : undefined);
   const { status, stderr } = await coterie(['status', '-p', fake.port, '--ready']);
-  expect([status, stderr]).toEqual([1, expect.stringContaining('database 3/1 is short of voters')]);
+  expect([status, stderr]).toEqual([1, expect.stringContaining(reason)]);
 });
 
 it.for([

@@ -197,6 +197,7 @@ const GROUPS: ConnectionCommand<ClusterPort & ReplicationPort> = {
       ...(group.localReads !== undefined && { 'local-reads': group.localReads }),
       ...(group.shard !== undefined && { shard: group.shard }),
       ...(group.hasVacancy && { vacancy: 'yes' }),
+      ...(group.isLagging && { lagging: 'yes' }),
     }));
     writeData(reply, groups);
   },

@@ -39,6 +39,8 @@ export interface ReplicaConflict {
 export interface ServerGroup {
   /** Whether the group has fewer voters than it should, and this node is not one of them. */
   readonly hasVacancy?: boolean;
+  /** Whether this node's voter has yet to catch up with a leader. */
+  readonly isLagging?: boolean;
   readonly db: number;
   /** Only in a keyspace with several shards. */
   readonly shard?: number;

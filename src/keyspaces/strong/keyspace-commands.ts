@@ -134,7 +134,11 @@ export class KeyspaceCommands implements StrongCommands {
 
   describeGroups(): readonly ServerGroup[] {
     const { all, map } = this.#shards;
-    return all.map(({ id, view }) => ({ ...view.describe(), ...(isSharded(map) && { shard: id }) }));
+    return all.map(({ id, view, lags }) => ({
+      ...view.describe(),
+      ...(lags && view.voterCount > 1 && { isLagging: true }),
+      ...(isSharded(map) && { shard: id }),
+    }));
   }
 
   get shardCount(): number {
