@@ -44,7 +44,7 @@ export interface Compaction {
 /** The Raft core, read-only. */
 export type RaftView = Pick<
   Raft,
-  'id' | 'term' | 'vote' | 'role' | 'log' | 'transferTarget' | 'matchOf' | 'snapshotMeta'
+  'id' | 'term' | 'vote' | 'role' | 'log' | 'transferTarget' | 'matchOf' | 'neededEntries' | 'snapshotMeta'
 >;
 
 /**
@@ -386,7 +386,7 @@ function take<T>(from: Map<number, T>, number: number): T | undefined {
   return value;
 }
 
-/** Only a leader sends these messages, and only to members. */
+/** Only the leader of their term sends these messages, and only to members. */
 function isFromLeader({ type }: Message): boolean {
   return type === 'append' || type === 'heartbeat' || type === 'snapshot';
 }

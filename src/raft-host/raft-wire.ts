@@ -11,6 +11,7 @@ const configuration = z
   .object({ voters: list(actor, MAX_MEMBERS), learners: list(actor, MAX_MEMBERS) })
   .transform(({ voters, learners }) => new Configuration(voters, learners));
 const snapshot = z.object({ index: natural, term: natural, configuration });
+const neededAfter = natural.exactOptional();
 const leaseRequest = z.object({ origin: actor, sentMs: z.number() });
 
 /** A malformed entry parses as undefined. */
@@ -26,10 +27,17 @@ export const raftMessage: z.ZodType<Message> = z.discriminatedUnion('type', [
   message('pre-vote-reply', { granted: z.boolean() }),
   message('vote', { lastIndex: natural, lastTerm: natural, isTransfer: z.boolean() }),
   message('vote-reply', { granted: z.boolean() }),
-  message('append', { prevIndex: natural, prevTerm: natural, commit: natural, entries }).refine(areConsecutive),
+  message('append', { prevIndex: natural, prevTerm: natural, commit: natural, neededAfter, entries }).refine(
+    areConsecutive,
+  ),
   message('append-reply', { index: natural }),
-  message('append-refused', { index: natural, hintIndex: natural, hintTerm: natural }),
-  message('heartbeat', { commit: natural, round: natural, sentMs: z.number().exactOptional() }),
+  message('append-refused', {
+    index: natural,
+    hintIndex: natural,
+    hintTerm: natural,
+    receiving: natural.exactOptional(),
+  }),
+  message('heartbeat', { commit: natural, round: natural, sentMs: z.number().exactOptional(), neededAfter }),
   message('heartbeat-reply', {
     round: natural,
     last: natural.exactOptional(),

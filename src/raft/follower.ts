@@ -2,6 +2,7 @@ import type { MemberId } from './configuration.ts';
 import type { Lease } from './lease.ts';
 import type { Log } from './log.ts';
 import type { MessageBody, MessageOf } from './messages.ts';
+import type { RaftLimits } from './options.ts';
 import { IncomingSnapshot } from './snapshot-transfer.ts';
 
 /**
@@ -11,26 +12,29 @@ export class Follower {
   readonly #actor: string;
   readonly #log: Log;
   readonly #lease: Lease | undefined;
-  readonly #discardsBeforeSnapshot: boolean;
-  readonly #send: (to: MemberId, body: MessageBody) => void;
+  readonly #limits: RaftLimits;
+  readonly #send: (to: MemberId, body: MessageBody, term?: number) => void;
   readonly incomingSnapshot = new IncomingSnapshot();
+  /** According to the leader, no member needs the entries up to this index. */
+  neededAfter = 0;
 
   constructor(
     actor: string,
     log: Log,
     lease: Lease | undefined,
-    discardsBeforeSnapshot: boolean,
-    send: (to: MemberId, body: MessageBody) => void,
+    limits: RaftLimits,
+    send: (to: MemberId, body: MessageBody, term?: number) => void,
   ) {
     this.#actor = actor;
     this.#log = log;
     this.#lease = lease;
-    this.#discardsBeforeSnapshot = discardsBeforeSnapshot;
+    this.#limits = limits;
     this.#send = send;
   }
 
-  onAppend({ from, prevIndex, prevTerm, commit, entries }: MessageOf<'append'>): void {
+  onAppend({ from, prevIndex, prevTerm, commit, neededAfter, entries }: MessageOf<'append'>): void {
     const log = this.#log;
+    this.neededAfter = neededAfter ?? commit;
     // Committed entries agree with every later leader's log. They may be compacted here, so there is nothing to
     // compare.
     if (prevIndex < log.commit) return this.#send(from, { type: 'append-reply', index: log.commit });
@@ -38,14 +42,16 @@ export class Follower {
     if (index === undefined) {
       const hint = log.latestPossibleMatch({ index: prevIndex, term: prevTerm });
       const refusal = { index: prevIndex, hintIndex: hint.index, hintTerm: hint.term };
-      return this.#send(from, { type: 'append-refused', ...refusal });
+      const receiving = this.incomingSnapshot.indexFromOtherThan(from, this.#limits.electionTicks);
+      return this.#send(from, { type: 'append-refused', ...refusal, ...(receiving !== undefined && { receiving }) });
     }
     log.commitTo(Math.min(commit, index));
     this.#send(from, { type: 'append-reply', index });
   }
 
-  onHeartbeat({ from, commit, round, term, sentMs }: MessageOf<'heartbeat'>): void {
+  onHeartbeat({ from, commit, round, term, sentMs, neededAfter }: MessageOf<'heartbeat'>): void {
     const log = this.#log;
+    this.neededAfter = neededAfter ?? commit;
     log.hadAcknowledged({ index: commit, term });
     if (commit <= log.last) log.commitTo(commit);
     this.#send(from, {
@@ -78,14 +84,14 @@ export class Follower {
       this.#send(from, { type: 'append-reply', index: log.commit });
       return false;
     }
-    if (this.#discardsBeforeSnapshot && log.last > 0 && chunk.offset === 0 && !chunk.isLast) {
+    if (this.#limits.discardsBeforeSnapshot && log.last > 0 && chunk.offset === 0 && !chunk.isLast) {
       // An acknowledgement may be waiting for these entries to become durable. The leader sends the chunk again.
       if (log.stable < log.last) return false;
       log.discard(snapshot);
     }
     const wanted = this.incomingSnapshot.take(from, term, chunk);
     if (wanted !== 'complete') {
-      this.#send(from, { type: 'snapshot-reply', index: snapshot.index, offset: wanted });
+      this.#send(from, { type: 'snapshot-reply', index: snapshot.index, offset: wanted }, term);
       return false;
     }
     log.restore(snapshot);

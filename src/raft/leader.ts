@@ -70,7 +70,6 @@ export class Leader {
   tick(): boolean {
     const { electionTicks, heartbeatTicks, broadcastsCommits } = this.#context.limits;
     this.#grants?.tick();
-    this.replication.tick();
     if (this.#transfer !== undefined) this.#tickTransfer(this.#transfer);
     const hasNewCommit = !broadcastsCommits && this.#context.log.commit > this.#announcedCommit;
     if (++this.#ticksSinceHeartbeat >= heartbeatTicks || hasNewCommit) this.#heartbeat();

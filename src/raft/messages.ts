@@ -22,10 +22,12 @@ export interface LeaseRequest {
  * - `vote` → `vote-reply`: RequestVote (§5.2). With `isTransfer` the leader itself requested the election, so the
  *   receiver votes although it hears the leader (thesis §3.10).
  * - `append` → `append-reply` or `append-refused`: AppendEntries (§5.3). A refusal carries the last position at which
- *   the logs can match.
+ *   the logs can match, and in `receiving` the index of a snapshot that a former leader is still sending.
  * - `heartbeat` → `heartbeat-reply`: asserts leadership. `round` confirms reads (ReadIndex, thesis §6.4). A member that
  *   has lost acknowledged entries replies with its `last` index, which version 0.2.0 ignores. With `sentMs` the leader
  *   asks for a promise (`lease.ts`). The reply repeats that time as `promised`, which 0.4.0 never does.
+ * - `neededAfter`, in `append` and `heartbeat`: some member lacks the committed entries after this index, so a possible
+ *   next leader should keep them. Version 0.6.0 ignores this and `receiving`.
  * - `lease`: grants the `request` in a heartbeat's reply. `commit` is the leader's commit index.
  * - `snapshot` → `snapshot-reply`, and `append-reply` to the last chunk: InstallSnapshot (§7) in chunks.
  * - `timeout-now`: the leader tells the receiver to campaign at once (thesis §3.10).
@@ -44,6 +46,7 @@ export type MessageBody =
       readonly prevIndex: number;
       readonly prevTerm: number;
       readonly commit: number;
+      readonly neededAfter?: number;
       readonly entries: readonly Entry[];
     }
   | { readonly type: 'append-reply'; readonly index: number }
@@ -52,8 +55,15 @@ export type MessageBody =
       readonly index: number;
       readonly hintIndex: number;
       readonly hintTerm: number;
+      readonly receiving?: number;
     }
-  | { readonly type: 'heartbeat'; readonly commit: number; readonly round: number; readonly sentMs?: number }
+  | {
+      readonly type: 'heartbeat';
+      readonly commit: number;
+      readonly round: number;
+      readonly sentMs?: number;
+      readonly neededAfter?: number;
+    }
   | {
       readonly type: 'heartbeat-reply';
       readonly round: number;
@@ -85,7 +95,7 @@ export type Message = MessageBody & {
   readonly from: MemberId;
   /** The receiver drops a message for another member, even a former member on the same node. */
   readonly to: MemberId;
-  /** The sender's current term, except in `pre-vote` and its reply. */
+  /** The sender's current term, except in `pre-vote`, `snapshot` and their replies. */
   readonly term: number;
 };
 

@@ -7,6 +7,14 @@ export interface EntryRun {
   readonly entries: readonly Entry[];
 }
 
+/** The entries that another member lacks. */
+export interface NeededEntries {
+  /** They follow this index. */
+  readonly after: number;
+  /** Whether a snapshot transfer of some other member may depend on them. */
+  readonly mayFollowSnapshot: boolean;
+}
+
 /** Committed entries right before those of the `Log`, which the host keeps outside memory for lagging followers. */
 export interface OlderEntries {
   /** Infinite if there are none. It may rise at any time. */

@@ -26,13 +26,18 @@ export class Progress {
   isActive = false;
   /** Whether to send an append even without new entries: the follower responds but lags. */
   isAppendDue = true;
+  /** The index of a snapshot from a former leader, until the follower has caught up after it. Otherwise 0. */
+  awaitedSnapshot = 0;
   readonly inflights: Inflights;
+  readonly #assumedMatch: number;
   #state: ProgressState = 'probe';
   #outgoing: OutgoingSnapshot | undefined;
   /** In state `probe`: a message is in flight. */
   #isProbing = false;
 
-  constructor(next: number, maxInflight: number) {
+  /** @param assumedMatch stands in for `match` in `position`, until the follower has accepted an append. */
+  constructor(next: number, maxInflight: number, assumedMatch = 0) {
+    this.#assumedMatch = assumedMatch;
     this.next = next;
     this.inflights = new Inflights(maxInflight);
   }
@@ -43,6 +48,11 @@ export class Progress {
 
   get outgoing(): OutgoingSnapshot | undefined {
     return this.#outgoing;
+  }
+
+  /** The follower may need the entries after this index. */
+  get position(): number {
+    return Math.max(this.match, this.#outgoing?.snapshot.index ?? this.awaitedSnapshot) || this.#assumedMatch;
   }
 
   /** Whether an append may be sent now. */
@@ -94,7 +104,14 @@ export class Progress {
     this.isAppendDue = true;
   }
 
+  /** A former leader is sending the snapshot at `index`. A probe after each heartbeat shows when it has arrived. */
+  awaitsSnapshot(index: number): void {
+    this.awaitedSnapshot = index;
+    this.next = Math.max(index, this.match) + 1;
+  }
+
   needsSnapshot(outgoing: OutgoingSnapshot): void {
+    this.awaitedSnapshot = 0;
     this.#enter('snapshot');
     this.#outgoing = outgoing;
   }

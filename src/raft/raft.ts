@@ -7,6 +7,7 @@ import { Follower } from './follower.ts';
 import { Leader } from './leader.ts';
 import { Log } from './log.ts';
 import type { Message, MessageBody, MessageOf } from './messages.ts';
+import type { NeededEntries } from './older-entries.ts';
 import {
   type DurableState,
   limitsOf,
@@ -19,7 +20,7 @@ import { PendingReads } from './pending-reads.ts';
 import { PROPOSAL_WINDOW, Proposals } from './proposals.ts';
 import type { Refusal, Submission } from './refusal.ts';
 import { BOOTSTRAP_TERM, type SnapshotMeta } from './snapshot.ts';
-import type { OutgoingSnapshot } from './snapshot-transfer.ts';
+import { SnapshotSender } from './snapshot-sender.ts';
 
 /**
  * One member of a Raft group as a pure state machine: messages and ticks in, effects out. `effects.ts` defines their
@@ -40,7 +41,9 @@ export class Raft {
   readonly #election: Election;
   /** Only while this member is the leader. */
   #leader: Leader | undefined;
-  readonly #transfers = new Map<MemberId, OutgoingSnapshot>();
+  /** The latest leader that this member knows of, in any term. */
+  #lastLeader: MemberId | undefined;
+  readonly #snapshots: SnapshotSender;
   readonly #follower: Follower;
   readonly #proposals: Proposals;
   readonly #reads = new PendingReads();
@@ -59,21 +62,17 @@ export class Raft {
     this.#limits = limitsOf(options);
     this.#ports = ports;
     this.#log = new Log(snapshot, entriesAfter(snapshot, entries), applied, hardState.floor);
+    const send = this.#send.bind(this);
     this.#election = new Election(this.id, this.#log, hardState, this.#limits.electionTicks, {
       random: ports.random,
-      send: (to, body, term) => this.#send(to, body, term),
+      send,
       isPromised: () => ports.lease?.isPromised === true,
       won: () => this.#becomeLeader(),
       leaderChanged: leader => this.#onLeaderChanged(leader),
     });
     this.#persistedHardState = hardState;
-    this.#follower = new Follower(
-      options.actor,
-      this.#log,
-      ports.lease,
-      this.#limits.discardsBeforeSnapshot,
-      (to, body) => this.#send(to, body),
-    );
+    this.#follower = new Follower(options.actor, this.#log, ports.lease, this.#limits, send);
+    this.#snapshots = new SnapshotSender(ports.snapshots, this.#limits, send);
     this.#proposals = new Proposals(options.actor);
     // An earlier process of this member may have made a promise.
     if (hardState.term > BOOTSTRAP_TERM && !this.#log.configurations.latest.isOnlyVoter(this.id))
@@ -121,6 +120,13 @@ export class Raft {
   /** On a leader: the last entry that the member is known to have on disk, equal to the leader's. Otherwise 0. */
   matchOf(member: MemberId): number {
     return this.#leader?.replication.matchOf(member) ?? 0;
+  }
+
+  /** What the host should keep for other members. A follower keeps what its leader does, as far as it has that. */
+  get neededEntries(): readonly NeededEntries[] {
+    if (this.#leader !== undefined) return this.#leader.replication.neededEntries;
+    const first = Math.min(this.#log.first, this.#ports.older?.first ?? this.#log.first);
+    return [{ after: Math.max(this.#follower.neededAfter, first - 1), mayFollowSnapshot: true }];
   }
 
   // Requests
@@ -280,7 +286,10 @@ export class Raft {
       this.#advanceLeader();
       // Undefined if it has stepped down.
       this.#leader?.flush();
-    } else if (this.leaderId !== undefined) this.#forwardToLeader(this.leaderId);
+    } else {
+      this.#snapshots.flush();
+      if (this.leaderId !== undefined) this.#forwardToLeader(this.leaderId);
+    }
   }
 
   #forwardToLeader(leader: MemberId): void {
@@ -311,6 +320,9 @@ export class Raft {
 
   tick(): void {
     this.#proposals.tick();
+    this.#snapshots.tick();
+    // While this member's disk holds back the acknowledgements, the sender's silence means nothing.
+    if (this.#outstanding === undefined) this.#follower.incomingSnapshot.tick();
     this.#reads.tick(this.#limits.heartbeatTicks);
     if (this.#leader === undefined) this.#election.tick();
     else if (!this.#leader.tick()) this.#election.becomeFollower(this.term, undefined);
@@ -327,6 +339,8 @@ export class Raft {
   receive(message: Message): void {
     const { from, to, term } = message;
     if (to !== this.id || from === this.id) return;
+    if (message.type === 'snapshot-reply') this.#snapshots.onSnapshotReply(message);
+    if (message.type === 'snapshot' && this.#continuesTransfer(message)) return this.#onSnapshot(message);
     if (term < this.term) return this.#replyStaleTerm(message);
     if (term > this.term && !this.#election.onLaterTerm(message)) return;
     if (message.type === 'pre-vote') this.#election.onPreVote(message);
@@ -334,6 +348,12 @@ export class Raft {
     else if (this.#leader === undefined) this.#stepFollower(message);
     else this.#stepLeader(this.#leader, message);
     this.#advanceLeader();
+  }
+
+  /** Such a chunk may come from a former leader, so it neither needs the current term nor says who leads. */
+  #continuesTransfer({ from, term, chunk }: MessageOf<'snapshot'>): boolean {
+    if (term > this.term || this.#leader !== undefined) return false;
+    return this.#follower.incomingSnapshot.isContinuedBy(from, term, chunk);
   }
 
   /** Tells the sender of an outdated request the current term (§5.1). Outdated replies are dropped. */
@@ -384,8 +404,9 @@ export class Raft {
         return this.#follower.onHeartbeat(message);
       case 'snapshot':
         this.#election.heardFromLeader(message.from);
-        if (this.#follower.onSnapshot(message)) this.#proposals.snapshotInstalled(message.chunk.snapshot.term);
-        return;
+        return this.#onSnapshot(message);
+      case 'append-reply':
+        return this.#snapshots.onAppendReply(message);
       case 'timeout-now':
         if (message.from === this.leaderId) this.#election.onTimeoutNow();
         return;
@@ -396,6 +417,10 @@ export class Raft {
       case 'forward-refused':
         return this.#onForwardRefused(message);
     }
+  }
+
+  #onSnapshot(message: MessageOf<'snapshot'>): void {
+    if (this.#follower.onSnapshot(message)) this.#proposals.snapshotInstalled(message.chunk.snapshot.term);
   }
 
   #onReadReply({ origin, number, index }: MessageOf<'read-reply'>): void {
@@ -414,18 +439,20 @@ export class Raft {
       term: this.term,
       log: this.#log,
       limits: this.#limits,
-      snapshots: this.#ports.snapshots,
+      snapshots: this.#snapshots,
       older: this.#ports.older,
-      transfers: this.#transfers,
+      predecessor: this.#lastLeader,
       lease: this.#ports.lease,
       complete: data => this.#ports.complete?.(data) ?? data,
       send: (to, body) => this.#send(to, body),
     });
+    this.#lastLeader = this.id;
     this.#reads.resend();
   }
 
   #onLeaderChanged(leader: MemberId | undefined): void {
     this.#leader = undefined;
+    this.#lastLeader = leader ?? this.#lastLeader;
     if (leader !== undefined) this.#reads.resend();
   }
 

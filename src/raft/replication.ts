@@ -1,10 +1,9 @@
 import type { MemberId } from './configuration.ts';
-import { entryBytes } from './entry.ts';
+import { type Entry, entryBytes } from './entry.ts';
 import type { LeaderContext } from './leader-context.ts';
 import type { MessageOf } from './messages.ts';
-import type { EntryRun } from './older-entries.ts';
+import type { EntryRun, NeededEntries } from './older-entries.ts';
 import { Progress } from './progress.ts';
-import { OutgoingSnapshot } from './snapshot-transfer.ts';
 
 const MAX_PROBE_BYTES = 1 << 20;
 /** The limit on messages in flight with older entries, whose memory is in addition to the log's. Oversized ones count more. */
@@ -28,14 +27,16 @@ export class Replication {
 
   /** Starts tracking new members and drops removed ones. */
   applyConfiguration(): void {
-    const { id, log, limits, transfers } = this.#context;
+    const { id, log, limits, snapshots, predecessor } = this.#context;
     const { latest } = log.configurations;
     for (const member of latest.members()) {
       if (member === id || this.#followers.has(member)) continue;
-      this.#followers.set(member, new Progress(log.last + 1, limits.maxInflight));
+      // The older entries may have been kept for any member but the last leader.
+      const first = member === predecessor ? log.first : this.#first;
+      this.#followers.set(member, new Progress(log.last + 1, limits.maxInflight, first - 1));
     }
     for (const member of this.#followers.keys()) if (!latest.isMember(member)) this.#followers.delete(member);
-    for (const member of transfers.keys()) if (!latest.isMember(member)) transfers.delete(member);
+    snapshots.applyConfiguration(latest);
   }
 
   progressOf(member: MemberId): Progress | undefined {
@@ -46,6 +47,23 @@ export class Replication {
   matchOf(member: MemberId): number {
     const { id, log } = this.#context;
     return member === id ? log.stable : (this.#followers.get(member)?.match ?? 0);
+  }
+
+  /** For each follower. */
+  get neededEntries(): readonly NeededEntries[] {
+    return Array.from(this.#followers.values(), ({ position, awaitedSnapshot }) => ({
+      after: position,
+      mayFollowSnapshot: awaitedSnapshot > 0,
+    }));
+  }
+
+  /** The position of the slowest follower that can catch up from the log; undefined if it has all committed entries. */
+  get #retention(): { readonly neededAfter: number } | undefined {
+    const { commit } = this.#context.log;
+    let neededAfter = commit;
+    for (const { position } of this.#followers.values())
+      if (position < neededAfter && position + 1 >= this.#first) neededAfter = position;
+    return neededAfter < commit ? { neededAfter } : undefined;
   }
 
   /**
@@ -73,10 +91,6 @@ export class Replication {
     return log.termAt(index) === term;
   }
 
-  tick(): void {
-    for (const { outgoing } of this.#followers.values()) outgoing?.tick();
-  }
-
   /** Whether a majority has responded since the last call. */
   checkQuorum(): boolean {
     const { id, log } = this.#context;
@@ -93,14 +107,18 @@ export class Replication {
     if (progress === undefined || index > this.#context.log.last) return;
     progress.isActive = true;
     progress.accepted(index);
-    if (progress.state !== 'snapshot') this.#context.transfers.delete(from);
+    if (progress.state !== 'snapshot') this.#context.snapshots.end(from);
+    if (progress.awaitedSnapshot > 0 && index >= this.#context.log.snapshot.index) progress.awaitedSnapshot = 0;
   }
 
-  onAppendRefused({ from, index, hintIndex, hintTerm }: MessageOf<'append-refused'>): void {
+  onAppendRefused({ from, index, hintIndex, hintTerm, receiving }: MessageOf<'append-refused'>): void {
     const progress = this.#followers.get(from);
     if (progress === undefined) return;
     progress.isActive = true;
-    const hint = this.#context.log.latestPossibleMatch({ index: hintIndex, term: hintTerm });
+    const { log } = this.#context;
+    if (receiving !== undefined && receiving <= log.last && progress.state === 'probe')
+      return progress.awaitsSnapshot(receiving);
+    const hint = log.latestPossibleMatch({ index: hintIndex, term: hintTerm });
     progress.refused(index, hint.index);
   }
 
@@ -108,14 +126,12 @@ export class Replication {
     const progress = this.#followers.get(from);
     if (last !== undefined) progress?.lost(last);
     progress?.onHeartbeatReply(this.#context.log.last);
-    progress?.outgoing?.onHeartbeatReply(this.#context.limits.electionTicks);
+    progress?.outgoing?.retry(this.#context.limits.electionTicks);
   }
 
-  onSnapshotReply({ from, index, offset }: MessageOf<'snapshot-reply'>): void {
+  onSnapshotReply({ from }: MessageOf<'snapshot-reply'>): void {
     const progress = this.#followers.get(from);
-    if (progress === undefined) return;
-    progress.isActive = true;
-    if (progress.outgoing?.snapshot.index === index) progress.outgoing.wanted(offset);
+    if (progress !== undefined) progress.isActive = true;
   }
 
   /** Records that the follower is waiting to learn that `index` is committed. */
@@ -132,6 +148,7 @@ export class Replication {
         commit: Math.min(match, log.commit),
         round,
         ...(sentMs !== undefined && { sentMs }),
+        ...this.#retention,
       });
   }
 
@@ -144,18 +161,18 @@ export class Replication {
   }
 
   #sendAppends(member: MemberId, progress: Progress): void {
-    const { log, send } = this.#context;
+    const { log, term, snapshots, send } = this.#context;
     while (progress.canSend && this.#isDue(progress)) {
       if (progress.next < this.#first)
-        return progress.needsSnapshot(this.#resumeTransfer(member) ?? this.#beginTransfer(member));
+        return progress.needsSnapshot(
+          snapshots.resume(member, term, this.#first) ?? snapshots.begin(member, term, log.snapshot),
+        );
       const run = this.#nextEntries(member, progress);
       if (run === undefined) return;
       const { prevTerm, entries: next } = run;
-      // A probe is repeated at every heartbeat, so it does not carry an oversized entry.
-      const isTooLarge = progress.state === 'probe' && next.length === 1 && entryBytes(next[0]!) > MAX_PROBE_BYTES;
-      const entries = isTooLarge ? [] : next;
+      const entries = progress.state === 'probe' && !fitsProbe(progress, next) ? [] : next;
       const prevIndex = progress.next - 1;
-      send(member, { type: 'append', prevIndex, prevTerm, commit: log.commit, entries });
+      send(member, { type: 'append', prevIndex, prevTerm, commit: log.commit, ...this.#retention, entries });
       progress.sent(prevIndex + entries.length, log.commit);
     }
   }
@@ -186,37 +203,20 @@ export class Replication {
     return progress.sentCommit < advertisedCommit;
   }
 
-  #beginTransfer(member: MemberId): OutgoingSnapshot {
-    const { log, transfers } = this.#context;
-    const outgoing = new OutgoingSnapshot(log.snapshot);
-    transfers.set(member, outgoing);
-    return outgoing;
-  }
-
-  /** @returns the transfer of an earlier term, if the log still has the entries after its snapshot. */
-  #resumeTransfer(member: MemberId): OutgoingSnapshot | undefined {
-    const outgoing = this.#context.transfers.get(member);
-    if (outgoing === undefined || outgoing.snapshot.index + 1 < this.#first) return undefined;
-    outgoing.resume();
-    return outgoing;
-  }
-
   #sendChunks(member: MemberId, progress: Progress): void {
-    const { log, limits, snapshots, send } = this.#context;
+    const { log, term, snapshots } = this.#context;
+    if (snapshots.sendChunks(member)) return;
     const outgoing = progress.outgoing!;
-    const { snapshot } = outgoing;
-    while (outgoing.isDue && outgoing.bytesInTick < limits.snapshotBytesPerTick) {
-      const { offset } = outgoing;
-      const chunk = snapshots.read(snapshot.index, offset, limits.snapshotChunkBytes, member);
-      if (chunk === undefined) {
-        // A newer snapshot has replaced this one. If it is not durable yet, the follower gets it later.
-        if (snapshot.index < log.snapshot.index) progress.needsSnapshot(this.#beginTransfer(member));
-        // Otherwise it is encoded again. Waiting at a later offset would send nothing, even after the follower restarts.
-        else outgoing.restart();
-        return outgoing.wait();
-      }
-      send(member, { type: 'snapshot', chunk: { snapshot, offset, ...chunk } });
-      outgoing.sent(chunk);
-    }
+    // A newer snapshot has replaced this one. If it is not durable yet, the follower gets it later.
+    if (outgoing.snapshot.index < log.snapshot.index)
+      progress.needsSnapshot(snapshots.begin(member, term, log.snapshot));
+    // Otherwise it is encoded again. Waiting at a later offset would send nothing, even after the follower restarts.
+    else outgoing.restart();
+    outgoing.wait();
   }
+}
+
+/** A probe is repeated at every heartbeat, so it carries no oversized entry, and none while a snapshot is in transit. */
+function fitsProbe({ awaitedSnapshot }: Progress, entries: readonly Entry[]): boolean {
+  return awaitedSnapshot === 0 && (entries.length !== 1 || entryBytes(entries[0]!) <= MAX_PROBE_BYTES);
 }

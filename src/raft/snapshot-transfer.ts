@@ -1,6 +1,10 @@
 import type { MemberId } from './configuration.ts';
 import type { ChunkData, SnapshotChunk, SnapshotMeta } from './snapshot.ts';
 
+/** A former leader and its receiver wait for each other for at most this many election timeouts. */
+export const MAX_SILENT_TIMEOUTS = 20;
+const MIN_SILENT_TIMEOUTS = 2;
+
 /**
  * The receiving side of InstallSnapshot (§7). A chunk of another snapshot restarts the transfer. So does a chunk of the
  * same snapshot from another leader, because two members may encode the same state differently.
@@ -15,6 +19,28 @@ export class IncomingSnapshot {
   #snapshot: SnapshotMeta | undefined;
   #offset = 0;
   readonly #chunks: SnapshotChunk[] = [];
+  /** Ticks from the first chunk to the latest, and since then. */
+  #activeTicks = 0;
+  #silentTicks = 0;
+
+  tick(): void {
+    this.#silentTicks++;
+  }
+
+  /** Whether this is a later chunk of the transfer in progress. */
+  isContinuedBy(from: MemberId, term: number, { snapshot, offset }: SnapshotChunk): boolean {
+    return offset > 0 && from === this.#from && term >= this.#term && snapshot.index === this.#snapshot?.index;
+  }
+
+  /**
+   * The index of the snapshot that another member than the leader is sending; undefined if there is none, or it has
+   * stalled. The sender may be dead, so a pause is worth only as much time as the transfer has taken.
+   */
+  indexFromOtherThan(leader: MemberId, electionTicks: number): number | undefined {
+    const timeouts = Math.min(Math.max(MIN_SILENT_TIMEOUTS, this.#activeTicks / electionTicks), MAX_SILENT_TIMEOUTS);
+    const isAdvancing = this.#offset > 0 && this.#silentTicks < timeouts * electionTicks;
+    return isAdvancing && leader !== this.#from ? this.#snapshot?.index : undefined;
+  }
 
   /** Accepts the chunk if it is the next one. @returns the offset of the next chunk, or `complete`. */
   take(from: MemberId, term: number, chunk: SnapshotChunk): number | 'complete' {
@@ -28,6 +54,8 @@ export class IncomingSnapshot {
     this.#term = term;
     if (offset !== this.#offset) return this.#offset;
     this.#chunks.push(chunk);
+    this.#activeTicks = offset === 0 ? 0 : this.#activeTicks + this.#silentTicks;
+    this.#silentTicks = 0;
     this.#offset += data.length;
     if (!isLast) return this.#offset;
     this.#snapshot = undefined;
@@ -106,8 +134,12 @@ export class OutgoingSnapshot {
     if (this.#inFlight.length > 0) this.#idleTicks++;
   }
 
-  /** @param minTicks the shortest timeout after which the chunks in flight count as lost. */
-  onHeartbeatReply(minTicks: number): void {
+  /**
+   * Call this often while the follower is alive.
+   *
+   * @param minTicks the shortest timeout after which the chunks in flight count as lost.
+   */
+  retry(minTicks: number): void {
     this.#isWaiting = false;
     const timeoutTicks = Math.min(Math.max(minTicks, this.#timeoutTicks), MAX_BACKOFF * minTicks);
     if (this.#idleTicks < timeoutTicks) return;

@@ -152,6 +152,35 @@ describe('A follower that needs compacted entries', () => {
     expect(group.peer('c').disk.image).toEqual(group.peer('b').disk.image);
   });
 
+  it.each([
+    [100, 8],
+    [800, 2],
+    [1_900, 1],
+  ])('has older entries of %i bytes in flight %i at a time', (bytes, count) => {
+    const group = new Group(['a', 'b', 'c'], { limits: { ...TIGHT_LIMITS, maxInflight: 64 } });
+    group.start(group.peer('a'), {
+      first: 2,
+      read: from => ({ prevTerm: log.termAt(from - 1)!, entries: log.slice(from, from) }),
+    });
+    const { log } = group.raft('b');
+    group.raft('a').campaign();
+    group.run(1);
+    for (let i = 0; i < 20; i++) {
+      group.raft('a').propose(Buffer.alloc(bytes));
+      group.run(1, ({ to }) => to === 'c');
+    }
+    group.compact(group.peer('a'));
+    let most = 0;
+    group.run(4, message => {
+      most = Math.max(
+        most,
+        [message, ...group.wire].filter(each => each.type === 'append' && each.entries.length > 0).length,
+      );
+      return false;
+    });
+    expect([most, commands(group.peer('c'))]).toEqual([count, 20]);
+  });
+
   it('and has them after all only commits them', () => {
     const group = behind();
     const peer = group.peer('b');

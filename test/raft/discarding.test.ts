@@ -57,6 +57,28 @@ describe('A follower that has discarded its log for a snapshot', () => {
     expect(group.peer('c').machine.commands).toHaveLength(13);
   });
 
+  it('gets the rest from the former leader, and the later entries from the new one', () => {
+    const group = interrupted();
+    group.raft('a').transferLeadership('b');
+    group.run(2, isLaterChunk);
+    commit(group, 'b', 2, isLaterChunk);
+    group.compact(group.peer('b'), 3);
+    group.run(20);
+    expect(group.peer('c').disk.image).toEqual(group.peer('a').disk.image);
+    expect([group.raft('c').leaderId, group.peer('c').machine.commands.length]).toEqual(['b', 14]);
+  });
+
+  it('starts again if the new leader lacks the later entries, and the former leader gives up', () => {
+    const group = interrupted();
+    group.raft('a').transferLeadership('b');
+    group.run(2, isLaterChunk);
+    group.compact(group.peer('b'));
+    group.run(2, ({ type, from }) => type === 'snapshot' && from === 'a');
+    expect(group.peer('c').disk.image).toEqual(group.peer('b').disk.image);
+    group.run(200);
+    group.run(400, ({ type }) => type === 'snapshot' && expect.fail('a chunk was sent'));
+  });
+
   it('does not campaign, but notices that its leader is gone', () => {
     const group = interrupted();
     group.raft('c').campaign();

@@ -6,6 +6,7 @@ import type { Decision, Effects, HardState } from '../../src/raft/effects.ts';
 import type { Entry } from '../../src/raft/entry.ts';
 import { Lease } from '../../src/raft/lease.ts';
 import type { Message } from '../../src/raft/messages.ts';
+import type { OlderEntries } from '../../src/raft/older-entries.ts';
 import type { RaftLimits } from '../../src/raft/options.ts';
 import { Raft } from '../../src/raft/raft.ts';
 import { bootstrapSnapshot, EMPTY_SNAPSHOT, type SnapshotMeta } from '../../src/raft/snapshot.ts';
@@ -142,7 +143,7 @@ export class Group {
     return leaders.sort((a, b) => b.raft!.term - a.raft!.term)[0];
   }
 
-  start(peer: Peer): void {
+  start(peer: Peer, older?: OlderEntries): void {
     const { disk } = peer;
     peer.starts++;
     peer.actor = `${peer.id}#${peer.starts}`;
@@ -152,6 +153,7 @@ export class Group {
       { id: peer.id, actor: peer.actor, limits: this.limits },
       {
         random: this.random,
+        older,
         ...(peer.clock && { lease: new Lease(peer.clock, true) }),
         snapshots: {
           read: (index, offset, maxBytes) => {

@@ -41,7 +41,7 @@ it('A late acknowledgement repeats at most one window of a snapshot', () => {
   const duplicates = countDuplicates((sender, step) => {
     for (let i = 0; step === 20 && i < TIMEOUT_TICKS; i++) {
       sender.tick();
-      sender.onHeartbeatReply(TIMEOUT_TICKS);
+      sender.retry(TIMEOUT_TICKS);
     }
   });
   expect(duplicates).toBeGreaterThan(0);
@@ -50,7 +50,7 @@ it('A late acknowledgement repeats at most one window of a snapshot', () => {
 
 it('The heartbeats of many reads repeat no chunk of a snapshot', () => {
   const duplicates = countDuplicates(sender => {
-    for (let i = 0; i < 100; i++) sender.onHeartbeatReply(TIMEOUT_TICKS);
+    for (let i = 0; i < 100; i++) sender.retry(TIMEOUT_TICKS);
   });
   expect(duplicates).toBe(0);
 });
@@ -65,7 +65,7 @@ it.each([
     for (const transfer of transfers) {
       // Heartbeats overtake the chunks.
       transfer.sender.tick();
-      transfer.sender.onHeartbeatReply(TIMEOUT_TICKS);
+      transfer.sender.retry(TIMEOUT_TICKS);
       for (const reply of transfer.send()) link.push([transfer, reply]);
     }
     if (tick % ticksPerChunk !== 0) continue;

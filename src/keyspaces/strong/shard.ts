@@ -192,7 +192,6 @@ export class Shard {
       needsGrant: () => this.#supervisor.check(),
       killed: script => this.#supervisor.killed(script),
       appliedByMembers: () => this.#voters.status.members,
-      isReachable: member => this.#voters.isReachable(nodeOfActor(member)),
       later: action => host.later(action),
       members: () => this.group.configuration?.members().map(nodeOfActor) ?? this.#voters.nodes,
       versionOf: name => this.#versionOf(name),

@@ -21,6 +21,7 @@ import {
 import { SpilledLog } from '../../../raft-host/spilled-log.ts';
 import { bytesOf, type Request } from '../../strong-request.ts';
 import { type ScriptStatus, statusOf } from '../long-scripts/script-status.ts';
+import type { MemberStatus } from '../messages.ts';
 import {
   type Batch,
   type BatchDone,
@@ -38,7 +39,7 @@ import { entryAt, LifeCycle } from './life-cycle.ts';
 import { LogClock } from './log-clock.ts';
 import { LogCompaction, snapshotAt } from './log-compaction.ts';
 import { DEFAULT_LOG_LIMITS } from './log-limits.ts';
-import { LogRetention, type RetentionPorts } from './log-retention.ts';
+import { LogRetention } from './log-retention.ts';
 import { MemberKeys } from './member-keys.ts';
 import { type LimitPorts, MemberLimits } from './member-limits.ts';
 import { Reads } from './reads.ts';
@@ -62,13 +63,15 @@ const LIMITS: Partial<RaftLimits> = {
 /** A follower that catches up accepts no more while it has this much to apply. */
 const MAX_UNAPPLIED_BYTES = 16 << 20;
 
-export interface GroupPorts extends MemberPorts, ScriptEvents, VersionPorts, LimitPorts, RetentionPorts {
+export interface GroupPorts extends MemberPorts, ScriptEvents, VersionPorts, LimitPorts {
   readonly clock: Clock;
   /** The keyspace's memory limit on this node in bytes; 0 means unlimited. */
   limitBytes(): number;
   /** `reads: local`. */
   readonly usesLeases: boolean;
   readonly heartbeatTicks: number;
+  /** The members and their progress, as the leader last reported it. */
+  appliedByMembers(): readonly MemberStatus[];
   makeMachine(): StateMachine;
   /** Entries have been applied, and the keys can be read. */
   applied(): void;
@@ -128,7 +131,7 @@ export class Group extends RaftMember<BatchResult> {
     const applier = this.#makeApplier(ports);
     this.#applier = applier;
     this.gaps = new EntryGaps(applier);
-    this.retention = new LogRetention(this, keys, logLimits, ports);
+    this.retention = new LogRetention(this, keys, logLimits);
     this.compaction = new LogCompaction(this, keys, logLimits);
     this.reads = new Reads(this, applier, {
       localReadIndex: () => this.localReadIndex(),

@@ -286,7 +286,7 @@ export class Voters {
 
   #moveLeader(living: readonly VoterCandidate[], topology: Topology, nowMs: number): void {
     const { id, configuration, raft } = this.#group;
-    // Another leader would start the snapshot again.
+    // Only the sender can throttle writes to the pace of its snapshot.
     if (this.#group.isSendingSnapshot) return;
     const voting = living.filter(each => configuration!.isVoter(each.id) && !this.#reports.get(each.name)?.isStopping);
     const planned = voting.find(({ name }) => name === this.#planned[0]);

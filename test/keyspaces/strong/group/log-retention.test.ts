@@ -2,10 +2,10 @@ import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { Group } from '../../../../src/keyspaces/strong/group/group.ts';
 import { DEFAULT_LOG_LIMITS, logLimitsWithin, maxLogBytes } from '../../../../src/keyspaces/strong/group/log-limits.ts';
 import { MemberKeys } from '../../../../src/keyspaces/strong/group/member-keys.ts';
-import { Voters } from '../../../../src/keyspaces/strong/group/voters.ts';
 import { StrongEngine } from '../../../../src/keyspaces/strong/strong-engine.ts';
 import { Reservation, WorkingMemory } from '../../../../src/lib/working-memory.ts';
 import type { EngineFactory } from '../../../../src/node/make-engines.ts';
+import { OutgoingSnapshot } from '../../../../src/raft/snapshot-transfer.ts';
 import { SimulatedScratch } from '../../../../src/sim/disk/simulated-scratch.ts';
 import { linkAll, Nodes } from '../../../node/test-nodes.ts';
 import { SLOW } from '../../../support/long.ts';
@@ -33,8 +33,8 @@ function filled(policy = ON_DISK, valueBytes = 20_000) {
   const groupOf = (name: string) => engines.get(name)!.databases.get(policy.db)!.group;
   const leader = groupSeenBy(nodes, 'n1').leader!;
   const [follower, other] = NAMES.filter(name => name !== leader) as [string, string];
-  const client = new StrongClient(nodes, leader);
-  const write = (count: number): void => {
+  const write = (count: number, through = leader): void => {
+    const client = new StrongClient(nodes, through);
     for (let i = 0; i < count; i++)
       expect(client.call(['SET', `k${i % KEYS}`, 'x'.repeat(valueBytes)])).toBe('+OK\r\n');
   };
@@ -43,7 +43,12 @@ function filled(policy = ON_DISK, valueBytes = 20_000) {
   onTestFinished(() => void vi.restoreAllMocks());
   write(KEYS);
   return {
-    ...{ nodes, limits, groupOf, leader, follower, other, write, files },
+    ...{ nodes, limits, groupOf, leader, follower, other, write, files, start },
+    moveLeader(to: string): void {
+      groupOf(groupSeenBy(nodes, to).leader!).transferLeadership(groupOf(to).id);
+      nodes.advance(200);
+      expect(groupOf(to).leads).toBe(true);
+    },
     spilledBytesOf: (name: string): number => groupOf(name).retention.spilled!.bytesAfter(0),
     miss(count: number): void {
       nodes.crash(follower);
@@ -86,6 +91,16 @@ describe('A follower that was down', () => {
     expect([catchUp(), spilledBytesOf(leader), spilledBytesOf(other)]).toEqual([0, 0, 0]);
   });
 
+  it('reports that it lags until it has caught up', SLOW, () => {
+    const { nodes, follower, miss, restart, catchUp } = filled();
+    const lags = (): boolean => new StrongClient(nodes, follower).call('COTERIE GROUPS').includes('lagging');
+    miss(5);
+    nodes.lost = ({ to, isInLongLane }) => to === follower && isInLongLane;
+    restart();
+    nodes.advance(1_000);
+    expect([lags(), catchUp(), lags()]).toEqual([true, 0, false]);
+  });
+
   it('gets it from the next leader too', SLOW, () => {
     const { nodes, leader, other, miss, restart, catchUp } = filled();
     miss(30);
@@ -94,19 +109,32 @@ describe('A follower that was down', () => {
     expect(catchUp()).toBe(0);
   });
 
-  it('is still provided for if it reports less progress after its restart than before', SLOW, () => {
-    const { nodes, follower, other, miss, restart, spilledBytesOf } = filled();
-    nodes.advance(2_000);
-    miss(30);
+  it('gets it from the next leader although it already lagged when it stopped', SLOW, () => {
+    const { nodes, follower, other, write, miss, moveLeader, restart, catchUp } = filled();
     nodes.lost = ({ to, isInLongLane }) => to === follower && isInLongLane;
-    const { reported } = Voters.prototype;
-    vi.spyOn(Voters.prototype, 'reported').mockImplementation(function (this: Voters, from, report) {
-      reported.call(this, from, from === follower ? { ...report, applied: 0 } : report);
-    });
-    const before = spilledBytesOf(other);
+    write(15);
+    miss(10);
+    moveLeader(other);
+    write(10);
     restart();
-    nodes.advance(2_000);
-    expect(spilledBytesOf(other)).toBe(before);
+    expect(catchUp()).toBe(0);
+  });
+
+  it('needs no snapshot in a rolling restart, with changes of leader while it is down', SLOW, () => {
+    const { nodes, leader, follower, other, start, write, moveLeader, catchUp } = filled();
+    for (const name of [leader, follower, other]) {
+      const peers = NAMES.filter(each => each !== name);
+      nodes.crash(name);
+      nodes.advance(3_000);
+      for (const next of [...peers, ...peers]) {
+        moveLeader(next);
+        write(9, next);
+      }
+      start(name);
+      for (const peer of peers) nodes.link(name, peer);
+      nodes.advance(1_000);
+    }
+    expect(catchUp()).toBe(0);
   });
 
   it('gets it although a whole window of messages is lost', SLOW, () => {
@@ -151,6 +179,37 @@ describe('A follower that was down', () => {
     expect(catchUp()).toBe(0);
   });
 });
+
+it.each([ON_DISK, STRONG])(
+  'A snapshot is sent once despite changes of leader, with durability $durability',
+  SLOW,
+  policy => {
+    const { nodes, leader, follower, other, groupOf, write, moveLeader, catchUp } = filled(policy, 100_000);
+    nodes.lost = ({ to, isInLongLane }) => to === follower && isInLongLane;
+    write(KEYS + 20);
+    nodes.lost = () => false;
+    let nextMs = 0;
+    // One chunk in 400 ms.
+    vi.spyOn(OutgoingSnapshot.prototype, 'tick').mockImplementation(function (this: OutgoingSnapshot) {
+      if (nodes.nowMs < nextMs) return;
+      nextMs = nodes.nowMs + 400;
+      this.bytesInTick = 0;
+    });
+    const { sent } = OutgoingSnapshot.prototype;
+    vi.spyOn(OutgoingSnapshot.prototype, 'sent').mockImplementation(function (this: OutgoingSnapshot, chunk) {
+      sent.call(this, chunk);
+      this.bytesInTick = Number.POSITIVE_INFINITY;
+    });
+    for (let i = 0; i < 100 && !groupOf(follower).hasDiscardedKeys; i++) nodes.advance(50);
+    for (const next of [other, leader, other]) {
+      write(5);
+      moveLeader(next);
+    }
+    write(5);
+    expect(groupOf(follower).hasDiscardedKeys).toBe(true);
+    expect(catchUp()).toBe(1);
+  },
+);
 
 describe('The entries after a snapshot in transit', SLOW, () => {
   it('wait on the disk', () => {
