@@ -36,6 +36,11 @@ export interface RdbKey {
 
 const MAGIC = /^(?:REDIS(\d{4})|VALKEY(\d{3}))$/;
 
+export const HEADER_BYTES = 9;
+/** Older files end without a checksum. */
+export const FIRST_WITH_CHECKSUM = 5;
+export const CHECKSUM_BYTES = 8;
+
 /** Valkey 9 numbers its formats from here, and gives the type bytes from `FIRST_FORKED_TYPE` on its own meanings. */
 export const FIRST_VALKEY_VERSION = 80;
 /** A hash with fields that expire, which is the only one so far. */
@@ -65,11 +70,18 @@ const EXPIRY_SECONDS = 253;
 export const DATABASE = 254;
 export const END = 255;
 
+/** Undefined if this is not the header of an RDB file. */
+export function versionIn(header: Buffer): number | undefined {
+  const match = MAGIC.exec(header.toString('latin1'));
+  return match === null ? undefined : Number(match[1] ?? match[2]);
+}
+
 /** Reads the file header. @returns the RDB version. */
 export function readHeader(input: RdbInput): number {
-  const magic = input.raw(9).toString('latin1');
-  const match = MAGIC.exec(magic);
-  if (match !== null) return Number(match[1] ?? match[2]);
+  const header = input.raw(HEADER_BYTES);
+  const version = versionIn(header);
+  if (version !== undefined) return version;
+  const magic = header.toString('latin1');
   throw new RdbFormatError(`an RDB file begins with REDIS, but this one with ${JSON.stringify(magic)}`);
 }
 

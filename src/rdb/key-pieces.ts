@@ -3,9 +3,9 @@ import { COLLECTION_ENCODINGS, type CollectionEncoding } from './encodings.ts';
 import { expiringHashEncoding } from './expiring-hashes.ts';
 import { FIRST_VALKEY_VERSION } from './file-items.ts';
 import type { RdbInput } from './rdb-input.ts';
-import type { RdbOutput } from './rdb-output.ts';
+import { RdbOutput } from './rdb-output.ts';
 import { isStream, isStreamOfRedis8, readProducers, readStreamGroup, readStreamState } from './streams.ts';
-import { countOf, ENCODING } from './value-output.ts';
+import { ENCODING } from './value-output.ts';
 
 /*
  * The keys of an RDB file, cut into pieces of bounded size without being decoded. The format is part of log version 6.
@@ -21,6 +21,9 @@ const EXPIRES = 4;
 
 /** A piece ends at this decompressed size. */
 const PIECE_BYTES = 64 << 10;
+
+const NO_NODES = Buffer.of(0);
+const head = new RdbOutput();
 
 export interface PieceHeader {
   readonly encoding: number;
@@ -84,7 +87,7 @@ export class ValueCutter {
   copyPiece(input: RdbInput, out: RdbOutput): number {
     const { encoding, version } = this.header;
     if (encoding === ENCODING.string) return this.#copyRest(input, out, NO_BYTES, readString);
-    if (this.#left === 0) return this.#copyRest(input, out, countOf(0), () => readStreamEnd(input, encoding));
+    if (this.#left === 0) return this.#copyRest(input, out, NO_NODES, () => readStreamEnd(input, encoding));
     const collection = collectionEncodingOf(encoding, version);
     const prefixAt = input.at;
     if (this.#left === undefined && collection?.readHeader?.(input)) this.#prefix = input.since(prefixAt);
@@ -94,7 +97,10 @@ export class ValueCutter {
     let [count, bytes] = [0, 0];
     for (; count < left && bytes < PIECE_BYTES; count++) bytes += input.skip(collection?.readPart ?? readNode);
     this.isDone = count === left && collection !== undefined;
-    this.#write(out, Buffer.concat([this.#prefix, countOf(count)]), input.since(start));
+    head.reset();
+    head.raw(this.#prefix);
+    head.count(count);
+    this.#write(out, head.view(), input.since(start));
     this.#left = left - count;
     return bytes;
   }

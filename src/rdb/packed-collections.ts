@@ -11,6 +11,9 @@ export const END = 0xff;
 /** The stored count if the real one does not fit in 16 bits. */
 const UNKNOWN_COUNT = 0xffff;
 
+/** Shared, because each entry of a stream has four or five of them. */
+const SMALL_INTEGERS: readonly Buffer[] = Array.from({ length: 0x80 }, (_, integer) => textOf(integer));
+
 /** Since Redis 7.0, and in streams since 5.0. Each element is followed by its backlen. */
 export function* listpackElements(bytes: Buffer): Generator<Buffer> {
   const input = openPacked(bytes);
@@ -19,14 +22,14 @@ export function* listpackElements(bytes: Buffer): Generator<Buffer> {
   for (; input.peek() !== END; count++) {
     const start = input.at;
     yield listpackElement(input);
-    input.raw(backlenBytes(input.at - start));
+    input.ignore(backlenBytes(input.at - start));
   }
   closePacked(input, expected, count);
 }
 
 function listpackElement(input: RdbInput): Buffer {
   const first = input.u8();
-  if (first < 0x80) return textOf(first);
+  if (first < 0x80) return SMALL_INTEGERS[first]!;
   if (first < 0xc0) return input.raw(first & 0x3f);
   // A signed 13-bit integer.
   if (first < 0xe0) return textOf((((first << 27) >> 19) | input.u8()) as number);

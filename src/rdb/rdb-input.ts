@@ -78,6 +78,10 @@ export class RdbInput {
     return this.#bytes.subarray(start, start + length);
   }
 
+  ignore(length: number): void {
+    this.#advance(length);
+  }
+
   /** A length-encoded integer. */
   length(): number {
     const first = this.u8();

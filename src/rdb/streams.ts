@@ -1,4 +1,5 @@
 import { NumberList } from '../lib/chunked-array.ts';
+import { ZERO } from '../resp/ascii.ts';
 import { listpackElements } from './packed-collections.ts';
 import { RdbFormatError, UnsupportedError } from './rdb-error.ts';
 import { RdbInput } from './rdb-input.ts';
@@ -175,7 +176,9 @@ function* entriesOf(
     return element.value;
   };
   const integer = (): bigint => {
-    const text = next().toString('latin1', 0, maxIntegerBytes + 1);
+    const bytes = next();
+    if (bytes.length === 1 && bytes[0]! >= ZERO && bytes[0]! <= ZERO + 9) return BigInt(bytes[0]! - ZERO);
+    const text = bytes.toString('latin1', 0, maxIntegerBytes + 1);
     if (text.length <= maxIntegerBytes && /^-?\d+$/.test(text)) return BigInt(text);
     throw new RdbFormatError('a stream entry has text instead of a number');
   };

@@ -1,5 +1,12 @@
 import type { RdbReader } from '../../io/rdb/rdb-reader.ts';
-import { isKnownVersion, KNOWN_VERSIONS, readHeader, readItem } from '../../rdb/file-items.ts';
+import {
+  CHECKSUM_BYTES,
+  FIRST_WITH_CHECKSUM,
+  isKnownVersion,
+  KNOWN_VERSIONS,
+  readHeader,
+  readItem,
+} from '../../rdb/file-items.ts';
 import { readModuleField } from '../../rdb/module-values.ts';
 import { RdbFormatError } from '../../rdb/rdb-error.ts';
 import { REDIS_SEARCH_RECORDS, type SavedIndex } from '../../rdb/search-indexes.ts';
@@ -8,10 +15,6 @@ import { readValue } from './imported-value.ts';
 import type { Importer } from './importer.ts';
 import type { KeyLoader } from './key-loader.ts';
 import { quoted } from './omissions.ts';
-
-/** Older files end without a checksum. */
-const FIRST_WITH_CHECKSUM = 5;
-const CHECKSUM_BYTES = 8;
 
 /** Receives the content of a file. */
 export type FileConsumer = Pick<Importer, 'add' | 'addLibrary' | 'addIndex' | 'omit' | 'omitIndex' | 'mapFieldExpiry'>;

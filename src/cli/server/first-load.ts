@@ -75,7 +75,7 @@ export class FirstLoad {
     const digest = await digestOf(files);
     const dataDir = this.#choice.source === 'restore' ? undefined : this.#config['data-dir'];
     // The default data directory depends on the names of Redis's files, which may have been changed.
-    const sibling = dataDir === undefined ? undefined : siblingWith(dataDir, digest, fingerprint);
+    const sibling = dataDir === undefined ? undefined : await siblingWith(dataDir, files);
     if (sibling !== undefined)
       throw new Failure(1, `${sibling} has loaded them, and may have newer data; to use that, set data-dir ${sibling}`);
     this.#stored = { token: stored?.token ?? randomUUID(), digest, fingerprint, isLoaded: false };

@@ -2,7 +2,9 @@ import { globSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { z } from 'zod';
 import { makeDirectory, syncDirectory } from '../../io/disk/blocking-files.ts';
+import type { DataFiles } from '../data-transfer/load-files.ts';
 import { Failure } from '../failure.ts';
+import { fingerprintOf, hasDigest } from './redis-files.ts';
 
 const FILE = 'server.json';
 
@@ -33,14 +35,15 @@ export function readStateFile<T>(path: string, schema: z.ZodType<T>, remedy: str
 }
 
 /** A data directory of `coterie server` beside this one that has loaded these files. @throws Failure */
-export function siblingWith(dataDir: string, digest: string, fingerprint: string): string | undefined {
+export async function siblingWith(dataDir: string, files: DataFiles): Promise<string | undefined> {
   const parent = dirname(dataDir);
-  return globSync(`coterie*/${FILE}`, { cwd: parent })
-    .map(path => join(parent, dirname(path)))
-    .find(sibling => {
-      const offer = readServerState(sibling)?.offer;
-      return offer?.isLoaded && offer.digest === digest && offer.fingerprint === fingerprint;
-    });
+  for (const path of globSync(`coterie*/${FILE}`, { cwd: parent })) {
+    const sibling = join(parent, dirname(path));
+    const offer = readServerState(sibling)?.offer;
+    if (offer?.isLoaded && offer.fingerprint === fingerprintOf(files) && (await hasDigest(files, offer.digest)))
+      return sibling;
+  }
+  return undefined;
 }
 
 /** Replaces the state atomically and durably, and creates the directory if necessary. @throws Failure */

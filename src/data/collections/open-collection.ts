@@ -185,7 +185,9 @@ export function firstRootIn(value: Uint8Array, start = 0): PageNumber {
 }
 
 export function rootsIn(value: Uint8Array): readonly PageNumber[] {
-  return Array.from({ length: (value.length - ROOTS_AT) / 4 }, (_, i) => rootIn(value, ROOTS_AT + 4 * i));
+  const roots: PageNumber[] = [];
+  for (let at = ROOTS_AT; at + 4 <= value.length; at += 4) roots.push(rootIn(value, at));
+  return roots;
 }
 
 function rootIn(value: Uint8Array, at: number): PageNumber {

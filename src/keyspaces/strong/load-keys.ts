@@ -66,6 +66,8 @@ function* addElements(context: ShardCommandContext, dataset: Dataset, piece: Key
   if (collection !== undefined) {
     const { type } = collection;
     const opened = encoding in COLLECTION_ENCODINGS ? collections.open(key, type) : collections.openExpiringHash(key);
+    // Otherwise the first 4 KiB of a large collection would be packed, and then inserted again.
+    if (COLLECTION_ENCODINGS[encoding]?.isCounted) opened.collection.convertIfNeeded(piece.length);
     yield* addAll(context, elementsIn(value, collection), filler(type, opened, shared.nowMs));
   } else {
     const add = streamFiller(new Stream(collections.open(key, 'stream')), context.keys.logVersion);
