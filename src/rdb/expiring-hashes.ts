@@ -5,7 +5,8 @@ import { FIRST_VALKEY_VERSION } from './file-items.ts';
 import { listpackElements } from './packed-collections.ts';
 import { RdbFormatError } from './rdb-error.ts';
 import type { RdbInput } from './rdb-input.ts';
-import { RdbOutput } from './rdb-output.ts';
+import type { RdbOutput } from './rdb-output.ts';
+import { type ElementOutput, writeElement } from './value-output.ts';
 
 /** The type byte that Redis writes for a large hash. It loads a small one from it too. */
 export const EXPIRING_HASH = 24;
@@ -82,31 +83,16 @@ function field(item: Buffer, value: Buffer, atMs: number | undefined): RdbElemen
   return { item, value, expiryAtMs: Math.min(Math.max(1, atMs), MAX_FIELD_EXPIRY_MS) };
 }
 
-/** Encodes a hash with the type `EXPIRING_HASH`: `add` each field, then `finish`. */
-export class ExpiringHashOutput {
-  readonly encoding = EXPIRING_HASH;
-  readonly #earliestMs: number;
-  readonly #fields = new RdbOutput();
-  #count = 0;
-
-  /** @param earliestMs no field expires before this time. */
-  constructor(earliestMs: number) {
-    this.#earliestMs = earliestMs;
-  }
-
-  /** @param atMs 0 if the field does not expire. */
-  add(name: Uint8Array, value: Uint8Array, atMs: number): void {
-    this.#count++;
-    this.#fields.count(atMs === 0 ? 0 : atMs - this.#earliestMs + 1);
-    this.#fields.string(name);
-    this.#fields.string(value);
-  }
-
-  /** The encoded value after the type byte, in chunks. */
-  finish(): readonly Uint8Array[] {
-    const header = new RdbOutput(32);
-    header.littleEndian(this.#earliestMs, 8);
-    header.count(this.#count);
-    return [header.view(), this.#fields.view()];
-  }
+/**
+ * Begins a value of the type `EXPIRING_HASH`. Returns a function that writes a field, whose expiry is 0 if it has none.
+ *
+ * @param earliestMs no field expires before this time.
+ */
+export function beginExpiringHash(out: RdbOutput, count: number, earliestMs: number): ElementOutput {
+  out.littleEndian(earliestMs, 8);
+  out.count(count);
+  return (name, value, atMs) => {
+    out.count(atMs === 0 ? 0 : atMs - earliestMs + 1);
+    writeElement(out, 'hash', name, value, 0);
+  };
 }

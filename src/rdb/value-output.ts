@@ -45,12 +45,20 @@ export function writeElement(
   else if (type === 'zset') out.double(score);
 }
 
+/** Takes the arguments of `EachElement`. */
+export type ElementOutput = (name: Uint8Array, value: Uint8Array, number: number) => void;
+
+/** Begins a value in one of the `TABLE_ENCODINGS`. */
+export function beginTable(out: RdbOutput, type: TableType, count: number): ElementOutput {
+  out.count(count);
+  return (name, value, score) => writeElement(out, type, name, value, score);
+}
+
 /** Encodes a collection as Redis 7.0 does: `add` each element, then `finish`. */
 export interface CollectionOutput {
   /** The type byte. */
   readonly encoding: number;
-  /** Adds an item, or a field or member with its value or score. */
-  add(item: Uint8Array, companion?: Uint8Array | number, expiryAtMs?: number): void;
+  readonly add: ElementOutput;
   /** The encoded value after the type byte, in chunks. */
   finish(): readonly Uint8Array[];
 }
@@ -94,9 +102,9 @@ export class ListpackOutput implements CollectionOutput {
     this.encoding = encoding;
   }
 
-  add(item: Uint8Array, companion: Uint8Array | number): void {
-    this.#elements.add(item);
-    this.#elements.add(typeof companion === 'number' ? Buffer.from(compactScore(companion)) : companion);
+  add(name: Uint8Array, value: Uint8Array, score: number): void {
+    this.#elements.add(name);
+    this.#elements.add(this.encoding === ENCODING.hashListpack ? value : Buffer.from(compactScore(score)));
   }
 
   finish(): readonly Uint8Array[] {
@@ -123,26 +131,14 @@ export class IntsetOutput implements CollectionOutput {
   }
 }
 
-/** Any other collection: a plain sequence of strings and scores. */
-export class TableOutput implements CollectionOutput {
-  readonly encoding: number;
-  readonly #elements = new RdbOutput();
-  #count = 0;
+/** Any other collection, in an encoding that saves use too. */
+export function plainOutput(encoding: number, begin: (out: RdbOutput) => ElementOutput): CollectionOutput {
+  const out = new RdbOutput();
+  return { encoding, add: begin(out), finish: () => [out.view()] };
+}
 
-  constructor(encoding: number) {
-    this.encoding = encoding;
-  }
-
-  add(item: Uint8Array, companion?: Uint8Array | number): void {
-    this.#count++;
-    this.#elements.string(item);
-    if (typeof companion === 'number') this.#elements.double(companion);
-    else if (companion !== undefined) this.#elements.string(companion);
-  }
-
-  finish(): readonly Uint8Array[] {
-    return [countOf(this.#count), this.#elements.view()];
-  }
+export function tableOutput(type: TableType, count: number): CollectionOutput {
+  return plainOutput(TABLE_ENCODINGS[type], out => beginTable(out, type, count));
 }
 
 /** More than a length, or the header of a compressed string. */

@@ -13,7 +13,7 @@ import {
   IntsetOutput,
   ListOutput,
   ListpackOutput,
-  TableOutput,
+  tableOutput,
 } from '../../src/rdb/value-output.ts';
 
 const integer = fc.oneof(fc.integer(), fc.bigInt({ min: -(2n ** 63n), max: 2n ** 63n - 1n }));
@@ -25,18 +25,19 @@ const text = fc.oneof(
 const score = fc.oneof(fc.double({ noNaN: true }), fc.integer());
 
 /** Each way to write a collection, with elements that it takes. */
-const COLLECTIONS: Readonly<Record<string, readonly [() => CollectionOutput, fc.Arbitrary<RdbElement>]>> = {
-  list: [() => new ListOutput(), fc.record({ item: text })],
-  intset: [() => new IntsetOutput(), fc.record({ item: integer.map(value => Buffer.from(`${value}`)) })],
-  'set in a table': [() => new TableOutput(ENCODING.setTable), fc.record({ item: text })],
-  'hash in a table': [() => new TableOutput(ENCODING.hashTable), fc.record({ item: text, value: text })],
-  'hash in a listpack': [() => new ListpackOutput(ENCODING.hashListpack), fc.record({ item: text, value: text })],
-  'sorted set in a table': [() => new TableOutput(ENCODING.sortedSetTable), fc.record({ item: text, score })],
-  'sorted set in a listpack': [
-    () => new ListpackOutput(ENCODING.sortedSetListpack),
-    fc.record({ item: text, score: score }),
-  ],
-};
+const COLLECTIONS: Readonly<Record<string, readonly [(count: number) => CollectionOutput, fc.Arbitrary<RdbElement>]>> =
+  {
+    list: [() => new ListOutput(), fc.record({ item: text })],
+    intset: [() => new IntsetOutput(), fc.record({ item: integer.map(value => Buffer.from(`${value}`)) })],
+    'set in a table': [count => tableOutput('set', count), fc.record({ item: text })],
+    'hash in a table': [count => tableOutput('hash', count), fc.record({ item: text, value: text })],
+    'hash in a listpack': [() => new ListpackOutput(ENCODING.hashListpack), fc.record({ item: text, value: text })],
+    'sorted set in a table': [count => tableOutput('zset', count), fc.record({ item: text, score })],
+    'sorted set in a listpack': [
+      () => new ListpackOutput(ENCODING.sortedSetListpack),
+      fc.record({ item: text, score: score }),
+    ],
+  };
 
 /** Text is compared far faster than bytes. */
 function show({ item, value, score }: RdbElement): string {
@@ -44,7 +45,7 @@ function show({ item, value, score }: RdbElement): string {
 }
 
 function written(output: CollectionOutput, elements: readonly RdbElement[]): Buffer {
-  for (const { item, value, score } of elements) output.add(item, value ?? score);
+  for (const { item, value, score } of elements) output.add(item, value!, score!);
   return Buffer.concat(output.finish());
 }
 
@@ -56,7 +57,7 @@ describe('Encodings', () => {
   it.each(Object.entries(COLLECTIONS))('of a %s keep all elements', (name, [open, element]) => {
     fc.assert(
       fc.property(fc.array(element, { minLength: 1, maxLength: 30 }), elements => {
-        const output = open();
+        const output = open(elements.length);
         const found = read(written(output, elements), output.encoding);
         const shown = (all: readonly RdbElement[]) => (name === 'intset' ? all.map(show).toSorted() : all.map(show));
         expect(shown(found)).toEqual(shown(elements));
@@ -72,7 +73,7 @@ describe('Encodings', () => {
         fc.array(fc.tuple(fc.nat(), fc.nat(255)), { minLength: 1, maxLength: 4 }),
         fc.nat(),
         (elements, flips, length) => {
-          const output = open();
+          const output = open(elements.length);
           const value = written(output, elements);
           for (const [at, byte] of flips) value[at % value.length] = byte;
           for (const damaged of [value, value.subarray(0, length % value.length)]) refusingDamage(damaged, output);

@@ -7,7 +7,7 @@ import {
   IntsetOutput,
   ListOutput,
   ListpackOutput,
-  TableOutput,
+  tableOutput,
 } from '../../src/rdb/value-output.ts';
 import { payloadOf } from '../../src/scripting/functions/library-payload.ts';
 
@@ -26,7 +26,7 @@ function stringPayload(text: string): string {
 
 function collectionPayload(output: CollectionOutput, ...elements: readonly (readonly [string, (string | number)?])[]) {
   for (const [item, companion] of elements)
-    output.add(Buffer.from(item), typeof companion === 'string' ? Buffer.from(companion) : companion);
+    output.add(Buffer.from(item), Buffer.from(String(companion)), Number(companion));
   return sealed(output.encoding, output.finish());
 }
 
@@ -43,10 +43,10 @@ export const PAYLOADS: readonly string[] = [
   stringPayload('5'),
   collectionPayload(new ListOutput(), ['a'], ['1'], ['a']),
   collectionPayload(new IntsetOutput(), ['1'], ['2']),
-  collectionPayload(new TableOutput(ENCODING.setTable), ['a'], ['1']),
-  collectionPayload(new TableOutput(ENCODING.hashTable), ['a', 'x'.repeat(70)], ['1', '2']),
+  collectionPayload(tableOutput('set', 2), ['a'], ['1']),
+  collectionPayload(tableOutput('hash', 2), ['a', 'x'.repeat(70)], ['1', '2']),
   collectionPayload(new ListpackOutput(ENCODING.hashListpack), ['a', '1']),
-  collectionPayload(new TableOutput(ENCODING.sortedSetTable), ['a', 1.5], ['b', 2]),
+  collectionPayload(tableOutput('zset', 2), ['a', 1.5], ['b', 2]),
   collectionPayload(new ListpackOutput(ENCODING.sortedSetListpack), ['a', 1.5], ['b', 2]),
   streamPayload(),
 ];

@@ -1,5 +1,6 @@
+import { NO_BYTES } from '../../lib/own-bytes.ts';
 import type { Steps } from '../../lib/steps.ts';
-import { ExpiringHashOutput } from '../../rdb/expiring-hashes.ts';
+import { beginExpiringHash, EXPIRING_HASH } from '../../rdb/expiring-hashes.ts';
 import { MODULE_VALUE } from '../../rdb/module-values.ts';
 import { Payload } from '../../rdb/payload.ts';
 import { StreamOutput } from '../../rdb/stream-output.ts';
@@ -9,15 +10,17 @@ import {
   IntsetOutput,
   ListOutput,
   ListpackOutput,
+  plainOutput,
   stringOf,
-  TableOutput,
+  type TableType,
+  tableOutput,
 } from '../../rdb/value-output.ts';
 import type { ReplyWriter } from '../../resp/reply-writer.ts';
 import { REPLY_COPIES } from '../../resp/reply-writer.ts';
 import { bytesOf } from '../../store/operations/detached-value.ts';
 import type { LiveValue } from '../../store/operations/outcome.ts';
 import { isModuleType, type ModuleTypeName } from '../../store/records/value-type.ts';
-import { isExpiring, type SortedSet } from '../core/collections.ts';
+import { type Hash, isExpiring, type SortedSet } from '../core/collections.ts';
 import { FIRST_ARGUMENT, type KeyCommand } from '../core/command.ts';
 import type { DatasetKeys, LongRead } from '../core/context.ts';
 import { type AnyCollection, type EachElement, visitElements } from '../core/elements.ts';
@@ -27,6 +30,8 @@ import { visitReversed } from '../sorted-sets/sorted-set-command.ts';
 import { openStream } from '../streams/stream-command.ts';
 import { writeStream } from '../streams/stream-rdb.ts';
 import { isDataset } from '../strings/compare-and-set.ts';
+
+const OPEN = { list: 'openList', set: 'openSet', hash: 'openHash', zset: 'openSortedSet' } as const;
 
 export const DUMP: KeyCommand = {
   name: 'dump',
@@ -98,17 +103,17 @@ function encodeValue(
     const parts: Uint8Array[] = [];
     return runSteps(keys, encodeChunks(keys, key, found.type, parts), () => done(MODULE_VALUE, parts));
   }
-  const type = found.type!;
-  const [collection, output] = openWithOutput(keys, key, found);
+  const [type, encoding] = [found.type!, found.encoding];
+  const collection = keys[OPEN[type]](key);
+  const output = outputFor(type, collection, encoding);
   const { size } = collection;
-  const add: EachElement = (name, value, number) =>
-    output.add(name, type === 'zset' ? number : type === 'hash' ? value : undefined, number);
+  const add: EachElement = (name, value, number) => output.add(name, value, number);
   keys.inSlices(
     size,
     (from, to) =>
       // Redis writes a large sorted set in reverse order.
       output.encoding === ENCODING.sortedSetTable
-        ? visitReversed(collection as SortedSet, size - to, to - from, (member, score) => output.add(member, score))
+        ? visitReversed(collection as SortedSet, size - to, to - from, (member, score) => add(member, NO_BYTES, score))
         : visitElements(type, collection, from, to - from, add),
     () => done(output.encoding, output.finish()),
   );
@@ -133,21 +138,13 @@ function payloadOf(text: Uint8Array): Payload {
   return Payload.of(ENCODING.string, [stringOf(text)]);
 }
 
-/** A collection, and an output for the encoding that Redis would choose. */
-function openWithOutput(
-  keys: DatasetKeys,
-  key: Buffer,
-  { type, encoding }: LiveValue,
-): [AnyCollection, CollectionOutput] {
-  const pairs = (listpack: number, table: number): CollectionOutput =>
-    encoding === 'listpack' ? new ListpackOutput(listpack) : new TableOutput(table);
-  if (type === 'list') return [keys.openList(key), new ListOutput()];
-  if (type === 'set')
-    return [keys.openSet(key), encoding === 'intset' ? new IntsetOutput() : new TableOutput(ENCODING.setTable)];
-  if (type === 'zset') return [keys.openSortedSet(key), pairs(ENCODING.sortedSetListpack, ENCODING.sortedSetTable)];
-  const hash = keys.openHash(key);
-  return [
-    hash,
-    isExpiring(hash) ? new ExpiringHashOutput(hash.earliestExpiry) : pairs(ENCODING.hashListpack, ENCODING.hashTable),
-  ];
+/** The output for the encoding that Redis would choose. */
+function outputFor(type: TableType, collection: AnyCollection, encoding: string | undefined): CollectionOutput {
+  const hash = collection as Hash;
+  if (type === 'list') return new ListOutput();
+  if (isExpiring(hash))
+    return plainOutput(EXPIRING_HASH, out => beginExpiringHash(out, hash.size, hash.earliestExpiry));
+  if (encoding === 'intset') return new IntsetOutput();
+  if (encoding !== 'listpack' || type === 'set') return tableOutput(type, collection.size);
+  return new ListpackOutput(type === 'hash' ? ENCODING.hashListpack : ENCODING.sortedSetListpack);
 }

@@ -2,8 +2,9 @@ import { describe, expect, it } from 'vitest';
 import { postponed } from '../../../src/cli/data-transfer/aof/postponed-expiry.ts';
 import { bytesOfRequest, MAX_BATCH_BYTES } from '../../../src/cli/data-transfer/follow/checkpoint-store.ts';
 import { type StreamBatch, StreamBatcher } from '../../../src/cli/data-transfer/follow/stream-batcher.ts';
-import { ExpiringHashOutput } from '../../../src/rdb/expiring-hashes.ts';
+import { beginExpiringHash, EXPIRING_HASH } from '../../../src/rdb/expiring-hashes.ts';
 import { Payload } from '../../../src/rdb/payload.ts';
+import { plainOutput } from '../../../src/rdb/value-output.ts';
 
 const DATABASES = new Map([
   [0, 3],
@@ -76,7 +77,7 @@ describe('The replication stream', () => {
   });
 
   it('postpones the expiries of the fields in a RESTORE', () => {
-    const hash = new ExpiringHashOutput(5);
+    const hash = plainOutput(EXPIRING_HASH, out => beginExpiringHash(out, 1, 5));
     hash.add(Buffer.from('a'), Buffer.from('1'), 5);
     const batcher = new StreamBatcher(DATABASES, { offset: 0, db: 0, applied: 0 });
     const [name, key, atMs, option] = ['RESTORE', 'h', '7', 'ABSTTL'].map(word => Buffer.from(word));

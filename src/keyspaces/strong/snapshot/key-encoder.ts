@@ -1,5 +1,5 @@
 import { CommandError } from '../../../commands/core/command-error.ts';
-import { visitElements } from '../../../commands/core/elements.ts';
+import { type EachElement, visitElements } from '../../../commands/core/elements.ts';
 import { encodeModuleValue } from '../../../commands/modules/module-types.ts';
 import { Stream } from '../../../commands/streams/stream.ts';
 import { ENTRIES, idIn } from '../../../commands/streams/stream-keys.ts';
@@ -8,18 +8,18 @@ import { EntryParts } from '../../../commands/streams/stream-values.ts';
 import { ENCODINGS } from '../../../data/collections/encodings.ts';
 import { hasDeadlines, isTree } from '../../../data/collections/open-collection.ts';
 import type { PageTable } from '../../../data/collections/pages/page-table.ts';
-import { type StoredElement, StoredElements } from '../../../data/collections/stored-elements.ts';
+import { StoredElements } from '../../../data/collections/stored-elements.ts';
 import { TreeSortedMap } from '../../../data/collections/tree/tree-sorted-map.ts';
 import type { LogTime } from '../../../data/execution-context.ts';
 import { rangeOf } from '../../../lib/byte-range.ts';
 import { stable } from '../../../lib/own-bytes.ts';
 import type { Steps } from '../../../lib/steps.ts';
-import { EXPIRING_HASH } from '../../../rdb/expiring-hashes.ts';
+import { beginExpiringHash, EXPIRING_HASH } from '../../../rdb/expiring-hashes.ts';
 import type { KeyOutput } from '../../../rdb/file-output.ts';
 import { MODULE_VALUE } from '../../../rdb/module-values.ts';
 import type { RdbOutput } from '../../../rdb/rdb-output.ts';
 import { MAX_NODE_BYTES, MAX_NODE_ENTRIES, StreamNode, StreamOutput } from '../../../rdb/stream-output.ts';
-import { ENCODING, isTableType, TABLE_ENCODINGS, type TableType, writeElement } from '../../../rdb/value-output.ts';
+import { beginTable, ENCODING, isTableType, TABLE_ENCODINGS, type TableType } from '../../../rdb/value-output.ts';
 import { MAX_INLINE_VALUE } from '../../../store/memory/record-layout.ts';
 import { NEVER } from '../../../store/records/record.ts';
 import { isModuleType, type ModuleTypeName, type ValueType } from '../../../store/records/value-type.ts';
@@ -108,8 +108,7 @@ export class KeyEncoder {
 
   #writePacked(type: TableType, record: Buffer, out: RdbOutput): void {
     const packed = ENCODINGS[type].pack(rangeOf(record));
-    out.count(packed.size);
-    visitElements(type, packed, 0, packed.size, (name, value, score) => writeElement(out, type, name, value, score));
+    visitElements(type, packed, 0, packed.size, beginTable(out, type, packed.size));
     this.#spentBytes += ITEM_BYTES * packed.size;
   }
 
@@ -132,10 +131,10 @@ export class KeyEncoder {
     }
   }
 
-  *#forEach(elements: StoredElements, each: (element: StoredElement) => void): Steps<void> {
-    for (const element of elements.read()) {
-      each(element);
-      if (this.#spend(element.name.length + element.value.length)) yield;
+  *#forEach(elements: StoredElements, each: EachElement): Steps<void> {
+    for (const { name, value, number } of elements.read()) {
+      each(name, value, number);
+      if (this.#spend(name.length + value.length)) yield;
     }
   }
 
@@ -145,27 +144,24 @@ export class KeyEncoder {
       count += size;
       if (this.#spend(0)) yield;
     }
-    out.count(count);
-    yield* this.#forEach(elements, ({ name, value, number }) => writeElement(out, type, name, value, number));
+    yield* this.#forEach(elements, beginTable(out, type, count));
   }
 
   *#writeExpiringHash(fields: StoredElements, begin: Begin): Steps<void> {
     const unixMs = (deadline: number): number => Math.round(deadline + this.#source.time.offsetMs);
     let [count, earliestMs] = [0, Number.POSITIVE_INFINITY];
-    yield* this.#forEach(fields, ({ number: deadline }) => {
+    yield* this.#forEach(fields, (_name, _value, deadline) => {
       if (!this.#isLive(deadline)) return;
       count++;
       if (deadline !== NEVER) earliestMs = Math.min(earliestMs, unixMs(deadline));
     });
     if (count === 0) return;
     const expires = this.#source.hasFieldExpiry && earliestMs !== Number.POSITIVE_INFINITY;
-    const out = begin(expires ? EXPIRING_HASH : ENCODING.hashTable);
-    if (expires) out.littleEndian(earliestMs, 8);
-    out.count(count);
-    yield* this.#forEach(fields, ({ name, value, number: deadline }) => {
-      if (!this.#isLive(deadline)) return;
-      if (expires) out.count(deadline === NEVER ? 0 : unixMs(deadline) - earliestMs + 1);
-      writeElement(out, 'hash', name, value, 0);
+    const add = expires
+      ? beginExpiringHash(begin(EXPIRING_HASH), count, earliestMs)
+      : beginTable(begin(ENCODING.hashTable), 'hash', count);
+    yield* this.#forEach(fields, (name, value, deadline) => {
+      if (this.#isLive(deadline)) add(name, value, deadline === NEVER ? 0 : unixMs(deadline));
     });
   }
 
@@ -183,7 +179,7 @@ export class KeyEncoder {
     const startsNode = nodeSplitter();
     let [nodeCount, length] = [0, 0];
     let firstId: bigint | undefined;
-    yield* this.#forEach(elements, ({ name, value }) => {
+    yield* this.#forEach(elements, (name, value) => {
       if (name[0] !== ENTRIES[0]) return void metadata.set(name, value);
       if (startsNode(value)) nodeCount++;
       length++;
@@ -201,7 +197,7 @@ export class KeyEncoder {
   *#writeNodes(elements: StoredElements, out: RdbOutput): Steps<void> {
     const startsNode = nodeSplitter();
     let node: StreamNode | undefined;
-    yield* this.#forEach(elements, ({ name, value }) => {
+    yield* this.#forEach(elements, (name, value) => {
       if (name[0] !== ENTRIES[0]) return;
       const id = idIn(name, ENTRIES);
       const pairs = pairsOf({ id, parts: new EntryParts(value) });
