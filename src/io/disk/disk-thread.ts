@@ -12,7 +12,7 @@ export type ThreadRequest =
   | { readonly kind: 'follow'; readonly part: LogPart }
   | { readonly kind: 'acknowledge-damage' }
   | { readonly kind: 'scan'; readonly id: number; readonly from: Uint8Array; readonly to: Uint8Array }
-  | { readonly kind: 'more'; readonly id: number; readonly consumedBytes: number }
+  | { readonly kind: 'more'; readonly id: number; readonly consumed: FilledBlock }
   | {
       readonly kind: 'backup';
       readonly id: number;
@@ -168,7 +168,6 @@ export class DiskThread {
     const reader = this.#readers.get(id);
     // The disk has been closed.
     if (reader === undefined) return;
-    this.#send({ kind: 'more', id, consumedBytes: chunk.length });
     this.#scannedBytes += chunk.length;
     const found = new BlockReader(chunk);
     while (found.next()) {
@@ -176,6 +175,8 @@ export class DiskThread {
       else reader.entry(found);
       poison(found.bytes, found.keyAt, found.end);
     }
+    // The block is used again. As garbage, each 64 MiB would cause a full collection.
+    this.#send({ kind: 'more', id, consumed: chunk });
   }
 
   #end(failure: DiskFailure): void {
@@ -194,7 +195,7 @@ export class DiskThread {
 
   #send(request: ThreadRequest): void {
     if (this.#exitFailure === undefined) {
-      this.#worker.postMessage(request);
+      this.#worker.postMessage(request, request.kind === 'more' ? [request.consumed.block.buffer] : []);
       return;
     }
     if (!('id' in request)) return;

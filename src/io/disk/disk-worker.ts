@@ -1,20 +1,21 @@
 /** The disk thread, driven by `DiskThread`. It handles requests in order; scans, backups and merges go on between them. */
 import { parentPort, workerData } from 'node:worker_threads';
 import type { DiskFailure } from '../../ports/disk.ts';
-import { BlockWriter, type FilledBlock } from './batch-block.ts';
+import { BlockWriter, type FilledBlock, free } from './batch-block.ts';
 import { Compactor } from './compactor.ts';
 import { failureOf } from './disk-failure.ts';
 import type { ThreadMessage, ThreadRequest } from './disk-thread.ts';
 import { LoggedStore, type LogPart } from './logged-store.ts';
 import { bytesOf } from './lsm/manifest.ts';
 
-const CHUNK_BYTES = 256 << 10;
+const CHUNK_BYTES = 512 << 10;
 /** The flow-control window of a scan. With less, a pause of either thread soon stops the other. */
-const MAX_BYTES_AHEAD = 8 * CHUNK_BYTES;
+const MAX_BYTES_AHEAD = 4 * CHUNK_BYTES;
 
 const { path } = workerData as { readonly path: string };
 const port = parentPort!;
 const scans = new Map<number, { readonly chunks: Iterator<FilledBlock>; bytesAhead: number }>();
+const spareBlocks: FilledBlock['block'][] = [];
 const closing = new AbortController();
 let backups: Promise<unknown> = Promise.resolve();
 let store: LoggedStore;
@@ -46,7 +47,8 @@ function handle(request: ThreadRequest): void {
       scans.set(request.id, { chunks: chunksOf(request.from, request.to), bytesAhead: 0 });
       return sendChunks(request.id, 0);
     case 'more':
-      return sendChunks(request.id, request.consumedBytes);
+      recycle(request.consumed);
+      return sendChunks(request.id, request.consumed.length);
     case 'backup':
       backups = Promise.all([backups, backup(request)]).then(() => {});
       return;
@@ -76,13 +78,18 @@ function* chunksOf(from: Uint8Array, to: Uint8Array): Generator<FilledBlock> {
   const chunk = new BlockWriter(CHUNK_BYTES);
   try {
     for (const entry of snapshot.entries(from, to)) {
-      if (chunk.length > 0 && chunk.length + entry.byteLength > CHUNK_BYTES) yield chunk.take();
+      if (chunk.length > 0 && chunk.length + entry.byteLength > CHUNK_BYTES) yield chunk.take(spareBlocks.pop());
       chunk.addEntry(entry);
     }
     if (chunk.length > 0) yield chunk.take();
   } finally {
     snapshot.close();
   }
+}
+
+function recycle({ block }: FilledBlock): void {
+  if (scans.size > 0 && block.length === CHUNK_BYTES) spareBlocks.push(block);
+  else free(block);
 }
 
 function sendChunks(id: number, consumedBytes: number): void {
