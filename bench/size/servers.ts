@@ -8,8 +8,8 @@ export const ON_DISK = ['--save', '86400 1', '--auto-aof-rewrite-percentage', '0
 export const IN_MEMORY = ['--appendonly', 'no'];
 
 export const POLL_INTERVAL_MS = 100;
-const REST_INTERVAL_MS = 8_000;
-/** A server that writes less in that interval, which exceeds the pause between two merges, has finished its compactions. */
+const REST_INTERVAL_MS = 3_000;
+/** A server that writes less in that interval has finished its compactions. */
 const MAX_BYTES_AT_REST = 1 << 20;
 
 export async function infoOf(server: ServerProcess, field: string): Promise<number> {

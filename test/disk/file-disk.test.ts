@@ -125,3 +125,15 @@ it('a scan that its disk does not finish before it closes ends with a failure', 
   await new Promise(resolve => disk.close(resolve));
   expect(await ended).toMatchObject({ kind: 'io' });
 });
+
+it.skipIf(!mayMount)('overwrites at full speed never fill a disk that is half empty', async () => {
+  const small = new SmallFileSystem(join(temporaryDir(), 'small'), 128 * MIB);
+  onTestFinished(() => small.unmount());
+  const disk = (await FileDisk.open(small.path)) as FileDisk;
+  onTestFinished(() => new Promise<void>(resolve => disk.close(() => resolve())));
+  const value = Buffer.alloc(50_000);
+  for (let i = 0; i < 8_000; i++) {
+    disk.put(Buffer.from(`key ${(i * 7919) % 1_200}`), value);
+    if (i % 10 === 0) expect(await new Promise(resolve => disk.flush(resolve))).toBeUndefined();
+  }
+});

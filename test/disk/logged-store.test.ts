@@ -1,4 +1,5 @@
 import { expect, it } from 'vitest';
+import { Compactor } from '../../src/io/disk/compactor.ts';
 import { LoggedStore } from '../../src/io/disk/logged-store.ts';
 import { compact, DEFAULT_POLICY } from '../../src/io/disk/lsm/compaction.ts';
 import { bytesOf } from '../../src/io/disk/lsm/manifest.ts';
@@ -72,4 +73,17 @@ it.each([...Array(8).keys()])('A checkpoint whose system call %i fails can be re
   expect([contentsOf(store), filesOf(path, 'table').length]).toEqual([CONTENTS, 2]);
   store.close();
   expectWhole(path);
+});
+
+it('Merges keep pace with checkpoints that never let the event loop run', () => {
+  const store = LoggedStore.open(temporaryDir());
+  const compactor = new Compactor(store, error => expect.fail(String(error)));
+  for (let i = 0; i < 40; i++) {
+    compactor.keepPace();
+    store.tree.write([blockOf([['key', 'v'.repeat(1e6)]])]);
+    compactor.wake();
+    expect(bytesOf(store.tree.version.runs)).toBeLessThan(10e6);
+  }
+  compactor.stop();
+  store.close();
 });

@@ -128,7 +128,6 @@ describe('Compaction', () => {
     const tree = treeOf(first, second);
     Array.from(compact(tree, SMALL));
     expect(spaceOf(tree) / (remaining * VALUE.length)).toBeCloseTo(1, 1);
-    tree.write([]);
     expect(tree.version.deleted.all).toEqual([]);
   });
 

@@ -88,9 +88,9 @@ it('A migration that fills the disk gives the space back', async () => {
   const [path] = await oldStore(5);
   const before = readdirSync(path);
   const fail = (call: string): void => {
-    if (call === 'fsyncSync') throw new Error('planted');
+    if (call === 'fsyncSync') throw Object.assign(new Error('planted'), { code: 'ENOSPC' });
   };
-  expect(() => interceptChanges(fail, () => migrate(path))).toThrow('planted');
+  expect(() => interceptChanges(fail, () => migrate(path))).toThrow('needs about 1 MiB');
   expect(readdirSync(path)).toEqual(before);
 });
 
@@ -101,10 +101,11 @@ it("A torn batch in LevelDB's log is taken from the WAL", async () => {
   expect(migrate(path)).toEqual({ lost: undefined, contents });
 });
 
-it('A missing log of LevelDB is reported', async () => {
+it('A missing log of LevelDB is reported, and the other files are kept', async () => {
   const [path] = await oldStore(5);
   rmSync(filesOf(path, 'log')[0]!);
   expect(migrate(path).lost).toContain('is missing');
+  expect(filesOf(path, 'damaged')).toContainEqual(expect.stringContaining('.ldb'));
 });
 
 it('A flipped bit in a LevelDB is reported or harmless', async () => {

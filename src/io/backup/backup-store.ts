@@ -2,12 +2,14 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
-import { failureOf } from '../disk/disk-failure.ts';
+import { kindOf } from '../disk/disk-failure.ts';
 import { convert, isLevelDb } from '../disk/leveldb/migration.ts';
 import { LsmTree, type Snapshot } from '../disk/lsm/lsm-tree.ts';
 import { MergingCursor } from '../disk/lsm/merging-cursor.ts';
 
 const CHUNK_BYTES = 128 << 10;
+const STOP_SIGNALS = ['SIGINT', 'SIGTERM'] as const;
+const temporaryCopies = new Set<string>();
 
 /** An entry of a backup. A damaged entry has no value. */
 export type BackupEntry = readonly [key: Uint8Array, value: Uint8Array | undefined];
@@ -25,22 +27,22 @@ export class BackupStore {
   }
 
   /** A backup of an earlier release is converted to a temporary copy: on its own volume, or else in the system's. */
-  static open(path: string): BackupStore {
+  static async open(path: string): Promise<BackupStore> {
     if (!isLevelDb(path)) return new BackupStore(LsmTree.open(path), () => {});
     try {
-      return BackupStore.#converted(path, path);
+      return await BackupStore.#converted(path, path);
     } catch (error) {
-      const { kind } = failureOf(error, 'convert it');
+      const kind = kindOf(error);
       if (kind !== 'full' && kind !== 'read-only') throw error;
       return BackupStore.#converted(path, tmpdir());
     }
   }
 
-  static #converted(path: string, parent: string): BackupStore {
+  static async #converted(path: string, parent: string): Promise<BackupStore> {
     const tree = LsmTree.create(mkdtempSync(join(parent, 'coterie-converted-')));
-    const remove = (): void => rmSync(tree.directory, { recursive: true, force: true });
+    const remove = removerOf(tree.directory);
     try {
-      convert(path, tree);
+      for (const _ of convert(path, tree, [])) await setImmediate();
       return new BackupStore(tree, remove);
     } catch (error) {
       remove();
@@ -70,4 +72,22 @@ export class BackupStore {
     }
     if (chunk.length > 0) yield chunk;
   }
+}
+
+/** @returns a function that removes the directory. So does a signal that ends the process. */
+function removerOf(directory: string): () => void {
+  if (temporaryCopies.size === 0) for (const signal of STOP_SIGNALS) process.on(signal, removeAllAndStop);
+  temporaryCopies.add(directory);
+  return () => removeCopy(directory);
+}
+
+function removeCopy(directory: string): void {
+  rmSync(directory, { recursive: true, force: true });
+  temporaryCopies.delete(directory);
+  if (temporaryCopies.size === 0) for (const signal of STOP_SIGNALS) process.off(signal, removeAllAndStop);
+}
+
+function removeAllAndStop(signal: NodeJS.Signals): void {
+  for (const directory of temporaryCopies) removeCopy(directory);
+  process.kill(process.pid, signal);
 }

@@ -76,7 +76,9 @@ export class Backup {
     if (!existsSync(path)) throw new BackupError(`${path} is not a backup: no such directory`);
     const marker = readBackupMarker(path);
     if (marker === undefined) throw new BackupError(`${path} is not a backup: it was not created by COTERIE BACKUP`);
-    const store = openStore(path);
+    const store = await BackupStore.open(path).catch((error: unknown) => {
+      throw new BackupError(failureOf(error, `open ${path}`).message);
+    });
     const identity = identityIn(store);
     if (identity !== undefined) return new Backup(path, identity, store, marker.entries);
     store.close();
@@ -279,14 +281,6 @@ export class Backup {
 /** Converts a disk key of the root shard to the same key of any shard. */
 function keyIn({ db, shard }: ShardName, key: Iterable<number>): Uint8Array {
   return Uint8Array.of(...(shard === ROOT_SHARD ? [] : shardPrefix(db, shard)), ...key);
-}
-
-function openStore(path: string): BackupStore {
-  try {
-    return BackupStore.open(path);
-  } catch (error) {
-    throw new BackupError(failureOf(error, `open ${path}`).message);
-  }
 }
 
 function identityIn(store: BackupStore): Identity | undefined {

@@ -12,7 +12,6 @@ export interface Batch extends FilledBlock {
   readonly parts: readonly Uint8Array[];
   /** Including the parts. */
   readonly byteLength: number;
-  readonly deletesRange: boolean;
 }
 
 /** Accumulates the open batch, or staged changes. */
@@ -21,7 +20,6 @@ export class BatchWriter {
   #parts: Uint8Array[] = [];
   #partBytes = 0;
   #count = 0;
-  #deletesRange = false;
 
   get byteLength(): number {
     return this.#block.length + this.#partBytes;
@@ -46,7 +44,6 @@ export class BatchWriter {
   deleteRange(from: Uint8Array, to: Uint8Array): void {
     assertOwn(from);
     this.add('deleteRange', from, to);
-    this.#deletesRange = true;
   }
 
   /** Moves the changes of another writer here. Only its last block is copied. */
@@ -55,7 +52,6 @@ export class BatchWriter {
     for (const part of other.#parts) this.#addParts(part);
     this.#block.moveFrom(other.#block);
     this.#count += other.#count;
-    this.#deletesRange ||= other.#deletesRange;
     other.#reset();
     if (this.#block.length >= BLOCK_BYTES) this.#addParts(this.#closeBlock());
   }
@@ -88,7 +84,7 @@ export class BatchWriter {
   take(next?: Uint8Array<ArrayBuffer>): Batch {
     const { byteLength } = this;
     const { block, length } = this.#block.take(next);
-    const batch = { block, length, parts: this.#parts, byteLength, deletesRange: this.#deletesRange };
+    const batch = { block, length, parts: this.#parts, byteLength };
     this.#reset();
     return batch;
   }
@@ -97,7 +93,6 @@ export class BatchWriter {
     this.#parts = [];
     this.#partBytes = 0;
     this.#count = 0;
-    this.#deletesRange = false;
   }
 }
 

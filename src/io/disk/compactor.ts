@@ -1,12 +1,15 @@
 import type { LoggedStore } from './logged-store.ts';
 import { DEFAULT_POLICY } from './lsm/compaction.ts';
+import { bytesOf, type Version } from './lsm/manifest.ts';
 import { CHECKPOINT_BYTES } from './wal-reader.ts';
 
-/** Estimating the garbage takes a few milliseconds for each run. */
-const REST_MS_PER_RUN = 100;
-const RETRY_MS = 30_000;
-/** A node loads its data first. */
-const FIRST_REST_MS = 3_000;
+/** Estimating the garbage reads up to a few hundred MiB, so a large store rests for longer: a minute for each GB. */
+const REST_MS_PER_BYTE = 60_000 / 1e9;
+const MIN_REST_MS = 3_000;
+const MAX_REST_MS = 600_000;
+/** A rest ends early once the store has grown by this factor, or by this many runs. */
+const MAX_GROWTH = 1.1;
+const MAX_NEW_RUNS = DEFAULT_POLICY.fanIn / 2;
 /** A merge advances at least twice as fast as the WAL, so that it is never outrun. */
 const STEPS_PER_CHECKPOINT = (2 * CHECKPOINT_BYTES) / DEFAULT_POLICY.stepBytes;
 
@@ -16,60 +19,70 @@ export class Compactor {
   readonly #failed: (error: unknown) => void;
   #steps: Generator<void> | undefined;
   #stepsOwed = 0;
-  #timer: NodeJS.Timeout | undefined;
-  /** The version for which the latest compaction began. */
-  #examined: LoggedStore['tree']['version'] | undefined;
+  #restTimer: NodeJS.Timeout | undefined;
+  #versionAtRest!: Version;
+  /** The version for which the latest compaction began, unless that has failed. */
+  #examined: Version | undefined;
 
   constructor(store: LoggedStore, failed: (error: unknown) => void) {
     this.#store = store;
     this.#failed = failed;
-    this.#rest(FIRST_REST_MS);
+    this.#rest();
   }
 
-  /** Begins a compaction if the tree has changed, unless one is running or has just ended. */
+  /** Call this after a checkpoint. Begins a compaction if one is due. */
   wake(): void {
     const { version } = this.#store.tree;
-    if (this.#steps !== undefined || this.#timer !== undefined || this.#examined === version) return;
+    if (this.#steps !== undefined || this.#examined === version || this.#isResting) return;
+    clearTimeout(this.#restTimer);
     this.#examined = version;
     this.#steps = this.#store.compact();
-    this.#continueSoon();
+    this.#continueSoon(this.#steps);
   }
 
-  /** Call this before a checkpoint. The delay reaches clients as backpressure. */
+  /** Call this before a checkpoint of full segments. The delay reaches clients as backpressure. */
   keepPace(): void {
-    while (this.#steps !== undefined && this.#stepsOwed > 0) this.#step(this.#steps);
+    while (this.#steps !== undefined && (this.#stepsOwed > 0 || this.#store.isNearlyFull)) this.#step(this.#steps);
     this.#stepsOwed = STEPS_PER_CHECKPOINT;
   }
 
   stop(): void {
-    clearTimeout(this.#timer);
+    clearTimeout(this.#restTimer);
     this.#steps?.return(undefined);
     this.#steps = undefined;
   }
 
-  #continueSoon(): void {
+  get #isResting(): boolean {
+    const [now, before] = [this.#store.tree.version.runs, this.#versionAtRest.runs];
+    const hasGrown = bytesOf(now) > MAX_GROWTH * bytesOf(before) || now.length >= before.length + MAX_NEW_RUNS;
+    return this.#restTimer !== undefined && !hasGrown && !this.#store.isNearlyFull;
+  }
+
+  #continueSoon(steps: Generator<void>): void {
     setImmediate(() => {
-      if (this.#steps === undefined) return;
-      this.#step(this.#steps);
-      this.#continueSoon();
+      if (steps !== this.#steps) return;
+      this.#step(steps);
+      this.#continueSoon(steps);
     });
   }
 
   #step(steps: Generator<void>): void {
     this.#stepsOwed--;
     try {
-      if (steps.next().done) this.#rest(REST_MS_PER_RUN * this.#store.tree.version.runs.length);
+      if (steps.next().done) this.#rest();
     } catch (error) {
       this.#examined = undefined;
-      this.#rest(RETRY_MS);
+      this.#rest();
       this.#failed(error);
     }
   }
 
-  #rest(ms: number): void {
+  #rest(): void {
     this.#steps = undefined;
-    this.#timer = setTimeout(() => {
-      this.#timer = undefined;
+    this.#versionAtRest = this.#store.tree.version;
+    const ms = Math.min(MIN_REST_MS + REST_MS_PER_BYTE * bytesOf(this.#versionAtRest.runs), MAX_REST_MS);
+    this.#restTimer = setTimeout(() => {
+      this.#restTimer = undefined;
       this.wake();
     }, ms);
   }

@@ -24,8 +24,10 @@ const BY_CODE: Readonly<Record<string, DiskFailureKind>> = {
 };
 
 /** Classifies an error by what the node can do about it. Unknown errors are `io`. */
+export function kindOf(error: unknown): DiskFailureKind {
+  return error instanceof StoreError ? error.kind : (BY_CODE[(error as NodeJS.ErrnoException).code ?? ''] ?? 'io');
+}
+
 export function failureOf(error: unknown, doing: string): DiskFailure {
-  const { message = String(error), code = '' } = error as NodeJS.ErrnoException;
-  const kind = error instanceof StoreError ? error.kind : (BY_CODE[code] ?? 'io');
-  return { kind, message: `Cannot ${doing}: ${message}` };
+  return { kind: kindOf(error), message: `Cannot ${doing}: ${error instanceof Error ? error.message : error}` };
 }

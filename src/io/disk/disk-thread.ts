@@ -34,14 +34,14 @@ export interface OpenedStore {
 export type ThreadMessage =
   | { readonly kind: 'checked'; readonly progress: ReadProgress }
   | OpenedStore
-  | { readonly kind: 'followed'; readonly bytes: number }
+  | { readonly kind: 'followed'; readonly bytes: number; readonly isNearlyFull: boolean }
   | { readonly kind: 'failed'; readonly failure: DiskFailure }
   | { readonly kind: 'chunk'; readonly id: number; readonly chunk: FilledBlock }
   | { readonly kind: 'done'; readonly id: number; readonly failure: DiskFailure | undefined };
 
 export interface DiskThreadHost {
   /** The thread has handled another sealed segment. */
-  followed(bytes: number): void;
+  followed(bytes: number, isNearlyFull: boolean): void;
   /** A checkpoint or a compaction has failed. */
   failed(failure: DiskFailure): void;
   /** The thread has exited and handles no more requests. */
@@ -134,7 +134,7 @@ export class DiskThread {
   }
 
   #receive(message: ThreadMessage): void {
-    if (message.kind === 'followed') this.#host?.followed(message.bytes);
+    if (message.kind === 'followed') this.#host?.followed(message.bytes, message.isNearlyFull);
     else if (message.kind === 'failed') this.#host?.failed(message.failure);
     else if (message.kind === 'chunk') this.#deliver(() => this.#read(message.id, message.chunk));
     else if (message.kind === 'done') {

@@ -16,6 +16,7 @@ const { path } = workerData as { readonly path: string };
 const port = parentPort!;
 const scans = new Map<number, { readonly chunks: Iterator<FilledBlock>; bytesAhead: number }>();
 const spareBlocks: FilledBlock['block'][] = [];
+const requests: ThreadRequest[] = [];
 const closing = new AbortController();
 let backups: Promise<unknown> = Promise.resolve();
 let store: LoggedStore;
@@ -28,8 +29,18 @@ report(attempt(`open ${path}`, open));
 function open(): void {
   store = LoggedStore.open(path, progress => send({ kind: 'checked', progress }));
   compactor = new Compactor(store, error => report(failureOf(error, `compact ${path}`)));
-  port.on('message', handle);
+  port.on('message', enqueue);
   send({ kind: 'opened', found: store.found, segment: store.next, tableBytes: bytesOf(store.tree.version.runs) });
+}
+
+/** One request per event-loop iteration. Node.js would dispatch messages as long as they arrive, and starve backups. */
+function enqueue(request: ThreadRequest): void {
+  if (requests.push(request) === 1) setImmediate(handleNext);
+}
+
+function handleNext(): void {
+  handle(requests.shift()!);
+  if (requests.length > 0) setImmediate(handleNext);
 }
 
 function handle(request: ThreadRequest): void {
@@ -58,14 +69,16 @@ function handle(request: ThreadRequest): void {
 }
 
 function follow(part: LogPart): void {
+  let isNearlyFull = true;
   const failure = attempt(`write to ${path}`, () => {
     store.follow(part);
+    isNearlyFull = store.isNearlyFull;
     if (part.isSealed && !store.isCheckpointDue) return;
     if (part.isSealed) compactor.keepPace();
     checkpoint();
   });
   report(failure);
-  if (part.isSealed) send({ kind: 'followed', bytes: part.end });
+  if (part.isSealed) send({ kind: 'followed', bytes: part.end, isNearlyFull });
 }
 
 function checkpoint(): void {

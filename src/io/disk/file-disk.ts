@@ -32,8 +32,8 @@ const MAX_SEGMENTS_BEHIND = 32;
 const MAX_BYTES_BEHIND = 1 << 30;
 /** A group commit waits at most this many event-loop iterations for more changes. */
 const MAX_GROUP_COMMIT_ITERATIONS = 10;
-/** A checkpoint follows this long after the last full segment or range deletion, so that an idle disk frees space too. */
-const IDLE_CHECKPOINT_MS = 5_000;
+/** A checkpoint follows a flush after this time at the latest, so that deletions free space on a quiet disk too. */
+const CHECKPOINT_DELAY_MS = 15_000;
 
 /**
  * The real disk: a WAL written by the main thread, and an LSM tree that applies it in a worker thread (`LoggedStore`). A
@@ -68,9 +68,10 @@ export class FileDisk implements Disk {
   #retried: DiskFailure | undefined;
   #bytesBehind = 0;
   #segmentsBehind = 0;
+  #maxSegmentsBehind = MAX_SEGMENTS_BEHIND;
   /** `#bytesBehind`, weighted by `lagOf`. */
   #lagBytes = 0;
-  #idleTimer: NodeJS.Timeout | undefined;
+  #checkpointTimer: NodeJS.Timeout | undefined;
   /** Whether the damage found at open is resolved: there was none, or a batch has been flushed since. */
   #isDamageAcknowledged: boolean;
   readonly lost: string | undefined;
@@ -91,7 +92,9 @@ export class FileDisk implements Disk {
     this.#sync = new FileSync(failure => this.#threadExited(failure));
     this.scratch = new ScratchDirectory(join(path, 'scratch'));
     thread.serve({
-      followed: bytes => {
+      followed: (bytes, isNearlyFull) => {
+        // The WAL must not take the space that a merge needs to free some.
+        this.#maxSegmentsBehind = isNearlyFull ? 1 : MAX_SEGMENTS_BEHIND;
         this.#bytesBehind -= bytes;
         this.#lagBytes -= lagOf(bytes);
         this.#segmentsBehind--;
@@ -208,7 +211,7 @@ export class FileDisk implements Disk {
     const scratchClosed = this.scratch.close();
     this.flush(failure => {
       this.#isClosed = true;
-      clearTimeout(this.#idleTimer);
+      clearTimeout(this.#checkpointTimer);
       this.#thread.close(() => {
         this.#log.close();
         closeSync(this.#directory);
@@ -247,7 +250,7 @@ export class FileDisk implements Disk {
     if (this.#failure !== undefined) return callAll(this.#takeWaiting(), this.#failure);
     if (this.#batch === undefined) {
       if (this.#open.byteLength === 0) return callAll(this.#takeWaiting(), undefined);
-      if (this.#segmentsBehind >= MAX_SEGMENTS_BEHIND || this.#bytesBehind >= MAX_BYTES_BEHIND) return;
+      if (this.#segmentsBehind >= this.#maxSegmentsBehind || this.#bytesBehind >= MAX_BYTES_BEHIND) return;
       this.#batchCount = this.#open.count;
       this.#batch = this.#open.take(this.#spare);
       this.#spare = undefined;
@@ -304,9 +307,9 @@ export class FileDisk implements Disk {
 
   /** @returns the failure that prevents further flushes, if any. */
   #batchIsDurable(): DiskFailure | undefined {
-    const { block, deletesRange } = this.#batch!;
+    const { block } = this.#batch!;
     if (block.length <= MAX_SPARE_BYTES) this.#spare = block;
-    if (deletesRange) this.#checkpointWhenIdle();
+    this.#checkpointTimer ??= setTimeout(() => this.#checkpoint(), CHECKPOINT_DELAY_MS).unref();
     this.#batch = undefined;
     this.#batchCount = 0;
     this.#log.markDurable();
@@ -328,7 +331,6 @@ export class FileDisk implements Disk {
     this.#segmentsBehind++;
     if (!this.#isClosed) this.#sync.leavePool();
     this.#thread.follow({ segment, end: durableEnd, isSealed: true });
-    this.#checkpointWhenIdle();
     return undefined;
   }
 
@@ -344,13 +346,10 @@ export class FileDisk implements Disk {
 
   /** Asks the disk thread to apply the WAL up to its durable end. */
   #checkpoint(): void {
+    clearTimeout(this.#checkpointTimer);
+    this.#checkpointTimer = undefined;
     const { segment, durableEnd } = this.#log;
     this.#thread.follow({ segment, end: durableEnd, isSealed: false });
-  }
-
-  #checkpointWhenIdle(): void {
-    this.#idleTimer ??= setTimeout(() => this.#checkpoint(), IDLE_CHECKPOINT_MS).unref();
-    this.#idleTimer.refresh();
   }
 
   #fail(failure: DiskFailure): void {

@@ -3,7 +3,7 @@ import type { Disk, KeyRange } from '../../ports/disk.ts';
 import { readBackupMarker, writeBackup } from './backup-files.ts';
 import { makeDirectory } from './blocking-files.ts';
 import { DamageMarkers, type Findings } from './damage-markers.ts';
-import { StoreError } from './disk-failure.ts';
+import { kindOf, StoreError } from './disk-failure.ts';
 import { spaceIn } from './disk-space.ts';
 import { openOrMigrate } from './leveldb/migration.ts';
 import { compact, DEFAULT_POLICY } from './lsm/compaction.ts';
@@ -14,7 +14,9 @@ import { lockStore, type StoreLock } from './store-lock.ts';
 import { blocksOf, CHECKPOINT_BYTES, type CheckedSegment, checkSegment } from './wal-reader.ts';
 import { makeSegment, type Segment, segmentPath, segmentsIn } from './wal-segment.ts';
 
-/** For a disk whose free space is less than half of the store. */
+/** About what a lagging WAL and a merge can take before the merge frees anything. */
+const NEARLY_FULL_BYTES = 256 << 20;
+/** For a disk that is nearly full, or whose free space is less than half of the store. */
 const LOW_SPACE_POLICY = { ...DEFAULT_POLICY, maxGarbageShare: 0.15 };
 
 /** A durable part of the WAL: a segment up to `end`. `isSealed` if the segment is complete. */
@@ -51,7 +53,13 @@ export class LoggedStore {
     this.#lock = lock;
     this.#markers = new DamageMarkers(path);
     this.tree = openOrMigrate(path, this.#markers, onProgress);
-    this.next = this.#recover();
+    try {
+      this.next = this.#recover();
+    } catch (error) {
+      if (kindOf(error) !== 'full') throw error;
+      Array.from(this.compact());
+      this.next = this.#recover();
+    }
     this.found = { ...this.#markers.unacknowledged, isCopy: readBackupMarker(path) !== undefined };
   }
 
@@ -97,6 +105,11 @@ export class LoggedStore {
 
   get isCheckpointDue(): boolean {
     return this.#unapplied.reduce((sum, { end }) => sum + end, 0) >= this.#checkpointBytes();
+  }
+
+  /** Merges must then go before writes. */
+  get isNearlyFull(): boolean {
+    return this.#freeBytes() < NEARLY_FULL_BYTES;
   }
 
   checkpoint(): void {
@@ -160,7 +173,7 @@ export class LoggedStore {
 
   /** Does the merges that are due, in steps. */
   *compact(): Generator<void> {
-    const isSpaceLow = this.#freeBytes() < bytesOf(this.tree.version.runs) / 2;
+    const isSpaceLow = this.#freeBytes() < Math.max(NEARLY_FULL_BYTES, bytesOf(this.tree.version.runs) / 2);
     try {
       yield* compact(this.tree, isSpaceLow ? LOW_SPACE_POLICY : DEFAULT_POLICY);
     } catch (error) {

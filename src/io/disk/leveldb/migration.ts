@@ -5,14 +5,14 @@
  * `CURRENT` alone says which of the two a directory is. A migration leaves the LevelDB unchanged until it has replaced
  * that file, so after a crash either release can open the directory.
  */
-import { readdirSync, readFileSync, rmSync } from 'node:fs';
+import { readdirSync, readFileSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { NO_BYTES } from '../../../lib/own-bytes.ts';
 import { RESERVED_FIRST_BYTE } from '../../../ports/disk.ts';
 import { BlockReader, BlockWriter } from '../batch-block.ts';
 import { replaceDurably, requireFile } from '../blocking-files.ts';
 import type { DamageMarkers } from '../damage-markers.ts';
-import { StoreError } from '../disk-failure.ts';
+import { kindOf, StoreError } from '../disk-failure.ts';
 import { LsmTree, type OnProgress } from '../lsm/lsm-tree.ts';
 import { entriesOfLevelDb } from './level-entries.ts';
 import { encodeRecord } from './level-log.ts';
@@ -34,15 +34,35 @@ export function openOrMigrate(directory: string, markers: DamageMarkers, onProgr
     tree.write([]);
     markAsTree(directory);
   } else if (isLevelDb(directory)) {
-    markers.addLosses(convert(directory, tree, onProgress));
-    markAsTree(directory);
+    migrate(tree, markers, onProgress);
   } else {
     tree = LsmTree.open(directory, onProgress);
     markers.addLosses(tree.damage);
   }
   tree.deleteOrphans();
-  for (const name of readdirSync(directory)) if (LEVELDB_FILE.test(name)) rmSync(join(directory, name));
+  const isDamaged = markers.unacknowledged.lost !== undefined;
+  for (const file of levelFilesIn(directory))
+    if (isDamaged) renameSync(file, `${file}.damaged`);
+    else rmSync(file);
   return tree;
+}
+
+function migrate(tree: LsmTree, markers: DamageMarkers, onProgress?: OnProgress): void {
+  const { directory } = tree;
+  const damage: string[] = [];
+  try {
+    Array.from(convert(directory, tree, damage, onProgress));
+  } catch (error) {
+    if (kindOf(error) !== 'full') throw error;
+    const mib = Math.ceil(levelFilesIn(directory).reduce((sum, file) => sum + requireFile(file), 0) / 2 ** 20);
+    throw new Error(`its migration needs about ${mib} MiB of free space: free that, or start the previous release`);
+  }
+  markers.addLosses(damage);
+  markAsTree(directory);
+}
+
+function levelFilesIn(directory: string): readonly string[] {
+  return readdirSync(directory).flatMap(name => (LEVELDB_FILE.test(name) ? join(directory, name) : []));
 }
 
 /** @throws StoreError, or the system error. */
@@ -58,9 +78,8 @@ export function markAsTree(directory: string): void {
   replaceDurably(join(directory, 'CURRENT'), `${STUB_FILE}\n`);
 }
 
-/** Copies a LevelDB into an empty tree. @returns its damage. @throws StoreError, or the system error. */
-export function convert(directory: string, tree: LsmTree, onProgress?: OnProgress): readonly string[] {
-  const damage: string[] = [];
+/** Copies a LevelDB into an empty tree, in steps, and adds to `damage`. @throws StoreError, or the system error. */
+export function* convert(directory: string, tree: LsmTree, damage: string[], onProgress?: OnProgress): Generator<void> {
   /** These sort first: `schema`, and `segment`, the number of the last WAL segment that has been applied. */
   const reserved = new Map<string, Buffer>();
   function* entries(): Generator<BlockReader> {
@@ -79,10 +98,9 @@ export function convert(directory: string, tree: LsmTree, onProgress?: OnProgres
       yield entry;
     }
   }
-  Array.from(tree.load(entries()));
+  yield* tree.load(entries());
   const lastSegment = reserved.get('segment')?.readUIntLE(0, 6);
   if (lastSegment !== undefined) tree.write([], { segment: lastSegment + 1, offset: 0 });
-  return damage;
 }
 
 function checkSchema(schema: Buffer | undefined, damage: readonly string[]): void {

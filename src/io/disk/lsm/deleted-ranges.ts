@@ -32,6 +32,12 @@ export class DeletedRanges {
     this.all = all;
   }
 
+  /** Without the ranges that only apply to what precedes this position. */
+  after(position: number): DeletedRanges {
+    const later = this.all.filter(({ at }) => at > position);
+    return later.length === this.all.length ? this : new DeletedRanges(later);
+  }
+
   /** The index of the first range that contains or follows the key. */
   indexFrom(key: Bytes): number {
     return bisect(this.all.length, i => Buffer.compare(key, this.all[i]!.to) < 0);

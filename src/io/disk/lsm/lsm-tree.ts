@@ -114,9 +114,7 @@ export class LsmTree {
         const tables = [...this.#writeTables(sortedChanges(block, ranges))];
         runs.push({ tier: 0, tables, start: 0 });
       }
-      // A deletion is obsolete once all tables are newer.
-      const oldest = tablesOf(runs).reduce((least, { number }) => Math.min(least, number), this.#nextTable);
-      this.#commit({ runs, deleted: new DeletedRanges(deleted.filter(({ at }) => at > oldest)), applied });
+      this.#commit({ runs, deleted: new DeletedRanges(deleted), applied });
     } finally {
       this.#deleteUnused();
     }
@@ -171,8 +169,9 @@ export class LsmTree {
     }
   }
 
-  #commit(changed: Version): void {
-    const version = { ...changed, runs: changed.runs.filter(run => run.tables.length > 0) };
+  #commit({ runs, deleted, applied }: Version): void {
+    const oldest = tablesOf(runs).reduce((least, { number }) => Math.min(least, number), this.#nextTable);
+    const version = { runs: runs.filter(run => run.tables.length > 0), deleted: deleted.after(oldest), applied };
     // The names of new tables, and of the WAL's next segment, must be durable first.
     syncDirectory(this.directory);
     const manifest = encodeManifest(version, this.#nextTable);
