@@ -4,7 +4,6 @@ import type { NodeOptions } from '../../src/node/node-options.ts';
 import { slotOf } from '../../src/redis/slots.ts';
 import { leaderlessOf } from '../../src/sim/checkers/stored-keyspace.ts';
 import { QUORUM, SLOPPY } from '../keyspaces/leaderless/test-network.ts';
-import { SLOW } from '../support/long.ts';
 import { ALONE, alone, BATCHED, meetThird, restart, run, SYNC, storeOf } from './nodes-with-disks.ts';
 import { client, type Nodes, STORE, three } from './test-nodes.ts';
 
@@ -175,35 +174,11 @@ describe('The old records of a keyspace that is in memory only now', () => {
     return { nodes, left, complete };
   }
 
-  it(
-    'are deleted in batches before the node serves, and from the first batch on the keyspace is not complete on disk',
-    SLOW,
-    () => {
-      const { nodes, left, complete } = forgetting(120_000);
-      const n1 = nodes.add('n1', IN_MEMORY);
-      while (n1.member.isLoading) nodes.advance(100);
-      const deleted = left.map((count, i) => (left[i - 1] ?? 120_001) - count);
-      expect(left.at(-1)).toBe(0);
-      expect(Math.max(...deleted)).toBeLessThan(60_000);
-      expect(complete).toEqual(complete.map(() => false));
-    },
-  );
-
-  it('do not delay the on-disk marker that another keyspace had a damaged entry', () => {
-    const { nodes } = forgetting(1);
-    const drive = nodes.drives.get('n1')!;
-    const store = drive.store(STORE);
-    const damaged = '\x03\x01damaged';
-    store.entries.set(damaged, { value: Buffer.from('?'), isDamaged: true });
-    const completeWithout: boolean[] = [];
-    drive.watchers.add(moment => {
-      if (moment === 'flushed' && !store.entries.has(damaged)) completeWithout.push(store.entries.has('\x01\x03\x01'));
-    });
-    expect(store.entries.has('\x01\x03\x01')).toBe(true);
+  it('are deleted before the node serves, in the batch that marks the keyspace as incomplete', () => {
+    const { nodes, left, complete } = forgetting(1_000);
     const n1 = nodes.add('n1', IN_MEMORY);
-    while (n1.member.isLoading) nodes.advance(20);
-    expect(completeWithout.length).toBeGreaterThan(1);
-    expect(completeWithout[0]).toBe(false);
+    while (n1.member.isLoading) nodes.advance(100);
+    expect([left[0], complete[0]]).toEqual([0, false]);
   });
 });
 

@@ -8,24 +8,12 @@ import { mergeRecreated } from '../../../store/records/recreated-keys.ts';
 import { stampOf } from '../../../store/records/versions.ts';
 import { RecordCodec } from '../../../wire/record-codec.ts';
 import type { Recovered } from '../../engine-storage.ts';
-import { RecordReader, RecordTable, type RecordTableNumber } from '../../record-table.ts';
+import { RecordReader, RecordTable } from '../../record-table.ts';
 import type { Hints } from '../hinted-handoff/hints.ts';
 import type { ReplicationContext } from '../keyspace/replication-context.ts';
 import { readConflict } from './conflict-table.ts';
 import { readFlush } from './flush-table.ts';
 import { readHint } from './hint-table.ts';
-
-/** Records deleted in one batch, rounded up to whole slots. The batch holds all their keys in memory. */
-const RECORDS_PER_BATCH = 50_000;
-
-/** A range of slots with records of a keyspace that is no longer persistent. `to` is inclusive. */
-interface ObsoleteSlots {
-  readonly table: RecordTableNumber;
-  readonly db: number;
-  readonly from: number;
-  to: number;
-  entries: number;
-}
 
 /** Loads the persisted data into the engine, before the node takes part in the cluster. */
 export class Recovery {
@@ -36,7 +24,6 @@ export class Recovery {
   readonly #codec: RecordCodec;
   readonly #reader: RecordReader;
   readonly #onDamage: () => void;
-  readonly #obsolete: ObsoleteSlots[] = [];
   #records = 0;
   #damaged = 0;
 
@@ -69,8 +56,10 @@ export class Recovery {
     ];
     const next = (i: number): void => {
       const step = steps[i];
-      if (step === undefined)
-        return this.#deleteObsolete(() => done(undefined, { records: this.#records, damaged: this.#damaged }));
+      if (step === undefined) {
+        this.#deleteObsolete();
+        return done(undefined, { records: this.#records, damaged: this.#damaged });
+      }
       this.#scan(step.table, step.restore, failure => {
         if (failure === undefined) next(i + 1);
         else done(failure, { records: this.#records, damaged: this.#damaged });
@@ -81,32 +70,14 @@ export class Recovery {
 
   /**
    * Deletes the records of keyspaces that are no longer persistent, so that they cannot reappear if persistence is
-   * turned on again. Each flush deletes one range of slots. After a crash the next start continues, and the keyspace is
-   * no longer marked complete. If a flush fails, its range stays in the open batch.
+   * turned on again.
    */
-  #deleteObsolete(done: () => void): void {
-    const range = this.#obsolete.shift();
-    if (range !== undefined) {
-      new RecordTable(this.#disk, range.table, range.db, this.#context.actors).deleteSlots(range.from, range.to + 1);
-      return this.#disk.flush(() => this.#deleteObsolete(done));
-    }
+  #deleteObsolete(): void {
     for (const { db, durability } of this.#context.keyspaces.values()) {
       if (durability.isOnDisk) continue;
       for (const table of [DiskTable.record, DiskTable.fallbackRecord] as const)
         new RecordTable(this.#disk, table, db, this.#context.actors).cleared();
     }
-    done();
-  }
-
-  #markObsolete(table: RecordTableNumber, db: number, slot: number): void {
-    let range = this.#obsolete.at(-1);
-    const isFull = range !== undefined && range.entries >= RECORDS_PER_BATCH && range.to !== slot;
-    if (range === undefined || isFull || range.table !== table || range.db !== db) {
-      range = { table, db, from: slot, to: slot, entries: 0 };
-      this.#obsolete.push(range);
-    }
-    range.to = slot;
-    range.entries++;
   }
 
   #scan(table: number, restore: (found: DiskEntry) => void, end: (failure: DiskFailure | undefined) => void): void {
@@ -139,7 +110,7 @@ export class Recovery {
     const { db, slot, key } = this.#reader.key(found.bytes, found.keyAt, found.valueAt);
     const keyspace = this.#context.keyspaces.get(db);
     if (keyspace === undefined) return void this.#context.unconfiguredKeyspaces.add(db);
-    if (!keyspace.durability.isOnDisk) return this.#markObsolete(DiskTable.record, db, slot);
+    if (!keyspace.durability.isOnDisk) return;
     const record = this.#reader.recordToStore(found.bytes, found.valueAt, found.end);
     this.#observe(record.dot.stamp, record.expiry?.dot.stamp);
     keyspace.store.merge(slot, keyspace.store.hashOf(key), key, record);
@@ -152,7 +123,7 @@ export class Recovery {
     const { db, slot, key } = this.#reader.key(found.bytes, found.keyAt, found.valueAt);
     const keyspace = this.#context.keyspaces.get(db);
     if (keyspace === undefined) return void this.#context.unconfiguredKeyspaces.add(db);
-    if (!keyspace.durability.isOnDisk) return this.#markObsolete(DiskTable.fallbackRecord, db, slot);
+    if (!keyspace.durability.isOnDisk) return;
     const record = this.#reader.recordToStore(found.bytes, found.valueAt, found.end);
     this.#observe(record.dot.stamp, record.expiry?.dot.stamp);
     const hash = keyspace.store.hashOf(key);
