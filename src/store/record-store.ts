@@ -36,6 +36,18 @@ export const NO_RECORD: RecordRef = 0;
 
 /** A slot may have all keys, so a flush copies only this many to the heap at once. */
 const FLUSHED_PER_PAGE = 1_000;
+/** Storing a record again costs its key, its value and this many bytes. */
+const REWRITE_BYTES = 128;
+/** The cost of removing one record, in the same unit. */
+const REMOVAL_BYTES = 32;
+/** The limit for one slot, whose surviving records are on the heap meanwhile. */
+const MAX_REWRITE_BYTES = 4 << 20;
+
+interface CopiedRecord {
+  readonly hash: number;
+  readonly key: Buffer;
+  readonly record: StoredRecord;
+}
 
 interface StoreOptions {
   readonly actors: Actors;
@@ -126,7 +138,8 @@ export class RecordStore {
 
   /**
    * Removes every value and tombstone with a timestamp up to `stamp`, and rejects them from now on. Only slots that
-   * have both earlier and later writes are scanned.
+   * have both earlier and later writes are scanned. If the later ones are few, the slot is dropped and they are stored
+   * again, which spares the disk a deletion per key.
    */
   flush(stamp: Stamp): void {
     if (stamp <= this.#flushedUpTo) return;
@@ -134,10 +147,31 @@ export class RecordStore {
     if (!this.#accounts.hasRecordsAfter(stamp)) return this.clear();
     let hasDroppedSlot = false;
     for (const slot of this.#accounts.slotsFlushedBy(stamp)) {
-      if (this.#accounts.newestStampIn(slot) > stamp) this.#flushSlot(slot, stamp);
-      else hasDroppedSlot = this.dropSlot(slot) > 0 || hasDroppedSlot;
+      const survivors = this.#fewRecordsAfter(slot, stamp);
+      if (survivors === undefined) this.#flushSlot(slot, stamp);
+      else {
+        hasDroppedSlot = this.dropSlot(slot) > 0 || hasDroppedSlot;
+        for (const { hash, key, record } of survivors) this.merge(slot, hash, key, record);
+      }
     }
     if (hasDroppedSlot) this.watcher?.changedAll();
+  }
+
+  /** The slot's records above this timestamp; undefined if removing the others is cheaper than storing these again. */
+  #fewRecordsAfter(slot: number, stamp: Stamp): readonly CopiedRecord[] | undefined {
+    if (this.#accounts.newestStampIn(slot) <= stamp) return [];
+    const records = this.#records;
+    const later: { readonly ref: RecordRef; readonly hash: number }[] = [];
+    let bytesLeft = Math.min(REMOVAL_BYTES * this.#index.countOf(slot), MAX_REWRITE_BYTES) - REWRITE_BYTES;
+    const table = this.#index.tableOf(slot)!;
+    for (let cell = table.seek(0); cell !== NO_CELL && bytesLeft > 0; cell = table.following(cell)) {
+      const ref = table.refAt(cell);
+      if (records.stampOf(ref) <= stamp) continue;
+      bytesLeft -= REWRITE_BYTES + records.keyView(ref).length + (records.hasValue(ref) ? records.valueLength(ref) : 0);
+      later.push({ ref, hash: table.hashAt(cell) });
+    }
+    if (bytesLeft <= 0) return undefined;
+    return later.map(({ ref, hash }) => ({ hash, key: records.keyOf(ref), record: records.read(ref) }));
   }
 
   #flushSlot(slot: number, stamp: Stamp): void {

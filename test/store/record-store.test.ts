@@ -380,3 +380,30 @@ describe('memory', () => {
     expect(textOf('key:7')).toBe('again');
   });
 });
+
+describe('a flush of a slot with 600 keys', () => {
+  test.each([
+    ['drops it if few are later', 5, 10, { dropped: 1, stored: 5, removed: 0 }],
+    ['removes single keys if many are later', 500, 10, { dropped: 0, stored: 0, removed: 100 }],
+    ['does not write large values again', 5, 100_000, { dropped: 0, stored: 0, removed: 595 }],
+  ])('%s', (_, later, valueBytes, expected) => {
+    const survivors = store.createEmpty();
+    const value = Buffer.alloc(valueBytes, 'v');
+    for (let i = 0; i < 600 - later; i++) store.putValue(...at(`{a}old${i}`), Buffer.from('v'), 1 + i, ME, NEVER);
+    for (const each of [store, survivors])
+      for (let i = 0; i < later; i++) each.putValue(...at(`{a}${i}`), i === 0 ? undefined : value, 1001 + i, ME, NEVER);
+    const changes = { dropped: 0, stored: 0, removed: 0 };
+    store.setJournal({
+      slotDropped: () => changes.dropped++,
+      recordStored: () => changes.stored++,
+      recordRemoved: () => changes.removed++,
+      cleared() {},
+    });
+    store.flush(1000);
+    store.freeDropped(600);
+    expect(changes).toEqual(expected);
+    const [slot] = at('{a}');
+    expect(store.digests.bySlot.of(slot)).toEqual(survivors.digests.bySlot.of(slot));
+    expect(value.equals(store.records.valueOf(store.find(...at('{a}1')))!)).toBe(true);
+  });
+});
