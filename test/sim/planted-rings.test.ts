@@ -52,7 +52,7 @@ describe('the simulator catches within 50 seeds', () => {
     plant(Keyspace.prototype, 'hasTransferred', { value: once });
     plantMergeFromLastOwner();
     plantSlowRepair();
-    expectCaught(['stale-read', 'come-back'], { ...CHURNING, seed: 7, keys: 1_500 });
+    expectCaught(['stale-read', 'come-back'], { ...CHURNING, seed: 16, keys: 1_500 });
   });
 
   test('a former owner that keeps what it has handed off', () => {

@@ -97,7 +97,7 @@ export type CopiedOutcome =
 
 /** The disk of keyspaces other than `durability: none`. Nothing is durable until a test calls `follow`. */
 export class TestDisk implements FlushPort {
-  readonly hasBacklog = false;
+  hasBacklog = false;
   refusal: string | undefined;
   hasBufferSpace = true;
   readonly isClean = false;

@@ -1,4 +1,3 @@
-import { bitsIn } from '../../../lib/bits.ts';
 import { transferMs } from '../../../lib/transfer-ms.ts';
 import type { Peer } from '../../../peers/peer.ts';
 import type { Log } from '../../../ports/log.ts';
@@ -66,10 +65,11 @@ const SMALL_PAGE_BYTES = 16 << 10;
  * links.
  */
 const MAX_SENT_BYTES = 1 << 20;
-/** A block with at most this many records is a leaf: one page lists them all. */
-const PAGED_RECORDS = 64;
-/** The leaf size when at least half of the block's siblings differ, which suggests many differences inside it. */
-const PAGED_RECORDS_IF_DENSE = 512;
+/**
+ * A block with at most this many records is a leaf, whose records are listed. Comparing its children instead takes as
+ * many bytes as listing five records, and another round trip, which counts for more between regions.
+ */
+const LEAF_RECORDS = { local: 16, remote: 64 };
 
 /**
  * Anti-entropy with Merkle trees: makes replicas converge, whatever messages were lost (Dynamo §4.7).
@@ -244,7 +244,7 @@ export class AntiEntropy {
     if (equal) {
       this.#context.counters.syncRoundsEqual++;
       this.#slotsMerged(schedule, round, 0, schedule.slots.length);
-    } else round.queueBlock(ROOT_BLOCK);
+    } else round.queueBlocks([ROOT_BLOCK]);
     this.#pump(schedule, round);
   }
 
@@ -254,7 +254,7 @@ export class AntiEntropy {
     if (schedule === undefined || round === undefined) return;
     const blocks = round.takeCompared(sequence, children.length);
     if (blocks === undefined) return;
-    for (const [i, block] of blocks.entries()) this.#descend(schedule, round, block, children[i]!);
+    round.queueBlocks(blocks.flatMap((block, i) => this.#descend(schedule, round, block, children[i]!)));
     this.#pump(schedule, round);
   }
 
@@ -397,10 +397,18 @@ export class AntiEntropy {
     this.#context.send(peer, this.#context.codec.encode(SyncCompare, message));
   }
 
-  /** Queues the children of a block that differ. Those that are equal are done. */
-  #descend(schedule: SyncSchedule, round: SyncRound, block: MerkleBlock, differing: number): void {
-    const { keyspace, slots } = schedule;
-    const pagedRecords = bitsIn(differing) >= CHILDREN / 2 ? PAGED_RECORDS_IF_DENSE : PAGED_RECORDS;
+  /**
+   * Queues the differing leaves among a block's children. Those that are close together share a page, so that dense
+   * differences take few round trips.
+   *
+   * @returns the other children that differ.
+   */
+  #descend(schedule: SyncSchedule, round: SyncRound, block: MerkleBlock, differing: number): MerkleBlock[] {
+    const { keyspace, peer, slots } = schedule;
+    const leafRecords = peer.isRemote ? LEAF_RECORDS.remote : LEAF_RECORDS.local;
+    const blocks: MerkleBlock[] = [];
+    const ranges: HashRange[] = [];
+    let lastLeaf = 0;
     for (let i = 0; i < CHILDREN; i++) {
       const child = childOf(block, i);
       const { from, count } = slotsOf(child);
@@ -410,12 +418,23 @@ export class AntiEntropy {
         if (child.bits >= SLOT_BITS) this.#slotsMerged(schedule, round, from, count);
         continue;
       }
-      if (child.bits <= SLOT_BITS) round.partStarted(slots[from]!);
-      if (child.bits <= SLOT_BITS && recordsIn(keyspace.store, slots, child) <= pagedRecords)
-        round.queueRange(rangeOf(slots, child));
-      else round.queueBlock(child);
+      const records = child.bits > SLOT_BITS ? Number.POSITIVE_INFINITY : recordsIn(keyspace.store, slots, child);
+      if (records > leafRecords) {
+        if (child.bits <= SLOT_BITS) round.partStarted(slots[from]!);
+        blocks.push(child);
+        continue;
+      }
+      const range = rangeOf(slots, child);
+      const isClose = ranges.at(-1)?.slot === range.slot && (i - lastLeaf - 1) * records <= leafRecords;
+      ranges.push(isClose ? { ...range, fromHash: ranges.pop()!.fromHash } : range);
+      lastLeaf = i;
+    }
+    for (const range of ranges) {
+      round.partStarted(range.slot);
+      round.queueRange(range);
     }
     if (block.bits <= SLOT_BITS) this.#partFinished(schedule, round, slots[slotsOf(block).from]!);
+    return blocks;
   }
 
   #sendPage({ keyspace, peer, onOfferEnded }: SyncSchedule, round: SyncRound, range: HashRange): void {

@@ -21,6 +21,11 @@ const TRANSFER_TIME_SHARE = 1 / 16;
  * paused.
  */
 const LONGEST_PAGE_MS = 50;
+/**
+ * The limit for all rounds together while this node's disk is behind. At full rate they would fill its write buffer, and
+ * clients' writes would be rejected. They do not stop, because clients alone can keep a disk behind indefinitely.
+ */
+const BACKLOG_BYTES_PER_SECOND = 1 << 20;
 /** The capacity of the buckets. Clients would notice a burst of a whole second's rate. */
 const BURST_SECONDS = 0.1;
 
@@ -31,6 +36,7 @@ export class SyncRateLimits {
   readonly #rates: SyncRates;
   readonly #repair: TokenBucket;
   readonly #transfer: TokenBucket;
+  readonly #backlog: TokenBucket;
   /** In milliseconds of this node's time. */
   readonly #transferMs: TokenBucket;
 
@@ -41,6 +47,7 @@ export class SyncRateLimits {
     const nowMs = clock.monotonicMs();
     this.#repair = new TokenBucket(0, 0, 0, nowMs);
     this.#transfer = new TokenBucket(0, 0, 0, nowMs);
+    this.#backlog = new TokenBucket(0, 0, 0, nowMs);
     this.#transferMs = new TokenBucket(0, 0, 0, nowMs);
   }
 
@@ -53,11 +60,13 @@ export class SyncRateLimits {
     const isLimited = transferBytesPerSecond < Number.POSITIVE_INFINITY;
     refill(this.#repair, bytesPerSecond);
     refill(this.#transfer, transferBytesPerSecond);
+    refill(this.#backlog, BACKLOG_BYTES_PER_SECOND);
     refill(this.#transferMs, isLimited ? 1000 * TRANSFER_TIME_SHARE : Number.POSITIVE_INFINITY);
   }
 
   /** Whether the round may request another page. */
   allows(schedule: SyncSchedule): boolean {
+    if (schedule.keyspace.durability.hasBacklog && this.#backlog.available <= 0) return false;
     if (!isTransfer(schedule)) return this.#repair.available > 0;
     // A node that has lost its data serves no reads until it has rebuilt it, so throttling its CPU would not help
     // clients.
@@ -66,6 +75,7 @@ export class SyncRateLimits {
   }
 
   spend(schedule: SyncSchedule, bytes: number): void {
+    if (schedule.keyspace.durability.hasBacklog) this.#backlog.spend(bytes);
     if (isTransfer(schedule)) {
       this.#transfer.spend(bytes);
       this.#counters.transferBytes += bytes;

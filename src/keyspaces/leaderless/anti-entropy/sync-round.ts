@@ -1,3 +1,5 @@
+import { shuffled } from '../../../lib/random.ts';
+import { SeededRandom } from '../../../lib/seeded-random.ts';
 import type { HashRange, MerkleBlock } from '../../../wire/merkle-tree.ts';
 
 /** Blocks compared in one message of a few KB. */
@@ -77,8 +79,12 @@ export class SyncRound {
     return this.isIdle && this.#blocks.length === 0 && this.#ranges.length === 0;
   }
 
-  queueBlock(block: MerkleBlock): void {
-    this.#blocks.push(block);
+  /**
+   * Each round takes its own path through a large difference. A node that returns is in two rounds with every peer at
+   * once, and in the same order all of them would find and send the same records.
+   */
+  queueBlocks(blocks: readonly MerkleBlock[]): void {
+    this.#blocks.push(...(blocks.length > BLOCKS_PER_MESSAGE ? shuffled(new SeededRandom(this.id), blocks) : blocks));
   }
 
   queueRange(range: HashRange): void {

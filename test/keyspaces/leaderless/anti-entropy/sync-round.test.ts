@@ -14,7 +14,7 @@ describe('A round of anti-entropy', () => {
   it('compares the 64 blocks that were found last, and accepts only the response to that comparison', () => {
     const round = roundWithRoot();
     const blocks = Array.from({ length: 70 }, (_, i) => childOf(ROOT_BLOCK, i));
-    for (const block of blocks) round.queueBlock(block);
+    for (const block of blocks) round.queueBlocks([block]);
     const first = round.beginComparison(100)!;
     expect(first.blocks).toEqual(blocks.slice(6));
     expect(round.beginComparison(100)).toBeUndefined();
@@ -30,7 +30,7 @@ describe('A round of anti-entropy', () => {
 
   it('begins no comparison while 64 ranges wait for their pages', () => {
     const round = roundWithRoot();
-    round.queueBlock(ROOT_BLOCK);
+    round.queueBlocks([ROOT_BLOCK]);
     for (let slot = 0; slot < 64; slot++) round.queueRange(range(slot));
     expect(round.beginComparison(100)).toBeUndefined();
     expect(round.nextRange()).toEqual(range(63));
@@ -43,7 +43,7 @@ describe('A round of anti-entropy', () => {
     expect(state()).toEqual([false, false]);
     round.hasRoot = true;
     expect(state()).toEqual([true, true]);
-    round.queueBlock(ROOT_BLOCK);
+    round.queueBlocks([ROOT_BLOCK]);
     expect(state()).toEqual([true, false]);
     const { sequence } = round.beginComparison(100)!;
     expect(state()).toEqual([false, false]);
@@ -64,7 +64,7 @@ describe('A round of anti-entropy', () => {
     expect(round.takePage(1, 0)).toMatchObject(range(1));
     expect(round.takePage(1, 0)).toBeUndefined();
     expect(round.pagesSentBefore(102)).toMatchObject([range(1, 5)]);
-    round.queueBlock(ROOT_BLOCK);
+    round.queueBlocks([ROOT_BLOCK]);
     expect(round.comparisonSentBefore(101, 200)).toBeUndefined();
     const comparison = round.beginComparison(100);
     expect(round.comparisonSentBefore(100, 200)).toBeUndefined();
