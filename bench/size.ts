@@ -4,6 +4,7 @@
  *
  *     npm run bench -- size [--only mixed,keys,operations --servers coterie,redis --gigabytes 10 --million-keys 50
  *                            --in-memory --operations-gigabytes 5]
+ *     npm run bench -- size --only leaderless [--leaderless-keys 10000000 --leaderless-image DIRECTORY]
  */
 import { rmSync } from 'node:fs';
 import { commandLine, listFlag, numberFlag, orRefuse, readFlags } from './harness/flags.ts';
@@ -16,6 +17,7 @@ import { coterieServer, installCoterie, redisServer, timeToFirstWrite } from './
 import { temporaryDirectory } from './harness/temporary-directory.ts';
 import { CAPACITY_HEADINGS, measureCapacity } from './size/capacity.ts';
 import { type Dataset, mixedDataset, smallKeys } from './size/datasets.ts';
+import { leaderlessTable } from './size/leaderless.ts';
 import { measureOperations } from './size/operations.ts';
 import { IN_MEMORY, ON_DISK } from './size/servers.ts';
 
@@ -24,6 +26,8 @@ const flags = readFlags({
   servers: { type: 'string' },
   gigabytes: { type: 'string', default: '10' },
   'million-keys': { type: 'string', default: '50' },
+  'leaderless-keys': { type: 'string', default: '10000000' },
+  'leaderless-image': { type: 'string' },
   'in-memory': { type: 'boolean', default: false },
   'operations-gigabytes': { type: 'string', default: '5' },
 });
@@ -31,7 +35,8 @@ const sizeOf = (name: 'gigabytes' | 'million-keys' | 'operations-gigabytes'): nu
   orRefuse(() => numberFlag(name, flags[name], 0.01, 2_000));
 const datasets = { mixed: mixedDataset(1e9 * sizeOf('gigabytes')), keys: smallKeys(1e6 * sizeOf('million-keys')) };
 const operationsGigabytes = sizeOf('operations-gigabytes');
-const parts = orRefuse(() => listFlag('only', flags.only, ['mixed', 'keys', 'operations']));
+const leaderlessKeys = orRefuse(() => numberFlag('leaderless-keys', flags['leaderless-keys'], 1e5, 1e9));
+const parts = orRefuse(() => listFlag('only', flags.only, ['mixed', 'keys', 'operations', 'leaderless']));
 const servers = orRefuse(() => listFlag('servers', flags.servers, ['coterie', 'redis']));
 requireRedis();
 const program = await installCoterie();
@@ -70,9 +75,12 @@ async function operationsTable(): Promise<string> {
   return markdownTable(headings, [...rows.values()]);
 }
 
-for (const part of parts)
-  process.stdout.write(
-    `\n${part}\n\n${await (part === 'operations' ? operationsTable() : capacityTable(datasets[part]))}\n`,
-  );
+const tables = {
+  mixed: () => capacityTable(datasets.mixed),
+  keys: () => capacityTable(datasets.keys),
+  operations: operationsTable,
+  leaderless: () => leaderlessTable(program, leaderlessKeys, flags['leaderless-image']),
+};
+for (const part of parts) process.stdout.write(`\n${part}\n\n${await tables[part]()}\n`);
 process.stdout.write(`\n\`${commandLine('bench -- size')}\`. ${machineLine(describeMachine())}\n`);
 process.exit();
