@@ -1,4 +1,5 @@
 import type { ClockGuard } from '../clock/clock-guard.ts';
+import { workMeter } from '../lib/work-meter.ts';
 import type { StringsAndCollections } from './crdt/all-keys.ts';
 import { ExpiredCollections, type Sweep } from './crdt/expired-collections.ts';
 import type { Durability } from './durability.ts';
@@ -8,6 +9,8 @@ const RECORDS_PER_STEP = 500;
 /** One tick takes 2 ms or 16 steps at most: a tenth of the node's time. */
 const BUDGET_MS = 2;
 const MAX_STEPS = 16;
+/** A step of compaction may visit many more records than it moves, so a tick also ends after this much work. */
+const MAX_UNITS = 30_000;
 /**
  * While more than a tenth of the examined records have expired, a tick takes up to a quarter of the node's time, as in
  * Redis. Otherwise keys with short TTLs would pile up until memory is full.
@@ -61,10 +64,12 @@ export class StoreMaintenance {
     this.#collections.tick(this.#clock.mayDropExpired ? wallMs : undefined);
     const ticksDue = Math.min(Math.max(1, (startedMs - this.#tickedMs) / TICK_MS), MAX_TICKS_DUE);
     this.#tickedMs = startedMs;
+    const lastUnits = workMeter.units + MAX_UNITS;
     for (let steps = 1; ; steps++) {
       const { isIdle, expired } = this.#step(wallMs);
       const budgetMs = expired > BACKLOG ? ticksDue * BACKLOG_BUDGET_MS : BUDGET_MS;
       const maxSteps = expired > BACKLOG ? ticksDue * MAX_STEPS : MAX_STEPS;
+      if (expired <= BACKLOG && workMeter.units >= lastUnits) return;
       if (isIdle || steps >= maxSteps || this.#clock.monotonicMs() - startedMs >= budgetMs) return;
     }
   }
@@ -77,7 +82,8 @@ export class StoreMaintenance {
     // Also while the disk rejects writes: replicated values keep arriving, and expired ones would fill the memory.
     const mayDrop = this.#clock.mayDropExpired;
     const expired = mayDrop ? store.expiry.sweep(wallMs, RECORDS_PER_STEP, leaves, this.#publisher()) : 0;
-    const hasMoved = store.memory.compact(RECORDS_PER_STEP);
+    // Compaction cannot move the records of dropped slots, and would use up the time for freeing them.
+    const hasMoved = freed === 0 && store.memory.compact(RECORDS_PER_STEP);
     const dropsTombstones =
       durability.refusal === undefined && placement.isSingleNode && store.accounts.tombstoneCount > 0;
     if (dropsTombstones) this.#dropTombstones();

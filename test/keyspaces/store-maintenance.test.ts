@@ -1,8 +1,9 @@
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { Actors } from '../../src/clock/actors.ts';
 import { Keyspace } from '../../src/keyspaces/leaderless/keyspace/keyspace.ts';
 import { StoreMaintenance } from '../../src/keyspaces/store-maintenance.ts';
 import { runAllSteps } from '../../src/lib/steps.ts';
+import { workMeter } from '../../src/lib/work-meter.ts';
 import { Placement } from '../../src/placement/placement.ts';
 import { SLOT_COUNT, slotOf } from '../../src/redis/slots.ts';
 import { RecordStore } from '../../src/store/record-store.ts';
@@ -53,6 +54,19 @@ describe('Store maintenance', () => {
     clock.mayDropExpired = true;
     for (let i = 0; i < 200; i++) maintenance.tick();
     expect(keyspace.store.accounts.tombstoneCount).toBe(KEYS / 2);
+  });
+
+  it('frees dropped slots before it compacts, and limits the work of compaction', () => {
+    const keyspace = keyspaceOf(3);
+    const { store } = keyspace;
+    for (const slot of store.slots.toArray()) store.dropSlot(slot);
+    const compact = vi.spyOn(store.memory, 'compact').mockImplementation(() => {
+      workMeter.units += 100_000;
+      return true;
+    });
+    new StoreMaintenance(keyspace, { mayDropExpired: true, wallMs: () => NOW_MS, monotonicMs: () => 0 }).tick();
+    expect(store.freeDropped(KEYS)).toBe(0);
+    expect(compact).toHaveBeenCalledOnce();
   });
 
   it('stops a tick when its time is used up, and continues in the next', () => {
