@@ -5,8 +5,11 @@
  *     npm run bench -- size [--only mixed,keys,operations --servers coterie,redis --gigabytes 10 --million-keys 50
  *                            --in-memory --operations-gigabytes 5]
  *     npm run bench -- size --only leaderless [--leaderless-keys 10000000 --leaderless-image DIRECTORY]
+ *     npm run bench -- size --only maintenance [--maintenance-gigabytes 3]
  */
+
 import { rmSync } from 'node:fs';
+import { buildCommit } from './compare/builds.ts';
 import { commandLine, listFlag, numberFlag, orRefuse, readFlags } from './harness/flags.ts';
 import { freePorts } from './harness/free-ports.ts';
 import { describeMachine, machineLine } from './harness/machine.ts';
@@ -18,8 +21,11 @@ import { temporaryDirectory } from './harness/temporary-directory.ts';
 import { CAPACITY_HEADINGS, measureCapacity } from './size/capacity.ts';
 import { type Dataset, mixedDataset, smallKeys } from './size/datasets.ts';
 import { leaderlessTable } from './size/leaderless.ts';
+import { maintenanceTable } from './size/maintenance.ts';
 import { measureOperations } from './size/operations.ts';
 import { IN_MEMORY, ON_DISK } from './size/servers.ts';
+
+const RELEASE_0_6_0 = 'b2bef893';
 
 const flags = readFlags({
   only: { type: 'string' },
@@ -30,13 +36,17 @@ const flags = readFlags({
   'leaderless-image': { type: 'string' },
   'in-memory': { type: 'boolean', default: false },
   'operations-gigabytes': { type: 'string', default: '5' },
+  'maintenance-gigabytes': { type: 'string', default: '3' },
 });
-const sizeOf = (name: 'gigabytes' | 'million-keys' | 'operations-gigabytes'): number =>
+const sizeOf = (name: 'gigabytes' | 'million-keys' | `${'operations' | 'maintenance'}-gigabytes`): number =>
   orRefuse(() => numberFlag(name, flags[name], 0.01, 2_000));
 const datasets = { mixed: mixedDataset(1e9 * sizeOf('gigabytes')), keys: smallKeys(1e6 * sizeOf('million-keys')) };
 const operationsGigabytes = sizeOf('operations-gigabytes');
+const maintenanceBytes = 1e9 * sizeOf('maintenance-gigabytes');
 const leaderlessKeys = orRefuse(() => numberFlag('leaderless-keys', flags['leaderless-keys'], 1e5, 1e9));
-const parts = orRefuse(() => listFlag('only', flags.only, ['mixed', 'keys', 'operations', 'leaderless']));
+const parts = orRefuse(() =>
+  listFlag('only', flags.only, ['mixed', 'keys', 'operations', 'maintenance', 'leaderless']),
+);
 const servers = orRefuse(() => listFlag('servers', flags.servers, ['coterie', 'redis']));
 requireRedis();
 const program = await installCoterie();
@@ -79,6 +89,7 @@ const tables = {
   mixed: () => capacityTable(datasets.mixed),
   keys: () => capacityTable(datasets.keys),
   operations: operationsTable,
+  maintenance: () => maintenanceTable(program, buildCommit(RELEASE_0_6_0).program, maintenanceBytes),
   leaderless: () => leaderlessTable(program, leaderlessKeys, flags['leaderless-image']),
 };
 for (const part of parts) process.stdout.write(`\n${part}\n\n${await tables[part]()}\n`);

@@ -1,4 +1,5 @@
 /** What a follower receives after it has missed 60 MB of writes. Both functions start from an RDB file with `keys` keys. */
+
 import { execFileSync } from 'node:child_process';
 import { renameSync, rmSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -9,8 +10,8 @@ import type { ServerProcess } from '../harness/server-process.ts';
 import { addItems, COMMON_SHAPES } from '../harness/shapes.ts';
 import { redisServer } from '../harness/start-server.ts';
 import { temporaryDirectory } from '../harness/temporary-directory.ts';
-import { NODES, ServerCluster, until } from './server-cluster.ts';
-import { IN_MEMORY, untilDiskRests, untilLoaded } from './servers.ts';
+import { NODES, ServerCluster } from './server-cluster.ts';
+import { IN_MEMORY, until, untilDiskRests, untilLoaded } from './servers.ts';
 
 const MISSED_WRITES = 2_850;
 

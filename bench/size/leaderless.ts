@@ -2,6 +2,7 @@
  * Database 0 on three nodes with data directories goes through a restart, hinted handoff, anti-entropy, a join and a
  * flush, while a client writes to n1.
  */
+
 import { randomBytes } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -13,6 +14,7 @@ import { type PauseReport, probe } from '../harness/probe-report.ts';
 import { grouped, markdownTable } from '../harness/report.ts';
 import type { ServerProcess } from '../harness/server-process.ts';
 import { MeteredCluster } from './metered-cluster.ts';
+import { TIMEOUT_MS, until } from './servers.ts';
 
 const [N1, N2, N3, N4] = [0, 1, 2, 3];
 const VALUE_BYTES = 64;
@@ -25,8 +27,6 @@ const MAX_RATIO = { repair: 20, join: 2 };
 /** One anti-entropy interval. */
 const BASELINE_MS = 10_000;
 const BATCH_KEYS = 1_000;
-const POLL_MS = 250;
-const TIMEOUT_MS = 30 * 60_000;
 const HEADINGS = ['', 'seconds', 'MB that differ', 'MB on the bus', 'without the load', 'longest pause, ms'];
 
 type Write = readonly [key: string, value: string];
@@ -222,13 +222,8 @@ class Scenario {
     await this.#until('replicas converge', async () => (await command(this.#node(N1), 'COTERIE', 'CONVERGED')) === 0);
   }
 
-  async #until(condition: string, holds: () => Promise<boolean>): Promise<void> {
-    const deadlineMs = performance.now() + TIMEOUT_MS;
-    while (!(await holds().catch(() => false))) {
-      if (performance.now() > deadlineMs || this.#cluster.servers.some(server => server.hasEnded))
-        throw new Error(`Gave up waiting until ${condition}`);
-      await sleep(POLL_MS);
-    }
+  #until(condition: string, holds: () => Promise<boolean>): Promise<void> {
+    return until(condition, this.#cluster.servers, holds);
   }
 
   #node(index: number): ServerProcess {

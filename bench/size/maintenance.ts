@@ -1,4 +1,5 @@
 /** Three nodes with one strong keyspace go through an operator's procedures, while a client writes. */
+
 import { randomBytes } from 'node:crypto';
 import { mkdirSync, rmSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -6,7 +7,8 @@ import { type Reply, type Request, sendRequests, throwOnError } from '../../src/
 import { SLOT_COUNT, slotOf } from '../../src/redis/slots.ts';
 import { memoryOf } from '../harness/proc.ts';
 import { markdownTable, mib } from '../harness/report.ts';
-import { NODES, ServerCluster, until } from './server-cluster.ts';
+import { NODES, ServerCluster } from './server-cluster.ts';
+import { until } from './servers.ts';
 
 const VALUE_BYTES = 2_500;
 const TEXT = randomBytes(1 << 20).toString('base64');

@@ -1,6 +1,5 @@
 import { execFile } from 'node:child_process';
 import { rmSync } from 'node:fs';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { fieldOf, type Reply } from '../../src/cli/resp-client.ts';
 import { command } from '../harness/contestant.ts';
@@ -8,11 +7,9 @@ import { freePorts } from '../harness/free-ports.ts';
 import type { ServerProcess } from '../harness/server-process.ts';
 import { coterieServer } from '../harness/start-server.ts';
 import { temporaryDirectory } from '../harness/temporary-directory.ts';
-import { ON_DISK } from './servers.ts';
+import { ON_DISK, TIMEOUT_MS, until } from './servers.ts';
 
 export const NODES = [0, 1, 2] as const;
-const POLL_MS = 250;
-const TIMEOUT_MS = 30 * 60_000;
 
 /** Three `coterie-server` nodes with data directories. */
 export class ServerCluster {
@@ -69,15 +66,4 @@ export class ServerCluster {
     await Promise.all(this.servers.map(server => server.kill()));
     for (const directory of this.directories) rmSync(directory, { recursive: true });
   }
-}
-
-/** Polls a condition, for which an error counts as false. @throws if one of the servers has exited. */
-export async function until(
-  condition: string,
-  servers: readonly ServerProcess[],
-  holds: () => Promise<boolean>,
-): Promise<void> {
-  for (const deadlineMs = performance.now() + TIMEOUT_MS; !(await holds().catch(() => false)); await sleep(POLL_MS))
-    if (performance.now() > deadlineMs || servers.some(server => server.hasEnded))
-      throw new Error(`Gave up waiting until ${condition}`);
 }

@@ -7,7 +7,8 @@ import type { ServerProcess } from '../harness/server-process.ts';
 export const ON_DISK = ['--save', '86400 1', '--auto-aof-rewrite-percentage', '0'];
 export const IN_MEMORY = ['--appendonly', 'no'];
 
-export const POLL_INTERVAL_MS = 100;
+export const POLL_INTERVAL_MS = 200;
+export const TIMEOUT_MS = 30 * 60_000;
 const REST_INTERVAL_MS = 3_000;
 /** A server that writes less in that interval has finished its compactions. */
 const MAX_BYTES_AT_REST = 1 << 20;
@@ -33,4 +34,19 @@ export async function untilDiskRests({ pid }: ServerProcess): Promise<void> {
     before = writtenBytes(pid);
     await sleep(REST_INTERVAL_MS);
   }
+}
+
+/** Polls a condition, for which an error counts as false. @throws if one of the servers has exited. */
+export async function until(
+  condition: string,
+  servers: readonly ServerProcess[],
+  holds: () => Promise<boolean>,
+): Promise<void> {
+  for (
+    const deadlineMs = performance.now() + TIMEOUT_MS;
+    !(await holds().catch(() => false));
+    await sleep(POLL_INTERVAL_MS)
+  )
+    if (performance.now() > deadlineMs || servers.some(server => server.hasEnded))
+      throw new Error(`Gave up waiting until ${condition}`);
 }

@@ -3,7 +3,7 @@ import { HEAP_PROBE, type HeapReport, probe } from '../../bench/harness/probe-re
 import { addItems, COMMON_SHAPES, REDIS_8_SHAPES, type Shape, STRONG_SHAPES } from '../../bench/harness/shapes.ts';
 import { CoterieProcess, freePortRange } from '../cli/coterie-process.ts';
 import { run, temporaryDir } from '../cli/server-process.ts';
-import { SLOW } from '../support/long.ts';
+import { isLong, SLOW } from '../support/long.ts';
 import { peakResidentMibOf } from '../support/resident-memory.ts';
 import { until } from '../support/until.ts';
 
@@ -89,7 +89,8 @@ describe.runIf(process.platform === 'linux')(
       await until('the memory is returned', async () => (await restarted.info('used_memory_rss')) < 384 * MIB);
     });
 
-    it.each([0, 1, 2])('in database %i of a cluster', async db => {
+    // Databases 0 and 1 have the same store.
+    it.each(isLong ? [0, 1, 2] : [0, 2])('in database %i of a cluster', async db => {
       const first = await freePortRange(2);
       const ports = [first, first + 1];
       const args = [
