@@ -1,7 +1,7 @@
 /** Three nodes with one strong keyspace go through an operator's procedures, while a client writes. */
 
 import { randomBytes } from 'node:crypto';
-import { mkdirSync, rmSync } from 'node:fs';
+import { mkdir, rm } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Reply, type Request, sendRequests, throwOnError } from '../../src/cli/resp-client.ts';
 import { SLOT_COUNT, slotOf } from '../../src/redis/slots.ts';
@@ -84,8 +84,8 @@ class Scenario {
     const cluster = this.#cluster;
     const leader = await cluster.untilApplied();
     await cluster.servers[leader]!.kill();
-    rmSync(cluster.directories[leader]!, { recursive: true });
-    mkdirSync(cluster.directories[leader]!);
+    await rm(cluster.directories[leader]!, { recursive: true });
+    await mkdir(cluster.directories[leader]!);
     cluster.start(leader);
     await cluster.untilReady(leader);
   }
