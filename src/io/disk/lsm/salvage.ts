@@ -3,7 +3,7 @@ import { INDEX_KEY_BYTES } from './sstable.ts';
 
 /**
  * Finds the usable entries of a block whose checksum is wrong. A damaged one is marked as such, and kept if its key is
- * in order, so that it hides older versions. After two in a row, the lengths cannot be trusted.
+ * in order, so that it hides older versions.
  *
  * @param previousKey the index key of the previous block.
  * @param lastKey that of this block.
@@ -12,24 +12,26 @@ import { INDEX_KEY_BYTES } from './sstable.ts';
 export function salvage(entry: BlockReader, previousKey: Uint8Array, lastKey: Uint8Array): number[] {
   const { bytes } = entry;
   const usable: number[] = [];
-  let damaged: { readonly at: number; readonly key: Buffer } | undefined;
+  /** Since the last intact entry. */
+  const damaged: { readonly at: number; readonly key: Buffer }[] = [];
   const keepDamagedIf = (precedesNext: (key: Buffer) => boolean): void => {
-    if (damaged === undefined || !precedesNext(damaged.key)) return;
-    if (damaged.key.subarray(0, INDEX_KEY_BYTES).compare(previousKey) > 0) usable.push(damaged.at);
+    for (const { at, key } of damaged.splice(0)) {
+      if (!precedesNext(key) || key.subarray(0, INDEX_KEY_BYTES).compare(previousKey) <= 0) continue;
+      usable.push(at);
+      previousKey = key;
+    }
   };
-  for (let at = 0, end = endOfEntry(bytes, 0); end !== undefined && end <= bytes.length; ) {
+  for (let at = 0; (endOfEntry(bytes, at) ?? Number.POSITIVE_INFINITY) <= bytes.length; at += entry.byteLength) {
     entry.seek(at);
     if (entry.isIntact) {
       keepDamagedIf(key => key.compare(entry.key) < 0);
       usable.push(at);
-      [previousKey, damaged] = [entry.key, undefined];
+      previousKey = entry.key;
     } else {
-      if (damaged !== undefined) break;
       entry.markDamaged();
-      damaged = { at, key: entry.key };
+      damaged.push({ at, key: entry.key });
     }
-    [at, end] = [end, endOfEntry(bytes, end)];
   }
-  keepDamagedIf(key => key.equals(lastKey));
+  keepDamagedIf(key => key.compare(lastKey) <= 0);
   return usable;
 }
