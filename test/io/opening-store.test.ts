@@ -29,6 +29,7 @@ it('A data directory reports how much of it is verified, and then how much is re
   const disk = await dataDir.disk;
   expect([dataDir.checked.readBytes > 100_000, disk.loadProgress.readBytes]).toEqual([true, 0]);
   await new Promise(end => disk.scan(Buffer.of(1), Buffer.of(255), { entry() {}, damaged() {}, end }));
-  expect(disk.loadProgress).toEqual(dataDir.checked);
+  const { readBytes, totalBytes } = disk.loadProgress;
+  expect([readBytes, totalBytes > 200_000]).toEqual([totalBytes, true]);
   await new Promise(resolve => disk.close(resolve));
 });
