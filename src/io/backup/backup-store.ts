@@ -14,7 +14,7 @@ const temporaryCopies = new Set<string>();
 /** An entry of a backup. A damaged entry has no value. */
 export type BackupEntry = readonly [key: Uint8Array, value: Uint8Array | undefined];
 
-/** Reads the entries of a backup, which stays unchanged. The methods throw StoreError or the system error. */
+/** Reads the entries of a backup, without changing them. The methods throw StoreError or the system error. */
 export class BackupStore {
   readonly #snapshot: Snapshot;
   readonly #lookup: MergingCursor;

@@ -27,7 +27,7 @@ export const DEFAULT_POLICY: CompactionPolicy = {
   stepBytes: 1 << 20,
 };
 
-/** All runs are also merged beyond these limits. Only merges that were interrupted leave so many runs. */
+/** All runs are also merged beyond these limits. Only interrupted merges reach the first. */
 const MAX_RUNS = 160;
 const MAX_DELETED_RANGES = 10_000;
 /** The estimate of the garbage has a standard error of about 6 % of the store. */
