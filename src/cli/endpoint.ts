@@ -2,6 +2,7 @@ import { connect, isIP, type Socket } from 'node:net';
 import { type ConnectionOptions, connect as connectWithTls } from 'node:tls';
 import { reasonOf } from '../io/tls/credentials.ts';
 import type { BusAddress } from '../ports/outbox.ts';
+import type { Request } from './resp-client.ts';
 
 /** The address and connection options of a node or Redis server. */
 export interface Endpoint extends BusAddress {
@@ -36,4 +37,13 @@ function explain(error: NodeJS.ErrnoException, isCertificateError: boolean): str
     return `its certificate is for another name; give that name as the host or as sni (${reason})`;
   if (isCertificateError) return `its certificate is not trusted (${error.message.split(';')[0]}); check cacert`;
   return reason === 'wrong version number' ? 'this port does not speak TLS' : reason;
+}
+
+/** A Redis URL as for `redis-cli -u`: `redis://[[user:]password@]host[:port][/database]`, or `rediss://` for TLS. */
+export interface RedisUrl {
+  readonly address: Endpoint;
+  /** Undefined if the URL names none. */
+  readonly db: number | undefined;
+  /** The commands that authenticate a new connection. */
+  readonly login: readonly Request[];
 }

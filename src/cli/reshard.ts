@@ -6,7 +6,8 @@ import type { Endpoint } from './endpoint.ts';
 import { Failure } from './failure.ts';
 import { addNodeOptions, type NodeOptions, nodeOf } from './node-address.ts';
 import { endpointOf, listNodes, noResponse } from './node-list.ts';
-import { callNode, formatShards, listShards, progressOf } from './shard-list.ts';
+import { formatShards } from './shard-capacity.ts';
+import { callNode, listShards, progressOf } from './shard-list.ts';
 import type { Shell } from './shell.ts';
 import { errorCodeOf } from './transient-errors.ts';
 

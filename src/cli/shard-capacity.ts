@@ -1,5 +1,7 @@
 import { findUnplaced, type PlanCluster, type PlanShard, planVoters } from '../keyspaces/strong/shards/voter-plan.ts';
-import type { ShardList } from './shard-list.ts';
+import type { Endpoint } from './endpoint.ts';
+import { listAllShards, progressOf, type ShardList } from './shard-list.ts';
+import { formatTable } from './table.ts';
 
 /** A member of the region that is to shrink. */
 export interface ShardHost {
@@ -47,4 +49,17 @@ export function findHomelessShard(
     if (unplaced >= 0) return shards[unplaced];
   }
   return undefined;
+}
+
+export function formatShards(db: number, list: ShardList): string {
+  const rows = list.shards.map(({ id, slots, voters }) => [`${db}/${id}`, String(slots), voters.join() || '-']);
+  const progress = progressOf(list);
+  const table = formatTable(['shard', 'slots', 'voters'], rows);
+  const status = progress === undefined ? list.problem : `resharding to ${list.wanted}: ${progress}`;
+  return status === '' ? `${table}\n` : `${table}\n${status}\n`;
+}
+
+/** A table for each keyspace that has several shards, after an empty line. */
+export async function describeAllShards(address: Endpoint, password: string): Promise<string> {
+  return Array.from(await listAllShards(address, password), ([db, list]) => `\n${formatShards(db, list)}`).join('');
 }

@@ -1,7 +1,6 @@
 import { sum } from '../lib/sum.ts';
 import { authRequests, type Endpoint } from './endpoint.ts';
 import { fieldOf, type Reply, type Request, sendRequests, throwOnError } from './resp-client.ts';
-import { formatTable } from './table.ts';
 
 const TIMEOUT_MS = 5_000;
 
@@ -62,22 +61,9 @@ export function progressOf({ wanted, slotsToMove, shards, problem }: ShardList):
   return problem === '' ? left : `${left}; delayed: ${problem}`;
 }
 
-export function formatShards(db: number, list: ShardList): string {
-  const rows = list.shards.map(({ id, slots, voters }) => [`${db}/${id}`, String(slots), voters.join() || '-']);
-  const progress = progressOf(list);
-  const table = formatTable(['shard', 'slots', 'voters'], rows);
-  const status = progress === undefined ? list.problem : `resharding to ${list.wanted}: ${progress}`;
-  return status === '' ? `${table}\n` : `${table}\n${status}\n`;
-}
-
 /** The shards of each keyspace that has several, by its first database. */
 export async function listAllShards(address: Endpoint, password: string): Promise<ReadonlyMap<number, ShardList>> {
   const groups = (await callNode(address, password, ['COTERIE', 'GROUPS'])) as readonly Reply[];
   const databases = groups.filter(group => fieldOf(group, 'shard') === 0).map(group => Number(fieldOf(group, 'db')));
   return new Map(await Promise.all(databases.map(async db => [db, await listShards(address, password, db)] as const)));
-}
-
-/** A table for each keyspace that has several shards, after an empty line. */
-export async function describeAllShards(address: Endpoint, password: string): Promise<string> {
-  return Array.from(await listAllShards(address, password), ([db, list]) => `\n${formatShards(db, list)}`).join('');
 }

@@ -10,7 +10,7 @@ import { addNodeOptions, type NodeOptions, nodeOf } from './node-address.ts';
 import { listNodes, movesOf, type NodeEntry, noResponse, placementFaultOf, statusOf } from './node-list.ts';
 import { formatRegions, remoteRegionsIn } from './region-table.ts';
 import { whyKeysAreUnavailable, whyNotServing } from './serving.ts';
-import { describeAllShards } from './shard-list.ts';
+import { describeAllShards } from './shard-capacity.ts';
 import type { Shell } from './shell.ts';
 import { formatTable } from './table.ts';
 

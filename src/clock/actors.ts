@@ -50,8 +50,3 @@ export class Actors {
     return this.nameOf(a) < this.nameOf(b) ? -1 : 1;
   }
 }
-
-/** Extracts the node name from an actor. */
-export function nodeOfActor(actor: string): string {
-  return actor.slice(0, actor.lastIndexOf('.'));
-}

@@ -1,5 +1,4 @@
 import { CommandError } from '../commands/core/command-error.ts';
-import { WRONG_TYPE } from '../commands/core/errors.ts';
 import { Stream } from '../commands/streams/stream.ts';
 import type { ByteRange } from '../lib/byte-range.ts';
 import type { ChunkedDoubles } from '../lib/chunked-array.ts';
@@ -13,7 +12,7 @@ import { type PositionedKeys, pageOf, type ScanPosition } from '../store/operati
 import type { LiveValue } from '../store/operations/outcome.ts';
 import { NO_RECORD, type RecordRef, type RecordStore } from '../store/record-store.ts';
 import { NEVER } from '../store/records/record.ts';
-import type { ValueType } from '../store/records/value-type.ts';
+import { type ValueType, WRONG_TYPE } from '../store/records/value-type.ts';
 import { type ChangeListener, COALESCED_KEYS, type Listeners, listenersOf, MIN_COALESCED_BYTES } from './changes.ts';
 import { type CollectionRecords, Collections } from './collections/collections.ts';
 import type { OpenCollection } from './collections/open-collection.ts';

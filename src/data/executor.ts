@@ -18,7 +18,7 @@ import type {
   WriteReply,
   WritesReply,
   Written,
-} from '../commands/core/context.ts';
+} from '../commands/core/dataset-keys.ts';
 import { MAX_REPLY_BYTES, needsStrong, replyTooLong } from '../commands/core/errors.ts';
 import { eventsOf, type KeyEvent } from '../commands/core/key-events.ts';
 import { SLICE_SIZE } from '../commands/core/time-slicing.ts';

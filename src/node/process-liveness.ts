@@ -1,4 +1,4 @@
-import { nodeOfActor } from '../clock/actors.ts';
+import { nodeOfActor } from '../lib/identifier.ts';
 import type { MemberState } from '../membership/swim/member.ts';
 import type { NodeName } from '../ports/outbox.ts';
 import type { ProcessFacts } from '../raft-host/group-members.ts';

@@ -1,4 +1,4 @@
-import { nodeOfActor } from '../clock/actors.ts';
+import { nodeOfActor } from '../lib/identifier.ts';
 import { randomBelow } from '../lib/random.ts';
 import type { NodeName } from '../ports/outbox.ts';
 import type { Random } from '../ports/random.ts';

@@ -1,4 +1,4 @@
-import { nodeOfActor } from '../clock/actors.ts';
+import { nodeOfActor } from '../lib/identifier.ts';
 import type { NodeName } from '../ports/outbox.ts';
 import type { MemberId } from '../raft/configuration.ts';
 import { DEPARTED_AFTER_MS } from './change-driver.ts';

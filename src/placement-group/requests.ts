@@ -1,5 +1,5 @@
-import { nodeOfActor } from '../clock/actors.ts';
 import { fnv1a } from '../lib/fnv1a.ts';
+import { nodeOfActor } from '../lib/identifier.ts';
 import type { NodeName } from '../ports/outbox.ts';
 import { BUSY, isMember, STALE, type Topology } from '../topology/topology.ts';
 import type { TopologyCommand } from './commands.ts';

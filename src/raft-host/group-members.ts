@@ -1,4 +1,4 @@
-import { nodeOfActor } from '../clock/actors.ts';
+import { nodeOfActor } from '../lib/identifier.ts';
 import { inRegion, regionOf, regionsOf } from '../lib/region.ts';
 import type { NodeName } from '../ports/outbox.ts';
 import type { Configuration, MemberId } from '../raft/configuration.ts';

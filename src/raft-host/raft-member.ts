@@ -1,5 +1,5 @@
-import { nodeOfActor } from '../clock/actors.ts';
 import { assert } from '../lib/assert.ts';
+import { nodeOfActor } from '../lib/identifier.ts';
 import type { NodeName } from '../ports/outbox.ts';
 import type { Random } from '../ports/random.ts';
 import type { Configuration, ConfigurationChange, MemberId } from '../raft/configuration.ts';

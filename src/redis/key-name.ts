@@ -24,3 +24,6 @@ export const CHECKPOINT_KEY = Buffer.from('coterie:import-checkpoint');
  * `cli/data-transfer/value-restorer.ts`).
  */
 export const RESTORE_PREFIX = 'coterie-restore:';
+
+/** Redis's maximum string length, its default `proto-max-bulk-len`. */
+export const MAX_STRING_BYTES = 512 << 20;

@@ -49,3 +49,12 @@ export function parseUint64(text: string): number | undefined {
   if (value >= 2n ** 64n || (digits === '' && text !== '')) return undefined;
   return Number(text.startsWith('-') ? BigInt.asUintN(64, -value) : value);
 }
+
+/** Longer than any 64-bit integer in decimal. */
+export const MAX_INTEGER_BYTES = 20;
+
+/** Parses a canonical 64-bit integer (Redis's `string2ll`), rounded to a double; undefined if invalid. */
+export function parseInteger(argument: Buffer): number | undefined {
+  if (argument.length > MAX_INTEGER_BYTES) return undefined;
+  return parseShortInteger(argument) ?? parseInt64(argument.toString('latin1'));
+}

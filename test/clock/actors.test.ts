@@ -1,6 +1,7 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { Actors, nodeOfActor } from '../../src/clock/actors.ts';
+import { Actors } from '../../src/clock/actors.ts';
+import { nodeOfActor } from '../../src/lib/identifier.ts';
 
 const someNames = fc.uniqueArray(fc.string({ maxLength: 30 }), { minLength: 1, maxLength: 20 });
 

@@ -1,5 +1,5 @@
+import type { CrdtKeys } from '../../src/commands/core/context.ts';
 import type {
-  CrdtKeys,
   LongRead,
   ReadMode,
   ReadReply,
@@ -7,7 +7,7 @@ import type {
   WriteReply,
   WritesReply,
   Written,
-} from '../../src/commands/core/context.ts';
+} from '../../src/commands/core/dataset-keys.ts';
 import type { ReplyWriter } from '../../src/resp/reply-writer.ts';
 import { valueAfter } from '../../src/store/operations/increment.ts';
 import { conditionHolds, type Mutation, refusalOf } from '../../src/store/operations/mutation.ts';

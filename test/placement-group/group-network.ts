@@ -1,9 +1,8 @@
-import { nodeOfActor } from '../../src/clock/actors.ts';
+import { nodeOfActor } from '../../src/lib/identifier.ts';
 import { SeededRandom } from '../../src/lib/seeded-random.ts';
 import { TopologyAgent } from '../../src/placement-group/agent.ts';
 import type { Progress, TopologyMessage } from '../../src/placement-group/messages.ts';
-import type { GroupDisk } from '../../src/placement-group/placement-group.ts';
-import { PLACEMENT_LOG } from '../../src/placement-group/placement-group.ts';
+import { type GroupDisk, PLACEMENT_LOG } from '../../src/placement-group/placement-group.ts';
 import { restoreGroup } from '../../src/raft-host/group-log.ts';
 import type { SimulatedDisk } from '../../src/sim/disk/simulated-disk.ts';
 import { type DiskFaultRates, NO_DISK_FAULTS, SimulatedDrive } from '../../src/sim/disk/simulated-drive.ts';

@@ -9,7 +9,7 @@ import { EXPIRING_HASH_VERSION } from '../../rdb/expiring-hashes.ts';
 import { readHeader } from '../../rdb/file-items.ts';
 import { RdbFormatError } from '../../rdb/rdb-error.ts';
 import { RdbInput } from '../../rdb/rdb-input.ts';
-import { authRequests, connectTo, type Endpoint } from '../endpoint.ts';
+import { authRequests, connectTo, type Endpoint, type RedisUrl } from '../endpoint.ts';
 import { Failure } from '../failure.ts';
 import { addNodeOptions, type NodeOptions, nodeOf } from '../node-address.ts';
 import { otherNodes } from '../node-list.ts';
@@ -21,7 +21,7 @@ import { refuseUnfinishedImport } from './follow/unfinished-import.ts';
 import { importFile } from './import-file.ts';
 import { Importer } from './importer.ts';
 import { megabytes, reporting } from './progress.ts';
-import { isRedisUrl, parseRedisUrl, type RedisUrl } from './redis-url.ts';
+import { isRedisUrl, parseRedisUrl } from './redis-url.ts';
 import { RestoreTarget } from './restore-target.ts';
 
 const TIMEOUT_MS = 60_000;

@@ -4,7 +4,7 @@ import { formatAddress } from '../../config/address.ts';
 import { RdbReader } from '../../io/rdb/rdb-reader.ts';
 import { RefusedError, type ReplicaStream, requestRdb } from '../../io/rdb/replica-stream.ts';
 import { RdbFormatError } from '../../rdb/rdb-error.ts';
-import { connectTo } from '../endpoint.ts';
+import { connectTo, type RedisUrl } from '../endpoint.ts';
 import { Failure } from '../failure.ts';
 import { RespConnection } from '../resp-client.ts';
 import type { Shell } from '../shell.ts';
@@ -13,7 +13,6 @@ import { importFile } from './import-file.ts';
 import { importKeys, unmappedDatabases } from './import-keys.ts';
 import type { Importer } from './importer.ts';
 import { megabytes, reporting } from './progress.ts';
-import type { RedisUrl } from './redis-url.ts';
 
 const CHUNK_BYTES = 1 << 20;
 

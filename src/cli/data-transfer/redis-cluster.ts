@@ -1,12 +1,11 @@
 import { formatAddress } from '../../config/address.ts';
 import { SLOT_COUNT } from '../../redis/slots.ts';
-import type { Endpoint } from '../endpoint.ts';
+import type { Endpoint, RedisUrl } from '../endpoint.ts';
 import { Failure } from '../failure.ts';
 import { firstErrorIn, type Reply, RespConnection, sendRequests, throwOnError } from '../resp-client.ts';
 import type { Shell } from '../shell.ts';
 import { importRunning } from './import-source.ts';
 import type { Importer } from './importer.ts';
-import type { RedisUrl } from './redis-url.ts';
 
 const TIMEOUT_MS = 60_000;
 

@@ -1,20 +1,10 @@
 import { parseHost } from '../../config/address.ts';
-import type { Endpoint } from '../endpoint.ts';
+import type { RedisUrl } from '../endpoint.ts';
 import { Failure } from '../failure.ts';
-import type { Request } from '../resp-client.ts';
 import type { Shell } from '../shell.ts';
 import { anyTlsOption, readTlsOptions, type TlsOptions } from '../tls-options.ts';
 
 const DEFAULT_PORT = 6379;
-
-/** A Redis URL as for `redis-cli -u`: `redis://[[user:]password@]host[:port][/database]`, or `rediss://` for TLS. */
-export interface RedisUrl {
-  readonly address: Endpoint;
-  /** Undefined if the URL names none. */
-  readonly db: number | undefined;
-  /** The commands that authenticate a new connection. */
-  readonly login: readonly Request[];
-}
 
 export function isRedisUrl(text: string): boolean {
   return /^rediss?:\/\//i.test(text);

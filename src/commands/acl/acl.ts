@@ -1,5 +1,6 @@
+import { parseInteger } from '../../resp/int64.ts';
 import type { ReplyWriter } from '../../resp/reply-writer.ts';
-import { isKeyword, parseInteger, parseName } from '../core/arguments.ts';
+import { isKeyword, parseName } from '../core/arguments.ts';
 import { ADMIN_DEFAULTS, type Command, type ConnectionCommand } from '../core/command.ts';
 import { container } from '../core/container.ts';
 import { echo, NOT_AN_INTEGER, quote, wrongArity, wrongSubcommandCall } from '../core/errors.ts';

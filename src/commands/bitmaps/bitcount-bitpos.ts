@@ -1,7 +1,8 @@
 import { bitsInBytes, indexOfOther } from '../../lib/bits.ts';
-import { isKeyword, parseInteger } from '../core/arguments.ts';
+import { parseInteger } from '../../resp/int64.ts';
+import { isKeyword } from '../core/arguments.ts';
 import type { KeyCommand } from '../core/command.ts';
-import type { LongRead } from '../core/context.ts';
+import type { LongRead } from '../core/dataset-keys.ts';
 import { NOT_AN_INTEGER, SYNTAX_ERROR } from '../core/errors.ts';
 import { BITMAP_DEFAULTS, BYTES_PER_STEP, bitAt, byteOfBit } from './bitmap-command.ts';
 

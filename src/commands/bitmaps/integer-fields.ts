@@ -1,5 +1,5 @@
-import { parseExactInt64 } from '../../resp/int64.ts';
-import { isKeyword, MAX_INTEGER_BYTES, parseInteger } from '../core/arguments.ts';
+import { MAX_INTEGER_BYTES, parseExactInt64, parseInteger } from '../../resp/int64.ts';
+import { isKeyword } from '../core/arguments.ts';
 import { NOT_AN_INTEGER, SYNTAX_ERROR } from '../core/errors.ts';
 import { byteOfBit, NOT_A_BIT_OFFSET, parseBitOffset } from './bitmap-command.ts';
 

@@ -1,4 +1,4 @@
-import { parseInteger } from '../core/arguments.ts';
+import { parseInteger } from '../../resp/int64.ts';
 import type { DatasetCommand, KeyCommand } from '../core/command.ts';
 import { requireString } from '../core/require-memory.ts';
 import { BITMAP_DEFAULTS, bitAt, byteOfBit, NOT_A_BIT_OFFSET, parseBitOffset, stringAt } from './bitmap-command.ts';

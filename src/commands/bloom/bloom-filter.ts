@@ -2,7 +2,7 @@ import { murmurHash64, type Words } from '../../lib/murmur-hash.ts';
 import type { Steps } from '../../lib/steps.ts';
 import type { Chunks, Splice } from '../core/collections.ts';
 import { CommandError } from '../core/command-error.ts';
-import type { DatasetKeys } from '../core/context.ts';
+import type { DatasetKeys } from '../core/dataset-keys.ts';
 import { requireMemory } from '../core/require-memory.ts';
 import { type Meter, VALUE_UNITS } from '../modules/meter.ts';
 import { decodeHeader, encodeHeader, type Header, type Layer, totalOf, withNextLayer } from './header.ts';

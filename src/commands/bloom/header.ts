@@ -1,6 +1,6 @@
 import { sum } from '../../lib/sum.ts';
+import { MAX_STRING_BYTES } from '../../redis/key-name.ts';
 import { CommandError } from '../core/command-error.ts';
-import { MAX_STRING_BYTES } from '../core/errors.ts';
 
 /** One fixed-size filter. */
 export interface Layer {

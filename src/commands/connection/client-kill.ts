@@ -1,6 +1,7 @@
+import { parseInteger } from '../../resp/int64.ts';
 import type { ReplyWriter } from '../../resp/reply-writer.ts';
 import type { Users } from '../acl/users.ts';
-import { isKeyword, parseInteger, parseName } from '../core/arguments.ts';
+import { isKeyword, parseName } from '../core/arguments.ts';
 import type { ConnectionCommand } from '../core/command.ts';
 import type { CommandContext } from '../core/context.ts';
 import { NOT_AN_INTEGER, quote, SYNTAX_ERROR, wrongSubcommandCall } from '../core/errors.ts';

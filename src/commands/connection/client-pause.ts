@@ -1,4 +1,5 @@
-import { isKeyword, parseInteger } from '../core/arguments.ts';
+import { parseInteger } from '../../resp/int64.ts';
+import { isKeyword } from '../core/arguments.ts';
 import { MAX_TIMEOUT_MS, TIMEOUT_OUT_OF_RANGE } from '../core/blocking.ts';
 import type { ConnectionCommand } from '../core/command.ts';
 import type { CommandContext } from '../core/context.ts';

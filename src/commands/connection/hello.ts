@@ -1,5 +1,6 @@
+import { parseInteger } from '../../resp/int64.ts';
 import { logDenial } from '../acl/authorization.ts';
-import { isKeyword, parseInteger, parseName } from '../core/arguments.ts';
+import { isKeyword, parseName } from '../core/arguments.ts';
 import type { ConnectionCommand } from '../core/command.ts';
 import type { CommandContext } from '../core/context.ts';
 import { quote } from '../core/errors.ts';

@@ -1,10 +1,7 @@
 import { MAX_DB } from '../../redis/databases.ts';
-import { parseInt64, parseShortInteger } from '../../resp/int64.ts';
+import { parseInteger } from '../../resp/int64.ts';
 import { CommandError } from './command-error.ts';
 import { NOT_AN_INTEGER } from './errors.ts';
-
-/** Longer than any 64-bit integer in decimal. */
-export const MAX_INTEGER_BYTES = 20;
 
 /** Whether an argument equals `word`, ignoring case. `word` has only lower-case ASCII letters, digits and `-`. */
 export function isKeyword(argument: Uint8Array, keyword: string): boolean {
@@ -25,12 +22,6 @@ export function keywordIn<K extends string>(argument: Uint8Array, keywords: read
 /** Whether an argument is this one character, such as `$`. */
 export function isSymbol(argument: Uint8Array, symbol: number): boolean {
   return argument.length === 1 && argument[0] === symbol;
-}
-
-/** Parses a canonical 64-bit integer (Redis's `string2ll`), rounded to a double; undefined if invalid. */
-export function parseInteger(argument: Buffer): number | undefined {
-  if (argument.length > MAX_INTEGER_BYTES) return undefined;
-  return parseShortInteger(argument) ?? parseInt64(argument.toString('latin1'));
 }
 
 /**

@@ -1,7 +1,7 @@
 import { parseDouble } from '../../redis/parse-double.ts';
 import { textOf } from './arguments.ts';
 import { CommandError } from './command-error.ts';
-import type { DatasetKeys } from './context.ts';
+import type { DatasetKeys } from './dataset-keys.ts';
 import { isRedis72 } from './redis-version.ts';
 
 /**

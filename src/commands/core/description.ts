@@ -1,4 +1,4 @@
-import { parseInteger } from './arguments.ts';
+import { parseInteger } from '../../resp/int64.ts';
 import type { KeyEvent } from './key-events.ts';
 
 /** Redis's command flags that have a meaning here, in the order of `COMMAND`. */

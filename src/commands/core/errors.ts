@@ -2,15 +2,12 @@ import { MAX_KEY_BYTES } from '../../redis/key-name.ts';
 import { MAX_PATTERN_BYTES } from './glob.ts';
 
 export { NOT_A_FLOAT, NOT_AN_INTEGER } from '../../store/operations/increment.ts';
-export { WRONG_TYPE } from '../../store/records/value-type.ts';
 
 /** The texts follow Redis 7. */
 export const SYNTAX_ERROR = 'ERR syntax error';
 /** Worded like Redis's error for an oversized value. */
 export const KEY_TOO_LONG = `ERR key exceeds maximum allowed size (${MAX_KEY_BYTES} bytes)`;
 export const RESERVED_KEY = 'ERR keys that begin with "\\x00coterie" are reserved';
-/** Redis's maximum string length, its default `proto-max-bulk-len`. */
-export const MAX_STRING_BYTES = 512 << 20;
 export const STRING_TOO_LONG = 'ERR string exceeds maximum allowed size (proto-max-bulk-len)';
 export const CHANNEL_TOO_LONG = `ERR channel exceeds maximum allowed size (${MAX_PATTERN_BYTES} bytes)`;
 /** Client libraries recognise this text of Redis. */

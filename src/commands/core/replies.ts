@@ -1,6 +1,7 @@
 import type { ReplyWriter } from '../../resp/reply-writer.ts';
 import type { MemberSet } from './collections.ts';
-import type { DatasetContext, ReadReply, ReadsReply, WriteReply, WritesReply } from './context.ts';
+import type { DatasetContext } from './context.ts';
+import type { ReadReply, ReadsReply, WriteReply, WritesReply } from './dataset-keys.ts';
 import { type ElementLoop, eachInSlices, runLoop } from './time-slicing.ts';
 
 /** Replies that several commands share. The functions capture nothing, so that using them allocates nothing. */

@@ -1,7 +1,7 @@
 import { REPLY_COPIES } from '../../resp/reply-writer.ts';
 import { OUT_OF_MEMORY } from '../../store/operations/outcome.ts';
 import { CommandError } from './command-error.ts';
-import type { DatasetKeys } from './context.ts';
+import type { DatasetKeys } from './dataset-keys.ts';
 
 /** New data counts as working memory until its request ends: once in the dataset, and twice on its way to the disk. */
 export const STORED_COPIES = 3;

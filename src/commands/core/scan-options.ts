@@ -1,5 +1,5 @@
-import { parseUint64 } from '../../resp/int64.ts';
-import { isKeyword, parseInteger } from './arguments.ts';
+import { parseInteger, parseUint64 } from '../../resp/int64.ts';
+import { isKeyword } from './arguments.ts';
 import type { DatasetContext, KeyspaceAccess } from './context.ts';
 import { NOT_AN_INTEGER, SYNTAX_ERROR } from './errors.ts';
 import { type MatchBudget, matchesKeyPattern } from './glob.ts';

@@ -1,6 +1,7 @@
 import type { Steps } from '../../lib/steps.ts';
 import type { Span } from './collections.ts';
-import type { DatasetContext, DatasetKeys } from './context.ts';
+import type { DatasetContext } from './context.ts';
+import type { DatasetKeys } from './dataset-keys.ts';
 
 /** A command processes this many keys or elements per time slice. */
 export const SLICE_SIZE = 1_000;

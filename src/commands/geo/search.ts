@@ -1,6 +1,7 @@
 import type { SortedSet } from '../core/collections.ts';
 import type { CommandMemory } from '../core/command-memory.ts';
-import type { DatasetContext, DatasetKeys } from '../core/context.ts';
+import type { DatasetContext } from '../core/context.ts';
+import type { DatasetKeys } from '../core/dataset-keys.ts';
 import { sortInSlices } from '../core/incremental-sort.ts';
 import { eachInSlices } from '../core/time-slicing.ts';
 import { ValueCopies } from '../core/value-copies.ts';

@@ -1,5 +1,6 @@
 import { type DatasetCommand, EVERY_ARGUMENT, FIRST_ARGUMENT } from '../core/command.ts';
-import type { DatasetContext, DatasetKeys } from '../core/context.ts';
+import type { DatasetContext } from '../core/context.ts';
+import type { DatasetKeys } from '../core/dataset-keys.ts';
 import { replyBoolean } from '../core/replies.ts';
 import { cardinalityOf } from './cardinality.ts';
 import { HyperLogLog, REGISTERS } from './hyperloglog.ts';

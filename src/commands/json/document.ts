@@ -2,7 +2,7 @@ import type { Steps } from '../../lib/steps.ts';
 import type { Chunks, Splice } from '../core/collections.ts';
 import { CommandError } from '../core/command-error.ts';
 import type { Sequence } from '../core/compact-list.ts';
-import type { DatasetKeys } from '../core/context.ts';
+import type { DatasetKeys } from '../core/dataset-keys.ts';
 import { requireMemory } from '../core/require-memory.ts';
 import { type Meter, VALUE_UNITS } from '../modules/meter.ts';
 import { type Edit, outermost } from './edits.ts';

@@ -15,14 +15,13 @@ import {
   type TableType,
   tableOutput,
 } from '../../rdb/value-output.ts';
-import type { ReplyWriter } from '../../resp/reply-writer.ts';
-import { REPLY_COPIES } from '../../resp/reply-writer.ts';
+import { REPLY_COPIES, type ReplyWriter } from '../../resp/reply-writer.ts';
 import { bytesOf } from '../../store/operations/detached-value.ts';
 import type { LiveValue } from '../../store/operations/outcome.ts';
 import { isModuleType, type ModuleTypeName } from '../../store/records/value-type.ts';
 import { type Hash, isExpiring, type SortedSet } from '../core/collections.ts';
 import { FIRST_ARGUMENT, type KeyCommand } from '../core/command.ts';
-import type { DatasetKeys, LongRead } from '../core/context.ts';
+import type { DatasetKeys, LongRead } from '../core/dataset-keys.ts';
 import { type AnyCollection, type EachElement, visitElements } from '../core/elements.ts';
 import { MAX_REPLY_BYTES, replyTooLong } from '../core/errors.ts';
 import { encodeModuleValue } from '../modules/module-types.ts';

@@ -1,6 +1,7 @@
+import { parseInteger } from '../../resp/int64.ts';
 import type { ExpireCondition } from '../../store/operations/mutation.ts';
 import { NEVER } from '../../store/records/record.ts';
-import { isKeyword, parseInteger } from '../core/arguments.ts';
+import { isKeyword } from '../core/arguments.ts';
 import { FIRST_ARGUMENT, type KeyCommand } from '../core/command.ts';
 import type { KeyCommandContext } from '../core/context.ts';
 import { echo, NOT_AN_INTEGER } from '../core/errors.ts';

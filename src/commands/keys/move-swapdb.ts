@@ -1,4 +1,5 @@
-import { NO_SUCH_DATABASE, parseInteger } from '../core/arguments.ts';
+import { parseInteger } from '../../resp/int64.ts';
+import { NO_SUCH_DATABASE } from '../core/arguments.ts';
 import { type DatabasesCommand, FIRST_ARGUMENT } from '../core/command.ts';
 import { databaseIn } from '../core/database-argument.ts';
 import { SAME_OBJECT } from '../core/errors.ts';

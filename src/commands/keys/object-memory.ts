@@ -1,12 +1,13 @@
+import { parseInteger } from '../../resp/int64.ts';
 import { HEADER_BYTES } from '../../store/memory/record-layout.ts';
 import { blockBytesOf, MAX_SMALL_BLOCK_BYTES, sizeClassOf } from '../../store/memory/size-classes.ts';
 import { bytesOf } from '../../store/operations/detached-value.ts';
 import type { LiveValue } from '../../store/operations/outcome.ts';
 import { NEVER } from '../../store/records/record.ts';
-import { isKeyword, parseInteger } from '../core/arguments.ts';
+import { isKeyword } from '../core/arguments.ts';
 import { type Command, type ConnectionCommand, type KeyCommand, SECOND_ARGUMENT } from '../core/command.ts';
 import { container } from '../core/container.ts';
-import type { ReadReply } from '../core/context.ts';
+import type { ReadReply } from '../core/dataset-keys.ts';
 import { NOT_AN_INTEGER, SYNTAX_ERROR } from '../core/errors.ts';
 import { writeFields } from '../core/reply-map.ts';
 import type { ClientsPort } from '../server-ports/clients.ts';

@@ -1,10 +1,11 @@
 import { NO_BYTES } from '../../lib/own-bytes.ts';
 import { parseDouble } from '../../redis/parse-double.ts';
+import { WRONG_TYPE } from '../../store/records/value-type.ts';
 import type { List, MemberSet, SortedSet } from '../core/collections.ts';
 import { type DatasetCommand, FIRST_ARGUMENT } from '../core/command.ts';
 import { CommandError } from '../core/command-error.ts';
-import type { DatasetContext, DatasetKeys } from '../core/context.ts';
-import { WRONG_TYPE } from '../core/errors.ts';
+import type { DatasetContext } from '../core/context.ts';
+import type { DatasetKeys } from '../core/dataset-keys.ts';
 import { sortInSlices } from '../core/incremental-sort.ts';
 import { replyBulk } from '../core/replies.ts';
 import { ELEMENT_BYTES, requireMemory } from '../core/require-memory.ts';

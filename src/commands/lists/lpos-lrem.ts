@@ -3,7 +3,7 @@ import type { List } from '../core/collections.ts';
 import type { DatasetCommand } from '../core/command.ts';
 import { CommandError } from '../core/command-error.ts';
 import { CompactList, NUMBERS } from '../core/compact-list.ts';
-import type { DatasetKeys } from '../core/context.ts';
+import type { DatasetKeys } from '../core/dataset-keys.ts';
 import { SYNTAX_ERROR } from '../core/errors.ts';
 import { isRedis72 } from '../core/redis-version.ts';
 import { eachInSlices } from '../core/time-slicing.ts';

@@ -1,6 +1,7 @@
 import type { Steps } from '../../lib/steps.ts';
 import type { ReplyWriter } from '../../resp/reply-writer.ts';
-import type { DatasetContext, DatasetKeys } from '../core/context.ts';
+import type { DatasetContext } from '../core/context.ts';
+import type { DatasetKeys } from '../core/dataset-keys.ts';
 import { Meter } from './meter.ts';
 
 const UNITS_PER_ELEMENT = 64;

@@ -1,8 +1,8 @@
 import { KEYSPACE_EVENTS, parseEventSelection } from '../../redis/keyspace-event-flags.ts';
 import { REDIS_TUNING } from '../../redis/tuning-settings.ts';
+import { parseInteger } from '../../resp/int64.ts';
 import { UserRules } from '../acl/user-rules.ts';
 import { DEFAULT_USER } from '../acl/users.ts';
-import { parseInteger } from '../core/arguments.ts';
 import type { Connection } from '../core/connection.ts';
 import type { CommandContext } from '../core/context.ts';
 import { echo, SYNTAX_ERROR } from '../core/errors.ts';

@@ -1,5 +1,6 @@
 import { SLOT_COUNT } from '../../redis/slots.ts';
-import { isKeyword, parseInteger } from '../core/arguments.ts';
+import { parseInteger } from '../../resp/int64.ts';
+import { isKeyword } from '../core/arguments.ts';
 import type { Command, ConnectionCommand } from '../core/command.ts';
 import { CommandError, replyingErrors } from '../core/command-error.ts';
 import { container } from '../core/container.ts';

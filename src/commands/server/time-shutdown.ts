@@ -1,5 +1,6 @@
+import { parseInteger } from '../../resp/int64.ts';
 import { replicationOffsets } from '../cluster/slot-map.ts';
-import { isKeyword, parseInteger } from '../core/arguments.ts';
+import { isKeyword } from '../core/arguments.ts';
 import type { Command, PlainCommand } from '../core/command.ts';
 import type { CommandContext } from '../core/context.ts';
 import { NOT_AN_INTEGER, SYNTAX_ERROR } from '../core/errors.ts';

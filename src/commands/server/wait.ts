@@ -1,7 +1,7 @@
+import { parseInteger } from '../../resp/int64.ts';
 import type { ReplyWriter } from '../../resp/reply-writer.ts';
 import { parseTimeout } from '../connection/client-pause.ts';
 import { replyWithSum } from '../connection/cluster-wide-replies.ts';
-import { parseInteger } from '../core/arguments.ts';
 import type { Command, ConnectionCommand } from '../core/command.ts';
 import type { AnyContext } from '../core/context.ts';
 import { NOT_AN_INTEGER } from '../core/errors.ts';

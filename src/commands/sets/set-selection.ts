@@ -1,6 +1,6 @@
 import type { ReplyWriter } from '../../resp/reply-writer.ts';
 import type { MemberSet } from '../core/collections.ts';
-import type { DatasetKeys } from '../core/context.ts';
+import type { DatasetKeys } from '../core/dataset-keys.ts';
 import { ELEMENT_BYTES, STORED_COPIES } from '../core/require-memory.ts';
 
 /** The part of a set that a selection needs. Slices are visited in order. */

@@ -1,7 +1,9 @@
-import { isKeyword, parseInteger } from '../core/arguments.ts';
+import { parseInteger } from '../../resp/int64.ts';
+import { isKeyword } from '../core/arguments.ts';
 import type { MemberSet } from '../core/collections.ts';
 import { type DatasetCommand, EVERY_ARGUMENT, NO_KEYS } from '../core/command.ts';
-import type { DatasetContext, DatasetKeys } from '../core/context.ts';
+import type { DatasetContext } from '../core/context.ts';
+import type { DatasetKeys } from '../core/dataset-keys.ts';
 import { SYNTAX_ERROR } from '../core/errors.ts';
 import { OPEN_KEY_BYTES } from '../core/require-memory.ts';
 import { eachInSlices } from '../core/time-slicing.ts';

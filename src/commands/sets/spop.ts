@@ -1,5 +1,5 @@
+import { parseInteger } from '../../resp/int64.ts';
 import { REPLY_COPIES } from '../../resp/reply-writer.ts';
-import { parseInteger } from '../core/arguments.ts';
 import type { MemberSet } from '../core/collections.ts';
 import type { DatasetCommand } from '../core/command.ts';
 import type { DatasetContext } from '../core/context.ts';

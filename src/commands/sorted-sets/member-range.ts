@@ -1,6 +1,7 @@
 import { parseDouble, parseShortDecimal } from '../../redis/parse-double.ts';
 import { MINUS, PLUS } from '../../resp/ascii.ts';
-import { integerOf, parseInteger, textOf } from '../core/arguments.ts';
+import { parseInteger } from '../../resp/int64.ts';
+import { integerOf, textOf } from '../core/arguments.ts';
 import type { SortedSet, Span } from '../core/collections.ts';
 import { CommandError } from '../core/command-error.ts';
 

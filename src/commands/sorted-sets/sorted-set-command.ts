@@ -2,7 +2,8 @@ import { printfG } from '../../redis/printf-g.ts';
 import type { ReplyWriter } from '../../resp/reply-writer.ts';
 import type { SortedSet, Span } from '../core/collections.ts';
 import { FIRST_ARGUMENT } from '../core/command.ts';
-import type { DatasetContext, DatasetKeys } from '../core/context.ts';
+import type { DatasetContext } from '../core/context.ts';
+import type { DatasetKeys } from '../core/dataset-keys.ts';
 import { isRedis72 } from '../core/redis-version.ts';
 
 /** Shared by the sorted set commands. */

@@ -1,7 +1,7 @@
 import { integerFrom, integerOf, isKeyword } from '../core/arguments.ts';
 import type { MemberSet, SortedSet } from '../core/collections.ts';
 import { CommandError } from '../core/command-error.ts';
-import type { DatasetKeys } from '../core/context.ts';
+import type { DatasetKeys } from '../core/dataset-keys.ts';
 import { SYNTAX_ERROR } from '../core/errors.ts';
 import { isRedis88 } from '../core/redis-version.ts';
 import { OPEN_KEY_BYTES } from '../core/require-memory.ts';

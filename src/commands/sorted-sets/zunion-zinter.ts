@@ -1,4 +1,5 @@
-import { isKeyword, parseInteger } from '../core/arguments.ts';
+import { parseInteger } from '../../resp/int64.ts';
+import { isKeyword } from '../core/arguments.ts';
 import { type DatasetCommand, NO_KEYS } from '../core/command.ts';
 import { countCommon, difference, intersection, type SetOperation, union } from './set-operations.ts';
 import { SORTED_SET_DEFAULTS } from './sorted-set-command.ts';

@@ -1,7 +1,7 @@
 import { parseTimeout } from '../connection/client-pause.ts';
 import { integerOf, isKeyword } from '../core/arguments.ts';
 import { CommandError } from '../core/command-error.ts';
-import type { DatasetKeys } from '../core/context.ts';
+import type { DatasetKeys } from '../core/dataset-keys.ts';
 import { SYNTAX_ERROR } from '../core/errors.ts';
 import { isRedis72, isRedis88 } from '../core/redis-version.ts';
 

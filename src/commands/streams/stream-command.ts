@@ -3,7 +3,8 @@ import type { ReplyWriter } from '../../resp/reply-writer.ts';
 import { maxTextBytesIn } from '../core/arguments.ts';
 import { FIRST_ARGUMENT } from '../core/command.ts';
 import { CommandError } from '../core/command-error.ts';
-import type { DatasetContext, DatasetKeys } from '../core/context.ts';
+import type { DatasetContext } from '../core/context.ts';
+import type { DatasetKeys } from '../core/dataset-keys.ts';
 import { echo } from '../core/errors.ts';
 import { isRedis72, isRedis88, REDIS_88_VERSION } from '../core/redis-version.ts';
 import { eachInSlices } from '../core/time-slicing.ts';
@@ -18,7 +19,7 @@ import {
   type StreamId,
   textOfId,
 } from './stream-id.ts';
-import { activeMsOf, NEVER_ACTIVE } from './stream-values.ts';
+import { activeMsOf, damagedEntry, NEVER_ACTIVE } from './stream-values.ts';
 
 /** Shared by the stream commands. */
 export const STREAM_DEFAULTS = { scope: 'dataset', keys: FIRST_ARGUMENT, group: 'stream', logVersion: 2 } as const;
@@ -111,10 +112,6 @@ export function writeEntry(reply: ReplyWriter, { id, parts }: Entry, more = 0): 
   if (count === undefined) return reply.error(damagedEntry(id));
   reply.array(count);
   parts.visit(part => reply.bulk(part));
-}
-
-export function damagedEntry(id: StreamId): string {
-  return `ERR the stream entry ${textOfId(id)} is damaged: remove it with XDEL`;
 }
 
 /** Writes the entry with this ID. @returns false if there is none. */

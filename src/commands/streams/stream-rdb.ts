@@ -5,9 +5,8 @@ import { CommandError } from '../core/command-error.ts';
 import { isRedis72 } from '../core/redis-version.ts';
 import type { Consumer, ConsumerGroup } from './consumer-group.ts';
 import type { Entry, Stream } from './stream.ts';
-import { damagedEntry } from './stream-command.ts';
 import type { StreamId } from './stream-id.ts';
-import { activeMsOf, RELEASED } from './stream-values.ts';
+import { activeMsOf, damagedEntry, RELEASED } from './stream-values.ts';
 
 /** Entries, groups or consumers per time slice. */
 const STEP = 1_000;

@@ -1,6 +1,6 @@
 import { ByteWriter } from '../../lib/byte-writer.ts';
 import type { Idempotency } from '../../rdb/streams.ts';
-import type { StreamId } from './stream-id.ts';
+import { type StreamId, textOfId } from './stream-id.ts';
 
 /*
  * The values in a stream's sorted map (`stream-keys.ts`). Except for entries, they are 64-bit integers in the order of
@@ -239,4 +239,8 @@ function writeLength(length: number): void {
   let rest = length;
   for (; rest >= 0x80; rest >>>= 7) out.u8((rest & 0x7f) | 0x80);
   out.u8(rest);
+}
+
+export function damagedEntry(id: StreamId): string {
+  return `ERR the stream entry ${textOfId(id)} is damaged: remove it with XDEL`;
 }

@@ -1,5 +1,5 @@
 import type { Steps } from '../../lib/steps.ts';
-import type { DatasetKeys } from '../core/context.ts';
+import type { DatasetKeys } from '../core/dataset-keys.ts';
 import { isRedis88 } from '../core/redis-version.ts';
 import { stepInSlices } from '../core/time-slicing.ts';
 import type { ConsumerGroup } from './consumer-group.ts';

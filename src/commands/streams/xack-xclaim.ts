@@ -3,15 +3,15 @@ import type { DatasetCommand } from '../core/command.ts';
 import { CommandError } from '../core/command-error.ts';
 import { UNLIMITED_MEMORY } from '../core/command-memory.ts';
 import { CompactList } from '../core/compact-list.ts';
-import type { DatasetContext, DatasetKeys } from '../core/context.ts';
+import type { DatasetContext } from '../core/context.ts';
+import type { DatasetKeys } from '../core/dataset-keys.ts';
 import { SYNTAX_ERROR } from '../core/errors.ts';
 import { isRedis72 } from '../core/redis-version.ts';
 import { replyCount } from '../core/replies.ts';
 import { requireReply } from '../core/require-memory.ts';
 import { eachInSlices } from '../core/time-slicing.ts';
 import type { ConsumerGroup } from './consumer-group.ts';
-import type { Stream } from './stream.ts';
-import { ID_REPLY_BYTES } from './stream.ts';
+import { ID_REPLY_BYTES, type Stream } from './stream.ts';
 import {
   nextDeliveries,
   openStream,

@@ -4,7 +4,7 @@ import { isKeyword, isSymbol, MAX_TEXT_BYTES } from '../core/arguments.ts';
 import type { Awaited, Blocking } from '../core/blocking.ts';
 import { type DatasetCommand, NO_KEYS } from '../core/command.ts';
 import { CommandError } from '../core/command-error.ts';
-import type { DatasetKeys } from '../core/context.ts';
+import type { DatasetKeys } from '../core/dataset-keys.ts';
 import { stepInSlices } from '../core/time-slicing.ts';
 import { parseRead, type ReadOptions } from './read-options.ts';
 import { findClaims, GREATER, NEW, readStreams } from './read-streams.ts';

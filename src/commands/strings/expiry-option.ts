@@ -1,5 +1,6 @@
+import { parseInteger } from '../../resp/int64.ts';
 import { NEVER } from '../../store/records/record.ts';
-import { isKeyword, keywordIn, parseInteger } from '../core/arguments.ts';
+import { isKeyword, keywordIn } from '../core/arguments.ts';
 import { NOT_AN_INTEGER } from '../core/errors.ts';
 import { expiryAtMs, invalidExpireTime, OUT_OF_RANGE, TIME_OPTIONS, TIME_UNITS } from '../core/expiry-time.ts';
 

@@ -1,7 +1,8 @@
 import { NO_BYTES } from '../../lib/own-bytes.ts';
-import { parseInteger } from '../core/arguments.ts';
+import { MAX_STRING_BYTES } from '../../redis/key-name.ts';
+import { parseInteger } from '../../resp/int64.ts';
 import type { Command, DatasetCommand, KeyCommand } from '../core/command.ts';
-import { MAX_STRING_BYTES, NOT_AN_INTEGER, STRING_TOO_LONG } from '../core/errors.ts';
+import { NOT_AN_INTEGER, STRING_TOO_LONG } from '../core/errors.ts';
 import { requireString, STRING_COPIES } from '../core/require-memory.ts';
 import { STRING_DEFAULTS } from './get-set.ts';
 

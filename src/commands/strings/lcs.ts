@@ -1,9 +1,11 @@
 import { NO_BYTES } from '../../lib/own-bytes.ts';
+import { MAX_STRING_BYTES } from '../../redis/key-name.ts';
 import { integerOf, isKeyword } from '../core/arguments.ts';
 import { type DatasetCommand, TWO_KEYS } from '../core/command.ts';
 import { CommandError } from '../core/command-error.ts';
-import type { DatasetContext, DatasetKeys } from '../core/context.ts';
-import { MAX_STRING_BYTES, SYNTAX_ERROR } from '../core/errors.ts';
+import type { DatasetContext } from '../core/context.ts';
+import type { DatasetKeys } from '../core/dataset-keys.ts';
+import { SYNTAX_ERROR } from '../core/errors.ts';
 import { writeData } from '../core/reply-map.ts';
 import { CommonSubsequence } from './common-subsequence.ts';
 

@@ -1,5 +1,6 @@
+import { parseInteger } from '../../resp/int64.ts';
 import { NEVER } from '../../store/records/record.ts';
-import { keywordIn, parseInteger } from '../core/arguments.ts';
+import { keywordIn } from '../core/arguments.ts';
 import type { DatasetCommand } from '../core/command.ts';
 import { CommandError } from '../core/command-error.ts';
 import { SYNTAX_ERROR } from '../core/errors.ts';

@@ -1,10 +1,9 @@
 import { CommandError } from '../../commands/core/command-error.ts';
-import { WRONG_TYPE } from '../../commands/core/errors.ts';
 import { assert } from '../../lib/assert.ts';
 import { type ByteRange, rangeOf, viewOf } from '../../lib/byte-range.ts';
 import type { Steps } from '../../lib/steps.ts';
 import { NEVER } from '../../store/records/record.ts';
-import type { ModuleTypeName, ValueType } from '../../store/records/value-type.ts';
+import { type ModuleTypeName, type ValueType, WRONG_TYPE } from '../../store/records/value-type.ts';
 import type { SharedState } from '../shared-state.ts';
 import type { WorkBudget } from '../work-budget.ts';
 import {

@@ -1,7 +1,7 @@
-import { parseInteger } from '../../commands/core/arguments.ts';
 import type { MemberSet } from '../../commands/core/collections.ts';
 import type { ByteRange } from '../../lib/byte-range.ts';
 import { NO_BYTES } from '../../lib/own-bytes.ts';
+import { parseInteger } from '../../resp/int64.ts';
 import type { Encodings } from './encodings.ts';
 import { type CollectionHost, OpenCollection } from './open-collection.ts';
 import { packedBytes } from './packed/packed-elements.ts';

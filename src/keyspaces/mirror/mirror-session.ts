@@ -1,6 +1,6 @@
-import { nodeOfActor } from '../../clock/actors.ts';
 import { readerOf } from '../../lib/byte-reader.ts';
 import { ByteWriter } from '../../lib/byte-writer.ts';
+import { nodeOfActor } from '../../lib/identifier.ts';
 import type { EngineHost } from '../engine-host.ts';
 import type { SessionState } from '../session-state.ts';
 import type { MirrorMessages } from './messages.ts';

@@ -1,7 +1,7 @@
-import { parseInteger } from '../../commands/core/arguments.ts';
 import type { RegisteredCommand } from '../../commands/core/registered-command.ts';
 import type { Dataset, ValueSize } from '../../data/dataset.ts';
 import { NO_WORKING_LIMITS } from '../../lib/working-memory.ts';
+import { parseInteger } from '../../resp/int64.ts';
 
 /** The reply bytes of one entry. */
 const MAX_BYTES = 64 << 20;

@@ -1,9 +1,9 @@
-import { nodeOfActor } from '../../clock/actors.ts';
 import { describeFailure } from '../../commands/core/command-failures.ts';
 import { groupName } from '../../commands/server-ports/replication.ts';
 import { TABLE } from '../../data/command-lookup.ts';
 import { commonVersion, type LogVersion, NEWEST_VERSION, OLDEST_PROPOSED_VERSION } from '../../data/log-version.ts';
 import { assert } from '../../lib/assert.ts';
+import { nodeOfActor } from '../../lib/identifier.ts';
 import type { Peer } from '../../peers/peer.ts';
 import { type Log, withFields } from '../../ports/log.ts';
 import type { NodeName } from '../../ports/outbox.ts';

@@ -1,6 +1,6 @@
-import { nodeOfActor } from '../../clock/actors.ts';
 import type { Server } from '../../commands/core/server.ts';
 import { TABLE } from '../../data/command-lookup.ts';
+import { nodeOfActor } from '../../lib/identifier.ts';
 import { remoteRegionsOf } from '../../lib/remote-regions.ts';
 import type { ObservedNode } from '../admin/observed-node.ts';
 import type { LoadMeter } from './load-meter.ts';

@@ -1,6 +1,6 @@
 import type { CommandTable } from '../../commands/core/command-table.ts';
+import type { CrdtKeys } from '../../commands/core/context.ts';
 import type {
-  CrdtKeys,
   LongRead,
   ReadMode,
   ReadReply,
@@ -8,7 +8,7 @@ import type {
   WriteReply,
   WritesReply,
   Written,
-} from '../../commands/core/context.ts';
+} from '../../commands/core/dataset-keys.ts';
 import { ANY_LENGTH, type Call, type KeyOperation } from '../../commands/core/key-operation.ts';
 import type { RegisteredCommand } from '../../commands/core/registered-command.ts';
 import { MAX_KEYS_OF_COMMAND, TOO_MANY_KEYS } from '../../keyspaces/crdt/limits.ts';

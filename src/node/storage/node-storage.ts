@@ -1,8 +1,8 @@
-import { nodeOfActor } from '../../clock/actors.ts';
 import { Durability, IN_MEMORY } from '../../keyspaces/durability.ts';
 import type { EngineStorage, Recovered, StoragePorts } from '../../keyspaces/engine-storage.ts';
 import type { DurabilityMode } from '../../keyspaces/policy.ts';
 import { Histogram } from '../../lib/histogram.ts';
+import { nodeOfActor } from '../../lib/identifier.ts';
 import type { MemberState, ProcessIncarnation } from '../../membership/swim/member.ts';
 import { FORMER_ACTORS, firstBootNumber, type ProcessStart } from '../../membership/swim/member-table.ts';
 import { type GroupDisk, PLACEMENT_LOG } from '../../placement-group/placement-group.ts';

@@ -1,6 +1,6 @@
-import { nodeOfActor } from '../../clock/actors.ts';
 import type { Completeness } from '../../keyspaces/engine-storage.ts';
 import { readerOf } from '../../lib/byte-reader.ts';
+import { nodeOfActor } from '../../lib/identifier.ts';
 import * as wire from '../../lib/message-schemas.ts';
 import type { ProcessIncarnation } from '../../membership/swim/member.ts';
 import { FORMER_ACTORS } from '../../membership/swim/member-table.ts';

@@ -1,4 +1,4 @@
-import { parseInteger } from '../../commands/core/arguments.ts';
+import { parseInteger } from '../../resp/int64.ts';
 import type { ScriptCall } from './script-runner.ts';
 
 /**

@@ -1,10 +1,10 @@
 import { tmpdir } from 'node:os';
 import { formatAddress } from '../../../config/address.ts';
 import { sum } from '../../../lib/sum.ts';
+import type { RedisUrl } from '../../endpoint.ts';
 import { Failure } from '../../failure.ts';
 import type { Shell } from '../../shell.ts';
 import { fenceDatabase } from '../fenced-writer.ts';
-import type { RedisUrl } from '../redis-url.ts';
 import { EXCEPT_EVICTED } from '../restore-target.ts';
 import { Applier } from './applier.ts';
 import type { Checkpoint } from './checkpoint.ts';

@@ -9,10 +9,9 @@ import {
 } from '../../../io/rdb/replica-stream.ts';
 import { Spool, SpoolError } from '../../../io/rdb/spool.ts';
 import { encodeRequest } from '../../../resp/request-encoder.ts';
-import { connectTo } from '../../endpoint.ts';
+import { connectTo, type RedisUrl } from '../../endpoint.ts';
 import { Failure } from '../../failure.ts';
 import { type Reply, type Request, sendRequests } from '../../resp-client.ts';
-import type { RedisUrl } from '../redis-url.ts';
 
 const ACK_MS = 1_000;
 const FIRST_RETRY_MS = 50;

@@ -1,4 +1,3 @@
-import { nodeOfActor } from '../../../clock/actors.ts';
 import type { Stamp } from '../../../clock/hybrid-clock.ts';
 import {
   isWrite,
@@ -7,6 +6,7 @@ import {
   needsNoReplica,
   type WriteOperation,
 } from '../../../commands/core/key-operation.ts';
+import { nodeOfActor } from '../../../lib/identifier.ts';
 import { DetachedValue } from '../../../store/operations/detached-value.ts';
 import { TOO_MANY_COUNTER_ACTORS } from '../../../store/operations/increment.ts';
 import {

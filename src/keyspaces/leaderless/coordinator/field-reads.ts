@@ -2,9 +2,10 @@
  * A read response carries a digest of the key's fields. If it differs from the local one, `FieldComparisons` finds the
  * fields that differ, and each is read like a key of its own.
  */
-import { nodeOfActor } from '../../../clock/actors.ts';
+
 import type { SessionRequirement } from '../../../commands/core/key-operation.ts';
 import { forEachLimit } from '../../../lib/for-each-limit.ts';
+import { nodeOfActor } from '../../../lib/identifier.ts';
 import { isSameDigest } from '../../crdt/field-buckets.ts';
 import type { ReplicationContext } from '../keyspace/replication-context.ts';
 import { type OtherFields, summaryOf } from './field-comparisons.ts';

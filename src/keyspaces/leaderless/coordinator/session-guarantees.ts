@@ -1,4 +1,5 @@
-import { type ActorIndex, nodeOfActor } from '../../../clock/actors.ts';
+import type { ActorIndex } from '../../../clock/actors.ts';
+import { nodeOfActor } from '../../../lib/identifier.ts';
 import { holdsAtLeast, type SeenFields, seenIn } from '../../../store/records/seen-version.ts';
 import { isSameDigest } from '../../crdt/field-buckets.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';

@@ -1,8 +1,9 @@
-import { type ActorIndex, nodeOfActor } from '../../../clock/actors.ts';
+import type { ActorIndex } from '../../../clock/actors.ts';
 import { NO_STAMP, type Stamp } from '../../../clock/hybrid-clock.ts';
 import type { SessionRequirement } from '../../../commands/core/key-operation.ts';
 import { readerOf } from '../../../lib/byte-reader.ts';
 import { forEachLimit } from '../../../lib/for-each-limit.ts';
+import { nodeOfActor } from '../../../lib/identifier.ts';
 import type { RecordRef, RecordStore } from '../../../store/record-store.ts';
 import { holdsAtLeast, type SeenVersion, seenIn } from '../../../store/records/seen-version.ts';
 import type { SeenCodec } from '../../../wire/seen-codec.ts';

@@ -1,5 +1,5 @@
 import type { Hash } from '../../../commands/core/collections.ts';
-import type { DatasetKeys } from '../../../commands/core/context.ts';
+import type { DatasetKeys } from '../../../commands/core/dataset-keys.ts';
 import type { Databases } from '../../../data/databases.ts';
 import type { Dataset } from '../../../data/dataset.ts';
 import type { Executor } from '../../../data/executor.ts';

@@ -1,4 +1,4 @@
-import { isKeyword, parseInteger } from '../../../commands/core/arguments.ts';
+import { isKeyword } from '../../../commands/core/arguments.ts';
 import { knownCommand } from '../../../data/command-lookup.ts';
 import type { Executor } from '../../../data/executor.ts';
 import type { LogVersion } from '../../../data/log-version.ts';
@@ -7,6 +7,7 @@ import { ByteWriter } from '../../../lib/byte-writer.ts';
 import { NO_BYTES } from '../../../lib/own-bytes.ts';
 import type { Steps } from '../../../lib/steps.ts';
 import { CR, DOLLAR, MINUS } from '../../../resp/ascii.ts';
+import { parseInteger } from '../../../resp/int64.ts';
 import { NEVER } from '../../../store/records/record.ts';
 import { awaitedBy } from './readiness.ts';
 

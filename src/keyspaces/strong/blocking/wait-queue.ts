@@ -1,5 +1,5 @@
 import type { Awaited } from '../../../commands/core/blocking.ts';
-import type { DatasetKeys } from '../../../commands/core/context.ts';
+import type { DatasetKeys } from '../../../commands/core/dataset-keys.ts';
 import type { ChangeListener } from '../../../data/changes.ts';
 import { getOrCreate } from '../../../lib/get-or-create.ts';
 import type { Peer } from '../../../peers/peer.ts';

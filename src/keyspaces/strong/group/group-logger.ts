@@ -1,4 +1,4 @@
-import { nodeOfActor } from '../../../clock/actors.ts';
+import { nodeOfActor } from '../../../lib/identifier.ts';
 import type { Log } from '../../../ports/log.ts';
 import type { Group } from './group.ts';
 

@@ -1,5 +1,5 @@
-import { nodeOfActor } from '../../../clock/actors.ts';
 import type { ServerGroup } from '../../../commands/server-ports/replication.ts';
+import { nodeOfActor } from '../../../lib/identifier.ts';
 import type { Peer } from '../../../peers/peer.ts';
 import type { NodeName } from '../../../ports/outbox.ts';
 import type { MemberId } from '../../../raft/configuration.ts';

@@ -1,4 +1,4 @@
-import { nodeOfActor } from '../../../clock/actors.ts';
+import { nodeOfActor } from '../../../lib/identifier.ts';
 import { regionOf, regionsOf } from '../../../lib/region.ts';
 import type { NodeName } from '../../../ports/outbox.ts';
 import type { ConfigurationChange, MemberId } from '../../../raft/configuration.ts';

@@ -1,5 +1,5 @@
-import { nodeOfActor } from '../../../clock/actors.ts';
 import { RUNS_VERSION } from '../../../data/log-version.ts';
+import { nodeOfActor } from '../../../lib/identifier.ts';
 import type { Peer } from '../../../peers/peer.ts';
 import type { Message } from '../../../raft/messages.ts';
 import { bytesOf, type Request } from '../../strong-request.ts';
