@@ -6,7 +6,7 @@ import { BaseSequencer, type TestSpecification } from 'vitest/node';
 import { isLong } from './test/support/long.ts';
 
 /** Folders whose tests have real processes, sockets or disks. */
-const REAL = 'test/{black-box,cli,disk,e2e,io}/**/*.test.ts';
+const REAL = 'test/{black-box,cli,e2e,io}/**/*.test.ts';
 
 /** The files of a project share the workers' processes, and what these have loaded and compiled. */
 const SHARING = { isolate: false, restoreMocks: true } as const;

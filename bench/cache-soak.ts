@@ -10,8 +10,8 @@
  */
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { isReady, listNodes } from '../src/cli/node-list.ts';
-import { type Reply, RespConnection } from '../src/cli/resp-client.ts';
+import { isReady, listNodes } from '../src/io/redis-client/node-list.ts';
+import { type Reply, RespConnection } from '../src/io/redis-client/resp-client.ts';
 import { command, untilReady } from './harness/contestant.ts';
 import { commandLine, numberFlag, orRefuse, readFlags } from './harness/flags.ts';
 import { freePorts } from './harness/free-ports.ts';

@@ -5,11 +5,11 @@
  *     npm run bench -- codec
  */
 import { Packr } from 'msgpackr';
-import { Actors } from '../src/clock/actors.ts';
-import { EMPTY_VECTOR } from '../src/clock/version-vector.ts';
+import { Actors } from '../src/cluster/clocks/actors.ts';
+import { EMPTY_VECTOR } from '../src/cluster/clocks/vector-clock.ts';
+import { RecordCodec } from '../src/keyspaces/wire/record-codec.ts';
+import { ReplicaMessages } from '../src/keyspaces/wire/replica-messages.ts';
 import { ByteReader } from '../src/lib/byte-reader.ts';
-import { RecordCodec } from '../src/wire/record-codec.ts';
-import { ReplicaMessages } from '../src/wire/replica-messages.ts';
 
 const MESSAGES = 300_000;
 const ROUNDS = 9;

@@ -5,7 +5,7 @@
  *     npm run bench -- collections
  *     npm run bench -- collections --rounds 5 --requests 30000
  */
-import { sendRequests } from '../src/cli/resp-client.ts';
+import { sendRequests } from '../src/io/redis-client/resp-client.ts';
 import { MAX_FIELDS } from '../src/keyspaces/crdt/limits.ts';
 import { numberFlag, orRefuse, readFlags } from './harness/flags.ts';
 import { describeMachine, machineLine } from './harness/machine.ts';

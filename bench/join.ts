@@ -5,7 +5,7 @@
  *     npm run bench -- join [--keys 1000000 --transfer-rate 16mb --load 2000] [--json FILE]
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { listNodes, type NodeEntry } from '../src/cli/node-list.ts';
+import { listNodes, type NodeEntry } from '../src/io/redis-client/node-list.ts';
 import { Contestant, command } from './harness/contestant.ts';
 import { benchmarkKey, fill } from './harness/fill.ts';
 import { commandLine, numberFlag, orRefuse, readFlags } from './harness/flags.ts';

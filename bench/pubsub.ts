@@ -6,13 +6,13 @@
  * The nodes run in this process, without sockets. Each has subscribers on 100 distinct channels.
  */
 
+import { Peer } from '../src/cluster/peers/peer.ts';
 import { UserRules } from '../src/commands/acl/user-rules.ts';
 import { createCommandTable } from '../src/commands/all-commands.ts';
+import { MessageType } from '../src/keyspaces/wire/message-type.ts';
 import { WorkingMemory } from '../src/lib/working-memory.ts';
 import { PubSub } from '../src/node/pubsub/pubsub.ts';
 import { Subscriber } from '../src/node/pubsub/subscriber.ts';
-import { Peer } from '../src/peers/peer.ts';
-import { MessageType } from '../src/wire/message-type.ts';
 import { markdownTable } from './harness/report.ts';
 
 const CHANNELS = 100;

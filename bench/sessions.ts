@@ -7,7 +7,7 @@
  */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { isReady, listNodes } from '../src/cli/node-list.ts';
+import { isReady, listNodes } from '../src/io/redis-client/node-list.ts';
 import { Contestant, untilReady } from './harness/contestant.ts';
 import { numberFlag, orRefuse, readFlags } from './harness/flags.ts';
 import { freePorts } from './harness/free-ports.ts';

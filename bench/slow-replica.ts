@@ -6,7 +6,7 @@
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { isReady, listNodes } from '../src/cli/node-list.ts';
+import { isReady, listNodes } from '../src/io/redis-client/node-list.ts';
 import { Contestant, untilReady } from './harness/contestant.ts';
 import { fill } from './harness/fill.ts';
 import { commandLine, numberFlag, orRefuse, readFlags } from './harness/flags.ts';

@@ -15,10 +15,10 @@ const ROOT = fileURLToPath(new URL('../', import.meta.url));
  */
 const CHUNKS: Readonly<Record<string, readonly string[]>> = {
   'version-check': ['io/package-version.ts'],
-  tuning: ['cli/process-tuning.ts', 'config/environment.ts', 'lib/poison.ts'],
-  client: ['cli/program.ts', 'cli/status.ts'],
+  tuning: ['io/process/process-tuning.ts', 'config/environment.ts', 'lib/poison.ts'],
+  client: ['cli/program.ts', 'cli/admin/status.ts'],
   startup: ['cli/start.ts', 'cli/server/server.ts'],
-  node: ['io/run-node.ts'],
+  node: ['io/startup/run-node.ts'],
 };
 
 /** Versions of Node.js without `process.getBuiltinModule` must get as far as the version check. */
@@ -89,7 +89,7 @@ export async function bundleProgram(folder: string): Promise<string> {
   }));
   await build({
     ...options,
-    input: ['src/main.ts', 'src/server-main.ts', 'src/cli/simulate-worker.ts'],
+    input: ['src/main.ts', 'src/server-main.ts', 'src/cli/simulate/simulate-worker.ts'],
     plugins: [REWRITE, LICENSES],
     output: { ...output, codeSplitting: { groups } },
   });

@@ -1,4 +1,4 @@
-import { DEFAULT_TOKENS } from '../src/ring/tokens.ts';
+import { DEFAULT_TOKENS } from '../src/cluster/ring/tokens.ts';
 import { line, polyline, svg, text } from './svg.ts';
 
 /** One point of a curve: the busiest member's share ÷ the fair share. */

@@ -10,13 +10,13 @@
  * fraction of sets above the limit, if there is one.
  */
 import { writeFileSync } from 'node:fs';
+import { finalMix, murmur3 } from '../src/cluster/ring/murmur3.ts';
+import { PreferenceTable, slotRanges } from '../src/cluster/ring/preference-table.ts';
+import { PreferenceLists, PreferenceWalk } from '../src/cluster/ring/preference-walk.ts';
+import { TokenCircle } from '../src/cluster/ring/token-circle.ts';
+import { tokensOf } from '../src/cluster/ring/tokens.ts';
 import { runAllSteps } from '../src/lib/steps.ts';
-import { SLOT_COUNT } from '../src/redis/slots.ts';
-import { finalMix, murmur3 } from '../src/ring/murmur3.ts';
-import { PreferenceTable, slotRanges } from '../src/ring/preference-table.ts';
-import { PreferenceLists, PreferenceWalk } from '../src/ring/preference-walk.ts';
-import { TokenCircle } from '../src/ring/token-circle.ts';
-import { tokensOf } from '../src/ring/tokens.ts';
+import { SLOT_COUNT } from '../src/protocol/redis/slots.ts';
 import { type Curve, drawBalance } from './ring-balance-plot.ts';
 
 const ALL_TOKENS = [16, 32, 64, 128, 256, 512, 1024, 2048, 4096, 8192];

@@ -1,3 +1,3 @@
 export type { KeyspaceSettings, NodeSettings } from './config/program-settings.ts';
-export { type CoterieNode, startNode } from './io/start-node.ts';
-export type { Log, LogFields } from './ports/log.ts';
+export { type CoterieNode, startNode } from './io/startup/start-node.ts';
+export type { Log, LogFields } from './lib/ports/log.ts';

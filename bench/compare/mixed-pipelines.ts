@@ -1,5 +1,5 @@
 import { connect } from 'node:net';
-import { encodeRequest } from '../../src/resp/request-encoder.ts';
+import { encodeRequest } from '../../src/protocol/resp/request-encoder.ts';
 import { login } from '../harness/contestant.ts';
 import { benchmarkKey } from '../harness/fill.ts';
 import type { BenchmarkRun } from '../harness/redis-benchmark.ts';

@@ -1,7 +1,7 @@
 import { globSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { NODE_FLAGS } from '../../src/cli/process-tuning.ts';
+import { NODE_FLAGS } from '../../src/io/process/process-tuning.ts';
 import { STAGES, stageShares } from '../harness/cpu-profile.ts';
 import type { Side } from '../harness/duel.ts';
 import { installAllQueues } from '../harness/job-queues.ts';

@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { connect } from 'node:net';
 import RedisParser from 'redis-parser';
-import { encodeRequest } from '../../src/resp/request-encoder.ts';
+import { encodeRequest } from '../../src/protocol/resp/request-encoder.ts';
 import { login } from './contestant.ts';
 
 export interface ClosedLoop {

@@ -14,7 +14,7 @@ export interface CpuProfile {
 }
 
 export interface FunctionTime {
-  /** For example `pump src/io/client/client-socket.ts:104`. */
+  /** For example `pump src/io/client-port/client-socket.ts:104`. */
   readonly location: string;
   /** The share of the busy time in the function itself, from 0 to 1. */
   readonly self: number;
@@ -63,13 +63,12 @@ export function selfTimes(profile: CpuProfile, lastUs: number): { rows: Function
 /** The stages of a command, each with the locations of its functions. The first match counts. */
 const STAGE_LOCATIONS = {
   'Socket and kernel': /^\(program\)| node:(net|internal\/stream)|^write(Buffer|v|\w+String)$/,
-  'Decoding and session': / src\/(io\/client|node\/sessions)\//,
+  'Decoding and session': / src\/(io\/client-port|node\/sessions)\//,
   Disk: / src\/(io\/disk|node\/storage|keyspaces\/(strong\/storage|durability))/,
-  Bus: / src\/(io\/bus|wire)\//,
-  'Data structures': / src\/(store|digest|data\/(collections|dataset|running-digest))/,
-  'Lua and its libraries': / src\/(lua|scripting\/(compiled|scripts\/(redis-library|reply-to-lua|lua-to-reply)))/,
-  Executor:
-    / src\/(data|scripting|commands\/(?!core|acl)|keyspaces\/strong\/(state-machine|command-runner|batch-execution|side-effects))/,
+  Bus: / src\/(io\/bus|keyspaces\/wire)\//,
+  'Data structures': / src\/(storage|types)\//,
+  'Lua and its libraries': / src\/scripting\/(lua|compiled|scripts\/(redis-library|reply-to-lua|lua-to-reply))/,
+  Executor: / src\/(scripting|commands\/(?!core|acl)|keyspaces\/strong\/state-machine)/,
   'Queue, encoding and Raft': / src\/(keyspaces|raft)/,
   'Garbage collection': /^\(garbage collector\)/,
   Other: /^\(root\)/,

@@ -1,6 +1,6 @@
 import { connect, type Socket } from 'node:net';
 import RedisParser from 'redis-parser';
-import { encodeRequest } from '../../src/resp/request-encoder.ts';
+import { encodeRequest } from '../../src/protocol/resp/request-encoder.ts';
 import { type LoadPlan, largeKey, smallKey } from './load-plan.ts';
 
 /** Receives the results of all connections of a load. */

@@ -1,8 +1,8 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { isReady, listNodes } from '../../src/cli/node-list.ts';
-import { NODE_ENVIRONMENT, NODE_FLAGS } from '../../src/cli/process-tuning.ts';
+import { NODE_ENVIRONMENT, NODE_FLAGS } from '../../src/io/process/process-tuning.ts';
+import { isReady, listNodes } from '../../src/io/redis-client/node-list.ts';
 import { Contestant, command, untilReady } from './contestant.ts';
 import { freePorts } from './free-ports.ts';
 import { ServerProcess } from './server-process.ts';

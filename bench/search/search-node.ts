@@ -1,5 +1,11 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { fieldOf, type Reply, type Request, RespConnection, throwOnError } from '../../src/cli/resp-client.ts';
+import {
+  fieldOf,
+  type Reply,
+  type Request,
+  RespConnection,
+  throwOnError,
+} from '../../src/io/redis-client/resp-client.ts';
 import { threadSeconds } from '../harness/proc.ts';
 import { grouped } from '../harness/report.ts';
 import type { ServerProcess } from '../harness/server-process.ts';

@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { cpSync, existsSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { connect, createServer, type Socket } from 'node:net';
 import { join } from 'node:path';
-import { NODE_ENVIRONMENT, NODE_FLAGS } from '../../src/cli/process-tuning.ts';
+import { NODE_ENVIRONMENT, NODE_FLAGS } from '../../src/io/process/process-tuning.ts';
 import { command } from '../harness/contestant.ts';
 import { freePorts } from '../harness/free-ports.ts';
 import { PAUSE_PROBE } from '../harness/probe-report.ts';

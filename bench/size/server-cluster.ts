@@ -1,7 +1,7 @@
 import { execFile } from 'node:child_process';
 import { rmSync } from 'node:fs';
 import { promisify } from 'node:util';
-import { fieldOf, type Reply } from '../../src/cli/resp-client.ts';
+import { fieldOf, type Reply } from '../../src/io/redis-client/resp-client.ts';
 import { command } from '../harness/contestant.ts';
 import { freePorts } from '../harness/free-ports.ts';
 import type { ServerProcess } from '../harness/server-process.ts';

@@ -1,4 +1,4 @@
-import { CARD_BITS, CARD_TABLE_AT } from '../../src/lua/memory-image.ts';
+import { CARD_BITS, CARD_TABLE_AT } from '../../src/scripting/lua/memory-image.ts';
 import { OP, s32, skipImmediates, u32, WasmReader } from './wasm-module.ts';
 import { moduleOf, SECTION, sectionsOf } from './wasm-sections.ts';
 

@@ -1,9 +1,9 @@
 import { Command, Help, type Option } from 'commander';
-import { PER_NODE_SETTINGS } from '../../src/cli/cluster-plan.ts';
+import { PER_NODE_SETTINGS } from '../../src/cli/local-cluster/cluster-plan.ts';
 import { addNodeOptions } from '../../src/cli/node-address.ts';
 import { SUBCOMMANDS } from '../../src/cli/program.ts';
 import { SERVER_USAGE } from '../../src/cli/server/server.ts';
-import type { Shell } from '../../src/cli/shell.ts';
+import type { Shell } from '../../src/io/process/shell.ts';
 import { code, codeList, escaped, linkTo, page, table } from './markdown.ts';
 
 const INTRODUCTION = `The package installs \`coterie\`, and \`coterie-server\`, which is short for \`coterie server\`. In a checkout, \`npm run -s coterie --\` runs the same program. The README [compares \`server\`, \`start\` and \`cluster\`](../../README.md#ways-to-run-it).

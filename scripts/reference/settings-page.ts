@@ -6,7 +6,7 @@ import { OWN_DIRECTIVES } from '../../src/config/redis/own-directives.ts';
 import { SERVER_SETTINGS } from '../../src/config/redis/server-settings.ts';
 import { SECTIONS } from '../../src/config/schema.ts';
 import { settings } from '../../src/config/setting.ts';
-import { RUNTIME_NUMBERS } from '../../src/redis/tuning-settings.ts';
+import { RUNTIME_NUMBERS } from '../../src/protocol/redis/tuning-settings.ts';
 import { code, codeList, escaped, linkTo, page, table } from './markdown.ts';
 
 const INTRODUCTION = `A setting has the same name everywhere. The first of these sources that has it wins:

@@ -3,10 +3,10 @@ import { type Config, ConfigError } from '../config/config.ts';
 import { decodeConfigFile } from '../config/config-text.ts';
 import { CONFIG_FILE_VARIABLE } from '../config/environment.ts';
 import { type ConfigSources, parseConfig } from '../config/parse-config.ts';
-import { thisMachine } from '../io/machine.ts';
-import { Failure } from './failure.ts';
+import { Failure } from '../io/process/failure.ts';
+import { thisMachine } from '../io/process/machine.ts';
+import type { Shell } from '../io/process/shell.ts';
 import { isRedisConf, USE_SERVER } from './server/hints.ts';
-import type { Shell } from './shell.ts';
 
 /**
  * Loads the configuration from flags, the environment and a file.

@@ -2,8 +2,8 @@ import { once } from 'node:events';
 import { enableCompileCache } from 'node:module';
 import { join } from 'node:path';
 import { POISON_VARIABLE } from '../config/environment.ts';
+import { restartTuned } from '../io/process/process-tuning.ts';
 import { poisonReleasedBuffers } from '../lib/poison.ts';
-import { restartTuned } from './process-tuning.ts';
 
 const args = process.argv.slice(2);
 if (args[0] === 'start' || args[0] === 'server') restartTuned();

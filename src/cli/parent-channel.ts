@@ -2,7 +2,7 @@
 // leave the parent without a user to log in as.
 
 import type { ServerNode } from '../commands/server-ports/cluster.ts';
-import type { BusAddress } from '../ports/outbox.ts';
+import type { BusAddress } from '../lib/ports/outbox.ts';
 
 /** The parent's only message. The child responds with `readyNodes`. */
 export const COUNT_READY = 'count-ready';

@@ -1,11 +1,11 @@
 import { Command, CommanderError } from 'commander';
+import { AclFileError } from '../io/config/system-acl-file.ts';
+import { MissingAddonError, requireXxhashAddon } from '../io/package/xxhash-addon.ts';
 import { packageVersion } from '../io/package-version.ts';
-import { AclFileError } from '../io/system-acl-file.ts';
+import { Failure } from '../io/process/failure.ts';
+import type { Shell } from '../io/process/shell.ts';
 import { TlsError } from '../io/tls/pem-files.ts';
-import { MissingAddonError, requireXxhashAddon } from '../package/xxhash-addon.ts';
-import { Failure } from './failure.ts';
 import { hintAtServer } from './server/hints.ts';
-import type { Shell } from './shell.ts';
 
 /** The exit status for a usage error or an invalid configuration. */
 const USAGE_ERROR = 2;
@@ -15,15 +15,15 @@ export const SUBCOMMANDS = new Map<string, () => Promise<(shell: Shell) => Comma
   ['start', async () => (await import('./start.ts')).startCommand],
   // Only for the list of commands: its arguments follow the rules of redis-server, not those of Commander.
   ['server', async () => () => new Command('server').summary('run a node in place of redis-server')],
-  ['cluster', async () => (await import('./cluster.ts')).clusterCommand],
-  ['status', async () => (await import('./status.ts')).statusCommand],
-  ['leave', async () => (await import('./leave.ts')).leaveCommand],
-  ['reshard', async () => (await import('./reshard.ts')).reshardCommand],
-  ['backup', async () => (await import('./data-transfer/backup.ts')).backupCommand],
-  ['restore', async () => (await import('./data-transfer/restore.ts')).restoreCommand],
-  ['import', async () => (await import('./data-transfer/import.ts')).importCommand],
-  ['export', async () => (await import('./data-transfer/export.ts')).exportCommand],
-  ['simulate', async () => (await import('./simulate.ts')).simulateCommand],
+  ['cluster', async () => (await import('./local-cluster/cluster.ts')).clusterCommand],
+  ['status', async () => (await import('./admin/status.ts')).statusCommand],
+  ['leave', async () => (await import('./admin/leave.ts')).leaveCommand],
+  ['reshard', async () => (await import('./admin/reshard.ts')).reshardCommand],
+  ['backup', async () => (await import('./transfer/backup.ts')).backupCommand],
+  ['restore', async () => (await import('./transfer/restore.ts')).restoreCommand],
+  ['import', async () => (await import('./transfer/import.ts')).importCommand],
+  ['export', async () => (await import('./transfer/export.ts')).exportCommand],
+  ['simulate', async () => (await import('./simulate/simulate.ts')).simulateCommand],
 ]);
 
 /** Runs the subcommand that `args` names. @returns the exit status. */

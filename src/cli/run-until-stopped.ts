@@ -1,15 +1,15 @@
 import { flushCompileCache } from 'node:module';
 import type { Config } from '../config/config.ts';
-import { DataDirError } from '../io/data-dir.ts';
-import { openNode, stopNode } from '../io/open-node.ts';
-import type { RedisFilePorts, RunningNode } from '../io/run-node.ts';
-import type { Log } from '../ports/log.ts';
-import { Failure } from './failure.ts';
-import { releaseMemoryWhenIdle } from './idle-memory.ts';
-import { releaseMemoryUnderPressure } from './memory-pressure.ts';
-import { explainListenError } from './ports.ts';
-import { limitV8Memory } from './process-tuning.ts';
-import { onStopSignals } from './signals.ts';
+import { Failure } from '../io/process/failure.ts';
+import { releaseMemoryWhenIdle } from '../io/process/idle-memory.ts';
+import { releaseMemoryUnderPressure } from '../io/process/memory-pressure.ts';
+import { limitV8Memory } from '../io/process/process-tuning.ts';
+import { onStopSignals } from '../io/process/signals.ts';
+import { DataDirError } from '../io/startup/data-dir.ts';
+import { openNode, stopNode } from '../io/startup/open-node.ts';
+import type { RedisFilePorts, RunningNode } from '../io/startup/run-node.ts';
+import type { Log } from '../lib/ports/log.ts';
+import { explainListenError } from './local-cluster/ports.ts';
 
 export interface RunOptions {
   readonly redisFiles?: RedisFilePorts;

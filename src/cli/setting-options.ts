@@ -2,7 +2,7 @@ import { type Command, Option } from 'commander';
 import { environmentName } from '../config/environment.ts';
 import { configSchema, SECTIONS, type SettingName } from '../config/schema.ts';
 import { settings } from '../config/setting.ts';
-import { Failure } from './failure.ts';
+import { Failure } from '../io/process/failure.ts';
 
 /** Adds `--config` and a flag for every setting, except for secrets and the settings in `except`. */
 export function addSettingOptions(command: Command, except: readonly SettingName[] = []): void {

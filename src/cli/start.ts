@@ -1,11 +1,11 @@
 import { Command, Option } from 'commander';
-import { createLog } from '../io/log.ts';
-import type { RunningNode } from '../io/run-node.ts';
+import { createLog } from '../io/process/log.ts';
+import type { Shell } from '../io/process/shell.ts';
+import type { RunningNode } from '../io/startup/run-node.ts';
 import { loadConfig } from './load-config.ts';
 import { type ChildMessage, COUNT_READY, countReady } from './parent-channel.ts';
 import { runUntilStopped } from './run-until-stopped.ts';
 import { addSettingOptions, settingFlags } from './setting-options.ts';
-import type { Shell } from './shell.ts';
 
 /**
  * A hidden flag for a node started by another process. The node then ignores Ctrl-C, stops when its parent exits, and

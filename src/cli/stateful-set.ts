@@ -2,7 +2,7 @@ import { readFile } from 'node:fs/promises';
 import { get } from 'node:https';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
-import type { Shell } from './shell.ts';
+import type { Shell } from '../io/process/shell.ts';
 
 /** Where Kubernetes mounts the credentials of a pod's service account. */
 const ACCOUNT_DIRECTORY = '/var/run/secrets/kubernetes.io/serviceaccount';

@@ -1,4 +1,4 @@
-import type { BusAddress } from '../ports/outbox.ts';
+import type { BusAddress } from '../lib/ports/outbox.ts';
 
 const HOST_NAME =
   /^(?=.{1,253}$)[A-Za-z0-9_]([A-Za-z0-9_-]*[A-Za-z0-9_])?(\.[A-Za-z0-9_]([A-Za-z0-9_-]*[A-Za-z0-9_])?)*\.?$/;

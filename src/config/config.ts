@@ -1,4 +1,4 @@
-import type { BusAddress } from '../ports/outbox.ts';
+import type { BusAddress } from '../lib/ports/outbox.ts';
 import type { KeyspaceConfig } from './keyspace.ts';
 import type { Requirement } from './kinds.ts';
 import type { OutputLimits } from './redis/output-limits.ts';

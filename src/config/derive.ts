@@ -1,6 +1,6 @@
 import { IDENTIFIER } from '../lib/identifier.ts';
-import type { BusAddress } from '../ports/outbox.ts';
-import { DEFAULT_DATABASES, databasesIn, keyspaceWith } from '../redis/databases.ts';
+import type { BusAddress } from '../lib/ports/outbox.ts';
+import { DEFAULT_DATABASES, databasesIn, keyspaceWith } from '../protocol/redis/databases.ts';
 import { formatAddress, isDnsName, isLoopback, isWildcard } from './address.ts';
 import type { Config, Machine, ReportProblem } from './config.ts';
 import { deriveClientPorts, deriveTls } from './derive-tls.ts';

@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { CONSISTENCY_LEVELS, isLocalLevel, type ReplicaCount, resolveCount } from '../lib/replica-count.ts';
-import { DEFAULT_DATABASES, MAX_SHARDS } from '../redis/databases.ts';
-import type { EvictionPolicy } from '../redis/eviction-policy.ts';
+import { DEFAULT_DATABASES, MAX_SHARDS } from '../protocol/redis/databases.ts';
+import type { EvictionPolicy } from '../protocol/redis/eviction-policy.ts';
 import { choice, count, countOr, duration, evictionPolicy, identifier, range, size, toggle } from './kinds.ts';
 import { derived, required, setting } from './setting.ts';
 

@@ -1,9 +1,9 @@
 import { z } from 'zod';
 import { IDENTIFIER, IDENTIFIER_RULE } from '../lib/identifier.ts';
+import type { BusAddress } from '../lib/ports/outbox.ts';
 import { parseDuration, parseSize } from '../lib/units.ts';
-import type { BusAddress } from '../ports/outbox.ts';
-import { EVICTION_POLICIES } from '../redis/eviction-policy.ts';
-import { parseEventSelection } from '../redis/keyspace-event-flags.ts';
+import { EVICTION_POLICIES } from '../protocol/redis/eviction-policy.ts';
+import { parseEventSelection } from '../protocol/redis/keyspace-event-flags.ts';
 import { parseAddress, parseHost, parsePort } from './address.ts';
 
 /**

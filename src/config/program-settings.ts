@@ -1,5 +1,5 @@
 import type { z } from 'zod';
-import type { BusAddress } from '../ports/outbox.ts';
+import type { BusAddress } from '../lib/ports/outbox.ts';
 import type { keyspaceSchema } from './keyspace.ts';
 import type { Settings } from './schema.ts';
 

@@ -1,7 +1,7 @@
 import { z } from 'zod';
+import { MAX_WEIGHT } from '../cluster/ring/tokens.ts';
 import { DEFAULT_REGION } from '../lib/region.ts';
-import { DEFAULT_DATABASES, MAX_DB, MAX_SHARDS } from '../redis/databases.ts';
-import { MAX_WEIGHT } from '../ring/tokens.ts';
+import { DEFAULT_DATABASES, MAX_DB, MAX_SHARDS } from '../protocol/redis/databases.ts';
 import { keyspaceSchema } from './keyspace.ts';
 import {
   addresses,

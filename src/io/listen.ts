@@ -1,5 +1,5 @@
 import type { AddressInfo, Server } from 'node:net';
-import type { BusAddress } from '../ports/outbox.ts';
+import type { BusAddress } from '../lib/ports/outbox.ts';
 
 /**
  * Starts listening. Port 0 picks a free port.

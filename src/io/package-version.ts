@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs';
-import { PACKAGE_ROOT } from '../package/package-root.ts';
+import { PACKAGE_ROOT } from './package-root.ts';
 
 export function packageVersion(): string {
   return readPackage().version;

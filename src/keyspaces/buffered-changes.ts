@@ -1,8 +1,8 @@
-import { COALESCED_KEYS, MIN_COALESCED_BYTES } from '../data/changes.ts';
 import { ByteWriter } from '../lib/byte-writer.ts';
 import { ownCopy } from '../lib/own-bytes.ts';
-import type { Disk, StagedChanges } from '../ports/disk.ts';
-import { MAX_INLINE_VALUE } from '../store/memory/record-layout.ts';
+import type { Disk, StagedChanges } from '../lib/ports/disk.ts';
+import { MAX_INLINE_VALUE } from '../storage/hash-table/record-layout.ts';
+import { COALESCED_KEYS, MIN_COALESCED_BYTES } from '../types/dataset/changes.ts';
 import { type Changes, LARGE_BYTES } from './record-table.ts';
 
 /** Once this much is staged, writes of medium size are coalesced by key. */

@@ -1,4 +1,4 @@
-import type { Outcome, OutcomeSink } from '../store/operations/outcome.ts';
+import type { Outcome, OutcomeSink } from '../storage/operations/outcome.ts';
 import type { DurabilityMode } from './policy.ts';
 
 /** What a keyspace needs from its node's disk. */

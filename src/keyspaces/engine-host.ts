@@ -1,26 +1,26 @@
-import type { Actors } from '../clock/actors.ts';
-import type { ClockGuard } from '../clock/clock-guard.ts';
-import type { HybridClock } from '../clock/hybrid-clock.ts';
+import type { Actors } from '../cluster/clocks/actors.ts';
+import type { ClockGuard } from '../cluster/clocks/clock-guard.ts';
+import type { HybridClock } from '../cluster/clocks/hybrid-clock.ts';
+import type { ProcessFacts } from '../cluster/membership/group-members.ts';
+import type { Topology } from '../cluster/membership/topology.ts';
+import type { Peer } from '../cluster/peers/peer.ts';
+import type { EpochMembers } from '../cluster/replica-placement/members.ts';
 import type { AclLogEvent } from '../commands/acl/users.ts';
 import type { CommandFailed } from '../commands/core/command-failures.ts';
 import type { RegisteredCommand } from '../commands/core/registered-command.ts';
 import type { LongScripts } from '../commands/server-ports/scripts.ts';
 import type { HashKey } from '../lib/half-sip-hash.ts';
+import type { Log } from '../lib/ports/log.ts';
+import type { BusFeature, NodeName } from '../lib/ports/outbox.ts';
+import type { Random } from '../lib/ports/random.ts';
 import type { WorkingMemory } from '../lib/working-memory.ts';
-import type { Peer } from '../peers/peer.ts';
-import type { EpochMembers } from '../placement/members.ts';
-import type { Log } from '../ports/log.ts';
-import type { BusFeature, NodeName } from '../ports/outbox.ts';
-import type { Random } from '../ports/random.ts';
-import type { ProcessFacts } from '../raft-host/group-members.ts';
-import type { ChannelSpace } from '../redis/channel-space.ts';
+import type { ChannelSpace } from '../protocol/redis/channel-space.ts';
 import type { FastTier } from '../scripting/scripts/short-runs.ts';
 import type { Stemmer } from '../search/text/stems.ts';
-import type { Topology } from '../topology/topology.ts';
-import type { Encoded } from '../wire/message-type.ts';
 import type { Durability } from './durability.ts';
 import type { KeyspaceEvents } from './keyspace-events.ts';
 import type { DurabilityMode } from './policy.ts';
+import type { Encoded } from './wire/message-type.ts';
 
 /** An engine's view of the cluster, and its way to send data messages. */
 export interface ClusterHost {

@@ -1,5 +1,5 @@
 import type { Histogram } from '../lib/histogram.ts';
-import type { NodeName } from '../ports/outbox.ts';
+import type { NodeName } from '../lib/ports/outbox.ts';
 
 /** Gauges for `INFO`, which shows the sums over all engines. */
 export interface EngineGauges {

@@ -1,5 +1,5 @@
-import type { Clock } from '../ports/clock.ts';
-import type { Disk, DiskFailure, KeyRange } from '../ports/disk.ts';
+import type { Clock } from '../lib/ports/clock.ts';
+import type { Disk, DiskFailure, KeyRange } from '../lib/ports/disk.ts';
 
 /**
  * How much of a keyspace would survive if the process crashed now.

@@ -1,9 +1,9 @@
+import type { Topology } from '../cluster/membership/topology.ts';
+import type { Peer } from '../cluster/peers/peer.ts';
+import type { EpochMembers } from '../cluster/replica-placement/members.ts';
+import type { NodeName } from '../lib/ports/outbox.ts';
 import type { Steps } from '../lib/steps.ts';
-import type { Peer } from '../peers/peer.ts';
-import type { EpochMembers } from '../placement/members.ts';
-import type { NodeName } from '../ports/outbox.ts';
-import type { VoterCandidate } from '../raft-host/voters.ts';
-import type { Topology } from '../topology/topology.ts';
+import type { VoterCandidate } from '../raft/host/voters.ts';
 import type { Database } from './database.ts';
 import type { EngineGauges, ReplicationLag } from './engine-stats.ts';
 import type { EngineStorage, StoragePorts } from './engine-storage.ts';
@@ -36,7 +36,7 @@ export interface TransferProgress {
 export interface Engine {
   /** By database number. */
   readonly databases: ReadonlyMap<number, Database>;
-  /** The first bytes of the data messages for this engine (`wire/message-type.ts`). */
+  /** The first bytes of the data messages for this engine (`keyspaces/wire/message-type.ts`). */
   readonly messageTypes: readonly number[];
   readonly membership: EngineMembership;
   readonly sharding?: Sharding;

@@ -1,6 +1,6 @@
-import type { KeyOutput } from '../rdb/file-output.ts';
-import type { SavedIndex } from '../rdb/search-indexes.ts';
-import type { SlotRange } from '../redis/slots.ts';
+import type { KeyOutput } from '../protocol/rdb/file-output.ts';
+import type { SavedIndex } from '../protocol/rdb/search-indexes.ts';
+import type { SlotRange } from '../protocol/redis/slots.ts';
 
 /** Why a copy of a keyspace cannot be completed. */
 export class CopyError extends Error {

@@ -1,10 +1,10 @@
-import { EVENTS_OF_CLASS, type EventClass, eventsOf, type KeyEvent } from '../commands/core/key-events.ts';
+import type { Peer } from '../cluster/peers/peer.ts';
 import type { KeyOperation } from '../commands/core/key-operation.ts';
-import type { Peer } from '../peers/peer.ts';
-import type { Clock } from '../ports/clock.ts';
-import type { ChannelSpace } from '../redis/channel-space.ts';
-import { slotOf } from '../redis/slots.ts';
-import type { OutcomeSink } from '../store/operations/outcome.ts';
+import type { Clock } from '../lib/ports/clock.ts';
+import type { ChannelSpace } from '../protocol/redis/channel-space.ts';
+import { slotOf } from '../protocol/redis/slots.ts';
+import type { OutcomeSink } from '../storage/operations/outcome.ts';
+import { EVENTS_OF_CLASS, type EventClass, eventsOf, type KeyEvent } from '../types/dataset/key-events.ts';
 
 /** The longest channel name that the bus can carry. A longer key gets no `__keyspace@` notification. */
 const MAX_CHANNEL_BYTES = 65_535;

@@ -1,4 +1,4 @@
-import type { ActorIndex, Actors } from '../clock/actors.ts';
+import type { ActorIndex, Actors } from '../cluster/clocks/actors.ts';
 
 /** The first ids of processes are random multiples of this, so ids that are closer are of the same process. */
 const ID_SPACING = 2 ** 20;

@@ -1,6 +1,6 @@
 import type { ReplicaCount } from '../lib/replica-count.ts';
-import type { DatabaseRange } from '../redis/databases.ts';
-import type { EvictionPolicy } from '../redis/eviction-policy.ts';
+import type { DatabaseRange } from '../protocol/redis/databases.ts';
+import type { EvictionPolicy } from '../protocol/redis/eviction-policy.ts';
 
 export type DurabilityMode = 'none' | 'batched' | 'sync';
 

@@ -1,12 +1,12 @@
-import type { Actors } from '../clock/actors.ts';
+import type { Actors } from '../cluster/clocks/actors.ts';
 import { ByteReader } from '../lib/byte-reader.ts';
 import { ByteWriter } from '../lib/byte-writer.ts';
-import type { Disk } from '../ports/disk.ts';
-import type { DiskTable } from '../store/disk-tables.ts';
-import { MAX_INLINE_VALUE } from '../store/memory/record-layout.ts';
-import type { RecordJournal } from '../store/observers.ts';
-import type { StoredRecord } from '../store/records/record.ts';
-import { RecordCodec } from '../wire/record-codec.ts';
+import type { Disk } from '../lib/ports/disk.ts';
+import type { DiskTable } from '../lib/ports/disk-tables.ts';
+import { MAX_INLINE_VALUE } from '../storage/hash-table/record-layout.ts';
+import type { RecordJournal } from '../storage/observers.ts';
+import type { StoredRecord } from '../storage/records/record.ts';
+import { RecordCodec } from './wire/record-codec.ts';
 
 export type RecordTableNumber = (typeof DiskTable)['record' | 'fallbackRecord'];
 

@@ -1,4 +1,4 @@
-import type { ClockGuard } from '../clock/clock-guard.ts';
+import type { ClockGuard } from '../cluster/clocks/clock-guard.ts';
 import { workMeter } from '../lib/work-meter.ts';
 import type { StringsAndCollections } from './crdt/all-keys.ts';
 import { ExpiredCollections, type Sweep } from './crdt/expired-collections.ts';

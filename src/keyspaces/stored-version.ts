@@ -1,11 +1,11 @@
-import type { Actors } from '../clock/actors.ts';
-import { wallMsOf } from '../clock/hybrid-clock.ts';
+import type { Actors } from '../cluster/clocks/actors.ts';
+import { wallMsOf } from '../cluster/clocks/hybrid-clock.ts';
 import type { ExplainSubject, ReplicaConflict, ReplicaVersion } from '../commands/server-ports/replication.ts';
-import type { Clock } from '../ports/clock.ts';
-import type { NodeName } from '../ports/outbox.ts';
-import { slotOf } from '../redis/slots.ts';
-import type { ConflictJournal } from '../store/records/conflict-journal.ts';
-import { NEVER } from '../store/records/record.ts';
+import type { Clock } from '../lib/ports/clock.ts';
+import type { NodeName } from '../lib/ports/outbox.ts';
+import { slotOf } from '../protocol/redis/slots.ts';
+import type { ConflictJournal } from '../storage/records/conflict-journal.ts';
+import { NEVER } from '../storage/records/record.ts';
 import type { StringsAndCollections } from './crdt/all-keys.ts';
 import { pendingExpiryOf } from './crdt/expiry-crdt.ts';
 import { fieldIn, typeOfName } from './crdt/field-names.ts';

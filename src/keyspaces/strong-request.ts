@@ -3,7 +3,7 @@ import type { RegisteredCommand } from '../commands/core/registered-command.ts';
 import type { ServerGroup, ServerShards } from '../commands/server-ports/replication.ts';
 import type { KillDone, KillTarget } from '../commands/server-ports/scripts.ts';
 import { transferMs } from '../lib/transfer-ms.ts';
-import { type DatabaseRange, lastDbOf } from '../redis/databases.ts';
+import { type DatabaseRange, lastDbOf } from '../protocol/redis/databases.ts';
 
 /**
  * A request's database, in a keyspace that has several. The request carries their number too, so that replicas with

@@ -1,20 +1,20 @@
-import type { HybridClock } from '../clock/hybrid-clock.ts';
+import type { HybridClock } from '../cluster/clocks/hybrid-clock.ts';
+import { type ClusterIdentity, isSameRing, type Topology, targetOf } from '../cluster/membership/topology.ts';
+import { Peer } from '../cluster/peers/peer.ts';
+import { Members } from '../cluster/replica-placement/members.ts';
+import type { Ring } from '../cluster/ring/ring.ts';
+import type { RingCache } from '../cluster/ring/ring-cache.ts';
 import type { Database } from '../keyspaces/database.ts';
 import type { Engine, NextEpoch, TransferProgress } from '../keyspaces/engine.ts';
 import type { ClusterHost } from '../keyspaces/engine-host.ts';
 import { type EngineGauges, NO_GAUGES } from '../keyspaces/engine-stats.ts';
+import { MessageType } from '../keyspaces/wire/message-type.ts';
 import { assert } from '../lib/assert.ts';
 import { MalformedMessageError } from '../lib/byte-reader.ts';
+import type { Clock } from '../lib/ports/clock.ts';
+import { BUS_FEATURES, type BusFeature, type NodeName, type Outbox } from '../lib/ports/outbox.ts';
 import { runAllSteps, type Steps } from '../lib/steps.ts';
-import { Peer } from '../peers/peer.ts';
-import { Members } from '../placement/members.ts';
-import type { Clock } from '../ports/clock.ts';
-import { BUS_FEATURES, type BusFeature, type NodeName, type Outbox } from '../ports/outbox.ts';
-import { databasesIn } from '../redis/databases.ts';
-import type { Ring } from '../ring/ring.ts';
-import type { RingCache } from '../ring/ring-cache.ts';
-import { type ClusterIdentity, isSameRing, type Topology, targetOf } from '../topology/topology.ts';
-import { MessageType } from '../wire/message-type.ts';
+import { databasesIn } from '../protocol/redis/databases.ts';
 import { SessionTokens } from './sessions/session-tokens.ts';
 
 export interface ClusterPorts {

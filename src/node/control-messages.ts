@@ -1,9 +1,9 @@
 import { Packr } from 'msgpackr';
+import { parseBootstrapMessage } from '../cluster/bootstrap/bootstrap-messages.ts';
+import { parseSwimMessage } from '../cluster/gossip/swim-messages.ts';
+import { parseTopologyMessage } from '../cluster/ring-changes/messages.ts';
+import { type Encoded, MessageType } from '../keyspaces/wire/message-type.ts';
 import { ByteWriter } from '../lib/byte-writer.ts';
-import { parseBootstrapMessage } from '../membership/bootstrap/bootstrap-messages.ts';
-import { parseSwimMessage } from '../membership/swim/swim-messages.ts';
-import { parseTopologyMessage } from '../placement-group/messages.ts';
-import { type Encoded, MessageType } from '../wire/message-type.ts';
 import { parseBackupMessage } from './admin/backup-messages.ts';
 import { parseClientMessage } from './admin/client-messages.ts';
 import { parseExplainMessage } from './admin/explain-messages.ts';

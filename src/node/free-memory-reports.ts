@@ -1,5 +1,5 @@
-import type { SwimMessage } from '../membership/swim/swim-messages.ts';
-import type { Peer } from '../peers/peer.ts';
+import type { SwimMessage } from '../cluster/gossip/swim-messages.ts';
+import type { Peer } from '../cluster/peers/peer.ts';
 import type { Cluster } from './cluster.ts';
 
 /** Returns false if the message was certainly not sent. */

@@ -1,6 +1,6 @@
 import type { Database } from '../keyspaces/database.ts';
 import type { KeyspaceCopy } from '../keyspaces/keyspace-copy.ts';
-import { DEFAULT_DATABASES, tooFewDatabases } from '../redis/databases.ts';
+import { DEFAULT_DATABASES, tooFewDatabases } from '../protocol/redis/databases.ts';
 
 /** What to change if this node's replicas, or the copies, have keys in databases that the setting `databases` hides. */
 export function hiddenKeysProblem(

@@ -1,12 +1,12 @@
 import { z } from 'zod';
+import type { Peer } from '../cluster/peers/peer.ts';
 import type { Database } from '../keyspaces/database.ts';
 import type { HitCounters } from '../keyspaces/eviction/eviction.ts';
 import { evictionPolicyOf } from '../keyspaces/policy.ts';
 import { bytes, db, type Parsed, parserOf } from '../lib/message-schemas.ts';
-import type { Peer } from '../peers/peer.ts';
-import { usesHits } from '../redis/eviction-policy.ts';
-import { HitLog } from '../store/hit-log.ts';
-import { END_OF_KEYS, hashAt, type ScanPosition, slotAt } from '../store/operations/key-page.ts';
+import { usesHits } from '../protocol/redis/eviction-policy.ts';
+import { HitLog } from '../storage/hit-log.ts';
+import { END_OF_KEYS, hashAt, type ScanPosition, slotAt } from '../storage/operations/key-page.ts';
 
 /** A slot (u16) and a hash (u32). */
 const HIT_BYTES = 6;

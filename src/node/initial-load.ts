@@ -1,5 +1,5 @@
-import type { Log } from '../ports/log.ts';
-import type { InitialDataset } from '../topology/topology.ts';
+import type { InitialDataset } from '../cluster/membership/topology.ts';
+import type { Log } from '../lib/ports/log.ts';
 import type { SharedSettings } from './settings/shared-settings.ts';
 
 /** The shared setting that holds the dataset's token once it is loaded. */

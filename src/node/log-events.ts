@@ -1,9 +1,9 @@
-import type { BootstrapEvent } from '../membership/bootstrap/bootstrap.ts';
-import type { ClockVerdict } from '../membership/swim/clock-skew.ts';
-import type { MembershipEvent } from '../membership/swim/member.ts';
-import type { Log } from '../ports/log.ts';
-import type { NodeName } from '../ports/outbox.ts';
-import { allMembers, isMember, type Topology, targetOf } from '../topology/topology.ts';
+import type { BootstrapEvent } from '../cluster/bootstrap/bootstrap.ts';
+import type { ClockVerdict } from '../cluster/gossip/clock-skew.ts';
+import type { MembershipEvent } from '../cluster/gossip/member.ts';
+import { allMembers, isMember, type Topology, targetOf } from '../cluster/membership/topology.ts';
+import type { Log } from '../lib/ports/log.ts';
+import type { NodeName } from '../lib/ports/outbox.ts';
 
 /** How this node was admitted to its cluster. */
 interface Admission {

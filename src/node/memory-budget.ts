@@ -1,6 +1,6 @@
 import type { Database } from '../keyspaces/database.ts';
 import type { KeyspacePolicy } from '../keyspaces/policy.ts';
-import { MAX_PAGES } from '../store/memory/slab.ts';
+import { MAX_PAGES } from '../storage/allocator/slab.ts';
 import type { NodeOptions } from './node-options.ts';
 
 /** A keyspace's claim on the node's memory. */

@@ -1,18 +1,18 @@
+import type { DatasetOffer } from '../cluster/bootstrap/initial-dataset.ts';
+import type { SwimTimings } from '../cluster/gossip/swim-options.ts';
+import type { RingCache } from '../cluster/ring/ring-cache.ts';
 import type { Server } from '../commands/core/server.ts';
 import type { AntiEntropyOptions } from '../keyspaces/leaderless/anti-entropy/anti-entropy.ts';
 import type { HintOptions } from '../keyspaces/leaderless/hinted-handoff/hints.ts';
 import type { ReplicationLimits } from '../keyspaces/leaderless/keyspace/replication-context.ts';
 import type { LeaderlessOptions } from '../keyspaces/leaderless/leaderless-engine.ts';
-import type { DatasetOffer } from '../membership/bootstrap/initial-dataset.ts';
-import type { SwimTimings } from '../membership/swim/swim-options.ts';
-import type { AclFile } from '../ports/acl-file.ts';
-import type { Clock } from '../ports/clock.ts';
-import type { Backups, Disk } from '../ports/disk.ts';
-import type { DumpFiles } from '../ports/dump-files.ts';
-import type { Log } from '../ports/log.ts';
-import type { BusAddress, NodeName, Outbox } from '../ports/outbox.ts';
-import type { Random } from '../ports/random.ts';
-import type { RingCache } from '../ring/ring-cache.ts';
+import type { AclFile } from '../lib/ports/acl-file.ts';
+import type { Clock } from '../lib/ports/clock.ts';
+import type { Backups, Disk } from '../lib/ports/disk.ts';
+import type { DumpFiles } from '../lib/ports/dump-files.ts';
+import type { Log } from '../lib/ports/log.ts';
+import type { BusAddress, NodeName, Outbox } from '../lib/ports/outbox.ts';
+import type { Random } from '../lib/ports/random.ts';
 import type { FastTier } from '../scripting/scripts/short-runs.ts';
 import type { Stemmer } from '../search/text/stems.ts';
 import type { ProcessLimits } from './memory-plan.ts';
@@ -165,7 +165,7 @@ export const DEFAULT_DISK: NodeDiskOptions = { flushIntervalMs: 1_000, maxPendin
 
 export const DEFAULT_HINTS: HintOptions = { maxBytes: 64 << 20, maxAgeMs: 3 * 3_600_000, replayRate: 2000 };
 
-/** Defaults shared by simulated nodes and tests. A real node gets its options from `io/node-options.ts`. */
+/** Defaults shared by simulated nodes and tests. A real node gets its options from `io/startup/node-options.ts`. */
 export function defaultNodeOptions() {
   return {
     weight: 1,

@@ -1,6 +1,6 @@
-import type { MemberState } from '../membership/swim/member.ts';
-import type { BusAddress, NodeName, Outbox } from '../ports/outbox.ts';
-import { type ClusterMember, isSameAddress } from '../topology/cluster.ts';
+import type { MemberState } from '../cluster/gossip/member.ts';
+import { type ClusterMember, isSameAddress } from '../cluster/membership/cluster.ts';
+import type { BusAddress, NodeName, Outbox } from '../lib/ports/outbox.ts';
 
 /** How long links to former members are kept. */
 const FORMER_LINK_MS = 15_000;

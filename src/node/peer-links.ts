@@ -1,5 +1,5 @@
-import type { Log, LogFields } from '../ports/log.ts';
-import type { NodeName, Outbox, PeerIdentity } from '../ports/outbox.ts';
+import type { Log, LogFields } from '../lib/ports/log.ts';
+import type { NodeName, Outbox, PeerIdentity } from '../lib/ports/outbox.ts';
 import type { FaultInjector } from './admin/fault-injection.ts';
 import type { FaultMessage } from './admin/fault-messages.ts';
 import { type ControlMessage, encodeControl } from './control-messages.ts';

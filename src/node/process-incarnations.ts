@@ -1,6 +1,6 @@
+import type { MemberState } from '../cluster/gossip/member.ts';
 import { formatAddress } from '../config/address.ts';
-import type { MemberState } from '../membership/swim/member.ts';
-import type { NodeName, PeerIdentity } from '../ports/outbox.ts';
+import type { NodeName, PeerIdentity } from '../lib/ports/outbox.ts';
 
 /** The limit on tracked names. Above it, the oldest non-member is evicted. */
 const MAX_NAMES = 4_096;

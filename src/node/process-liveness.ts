@@ -1,7 +1,7 @@
+import type { MemberState } from '../cluster/gossip/member.ts';
+import type { ProcessFacts } from '../cluster/membership/group-members.ts';
 import { nodeOfActor } from '../lib/identifier.ts';
-import type { MemberState } from '../membership/swim/member.ts';
-import type { NodeName } from '../ports/outbox.ts';
-import type { ProcessFacts } from '../raft-host/group-members.ts';
+import type { NodeName } from '../lib/ports/outbox.ts';
 
 /** Process liveness according to SWIM. */
 export class ProcessLiveness implements ProcessFacts {

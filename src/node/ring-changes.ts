@@ -1,28 +1,14 @@
-import type { ServerMoves, ServerNode } from '../commands/server-ports/cluster.ts';
-import type { KeyspacePolicy } from '../keyspaces/policy.ts';
-import { inRegion, regionOf, regionsOf } from '../lib/region.ts';
-import type { Steps } from '../lib/steps.ts';
-import type { NamedActor } from '../membership/bootstrap/bootstrap-messages.ts';
-import type { MemberState } from '../membership/swim/member.ts';
-import { maxRoundTripMs } from '../peers/peer.ts';
-import { TopologyAgent } from '../placement-group/agent.ts';
-import type { TopologyCommand } from '../placement-group/commands.ts';
-import type { TopologyMessage } from '../placement-group/messages.ts';
-import type { GroupDisk } from '../placement-group/placement-group.ts';
-import type { RequestDone } from '../placement-group/requests.ts';
-import { TransferEta } from '../placement-group/transfer-eta.ts';
-import type { Log } from '../ports/log.ts';
-import type { NodeName, PeerIdentity } from '../ports/outbox.ts';
-import type { Random } from '../ports/random.ts';
-import type { ProcessFacts } from '../raft-host/group-members.ts';
-import { clusterMember } from '../topology/cluster.ts';
+import type { NamedActor } from '../cluster/bootstrap/bootstrap-messages.ts';
+import type { MemberState } from '../cluster/gossip/member.ts';
+import { clusterMember } from '../cluster/membership/cluster.ts';
+import type { ProcessFacts } from '../cluster/membership/group-members.ts';
 import {
   type RegionLimit,
   regionLimitOf,
   replicaLimitOf,
   stricterLimit,
   usesRegions,
-} from '../topology/region-rules.ts';
+} from '../cluster/membership/region-rules.ts';
 import {
   allMembers,
   isMember,
@@ -32,7 +18,21 @@ import {
   STALE,
   type Topology,
   targetOf,
-} from '../topology/topology.ts';
+} from '../cluster/membership/topology.ts';
+import { maxRoundTripMs } from '../cluster/peers/peer.ts';
+import { TopologyAgent } from '../cluster/ring-changes/agent.ts';
+import type { TopologyCommand } from '../cluster/ring-changes/commands.ts';
+import type { TopologyMessage } from '../cluster/ring-changes/messages.ts';
+import type { GroupDisk } from '../cluster/ring-changes/placement-group.ts';
+import type { RequestDone } from '../cluster/ring-changes/requests.ts';
+import { TransferEta } from '../cluster/ring-changes/transfer-eta.ts';
+import type { ServerMoves, ServerNode } from '../commands/server-ports/cluster.ts';
+import type { KeyspacePolicy } from '../keyspaces/policy.ts';
+import type { Log } from '../lib/ports/log.ts';
+import type { NodeName, PeerIdentity } from '../lib/ports/outbox.ts';
+import type { Random } from '../lib/ports/random.ts';
+import { inRegion, regionOf, regionsOf } from '../lib/region.ts';
+import type { Steps } from '../lib/steps.ts';
 import type { Cluster } from './cluster.ts';
 import { TombstoneHorizon } from './tombstone-horizon.ts';
 import { UnreachableMembers } from './unreachable-members.ts';

@@ -1,4 +1,4 @@
-import type { Peer } from '../peers/peer.ts';
+import type { Peer } from '../cluster/peers/peer.ts';
 
 /** A time of 0 would mean that there is no sample. */
 const MIN_SAMPLE_MS = 1;

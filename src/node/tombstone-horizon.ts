@@ -1,7 +1,7 @@
-import { type Peer, removalCommand } from '../peers/peer.ts';
-import type { RequestDone } from '../placement-group/requests.ts';
-import type { Log } from '../ports/log.ts';
-import type { NodeName } from '../ports/outbox.ts';
+import { type Peer, removalCommand } from '../cluster/peers/peer.ts';
+import type { RequestDone } from '../cluster/ring-changes/requests.ts';
+import type { Log } from '../lib/ports/log.ts';
+import type { NodeName } from '../lib/ports/outbox.ts';
 
 /** What the cluster knows about its members and tombstones. */
 export interface HorizonCluster {

@@ -1,4 +1,4 @@
-import type { Peer } from '../peers/peer.ts';
+import type { Peer } from '../cluster/peers/peer.ts';
 
 /** How long a link in either direction may be missing before the member counts as cut off. */
 const CUT_OFF_AFTER_MS = 30_000;

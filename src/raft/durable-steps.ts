@@ -1,4 +1,4 @@
-import type { DiskDone } from '../ports/disk.ts';
+import type { DiskDone } from '../lib/ports/disk.ts';
 
 /**
  * Adds what must be persisted to the disk's open batch, and returns the action to run once it is durable. Returns

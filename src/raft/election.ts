@@ -1,5 +1,5 @@
+import type { Random } from '../lib/ports/random.ts';
 import { randomBelow } from '../lib/random.ts';
-import type { Random } from '../ports/random.ts';
 import type { Configuration, MemberId } from './configuration.ts';
 import type { HardState, Role } from './effects.ts';
 import type { Position } from './entry.ts';

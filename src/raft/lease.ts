@@ -1,4 +1,4 @@
-import type { Clock } from '../ports/clock.ts';
+import type { Clock } from '../lib/ports/clock.ts';
 
 /** How long the leader's lease lasts from the heartbeat that renews it. */
 export const LEASE_MS = 550;

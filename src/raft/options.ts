@@ -1,5 +1,5 @@
 import { assert } from '../lib/assert.ts';
-import type { Random } from '../ports/random.ts';
+import type { Random } from '../lib/ports/random.ts';
 import type { MemberId } from './configuration.ts';
 import type { HardState } from './effects.ts';
 import type { Entry } from './entry.ts';

@@ -1,9 +1,9 @@
-import { CommandError } from '../commands/core/command-error.ts';
 import { writeData } from '../commands/core/reply-map.ts';
 import { concatInSlices } from '../lib/concat-in-slices.ts';
 import type { Steps } from '../lib/steps.ts';
 import { sum } from '../lib/sum.ts';
-import type { ReplyWriter } from '../resp/reply-writer.ts';
+import { CommandError } from '../protocol/resp/command-error.ts';
+import type { ReplyWriter } from '../protocol/resp/reply-writer.ts';
 import { AggregateRequest } from './aggregate/aggregate-request.ts';
 import type { Cursor, Cursors } from './aggregate/cursors.ts';
 import { Pipeline } from './aggregate/pipeline.ts';

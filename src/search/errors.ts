@@ -1,4 +1,4 @@
-import { CommandError } from '../commands/core/command-error.ts';
+import { CommandError } from '../protocol/resp/command-error.ts';
 
 const MAX_MESSAGE_BYTES = 512;
 

@@ -1,4 +1,4 @@
-import { type GeoPoint, isOnMap } from '../commands/geo/geohash.ts';
+import { type GeoPoint, isOnMap } from '../types/geo/geohash.ts';
 import { asNumber, asText, type Value } from './value.ts';
 
 /** Parses `longitude,latitude`, or the two with a space between them. */

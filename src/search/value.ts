@@ -1,7 +1,7 @@
 import type { ByteReader } from '../lib/byte-reader.ts';
 import type { ByteWriter } from '../lib/byte-writer.ts';
-import { parseDouble } from '../redis/parse-double.ts';
-import { printfG } from '../redis/printf-g.ts';
+import { parseDouble } from '../protocol/redis/parse-double.ts';
+import { printfG } from '../protocol/redis/printf-g.ts';
 
 /** A field of a document, or a property of a result. Throughout this folder, strings hold bytes in latin1. */
 export type Value = null | number | string | readonly Value[];

@@ -1,5 +1,5 @@
 import { assert } from '../lib/assert.ts';
-import { SLOT_COUNT } from '../redis/slots.ts';
+import { SLOT_COUNT } from '../protocol/redis/slots.ts';
 import { contentOf } from './checkers/stored-key.ts';
 import { storedKeyspace } from './checkers/stored-keyspace.ts';
 import type { SimulatedDrive } from './disk/simulated-drive.ts';

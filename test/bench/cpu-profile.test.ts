@@ -36,7 +36,7 @@ test('only the last part of the profile counts', () => {
 
 test('a utility counts towards the stage of its caller, and waiting towards none', () => {
   const nodes = PROFILE.nodes
-    .with(2, { id: 3, callFrame: frame('read', 'file:///some/where/src/io/client/read.ts'), children: [4, 5] })
+    .with(2, { id: 3, callFrame: frame('read', 'file:///some/where/src/io/client-port/read.ts'), children: [4, 5] })
     .with(4, { id: 5, callFrame: frame('append', 'file:///some/where/src/raft/log.ts') });
   const sharesUntil = (toUs: number) =>
     stageShares({ ...PROFILE, nodes }, 0, toUs).flatMap((share, i) => (share > 0 ? [STAGES[i], share] : []));

@@ -1,7 +1,7 @@
 import { mkdirSync } from 'node:fs';
 import { type AddressInfo, createServer } from 'node:net';
 import { join } from 'node:path';
-import { isReady } from '../../src/cli/node-list.ts';
+import { isReady } from '../../src/io/redis-client/node-list.ts';
 import { elements, textOf } from '../compatibility/replies.ts';
 import { SmallFileSystem } from '../support/small-file-system.ts';
 import { NodeProcess } from './node-process.ts';

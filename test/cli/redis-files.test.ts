@@ -2,8 +2,8 @@ import { hash } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import type { DataFiles } from '../../src/cli/data-transfer/load-files.ts';
-import { digestOf, hasDigest } from '../../src/cli/server/redis-files.ts';
+import { digestOf, hasDigest } from '../../src/io/dump-files/redis-files.ts';
+import type { DataFiles } from '../../src/io/transfer/import/load-files.ts';
 import { temporaryDir } from './server-process.ts';
 
 function dumpOf(content: string): DataFiles {

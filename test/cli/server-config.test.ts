@@ -1,8 +1,8 @@
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { sendRequests } from '../../src/cli/resp-client.ts';
 import { TRANSLATED } from '../../src/config/redis/directives.ts';
+import { sendRequests } from '../../src/io/redis-client/resp-client.ts';
 import { SLOW } from '../support/long.ts';
 import { DEADLINE_MS } from '../support/until.ts';
 import { freePortRange } from './coterie-process.ts';

@@ -2,8 +2,8 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { onTestFinished } from 'vitest';
-import { type Reply, sendRequests } from '../../src/cli/resp-client.ts';
-import { encodeRequest } from '../../src/resp/request-encoder.ts';
+import { type Reply, sendRequests } from '../../src/io/redis-client/resp-client.ts';
+import { encodeRequest } from '../../src/protocol/resp/request-encoder.ts';
 import { DEADLINE_MS } from '../support/until.ts';
 import { CoterieProcess } from './coterie-process.ts';
 

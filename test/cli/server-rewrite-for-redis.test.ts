@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { sendRequests } from '../../src/cli/resp-client.ts';
+import { sendRequests } from '../../src/io/redis-client/resp-client.ts';
 import { hasRedis72, REDIS_SERVER } from '../commands/redis-process.ts';
 import { SLOW } from '../support/long.ts';
 import { DEADLINE_MS, until } from '../support/until.ts';

@@ -3,7 +3,7 @@ import type { RegisteredCommand } from '../../src/commands/core/registered-comma
 import type { StrongKeyspace } from '../../src/keyspaces/strong/strong-keyspace.ts';
 import { randomElement } from '../../src/lib/random.ts';
 import { SeededRandom } from '../../src/lib/seeded-random.ts';
-import { MAX_KEY_BYTES } from '../../src/redis/key-name.ts';
+import { MAX_KEY_BYTES } from '../../src/protocol/redis/key-limits.ts';
 import { EVENTUAL, MIRROR, QUORUM } from '../keyspaces/leaderless/test-network.ts';
 import { STRONG } from '../keyspaces/strong/strong-nodes.ts';
 import { type Client, LinkedNodes } from '../node/linked-nodes.ts';
@@ -24,8 +24,8 @@ const MAX_MEMORY_BYTES = 64 << 20;
 const IN_SCRIPT = callOf(['EVAL', 'return redis.pcall(unpack(ARGV))', '0']);
 
 /** The strings and errors of scripts, which the memory of Lua limits. */
-const FROM_LUA = /^src\/lua\/|\/write-reply\.ts/;
-/** With shards, this reply is also decoded outside `src/lua`. It quotes the invalid token, within Lua's memory limit. */
+const FROM_LUA = /^src\/scripting\/lua\/|\/write-reply\.ts/;
+/** With shards, this reply is also decoded outside `src/scripting/lua`. It quotes the invalid token, within Lua's memory limit. */
 const COMPILE_ERROR = '-ERR Error compiling ';
 /** Search takes commands and documents of up to 16 MiB. `test/search/queries.test.ts` checks these limits. */
 const FROM_SEARCH = /^src\/search\//;

@@ -1,8 +1,8 @@
 import type { RegisteredCommand } from '../../src/commands/core/registered-command.ts';
+import { TABLE } from '../../src/commands/execution/command-lookup.ts';
 import { parseUsage, type UsageArgument } from '../../src/commands/server/argument-syntax.ts';
-import { TABLE } from '../../src/data/command-lookup.ts';
+import type { Random } from '../../src/lib/ports/random.ts';
 import { randomChance, randomElement } from '../../src/lib/random.ts';
-import type { Random } from '../../src/ports/random.ts';
 import { argumentsNamed } from '../compatibility/odd-arguments.ts';
 
 export type Call = readonly Buffer[];

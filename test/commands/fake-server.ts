@@ -11,14 +11,14 @@ import type { ExplainSubject, QuarantinedRecord, ReplicaVersion } from '../../sr
 import { type KillDone, NOT_BUSY } from '../../src/commands/server-ports/scripts.ts';
 import type { SettingProblem } from '../../src/commands/server-ports/settings.ts';
 import type { ServerDisk } from '../../src/commands/server-ports/storage.ts';
+import type { BackupResult } from '../../src/lib/ports/disk.ts';
 import type { RemoteMember } from '../../src/lib/remote-regions.ts';
 import { WorkingMemory } from '../../src/lib/working-memory.ts';
 import { PubSub } from '../../src/node/pubsub/pubsub.ts';
 import { HotKeys } from '../../src/node/sessions/hot-keys.ts';
 import { SlowLog } from '../../src/node/sessions/slow-log.ts';
-import type { BackupResult } from '../../src/ports/disk.ts';
-import type { ReplyWriter } from '../../src/resp/reply-writer.ts';
-import { END_OF_KEYS, type KeyPage } from '../../src/store/operations/key-page.ts';
+import type { ReplyWriter } from '../../src/protocol/resp/reply-writer.ts';
+import { END_OF_KEYS, type KeyPage } from '../../src/storage/operations/key-page.ts';
 import { usersOfOneNode } from './users-of-one-node.ts';
 
 const POSITION_STEP = 2 ** 20;

@@ -2,7 +2,7 @@ import { createCommandTable } from '../../src/commands/all-commands.ts';
 import { keyspaceOf } from '../../src/commands/connection/keyspace-of-connection.ts';
 import type { CommandContext, KeyspaceAccess } from '../../src/commands/core/context.ts';
 import { SessionSubscriptions } from '../../src/node/sessions/session-subscriptions.ts';
-import { ReplyWriter } from '../../src/resp/reply-writer.ts';
+import { ReplyWriter } from '../../src/protocol/resp/reply-writer.ts';
 import { FakeConnection } from './fake-connection.ts';
 import { FakeServer } from './fake-server.ts';
 import { MemoryKeys } from './memory-keys.ts';

@@ -1,4 +1,9 @@
 import type { CrdtKeys } from '../../src/commands/core/context.ts';
+import type { ReplyWriter } from '../../src/protocol/resp/reply-writer.ts';
+import { valueAfter } from '../../src/storage/operations/increment.ts';
+import { conditionHolds, type Mutation, refusalOf } from '../../src/storage/operations/mutation.ts';
+import type { LiveValue } from '../../src/storage/operations/outcome.ts';
+import { NEVER } from '../../src/storage/records/record.ts';
 import type {
   LongRead,
   ReadMode,
@@ -7,12 +12,7 @@ import type {
   WriteReply,
   WritesReply,
   Written,
-} from '../../src/commands/core/dataset-keys.ts';
-import type { ReplyWriter } from '../../src/resp/reply-writer.ts';
-import { valueAfter } from '../../src/store/operations/increment.ts';
-import { conditionHolds, type Mutation, refusalOf } from '../../src/store/operations/mutation.ts';
-import type { LiveValue } from '../../src/store/operations/outcome.ts';
-import { NEVER } from '../../src/store/records/record.ts';
+} from '../../src/types/dataset/dataset-keys.ts';
 
 interface Held {
   readonly value: Buffer;

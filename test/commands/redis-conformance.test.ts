@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { redisFacts } from '../../scripts/write-redis-facts.ts';
 import { createCommandTable } from '../../src/commands/all-commands.ts';
-import { splitInlineArguments } from '../../src/resp/inline-arguments.ts';
+import { splitInlineArguments } from '../../src/protocol/resp/inline-arguments.ts';
 import { elements, textOf } from '../compatibility/replies.ts';
 import { readFile } from '../support/read-file.ts';
 import { FakeSession } from './fake-session.ts';

@@ -4,8 +4,8 @@ import { existsSync, mkdtempSync, rmSync } from 'node:fs';
 import { connect, type Socket } from 'node:net';
 import { homedir, tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { REDIS_VERSION } from '../../src/commands/core/redis-version.ts';
-import { encodeRequest } from '../../src/resp/request-encoder.ts';
+import { REDIS_VERSION } from '../../src/protocol/redis/redis-version.ts';
+import { encodeRequest } from '../../src/protocol/resp/request-encoder.ts';
 
 /** Where `scripts/install-test-tools.sh` puts Redis 7.2, which Debian 12 does not have. */
 const INSTALLED = join(process.env['XDG_CACHE_HOME'] || join(homedir(), '.cache'), 'coterie/redis-7.2/bin');

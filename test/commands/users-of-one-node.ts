@@ -1,4 +1,4 @@
-import { TABLE } from '../../src/data/command-lookup.ts';
+import { TABLE } from '../../src/commands/execution/command-lookup.ts';
 import { SharedSettings } from '../../src/node/settings/shared-settings.ts';
 import { ClusterUsers } from '../../src/node/users/cluster-users.ts';
 

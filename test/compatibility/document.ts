@@ -1,4 +1,4 @@
-import { splitInlineArguments } from '../../src/resp/inline-arguments.ts';
+import { splitInlineArguments } from '../../src/protocol/resp/inline-arguments.ts';
 import type { Comparison } from './comparison.ts';
 import { KNOWN_DIFFERENCES } from './known-differences.ts';
 import { missingCommands } from './missing-commands.ts';

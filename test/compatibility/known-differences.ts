@@ -1,5 +1,5 @@
 import { createCommandTable } from '../../src/commands/all-commands.ts';
-import { valueIn } from '../rdb/value-in.ts';
+import { valueIn } from '../protocol/rdb/value-in.ts';
 import type { Exchange } from './comparison.ts';
 import type { Difference } from './document.ts';
 import { elements, split, textOf } from './replies.ts';

@@ -1,4 +1,4 @@
-import { LIBRARY_PAYLOADS, PAYLOADS } from '../rdb/payloads.ts';
+import { LIBRARY_PAYLOADS, PAYLOADS } from '../protocol/rdb/payloads.ts';
 import { FUNCTIONS, LIBRARIES } from './scripts.ts';
 
 /** Arguments of each kind, most of them valid or nearly so. Few keys and channels, so that commands interact. */

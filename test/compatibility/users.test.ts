@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { CATEGORIES, isModuleCategory } from '../../src/commands/server/command-details.ts';
 import { SeededRandom } from '../../src/lib/seeded-random.ts';
-import { splitInlineArguments } from '../../src/resp/inline-arguments.ts';
+import { splitInlineArguments } from '../../src/protocol/resp/inline-arguments.ts';
 import { hasRedis72, RedisProcess } from '../commands/redis-process.ts';
 import { isLong, SLOW } from '../support/long.ts';
 import { Comparison, type Exchange } from './comparison.ts';

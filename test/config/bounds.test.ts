@@ -1,15 +1,15 @@
 import { describe, expect, it } from 'vitest';
+import { LAN_TIMINGS } from '../../src/cluster/gossip/swim-options.ts';
 import type { Config } from '../../src/config/config.ts';
 import { parseConfig } from '../../src/config/parse-config.ts';
 import { configSchema, DEFAULT_KEYSPACES, type SettingName } from '../../src/config/schema.ts';
 import { settings } from '../../src/config/setting.ts';
 import { DEFAULT_BUS_LIMITS } from '../../src/io/bus/limits.ts';
-import { ClientBackpressure } from '../../src/io/client/client-backpressure.ts';
+import { ClientBackpressure } from '../../src/io/client-port/client-backpressure.ts';
 import { parseDuration, parseSize } from '../../src/lib/units.ts';
-import { LAN_TIMINGS } from '../../src/membership/swim/swim-options.ts';
 import { DEFAULT_DISK, DEFAULT_REPLICATION_LIMITS } from '../../src/node/node-options.ts';
 import { DiskBackpressure } from '../../src/node/storage/disk-backpressure.ts';
-import { slotOf } from '../../src/redis/slots.ts';
+import { slotOf } from '../../src/protocol/redis/slots.ts';
 import { EVENTUAL, SLOPPY, TestNetwork } from '../keyspaces/leaderless/test-network.ts';
 import { client, Nodes, three } from '../node/test-nodes.ts';
 import { SLOW } from '../support/long.ts';

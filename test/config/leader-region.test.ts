@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { ConfigError } from '../../src/config/config.ts';
 import { parseConfig } from '../../src/config/parse-config.ts';
-import { LiveConfig } from '../../src/io/live-config.ts';
-import { nodeOptionsOf } from '../../src/io/node-options.ts';
+import { LiveConfig } from '../../src/io/config/live-config.ts';
+import { nodeOptionsOf } from '../../src/io/startup/node-options.ts';
 
 const machine = { hostname: 'host-1', addresses: ['10.0.0.9'] };
 const log = { info: () => {}, warn: () => {}, error: () => {} };

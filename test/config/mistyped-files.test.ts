@@ -1,11 +1,11 @@
 import { describe, expect, it } from 'vitest';
 import { configure } from '../../src/cli/server/configure.ts';
 import { parseAclFile } from '../../src/commands/acl/acl-file.ts';
+import { TABLE } from '../../src/commands/execution/command-lookup.ts';
 import { ConfigError } from '../../src/config/config.ts';
 import { decodeConfigFile } from '../../src/config/config-text.ts';
 import { parseConfig } from '../../src/config/parse-config.ts';
 import { parseDirectives } from '../../src/config/redis/directive-syntax.ts';
-import { TABLE } from '../../src/data/command-lookup.ts';
 
 const yaml = (text: string) =>
   parseConfig({ flags: {}, env: {}, file: { name: 'c.yaml', text }, machine: { hostname: 'h', addresses: [] } });

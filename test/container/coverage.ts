@@ -1,4 +1,4 @@
-import { TABLE } from '../../src/data/command-lookup.ts';
+import { TABLE } from '../../src/commands/execution/command-lookup.ts';
 import { SCENARIOS } from './scenarios.ts';
 
 /** The commands without a case, by the reason. The name of a container stands for its subcommands without one. */

@@ -1,5 +1,5 @@
 import { connect } from 'node:net';
-import { knownCommand } from '../../src/data/command-lookup.ts';
+import { knownCommand } from '../../src/commands/execution/command-lookup.ts';
 import { type Args, encode, ReplySplitter, shown } from '../black-box/resp.ts';
 import { DEADLINE_MS } from '../support/until.ts';
 import { type Case, expand, MIB, type Scenario } from './cases.ts';

@@ -1,6 +1,6 @@
-import { LIBRARY } from '../../src/rdb/file-items.ts';
-import { Payload } from '../../src/rdb/payload.ts';
-import { countOf, ENCODING, stringOf } from '../../src/rdb/value-output.ts';
+import { LIBRARY } from '../../src/protocol/rdb/file-items.ts';
+import { Payload } from '../../src/protocol/rdb/payload.ts';
+import { countOf, ENCODING, stringOf } from '../../src/protocol/rdb/value-output.ts';
 import {
   batches,
   type Case,

@@ -60,7 +60,7 @@ describe('docs/operating/info.md', () => {
 
 describe('docs/using/errors.md', () => {
   /** The folders whose code replies to clients. */
-  const FOLDERS = ['commands', 'io/client', 'keyspaces', 'node', 'resp', 'store'];
+  const FOLDERS = ['commands', 'io/client-port', 'keyspaces', 'node', 'protocol/resp', 'storage', 'types'];
 
   /** Words that begin strings other than errors, such as a command's syntax. */
   const OTHER_WORDS = new Set([

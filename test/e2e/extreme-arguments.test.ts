@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { connect } from 'node:net';
 import { expect, it, onTestFinished } from 'vitest';
 import { SeededRandom } from '../../src/lib/seeded-random.ts';
-import { encodeRequest } from '../../src/resp/request-encoder.ts';
+import { encodeRequest } from '../../src/protocol/resp/request-encoder.ts';
 import { type Call, COMMANDS, callOf, ENDLESS, ExtremeCalls, SET_UP } from '../commands/extreme-calls.ts';
 import { seedRange } from '../sim/seed-range.ts';
 import { isLong } from '../support/long.ts';

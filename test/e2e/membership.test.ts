@@ -1,6 +1,6 @@
 import { availableParallelism } from 'node:os';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
-import { NODES_PER_CPU } from '../../src/cli/cluster-plan.ts';
+import { NODES_PER_CPU } from '../../src/cli/local-cluster/cluster-plan.ts';
 import { isLong, SLOW } from '../support/long.ts';
 import { until } from '../support/until.ts';
 import { freePorts, nodesSeenBy, TestCluster, TestNode } from './test-cluster.ts';

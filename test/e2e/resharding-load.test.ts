@@ -1,7 +1,7 @@
 /** @module-tag slow */
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { hashTagOf, SLOT_COUNT } from '../../src/redis/slots.ts';
+import { hashTagOf, SLOT_COUNT } from '../../src/protocol/redis/slots.ts';
 import { coterie } from '../cli/coterie-process.ts';
 import { temporaryDir } from '../cli/server-process.ts';
 import { TestCluster } from './test-cluster.ts';

@@ -1,9 +1,9 @@
 import { expect, it, onTestFinished } from 'vitest';
-import { RestoreTarget } from '../../src/cli/data-transfer/restore-target.ts';
-import { collectionPart } from '../../src/cli/data-transfer/value-parts.ts';
-import { ValueRestorer } from '../../src/cli/data-transfer/value-restorer.ts';
-import { type Reply, type Request, RespConnection } from '../../src/cli/resp-client.ts';
 import { startNode } from '../../src/index.ts';
+import { type Reply, type Request, RespConnection } from '../../src/io/redis-client/resp-client.ts';
+import { RestoreTarget } from '../../src/io/transfer/restore/restore-target.ts';
+import { collectionPart } from '../../src/io/transfer/value-parts.ts';
+import { ValueRestorer } from '../../src/io/transfer/value-restorer.ts';
 import { SLOW } from '../support/long.ts';
 
 const TIMEOUT_MS = 60_000;

@@ -1,6 +1,6 @@
 import { Redis } from 'ioredis';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import { sendRequests } from '../../src/cli/resp-client.ts';
+import { sendRequests } from '../../src/io/redis-client/resp-client.ts';
 import { DEADLINE_MS, until } from '../support/until.ts';
 import { flagsOf, freePorts, TestCluster } from './test-cluster.ts';
 

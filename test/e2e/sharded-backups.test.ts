@@ -3,7 +3,7 @@ import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest';
-import { fieldOf, type Reply } from '../../src/cli/resp-client.ts';
+import { fieldOf, type Reply } from '../../src/io/redis-client/resp-client.ts';
 import { coterie } from '../cli/coterie-process.ts';
 import { run } from '../cli/server-process.ts';
 import { until } from '../support/until.ts';

@@ -1,7 +1,7 @@
 import type { ConnectionOptions } from 'node:tls';
 import { Redis } from 'ioredis';
 import { inject } from 'vitest';
-import { isReady } from '../../src/cli/node-list.ts';
+import { isReady } from '../../src/io/redis-client/node-list.ts';
 import { CoterieProcess, isFree } from '../cli/coterie-process.ts';
 import type { Authority } from '../io/tls/authority.ts';
 import { DEADLINE_MS, until } from '../support/until.ts';

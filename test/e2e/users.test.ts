@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { Redis } from 'ioredis';
 import { createClient } from 'redis';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import { SystemAclFile } from '../../src/io/system-acl-file.ts';
+import { SystemAclFile } from '../../src/io/config/system-acl-file.ts';
 import { CoterieProcess } from '../cli/coterie-process.ts';
 import { until } from '../support/until.ts';
 import { TestCluster } from './test-cluster.ts';

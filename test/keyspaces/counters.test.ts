@@ -1,11 +1,11 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import type { Actors } from '../../src/clock/actors.ts';
+import type { Actors } from '../../src/cluster/clocks/actors.ts';
 import { MirrorDatabase } from '../../src/keyspaces/mirror/mirror-database.ts';
 import type { Node } from '../../src/node/node.ts';
 import type { NodeOptions } from '../../src/node/node-options.ts';
-import { slotOf } from '../../src/redis/slots.ts';
+import { slotOf } from '../../src/protocol/redis/slots.ts';
 import { leaderlessOf } from '../../src/sim/checkers/stored-keyspace.ts';
-import type { RecordStore } from '../../src/store/record-store.ts';
+import type { RecordStore } from '../../src/storage/record-store.ts';
 import { client, linkAll, type Nodes, three } from '../node/test-nodes.ts';
 import { SLOW } from '../support/long.ts';
 import { EVENTUAL, MIRROR, QUORUM } from './leaderless/test-network.ts';

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
+import { advanced, withoutMember } from '../../src/cluster/membership/topology.ts';
 import { Durability } from '../../src/keyspaces/durability.ts';
-import { slotOf } from '../../src/redis/slots.ts';
-import { advanced, withoutMember } from '../../src/topology/topology.ts';
+import { slotOf } from '../../src/protocol/redis/slots.ts';
 import {
   about,
   between,

@@ -1,4 +1,5 @@
-import { Actors } from '../../src/clock/actors.ts';
+import { Actors } from '../../src/cluster/clocks/actors.ts';
+import type { Peer } from '../../src/cluster/peers/peer.ts';
 import type { KeyOperation } from '../../src/commands/core/key-operation.ts';
 import type { ServerKeyspace } from '../../src/commands/server-ports/keyspaces.ts';
 import type { ReplicaVersion } from '../../src/commands/server-ports/replication.ts';
@@ -9,14 +10,13 @@ import type { Engine, EngineMembership } from '../../src/keyspaces/engine.ts';
 import type { EngineHost } from '../../src/keyspaces/engine-host.ts';
 import type { EngineStorage } from '../../src/keyspaces/engine-storage.ts';
 import type { KeyspacePolicy } from '../../src/keyspaces/policy.ts';
-import type { Peer } from '../../src/peers/peer.ts';
-import { slotOf } from '../../src/redis/slots.ts';
-import { DetachedValue } from '../../src/store/operations/detached-value.ts';
-import { END_OF_KEYS, type KeyPage } from '../../src/store/operations/key-page.ts';
-import { type LiveValue, type OutcomeSink, WRITTEN } from '../../src/store/operations/outcome.ts';
-import { RecordStore } from '../../src/store/record-store.ts';
-import { ConflictJournal } from '../../src/store/records/conflict-journal.ts';
-import { NEVER } from '../../src/store/records/record.ts';
+import { slotOf } from '../../src/protocol/redis/slots.ts';
+import { DetachedValue } from '../../src/storage/operations/detached-value.ts';
+import { END_OF_KEYS, type KeyPage } from '../../src/storage/operations/key-page.ts';
+import { type LiveValue, type OutcomeSink, WRITTEN } from '../../src/storage/operations/outcome.ts';
+import { RecordStore } from '../../src/storage/record-store.ts';
+import { ConflictJournal } from '../../src/storage/records/conflict-journal.ts';
+import { NEVER } from '../../src/storage/records/record.ts';
 
 /** A keyspace that is a map in the memory of one node and replicates nothing. It supports `SET` and `DEL`. */
 class MapDatabase implements KeyedDatabase {

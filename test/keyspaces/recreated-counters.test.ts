@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
+import { MessageType } from '../../src/keyspaces/wire/message-type.ts';
 import { storedKeyspace } from '../../src/sim/checkers/stored-keyspace.ts';
-import { MessageType } from '../../src/wire/message-type.ts';
 import type { Client } from '../node/linked-nodes.ts';
 import { SLOW } from '../support/long.ts';
 import { CrdtNodes } from './crdt/crdt-nodes.ts';

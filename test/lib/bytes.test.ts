@@ -3,8 +3,8 @@ import { describe, expect, it } from 'vitest';
 import { ByteReader, MalformedMessageError } from '../../src/lib/byte-reader.ts';
 import { ByteWriter } from '../../src/lib/byte-writer.ts';
 import { equalsInConstantTime } from '../../src/lib/constant-time.ts';
-import { crc16 } from '../../src/redis/crc16.ts';
-import { slotOf } from '../../src/redis/slots.ts';
+import { crc16 } from '../../src/protocol/redis/crc16.ts';
+import { slotOf } from '../../src/protocol/redis/slots.ts';
 
 const field = fc.oneof(
   fc.record({ kind: fc.constant('u8' as const), value: fc.nat(0xff) }),

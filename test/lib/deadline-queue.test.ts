@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it, test } from 'vitest';
-import { Actors } from '../../src/clock/actors.ts';
+import { Actors } from '../../src/cluster/clocks/actors.ts';
 import { firstOperationId } from '../../src/keyspaces/operation-id.ts';
 import { DeadlineQueue } from '../../src/lib/deadline-queue.ts';
 

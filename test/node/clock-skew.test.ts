@@ -1,9 +1,9 @@
 import { afterEach, describe, expect, it, vi } from 'vitest';
-import { ClockGuard } from '../../src/clock/clock-guard.ts';
-import { wallMsOf } from '../../src/clock/hybrid-clock.ts';
-import { slotOf } from '../../src/redis/slots.ts';
+import { ClockGuard } from '../../src/cluster/clocks/clock-guard.ts';
+import { wallMsOf } from '../../src/cluster/clocks/hybrid-clock.ts';
+import { MessageType } from '../../src/keyspaces/wire/message-type.ts';
+import { slotOf } from '../../src/protocol/redis/slots.ts';
 import { leaderlessOf } from '../../src/sim/checkers/stored-keyspace.ts';
-import { MessageType } from '../../src/wire/message-type.ts';
 import { SLOW } from '../support/long.ts';
 import { client, Nodes, three } from './test-nodes.ts';
 

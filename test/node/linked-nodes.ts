@@ -1,12 +1,12 @@
+import type { AclFile } from '../../src/lib/ports/acl-file.ts';
+import type { Backups } from '../../src/lib/ports/disk.ts';
 import type { Node } from '../../src/node/node.ts';
 import type { NodeOptions } from '../../src/node/node-options.ts';
 import type { Session } from '../../src/node/sessions/session.ts';
-import type { AclFile } from '../../src/ports/acl-file.ts';
-import type { Backups } from '../../src/ports/disk.ts';
-import { splitInlineArguments } from '../../src/resp/inline-arguments.ts';
+import { splitInlineArguments } from '../../src/protocol/resp/inline-arguments.ts';
 import { EVENTUAL, QUORUM } from '../keyspaces/leaderless/test-network.ts';
 import { STRONG } from '../keyspaces/strong/strong-nodes.ts';
-import { type Reply, replyIn } from '../resp/reference-reply-decoder.ts';
+import { type Reply, replyIn } from '../protocol/resp/reference-reply-decoder.ts';
 import { Nodes } from './test-nodes.ts';
 
 export class FileInMemory implements AclFile {

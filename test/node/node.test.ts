@@ -1,10 +1,10 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { MalformedMessageError } from '../../src/lib/byte-reader.ts';
+import type { PeerIdentity } from '../../src/lib/ports/outbox.ts';
 import { decodeControl, encodeControl } from '../../src/node/control-messages.ts';
 import { DEFAULT_ANTI_ENTROPY, DEFAULT_REPLICATION_LIMITS } from '../../src/node/node-options.ts';
 import { ClientCounters } from '../../src/node/sessions/client-counters.ts';
-import type { PeerIdentity } from '../../src/ports/outbox.ts';
 import { leaderlessOf } from '../../src/sim/checkers/stored-keyspace.ts';
 import { EVENTUAL } from '../keyspaces/leaderless/test-network.ts';
 import { SLOW } from '../support/long.ts';

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
+import type { DumpEvents, DumpFiles, DumpKind, DumpWriter } from '../../src/lib/ports/dump-files.ts';
 import { SavePacer } from '../../src/node/export/save-pacer.ts';
-import type { DumpEvents, DumpFiles, DumpKind, DumpWriter } from '../../src/ports/dump-files.ts';
 import { STRONG } from '../keyspaces/strong/strong-nodes.ts';
 import { SLOW } from '../support/long.ts';
 import { client, linkAll, Nodes } from './test-nodes.ts';

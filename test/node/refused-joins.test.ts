@@ -1,6 +1,6 @@
 import { describe, expect, it, vi } from 'vitest';
-import type { PeerIdentity } from '../../src/ports/outbox.ts';
-import { regionLimitOf } from '../../src/topology/region-rules.ts';
+import { regionLimitOf } from '../../src/cluster/membership/region-rules.ts';
+import type { PeerIdentity } from '../../src/lib/ports/outbox.ts';
 import { SLOW } from '../support/long.ts';
 import { Nodes, three } from './test-nodes.ts';
 

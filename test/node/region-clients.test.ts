@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import type { KeyspacePolicy } from '../../src/keyspaces/policy.ts';
-import { MessageType } from '../../src/wire/message-type.ts';
+import { MessageType } from '../../src/keyspaces/wire/message-type.ts';
 import { EVENTUAL, QUORUM } from '../keyspaces/leaderless/test-network.ts';
 import { RegionNodes } from './region-nodes.ts';
 

@@ -1,8 +1,8 @@
 import { beforeAll, describe, expect, it } from 'vitest';
+import { Peer } from '../../src/cluster/peers/peer.ts';
+import { MessageType } from '../../src/keyspaces/wire/message-type.ts';
 import { decodeControl } from '../../src/node/control-messages.ts';
 import { recordRoundTrip, unmeasured } from '../../src/node/round-trips.ts';
-import { Peer } from '../../src/peers/peer.ts';
-import { MessageType } from '../../src/wire/message-type.ts';
 import { EVENTUAL, MIRROR } from '../keyspaces/leaderless/test-network.ts';
 import { groupSeenBy, STRONG } from '../keyspaces/strong/strong-nodes.ts';
 import { isLong } from '../support/long.ts';

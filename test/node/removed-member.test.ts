@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
+import { MessageType } from '../../src/keyspaces/wire/message-type.ts';
 import type { Node } from '../../src/node/node.ts';
-import { MessageType } from '../../src/wire/message-type.ts';
 import { SLOW } from '../support/long.ts';
 import { LinkedNodes } from './linked-nodes.ts';
 import { client, type Envelope, linkAll, type Nodes, three } from './test-nodes.ts';

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import type { Node } from '../../src/node/node.ts';
 import type { NodeOptions } from '../../src/node/node-options.ts';
-import { slotOf } from '../../src/redis/slots.ts';
+import { slotOf } from '../../src/protocol/redis/slots.ts';
 import { leaderlessOf } from '../../src/sim/checkers/stored-keyspace.ts';
 import { SimulatedDisk } from '../../src/sim/disk/simulated-disk.ts';
 import { EVENTUAL, QUORUM, SLOPPY } from '../keyspaces/leaderless/test-network.ts';

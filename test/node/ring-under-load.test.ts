@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
+import { Placement } from '../../src/cluster/replica-placement/placement.ts';
+import { MessageType } from '../../src/keyspaces/wire/message-type.ts';
 import type { Node } from '../../src/node/node.ts';
-import { Placement } from '../../src/placement/placement.ts';
-import { MessageType } from '../../src/wire/message-type.ts';
 import { SLOW } from '../support/long.ts';
 import { plant } from '../support/plant.ts';
 import { client, three } from './test-nodes.ts';

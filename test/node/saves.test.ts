@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, it } from 'vitest';
+import type { BackupResult, Backups } from '../../src/lib/ports/disk.ts';
 import { SeededRandom } from '../../src/lib/seeded-random.ts';
 import type { Node } from '../../src/node/node.ts';
-import type { BackupResult, Backups } from '../../src/ports/disk.ts';
 import type { SimulatedDisk } from '../../src/sim/disk/simulated-disk.ts';
 import { NO_DISK_FAULTS, SimulatedDrive } from '../../src/sim/disk/simulated-drive.ts';
 import { VirtualTime } from '../../src/sim/world/virtual-clock.ts';

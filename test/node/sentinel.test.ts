@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
+import { MessageType } from '../../src/keyspaces/wire/message-type.ts';
 import { DEFAULT_REPLICATION_LIMITS, type NodeOptions } from '../../src/node/node-options.ts';
-import { MessageType } from '../../src/wire/message-type.ts';
 import { EVENTUAL } from '../keyspaces/leaderless/test-network.ts';
 import { STRONG } from '../keyspaces/strong/strong-nodes.ts';
 import { Client, LinkedNodes } from './linked-nodes.ts';

@@ -1,13 +1,13 @@
 // @module-tag slow
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import { PageTable } from '../../src/data/collections/pages/page-table.ts';
 import { decodeStrong } from '../../src/keyspaces/strong/messages.ts';
 import type { CopyMessage } from '../../src/keyspaces/strong/snapshot/copy-messages.ts';
 import { LocalSnapshot } from '../../src/keyspaces/strong/snapshot/shard-snapshot.ts';
+import { MessageType } from '../../src/keyspaces/wire/message-type.ts';
 import { DumpStatus, versionOf } from '../../src/node/export/dump-status.ts';
 import { type RdbSink, RdbSnapshot } from '../../src/node/export/rdb-snapshot.ts';
-import { hashTagOf } from '../../src/redis/slots.ts';
-import { MessageType } from '../../src/wire/message-type.ts';
+import { hashTagOf } from '../../src/protocol/redis/slots.ts';
+import { PageTable } from '../../src/types/collections/pages/page-table.ts';
 import { ShardedNodes } from '../keyspaces/strong/shards/sharded-nodes.ts';
 import type { Envelope } from './test-nodes.ts';
 

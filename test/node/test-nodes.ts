@@ -1,18 +1,18 @@
+import { RingCache } from '../../src/cluster/ring/ring-cache.ts';
+import { LUA_MODULE } from '../../src/io/package/lua-module.ts';
+import { snowballStem } from '../../src/io/package/stemmer.ts';
+import { LONG_MESSAGE_BYTES } from '../../src/keyspaces/wire/message-type.ts';
+import type { Disk } from '../../src/lib/ports/disk.ts';
+import type { LogFields } from '../../src/lib/ports/log.ts';
+import type { BusFeature } from '../../src/lib/ports/outbox.ts';
 import { SeededRandom } from '../../src/lib/seeded-random.ts';
 import type { EngineFactory } from '../../src/node/make-engines.ts';
 import { Node } from '../../src/node/node.ts';
 import type { NodeOptions, NodePorts } from '../../src/node/node-options.ts';
-import { LUA_MODULE } from '../../src/package/lua-module.ts';
-import { snowballStem } from '../../src/package/stemmer.ts';
-import type { Disk } from '../../src/ports/disk.ts';
-import type { LogFields } from '../../src/ports/log.ts';
-import type { BusFeature } from '../../src/ports/outbox.ts';
-import { RingCache } from '../../src/ring/ring-cache.ts';
 import { ScriptCompiler } from '../../src/scripting/compiled/script-compiler.ts';
 import { SimulatedDisk } from '../../src/sim/disk/simulated-disk.ts';
 import { NO_DISK_FAULTS, SimulatedDrive } from '../../src/sim/disk/simulated-drive.ts';
 import { VirtualTime } from '../../src/sim/world/virtual-clock.ts';
-import { LONG_MESSAGE_BYTES } from '../../src/wire/message-type.ts';
 import { EVENTUAL, QUORUM } from '../keyspaces/leaderless/test-network.ts';
 import { nodeOptions } from '../support/node-options.ts';
 

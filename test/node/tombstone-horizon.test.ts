@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
+import { Peer } from '../../src/cluster/peers/peer.ts';
 import type { Node } from '../../src/node/node.ts';
 import type { NodeOptions } from '../../src/node/node-options.ts';
 import { TombstoneHorizon } from '../../src/node/tombstone-horizon.ts';
-import { Peer } from '../../src/peers/peer.ts';
 import { EVENTUAL, QUORUM } from '../keyspaces/leaderless/test-network.ts';
 import { SLOW } from '../support/long.ts';
 import { client, linkAll, type Nodes, three } from './test-nodes.ts';

@@ -1,6 +1,6 @@
+import type { Clock } from '../../src/lib/ports/clock.ts';
 import { randomBelow, randomChance } from '../../src/lib/random.ts';
 import { SeededRandom } from '../../src/lib/seeded-random.ts';
-import type { Clock } from '../../src/ports/clock.ts';
 import { Configuration, type MemberId } from '../../src/raft/configuration.ts';
 import type { Decision, Effects, HardState } from '../../src/raft/effects.ts';
 import type { Entry } from '../../src/raft/entry.ts';

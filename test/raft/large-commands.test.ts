@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
+import { packEntry, packMessage, unpack } from '../../src/raft/host/packed.ts';
 import type { Message } from '../../src/raft/messages.ts';
-import { packEntry, packMessage, unpack } from '../../src/raft-host/packed.ts';
 import { Group, TIGHT_LIMITS } from './group.ts';
 
 const LARGE = Buffer.alloc(2 << 20, 'large');

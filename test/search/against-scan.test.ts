@@ -6,7 +6,7 @@ import { NumberIndex } from '../../src/search/index/number-index.ts';
 import { Schema } from '../../src/search/schema/schema.ts';
 import { ShardedNodes } from '../keyspaces/strong/shards/sharded-nodes.ts';
 import type { Client } from '../node/linked-nodes.ts';
-import type { Reply } from '../resp/reference-reply-decoder.ts';
+import type { Reply } from '../protocol/resp/reference-reply-decoder.ts';
 import { seedRange } from '../sim/seed-range.ts';
 import { expectSomeSeed } from '../support/catching.ts';
 import { SLOW } from '../support/long.ts';

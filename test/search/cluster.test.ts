@@ -4,7 +4,7 @@ import { IndexSet } from '../../src/search/index/index-set.ts';
 import { NumberIndex } from '../../src/search/index/number-index.ts';
 import { ShardedNodes } from '../keyspaces/strong/shards/sharded-nodes.ts';
 import type { Client } from '../node/linked-nodes.ts';
-import type { Reply } from '../resp/reference-reply-decoder.ts';
+import type { Reply } from '../protocol/resp/reference-reply-decoder.ts';
 import { SLOW } from '../support/long.ts';
 import { plant } from '../support/plant.ts';
 

@@ -1,12 +1,12 @@
 import { beforeAll, describe, expect, it } from 'vitest';
-import { NEWEST_VERSION } from '../../src/data/log-version.ts';
 import { NO_WORKING_LIMITS, WorkingMemory } from '../../src/lib/working-memory.ts';
+import { NEWEST_VERSION } from '../../src/protocol/redis/log-version.ts';
 import { TermIndex } from '../../src/search/index/term-index.ts';
 import { MemoryAccount } from '../../src/search/memory-account.ts';
 import { READ_INDEX } from '../../src/search/shard-operations.ts';
 import { ShardedNodes } from '../keyspaces/strong/shards/sharded-nodes.ts';
 import { applyOn, requestOf, transactionOf } from '../keyspaces/strong/test-machine.ts';
-import type { Reply } from '../resp/reference-reply-decoder.ts';
+import type { Reply } from '../protocol/resp/reference-reply-decoder.ts';
 import { liveMemory } from '../support/live-memory.ts';
 import { SLOW } from '../support/long.ts';
 import { plant } from '../support/plant.ts';

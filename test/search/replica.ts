@@ -1,7 +1,7 @@
-import type { StateMachine, StateMachinePorts } from '../../src/keyspaces/strong/state-machine.ts';
-import { splitInlineArguments } from '../../src/resp/inline-arguments.ts';
+import type { StateMachine, StateMachinePorts } from '../../src/keyspaces/strong/state-machine/state-machine.ts';
+import { splitInlineArguments } from '../../src/protocol/resp/inline-arguments.ts';
 import { applyOn, testMachine } from '../keyspaces/strong/test-machine.ts';
-import { type Reply, replyIn } from '../resp/reference-reply-decoder.ts';
+import { type Reply, replyIn } from '../protocol/resp/reference-reply-decoder.ts';
 
 /** One state machine, which runs each command in a transaction. */
 export class SearchReplica {

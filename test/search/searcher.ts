@@ -1,9 +1,9 @@
 import type { NodeHost } from '../../src/keyspaces/engine-host.ts';
 import { ClientSearches } from '../../src/keyspaces/strong/search/client-searches.ts';
 import { WorkingMemory } from '../../src/lib/working-memory.ts';
-import { splitInlineArguments } from '../../src/resp/inline-arguments.ts';
+import { splitInlineArguments } from '../../src/protocol/resp/inline-arguments.ts';
 import { applyOn } from '../keyspaces/strong/test-machine.ts';
-import { type Reply, replyIn } from '../resp/reference-reply-decoder.ts';
+import { type Reply, replyIn } from '../protocol/resp/reference-reply-decoder.ts';
 import type { SearchReplica } from './replica.ts';
 
 /** The client's node, with one replica as its shard. */

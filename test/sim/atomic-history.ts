@@ -1,5 +1,5 @@
+import type { Random } from '../../src/lib/ports/random.ts';
 import { randomBelow, randomChance, randomFraction } from '../../src/lib/random.ts';
-import type { Random } from '../../src/ports/random.ts';
 import type { ClientOperation, Command, Reply } from '../../src/sim/checkers/linearizability.ts';
 import { ModelRedis } from '../../src/sim/checkers/linearizability-model.ts';
 import { RandomCommands } from '../../src/sim/strong/random-commands.ts';

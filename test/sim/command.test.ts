@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { runProgram } from '../../src/cli/program.ts';
-import { simulateTimed } from '../../src/cli/simulate-seeds.ts';
+import { simulateTimed } from '../../src/cli/simulate/simulate-seeds.ts';
 import { DEFAULT_SIMULATION } from '../../src/sim/index.ts';
 import { SLOW } from '../support/long.ts';
 

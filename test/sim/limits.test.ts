@@ -1,9 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import { SharedState } from '../../src/data/shared-state.ts';
 import { ClockHand } from '../../src/keyspaces/eviction/clock-hand.ts';
-import { StateMachine } from '../../src/keyspaces/strong/state-machine.ts';
+import { StateMachine } from '../../src/keyspaces/strong/state-machine/state-machine.ts';
 import { Session } from '../../src/node/sessions/session.ts';
-import type { EvictionPolicy } from '../../src/redis/eviction-policy.ts';
+import type { EvictionPolicy } from '../../src/protocol/redis/eviction-policy.ts';
 import {
   DEFAULT_STRONG_FAULTS,
   DURABLE_STRONG_FAULTS,
@@ -12,6 +11,7 @@ import {
   simulateLimits,
   type ViolationKind,
 } from '../../src/sim/index.ts';
+import { SharedState } from '../../src/types/dataset/shared-state.ts';
 import { expectSomeSeed } from '../support/catching.ts';
 import { SLOW } from '../support/long.ts';
 import { plant } from '../support/plant.ts';

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { CommandQueue } from '../../src/keyspaces/strong/requests/command-queue.ts';
 import { EXPORT_SLOTS } from '../../src/keyspaces/strong/shards/shard-commands.ts';
 import { ownerOf, ROOT_SHARD } from '../../src/keyspaces/strong/shards/shard-map.ts';
-import { hashTagOf } from '../../src/redis/slots.ts';
+import { hashTagOf } from '../../src/protocol/redis/slots.ts';
 import { SimulatedClient } from '../../src/sim/simulated-client.ts';
 import { isResharding } from '../../src/sim/strong/shards/settled-shards.ts';
 import { leaderOf, newestMap } from '../../src/sim/strong/shards/shard-replicas.ts';

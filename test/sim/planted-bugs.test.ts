@@ -7,11 +7,11 @@ import { SloppyQuorum } from '../../src/keyspaces/leaderless/hinted-handoff/slop
 import { Keyspace } from '../../src/keyspaces/leaderless/keyspace/keyspace.ts';
 import { SlotMerges } from '../../src/keyspaces/leaderless/keyspace/slot-merges.ts';
 import { WriteQuorum } from '../../src/keyspaces/leaderless/keyspace/write-quorum.ts';
+import { BatchMessages } from '../../src/keyspaces/wire/batch-messages.ts';
 import { NO_FAULTS } from '../../src/sim/index.ts';
-import { SlotAccounts } from '../../src/store/memory/slot-accounts.ts';
-import { RecordDigests } from '../../src/store/record-digests.ts';
-import { RecordStore } from '../../src/store/record-store.ts';
-import { BatchMessages } from '../../src/wire/batch-messages.ts';
+import { SlotAccounts } from '../../src/storage/hash-table/slot-accounts.ts';
+import { RecordDigests } from '../../src/storage/record-digests.ts';
+import { RecordStore } from '../../src/storage/record-store.ts';
 import { SLOW } from '../support/long.ts';
 import { plant } from '../support/plant.ts';
 import { expectCaught } from './planting.ts';

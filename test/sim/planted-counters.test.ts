@@ -1,8 +1,8 @@
 // @module-tag slow
 import { describe, test } from 'vitest';
 import { WriteCoordinator } from '../../src/keyspaces/leaderless/coordinator/write-coordinator.ts';
+import { ForwardMessages } from '../../src/keyspaces/wire/forward-messages.ts';
 import { DEFAULT_RATES, NO_FAULTS } from '../../src/sim/index.ts';
-import { ForwardMessages } from '../../src/wire/forward-messages.ts';
 import { plant } from '../support/plant.ts';
 import { expectCaught } from './planting.ts';
 

@@ -6,9 +6,9 @@ import { LeaderlessEngine } from '../../src/keyspaces/leaderless/leaderless-engi
 import { type BarrierDone, DeliveryBarrier } from '../../src/keyspaces/leaderless/tombstones/delivery-barrier.ts';
 import { TombstoneBatch } from '../../src/keyspaces/leaderless/tombstones/tombstone-batch.ts';
 import { collectTombstone, tombstonesFrom } from '../../src/keyspaces/leaderless/tombstones/tombstones.ts';
-import { SLOT_COUNT } from '../../src/redis/slots.ts';
+import { SLOT_COUNT } from '../../src/protocol/redis/slots.ts';
 import { NO_FAULTS } from '../../src/sim/index.ts';
-import { RecordExpiry } from '../../src/store/record-expiry.ts';
+import { RecordExpiry } from '../../src/storage/record-expiry.ts';
 import { SLOW } from '../support/long.ts';
 import { plant } from '../support/plant.ts';
 import { expectCaught } from './planting.ts';

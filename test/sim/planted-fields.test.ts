@@ -6,8 +6,8 @@ import { deletionOf, expiryChangeOf, expiryDeletionOf } from '../../src/keyspace
 import { TombstoneBatch } from '../../src/keyspaces/leaderless/tombstones/tombstone-batch.ts';
 import { isFieldKey } from '../../src/lib/field-key.ts';
 import { type FaultRates, NO_FAULTS, type SimulationOptions } from '../../src/sim/index.ts';
-import { NO_RECORD, RecordStore } from '../../src/store/record-store.ts';
-import { DELETED, NEVER } from '../../src/store/records/record.ts';
+import { NO_RECORD, RecordStore } from '../../src/storage/record-store.ts';
+import { DELETED, NEVER } from '../../src/storage/records/record.ts';
 import { SLOW } from '../support/long.ts';
 import { plant } from '../support/plant.ts';
 import { fieldsIn, partitionedFields } from './field-runs.ts';

@@ -1,9 +1,9 @@
 import { describe, test } from 'vitest';
 import { LastFlush } from '../../src/keyspaces/leaderless/keyspace/last-flush.ts';
+import { ListedKeys } from '../../src/keyspaces/wire/key-messages.ts';
 import { NO_FAULTS } from '../../src/sim/index.ts';
-import { END_OF_KEYS } from '../../src/store/operations/key-page.ts';
-import { NO_RECORD, RecordStore } from '../../src/store/record-store.ts';
-import { ListedKeys } from '../../src/wire/key-messages.ts';
+import { END_OF_KEYS } from '../../src/storage/operations/key-page.ts';
+import { NO_RECORD, RecordStore } from '../../src/storage/record-store.ts';
 import { SLOW } from '../support/long.ts';
 import { plant } from '../support/plant.ts';
 import { expectCaught } from './planting.ts';

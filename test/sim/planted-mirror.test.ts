@@ -1,6 +1,5 @@
 // @module-tag slow
 import { describe, test } from 'vitest';
-import type { Digest } from '../../src/digest/contribution.ts';
 import { DigestCheck } from '../../src/keyspaces/mirror/digest-check.ts';
 import { MirrorDatabase } from '../../src/keyspaces/mirror/mirror-database.ts';
 import { MirrorKeyspace } from '../../src/keyspaces/mirror/mirror-keyspace.ts';
@@ -8,7 +7,8 @@ import { ReplicaState } from '../../src/keyspaces/mirror/replica-state.ts';
 import { Stability } from '../../src/keyspaces/mirror/stability.ts';
 import { runAllSteps, type Steps } from '../../src/lib/steps.ts';
 import { NO_FAULTS } from '../../src/sim/index.ts';
-import { RecordDigests } from '../../src/store/record-digests.ts';
+import type { Digest } from '../../src/storage/merkle/contribution.ts';
+import { RecordDigests } from '../../src/storage/record-digests.ts';
 import { plant } from '../support/plant.ts';
 import { expectCaught } from './planting.ts';
 

@@ -1,15 +1,15 @@
 // @module-tag slow
 import { describe, test } from 'vitest';
+import type { Peer } from '../../src/cluster/peers/peer.ts';
+import { Placement } from '../../src/cluster/replica-placement/placement.ts';
+import { applyCommand } from '../../src/cluster/ring-changes/commands.ts';
+import { PlacementGroup } from '../../src/cluster/ring-changes/placement-group.ts';
 import { AntiEntropy } from '../../src/keyspaces/leaderless/anti-entropy/anti-entropy.ts';
 import { Keyspace } from '../../src/keyspaces/leaderless/keyspace/keyspace.ts';
 import { LeaderlessEngine } from '../../src/keyspaces/leaderless/leaderless-engine.ts';
 import { Replica } from '../../src/keyspaces/leaderless/replica/replica.ts';
-import type { Peer } from '../../src/peers/peer.ts';
-import { Placement } from '../../src/placement/placement.ts';
-import { applyCommand } from '../../src/placement-group/commands.ts';
-import { PlacementGroup } from '../../src/placement-group/placement-group.ts';
 import { NO_FAULTS, type SimulationOptions } from '../../src/sim/index.ts';
-import { RecordStore } from '../../src/store/record-store.ts';
+import { RecordStore } from '../../src/storage/record-store.ts';
 import { isLong } from '../support/long.ts';
 import { plant } from '../support/plant.ts';
 import { expectCaught } from './planting.ts';

@@ -1,7 +1,6 @@
 import { describe, it } from 'vitest';
-import { Databases } from '../../src/data/databases.ts';
 import { PendingWrites } from '../../src/keyspaces/strong/group/pending-writes.ts';
-import { REPLICAS_DIFFER } from '../../src/keyspaces/strong/state-digests.ts';
+import { REPLICAS_DIFFER } from '../../src/keyspaces/strong/state-machine/state-digests.ts';
 import { ForwardedCommands } from '../../src/raft/forwarded-commands.ts';
 import { Leader } from '../../src/raft/leader.ts';
 import { Lease } from '../../src/raft/lease.ts';
@@ -11,11 +10,12 @@ import { ReadIndex } from '../../src/raft/read-index.ts';
 import { Replication } from '../../src/raft/replication.ts';
 import { NO_FAULTS } from '../../src/sim/faults/fault-kinds.ts';
 import { LOCAL_READS } from '../../src/sim/strong/simulate-strong.ts';
+import { Databases } from '../../src/types/dataset/databases.ts';
 import { SLOW } from '../support/long.ts';
 import { plant } from '../support/plant.ts';
 import { expectCaught } from './planting-strong.ts';
 
-/** Bugs of the log on disk, such as an unpersisted vote, are in `test/placement-group/planted-logs.test.ts`. */
+/** Bugs of the log on disk, such as an unpersisted vote, are in `test/cluster/ring-changes/planted-logs.test.ts`. */
 /** With strings only, a read more often races with a write that it could miss. */
 const STRINGS = { onlyStrings: true, keys: 5 };
 

@@ -1,9 +1,9 @@
 import { describe, test } from 'vitest';
-import { Actors } from '../../src/clock/actors.ts';
-import { ClockGuard } from '../../src/clock/clock-guard.ts';
-import { HybridClock } from '../../src/clock/hybrid-clock.ts';
+import { Actors } from '../../src/cluster/clocks/actors.ts';
+import { ClockGuard } from '../../src/cluster/clocks/clock-guard.ts';
+import { HybridClock } from '../../src/cluster/clocks/hybrid-clock.ts';
 import { NO_FAULTS } from '../../src/sim/index.ts';
-import { RecordStore } from '../../src/store/record-store.ts';
+import { RecordStore } from '../../src/storage/record-store.ts';
 import { SLOW } from '../support/long.ts';
 import { plant } from '../support/plant.ts';
 import { expectCaught } from './planting.ts';

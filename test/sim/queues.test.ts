@@ -1,6 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type { LogTime } from '../../src/data/execution-context.ts';
-import { Executor } from '../../src/data/executor.ts';
+import { Executor } from '../../src/commands/execution/executor.ts';
 import { WaitQueue } from '../../src/keyspaces/strong/blocking/wait-queue.ts';
 import { LogClock } from '../../src/keyspaces/strong/group/log-clock.ts';
 import {
@@ -11,7 +10,8 @@ import {
   simulateQueues,
   type ViolationKind,
 } from '../../src/sim/index.ts';
-import { type BlobRef, Blobs } from '../../src/store/memory/blobs.ts';
+import { type BlobRef, Blobs } from '../../src/storage/allocator/blobs.ts';
+import type { LogTime } from '../../src/types/dataset/execution-context.ts';
 import { expectSomeSeed } from '../support/catching.ts';
 import { SLOW } from '../support/long.ts';
 import { plant } from '../support/plant.ts';

@@ -1,9 +1,9 @@
-import { Actors } from '../../src/clock/actors.ts';
+import { Actors } from '../../src/cluster/clocks/actors.ts';
 import { LeaderlessEngine } from '../../src/keyspaces/leaderless/leaderless-engine.ts';
 import type { SimKey } from '../../src/sim/checkers/stored-key.ts';
 import type { SimProcess } from '../../src/sim/world/sim-process.ts';
-import { RecordStore } from '../../src/store/record-store.ts';
-import { NEVER } from '../../src/store/records/record.ts';
+import { RecordStore } from '../../src/storage/record-store.ts';
+import { NEVER } from '../../src/storage/records/record.ts';
 
 export interface TestProcessOptions {
   readonly name?: string;

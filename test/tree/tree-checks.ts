@@ -1,46 +1,36 @@
 /** Checks on source text. Each is a pure function, so that a test can show that it detects violations. */
 
-/** Paths below `src/`, such as `ring/ring.ts`, and their texts. */
+/** Paths below `src/`, such as `raft/log.ts`, and their texts. */
 export type Tree = ReadonlyMap<string, string>;
 
-/** A folder imports from lower numbers only. `main.ts` is the top; configuration is pure, the command line is not. */
-export const LAYERS: Readonly<Record<string, number>> = {
-  lib: 0,
-  ports: 0,
-  redis: 1,
-  peers: 1,
-  resp: 2,
-  lua: 2,
-  clock: 2,
-  ring: 2,
-  digest: 2,
-  topology: 3,
-  raft: 3,
-  rdb: 3,
-  store: 3,
-  membership: 4,
-  'raft-host': 4,
-  placement: 4,
-  commands: 4,
-  config: 4,
-  'placement-group': 5,
-  data: 5,
-  scripting: 6,
-  search: 6,
-  wire: 6,
-  keyspaces: 7,
-  node: 8,
-  package: 8,
-  io: 9,
-  sim: 9,
-  cli: 10,
-  'index.ts': 11,
-  'main.ts': 11,
-  'server-main.ts': 12,
+/** The layers of `src` and of two of its folders, from the lowest. A folder imports only from lower layers. */
+const LAYERS: Readonly<Record<string, readonly (readonly string[])[]>> = {
+  '': [
+    ['lib'],
+    ['protocol', 'raft'],
+    ['cluster'],
+    ['storage', 'config'],
+    ['types'],
+    ['commands'],
+    ['scripting', 'search'],
+    ['keyspaces'],
+    ['node'],
+    ['io', 'sim'],
+    ['cli'],
+    ['index.ts', 'main.ts'],
+    ['server-main.ts'],
+  ],
+  protocol: [['redis'], ['resp'], ['rdb']],
+  cluster: [
+    ['clocks', 'peers', 'ring'],
+    ['membership'],
+    ['gossip', 'replica-placement', 'ring-changes'],
+    ['bootstrap'],
+  ],
 };
 
 /** Folders that may do I/O: sockets, files, timers, the clock, the environment. */
-const SHELLS: readonly string[] = ['package', 'io', 'cli', 'main.ts', 'server-main.ts'];
+const SHELLS: readonly string[] = ['io', 'cli', 'main.ts', 'server-main.ts'];
 
 /** Entry points: the command line, the package's exports, and worker threads. */
 export const ENTRIES: readonly string[] = [
@@ -48,7 +38,7 @@ export const ENTRIES: readonly string[] = [
   'server-main.ts',
   'index.ts',
   'cli/image-command.ts',
-  'cli/simulate-worker.ts',
+  'cli/simulate/simulate-worker.ts',
   'sim/index.ts',
   'io/disk/file-sync-worker.ts',
   'io/disk/disk-worker.ts',
@@ -100,19 +90,28 @@ function resolve(path: string, from: string): string {
   return parts.join('/');
 }
 
+/** -1 if it has none. */
+const layerOf = (parent: string, name: string): number => LAYERS[parent]!.findIndex(layer => layer.includes(name));
+
+function mayImport(path: string, target: string): boolean {
+  // The simulator loads the WebAssembly modules of the package.
+  if (folderOf(path) === 'sim' && target.startsWith('io/package/')) return true;
+  const [from, to] = [path.split('/'), target.split('/')];
+  const depth = from.findIndex((name, i) => name !== to[i]);
+  const parent = from.slice(0, depth).join('/');
+  if (!(parent in LAYERS)) return true;
+  const below = layerOf(parent, to[depth]!);
+  return below >= 0 && below < layerOf(parent, from[depth]!);
+}
+
 /** Imports that go up a layer, between folders of one layer, or into folders without a layer. */
 export function wrongDirections(tree: Tree): string[] {
   const faults: string[] = [];
-  for (const [path, source] of tree) {
-    const folder = folderOf(path);
-    const layer = LAYERS[folder];
-    if (layer === undefined) faults.push(`${path}: ${folder} has no layer`);
-    for (const { from } of importsOf(source)) {
-      if (!from.startsWith('.')) continue;
-      const target = resolve(path, from);
-      const below = folderOf(target);
+  for (const path of tree.keys()) {
+    if (layerOf('', folderOf(path)) < 0) faults.push(`${path}: ${folderOf(path)} has no layer`);
+    for (const target of dependenciesOf(tree, path)) {
       if (!tree.has(target)) faults.push(`${path} imports ${target}, which is not there`);
-      if (below !== folder && !((LAYERS[below] ?? 99) < (layer ?? -1))) faults.push(`${path} imports ${target}`);
+      if (!mayImport(path, target)) faults.push(`${path} imports ${target}`);
     }
   }
   return faults;

@@ -33,8 +33,7 @@ describe('The tree', () => {
   it('is read: more than a hundred files, each folder of the design', () => {
     expect(TREE.size).toBeGreaterThan(100);
     const folders = new Set([...TREE.keys()].map(path => path.split('/')[0]));
-    for (const folder of ['lib', 'ports', 'ring', 'store', 'keyspaces', 'node', 'io'])
-      expect(folders).toContain(folder);
+    for (const folder of ['lib', 'cluster', 'storage', 'keyspaces', 'node', 'io']) expect(folders).toContain(folder);
   });
 
   it('imports from lower layers only, and never between folders of one layer', () => {
@@ -49,7 +48,7 @@ describe('The tree', () => {
     expect(importCycles(TREE)).toEqual([]);
   });
 
-  it('imports modules of the runtime in package, io, cli and main.ts only', () => {
+  it('imports modules of the runtime in io, cli and main.ts only', () => {
     expect(runtimeModules(TREE)).toEqual([]);
   });
 
@@ -93,18 +92,19 @@ describe('The tree', () => {
 describe('The checks detect', () => {
   it('an upward import, one within a layer, and one of a missing file', () => {
     const files = {
-      'ring/a.ts': "import { b } from '../store/b.ts';\nexport { c } from '../digest/c.ts';\n",
-      'store/b.ts': "import type { A } from '../ring/a.ts';\nimport {\n  x,\n  y,\n} from './missing.ts';\n",
-      'digest/c.ts': '',
+      'raft/a.ts': "import { b } from '../storage/b.ts';\n",
+      'storage/b.ts': "import type { A } from '../raft/a.ts';\nimport {\n  x,\n  y,\n} from './missing.ts';\n",
+      'cluster/ring/c.ts': "export { c } from '../gossip/c.ts';\n",
+      'cluster/gossip/c.ts': "import '../ring/c.ts';\n",
       'node/d.ts': "const later = import('../io/e.ts');\n",
       'io/e.ts': "import '../sim/f.ts';\n",
       'sim/f.ts': "import '../node/d.ts';\n",
       'odd/g.ts': '',
     };
     expect(wrongDirections(tree(files))).toEqual([
-      'ring/a.ts imports store/b.ts',
-      'ring/a.ts imports digest/c.ts',
-      'store/b.ts imports store/missing.ts, which is not there',
+      'raft/a.ts imports storage/b.ts',
+      'storage/b.ts imports storage/missing.ts, which is not there',
+      'cluster/ring/c.ts imports cluster/gossip/c.ts',
       'node/d.ts imports io/e.ts',
       'io/e.ts imports sim/f.ts',
       'odd/g.ts: odd has no layer',
@@ -133,11 +133,11 @@ describe('The checks detect', () => {
 
   it('a runtime module in a core, but not its types, and not in the shell', () => {
     const files = {
-      'ring/a.ts': "import type { Socket } from 'node:net';\nimport { createHash } from 'node:crypto';\n",
+      'raft/a.ts': "import type { Socket } from 'node:net';\nimport { createHash } from 'node:crypto';\n",
       'io/b.ts': "import net from 'node:net';\n",
       'config/c.ts': "import { readFileSync } from 'node:fs';\n",
     };
-    expect(runtimeModules(tree(files))).toEqual(['ring/a.ts imports node:crypto', 'config/c.ts imports node:fs']);
+    expect(runtimeModules(tree(files))).toEqual(['raft/a.ts imports node:crypto', 'config/c.ts imports node:fs']);
   });
 
   it.each([
@@ -156,7 +156,7 @@ describe('The checks detect', () => {
     'let p: Promise<void>;',
     'return Promise.all([]);',
   ])('%s in a core', line => {
-    expect(reachingForTheWorld(tree({ 'store/a.ts': `\n${line}\n` }))[0]).toMatch(/^store\/a\.ts:2: /);
+    expect(reachingForTheWorld(tree({ 'storage/a.ts': `\n${line}\n` }))[0]).toMatch(/^storage\/a\.ts:2: /);
     expect(reachingForTheWorld(tree({ 'io/a.ts': line }))).toEqual([]);
   });
 
@@ -209,9 +209,9 @@ describe('The checks detect', () => {
   });
 
   it('a file that a page names and that is not there', () => {
-    const page = '`store/a.ts`, `…/b.ts`, `c.ts` and `store/c.ts`';
-    expect(missingFiles(page, ['src/store/a.ts', 'src/keyspaces/leaderless/b.ts', 'src/lib/c.ts'])).toEqual([
-      'store/c.ts',
+    const page = '`storage/a.ts`, `…/b.ts`, `c.ts` and `storage/c.ts`';
+    expect(missingFiles(page, ['src/storage/a.ts', 'src/keyspaces/leaderless/b.ts', 'src/lib/c.ts'])).toEqual([
+      'storage/c.ts',
     ]);
   });
 

@@ -1,8 +1,8 @@
 import { dirname, join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { Actors } from '../../src/clock/actors.ts';
-import type { StateMachine } from '../../src/keyspaces/strong/state-machine.ts';
-import { LUA_MODULE } from '../../src/package/lua-module.ts';
+import { Actors } from '../../src/cluster/clocks/actors.ts';
+import { LUA_MODULE } from '../../src/io/package/lua-module.ts';
+import type { StateMachine } from '../../src/keyspaces/strong/state-machine/state-machine.ts';
 import { times } from '../commands/modules/module-replica.ts';
 import { requestOf, testMachine } from '../keyspaces/strong/test-machine.ts';
 import { extractRelease } from './old-program.ts';

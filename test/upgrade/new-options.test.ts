@@ -1,6 +1,6 @@
 import { dirname, join } from 'node:path';
 import { expect, it } from 'vitest';
-import { TABLE } from '../../src/data/command-lookup.ts';
+import { TABLE } from '../../src/commands/execution/command-lookup.ts';
 import { decodeBatch, encodeBatch } from '../../src/keyspaces/strong/requests/batch.ts';
 import { runAllSteps } from '../../src/lib/steps.ts';
 import { ScriptRunner } from '../../src/scripting/scripts/script-runner.ts';

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Redis } from 'ioredis';
 import { expect, inject } from 'vitest';
-import { NEWEST_VERSION } from '../../src/data/log-version.ts';
+import { NEWEST_VERSION } from '../../src/protocol/redis/log-version.ts';
 import { coterie } from '../cli/coterie-process.ts';
 import { TestCluster, TestNode } from '../e2e/test-cluster.ts';
 import { until } from '../support/until.ts';

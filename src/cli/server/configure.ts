@@ -8,16 +8,16 @@ import { keyOf, type ParsedLine } from '../../config/redis/directive-syntax.ts';
 import { aclLineOf, serverConfig } from '../../config/redis/server-config.ts';
 import { translate } from '../../config/redis/translate.ts';
 import type { Translation } from '../../config/redis/translation.ts';
-import { busSecretsOf, SET_CLUSTER_SECRET } from '../../io/bus-guard.ts';
-import { thisMachine } from '../../io/machine.ts';
-import { aclFileOf } from '../../io/system-acl-file.ts';
+import { busSecretsOf, SET_CLUSTER_SECRET } from '../../io/bus/bus-guard.ts';
+import { aclFileOf } from '../../io/config/system-acl-file.ts';
+import { readServerState } from '../../io/dump-files/server-state.ts';
+import { Failure } from '../../io/process/failure.ts';
+import { thisMachine } from '../../io/process/machine.ts';
+import type { Shell } from '../../io/process/shell.ts';
 import { readUsers, type UsersByName } from '../../node/users/configured-users.ts';
 import { needsPassword } from '../../node/users/needs-password.ts';
-import { Failure } from '../failure.ts';
 import { readSettingsFile } from '../load-config.ts';
-import type { Shell } from '../shell.ts';
 import { renamesOf } from './renames.ts';
-import { readServerState } from './server-state.ts';
 
 /** Validates the directives, and builds the node's configuration. @throws Failure with a line for each problem. */
 export async function configure(
@@ -84,14 +84,14 @@ async function secretFromUsers(config: Config): Promise<string> {
 async function configuredUsers(config: Config): Promise<UsersByName> {
   const file = aclFileOf(config);
   if (file === undefined) return new Map();
-  const { TABLE } = await import('../../data/command-lookup.ts');
+  const { TABLE } = await import('../../commands/execution/command-lookup.ts');
   const users = readUsers(file, TABLE);
   return typeof users === 'string' ? new Map() : users;
 }
 
 async function problemsOfUsers({ users }: Translation): Promise<string[]> {
   if (users.length === 0) return [];
-  const { TABLE } = await import('../../data/command-lookup.ts');
+  const { TABLE } = await import('../../commands/execution/command-lookup.ts');
   return users.flatMap((directive, index) => {
     const { args, note = '' } = directive;
     const origin = directive.origin + note;

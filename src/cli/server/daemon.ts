@@ -1,7 +1,7 @@
 import { spawn } from 'node:child_process';
 import { rmSync, writeFileSync } from 'node:fs';
-import type { Log } from '../../ports/log.ts';
-import { Failure } from '../failure.ts';
+import { Failure } from '../../io/process/failure.ts';
+import type { Log } from '../../lib/ports/log.ts';
 
 /** Set in the detached process, which must not detach again. */
 export const DAEMON_VARIABLE = '_COTERIE_DAEMON';

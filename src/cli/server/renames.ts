@@ -15,7 +15,7 @@ export async function renamesOf(
   problems: string[],
 ): Promise<CommandRenames | undefined> {
   if (directives.length === 0) return undefined;
-  const { TABLE } = await import('../../data/command-lookup.ts');
+  const { TABLE } = await import('../../commands/execution/command-lookup.ts');
   const absent = [...REDIS_FACTS.absent.filter(name => !name.includes('|')), ...LATER_COMMANDS];
   /** The original name of each command, by its current one. */
   const originals = new Map([...TABLE.all.map(({ name }) => name), ...absent].map(name => [name, name]));

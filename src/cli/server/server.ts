@@ -1,19 +1,19 @@
 import { appendFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { buffer } from 'node:stream/consumers';
-import { REDIS_VERSION } from '../../commands/core/redis-version.ts';
 import { formatAddress } from '../../config/address.ts';
 import { parseServerArguments } from '../../config/redis/directive-syntax.ts';
 import type { Translation } from '../../config/redis/translation.ts';
-import { createLog } from '../../io/log.ts';
+import { FirstLoad } from '../../io/dump-files/first-load.ts';
 import { packageVersion } from '../../io/package-version.ts';
-import type { Log } from '../../ports/log.ts';
-import { Failure } from '../failure.ts';
+import { Failure } from '../../io/process/failure.ts';
+import { createLog } from '../../io/process/log.ts';
+import type { Shell } from '../../io/process/shell.ts';
+import type { Log } from '../../lib/ports/log.ts';
+import { REDIS_VERSION } from '../../protocol/redis/redis-version.ts';
 import { runUntilStopped } from '../run-until-stopped.ts';
-import type { Shell } from '../shell.ts';
 import { configure } from './configure.ts';
 import { DAEMON_VARIABLE, daemonize, keepPidFile, releaseParent } from './daemon.ts';
-import { FirstLoad } from './first-load.ts';
 import { readDirectives } from './read-directives.ts';
 import { supervisorOf } from './supervisor.ts';
 

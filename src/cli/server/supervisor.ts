@@ -1,9 +1,9 @@
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import type { ProcessOptions } from '../../config/redis/translation.ts';
-import type { Log } from '../../ports/log.ts';
-import { Failure } from '../failure.ts';
-import type { Shell } from '../shell.ts';
+import { Failure } from '../../io/process/failure.ts';
+import type { Shell } from '../../io/process/shell.ts';
+import type { Log } from '../../lib/ports/log.ts';
 
 const TIMEOUT_MS = 30_000;
 

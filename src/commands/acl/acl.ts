@@ -1,5 +1,5 @@
-import { parseInteger } from '../../resp/int64.ts';
-import type { ReplyWriter } from '../../resp/reply-writer.ts';
+import { parseInteger } from '../../protocol/resp/int64.ts';
+import type { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
 import { isKeyword, parseName } from '../core/arguments.ts';
 import { ADMIN_DEFAULTS, type Command, type ConnectionCommand } from '../core/command.ts';
 import { container } from '../core/container.ts';

@@ -1,4 +1,4 @@
-import { MAX_KEY_BYTES } from '../../redis/key-name.ts';
+import { MAX_KEY_BYTES } from '../../protocol/redis/key-limits.ts';
 import { MAX_PATTERN_BYTES, matchesGlobExactly } from '../core/glob.ts';
 import { hasWhitespace, RULE_SYNTAX, RuleError } from './rule-error.ts';
 

@@ -1,6 +1,6 @@
-import { MAX_DB } from '../../redis/databases.ts';
-import { REDELIVERY_KEY } from '../../redis/key-name.ts';
-import { parseInteger } from '../../resp/int64.ts';
+import { MAX_DB } from '../../protocol/redis/databases.ts';
+import { REDELIVERY_KEY } from '../../protocol/redis/key-limits.ts';
+import { parseInteger } from '../../protocol/resp/int64.ts';
 import { type CommandCatalog, type CommandSpec, keyIndexes } from '../core/description.ts';
 import { AllowedCommands } from './allowed-commands.ts';
 import { type Denial, denialAt } from './denial.ts';

@@ -1,8 +1,8 @@
 import { bitsInBytes, indexOfOther } from '../../lib/bits.ts';
-import { parseInteger } from '../../resp/int64.ts';
+import { parseInteger } from '../../protocol/resp/int64.ts';
+import type { LongRead } from '../../types/dataset/dataset-keys.ts';
 import { isKeyword } from '../core/arguments.ts';
 import type { KeyCommand } from '../core/command.ts';
-import type { LongRead } from '../core/dataset-keys.ts';
 import { NOT_AN_INTEGER, SYNTAX_ERROR } from '../core/errors.ts';
 import { BITMAP_DEFAULTS, BYTES_PER_STEP, bitAt, byteOfBit } from './bitmap-command.ts';
 

@@ -1,6 +1,6 @@
+import { requireString } from '../../types/dataset/require-memory.ts';
 import type { DatasetCommand, KeyCommand } from '../core/command.ts';
 import type { DatasetContext } from '../core/context.ts';
-import { requireString } from '../core/require-memory.ts';
 import { BITMAP_DEFAULTS, byteOfBit, stringAt } from './bitmap-command.ts';
 import { type BitFieldOperation, bytesWithField, parseBitFields, readField, resultOf } from './integer-fields.ts';
 

@@ -1,8 +1,8 @@
 import { NO_BYTES } from '../../lib/own-bytes.ts';
-import { MAX_STRING_BYTES } from '../../redis/key-name.ts';
-import { parseInteger } from '../../resp/int64.ts';
+import { MAX_STRING_BYTES } from '../../protocol/redis/key-limits.ts';
+import { parseInteger } from '../../protocol/resp/int64.ts';
+import type { DatasetKeys } from '../../types/dataset/dataset-keys.ts';
 import { FIRST_ARGUMENT } from '../core/command.ts';
-import type { DatasetKeys } from '../core/dataset-keys.ts';
 
 /** Shared by the bitmap commands. Bit 0 is the most significant bit of the first byte. */
 export const BITMAP_DEFAULTS = { keys: FIRST_ARGUMENT, group: 'bitmap', logVersion: 2 } as const;

@@ -1,12 +1,12 @@
-import { NEVER } from '../../store/records/record.ts';
+import { isRedis88 } from '../../protocol/redis/redis-version.ts';
+import { CommandError } from '../../protocol/resp/command-error.ts';
+import { NEVER } from '../../storage/records/record.ts';
+import { requireString } from '../../types/dataset/require-memory.ts';
 import { keywordIn } from '../core/arguments.ts';
 import type { DatasetCommand } from '../core/command.ts';
-import { CommandError } from '../core/command-error.ts';
 import type { DatasetContext } from '../core/context.ts';
 import type { KeyPositions } from '../core/description.ts';
 import { SYNTAX_ERROR } from '../core/errors.ts';
-import { isRedis88 } from '../core/redis-version.ts';
-import { requireString } from '../core/require-memory.ts';
 import { eachInSlices } from '../core/time-slicing.ts';
 import { BITMAP_DEFAULTS, BYTES_PER_STEP, stringAt } from './bitmap-command.ts';
 

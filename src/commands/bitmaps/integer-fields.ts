@@ -1,4 +1,4 @@
-import { MAX_INTEGER_BYTES, parseExactInt64, parseInteger } from '../../resp/int64.ts';
+import { MAX_INTEGER_BYTES, parseExactInt64, parseInteger } from '../../protocol/resp/int64.ts';
 import { isKeyword } from '../core/arguments.ts';
 import { NOT_AN_INTEGER, SYNTAX_ERROR } from '../core/errors.ts';
 import { byteOfBit, NOT_A_BIT_OFFSET, parseBitOffset } from './bitmap-command.ts';

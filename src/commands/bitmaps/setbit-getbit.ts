@@ -1,6 +1,6 @@
-import { parseInteger } from '../../resp/int64.ts';
+import { parseInteger } from '../../protocol/resp/int64.ts';
+import { requireString } from '../../types/dataset/require-memory.ts';
 import type { DatasetCommand, KeyCommand } from '../core/command.ts';
-import { requireString } from '../core/require-memory.ts';
 import { BITMAP_DEFAULTS, bitAt, byteOfBit, NOT_A_BIT_OFFSET, parseBitOffset, stringAt } from './bitmap-command.ts';
 
 export const GETBIT: KeyCommand = {

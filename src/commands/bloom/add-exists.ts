@@ -1,15 +1,15 @@
 import type { Steps } from '../../lib/steps.ts';
-import { parseDouble } from '../../redis/parse-double.ts';
+import { parseDouble } from '../../protocol/redis/parse-double.ts';
+import { CommandError } from '../../protocol/resp/command-error.ts';
+import { BLOOM_TYPE_NAME, BloomFilter, MAX_ITEM_BYTES } from '../../types/bloom/bloom-filter.ts';
+import { MAX_EXPANSION, newHeader, TOO_LARGE } from '../../types/bloom/header.ts';
+import { type Meter, VALUE_UNITS } from '../../types/dataset/meter.ts';
 import { integerOf, keywordIn, MAX_TEXT_BYTES } from '../core/arguments.ts';
 import type { DatasetCommand } from '../core/command.ts';
-import { CommandError } from '../core/command-error.ts';
 import type { DatasetContext } from '../core/context.ts';
 import { SYNTAX_ERROR, wrongArity } from '../core/errors.ts';
-import { type Meter, VALUE_UNITS } from '../modules/meter.ts';
 import { metered } from '../modules/metered.ts';
 import { BLOOM_READ, BLOOM_WRITE, NOT_FOUND } from './bloom-command.ts';
-import { BLOOM_TYPE_NAME, BloomFilter, MAX_ITEM_BYTES } from './bloom-filter.ts';
-import { MAX_EXPANSION, newHeader, TOO_LARGE } from './header.ts';
 
 /** How to create a filter that is missing. */
 interface Creation {

@@ -1,9 +1,9 @@
+import { CommandError } from '../../protocol/resp/command-error.ts';
+import { BloomFilter } from '../../types/bloom/bloom-filter.ts';
+import type { Meter } from '../../types/dataset/meter.ts';
 import { FIRST_ARGUMENT } from '../core/command.ts';
-import { CommandError } from '../core/command-error.ts';
 import type { DatasetContext } from '../core/context.ts';
-import type { Meter } from '../modules/meter.ts';
 import { MODULES_VERSION } from '../modules/module-type.ts';
-import { BloomFilter } from './bloom-filter.ts';
 
 const DEFAULTS = {
   scope: 'dataset',

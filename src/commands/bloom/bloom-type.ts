@@ -1,10 +1,7 @@
-import type { ModuleField } from '../../rdb/module-values.ts';
-import { RdbFormatError } from '../../rdb/rdb-error.ts';
-import { CommandError } from '../core/command-error.ts';
-import { VALUE_UNITS } from '../modules/meter.ts';
-import type { ModuleType } from '../modules/module-type.ts';
-import { ADD_EXISTS_COMMANDS } from './add-exists.ts';
-import { BLOOM_TYPE_NAME, CHUNK_BYTES, DUMP_BYTES } from './bloom-filter.ts';
+import type { ModuleField } from '../../protocol/rdb/module-values.ts';
+import { RdbFormatError } from '../../protocol/rdb/rdb-error.ts';
+import { CommandError } from '../../protocol/resp/command-error.ts';
+import { BLOOM_TYPE_NAME, CHUNK_BYTES, DUMP_BYTES } from '../../types/bloom/bloom-filter.ts';
 import {
   BAD_DATA,
   checked,
@@ -14,7 +11,10 @@ import {
   type Layer,
   parseHeader,
   totalOf,
-} from './header.ts';
+} from '../../types/bloom/header.ts';
+import { VALUE_UNITS } from '../../types/dataset/meter.ts';
+import type { ModuleType } from '../modules/module-type.ts';
+import { ADD_EXISTS_COMMANDS } from './add-exists.ts';
 import { HEADER_CURSOR, INFO_SCANDUMP_COMMANDS } from './info-scandump.ts';
 
 /*

@@ -1,15 +1,15 @@
-import { printfG } from '../../redis/printf-g.ts';
+import { printfG } from '../../protocol/redis/printf-g.ts';
+import { CommandError } from '../../protocol/resp/command-error.ts';
+import { BloomFilter } from '../../types/bloom/bloom-filter.ts';
+import { BAD_DATA, encodeHeader, type Header, isScaling, parseHeader, totalOf } from '../../types/bloom/header.ts';
+import { Meter } from '../../types/dataset/meter.ts';
 import { integerOf, isKeyword } from '../core/arguments.ts';
 import type { DatasetCommand } from '../core/command.ts';
-import { CommandError } from '../core/command-error.ts';
 import { wrongArity } from '../core/errors.ts';
 import { writeTexts } from '../core/replies.ts';
 import { writeData } from '../core/reply-map.ts';
-import { Meter } from '../modules/meter.ts';
 import { metered } from '../modules/metered.ts';
 import { BLOOM_READ, BLOOM_WRITE, existingFilter } from './bloom-command.ts';
-import { BloomFilter } from './bloom-filter.ts';
-import { BAD_DATA, encodeHeader, type Header, isScaling, parseHeader, totalOf } from './header.ts';
 
 const READS_HEADER = {
   ...BLOOM_READ,

@@ -1,6 +1,6 @@
 import { sum } from '../../lib/sum.ts';
-import { keyspaceWith } from '../../redis/databases.ts';
-import { SLOT_COUNT, type SlotRange } from '../../redis/slots.ts';
+import { keyspaceWith } from '../../protocol/redis/databases.ts';
+import { SLOT_COUNT, type SlotRange } from '../../protocol/redis/slots.ts';
 import { tuningOf } from '../server/redis-tunables.ts';
 import { CLUSTER_DEFAULTS, type ClusterCommand, type ClusterContext } from './cluster-command.ts';
 import { isLive, servedRanges } from './cluster-slots.ts';

@@ -1,7 +1,7 @@
 // What scripts send to set up a Redis Cluster. Here `join` forms the cluster, and it has all slots from the start.
 
-import { SLOT_COUNT } from '../../redis/slots.ts';
-import { parseInteger } from '../../resp/int64.ts';
+import { SLOT_COUNT } from '../../protocol/redis/slots.ts';
+import { parseInteger } from '../../protocol/resp/int64.ts';
 import { wrongArity } from '../core/errors.ts';
 import { replyOutcome } from '../core/replies.ts';
 import { CLUSTER_DEFAULTS, type ClusterCommand, type ClusterContext } from './cluster-command.ts';

@@ -1,4 +1,4 @@
-import { ReplyWriter } from '../../resp/reply-writer.ts';
+import { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
 import { type ReplyFields, writeData } from '../core/reply-map.ts';
 import type { ServerNode, ServerSlotRange } from '../server-ports/cluster.ts';
 import type { ClusterView } from '../server-ports/cluster-view.ts';

@@ -1,4 +1,4 @@
-import { slotOf } from '../../redis/slots.ts';
+import { slotOf } from '../../protocol/redis/slots.ts';
 import { truncatedText } from '../core/arguments.ts';
 import type { Command, ConnectionCommand } from '../core/command.ts';
 import { container } from '../core/container.ts';

@@ -1,6 +1,6 @@
-import { SLOT_COUNT, slotOf } from '../../redis/slots.ts';
-import { parseInteger } from '../../resp/int64.ts';
-import { type ScanPosition, scanPositionOf, slotAt } from '../../store/operations/key-page.ts';
+import { SLOT_COUNT, slotOf } from '../../protocol/redis/slots.ts';
+import { parseInteger } from '../../protocol/resp/int64.ts';
+import { type ScanPosition, scanPositionOf, slotAt } from '../../storage/operations/key-page.ts';
 import { NOT_AN_INTEGER, notBootstrapped } from '../core/errors.ts';
 import { writeData } from '../core/reply-map.ts';
 import { CLUSTER_DEFAULTS, type ClusterCommand, type ClusterContext } from './cluster-command.ts';

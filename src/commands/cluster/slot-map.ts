@@ -1,5 +1,5 @@
 import { sum } from '../../lib/sum.ts';
-import { keyspaceWith } from '../../redis/databases.ts';
+import { keyspaceWith } from '../../protocol/redis/databases.ts';
 import type { ServerNode } from '../server-ports/cluster.ts';
 import type { ClusterEndpoint } from '../server-ports/cluster-view.ts';
 import type { ClusterContext } from './cluster-command.ts';

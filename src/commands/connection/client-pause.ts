@@ -1,10 +1,10 @@
-import { parseInteger } from '../../resp/int64.ts';
+import { isRedis72 } from '../../protocol/redis/redis-version.ts';
+import { parseInteger } from '../../protocol/resp/int64.ts';
 import { isKeyword } from '../core/arguments.ts';
 import { MAX_TIMEOUT_MS, TIMEOUT_OUT_OF_RANGE } from '../core/blocking.ts';
 import type { ConnectionCommand } from '../core/command.ts';
 import type { CommandContext } from '../core/context.ts';
 import { wrongSubcommandCall } from '../core/errors.ts';
-import { isRedis72 } from '../core/redis-version.ts';
 import type { ClientsPort } from '../server-ports/clients.ts';
 import { CLIENT_ADMIN_DEFAULTS } from './client-command.ts';
 

@@ -1,6 +1,6 @@
+import { CommandError, replyingErrors } from '../../protocol/resp/command-error.ts';
 import { integerOf, isKeyword } from '../core/arguments.ts';
 import type { Command, ConnectionCommand } from '../core/command.ts';
-import { CommandError, replyingErrors } from '../core/command-error.ts';
 import type { TrackingOptions, TrackingState } from '../core/connection.ts';
 import type { CommandContext } from '../core/context.ts';
 import { notBootstrapped, SYNTAX_ERROR } from '../core/errors.ts';

@@ -1,4 +1,4 @@
-import type { ReplyWriter } from '../../resp/reply-writer.ts';
+import type { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
 import type { CommandContext } from '../core/context.ts';
 import type { ClientQuery, ClientQueryResponse, ClientsPort } from '../server-ports/clients.ts';
 

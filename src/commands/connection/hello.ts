@@ -1,10 +1,10 @@
-import { parseInteger } from '../../resp/int64.ts';
+import { REDIS_VERSION, redisMode } from '../../protocol/redis/redis-version.ts';
+import { parseInteger } from '../../protocol/resp/int64.ts';
 import { logDenial } from '../acl/authorization.ts';
 import { isKeyword, parseName } from '../core/arguments.ts';
 import type { ConnectionCommand } from '../core/command.ts';
 import type { CommandContext } from '../core/context.ts';
 import { quote } from '../core/errors.ts';
-import { REDIS_VERSION, redisMode } from '../core/redis-version.ts';
 import { writeData } from '../core/reply-map.ts';
 import type { ClientsPort } from '../server-ports/clients.ts';
 import { attributeError, CLIENT_NAMES } from './client-line.ts';

@@ -1,5 +1,5 @@
-import { type SlotRange, slotOf } from '../../redis/slots.ts';
-import { END_OF_KEYS, type ScanPosition, scanPositionOf, slotAt } from '../../store/operations/key-page.ts';
+import { type SlotRange, slotOf } from '../../protocol/redis/slots.ts';
+import { END_OF_KEYS, type ScanPosition, scanPositionOf, slotAt } from '../../storage/operations/key-page.ts';
 import type { Connection } from '../core/connection.ts';
 import type { KeyspaceAccess, Unavailable } from '../core/context.ts';
 import type { ServerBase } from '../core/server.ts';

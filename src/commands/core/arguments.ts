@@ -1,6 +1,6 @@
-import { MAX_DB } from '../../redis/databases.ts';
-import { parseInteger } from '../../resp/int64.ts';
-import { CommandError } from './command-error.ts';
+import { MAX_DB } from '../../protocol/redis/databases.ts';
+import { CommandError } from '../../protocol/resp/command-error.ts';
+import { parseInteger } from '../../protocol/resp/int64.ts';
 import { NOT_AN_INTEGER } from './errors.ts';
 
 /** Whether an argument equals `word`, ignoring case. `word` has only lower-case ASCII letters, digits and `-`. */

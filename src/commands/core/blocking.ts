@@ -1,8 +1,8 @@
-import { parseDouble } from '../../redis/parse-double.ts';
+import { parseDouble } from '../../protocol/redis/parse-double.ts';
+import { isRedis72 } from '../../protocol/redis/redis-version.ts';
+import { CommandError } from '../../protocol/resp/command-error.ts';
+import type { DatasetKeys } from '../../types/dataset/dataset-keys.ts';
 import { textOf } from './arguments.ts';
-import { CommandError } from './command-error.ts';
-import type { DatasetKeys } from './dataset-keys.ts';
-import { isRedis72 } from './redis-version.ts';
 
 /**
  * Describes a blocking command. The handler itself never blocks on a replica, in a transaction or in a script: the

@@ -1,5 +1,5 @@
-import type { Clock } from '../../ports/clock.ts';
-import type { Log, LogFields } from '../../ports/log.ts';
+import type { Clock } from '../../lib/ports/clock.ts';
+import type { Log, LogFields } from '../../lib/ports/log.ts';
 import type { CommandTable } from './command-table.ts';
 
 const LOG_INTERVAL_MS = 1_000;

@@ -1,5 +1,5 @@
 import { isFieldKey } from '../../lib/field-key.ts';
-import { MAX_KEY_BYTES } from '../../redis/key-name.ts';
+import { MAX_KEY_BYTES } from '../../protocol/redis/key-limits.ts';
 import { authorize } from '../acl/authorization.ts';
 import { redirectionOf } from '../cluster/redirection.ts';
 import { isOnSentinelPort, isRefusable, refusalError } from '../sentinel/admission.ts';

@@ -1,8 +1,8 @@
-import type { ReplyWriter } from '../../resp/reply-writer.ts';
-import type { KeyPage, ScanPosition } from '../../store/operations/key-page.ts';
+import type { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
+import type { KeyPage, ScanPosition } from '../../storage/operations/key-page.ts';
+import type { DatasetKeys, KeyAccess } from '../../types/dataset/dataset-keys.ts';
 import type { Channels, Subscriptions } from '../pubsub/subscriptions.ts';
 import type { Connection, Transaction } from './connection.ts';
-import type { DatasetKeys, KeyAccess } from './dataset-keys.ts';
 import type { ServerBase } from './server.ts';
 
 /** The keys of a keyspace without a Raft log, whose replicas merge their state. */

@@ -1,5 +1,5 @@
-import { parseInteger } from '../../resp/int64.ts';
-import type { KeyEvent } from './key-events.ts';
+import { parseInteger } from '../../protocol/resp/int64.ts';
+import type { KeyEvent } from '../../types/dataset/key-events.ts';
 
 /** Redis's command flags that have a meaning here, in the order of `COMMAND`. */
 export const COMMAND_FLAGS = [
@@ -94,7 +94,7 @@ export interface Description extends CommandFacts {
   /**
    * The keyspace event for each modified key, if it differs from the command's name. If it depends on the arguments,
    * the handler calls `DatasetKeys.notify`. `new`, and `del` for an emptied key, are automatic
-   * (`data/command-events.ts`). Add new names to `EVENTS_OF_CLASS`.
+   * (`commands/execution/command-events.ts`). Add new names to `EVENTS_OF_CLASS`.
    *
    * Commands with the scope `keys` need none: their events follow from their mutations. Null leaves all events to the
    * handler, although the command has the name of one.

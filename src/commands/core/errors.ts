@@ -1,7 +1,7 @@
-import { MAX_KEY_BYTES } from '../../redis/key-name.ts';
+import { MAX_KEY_BYTES } from '../../protocol/redis/key-limits.ts';
 import { MAX_PATTERN_BYTES } from './glob.ts';
 
-export { NOT_A_FLOAT, NOT_AN_INTEGER } from '../../store/operations/increment.ts';
+export { NOT_A_FLOAT, NOT_AN_INTEGER } from '../../storage/operations/increment.ts';
 
 /** The texts follow Redis 7. */
 export const SYNTAX_ERROR = 'ERR syntax error';

@@ -1,5 +1,5 @@
-import { MINUS } from '../../resp/ascii.ts';
-import { MIN_INT64 } from '../../resp/int64.ts';
+import { MINUS } from '../../protocol/resp/ascii.ts';
+import { MIN_INT64 } from '../../protocol/resp/int64.ts';
 
 export interface TimeUnit {
   readonly unitMs: 1 | 1000;

@@ -1,4 +1,4 @@
-import type { DatasetKeys } from './dataset-keys.ts';
+import type { DatasetKeys } from '../../types/dataset/dataset-keys.ts';
 
 /** A time-sliced merge sort of the indexes [0, count). It is stable, so slice boundaries do not affect the result. */
 export function sortInSlices(

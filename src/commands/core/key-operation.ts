@@ -1,8 +1,8 @@
-import type { ActorIndex } from '../../clock/actors.ts';
-import type { Stamp } from '../../clock/hybrid-clock.ts';
+import type { ActorIndex } from '../../cluster/clocks/actors.ts';
+import type { Stamp } from '../../cluster/clocks/hybrid-clock.ts';
 import { isLocalLevel, type ReplicaCount } from '../../lib/replica-count.ts';
-import { type Mutation, needsRead } from '../../store/operations/mutation.ts';
-import type { SeenVersion } from '../../store/records/seen-version.ts';
+import { type Mutation, needsRead } from '../../storage/operations/mutation.ts';
+import type { SeenVersion } from '../../storage/records/seen-version.ts';
 import type { RegisteredCommand } from './registered-command.ts';
 
 /** One client operation on one key, with the R and W of its connection. */

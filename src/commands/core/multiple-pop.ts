@@ -1,5 +1,5 @@
+import { CommandError } from '../../protocol/resp/command-error.ts';
 import { integerFrom, isKeyword } from './arguments.ts';
-import { CommandError } from './command-error.ts';
 import type { DatasetContext } from './context.ts';
 import { SYNTAX_ERROR } from './errors.ts';
 

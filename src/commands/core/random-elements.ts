@@ -1,7 +1,7 @@
-import { MAX_INT64, MAX_INTEGER_BYTES, parseExactInt64 } from '../../resp/int64.ts';
+import { CommandError } from '../../protocol/resp/command-error.ts';
+import { MAX_INT64, MAX_INTEGER_BYTES, parseExactInt64 } from '../../protocol/resp/int64.ts';
+import type { DatasetKeys } from '../../types/dataset/dataset-keys.ts';
 import { isKeyword } from './arguments.ts';
-import { CommandError } from './command-error.ts';
-import type { DatasetKeys } from './dataset-keys.ts';
 import { NOT_AN_INTEGER, SYNTAX_ERROR } from './errors.ts';
 import { eachInSlices } from './time-slicing.ts';
 

@@ -1,12 +1,12 @@
 import { assert } from '../../lib/assert.ts';
+import { isRedis72, REDIS_88_VERSION } from '../../protocol/redis/redis-version.ts';
+import { isKeyEvent, type KeyEvent } from '../../types/dataset/key-events.ts';
 import type { Blocking } from './blocking.ts';
 import { type Command, type DatasetCommand, NO_KEYS } from './command.ts';
 import { CommandNames } from './command-names.ts';
 import type { CommandContext, DatasetContext, ReplicaContext } from './context.ts';
 import { type CommandFlag, type CommandSpec, countedKeyIndexes, type KeyPositions, keyIndexes } from './description.ts';
 import { NEEDS_SCRIPTS, needsStrong } from './errors.ts';
-import { isKeyEvent, type KeyEvent } from './key-events.ts';
-import { isRedis72, REDIS_88_VERSION } from './redis-version.ts';
 import type { Server } from './server.ts';
 
 const NO_INDEXES: readonly number[] = [];

@@ -1,7 +1,7 @@
-import type { ReplyWriter } from '../../resp/reply-writer.ts';
-import type { MemberSet } from './collections.ts';
+import type { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
+import type { MemberSet } from '../../types/collections/interfaces.ts';
+import type { ReadReply, ReadsReply, WriteReply, WritesReply } from '../../types/dataset/dataset-keys.ts';
 import type { DatasetContext } from './context.ts';
-import type { ReadReply, ReadsReply, WriteReply, WritesReply } from './dataset-keys.ts';
 import { type ElementLoop, eachInSlices, runLoop } from './time-slicing.ts';
 
 /** Replies that several commands share. The functions capture nothing, so that using them allocates nothing. */

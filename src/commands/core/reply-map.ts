@@ -1,4 +1,4 @@
-import type { ReplyWriter } from '../../resp/reply-writer.ts';
+import type { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
 
 /** Structured data for a reply: a map, a list, a set, text, bytes, an integer or null. */
 export type ReplyData =

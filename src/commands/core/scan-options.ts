@@ -1,4 +1,4 @@
-import { parseInteger, parseUint64 } from '../../resp/int64.ts';
+import { parseInteger, parseUint64 } from '../../protocol/resp/int64.ts';
 import { isKeyword } from './arguments.ts';
 import type { DatasetContext, KeyspaceAccess } from './context.ts';
 import { NOT_AN_INTEGER, SYNTAX_ERROR } from './errors.ts';

@@ -1,4 +1,4 @@
-import type { ReplyWriter } from '../../resp/reply-writer.ts';
+import type { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
 import type { ClientsPort } from '../server-ports/clients.ts';
 import type { ClusterPort } from '../server-ports/cluster.ts';
 import type { ClusterViewPort } from '../server-ports/cluster-view.ts';

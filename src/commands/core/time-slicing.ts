@@ -1,7 +1,7 @@
 import type { Steps } from '../../lib/steps.ts';
-import type { Span } from './collections.ts';
+import type { Span } from '../../types/collections/interfaces.ts';
+import type { DatasetKeys } from '../../types/dataset/dataset-keys.ts';
 import type { DatasetContext } from './context.ts';
-import type { DatasetKeys } from './dataset-keys.ts';
 
 /** A command processes this many keys or elements per time slice. */
 export const SLICE_SIZE = 1_000;

@@ -1,6 +1,6 @@
 import { assert } from '../../lib/assert.ts';
-import { CommandError } from './command-error.ts';
-import type { CommandMemory } from './command-memory.ts';
+import { CommandError } from '../../protocol/resp/command-error.ts';
+import type { CommandMemory } from '../../types/dataset/command-memory.ts';
 import { MAX_REPLY_BYTES, replyTooLong } from './errors.ts';
 
 /** Values share blocks of at most this size. A longer value has a block of its own. */

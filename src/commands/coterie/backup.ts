@@ -1,5 +1,5 @@
 import { IDENTIFIER, IDENTIFIER_RULE } from '../../lib/identifier.ts';
-import type { BackupResult } from '../../ports/disk.ts';
+import type { BackupResult } from '../../lib/ports/disk.ts';
 import { isKeyword, parseName } from '../core/arguments.ts';
 import type { ConnectionCommand } from '../core/command.ts';
 import { NO_DISK, SYNTAX_ERROR } from '../core/errors.ts';

@@ -1,6 +1,6 @@
 import { CONSISTENCY_LEVELS } from '../../lib/replica-count.ts';
-import { keyspaceWith } from '../../redis/databases.ts';
-import { parseInteger } from '../../resp/int64.ts';
+import { keyspaceWith } from '../../protocol/redis/databases.ts';
+import { parseInteger } from '../../protocol/resp/int64.ts';
 import { isKeyword } from '../core/arguments.ts';
 import type { ConnectionCommand } from '../core/command.ts';
 import type { Consistency } from '../core/connection.ts';

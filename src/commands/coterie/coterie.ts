@@ -1,7 +1,7 @@
 import { regionOf } from '../../lib/region.ts';
 import type { RemoteMember } from '../../lib/remote-regions.ts';
-import { keyspaceWith } from '../../redis/databases.ts';
-import { slotOf } from '../../redis/slots.ts';
+import { keyspaceWith } from '../../protocol/redis/databases.ts';
+import { slotOf } from '../../protocol/redis/slots.ts';
 import { isKeyword, parseName } from '../core/arguments.ts';
 import { type Command, type ConnectionCommand, SECOND_ARGUMENT } from '../core/command.ts';
 import { container } from '../core/container.ts';

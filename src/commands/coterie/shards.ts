@@ -1,5 +1,5 @@
-import { MAX_SHARDS } from '../../redis/databases.ts';
-import { parseInteger } from '../../resp/int64.ts';
+import { MAX_SHARDS } from '../../protocol/redis/databases.ts';
+import { parseInteger } from '../../protocol/resp/int64.ts';
 import type { ConnectionCommand } from '../core/command.ts';
 import { NOT_AN_INTEGER } from '../core/errors.ts';
 import { replyOutcome } from '../core/replies.ts';

@@ -1,6 +1,6 @@
-import { keyspaceWith } from '../../redis/databases.ts';
-import { parseInteger } from '../../resp/int64.ts';
-import type { ReplyWriter } from '../../resp/reply-writer.ts';
+import { keyspaceWith } from '../../protocol/redis/databases.ts';
+import { parseInteger } from '../../protocol/resp/int64.ts';
+import type { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
 import type { ConnectionCommand } from '../core/command.ts';
 import type { CommandContext } from '../core/context.ts';
 import { wrongArity } from '../core/errors.ts';

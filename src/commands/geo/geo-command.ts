@@ -1,10 +1,10 @@
-import type { ReplyWriter } from '../../resp/reply-writer.ts';
+import { CommandError } from '../../protocol/resp/command-error.ts';
+import type { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
+import { type GeoPoint, isOnMap } from '../../types/geo/geohash.ts';
 import { isKeyword } from '../core/arguments.ts';
 import { FIRST_ARGUMENT } from '../core/command.ts';
-import { CommandError } from '../core/command-error.ts';
 import { NOT_A_FLOAT } from '../core/errors.ts';
 import { parseScore } from '../sorted-sets/member-range.ts';
-import { type GeoPoint, isOnMap } from './geohash.ts';
 
 /** Shared by the geo commands. Points are members of a sorted set, with their geohash as the score. */
 export const GEO_DEFAULTS = {

@@ -1,11 +1,19 @@
+import { CommandError } from '../../protocol/resp/command-error.ts';
+import {
+  cellAt,
+  decodePoint,
+  distanceBetween,
+  type GeoPoint,
+  geohashOf,
+  MAX_STEPS,
+  scoreOf,
+} from '../../types/geo/geohash.ts';
 import type { DatasetCommand } from '../core/command.ts';
-import { CommandError } from '../core/command-error.ts';
 import type { DatasetContext } from '../core/context.ts';
 import { SYNTAX_ERROR } from '../core/errors.ts';
 import { replyForEach } from '../core/replies.ts';
 import { ScoreUpdate, setScores } from '../sorted-sets/zadd.ts';
 import { distanceText, GEO_DEFAULTS, parsePoint, unitFrom, writePoint } from './geo-command.ts';
-import { cellAt, decodePoint, distanceBetween, type GeoPoint, geohashOf, MAX_STEPS, scoreOf } from './geohash.ts';
 
 const GEOADD: DatasetCommand = {
   ...GEO_DEFAULTS,

@@ -1,10 +1,10 @@
+import { CommandError } from '../../protocol/resp/command-error.ts';
+import type { SortedSet } from '../../types/collections/interfaces.ts';
+import type { Shape } from '../../types/geo/area.ts';
+import { decodePoint, type GeoPoint } from '../../types/geo/geohash.ts';
 import { integerOf, isKeyword } from '../core/arguments.ts';
-import type { SortedSet } from '../core/collections.ts';
-import { CommandError } from '../core/command-error.ts';
 import { echo, SYNTAX_ERROR } from '../core/errors.ts';
-import type { Shape } from './area.ts';
 import { numberOf, parsePoint, unitFrom } from './geo-command.ts';
-import { decodePoint, type GeoPoint } from './geohash.ts';
 
 /** The variant of the search command: where its area is given, and whether it can store the result. */
 export interface SearchKind {

@@ -1,14 +1,14 @@
-import type { SortedSet } from '../core/collections.ts';
-import type { CommandMemory } from '../core/command-memory.ts';
+import type { SortedSet } from '../../types/collections/interfaces.ts';
+import type { CommandMemory } from '../../types/dataset/command-memory.ts';
+import type { DatasetKeys } from '../../types/dataset/dataset-keys.ts';
+import { type Area, cellsOf, distanceWithin } from '../../types/geo/area.ts';
+import { decodePoint, scoreOf, scoresIn } from '../../types/geo/geohash.ts';
 import type { DatasetContext } from '../core/context.ts';
-import type { DatasetKeys } from '../core/dataset-keys.ts';
 import { sortInSlices } from '../core/incremental-sort.ts';
 import { eachInSlices } from '../core/time-slicing.ts';
 import { ValueCopies } from '../core/value-copies.ts';
 import { ScoredMembers } from '../sorted-sets/scored-members.ts';
-import { type Area, cellsOf, distanceWithin } from './area.ts';
 import { distanceText, writePoint } from './geo-command.ts';
-import { decodePoint, scoreOf, scoresIn } from './geohash.ts';
 import { parseSearch, type SearchKind, type SearchOptions } from './search-options.ts';
 
 /** The members inside the area, in the order in which they were found. */

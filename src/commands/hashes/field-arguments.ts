@@ -1,9 +1,9 @@
 import { TIME_OPTIONS, TIME_UNITS, type TimeUnit } from '../core/expiry-time.ts';
 // The arguments of the commands that take `FIELDS numfields field…`. The error texts are those of Redis 8.8.
 
-import { MAX_FIELD_EXPIRY_MS } from '../../rdb/expiring-hashes.ts';
+import { MAX_FIELD_EXPIRY_MS } from '../../protocol/rdb/expiring-hashes.ts';
+import { CommandError } from '../../protocol/resp/command-error.ts';
 import { integerFrom, integerOf, isKeyword } from '../core/arguments.ts';
-import { CommandError } from '../core/command-error.ts';
 import { echo, wrongArity } from '../core/errors.ts';
 import { invalidExpireTime } from '../core/expiry-time.ts';
 

@@ -1,5 +1,5 @@
-import { NEVER } from '../../store/records/record.ts';
-import { isExpiring } from '../core/collections.ts';
+import { NEVER } from '../../storage/records/record.ts';
+import { isExpiring } from '../../types/collections/interfaces.ts';
 import { type DatasetCommand, FIRST_ARGUMENT } from '../core/command.ts';
 import type { DatasetContext } from '../core/context.ts';
 import { TIME_UNITS, type TimeUnit } from '../core/expiry-time.ts';

@@ -1,7 +1,7 @@
+import { isRedis88 } from '../../protocol/redis/redis-version.ts';
 import type { DatasetCommand } from '../core/command.ts';
 import type { DatasetContext } from '../core/context.ts';
 import { parseRandomPairs, visitRandom } from '../core/random-elements.ts';
-import { isRedis88 } from '../core/redis-version.ts';
 import { parseScanOptions, scanCollection } from '../core/scan-options.ts';
 import { HASH_DEFAULTS } from './hset-hget.ts';
 import { liveSize, withLiveFields } from './live-fields.ts';

@@ -1,9 +1,9 @@
-import { NEVER } from '../../store/records/record.ts';
-import type { ExpiringHash, Hash } from '../core/collections.ts';
+import { NEVER } from '../../storage/records/record.ts';
+import type { ExpiringHash, Hash } from '../../types/collections/interfaces.ts';
+import { ELEMENT_BYTES, requireReply } from '../../types/dataset/require-memory.ts';
 import type { DatasetCommand } from '../core/command.ts';
 import type { DatasetContext } from '../core/context.ts';
 import { replyBulk } from '../core/replies.ts';
-import { ELEMENT_BYTES, requireReply } from '../core/require-memory.ts';
 import { eachInSlices } from '../core/time-slicing.ts';
 import { type AccessOptions, type FieldList, parseAccessOptions, parseOnlyFields } from './field-arguments.ts';
 import { FIELD_EXPIRY_DEFAULTS, replyForFields } from './hexpire-httl.ts';

@@ -1,7 +1,7 @@
-import { isInfinite } from '../../redis/decimals.ts';
-import { parseShortInteger } from '../../resp/int64.ts';
-import { type Increment, NOT_A_FLOAT, NOT_AN_INTEGER, sumWith } from '../../store/operations/increment.ts';
-import { latin1Of, MAX_NUMBER_BYTES } from '../../store/records/counter-crdt.ts';
+import { isInfinite } from '../../protocol/redis/decimals.ts';
+import { parseShortInteger } from '../../protocol/resp/int64.ts';
+import { type Increment, NOT_A_FLOAT, NOT_AN_INTEGER, sumWith } from '../../storage/operations/increment.ts';
+import { latin1Of, MAX_NUMBER_BYTES } from '../../storage/records/counter-crdt.ts';
 import type { DatasetCommand } from '../core/command.ts';
 import type { DatasetContext } from '../core/context.ts';
 import { HASH_DEFAULTS } from './hset-hget.ts';

@@ -1,4 +1,4 @@
-import type { Hash } from '../core/collections.ts';
+import type { Hash } from '../../types/collections/interfaces.ts';
 import { type DatasetCommand, FIRST_ARGUMENT } from '../core/command.ts';
 import type { DatasetContext } from '../core/context.ts';
 import { wrongArity } from '../core/errors.ts';

@@ -1,5 +1,5 @@
-import { type Hash, isExpiring } from '../core/collections.ts';
-import type { DatasetKeys } from '../core/dataset-keys.ts';
+import { type Hash, isExpiring } from '../../types/collections/interfaces.ts';
+import type { DatasetKeys } from '../../types/dataset/dataset-keys.ts';
 
 /** The number of fields that have not expired. */
 export function liveSize(hash: Hash): number {

@@ -1,9 +1,9 @@
+import type { DatasetKeys } from '../../types/dataset/dataset-keys.ts';
+import { cardinalityOf } from '../../types/hyperloglog/cardinality.ts';
+import { HyperLogLog, REGISTERS } from '../../types/hyperloglog/hyperloglog.ts';
 import { type DatasetCommand, EVERY_ARGUMENT, FIRST_ARGUMENT } from '../core/command.ts';
 import type { DatasetContext } from '../core/context.ts';
-import type { DatasetKeys } from '../core/dataset-keys.ts';
 import { replyBoolean } from '../core/replies.ts';
-import { cardinalityOf } from './cardinality.ts';
-import { HyperLogLog, REGISTERS } from './hyperloglog.ts';
 
 const HYPERLOGLOG_DEFAULTS = { scope: 'dataset', group: 'hyperloglog', logVersion: 2 } as const;
 

@@ -1,13 +1,17 @@
 import { NO_BYTES } from '../../lib/own-bytes.ts';
 import type { Steps } from '../../lib/steps.ts';
+import { CommandError } from '../../protocol/resp/command-error.ts';
+import { type Meter, VALUE_UNITS } from '../../types/dataset/meter.ts';
+import { addRemovals, entryOf } from '../../types/json/edits.ts';
+import { checkDepth, checkSize } from '../../types/json/limits.ts';
+import { areEqual, JsonNode, rootOf } from '../../types/json/text/json-node.ts';
+import { parseJson } from '../../types/json/text/parse-json.ts';
+import { COMMA } from '../../types/json/text/tokens.ts';
 import { integerOf, isKeyword } from '../core/arguments.ts';
 import type { DatasetCommand } from '../core/command.ts';
-import { CommandError } from '../core/command-error.ts';
 import type { DatasetContext } from '../core/context.ts';
 import { wrongArity } from '../core/errors.ts';
-import { type Meter, VALUE_UNITS } from '../modules/meter.ts';
 import { metered } from '../modules/metered.ts';
-import { addRemovals, entryOf } from './edits.ts';
 import {
   eachResult,
   inspect,
@@ -21,10 +25,6 @@ import {
   wrongKind,
 } from './json-command.ts';
 import { replyFormatIn, writeValue } from './json-replies.ts';
-import { checkDepth, checkSize } from './limits.ts';
-import { areEqual, JsonNode, rootOf } from './text/json-node.ts';
-import { parseJson } from './text/parse-json.ts';
-import { COMMA } from './text/tokens.ts';
 
 const ARRAPPEND: DatasetCommand = {
   ...JSON_WRITE,

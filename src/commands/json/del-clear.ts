@@ -1,13 +1,13 @@
+import { CommandError } from '../../protocol/resp/command-error.ts';
+import { VALUE_UNITS } from '../../types/dataset/meter.ts';
+import { Document } from '../../types/json/document.ts';
+import { addRemovals, entryOf, newEdits, outermost } from '../../types/json/edits.ts';
+import { select } from '../../types/json/path/select.ts';
+import type { JsonKind } from '../../types/json/text/json-node.ts';
 import type { DatasetCommand } from '../core/command.ts';
-import { CommandError } from '../core/command-error.ts';
 import { wrongArity } from '../core/errors.ts';
-import { VALUE_UNITS } from '../modules/meter.ts';
 import { metered } from '../modules/metered.ts';
-import { Document } from './document.ts';
-import { addRemovals, entryOf, newEdits, outermost } from './edits.ts';
 import { JSON_REMOVE, NO_KEY, pathIn } from './json-command.ts';
-import { select } from './path/select.ts';
-import type { JsonKind } from './text/json-node.ts';
 
 const DEL: DatasetCommand = {
   ...JSON_REMOVE,

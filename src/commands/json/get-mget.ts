@@ -1,15 +1,21 @@
 import type { ByteWriter } from '../../lib/byte-writer.ts';
 import { NO_BYTES } from '../../lib/own-bytes.ts';
 import type { Steps } from '../../lib/steps.ts';
+import { CommandError } from '../../protocol/resp/command-error.ts';
+import type { Sequence } from '../../types/dataset/compact-list.ts';
+import { Meter, VALUE_UNITS } from '../../types/dataset/meter.ts';
+import { Document, JSON_TYPE_NAME, openJsonChunks } from '../../types/json/document.ts';
+import { childOf, select } from '../../types/json/path/select.ts';
+import { isSingular, type Path } from '../../types/json/path/syntax.ts';
+import { ChunkedText } from '../../types/json/text/chunked-text.ts';
+import { CHUNK_BYTES } from '../../types/json/text/chunks.ts';
+import { JsonNode } from '../../types/json/text/json-node.ts';
+import { CLOSE_ARRAY, CLOSE_OBJECT, COMMA, OPEN_ARRAY, OPEN_OBJECT } from '../../types/json/text/tokens.ts';
 import { keywordIn } from '../core/arguments.ts';
 import { ALL_BUT_LAST, type DatasetCommand } from '../core/command.ts';
-import { CommandError } from '../core/command-error.ts';
-import type { Sequence } from '../core/compact-list.ts';
 import type { DatasetContext } from '../core/context.ts';
 import { wrongArity } from '../core/errors.ts';
-import { Meter, VALUE_UNITS } from '../modules/meter.ts';
 import { chargeSlice, metered } from '../modules/metered.ts';
-import { Document, JSON_TYPE_NAME, openJsonChunks } from './document.ts';
 import { JSON_READ, NO_PATH, pathIn } from './json-command.ts';
 import {
   checkReplySize,
@@ -19,12 +25,6 @@ import {
   replyFormatIn,
   writeValue,
 } from './json-replies.ts';
-import { childOf, select } from './path/select.ts';
-import { isSingular, type Path } from './path/syntax.ts';
-import { ChunkedText } from './text/chunked-text.ts';
-import { CHUNK_BYTES } from './text/chunks.ts';
-import { JsonNode } from './text/json-node.ts';
-import { CLOSE_ARRAY, CLOSE_OBJECT, COMMA, OPEN_ARRAY, OPEN_OBJECT } from './text/tokens.ts';
 
 /** For all paths and options of one `JSON.GET`, which are parsed before any is used. */
 const MAX_ARGUMENT_BYTES = 1 << 20;

@@ -1,18 +1,18 @@
 import type { Steps } from '../../lib/steps.ts';
-import type { ReplyWriter } from '../../resp/reply-writer.ts';
+import { CommandError } from '../../protocol/resp/command-error.ts';
+import type { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
+import { type Codec, CompactList, NUMBERS, type Sequence } from '../../types/dataset/compact-list.ts';
+import { type Meter, VALUE_UNITS } from '../../types/dataset/meter.ts';
+import { Document } from '../../types/json/document.ts';
+import { type Edits, newEdits } from '../../types/json/edits.ts';
+import { parsePath } from '../../types/json/path/parse-path.ts';
+import { select } from '../../types/json/path/select.ts';
+import type { Path } from '../../types/json/path/syntax.ts';
+import type { ChunkedText } from '../../types/json/text/chunked-text.ts';
+import type { JsonKind, JsonNode } from '../../types/json/text/json-node.ts';
 import { FIRST_ARGUMENT } from '../core/command.ts';
-import { CommandError } from '../core/command-error.ts';
-import { type Codec, CompactList, NUMBERS, type Sequence } from '../core/compact-list.ts';
 import type { DatasetContext } from '../core/context.ts';
-import { type Meter, VALUE_UNITS } from '../modules/meter.ts';
 import { MODULES_VERSION } from '../modules/module-type.ts';
-import { Document } from './document.ts';
-import { type Edits, newEdits } from './edits.ts';
-import { parsePath } from './path/parse-path.ts';
-import { select } from './path/select.ts';
-import type { Path } from './path/syntax.ts';
-import type { ChunkedText } from './text/chunked-text.ts';
-import type { JsonKind, JsonNode } from './text/json-node.ts';
 
 const DEFAULTS = {
   scope: 'dataset',

@@ -1,12 +1,12 @@
 import type { Steps } from '../../lib/steps.ts';
-import type { ReplyWriter } from '../../resp/reply-writer.ts';
+import { CommandError } from '../../protocol/resp/command-error.ts';
+import type { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
+import { type Meter, VALUE_UNITS } from '../../types/dataset/meter.ts';
+import { MAX_DOCUMENT_BYTES } from '../../types/json/limits.ts';
+import type { JsonNode, Scalar } from '../../types/json/text/json-node.ts';
+import { isInt64 } from '../../types/json/text/numbers.ts';
+import { COLON, COMMA, closingQuote, isClosing, isOpening, QUOTE } from '../../types/json/text/tokens.ts';
 import { keywordIn } from '../core/arguments.ts';
-import { CommandError } from '../core/command-error.ts';
-import { type Meter, VALUE_UNITS } from '../modules/meter.ts';
-import { MAX_DOCUMENT_BYTES } from './limits.ts';
-import type { JsonNode, Scalar } from './text/json-node.ts';
-import { isInt64 } from './text/numbers.ts';
-import { COLON, COMMA, closingQuote, isClosing, isOpening, QUOTE } from './text/tokens.ts';
 
 /** Text is built in one buffer, which is copied as it grows. */
 const MAX_TEXT_REPLY_BYTES = 2 * MAX_DOCUMENT_BYTES;

@@ -1,17 +1,17 @@
 import { runAllSteps } from '../../lib/steps.ts';
-import { RdbFormatError } from '../../rdb/rdb-error.ts';
-import { Meter } from '../modules/meter.ts';
+import { RdbFormatError } from '../../protocol/rdb/rdb-error.ts';
+import { Meter } from '../../types/dataset/meter.ts';
+import { cborToJson } from '../../types/json/cbor.ts';
+import { JSON_TYPE_NAME } from '../../types/json/document.ts';
+import { splitIntoChunks, textsOf } from '../../types/json/text/chunks.ts';
+import { parseJson } from '../../types/json/text/parse-json.ts';
 import type { ModuleType } from '../modules/module-type.ts';
 import { ARRAY_COMMANDS } from './arrays.ts';
-import { cborToJson } from './cbor.ts';
 import { DEL_CLEAR_COMMANDS } from './del-clear.ts';
-import { JSON_TYPE_NAME } from './document.ts';
 import { GET_MGET_COMMANDS } from './get-mget.ts';
 import { INSPECTION_COMMANDS } from './inspection.ts';
 import { SCALAR_COMMANDS } from './scalars.ts';
 import { SET_MERGE_COMMANDS } from './set-merge.ts';
-import { splitIntoChunks, textsOf } from './text/chunks.ts';
-import { parseJson } from './text/parse-json.ts';
 
 /** One string with the text. Every Redis with JSON reads it. */
 const TEXT_VERSION = 3;

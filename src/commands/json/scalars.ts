@@ -1,17 +1,17 @@
 import type { Steps } from '../../lib/steps.ts';
-import type { ReplyWriter } from '../../resp/reply-writer.ts';
+import { CommandError } from '../../protocol/resp/command-error.ts';
+import type { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
+import { type Codec, NUMBERS, type Sequence } from '../../types/dataset/compact-list.ts';
+import { type Meter, VALUE_UNITS } from '../../types/dataset/meter.ts';
+import { rootOf } from '../../types/json/text/json-node.ts';
+import { isInt64, type JsonNumber, numberIn, numberText } from '../../types/json/text/numbers.ts';
+import { parseJson } from '../../types/json/text/parse-json.ts';
+import { CLOSE_ARRAY, COMMA, OPEN_ARRAY, startsNumber } from '../../types/json/text/tokens.ts';
 import type { DatasetCommand } from '../core/command.ts';
-import { CommandError } from '../core/command-error.ts';
-import { type Codec, NUMBERS, type Sequence } from '../core/compact-list.ts';
 import { wrongArity } from '../core/errors.ts';
-import { type Meter, VALUE_UNITS } from '../modules/meter.ts';
 import { metered } from '../modules/metered.ts';
 import { eachResult, JSON_WRITE, pathIn, update, updateLengths, wrongKind } from './json-command.ts';
 import { writeScalar } from './json-replies.ts';
-import { rootOf } from './text/json-node.ts';
-import { isInt64, type JsonNumber, numberIn, numberText } from './text/numbers.ts';
-import { parseJson } from './text/parse-json.ts';
-import { CLOSE_ARRAY, COMMA, OPEN_ARRAY, startsNumber } from './text/tokens.ts';
 
 /** As in Redis, the result is a float unless both operands are signed 64-bit integers. */
 type Operation = (a: JsonNumber, b: JsonNumber) => JsonNumber;

@@ -1,24 +1,24 @@
 import type { Steps } from '../../lib/steps.ts';
 import { sum } from '../../lib/sum.ts';
+import { CommandError } from '../../protocol/resp/command-error.ts';
+import { type Codec, CompactList, itemsAt, type Sequence } from '../../types/dataset/compact-list.ts';
+import { VALUE_UNITS } from '../../types/dataset/meter.ts';
+import { requireMemory } from '../../types/dataset/require-memory.ts';
+import { Document } from '../../types/json/document.ts';
+import { newEdits, orderOf, outermost } from '../../types/json/edits.ts';
+import { checkDepth, checkName } from '../../types/json/limits.ts';
+import { mergePatch } from '../../types/json/merge-patch.ts';
+import { select } from '../../types/json/path/select.ts';
+import { isSingular, type Path } from '../../types/json/path/syntax.ts';
+import { counterpartsOf, JsonNode, rootOf } from '../../types/json/text/json-node.ts';
+import { FLOAT_FORMATS, type FloatFormat } from '../../types/json/text/numbers.ts';
+import { type CanonicalJson, parseJson } from '../../types/json/text/parse-json.ts';
+import { COLON, COMMA } from '../../types/json/text/tokens.ts';
 import { keywordIn } from '../core/arguments.ts';
 import type { DatasetCommand } from '../core/command.ts';
-import { CommandError } from '../core/command-error.ts';
-import { type Codec, CompactList, itemsAt, type Sequence } from '../core/compact-list.ts';
 import { SYNTAX_ERROR, wrongArity } from '../core/errors.ts';
-import { requireMemory } from '../core/require-memory.ts';
-import { VALUE_UNITS } from '../modules/meter.ts';
 import { metered } from '../modules/metered.ts';
-import { Document } from './document.ts';
-import { newEdits, orderOf, outermost } from './edits.ts';
 import { JSON_WRITE, pathIn } from './json-command.ts';
-import { checkDepth, checkName } from './limits.ts';
-import { mergePatch } from './merge-patch.ts';
-import { select } from './path/select.ts';
-import { isSingular, type Path } from './path/syntax.ts';
-import { counterpartsOf, JsonNode, rootOf } from './text/json-node.ts';
-import { FLOAT_FORMATS, type FloatFormat } from './text/numbers.ts';
-import { type CanonicalJson, parseJson } from './text/parse-json.ts';
-import { COLON, COMMA } from './text/tokens.ts';
 
 interface SetOptions {
   condition?: 'nx' | 'xx';

@@ -1,9 +1,9 @@
 import { NO_BYTES } from '../../lib/own-bytes.ts';
 import type { Steps } from '../../lib/steps.ts';
-import { beginExpiringHash, EXPIRING_HASH } from '../../rdb/expiring-hashes.ts';
-import { MODULE_VALUE } from '../../rdb/module-values.ts';
-import { Payload } from '../../rdb/payload.ts';
-import { StreamOutput } from '../../rdb/stream-output.ts';
+import { beginExpiringHash, EXPIRING_HASH } from '../../protocol/rdb/expiring-hashes.ts';
+import { MODULE_VALUE } from '../../protocol/rdb/module-values.ts';
+import { Payload } from '../../protocol/rdb/payload.ts';
+import { StreamOutput } from '../../protocol/rdb/stream-output.ts';
 import {
   type CollectionOutput,
   ENCODING,
@@ -14,20 +14,20 @@ import {
   stringOf,
   type TableType,
   tableOutput,
-} from '../../rdb/value-output.ts';
-import { REPLY_COPIES, type ReplyWriter } from '../../resp/reply-writer.ts';
-import { bytesOf } from '../../store/operations/detached-value.ts';
-import type { LiveValue } from '../../store/operations/outcome.ts';
-import { isModuleType, type ModuleTypeName } from '../../store/records/value-type.ts';
-import { type Hash, isExpiring, type SortedSet } from '../core/collections.ts';
+} from '../../protocol/rdb/value-output.ts';
+import { REPLY_COPIES, type ReplyWriter } from '../../protocol/resp/reply-writer.ts';
+import { bytesOf } from '../../storage/operations/detached-value.ts';
+import type { LiveValue } from '../../storage/operations/outcome.ts';
+import { isModuleType, type ModuleTypeName } from '../../storage/records/value-type.ts';
+import { type AnyCollection, type EachElement, visitElements } from '../../types/collections/elements.ts';
+import { type Hash, isExpiring, type SortedSet } from '../../types/collections/interfaces.ts';
+import type { DatasetKeys, LongRead } from '../../types/dataset/dataset-keys.ts';
+import { writeStream } from '../../types/streams/stream-rdb.ts';
 import { FIRST_ARGUMENT, type KeyCommand } from '../core/command.ts';
-import type { DatasetKeys, LongRead } from '../core/dataset-keys.ts';
-import { type AnyCollection, type EachElement, visitElements } from '../core/elements.ts';
 import { MAX_REPLY_BYTES, replyTooLong } from '../core/errors.ts';
 import { encodeModuleValue } from '../modules/module-types.ts';
 import { visitReversed } from '../sorted-sets/sorted-set-command.ts';
 import { openStream } from '../streams/stream-command.ts';
-import { writeStream } from '../streams/stream-rdb.ts';
 import { isDataset } from '../strings/compare-and-set.ts';
 
 const OPEN = { list: 'openList', set: 'openSet', hash: 'openHash', zset: 'openSortedSet' } as const;

@@ -1,6 +1,6 @@
-import { parseInteger } from '../../resp/int64.ts';
-import type { ExpireCondition } from '../../store/operations/mutation.ts';
-import { NEVER } from '../../store/records/record.ts';
+import { parseInteger } from '../../protocol/resp/int64.ts';
+import type { ExpireCondition } from '../../storage/operations/mutation.ts';
+import { NEVER } from '../../storage/records/record.ts';
 import { isKeyword } from '../core/arguments.ts';
 import { FIRST_ARGUMENT, type KeyCommand } from '../core/command.ts';
 import type { KeyCommandContext } from '../core/context.ts';

@@ -1,6 +1,6 @@
-import { isKnownVersion, KNOWN_VERSIONS } from '../../rdb/file-items.ts';
-import type { Payload } from '../../rdb/payload.ts';
-import { CommandError } from '../core/command-error.ts';
+import { isKnownVersion, KNOWN_VERSIONS } from '../../protocol/rdb/file-items.ts';
+import type { Payload } from '../../protocol/rdb/payload.ts';
+import { CommandError } from '../../protocol/resp/command-error.ts';
 
 const NOT_INTACT = 'ERR DUMP payload version or checksum are wrong';
 

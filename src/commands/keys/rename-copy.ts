@@ -1,10 +1,10 @@
-import { DEFAULT_DATABASES } from '../../redis/databases.ts';
+import { DEFAULT_DATABASES } from '../../protocol/redis/databases.ts';
+import { CommandError } from '../../protocol/resp/command-error.ts';
+import { requireMemory, requireString } from '../../types/dataset/require-memory.ts';
 import { isKeyword, NO_SUCH_DATABASE, parseDatabase } from '../core/arguments.ts';
 import { type DatasetCommand, TWO_KEYS } from '../core/command.ts';
-import { CommandError } from '../core/command-error.ts';
 import type { DatabaseAccess } from '../core/context.ts';
 import { SAME_OBJECT, SYNTAX_ERROR } from '../core/errors.ts';
-import { requireMemory, requireString } from '../core/require-memory.ts';
 
 const NO_SUCH_KEY = 'ERR no such key';
 const TWO_KEY_DEFAULTS = {

@@ -1,25 +1,30 @@
 import { NO_BYTES } from '../../lib/own-bytes.ts';
-import { COLLECTION_ENCODINGS, type CollectionEncoding, elementsIn, type RdbElement } from '../../rdb/encodings.ts';
-import { expiringHashEncoding } from '../../rdb/expiring-hashes.ts';
-import { FIRST_VALKEY_VERSION } from '../../rdb/file-items.ts';
-import { MODULE_VALUE } from '../../rdb/module-values.ts';
-import type { Payload } from '../../rdb/payload.ts';
-import { RdbFormatError, StringTooLongError, UnsupportedError } from '../../rdb/rdb-error.ts';
-import { RdbInput } from '../../rdb/rdb-input.ts';
-import { isStream, isStreamOfRedis8, streamParts } from '../../rdb/streams.ts';
-import { NEVER } from '../../store/records/record.ts';
-import { CommandError } from '../core/command-error.ts';
+import {
+  COLLECTION_ENCODINGS,
+  type CollectionEncoding,
+  elementsIn,
+  type RdbElement,
+} from '../../protocol/rdb/encodings.ts';
+import { expiringHashEncoding } from '../../protocol/rdb/expiring-hashes.ts';
+import { FIRST_VALKEY_VERSION } from '../../protocol/rdb/file-items.ts';
+import { MODULE_VALUE } from '../../protocol/rdb/module-values.ts';
+import type { Payload } from '../../protocol/rdb/payload.ts';
+import { RdbFormatError, StringTooLongError, UnsupportedError } from '../../protocol/rdb/rdb-error.ts';
+import { RdbInput } from '../../protocol/rdb/rdb-input.ts';
+import { isStream, isStreamOfRedis8, streamParts } from '../../protocol/rdb/streams.ts';
+import { isRedis88 } from '../../protocol/redis/redis-version.ts';
+import { CommandError } from '../../protocol/resp/command-error.ts';
+import { NEVER } from '../../storage/records/record.ts';
+import { type AnyCollection, elementWriter } from '../../types/collections/elements.ts';
+import type { DatasetKeys } from '../../types/dataset/dataset-keys.ts';
+import { ELEMENT_BYTES, requireMemory, STORED_COPIES } from '../../types/dataset/require-memory.ts';
+import { Stream } from '../../types/streams/stream.ts';
+import { storedBytesOf, streamFiller } from '../../types/streams/stream-rdb.ts';
 import type { KeyCommandContext } from '../core/context.ts';
-import type { DatasetKeys } from '../core/dataset-keys.ts';
-import { type AnyCollection, elementWriter } from '../core/elements.ts';
-import { isRedis88 } from '../core/redis-version.ts';
-import { ELEMENT_BYTES, requireMemory, STORED_COPIES } from '../core/require-memory.ts';
 import { takeInSlices } from '../core/time-slicing.ts';
 import { FIELD_EXPIRY_VERSION } from '../hashes/hexpire-httl.ts';
 import { runMetered } from '../modules/metered.ts';
 import { MODULES_VERSION } from '../modules/module-type.ts';
-import { Stream } from '../streams/stream.ts';
-import { storedBytesOf, streamFiller } from '../streams/stream-rdb.ts';
 import { FORMER_NEWEST_VERSION } from './payload-check.ts';
 import { restoreModuleValue } from './restore-module-value.ts';
 

@@ -1,13 +1,13 @@
 import type { Steps } from '../../lib/steps.ts';
-import { ModuleFields, readModuleTypeId } from '../../rdb/module-values.ts';
-import { RdbFormatError, UnsupportedError } from '../../rdb/rdb-error.ts';
-import type { RdbInput } from '../../rdb/rdb-input.ts';
-import { MAX_STRING_BYTES } from '../../redis/key-name.ts';
-import { NEVER } from '../../store/records/record.ts';
+import { ModuleFields, readModuleTypeId } from '../../protocol/rdb/module-values.ts';
+import { RdbFormatError, UnsupportedError } from '../../protocol/rdb/rdb-error.ts';
+import type { RdbInput } from '../../protocol/rdb/rdb-input.ts';
+import { MAX_STRING_BYTES } from '../../protocol/redis/key-limits.ts';
+import { NEVER } from '../../storage/records/record.ts';
+import type { DatasetKeys } from '../../types/dataset/dataset-keys.ts';
+import type { Meter } from '../../types/dataset/meter.ts';
+import { requireMemory } from '../../types/dataset/require-memory.ts';
 import type { KeyCommandContext } from '../core/context.ts';
-import type { DatasetKeys } from '../core/dataset-keys.ts';
-import { requireMemory } from '../core/require-memory.ts';
-import type { Meter } from '../modules/meter.ts';
 import { moduleTypeFor } from '../modules/module-types.ts';
 
 /**

@@ -1,6 +1,6 @@
-import { NEVER } from '../../store/records/record.ts';
+import { CommandError } from '../../protocol/resp/command-error.ts';
+import { NEVER } from '../../storage/records/record.ts';
 import { integerOf, isKeyword } from '../core/arguments.ts';
-import { CommandError } from '../core/command-error.ts';
 import { SYNTAX_ERROR } from '../core/errors.ts';
 import { expiryAtMs, invalidExpireTime, OUT_OF_RANGE } from '../core/expiry-time.ts';
 

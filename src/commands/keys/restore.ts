@@ -1,11 +1,11 @@
-import { Payload } from '../../rdb/payload.ts';
-import { RdbInput } from '../../rdb/rdb-input.ts';
-import { ENCODING } from '../../rdb/value-output.ts';
+import { Payload } from '../../protocol/rdb/payload.ts';
+import { RdbInput } from '../../protocol/rdb/rdb-input.ts';
+import { ENCODING } from '../../protocol/rdb/value-output.ts';
+import { CommandError, replyingErrors } from '../../protocol/resp/command-error.ts';
+import type { DatasetKeys } from '../../types/dataset/dataset-keys.ts';
+import { requireString } from '../../types/dataset/require-memory.ts';
 import { FIRST_ARGUMENT, type KeyCommand } from '../core/command.ts';
-import { CommandError, replyingErrors } from '../core/command-error.ts';
 import type { KeyCommandContext } from '../core/context.ts';
-import type { DatasetKeys } from '../core/dataset-keys.ts';
-import { requireString } from '../core/require-memory.ts';
 import { isDataset } from '../strings/compare-and-set.ts';
 import { checkPayload } from './payload-check.ts';
 import { rejectCorrupt, restoreCollection } from './restore-collection.ts';

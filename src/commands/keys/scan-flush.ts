@@ -1,6 +1,6 @@
-import { keyspaceWith } from '../../redis/databases.ts';
-import { ReplyWriter } from '../../resp/reply-writer.ts';
-import { END_OF_KEYS, FIRST_POSITION, type KeyPage, type ScanPosition } from '../../store/operations/key-page.ts';
+import { keyspaceWith } from '../../protocol/redis/databases.ts';
+import { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
+import { END_OF_KEYS, FIRST_POSITION, type KeyPage, type ScanPosition } from '../../storage/operations/key-page.ts';
 import { isKeyword, parseName } from '../core/arguments.ts';
 import type { AllKeyspacesCommand, Command, KeyspaceCommand } from '../core/command.ts';
 import type { AnyContext, Unavailable } from '../core/context.ts';

@@ -1,7 +1,7 @@
-import { bytesOf } from '../../store/operations/detached-value.ts';
+import { CommandError } from '../../protocol/resp/command-error.ts';
+import { bytesOf } from '../../storage/operations/detached-value.ts';
+import type { DatasetKeys } from '../../types/dataset/dataset-keys.ts';
 import { integerOf, isKeyword } from '../core/arguments.ts';
-import { CommandError } from '../core/command-error.ts';
-import type { DatasetKeys } from '../core/dataset-keys.ts';
 import { SYNTAX_ERROR } from '../core/errors.ts';
 
 export interface SortOptions {

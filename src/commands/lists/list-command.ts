@@ -1,7 +1,7 @@
+import { CommandError } from '../../protocol/resp/command-error.ts';
+import type { List } from '../../types/collections/interfaces.ts';
 import { isKeyword } from '../core/arguments.ts';
-import type { List } from '../core/collections.ts';
 import { FIRST_ARGUMENT } from '../core/command.ts';
-import { CommandError } from '../core/command-error.ts';
 import { SYNTAX_ERROR } from '../core/errors.ts';
 
 /** Shared by most list commands. */

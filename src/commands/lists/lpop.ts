@@ -1,5 +1,5 @@
+import type { List } from '../../types/collections/interfaces.ts';
 import { integerFrom } from '../core/arguments.ts';
-import type { List } from '../core/collections.ts';
 import { type DatasetCommand, NO_KEYS } from '../core/command.ts';
 import type { DatasetContext } from '../core/context.ts';
 import { wrongArity } from '../core/errors.ts';

@@ -1,11 +1,11 @@
+import { isRedis72 } from '../../protocol/redis/redis-version.ts';
+import { CommandError } from '../../protocol/resp/command-error.ts';
+import type { List } from '../../types/collections/interfaces.ts';
+import { CompactList, NUMBERS } from '../../types/dataset/compact-list.ts';
+import type { DatasetKeys } from '../../types/dataset/dataset-keys.ts';
 import { integerFrom, integerOf, isKeyword } from '../core/arguments.ts';
-import type { List } from '../core/collections.ts';
 import type { DatasetCommand } from '../core/command.ts';
-import { CommandError } from '../core/command-error.ts';
-import { CompactList, NUMBERS } from '../core/compact-list.ts';
-import type { DatasetKeys } from '../core/dataset-keys.ts';
 import { SYNTAX_ERROR } from '../core/errors.ts';
-import { isRedis72 } from '../core/redis-version.ts';
 import { eachInSlices } from '../core/time-slicing.ts';
 import { type End, LIST_DEFAULTS } from './list-command.ts';
 

@@ -1,5 +1,5 @@
+import type { List, Span } from '../../types/collections/interfaces.ts';
 import { integerOf } from '../core/arguments.ts';
-import type { List, Span } from '../core/collections.ts';
 import type { DatasetCommand } from '../core/command.ts';
 import { replyBulk } from '../core/replies.ts';
 import { type ElementLoop, removePositions, runLoop } from '../core/time-slicing.ts';

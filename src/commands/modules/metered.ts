@@ -1,8 +1,8 @@
 import type { Steps } from '../../lib/steps.ts';
-import type { ReplyWriter } from '../../resp/reply-writer.ts';
+import type { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
+import type { DatasetKeys } from '../../types/dataset/dataset-keys.ts';
+import { Meter } from '../../types/dataset/meter.ts';
 import type { DatasetContext } from '../core/context.ts';
-import type { DatasetKeys } from '../core/dataset-keys.ts';
-import { Meter } from './meter.ts';
 
 const UNITS_PER_ELEMENT = 64;
 

@@ -1,8 +1,8 @@
 import type { Steps } from '../../lib/steps.ts';
-import type { ModuleField, ModuleOutput } from '../../rdb/module-values.ts';
-import type { ModuleTypeName } from '../../store/records/value-type.ts';
+import type { ModuleField, ModuleOutput } from '../../protocol/rdb/module-values.ts';
+import type { ModuleTypeName } from '../../storage/records/value-type.ts';
+import type { Meter } from '../../types/dataset/meter.ts';
 import type { Command } from '../core/command.ts';
-import type { Meter } from './meter.ts';
 
 /** The first log version with module types. */
 export const MODULES_VERSION = 5;

@@ -1,5 +1,5 @@
-import { type ModuleTypeId, moduleValueParts } from '../../rdb/module-values.ts';
-import { isModuleType, type ModuleTypeName } from '../../store/records/value-type.ts';
+import { type ModuleTypeId, moduleValueParts } from '../../protocol/rdb/module-values.ts';
+import { isModuleType, type ModuleTypeName } from '../../storage/records/value-type.ts';
 import { BLOOM_TYPE } from '../bloom/bloom-type.ts';
 import type { ReplyData } from '../core/reply-map.ts';
 import { JSON_TYPE } from '../json/json-type.ts';

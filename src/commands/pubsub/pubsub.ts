@@ -1,5 +1,5 @@
-import type { ChannelSpace } from '../../redis/channel-space.ts';
-import type { ReplyWriter } from '../../resp/reply-writer.ts';
+import type { ChannelSpace } from '../../protocol/redis/channel-space.ts';
+import type { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
 import { queryNodes, replyWithTexts } from '../connection/cluster-wide-replies.ts';
 import { type Command, EVERY_ARGUMENT, FIRST_ARGUMENT, type PublisherCommand } from '../core/command.ts';
 import { container } from '../core/container.ts';

@@ -1,4 +1,4 @@
-import { CHANNEL_SPACES, type ChannelSpace } from '../../redis/channel-space.ts';
+import { CHANNEL_SPACES, type ChannelSpace } from '../../protocol/redis/channel-space.ts';
 
 /** What `SUBSCRIBE`, `SSUBSCRIBE` and `PSUBSCRIBE` subscribe to. */
 export const SUBSCRIPTION_KINDS = [...CHANNEL_SPACES, 'pattern'] as const;

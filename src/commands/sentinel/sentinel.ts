@@ -1,4 +1,4 @@
-import type { ReplyWriter } from '../../resp/reply-writer.ts';
+import type { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
 import { truncatedText } from '../core/arguments.ts';
 import { ADMIN_DEFAULTS, type Command, type ConnectionCommand } from '../core/command.ts';
 import { container } from '../core/container.ts';

@@ -1,4 +1,4 @@
-import type { ChannelSpace } from '../../redis/channel-space.ts';
+import type { ChannelSpace } from '../../protocol/redis/channel-space.ts';
 import type { Users } from '../acl/users.ts';
 import type { Connection, TrackingOptions } from '../core/connection.ts';
 import type { Channels, SubscriptionKind } from '../pubsub/subscriptions.ts';

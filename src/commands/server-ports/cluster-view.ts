@@ -1,4 +1,4 @@
-import type { SlotRange } from '../../redis/slots.ts';
+import type { SlotRange } from '../../protocol/redis/slots.ts';
 import type { Connection } from '../core/connection.ts';
 import type { ServerNode } from './cluster.ts';
 

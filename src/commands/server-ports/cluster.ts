@@ -1,6 +1,6 @@
+import type { BusAddress } from '../../lib/ports/outbox.ts';
 import type { InRegion } from '../../lib/region.ts';
 import type { RemoteMember } from '../../lib/remote-regions.ts';
-import type { BusAddress } from '../../ports/outbox.ts';
 
 /** A node of the cluster, as clients see it. */
 export interface ServerNode extends InRegion {

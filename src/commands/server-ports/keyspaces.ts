@@ -1,5 +1,5 @@
-import type { SlotRange } from '../../redis/slots.ts';
-import type { KeyPage, ScanPosition } from '../../store/operations/key-page.ts';
+import type { SlotRange } from '../../protocol/redis/slots.ts';
+import type { KeyPage, ScanPosition } from '../../storage/operations/key-page.ts';
 
 export interface ServerKeyspace {
   /** The numbers of its first and last database. */
@@ -53,7 +53,7 @@ export interface KeyspacesPort {
   sizesIn(db: number, slots: readonly SlotRange[]): readonly DatabaseSize[];
   keysInSlot(db: number, slot: number): number;
   /**
-   * Lists about `limit` live keys from a scan position (`store/operations/key-page.ts`). Calls `done` once, possibly
+   * Lists about `limit` live keys from a scan position (`storage/operations/key-page.ts`). Calls `done` once, possibly
    * later.
    */
   listKeys(

@@ -1,4 +1,4 @@
-import type { SlotRange } from '../../redis/slots.ts';
+import type { SlotRange } from '../../protocol/redis/slots.ts';
 import type { Connection } from '../core/connection.ts';
 
 /** The error prefix of a node that is no voter of a requested keyspace. Another node may accept the request. */

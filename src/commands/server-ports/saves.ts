@@ -1,4 +1,4 @@
-import type { DumpKind } from '../../ports/dump-files.ts';
+import type { DumpKind } from '../../lib/ports/dump-files.ts';
 
 /** The command that a snapshot is written for. A `save` rule counts as `bgsave`, and a shutdown as `save`. */
 export type SaveCause = 'save' | 'bgsave' | 'bgrewriteaof';

@@ -1,4 +1,4 @@
-import type { BackupResult, ReadProgress } from '../../ports/disk.ts';
+import type { BackupResult, ReadProgress } from '../../lib/ports/disk.ts';
 import type { ServerSaves } from './saves.ts';
 
 export interface ServerDisk {

@@ -1,6 +1,6 @@
-import { KEYSPACE_EVENTS, parseEventSelection } from '../../redis/keyspace-event-flags.ts';
-import { REDIS_TUNING } from '../../redis/tuning-settings.ts';
-import { parseInteger } from '../../resp/int64.ts';
+import { KEYSPACE_EVENTS, parseEventSelection } from '../../protocol/redis/keyspace-event-flags.ts';
+import { REDIS_TUNING } from '../../protocol/redis/tuning-settings.ts';
+import { parseInteger } from '../../protocol/resp/int64.ts';
 import { UserRules } from '../acl/user-rules.ts';
 import { DEFAULT_USER } from '../acl/users.ts';
 import type { Connection } from '../core/connection.ts';

@@ -1,8 +1,8 @@
-import { SLOT_COUNT } from '../../redis/slots.ts';
-import { parseInteger } from '../../resp/int64.ts';
+import { SLOT_COUNT } from '../../protocol/redis/slots.ts';
+import { CommandError, replyingErrors } from '../../protocol/resp/command-error.ts';
+import { parseInteger } from '../../protocol/resp/int64.ts';
 import { isKeyword } from '../core/arguments.ts';
 import type { Command, ConnectionCommand } from '../core/command.ts';
-import { CommandError, replyingErrors } from '../core/command-error.ts';
 import { container } from '../core/container.ts';
 import type { CommandContext } from '../core/context.ts';
 import { SYNTAX_ERROR } from '../core/errors.ts';

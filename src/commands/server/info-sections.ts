@@ -1,9 +1,9 @@
 import { quantileMicros } from '../../lib/histogram.ts';
 import { regionOf } from '../../lib/region.ts';
 import { type RemoteRegion, remoteRegionsOf } from '../../lib/remote-regions.ts';
+import { REDIS_VERSION, redisMode } from '../../protocol/redis/redis-version.ts';
 import { replicationOffsets } from '../cluster/slot-map.ts';
 import type { Connection } from '../core/connection.ts';
-import { REDIS_VERSION, redisMode } from '../core/redis-version.ts';
 import type { Server } from '../core/server.ts';
 import { MODULE_INFO } from '../modules/module-types.ts';
 import type { ClusterEndpoint } from '../server-ports/cluster-view.ts';

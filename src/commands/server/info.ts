@@ -1,7 +1,7 @@
+import { redisVersionIn } from '../../protocol/redis/redis-version.ts';
 import { isKeyword } from '../core/arguments.ts';
 import type { Command } from '../core/command.ts';
 import type { DatasetContext } from '../core/context.ts';
-import { redisVersionIn } from '../core/redis-version.ts';
 import { INFO_SECTIONS } from './info-sections.ts';
 
 /** The fields that are the same on all replicas. Changing one requires a new log version. */

@@ -1,6 +1,6 @@
 import { type Histogram, upperMicrosOf } from '../../lib/histogram.ts';
 import { milliseconds } from '../../lib/milliseconds.ts';
-import type { ReplyWriter } from '../../resp/reply-writer.ts';
+import type { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
 import { parseName } from '../core/arguments.ts';
 import { ADMIN_DEFAULTS, type Command, type ConnectionCommand } from '../core/command.ts';
 import { container } from '../core/container.ts';

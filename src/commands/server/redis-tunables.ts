@@ -1,4 +1,4 @@
-import { type NumberRange, REDIS_TUNING, RUNTIME_NUMBERS } from '../../redis/tuning-settings.ts';
+import { type NumberRange, REDIS_TUNING, RUNTIME_NUMBERS } from '../../protocol/redis/tuning-settings.ts';
 import type { ClientsPort } from '../server-ports/clients.ts';
 import type { ScriptsPort } from '../server-ports/scripts.ts';
 import type { SettingsPort } from '../server-ports/settings.ts';

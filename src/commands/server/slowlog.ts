@@ -1,4 +1,4 @@
-import { parseInteger } from '../../resp/int64.ts';
+import { parseInteger } from '../../protocol/resp/int64.ts';
 import type { Command, ConnectionCommand } from '../core/command.ts';
 import { container } from '../core/container.ts';
 import type { CommandContext } from '../core/context.ts';

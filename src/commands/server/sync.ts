@@ -1,6 +1,6 @@
 // The part of Redis's replication protocol that `redis-cli --rdb` uses: a snapshot without the stream of writes.
 
-import { databasesIn, keyspaceWith } from '../../redis/databases.ts';
+import { databasesIn, keyspaceWith } from '../../protocol/redis/databases.ts';
 import { ADMIN_DEFAULTS, type Command, type ConnectionCommand } from '../core/command.ts';
 import type { Connection } from '../core/connection.ts';
 import { NOT_AN_INTEGER, quote, SYNTAX_ERROR } from '../core/errors.ts';

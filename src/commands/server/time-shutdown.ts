@@ -1,10 +1,10 @@
-import { parseInteger } from '../../resp/int64.ts';
+import { REDIS_VERSION } from '../../protocol/redis/redis-version.ts';
+import { parseInteger } from '../../protocol/resp/int64.ts';
 import { replicationOffsets } from '../cluster/slot-map.ts';
 import { isKeyword } from '../core/arguments.ts';
 import type { Command, PlainCommand } from '../core/command.ts';
 import type { CommandContext } from '../core/context.ts';
 import { NOT_AN_INTEGER, SYNTAX_ERROR } from '../core/errors.ts';
-import { REDIS_VERSION } from '../core/redis-version.ts';
 import { writeData } from '../core/reply-map.ts';
 import type { ProcessPort } from '../server-ports/process.ts';
 import type { StoragePort } from '../server-ports/storage.ts';

@@ -1,5 +1,5 @@
-import { parseInteger } from '../../resp/int64.ts';
-import type { ReplyWriter } from '../../resp/reply-writer.ts';
+import { parseInteger } from '../../protocol/resp/int64.ts';
+import type { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
 import { parseTimeout } from '../connection/client-pause.ts';
 import { replyWithSum } from '../connection/cluster-wide-replies.ts';
 import type { Command, ConnectionCommand } from '../core/command.ts';

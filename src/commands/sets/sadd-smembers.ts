@@ -1,4 +1,4 @@
-import type { MemberSet } from '../core/collections.ts';
+import type { MemberSet } from '../../types/collections/interfaces.ts';
 import { type Command, type DatasetCommand, FIRST_ARGUMENT, TWO_KEYS } from '../core/command.ts';
 import { deleteArguments, replyBoolean, replyForEach } from '../core/replies.ts';
 import { scanCollection } from '../core/scan-options.ts';

@@ -1,7 +1,7 @@
-import type { ReplyWriter } from '../../resp/reply-writer.ts';
-import type { MemberSet } from '../core/collections.ts';
-import type { DatasetKeys } from '../core/dataset-keys.ts';
-import { ELEMENT_BYTES, STORED_COPIES } from '../core/require-memory.ts';
+import type { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
+import type { MemberSet } from '../../types/collections/interfaces.ts';
+import type { DatasetKeys } from '../../types/dataset/dataset-keys.ts';
+import { ELEMENT_BYTES, STORED_COPIES } from '../../types/dataset/require-memory.ts';
 
 /** The part of a set that a selection needs. Slices are visited in order. */
 type Visited = Pick<MemberSet, 'size' | 'visit'>;

@@ -1,11 +1,11 @@
-import { parseInteger } from '../../resp/int64.ts';
+import { parseInteger } from '../../protocol/resp/int64.ts';
+import type { MemberSet } from '../../types/collections/interfaces.ts';
+import type { DatasetKeys } from '../../types/dataset/dataset-keys.ts';
+import { OPEN_KEY_BYTES } from '../../types/dataset/require-memory.ts';
 import { isKeyword } from '../core/arguments.ts';
-import type { MemberSet } from '../core/collections.ts';
 import { type DatasetCommand, EVERY_ARGUMENT, NO_KEYS } from '../core/command.ts';
 import type { DatasetContext } from '../core/context.ts';
-import type { DatasetKeys } from '../core/dataset-keys.ts';
 import { SYNTAX_ERROR } from '../core/errors.ts';
-import { OPEN_KEY_BYTES } from '../core/require-memory.ts';
 import { eachInSlices } from '../core/time-slicing.ts';
 import { SET_DEFAULTS } from './sadd-smembers.ts';
 import { addSelection, allOf, replyMembers, replySelection, replySize, type Selection } from './set-selection.ts';

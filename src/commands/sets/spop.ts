@@ -1,11 +1,11 @@
-import { parseInteger } from '../../resp/int64.ts';
-import { REPLY_COPIES } from '../../resp/reply-writer.ts';
-import type { MemberSet } from '../core/collections.ts';
+import { parseInteger } from '../../protocol/resp/int64.ts';
+import { REPLY_COPIES } from '../../protocol/resp/reply-writer.ts';
+import type { MemberSet } from '../../types/collections/interfaces.ts';
+import { ELEMENT_BYTES } from '../../types/dataset/require-memory.ts';
 import type { DatasetCommand } from '../core/command.ts';
 import type { DatasetContext } from '../core/context.ts';
 import { SYNTAX_ERROR } from '../core/errors.ts';
 import { parseRandomCount, visitRandom } from '../core/random-elements.ts';
-import { ELEMENT_BYTES } from '../core/require-memory.ts';
 import { eachInSlices } from '../core/time-slicing.ts';
 import { SET_DEFAULTS } from './sadd-smembers.ts';
 import { replyMembers } from './set-selection.ts';

@@ -1,4 +1,4 @@
-import type { DatasetKeys } from '../core/dataset-keys.ts';
+import type { DatasetKeys } from '../../types/dataset/dataset-keys.ts';
 import { ScoredMembers } from './scored-members.ts';
 
 /** `ScoredMembers` with a chained hash table outside the heap. A link is an index plus 1, or 0 at the end of a chain. */

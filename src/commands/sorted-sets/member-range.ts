@@ -1,9 +1,9 @@
-import { parseDouble, parseShortDecimal } from '../../redis/parse-double.ts';
-import { MINUS, PLUS } from '../../resp/ascii.ts';
-import { parseInteger } from '../../resp/int64.ts';
+import { parseDouble, parseShortDecimal } from '../../protocol/redis/parse-double.ts';
+import { MINUS, PLUS } from '../../protocol/resp/ascii.ts';
+import { CommandError } from '../../protocol/resp/command-error.ts';
+import { parseInteger } from '../../protocol/resp/int64.ts';
+import type { SortedSet, Span } from '../../types/collections/interfaces.ts';
 import { integerOf, textOf } from '../core/arguments.ts';
-import type { SortedSet, Span } from '../core/collections.ts';
-import { CommandError } from '../core/command-error.ts';
 
 /** Resolves a range to positions. */
 export type MemberRange = (members: SortedSet) => Span;

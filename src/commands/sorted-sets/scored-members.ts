@@ -1,9 +1,9 @@
-import { CommandError } from '../core/command-error.ts';
-import type { CommandMemory } from '../core/command-memory.ts';
+import { CommandError } from '../../protocol/resp/command-error.ts';
+import type { CommandMemory } from '../../types/dataset/command-memory.ts';
+import { ELEMENT_BYTES, requireMemory } from '../../types/dataset/require-memory.ts';
 import type { DatasetContext } from '../core/context.ts';
 import { MAX_REPLY_BYTES, replyTooLong } from '../core/errors.ts';
 import { sortInSlices } from '../core/incremental-sort.ts';
-import { ELEMENT_BYTES, requireMemory } from '../core/require-memory.ts';
 import { eachInSlices } from '../core/time-slicing.ts';
 import { ValueCopies } from '../core/value-copies.ts';
 import { beginMembers, writeMember } from './sorted-set-command.ts';

@@ -1,4 +1,4 @@
-import type { DatasetKeys } from '../core/dataset-keys.ts';
+import type { DatasetKeys } from '../../types/dataset/dataset-keys.ts';
 import { DistinctMembers } from './distinct-members.ts';
 import { ScoredMembers } from './scored-members.ts';
 import type { Aggregate, SetQuery, WeightedSet } from './weighted-sets.ts';

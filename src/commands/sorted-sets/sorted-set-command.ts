@@ -1,10 +1,10 @@
-import { printfG } from '../../redis/printf-g.ts';
-import type { ReplyWriter } from '../../resp/reply-writer.ts';
-import type { SortedSet, Span } from '../core/collections.ts';
+import { printfG } from '../../protocol/redis/printf-g.ts';
+import { isRedis72 } from '../../protocol/redis/redis-version.ts';
+import type { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
+import type { SortedSet, Span } from '../../types/collections/interfaces.ts';
+import type { DatasetKeys } from '../../types/dataset/dataset-keys.ts';
 import { FIRST_ARGUMENT } from '../core/command.ts';
 import type { DatasetContext } from '../core/context.ts';
-import type { DatasetKeys } from '../core/dataset-keys.ts';
-import { isRedis72 } from '../core/redis-version.ts';
 
 /** Shared by the sorted set commands. */
 export const SORTED_SET_DEFAULTS = {

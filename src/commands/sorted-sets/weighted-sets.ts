@@ -1,10 +1,10 @@
+import { isRedis88 } from '../../protocol/redis/redis-version.ts';
+import { CommandError } from '../../protocol/resp/command-error.ts';
+import type { MemberSet, SortedSet } from '../../types/collections/interfaces.ts';
+import type { DatasetKeys } from '../../types/dataset/dataset-keys.ts';
+import { OPEN_KEY_BYTES } from '../../types/dataset/require-memory.ts';
 import { integerFrom, integerOf, isKeyword } from '../core/arguments.ts';
-import type { MemberSet, SortedSet } from '../core/collections.ts';
-import { CommandError } from '../core/command-error.ts';
-import type { DatasetKeys } from '../core/dataset-keys.ts';
 import { SYNTAX_ERROR } from '../core/errors.ts';
-import { isRedis88 } from '../core/redis-version.ts';
-import { OPEN_KEY_BYTES } from '../core/require-memory.ts';
 import { parseScore } from './member-range.ts';
 
 /** One input of `ZUNION`, `ZINTER` or `ZDIFF`. */

@@ -1,7 +1,7 @@
+import { CommandError } from '../../protocol/resp/command-error.ts';
+import type { SortedSet } from '../../types/collections/interfaces.ts';
 import { keywordIn } from '../core/arguments.ts';
-import type { SortedSet } from '../core/collections.ts';
 import type { DatasetCommand } from '../core/command.ts';
-import { CommandError } from '../core/command-error.ts';
 import type { DatasetContext } from '../core/context.ts';
 import { NOT_A_FLOAT, SYNTAX_ERROR } from '../core/errors.ts';
 import { type ElementLoop, runLoop } from '../core/time-slicing.ts';

@@ -1,11 +1,11 @@
+import { CommandError } from '../../protocol/resp/command-error.ts';
+import type { SortedSet } from '../../types/collections/interfaces.ts';
+import { requireReply } from '../../types/dataset/require-memory.ts';
 import { integerFrom, isKeyword } from '../core/arguments.ts';
-import type { SortedSet } from '../core/collections.ts';
 import { type DatasetCommand, NO_KEYS } from '../core/command.ts';
-import { CommandError } from '../core/command-error.ts';
 import type { DatasetContext } from '../core/context.ts';
 import { SYNTAX_ERROR } from '../core/errors.ts';
 import { findFirst, type MultiplePop, parseMultiplePop } from '../core/multiple-pop.ts';
-import { requireReply } from '../core/require-memory.ts';
 import { beginMembers, SORTED_SET_DEFAULTS, visitReversed, writeMember, writeScore } from './sorted-set-command.ts';
 
 function popCommand(name: string, isMax: boolean): DatasetCommand {

@@ -1,9 +1,9 @@
-import { compactScore } from '../../rdb/value-output.ts';
-import { printfG } from '../../redis/printf-g.ts';
-import { shortestDouble } from '../../redis/shortest-double.ts';
+import { compactScore } from '../../protocol/rdb/value-output.ts';
+import { printfG } from '../../protocol/redis/printf-g.ts';
+import { isRedis72 } from '../../protocol/redis/redis-version.ts';
+import { shortestDouble } from '../../protocol/redis/shortest-double.ts';
 import type { DatasetCommand } from '../core/command.ts';
 import { parseRandomPairs, visitRandom } from '../core/random-elements.ts';
-import { isRedis72 } from '../core/redis-version.ts';
 import { scanCollection } from '../core/scan-options.ts';
 import { beginMembers, SORTED_SET_DEFAULTS, writeMember } from './sorted-set-command.ts';
 

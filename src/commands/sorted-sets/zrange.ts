@@ -1,6 +1,6 @@
+import { CommandError } from '../../protocol/resp/command-error.ts';
 import { integerOf, isKeyword } from '../core/arguments.ts';
 import { type DatasetCommand, TWO_KEYS } from '../core/command.ts';
-import { CommandError } from '../core/command-error.ts';
 import type { DatasetContext } from '../core/context.ts';
 import { SYNTAX_ERROR } from '../core/errors.ts';
 import { removePositions } from '../core/time-slicing.ts';

@@ -1,4 +1,4 @@
-import { parseInteger } from '../../resp/int64.ts';
+import { parseInteger } from '../../protocol/resp/int64.ts';
 import { isKeyword } from '../core/arguments.ts';
 import { type DatasetCommand, NO_KEYS } from '../core/command.ts';
 import { countCommon, difference, intersection, type SetOperation, union } from './set-operations.ts';

@@ -1,9 +1,9 @@
+import { isRedis72, isRedis88 } from '../../protocol/redis/redis-version.ts';
+import { CommandError } from '../../protocol/resp/command-error.ts';
+import type { DatasetKeys } from '../../types/dataset/dataset-keys.ts';
 import { parseTimeout } from '../connection/client-pause.ts';
 import { integerOf, isKeyword } from '../core/arguments.ts';
-import { CommandError } from '../core/command-error.ts';
-import type { DatasetKeys } from '../core/dataset-keys.ts';
 import { SYNTAX_ERROR } from '../core/errors.ts';
-import { isRedis72, isRedis88 } from '../core/redis-version.ts';
 
 /** The arguments of `XREAD` and `XREADGROUP`. */
 export interface ReadOptions {

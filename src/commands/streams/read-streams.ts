@@ -1,17 +1,18 @@
 import type { Steps } from '../../lib/steps.ts';
-import { DOLLAR, PLUS } from '../../resp/ascii.ts';
-import type { ReplyWriter } from '../../resp/reply-writer.ts';
+import { isRedis72, isRedis88 } from '../../protocol/redis/redis-version.ts';
+import { DOLLAR, PLUS } from '../../protocol/resp/ascii.ts';
+import { CommandError } from '../../protocol/resp/command-error.ts';
+import type { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
+import { CompactList, type Sequence } from '../../types/dataset/compact-list.ts';
+import { OPEN_KEY_BYTES, type PlannedReply, requireReply } from '../../types/dataset/require-memory.ts';
+import type { Consumer, ConsumerGroup } from '../../types/streams/consumer-group.ts';
+import { afterDelivery } from '../../types/streams/read-counter.ts';
+import type { Entry, Stream } from '../../types/streams/stream.ts';
+import { LAST_ID, parseId, STREAM_IDS, type StreamId } from '../../types/streams/stream-id.ts';
 import { isSymbol } from '../core/arguments.ts';
-import { CommandError } from '../core/command-error.ts';
-import { CompactList, type Sequence } from '../core/compact-list.ts';
 import type { DatasetContext } from '../core/context.ts';
-import { isRedis72, isRedis88 } from '../core/redis-version.ts';
-import { OPEN_KEY_BYTES, type PlannedReply, requireReply } from '../core/require-memory.ts';
 import { eachInSlices } from '../core/time-slicing.ts';
-import type { Consumer, ConsumerGroup } from './consumer-group.ts';
-import { afterDelivery } from './read-counter.ts';
 import type { ReadOptions } from './read-options.ts';
-import type { Entry, Stream } from './stream.ts';
 import {
   nextDeliveries,
   openStream,
@@ -21,7 +22,6 @@ import {
   writeEntryOf,
   writeId,
 } from './stream-command.ts';
-import { LAST_ID, parseId, STREAM_IDS, type StreamId } from './stream-id.ts';
 
 export const GREATER = 0x3e;
 

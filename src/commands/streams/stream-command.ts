@@ -1,15 +1,10 @@
-import { MAX_INT64 } from '../../resp/int64.ts';
-import type { ReplyWriter } from '../../resp/reply-writer.ts';
-import { maxTextBytesIn } from '../core/arguments.ts';
-import { FIRST_ARGUMENT } from '../core/command.ts';
-import { CommandError } from '../core/command-error.ts';
-import type { DatasetContext } from '../core/context.ts';
-import type { DatasetKeys } from '../core/dataset-keys.ts';
-import { echo } from '../core/errors.ts';
-import { isRedis72, isRedis88, REDIS_88_VERSION } from '../core/redis-version.ts';
-import { eachInSlices } from '../core/time-slicing.ts';
-import type { Consumer, ConsumerGroup } from './consumer-group.ts';
-import { type Entry, Stream } from './stream.ts';
+import { isRedis72, isRedis88, REDIS_88_VERSION } from '../../protocol/redis/redis-version.ts';
+import { CommandError } from '../../protocol/resp/command-error.ts';
+import { MAX_INT64 } from '../../protocol/resp/int64.ts';
+import type { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
+import type { DatasetKeys } from '../../types/dataset/dataset-keys.ts';
+import type { Consumer, ConsumerGroup } from '../../types/streams/consumer-group.ts';
+import { type Entry, Stream } from '../../types/streams/stream.ts';
 import {
   FIRST_ID,
   LAST_ID,
@@ -18,8 +13,13 @@ import {
   parseIdOrEnd,
   type StreamId,
   textOfId,
-} from './stream-id.ts';
-import { activeMsOf, damagedEntry, NEVER_ACTIVE } from './stream-values.ts';
+} from '../../types/streams/stream-id.ts';
+import { activeMsOf, damagedEntry, NEVER_ACTIVE } from '../../types/streams/stream-values.ts';
+import { maxTextBytesIn } from '../core/arguments.ts';
+import { FIRST_ARGUMENT } from '../core/command.ts';
+import type { DatasetContext } from '../core/context.ts';
+import { echo } from '../core/errors.ts';
+import { eachInSlices } from '../core/time-slicing.ts';
 
 /** Shared by the stream commands. */
 export const STREAM_DEFAULTS = { scope: 'dataset', keys: FIRST_ARGUMENT, group: 'stream', logVersion: 2 } as const;

@@ -1,10 +1,10 @@
+import { isRedis88 } from '../../protocol/redis/redis-version.ts';
+import { CommandError } from '../../protocol/resp/command-error.ts';
+import { REFERENCE_POLICIES, type ReferencePolicy } from '../../types/streams/references.ts';
+import { NODE_ENTRIES } from '../../types/streams/stream.ts';
+import { parseId, type StreamId } from '../../types/streams/stream-id.ts';
 import { integerOf, isKeyword, keywordIn } from '../core/arguments.ts';
-import { CommandError } from '../core/command-error.ts';
 import { SYNTAX_ERROR } from '../core/errors.ts';
-import { isRedis88 } from '../core/redis-version.ts';
-import { REFERENCE_POLICIES, type ReferencePolicy } from './references.ts';
-import { NODE_ENTRIES } from './stream.ts';
-import { parseId, type StreamId } from './stream-id.ts';
 
 /** The trimming strategy of `XADD` and `XTRIM`. */
 export interface Trim {

@@ -1,10 +1,10 @@
 import type { Steps } from '../../lib/steps.ts';
-import type { DatasetKeys } from '../core/dataset-keys.ts';
-import { isRedis88 } from '../core/redis-version.ts';
+import { isRedis88 } from '../../protocol/redis/redis-version.ts';
+import type { DatasetKeys } from '../../types/dataset/dataset-keys.ts';
+import type { ConsumerGroup } from '../../types/streams/consumer-group.ts';
+import { prepareRemoval } from '../../types/streams/references.ts';
+import { NODE_ENTRIES, type Stream } from '../../types/streams/stream.ts';
 import { stepInSlices } from '../core/time-slicing.ts';
-import type { ConsumerGroup } from './consumer-group.ts';
-import { prepareRemoval } from './references.ts';
-import { NODE_ENTRIES, type Stream } from './stream.ts';
 import type { Trim } from './trim-options.ts';
 
 /** Removes the oldest entries, time-sliced. @param done gets their number. */

@@ -1,17 +1,19 @@
+import { isRedis72 } from '../../protocol/redis/redis-version.ts';
+import { CommandError } from '../../protocol/resp/command-error.ts';
+import { UNLIMITED_MEMORY } from '../../types/dataset/command-memory.ts';
+import { CompactList } from '../../types/dataset/compact-list.ts';
+import type { DatasetKeys } from '../../types/dataset/dataset-keys.ts';
+import { requireReply } from '../../types/dataset/require-memory.ts';
+import type { ConsumerGroup } from '../../types/streams/consumer-group.ts';
+import { ID_REPLY_BYTES, type Stream } from '../../types/streams/stream.ts';
+import { FIRST_ID, parseId, STREAM_IDS, type StreamId } from '../../types/streams/stream-id.ts';
+import { isIdleFor } from '../../types/streams/stream-values.ts';
 import { integerFrom, integerOf, isKeyword } from '../core/arguments.ts';
 import type { DatasetCommand } from '../core/command.ts';
-import { CommandError } from '../core/command-error.ts';
-import { UNLIMITED_MEMORY } from '../core/command-memory.ts';
-import { CompactList } from '../core/compact-list.ts';
 import type { DatasetContext } from '../core/context.ts';
-import type { DatasetKeys } from '../core/dataset-keys.ts';
 import { SYNTAX_ERROR } from '../core/errors.ts';
-import { isRedis72 } from '../core/redis-version.ts';
 import { replyCount } from '../core/replies.ts';
-import { requireReply } from '../core/require-memory.ts';
 import { eachInSlices } from '../core/time-slicing.ts';
-import type { ConsumerGroup } from './consumer-group.ts';
-import { ID_REPLY_BYTES, type Stream } from './stream.ts';
 import {
   nextDeliveries,
   openStream,
@@ -24,8 +26,6 @@ import {
   writeEntryOf,
   writeId,
 } from './stream-command.ts';
-import { FIRST_ID, parseId, STREAM_IDS, type StreamId } from './stream-id.ts';
-import { isIdleFor } from './stream-values.ts';
 
 const XACK: DatasetCommand = {
   ...STREAM_DEFAULTS,

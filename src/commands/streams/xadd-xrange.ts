@@ -1,14 +1,15 @@
-import { STAR } from '../../resp/ascii.ts';
+import { isRedis72 } from '../../protocol/redis/redis-version.ts';
+import { STAR } from '../../protocol/resp/ascii.ts';
+import { CommandError } from '../../protocol/resp/command-error.ts';
+import { contentHash } from '../../types/streams/content-hash.ts';
+import type { Entry, Stream } from '../../types/streams/stream.ts';
+import { idAt, LAST_ID, lastOfMillisecond, parseId, parseNewId, type StreamId } from '../../types/streams/stream-id.ts';
 import { integerOf, isKeyword, isSymbol } from '../core/arguments.ts';
 import type { DatasetCommand } from '../core/command.ts';
-import { CommandError } from '../core/command-error.ts';
 import type { DatasetContext } from '../core/context.ts';
 import { SYNTAX_ERROR, wrongArity } from '../core/errors.ts';
-import { isRedis72 } from '../core/redis-version.ts';
 import { replyCount } from '../core/replies.ts';
 import { stepInSlices } from '../core/time-slicing.ts';
-import { contentHash } from './content-hash.ts';
-import type { Entry, Stream } from './stream.ts';
 import {
   openStream,
   parseIdRange,
@@ -18,7 +19,6 @@ import {
   writeEntry,
   writeId,
 } from './stream-command.ts';
-import { idAt, LAST_ID, lastOfMillisecond, parseId, parseNewId, type StreamId } from './stream-id.ts';
 import { trimStream } from './trim.ts';
 import { parseTrimOptions, type TrimOptions } from './trim-options.ts';
 

@@ -1,10 +1,10 @@
-import { MAX_IDEMPOTENCY } from '../../rdb/streams.ts';
+import { MAX_IDEMPOTENCY } from '../../protocol/rdb/streams.ts';
+import { CommandError } from '../../protocol/resp/command-error.ts';
+import { idAt, parseId } from '../../types/streams/stream-id.ts';
 import { integerOf, isKeyword } from '../core/arguments.ts';
 import type { DatasetCommand } from '../core/command.ts';
-import { CommandError } from '../core/command-error.ts';
 import { SYNTAX_ERROR } from '../core/errors.ts';
 import { openStream, REDIS_88_DEFAULTS } from './stream-command.ts';
-import { idAt, parseId } from './stream-id.ts';
 
 const NO_KEY = 'ERR no such key';
 

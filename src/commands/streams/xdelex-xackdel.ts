@@ -1,15 +1,15 @@
 import type { Steps } from '../../lib/steps.ts';
+import { CommandError } from '../../protocol/resp/command-error.ts';
+import type { ConsumerGroup } from '../../types/streams/consumer-group.ts';
+import { prepareRemoval, REFERENCE_POLICIES, type ReferencePolicy } from '../../types/streams/references.ts';
+import type { Stream } from '../../types/streams/stream.ts';
+import type { StreamId } from '../../types/streams/stream-id.ts';
 import { integerFrom, isKeyword, keywordIn } from '../core/arguments.ts';
 import type { DatasetCommand } from '../core/command.ts';
-import { CommandError } from '../core/command-error.ts';
 import type { DatasetContext } from '../core/context.ts';
 import { SYNTAX_ERROR } from '../core/errors.ts';
 import { eachInSlices, stepInSlices } from '../core/time-slicing.ts';
-import type { ConsumerGroup } from './consumer-group.ts';
-import { prepareRemoval, REFERENCE_POLICIES, type ReferencePolicy } from './references.ts';
-import type { Stream } from './stream.ts';
 import { openStream, parseIds, REDIS_88_DEFAULTS } from './stream-command.ts';
-import type { StreamId } from './stream-id.ts';
 
 /** The reply for each ID. */
 const NOT_FOUND = -1;

@@ -1,18 +1,18 @@
-import { DOLLAR } from '../../resp/ascii.ts';
+import { isRedis72 } from '../../protocol/redis/redis-version.ts';
+import { DOLLAR } from '../../protocol/resp/ascii.ts';
+import { CommandError } from '../../protocol/resp/command-error.ts';
+import type { DatasetKeys } from '../../types/dataset/dataset-keys.ts';
+import type { ConsumerGroup } from '../../types/streams/consumer-group.ts';
+import type { Stream } from '../../types/streams/stream.ts';
+import { parseId, parseIdOrEnd } from '../../types/streams/stream-id.ts';
+import { NEVER_ACTIVE, UNKNOWN } from '../../types/streams/stream-values.ts';
 import { integerOf, isKeyword, isSymbol } from '../core/arguments.ts';
 import { type DatasetCommand, SECOND_ARGUMENT } from '../core/command.ts';
-import { CommandError } from '../core/command-error.ts';
 import { container } from '../core/container.ts';
 import type { DatasetContext } from '../core/context.ts';
-import type { DatasetKeys } from '../core/dataset-keys.ts';
 import { wrongSubcommandCall } from '../core/errors.ts';
-import { isRedis72 } from '../core/redis-version.ts';
 import { replyBoolean } from '../core/replies.ts';
-import type { ConsumerGroup } from './consumer-group.ts';
-import type { Stream } from './stream.ts';
 import { openStream, quoteIn, STREAM_DEFAULTS } from './stream-command.ts';
-import { parseId, parseIdOrEnd } from './stream-id.ts';
-import { NEVER_ACTIVE, UNKNOWN } from './stream-values.ts';
 
 const GROUP_DEFAULTS = { ...STREAM_DEFAULTS, keys: SECOND_ARGUMENT, flags: ['write'] } as const;
 

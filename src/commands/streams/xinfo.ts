@@ -1,18 +1,18 @@
 import type { Steps } from '../../lib/steps.ts';
-import type { ReplyWriter } from '../../resp/reply-writer.ts';
+import { isRedis72 } from '../../protocol/redis/redis-version.ts';
+import type { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
+import type { Consumer, ConsumerGroup } from '../../types/streams/consumer-group.ts';
+import { lagOf } from '../../types/streams/read-counter.ts';
+import { NODE_ENTRIES, type Stream } from '../../types/streams/stream.ts';
+import { FIRST_ID, textOfId } from '../../types/streams/stream-id.ts';
+import { activeMsOf, NEVER_ACTIVE, UNKNOWN } from '../../types/streams/stream-values.ts';
 import { integerOf, isKeyword } from '../core/arguments.ts';
 import { type DatasetCommand, SECOND_ARGUMENT } from '../core/command.ts';
 import { container } from '../core/container.ts';
 import { wrongSubcommandCall } from '../core/errors.ts';
-import { isRedis72 } from '../core/redis-version.ts';
 import { type ReplyFields, writeData, writeFields } from '../core/reply-map.ts';
 import { eachInSlices, stepInSlices, takeInSlices } from '../core/time-slicing.ts';
-import type { Consumer, ConsumerGroup } from './consumer-group.ts';
-import { lagOf } from './read-counter.ts';
-import { NODE_ENTRIES, type Stream } from './stream.ts';
 import { openStream, STREAM_DEFAULTS, writeEntry } from './stream-command.ts';
-import { FIRST_ID, textOfId } from './stream-id.ts';
-import { activeMsOf, NEVER_ACTIVE, UNKNOWN } from './stream-values.ts';
 import { refuseNamedGroup } from './xgroup.ts';
 
 const INFO_DEFAULTS = {

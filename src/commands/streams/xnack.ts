@@ -1,13 +1,13 @@
-import { MAX_INT64 } from '../../resp/int64.ts';
+import { CommandError } from '../../protocol/resp/command-error.ts';
+import { MAX_INT64 } from '../../protocol/resp/int64.ts';
+import type { StreamId } from '../../types/streams/stream-id.ts';
+import { RELEASED } from '../../types/streams/stream-values.ts';
 import { integerFrom, integerOf, isKeyword, keywordIn } from '../core/arguments.ts';
 import type { DatasetCommand } from '../core/command.ts';
-import { CommandError } from '../core/command-error.ts';
 import { quote } from '../core/errors.ts';
 import { replyCount } from '../core/replies.ts';
 import { stepInSlices } from '../core/time-slicing.ts';
 import { openStream, parseIds, REDIS_88_DEFAULTS, refuseGroup } from './stream-command.ts';
-import type { StreamId } from './stream-id.ts';
-import { RELEASED } from './stream-values.ts';
 
 /** How each mode changes the delivery count. */
 const MODES = {

@@ -1,16 +1,16 @@
+import { CommandError } from '../../protocol/resp/command-error.ts';
+import { CompactList } from '../../types/dataset/compact-list.ts';
+import type { ConsumerGroup } from '../../types/streams/consumer-group.ts';
+import { CONSUMERS } from '../../types/streams/consumer-group.ts';
+import { LAST_ID, STREAM_IDS, textOfId } from '../../types/streams/stream-id.ts';
+import { isIdleFor, RELEASED } from '../../types/streams/stream-values.ts';
 import { integerOf, isKeyword } from '../core/arguments.ts';
 import type { DatasetCommand } from '../core/command.ts';
-import { CommandError } from '../core/command-error.ts';
-import { CompactList } from '../core/compact-list.ts';
 import type { DatasetContext } from '../core/context.ts';
 import { SYNTAX_ERROR } from '../core/errors.ts';
 import { writeData } from '../core/reply-map.ts';
 import { eachInSlices } from '../core/time-slicing.ts';
-import type { ConsumerGroup } from './consumer-group.ts';
-import { CONSUMERS } from './consumer-group.ts';
 import { type IdRange, openStream, parseIdRange, refuseGroup, STREAM_DEFAULTS, writeId } from './stream-command.ts';
-import { LAST_ID, STREAM_IDS, textOfId } from './stream-id.ts';
-import { isIdleFor, RELEASED } from './stream-values.ts';
 
 const XPENDING: DatasetCommand = {
   ...STREAM_DEFAULTS,

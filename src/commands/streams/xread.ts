@@ -1,15 +1,15 @@
 import { sha1Hex } from '../../lib/sha.ts';
-import { DOLLAR, PLUS } from '../../resp/ascii.ts';
+import { DOLLAR, PLUS } from '../../protocol/resp/ascii.ts';
+import { CommandError } from '../../protocol/resp/command-error.ts';
+import type { DatasetKeys } from '../../types/dataset/dataset-keys.ts';
+import { FIRST_ID, LAST_ID, parseId, type StreamId, textOfId } from '../../types/streams/stream-id.ts';
 import { isKeyword, isSymbol, MAX_TEXT_BYTES } from '../core/arguments.ts';
 import type { Awaited, Blocking } from '../core/blocking.ts';
 import { type DatasetCommand, NO_KEYS } from '../core/command.ts';
-import { CommandError } from '../core/command-error.ts';
-import type { DatasetKeys } from '../core/dataset-keys.ts';
 import { stepInSlices } from '../core/time-slicing.ts';
 import { parseRead, type ReadOptions } from './read-options.ts';
 import { findClaims, GREATER, NEW, readStreams } from './read-streams.ts';
 import { openStream, STREAM_DEFAULTS } from './stream-command.ts';
-import { FIRST_ID, LAST_ID, parseId, type StreamId, textOfId } from './stream-id.ts';
 
 const READ_DEFAULTS = {
   ...STREAM_DEFAULTS,

@@ -1,13 +1,13 @@
 import { xxh3 } from '@node-rs/xxhash';
-import { bytesOf } from '../../store/operations/detached-value.ts';
-import type { LiveValue } from '../../store/operations/outcome.ts';
+import { REDIS_88_VERSION } from '../../protocol/redis/redis-version.ts';
+import { CommandError } from '../../protocol/resp/command-error.ts';
+import { bytesOf } from '../../storage/operations/detached-value.ts';
+import type { LiveValue } from '../../storage/operations/outcome.ts';
+import type { DatasetKeys } from '../../types/dataset/dataset-keys.ts';
 import { keywordIn } from '../core/arguments.ts';
 import { type DatasetCommand, FIRST_ARGUMENT } from '../core/command.ts';
-import { CommandError } from '../core/command-error.ts';
 import type { CrdtKeys, DatasetContext, KeyCommandContext } from '../core/context.ts';
-import type { DatasetKeys } from '../core/dataset-keys.ts';
 import { needsStrong, wrongArity } from '../core/errors.ts';
-import { REDIS_88_VERSION } from '../core/redis-version.ts';
 import { replyBoolean, replyOkIfApplied, replyValue, replyValueBefore } from '../core/replies.ts';
 import { COMPARISONS, type Comparison, type SetOptions } from './set-options.ts';
 

@@ -1,5 +1,5 @@
-import { parseInteger } from '../../resp/int64.ts';
-import { NEVER } from '../../store/records/record.ts';
+import { parseInteger } from '../../protocol/resp/int64.ts';
+import { NEVER } from '../../storage/records/record.ts';
 import { isKeyword, keywordIn } from '../core/arguments.ts';
 import { NOT_AN_INTEGER } from '../core/errors.ts';
 import { expiryAtMs, invalidExpireTime, OUT_OF_RANGE, TIME_OPTIONS, TIME_UNITS } from '../core/expiry-time.ts';

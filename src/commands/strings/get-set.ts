@@ -1,5 +1,6 @@
-import type { Mutation } from '../../store/operations/mutation.ts';
-import { NEVER } from '../../store/records/record.ts';
+import { isRedis88 } from '../../protocol/redis/redis-version.ts';
+import type { Mutation } from '../../storage/operations/mutation.ts';
+import { NEVER } from '../../storage/records/record.ts';
 import { isKeyword } from '../core/arguments.ts';
 import {
   type Command,
@@ -12,7 +13,6 @@ import {
 import type { KeyCommandContext } from '../core/context.ts';
 import { lastOccurrences } from '../core/distinct-keys.ts';
 import { wrongArity } from '../core/errors.ts';
-import { isRedis88 } from '../core/redis-version.ts';
 import { replyOk, replyOkIfApplied, replyValue, replyValueBefore, replyValues } from '../core/replies.ts';
 import { isDataset, setIf } from './compare-and-set.ts';
 import { parseSetOptions } from './set-options.ts';

@@ -1,9 +1,9 @@
 import { NO_BYTES } from '../../lib/own-bytes.ts';
-import { MAX_STRING_BYTES } from '../../redis/key-name.ts';
-import { parseInteger } from '../../resp/int64.ts';
+import { MAX_STRING_BYTES } from '../../protocol/redis/key-limits.ts';
+import { parseInteger } from '../../protocol/resp/int64.ts';
+import { requireString, STRING_COPIES } from '../../types/dataset/require-memory.ts';
 import type { Command, DatasetCommand, KeyCommand } from '../core/command.ts';
 import { NOT_AN_INTEGER, STRING_TOO_LONG } from '../core/errors.ts';
-import { requireString, STRING_COPIES } from '../core/require-memory.ts';
 import { STRING_DEFAULTS } from './get-set.ts';
 
 const PART_DEFAULTS = {

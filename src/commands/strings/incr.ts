@@ -1,6 +1,6 @@
-import { MIN_INT64, parseExactInt64, parseShortInteger } from '../../resp/int64.ts';
-import { type Increment, sumOf } from '../../store/operations/increment.ts';
-import { latin1Of, MAX_NUMBER_BYTES } from '../../store/records/counter-crdt.ts';
+import { MIN_INT64, parseExactInt64, parseShortInteger } from '../../protocol/resp/int64.ts';
+import { type Increment, sumOf } from '../../storage/operations/increment.ts';
+import { latin1Of, MAX_NUMBER_BYTES } from '../../storage/records/counter-crdt.ts';
 import { truncatedText } from '../core/arguments.ts';
 import type { KeyCommand } from '../core/command.ts';
 import type { KeyCommandContext } from '../core/context.ts';

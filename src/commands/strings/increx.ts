@@ -1,16 +1,16 @@
-import { textOfUnits } from '../../redis/decimals.ts';
-import { MAX_INT64, MIN_INT64, parseExactInt64 } from '../../resp/int64.ts';
-import type { ReplyWriter } from '../../resp/reply-writer.ts';
-import { MAX_UNITS, parseFloatUnits } from '../../store/operations/increment.ts';
-import { latin1Of, MAX_NUMBER_BYTES } from '../../store/records/counter-crdt.ts';
-import { NEVER } from '../../store/records/record.ts';
+import { textOfUnits } from '../../protocol/redis/decimals.ts';
+import { REDIS_88_VERSION } from '../../protocol/redis/redis-version.ts';
+import { CommandError } from '../../protocol/resp/command-error.ts';
+import { MAX_INT64, MIN_INT64, parseExactInt64 } from '../../protocol/resp/int64.ts';
+import type { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
+import { MAX_UNITS, parseFloatUnits } from '../../storage/operations/increment.ts';
+import { latin1Of, MAX_NUMBER_BYTES } from '../../storage/records/counter-crdt.ts';
+import { NEVER } from '../../storage/records/record.ts';
+import type { KeyEvent } from '../../types/dataset/key-events.ts';
 import { keywordIn } from '../core/arguments.ts';
 import { type DatasetCommand, FIRST_ARGUMENT } from '../core/command.ts';
-import { CommandError } from '../core/command-error.ts';
 import type { DatasetContext } from '../core/context.ts';
 import { SYNTAX_ERROR } from '../core/errors.ts';
-import type { KeyEvent } from '../core/key-events.ts';
-import { REDIS_88_VERSION } from '../core/redis-version.ts';
 import { ExpiryOption } from './expiry-option.ts';
 
 /** Integers, or floats in the fixed-point units of `INCRBYFLOAT`. */

@@ -1,10 +1,10 @@
 import { NO_BYTES } from '../../lib/own-bytes.ts';
-import { MAX_STRING_BYTES } from '../../redis/key-name.ts';
+import { MAX_STRING_BYTES } from '../../protocol/redis/key-limits.ts';
+import { CommandError } from '../../protocol/resp/command-error.ts';
+import type { DatasetKeys } from '../../types/dataset/dataset-keys.ts';
 import { integerOf, isKeyword } from '../core/arguments.ts';
 import { type DatasetCommand, TWO_KEYS } from '../core/command.ts';
-import { CommandError } from '../core/command-error.ts';
 import type { DatasetContext } from '../core/context.ts';
-import type { DatasetKeys } from '../core/dataset-keys.ts';
 import { SYNTAX_ERROR } from '../core/errors.ts';
 import { writeData } from '../core/reply-map.ts';
 import { CommonSubsequence } from './common-subsequence.ts';

@@ -1,10 +1,10 @@
-import { parseInteger } from '../../resp/int64.ts';
-import { NEVER } from '../../store/records/record.ts';
+import { REDIS_88_VERSION } from '../../protocol/redis/redis-version.ts';
+import { CommandError } from '../../protocol/resp/command-error.ts';
+import { parseInteger } from '../../protocol/resp/int64.ts';
+import { NEVER } from '../../storage/records/record.ts';
 import { keywordIn } from '../core/arguments.ts';
 import type { DatasetCommand } from '../core/command.ts';
-import { CommandError } from '../core/command-error.ts';
 import { SYNTAX_ERROR } from '../core/errors.ts';
-import { REDIS_88_VERSION } from '../core/redis-version.ts';
 import { eachInSlices } from '../core/time-slicing.ts';
 import { ExpiryOption } from './expiry-option.ts';
 

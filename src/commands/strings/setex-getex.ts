@@ -1,5 +1,5 @@
-import type { Mutation } from '../../store/operations/mutation.ts';
-import { NEVER } from '../../store/records/record.ts';
+import type { Mutation } from '../../storage/operations/mutation.ts';
+import { NEVER } from '../../storage/records/record.ts';
 import type { KeyCommand } from '../core/command.ts';
 import type { KeyCommandContext } from '../core/context.ts';
 import { SYNTAX_ERROR } from '../core/errors.ts';

@@ -1,6 +1,6 @@
-import { keyspaceWith } from '../../redis/databases.ts';
-import { parseInteger } from '../../resp/int64.ts';
-import { ARGUMENT_BYTES, SMALL_REQUEST_BYTES } from '../../resp/request-cost.ts';
+import { keyspaceWith } from '../../protocol/redis/databases.ts';
+import { parseInteger } from '../../protocol/resp/int64.ts';
+import { ARGUMENT_BYTES, SMALL_REQUEST_BYTES } from '../../protocol/resp/request-cost.ts';
 import { type Command, type ConnectionCommand, EVERY_ARGUMENT, type PlainCommand } from '../core/command.ts';
 import type { Transaction } from '../core/connection.ts';
 import type { CommandContext } from '../core/context.ts';

@@ -1,7 +1,7 @@
 // The building blocks of the table in `directives.ts`.
 
 import { parseSize } from '../../lib/units.ts';
-import { type NumberRange, REDIS_TUNING, type TuningSetting } from '../../redis/tuning-settings.ts';
+import { type NumberRange, REDIS_TUNING, type TuningSetting } from '../../protocol/redis/tuning-settings.ts';
 import type { Directive } from './directive-syntax.ts';
 import type { Translation } from './translation.ts';
 

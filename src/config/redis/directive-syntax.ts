@@ -1,5 +1,5 @@
 import { noteOnInvisible } from '../../lib/invisible-characters.ts';
-import { splitInlineArguments } from '../../resp/inline-arguments.ts';
+import { splitInlineArguments } from '../../protocol/resp/inline-arguments.ts';
 
 /** One line of a redis.conf, or one option of `redis-server`. */
 export interface Directive {

@@ -1,8 +1,8 @@
 // Every directive of Redis up to 8.8 and Valkey up to 9.1, each in one of three classes. `npm run config:write`
 // generates the lists in docs/reference/settings.md from these.
 
-import { DEFAULT_DATABASES, MAX_DB } from '../../redis/databases.ts';
-import { REDIS_TUNING, RUNTIME_NUMBERS, word } from '../../redis/tuning-settings.ts';
+import { DEFAULT_DATABASES, MAX_DB } from '../../protocol/redis/databases.ts';
+import { REDIS_TUNING, RUNTIME_NUMBERS, word } from '../../protocol/redis/tuning-settings.ts';
 import { parseHost } from '../address.ts';
 import {
   anyText,

@@ -1,4 +1,4 @@
-import { REDIS_TUNING, RUNTIME_NUMBERS } from '../../redis/tuning-settings.ts';
+import { REDIS_TUNING, RUNTIME_NUMBERS } from '../../protocol/redis/tuning-settings.ts';
 import { isOfRedis } from './translate.ts';
 
 const INT_MAX = 2 ** 31 - 1;

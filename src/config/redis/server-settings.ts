@@ -1,4 +1,4 @@
-import { type TuningSetting, toggle, word } from '../../redis/tuning-settings.ts';
+import { type TuningSetting, toggle, word } from '../../protocol/redis/tuning-settings.ts';
 
 const SHUTDOWN_FLAGS = ['default', 'save', 'nosave', 'now', 'force'];
 

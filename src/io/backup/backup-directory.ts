@@ -2,7 +2,7 @@ import { readdir, rm } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { assert } from '../../lib/assert.ts';
 import { IDENTIFIER } from '../../lib/identifier.ts';
-import type { BackupResult, Backups, Disk, KeyRange } from '../../ports/disk.ts';
+import type { BackupResult, Backups, Disk, KeyRange } from '../../lib/ports/disk.ts';
 
 /** What `writeBackup` leaves if the process dies while it sets a replica aside. */
 const UNFINISHED = /^\.set-aside-replica-\d+\.unfinished$/;

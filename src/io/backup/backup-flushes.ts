@@ -1,9 +1,9 @@
-import type { Actors } from '../../clock/actors.ts';
-import { NO_STAMP, type Stamp } from '../../clock/hybrid-clock.ts';
+import type { Actors } from '../../cluster/clocks/actors.ts';
+import { NO_STAMP, type Stamp } from '../../cluster/clocks/hybrid-clock.ts';
 import type { RecordKey } from '../../keyspaces/record-table.ts';
 import { isFieldKey } from '../../lib/field-key.ts';
-import { afterFlush, type StoredRecord } from '../../store/records/record.ts';
-import { mergeRecreatedRecords } from '../../store/records/recreated-keys.ts';
+import { afterFlush, type StoredRecord } from '../../storage/records/record.ts';
+import { mergeRecreatedRecords } from '../../storage/records/recreated-keys.ts';
 import type { Backup } from './backup.ts';
 
 export interface Version {

@@ -1,5 +1,5 @@
 import type { RecordKey } from '../../keyspaces/record-table.ts';
-import { NEVER, type StoredRecord } from '../../store/records/record.ts';
+import { NEVER, type StoredRecord } from '../../storage/records/record.ts';
 import type { BackupCollection } from './stored-collection.ts';
 
 /** A key restored from backups, as a client would see it now. */

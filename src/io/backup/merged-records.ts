@@ -1,8 +1,8 @@
-import { Actors } from '../../clock/actors.ts';
+import { Actors } from '../../cluster/clocks/actors.ts';
 import { type RecordKey, RecordReader } from '../../keyspaces/record-table.ts';
 import { MalformedMessageError } from '../../lib/byte-reader.ts';
 import { clientKeyOf, isFieldKey } from '../../lib/field-key.ts';
-import type { StoredRecord } from '../../store/records/record.ts';
+import type { StoredRecord } from '../../storage/records/record.ts';
 import { type Backup, RECORD_TABLES, type RecordTableNumber } from './backup.ts';
 import { BackupFlushes, type Version, type Versions } from './backup-flushes.ts';
 import type { BackupEntry } from './backup-store.ts';

@@ -1,13 +1,13 @@
-import type { CollectionType } from '../../data/collections/open-collection.ts';
-import type { PageNumber } from '../../data/collections/pages/page-memory.ts';
-import { type StoredElement, StoredElements, type StoredPages } from '../../data/collections/stored-elements.ts';
 import { MalformedMessageError } from '../../lib/byte-reader.ts';
-import { NEVER } from '../../store/records/record.ts';
+import { NEVER } from '../../storage/records/record.ts';
+import type { CollectionType } from '../../types/collections/open-collection.ts';
+import type { PageNumber } from '../../types/collections/pages/page-memory.ts';
+import { type StoredElement, StoredElements, type StoredPages } from '../../types/collections/stored-elements.ts';
 
 /**
  * An element as command arguments: a list item, a set member, field and value, or score and member. A field that
  * expires has a third argument: the time in Unix milliseconds. A stream element is
- * a key and value of the stream's sorted map (`commands/streams/stream-keys.ts`).
+ * a key and value of the stream's sorted map (`types/streams/stream-keys.ts`).
  */
 export type ElementArgs = readonly (string | Uint8Array)[];
 

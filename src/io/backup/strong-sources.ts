@@ -1,5 +1,4 @@
-import { Actors } from '../../clock/actors.ts';
-import { INTERNAL_INDEX } from '../../data/databases.ts';
+import { Actors } from '../../cluster/clocks/actors.ts';
 import { RecordReader } from '../../keyspaces/record-table.ts';
 import { compareGenerations } from '../../keyspaces/strong/group/generation.ts';
 import {
@@ -14,6 +13,7 @@ import {
 import { MAP_KEY } from '../../keyspaces/strong/shards/shard-state.ts';
 import { SlotCoverage, type SlotHolder } from '../../keyspaces/strong/snapshot/slot-coverage.ts';
 import { getOrCreate } from '../../lib/get-or-create.ts';
+import { INTERNAL_INDEX } from '../../types/dataset/databases.ts';
 import type { Backup, StoredReplica } from './backup.ts';
 
 /** One backup's replica of a shard. */

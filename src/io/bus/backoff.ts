@@ -1,5 +1,5 @@
+import type { Random } from '../../lib/ports/random.ts';
 import { randomFraction } from '../../lib/random.ts';
-import type { Random } from '../../ports/random.ts';
 
 /**
  * The delay after failure number `attempt` (from 0): uniform in [0, min(maxMs, minMs × 2^attempt)) milliseconds. This

@@ -1,7 +1,7 @@
 import type { Socket } from 'node:net';
 import { connect, TLSSocket } from 'node:tls';
-import type { Log } from '../../ports/log.ts';
-import type { BusAddress } from '../../ports/outbox.ts';
+import type { Log } from '../../lib/ports/log.ts';
+import type { BusAddress } from '../../lib/ports/outbox.ts';
 import type { Certificates } from '../tls/certificates.ts';
 import { TlsAcceptor } from '../tls/tls-acceptor.ts';
 import { encodeEarlyRefusal } from './handshake-wire.ts';

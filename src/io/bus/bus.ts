@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto';
-import type { Log } from '../../ports/log.ts';
-import type { BusAddress, BusFeature, NodeName, Outbox, PeerIdentity } from '../../ports/outbox.ts';
-import type { Random } from '../../ports/random.ts';
+import type { Log } from '../../lib/ports/log.ts';
+import type { BusAddress, BusFeature, NodeName, Outbox, PeerIdentity } from '../../lib/ports/outbox.ts';
+import type { Random } from '../../lib/ports/random.ts';
 import { Backpressure } from '../backpressure.ts';
 import { FlushQueue } from '../flush-queue.ts';
 import { type BusTls, busAcceptor } from './bus-tls.ts';

@@ -1,5 +1,5 @@
+import type { Random } from '../../lib/ports/random.ts';
 import { randomBelow } from '../../lib/random.ts';
-import type { Random } from '../../ports/random.ts';
 
 export interface Dialler {
   /** Starts the attempt. The dialler holds its permit until it calls `leave`. */

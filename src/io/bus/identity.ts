@@ -1,6 +1,6 @@
 import { z } from 'zod';
+import type { PeerIdentity } from '../../lib/ports/outbox.ts';
 import { inRegion } from '../../lib/region.ts';
-import type { PeerIdentity } from '../../ports/outbox.ts';
 import { decodePayload, encodePayload } from './payload.ts';
 
 const word = (max: number) => z.string().regex(new RegExp(`^[\\x21-\\x7e]{1,${max}}$`));

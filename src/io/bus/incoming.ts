@@ -1,5 +1,5 @@
 import type { Socket } from 'node:net';
-import type { PeerIdentity } from '../../ports/outbox.ts';
+import type { PeerIdentity } from '../../lib/ports/outbox.ts';
 import { requestNextRead } from '../request-next-read.ts';
 import { channelBindingOf } from './bus-tls.ts';
 import { FrameReader } from './frame-reader.ts';

@@ -1,8 +1,8 @@
 import { connect, type Socket } from 'node:net';
 import { milliseconds } from '../../lib/milliseconds.ts';
-import type { Log } from '../../ports/log.ts';
-import type { BusAddress, NodeName, PeerIdentity } from '../../ports/outbox.ts';
-import type { Random } from '../../ports/random.ts';
+import type { Log } from '../../lib/ports/log.ts';
+import type { BusAddress, NodeName, PeerIdentity } from '../../lib/ports/outbox.ts';
+import type { Random } from '../../lib/ports/random.ts';
 import { backoffMs, backoffStretch } from './backoff.ts';
 import { type BusTls, channelBindingOf, dialWithTls, explainTlsFailure } from './bus-tls.ts';
 import type { Dialler, DialQueue } from './dial-queue.ts';

@@ -1,6 +1,6 @@
 import { createServer, type Server, type Socket } from 'node:net';
-import type { Log } from '../../ports/log.ts';
-import type { BusAddress, NodeName, PeerIdentity } from '../../ports/outbox.ts';
+import type { Log } from '../../lib/ports/log.ts';
+import type { BusAddress, NodeName, PeerIdentity } from '../../lib/ports/outbox.ts';
 import { listen } from '../listen.ts';
 import type { TlsAcceptor } from '../tls/tls-acceptor.ts';
 import type { HandshakeOptions } from './handshake.ts';

@@ -1,5 +1,5 @@
 import { formatAddress } from '../../config/address.ts';
-import type { PeerIdentity } from '../../ports/outbox.ts';
+import type { PeerIdentity } from '../../lib/ports/outbox.ts';
 
 const PREFIX = 'another running node is named ';
 

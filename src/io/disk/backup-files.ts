@@ -2,7 +2,7 @@ import { existsSync, mkdirSync, readFileSync, renameSync, rmdirSync, rmSync, wri
 import { basename, dirname, join } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
 import { NO_BYTES } from '../../lib/own-bytes.ts';
-import type { KeyRange } from '../../ports/disk.ts';
+import type { KeyRange } from '../../lib/ports/disk.ts';
 import type { BlockReader } from './batch-block.ts';
 import { makeDirectory, syncDirectory } from './blocking-files.ts';
 import { markAsTree } from './leveldb/migration.ts';

@@ -1,4 +1,4 @@
-import type { DiskEntry } from '../../ports/disk.ts';
+import type { DiskEntry } from '../../lib/ports/disk.ts';
 import { entryCrc } from './entry-crc.ts';
 
 /**

@@ -1,6 +1,6 @@
 import { assert } from '../../lib/assert.ts';
 import { NO_BYTES } from '../../lib/own-bytes.ts';
-import { RESERVED_FIRST_BYTE } from '../../ports/disk.ts';
+import { RESERVED_FIRST_BYTE } from '../../lib/ports/disk.ts';
 import { type BatchOperation, BlockWriter, CHECKSUM_BYTES, type FilledBlock } from './batch-block.ts';
 
 /** A block is closed at this size, so that a large batch is never reallocated as a whole. */

@@ -1,7 +1,7 @@
 import type { LoggedStore } from './logged-store.ts';
 import { DEFAULT_POLICY } from './lsm/compaction.ts';
 import { bytesOf, type Version } from './lsm/manifest.ts';
-import { CHECKPOINT_BYTES } from './wal-reader.ts';
+import { CHECKPOINT_BYTES } from './wal/wal-reader.ts';
 
 /** Estimating the garbage reads up to a few hundred MiB, so a large store rests for longer: a minute for each GB. */
 const REST_MS_PER_BYTE = 60_000 / 1e9;

@@ -1,4 +1,4 @@
-import type { DiskFailure, DiskFailureKind } from '../../ports/disk.ts';
+import type { DiskFailure, DiskFailureKind } from '../../lib/ports/disk.ts';
 
 /** A failure that the store has detected itself. */
 export class StoreError extends Error {

@@ -1,11 +1,11 @@
 import { Worker } from 'node:worker_threads';
 import { poison } from '../../lib/poison.ts';
-import type { DiskDone, DiskFailure, DiskReader, KeyRange, ReadProgress } from '../../ports/disk.ts';
+import type { DiskDone, DiskFailure, DiskReader, KeyRange, ReadProgress } from '../../lib/ports/disk.ts';
 import { BlockReader, type FilledBlock } from './batch-block.ts';
 import { failureOf } from './disk-failure.ts';
 import type { LogPart, StoreCondition } from './logged-store.ts';
 import type { OnProgress } from './lsm/lsm-tree.ts';
-import type { Segment } from './wal-segment.ts';
+import type { Segment } from './wal/wal-segment.ts';
 
 /** A request to the disk thread. */
 export type ThreadRequest =

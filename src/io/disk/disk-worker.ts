@@ -1,6 +1,6 @@
 /** The disk thread, driven by `DiskThread`. It handles requests in order; scans, backups and merges go on between them. */
 import { parentPort, workerData } from 'node:worker_threads';
-import type { DiskFailure } from '../../ports/disk.ts';
+import type { DiskFailure } from '../../lib/ports/disk.ts';
 import { BlockWriter, type FilledBlock, free } from './batch-block.ts';
 import { Compactor } from './compactor.ts';
 import { failureOf } from './disk-failure.ts';

@@ -8,15 +8,15 @@ import type {
   KeyRange,
   ReadProgress,
   StagedChanges,
-} from '../../ports/disk.ts';
+} from '../../lib/ports/disk.ts';
 import { type Batch, BatchWriter } from './batch-writer.ts';
 import { failureOf } from './disk-failure.ts';
 import { DiskThread } from './disk-thread.ts';
 import { FileSync } from './file-sync.ts';
 import type { OnProgress } from './lsm/lsm-tree.ts';
 import { ScratchDirectory } from './scratch-directory.ts';
-import { CHECKPOINT_BYTES } from './wal-reader.ts';
-import { SEGMENT_BYTES, WalWriter } from './wal-writer.ts';
+import { CHECKPOINT_BYTES } from './wal/wal-reader.ts';
+import { SEGMENT_BYTES, WalWriter } from './wal/wal-writer.ts';
 
 /** A block that grew beyond this for one large batch is not reused. */
 const MAX_SPARE_BYTES = 4 << 20;

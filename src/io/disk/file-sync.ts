@@ -1,7 +1,7 @@
 import { fdatasync, fdatasyncSync, fsync, fsyncSync } from 'node:fs';
 import { promisify } from 'node:util';
 import { Worker } from 'node:worker_threads';
-import type { DiskDone, DiskFailure } from '../../ports/disk.ts';
+import type { DiskDone, DiskFailure } from '../../lib/ports/disk.ts';
 import { failureOf } from './disk-failure.ts';
 
 /** The file to fsync, and its directory if the file is new (-1 otherwise). */

@@ -1,5 +1,5 @@
 import { closeSync, openSync, renameSync, rmSync, statfsSync } from 'node:fs';
-import type { Disk, KeyRange } from '../../ports/disk.ts';
+import type { Disk, KeyRange } from '../../lib/ports/disk.ts';
 import { readBackupMarker, writeBackup } from './backup-files.ts';
 import { makeDirectory } from './blocking-files.ts';
 import { DamageMarkers, type Findings } from './damage-markers.ts';
@@ -11,8 +11,8 @@ import type { LsmTree, OnProgress, Snapshot } from './lsm/lsm-tree.ts';
 import { bytesOf } from './lsm/manifest.ts';
 import { DamagedTable } from './lsm/sstable.ts';
 import { lockStore, type StoreLock } from './store-lock.ts';
-import { blocksOf, CHECKPOINT_BYTES, type CheckedSegment, checkSegment } from './wal-reader.ts';
-import { makeSegment, type Segment, segmentPath, segmentsIn } from './wal-segment.ts';
+import { blocksOf, CHECKPOINT_BYTES, type CheckedSegment, checkSegment } from './wal/wal-reader.ts';
+import { makeSegment, type Segment, segmentPath, segmentsIn } from './wal/wal-segment.ts';
 
 /** About what a lagging WAL and a merge can take before the merge frees anything. */
 const NEARLY_FULL_BYTES = 256 << 20;

@@ -2,7 +2,7 @@ import { mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { setImmediate as nextIteration } from 'node:timers/promises';
 import { crc32 } from 'node:zlib';
-import type { ScratchFile, ScratchSpace } from '../../ports/scratch-space.ts';
+import type { ScratchFile, ScratchSpace } from '../../lib/ports/scratch-space.ts';
 import { diskSpaceOf } from './disk-space.ts';
 
 /** The files take at most this part of the space that would be free without them. */

@@ -1,15 +1,15 @@
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import { setImmediate } from 'node:timers/promises';
+import type { Log } from '../../lib/ports/log.ts';
+import type { BusAddress } from '../../lib/ports/outbox.ts';
 import { CONTENT_TYPE, exposition } from '../../node/metrics/exposition.ts';
 import type { Node } from '../../node/node.ts';
-import type { Log } from '../../ports/log.ts';
-import type { BusAddress } from '../../ports/outbox.ts';
-import { CONSOLE_ROUTES } from '../console/console-routes.ts';
 import { listen } from '../listen.ts';
 import type { Certificates } from '../tls/certificates.ts';
 import { TlsAcceptor } from '../tls/tls-acceptor.ts';
 import { authenticate } from './basic-auth.ts';
+import { CONSOLE_ROUTES } from './console-routes.ts';
 import { whyNotReady } from './readiness.ts';
 import { type Exchange, type Routes, respondText } from './route.ts';
 

@@ -1,11 +1,11 @@
 import type { Database, KeyedDatabase, StrongDatabase } from '../../keyspaces/database.ts';
 import { milliseconds } from '../../lib/milliseconds.ts';
 import type { Node } from '../../node/node.ts';
-import { slotOf } from '../../redis/slots.ts';
-import { MINUS } from '../../resp/ascii.ts';
-import type { Outcome } from '../../store/operations/outcome.ts';
-import { errorOf } from '../../store/operations/outcome.ts';
-import { NO_MEMBER, whyNoKeyspaceResponds } from '../readiness-rule.ts';
+import { slotOf } from '../../protocol/redis/slots.ts';
+import { MINUS } from '../../protocol/resp/ascii.ts';
+import type { Outcome } from '../../storage/operations/outcome.ts';
+import { errorOf } from '../../storage/operations/outcome.ts';
+import { NO_MEMBER, whyNoKeyspaceResponds } from '../startup/readiness-rule.ts';
 
 const EXISTS = Buffer.from('exists');
 

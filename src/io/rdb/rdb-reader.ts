@@ -1,8 +1,8 @@
 import { createReadStream } from 'node:fs';
 import { NO_BYTES } from '../../lib/own-bytes.ts';
-import { Crc64 } from '../../rdb/crc64.ts';
-import { MissingBytesError, RdbFormatError } from '../../rdb/rdb-error.ts';
-import { RdbInput } from '../../rdb/rdb-input.ts';
+import { Crc64 } from '../../protocol/rdb/crc64.ts';
+import { MissingBytesError, RdbFormatError } from '../../protocol/rdb/rdb-error.ts';
+import { RdbInput } from '../../protocol/rdb/rdb-input.ts';
 
 /** Reads an RDB file or `DUMP` payload from a stream of chunks. It buffers one chunk, or one longer string. */
 export class RdbReader {

@@ -1,7 +1,7 @@
 // The replica's side of Redis's replication handshake.
 
 import type { Socket } from 'node:net';
-import { encodeRequest } from '../../resp/request-encoder.ts';
+import { encodeRequest } from '../../protocol/resp/request-encoder.ts';
 
 /** While Redis generates the RDB file, it sends an empty line every second. Afterwards it sends `PING` every 10 s. */
 const IDLE_TIMEOUT_MS = 60_000;

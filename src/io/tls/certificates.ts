@@ -1,7 +1,7 @@
 import { stat } from 'node:fs/promises';
 import { isDeepStrictEqual } from 'node:util';
 import type { TlsConfig, TlsFiles } from '../../config/config.ts';
-import type { Log } from '../../ports/log.ts';
+import type { Log } from '../../lib/ports/log.ts';
 import { type Credentials, readCredentials } from './credentials.ts';
 import { TlsError } from './pem-files.ts';
 

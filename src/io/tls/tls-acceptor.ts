@@ -1,8 +1,8 @@
 import type { Server as NetServer, Socket } from 'node:net';
 import { createServer, type Server, type TLSSocket } from 'node:tls';
 import type { Requirement } from '../../config/kinds.ts';
-import type { Log } from '../../ports/log.ts';
-import { RateLimitedLog } from '../rate-limited-log.ts';
+import type { Log } from '../../lib/ports/log.ts';
+import { RateLimitedLog } from '../process/rate-limited-log.ts';
 import type { Certificates } from './certificates.ts';
 import { type Credentials, reasonOf } from './credentials.ts';
 

@@ -1,6 +1,6 @@
-import { slotOf } from '../../redis/slots.ts';
-import { type PositionedKeys, pageOf, type ScanPosition } from '../../store/operations/key-page.ts';
-import { NO_RECORD, type RecordStore } from '../../store/record-store.ts';
+import { slotOf } from '../../protocol/redis/slots.ts';
+import { type PositionedKeys, pageOf, type ScanPosition } from '../../storage/operations/key-page.ts';
+import { NO_RECORD, type RecordStore } from '../../storage/record-store.ts';
 import type { CrdtCollections } from './crdt-collections.ts';
 
 /** A keyspace whose store holds strings and the fields of CRDT collections. */

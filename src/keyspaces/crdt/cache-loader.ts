@@ -1,7 +1,7 @@
 import type { Call } from '../../commands/core/key-operation.ts';
 import { fieldKeyOf } from '../../lib/field-key.ts';
-import { NO_RECORD, type RecordStore } from '../../store/record-store.ts';
-import type { CrdtType } from '../../store/records/value-type.ts';
+import { NO_RECORD, type RecordStore } from '../../storage/record-store.ts';
+import type { CrdtType } from '../../storage/records/value-type.ts';
 import type { CachedField, CollectionCache } from './collection-cache.ts';
 import { idOfName, NO_VALUE, nameOf } from './field-names.ts';
 import type { FieldRecords, KeyState, LiveField } from './field-records.ts';

@@ -1,11 +1,11 @@
-import type { Stamp } from '../../clock/hybrid-clock.ts';
+import type { Stamp } from '../../cluster/clocks/hybrid-clock.ts';
 import { clientKeyOf, nameIn } from '../../lib/field-key.ts';
 import { getOrCreate } from '../../lib/get-or-create.ts';
-import { ChunkedOutput } from '../../rdb/chunked-output.ts';
-import { TABLE_ENCODINGS, writeElement } from '../../rdb/value-output.ts';
-import { slotOf } from '../../redis/slots.ts';
-import type { RecordRef, RecordStore } from '../../store/record-store.ts';
-import type { CrdtType } from '../../store/records/value-type.ts';
+import { ChunkedOutput } from '../../protocol/rdb/chunked-output.ts';
+import { TABLE_ENCODINGS, writeElement } from '../../protocol/rdb/value-output.ts';
+import { slotOf } from '../../protocol/redis/slots.ts';
+import type { RecordRef, RecordStore } from '../../storage/record-store.ts';
+import type { CrdtType } from '../../storage/records/value-type.ts';
 import { fieldIn, scoreIn } from './field-names.ts';
 import type { FieldRecords, KeyState } from './field-records.ts';
 

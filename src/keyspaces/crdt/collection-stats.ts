@@ -1,7 +1,7 @@
-import type { Stamp } from '../../clock/hybrid-clock.ts';
-import type { Digest } from '../../digest/contribution.ts';
-import { NEVER } from '../../store/records/record.ts';
-import { CRDT_TYPES } from '../../store/records/value-type.ts';
+import type { Stamp } from '../../cluster/clocks/hybrid-clock.ts';
+import type { Digest } from '../../storage/merkle/contribution.ts';
+import { NEVER } from '../../storage/records/record.ts';
+import { CRDT_TYPES } from '../../storage/records/value-type.ts';
 import type { KeyExpiry } from './expiry-crdt.ts';
 import { typeOfName } from './field-names.ts';
 

@@ -1,20 +1,20 @@
-import type { ActorIndex } from '../../clock/actors.ts';
-import { type HybridClock, type Stamp, stampAt, wallMsOf } from '../../clock/hybrid-clock.ts';
+import type { ActorIndex } from '../../cluster/clocks/actors.ts';
+import { type HybridClock, type Stamp, stampAt, wallMsOf } from '../../cluster/clocks/hybrid-clock.ts';
 import { isKeyword } from '../../commands/core/arguments.ts';
 import { RETHROW } from '../../commands/core/command-failures.ts';
-import type { KeyEvent } from '../../commands/core/key-events.ts';
 import type { Call, KeyCall } from '../../commands/core/key-operation.ts';
 import { fieldKeyOf } from '../../lib/field-key.ts';
+import type { Clock } from '../../lib/ports/clock.ts';
 import { WorkingMemory } from '../../lib/working-memory.ts';
-import type { Clock } from '../../ports/clock.ts';
-import { slotOf } from '../../redis/slots.ts';
-import { DetachedValue } from '../../store/operations/detached-value.ts';
-import { TOO_MANY_COUNTER_ACTORS } from '../../store/operations/increment.ts';
-import type { Mutation } from '../../store/operations/mutation.ts';
-import type { LiveValue, Outcome } from '../../store/operations/outcome.ts';
-import { NO_RECORD, type RecordRef, type RecordStore } from '../../store/record-store.ts';
-import type { ConflictJournal } from '../../store/records/conflict-journal.ts';
-import { NEVER } from '../../store/records/record.ts';
+import { slotOf } from '../../protocol/redis/slots.ts';
+import { DetachedValue } from '../../storage/operations/detached-value.ts';
+import { TOO_MANY_COUNTER_ACTORS } from '../../storage/operations/increment.ts';
+import type { Mutation } from '../../storage/operations/mutation.ts';
+import type { LiveValue, Outcome } from '../../storage/operations/outcome.ts';
+import { NO_RECORD, type RecordRef, type RecordStore } from '../../storage/record-store.ts';
+import type { ConflictJournal } from '../../storage/records/conflict-journal.ts';
+import { NEVER } from '../../storage/records/record.ts';
+import type { KeyEvent } from '../../types/dataset/key-events.ts';
 import { CacheLoader } from './cache-loader.ts';
 import { type CacheHost, CollectionCache } from './collection-cache.ts';
 import { CollectionSnapshot } from './collection-snapshot.ts';
@@ -104,7 +104,7 @@ export function commandTimeOf(clock: Clock, stamps: HybridClock): CommandTime {
 /**
  * The CRDT hashes, sets and sorted sets of an eventual, quorum or mirror keyspace (decision 0031). A collection is a
  * map of per-field CRDTs: a last-writer-wins (LWW) register with a counter for increments, where a deletion removes
- * only the version that it has observed and older ones. `store/records/record.ts` has their merge, and `expiry-crdt.ts`
+ * only the version that it has observed and older ones. `storage/records/record.ts` has their merge, and `expiry-crdt.ts`
  * the CRDT for the TTL.
  *
  * Each field is a record, so replication, repair and tombstone garbage collection treat fields like keys. This class

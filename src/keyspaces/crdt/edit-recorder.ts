@@ -1,6 +1,6 @@
-import type { Origin } from '../../commands/core/collections.ts';
-import type { ChangeListener, ElementChange } from '../../data/changes.ts';
-import { keyName } from '../../redis/key-name.ts';
+import { keyName } from '../../protocol/redis/key-limits.ts';
+import type { Origin } from '../../types/collections/interfaces.ts';
+import type { ChangeListener, ElementChange } from '../../types/dataset/changes.ts';
 import { idOfName, nameOf, valueOfScore } from './field-names.ts';
 import { MAX_FIELD_BYTES } from './limits.ts';
 

@@ -1,6 +1,6 @@
 import { workMeter } from '../../lib/work-meter.ts';
-import { slotOf } from '../../redis/slots.ts';
-import { NEVER } from '../../store/records/record.ts';
+import { slotOf } from '../../protocol/redis/slots.ts';
+import { NEVER } from '../../storage/records/record.ts';
 import type { StringsAndCollections } from './all-keys.ts';
 import { FIELDS_PER_SWEEP } from './crdt-collections.ts';
 

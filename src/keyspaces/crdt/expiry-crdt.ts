@@ -12,8 +12,8 @@
  * lifetime began, so they would also be gone had one node run all these writes in timestamp order. Above, the `PERSIST`
  * revokes the cutoff. All times are Unix milliseconds.
  */
-import { type Stamp, wallMsOf } from '../../clock/hybrid-clock.ts';
-import { NEVER } from '../../store/records/record.ts';
+import { type Stamp, wallMsOf } from '../../cluster/clocks/hybrid-clock.ts';
+import { NEVER } from '../../storage/records/record.ts';
 
 export interface KeyExpiry {
   /** When this time comes, all fields written before it expire, seen by the writer or not. `NEVER` after `PERSIST`. */

@@ -1,4 +1,4 @@
-import type { Digest } from '../../digest/contribution.ts';
+import type { Digest } from '../../storage/merkle/contribution.ts';
 import { idOfName } from './field-names.ts';
 
 /** A live field and the digest of its version. */

@@ -1,12 +1,12 @@
-import type { ActorIndex } from '../../clock/actors.ts';
-import { type CollectionRecords, Collections } from '../../data/collections/collections.ts';
-import type { OpenCollection } from '../../data/collections/open-collection.ts';
-import { PageTable } from '../../data/collections/pages/page-table.ts';
+import type { ActorIndex } from '../../cluster/clocks/actors.ts';
 import { type ByteRange, rangeOf, viewOf } from '../../lib/byte-range.ts';
 import { fieldKeyOf } from '../../lib/field-key.ts';
-import { SLOT_COUNT, slotOf } from '../../redis/slots.ts';
-import { NO_RECORD, type RecordRef, type RecordStore } from '../../store/record-store.ts';
-import { NEVER } from '../../store/records/record.ts';
+import { SLOT_COUNT, slotOf } from '../../protocol/redis/slots.ts';
+import { NO_RECORD, type RecordRef, type RecordStore } from '../../storage/record-store.ts';
+import { NEVER } from '../../storage/records/record.ts';
+import { type CollectionRecords, Collections } from '../../types/collections/collections.ts';
+import type { OpenCollection } from '../../types/collections/open-collection.ts';
+import { PageTable } from '../../types/collections/pages/page-table.ts';
 import { CollectionStats, STATS_BYTES } from './collection-stats.ts';
 
 const NO_NAMES = Buffer.alloc(0);

@@ -1,8 +1,8 @@
 import { sha256Hex } from '../../lib/sha.ts';
-import { isInfinite } from '../../redis/decimals.ts';
-import { keyName } from '../../redis/key-name.ts';
-import { latin1Of } from '../../store/records/counter-crdt.ts';
-import { CRDT_TYPES, type CrdtType } from '../../store/records/value-type.ts';
+import { isInfinite } from '../../protocol/redis/decimals.ts';
+import { keyName } from '../../protocol/redis/key-limits.ts';
+import { latin1Of } from '../../storage/records/counter-crdt.ts';
+import { CRDT_TYPES, type CrdtType } from '../../storage/records/value-type.ts';
 
 /*
  * The records of a CRDT collection. A name starts with the type, which keeps concurrent writes of different types

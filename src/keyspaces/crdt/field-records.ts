@@ -1,11 +1,11 @@
-import { wallMsOf } from '../../clock/hybrid-clock.ts';
-import type { Digest } from '../../digest/contribution.ts';
+import { wallMsOf } from '../../cluster/clocks/hybrid-clock.ts';
 import { clientKeyOf, fieldKeyOf, nameIn } from '../../lib/field-key.ts';
-import { keyName } from '../../redis/key-name.ts';
-import { slotOf } from '../../redis/slots.ts';
-import type { FieldObserver } from '../../store/observers.ts';
-import { NO_RECORD, type RecordRef, type RecordStore } from '../../store/record-store.ts';
-import { CRDT_TYPES, type CrdtType } from '../../store/records/value-type.ts';
+import { keyName } from '../../protocol/redis/key-limits.ts';
+import { slotOf } from '../../protocol/redis/slots.ts';
+import type { Digest } from '../../storage/merkle/contribution.ts';
+import type { FieldObserver } from '../../storage/observers.ts';
+import { NO_RECORD, type RecordRef, type RecordStore } from '../../storage/record-store.ts';
+import { CRDT_TYPES, type CrdtType } from '../../storage/records/value-type.ts';
 import { CollectionStats, type LiveRecord } from './collection-stats.ts';
 import { cutoffOf, type Lifetime, lifetimeIn, resolveLifetimes } from './expiry-crdt.ts';
 import { FieldBuckets, MAX_BUCKETS } from './field-buckets.ts';

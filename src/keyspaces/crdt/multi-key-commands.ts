@@ -1,7 +1,7 @@
 import type { Call } from '../../commands/core/key-operation.ts';
-import { knownCommand } from '../../data/command-lookup.ts';
-import { DOLLAR, MINUS } from '../../resp/ascii.ts';
-import type { Outcome } from '../../store/operations/outcome.ts';
+import { knownCommand } from '../../commands/execution/command-lookup.ts';
+import { DOLLAR, MINUS } from '../../protocol/resp/ascii.ts';
+import type { Outcome } from '../../storage/operations/outcome.ts';
 import type { CollectionCache } from './collection-cache.ts';
 import type { KeyEdits } from './edit-recorder.ts';
 import { fieldIn, typeOfName } from './field-names.ts';

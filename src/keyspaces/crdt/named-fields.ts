@@ -1,6 +1,6 @@
 import { type KeyPositions, keyIndexes } from '../../commands/core/description.ts';
 import type { Call } from '../../commands/core/key-operation.ts';
-import type { CrdtType } from '../../store/records/value-type.ts';
+import type { CrdtType } from '../../storage/records/value-type.ts';
 import { nameOf } from './field-names.ts';
 import { MAX_FIELD_BYTES, MAX_FIELDS } from './limits.ts';
 

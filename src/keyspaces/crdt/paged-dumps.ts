@@ -1,7 +1,7 @@
 import type { Call } from '../../commands/core/key-operation.ts';
 import { NO_BYTES } from '../../lib/own-bytes.ts';
 import { Reservation, type WorkingMemory } from '../../lib/working-memory.ts';
-import type { RecordRef } from '../../store/record-store.ts';
+import type { RecordRef } from '../../storage/record-store.ts';
 import type { CollectionSnapshot } from './collection-snapshot.ts';
 
 /*

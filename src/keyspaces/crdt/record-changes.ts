@@ -1,8 +1,8 @@
 import { fieldKeyOf, isFieldKey, nameIn } from '../../lib/field-key.ts';
-import { textOfUnits } from '../../redis/decimals.ts';
-import type { Mutation } from '../../store/operations/mutation.ts';
-import { unitsIn } from '../../store/records/counter-crdt.ts';
-import { DELETED, NEVER } from '../../store/records/record.ts';
+import { textOfUnits } from '../../protocol/redis/decimals.ts';
+import type { Mutation } from '../../storage/operations/mutation.ts';
+import { unitsIn } from '../../storage/records/counter-crdt.ts';
+import { DELETED, NEVER } from '../../storage/records/record.ts';
 import type { Lifetime } from './expiry-crdt.ts';
 import { expiryNameOf, isExpiryName } from './field-names.ts';
 

@@ -1,11 +1,11 @@
-import type { Stamp } from '../../clock/hybrid-clock.ts';
+import type { Stamp } from '../../cluster/clocks/hybrid-clock.ts';
 import { readerOf } from '../../lib/byte-reader.ts';
 import { ByteWriter } from '../../lib/byte-writer.ts';
 import { clientKeyOf } from '../../lib/field-key.ts';
-import { keyName } from '../../redis/key-name.ts';
-import { SLOT_COUNT } from '../../redis/slots.ts';
-import type { RecordRef, RecordStore } from '../../store/record-store.ts';
-import { afterFlush } from '../../store/records/record.ts';
+import { keyName } from '../../protocol/redis/key-limits.ts';
+import { SLOT_COUNT } from '../../protocol/redis/slots.ts';
+import type { RecordRef, RecordStore } from '../../storage/record-store.ts';
+import { afterFlush } from '../../storage/records/record.ts';
 
 const SAMPLED_RECORDS = 1_024;
 /** Coprime to the number of slots, so that the sample visits each at most once and is spread evenly. */

@@ -1,4 +1,4 @@
-import type { Peer } from '../../peers/peer.ts';
+import type { Peer } from '../../cluster/peers/peer.ts';
 
 /** A longer gap between ticks is a pause of the process, after which its peers still look connected. */
 const PAUSE_MS = 2_000;

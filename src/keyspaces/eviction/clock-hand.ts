@@ -1,7 +1,7 @@
-import { type EvictionPolicy, isLfu, isVolatile, usesHits } from '../../redis/eviction-policy.ts';
-import { SLOT_COUNT } from '../../redis/slots.ts';
-import { EXACT_HITS } from '../../store/memory/hit-counter.ts';
-import type { RecordRef, RecordStore } from '../../store/record-store.ts';
+import { type EvictionPolicy, isLfu, isVolatile, usesHits } from '../../protocol/redis/eviction-policy.ts';
+import { SLOT_COUNT } from '../../protocol/redis/slots.ts';
+import { EXACT_HITS } from '../../storage/hash-table/hit-counter.ts';
+import type { RecordRef, RecordStore } from '../../storage/record-store.ts';
 
 /** A store whose records are keys that may be evicted. */
 export interface VictimSource {

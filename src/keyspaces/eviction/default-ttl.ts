@@ -1,6 +1,6 @@
-import type { Mutation } from '../../store/operations/mutation.ts';
-import type { LiveValue } from '../../store/operations/outcome.ts';
-import { NEVER } from '../../store/records/record.ts';
+import type { Mutation } from '../../storage/operations/mutation.ts';
+import type { LiveValue } from '../../storage/operations/outcome.ts';
+import { NEVER } from '../../storage/records/record.ts';
 import type { RecordChange } from '../crdt/record-changes.ts';
 
 /**

@@ -1,5 +1,5 @@
-import type { Peer } from '../../peers/peer.ts';
-import type { RecordStore } from '../../store/record-store.ts';
+import type { Peer } from '../../cluster/peers/peer.ts';
+import type { RecordStore } from '../../storage/record-store.ts';
 
 /** A keyspace's eviction on this node, as the rest of the node sees it. */
 export interface Eviction {

@@ -1,8 +1,8 @@
-import type { Stamp } from '../../clock/hybrid-clock.ts';
-import type { Peer } from '../../peers/peer.ts';
-import { isVolatile } from '../../redis/eviction-policy.ts';
-import { SLOT_COUNT, slotOf } from '../../redis/slots.ts';
-import { NO_RECORD, type RecordStore } from '../../store/record-store.ts';
+import type { Stamp } from '../../cluster/clocks/hybrid-clock.ts';
+import type { Peer } from '../../cluster/peers/peer.ts';
+import { isVolatile } from '../../protocol/redis/eviction-policy.ts';
+import { SLOT_COUNT, slotOf } from '../../protocol/redis/slots.ts';
+import { NO_RECORD, type RecordStore } from '../../storage/record-store.ts';
 import { type StringsAndCollections, sizesOf } from '../crdt/all-keys.ts';
 import type { Durability } from '../durability.ts';
 import type { EngineHost } from '../engine-host.ts';

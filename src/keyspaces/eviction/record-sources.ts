@@ -1,6 +1,6 @@
-import { slotOf } from '../../redis/slots.ts';
-import { NO_RECORD } from '../../store/record-store.ts';
-import { NEVER } from '../../store/records/record.ts';
+import { slotOf } from '../../protocol/redis/slots.ts';
+import { NO_RECORD } from '../../storage/record-store.ts';
+import { NEVER } from '../../storage/records/record.ts';
 import type { StringsAndCollections } from '../crdt/all-keys.ts';
 import { CollectionStats } from '../crdt/collection-stats.ts';
 import { isExpiryName } from '../crdt/field-names.ts';

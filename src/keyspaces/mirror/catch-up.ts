@@ -1,6 +1,6 @@
-import type { Peer } from '../../peers/peer.ts';
-import { removalCommand } from '../../peers/peer.ts';
-import { SLOT_COUNT } from '../../redis/slots.ts';
+import type { Peer } from '../../cluster/peers/peer.ts';
+import { removalCommand } from '../../cluster/peers/peer.ts';
+import { SLOT_COUNT } from '../../protocol/redis/slots.ts';
 import type { EngineHost } from '../engine-host.ts';
 import type { MirrorKeyspace } from './mirror-keyspace.ts';
 import { SummaryVector } from './summary-vector.ts';

@@ -1,12 +1,12 @@
-import type { ActorIndex } from '../../clock/actors.ts';
-import { NO_STAMP, type Stamp } from '../../clock/hybrid-clock.ts';
-import type { Dot } from '../../clock/version-vector.ts';
+import type { ActorIndex } from '../../cluster/clocks/actors.ts';
+import { NO_STAMP, type Stamp } from '../../cluster/clocks/hybrid-clock.ts';
+import type { Dot } from '../../cluster/clocks/vector-clock.ts';
 import { sum } from '../../lib/sum.ts';
 import { Reservation, type WorkingMemory } from '../../lib/working-memory.ts';
-import { SlotSet } from '../../store/memory/slot-set.ts';
-import { type ScanPosition, slotAt } from '../../store/operations/key-page.ts';
-import type { Counter } from '../../store/records/counter-crdt.ts';
-import { dotsOf, type StoredRecord } from '../../store/records/record.ts';
+import { SlotSet } from '../../protocol/redis/slot-set.ts';
+import { type ScanPosition, slotAt } from '../../storage/operations/key-page.ts';
+import type { Counter } from '../../storage/records/counter-crdt.ts';
+import { dotsOf, type StoredRecord } from '../../storage/records/record.ts';
 import type { SummaryVector } from './summary-vector.ts';
 
 /** Stands for the actors that have no entry in a summary vector: its `base` covers their writes. */

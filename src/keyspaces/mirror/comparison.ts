@@ -1,7 +1,7 @@
-import type { Peer } from '../../peers/peer.ts';
-import { Polls, timeoutErrorOf } from '../../peers/polls.ts';
-import type { Clock } from '../../ports/clock.ts';
-import { SLOT_COUNT } from '../../redis/slots.ts';
+import type { Peer } from '../../cluster/peers/peer.ts';
+import { Polls, timeoutErrorOf } from '../../cluster/peers/polls.ts';
+import type { Clock } from '../../lib/ports/clock.ts';
+import { SLOT_COUNT } from '../../protocol/redis/slots.ts';
 import type { ConvergenceResult } from '../database.ts';
 import type { EngineHost } from '../engine-host.ts';
 import { firstOperationId } from '../operation-id.ts';

@@ -1,5 +1,5 @@
 import type { WorkingLimits } from '../../lib/working-memory.ts';
-import type { RecordRef, RecordStore } from '../../store/record-store.ts';
+import type { RecordRef, RecordStore } from '../../storage/record-store.ts';
 
 /** About what a record takes in a delta besides its key, its value and its counter. */
 const RECORD_OVERHEAD_BYTES = 48;

@@ -1,6 +1,6 @@
-import type { Peer } from '../../peers/peer.ts';
-import type { Outcome, OutcomeSink } from '../../store/operations/outcome.ts';
-import { isOwner, lostMembers, type Topology, targetOf } from '../../topology/topology.ts';
+import { isOwner, lostMembers, type Topology, targetOf } from '../../cluster/membership/topology.ts';
+import type { Peer } from '../../cluster/peers/peer.ts';
+import type { Outcome, OutcomeSink } from '../../storage/operations/outcome.ts';
 import type { Gossip } from './gossip.ts';
 import type { MirrorKeyspace } from './mirror-keyspace.ts';
 import type { Stability } from './stability.ts';

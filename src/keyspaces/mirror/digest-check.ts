@@ -1,9 +1,9 @@
-import type { Digest } from '../../digest/contribution.ts';
+import type { Peer } from '../../cluster/peers/peer.ts';
 import { randomElement } from '../../lib/random.ts';
-import type { Peer } from '../../peers/peer.ts';
-import { SLOT_COUNT } from '../../redis/slots.ts';
-import { scanPositionOf } from '../../store/operations/key-page.ts';
-import type { RecordStore } from '../../store/record-store.ts';
+import { SLOT_COUNT } from '../../protocol/redis/slots.ts';
+import type { Digest } from '../../storage/merkle/contribution.ts';
+import { scanPositionOf } from '../../storage/operations/key-page.ts';
+import type { RecordStore } from '../../storage/record-store.ts';
 import type { EngineHost } from '../engine-host.ts';
 import type { Gossip } from './gossip.ts';
 import type { KeyRange, MirrorMessage, MirrorMessages } from './messages.ts';

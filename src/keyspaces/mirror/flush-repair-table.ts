@@ -1,5 +1,5 @@
-import type { Disk, DiskFailure } from '../../ports/disk.ts';
-import { DiskTable } from '../../store/disk-tables.ts';
+import type { Disk, DiskFailure } from '../../lib/ports/disk.ts';
+import { DiskTable } from '../../lib/ports/disk-tables.ts';
 import { type FlushRepair, type FlushRepairJournal, newRepairList, type RepairList } from './flush-repairs.ts';
 
 const KINDS = ['key', 'expiry'] as const;

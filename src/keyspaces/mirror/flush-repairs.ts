@@ -1,5 +1,5 @@
-import { UNLIMITED_MEMORY } from '../../commands/core/command-memory.ts';
-import { type Codec, CompactList } from '../../commands/core/compact-list.ts';
+import { UNLIMITED_MEMORY } from '../../types/dataset/command-memory.ts';
+import { type Codec, CompactList } from '../../types/dataset/compact-list.ts';
 import type { FlushedExpiry } from './flushed-expiries.ts';
 import type { PartlyFlushedKey } from './partly-flushed-keys.ts';
 

@@ -1,6 +1,6 @@
-import type { Stamp } from '../../clock/hybrid-clock.ts';
-import type { RecordStore } from '../../store/record-store.ts';
-import { afterFlush, NEVER } from '../../store/records/record.ts';
+import type { Stamp } from '../../cluster/clocks/hybrid-clock.ts';
+import type { RecordStore } from '../../storage/record-store.ts';
+import { afterFlush, NEVER } from '../../storage/records/record.ts';
 
 export interface FlushedExpiry {
   readonly kind: 'expiry';

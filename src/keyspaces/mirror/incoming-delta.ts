@@ -1,8 +1,8 @@
-import { NO_STAMP, type Stamp } from '../../clock/hybrid-clock.ts';
+import { NO_STAMP, type Stamp } from '../../cluster/clocks/hybrid-clock.ts';
 import type { Steps } from '../../lib/steps.ts';
 import { Reservation, type WorkingMemory } from '../../lib/working-memory.ts';
-import { END_OF_KEYS } from '../../store/operations/key-page.ts';
-import { dotsOf } from '../../store/records/record.ts';
+import { END_OF_KEYS } from '../../storage/operations/key-page.ts';
+import { dotsOf } from '../../storage/records/record.ts';
 import { hasResets } from './change-log.ts';
 import { type Change, type DeltaPart, type DeltaStatus, sendersBaseOf } from './messages.ts';
 import type { MirrorKeyspace, ReceivedChange } from './mirror-keyspace.ts';

@@ -1,6 +1,6 @@
 import { Fifo } from '../../lib/fifo.ts';
+import type { Clock } from '../../lib/ports/clock.ts';
 import { runAllSteps, type Steps } from '../../lib/steps.ts';
-import type { Clock } from '../../ports/clock.ts';
 import type { EngineHost } from '../engine-host.ts';
 
 /**

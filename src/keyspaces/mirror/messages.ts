@@ -1,10 +1,10 @@
-import { NO_STAMP, type Stamp } from '../../clock/hybrid-clock.ts';
+import { NO_STAMP, type Stamp } from '../../cluster/clocks/hybrid-clock.ts';
 import { type ByteReader, MalformedMessageError, readerOf } from '../../lib/byte-reader.ts';
 import { ByteWriter } from '../../lib/byte-writer.ts';
-import { SLOT_COUNT } from '../../redis/slots.ts';
-import { END_OF_KEYS, type ScanPosition } from '../../store/operations/key-page.ts';
-import type { StoredRecord } from '../../store/records/record.ts';
-import { readStamp } from '../../wire/checked-reads.ts';
+import { SLOT_COUNT } from '../../protocol/redis/slots.ts';
+import { END_OF_KEYS, type ScanPosition } from '../../storage/operations/key-page.ts';
+import type { StoredRecord } from '../../storage/records/record.ts';
+import { readStamp } from '../wire/checked-reads.ts';
 import {
   boolean,
   checked,
@@ -18,9 +18,9 @@ import {
   struct,
   u16,
   type ValueOf,
-} from '../../wire/fields.ts';
-import { type Encoded, MessageType } from '../../wire/message-type.ts';
-import type { RecordCodec } from '../../wire/record-codec.ts';
+} from '../wire/fields.ts';
+import { type Encoded, MessageType } from '../wire/message-type.ts';
+import type { RecordCodec } from '../wire/record-codec.ts';
 import { SummaryVector } from './summary-vector.ts';
 
 /** A key and its record, as sent in a delta. */

@@ -1,13 +1,13 @@
-import { stampAt, wallMsOf } from '../../clock/hybrid-clock.ts';
+import { stampAt, wallMsOf } from '../../cluster/clocks/hybrid-clock.ts';
+import type { Peer } from '../../cluster/peers/peer.ts';
 import type { Unavailable } from '../../commands/core/context.ts';
 import { isWrite, type KeyCall, type KeyOperation } from '../../commands/core/key-operation.ts';
 import type { ServerKeyspace } from '../../commands/server-ports/keyspaces.ts';
 import type { ExplainSubject, ReplicaVersion } from '../../commands/server-ports/replication.ts';
-import type { Peer } from '../../peers/peer.ts';
-import { slotOf } from '../../redis/slots.ts';
-import type { KeyWatcher } from '../../store/observers.ts';
-import type { KeyPage, ScanPosition } from '../../store/operations/key-page.ts';
-import { bytesToAdmit, type Mutation } from '../../store/operations/mutation.ts';
+import { slotOf } from '../../protocol/redis/slots.ts';
+import type { KeyWatcher } from '../../storage/observers.ts';
+import type { KeyPage, ScanPosition } from '../../storage/operations/key-page.ts';
+import { bytesToAdmit, type Mutation } from '../../storage/operations/mutation.ts';
 import {
   hasType,
   type LiveValue,
@@ -16,7 +16,7 @@ import {
   type OutcomeSink,
   outOfMemoryOn,
   WRITTEN,
-} from '../../store/operations/outcome.ts';
+} from '../../storage/operations/outcome.ts';
 import { keysInSlot, pageOfKeys, sizesOf } from '../crdt/all-keys.ts';
 import type { CrdtCollections, SweepStep } from '../crdt/crdt-collections.ts';
 import type { Sweep } from '../crdt/expired-collections.ts';

@@ -1,13 +1,13 @@
 import { MalformedMessageError, readerOf } from '../../lib/byte-reader.ts';
 import { ByteWriter } from '../../lib/byte-writer.ts';
-import type { DiskFailure } from '../../ports/disk.ts';
-import { DiskTable } from '../../store/disk-tables.ts';
-import { dotsOf } from '../../store/records/record.ts';
-import { RecordCodec } from '../../wire/record-codec.ts';
+import type { DiskFailure } from '../../lib/ports/disk.ts';
+import { DiskTable } from '../../lib/ports/disk-tables.ts';
+import { dotsOf } from '../../storage/records/record.ts';
 import { BufferedChanges } from '../buffered-changes.ts';
 import type { EngineHost } from '../engine-host.ts';
 import type { Completeness, EngineStorage, Recovered, StoragePorts } from '../engine-storage.ts';
 import { RecordReader, RecordTable } from '../record-table.ts';
+import { RecordCodec } from '../wire/record-codec.ts';
 import { FlushRepairTable } from './flush-repair-table.ts';
 import { newRepairList, type RepairList } from './flush-repairs.ts';
 import { type Change, MirrorMessages } from './messages.ts';

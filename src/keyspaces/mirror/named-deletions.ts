@@ -1,6 +1,6 @@
 import type { KeyCall } from '../../commands/core/key-operation.ts';
 import { fieldKeyOf } from '../../lib/field-key.ts';
-import { NO_RECORD } from '../../store/record-store.ts';
+import { NO_RECORD } from '../../storage/record-store.ts';
 import type { StringsAndCollections } from '../crdt/all-keys.ts';
 import type { Effect } from '../crdt/crdt-collections.ts';
 import { idOfName } from '../crdt/field-names.ts';

@@ -1,4 +1,4 @@
-import { NO_STAMP } from '../../clock/hybrid-clock.ts';
+import { NO_STAMP } from '../../cluster/clocks/hybrid-clock.ts';
 import {
   END_OF_KEYS,
   FIRST_POSITION,
@@ -6,9 +6,9 @@ import {
   type ScanPosition,
   scanPositionOf,
   slotAt,
-} from '../../store/operations/key-page.ts';
-import type { RecordRef, RecordStore } from '../../store/record-store.ts';
-import { dotsOf } from '../../store/records/record.ts';
+} from '../../storage/operations/key-page.ts';
+import type { RecordRef, RecordStore } from '../../storage/record-store.ts';
+import { dotsOf } from '../../storage/records/record.ts';
 import { hasResets } from './change-log.ts';
 import { type DeltaLimits, deltaBytesOf } from './delta-limits.ts';
 import type { Change, DeltaPart, KeyRange } from './messages.ts';

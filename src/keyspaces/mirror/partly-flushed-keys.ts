@@ -1,9 +1,9 @@
-import { NO_STAMP, type Stamp } from '../../clock/hybrid-clock.ts';
+import { NO_STAMP, type Stamp } from '../../cluster/clocks/hybrid-clock.ts';
 import { clientKeyOf } from '../../lib/field-key.ts';
-import { keyName } from '../../redis/key-name.ts';
-import { slotOf } from '../../redis/slots.ts';
-import type { RecordRef, RecordStore } from '../../store/record-store.ts';
-import { afterFlush } from '../../store/records/record.ts';
+import { keyName } from '../../protocol/redis/key-limits.ts';
+import { slotOf } from '../../protocol/redis/slots.ts';
+import type { RecordRef, RecordStore } from '../../storage/record-store.ts';
+import { afterFlush } from '../../storage/records/record.ts';
 import type { StringsAndCollections } from '../crdt/all-keys.ts';
 import type { RecordEvictor } from '../eviction/record-evictor.ts';
 import { liveRecordsOf } from '../eviction/record-sources.ts';

@@ -2,10 +2,10 @@
  * Members collect a tombstone at different times, so a recreated counter may meet its deleted predecessor. The two must not
  * merge (`recreated-keys.ts`).
  */
-import { type Stamp, wallMsOf } from '../../clock/hybrid-clock.ts';
-import { NEVER, type StoredRecord } from '../../store/records/record.ts';
-import { beginningOf } from '../../store/records/recreated-keys.ts';
-import { stampOf } from '../../store/records/versions.ts';
+import { type Stamp, wallMsOf } from '../../cluster/clocks/hybrid-clock.ts';
+import { NEVER, type StoredRecord } from '../../storage/records/record.ts';
+import { beginningOf } from '../../storage/records/recreated-keys.ts';
+import { stampOf } from '../../storage/records/versions.ts';
 
 /** One replica's record of a key. */
 export interface ReplicaRecord {

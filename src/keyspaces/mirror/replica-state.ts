@@ -1,6 +1,6 @@
-import { NO_STAMP, type Stamp } from '../../clock/hybrid-clock.ts';
-import { END_OF_KEYS, FIRST_POSITION } from '../../store/operations/key-page.ts';
-import { dotsOf, type StoredRecord } from '../../store/records/record.ts';
+import { NO_STAMP, type Stamp } from '../../cluster/clocks/hybrid-clock.ts';
+import { END_OF_KEYS, FIRST_POSITION } from '../../storage/operations/key-page.ts';
+import { dotsOf, type StoredRecord } from '../../storage/records/record.ts';
 import type { DeltaStatus, Progress } from './messages.ts';
 import { SummaryVector } from './summary-vector.ts';
 

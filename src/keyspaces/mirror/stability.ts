@@ -1,6 +1,6 @@
-import { type Stamp, stampAt } from '../../clock/hybrid-clock.ts';
-import type { Peer } from '../../peers/peer.ts';
-import { Polls } from '../../peers/polls.ts';
+import { type Stamp, stampAt } from '../../cluster/clocks/hybrid-clock.ts';
+import type { Peer } from '../../cluster/peers/peer.ts';
+import { Polls } from '../../cluster/peers/polls.ts';
 import type { EngineHost } from '../engine-host.ts';
 import { firstOperationId } from '../operation-id.ts';
 import type { MergeLock } from './merge-lock.ts';

@@ -1,5 +1,5 @@
-import { NO_STAMP, type Stamp, stampAt } from '../../clock/hybrid-clock.ts';
-import type { Clock } from '../../ports/clock.ts';
+import { NO_STAMP, type Stamp, stampAt } from '../../cluster/clocks/hybrid-clock.ts';
+import type { Clock } from '../../lib/ports/clock.ts';
 import type { MirrorKeyspace } from './mirror-keyspace.ts';
 import type { Stability } from './stability.ts';
 

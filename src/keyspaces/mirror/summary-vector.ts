@@ -1,7 +1,7 @@
-import type { ActorIndex, Actors } from '../../clock/actors.ts';
-import { NO_STAMP, type Stamp } from '../../clock/hybrid-clock.ts';
-import type { Dot } from '../../clock/version-vector.ts';
-import { type Digest, toggleInto } from '../../digest/contribution.ts';
+import type { ActorIndex, Actors } from '../../cluster/clocks/actors.ts';
+import { NO_STAMP, type Stamp } from '../../cluster/clocks/hybrid-clock.ts';
+import type { Dot } from '../../cluster/clocks/vector-clock.ts';
+import { type Digest, toggleInto } from '../../storage/merkle/contribution.ts';
 
 /**
  * A version vector for a whole keyspace: for each actor, the timestamp up to which the node has all its writes or newer

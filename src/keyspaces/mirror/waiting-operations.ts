@@ -1,5 +1,5 @@
 import type { KeyOperation } from '../../commands/core/key-operation.ts';
-import { type Outcome, type OutcomeSink, staleError } from '../../store/operations/outcome.ts';
+import { type Outcome, type OutcomeSink, staleError } from '../../storage/operations/outcome.ts';
 import type { MirrorKeyspace } from './mirror-keyspace.ts';
 import type { MirrorSession } from './mirror-session.ts';
 

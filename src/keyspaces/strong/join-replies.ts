@@ -1,6 +1,6 @@
 import { COPIED_PER_SLICE, concatInSlices } from '../../lib/concat-in-slices.ts';
 import type { Steps } from '../../lib/steps.ts';
-import type { ReplyWriter } from '../../resp/reply-writer.ts';
+import type { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
 
 /**
  * Empties a reply writer into one reply per request. All are views of one buffer, because most are short.

@@ -1,9 +1,9 @@
+import { isMember } from '../../cluster/membership/topology.ts';
 import type { ServerGroup, ServerShards } from '../../commands/server-ports/replication.ts';
 import { joinKills, type KillDone, type KillTarget } from '../../commands/server-ports/scripts.ts';
+import type { NodeName } from '../../lib/ports/outbox.ts';
 import { sum } from '../../lib/sum.ts';
-import type { NodeName } from '../../ports/outbox.ts';
-import { MINUS } from '../../resp/ascii.ts';
-import { isMember } from '../../topology/topology.ts';
+import { MINUS } from '../../protocol/resp/ascii.ts';
 import type { EngineHost } from '../engine-host.ts';
 import type { KeyspacePolicy } from '../policy.ts';
 import type { BlockedRequest, BlockingRequest, SearchCall, StrongCommands, StrongRequest } from '../strong-request.ts';

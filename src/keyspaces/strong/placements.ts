@@ -1,7 +1,7 @@
-import { INTERNAL_INDEX, type Placement, storedIndexOf } from '../../data/databases.ts';
 import { type ByteReader, MalformedMessageError } from '../../lib/byte-reader.ts';
 import type { ByteWriter } from '../../lib/byte-writer.ts';
-import { DEFAULT_DATABASES, MAX_DB } from '../../redis/databases.ts';
+import { DEFAULT_DATABASES, MAX_DB } from '../../protocol/redis/databases.ts';
+import { INTERNAL_INDEX, type Placement, storedIndexOf } from '../../types/dataset/databases.ts';
 
 /** What a snapshot or a disk holds before log version 3. */
 export const ONLY_FIRST_DATABASE: readonly Placement[] = [{ dbIndex: 0, homeIndex: 0, swappedAt: 0 }];

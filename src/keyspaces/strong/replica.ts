@@ -1,10 +1,10 @@
-import { Databases, type Placement } from '../../data/databases.ts';
-import type { LogTime } from '../../data/execution-context.ts';
-import { FIRST_VERSION, higherVersion, type LogVersion } from '../../data/log-version.ts';
+import { FIRST_VERSION, higherVersion, type LogVersion } from '../../protocol/redis/log-version.ts';
 import { Libraries } from '../../scripting/functions/libraries.ts';
 import { ScriptCache } from '../../scripting/scripts/script-cache.ts';
-import type { RecordJournal } from '../../store/observers.ts';
-import type { RecordStore } from '../../store/record-store.ts';
+import type { RecordJournal } from '../../storage/observers.ts';
+import type { RecordStore } from '../../storage/record-store.ts';
+import { Databases, type Placement } from '../../types/dataset/databases.ts';
+import type { LogTime } from '../../types/dataset/execution-context.ts';
 
 /** The scalar state of a replica, as snapshots and the disk store it. */
 export interface ReplicaHeader {

@@ -1,16 +1,21 @@
+import { allMembers, BOOTSTRAP_EPOCH, type Topology } from '../../cluster/membership/topology.ts';
+import type { Peer } from '../../cluster/peers/peer.ts';
 import { describeFailure } from '../../commands/core/command-failures.ts';
+import { TABLE } from '../../commands/execution/command-lookup.ts';
 import { groupName } from '../../commands/server-ports/replication.ts';
-import { TABLE } from '../../data/command-lookup.ts';
-import { commonVersion, type LogVersion, NEWEST_VERSION, OLDEST_PROPOSED_VERSION } from '../../data/log-version.ts';
 import { assert } from '../../lib/assert.ts';
 import { nodeOfActor } from '../../lib/identifier.ts';
-import type { Peer } from '../../peers/peer.ts';
-import { type Log, withFields } from '../../ports/log.ts';
-import type { NodeName } from '../../ports/outbox.ts';
+import { type Log, withFields } from '../../lib/ports/log.ts';
+import type { NodeName } from '../../lib/ports/outbox.ts';
+import { isLfu } from '../../protocol/redis/eviction-policy.ts';
+import {
+  commonVersion,
+  type LogVersion,
+  NEWEST_VERSION,
+  OLDEST_PROPOSED_VERSION,
+} from '../../protocol/redis/log-version.ts';
 import type { MemberId } from '../../raft/configuration.ts';
-import { chooseVoters, type VoterCandidate } from '../../raft-host/voters.ts';
-import { isLfu } from '../../redis/eviction-policy.ts';
-import { allMembers, BOOTSTRAP_EPOCH, type Topology } from '../../topology/topology.ts';
+import { chooseVoters, type VoterCandidate } from '../../raft/host/voters.ts';
 import type { Durability } from '../durability.ts';
 import type { EngineHost, ScriptingHost } from '../engine-host.ts';
 import type { KeyspacePolicy } from '../policy.ts';
@@ -37,8 +42,8 @@ import { MapAdoption } from './shards/map-adoption.ts';
 import { isSharded, ROOT_SHARD, runsOf, type ShardId, type ShardMap } from './shards/shard-map.ts';
 import { NOT_SERVED } from './shards/shard-state.ts';
 import { LocalSnapshot } from './snapshot/shard-snapshot.ts';
-import { REPLICAS_DIFFER } from './state-digests.ts';
-import { StateMachine } from './state-machine.ts';
+import { REPLICAS_DIFFER } from './state-machine/state-digests.ts';
+import { StateMachine } from './state-machine/state-machine.ts';
 
 /** What a shard needs from its keyspace. */
 export interface ShardPorts {

@@ -1,14 +1,14 @@
+import type { Peer } from '../../cluster/peers/peer.ts';
 import { MalformedMessageError } from '../../lib/byte-reader.ts';
 import { sum } from '../../lib/sum.ts';
 import { Reservation } from '../../lib/working-memory.ts';
-import type { Peer } from '../../peers/peer.ts';
-import type { VoterCandidate } from '../../raft-host/voters.ts';
-import { MessageType } from '../../wire/message-type.ts';
+import type { VoterCandidate } from '../../raft/host/voters.ts';
 import type { Engine, EngineMembership, NextEpoch, TransferProgress } from '../engine.ts';
 import type { EngineHost, ScriptingHost } from '../engine-host.ts';
 import type { EngineGauges } from '../engine-stats.ts';
 import type { EngineStorage, StoragePorts } from '../engine-storage.ts';
 import type { KeyspacePolicy } from '../policy.ts';
+import { MessageType } from '../wire/message-type.ts';
 import { type LogLimits, logLimitsWithin } from './group/log-limits.ts';
 import { databaseOf } from './messages.ts';
 import type { Shard } from './shard.ts';

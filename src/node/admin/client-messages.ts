@@ -2,7 +2,7 @@ import { z } from 'zod';
 import { SUBSCRIPTION_KINDS } from '../../commands/pubsub/subscriptions.ts';
 import { CLIENT_TYPES, type ClientFilter, type ClientQuery, MAX_IDS } from '../../commands/server-ports/clients.ts';
 import { list, type Parsed, parserOf } from '../../lib/message-schemas.ts';
-import { CHANNEL_SPACES } from '../../redis/channel-space.ts';
+import { CHANNEL_SPACES } from '../../protocol/redis/channel-space.ts';
 
 const text = z.string();
 const count = z.int().min(0);

@@ -1,11 +1,11 @@
+import { Peer } from '../../cluster/peers/peer.ts';
+import { awaitReachable, type PollPorts, Polls } from '../../cluster/peers/polls.ts';
 import { endpointWith, runLocalQuery } from '../../commands/connection/client-queries.ts';
 import type { Connection } from '../../commands/core/connection.ts';
 import type { Server } from '../../commands/core/server.ts';
 import type { ClientQuery, ClientQueryResponse } from '../../commands/server-ports/clients.ts';
 import { Fifo } from '../../lib/fifo.ts';
-import { Peer } from '../../peers/peer.ts';
-import { awaitReachable, type PollPorts, Polls } from '../../peers/polls.ts';
-import type { NodeName } from '../../ports/outbox.ts';
+import type { NodeName } from '../../lib/ports/outbox.ts';
 import type { ClientMessage } from './client-messages.ts';
 
 export interface ClientQueriesPorts extends PollPorts {

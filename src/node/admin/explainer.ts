@@ -1,9 +1,9 @@
+import type { Peer } from '../../cluster/peers/peer.ts';
+import { type PollPorts, Polls } from '../../cluster/peers/polls.ts';
 import type { ExplainSubject, ReplicaVersion } from '../../commands/server-ports/replication.ts';
 import { type Database, keysOf } from '../../keyspaces/database.ts';
-import type { Peer } from '../../peers/peer.ts';
-import { type PollPorts, Polls } from '../../peers/polls.ts';
-import type { NodeName } from '../../ports/outbox.ts';
-import { slotOf } from '../../redis/slots.ts';
+import type { NodeName } from '../../lib/ports/outbox.ts';
+import { slotOf } from '../../protocol/redis/slots.ts';
 import type { ExplainMessage } from './explain-messages.ts';
 
 export interface ExplainerPorts extends PollPorts {

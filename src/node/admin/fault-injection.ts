@@ -1,4 +1,4 @@
-import type { NodeName } from '../../ports/outbox.ts';
+import type { NodeName } from '../../lib/ports/outbox.ts';
 import type { FaultMessage, FaultOrder } from './fault-messages.ts';
 
 /** The limit on orders before the members are known. Afterwards only orders about members are kept. */

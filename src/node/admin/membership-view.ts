@@ -1,12 +1,12 @@
+import { allMembers } from '../../cluster/membership/topology.ts';
+import type { Peer } from '../../cluster/peers/peer.ts';
 import { rangesInRegionOf, servedRanges } from '../../commands/cluster/cluster-slots.ts';
 import type { Membership, ServerNode, ServerSlotRange } from '../../commands/server-ports/cluster.ts';
 import type { ServerShards } from '../../commands/server-ports/replication.ts';
 import type { Database } from '../../keyspaces/database.ts';
 import { type HashKey, halfSipHash } from '../../lib/half-sip-hash.ts';
+import type { NodeName, PeerIdentity } from '../../lib/ports/outbox.ts';
 import { inRegion } from '../../lib/region.ts';
-import type { Peer } from '../../peers/peer.ts';
-import type { NodeName, PeerIdentity } from '../../ports/outbox.ts';
-import { allMembers } from '../../topology/topology.ts';
 import type { Cluster } from '../cluster.ts';
 import type { ClusterMember } from '../cluster-member.ts';
 import type { NodeOptions } from '../node-options.ts';

@@ -1,8 +1,8 @@
+import type { Peer } from '../../cluster/peers/peer.ts';
+import { type PollPorts, Polls } from '../../cluster/peers/polls.ts';
 import { NO_REMOTE_BACKUP } from '../../commands/coterie/backup.ts';
-import type { Peer } from '../../peers/peer.ts';
-import { type PollPorts, Polls } from '../../peers/polls.ts';
-import type { BackupResult } from '../../ports/disk.ts';
-import type { NodeName } from '../../ports/outbox.ts';
+import type { BackupResult } from '../../lib/ports/disk.ts';
+import type { NodeName } from '../../lib/ports/outbox.ts';
 import type { BackupMessage } from './backup-messages.ts';
 
 export interface RemoteBackupsPorts extends PollPorts {

@@ -1,3 +1,4 @@
+import { withRecoveryAdvice } from '../../cluster/ring-changes/requests.ts';
 import { CommandRenames } from '../../commands/core/command-renames.ts';
 import { NO_DISK, notBootstrapped } from '../../commands/core/errors.ts';
 import type { Server } from '../../commands/core/server.ts';
@@ -10,12 +11,11 @@ import type { ReplicationCounters } from '../../keyspaces/leaderless/keyspace/co
 import { LeaderlessEngine } from '../../keyspaces/leaderless/leaderless-engine.ts';
 import { mayEvictByAge } from '../../keyspaces/policy.ts';
 import { randomBelow, randomHex } from '../../lib/random.ts';
-import { withRecoveryAdvice } from '../../placement-group/requests.ts';
-import { keyspaceWith } from '../../redis/databases.ts';
-import { KEYSPACE_EVENTS, shownEventSelection } from '../../redis/keyspace-event-flags.ts';
-import type { SlotRange } from '../../redis/slots.ts';
-import type { Outcome } from '../../store/operations/outcome.ts';
-import { errorOf } from '../../store/operations/outcome.ts';
+import { keyspaceWith } from '../../protocol/redis/databases.ts';
+import { KEYSPACE_EVENTS, shownEventSelection } from '../../protocol/redis/keyspace-event-flags.ts';
+import type { SlotRange } from '../../protocol/redis/slots.ts';
+import type { Outcome } from '../../storage/operations/outcome.ts';
+import { errorOf } from '../../storage/operations/outcome.ts';
 import type { RdbExports } from '../export/rdb-exports.ts';
 import type { Saves } from '../export/saves.ts';
 import type { InitialLoad } from '../initial-load.ts';

@@ -1,4 +1,4 @@
-import type { NodeName } from '../../ports/outbox.ts';
+import type { NodeName } from '../../lib/ports/outbox.ts';
 import type { SharedSettings } from '../settings/shared-settings.ts';
 
 const HOSTNAME = 'hostname:';

@@ -2,8 +2,8 @@ import type { Membership, ServerNode } from '../../commands/server-ports/cluster
 import type { ServerShards } from '../../commands/server-ports/replication.ts';
 import { ALL_SLOTS, ROOT_SHARD } from '../../keyspaces/strong/shards/shard-map.ts';
 import type { StrongCommands } from '../../keyspaces/strong-request.ts';
-import type { Clock } from '../../ports/clock.ts';
-import { SLOT_COUNT } from '../../redis/slots.ts';
+import type { Clock } from '../../lib/ports/clock.ts';
+import { SLOT_COUNT } from '../../protocol/redis/slots.ts';
 import type { Announcements } from './announcements.ts';
 import { EndpointLayout, type LayoutShard } from './endpoint-layout.ts';
 

@@ -2,7 +2,7 @@ import { isLive } from '../../commands/cluster/cluster-slots.ts';
 import type { ServerNode } from '../../commands/server-ports/cluster.ts';
 import type { ClusterEndpoint } from '../../commands/server-ports/cluster-view.ts';
 import { sha1Hex } from '../../lib/sha.ts';
-import { SLOT_COUNT, type SlotRange } from '../../redis/slots.ts';
+import { SLOT_COUNT, type SlotRange } from '../../protocol/redis/slots.ts';
 
 export interface LayoutShard {
   readonly id: number;

@@ -1,5 +1,5 @@
 import type { Connection } from '../../commands/core/connection.ts';
-import type { Log } from '../../ports/log.ts';
+import type { Log } from '../../lib/ports/log.ts';
 
 const MAX_HOSTS = 1_000;
 

@@ -1,7 +1,7 @@
-import { stampAt } from '../../clock/hybrid-clock.ts';
+import { stampAt } from '../../cluster/clocks/hybrid-clock.ts';
 import type { ReplicaVersion } from '../../commands/server-ports/replication.ts';
-import { slotOf } from '../../redis/slots.ts';
-import { splitInlineArguments } from '../../resp/inline-arguments.ts';
+import { slotOf } from '../../protocol/redis/slots.ts';
+import { splitInlineArguments } from '../../protocol/resp/inline-arguments.ts';
 import { listOf, verb } from './diagnosis/phrases.ts';
 import { escapeBytes } from './escape-bytes.ts';
 import { shellWord } from './shell-commands.ts';

@@ -1,7 +1,7 @@
 import type { ServerKeyspace } from '../../commands/server-ports/keyspaces.ts';
 import { quantileMicros } from '../../lib/histogram.ts';
 import { sum } from '../../lib/sum.ts';
-import { SLOT_COUNT } from '../../redis/slots.ts';
+import { SLOT_COUNT } from '../../protocol/redis/slots.ts';
 import type { Node } from '../node.ts';
 import { addCounts } from './add-counts.ts';
 import type { Member } from './member-view.ts';

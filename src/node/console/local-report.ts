@@ -1,5 +1,5 @@
 import type { Server } from '../../commands/core/server.ts';
-import { TABLE } from '../../data/command-lookup.ts';
+import { TABLE } from '../../commands/execution/command-lookup.ts';
 import { nodeOfActor } from '../../lib/identifier.ts';
 import { remoteRegionsOf } from '../../lib/remote-regions.ts';
 import type { ObservedNode } from '../admin/observed-node.ts';

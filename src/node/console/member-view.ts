@@ -1,6 +1,6 @@
 import type { ServerNode } from '../../commands/server-ports/cluster.ts';
 import { inRegion } from '../../lib/region.ts';
-import { SLOT_COUNT } from '../../redis/slots.ts';
+import { SLOT_COUNT } from '../../protocol/redis/slots.ts';
 import type { Node } from '../node.ts';
 import type { Report } from './report-messages.ts';
 import type { ReportState } from './reports.ts';

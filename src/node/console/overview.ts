@@ -1,7 +1,7 @@
+import type { Topology } from '../../cluster/membership/topology.ts';
 import { regionOf } from '../../lib/region.ts';
 import { maxKnown, remoteRegionsOf } from '../../lib/remote-regions.ts';
 import { sum } from '../../lib/sum.ts';
-import type { Topology } from '../../topology/topology.ts';
 import type { HttpUser } from '../admin/http-auth.ts';
 import type { Node } from '../node.ts';
 import { diagnose } from './diagnosis/diagnose.ts';

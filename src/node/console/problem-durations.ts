@@ -1,4 +1,4 @@
-import type { NodeName } from '../../ports/outbox.ts';
+import type { NodeName } from '../../lib/ports/outbox.ts';
 import type { ObservedNode } from '../admin/observed-node.ts';
 
 /** A member is unreachable or has clock skew, or this node's disk rejects writes. */

@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import { BUCKETS } from '../../lib/histogram.ts';
-import { DEFAULT_DATABASES, MAX_DB, MAX_SHARDS } from '../../redis/databases.ts';
+import { DEFAULT_DATABASES, MAX_DB, MAX_SHARDS } from '../../protocol/redis/databases.ts';
 
 /** Size limits of a report. With 16 keyspaces it stays below 32 KiB. */
 export const REPORT_LIMITS = { text: 256, names: 8, regions: 16, slowCommands: 5, minutes: 60 } as const;

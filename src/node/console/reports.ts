@@ -1,7 +1,7 @@
+import type { Peer } from '../../cluster/peers/peer.ts';
+import { awaitReachable, type PollPorts, Polls } from '../../cluster/peers/polls.ts';
 import type { Server } from '../../commands/core/server.ts';
-import type { Peer } from '../../peers/peer.ts';
-import { awaitReachable, type PollPorts, Polls } from '../../peers/polls.ts';
-import type { NodeName } from '../../ports/outbox.ts';
+import type { NodeName } from '../../lib/ports/outbox.ts';
 import type { ObservedNode } from '../admin/observed-node.ts';
 import type { NodeOptions } from '../node-options.ts';
 import { LoadMeter } from './load-meter.ts';

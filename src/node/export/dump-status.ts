@@ -4,8 +4,8 @@ import type { KeyspaceCopy } from '../../keyspaces/keyspace-copy.ts';
 import { FIRST_MAP } from '../../keyspaces/strong/shards/shard-map.ts';
 import type { ChangeCount } from '../../keyspaces/strong/snapshot/change-counts.ts';
 import { StrongKeyspace } from '../../keyspaces/strong/strong-keyspace.ts';
+import type { FoundDump } from '../../lib/ports/dump-files.ts';
 import { sum } from '../../lib/sum.ts';
-import type { FoundDump } from '../../ports/dump-files.ts';
 import type { SaveRule } from './save-settings.ts';
 
 /** After a failure, the rules wait this long, as in Redis. */

@@ -1,6 +1,6 @@
 import type { Connection } from '../../commands/core/connection.ts';
+import { TABLE } from '../../commands/execution/command-lookup.ts';
 import type { RdbRequest } from '../../commands/server-ports/rdb-export.ts';
-import { TABLE } from '../../data/command-lookup.ts';
 import { randomHex } from '../../lib/random.ts';
 import type { NodePorts } from '../node-options.ts';
 import type { NodeStatus } from '../node-status.ts';

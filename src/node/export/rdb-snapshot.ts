@@ -3,11 +3,11 @@ import type { Database, StrongDatabase } from '../../keyspaces/database.ts';
 import { CopyError, type KeyspaceCopy, WAITING } from '../../keyspaces/keyspace-copy.ts';
 import { isSharded } from '../../keyspaces/strong/shards/shard-map.ts';
 import { StrongKeyspace } from '../../keyspaces/strong/strong-keyspace.ts';
-import type { Clock } from '../../ports/clock.ts';
-import { EXPIRING_HASH_VERSION } from '../../rdb/expiring-hashes.ts';
-import { type KeyOutput, RdbFileOutput } from '../../rdb/file-output.ts';
-import { WRITTEN_VERSION } from '../../rdb/payload.ts';
-import { CHECKPOINT_KEY } from '../../redis/key-name.ts';
+import type { Clock } from '../../lib/ports/clock.ts';
+import { EXPIRING_HASH_VERSION } from '../../protocol/rdb/expiring-hashes.ts';
+import { type KeyOutput, RdbFileOutput } from '../../protocol/rdb/file-output.ts';
+import { WRITTEN_VERSION } from '../../protocol/rdb/payload.ts';
+import { CHECKPOINT_KEY } from '../../protocol/redis/key-limits.ts';
 import { hiddenKeysProblem } from '../hidden-databases.ts';
 import { type Pause, RETRYING, ScannedKeys } from './scanned-keys.ts';
 

@@ -1,8 +1,8 @@
 import type { RdbRequest } from '../../commands/server-ports/rdb-export.ts';
 import type { Database } from '../../keyspaces/database.ts';
 import { CopyError } from '../../keyspaces/keyspace-copy.ts';
-import type { Clock } from '../../ports/clock.ts';
-import type { Log } from '../../ports/log.ts';
+import type { Clock } from '../../lib/ports/clock.ts';
+import type { Log } from '../../lib/ports/log.ts';
 import type { Session } from '../sessions/session.ts';
 import { type RdbSink, RdbSnapshot } from './rdb-snapshot.ts';
 

@@ -1,6 +1,6 @@
 // Reads the directives about saving from the text that `CONFIG GET` shows, so that `CONFIG SET` takes effect at once.
 
-import type { DumpKind, DumpNames } from '../../ports/dump-files.ts';
+import type { DumpKind, DumpNames } from '../../lib/ports/dump-files.ts';
 
 type Settings = ReadonlyMap<string, string>;
 

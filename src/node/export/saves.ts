@@ -3,9 +3,9 @@ import type { SaveCause, SavedFile, ServerSaves, ShutdownOptions } from '../../c
 import type { Database } from '../../keyspaces/database.ts';
 import { CopyError } from '../../keyspaces/keyspace-copy.ts';
 import { StrongKeyspace } from '../../keyspaces/strong/strong-keyspace.ts';
-import type { DumpFiles, DumpKind, DumpWriter } from '../../ports/dump-files.ts';
-import { saveFields } from '../../rdb/save-mark.ts';
-import { databasesIn } from '../../redis/databases.ts';
+import type { DumpFiles, DumpKind, DumpWriter } from '../../lib/ports/dump-files.ts';
+import { saveFields } from '../../protocol/rdb/save-mark.ts';
+import { databasesIn } from '../../protocol/redis/databases.ts';
 import type { InitialLoad } from '../initial-load.ts';
 import type { NodeOptions, NodePorts } from '../node-options.ts';
 import type { NodeStatus } from '../node-status.ts';

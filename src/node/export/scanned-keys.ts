@@ -1,16 +1,16 @@
 import { ANY_LENGTH } from '../../commands/core/key-operation.ts';
-import { knownCommand } from '../../data/command-lookup.ts';
+import { knownCommand } from '../../commands/execution/command-lookup.ts';
 import { PAGE_MARK, PAGED } from '../../keyspaces/crdt/paged-dumps.ts';
 import type { KeyedDatabase } from '../../keyspaces/database.ts';
 import { CopyError, WAITING } from '../../keyspaces/keyspace-copy.ts';
-import type { KeyOutput } from '../../rdb/file-output.ts';
-import { Payload } from '../../rdb/payload.ts';
-import { ENCODING } from '../../rdb/value-output.ts';
-import { slotOf } from '../../redis/slots.ts';
-import { DOLLAR, LF, MINUS } from '../../resp/ascii.ts';
-import { END_OF_KEYS, FIRST_POSITION, type ScanPosition } from '../../store/operations/key-page.ts';
-import { errorOf, isCollection, type Outcome } from '../../store/operations/outcome.ts';
-import { NEVER } from '../../store/records/record.ts';
+import type { KeyOutput } from '../../protocol/rdb/file-output.ts';
+import { Payload } from '../../protocol/rdb/payload.ts';
+import { ENCODING } from '../../protocol/rdb/value-output.ts';
+import { slotOf } from '../../protocol/redis/slots.ts';
+import { DOLLAR, LF, MINUS } from '../../protocol/resp/ascii.ts';
+import { END_OF_KEYS, FIRST_POSITION, type ScanPosition } from '../../storage/operations/key-page.ts';
+import { errorOf, isCollection, type Outcome } from '../../storage/operations/outcome.ts';
+import { NEVER } from '../../storage/records/record.ts';
 
 const KEYS_PER_PAGE = 200;
 /** The keys of a page are read together up to this length. Longer strings are read one by one. */

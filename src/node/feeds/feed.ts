@@ -1,5 +1,5 @@
-import type { Peer } from '../../peers/peer.ts';
-import { awaitReachable, type PollPorts, Polls } from '../../peers/polls.ts';
+import type { Peer } from '../../cluster/peers/peer.ts';
+import { awaitReachable, type PollPorts, Polls } from '../../cluster/peers/polls.ts';
 import type { FeedMessage, FeedName } from './feed-messages.ts';
 
 export interface FeedPorts extends PollPorts {

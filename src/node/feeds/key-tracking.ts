@@ -1,9 +1,9 @@
+import type { Peer } from '../../cluster/peers/peer.ts';
 import type { Connection, TrackingOptions } from '../../commands/core/connection.ts';
 import type { Tracking } from '../../commands/server-ports/clients.ts';
 import type { Database } from '../../keyspaces/database.ts';
 import type { WorkingMemory } from '../../lib/working-memory.ts';
-import type { Peer } from '../../peers/peer.ts';
-import type { KeyWatcher } from '../../store/observers.ts';
+import type { KeyWatcher } from '../../storage/observers.ts';
 import type { Cluster } from '../cluster.ts';
 import { Feed, type FeedPorts } from './feed.ts';
 import type { FeedSession } from './feed-session.ts';

@@ -1,4 +1,4 @@
-import type { ReplyWriter } from '../../resp/reply-writer.ts';
+import type { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
 import type { Push } from '../pubsub/subscriber.ts';
 
 /** Commands are truncated to this length. */

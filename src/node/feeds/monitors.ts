@@ -1,9 +1,9 @@
 import type { Connection } from '../../commands/core/connection.ts';
 import { redact } from '../../commands/core/redaction.ts';
 import type { RegisteredCommand } from '../../commands/core/registered-command.ts';
+import { knownCommand } from '../../commands/execution/command-lookup.ts';
 import type { Monitoring } from '../../commands/server-ports/clients.ts';
-import { knownCommand } from '../../data/command-lookup.ts';
-import type { Clock } from '../../ports/clock.ts';
+import type { Clock } from '../../lib/ports/clock.ts';
 import { Feed, type FeedPorts } from './feed.ts';
 import type { FeedSession } from './feed-session.ts';
 import { databaseOfLine, monitorLine, pushOfLine } from './monitor-line.ts';

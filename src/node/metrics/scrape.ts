@@ -3,7 +3,7 @@ import type { ServerMemory } from '../../commands/server-ports/process.ts';
 import type { ServerGroup } from '../../commands/server-ports/replication.ts';
 import type { EngineGauges, ReplicationLag } from '../../keyspaces/engine-stats.ts';
 import { type RemoteRegion, remoteRegionsOf } from '../../lib/remote-regions.ts';
-import { keyspaceWith } from '../../redis/databases.ts';
+import { keyspaceWith } from '../../protocol/redis/databases.ts';
 import type { Node } from '../node.ts';
 
 /** The names in `Server.statistics`. */

@@ -1,6 +1,6 @@
+import { maxRoundTripMs, type Peer } from '../../cluster/peers/peer.ts';
+import type { InterestNotice } from '../../keyspaces/wire/pubsub-messages.ts';
 import { Fifo } from '../../lib/fifo.ts';
-import { maxRoundTripMs, type Peer } from '../../peers/peer.ts';
-import type { InterestNotice } from '../../wire/pubsub-messages.ts';
 import { SlotCounts } from '../sessions/slot-counts.ts';
 import { Interest } from './interest.ts';
 

@@ -1,6 +1,6 @@
-import { SLOT_COUNT } from '../../redis/slots.ts';
-import { SlotSet } from '../../store/memory/slot-set.ts';
-import type { InterestNotice } from '../../wire/pubsub-messages.ts';
+import type { InterestNotice } from '../../keyspaces/wire/pubsub-messages.ts';
+import { SlotSet } from '../../protocol/redis/slot-set.ts';
+import { SLOT_COUNT } from '../../protocol/redis/slots.ts';
 
 /** The slots in which one node has subscribers. An over-approximation, since a slot has many channels. */
 export class Interest {

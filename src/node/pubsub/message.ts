@@ -1,6 +1,6 @@
 import { ownCopy } from '../../lib/own-bytes.ts';
-import type { ChannelSpace } from '../../redis/channel-space.ts';
-import type { ReplyWriter } from '../../resp/reply-writer.ts';
+import type { ChannelSpace } from '../../protocol/redis/channel-space.ts';
+import type { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
 
 /** The memory overhead of a queued message, excluding its bytes. */
 const OVERHEAD_BYTES = 256;

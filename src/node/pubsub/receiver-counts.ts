@@ -1,5 +1,5 @@
-import type { Peer } from '../../peers/peer.ts';
-import { type PollPorts, Polls } from '../../peers/polls.ts';
+import type { Peer } from '../../cluster/peers/peer.ts';
+import { type PollPorts, Polls } from '../../cluster/peers/polls.ts';
 
 /** A publication's timeout grows by the time that the bytes in flight take at this rate. */
 const MIN_BYTES_PER_MS = 10_000;

@@ -1,7 +1,7 @@
 import type { Permissions } from '../../commands/acl/permissions.ts';
 import type { SubscriptionKind } from '../../commands/pubsub/subscriptions.ts';
 import { Fifo } from '../../lib/fifo.ts';
-import type { ReplyWriter } from '../../resp/reply-writer.ts';
+import type { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
 
 /** An out-of-band message to a client: a published message, an invalidation or a `MONITOR` line. */
 export interface Push {

@@ -1,4 +1,4 @@
-import type { Peer } from '../../peers/peer.ts';
+import type { Peer } from '../../cluster/peers/peer.ts';
 
 /**
  * Detects that this node is cut off from a Raft group: it has reached neither a leader nor a majority of the voters for

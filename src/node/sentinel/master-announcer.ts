@@ -1,4 +1,4 @@
-import type { BusAddress } from '../../ports/outbox.ts';
+import type { BusAddress } from '../../lib/ports/outbox.ts';
 
 const SWITCH_MASTER = Buffer.from('+switch-master');
 

@@ -1,11 +1,11 @@
+import type { Peer } from '../../cluster/peers/peer.ts';
 import type { Membership, ServerNode } from '../../commands/server-ports/cluster.ts';
 import type { Sentinel } from '../../commands/server-ports/sentinel.ts';
 import type { StrongDatabase } from '../../keyspaces/database.ts';
-import type { Peer } from '../../peers/peer.ts';
-import type { Clock } from '../../ports/clock.ts';
-import type { Log } from '../../ports/log.ts';
-import type { BusAddress } from '../../ports/outbox.ts';
-import { keyspaceWith } from '../../redis/databases.ts';
+import type { Clock } from '../../lib/ports/clock.ts';
+import type { Log } from '../../lib/ports/log.ts';
+import type { BusAddress } from '../../lib/ports/outbox.ts';
+import { keyspaceWith } from '../../protocol/redis/databases.ts';
 import type { Cluster } from '../cluster.ts';
 import type { NodeOptions } from '../node-options.ts';
 import type { Session } from '../sessions/session.ts';

@@ -1,4 +1,4 @@
-import type { ErrorObserver } from '../../resp/reply-writer.ts';
+import type { ErrorObserver } from '../../protocol/resp/reply-writer.ts';
 
 /** As in Redis. A script can return any error code. */
 const MAX_ERROR_CODES = 128;

@@ -1,6 +1,6 @@
 import type { RegisteredCommand } from '../../commands/core/registered-command.ts';
 import type { Caller, RequestSource, Selection, StrongRequest, WatchedKey } from '../../keyspaces/strong-request.ts';
-import { MINUS } from '../../resp/ascii.ts';
+import { MINUS } from '../../protocol/resp/ascii.ts';
 import type { PendingReply, ReplyQueue } from './reply-queue.ts';
 
 export interface RequestOwner {

@@ -1,10 +1,10 @@
 import { CommandFailures } from '../../commands/core/command-failures.ts';
 import type { Connection } from '../../commands/core/connection.ts';
 import type { RegisteredCommand } from '../../commands/core/registered-command.ts';
+import { TABLE } from '../../commands/execution/command-lookup.ts';
 import { LatencySpikes } from '../../commands/server/latency-spikes.ts';
-import { TABLE } from '../../data/command-lookup.ts';
+import type { Log } from '../../lib/ports/log.ts';
 import type { WorkingMemory } from '../../lib/working-memory.ts';
-import type { Log } from '../../ports/log.ts';
 import { KeyTracking, type TrackingPorts } from '../feeds/key-tracking.ts';
 import { Monitors } from '../feeds/monitors.ts';
 import { AccessTimes } from './access-times.ts';

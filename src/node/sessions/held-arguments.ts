@@ -1,5 +1,5 @@
 import { Reservation, type WorkingMemory } from '../../lib/working-memory.ts';
-import { SMALL_REQUEST_BYTES } from '../../resp/request-cost.ts';
+import { SMALL_REQUEST_BYTES } from '../../protocol/resp/request-cost.ts';
 
 /** The working memory of a connection's queued commands or watched keys. */
 export class HeldArguments {

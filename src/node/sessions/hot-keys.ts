@@ -7,9 +7,9 @@ import type {
   Usage,
 } from '../../commands/server-ports/hot-keys.ts';
 import { HeavyHitters } from '../../lib/heavy-hitters.ts';
+import type { Clock } from '../../lib/ports/clock.ts';
 import { SeededRandom } from '../../lib/seeded-random.ts';
-import type { Clock } from '../../ports/clock.ts';
-import { slotOf } from '../../redis/slots.ts';
+import { slotOf } from '../../protocol/redis/slots.ts';
 
 const TRACKED_KEYS = 1_024;
 /** Further keys of a command have too small a share to matter, and would take long. */

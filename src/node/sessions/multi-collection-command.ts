@@ -1,5 +1,5 @@
 import type { Call } from '../../commands/core/key-operation.ts';
-import { knownCommand } from '../../data/command-lookup.ts';
+import { knownCommand } from '../../commands/execution/command-lookup.ts';
 import type { CrdtCollections } from '../../keyspaces/crdt/crdt-collections.ts';
 import {
   type Copy,
@@ -9,9 +9,9 @@ import {
   runOnCopies,
 } from '../../keyspaces/crdt/multi-key-commands.ts';
 import { forEachLimit } from '../../lib/for-each-limit.ts';
-import { MINUS } from '../../resp/ascii.ts';
-import { isFailure, type Outcome, type OutcomeSink } from '../../store/operations/outcome.ts';
-import { NEVER } from '../../store/records/record.ts';
+import { MINUS } from '../../protocol/resp/ascii.ts';
+import { isFailure, type Outcome, type OutcomeSink } from '../../storage/operations/outcome.ts';
+import { NEVER } from '../../storage/records/record.ts';
 
 /** What a command on several collections needs from its connection. */
 export interface CollectionsHost {

@@ -1,8 +1,8 @@
 import { NO_MEMORY_FOR_REPLY, replyTooLong } from '../../commands/core/errors.ts';
 import { isWrite, type KeyOperation, valueBytesOf } from '../../commands/core/key-operation.ts';
 import { Fifo } from '../../lib/fifo.ts';
-import { DetachedValue } from '../../store/operations/detached-value.ts';
-import { isCollection, type Outcome, type OutcomeSink, READ_NOTHING } from '../../store/operations/outcome.ts';
+import { DetachedValue } from '../../storage/operations/detached-value.ts';
+import { isCollection, type Outcome, type OutcomeSink, READ_NOTHING } from '../../storage/operations/outcome.ts';
 import type { PartialReplies } from './partial-replies.ts';
 import type { SlotCounts } from './slot-counts.ts';
 

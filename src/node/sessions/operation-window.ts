@@ -3,7 +3,7 @@ import { namesFields } from '../../keyspaces/crdt/named-fields.ts';
 import type { KeyedDatabase } from '../../keyspaces/database.ts';
 import type { SessionState } from '../../keyspaces/session-state.ts';
 import { Fifo } from '../../lib/fifo.ts';
-import { isCollection, type Outcome, type OutcomeSink } from '../../store/operations/outcome.ts';
+import { isCollection, type Outcome, type OutcomeSink } from '../../storage/operations/outcome.ts';
 
 // Costs are in bytes. The work for an operation or a field is counted as the bytes that take about as long to replicate.
 const NODE_BUDGET = 16 << 20;

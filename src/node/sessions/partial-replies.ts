@@ -1,6 +1,6 @@
 import { Reservation, type WorkingMemory } from '../../lib/working-memory.ts';
-import { REPLY_COPIES } from '../../resp/reply-writer.ts';
-import { SMALL_REQUEST_BYTES } from '../../resp/request-cost.ts';
+import { REPLY_COPIES } from '../../protocol/resp/reply-writer.ts';
+import { SMALL_REQUEST_BYTES } from '../../protocol/resp/request-cost.ts';
 
 /** The working memory of a connection's replies that are collected over many steps, as those of `MGET` and `KEYS` are. */
 export class PartialReplies {

@@ -1,8 +1,8 @@
 import { bytesIn } from '../../keyspaces/strong-request.ts';
 import { WorkingMemory } from '../../lib/working-memory.ts';
-import type { BlockPool } from '../../resp/block-pool.ts';
-import { type ErrorObserver, ReplyWriter } from '../../resp/reply-writer.ts';
-import { ARGUMENT_BYTES } from '../../resp/request-cost.ts';
+import type { BlockPool } from '../../protocol/resp/block-pool.ts';
+import { type ErrorObserver, ReplyWriter } from '../../protocol/resp/reply-writer.ts';
+import { ARGUMENT_BYTES } from '../../protocol/resp/request-cost.ts';
 import type { CommandLatency } from './command-latencies.ts';
 import { RequestMemory } from './request-memory.ts';
 

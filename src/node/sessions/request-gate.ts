@@ -1,5 +1,5 @@
 import type { KeyspaceEvents } from '../../keyspaces/keyspace-events.ts';
-import type { Clock } from '../../ports/clock.ts';
+import type { Clock } from '../../lib/ports/clock.ts';
 import type { NodeStatus } from '../node-status.ts';
 import type { OperationRunner } from './session-keys.ts';
 import type { StrongRunner } from './strong-session.ts';

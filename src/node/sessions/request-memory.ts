@@ -1,5 +1,5 @@
 import { Reservation, type WorkingMemory } from '../../lib/working-memory.ts';
-import { SMALL_REQUEST_BYTES } from '../../resp/request-cost.ts';
+import { SMALL_REQUEST_BYTES } from '../../protocol/resp/request-cost.ts';
 
 /** The default limit of one connection: two batches of a strong keyspace. */
 export const DEFAULT_IN_FLIGHT_BYTES = 2 << 20;

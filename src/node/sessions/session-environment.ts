@@ -1,7 +1,7 @@
-import { TABLE } from '../../data/command-lookup.ts';
-import type { Clock } from '../../ports/clock.ts';
-import { keyspaceWith } from '../../redis/databases.ts';
-import { BlockPool } from '../../resp/block-pool.ts';
+import { TABLE } from '../../commands/execution/command-lookup.ts';
+import type { Clock } from '../../lib/ports/clock.ts';
+import { keyspaceWith } from '../../protocol/redis/databases.ts';
+import { BlockPool } from '../../protocol/resp/block-pool.ts';
 import type { NodeOptions } from '../node-options.ts';
 import type { NodeStatus } from '../node-status.ts';
 import type { ClusterUsers } from '../users/cluster-users.ts';

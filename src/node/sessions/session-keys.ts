@@ -1,5 +1,23 @@
 import type { CommandTable } from '../../commands/core/command-table.ts';
 import type { CrdtKeys } from '../../commands/core/context.ts';
+import { ANY_LENGTH, type Call, type KeyOperation } from '../../commands/core/key-operation.ts';
+import type { RegisteredCommand } from '../../commands/core/registered-command.ts';
+import { MAX_KEYS_OF_COMMAND, TOO_MANY_KEYS } from '../../keyspaces/crdt/limits.ts';
+import { type KeyedDatabase, NEEDS_PEERS } from '../../keyspaces/database.ts';
+import type { SessionState } from '../../keyspaces/session-state.ts';
+import { Fifo } from '../../lib/fifo.ts';
+import type { Clock } from '../../lib/ports/clock.ts';
+import type { WorkingMemory } from '../../lib/working-memory.ts';
+import { isLfu } from '../../protocol/redis/eviction-policy.ts';
+import { keyName } from '../../protocol/redis/key-limits.ts';
+import { slotOf } from '../../protocol/redis/slots.ts';
+import type { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
+import { writeReply } from '../../protocol/resp/write-reply.ts';
+import { bytesOf } from '../../storage/operations/detached-value.ts';
+import type { Mutation } from '../../storage/operations/mutation.ts';
+import { errorOf, isCollection, isFailure, type Outcome, WRITTEN } from '../../storage/operations/outcome.ts';
+import { NEVER } from '../../storage/records/record.ts';
+import { WRONG_TYPE } from '../../storage/records/value-type.ts';
 import type {
   LongRead,
   ReadMode,
@@ -8,25 +26,7 @@ import type {
   WriteReply,
   WritesReply,
   Written,
-} from '../../commands/core/dataset-keys.ts';
-import { ANY_LENGTH, type Call, type KeyOperation } from '../../commands/core/key-operation.ts';
-import type { RegisteredCommand } from '../../commands/core/registered-command.ts';
-import { MAX_KEYS_OF_COMMAND, TOO_MANY_KEYS } from '../../keyspaces/crdt/limits.ts';
-import { type KeyedDatabase, NEEDS_PEERS } from '../../keyspaces/database.ts';
-import type { SessionState } from '../../keyspaces/session-state.ts';
-import { Fifo } from '../../lib/fifo.ts';
-import type { WorkingMemory } from '../../lib/working-memory.ts';
-import type { Clock } from '../../ports/clock.ts';
-import { isLfu } from '../../redis/eviction-policy.ts';
-import { keyName } from '../../redis/key-name.ts';
-import { slotOf } from '../../redis/slots.ts';
-import type { ReplyWriter } from '../../resp/reply-writer.ts';
-import { writeReply } from '../../resp/write-reply.ts';
-import { bytesOf } from '../../store/operations/detached-value.ts';
-import type { Mutation } from '../../store/operations/mutation.ts';
-import { errorOf, isCollection, isFailure, type Outcome, WRITTEN } from '../../store/operations/outcome.ts';
-import { NEVER } from '../../store/records/record.ts';
-import { WRONG_TYPE } from '../../store/records/value-type.ts';
+} from '../../types/dataset/dataset-keys.ts';
 import type { ClientConnection } from './client-connection.ts';
 import type { ClientCounters } from './client-counters.ts';
 import { type CollectionsHost, runOnCollections } from './multi-collection-command.ts';

@@ -1,5 +1,5 @@
 import type { CommandTable } from '../../commands/core/command-table.ts';
-import { arrayElements } from '../../resp/array-elements.ts';
+import { arrayElements } from '../../protocol/resp/array-elements.ts';
 import type { Step } from './queued-commands.ts';
 
 type Commands = readonly (readonly Buffer[])[];

@@ -1,11 +1,10 @@
 import type { Blocking } from '../../commands/core/blocking.ts';
-import { CommandError } from '../../commands/core/command-error.ts';
 import type { Transaction } from '../../commands/core/connection.ts';
 import type { StrongTransactions } from '../../commands/core/context.ts';
 import { WATCHED_ELSEWHERE } from '../../commands/core/errors.ts';
 import type { RegisteredCommand } from '../../commands/core/registered-command.ts';
 import type { Server } from '../../commands/core/server.ts';
-import { isOnScripts, knownCommand } from '../../data/command-lookup.ts';
+import { isOnScripts, knownCommand } from '../../commands/execution/command-lookup.ts';
 import type { StrongDatabase } from '../../keyspaces/database.ts';
 import {
   argumentsIn,
@@ -17,10 +16,11 @@ import {
   type WatchedKey,
 } from '../../keyspaces/strong-request.ts';
 import type { WorkingMemory } from '../../lib/working-memory.ts';
-import { slotOf } from '../../redis/slots.ts';
-import { COLON, MINUS, STAR } from '../../resp/ascii.ts';
-import type { ReplyWriter } from '../../resp/reply-writer.ts';
-import { writeReply } from '../../resp/write-reply.ts';
+import { slotOf } from '../../protocol/redis/slots.ts';
+import { COLON, MINUS, STAR } from '../../protocol/resp/ascii.ts';
+import { CommandError } from '../../protocol/resp/command-error.ts';
+import type { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
+import { writeReply } from '../../protocol/resp/write-reply.ts';
 import type { ClientConnection } from './client-connection.ts';
 import { ClientRequest, type RequestOwner } from './client-request.ts';
 import type { CommandLatency } from './command-latencies.ts';

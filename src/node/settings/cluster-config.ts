@@ -1,6 +1,6 @@
 import type { SettingsPort } from '../../commands/server-ports/settings.ts';
-import type { Log } from '../../ports/log.ts';
-import { KEYSPACE_EVENTS } from '../../redis/keyspace-event-flags.ts';
+import type { Log } from '../../lib/ports/log.ts';
+import { KEYSPACE_EVENTS } from '../../protocol/redis/keyspace-event-flags.ts';
 import type { NodeOptions } from '../node-options.ts';
 import type { Overridable } from './config-edits.ts';
 import type { SettingEntry } from './setting-messages.ts';

@@ -1,8 +1,8 @@
 import { z } from 'zod';
+import type { Clock } from '../../lib/ports/clock.ts';
+import type { Log } from '../../lib/ports/log.ts';
+import type { NodeName } from '../../lib/ports/outbox.ts';
 import { sha256Hex } from '../../lib/sha.ts';
-import type { Clock } from '../../ports/clock.ts';
-import type { Log } from '../../ports/log.ts';
-import type { NodeName } from '../../ports/outbox.ts';
 import { MAX_VALUE_LENGTH, type SettingEntry } from './setting-messages.ts';
 import type { SharedSettings } from './shared-settings.ts';
 

@@ -1,5 +1,5 @@
-import type { Clock } from '../../ports/clock.ts';
-import type { NodeName } from '../../ports/outbox.ts';
+import type { Clock } from '../../lib/ports/clock.ts';
+import type { NodeName } from '../../lib/ports/outbox.ts';
 import { compareStamps, MAX_ENTRIES_PER_MESSAGE, type SettingEntry, type SettingMessage } from './setting-messages.ts';
 
 /** An unacknowledged message is retransmitted after this time, plus the round trip to another region. */

@@ -1,7 +1,7 @@
 import type { FlushPort } from '../../keyspaces/durability.ts';
 import { Fifo } from '../../lib/fifo.ts';
-import type { Disk, DiskFailure, ReadProgress } from '../../ports/disk.ts';
-import type { Log } from '../../ports/log.ts';
+import type { Disk, DiskFailure, ReadProgress } from '../../lib/ports/disk.ts';
+import type { Log } from '../../lib/ports/log.ts';
 import { DiskBackpressure, LOW_WATER_BYTES } from './disk-backpressure.ts';
 import { DiskWatchdog } from './disk-watchdog.ts';
 

@@ -1,24 +1,30 @@
+import type { MemberState, ProcessIncarnation } from '../../cluster/gossip/member.ts';
+import { FORMER_ACTORS, firstBootNumber, type ProcessStart } from '../../cluster/gossip/member-table.ts';
+import { type LimitingKeyspace, regionLimitOf } from '../../cluster/membership/region-rules.ts';
+import {
+  type ClusterIdentity,
+  isMember,
+  isOwner,
+  regionConflictOf,
+  type Topology,
+} from '../../cluster/membership/topology.ts';
+import { type GroupDisk, PLACEMENT_LOG } from '../../cluster/ring-changes/placement-group.ts';
 import { Durability, IN_MEMORY } from '../../keyspaces/durability.ts';
 import type { EngineStorage, Recovered, StoragePorts } from '../../keyspaces/engine-storage.ts';
 import type { DurabilityMode } from '../../keyspaces/policy.ts';
 import { Histogram } from '../../lib/histogram.ts';
 import { nodeOfActor } from '../../lib/identifier.ts';
-import type { MemberState, ProcessIncarnation } from '../../membership/swim/member.ts';
-import { FORMER_ACTORS, firstBootNumber, type ProcessStart } from '../../membership/swim/member-table.ts';
-import { type GroupDisk, PLACEMENT_LOG } from '../../placement-group/placement-group.ts';
-import type { Clock } from '../../ports/clock.ts';
+import type { Clock } from '../../lib/ports/clock.ts';
 import {
   type BackupResult,
   type Backups,
   CANNOT_START_FROM_BACKUP,
   type Disk,
   type DiskFailure,
-} from '../../ports/disk.ts';
-import type { Log } from '../../ports/log.ts';
-import type { BusAddress, NodeName } from '../../ports/outbox.ts';
-import { restoreGroup, type StoredGroup } from '../../raft-host/group-log.ts';
-import { type LimitingKeyspace, regionLimitOf } from '../../topology/region-rules.ts';
-import { type ClusterIdentity, isMember, isOwner, regionConflictOf, type Topology } from '../../topology/topology.ts';
+} from '../../lib/ports/disk.ts';
+import type { Log } from '../../lib/ports/log.ts';
+import type { BusAddress, NodeName } from '../../lib/ports/outbox.ts';
+import { restoreGroup, type StoredGroup } from '../../raft/host/group-log.ts';
 import type { Cluster } from '../cluster.ts';
 import { hiddenKeysProblem } from '../hidden-databases.ts';
 import type { SettingEntry } from '../settings/setting-messages.ts';

@@ -1,15 +1,15 @@
+import type { ProcessIncarnation } from '../../cluster/gossip/member.ts';
+import { FORMER_ACTORS } from '../../cluster/gossip/member-table.ts';
+import type { ClusterIdentity } from '../../cluster/membership/topology.ts';
+import { parseCluster } from '../../cluster/membership/topology-wire.ts';
+import { DEFAULT_TOKENS } from '../../cluster/ring/tokens.ts';
 import type { Completeness } from '../../keyspaces/engine-storage.ts';
 import { readerOf } from '../../lib/byte-reader.ts';
 import { nodeOfActor } from '../../lib/identifier.ts';
 import * as wire from '../../lib/message-schemas.ts';
-import type { ProcessIncarnation } from '../../membership/swim/member.ts';
-import { FORMER_ACTORS } from '../../membership/swim/member-table.ts';
-import type { Disk, DiskFailure } from '../../ports/disk.ts';
-import type { NodeName } from '../../ports/outbox.ts';
-import { DEFAULT_TOKENS } from '../../ring/tokens.ts';
-import { DiskTable } from '../../store/disk-tables.ts';
-import type { ClusterIdentity } from '../../topology/topology.ts';
-import { parseCluster } from '../../topology/topology-wire.ts';
+import type { Disk, DiskFailure } from '../../lib/ports/disk.ts';
+import { DiskTable } from '../../lib/ports/disk-tables.ts';
+import type { NodeName } from '../../lib/ports/outbox.ts';
 import { parseSettingEntry, type SettingEntry } from '../settings/setting-messages.ts';
 
 /** The node's own metadata on disk. */

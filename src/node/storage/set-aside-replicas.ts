@@ -1,6 +1,6 @@
-import type { BackupResult, Backups, KeyRange } from '../../ports/disk.ts';
-import type { Log } from '../../ports/log.ts';
-import { DiskTable } from '../../store/disk-tables.ts';
+import type { BackupResult, Backups, KeyRange } from '../../lib/ports/disk.ts';
+import { DiskTable } from '../../lib/ports/disk-tables.ts';
+import type { Log } from '../../lib/ports/log.ts';
 import type { NodeDisk } from './node-disk.ts';
 
 /** Each attempt may fill the disk again, so they are rare. */

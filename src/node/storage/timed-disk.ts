@@ -1,5 +1,5 @@
 import type { Histogram } from '../../lib/histogram.ts';
-import type { Clock } from '../../ports/clock.ts';
+import type { Clock } from '../../lib/ports/clock.ts';
 import type {
   Disk,
   DiskDone,
@@ -8,8 +8,8 @@ import type {
   KeyRange,
   ReadProgress,
   StagedChanges,
-} from '../../ports/disk.ts';
-import type { ScratchSpace } from '../../ports/scratch-space.ts';
+} from '../../lib/ports/disk.ts';
+import type { ScratchSpace } from '../../lib/ports/scratch-space.ts';
 
 /**
  * Measures the latency of each `flush`, including the wait for the previous one. It wraps the port, because the Raft

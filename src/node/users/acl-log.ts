@@ -1,5 +1,5 @@
 import type { AclLogEntry, AclLogEvent, DenialLog } from '../../commands/acl/users.ts';
-import type { Clock } from '../../ports/clock.ts';
+import type { Clock } from '../../lib/ports/clock.ts';
 
 /** As in Redis: identical denials within this time are grouped, if the entry is among the last ten. */
 const GROUPING_MS = 60_000;

@@ -2,9 +2,9 @@ import { parseAclFile } from '../../commands/acl/acl-file.ts';
 import { UserRules } from '../../commands/acl/user-rules.ts';
 import { DEFAULT_USER } from '../../commands/acl/users.ts';
 import type { CommandTable } from '../../commands/core/command-table.ts';
+import type { AclFile } from '../../lib/ports/acl-file.ts';
 import { sha256Hex } from '../../lib/sha.ts';
-import type { AclFile } from '../../ports/acl-file.ts';
-import { CR, LF } from '../../resp/ascii.ts';
+import { CR, LF } from '../../protocol/resp/ascii.ts';
 
 export type UsersByName = ReadonlyMap<string, UserRules>;
 

@@ -1,6 +1,6 @@
+import type { Peer } from '../../cluster/peers/peer.ts';
 import type { User, Users } from '../../commands/acl/users.ts';
-import { knownCommand } from '../../data/command-lookup.ts';
-import type { Peer } from '../../peers/peer.ts';
+import { knownCommand } from '../../commands/execution/command-lookup.ts';
 import { MONITOR } from '../feeds/monitors.ts';
 import type { Session } from '../sessions/session.ts';
 

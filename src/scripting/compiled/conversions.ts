@@ -1,5 +1,5 @@
-import type { LuaType } from '../../lua/lua.ts';
-import { printfG } from '../../redis/printf-g.ts';
+import { printfG } from '../../protocol/redis/printf-g.ts';
+import type { LuaType } from '../lua/lua.ts';
 import { LuaString } from './lua-string.ts';
 import { fallBack, meter, STEPS } from './meter.ts';
 import { LuaTable, type Value } from './table.ts';

@@ -1,4 +1,4 @@
-import { bytesOfText, copyOf, SHORT_BYTES } from '../../lua/stack-reader.ts';
+import { bytesOfText, copyOf, SHORT_BYTES } from '../lua/stack-reader.ts';
 
 /** Up to this length a loop builds a string faster than a call into the runtime. */
 const SHORT_TEXT = 6;

@@ -1,6 +1,6 @@
-import type { LogVersion } from '../../data/log-version.ts';
 import { ownCopy } from '../../lib/own-bytes.ts';
-import type { Lua } from '../../lua/lua.ts';
+import type { LogVersion } from '../../protocol/redis/log-version.ts';
+import type { Lua } from '../lua/lua.ts';
 import { type ScriptSource, withRunner } from '../scripts/script-runner.ts';
 import { LuaString } from './lua-string.ts';
 import { fallBack, MAX_BUILT_LENGTH, MAX_VALUES, meter } from './meter.ts';

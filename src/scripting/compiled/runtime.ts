@@ -1,10 +1,10 @@
-import type { LogVersion } from '../../data/log-version.ts';
-import { BIT } from '../../lua/libraries/bit.ts';
-import { Json } from '../../lua/libraries/json.ts';
-import type { LibraryFields } from '../../lua/libraries/library.ts';
-import { MESSAGE_PACK } from '../../lua/libraries/message-pack.ts';
-import { STRUCT } from '../../lua/libraries/struct.ts';
-import type { ReplyWriter } from '../../resp/reply-writer.ts';
+import type { LogVersion } from '../../protocol/redis/log-version.ts';
+import type { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
+import { BIT } from '../lua/libraries/bit.ts';
+import { Json } from '../lua/libraries/json.ts';
+import type { LibraryFields } from '../lua/libraries/library.ts';
+import { MESSAGE_PACK } from '../lua/libraries/message-pack.ts';
+import { STRUCT } from '../lua/libraries/struct.ts';
 import { writeResult } from '../scripts/lua-to-reply.ts';
 import { RedisLibrary } from '../scripts/redis-library.ts';
 import type { ScriptHost } from '../scripts/script-host.ts';

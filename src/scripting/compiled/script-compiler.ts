@@ -1,6 +1,6 @@
-import { type LogVersion, NEWEST_VERSION, SHORT_SCRIPTS_VERSION } from '../../data/log-version.ts';
 import { ownCopy } from '../../lib/own-bytes.ts';
-import type { ReplyWriter } from '../../resp/reply-writer.ts';
+import { type LogVersion, NEWEST_VERSION, SHORT_SCRIPTS_VERSION } from '../../protocol/redis/log-version.ts';
+import type { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
 import type { ScriptHost } from '../scripts/script-host.ts';
 import type { ScriptCall } from '../scripts/script-runner.ts';
 import { chargeOfRun, type FastRun, type FastTier, isShort, MAX_SHORT_STEPS } from '../scripts/short-runs.ts';

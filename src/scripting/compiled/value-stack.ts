@@ -1,7 +1,7 @@
-import type { StackFunction } from '../../lua/libraries/library.ts';
-import type { LuaType } from '../../lua/lua.ts';
-import { MIN_BUFFER_BYTES } from '../../lua/lua.ts';
-import type { LuaStack } from '../../lua/lua-stack.ts';
+import type { StackFunction } from '../lua/libraries/library.ts';
+import type { LuaType } from '../lua/lua.ts';
+import { MIN_BUFFER_BYTES } from '../lua/lua.ts';
+import type { LuaStack } from '../lua/lua-stack.ts';
 import { interned, isTrue, parseNumber, toNumber, toTable, toText, typeOf } from './conversions.ts';
 import { LuaString } from './lua-string.ts';
 import { fallBack, MAX_VALUES, meter, STEPS } from './meter.ts';

@@ -1,4 +1,4 @@
-import type { ReplyWriter } from '../../resp/reply-writer.ts';
+import type { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
 
 export interface FunctionStats {
   /** The `FCALL` that is running, in latin1. */

@@ -1,12 +1,12 @@
 import { maxTextBytesIn, textOf } from '../../commands/core/arguments.ts';
-import { CommandError } from '../../commands/core/command-error.ts';
 import type { FunctionAccess, LibraryPolicy, ListedLibraries } from '../../commands/core/context.ts';
 import { matchesGlob } from '../../commands/core/glob.ts';
-import type { Executor } from '../../data/executor.ts';
+import type { Executor } from '../../commands/execution/executor.ts';
 import { sha1Hex } from '../../lib/sha.ts';
-import { Payload } from '../../rdb/payload.ts';
-import { LF } from '../../resp/ascii.ts';
-import { splitInlineArguments } from '../../resp/inline-arguments.ts';
+import { Payload } from '../../protocol/rdb/payload.ts';
+import { LF } from '../../protocol/resp/ascii.ts';
+import { CommandError } from '../../protocol/resp/command-error.ts';
+import { splitInlineArguments } from '../../protocol/resp/inline-arguments.ts';
 import { keysAndArguments } from '../scripts/call-arguments.ts';
 import type { Execution } from '../scripts/execution.ts';
 import { HEAP_BYTES_PER_SCRIPT } from '../scripts/script-cache.ts';

@@ -1,5 +1,5 @@
 import { assert } from '../../lib/assert.ts';
-import { type Lua, REGISTRY } from '../../lua/lua.ts';
+import { type Lua, REGISTRY } from '../lua/lua.ts';
 import { SCRIPT_FLAGS } from '../scripts/shebang.ts';
 import type { LibraryFunction } from './libraries.ts';
 

@@ -1,11 +1,11 @@
-import { CommandError } from '../../commands/core/command-error.ts';
-import { type CommandMemory, UNLIMITED_MEMORY } from '../../commands/core/command-memory.ts';
 import { checkPayload } from '../../commands/keys/payload-check.ts';
-import { LIBRARY } from '../../rdb/file-items.ts';
-import { Payload } from '../../rdb/payload.ts';
-import { RdbFormatError } from '../../rdb/rdb-error.ts';
-import { RdbInput } from '../../rdb/rdb-input.ts';
-import { RdbOutput } from '../../rdb/rdb-output.ts';
+import { LIBRARY } from '../../protocol/rdb/file-items.ts';
+import { Payload } from '../../protocol/rdb/payload.ts';
+import { RdbFormatError } from '../../protocol/rdb/rdb-error.ts';
+import { RdbInput } from '../../protocol/rdb/rdb-input.ts';
+import { RdbOutput } from '../../protocol/rdb/rdb-output.ts';
+import { CommandError } from '../../protocol/resp/command-error.ts';
+import { type CommandMemory, UNLIMITED_MEMORY } from '../../types/dataset/command-memory.ts';
 import { HEAP_BYTES_PER_SCRIPT } from '../scripts/script-cache.ts';
 import type { Library } from './libraries.ts';
 

@@ -1,4 +1,4 @@
-import { parseInteger } from '../../resp/int64.ts';
+import { parseInteger } from '../../protocol/resp/int64.ts';
 import type { ScriptCall } from './script-runner.ts';
 
 /**

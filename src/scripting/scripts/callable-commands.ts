@@ -1,6 +1,6 @@
-import { isRedis72 } from '../../commands/core/redis-version.ts';
 import type { RegisteredCommand } from '../../commands/core/registered-command.ts';
-import { FIRST_VERSION, type LogVersion, NEWEST_VERSION } from '../../data/log-version.ts';
+import { FIRST_VERSION, type LogVersion, NEWEST_VERSION } from '../../protocol/redis/log-version.ts';
+import { isRedis72 } from '../../protocol/redis/redis-version.ts';
 
 /**
  * Forbidden in version 1 scripts: each replica removed expired keys at a different time, and these commands counted

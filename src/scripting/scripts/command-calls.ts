@@ -1,14 +1,19 @@
 import { KEY_TOO_LONG } from '../../commands/core/errors.ts';
 import type { RegisteredCommand } from '../../commands/core/registered-command.ts';
-import { knownCommand } from '../../data/command-lookup.ts';
-import { KEY_BYTES } from '../../data/dataset.ts';
-import type { Executor } from '../../data/executor.ts';
-import { FIRST_VERSION, LIMITS_VERSION, type LogVersion, SHORT_SCRIPTS_VERSION } from '../../data/log-version.ts';
-import type { Log } from '../../ports/log.ts';
-import { MAX_KEY_BYTES } from '../../redis/key-name.ts';
-import { BlockPool } from '../../resp/block-pool.ts';
-import { ReplyWriter } from '../../resp/reply-writer.ts';
-import { OUT_OF_MEMORY } from '../../store/operations/outcome.ts';
+import { knownCommand } from '../../commands/execution/command-lookup.ts';
+import type { Executor } from '../../commands/execution/executor.ts';
+import type { Log } from '../../lib/ports/log.ts';
+import { MAX_KEY_BYTES } from '../../protocol/redis/key-limits.ts';
+import {
+  FIRST_VERSION,
+  LIMITS_VERSION,
+  type LogVersion,
+  SHORT_SCRIPTS_VERSION,
+} from '../../protocol/redis/log-version.ts';
+import { BlockPool } from '../../protocol/resp/block-pool.ts';
+import { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
+import { OUT_OF_MEMORY } from '../../storage/operations/outcome.ts';
+import { KEY_BYTES } from '../../types/dataset/dataset.ts';
 import { accessTo } from './callable-commands.ts';
 import type { CallResult, ScriptHost, StepCounter } from './script-host.ts';
 import { chargeOfCommand, type FastTier } from './short-runs.ts';

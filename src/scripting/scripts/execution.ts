@@ -1,14 +1,14 @@
+import type { Executor } from '../../commands/execution/executor.ts';
 import type { ScriptKind } from '../../commands/server-ports/scripts.ts';
-import type { Executor } from '../../data/executor.ts';
+import { NO_WORKING_LIMITS } from '../../lib/working-memory.ts';
 import {
   GRANTS_VERSION,
   LIMITS_VERSION,
   type LogVersion,
   NEWEST_VERSION,
   SHORT_SCRIPTS_VERSION,
-} from '../../data/log-version.ts';
-import { NO_WORKING_LIMITS } from '../../lib/working-memory.ts';
-import { MAX_BUFFER_BYTES, MIN_BUFFER_BYTES } from '../../lua/lua.ts';
+} from '../../protocol/redis/log-version.ts';
+import { MAX_BUFFER_BYTES, MIN_BUFFER_BYTES } from '../lua/lua.ts';
 import { CommandCalls, LOG_ONLY, type ScriptPorts } from './command-calls.ts';
 import type { ScriptHost } from './script-host.ts';
 import {

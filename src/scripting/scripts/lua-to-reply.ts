@@ -1,10 +1,10 @@
-import { isRedis72 } from '../../commands/core/redis-version.ts';
-import { MAX_BUFFER_BYTES } from '../../lua/lua.ts';
-import type { LuaStack } from '../../lua/lua-stack.ts';
-import { printfG } from '../../redis/printf-g.ts';
-import { shortestDouble } from '../../redis/shortest-double.ts';
-import { MAX_INT64, MIN_INT64 } from '../../resp/int64.ts';
-import type { ReplyWriter } from '../../resp/reply-writer.ts';
+import { printfG } from '../../protocol/redis/printf-g.ts';
+import { isRedis72 } from '../../protocol/redis/redis-version.ts';
+import { shortestDouble } from '../../protocol/redis/shortest-double.ts';
+import { MAX_INT64, MIN_INT64 } from '../../protocol/resp/int64.ts';
+import type { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
+import { MAX_BUFFER_BYTES } from '../lua/lua.ts';
+import type { LuaStack } from '../lua/lua-stack.ts';
 
 /** The limit on table nesting. Redis allows about 8,000 levels, more than any client can parse. */
 const MAX_NESTING = 250;

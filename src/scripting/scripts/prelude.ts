@@ -1,4 +1,4 @@
-import type { LogVersion } from '../../data/log-version.ts';
+import type { LogVersion } from '../../protocol/redis/log-version.ts';
 
 /**
  * Runs once, before the first script. Removes what Redis scripts cannot use, and makes errors and globals behave as in

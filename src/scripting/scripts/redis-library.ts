@@ -1,6 +1,8 @@
-import { isRedis72, redisVersionIn } from '../../commands/core/redis-version.ts';
 import { sha1Hex } from '../../lib/sha.ts';
-import { toInt } from '../../lua/libraries/c-integers.ts';
+import { printfG } from '../../protocol/redis/printf-g.ts';
+import { isRedis72, redisVersionIn } from '../../protocol/redis/redis-version.ts';
+import { shortestDouble } from '../../protocol/redis/shortest-double.ts';
+import { toInt } from '../lua/libraries/c-integers.ts';
 import {
   failArgument,
   type Library,
@@ -8,14 +10,12 @@ import {
   numberAt,
   type StackFunction,
   setFields,
-} from '../../lua/libraries/library.ts';
-import type { Lua } from '../../lua/lua.ts';
-import type { LuaStack } from '../../lua/lua-stack.ts';
-import type { HostFunction } from '../../lua/machine.ts';
-import { bytesOfText } from '../../lua/stack-reader.ts';
-import { stepsForBytes } from '../../lua/wasm.ts';
-import { printfG } from '../../redis/printf-g.ts';
-import { shortestDouble } from '../../redis/shortest-double.ts';
+} from '../lua/libraries/library.ts';
+import type { Lua } from '../lua/lua.ts';
+import type { LuaStack } from '../lua/lua-stack.ts';
+import type { HostFunction } from '../lua/machine.ts';
+import { bytesOfText } from '../lua/stack-reader.ts';
+import { stepsForBytes } from '../lua/wasm.ts';
 import { pushReply } from './reply-to-lua.ts';
 import type { ScriptHost } from './script-host.ts';
 

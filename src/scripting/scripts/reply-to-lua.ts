@@ -1,5 +1,5 @@
-import type { LuaStack } from '../../lua/lua-stack.ts';
-import { COLON, CR, DOLLAR, MINUS, STAR, ZERO } from '../../resp/ascii.ts';
+import { COLON, CR, DOLLAR, MINUS, STAR, ZERO } from '../../protocol/resp/ascii.ts';
+import type { LuaStack } from '../lua/lua-stack.ts';
 
 const PERCENT = 0x25;
 

@@ -1,7 +1,7 @@
 import { maxTextBytesIn } from '../../commands/core/arguments.ts';
 import type { ScriptAccess } from '../../commands/core/context.ts';
 import { NOT_AN_INTEGER } from '../../commands/core/errors.ts';
-import type { Executor } from '../../data/executor.ts';
+import type { Executor } from '../../commands/execution/executor.ts';
 import { getOrCreate } from '../../lib/get-or-create.ts';
 import { sha1Hex } from '../../lib/sha.ts';
 import { keysAndArguments } from './call-arguments.ts';

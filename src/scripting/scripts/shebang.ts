@@ -1,5 +1,5 @@
-import { LF } from '../../resp/ascii.ts';
-import { splitInlineArguments } from '../../resp/inline-arguments.ts';
+import { LF } from '../../protocol/resp/ascii.ts';
+import { splitInlineArguments } from '../../protocol/resp/inline-arguments.ts';
 
 /** The flags that a script or function declares. */
 export interface ScriptFlags {

@@ -1,5 +1,5 @@
-import type { LogVersion } from '../../data/log-version.ts';
-import type { ReplyWriter } from '../../resp/reply-writer.ts';
+import type { LogVersion } from '../../protocol/redis/log-version.ts';
+import type { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
 import type { ScriptHost } from './script-host.ts';
 import type { ScriptCall } from './script-runner.ts';
 

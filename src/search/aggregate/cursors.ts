@@ -1,5 +1,5 @@
+import type { Clock } from '../../lib/ports/clock.ts';
 import type { WorkingMemory } from '../../lib/working-memory.ts';
-import type { Clock } from '../../ports/clock.ts';
 import { fail } from '../errors.ts';
 import { MemoryAccount } from '../memory-account.ts';
 import type { CursorOptions } from './aggregate-request.ts';

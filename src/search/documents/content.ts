@@ -1,8 +1,8 @@
-import type { OpenHash } from '../../data/collections/open-hash.ts';
-import type { Dataset } from '../../data/dataset.ts';
 import { assert } from '../../lib/assert.ts';
 import type { Steps } from '../../lib/steps.ts';
-import { NO_RECORD } from '../../store/record-store.ts';
+import { NO_RECORD } from '../../storage/record-store.ts';
+import type { OpenHash } from '../../types/collections/open-hash.ts';
+import type { Dataset } from '../../types/dataset/dataset.ts';
 import { fail } from '../errors.ts';
 import type { MemoryAccount } from '../memory-account.ts';
 import { LOOKUP_NS, type Pace } from '../pace.ts';

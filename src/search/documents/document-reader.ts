@@ -1,11 +1,11 @@
-import { CommandError } from '../../commands/core/command-error.ts';
-import { OpenExpiringHash } from '../../data/collections/field-expiry/open-expiring-hash.ts';
-import type { OpenHash } from '../../data/collections/open-hash.ts';
-import type { Dataset } from '../../data/dataset.ts';
-import { expiredUntilMs } from '../../data/execution-context.ts';
 import type { Steps } from '../../lib/steps.ts';
-import { NO_RECORD } from '../../store/record-store.ts';
-import { NEVER } from '../../store/records/record.ts';
+import { CommandError } from '../../protocol/resp/command-error.ts';
+import { NO_RECORD } from '../../storage/record-store.ts';
+import { NEVER } from '../../storage/records/record.ts';
+import { OpenExpiringHash } from '../../types/collections/field-expiry/open-expiring-hash.ts';
+import type { OpenHash } from '../../types/collections/open-hash.ts';
+import type { Dataset } from '../../types/dataset/dataset.ts';
+import { expiredUntilMs } from '../../types/dataset/execution-context.ts';
 import { fail } from '../errors.ts';
 import type { Expression } from '../expression/parse-expression.ts';
 import { LOOKUP_NS, type Pace } from '../pace.ts';

@@ -1,10 +1,10 @@
-import type { Sequence } from '../../commands/core/compact-list.ts';
-import { select } from '../../commands/json/path/select.ts';
-import { ChunkedText } from '../../commands/json/text/chunked-text.ts';
-import { JsonNode } from '../../commands/json/text/json-node.ts';
-import { Meter } from '../../commands/modules/meter.ts';
-import type { OpenChunks } from '../../data/collections/open-chunks.ts';
 import type { Steps } from '../../lib/steps.ts';
+import type { OpenChunks } from '../../types/collections/open-chunks.ts';
+import type { Sequence } from '../../types/dataset/compact-list.ts';
+import { Meter } from '../../types/dataset/meter.ts';
+import { select } from '../../types/json/path/select.ts';
+import { ChunkedText } from '../../types/json/text/chunked-text.ts';
+import { JsonNode } from '../../types/json/text/json-node.ts';
 import { LOOKUP_NS, type Pace } from '../pace.ts';
 import type { Location } from '../schema/field.ts';
 import { toUtf8 } from '../text/unicode.ts';

@@ -1,4 +1,4 @@
-import { distanceBetween } from '../../commands/geo/geohash.ts';
+import { distanceBetween } from '../../types/geo/geohash.ts';
 import { fail, unsupported } from '../errors.ts';
 import { asPoint } from '../point.ts';
 import { mapText, trimBytes } from '../text/unicode.ts';

@@ -1,5 +1,5 @@
-import type { PageTable } from '../../data/collections/pages/page-table.ts';
-import { TreeMemberSet } from '../../data/collections/tree/tree-member-set.ts';
+import { TreeMemberSet } from '../../types/collections/btree/tree-member-set.ts';
+import type { PageTable } from '../../types/collections/pages/page-table.ts';
 import { scratchBytes } from './scratch.ts';
 
 const MAX_HEAP_KEYS = 256;

@@ -1,12 +1,12 @@
-import type { PageTable } from '../../data/collections/pages/page-table.ts';
-import { FIELDS } from '../../data/collections/tree/layout.ts';
-import { PageTree } from '../../data/collections/tree/page-tree.ts';
-import { TreeHash } from '../../data/collections/tree/tree-hash.ts';
 import { assert } from '../../lib/assert.ts';
 import { type ByteReader, readerOf } from '../../lib/byte-reader.ts';
 import { ByteWriter } from '../../lib/byte-writer.ts';
 import { NO_BYTES } from '../../lib/own-bytes.ts';
 import type { Steps } from '../../lib/steps.ts';
+import { PageTree } from '../../types/collections/btree/btree.ts';
+import { FIELDS } from '../../types/collections/btree/layout.ts';
+import { TreeHash } from '../../types/collections/btree/tree-hash.ts';
+import type { PageTable } from '../../types/collections/pages/page-table.ts';
 import type { FieldValues, IndexedDocument } from '../documents/document-reader.ts';
 import type { Pace } from '../pace.ts';
 import { decodeFirst, decodeValue, encodeValue } from '../value.ts';

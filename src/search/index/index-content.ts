@@ -1,5 +1,5 @@
-import type { PageTable } from '../../data/collections/pages/page-table.ts';
 import type { Steps } from '../../lib/steps.ts';
+import type { PageTable } from '../../types/collections/pages/page-table.ts';
 import type { FieldValues, IndexedDocument } from '../documents/document-reader.ts';
 import { LOOKUP_NS, type Pace } from '../pace.ts';
 import { asPoint } from '../point.ts';

@@ -1,10 +1,10 @@
-import type { ChangeListener } from '../../data/changes.ts';
-import { PageTable } from '../../data/collections/pages/page-table.ts';
-import type { Databases } from '../../data/databases.ts';
 import { getOrCreate } from '../../lib/get-or-create.ts';
 import { sha1Hex } from '../../lib/sha.ts';
 import type { Steps } from '../../lib/steps.ts';
-import type { ValueType } from '../../store/records/value-type.ts';
+import type { ValueType } from '../../storage/records/value-type.ts';
+import { PageTable } from '../../types/collections/pages/page-table.ts';
+import type { ChangeListener } from '../../types/dataset/changes.ts';
+import type { Databases } from '../../types/dataset/databases.ts';
 import { Pace, STEPS_PER_SLICE } from '../pace.ts';
 import { type Catalog, type Definition, encodeCatalog, findDefinition, NO_INDEXES } from '../schema/catalog.ts';
 import { Schema } from '../schema/schema.ts';

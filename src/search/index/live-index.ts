@@ -1,10 +1,10 @@
-import type { PageTable } from '../../data/collections/pages/page-table.ts';
-import { TreeSortedSet } from '../../data/collections/tree/tree-sorted-set.ts';
-import type { Dataset } from '../../data/dataset.ts';
-import { expiredUntilMs } from '../../data/execution-context.ts';
+import type { Log } from '../../lib/ports/log.ts';
 import type { Steps } from '../../lib/steps.ts';
-import type { Log } from '../../ports/log.ts';
-import { END_OF_KEYS, FIRST_POSITION, pageOf, type ScanPosition } from '../../store/operations/key-page.ts';
+import { END_OF_KEYS, FIRST_POSITION, pageOf, type ScanPosition } from '../../storage/operations/key-page.ts';
+import { TreeSortedSet } from '../../types/collections/btree/tree-sorted-set.ts';
+import type { PageTable } from '../../types/collections/pages/page-table.ts';
+import type { Dataset } from '../../types/dataset/dataset.ts';
+import { expiredUntilMs } from '../../types/dataset/execution-context.ts';
 import { DocumentReader } from '../documents/document-reader.ts';
 import { LOOKUP_NS, type Pace } from '../pace.ts';
 import type { Schema } from '../schema/schema.ts';

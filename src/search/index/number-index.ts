@@ -1,9 +1,9 @@
-import type { PageTable } from '../../data/collections/pages/page-table.ts';
-import { RANKING } from '../../data/collections/tree/layout.ts';
-import { PageTree } from '../../data/collections/tree/page-tree.ts';
-import { firstWordOf, secondWordOf } from '../../data/collections/tree/score-words.ts';
 import { NO_BYTES } from '../../lib/own-bytes.ts';
 import type { Steps } from '../../lib/steps.ts';
+import { PageTree } from '../../types/collections/btree/btree.ts';
+import { RANKING } from '../../types/collections/btree/layout.ts';
+import { firstWordOf, secondWordOf } from '../../types/collections/btree/score-words.ts';
+import type { PageTable } from '../../types/collections/pages/page-table.ts';
 import type { Pace } from '../pace.ts';
 import { scratchId } from './scratch.ts';
 

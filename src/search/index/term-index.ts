@@ -1,10 +1,10 @@
-import type { PageTable } from '../../data/collections/pages/page-table.ts';
-import { firstWordOfKey, secondWordOfKey } from '../../data/collections/tree/key-words.ts';
-import { SORTED_KEYS } from '../../data/collections/tree/layout.ts';
-import { PageTree } from '../../data/collections/tree/page-tree.ts';
 import { assert } from '../../lib/assert.ts';
 import { NO_BYTES } from '../../lib/own-bytes.ts';
 import type { Steps } from '../../lib/steps.ts';
+import { PageTree } from '../../types/collections/btree/btree.ts';
+import { firstWordOfKey, secondWordOfKey } from '../../types/collections/btree/key-words.ts';
+import { SORTED_KEYS } from '../../types/collections/btree/layout.ts';
+import type { PageTable } from '../../types/collections/pages/page-table.ts';
 import type { Pace } from '../pace.ts';
 import { Column } from './column.ts';
 import { scratchBytes, scratchId } from './scratch.ts';

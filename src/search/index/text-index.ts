@@ -1,8 +1,8 @@
-import type { PageTable } from '../../data/collections/pages/page-table.ts';
 import { ByteReader } from '../../lib/byte-reader.ts';
 import { ByteWriter } from '../../lib/byte-writer.ts';
 import { getOrCreate } from '../../lib/get-or-create.ts';
 import type { Steps } from '../../lib/steps.ts';
+import type { PageTable } from '../../types/collections/pages/page-table.ts';
 import { LOOKUP_NS, type Pace } from '../pace.ts';
 import type { Field } from '../schema/field.ts';
 import type { Schema } from '../schema/schema.ts';

@@ -1,4 +1,4 @@
-import type { GeoPoint } from '../../commands/geo/geohash.ts';
+import type { GeoPoint } from '../../types/geo/geohash.ts';
 import { fail } from '../errors.ts';
 import type { NumberBounds } from '../index/number-index.ts';
 import { asPoint } from '../point.ts';

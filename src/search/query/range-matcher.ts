@@ -1,5 +1,5 @@
-import { degreesOf, distanceBetween, type GeoPoint } from '../../commands/geo/geohash.ts';
 import type { Steps } from '../../lib/steps.ts';
+import { degreesOf, distanceBetween, type GeoPoint } from '../../types/geo/geohash.ts';
 import type { IndexContent } from '../index/index-content.ts';
 import { isInBounds, type NumberBounds, type NumberIndex } from '../index/number-index.ts';
 import { LOOKUP_NS } from '../pace.ts';

@@ -1,6 +1,6 @@
 import { type ReplyData, type ReplyFields, writeData } from '../../commands/core/reply-map.ts';
 import { sum } from '../../lib/sum.ts';
-import type { ReplyWriter } from '../../resp/reply-writer.ts';
+import type { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
 import type { Field } from '../schema/field.ts';
 import { Schema } from '../schema/schema.ts';
 import { STOP_WORDS } from '../text/words.ts';

@@ -1,7 +1,7 @@
 import { MAX_REPLY_BYTES, replyTooLong } from '../../commands/core/errors.ts';
 import { readerOf } from '../../lib/byte-reader.ts';
 import { ByteWriter } from '../../lib/byte-writer.ts';
-import { REPLY_COPIES } from '../../resp/reply-writer.ts';
+import { REPLY_COPIES } from '../../protocol/resp/reply-writer.ts';
 import { fail } from '../errors.ts';
 import type { MemoryAccount } from '../memory-account.ts';
 import { LOOKUP_NS, type Pace } from '../pace.ts';

@@ -1,7 +1,7 @@
 import { MAX_REPLY_BYTES, replyTooLong } from '../../commands/core/errors.ts';
 import type { Steps } from '../../lib/steps.ts';
-import { printfG } from '../../redis/printf-g.ts';
-import { REPLY_COPIES, ReplyWriter } from '../../resp/reply-writer.ts';
+import { printfG } from '../../protocol/redis/printf-g.ts';
+import { REPLY_COPIES, ReplyWriter } from '../../protocol/resp/reply-writer.ts';
 import type { Pipeline } from '../aggregate/pipeline.ts';
 import { fail } from '../errors.ts';
 import { scratchBytes } from '../index/scratch.ts';

@@ -1,4 +1,4 @@
-import type { SavedIndex } from '../../rdb/search-indexes.ts';
+import type { SavedIndex } from '../../protocol/rdb/search-indexes.ts';
 import { Arguments } from '../arguments.ts';
 import { fail, unsupported } from '../errors.ts';
 import { parseField } from './field.ts';

@@ -1,5 +1,5 @@
-import { parsePath } from '../../commands/json/path/parse-path.ts';
-import type { Path } from '../../commands/json/path/syntax.ts';
+import { parsePath } from '../../types/json/path/parse-path.ts';
+import type { Path } from '../../types/json/path/syntax.ts';
 import type { Arguments } from '../arguments.ts';
 import { fail, unsupported } from '../errors.ts';
 import { MAX_DIMENSIONS, MAX_EF_CONSTRUCTION, MAX_M, type VectorSpec } from '../vector/vector-spec.ts';

@@ -1,4 +1,4 @@
-import { JSON_TYPE_NAME } from '../../commands/json/document.ts';
+import { JSON_TYPE_NAME } from '../../types/json/document.ts';
 import { Arguments } from '../arguments.ts';
 import { fail } from '../errors.ts';
 import { type Expression, parseExpression } from '../expression/parse-expression.ts';

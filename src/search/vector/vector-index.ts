@@ -1,7 +1,7 @@
 import { assert } from '../../lib/assert.ts';
 import type { Steps } from '../../lib/steps.ts';
-import { FIRST_NODE, Graph } from './graph.ts';
-import { GraphBuilder } from './graph-builder.ts';
+import { FIRST_NODE, Graph } from './hnsw.ts';
+import { GraphBuilder } from './hnsw-builder.ts';
 import type { Neighbor } from './ranking.ts';
 import { toProbe } from './segment.ts';
 import { NONE, SlotLists } from './slot-lists.ts';

@@ -3,7 +3,7 @@ import type { MemoryAccount } from '../memory-account.ts';
 import { positionIn } from '../query/ids.ts';
 import { Beam, type BeamGoal } from './beam.ts';
 import { BitSet } from './bit-set.ts';
-import { DEGENERATE, type Graph, INSERTING, PENDING } from './graph.ts';
+import { DEGENERATE, type Graph, INSERTING, PENDING } from './hnsw.ts';
 import { type Neighbor, Ranking } from './ranking.ts';
 import { type Probe, toProbe } from './segment.ts';
 import { NONE, type SlotLists } from './slot-lists.ts';

@@ -1,5 +1,5 @@
 import { MirrorEngine } from '../../keyspaces/mirror/mirror-engine.ts';
-import { SLOT_COUNT, slotOf } from '../../redis/slots.ts';
+import { SLOT_COUNT, slotOf } from '../../protocol/redis/slots.ts';
 import type { Report } from '../violation.ts';
 import type { SimProcess } from '../world/sim-process.ts';
 import { type Content, contentOf, type SimKey } from './stored-key.ts';

@@ -1,5 +1,5 @@
+import type { Topology } from '../../cluster/membership/topology.ts';
 import { regionsOf } from '../../lib/region.ts';
-import type { Topology } from '../../topology/topology.ts';
 import type { Report } from '../violation.ts';
 import type { SimProcess } from '../world/sim-process.ts';
 

@@ -1,4 +1,4 @@
-import { slotOf } from '../../redis/slots.ts';
+import { slotOf } from '../../protocol/redis/slots.ts';
 import { type ClientOperation, isReading, outcomeOf } from './linearizability-history.ts';
 import { keysOf } from './linearizability-model.ts';
 

@@ -1,6 +1,6 @@
-import { slotOf } from '../../redis/slots.ts';
-import { NEVER } from '../../store/records/record.ts';
-import { isMember, type Topology } from '../../topology/topology.ts';
+import { isMember, type Topology } from '../../cluster/membership/topology.ts';
+import { slotOf } from '../../protocol/redis/slots.ts';
+import { NEVER } from '../../storage/records/record.ts';
 import type { SimProcess } from '../world/sim-process.ts';
 import { leaderlessOf, type StoredKeyspace, storedKeyspace } from './stored-keyspace.ts';
 

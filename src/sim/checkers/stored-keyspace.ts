@@ -1,9 +1,9 @@
+import type { Peer } from '../../cluster/peers/peer.ts';
 import type { CrdtCollections } from '../../keyspaces/crdt/crdt-collections.ts';
 import { LeaderlessEngine } from '../../keyspaces/leaderless/leaderless-engine.ts';
 import { MirrorEngine } from '../../keyspaces/mirror/mirror-engine.ts';
 import type { Node } from '../../node/node.ts';
-import type { Peer } from '../../peers/peer.ts';
-import type { RecordStore } from '../../store/record-store.ts';
+import type { RecordStore } from '../../storage/record-store.ts';
 
 /** A node's replica of a leaderless or mirror keyspace, for checkers that inspect its store. */
 export interface StoredKeyspace {

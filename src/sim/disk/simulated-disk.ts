@@ -8,7 +8,7 @@ import {
   type KeyRange,
   RESERVED_FIRST_BYTE,
   type StagedChanges,
-} from '../../ports/disk.ts';
+} from '../../lib/ports/disk.ts';
 import type { VirtualTime } from '../world/virtual-clock.ts';
 import { type ScratchDrive, SimulatedScratch } from './simulated-scratch.ts';
 import type { Change, SimulatedStore } from './simulated-store.ts';

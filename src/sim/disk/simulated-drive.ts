@@ -1,8 +1,8 @@
 import { assert } from '../../lib/assert.ts';
+import type { DiskFailure } from '../../lib/ports/disk.ts';
+import { STORE_SCHEMA } from '../../lib/ports/disk-tables.ts';
+import type { Random } from '../../lib/ports/random.ts';
 import { randomBelow, randomChance, randomFraction } from '../../lib/random.ts';
-import type { DiskFailure } from '../../ports/disk.ts';
-import type { Random } from '../../ports/random.ts';
-import { STORE_SCHEMA } from '../../store/disk-tables.ts';
 import type { VirtualTime } from '../world/virtual-clock.ts';
 import { type DiskMoment, type Drive, SimulatedDisk } from './simulated-disk.ts';
 import { SimulatedStore, TAIL_BATCHES } from './simulated-store.ts';

@@ -1,4 +1,4 @@
-import type { ScratchFile, ScratchSpace } from '../../ports/scratch-space.ts';
+import type { ScratchFile, ScratchSpace } from '../../lib/ports/scratch-space.ts';
 
 export interface ScratchDrive {
   /** 0 while the drive rejects writes. */

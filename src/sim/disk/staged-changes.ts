@@ -1,4 +1,4 @@
-import type { StagedChanges } from '../../ports/disk.ts';
+import type { StagedChanges } from '../../lib/ports/disk.ts';
 
 /** `Disk.stage` as a list of calls. */
 export function stageFor(disk: Omit<StagedChanges, 'commit'>): StagedChanges {

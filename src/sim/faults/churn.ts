@@ -1,9 +1,9 @@
+import { allMembers, isMember, type Topology, targetOf } from '../../cluster/membership/topology.ts';
+import type { RequestDone } from '../../cluster/ring-changes/requests.ts';
+import type { NodeName } from '../../lib/ports/outbox.ts';
+import type { Random } from '../../lib/ports/random.ts';
 import { randomBelow, randomElement, shuffled } from '../../lib/random.ts';
 import { regionOf } from '../../lib/region.ts';
-import type { RequestDone } from '../../placement-group/requests.ts';
-import type { NodeName } from '../../ports/outbox.ts';
-import type { Random } from '../../ports/random.ts';
-import { allMembers, isMember, type Topology, targetOf } from '../../topology/topology.ts';
 import { sendCommands } from '../simulated-client.ts';
 import { regionAt } from '../world/regions.ts';
 import { indexOf, nameOf, type SimProcess } from '../world/sim-process.ts';

@@ -1,5 +1,5 @@
+import type { Random } from '../../lib/ports/random.ts';
 import { randomChance, randomFraction } from '../../lib/random.ts';
-import type { Random } from '../../ports/random.ts';
 import type { FaultCounts, FaultRates } from './fault-kinds.ts';
 
 /** Latency without faults, one way: uniform in [base, base + jitter). */

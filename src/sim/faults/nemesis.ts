@@ -1,6 +1,6 @@
+import { freshClockMs, LAN_TIMINGS } from '../../cluster/gossip/swim-options.ts';
+import type { Random } from '../../lib/ports/random.ts';
 import { randomBelow, randomChance, randomElement, randomFraction, shuffled } from '../../lib/random.ts';
-import { freshClockMs, LAN_TIMINGS } from '../../membership/swim/swim-options.ts';
-import type { Random } from '../../ports/random.ts';
 import type { DiskMoment } from '../disk/simulated-disk.ts';
 import { memberRegions, RegionCut } from '../regions/region-cut.ts';
 import { regionAt } from '../world/regions.ts';

@@ -1,6 +1,6 @@
 import { EXPIRY_NAME, nameOf } from '../../keyspaces/crdt/field-names.ts';
 import { fieldKeyOf } from '../../lib/field-key.ts';
-import type { CrdtType } from '../../store/records/value-type.ts';
+import type { CrdtType } from '../../storage/records/value-type.ts';
 import { keyId, type SimKey } from '../checkers/stored-key.ts';
 import type { Scope } from '../regions/quorum-scopes.ts';
 import type { OperationOutcome } from '../workloads/operation.ts';

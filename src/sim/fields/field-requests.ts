@@ -1,6 +1,6 @@
+import type { Random } from '../../lib/ports/random.ts';
 import { randomBelow, randomChance, randomElement, randomFraction, randomLogUniform } from '../../lib/random.ts';
-import type { Random } from '../../ports/random.ts';
-import { CRDT_TYPES } from '../../store/records/value-type.ts';
+import { CRDT_TYPES } from '../../storage/records/value-type.ts';
 import { toSimKey } from '../checkers/stored-key.ts';
 import type { VirtualTime } from '../world/virtual-clock.ts';
 import { CONTESTED, Collection, type Field, type FieldCommand, type FieldOperation, SUM } from './field-history.ts';

@@ -1,11 +1,11 @@
-import { type Stamp, wallMsOf } from '../../clock/hybrid-clock.ts';
+import { type Stamp, wallMsOf } from '../../cluster/clocks/hybrid-clock.ts';
 import { cutoffOf, type Lifetime, lifetimeIn, resolveLifetimes } from '../../keyspaces/crdt/expiry-crdt.ts';
 import { expiryNameOf, fieldIn, isExpiryName, registerIn, typeOfName } from '../../keyspaces/crdt/field-names.ts';
 import type { KeyspacePolicy } from '../../keyspaces/policy.ts';
 import { clientKeyOf, fieldKeyOf, isFieldKey, nameIn } from '../../lib/field-key.ts';
-import { latin1Of } from '../../store/records/counter-crdt.ts';
-import { NEVER } from '../../store/records/record.ts';
-import type { CrdtType } from '../../store/records/value-type.ts';
+import { latin1Of } from '../../storage/records/counter-crdt.ts';
+import { NEVER } from '../../storage/records/record.ts';
+import type { CrdtType } from '../../storage/records/value-type.ts';
 import { CLOCKS_MS } from '../checkers/flushes.ts';
 import { heldByReplicas, keyId, type SimKey } from '../checkers/stored-key.ts';
 import { storedKeyspace } from '../checkers/stored-keyspace.ts';

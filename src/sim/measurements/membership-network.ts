@@ -1,12 +1,12 @@
+import type { MemberStatus, MembershipEvent } from '../../cluster/gossip/member.ts';
+import { Swim } from '../../cluster/gossip/swim.ts';
+import type { SwimMessage } from '../../cluster/gossip/swim-messages.ts';
+import type { SwimTimings } from '../../cluster/gossip/swim-options.ts';
+import { type ClusterMember, clusterMember } from '../../cluster/membership/cluster.ts';
+import type { NodeName, PeerIdentity } from '../../lib/ports/outbox.ts';
 import { randomBelow, randomChance, randomHex } from '../../lib/random.ts';
 import { SeededRandom } from '../../lib/seeded-random.ts';
-import type { MemberStatus, MembershipEvent } from '../../membership/swim/member.ts';
-import { Swim } from '../../membership/swim/swim.ts';
-import type { SwimMessage } from '../../membership/swim/swim-messages.ts';
-import type { SwimTimings } from '../../membership/swim/swim-options.ts';
 import { decodeControl, encodeControl } from '../../node/control-messages.ts';
-import type { NodeName, PeerIdentity } from '../../ports/outbox.ts';
-import { type ClusterMember, clusterMember } from '../../topology/cluster.ts';
 import { VirtualTime } from '../world/virtual-clock.ts';
 import { FRAME_HEADER_BYTES } from '../world/virtual-network.ts';
 

@@ -1,6 +1,6 @@
+import { type Topology, targetOf } from '../../cluster/membership/topology.ts';
+import type { NodeName } from '../../lib/ports/outbox.ts';
 import { regionOf } from '../../lib/region.ts';
-import type { NodeName } from '../../ports/outbox.ts';
-import { type Topology, targetOf } from '../../topology/topology.ts';
 import { newestTopology } from '../checkers/stored-key.ts';
 import { regionAt } from '../world/regions.ts';
 import { indexOf, type SimProcess } from '../world/sim-process.ts';

@@ -1,6 +1,6 @@
+import type { Random } from '../../lib/ports/random.ts';
 import { randomChance, randomElement, randomFraction } from '../../lib/random.ts';
 import { regionsOf } from '../../lib/region.ts';
-import type { Random } from '../../ports/random.ts';
 import { BALLAST_KEYSPACE } from '../options.ts';
 import { sendCommands } from '../simulated-client.ts';
 import { regionAt } from '../world/regions.ts';

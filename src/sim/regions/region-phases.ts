@@ -1,5 +1,5 @@
+import type { Random } from '../../lib/ports/random.ts';
 import { randomElement, randomFraction } from '../../lib/random.ts';
-import type { Random } from '../../ports/random.ts';
 import type { Condition, Covers } from '../checkers/availability.ts';
 import { type Churn, MIN_MEMBERS } from '../faults/churn.ts';
 import { isLocal } from '../options.ts';

@@ -1,7 +1,7 @@
 import { ROOT_SHARD } from '../../keyspaces/strong/shards/shard-map.ts';
 import { getOrCreate } from '../../lib/get-or-create.ts';
+import type { Random } from '../../lib/ports/random.ts';
 import { randomBelow, randomElement, randomFraction } from '../../lib/random.ts';
-import type { Random } from '../../ports/random.ts';
 import type { Behaviour, Checker, Pace, Request, Workload } from '../workloads/workload.ts';
 import type { VirtualWorld } from '../world/virtual-world.ts';
 import { type Args, request } from './queue-requests.ts';

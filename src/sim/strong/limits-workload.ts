@@ -1,7 +1,7 @@
+import type { Random } from '../../lib/ports/random.ts';
 import { randomBelow, randomChance, randomElement, randomFraction, randomLogUniform } from '../../lib/random.ts';
 import type { ProcessLimits } from '../../node/memory-plan.ts';
-import type { Random } from '../../ports/random.ts';
-import { type EvictionPolicy, isVolatile } from '../../redis/eviction-policy.ts';
+import { type EvictionPolicy, isVolatile } from '../../protocol/redis/eviction-policy.ts';
 import { evictedKeysOf } from '../cache-limits.ts';
 import type { ViolationKind } from '../violation.ts';
 import type { Behaviour, Checker, Pace, Request, Workload } from '../workloads/workload.ts';

@@ -1,5 +1,5 @@
+import type { Random } from '../../lib/ports/random.ts';
 import { randomBelow, randomChance, randomElement, randomLogUniform, shuffled } from '../../lib/random.ts';
-import type { Random } from '../../ports/random.ts';
 import type { Request } from '../workloads/workload.ts';
 import { slotsOf } from './shards/tagged-keys.ts';
 

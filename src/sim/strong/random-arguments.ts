@@ -1,5 +1,5 @@
+import type { Random } from '../../lib/ports/random.ts';
 import { randomBelow, randomChance, randomElement, shuffled } from '../../lib/random.ts';
-import type { Random } from '../../ports/random.ts';
 
 type Type = 'string' | 'list' | 'hash' | 'set' | 'zset' | 'stream';
 

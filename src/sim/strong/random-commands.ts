@@ -1,5 +1,5 @@
+import type { Random } from '../../lib/ports/random.ts';
 import { randomBelow, randomChance, randomElement } from '../../lib/random.ts';
-import type { Random } from '../../ports/random.ts';
 import type { Command } from '../checkers/linearizability.ts';
 import { COMPARE_AND_DELETE, POP_AND_STORE, SLOW_COMPARE_AND_DELETE } from '../checkers/redis-commands/scripts.ts';
 import { RandomArguments } from './random-arguments.ts';

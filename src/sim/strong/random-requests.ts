@@ -1,5 +1,5 @@
+import type { Random } from '../../lib/ports/random.ts';
 import { randomBelow, randomChance } from '../../lib/random.ts';
-import type { Random } from '../../ports/random.ts';
 import type { Command } from '../checkers/linearizability.ts';
 import { type CommandOptions, RandomCommands } from './random-commands.ts';
 import { tagOf } from './shards/tagged-keys.ts';

@@ -1,5 +1,5 @@
+import type { Random } from '../../lib/ports/random.ts';
 import { randomBelow, randomChance, randomElement } from '../../lib/random.ts';
-import type { Random } from '../../ports/random.ts';
 import type { Command, Reply } from '../checkers/linearizability.ts';
 import { toReply } from './client-replies.ts';
 import type { RandomRequest } from './random-requests.ts';

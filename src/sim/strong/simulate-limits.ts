@@ -1,4 +1,4 @@
-import { EVICTION_POLICIES, type EvictionPolicy } from '../../redis/eviction-policy.ts';
+import { EVICTION_POLICIES, type EvictionPolicy } from '../../protocol/redis/eviction-policy.ts';
 import { Simulation } from '../simulation.ts';
 import type { Violation } from '../violation.ts';
 import {

@@ -1,6 +1,6 @@
 import { randomChance, randomFraction } from '../../lib/random.ts';
 import type { SeededRandom } from '../../lib/seeded-random.ts';
-import { databasesIn } from '../../redis/databases.ts';
+import { databasesIn } from '../../protocol/redis/databases.ts';
 import type { ClientOperation, Command } from '../checkers/linearizability.ts';
 import { isBlocking, outcomeOf } from '../checkers/linearizability-history.ts';
 import { SimClient } from '../workloads/client.ts';

@@ -1,7 +1,7 @@
 import RedisParser from 'redis-parser';
 import { assert } from '../../lib/assert.ts';
+import type { Random } from '../../lib/ports/random.ts';
 import { randomElement, randomFraction } from '../../lib/random.ts';
-import type { Random } from '../../ports/random.ts';
 import type { AvailabilityCheck } from '../checkers/availability.ts';
 import type { ServerConnection } from '../world/server-connection.ts';
 import type { SimProcess } from '../world/sim-process.ts';

@@ -1,6 +1,6 @@
 import { assert } from '../../lib/assert.ts';
+import type { Random } from '../../lib/ports/random.ts';
 import { randomBelow, randomChance, randomFraction } from '../../lib/random.ts';
-import type { Random } from '../../ports/random.ts';
 import { CACHE_VALUE_BYTES } from '../cache-limits.ts';
 import type { SimKey } from '../checkers/stored-key.ts';
 import type { WorkloadName } from '../options.ts';

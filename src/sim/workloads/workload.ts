@@ -1,5 +1,5 @@
+import type { Random } from '../../lib/ports/random.ts';
 import type { SeededRandom } from '../../lib/seeded-random.ts';
-import type { Random } from '../../ports/random.ts';
 import type { SimKey } from '../checkers/stored-key.ts';
 import type { Target } from '../faults/nemesis.ts';
 import type { SimProcess } from '../world/sim-process.ts';

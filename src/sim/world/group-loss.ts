@@ -1,7 +1,7 @@
-import type { TopologyAgent } from '../../placement-group/agent.ts';
-import { regionQuotas } from '../../raft-host/region-quotas.ts';
-import { votersWanted } from '../../raft-host/voters.ts';
-import { targetOf } from '../../topology/topology.ts';
+import { targetOf } from '../../cluster/membership/topology.ts';
+import type { TopologyAgent } from '../../cluster/ring-changes/agent.ts';
+import { regionQuotas } from '../../raft/host/region-quotas.ts';
+import { votersWanted } from '../../raft/host/voters.ts';
 
 /**
  * Whether the placement group survives the loss of any one member's log: it has a leader, its latest configuration is

@@ -1,7 +1,7 @@
 import { ReplicationCounters } from '../../keyspaces/leaderless/keyspace/counters.ts';
+import type { NodeName } from '../../lib/ports/outbox.ts';
+import type { Random } from '../../lib/ports/random.ts';
 import { randomFraction } from '../../lib/random.ts';
-import type { NodeName } from '../../ports/outbox.ts';
-import type { Random } from '../../ports/random.ts';
 import { leaderlessOf, storedKeyspace } from '../checkers/stored-keyspace.ts';
 import type { FaultRates } from '../faults/fault-kinds.ts';
 import { survivesLogLoss } from './group-loss.ts';

@@ -3,7 +3,7 @@ import type { Node } from '../../node/node.ts';
 import type { Session } from '../../node/sessions/session.ts';
 
 /**
- * The server side of a client connection, like `io/client/client-socket.ts` without a socket. Runs requests in order,
+ * The server side of a client connection, like `io/client-port/client-socket.ts` without a socket. Runs requests in order,
  * holds back one that has to wait, and delivers replies when they are ready.
  */
 export class ServerConnection {

@@ -1,19 +1,19 @@
+import type { Topology } from '../../cluster/membership/topology.ts';
+import type { RingCache } from '../../cluster/ring/ring-cache.ts';
+import { LUA_MODULE } from '../../io/package/lua-module.ts';
+import { snowballStem } from '../../io/package/stemmer.ts';
 import type { HintOptions } from '../../keyspaces/leaderless/hinted-handoff/hints.ts';
 import type { CollectorOptions } from '../../keyspaces/leaderless/tombstones/tombstone-collector.ts';
 import { assert } from '../../lib/assert.ts';
+import type { Disk } from '../../lib/ports/disk.ts';
+import type { Log, LogFields } from '../../lib/ports/log.ts';
+import type { NodeName, PeerIdentity } from '../../lib/ports/outbox.ts';
+import type { Random } from '../../lib/ports/random.ts';
 import { workMeter } from '../../lib/work-meter.ts';
 import type { ProcessLimits } from '../../node/memory-plan.ts';
 import { Node } from '../../node/node.ts';
 import { DEFAULT_HINTS, defaultNodeOptions, type NodeOptions } from '../../node/node-options.ts';
-import { LUA_MODULE } from '../../package/lua-module.ts';
-import { snowballStem } from '../../package/stemmer.ts';
-import type { Disk } from '../../ports/disk.ts';
-import type { Log, LogFields } from '../../ports/log.ts';
-import type { NodeName, PeerIdentity } from '../../ports/outbox.ts';
-import type { Random } from '../../ports/random.ts';
-import type { RingCache } from '../../ring/ring-cache.ts';
 import { ScriptCompiler } from '../../scripting/compiled/script-compiler.ts';
-import type { Topology } from '../../topology/topology.ts';
 import type { CacheLimits } from '../cache-limits.ts';
 import { type Drives, type SimulatedDrive, STORE } from '../disk/simulated-drive.ts';
 import { BALLAST_KEYSPACE, NODE_KEYSPACES } from '../options.ts';
@@ -23,7 +23,7 @@ import { type Trace, TraceKind } from './trace.ts';
 import type { SkewedClock, VirtualTime } from './virtual-clock.ts';
 import { type Endpoint, VirtualNetwork } from './virtual-network.ts';
 
-/** As in `io/run-node.ts`. */
+/** As in `io/startup/run-node.ts`. */
 const TICK_MS = 20;
 const REPORTED_LAG_MS = 100;
 
@@ -256,7 +256,7 @@ export class SimProcess implements Endpoint {
   }
 
   /**
-   * As `io/run-node.ts`: other nodes can connect once the disk has been read, and a store that cannot be used is
+   * As `io/startup/run-node.ts`: other nodes can connect once the disk has been read, and a store that cannot be used is
    * replaced by an empty one.
    */
   #listen(): void {

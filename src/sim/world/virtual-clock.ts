@@ -1,5 +1,5 @@
 import { assert } from '../../lib/assert.ts';
-import type { Clock } from '../../ports/clock.ts';
+import type { Clock } from '../../lib/ports/clock.ts';
 import { type Action, EventQueue } from './event-queue.ts';
 
 /** The start of virtual wall time: 2026-01-01T00:00:00Z in Unix milliseconds. */

@@ -1,6 +1,6 @@
+import type { BusAddress, NodeName, Outbox, PeerIdentity } from '../../lib/ports/outbox.ts';
+import type { Random } from '../../lib/ports/random.ts';
 import { randomFraction } from '../../lib/random.ts';
-import type { BusAddress, NodeName, Outbox, PeerIdentity } from '../../ports/outbox.ts';
-import type { Random } from '../../ports/random.ts';
 import type { MessageFaults } from '../faults/message-faults.ts';
 import { distanceMs, type Regions } from './regions.ts';
 import { type Trace, TraceKind } from './trace.ts';

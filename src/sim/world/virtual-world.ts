@@ -1,6 +1,6 @@
+import type { Topology } from '../../cluster/membership/topology.ts';
+import { RingCache } from '../../cluster/ring/ring-cache.ts';
 import { SeededRandom } from '../../lib/seeded-random.ts';
-import { RingCache } from '../../ring/ring-cache.ts';
-import type { Topology } from '../../topology/topology.ts';
 import { Epochs } from '../checkers/epochs.ts';
 import { Drives } from '../disk/simulated-drive.ts';
 import { type FaultCounts, NO_FAULTS } from '../faults/fault-kinds.ts';

@@ -1,4 +1,4 @@
-import { isStream } from '../../../src/rdb/streams.ts';
+import { isStream } from '../../../src/protocol/rdb/streams.ts';
 import { areEquivalent, KNOWN_DIFFERENCES } from '../../compatibility/known-differences.ts';
 import { textOf } from '../../compatibility/replies.ts';
 import { EXPIRY_TOLERANCE_MS } from '../contents.ts';

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { newHeader, withNextLayer } from '../../../src/commands/bloom/header.ts';
+import { newHeader, withNextLayer } from '../../../src/types/bloom/header.ts';
 import { SLOW } from '../../support/long.ts';
 import { ModuleReplica, times } from '../modules/module-replica.ts';
 

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import type { ServerSlotRange } from '../../../src/commands/server-ports/cluster.ts';
-import { decodeReplies } from '../../resp/reference-reply-decoder.ts';
+import { decodeReplies } from '../../protocol/resp/reference-reply-decoder.ts';
 import { fakeNode } from '../fake-server.ts';
 import { FakeSession, resp3Session } from '../fake-session.ts';
 

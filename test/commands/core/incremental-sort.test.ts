@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { UNLIMITED_MEMORY } from '../../../src/commands/core/command-memory.ts';
 import { sortInSlices } from '../../../src/commands/core/incremental-sort.ts';
+import { UNLIMITED_MEMORY } from '../../../src/types/dataset/command-memory.ts';
 
 /** Runs all time slices at once. */
 function slicesOf(size: number) {

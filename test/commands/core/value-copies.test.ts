@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { UNLIMITED_MEMORY } from '../../../src/commands/core/command-memory.ts';
 import { ValueCopies } from '../../../src/commands/core/value-copies.ts';
+import { UNLIMITED_MEMORY } from '../../../src/types/dataset/command-memory.ts';
 import { SLOW } from '../../support/long.ts';
 
 describe('Copies of values', () => {

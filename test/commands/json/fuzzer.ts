@@ -1,14 +1,14 @@
 import { deepStrictEqual, ok } from 'node:assert';
 import { isUtf8 } from 'node:buffer';
-import { CommandError } from '../../../src/commands/core/command-error.ts';
-import { parsePath } from '../../../src/commands/json/path/parse-path.ts';
-import { select } from '../../../src/commands/json/path/select.ts';
-import { rootOf } from '../../../src/commands/json/text/json-node.ts';
-import { FLOAT_FORMATS } from '../../../src/commands/json/text/numbers.ts';
-import { parseJson } from '../../../src/commands/json/text/parse-json.ts';
-import { Meter } from '../../../src/commands/modules/meter.ts';
 import { SeededRandom } from '../../../src/lib/seeded-random.ts';
 import type { Steps } from '../../../src/lib/steps.ts';
+import { CommandError } from '../../../src/protocol/resp/command-error.ts';
+import { Meter } from '../../../src/types/dataset/meter.ts';
+import { parsePath } from '../../../src/types/json/path/parse-path.ts';
+import { select } from '../../../src/types/json/path/select.ts';
+import { rootOf } from '../../../src/types/json/text/json-node.ts';
+import { FLOAT_FORMATS } from '../../../src/types/json/text/numbers.ts';
+import { parseJson } from '../../../src/types/json/text/parse-json.ts';
 
 const NUMBERS = '0 -0 1 -1 1.0 1.50 0.000001 1e3 1E-7 1e308 5e-324 9223372036854775807 18446744073709551616'.split(' ');
 /** After this name, V8's `JSON.parse` misreads others that begin with an escape. Damage can produce it. */

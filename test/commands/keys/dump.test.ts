@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Comparison } from '../../compatibility/comparison.ts';
 import { elements, textOf } from '../../compatibility/replies.ts';
-import { OLD_PAYLOADS } from '../../rdb/old-encodings.ts';
+import { OLD_PAYLOADS } from '../../protocol/rdb/old-encodings.ts';
 import { hasRedis72, RedisProcess } from '../redis-process.ts';
 
 type Commands = readonly (readonly string[])[];

@@ -1,7 +1,7 @@
-import { type LogVersion, NEWEST_VERSION } from '../../../src/data/log-version.ts';
-import type { StateMachinePorts } from '../../../src/keyspaces/strong/state-machine.ts';
-import { MODULE_VALUE, type ModuleOutput, moduleValueParts } from '../../../src/rdb/module-values.ts';
-import { Payload } from '../../../src/rdb/payload.ts';
+import type { StateMachinePorts } from '../../../src/keyspaces/strong/state-machine/state-machine.ts';
+import { MODULE_VALUE, type ModuleOutput, moduleValueParts } from '../../../src/protocol/rdb/module-values.ts';
+import { Payload } from '../../../src/protocol/rdb/payload.ts';
+import { type LogVersion, NEWEST_VERSION } from '../../../src/protocol/redis/log-version.ts';
 import { testMachine } from '../../keyspaces/strong/test-machine.ts';
 
 type Argument = string | Buffer;

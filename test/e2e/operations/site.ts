@@ -1,6 +1,6 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { expect } from 'vitest';
-import { fieldOf, type Reply } from '../../../src/cli/resp-client.ts';
+import { fieldOf, type Reply } from '../../../src/io/redis-client/resp-client.ts';
 import { randomElement } from '../../../src/lib/random.ts';
 import type { SeededRandom } from '../../../src/lib/seeded-random.ts';
 import { coterie } from '../../cli/coterie-process.ts';

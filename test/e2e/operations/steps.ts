@@ -1,6 +1,6 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { expect } from 'vitest';
-import { fieldOf, type Reply } from '../../../src/cli/resp-client.ts';
+import { fieldOf, type Reply } from '../../../src/io/redis-client/resp-client.ts';
 import { randomElement, shuffled } from '../../../src/lib/random.ts';
 import { until } from '../../support/until.ts';
 import type { Machine } from './machine.ts';

@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { connect } from 'node:net';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { coterie } from '../../cli/coterie-process.ts';
-import { launchBrowser, openPage } from '../../io/console/browser.ts';
+import { launchBrowser, openPage } from '../../io/http/console/browser.ts';
 import { seriesIn } from '../../node/metrics/scraped.ts';
 import { CHROMIUM } from '../../support/tools.ts';
 import { until } from '../../support/until.ts';

@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Redis } from 'ioredis';
-import { remoteRegionsIn } from '../../../src/cli/region-table.ts';
+import { remoteRegionsIn } from '../../../src/cli/admin/region-table.ts';
 import type { RemoteRegion } from '../../../src/lib/remote-regions.ts';
 import { flagsOf, freePorts, nodesSeenBy, TestCluster, TestNode } from '../test-cluster.ts';
 import { WideAreaNetwork } from './wide-area-network.ts';

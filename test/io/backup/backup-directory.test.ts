@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { BackupDirectory } from '../../../src/io/backup/backup-directory.ts';
 import { FileDisk } from '../../../src/io/disk/file-disk.ts';
-import type { BackupResult } from '../../../src/ports/disk.ts';
+import type { BackupResult } from '../../../src/lib/ports/disk.ts';
 import { SLOW } from '../../support/long.ts';
 import { mayMount, SmallFileSystem } from '../../support/small-file-system.ts';
 

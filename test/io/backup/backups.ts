@@ -2,9 +2,9 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'n
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach } from 'vitest';
-import { Actors } from '../../../src/clock/actors.ts';
-import type { Executor } from '../../../src/data/executor.ts';
-import { OLDEST_PROPOSED_VERSION } from '../../../src/data/log-version.ts';
+import { Actors } from '../../../src/cluster/clocks/actors.ts';
+import { bootstrapTopology } from '../../../src/cluster/membership/topology.ts';
+import type { Executor } from '../../../src/commands/execution/executor.ts';
 import { BlockWriter } from '../../../src/io/disk/batch-block.ts';
 import { LoggedStore } from '../../../src/io/disk/logged-store.ts';
 import { writeFlush } from '../../../src/keyspaces/leaderless/storage/flush-table.ts';
@@ -14,15 +14,15 @@ import { encodeMap, ROOT_SHARD, type ShardMap } from '../../../src/keyspaces/str
 import { PrefixedDisk } from '../../../src/keyspaces/strong/storage/prefixed-disk.ts';
 import { ReplicaDisk } from '../../../src/keyspaces/strong/storage/replica-disk.ts';
 import { shardMapKey, shardPrefix } from '../../../src/keyspaces/strong/storage/strong-storage.ts';
+import { RecordCodec } from '../../../src/keyspaces/wire/record-codec.ts';
 import { fieldKeyOf } from '../../../src/lib/field-key.ts';
+import type { Disk } from '../../../src/lib/ports/disk.ts';
+import { DiskTable } from '../../../src/lib/ports/disk-tables.ts';
 import { NodeTable } from '../../../src/node/storage/node-table.ts';
-import type { Disk } from '../../../src/ports/disk.ts';
-import { slotOf } from '../../../src/redis/slots.ts';
-import { DiskTable } from '../../../src/store/disk-tables.ts';
-import { unitsIn } from '../../../src/store/records/counter-crdt.ts';
-import { NEVER, type StoredRecord, withIncrement } from '../../../src/store/records/record.ts';
-import { bootstrapTopology } from '../../../src/topology/topology.ts';
-import { RecordCodec } from '../../../src/wire/record-codec.ts';
+import { OLDEST_PROPOSED_VERSION } from '../../../src/protocol/redis/log-version.ts';
+import { slotOf } from '../../../src/protocol/redis/slots.ts';
+import { unitsIn } from '../../../src/storage/records/counter-crdt.ts';
+import { NEVER, type StoredRecord, withIncrement } from '../../../src/storage/records/record.ts';
 import { testMachine } from '../../keyspaces/strong/test-machine.ts';
 
 /** A version of a key as a node has it on disk. */

@@ -1,12 +1,12 @@
 import { describe, expect, it } from 'vitest';
-import { stampAt } from '../../../src/clock/hybrid-clock.ts';
+import { stampAt } from '../../../src/cluster/clocks/hybrid-clock.ts';
 import { Backup } from '../../../src/io/backup/backup.ts';
 import { MergedKeys } from '../../../src/io/backup/merged-keys.ts';
 import { MergedRecords } from '../../../src/io/backup/merged-records.ts';
 import { valueOfExpiry } from '../../../src/keyspaces/crdt/expiry-crdt.ts';
 import { EXPIRY_NAME, nameOf } from '../../../src/keyspaces/crdt/field-names.ts';
-import { DELETED, NEVER } from '../../../src/store/records/record.ts';
-import type { CrdtType } from '../../../src/store/records/value-type.ts';
+import { DELETED, NEVER } from '../../../src/storage/records/record.ts';
+import type { CrdtType } from '../../../src/storage/records/value-type.ts';
 import { backupMaker, type Version } from './backups.ts';
 
 const maker = backupMaker();

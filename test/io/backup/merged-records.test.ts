@@ -2,13 +2,13 @@ import { cpSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:f
 import { basename, dirname, join } from 'node:path';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { Actors } from '../../../src/clock/actors.ts';
-import { stampAt } from '../../../src/clock/hybrid-clock.ts';
+import { Actors } from '../../../src/cluster/clocks/actors.ts';
+import { stampAt } from '../../../src/cluster/clocks/hybrid-clock.ts';
 import { Backup, BackupError } from '../../../src/io/backup/backup.ts';
 import { MergedRecords } from '../../../src/io/backup/merged-records.ts';
 import { randomBelow } from '../../../src/lib/random.ts';
 import { SeededRandom } from '../../../src/lib/seeded-random.ts';
-import { mergeRecords, type StoredRecord } from '../../../src/store/records/record.ts';
+import { mergeRecords, type StoredRecord } from '../../../src/storage/records/record.ts';
 import { isLong, SLOW } from '../../support/long.ts';
 import { backupMaker, flipIn, recordOf, type Version } from './backups.ts';
 

@@ -1,18 +1,18 @@
 import { describe, expect, it } from 'vitest';
+import { BrokenCollectionError, type PageSource, StoredCollection } from '../../../src/io/backup/stored-collection.ts';
+import { viewOf } from '../../../src/lib/byte-range.ts';
 import {
   HASH_ENCODINGS,
   LIST_ENCODINGS,
   SET_ENCODINGS,
   SORTED_SET_ENCODINGS,
-} from '../../../src/data/collections/encodings.ts';
-import type { CollectionHost, TypedCollection } from '../../../src/data/collections/open-collection.ts';
-import { OpenHash } from '../../../src/data/collections/open-hash.ts';
-import { OpenList } from '../../../src/data/collections/open-list.ts';
-import { OpenMemberSet } from '../../../src/data/collections/open-member-set.ts';
-import { OpenSortedSet } from '../../../src/data/collections/open-sorted-set.ts';
-import { PageTable } from '../../../src/data/collections/pages/page-table.ts';
-import { BrokenCollectionError, type PageSource, StoredCollection } from '../../../src/io/backup/stored-collection.ts';
-import { viewOf } from '../../../src/lib/byte-range.ts';
+} from '../../../src/types/collections/encodings.ts';
+import type { CollectionHost, TypedCollection } from '../../../src/types/collections/open-collection.ts';
+import { OpenHash } from '../../../src/types/collections/open-hash.ts';
+import { OpenList } from '../../../src/types/collections/open-list.ts';
+import { OpenMemberSet } from '../../../src/types/collections/open-member-set.ts';
+import { OpenSortedSet } from '../../../src/types/collections/open-sorted-set.ts';
+import { PageTable } from '../../../src/types/collections/pages/page-table.ts';
 
 const KEY = Buffer.from('key');
 const SCORES = [Number.NEGATIVE_INFINITY, -1.5, 0, 1e-320, 3, 2 ** 53, 1e300, Number.POSITIVE_INFINITY];

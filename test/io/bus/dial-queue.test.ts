@@ -4,7 +4,7 @@ import { backoffMs, backoffStretch } from '../../../src/io/bus/backoff.ts';
 import { type Dialler, DialQueue } from '../../../src/io/bus/dial-queue.ts';
 import { DEFAULT_BUS_LIMITS } from '../../../src/io/bus/limits.ts';
 import { SeededRandom } from '../../../src/lib/seeded-random.ts';
-import { VirtualTime } from '../../membership/bootstrap/virtual-time.ts';
+import { VirtualTime } from '../../cluster/bootstrap/virtual-time.ts';
 import { closeAll, impostor, join, startBus, until } from './support.ts';
 
 afterEach(closeAll);

@@ -12,7 +12,7 @@ import {
 import { encodeHandshakeFrame, MAGIC, Transcript } from '../../../src/io/bus/handshake-wire.ts';
 import { decodeIdentity, encodeIdentity } from '../../../src/io/bus/identity.ts';
 import { decodePayload, encodePayload } from '../../../src/io/bus/payload.ts';
-import type { PeerIdentity } from '../../../src/ports/outbox.ts';
+import type { PeerIdentity } from '../../../src/lib/ports/outbox.ts';
 
 const identity = (name: string, clusterId = ''): PeerIdentity => ({
   name,

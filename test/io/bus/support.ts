@@ -3,9 +3,9 @@ import { connect, createServer, type Server, type Socket } from 'node:net';
 import { expect } from 'vitest';
 import { Bus, type BusEvents, type BusOptions } from '../../../src/io/bus/bus.ts';
 import { DiallerHandshake, PROTOCOL_OFFER } from '../../../src/io/bus/handshake.ts';
+import type { LogFields } from '../../../src/lib/ports/log.ts';
+import type { BusAddress, PeerIdentity } from '../../../src/lib/ports/outbox.ts';
 import { SeededRandom } from '../../../src/lib/seeded-random.ts';
-import type { LogFields } from '../../../src/ports/log.ts';
-import type { BusAddress, PeerIdentity } from '../../../src/ports/outbox.ts';
 import { DEADLINE_MS, until as untilNamed } from '../../support/until.ts';
 
 /** A node's bus with everything that it has reported, in order. */

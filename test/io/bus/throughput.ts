@@ -6,8 +6,8 @@
  */
 import { fork } from 'node:child_process';
 import { Bus } from '../../../src/io/bus/bus.ts';
+import type { PeerIdentity } from '../../../src/lib/ports/outbox.ts';
 import { SeededRandom } from '../../../src/lib/seeded-random.ts';
-import type { PeerIdentity } from '../../../src/ports/outbox.ts';
 
 const seconds = Number(process.argv[2] ?? 3);
 const bytes = Number(process.argv[3] ?? 64);

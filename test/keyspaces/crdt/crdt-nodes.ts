@@ -1,5 +1,5 @@
 import type { NodeOptions } from '../../../src/node/node-options.ts';
-import { slotOf } from '../../../src/redis/slots.ts';
+import { slotOf } from '../../../src/protocol/redis/slots.ts';
 import { storedKeyspace } from '../../../src/sim/checkers/stored-keyspace.ts';
 import { type Client, LinkedNodes } from '../../node/linked-nodes.ts';
 import { EVENTUAL, MIRROR, QUORUM } from '../leaderless/test-network.ts';

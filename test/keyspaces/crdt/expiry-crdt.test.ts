@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { stampAt } from '../../../src/clock/hybrid-clock.ts';
+import { stampAt } from '../../../src/cluster/clocks/hybrid-clock.ts';
 import {
   cutoffOf,
   hasPassed,
@@ -10,7 +10,7 @@ import {
 } from '../../../src/keyspaces/crdt/expiry-crdt.ts';
 import { randomBelow, randomChance, randomElement } from '../../../src/lib/random.ts';
 import { SeededRandom } from '../../../src/lib/seeded-random.ts';
-import { NEVER } from '../../../src/store/records/record.ts';
+import { NEVER } from '../../../src/storage/records/record.ts';
 import { SLOW } from '../../support/long.ts';
 
 /** A replica's registers, by number. */

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { CollectionStats } from '../../../src/keyspaces/crdt/collection-stats.ts';
 import { FieldBuckets } from '../../../src/keyspaces/crdt/field-buckets.ts';
-import { MessageType } from '../../../src/wire/message-type.ts';
+import { MessageType } from '../../../src/keyspaces/wire/message-type.ts';
 import type { Client } from '../../node/linked-nodes.ts';
 import { SLOW } from '../../support/long.ts';
 import { plant } from '../../support/plant.ts';

@@ -3,7 +3,7 @@ import { CollectionStats } from '../../../src/keyspaces/crdt/collection-stats.ts
 import { FieldAcks } from '../../../src/keyspaces/leaderless/coordinator/field-acks.ts';
 import { SessionGuarantees } from '../../../src/keyspaces/leaderless/coordinator/session-guarantees.ts';
 import { UnsharedSlots } from '../../../src/keyspaces/leaderless/keyspace/sync-watermark.ts';
-import { MessageType } from '../../../src/wire/message-type.ts';
+import { MessageType } from '../../../src/keyspaces/wire/message-type.ts';
 import type { Client } from '../../node/linked-nodes.ts';
 import { plant } from '../../support/plant.ts';
 import { CrdtNodes, plain } from './crdt-nodes.ts';

@@ -1,13 +1,13 @@
 import { describe, expect, it } from 'vitest';
 import { CollectionCache } from '../../../src/keyspaces/crdt/collection-cache.ts';
+import { MessageType } from '../../../src/keyspaces/wire/message-type.ts';
 import { SeededRandom } from '../../../src/lib/seeded-random.ts';
 import { workMeter } from '../../../src/lib/work-meter.ts';
 import { Node } from '../../../src/node/node.ts';
 import { Session } from '../../../src/node/sessions/session.ts';
 import { storedKeyspace } from '../../../src/sim/checkers/stored-keyspace.ts';
-import { RecordStore } from '../../../src/store/record-store.ts';
-import { DELETED } from '../../../src/store/records/record.ts';
-import { MessageType } from '../../../src/wire/message-type.ts';
+import { RecordStore } from '../../../src/storage/record-store.ts';
+import { DELETED } from '../../../src/storage/records/record.ts';
 import { SLOW } from '../../support/long.ts';
 import { plant } from '../../support/plant.ts';
 import { CrdtNodes, pairs } from './crdt-nodes.ts';

@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
-import { Actors } from '../../../src/clock/actors.ts';
+import { Actors } from '../../../src/cluster/clocks/actors.ts';
 import { keysFlushedBy, nextFlushStamp } from '../../../src/keyspaces/eviction/age-cutoff.ts';
 import { workMeter } from '../../../src/lib/work-meter.ts';
-import { slotOf } from '../../../src/redis/slots.ts';
-import { RecordStore } from '../../../src/store/record-store.ts';
-import { NEVER } from '../../../src/store/records/record.ts';
+import { slotOf } from '../../../src/protocol/redis/slots.ts';
+import { RecordStore } from '../../../src/storage/record-store.ts';
+import { NEVER } from '../../../src/storage/records/record.ts';
 
 const VALUE = Buffer.from('value');
 

@@ -1,12 +1,12 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import { INTERNAL_INDEX } from '../../../src/data/databases.ts';
 import { ClockHand } from '../../../src/keyspaces/eviction/clock-hand.ts';
 import { VICTIMS_PER_STEP } from '../../../src/keyspaces/eviction/eviction.ts';
 import type { KeyspacePolicy } from '../../../src/keyspaces/policy.ts';
 import type { StrongKeyspace } from '../../../src/keyspaces/strong/strong-keyspace.ts';
+import { MessageType } from '../../../src/keyspaces/wire/message-type.ts';
 import { DEFAULT_ANTI_ENTROPY } from '../../../src/node/node-options.ts';
-import type { EvictionPolicy } from '../../../src/redis/eviction-policy.ts';
-import { MessageType } from '../../../src/wire/message-type.ts';
+import type { EvictionPolicy } from '../../../src/protocol/redis/eviction-policy.ts';
+import { INTERNAL_INDEX } from '../../../src/types/dataset/databases.ts';
 import { SLOW } from '../../support/long.ts';
 import { CrdtNodes, pairs } from '../crdt/crdt-nodes.ts';
 import { EVENTUAL, QUORUM } from '../leaderless/test-network.ts';

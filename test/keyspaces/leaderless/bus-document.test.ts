@@ -1,22 +1,19 @@
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
-import { Actors } from '../../../src/clock/actors.ts';
-import { EMPTY_DIGEST } from '../../../src/digest/contribution.ts';
+import { Actors } from '../../../src/cluster/clocks/actors.ts';
 import { nameOf } from '../../../src/keyspaces/crdt/field-names.ts';
-import { encodeControl } from '../../../src/node/control-messages.ts';
-import { slotOf } from '../../../src/redis/slots.ts';
-import { BatchedReadWriter, BatchedWritesWriter, BatchMessages } from '../../../src/wire/batch-messages.ts';
-import { ConvergenceReply, ConvergenceRequest } from '../../../src/wire/convergence-messages.ts';
-import { CompareFields, DifferingFields } from '../../../src/wire/field-messages.ts';
-import { Flushed, LatestStampReply, LatestStampRequest } from '../../../src/wire/flush-messages.ts';
-import { ForwardMessages } from '../../../src/wire/forward-messages.ts';
-import { FallbackRequest, Hinted, HintHandoff } from '../../../src/wire/hint-messages.ts';
-import { CountedKeys, CountKeys, emptyCounts, ListedKeys, ListKeys } from '../../../src/wire/key-messages.ts';
-import { LayoutCodec } from '../../../src/wire/layout.ts';
-import type { Encoded } from '../../../src/wire/message-type.ts';
-import { PubSubMessages } from '../../../src/wire/pubsub-messages.ts';
-import { RecordCodec } from '../../../src/wire/record-codec.ts';
-import { ReplicaMessages } from '../../../src/wire/replica-messages.ts';
+import { BatchedReadWriter, BatchedWritesWriter, BatchMessages } from '../../../src/keyspaces/wire/batch-messages.ts';
+import { ConvergenceReply, ConvergenceRequest } from '../../../src/keyspaces/wire/convergence-messages.ts';
+import { CompareFields, DifferingFields } from '../../../src/keyspaces/wire/field-messages.ts';
+import { Flushed, LatestStampReply, LatestStampRequest } from '../../../src/keyspaces/wire/flush-messages.ts';
+import { ForwardMessages } from '../../../src/keyspaces/wire/forward-messages.ts';
+import { FallbackRequest, Hinted, HintHandoff } from '../../../src/keyspaces/wire/hint-messages.ts';
+import { CountedKeys, CountKeys, emptyCounts, ListedKeys, ListKeys } from '../../../src/keyspaces/wire/key-messages.ts';
+import { LayoutCodec } from '../../../src/keyspaces/wire/layout.ts';
+import type { Encoded } from '../../../src/keyspaces/wire/message-type.ts';
+import { PubSubMessages } from '../../../src/keyspaces/wire/pubsub-messages.ts';
+import { RecordCodec } from '../../../src/keyspaces/wire/record-codec.ts';
+import { ReplicaMessages } from '../../../src/keyspaces/wire/replica-messages.ts';
 import {
   SyncCompare,
   SyncDiffering,
@@ -24,14 +21,17 @@ import {
   SyncPage,
   SyncPageReply,
   SyncRoot,
-} from '../../../src/wire/sync-messages.ts';
+} from '../../../src/keyspaces/wire/sync-messages.ts';
 import {
   BarrierReply,
   BarrierRequest,
   Collected,
   CollectReply,
   CollectRequest,
-} from '../../../src/wire/tombstone-messages.ts';
+} from '../../../src/keyspaces/wire/tombstone-messages.ts';
+import { encodeControl } from '../../../src/node/control-messages.ts';
+import { slotOf } from '../../../src/protocol/redis/slots.ts';
+import { EMPTY_DIGEST } from '../../../src/storage/merkle/contribution.ts';
 
 /** The examples of docs/internals/bus.md, without line breaks and spaces. */
 const DOCUMENT = readFileSync(new URL('../../../docs/internals/bus.md', import.meta.url), 'utf8').replaceAll(

@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
-import { Actors } from '../../../src/clock/actors.ts';
-import { slotOf } from '../../../src/redis/slots.ts';
-import { RecordStore } from '../../../src/store/record-store.ts';
-import { ConflictJournal } from '../../../src/store/records/conflict-journal.ts';
-import type { StoredRecord } from '../../../src/store/records/record.ts';
+import { Actors } from '../../../src/cluster/clocks/actors.ts';
+import { slotOf } from '../../../src/protocol/redis/slots.ts';
+import { RecordStore } from '../../../src/storage/record-store.ts';
+import { ConflictJournal } from '../../../src/storage/records/conflict-journal.ts';
+import type { StoredRecord } from '../../../src/storage/records/record.ts';
 import { QUORUM, TestNetwork } from './test-network.ts';
 
 const KEY = Buffer.from('k');

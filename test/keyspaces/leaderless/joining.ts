@@ -1,6 +1,6 @@
 import { expect } from 'vitest';
-import { slotOf } from '../../../src/redis/slots.ts';
-import { advanced, type Topology, withMember } from '../../../src/topology/topology.ts';
+import { advanced, type Topology, withMember } from '../../../src/cluster/membership/topology.ts';
+import { slotOf } from '../../../src/protocol/redis/slots.ts';
 import { TestNetwork } from './test-network.ts';
 
 /** Keyspace 1: quorum reads and writes. */

@@ -1,22 +1,22 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { Actors } from '../../../src/clock/actors.ts';
-import { MAX_STAMP } from '../../../src/clock/hybrid-clock.ts';
+import { Actors } from '../../../src/cluster/clocks/actors.ts';
+import { MAX_STAMP } from '../../../src/cluster/clocks/hybrid-clock.ts';
 import type { KeyOperation } from '../../../src/commands/core/key-operation.ts';
 import { ANY_LENGTH } from '../../../src/commands/core/key-operation.ts';
-import { ByteReader, MalformedMessageError } from '../../../src/lib/byte-reader.ts';
-import { slotOf } from '../../../src/redis/slots.ts';
-import { DetachedValue } from '../../../src/store/operations/detached-value.ts';
-import { NEVER, type StoredRecord } from '../../../src/store/records/record.ts';
-import { BatchedReadWriter, BatchedWritesWriter, decodeBatchedWrites } from '../../../src/wire/batch-messages.ts';
-import { ConvergenceReply, ConvergenceRequest } from '../../../src/wire/convergence-messages.ts';
-import { CompareFields, DifferingFields } from '../../../src/wire/field-messages.ts';
-import { Flushed, LatestStampReply, LatestStampRequest } from '../../../src/wire/flush-messages.ts';
-import { FallbackRequest, Hinted, HintHandoff } from '../../../src/wire/hint-messages.ts';
-import { CountedKeys, CountKeys, emptyCounts, ListedKeys, ListKeys } from '../../../src/wire/key-messages.ts';
-import { ROOT_BLOCK } from '../../../src/wire/merkle-tree.ts';
-import { RecordCodec } from '../../../src/wire/record-codec.ts';
-import { ReplicaMessages } from '../../../src/wire/replica-messages.ts';
+import {
+  BatchedReadWriter,
+  BatchedWritesWriter,
+  decodeBatchedWrites,
+} from '../../../src/keyspaces/wire/batch-messages.ts';
+import { ConvergenceReply, ConvergenceRequest } from '../../../src/keyspaces/wire/convergence-messages.ts';
+import { CompareFields, DifferingFields } from '../../../src/keyspaces/wire/field-messages.ts';
+import { Flushed, LatestStampReply, LatestStampRequest } from '../../../src/keyspaces/wire/flush-messages.ts';
+import { FallbackRequest, Hinted, HintHandoff } from '../../../src/keyspaces/wire/hint-messages.ts';
+import { CountedKeys, CountKeys, emptyCounts, ListedKeys, ListKeys } from '../../../src/keyspaces/wire/key-messages.ts';
+import { ROOT_BLOCK } from '../../../src/keyspaces/wire/merkle-tree.ts';
+import { RecordCodec } from '../../../src/keyspaces/wire/record-codec.ts';
+import { ReplicaMessages } from '../../../src/keyspaces/wire/replica-messages.ts';
 import {
   SyncCompare,
   SyncDiffering,
@@ -24,14 +24,18 @@ import {
   SyncPage,
   SyncPageReply,
   SyncRoot,
-} from '../../../src/wire/sync-messages.ts';
+} from '../../../src/keyspaces/wire/sync-messages.ts';
 import {
   BarrierReply,
   BarrierRequest,
   Collected,
   CollectReply,
   CollectRequest,
-} from '../../../src/wire/tombstone-messages.ts';
+} from '../../../src/keyspaces/wire/tombstone-messages.ts';
+import { ByteReader, MalformedMessageError } from '../../../src/lib/byte-reader.ts';
+import { slotOf } from '../../../src/protocol/redis/slots.ts';
+import { DetachedValue } from '../../../src/storage/operations/detached-value.ts';
+import { NEVER, type StoredRecord } from '../../../src/storage/records/record.ts';
 import { LINK, u8 } from './wire.ts';
 
 type Decode = (input: ByteReader) => unknown;

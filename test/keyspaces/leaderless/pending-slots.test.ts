@@ -1,6 +1,6 @@
 import { describe, expect, it, vi } from 'vitest';
-import { SLOT_COUNT, slotOf } from '../../../src/redis/slots.ts';
-import { advanced, withoutMember } from '../../../src/topology/topology.ts';
+import { advanced, withoutMember } from '../../../src/cluster/membership/topology.ts';
+import { SLOT_COUNT, slotOf } from '../../../src/protocol/redis/slots.ts';
 import { SLOW } from '../../support/long.ts';
 import { DB, joining, movingKey } from './joining.ts';
 import { about, between, type Envelope, ofType, only, read, TestNetwork, WRITTEN } from './test-network.ts';

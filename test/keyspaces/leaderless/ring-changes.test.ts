@@ -1,7 +1,7 @@
 import { describe, expect, it, vi } from 'vitest';
-import { Placement } from '../../../src/placement/placement.ts';
-import { SLOT_COUNT, slotOf } from '../../../src/redis/slots.ts';
-import { advanced, withMember, withoutMember } from '../../../src/topology/topology.ts';
+import { advanced, withMember, withoutMember } from '../../../src/cluster/membership/topology.ts';
+import { Placement } from '../../../src/cluster/replica-placement/placement.ts';
+import { SLOT_COUNT, slotOf } from '../../../src/protocol/redis/slots.ts';
 import { SLOW } from '../../support/long.ts';
 import { DB, finish, joining, movingKey, stillKey } from './joining.ts';
 import {

@@ -1,7 +1,7 @@
+import { Peer } from '../../../src/cluster/peers/peer.ts';
+import type { PeeredRing, Rings } from '../../../src/cluster/replica-placement/rings.ts';
+import { Ring } from '../../../src/cluster/ring/ring.ts';
 import { DEFAULT_REGION } from '../../../src/lib/region.ts';
-import { Peer } from '../../../src/peers/peer.ts';
-import type { PeeredRing, Rings } from '../../../src/placement/rings.ts';
-import { Ring } from '../../../src/ring/ring.ts';
 
 /** Builds rings of members with weight 1, with peers as seen by one of them. */
 export class TestRings {

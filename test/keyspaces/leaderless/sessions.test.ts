@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
 import { ANY_LENGTH } from '../../../src/commands/core/key-operation.ts';
-import { slotOf } from '../../../src/redis/slots.ts';
+import { slotOf } from '../../../src/protocol/redis/slots.ts';
 import { SimulatedCluster } from '../../../src/sim/index.ts';
-import { bytesOf } from '../../../src/store/operations/detached-value.ts';
-import type { Outcome } from '../../../src/store/operations/outcome.ts';
+import { bytesOf } from '../../../src/storage/operations/detached-value.ts';
+import type { Outcome } from '../../../src/storage/operations/outcome.ts';
 import { SLOW } from '../../support/long.ts';
 import { EVENTUAL, TestNetwork } from './test-network.ts';
 

@@ -1,6 +1,9 @@
-import { Actors } from '../../../src/clock/actors.ts';
-import { ClockGuard } from '../../../src/clock/clock-guard.ts';
-import { HybridClock, STAMP_EPOCH_MS } from '../../../src/clock/hybrid-clock.ts';
+import { Actors } from '../../../src/cluster/clocks/actors.ts';
+import { ClockGuard } from '../../../src/cluster/clocks/clock-guard.ts';
+import { HybridClock, STAMP_EPOCH_MS } from '../../../src/cluster/clocks/hybrid-clock.ts';
+import type { ClusterMember } from '../../../src/cluster/membership/cluster.ts';
+import { allMembers, bootstrapTopology, type Topology } from '../../../src/cluster/membership/topology.ts';
+import { RingCache } from '../../../src/cluster/ring/ring-cache.ts';
 import { RETHROW } from '../../../src/commands/core/command-failures.ts';
 import { ANY_LENGTH } from '../../../src/commands/core/key-operation.ts';
 import { Durability, type FlushPort } from '../../../src/keyspaces/durability.ts';
@@ -10,23 +13,20 @@ import { ReplicationCounters } from '../../../src/keyspaces/leaderless/keyspace/
 import type { Keyspace } from '../../../src/keyspaces/leaderless/keyspace/keyspace.ts';
 import { LeaderlessEngine } from '../../../src/keyspaces/leaderless/leaderless-engine.ts';
 import type { KeyspacePolicy } from '../../../src/keyspaces/policy.ts';
+import { MessageType } from '../../../src/keyspaces/wire/message-type.ts';
 import { assert } from '../../../src/lib/assert.ts';
+import type { Log, LogFields } from '../../../src/lib/ports/log.ts';
 import { randomBelow } from '../../../src/lib/random.ts';
 import type { ReplicaCount } from '../../../src/lib/replica-count.ts';
 import { SeededRandom } from '../../../src/lib/seeded-random.ts';
 import { WorkingMemory } from '../../../src/lib/working-memory.ts';
 import { Cluster, type ClusterPorts } from '../../../src/node/cluster.ts';
 import type { NodeOptions } from '../../../src/node/node-options.ts';
-import type { Log, LogFields } from '../../../src/ports/log.ts';
-import { slotOf } from '../../../src/redis/slots.ts';
-import { RingCache } from '../../../src/ring/ring-cache.ts';
-import { bytesOf } from '../../../src/store/operations/detached-value.ts';
-import type { Mutation } from '../../../src/store/operations/mutation.ts';
-import type { Outcome } from '../../../src/store/operations/outcome.ts';
-import { NEVER, type StoredRecord } from '../../../src/store/records/record.ts';
-import type { ClusterMember } from '../../../src/topology/cluster.ts';
-import { allMembers, bootstrapTopology, type Topology } from '../../../src/topology/topology.ts';
-import { MessageType } from '../../../src/wire/message-type.ts';
+import { slotOf } from '../../../src/protocol/redis/slots.ts';
+import { bytesOf } from '../../../src/storage/operations/detached-value.ts';
+import type { Mutation } from '../../../src/storage/operations/mutation.ts';
+import type { Outcome } from '../../../src/storage/operations/outcome.ts';
+import { NEVER, type StoredRecord } from '../../../src/storage/records/record.ts';
 import { nodeOptions } from '../../support/node-options.ts';
 
 /** R=1 and W=1 of three replicas. */

@@ -1,19 +1,19 @@
 import fc from 'fast-check';
-import { Actors } from '../../../src/clock/actors.ts';
-import { MAX_STAMP } from '../../../src/clock/hybrid-clock.ts';
+import { Actors } from '../../../src/cluster/clocks/actors.ts';
+import { MAX_STAMP } from '../../../src/cluster/clocks/hybrid-clock.ts';
 import type { KeyOperation } from '../../../src/commands/core/key-operation.ts';
+import { BatchMessages } from '../../../src/keyspaces/wire/batch-messages.ts';
+import { type Declined, ForwardMessages } from '../../../src/keyspaces/wire/forward-messages.ts';
+import { LayoutCodec } from '../../../src/keyspaces/wire/layout.ts';
+import { BODY_THRESHOLD_BYTES, type Encoded } from '../../../src/keyspaces/wire/message-type.ts';
+import { RecordCodec } from '../../../src/keyspaces/wire/record-codec.ts';
+import { ReplicaMessages } from '../../../src/keyspaces/wire/replica-messages.ts';
 import { ByteReader } from '../../../src/lib/byte-reader.ts';
-import { slotOf } from '../../../src/redis/slots.ts';
-import { bytesOf, DetachedValue } from '../../../src/store/operations/detached-value.ts';
-import type { Mutation } from '../../../src/store/operations/mutation.ts';
-import type { LiveValue, Outcome } from '../../../src/store/operations/outcome.ts';
-import { NEVER, type StoredRecord } from '../../../src/store/records/record.ts';
-import { BatchMessages } from '../../../src/wire/batch-messages.ts';
-import { type Declined, ForwardMessages } from '../../../src/wire/forward-messages.ts';
-import { LayoutCodec } from '../../../src/wire/layout.ts';
-import { BODY_THRESHOLD_BYTES, type Encoded } from '../../../src/wire/message-type.ts';
-import { RecordCodec } from '../../../src/wire/record-codec.ts';
-import { ReplicaMessages } from '../../../src/wire/replica-messages.ts';
+import { slotOf } from '../../../src/protocol/redis/slots.ts';
+import { bytesOf, DetachedValue } from '../../../src/storage/operations/detached-value.ts';
+import type { Mutation } from '../../../src/storage/operations/mutation.ts';
+import type { LiveValue, Outcome } from '../../../src/storage/operations/outcome.ts';
+import { NEVER, type StoredRecord } from '../../../src/storage/records/record.ts';
 
 export const ACTORS = ['n1.00c0ffee00c0ffee', 'n2.ffffffffffffffff', 'närrisch.0', `long-${'x'.repeat(200)}`];
 

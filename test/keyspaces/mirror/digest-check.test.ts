@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { MirrorKeyspace } from '../../../src/keyspaces/mirror/mirror-keyspace.ts';
+import { MessageType } from '../../../src/keyspaces/wire/message-type.ts';
 import type { Steps } from '../../../src/lib/steps.ts';
-import { MessageType } from '../../../src/wire/message-type.ts';
 import { type Nodes, three } from '../../node/test-nodes.ts';
 import { SLOW } from '../../support/long.ts';
 import { plant } from '../../support/plant.ts';

@@ -1,10 +1,10 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { stampAt } from '../../../src/clock/hybrid-clock.ts';
+import { stampAt } from '../../../src/cluster/clocks/hybrid-clock.ts';
 import type { MirrorKeyspace } from '../../../src/keyspaces/mirror/mirror-keyspace.ts';
+import { MessageType } from '../../../src/keyspaces/wire/message-type.ts';
 import { runAllSteps } from '../../../src/lib/steps.ts';
 import type { NodeOptions } from '../../../src/node/node-options.ts';
-import { END_OF_KEYS } from '../../../src/store/operations/key-page.ts';
-import { MessageType } from '../../../src/wire/message-type.ts';
+import { END_OF_KEYS } from '../../../src/storage/operations/key-page.ts';
 import { LinkedNodes } from '../../node/linked-nodes.ts';
 import { client, type Envelope, linkAll, type Nodes, three } from '../../node/test-nodes.ts';
 import { SLOW } from '../../support/long.ts';

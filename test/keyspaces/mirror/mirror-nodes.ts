@@ -2,7 +2,7 @@ import { expect } from 'vitest';
 import type { MirrorDatabase } from '../../../src/keyspaces/mirror/mirror-database.ts';
 import { MirrorEngine } from '../../../src/keyspaces/mirror/mirror-engine.ts';
 import type { MirrorKeyspace } from '../../../src/keyspaces/mirror/mirror-keyspace.ts';
-import { MessageType } from '../../../src/wire/message-type.ts';
+import { MessageType } from '../../../src/keyspaces/wire/message-type.ts';
 import { client, type Envelope, type Nodes } from '../../node/test-nodes.ts';
 import { MIRROR } from '../leaderless/test-network.ts';
 

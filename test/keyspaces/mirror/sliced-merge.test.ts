@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, it, vi } from 'vitest';
 import { MergeLock } from '../../../src/keyspaces/mirror/merge-lock.ts';
-import { MessageType } from '../../../src/wire/message-type.ts';
+import { MessageType } from '../../../src/keyspaces/wire/message-type.ts';
 import { type Client, LinkedNodes } from '../../node/linked-nodes.ts';
 import { plant } from '../../support/plant.ts';
 import { EVENTUAL, MIRROR, QUORUM } from '../leaderless/test-network.ts';

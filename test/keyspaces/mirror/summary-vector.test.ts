@@ -1,10 +1,10 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { Actors } from '../../../src/clock/actors.ts';
+import { Actors } from '../../../src/cluster/clocks/actors.ts';
 import { ChangeLog } from '../../../src/keyspaces/mirror/change-log.ts';
 import { SummaryVector } from '../../../src/keyspaces/mirror/summary-vector.ts';
 import { WorkingMemory } from '../../../src/lib/working-memory.ts';
-import { END_OF_KEYS } from '../../../src/store/operations/key-page.ts';
+import { END_OF_KEYS } from '../../../src/storage/operations/key-page.ts';
 
 const ACTORS = 4;
 const STAMPS = 12;

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { ENTRIES, keyWithId } from '../../../src/commands/streams/stream-keys.ts';
-import { entryBytes } from '../../../src/commands/streams/stream-values.ts';
-import type { LogVersion } from '../../../src/data/log-version.ts';
+import type { LogVersion } from '../../../src/protocol/redis/log-version.ts';
+import { ENTRIES, keyWithId } from '../../../src/types/streams/stream-keys.ts';
+import { entryBytes } from '../../../src/types/streams/stream-values.ts';
 import { SLOW } from '../../support/long.ts';
 import { runOn, testMachine } from './test-machine.ts';
 

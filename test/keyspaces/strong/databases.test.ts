@@ -5,10 +5,10 @@ import { DEFAULT_LOG_LIMITS } from '../../../src/keyspaces/strong/group/log-limi
 import { datasetRanges } from '../../../src/keyspaces/strong/storage/dataset-ids.ts';
 import { StrongEngine } from '../../../src/keyspaces/strong/strong-engine.ts';
 import type { StrongKeyspace } from '../../../src/keyspaces/strong/strong-keyspace.ts';
+import { MessageType } from '../../../src/keyspaces/wire/message-type.ts';
 import { type EngineFactory, makeEngines } from '../../../src/node/make-engines.ts';
-import { MAX_KEY_BYTES } from '../../../src/redis/key-name.ts';
-import { SLOT_COUNT } from '../../../src/redis/slots.ts';
-import { MessageType } from '../../../src/wire/message-type.ts';
+import { MAX_KEY_BYTES } from '../../../src/protocol/redis/key-limits.ts';
+import { SLOT_COUNT } from '../../../src/protocol/redis/slots.ts';
 import { linkAll, Nodes } from '../../node/test-nodes.ts';
 import { SLOW } from '../../support/long.ts';
 import { EVENTUAL } from '../leaderless/test-network.ts';

@@ -1,8 +1,8 @@
 // @module-tag slow
 import { describe, expect, it } from 'vitest';
 import { createCommandTable } from '../../../src/commands/all-commands.ts';
-import { NEWEST_VERSION } from '../../../src/data/log-version.ts';
-import { SharedState } from '../../../src/data/shared-state.ts';
+import { NEWEST_VERSION } from '../../../src/protocol/redis/log-version.ts';
+import { SharedState } from '../../../src/types/dataset/shared-state.ts';
 import { RandomCommands } from '../../compatibility/random-commands.ts';
 import { plant } from '../../support/plant.ts';
 import { testMachine } from './test-machine.ts';

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { FIRST_VERSION } from '../../../src/data/log-version.ts';
+import { FIRST_VERSION } from '../../../src/protocol/redis/log-version.ts';
 import { testMachine } from './test-machine.ts';
 
 const SCAN_ALL = `

@@ -1,13 +1,13 @@
 import { describe, expect, it } from 'vitest';
-import type { LogVersion } from '../../../src/data/log-version.ts';
 import { DEFAULT_LOG_LIMITS } from '../../../src/keyspaces/strong/group/log-limits.ts';
 import { REMOVE_EXPIRED_FIELDS } from '../../../src/keyspaces/strong/requests/internal-request.ts';
-import type { StateMachine } from '../../../src/keyspaces/strong/state-machine.ts';
+import type { StateMachine } from '../../../src/keyspaces/strong/state-machine/state-machine.ts';
 import { StrongEngine } from '../../../src/keyspaces/strong/strong-engine.ts';
 import type { StrongKeyspace } from '../../../src/keyspaces/strong/strong-keyspace.ts';
 import { SeededRandom } from '../../../src/lib/seeded-random.ts';
 import { runAllSteps } from '../../../src/lib/steps.ts';
 import { type EngineFactory, makeEngines } from '../../../src/node/make-engines.ts';
+import type { LogVersion } from '../../../src/protocol/redis/log-version.ts';
 import { elements, textOf } from '../../compatibility/replies.ts';
 import { linkAll, Nodes } from '../../node/test-nodes.ts';
 import { SLOW, seedCount } from '../../support/long.ts';

@@ -1,4 +1,4 @@
-import { libraryPayload } from '../../rdb/payloads.ts';
+import { libraryPayload } from '../../protocol/rdb/payloads.ts';
 
 /** @returns a line that loads the library `x` with this code, in which `'` stands for quotes and `\n` for the end of a line. */
 const load = (code: string, options = 'REPLACE'): string => `FUNCTION LOAD ${options} "#!lua name=x\\n${code}"`;

@@ -1,7 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { parseDirectives } from '../../../src/config/redis/directive-syntax.ts';
 import { translate } from '../../../src/config/redis/translate.ts';
-import { INTERNAL_INDEX } from '../../../src/data/databases.ts';
 import type { KeyspacePolicy } from '../../../src/keyspaces/policy.ts';
 import { DEFAULT_LOG_LIMITS } from '../../../src/keyspaces/strong/group/log-limits.ts';
 import { readDbIndex, writeDbIndex } from '../../../src/keyspaces/strong/placements.ts';
@@ -11,6 +10,7 @@ import type { StrongKeyspace } from '../../../src/keyspaces/strong/strong-keyspa
 import { readerOf } from '../../../src/lib/byte-reader.ts';
 import { ByteWriter } from '../../../src/lib/byte-writer.ts';
 import type { EngineFactory } from '../../../src/node/make-engines.ts';
+import { INTERNAL_INDEX } from '../../../src/types/dataset/databases.ts';
 import { linkAll, Nodes } from '../../node/test-nodes.ts';
 import { SLOW } from '../../support/long.ts';
 import { ON_DISK, StrongClient } from './strong-nodes.ts';

@@ -1,6 +1,6 @@
 // @module-tag slow
 import { expect, it } from 'vitest';
-import { REPLICAS_DIFFER } from '../../../src/keyspaces/strong/state-digests.ts';
+import { REPLICAS_DIFFER } from '../../../src/keyspaces/strong/state-machine/state-digests.ts';
 import type { StrongKeyspace } from '../../../src/keyspaces/strong/strong-keyspace.ts';
 import { SeededRandom } from '../../../src/lib/seeded-random.ts';
 import { elements, textOf } from '../../compatibility/replies.ts';

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { NEWEST_VERSION } from '../../../src/data/log-version.ts';
 import { SeededRandom } from '../../../src/lib/seeded-random.ts';
+import { NEWEST_VERSION } from '../../../src/protocol/redis/log-version.ts';
 import { elements, textOf } from '../../compatibility/replies.ts';
 import { testMachine } from './test-machine.ts';
 

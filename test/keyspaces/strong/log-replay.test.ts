@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { decodeBatch } from '../../../src/keyspaces/strong/requests/batch.ts';
 import { runAllSteps } from '../../../src/lib/steps.ts';
-import { Lua } from '../../../src/lua/lua.ts';
+import { Lua } from '../../../src/scripting/lua/lua.ts';
 import { ScriptRunner } from '../../../src/scripting/scripts/script-runner.ts';
 import { SLOW } from '../../support/long.ts';
 import { plant } from '../../support/plant.ts';

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import type { LogVersion } from '../../../src/data/log-version.ts';
 import type { Request } from '../../../src/keyspaces/strong-request.ts';
+import type { LogVersion } from '../../../src/protocol/redis/log-version.ts';
 import { applyOn, requestOf, runOn, testMachine, transactionOf } from './test-machine.ts';
 
 const OOM = "OOM command not allowed when used memory > 'maxmemory'.";

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { FIRST_GENERATION } from '../../../src/keyspaces/strong/group/generation.ts';
 import { encodeStrong } from '../../../src/keyspaces/strong/messages.ts';
-import { LARGE_COMMAND_BYTES } from '../../../src/raft-host/packed.ts';
+import { LARGE_COMMAND_BYTES } from '../../../src/raft/host/packed.ts';
 
 function encodeAppend(count: number, data: Buffer) {
   const entry = { kind: 'command', term: 1, proposal: { origin: 'n1', number: 1 }, data } as const;

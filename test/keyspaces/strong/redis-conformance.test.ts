@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { createCommandTable } from '../../../src/commands/all-commands.ts';
-import { splitInlineArguments } from '../../../src/resp/inline-arguments.ts';
+import { splitInlineArguments } from '../../../src/protocol/resp/inline-arguments.ts';
 import { GROUPS, LONG } from '../../commands/redis-lines.ts';
 import { hasRedis72, RedisProcess } from '../../commands/redis-process.ts';
 import { factsIn } from '../../commands/reply-facts.ts';

@@ -1,11 +1,11 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { type LogVersion, NEWEST_VERSION } from '../../../src/data/log-version.ts';
-import { compress } from '../../../src/rdb/lzf.ts';
-import { Payload } from '../../../src/rdb/payload.ts';
-import { RdbOutput } from '../../../src/rdb/rdb-output.ts';
-import { StreamOutput } from '../../../src/rdb/stream-output.ts';
-import { ENCODING } from '../../../src/rdb/value-output.ts';
+import { compress } from '../../../src/protocol/rdb/lzf.ts';
+import { Payload } from '../../../src/protocol/rdb/payload.ts';
+import { RdbOutput } from '../../../src/protocol/rdb/rdb-output.ts';
+import { StreamOutput } from '../../../src/protocol/rdb/stream-output.ts';
+import { ENCODING } from '../../../src/protocol/rdb/value-output.ts';
+import { type LogVersion, NEWEST_VERSION } from '../../../src/protocol/redis/log-version.ts';
 import { SLOW } from '../../support/long.ts';
 import { testMachine } from './test-machine.ts';
 

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { type LogVersion, NEWEST_VERSION } from '../../../src/data/log-version.ts';
 import { SeededRandom } from '../../../src/lib/seeded-random.ts';
+import { type LogVersion, NEWEST_VERSION } from '../../../src/protocol/redis/log-version.ts';
 import { SLOW } from '../../support/long.ts';
 import { testMachine } from './test-machine.ts';
 

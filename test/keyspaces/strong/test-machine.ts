@@ -1,12 +1,12 @@
-import { Actors } from '../../../src/clock/actors.ts';
+import { Actors } from '../../../src/cluster/clocks/actors.ts';
 import { RETHROW } from '../../../src/commands/core/command-failures.ts';
-import { type LogVersion, NEWEST_VERSION } from '../../../src/data/log-version.ts';
-import { StateMachine, type StateMachinePorts } from '../../../src/keyspaces/strong/state-machine.ts';
+import { LUA_MODULE } from '../../../src/io/package/lua-module.ts';
+import { snowballStem } from '../../../src/io/package/stemmer.ts';
+import { StateMachine, type StateMachinePorts } from '../../../src/keyspaces/strong/state-machine/state-machine.ts';
 import type { Request } from '../../../src/keyspaces/strong-request.ts';
 import type { WorkingLimits } from '../../../src/lib/working-memory.ts';
 import { WorkingMemory } from '../../../src/lib/working-memory.ts';
-import { LUA_MODULE } from '../../../src/package/lua-module.ts';
-import { snowballStem } from '../../../src/package/stemmer.ts';
+import { type LogVersion, NEWEST_VERSION } from '../../../src/protocol/redis/log-version.ts';
 
 /** A replica without keys, whose log and publications go nowhere. */
 export function testMachine(outlets: Partial<StateMachinePorts> = {}, actors = new Actors()): StateMachine {

@@ -1,10 +1,10 @@
 import { describe, expect, it, vi } from 'vitest';
-import { GrowingValues } from '../../../src/data/growing-values.ts';
-import { NEWEST_VERSION } from '../../../src/data/log-version.ts';
 import type { StrongKeyspace } from '../../../src/keyspaces/strong/strong-keyspace.ts';
 import type { Request } from '../../../src/keyspaces/strong-request.ts';
 import { runAllSteps } from '../../../src/lib/steps.ts';
-import { slotOf } from '../../../src/redis/slots.ts';
+import { NEWEST_VERSION } from '../../../src/protocol/redis/log-version.ts';
+import { slotOf } from '../../../src/protocol/redis/slots.ts';
+import { GrowingValues } from '../../../src/types/dataset/growing-values.ts';
 import { SLOW } from '../../support/long.ts';
 import { STRONG, StrongClient, threeStrong } from './strong-nodes.ts';
 import { requestOf, runOn, testMachine } from './test-machine.ts';

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import { NEWEST_VERSION } from '../../../src/data/log-version.ts';
-import type { StateMachine } from '../../../src/keyspaces/strong/state-machine.ts';
+import type { StateMachine } from '../../../src/keyspaces/strong/state-machine/state-machine.ts';
 import type { Request } from '../../../src/keyspaces/strong-request.ts';
 import { WorkingMemory } from '../../../src/lib/working-memory.ts';
+import { NEWEST_VERSION } from '../../../src/protocol/redis/log-version.ts';
 import { times } from '../../commands/modules/module-replica.ts';
 import { applyOn, requestOf, testMachine, transactionOf } from './test-machine.ts';
 

@@ -4,7 +4,7 @@ import { SUBSCRIPTION_KINDS } from '../../../src/commands/pubsub/subscriptions.t
 import { CLIENT_TYPES, type ClientFilter, type ClientQuery } from '../../../src/commands/server-ports/clients.ts';
 import { type ClientMessage, parseClientMessage } from '../../../src/node/admin/client-messages.ts';
 import { decodeControl, encodeControl } from '../../../src/node/control-messages.ts';
-import { CHANNEL_SPACES } from '../../../src/redis/channel-space.ts';
+import { CHANNEL_SPACES } from '../../../src/protocol/redis/channel-space.ts';
 
 /** Names of channels are bytes in latin1. */
 const name = fc.uint8Array({ maxLength: 20 }).map(bytes => Buffer.from(bytes).toString('latin1'));

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
+import type { BackupResult } from '../../../src/lib/ports/disk.ts';
 import { parseBackupMessage } from '../../../src/node/admin/backup-messages.ts';
-import type { BackupResult } from '../../../src/ports/disk.ts';
 import { EVENTUAL } from '../../keyspaces/leaderless/test-network.ts';
 import { SLOW } from '../../support/long.ts';
 import { client, linkAll, Nodes } from '../test-nodes.ts';

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import type { KeyspacePolicy } from '../../../src/keyspaces/policy.ts';
+import { MessageType } from '../../../src/keyspaces/wire/message-type.ts';
 import { sum } from '../../../src/lib/sum.ts';
 import { diagnose } from '../../../src/node/console/diagnosis/diagnose.ts';
-import { MessageType } from '../../../src/wire/message-type.ts';
 import { EVENTUAL, QUORUM } from '../../keyspaces/leaderless/test-network.ts';
 import { WatchedNodes } from '../console/watched-nodes.ts';
 import { metricOf, textOf } from '../metrics/scraped.ts';

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import type { ClusterEndpoint } from '../../../src/commands/server-ports/cluster-view.ts';
 import { sum } from '../../../src/lib/sum.ts';
-import { hashTagOf } from '../../../src/redis/slots.ts';
-import { NEVER } from '../../../src/store/records/record.ts';
+import { hashTagOf } from '../../../src/protocol/redis/slots.ts';
+import { NEVER } from '../../../src/storage/records/record.ts';
 import { plain } from '../../keyspaces/crdt/crdt-nodes.ts';
 import { ShardedNodes } from '../../keyspaces/strong/shards/sharded-nodes.ts';
 import { SLOW } from '../../support/long.ts';

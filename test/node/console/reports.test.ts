@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
+import { MessageType } from '../../../src/keyspaces/wire/message-type.ts';
 import { overviewOf } from '../../../src/node/console/overview.ts';
 import { parseReportMessage, type Report } from '../../../src/node/console/report-messages.ts';
 import { decodeControl, encodeControl } from '../../../src/node/control-messages.ts';
-import { MessageType } from '../../../src/wire/message-type.ts';
 import { SLOW } from '../../support/long.ts';
 import { client, type Envelope, Nodes } from '../test-nodes.ts';
 import { IN_MEMORY, WatchedNodes } from './watched-nodes.ts';

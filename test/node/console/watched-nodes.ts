@@ -1,8 +1,8 @@
 import type { KeyspacePolicy } from '../../../src/keyspaces/policy.ts';
+import type { Backups } from '../../../src/lib/ports/disk.ts';
 import { overviewOf } from '../../../src/node/console/overview.ts';
 import type { Overview } from '../../../src/node/console/views.ts';
 import type { NodeOptions } from '../../../src/node/node-options.ts';
-import type { Backups } from '../../../src/ports/disk.ts';
 import { EVENTUAL, MIRROR, QUORUM } from '../../keyspaces/leaderless/test-network.ts';
 import { STRONG } from '../../keyspaces/strong/strong-nodes.ts';
 import { client, Nodes } from '../test-nodes.ts';

@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { MessageType } from '../../../src/wire/message-type.ts';
+import { MessageType } from '../../../src/keyspaces/wire/message-type.ts';
 import { groupSeenBy } from '../../keyspaces/strong/strong-nodes.ts';
 import { SLOW } from '../../support/long.ts';
 import { run } from '../nodes-with-disks.ts';

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
+import type { Publication } from '../../../src/keyspaces/wire/pubsub-messages.ts';
 import { OrderedInbox } from '../../../src/node/pubsub/ordered-inbox.ts';
-import type { Publication } from '../../../src/wire/pubsub-messages.ts';
 
 const published = (name: string, stream: number, longBefore: number, payload = Buffer.alloc(0)): Publication => ({
   space: 'channel',

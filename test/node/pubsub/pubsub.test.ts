@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { MessageType } from '../../../src/wire/message-type.ts';
+import { MessageType } from '../../../src/keyspaces/wire/message-type.ts';
 import { type Nodes, three } from '../test-nodes.ts';
 
 /** A client of one node that can subscribe. */

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { HeavyHitters } from '../../../src/lib/heavy-hitters.ts';
-import { slotOf } from '../../../src/redis/slots.ts';
+import { slotOf } from '../../../src/protocol/redis/slots.ts';
 import { LinkedNodes } from '../linked-nodes.ts';
 
 it('a key that gets hot late is found among many others, in bounded memory', () => {

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { SharedBudget } from '../../../src/node/sessions/operation-window.ts';
-import { DetachedValue } from '../../../src/store/operations/detached-value.ts';
-import type { Outcome } from '../../../src/store/operations/outcome.ts';
-import { NEVER } from '../../../src/store/records/record.ts';
+import { DetachedValue } from '../../../src/storage/operations/detached-value.ts';
+import type { Outcome } from '../../../src/storage/operations/outcome.ts';
+import { NEVER } from '../../../src/storage/records/record.ts';
 import { type Begun, TestSession } from '../test-session.ts';
 
 const MIB = 1 << 20;

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { hashTagOf } from '../../../src/redis/slots.ts';
+import { hashTagOf } from '../../../src/protocol/redis/slots.ts';
 import { CrdtNodes } from '../../keyspaces/crdt/crdt-nodes.ts';
 import { ShardedNodes } from '../../keyspaces/strong/shards/sharded-nodes.ts';
 

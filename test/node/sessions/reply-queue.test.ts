@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { type PendingReply, ReplyQueue } from '../../../src/node/sessions/reply-queue.ts';
-import { BlockPool } from '../../../src/resp/block-pool.ts';
-import type { ReplyWriter } from '../../../src/resp/reply-writer.ts';
+import { BlockPool } from '../../../src/protocol/resp/block-pool.ts';
+import type { ReplyWriter } from '../../../src/protocol/resp/reply-writer.ts';
 import { SLOW } from '../../support/long.ts';
 
 /** The null shows the protocol of the reply: it is `_` in RESP3. */

@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
 import { ANY_LENGTH } from '../../../src/commands/core/key-operation.ts';
-import { slotOf } from '../../../src/redis/slots.ts';
-import { DetachedValue } from '../../../src/store/operations/detached-value.ts';
-import { READ_NOTHING, WRITTEN } from '../../../src/store/operations/outcome.ts';
-import { StoredValue } from '../../../src/store/operations/stored-value.ts';
-import { NEVER } from '../../../src/store/records/record.ts';
+import { slotOf } from '../../../src/protocol/redis/slots.ts';
+import { DetachedValue } from '../../../src/storage/operations/detached-value.ts';
+import { READ_NOTHING, WRITTEN } from '../../../src/storage/operations/outcome.ts';
+import { StoredValue } from '../../../src/storage/operations/stored-value.ts';
+import { NEVER } from '../../../src/storage/records/record.ts';
 import { SLOW } from '../../support/long.ts';
 import { TestSession } from '../test-session.ts';
 

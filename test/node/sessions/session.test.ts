@@ -1,8 +1,8 @@
 import { describe, expect, it, vi } from 'vitest';
 import type { CommandFailures } from '../../../src/commands/core/command-failures.ts';
-import { DetachedValue } from '../../../src/store/operations/detached-value.ts';
-import { READ_NOTHING, WRITTEN } from '../../../src/store/operations/outcome.ts';
-import { NEVER } from '../../../src/store/records/record.ts';
+import { DetachedValue } from '../../../src/storage/operations/detached-value.ts';
+import { READ_NOTHING, WRITTEN } from '../../../src/storage/operations/outcome.ts';
+import { NEVER } from '../../../src/storage/records/record.ts';
 import { FakeServer } from '../../commands/fake-server.ts';
 import { usersOfOneNode } from '../../commands/users-of-one-node.ts';
 import { TestSession } from '../test-session.ts';

@@ -7,7 +7,7 @@ import { WorkingMemory } from '../../../src/lib/working-memory.ts';
 import type { ClientConnection } from '../../../src/node/sessions/client-connection.ts';
 import { ReplyQueue } from '../../../src/node/sessions/reply-queue.ts';
 import { StrongSession } from '../../../src/node/sessions/strong-session.ts';
-import { BlockPool } from '../../../src/resp/block-pool.ts';
+import { BlockPool } from '../../../src/protocol/resp/block-pool.ts';
 import { FakeServer } from '../../commands/fake-server.ts';
 import { usersOfOneNode } from '../../commands/users-of-one-node.ts';
 

@@ -1,8 +1,8 @@
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { describe, expect, it } from 'vitest';
+import type { Disk, DiskDone } from '../../../src/lib/ports/disk.ts';
 import { NodeDisk } from '../../../src/node/storage/node-disk.ts';
-import type { Disk, DiskDone } from '../../../src/ports/disk.ts';
 import { until } from '../../support/until.ts';
 
 /**

@@ -1,9 +1,9 @@
 import { deepStrictEqual, ok } from 'node:assert';
-import type { LogVersion } from '../../../src/data/log-version.ts';
-import type { StateMachine } from '../../../src/keyspaces/strong/state-machine.ts';
+import { LUA_MODULE } from '../../../src/io/package/lua-module.ts';
+import type { StateMachine } from '../../../src/keyspaces/strong/state-machine/state-machine.ts';
 import type { Request } from '../../../src/keyspaces/strong-request.ts';
-import { LUA_MODULE } from '../../../src/package/lua-module.ts';
-import { ReplyWriter } from '../../../src/resp/reply-writer.ts';
+import type { LogVersion } from '../../../src/protocol/redis/log-version.ts';
+import { ReplyWriter } from '../../../src/protocol/resp/reply-writer.ts';
 import { meter } from '../../../src/scripting/compiled/meter.ts';
 import { BUDGET, ScriptCompiler } from '../../../src/scripting/compiled/script-compiler.ts';
 import type { Execution } from '../../../src/scripting/scripts/execution.ts';

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { NEWEST_VERSION } from '../../../src/data/log-version.ts';
-import { LUA_MODULE } from '../../../src/package/lua-module.ts';
+import { LUA_MODULE } from '../../../src/io/package/lua-module.ts';
+import { NEWEST_VERSION } from '../../../src/protocol/redis/log-version.ts';
 import { readBytecode } from '../../../src/scripting/compiled/bytecode.ts';
 import { generate } from '../../../src/scripting/compiled/code-generator.ts';
 import { LuaString } from '../../../src/scripting/compiled/lua-string.ts';

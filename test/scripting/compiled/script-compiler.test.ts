@@ -1,7 +1,7 @@
 import { createContext, runInContext } from 'node:vm';
 import { describe, expect, it } from 'vitest';
-import { NEWEST_VERSION } from '../../../src/data/log-version.ts';
-import { LUA_MODULE } from '../../../src/package/lua-module.ts';
+import { LUA_MODULE } from '../../../src/io/package/lua-module.ts';
+import { NEWEST_VERSION } from '../../../src/protocol/redis/log-version.ts';
 import { ScriptCompiler } from '../../../src/scripting/compiled/script-compiler.ts';
 import { applyOn, requestOf, runOn, testMachine, transactionOf } from '../../keyspaces/strong/test-machine.ts';
 import { SLOW } from '../../support/long.ts';

@@ -1,9 +1,9 @@
 import fc from 'fast-check';
 import { expect, it, vi } from 'vitest';
-import type { LogVersion } from '../../../src/data/log-version.ts';
-import { Lua } from '../../../src/lua/lua.ts';
-import { LUA_MODULE } from '../../../src/package/lua-module.ts';
-import { ReplyWriter } from '../../../src/resp/reply-writer.ts';
+import { LUA_MODULE } from '../../../src/io/package/lua-module.ts';
+import type { LogVersion } from '../../../src/protocol/redis/log-version.ts';
+import { ReplyWriter } from '../../../src/protocol/resp/reply-writer.ts';
+import { Lua } from '../../../src/scripting/lua/lua.ts';
 import { ScriptRunner } from '../../../src/scripting/scripts/script-runner.ts';
 
 const RUNNERS = new Map(([1, 2, 3, 4, 5, 6] as const).map(version => [version, new ScriptRunner(version, LUA_MODULE)]));

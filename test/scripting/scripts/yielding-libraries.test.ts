@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import type { LogVersion } from '../../../src/data/log-version.ts';
-import { LUA_MODULE } from '../../../src/package/lua-module.ts';
-import { BlockPool } from '../../../src/resp/block-pool.ts';
-import { ReplyWriter } from '../../../src/resp/reply-writer.ts';
+import { LUA_MODULE } from '../../../src/io/package/lua-module.ts';
+import type { LogVersion } from '../../../src/protocol/redis/log-version.ts';
+import { BlockPool } from '../../../src/protocol/resp/block-pool.ts';
+import { ReplyWriter } from '../../../src/protocol/resp/reply-writer.ts';
 import { acquireRunner } from '../../../src/scripting/scripts/script-runner.ts';
 import { SLOW } from '../../support/long.ts';
 

@@ -1,7 +1,7 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { runAllSteps } from '../../../src/lib/steps.ts';
-import { Graph } from '../../../src/search/vector/graph.ts';
-import { Layer } from '../../../src/search/vector/layer.ts';
+import { Graph } from '../../../src/search/vector/hnsw.ts';
+import { Layer } from '../../../src/search/vector/hnsw-layer.ts';
 import { Sketches } from '../../../src/search/vector/sketches.ts';
 import type { VectorQuery } from '../../../src/search/vector/vector-index.ts';
 import { VectorStore } from '../../../src/search/vector/vector-store.ts';

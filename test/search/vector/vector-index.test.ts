@@ -2,7 +2,7 @@ import { deepStrictEqual, ok, strictEqual } from 'node:assert';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { runAllSteps } from '../../../src/lib/steps.ts';
-import { Graph, PENDING } from '../../../src/search/vector/graph.ts';
+import { Graph, PENDING } from '../../../src/search/vector/hnsw.ts';
 import { VectorStore } from '../../../src/search/vector/vector-store.ts';
 import { plant } from '../../support/plant.ts';
 import { Model, type Point, times } from './model.ts';

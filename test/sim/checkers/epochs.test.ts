@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
+import type { Topology } from '../../../src/cluster/membership/topology.ts';
 import { Epochs } from '../../../src/sim/checkers/epochs.ts';
 import type { Violation } from '../../../src/sim/violation.ts';
 import type { SimProcess } from '../../../src/sim/world/sim-process.ts';
-import type { Topology } from '../../../src/topology/topology.ts';
 
 const [N1, N2] = ['n1', 'n2'].map(name => ({ name }) as SimProcess) as [SimProcess, SimProcess];
 

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
+import type { Random } from '../../../src/lib/ports/random.ts';
 import { randomBelow, randomElement } from '../../../src/lib/random.ts';
 import { SeededRandom } from '../../../src/lib/seeded-random.ts';
-import type { Random } from '../../../src/ports/random.ts';
 import { type ClientOperation, checkLinearizability, type Reply } from '../../../src/sim/checkers/linearizability.ts';
 import { outcomeOf } from '../../../src/sim/checkers/linearizability-history.ts';
 import { ModelRedis } from '../../../src/sim/checkers/linearizability-model.ts';

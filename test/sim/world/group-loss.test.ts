@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { randomBelow, randomChance, randomFraction } from '../../../src/lib/random.ts';
 import { survivesLogLoss } from '../../../src/sim/world/group-loss.ts';
-import { GroupNetwork } from '../../placement-group/group-network.ts';
+import { GroupNetwork } from '../../cluster/ring-changes/group-network.ts';
 import { SLOW } from '../../support/long.ts';
 
 const NAMES = ['n1', 'n2', 'n3'];

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
+import type { PeerIdentity } from '../../../src/lib/ports/outbox.ts';
 import { SeededRandom } from '../../../src/lib/seeded-random.ts';
-import type { PeerIdentity } from '../../../src/ports/outbox.ts';
 import type { MessageFate, MessageFaults } from '../../../src/sim/faults/message-faults.ts';
 import { Trace } from '../../../src/sim/world/trace.ts';
 import { VirtualTime } from '../../../src/sim/world/virtual-clock.ts';

@@ -8,7 +8,7 @@
 import { readdirSync, readFileSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { NO_BYTES } from '../../../lib/own-bytes.ts';
-import { RESERVED_FIRST_BYTE } from '../../../ports/disk.ts';
+import { RESERVED_FIRST_BYTE } from '../../../lib/ports/disk.ts';
 import { BlockReader, BlockWriter } from '../batch-block.ts';
 import { replaceDurably, requireFile } from '../blocking-files.ts';
 import type { DamageMarkers } from '../damage-markers.ts';

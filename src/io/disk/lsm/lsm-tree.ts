@@ -1,6 +1,6 @@
 import { readdirSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import type { ReadProgress } from '../../../ports/disk.ts';
+import type { ReadProgress } from '../../../lib/ports/disk.ts';
 import type { BlockReader, FilledBlock } from '../batch-block.ts';
 import { replaceDurably, syncDirectory } from '../blocking-files.ts';
 import { DeletedRanges } from './deleted-ranges.ts';

@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
-import { STORE_SCHEMA } from '../../../store/disk-tables.ts';
+import { STORE_SCHEMA } from '../../../lib/ports/disk-tables.ts';
 import { requireFile } from '../blocking-files.ts';
 import { StoreError } from '../disk-failure.ts';
 import { DeletedRanges } from './deleted-ranges.ts';

@@ -1,7 +1,9 @@
+import type { Peer } from '../../../cluster/peers/peer.ts';
+import type { Log } from '../../../lib/ports/log.ts';
 import { transferMs } from '../../../lib/transfer-ms.ts';
-import type { Peer } from '../../../peers/peer.ts';
-import type { Log } from '../../../ports/log.ts';
-import { isVersion, storedVersionOf } from '../../../store/records/versions.ts';
+import { isVersion, storedVersionOf } from '../../../storage/records/versions.ts';
+import type { AntiEntropyAge } from '../../engine-stats.ts';
+import { firstOperationId } from '../../operation-id.ts';
 import {
   CHILDREN,
   childOf,
@@ -13,8 +15,8 @@ import {
   recordsIn,
   SLOT_BITS,
   slotsOf,
-} from '../../../wire/merkle-tree.ts';
-import { LONG_MESSAGE_BYTES } from '../../../wire/message-type.ts';
+} from '../../wire/merkle-tree.ts';
+import { LONG_MESSAGE_BYTES } from '../../wire/message-type.ts';
 import {
   SyncCompare,
   type SyncDiffering,
@@ -22,9 +24,7 @@ import {
   SyncPage,
   type SyncPageReply,
   type SyncRoot,
-} from '../../../wire/sync-messages.ts';
-import type { AntiEntropyAge } from '../../engine-stats.ts';
-import { firstOperationId } from '../../operation-id.ts';
+} from '../../wire/sync-messages.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import { BACKGROUND_BYTES_PER_MS } from '../keyspace/large-values.ts';
 import { applyRemoteRecord, type ReplicationContext } from '../keyspace/replication-context.ts';

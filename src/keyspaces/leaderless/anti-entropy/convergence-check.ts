@@ -1,9 +1,9 @@
-import type { Peer } from '../../../peers/peer.ts';
-import { type PollPolicy, Polls } from '../../../peers/polls.ts';
-import { SLOT_COUNT } from '../../../redis/slots.ts';
-import { ConvergenceReply, ConvergenceRequest } from '../../../wire/convergence-messages.ts';
+import type { Peer } from '../../../cluster/peers/peer.ts';
+import { type PollPolicy, Polls } from '../../../cluster/peers/polls.ts';
+import { SLOT_COUNT } from '../../../protocol/redis/slots.ts';
 import type { ConvergenceResult } from '../../database.ts';
 import { firstOperationId } from '../../operation-id.ts';
+import { ConvergenceReply, ConvergenceRequest } from '../../wire/convergence-messages.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import { isOfThisEpoch, type ReplicationContext } from '../keyspace/replication-context.ts';
 

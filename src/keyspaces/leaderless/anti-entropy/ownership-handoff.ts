@@ -1,5 +1,5 @@
+import type { Peer } from '../../../cluster/peers/peer.ts';
 import { SLOTS_PER_STEP } from '../../../lib/steps.ts';
-import type { Peer } from '../../../peers/peer.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import type { ReplicationContext } from '../keyspace/replication-context.ts';
 import type { AntiEntropy } from './anti-entropy.ts';

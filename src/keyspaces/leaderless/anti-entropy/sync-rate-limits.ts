@@ -1,4 +1,4 @@
-import type { Clock } from '../../../ports/clock.ts';
+import type { Clock } from '../../../lib/ports/clock.ts';
 import type { ReplicationContext } from '../keyspace/replication-context.ts';
 import { TokenBucket } from '../keyspace/token-bucket.ts';
 import type { SyncSchedule } from './sync-schedule.ts';

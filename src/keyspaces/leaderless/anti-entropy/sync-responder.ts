@@ -1,7 +1,7 @@
-import type { Peer } from '../../../peers/peer.ts';
-import type { Log, LogFields } from '../../../ports/log.ts';
-import { childOf, digestOf } from '../../../wire/merkle-tree.ts';
-import type { Encoded } from '../../../wire/message-type.ts';
+import type { Peer } from '../../../cluster/peers/peer.ts';
+import type { Log, LogFields } from '../../../lib/ports/log.ts';
+import { childOf, digestOf } from '../../wire/merkle-tree.ts';
+import type { Encoded } from '../../wire/message-type.ts';
 import {
   type ComparedBlock,
   type SyncCompare,
@@ -10,7 +10,7 @@ import {
   type SyncPage,
   SyncPageReply,
   SyncRoot,
-} from '../../../wire/sync-messages.ts';
+} from '../../wire/sync-messages.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import { announceLargeValue } from '../keyspace/large-values.ts';
 import { isOfThisEpoch, type ReplicationContext } from '../keyspace/replication-context.ts';

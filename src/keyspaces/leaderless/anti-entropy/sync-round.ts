@@ -1,6 +1,6 @@
 import { shuffled } from '../../../lib/random.ts';
 import { SeededRandom } from '../../../lib/seeded-random.ts';
-import type { HashRange, MerkleBlock } from '../../../wire/merkle-tree.ts';
+import type { HashRange, MerkleBlock } from '../../wire/merkle-tree.ts';
 
 /** Blocks compared in one message of a few KB. */
 const BLOCKS_PER_MESSAGE = 64;

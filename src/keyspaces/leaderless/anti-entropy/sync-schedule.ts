@@ -1,4 +1,4 @@
-import type { Peer } from '../../../peers/peer.ts';
+import type { Peer } from '../../../cluster/peers/peer.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import type { SyncPair } from './sync-responder.ts';
 import type { SyncRound } from './sync-round.ts';

@@ -1,4 +1,4 @@
-import type { Peer } from '../../../peers/peer.ts';
+import type { Peer } from '../../../cluster/peers/peer.ts';
 import type { SyncRound } from './sync-round.ts';
 import type { SyncSchedule } from './sync-schedule.ts';
 

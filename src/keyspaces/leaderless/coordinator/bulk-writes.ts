@@ -1,5 +1,5 @@
 import { Fifo } from '../../../lib/fifo.ts';
-import type { OutcomeSink } from '../../../store/operations/outcome.ts';
+import type { OutcomeSink } from '../../../storage/operations/outcome.ts';
 import { fieldsMs, forwardedFieldsMs } from '../../crdt/limits.ts';
 import type { ReplicationContext } from '../keyspace/replication-context.ts';
 import type { WriteCoordinator } from './write-coordinator.ts';

@@ -1,6 +1,6 @@
-import { keyName } from '../../../redis/key-name.ts';
-import { slotOf } from '../../../redis/slots.ts';
-import { WRITTEN } from '../../../store/operations/outcome.ts';
+import { keyName } from '../../../protocol/redis/key-limits.ts';
+import { slotOf } from '../../../protocol/redis/slots.ts';
+import { WRITTEN } from '../../../storage/operations/outcome.ts';
 import { FIELDS_PER_SWEEP } from '../../crdt/crdt-collections.ts';
 import { SWEEP_AFTER_MS, type Sweep } from '../../crdt/expired-collections.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';

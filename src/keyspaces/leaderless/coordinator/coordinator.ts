@@ -1,4 +1,4 @@
-import type { Stamp } from '../../../clock/hybrid-clock.ts';
+import type { Stamp } from '../../../cluster/clocks/hybrid-clock.ts';
 import {
   isWrite,
   type KeyCall,
@@ -7,8 +7,8 @@ import {
   type WriteOperation,
 } from '../../../commands/core/key-operation.ts';
 import { nodeOfActor } from '../../../lib/identifier.ts';
-import { DetachedValue } from '../../../store/operations/detached-value.ts';
-import { TOO_MANY_COUNTER_ACTORS } from '../../../store/operations/increment.ts';
+import { DetachedValue } from '../../../storage/operations/detached-value.ts';
+import { TOO_MANY_COUNTER_ACTORS } from '../../../storage/operations/increment.ts';
 import {
   asOf,
   conditionHolds,
@@ -16,16 +16,16 @@ import {
   needsRead,
   refusalOf,
   resolveExpiry,
-} from '../../../store/operations/mutation.ts';
-import { type LiveValue, type Outcome, type OutcomeSink, WRITTEN } from '../../../store/operations/outcome.ts';
-import { NO_RECORD } from '../../../store/record-store.ts';
-import { NEVER } from '../../../store/records/record.ts';
-import type { BatchMessages } from '../../../wire/batch-messages.ts';
+} from '../../../storage/operations/mutation.ts';
+import { type LiveValue, type Outcome, type OutcomeSink, WRITTEN } from '../../../storage/operations/outcome.ts';
+import { NO_RECORD } from '../../../storage/record-store.ts';
+import { NEVER } from '../../../storage/records/record.ts';
 import { collectionTime, commandTimeOf } from '../../crdt/crdt-collections.ts';
 import { forwardedFieldsMs } from '../../crdt/limits.ts';
 import { NO_SUCH_DUMP } from '../../crdt/paged-dumps.ts';
 import { deletionOf, type RecordChange } from '../../crdt/record-changes.ts';
 import { withDefaultExpiry } from '../../eviction/default-ttl.ts';
+import type { BatchMessages } from '../../wire/batch-messages.ts';
 import type { Hints } from '../hinted-handoff/hints.ts';
 import { SloppyQuorum } from '../hinted-handoff/sloppy-quorum.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';

@@ -1,7 +1,7 @@
-import type { Stamp } from '../../../clock/hybrid-clock.ts';
-import type { Peer } from '../../../peers/peer.ts';
-import { SLOT_COUNT } from '../../../redis/slots.ts';
-import type { SeenVersion } from '../../../store/records/seen-version.ts';
+import type { Stamp } from '../../../cluster/clocks/hybrid-clock.ts';
+import type { Peer } from '../../../cluster/peers/peer.ts';
+import { SLOT_COUNT } from '../../../protocol/redis/slots.ts';
+import type { SeenVersion } from '../../../storage/records/seen-version.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import type { ReplicationContext } from '../keyspace/replication-context.ts';
 import type { WriteQuorum } from '../keyspace/write-quorum.ts';

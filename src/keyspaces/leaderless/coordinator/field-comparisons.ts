@@ -1,15 +1,15 @@
+import type { Peer } from '../../../cluster/peers/peer.ts';
+import { Polls } from '../../../cluster/peers/polls.ts';
 import type { Call } from '../../../commands/core/key-operation.ts';
 import { fieldKeyOf } from '../../../lib/field-key.ts';
-import type { Peer } from '../../../peers/peer.ts';
-import { Polls } from '../../../peers/polls.ts';
-import { slotOf } from '../../../redis/slots.ts';
-import { CompareFields, DifferingFields } from '../../../wire/field-messages.ts';
-import type { FieldsSummary } from '../../../wire/replica-messages.ts';
+import { slotOf } from '../../../protocol/redis/slots.ts';
 import { collectionTime } from '../../crdt/crdt-collections.ts';
 import { bucketCountFor } from '../../crdt/field-buckets.ts';
 import { EXPIRY_NAME, idOfName } from '../../crdt/field-names.ts';
 import { namesIn } from '../../crdt/named-fields.ts';
 import { firstOperationId } from '../../operation-id.ts';
+import { CompareFields, DifferingFields } from '../../wire/field-messages.ts';
+import type { FieldsSummary } from '../../wire/replica-messages.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import { isOfThisEpoch, type ReplicationContext } from '../keyspace/replication-context.ts';
 

@@ -1,3 +1,5 @@
+import { MIN_HEDGE_DELAY_MS } from '../../../cluster/peers/latency.ts';
+import { maxRoundTripMs, type Peer } from '../../../cluster/peers/peer.ts';
 import {
   ANY_LENGTH,
   isAtLocalLevel,
@@ -10,19 +12,17 @@ import {
 import { DeadlineQueue } from '../../../lib/deadline-queue.ts';
 import { milliseconds } from '../../../lib/milliseconds.ts';
 import { bytesTransferredIn, transferMs } from '../../../lib/transfer-ms.ts';
-import { MIN_HEDGE_DELAY_MS } from '../../../peers/latency.ts';
-import { maxRoundTripMs, type Peer } from '../../../peers/peer.ts';
 import {
   isFailure,
   OUT_OF_MEMORY,
   type Outcome,
   type OutcomeSink,
   outOfMemoryOn,
-} from '../../../store/operations/outcome.ts';
-import type { Declined, Forward, ForwardMessages, ForwardReply } from '../../../wire/forward-messages.ts';
-import { MessageType } from '../../../wire/message-type.ts';
+} from '../../../storage/operations/outcome.ts';
 import { forwardedFieldsMs } from '../../crdt/limits.ts';
 import { firstOperationId } from '../../operation-id.ts';
+import type { Declined, Forward, ForwardMessages, ForwardReply } from '../../wire/forward-messages.ts';
+import { MessageType } from '../../wire/message-type.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import { announceLargeValue } from '../keyspace/large-values.ts';
 import { type ReplicationContext, ROUND_TRIPS_PER_STEP } from '../keyspace/replication-context.ts';

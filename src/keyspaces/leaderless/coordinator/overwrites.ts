@@ -16,12 +16,12 @@
  * An increment that was made on top of the new value is never listed (`EarlierTotals`). The second round has no
  * timestamp of its own, so it cannot undo a later write.
  */
-import { NO_STAMP, type Stamp } from '../../../clock/hybrid-clock.ts';
+import { NO_STAMP, type Stamp } from '../../../cluster/clocks/hybrid-clock.ts';
 import { isFieldKey } from '../../../lib/field-key.ts';
-import { NO_RECORD } from '../../../store/record-store.ts';
-import type { ActorTotal } from '../../../store/records/counter-crdt.ts';
-import { isSameDot, type StoredRecord } from '../../../store/records/record.ts';
-import type { UnobservedWrites } from '../../../wire/replica-messages.ts';
+import { NO_RECORD } from '../../../storage/record-store.ts';
+import type { ActorTotal } from '../../../storage/records/counter-crdt.ts';
+import { isSameDot, type StoredRecord } from '../../../storage/records/record.ts';
+import type { UnobservedWrites } from '../../wire/replica-messages.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 
 const NO_TOTALS: readonly ActorTotal[] = [];

@@ -1,8 +1,8 @@
 import type { ReadOperation } from '../../../commands/core/key-operation.ts';
-import type { Digest } from '../../../digest/contribution.ts';
-import type { LiveValue } from '../../../store/operations/outcome.ts';
-import { NO_RECORD, type RecordRef } from '../../../store/record-store.ts';
-import { type KnownVersion, storedVersionOf } from '../../../store/records/versions.ts';
+import type { Digest } from '../../../storage/merkle/contribution.ts';
+import type { LiveValue } from '../../../storage/operations/outcome.ts';
+import { NO_RECORD, type RecordRef } from '../../../storage/record-store.ts';
+import { type KnownVersion, storedVersionOf } from '../../../storage/records/versions.ts';
 import { collectionTime } from '../../crdt/crdt-collections.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import type { ReplicationContext } from '../keyspace/replication-context.ts';

@@ -1,4 +1,4 @@
-import { NEVER } from '../../../store/records/record.ts';
+import { NEVER } from '../../../storage/records/record.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import type { ReplicationContext } from '../keyspace/replication-context.ts';
 import type { ReadCoordinator } from './read-coordinator.ts';

@@ -1,24 +1,24 @@
+import { MIN_HEDGE_DELAY_MS } from '../../../cluster/peers/latency.ts';
+import type { Peer } from '../../../cluster/peers/peer.ts';
 import type { ReadOperation } from '../../../commands/core/key-operation.ts';
 import { DeadlineQueue } from '../../../lib/deadline-queue.ts';
 import { milliseconds } from '../../../lib/milliseconds.ts';
 import { transferMs } from '../../../lib/transfer-ms.ts';
-import { MIN_HEDGE_DELAY_MS } from '../../../peers/latency.ts';
-import type { Peer } from '../../../peers/peer.ts';
-import { DetachedValue } from '../../../store/operations/detached-value.ts';
+import { DetachedValue } from '../../../storage/operations/detached-value.ts';
 import {
   type LiveValue,
   type Outcome,
   type OutcomeSink,
   READ_NOTHING,
   staleError,
-} from '../../../store/operations/outcome.ts';
-import { StoredValue } from '../../../store/operations/stored-value.ts';
-import { type KnownVersion, newestStampOf, versionOf } from '../../../store/records/versions.ts';
-import type { BatchMessages } from '../../../wire/batch-messages.ts';
-import { MessageType } from '../../../wire/message-type.ts';
-import type { ReplicaReadReply } from '../../../wire/replica-messages.ts';
+} from '../../../storage/operations/outcome.ts';
+import { StoredValue } from '../../../storage/operations/stored-value.ts';
+import { type KnownVersion, newestStampOf, versionOf } from '../../../storage/records/versions.ts';
 import { collectionTime } from '../../crdt/crdt-collections.ts';
 import { firstOperationId } from '../../operation-id.ts';
+import type { BatchMessages } from '../../wire/batch-messages.ts';
+import { MessageType } from '../../wire/message-type.ts';
+import type { ReplicaReadReply } from '../../wire/replica-messages.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import { applyForReader, type ReplicationContext, ROUND_TRIPS_PER_STEP } from '../keyspace/replication-context.ts';
 import { BatchedReads, type ClientRead } from './batched-reads.ts';

@@ -1,6 +1,6 @@
+import type { Peer } from '../../../cluster/peers/peer.ts';
 import { isLocalLevel, type ReplicaCount } from '../../../lib/replica-count.ts';
-import type { Peer } from '../../../peers/peer.ts';
-import { isSameVersion, type KnownVersion } from '../../../store/records/versions.ts';
+import { isSameVersion, type KnownVersion } from '../../../storage/records/versions.ts';
 import { isReady } from './replica-selection.ts';
 
 /**

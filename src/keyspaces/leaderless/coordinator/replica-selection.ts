@@ -1,4 +1,4 @@
-import type { Peer } from '../../../peers/peer.ts';
+import type { Peer } from '../../../cluster/peers/peer.ts';
 
 /** Whether the replica is likely to respond to a read, and has all its data. */
 export function isReady(peer: Peer): boolean {

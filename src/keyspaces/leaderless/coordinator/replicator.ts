@@ -1,10 +1,10 @@
-import type { Stamp } from '../../../clock/hybrid-clock.ts';
+import type { Stamp } from '../../../cluster/clocks/hybrid-clock.ts';
+import type { Peer } from '../../../cluster/peers/peer.ts';
 import { assert } from '../../../lib/assert.ts';
-import type { Peer } from '../../../peers/peer.ts';
-import { unitsOf } from '../../../store/operations/increment.ts';
-import type { Mutation } from '../../../store/operations/mutation.ts';
-import { NEVER, type StoredRecord } from '../../../store/records/record.ts';
-import { mergeRecreated } from '../../../store/records/recreated-keys.ts';
+import { unitsOf } from '../../../storage/operations/increment.ts';
+import type { Mutation } from '../../../storage/operations/mutation.ts';
+import { NEVER, type StoredRecord } from '../../../storage/records/record.ts';
+import { mergeRecreated } from '../../../storage/records/recreated-keys.ts';
 import { deletionOf } from '../../crdt/record-changes.ts';
 import type { Hints } from '../hinted-handoff/hints.ts';
 import { unacknowledged } from '../hinted-handoff/sloppy-quorum.ts';

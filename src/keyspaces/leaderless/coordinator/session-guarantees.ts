@@ -1,6 +1,6 @@
-import type { ActorIndex } from '../../../clock/actors.ts';
+import type { ActorIndex } from '../../../cluster/clocks/actors.ts';
 import { nodeOfActor } from '../../../lib/identifier.ts';
-import { holdsAtLeast, type SeenFields, seenIn } from '../../../store/records/seen-version.ts';
+import { holdsAtLeast, type SeenFields, seenIn } from '../../../storage/records/seen-version.ts';
 import { isSameDigest } from '../../crdt/field-buckets.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import type { ReplicationContext } from '../keyspace/replication-context.ts';

@@ -1,5 +1,5 @@
-import type { Peer } from '../../../peers/peer.ts';
-import type { Encoded } from '../../../wire/message-type.ts';
+import type { Peer } from '../../../cluster/peers/peer.ts';
+import type { Encoded } from '../../wire/message-type.ts';
 import type { ReplicationContext } from '../keyspace/replication-context.ts';
 
 interface UnsentReply {

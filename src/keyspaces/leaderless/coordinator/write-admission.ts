@@ -1,7 +1,7 @@
+import { removalCommand } from '../../../cluster/peers/peer.ts';
 import type { ReplicaCount } from '../../../lib/replica-count.ts';
-import { removalCommand } from '../../../peers/peer.ts';
-import type { Mutation } from '../../../store/operations/mutation.ts';
-import { OUT_OF_MEMORY, type Outcome, outOfMemoryOn } from '../../../store/operations/outcome.ts';
+import type { Mutation } from '../../../storage/operations/mutation.ts';
+import { OUT_OF_MEMORY, type Outcome, outOfMemoryOn } from '../../../storage/operations/outcome.ts';
 import type { Hints } from '../hinted-handoff/hints.ts';
 import type { SloppyQuorum } from '../hinted-handoff/sloppy-quorum.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';

@@ -1,6 +1,6 @@
-import type { Peer } from '../../../peers/peer.ts';
-import type { StoredRecord } from '../../../store/records/record.ts';
-import type { Replicated } from '../../../wire/replica-messages.ts';
+import type { Peer } from '../../../cluster/peers/peer.ts';
+import type { StoredRecord } from '../../../storage/records/record.ts';
+import type { Replicated } from '../../wire/replica-messages.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import type { WriteQuorum } from '../keyspace/write-quorum.ts';
 import { decideContested } from './contested-write.ts';

@@ -1,7 +1,7 @@
-import type { Peer } from '../../../peers/peer.ts';
-import { BatchedWritesWriter } from '../../../wire/batch-messages.ts';
-import type { Encoded } from '../../../wire/message-type.ts';
+import type { Peer } from '../../../cluster/peers/peer.ts';
 import type { EngineHost } from '../../engine-host.ts';
+import { BatchedWritesWriter } from '../../wire/batch-messages.ts';
+import type { Encoded } from '../../wire/message-type.ts';
 
 /** The approximate size limit of a batch. It keeps the message short enough to overtake large values. */
 const MAX_BYTES = 16_384;

@@ -1,6 +1,6 @@
-import type { Stamp } from '../../../clock/hybrid-clock.ts';
-import { SLOT_COUNT } from '../../../redis/slots.ts';
-import { isSameVersion, type KnownVersion } from '../../../store/records/versions.ts';
+import type { Stamp } from '../../../cluster/clocks/hybrid-clock.ts';
+import { SLOT_COUNT } from '../../../protocol/redis/slots.ts';
+import { isSameVersion, type KnownVersion } from '../../../storage/records/versions.ts';
 
 /**
  * The tombstones that this replica has recently garbage collected.

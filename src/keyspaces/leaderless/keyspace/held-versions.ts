@@ -1,5 +1,5 @@
-import type { Stamp } from '../../../clock/hybrid-clock.ts';
-import type { Dot } from '../../../clock/version-vector.ts';
+import type { Stamp } from '../../../cluster/clocks/hybrid-clock.ts';
+import type { Dot } from '../../../cluster/clocks/vector-clock.ts';
 
 /** A prime, because the timestamps of an idle node are multiples of 4,096. */
 const BUCKETS = 16_381;

@@ -1,5 +1,5 @@
-import type { Peer } from '../../../peers/peer.ts';
-import type { LargeValueNotice } from '../../../wire/replica-messages.ts';
+import type { Peer } from '../../../cluster/peers/peer.ts';
+import type { LargeValueNotice } from '../../wire/replica-messages.ts';
 import type { ReplicationContext } from './replication-context.ts';
 
 /** The assumed rate of a link, 1 MB/s, for records that no client waits for. */

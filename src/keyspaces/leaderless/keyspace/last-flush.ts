@@ -1,7 +1,7 @@
-import { NO_STAMP } from '../../../clock/hybrid-clock.ts';
-import type { Dot } from '../../../clock/version-vector.ts';
-import type { Peer } from '../../../peers/peer.ts';
-import type { SeenVersion } from '../../../store/records/seen-version.ts';
+import { NO_STAMP } from '../../../cluster/clocks/hybrid-clock.ts';
+import type { Dot } from '../../../cluster/clocks/vector-clock.ts';
+import type { Peer } from '../../../cluster/peers/peer.ts';
+import type { SeenVersion } from '../../../storage/records/seen-version.ts';
 
 /** Per peer. More than the requests that it has in flight, which it retransmits if their responses are dropped. */
 const MAX_WAITING = 64;

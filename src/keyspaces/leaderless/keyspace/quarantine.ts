@@ -1,9 +1,9 @@
-import type { ClockGuard } from '../../../clock/clock-guard.ts';
+import type { ClockGuard } from '../../../cluster/clocks/clock-guard.ts';
+import type { Peer } from '../../../cluster/peers/peer.ts';
 import { clientKeyOf } from '../../../lib/field-key.ts';
-import type { Peer } from '../../../peers/peer.ts';
-import { keyName } from '../../../redis/key-name.ts';
-import { isSameDot, type StoredRecord } from '../../../store/records/record.ts';
-import { stampOf, storedVersionOf } from '../../../store/records/versions.ts';
+import { keyName } from '../../../protocol/redis/key-limits.ts';
+import { isSameDot, type StoredRecord } from '../../../storage/records/record.ts';
+import { stampOf, storedVersionOf } from '../../../storage/records/versions.ts';
 import type { Keyspace } from './keyspace.ts';
 import { sizeOf } from './slot-pages.ts';
 

@@ -1,4 +1,4 @@
-import type { Clock } from '../../../ports/clock.ts';
+import type { Clock } from '../../../lib/ports/clock.ts';
 
 /** If ticks are further apart, the event loop was blocked. */
 const STALL_MS = 200;

@@ -1,5 +1,5 @@
-import type { Peer } from '../../../peers/peer.ts';
-import { SLOT_COUNT } from '../../../redis/slots.ts';
+import type { Peer } from '../../../cluster/peers/peer.ts';
+import { SLOT_COUNT } from '../../../protocol/redis/slots.ts';
 
 /** A peer from which a slot has been merged. */
 interface Source {

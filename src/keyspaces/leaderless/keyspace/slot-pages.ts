@@ -1,7 +1,7 @@
-import type { RecordRef, RecordStore } from '../../../store/record-store.ts';
-import { isSameVersion, storedVersionOf } from '../../../store/records/versions.ts';
-import { BODY_THRESHOLD_BYTES } from '../../../wire/message-type.ts';
-import type { KeyedRecord, PageEntry, SyncPage, SyncPageReply } from '../../../wire/sync-messages.ts';
+import type { RecordRef, RecordStore } from '../../../storage/record-store.ts';
+import { isSameVersion, storedVersionOf } from '../../../storage/records/versions.ts';
+import { BODY_THRESHOLD_BYTES } from '../../wire/message-type.ts';
+import type { KeyedRecord, PageEntry, SyncPage, SyncPageReply } from '../../wire/sync-messages.ts';
 
 /** The limit on records per page, except that records with the same hash stay together. */
 const PAGE_ENTRIES = 512;

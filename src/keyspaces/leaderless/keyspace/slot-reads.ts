@@ -1,4 +1,4 @@
-import { SLOT_COUNT } from '../../../redis/slots.ts';
+import { SLOT_COUNT } from '../../../protocol/redis/slots.ts';
 
 /** Records when this node last served a read of each slot, as the value of a counter that every read increments. */
 export class SlotReads {

@@ -1,4 +1,4 @@
-import type { Stamp } from '../../../clock/hybrid-clock.ts';
+import type { Stamp } from '../../../cluster/clocks/hybrid-clock.ts';
 
 /**
  * The timestamp up to which all other owners of a keyspace's slots have everything that this node has.

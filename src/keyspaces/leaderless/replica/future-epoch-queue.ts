@@ -1,5 +1,5 @@
-import { NO_STAMP, type Stamp } from '../../../clock/hybrid-clock.ts';
-import type { Peer } from '../../../peers/peer.ts';
+import { NO_STAMP, type Stamp } from '../../../cluster/clocks/hybrid-clock.ts';
+import type { Peer } from '../../../cluster/peers/peer.ts';
 import type { Undelivered } from '../tombstones/delivery-barrier.ts';
 
 export interface FutureEpochMessage {

@@ -1,7 +1,7 @@
-import type { Peer } from '../../../peers/peer.ts';
-import { NO_RECORD } from '../../../store/record-store.ts';
-import type { StoredRecord } from '../../../store/records/record.ts';
-import { stampOf } from '../../../store/records/versions.ts';
+import type { Peer } from '../../../cluster/peers/peer.ts';
+import { NO_RECORD } from '../../../storage/record-store.ts';
+import type { StoredRecord } from '../../../storage/records/record.ts';
+import { stampOf } from '../../../storage/records/versions.ts';
 import type { Hints } from '../hinted-handoff/hints.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import type { ReplicationContext } from '../keyspace/replication-context.ts';

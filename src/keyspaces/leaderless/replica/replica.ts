@@ -1,18 +1,18 @@
-import { EMPTY_VECTOR } from '../../../clock/version-vector.ts';
-import type { Peer } from '../../../peers/peer.ts';
-import { slotOf } from '../../../redis/slots.ts';
-import { MAX_EXPECTED, type MergeOutcome, NO_RECORD } from '../../../store/record-store.ts';
-import { NEVER, type StoredRecord } from '../../../store/records/record.ts';
+import { EMPTY_VECTOR } from '../../../cluster/clocks/vector-clock.ts';
+import type { Peer } from '../../../cluster/peers/peer.ts';
+import { slotOf } from '../../../protocol/redis/slots.ts';
+import { MAX_EXPECTED, type MergeOutcome, NO_RECORD } from '../../../storage/record-store.ts';
+import { NEVER, type StoredRecord } from '../../../storage/records/record.ts';
 import {
   isSameVersion,
   isVersion,
   type KnownVersion,
   stampOf,
   storedVersionOf,
-} from '../../../store/records/versions.ts';
-import type { BatchedRead, BatchMessages } from '../../../wire/batch-messages.ts';
-import { Hinted, type HintHandoff } from '../../../wire/hint-messages.ts';
-import type { ReplicaRead, ReplicaReadReply, Replicate, Replicated } from '../../../wire/replica-messages.ts';
+} from '../../../storage/records/versions.ts';
+import type { BatchedRead, BatchMessages } from '../../wire/batch-messages.ts';
+import { Hinted, type HintHandoff } from '../../wire/hint-messages.ts';
+import type { ReplicaRead, ReplicaReadReply, Replicate, Replicated } from '../../wire/replica-messages.ts';
 import { summaryOf } from '../coordinator/field-comparisons.ts';
 import { unobservedBy } from '../coordinator/overwrites.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';

@@ -1,13 +1,13 @@
-import type { ActorIndex } from '../../../clock/actors.ts';
-import { NO_STAMP, type Stamp } from '../../../clock/hybrid-clock.ts';
+import type { ActorIndex } from '../../../cluster/clocks/actors.ts';
+import { NO_STAMP, type Stamp } from '../../../cluster/clocks/hybrid-clock.ts';
 import type { SessionRequirement } from '../../../commands/core/key-operation.ts';
 import { readerOf } from '../../../lib/byte-reader.ts';
 import { forEachLimit } from '../../../lib/for-each-limit.ts';
 import { nodeOfActor } from '../../../lib/identifier.ts';
-import type { RecordRef, RecordStore } from '../../../store/record-store.ts';
-import { holdsAtLeast, type SeenVersion, seenIn } from '../../../store/records/seen-version.ts';
-import type { SeenCodec } from '../../../wire/seen-codec.ts';
+import type { RecordRef, RecordStore } from '../../../storage/record-store.ts';
+import { holdsAtLeast, type SeenVersion, seenIn } from '../../../storage/records/seen-version.ts';
 import type { SessionState } from '../../session-state.ts';
+import type { SeenCodec } from '../../wire/seen-codec.ts';
 import type { FieldAcks } from '../coordinator/field-acks.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import type { ReplicationContext } from '../keyspace/replication-context.ts';

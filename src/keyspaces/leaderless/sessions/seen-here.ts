@@ -1,5 +1,5 @@
-import type { Actors } from '../../../clock/actors.ts';
-import { isAtLeast, type SeenVersion, seenIn } from '../../../store/records/seen-version.ts';
+import type { Actors } from '../../../cluster/clocks/actors.ts';
+import { isAtLeast, type SeenVersion, seenIn } from '../../../storage/records/seen-version.ts';
 import { isSameDigest } from '../../crdt/field-buckets.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import type { ReplicationContext } from '../keyspace/replication-context.ts';

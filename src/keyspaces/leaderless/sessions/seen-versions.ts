@@ -1,6 +1,6 @@
-import type { ActorIndex } from '../../../clock/actors.ts';
-import { NO_STAMP, type Stamp } from '../../../clock/hybrid-clock.ts';
-import type { SeenFields, SeenVersion } from '../../../store/records/seen-version.ts';
+import type { ActorIndex } from '../../../cluster/clocks/actors.ts';
+import { NO_STAMP, type Stamp } from '../../../cluster/clocks/hybrid-clock.ts';
+import type { SeenFields, SeenVersion } from '../../../storage/records/seen-version.ts';
 
 /** Each entry has three numbers: its key, a timestamp, and a payload (actor and tombstone bit, or the expiry time). */
 const NUMBERS = 3;

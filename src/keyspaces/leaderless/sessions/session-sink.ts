@@ -1,6 +1,6 @@
 import type { KeyOperation } from '../../../commands/core/key-operation.ts';
-import { isFailure, type Outcome, type OutcomeSink } from '../../../store/operations/outcome.ts';
-import type { SeenVersion } from '../../../store/records/seen-version.ts';
+import { isFailure, type Outcome, type OutcomeSink } from '../../../storage/operations/outcome.ts';
+import type { SeenVersion } from '../../../storage/records/seen-version.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import type { LeaderlessSession } from './leaderless-session.ts';
 

@@ -1,5 +1,5 @@
-import type { Stamp } from '../../../clock/hybrid-clock.ts';
-import type { Clock } from '../../../ports/clock.ts';
+import type { Stamp } from '../../../cluster/clocks/hybrid-clock.ts';
+import type { Clock } from '../../../lib/ports/clock.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 
 interface Awaited {

@@ -1,10 +1,10 @@
-import type { Actors } from '../../../clock/actors.ts';
+import type { Actors } from '../../../cluster/clocks/actors.ts';
 import { readerOf } from '../../../lib/byte-reader.ts';
 import { ByteWriter } from '../../../lib/byte-writer.ts';
-import type { Disk } from '../../../ports/disk.ts';
-import { DiskTable } from '../../../store/disk-tables.ts';
-import type { ConflictStore, KeyedLosingVersion } from '../../../store/records/conflict-journal.ts';
-import { RecordCodec } from '../../../wire/record-codec.ts';
+import type { Disk } from '../../../lib/ports/disk.ts';
+import { DiskTable } from '../../../lib/ports/disk-tables.ts';
+import type { ConflictStore, KeyedLosingVersion } from '../../../storage/records/conflict-journal.ts';
+import { RecordCodec } from '../../wire/record-codec.ts';
 
 /**
  * The versions of one keyspace that lost against concurrent writes, on disk.

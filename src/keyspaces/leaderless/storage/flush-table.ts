@@ -1,9 +1,9 @@
-import type { Dot } from '../../../clock/version-vector.ts';
+import type { Dot } from '../../../cluster/clocks/vector-clock.ts';
 import { readerOf } from '../../../lib/byte-reader.ts';
 import { ByteWriter } from '../../../lib/byte-writer.ts';
-import type { Disk } from '../../../ports/disk.ts';
-import { DiskTable } from '../../../store/disk-tables.ts';
-import type { RecordCodec } from '../../../wire/record-codec.ts';
+import type { Disk } from '../../../lib/ports/disk.ts';
+import { DiskTable } from '../../../lib/ports/disk-tables.ts';
+import type { RecordCodec } from '../../wire/record-codec.ts';
 
 /**
  * Stores the last flush of a keyspace. It is written together with the removal of the records.

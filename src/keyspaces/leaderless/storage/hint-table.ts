@@ -1,9 +1,9 @@
 import { readerOf } from '../../../lib/byte-reader.ts';
 import { ByteWriter } from '../../../lib/byte-writer.ts';
-import type { Clock } from '../../../ports/clock.ts';
-import type { Disk } from '../../../ports/disk.ts';
-import type { NodeName } from '../../../ports/outbox.ts';
-import { DiskTable } from '../../../store/disk-tables.ts';
+import type { Clock } from '../../../lib/ports/clock.ts';
+import type { Disk } from '../../../lib/ports/disk.ts';
+import { DiskTable } from '../../../lib/ports/disk-tables.ts';
+import type { NodeName } from '../../../lib/ports/outbox.ts';
 import type { Hint } from '../hinted-handoff/hint-queue.ts';
 import type { HintJournal } from '../hinted-handoff/hints.ts';
 

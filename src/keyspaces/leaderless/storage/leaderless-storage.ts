@@ -1,10 +1,10 @@
-import type { Peer } from '../../../peers/peer.ts';
-import type { DiskFailure } from '../../../ports/disk.ts';
-import type { NodeName } from '../../../ports/outbox.ts';
-import { DiskTable } from '../../../store/disk-tables.ts';
-import { RecordCodec } from '../../../wire/record-codec.ts';
+import type { Peer } from '../../../cluster/peers/peer.ts';
+import type { DiskFailure } from '../../../lib/ports/disk.ts';
+import { DiskTable } from '../../../lib/ports/disk-tables.ts';
+import type { NodeName } from '../../../lib/ports/outbox.ts';
 import type { Completeness, EngineStorage, Recovered, StoragePorts } from '../../engine-storage.ts';
 import { RecordTable, type RecordTableNumber } from '../../record-table.ts';
+import { RecordCodec } from '../../wire/record-codec.ts';
 import type { OwnershipHandoff } from '../anti-entropy/ownership-handoff.ts';
 import type { Hints } from '../hinted-handoff/hints.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';

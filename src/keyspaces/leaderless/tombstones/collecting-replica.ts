@@ -1,7 +1,7 @@
-import { NO_STAMP, type Stamp } from '../../../clock/hybrid-clock.ts';
-import type { Peer } from '../../../peers/peer.ts';
-import { newestStampOf } from '../../../store/records/versions.ts';
-import { type Collected, CollectReply, type CollectRequest } from '../../../wire/tombstone-messages.ts';
+import { NO_STAMP, type Stamp } from '../../../cluster/clocks/hybrid-clock.ts';
+import type { Peer } from '../../../cluster/peers/peer.ts';
+import { newestStampOf } from '../../../storage/records/versions.ts';
+import { type Collected, CollectReply, type CollectRequest } from '../../wire/tombstone-messages.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import { isOfThisEpoch, type ReplicationContext } from '../keyspace/replication-context.ts';
 import type { DeliveryBarrier } from './delivery-barrier.ts';

@@ -1,8 +1,8 @@
-import type { Stamp } from '../../../clock/hybrid-clock.ts';
-import type { Peer } from '../../../peers/peer.ts';
-import { type PollPolicy, Polls } from '../../../peers/polls.ts';
-import { BarrierReply, BarrierRequest } from '../../../wire/tombstone-messages.ts';
+import type { Stamp } from '../../../cluster/clocks/hybrid-clock.ts';
+import type { Peer } from '../../../cluster/peers/peer.ts';
+import { type PollPolicy, Polls } from '../../../cluster/peers/polls.ts';
 import { firstOperationId } from '../../operation-id.ts';
+import { BarrierReply, BarrierRequest } from '../../wire/tombstone-messages.ts';
 import { isOfThisEpoch, type ReplicationContext } from '../keyspace/replication-context.ts';
 
 /** The records that this node may still send and that are not in its store. */

@@ -1,5 +1,5 @@
-import type { Stamp } from '../../../clock/hybrid-clock.ts';
-import type { CollectReply, CollectRequest, CollectStep, TombstoneEntry } from '../../../wire/tombstone-messages.ts';
+import type { Stamp } from '../../../cluster/clocks/hybrid-clock.ts';
+import type { CollectReply, CollectRequest, CollectStep, TombstoneEntry } from '../../wire/tombstone-messages.ts';
 
 /** Tombstones of slots with the same replicas, as they pass through the three steps of `tombstone-collector.ts`. */
 export class TombstoneBatch {

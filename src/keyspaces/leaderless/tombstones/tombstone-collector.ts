@@ -1,7 +1,7 @@
-import { maxRoundTripMs, type Peer } from '../../../peers/peer.ts';
-import { Polls } from '../../../peers/polls.ts';
-import { type CollectReply, CollectRequest } from '../../../wire/tombstone-messages.ts';
+import { maxRoundTripMs, type Peer } from '../../../cluster/peers/peer.ts';
+import { Polls } from '../../../cluster/peers/polls.ts';
 import { firstOperationId } from '../../operation-id.ts';
+import { type CollectReply, CollectRequest } from '../../wire/tombstone-messages.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import type { ReplicationContext } from '../keyspace/replication-context.ts';
 import type { CollectingReplica } from './collecting-replica.ts';

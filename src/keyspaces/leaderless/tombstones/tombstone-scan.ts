@@ -1,5 +1,5 @@
-import type { Peer } from '../../../peers/peer.ts';
-import type { TombstoneEntry } from '../../../wire/tombstone-messages.ts';
+import type { Peer } from '../../../cluster/peers/peer.ts';
+import type { TombstoneEntry } from '../../wire/tombstone-messages.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import { tombstonesFrom } from './tombstones.ts';
 

@@ -1,7 +1,7 @@
-import { NO_RECORD, type RecordRef, type RecordStore } from '../../../store/record-store.ts';
-import { DELETED } from '../../../store/records/record.ts';
-import { isSameVersion, storedVersionOf } from '../../../store/records/versions.ts';
-import type { TombstoneEntry } from '../../../wire/tombstone-messages.ts';
+import { NO_RECORD, type RecordRef, type RecordStore } from '../../../storage/record-store.ts';
+import { DELETED } from '../../../storage/records/record.ts';
+import { isSameVersion, storedVersionOf } from '../../../storage/records/versions.ts';
+import type { TombstoneEntry } from '../../wire/tombstone-messages.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 
 /** Some tombstones of one slot. */

@@ -1,10 +1,10 @@
-import type { Stamp } from '../../../clock/hybrid-clock.ts';
+import type { Stamp } from '../../../cluster/clocks/hybrid-clock.ts';
+import type { Peer } from '../../../cluster/peers/peer.ts';
 import { DeadlineQueue } from '../../../lib/deadline-queue.ts';
-import type { Peer } from '../../../peers/peer.ts';
-import { SLOT_COUNT } from '../../../redis/slots.ts';
-import { type OutcomeSink, WRITTEN } from '../../../store/operations/outcome.ts';
-import { Flushed, LatestStampReply, LatestStampRequest } from '../../../wire/flush-messages.ts';
+import { SLOT_COUNT } from '../../../protocol/redis/slots.ts';
+import { type OutcomeSink, WRITTEN } from '../../../storage/operations/outcome.ts';
 import { firstOperationId } from '../../operation-id.ts';
+import { Flushed, LatestStampReply, LatestStampRequest } from '../../wire/flush-messages.ts';
 import type { Hints } from '../hinted-handoff/hints.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import { isOfThisEpoch, type ReplicationContext } from '../keyspace/replication-context.ts';

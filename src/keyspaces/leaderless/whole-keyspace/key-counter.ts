@@ -1,9 +1,9 @@
+import type { Peer } from '../../../cluster/peers/peer.ts';
 import type { Unavailable } from '../../../commands/core/context.ts';
-import type { Peer } from '../../../peers/peer.ts';
-import { SLOT_COUNT, slotOf } from '../../../redis/slots.ts';
-import { type ScanPosition, scanPositionOf, slotAt } from '../../../store/operations/key-page.ts';
-import { CountedKeys, CountKeys, emptyCounts } from '../../../wire/key-messages.ts';
+import { SLOT_COUNT, slotOf } from '../../../protocol/redis/slots.ts';
+import { type ScanPosition, scanPositionOf, slotAt } from '../../../storage/operations/key-page.ts';
 import { keysInSlot } from '../../crdt/all-keys.ts';
+import { CountedKeys, CountKeys, emptyCounts } from '../../wire/key-messages.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import { isOfThisEpoch, type ReplicationContext } from '../keyspace/replication-context.ts';
 import type { KeyLister } from './key-lister.ts';

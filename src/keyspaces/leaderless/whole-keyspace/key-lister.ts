@@ -1,9 +1,9 @@
+import type { Peer } from '../../../cluster/peers/peer.ts';
 import type { Unavailable } from '../../../commands/core/context.ts';
-import type { Peer } from '../../../peers/peer.ts';
-import { SLOT_COUNT } from '../../../redis/slots.ts';
-import { END_OF_KEYS, type KeyPage, type ScanPosition, slotAt } from '../../../store/operations/key-page.ts';
-import { ListedKeys, ListKeys } from '../../../wire/key-messages.ts';
+import { SLOT_COUNT } from '../../../protocol/redis/slots.ts';
+import { END_OF_KEYS, type KeyPage, type ScanPosition, slotAt } from '../../../storage/operations/key-page.ts';
 import { pageOfKeys } from '../../crdt/all-keys.ts';
+import { ListedKeys, ListKeys } from '../../wire/key-messages.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import { isOfThisEpoch, type ReplicationContext } from '../keyspace/replication-context.ts';
 import { type FindKey, keepLiveKeys } from './live-keys.ts';

@@ -1,8 +1,8 @@
 import type { Unavailable } from '../../../commands/core/context.ts';
 import type { KeyOperation } from '../../../commands/core/key-operation.ts';
 import { forEachLimit } from '../../../lib/for-each-limit.ts';
-import { slotOf } from '../../../redis/slots.ts';
-import { hasType, type Outcome, type OutcomeSink } from '../../../store/operations/outcome.ts';
+import { slotOf } from '../../../protocol/redis/slots.ts';
+import { hasType, type Outcome, type OutcomeSink } from '../../../storage/operations/outcome.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 
 /** Runs an ordinary client read. */

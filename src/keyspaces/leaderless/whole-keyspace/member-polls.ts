@@ -1,6 +1,6 @@
+import type { Peer } from '../../../cluster/peers/peer.ts';
+import { Polls } from '../../../cluster/peers/polls.ts';
 import { isLocalLevel, type ReplicaCount } from '../../../lib/replica-count.ts';
-import type { Peer } from '../../../peers/peer.ts';
-import { Polls } from '../../../peers/polls.ts';
 import { firstOperationId } from '../../operation-id.ts';
 import type { ReplicationContext } from '../keyspace/replication-context.ts';
 

@@ -1,6 +1,6 @@
-import type { Peer } from '../../../peers/peer.ts';
-import { type ScanPosition, slotAt } from '../../../store/operations/key-page.ts';
-import type { ListedKeys } from '../../../wire/key-messages.ts';
+import type { Peer } from '../../../cluster/peers/peer.ts';
+import { type ScanPosition, slotAt } from '../../../storage/operations/key-page.ts';
+import type { ListedKeys } from '../../wire/key-messages.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 
 type List = Pick<ListedKeys, 'keys' | 'positions' | 'counts'>;

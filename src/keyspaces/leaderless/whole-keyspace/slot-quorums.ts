@@ -1,4 +1,4 @@
-import type { Peer } from '../../../peers/peer.ts';
+import type { Peer } from '../../../cluster/peers/peer.ts';
 import { NO_LOCAL_REPLICAS } from '../coordinator/replica-selection.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 

@@ -1,5 +1,5 @@
-import { slotOf } from '../../../redis/slots.ts';
-import { MINUS } from '../../../resp/ascii.ts';
+import { slotOf } from '../../../protocol/redis/slots.ts';
+import { MINUS } from '../../../protocol/resp/ascii.ts';
 import type { BlockedRequest, BlockingRequest } from '../../strong-request.ts';
 import { internalRequest } from '../requests/internal-request.ts';
 import { CROSS_SLOT } from '../shards/request-scope.ts';

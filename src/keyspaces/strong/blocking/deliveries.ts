@@ -1,7 +1,7 @@
-import { INTERNAL_INDEX } from '../../../data/databases.ts';
-import type { Clock } from '../../../ports/clock.ts';
-import { slotOf } from '../../../redis/slots.ts';
-import { MINUS } from '../../../resp/ascii.ts';
+import type { Clock } from '../../../lib/ports/clock.ts';
+import { slotOf } from '../../../protocol/redis/slots.ts';
+import { MINUS } from '../../../protocol/resp/ascii.ts';
+import { INTERNAL_INDEX } from '../../../types/dataset/databases.ts';
 import type { StrongRequest } from '../../strong-request.ts';
 import type { BatchRunner } from '../requests/command-queue.ts';
 import { internalRequest } from '../requests/internal-request.ts';

@@ -1,10 +1,10 @@
-import type { Hash } from '../../../commands/core/collections.ts';
-import type { DatasetKeys } from '../../../commands/core/dataset-keys.ts';
-import type { Databases } from '../../../data/databases.ts';
-import type { Dataset } from '../../../data/dataset.ts';
-import type { Executor } from '../../../data/executor.ts';
+import type { Executor } from '../../../commands/execution/executor.ts';
 import type { Steps } from '../../../lib/steps.ts';
-import { REDELIVERY_KEY } from '../../../redis/key-name.ts';
+import { REDELIVERY_KEY } from '../../../protocol/redis/key-limits.ts';
+import type { Hash } from '../../../types/collections/interfaces.ts';
+import type { Databases } from '../../../types/dataset/databases.ts';
+import type { Dataset } from '../../../types/dataset/dataset.ts';
+import type { DatasetKeys } from '../../../types/dataset/dataset-keys.ts';
 import type { StrongRequest } from '../../strong-request.ts';
 import { internalRequest } from '../requests/internal-request.ts';
 import {

@@ -1,8 +1,8 @@
 import type { Awaited } from '../../../commands/core/blocking.ts';
-import { CommandError } from '../../../commands/core/command-error.ts';
-import { isRedis72 } from '../../../commands/core/redis-version.ts';
-import { knownCommand } from '../../../data/command-lookup.ts';
-import type { Executor } from '../../../data/executor.ts';
+import { knownCommand } from '../../../commands/execution/command-lookup.ts';
+import type { Executor } from '../../../commands/execution/executor.ts';
+import { isRedis72 } from '../../../protocol/redis/redis-version.ts';
+import { CommandError } from '../../../protocol/resp/command-error.ts';
 
 /* Two internal commands. Each takes a whole blocking command as its arguments. */
 

@@ -1,6 +1,6 @@
-import { INTERNAL_INDEX } from '../../../data/databases.ts';
-import type { Clock } from '../../../ports/clock.ts';
-import { END_OF_KEYS, FIRST_POSITION } from '../../../store/operations/key-page.ts';
+import type { Clock } from '../../../lib/ports/clock.ts';
+import { END_OF_KEYS, FIRST_POSITION } from '../../../storage/operations/key-page.ts';
+import { INTERNAL_INDEX } from '../../../types/dataset/databases.ts';
 import type { StrongRequest } from '../../strong-request.ts';
 import type { Group } from '../group/group.ts';
 import { internalRequest } from '../requests/internal-request.ts';

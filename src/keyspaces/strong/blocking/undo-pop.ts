@@ -1,14 +1,14 @@
 import { isKeyword } from '../../../commands/core/arguments.ts';
-import { knownCommand } from '../../../data/command-lookup.ts';
-import type { Executor } from '../../../data/executor.ts';
-import type { LogVersion } from '../../../data/log-version.ts';
+import { knownCommand } from '../../../commands/execution/command-lookup.ts';
+import type { Executor } from '../../../commands/execution/executor.ts';
 import { MalformedMessageError, readerOf } from '../../../lib/byte-reader.ts';
 import { ByteWriter } from '../../../lib/byte-writer.ts';
 import { NO_BYTES } from '../../../lib/own-bytes.ts';
 import type { Steps } from '../../../lib/steps.ts';
-import { CR, DOLLAR, MINUS } from '../../../resp/ascii.ts';
-import { parseInteger } from '../../../resp/int64.ts';
-import { NEVER } from '../../../store/records/record.ts';
+import type { LogVersion } from '../../../protocol/redis/log-version.ts';
+import { CR, DOLLAR, MINUS } from '../../../protocol/resp/ascii.ts';
+import { parseInteger } from '../../../protocol/resp/int64.ts';
+import { NEVER } from '../../../storage/records/record.ts';
 import { awaitedBy } from './readiness.ts';
 
 /** The first log version with undo records, and with delivery records in several parts. */

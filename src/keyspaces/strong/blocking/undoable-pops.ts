@@ -1,13 +1,13 @@
-import type { OpenList } from '../../../data/collections/open-list.ts';
-import { type Databases, INTERNAL_INDEX } from '../../../data/databases.ts';
-import type { Dataset } from '../../../data/dataset.ts';
-import type { Executor } from '../../../data/executor.ts';
-import { LIMITS_VERSION } from '../../../data/log-version.ts';
+import type { Executor } from '../../../commands/execution/executor.ts';
 import { NO_BYTES } from '../../../lib/own-bytes.ts';
 import type { Steps } from '../../../lib/steps.ts';
-import { hashTagOf, slotOf } from '../../../redis/slots.ts';
-import { END_OF_KEYS, FIRST_POSITION } from '../../../store/operations/key-page.ts';
-import { NEVER } from '../../../store/records/record.ts';
+import { LIMITS_VERSION } from '../../../protocol/redis/log-version.ts';
+import { hashTagOf, slotOf } from '../../../protocol/redis/slots.ts';
+import { END_OF_KEYS, FIRST_POSITION } from '../../../storage/operations/key-page.ts';
+import { NEVER } from '../../../storage/records/record.ts';
+import type { OpenList } from '../../../types/collections/open-list.ts';
+import { type Databases, INTERNAL_INDEX } from '../../../types/dataset/databases.ts';
+import type { Dataset } from '../../../types/dataset/dataset.ts';
 import { keyOfPart, popAndRecord, pushBack, type RefusedPush, type RunCommand } from './undo-pop.ts';
 
 /*

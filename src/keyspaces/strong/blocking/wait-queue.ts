@@ -1,9 +1,9 @@
+import type { Peer } from '../../../cluster/peers/peer.ts';
 import type { Awaited } from '../../../commands/core/blocking.ts';
-import type { DatasetKeys } from '../../../commands/core/dataset-keys.ts';
-import type { ChangeListener } from '../../../data/changes.ts';
 import { getOrCreate } from '../../../lib/get-or-create.ts';
-import type { Peer } from '../../../peers/peer.ts';
-import type { Clock } from '../../../ports/clock.ts';
+import type { Clock } from '../../../lib/ports/clock.ts';
+import type { ChangeListener } from '../../../types/dataset/changes.ts';
+import type { DatasetKeys } from '../../../types/dataset/dataset-keys.ts';
 import { awaitedBy } from './readiness.ts';
 
 /** A blocked client, as its node reports it to the leader. */

@@ -1,4 +1,4 @@
-import type { NodeName } from '../../../ports/outbox.ts';
+import type { NodeName } from '../../../lib/ports/outbox.ts';
 import type { NodeHost } from '../../engine-host.ts';
 import type { GroupView } from '../group/group-view.ts';
 import type { StrongMessage } from '../messages.ts';

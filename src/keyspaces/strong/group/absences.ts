@@ -1,5 +1,5 @@
-import type { NodeName } from '../../../ports/outbox.ts';
-import type { ProcessFacts } from '../../../raft-host/group-members.ts';
+import type { ProcessFacts } from '../../../cluster/membership/group-members.ts';
+import type { NodeName } from '../../../lib/ports/outbox.ts';
 
 /** The default of `replace-voter-after`. It outlasts the restart of a machine. */
 export const REPLACE_VOTER_AFTER_MS = 300_000;

@@ -1,11 +1,11 @@
-import { isOnScripts } from '../../../data/command-lookup.ts';
+import { isOnScripts } from '../../../commands/execution/command-lookup.ts';
 import type { Entry } from '../../../raft/entry.ts';
-import type { Results } from '../../../raft-host/raft-member.ts';
+import type { Results } from '../../../raft/host/raft-member.ts';
 import type { ScriptRun } from '../../../scripting/scripts/execution.ts';
 import type { Request } from '../../strong-request.ts';
 import { type GrantPoint, GrantReader, STEPS_PER_GRANT } from '../long-scripts/grants.ts';
 import { type Batch, type BatchResult, decodeBatch } from '../requests/batch.ts';
-import type { StateMachine } from '../state-machine.ts';
+import type { StateMachine } from '../state-machine/state-machine.ts';
 
 /** An exception while applying an entry. */
 export interface EntryFailure {

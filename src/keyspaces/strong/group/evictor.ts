@@ -1,9 +1,9 @@
-import { type Dataset, KEY_BYTES } from '../../../data/dataset.ts';
-import type { Peer } from '../../../peers/peer.ts';
-import { isVolatile } from '../../../redis/eviction-policy.ts';
-import { CHECKPOINT_KEY, REDELIVERY_KEY, RESTORE_PREFIX } from '../../../redis/key-name.ts';
-import type { RecordStore } from '../../../store/record-store.ts';
-import { NEVER } from '../../../store/records/record.ts';
+import type { Peer } from '../../../cluster/peers/peer.ts';
+import { isVolatile } from '../../../protocol/redis/eviction-policy.ts';
+import { CHECKPOINT_KEY, REDELIVERY_KEY, RESTORE_PREFIX } from '../../../protocol/redis/key-limits.ts';
+import type { RecordStore } from '../../../storage/record-store.ts';
+import { NEVER } from '../../../storage/records/record.ts';
+import { type Dataset, KEY_BYTES } from '../../../types/dataset/dataset.ts';
 import type { NodeHost } from '../../engine-host.ts';
 import { ClockHand, type LapEnd, type VictimSource } from '../../eviction/clock-hand.ts';
 import { type HitCounters, VICTIMS_PER_STEP } from '../../eviction/eviction.ts';

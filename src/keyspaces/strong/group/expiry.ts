@@ -1,6 +1,6 @@
-import type { Dataset } from '../../../data/dataset.ts';
 import type { Steps } from '../../../lib/steps.ts';
 import { sum } from '../../../lib/sum.ts';
+import type { Dataset } from '../../../types/dataset/dataset.ts';
 import type { StrongRequest } from '../../strong-request.ts';
 import { internalRequest, REMOVE_EXPIRED, REMOVE_EXPIRED_FIELDS } from '../requests/internal-request.ts';
 import type { Group } from './group.ts';

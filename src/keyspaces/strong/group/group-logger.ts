@@ -1,5 +1,5 @@
 import { nodeOfActor } from '../../../lib/identifier.ts';
-import type { Log } from '../../../ports/log.ts';
+import type { Log } from '../../../lib/ports/log.ts';
 import type { Group } from './group.ts';
 
 const LOST_ENTRIES =

@@ -1,10 +1,10 @@
+import { processOf } from '../../../cluster/membership/group-members.ts';
+import type { Topology } from '../../../cluster/membership/topology.ts';
+import type { Peer } from '../../../cluster/peers/peer.ts';
 import type { ServerGroup } from '../../../commands/server-ports/replication.ts';
 import { nodeOfActor } from '../../../lib/identifier.ts';
-import type { Peer } from '../../../peers/peer.ts';
-import type { NodeName } from '../../../ports/outbox.ts';
+import type { NodeName } from '../../../lib/ports/outbox.ts';
 import type { MemberId } from '../../../raft/configuration.ts';
-import { processOf } from '../../../raft-host/group-members.ts';
-import type { Topology } from '../../../topology/topology.ts';
 import type { EngineHost } from '../../engine-host.ts';
 import type { KeyspacePolicy } from '../../policy.ts';
 import type { IdleGroup, Poll } from '../messages.ts';

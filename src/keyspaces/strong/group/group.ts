@@ -1,24 +1,24 @@
-import type { LogTime } from '../../../data/execution-context.ts';
-import type { LogVersion } from '../../../data/log-version.ts';
 import { assert } from '../../../lib/assert.ts';
 import { COPIED_PER_SLICE } from '../../../lib/concat-in-slices.ts';
-import type { Clock } from '../../../ports/clock.ts';
-import type { NodeName } from '../../../ports/outbox.ts';
+import type { Clock } from '../../../lib/ports/clock.ts';
+import type { NodeName } from '../../../lib/ports/outbox.ts';
+import type { LogVersion } from '../../../protocol/redis/log-version.ts';
 import { Configuration, type MemberId } from '../../../raft/configuration.ts';
 import type { Entry } from '../../../raft/entry.ts';
-import { Lease } from '../../../raft/lease.ts';
-import type { Message } from '../../../raft/messages.ts';
-import type { RaftLimits, RaftPorts } from '../../../raft/options.ts';
-import { bootstrapSnapshot, type SnapshotChunk } from '../../../raft/snapshot.ts';
-import type { GroupSnapshot, StoredGroup } from '../../../raft-host/group-log.ts';
+import type { GroupSnapshot, StoredGroup } from '../../../raft/host/group-log.ts';
 import {
   type Compaction,
   type MemberPorts,
   RaftMember,
   type RaftView,
   type Results,
-} from '../../../raft-host/raft-member.ts';
-import { SpilledLog } from '../../../raft-host/spilled-log.ts';
+} from '../../../raft/host/raft-member.ts';
+import { SpilledLog } from '../../../raft/host/spilled-log.ts';
+import { Lease } from '../../../raft/lease.ts';
+import type { Message } from '../../../raft/messages.ts';
+import type { RaftLimits, RaftPorts } from '../../../raft/options.ts';
+import { bootstrapSnapshot, type SnapshotChunk } from '../../../raft/snapshot.ts';
+import type { LogTime } from '../../../types/dataset/execution-context.ts';
 import { bytesOf, type Request } from '../../strong-request.ts';
 import { type ScriptStatus, statusOf } from '../long-scripts/script-status.ts';
 import type { MemberStatus } from '../messages.ts';
@@ -30,8 +30,8 @@ import {
   encodeLargeBatch,
   withHeader,
 } from '../requests/batch.ts';
-import { StateDigests } from '../state-digests.ts';
-import type { StateMachine } from '../state-machine.ts';
+import { StateDigests } from '../state-machine/state-digests.ts';
+import type { StateMachine } from '../state-machine/state-machine.ts';
 import type { ReplicaDisk, RestoredReplica } from '../storage/replica-disk.ts';
 import { Applier, type EntryFailure, type RunningScript, type ScriptEvents } from './applier.ts';
 import { EntryGaps } from './entry-gaps.ts';

@@ -1,9 +1,9 @@
 import { assert } from '../../../lib/assert.ts';
 import { Configuration, type MemberId } from '../../../raft/configuration.ts';
 import type { Entry } from '../../../raft/entry.ts';
+import type { GroupSnapshot } from '../../../raft/host/group-log.ts';
+import type { RaftMember, RaftView } from '../../../raft/host/raft-member.ts';
 import { BOOTSTRAP_TERM } from '../../../raft/snapshot.ts';
-import type { GroupSnapshot } from '../../../raft-host/group-log.ts';
-import type { RaftMember, RaftView } from '../../../raft-host/raft-member.ts';
 import type { GroupStatus } from '../messages.ts';
 import type { BatchResult } from '../requests/batch.ts';
 import type { Applier } from './applier.ts';

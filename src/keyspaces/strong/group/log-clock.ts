@@ -1,5 +1,5 @@
-import type { LogTime } from '../../../data/execution-context.ts';
-import type { Clock } from '../../../ports/clock.ts';
+import type { Clock } from '../../../lib/ports/clock.ts';
+import type { LogTime } from '../../../types/dataset/execution-context.ts';
 
 /** The tolerated difference between two clocks. It also covers the delay until a follower learns the leader's time. */
 export const TOLERANCE_MS = 50;

@@ -1,6 +1,6 @@
+import type { GroupSnapshot } from '../../../raft/host/group-log.ts';
+import type { Compaction, RaftMember, RaftView } from '../../../raft/host/raft-member.ts';
 import type { SnapshotMeta } from '../../../raft/snapshot.ts';
-import type { GroupSnapshot } from '../../../raft-host/group-log.ts';
-import type { Compaction, RaftMember, RaftView } from '../../../raft-host/raft-member.ts';
 import type { MemberStatus } from '../messages.ts';
 import type { BatchResult } from '../requests/batch.ts';
 import { isCompactionDue, type LogLimits } from './log-limits.ts';

@@ -1,5 +1,5 @@
 import type { Reservation, WorkingMemory } from '../../../lib/working-memory.ts';
-import type { RaftView } from '../../../raft-host/raft-member.ts';
+import type { RaftView } from '../../../raft/host/raft-member.ts';
 
 export interface LogLimits {
   /**

@@ -1,5 +1,5 @@
-import type { RaftView } from '../../../raft-host/raft-member.ts';
-import type { SpilledLog } from '../../../raft-host/spilled-log.ts';
+import type { RaftView } from '../../../raft/host/raft-member.ts';
+import type { SpilledLog } from '../../../raft/host/spilled-log.ts';
 import { type LogLimits, maxLogBytes } from './log-limits.ts';
 import type { MemberKeys } from './member-keys.ts';
 

@@ -1,5 +1,5 @@
+import type { NodeName } from '../../../lib/ports/outbox.ts';
 import { NO_WORKING_LIMITS, type WorkingLimits, type WorkingMemory } from '../../../lib/working-memory.ts';
-import type { NodeName } from '../../../ports/outbox.ts';
 
 export interface LimitPorts {
   /** The nodes in the group, including learners. */

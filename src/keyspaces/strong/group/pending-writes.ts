@@ -1,9 +1,9 @@
-import { knownCommand } from '../../../data/command-lookup.ts';
-import type { LogTime } from '../../../data/execution-context.ts';
+import { knownCommand } from '../../../commands/execution/command-lookup.ts';
 import { runAllSteps } from '../../../lib/steps.ts';
+import { slotOf } from '../../../protocol/redis/slots.ts';
 import type { Entry } from '../../../raft/entry.ts';
-import type { RaftView } from '../../../raft-host/raft-member.ts';
-import { slotOf } from '../../../redis/slots.ts';
+import type { RaftView } from '../../../raft/host/raft-member.ts';
+import type { LogTime } from '../../../types/dataset/execution-context.ts';
 import type { Request } from '../../strong-request.ts';
 import { decodeBatch } from '../requests/batch.ts';
 

@@ -1,7 +1,7 @@
 import { nodeOfActor } from '../../../lib/identifier.ts';
-import type { NodeName } from '../../../ports/outbox.ts';
+import type { NodeName } from '../../../lib/ports/outbox.ts';
 import type { Configuration, ConfigurationChange, MemberId } from '../../../raft/configuration.ts';
-import type { VoterPool } from '../../../raft-host/voters.ts';
+import type { VoterPool } from '../../../raft/host/voters.ts';
 
 /**
  * The next configuration change towards the voters that the shard map names; undefined if none is possible now. No other

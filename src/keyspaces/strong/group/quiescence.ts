@@ -1,4 +1,4 @@
-import type { Peer } from '../../../peers/peer.ts';
+import type { Peer } from '../../../cluster/peers/peer.ts';
 import type { IdleGroup, StrongMessage } from '../messages.ts';
 import type { Group } from './group.ts';
 import type { GroupView } from './group-view.ts';

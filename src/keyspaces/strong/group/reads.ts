@@ -1,14 +1,14 @@
-import { type LogVersion, OLDEST_PROPOSED_VERSION } from '../../../data/log-version.ts';
 import { NO_BYTES } from '../../../lib/own-bytes.ts';
 import { runInSlices } from '../../../lib/steps.ts';
 import type { WorkingLimits } from '../../../lib/working-memory.ts';
-import type { RaftMember } from '../../../raft-host/raft-member.ts';
+import { type LogVersion, OLDEST_PROPOSED_VERSION } from '../../../protocol/redis/log-version.ts';
+import type { RaftMember } from '../../../raft/host/raft-member.ts';
 import { isRun, type Request } from '../../strong-request.ts';
 import type { BatchDone, BatchResult } from '../requests/batch.ts';
 import { NEEDS_LEADER } from '../requests/command-queue.ts';
 import { errorReply } from '../requests/internal-request.ts';
 import { countReplied } from '../requests/run-reply.ts';
-import type { StateMachine } from '../state-machine.ts';
+import type { StateMachine } from '../state-machine/state-machine.ts';
 import type { Applier } from './applier.ts';
 import type { LogClock } from './log-clock.ts';
 import { PendingWrites } from './pending-writes.ts';

@@ -1,4 +1,4 @@
-import { memoryErrorOf, SMALL_REQUEST_BYTES } from '../../../resp/request-cost.ts';
+import { memoryErrorOf, SMALL_REQUEST_BYTES } from '../../../protocol/resp/request-cost.ts';
 import { argumentsIn, type Request, type StrongRequest } from '../../strong-request.ts';
 import type { MemberLimits } from './member-limits.ts';
 

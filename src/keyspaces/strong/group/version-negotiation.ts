@@ -1,7 +1,8 @@
 import { isKeyword, keywordIn } from '../../../commands/core/arguments.ts';
+import { knownCommand, TABLE } from '../../../commands/execution/command-lookup.ts';
 import { MODULES_VERSION } from '../../../commands/modules/module-type.ts';
 import { isModuleCategory } from '../../../commands/server/command-details.ts';
-import { knownCommand, TABLE } from '../../../data/command-lookup.ts';
+import type { BusFeature, NodeName } from '../../../lib/ports/outbox.ts';
 import {
   commonVersion,
   FIRST_VERSION,
@@ -11,8 +12,7 @@ import {
   MASTERS_VERSION,
   NEWEST_VERSION,
   OLDEST_PROPOSED_VERSION,
-} from '../../../data/log-version.ts';
-import type { BusFeature, NodeName } from '../../../ports/outbox.ts';
+} from '../../../protocol/redis/log-version.ts';
 import type { Entry } from '../../../raft/entry.ts';
 import { SHARD_OPERATIONS } from '../../../search/shard-operations.ts';
 import type { Request } from '../../strong-request.ts';

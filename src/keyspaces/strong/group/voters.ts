@@ -1,10 +1,10 @@
+import { GroupMembers, stayingMembers } from '../../../cluster/membership/group-members.ts';
+import { allMembers, type Topology } from '../../../cluster/membership/topology.ts';
 import { nodeOfActor } from '../../../lib/identifier.ts';
+import type { NodeName } from '../../../lib/ports/outbox.ts';
 import { regionOf, regionsOf } from '../../../lib/region.ts';
-import type { NodeName } from '../../../ports/outbox.ts';
 import type { ConfigurationChange, MemberId } from '../../../raft/configuration.ts';
-import { GroupMembers, stayingMembers } from '../../../raft-host/group-members.ts';
-import { nextStep, type VoterCandidate, type VoterPool, votersWanted } from '../../../raft-host/voters.ts';
-import { allMembers, type Topology } from '../../../topology/topology.ts';
+import { nextStep, type VoterCandidate, type VoterPool, votersWanted } from '../../../raft/host/voters.ts';
 import type { EngineHost } from '../../engine-host.ts';
 import type { KeyspacePolicy } from '../../policy.ts';
 import type { GroupStatus, MemberStatus, Poll, Report, StrongMessage } from '../messages.ts';

@@ -1,6 +1,6 @@
+import { knownCommand } from '../../../commands/execution/command-lookup.ts';
 import { busyError, type KillDone, type KillTarget, NOT_BUSY } from '../../../commands/server-ports/scripts.ts';
-import { knownCommand } from '../../../data/command-lookup.ts';
-import { ReplyWriter } from '../../../resp/reply-writer.ts';
+import { ReplyWriter } from '../../../protocol/resp/reply-writer.ts';
 import { writeFunctionStats } from '../../../scripting/functions/function-stats.ts';
 import type { Request } from '../../strong-request.ts';
 import { errorReply } from '../requests/internal-request.ts';

@@ -2,7 +2,7 @@ import { z } from 'zod';
 import { SCRIPT_KINDS } from '../../../commands/server-ports/scripts.ts';
 import { list, natural, type Parsed } from '../../../lib/message-schemas.ts';
 import type { RunningScript } from '../group/applier.ts';
-import type { StateMachine } from '../state-machine.ts';
+import type { StateMachine } from '../state-machine/state-machine.ts';
 
 /** Every poll carries the command, so it is truncated to this many arguments of this length. */
 const MAX_ARGUMENTS = 32;

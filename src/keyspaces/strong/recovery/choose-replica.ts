@@ -1,4 +1,4 @@
-import type { NodeName } from '../../../ports/outbox.ts';
+import type { NodeName } from '../../../lib/ports/outbox.ts';
 import type { ReplicaReport } from './recovery-messages.ts';
 
 /** What the members of the cluster have of one Raft group. */

@@ -1,8 +1,8 @@
+import { allMembers, lostMembers } from '../../../cluster/membership/topology.ts';
+import type { Peer } from '../../../cluster/peers/peer.ts';
+import { Polls } from '../../../cluster/peers/polls.ts';
 import { fnv1a } from '../../../lib/fnv1a.ts';
-import type { Peer } from '../../../peers/peer.ts';
-import { Polls } from '../../../peers/polls.ts';
-import type { NodeName } from '../../../ports/outbox.ts';
-import { allMembers, lostMembers } from '../../../topology/topology.ts';
+import type { NodeName } from '../../../lib/ports/outbox.ts';
 import type { EngineHost } from '../../engine-host.ts';
 import { FIRST_GENERATION } from '../group/generation.ts';
 import type { Group } from '../group/group.ts';

@@ -1,6 +1,6 @@
-import { isOnScripts } from '../../../data/command-lookup.ts';
+import { isOnScripts } from '../../../commands/execution/command-lookup.ts';
 import { DEFAULT_SCRIPT_STEPS } from '../../../scripting/scripts/execution.ts';
-import { OUT_OF_MEMORY, outOfMemoryOn } from '../../../store/operations/outcome.ts';
+import { OUT_OF_MEMORY, outOfMemoryOn } from '../../../storage/operations/outcome.ts';
 import { bytesOf, isRun, type StrongRequest } from '../../strong-request.ts';
 import { sizeErrorOf } from '../group/request-size.ts';
 import { fitsVersion } from '../group/version-negotiation.ts';

@@ -1,19 +1,19 @@
-import { knownCommand } from '../../../data/command-lookup.ts';
-import type { LogTime } from '../../../data/execution-context.ts';
-import {
-  FIRST_VERSION,
-  higherVersion,
-  knownVersion,
-  type LogVersion,
-  WORKING_LIMITS_VERSION,
-} from '../../../data/log-version.ts';
+import { knownCommand } from '../../../commands/execution/command-lookup.ts';
 import { ByteReader } from '../../../lib/byte-reader.ts';
 import { ByteWriter } from '../../../lib/byte-writer.ts';
 import { concatInSlices } from '../../../lib/concat-in-slices.ts';
 import { GatherWriter } from '../../../lib/gather-writer.ts';
 import { runAllSteps, type Steps } from '../../../lib/steps.ts';
 import { NO_WORKING_LIMITS, type WorkingLimits } from '../../../lib/working-memory.ts';
-import type { Outcome } from '../../../raft-host/raft-member.ts';
+import {
+  FIRST_VERSION,
+  higherVersion,
+  knownVersion,
+  type LogVersion,
+  WORKING_LIMITS_VERSION,
+} from '../../../protocol/redis/log-version.ts';
+import type { Outcome } from '../../../raft/host/raft-member.ts';
+import type { LogTime } from '../../../types/dataset/execution-context.ts';
 import type { Caller, Request, WatchedKey } from '../../strong-request.ts';
 import { readDbIndex, writeDbIndex } from '../placements.ts';
 

@@ -3,10 +3,10 @@ import type { Permissions } from '../../../commands/acl/permissions.ts';
 import { UserRules } from '../../../commands/acl/user-rules.ts';
 import type { AclLogEvent } from '../../../commands/acl/users.ts';
 import { CommandRenames } from '../../../commands/core/command-renames.ts';
-import { isRedis72 } from '../../../commands/core/redis-version.ts';
 import type { RegisteredCommand } from '../../../commands/core/registered-command.ts';
-import { TABLE } from '../../../data/command-lookup.ts';
-import { DATABASES_VERSION } from '../../../data/log-version.ts';
+import { TABLE } from '../../../commands/execution/command-lookup.ts';
+import { DATABASES_VERSION } from '../../../protocol/redis/log-version.ts';
+import { isRedis72 } from '../../../protocol/redis/redis-version.ts';
 import type { Caller } from '../../strong-request.ts';
 
 /** Parsing ACL rules takes far longer than most commands, so this many results are cached. */

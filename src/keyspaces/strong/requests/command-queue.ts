@@ -1,4 +1,4 @@
-import type { Clock } from '../../../ports/clock.ts';
+import type { Clock } from '../../../lib/ports/clock.ts';
 import type { StrongRequest } from '../../strong-request.ts';
 import type { BatchDone } from './batch.ts';
 import { Channel, type Queued } from './channel.ts';

@@ -1,4 +1,4 @@
-import { INTERNAL_INDEX } from '../../../data/databases.ts';
+import { INTERNAL_INDEX } from '../../../types/dataset/databases.ts';
 import type { Selection, StrongRequest } from '../../strong-request.ts';
 
 /** A request that the keyspace issues itself. `complete` gets the reply in RESP2. */

@@ -1,9 +1,9 @@
 import type { Unavailable } from '../../../commands/core/context.ts';
-import type { Dataset } from '../../../data/dataset.ts';
 import { readerOf } from '../../../lib/byte-reader.ts';
 import { ByteWriter } from '../../../lib/byte-writer.ts';
-import { LF, MINUS } from '../../../resp/ascii.ts';
-import { type KeyPage, type ScanPosition, scanPositionOf, slotAt } from '../../../store/operations/key-page.ts';
+import { LF, MINUS } from '../../../protocol/resp/ascii.ts';
+import { type KeyPage, type ScanPosition, scanPositionOf, slotAt } from '../../../storage/operations/key-page.ts';
+import type { Dataset } from '../../../types/dataset/dataset.ts';
 import { ALL_SLOTS, type ShardMap, splitByServer } from '../shards/shard-map.ts';
 
 /*

@@ -1,4 +1,4 @@
-import type { Peer } from '../../../peers/peer.ts';
+import type { Peer } from '../../../cluster/peers/peer.ts';
 import { extraMs, type Request } from '../../strong-request.ts';
 import type { BatchDone, BatchOutcome } from './batch.ts';
 import type { ShardContext } from './shard-context.ts';

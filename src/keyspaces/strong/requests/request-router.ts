@@ -1,6 +1,6 @@
-import { RUNS_VERSION } from '../../../data/log-version.ts';
+import type { Peer } from '../../../cluster/peers/peer.ts';
 import { nodeOfActor } from '../../../lib/identifier.ts';
-import type { Peer } from '../../../peers/peer.ts';
+import { RUNS_VERSION } from '../../../protocol/redis/log-version.ts';
 import type { Message } from '../../../raft/messages.ts';
 import { bytesOf, type Request } from '../../strong-request.ts';
 import type { Group } from '../group/group.ts';

@@ -1,4 +1,4 @@
-import type { ReplyWriter } from '../../../resp/reply-writer.ts';
+import type { ReplyWriter } from '../../../protocol/resp/reply-writer.ts';
 import { isRun, lengthOf, type Request } from '../../strong-request.ts';
 
 /*

@@ -1,4 +1,4 @@
-import type { Peer } from '../../../peers/peer.ts';
+import type { Peer } from '../../../cluster/peers/peer.ts';
 import type { EngineHost } from '../../engine-host.ts';
 import type { KeyspacePolicy } from '../../policy.ts';
 import type { Evictor } from '../group/evictor.ts';

@@ -1,9 +1,9 @@
-import { CommandError } from '../../../commands/core/command-error.ts';
 import { COPIED_PER_SLICE, concatInSlices } from '../../../lib/concat-in-slices.ts';
 import { Fifo } from '../../../lib/fifo.ts';
-import { MINUS } from '../../../resp/ascii.ts';
-import { BlockPool } from '../../../resp/block-pool.ts';
-import { ReplyWriter } from '../../../resp/reply-writer.ts';
+import { MINUS } from '../../../protocol/resp/ascii.ts';
+import { BlockPool } from '../../../protocol/resp/block-pool.ts';
+import { CommandError } from '../../../protocol/resp/command-error.ts';
+import { ReplyWriter } from '../../../protocol/resp/reply-writer.ts';
 import { Cursors } from '../../../search/aggregate/cursors.ts';
 import { decodeArguments, encodeArguments } from '../../../search/arguments.ts';
 import { Coordinator, type Waiting } from '../../../search/coordinator.ts';

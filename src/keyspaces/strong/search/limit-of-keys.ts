@@ -1,4 +1,4 @@
-import type { Databases } from '../../../data/databases.ts';
+import type { Databases } from '../../../types/dataset/databases.ts';
 
 /** Added to the size of the keys, so that the fixed cost of an index does not pass for the cost of its first keys. */
 const DAMPING_SHARE = 1 / 64;

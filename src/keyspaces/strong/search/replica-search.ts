@@ -1,13 +1,11 @@
 import { READ, READ_WRITE } from '../../../commands/acl/patterns.ts';
-import { CommandError } from '../../../commands/core/command-error.ts';
 import { writeData } from '../../../commands/core/reply-map.ts';
-import type { Databases } from '../../../data/databases.ts';
-import type { Dataset } from '../../../data/dataset.ts';
-import type { Executor } from '../../../data/executor.ts';
+import type { Executor } from '../../../commands/execution/executor.ts';
 import { SeededRandom } from '../../../lib/seeded-random.ts';
 import type { Steps } from '../../../lib/steps.ts';
 import type { WorkingMemory } from '../../../lib/working-memory.ts';
-import type { SlotRange } from '../../../redis/slots.ts';
+import type { SlotRange } from '../../../protocol/redis/slots.ts';
+import { CommandError } from '../../../protocol/resp/command-error.ts';
 import { decodeArguments, encodeArguments } from '../../../search/arguments.ts';
 import { Coordinator } from '../../../search/coordinator.ts';
 import { DocumentReader } from '../../../search/documents/document-reader.ts';
@@ -16,7 +14,6 @@ import { IndexSet } from '../../../search/index/index-set.ts';
 import type { IndexPorts } from '../../../search/index/live-index.ts';
 import { MemoryAccount } from '../../../search/memory-account.ts';
 import { LOOKUP_NS, MAX_SLICE_MS, Pace, STEPS_PER_SLICE } from '../../../search/pace.ts';
-import { readIndex } from '../../../search/read-index.ts';
 import { changeCatalog, findDefinition, replayChange, unknownIndex } from '../../../search/schema/catalog.ts';
 import { Schema } from '../../../search/schema/schema.ts';
 import {
@@ -26,11 +23,14 @@ import {
   RESOLVE_INDEX,
   type ShardOperation,
 } from '../../../search/shard-operations.ts';
+import { readIndex } from '../../../search/shard-query.ts';
+import type { Databases } from '../../../types/dataset/databases.ts';
+import type { Dataset } from '../../../types/dataset/dataset.ts';
 import type { CallerPermissions } from '../requests/caller-permissions.ts';
 import { ALL_SLOTS, isSharded, ROOT_SHARD } from '../shards/shard-map.ts';
 import type { ShardState } from '../shards/shard-state.ts';
 import { keysIn } from '../shards/slot-keys.ts';
-import type { SideEffects } from '../side-effects.ts';
+import type { SideEffects } from '../state-machine/side-effects.ts';
 
 export interface ReplicaSearchPorts extends Omit<IndexPorts, 'isPartial'> {
   readonly workingMemory: WorkingMemory;

@@ -1,7 +1,7 @@
+import { stayingMembers } from '../../../cluster/membership/group-members.ts';
+import type { NodeName } from '../../../lib/ports/outbox.ts';
 import { regionOf } from '../../../lib/region.ts';
-import type { NodeName } from '../../../ports/outbox.ts';
-import { stayingMembers } from '../../../raft-host/group-members.ts';
-import { type RegionQuotas, regionQuotas } from '../../../raft-host/region-quotas.ts';
+import { type RegionQuotas, regionQuotas } from '../../../raft/host/region-quotas.ts';
 import type { EngineHost } from '../../engine-host.ts';
 import { evictionPolicyOf, type KeyspacePolicy } from '../../policy.ts';
 import { replicasWanted } from '../group/voters.ts';

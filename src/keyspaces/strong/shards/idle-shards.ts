@@ -1,4 +1,4 @@
-import type { Peer } from '../../../peers/peer.ts';
+import type { Peer } from '../../../cluster/peers/peer.ts';
 import type { EngineHost } from '../../engine-host.ts';
 import { TICK_MS } from '../group/group.ts';
 import { encodeStrong, type IdleShard } from '../messages.ts';

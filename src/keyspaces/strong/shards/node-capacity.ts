@@ -1,5 +1,5 @@
+import type { Peer } from '../../../cluster/peers/peer.ts';
 import { sum } from '../../../lib/sum.ts';
-import type { Peer } from '../../../peers/peer.ts';
 import { evictionPolicyOf, type KeyspacePolicy } from '../../policy.ts';
 import type { KeyspaceMemory } from '../group/evictor.ts';
 import { replicasWanted } from '../group/voters.ts';

@@ -1,5 +1,5 @@
 import { getOrCreate } from '../../../lib/get-or-create.ts';
-import { MINUS } from '../../../resp/ascii.ts';
+import { MINUS } from '../../../protocol/resp/ascii.ts';
 import type { NodeHost } from '../../engine-host.ts';
 import { isRun, lengthOf, type RequestSource, type StrongRequest } from '../../strong-request.ts';
 import { Channel, type ChannelOwner, type OrderedRequest } from '../requests/channel.ts';

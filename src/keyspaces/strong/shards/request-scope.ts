@@ -1,10 +1,10 @@
 import type { RegisteredCommand } from '../../../commands/core/registered-command.ts';
+import { commandsOf, knownCommand } from '../../../commands/execution/command-lookup.ts';
 import { keyPatternsOf } from '../../../commands/keys/sort-options.ts';
-import { commandsOf, knownCommand } from '../../../data/command-lookup.ts';
-import { MAX_KEY_BYTES, RESTORE_PREFIX } from '../../../redis/key-name.ts';
-import { slotOf } from '../../../redis/slots.ts';
+import { MAX_KEY_BYTES, RESTORE_PREFIX } from '../../../protocol/redis/key-limits.ts';
+import { slotOf } from '../../../protocol/redis/slots.ts';
 import { DEFINE_INDEX, DELETE_DOCUMENTS, READ_INDEX } from '../../../search/shard-operations.ts';
-import { slotAt } from '../../../store/operations/key-page.ts';
+import { slotAt } from '../../../storage/operations/key-page.ts';
 import { isRun, type Request } from '../../strong-request.ts';
 import { HAS_ELEMENTS, RESOLVE } from '../blocking/readiness.ts';
 import { UNDO_POP, UNDOABLE_POP } from '../blocking/undoable-pops.ts';

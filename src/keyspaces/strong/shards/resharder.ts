@@ -1,9 +1,9 @@
-import type { Dataset } from '../../../data/dataset.ts';
-import { NEWEST_VERSION } from '../../../data/log-version.ts';
-import { maxRoundTripMs } from '../../../peers/peer.ts';
-import { CHECKPOINT_KEY } from '../../../redis/key-name.ts';
-import { slotOf } from '../../../redis/slots.ts';
-import { NO_RECORD } from '../../../store/record-store.ts';
+import { maxRoundTripMs } from '../../../cluster/peers/peer.ts';
+import { CHECKPOINT_KEY } from '../../../protocol/redis/key-limits.ts';
+import { NEWEST_VERSION } from '../../../protocol/redis/log-version.ts';
+import { slotOf } from '../../../protocol/redis/slots.ts';
+import { NO_RECORD } from '../../../storage/record-store.ts';
+import type { Dataset } from '../../../types/dataset/dataset.ts';
 import type { EngineHost } from '../../engine-host.ts';
 import type { KeyspacePolicy } from '../../policy.ts';
 import { stringsIn } from '../blocking/undo-pop.ts';

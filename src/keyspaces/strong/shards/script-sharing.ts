@@ -1,6 +1,6 @@
-import { knownCommand } from '../../../data/command-lookup.ts';
+import { knownCommand } from '../../../commands/execution/command-lookup.ts';
+import type { Clock } from '../../../lib/ports/clock.ts';
 import { sha1Hex } from '../../../lib/sha.ts';
-import type { Clock } from '../../../ports/clock.ts';
 import type { Request } from '../../strong-request.ts';
 import { stringsIn } from '../blocking/undo-pop.ts';
 import { CACHE_SCRIPT, EXPORT_SCRIPTS, IMPORT_SCRIPTS, integerIn, LIST_SCRIPTS } from './shard-commands.ts';

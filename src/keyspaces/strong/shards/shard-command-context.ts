@@ -1,8 +1,8 @@
-import type { Executor } from '../../../data/executor.ts';
+import type { Executor } from '../../../commands/execution/executor.ts';
 import type { Steps } from '../../../lib/steps.ts';
 import type { Replica } from '../replica.ts';
 import type { ReplicaSearch } from '../search/replica-search.ts';
-import type { SideEffects } from '../side-effects.ts';
+import type { SideEffects } from '../state-machine/side-effects.ts';
 import type { ShardState } from './shard-state.ts';
 
 /** What the internal commands of sharding run on. */

@@ -1,8 +1,8 @@
-import type { Dataset } from '../../../data/dataset.ts';
-import type { Executor } from '../../../data/executor.ts';
-import { WholeKeyspace } from '../../../data/whole-keyspace.ts';
-import { slotOf } from '../../../redis/slots.ts';
-import type { KeyPage, ScanPosition } from '../../../store/operations/key-page.ts';
+import type { Executor } from '../../../commands/execution/executor.ts';
+import { WholeKeyspace } from '../../../commands/execution/whole-keyspace.ts';
+import { slotOf } from '../../../protocol/redis/slots.ts';
+import type { KeyPage, ScanPosition } from '../../../storage/operations/key-page.ts';
+import type { Dataset } from '../../../types/dataset/dataset.ts';
 import { countSlots, isSharded, ownerOf, runsOf } from './shard-map.ts';
 import type { ShardState } from './shard-state.ts';
 import { countIn } from './slot-keys.ts';

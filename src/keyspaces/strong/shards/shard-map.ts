@@ -3,10 +3,10 @@ import { assert } from '../../../lib/assert.ts';
 import { MalformedMessageError } from '../../../lib/byte-reader.ts';
 import { list, name, natural, type Parsed, parserOf, uint32 } from '../../../lib/message-schemas.ts';
 import { sum } from '../../../lib/sum.ts';
+import { MAX_SHARDS } from '../../../protocol/redis/databases.ts';
+import { SLOT_COUNT, type SlotRange } from '../../../protocol/redis/slots.ts';
 import { MAX_MEMBERS } from '../../../raft/configuration.ts';
-import { pack, unpack } from '../../../raft-host/packed.ts';
-import { MAX_SHARDS } from '../../../redis/databases.ts';
-import { SLOT_COUNT, type SlotRange } from '../../../redis/slots.ts';
+import { pack, unpack } from '../../../raft/host/packed.ts';
 import type { Generation } from '../group/generation.ts';
 
 /** Ids are never reused, so no message or file of a retired shard can reach a later one. */

@@ -1,7 +1,7 @@
-import type { Dataset } from '../../../data/dataset.ts';
+import type { Clock } from '../../../lib/ports/clock.ts';
 import { sum } from '../../../lib/sum.ts';
-import type { Clock } from '../../../ports/clock.ts';
-import { isVolatile } from '../../../redis/eviction-policy.ts';
+import { isVolatile } from '../../../protocol/redis/eviction-policy.ts';
+import type { Dataset } from '../../../types/dataset/dataset.ts';
 import type { LapEnd } from '../../eviction/clock-hand.ts';
 import type { Eviction, HitCounters } from '../../eviction/eviction.ts';
 import { evictionPolicyOf, type KeyspacePolicy } from '../../policy.ts';

@@ -1,6 +1,6 @@
+import { allMembers } from '../../../cluster/membership/topology.ts';
+import type { Peer } from '../../../cluster/peers/peer.ts';
 import { randomElement } from '../../../lib/random.ts';
-import type { Peer } from '../../../peers/peer.ts';
-import { allMembers } from '../../../topology/topology.ts';
 import type { EngineHost } from '../../engine-host.ts';
 import { encodeStrong, type MapMessage } from '../messages.ts';
 import type { Shard } from '../shard.ts';

@@ -1,8 +1,8 @@
-import { type Databases, INTERNAL_INDEX } from '../../../data/databases.ts';
-import { slotOf } from '../../../redis/slots.ts';
+import { slotOf } from '../../../protocol/redis/slots.ts';
 import { type Catalog, decodeCatalog, encodeCatalog, NO_INDEXES } from '../../../search/schema/catalog.ts';
-import { NO_RECORD } from '../../../store/record-store.ts';
-import { NEVER } from '../../../store/records/record.ts';
+import { NO_RECORD } from '../../../storage/record-store.ts';
+import { NEVER } from '../../../storage/records/record.ts';
+import { type Databases, INTERNAL_INDEX } from '../../../types/dataset/databases.ts';
 import { decodeMap, encodeMap, FIRST_MAP, ROOT_SHARD, type ShardId, type ShardMap, serverOf } from './shard-map.ts';
 
 /** The reply to a request that has not run, because the shard does not serve its slots. No RESP reply is this short. */

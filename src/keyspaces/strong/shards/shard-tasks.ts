@@ -1,4 +1,4 @@
-import { MINUS } from '../../../resp/ascii.ts';
+import { MINUS } from '../../../protocol/resp/ascii.ts';
 import { errorIn } from '../blocking/undo-pop.ts';
 import { internalRequest } from '../requests/internal-request.ts';
 import { type Argument, commandOf } from './shard-commands.ts';

@@ -1,4 +1,4 @@
-import { isModuleType, MODULE_TYPE_NAMES } from '../../../store/records/value-type.ts';
+import { isModuleType, MODULE_TYPE_NAMES } from '../../../storage/records/value-type.ts';
 
 /*
  * The keys of moving slots travel in chunks, which are part of log version 4. A key may span several pieces, and so

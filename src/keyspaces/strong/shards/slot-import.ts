@@ -1,12 +1,12 @@
-import { type EachElement, elementWriter } from '../../../commands/core/elements.ts';
-import { type Databases, INTERNAL_INDEX } from '../../../data/databases.ts';
-import type { Dataset } from '../../../data/dataset.ts';
 import { assert } from '../../../lib/assert.ts';
 import { type ByteReader, readerOf } from '../../../lib/byte-reader.ts';
 import { concatInSlices } from '../../../lib/concat-in-slices.ts';
 import type { Steps } from '../../../lib/steps.ts';
-import { slotOf } from '../../../redis/slots.ts';
-import { NEVER } from '../../../store/records/record.ts';
+import { slotOf } from '../../../protocol/redis/slots.ts';
+import { NEVER } from '../../../storage/records/record.ts';
+import { type EachElement, elementWriter } from '../../../types/collections/elements.ts';
+import { type Databases, INTERNAL_INDEX } from '../../../types/dataset/databases.ts';
+import type { Dataset } from '../../../types/dataset/dataset.ts';
 import { TOLERANCE_MS } from '../group/log-clock.ts';
 import type { ShardCommandContext } from './shard-command-context.ts';
 import { parseRanges } from './shard-commands.ts';

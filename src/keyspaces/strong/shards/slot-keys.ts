@@ -1,6 +1,6 @@
-import { INTERNAL_INDEX } from '../../../data/databases.ts';
-import { type Dataset, KEY_BYTES } from '../../../data/dataset.ts';
-import { FIRST_POSITION, pageOf, type ScanPosition, scanPositionOf } from '../../../store/operations/key-page.ts';
+import { FIRST_POSITION, pageOf, type ScanPosition, scanPositionOf } from '../../../storage/operations/key-page.ts';
+import { INTERNAL_INDEX } from '../../../types/dataset/databases.ts';
+import { type Dataset, KEY_BYTES } from '../../../types/dataset/dataset.ts';
 import type { SlotRange } from './shard-map.ts';
 import { isShardKey } from './shard-state.ts';
 

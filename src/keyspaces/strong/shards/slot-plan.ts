@@ -1,5 +1,5 @@
 import { sum } from '../../../lib/sum.ts';
-import { SLOT_COUNT } from '../../../redis/slots.ts';
+import { SLOT_COUNT } from '../../../protocol/redis/slots.ts';
 import { countSlots, runsOf, type ShardId, type ShardMap, type Transfer } from './shard-map.ts';
 
 /** How many slots each shard has beyond an equal share. Negative if it lacks some. */

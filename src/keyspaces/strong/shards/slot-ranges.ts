@@ -1,7 +1,7 @@
 import { assert } from '../../../lib/assert.ts';
 import type { Steps } from '../../../lib/steps.ts';
 import { sum } from '../../../lib/sum.ts';
-import { slotOf } from '../../../redis/slots.ts';
+import { slotOf } from '../../../protocol/redis/slots.ts';
 import { DELETE_DOCUMENTS, READ_INDEX } from '../../../search/shard-operations.ts';
 import type { RunCommand } from '../blocking/undo-pop.ts';
 import { dropRecords } from '../blocking/undoable-pops.ts';

@@ -1,5 +1,5 @@
 import { getOrCreate } from '../../../lib/get-or-create.ts';
-import type { Clock } from '../../../ports/clock.ts';
+import type { Clock } from '../../../lib/ports/clock.ts';
 import type { NodeHost } from '../../engine-host.ts';
 import type { RequestSource, StrongRequest } from '../../strong-request.ts';
 import { errorReply } from '../requests/internal-request.ts';

@@ -3,8 +3,8 @@ import { MAX_REPLY_BYTES, NO_MEMORY_FOR_REPLY, replyTooLong } from '../../../com
 import { COPIED_PER_SLICE, concatInSlices } from '../../../lib/concat-in-slices.ts';
 import { runInSlices, type Steps } from '../../../lib/steps.ts';
 import { sum } from '../../../lib/sum.ts';
-import { slotOf } from '../../../redis/slots.ts';
-import { COLON, DOLLAR, LF, MINUS, STAR } from '../../../resp/ascii.ts';
+import { slotOf } from '../../../protocol/redis/slots.ts';
+import { COLON, DOLLAR, LF, MINUS, STAR } from '../../../protocol/resp/ascii.ts';
 import type { NodeHost } from '../../engine-host.ts';
 import type { StrongRequest } from '../../strong-request.ts';
 import { errorIn } from '../blocking/undo-pop.ts';

@@ -1,5 +1,5 @@
+import type { NodeName } from '../../../lib/ports/outbox.ts';
 import { sum } from '../../../lib/sum.ts';
-import type { NodeName } from '../../../ports/outbox.ts';
 
 /** A node that stays in the cluster, and is alive or expected back. */
 export interface PlanNode {

@@ -1,8 +1,8 @@
 import { z } from 'zod';
+import type { Peer } from '../../../cluster/peers/peer.ts';
 import { bytes, list, natural, type Parsed, parserOf, uint32 } from '../../../lib/message-schemas.ts';
-import type { Peer } from '../../../peers/peer.ts';
-import { MAX_DB, MAX_SHARDS } from '../../../redis/databases.ts';
-import { SLOT_COUNT } from '../../../redis/slots.ts';
+import { MAX_DB, MAX_SHARDS } from '../../../protocol/redis/databases.ts';
+import { SLOT_COUNT } from '../../../protocol/redis/slots.ts';
 
 const slot = natural.lt(SLOT_COUNT);
 /** The reader chooses it at random. */

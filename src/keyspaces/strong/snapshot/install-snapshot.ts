@@ -1,9 +1,9 @@
-import type { PageNumber } from '../../../data/collections/pages/page-memory.ts';
-import type { Dataset } from '../../../data/dataset.ts';
-import { DATABASES_VERSION, knownVersion } from '../../../data/log-version.ts';
 import { type ByteReader, MalformedMessageError, readerOf } from '../../../lib/byte-reader.ts';
+import { DATABASES_VERSION, knownVersion } from '../../../protocol/redis/log-version.ts';
 import { readLibrary } from '../../../scripting/functions/libraries.ts';
 import { readScript } from '../../../scripting/scripts/script-cache.ts';
+import type { PageNumber } from '../../../types/collections/pages/page-memory.ts';
+import type { Dataset } from '../../../types/dataset/dataset.ts';
 import { ONLY_FIRST_DATABASE, readPlacements, readPosition } from '../placements.ts';
 import type { Replica } from '../replica.ts';
 import { DATASET, FrameAssembler, PAGES } from './frames.ts';

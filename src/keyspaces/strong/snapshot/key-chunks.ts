@@ -2,11 +2,11 @@ import { readerOf } from '../../../lib/byte-reader.ts';
 import { ByteWriter } from '../../../lib/byte-writer.ts';
 import { Fifo } from '../../../lib/fifo.ts';
 import type { Steps } from '../../../lib/steps.ts';
+import { ChunkedOutput } from '../../../protocol/rdb/chunked-output.ts';
+import type { KeyOutput } from '../../../protocol/rdb/file-output.ts';
+import { slotOf } from '../../../protocol/redis/slots.ts';
 import type { ChunkData } from '../../../raft/snapshot.ts';
-import { ChunkedOutput } from '../../../rdb/chunked-output.ts';
-import type { KeyOutput } from '../../../rdb/file-output.ts';
-import { slotOf } from '../../../redis/slots.ts';
-import { NEVER } from '../../../store/records/record.ts';
+import { NEVER } from '../../../storage/records/record.ts';
 import { CopyError } from '../../keyspace-copy.ts';
 
 /*

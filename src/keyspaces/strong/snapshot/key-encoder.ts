@@ -1,28 +1,34 @@
-import { CommandError } from '../../../commands/core/command-error.ts';
-import { type EachElement, visitElements } from '../../../commands/core/elements.ts';
 import { encodeModuleValue } from '../../../commands/modules/module-types.ts';
-import { Stream } from '../../../commands/streams/stream.ts';
-import { ENTRIES, idIn } from '../../../commands/streams/stream-keys.ts';
-import { pairsOf, writeStreamState } from '../../../commands/streams/stream-rdb.ts';
-import { EntryParts } from '../../../commands/streams/stream-values.ts';
-import { ENCODINGS } from '../../../data/collections/encodings.ts';
-import { hasDeadlines, isTree } from '../../../data/collections/open-collection.ts';
-import type { PageTable } from '../../../data/collections/pages/page-table.ts';
-import { StoredElements } from '../../../data/collections/stored-elements.ts';
-import { TreeSortedMap } from '../../../data/collections/tree/tree-sorted-map.ts';
-import type { LogTime } from '../../../data/execution-context.ts';
 import { rangeOf } from '../../../lib/byte-range.ts';
 import { stable } from '../../../lib/own-bytes.ts';
 import type { Steps } from '../../../lib/steps.ts';
-import { beginExpiringHash, EXPIRING_HASH } from '../../../rdb/expiring-hashes.ts';
-import type { KeyOutput } from '../../../rdb/file-output.ts';
-import { MODULE_VALUE } from '../../../rdb/module-values.ts';
-import type { RdbOutput } from '../../../rdb/rdb-output.ts';
-import { MAX_NODE_BYTES, MAX_NODE_ENTRIES, StreamNode, StreamOutput } from '../../../rdb/stream-output.ts';
-import { beginTable, ENCODING, isTableType, TABLE_ENCODINGS, type TableType } from '../../../rdb/value-output.ts';
-import { MAX_INLINE_VALUE } from '../../../store/memory/record-layout.ts';
-import { NEVER } from '../../../store/records/record.ts';
-import { isModuleType, type ModuleTypeName, type ValueType } from '../../../store/records/value-type.ts';
+import { beginExpiringHash, EXPIRING_HASH } from '../../../protocol/rdb/expiring-hashes.ts';
+import type { KeyOutput } from '../../../protocol/rdb/file-output.ts';
+import { MODULE_VALUE } from '../../../protocol/rdb/module-values.ts';
+import type { RdbOutput } from '../../../protocol/rdb/rdb-output.ts';
+import { MAX_NODE_BYTES, MAX_NODE_ENTRIES, StreamNode, StreamOutput } from '../../../protocol/rdb/stream-output.ts';
+import {
+  beginTable,
+  ENCODING,
+  isTableType,
+  TABLE_ENCODINGS,
+  type TableType,
+} from '../../../protocol/rdb/value-output.ts';
+import { CommandError } from '../../../protocol/resp/command-error.ts';
+import { MAX_INLINE_VALUE } from '../../../storage/hash-table/record-layout.ts';
+import { NEVER } from '../../../storage/records/record.ts';
+import { isModuleType, type ModuleTypeName, type ValueType } from '../../../storage/records/value-type.ts';
+import { TreeSortedMap } from '../../../types/collections/btree/tree-sorted-map.ts';
+import { type EachElement, visitElements } from '../../../types/collections/elements.ts';
+import { ENCODINGS } from '../../../types/collections/encodings.ts';
+import { hasDeadlines, isTree } from '../../../types/collections/open-collection.ts';
+import type { PageTable } from '../../../types/collections/pages/page-table.ts';
+import { StoredElements } from '../../../types/collections/stored-elements.ts';
+import type { LogTime } from '../../../types/dataset/execution-context.ts';
+import { Stream } from '../../../types/streams/stream.ts';
+import { ENTRIES, idIn } from '../../../types/streams/stream-keys.ts';
+import { pairsOf, writeStreamState } from '../../../types/streams/stream-rdb.ts';
+import { EntryParts } from '../../../types/streams/stream-values.ts';
 import { CopyError } from '../../keyspace-copy.ts';
 import type { DatasetEncoder, EachRecord } from './dataset-encoder.ts';
 

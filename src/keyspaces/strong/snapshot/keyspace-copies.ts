@@ -1,5 +1,5 @@
+import type { Peer } from '../../../cluster/peers/peer.ts';
 import { randomElement, randomHex } from '../../../lib/random.ts';
-import type { Peer } from '../../../peers/peer.ts';
 import type { EngineHost } from '../../engine-host.ts';
 import type { KeyspaceCopy } from '../../keyspace-copy.ts';
 import { encodeStrong } from '../messages.ts';

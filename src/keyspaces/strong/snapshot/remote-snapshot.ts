@@ -1,7 +1,7 @@
-import type { Peer } from '../../../peers/peer.ts';
-import type { Clock } from '../../../ports/clock.ts';
+import type { Peer } from '../../../cluster/peers/peer.ts';
+import type { Clock } from '../../../lib/ports/clock.ts';
+import type { KeyOutput } from '../../../protocol/rdb/file-output.ts';
 import type { ChunkData } from '../../../raft/snapshot.ts';
-import type { KeyOutput } from '../../../rdb/file-output.ts';
 import { CopyError, type CopySteps, WAITING } from '../../keyspace-copy.ts';
 import type { ShardId } from '../shards/shard-map.ts';
 import type { CopyMessage, SendCopyMessage } from './copy-messages.ts';

@@ -1,13 +1,13 @@
-import { PageTable } from '../../../data/collections/pages/page-table.ts';
-import type { LogTime } from '../../../data/execution-context.ts';
 import type { Steps } from '../../../lib/steps.ts';
 import { Reservation, type WorkingMemory } from '../../../lib/working-memory.ts';
-import type { KeyOutput } from '../../../rdb/file-output.ts';
-import { slotFilter } from '../../../redis/slots.ts';
+import type { KeyOutput } from '../../../protocol/rdb/file-output.ts';
+import { slotFilter } from '../../../protocol/redis/slots.ts';
 import { encodeCatalog } from '../../../search/schema/catalog.ts';
+import { PageTable } from '../../../types/collections/pages/page-table.ts';
+import type { LogTime } from '../../../types/dataset/execution-context.ts';
 import { CopyError, type CopyFilter, type CopySteps } from '../../keyspace-copy.ts';
 import { ROOT_SHARD, runsOf } from '../shards/shard-map.ts';
-import type { StateMachine } from '../state-machine.ts';
+import type { StateMachine } from '../state-machine/state-machine.ts';
 import type { SnapshotSummary } from './copy-messages.ts';
 import { DatasetEncoder, reservePreserved } from './dataset-encoder.ts';
 import { KeyEncoder } from './key-encoder.ts';

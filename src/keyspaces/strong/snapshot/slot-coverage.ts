@@ -1,4 +1,4 @@
-import { SLOT_COUNT } from '../../../redis/slots.ts';
+import { SLOT_COUNT } from '../../../protocol/redis/slots.ts';
 import type { SlotRange } from '../shards/shard-map.ts';
 
 /** A replica of a shard at some point in time. */

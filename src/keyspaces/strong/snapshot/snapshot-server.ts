@@ -1,5 +1,5 @@
-import type { Peer } from '../../../peers/peer.ts';
-import type { Clock } from '../../../ports/clock.ts';
+import type { Peer } from '../../../cluster/peers/peer.ts';
+import type { Clock } from '../../../lib/ports/clock.ts';
 import type { Shard } from '../shard.ts';
 import type { CopyMessage, SendCopyMessage } from './copy-messages.ts';
 import { KeyChunks } from './key-chunks.ts';

@@ -1,5 +1,5 @@
-import type { KeyOutput } from '../../../rdb/file-output.ts';
-import { SLOT_COUNT } from '../../../redis/slots.ts';
+import type { KeyOutput } from '../../../protocol/rdb/file-output.ts';
+import { SLOT_COUNT } from '../../../protocol/redis/slots.ts';
 import { savedIndexes } from '../../../search/schema/catalog.ts';
 import type { CopyFilter, CopySteps, KeyspaceCopy } from '../../keyspace-copy.ts';
 import { ALL_SLOTS, ownerOf, ROOT_SHARD, type ShardId, splitByServer } from '../shards/shard-map.ts';

@@ -1,7 +1,7 @@
-import { DATABASES_VERSION } from '../../../data/log-version.ts';
 import { Fifo } from '../../../lib/fifo.ts';
 import { GatherWriter } from '../../../lib/gather-writer.ts';
 import { Reservation, type WorkingMemory } from '../../../lib/working-memory.ts';
+import { DATABASES_VERSION } from '../../../protocol/redis/log-version.ts';
 import type { ChunkData } from '../../../raft/snapshot.ts';
 import { MAX_CHUNKS_IN_FLIGHT } from '../../../raft/snapshot-transfer.ts';
 import { writeLibrary } from '../../../scripting/functions/libraries.ts';

@@ -1,5 +1,5 @@
-import { DEFAULT_DATABASES, MAX_DB } from '../../../redis/databases.ts';
-import { DiskTable } from '../../../store/disk-tables.ts';
+import { DiskTable } from '../../../lib/ports/disk-tables.ts';
+import { DEFAULT_DATABASES, MAX_DB } from '../../../protocol/redis/databases.ts';
 
 /*
  * The disk keys of a dataset's records and pages begin with a table and an id, one byte each.

@@ -1,6 +1,6 @@
 import { ByteWriter } from '../../../lib/byte-writer.ts';
-import type { DiskDone, DiskReader, StagedChanges, TableDisk } from '../../../ports/disk.ts';
-import type { ScratchSpace } from '../../../ports/scratch-space.ts';
+import type { DiskDone, DiskReader, StagedChanges, TableDisk } from '../../../lib/ports/disk.ts';
+import type { ScratchSpace } from '../../../lib/ports/scratch-space.ts';
 
 /** The keys of a disk that begin with a prefix, as a disk of their own. Batches and flushes are shared. */
 export class PrefixedDisk implements TableDisk {

@@ -1,13 +1,11 @@
-import type { Actors } from '../../../clock/actors.ts';
-import type { PageNumber } from '../../../data/collections/pages/page-memory.ts';
-import type { Databases } from '../../../data/databases.ts';
-import type { Dataset } from '../../../data/dataset.ts';
-import { DATABASES_VERSION, knownVersion } from '../../../data/log-version.ts';
+import type { Actors } from '../../../cluster/clocks/actors.ts';
 import { type ByteReader, MalformedMessageError, readerOf } from '../../../lib/byte-reader.ts';
 import { ByteWriter } from '../../../lib/byte-writer.ts';
+import type { DiskFailure, KeyRange, TableDisk } from '../../../lib/ports/disk.ts';
+import { DiskTable } from '../../../lib/ports/disk-tables.ts';
+import type { ScratchSpace } from '../../../lib/ports/scratch-space.ts';
 import { runInSlices, type Steps } from '../../../lib/steps.ts';
-import type { DiskFailure, KeyRange, TableDisk } from '../../../ports/disk.ts';
-import type { ScratchSpace } from '../../../ports/scratch-space.ts';
+import { DATABASES_VERSION, knownVersion } from '../../../protocol/redis/log-version.ts';
 import {
   GroupLog,
   LogKeys,
@@ -15,10 +13,12 @@ import {
   readGroup,
   restoreGroup,
   type StoredGroup,
-} from '../../../raft-host/group-log.ts';
+} from '../../../raft/host/group-log.ts';
 import { readLibrary, writeLibrary } from '../../../scripting/functions/libraries.ts';
 import { type CachedScript, readScript, writeScript } from '../../../scripting/scripts/script-cache.ts';
-import { DiskTable } from '../../../store/disk-tables.ts';
+import type { PageNumber } from '../../../types/collections/pages/page-memory.ts';
+import type { Databases } from '../../../types/dataset/databases.ts';
+import type { Dataset } from '../../../types/dataset/dataset.ts';
 import { BufferedChanges } from '../../buffered-changes.ts';
 import type { StoragePorts } from '../../engine-storage.ts';
 import { RecordReader, RecordTable } from '../../record-table.ts';

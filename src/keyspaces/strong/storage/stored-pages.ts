@@ -1,10 +1,10 @@
-import type { PageNumber } from '../../../data/collections/pages/page-memory.ts';
-import type { PageTable } from '../../../data/collections/pages/page-table.ts';
 import { MalformedMessageError } from '../../../lib/byte-reader.ts';
 import { ByteWriter } from '../../../lib/byte-writer.ts';
 import { Bitmap, NumberList } from '../../../lib/chunked-array.ts';
 import { NO_BYTES } from '../../../lib/own-bytes.ts';
-import type { DiskFailure, TableDisk } from '../../../ports/disk.ts';
+import type { DiskFailure, TableDisk } from '../../../lib/ports/disk.ts';
+import type { PageNumber } from '../../../types/collections/pages/page-memory.ts';
+import type { PageTable } from '../../../types/collections/pages/page-table.ts';
 import { LARGE_BYTES } from '../../record-table.ts';
 import type { DatasetPrefix } from './dataset-ids.ts';
 

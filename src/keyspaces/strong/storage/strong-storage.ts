@@ -1,5 +1,5 @@
-import type { DiskFailure, KeyRange } from '../../../ports/disk.ts';
-import { DiskTable } from '../../../store/disk-tables.ts';
+import type { DiskFailure, KeyRange } from '../../../lib/ports/disk.ts';
+import { DiskTable } from '../../../lib/ports/disk-tables.ts';
 import type { EngineHost } from '../../engine-host.ts';
 import type { Completeness, EngineStorage, Recovered, StoragePorts } from '../../engine-storage.ts';
 import type { Shard } from '../shard.ts';

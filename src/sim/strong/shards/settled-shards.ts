@@ -9,7 +9,7 @@ import {
 } from '../../../keyspaces/strong/shards/shard-map.ts';
 import { keysIn } from '../../../keyspaces/strong/shards/slot-keys.ts';
 import { slotsToMove } from '../../../keyspaces/strong/shards/slot-plan.ts';
-import { slotOf } from '../../../redis/slots.ts';
+import { slotOf } from '../../../protocol/redis/slots.ts';
 import type { Violation } from '../../violation.ts';
 import type { VirtualWorld } from '../../world/virtual-world.ts';
 import { leaderOf, newestMap, replicasOf, shardsAt } from './shard-replicas.ts';

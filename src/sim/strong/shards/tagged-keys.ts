@@ -1,6 +1,6 @@
+import type { Random } from '../../../lib/ports/random.ts';
 import { randomBelow } from '../../../lib/random.ts';
-import type { Random } from '../../../ports/random.ts';
-import { SLOT_COUNT, slotOf } from '../../../redis/slots.ts';
+import { SLOT_COUNT, slotOf } from '../../../protocol/redis/slots.ts';
 
 /** A shard gives away its lowest slots first. So the first of three slots moves most often, and the last may stay. */
 const SLOT_LIMITS = [SLOT_COUNT / 32, SLOT_COUNT / 2, SLOT_COUNT] as const;

@@ -1,10 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import { randomChance } from '../../../../src/lib/random.ts';
-import { SeededRandom } from '../../../../src/lib/seeded-random.ts';
-import { LayoutCodec } from '../../../../src/wire/layout.ts';
-import { ROOT_BLOCK } from '../../../../src/wire/merkle-tree.ts';
-import type { Encoded } from '../../../../src/wire/message-type.ts';
-import { RecordCodec } from '../../../../src/wire/record-codec.ts';
+import { LayoutCodec } from '../../../../src/keyspaces/wire/layout.ts';
+import { ROOT_BLOCK } from '../../../../src/keyspaces/wire/merkle-tree.ts';
+import type { Encoded } from '../../../../src/keyspaces/wire/message-type.ts';
+import { RecordCodec } from '../../../../src/keyspaces/wire/record-codec.ts';
 import {
   SyncCompare,
   SyncDiffering,
@@ -12,7 +10,9 @@ import {
   SyncPage,
   SyncPageReply,
   SyncRoot,
-} from '../../../../src/wire/sync-messages.ts';
+} from '../../../../src/keyspaces/wire/sync-messages.ts';
+import { randomChance } from '../../../../src/lib/random.ts';
+import { SeededRandom } from '../../../../src/lib/seeded-random.ts';
 import { SLOW } from '../../../support/long.ts';
 import { ANTI_ENTROPY, about, between, type Envelope, EVENTUAL, ofType, QUORUM, TestNetwork } from '../test-network.ts';
 import { onTheWire } from '../wire.ts';

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
+import { advanced, withoutMember } from '../../../../src/cluster/membership/topology.ts';
 import type { ConvergenceResult } from '../../../../src/keyspaces/database.ts';
-import { advanced, withoutMember } from '../../../../src/topology/topology.ts';
 import { joining } from '../joining.ts';
 import { between, EVENTUAL, ofType, TestNetwork } from '../test-network.ts';
 

@@ -1,6 +1,6 @@
 import { describe, expect, it, vi } from 'vitest';
-import { SLOT_COUNT, slotOf } from '../../../../src/redis/slots.ts';
-import { advanced, withoutMember } from '../../../../src/topology/topology.ts';
+import { advanced, withoutMember } from '../../../../src/cluster/membership/topology.ts';
+import { SLOT_COUNT, slotOf } from '../../../../src/protocol/redis/slots.ts';
 import { SLOW } from '../../../support/long.ts';
 import { DB, finish, joining, movingKey } from '../joining.ts';
 import { between, only, QUORUM, setTo, TestNetwork, type TestNode } from '../test-network.ts';

@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
+import { Peer } from '../../../../src/cluster/peers/peer.ts';
 import type { AntiEntropy } from '../../../../src/keyspaces/leaderless/anti-entropy/anti-entropy.ts';
 import { OwnershipHandoff } from '../../../../src/keyspaces/leaderless/anti-entropy/ownership-handoff.ts';
 import type { OfferCallback } from '../../../../src/keyspaces/leaderless/anti-entropy/sync-schedule.ts';
 import type { Keyspace } from '../../../../src/keyspaces/leaderless/keyspace/keyspace.ts';
 import type { ReplicationContext } from '../../../../src/keyspaces/leaderless/keyspace/replication-context.ts';
-import { Peer } from '../../../../src/peers/peer.ts';
 
 /** A node with records of slots that it does not own, whose owners are given, and the offers that it makes. */
 function handoffOf(owners: Readonly<Record<number, string>>) {

@@ -1,7 +1,7 @@
 // @module-tag slow
 import { describe, expect, it } from 'vitest';
-import { slotOf } from '../../../../src/redis/slots.ts';
-import { NEVER } from '../../../../src/store/records/record.ts';
+import { slotOf } from '../../../../src/protocol/redis/slots.ts';
+import { NEVER } from '../../../../src/storage/records/record.ts';
 import { ANTI_ENTROPY, EVENTUAL, ofType, TestNetwork } from '../test-network.ts';
 
 const KEYS = 1_000_000;

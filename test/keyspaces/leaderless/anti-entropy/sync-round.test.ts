@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { SyncRound } from '../../../../src/keyspaces/leaderless/anti-entropy/sync-round.ts';
-import { childOf, ROOT_BLOCK } from '../../../../src/wire/merkle-tree.ts';
+import { childOf, ROOT_BLOCK } from '../../../../src/keyspaces/wire/merkle-tree.ts';
 
 const range = (slot: number, fromHash = 0) => ({ slot, fromHash, lastHash: 9 });
 

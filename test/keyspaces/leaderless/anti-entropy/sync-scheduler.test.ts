@@ -1,12 +1,12 @@
 // @module-tag slow
 import { describe, expect, it } from 'vitest';
+import { Peer } from '../../../../src/cluster/peers/peer.ts';
 import { SyncRound } from '../../../../src/keyspaces/leaderless/anti-entropy/sync-round.ts';
 import { SyncSchedule } from '../../../../src/keyspaces/leaderless/anti-entropy/sync-schedule.ts';
 import { SyncScheduler } from '../../../../src/keyspaces/leaderless/anti-entropy/sync-scheduler.ts';
 import type { Keyspace } from '../../../../src/keyspaces/leaderless/keyspace/keyspace.ts';
 import { randomBelow } from '../../../../src/lib/random.ts';
 import { SeededRandom } from '../../../../src/lib/seeded-random.ts';
-import { Peer } from '../../../../src/peers/peer.ts';
 
 const KEYSPACE = {} as Keyspace;
 const PEERS = Array.from({ length: 5 }, (_, i) => new Peer(`n${i}`, false));

@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
+import { Peer } from '../../../../src/cluster/peers/peer.ts';
 import { IN_MEMORY } from '../../../../src/keyspaces/durability.ts';
 import { SyncRound } from '../../../../src/keyspaces/leaderless/anti-entropy/sync-round.ts';
 import { SyncSchedule } from '../../../../src/keyspaces/leaderless/anti-entropy/sync-schedule.ts';
 import { SyncWaits } from '../../../../src/keyspaces/leaderless/anti-entropy/sync-waits.ts';
 import type { Keyspace } from '../../../../src/keyspaces/leaderless/keyspace/keyspace.ts';
-import { Peer } from '../../../../src/peers/peer.ts';
 
 /** Schedules for peers a and b, and the results of the calls that wait for them. */
 function waiting() {

@@ -1,7 +1,7 @@
 import { describe, expect, it, vi } from 'vitest';
+import { advanced, withMember } from '../../../../src/cluster/membership/topology.ts';
 import { WriteCoordinator } from '../../../../src/keyspaces/leaderless/coordinator/write-coordinator.ts';
 import { Keyspace } from '../../../../src/keyspaces/leaderless/keyspace/keyspace.ts';
-import { advanced, withMember } from '../../../../src/topology/topology.ts';
 import { joining, movingKey } from '../joining.ts';
 import { about, between, only, QUORUM, read, TestNetwork } from '../test-network.ts';
 

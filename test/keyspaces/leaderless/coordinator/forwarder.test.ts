@@ -1,12 +1,12 @@
 import { describe, expect, it } from 'vitest';
-import { Actors } from '../../../../src/clock/actors.ts';
+import { Actors } from '../../../../src/cluster/clocks/actors.ts';
 import { ANY_LENGTH } from '../../../../src/commands/core/key-operation.ts';
 import { MAX_PAYLOAD_BYTES } from '../../../../src/io/bus/frame.ts';
 import type { DurabilityMode } from '../../../../src/keyspaces/policy.ts';
-import { slotOf } from '../../../../src/redis/slots.ts';
-import { ForwardMessages } from '../../../../src/wire/forward-messages.ts';
-import { LONG_MESSAGE_BYTES } from '../../../../src/wire/message-type.ts';
-import { RecordCodec } from '../../../../src/wire/record-codec.ts';
+import { ForwardMessages } from '../../../../src/keyspaces/wire/forward-messages.ts';
+import { LONG_MESSAGE_BYTES } from '../../../../src/keyspaces/wire/message-type.ts';
+import { RecordCodec } from '../../../../src/keyspaces/wire/record-codec.ts';
+import { slotOf } from '../../../../src/protocol/redis/slots.ts';
 import { between, EVENTUAL, ofType, only, QUORUM, read, setTo, TestNetwork, WRITTEN } from '../test-network.ts';
 import { LINK, onTheWire } from '../wire.ts';
 

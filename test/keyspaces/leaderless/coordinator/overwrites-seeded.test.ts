@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { randomBelow } from '../../../../src/lib/random.ts';
 import { SeededRandom } from '../../../../src/lib/seeded-random.ts';
-import { isVersion, versionOf } from '../../../../src/store/records/versions.ts';
+import { isVersion, versionOf } from '../../../../src/storage/records/versions.ts';
 import { SLOW } from '../../../support/long.ts';
 import { type CopiedOutcome, type Envelope, QUORUM, setTo, TestNetwork } from '../test-network.ts';
 

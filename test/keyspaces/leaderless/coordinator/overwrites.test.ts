@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import type { Mutation } from '../../../../src/store/operations/mutation.ts';
-import { MessageType } from '../../../../src/wire/message-type.ts';
+import { MessageType } from '../../../../src/keyspaces/wire/message-type.ts';
+import type { Mutation } from '../../../../src/storage/operations/mutation.ts';
 import { RegionNodes } from '../../../node/region-nodes.ts';
 import { client, type Envelope, three } from '../../../node/test-nodes.ts';
 import { about, between, only, read, setTo, TestNetwork, WRITTEN } from '../test-network.ts';

@@ -1,5 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { Peer } from '../../../../src/cluster/peers/peer.ts';
 import {
   type Merged,
   type ReadDecision,
@@ -7,8 +8,7 @@ import {
   ReadQuorum,
   type ReplicaState,
 } from '../../../../src/keyspaces/leaderless/coordinator/read-quorum.ts';
-import { Peer } from '../../../../src/peers/peer.ts';
-import type { KnownVersion } from '../../../../src/store/records/versions.ts';
+import type { KnownVersion } from '../../../../src/storage/records/versions.ts';
 
 const TOMBSTONE: Merged = { hasValue: false, isUnknown: false, isPrematurelyExpired: false };
 const MERGED = {

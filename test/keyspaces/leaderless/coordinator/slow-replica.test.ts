@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { Latency } from '../../../../src/peers/latency.ts';
+import { Latency } from '../../../../src/cluster/peers/latency.ts';
 import { plant } from '../../../support/plant.ts';
 import { only, read, TestNetwork } from '../test-network.ts';
 

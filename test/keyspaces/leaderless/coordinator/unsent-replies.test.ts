@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest';
+import { Peer } from '../../../../src/cluster/peers/peer.ts';
 import { UnsentReplies } from '../../../../src/keyspaces/leaderless/coordinator/unsent-replies.ts';
 import type { ReplicationContext } from '../../../../src/keyspaces/leaderless/keyspace/replication-context.ts';
-import { Peer } from '../../../../src/peers/peer.ts';
-import type { Encoded } from '../../../../src/wire/message-type.ts';
+import type { Encoded } from '../../../../src/keyspaces/wire/message-type.ts';
 
 const PEER = new Peer('n2', false);
 

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { NEVER } from '../../../../src/store/records/record.ts';
+import { NEVER } from '../../../../src/storage/records/record.ts';
 import { SLOW } from '../../../support/long.ts';
 import { about, between, EVENTUAL, ofType, only, QUORUM, read, setTo, TestNetwork, WRITTEN } from '../test-network.ts';
 

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { type Hint, toHint } from '../../../../src/keyspaces/leaderless/hinted-handoff/hint-queue.ts';
 import type { HintJournal } from '../../../../src/keyspaces/leaderless/hinted-handoff/hints.ts';
-import { SLOT_COUNT, slotOf } from '../../../../src/redis/slots.ts';
-import { NEVER } from '../../../../src/store/records/record.ts';
+import { SLOT_COUNT, slotOf } from '../../../../src/protocol/redis/slots.ts';
+import { NEVER } from '../../../../src/storage/records/record.ts';
 import { SLOW } from '../../../support/long.ts';
 import { about, between, EVENTUAL, ofType, only, QUORUM, setTo, TestNetwork, WRITTEN } from '../test-network.ts';
 

@@ -1,9 +1,9 @@
 import { describe, expect, it, vi } from 'vitest';
-import { stampAt } from '../../../../src/clock/hybrid-clock.ts';
+import { stampAt } from '../../../../src/cluster/clocks/hybrid-clock.ts';
+import { advanced, withoutMember } from '../../../../src/cluster/membership/topology.ts';
 import { FallbackReplica } from '../../../../src/keyspaces/leaderless/hinted-handoff/fallback-replica.ts';
 import { SloppyQuorum } from '../../../../src/keyspaces/leaderless/hinted-handoff/sloppy-quorum.ts';
-import { slotOf } from '../../../../src/redis/slots.ts';
-import { advanced, withoutMember } from '../../../../src/topology/topology.ts';
+import { slotOf } from '../../../../src/protocol/redis/slots.ts';
 import { SLOW } from '../../../support/long.ts';
 import { ofType, only, QUORUM, read, SLOPPY, setTo, TestNetwork, WRITTEN } from '../test-network.ts';
 

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { BatchedWrites } from '../../../../src/keyspaces/leaderless/keyspace/batched-writes.ts';
-import { BarrierReply } from '../../../../src/wire/tombstone-messages.ts';
+import { BarrierReply } from '../../../../src/keyspaces/wire/tombstone-messages.ts';
 import { plant } from '../../../support/plant.ts';
 import { between, EVENTUAL, ofType, only, TestNetwork, WRITTEN } from '../test-network.ts';
 

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
+import type { Peer } from '../../../../src/cluster/peers/peer.ts';
 import { LastFlush } from '../../../../src/keyspaces/leaderless/keyspace/last-flush.ts';
-import type { Peer } from '../../../../src/peers/peer.ts';
 
 const PEER = { name: 'n2' } as Peer;
 const flushAt = (stamp: number) => ({ actor: 0, stamp });

@@ -1,14 +1,14 @@
 import { describe, expect, it } from 'vitest';
-import { Actors } from '../../../../src/clock/actors.ts';
+import { Actors } from '../../../../src/cluster/clocks/actors.ts';
+import { Placement } from '../../../../src/cluster/replica-placement/placement.ts';
+import type { Rings } from '../../../../src/cluster/replica-placement/rings.ts';
 import { Keyspace } from '../../../../src/keyspaces/leaderless/keyspace/keyspace.ts';
 import type { SlotMerges } from '../../../../src/keyspaces/leaderless/keyspace/slot-merges.ts';
 import type { ReplicaCount } from '../../../../src/lib/replica-count.ts';
 import { runAllSteps } from '../../../../src/lib/steps.ts';
-import { Placement } from '../../../../src/placement/placement.ts';
-import type { Rings } from '../../../../src/placement/rings.ts';
 import { SIMULATED_KEYSPACES } from '../../../../src/sim/options.ts';
-import { RecordStore } from '../../../../src/store/record-store.ts';
-import { ConflictJournal } from '../../../../src/store/records/conflict-journal.ts';
+import { RecordStore } from '../../../../src/storage/record-store.ts';
+import { ConflictJournal } from '../../../../src/storage/records/conflict-journal.ts';
 import { TestRings } from '../rings.ts';
 
 const SLOT = 0;

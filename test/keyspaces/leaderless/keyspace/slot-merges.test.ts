@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { Peer } from '../../../../src/cluster/peers/peer.ts';
 import { SlotMerges } from '../../../../src/keyspaces/leaderless/keyspace/slot-merges.ts';
-import { Peer } from '../../../../src/peers/peer.ts';
 
 const PEERS = ['a', 'b', 'c', 'd'].map(name => new Peer(name, false));
 const [A, B] = PEERS as [Peer, Peer];

@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
-import { Actors } from '../../../../src/clock/actors.ts';
+import { Actors } from '../../../../src/cluster/clocks/actors.ts';
 import { describePage, recordsUnder, respondToPage } from '../../../../src/keyspaces/leaderless/keyspace/slot-pages.ts';
-import { slotOf } from '../../../../src/redis/slots.ts';
-import { RecordStore } from '../../../../src/store/record-store.ts';
-import { NEVER } from '../../../../src/store/records/record.ts';
+import { slotOf } from '../../../../src/protocol/redis/slots.ts';
+import { RecordStore } from '../../../../src/storage/record-store.ts';
+import { NEVER } from '../../../../src/storage/records/record.ts';
 
 const SLOT = slotOf(Buffer.from('{one}'));
 const LAST_HASH = 0xffff_ffff;

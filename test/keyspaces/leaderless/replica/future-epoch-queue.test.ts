@@ -1,12 +1,12 @@
 import { describe, expect, it } from 'vitest';
-import { Actors } from '../../../../src/clock/actors.ts';
+import { Actors } from '../../../../src/cluster/clocks/actors.ts';
+import { advanced, withoutMember } from '../../../../src/cluster/membership/topology.ts';
+import { Peer } from '../../../../src/cluster/peers/peer.ts';
 import { FutureEpochQueue } from '../../../../src/keyspaces/leaderless/replica/future-epoch-queue.ts';
+import { LayoutCodec } from '../../../../src/keyspaces/wire/layout.ts';
+import { RecordCodec } from '../../../../src/keyspaces/wire/record-codec.ts';
+import { BarrierReply, BarrierRequest } from '../../../../src/keyspaces/wire/tombstone-messages.ts';
 import { ByteReader } from '../../../../src/lib/byte-reader.ts';
-import { Peer } from '../../../../src/peers/peer.ts';
-import { advanced, withoutMember } from '../../../../src/topology/topology.ts';
-import { LayoutCodec } from '../../../../src/wire/layout.ts';
-import { RecordCodec } from '../../../../src/wire/record-codec.ts';
-import { BarrierReply, BarrierRequest } from '../../../../src/wire/tombstone-messages.ts';
 import { movingKey } from '../joining.ts';
 import { between, only, read, TestNetwork, WRITTEN } from '../test-network.ts';
 

@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
 import { CollectingReplica } from '../../../../src/keyspaces/leaderless/tombstones/collecting-replica.ts';
 import type { DeliveryBarrier } from '../../../../src/keyspaces/leaderless/tombstones/delivery-barrier.ts';
-import { slotOf } from '../../../../src/redis/slots.ts';
-import { storedVersionOf } from '../../../../src/store/records/versions.ts';
-import type { CollectStep } from '../../../../src/wire/tombstone-messages.ts';
+import type { CollectStep } from '../../../../src/keyspaces/wire/tombstone-messages.ts';
+import { slotOf } from '../../../../src/protocol/redis/slots.ts';
+import { storedVersionOf } from '../../../../src/storage/records/versions.ts';
 import { TestNetwork } from '../test-network.ts';
 
 /** n1 holds the tombstone of `k`, and n2 asks it about tombstones. */

@@ -1,6 +1,6 @@
 import { describe, expect, it, vi } from 'vitest';
+import { advanced, type Topology, withMember, withoutMember } from '../../../../src/cluster/membership/topology.ts';
 import { CollectingReplica } from '../../../../src/keyspaces/leaderless/tombstones/collecting-replica.ts';
-import { advanced, type Topology, withMember, withoutMember } from '../../../../src/topology/topology.ts';
 import { SLOW } from '../../../support/long.ts';
 import { DB, finish, joining, movingKey } from '../joining.ts';
 import { ofType, only, read, TestNetwork } from '../test-network.ts';

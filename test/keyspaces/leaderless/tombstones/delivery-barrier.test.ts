@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest';
+import { Peer } from '../../../../src/cluster/peers/peer.ts';
 import type { ReplicationContext } from '../../../../src/keyspaces/leaderless/keyspace/replication-context.ts';
 import { DeliveryBarrier } from '../../../../src/keyspaces/leaderless/tombstones/delivery-barrier.ts';
-import { Peer } from '../../../../src/peers/peer.ts';
-import { BarrierReply } from '../../../../src/wire/tombstone-messages.ts';
+import { BarrierReply } from '../../../../src/keyspaces/wire/tombstone-messages.ts';
 
 /**
  * A barrier on node n1 with one peer, n2. Its disk has flushed when `follow` is called, and it may still send records

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { CollectedTombstones } from '../../../../src/keyspaces/leaderless/keyspace/collected-tombstones.ts';
 import { TombstoneBatch } from '../../../../src/keyspaces/leaderless/tombstones/tombstone-batch.ts';
-import type { CollectReply } from '../../../../src/wire/tombstone-messages.ts';
+import type { CollectReply } from '../../../../src/keyspaces/wire/tombstone-messages.ts';
 
 const NONE = new Uint8Array(0);
 

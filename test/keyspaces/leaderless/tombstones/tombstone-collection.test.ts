@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { COLLECTED_REMEMBERED } from '../../../../src/keyspaces/leaderless/keyspace/keyspace.ts';
-import { slotOf } from '../../../../src/redis/slots.ts';
-import type { CollectStep } from '../../../../src/wire/tombstone-messages.ts';
+import type { CollectStep } from '../../../../src/keyspaces/wire/tombstone-messages.ts';
+import { slotOf } from '../../../../src/protocol/redis/slots.ts';
 import {
   COLLECTOR,
   type CopiedOutcome,

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { TombstoneScan } from '../../../../src/keyspaces/leaderless/tombstones/tombstone-scan.ts';
-import { slotOf } from '../../../../src/redis/slots.ts';
+import { slotOf } from '../../../../src/protocol/redis/slots.ts';
 import { TestNetwork } from '../test-network.ts';
 
 const DB = 1;

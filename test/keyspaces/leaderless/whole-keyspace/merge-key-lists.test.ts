@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
+import { Peer } from '../../../../src/cluster/peers/peer.ts';
 import { mergeKeyLists } from '../../../../src/keyspaces/leaderless/whole-keyspace/merge-key-lists.ts';
-import { Peer } from '../../../../src/peers/peer.ts';
 
 const OWNERS = ['n1', 'n2', 'n3'].map(name => new Peer(name, name === 'n1'));
 

@@ -1,9 +1,9 @@
 import { describe, expect, it, vi } from 'vitest';
-import { INTERNAL_INDEX } from '../../../../src/data/databases.ts';
 import { CONFIRM, HAND_OVER, PUT_BACK } from '../../../../src/keyspaces/strong/blocking/legacy-deliveries.ts';
 import { MAY_HAVE_LOST } from '../../../../src/keyspaces/strong/blocking/undo-pop.ts';
 import { UNDO_POP, UNDOABLE_POP } from '../../../../src/keyspaces/strong/blocking/undoable-pops.ts';
-import type { StateMachine } from '../../../../src/keyspaces/strong/state-machine.ts';
+import type { StateMachine } from '../../../../src/keyspaces/strong/state-machine/state-machine.ts';
+import { INTERNAL_INDEX } from '../../../../src/types/dataset/databases.ts';
 import { runOn, testMachine } from '../test-machine.ts';
 
 const POP = [UNDOABLE_POP, 'n1/1', 'BLPOP', 'jobs', '0'];

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
-import { NEWEST_VERSION } from '../../../../src/data/log-version.ts';
+import type { Peer } from '../../../../src/cluster/peers/peer.ts';
 import { WaitQueue } from '../../../../src/keyspaces/strong/blocking/wait-queue.ts';
-import type { Peer } from '../../../../src/peers/peer.ts';
+import { NEWEST_VERSION } from '../../../../src/protocol/redis/log-version.ts';
 import { runOn, testMachine } from '../test-machine.ts';
 
 const CLIENTS = 200;

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import type { Databases } from '../../../../src/data/databases.ts';
 import { GRACE_MS } from '../../../../src/keyspaces/strong/blocking/redelivery.ts';
 import type { StrongKeyspace } from '../../../../src/keyspaces/strong/strong-keyspace.ts';
+import type { Databases } from '../../../../src/types/dataset/databases.ts';
 import { Nodes } from '../../../node/test-nodes.ts';
 import { SLOW } from '../../../support/long.ts';
 import { EVENTUAL } from '../../leaderless/test-network.ts';

@@ -1,11 +1,11 @@
 import { describe, expect, it } from 'vitest';
-import { LIMITS_VERSION } from '../../../../src/data/log-version.ts';
 import { DEFAULT_BUS_LIMITS } from '../../../../src/io/bus/limits.ts';
 import { MAX_ENTRY_BYTES, sizeErrorOf } from '../../../../src/keyspaces/strong/group/request-size.ts';
 import { encodeBatch, encodeLargeBatch } from '../../../../src/keyspaces/strong/requests/batch.ts';
 import type { Request } from '../../../../src/keyspaces/strong-request.ts';
 import { bytesOf } from '../../../../src/keyspaces/strong-request.ts';
 import { NO_WORKING_LIMITS } from '../../../../src/lib/working-memory.ts';
+import { LIMITS_VERSION } from '../../../../src/protocol/redis/log-version.ts';
 import { SimulatedDisk } from '../../../../src/sim/disk/simulated-disk.ts';
 import type { Nodes } from '../../../node/test-nodes.ts';
 import { SLOW } from '../../../support/long.ts';

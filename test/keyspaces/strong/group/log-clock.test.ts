@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { LogClock } from '../../../../src/keyspaces/strong/group/log-clock.ts';
-import type { Clock } from '../../../../src/ports/clock.ts';
+import type { Clock } from '../../../../src/lib/ports/clock.ts';
 import { linkAll, Nodes } from '../../../node/test-nodes.ts';
 import { SLOW } from '../../../support/long.ts';
 import { EVENTUAL } from '../../leaderless/test-network.ts';

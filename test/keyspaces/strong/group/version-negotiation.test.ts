@@ -1,11 +1,11 @@
 import { describe, expect, it, vi } from 'vitest';
-import { knownCommand } from '../../../../src/data/command-lookup.ts';
-import { NEWEST_VERSION } from '../../../../src/data/log-version.ts';
+import { knownCommand } from '../../../../src/commands/execution/command-lookup.ts';
 import { Group } from '../../../../src/keyspaces/strong/group/group.ts';
 import { Resharder } from '../../../../src/keyspaces/strong/shards/resharder.ts';
 import { formatRanges, MEASURE_SLOTS } from '../../../../src/keyspaces/strong/shards/shard-commands.ts';
 import type { StrongKeyspace } from '../../../../src/keyspaces/strong/strong-keyspace.ts';
-import { BUS_FEATURES } from '../../../../src/ports/outbox.ts';
+import { BUS_FEATURES } from '../../../../src/lib/ports/outbox.ts';
+import { NEWEST_VERSION } from '../../../../src/protocol/redis/log-version.ts';
 import { linkAll, Nodes } from '../../../node/test-nodes.ts';
 import { SLOW } from '../../../support/long.ts';
 import { plant } from '../../../support/plant.ts';

@@ -1,7 +1,7 @@
 import { describe, expect, it, vi } from 'vitest';
 import { decodeState } from '../../../../src/keyspaces/strong/storage/replica-disk.ts';
-import type { BackupResult, Disk } from '../../../../src/ports/disk.ts';
-import { DiskTable } from '../../../../src/store/disk-tables.ts';
+import type { BackupResult, Disk } from '../../../../src/lib/ports/disk.ts';
+import { DiskTable } from '../../../../src/lib/ports/disk-tables.ts';
 import { SLOW } from '../../../support/long.ts';
 import { ShardedNodes } from '../shards/sharded-nodes.ts';
 

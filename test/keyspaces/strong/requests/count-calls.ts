@@ -11,9 +11,9 @@ inspector.connect();
 await inspector.post('Profiler.enable');
 await inspector.post('Profiler.startPreciseCoverage', { callCount: true });
 
-const { RequestDecoder } = await import('../../../../src/resp/request-decoder.ts');
-const { encodeRequest } = await import('../../../../src/resp/request-encoder.ts');
-const { DEFAULT_REQUEST_LIMITS } = await import('../../../../src/resp/request-limits.ts');
+const { RequestDecoder } = await import('../../../../src/protocol/resp/request-decoder.ts');
+const { encodeRequest } = await import('../../../../src/protocol/resp/request-encoder.ts');
+const { DEFAULT_REQUEST_LIMITS } = await import('../../../../src/protocol/resp/request-limits.ts');
 const { LinkedNodes } = await import('../../../node/linked-nodes.ts');
 
 const nodes = new LinkedNodes({ alone: true }, undefined, 1);

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { hashTagOf } from '../../../../src/redis/slots.ts';
+import { hashTagOf } from '../../../../src/protocol/redis/slots.ts';
 import { SLOW } from '../../../support/long.ts';
 import { STRONG } from '../strong-nodes.ts';
 import { ShardedNodes } from './sharded-nodes.ts';

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import type { KeyspacePolicy } from '../../../../src/keyspaces/policy.ts';
 import { shardOf } from '../../../../src/keyspaces/strong/messages.ts';
-import { MessageType } from '../../../../src/wire/message-type.ts';
+import { MessageType } from '../../../../src/keyspaces/wire/message-type.ts';
 import { SLOW } from '../../../support/long.ts';
 import { MOVES, ShardedNodes } from './sharded-nodes.ts';
 

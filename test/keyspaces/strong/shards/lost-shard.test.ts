@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { whyNotReady } from '../../../../src/io/http/readiness.ts';
-import { hashTagOf } from '../../../../src/redis/slots.ts';
+import { hashTagOf } from '../../../../src/protocol/redis/slots.ts';
 import { SLOW } from '../../../support/long.ts';
 import { MOVES, ShardedNodes, STAYS } from './sharded-nodes.ts';
 

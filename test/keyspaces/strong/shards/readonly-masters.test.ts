@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { hashTagOf } from '../../../../src/redis/slots.ts';
+import { hashTagOf } from '../../../../src/protocol/redis/slots.ts';
 import { SLOW } from '../../../support/long.ts';
 import { groupSeenBy, StrongClient } from '../strong-nodes.ts';
 import { ShardedNodes } from './sharded-nodes.ts';

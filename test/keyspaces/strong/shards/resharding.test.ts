@@ -2,7 +2,7 @@ import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { Durability } from '../../../../src/keyspaces/durability.ts';
 import { internalRequest } from '../../../../src/keyspaces/strong/requests/internal-request.ts';
 import { commandOf } from '../../../../src/keyspaces/strong/shards/shard-commands.ts';
-import { hashTagOf, SLOT_COUNT, slotOf } from '../../../../src/redis/slots.ts';
+import { hashTagOf, SLOT_COUNT, slotOf } from '../../../../src/protocol/redis/slots.ts';
 import { SLOW } from '../../../support/long.ts';
 import { pairs, plain } from '../../crdt/crdt-nodes.ts';
 import { MOVES, ShardedNodes, STAYS } from './sharded-nodes.ts';

@@ -5,8 +5,8 @@ import { commandOf, WANT_SHARDS } from '../../../../src/keyspaces/strong/shards/
 import { ALL_SLOTS } from '../../../../src/keyspaces/strong/shards/shard-map.ts';
 import { keysIn } from '../../../../src/keyspaces/strong/shards/slot-keys.ts';
 import { sum } from '../../../../src/lib/sum.ts';
-import { RESTORE_PREFIX } from '../../../../src/redis/key-name.ts';
-import { hashTagOf } from '../../../../src/redis/slots.ts';
+import { RESTORE_PREFIX } from '../../../../src/protocol/redis/key-limits.ts';
+import { hashTagOf } from '../../../../src/protocol/redis/slots.ts';
 import { SLOW } from '../../../support/long.ts';
 import { MOVES, ShardedNodes, STAYS } from './sharded-nodes.ts';
 

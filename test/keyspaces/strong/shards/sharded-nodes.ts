@@ -2,7 +2,7 @@ import { expect } from 'vitest';
 import type { KeyspacePolicy } from '../../../../src/keyspaces/policy.ts';
 import type { StrongKeyspace } from '../../../../src/keyspaces/strong/strong-keyspace.ts';
 import type { NodeOptions } from '../../../../src/node/node-options.ts';
-import { hashTagOf, SLOT_COUNT } from '../../../../src/redis/slots.ts';
+import { hashTagOf, SLOT_COUNT } from '../../../../src/protocol/redis/slots.ts';
 import { CrdtNodes } from '../../crdt/crdt-nodes.ts';
 import { STRONG } from '../strong-nodes.ts';
 

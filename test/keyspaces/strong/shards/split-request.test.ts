@@ -4,7 +4,7 @@ import { commandOf } from '../../../../src/keyspaces/strong/shards/shard-command
 import { FIRST_MAP, runsAfter } from '../../../../src/keyspaces/strong/shards/shard-map.ts';
 import { splitByKeys, splitBySlots } from '../../../../src/keyspaces/strong/shards/split-request.ts';
 import { COPIED_PER_SLICE } from '../../../../src/lib/concat-in-slices.ts';
-import { hashTagOf } from '../../../../src/redis/slots.ts';
+import { hashTagOf } from '../../../../src/protocol/redis/slots.ts';
 
 it.for(['keys', 'slots'])('large replies of a request that was split by %s are joined in time slices', kind => {
   const map = { ...FIRST_MAP, runs: runsAfter(FIRST_MAP, { first: 0, last: 0, from: 0, to: 1 }) };

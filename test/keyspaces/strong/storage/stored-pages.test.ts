@@ -1,12 +1,12 @@
 import { expect, test } from 'vitest';
-import { SET_ENCODINGS } from '../../../../src/data/collections/encodings.ts';
-import { PageTable } from '../../../../src/data/collections/pages/page-table.ts';
-import { TreeMemberSet } from '../../../../src/data/collections/tree/tree-member-set.ts';
 import { keysOfPage, pageAfter, StoredPages } from '../../../../src/keyspaces/strong/storage/stored-pages.ts';
+import type { Disk, DiskReader } from '../../../../src/lib/ports/disk.ts';
 import { runAllSteps } from '../../../../src/lib/steps.ts';
-import type { Disk, DiskReader } from '../../../../src/ports/disk.ts';
-import { reopen } from '../../../data/collections/tested-pages.ts';
+import { TreeMemberSet } from '../../../../src/types/collections/btree/tree-member-set.ts';
+import { SET_ENCODINGS } from '../../../../src/types/collections/encodings.ts';
+import { PageTable } from '../../../../src/types/collections/pages/page-table.ts';
 import { SLOW } from '../../../support/long.ts';
+import { reopen } from '../../../types/collections/tested-pages.ts';
 
 type Entries = ReadonlyMap<string, Buffer>;
 

@@ -1,0 +1,47 @@
+import { parseHost } from '../../config/address.ts';
+import { Failure } from '../../io/process/failure.ts';
+import type { Shell } from '../../io/process/shell.ts';
+import type { RedisUrl } from '../../io/redis-client/resp-client.ts';
+import { anyTlsOption, readTlsOptions, type TlsOptions } from '../tls-options.ts';
+
+const DEFAULT_PORT = 6379;
+
+export function isRedisUrl(text: string): boolean {
+  return /^rediss?:\/\//i.test(text);
+}
+
+/** @param prefix that of the TLS options. @throws Failure with status 2 */
+export function parseRedisUrl(
+  text: string,
+  tlsOptions: TlsOptions,
+  env: Shell['env'],
+  prefix: '--source-' | '--target-' = '--source-',
+): RedisUrl {
+  const url = URL.parse(text);
+  const host = parseHost(url?.hostname.replace(/^\[|\]$/g, '') ?? '');
+  const database = /^\/?(\d*)$/.exec(url?.pathname ?? '')?.[1];
+  const [user, password] = [url?.username, url?.password].map(decoded);
+  // The URL may contain a password, so it is not echoed.
+  if (url === null || host === undefined || database === undefined || user === undefined || password === undefined)
+    throw new Failure(2, 'the Redis URL is not valid; expected redis://[[user:]password@]host[:port][/database]');
+  const authArgs =
+    password === '' ? [user || (env['REDISCLI_AUTH'] ?? '')] : [user, password].filter(arg => arg !== '');
+  const hasTls = /^rediss:$/i.test(url.protocol);
+  const unused = hasTls ? undefined : anyTlsOption(tlsOptions);
+  if (unused !== undefined) throw new Failure(2, `${prefix}${unused}: has no effect without TLS; expected rediss://`);
+  const tls = hasTls ? readTlsOptions(tlsOptions, prefix, env['COTERIE_TLS_KEY_FILE_PASS'] || undefined) : undefined;
+  return {
+    address: { host, port: Number(url.port || DEFAULT_PORT), tls },
+    db: database === '' ? undefined : Number(database),
+    login: authArgs[0] === '' ? [] : [['AUTH', ...authArgs]],
+  };
+}
+
+/** @returns undefined if a `%` is not followed by two hexadecimal digits. */
+function decoded(text = ''): string | undefined {
+  try {
+    return decodeURIComponent(text);
+  } catch {
+    return undefined;
+  }
+}

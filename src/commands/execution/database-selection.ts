@@ -1,0 +1,62 @@
+import type { Databases } from '../../types/dataset/databases.ts';
+import type { DatabaseAccess } from '../core/context.ts';
+import type { Executor } from './executor.ts';
+
+/** Points an executor at one of a keyspace's databases, and runs the operations that involve others. */
+export class DatabaseSelection implements DatabaseAccess {
+  readonly #databases: Databases;
+  readonly #executor: Executor;
+  readonly #firstDb: number;
+  readonly #flushedAll: () => void;
+  #count = 1;
+  #isRead = false;
+
+  /** @param flushedAll is called after `FLUSHALL`, which clears no dataset that is already empty. */
+  constructor(databases: Databases, executor: Executor, firstDb: number, flushedAll: () => void) {
+    this.#flushedAll = flushedAll;
+    this.#databases = databases;
+    this.#executor = executor;
+    this.#firstDb = firstDb;
+  }
+
+  /** Call this before each request. @param count the number of databases that it may use. */
+  begin(dbIndex: number, count: number, isRead: boolean): void {
+    this.#count = count;
+    this.#isRead = isRead;
+    this.select(this.#firstDb + dbIndex);
+  }
+
+  get selected(): number {
+    return this.#firstDb + this.#executor.dataset.dbIndex;
+  }
+
+  has(db: number): boolean {
+    return db >= this.#firstDb && db < this.#firstDb + this.#count;
+  }
+
+  select(db: number): void {
+    const dbIndex = db - this.#firstDb;
+    this.#executor.dataset = this.#isRead ? this.#databases.forReading(dbIndex) : this.#databases.at(dbIndex);
+  }
+
+  in<T>(db: number, action: () => T): T {
+    return this.#executor.in(this.#databases.at(db - this.#firstDb), action);
+  }
+
+  copy(from: Buffer, db: number, to: Buffer, done: () => void): void {
+    this.#executor.copy(from, to, done, this.#databases.at(db - this.#firstDb));
+  }
+
+  swap(first: number, second: number): void {
+    const { selected } = this;
+    this.#databases.swap(first - this.#firstDb, second - this.#firstDb);
+    this.select(selected);
+  }
+
+  flushAll(): void {
+    // The selected one is cleared even if it is empty, so that tracking clients are always told.
+    this.#executor.dataset.clear();
+    for (const dataset of this.#databases.filled) dataset.clear();
+    this.#flushedAll();
+  }
+}

@@ -1,0 +1,176 @@
+import { closeSync, fdatasync, fsyncSync, ftruncateSync, openSync, write, writevSync } from 'node:fs';
+import { promisify } from 'node:util';
+import { crc32 } from 'node:zlib';
+import type { FilledBlock } from '../batch-block.ts';
+import { type Batch, chunksOf } from '../batch-writer.ts';
+import {
+  beginHeader,
+  HAS_NEXT,
+  HAS_PREVIOUS,
+  makeSegment,
+  RECORD_HEADER_BYTES,
+  type Segment,
+  segmentPath,
+  writeHeader,
+} from './wal-segment.ts';
+
+export const SEGMENT_BYTES = 4 << 20;
+/** A larger batch takes several records. */
+export const MAX_RECORD_BYTES = 128 << 20;
+/** The file is preallocated with zeros, because extending a file costs as much as the flush itself. */
+const ZEROS = Buffer.alloc(256 << 10);
+/** Zeros after a larger record would serve few flushes, and double what is written. */
+const MAX_PREALLOCATING_BYTES = ZEROS.length / 2;
+/** The main thread checksums this many bytes at a time, in about 1 ms. */
+const CHUNK_BYTES = 1 << 20;
+
+/** A large value is fsynced at this interval, so that a busy disk shows progress. */
+const SYNC_INTERVAL_BYTES = 16 << 20;
+
+const writeInPool = promisify(write);
+const syncInPool = promisify(fdatasync);
+
+/** Writes the WAL from the main thread. Appended records are durable once the file is fsynced (`FileSync`). */
+export class WalWriter {
+  readonly #directory: string;
+  readonly #header = Buffer.alloc(RECORD_HEADER_BYTES);
+  #segment: Segment;
+  #file: number;
+  #records = 0;
+  #durableRecords = 0;
+  /** The offset of the next record. */
+  #end = 0;
+  /** Everything before this position is durable. */
+  #durableEnd = 0;
+  /** The length of the file. */
+  #fileBytes = 0;
+  #isNew = false;
+
+  /** @param segment an existing, empty segment whose name is durable. @throws the system error */
+  constructor(directory: string, segment: Segment) {
+    this.#directory = directory;
+    this.#segment = segment;
+    this.#file = openSync(segmentPath(directory, segment), 'r+');
+  }
+
+  get segment(): Segment {
+    return this.#segment;
+  }
+
+  /** The file descriptor of the current segment. */
+  get file(): number {
+    return this.#file;
+  }
+
+  get durableEnd(): number {
+    return this.#durableEnd;
+  }
+
+  /** Whether the segment's name still has to be made durable. */
+  get isNew(): boolean {
+    return this.#isNew;
+  }
+
+  get isFull(): boolean {
+    return this.#durableEnd >= SEGMENT_BYTES;
+  }
+
+  /** @throws the system error. Then call `abandon` before the next `append`. */
+  append(batch: FilledBlock): void {
+    const { block, length } = batch;
+    const bytes = RECORD_HEADER_BYTES + length;
+    // An empty last buffer would cost a system call of its own.
+    const zeros = this.#end + bytes > this.#fileBytes && bytes <= MAX_PREALLOCATING_BYTES ? [ZEROS] : [];
+    writeHeader(this.#header, this.#segment, this.#records, batch);
+    let written = 0;
+    // On a full disk the write is partial, and only the next call reports the error.
+    while (written < bytes) {
+      const rest = block.subarray(Math.max(0, written - RECORD_HEADER_BYTES), length);
+      written += writevSync(this.#file, [this.#header.subarray(written), rest, ...zeros], this.#end + written);
+    }
+    this.#fileBytes = Math.max(this.#fileBytes, this.#end + written);
+    this.#records++;
+    this.#end += bytes;
+  }
+
+  /**
+   * Like `append`, for a batch of any size. The thread pool writes it in chunks, so the main thread stays responsive.
+   *
+   * @param progressed receives the number of bytes on disk so far.
+   * @throws the system error. Call `abandon` before the next `append`.
+   */
+  async appendLarge(
+    batch: Batch,
+    progressed: (bytes: number) => void,
+    maxRecordBytes = MAX_RECORD_BYTES,
+  ): Promise<void> {
+    for (let from = 0; from < batch.byteLength; from += maxRecordBytes) {
+      // After a power failure, an intact record that follows a torn one would look like data loss.
+      if (from > 0) await syncInPool(this.#file);
+      await this.#appendRecord(batch, from, Math.min(from + maxRecordBytes, batch.byteLength), progressed);
+    }
+  }
+
+  /** Writes the bytes [`from`, `to`) of the batch. The header is written last; until then a reader sees a torn record. */
+  async #appendRecord(batch: Batch, from: number, to: number, progressed: (bytes: number) => void): Promise<void> {
+    const payloadAt = this.#end + RECORD_HEADER_BYTES;
+    const flags = (from > 0 ? HAS_PREVIOUS : 0) | (to < batch.byteLength ? HAS_NEXT : 0);
+    let sum = beginHeader(this.#header, this.#segment, this.#records, to - from, flags);
+    let [written, synced] = [0, 0];
+    for (const chunk of chunksOf(batch, from, to, CHUNK_BYTES)) {
+      sum = crc32(chunk, sum);
+      await this.#write(chunk, payloadAt + written);
+      written += chunk.length;
+      if (written - synced < SYNC_INTERVAL_BYTES) continue;
+      await syncInPool(this.#file);
+      synced = written;
+      progressed(from + written);
+    }
+    this.#header.writeUInt32LE(sum, 0);
+    await this.#write(this.#header, this.#end);
+    this.#records++;
+    this.#end = payloadAt + written;
+  }
+
+  async #write(bytes: Uint8Array, at: number): Promise<void> {
+    let written = 0;
+    while (written < bytes.length) {
+      const { bytesWritten } = await writeInPool(this.#file, bytes, written, bytes.length - written, at + written);
+      written += bytesWritten;
+    }
+    this.#fileBytes = Math.max(this.#fileBytes, at + written);
+  }
+
+  /** Marks everything appended so far as durable. */
+  markDurable(): void {
+    this.#durableEnd = this.#end;
+    this.#durableRecords = this.#records;
+    this.#isNew = false;
+  }
+
+  /** Begins a new segment. @throws the system error */
+  next(): void {
+    const segment = makeSegment(this.#segment.number + 1);
+    const file = openSync(segmentPath(this.#directory, segment), 'wx');
+    closeSync(this.#file);
+    this.#file = file;
+    this.#segment = segment;
+    this.#end = this.#durableEnd = this.#fileBytes = 0;
+    this.#isNew = true;
+  }
+
+  /**
+   * Truncates records that are not durable. If they stayed and were damaged, later records would make that look like
+   * data loss. @throws the system error
+   */
+  abandon(): void {
+    ftruncateSync(this.#file, this.#durableEnd);
+    fsyncSync(this.#file);
+    this.#end = this.#fileBytes = this.#durableEnd;
+    this.#records = this.#durableRecords;
+  }
+
+  close(): void {
+    closeSync(this.#file);
+  }
+}

@@ -1,0 +1,33 @@
+import { getHeapSpaceStatistics, getHeapStatistics } from 'node:v8';
+import { workMeter } from '../../lib/work-meter.ts';
+import { collectGarbage } from './collect-garbage.ts';
+
+const CHECK_INTERVAL_MS = 10_000;
+/** A smaller young generation is not worth a full collection. */
+const MIN_RELEASED_BYTES = 4 << 20;
+/** The collection stops the process for a time that grows with the heap, and must stay below an election timeout. */
+const MAX_HEAP_BYTES = 96 << 20;
+/** The client traffic per interval that health checks may cause. More is load, even if it accesses no key (pub/sub). */
+const MAX_IDLE_CLIENT_BYTES = 64 << 10;
+
+/**
+ * Shrinks V8's young generation whenever the process has been idle for a while. Startup and load grow it to 32 MiB,
+ * and V8 leaves it at that (decision 0014). Only for a process that runs nothing but the node.
+ *
+ * @param clientBytes as `RunningNode.clientBytes`.
+ */
+export function releaseMemoryWhenIdle(clientBytes: () => number): void {
+  let workUnits = workMeter.units;
+  let bytes = clientBytes();
+  setInterval(() => {
+    const isIdle = workMeter.units === workUnits && Math.abs(clientBytes() - bytes) <= MAX_IDLE_CLIENT_BYTES;
+    workUnits = workMeter.units;
+    bytes = clientBytes();
+    if (!isIdle || youngGenerationBytes() < MIN_RELEASED_BYTES) return;
+    if (getHeapStatistics().used_heap_size <= MAX_HEAP_BYTES) collectGarbage('last-resort');
+  }, CHECK_INTERVAL_MS).unref();
+}
+
+function youngGenerationBytes(): number {
+  return getHeapSpaceStatistics().find(({ space_name }) => space_name === 'new_space')?.physical_space_size ?? 0;
+}

@@ -1,0 +1,52 @@
+/** The settings of V8 and glibc for a process that runs nothing but a node (decision 0014). */
+import { isSmallContainer } from '../startup/small-container.ts';
+
+/**
+ * A small young generation, because V8 never shrinks it and Coterie gains nothing from a large one. V8's thread pool is
+ * sized to the machine (0) instead of four (decision 0016).
+ */
+export const NODE_FLAGS: readonly string[] = [
+  `--max-semi-space-size=${isSmallContainer() ? 8 : 16}`,
+  '--v8-pool-size=0',
+];
+
+/** glibc gives each allocation of 1 MiB its own mapping, so that a store's freed pages return to the OS. */
+export const NODE_ENVIRONMENT = { MALLOC_MMAP_THRESHOLD_: '1048576' } as const;
+
+/** A path that names an inherited file descriptor, as a shell's `<(command)` does. */
+const DESCRIPTOR_PATH = /\/(dev|proc\/self)\/fd\//;
+
+/**
+ * Replaces this process by one with `NODE_FLAGS` and `NODE_ENVIRONMENT`, which only take effect at startup. The process
+ * id and the standard streams stay, and so does any setting that the user has made.
+ *
+ * Returns if the process has the flags already, or cannot be replaced.
+ */
+export function restartTuned(): void {
+  const { argv, env, execArgv, execPath } = process;
+  const missing = NODE_FLAGS.filter(flag => !isGiven(flag));
+  const canExec = process.platform !== 'win32' && !('bun' in process.versions) && process.permission === undefined;
+  // `execve` closes all other file descriptors, including the channel to a parent process.
+  const needsDescriptors =
+    process.send !== undefined || [...argv, ...Object.values(env)].some(text => DESCRIPTOR_PATH.test(text!));
+  if (missing.length === 0 || !canExec || needsDescriptors) return;
+  process.execve?.(execPath, [execPath, ...missing, ...execArgv, ...argv.slice(1)], { ...NODE_ENVIRONMENT, ...env });
+}
+
+/**
+ * Limits the heap's growth between full collections, where V8 would let it quadruple. A small container also does
+ * without the mid-tier compiler: the first load queues hundreds of jobs for it, and glibc retains their 30 MiB.
+ *
+ * Call this after startup: with these flags V8 rejects all cached code, including that of Node.js itself.
+ */
+export function limitV8Memory(): void {
+  const flags = isSmallContainer() ? ['--heap-growing-percent=30', '--no-maglev'] : ['--heap-growing-percent=100'];
+  const { setFlagsFromString } = process.getBuiltinModule('node:v8');
+  for (const flag of flags) if (!isGiven(flag)) setFlagsFromString(flag);
+}
+
+/** Whether Node.js was started with this flag, whatever its value. */
+function isGiven(flag: string): boolean {
+  const given = [...process.execArgv, process.env['NODE_OPTIONS']].join(' ');
+  return given.replaceAll('_', '-').includes(flag.split('=')[0]!);
+}

@@ -1,0 +1,83 @@
+import type { BusAddress } from '../../lib/ports/outbox.ts';
+import { DEFAULT_ANTI_ENTROPY, DEFAULT_REPLICATION_LIMITS, type NodeOptions } from '../../node/node-options.ts';
+import type { ClientAddresses } from '../client-port/client-server.ts';
+import type { LiveConfig } from '../config/live-config.ts';
+import { packageVersion } from '../package-version.ts';
+
+/** Builds the options of a node that listens on these addresses. Mutable settings are getters on the live config. */
+export function nodeOptionsOf(live: LiveConfig, clients: ClientAddresses, bus: BusAddress): NodeOptions {
+  const config = live.current;
+  return {
+    name: config.name,
+    region: config.region,
+    zone: config.zone,
+    weight: config.weight,
+    client: { host: config.announceHost, port: config.announcePort || ((clients.tls ?? clients.plain)?.port ?? 0) },
+    bus: { host: config.announceBusHost, port: config.announceBusPort || bus.port },
+    expectNodes: config.expectNodes,
+    alone: config.join.length === 0,
+    replaces: config.replace,
+    preset: config.preset === 'none' ? undefined : config.preset,
+    keyspaces: config.keyspaces.map((keyspace, index) => ({
+      ...keyspace,
+      redeliveryWindowMs: config['redelivery-window'],
+      replaceVoterAfterMs: config['replace-voter-after'],
+      scriptSteps: config['script-step-limit'] * 1_000_000,
+      leaderRegion: keyspace.policy === 'strong' ? (keyspace.leaderRegion ?? config['leader-region']) : undefined,
+      shards: keyspace.shards ?? config.shards,
+      reads: keyspace.reads ?? config.reads,
+      get maxMemoryBytes() {
+        return live.current.keyspaces[index]!.maxMemoryBytes || live.current.maxmemory;
+      },
+      get evictionPolicy() {
+        return live.current.keyspaces[index]!.evictionPolicy ?? live.current['maxmemory-policy'];
+      },
+    })),
+    maxMemoryTotalBytes: () => live.current['maxmemory-total'],
+    defaultKeyspace: config['default-keyspace'],
+    clusterEnabled: config['cluster-enabled'],
+    redisView: config['cluster-view'] === 'redis' ? { replicaPorts: clients.replicaPorts ?? [] } : undefined,
+    hostname: config['cluster-announce-hostname'],
+    masterName: config['sentinel-master-name'],
+    cutOffTimeoutMs: config['cut-off-timeout'],
+    keyspaceEvents: config.notifyKeyspaceEvents,
+    password: config.password,
+    maxPendingReplies: config['pending-limit'],
+    maxReplyBytes: Math.max(config['proto-max-bulk-len'], config['output-buffer-limit']),
+    replication: {
+      ...DEFAULT_REPLICATION_LIMITS,
+      requestTimeoutMs: config['request-timeout'],
+      sessionTimeoutMs: config['session-timeout'],
+    },
+    antiEntropy: {
+      ...DEFAULT_ANTI_ENTROPY,
+      intervalMs: config['anti-entropy-interval'],
+      get bytesPerSecond() {
+        return live.current['repair-rate'];
+      },
+      get transferBytesPerSecond() {
+        return live.current['transfer-rate'] || Number.POSITIVE_INFINITY;
+      },
+    },
+    collector: { intervalMs: config['tombstone-collection-interval'] },
+    hints: {
+      maxBytes: config['hint-max-bytes'],
+      maxAgeMs: config['hint-max-age'],
+      replayRate: config['hint-replay-rate'],
+    },
+    tombstoneHorizonMs: config['tombstone-horizon'],
+    version: packageVersion(),
+    settings: live.shown,
+    configFile: config.redisConf?.file,
+    renames: config.redisConf?.renames,
+    tunables: config.redisConf?.tunables,
+    faultCommands: config['fault-commands'],
+    maxClockDriftMs: config['max-clock-drift'],
+    conflictJournalBytes: config.conflictJournalBytes,
+    disk: {
+      flushIntervalMs: config['flush-interval'],
+      maxPendingBytes: config['disk-queue-limit'],
+      salvages: config.salvage,
+    },
+  };
+}

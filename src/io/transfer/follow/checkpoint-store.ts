@@ -1,0 +1,139 @@
+import { randomUUID } from 'node:crypto';
+import { CHECKPOINT_KEY } from '../../../protocol/redis/key-limits.ts';
+import { Failure } from '../../process/failure.ts';
+import { firstErrorIn, type Reply, type Request } from '../../redis-client/resp-client.ts';
+import { FencedWriter, sharedFence, type WriteOptions, type WriteOutcome } from '../fenced-writer.ts';
+import { type Checkpoint, parseCheckpoint } from './checkpoint.ts';
+import type { ClusterConnection } from './cluster-connection.ts';
+
+/** A voter of 0.4.0 accepts transactions of 16 MiB. The rest is for the checkpoint and the user's permissions. */
+export const MAX_BATCH_BYTES = (16 << 20) - (128 << 10);
+
+export const START_AGAIN = 'the cluster now differs from the source: start again with --replace';
+
+/** Stands for the replies to a transaction after a lost connection or a transient error. */
+const LOST = new Error('INDETERMINATE the replies were lost');
+
+/** The cluster has rejected a request, and so has run nothing of its batch. */
+export class RejectedError extends Error {
+  override readonly name = 'RejectedError';
+  /** Undefined if the transaction as a whole was rejected. */
+  readonly request: Request | undefined;
+
+  constructor(reply: Error, request: Request | undefined) {
+    super(reply.message);
+    this.request = request;
+  }
+}
+
+export function bytesOfRequest(request: Request): number {
+  return request.reduce((sum, { length }) => sum + length, 0);
+}
+
+/**
+ * Stores the checkpoint atomically with each batch, as the mark of a `FencedWriter`:
+ *
+ *     MULTI, DEL checkpoint, the batch, SET checkpoint, COTERIE DELIFFAILED checkpoint, EXEC
+ *
+ * So each batch runs exactly once, and an importer that another one has replaced stops. The `DEL` keeps `SWAPDB` from
+ * moving the checkpoint. A batch with a failed write leaves no checkpoint, so no import continues after it even if its
+ * reply is lost.
+ */
+export class CheckpointStore {
+  readonly #cluster: ClusterConnection;
+  /** The database of the checkpoint, which the connection has selected. */
+  readonly #db: number;
+  readonly #writer: FencedWriter<Buffer>;
+  /** With the number of the batch, this makes each stored checkpoint unique. */
+  readonly #importer = randomUUID();
+  #batches = 0;
+  /** The value of the key after the last batch. */
+  #stored: string | undefined;
+
+  /** @param fenceDb as `fenceDatabase`. */
+  constructor(cluster: ClusterConnection, db: number, fenceDb: number) {
+    this.#cluster = cluster;
+    this.#db = db;
+    const send = async (requests: readonly Request[]) =>
+      requests[0]![0] === 'MULTI' ? ((await cluster.attempt(requests)) ?? [LOST]) : cluster.repeat(requests, false);
+    this.#writer = new FencedWriter(send, fenceDb, {
+      db,
+      markKey: CHECKPOINT_KEY,
+      ownKey: () => CHECKPOINT_KEY,
+      change: (key, mark) => [
+        ['SET', key, mark!],
+        ['COTERIE', 'DELIFFAILED', key],
+      ],
+    });
+    cluster.onDisconnect = () => this.#writer.reconnected();
+  }
+
+  /** Reads the checkpoint that the first batch will replace. @throws Failure */
+  async open(): Promise<Checkpoint | undefined> {
+    // A sharded keyspace refuses this, before the source is asked for a snapshot.
+    await this.#cluster.send([['WATCH', CHECKPOINT_KEY, sharedFence(0)], ['UNWATCH']]);
+    const [text] = await this.#cluster.repeat([['GET', CHECKPOINT_KEY]]);
+    this.#stored = text?.toString();
+    return this.#stored === undefined ? undefined : parseCheckpoint(this.#stored);
+  }
+
+  /**
+   * Runs the requests exactly once, atomically with storing the checkpoint. Waits for the cluster if necessary.
+   *
+   * @param requests start in the checkpoint's database, and may select others.
+   * @param checkpoint undefined to delete it. If there is none, the requests may run twice.
+   * @returns the replies; undefined if they were lost, but all writes have succeeded. After a failed write, the
+   * checkpoint is deleted.
+   * @throws RejectedError
+   * @throws Failure
+   */
+  async commit(
+    requests: readonly Request[],
+    checkpoint: Checkpoint | undefined,
+  ): Promise<readonly Reply<Buffer>[] | undefined> {
+    const mark = checkpoint && JSON.stringify({ ...checkpoint, importer: this.#importer, batch: ++this.#batches });
+    const otherDbs = checkpoint?.databases.map(([, db]) => db) ?? [];
+    const options = { mark, otherDbs, isBare: checkpoint === undefined };
+    const outcome = await this.#write([['DEL', CHECKPOINT_KEY], ...requests], options);
+    if (outcome.kind === 'failed') throw new RejectedError(outcome.error, outcome.request);
+    this.#stored = mark;
+    if (outcome.kind !== 'ran') return undefined;
+    const error = firstErrorIn(outcome.fenceReplies);
+    if (error !== undefined) throw new Failure(1, `cannot store the checkpoint: ${error.message}`, START_AGAIN);
+    if (outcome.fenceReplies.at(-1) === 1) this.#stored = undefined;
+    return outcome.replies.slice(1, -1);
+  }
+
+  /**
+   * Repeats idempotent writes until they have run. A copy that a stalled node still holds has no effect after the next
+   * `commit`. Unlike that, this needs no free memory.
+   *
+   * @param requests as for `commit`.
+   * @throws Failure
+   */
+  async repeat(requests: readonly Request[]): Promise<void> {
+    const outcome = await this.#write(requests, { mark: this.#stored, isBare: true });
+    const error = outcome.kind === 'ran' ? firstErrorIn(outcome.replies) : outcome.kind === 'failed' && outcome.error;
+    if (error) throw new Failure(1, `the cluster replied ${error.message}`);
+  }
+
+  /** Retries until the batch has run or is rejected. @param options `mark` is the key's value after the batch. */
+  async #write(requests: readonly Request[], options: WriteOptions<Buffer>): Promise<WriteOutcome<Buffer>> {
+    const commands = [...requests, ['SELECT', String(this.#db)]];
+    // Until an attempt has had an unknown outcome, a changed or missing key is another client's doing.
+    let mayHaveRun = false;
+    const hasRun = (reply: Reply<Buffer>): boolean => {
+      const found = reply?.toString();
+      if (found === this.#stored) return false;
+      if (mayHaveRun && found === options.mark) return true;
+      const key = `the key ${CHECKPOINT_KEY} in database ${this.#db}`;
+      if (found !== undefined) throw new Failure(1, `${key} belongs to another import now, so this import stops`);
+      throw new Failure(1, `${key} is gone: a write has failed whose reply was lost, or it was deleted`, START_AGAIN);
+    };
+    for (;;) {
+      const outcome = await this.#writer.write(this.#db, commands, { ...options, hasRun, watchesAhead: true });
+      if (outcome.kind === 'failed' && outcome.error === LOST) mayHaveRun = true;
+      else if (outcome.kind !== 'aborted') return outcome;
+    }
+  }
+}

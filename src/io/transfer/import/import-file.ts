@@ -1,0 +1,102 @@
+import {
+  CHECKSUM_BYTES,
+  FIRST_WITH_CHECKSUM,
+  isKnownVersion,
+  KNOWN_VERSIONS,
+  readHeader,
+  readItem,
+} from '../../../protocol/rdb/file-items.ts';
+import { readModuleField } from '../../../protocol/rdb/module-values.ts';
+import { RdbFormatError } from '../../../protocol/rdb/rdb-error.ts';
+import { REDIS_SEARCH_RECORDS, type SavedIndex } from '../../../protocol/rdb/search-indexes.ts';
+import { KEY_METADATA_SETS } from '../../../protocol/rdb/unsupported-values.ts';
+import type { RdbReader } from '../../rdb/rdb-reader.ts';
+import { readValue } from './imported-value.ts';
+import type { Importer } from './importer.ts';
+import type { KeyLoader } from './key-loader.ts';
+import { quoted } from './omissions.ts';
+
+/** Receives the content of a file. */
+export type FileConsumer = Pick<Importer, 'add' | 'addLibrary' | 'addIndex' | 'omit' | 'omitIndex' | 'mapFieldExpiry'>;
+
+/** What a file says about the commands that follow it. */
+export interface FileOrigin {
+  /** The database in which the source's replication stream continues. */
+  readonly streamDb: number;
+  /** The source's major version of Redis; 0 if the file has none. */
+  readonly redisMajor: number;
+}
+
+/**
+ * Imports an RDB file.
+ *
+ * @param onAofBase called before the first key if the file is marked as the base of an append-only file.
+ * @param loader takes the keys that it can, instead of the importer.
+ * @throws RdbFormatError if it is corrupt.
+ * @throws Failure
+ */
+export async function importFile(
+  reader: RdbReader,
+  importer: FileConsumer,
+  onAofBase?: () => Promise<void>,
+  loader?: KeyLoader,
+): Promise<FileOrigin> {
+  const version = await reader.read(readHeader);
+  try {
+    return await importItems(reader, version, importer, onAofBase, loader);
+  } catch (error) {
+    // Most of a later version is readable, so it is rejected only now.
+    if (!(error instanceof RdbFormatError) || isKnownVersion(version)) throw error;
+    throw new RdbFormatError(`its RDB version ${version} is unknown (${error.message}); ${KNOWN_VERSIONS}`);
+  }
+}
+
+async function importItems(
+  reader: RdbReader,
+  version: number,
+  importer: FileConsumer,
+  onAofBase: (() => Promise<void>) | undefined,
+  loader: KeyLoader | undefined,
+): Promise<FileOrigin> {
+  let db = 0;
+  let streamDb = 0;
+  let redisMajor = 0;
+  const indexes: SavedIndex[] = [];
+  for (;;) {
+    if (loader !== undefined) await loader.copyKeys(reader, db, version);
+    const item = await reader.read(input => readItem(input, version));
+    if (item.kind === 'end') break;
+    if (item.kind === 'database') db = item.db;
+    else if (item.kind === 'stream-database') streamDb = item.db;
+    else if (item.kind === 'redis-version') redisMajor = item.major;
+    else if (item.kind === 'aof-base') await onAofBase?.();
+    else if (item.kind === 'library') await importer.addLibrary(item.source);
+    else if (item.kind === 'index') indexes.push(item.index);
+    else if (item.kind === 'key') {
+      if (item.hasMetadata) importer.omit(KEY_METADATA_SETS, item.key, false);
+      await importer.add({ ...item, db }, await readValue(reader, item.encoding, version, importer.mapFieldExpiry));
+    } else await omitModuleRecord(reader, item.name, importer);
+  }
+  if (version >= FIRST_WITH_CHECKSUM) await compareChecksum(reader);
+  await loader?.flush();
+  for (const index of indexes) await importer.addIndex(index);
+  return { streamDb, redisMajor };
+}
+
+async function omitModuleRecord(reader: RdbReader, type: string, importer: FileConsumer): Promise<void> {
+  const head: string[] = [];
+  for (let field = await reader.read(readModuleField); field !== undefined; field = await reader.read(readModuleField))
+    // Names end with a zero byte.
+    if (head.length < 3) head.push(Buffer.isBuffer(field) ? quoted(field.subarray(0, -1)) : String(field));
+  const [, count, firstName] = head;
+  const what = REDIS_SEARCH_RECORDS.get(type);
+  if (what === undefined) importer.omit('auxiliary records of modules', Buffer.from(type), false);
+  else if (firstName !== undefined) importer.omitIndex(`${count} ${what} in Redis's own format, such as ${firstName}`);
+}
+
+async function compareChecksum(reader: RdbReader): Promise<void> {
+  const { checksum } = reader;
+  const stored = await reader.read(input => input.raw(CHECKSUM_BYTES));
+  // All zeros means that checksums were disabled (`rdbchecksum no`).
+  if (stored.some(byte => byte !== 0) && !stored.equals(checksum)) throw new RdbFormatError('the checksum is wrong');
+}

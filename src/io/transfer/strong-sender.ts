@@ -1,0 +1,121 @@
+import { slotOf } from '../../protocol/redis/slots.ts';
+import type { ConnectionPool } from '../redis-client/connection-pool.ts';
+import { firstErrorIn, type Reply, type Request } from '../redis-client/resp-client.ts';
+import { errorCodeOf, transientKindOf } from '../redis-client/transient-errors.ts';
+import { FencedWriter, type WriteOutcome } from './fenced-writer.ts';
+import {
+  bytesOfStep,
+  commandsOf,
+  outcomesOf,
+  REPLAY,
+  RetryableError,
+  type SendRequests,
+  type Step,
+  sendPipelined,
+} from './restore/restore-step.ts';
+import { SlotWriter } from './slot-writer.ts';
+import { batchesOf } from './value-parts.ts';
+
+/**
+ * Sends batches to a strong keyspace through a fence if the user may, so that they can be retried after
+ * `INDETERMINATE`. A batch that must not run twice leaves its number as a mark, which its retry finds.
+ *
+ * A batch is one transaction until the keyspace replies `CROSSSLOT`, which may happen at any time. From then on it is
+ * one transaction for each slot, which works with any number of shards.
+ */
+export class StrongSender {
+  isSharded = false;
+  readonly #send: SendRequests;
+  readonly #pool: ConnectionPool | undefined;
+  readonly #writer: FencedWriter;
+  readonly #slotWriter = new SlotWriter();
+  #batches = 0;
+  /** The first step of the last batch, by which a retry is recognized. */
+  #first: Step | undefined;
+
+  /** @param pool undefined if the keyspace cannot be sharded. */
+  constructor(send: SendRequests, fenceDb: number, pool: ConnectionPool | undefined) {
+    this.#send = send;
+    this.#pool = pool;
+    this.#writer = new FencedWriter(send, fenceDb);
+  }
+
+  /** As `StepSender`. */
+  async send(steps: readonly Step[], db: number): Promise<readonly Reply[]> {
+    if (!(await this.#writer.isPermitted(db))) return sendPipelined(this.#send, steps);
+    if (steps[0] !== this.#first) this.#batches++;
+    this.#first = steps[0]!;
+    const mark = this.#first.runsOnce ? String(this.#batches) : undefined;
+    if (this.isSharded) return this.#sendBySlot(steps, db, mark);
+    const replies = await this.#sendWhole(steps, db, mark);
+    // Indexes come last, when the memory may be full. Defining one needs no free memory, but the fence does.
+    return firstCommandOf(steps) === REPLAY && errorCodeOf(replies[0]!) === 'OOM' ? this.#sendUnfenced(steps) : replies;
+  }
+
+  /** @param steps must be idempotent. */
+  async #sendUnfenced(steps: readonly Step[]): Promise<readonly Reply[]> {
+    return (await sendPipelined(this.#send, steps)).map(retryableIfUnknown);
+  }
+
+  async #sendWhole(steps: readonly Step[], db: number, mark: string | undefined): Promise<readonly Reply[]> {
+    const commands = steps.flatMap(commandsOf);
+    const outcome = await this.#writer.write(db, commands, { mark, hasRun: stored => stored === mark });
+    if (outcome.kind !== 'failed') return repliesOf(steps, outcome);
+    const code = errorCodeOf(outcome.error);
+    if (code === 'CROSSSLOT' && this.#pool !== undefined) return this.#switchToSlots(steps, db, mark);
+    if (code !== 'OOM' || !steps[0]!.freesMemory) return repliesOf(steps, outcome);
+    // The outcome of this does not matter, because the step is retried in full.
+    await this.#writer.write(db, commands, { isBare: true });
+    return [new RetryableError(outcome.error.message)];
+  }
+
+  /** An earlier attempt may have run. If it has not, the shards will refuse it too. */
+  async #switchToSlots(steps: readonly Step[], db: number, mark: string | undefined): Promise<readonly Reply[]> {
+    const stored = await this.#writer.lastMark(db);
+    if (stored instanceof Error) return repliesOf(steps, { kind: 'failed', error: stored });
+    this.isSharded = true;
+    if (stored !== null) await this.#writer.deleteMark(db);
+    return stored === mark ? repliesOf(steps, { kind: 'ran-before' }) : this.#sendBySlot(steps, db, mark);
+  }
+
+  async #sendBySlot(steps: readonly Step[], db: number, mark: string | undefined): Promise<readonly Reply[]> {
+    // A library or an index goes to all shards, so no transaction can fence it.
+    const name = firstCommandOf(steps);
+    if (name === 'FUNCTION' || name === REPLAY) return this.#sendUnfenced(steps);
+    const replies = new Map<Step, Reply>();
+    /** Ends the attempt. Each further slot of a shard without a leader would wait for its own timeout. */
+    let failure: Reply | undefined;
+    await this.#pool!.forEach(db, [...Map.groupBy(steps, slotOfStep)], async ([slot, inSlot], send) => {
+      for (const batch of batchesOf(inSlot, bytesOfStep)) {
+        if (failure !== undefined) return;
+        const outcome = await this.#slotWriter.write(send, slot, batch.flatMap(commandsOf), mark);
+        for (const [i, reply] of repliesOf(batch, outcome).entries()) replies.set(batch[i]!, reply);
+        if (outcome.kind === 'failed') failure = retryableIfUnknown(outcome.error);
+      }
+    });
+    return steps.map(step => (replies.has(step) ? replies.get(step)! : failure!));
+  }
+}
+
+function firstCommandOf(steps: readonly Step[]): Request[number] {
+  return steps[0]!.requests[0]![0]!;
+}
+
+function slotOfStep(step: Step): number {
+  const key = step.key ?? commandsOf(step)[0]![1]!;
+  return slotOf(typeof key === 'string' ? Buffer.from(key) : key);
+}
+
+/** The outcome of each step of a transaction. */
+function repliesOf(steps: readonly Step[], outcome: WriteOutcome<string>): readonly Reply[] {
+  const forAll = (reply: Reply): readonly Reply[] => steps.map(() => reply);
+  if (outcome.kind === 'ran-before') return forAll('OK');
+  if (outcome.kind === 'aborted') return forAll(new RetryableError('that a watched key has changed'));
+  if (outcome.kind === 'failed') return forAll(retryableIfUnknown(outcome.error));
+  const fenceError = firstErrorIn(outcome.fenceReplies);
+  return fenceError === undefined ? outcomesOf(steps.map(commandsOf), outcome.replies) : forAll(fenceError);
+}
+
+function retryableIfUnknown(reply: Reply): Reply {
+  return transientKindOf(reply) === 'indeterminate' ? new RetryableError((reply as Error).message) : reply;
+}

@@ -1,0 +1,155 @@
+import type { ModuleType } from '../../commands/modules/module-type.ts';
+import { MODULE_TYPES } from '../../commands/modules/module-types.ts';
+import { CommandError } from '../../protocol/resp/command-error.ts';
+import { isModuleType, type ValueType } from '../../storage/records/value-type.ts';
+import type { StreamId } from '../../types/streams/stream-id.ts';
+import { type BackupCollection, BrokenCollectionError, type ElementArgs } from '../backup/stored-collection.ts';
+import { entriesAddedBy, type KeyRequest, streamRequests } from './stream-requests.ts';
+
+/** The limits on elements and bytes in one command. A larger element is sent alone. */
+const MAX_ELEMENTS = 2_000;
+const MAX_BYTES = 1 << 20;
+
+/** A longer string is sent in chunks, since a strong keyspace with a voter of 0.4.0 accepts only 16 MiB. */
+export const MAX_ARGUMENT_BYTES = 15 << 20;
+
+const ADD = { hash: 'HSET', list: 'RPUSH', set: 'SADD', zset: 'ZADD' } as const;
+
+/** Commands that add one chunk of a value, and the number of elements that they add (bytes, for a string). */
+export interface ValuePart {
+  readonly requests: readonly KeyRequest[];
+  readonly elements: number;
+  /** How many of the elements are hash fields with an expiry, which may be gone at any time. */
+  readonly expiring?: number;
+  /** Bytes of the longest field, member or item. */
+  readonly longestName?: number;
+  /** Whether it has an element so long that a request may have no room for a second copy of it, or of a long key. */
+  readonly isHuge?: boolean;
+}
+
+/** A value that is read in chunks, because it may not fit in memory. */
+export interface ChunkedValue {
+  readonly type: ValueType;
+  readonly parts: Iterable<ValuePart> | AsyncIterable<ValuePart>;
+}
+
+/** Collects as many items as fit in one transaction. */
+export class Batch<T> {
+  readonly #lengthOf: (item: T) => number;
+  #items: T[] = [];
+  #bytes = 0;
+
+  constructor(lengthOf: (item: T) => number) {
+    this.#lengthOf = lengthOf;
+  }
+
+  /** @returns the previous items if this one does not fit in their batch. */
+  add(item: T): readonly T[] {
+    const length = this.#lengthOf(item);
+    const isFull = this.#items.length === MAX_ELEMENTS || (this.#items.length > 0 && this.#bytes + length > MAX_BYTES);
+    const before = isFull ? this.take() : [];
+    this.#items.push(item);
+    this.#bytes += length;
+    return before;
+  }
+
+  take(): readonly T[] {
+    const items = this.#items;
+    this.#items = [];
+    this.#bytes = 0;
+    return items;
+  }
+}
+
+export function collectionPart(type: keyof typeof ADD, elements: readonly ElementArgs[]): ValuePart {
+  const longestName = Math.max(...elements.map(args => args[type === 'zset' ? 1 : 0]!.length));
+  const sizes = { longestName, isHuge: lengthOfArgs(elements[0]!) > MAX_ARGUMENT_BYTES };
+  if (type === 'hash' && elements.some(args => args.length > 2)) return { ...expiringHashPart(elements), ...sizes };
+  return { requests: [key => [ADD[type], key, ...elements.flat()]], elements: elements.length, ...sizes };
+}
+
+/** One `HPEXPIREAT` for each run of fields with the same expiry. Redis 7.4 has no `HSETEX`. */
+function expiringHashPart(elements: readonly ElementArgs[]): ValuePart {
+  const runs: ElementArgs[][] = [];
+  for (const [i, args] of elements.entries())
+    if (i > 0 && args[2] === elements[i - 1]![2]) runs.at(-1)!.push(args);
+    else runs.push([args]);
+  const requests: KeyRequest[] = [key => ['HSET', key, ...elements.flatMap(args => args.slice(0, 2))]];
+  for (const run of runs) {
+    const [atMs, fields] = [run[0]![2], run.map(args => args[0]!)];
+    if (atMs !== undefined) requests.push(key => ['HPEXPIREAT', key, atMs, 'FIELDS', String(run.length), ...fields]);
+  }
+  return { requests, elements: elements.length, expiring: elements.filter(args => args.length > 2).length };
+}
+
+export function streamPart(requests: readonly KeyRequest[]): ValuePart {
+  const elements = requests.reduce((sum, request) => sum + entriesAddedBy(request), 0);
+  return { requests, elements, isHuge: lengthOfRequest(requests[0]!) > MAX_ARGUMENT_BYTES };
+}
+
+/**
+ * @param onDamagedEntry called for each stream entry that is skipped because it is damaged.
+ * @throws BrokenCollectionError while the parts are read.
+ */
+export function storedValue(stored: BackupCollection, onDamagedEntry: (id: StreamId) => void): ChunkedValue {
+  return { type: stored.type, parts: partsOf(stored, onDamagedEntry) };
+}
+
+function* partsOf(stored: BackupCollection, onDamagedEntry: (id: StreamId) => void): Generator<ValuePart> {
+  const { type } = stored;
+  if (isModuleType(type))
+    yield* moduleParts(
+      MODULE_TYPES[type],
+      Iterator.from(stored.read()).map(([chunk]) => Buffer.from(chunk!)),
+    );
+  else if (type === 'stream')
+    for (const requests of batchesOf(streamRequests(stored, onDamagedEntry), lengthOfRequest))
+      yield streamPart(requests);
+  else for (const elements of batchesOf(stored.read(), lengthOfArgs)) yield collectionPart(type, elements);
+}
+
+/** The whole value counts as one element. */
+export function* moduleParts(type: ModuleType, chunks: Iterable<Buffer>): Generator<ValuePart> {
+  let elements = 1;
+  try {
+    for (const commands of batchesOf(type.toCommands(chunks), lengthOfArgs)) {
+      yield { requests: commands.map(command => key => command.toSpliced(1, 0, key)), elements };
+      elements = 0;
+    }
+  } catch (error) {
+    throw error instanceof CommandError ? new BrokenCollectionError(error.message) : error;
+  }
+}
+
+export function* batchesOf<T>(items: Iterable<T>, lengthOf: (item: T) => number): Generator<readonly T[]> {
+  const batch = new Batch(lengthOf);
+  for (const item of items) {
+    const full = batch.add(item);
+    if (full.length > 0) yield full;
+  }
+  const last = batch.take();
+  if (last.length > 0) yield last;
+}
+
+export function lengthOfArgs(args: ElementArgs): number {
+  return args.reduce((sum, arg) => sum + arg.length, 0);
+}
+
+export function lengthOfRequest(request: KeyRequest): number {
+  return lengthOfArgs(request(''));
+}
+
+/**
+ * A string too long for one command. Each `APPEND` rewrites the whole string on disk, so the chunks are as large as
+ * possible.
+ */
+export function longString(value: Uint8Array): ChunkedValue {
+  return { type: 'string', parts: chunksOf(value) };
+}
+
+function* chunksOf(value: Uint8Array): Generator<ValuePart> {
+  for (let start = 0; start < value.length; start += MAX_ARGUMENT_BYTES) {
+    const chunk = value.subarray(start, start + MAX_ARGUMENT_BYTES);
+    yield { requests: [key => ['APPEND', key, chunk]], elements: chunk.length };
+  }
+}

@@ -1,0 +1,287 @@
+import type { ReplicaContext } from '../../../commands/core/context.ts';
+import type { RegisteredCommand } from '../../../commands/core/registered-command.ts';
+import { isOnScripts, replicatedCommand } from '../../../commands/execution/command-lookup.ts';
+import { DatabaseSelection } from '../../../commands/execution/database-selection.ts';
+import { Executor } from '../../../commands/execution/executor.ts';
+import { assert } from '../../../lib/assert.ts';
+import type { Steps } from '../../../lib/steps.ts';
+import { BlockPool } from '../../../protocol/resp/block-pool.ts';
+import { REPLY_COPIES, ReplyWriter } from '../../../protocol/resp/reply-writer.ts';
+import { Functions } from '../../../scripting/functions/functions.ts';
+import { MAX_MEMORY_BYTES as LUA_BYTES } from '../../../scripting/lua/machine.ts';
+import { Execution } from '../../../scripting/scripts/execution.ts';
+import { Scripts } from '../../../scripting/scripts/scripts.ts';
+import { OUT_OF_MEMORY } from '../../../storage/operations/outcome.ts';
+import type { Databases } from '../../../types/dataset/databases.ts';
+import { STORED_COPIES } from '../../../types/dataset/require-memory.ts';
+import type { SharedState } from '../../../types/dataset/shared-state.ts';
+import type { ScriptingHost } from '../../engine-host.ts';
+import type { Request } from '../../strong-request.ts';
+import { dropRecords } from '../blocking/undoable-pops.ts';
+import type { Replica } from '../replica.ts';
+import { CallerPermissions } from '../requests/caller-permissions.ts';
+import { ReplicaSearch, type ReplicaSearchPorts } from '../search/replica-search.ts';
+import { ShardKeyspace } from '../shards/shard-keyspace.ts';
+import type { ShardId } from '../shards/shard-map.ts';
+import { ShardState } from '../shards/shard-state.ts';
+import { SlotGuard } from '../shards/slot-guard.ts';
+import { INTERNAL_COMMANDS, type InternalContext } from './internal-commands.ts';
+import { type SideEffectPorts, SideEffects } from './side-effects.ts';
+
+export interface RunnerPorts
+  extends SideEffectPorts,
+    ReplicaSearchPorts,
+    Pick<ScriptingHost, 'lua' | 'scriptCompiler'> {
+  /** By default the root shard. */
+  readonly shardId?: ShardId;
+  /** A script of this node's client has made a call that a sharded keyspace would refuse. */
+  wouldRefuse?(command: string): void;
+  hasDiskBacklog?(): boolean;
+}
+
+/** Once the replies to a log entry reach this size, further reads in it are rejected. A single transaction can do that. */
+const MAX_REPLY_BYTES = 1 << 30;
+const REPLIES_TOO_LONG = `ERR the replies to these commands have more than ${MAX_REPLY_BYTES} bytes: send fewer at once`;
+
+/** Replies up to this length may differ between replicas, like that of `OBJECT FREQ`, so later commands ignore them. */
+const SHORT_REPLY_BYTES = 256;
+
+const NO_ARGUMENTS: readonly Buffer[] = [];
+
+/** Runs single commands on a replica, with their client's permissions and in time slices. */
+export class CommandRunner {
+  readonly reply = new ReplyWriter(new BlockPool());
+  readonly request = { hasFailedWrite: false };
+  readonly executor: Executor;
+  readonly selection: DatabaseSelection;
+  readonly execution: Execution;
+  readonly effects: SideEffects;
+  readonly shard: ShardState;
+  readonly slots: SlotGuard;
+  readonly search: ReplicaSearch;
+  readonly #databases: Databases;
+  readonly #shared: SharedState;
+  readonly #permissions: CallerPermissions;
+  /** For replies that an internal command inspects first. */
+  readonly #innerReply = new ReplyWriter();
+  /** Reused for all commands. Those that a script calls replace its `args` and `reply`. */
+  readonly #context: { -readonly [K in keyof ReplicaContext]: ReplicaContext[K] };
+  readonly #callHandler = (command: RegisteredCommand): void => {
+    const { memory } = this.executor;
+    if (memory.usedBytes > memory.maxBytes) memory.exceeded();
+    command.runOnReplica(this.#context);
+  };
+  readonly #internalContext: InternalContext;
+  /** The replies so far to the current transaction, as far as they are the same on all replicas. */
+  #repliedBytes = 0;
+  /** The size of the keyspace before the current transaction or script first ran a command that may grow it. */
+  #bytesBefore: number | undefined;
+  #isTransaction = false;
+
+  constructor(replica: Replica, ports: RunnerPorts) {
+    const { databases } = replica;
+    const { shared } = databases;
+    const executor = new Executor(databases.at(0), this.reply);
+    const selection = new DatabaseSelection(databases, executor, ports.firstDb, () => {
+      dropRecords(databases);
+      this.search.flushed();
+    });
+    const effects = new SideEffects(replica, executor, selection, ports);
+    this.executor = executor;
+    this.selection = selection;
+    this.effects = effects;
+    this.#databases = databases;
+    this.#shared = shared;
+    this.#permissions = new CallerPermissions(
+      () => selection.selected,
+      refusal => effects.denied(refusal),
+      () => shared.context.logVersion,
+    );
+    const run = (command: RegisteredCommand, args: readonly Buffer[]): void => {
+      effects.calledByScript(command, args);
+      // A script may replace large collections many times before it ends.
+      while (this.freeOverdue());
+      this.#run(command, args, this.#requestBytes(command) + Math.min(LUA_BYTES, executor.memory.maxBytes / 2));
+    };
+    const { log, lua, scriptCompiler } = ports;
+    this.shard = new ShardState(databases, ports.shardId);
+    this.slots = new SlotGuard(this.shard, command => ports.wouldRefuse?.(command));
+    this.search = new ReplicaSearch(
+      databases,
+      this.shard,
+      { executor, effects, permissions: this.#permissions },
+      ports,
+    );
+    this.execution = new Execution({
+      executor,
+      permissions: this.#permissions,
+      checkSlots: (command, args) => this.slots.checkCall(command, args, effects.isReplying),
+      run,
+      log,
+      lua,
+      scriptCompiler,
+    });
+    const scripts = new Scripts(executor, replica.scripts, this.execution);
+    this.#context = {
+      args: NO_ARGUMENTS,
+      reply: this.reply,
+      keys: executor,
+      request: this.request,
+      databases: selection,
+      keyspace: new ShardKeyspace(executor, this.shard, dataset => this.search.flushed(dataset)),
+      indexes: this.search,
+      scripts,
+      functions: new Functions(executor, replica.libraries, this.execution, () => this.slots.mayBeRepeated),
+      server: { wallMs: () => shared.nowMs, wallMicros: () => shared.nowMs * 1_000 },
+      channels: {
+        publish: (space, channel, payload) => {
+          this.execution.published(payload.length);
+          effects.publish(space, channel, payload);
+        },
+      },
+    };
+    this.#internalContext = {
+      hasDiskBacklog: () => ports.hasDiskBacklog?.() === true,
+      keys: executor,
+      replica,
+      shard: this.shard,
+      search: this.search,
+      scripts,
+      databases,
+      effects,
+      run: args => this.#runInner(args),
+      pause: () => this.runToEnd(),
+    };
+  }
+
+  /** Call this for each command of a run. @param isRead as in `Request`, but for that command. */
+  beginRequest(request: Request, isReplying: boolean, isRead: boolean): void {
+    const { protocol, caller, selection, ttlMs = 0 } = request;
+    this.selection.begin(selection?.dbIndex ?? 0, selection?.count ?? 1, isRead);
+    this.#permissions.begin(caller);
+    this.request.hasFailedWrite = false;
+    this.#repliedBytes = 0;
+    this.#bytesBefore = undefined;
+    this.#isTransaction = request.watched !== undefined;
+    this.#shared.defaultTtlMs = ttlMs;
+    this.reply.protocol = protocol;
+    const events = this.effects.beginRequest(request, isReplying);
+    this.executor.beginRequest(isRead && (request.watched === undefined || !isOnScripts(request)), events);
+  }
+
+  /** Starts a client's command, or rejects it. If `mustPause` afterwards, `runToEnd` finishes it. */
+  start(command: RegisteredCommand, args: readonly Buffer[]): void {
+    const denied = this.#permissions.check(command, args, 'multi');
+    if (denied !== undefined) this.reply.errorBytes(denied);
+    else if (!this.#hasMemoryFor(command, args)) this.reply.error(OUT_OF_MEMORY.error);
+    else if (this.reply.byteLength >= MAX_REPLY_BYTES && command.isPureRead) this.reply.error(REPLIES_TOO_LONG);
+    else if (this.executor.isLocal ? !command.isOnScripts : this.#isTransaction && isQuery(command))
+      // No other replica depends on the outcome, so the replies that only this one holds can count too.
+      this.#run(command, args, REPLY_COPIES * this.reply.byteLength);
+    else this.#run(command, args, this.#isTransaction ? this.#requestBytes(command) : 0);
+  }
+
+  /** Call this after each command of a transaction. */
+  replied(command: RegisteredCommand, bytes: number): void {
+    if (bytes > SHORT_REPLY_BYTES && !isQuery(command)) this.#repliedBytes += bytes;
+  }
+
+  /** The working memory that the current transaction or script holds. What it has stored limits only further growth. */
+  #requestBytes(command: RegisteredCommand): number {
+    const replyBytes = REPLY_COPIES * this.#repliedBytes;
+    if (!command.mayGrow) return replyBytes;
+    const { bytes } = this.#shared;
+    this.#bytesBefore ??= bytes;
+    return replyBytes + STORED_COPIES * Math.max(0, bytes - this.#bytesBefore);
+  }
+
+  /** About the working memory of the batch that has yielded. */
+  get heldBytes(): number {
+    return Math.max(this.executor.memory.usedBytes, this.reply.byteLength + this.execution.memoryBytes);
+  }
+
+  /** Checks a single command, and before log version 4 each command of a transaction. */
+  #hasMemoryFor(command: RegisteredCommand, args: readonly Buffer[]): boolean {
+    if (this.#shared.context.limitBytes === 0 || !command.mayGrow) return true;
+    let bytes = 0;
+    for (let i = 0; i < args.length; i++) bytes += args[i]!.length;
+    return this.#shared.hasMemoryFor(bytes);
+  }
+
+  /** @param heldBytes the part of the working memory that is not available to the command. */
+  #run(command: RegisteredCommand, args: readonly Buffer[], heldBytes: number): void {
+    const executor = this.executor;
+    const context = this.#context;
+    context.args = args;
+    context.reply = executor.reply;
+    if (command.isOnScripts) executor.isLocal = false;
+    executor.memory.begin(this.#shared.context.workingLimits, heldBytes);
+    // Scripts and queries limit their own replies.
+    executor.countsReply = !command.isOnScripts && command.definition.scope !== 'indexes';
+    this.effects.beginCommand(command, args);
+    executor.run(this.#callHandler, command);
+    // The arguments would keep their log entry in memory.
+    if (!executor.isRunning) context.args = NO_ARGUMENTS;
+    this.effects.endCommand(command, args);
+  }
+
+  /** Runs a command that only the keyspace itself can send. */
+  *runInternal(args: readonly Buffer[]): Steps<void> {
+    this.executor.memory.begin();
+    const name = args[0]!.toString('latin1');
+    const handler = INTERNAL_COMMANDS.get(name);
+    // Replying with an error instead would make this replica diverge.
+    assert(handler !== undefined, `Cannot run ${name}: a later version of this program has put it into the log`);
+    const steps = handler(this.#internalContext, args);
+    if (steps !== undefined) yield* steps;
+  }
+
+  /** Runs a command to completion. @returns its reply. */
+  *#runInner(args: readonly Buffer[]): Steps<Buffer> {
+    this.#innerReply.protocol = this.reply.protocol;
+    // The other half is for what the caller makes of the reply, such as an undo record.
+    const heldBytes = Math.min((this.#shared.context.workingLimits?.totalBytes ?? 0) / 2, MAX_REPLY_BYTES);
+    this.executor.redirected(this.#innerReply, () => this.#run(replicatedCommand(args)!, args, heldBytes));
+    yield* this.runToEnd(this.#innerReply);
+    const reply = Buffer.concat(this.#innerReply.takeSegments());
+    this.#innerReply.recycle();
+    return reply;
+  }
+
+  /** @returns as `Dataset.freeOverdue`. */
+  freeOverdue(): boolean {
+    // In that kind of read, pages may be half-way to the disk, and must not be freed.
+    if (this.#shared.context.local?.expiresKeys) return false;
+    for (const dataset of this.#databases.all) if (dataset.freeOverdue()) return true;
+    return false;
+  }
+
+  /** Whether the current command is unfinished, or the time slice is used up. */
+  get mustPause(): boolean {
+    return this.execution.isPaused || this.executor.isRunning || this.#shared.work.isSpent;
+  }
+
+  *runToEnd(reply = this.reply): Steps<void> {
+    while (this.mustPause) {
+      yield;
+      this.#shared.work.renew();
+      if (this.execution.isPaused) this.execution.resume();
+      else if (this.executor.isRunning) this.executor.redirected(reply, () => this.executor.proceed());
+    }
+    this.#context.args = NO_ARGUMENTS;
+  }
+
+  /** Aborts the current command and discards its partial reply. */
+  abandon(replyStart: number): void {
+    this.execution.abandon();
+    this.executor.abandon();
+    this.search.abandon();
+    this.reply.truncate(replyStart);
+    this.#innerReply.truncate(0);
+  }
+}
+
+/** Whether the command reads an index, which may differ between replicas. */
+export function isQuery({ definition, isWrite }: RegisteredCommand): boolean {
+  return definition.scope === 'indexes' && !isWrite;
+}

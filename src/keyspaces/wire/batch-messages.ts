@@ -1,0 +1,129 @@
+import { type ByteReader, MalformedMessageError } from '../../lib/byte-reader.ts';
+import { ByteWriter } from '../../lib/byte-writer.ts';
+import type { KnownVersion } from '../../storage/records/versions.ts';
+import { readNatural } from './checked-reads.ts';
+import { type Encoded, MessageType } from './message-type.ts';
+import type { RecordCodec } from './record-codec.ts';
+
+/** Coordinator to replica: a request to confirm that it holds exactly these versions. */
+export interface BatchedRead {
+  readonly id: number;
+  readonly epoch: number;
+  readonly db: number;
+  readonly keys: readonly { readonly key: Buffer; readonly version: KnownVersion }[];
+}
+
+/** Replica to coordinator: confirms all versions except those at the indexes in `others`, which ascend. */
+export interface BatchedReadReply {
+  readonly id: number;
+  readonly others: readonly number[];
+}
+
+/** Builds a batched read. Unlike other encoders it has its own buffer, because other messages are encoded meanwhile. */
+export class BatchedReadWriter {
+  readonly #records: RecordCodec;
+  readonly #out = new ByteWriter(512);
+
+  constructor(records: RecordCodec) {
+    this.#records = records;
+  }
+
+  get byteLength(): number {
+    return this.#out.length;
+  }
+
+  begin(id: number, epoch: number, db: number): void {
+    this.#out.reset();
+    this.#out.u8(MessageType.batchedRead);
+    this.#out.f64(id);
+    this.#out.u32(epoch);
+    this.#out.u8(db);
+  }
+
+  /** @param version without the mark of a counter, which not every node can read. */
+  add(key: Uint8Array, version: KnownVersion): void {
+    this.#out.bytes(key);
+    this.#records.writeDots(this.#out, version);
+  }
+
+  end(): Encoded {
+    return { head: this.#out.view(), body: undefined };
+  }
+}
+
+/** Decodes batched reads, and encodes and decodes their responses. Decoders start after the type byte. */
+export class BatchMessages {
+  readonly records: RecordCodec;
+  readonly #out = new ByteWriter(512);
+
+  constructor(records: RecordCodec) {
+    this.records = records;
+  }
+
+  decodeRead(input: ByteReader): BatchedRead {
+    const id = readNatural(input, 'an operation number');
+    const epoch = input.u32();
+    const db = input.u8();
+    const keys: { readonly key: Buffer; readonly version: KnownVersion }[] = [];
+    do keys.push({ key: input.bytes(), version: this.records.readVersion(input) });
+    while (input.remaining > 0);
+    return { id, epoch, db, keys };
+  }
+
+  encodeReadReply({ id, others }: BatchedReadReply): Encoded {
+    this.#out.reset();
+    this.#out.u8(MessageType.batchedReadReply);
+    this.#out.f64(id);
+    this.#out.u32(others.length);
+    for (const index of others) this.#out.u32(index);
+    return { head: this.#out.view(), body: undefined };
+  }
+
+  decodeReadReply(input: ByteReader): BatchedReadReply {
+    const id = readNatural(input, 'an operation number');
+    const others: number[] = [];
+    for (let left = input.count(4); left > 0; left--) {
+      const index = input.u32();
+      if (index <= (others.at(-1) ?? -1)) throw new MalformedMessageError('Cannot read indexes: they do not ascend');
+      others.push(index);
+    }
+    return { id, others };
+  }
+}
+
+/** Builds a batch of writes and acknowledgements, each length-prefixed, in its own buffer. */
+export class BatchedWritesWriter {
+  readonly #out = new ByteWriter(512);
+  #isEmpty = true;
+
+  get byteLength(): number {
+    return this.#isEmpty ? 0 : this.#out.length;
+  }
+
+  add(message: Uint8Array): void {
+    if (this.#isEmpty) {
+      this.#out.reset();
+      this.#out.u8(MessageType.batchedWrites);
+      this.#isEmpty = false;
+    }
+    this.#out.bytes(message);
+  }
+
+  /** The message, which is valid until `add` begins the next one. */
+  take(): Encoded {
+    this.#isEmpty = true;
+    return { head: this.#out.view(), body: undefined };
+  }
+}
+
+/** Splits a batch into its messages, which are not validated further. */
+export function decodeBatchedWrites(input: ByteReader): readonly Buffer[] {
+  const parts: Buffer[] = [];
+  do {
+    const part = input.bytes();
+    if (part[0] !== MessageType.replicate && part[0] !== MessageType.replicated && part[0] !== MessageType.relay)
+      throw new MalformedMessageError('Cannot read a write batch: it contains another message type');
+    parts.push(part);
+  } while (input.remaining > 0);
+  return parts;
+}

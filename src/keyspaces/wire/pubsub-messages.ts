@@ -1,0 +1,110 @@
+import { type ByteReader, MalformedMessageError } from '../../lib/byte-reader.ts';
+import { ByteWriter } from '../../lib/byte-writer.ts';
+import { CHANNEL_SPACES, type ChannelSpace } from '../../protocol/redis/channel-space.ts';
+import { readNatural, readSlot, readWord } from './checked-reads.ts';
+import { BODY_THRESHOLD_BYTES, type Encoded, MessageType } from './message-type.ts';
+
+/** A message that a client has published. */
+export interface Publication {
+  readonly space: ChannelSpace;
+  readonly channel: Buffer;
+  readonly payload: Buffer;
+  /** Identifies the sender's stream to the receiver; incremented with each new link. */
+  readonly stream: number;
+  /** The number of long publications before this one in the stream. It may have overtaken the last of them. */
+  readonly longBefore: number;
+  /** Set if the sender wants the number of receivers, in a response with this id. */
+  readonly id?: number | undefined;
+}
+
+/** The channels that a node has subscribers for, by slot. */
+export interface InterestNotice {
+  readonly id: number;
+  /** Whether this replaces all notices before it. Otherwise it adds to them. */
+  readonly replaces: boolean;
+  /** Whether the node wants every publication. Then there are no slots. */
+  readonly everything: boolean;
+  readonly slots: readonly number[];
+}
+
+/** A notice with the sender's state. */
+export interface SentNotice extends InterestNotice {
+  /** Whether the sender has dropped publications, because it did not know its cluster yet. */
+  readonly hasMissed: boolean;
+}
+
+/** Encodes and decodes the messages of publish/subscribe. Decoders start after the type byte. */
+export class PubSubMessages {
+  readonly #out = new ByteWriter();
+
+  encodePublish({ space, channel, payload, stream, longBefore, id }: Publication): Encoded {
+    const out = this.#begin(id === undefined ? MessageType.publish : MessageType.countedPublish);
+    if (id !== undefined) out.f64(id);
+    out.u8(CHANNEL_SPACES.indexOf(space));
+    out.f64(stream);
+    out.u32(longBefore);
+    out.u16(channel.length);
+    out.raw(channel);
+    if (payload.length >= BODY_THRESHOLD_BYTES) return { head: out.view(), body: payload };
+    out.raw(payload);
+    return { head: out.view(), body: undefined };
+  }
+
+  decodePublish(input: ByteReader): Publication {
+    const space = readWord(input, CHANNEL_SPACES, 'a kind of channel');
+    const stream = readNatural(input, 'a stream');
+    const longBefore = input.u32();
+    return { space, stream, longBefore, channel: input.raw(input.u16()), payload: input.rest() };
+  }
+
+  decodeCountedPublish(input: ByteReader): Publication {
+    const id = readNatural(input, 'an id');
+    return { ...this.decodePublish(input), id };
+  }
+
+  encodeReceivers(id: number, receivers: number): Encoded {
+    const out = this.#begin(MessageType.receivers);
+    out.f64(id);
+    out.u32(receivers);
+    return { head: out.view(), body: undefined };
+  }
+
+  decodeReceivers(input: ByteReader): { readonly id: number; readonly receivers: number } {
+    return { id: readNatural(input, 'an id'), receivers: input.u32() };
+  }
+
+  encodeInterest({ id, replaces, everything, slots, hasMissed }: SentNotice): Encoded {
+    const out = this.#begin(MessageType.interest);
+    out.f64(id);
+    out.u8((replaces ? 1 : 0) | (everything ? 2 : 0) | (hasMissed ? 4 : 0));
+    out.u16(slots.length);
+    for (const slot of slots) out.u16(slot);
+    return { head: out.view(), body: undefined };
+  }
+
+  decodeInterest(input: ByteReader): SentNotice {
+    const id = readNatural(input, 'an id');
+    const flags = input.u8();
+    const count = input.u16();
+    if (count * 2 > input.remaining) throw new MalformedMessageError(`Cannot read ${count} slots: too few bytes`);
+    const slots = Array.from({ length: count }, () => readSlot(input));
+    return { id, replaces: (flags & 1) !== 0, everything: (flags & 2) !== 0, slots, hasMissed: (flags & 4) !== 0 };
+  }
+
+  /** Confirms all notices up to this one. */
+  encodeInterestReply(id: number): Encoded {
+    const out = this.#begin(MessageType.interestReply);
+    out.f64(id);
+    return { head: out.view(), body: undefined };
+  }
+
+  decodeInterestReply(input: ByteReader): number {
+    return readNatural(input, 'an id');
+  }
+
+  #begin(type: number): ByteWriter {
+    this.#out.reset();
+    this.#out.u8(type);
+    return this.#out;
+  }
+}

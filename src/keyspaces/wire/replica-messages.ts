@@ -1,0 +1,209 @@
+import type { Stamp } from '../../cluster/clocks/hybrid-clock.ts';
+import type { ByteReader } from '../../lib/byte-reader.ts';
+import { ByteWriter } from '../../lib/byte-writer.ts';
+import type { Digest } from '../../storage/merkle/contribution.ts';
+import type { ActorTotal } from '../../storage/records/counter-crdt.ts';
+import type { StoredRecord } from '../../storage/records/record.ts';
+import { CRDT_TYPES, type CrdtType } from '../../storage/records/value-type.ts';
+import type { KnownVersion } from '../../storage/records/versions.ts';
+import { readNatural, readStamp, readWord } from './checked-reads.ts';
+import { BODY_THRESHOLD_BYTES, type Encoded, MessageType } from './message-type.ts';
+import type { RecordCodec } from './record-codec.ts';
+
+/** Coordinator to replica: store this record. With `id` 0 it is not acknowledged. */
+export interface Replicate {
+  readonly id: number;
+  readonly epoch: number;
+  readonly db: number;
+  readonly key: Buffer;
+  readonly record: StoredRecord;
+}
+
+/**
+ * Replica to coordinator.
+ *
+ * - `stored`: the replica holds the record; this is an acknowledgement.
+ * - `behind`: the replica holds a higher timestamp for the key, `stamp`, and has never held the record; this is not an
+ *   acknowledgement.
+ * - `overtaken`: the same, but the replica may have held the record before.
+ * - `rebuilding`: stored, but the replica has lost data, possibly including a higher timestamp.
+ */
+export interface Replicated {
+  readonly id: number;
+  readonly status: 'stored' | 'behind' | 'rebuilding' | 'overtaken';
+  readonly stamp: Stamp;
+  /** Optional bytes at the end of the message. */
+  readonly unobserved?: UnobservedWrites | undefined;
+}
+
+/** What a replica holds of a key that a `SET` has not replaced, because its coordinator had not observed it. */
+export interface UnobservedWrites {
+  readonly totals: readonly ActorTotal[];
+  /** The highest timestamp of the key's fields; `NO_STAMP` if it has none. */
+  readonly fieldsStamp: Stamp;
+}
+
+/** Coordinator to replica: requests its version of a key. If that equals `known`, the response omits the record. */
+export interface ReplicaRead {
+  readonly id: number;
+  readonly epoch: number;
+  readonly db: number;
+  readonly key: Buffer;
+  readonly known: KnownVersion | undefined;
+}
+
+export interface ReplicaReadReply {
+  readonly id: number;
+  /** Whether the replica is rebuilding the key's slot. Its record is merged, but does not count towards R. */
+  readonly rebuilding: boolean;
+  readonly status: 'same' | 'absent' | 'record';
+  readonly record: StoredRecord | undefined;
+  /** Present only if the replica has live fields of the key. */
+  readonly fields?: FieldsSummary | undefined;
+}
+
+/** A summary of a replica's copy of a collection. */
+export interface FieldsSummary {
+  /** The digest of its live fields and its expiry. */
+  readonly digest: Digest;
+  /** Undefined if all fields have expired, or the key has expiry registers of later lifetimes. */
+  readonly type: CrdtType | undefined;
+}
+
+/** Announces that the response to a request carries a large value, so that the requester extends its timeout. */
+export interface LargeValueNotice {
+  /** The kind of request that `id` refers to. For an anti-entropy page, `id` is the round's. */
+  readonly answers: 'read' | 'forward' | 'page';
+  readonly id: number;
+  readonly bytes: number;
+}
+
+const ANSWERED = ['read', 'forward', 'page'] as const;
+const REPLICATED_STATUSES = ['stored', 'behind', 'rebuilding', 'overtaken'] as const;
+const READ_STATUSES = ['same', 'absent', 'record'] as const;
+
+/** Flags of the reply to a read. */
+const REBUILDING = 1;
+const HAS_FIELDS = 2;
+
+/** Encodes and decodes the messages between coordinators and replicas. Decoders start after the type byte. */
+export class ReplicaMessages {
+  readonly #records: RecordCodec;
+  readonly #out = new ByteWriter();
+
+  constructor(records: RecordCodec) {
+    this.#records = records;
+  }
+
+  encodeReplicate(id: number, epoch: number, db: number, key: Uint8Array, record: StoredRecord): Encoded {
+    return this.#endWithRecord(this.#begin(MessageType.replicate, id), epoch, db, key, record);
+  }
+
+  /** A `Replicate` without acknowledgement that the receiver passes on to the other writers of its region. */
+  encodeRelay(epoch: number, db: number, key: Uint8Array, record: StoredRecord): Encoded {
+    return this.#endWithRecord(this.#begin(MessageType.relay, 0), epoch, db, key, record);
+  }
+
+  #endWithRecord(out: ByteWriter, epoch: number, db: number, key: Uint8Array, record: StoredRecord): Encoded {
+    out.u32(epoch);
+    out.u8(db);
+    out.bytes(key);
+    this.#records.writeVersion(out, record);
+    return this.#endWithValue(record.value);
+  }
+
+  decodeReplicate(input: ByteReader): Replicate {
+    const id = readNatural(input, 'an operation number');
+    const epoch = input.u32();
+    const db = input.u8();
+    const key = input.bytes();
+    return { id, epoch, db, key, record: this.#records.readToEnd(input) };
+  }
+
+  encodeReplicated({ id, status, stamp, unobserved }: Replicated): Encoded {
+    const out = this.#begin(MessageType.replicated, id);
+    out.u8(REPLICATED_STATUSES.indexOf(status));
+    out.f64(stamp);
+    if (unobserved !== undefined) {
+      out.f64(unobserved.fieldsStamp);
+      this.#records.counters.writeTotals(out, unobserved.totals);
+    }
+    return this.#endWithValue(undefined);
+  }
+
+  decodeReplicated(input: ByteReader): Replicated {
+    const id = readNatural(input, 'an operation number');
+    const status = readWord(input, REPLICATED_STATUSES, 'a status');
+    const stamp = readStamp(input);
+    if (input.remaining === 0) return { id, status, stamp };
+    const fieldsStamp = readStamp(input);
+    return { id, status, stamp, unobserved: { fieldsStamp, totals: this.#records.counters.readTotals(input) } };
+  }
+
+  encodeRead(id: number, epoch: number, db: number, key: Uint8Array, known: KnownVersion | undefined): Encoded {
+    const out = this.#begin(MessageType.read, id);
+    out.u32(epoch);
+    out.u8(db);
+    out.bytes(key);
+    this.#records.writeDots(out, known);
+    return this.#endWithValue(undefined);
+  }
+
+  decodeRead(input: ByteReader): ReplicaRead {
+    const id = readNatural(input, 'an operation number');
+    const epoch = input.u32();
+    const db = input.u8();
+    const key = input.bytes();
+    return { id, epoch, db, key, known: this.#records.readDots(input) };
+  }
+
+  encodeReadReply({ id, rebuilding, status, record, fields }: ReplicaReadReply): Encoded {
+    const out = this.#begin(MessageType.readReply, id);
+    out.u8((rebuilding ? REBUILDING : 0) | (fields === undefined ? 0 : HAS_FIELDS));
+    out.u8(READ_STATUSES.indexOf(status));
+    if (fields !== undefined) {
+      for (const word of fields.digest) out.u32(word);
+      out.u8(fields.type === undefined ? CRDT_TYPES.length : CRDT_TYPES.indexOf(fields.type));
+    }
+    if (record === undefined) return this.#endWithValue(undefined);
+    this.#records.writeVersion(out, record);
+    return this.#endWithValue(record.value);
+  }
+
+  decodeReadReply(input: ByteReader): ReplicaReadReply {
+    const id = readNatural(input, 'an operation number');
+    const flags = input.u8();
+    const status = readWord(input, READ_STATUSES, 'a status');
+    const fields: FieldsSummary | undefined =
+      flags & HAS_FIELDS ? { digest: [input.u32(), input.u32()], type: CRDT_TYPES[input.u8()] } : undefined;
+    const record = status === 'record' ? this.#records.readToEnd(input) : undefined;
+    return { id, rebuilding: (flags & REBUILDING) !== 0, status, record, fields };
+  }
+
+  encodeLargeValueNotice({ answers, id, bytes }: LargeValueNotice): Encoded {
+    const out = this.#begin(MessageType.largeValueNotice, id);
+    out.u8(ANSWERED.indexOf(answers));
+    out.f64(bytes);
+    return this.#endWithValue(undefined);
+  }
+
+  decodeLargeValueNotice(input: ByteReader): LargeValueNotice {
+    const id = readNatural(input, 'an operation number');
+    const answers = readWord(input, ANSWERED, 'a kind of request');
+    return { id, answers, bytes: readNatural(input, 'a length') };
+  }
+
+  #begin(type: number, id: number): ByteWriter {
+    this.#out.reset();
+    this.#out.u8(type);
+    this.#out.f64(id);
+    return this.#out;
+  }
+
+  #endWithValue(value: Uint8Array | undefined): Encoded {
+    if (value === undefined) return { head: this.#out.view(), body: undefined };
+    if (value.length >= BODY_THRESHOLD_BYTES) return { head: this.#out.view(), body: value };
+    this.#out.raw(value);
+    return { head: this.#out.view(), body: undefined };
+  }
+}

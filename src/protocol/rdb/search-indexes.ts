@@ -1,0 +1,32 @@
+import { z } from 'zod';
+import { list, natural, type Parsed, parserOf } from '../../lib/message-schemas.ts';
+import { RdbFormatError } from './rdb-error.ts';
+
+/** A file has this auxiliary field once for each search index. Redis ignores unknown fields. */
+export const INDEX_FIELD = 'coterie-index';
+
+const savedIndex = z.object({ db: natural, name: z.string(), args: list(z.string()), aliases: list(z.string()) });
+const parseIndex = parserOf(savedIndex);
+
+/** The definition of an index outside of its keyspace. `args` follow the name in `FT.CREATE`. Strings are latin1. */
+export type SavedIndex = Parsed<typeof savedIndex>;
+
+/** @param json the value of `INDEX_FIELD`. @throws RdbFormatError */
+export function decodeIndex(json: Buffer): SavedIndex {
+  try {
+    const index = parseIndex(JSON.parse(json.toString()));
+    if (index !== undefined) return index;
+  } catch (error) {
+    if (!(error instanceof SyntaxError)) throw error;
+  }
+  throw new RdbFormatError('the definition of a search index is damaged');
+}
+
+/**
+ * What the auxiliary records of Redis's search module hold, by the name of their type. Their fields are the position in
+ * the file, a count, and then that many entries, each of which begins with its name.
+ */
+export const REDIS_SEARCH_RECORDS: ReadonlyMap<string, string> = new Map([
+  ['ft_index0', 'search indexes'],
+  ['scdtype00', 'spelling dictionaries'],
+]);

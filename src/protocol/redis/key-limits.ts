@@ -1,0 +1,29 @@
+/**
+ * The longest key, in bytes. A key must fit into a bus message (`maxMessageBytes`) together with the largest value and
+ * its metadata, and `keyName` must fit into a string.
+ */
+export const MAX_KEY_BYTES = 512 * 1024;
+
+/** A key as a string, for use in a Map: its bytes as latin1, so that different keys have different names. */
+export function keyName(key: Uint8Array): string {
+  return Buffer.from(key.buffer, key.byteOffset, key.length).toString('latin1');
+}
+
+/**
+ * The hash in which a strong keyspace records the elements that it may have to redeliver (`legacy-deliveries.ts`).
+ */
+export const REDELIVERY_KEY = Buffer.from('coterie:unconfirmed');
+
+/**
+ * The progress of `coterie import --follow`, in its lowest target database (`io/transfer/follow/checkpoint.ts`).
+ */
+export const CHECKPOINT_KEY = Buffer.from('coterie:import-checkpoint');
+
+/**
+ * Begins the names of the temporary keys of an import or a restore (`io/transfer/fenced-writer.ts`,
+ * `io/transfer/value-restorer.ts`).
+ */
+export const RESTORE_PREFIX = 'coterie-restore:';
+
+/** Redis's maximum string length, its default `proto-max-bulk-len`. */
+export const MAX_STRING_BYTES = 512 << 20;

@@ -1,0 +1,197 @@
+import { parseSize } from '../../lib/units.ts';
+
+/**
+ * A Redis setting that tunes a mechanism which Coterie does not have. Configuration files and `CONFIG SET` may set it,
+ * and `CONFIG GET` returns it, but only `rdbcompression` has an effect.
+ */
+export interface TuningSetting {
+  /** Redis's default. */
+  readonly standard: string;
+  /** @returns the value as `CONFIG GET` shows it, or Redis's reason to reject it. */
+  parse(text: string): string | { readonly reason: string };
+}
+
+export function toggle(standard: 'yes' | 'no'): TuningSetting {
+  const parse = (text: string) =>
+    /^(yes|no)$/i.test(text) ? text.toLowerCase() : { reason: "argument must be 'yes' or 'no'" };
+  return { standard, parse };
+}
+
+function integer(standard: number, min = 0): TuningSetting {
+  const max = Number.MAX_SAFE_INTEGER;
+  return {
+    standard: String(standard),
+    parse(text) {
+      if (!/^(0|-?[1-9]\d{0,18})$/.test(text)) return { reason: "argument couldn't be parsed into an integer" };
+      const number = Number(text);
+      return number >= min && number <= max ? text : { reason: `argument must be between ${min} and ${max} inclusive` };
+    },
+  };
+}
+
+function bytes(standard: number): TuningSetting {
+  const parse = (text: string) => parseSize(text)?.toString() ?? { reason: 'argument must be a memory value' };
+  return { standard: String(standard), parse };
+}
+
+/** @param words the first is the default. */
+export function word(...words: readonly string[]): TuningSetting {
+  const reason = `argument(s) must be one of the following: ${words.join(', ')}`;
+  return { standard: words[0]!, parse: text => words.find(word => word === text.toLowerCase()) ?? { reason } };
+}
+
+function text(standard: string): TuningSetting {
+  return { standard, parse: text => text };
+}
+
+const ENCODINGS = {
+  'hash-max-listpack-entries': integer(512),
+  'hash-max-ziplist-entries': integer(512),
+  'hash-max-listpack-value': bytes(64),
+  'hash-max-ziplist-value': bytes(64),
+  'list-max-listpack-size': integer(-2, -(2 ** 31)),
+  'list-max-ziplist-size': integer(-2, -(2 ** 31)),
+  'list-compress-depth': integer(0),
+  'set-max-intset-entries': integer(512),
+  'set-max-listpack-entries': integer(128),
+  'set-max-listpack-value': bytes(64),
+  'zset-max-listpack-entries': integer(128),
+  'zset-max-ziplist-entries': integer(128),
+  'zset-max-listpack-value': bytes(64),
+  'zset-max-ziplist-value': bytes(64),
+  'hll-sparse-max-bytes': bytes(3000),
+  'stream-node-max-bytes': bytes(4096),
+  'stream-node-max-entries': integer(100),
+};
+
+const MEMORY = {
+  activedefrag: toggle('no'),
+  activerehashing: toggle('yes'),
+  'active-defrag-cycle-max': integer(25),
+  'active-defrag-cycle-min': integer(1),
+  'active-defrag-ignore-bytes': bytes(100 << 20),
+  'active-defrag-max-scan-fields': integer(1000),
+  'active-defrag-threshold-lower': integer(10),
+  'active-defrag-threshold-upper': integer(100),
+  'active-expire-effort': integer(1),
+  'jemalloc-bg-thread': toggle('yes'),
+  'lazyfree-lazy-eviction': toggle('no'),
+  'lazyfree-lazy-expire': toggle('no'),
+  'lazyfree-lazy-server-del': toggle('no'),
+  'lazyfree-lazy-user-del': toggle('no'),
+  'lazyfree-lazy-user-flush': toggle('no'),
+  'lfu-decay-time': integer(1),
+  'lfu-log-factor': integer(10),
+  'maxmemory-eviction-tenacity': integer(10),
+  'maxmemory-samples': integer(5),
+};
+
+const FILES = {
+  'aof-rewrite-incremental-fsync': toggle('yes'),
+  'aof-timestamp-enabled': toggle('no'),
+  'aof-use-rdb-preamble': toggle('yes'),
+  'auto-aof-rewrite-min-size': bytes(64 << 20),
+  'auto-aof-rewrite-percentage': integer(100),
+  'no-appendfsync-on-rewrite': toggle('no'),
+  'rdb-del-sync-files': toggle('no'),
+  'rdb-save-incremental-fsync': toggle('yes'),
+  rdbchecksum: toggle('yes'),
+  rdbcompression: toggle('yes'),
+  'sanitize-dump-payload': word('no', 'yes', 'clients'),
+  'stop-writes-on-bgsave-error': toggle('yes'),
+};
+
+const REPLICATION = {
+  // A secret, so it is not kept.
+  masterauth: { standard: '', parse: () => '' },
+  masteruser: text(''),
+  'min-replicas-max-lag': integer(10),
+  'min-slaves-max-lag': integer(10),
+  'propagation-error-behavior': word('ignore', 'panic', 'panic-on-replicas'),
+  'replica-announced': toggle('yes'),
+  'replica-ignore-disk-write-errors': toggle('no'),
+  'repl-backlog-size': bytes(1 << 20),
+  'repl-backlog-ttl': integer(3600),
+  'repl-disable-tcp-nodelay': toggle('no'),
+  'repl-diskless-load': word('disabled', 'on-empty-db', 'swapdb', 'flushdb', 'flush-before-load'),
+  'repl-diskless-sync': toggle('yes'),
+  'repl-diskless-sync-delay': integer(5),
+  'repl-diskless-sync-max-replicas': integer(0),
+  'repl-ping-replica-period': integer(10),
+  'repl-ping-slave-period': integer(10),
+  'repl-timeout': integer(60),
+  'replica-ignore-maxmemory': toggle('yes'),
+  'replica-lazy-flush': toggle('no'),
+  'replica-priority': integer(100),
+  'replica-read-only': toggle('yes'),
+  'replica-serve-stale-data': toggle('yes'),
+  'slave-ignore-maxmemory': toggle('yes'),
+  'slave-lazy-flush': toggle('no'),
+  'slave-priority': integer(100),
+  'slave-read-only': toggle('yes'),
+  'slave-serve-stale-data': toggle('yes'),
+};
+
+const PROCESS = {
+  hz: integer(10),
+  'dynamic-hz': toggle('yes'),
+  'io-threads': integer(1),
+  'io-threads-do-reads': toggle('no'),
+  'latency-tracking': toggle('yes'),
+  'latency-tracking-info-percentiles': text('50 99 99.9'),
+  'crash-log-enabled': toggle('yes'),
+  'crash-memcheck-enabled': toggle('yes'),
+  'oom-score-adj': word('no', 'yes', 'relative', 'absolute'),
+  'oom-score-adj-values': text('0 200 800'),
+  'ignore-warnings': text(''),
+  'locale-collate': text(''),
+  'proc-title-template': text('{title} {listen-addr} {server-mode}'),
+  'tcp-backlog': integer(511),
+};
+
+const CLUSTER = {
+  'cluster-allow-pubsubshard-when-down': toggle('yes'),
+  'cluster-allow-reads-when-down': toggle('no'),
+  'cluster-allow-replica-migration': toggle('yes'),
+  'cluster-announce-human-nodename': text(''),
+  'cluster-link-sendbuf-limit': bytes(0),
+  'cluster-migration-barrier': integer(1),
+  'cluster-node-timeout': integer(15_000),
+  'cluster-replica-no-failover': toggle('no'),
+  'cluster-replica-validity-factor': integer(10),
+  'cluster-require-full-coverage': toggle('yes'),
+  'cluster-slave-no-failover': toggle('no'),
+  'cluster-slave-validity-factor': integer(10),
+};
+
+const TLS = {
+  'tls-dh-params-file': text(''),
+  'tls-prefer-server-ciphers': toggle('no'),
+  'tls-session-cache-size': integer(20_480),
+  'tls-session-cache-timeout': integer(300),
+  'tls-session-caching': toggle('yes'),
+};
+
+export const REDIS_TUNING: ReadonlyMap<string, TuningSetting> = new Map(
+  Object.entries({ ...ENCODINGS, ...MEMORY, ...FILES, ...REPLICATION, ...PROCESS, ...CLUSTER, ...TLS }),
+);
+
+/** The range of a numeric setting. */
+export interface NumberRange {
+  readonly min: number;
+  readonly max?: number;
+}
+
+/** More entries would take tens of megabytes. */
+const LENGTH_OF_LOG = { min: 0, max: 10_000 };
+
+/** The Redis settings that do have an effect, but exist only at runtime, outside of the schema. */
+export const RUNTIME_NUMBERS = {
+  'slowlog-log-slower-than': { min: -1 },
+  'slowlog-max-len': LENGTH_OF_LOG,
+  'latency-monitor-threshold': { min: 0 },
+  'acllog-max-len': LENGTH_OF_LOG,
+  'tracking-table-max-keys': { min: 0 },
+  'busy-reply-threshold': { min: 0 },
+  'lua-time-limit': { min: 0 },
+} as const satisfies Record<string, NumberRange>;

@@ -1,0 +1,107 @@
+import type { Steps } from '../lib/steps.ts';
+import { sum } from '../lib/sum.ts';
+import { type SlotRange, slotFilter } from '../protocol/redis/slots.ts';
+import { AggregateRequest } from './aggregate/aggregate-request.ts';
+import { heapBytesOfCommand } from './arguments.ts';
+import { fail } from './errors.ts';
+import type { IndexContent } from './index/index-content.ts';
+import type { DefinedIndex } from './index/index-set.ts';
+import type { MemoryAccount } from './memory-account.ts';
+import { STEPS_PER_SLICE } from './pace.ts';
+import type { Retrieval } from './query/options.ts';
+import { SearchRequest } from './query/search-request.ts';
+import { anyTerm } from './query/term-matcher.ts';
+import { type IndexStatus, PartWriter } from './results/part.ts';
+import { retrieve } from './retrieve.ts';
+import { withTimeout } from './timeout.ts';
+
+export interface IndexRead {
+  /** `FT.SEARCH`, `FT.AGGREGATE`, `FT.TAGVALS` or `FT.INFO`. */
+  readonly args: readonly string[];
+  /** The slots to answer for; undefined for all. While slots move, a shard also has keys of others. */
+  readonly slots: readonly SlotRange[] | undefined;
+  /** Whether the caller can repeat the read later if the index is incomplete. A transaction cannot. */
+  readonly mayRetry: boolean;
+  readonly memory: MemoryAccount;
+  mayBuild(): boolean;
+  canEvict(): boolean;
+  monotonicMs(): number;
+}
+
+/**
+ * Answers a read on one replica, between two commands of its log. Nothing else may run there between the steps, so the
+ * result is that of one point in time.
+ *
+ * @returns the chunks of its part of the result.
+ */
+export function readIndex(defined: DefinedIndex, read: IndexRead): Steps<readonly Buffer[]> {
+  read.memory.hold(heapBytesOfCommand(read.args));
+  const command = read.args[0]!.toLowerCase();
+  const request =
+    command === 'ft.search'
+      ? new SearchRequest(read.args)
+      : command === 'ft.aggregate'
+        ? new AggregateRequest(read.args)
+        : undefined;
+  return withTimeout(answer(defined, read, request ?? command), request?.options.timeoutMs, read.monotonicMs);
+}
+
+function* answer(defined: DefinedIndex, read: IndexRead, request: Retrieval | string): Steps<readonly Buffer[]> {
+  const { index, fingerprint } = defined;
+  const { content, dataset } = index;
+  const building = index.build();
+  const buildSteps = read.mayRetry ? STEPS_PER_SLICE : Number.POSITIVE_INFINITY;
+  for (let left = buildSteps; index.isBuilding && left > 0 && read.mayBuild() && !building.next().done; left--) yield;
+  yield* index.refresh();
+  if (index.failure !== undefined) fail(`ERR the index has failed on this node: ${index.failure}`);
+  // As for a single key, only the log may decide that a document has expired.
+  const { local } = dataset.context;
+  if (local !== undefined && index.hasExpiredBy(local.nowMs)) {
+    dataset.shared.hasReadExpiring = true;
+    return [];
+  }
+
+  const isVisible = read.slots && visibilityIn(content, read.slots);
+  const header = { fingerprint, progress: index.progress };
+  if (request === 'ft.info')
+    return new PartWriter({ ...header, info: yield* statusOf(defined, isVisible) }, read.memory, content.pace).finish();
+  if (!index.isBuilding && typeof request !== 'string')
+    return yield* retrieve(defined, request, isVisible, read.memory);
+  const part = new PartWriter(header, read.memory, content.pace);
+  if (!index.isBuilding) yield* listTags(content, read.args[2]!, isVisible, part);
+  else if (!read.mayBuild() && !(read.mayRetry && read.canEvict()))
+    fail('OOM the index cannot be completed: raise maxmemory, delete keys or drop an index');
+  return part.finish();
+}
+
+type Visibility = ((id: number) => boolean) | undefined;
+
+function visibilityIn({ documents }: IndexContent, slots: readonly SlotRange[]): Visibility {
+  const isWanted = slotFilter(slots);
+  return id => isWanted(documents.slots.get(id));
+}
+
+function* statusOf(
+  { definition, index: { content, rejections, bytes } }: DefinedIndex,
+  isVisible: Visibility,
+): Steps<IndexStatus> {
+  const { documents, pace, tags, text } = content;
+  const counts = {
+    documents: isVisible ? yield* documents.count(isVisible, pace) : documents.size,
+    terms: text.terms.termCount,
+    postings: sum([text.terms, ...tags.values()].map(({ postingCount }) => postingCount)),
+    bytes,
+    vectorBytes: content.sumOfVectors('bytes'),
+    backlog: content.sumOfVectors('backlog'),
+    rejections: rejections.count,
+  };
+  return { definition, counts, lastRejection: [rejections.lastProblem, rejections.lastKey] };
+}
+
+function* listTags(content: IndexContent, name: string, isVisible: Visibility, part: PartWriter): Steps<void> {
+  const tags = content.tags.get(content.schema.field(name) ?? fail('No such field')) ?? fail('Not a tag field');
+  for (const [tag, id] of tags.terms('')) {
+    const isUsed = isVisible === undefined || (yield* anyTerm(content, tags, [id]).select(undefined)).some(isVisible);
+    if (isUsed && part.add(tag)) yield;
+  }
+}

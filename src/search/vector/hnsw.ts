@@ -1,0 +1,132 @@
+import type { Steps } from '../../lib/steps.ts';
+import type { BitSet } from './bit-set.ts';
+import { DeadNodes } from './dead-nodes.ts';
+import { Layer } from './hnsw-layer.ts';
+import { slotBytes } from './segment.ts';
+import { Sketches } from './sketches.ts';
+import { NONE, SlotLists } from './slot-lists.ts';
+import type { StepBudget } from './step-budget.ts';
+import { MAX_M, type VectorSpec } from './vector-spec.ts';
+import type { VectorStore } from './vector-store.ts';
+
+/** The list of the vectors that await insertion. */
+export const PENDING = 0;
+/** The list of the vector that is being inserted. */
+export const INSERTING = 1;
+/** The list of zero, infinite and NaN vectors. Their distances would mislead the choice of links, so they get none. */
+export const DEGENERATE = 2;
+/** All further lists are nodes. */
+export const FIRST_NODE = 3;
+
+const MIN_M = 2;
+
+/**
+ * The state of an HNSW graph (Malkov and Yashunin, arXiv:1603.09320). `GraphBuilder` links it, and `Beam` searches it.
+ *
+ * A node is a list of slots with the same vector: as separate nodes, duplicates would fill each other's links and trap
+ * searches. A node whose list is empty is dead. Searches skip it, and its number is reused once no link leads to it.
+ */
+export class Graph {
+  readonly m: number;
+  readonly store: VectorStore;
+  readonly lists = new SlotLists();
+  readonly sketches: Sketches | undefined;
+  /** From the bottom up. */
+  layers: Layer[] = [];
+  /** All nodes are below this number. */
+  nodeLimit = FIRST_NODE;
+  liveCount = 0;
+  pendingCount = 0;
+  dead = new DeadNodes();
+  /** The node that has its vector, but not yet all incoming links. */
+  linking = NONE;
+  /** The visited set of a finished search, for the next one. */
+  spareVisited: BitSet | undefined;
+
+  constructor(spec: VectorSpec, store: VectorStore) {
+    this.m = Math.min(Math.max(spec.m, MIN_M), MAX_M);
+    this.store = store;
+    this.sketches = Sketches.suit(spec) ? new Sketches(spec, store, this.lists) : undefined;
+  }
+
+  /** The memory in use, and what the pending vectors will take. */
+  get bytes(): number {
+    const { lists, dead, layers, sketches } = this;
+    // A row of the bottom layer has 2m + 1 words. The upper layers, `lists` and `dead` add about one each.
+    const nodeBytes = 4 * (2 * this.m + 4) + (sketches === undefined ? 0 : slotBytes(sketches.spec));
+    const newNodes = Math.max(0, FIRST_NODE + this.liveCount + this.pendingCount - this.nodeLimit);
+    const linkBytes = layers.reduce((bytes, { table }) => bytes + table.bytes, 0);
+    return lists.bytes + dead.bytes + linkBytes + (sketches?.bytes ?? 0) + newNodes * nodeBytes;
+  }
+
+  /** The fraction of links that are expected to lead to dead nodes. */
+  get damage(): number {
+    return this.dead.linkedCount / Math.max(1, this.dead.linkedCount + this.liveCount);
+  }
+
+  isLive(node: number): boolean {
+    return node >= FIRST_NODE && this.lists.first(node) !== NONE;
+  }
+
+  add(slot: number, norm: number): void {
+    const isRegular = norm > 0 && Number.isFinite(norm);
+    this.lists.add(isRegular ? PENDING : DEGENERATE, slot);
+    if (isRegular) this.pendingCount++;
+  }
+
+  /** Follows `VectorStore.swapRemove`. */
+  swapRemove(slot: number, last: number): void {
+    const list = this.lists.listOf(slot);
+    this.lists.swapRemove(slot, last);
+    this.#countRemoval(list);
+  }
+
+  /** Moves a vector of the list `from`, which must have one. */
+  moveFirst(from: number, to: number): void {
+    if (to < FIRST_NODE) this.pendingCount++;
+    else if (!this.isLive(to)) this.liveCount++;
+    this.lists.move(this.lists.first(from), to);
+    this.#countRemoval(from);
+  }
+
+  /** Allocates the rows of the node that `createNode` will create next. @returns that node. @throws RangeError */
+  reserveNode(): number {
+    const node = this.dead.firstFree ?? this.nodeLimit;
+    this.dead.reserve(node + 1);
+    this.lists.fit(node + 1, this.store.length);
+    for (let level = 0; ; level++) {
+      const layer = this.layers[level] ?? new Layer(this.m, level);
+      if (!layer.has(node)) return node;
+      layer.table.reserve(layer.rowOf(node) + 1);
+      this.layers[level] = layer;
+    }
+  }
+
+  /** Turns the vector that is being inserted into the reserved node. */
+  createNode(): void {
+    this.moveFirst(INSERTING, this.dead.takeFree() ?? this.nodeLimit++);
+  }
+
+  /** Makes all vectors pending again, and frees the links. */
+  *clear(budget: StepBudget): Steps<void> {
+    for (let node = FIRST_NODE; node < this.nodeLimit; budget.spent++) {
+      if (this.isLive(node)) this.moveFirst(node, PENDING);
+      else node++;
+      if (budget.shouldYield()) yield;
+    }
+    this.layers = [];
+    this.sketches?.clear();
+    this.nodeLimit = FIRST_NODE;
+    this.dead = new DeadNodes();
+    this.spareVisited = undefined;
+    this.lists.trim(FIRST_NODE);
+  }
+
+  #countRemoval(list: number): void {
+    if (list === PENDING || list === INSERTING) this.pendingCount--;
+    else if (list >= FIRST_NODE && !this.isLive(list)) {
+      this.liveCount--;
+      this.dead.add(list);
+    }
+  }
+}

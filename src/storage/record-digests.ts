@@ -1,0 +1,109 @@
+import type { Actors } from '../cluster/clocks/actors.ts';
+import type { KeyIndex } from './hash-table/key-index.ts';
+import type { RecordReader, RecordRef } from './hash-table/packed-records.ts';
+import type { AccountsReader } from './hash-table/slot-accounts.ts';
+import { LAST_HASH, NO_CELL, type SlotTable } from './hash-table/slot-table.ts';
+import { type Digest, EMPTY_DIGEST } from './merkle/contribution.ts';
+import { LEAF_STEP, LeafDigests, leafBitsFor } from './merkle/merkle-leaves.ts';
+import { SlotDigests } from './merkle/slot-digests.ts';
+
+/** Distinguishes the contribution of an expiry's dot to the digest from that of a value's dot. */
+const EXPIRY_TAG = 0x5bd1e995;
+/** Distinguishes the contribution of a counter's mark. */
+const COUNTER_TAG = 0x68e31da4;
+
+/** The digests of a store's records, which anti-entropy compares. Each record contributes a hash of its key and version. */
+export class RecordDigests {
+  /** Kept current by `toggle`. All other digests are computed on demand. */
+  readonly bySlot = new SlotDigests();
+  readonly #actors: Actors;
+  readonly #records: RecordReader;
+  readonly #index: KeyIndex;
+  readonly #accounts: AccountsReader;
+
+  constructor(actors: Actors, records: RecordReader, index: KeyIndex, accounts: AccountsReader) {
+    this.#actors = actors;
+    this.#records = records;
+    this.#index = index;
+    this.#accounts = accounts;
+  }
+
+  /**
+   * The digest of the slot's records whose hash is in [`fromHash`, `fromHash` + 2^`rangeBits`). `fromHash` is a
+   * multiple of 2^`rangeBits`.
+   */
+  ofRange(slot: number, fromHash: number, rangeBits: number): Digest {
+    const table = this.#index.tableOf(slot);
+    if (table === undefined) return EMPTY_DIGEST;
+    const toHash = fromHash + 2 ** rangeBits - 1;
+    return this.bySlot.ofRange(slot, fromHash, rangeBits) ?? this.#leavesOf(table, fromHash, toHash, 0).of(0, 32)!;
+  }
+
+  /** The digest of the slot's live records, which does not depend on the tombstones that a replica has collected. */
+  ofLive(slot: number, wallMs: number): Digest {
+    const hasOthers = this.#accounts.tombstoneSlots.has(slot) || this.#accounts.expiringSlots.has(slot);
+    const table = hasOthers ? this.#index.tableOf(slot) : undefined;
+    if (table === undefined) return this.bySlot.of(slot);
+    return this.#leavesOf(table, 0, LAST_HASH, 0, ref => this.#records.isLive(ref, wallMs)).of(0, 32)!;
+  }
+
+  ofRecord(hash: number, ref: RecordRef): Digest {
+    const leaf = new LeafDigests(0);
+    this.#toggleLeaf(leaf, hash, ref);
+    return leaf.of(0, 32)!;
+  }
+
+  /** Call after a record is stored, and before it is replaced or removed. */
+  toggle(slot: number, hash: number, ref: RecordRef): void {
+    const records = this.#records;
+    this.bySlot.toggle(slot, hash, records.stampOf(ref), this.#actors.wordOf(records.actorOf(ref)));
+    if (records.hasExpiryDot(ref)) this.bySlot.toggle(slot, hash, records.expiryStamp(ref), this.#expiryWord(ref));
+    const mark = records.markOf(ref);
+    if (mark !== 0) this.bySlot.toggle(slot, hash, mark, COUNTER_TAG);
+  }
+
+  /** Adjusts the number of the slot's Merkle leaves after a record was added or removed. */
+  resizeLeaves(slot: number): void {
+    const records = this.#index.countOf(slot);
+    if (records % LEAF_STEP !== 0) return;
+    const held = this.bySlot.leafBits(slot);
+    const bits = leafBitsFor(records, held);
+    if (bits === held) return;
+    const table = bits > 0 ? this.#index.tableOf(slot) : undefined;
+    this.bySlot.setLeaves(slot, table && this.#leavesOf(table, 0, LAST_HASH, bits));
+  }
+
+  /** @param bits how many bits of the hash select a record's leaf. */
+  #leavesOf(
+    table: SlotTable,
+    fromHash: number,
+    toHash: number,
+    bits: number,
+    counts: (ref: RecordRef) => boolean = () => true,
+  ): LeafDigests {
+    const leaves = new LeafDigests(bits);
+    for (let cell = table.seek(fromHash); cell !== NO_CELL; cell = table.following(cell)) {
+      const hash = table.hashAt(cell);
+      if (hash > toHash) break;
+      const ref = table.refAt(cell);
+      if (counts(ref)) this.#toggleLeaf(leaves, hash, ref);
+    }
+    return leaves;
+  }
+
+  #toggleLeaf(leaves: LeafDigests, hash: number, ref: RecordRef): void {
+    const records = this.#records;
+    leaves.toggle(hash, records.stampOf(ref), this.#actors.wordOf(records.actorOf(ref)));
+    if (records.hasExpiryDot(ref)) leaves.toggle(hash, records.expiryStamp(ref), this.#expiryWord(ref));
+    const mark = records.markOf(ref);
+    if (mark !== 0) leaves.toggle(hash, mark, COUNTER_TAG);
+  }
+
+  /**
+   * The hash of the expiry's actor for the digest. An expiry written with its value shares the value's dot and adds
+   * nothing to the digest on any replica: one dot is one write (invariant 1).
+   */
+  #expiryWord(ref: RecordRef): number {
+    return this.#actors.wordOf(this.#records.expiryActor(ref)) ^ EXPIRY_TAG;
+  }
+}

@@ -1,0 +1,115 @@
+import { slotOf } from '../protocol/redis/slots.ts';
+import { NO_BLOCK } from './allocator/slab-page.ts';
+import type { KeyIndex } from './hash-table/key-index.ts';
+import type { RecordReader, RecordRef } from './hash-table/packed-records.ts';
+import type { SlotAccounts } from './hash-table/slot-accounts.ts';
+import { NO_CELL } from './hash-table/slot-table.ts';
+import { SlotWalk } from './hash-table/slot-walk.ts';
+import { NEVER } from './records/record.ts';
+
+/** The changes that expiry makes go through the store, which notifies its observers. */
+interface ExpiringStore {
+  hashOf(key: Uint8Array): number;
+  remove(slot: number, hash: number, key: Uint8Array): boolean;
+  dropValue(slot: number, cell: number): void;
+}
+
+/** Finds the expired values of a store and drops them, either on access or in an incremental sweep. */
+export class RecordExpiry {
+  /** Expired values dropped since the store was created. */
+  expiredCount = 0;
+  readonly #walk = new SlotWalk();
+  readonly #store: ExpiringStore;
+  readonly #records: RecordReader;
+  readonly #index: KeyIndex;
+  readonly #accounts: SlotAccounts;
+
+  constructor(store: ExpiringStore, records: RecordReader, index: KeyIndex, accounts: SlotAccounts) {
+    this.#store = store;
+    this.#records = records;
+    this.#index = index;
+    this.#accounts = accounts;
+  }
+
+  /** Drops the value of the key's record if it has expired. @returns whether it did. */
+  dropExpiredValue(slot: number, hash: number, key: Uint8Array, wallMs: number): boolean {
+    const cell = this.#index.locate(slot, hash, key);
+    return cell !== NO_CELL && this.#dropIfExpired(slot, cell, wallMs);
+  }
+
+  /**
+   * Drops the values of expired records. Each call resumes the scan of the slots that have expiring values.
+   *
+   * @param budget how many records to visit.
+   * @param leaves `tombstones`, or `nothing` if no other node can have an older version of any key.
+   * @param onDropped receives the key of each dropped value.
+   * @returns how many values were dropped.
+   */
+  sweep(
+    wallMs: number,
+    budget: number,
+    leaves: 'tombstones' | 'nothing' = 'tombstones',
+    onDropped?: (key: Buffer) => void,
+  ): number {
+    if (leaves === 'nothing') {
+      const expired = this.findExpired(wallMs, budget);
+      for (const key of expired) {
+        this.removeExpired(slotOf(key), this.#store.hashOf(key), key, wallMs);
+        onDropped?.(key);
+      }
+      return expired.length;
+    }
+    let dropped = 0;
+    this.#walkExpired(wallMs, budget, (slot, cell) => {
+      dropped++;
+      onDropped?.(this.#records.keyOf(this.#index.refAt(slot, cell)));
+      return this.#dropIfExpired(slot, cell, wallMs);
+    });
+    return dropped;
+  }
+
+  /** Finds keys whose values have expired. It shares its cursor and the meaning of `budget` with `sweep`. */
+  findExpired(wallMs: number, budget: number): readonly Buffer[] {
+    const found: Buffer[] = [];
+    this.#walkExpired(wallMs, budget, (slot, cell) => {
+      found.push(this.#records.keyOf(this.#index.refAt(slot, cell)));
+      return false;
+    });
+    return found;
+  }
+
+  /** Removes the record completely if its value has expired. @returns whether it did. */
+  removeExpired(slot: number, hash: number, key: Uint8Array, wallMs: number): boolean {
+    const ref = this.#index.refAt(slot, this.#index.locate(slot, hash, key));
+    if (ref === NO_BLOCK || this.#expiryOfValue(ref) > wallMs) return false;
+    this.expiredCount++;
+    return this.#store.remove(slot, hash, key);
+  }
+
+  /**
+   * @param visit receives each expired value, and returns whether it dropped the value. It must not remove the cell.
+   */
+  #walkExpired(wallMs: number, budget: number, visit: (slot: number, cell: number) => boolean): void {
+    if (this.#accounts.expiringCount === 0 || wallMs < this.#accounts.earliestExpiryMs) return;
+    let nextMs = Number.POSITIVE_INFINITY;
+    const wasRound = this.#walk.step(this.#index, budget, this.#accounts.expiringSlots, (slot, cell) => {
+      const expiryMs = this.#expiryOfValue(this.#index.refAt(slot, cell));
+      if (expiryMs > wallMs || !visit(slot, cell)) nextMs = Math.min(nextMs, expiryMs);
+    });
+    if (wasRound) this.#accounts.earliestExpiryMs = nextMs;
+  }
+
+  /** Unix milliseconds; infinite for a tombstone and for a value without an expiry. */
+  #expiryOfValue(ref: RecordRef): number {
+    const atMs = this.#records.hasValue(ref) ? this.#records.expiryAtMs(ref) : NEVER;
+    return atMs === NEVER ? Number.POSITIVE_INFINITY : atMs;
+  }
+
+  #dropIfExpired(slot: number, cell: number, wallMs: number): boolean {
+    const ref = this.#index.refAt(slot, cell);
+    if (this.#records.isTombstone(ref) || this.#records.isLive(ref, wallMs)) return false;
+    this.#store.dropValue(slot, cell);
+    this.expiredCount++;
+    return true;
+  }
+}

@@ -1,0 +1,122 @@
+import type { ActorIndex } from '../../cluster/clocks/actors.ts';
+import type { Stamp } from '../../cluster/clocks/hybrid-clock.ts';
+import type { Dot } from '../../cluster/clocks/vector-clock.ts';
+import { type ByteReader, MalformedMessageError } from '../../lib/byte-reader.ts';
+import type { ByteWriter } from '../../lib/byte-writer.ts';
+import { type ActorTotal, type Counter, MAX_NUMBER_BYTES } from './counter-crdt.ts';
+
+const BASE = 1;
+const ON_VALUE = 2;
+const BASE_VALUE = 4;
+const EXPIRED = 8;
+
+const [ZERO, NINE, LOWER_A] = [0x30, 0x39, 0x61];
+
+/** A total has at least an actor of one byte, three timestamps, and two integers. */
+const LEAST_TOTAL_BYTES = 28;
+
+interface DotCodec {
+  writeDot(out: ByteWriter, actor: ActorIndex, stamp: Stamp): void;
+  readDot(input: ByteReader): Dot;
+  readStamp(input: ByteReader): Stamp;
+}
+
+/**
+ * Encodes and decodes the counter CRDT of a record.
+ *
+ *     flags u8 (1 base, 2 on a value, 4 the base's value, 8 expired) · [base: dot] · [expired: dot]
+ *     · [value: u16 length, bytes]
+ *     · u16 × (dot of the last increment, since f64, sum, timestamp f64 and sum that was replaced)
+ *
+ * A sum is an integer of any size: a length (u8), then twice its magnitude, plus 1 if it is negative.
+ */
+export class CounterCodec {
+  readonly #dots: DotCodec;
+
+  constructor(dots: DotCodec) {
+    this.#dots = dots;
+  }
+
+  write(out: ByteWriter, { base, expired, isOnValue, baseValue, totals }: Counter): void {
+    out.u8(
+      (base === undefined ? 0 : BASE) |
+        (isOnValue ? ON_VALUE : 0) |
+        (baseValue === undefined ? 0 : BASE_VALUE) |
+        (expired === undefined ? 0 : EXPIRED),
+    );
+    for (const dot of [base, expired]) if (dot !== undefined) this.#dots.writeDot(out, dot.actor, dot.stamp);
+    if (baseValue !== undefined) {
+      out.u16(baseValue.length);
+      out.raw(baseValue);
+    }
+    this.writeTotals(out, totals);
+  }
+
+  writeTotals(out: ByteWriter, totals: readonly ActorTotal[]): void {
+    out.u16(totals.length);
+    for (const { actor, stamp, since, sum, replacedStamp, replaced } of totals) {
+      this.#dots.writeDot(out, actor, stamp);
+      out.f64(since);
+      writeSum(out, sum);
+      out.f64(replacedStamp);
+      writeSum(out, replaced);
+    }
+  }
+
+  read(input: ByteReader, markOf: (counter: Omit<Counter, 'mark'>) => number): Counter {
+    const flags = input.u8();
+    const base = flags & BASE ? this.#dots.readDot(input) : undefined;
+    const expired = flags & EXPIRED ? this.#dots.readDot(input) : undefined;
+    // A copy, because the store keeps it longer than the message.
+    const baseValue = flags & BASE_VALUE ? Buffer.from(input.raw(lengthOf(input))) : undefined;
+    const totals = this.readTotals(input);
+    const counter = { base, expired, isOnValue: (flags & ON_VALUE) !== 0, baseValue, totals, mark: 0 };
+    counter.mark = markOf(counter);
+    return counter;
+  }
+
+  readTotals(input: ByteReader): readonly ActorTotal[] {
+    const totals: ActorTotal[] = [];
+    const count = input.u16();
+    if (count * LEAST_TOTAL_BYTES > input.remaining)
+      throw new MalformedMessageError(
+        `Cannot read a counter: ${count} totals do not fit into ${input.remaining} bytes`,
+      );
+    for (let left = count; left > 0; left--) {
+      const { actor, stamp } = this.#dots.readDot(input);
+      const [since, sum] = [this.#dots.readStamp(input), readSum(input)];
+      totals.push({ actor, since, sum, stamp, replacedStamp: this.#dots.readStamp(input), replaced: readSum(input) });
+    }
+    return totals;
+  }
+}
+
+function lengthOf(input: ByteReader): number {
+  const length = input.u16();
+  if (length > MAX_NUMBER_BYTES)
+    throw new MalformedMessageError(
+      `Cannot read a counter: its value has ${length} bytes, the limit is ${MAX_NUMBER_BYTES}`,
+    );
+  return length;
+}
+
+function writeSum(out: ByteWriter, sum: bigint): void {
+  const hex = (sum < 0n ? -2n * sum + 1n : 2n * sum).toString(16);
+  out.u8((hex.length + 1) >> 1);
+  for (let at = -(hex.length % 2); at < hex.length; at += 2)
+    out.u8((at < 0 ? 0 : hexDigitAt(hex, at) << 4) | hexDigitAt(hex, at + 1));
+}
+
+function hexDigitAt(hex: string, at: number): number {
+  const code = hex.charCodeAt(at);
+  return code <= NINE ? code - ZERO : code - LOWER_A + 10;
+}
+
+function readSum(input: ByteReader): bigint {
+  let left = input.u8();
+  let head = 0;
+  for (; left % 4 !== 0; left--) head = (head << 8) | input.u8();
+  let code = BigInt(head);
+  for (; left > 0; left -= 4) code = (code << 32n) | BigInt(input.u32());
+  return (code & 1n) === 0n ? code >> 1n : -(code >> 1n);
+}

@@ -1,0 +1,153 @@
+import type { ActorIndex, Actors } from '../../cluster/clocks/actors.ts';
+import { NO_STAMP, type Stamp } from '../../cluster/clocks/hybrid-clock.ts';
+import type { Dot } from '../../cluster/clocks/vector-clock.ts';
+import { parseUnits, textOfUnits } from '../../protocol/redis/decimals.ts';
+import { toggleInto } from '../merkle/contribution.ts';
+
+/** One actor's share of a counter, in units of 10^−17 (`protocol/redis/decimals.ts`). */
+export interface ActorTotal {
+  readonly actor: ActorIndex;
+  /**
+   * The timestamp of the actor's first increment. If its replica of the key is removed, the actor starts a new total
+   * with a higher `since`, which supersedes the old one.
+   */
+  readonly since: Stamp;
+  /** The sum of the actor's increments, and the timestamp of the last one. */
+  readonly sum: bigint;
+  readonly stamp: Stamp;
+  /**
+   * The part of the sum that a `SET`, deletion or expiry has reset, and the total's timestamp at that point; `NO_STAMP`
+   * if there was no reset.
+   */
+  readonly replaced: bigint;
+  readonly replacedStamp: Stamp;
+}
+
+/**
+ * A counter CRDT: a PN-counter with observed reset, on top of a last-writer-wins *base* that the last `SET` or deletion
+ * wrote. Each actor updates only its own signed total, so concurrent increments all survive a merge.
+ *
+ * A record gets a counter with its first increment, and keeps it after a `SET`, which resets the increments that it has
+ * observed. Concurrent increments count on top of the new value.
+ */
+export interface Counter {
+  /** The dot of the base; undefined if the key was missing at the first increment. */
+  readonly base: Dot | undefined;
+  /** The dot of the expiry that removed the base and its increments before the next increment. */
+  readonly expired: Dot | undefined;
+  /** False if the base is a deletion, expired or missing, and so counts as 0. */
+  readonly isOnValue: boolean;
+  /** The base's value, if the record's value includes increments. Undefined if the two are equal. */
+  readonly baseValue: Uint8Array | undefined;
+  /** In the order of `Actors.compare`. */
+  readonly totals: readonly ActorTotal[];
+  /**
+   * A fingerprint of the base and the effective increments: records with the same dot may have merged different
+   * increments. It omits state that does not affect the value, because a replica that has collected a tombstone lacks
+   * that state. 0 if the record's dot identifies the value.
+   */
+  readonly mark: number;
+}
+
+/** Limits the actors per counter. An actor's total stays until the key is deleted. */
+export const MAX_TOTALS = 1_000;
+
+/** A longer value is not a number. Redis has the same limit for floats (object.c, `getLongDoubleFromObject`). */
+export const MAX_NUMBER_BYTES = 5_120;
+
+/** Parses a value into units of 10^−17; undefined if it is not a number. */
+export function unitsIn(value: Uint8Array): bigint | undefined {
+  return value.length > MAX_NUMBER_BYTES ? undefined : parseUnits(latin1Of(value));
+}
+
+export function latin1Of(bytes: Uint8Array): string {
+  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('latin1');
+}
+
+/** The timestamp of the first write that a record is built on. @param stamp that of the record's dot. */
+export function oldestStampOf(stamp: Stamp, counter: Counter | undefined): Stamp {
+  if (counter === undefined) return stamp;
+  let oldest = Math.min(stamp, (counter.base ?? counter.expired)?.stamp ?? stamp);
+  for (const { since } of counter.totals) oldest = Math.min(oldest, since);
+  return oldest;
+}
+
+/** Whether the total has increments that were not reset. */
+export function isPending({ stamp, replacedStamp }: ActorTotal): boolean {
+  return stamp !== replacedStamp;
+}
+
+/**
+ * The value of a record with these totals: the base plus the increments that were not reset. A non-numeric base is
+ * unchanged.
+ */
+export function valueOnBase(
+  baseValue: Uint8Array | undefined,
+  totals: readonly ActorTotal[],
+): Pick<Counter, 'baseValue'> & { readonly value: Uint8Array | undefined } {
+  const pending = totals.filter(isPending);
+  const base = baseValue === undefined ? 0n : unitsIn(baseValue);
+  if (pending.length === 0 || base === undefined) return { value: baseValue, baseValue: undefined };
+  const sum = pending.reduce((units, total) => units + total.sum - total.replaced, base);
+  return { value: Buffer.from(textOfUnits(sum)), baseValue };
+}
+
+/** The CRDT merge of two lists of totals: for each actor, the latest sum and the latest reset. */
+export function joinTotals(actors: Actors, a: readonly ActorTotal[], b: readonly ActorTotal[]): readonly ActorTotal[] {
+  if (a.length === 0 || b.length === 0) return a.length === 0 ? b : a;
+  const joined = new Map<ActorIndex, ActorTotal>();
+  for (const total of a) joined.set(total.actor, total);
+  for (const total of b) {
+    const other = joined.get(total.actor);
+    joined.set(total.actor, other === undefined ? total : joinTotal(other, total));
+  }
+  return [...joined.values()].sort((x, y) => actors.compare(x.actor, y.actor));
+}
+
+function joinTotal(a: ActorTotal, b: ActorTotal): ActorTotal {
+  if (a.since !== b.since) return a.since > b.since ? a : b;
+  const { sum, stamp } = a.stamp >= b.stamp ? a : b;
+  const { replaced, replacedStamp } = a.replacedStamp >= b.replacedStamp ? a : b;
+  return { actor: a.actor, since: a.since, sum, stamp, replaced, replacedStamp };
+}
+
+/** Resets all totals, for a write that has observed them and replaces the value. */
+export function replaceAll(totals: readonly ActorTotal[]): readonly ActorTotal[] {
+  if (!totals.some(isPending)) return totals;
+  return totals.map(total => ({ ...total, replaced: total.sum, replacedStamp: total.stamp }));
+}
+
+/** Returns the totals after an increment by `units`. */
+export function addUnits(
+  actors: Actors,
+  totals: readonly ActorTotal[],
+  { actor, stamp }: Dot,
+  units: bigint,
+): readonly ActorTotal[] {
+  const held = totals.find(total => total.actor === actor);
+  const first = { actor, since: stamp, sum: units, stamp, replaced: 0n, replacedStamp: NO_STAMP };
+  if (held === undefined) return joinTotals(actors, totals, [first]);
+  return totals.map(total => (total === held ? { ...held, sum: held.sum + units, stamp } : total));
+}
+
+/** XORed into the actor's hash, so that the same dot contributes differently in each role. */
+const BASE_TAG = 0x2c1b3c6d;
+const SUM_TAG = 0x297a2d39;
+const REPLACED_TAG = 0x1b56c4e9;
+
+/** Computes `Counter.mark` (53 bits). */
+export function markOf(actors: Actors, { base, isOnValue, totals }: Omit<Counter, 'mark'>): number {
+  const pending = totals.filter(isPending);
+  // A field was set while another node deleted later increments of it. The record's dot then does not identify its
+  // value.
+  const isBaseEarlier = isOnValue && base !== undefined && totals.some(({ stamp }) => stamp >= base.stamp);
+  if (pending.length === 0 && !isBaseEarlier) return 0;
+  const words = new Uint32Array(2);
+  const add = ({ actor, stamp }: Dot, tag: number): void => toggleInto(words, 0, 0, stamp, actors.wordOf(actor) ^ tag);
+  if (base !== undefined && isOnValue) add(base, BASE_TAG);
+  for (const { actor, stamp, replacedStamp } of pending) {
+    add({ actor, stamp }, SUM_TAG);
+    if (replacedStamp !== NO_STAMP) add({ actor, stamp: replacedStamp }, REPLACED_TAG);
+  }
+  return words[0]! + (words[1]! & 0x1f_ffff) * 2 ** 32;
+}

@@ -1,0 +1,104 @@
+import type { ByteRange } from '../../../lib/byte-range.ts';
+import type { SortedSet } from '../interfaces.ts';
+import { PackedElements } from './packed-elements.ts';
+
+export const SCORE_BYTES = 8;
+
+/** A small sorted set: its members in order, each with its score. */
+export class PackedSortedSet implements SortedSet {
+  readonly elements: PackedElements;
+
+  constructor(value: ByteRange | undefined) {
+    this.elements = new PackedElements(value, SCORE_BYTES);
+  }
+
+  get size(): number {
+    return this.elements.count;
+  }
+
+  score(member: Uint8Array): number | undefined {
+    const at = this.elements.find(member);
+    return at < 0 ? undefined : this.#scoreAt(at);
+  }
+
+  set(member: Uint8Array, score: number): boolean {
+    const { elements } = this;
+    const held = elements.find(member);
+    if (held >= 0) {
+      if (this.#scoreAt(held) === score) return false;
+      elements.replace(held, elements.next(held), -1);
+    }
+    const at = this.#firstAfter(score, member);
+    elements.replace(at, at, 1, member);
+    elements.writeDouble(elements.tailAt(at), score);
+    return held < 0;
+  }
+
+  delete(member: Uint8Array): boolean {
+    const { elements } = this;
+    const at = elements.find(member);
+    if (at < 0) return false;
+    elements.replace(at, elements.next(at), -1);
+    return true;
+  }
+
+  remove(position: number, count: number): void {
+    this.elements.remove(position, count);
+  }
+
+  rank(member: Uint8Array): number | undefined {
+    const at = this.elements.find(member);
+    return at < 0 ? undefined : this.#countWhile(other => other < at);
+  }
+
+  countBelow(score: number, orEqual: boolean): number {
+    return this.#countWhile(at => {
+      const held = this.#scoreAt(at);
+      return held < score || (orEqual && held === score);
+    });
+  }
+
+  countBefore(member: Uint8Array, orEqual: boolean): number {
+    return this.#countWhile(at => {
+      const order = Buffer.compare(this.elements.at(at), member);
+      return order < 0 || (orEqual && order === 0);
+    });
+  }
+
+  visit(from: number, count: number, each: (member: Buffer, score: number) => void): void {
+    const { elements } = this;
+    let at = elements.offsetOf(Math.min(from, this.size));
+    for (let left = count; left > 0 && elements.has(at); left--) {
+      each(elements.at(at), this.#scoreAt(at));
+      at = elements.next(at);
+    }
+  }
+
+  /** Returns everything in one call, as Redis does for a listpack. */
+  scan(_cursor: number, _count: number, each: (member: Buffer, score: number) => void): number {
+    this.visit(0, this.size, each);
+    return 0;
+  }
+
+  #scoreAt(at: number): number {
+    return this.elements.doubleAt(this.elements.tailAt(at));
+  }
+
+  /** The offset of the first member that sorts after this one. */
+  #firstAfter(score: number, member: Uint8Array): number {
+    const { elements } = this;
+    let at = elements.offsetOf(0);
+    for (; elements.has(at); at = elements.next(at)) {
+      const held = this.#scoreAt(at);
+      if (held > score || (held === score && Buffer.compare(elements.at(at), member) > 0)) break;
+    }
+    return at;
+  }
+
+  #countWhile(holds: (at: number) => boolean): number {
+    const { elements } = this;
+    let count = 0;
+    for (let at = elements.offsetOf(0); elements.has(at) && holds(at); at = elements.next(at)) count++;
+    return count;
+  }
+}

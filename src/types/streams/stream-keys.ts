@@ -1,0 +1,202 @@
+import type { ProducedMessage } from '../../protocol/rdb/streams.ts';
+import type { SortedMap } from '../collections/interfaces.ts';
+import type { StreamId } from './stream-id.ts';
+
+/*
+ * A stream is a sorted map (`collections.ts`) with these keys. Integers are big-endian, so that keys sort by them.
+ *
+ *     0                           the state of the stream
+ *     0 · 1 · producer · message               the ID of an idempotent producer's message
+ *     0 · 2 · producer · ID · message          an index of each producer's messages by age
+ *     0 · 3 · ID · producer · message          an index of all messages by age
+ *     1 · name                    a consumer group
+ *     2 · group u32 · name        a consumer
+ *     3 · group u32 · consumer u32             the consumer's name
+ *     4 · group u32 · ID                       a pending entry
+ *     5 · group u32 · consumer u32 · ID        an index of the consumer's pending entries
+ *     5 · group u32 · 0 u32 · rank             an index of the group's pending IDs by delivery time, if it has one
+ *     6 · ID                      an entry
+ *
+ * Entries sort last, because most changes are appends. An ID is its milliseconds, then its sequence number, each as a
+ * length byte and the value without leading zero bytes. Most entry keys therefore have 8 or 9 bytes. A rank is
+ * encoded like an ID, and a producer's name follows its length, a u32.
+ */
+
+const STATE = 0;
+const GROUP = 1;
+const CONSUMER = 2;
+const CONSUMER_NAME = 3;
+const PENDING = 4;
+const PENDING_OF_CONSUMER = 5;
+const ENTRY = 6;
+
+const MAX_NUMBER = (1n << 64n) - 1n;
+const MAX_ID_BYTES = 18;
+/** The prefix of a group's keys: the kind byte and the group's number. */
+const GROUP_BYTES = 5;
+
+/** A range of positions in the map. */
+export interface Positions {
+  readonly from: number;
+  readonly count: number;
+}
+
+export const STATE_KEY: Buffer = Buffer.of(STATE);
+export const GROUPS: Buffer = Buffer.of(GROUP);
+export const ENTRIES: Buffer = Buffer.of(ENTRY);
+
+export const MESSAGES: Buffer = Buffer.of(STATE, 1);
+export const MESSAGES_BY_PRODUCER: Buffer = Buffer.of(STATE, 2);
+export const MESSAGES_BY_AGE: Buffer = Buffer.of(STATE, 3);
+
+/** Appends a producer's name to a prefix. */
+export function keyWithProducer(prefix: Buffer, producer: Buffer): Buffer {
+  const key = Buffer.concat([prefix, Buffer.alloc(4), producer]);
+  key.writeUInt32BE(producer.length, prefix.length);
+  return key;
+}
+
+/** The keys of a message in `MESSAGES`, and in the two indexes. */
+export function messageKeys({ producer, message, id }: ProducedMessage): readonly [Buffer, Buffer, Buffer] {
+  return [
+    messageKey(producer, message),
+    Buffer.concat([keyWithId(keyWithProducer(MESSAGES_BY_PRODUCER, producer), id), message]),
+    Buffer.concat([keyWithProducer(keyWithId(MESSAGES_BY_AGE, id), producer), message]),
+  ];
+}
+
+export function messageKey(producer: Buffer, message: Buffer): Buffer {
+  return Buffer.concat([keyWithProducer(MESSAGES, producer), message]);
+}
+
+/** Decodes a key of either index of messages, into views of it. */
+export function messageIn(key: Buffer): ProducedMessage {
+  const isByAge = key[1] === MESSAGES_BY_AGE[1];
+  const nameAt = (isByAge ? endOfId(key, MESSAGES.length) : MESSAGES.length) + 4;
+  const nameEnd = nameAt + key.readUInt32BE(nameAt - 4);
+  return {
+    producer: key.subarray(nameAt, nameEnd),
+    message: key.subarray(isByAge ? nameEnd : endOfId(key, nameEnd)),
+    id: idIn(key, isByAge ? MESSAGES_BY_AGE : key.subarray(0, nameEnd)),
+  };
+}
+
+export function groupKey(name: Uint8Array): Buffer {
+  return Buffer.concat([GROUPS, name]);
+}
+
+/** The key prefix of a group's consumers. */
+export function consumersOf(group: number): Buffer {
+  return prefixOf(CONSUMER, group);
+}
+
+export function consumerNamesOf(group: number): Buffer {
+  return prefixOf(CONSUMER_NAME, group);
+}
+
+export function pendingOf(group: number): Buffer {
+  return prefixOf(PENDING, group);
+}
+
+export function pendingOfConsumers(group: number): Buffer {
+  return prefixOf(PENDING_OF_CONSUMER, group);
+}
+
+export function pendingOfConsumer(group: number, consumer: number): Buffer {
+  return prefixOf(PENDING_OF_CONSUMER, group, consumer);
+}
+
+export function consumerKey(group: number, name: Uint8Array): Buffer {
+  return Buffer.concat([consumersOf(group), name]);
+}
+
+export function consumerNameKey(group: number, consumer: number): Buffer {
+  return prefixOf(CONSUMER_NAME, group, consumer);
+}
+
+function prefixOf(kind: number, ...numbers: readonly number[]): Buffer {
+  const prefix = Buffer.allocUnsafe(1 + 4 * numbers.length);
+  prefix[0] = kind;
+  for (const [i, number] of numbers.entries()) prefix.writeUInt32BE(number, 1 + 4 * i);
+  return prefix;
+}
+
+/** Appends an encoded ID to a prefix. */
+export function keyWithId(prefix: Buffer, id: StreamId): Buffer {
+  const key = Buffer.allocUnsafe(prefix.length + MAX_ID_BYTES);
+  key.set(prefix);
+  const sequenceAt = writeNumber(key, prefix.length, id >> 64n);
+  return key.subarray(0, writeNumber(key, sequenceAt, id & MAX_NUMBER));
+}
+
+/** Decodes the ID that follows the prefix of a key. */
+export function idIn(key: Buffer, prefix: Buffer): StreamId {
+  const sequenceAt = prefix.length + 1 + key[prefix.length]!;
+  return (readNumber(key, prefix.length) << 64n) | readNumber(key, sequenceAt);
+}
+
+function endOfId(key: Buffer, at: number): number {
+  const sequenceAt = at + 1 + key[at]!;
+  return sequenceAt + 1 + key[sequenceAt]!;
+}
+
+function writeNumber(to: Buffer, at: number, value: bigint): number {
+  if (value < 1n << 48n) {
+    const number = Number(value);
+    let length = 0;
+    for (let rest = number; rest >= 1; rest /= 256) length++;
+    to[at] = length;
+    return length === 0 ? at + 1 : to.writeUIntBE(number, at + 1, length);
+  }
+  to[at] = 8;
+  return to.writeBigUInt64BE(value, at + 1);
+}
+
+function readNumber(from: Buffer, at: number): bigint {
+  const length = from[at]!;
+  if (length === 0) return 0n;
+  return length === 8 ? from.readBigUInt64BE(at + 1) : BigInt(from.readUIntBE(at + 1, length));
+}
+
+/** A decoded map key, for reading a stream element by element. Index keys have no representation. */
+export type StreamKey =
+  | { readonly kind: 'state' }
+  | ({ readonly kind: 'message' } & ProducedMessage)
+  | { readonly kind: 'group'; readonly name: Buffer }
+  | { readonly kind: 'consumer'; readonly group: number; readonly name: Buffer }
+  | { readonly kind: 'pending'; readonly group: number; readonly id: StreamId }
+  | { readonly kind: 'entry'; readonly id: StreamId };
+
+export function parseStreamKey(key: Buffer): StreamKey | undefined {
+  const inGroup = key.subarray(0, GROUP_BYTES);
+  switch (key[0]) {
+    case STATE:
+      if (key.length === STATE_KEY.length) return { kind: 'state' };
+      return key[1] === MESSAGES_BY_AGE[1] ? { kind: 'message', ...messageIn(key) } : undefined;
+    case GROUP:
+      return { kind: 'group', name: key.subarray(1) };
+    case CONSUMER:
+      return { kind: 'consumer', group: key.readUInt32BE(1), name: key.subarray(GROUP_BYTES) };
+    case PENDING:
+      return { kind: 'pending', group: key.readUInt32BE(1), id: idIn(key, inGroup) };
+    case ENTRY:
+      return { kind: 'entry', id: idIn(key, ENTRIES) };
+    default:
+      return undefined;
+  }
+}
+
+export function keysWith(map: SortedMap, prefix: Buffer): Positions {
+  const from = map.countBefore(prefix);
+  return { from, count: endOf(map, prefix) - from };
+}
+
+/** The position after the last key with this prefix. */
+export function endOf(map: SortedMap, prefix: Buffer): number {
+  const next = Buffer.from(prefix);
+  // No prefix consists only of 0xff bytes.
+  let last = next.length - 1;
+  for (; next[last] === 255; last--);
+  next[last]!++;
+  return map.countBefore(next.subarray(0, last + 1));
+}

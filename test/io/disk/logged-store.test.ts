@@ -1,0 +1,89 @@
+import { expect, it } from 'vitest';
+import { Compactor } from '../../../src/io/disk/compactor.ts';
+import { LoggedStore } from '../../../src/io/disk/logged-store.ts';
+import { compact, DEFAULT_POLICY } from '../../../src/io/disk/lsm/compaction.ts';
+import { bytesOf } from '../../../src/io/disk/lsm/manifest.ts';
+import { segmentsIn } from '../../../src/io/disk/wal/wal-segment.ts';
+import { WalWriter } from '../../../src/io/disk/wal/wal-writer.ts';
+import { temporaryDir } from '../../cli/server-process.ts';
+import { afterPowerCuts } from './power-cuts.ts';
+import { blockOf, type Change, contentsOf, filesOf, interceptChanges } from './stores.ts';
+
+const BATCHES: readonly (readonly Change[])[] = [
+  Object.entries({ a: '1', b: '1' }),
+  Object.entries({ a: '2', log: 'x'.repeat(10_000) }),
+  Object.entries({ b: undefined, c: '3', l: { to: 'm' } }),
+];
+const CONTENTS = Object.entries({ a: '2', c: '3' });
+
+/** The first batch is in a table. The second completes its segment, and the third is in the open one. */
+function storeBeforeCheckpoint(path: string): LoggedStore {
+  const store = LoggedStore.open(path);
+  const log = new WalWriter(path, store.next);
+  for (const [i, batch] of BATCHES.entries()) {
+    log.append(blockOf(batch));
+    log.markDurable();
+    store.follow({ segment: log.segment, end: log.durableEnd, isSealed: i === 1 });
+    if (i === 0) store.checkpoint();
+    if (i === 1) log.next();
+  }
+  log.close();
+  return store;
+}
+
+function expectWhole(path: string, contents = CONTENTS): void {
+  const store = LoggedStore.open(path);
+  expect([store.found.lost, store.found.torn, contentsOf(store)], path).toEqual([undefined, undefined, contents]);
+  store.close();
+}
+
+it('A checkpoint deletes its segments, and writes nothing that they delete', () => {
+  const path = temporaryDir();
+  const store = storeBeforeCheckpoint(path);
+  expect([contentsOf(store), segmentsIn(path).length]).toEqual([CONTENTS, 1]);
+  expect(bytesOf(store.tree.version.runs)).toBeLessThan(100);
+  store.close();
+});
+
+it('A power cut during a checkpoint, a merge or a recovery loses nothing', () => {
+  const path = temporaryDir();
+  const store = storeBeforeCheckpoint(path);
+  const work = (): void => {
+    store.checkpoint();
+    Array.from(compact(store.tree, { ...DEFAULT_POLICY, fanIn: 2 }));
+    store.close();
+    LoggedStore.open(path).close();
+  };
+  for (const left of afterPowerCuts(path, work)) expectWhole(left);
+  expect(filesOf(path, 'table')).toHaveLength(1);
+});
+
+it('A power cut during the creation of a store leaves an empty one', () => {
+  const path = temporaryDir();
+  for (const left of afterPowerCuts(path, () => LoggedStore.open(path).close())) expectWhole(left, []);
+});
+
+it.each([...Array(8).keys()])('A checkpoint whose system call %i fails can be repeated, and leaves no file', call => {
+  const path = temporaryDir();
+  const store = storeBeforeCheckpoint(path);
+  const fail = (): void => {
+    if (call-- === 0) throw new Error('planted');
+  };
+  expect(() => interceptChanges(fail, () => store.checkpoint())).toThrow('planted');
+  expect([contentsOf(store), filesOf(path, 'table').length]).toEqual([CONTENTS, 2]);
+  store.close();
+  expectWhole(path);
+});
+
+it('Merges keep pace with checkpoints that never let the event loop run', () => {
+  const store = LoggedStore.open(temporaryDir());
+  const compactor = new Compactor(store, error => expect.fail(String(error)));
+  for (let i = 0; i < 40; i++) {
+    compactor.keepPace();
+    store.tree.write([blockOf([['key', 'v'.repeat(1e6)]])]);
+    compactor.wake();
+    expect(bytesOf(store.tree.version.runs)).toBeLessThan(10e6);
+  }
+  compactor.stop();
+  store.close();
+});

@@ -1,0 +1,139 @@
+// The stores of these tests are written by the LevelDB of the earlier releases.
+import { spawnSync } from 'node:child_process';
+import { cpSync, readdirSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { crc32 } from 'node:zlib';
+import { ClassicLevel } from 'classic-level';
+import { expect, it } from 'vitest';
+import { isLevelDb } from '../../../src/io/disk/leveldb/migration.ts';
+import { LoggedStore } from '../../../src/io/disk/logged-store.ts';
+import { makeSegment, segmentPath } from '../../../src/io/disk/wal/wal-segment.ts';
+import { WalWriter } from '../../../src/io/disk/wal/wal-writer.ts';
+import { randomBelow } from '../../../src/lib/random.ts';
+import { SeededRandom } from '../../../src/lib/seeded-random.ts';
+import { temporaryDir } from '../../cli/server-process.ts';
+import { afterPowerCuts } from './power-cuts.ts';
+import { blockOf, bytes, type Contents, contentsOf, filesOf, flipBit, interceptChanges, Model } from './stores.ts';
+
+const OPTIONS = { keyEncoding: 'buffer', valueEncoding: 'buffer', writeBufferSize: 64 << 10 };
+
+/** A store of schema 6 with tables, and three batches in LevelDB's log, of which the last is still in the WAL. */
+async function oldStore(batches: number, compression = false): Promise<readonly [string, Contents]> {
+  const [path, model, random] = [temporaryDir(), new Model(), new SeededRandom(batches)];
+  const level = new ClassicLevel<Buffer, Buffer>(path, { ...OPTIONS, compression });
+  let changes: Contents = [];
+  for (let number = 1; number <= batches; number++) {
+    if (number === batches - 2) await level.close();
+    await level.open();
+    changes = Array.from({ length: 40 }, (_, i) => [
+      `key ${randomBelow(random, 20 * batches)}`,
+      i % 5 ? `value ${number}.${i}`.padEnd(randomBelow(random, 4 * batches)) : undefined,
+    ]);
+    model.apply(changes);
+    const reserved = Object.entries({ '\0schema': '\x06', '\0segment': String.fromCharCode(number).padEnd(6, '\0') });
+    const batch = level.batch();
+    for (const [key, value] of [...changes, ...reserved])
+      if (value === undefined) batch.del(bytes(key));
+      else
+        batch.put(
+          bytes(key),
+          Buffer.concat([bytes(value), Buffer.from(Uint32Array.of(crc32(bytes(key + value))).buffer)]),
+        );
+    await batch.write();
+  }
+  await level.close();
+  const segment = makeSegment(batches);
+  writeFileSync(segmentPath(path, segment), '');
+  const log = new WalWriter(path, segment);
+  log.append(blockOf(changes));
+  log.next();
+  log.append(blockOf([['only in the WAL', '1']]));
+  log.close();
+  return [path, model.set('only in the WAL', '1').contents];
+}
+
+function migrate(path: string): { readonly lost: string | undefined; readonly contents: Contents } {
+  const store = LoggedStore.open(path);
+  const contents = contentsOf(store);
+  store.close();
+  return { lost: store.found.lost ?? store.found.torn, contents };
+}
+
+const levelFilesOf = (path: string) =>
+  [...filesOf(path, 'ldb'), ...filesOf(path, 'log'), join(path, 'CURRENT')].map(file => crc32(readFileSync(file)));
+
+it.each([false, true])('A LevelDB is migrated whole, and then refuses the store; compressed: %s', async compression => {
+  const [path, contents] = await oldStore(250, compression);
+  expect(migrate(path)).toEqual({ lost: undefined, contents });
+  expect(readdirSync(path).filter(name => /ldb|log/i.test(name))).toEqual([]);
+  await expect(new ClassicLevel(path).open()).rejects.toMatchObject({
+    cause: { message: expect.stringMatching(/^Invalid argument: .*needs coterie 0\.7\.0/) },
+  });
+  expect(migrate(path)).toEqual({ lost: undefined, contents });
+});
+
+it('A power cut during a migration leaves either the unchanged LevelDB or the new store', async () => {
+  const [path, contents] = await oldStore(5);
+  const before = levelFilesOf(path);
+  const formats = new Set<boolean>();
+  for (const left of afterPowerCuts(path, () => migrate(path))) {
+    formats.add(isLevelDb(left));
+    if (isLevelDb(left)) expect(levelFilesOf(left)).toEqual(before);
+    expect(migrate(left), left).toEqual({ lost: undefined, contents });
+  }
+  expect(formats.size).toBe(2);
+});
+
+it('A migration that fills the disk gives the space back', async () => {
+  const [path] = await oldStore(5);
+  const before = readdirSync(path);
+  const fail = (call: string): void => {
+    if (call === 'fsyncSync') throw Object.assign(new Error('planted'), { code: 'ENOSPC' });
+  };
+  expect(() => interceptChanges(fail, () => migrate(path))).toThrow('needs about 1 MiB');
+  expect(readdirSync(path)).toEqual(before);
+});
+
+it("A torn batch in LevelDB's log is taken from the WAL", async () => {
+  const [path, contents] = await oldStore(5);
+  const log = filesOf(path, 'log')[0]!;
+  truncateSync(log, statSync(log).size - 100);
+  expect(migrate(path)).toEqual({ lost: undefined, contents });
+});
+
+it('A missing log of LevelDB is reported, and the other files are kept', async () => {
+  const [path] = await oldStore(5);
+  rmSync(filesOf(path, 'log')[0]!);
+  expect(migrate(path).lost).toContain('is missing');
+  expect(filesOf(path, 'damaged')).toContainEqual(expect.stringContaining('.ldb'));
+});
+
+it('A flipped bit in a LevelDB is reported or harmless', async () => {
+  const [path, whole] = await oldStore(12);
+  const random = new SeededRandom(1);
+  const names = readdirSync(path).filter(name => /ldb|log|MANIFEST/.test(name));
+  const outcomes = new Set<unknown>();
+  for (let flip = 0; flip < 90; flip++) {
+    const copy = temporaryDir();
+    cpSync(path, copy, { recursive: true });
+    const file = join(copy, names[flip % names.length]!);
+    flipBit(file, randomBelow(random, statSync(file).size), randomBelow(random, 8));
+    try {
+      const { lost, contents } = migrate(copy);
+      outcomes.add(lost === undefined ? String(contents) === String(whole) && 'harmless' : 'lost');
+    } catch (error) {
+      outcomes.add((error as { kind?: string }).kind ?? error);
+    }
+  }
+  expect(outcomes).toEqual(new Set(['lost', 'corrupt', 'harmless']));
+});
+
+it('The LevelDB of another application is refused, and one in use is locked', async () => {
+  const path = temporaryDir();
+  const other = new ClassicLevel(path);
+  await other.put('key', 'value');
+  const { stdout, stderr } = spawnSync(process.execPath, [join(import.meta.dirname, 'disk-child.ts'), 'read', path]);
+  expect([JSON.parse(String(stdout)), String(stderr)]).toEqual([{ failure: 'locked' }, '']);
+  await other.close();
+  expect(() => migrate(path)).toThrow('not a Coterie store');
+});

@@ -1,0 +1,41 @@
+import { execFileSync } from 'node:child_process';
+import { expect, it } from 'vitest';
+
+const urlOf = (path: string): string => JSON.stringify(new URL(`../../../src/${path}`, import.meta.url));
+
+/** Grows the young generation, then prints its size after each of four kinds of interval. */
+const PROGRAM = `
+  import { getHeapSpaceStatistics } from 'node:v8';
+  import { releaseMemoryWhenIdle } from ${urlOf('io/process/idle-memory.ts')};
+  import { workMeter } from ${urlOf('lib/work-meter.ts')};
+  let check;
+  globalThis.setInterval = action => ((check = action), { unref() {} });
+  let clientBytes = 0;
+  releaseMemoryWhenIdle(() => clientBytes);
+  const survivors = [];
+  const grow = () => {
+    for (let i = 0; i < 2e6; i++) survivors[i % 2e5] = { i };
+  };
+  grow();
+  const sizeAfterCheck = () => {
+    check();
+    return getHeapSpaceStatistics().find(space => space.space_name === 'new_space').physical_space_size >> 20;
+  };
+  workMeter.units++;
+  const withKeys = sizeAfterCheck();
+  clientBytes += 1e6;
+  const withPubSub = sizeAfterCheck();
+  clientBytes += 5_000;
+  const idle = sizeAfterCheck();
+  globalThis.ballast = Array.from({ length: 100 }, () => new Array(2 ** 17).fill(0.5));
+  grow();
+  console.log(JSON.stringify({ withKeys, withPubSub, idle, withLargeHeap: sizeAfterCheck() }));`;
+
+it("a process shrinks V8's young generation, unless it is busy or the pause would be long", () => {
+  const flags = ['--max-semi-space-size=16', '--input-type=module', '--eval', PROGRAM];
+  const mib = JSON.parse(execFileSync(process.execPath, flags, { encoding: 'utf8' }));
+  expect(mib.withKeys).toBeGreaterThanOrEqual(16);
+  expect(mib.withPubSub).toBeGreaterThanOrEqual(16);
+  expect(mib.withLargeHeap).toBeGreaterThanOrEqual(16);
+  expect(mib.idle).toBeLessThan(8);
+});

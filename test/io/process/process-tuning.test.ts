@@ -1,0 +1,76 @@
+import { execFileSync, spawnSync } from 'node:child_process';
+import { readFileSync } from 'node:fs';
+import { platform } from 'node:os';
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { NODE_FLAGS } from '../../../src/io/process/process-tuning.ts';
+import { CoterieProcess } from '../../cli/coterie-process.ts';
+import { SLOW } from '../../support/long.ts';
+
+const MODULE = JSON.stringify(new URL('../../../src/io/process/process-tuning.ts', import.meta.url));
+const POOL = '--v8-pool-size=0';
+
+interface Start {
+  readonly flags?: readonly string[];
+  readonly args?: readonly string[];
+  readonly env?: Readonly<Record<string, string>>;
+  readonly limitMib?: number;
+  readonly hasParentChannel?: boolean;
+}
+
+/** Runs a process that calls `restartTuned`. @returns what it finds afterwards. */
+function tuned({ flags = [], args = [], env = {}, limitMib = 0, hasParentChannel = false }: Start) {
+  const program = `
+    process.constrainedMemory = () => ${limitMib} * 2 ** 20;
+    if (${hasParentChannel}) process.send = () => true;
+    (await import(${MODULE})).restartTuned();
+    const { pid, argv, execArgv, env } = process;
+    const input = process.getBuiltinModule('node:fs').readFileSync(0, 'utf8');
+    const flags = execArgv.slice(0, -3);
+    console.log(JSON.stringify({ pid, args: argv.slice(1), flags, threshold: env.MALLOC_MMAP_THRESHOLD_, input }));`;
+  const command = [...flags, '--input-type=module', '--eval', program, ...args];
+  const { pid, stdout } = spawnSync(process.execPath, command, { env, input: 'port 0', encoding: 'utf8' });
+  const { pid: after, ...found } = JSON.parse(stdout);
+  expect(after).toBe(pid);
+  return found;
+}
+
+describe.runIf(platform() !== 'win32')('restartTuned', SLOW, () => {
+  it('adds the settings, and keeps the process id, the arguments and standard input', () => {
+    expect(tuned({ args: ['server', '', 'a b'] })).toEqual({
+      args: ['server', '', 'a b'],
+      flags: ['--max-semi-space-size=16', POOL],
+      threshold: '1048576',
+      input: 'port 0',
+    });
+  });
+
+  it('gives a small container a smaller young generation', () => {
+    expect(tuned({ limitMib: 256 }).flags).toEqual(['--max-semi-space-size=8', POOL]);
+  });
+
+  it("keeps the user's own settings", () => {
+    expect(tuned({ flags: ['--max_semi_space_size=2'] }).flags).toEqual([POOL, '--max_semi_space_size=2']);
+    const env = { NODE_OPTIONS: '--max-semi-space-size=2', MALLOC_MMAP_THRESHOLD_: '65536' };
+    expect(tuned({ env })).toMatchObject({ flags: [POOL], threshold: '65536' });
+  });
+
+  it('leaves a process alone that needs an inherited file descriptor', () => {
+    expect(tuned({ args: ['/dev/fd/3'] }).flags).toEqual([]);
+    expect(tuned({ env: { COTERIE_CONFIG: '/proc/self/fd/3' } }).flags).toEqual([]);
+    expect(tuned({ hasParentChannel: true }).flags).toEqual([]);
+  });
+});
+
+it.runIf(platform() === 'linux')('coterie start runs with the flags of Node.js that it needs', SLOW, async () => {
+  const node = new CoterieProcess(['start', '--port', '0', '--bus-port', '0']);
+  onTestFinished(() => void node.child.kill('SIGKILL'));
+  await node.printed(/listening/);
+  const command = readFileSync(`/proc/${node.child.pid}/cmdline`, 'utf8').split('\0');
+  expect(command).toEqual(expect.arrayContaining([...NODE_FLAGS]));
+});
+
+it('V8 knows the flags that are set after startup', SLOW, () => {
+  const program = `process.constrainedMemory = () => 2 ** 28; (await import(${MODULE})).limitV8Memory();`;
+  const script = `"$0" --input-type=module --no-warnings --eval "$1" 2>&1`;
+  expect(execFileSync('sh', ['-c', script, process.execPath, program], { encoding: 'utf8' })).toBe('');
+});

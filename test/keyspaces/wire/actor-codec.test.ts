@@ -1,0 +1,28 @@
+import fc from 'fast-check';
+import { expect, it } from 'vitest';
+import { Actors } from '../../../src/cluster/clocks/actors.ts';
+import { ActorCodec } from '../../../src/keyspaces/wire/actor-codec.ts';
+import { MalformedMessageError, readerOf } from '../../../src/lib/byte-reader.ts';
+
+it('reads every actor that it encodes, also when names end alike or repeat', () => {
+  const aName = fc.tuple(fc.constantFrom('', 'a', 'n1.', 'n22.'), fc.constantFrom('x', 'äx', 'c0ffee', 'dec0ffee'));
+  fc.assert(
+    fc.property(fc.array(aName, { maxLength: 20 }), parts => {
+      const actors = new Actors();
+      const codec = new ActorCodec(actors);
+      for (const name of parts.map(part => part.join(''))) {
+        const input = readerOf(Buffer.from(`${name}…`));
+        expect(actors.nameOf(codec.read(input, Buffer.byteLength(name)))).toBe(name);
+        expect(String(input.rest())).toBe('…');
+      }
+    }),
+  );
+});
+
+it('refuses a name longer than a dot can hold, and does not intern it', () => {
+  const actors = new Actors();
+  const codec = new ActorCodec(actors);
+  const read = (length: number) => codec.read(readerOf(Buffer.alloc(length, 'a')), length);
+  expect(() => read(256)).toThrow(MalformedMessageError);
+  expect(actors.nameOf(read(255))).toHaveLength(255);
+});

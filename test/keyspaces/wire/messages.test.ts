@@ -1,0 +1,423 @@
+import fc from 'fast-check';
+import { describe, expect, it } from 'vitest';
+import { ANY_LENGTH } from '../../../src/commands/core/key-operation.ts';
+import { BatchedReadWriter } from '../../../src/keyspaces/wire/batch-messages.ts';
+import { ConvergenceReply, ConvergenceRequest } from '../../../src/keyspaces/wire/convergence-messages.ts';
+import { Flushed, LatestStampReply, LatestStampRequest } from '../../../src/keyspaces/wire/flush-messages.ts';
+import { FallbackRequest, Hinted, HintHandoff } from '../../../src/keyspaces/wire/hint-messages.ts';
+import { CountedKeys, CountKeys, emptyCounts, ListedKeys, ListKeys } from '../../../src/keyspaces/wire/key-messages.ts';
+import {
+  type KeyedRecord,
+  SyncCompare,
+  SyncDiffering,
+  SyncOpen,
+  SyncPage,
+  SyncPageReply,
+  SyncRoot,
+} from '../../../src/keyspaces/wire/sync-messages.ts';
+import {
+  BarrierReply,
+  BarrierRequest,
+  CollectReply,
+  CollectRequest,
+} from '../../../src/keyspaces/wire/tombstone-messages.ts';
+import { slotOf } from '../../../src/protocol/redis/slots.ts';
+import { EMPTY_DIGEST } from '../../../src/storage/merkle/contribution.ts';
+import { plain } from '../../storage/records/records.ts';
+import { SLOW } from '../../support/long.ts';
+import {
+  ACTORS,
+  aKey,
+  anId,
+  anOperation,
+  anOutcome,
+  aRecord,
+  aStamp,
+  aVersion,
+  bytes,
+  LINK,
+  onTheWire,
+  optional,
+  plainOutcome,
+  u8,
+  u32,
+} from '../leaderless/wire.ts';
+
+describe('A message is decoded as it was encoded:', () => {
+  it('replicate, with any key and any record', () => {
+    fc.assert(
+      fc.property(anId, u32, u8, aKey, aRecord, (id, epoch, db, key, record) => {
+        const { out, into } = LINK.replica;
+        const { record: arrived, ...rest } = into.decodeReplicate(
+          onTheWire(out.encodeReplicate(id, epoch, db, key, record)),
+        );
+        expect(rest).toEqual({ id, epoch, db, key });
+        expect(plain(arrived)).toEqual(plain(LINK.moved(record)));
+      }),
+    );
+  });
+
+  it('replicated', () => {
+    const status = fc.constantFrom('stored' as const, 'behind' as const, 'rebuilding' as const);
+    fc.assert(
+      fc.property(fc.record({ id: anId, status, stamp: aStamp }), message => {
+        const { out, into } = LINK.replica;
+        expect(into.decodeReplicated(onTheWire(out.encodeReplicated(message)))).toEqual(message);
+      }),
+    );
+  });
+
+  it('batched read, with any keys, and its response', () => {
+    const aRead = fc.record({ key: aKey, version: aVersion.map(({ dot, expiryDot }) => ({ dot, expiryDot })) });
+    const positions = fc.uniqueArray(u32, { maxLength: 9 }).map(all => all.toSorted((a, b) => a - b));
+    fc.assert(
+      fc.property(
+        anId,
+        u32,
+        u8,
+        fc.array(aRead, { minLength: 1, maxLength: 9 }),
+        positions,
+        (id, epoch, db, keys, others) => {
+          const { out, into } = LINK.joined;
+          const writer = new BatchedReadWriter(out.records);
+          writer.begin(id, epoch, db);
+          for (const { key, version } of keys) writer.add(key, version);
+          const moved = keys.map(({ key, version: { dot, expiryDot } }) => ({
+            key,
+            version: { dot: LINK.movedDot(dot), expiryDot: LINK.movedDot(expiryDot) },
+          }));
+          expect(into.decodeRead(onTheWire(writer.end()))).toEqual({ id, epoch, db, keys: moved });
+          expect(into.decodeReadReply(onTheWire(out.encodeReadReply({ id, others })))).toEqual({ id, others });
+        },
+      ),
+    );
+  });
+
+  it('fallback request and hint, with any key and any record, and hinted', () => {
+    fc.assert(
+      fc.property(anId, u32, u8, aKey, aRecord, u32, (id, epoch, db, key, record, replicas) => {
+        const { out, into } = LINK.layouts;
+        const request = into.decode(
+          FallbackRequest,
+          onTheWire(out.encode(FallbackRequest, { id, epoch, db, key, record, replicas })),
+        );
+        const handover = into.decode(HintHandoff, onTheWire(out.encode(HintHandoff, { id, epoch, db, key, record })));
+        const expected = plain(LINK.moved(record));
+        expect({ ...request, record: plain(request.record) }).toEqual({
+          id,
+          epoch,
+          db,
+          key,
+          record: expected,
+          replicas,
+        });
+        expect({ ...handover, record: plain(handover.record) }).toEqual({ id, epoch, db, key, record: expected });
+        expect(into.decode(Hinted, onTheWire(out.encode(Hinted, id)))).toBe(id);
+      }),
+    );
+  });
+
+  it('every step of collecting tombstones, with any tombstones, and delivery barriers', () => {
+    const anEntry = fc.record({ slot: fc.nat(16_383), hash: u32, version: aVersion });
+    const aStep = fc.constantFrom('propose', 'barrier', 'remove');
+    const aWatermark = fc.oneof(fc.constant(Number.POSITIVE_INFINITY), fc.nat());
+    fc.assert(
+      fc.property(anId, u32, u8, aStep, aWatermark, fc.array(anEntry), (id, epoch, db, step, lowWatermark, drawn) => {
+        const { out, into } = LINK.layouts;
+        const { movedDot } = LINK;
+        const entries = drawn.map(({ slot, hash, version }) => ({ slot, hash, ...version }));
+        const expected = entries.map(each => ({
+          ...each,
+          dot: movedDot(each.dot),
+          expiryDot: movedDot(each.expiryDot),
+        }));
+        const request = { id, epoch, db, step, lowWatermark } as const;
+        const decoded = into.decode(CollectRequest, onTheWire(out.encode(CollectRequest, { ...request, entries })));
+        expect(decoded).toEqual({ ...request, entries: expected });
+        const reply = { id, step, lowWatermark, held: Buffer.from(entries.map(({ hash }) => hash & 1)) } as const;
+        expect(into.decode(CollectReply, onTheWire(out.encode(CollectReply, reply)))).toEqual(reply);
+        expect(into.decode(BarrierReply, onTheWire(out.encode(BarrierReply, { id, lowWatermark })))).toEqual({
+          id,
+          lowWatermark,
+        });
+        const barrier = { id, epoch, upTo: 4096 };
+        expect(into.decode(BarrierRequest, onTheWire(out.encode(BarrierRequest, barrier)))).toEqual(barrier);
+      }),
+    );
+  });
+
+  it('read, with the version that the coordinator holds', () => {
+    fc.assert(
+      fc.property(anId, u32, u8, aKey, optional(aVersion), (id, epoch, db, key, known) => {
+        const { out, into } = LINK.replica;
+        const { movedDot } = LINK;
+        const expected = known && { dot: movedDot(known.dot), expiryDot: movedDot(known.expiryDot) };
+        const arrived = into.decodeRead(onTheWire(out.encodeRead(id, epoch, db, key, known)));
+        expect(arrived).toEqual({ id, epoch, db, key, known: expected });
+      }),
+    );
+  });
+
+  it('read reply', () => {
+    fc.assert(
+      fc.property(
+        anId,
+        fc.boolean(),
+        fc.constantFrom('same', 'absent'),
+        optional(aRecord),
+        (id, rebuilding, word, record) => {
+          const { out, into } = LINK.replica;
+          const status = record === undefined ? word : 'record';
+          const { record: arrived, ...rest } = into.decodeReadReply(
+            onTheWire(out.encodeReadReply({ id, rebuilding, status, record })),
+          );
+          expect(rest).toEqual({ id, rebuilding, status });
+          expect(plain(arrived)).toEqual(record && plain(LINK.moved(record)));
+        },
+      ),
+    );
+  });
+
+  it('largeValueNotice', () => {
+    const answers = fc.constantFrom('read' as const, 'forward' as const);
+    fc.assert(
+      fc.property(fc.record({ id: anId, answers, bytes: anId }), message => {
+        const { out, into } = LINK.replica;
+        expect(into.decodeLargeValueNotice(onTheWire(out.encodeLargeValueNotice(message)))).toEqual(message);
+      }),
+    );
+  });
+
+  it('forward, with every operation', SLOW, () => {
+    fc.assert(
+      fc.property(anId, fc.nat(ACTORS.length - 1), u32, anOperation, (id, actor, epoch, operation) => {
+        const { out, into } = LINK.forward;
+        const arrived = into.decodeForward(onTheWire(out.encodeForward(id, actor, epoch, operation)));
+        expect(arrived).toEqual({ id, actor: LINK.indexThere(actor), epoch, operation, isLong: false });
+      }),
+      { numRuns: 300 },
+    );
+  });
+
+  it('forward for a session, with what it needs, and the reply with what it has seen', () => {
+    const anActor = fc.nat(ACTORS.length - 1);
+    const aSeenString = fc
+      .tuple(aStamp, anActor, aStamp, fc.constantFrom(0, 1_800_000_000_000, Number.POSITIVE_INFINITY))
+      .map(([stamp, actor, later, absentAtMs]) => ({
+        stamp,
+        actor,
+        expiryStamp: absentAtMs === 0 ? stamp : Math.max(stamp, later),
+        absentAtMs,
+      }));
+    const aSeenCollection = fc
+      .tuple(aStamp, anActor, optional(fc.tuple(u32, u32)), fc.boolean())
+      .map(([stamp, actor, digest, isShared]) => ({
+        stamp,
+        actor,
+        expiryStamp: stamp,
+        absentAtMs: Number.POSITIVE_INFINITY,
+        fields: { digest, isShared },
+      }));
+    const aSeenVersion = fc.oneof(aSeenString, aSeenCollection);
+    const aNeed = fc.record({
+      afterStamp: aStamp,
+      holders: fc.array(anActor, { maxLength: 3 }),
+      minimum: optional(aSeenVersion),
+    });
+    const there = <V extends { actor: number } | undefined>(version: V): V =>
+      version && { ...version, actor: LINK.indexThere(version.actor) };
+    fc.assert(
+      fc.property(anOperation, aNeed, optional(aSeenVersion), (operation, session, version) => {
+        const { out, into } = LINK.forward;
+        const arrived = into.decodeSessionForward(onTheWire(out.encodeForward(7, 0, 1, { ...operation, session })));
+        const needs = {
+          ...session,
+          holders: session.holders.map(LINK.indexThere),
+          minimum: there(session.minimum),
+        };
+        expect(arrived.operation).toEqual({ ...operation, session: needs });
+        const outcome = { status: 'written', applied: true, before: undefined, seen: { version } } as const;
+        const reply = into.decodeSessionReply(onTheWire(out.encodeReply(7, outcome, 0)));
+        expect(reply).toEqual({ id: 7, outcome: { ...outcome, seen: { version: there(version) } } });
+      }),
+    );
+  });
+
+  it('forward reply, with the value only where the sender wants one of its length', () => {
+    fc.assert(
+      fc.property(anId, anOutcome, fc.constantFrom(0, 9, ANY_LENGTH), (id, outcome, maxValueBytes) => {
+        const { out, into } = LINK.forward;
+        const encoded = out.encodeReply(id, outcome, maxValueBytes);
+        if (maxValueBytes < ANY_LENGTH) expect(encoded.head.length).toBeLessThan(300);
+        const found = outcome.status === 'read' ? outcome.found : outcome.status === 'written' && outcome.before;
+        const wantsValue = !found || found.length <= maxValueBytes;
+        const arrived = into.decodeReply(onTheWire(encoded));
+        expect(arrived.id).toBe(id);
+        expect(plainOutcome(arrived.outcome, true)).toEqual(plainOutcome(outcome, wantsValue));
+      }),
+      { numRuns: 300 },
+    );
+  });
+
+  it('sync open and sync root', () => {
+    const flags = fc.tuple(fc.boolean(), fc.boolean(), fc.boolean());
+    const slots = fc
+      .uniqueArray(fc.nat(16_383))
+      .map(list => (list.length === 0 ? undefined : Uint16Array.from(list).sort()));
+    fc.assert(
+      fc.property(
+        anId,
+        u32,
+        u8,
+        u32,
+        u32,
+        fc.nat(65_535),
+        slots,
+        flags,
+        (round, epoch, db, low, high, owners, offered, [a, b, c]) => {
+          const { out, into } = LINK.layouts;
+          const open = { round, epoch, db, root: [low, high] as const, owners, offered };
+          expect(into.decode(SyncOpen, onTheWire(out.encode(SyncOpen, open)))).toEqual(open);
+          const root = { round, db, rebuilding: a, transferring: b, equal: c };
+          expect(into.decode(SyncRoot, onTheWire(out.encode(SyncRoot, root)))).toEqual(root);
+        },
+      ),
+    );
+  });
+
+  it('sync compare and sync differing', () => {
+    const aDigest = fc.oneof(fc.constant(EMPTY_DIGEST), fc.tuple(u32, u32));
+    const digests = fc.array(aDigest, { minLength: 16, maxLength: 16 });
+    const aBlock = fc.tuple(fc.nat(11), u32).map(([level, word]) => {
+      const bits = 48 - 4 * level;
+      return { bits, start: Math.floor((word * 2 ** 16) / 2 ** bits) * 2 ** bits };
+    });
+    const blocks = fc.array(fc.record({ block: aBlock, digests }), { maxLength: 5 });
+    const masks = fc.array(fc.nat(0xffff), { maxLength: 70 });
+    fc.assert(
+      fc.property(anId, u32, u8, u32, blocks, masks, (round, epoch, db, sequence, compared, children) => {
+        const { out, into } = LINK.layouts;
+        const compare = { round, epoch, db, sequence, blocks: compared };
+        expect(into.decode(SyncCompare, onTheWire(out.encode(SyncCompare, compare)))).toEqual(compare);
+        const differing = { round, db, sequence, children };
+        expect(into.decode(SyncDiffering, onTheWire(out.encode(SyncDiffering, differing)))).toEqual(differing);
+      }),
+    );
+  });
+
+  it('convergence request and reply', () => {
+    const slots = fc.array(fc.tuple(fc.nat(16_383), u32, u32, fc.boolean()), { maxLength: 20 });
+    fc.assert(
+      fc.property(anId, u32, u8, slots, (id, epoch, db, held) => {
+        expect(
+          LINK.layouts.into.decode(
+            ConvergenceRequest,
+            onTheWire(LINK.layouts.out.encode(ConvergenceRequest, { id, epoch, db })),
+          ),
+        ).toEqual({
+          id,
+          epoch,
+          db,
+        });
+        const words = new Uint32Array(2 * 16_384);
+        const rebuilding = new Uint8Array(16_384);
+        for (const [slot, low, high, lacks] of held) {
+          words.set([low, high], 2 * slot);
+          if (lacks) rebuilding[slot] = 1;
+        }
+        const arrived = LINK.layouts.into.decode(
+          ConvergenceReply,
+          onTheWire(LINK.layouts.out.encode(ConvergenceReply, { id, words, rebuilding })),
+        );
+        expect(arrived.id).toBe(id);
+        expect(Buffer.compare(Buffer.from(arrived.words.buffer), Buffer.from(words.buffer))).toBe(0);
+        expect(Buffer.compare(arrived.rebuilding, rebuilding)).toBe(0);
+      }),
+      { numRuns: 50 },
+    );
+  });
+
+  it('requests for keys and their counts, and the responses', () => {
+    const { out, into } = LINK.layouts;
+    const aList = fc.record({ id: anId, epoch: u32, db: u8, from: anId, limit: u32 });
+    const aListing = fc
+      .record({ id: anId, next: anId, counts: fc.boolean(), placed: fc.array(fc.tuple(aKey, anId)) })
+      .map(({ placed, ...rest }) => ({
+        ...rest,
+        keys: placed.map(([key]) => key),
+        positions: placed.map(([, place]) => place),
+      }));
+    const slots = fc.array(fc.tuple(fc.nat(16_383), fc.integer({ min: 1 }), u32, fc.boolean()), { maxLength: 20 });
+    fc.assert(
+      fc.property(aList, aListing, slots, (list, listed, held) => {
+        const { id, epoch, db } = list;
+        expect(into.decode(ListKeys, onTheWire(out.encode(ListKeys, list)))).toEqual(list);
+        expect(into.decode(ListedKeys, onTheWire(out.encode(ListedKeys, listed)))).toEqual(listed);
+        expect(into.decode(CountKeys, onTheWire(out.encode(CountKeys, { id, epoch, db })))).toEqual({ id, epoch, db });
+        const counted = { id, ...emptyCounts() };
+        for (const [slot, word, keys, lacks] of held) {
+          counted.digests.set([word, word], 2 * slot);
+          counted.keys[slot] = keys;
+          if (lacks) counted.incomplete[slot] = 1;
+        }
+        const arrived = into.decode(CountedKeys, onTheWire(out.encode(CountedKeys, counted)));
+        expect(arrived.id).toBe(id);
+        for (const field of ['digests', 'keys', 'incomplete'] as const)
+          expect(Buffer.compare(Buffer.from(arrived[field].buffer), Buffer.from(counted[field].buffer))).toBe(0);
+      }),
+      { numRuns: 50 },
+    );
+  });
+
+  it('requests for the latest timestamp, the responses, and flushes', () => {
+    const { out, into } = LINK.layouts;
+    const aRequest = fc.record({ id: anId, epoch: u32, db: u8 });
+    const aReply = fc.record({ id: anId, stamp: aStamp, counts: fc.boolean() });
+    const aFlush = fc.record({ db: u8, wantsAnswer: fc.boolean(), version: aVersion });
+    fc.assert(
+      fc.property(aRequest, aReply, aFlush, (request, reply, { version, ...rest }) => {
+        expect(into.decode(LatestStampRequest, onTheWire(out.encode(LatestStampRequest, request)))).toEqual(request);
+        expect(into.decode(LatestStampReply, onTheWire(out.encode(LatestStampReply, reply)))).toEqual(reply);
+        const arrived = into.decode(Flushed, onTheWire(out.encode(Flushed, { ...rest, flush: version.dot })));
+        expect(arrived).toEqual({ ...rest, flush: LINK.movedDot(version.dot) });
+      }),
+    );
+  });
+
+  it('sync page', () => {
+    const entry = fc.tuple(u32, aVersion).map(([hash, version]) => ({ hash, ...version }));
+    fc.assert(
+      fc.property(anId, u32, u8, fc.nat(16_383), u32, fc.array(entry), (round, epoch, db, slot, hash, entries) => {
+        const { out, into } = LINK.layouts;
+        const { movedDot } = LINK;
+        const isOffer = epoch % 2 === 0;
+        const page = { round, epoch, db, slot, fromHash: hash, toHash: 0xffff_ffff, isOffer, entries };
+        const moved = entries.map(each => ({
+          hash: each.hash,
+          dot: movedDot(each.dot),
+          expiryDot: movedDot(each.expiryDot),
+        }));
+        expect(into.decode(SyncPage, onTheWire(out.encode(SyncPage, page)))).toEqual({ ...page, entries: moved });
+      }),
+    );
+  });
+
+  it('sync page reply, with any number of records of one slot, the last one perhaps large', () => {
+    const key = bytes({ maxLength: 10 }).map(rest => Buffer.concat([Buffer.from('{tag}'), rest]));
+    const keyed: fc.Arbitrary<KeyedRecord> = fc.record({ key, record: aRecord });
+    const slot = slotOf(Buffer.from('{tag}'));
+    const sizes = fc.array(keyed, { maxLength: 6 });
+    fc.assert(
+      fc.property(anId, u8, fc.nat(1000), fc.array(u32), sizes, (round, db, fromHash, wanted, records) => {
+        const { out, into } = LINK.layouts;
+        const reply = { round, db, slot, fromHash, nextHash: 2 ** 32, wanted };
+        const arrived = into.decode(SyncPageReply, onTheWire(out.encode(SyncPageReply, { ...reply, records })));
+        expect({ ...arrived, records: [] }).toEqual({ ...reply, records: [] });
+        const view = ({ key: each, record }: KeyedRecord) => [Buffer.from(each).toString('latin1'), plain(record)];
+        expect(arrived.records.map(view)).toEqual(
+          records.map(each => view({ ...each, record: LINK.moved(each.record) })),
+        );
+      }),
+    );
+  });
+});
