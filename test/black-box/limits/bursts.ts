@@ -1,10 +1,10 @@
 import { DATABASES } from '../outcome.ts';
-import type { Args } from '../resp.ts';
+import type { Args, Reply } from '../resp.ts';
 import { Errors, labelledValue, type Trial } from './scenario.ts';
 
 const VALUE_BYTES = 512 << 10;
 const KEYS = 64;
-/** A fair server answers another client before it has answered this many more commands with large values. */
+/** A fair server runs another client's write before it has run this many more commands with large values. */
 const FAIR_COMMANDS = 128;
 const BYSTANDER_PAUSE_MS = 5;
 
@@ -19,13 +19,23 @@ interface Burst {
 
 const blobOf = (index: number): string => `blob:${index % KEYS}`;
 
+/**
+ * The other client's write, between two reads of how far the burst has got. All are in one slot, so they run in order.
+ * Counting replies instead would measure this process, which reads its sockets late while it sends.
+ */
+const PROGRESS: Args = ['GETRANGE', blobOf(0), '0', '20'];
+const BYSTANDER: readonly Args[] = [PROGRESS, ['INCR', `{${blobOf(0)}}bystander`], PROGRESS];
+
+/** The index of the last write to the first blob. */
+const progressIn = (reply: Reply): number => Number(/\n(\d+) /.exec(reply ?? '')?.[1] ?? 0);
+
 /** In this order: the second reads what the first has written. */
 const BURSTS: Readonly<Record<string, Burst>> = {
   'large values': {
     commandsPerMib: 2,
     hasLargeValues: true,
     commandAt: i => ['SET', blobOf(i), labelledValue(`${i}`, VALUE_BYTES)],
-    check: ['GETRANGE', blobOf(0), '0', '20'],
+    check: PROGRESS,
   },
   'writes between large replies': {
     commandsPerMib: 16,
@@ -58,17 +68,20 @@ async function send(trial: Trial, db: number, name: string, burst: Burst): Promi
   const [sender, bystander] = [server.connect(db, db), server.connect(db, db)];
   const [errors, bystanderErrors] = [new Errors(), new Errors()];
   const count = burst.commandsPerMib * sizes.burstMib;
-  let [answered, mostAhead, slowestMs] = [0, 0, 0];
+  let [sent, answered, mostAhead, slowestMs] = [0, 0, 0, 0];
   const standBy = async (): Promise<void> => {
     while (answered < count) {
-      const [before, startMs] = [answered, performance.now()];
-      bystanderErrors.check(await bystander.call('INCR', 'bystander'));
-      mostAhead = Math.max(mostAhead, answered - before);
+      const [sentBefore, startMs] = [sent, performance.now()];
+      const replies = await bystander.pipeline(BYSTANDER);
+      for (const reply of replies) bystanderErrors.check(reply);
+      mostAhead = Math.max(mostAhead, progressIn(replies[2]) - Math.min(sentBefore, progressIn(replies[0])));
       slowestMs = Math.max(slowestMs, performance.now() - startMs);
       await watchdog.pause(BYSTANDER_PAUSE_MS);
     }
   };
-  const sending = sender.stream(count, burst.commandAt, reply => {
+  await bystander.must('PING');
+  const next = (): Args => burst.commandAt(sent++);
+  const sending = sender.stream(count, next, reply => {
     answered++;
     errors.check(reply);
   });
