@@ -1,11 +1,12 @@
 import { NO_BYTES } from '../../lib/own-bytes.ts';
 import { MAX_STRING_BYTES } from '../../protocol/redis/key-limits.ts';
+import { SINCE } from '../../protocol/redis/log-version.ts';
 import { parseInteger } from '../../protocol/resp/int64.ts';
 import type { DatasetKeys } from '../../types/dataset/dataset-keys.ts';
 import { FIRST_ARGUMENT } from '../core/command.ts';
 
 /** Shared by the bitmap commands. Bit 0 is the most significant bit of the first byte. */
-export const BITMAP_DEFAULTS = { keys: FIRST_ARGUMENT, group: 'bitmap', logVersion: 2 } as const;
+export const BITMAP_DEFAULTS = { keys: FIRST_ARGUMENT, group: 'bitmap', logVersion: SINCE.dataTypes } as const;
 
 export const NOT_A_BIT_OFFSET = 'ERR bit offset is not an integer or out of range';
 

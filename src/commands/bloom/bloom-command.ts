@@ -1,9 +1,9 @@
+import { SINCE } from '../../protocol/redis/log-version.ts';
 import { CommandError } from '../../protocol/resp/command-error.ts';
 import { BloomFilter } from '../../types/bloom/bloom-filter.ts';
 import type { Meter } from '../../types/dataset/meter.ts';
 import { FIRST_ARGUMENT } from '../core/command.ts';
 import type { DatasetContext } from '../core/context.ts';
-import { MODULES_VERSION } from '../modules/module-type.ts';
 
 const DEFAULTS = {
   scope: 'dataset',
@@ -12,7 +12,7 @@ const DEFAULTS = {
   categories: ['bloom'],
   since: '8.0.0',
   complexity: 'O(K) for each item and layer, where K is the number of hash functions',
-  logVersion: MODULES_VERSION,
+  logVersion: SINCE.modules,
 } as const;
 
 export const BLOOM_READ = { ...DEFAULTS, flags: ['readonly', 'fast'], keyFlags: ['RO', 'access'] } as const;

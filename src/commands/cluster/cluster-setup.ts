@@ -1,12 +1,17 @@
 // What scripts send to set up a Redis Cluster. Here `join` forms the cluster, and it has all slots from the start.
 
+import { SINCE } from '../../protocol/redis/log-version.ts';
 import { SLOT_COUNT } from '../../protocol/redis/slots.ts';
 import { parseInteger } from '../../protocol/resp/int64.ts';
 import { wrongArity } from '../core/errors.ts';
 import { replyOutcome } from '../core/replies.ts';
 import { CLUSTER_DEFAULTS, type ClusterCommand, type ClusterContext } from './cluster-command.ts';
 
-const SETUP_DEFAULTS = { ...CLUSTER_DEFAULTS, flags: ['admin', 'stale', 'no_async_loading'], logVersion: 5 } as const;
+const SETUP_DEFAULTS = {
+  ...CLUSTER_DEFAULTS,
+  flags: ['admin', 'stale', 'no_async_loading'],
+  logVersion: SINCE.clusterView,
+} as const;
 
 const USE_JOIN =
   'ERR these nodes are separate clusters and cannot meet: start each with an empty directory and --join host:busport,... (all nodes) --shards N --cluster-view redis, and skip this step';

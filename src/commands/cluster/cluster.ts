@@ -1,3 +1,4 @@
+import { SINCE } from '../../protocol/redis/log-version.ts';
 import { slotOf } from '../../protocol/redis/slots.ts';
 import { truncatedText } from '../core/arguments.ts';
 import type { Command, ConnectionCommand } from '../core/command.ts';
@@ -23,7 +24,7 @@ const MYID: ClusterCommand = {
 const MYSHARDID: ClusterCommand = {
   ...MYID,
   name: 'myshardid',
-  logVersion: 3,
+  logVersion: SINCE.redis72,
   summary: "Return the id of this node's shard, which equals its master's id",
   run(context) {
     const myself = myselfOf(context);
@@ -80,7 +81,7 @@ const REPLICAS: ClusterCommand = {
   ...CLUSTER_DEFAULTS,
   name: 'replicas',
   flags: ['admin', 'stale'],
-  logVersion: 5,
+  logVersion: SINCE.clusterView,
   usage: 'node-id',
   arity: 3,
   summary: "Describe a master's replicas, in the format of NODES",

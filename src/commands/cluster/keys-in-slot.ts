@@ -1,3 +1,4 @@
+import { SINCE } from '../../protocol/redis/log-version.ts';
 import { SLOT_COUNT, slotOf } from '../../protocol/redis/slots.ts';
 import { parseInteger } from '../../protocol/resp/int64.ts';
 import { type ScanPosition, scanPositionOf, slotAt } from '../../storage/operations/key-page.ts';
@@ -26,7 +27,7 @@ export const COUNTKEYSINSLOT: ClusterCommand = {
 export const GETKEYSINSLOT: ClusterCommand = {
   ...CLUSTER_DEFAULTS,
   name: 'getkeysinslot',
-  logVersion: 5,
+  logVersion: SINCE.clusterView,
   usage: 'slot count',
   arity: 4,
   isBarrier: true,

@@ -1,3 +1,4 @@
+import { SINCE } from '../../protocol/redis/log-version.ts';
 import { DEFAULT_USER } from '../acl/users.ts';
 import { NO_SUCH_DATABASE, parseDatabase, parseName } from '../core/arguments.ts';
 import type { Command, ConnectionCommand, PlainCommand } from '../core/command.ts';
@@ -10,7 +11,7 @@ const NOTHING = Buffer.alloc(0);
 
 const PING: PlainCommand = {
   name: 'ping',
-  logVersion: 2,
+  logVersion: SINCE.genericCommands,
   scope: 'none',
   usage: '[message]',
   arity: -1,
@@ -31,7 +32,7 @@ const PING: PlainCommand = {
 
 const ECHO: PlainCommand = {
   name: 'echo',
-  logVersion: 2,
+  logVersion: SINCE.genericCommands,
   scope: 'none',
   usage: 'message',
   arity: 2,
@@ -49,7 +50,7 @@ const SELECT: Command = {
   flags: ['loading', 'stale', 'fast'],
   summary: 'Switch this connection to the database with this number',
   group: 'connection',
-  logVersion: 3,
+  logVersion: SINCE.databases,
   formerly: { isLocal: true },
   databasesIn: args => args.slice(1),
   runOnReplica({ args, databases, reply }) {

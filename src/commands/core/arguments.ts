@@ -1,4 +1,5 @@
 import { MAX_DB } from '../../protocol/redis/databases.ts';
+import { SINCE } from '../../protocol/redis/log-version.ts';
 import { CommandError } from '../../protocol/resp/command-error.ts';
 import { parseInteger } from '../../protocol/resp/int64.ts';
 import { NOT_AN_INTEGER } from './errors.ts';
@@ -30,12 +31,9 @@ export function isSymbol(argument: Uint8Array, symbol: number): boolean {
  */
 export const MAX_TEXT_BYTES = 64 << 10;
 
-/** The first log version with that limit. */
-const TEXT_LIMIT_VERSION = 5;
-
 /** `MAX_TEXT_BYTES` for code that applies log entries. Replicas on 0.5.0 have no limit, and all must agree. */
 export function maxTextBytesIn(logVersion: number): number {
-  return logVersion >= TEXT_LIMIT_VERSION ? MAX_TEXT_BYTES : Number.POSITIVE_INFINITY;
+  return logVersion >= SINCE.textLimit ? MAX_TEXT_BYTES : Number.POSITIVE_INFINITY;
 }
 
 /** Decodes as latin1; undefined if the argument is too long in this log version. */

@@ -1,4 +1,5 @@
 import { assert } from '../../lib/assert.ts';
+import { FIRST_VERSION } from '../../protocol/redis/log-version.ts';
 import type { Command, ConnectionCommand } from './command.ts';
 
 /** The fields that each container sets itself. */
@@ -20,7 +21,10 @@ export function container(
     arity: -2,
     flags: [],
     categories: [],
-    subcommands: [...subcommands, { ...helpCommand(data.name, data.group, help), logVersion: data.logVersion ?? 1 }],
+    subcommands: [
+      ...subcommands,
+      { ...helpCommand(data.name, data.group, help), logVersion: data.logVersion ?? FIRST_VERSION },
+    ],
     run: () => assert(false, `Cannot run ${data.name}: it only holds subcommands`),
   };
 }

@@ -111,7 +111,7 @@ export interface Description extends CommandFacts {
   /** The first log entry version in which strong keyspaces support the command (`log-version.ts`); default 1. */
   readonly logVersion?: number;
   /**
-   * Whether the call has an option that needs `REDIS_88_VERSION`. Commands that read or block declare this, because they
+   * Whether the call has an option that needs `SINCE.redis88`. Commands that read or block declare this, because they
    * may run before any log entry has raised the version. The handler still checks the version, for scripts.
    */
   needsRedis88?(args: readonly Buffer[]): boolean;

@@ -1,5 +1,6 @@
 import { assert } from '../../lib/assert.ts';
-import { isRedis72, REDIS_88_VERSION } from '../../protocol/redis/redis-version.ts';
+import { FIRST_VERSION, SINCE } from '../../protocol/redis/log-version.ts';
+import { isRedis72 } from '../../protocol/redis/redis-version.ts';
 import { isKeyEvent, type KeyEvent } from '../../types/dataset/key-events.ts';
 import type { Blocking } from './blocking.ts';
 import { type Command, type DatasetCommand, NO_KEYS } from './command.ts';
@@ -133,7 +134,7 @@ export class RegisteredCommand implements CommandSpec {
   /** Like `isReplicable`, for a script in a log entry of this version. */
   isReplicableIn(logVersion: number): boolean {
     const { definition } = this;
-    return 'runOnReplica' in definition ? logVersion >= (definition.logVersion ?? 1) : this.isReplicable;
+    return 'runOnReplica' in definition ? logVersion >= (definition.logVersion ?? FIRST_VERSION) : this.isReplicable;
   }
 
   /** @param argumentCount includes the command's name. */
@@ -143,13 +144,13 @@ export class RegisteredCommand implements CommandSpec {
 
   /** Whether the command table of replicas of this log version, 2 or later, has the command. */
   existsIn(logVersion: number): boolean {
-    const { logVersion: since = 1, formerly } = this.definition;
-    return since <= Math.max(2, logVersion) || formerly?.isLocal === true;
+    const { logVersion: since = FIRST_VERSION, formerly } = this.definition;
+    return since <= Math.max(SINCE.genericCommands, logVersion) || formerly?.isLocal === true;
   }
 
   /** The first log version that can carry this call. */
   logVersionOf(args: readonly Buffer[]): number {
-    return this.definition.needsRedis88?.(args) ? REDIS_88_VERSION : (this.definition.logVersion ?? 1);
+    return this.definition.needsRedis88?.(args) ? SINCE.redis88 : (this.definition.logVersion ?? FIRST_VERSION);
   }
 
   /** Like `acceptsArgumentCount`, for a call in a log entry of this version. */

@@ -1,3 +1,4 @@
+import { NEWEST_VERSION, SINCE } from '../../protocol/redis/log-version.ts';
 import { parseInteger, parseUint64 } from '../../protocol/resp/int64.ts';
 import { isKeyword } from './arguments.ts';
 import type { DatasetContext, KeyspaceAccess } from './context.ts';
@@ -89,8 +90,8 @@ export function matching<T>(
   return budget.stepsLeft < 0 ? undefined : matched;
 }
 
-function hasOldBudget({ logVersion = 3 }: Pick<KeyspaceAccess, 'logVersion'>): boolean {
-  return logVersion < 3;
+function hasOldBudget({ logVersion = NEWEST_VERSION }: Pick<KeyspaceAccess, 'logVersion'>): boolean {
+  return logVersion < SINCE.matchBudgetPerByte;
 }
 
 /** An element of a scan reply: its name, then its value or score. */

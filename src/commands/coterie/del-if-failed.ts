@@ -1,3 +1,4 @@
+import { SINCE } from '../../protocol/redis/log-version.ts';
 import { type DatasetCommand, SECOND_ARGUMENT } from '../core/command.ts';
 
 /**
@@ -7,7 +8,7 @@ import { type DatasetCommand, SECOND_ARGUMENT } from '../core/command.ts';
 export const DEL_IF_FAILED: DatasetCommand = {
   name: 'deliffailed',
   scope: 'dataset',
-  logVersion: 3,
+  logVersion: SINCE.migration,
   usage: 'key',
   arity: 3,
   flags: ['write', 'noscript', 'fast'],

@@ -1,3 +1,4 @@
+import { SINCE } from '../../protocol/redis/log-version.ts';
 import type { ConnectionCommand } from '../core/command.ts';
 import { type KillPorts, killScripts } from '../scripting/kill.ts';
 import { COTERIE_ADMIN_DEFAULTS } from './coterie-command.ts';
@@ -6,7 +7,7 @@ import { COTERIE_ADMIN_DEFAULTS } from './coterie-command.ts';
 export const KILL_SCRIPT: ConnectionCommand<KillPorts> = {
   ...COTERIE_ADMIN_DEFAULTS,
   name: 'killscript',
-  logVersion: 5,
+  logVersion: SINCE.grants,
   arity: 2,
   summary: 'Stop a long script or function even if it has written, and keep its writes so far',
   complexity: 'O(N) where N is the number of shards',

@@ -1,10 +1,10 @@
 import { regionOf, regionsOf } from '../../lib/region.ts';
+import { SINCE } from '../../protocol/redis/log-version.ts';
 import { isKeyword, parseName } from '../core/arguments.ts';
 import type { ConnectionCommand } from '../core/command.ts';
 import { echo, SYNTAX_ERROR } from '../core/errors.ts';
 import type { ClusterPort } from '../server-ports/cluster.ts';
-import type { ReplicationPort, ServerGroup } from '../server-ports/replication.ts';
-import { groupName } from '../server-ports/replication.ts';
+import { groupName, type ReplicationPort, type ServerGroup } from '../server-ports/replication.ts';
 import { COTERIE_ADMIN_DEFAULTS } from './coterie-command.ts';
 
 const LOST =
@@ -14,7 +14,7 @@ const LOST =
 export const REGION: ConnectionCommand<ClusterPort & ReplicationPort> = {
   ...COTERIE_ADMIN_DEFAULTS,
   name: 'region',
-  logVersion: 3,
+  logVersion: SINCE.regions,
   usage: 'FORGET region [region ...] [FORCE]',
   arity: -4,
   summary: 'Remove all members of a dead region',

@@ -1,4 +1,5 @@
 import { MAX_SHARDS } from '../../protocol/redis/databases.ts';
+import { SINCE } from '../../protocol/redis/log-version.ts';
 import { parseInteger } from '../../protocol/resp/int64.ts';
 import type { ConnectionCommand } from '../core/command.ts';
 import { NOT_AN_INTEGER } from '../core/errors.ts';
@@ -10,7 +11,7 @@ import { COTERIE_ADMIN_DEFAULTS, COTERIE_DEFAULTS } from './coterie-command.ts';
 export const SHARDS: ConnectionCommand<ReplicationPort> = {
   ...COTERIE_DEFAULTS,
   name: 'shards',
-  logVersion: 4,
+  logVersion: SINCE.shards,
   usage: 'db',
   arity: 3,
   summary: 'Show the shards of a strong keyspace, and the progress of a resharding',
@@ -39,7 +40,7 @@ export const SHARDS: ConnectionCommand<ReplicationPort> = {
 export const RESHARD: ConnectionCommand<ReplicationPort> = {
   ...COTERIE_ADMIN_DEFAULTS,
   name: 'reshard',
-  logVersion: 4,
+  logVersion: SINCE.shards,
   usage: 'db shards',
   arity: 4,
   summary: 'Start to divide a strong keyspace among this many shards',

@@ -1,10 +1,11 @@
+import { SINCE } from '../../protocol/redis/log-version.ts';
 import type { ConnectionCommand } from '../core/command.ts';
 import { COTERIE_DEFAULTS } from './coterie-command.ts';
 
 export const STANDALONE: ConnectionCommand = {
   ...COTERIE_DEFAULTS,
   name: 'standalone',
-  logVersion: 5,
+  logVersion: SINCE.clusterView,
   arity: 2,
   summary: 'Show this connection the whole keyspace, and never redirect it',
   complexity: 'O(1)',

@@ -1,3 +1,4 @@
+import { SINCE } from '../../protocol/redis/log-version.ts';
 import { CommandError } from '../../protocol/resp/command-error.ts';
 import type { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
 import { type GeoPoint, isOnMap } from '../../types/geo/geohash.ts';
@@ -12,7 +13,7 @@ export const GEO_DEFAULTS = {
   keys: FIRST_ARGUMENT,
   group: 'geo',
   crdt: true,
-  logVersion: 2,
+  logVersion: SINCE.dataTypes,
 } as const;
 
 /** In metres. */

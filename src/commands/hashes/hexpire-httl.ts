@@ -1,3 +1,4 @@
+import { SINCE } from '../../protocol/redis/log-version.ts';
 import { NEVER } from '../../storage/records/record.ts';
 import { isExpiring } from '../../types/collections/interfaces.ts';
 import { type DatasetCommand, FIRST_ARGUMENT } from '../core/command.ts';
@@ -12,15 +13,12 @@ import {
   parseOnlyFields,
 } from './field-arguments.ts';
 
-/** The first log version in which hash fields can expire. */
-export const FIELD_EXPIRY_VERSION = 3;
-
 /** Only strong keyspaces have these commands. */
 export const FIELD_EXPIRY_DEFAULTS = {
   scope: 'dataset',
   keys: FIRST_ARGUMENT,
   group: 'hash',
-  logVersion: FIELD_EXPIRY_VERSION,
+  logVersion: SINCE.fieldExpiry,
   since: '7.4.0',
   complexity: 'O(N)',
   usage: 'key FIELDS numfields field...',

@@ -1,3 +1,4 @@
+import { SINCE } from '../../protocol/redis/log-version.ts';
 import type { Hash } from '../../types/collections/interfaces.ts';
 import { type DatasetCommand, FIRST_ARGUMENT } from '../core/command.ts';
 import type { DatasetContext } from '../core/context.ts';
@@ -11,7 +12,7 @@ export const HASH_DEFAULTS = {
   keys: FIRST_ARGUMENT,
   group: 'hash',
   crdt: true,
-  logVersion: 2,
+  logVersion: SINCE.dataTypes,
 } as const;
 
 const SET_EACH: ElementLoop<Hash> = { each: (hash, args, i) => hash.set(args[2 + 2 * i]!, args[3 + 2 * i]!) };

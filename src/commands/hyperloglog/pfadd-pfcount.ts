@@ -1,3 +1,4 @@
+import { SINCE } from '../../protocol/redis/log-version.ts';
 import type { DatasetKeys } from '../../types/dataset/dataset-keys.ts';
 import { cardinalityOf } from '../../types/hyperloglog/cardinality.ts';
 import { HyperLogLog, REGISTERS } from '../../types/hyperloglog/hyperloglog.ts';
@@ -5,7 +6,7 @@ import { type DatasetCommand, EVERY_ARGUMENT, FIRST_ARGUMENT } from '../core/com
 import type { DatasetContext } from '../core/context.ts';
 import { replyBoolean } from '../core/replies.ts';
 
-const HYPERLOGLOG_DEFAULTS = { scope: 'dataset', group: 'hyperloglog', logVersion: 2 } as const;
+const HYPERLOGLOG_DEFAULTS = { scope: 'dataset', group: 'hyperloglog', logVersion: SINCE.dataTypes } as const;
 
 const PFADD: DatasetCommand = {
   ...HYPERLOGLOG_DEFAULTS,

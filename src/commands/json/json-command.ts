@@ -1,4 +1,5 @@
 import type { Steps } from '../../lib/steps.ts';
+import { SINCE } from '../../protocol/redis/log-version.ts';
 import { CommandError } from '../../protocol/resp/command-error.ts';
 import type { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
 import { type Codec, CompactList, NUMBERS, type Sequence } from '../../types/dataset/compact-list.ts';
@@ -12,7 +13,6 @@ import type { ChunkedText } from '../../types/json/text/chunked-text.ts';
 import type { JsonKind, JsonNode } from '../../types/json/text/json-node.ts';
 import { FIRST_ARGUMENT } from '../core/command.ts';
 import type { DatasetContext } from '../core/context.ts';
-import { MODULES_VERSION } from '../modules/module-type.ts';
 
 const DEFAULTS = {
   scope: 'dataset',
@@ -20,7 +20,7 @@ const DEFAULTS = {
   group: 'json',
   since: '8.0.0',
   complexity: 'O(N) where N is the size of the values that the path visits',
-  logVersion: MODULES_VERSION,
+  logVersion: SINCE.modules,
 } as const;
 
 export const JSON_READ = { ...DEFAULTS, flags: ['readonly'], keyFlags: ['RO', 'access'] } as const;

@@ -15,6 +15,7 @@ import {
   type TableType,
   tableOutput,
 } from '../../protocol/rdb/value-output.ts';
+import { SINCE } from '../../protocol/redis/log-version.ts';
 import { REPLY_COPIES, type ReplyWriter } from '../../protocol/resp/reply-writer.ts';
 import { bytesOf } from '../../storage/operations/detached-value.ts';
 import type { LiveValue } from '../../storage/operations/outcome.ts';
@@ -43,7 +44,7 @@ export const DUMP: KeyCommand = {
   keyFlags: ['RO', 'access'],
   summary: "Serialize a key's value in RDB format, for RESTORE",
   group: 'generic',
-  logVersion: 2,
+  logVersion: SINCE.genericCommands,
   run({ args, keys, reply }) {
     const key = args[1]!;
     if (isDataset(keys)) return dumpInSlices(keys, key, reply);

@@ -1,3 +1,4 @@
+import { SINCE } from '../../protocol/redis/log-version.ts';
 import { parseInteger } from '../../protocol/resp/int64.ts';
 import { STORED_COPIES } from '../../types/dataset/require-memory.ts';
 import { NO_SUCH_DATABASE } from '../core/arguments.ts';
@@ -9,7 +10,7 @@ import { SAME_OBJECT } from '../core/errors.ts';
 const MOVE: DatabasesCommand = {
   name: 'move',
   scope: 'databases',
-  logVersion: 3,
+  logVersion: SINCE.databases,
   usage: 'key db',
   arity: 3,
   flags: ['write', 'fast'],
@@ -36,7 +37,7 @@ const MOVE: DatabasesCommand = {
 const SWAPDB: DatabasesCommand = {
   name: 'swapdb',
   scope: 'databases',
-  logVersion: 3,
+  logVersion: SINCE.databases,
   usage: 'index1 index2',
   arity: 3,
   flags: ['write', 'fast'],

@@ -1,3 +1,4 @@
+import { SINCE } from '../../protocol/redis/log-version.ts';
 import { parseInteger } from '../../protocol/resp/int64.ts';
 import { blockBytesOf, MAX_SMALL_BLOCK_BYTES, sizeClassOf } from '../../storage/allocator/size-classes.ts';
 import { HEADER_BYTES } from '../../storage/hash-table/record-layout.ts';
@@ -27,7 +28,7 @@ const TABLE_BYTES = 16;
 const MEMORY_STATS: ConnectionCommand<KeyspacesPort & ProcessPort> = {
   name: 'stats',
   scope: 'connection',
-  logVersion: 3,
+  logVersion: SINCE.migration,
   arity: 2,
   flags: [],
   summary: "Break down this node's memory usage",

@@ -1,4 +1,5 @@
 import { DEFAULT_DATABASES } from '../../protocol/redis/databases.ts';
+import { SINCE } from '../../protocol/redis/log-version.ts';
 import { CommandError } from '../../protocol/resp/command-error.ts';
 import { requireMemory, requireString } from '../../types/dataset/require-memory.ts';
 import { isKeyword, NO_SUCH_DATABASE, parseDatabase } from '../core/arguments.ts';
@@ -61,7 +62,7 @@ const COPY: DatasetCommand = {
     const [from, to] = [args[1]!, args[2]!];
     const { db, replaces } = parseCopyOptions(args.slice(3), databases);
     if (db !== undefined) {
-      if (databases === undefined || keys.logVersion < 3)
+      if (databases === undefined || keys.logVersion < SINCE.databases)
         return reply.error('ERR COPY cannot copy to another database');
       if (!databases.has(db)) return reply.error(NO_SUCH_DATABASE);
     }

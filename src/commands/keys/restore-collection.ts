@@ -12,6 +12,7 @@ import type { Payload } from '../../protocol/rdb/payload.ts';
 import { RdbFormatError, StringTooLongError, UnsupportedError } from '../../protocol/rdb/rdb-error.ts';
 import { RdbInput } from '../../protocol/rdb/rdb-input.ts';
 import { isStream, isStreamOfRedis8, streamParts } from '../../protocol/rdb/streams.ts';
+import { SINCE } from '../../protocol/redis/log-version.ts';
 import { isRedis88 } from '../../protocol/redis/redis-version.ts';
 import { CommandError } from '../../protocol/resp/command-error.ts';
 import { NEVER } from '../../storage/records/record.ts';
@@ -22,9 +23,7 @@ import { Stream } from '../../types/streams/stream.ts';
 import { storedBytesOf, streamFiller } from '../../types/streams/stream-rdb.ts';
 import type { KeyCommandContext } from '../core/context.ts';
 import { takeInSlices } from '../core/time-slicing.ts';
-import { FIELD_EXPIRY_VERSION } from '../hashes/hexpire-httl.ts';
 import { runMetered } from '../modules/metered.ts';
-import { MODULES_VERSION } from '../modules/module-type.ts';
 import { FORMER_NEWEST_VERSION } from './payload-check.ts';
 import { restoreModuleValue } from './restore-module-value.ts';
 
@@ -48,7 +47,7 @@ export function restoreCollection(
   const encoding = value[0]!;
   const key = context.args[1]!;
   const collection = COLLECTION_ENCODINGS[encoding];
-  const expiring = keys.logVersion >= FIELD_EXPIRY_VERSION ? expiringHashEncoding(encoding, version) : undefined;
+  const expiring = keys.logVersion >= SINCE.fieldExpiry ? expiringHashEncoding(encoding, version) : undefined;
   const isLater = version > FORMER_NEWEST_VERSION;
   const input = (): RdbInput => new RdbInput(value.subarray(1));
   if (collection !== undefined)
@@ -64,7 +63,7 @@ export function restoreCollection(
       byteLength: storedBytesOf,
       fill: () => streamFiller(new Stream(keys.newStream(key, expiry)), keys.logVersion),
     });
-  else if (encoding === MODULE_VALUE && keys.logVersion >= MODULES_VERSION)
+  else if (encoding === MODULE_VALUE && keys.logVersion >= SINCE.modules)
     runMetered(keys, context.reply, meter => checked(restoreModuleValue(context, keys, input(), expiry, meter)));
   else throw new CommandError(isLater ? `${BAD_FORMAT}: value type ${encoding} is not supported` : BAD_FORMAT);
 }

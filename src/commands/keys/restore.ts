@@ -1,6 +1,7 @@
 import { Payload } from '../../protocol/rdb/payload.ts';
 import { RdbInput } from '../../protocol/rdb/rdb-input.ts';
 import { ENCODING } from '../../protocol/rdb/value-output.ts';
+import { SINCE } from '../../protocol/redis/log-version.ts';
 import { CommandError, replyingErrors } from '../../protocol/resp/command-error.ts';
 import type { DatasetKeys } from '../../types/dataset/dataset-keys.ts';
 import { requireString } from '../../types/dataset/require-memory.ts';
@@ -29,7 +30,7 @@ export const RESTORE: KeyCommand = {
   categories: ['keyspace', 'dangerous'],
   summary: 'Create a key from the output of DUMP',
   group: 'generic',
-  logVersion: 2,
+  logVersion: SINCE.genericCommands,
   run(context) {
     const { args, keys, reply } = context;
     replyingErrors(reply, () => {

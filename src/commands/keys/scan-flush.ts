@@ -1,4 +1,5 @@
 import { keyspaceWith } from '../../protocol/redis/databases.ts';
+import { SINCE } from '../../protocol/redis/log-version.ts';
 import { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
 import { END_OF_KEYS, FIRST_POSITION, type KeyPage, type ScanPosition } from '../../storage/operations/key-page.ts';
 import { isKeyword, parseName } from '../core/arguments.ts';
@@ -24,7 +25,7 @@ const WHOLE_KEYSPACE_DEFAULTS = {
 const SCAN: KeyspaceCommand = {
   ...WHOLE_KEYSPACE_DEFAULTS,
   name: 'scan',
-  logVersion: 2,
+  logVersion: SINCE.genericCommands,
   usage: 'cursor [MATCH pattern] [COUNT count] [TYPE type]',
   arity: -2,
   summary: 'Iterate over the keys of the whole keyspace with a cursor',
@@ -50,7 +51,7 @@ const SCAN: KeyspaceCommand = {
 const KEYS: KeyspaceCommand = {
   ...WHOLE_KEYSPACE_DEFAULTS,
   name: 'keys',
-  logVersion: 2,
+  logVersion: SINCE.genericCommands,
   usage: 'pattern',
   arity: 2,
   categories: ['keyspace', 'dangerous'],
@@ -100,7 +101,7 @@ const SAMPLE_SIZE = 16;
 const RANDOMKEY: KeyspaceCommand = {
   ...WHOLE_KEYSPACE_DEFAULTS,
   name: 'randomkey',
-  logVersion: 2,
+  logVersion: SINCE.genericCommands,
   arity: 1,
   summary: 'Return a random key of the whole keyspace',
   tips: ['nondeterministic_output'],
@@ -166,7 +167,7 @@ const FLUSHALL: AllKeyspacesCommand = {
   ...FLUSH_DEFAULTS,
   name: 'flushall',
   scope: 'all-keyspaces',
-  logVersion: 3,
+  logVersion: SINCE.databases,
   formerly: { isLocal: true },
   summary: 'Empty every database, on all nodes',
   runOnReplica(context) {

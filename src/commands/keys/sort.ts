@@ -1,4 +1,5 @@
 import { NO_BYTES } from '../../lib/own-bytes.ts';
+import { SINCE } from '../../protocol/redis/log-version.ts';
 import { parseDouble } from '../../protocol/redis/parse-double.ts';
 import { CommandError } from '../../protocol/resp/command-error.ts';
 import { WRONG_TYPE } from '../../storage/records/value-type.ts';
@@ -26,7 +27,7 @@ const SORT_DEFAULTS = {
   keyPatternIndex: patternIndex,
   categories: ['set', 'sortedset', 'list', 'dangerous'],
   group: 'generic',
-  logVersion: 2,
+  logVersion: SINCE.genericCommands,
 } as const;
 
 const SORT: DatasetCommand = {

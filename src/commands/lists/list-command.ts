@@ -1,3 +1,4 @@
+import { SINCE } from '../../protocol/redis/log-version.ts';
 import { CommandError } from '../../protocol/resp/command-error.ts';
 import type { List } from '../../types/collections/interfaces.ts';
 import { isKeyword } from '../core/arguments.ts';
@@ -5,7 +6,12 @@ import { FIRST_ARGUMENT } from '../core/command.ts';
 import { SYNTAX_ERROR } from '../core/errors.ts';
 
 /** Shared by most list commands. */
-export const LIST_DEFAULTS = { scope: 'dataset', keys: FIRST_ARGUMENT, group: 'list', logVersion: 2 } as const;
+export const LIST_DEFAULTS = {
+  scope: 'dataset',
+  keys: FIRST_ARGUMENT,
+  group: 'list',
+  logVersion: SINCE.dataTypes,
+} as const;
 
 export type End = 'left' | 'right';
 

@@ -1,3 +1,4 @@
+import { SINCE } from '../../protocol/redis/log-version.ts';
 import { isRedis72 } from '../../protocol/redis/redis-version.ts';
 import { CommandError } from '../../protocol/resp/command-error.ts';
 import type { List } from '../../types/collections/interfaces.ts';
@@ -144,7 +145,6 @@ interface Search {
  * In earlier log versions it visits whole slices, and scripts are charged for those.
  */
 const FIRST_RANGE = 8;
-const EARLY_EXIT_VERSION = 3;
 
 /**
  * Finds the elements of a list that equal `element`.
@@ -166,7 +166,7 @@ function searchList(
     return isEnough(end === 'left' ? positions : positions.reverse());
   };
   const searchSlice = (from: number, to: number): boolean => {
-    const firstEnd = keys.logVersion >= EARLY_EXIT_VERSION ? FIRST_RANGE : to;
+    const firstEnd = keys.logVersion >= SINCE.earlyListExit ? FIRST_RANGE : to;
     for (let start = from; start < to; ) {
       const rangeEnd = Math.min(to, Math.max(firstEnd, 2 * start));
       if (searchRange(start, rangeEnd)) return true;

@@ -4,9 +4,6 @@ import type { ModuleTypeName } from '../../storage/records/value-type.ts';
 import type { Meter } from '../../types/dataset/meter.ts';
 import type { Command } from '../core/command.ts';
 
-/** The first log version with module types. */
-export const MODULES_VERSION = 5;
-
 /** A command without its key, which goes after the name. */
 export type KeylessCommand = readonly [name: string, ...args: (string | Uint8Array)[]];
 

@@ -1,3 +1,4 @@
+import { SINCE } from '../../protocol/redis/log-version.ts';
 import { isKeyword, truncatedText } from '../core/arguments.ts';
 import type { Command, ScriptCommand } from '../core/command.ts';
 import { container } from '../core/container.ts';
@@ -9,7 +10,7 @@ import { killCommand } from './kill.ts';
 /** Redis echoes the whole option, which may be misplaced code. */
 const MAX_ECHOED_OPTION = 1_024;
 
-const FUNCTION_DEFAULTS = { ...SCRIPT_DEFAULTS, logVersion: 2 } as const;
+const FUNCTION_DEFAULTS = { ...SCRIPT_DEFAULTS, logVersion: SINCE.functions } as const;
 
 const FCALL: ScriptCommand = {
   ...EVALUATION,

@@ -1,5 +1,5 @@
+import { SINCE } from '../../protocol/redis/log-version.ts';
 import type { IndexCommand } from '../core/command.ts';
-import { MODULES_VERSION } from '../modules/module-type.ts';
 
 /**
  * No script may call these: a replica's index may be incomplete, and its approximate results differ from another's.
@@ -11,7 +11,7 @@ const READ = {
   group: 'search',
   since: '8.0.0',
   complexity: 'O(1)',
-  logVersion: MODULES_VERSION,
+  logVersion: SINCE.modules,
   run: ({ args, indexes }) => indexes.run(args, false),
 } as const satisfies Partial<IndexCommand>;
 

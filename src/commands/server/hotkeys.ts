@@ -1,3 +1,4 @@
+import { SINCE } from '../../protocol/redis/log-version.ts';
 import { SLOT_COUNT } from '../../protocol/redis/slots.ts';
 import { CommandError, replyingErrors } from '../../protocol/resp/command-error.ts';
 import { parseInteger } from '../../protocol/resp/int64.ts';
@@ -17,7 +18,7 @@ const DEFAULTS = {
   flags: ['admin', 'noscript'],
   group: 'server',
   since: '8.6.0',
-  logVersion: 5,
+  logVersion: SINCE.redis88,
   complexity: 'O(1)',
   tips: ['request_policy:special'],
 } as const;

@@ -1,3 +1,4 @@
+import { SINCE } from '../../protocol/redis/log-version.ts';
 import { redisVersionIn } from '../../protocol/redis/redis-version.ts';
 import { isKeyword } from '../core/arguments.ts';
 import type { Command } from '../core/command.ts';
@@ -23,7 +24,7 @@ export const INFO: Command = {
   categories: ['dangerous'],
   summary: "Report this node's state and counters, in sections",
   group: 'server',
-  logVersion: 4,
+  logVersion: SINCE.serverCommands,
   formerly: { isLocal: true },
   runOnReplica: replyScriptInfo,
   run({ args, connection, reply, server }) {

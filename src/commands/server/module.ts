@@ -1,3 +1,4 @@
+import { SINCE } from '../../protocol/redis/log-version.ts';
 import { ADMIN_DEFAULTS, type ConnectionCommand } from '../core/command.ts';
 import { container } from '../core/container.ts';
 import { writeData } from '../core/reply-map.ts';
@@ -6,7 +7,7 @@ import { MODULE_LIST } from '../modules/module-types.ts';
 const LIST: ConnectionCommand = {
   ...ADMIN_DEFAULTS,
   name: 'list',
-  logVersion: 3,
+  logVersion: SINCE.migration,
   arity: 2,
   flags: ['admin', 'noscript'],
   summary: 'List the Redis modules whose types are built in',
@@ -14,6 +15,6 @@ const LIST: ConnectionCommand = {
 };
 
 export const MODULE = container(
-  { name: 'module', summary: 'Describe the built-in modules', group: 'server', logVersion: 3 },
+  { name: 'module', summary: 'Describe the built-in modules', group: 'server', logVersion: SINCE.migration },
   [LIST],
 );

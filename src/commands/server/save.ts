@@ -1,5 +1,6 @@
 // Under `coterie server` these commands write Redis's files. Elsewhere they flush the data directory.
 
+import { SINCE } from '../../protocol/redis/log-version.ts';
 import { isKeyword } from '../core/arguments.ts';
 import type { Command, ConnectionCommand } from '../core/command.ts';
 import { NO_DISK, SYNTAX_ERROR } from '../core/errors.ts';
@@ -67,7 +68,7 @@ const BGSAVE: ConnectionCommand<StoragePort> = {
 const BGREWRITEAOF: ConnectionCommand<StoragePort> = {
   ...SAVE_DEFAULTS,
   name: 'bgrewriteaof',
-  logVersion: 4,
+  logVersion: SINCE.serverCommands,
   arity: 1,
   summary: 'Start to replace the append-only file with a snapshot, and reply at once',
   run({ isInExec, reply, server: { saves } }) {

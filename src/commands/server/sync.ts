@@ -1,6 +1,7 @@
 // The part of Redis's replication protocol that `redis-cli --rdb` uses: a snapshot without the stream of writes.
 
 import { databasesIn, keyspaceWith } from '../../protocol/redis/databases.ts';
+import { SINCE } from '../../protocol/redis/log-version.ts';
 import { ADMIN_DEFAULTS, type Command, type ConnectionCommand } from '../core/command.ts';
 import type { Connection } from '../core/connection.ts';
 import { NOT_AN_INTEGER, quote, SYNTAX_ERROR } from '../core/errors.ts';
@@ -28,7 +29,7 @@ const OPTIONS = new WeakMap<Connection, SyncOptions>();
 const REPLCONF: ConnectionCommand<KeyspacesPort> = {
   ...ADMIN_DEFAULTS,
   name: 'replconf',
-  logVersion: 3,
+  logVersion: SINCE.migration,
   usage: '[option value]...',
   arity: -1,
   flags: [...ADMIN_DEFAULTS.flags, 'allow_busy'],
@@ -67,7 +68,7 @@ const REPLCONF: ConnectionCommand<KeyspacesPort> = {
 const SYNC: ConnectionCommand<KeyspacesPort & RdbExportPort & ClusterViewPort & SettingsPort> = {
   ...ADMIN_DEFAULTS,
   name: 'sync',
-  logVersion: 3,
+  logVersion: SINCE.migration,
   arity: 1,
   flags: ['admin', 'noscript', 'no_async_loading', 'no_multi'],
   isBarrier: true,

@@ -1,3 +1,4 @@
+import { SINCE } from '../../protocol/redis/log-version.ts';
 import { REDIS_VERSION } from '../../protocol/redis/redis-version.ts';
 import { parseInteger } from '../../protocol/resp/int64.ts';
 import { replicationOffsets } from '../cluster/slot-map.ts';
@@ -11,7 +12,7 @@ import type { StoragePort } from '../server-ports/storage.ts';
 
 const TIME: PlainCommand = {
   name: 'time',
-  logVersion: 2,
+  logVersion: SINCE.genericCommands,
   scope: 'none',
   arity: 1,
   flags: ['loading', 'stale', 'fast'],

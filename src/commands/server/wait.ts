@@ -1,3 +1,4 @@
+import { SINCE } from '../../protocol/redis/log-version.ts';
 import { parseInteger } from '../../protocol/resp/int64.ts';
 import type { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
 import { parseTimeout } from '../connection/client-pause.ts';
@@ -24,7 +25,7 @@ const WAIT: ConnectionCommand = {
   usage: 'numreplicas timeout',
   arity: 3,
   summary: "Return how many additional replicas have acknowledged this connection's writes",
-  logVersion: 4,
+  logVersion: SINCE.serverCommands,
   formerly: { isLocal: true },
   run: context => replyReplicas(context, context.connection.minCopies - 1),
   // The number of voters may differ when a replica applies the entry, so a script gets a lower bound.
@@ -46,7 +47,7 @@ function replyReplicas({ args, reply }: AnyContext, replicas: number): void {
 const WAITAOF: ConnectionCommand<ClientsPort & ClusterPort> = {
   ...WAIT_DEFAULTS,
   name: 'waitaof',
-  logVersion: 3,
+  logVersion: SINCE.redis72,
   usage: 'numlocal numreplicas timeout',
   arity: 4,
   flags: ['noscript'],

@@ -1,3 +1,4 @@
+import { SINCE } from '../../protocol/redis/log-version.ts';
 import type { MemberSet } from '../../types/collections/interfaces.ts';
 import { type Command, type DatasetCommand, FIRST_ARGUMENT, TWO_KEYS } from '../core/command.ts';
 import { deleteArguments, replyBoolean, replyForEach } from '../core/replies.ts';
@@ -10,7 +11,7 @@ export const SET_DEFAULTS = {
   keys: FIRST_ARGUMENT,
   group: 'set',
   crdt: true,
-  logVersion: 2,
+  logVersion: SINCE.dataTypes,
 } as const;
 
 const ADD_EACH: ElementLoop<MemberSet> = { each: (set, args, i) => set.add(args[2 + i]!) };

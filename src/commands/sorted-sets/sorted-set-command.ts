@@ -1,3 +1,4 @@
+import { SINCE } from '../../protocol/redis/log-version.ts';
 import { printfG } from '../../protocol/redis/printf-g.ts';
 import { isRedis72 } from '../../protocol/redis/redis-version.ts';
 import type { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
@@ -12,7 +13,7 @@ export const SORTED_SET_DEFAULTS = {
   keys: FIRST_ARGUMENT,
   group: 'sorted-set',
   crdt: true,
-  logVersion: 2,
+  logVersion: SINCE.dataTypes,
 } as const;
 
 type EachMember = (member: Buffer, score: number) => void;

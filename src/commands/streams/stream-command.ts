@@ -1,4 +1,5 @@
-import { isRedis72, isRedis88, REDIS_88_VERSION } from '../../protocol/redis/redis-version.ts';
+import { SINCE } from '../../protocol/redis/log-version.ts';
+import { isRedis72, isRedis88 } from '../../protocol/redis/redis-version.ts';
 import { CommandError } from '../../protocol/resp/command-error.ts';
 import { MAX_INT64 } from '../../protocol/resp/int64.ts';
 import type { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
@@ -22,14 +23,19 @@ import { echo } from '../core/errors.ts';
 import { eachInSlices } from '../core/time-slicing.ts';
 
 /** Shared by the stream commands. */
-export const STREAM_DEFAULTS = { scope: 'dataset', keys: FIRST_ARGUMENT, group: 'stream', logVersion: 2 } as const;
+export const STREAM_DEFAULTS = {
+  scope: 'dataset',
+  keys: FIRST_ARGUMENT,
+  group: 'stream',
+  logVersion: SINCE.dataTypes,
+} as const;
 
 /** Shared by the stream commands that Redis has added since 8.2. */
 export const REDIS_88_DEFAULTS = {
   ...STREAM_DEFAULTS,
   flags: ['write', 'fast'],
   complexity: 'O(1)',
-  logVersion: REDIS_88_VERSION,
+  logVersion: SINCE.redis88,
 } as const;
 
 /** The delivery count after one more delivery. It stays at the maximum, with which `XNACK` marks a fatal failure. */

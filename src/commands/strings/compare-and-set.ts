@@ -1,5 +1,5 @@
 import { xxh3 } from '@node-rs/xxhash';
-import { REDIS_88_VERSION } from '../../protocol/redis/redis-version.ts';
+import { SINCE } from '../../protocol/redis/log-version.ts';
 import { CommandError } from '../../protocol/resp/command-error.ts';
 import { bytesOf } from '../../storage/operations/detached-value.ts';
 import type { LiveValue } from '../../storage/operations/outcome.ts';
@@ -34,7 +34,7 @@ const REDIS_84_DEFAULTS = {
   since: '8.4.0',
   complexity: 'O(N)',
   group: 'string',
-  logVersion: REDIS_88_VERSION,
+  logVersion: SINCE.redis88,
 } as const;
 
 const DELEX: DatasetCommand = {

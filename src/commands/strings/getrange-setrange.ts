@@ -1,5 +1,6 @@
 import { NO_BYTES } from '../../lib/own-bytes.ts';
 import { MAX_STRING_BYTES } from '../../protocol/redis/key-limits.ts';
+import { SINCE } from '../../protocol/redis/log-version.ts';
 import { parseInteger } from '../../protocol/resp/int64.ts';
 import { requireString, STRING_COPIES } from '../../types/dataset/require-memory.ts';
 import type { Command, DatasetCommand, KeyCommand } from '../core/command.ts';
@@ -31,7 +32,7 @@ const PART_DEFAULTS = {
 const GETRANGE: KeyCommand = { ...PART_DEFAULTS, name: 'getrange' };
 
 /** The former name of `GETRANGE`. */
-const SUBSTR: KeyCommand = { ...PART_DEFAULTS, name: 'substr', logVersion: 2 };
+const SUBSTR: KeyCommand = { ...PART_DEFAULTS, name: 'substr', logVersion: SINCE.genericCommands };
 
 const APPEND: DatasetCommand = {
   ...STRING_DEFAULTS,

@@ -1,5 +1,5 @@
 import { textOfUnits } from '../../protocol/redis/decimals.ts';
-import { REDIS_88_VERSION } from '../../protocol/redis/redis-version.ts';
+import { SINCE } from '../../protocol/redis/log-version.ts';
 import { CommandError } from '../../protocol/resp/command-error.ts';
 import { MAX_INT64, MIN_INT64, parseExactInt64 } from '../../protocol/resp/int64.ts';
 import type { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
@@ -73,7 +73,7 @@ export const INCREX: DatasetCommand = {
   since: '8.8.0',
   complexity: 'O(1)',
   group: 'string',
-  logVersion: REDIS_88_VERSION,
+  logVersion: SINCE.redis88,
   run(context) {
     const { args, keys, reply, server } = context;
     const options = parseOptions(args, server.wallMs());

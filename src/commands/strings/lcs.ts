@@ -1,5 +1,6 @@
 import { NO_BYTES } from '../../lib/own-bytes.ts';
 import { MAX_STRING_BYTES } from '../../protocol/redis/key-limits.ts';
+import { SINCE } from '../../protocol/redis/log-version.ts';
 import { CommandError } from '../../protocol/resp/command-error.ts';
 import type { DatasetKeys } from '../../types/dataset/dataset-keys.ts';
 import { integerOf, isKeyword } from '../core/arguments.ts';
@@ -26,7 +27,7 @@ export const LCS: DatasetCommand = {
   keys: TWO_KEYS,
   keyFlags: ['RO', 'access'],
   group: 'string',
-  logVersion: 2,
+  logVersion: SINCE.genericCommands,
   summary: 'Find the longest common subsequence of two strings',
   run(context) {
     const { args, keys, reply, keyspace } = context;

@@ -1,4 +1,4 @@
-import { REDIS_88_VERSION } from '../../protocol/redis/redis-version.ts';
+import { SINCE } from '../../protocol/redis/log-version.ts';
 import { CommandError } from '../../protocol/resp/command-error.ts';
 import { parseInteger } from '../../protocol/resp/int64.ts';
 import { NEVER } from '../../storage/records/record.ts';
@@ -24,7 +24,7 @@ export const MSETEX: DatasetCommand = {
   since: '8.4.0',
   complexity: 'O(N)',
   group: 'string',
-  logVersion: REDIS_88_VERSION,
+  logVersion: SINCE.redis88,
   run({ args, keys, reply, server }) {
     const count = parseInteger(args[1]!) ?? 0;
     if (count < 1 || count > MAX_KEY_COUNT) return reply.error('ERR invalid numkeys value');

@@ -1,4 +1,5 @@
 import { keyspaceWith } from '../../protocol/redis/databases.ts';
+import { SINCE } from '../../protocol/redis/log-version.ts';
 import { parseInteger } from '../../protocol/resp/int64.ts';
 import { ARGUMENT_BYTES, SMALL_REQUEST_BYTES } from '../../protocol/resp/request-cost.ts';
 import { type Command, type ConnectionCommand, EVERY_ARGUMENT, type PlainCommand } from '../core/command.ts';
@@ -119,7 +120,7 @@ const UNWATCH: PlainCommand = {
   ...TRANSACTION_DEFAULTS,
   name: 'unwatch',
   scope: 'none',
-  logVersion: 2,
+  logVersion: SINCE.genericCommands,
   arity: 1,
   summary: 'Stop watching all keys',
   run(context) {

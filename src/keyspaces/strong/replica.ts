@@ -1,4 +1,4 @@
-import { FIRST_VERSION, higherVersion, type LogVersion } from '../../protocol/redis/log-version.ts';
+import { higherVersion, type LogVersion, SINCE } from '../../protocol/redis/log-version.ts';
 import { Libraries } from '../../scripting/functions/libraries.ts';
 import { ScriptCache } from '../../scripting/scripts/script-cache.ts';
 import type { RecordJournal } from '../../storage/observers.ts';
@@ -42,7 +42,7 @@ export class Replica {
 
   /** Whether only log entries delete expired keys. In log version 1 each replica does so on its own schedule. */
   get expiresByLog(): boolean {
-    return this.databases.shared.context.logVersion > FIRST_VERSION;
+    return this.databases.shared.context.logVersion >= SINCE.expiryByLog;
   }
 
   get header(): ReplicaHeader {

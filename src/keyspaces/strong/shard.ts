@@ -13,6 +13,7 @@ import {
   type LogVersion,
   NEWEST_VERSION,
   OLDEST_PROPOSED_VERSION,
+  versionWith,
 } from '../../protocol/redis/log-version.ts';
 import type { MemberId } from '../../raft/configuration.ts';
 import { chooseVoters, type VoterCandidate } from '../../raft/host/voters.ts';
@@ -30,7 +31,6 @@ import { GroupLogger } from './group/group-logger.ts';
 import { GroupView } from './group/group-view.ts';
 import { type LogLimits, maxLogBytes } from './group/log-limits.ts';
 import { Quiescence } from './group/quiescence.ts';
-import { versionWith } from './group/version-negotiation.ts';
 import { replicasWanted, Voters } from './group/voters.ts';
 import { BusyScript } from './long-scripts/busy-script.ts';
 import { ScriptSupervisor } from './long-scripts/script-supervisor.ts';

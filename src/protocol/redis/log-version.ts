@@ -4,15 +4,6 @@ import { assert } from '../../lib/assert.ts';
  * The version of the command semantics. All replicas must apply an entry identically, so any change to the effect or
  * reply of a command or script needs a new version. That includes Lua's libraries and its step counts. Each log entry
  * carries its version, and replicas keep the old semantics for old entries.
- *
- * | version | introduced by |
- * | ---: | --- |
- * | 1 | 0.2.0 |
- * | 2 | 0.3.0 |
- * | 3 | 0.4.0 |
- * | 4 | 0.5.0 |
- * | 5 | 0.6.0 |
- * | 6 | 0.7.0 |
  */
 export type LogVersion = 1 | 2 | 3 | 4 | 5 | 6;
 
@@ -25,31 +16,60 @@ export const NEWEST_VERSION: LogVersion = 6;
  */
 export const OLDEST_PROPOSED_VERSION: LogVersion = 4;
 
-/** The first version in which a keyspace can have several databases. */
-export const DATABASES_VERSION: LogVersion = 3;
+/** What each version introduced. Code tests for a change by its name: `logVersion >= SINCE.databases`. */
+export const SINCE = {
+  // Coterie 0.3.0. Version 1, of 0.2.0, has only strings and scripts.
+  dataTypes: 2, // Collections, streams, geo, bitmaps and HyperLogLog.
+  genericCommands: 2, // SCAN, SORT, DUMP, TIME and others.
+  functions: 2,
+  expiryByLog: 2, // Only entries delete expired keys.
+  entryLimits: 2, // An entry carries the memory limit and the clock's offset.
+  appendedBytes: 2, // A write into a string is charged for the bytes that it adds, not for the whole value.
+  redisLua: 2, // Lua's libraries match those of Redis in their edge cases and errors.
+  libraryCharges: 2, // cjson, cmsgpack and struct charge steps for each value.
 
-/** The first version in which memory is checked once per request, and with the current limits of scripts and entries. */
-export const LIMITS_VERSION: LogVersion = 4;
+  // Coterie 0.4.0
+  redis72: 3, // The commands, effects and replies of Redis 7.2 instead of 7.0.
+  databases: 3, // Several in one keyspace.
+  fieldExpiry: 3,
+  regions: 3,
+  migration: 3, // The commands that `import --follow` and other migration tools need.
+  laterPayloads: 3, // RESTORE accepts RDB versions above 12.
+  undoRecords: 3, // For blocking pops. Also delivery records in several parts.
+  skippedEntries: 3, // A consumer group counts the entries that were trimmed or deleted before it read them.
+  earlyListExit: 3, // A search in a list begins with a short range.
+  matchBudgetPerByte: 3, // The budget of MATCH grows with the names.
+  libraryPauses: 3, // A script can pause after any host function, and inside cjson and cmsgpack.
+  atomicCalls: 3, // The step limit cannot stop a script inside a write command.
 
-/** The first version with databases above 15. */
-export const HIGH_DATABASES_VERSION: LogVersion = 4;
+  // Coterie 0.5.0
+  limits: 4, // Memory is checked once per request; the current limits of scripts and entries.
+  highDatabases: 4, // Those above 15.
+  shards: 4,
+  serverCommands: 4, // INFO and WAIT on replicas; BGREWRITEAOF.
 
-/** The first version in which a long script proceeds by grants in the log, and so can be killed. */
-export const GRANTS_VERSION: LogVersion = 5;
+  // Coterie 0.6.0
+  redis88: 5, // The commands and options of Redis 8.8.
+  modules: 5, // JSON, Bloom filters and search.
+  clusterView: 5, // `Caller.shards`, and the commands of `cluster-view: redis`.
+  runs: 5, // A request can be a run of several commands.
+  storedBytesBudget: 5, // What an entry stores counts towards its budget.
+  grants: 5, // A long script proceeds by grants in the log, and so can be killed.
+  shortScripts: 5, // A short script is not charged by its steps, and so can be compiled.
+  textLimit: 5, // `MAX_TEXT_BYTES`.
 
-/** The first version in which a request can be a run of several commands. */
-export const RUNS_VERSION: LogVersion = 5;
-/** The first version in which a short script is not charged by its steps, and so can be compiled. */
-export const SHORT_SCRIPTS_VERSION: LogVersion = 5;
+  // Coterie 0.7.0
+  workingLimits: 6, // An entry carries `ExecutionContext.workingLimits`.
+  loadKeys: 6, // The internal command `load-keys`.
+  exactFloats: 6, // RESTORE reads the narrow floats in a JSON document exactly.
+  cjsonTotalLimit: 6, // The size limit of cjson.encode applies to the whole text, not to each table.
+} as const satisfies Record<string, LogVersion>;
 
-/** The first version with `Caller.shards`. */
-export const MASTERS_VERSION: LogVersion = 5;
-
-/** The first version whose entries carry `ExecutionContext.workingLimits`. */
-export const WORKING_LIMITS_VERSION: LogVersion = 6;
-
-/** The first version with the internal command `load-keys`. */
-export const LOAD_VERSION: LogVersion = 6;
+/** The highest log version of a node with these features of the bus. */
+export function versionWith(has: (feature: 'commands-5' | 'commands-6') => boolean): LogVersion {
+  if (!has('commands-5')) return OLDEST_PROPOSED_VERSION;
+  return has('commands-6') ? 6 : 5;
+}
 
 /** Validates the version of a committed entry or a snapshot. A replica can neither apply nor skip a newer one. */
 export function knownVersion(version: number): LogVersion {

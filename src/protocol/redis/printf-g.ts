@@ -1,11 +1,13 @@
+import { NEWEST_VERSION, SINCE } from './log-version.ts';
+
 /**
  * Formats a number like C's `%.<digits>g`: in decimal or exponent notation, without trailing zeros.
  *
  * @param version 1 is what scripts got from Coterie 0.2.0: it rounds ties up, where C rounds to even, and NaN lacks the
  * sign that it has on x86.
  */
-export function printfG(value: number, digits: number, version = 2): string {
-  if (Number.isNaN(value)) return version === 1 ? 'nan' : '-nan';
+export function printfG(value: number, digits: number, version: number = NEWEST_VERSION): string {
+  if (Number.isNaN(value)) return version < SINCE.redisLua ? 'nan' : '-nan';
   if (!Number.isFinite(value)) return value > 0 ? 'inf' : '-inf';
   if (value === 0) return Object.is(value, -0) ? '-0' : '0';
   if (Number.isSafeInteger(value)) {
@@ -41,7 +43,7 @@ function anyNumber(value: number, digits: number, version: number): string {
 
 function exponential(value: number, digits: number, version: number): string {
   const rounded = value.toExponential(digits - 1);
-  const longer = version === 1 ? '' : value.toExponential(digits);
+  const longer = version < SINCE.redisLua ? '' : value.toExponential(digits);
   // JavaScript rounds ties up. This is a tie if nothing follows the 5.
   if (!longer.includes('5e') || !/^0*e/.test(value.toExponential(MAX_DECIMALS).slice(longer.indexOf('e'))))
     return rounded;

@@ -1,8 +1,7 @@
+import { SINCE } from './log-version.ts';
+
 /** The version of Redis whose commands Coterie has, shown by `INFO` and `HELLO`. */
 export const REDIS_VERSION = '8.8.0';
-
-/** The first log version with the commands and options of Redis 8.8. */
-export const REDIS_88_VERSION = 5;
 
 /** The version of Redis that a script sees in a log entry of this version. */
 export function redisVersionIn(logVersion: number): string {
@@ -12,12 +11,12 @@ export function redisVersionIn(logVersion: number): string {
 
 /** Whether older commands have the options that Redis has added up to 8.8 in this log version. */
 export function isRedis88(logVersion: number): boolean {
-  return logVersion >= REDIS_88_VERSION;
+  return logVersion >= SINCE.redis88;
 }
 
 /** Whether commands have the effects and replies of Redis 7.2 in this log version, or else those of Redis 7.0. */
 export function isRedis72(logVersion: number): boolean {
-  return logVersion >= 3;
+  return logVersion >= SINCE.redis72;
 }
 
 /**

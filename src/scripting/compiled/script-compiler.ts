@@ -1,5 +1,5 @@
 import { ownCopy } from '../../lib/own-bytes.ts';
-import { type LogVersion, NEWEST_VERSION, SHORT_SCRIPTS_VERSION } from '../../protocol/redis/log-version.ts';
+import { type LogVersion, NEWEST_VERSION, SINCE } from '../../protocol/redis/log-version.ts';
 import type { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
 import type { ScriptHost } from '../scripts/script-host.ts';
 import type { ScriptCall } from '../scripts/script-runner.ts';
@@ -84,7 +84,7 @@ export class ScriptCompiler implements FastTier {
 
   run(call: ScriptCall, version: LogVersion, host: ScriptHost, reply: ReplyWriter): FastRun | undefined {
     // Lua's libraries are the same in all these versions, so one runtime serves them.
-    if (version < SHORT_SCRIPTS_VERSION || call.source.length > MAX_SOURCE_BYTES) return undefined;
+    if (version < SINCE.shortScripts || call.source.length > MAX_SOURCE_BYTES) return undefined;
     const script = this.#scripts.get(call.sha) ?? this.#add(call.sha);
     if (script.skippedRuns > 0) return void script.skippedRuns--;
     const isNew = script.program === undefined;

@@ -1,3 +1,4 @@
+import { FIRST_VERSION, SINCE } from '../../protocol/redis/log-version.ts';
 import type { LuaMemory } from './memory-image.ts';
 import { Pauses } from './pauses.ts';
 import { copyOf, readArguments, SHORT_BYTES } from './stack-reader.ts';
@@ -29,8 +30,8 @@ export class Lua {
   /** The running coroutine. */
   coroutine = 0;
   readonly pauses: Pauses;
-  /** The libraries' behaviour: 1 is as in Coterie 0.2.0, 2 matches Redis, and 3 adds pauses inside them. */
-  version = 2;
+  /** The log version whose behaviour the libraries have. */
+  version: number = SINCE.redisLua;
   /**
    * The limit on what the host builds from Lua's values: a reply, the arguments of a command, or an encoding. Lua's own
    * memory does not bound these, since a table can reference one long string many times.
@@ -66,7 +67,7 @@ export class Lua {
    *
    * @param since the first version that charges for this work.
    */
-  chargeSteps(steps: number, since: 1 | 2 = 1): void {
+  chargeSteps(steps: number, since = FIRST_VERSION): void {
     if (steps <= 0 || this.version < since) return;
     const left = this.#exports.fuel.value - steps;
     this.#exports.fuel.value = Math.max(-1, left);

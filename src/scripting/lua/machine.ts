@@ -1,7 +1,7 @@
 import { assert } from '../../lib/assert.ts';
+import { SINCE } from '../../protocol/redis/log-version.ts';
 import { DEFAULT_BUFFER_LIMIT, Lua } from './lua.ts';
 import { type Image, type LuaMemory, PAGE_BYTES } from './memory-image.ts';
-import { LIBRARIES_PAUSE_VERSION } from './pauses.ts';
 import { instantiateLua, isTrap, type LuaExports } from './wasm.ts';
 
 /** Takes its arguments from the stack. @returns the number of results pushed. */
@@ -338,7 +338,7 @@ export class LuaMachine {
         lua.coroutine = coroutine;
         const results = functions[lua.hostFunction]!(lua);
         // A function that has yielded returns -1.
-        return results >= 0 && lua.version >= LIBRARIES_PAUSE_VERSION ? lua.pauses.return(coroutine, results) : results;
+        return results >= 0 && lua.version >= SINCE.libraryPauses ? lua.pauses.return(coroutine, results) : results;
       },
       hook: coroutine => lua.pauses.check(coroutine),
     });

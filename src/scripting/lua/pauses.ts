@@ -1,3 +1,4 @@
+import { SINCE } from '../../protocol/redis/log-version.ts';
 import type { LuaMemory } from './memory-image.ts';
 import type { LuaExports } from './wasm.ts';
 
@@ -7,12 +8,6 @@ export const STEPS_BEFORE_PAUSE = 500_000;
 /** How often Lua checks whether a script that makes no host calls should pause, in VM instructions. */
 const INSTRUCTIONS_PER_CHECK = 1_000;
 const INSTRUCTIONS_PER_CHECK_IN_2 = 20_000;
-
-/**
- * The first log version in which a script can pause after any host function, and inside those of `cjson` and
- * `cmsgpack`. In version 2 it can pause only after a command.
- */
-export const LIBRARIES_PAUSE_VERSION = 3;
 
 /** Calls the hook every `count` instructions (lua.h). */
 const MASK_COUNT = 8;
@@ -104,7 +99,7 @@ export class Pauses {
   begin(coroutine: number, hookAt: number, args: number, version: number): void {
     this.#results = args;
     this.#work = undefined;
-    const instructions = version >= LIBRARIES_PAUSE_VERSION ? INSTRUCTIONS_PER_CHECK : INSTRUCTIONS_PER_CHECK_IN_2;
+    const instructions = version >= SINCE.libraryPauses ? INSTRUCTIONS_PER_CHECK : INSTRUCTIONS_PER_CHECK_IN_2;
     this.#exports.lua_sethook(coroutine, hookAt, MASK_COUNT, instructions);
   }
 

@@ -1,5 +1,5 @@
 import type { RegisteredCommand } from '../../commands/core/registered-command.ts';
-import { FIRST_VERSION, type LogVersion, NEWEST_VERSION } from '../../protocol/redis/log-version.ts';
+import { FIRST_VERSION, type LogVersion, NEWEST_VERSION, SINCE } from '../../protocol/redis/log-version.ts';
 import { isRedis72 } from '../../protocol/redis/redis-version.ts';
 
 /**
@@ -26,7 +26,7 @@ export function accessTo(command: RegisteredCommand, version: LogVersion): Acces
 function decide(command: RegisteredCommand, version: LogVersion): Access {
   if (!command.existsIn(version) || isTooNew(command, version)) return 'unknown';
   const isNoScript = command.isNoScript || (command.definition.formerly?.isNoScript && !isRedis72(version));
-  const wasExcluded = version === FIRST_VERSION && NOT_IN_FIRST_VERSION.has(command.name);
+  const wasExcluded = version < SINCE.genericCommands && NOT_IN_FIRST_VERSION.has(command.name);
   return isNoScript || wasExcluded || !command.isReplicableIn(version) ? 'forbidden' : 'allowed';
 }
 

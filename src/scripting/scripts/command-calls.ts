@@ -4,12 +4,7 @@ import { knownCommand } from '../../commands/execution/command-lookup.ts';
 import type { Executor } from '../../commands/execution/executor.ts';
 import type { Log } from '../../lib/ports/log.ts';
 import { MAX_KEY_BYTES } from '../../protocol/redis/key-limits.ts';
-import {
-  FIRST_VERSION,
-  LIMITS_VERSION,
-  type LogVersion,
-  SHORT_SCRIPTS_VERSION,
-} from '../../protocol/redis/log-version.ts';
+import { FIRST_VERSION, type LogVersion, SINCE } from '../../protocol/redis/log-version.ts';
 import { BlockPool } from '../../protocol/resp/block-pool.ts';
 import { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
 import { OUT_OF_MEMORY } from '../../storage/operations/outcome.ts';
@@ -25,9 +20,6 @@ import { chargeOfCommand, type FastTier } from './short-runs.ts';
 const MIN_WRITE_LIMIT = 64 << 20;
 /** The write limit in a keyspace without `maxmemory`. */
 const DEFAULT_WRITE_LIMIT = 1 << 30;
-
-/** In earlier versions the step limit can stop a script inside a write command, which stays half done. */
-const ATOMIC_CALLS_VERSION: LogVersion = 3;
 
 /** What the script may do. */
 export interface CallPolicy {
@@ -111,17 +103,17 @@ export class CommandCalls implements ScriptHost {
   /** From log version 4 on every change counts, even a deletion, because it is buffered for the disk. */
   #writtenBytes(): number {
     const { writtenBytes, version } = this.#executor.dataset.shared;
-    return this.#policy.version >= LIMITS_VERSION ? writtenBytes + KEY_BYTES * version : writtenBytes;
+    return this.#policy.version >= SINCE.limits ? writtenBytes + KEY_BYTES * version : writtenBytes;
   }
 
   /** Negative if the keyspace has shrunk. Unlike `#writtenBytes`, it counts the elements of large collections. */
   grownBytes(): number {
-    return this.#policy.version < LIMITS_VERSION ? 0 : this.#executor.dataset.shared.bytes - this.#bytesBefore;
+    return this.#policy.version < SINCE.limits ? 0 : this.#executor.dataset.shared.bytes - this.#bytesBefore;
   }
 
   /** Enough to fill the keyspace, or to rewrite all of it. */
   #writeLimit(): number {
-    if (this.#policy.version < LIMITS_VERSION) return MIN_WRITE_LIMIT;
+    if (this.#policy.version < SINCE.limits) return MIN_WRITE_LIMIT;
     const { limitBytes } = this.#executor.dataset.context;
     return Math.max(MIN_WRITE_LIMIT, limitBytes || DEFAULT_WRITE_LIMIT, 2 * this.#bytesBefore);
   }
@@ -130,7 +122,7 @@ export class CommandCalls implements ScriptHost {
     this.#reply.protocol = protocol;
     const args = this.#ports.permissions.translate(given);
     const command = args && knownCommand(args);
-    this.#isAtomic = command?.isWrite === true && this.#policy.version >= ATOMIC_CALLS_VERSION;
+    this.#isAtomic = command?.isWrite === true && this.#policy.version >= SINCE.atomicCalls;
     return this.#runSlice(script, () => this.#begin(command, args ?? given));
   }
 
@@ -156,7 +148,7 @@ export class CommandCalls implements ScriptHost {
    */
   #runSlice(script: StepCounter, slice: () => void): CallResult {
     const { charge } = this;
-    const isChargedAfter = this.#isAtomic || this.#policy.version >= SHORT_SCRIPTS_VERSION;
+    const isChargedAfter = this.#isAtomic || this.#policy.version >= SINCE.shortScripts;
     this.commandSlices++;
     this.#executor.redirected(
       this.#reply,

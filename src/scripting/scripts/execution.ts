@@ -1,13 +1,7 @@
 import type { Executor } from '../../commands/execution/executor.ts';
 import type { ScriptKind } from '../../commands/server-ports/scripts.ts';
 import { NO_WORKING_LIMITS } from '../../lib/working-memory.ts';
-import {
-  GRANTS_VERSION,
-  LIMITS_VERSION,
-  type LogVersion,
-  NEWEST_VERSION,
-  SHORT_SCRIPTS_VERSION,
-} from '../../protocol/redis/log-version.ts';
+import { type LogVersion, NEWEST_VERSION, SINCE } from '../../protocol/redis/log-version.ts';
 import { MAX_BUFFER_BYTES, MIN_BUFFER_BYTES } from '../lua/lua.ts';
 import { CommandCalls, LOG_ONLY, type ScriptPorts } from './command-calls.ts';
 import type { ScriptHost } from './script-host.ts';
@@ -220,7 +214,7 @@ export class Execution {
   #resumeScript(runner: ScriptRunner): void {
     const { commandSlices } = this.#host;
     const allowed = Math.max(SHARE_BETWEEN_COMMANDS * this.#limit(), LIMITS[3].request);
-    if (this.#version >= LIMITS_VERSION && this.#stepsAtCommand - runner.stepsLeft > allowed) runner.exhaust();
+    if (this.#version >= SINCE.limits && this.#stepsAtCommand - runner.stepsLeft > allowed) runner.exhaust();
     const steps = runner.resume();
     if (steps === undefined && this.#host.commandSlices > commandSlices) this.#stepsAtCommand = runner.stepsLeft;
     this.#ran(runner, steps);
@@ -275,7 +269,7 @@ export class Execution {
       isReplying: this.#mode.isReplying,
     });
     const mayBeShort =
-      this.#version >= SHORT_SCRIPTS_VERSION && call.function === undefined && this.#steps > MAX_SHORT_STEPS;
+      this.#version >= SINCE.shortScripts && call.function === undefined && this.#steps > MAX_SHORT_STEPS;
     this.#candidate = mayBeShort ? call : undefined;
     const fast = mayBeShort ? this.#fastTier?.run(call, this.#version, host, reply) : undefined;
     if (fast === undefined) return this.#start(call, host, stepsToLoad);
@@ -293,7 +287,7 @@ export class Execution {
     this.#stepsAtCommand = this.#steps + this.#freeSteps;
     this.#run = {
       kind: call.function === undefined ? 'script' : 'function',
-      takesGrants: this.#version >= GRANTS_VERSION,
+      takesGrants: this.#version >= SINCE.grants,
     };
     this.#grantedDownTo = this.#stepsAtCommand - STEPS_WITHOUT_GRANT;
     const { reply } = this.#executor;

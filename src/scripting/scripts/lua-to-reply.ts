@@ -1,3 +1,4 @@
+import { SINCE } from '../../protocol/redis/log-version.ts';
 import { printfG } from '../../protocol/redis/printf-g.ts';
 import { isRedis72 } from '../../protocol/redis/redis-version.ts';
 import { shortestDouble } from '../../protocol/redis/shortest-double.ts';
@@ -69,7 +70,7 @@ function writeTable(lua: LuaStack, reply: ReplyWriter, protocol: 2 | 3, nesting:
   if (double !== undefined)
     return writeText(reply, ',', isRedis72(lua.version) ? shortestDouble(double) : printfG(double, 17, lua.version));
   // In version 1 a big number ends at a NUL.
-  const bigNumber = textField(lua, 'big_number', lua.version > 1);
+  const bigNumber = textField(lua, 'big_number', lua.version >= SINCE.redisLua);
   if (bigNumber !== undefined) return writeText(reply, '(', oneLine(bigNumber));
   if (writeVerbatim(lua, reply)) return;
   if (writePairs(lua, reply, protocol, nesting, 'map') || writePairs(lua, reply, protocol, nesting, 'set')) return;

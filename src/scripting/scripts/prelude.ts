@@ -1,4 +1,4 @@
-import type { LogVersion } from '../../protocol/redis/log-version.ts';
+import { type LogVersion, SINCE } from '../../protocol/redis/log-version.ts';
 
 /**
  * Runs once, before the first script. Removes what Redis scripts cannot use, and makes errors and globals behave as in
@@ -6,7 +6,7 @@ import type { LogVersion } from '../../protocol/redis/log-version.ts';
  */
 export function preludeOf(version: LogVersion): string {
   // The version 1 text must never change, because it also determines the memory addresses of tables.
-  if (version === 1) return BEGINNING + errorHandler('err', '', 2) + PCALL_IN_1 + END;
+  if (version < SINCE.redisLua) return BEGINNING + errorHandler('err', '', 2) + PCALL_IN_1 + END;
   // The script runs in a coroutine so that it can pause. Its error is handled after the coroutine has ended.
   return BEGINNING + errorHandler('err, coroutine', 'coroutine, ', 0) + END;
 }

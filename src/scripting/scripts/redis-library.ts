@@ -1,4 +1,5 @@
 import { sha1Hex } from '../../lib/sha.ts';
+import { SINCE } from '../../protocol/redis/log-version.ts';
 import { printfG } from '../../protocol/redis/printf-g.ts';
 import { isRedis72, redisVersionIn } from '../../protocol/redis/redis-version.ts';
 import { shortestDouble } from '../../protocol/redis/shortest-double.ts';
@@ -84,7 +85,7 @@ export class RedisLibrary {
     const high = top === 0 ? 0 : integerAt(lua, top, 'random');
     if (top > 0 && low > high) failArgument(lua, top, 'random', 'interval is empty');
     // In version 1 the interval may exceed 32 bits.
-    const size = lua.version === 1 ? high - low + 1 : toInt(high - low + 1);
+    const size = lua.version < SINCE.redisLua ? high - low + 1 : toInt(high - low + 1);
     lua.pushNumber(top === 0 ? fraction : Math.floor(fraction * size) + low);
     return 1;
   };
@@ -119,14 +120,14 @@ export class RedisLibrary {
     setresp: lua => {
       if (lua.top !== 1) raiseError(lua, 'redis.setresp() requires one argument.');
       // Version 1 rejects fractions.
-      const version = lua.version === 1 ? lua.number(1) : Math.trunc(lua.number(1));
+      const version = lua.version < SINCE.redisLua ? lua.number(1) : Math.trunc(lua.number(1));
       if (version !== 2 && version !== 3) raiseError(lua, 'RESP version must be 2 or 3.');
       else this.#protocol = version;
       return 0;
     },
     // No-ops: every replica runs the whole script, and there is no debugger.
     set_repl(lua) {
-      if (lua.version === 1) return 0;
+      if (lua.version < SINCE.redisLua) return 0;
       if (lua.top !== 1)
         raiseError(lua, `redis.set_repl() requires ${isRedis72(lua.version) ? 'one argument' : 'two arguments'}.`);
       const flags = Math.trunc(lua.number(1));
@@ -134,7 +135,7 @@ export class RedisLibrary {
       return raiseError(lua, 'Invalid replication flags. Use REPL_AOF, REPL_REPLICA, REPL_ALL or REPL_NONE.');
     },
     replicate_commands: pushTrue,
-    acl_check_cmd: lua => (lua.version === 1 ? pushTrue(lua) : this.#checkPermissions(lua)),
+    acl_check_cmd: lua => (lua.version < SINCE.redisLua ? pushTrue(lua) : this.#checkPermissions(lua)),
     debug: () => 0,
     breakpoint(lua) {
       lua.pushBoolean(false);
@@ -173,7 +174,7 @@ export class RedisLibrary {
     const { top } = lua;
     if (top < 2) raiseError(lua, 'redis.log() requires two arguments or more.');
     // Version 1 accepts different numeric strings.
-    if (lua.version === 1 ? !isText(lua, 1) || Number.isNaN(Number(lua.text(1))) : !lua.isNumeric(1))
+    if (lua.version < SINCE.redisLua ? !isText(lua, 1) || Number.isNaN(Number(lua.text(1))) : !lua.isNumeric(1))
       raiseError(lua, 'First argument must be a number (log level).');
     const level = Math.trunc(lua.number(1));
     if (!(level >= LOG_LEVELS.LOG_DEBUG && level <= LOG_LEVELS.LOG_WARNING)) raiseError(lua, 'Invalid debug level.');
@@ -236,7 +237,7 @@ function isText(lua: LuaStack, index: number): boolean {
 }
 
 function integerAt(lua: LuaStack, index: number, name: string): number {
-  if (lua.version > 1) return toInt(numberAt(lua, index, name));
+  if (lua.version >= SINCE.redisLua) return toInt(numberAt(lua, index, name));
   const number = numberAt(lua, index, name);
   return Number.isFinite(number) ? Math.trunc(number) : 0;
 }

@@ -1,5 +1,5 @@
 import { assert } from '../../lib/assert.ts';
-import { FIRST_VERSION, type LogVersion } from '../../protocol/redis/log-version.ts';
+import { type LogVersion, SINCE } from '../../protocol/redis/log-version.ts';
 import { BlockPool } from '../../protocol/resp/block-pool.ts';
 import { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
 import type { LibraryFunction } from '../functions/libraries.ts';
@@ -11,8 +11,7 @@ import { openLibrary, replaceFunction, setFields } from '../lua/libraries/librar
 import { MESSAGE_PACK } from '../lua/libraries/message-pack.ts';
 import { adaptNativeFunctions } from '../lua/libraries/native-functions.ts';
 import { STRUCT } from '../lua/libraries/struct.ts';
-import type { Lua } from '../lua/lua.ts';
-import { DEFAULT_BUFFER_LIMIT } from '../lua/lua.ts';
+import { DEFAULT_BUFFER_LIMIT, type Lua } from '../lua/lua.ts';
 import type { LuaStack } from '../lua/lua-stack.ts';
 import { type Chunk, type HostFunction, LuaMachine, type ScriptOutcome } from '../lua/machine.ts';
 import { writeResult } from './lua-to-reply.ts';
@@ -99,7 +98,7 @@ export class ScriptRunner {
     this.#replyTo = reply;
     const chunk = call.function === undefined ? { id: call.sha, source: call.source } : libraryChunk(call);
     return this.#ended(
-      this.version === FIRST_VERSION
+      this.version < SINCE.redisLua
         ? this.#machine.run(chunk, steps, lua => this.#runWithoutPauses(lua, call))
         : this.#machine.start(chunk, steps, {
             prepare: lua => {
@@ -190,11 +189,11 @@ export class ScriptRunner {
     openLibrary(lua, push, 'cjson', this.#json.libraryOf(this.version));
     this.#json.complete(lua, push);
     openLibrary(lua, push, 'cmsgpack', MESSAGE_PACK);
-    if (this.version !== FIRST_VERSION) setFields(lua, push, { _NAME: 'cmsgpack', _VERSION: 'lua-cmsgpack 0.4.0' });
+    if (this.version >= SINCE.redisLua) setFields(lua, push, { _NAME: 'cmsgpack', _VERSION: 'lua-cmsgpack 0.4.0' });
     openLibrary(lua, push, 'bit', BIT);
     openLibrary(lua, push, 'struct', STRUCT);
     // Version 1 keeps Lua's native functions, and has `pcall` in its prelude.
-    if (this.version !== FIRST_VERSION) {
+    if (this.version >= SINCE.redisLua) {
       adaptNativeFunctions(lua, push);
       replaceFunction(lua, push, '_G', 'pcall', catchText);
       lua.pushGlobal('coroutine');
@@ -257,7 +256,7 @@ function errorOf(lua: Lua, name: string): string {
     return value;
   });
   // In version 1 an error does not end at a NUL.
-  const shown = lua.version === 1 ? text : text?.split('\0', 1)[0];
+  const shown = lua.version < SINCE.redisLua ? text : text?.split('\0', 1)[0];
   const location = source === undefined || line === undefined ? '' : ` script: ${name}, on ${source}:${line}.`;
   return `${shown ?? 'ERR unknown error'}${location}`;
 }

@@ -2,7 +2,7 @@ import type { ByteRange } from '../../lib/byte-range.ts';
 import type { ChunkedDoubles } from '../../lib/chunked-array.ts';
 import { NO_BYTES, ownCopy } from '../../lib/own-bytes.ts';
 import { workMeter } from '../../lib/work-meter.ts';
-import { FIRST_VERSION, LIMITS_VERSION, WORKING_LIMITS_VERSION } from '../../protocol/redis/log-version.ts';
+import { SINCE } from '../../protocol/redis/log-version.ts';
 import { CommandError } from '../../protocol/resp/command-error.ts';
 import type { RecordCursor } from '../../storage/hash-table/record-cursor.ts';
 import { MAX_INLINE_VALUE } from '../../storage/hash-table/record-layout.ts';
@@ -327,14 +327,14 @@ export class Dataset implements CollectionRecords {
   #countWritten(key: Buffer, length: number, addedBytes: number): void {
     const { shared } = this;
     // In log version 1, modifying a string counts as writing all of it.
-    shared.writtenBytes += key.length + (shared.context.logVersion > FIRST_VERSION ? addedBytes : length);
+    shared.writtenBytes += key.length + (shared.context.logVersion >= SINCE.appendedBytes ? addedBytes : length);
     this.work.spend(addedBytes >>> 10);
   }
 
   /** How much of a new value only replaces a recent one. Each change of a packed collection rewrites all of it. */
   #coalescedBytes(key: Buffer, length: number): number {
     const { context, version } = this.shared;
-    if (length > MAX_INLINE_VALUE || context.logVersion < LIMITS_VERSION) return 0;
+    if (length > MAX_INLINE_VALUE || context.logVersion < SINCE.limits) return 0;
     const { ref, start, end } = this.#store.seek(key);
     const isRecent = ref !== NO_RECORD && version - this.#store.records.newestStampOf(ref) < COALESCED_KEYS;
     return isRecent ? Math.min(length, end - start) : 0;
@@ -376,7 +376,7 @@ export class Dataset implements CollectionRecords {
     const { slot, hash, ref, actor, start, end } = this.#store.seek(key);
     for (const listener of this.#listeners.beforeChange) listener.beforeChange!(slot, hash, ref);
     this.work.spend(UNITS_PER_CHANGE + ((end - start) >>> 10));
-    if (this.shared.context.logVersion >= WORKING_LIMITS_VERSION) this.shared.rewrittenBytes += end - start;
+    if (this.shared.context.logVersion >= SINCE.workingLimits) this.shared.rewrittenBytes += end - start;
     this.#store.setExpiry(slot, hash, key, atMs, ++this.shared.version, actor);
     this.#recordExpiry(slot, atMs);
     for (const listener of this.#listeners.all) listener.expiryChanged?.(slot, key);
@@ -424,7 +424,7 @@ export class Dataset implements CollectionRecords {
 
   #mayHaveLiveKeys(slot: number): boolean {
     const isCrowded = this.#store.accounts.keysIn(slot) > MAX_EXAMINED_KEYS;
-    if (isCrowded && this.shared.context.logVersion >= WORKING_LIMITS_VERSION) return true;
+    if (isCrowded && this.shared.context.logVersion >= SINCE.workingLimits) return true;
     let hasKeys = false;
     for (let hash = 0; hash >= 0 && !hasKeys; )
       hash = this.#store.scan(slot, hash, 1, ref => {

@@ -1,6 +1,7 @@
 import type { Steps } from '../../lib/steps.ts';
 import { RdbFormatError } from '../../protocol/rdb/rdb-error.ts';
 import { RdbInput } from '../../protocol/rdb/rdb-input.ts';
+import { SINCE } from '../../protocol/redis/log-version.ts';
 import { type Meter, VALUE_UNITS } from '../dataset/meter.ts';
 import { checkDepth, checkSize } from './limits.ts';
 import { FLOAT_FORMATS, type FloatFormat, type JsonNumber, narrowed, numberText } from './text/numbers.ts';
@@ -33,11 +34,6 @@ const TYPED_ELEMENTS: Readonly<Record<number, (input: RdbInput) => JsonNumber>> 
   65536: input => Buffer.of(0, 0, input.u8(), input.u8()).readFloatLE(),
 };
 
-/**
- * Redis saves floats in the narrowest type that holds them exactly. Earlier log versions take the shortest decimal that
- * is unique within that type, which turns 8192 into 8190.
- */
-const EXACT_FLOATS_VERSION = 6;
 const NARROW_FORMATS: Readonly<Record<number, FloatFormat>> = {
   84: FLOAT_FORMATS.fp16,
   85: FLOAT_FORMATS.fp32,
@@ -46,7 +42,9 @@ const NARROW_FORMATS: Readonly<Record<number, FloatFormat>> = {
 
 function elementReaderOf(tag: number, logVersion: number): (input: RdbInput) => JsonNumber {
   const read = TYPED_ELEMENTS[tag] ?? malformed();
-  const format = logVersion < EXACT_FLOATS_VERSION ? NARROW_FORMATS[tag] : undefined;
+  // Redis saves floats in the narrowest type that holds them exactly. Earlier log versions take the shortest decimal
+  // that is unique within that type, which turns 8192 into 8190.
+  const format = logVersion < SINCE.exactFloats ? NARROW_FORMATS[tag] : undefined;
   return format === undefined ? read : input => narrowed(Number(read(input)), format);
 }
 

@@ -1,3 +1,4 @@
+import { SINCE } from '../../protocol/redis/log-version.ts';
 import type { ConsumerGroup } from './consumer-group.ts';
 import type { Stream } from './stream.ts';
 import type { StreamId } from './stream-id.ts';
@@ -8,11 +9,8 @@ import { type GroupState, UNKNOWN } from './stream-values.ts';
  * ahead is deleted. Otherwise it is known only at the ends of the stream, and may be unknown in between, as in Redis.
  *
  * Redis 7.0 keeps incrementing after unread entries were removed, so its lag never returns to 0. Log entries before
- * `SKIPS_COUNT_VERSION` do the same, and must make no further lookups: a script pays steps for each.
+ * `SINCE.skippedEntries` do the same, and must make no further lookups: a script pays steps for each.
  */
-
-/** The first log version that counts the entries which a group has skipped because they were trimmed or deleted. */
-const SKIPS_COUNT_VERSION = 3;
 
 /** The number of entries that the group has yet to read; undefined if unknown. */
 export function lagOf(stream: Stream, group: ConsumerGroup, logVersion: number): bigint | undefined {
@@ -20,7 +18,7 @@ export function lagOf(stream: Stream, group: ConsumerGroup, logVersion: number):
   const { entriesAdded } = stream.state;
   if (entriesAdded === 0n) return 0n;
   const isCounted = entriesRead !== UNKNOWN && !hasDeletedFrom(stream, lastDelivered);
-  if (isCounted && logVersion < SKIPS_COUNT_VERSION) return entriesAdded - entriesRead;
+  if (isCounted && logVersion < SINCE.skippedEntries) return entriesAdded - entriesRead;
   const derived = addedUpTo(stream, lastDelivered);
   const read = isCounted && derived === UNKNOWN ? entriesRead : derived;
   return read === UNKNOWN ? undefined : entriesAdded - read;
@@ -33,14 +31,14 @@ export function afterDelivery(
   ids: readonly StreamId[],
   logVersion: number,
 ): Pick<GroupState, 'lastDelivered' | 'entriesRead'> {
-  const first = logVersion >= SKIPS_COUNT_VERSION ? stream.idAt(0) : undefined;
+  const first = logVersion >= SINCE.skippedEntries ? stream.idAt(0) : undefined;
   const { lastId } = stream.state;
   let { entriesRead, lastDelivered } = state;
   for (const id of ids) {
     // A trim may have removed entries before the first one. At the last entry, deriving the count corrects any drift.
     const mayIncrement =
       entriesRead !== UNKNOWN &&
-      (logVersion >= SKIPS_COUNT_VERSION
+      (logVersion >= SINCE.skippedEntries
         ? id !== first && id !== lastId && !hasDeletedFrom(stream, lastDelivered + 1n)
         : !hasDeletedFrom(stream, id));
     entriesRead = mayIncrement ? entriesRead + 1n : addedUpTo(stream, id);

@@ -1,7 +1,7 @@
 import { formatAddress } from '../../../config/address.ts';
 import { DEFAULT_DATABASES } from '../../../protocol/redis/databases.ts';
 import { CHECKPOINT_KEY } from '../../../protocol/redis/key-limits.ts';
-import { HIGH_DATABASES_VERSION } from '../../../protocol/redis/log-version.ts';
+import { SINCE } from '../../../protocol/redis/log-version.ts';
 import { Failure } from '../../process/failure.ts';
 import { authRequests, type Endpoint, STANDALONE } from '../../redis-client/endpoint.ts';
 import type { ListedKeyspace } from '../../redis-client/keyspace-list.ts';
@@ -11,8 +11,6 @@ import { transientKindOf } from '../../redis-client/transient-errors.ts';
 import { parseCheckpoint } from './checkpoint.ts';
 
 const TIMEOUT_MS = 60_000;
-/** `import --follow` needs this log version, for `COTERIE DELIFFAILED`. */
-const FOLLOW_LOG_VERSION = 3;
 
 /**
  * Until an import has ended, its databases may be incomplete, and their expiry times are postponed by centuries.
@@ -63,5 +61,5 @@ function awaitsUpgrade(groups: Reply | undefined, { name }: ListedKeyspace, db: 
   const version = Number(fieldOf(group, 'log-version'));
   // A node of 0.4.0 does not report the version. Only its wording tells.
   if (Number.isNaN(version)) return error.endsWith('upgrade it first');
-  return version < (db < DEFAULT_DATABASES ? FOLLOW_LOG_VERSION : HIGH_DATABASES_VERSION);
+  return version < (db < DEFAULT_DATABASES ? SINCE.migration : SINCE.highDatabases);
 }

@@ -6,7 +6,7 @@ import type { Shard } from '../../../keyspaces/strong/shard.ts';
 import { type Argument, commandOf, HAS_BACKLOG, integerIn } from '../../../keyspaces/strong/shards/shard-commands.ts';
 import { NO_BYTES } from '../../../lib/own-bytes.ts';
 import { RdbOutput } from '../../../protocol/rdb/rdb-output.ts';
-import { LOAD_VERSION } from '../../../protocol/redis/log-version.ts';
+import { SINCE } from '../../../protocol/redis/log-version.ts';
 import { LF, MINUS } from '../../../protocol/resp/ascii.ts';
 import { Failure } from '../../process/failure.ts';
 import { isInterruption } from '../../redis-client/transient-errors.ts';
@@ -42,7 +42,7 @@ export class ShardLoader {
     await this.#retrying(() => this.#call('write', 'ping'));
     const { admission, group } = this.#shard;
     await this.#pollWhile(() => admission.waitsForVersion(internalRequest('write', 0, commandOf(LOAD_KEYS))));
-    return group.logVersion >= LOAD_VERSION;
+    return group.logVersion >= SINCE.loadKeys;
   }
 
   /** Fences earlier loads. The empty mark recurs, so no attempt reuses the mark of one that may still be in flight. */

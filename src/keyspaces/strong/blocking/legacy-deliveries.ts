@@ -1,21 +1,14 @@
 import type { Executor } from '../../../commands/execution/executor.ts';
 import type { Steps } from '../../../lib/steps.ts';
 import { REDELIVERY_KEY } from '../../../protocol/redis/key-limits.ts';
+import { SINCE } from '../../../protocol/redis/log-version.ts';
 import type { Hash } from '../../../types/collections/interfaces.ts';
 import type { Databases } from '../../../types/dataset/databases.ts';
 import type { Dataset } from '../../../types/dataset/dataset.ts';
 import type { DatasetKeys } from '../../../types/dataset/dataset-keys.ts';
 import type { StrongRequest } from '../../strong-request.ts';
 import { internalRequest } from '../requests/internal-request.ts';
-import {
-  encodeCommand,
-  popAndRecord,
-  pushBack,
-  type RefusedPush,
-  type RunCommand,
-  UNDO_VERSION,
-  wholeUndo,
-} from './undo-pop.ts';
+import { encodeCommand, popAndRecord, pushBack, type RefusedPush, type RunCommand, wholeUndo } from './undo-pop.ts';
 
 /*
  * How 0.3.0 and 0.4.0 record deliveries under `redelivery-window`. This version proposes no `hand-over`
@@ -52,7 +45,7 @@ export function* handOver(keys: Executor, [, record, ...args]: readonly Buffer[]
   keys.dataset.shared.defaultTtlMs = 0;
   const store = (part: Buffer, index: number): Steps<Buffer> =>
     run([HSET, REDELIVERY_KEY, fieldOf(record!, index), part]);
-  if (keys.logVersion >= UNDO_VERSION) return keys.reply.raw(yield* popAndRecord(keys, args, run, store));
+  if (keys.logVersion >= SINCE.undoRecords) return keys.reply.raw(yield* popAndRecord(keys, args, run, store));
   const reply = yield* run(args);
   const undo = wholeUndo(args, reply);
   if (undo !== undefined) yield* store(encodeCommand(undo), 0);
@@ -102,7 +95,7 @@ function fieldOf(record: Buffer, index: number): Buffer {
 
 /** The inverse of `fieldOf`. */
 function recordOf({ logVersion }: Executor, field: Buffer): Buffer {
-  const prefix = logVersion >= UNDO_VERSION ? /^\d+#/.exec(field.toString('latin1')) : null;
+  const prefix = logVersion >= SINCE.undoRecords ? /^\d+#/.exec(field.toString('latin1')) : null;
   return field.subarray(prefix?.[0].length ?? 0);
 }
 
@@ -112,7 +105,7 @@ function storedFields(keys: Executor, record: Buffer): Buffer[] {
   const fields: Buffer[] = [];
   for (let field = record; hash?.get(field) !== undefined; field = fieldOf(record, fields.length)) {
     fields.push(field);
-    if (keys.logVersion < UNDO_VERSION) break;
+    if (keys.logVersion < SINCE.undoRecords) break;
   }
   return fields;
 }

@@ -5,14 +5,11 @@ import { MalformedMessageError, readerOf } from '../../../lib/byte-reader.ts';
 import { ByteWriter } from '../../../lib/byte-writer.ts';
 import { NO_BYTES } from '../../../lib/own-bytes.ts';
 import type { Steps } from '../../../lib/steps.ts';
-import type { LogVersion } from '../../../protocol/redis/log-version.ts';
+import { SINCE } from '../../../protocol/redis/log-version.ts';
 import { CR, DOLLAR, MINUS } from '../../../protocol/resp/ascii.ts';
 import { parseInteger } from '../../../protocol/resp/int64.ts';
 import { NEVER } from '../../../storage/records/record.ts';
 import { awaitedBy } from './readiness.ts';
-
-/** The first log version with undo records, and with delivery records in several parts. */
-export const UNDO_VERSION: LogVersion = 3;
 
 /** Runs a command in time slices, and returns its reply. */
 export type RunCommand = (args: readonly Buffer[]) => Steps<Buffer>;
@@ -115,7 +112,7 @@ export const MAY_HAVE_LOST = 'elements that were taken for a disconnected client
  * Anything else is ignored.
  */
 export function* pushBack({ dataset }: Executor, part: Buffer, run: RunCommand): Steps<RefusedPush | undefined> {
-  const isCurrent = dataset.context.logVersion >= UNDO_VERSION;
+  const isCurrent = dataset.context.logVersion >= SINCE.undoRecords;
   const push = decodeCommand(part);
   const ttl = isCurrent && parseInteger(push[0] ?? NO_BYTES) !== undefined ? push.shift() : undefined;
   const command = push.length > 0 ? knownCommand(push) : undefined;

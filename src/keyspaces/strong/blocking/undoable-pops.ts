@@ -1,7 +1,7 @@
 import type { Executor } from '../../../commands/execution/executor.ts';
 import { NO_BYTES } from '../../../lib/own-bytes.ts';
 import type { Steps } from '../../../lib/steps.ts';
-import { LIMITS_VERSION } from '../../../protocol/redis/log-version.ts';
+import { SINCE } from '../../../protocol/redis/log-version.ts';
 import { hashTagOf, slotOf } from '../../../protocol/redis/slots.ts';
 import { END_OF_KEYS, FIRST_POSITION } from '../../../storage/operations/key-page.ts';
 import { NEVER } from '../../../storage/records/record.ts';
@@ -81,7 +81,7 @@ export function* undoablePop(
   if (records.has(id!)) return keys.reply.nullArray();
   const homeIndex = Buffer.of(keys.dataset.homeIndex);
   // A record that may be redelivered must outlast any outage, and not get the keyspace's default TTL either.
-  const isKept = keys.logVersion >= LIMITS_VERSION && ownerOf(id!).windowMs > 0;
+  const isKept = keys.logVersion >= SINCE.limits && ownerOf(id!).windowMs > 0;
   if (isKept) records.shared.defaultTtlMs = 0;
   let record: OpenList | undefined;
   const reply = yield* popAndRecord(keys, args, run, function* (part, index) {
@@ -118,7 +118,7 @@ export function* undoPop(
 /** Deletes the records of pops from a flushed dataset, by default from any, so that their elements cannot return. */
 export function dropRecords(databases: Databases, flushed?: Dataset, isFlushed = (_id: Buffer): boolean => true): void {
   const records = databases.internal;
-  if (records === undefined || databases.shared.context.logVersion < LIMITS_VERSION) return;
+  if (records === undefined || databases.shared.context.logVersion < SINCE.limits) return;
   const ids = findRecords(
     records,
     (id, item) => (flushed === undefined || item[0] === flushed.homeIndex) && isFlushed(id),

@@ -1,17 +1,15 @@
 import { isKeyword, keywordIn } from '../../../commands/core/arguments.ts';
 import { knownCommand, TABLE } from '../../../commands/execution/command-lookup.ts';
-import { MODULES_VERSION } from '../../../commands/modules/module-type.ts';
 import { isModuleCategory } from '../../../commands/server/command-details.ts';
-import type { BusFeature, NodeName } from '../../../lib/ports/outbox.ts';
+import type { NodeName } from '../../../lib/ports/outbox.ts';
 import {
   commonVersion,
   FIRST_VERSION,
   higherVersion,
-  LOAD_VERSION,
   type LogVersion,
-  MASTERS_VERSION,
   NEWEST_VERSION,
   OLDEST_PROPOSED_VERSION,
+  SINCE,
 } from '../../../protocol/redis/log-version.ts';
 import type { Entry } from '../../../raft/entry.ts';
 import { SHARD_OPERATIONS } from '../../../search/shard-operations.ts';
@@ -98,16 +96,10 @@ export class VersionNegotiation {
   }
 }
 
-/** The highest log version of a node with these features. */
-export function versionWith(has: (feature: BusFeature) => boolean): LogVersion {
-  if (!has('commands-5')) return OLDEST_PROPOSED_VERSION;
-  return has('commands-6') ? 6 : 5;
-}
-
 /** Whether a log entry of this version can carry the request. */
 export function fitsVersion(version: LogVersion, { commands, caller }: Request): boolean {
   if (version === NEWEST_VERSION) return true;
-  if (caller?.shards !== undefined && version < MASTERS_VERSION) return false;
+  if (caller?.shards !== undefined && version < SINCE.clusterView) return false;
   if (caller?.permissions.split(/[ ()]/).some(rule => namesNewerCommand(version, rule))) return false;
   return commands.every(args => logVersionOf(args) <= version);
 }
@@ -116,8 +108,8 @@ export function fitsVersion(version: LogVersion, { commands, caller }: Request):
 export function logVersionOf(args: readonly Buffer[]): number {
   if (isKeyword(args[0]!, RESOLVE)) return logVersionOf(args.slice(1));
   if (isKeyword(args[0]!, IN_SLOTS)) return logVersionOf(args.slice(2));
-  if (isKeyword(args[0]!, LOAD_KEYS)) return LOAD_VERSION;
-  if (keywordIn(args[0]!, SHARD_OPERATIONS) !== undefined) return MODULES_VERSION;
+  if (isKeyword(args[0]!, LOAD_KEYS)) return SINCE.loadKeys;
+  if (keywordIn(args[0]!, SHARD_OPERATIONS) !== undefined) return SINCE.modules;
   return knownCommand(args)?.logVersionOf(args) ?? FIRST_VERSION;
 }
 
@@ -127,7 +119,7 @@ function namesNewerCommand(version: LogVersion, rule: string): boolean {
   const name = rule.slice(1);
   // Version 4 ignores the rules for those of Redis's subcommands that it lacks, and no replica runs any of these.
   if (name.startsWith('cluster|')) return false;
-  if (isModuleCategory(name)) return version < MODULES_VERSION;
+  if (isModuleCategory(name)) return version < SINCE.modules;
   return [name, name.split('|')[0]!].some(
     each => TABLE.lookupFullName(Buffer.from(each, 'latin1'))?.existsIn(version) === false,
   );

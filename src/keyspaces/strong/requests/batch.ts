@@ -10,7 +10,7 @@ import {
   higherVersion,
   knownVersion,
   type LogVersion,
-  WORKING_LIMITS_VERSION,
+  SINCE,
 } from '../../../protocol/redis/log-version.ts';
 import type { Outcome } from '../../../raft/host/raft-member.ts';
 import type { LogTime } from '../../../types/dataset/execution-context.ts';
@@ -64,8 +64,8 @@ function fieldsOf(
   { time, limitBytes, workingLimits = NO_WORKING_LIMITS }: EntryHeader,
   version: LogVersion,
 ): readonly number[] {
-  if (version === FIRST_VERSION) return [time.ms];
-  if (version < WORKING_LIMITS_VERSION) return [time.ms, time.offsetMs, limitBytes];
+  if (version < SINCE.entryLimits) return [time.ms];
+  if (version < SINCE.workingLimits) return [time.ms, time.offsetMs, limitBytes];
   return [time.ms, time.offsetMs, limitBytes, workingLimits.totalBytes, workingLimits.heapBytes];
 }
 
@@ -88,9 +88,8 @@ export function* decodeBatch(bytes: Buffer, known?: readonly Request[]): Steps<B
   input.open(bytes);
   const version = knownVersion(input.u8());
   const ms = input.f64();
-  const [offsetMs, limitBytes] = version === FIRST_VERSION ? [0, 0] : [input.f64(), input.f64()];
-  const workingLimits =
-    version < WORKING_LIMITS_VERSION ? undefined : { totalBytes: input.f64(), heapBytes: input.f64() };
+  const [offsetMs, limitBytes] = version < SINCE.entryLimits ? [0, 0] : [input.f64(), input.f64()];
+  const workingLimits = version < SINCE.workingLimits ? undefined : { totalBytes: input.f64(), heapBytes: input.f64() };
   return {
     version,
     time: { ms, offsetMs },

@@ -5,7 +5,7 @@ import type { AclLogEvent } from '../../../commands/acl/users.ts';
 import { CommandRenames } from '../../../commands/core/command-renames.ts';
 import type { RegisteredCommand } from '../../../commands/core/registered-command.ts';
 import { TABLE } from '../../../commands/execution/command-lookup.ts';
-import { DATABASES_VERSION } from '../../../protocol/redis/log-version.ts';
+import { SINCE } from '../../../protocol/redis/log-version.ts';
 import { isRedis72 } from '../../../protocol/redis/redis-version.ts';
 import type { Caller } from '../../strong-request.ts';
 
@@ -70,7 +70,7 @@ export class CallerPermissions {
     const caller = this.#caller;
     if (caller === undefined) return undefined;
     // Earlier log versions do not check the DB option of COPY: the command itself rejects every other database.
-    const checked = command.fullName === 'copy' && this.#logVersion() < DATABASES_VERSION ? args.slice(0, 3) : args;
+    const checked = command.fullName === 'copy' && this.#logVersion() < SINCE.databases ? args.slice(0, 3) : args;
     return this.#permissionsOf(caller).denialOf(command, checked, this.#selectedDb());
   }
 

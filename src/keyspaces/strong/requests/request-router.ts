@@ -1,6 +1,6 @@
 import type { Peer } from '../../../cluster/peers/peer.ts';
 import { nodeOfActor } from '../../../lib/identifier.ts';
-import { RUNS_VERSION } from '../../../protocol/redis/log-version.ts';
+import { SINCE } from '../../../protocol/redis/log-version.ts';
 import type { Message } from '../../../raft/messages.ts';
 import { bytesOf, type Request } from '../../strong-request.ts';
 import type { Group } from '../group/group.ts';
@@ -57,7 +57,7 @@ export class RequestRouter implements BatchRunner {
   }
 
   get acceptsRuns(): boolean {
-    return this.#group.logVersion >= RUNS_VERSION;
+    return this.#group.logVersion >= SINCE.runs;
   }
 
   get isBusy(): boolean {

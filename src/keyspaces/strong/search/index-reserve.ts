@@ -1,4 +1,4 @@
-import { MODULES_VERSION } from '../../../commands/modules/module-type.ts';
+import { SINCE } from '../../../protocol/redis/log-version.ts';
 import { internalRequest, RECORD_INDEX_BYTES } from '../requests/internal-request.ts';
 import type { Shard } from '../shard.ts';
 import { commandOf } from '../shards/shard-commands.ts';
@@ -37,7 +37,7 @@ export class IndexReserve {
   #record(shard: Shard): void {
     const bytes = actualBytesOf(shard);
     const isCurrent = Math.abs(bytes - recordedBytesOf(shard)) <= TOLERANCE * bytes + TOLERANCE_BYTES;
-    if (isCurrent || shard.group.logVersion < MODULES_VERSION) return;
+    if (isCurrent || shard.group.logVersion < SINCE.modules) return;
     const request = internalRequest('write', 0, commandOf(RECORD_INDEX_BYTES, bytes));
     this.#recording.add(shard);
     if (!shard.group.propose([request], () => this.#recording.delete(shard))) this.#recording.delete(shard);

@@ -1,6 +1,6 @@
-import { MODULES_VERSION } from '../../../commands/modules/module-type.ts';
 import { type ByteReader, readerOf } from '../../../lib/byte-reader.ts';
 import { ByteWriter } from '../../../lib/byte-writer.ts';
+import { SINCE } from '../../../protocol/redis/log-version.ts';
 import { type Library, readLibrary, writeLibrary } from '../../../scripting/functions/libraries.ts';
 import { type CachedScript, readScript, writeScript } from '../../../scripting/scripts/script-cache.ts';
 import { type Catalog, decodeCatalog, encodeCatalog, NO_INDEXES } from '../../../search/schema/catalog.ts';
@@ -71,7 +71,7 @@ export function importScripts({ keys, replica, shard }: ShardCommandContext, [, 
   const copy = readCopy(bytes!, replica);
   if (copy.version > versionOf(shard, replica) && !loadCode(shard, replica, copy)) return keys.reply.integer(0);
   // A replica on 0.5.0 ignores the catalog, so all must. The shard gets the copy again once its log version has risen.
-  if (copy.version === versionOf(shard, replica) && keys.logVersion >= MODULES_VERSION)
+  if (copy.version === versionOf(shard, replica) && keys.logVersion >= SINCE.modules)
     shard.catalog = copy.catalog ?? NO_INDEXES;
   keys.reply.integer(1);
 }

@@ -1,5 +1,5 @@
 import { type ByteReader, MalformedMessageError, readerOf } from '../../../lib/byte-reader.ts';
-import { DATABASES_VERSION, knownVersion } from '../../../protocol/redis/log-version.ts';
+import { knownVersion, SINCE } from '../../../protocol/redis/log-version.ts';
 import { readLibrary } from '../../../scripting/functions/libraries.ts';
 import { readScript } from '../../../scripting/scripts/script-cache.ts';
 import type { PageNumber } from '../../../types/collections/pages/page-memory.ts';
@@ -77,7 +77,7 @@ export class SnapshotInstaller {
     const logVersion = isFirstVersion ? 1 : knownVersion(1 - first);
     const [offsetMs, digest] = isFirstVersion ? [0, 0] : [input.f64(), input.u32()];
     if (!isFirstVersion) this.#readLibraries(input);
-    const placements = logVersion >= DATABASES_VERSION ? readPlacements(input) : ONLY_FIRST_DATABASE;
+    const placements = logVersion >= SINCE.databases ? readPlacements(input) : ONLY_FIRST_DATABASE;
     const version = isFirstVersion ? first : input.f64();
     this.#replica.restore({ version, time: { ms: input.f64(), offsetMs }, logVersion, digest, placements });
     while (input.remaining > 0) this.#readScript(input);

@@ -1,7 +1,7 @@
 import { Fifo } from '../../../lib/fifo.ts';
 import { GatherWriter } from '../../../lib/gather-writer.ts';
 import { Reservation, type WorkingMemory } from '../../../lib/working-memory.ts';
-import { DATABASES_VERSION } from '../../../protocol/redis/log-version.ts';
+import { SINCE } from '../../../protocol/redis/log-version.ts';
 import type { ChunkData } from '../../../raft/snapshot.ts';
 import { MAX_CHUNKS_IN_FLIGHT } from '../../../raft/snapshot-transfer.ts';
 import { writeLibrary } from '../../../scripting/functions/libraries.ts';
@@ -40,7 +40,7 @@ export class SnapshotEncoder {
    */
   constructor(index: number, replica: Replica, { outlivesFlush = false, isRewindable = false } = {}) {
     const { databases, header, expiresByLog } = replica;
-    const datasets = header.logVersion >= DATABASES_VERSION ? databases.all : [databases.at(0)];
+    const datasets = header.logVersion >= SINCE.databases ? databases.all : [databases.at(0)];
     // If no key is left, a new snapshot is quicker than the rest of this one.
     const onCleared = (): void => void (databases.isEmpty && !outlivesFlush && this.end());
     this.index = index;
@@ -157,7 +157,7 @@ function headerOf(replica: Replica): Frame {
     out.u32(replica.libraries.count);
     for (const library of replica.libraries.all()) writeLibrary(out, library);
   }
-  if (logVersion >= DATABASES_VERSION) writePlacements(out, placements);
+  if (logVersion >= SINCE.databases) writePlacements(out, placements);
   out.f64(version);
   out.f64(time.ms);
   for (const [sha, script] of replica.scripts.all()) {

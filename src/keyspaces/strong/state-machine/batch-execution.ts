@@ -4,7 +4,7 @@ import { DEL_IF_FAILED } from '../../../commands/coterie/del-if-failed.ts';
 import { commandsOf, isOnScripts } from '../../../commands/execution/command-lookup.ts';
 import { isSizeLimitError } from '../../../lib/size-limit-error.ts';
 import type { Steps } from '../../../lib/steps.ts';
-import { LIMITS_VERSION, type LogVersion, NEWEST_VERSION, RUNS_VERSION } from '../../../protocol/redis/log-version.ts';
+import { type LogVersion, NEWEST_VERSION, SINCE } from '../../../protocol/redis/log-version.ts';
 import type { RequestMode } from '../../../scripting/scripts/execution.ts';
 import { READ_INDEX } from '../../../search/shard-operations.ts';
 import { OUT_OF_MEMORY } from '../../../storage/operations/outcome.ts';
@@ -17,8 +17,7 @@ import { joinReplies } from '../join-replies.ts';
 import { writeIndex } from '../requests/run-reply.ts';
 import { IN_SLOTS } from '../shards/shard-commands.ts';
 import { NOT_SERVED } from '../shards/shard-state.ts';
-import type { CommandRunner } from './command-runner.ts';
-import { isQuery } from './command-runner.ts';
+import { type CommandRunner, isQuery } from './command-runner.ts';
 import { EntryBudget } from './entry-budget.ts';
 
 interface BatchMode extends Pick<RequestMode, 'isLocal' | 'isReplying'> {
@@ -68,7 +67,7 @@ export class BatchExecution {
     const isAlone = requests.length === 1 && !isRun(requests[0]!);
     this.#mode = mode;
     this.#budget = new EntryBudget(mode.isLocal, this.#shared.context.workingLimits, shard.map.shards.length);
-    this.#chargesCommands = mode.version >= LIMITS_VERSION && !mode.isLocal && !isAlone;
+    this.#chargesCommands = mode.version >= SINCE.limits && !mode.isLocal && !isAlone;
     this.#keys = isAlone ? NO_COMMAND : firstKeysOf(requests);
     this.#position = 0;
     slots.beginBatch();
@@ -151,7 +150,7 @@ export class BatchExecution {
     const { commands, watched } = request;
     const resolved = commandsOf(request);
     // Whether the transaction began with memory full, and has not written yet.
-    let isUndecided = this.#begin(request) && this.#mode.version >= LIMITS_VERSION;
+    let isUndecided = this.#begin(request) && this.#mode.version >= SINCE.limits;
     for (let c = 0; c < commands.length; c++) this.#chargeRead(request, resolved[c], commands[c]!);
     if (request.isRead && !this.#mode.isReplying && !isOnScripts(request)) return;
     const [requestStart, changes] = [reply.byteLength, this.#shared.version];
@@ -207,7 +206,7 @@ export class BatchExecution {
     const shared = this.#shared;
     const wasFull = request.isOutOfMemory === true;
     shared.isAdmitted = false;
-    if (version < LIMITS_VERSION || shared.context.limitBytes === 0) return wasFull;
+    if (version < SINCE.limits || shared.context.limitBytes === 0) return wasFull;
     if (request.watched === undefined && !isOnScripts(request)) return wasFull;
     const isFull = wasFull || !shared.hasMemoryFor(mayGrow(request) ? bytesOf(request) : 0);
     shared.isAdmitted = true;
@@ -301,7 +300,7 @@ export class BatchExecution {
     if (this.#chargesCommands && (isScript || (!start.isReadOnly && command?.isWrite !== false)))
       this.#budget.chargeWork(reply.byteLength - start.replyBytes, isScript ? 0 : visited);
     else if (this.#mode.isLocal) this.#budget.chargeWork(0, visited);
-    if (this.#mode.version >= RUNS_VERSION) this.#budget.chargeStored(this.#storedBytes - start.storedBytes);
+    if (this.#mode.version >= SINCE.storedBytesBudget) this.#budget.chargeStored(this.#storedBytes - start.storedBytes);
     return this.#runner.freeOverdue() ? this.#freeOverdue() : undefined;
   }
 

@@ -5,7 +5,7 @@ import { assert } from '../../../lib/assert.ts';
 import type { HashKey } from '../../../lib/half-sip-hash.ts';
 import type { Steps } from '../../../lib/steps.ts';
 import type { WorkingLimits } from '../../../lib/working-memory.ts';
-import { FIRST_VERSION, higherVersion, type LogVersion } from '../../../protocol/redis/log-version.ts';
+import { higherVersion, type LogVersion, SINCE } from '../../../protocol/redis/log-version.ts';
 import type { Execution } from '../../../scripting/scripts/execution.ts';
 import type { IndexSet } from '../../../search/index/index-set.ts';
 import { RecordStore } from '../../../storage/record-store.ts';
@@ -134,7 +134,7 @@ export class StateMachine {
       limitBytes,
       workingLimits,
     });
-    if (previous.logVersion === FIRST_VERSION && replica.expiresByLog) {
+    if (previous.logVersion < SINCE.expiryByLog && replica.expiresByLog) {
       // Until now each replica has deleted expired keys on its own schedule. From here on they must agree.
       this.effects.isReplying = false;
       databases.at(0).sweepExpired(Number.POSITIVE_INFINITY);

@@ -5,7 +5,7 @@ import type { DiskFailure, KeyRange, TableDisk } from '../../../lib/ports/disk.t
 import { DiskTable } from '../../../lib/ports/disk-tables.ts';
 import type { ScratchSpace } from '../../../lib/ports/scratch-space.ts';
 import { runInSlices, type Steps } from '../../../lib/steps.ts';
-import { DATABASES_VERSION, knownVersion } from '../../../protocol/redis/log-version.ts';
+import { FIRST_VERSION, knownVersion, SINCE } from '../../../protocol/redis/log-version.ts';
 import {
   GroupLog,
   LogKeys,
@@ -60,7 +60,7 @@ export function decodeState(value: Buffer): StoredState {
 function timesIn(input: ByteReader): Pick<StoredState, 'time' | 'generation' | 'logVersion' | 'digest'> {
   const ms = input.f64();
   const generation = { number: input.f64(), by: input.text() };
-  if (input.remaining === 0) return { time: { ms, offsetMs: 0 }, generation, logVersion: 1, digest: 0 };
+  if (input.remaining === 0) return { time: { ms, offsetMs: 0 }, generation, logVersion: FIRST_VERSION, digest: 0 };
   const [offsetMs, digest] = [input.f64(), input.u32()];
   const logVersion = input.remaining === 0 ? 2 : knownVersion(input.u8());
   return { time: { ms, offsetMs }, generation, logVersion, digest };
@@ -208,7 +208,7 @@ export class ReplicaDisk {
       out.u32(digest);
       out.u8(logVersion);
     }
-    if (logVersion >= DATABASES_VERSION) writePlacements(out, placements);
+    if (logVersion >= SINCE.databases) writePlacements(out, placements);
     this.#disk.put(this.#stateKey, out.view());
     for (const [position, dataset] of datasets.entries()) this.#putDataset(applied, dataset, position, side);
     this.#putNamed(replica.scripts, sha => this.#scriptKey(side, sha), writeScript);

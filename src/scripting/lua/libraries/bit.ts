@@ -1,3 +1,4 @@
+import { SINCE } from '../../../protocol/redis/log-version.ts';
 import type { LuaStack } from '../lua-stack.ts';
 import { type Library, numberAt } from './library.ts';
 
@@ -31,7 +32,7 @@ const DOUBLE = new DataView(new ArrayBuffer(8));
 
 function bitsAt(lua: LuaStack, index: number, name: string): number {
   const number = numberAt(lua, index, name);
-  if (lua.version === 1) return bitsIn1(number);
+  if (lua.version < SINCE.redisLua) return bitsIn1(number);
   // This sum holds the nearest integer in its low bits, with ties to even.
   DOUBLE.setFloat64(0, number + (2 ** 52 + 2 ** 51));
   return DOUBLE.getInt32(4);
@@ -58,7 +59,7 @@ function folded(name: string, operation: (a: number, b: number) => number): Libr
     let bits = bitsAt(lua, 1, name);
     // Version 1 checks the arguments in the opposite order.
     for (let i = 2; i <= lua.top; i++)
-      bits = operation(bits, bitsAt(lua, lua.version === 1 ? i : lua.top + 2 - i, name));
+      bits = operation(bits, bitsAt(lua, lua.version < SINCE.redisLua ? i : lua.top + 2 - i, name));
     return push(lua, bits);
   };
 }

@@ -1,3 +1,4 @@
+import { SINCE } from '../../../protocol/redis/log-version.ts';
 import type { LuaStack } from '../lua-stack.ts';
 import { type JsonSettings, MAX_DEPTH } from './json-settings.ts';
 import { type IsDue, NO_WORK, type Task, type Work } from './time-slices.ts';
@@ -67,7 +68,7 @@ export class JsonDecoder {
     this.#lua = lua;
     this.#text = text;
     this.#maxDepth = Math.min(decodeDepth, MAX_DEPTH);
-    this.#numbers = lua.version === 1 ? NUMBERS_IN_1 : decodesInvalid ? ANY_NUMBERS : JSON_NUMBERS;
+    this.#numbers = lua.version < SINCE.redisLua ? NUMBERS_IN_1 : decodesInvalid ? ANY_NUMBERS : JSON_NUMBERS;
   }
 
   /** @returns the number of results. */
@@ -85,7 +86,7 @@ export class JsonDecoder {
   /** Pushes a value. @returns the work that fills it, if it is a table. */
   #push(token: Token, depth: number): Work {
     const lua = this.#lua;
-    lua.chargeSteps(STEPS_PER_VALUE, 2);
+    lua.chargeSteps(STEPS_PER_VALUE, SINCE.libraryCharges);
     if (isMark(token, '{') || isMark(token, '[')) {
       if (depth >= this.#maxDepth || !lua.reserve(4))
         lua.fail(`Found too many nested data structures (${depth + 1}) at character ${this.#at}`);
@@ -167,7 +168,7 @@ export class JsonDecoder {
       const character = this.#text[this.#at++];
       if (character === '"') return { type: 'value', name: 'T_STRING', value };
       if (character !== '\\') return this.#error('unexpected end of string', at);
-      this.#lua.chargeSteps(STEPS_PER_ESCAPE, 2);
+      this.#lua.chargeSteps(STEPS_PER_ESCAPE, SINCE.libraryCharges);
       const code = this.#text[this.#at++] ?? '';
       const escaped = code === 'u' ? this.#unicode() : ESCAPED[code];
       if (escaped === undefined) return this.#error(`invalid ${code === 'u' ? 'unicode escape' : 'escape'} code`, at);
@@ -219,7 +220,7 @@ function isMark(token: Token, mark: string): token is { readonly type: 'mark'; r
 function numberOf(lua: LuaStack, text: string): number {
   const plain = Number(text);
   if (!Number.isNaN(plain)) return plain;
-  if (lua.version === 1) return numberOfIn1(text);
+  if (lua.version < SINCE.redisLua) return numberOfIn1(text);
   // JavaScript cannot parse C's notation for infinity, NaN and hexadecimal fractions.
   lua.pushText(text);
   const number = lua.number(-1);

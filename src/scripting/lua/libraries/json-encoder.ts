@@ -1,4 +1,5 @@
 import { ByteWriter } from '../../../lib/byte-writer.ts';
+import { SINCE } from '../../../protocol/redis/log-version.ts';
 import { printfG } from '../../../protocol/redis/printf-g.ts';
 import type { LuaStack } from '../lua-stack.ts';
 import { isInt } from './c-integers.ts';
@@ -18,9 +19,6 @@ const ESCAPES: Readonly<Record<string, string>> = {
 
 const STEPS_PER_VALUE = 150;
 const MAX_TAIL_LENGTH = 1 << 16;
-
-/** In earlier versions the size limit applies to each table, without the text before it. */
-const TOTAL_LIMIT_VERSION = 6;
 
 /** Encodes Lua values as JSON, in latin1. Only tables use generators, which would slow down scalars. */
 export class JsonEncoder {
@@ -62,7 +60,7 @@ export class JsonEncoder {
   /** @param start where the current table begins. */
   #checkLength(start: number): void {
     const lua = this.#lua;
-    if (this.#length - (lua.version < TOTAL_LIMIT_VERSION ? start : 0) > lua.maxBufferBytes())
+    if (this.#length - (lua.version < SINCE.cjsonTotalLimit ? start : 0) > lua.maxBufferBytes())
       lua.fail('not enough memory');
   }
 
@@ -163,8 +161,8 @@ const STEPS_PER_ADDED = 8;
 
 function quoted(lua: LuaStack, index: number): string {
   const text = lua.text(index);
-  const json = text.replace(lua.version === 1 ? NOT_PLAIN_IN_1 : NOT_PLAIN, escaped);
-  lua.chargeSteps(STEPS_PER_ADDED * (json.length - text.length) + (text.length >>> 3), 2);
+  const json = text.replace(lua.version < SINCE.redisLua ? NOT_PLAIN_IN_1 : NOT_PLAIN, escaped);
+  lua.chargeSteps(STEPS_PER_ADDED * (json.length - text.length) + (text.length >>> 3), SINCE.libraryCharges);
   return `"${json}"`;
 }
 
@@ -188,7 +186,7 @@ function* arrayLength(
       return 0;
     }
     // Version 1 accepts any length. In Redis, one that exceeds 31 bits overflows to the minimum integer.
-    if (key > max) max = lua.version > 1 && !isInt(key) ? -(2 ** 31) : key;
+    if (key > max) max = lua.version >= SINCE.redisLua && !isInt(key) ? -(2 ** 31) : key;
     count++;
     lua.pop();
     if (isDue()) yield;

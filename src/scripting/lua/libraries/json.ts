@@ -1,3 +1,4 @@
+import { SINCE } from '../../../protocol/redis/log-version.ts';
 import type { Lua } from '../lua.ts';
 import type { LuaStack } from '../lua-stack.ts';
 import type { HostFunction } from '../machine.ts';
@@ -31,7 +32,7 @@ export class Json {
   }
 
   libraryOf(version: Lua['version']): Library {
-    const functions = version === 1 ? settingFunctionsIn1(this.#settings) : settingFunctions(this.#settings);
+    const functions = version < SINCE.redisLua ? settingFunctionsIn1(this.#settings) : settingFunctions(this.#settings);
     return { ...this.#functions, ...functions };
   }
 
@@ -39,7 +40,7 @@ export class Json {
   complete(lua: Lua, push: (f: HostFunction) => void): void {
     lua.pushNull();
     lua.setField(-2, 'null');
-    if (lua.version === 1) return;
+    if (lua.version < SINCE.redisLua) return;
     const pushNew: HostFunction = running => {
       running.chargeSteps(STEPS_PER_NEW);
       const json = new Json();
@@ -53,7 +54,7 @@ export class Json {
 }
 
 function checkText(lua: LuaStack): void {
-  if (lua.version > 1) return lua.checkString(1);
+  if (lua.version >= SINCE.redisLua) return lua.checkString(1);
   const type = lua.typeOf(1);
   if (type !== 'string' && type !== 'number') failArgument(lua, 1, 'decode', `string expected, got ${type}`);
 }

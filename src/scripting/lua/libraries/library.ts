@@ -1,3 +1,4 @@
+import { SINCE } from '../../../protocol/redis/log-version.ts';
 import type { Lua } from '../lua.ts';
 import type { LuaStack } from '../lua-stack.ts';
 import type { HostFunction } from '../machine.ts';
@@ -49,7 +50,7 @@ export function replaceFunction(
 
 /** Reads an argument that must be a number or numeric string. @param name the function's name, for version 1 errors. */
 export function numberAt(lua: LuaStack, index: number, name: string): number {
-  if (lua.version > 1) return lua.checkNumber(index);
+  if (lua.version >= SINCE.redisLua) return lua.checkNumber(index);
   const type = lua.typeOf(index);
   const number = type === 'number' ? lua.number(index) : type === 'string' ? Number(lua.text(index)) : Number.NaN;
   if (type !== 'number' && Number.isNaN(number))
@@ -67,7 +68,7 @@ export function optionalLongAt(lua: LuaStack, index: number, name: string, ifMis
 }
 
 export function bytesAt(lua: LuaStack, index: number, name: string): Buffer {
-  if (lua.version > 1) {
+  if (lua.version >= SINCE.redisLua) {
     lua.checkString(index);
     return lua.bytes(index);
   }
@@ -78,7 +79,7 @@ export function bytesAt(lua: LuaStack, index: number, name: string): Buffer {
 
 /** Raises Lua's standard bad-argument error. */
 export function failArgument(lua: LuaStack, index: number, name: string, reason: string): never {
-  if (lua.version > 1) return lua.failArgument(index, reason);
+  if (lua.version >= SINCE.redisLua) return lua.failArgument(index, reason);
   return lua.fail(`bad argument #${index} to '${name}' (${reason})`);
 }
 

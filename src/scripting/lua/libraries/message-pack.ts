@@ -1,4 +1,5 @@
 import { ByteWriter } from '../../../lib/byte-writer.ts';
+import { SINCE } from '../../../protocol/redis/log-version.ts';
 import type { LuaStack } from '../lua-stack.ts';
 import { toInt } from './c-integers.ts';
 import { bytesAt, failArgument, type Library, longAt, numberAt } from './library.ts';
@@ -24,13 +25,13 @@ export const MESSAGE_PACK: Library = {
 function integerAt(lua: LuaStack, index: number, name: string, isOptional: boolean): number {
   if (isOptional && !lua.isGiven(index)) return 0;
   // Version 1 yields different integers for numbers beyond 64 bits.
-  return lua.version === 1 ? Math.trunc(numberAt(lua, index, name)) : longAt(lua, index, name);
+  return lua.version < SINCE.redisLua ? Math.trunc(numberAt(lua, index, name)) : longAt(lua, index, name);
 }
 
 function* packArguments(lua: LuaStack, isDue: IsDue): Task<number> {
   const { top } = lua;
   if (top === 0) failArgument(lua, 0, 'pack', 'MessagePack pack needs input.');
-  lua.chargeSteps(STEPS_PER_CALL, 2);
+  lua.chargeSteps(STEPS_PER_CALL, SINCE.libraryCharges);
   const out = new ByteWriter();
   for (let i = 1; i <= top; i++) {
     if (isDue()) yield;
@@ -43,7 +44,7 @@ function* packArguments(lua: LuaStack, isDue: IsDue): Task<number> {
 
 /** Encodes and pops the top value. For a table, the returned work does that. */
 function pack(lua: LuaStack, out: ByteWriter, nesting: number, isDue: IsDue): Work {
-  lua.chargeSteps(STEPS_PER_VALUE, 2);
+  lua.chargeSteps(STEPS_PER_VALUE, SINCE.libraryCharges);
   if (out.length > lua.maxBufferBytes() || !lua.reserve(4)) lua.fail('not enough memory');
   const type = lua.typeOf(-1);
   if (type === 'string') packBytes(out, lua.view(-1));
@@ -79,7 +80,7 @@ function packLength(out: ByteWriter, length: number, opcode: number): void {
 const NAN = Buffer.from('cbfff8000000000000', 'hex');
 
 function packNumber(lua: LuaStack, out: ByteWriter, number: number): void {
-  if (Number.isNaN(number) && lua.version > 1) return out.raw(NAN);
+  if (Number.isNaN(number) && lua.version >= SINCE.redisLua) return out.raw(NAN);
   const isInteger = Number.isInteger(number) && number >= -(2 ** 63) && number < 2 ** 63;
   if (isInteger) packInteger(out, number);
   else if (Math.fround(number) === number) {
@@ -157,7 +158,7 @@ function* measure(lua: LuaStack, isDue: IsDue): Task<{ readonly pairs: number; r
 function unpack(lua: LuaStack, limit: number, offset: number, returnsOffset: boolean): number {
   const bytes = bytesAt(lua, 1, 'unpack');
   // Version 1 shows the untruncated number in its errors.
-  const shown = lua.version === 1 ? offset : toInt(offset);
+  const shown = lua.version < SINCE.redisLua ? offset : toInt(offset);
   if (offset < 0 || limit < 0)
     lua.fail(`Invalid request to unpack with offset of ${shown} and limit of ${bytes.length}.`);
   if (offset > bytes.length) lua.fail(`Start offset ${shown} greater than input length ${bytes.length}.`);
@@ -202,7 +203,7 @@ class PackReader {
     const lua = this.#lua;
     if (depth > MAX_DEPTH || !lua.reserve(4))
       lua.fail('too many return values at once; use unpack_one or unpack_limit instead.');
-    lua.chargeSteps(STEPS_PER_VALUE, 2);
+    lua.chargeSteps(STEPS_PER_VALUE, SINCE.libraryCharges);
     const opcode = this.#bytes[this.#skip(1)]!;
     if (opcode < 0x80) lua.pushNumber(opcode);
     else if (opcode >= 0xe0) lua.pushNumber(opcode - 256);

@@ -1,3 +1,4 @@
+import { SINCE } from '../../../protocol/redis/log-version.ts';
 import type { LuaStack } from '../lua-stack.ts';
 import { toUnsignedLong } from './c-integers.ts';
 import { bytesAt, failArgument, type Library, numberAt, optionalLongAt } from './library.ts';
@@ -14,7 +15,7 @@ export const STRUCT: Library = {
   pack(lua) {
     const format = new Format(lua, 'pack');
     // As in Redis, errors see nil after the last argument.
-    if (lua.version > 1) lua.pushNil();
+    if (lua.version >= SINCE.redisLua) lua.pushNil();
     const chunks: Buffer[] = [];
     let at = 0;
     let argument = 2;
@@ -30,7 +31,7 @@ export const STRUCT: Library = {
   unpack(lua) {
     const format = new Format(lua, 'unpack');
     const bytes = bytesAt(lua, 2, 'unpack');
-    let at = lua.version === 1 ? offsetIn1(lua) : offsetOf(lua, format);
+    let at = lua.version < SINCE.redisLua ? offsetIn1(lua) : offsetOf(lua, format);
     lua.top = 2;
     for (let item = format.next(at); item !== undefined; item = format.next(at)) {
       at += item.padding;
@@ -90,11 +91,11 @@ class Format {
 
   constructor(lua: LuaStack, name: string) {
     this.#lua = lua;
-    lua.chargeSteps(STEPS_PER_ITEM, 2);
+    lua.chargeSteps(STEPS_PER_ITEM, SINCE.libraryCharges);
     this.#name = name;
     const text = bytesAt(lua, 1, name).toString('latin1');
     // In version 1 a format does not end at a NUL.
-    this.#text = lua.version === 1 ? text : text.split('\0', 1)[0]!;
+    this.#text = lua.version < SINCE.redisLua ? text : text.split('\0', 1)[0]!;
   }
 
   get isEmpty(): boolean {
@@ -105,7 +106,7 @@ class Format {
   next(position: number): Item | undefined {
     while (this.#at < this.#text.length) {
       const option = this.#text[this.#at++]!;
-      this.#lua.chargeSteps(STEPS_PER_ITEM, 2);
+      this.#lua.chargeSteps(STEPS_PER_ITEM, SINCE.libraryCharges);
       const size = this.#sizeOf(option);
       if (size !== undefined) {
         const aligned = option === 'c' ? 0 : Math.min(size, this.#alignment);
@@ -115,7 +116,7 @@ class Format {
       if (option === '>' || option === '<') this.#isLittle = option === '<';
       else if (option === '!') this.#align();
       // Version 1 rejects unknown letters and digits even where Redis ignores them.
-      else if (this.#name === 'size' && /[\da-z]/i.test(option) && this.#lua.version > 1) continue;
+      else if (this.#name === 'size' && /[\da-z]/i.test(option) && this.#lua.version >= SINCE.redisLua) continue;
       else if (option !== ' ') failArgument(this.#lua, 1, this.#name, `invalid format option '${option}'`);
     }
     return undefined;
@@ -151,20 +152,21 @@ function packed(lua: LuaStack, { option, size, isLittle }: Item, argument: numbe
   if (option === 'c' || option === 's') {
     const bytes = bytesAt(lua, argument, 'pack');
     // Redis's error names the next argument.
-    if (bytes.length < size) failArgument(lua, lua.version === 1 ? argument : argument + 1, 'pack', 'string too short');
+    if (bytes.length < size)
+      failArgument(lua, lua.version < SINCE.redisLua ? argument : argument + 1, 'pack', 'string too short');
     if (option === 's') return Buffer.concat([bytes, Buffer.alloc(1)]);
     return size === 0 ? bytes : bytes.subarray(0, size);
   }
   const number = numberAt(lua, argument, 'pack');
   const bytes = Buffer.alloc(size);
   // JavaScript may write any NaN, and does so in version 1.
-  const nan = Number.isNaN(number) && lua.version > 1 ? NAN[option] : undefined;
+  const nan = Number.isNaN(number) && lua.version >= SINCE.redisLua ? NAN[option] : undefined;
   if (nan !== undefined) bytes.write(nan, 'hex');
   else if (option === 'f') bytes.writeFloatLE(number);
   else if (option === 'd') bytes.writeDoubleLE(number);
   else {
     const long = Buffer.alloc(Math.max(8, size));
-    long.writeBigUInt64LE(lua.version === 1 ? lastBitsOf(number) : toUnsignedLong(number));
+    long.writeBigUInt64LE(lua.version < SINCE.redisLua ? lastBitsOf(number) : toUnsignedLong(number));
     long.copy(bytes);
   }
   return isLittle ? bytes : bytes.reverse();
@@ -206,7 +208,7 @@ function unpackOne(lua: LuaStack, { option, size, isLittle }: Item, bytes: Buffe
 /** `c0` takes its length from the previous item. */
 function takeLength(lua: LuaStack): number {
   // Version 1 does not accept numeric strings.
-  const isNumber = lua.top >= 3 && (lua.version === 1 ? lua.typeOf(-1) === 'number' : lua.isNumeric(-1));
+  const isNumber = lua.top >= 3 && (lua.version < SINCE.redisLua ? lua.typeOf(-1) === 'number' : lua.isNumeric(-1));
   if (!isNumber) lua.fail("format 'c0' needs a previous size");
   const length = Math.trunc(lua.number(-1));
   lua.pop();

@@ -1,7 +1,8 @@
 import type { Steps } from '../../../lib/steps.ts';
+import { SINCE } from '../../../protocol/redis/log-version.ts';
 import { REGISTRY } from '../lua.ts';
 import type { LuaStack } from '../lua-stack.ts';
-import { LIBRARIES_PAUSE_VERSION, STEPS_BEFORE_PAUSE } from '../pauses.ts';
+import { STEPS_BEFORE_PAUSE } from '../pauses.ts';
 
 /** Whether the function should yield now. */
 export type IsDue = () => boolean;
@@ -37,7 +38,7 @@ const NEVER: IsDue = () => false;
  */
 export function runInSlices(lua: LuaStack, start: (isDue: IsDue) => Task<number>): number {
   const { coroutine, pauses } = lua;
-  const mayPause = lua.version >= LIBRARIES_PAUSE_VERSION && pauses.arePossible(coroutine);
+  const mayPause = lua.version >= SINCE.libraryPauses && pauses.arePossible(coroutine);
   let dueAt = pauses.stepsInSlice + STEPS_BEFORE_PAUSE;
   const work = slicesOf(start(mayPause ? () => pauses.stepsInSlice >= dueAt : NEVER));
   const first = work.next();

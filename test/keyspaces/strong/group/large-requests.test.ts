@@ -2,10 +2,9 @@ import { describe, expect, it } from 'vitest';
 import { DEFAULT_BUS_LIMITS } from '../../../../src/io/bus/limits.ts';
 import { MAX_ENTRY_BYTES, sizeErrorOf } from '../../../../src/keyspaces/strong/group/request-size.ts';
 import { encodeBatch, encodeLargeBatch } from '../../../../src/keyspaces/strong/requests/batch.ts';
-import type { Request } from '../../../../src/keyspaces/strong-request.ts';
-import { bytesOf } from '../../../../src/keyspaces/strong-request.ts';
+import { bytesOf, type Request } from '../../../../src/keyspaces/strong-request.ts';
 import { NO_WORKING_LIMITS } from '../../../../src/lib/working-memory.ts';
-import { LIMITS_VERSION } from '../../../../src/protocol/redis/log-version.ts';
+import { SINCE } from '../../../../src/protocol/redis/log-version.ts';
 import { SimulatedDisk } from '../../../../src/sim/disk/simulated-disk.ts';
 import type { Nodes } from '../../../node/test-nodes.ts';
 import { SLOW } from '../../../support/long.ts';
@@ -95,7 +94,7 @@ describe('A request above 16 MiB', () => {
 
   it('is encoded in time slices, to the same bytes as at once', () => {
     const args = [3, 200, 9 << 20, 0, 127, 128, 5 << 20].map((length, i) => Buffer.alloc(length, `argument ${i}`));
-    const batch = { version: LIMITS_VERSION, time: { ms: 1, offsetMs: 2 }, limitBytes: 3, requests: [requestOf(args)] };
+    const batch = { version: SINCE.limits, time: { ms: 1, offsetMs: 2 }, limitBytes: 3, requests: [requestOf(args)] };
     const steps = encodeLargeBatch(batch);
     let [step, slices] = [steps.next(), 0];
     for (; !step.done; step = steps.next()) slices++;
