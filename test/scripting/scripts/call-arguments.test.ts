@@ -1,12 +1,12 @@
 import fc from 'fast-check';
 import { expect, it, vi } from 'vitest';
 import { LUA_MODULE } from '../../../src/io/package/lua-module.ts';
-import type { LogVersion } from '../../../src/protocol/redis/log-version.ts';
+import { knownVersion, NEWEST_VERSION } from '../../../src/protocol/redis/log-version.ts';
 import { ReplyWriter } from '../../../src/protocol/resp/reply-writer.ts';
 import { Lua } from '../../../src/scripting/lua/lua.ts';
 import { ScriptRunner } from '../../../src/scripting/scripts/script-runner.ts';
 
-const RUNNERS = new Map(([1, 2, 3, 4, 5, 6] as const).map(version => [version, new ScriptRunner(version, LUA_MODULE)]));
+const VERSIONS = Array.from({ length: NEWEST_VERSION }, (_, i) => knownVersion(i + 1));
 
 const ARGUMENT = fc.oneof(
   fc.double().map(value => (Number.isFinite(value) ? String(value) : '0/0')),
@@ -16,7 +16,7 @@ const ARGUMENT = fc.oneof(
   { arbitrary: fc.constantFrom('nil', 'true', '{}'), weight: 1 },
 );
 
-function outcomeOf(version: LogVersion, source: string, limit: number): object {
+function outcomeOf(runner: ScriptRunner, source: string, limit: number): object {
   const calls: string[][] = [];
   const call = (args: readonly Buffer[]): Buffer => {
     calls.push(args.map(argument => argument.toString('hex')));
@@ -24,7 +24,7 @@ function outcomeOf(version: LogVersion, source: string, limit: number): object {
   };
   const reply = new ReplyWriter();
   const script = { sha: 'sha', source: Buffer.from(source), keys: [], args: [] };
-  const steps = RUNNERS.get(version)!.run(
+  const steps = runner.run(
     script,
     limit,
     { call, commandSlices: 0, charge: 0, proceed: () => undefined, allows: () => true, log: () => {} },
@@ -33,17 +33,21 @@ function outcomeOf(version: LogVersion, source: string, limit: number): object {
   return { calls, steps, reply: Buffer.concat(reply.takeSegments()).toString('latin1') };
 }
 
-it("redis.call gets the same arguments and takes the same steps from Lua's memory as through its C API", () => {
-  const direct = vi.spyOn(Lua.prototype, 'shortArguments');
-  const limits = fc.oneof(fc.constant(400_000), fc.integer({ min: 500, max: 6_000 }));
-  fc.assert(
-    fc.property(fc.constantFrom(1, 2, 3), fc.array(ARGUMENT, { maxLength: 5 }), limits, (version, args, limit) => {
-      const source = `return redis.pcall(${args.join(', ')})`;
-      direct.mockReturnValueOnce(undefined);
-      const expected = outcomeOf(version, source, limit);
-      direct.mockReset();
-      expect(outcomeOf(version, source, limit)).toEqual(expected);
-    }),
-    { numRuns: 400 },
-  );
-});
+it.each(VERSIONS)(
+  "In log version %i, redis.call gets the same arguments and takes the same steps from Lua's memory as through its C API",
+  version => {
+    const runner = new ScriptRunner(version, LUA_MODULE);
+    const direct = vi.spyOn(Lua.prototype, 'shortArguments');
+    const limits = fc.oneof(fc.constant(400_000), fc.integer({ min: 500, max: 6_000 }));
+    fc.assert(
+      fc.property(fc.array(ARGUMENT, { maxLength: 5 }), limits, (args, limit) => {
+        const source = `return redis.pcall(${args.join(', ')})`;
+        direct.mockReturnValueOnce(undefined);
+        const expected = outcomeOf(runner, source, limit);
+        direct.mockReset();
+        expect(outcomeOf(runner, source, limit)).toEqual(expected);
+      }),
+      { numRuns: 130 },
+    );
+  },
+);
