@@ -24,13 +24,13 @@ const MAX_MEMORY_BYTES = 64 << 20;
 const IN_SCRIPT = callOf(['EVAL', 'return redis.pcall(unpack(ARGV))', '0']);
 
 /** The strings and errors of scripts, which the memory of Lua limits. */
-const FROM_LUA = /^src\/scripting\/lua\/|\/write-reply\.ts/;
+const FROM_LUA = /^src\/scripting\/lua\/|\/encoded-reply\.ts/;
 /** With shards, this reply is also decoded outside `src/scripting/lua`. It quotes the invalid token, within Lua's memory limit. */
 const COMPILE_ERROR = '-ERR Error compiling ';
 /** Search takes commands and documents of up to 16 MiB. `test/search/queries.test.ts` checks these limits. */
 const FROM_SEARCH = /^src\/search\//;
 /** Their callers are reported instead. */
-const HELPERS = /\/(?:key-name|counter-crdt|errors|arguments)\.ts/;
+const HELPERS = /\/(?:key-limits|counter-crdt|errors|arguments)\.ts/;
 
 /** Makes a node show commands, keys and channels to others, and check them against a user's patterns. */
 const OBSERVERS = [

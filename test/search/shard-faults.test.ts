@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest';
 import { Admission } from '../../src/keyspaces/strong/requests/admission.ts';
-import { errorReply } from '../../src/keyspaces/strong/requests/internal-request.ts';
 import { ScriptSharing } from '../../src/keyspaces/strong/shards/script-sharing.ts';
 import type { StrongRequest } from '../../src/keyspaces/strong-request.ts';
+import { errorReply } from '../../src/protocol/resp/encoded-reply.ts';
 import { DEFINE_INDEX } from '../../src/search/shard-operations.ts';
 import { MOVES, ShardedNodes } from '../keyspaces/strong/shards/sharded-nodes.ts';
 import { plant } from '../support/plant.ts';

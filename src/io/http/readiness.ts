@@ -2,9 +2,8 @@ import type { Database, KeyedDatabase, StrongDatabase } from '../../keyspaces/da
 import { milliseconds } from '../../lib/milliseconds.ts';
 import type { Node } from '../../node/node.ts';
 import { slotOf } from '../../protocol/redis/slots.ts';
-import { MINUS } from '../../protocol/resp/ascii.ts';
-import type { Outcome } from '../../storage/operations/outcome.ts';
-import { errorOf } from '../../storage/operations/outcome.ts';
+import { errorIn } from '../../protocol/resp/encoded-reply.ts';
+import { errorOf, type Outcome } from '../../storage/operations/outcome.ts';
 import { NO_MEMBER, whyNoKeyspaceResponds } from '../startup/readiness-rule.ts';
 
 const EXISTS = Buffer.from('exists');
@@ -66,8 +65,7 @@ function readKeyed(node: Node, database: KeyedDatabase, key: Buffer): Promise<st
 function readStrong(node: Node, database: StrongDatabase, key: Buffer): Promise<string | undefined> {
   const request = { protocol: 2, isRead: true, commands: [[EXISTS, key]], watched: undefined } as const;
   return new Promise(resolve => {
-    const complete = (reply: Buffer): void =>
-      resolve(reply[0] === MINUS ? reply.toString('utf8', 1, reply.length - 2) : undefined);
+    const complete = (reply: Buffer): void => resolve(errorIn(reply, 'utf8'));
     node.runner.submit(database, { ...request, mayGrow: false, complete });
   });
 }

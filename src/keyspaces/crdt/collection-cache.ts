@@ -6,8 +6,8 @@ import { sum } from '../../lib/sum.ts';
 import { Reservation, type WorkingMemory } from '../../lib/working-memory.ts';
 import { keyName } from '../../protocol/redis/key-limits.ts';
 import { NEWEST_VERSION } from '../../protocol/redis/log-version.ts';
-import { MINUS } from '../../protocol/resp/ascii.ts';
 import { BlockPool } from '../../protocol/resp/block-pool.ts';
+import { errorIn } from '../../protocol/resp/encoded-reply.ts';
 import { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
 import type { LiveValue } from '../../storage/operations/outcome.ts';
 import type { RecordStore } from '../../storage/record-store.ts';
@@ -271,5 +271,5 @@ function bytesOfField({ name, value }: CachedField): number {
 
 /** Such a command may have reported edits that the executor has discarded. */
 function isOutOfMemory(reply: Buffer): boolean {
-  return reply[0] === MINUS && reply.toString('latin1', 1, 4) === 'OOM';
+  return errorIn(reply)?.startsWith('OOM') === true;
 }

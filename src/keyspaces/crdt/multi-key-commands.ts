@@ -1,6 +1,6 @@
 import type { Call } from '../../commands/core/key-operation.ts';
 import { knownCommand } from '../../commands/execution/command-lookup.ts';
-import { DOLLAR, MINUS } from '../../protocol/resp/ascii.ts';
+import { bulkIn, errorReply, isErrorReply } from '../../protocol/resp/encoded-reply.ts';
 import type { Outcome } from '../../storage/operations/outcome.ts';
 import type { CollectionCache } from './collection-cache.ts';
 import type { KeyEdits } from './edit-recorder.ts';
@@ -60,14 +60,14 @@ function restoreAll(cache: CollectionCache, copies: readonly Copy[], nowMs: numb
   let elements = 0;
   let bytes = 0;
   for (const { key, reply, expiryAtMs } of copies) {
-    if (reply[0] === MINUS) return reply;
+    if (isErrorReply(reply)) return reply;
     const payload = bulkIn(reply);
     const restored = payload && cache.run(callOf('restore', key, expiryAtMs, payload, 'absttl'), nowMs).reply;
-    if (restored?.[0] === MINUS) return restored;
+    if (restored !== undefined && isErrorReply(restored)) return restored;
     elements += cache.sizeOf(key);
     bytes += cache.bytesOf(key);
     const error = refusalOfCopies(cache, elements, bytes);
-    if (error !== undefined) return Buffer.from(`-${error}\r\n`);
+    if (error !== undefined) return errorReply(error);
   }
   return undefined;
 }
@@ -92,9 +92,4 @@ function followUpOf(cache: CollectionCache, { key, isReplaced, fields }: KeyEdit
 function callOf(...parts: readonly (string | number | Buffer)[]): Call {
   const args = parts.map(each => (Buffer.isBuffer(each) ? each : Buffer.from(String(each))));
   return { command: knownCommand(args), args, protocol: 3 };
-}
-
-/** The payload of an encoded bulk string; undefined for a RESP3 null. */
-function bulkIn(reply: Buffer): Buffer | undefined {
-  return reply[0] === DOLLAR ? reply.subarray(reply.indexOf('\n') + 1, -2) : undefined;
 }

@@ -1,6 +1,7 @@
 import type { Call } from '../../commands/core/key-operation.ts';
 import { NO_BYTES } from '../../lib/own-bytes.ts';
 import { Reservation, type WorkingMemory } from '../../lib/working-memory.ts';
+import { errorReply } from '../../protocol/resp/encoded-reply.ts';
 import type { RecordRef } from '../../storage/record-store.ts';
 import type { CollectionSnapshot } from './collection-snapshot.ts';
 
@@ -68,7 +69,7 @@ export class PagedDumps {
   read({ args }: Call): Buffer {
     const [dump, page] = [this.#dumps.get(String(args[2])), Number(args[3])];
     if (dump?.page === page - 1) Object.assign(dump, { page, bytes: dump.snapshot.take(), idleTicks: 0 });
-    return dump?.page === page ? Buffer.concat([PAGE_MARK, dump.bytes]) : Buffer.from(`-ERR ${NO_SUCH_DUMP}\r\n`);
+    return dump?.page === page ? Buffer.concat([PAGE_MARK, dump.bytes]) : errorReply(`ERR ${NO_SUCH_DUMP}`);
   }
 
   willChange(hash: number, ref: RecordRef): void {

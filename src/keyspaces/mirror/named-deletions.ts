@@ -1,13 +1,12 @@
 import type { KeyCall } from '../../commands/core/key-operation.ts';
 import { fieldKeyOf } from '../../lib/field-key.ts';
+import { isErrorReply } from '../../protocol/resp/encoded-reply.ts';
 import { NO_RECORD } from '../../storage/record-store.ts';
 import type { StringsAndCollections } from '../crdt/all-keys.ts';
 import type { Effect } from '../crdt/crdt-collections.ts';
 import { idOfName } from '../crdt/field-names.ts';
 import { MAX_COLLECTION_KEY_BYTES } from '../crdt/limits.ts';
 import { namesDeletedBy } from '../crdt/named-fields.ts';
-
-const ERROR_REPLY = '-'.charCodeAt(0);
 
 /**
  * Makes `HDEL`, `SREM` and `ZREM` write a new tombstone for each named field that is missing, deleted or expired here.
@@ -21,7 +20,7 @@ export function withNamedDeletions(
 ): Effect {
   const { outcome } = effect;
   const names = call.isWrite && call.key.length <= MAX_COLLECTION_KEY_BYTES ? namesDeletedBy(call) : undefined;
-  if (names === undefined || outcome.status !== 'replied' || outcome.reply[0] === ERROR_REPLY) return effect;
+  if (names === undefined || outcome.status !== 'replied' || isErrorReply(outcome.reply)) return effect;
   const { store, collections } = keyspace;
   const { records } = collections;
   const { visible } = collections.stateOf(call.key, nowMs);

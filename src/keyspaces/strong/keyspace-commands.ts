@@ -3,16 +3,16 @@ import type { ServerGroup, ServerShards } from '../../commands/server-ports/repl
 import { joinKills, type KillDone, type KillTarget } from '../../commands/server-ports/scripts.ts';
 import type { NodeName } from '../../lib/ports/outbox.ts';
 import { sum } from '../../lib/sum.ts';
-import { MINUS } from '../../protocol/resp/ascii.ts';
+import { errorIn, errorReply } from '../../protocol/resp/encoded-reply.ts';
 import type { EngineHost } from '../engine-host.ts';
 import type { KeyspacePolicy } from '../policy.ts';
 import type { BlockedRequest, BlockingRequest, SearchCall, StrongCommands, StrongRequest } from '../strong-request.ts';
 import { BlockedClients } from './blocking/blocked-clients.ts';
-import { errorIn, MAY_HAVE_LOST } from './blocking/undo-pop.ts';
+import { MAY_HAVE_LOST } from './blocking/undo-pop.ts';
 import type { KeyspaceMemory } from './group/evictor.ts';
 import { logVersionOf } from './group/version-negotiation.ts';
 import { Recovery } from './recovery/recovery.ts';
-import { errorReply, internalRequest } from './requests/internal-request.ts';
+import { internalRequest } from './requests/internal-request.ts';
 import { ClientSearches } from './search/client-searches.ts';
 import { reservedBytesOf } from './search/index-reserve.ts';
 import { refusalsOf } from './shards/request-scope.ts';
@@ -176,9 +176,7 @@ export class KeyspaceCommands implements StrongCommands {
     const refusal = this.#resharder.capacity.refusalOf(count);
     if (refusal !== undefined) return done(refusal);
     const command = commandOf(WANT_SHARDS, count);
-    this.#shards.root.queue.submit(
-      internalRequest('write', 0, command, reply => done(reply[0] === MINUS ? errorIn(reply) : undefined)),
-    );
+    this.#shards.root.queue.submit(internalRequest('write', 0, command, reply => done(errorIn(reply))));
   }
 
   rebootstrap(shard: number | undefined, isForced: boolean, done: (error: string | undefined) => void): void {

@@ -1,9 +1,8 @@
 import type { Unavailable } from '../../commands/core/context.ts';
 import type { ReplicaVersion } from '../../commands/server-ports/replication.ts';
 import type { NodeName } from '../../lib/ports/outbox.ts';
-import type { SlotRange } from '../../protocol/redis/slots.ts';
-import { slotOf } from '../../protocol/redis/slots.ts';
-import { MINUS } from '../../protocol/resp/ascii.ts';
+import { type SlotRange, slotOf } from '../../protocol/redis/slots.ts';
+import { errorIn, integerIn } from '../../protocol/resp/encoded-reply.ts';
 import type { KeyPage, ScanPosition } from '../../storage/operations/key-page.ts';
 import { type OutcomeSink, WRITTEN } from '../../storage/operations/outcome.ts';
 import { NEVER } from '../../storage/records/record.ts';
@@ -75,7 +74,7 @@ export function countRequest(
   slots?: readonly SlotRange[],
 ): StrongRequest {
   return internalRequest('read', dbIndex, confined(command, slots), reply =>
-    done(unavailableIn(reply) ?? { count: Number(reply.toString('latin1', 1)) }),
+    done(unavailableIn(reply) ?? { count: integerIn(reply) }),
   );
 }
 
@@ -86,8 +85,8 @@ export function flushRequest(
   slots?: readonly SlotRange[],
 ): StrongRequest {
   return internalRequest('write', dbIndex, confined(command, slots), reply => {
-    const error = reply.toString('utf8', 1, reply.length - 2);
-    sink.complete(reply[0] === MINUS ? { status: 'refused', error } : WRITTEN);
+    const error = errorIn(reply, 'utf8');
+    sink.complete(error === undefined ? WRITTEN : { status: 'refused', error });
   });
 }
 

@@ -7,7 +7,7 @@ import type { KeyOutput } from '../../protocol/rdb/file-output.ts';
 import { Payload } from '../../protocol/rdb/payload.ts';
 import { ENCODING } from '../../protocol/rdb/value-output.ts';
 import { slotOf } from '../../protocol/redis/slots.ts';
-import { DOLLAR, LF, MINUS } from '../../protocol/resp/ascii.ts';
+import { bulkIn, errorIn, isErrorReply, statusIn } from '../../protocol/resp/encoded-reply.ts';
 import { END_OF_KEYS, FIRST_POSITION, type ScanPosition } from '../../storage/operations/key-page.ts';
 import { errorOf, isCollection, type Outcome } from '../../storage/operations/outcome.ts';
 import { NEVER } from '../../storage/records/record.ts';
@@ -87,9 +87,10 @@ export class ScannedKeys {
 
   *#pagesOf(key: Buffer): Generator<undefined | Pause> {
     const opened = (yield* this.#all<Replied>([done => this.#dump(key, [PAGED], done)]))[0]!;
-    if (opened.reply[0] === DOLLAR) return yield* this.#found([valueIn(key, opened)]);
+    const id = statusIn(opened.reply);
+    if (id === undefined) return yield* this.#found([valueIn(key, opened)]);
     for (let page = 0; ; page++, yield) {
-      const args = [opened.reply.subarray(1, -2), Buffer.from(String(page))];
+      const args = [id, Buffer.from(String(page))];
       const bytes = (yield* this.#all<Replied>([done => this.#dump(key, args, done)]))[0]!.reply.subarray(1);
       if (bytes.length === 0) return;
       if (page > 0) this.#output.value.raw(bytes);
@@ -158,7 +159,7 @@ export class ScannedKeys {
     const complete = (outcome: Outcome): void => {
       if (outcome.status !== 'replied') return done(this.#failure(errorOf(outcome)));
       const { reply } = outcome;
-      if (reply[0] === MINUS) return done(this.#failure(reply.toString('utf8', 1).trim()));
+      if (isErrorReply(reply)) return done(this.#failure(errorIn(reply, 'utf8')!));
       if (paging.length > 1 && reply[0] !== PAGE_MARK[0]) return done(this.#failure('an older replica has responded'));
       done({ ...outcome, reply: Buffer.from(reply) });
     };
@@ -174,8 +175,8 @@ export class ScannedKeys {
 
 /** @returns undefined if the key has been deleted since it was listed. */
 function valueIn(key: Buffer, dump: Replied): FoundKey | undefined {
-  const bulk = dump.reply.subarray(dump.reply.indexOf(LF) + 1, -2);
-  if (bulk.length === 0) return undefined;
+  const bulk = bulkIn(dump.reply);
+  if (bulk === undefined) return undefined;
   const { value } = new Payload(bulk);
   return { key, expiryAtMs: expiryOf(dump), value };
 }

@@ -1,6 +1,6 @@
 import type { RegisteredCommand } from '../../commands/core/registered-command.ts';
 import type { Caller, RequestSource, Selection, StrongRequest, WatchedKey } from '../../keyspaces/strong-request.ts';
-import { MINUS } from '../../protocol/resp/ascii.ts';
+import { isErrorReply } from '../../protocol/resp/encoded-reply.ts';
 import type { PendingReply, ReplyQueue } from './reply-queue.ts';
 
 export interface RequestOwner {
@@ -45,7 +45,7 @@ export class ClientRequest implements StrongRequest {
   }
 
   complete(reply: Buffer): void {
-    if (reply[0] === MINUS && this.commands.length > 1) for (const single of this.split()) single.complete(reply);
+    if (this.commands.length > 1 && isErrorReply(reply)) for (const single of this.split()) single.complete(reply);
     else this.#owner.completed(this, reply);
   }
 

@@ -9,7 +9,7 @@ import {
   runOnCopies,
 } from '../../keyspaces/crdt/multi-key-commands.ts';
 import { forEachLimit } from '../../lib/for-each-limit.ts';
-import { MINUS } from '../../protocol/resp/ascii.ts';
+import { isErrorReply } from '../../protocol/resp/encoded-reply.ts';
 import { isFailure, type Outcome, type OutcomeSink } from '../../storage/operations/outcome.ts';
 import { NEVER } from '../../storage/records/record.ts';
 
@@ -62,7 +62,7 @@ function runFollowUps(
   if (first === undefined) return sink.complete(outcome);
   host.run(first.key, first.args && { command: knownCommand(first.args), args: first.args, protocol: 2 }, true, {
     complete: written => {
-      if (isFailure(written) || (written.status === 'replied' && written.reply[0] === MINUS)) sink.complete(written);
+      if (isFailure(written) || (written.status === 'replied' && isErrorReply(written.reply))) sink.complete(written);
       else runFollowUps(host, rest, outcome, sink);
     },
   });

@@ -1,5 +1,6 @@
 import type { KeyspaceEvents } from '../../keyspaces/keyspace-events.ts';
 import type { Clock } from '../../lib/ports/clock.ts';
+import { errorReply } from '../../protocol/resp/encoded-reply.ts';
 import type { NodeStatus } from '../node-status.ts';
 import type { OperationRunner } from './session-keys.ts';
 import type { StrongRunner } from './strong-session.ts';
@@ -15,7 +16,7 @@ export function requestGate(node: NodeStatus, events: KeyspaceEvents, clock: Clo
     },
     submit(database, request) {
       const reason = node.member.unavailableReason;
-      if (reason !== undefined) request.complete(Buffer.from(`-UNAVAILABLE ${reason}\r\n`));
+      if (reason !== undefined) request.complete(errorReply(`UNAVAILABLE ${reason}`));
       else database.commands.submit(request);
     },
     setHere(database, slot, key, value, need, session) {

@@ -1,5 +1,5 @@
 import type { CommandTable } from '../../commands/core/command-table.ts';
-import { arrayElements } from '../../protocol/resp/array-elements.ts';
+import { elementsIn } from '../../protocol/resp/encoded-reply.ts';
 import type { Step } from './queued-commands.ts';
 
 type Commands = readonly (readonly Buffer[])[];
@@ -28,7 +28,7 @@ export class SplitTransaction {
 
   /** @param replies the encoded array of the replies to `replicated`. */
   *stepsAfter(replies: Buffer): Generator<Step, void> {
-    const elements = arrayElements(replies);
+    const elements = elementsIn(replies);
     for (const args of this.#commands) {
       const { inTransaction } = this.#table.lookupCall(args)!;
       const reply = inTransaction === 'node' ? undefined : elements.next().value;

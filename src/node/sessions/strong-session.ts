@@ -17,10 +17,17 @@ import {
 } from '../../keyspaces/strong-request.ts';
 import type { WorkingMemory } from '../../lib/working-memory.ts';
 import { slotOf } from '../../protocol/redis/slots.ts';
-import { COLON, MINUS, STAR } from '../../protocol/resp/ascii.ts';
 import { CommandError } from '../../protocol/resp/command-error.ts';
+import {
+  elementsIn,
+  errorIn,
+  integerIn,
+  isArrayReply,
+  isErrorReply,
+  isIntegerReply,
+  writeReply,
+} from '../../protocol/resp/encoded-reply.ts';
 import type { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
-import { writeReply } from '../../protocol/resp/write-reply.ts';
 import type { ClientConnection } from './client-connection.ts';
 import { ClientRequest, type RequestOwner } from './client-request.ts';
 import type { CommandLatency } from './command-latencies.ts';
@@ -273,7 +280,7 @@ export class StrongSession implements StrongTransactions, RequestOwner {
       mayBeStale: watched === undefined && this.#connection.isReadOnly && commands.every(this.#mayBeStale, this),
     };
     const write: WriteReply = (reply, bytes) =>
-      remainder !== undefined && isArray(bytes) ? reply.array(remainder.length) : writeReply(reply, bytes);
+      remainder !== undefined && isArrayReply(bytes) ? reply.array(remainder.length) : writeReply(reply, bytes);
     this.#submit(request, write, remainder);
   }
 
@@ -294,13 +301,13 @@ export class StrongSession implements StrongTransactions, RequestOwner {
     }
     const dbIndex = this.#connection.selection?.dbIndex ?? 0;
     const write: WriteReply = (reply, bytes) => {
-      const isError = bytes[0] === MINUS;
+      const isError = isErrorReply(bytes);
       watched.hasFailed ||= isError || watched.bytes >= MAX_WATCHED_BYTES;
       if (isError) return writeReply(reply, bytes);
       if (watched.bytes >= MAX_WATCHED_BYTES) return reply.error(TOO_MANY_WATCHED);
       // After UNWATCH or a failure, no transaction needs the versions.
       const isNeeded = watched === this.#watched && !watched.hasFailed;
-      if (!isNeeded || versionsIn(bytes).every((version, i) => addTo(watched, dbIndex, keys[i]!, version)))
+      if (!isNeeded || elementsIn(bytes).every((version, i) => addTo(watched, dbIndex, keys[i]!, integerIn(version))))
         return reply.ok();
       watched.hasFailed = true;
       watched.keys.length = 0;
@@ -315,7 +322,7 @@ export class StrongSession implements StrongTransactions, RequestOwner {
     this.#runner.submit(this.#connection.strong!, {
       ...this.#readOf([...OBJECT_REFCOUNT, key]),
       source: this.source,
-      complete: bytes => done(bytes[0] === MINUS ? bytes.toString('latin1', 1, bytes.length - 2) : bytes[0] === COLON),
+      complete: bytes => done(errorIn(bytes) ?? isIntegerReply(bytes)),
     });
   }
 
@@ -337,7 +344,7 @@ export class StrongSession implements StrongTransactions, RequestOwner {
     const complete = (bytes: Buffer): void => {
       this.#inFlight--;
       this.replies.fill(pending, write, bytes);
-      remainder?.run(isArray(bytes) ? bytes : undefined);
+      remainder?.run(isArrayReply(bytes) ? bytes : undefined);
       this.#onProgress();
     };
     this.#inFlight++;
@@ -355,11 +362,6 @@ export class StrongSession implements StrongTransactions, RequestOwner {
     const indexes = clusterEnabled ? knownCommand(args)?.keyIndexes(args) : undefined;
     return !indexes?.some(i => membership.isMasterOf(db, slotOf(args[i]!)));
   }
-}
-
-/** Whether the reply is an array, and not an error or nil. */
-function isArray(reply: Buffer): boolean {
-  return reply[0] === STAR && reply[1] !== MINUS;
 }
 
 /** Returns undefined if the command does not block, or has an invalid argument, which its handler then reports. */
@@ -382,9 +384,4 @@ function addTo(watched: Watched, dbIndex: number, key: Buffer, version: number):
   watched.keys.push({ dbIndex, key: Buffer.from(key), version });
   watched.bytes += key.length + WATCHED_KEY_BYTES;
   return true;
-}
-
-/** Parses an encoded array of integers. */
-function versionsIn(bytes: Buffer): readonly number[] {
-  return bytes.toString('latin1').split('\r\n:').slice(1).map(Number.parseFloat);
 }

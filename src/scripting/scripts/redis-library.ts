@@ -3,6 +3,7 @@ import { SINCE } from '../../protocol/redis/log-version.ts';
 import { printfG } from '../../protocol/redis/printf-g.ts';
 import { isRedis72, redisVersionIn } from '../../protocol/redis/redis-version.ts';
 import { shortestDouble } from '../../protocol/redis/shortest-double.ts';
+import { errorIn, isErrorReply } from '../../protocol/resp/encoded-reply.ts';
 import { toInt } from '../lua/libraries/c-integers.ts';
 import {
   failArgument,
@@ -167,7 +168,7 @@ export class RedisLibrary {
       return pauses.wait(coroutine, () => pushWhenDone(lua, host, raises));
     while (reply === undefined) reply = host.proceed(lua);
     pushReply(lua, reply);
-    return raises && isError(reply) ? lua.raise() : pauses.return(coroutine, 1);
+    return raises && isErrorReply(reply) ? lua.raise() : pauses.return(coroutine, 1);
   }
 
   #log(lua: LuaStack): number {
@@ -195,13 +196,9 @@ function pushWhenDone(lua: LuaStack, host: ScriptHost, raises: boolean): number 
     reply = host.proceed(lua);
   }
   // The script can no longer catch the error, so it ends. The error code is prepended again later.
-  if (raises && isError(reply)) lua.fail(reply.toString('latin1', '-ERR '.length, reply.length - 2));
+  if (raises && isErrorReply(reply)) lua.fail(errorIn(reply)!.slice('ERR '.length));
   pushReply(lua, reply);
   return 1;
-}
-
-function isError(reply: Buffer): boolean {
-  return reply[0] === 0x2d;
 }
 
 /** `pcall`: scripts expect text, not the table that `redis.call` raises. */

@@ -1,13 +1,12 @@
 import { randomUUID } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { errorIn } from '../../../keyspaces/strong/blocking/undo-pop.ts';
 import { internalRequest, LOAD_KEYS } from '../../../keyspaces/strong/requests/internal-request.ts';
 import type { Shard } from '../../../keyspaces/strong/shard.ts';
-import { type Argument, commandOf, HAS_BACKLOG, integerIn } from '../../../keyspaces/strong/shards/shard-commands.ts';
+import { type Argument, commandOf, HAS_BACKLOG } from '../../../keyspaces/strong/shards/shard-commands.ts';
 import { NO_BYTES } from '../../../lib/own-bytes.ts';
 import { RdbOutput } from '../../../protocol/rdb/rdb-output.ts';
 import { SINCE } from '../../../protocol/redis/log-version.ts';
-import { LF, MINUS } from '../../../protocol/resp/ascii.ts';
+import { bulkIn, errorIn, integerIn, isErrorReply } from '../../../protocol/resp/encoded-reply.ts';
 import { Failure } from '../../process/failure.ts';
 import { isInterruption } from '../../redis-client/transient-errors.ts';
 
@@ -82,7 +81,7 @@ export class ShardLoader {
   /** @returns whether the shard has the next mark. */
   async #exchange(expected: string, next: string, pieces: Buffer): Promise<boolean> {
     const reply = await this.#call('write', LOAD_KEYS, expected, next, pieces);
-    this.#mark = reply.toString('latin1', reply.indexOf(LF) + 1, reply.length - 2);
+    this.#mark = bulkIn(reply)?.toString('latin1') ?? '';
     return this.#mark === next;
   }
 
@@ -94,7 +93,7 @@ export class ShardLoader {
     const rejection = this.#shard.admission.admit({ ...request, mayGrow: (request.commands[0]![3]?.length ?? 0) > 0 });
     if (rejection === undefined) this.#shard.queue.submit(request);
     const reply = rejection ?? (await promise);
-    if (reply[0] === MINUS) throw failureOf(errorIn(reply));
+    if (isErrorReply(reply)) throw failureOf(errorIn(reply)!);
     return reply;
   }
 

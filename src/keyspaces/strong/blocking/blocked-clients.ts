@@ -1,11 +1,11 @@
 import { slotOf } from '../../../protocol/redis/slots.ts';
-import { MINUS } from '../../../protocol/resp/ascii.ts';
+import { errorIn, errorReply, isErrorReply, isNullReply, stringsIn } from '../../../protocol/resp/encoded-reply.ts';
 import type { BlockedRequest, BlockingRequest } from '../../strong-request.ts';
 import { internalRequest } from '../requests/internal-request.ts';
 import { CROSS_SLOT } from '../shards/request-scope.ts';
 import { Deliveries, type DeliveryPorts, type Pop } from './deliveries.ts';
 import { awaitedBy, HAS_ELEMENTS, RESOLVE } from './readiness.ts';
-import { hasElements, isNullReply, stringsIn } from './undo-pop.ts';
+import { hasElements } from './undo-pop.ts';
 import { UNDOABLE_POP } from './undoable-pops.ts';
 import type { BlockedClient } from './wait-queue.ts';
 import { RESEND_MS, type WaitReports } from './wait-reports.ts';
@@ -58,8 +58,6 @@ const TIMED_OUT = { 2: Buffer.from('*-1\r\n'), 3: Buffer.from('_\r\n') } as cons
 
 /** How often each client checks its keys while the leader is out of contact. */
 const POLL_MS = 250;
-
-const INDETERMINATE = Buffer.from('-INDETERMINATE');
 
 /** Completes a command without a reply, on a connection that is closing. */
 const NO_REPLY = Buffer.alloc(0);
@@ -149,7 +147,7 @@ export class BlockedClients {
 
   #resolve(blocked: Blocked): void {
     this.#read(RESOLVE, blocked, reply => {
-      if (reply[0] === MINUS) return this.#end(blocked, reply);
+      if (isErrorReply(reply)) return this.#end(blocked, reply);
       // Copied, because the reply's memory is shared with other requests.
       blocked.args = Array.from(stringsIn(reply), argument => Buffer.from(argument));
       this.#enqueue(blocked);
@@ -223,7 +221,7 @@ export class BlockedClients {
   }
 
   #unblock(blocked: Blocked, error: string | undefined): boolean {
-    const reply = error === undefined ? TIMED_OUT[blocked.request.protocol] : Buffer.from(`-${error}\r\n`);
+    const reply = error === undefined ? TIMED_OUT[blocked.request.protocol] : errorReply(error);
     return this.#endWait(blocked, reply);
   }
 
@@ -291,7 +289,7 @@ export class BlockedClients {
     blocked.isPolling = true;
     this.#read(HAS_ELEMENTS, blocked, reply => {
       blocked.isPolling = false;
-      if (reply[0] !== MINUS && this.#mustRun(blocked, reply)) this.wake([blocked.id]);
+      if (!isErrorReply(reply) && this.#mustRun(blocked, reply)) this.wake([blocked.id]);
     });
   }
 
@@ -301,7 +299,7 @@ export class BlockedClients {
     if (blocked.state === 'taking' || blocked.state === 'resolving') return;
     blocked.state = 'checking';
     this.#read(HAS_ELEMENTS, blocked, reply => {
-      if (reply[0] === MINUS) this.#end(blocked, reply);
+      if (isErrorReply(reply)) this.#end(blocked, reply);
       else if (this.#mustRun(blocked, reply)) this.#take(blocked);
       else this.#end(blocked, blocked.last!);
     });
@@ -327,5 +325,5 @@ const ZERO = 0x30;
 const TWO = 0x32;
 
 function isIndeterminate(reply: Buffer): boolean {
-  return reply.subarray(0, INDETERMINATE.length).equals(INDETERMINATE);
+  return errorIn(reply)?.startsWith('INDETERMINATE') === true;
 }

@@ -1,11 +1,10 @@
 import type { Clock } from '../../../lib/ports/clock.ts';
 import { slotOf } from '../../../protocol/redis/slots.ts';
-import { MINUS } from '../../../protocol/resp/ascii.ts';
+import { errorIn, isErrorReply } from '../../../protocol/resp/encoded-reply.ts';
 import { INTERNAL_INDEX } from '../../../types/dataset/databases.ts';
 import type { StrongRequest } from '../../strong-request.ts';
 import type { BatchRunner } from '../requests/command-queue.ts';
 import { internalRequest } from '../requests/internal-request.ts';
-import { errorIn } from './undo-pop.ts';
 import { RECORD_TTL_MS, recordId, UNDO_POP } from './undoable-pops.ts';
 
 export interface DeliveryPorts {
@@ -98,7 +97,7 @@ export class Deliveries {
     const complete = (reply: Buffer): void => {
       this.#undosInFlight--;
       // The state machine logs any other error: the key now has another type.
-      if (reply[0] === MINUS && /^(UNAVAILABLE|INDETERMINATE) /.test(errorIn(reply))) this.#toUndo.push(pop);
+      if (/^(UNAVAILABLE|INDETERMINATE) /.test(errorIn(reply) ?? '')) this.#toUndo.push(pop);
       else if (clock.monotonicMs() - sinceMs >= RECORD_TTL_MS)
         mayHaveLost(dbIndex, key, 'no leader was reachable before the undo record expired');
     };
@@ -122,7 +121,7 @@ export class Deliveries {
     this.#confirmedBytes = 0;
     for (const ids of byShard.values())
       this.#submit(INTERNAL_INDEX, [DEL, ...ids], reply => {
-        if (reply[0] === MINUS) this.#confirmed = this.#confirmed.concat(ids);
+        if (isErrorReply(reply)) this.#confirmed = this.#confirmed.concat(ids);
       });
   }
 

@@ -6,7 +6,7 @@ import { ByteWriter } from '../../../lib/byte-writer.ts';
 import { NO_BYTES } from '../../../lib/own-bytes.ts';
 import type { Steps } from '../../../lib/steps.ts';
 import { SINCE } from '../../../protocol/redis/log-version.ts';
-import { CR, DOLLAR, MINUS } from '../../../protocol/resp/ascii.ts';
+import { errorIn, isErrorReply, isNullReply, stringsIn } from '../../../protocol/resp/encoded-reply.ts';
 import { parseInteger } from '../../../protocol/resp/int64.ts';
 import { NEVER } from '../../../storage/records/record.ts';
 import { awaitedBy } from './readiness.ts';
@@ -19,21 +19,10 @@ const PUSHES: ReadonlySet<string | undefined> = new Set(['lpush', 'rpush', 'zadd
 
 const NX = Buffer.from('NX');
 const PEXPIRE = Buffer.from('pexpire');
-const UNDERSCORE = 0x5f;
-const COMMA = 0x2c;
-
-export function isNullReply(reply: Buffer): boolean {
-  return reply[0] === UNDERSCORE || (reply[0] !== MINUS && reply[1] === MINUS);
-}
 
 /** Whether the reply to a blocking command contains elements. */
 export function hasElements(reply: Buffer): boolean {
-  return reply.length > 0 && reply[0] !== MINUS && !isNullReply(reply);
-}
-
-/** The text of an error reply. */
-export function errorIn(reply: Buffer): string {
-  return reply.toString('latin1', 1, reply.length - 2);
+  return reply.length > 0 && !isErrorReply(reply) && !isNullReply(reply);
 }
 
 /** The limits of one part of an undo. The element that reaches one is still included. */
@@ -121,28 +110,13 @@ export function* pushBack({ dataset }: Executor, part: Buffer, run: RunCommand):
   const isNew = !dataset.has(key);
   const reply = yield* run(isCurrent ? keepingNewScores(push) : push);
   if (isNew && ttl !== undefined) yield* run([PEXPIRE, key, ttl]);
-  return reply[0] === MINUS ? { key, error: errorIn(reply) } : undefined;
+  return isErrorReply(reply) ? { key, error: errorIn(reply)! } : undefined;
 }
 
 /** The key to which `pushBack` returns the elements. */
 export function keyOfPart(part: Buffer): Buffer {
   const push = decodeCommand(part);
   return push[parseInteger(push[0]!) === undefined ? 1 : 2]!;
-}
-
-/** The bulk strings and doubles of a reply, flattened. */
-export function* stringsIn(reply: Buffer): Generator<Buffer> {
-  for (let at = 0; at < reply.length; ) {
-    const head = at;
-    while (at < reply.length && reply[at] !== CR) at++;
-    const end = at;
-    at += 2;
-    if (reply[head] === COMMA) yield reply.subarray(head + 1, end);
-    if (reply[head] !== DOLLAR) continue;
-    const length = Number(reply.toString('latin1', head + 1, end));
-    yield reply.subarray(at, at + length);
-    at += length + 2;
-  }
 }
 
 const out = new ByteWriter();

@@ -1,9 +1,9 @@
 import { knownCommand } from '../../../commands/execution/command-lookup.ts';
 import { busyError, type KillDone, type KillTarget, NOT_BUSY } from '../../../commands/server-ports/scripts.ts';
+import { errorReply } from '../../../protocol/resp/encoded-reply.ts';
 import { ReplyWriter } from '../../../protocol/resp/reply-writer.ts';
 import { writeFunctionStats } from '../../../scripting/functions/function-stats.ts';
 import type { Request } from '../../strong-request.ts';
-import { errorReply } from '../requests/internal-request.ts';
 import type { RequestRouter } from '../requests/request-router.ts';
 import type { ShardContext } from '../requests/shard-context.ts';
 import type { ScriptStatus } from './script-status.ts';

@@ -1,11 +1,12 @@
 import { isOnScripts } from '../../../commands/execution/command-lookup.ts';
+import { errorReply } from '../../../protocol/resp/encoded-reply.ts';
 import { DEFAULT_SCRIPT_STEPS } from '../../../scripting/scripts/execution.ts';
 import { OUT_OF_MEMORY, outOfMemoryOn } from '../../../storage/operations/outcome.ts';
 import { bytesOf, isRun, type StrongRequest } from '../../strong-request.ts';
 import { sizeErrorOf } from '../group/request-size.ts';
 import { fitsVersion } from '../group/version-negotiation.ts';
 import type { CommandQueue } from './command-queue.ts';
-import { errorReply, internalRequest } from './internal-request.ts';
+import { internalRequest } from './internal-request.ts';
 import type { ShardContext } from './shard-context.ts';
 
 const TOO_NEW = 'UNAVAILABLE a node runs a version that cannot run this command or transaction: upgrade it first';

@@ -1,8 +1,8 @@
 import type { Clock } from '../../../lib/ports/clock.ts';
+import { errorReply } from '../../../protocol/resp/encoded-reply.ts';
 import type { StrongRequest } from '../../strong-request.ts';
 import type { BatchDone } from './batch.ts';
 import { Channel, type Queued } from './channel.ts';
-import { errorReply } from './internal-request.ts';
 import { Lane } from './lane.ts';
 
 /** Runs batches of requests on a member of the group, local or remote. */

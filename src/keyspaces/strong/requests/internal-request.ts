@@ -22,11 +22,6 @@ export function internalRequest(
   };
 }
 
-/** Encodes an error for a request that is not run. */
-export function errorReply(text: string): Buffer {
-  return Buffer.from(`-${text}\r\n`);
-}
-
 /** `remove-expired key…`: an internal command that deletes the keys if they have expired. */
 export const REMOVE_EXPIRED = 'remove-expired';
 

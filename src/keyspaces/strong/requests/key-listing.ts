@@ -1,7 +1,7 @@
 import type { Unavailable } from '../../../commands/core/context.ts';
 import { readerOf } from '../../../lib/byte-reader.ts';
 import { ByteWriter } from '../../../lib/byte-writer.ts';
-import { LF, MINUS } from '../../../protocol/resp/ascii.ts';
+import { bulkIn, errorIn } from '../../../protocol/resp/encoded-reply.ts';
 import { type KeyPage, type ScanPosition, scanPositionOf, slotAt } from '../../../storage/operations/key-page.ts';
 import type { Dataset } from '../../../types/dataset/dataset.ts';
 import { ALL_SLOTS, type ShardMap, splitByServer } from '../shards/shard-map.ts';
@@ -34,7 +34,7 @@ export function listKeys(keys: Dataset, map: ShardMap, [, from, limit, type]: re
 export function pageIn(reply: Buffer): KeyPage | Unavailable {
   const unavailable = unavailableIn(reply);
   if (unavailable !== undefined) return unavailable;
-  const input = readerOf(reply.subarray(0, reply.length - 2), reply.indexOf(LF) + 1);
+  const input = readerOf(bulkIn(reply)!);
   const next = input.f64();
   const keys: Buffer[] = [];
   while (input.remaining > 0) keys.push(input.bytes());
@@ -43,7 +43,6 @@ export function pageIn(reply: Buffer): KeyPage | Unavailable {
 
 /** The text of an error reply without its code; undefined for other replies. */
 export function unavailableIn(reply: Buffer): Unavailable | undefined {
-  if (reply[0] !== MINUS) return undefined;
-  const error = reply.toString('utf8', 1, reply.length - 2);
-  return { unavailable: error.slice(error.indexOf(' ') + 1) };
+  const error = errorIn(reply, 'utf8');
+  return error === undefined ? undefined : { unavailable: error.slice(error.indexOf(' ') + 1) };
 }

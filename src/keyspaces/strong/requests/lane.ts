@@ -1,7 +1,7 @@
+import { errorReply } from '../../../protocol/resp/encoded-reply.ts';
 import { extraMs, isRun, lengthOf, type StrongRequest } from '../../strong-request.ts';
 import type { BatchDone, BatchOutcome } from './batch.ts';
 import type { Channel, LaneQueue, Queued } from './channel.ts';
-import { errorReply } from './internal-request.ts';
 import { countReplied, indexedReplies } from './run-reply.ts';
 
 export interface LanePorts {

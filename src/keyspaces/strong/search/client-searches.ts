@@ -1,8 +1,8 @@
 import { COPIED_PER_SLICE, concatInSlices } from '../../../lib/concat-in-slices.ts';
 import { Fifo } from '../../../lib/fifo.ts';
-import { MINUS } from '../../../protocol/resp/ascii.ts';
 import { BlockPool } from '../../../protocol/resp/block-pool.ts';
 import { CommandError } from '../../../protocol/resp/command-error.ts';
+import { errorIn, isErrorReply, stringsIn } from '../../../protocol/resp/encoded-reply.ts';
 import { ReplyWriter } from '../../../protocol/resp/reply-writer.ts';
 import { Cursors } from '../../../search/aggregate/cursors.ts';
 import { decodeArguments, encodeArguments } from '../../../search/arguments.ts';
@@ -12,7 +12,6 @@ import { MAX_SLICE_MS, STEPS_PER_SLICE } from '../../../search/pace.ts';
 import { DEFINE_INDEX, DELETE_DOCUMENTS, READ_INDEX, type ShardOperation } from '../../../search/shard-operations.ts';
 import type { NodeHost } from '../../engine-host.ts';
 import type { SearchCall } from '../../strong-request.ts';
-import { stringsIn } from '../blocking/undo-pop.ts';
 import { resultOf } from '../shards/shard-tasks.ts';
 
 /** Starts something, and calls `resume` once when that has ended. */
@@ -116,6 +115,6 @@ function* ask(operation: ShardOperation, args: readonly Buffer[], call: SearchCa
   const reply = yield* resultOf<Buffer>(complete =>
     call.submit({ protocol: 2, isRead, commands, watched: undefined, selection, caller, mayGrow, complete }),
   );
-  if (reply[0] === MINUS) throw new CommandError(reply.toString('utf8', 1, reply.length - 2));
+  if (isErrorReply(reply)) throw new CommandError(errorIn(reply, 'utf8'));
   return [...stringsIn(reply)];
 }

@@ -1,9 +1,8 @@
 import { getOrCreate } from '../../../lib/get-or-create.ts';
-import { MINUS } from '../../../protocol/resp/ascii.ts';
+import { errorReply, isErrorReply } from '../../../protocol/resp/encoded-reply.ts';
 import type { NodeHost } from '../../engine-host.ts';
 import { isRun, lengthOf, type RequestSource, type StrongRequest } from '../../strong-request.ts';
 import { Channel, type ChannelOwner, type OrderedRequest } from '../requests/channel.ts';
-import { errorReply } from '../requests/internal-request.ts';
 import { hasSplitMset, NO_REFUSALS, refusalsOf, scopeOf } from './request-scope.ts';
 import type { ScriptSharing } from './script-sharing.ts';
 import { isSharded, ROOT_SHARD, type ShardId, type ShardMap, serverOf } from './shard-map.ts';
@@ -159,7 +158,7 @@ export class RequestFlow implements ChannelOwner {
         request.complete(error || reply);
         resume();
       };
-      if (reply[0] !== MINUS) this.#ports.scripts.shareChange(end);
+      if (!isErrorReply(reply)) this.#ports.scripts.shareChange(end);
       else if (EXISTS.test(String(reply))) this.#ports.scripts.shareChange(() => end());
       else end();
     };

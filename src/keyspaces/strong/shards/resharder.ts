@@ -2,11 +2,11 @@ import { maxRoundTripMs } from '../../../cluster/peers/peer.ts';
 import { CHECKPOINT_KEY } from '../../../protocol/redis/key-limits.ts';
 import { NEWEST_VERSION } from '../../../protocol/redis/log-version.ts';
 import { slotOf } from '../../../protocol/redis/slots.ts';
+import { integerIn, stringsIn } from '../../../protocol/resp/encoded-reply.ts';
 import { NO_RECORD } from '../../../storage/record-store.ts';
 import type { Dataset } from '../../../types/dataset/dataset.ts';
 import type { EngineHost } from '../../engine-host.ts';
 import type { KeyspacePolicy } from '../../policy.ts';
-import { stringsIn } from '../blocking/undo-pop.ts';
 import type { KeyspaceMemory } from '../group/evictor.ts';
 import type { BatchOutcome } from '../requests/batch.ts';
 import { Balancer } from './balancer.ts';
@@ -21,7 +21,6 @@ import {
   formatRanges,
   HAS_BACKLOG,
   IMPORT_SLOTS,
-  integerIn,
   MEASURE_SLOTS,
   PREPARE_IMPORT,
   WANT_SHARDS,

@@ -1,9 +1,9 @@
 import { knownCommand } from '../../../commands/execution/command-lookup.ts';
 import type { Clock } from '../../../lib/ports/clock.ts';
 import { sha1Hex } from '../../../lib/sha.ts';
+import { integerIn, stringsIn } from '../../../protocol/resp/encoded-reply.ts';
 import type { Request } from '../../strong-request.ts';
-import { stringsIn } from '../blocking/undo-pop.ts';
-import { CACHE_SCRIPT, EXPORT_SCRIPTS, IMPORT_SCRIPTS, integerIn, LIST_SCRIPTS } from './shard-commands.ts';
+import { CACHE_SCRIPT, EXPORT_SCRIPTS, IMPORT_SCRIPTS, LIST_SCRIPTS } from './shard-commands.ts';
 import { decodeMap, isSharded, ROOT_SHARD, runsOf, type ShardId } from './shard-map.ts';
 import type { ShardSet } from './shard-set.ts';
 import { call, runForEach, runTask, type Task, TaskError } from './shard-tasks.ts';

@@ -51,8 +51,3 @@ export function parseRanges(text: Buffer): readonly SlotRange[] {
     last: Number(last),
   }));
 }
-
-/** The value of an integer reply. */
-export function integerIn(reply: Buffer): number {
-  return Number(reply.toString('latin1', 1));
-}

@@ -1,5 +1,4 @@
-import { MINUS } from '../../../protocol/resp/ascii.ts';
-import { errorIn } from '../blocking/undo-pop.ts';
+import { errorIn, isErrorReply } from '../../../protocol/resp/encoded-reply.ts';
 import { internalRequest } from '../requests/internal-request.ts';
 import { type Argument, commandOf } from './shard-commands.ts';
 import type { ShardId } from './shard-map.ts';
@@ -68,6 +67,6 @@ export function* call(
     shard.queue.submit({ ...request, usesLog: kind === 'ordered read' });
   });
   if (shards.get(id) === undefined) throw new TaskError(`shard ${id} has been retired`);
-  if (reply[0] === MINUS) throw new TaskError(`shard ${id}: ${errorIn(reply).replace(/^\w+ /, '')}`);
+  if (isErrorReply(reply)) throw new TaskError(`shard ${id}: ${errorIn(reply)!.replace(/^\w+ /, '')}`);
   return reply;
 }

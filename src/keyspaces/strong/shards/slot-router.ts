@@ -1,8 +1,8 @@
 import { getOrCreate } from '../../../lib/get-or-create.ts';
 import type { Clock } from '../../../lib/ports/clock.ts';
+import { errorReply } from '../../../protocol/resp/encoded-reply.ts';
 import type { NodeHost } from '../../engine-host.ts';
 import type { RequestSource, StrongRequest } from '../../strong-request.ts';
-import { errorReply } from '../requests/internal-request.ts';
 import { type FlowPorts, RequestFlow } from './request-flow.ts';
 import type { ScriptSharing } from './script-sharing.ts';
 import { isSharded } from './shard-map.ts';

@@ -4,12 +4,18 @@ import { COPIED_PER_SLICE, concatInSlices } from '../../../lib/concat-in-slices.
 import { runInSlices, type Steps } from '../../../lib/steps.ts';
 import { sum } from '../../../lib/sum.ts';
 import { slotOf } from '../../../protocol/redis/slots.ts';
-import { COLON, DOLLAR, LF, MINUS, STAR } from '../../../protocol/resp/ascii.ts';
+import {
+  bodyOf,
+  elementsIn,
+  errorIn,
+  errorReply,
+  integerIn,
+  isArrayReply,
+  isIntegerReply,
+} from '../../../protocol/resp/encoded-reply.ts';
 import type { NodeHost } from '../../engine-host.ts';
 import type { StrongRequest } from '../../strong-request.ts';
-import { errorIn } from '../blocking/undo-pop.ts';
-import { errorReply } from '../requests/internal-request.ts';
-import { commandOf, formatRanges, IN_SLOTS, integerIn } from './shard-commands.ts';
+import { commandOf, formatRanges, IN_SLOTS } from './shard-commands.ts';
 import { ALL_SLOTS, type ShardId, type ShardMap, type SlotRange, serverOf, splitByServer } from './shard-map.ts';
 
 /** One shard's part of a request. A part can be split again, so each slot runs the command once while slots move. */
@@ -93,10 +99,10 @@ function partsOf(
 
 function* join(replies: ByServer<Buffer>, servers: readonly Part['shard'][], isRead: boolean): Steps<Buffer> {
   const all = [...replies.values()];
-  const errors = all.filter(reply => reply[0] === MINUS).map(errorIn);
+  const errors = all.flatMap(reply => errorIn(reply) ?? []);
   if (errors.length > 0) return errorReply(joinErrors(errors, !isRead && errors.length < all.length));
-  if (all[0]![0] === COLON) return Buffer.from(`:${sum(all.map(integerIn))}\r\n`);
-  if (all[0]![0] !== STAR) return all[0]!;
+  if (isIntegerReply(all[0]!)) return Buffer.from(`:${sum(all.map(integerIn))}\r\n`);
+  if (!isArrayReply(all[0]!)) return all[0]!;
   const bytes = sum(all.map(({ length }) => length));
   if (bytes > MAX_REPLY_BYTES) return errorReply(replyTooLong(MAX_REPLY_BYTES, bytes));
   const chunks = servers.length === 0 ? concatenated(all) : inKeyOrder(replies, servers);
@@ -105,13 +111,12 @@ function* join(replies: ByServer<Buffer>, servers: readonly Part['shard'][], isR
 }
 
 function inKeyOrder(replies: ByServer<Buffer>, servers: readonly Part['shard'][]): readonly Buffer[] {
-  const values = new Map([...replies].map(([shard, reply]) => [shard, valuesIn(reply)]));
+  const values = new Map([...replies].map(([shard, reply]) => [shard, elementsIn(reply)]));
   return [Buffer.from(`*${servers.length}\r\n`), ...servers.map(shard => values.get(shard)!.next().value!)];
 }
 
 function concatenated(arrays: readonly Buffer[]): readonly Buffer[] {
-  const length = sum(arrays.map(array => integerIn(array.subarray(0, array.indexOf(LF)))));
-  return [Buffer.from(`*${length}\r\n`), ...arrays.map(array => array.subarray(array.indexOf(LF) + 1))];
+  return [Buffer.from(`*${sum(arrays.map(integerIn))}\r\n`), ...arrays.map(bodyOf)];
 }
 
 /** Any other error would claim that nothing has been written. */
@@ -120,14 +125,4 @@ function joinErrors(errors: readonly string[], hasWritten: boolean): string {
   return (
     indeterminate ?? (hasWritten ? `INDETERMINATE the command has run in some slots only: ${errors[0]}` : errors[0]!)
   );
-}
-
-/** The encoded strings and nulls of an array. */
-function* valuesIn(reply: Buffer): Generator<Buffer, undefined> {
-  for (let at = reply.indexOf(LF) + 1; at < reply.length; ) {
-    let end = reply.indexOf(LF, at) + 1;
-    if (reply[at] === DOLLAR && reply[at + 1] !== MINUS) end += integerIn(reply.subarray(at, end)) + 2;
-    yield reply.subarray(at, end);
-    at = end;
-  }
 }

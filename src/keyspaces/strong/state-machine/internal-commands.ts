@@ -2,6 +2,7 @@ import { type Executor, SLICE_SIZE } from '../../../commands/execution/executor.
 import type { Steps } from '../../../lib/steps.ts';
 import { slotOf } from '../../../protocol/redis/slots.ts';
 import { replyingErrors } from '../../../protocol/resp/command-error.ts';
+import { errorReply } from '../../../protocol/resp/encoded-reply.ts';
 import type { Scripts } from '../../../scripting/scripts/scripts.ts';
 import { SHARD_OPERATIONS } from '../../../search/shard-operations.ts';
 import { NEVER } from '../../../storage/records/record.ts';
@@ -15,7 +16,6 @@ import { GRANT_STEPS } from '../long-scripts/grants.ts';
 import {
   COUNT_ALL,
   EVICT,
-  errorReply,
   LOAD_KEYS,
   RECORD_INDEX_BYTES,
   REMOVE_EXPIRED,
