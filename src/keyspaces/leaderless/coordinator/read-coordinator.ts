@@ -4,7 +4,6 @@ import type { ReadOperation } from '../../../commands/core/key-operation.ts';
 import { DeadlineQueue } from '../../../lib/deadline-queue.ts';
 import { milliseconds } from '../../../lib/milliseconds.ts';
 import { transferMs } from '../../../lib/transfer-ms.ts';
-import { DetachedValue } from '../../../storage/operations/detached-value.ts';
 import {
   type LiveValue,
   type Outcome,
@@ -13,7 +12,7 @@ import {
   staleError,
 } from '../../../storage/operations/outcome.ts';
 import { StoredValue } from '../../../storage/operations/stored-value.ts';
-import { type KnownVersion, newestStampOf, versionOf } from '../../../storage/records/versions.ts';
+import { versionOf } from '../../../storage/records/versions.ts';
 import { collectionTime } from '../../crdt/crdt-collections.ts';
 import { firstOperationId } from '../../operation-id.ts';
 import type { BatchMessages } from '../../wire/batch-messages.ts';
@@ -34,9 +33,10 @@ import {
   type ReadResult,
 } from './pending-read.ts';
 import { hasResponded, type ReadDecision, type ReadPurpose } from './read-quorum.ts';
+import { ReadRepair } from './read-repair.ts';
 import { isPreferredReplica, rebuildAdvice } from './replica-selection.ts';
 import { SessionGuarantees } from './session-guarantees.ts';
-import { NEWER_ELSEWHERE, type WriteCoordinator } from './write-coordinator.ts';
+import type { WriteCoordinator } from './write-coordinator.ts';
 
 /** `behind-session`: R owners have responded, but the client's session has seen a newer version. */
 type ReadState = ReadDecision | 'behind-session';
@@ -47,31 +47,27 @@ const FOUND_BY_ALL: ReadResult = { status: 'found', reason: '', everyReplicaResp
 const FOUND: ReadResult = { status: 'found', reason: '', everyReplicaResponded: false };
 
 /**
- * Quorum reads with read repair. The coordinator waits for R responses and returns the newest version by record order,
+ * Quorum reads. The coordinator waits for R responses and returns the newest version by record order,
  * never by majority vote. Every record received is merged into the local store, so the store holds the result once
- * enough replicas have responded. Stale replicas are repaired after the reply.
+ * enough replicas have responded. `ReadRepair` then updates the stale ones.
  *
  * It queries only as many replicas as it needs, and skips slow ones. When a response is late, it queries the others too
  * (a hedged request, or speculative retry). `ReadQuorum` decides when the responses suffice, and `SessionGuarantees` when
  * they satisfy the client's session. At a local level, other regions are queried only for the session's sake, or at
  * `local-one` if no owner in this region can respond.
- *
- * With `read-repair: blocking`, a read at R≥2 replies only once R replicas hold its result. While the slot moves, that
- * means R in each replica set, because reads will soon go to the other one. Otherwise a read could return an
- * unacknowledged write that the next read, at other replicas, misses.
  */
 export class ReadCoordinator {
   readonly #context: ReplicationContext;
   readonly #pending: DeadlineQueue<PendingRead>;
   readonly #found = new StoredValue();
-  readonly #writes: WriteCoordinator;
+  readonly #repair: ReadRepair;
   readonly #sessions: SessionGuarantees;
   readonly batched: BatchedReads;
   readonly comparisons: FieldComparisons;
 
   constructor(context: ReplicationContext, writes: WriteCoordinator, batchMessages: BatchMessages) {
     this.#context = context;
-    this.#writes = writes;
+    this.#repair = new ReadRepair(context, writes, (read, reason) => this.#readAgain(read, reason));
     this.#sessions = new SessionGuarantees(context);
     this.comparisons = new FieldComparisons(context);
     this.batched = new BatchedReads(context, batchMessages.records, (read, startedMs) =>
@@ -314,48 +310,11 @@ export class ReadCoordinator {
         result.status === 'found' ? this.#readFields(read, result) : read.done(result);
       return this.#finish({ ...read, otherFields: NO_OTHERS, done });
     }
-    const { keyspace, slot, version } = read.here;
+    const { keyspace, slot } = read.here;
     const { quorum } = read;
     if (quorum.need > 1) keyspace.reads.record(slot);
     const result = quorum.owners.every(hasResponded) ? FOUND_BY_ALL : FOUND;
-    if (version === undefined) return read.done(result);
-    if (keyspace.policy.readRepair === 'blocking' && quorum.need > 1) {
-      const holders = quorum.holdersOf(version);
-      const isHeld = this.#writes.quorumHeldBy(keyspace, slot, read.request.need, holders).reached;
-      if (!isHeld) return this.#blockingReadRepair(read, result, holders);
-    }
-    read.done(result);
-    this.#asyncReadRepair(read, version);
-  }
-
-  /** Blocking read repair: replicates the version to R replicas in each set before replying. */
-  #blockingReadRepair(read: PendingRead, result: ReadResult, holders: number): void {
-    const { keyspace, slot, key } = read.here;
-    const found = this.liveHere(keyspace, slot, key);
-    const repaired = { found: found && DetachedValue.copyOf(found, true) };
-    this.#context.counters.blockingRepairs++;
-    const waitedMs = this.#context.timers.waitedMs(read.startedMs, this.#context.clock.monotonicMs());
-    this.#writes.ensureHeld(keyspace, slot, key, read.request.need, holders, waitedMs, {
-      complete: outcome => {
-        if (outcome === NEWER_ELSEWHERE) return this.#readAgain(read, 'the key changes faster than replicas can agree');
-        if (outcome.status === 'written') return read.done({ ...result, repaired });
-        const reason = outcome.status === 'unavailable' ? outcome.reason : 'the disk of a replica refuses writes';
-        read.done({ ...result, status: 'unavailable', reason });
-      },
-    });
-  }
-
-  /** Asynchronous read repair: sends the winning version to the owners that reported another one. */
-  #asyncReadRepair({ here, quorum }: PendingRead, found: KnownVersion): void {
-    const stale = quorum.staleOwners(found);
-    if (stale.length === 0) return;
-    const { keyspace, key, ref } = here;
-    // If the caller has written the key by now, the replicas have already been sent that write.
-    if (ref === 0 || keyspace.store.records.newestStampOf(ref) !== newestStampOf(found)) return;
-    const { messages, epoch, counters } = this.#context;
-    const message = messages.encodeReplicate(0, epoch, keyspace.db, key, keyspace.store.records.read(ref));
-    counters.readRepairs += stale.length;
-    for (const { peer } of stale) this.#context.send(peer, message);
+    this.#repair.complete(read, result);
   }
 
   /** @param result the result for the key itself. */
