@@ -6,6 +6,7 @@ import { SeededRandom } from '../../src/lib/seeded-random.ts';
 import { MAX_KEY_BYTES } from '../../src/protocol/redis/key-limits.ts';
 import { EVENTUAL, MIRROR, QUORUM } from '../keyspaces/leaderless/test-network.ts';
 import { STRONG } from '../keyspaces/strong/strong-nodes.ts';
+import { executeAlone } from '../node/execute-alone.ts';
 import { type Client, LinkedNodes } from '../node/linked-nodes.ts';
 import { seedRange } from '../sim/seed-range.ts';
 import { isLong, SLOW } from '../support/long.ts';
@@ -124,7 +125,7 @@ class Trial {
   #completes({ session }: Client, call?: Call): boolean {
     let hasBegun = call === undefined;
     for (let ms = 0; ms < TIMEOUT_MS; ms += 20) {
-      hasBegun ||= session.execute(call!);
+      hasBegun ||= executeAlone(session, call!);
       this.#nodes.settle();
       session.resume();
       const mayWait = session.connection.blocked !== undefined || session.connection.lastCommand.startsWith('wait');

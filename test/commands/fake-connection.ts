@@ -6,6 +6,7 @@ import { usersOfOneNode } from './users-of-one-node.ts';
 /** A connection without a session or a socket. There are 16 keyspaces. */
 export class FakeConnection implements Connection {
   readonly isSentinel = false;
+  readonly selected = this;
   id = 7;
   address = '127.0.0.1:50000';
   localAddress = '127.0.0.1:6379';
@@ -28,7 +29,7 @@ export class FakeConnection implements Connection {
   initialDb = 0;
   consistency: { read: Consistency; write: Consistency } = { read: 'one', write: 'one' };
   minCopies = 1;
-  minDurability: Connection['minDurability'] = 'none';
+  minDurability: Connection['selected']['minDurability'] = 'none';
   lastCommand = 'NULL';
   lastHeardMs = 0;
   queuedBytes = 0;

@@ -2,6 +2,7 @@ import type { Session } from '../../src/node/sessions/session.ts';
 import type { RedisProcess } from '../commands/redis-process.ts';
 import { EVENTUAL, MIRROR } from '../keyspaces/leaderless/test-network.ts';
 import { STRONG } from '../keyspaces/strong/strong-nodes.ts';
+import { executeAlone } from '../node/execute-alone.ts';
 import { Nodes } from '../node/test-nodes.ts';
 import { elements, split } from './replies.ts';
 
@@ -92,12 +93,12 @@ export function isLogin([name, ...rest]: readonly string[]): boolean {
 
 function repliesOf(nodes: Nodes, session: Session, args: readonly string[]): string {
   const bytes = bytesOf(args);
-  let hasBegun = session.execute(bytes);
+  let hasBegun = executeAlone(session, bytes);
   for (let turns = 0; !hasBegun || session.isWaiting; turns++) {
     if (turns > 100) throw new Error(`Coterie does not reply to ${args.join(' ')}`);
     session.resume();
     nodes.advance(20);
-    hasBegun ||= session.execute(bytes);
+    hasBegun ||= executeAlone(session, bytes);
   }
   session.sendMessages(1 << 20);
   // The node drops keys that have expired.

@@ -12,7 +12,7 @@ it('CLIENT KILL removes a client and its subscriptions before it replies', () =>
     nodes.settle();
   }
   expect(killer.output()).toMatch(/^:1\r\n\$0\r\n\r\n\*2\r\n\$4\r\nnews\r\n:0\r\n[\s\S]*\r\nconnected_clients:1\r\n/);
-  expect(killed.session.isClosed).toBe(true);
+  expect(killed.session.connection.isClosed).toBe(true);
 });
 
 it("CLIENT KILL closes the caller's own connection after the reply", () => {
@@ -20,5 +20,5 @@ it("CLIENT KILL closes the caller's own connection after the reply", () => {
   const { execute, output, session } = client(nodes.nodes.get('n1')!);
   execute('CLIENT KILL ID 1 SKIPME no');
   nodes.settle();
-  expect([output(), session.connection.isClosing, session.isClosed]).toEqual([':1\r\n', true, false]);
+  expect([output(), session.connection.isClosing, session.connection.isClosed]).toEqual([':1\r\n', true, false]);
 });

@@ -7,6 +7,7 @@ import { splitInlineArguments } from '../../src/protocol/resp/inline-arguments.t
 import { EVENTUAL, QUORUM } from '../keyspaces/leaderless/test-network.ts';
 import { STRONG } from '../keyspaces/strong/strong-nodes.ts';
 import { type Reply, replyIn } from '../protocol/resp/reference-reply-decoder.ts';
+import { executeAlone } from './execute-alone.ts';
 import { Nodes } from './test-nodes.ts';
 
 export class FileInMemory implements AclFile {
@@ -92,12 +93,12 @@ export class Client {
 
   /** @returns whether the command has started. */
   send(line: string): boolean {
-    return this.session.execute(splitInlineArguments(Buffer.from(line)) as Buffer[]);
+    return executeAlone(this.session, splitInlineArguments(Buffer.from(line)) as Buffer[]);
   }
 
   /** Sends the lines as one socket read. @returns how many have started. */
   sendTogether(lines: readonly string[]): number {
-    const waiting = lines.findIndex(line => !this.session.executePipelined(splitInlineArguments(Buffer.from(line))!));
+    const waiting = lines.findIndex(line => !this.session.execute(splitInlineArguments(Buffer.from(line))!));
     this.session.flush();
     return waiting < 0 ? lines.length : waiting;
   }

@@ -254,7 +254,7 @@ describe('A node', () => {
     const nodes = three();
     const { server } = nodes.nodes
       .get('n1')!
-      .openSession({ id: 9, address: '', localAddress: '', queuedBytes: 0, unreadBytes: 0 }, () => {});
+      .openSession({ id: 9, address: '', localAddress: '', queuedBytes: 0, unreadBytes: 0 }, () => {}).context;
     expect(server.membership.nodes(0).map(({ name, status, isSelf }) => [name, status, isSelf])).toEqual([
       ['n1', 'alive', true],
       ['n2', 'alive', false],
@@ -283,7 +283,7 @@ describe('A node', () => {
   it('accepts its password for the default user only', () => {
     const nodes = new Nodes();
     const socket = { id: 9, address: '', localAddress: '', queuedBytes: 0, unreadBytes: 0 };
-    const { server, connection } = nodes.add('n1', { password: 'secret' }).openSession(socket, () => {});
+    const { server, connection } = nodes.add('n1', { password: 'secret' }).openSession(socket, () => {}).context;
     const check = (user: string, password: string) =>
       server.users.logIn(user, Buffer.from(password)) ? 'ok' : 'wrong';
     expect([check('default', 'secret'), check('default', 'secre'), check('other', 'secret')]).toEqual([
@@ -295,7 +295,7 @@ describe('A node', () => {
   });
 
   it.each(['secret', 'secret\n', 'secret\r\n'])('accepts the password %j with a line break and without', password => {
-    const { server } = client(new Nodes().add('n1', { password })).session;
+    const { server } = client(new Nodes().add('n1', { password })).session.context;
     const check = (given: string) => (server.users.logIn('default', Buffer.from(given)) ? 'ok' : 'wrong');
     expect(['secret', 'secret\n', 'secret\r\n', 'secre', '', '\n'].map(check)).toEqual([
       ...['ok', 'ok', 'ok'],
@@ -304,7 +304,7 @@ describe('A node', () => {
   });
 
   it('with a line break as its password accepts no empty one', () => {
-    const { server } = client(new Nodes().add('n1', { password: '\n' })).session;
+    const { server } = client(new Nodes().add('n1', { password: '\n' })).session.context;
     expect(server.users.logIn('default', Buffer.from(''))).toBeUndefined();
   });
 

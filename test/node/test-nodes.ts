@@ -15,6 +15,7 @@ import { NO_DISK_FAULTS, SimulatedDrive } from '../../src/sim/disk/simulated-dri
 import { VirtualTime } from '../../src/sim/world/virtual-clock.ts';
 import { EVENTUAL, QUORUM } from '../keyspaces/leaderless/test-network.ts';
 import { nodeOptions } from '../support/node-options.ts';
+import { executeAlone } from './execute-alone.ts';
 
 /** The name of a node's store on its drive. */
 export const STORE = 'data';
@@ -260,7 +261,10 @@ export function client(node: Node, id = 1) {
     session,
     execute: (line: string) => {
       session.received(line.length);
-      return session.execute(line.split(' ').map(word => Buffer.from(word)));
+      return executeAlone(
+        session,
+        line.split(' ').map(word => Buffer.from(word)),
+      );
     },
     output: () => Buffer.concat(session.output.takeSegments()).toString('latin1'),
     progress: () => progress,

@@ -21,7 +21,8 @@ import { CommandLatencies } from '../../src/node/sessions/command-latencies.ts';
 import { SharedBudget } from '../../src/node/sessions/operation-window.ts';
 import { ReplyMemory } from '../../src/node/sessions/reply-memory.ts';
 import { RequestMemory } from '../../src/node/sessions/request-memory.ts';
-import { Session, type SessionEnvironment } from '../../src/node/sessions/session.ts';
+import { Session } from '../../src/node/sessions/session.ts';
+import type { SessionEnvironment } from '../../src/node/sessions/session-environment.ts';
 import type { OperationRunner } from '../../src/node/sessions/session-keys.ts';
 import { SlowLog } from '../../src/node/sessions/slow-log.ts';
 import { BlockPool } from '../../src/protocol/resp/block-pool.ts';
@@ -31,6 +32,7 @@ import { ConflictJournal } from '../../src/storage/records/conflict-journal.ts';
 import { FakeServer } from '../commands/fake-server.ts';
 import { namesTo, TestRings } from '../keyspaces/leaderless/rings.ts';
 import { EVENTUAL, QUORUM } from '../keyspaces/leaderless/test-network.ts';
+import { executeAlone } from './execute-alone.ts';
 
 const WALL_MS = 1_800_000_000_000;
 const TABLE = createCommandTable();
@@ -46,6 +48,7 @@ export interface Begun {
 /** A session whose operations on keys are decided by the test, one by one. */
 export class TestSession implements OperationRunner {
   readonly session: Session;
+  readonly environment: SessionEnvironment;
   readonly keyspaces = new Map<number, Keyspace>();
   readonly #databases = new Map<number, Database>();
   readonly begun: Begun[] = [];
@@ -70,7 +73,7 @@ export class TestSession implements OperationRunner {
     const clock = { wallMs: () => WALL_MS, monotonicMs: () => this.nowMs };
     const alone = { clock, firstId: 1, timeoutMs: 500, peers: () => [], send: () => false, soon: () => {} };
     const { workingMemory = new WorkingMemory() } = changes;
-    const environment: SessionEnvironment = {
+    this.environment = {
       clock,
       failures: new CommandFailures(
         TABLE,
@@ -108,7 +111,7 @@ export class TestSession implements OperationRunner {
       tickedMs: 0,
       ...changes,
     };
-    this.session = new Session(environment, this.socket, () => {
+    this.session = new Session(this.environment, this.socket, () => {
       this.progress++;
       this.onProgress();
     });
@@ -144,7 +147,10 @@ export class TestSession implements OperationRunner {
 
   /** Runs a command that is given as text. @returns whether it could run. */
   execute(line: string): boolean {
-    return this.session.execute(line.split(' ').map(word => Buffer.from(word)));
+    return executeAlone(
+      this.session,
+      line.split(' ').map(word => Buffer.from(word)),
+    );
   }
 
   /** The replies that can be sent. */

@@ -75,12 +75,12 @@ describe('with tiny limits the simulator catches', SLOW, () => {
   });
 
   it('a connection that rejects a command instead of waiting', () => {
-    const { executePipelined: execute } = Session.prototype;
+    const { execute } = Session.prototype;
     const rejects: typeof execute = function (this: Session, ...args) {
       if (!execute.apply(this, args)) this.output.error('UNAVAILABLE too many commands wait');
       return true;
     };
-    plant(Session.prototype, 'executePipelined', { value: rejects });
+    plant(Session.prototype, 'execute', { value: rejects });
     expectCaught('rejected', 1, 'allkeys-lru');
   });
 

@@ -60,7 +60,7 @@ const SELECT: Command = {
   run({ args, connection, reply }) {
     const db = parseDatabase(args[1]!);
     if (typeof db === 'string') reply.error(db);
-    else if (connection.select(db)) reply.ok();
+    else if (connection.selected.select(db)) reply.ok();
     else reply.error(NO_SUCH_DATABASE);
   },
 };

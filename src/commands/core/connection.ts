@@ -40,21 +40,7 @@ export interface Connection {
   /** The number of commands, starting with the current one, that get no reply. Pub/sub messages still arrive. */
   suppressedReplies: number;
   readonly db: number;
-  /** The default keyspace of new connections. */
-  readonly initialDb: number;
-  /** Selects another keyspace, with its own R and W. @returns false if the number is unknown. */
-  select(db: number): boolean;
-  /** The connection's R and W: its own override, or the keyspace's. Setting undefined removes the override. */
-  readonly consistency: { readonly read: Consistency; readonly write: Consistency };
-  setConsistency(which: 'read' | 'write', count: Consistency | undefined): void;
-  /** The minimum number of nodes that hold each acknowledged write of this connection. */
-  readonly minCopies: number;
-  /** The weakest durability among the keyspaces to which the connection has written. */
-  readonly minDurability: 'none' | 'batched' | 'sync';
-  /** Creates a token for everything that the session has seen. The cluster must be bootstrapped. */
-  saveSession(done: (token: string) => void): void;
-  /** Merges a session token into this session. @returns an error on failure. */
-  restoreSession(token: string): string | undefined;
+  readonly selected: KeyspaceSelection;
   /**
    * Defined while the client is blocked. `unblock` ends the wait with an error, or as a timeout, and returns false if
    * the command has already finished. `timeoutMs` is Infinity without a timeout.
@@ -70,6 +56,25 @@ export interface Connection {
   closeAfterReply(): void;
   /** Resets everything to the state of a new connection. */
   reset(): void;
+}
+
+/** A connection's keyspace, and its consistency there. */
+export interface KeyspaceSelection {
+  /** The default keyspace of new connections. */
+  readonly initialDb: number;
+  /** Selects another keyspace, with its own R and W. @returns false if the number is unknown. */
+  select(db: number): boolean;
+  /** The connection's R and W: its own override, or the keyspace's. Setting undefined removes the override. */
+  readonly consistency: { readonly read: Consistency; readonly write: Consistency };
+  setConsistency(which: 'read' | 'write', count: Consistency | undefined): void;
+  /** The minimum number of nodes that hold each acknowledged write of this connection. */
+  readonly minCopies: number;
+  /** The weakest durability among the keyspaces to which the connection has written. */
+  readonly minDurability: 'none' | 'batched' | 'sync';
+  /** Creates a token for everything that the session has seen. The cluster must be bootstrapped. */
+  saveSession(done: (token: string) => void): void;
+  /** Merges a session token into this session. @returns an error on failure. */
+  restoreSession(token: string): string | undefined;
 }
 
 export type Consistency = ReplicaCount;

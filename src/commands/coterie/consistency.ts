@@ -21,13 +21,13 @@ export const CONSISTENCY: ConnectionCommand<KeyspacesPort> = {
   run(context) {
     const { args, connection, reply } = context;
     if (args.length === 2) {
-      const { read, write } = connection.consistency;
+      const { read, write } = connection.selected.consistency;
       writeData(reply, { read, write });
       return;
     }
     const settings = parse(context);
     if (typeof settings === 'string') return reply.error(settings);
-    for (const [which, count] of settings) connection.setConsistency(which, count);
+    for (const [which, count] of settings) connection.selected.setConsistency(which, count);
     reply.ok();
   },
 };

@@ -22,9 +22,9 @@ export const SESSION: ConnectionCommand<ClusterPort> = {
     const token = args[2]?.toString('latin1', 0, MAX_TOKEN_BYTES);
     if (token === undefined) {
       const fill = server.deferReply(connection);
-      connection.saveSession(made => fill(writer => writer.bulkString(made)));
+      connection.selected.saveSession(made => fill(writer => writer.bulkString(made)));
       return;
     }
-    replyOutcome(reply, connection.restoreSession(token));
+    replyOutcome(reply, connection.selected.restoreSession(token));
   },
 };

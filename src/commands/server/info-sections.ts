@@ -287,7 +287,8 @@ function keyspace(of: Server, connection: Connection): InfoFields {
  * it. Cluster clients never select a database, so a connection that has done so is shown 0 (decision 0025).
  */
 function cluster(of: Server, connection: Connection): InfoFields {
-  const isShown = connection.db === connection.initialDb || of.clusterView.endpointOf(connection) !== undefined;
+  const isShown =
+    connection.db === connection.selected.initialDb || of.clusterView.endpointOf(connection) !== undefined;
   return { cluster_enabled: of.clusterEnabled && isShown ? 1 : 0 };
 }
 

@@ -27,7 +27,7 @@ const WAIT: ConnectionCommand = {
   summary: "Return how many additional replicas have acknowledged this connection's writes",
   logVersion: SINCE.serverCommands,
   formerly: { isLocal: true },
-  run: context => replyReplicas(context, context.connection.minCopies - 1),
+  run: context => replyReplicas(context, context.connection.selected.minCopies - 1),
   // The number of voters may differ when a replica applies the entry, so a script gets a lower bound.
   runOnReplica: context => replyReplicas(context, 0),
 };
@@ -57,7 +57,7 @@ const WAITAOF: ConnectionCommand<ClientsPort & ClusterPort> = {
     const { args, connection, reply, server } = context;
     const error = errorInArguments(args);
     if (error !== undefined) return reply.error(error);
-    const { minCopies, minDurability } = connection;
+    const { minCopies, minDurability } = connection.selected;
     if (minDurability === 'sync') return writeCopies(reply, minCopies);
     if (minDurability === 'none')
       return parseInteger(args[1]!) === 0

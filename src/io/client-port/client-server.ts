@@ -283,7 +283,10 @@ export class ClientServer {
     client.isSentinel = this.#sentinel !== undefined && socket.localPort === this.#sentinel.port;
     client.replicaPort = this.#replicaPorts.find(port => port === socket.localPort);
     this.#clients.add(client);
-    client.open(node.openSession(client, () => client.wake()));
+    client.open(
+      node.openSession(client, () => client.wake()),
+      node.clients,
+    );
     if (this.#isPaused) client.setPaused(true);
   }
 

@@ -3,7 +3,8 @@ import { TLSSocket } from 'node:tls';
 import { MAX_CLIENT_UNITS_PER_ITERATION, workMeter } from '../../lib/work-meter.ts';
 import type { Reader } from '../../node/sessions/reply-memory.ts';
 import type { Sender } from '../../node/sessions/request-memory.ts';
-import type { ClientMemory, Session } from '../../node/sessions/session.ts';
+import type { Session } from '../../node/sessions/session.ts';
+import type { ClientMemory } from '../../node/sessions/session-environment.ts';
 import { RequestDecoder, SKIPPED } from '../../protocol/resp/request-decoder.ts';
 import type { RequestLimits } from '../../protocol/resp/request-limits.ts';
 import { requestNextRead } from '../request-next-read.ts';
@@ -118,14 +119,14 @@ export class ClientSocketPump implements Sender, Reader {
     this.#limits = limits;
     this.#host = host;
     this.#decoder = new RequestDecoder(limits.request);
-    this.#commands = new CommandPipeline(this.#decoder, () => this.#session.connection.keyed);
+    this.#commands = new CommandPipeline(this.#decoder, () => this.#session.connection.selected.keyed);
     this.#unread = new UnreadReplies(socket, () => this.#repliesWritten());
   }
 
   /** Starts reading from the socket. */
-  open(session: Session): void {
+  open(session: Session, memory: ClientMemory): void {
     this.#session = session;
-    this.#memory = session.memory;
+    this.#memory = memory;
     this.#memory.replyMemory.readers.add(this);
     this.#decoder.memory = this.#memory.workingMemory;
     this.#authenticationChanged();
@@ -150,11 +151,11 @@ export class ClientSocketPump implements Sender, Reader {
     socket.on('drain', () => this.#repliesWritten());
     socket.on('end', () => {
       this.#hasReadAll = true;
-      this.#session.endInput();
+      this.#session.connection.endInput();
       this.pump();
     });
     // A failed write leaves a TLS session unusable.
-    if (!(socket instanceof TLSSocket)) ignoreWriteErrors(socket, () => this.#session.endInput());
+    if (!(socket instanceof TLSSocket)) ignoreWriteErrors(socket, () => this.#session.connection.endInput());
     socket.on('error', () => this.#orphan());
     socket.on('close', () => {
       if (this.#state === 'orphaned') this.pump();
@@ -169,7 +170,7 @@ export class ClientSocketPump implements Sender, Reader {
     if (this.#state !== 'open') return;
     this.#state = 'orphaned';
     for (let chunk = socket.read(); chunk !== null; chunk = socket.read()) this.#decoder.push(chunk);
-    this.#session.endInput();
+    this.#session.connection.endInput();
   }
 
   /** Idempotent: an orphaned connection may finish before its socket has closed. */
@@ -190,7 +191,7 @@ export class ClientSocketPump implements Sender, Reader {
     const { requestMemory, replyMemory } = this.#memory;
     const counted = this.#counted;
     const input = this.#isReleased ? 0 : this.#decoder.heldBytes;
-    const output = this.#isReleased ? 0 : this.unreadBytes + this.#session.replyBytes;
+    const output = this.#isReleased ? 0 : this.unreadBytes + this.#session.traffic.replyBytes;
     requestMemory.bufferedBytes += input - counted.input;
     counted.input = input;
     if (output !== counted.output) counted.output = replyMemory.countReplies(output, counted.output);
@@ -205,7 +206,7 @@ export class ClientSocketPump implements Sender, Reader {
   }
 
   get backlogBytes(): number {
-    return this.unreadBytes + this.#session.replyBytes + this.#session.unsentBytes;
+    return this.unreadBytes + this.#session.traffic.replyBytes + this.#session.traffic.unsentBytes;
   }
 
   /** The limit on commands that are read although they cannot run yet. */
@@ -283,7 +284,7 @@ export class ClientSocketPump implements Sender, Reader {
   pump(): void {
     if (this.#state === 'orphaned') return this.#runOrphaned();
     if (this.#socket.destroyed) return;
-    if (this.#session.isClosed) return this.destroy();
+    if (this.#session.connection.isClosed) return this.destroy();
     const isCaughtUp = this.#runCommands();
     this.#flush();
     this.#enforceClassLimit();
@@ -301,7 +302,7 @@ export class ClientSocketPump implements Sender, Reader {
 
   /** Replies to pending commands, runs no new ones, and closes. */
   drain(): void {
-    this.#session.drain();
+    this.#session.connection.drain();
     this.pump();
   }
 
@@ -313,7 +314,7 @@ export class ClientSocketPump implements Sender, Reader {
   }
 
   #runOrphaned(): void {
-    if (this.#session.isClosed || this.#runCommands()) this.destroy();
+    if (this.#session.connection.isClosed || this.#runCommands()) this.destroy();
     else this.#discardOutput();
     this.#countMemory();
     this.#memory.requestMemory.leave(this);
@@ -359,8 +360,7 @@ export class ClientSocketPump implements Sender, Reader {
         return false;
       }
       const { units } = workMeter;
-      const hasBegun =
-        args === SKIPPED ? this.#session.reject(this.#decoder.memoryError) : this.#session.executePipelined(args);
+      const hasBegun = args === SKIPPED ? this.#session.reject(this.#decoder.memoryError) : this.#session.execute(args);
       if (!hasBegun) return false;
       this.#unitsRun += workMeter.units - units;
       this.#commands.drop();
@@ -387,10 +387,14 @@ export class ClientSocketPump implements Sender, Reader {
       this.#discardOutput();
       return false;
     }
-    const { output, unsentBytes } = this.#session;
+    const { output } = this.#session;
+    const { unsentBytes } = this.#session.traffic;
     if (output.byteLength >= OUTPUT_HIGH_WATER_BYTES || unsentBytes > 0) this.#flush();
     const { byteLength } = this.#unread;
-    return (byteLength > 0 && byteLength >= this.#highWaterBytes) || (unsentBytes > 0 && this.#session.unsentBytes > 0);
+    return (
+      (byteLength > 0 && byteLength >= this.#highWaterBytes) ||
+      (unsentBytes > 0 && this.#session.traffic.unsentBytes > 0)
+    );
   }
 
   /** Keeps reading while the client is blocked, as Redis does, because its FIN arrives only after all its data. */
@@ -408,12 +412,13 @@ export class ClientSocketPump implements Sender, Reader {
   }
 
   #flush(): void {
-    const { output, unsentBytes } = this.#session;
+    const { output } = this.#session;
+    const { unsentBytes } = this.#session.traffic;
     const unread = this.#unread;
     if (unsentBytes > 0) this.#takeMessages(unsentBytes);
     const { byteLength } = output;
     if (byteLength > 0) {
-      this.#session.sent(byteLength);
+      this.#session.traffic.sent(byteLength);
       unread.send(output.takeSegments(), byteLength);
     } else if (unread.isWaiting) {
       unread.sendMore();
@@ -428,20 +433,20 @@ export class ClientSocketPump implements Sender, Reader {
   #takeMessages(unsentBytes: number): void {
     const session = this.#session;
     // A full socket signals when it has drained.
-    if (!this.#unread.isFull && session.maySendMessages) {
+    if (!this.#unread.isFull && !session.isReplyingToExec) {
       if (this.#host.mayPublish(Math.min(unsentBytes, OUTPUT_HIGH_WATER_BYTES)))
         session.sendMessages(this.#highWaterBytes);
-      if (session.unsentBytes > 0) this.wake();
+      if (session.traffic.unsentBytes > 0) this.wake();
     }
-    if (session.unsentBytes > this.#limits.outputBufferLimitBytes) this.#dropSlowSubscriber();
+    if (session.traffic.unsentBytes > this.#limits.outputBufferLimitBytes) this.#dropSlowSubscriber();
   }
 
   #enforceClassLimit(): void {
     const { classLimits } = this.#limits;
     if (classLimits === undefined || this.#socket.destroyed) return;
-    const { connection, unsentBytes } = this.#session;
+    const { connection, traffic } = this.#session;
     const limit = connection.subscriptions?.isSubscribed ? classLimits.pubsub : classLimits.normal;
-    const bytes = this.#unread.byteLength + unsentBytes;
+    const bytes = this.#unread.byteLength + traffic.unsentBytes;
     if (this.#limiter.isExceeded(limit, bytes))
       this.disconnect('closed a connection above client-output-buffer-limit', bytes);
   }
@@ -478,7 +483,8 @@ export class ClientSocketPump implements Sender, Reader {
       this.#host.log('closed a connection that speaks HTTP', { client: this.address });
       this.destroy();
     } else {
-      this.#session.fail(`ERR ${error}`);
+      this.#session.context.reply.error(`ERR ${error}`);
+      this.#session.connection.closeAfterReply();
     }
   }
 
@@ -500,7 +506,7 @@ export class ClientSocketPump implements Sender, Reader {
   }
 
   #dropSlowSubscriber(): void {
-    this.disconnect('closed a subscriber that reads too slowly', this.#session.unsentBytes);
+    this.disconnect('closed a subscriber that reads too slowly', this.#session.traffic.unsentBytes);
   }
 
   #dropOversizedQuery(): void {

@@ -67,13 +67,13 @@ export class LocalConnection<Text extends string | Buffer> implements Connection
 
   #advance(pending: Pending<Text>): void {
     const { session } = this.#session;
-    if (this.#isClosed || session.isClosed || session.connection.isClosing) {
+    if (this.#isClosed || session.connection.isClosed || session.connection.isClosing) {
       this.#pending = undefined;
       return pending.result.reject(new ConnectionClosed(1, 'the connection to the node was closed'));
     }
     session.resume();
     const end = Math.min(pending.requests.length, pending.started + MAX_COMMANDS_PER_ITERATION);
-    while (pending.started < end && session.executePipelined(pending.requests[pending.started]!.map(toBuffer)))
+    while (pending.started < end && session.execute(pending.requests[pending.started]!.map(toBuffer)))
       pending.started++;
     session.flush();
     // The session reuses its buffers, so the parser gets a copy.

@@ -203,8 +203,8 @@ export function serverOf(node: ServerParts, options: NodeOptions, ports: NodePor
     renames: options.renames === undefined ? undefined : CommandRenames.parse(options.renames),
     deferReply: connection => node.clients.sessionOf(connection)?.defer() ?? (() => {}),
     resizeReply: (connection, fromBytes, toBytes) =>
-      node.clients.sessionOf(connection)?.keys.partialReplies.resize(fromBytes, toBytes) ?? false,
-    runLater: (connection, slice) => node.clients.sessionOf(connection)?.runLater(slice),
+      node.clients.sessionOf(connection)?.traffic.partialReplies.resize(fromBytes, toBytes) ?? false,
+    runLater: (connection, slice) => node.clients.sessionOf(connection)?.context.keys.pause(slice),
     idleSeconds: key => node.clients.accessTimes.idleSeconds(key),
     *connections() {
       for (const session of node.clients.sessions.values()) yield session.connection;

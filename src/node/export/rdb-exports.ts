@@ -39,7 +39,7 @@ export class RdbExports {
     this.tick(clock.monotonicMs());
     if (this.#transfer !== undefined) return 'ERR this node is sending an RDB file to another client: try again later';
     const session = clients.sessions.get(connection.id)!;
-    const disconnect = (): void => session.server.disconnect(connection);
+    const disconnect = (): void => session.context.server.disconnect(connection);
     const delimiter = randomHex(random, DELIMITER_BYTES);
     this.#transfer = new RdbTransfer(session, request, keyspaces, { clock, log, delimiter, disconnect });
     return undefined;

@@ -41,8 +41,8 @@ export class RdbTransfer {
   }
 
   tick(nowMs: number): void {
-    const { isClosed, connection } = this.#session;
-    if (isClosed || connection.isClosing) return this.#abort('the connection was closed');
+    const { connection } = this.#session;
+    if (connection.isClosed || connection.isClosing) return this.#abort('the connection was closed');
     this.#snapshot.tick(nowMs);
     if (this.#snapshot.stalledMs(nowMs) >= STALL_TIMEOUT_MS)
       this.#abort(`the client has read nothing for ${STALL_TIMEOUT_MS / 1_000} s`);
@@ -56,9 +56,9 @@ export class RdbTransfer {
     const fill = session.defer();
     let hasWritten = false;
     return {
-      runLater: slice => session.runLater(slice),
+      runLater: slice => session.context.keys.pause(slice),
       begin: () => ({}),
-      isFull: () => session.isClosed || connection.queuedBytes >= MAX_UNREAD_BYTES,
+      isFull: () => connection.isClosed || connection.queuedBytes >= MAX_UNREAD_BYTES,
       write(chunk) {
         // `SYNC` is a barrier, so no earlier reply is pending.
         if (!hasWritten) session.output.raw(Buffer.from(`$EOF:${delimiter}\r\n`));
@@ -72,7 +72,8 @@ export class RdbTransfer {
         fill(reply => reply.raw(Buffer.from(delimiter)));
       },
       fail: error => {
-        const reason = error instanceof CopyError ? error.message : session.failed([Buffer.from('sync')], error);
+        const reason =
+          error instanceof CopyError ? error.message : session.recorder.failed([Buffer.from('sync')], error);
         if (hasWritten) this.#abort(reason);
         else fill(reply => reply.error(error instanceof CopyError ? `ERR ${reason}` : reason));
       },

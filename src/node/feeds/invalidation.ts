@@ -26,10 +26,10 @@ export function invalidate(
     if (tracking === undefined) return;
     const target = tracking.redirect === 0 ? session : sessions.get(tracking.redirect);
     // A session is still listed between its QUIT and the close of its socket.
-    if (target === undefined || (target !== session && (target.connection.isClosing || target.isClosed))) {
+    if (target === undefined || (target !== session && (target.connection.isClosing || target.connection.isClosed))) {
       reportBrokenRedirect(session);
-    } else if (target.connection.protocol === 3 || (target !== session && target.subscriptions.isSubscribed)) {
-      target.subscriptions.push(invalidation(name));
+    } else if (target.connection.protocol === 3 || (target !== session && target.context.subscriptions.isSubscribed)) {
+      target.context.subscriptions.push(invalidation(name));
     }
   });
 }
@@ -38,7 +38,7 @@ export function invalidate(
 export function reportBrokenRedirect(session: FeedSession): void {
   const { tracking, protocol } = session.connection;
   tracking!.isRedirectBroken = true;
-  if (protocol === 3) session.subscriptions.push(brokenRedirect(tracking!.redirect));
+  if (protocol === 3) session.context.subscriptions.push(brokenRedirect(tracking!.redirect));
 }
 
 function invalidation(name: string | undefined): Push {

@@ -61,7 +61,7 @@ export class Monitors implements Monitoring {
   #deliver(line: Buffer): void {
     const push = pushOfLine(line);
     const db = databaseOfLine(line);
-    for (const session of this.#monitors) if (mayObserve(session, db)) session.subscriptions.push(push);
+    for (const session of this.#monitors) if (mayObserve(session, db)) session.context.subscriptions.push(push);
   }
 }
 

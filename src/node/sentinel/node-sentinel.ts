@@ -156,7 +156,8 @@ export class NodeSentinel implements Sentinel {
   /** Closes the connections to the keyspace, as a crash would, except those of operators. @returns their number. */
   #evict(database: StrongDatabase, nowMs: number): number {
     const evicted = [...this.#host.sessions()].filter(
-      ({ connection, latency }) => connection.firstDb === this.#db && !latency?.command.isOperational,
+      ({ connection, recorder }) =>
+        connection.selected.firstDb === this.#db && !recorder.latency?.command.isOperational,
     );
     for (const session of evicted) session.kick();
     // The clients will repeat their writes on another node. A queued one must not overwrite later ones after the partition.

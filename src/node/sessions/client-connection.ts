@@ -1,13 +1,9 @@
 import type { Login, User } from '../../commands/acl/users.ts';
-import type { Connection, Consistency, TrackingState, Transaction } from '../../commands/core/connection.ts';
-import type { Database, KeyedDatabase, StrongDatabase } from '../../keyspaces/database.ts';
-import type { DurabilityMode } from '../../keyspaces/policy.ts';
-import type { SessionState } from '../../keyspaces/session-state.ts';
-import { type BlockedRequest, type Selection, selectionOf } from '../../keyspaces/strong-request.ts';
-import { assert } from '../../lib/assert.ts';
-import { globalLevelOf, resolveCount } from '../../lib/replica-count.ts';
-import { type KeyspaceDirectory, ObservedVersions } from './observed-versions.ts';
+import type { Connection, TrackingState, Transaction } from '../../commands/core/connection.ts';
+import type { BlockedRequest } from '../../keyspaces/strong-request.ts';
+import type { KeyspaceDirectory } from './observed-versions.ts';
 import type { ReplyQueue } from './reply-queue.ts';
+import { SelectedKeyspace } from './selected-keyspace.ts';
 import type { SessionSubscriptions } from './session-subscriptions.ts';
 
 /** A client's socket, as the I/O layer exposes it. */
@@ -33,8 +29,13 @@ export interface InitialState {
   readonly user: User;
 }
 
-/** Per-connection state, such as the selected keyspace and overrides of R and W. */
+/** The state of a connection that outlives its commands, like `client` in Redis. */
 export class ClientConnection implements Connection {
+  readonly id: number;
+  readonly address: string;
+  readonly localAddress: string;
+  readonly replicaPort: number | undefined;
+  readonly selected: SelectedKeyspace;
   readonly isSentinel: boolean;
   readonly openedMs: number;
   name = '';
@@ -52,36 +53,19 @@ export class ClientConnection implements Connection {
   blocked: BlockedRequest | undefined;
   tracking: TrackingState | undefined;
   isMonitor = false;
-  /** The first database of the selected keyspace, which identifies that. */
-  firstDb: number;
   isLoader = false;
   isStandalone = false;
   lastCommand = 'NULL';
   lastHeardMs: number;
   /** The connection closes after the pending replies. */
   isClosing = false;
+  /** The client has disconnected or been killed. The socket can then close even with replies pending. */
+  isClosed = false;
   /** The client has half-closed the connection. It may still read replies, but is most likely gone. */
   hasEndedInput = false;
   readonly #socket: ClientSocket;
   readonly #replies: ReplyQueue;
-  readonly #keyspaces: KeyspaceDirectory;
   readonly #initial: InitialState;
-  readonly #observed: ObservedVersions;
-  #db: number;
-  #read: Consistency | undefined;
-  #write: Consistency | undefined;
-  #database: Database | undefined;
-  #selection: Selection | undefined;
-  #keyed: KeyedDatabase | undefined;
-  #sessionState: SessionState | undefined;
-  /** The N for which R and W were resolved. */
-  #replicaCount = 0;
-  #readNeed = 1;
-  #writeNeed = 1;
-  /** The nodes that acknowledge a write in the selected keyspace. */
-  #copies = 1;
-  #minCopies: number | undefined;
-  #minDurability: DurabilityMode | undefined;
 
   constructor(
     socket: ClientSocket,
@@ -92,32 +76,17 @@ export class ClientConnection implements Connection {
   ) {
     this.#socket = socket;
     this.#replies = replies;
-    this.#keyspaces = keyspaces;
     this.#initial = initial;
-    this.#observed = new ObservedVersions(keyspaces);
-    this.#db = initial.db;
-    this.firstDb = keyspaces.firstOf(initial.db)!;
+    this.id = socket.id;
+    this.address = socket.address;
+    this.localAddress = socket.localAddress;
+    this.replicaPort = socket.replicaPort;
+    this.selected = new SelectedKeyspace(keyspaces, initial.db);
     this.user = initial.user;
     this.authenticated = initial.user.rules.admits([]);
     this.isSentinel = socket.isSentinel === true;
     this.openedMs = nowMs;
     this.lastHeardMs = nowMs;
-  }
-
-  get id(): number {
-    return this.#socket.id;
-  }
-
-  get address(): string {
-    return this.#socket.address;
-  }
-
-  get localAddress(): string {
-    return this.#socket.localAddress;
-  }
-
-  get replicaPort(): number | undefined {
-    return this.#socket.replicaPort;
   }
 
   get queuedBytes(): number {
@@ -141,11 +110,7 @@ export class ClientConnection implements Connection {
   }
 
   get db(): number {
-    return this.#db;
-  }
-
-  get initialDb(): number {
-    return this.#initial.db;
+    return this.selected.db;
   }
 
   logIn(login: Login): void {
@@ -154,109 +119,25 @@ export class ClientConnection implements Connection {
     this.authenticated = true;
   }
 
-  select(db: number): boolean {
-    const firstDb = this.#keyspaces.firstOf(db);
-    if (firstDb === undefined) return false;
-    this.firstDb = firstDb;
-    this.#db = db;
-    this.#read = undefined;
-    this.#write = undefined;
-    this.#database = undefined;
-    return true;
-  }
-
-  /** The selected keyspace. Undefined until the cluster is known. */
-  get database(): Database | undefined {
-    if (this.#database === undefined) this.#resolve();
-    return this.#database;
-  }
-
-  /** The selected keyspace, for operations on single keys. */
-  get keyed(): KeyedDatabase | undefined {
-    if (this.#database === undefined) this.#resolve();
-    return this.#keyed;
-  }
-
-  /** The selected keyspace, if it is strong and so executes whole commands in log order. */
-  get strong(): StrongDatabase | undefined {
-    const { database } = this;
-    return database?.commands === undefined ? undefined : database;
-  }
-
-  /** The selected database of a keyspace that has several. */
-  get selection(): Selection | undefined {
-    if (this.#database === undefined) this.#resolve();
-    return this.#selection;
-  }
-
-  /** The versions that the client has observed in the selected keyspace. */
-  get sessionState(): SessionState | undefined {
-    if (this.#database === undefined) this.#resolve();
-    return this.#sessionState;
-  }
-
-  saveSession(done: (token: string) => void): void {
-    this.#observed.save(token => {
-      assert(token !== undefined, 'Cannot save a session: there is no cluster yet');
-      done(token);
-    });
-  }
-
-  restoreSession(token: string): string | undefined {
-    return this.#observed.restore(token);
-  }
-
-  /** This connection's R as a number of replicas; for `local-quorum`, an upper bound. */
-  get readNeed(): number {
-    if (this.#replicaCount !== this.database?.replicaCount) this.#resolve();
-    return this.#readNeed;
-  }
-
-  get writeNeed(): number {
-    if (this.#replicaCount !== this.database?.replicaCount) this.#resolve();
-    return this.#writeNeed;
-  }
-
-  get consistency(): { readonly read: Consistency; readonly write: Consistency } {
-    const { replicaCount, localReplicaCount = replicaCount } = this.database ?? {};
-    // With one region, a keyspace's levels are reported as releases without regions did.
-    const shown = (level: Consistency): Consistency =>
-      localReplicaCount === replicaCount ? globalLevelOf(level) : level;
-    return { read: this.#read ?? shown(this.readCount), write: this.#write ?? shown(this.writeCount) };
-  }
-
-  /** R as set by the client or the keyspace's policy. */
-  get readCount(): Consistency {
-    return this.#read ?? this.database?.policy.read ?? 'one';
-  }
-
-  get writeCount(): Consistency {
-    return this.#write ?? this.database?.policy.write ?? 'one';
-  }
-
-  setConsistency(which: 'read' | 'write', count: Consistency | undefined): void {
-    if (which === 'read') this.#read = count;
-    else this.#write = count;
-    this.#database = undefined;
-  }
-
-  /** Call this before each write, for `WAIT` and `WAITAOF`. */
-  willWrite(): void {
-    const durability = this.database?.policy.durability;
-    this.#minCopies = Math.min(this.#copies, this.#minCopies ?? this.#copies);
-    if (durability === 'none' || (this.#minDurability ?? 'sync') === 'sync') this.#minDurability = durability;
-  }
-
-  get minCopies(): number {
-    return this.#minCopies ?? (this.database === undefined ? 1 : this.#copies);
-  }
-
-  get minDurability(): DurabilityMode {
-    return this.#minDurability ?? this.database?.policy.durability ?? 'none';
-  }
-
   closeAfterReply(): void {
     this.isClosing = true;
+  }
+
+  /**
+   * Called on the client's FIN. Its commands still run, up to a blocking one. As in Redis, that closes the connection,
+   * because an element delivered to a vanished client would be lost.
+   */
+  endInput(): void {
+    this.hasEndedInput = true;
+    if (this.blocked === undefined) return;
+    this.closeAfterReply();
+    this.blocked.abandon();
+  }
+
+  /** For a graceful shutdown: pending commands still reply, a blocked one is cancelled, and no new ones run. */
+  drain(): void {
+    this.closeAfterReply();
+    this.blocked?.cancel();
   }
 
   reset(): void {
@@ -271,24 +152,6 @@ export class ClientConnection implements Connection {
     this.authenticated = this.user.rules.admits([]);
     this.protocol = 2;
     this.suppressedReplies = 0;
-    this.#observed.clear();
-    this.select(this.#initial.db);
-  }
-
-  #resolve(): void {
-    this.#database = this.#keyspaces.get(this.#db);
-    if (this.#database === undefined) return;
-    this.#keyed = this.#database.commands === undefined ? this.#database : undefined;
-    this.#sessionState = this.#observed.of(this.#database);
-    const { policy, replicaCount, localReplicaCount } = this.#database;
-    this.#selection = selectionOf(policy, this.#db);
-    this.#replicaCount = replicaCount;
-    this.#readNeed = resolveCount(this.#read ?? policy.read, replicaCount);
-    this.#writeNeed = resolveCount(this.#write ?? policy.write, replicaCount);
-    // Mirror and strong keyspaces ignore the connection's W.
-    const usesWriteQuorum = policy.policy === 'eventual' || policy.policy === 'quorum';
-    this.#copies = usesWriteQuorum
-      ? resolveCount(this.writeCount, replicaCount, localReplicaCount)
-      : this.#database.describe().writeNeed;
+    this.selected.reset();
   }
 }

@@ -3,19 +3,27 @@ import type { Connection } from '../../commands/core/connection.ts';
 import type { RegisteredCommand } from '../../commands/core/registered-command.ts';
 import { TABLE } from '../../commands/execution/command-lookup.ts';
 import { LatencySpikes } from '../../commands/server/latency-spikes.ts';
+import type { Clock } from '../../lib/ports/clock.ts';
 import type { Log } from '../../lib/ports/log.ts';
 import type { WorkingMemory } from '../../lib/working-memory.ts';
+import { keyspaceWith } from '../../protocol/redis/databases.ts';
+import { BlockPool } from '../../protocol/resp/block-pool.ts';
 import { KeyTracking, type TrackingPorts } from '../feeds/key-tracking.ts';
 import { Monitors } from '../feeds/monitors.ts';
+import type { NodeOptions } from '../node-options.ts';
+import type { NodeStatus } from '../node-status.ts';
+import type { ClusterUsers } from '../users/cluster-users.ts';
 import { AccessTimes } from './access-times.ts';
 import { ClientCounters } from './client-counters.ts';
 import { ClientPause } from './client-pause.ts';
 import { ClientRates } from './client-rates.ts';
 import { CommandLatencies } from './command-latencies.ts';
 import { type CpuSeconds, HotKeys } from './hot-keys.ts';
+import { SharedBudget } from './operation-window.ts';
 import { ReplyMemory } from './reply-memory.ts';
 import { RequestMemory } from './request-memory.ts';
 import type { Session } from './session.ts';
+import type { SessionEnvironment } from './session-environment.ts';
 import { SlowLog } from './slow-log.ts';
 
 /** The clients of this node: their sessions, statistics, `CLIENT PAUSE`, `MONITOR` and client-side caching. */
@@ -70,7 +78,7 @@ export class Clients {
     const session = this.#sessions.get(id);
     session?.close();
     this.#sessions.delete(id);
-    if (session?.isInExec) this.#finishing.set(session.connection, session);
+    if (session?.context.isInExec) this.#finishing.set(session.connection, session);
   }
 
   /** Called when a script of one of the clients calls a command. */
@@ -82,7 +90,7 @@ export class Clients {
   /** Ends `CLIENT PAUSE`. */
   resume(): void {
     this.pause.end();
-    for (const session of this.#sessions.values()) session.endPause();
+    for (const session of this.#sessions.values()) session.wake();
   }
 
   tick(nowMs: number): void {
@@ -95,4 +103,46 @@ export class Clients {
     this.accessTimes.tick(nowMs);
     if (this.pause.hasExpired(nowMs)) this.resume();
   }
+}
+
+/** At most 16 MiB of reply blocks. Every connection with a reply in the current event-loop iteration needs one. */
+const OUTPUT_BLOCKS = 256;
+
+/** At most 8 MiB of blocks for replies that wait for earlier ones. */
+const SIDE_BLOCKS = 1024;
+
+const SIDE_BLOCK_BYTES = 8192;
+
+interface SessionHost extends Pick<NodeStatus, 'cluster'>, Pick<SessionEnvironment, 'server' | 'pubsub' | 'runner'> {
+  readonly clients: Clients;
+  readonly users: ClusterUsers;
+}
+
+/** Creates the state that all sessions of a node share. */
+export function makeEnvironment(node: SessionHost, clock: Clock, options: NodeOptions): SessionEnvironment {
+  return {
+    ...node.clients,
+    clock,
+    table: TABLE,
+    server: node.server,
+    keyspaces: {
+      firstOf: db => keyspaceWith(options.keyspaces, db)?.db,
+      get: db => node.cluster?.databaseOf(db),
+      get epoch() {
+        return node.cluster?.topology.epoch ?? 0;
+      },
+      get tokens() {
+        return node.cluster?.tokens;
+      },
+    },
+    pubsub: node.pubsub,
+    runner: node.runner,
+    budget: new SharedBudget(),
+    pool: new BlockPool(OUTPUT_BLOCKS),
+    sidePool: new BlockPool(SIDE_BLOCKS, SIDE_BLOCK_BYTES),
+    initial: { db: options.defaultKeyspace, user: node.users.default },
+    maxPendingReplies: options.maxPendingReplies,
+    maxReplyBytes: options.maxReplyBytes,
+    tickedMs: clock.monotonicMs(),
+  };
 }

@@ -1,51 +1,50 @@
-import { TABLE } from '../../commands/execution/command-lookup.ts';
-import type { Clock } from '../../lib/ports/clock.ts';
-import { keyspaceWith } from '../../protocol/redis/databases.ts';
-import { BlockPool } from '../../protocol/resp/block-pool.ts';
-import type { NodeOptions } from '../node-options.ts';
-import type { NodeStatus } from '../node-status.ts';
-import type { ClusterUsers } from '../users/cluster-users.ts';
-import type { Clients } from './clients.ts';
-import { SharedBudget } from './operation-window.ts';
-import type { SessionEnvironment } from './session.ts';
+import type { CommandFailures } from '../../commands/core/command-failures.ts';
+import type { Server } from '../../commands/core/server.ts';
+import type { LatencySpikes } from '../../commands/server/latency-spikes.ts';
+import type { WorkingMemory } from '../../lib/working-memory.ts';
+import type { BlockPool } from '../../protocol/resp/block-pool.ts';
+import type { KeyTracking } from '../feeds/key-tracking.ts';
+import type { Monitors } from '../feeds/monitors.ts';
+import type { PubSub } from '../pubsub/pubsub.ts';
+import type { AccessTimes } from './access-times.ts';
+import type { InitialState } from './client-connection.ts';
+import type { ClientPause } from './client-pause.ts';
+import type { CommandLatencies } from './command-latencies.ts';
+import type { HotKeys } from './hot-keys.ts';
+import type { KeyspaceDirectory } from './observed-versions.ts';
+import type { ReplyMemory } from './reply-memory.ts';
+import type { RequestMemory } from './request-memory.ts';
+import type { KeysEnvironment } from './session-keys.ts';
+import type { SlowLog } from './slow-log.ts';
+import type { StrongRunner } from './strong-session.ts';
 
-/** At most 16 MiB of reply blocks. Every connection with a reply in the current event-loop iteration needs one. */
-const OUTPUT_BLOCKS = 256;
-
-/** At most 8 MiB of blocks for replies that wait for earlier ones. */
-const SIDE_BLOCKS = 1024;
-const SIDE_BLOCK_BYTES = 8192;
-
-interface SessionHost extends Pick<NodeStatus, 'cluster'>, Pick<SessionEnvironment, 'server' | 'pubsub' | 'runner'> {
-  readonly clients: Clients;
-  readonly users: ClusterUsers;
+/** The node's working memory, and the parts that its clients' traffic holds. */
+export interface ClientMemory {
+  readonly workingMemory: WorkingMemory;
+  readonly requestMemory: RequestMemory;
+  readonly replyMemory: ReplyMemory;
 }
 
-/** Creates the state that all sessions of a node share. */
-export function makeEnvironment(node: SessionHost, clock: Clock, options: NodeOptions): SessionEnvironment {
-  return {
-    ...node.clients,
-    clock,
-    table: TABLE,
-    server: node.server,
-    keyspaces: {
-      firstOf: db => keyspaceWith(options.keyspaces, db)?.db,
-      get: db => node.cluster?.databaseOf(db),
-      get epoch() {
-        return node.cluster?.topology.epoch ?? 0;
-      },
-      get tokens() {
-        return node.cluster?.tokens;
-      },
-    },
-    pubsub: node.pubsub,
-    runner: node.runner,
-    budget: new SharedBudget(),
-    pool: new BlockPool(OUTPUT_BLOCKS),
-    sidePool: new BlockPool(SIDE_BLOCKS, SIDE_BLOCK_BYTES),
-    initial: { db: options.defaultKeyspace, user: node.users.default },
-    maxPendingReplies: options.maxPendingReplies,
-    maxReplyBytes: options.maxReplyBytes,
-    tickedMs: clock.monotonicMs(),
-  };
+/** What all sessions of a node share. */
+export interface SessionEnvironment extends KeysEnvironment, ClientMemory {
+  readonly runner: KeysEnvironment['runner'] & StrongRunner;
+  readonly server: Server;
+  readonly keyspaces: KeyspaceDirectory;
+  readonly pubsub: PubSub;
+  readonly pause: ClientPause;
+  readonly accessTimes: AccessTimes;
+  readonly slowLog: SlowLog;
+  readonly hotKeys: HotKeys;
+  readonly failures: CommandFailures;
+  readonly latencies: CommandLatencies;
+  readonly spikes: LatencySpikes;
+  readonly monitors: Monitors;
+  readonly tracking: KeyTracking;
+  readonly pool: BlockPool;
+  /** For replies that cannot be sent yet. */
+  readonly sidePool: BlockPool;
+  readonly initial: InitialState;
+  readonly maxPendingReplies: number;
+  /** The monotonic time of the node's last tick. */
+  tickedMs: number;
 }

@@ -7,7 +7,6 @@ import { type KeyedDatabase, NEEDS_PEERS } from '../../keyspaces/database.ts';
 import type { SessionState } from '../../keyspaces/session-state.ts';
 import { Fifo } from '../../lib/fifo.ts';
 import type { Clock } from '../../lib/ports/clock.ts';
-import type { WorkingMemory } from '../../lib/working-memory.ts';
 import { isLfu } from '../../protocol/redis/eviction-policy.ts';
 import { keyName } from '../../protocol/redis/key-limits.ts';
 import { slotOf } from '../../protocol/redis/slots.ts';
@@ -27,13 +26,13 @@ import type {
   WritesReply,
   Written,
 } from '../../types/dataset/dataset-keys.ts';
-import type { ClientConnection } from './client-connection.ts';
 import type { ClientCounters } from './client-counters.ts';
 import { type CollectionsHost, runOnCollections } from './multi-collection-command.ts';
 import { firstReadMaxBytes, MultiKeyCommand, type MultiKeyHost } from './multi-key-command.ts';
 import { type OperationStarter, OperationWindow, type SharedBudget } from './operation-window.ts';
-import { PartialReplies } from './partial-replies.ts';
+import type { PartialReplies } from './partial-replies.ts';
 import type { PendingReply, ReplyQueue } from './reply-queue.ts';
+import type { SelectedKeyspace } from './selected-keyspace.ts';
 import { SlotCounts } from './slot-counts.ts';
 
 const STEPS_PER_SLICE = 1_000;
@@ -63,7 +62,6 @@ export interface KeysEnvironment {
   readonly table: CommandTable;
   readonly clock: Clock;
   readonly counters: ClientCounters;
-  readonly workingMemory: WorkingMemory;
   /** The limit on the bytes of values in one reply. */
   readonly maxReplyBytes: number;
 }
@@ -73,8 +71,8 @@ export interface KeysEnvironment {
  * Otherwise the command reserves a position in the reply queue.
  */
 export class SessionKeys implements CrdtKeys {
-  readonly partialReplies: PartialReplies;
-  readonly #connection: ClientConnection;
+  readonly #partialReplies: PartialReplies;
+  readonly #selected: SelectedKeyspace;
   readonly #replies: ReplyQueue;
   readonly #runner: OperationRunner;
   readonly #table: CommandTable;
@@ -93,25 +91,26 @@ export class SessionKeys implements CrdtKeys {
   readonly #onProgress: () => void;
 
   constructor(
-    connection: ClientConnection,
+    selected: SelectedKeyspace,
     replies: ReplyQueue,
-    { runner, budget, table, clock, counters, maxReplyBytes, workingMemory }: KeysEnvironment,
+    partialReplies: PartialReplies,
+    { runner, budget, table, clock, counters, maxReplyBytes }: KeysEnvironment,
     onProgress: () => void,
   ) {
-    this.#connection = connection;
+    this.#selected = selected;
     this.#replies = replies;
     this.#runner = runner;
     this.#window = new OperationWindow(runner, budget);
     this.#table = table;
     this.#clock = clock;
     this.#counters = counters;
-    this.partialReplies = new PartialReplies(workingMemory);
+    this.#partialReplies = partialReplies;
     this.#maxReplyBytes = maxReplyBytes;
     this.#onProgress = onProgress;
   }
 
   get showsHits(): boolean {
-    return isLfu(this.#connection.keyed!.policy.evictionPolicy);
+    return isLfu(this.#selected.keyed!.policy.evictionPolicy);
   }
 
   /** Whether `mustWait` can be true for any key. */
@@ -122,7 +121,7 @@ export class SessionKeys implements CrdtKeys {
   /** Whether the next command must wait until some operations have completed. Commands start in order. */
   get isSaturated(): boolean {
     const hasUnstarted = this.#isWritingInSteps || this.#multiKey?.hasUnstarted === true;
-    return hasUnstarted || this.#window.isFull || this.#connection.keyed?.isThrottled === true;
+    return hasUnstarted || this.#window.isFull || this.#selected.keyed?.isThrottled === true;
   }
 
   /**
@@ -156,9 +155,9 @@ export class SessionKeys implements CrdtKeys {
 
   read(key: Buffer, wanted: ReadMode, project: ReadReply): void {
     const slot = slotOf(key);
-    const { sessionState, readNeed } = this.#connection;
+    const { sessionState, readNeed } = this.#selected;
     const found = this.#runner.isServing()
-      ? this.#connection.keyed!.findHere(slot, key, readNeed, sessionState)
+      ? this.#selected.keyed!.findHere(slot, key, readNeed, sessionState)
       : NEEDS_PEERS;
     if (found === NEEDS_PEERS) return this.#readFromPeers(slot, key, wanted, project);
     this.#counters.countRead(found);
@@ -167,7 +166,7 @@ export class SessionKeys implements CrdtKeys {
 
   #readFromPeers(slot: number, key: Buffer, wanted: ReadMode, project: ReadReply): void {
     const wantsValue = wanted === 'value' || wanted === 'object';
-    const operation = readOf(this.#connection, slot, key, wantsValue ? ANY_LENGTH : 0);
+    const operation = readOf(this.#selected, slot, key, wantsValue ? ANY_LENGTH : 0);
     const needsString = wanted === 'value' || wanted === 'length';
     this.#runForReply(operation, (reply, outcome) => {
       if (outcome.status !== 'read') return reply.error(errorOf(outcome));
@@ -179,7 +178,7 @@ export class SessionKeys implements CrdtKeys {
 
   /** As in `CommandContext`. */
   exists(key: Buffer, done: (result: boolean | string) => void): void {
-    this.#run(readOf(this.#connection, slotOf(key), key, 0), outcome =>
+    this.#run(readOf(this.#selected, slotOf(key), key, 0), outcome =>
       done(outcome.status === 'read' ? outcome.found !== undefined : errorOf(outcome)),
     );
   }
@@ -196,7 +195,7 @@ export class SessionKeys implements CrdtKeys {
       if (read.run(from, to) || to === read.steps) pending.fill(reply => read.reply(reply));
       else this.pause(() => runFrom(read, to));
     };
-    this.#run(readOf(this.#connection, slotOf(key), key, ANY_LENGTH), outcome => {
+    this.#run(readOf(this.#selected, slotOf(key), key, ANY_LENGTH), outcome => {
       if (outcome.status !== 'read') return pending.fill(reply => reply.error(errorOf(outcome)));
       const { found } = outcome;
       this.#counters.countRead(found);
@@ -218,8 +217,8 @@ export class SessionKeys implements CrdtKeys {
   }
 
   set(key: Buffer, value: Buffer): void {
-    const database = this.#connection.keyed!;
-    const { sessionState, writeNeed } = this.#connection;
+    const database = this.#selected.keyed!;
+    const { sessionState, writeNeed } = this.#selected;
     if (!this.#runner.setHere(database, slotOf(key), key, value, writeNeed, sessionState))
       this.write(key, { kind: 'set', value, expiry: NEVER, condition: 'always', returnBefore: false }, replyOk);
     else if (database.durability.waitsForDisk) this.#replyWhenDurable(database);
@@ -237,7 +236,7 @@ export class SessionKeys implements CrdtKeys {
   }
 
   write(key: Buffer, mutation: Mutation, project: WriteReply): void {
-    this.#runForReply(writeOf(this.#connection, key, mutation), (reply, outcome) => {
+    this.#runForReply(writeOf(this.#selected, key, mutation), (reply, outcome) => {
       if (outcome.status !== 'written') return reply.error(errorOf(outcome));
       if (mutation.returnBefore && mutation.kind !== 'add') this.#counters.countRead(outcome.before);
       project(reply, outcome);
@@ -247,7 +246,7 @@ export class SessionKeys implements CrdtKeys {
   writeAll(keys: readonly Buffer[], mutationOf: (index: number) => Mutation, project: WritesReply): void {
     const settings = this.#settings();
     const slots = slotsOf(keys);
-    const error = this.#connection.keyed!.checkMemory?.(slots, mutationOf);
+    const error = this.#selected.keyed!.checkMemory?.(slots, mutationOf);
     if (error !== undefined) return this.#replies.defer().fill(reply => reply.error(error));
     const operationOf = (i: number): KeyOperation => writeOf(settings, keys[i]!, mutationOf(i));
     this.#runAll(slots, operationOf, (reply, outcomes) => project(reply, outcomes as readonly Written[]));
@@ -259,12 +258,12 @@ export class SessionKeys implements CrdtKeys {
 
   /** Returns a function that runs the command with the connection's current settings, even if called later. */
   #callOf(command: RegisteredCommand, args: readonly Buffer[], pending: PendingReply): () => void {
-    const call = { command, args, protocol: this.#connection.protocol };
+    const call = { command, args, protocol: this.#replies.protocol };
     const host = this.#collectionsHost();
     const named = command.keyIndexes(args).map(index => args[index]!);
     const keys = named.length === 1 ? named : [...new Map(named.map(key => [keyName(key), key])).values()];
     if (keys.length > MAX_KEYS_OF_COMMAND) return () => pending.fill(reply => reply.error(TOO_MANY_KEYS));
-    const writesInSteps = keys.length > 1 && command.isWrite && this.#connection.keyed!.isCausal === true;
+    const writesInSteps = keys.length > 1 && command.isWrite && this.#selected.keyed!.isCausal === true;
     let reportsProgress = false;
     const complete = (outcome: Outcome): void => {
       if (writesInSteps) this.#isWritingInSteps = false;
@@ -284,8 +283,8 @@ export class SessionKeys implements CrdtKeys {
   }
 
   #collectionsHost(): CollectionsHost {
-    const database = this.#connection.keyed!;
-    const { sessionState } = this.#connection;
+    const database = this.#selected.keyed!;
+    const { sessionState } = this.#selected;
     const settings = this.#settings();
     return {
       collections: database.collections,
@@ -299,7 +298,7 @@ export class SessionKeys implements CrdtKeys {
 
   /** Captures the settings for operations created later, when the connection may have selected another keyspace. */
   #settings(): OperationSettings {
-    const { db, readCount, writeCount } = this.#connection;
+    const { db, readCount, writeCount } = this.#selected;
     return { db, readCount, writeCount };
   }
 
@@ -312,7 +311,7 @@ export class SessionKeys implements CrdtKeys {
       if (reportsProgress) this.#onProgress();
     };
     this.#inFlight.add(operation.slot);
-    this.#window.run(this.#connection.keyed!, operation, { complete }, this.#connection.sessionState);
+    this.#window.run(this.#selected.keyed!, operation, { complete }, this.#selected.sessionState);
     reportsProgress = true;
   }
 
@@ -328,11 +327,11 @@ export class SessionKeys implements CrdtKeys {
     project: (reply: ReplyWriter, outcomes: Outcome[]) => void,
   ): void {
     const pending = this.#replies.defer();
-    const database = this.#connection.keyed!;
-    const { sessionState } = this.#connection;
+    const database = this.#selected.keyed!;
+    const { sessionState } = this.#selected;
     const host: MultiKeyHost = {
       inFlight: this.#inFlight,
-      partialReplies: this.partialReplies,
+      partialReplies: this.#partialReplies,
       maxReplyBytes: this.#maxReplyBytes,
       run: (operation, sink) => this.#window.run(database, operation, sink, sessionState),
       fieldCount: ({ slot, key }) => database.collections.fieldCount(slot, key),
@@ -350,7 +349,7 @@ export class SessionKeys implements CrdtKeys {
 }
 
 /** The connection's settings that accompany each operation. */
-type OperationSettings = Pick<ClientConnection, 'db' | 'readCount' | 'writeCount'>;
+type OperationSettings = Pick<SelectedKeyspace, 'db' | 'readCount' | 'writeCount'>;
 
 function readOf({ db, readCount }: OperationSettings, slot: number, key: Buffer, maxValueBytes: number): KeyOperation {
   return { kind: 'read', db, slot, key, need: readCount, maxValueBytes };

@@ -94,7 +94,6 @@ export class StrongSession implements StrongTransactions, RequestOwner {
   /** The last request until `flush`. Further commands may join it. */
   #open: ClientRequest | undefined;
   #watched: Watched | undefined;
-  #isClosed = false;
   readonly #server: StrongServer;
   readonly #memory: WorkingMemory;
   /** As `CommandRenames.text`. */
@@ -145,7 +144,7 @@ export class StrongSession implements StrongTransactions, RequestOwner {
     const bytes = caller && bytesOf({ commands: [args], watched: undefined, caller });
     const request = new ClientRequest(this, this.replies.defer(true, bytes), args, command);
     request.caller = caller;
-    request.selection = this.#connection.selection;
+    request.selection = this.#connection.selected.selection;
     request.mayBeStale = request.isRead && this.#mayBeStale(args);
     this.#inFlight++;
     this.#open = request;
@@ -170,7 +169,7 @@ export class StrongSession implements StrongTransactions, RequestOwner {
     const request = this.#open;
     if (request === undefined) return;
     this.#open = undefined;
-    this.#runner.submit(this.#connection.strong!, request);
+    this.#runner.submit(this.#connection.selected.strong!, request);
   }
 
   completed({ commands, pending }: Pick<ClientRequest, 'commands' | 'pending'>, reply: Buffer): void {
@@ -185,7 +184,7 @@ export class StrongSession implements StrongTransactions, RequestOwner {
     const endpoint = isKeyless ? clusterView.endpointOf(this.#connection) : undefined;
     if (endpoint === undefined) return this.#callerOf(true, true);
     const isOnlyMaster = clusterView.endpoints().every(each => each === endpoint || each.master !== undefined);
-    if (isOnlyMaster && this.#connection.strong!.commands.shardCount === 1) return this.#callerOf(true, true);
+    if (isOnlyMaster && this.#connection.selected.strong!.commands.shardCount === 1) return this.#callerOf(true, true);
     return { ...this.#callerOf(true, true, endpoint.shards)!, isOnReplica: endpoint.master !== undefined };
   }
 
@@ -205,7 +204,8 @@ export class StrongSession implements StrongTransactions, RequestOwner {
   }
 
   #search(args: readonly Buffer[], { mayGrow }: RegisteredCommand): void {
-    const { protocol, strong, selection, user } = this.#connection;
+    const { protocol, user } = this.#connection;
+    const { strong, selection } = this.#connection.selected;
     const pending = this.replies.defer();
     this.#inFlight++;
     strong!.commands.search({
@@ -216,7 +216,7 @@ export class StrongSession implements StrongTransactions, RequestOwner {
       caller: this.#callerOf(true),
       user: user.name,
       submit: request => this.#runner.submit(strong!, Object.assign(request, { source: this.source })),
-      isAbandoned: () => this.#isClosed || this.#connection.isClosing,
+      isAbandoned: () => this.#connection.isClosed || this.#connection.isClosing,
       complete: reply => this.completed({ commands: [args], pending }, reply),
     });
   }
@@ -224,7 +224,8 @@ export class StrongSession implements StrongTransactions, RequestOwner {
   /** Runs a blocking command. The connection has no other request in flight, and starts none until it returns. */
   #block(args: readonly Buffer[], command: RegisteredCommand, timeoutMs: number): void {
     const connection = this.#connection;
-    const { protocol, strong, selection } = connection;
+    const { protocol } = connection;
+    const { strong, selection } = connection.selected;
     if (connection.hasEndedInput) return connection.closeAfterReply();
     const pending = this.replies.defer(false, 0, 0);
     let hasEnded = false;
@@ -249,7 +250,6 @@ export class StrongSession implements StrongTransactions, RequestOwner {
 
   /** Called when the client disconnects. */
   close(): void {
-    this.#isClosed = true;
     this.unwatch();
     // If this node closed the connection, it may be about to exit, and the client has confirmed nothing.
     if (!this.#connection.isClosing) this.onInput();
@@ -261,7 +261,8 @@ export class StrongSession implements StrongTransactions, RequestOwner {
     { commands, isRead, mayGrow }: Pick<Transaction, 'isRead' | 'mayGrow'> & Pick<Request, 'commands'>,
     remainder?: Remainder,
   ): void {
-    const { protocol, strong: database, selection } = this.#connection;
+    const { protocol } = this.#connection;
+    const { strong: database, selection } = this.#connection.selected;
     const watched = this.#watched;
     this.unwatch();
     if (watched !== undefined && (watched.database !== database || watched.hasFailed)) {
@@ -285,7 +286,7 @@ export class StrongSession implements StrongTransactions, RequestOwner {
   }
 
   watch(keys: readonly Buffer[]): void {
-    const database = this.#connection.strong!;
+    const database = this.#connection.selected.strong!;
     this.#watched ??= {
       database,
       keys: [],
@@ -299,7 +300,7 @@ export class StrongSession implements StrongTransactions, RequestOwner {
       watched.hasFailed = true;
       return this.replies.current.error(WATCHED_ELSEWHERE);
     }
-    const dbIndex = this.#connection.selection?.dbIndex ?? 0;
+    const dbIndex = this.#connection.selected.selection?.dbIndex ?? 0;
     const write: WriteReply = (reply, bytes) => {
       const isError = isErrorReply(bytes);
       watched.hasFailed ||= isError || watched.bytes >= MAX_WATCHED_BYTES;
@@ -319,7 +320,7 @@ export class StrongSession implements StrongTransactions, RequestOwner {
 
   /** As in `CommandContext`. */
   exists(key: Buffer, done: (result: boolean | string) => void): void {
-    this.#runner.submit(this.#connection.strong!, {
+    this.#runner.submit(this.#connection.selected.strong!, {
       ...this.#readOf([...OBJECT_REFCOUNT, key]),
       source: this.source,
       complete: bytes => done(errorIn(bytes) ?? isIntegerReply(bytes)),
@@ -335,7 +336,7 @@ export class StrongSession implements StrongTransactions, RequestOwner {
   }
 
   #readOf(args: readonly Buffer[]): Omit<StrongRequest, 'complete'> {
-    const { selection } = this.#connection;
+    const { selection } = this.#connection.selected;
     return { protocol: 2, isRead: true, commands: [args], watched: undefined, selection, mayGrow: false };
   }
 
@@ -348,7 +349,7 @@ export class StrongSession implements StrongTransactions, RequestOwner {
       this.#onProgress();
     };
     this.#inFlight++;
-    this.#runner.submit(this.#connection.strong!, Object.assign(request, { source: this.source, complete }));
+    this.#runner.submit(this.#connection.selected.strong!, Object.assign(request, { source: this.source, complete }));
   }
 
   #mayBeStale(args: readonly Buffer[]): boolean {

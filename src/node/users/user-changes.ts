@@ -1,4 +1,5 @@
 import type { Peer } from '../../cluster/peers/peer.ts';
+import { authorize } from '../../commands/acl/authorization.ts';
 import type { User, Users } from '../../commands/acl/users.ts';
 import { knownCommand } from '../../commands/execution/command-lookup.ts';
 import { MONITOR } from '../feeds/monitors.ts';
@@ -45,8 +46,14 @@ export function enforceChanges(
     const mayBeLate = changedMs <= cutOffMs || changedMs < (login?.atMs ?? openedMs);
     const isLate = mayBeLate && !user.rules.admits(login?.hashes ?? []);
     if (isLate || users.get(user.name) !== user || !mayKeepListening(session)) session.kick();
-    else session.checkBlockedCommand();
+    else checkBlockedCommand(session);
   }
+}
+
+/** Unblocks the client with an error if the user may no longer run its blocking command. */
+function checkBlockedCommand({ connection, context, recorder }: Session): void {
+  const error = connection.blocked && authorize(context, recorder.latency!.command, context.args);
+  if (error !== undefined) connection.blocked!.unblock(error);
 }
 
 /** Whether the user's permissions still cover the client's subscriptions and `MONITOR`. */

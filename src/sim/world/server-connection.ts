@@ -51,8 +51,7 @@ export class ServerConnection {
     this.#session.resume();
     if (!this.#isOpen) return;
     this.#session.sendMessages(Number.POSITIVE_INFINITY);
-    while (this.#isOpen && !this.#waiting.isEmpty && this.#session.executePipelined(this.#waiting.peek()!))
-      this.#waiting.drop();
+    while (this.#isOpen && !this.#waiting.isEmpty && this.#session.execute(this.#waiting.peek()!)) this.#waiting.drop();
     this.#session.flush();
     const { output } = this.#session;
     if (output.byteLength === 0) return;

@@ -100,7 +100,7 @@ it('a long pipeline runs over many event-loop iterations, and other clients are 
 
 it('a pipeline of slow commands yields earlier than one of cheap commands', async () => {
   const { test, socket } = await connected();
-  const execute = vi.spyOn(test.session, 'executePipelined').mockReturnValue(true);
+  const execute = vi.spyOn(test.session, 'execute').mockReturnValue(true);
   // Each command takes 0.1 ms.
   vi.spyOn(performance, 'now').mockImplementation(() => execute.mock.calls.length / 10);
   socket.emit('data', Buffer.from('PING\r\n'.repeat(5_000)));
@@ -133,7 +133,7 @@ it('a command with very many keys runs in the event-loop iteration after the one
     });
   });
   const ranWhileReading: boolean[] = [];
-  vi.spyOn(test.session, 'executePipelined').mockImplementation(() => ranWhileReading.push(isReading) > 0);
+  vi.spyOn(test.session, 'execute').mockImplementation(() => ranWhileReading.push(isReading) > 0);
   client.write(`*20001\r\n$3\r\nDEL\r\n${'$1\r\nk\r\n'.repeat(20_000)}`);
   await vi.waitUntil(() => ranWhileReading.length > 0, { timeout: DEADLINE_MS });
   client.write('PING\r\n');

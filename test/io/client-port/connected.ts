@@ -37,7 +37,7 @@ export async function connected(changes: Partial<ClientLimits> = {}) {
   server.close();
   client.on('error', () => {});
   const pump = new ClientSocketPump(1, socket, { ...LIMITS, ...changes }, host);
-  pump.open(test.session);
+  pump.open(test.session, test.environment);
   test.onProgress = () => pump.wake();
   onTestFinished(() => {
     client.destroy();

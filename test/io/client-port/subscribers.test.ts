@@ -12,7 +12,7 @@ const MESSAGE_BYTES = '*3\r\n$7\r\nmessage\r\n$4\r\nnews\r\n$1024\r\n\r\n'.lengt
 async function subscribed(limits: Partial<ClientLimits> = {}) {
   const connection = await connected(limits);
   connection.client.write(SUBSCRIBE);
-  const { channels } = connection.test.session.server;
+  const { channels } = connection.test.session.context.server;
   await until('it has subscribed', () => channels.subscribersOf('channel', 'news') === 1);
   const publish = () => channels.publish('channel', Buffer.from('news'), payload);
   return { ...connection, publish };

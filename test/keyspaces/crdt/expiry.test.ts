@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { MAX_LIFETIMES } from '../../../src/keyspaces/crdt/expiry-crdt.ts';
+import { executeAlone } from '../../node/execute-alone.ts';
 import { SLOW } from '../../support/long.ts';
 import { EVENTUAL } from '../leaderless/test-network.ts';
 import { CrdtNodes, pairs } from './crdt-nodes.ts';
@@ -232,7 +233,7 @@ describe.each([0, 2])('the expiry of a collection in database %i', db => {
     nodes.advance(100);
     client.send('DUMP s');
     const dump = Buffer.concat(client.session.output.takeSegments());
-    client.session.execute([
+    executeAlone(client.session, [
       ...['RESTORE', 't', '1'].map(word => Buffer.from(word)),
       dump.subarray(dump.indexOf('\n') + 1, -2),
     ]);

@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { CollectionCache } from '../../../src/keyspaces/crdt/collection-cache.ts';
+import { executeAlone } from '../../node/execute-alone.ts';
 import { SLOW } from '../../support/long.ts';
 import { plant } from '../../support/plant.ts';
 import { EVENTUAL, MIRROR } from '../leaderless/test-network.ts';
@@ -50,7 +51,8 @@ describe('a keyspace with CRDT collections', () => {
     const keys = Array.from({ length: 16 }, (_, i) => `h${i}`);
     for (const key of keys) client.call(`HSET ${key} f small`);
     const value = Buffer.alloc(4 << 20);
-    for (const key of keys) client.session.execute([Buffer.from('HSET'), Buffer.from(key), Buffer.from('f'), value]);
+    for (const key of keys)
+      executeAlone(client.session, [Buffer.from('HSET'), Buffer.from(key), Buffer.from('f'), value]);
     const { usedBytes, reservedBytes } = nodes.nodes.get('n1')!.server.keyspaces()[0]!;
     expect(usedBytes).toBeGreaterThan(64 << 20);
     expect(reservedBytes - usedBytes).toBeLessThan(48 << 20);

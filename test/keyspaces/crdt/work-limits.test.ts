@@ -8,6 +8,7 @@ import { Session } from '../../../src/node/sessions/session.ts';
 import { storedKeyspace } from '../../../src/sim/checkers/stored-keyspace.ts';
 import { RecordStore } from '../../../src/storage/record-store.ts';
 import { DELETED } from '../../../src/storage/records/record.ts';
+import { executeAlone } from '../../node/execute-alone.ts';
 import { SLOW } from '../../support/long.ts';
 import { plant } from '../../support/plant.ts';
 import { CrdtNodes, pairs } from './crdt-nodes.ts';
@@ -34,7 +35,7 @@ function countDeletions(): { total: number; mostAtOnce: number } {
     },
   });
   plant(Node.prototype, 'tick', measured(Node.prototype.tick));
-  plant(Session.prototype, 'executePipelined', measured(Session.prototype.executePipelined));
+  plant(Session.prototype, 'execute', measured(Session.prototype.execute));
   plant(Session.prototype, 'resume', measured(Session.prototype.resume));
   return counts;
 }
@@ -207,7 +208,7 @@ it('a full cache evicts the collection that was used least recently, and keeps t
   const loads = countLoads();
   const value = Buffer.alloc(4 << 20);
   for (let i = 0; i < 16; i++) {
-    client.session.execute([...['HSET', `cold${i}`, 'f'].map(word => Buffer.from(word)), value]);
+    executeAlone(client.session, [...['HSET', `cold${i}`, 'f'].map(word => Buffer.from(word)), value]);
     client.call('HRANDFIELD hot');
   }
   expect(loads.fields).toBeLessThan(FIELDS);

@@ -7,6 +7,7 @@ import { MessageType } from '../../../src/keyspaces/wire/message-type.ts';
 import { DEFAULT_ANTI_ENTROPY } from '../../../src/node/node-options.ts';
 import type { EvictionPolicy } from '../../../src/protocol/redis/eviction-policy.ts';
 import { INTERNAL_INDEX } from '../../../src/types/dataset/databases.ts';
+import { executeAlone } from '../../node/execute-alone.ts';
 import { SLOW } from '../../support/long.ts';
 import { CrdtNodes, pairs } from '../crdt/crdt-nodes.ts';
 import { EVENTUAL, QUORUM } from '../leaderless/test-network.ts';
@@ -275,7 +276,7 @@ describe.each([EVENTUAL, MIRROR])('a volatile policy in a $name keyspace', kind 
     nodes.lost = () => false;
     for (let i = 0; i < 100; i++) {
       const set = `SET k${i} ${VALUE} EX 1000`.split(' ').map(word => Buffer.from(word));
-      while (!resumed.session.execute(set)) nodes.advance(20);
+      while (!executeAlone(resumed.session, set)) nodes.advance(20);
       nodes.settle();
     }
     nodes.advance(5_000);
@@ -442,7 +443,7 @@ describe('eviction', () => {
     let waits = 0;
     for (let i = 0; i < 3_000; i++) {
       const set = `SET k${i} v EX 9000`.split(' ').map(word => Buffer.from(word));
-      for (; !clients[i % 3]!.session.execute(set); waits++) cache.nodes.advance(100);
+      for (; !executeAlone(clients[i % 3]!.session, set); waits++) cache.nodes.advance(100);
       if (i % 10 === 9) cache.nodes.advance(20);
     }
     expect(new Set(clients.flatMap(client => client.received().split(' ')))).toEqual(new Set(['+OK']));
@@ -608,7 +609,7 @@ describe.each([EVENTUAL, MIRROR])('a $name cache with a member whose disk is ful
       const set = `SET ${i % 5 > 0 ? `k${i} ${VALUE}` : `k${i / 5} v`} EX 9000`
         .split(' ')
         .map(word => Buffer.from(word));
-      for (; !client.session.execute(set); waitedMs += 100) nodes.advance(100);
+      for (; !executeAlone(client.session, set); waitedMs += 100) nodes.advance(100);
       nodes.advance(20);
     }
     expect(waitedMs).toBeLessThan(31_000);

@@ -4,6 +4,7 @@ import { splitInlineArguments } from '../../../src/protocol/resp/inline-argument
 import { GROUPS, LONG } from '../../commands/redis-lines.ts';
 import { hasRedis72, RedisProcess } from '../../commands/redis-process.ts';
 import { factsIn } from '../../commands/reply-facts.ts';
+import { executeAlone } from '../../node/execute-alone.ts';
 import { Nodes } from '../../node/test-nodes.ts';
 import { FUNCTION_GROUPS } from './function-lines.ts';
 import { HASH_AND_SET_GROUPS } from './hash-and-set-lines.ts';
@@ -54,7 +55,7 @@ describe.runIf(hasRedis72())('a strong keyspace replies like Redis 7.2', () => {
         const args = argumentsOf(line);
         const theirs = await redis.run(args);
         nodes.wallOffsetsMs.set('n1', Date.now() - 1_800_000_000_000 - nodes.nowMs);
-        ours.session.execute(args);
+        executeAlone(ours.session, args);
         // A time slice may end with this command.
         nodes.settle();
         expect(`${line} -> ${factsIn(line, ours.replies())}`).toBe(`${line} -> ${factsIn(line, theirs)}`);

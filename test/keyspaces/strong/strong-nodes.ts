@@ -1,6 +1,7 @@
 import type { ServerGroup } from '../../../src/commands/server-ports/replication.ts';
 import type { KeyspacePolicy } from '../../../src/keyspaces/policy.ts';
 import type { Session } from '../../../src/node/sessions/session.ts';
+import { executeAlone } from '../../node/execute-alone.ts';
 import { linkAll, Nodes } from '../../node/test-nodes.ts';
 import { EVENTUAL } from '../leaderless/test-network.ts';
 
@@ -58,7 +59,10 @@ export class StrongClient {
   send(command: string | readonly string[]): boolean {
     const args = typeof command === 'string' ? command.split(' ') : command;
     this.session.received(1);
-    return this.session.execute(args.map(argument => Buffer.from(argument)));
+    return executeAlone(
+      this.session,
+      args.map(argument => Buffer.from(argument)),
+    );
   }
 
   /** The replies that have arrived since the last call. */

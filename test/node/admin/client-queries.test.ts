@@ -89,7 +89,7 @@ describe('CLIENT', () => {
     const nodes = three();
     const clients = clientsAt(nodes, 'n1', 'n2', 'n3', 'n3');
     const asking = clients[0]!;
-    const closed = () => clients.map(({ session }) => session.isClosed);
+    const closed = () => clients.map(({ session }) => session.connection.isClosed);
     expect(asking.run('CLIENT KILL ID 2')).toBe(':1');
     expect(closed()).toEqual([false, true, false, false]);
     expect(asking.run('CLIENT KILL TYPE pubsub')).toBe(':0');

@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { MessageType } from '../../../src/keyspaces/wire/message-type.ts';
+import { executeAlone } from '../execute-alone.ts';
 import { type Nodes, three } from '../test-nodes.ts';
 
 /** A client of one node that can subscribe. */
@@ -13,7 +14,11 @@ function clientOf(nodes: Nodes, name: string, id = 1) {
   return {
     session,
     received,
-    send: (line: string) => session.execute(line.split(' ').map(word => Buffer.from(word))),
+    send: (line: string) =>
+      executeAlone(
+        session,
+        line.split(' ').map(word => Buffer.from(word)),
+      ),
     /** Runs a command to its end. */
     run(line: string): string {
       this.send(line);

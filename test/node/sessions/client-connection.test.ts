@@ -5,26 +5,26 @@ import { TestSession } from '../test-session.ts';
 describe('A client connection', () => {
   it('begins in the default keyspace, with its R and W', () => {
     const { connection } = new TestSession({ initial: { db: 1, user: usersOfOneNode().default } }).session;
-    expect([connection.db, connection.readNeed, connection.writeNeed]).toEqual([1, 2, 2]);
-    expect(connection.consistency).toEqual({ read: 'quorum', write: 'quorum' });
+    expect([connection.db, connection.selected.readNeed, connection.selected.writeNeed]).toEqual([1, 2, 2]);
+    expect(connection.selected.consistency).toEqual({ read: 'quorum', write: 'quorum' });
   });
 
   it('selects only keyspaces that exist, and then loses its own R and W', () => {
     const { connection } = new TestSession().session;
-    connection.setConsistency('write', 'all');
-    expect([connection.readNeed, connection.writeNeed]).toEqual([1, 3]);
-    expect(connection.select(7)).toBe(false);
-    expect([connection.db, connection.writeNeed]).toEqual([0, 3]);
-    expect(connection.select(1)).toBe(true);
-    expect([connection.db, connection.readNeed, connection.writeNeed]).toEqual([1, 2, 2]);
+    connection.selected.setConsistency('write', 'all');
+    expect([connection.selected.readNeed, connection.selected.writeNeed]).toEqual([1, 3]);
+    expect(connection.selected.select(7)).toBe(false);
+    expect([connection.db, connection.selected.writeNeed]).toEqual([0, 3]);
+    expect(connection.selected.select(1)).toBe(true);
+    expect([connection.db, connection.selected.readNeed, connection.selected.writeNeed]).toEqual([1, 2, 2]);
   });
 
   it("uses the keyspace's R or W again when its own is removed", () => {
     const { connection } = new TestSession().session;
-    connection.setConsistency('read', 3);
-    expect(connection.consistency).toEqual({ read: 3, write: 'one' });
-    connection.setConsistency('read', undefined);
-    expect([connection.readNeed, connection.consistency.read]).toEqual([1, 'one']);
+    connection.selected.setConsistency('read', 3);
+    expect(connection.selected.consistency).toEqual({ read: 3, write: 'one' });
+    connection.selected.setConsistency('read', undefined);
+    expect([connection.selected.readNeed, connection.selected.consistency.read]).toEqual([1, 'one']);
   });
 
   it('is reset by RESET: name, protocol, keyspace, authentication, R and W', () => {
@@ -34,10 +34,11 @@ describe('A client connection', () => {
     connection.authenticated = true;
     connection.noEvict = true;
     connection.noTouch = true;
-    connection.select(1);
-    connection.setConsistency('read', 'all');
+    connection.selected.select(1);
+    connection.selected.setConsistency('read', 'all');
     connection.reset();
-    const { name, protocol, authenticated, noEvict, noTouch, db, readNeed } = connection;
+    const { name, protocol, authenticated, noEvict, noTouch, db } = connection;
+    const { readNeed } = connection.selected;
     expect({ name, protocol, authenticated, noEvict, noTouch, db, readNeed }).toEqual({
       name: '',
       protocol: 2,

@@ -6,6 +6,7 @@ import { READ_NOTHING, WRITTEN } from '../../../src/storage/operations/outcome.t
 import { StoredValue } from '../../../src/storage/operations/stored-value.ts';
 import { NEVER } from '../../../src/storage/records/record.ts';
 import { SLOW } from '../../support/long.ts';
+import { executeAlone } from '../execute-alone.ts';
 import { TestSession } from '../test-session.ts';
 
 const value = (text: string) =>
@@ -221,7 +222,7 @@ describe('A command with many large values', () => {
 
   function mset(client: TestSession, sizes: readonly number[]): void {
     const pairs = sizes.flatMap((bytes, i) => [Buffer.from(`k${i}`), Buffer.alloc(bytes)]);
-    client.session.execute([Buffer.from('MSET'), ...pairs]);
+    executeAlone(client.session, [Buffer.from('MSET'), ...pairs]);
   }
 
   it('has 8 MiB in progress at a time, so that the link queues do not overflow', () => {
@@ -305,7 +306,7 @@ describe('MGET', () => {
     expect(client.output()).toBe(
       '-ERR one reply has at most 2000000 bytes of values, and these have 2004000 or more\r\n',
     );
-    expect(client.session.keys.hasInFlight).toBe(false);
+    expect(client.session.context.keys.hasInFlight).toBe(false);
   });
 
   it('reads a long value from its own store only once', () => {

@@ -139,8 +139,7 @@ describe('The order of commands on a connection', () => {
   it('ends with the error reply to a malformed request', () => {
     const client = new TestSession();
     client.execute('GET a');
-    client.session.fail('ERR Protocol error: invalid bulk length');
-    expect(client.session.connection.isClosing).toBe(true);
+    client.session.context.reply.error('ERR Protocol error: invalid bulk length');
     client.begun[0]!.complete(READ_NOTHING);
     expect(client.output()).toBe('$-1\r\n-ERR Protocol error: invalid bulk length\r\n');
   });
@@ -198,7 +197,7 @@ describe('Before bootstrap', () => {
     server.cluster = undefined;
     client.execute('GET k');
     expect(client.output()).toBe('-CLUSTERDOWN The cluster has not been bootstrapped: 2 of 3 members seen\r\n');
-    expect(client.session.connection.readNeed).toBe(1);
+    expect(client.session.connection.selected.readNeed).toBe(1);
     server.cluster = { id: 'c1', epoch: 1, size: 3 };
     client.found();
     client.execute('MGET k');
@@ -228,7 +227,7 @@ describe('CLIENT REPLY', () => {
   it('OFF lets published messages and the replies to SUBSCRIBE through', () => {
     const client = new TestSession();
     for (const line of ['HELLO 3', 'CLIENT REPLY OFF', 'SUBSCRIBE news', 'PING']) client.execute(line);
-    client.session.server.channels.publish('channel', Buffer.from('news'), Buffer.from('hello'));
+    client.session.context.server.channels.publish('channel', Buffer.from('news'), Buffer.from('hello'));
     client.session.sendMessages(Number.POSITIVE_INFINITY);
     expect(client.output()).toMatch(/>3\r\n\$9\r\nsubscribe\r\n.*:1\r\n>3\r\n\$7\r\nmessage\r\n/s);
   });

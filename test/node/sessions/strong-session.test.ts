@@ -20,7 +20,12 @@ function sessionOnNothing() {
     request.complete(Buffer.from(`*${keys}\r\n${':0\r\n'.repeat(keys)}`));
   };
   const replies = new ReplyQueue(new BlockPool());
-  const connection = { protocol: 2, db: 0, strong: {}, user: usersOfOneNode().default } as ClientConnection;
+  const connection = {
+    protocol: 2,
+    db: 0,
+    selected: { strong: {} },
+    user: usersOfOneNode().default,
+  } as ClientConnection;
   const session = new StrongSession(
     connection,
     { submit },

@@ -245,7 +245,7 @@ describe('Blocked clients', () => {
     producer.call('RPUSH jobs 1');
     for (let i = 0; i < 50; i++, nodes.advance(20)) stopIfReady();
     expect(nodes.nodes.has(name)).toBe(false);
-    expect(client.session.isClosed).toBe(true);
+    expect(client.session.connection.isClosed).toBe(true);
     expect(producer.call('LRANGE jobs 0 -1')).toBe('*1\r\n$1\r\n1\r\n');
   });
 

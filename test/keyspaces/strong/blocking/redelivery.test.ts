@@ -104,7 +104,7 @@ describe('With redelivery-window, an element that a client has popped', () => {
     expect(node.stopDelivering()).toBe(true);
     expect(scene.worker.call('BRPOP jobs 0')).toBe('');
     expect(node.stopDelivering()).toBe(false);
-    scene.worker.session.drain();
+    scene.worker.session.connection.drain();
     while (node.prepareShutdown()) scene.nodes.advance(20);
     expect(leftAfterDeath(scene)).toBe('a b');
   });

@@ -33,7 +33,7 @@ async function takeCalls(): Promise<number> {
 function send(chunks: readonly Buffer[]): void {
   for (const [i, { session }] of clients.entries()) {
     decoder.push(chunks[i]!);
-    for (let args = decoder.next(); args !== undefined; args = decoder.next()) session.executePipelined(args);
+    for (let args = decoder.next(); args !== undefined; args = decoder.next()) session.execute(args);
     session.flush();
   }
   nodes.settle();

@@ -1,0 +1,82 @@
+import type { CommandContext } from '../../commands/core/context.ts';
+import { redact } from '../../commands/core/redaction.ts';
+import type { RegisteredCommand } from '../../commands/core/registered-command.ts';
+import type { ClientConnection } from './client-connection.ts';
+import type { CommandLatency } from './command-latencies.ts';
+import type { ReplyTimer } from './reply-queue.ts';
+import type { SessionEnvironment } from './session-environment.ts';
+
+interface RecordedSession {
+  readonly connection: ClientConnection;
+  readonly context: Pick<CommandContext, 'args' | 'isInExec'>;
+}
+
+/** Reports a connection's commands to the statistics, `SLOWLOG`, `MONITOR`, client tracking and the log. */
+export class CommandRecorder implements ReplyTimer {
+  latency: CommandLatency | undefined;
+  /** Whether a command has thrown. Its operations may then be counted as in flight forever. */
+  hasFailed = false;
+  readonly #environment: SessionEnvironment;
+  readonly #session: RecordedSession;
+
+  constructor(environment: SessionEnvironment, session: RecordedSession) {
+    this.#environment = environment;
+    this.#session = session;
+  }
+
+  get args(): readonly Buffer[] {
+    return this.#session.context.args;
+  }
+
+  get errorReplies(): number {
+    return this.#environment.counters.totalErrorReplies;
+  }
+
+  monotonicMs(): number {
+    return this.#environment.clock.monotonicMs();
+  }
+
+  rejected(args: readonly Buffer[]): void {
+    const { table, latencies } = this.#environment;
+    const command = table.lookupCall(args);
+    if (command !== undefined) latencies.of(this.#session.connection.db, command).rejectedCalls++;
+  }
+
+  started(command: RegisteredCommand, args: readonly Buffer[]): void {
+    const { connection } = this.#session;
+    const { accessTimes, counters, monitors, table, tracking } = this.#environment;
+    const { transaction, noTouch } = connection;
+    counters.totalCommandsProcessed++;
+    connection.lastCommand = command.fullName;
+    accessTimes.record(command, args, noTouch);
+    if (transaction === undefined && !monitors.isOn && connection.tracking === undefined) return;
+    // The replicas of a strong keyspace execute a transaction's commands together, at its EXEC.
+    const queued = command.fullName === 'exec' && transaction?.isAborted === false ? transaction.commands : [];
+    if (transaction?.isAtomic) for (const call of queued) accessTimes.record(table.lookupCall(call)!, call, noTouch);
+    if (monitors.isOn && !this.#session.context.isInExec)
+      for (const call of [...queued, args])
+        monitors.show(connection.db, connection.address, table.lookupCall(call)!, call);
+    if (connection.tracking !== undefined)
+      for (const call of transaction?.isAtomic ? queued : [args])
+        tracking.clients.willRun(connection, table.lookupCall(call)!, call);
+  }
+
+  /** Records a completed command's latency, also in `SLOWLOG` if it was slow. */
+  answered(args: readonly Buffer[], latency: CommandLatency, ms: number, replyBytes: number): void {
+    const { clock, hotKeys, slowLog, spikes } = this.#environment;
+    const { command } = latency;
+    latency.add(ms);
+    if (hotKeys.isActive) hotKeys.record(this.#session.connection.db, command, args, ms, replyBytes);
+    if (spikes.thresholdMs > 0) spikes.add(command.has('fast') ? 'fast-command' : 'command', ms, clock.wallMs());
+    // An EXEC's commands are logged instead of it, except in a strong keyspace, which runs them as one.
+    if (slowLog.isSlow(ms) && (!command.has('skip_slowlog') || this.#session.connection.selected.strong !== undefined))
+      slowLog.add(redact(command.fullName, args), ms, clock.wallMs(), this.#session.connection);
+  }
+
+  /** Handles a command that threw. The session's state is unknown, so the error is its last reply. */
+  failed(args: readonly Buffer[], error: unknown): string {
+    this.hasFailed = true;
+    this.#session.connection.closeAfterReply();
+    return this.#environment.failures.report(args, error);
+  }
+}

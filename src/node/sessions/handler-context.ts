@@ -1,0 +1,109 @@
+import { keyspaceOf } from '../../commands/connection/keyspace-of-connection.ts';
+import type { Transaction } from '../../commands/core/connection.ts';
+import type { CommandContext, KeyspaceAccess } from '../../commands/core/context.ts';
+import type { Server } from '../../commands/core/server.ts';
+import type { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
+import type { ClientConnection } from './client-connection.ts';
+import { HeldArguments } from './held-arguments.ts';
+import { QueuedCommands } from './queued-commands.ts';
+import type { ReplyQueue } from './reply-queue.ts';
+import type { SessionEnvironment } from './session-environment.ts';
+import type { SessionKeys } from './session-keys.ts';
+import { SessionSubscriptions } from './session-subscriptions.ts';
+import { SplitTransaction } from './split-transaction.ts';
+import type { StrongSession } from './strong-session.ts';
+
+export const NO_ARGUMENTS: readonly Buffer[] = [];
+
+interface SessionParts {
+  readonly connection: ClientConnection;
+  readonly replies: ReplyQueue;
+  readonly keys: SessionKeys;
+  readonly strong: StrongSession;
+  progressed(): void;
+  /** Called when the steps of `exec` have become known. */
+  continueExec(): void;
+}
+
+/** A session as the handlers of commands see it. */
+export class HandlerContext implements CommandContext {
+  readonly connection: ClientConnection;
+  readonly keys: SessionKeys;
+  readonly server: Server;
+  /** The current command. Empty once all commands have replied, so that an idle connection holds no large value. */
+  args = NO_ARGUMENTS;
+  /** The commands that an `EXEC` has left for the session to run, until all have replied. */
+  exec: QueuedCommands | undefined;
+  /** The memory of a large transaction that is being queued. */
+  held: HeldArguments | undefined;
+  readonly #environment: SessionEnvironment;
+  readonly #parts: SessionParts;
+
+  constructor(environment: SessionEnvironment, parts: SessionParts) {
+    this.connection = parts.connection;
+    this.keys = parts.keys;
+    this.server = environment.server;
+    this.#environment = environment;
+    this.#parts = parts;
+  }
+
+  get strong(): StrongSession | undefined {
+    return this.connection.selected.database?.commands && this.#parts.strong;
+  }
+
+  get subscriptions(): SessionSubscriptions {
+    this.connection.subscriptions ??= new SessionSubscriptions(
+      this.#environment.pubsub,
+      this.#parts.replies,
+      this.#environment.replyMemory,
+      this.#parts.progressed,
+      () => this.connection.user.rules.permissions,
+      (db, key) => this.server.clusterView.showsEvents(this.connection, db, key),
+    );
+    return this.connection.subscriptions;
+  }
+
+  get keyspace(): KeyspaceAccess {
+    return keyspaceOf(this.server, this.connection, this.connection.selected.sessionState);
+  }
+
+  get isInExec(): boolean {
+    return this.exec !== undefined;
+  }
+
+  get reply(): ReplyWriter {
+    return this.#parts.replies.current;
+  }
+
+  exists(key: Buffer, done: (result: boolean | string) => void): void {
+    (this.strong ?? this.keys).exists(key, done);
+  }
+
+  unwatch(): boolean {
+    return this.#parts.strong.unwatch();
+  }
+
+  holdForTransaction(heapBytes: number, externalBytes: number): boolean {
+    this.held ??= new HeldArguments(this.#environment.workingMemory);
+    return this.held.tryGrow(heapBytes, externalBytes);
+  }
+
+  runQueued(commands: readonly (readonly Buffer[])[]): void {
+    this.#parts.replies.current.array(commands.length);
+    this.exec = new QueuedCommands();
+    this.exec.start(commands);
+  }
+
+  runSplit({ commands, isRead, mayGrow }: Transaction): void {
+    const split = new SplitTransaction(commands, this.#environment.table);
+    if (split.replicated.length === 0 && !this.#parts.strong.isWatching) return this.runQueued(commands);
+    const queued = new QueuedCommands();
+    const run = (replies: Buffer | undefined): void => {
+      queued.start(replies === undefined ? [] : split.stepsAfter(replies));
+      // Not left to `Session.resume`, so that the transactions of this node's clients publish in commit order.
+      this.#parts.continueExec();
+    };
+    this.#parts.strong.transact({ commands: split.replicated, isRead, mayGrow }, { length: commands.length, run });
+    this.exec = queued;
+  }
+}
