@@ -27,7 +27,7 @@ export interface RunOptions {
 /** Runs the node of this process until a signal or `SHUTDOWN`. @throws Failure if it cannot start or continue. */
 export async function runUntilStopped(config: Config, log: Log, options: RunOptions): Promise<void> {
   const started = openNode(config, log, options.redisFiles);
-  let currentConfig = (): Config => config;
+  let running: RunningNode | undefined;
   const stopping = new AbortController();
   const stopped = Promise.withResolvers<undefined>();
   /** `stopped` resolves once the node has drained its commands, or the shutdown has timed out. */
@@ -35,16 +35,15 @@ export async function runUntilStopped(config: Config, log: Log, options: RunOpti
     if (stopping.signal.aborted) return;
     stopping.abort();
     log.info('stopping', { reason });
-    stopNode(started, currentConfig(), log).then(() => stopped.resolve(undefined));
+    stopNode(started, running?.config() ?? config, log).then(() => stopped.resolve(undefined));
   };
   const forceStop = (signal: string): void => {
     log.warn('exiting immediately after a second stop signal', { signal });
     process.exit(1);
   };
-  let running: RunningNode | undefined;
   const stopAfterSave = (signal: string, refuse: () => void): void => {
-    if (running?.saves === undefined || stopping.signal.aborted) return stop(signal);
-    running.saves.prepareSignal(signal === 'SIGINT' ? 'sigint' : 'sigterm', mayStop => {
+    if (running?.core.saves === undefined || stopping.signal.aborted) return stop(signal);
+    running.core.saves.prepareSignal(signal === 'SIGINT' ? 'sigint' : 'sigterm', mayStop => {
       if (mayStop || stopping.signal.aborted) return stop(signal);
       log.error('not stopping, because the save has failed: correct that, or run SHUTDOWN NOSAVE', { signal });
       refuse();
@@ -60,11 +59,11 @@ export async function runUntilStopped(config: Config, log: Log, options: RunOpti
     throw error instanceof DataDirError ? new Failure(1, error.message).causedBy(error) : explainListenError(error);
   });
   if (running === undefined) return;
-  currentConfig = running.config;
   // Node.js does it at exit: too late for the other nodes of a local cluster, and never after a crash.
   flushCompileCache();
   limitV8Memory();
-  releaseMemoryWhenIdle(running.clientBytes);
+  const { clients } = running.core;
+  releaseMemoryWhenIdle(() => clients.counters.totalNetInputBytes + clients.counters.totalNetOutputBytes);
   running.shutdownRequested.then(() => stop('SHUTDOWN'));
   let failure: unknown;
   Promise.resolve(options.whenListening(running, stopping.signal)).catch((error: unknown) => {

@@ -36,6 +36,7 @@ async function start(command: Command, shell: Shell): Promise<void> {
 
 function reportToParent(running: RunningNode): void {
   const send = (message: ChildMessage): void => void process.send?.(message, () => {});
-  process.on('message', message => message === COUNT_READY && send({ readyNodes: countReady(running.members()) }));
-  send({ listening: true, http: running.http });
+  const members = () => running.core.server.membership.nodes(running.config()['default-keyspace']);
+  process.on('message', message => message === COUNT_READY && send({ readyNodes: countReady(members()) }));
+  send({ listening: true, http: running.addresses.http });
 }

@@ -22,3 +22,17 @@ export function listen(
     });
   });
 }
+
+/** The addresses on which a node listens. */
+export interface NodeAddresses {
+  /** The client address, with the actual port. With `port: none` it equals `tls`, or has port 0. */
+  readonly client: BusAddress;
+  /** The address for clients with TLS; undefined without `tls-port`. */
+  readonly tls: BusAddress | undefined;
+  /** The address at which the node is a Redis Sentinel; undefined without `sentinel-port`. */
+  readonly sentinel: BusAddress | undefined;
+  /** The address for other nodes, for their `join`. */
+  readonly bus: BusAddress;
+  /** The address of metrics and the console; undefined without `http-port`. */
+  readonly http: BusAddress | undefined;
+}

@@ -6,7 +6,7 @@ import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
 import { type Config, ConfigError } from '../../src/config/config.ts';
 import { parseConfig } from '../../src/config/parse-config.ts';
 import { thisMachine } from '../../src/io/process/machine.ts';
-import { type RunningNode, runNode } from '../../src/io/startup/run-node.ts';
+import { RunningNode } from '../../src/io/startup/run-node.ts';
 import { loadFiles } from '../../src/io/transfer/import/load-files.ts';
 import { LocalConnection } from '../../src/io/transfer/local-connection.ts';
 import { LOAD_KEYS } from '../../src/keyspaces/strong/requests/internal-request.ts';
@@ -28,7 +28,7 @@ beforeAll(async () => {
   const program = { preset: 'redis', port, 'bus-port': 0, 'request-timeout': '60s' } as const;
   const config: Config | ConfigError = parseConfig({ flags: {}, env: {}, program, machine: thisMachine() });
   if (config instanceof ConfigError) throw config;
-  node = await runNode(config, { info() {}, warn() {}, error() {} });
+  node = await new RunningNode(config, { info() {}, warn() {}, error() {} }).start();
   client = new Redis(port, '127.0.0.1');
 });
 afterAll(async () => {
@@ -36,11 +36,11 @@ afterAll(async () => {
   await node.drain();
 });
 
-function load(content: readonly string[] | Buffer, into = node): Promise<readonly string[]> {
+function load(content: readonly string[] | Buffer): Promise<readonly string[]> {
   const isAppendOnly = !Buffer.isBuffer(content);
   const path = join(temporaryDir(), 'appendonly.aof');
   writeFileSync(path, isAppendOnly ? aofOf(...content) : content);
-  return loadFiles({ paths: [path], isAppendOnly, allowsTruncation: false }, into, {
+  return loadFiles({ paths: [path], isAppendOnly, allowsTruncation: false }, node, {
     progress() {},
     warn() {},
     omitIndex() {},
@@ -69,11 +69,10 @@ it.each(['FLUSHALL', 'INCR', 'PEXPIREAT'])('a late %s of an interrupted load has
 
 it('a load waits until its node has bootstrapped the cluster', async () => {
   let polls = 0;
-  await load(['SET k v'], {
-    ...node,
-    clusterId: () => (++polls > 2 ? node.clusterId() : undefined),
-    strongKeyspace: db => (polls > 2 ? node.strongKeyspace(db) : undefined),
-  });
+  const [clusterId, strongKeyspace] = [node.clusterId.bind(node), node.strongKeyspace.bind(node)];
+  vi.spyOn(node, 'clusterId').mockImplementation(() => (++polls > 2 ? clusterId() : undefined));
+  vi.spyOn(node, 'strongKeyspace').mockImplementation(db => (polls > 2 ? strongKeyspace(db) : undefined));
+  await load(['SET k v']);
   expect(await client.get('k')).toBe('v');
 });
 

@@ -24,7 +24,7 @@ export async function divideKeyspace(node: RunningNode, shards: number, log: Log
     return reply!;
   };
   try {
-    node.initialLoad.allowShards();
+    node.core.initialLoad.allowShards();
     await call('RESHARD', '0', String(shards));
     for (let reportedMs = performance.now(); ; await sleep(POLL_MS, undefined, { signal })) {
       const list = shardsIn(await call('SHARDS', '0'));

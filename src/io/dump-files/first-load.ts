@@ -104,7 +104,7 @@ export class FirstLoad {
 
   /** Steps 2 and 3. Resolves when the cluster serves clients, whichever node has loaded it. @throws Failure */
   async run(node: RunningNode, signal: AbortSignal): Promise<void> {
-    const { initialLoad } = node;
+    const { initialLoad } = node.core;
     // The node holds the lock of the data directory now, and has verified the name.
     this.#persist();
     while (node.clusterId() === undefined) await sleep(POLL_MS, undefined, { signal });
@@ -182,7 +182,7 @@ export class FirstLoad {
     if (omissions.length > 0) throw new Failure(1, ...omissions);
     if (!this.#isEnabled) return this.#log.warn('discarded the incomplete load of the files of Redis');
     this.#loaded = files.isAppendOnly ? 'aof' : 'rdb';
-    node.saves?.loaded(this.#loaded);
+    node.core.saves?.loaded(this.#loaded);
     this.#log.info('loaded the files of Redis', { files: files.paths, ms: Math.round(performance.now() - startedMs) });
     this.#warnIfFull(node);
   }

@@ -14,7 +14,7 @@ const MAX_IDLE_CLIENT_BYTES = 64 << 10;
  * Shrinks V8's young generation whenever the process has been idle for a while. Startup and load grow it to 32 MiB,
  * and V8 leaves it at that (decision 0014). Only for a process that runs nothing but the node.
  *
- * @param clientBytes as `RunningNode.clientBytes`.
+ * @param clientBytes the bytes received from clients and sent to them, since the start or `CONFIG RESETSTAT`.
  */
 export function releaseMemoryWhenIdle(clientBytes: () => number): void {
   let workUnits = workMeter.units;

@@ -1,8 +1,12 @@
+import type { Config } from '../../config/config.ts';
 import type { BusAddress } from '../../lib/ports/outbox.ts';
 import { DEFAULT_ANTI_ENTROPY, DEFAULT_REPLICATION_LIMITS, type NodeOptions } from '../../node/node-options.ts';
-import type { ClientAddresses } from '../client-port/client-server.ts';
+import type { BusOptions } from '../bus/bus.ts';
+import type { BusGuard } from '../bus/bus-guard.ts';
+import type { ClientAddresses, ClientServerOptions } from '../client-port/client-server.ts';
 import type { LiveConfig } from '../config/live-config.ts';
 import { packageVersion } from '../package-version.ts';
+import type { Certificates } from '../tls/certificates.ts';
 
 /** Builds the options of a node that listens on these addresses. Mutable settings are getters on the live config. */
 export function nodeOptionsOf(live: LiveConfig, clients: ClientAddresses, bus: BusAddress): NodeOptions {
@@ -78,6 +82,83 @@ export function nodeOptionsOf(live: LiveConfig, clients: ClientAddresses, bus: B
       flushIntervalMs: config['flush-interval'],
       maxPendingBytes: config['disk-queue-limit'],
       salvages: config.salvage,
+    },
+  };
+}
+
+export function clientOptionsOf(
+  live: LiveConfig,
+  certificates: Certificates | undefined,
+  ports: Pick<ClientServerOptions, 'flushQueue' | 'log'>,
+): ClientServerOptions {
+  const config = live.current;
+  const { tls, tlsPort, unixsocket } = config;
+  return {
+    ...ports,
+    host: config.bind,
+    port: config.port,
+    tls:
+      tls && tlsPort !== undefined
+        ? { port: tlsPort, certificates: certificates!, authClients: tls.authClients }
+        : undefined,
+    sentinelPort: config.sentinelPort,
+    replicaPorts: config.replicaPorts,
+    alsoBind: config.redisConf?.alsoBind,
+    unixSocket:
+      unixsocket === undefined ? undefined : { path: unixsocket, mode: Number.parseInt(config.unixsocketperm, 8) },
+    get isProtected() {
+      return live.current['protected-mode'];
+    },
+    get idleTimeoutMs() {
+      return live.current.timeout * 1000;
+    },
+    get maxClients() {
+      return live.current.maxclients;
+    },
+    limits: {
+      request: live.requestLimits,
+      get outputBufferLimitBytes() {
+        return live.current['output-buffer-limit'];
+      },
+      get classLimits() {
+        return live.current.outputLimits;
+      },
+      get queryBufferLimitBytes() {
+        return live.current['query-buffer-limit'];
+      },
+      unreadTimeoutMs: 60_000,
+      authTimeoutMs: config['auth-timeout'],
+      get keepAliveMs() {
+        return live.current['tcp-keepalive'] * 1000;
+      },
+    },
+  };
+}
+
+export function busOptionsOf(
+  config: Config,
+  busGuard: BusGuard,
+  certificates: Certificates | undefined,
+  ports: Pick<BusOptions, 'flushQueue' | 'identity' | 'random' | 'log'>,
+): BusOptions {
+  const { tls } = config;
+  return {
+    ...ports,
+    listen: { host: config.busBind, port: config.busPort },
+    get secret() {
+      return busGuard.secret;
+    },
+    get otherSecrets() {
+      return busGuard.otherSecrets;
+    },
+    isSecretOptional: config['cluster-secret-optional'],
+    tls:
+      tls && tls.cluster !== 'no' ? { certificates: certificates!, isOptional: tls.cluster === 'optional' } : undefined,
+    limits: {
+      maxQueueBytes: config['bus-queue-limit'],
+      highWaterBytes: config['bus-queue-high-water'],
+      lowWaterBytes: config['bus-queue-low-water'],
+      stallTimeoutMs: config['bus-stall-timeout'],
     },
   };
 }

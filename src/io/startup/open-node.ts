@@ -34,8 +34,8 @@ export async function openNode(requested: Config, log: Log, redisFiles?: RedisFi
   warnOfMemoryLimit(config, process.constrainedMemory(), log);
   const dataDir = config['data-dir'] === undefined ? undefined : new DataDir(config['data-dir']);
   // Loaded while the disk is being opened.
-  const { runNode } = await import('./run-node.ts');
-  return runNode(config, log, dataDir, certificates, redisFiles);
+  const { RunningNode } = await import('./run-node.ts');
+  return new RunningNode(config, log, dataDir, certificates).start(redisFiles);
 }
 
 /** Whether the ACL file requires clients to authenticate. @throws AclFileError if it is unusable. */
@@ -74,7 +74,7 @@ async function drain(started: Promise<RunningNode>, config: Config, log: Log): P
     setTimeout(timeIsUp.resolve, boundMs, 'stopped before all commands in progress were finished');
   let timer = startTimer();
   /** As in Redis, a last save that is requested, or is the only copy, takes as long as it needs. */
-  const save = async ({ saves }: RunningNode): Promise<void> => {
+  const save = async ({ core: { saves } }: RunningNode): Promise<void> => {
     if (saves === undefined) return;
     clearTimeout(timer);
     await new Promise<void>(resolve => saves.close(boundMs / 2, resolve));

@@ -2,7 +2,6 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { DatasetOffer } from '../../cluster/bootstrap/initial-dataset.ts';
 import { RingCache } from '../../cluster/ring/ring-cache.ts';
 import { isRetryable } from '../../cluster/ring-changes/requests.ts';
-import type { ServerNode } from '../../commands/server-ports/cluster.ts';
 import type { ServerKeyspace } from '../../commands/server-ports/keyspaces.ts';
 import type { Config } from '../../config/config.ts';
 import { StrongKeyspace } from '../../keyspaces/strong/strong-keyspace.ts';
@@ -10,23 +9,21 @@ import type { Disk } from '../../lib/ports/disk.ts';
 import type { DumpFiles } from '../../lib/ports/dump-files.ts';
 import type { Log } from '../../lib/ports/log.ts';
 import type { BusAddress } from '../../lib/ports/outbox.ts';
-import type { Saves } from '../../node/export/saves.ts';
-import type { InitialLoad } from '../../node/initial-load.ts';
 import { Node } from '../../node/node.ts';
-import type { ConfigChanges } from '../../node/settings/unsaved-config.ts';
-import type { UsersByName } from '../../node/users/configured-users.ts';
+import type { NodePorts } from '../../node/node-options.ts';
 import { ScriptCompiler } from '../../scripting/compiled/script-compiler.ts';
 import { BackupDirectory } from '../backup/backup-directory.ts';
-import { Bus } from '../bus/bus.ts';
-import { BusGuard } from '../bus/bus-guard.ts';
+import { Bus, type BusEvents } from '../bus/bus.ts';
+import { BusGuard, type GuardedNode } from '../bus/bus-guard.ts';
 import { ClientBackpressure } from '../client-port/client-backpressure.ts';
-import { ClientServer } from '../client-port/client-server.ts';
+import { type ClientAddresses, ClientServer } from '../client-port/client-server.ts';
 import { configOriginOf } from '../config/config-origin.ts';
 import { ConfigRewriter } from '../config/config-rewriter.ts';
 import { LiveConfig } from '../config/live-config.ts';
 import { aclFileOf } from '../config/system-acl-file.ts';
 import { FlushQueue } from '../flush-queue.ts';
 import { HttpServer } from '../http/http-server.ts';
+import type { NodeAddresses } from '../listen.ts';
 import { type LoaderSession, openLoaderSession } from '../loader-session.ts';
 import { LUA_MODULE } from '../package/lua-module.ts';
 import { snowballStem } from '../package/stemmer.ts';
@@ -38,7 +35,7 @@ import { AccidentalBootstrap } from './accidental-bootstrap.ts';
 import type { DataDir } from './data-dir.ts';
 import { loadNode, type Rejoining, refuseWhileOpening } from './load-node.ts';
 import { NameClaim } from './name-claim.ts';
-import { nodeOptionsOf } from './node-options.ts';
+import { busOptionsOf, clientOptionsOf, nodeOptionsOf } from './node-options.ts';
 import { needsSeeds, SeedFinder } from './seed-finder.ts';
 
 /** What `coterie server` adds to a node: the files of Redis. */
@@ -49,51 +46,6 @@ export interface RedisFilePorts {
   readonly isRestoring?: boolean;
 }
 
-/** A node with its sockets open. */
-export interface RunningNode {
-  /** The bound client address, with the actual port. With `port: none` it equals `tls`, or has port 0. */
-  readonly client: BusAddress;
-  /** Undefined without `tls-port`. */
-  readonly tls: BusAddress | undefined;
-  /** Undefined without `sentinel-port`. */
-  readonly sentinel: BusAddress | undefined;
-  readonly bus: BusAddress;
-  /** Undefined without `http-port`. */
-  readonly http: BusAddress | undefined;
-  /** Resolves with the reason if this node cannot become or remain a member, e.g. because its name is taken. */
-  readonly turnedAway: Promise<string>;
-  /** Resolves when a client has asked the node to stop (`SHUTDOWN`). */
-  readonly shutdownRequested: Promise<void>;
-  readonly initialLoad: InitialLoad;
-  readonly saves: Saves | undefined;
-  /** Undefined until the node knows its cluster. */
-  clusterId(): string | undefined;
-  /** The configuration, including changes by `CONFIG SET`. */
-  config(): Config;
-  /** The bytes received from clients and sent to them, since the start or `CONFIG RESETSTAT`. */
-  clientBytes(): number;
-  /** @param onProgress see `Session`. */
-  openLoaderSession(onProgress: () => void): LoaderSession;
-  /** Undefined for a database of another kind. */
-  strongKeyspace(db: number): StrongKeyspace | undefined;
-  /** The members of the cluster, as this node sees them. */
-  members(): readonly ServerNode[];
-  /** This node's replicas. Empty until it knows its cluster. */
-  keyspaces(): readonly ServerKeyspace[];
-  /**
-   * Hands off its data and leaves the cluster. Resolves when the node has left, or with the reason if it cannot leave
-   * or `leave-timeout` expires.
-   */
-  leave(): Promise<string | undefined>;
-  /**
-   * Stops accepting connections, replies to pending commands, notifies the peers and closes, within `shutdown-timeout`.
-   * That time starts when this call returns: it first finishes a mirror's merge, synchronously.
-   *
-   * @param withoutClients runs once the clients are gone, while the node still takes part in its cluster.
-   */
-  drain(withoutClients?: () => Promise<void>): Promise<void>;
-}
-
 /** How often to poll whether a leaving node has left. */
 const LEAVE_CHECK_MS = 50;
 /** How long a stopping node waits for `Node.prepareShutdown`. */
@@ -102,281 +54,143 @@ const PREPARE_CHECK_MS = 5;
 /** After announcing its exit, a node keeps its links for this long to finish the operations already forwarded to it. */
 const LEAVE_NOTICE_MS = 100;
 
-/**
- * Runs a node on real sockets, clocks and randomness.
- *
- * @param dataDir absent if the node keeps everything in memory.
- * @param certificates loaded from `config.tls`.
- * @throws the system error if a port is taken.
- */
-export async function runNode(
-  config: Config,
-  log: Log,
-  dataDir?: DataDir,
-  certificates?: Certificates,
-  { datasetOffer, dumpFiles, isRestoring = false }: RedisFilePorts = {},
-): Promise<RunningNode> {
-  const { tls, tlsPort, unixsocket } = config;
-  const live = new LiveConfig(config, log, certificates);
-  // One for clients and peers, so that a reply from a `soon` action is written in the same event-loop iteration.
-  const flushQueue = new FlushQueue();
-  const clients = new ClientServer({
-    flushQueue,
-    host: config.bind,
-    port: config.port,
-    tls:
-      tls && tlsPort !== undefined
-        ? { port: tlsPort, certificates: certificates!, authClients: tls.authClients }
-        : undefined,
-    sentinelPort: config.sentinelPort,
-    replicaPorts: config.replicaPorts,
-    alsoBind: config.redisConf?.alsoBind,
-    unixSocket:
-      unixsocket === undefined ? undefined : { path: unixsocket, mode: Number.parseInt(config.unixsocketperm, 8) },
-    get isProtected() {
-      return live.current['protected-mode'];
-    },
-    get idleTimeoutMs() {
-      return live.current.timeout * 1000;
-    },
-    get maxClients() {
-      return live.current.maxclients;
-    },
-    limits: {
-      request: live.requestLimits,
-      get outputBufferLimitBytes() {
-        return live.current['output-buffer-limit'];
-      },
-      get classLimits() {
-        return live.current.outputLimits;
-      },
-      get queryBufferLimitBytes() {
-        return live.current['query-buffer-limit'];
-      },
-      unreadTimeoutMs: 60_000,
-      authTimeoutMs: config['auth-timeout'],
-      get keepAliveMs() {
-        return live.current['tcp-keepalive'] * 1000;
-      },
-    },
-    log,
-  });
-  const http = config.http && new HttpServer(config.http, log);
-  if (tls?.http) http?.secure(certificates!);
-  const vitals = new SystemVitals(dataDir?.path, () => certificates?.current.expiries ?? []);
-  const pressure = new ClientBackpressure(on => clients.setPaused(on));
-  const random = new SystemRandom();
-  const claim = new NameClaim();
-  const shutdownRequested = Promise.withResolvers<void>();
-  const accidentalBootstrap = new AccidentalBootstrap();
-  let node: Node;
-  let diskClosed: Promise<void> | undefined;
-  const busGuard = new BusGuard(
-    config,
-    {
-      access: () => ({ defaultUser: node.users.default.rules, needsPassword: node.users.needsPassword }),
-      configuredDefault: () => node.users.configuredDefault,
-      settings: () => node.settings,
-      needsPeers: () => join.length > 0 || hasPeers(),
-      hasOlderMembers: () => node.cluster?.allSupport('commands-5') === false,
-      hasCluster: () => node.cluster !== undefined,
-    },
-    log,
-  );
-  const rewriter = new ConfigRewriter(config, busGuard);
-  const bus = new Bus(
-    {
-      flushQueue,
-      listen: { host: config.busBind, port: config.busPort },
-      identity: () => node.member.identity(),
-      get secret() {
-        return busGuard.secret;
-      },
-      get otherSecrets() {
-        return busGuard.otherSecrets;
-      },
-      isSecretOptional: config['cluster-secret-optional'],
-      tls:
-        tls && tls.cluster !== 'no'
-          ? { certificates: certificates!, isOptional: tls.cluster === 'optional' }
-          : undefined,
-      limits: {
-        maxQueueBytes: config['bus-queue-limit'],
-        highWaterBytes: config['bus-queue-high-water'],
-        lowWaterBytes: config['bus-queue-low-water'],
-        stallTimeoutMs: config['bus-stall-timeout'],
-      },
-      random,
-      log,
-    },
-    {
-      linkUp: peer => {
-        claim.accepted();
-        node.linkUp(peer);
-      },
-      linkDown: name => node.linkDown(name),
-      heard: peer => node.heard(peer),
-      message: (from, message) => node.receive(from, message),
-      refused: (_, reason) => claim.refused(reason, SYSTEM_CLOCK.monotonicMs()),
-      isAlive: peer => node.member.isAlive(peer),
-      isMember: name => node.cluster?.peers.some(peer => peer.name === name) === true,
-      expectedElsewhere: reason => {
-        if (isSingleNodeCluster() && !isRestored())
-          accidentalBootstrap.expectedElsewhere(reason, SYSTEM_CLOCK.monotonicMs());
-      },
-      pressure: on => pressure.set(bus, on),
-    },
-  );
-  const clientAddresses = await orClose(clients.listen(), dataDir);
-  live.listensOn(clientAddresses);
-  const busAddress = await orClose(bus.listen(), dataDir);
-  const httpAddress = http && (await orClose(http.listen(), dataDir));
-  let { join } = config;
-  const makeNode = (disk: Disk | undefined, { onlyJoins, formerCluster = [] }: Rejoining): Node => {
+/** A node on real sockets, clocks and randomness. Its life is `start`, `#supervise` before every tick, and `drain`. */
+export class RunningNode {
+  /** As at the start. `#live` has the changes by `CONFIG SET`. */
+  readonly #config: Config;
+  readonly #live: LiveConfig;
+  readonly #rewriter: ConfigRewriter;
+  readonly #log: Log;
+  readonly #dataDir: DataDir | undefined;
+  readonly #certificates: Certificates | undefined;
+  /** One for clients and peers, so that a reply from a `soon` action is written in the same event-loop iteration. */
+  readonly #flushQueue = new FlushQueue();
+  readonly #clients: ClientServer;
+  readonly #http: HttpServer | undefined;
+  readonly #bus: Bus;
+  readonly #busGuard: BusGuard;
+  readonly #vitals: SystemVitals;
+  readonly #random = new SystemRandom();
+  readonly #pressure = new ClientBackpressure(on => this.#clients.setPaused(on));
+  readonly #claim = new NameClaim();
+  readonly #accidentalBootstrap = new AccidentalBootstrap();
+  readonly #turnedAway = Promise.withResolvers<string>();
+  readonly #shutdownRequested = Promise.withResolvers<void>();
+  #join: readonly BusAddress[];
+  #isMarkedAsMember = false;
+  #diskClosed: Promise<void> | undefined;
+  // Set by `start`.
+  #node!: Node;
+  #seeds!: SeedFinder;
+  #ticker!: { stop(): void };
+  addresses!: NodeAddresses;
+
+  /** Resolves with the reason if this node cannot become or remain a member, e.g. because its name is taken. */
+  readonly turnedAway = this.#turnedAway.promise;
+  /** Resolves when a client has asked the node to stop (`SHUTDOWN`). */
+  readonly shutdownRequested = this.#shutdownRequested.promise;
+
+  /**
+   * @param dataDir absent if the node keeps everything in memory.
+   * @param certificates loaded from `config.tls`.
+   */
+  constructor(config: Config, log: Log, dataDir?: DataDir, certificates?: Certificates) {
+    this.#config = config;
+    this.#log = log;
+    this.#dataDir = dataDir;
+    this.#certificates = certificates;
+    this.#join = config.join;
+    this.#live = new LiveConfig(config, log, certificates);
+    const shared = { flushQueue: this.#flushQueue, log };
+    this.#clients = new ClientServer(clientOptionsOf(this.#live, certificates, shared));
+    this.#http = config.http && new HttpServer(config.http, log);
+    if (config.tls?.http) this.#http?.secure(certificates!);
+    this.#vitals = new SystemVitals(dataDir?.path, () => certificates?.current.expiries ?? []);
+    this.#busGuard = new BusGuard(config, this.#guardedNode(), log);
+    this.#rewriter = new ConfigRewriter(config, this.#busGuard);
+    const busPorts = { ...shared, random: this.#random, identity: () => this.#node.member.identity() };
+    this.#bus = new Bus(busOptionsOf(config, this.#busGuard, certificates, busPorts), this.#busEvents());
+  }
+
+  /** Binds the ports, loads the disk, and then admits other nodes. @throws the system error if a port is taken. */
+  async start(redisFiles: RedisFilePorts = {}): Promise<this> {
+    const clients = await this.#orClose(this.#clients.listen(), this.#dataDir);
+    this.#live.listensOn(clients);
+    const bus = await this.#orClose(this.#bus.listen(), this.#dataDir);
+    const http = this.#http && (await this.#orClose(this.#http.listen(), this.#dataDir));
+    const { plain, tls, sentinel } = clients;
+    this.addresses = { client: plain ?? tls ?? { host: this.#config.bind, port: 0 }, tls, sentinel, bus, http };
+
+    const makeNode = this.#makeNode.bind(this, clients, redisFiles);
+    if (this.#dataDir === undefined) makeNode(undefined, { onlyJoins: false });
+    else {
+      refuseWhileOpening(this.#dataDir, error => this.#clients.refuseEarly(error));
+      const options = { hasSeeds: this.#join.length > 0, isRestoring: redisFiles.isRestoring ?? false, log: this.#log };
+      await this.#orClose(loadNode(this.#dataDir, makeNode, options));
+    }
+
+    this.#bus.open();
+    this.#seeds = new SeedFinder(this.#join, this.#log, address => this.#bus.dialSeed(address));
+    this.#ticker = startTicking((nowMs, lagMs) => this.#supervise(nowMs, lagMs), this.#node);
+    this.#logAddresses(clients);
+    return this;
+  }
+
+  /** Runs a second time if the store cannot be used, and is replaced by an empty one. */
+  #makeNode(
+    clients: ClientAddresses,
+    { datasetOffer, dumpFiles }: RedisFilePorts,
+    disk: Disk | undefined,
+    { onlyJoins, formerCluster = [] }: Rejoining,
+  ): Node {
     // A node that bootstrapped without --join must not bootstrap a second cluster after it was removed from the first.
-    if (config.join.length === 0) join = formerCluster;
-    const ports = {
-      clock: SYSTEM_CLOCK,
-      random,
-      outbox: bus,
-      log,
-      process: SYSTEM_PROCESS,
-      vitals,
-      soon: (action: () => void) => flushQueue.before(action),
-      // The node must not run after its disk is closed.
-      later: (action: () => void) => void setImmediate(() => diskClosed === undefined && action()),
-      rings: new RingCache(),
-      lua: LUA_MODULE,
-      stemmer: snowballStem,
-      scriptCompiler: config['compile-scripts'] ? new ScriptCompiler(LUA_MODULE) : undefined,
-      stop: shutdownRequested.resolve,
-      reconfigure: (values: ReadonlyMap<string, string>) => live.change(values),
-      rewriteConfig: (changes: ConfigChanges) => rewriter.rewrite(live.current, changes, hasPeers()),
-      configOrigin: configOriginOf(config),
-      aclFile: aclFileOf(config),
-      refusalOfAclSave: () => rewriter.refusalOfAclSave(live.current, node.users.default.rules, hasPeers()),
-      refusalOfUsers: (proposed: () => UsersByName) => busGuard.refusalOfUsers(proposed),
-      disk,
-      dumpFiles,
-      backups: disk && new BackupDirectory(disk, config.name, dataDir!.path, config['backup-dir']),
-    };
-    const made = new Node(
-      { ...nodeOptionsOf(live, clientAddresses, busAddress), alone: join.length === 0, onlyJoins, datasetOffer },
-      ports,
-    );
-    node = made;
-    clients.serve(made);
-    http?.serve(made);
-    return made;
-  };
-  if (dataDir !== undefined) refuseWhileOpening(dataDir, error => clients.refuseEarly(error));
-  const loadOptions = { hasSeeds: config.join.length > 0, isRestoring, log };
-  node =
-    dataDir === undefined
-      ? makeNode(undefined, { onlyJoins: false })
-      : await orClose(loadNode(dataDir, makeNode, loadOptions));
-  let isMarkedAsMember = false;
-  bus.open();
-  const seeds = new SeedFinder(join, log, address => bus.dialSeed(address));
-  const turnedAway = Promise.withResolvers<string>();
-  const ticker = startTicking((nowMs, lagMs) => {
-    vitals.tick(nowMs, lagMs);
-    certificates?.tick(nowMs);
-    clients.tick(nowMs);
-    pressure.tick();
-    if (!isMarkedAsMember && node.cluster !== undefined) markAsMember();
-    pressure.set(node, node.storage?.disk.isBehind === true);
+    if (this.#config.join.length === 0) this.#join = formerCluster;
+    const ports = this.#nodePorts(disk, dumpFiles);
+    const options = nodeOptionsOf(this.#live, clients, this.addresses.bus);
+    this.#node = new Node({ ...options, alone: this.#join.length === 0, onlyJoins, datasetOffer }, ports);
+    this.#clients.serve(this.#node);
+    this.#http?.serve(this.#node);
+    return this.#node;
+  }
+
+  #supervise(nowMs: number, lagMs: number): void {
+    const node = this.#node;
+    this.#vitals.tick(nowMs, lagMs);
+    this.#certificates?.tick(nowMs);
+    this.#clients.tick(nowMs);
+    this.#pressure.tick();
+    if (!this.#isMarkedAsMember && node.cluster !== undefined) this.#markAsMember();
+    this.#pressure.set(node, node.storage?.disk.isBehind === true);
     const others = node.cluster?.peers.filter(peer => !peer.isSelf);
     const isLinked = others?.some(peer => peer.linked) === true;
-    if (needsSeeds(others) && !node.member.hasLeft) seeds.start();
-    else seeds.stop();
+    if (needsSeeds(others) && !node.member.hasLeft) this.#seeds.start();
+    else this.#seeds.stop();
     // One accepted link proves that this node owns its name, even if a third node disagrees.
-    if (isLinked) claim.accepted();
-    if (isSingleNodeCluster()) accidentalBootstrap.alone(nowMs);
-    const mistake = claim.lostBecause(nowMs) ?? accidentalBootstrap.exitReason;
+    if (isLinked) this.#claim.accepted();
+    if (this.#isSingleNodeCluster()) this.#accidentalBootstrap.alone(nowMs);
+    this.#stopIfTurnedAway(nowMs);
+  }
+
+  #stopIfTurnedAway(nowMs: number): void {
+    const node = this.#node;
+    const mistake = this.#claim.lostBecause(nowMs) ?? this.#accidentalBootstrap.exitReason;
     const lost = node.member.supersededBecause ?? node.storage?.lostBecause ?? node.member.ringChanges?.droppedBecause;
-    const reason = lost ?? mistake ?? busGuard.check();
+    const reason = lost ?? mistake ?? this.#busGuard.check();
     if (reason === undefined) return;
-    ticker.stop();
-    pressure.set(node, false);
+    this.#ticker.stop();
+    this.#pressure.set(node, false);
     // The next process must not use this data: the cluster was bootstrapped by accident, or another process has the
     // name and newer data.
     if (mistake !== undefined && node.cluster !== undefined) node.storage?.persistSuperseded();
-    closeDisk().then(() => turnedAway.resolve(reason));
-  }, node);
-  const { plain, tls: secure, sentinel, replicaPorts = [] } = clientAddresses;
-  log.info('listening', {
-    ...(plain && { clients: `${plain.host}:${plain.port}` }),
-    ...(secure && { tls: `${secure.host}:${secure.port}` }),
-    ...(sentinel && { sentinel: `${sentinel.host}:${sentinel.port}` }),
-    ...(replicaPorts.length > 0 && { 'replica-ports': replicaPorts.join() }),
-    ...(unixsocket && { unixsocket }),
-    bus: `${busAddress.host}:${busAddress.port}`,
-    ...(httpAddress && { http: `${httpAddress.host}:${httpAddress.port}` }),
-  });
-  return {
-    client: plain ?? secure ?? { host: config.bind, port: 0 },
-    tls: secure,
-    sentinel,
-    bus: busAddress,
-    http: httpAddress,
-    turnedAway: turnedAway.promise,
-    shutdownRequested: shutdownRequested.promise,
-    initialLoad: node.initialLoad,
-    keyspaces: () => Array.from(node.cluster?.databases.values() ?? [], each => each.describe()),
-    saves: node.saves,
-    clusterId: () => node.cluster?.id,
-    config: () => live.current,
-    clientBytes: () => node.clients.counters.totalNetInputBytes + node.clients.counters.totalNetOutputBytes,
-    openLoaderSession: onProgress => openLoaderSession(node, clients.takeId(), onProgress),
-    strongKeyspace: db => [node.cluster?.databaseOf(db)].find(each => each instanceof StrongKeyspace),
-    members: () => node.server.membership.nodes(config['default-keyspace']),
-    leave,
-    drain,
-  };
+    this.#closeDisk().then(() => this.#turnedAway.resolve(reason));
+  }
 
   /**
-   * Closes the sockets if a startup step fails, because an embedding application may keep running.
-   *
-   * @param unused a data directory that this step leaves open.
+   * Hands off its data and leaves the cluster. Resolves when the node has left, or with the reason if it cannot leave
+   * or `leave-timeout` expires.
    */
-  async function orClose<T>(step: Promise<T>, unused?: DataDir): Promise<T> {
-    try {
-      return await step;
-    } catch (error) {
-      // Not awaited: another process may hold the store's lock for seconds.
-      unused?.disk.then(disk => disk.close(() => {})).catch(() => {});
-      http?.close();
-      await Promise.all([clients.close(0), bus.close(0)]);
-      throw error;
-    }
-  }
-
-  /** The store gets the cluster's identity first. Otherwise a crash would look like the loss of the store. */
-  function markAsMember(): void {
-    isMarkedAsMember = true;
-    node.storage?.retryUntilDurable(() =>
-      dataDir!
-        .setMember(true)
-        .catch((error: Error) => log.warn('cannot mark the data directory', { reason: error.message })),
-    );
-  }
-
-  function hasPeers(): boolean {
-    return (node.cluster?.peers.length ?? 1) > 1;
-  }
-
-  /** Whether this node bootstrapped its cluster alone and is still the only member. */
-  function isSingleNodeCluster(): boolean {
-    return config.expectNodes === 1 && node.cluster?.peers.length === 1;
-  }
-
-  /** Whether the node loaded its cluster from disk, in which case clients may have used it for a long time. */
-  function isRestored(): boolean {
-    return node.storage?.start.former !== undefined;
-  }
-
-  function leave(): Promise<string | undefined> {
+  leave(): Promise<string | undefined> {
+    const [node, config] = [this.#node, this.#config];
     return new Promise(resolve => {
       const { ringChanges } = node.member;
       if (ringChanges === undefined) return resolve('it is not a member of a cluster');
@@ -403,43 +217,195 @@ export async function runNode(
     });
   }
 
-  async function drain(withoutClients?: () => Promise<void>): Promise<void> {
+  /**
+   * Stops accepting connections, replies to pending commands, notifies the peers and closes, within `shutdown-timeout`.
+   * That time starts when this call returns: it first finishes a mirror's merge, synchronously.
+   *
+   * @param withoutClients runs once the clients are gone, while the node still takes part in its cluster.
+   */
+  async drain(withoutClients?: () => Promise<void>): Promise<void> {
+    const node = this.#node;
     node.beginShutdown();
-    const deadlineMs = live.current['shutdown-timeout'] / 2;
+    const deadlineMs = this.#live.current['shutdown-timeout'] / 2;
     const closeUntilMs = SYSTEM_CLOCK.monotonicMs() + deadlineMs;
     const handOffUntilMs = closeUntilMs + deadlineMs / 4;
-    http?.close();
+    this.#http?.close();
     // A client that is closed before it has confirmed an element makes the leader deliver that again.
     await repeatWhile(() => node.stopDelivering(), deadlineMs / 2);
     const prepare = (ms: number) => repeatWhile(() => node.prepareShutdown(), Math.min(PREPARE_TIMEOUT_MS, ms));
-    await Promise.all([clients.close(Math.max(0, closeUntilMs - SYSTEM_CLOCK.monotonicMs())), prepare(deadlineMs)]);
+    await Promise.all([
+      this.#clients.close(Math.max(0, closeUntilMs - SYSTEM_CLOCK.monotonicMs())),
+      prepare(deadlineMs),
+    ]);
     const [isPrepared, isHandedOff] = await Promise.all([
       // The last clients may have disconnected while elements were being popped for them.
       prepare(deadlineMs / 4),
       repeatWhile(() => node.handOffWrites(), handOffUntilMs - SYSTEM_CLOCK.monotonicMs()),
     ]);
-    if (!isPrepared) log.warn('stopping before a strong keyspace has transferred leadership or resolved its pops', {});
-    if (!isHandedOff) log.warn('stopping before the last writes are replicated: raise shutdown-timeout', {});
+    if (!isPrepared)
+      this.#log.warn('stopping before a strong keyspace has transferred leadership or resolved its pops', {});
+    if (!isHandedOff) this.#log.warn('stopping before the last writes are replicated: raise shutdown-timeout', {});
     await withoutClients?.();
     node.member.leave();
-    ticker.stop();
-    seeds.stop();
+    this.#ticker.stop();
+    this.#seeds.stop();
     if (node.cluster?.peers.some(({ isSelf, reachable }) => !isSelf && reachable))
       await sleep(Math.min(LEAVE_NOTICE_MS, deadlineMs / 8));
-    await bus.close(deadlineMs / 2);
-    await closeDisk();
+    await this.#bus.close(deadlineMs / 2);
+    await this.#closeDisk();
+  }
+
+  get core(): Pick<Node, 'initialLoad' | 'saves' | 'clients' | 'server'> {
+    return this.#node;
+  }
+
+  /** Undefined until the node knows its cluster. */
+  clusterId(): string | undefined {
+    return this.#node.cluster?.id;
+  }
+
+  /** This node's replicas. Empty until it knows its cluster. */
+  keyspaces(): readonly ServerKeyspace[] {
+    return Array.from(this.#node.cluster?.databases.values() ?? [], each => each.describe());
+  }
+
+  /** Undefined for a database of another kind. */
+  strongKeyspace(db: number): StrongKeyspace | undefined {
+    return [this.#node.cluster?.databaseOf(db)].find(each => each instanceof StrongKeyspace);
+  }
+
+  /** The configuration, including changes by `CONFIG SET`. */
+  config(): Config {
+    return this.#live.current;
+  }
+
+  /** @param onProgress see `Session`. */
+  openLoaderSession(onProgress: () => void): LoaderSession {
+    return openLoaderSession(this.#node, this.#clients.takeId(), onProgress);
+  }
+
+  #nodePorts(disk: Disk | undefined, dumpFiles: DumpFiles | undefined): NodePorts {
+    const config = this.#config;
+    return {
+      clock: SYSTEM_CLOCK,
+      random: this.#random,
+      outbox: this.#bus,
+      log: this.#log,
+      process: SYSTEM_PROCESS,
+      vitals: this.#vitals,
+      soon: action => this.#flushQueue.before(action),
+      // The node must not run after its disk is closed.
+      later: action => void setImmediate(() => this.#diskClosed === undefined && action()),
+      rings: new RingCache(),
+      lua: LUA_MODULE,
+      stemmer: snowballStem,
+      scriptCompiler: config['compile-scripts'] ? new ScriptCompiler(LUA_MODULE) : undefined,
+      stop: this.#shutdownRequested.resolve,
+      reconfigure: values => this.#live.change(values),
+      rewriteConfig: changes => this.#rewriter.rewrite(this.#live.current, changes, this.#hasPeers()),
+      configOrigin: configOriginOf(config),
+      aclFile: aclFileOf(config),
+      refusalOfAclSave: () =>
+        this.#rewriter.refusalOfAclSave(this.#live.current, this.#node.users.default.rules, this.#hasPeers()),
+      refusalOfUsers: proposed => this.#busGuard.refusalOfUsers(proposed),
+      disk,
+      dumpFiles,
+      backups: disk && new BackupDirectory(disk, config.name, this.#dataDir!.path, config['backup-dir']),
+    };
+  }
+
+  #busEvents(): BusEvents {
+    return {
+      linkUp: peer => {
+        this.#claim.accepted();
+        this.#node.linkUp(peer);
+      },
+      linkDown: name => this.#node.linkDown(name),
+      heard: peer => this.#node.heard(peer),
+      message: (from, message) => this.#node.receive(from, message),
+      refused: (_, reason) => this.#claim.refused(reason, SYSTEM_CLOCK.monotonicMs()),
+      isAlive: peer => this.#node.member.isAlive(peer),
+      isMember: name => this.#node.cluster?.peers.some(peer => peer.name === name) === true,
+      expectedElsewhere: reason => {
+        // A cluster that was loaded from disk is no accident: clients may have used it for a long time.
+        if (this.#isSingleNodeCluster() && this.#node.storage?.start.former === undefined)
+          this.#accidentalBootstrap.expectedElsewhere(reason, SYSTEM_CLOCK.monotonicMs());
+      },
+      pressure: on => this.#pressure.set(this.#bus, on),
+    };
+  }
+
+  #guardedNode(): GuardedNode {
+    return {
+      access: () => ({ defaultUser: this.#node.users.default.rules, needsPassword: this.#node.users.needsPassword }),
+      configuredDefault: () => this.#node.users.configuredDefault,
+      settings: () => this.#node.settings,
+      needsPeers: () => this.#join.length > 0 || this.#hasPeers(),
+      hasOlderMembers: () => this.#node.cluster?.allSupport('commands-5') === false,
+      hasCluster: () => this.#node.cluster !== undefined,
+    };
+  }
+
+  #logAddresses({ plain, tls, sentinel, replicaPorts = [] }: ClientAddresses): void {
+    const { bus, http } = this.addresses;
+    const { unixsocket } = this.#config;
+    this.#log.info('listening', {
+      ...(plain && { clients: `${plain.host}:${plain.port}` }),
+      ...(tls && { tls: `${tls.host}:${tls.port}` }),
+      ...(sentinel && { sentinel: `${sentinel.host}:${sentinel.port}` }),
+      ...(replicaPorts.length > 0 && { 'replica-ports': replicaPorts.join() }),
+      ...(unixsocket && { unixsocket }),
+      bus: `${bus.host}:${bus.port}`,
+      ...(http && { http: `${http.host}:${http.port}` }),
+    });
+  }
+
+  /**
+   * Closes the sockets if a startup step fails, because an embedding application may keep running.
+   *
+   * @param unused a data directory that this step leaves open.
+   */
+  async #orClose<T>(step: Promise<T>, unused?: DataDir): Promise<T> {
+    try {
+      return await step;
+    } catch (error) {
+      // Not awaited: another process may hold the store's lock for seconds.
+      unused?.disk.then(disk => disk.close(() => {})).catch(() => {});
+      this.#http?.close();
+      await Promise.all([this.#clients.close(0), this.#bus.close(0)]);
+      throw error;
+    }
+  }
+
+  /** The store gets the cluster's identity first. Otherwise a crash would look like the loss of the store. */
+  #markAsMember(): void {
+    this.#isMarkedAsMember = true;
+    this.#node.storage?.retryUntilDurable(() =>
+      this.#dataDir!.setMember(true).catch((error: Error) =>
+        this.#log.warn('cannot mark the data directory', { reason: error.message }),
+      ),
+    );
+  }
+
+  #hasPeers(): boolean {
+    return (this.#node.cluster?.peers.length ?? 1) > 1;
+  }
+
+  /** Whether this node bootstrapped its cluster alone and is still the only member. */
+  #isSingleNodeCluster(): boolean {
+    return this.#config.expectNodes === 1 && this.#node.cluster?.peers.length === 1;
   }
 
   /** Idempotent: called both when the node must exit and when it drains. */
-  function closeDisk(): Promise<void> {
-    diskClosed ??= new Promise(resolve => {
-      if (node.storage === undefined) return resolve();
-      node.storage.close(failure => {
-        if (failure !== undefined) log.error('stopped with data that is not on disk', { reason: failure });
+  #closeDisk(): Promise<void> {
+    this.#diskClosed ??= new Promise(resolve => {
+      if (this.#node.storage === undefined) return resolve();
+      this.#node.storage.close(failure => {
+        if (failure !== undefined) this.#log.error('stopped with data that is not on disk', { reason: failure });
         resolve();
       });
     });
-    return diskClosed;
+    return this.#diskClosed;
   }
 }
 

@@ -2,24 +2,14 @@ import { ConfigError } from '../../config/config.ts';
 import { parseConfig } from '../../config/parse-config.ts';
 import type { NodeSettings } from '../../config/program-settings.ts';
 import type { Log } from '../../lib/ports/log.ts';
-import type { BusAddress } from '../../lib/ports/outbox.ts';
+import type { NodeAddresses } from '../listen.ts';
 import { whyNodeIsTooOld } from '../package-version.ts';
 import { createLog } from '../process/log.ts';
 import { thisMachine } from '../process/machine.ts';
 import { openNode, stopNode } from './open-node.ts';
 
 /** A node embedded in this application. */
-export interface CoterieNode {
-  /** The client address, with the actual port. With `port: none` it equals `tls`. */
-  readonly client: BusAddress;
-  /** The address for clients with TLS; undefined without `tls-port`. */
-  readonly tls: BusAddress | undefined;
-  /** The address at which the node is a Redis Sentinel; undefined without `sentinel-port`. */
-  readonly sentinel: BusAddress | undefined;
-  /** The address for other nodes, for their `join`. */
-  readonly bus: BusAddress;
-  /** The address of metrics and the console; undefined without `http-port`. */
-  readonly http: BusAddress | undefined;
+export interface CoterieNode extends NodeAddresses {
   /**
    * Resolves with the reason if this node cannot become or remain a member, e.g. because its name is taken. It then
    * serves no clients and should be stopped.
@@ -54,6 +44,5 @@ export async function startNode(settings: NodeSettings = {}, log?: Log): Promise
     return stopped;
   };
   running.shutdownRequested.then(stop);
-  const { client, tls, sentinel, bus, http, turnedAway } = running;
-  return { client, tls, sentinel, bus, http, turnedAway, stop };
+  return { ...running.addresses, turnedAway: running.turnedAway, stop };
 }

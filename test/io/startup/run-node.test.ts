@@ -8,7 +8,7 @@ import { loadConfig } from '../../../src/cli/load-config.ts';
 import { DEFAULT_BUS_LIMITS } from '../../../src/io/bus/limits.ts';
 import { DataDir } from '../../../src/io/startup/data-dir.ts';
 import { NameClaim } from '../../../src/io/startup/name-claim.ts';
-import { type RunningNode, runNode } from '../../../src/io/startup/run-node.ts';
+import { RunningNode } from '../../../src/io/startup/run-node.ts';
 import type { Log } from '../../../src/lib/ports/log.ts';
 import { NodeDisk } from '../../../src/node/storage/node-disk.ts';
 import { freePorts } from '../../e2e/test-cluster.ts';
@@ -30,7 +30,7 @@ function startNode(
   says = log,
 ) {
   const config = loadConfig({ port: '0', 'bus-port': '0', ...settings }, undefined, {});
-  return runNode(config, says, dataDir);
+  return new RunningNode(config, says, dataDir).start();
 }
 
 it('a node that must exit and is also asked to stop closes its disk once', async () => {
@@ -158,7 +158,7 @@ describe('clients of a node whose disk is behind', () => {
         return disk.isBehind;
       },
     });
-    const client = connect(node.client.port, '127.0.0.1');
+    const client = connect(node.addresses.client.port, '127.0.0.1');
     onTestFinished(() => void client.destroy());
     client.on('data', () => {
       replies++;

@@ -4,7 +4,7 @@ import { parseConfig } from '../../../config/parse-config.ts';
 import { assert } from '../../../lib/assert.ts';
 import { thisMachine } from '../../process/machine.ts';
 import type { Shell } from '../../process/shell.ts';
-import { runNode } from '../../startup/run-node.ts';
+import { RunningNode } from '../../startup/run-node.ts';
 import { importKeys, unmappedDatabases } from '../import/import-keys.ts';
 import type { Importer } from '../import/importer.ts';
 import { loadFiles } from '../import/load-files.ts';
@@ -23,7 +23,7 @@ export async function importAof(paths: readonly string[], importer: Importer, sh
   const program = { preset: 'redis', name: 'replay', port: 0, 'request-timeout': '60s', ...secrets } as const;
   const config = parseConfig({ flags: {}, env: {}, program, machine: thisMachine() });
   assert(!(config instanceof ConfigError), 'Cannot replay an append-only file: the settings of its node are invalid');
-  const node = await runNode(config, NO_LOG);
+  const node = await new RunningNode(config, NO_LOG).start();
   const source = LocalConnection.ofBytes(node);
   const print = (text: string): void => shell.err(`coterie: ${text}\n`);
   try {
