@@ -9,21 +9,16 @@ import { Importer } from '../../io/transfer/import/importer.ts';
 import { importCluster, isRedisCluster } from '../../io/transfer/import/redis-cluster.ts';
 import { RestoreTarget } from '../../io/transfer/restore/restore-target.ts';
 import { addNodeOptions, type NodeOptions, nodeOf } from '../node-address.ts';
-import { addTlsOptions, type TlsOptions } from '../tls-options.ts';
-import { isRedisUrl, parseRedisUrl } from './redis-url.ts';
+import { addTlsOptions } from '../tls-options.ts';
+import { isRedisUrl, parseRedisUrl, type RedisTlsOptions } from './redis-url.ts';
 
-interface Options extends NodeOptions {
+interface Options extends NodeOptions, RedisTlsOptions {
   readonly map?: string;
   readonly follow?: true;
   readonly replace?: true;
   readonly cluster?: true;
   readonly finish?: true;
   readonly force?: true;
-  readonly sourceCacert?: string;
-  readonly sourceCert?: string;
-  readonly sourceKey?: string;
-  readonly sourceSni?: string;
-  readonly sourceInsecure?: true;
 }
 
 /** `coterie import`: copies the keys of a Redis server or RDB file into a running cluster. */
@@ -53,8 +48,7 @@ export function importCommand(shell: Shell): Command {
 async function runImport(source: string | undefined, options: Options, shell: Shell): Promise<void> {
   checkMode(source, options);
   const { address, password } = nodeOf(options, shell.env);
-  const redis =
-    source !== undefined && isRedisUrl(source) ? parseRedisUrl(source, tlsOfSource(options), shell.env) : undefined;
+  const redis = source !== undefined && isRedisUrl(source) ? parseRedisUrl(source, options, shell.env) : undefined;
   if (options.cluster && source !== undefined && redis === undefined)
     throw new Failure(2, '--cluster needs the redis:// URL of a node');
   const pairs = parseDatabaseMap(options.map);
@@ -99,10 +93,6 @@ function onlyFirst(databases: ReadonlyMap<number, number>): ReadonlyMap<number, 
   const db = databases.get(0);
   if (db === undefined) throw new Failure(2, '--map: a Redis Cluster is followed in database 0; expected 0=<database>');
   return new Map([[0, db]]);
-}
-
-function tlsOfSource({ sourceCacert, sourceCert, sourceKey, sourceSni, sourceInsecure }: Options): TlsOptions {
-  return { cacert: sourceCacert, cert: sourceCert, key: sourceKey, sni: sourceSni, insecure: sourceInsecure };
 }
 
 /** @throws Failure with status 2 */

@@ -6,17 +6,25 @@ import { anyTlsOption, readTlsOptions, type TlsOptions } from '../tls-options.ts
 
 const DEFAULT_PORT = 6379;
 
+type Role = 'source' | 'target';
+
+/** `--source-cacert` and the like, as Commander names them. */
+export type RedisTlsOptions = { [Name in keyof TlsOptions as `${Role}${Capitalize<Name>}`]: TlsOptions[Name] };
+
 export function isRedisUrl(text: string): boolean {
   return /^rediss?:\/\//i.test(text);
 }
 
-/** @param prefix that of the TLS options. @throws Failure with status 2 */
+/** @throws Failure with status 2 */
 export function parseRedisUrl(
   text: string,
-  tlsOptions: TlsOptions,
+  options: RedisTlsOptions,
   env: Shell['env'],
-  prefix: '--source-' | '--target-' = '--source-',
+  role: Role = 'source',
 ): RedisUrl {
+  const prefix = `--${role}-` as const;
+  const [cacert, cert, key, sni] = (['Cacert', 'Cert', 'Key', 'Sni'] as const).map(name => options[`${role}${name}`]);
+  const tlsOptions = { cacert, cert, key, sni, insecure: options[`${role}Insecure`] };
   const url = URL.parse(text);
   const host = parseHost(url?.hostname.replace(/^\[|\]$/g, '') ?? '');
   const database = /^\/?(\d*)$/.exec(url?.pathname ?? '')?.[1];

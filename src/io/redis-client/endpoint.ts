@@ -37,3 +37,9 @@ function explain(error: NodeJS.ErrnoException, isCertificateError: boolean): str
   if (isCertificateError) return `its certificate is not trusted (${error.message.split(';')[0]}); check cacert`;
   return reason === 'wrong version number' ? 'this port does not speak TLS' : reason;
 }
+
+/** A running node, and the password with which a tool logs in. */
+export interface NodeAccess {
+  readonly address: Endpoint;
+  readonly password: string;
+}

@@ -1,0 +1,231 @@
+import { allMembers } from '../../../cluster/membership/topology.ts';
+import { formatRanges } from '../../../keyspaces/strong/shards/shard-commands.ts';
+import type { NodeName } from '../../../lib/ports/outbox.ts';
+import { CHECKPOINT_KEY } from '../../../protocol/redis/key-limits.ts';
+import { NEVER } from '../../../storage/records/record.ts';
+import { type StreamId, textOfId } from '../../../types/streams/stream-id.ts';
+import { Backup, BackupError } from '../../backup/backup.ts';
+import type { BackupKey } from '../../backup/backup-key.ts';
+import { MergedKeys } from '../../backup/merged-keys.ts';
+import { MergedRecords } from '../../backup/merged-records.ts';
+import { StrongRecords } from '../../backup/strong-records.ts';
+import { chooseSources, type StrongSources } from '../../backup/strong-sources.ts';
+import { Failure } from '../../process/failure.ts';
+import type { Shell } from '../../process/shell.ts';
+import type { NodeAccess } from '../../redis-client/endpoint.ts';
+import { Omissions } from '../import/omissions.ts';
+import { createIndex, describeIndex } from '../index-transfer.ts';
+import { storedValue } from '../value-parts.ts';
+import { ValueRestorer } from '../value-restorer.ts';
+import { RestoreTarget } from './restore-target.ts';
+
+/** Keys in the backups that are not restored, by reason. */
+interface SkippedKeys {
+  deleted: number;
+  expired: number;
+  /** Collections with missing pages. */
+  damaged: number;
+  /** Collections that the keyspace cannot hold. */
+  readonly unfit: Omissions;
+  /** Damaged entries of streams that are otherwise restored, each as its key and ID. */
+  readonly streamEntries: Omissions;
+}
+
+export interface RestoreOptions {
+  /** The directories of the backups. */
+  readonly from: readonly string[];
+  /** Whether to restore a sharded keyspace although the backups lack some of its slots. */
+  readonly partial?: true;
+}
+
+/** Writes the keys in backups of one cluster to a running cluster. @throws Failure unless all were restored. */
+export async function restoreBackups(
+  { address, password }: NodeAccess,
+  options: RestoreOptions,
+  shell: Shell,
+): Promise<void> {
+  const backups: Backup[] = [];
+  let target: RestoreTarget | undefined;
+  try {
+    for (const path of options.from) backups.push(await Backup.open(path));
+    refuseOtherClusters(backups);
+    const sources = await chooseSources(backups);
+    if (!options.partial) refuseMissingSlots(sources, backups);
+    target = await RestoreTarget.open(address, password);
+    await refuseOtherKeyspaces(backups, target);
+    warnOfMissingBackups(backups, shell);
+    await restoreAll(backups, sources, target, shell);
+  } catch (error) {
+    throw error instanceof BackupError ? new Failure(1, error.message) : error;
+  } finally {
+    target?.close();
+    for (const backup of backups) await backup.close();
+  }
+}
+
+/** Versions from different clusters cannot be compared. */
+function refuseOtherClusters([first, ...others]: readonly Backup[]): void {
+  const other = others.find(({ clusterId }) => clusterId !== first!.clusterId);
+  if (other === undefined) return;
+  throw new Failure(1, `${first!.path} and ${other.path} are from different clusters: restore one after the other`);
+}
+
+async function refuseOtherKeyspaces(backups: readonly Backup[], { keyspaces }: RestoreTarget): Promise<void> {
+  for (const backup of backups) {
+    const missing = [...(await backup.dbs())].filter(db => !keyspaces.has(db));
+    if (missing.length === 0) continue;
+    const there = [...keyspaces.keys()].join(', ');
+    throw new Failure(
+      1,
+      `${backup.path} has keys in keyspace ${missing.join(', ')}, which the cluster does not have; it has ${there}`,
+    );
+  }
+}
+
+function missingSlots(sources: StrongSources): readonly string[] {
+  return [...sources].flatMap(([db, { missing }]) =>
+    missing.length === 0 ? [] : `the backups lack slots ${formatRanges(missing)} of keyspace ${db}`,
+  );
+}
+
+function refuseMissingSlots(sources: StrongSources, backups: readonly Backup[]): void {
+  const nodes = membersWithoutBackup(backups);
+  const wanted = nodes.length > 0 ? `those of ${nodes.join(', ')}` : 'earlier or later ones';
+  const lines = missingSlots(sources).map(line => `${line}: add ${wanted}, or use --partial to restore the rest`);
+  if (lines.length > 0) throw new Failure(1, ...lines);
+}
+
+/** This is no failure: a node may have been down, and the others may have all of its keys. */
+function warnOfMissingBackups(backups: readonly Backup[], { err }: Shell): void {
+  const missing = membersWithoutBackup(backups);
+  if (missing.length === 0) return;
+  err(
+    `coterie: warning: --from has no backup of ${missing.join(', ')}; keys that the other nodes lacked will be missing, or have older values\n`,
+  );
+}
+
+async function restoreAll(
+  backups: readonly Backup[],
+  sources: StrongSources,
+  target: RestoreTarget,
+  { out }: Shell,
+): Promise<void> {
+  const records = new MergedRecords(backups);
+  const strong = new StrongRecords(sources);
+  const skipped: SkippedKeys = {
+    deleted: 0,
+    expired: 0,
+    damaged: 0,
+    unfit: new Omissions(),
+    streamEntries: new Omissions(),
+  };
+  const checkpoints: BackupKey[] = [];
+  let omittedIndexes: readonly string[];
+  try {
+    await loadAll(strong, target);
+    await setAll(new MergedKeys(records).read(), target, skipped);
+    await setAll(withoutCheckpoints(strong.read(), checkpoints), target, skipped);
+    await target.finish();
+    omittedIndexes = await createIndexes(strong, target);
+    // An import that resumes from a checkpoint relies on all other keys.
+    await setAll(checkpoints, target, skipped);
+    await target.finish();
+  } catch (error) {
+    if (!(error instanceof Failure) && !(error instanceof BackupError)) throw error;
+    const soFar = target.report.join(', ') || 'nothing';
+    throw new Failure(1, `${error.message}; restored before that: ${soFar}`);
+  }
+  for (const line of target.report) out(`${line}\n`);
+  out(`left out: ${skipped.deleted} deleted, ${skipped.expired} expired\n`);
+  const damage = await damageIn(backups, records.damaged + strong.damaged + skipped.damaged);
+  const losses = [
+    ...skipped.unfit.lines('restored'),
+    ...skipped.streamEntries.lines('restored'),
+    ...omittedIndexes.map(what => `not restored: ${what}`),
+    ...missingSlots(sources),
+    ...damage,
+    ...checkpoints.map(
+      ({ db }) =>
+        `the backup was made during an import into database ${db}, whose keys do not expire: resume it, or use import --finish`,
+    ),
+  ];
+  if (losses.length > 0) throw new Failure(1, ...losses);
+}
+
+/** Libraries are loaded before the keys, because a function name may collide with a library already in the cluster. */
+async function loadAll(strong: StrongRecords, target: RestoreTarget): Promise<void> {
+  for await (const { db, code } of strong.libraries()) {
+    await target.select(db);
+    await target.request(['FUNCTION', 'LOAD', 'REPLACE', code]);
+  }
+}
+
+/** Indexes come after the keys, so that they take no memory from those. @returns as `createIndex`. */
+async function createIndexes(strong: StrongRecords, target: RestoreTarget): Promise<readonly string[]> {
+  const omitted: string[] = [];
+  for (const index of strong.indexes()) {
+    if (target.keyspaces.has(index.db)) {
+      await target.select(index.db);
+      omitted.push(...(await createIndex(target, index)));
+    } else omitted.push(describeIndex(index, 'the cluster has no such database'));
+  }
+  return omitted;
+}
+
+/** @param checkpoints receives those of unfinished imports. */
+async function* withoutCheckpoints(
+  keys: AsyncIterable<BackupKey>,
+  checkpoints: BackupKey[],
+): AsyncGenerator<BackupKey> {
+  for await (const found of keys) {
+    if (found.state === 'live' && CHECKPOINT_KEY.equals(found.key)) checkpoints.push(found);
+    else yield found;
+  }
+}
+
+async function setAll(
+  keys: AsyncIterable<BackupKey> | Iterable<BackupKey>,
+  target: RestoreTarget,
+  skipped: SkippedKeys,
+): Promise<void> {
+  const values = new ValueRestorer(target);
+  for await (const found of keys) {
+    if (found.state !== 'live') {
+      skipped[found.state]++;
+      continue;
+    }
+    const { db, key, expiryAtMs } = found;
+    const onDamagedEntry = (id: StreamId): void =>
+      skipped.streamEntries.add('damaged stream entries', Buffer.concat([key, Buffer.from(` ${textOfId(id)}`)]));
+    const value = found.value instanceof Uint8Array ? found.value : storedValue(found.value, onDamagedEntry);
+    await target.select(db);
+    const obstacle = await values.restore(key, value, expiryAtMs === NEVER ? undefined : expiryAtMs);
+    if (obstacle?.kind === 'broken') skipped.damaged++;
+    if (obstacle?.kind === 'unfit') skipped.unfit.add(obstacle.reason, key);
+  }
+}
+
+/** Describes the backup entries that could not be read. */
+async function damageIn(backups: readonly Backup[], damaged: number): Promise<readonly string[]> {
+  const lines: string[] = [];
+  if (damaged > 0) lines.push(`not restored because they are damaged: ${damaged} entries`);
+  for (const backup of backups) {
+    for (const line of backup.keyspaceDamage) lines.push(`${backup.path} is damaged: ${line}`);
+    const missing = await backup.countMissing();
+    if (missing === undefined) lines.push(`${backup.path} no longer says how many entries it should have`);
+    else if (missing > 0) lines.push(`${backup.path} is damaged: ${missing} entries are missing`);
+  }
+  return lines;
+}
+
+/**
+ * The members of the cluster that have none of these backups, by the latest topology in them. Joining and departing
+ * members count, because they hold keys too. Those that were declared lost could not have been backed up.
+ */
+function membersWithoutBackup(backups: readonly Pick<Backup, 'node' | 'topology'>[]): NodeName[] {
+  const { topology } = backups.reduce((a, b) => (b.topology.epoch > a.topology.epoch ? b : a));
+  const accountedFor = new Set([...backups.map(({ node }) => node), ...(topology.change?.lost ?? [])]);
+  return allMembers(topology)
+    .map(({ name }) => name)
+    .filter(name => !accountedFor.has(name));
+}
