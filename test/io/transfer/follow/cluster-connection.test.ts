@@ -1,8 +1,8 @@
 import { expect, it, onTestFinished } from 'vitest';
-import { ClusterConnection } from '../../../src/io/transfer/follow/cluster-connection.ts';
-import { refuseUnfinishedImport } from '../../../src/io/transfer/follow/unfinished-import.ts';
-import { array, FakeCluster, fields } from '../../cli/fake-cluster.ts';
-import { until } from '../../support/until.ts';
+import { ClusterConnection } from '../../../../src/io/transfer/follow/cluster-connection.ts';
+import { refuseUnfinishedImport } from '../../../../src/io/transfer/follow/unfinished-import.ts';
+import { array, FakeCluster, fields } from '../../../cli/fake-cluster.ts';
+import { until } from '../../../support/until.ts';
 
 const STRONG = { db: '0', name: 'strong', policy: 'strong' };
 

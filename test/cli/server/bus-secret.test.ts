@@ -1,11 +1,11 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { configure } from '../../src/cli/server/configure.ts';
-import { parseDirectives } from '../../src/config/redis/directive-syntax.ts';
-import { freePorts } from '../e2e/test-cluster.ts';
-import { SLOW } from '../support/long.ts';
-import { run, ServerProcess, temporaryDir } from './server-process.ts';
+import { configure } from '../../../src/cli/server/configure.ts';
+import { parseDirectives } from '../../../src/config/redis/directive-syntax.ts';
+import { freePorts } from '../../e2e/test-cluster.ts';
+import { SLOW } from '../../support/long.ts';
+import { run, ServerProcess, temporaryDir } from '../server-process.ts';
 
 const ADVICE =
   'set the same cluster-secret on all nodes (in a running cluster, first with cluster-secret-optional yes)';

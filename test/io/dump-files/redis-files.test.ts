@@ -2,9 +2,9 @@ import { hash } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { digestOf, hasDigest } from '../../src/io/dump-files/redis-files.ts';
-import type { DataFiles } from '../../src/io/transfer/import/load-files.ts';
-import { temporaryDir } from './server-process.ts';
+import { digestOf, hasDigest } from '../../../src/io/dump-files/redis-files.ts';
+import type { DataFiles } from '../../../src/io/transfer/import/load-files.ts';
+import { temporaryDir } from '../../cli/server-process.ts';
 
 function dumpOf(content: string): DataFiles {
   const path = join(temporaryDir(), 'dump.rdb');

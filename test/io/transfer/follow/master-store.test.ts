@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest';
-import type { Request } from '../../../src/io/redis-client/resp-client.ts';
-import { replayable } from '../../../src/io/transfer/aof/replayable.ts';
-import type { ClusterImport } from '../../../src/io/transfer/follow/cluster-import.ts';
-import { MasterStore } from '../../../src/io/transfer/follow/master-store.ts';
+import type { Request } from '../../../../src/io/redis-client/resp-client.ts';
+import { replayable } from '../../../../src/io/transfer/aof/replayable.ts';
+import type { ClusterImport } from '../../../../src/io/transfer/follow/cluster-import.ts';
+import { MasterStore } from '../../../../src/io/transfer/follow/master-store.ts';
 
 it("one master's FT.DROPINDEX deletes no keys of the other masters", async () => {
   const sent: Request[] = [];

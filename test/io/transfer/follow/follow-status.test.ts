@@ -1,7 +1,7 @@
 import { expect, it, onTestFinished, vi } from 'vitest';
-import type { Applier } from '../../../src/io/transfer/follow/applier.ts';
-import { reportStatus } from '../../../src/io/transfer/follow/follow-status.ts';
-import type { Follower } from '../../../src/io/transfer/follow/follower.ts';
+import type { Applier } from '../../../../src/io/transfer/follow/applier.ts';
+import { reportStatus } from '../../../../src/io/transfer/follow/follow-status.ts';
+import type { Follower } from '../../../../src/io/transfer/follow/follower.ts';
 
 it('reports the received writes that are still to be applied after the source is gone', () => {
   vi.useFakeTimers();

@@ -5,12 +5,12 @@ import { networkInterfaces, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import { RespConnection } from '../../src/io/redis-client/resp-client.ts';
-import { freePorts } from '../e2e/test-cluster.ts';
-import { SLOW } from '../support/long.ts';
-import { DEADLINE_MS, until } from '../support/until.ts';
-import { CoterieProcess, coterie } from './coterie-process.ts';
-import { run, ServerProcess, temporaryDir } from './server-process.ts';
+import { RespConnection } from '../../../src/io/redis-client/resp-client.ts';
+import { freePorts } from '../../e2e/test-cluster.ts';
+import { SLOW } from '../../support/long.ts';
+import { DEADLINE_MS, until } from '../../support/until.ts';
+import { CoterieProcess, coterie } from '../coterie-process.ts';
+import { run, ServerProcess, temporaryDir } from '../server-process.ts';
 
 /** An address of this machine that is not the loopback interface. */
 const OWN_ADDRESS = Object.values(networkInterfaces())

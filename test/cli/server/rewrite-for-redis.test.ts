@@ -3,12 +3,12 @@ import { once } from 'node:events';
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { sendRequests } from '../../src/io/redis-client/resp-client.ts';
-import { hasRedis72, REDIS_SERVER } from '../commands/redis-process.ts';
-import { SLOW } from '../support/long.ts';
-import { DEADLINE_MS, until } from '../support/until.ts';
-import { configuredServer } from './configured-servers.ts';
-import { run } from './server-process.ts';
+import { sendRequests } from '../../../src/io/redis-client/resp-client.ts';
+import { hasRedis72, REDIS_SERVER } from '../../commands/redis-process.ts';
+import { SLOW } from '../../support/long.ts';
+import { DEADLINE_MS, until } from '../../support/until.ts';
+import { configuredServer } from '../configured-servers.ts';
+import { run } from '../server-process.ts';
 
 /** Each setting gets the first value of a row that it accepts. */
 const VALUES = [

@@ -1,9 +1,9 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { SLOW } from '../support/long.ts';
-import { configuredServer, expectRefused, joinLine, threeServers } from './configured-servers.ts';
-import { run, temporaryDir } from './server-process.ts';
+import { SLOW } from '../../support/long.ts';
+import { configuredServer, expectRefused, joinLine, threeServers } from '../configured-servers.ts';
+import { run, temporaryDir } from '../server-process.ts';
 
 const NOAUTH = expect.stringMatching(/^-NOAUTH/);
 

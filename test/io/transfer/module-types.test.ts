@@ -8,8 +8,8 @@ import { moduleParts } from '../../../src/io/transfer/value-parts.ts';
 import { CommandError } from '../../../src/protocol/resp/command-error.ts';
 import { BloomFilter } from '../../../src/types/bloom/bloom-filter.ts';
 import { TOO_LARGE } from '../../../src/types/bloom/header.ts';
+import { aofOf, emptyRdbOf } from '../../cli/server-process.ts';
 import { ModuleReplica, times } from '../../commands/modules/module-replica.ts';
-import { aofOf, emptyRdbOf } from '../server-process.ts';
 
 function spoolOf(bytes: Buffer): Spool {
   const spool = new Spool(tmpdir());

@@ -2,10 +2,10 @@ import { globSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { configure } from '../../src/cli/server/configure.ts';
-import { readDirectives } from '../../src/cli/server/read-directives.ts';
-import { parseServerArguments } from '../../src/config/redis/directive-syntax.ts';
-import { temporaryDir } from './server-process.ts';
+import { configure } from '../../../src/cli/server/configure.ts';
+import { readDirectives } from '../../../src/cli/server/read-directives.ts';
+import { parseServerArguments } from '../../../src/config/redis/directive-syntax.ts';
+import { temporaryDir } from '../server-process.ts';
 
 const CACHE = join(process.env['XDG_CACHE_HOME'] ?? join(homedir(), '.cache'), 'coterie');
 

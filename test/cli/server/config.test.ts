@@ -1,12 +1,12 @@
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { TRANSLATED } from '../../src/config/redis/directives.ts';
-import { sendRequests } from '../../src/io/redis-client/resp-client.ts';
-import { SLOW } from '../support/long.ts';
-import { DEADLINE_MS } from '../support/until.ts';
-import { freePortRange } from './coterie-process.ts';
-import { run, startWithFile, temporaryDir } from './server-process.ts';
+import { TRANSLATED } from '../../../src/config/redis/directives.ts';
+import { sendRequests } from '../../../src/io/redis-client/resp-client.ts';
+import { SLOW } from '../../support/long.ts';
+import { DEADLINE_MS } from '../../support/until.ts';
+import { freePortRange } from '../coterie-process.ts';
+import { run, startWithFile, temporaryDir } from '../server-process.ts';
 
 const set = async (port: number, ...pairs: readonly string[]) =>
   String((await sendRequests({ host: '127.0.0.1', port }, [['CONFIG', 'SET', ...pairs]], DEADLINE_MS))[0]);

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { replayable } from '../../../src/io/transfer/aof/replayable.ts';
+import { replayable } from '../../../../src/io/transfer/aof/replayable.ts';
 
 const LARGE = Buffer.alloc(10 << 20);
 
