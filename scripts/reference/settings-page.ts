@@ -1,8 +1,7 @@
 import type { z } from 'zod';
 import { environmentName } from '../../src/config/environment.ts';
 import { keyspaceSchema } from '../../src/config/keyspace.ts';
-import { TRANSLATED, UNSUPPORTED, WITHOUT_EFFECT } from '../../src/config/redis/directives.ts';
-import { OWN_DIRECTIVES } from '../../src/config/redis/own-directives.ts';
+import { OWN_DIRECTIVES, TRANSLATED, UNSUPPORTED, WITHOUT_EFFECT } from '../../src/config/redis/directives.ts';
 import { SERVER_SETTINGS } from '../../src/config/redis/server-settings.ts';
 import { SECTIONS } from '../../src/config/schema.ts';
 import { settings } from '../../src/config/setting.ts';

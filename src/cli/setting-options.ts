@@ -1,7 +1,6 @@
 import { type Command, Option } from 'commander';
 import { environmentName } from '../config/environment.ts';
-import { configSchema, SECTIONS, type SettingName } from '../config/schema.ts';
-import { settings } from '../config/setting.ts';
+import { configSchema, SECTIONS, SETTINGS, type SettingName } from '../config/schema.ts';
 import { Failure } from '../io/process/failure.ts';
 
 /** Adds `--config` and a flag for every setting, except for secrets and the settings in `except`. */
@@ -16,9 +15,9 @@ export function addSettingOptions(command: Command, except: readonly SettingName
       if (option !== undefined) command.addOption(option.helpGroup(`${title}:`));
     }
   }
-  const secrets = Object.entries(configSchema.shape).filter(([, schema]) => settings.get(schema)?.secret);
+  const secrets = [...SETTINGS].filter(([, { secret }]) => secret);
   for (const [name] of secrets) command.addOption(refusedSecret(name));
-  const lines = secrets.map(([name, schema]) => `  ${environmentName(name)}: ${settings.get(schema)!.help}`);
+  const lines = secrets.map(([name, { help }]) => `  ${environmentName(name)}: ${help}`);
   const why =
     'Secrets can be set only in the environment or the file, because any local user can read command-line flags:';
   command.addHelpText('after', `\n${why}\n${lines.join('\n')}`);
@@ -29,7 +28,7 @@ export function addSettingOptions(command: Command, except: readonly SettingName
 }
 
 function optionOf(name: SettingName): Option | undefined {
-  const { help, allowed, placeholder, defaultText, defaultRule, secret } = settings.get(configSchema.shape[name])!;
+  const { help, allowed, placeholder, defaultText, defaultRule, secret } = SETTINGS.get(name)!;
   if (secret) return undefined;
   const sentence = help.replace(/\.$/, '');
   const shownAllowed = placeholder.includes('|') ? '' : `${allowed}; `;

@@ -1,10 +1,9 @@
 import { formatAddress } from './address.ts';
 import type { Config } from './config.ts';
 import { keyspaceSettingsOf } from './keyspace-settings.ts';
+import { UNSUPPORTED } from './redis/directives.ts';
 import { defaultOutputLimits, formatOutputLimits } from './redis/output-limits.ts';
-import { ALIASES } from './redis/server-settings.ts';
-import { configSchema, type SettingName, type Settings } from './schema.ts';
-import { settings } from './setting.ts';
+import { configSchema, REDIS_NAMES, SETTINGS, type SettingName, type Settings } from './schema.ts';
 
 export interface OpenPorts {
   readonly plain: { readonly port: number } | undefined;
@@ -15,15 +14,21 @@ export interface OpenPorts {
 
 /**
  * The configuration as `CONFIG GET` shows it: every setting of the schema except secrets, and the Redis settings that
- * clients query. Durations are in milliseconds and sizes in bytes. An unset value is empty, and a closed port is 0.
+ * clients query. Durations are in milliseconds and sizes in bytes. Unset values and Redis's secrets are empty, and
+ * a closed port is 0.
  */
 export function configGet(config: Config, ports: OpenPorts): ReadonlyMap<string, string> {
   const values: Record<string, unknown> = { ...config, ...effectiveValues(config, ports) };
-  const own = Object.entries(configSchema.shape)
-    .filter(([, schema]) => !settings.get(schema)?.secret)
-    .map(([name]) => [name, values[name]] as const);
-  const aliases = Object.entries(ALIASES).map(([alias, name]) => [alias, values[name]] as const);
-  const ofRedis = [...aliases, ...Object.entries(redisValues(config)), ...(config.redisConf?.values ?? [])];
+  const names = Object.keys(configSchema.shape).filter(name => !SETTINGS.get(name)?.secret);
+  const own = names.map(name => [name, values[name]] as const);
+  const ofRedis = [
+    ...Array.from(REDIS_NAMES, ([alias, { name }]) => [alias, SETTINGS.get(name)!.secret ? '' : values[name]] as const),
+    ...Object.entries(redisValues(config)),
+    ...UNSUPPORTED.flatMap(({ names, shown }) =>
+      shown === undefined ? [] : names.map(name => [name, shown] as const),
+    ),
+    ...(config.redisConf?.values ?? []),
+  ];
   return new Map([...own, ...keyspaceSettingsOf(config), ...ofRedis].map(([name, value]) => [name, format(value)]));
 }
 
@@ -63,7 +68,7 @@ function effectiveValues(config: Config, ports: OpenPorts): { [Name in SettingNa
   };
 }
 
-/** Settings under Redis's names and in Redis's units. Its two secrets are always empty. */
+/** Settings under Redis's names and in Redis's units. */
 function redisValues(config: Config): Record<string, unknown> {
   return {
     databases: Math.max(...config.keyspaces.map(({ lastDb }) => lastDb)) + 1,
@@ -76,16 +81,6 @@ function redisValues(config: Config): Record<string, unknown> {
     'client-output-buffer-limit': formatOutputLimits(
       config.outputLimits ?? defaultOutputLimits(config['output-buffer-limit']),
     ),
-    // Coterie behaves as Redis does with these values, and has no other.
-    'acl-pubsub-default': 'resetchannels',
-    'maxmemory-clients': 0,
-    'min-replicas-to-write': 0,
-    'min-slaves-to-write': 0,
-    replicaof: '',
-    slaveof: '',
-    'syslog-enabled': false,
-    requirepass: '',
-    'tls-key-file-pass': '',
   };
 }
 

@@ -15,6 +15,8 @@ export interface Kind {
   readonly allowed: string;
   /** The value in `--help`, as in `--port <port>`. */
   readonly placeholder: string;
+  /** In a redis.conf, a path is relative to `dir`. */
+  readonly isPath?: boolean;
 }
 
 /** A schema that parses a value from any source into a `T`. */
@@ -23,14 +25,14 @@ export type KindSchema<T> = z.ZodPipe<z.ZodUnknown, z.ZodTransform<T, unknown>>;
 /** The description of each schema that is created here. */
 export const kinds = z.registry<Kind>();
 
-function kind<T>(allowed: string, placeholder: string, parse: (input: unknown) => T | undefined): KindSchema<T> {
+function kind<T>(allowed: string, placeholder: string, parse: (input: unknown) => T | undefined, isPath = false) {
   const schema = z.unknown().transform((input, context): T => {
     const value = parse(input);
     if (value !== undefined) return value;
     context.addIssue({ code: 'custom', message: allowed });
     return z.NEVER;
   });
-  return schema.register(kinds, { allowed, placeholder });
+  return schema.register(kinds, { allowed, placeholder, isPath });
 }
 
 /** The text of a scalar, so that `6379` and `"6379"` are equal; undefined for anything else. */
@@ -46,8 +48,8 @@ function scalarKind<T>(allowed: string, placeholder: string, parse: (text: strin
 }
 
 /** Text that matches a pattern. YAML numbers are rejected, because they have lost any leading zeros. */
-export function text(allowed: string, pattern: RegExp) {
-  return kind(allowed, 'text', input => (typeof input === 'string' && pattern.test(input) ? input : undefined));
+export function text(allowed: string, pattern: RegExp, isPath = false) {
+  return kind(allowed, 'text', input => (typeof input === 'string' && pattern.test(input) ? input : undefined), isPath);
 }
 
 /** A node, zone or keyspace name. */
@@ -125,13 +127,13 @@ export function ratio(min: number, max: number) {
 
 /** The system truncates a longer path, so the socket would be created elsewhere. */
 export function socketPath() {
-  return kind('a path of at most 103 bytes', 'path', input =>
-    typeof input === 'string' && /^[^\0]+$/.test(input) && Buffer.byteLength(input) <= 103 ? input : undefined,
-  );
+  const parse = (input: unknown) =>
+    typeof input === 'string' && /^[^\0]+$/.test(input) && Buffer.byteLength(input) <= 103 ? input : undefined;
+  return kind('a path of at most 103 bytes', 'path', parse, true);
 }
 
 export function path() {
-  return text('a path', /^[^\0]{1,4096}$/);
+  return text('a path', /^[^\0]{1,4096}$/, true);
 }
 
 /** Permission bits in octal. A YAML number is read by its digits. The result keeps them as text. */

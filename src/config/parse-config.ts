@@ -7,8 +7,7 @@ import { bareName, environmentName, readEnvironment } from './environment.ts';
 import { keyspaceSchema } from './keyspace.ts';
 import { nearest } from './nearest.ts';
 import type { NodeSettings } from './program-settings.ts';
-import { configSchema } from './schema.ts';
-import { settings } from './setting.ts';
+import { configSchema, SETTINGS } from './schema.ts';
 
 /**
  * The sources of settings, in order of precedence: flags, environment variables, the file, defaults. An application
@@ -179,8 +178,7 @@ function allowedBy(issue: Issue): string {
 }
 
 function isSecret(path: readonly PropertyKey[]): boolean {
-  const schema = (configSchema.shape as Record<string, z.ZodType>)[String(path[0])];
-  return schema !== undefined && settings.get(schema)?.secret === true;
+  return SETTINGS.get(String(path[0]))?.secret === true;
 }
 
 /** Where two lines have been joined, a value may continue with the name and the value of a secret. */

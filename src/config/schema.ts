@@ -26,7 +26,7 @@ import {
   tlsVersions,
   toggle,
 } from './kinds.ts';
-import { derived, hidden, mutable, setting } from './setting.ts';
+import { derived, hidden, type InRedis, mutable, type Setting, setting, settings } from './setting.ts';
 
 /** The keyspaces of a node without a `keyspaces` setting. */
 export const DEFAULT_KEYSPACES = [
@@ -35,6 +35,9 @@ export const DEFAULT_KEYSPACES = [
   { db: '2', name: 'mirror', policy: 'mirror', replicas: 'all', read: 'one', write: 'one' },
   { db: '3-15', name: 'strong', policy: 'strong', replicas: '3', read: 'quorum', write: 'quorum' },
 ];
+
+const AS_IN_REDIS: InRedis = {};
+const REDIS_KEYWORD: InRedis = { keywords: {} };
 
 const thisNode = {
   preset: setting(
@@ -56,6 +59,7 @@ const thisNode = {
     identifier(),
     'default',
     'The failure domain of this node within its region, such as a rack or an availability zone. The replicas of a key are in different zones as far as possible.',
+    { names: ['availability-zone'] },
   ),
   weight: setting(ratio(0.1, MAX_WEIGHT), '1', "This node's share of the data relative to the other nodes."),
 };
@@ -65,46 +69,61 @@ const listening = {
     host(),
     '127.0.0.1',
     'The address on which the node listens for clients; 0.0.0.0 or :: for all interfaces.',
+    AS_IN_REDIS,
   ),
   port: setting(
     portOrNone(),
     '6379',
     'The port on which the node listens for plaintext clients; 0 for any free port, none to use only tls-port or unixsocket.',
+    { keywords: { 0: 'none' } },
   ),
-  unixsocket: derived(socketPath(), 'none', 'The path of a Unix socket on which the node also listens for clients.'),
-  unixsocketperm: setting(fileMode(), '0', 'The permissions of unixsocket; 0 leaves them to the umask.'),
+  unixsocket: derived(
+    socketPath(),
+    'none',
+    'The path of a Unix socket on which the node also listens for clients.',
+    AS_IN_REDIS,
+  ),
+  unixsocketperm: setting(fileMode(), '0', 'The permissions of unixsocket; 0 leaves them to the umask.', AS_IN_REDIS),
   'bus-bind': derived(host(), 'bind', 'The address on which the node listens for other nodes.'),
   'bus-port': derived(
     port(),
     'port + 10000; with port: none, tls-port + 10000',
     'The port on which the node listens for other nodes.',
+    { names: ['cluster-port'], zeroIsDefault: true },
   ),
   'announce-host': derived(
     host(),
     "bind; if that is 0.0.0.0 or ::, this machine's address in join, otherwise its first address",
     'The host at which clients reach this node.',
+    { names: ['cluster-announce-ip', 'replica-announce-ip', 'slave-announce-ip'] },
   ),
   'announce-port': derived(
     port(),
     'tls-port if set, otherwise port',
     'The port at which clients reach this node. Cluster and Sentinel clients are sent there.',
+    { names: ['cluster-announce-port', 'replica-announce-port', 'slave-announce-port'], zeroIsDefault: true },
   ),
   'cluster-announce-hostname': derived(
     host(),
     'none',
     'A name of this node that cluster clients get besides announce-host, for example the one in its certificate.',
+    AS_IN_REDIS,
   ),
   'cluster-preferred-endpoint-type': mutable(
     choice('ip', 'hostname', 'unknown-endpoint'),
     'ip',
     'Where this node sends cluster clients. ip: to announce-host. hostname: to cluster-announce-hostname, if the target has one. unknown-endpoint: to the host that they already use.',
+    REDIS_KEYWORD,
   ),
   'announce-bus-host': derived(
     host(),
     'announce-host if set, otherwise bus-bind, by the same rule',
     'The host at which other nodes reach this node.',
   ),
-  'announce-bus-port': derived(port(), 'bus-port', 'The port at which other nodes reach this node.'),
+  'announce-bus-port': derived(port(), 'bus-port', 'The port at which other nodes reach this node.', {
+    names: ['cluster-announce-bus-port'],
+    zeroIsDefault: true,
+  }),
   'http-port': derived(
     port(),
     'none',
@@ -128,42 +147,49 @@ const tls = {
     portOrNone(),
     'none',
     'The port on which the node listens for clients with TLS; 0 for any free port. If it is the same as port, that port accepts both TLS and plaintext.',
+    { keywords: { 0: 'none' } },
   ),
   'tls-cert-file': derived(
     path(),
     'none',
     'The certificate of this node in PEM format, followed by any intermediates. The node reloads it, its key and tls-ca-cert-file when they change. CONFIG SET can change these three paths.',
+    AS_IN_REDIS,
   ),
-  'tls-key-file': derived(path(), 'none', 'The private key of tls-cert-file in PEM format.'),
+  'tls-key-file': derived(path(), 'none', 'The private key of tls-cert-file in PEM format.', AS_IN_REDIS),
   'tls-key-file-pass': hidden(
     secret(),
     'none',
     'The passphrase of tls-key-file, if the key is encrypted. Trailing line breaks are ignored.',
+    AS_IN_REDIS,
   ),
   'tls-ca-cert-file': derived(
     path(),
     'none',
     'The root certificates, in PEM format, against which the certificates of clients and other nodes are verified.',
+    AS_IN_REDIS,
   ),
   'tls-auth-clients': setting(
     requirement(),
     'yes',
     'Whether clients on tls-port must present a certificate. optional: a certificate is verified only if presented.',
+    REDIS_KEYWORD,
   ),
   'tls-cluster': derived(
     requirement(),
     'no',
     'Whether links between nodes use mutual TLS. optional, for migrating a running cluster: the node tries TLS first, but also opens and accepts plaintext links.',
+    REDIS_KEYWORD,
   ),
   'tls-replication': derived(
     requirement(),
     'tls-cluster',
     'An alias of tls-cluster, because replication uses the links between nodes.',
+    REDIS_KEYWORD,
   ),
   'tls-http': setting(toggle(), 'no', 'Whether http-port uses HTTPS. It does not request client certificates.'),
-  'tls-protocols': setting(tlsVersions(), 'TLSv1.2 TLSv1.3', 'The TLS versions that the node supports.'),
-  'tls-ciphers': derived(cipherList(), 'the Node.js defaults', 'The ciphers for TLS 1.2.'),
-  'tls-ciphersuites': derived(cipherList(), 'the Node.js defaults', 'The cipher suites for TLS 1.3.'),
+  'tls-protocols': setting(tlsVersions(), 'TLSv1.2 TLSv1.3', 'The TLS versions that the node supports.', AS_IN_REDIS),
+  'tls-ciphers': derived(cipherList(), 'the Node.js defaults', 'The ciphers for TLS 1.2.', AS_IN_REDIS),
+  'tls-ciphersuites': derived(cipherList(), 'the Node.js defaults', 'The cipher suites for TLS 1.3.', AS_IN_REDIS),
 };
 
 const cluster = {
@@ -209,31 +235,37 @@ const clients = {
     secret(),
     'none, and clients need no password',
     'The password that clients must send with AUTH. Trailing line breaks are ignored, because echo appends one to a file. CONFIG SET requirepass changes it for the whole cluster.',
+    { names: ['requirepass'] },
   ),
   aclfile: derived(
     path(),
     'none',
     'An ACL file with one user per line, as in Redis. Must be the same on every node. ACL LOAD reloads it on all nodes.',
+    AS_IN_REDIS,
   ),
   maxclients: mutable(
     count(1, 1_000_000),
     '10000',
     'The maximum number of client connections. It is lowered to fit the limit on open files.',
+    AS_IN_REDIS,
   ),
   'protected-mode': mutable(
     toggle(),
     'no',
     'Whether the node rejects clients on other machines while the default user has no password.',
+    REDIS_KEYWORD,
   ),
   timeout: mutable(
     count(0, 2 ** 31 - 1),
     '0',
     'The number of seconds after which an idle client is disconnected, unless it is blocked, subscribed or monitoring. 0: never.',
+    AS_IN_REDIS,
   ),
   'tcp-keepalive': mutable(
     count(0, 32_767),
     '300',
     'The number of idle seconds after which TCP keepalive probes are sent to a client. 0: never.',
+    AS_IN_REDIS,
   ),
   'auth-timeout': setting(
     duration('1s', '10m'),
@@ -289,12 +321,14 @@ const clients = {
     count(DEFAULT_DATABASES, MAX_DB + 1),
     '16',
     'The number of databases. Those above 15 belong to the strong keyspace that has database 15. Set the same number on every node.',
+    AS_IN_REDIS,
   ),
   'default-keyspace': setting(count(0, MAX_DB), '0', 'The keyspace of a new connection, until it selects another one.'),
   'notify-keyspace-events': derived(
     eventSelection(),
     'none',
     'The keyspace events that the node publishes, as in Redis, until a client changes them for the whole cluster with CONFIG SET. Must be the same on every node.',
+    AS_IN_REDIS,
   ),
   'sentinel-master-name': setting(
     identifier(),
@@ -310,6 +344,7 @@ const clients = {
     toggle(),
     'yes',
     'Whether the node serves clients of Redis Cluster. no: it rejects CLUSTER and reports cluster_enabled:0, like a standalone Redis. Replication does not depend on it.',
+    REDIS_KEYWORD,
   ),
   'cluster-view': setting(
     choice('whole', 'redis'),
@@ -324,16 +359,19 @@ const limits = {
     size('1mb', '512mb'),
     '512mb',
     'The maximum size of a value or another argument. A key has at most 512 KiB.',
+    { clampedTo: '512mb' },
   ),
   'output-buffer-limit': setting(
     size('64kb', '16gb'),
     '64mb',
     'The maximum size of unread replies to a client. A client above it is disconnected if it reads less than this size in a minute, and a subscriber immediately if its queued messages exceed it. Also the maximum size of all values in one reply to MGET, unless proto-max-bulk-len is larger.',
+    { names: ['client-output-buffer-limit'] },
   ),
   'query-buffer-limit': mutable(
     size('64kb', '16gb'),
     '1gb',
     'The maximum size of queued commands from a client that does not read its replies. If it is exceeded, the node stops reading from the client, and disconnects it after a minute. A single command above the limit disconnects the client at once.',
+    { names: ['client-query-buffer-limit'], clampedTo: '16gb', min: 1 << 20 },
   ),
   'pending-limit': setting(
     count(1, 1_000_000),
@@ -344,11 +382,13 @@ const limits = {
     size('1mb', '1000gb', true),
     '0',
     'The maximum size of the records that this node stores for each keyspace without a maxmemory of its own. At this size, maxmemory-policy applies. 0 leaves only the capacity of a database, about 2 billion keys or 1.6 TiB.',
+    AS_IN_REDIS,
   ),
   'maxmemory-policy': mutable(
     evictionPolicy(),
     'noeviction',
     "What happens at the memory limit, in each keyspace without a maxmemory-policy of its own. noeviction: writes to this node's keys fail with OOM on any node. allkeys-*: keys are evicted on all replicas. volatile-*: only keys with an expiry are.",
+    REDIS_KEYWORD,
   ),
   'maxmemory-total': mutable(
     size('1mb', '1000gb', true),
@@ -379,6 +419,7 @@ const limits = {
     duration('0ms', '10m'),
     '10s',
     'How long a graceful shutdown waits for in-flight commands.',
+    AS_IN_REDIS,
   ),
 };
 
@@ -472,8 +513,16 @@ const faults = {
 };
 
 const logging = {
-  'log-level': mutable(choice('info', 'warn', 'error', 'silent'), 'info', 'The minimum severity of logged messages.'),
-  'log-format': setting(choice('auto', 'json', 'pretty'), 'auto', 'auto: readable text on a terminal, otherwise JSON.'),
+  'log-level': mutable(choice('info', 'warn', 'error', 'silent'), 'info', 'The minimum severity of logged messages.', {
+    names: ['loglevel'],
+    keywords: { debug: 'info', verbose: 'info', notice: 'info', warning: 'warn', nothing: 'silent' },
+  }),
+  'log-format': setting(
+    choice('auto', 'json', 'pretty'),
+    'auto',
+    'auto: readable text on a terminal, otherwise JSON.',
+    { keywords: { legacy: 'pretty', logfmt: 'pretty' } },
+  ),
 };
 
 /** The groups of settings in `--help` and the default file, by their titles. */
@@ -490,9 +539,7 @@ export const SECTIONS: Readonly<Record<string, Readonly<Record<string, z.ZodType
   Logging: logging,
 };
 
-/**
- * All settings. Flags, variables, `--help`, the default file, `CONFIG GET` and `CONFIG SET` derive from this schema.
- */
+/** All settings. Flags, variables, `--help`, the default file, Redis's directives and `CONFIG` derive from these. */
 export const configSchema = z.strictObject({
   ...thisNode,
   ...listening,
@@ -506,6 +553,18 @@ export const configSchema = z.strictObject({
   ...logging,
   keyspaces: z.array(keyspaceSchema).min(1).max(DEFAULT_DATABASES).prefault(DEFAULT_KEYSPACES),
 });
+
+/** The description of each setting but `keyspaces`, by its name. */
+export const SETTINGS: ReadonlyMap<string, Setting> = new Map(
+  Object.values(SECTIONS).flatMap(each => Object.entries(each).map(([name, schema]) => [name, settings.get(schema)!])),
+);
+
+/** The settings that Redis has too, by Redis's names. */
+export const REDIS_NAMES: ReadonlyMap<string, InRedis & { readonly name: string }> = new Map(
+  [...SETTINGS].flatMap(([name, { redis }]) =>
+    (redis ? (redis.names ?? [name]) : []).map(each => [each, { ...redis, name }]),
+  ),
+);
 
 /** A setting's name in flags and in the file. */
 export type SettingName = keyof typeof configSchema.shape;

@@ -15,6 +15,21 @@ export interface Setting extends Kind {
   readonly secret: boolean;
   /** Whether `CONFIG SET` can change it. Code must then read it from `LiveConfig.current` on each use. */
   readonly mutable?: true;
+  /** Undefined if Redis has no such setting. */
+  readonly redis?: InRedis | undefined;
+}
+
+/** How Redis writes a setting, in a redis.conf and in `CONFIG`. */
+export interface InRedis {
+  /** Redis's names, if they differ. `CONFIG REWRITE` writes these. */
+  readonly names?: readonly string[];
+  /** Set if Redis ignores the value's letter case. Maps Redis's keywords to Coterie's. */
+  readonly keywords?: Readonly<Record<string, string>>;
+  readonly zeroIsDefault?: true;
+  /** A larger size in a redis.conf is lowered to this one, with a warning. */
+  readonly clampedTo?: string;
+  /** Redis does not start with a lower value. */
+  readonly min?: number;
 }
 
 /** The description of each setting, by its schema. */
@@ -25,18 +40,18 @@ function describe(kind: z.ZodType, own: Partial<Setting> & { readonly help: stri
 }
 
 /** A setting with a fixed default, written as in the file. */
-export function setting<T>(kind: KindSchema<T>, defaultText: string, help: string) {
-  return kind.prefault(defaultText).register(settings, describe(kind, { help, defaultText }));
+export function setting<T>(kind: KindSchema<T>, defaultText: string, help: string, redis?: InRedis) {
+  return kind.prefault(defaultText).register(settings, describe(kind, { help, redis, defaultText }));
 }
 
 /** Like `setting`, but `CONFIG SET` can change it. */
-export function mutable<T>(kind: KindSchema<T>, defaultText: string, help: string) {
-  return kind.prefault(defaultText).register(settings, describe(kind, { help, defaultText, mutable: true }));
+export function mutable<T>(kind: KindSchema<T>, defaultText: string, help: string, redis?: InRedis) {
+  return kind.prefault(defaultText).register(settings, describe(kind, { help, redis, defaultText, mutable: true }));
 }
 
 /** A setting whose default depends on something else. It is undefined unless set. */
-export function derived<T>(kind: KindSchema<T>, defaultRule: string, help: string) {
-  return kind.optional().register(settings, describe(kind, { help, defaultRule }));
+export function derived<T>(kind: KindSchema<T>, defaultRule: string, help: string, redis?: InRedis) {
+  return kind.optional().register(settings, describe(kind, { help, redis, defaultRule }));
 }
 
 /** A setting that must be in the file. */
@@ -45,6 +60,6 @@ export function required<T>(kind: KindSchema<T>, help: string) {
 }
 
 /** A secret. It is undefined unless set. */
-export function hidden<T>(kind: KindSchema<T>, defaultRule: string, help: string) {
-  return kind.optional().register(settings, describe(kind, { help, defaultRule, secret: true }));
+export function hidden<T>(kind: KindSchema<T>, defaultRule: string, help: string, redis?: InRedis) {
+  return kind.optional().register(settings, describe(kind, { help, redis, defaultRule, secret: true }));
 }

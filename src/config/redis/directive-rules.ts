@@ -2,6 +2,7 @@
 
 import { parseSize } from '../../lib/units.ts';
 import { type NumberRange, REDIS_TUNING, type TuningSetting } from '../../protocol/redis/tuning-settings.ts';
+import type { InRedis } from '../setting.ts';
 import type { Directive } from './directive-syntax.ts';
 import type { Translation } from './translation.ts';
 
@@ -13,47 +14,44 @@ export function single(apply: (value: string, to: Translation, directive: Direct
   return (directive, to) => (directive.args.length === 1 ? apply(directive.args[0]!, to, directive) : 'one value');
 }
 
-export function anyText(apply: (value: string, to: Translation) => void): Rule {
-  return single((value, to) => void apply(value, to));
+/** What a value must be, and its parser, which returns undefined for anything else. */
+type Syntax<T> = readonly [expected: string, parse: (value: string) => T | undefined];
+
+export const ANY_TEXT: Syntax<string> = ['text', value => value];
+export const FILE_NAME: Syntax<string> = ['a name without a directory', value => /^[^/\0]+$/.exec(value)?.[0]];
+export const YES_OR_NO: Syntax<boolean> = [
+  'yes or no',
+  value => (/^(yes|no)$/i.test(value) ? /^y/i.test(value) : undefined),
+];
+
+/** Stores the value in a field of the translation. */
+export function field<Part, Name extends keyof Part>(
+  partOf: (to: Translation) => Part,
+  name: Name,
+  [expected, parse]: Syntax<Part[Name]>,
+): Rule {
+  return single((text, to) => {
+    const value = parse(text);
+    if (value !== undefined) partOf(to)[name] = value;
+    return value === undefined ? expected : undefined;
+  });
 }
 
-export function yesOrNo(apply: (isOn: boolean, to: Translation) => void): Rule {
-  return single((value, to) =>
-    /^(yes|no)$/i.test(value) ? void apply(value.toLowerCase() === 'yes', to) : 'yes or no',
-  );
-}
-
-/**
- * Passes the value to a setting of Coterie, whose schema validates it. An empty value restores the default.
- *
- * @param name by default the directive's own.
- * @param convert returns undefined for the default.
- */
-export function setting(name?: string, convert = (value: string): string | undefined => value): Rule {
-  return single(
-    (value, to, directive) => void to.set(name ?? directive.name, value === '' ? undefined : convert(value), directive),
-  );
-}
-
-/** Like `setting`, for keywords, which Redis accepts in any letter case. */
-export function keyword(name?: string, synonyms: Readonly<Record<string, string>> = {}): Rule {
-  const translated = new Map(Object.entries(synonyms));
-  return setting(name, value => translated.get(value.toLowerCase()) ?? value.toLowerCase());
-}
-
-/** Like `setting`, where Redis's 0 stands for the default. */
-export function unlessZero(name: string): Rule {
-  return setting(name, value => (value === '0' ? undefined : value));
-}
-
-/** Like `setting`, for a size that Redis allows to be larger than `max`. */
-export function sizeUpTo(max: string, name?: string): Rule {
-  return single((value, to, directive) => {
-    const isAbove = (parseSize(value) ?? 0) > parseSize(max)!;
-    to.warnIf(isAbove, directive, `limited to ${max}`);
-    to.set(name ?? directive.name, isAbove ? max : value, directive);
+/** Passes the value to a setting of Coterie, whose schema validates it. An empty value restores the default. */
+export function setting(name: string, { keywords, zeroIsDefault, clampedTo }: InRedis = {}): Rule {
+  return single((text, to, directive) => {
+    if (clampedTo !== undefined) {
+      const isAbove = (parseSize(text) ?? 0) > parseSize(clampedTo)!;
+      to.warnIf(isAbove, directive, `limited to ${clampedTo}`);
+      to.set(name, isAbove ? clampedTo : text, directive);
+    } else if (text === '' || (zeroIsDefault && text === '0')) to.set(name, undefined, directive);
+    else to.set(name, keywords ? (ownKeyword(keywords, text) ?? text.toLowerCase()) : text, directive);
     return undefined;
   });
+}
+
+export function ownKeyword(keywords: Readonly<Record<string, string>>, text: string): string | undefined {
+  return new Map(Object.entries(keywords)).get(text.toLowerCase());
 }
 
 /** Keeps the value, which the node reads under the directive's name. */
@@ -71,14 +69,6 @@ export const tunable: Rule = ({ name, args }, { tunables }) => {
   if (value !== undefined) tunables.set(name, value);
   return undefined;
 };
-
-export function fileName(name: 'dbfilename' | 'appenddirname' | 'appendfilename'): Rule {
-  return single((value, { files }) => {
-    if (!/^[^/\0]+$/.test(value)) return 'a name without a directory';
-    files[name] = value;
-    return undefined;
-  });
-}
 
 export function runtimeNumber({ min, max = Number.MAX_SAFE_INTEGER }: NumberRange): Rule {
   return single((value, to, { name }) => {
@@ -100,11 +90,13 @@ export const ignore: Rule = (directive, to) => {
 export interface Unsupported {
   readonly names: readonly string[];
   /** Matches the values that request nothing beyond what Coterie does. */
-  readonly harmless?: RegExp;
+  readonly harmless?: RegExp | undefined;
   /** Whether the server refuses to start. Otherwise it logs a warning. */
   readonly isFatal: boolean;
   /** The consequence, or what to do instead. */
   readonly advice: string;
+  /** The value in `CONFIG GET`, if any. Coterie behaves as Redis does with it. */
+  readonly shown?: string | undefined;
 }
 
 export function objectTo({ harmless, isFatal, advice }: Unsupported): Rule {

@@ -4,23 +4,23 @@
 import { DEFAULT_DATABASES, MAX_DB } from '../../protocol/redis/databases.ts';
 import { REDIS_TUNING, RUNTIME_NUMBERS, word } from '../../protocol/redis/tuning-settings.ts';
 import { parseHost } from '../address.ts';
+import { REDIS_NAMES } from '../schema.ts';
 import {
-  anyText,
-  fileName,
-  keyword,
+  ANY_TEXT,
+  FILE_NAME,
+  field,
   type Rule,
   runtimeNumber,
   setting,
   single,
-  sizeUpTo,
   stored,
   tunable,
   type Unsupported,
-  unlessZero,
-  yesOrNo,
+  YES_OR_NO,
 } from './directive-rules.ts';
 import { bufferLimitFor, parseOutputLimits } from './output-limits.ts';
 import { SERVER_SETTINGS } from './server-settings.ts';
+import type { Translation } from './translation.ts';
 
 /** Redis accepts a list as several arguments, or as one with spaces. */
 function wordsOf(args: readonly string[]): string[] {
@@ -97,72 +97,32 @@ const user: Rule = (directive, { users }) => {
   return undefined;
 };
 
-const SECRETS_AND_PATHS = [
-  'aclfile',
-  'unixsocket',
-  'unixsocketperm',
-  'tls-cert-file',
-  'tls-key-file',
-  'tls-key-file-pass',
-  'tls-ca-cert-file',
-  'tls-ciphers',
-  'tls-ciphersuites',
-];
-const NUMBERS = ['maxclients', 'maxmemory', 'timeout', 'tcp-keepalive'];
-const KEYWORDS = [
-  'maxmemory-policy',
-  'protected-mode',
-  'cluster-enabled',
-  'cluster-preferred-endpoint-type',
-  'tls-auth-clients',
-  'tls-cluster',
-  'tls-replication',
-];
+const ofFiles = (to: Translation) => to.files;
+const ofProcess = ({ process: options }: Translation) => options;
 
 /** The directives that have the same effect as in Redis. `include` is expanded by the reader of the files. */
 export const TRANSLATED: Readonly<Record<string, Rule>> = {
-  ...Object.fromEntries([...SECRETS_AND_PATHS, ...NUMBERS].map(name => [name, setting()])),
-  ...Object.fromEntries(KEYWORDS.map(name => [name, keyword()])),
-  ...Object.fromEntries(Object.entries(RUNTIME_NUMBERS).map(([name, range]) => [name, runtimeNumber(range)])),
-  include: single(() => undefined),
+  ...Object.fromEntries(Array.from(REDIS_NAMES, ([name, inRedis]) => [name, setting(inRedis.name, inRedis)])),
+  // Of those, these have a syntax of their own.
   bind,
   databases,
-  port: keyword('port', { 0: 'none' }),
-  'tls-port': keyword('tls-port', { 0: 'none' }),
-  requirepass: setting('password'),
-  user,
-  'rename-command': (directive, to) =>
-    directive.args.length === 2 ? void to.renames.push(directive) : 'a command and its new name, or ""',
-  'notify-keyspace-events': setting(),
-  'client-query-buffer-limit': sizeUpTo('16gb', 'query-buffer-limit'),
-  'proto-max-bulk-len': sizeUpTo('512mb'),
   'tls-protocols': tlsProtocols,
   'client-output-buffer-limit': clientOutputBufferLimit,
   'shutdown-timeout': shutdownTimeout,
-  'availability-zone': setting('zone'),
-  'cluster-port': unlessZero('bus-port'),
-  'cluster-announce-hostname': setting(),
-  'cluster-announce-ip': setting('announce-host'),
-  'cluster-announce-port': unlessZero('announce-port'),
-  'cluster-announce-bus-port': unlessZero('announce-bus-port'),
-  'replica-announce-ip': setting('announce-host'),
-  'replica-announce-port': unlessZero('announce-port'),
-  'slave-announce-ip': setting('announce-host'),
-  'slave-announce-port': unlessZero('announce-port'),
 
-  dir: anyText((value, { files }) => {
-    files.dir = value;
-  }),
-  dbfilename: fileName('dbfilename'),
-  appenddirname: fileName('appenddirname'),
-  appendfilename: fileName('appendfilename'),
+  ...Object.fromEntries(Object.entries(RUNTIME_NUMBERS).map(([name, range]) => [name, runtimeNumber(range)])),
+  include: single(() => undefined),
+  user,
+  'rename-command': (directive, to) =>
+    directive.args.length === 2 ? void to.renames.push(directive) : 'a command and its new name, or ""',
+
+  dir: field(ofFiles, 'dir', ANY_TEXT),
+  dbfilename: field(ofFiles, 'dbfilename', FILE_NAME),
+  appenddirname: field(ofFiles, 'appenddirname', FILE_NAME),
+  appendfilename: field(ofFiles, 'appendfilename', FILE_NAME),
   save,
-  appendonly: yesOrNo((isOn, { files }) => {
-    files.appendonly = isOn;
-  }),
-  'aof-load-truncated': yesOrNo((isOn, { files }) => {
-    files['aof-load-truncated'] = isOn;
-  }),
+  appendonly: field(ofFiles, 'appendonly', YES_OR_NO),
+  'aof-load-truncated': field(ofFiles, 'aof-load-truncated', YES_OR_NO),
   // Every value is satisfied, because every write is on disk before its reply.
   appendfsync: stored(SERVER_SETTINGS.appendfsync),
   rdbcompression: tunable,
@@ -170,27 +130,13 @@ export const TRANSLATED: Readonly<Record<string, Rule>> = {
   'shutdown-on-sigint': stored(SERVER_SETTINGS['shutdown-on-sigint']),
   'enable-protected-configs': stored(word('no', 'yes', 'local')),
 
-  daemonize: yesOrNo((isOn, { process: options }) => {
-    options.daemonize = isOn;
-  }),
+  daemonize: field(ofProcess, 'daemonize', YES_OR_NO),
   supervised: single((value, { process: options }) => {
     options.supervised = value.toLowerCase();
     return ['no', 'auto', 'systemd', 'upstart'].includes(options.supervised) ? undefined : 'no, auto or systemd';
   }),
-  pidfile: anyText((value, { process: options }) => {
-    options.pidfile = value;
-  }),
-  logfile: anyText((value, { process: options }) => {
-    options.logfile = value;
-  }),
-  loglevel: keyword('log-level', {
-    debug: 'info',
-    verbose: 'info',
-    notice: 'info',
-    warning: 'warn',
-    nothing: 'silent',
-  }),
-  'log-format': keyword('log-format', { legacy: 'pretty', logfmt: 'pretty' }),
+  pidfile: field(ofProcess, 'pidfile', ANY_TEXT),
+  logfile: field(ofProcess, 'logfile', ANY_TEXT),
 };
 
 /** Those outside `REDIS_TUNING` are accepted only at startup. */
@@ -215,30 +161,49 @@ export const WITHOUT_EFFECT: readonly string[] = [
 
 const OFF = /^(|0|no|off)$/;
 
-function refused(names: string, advice: string, harmless?: RegExp): Unsupported {
-  return { names: names.split(' '), isFatal: true, advice, ...(harmless && { harmless }) };
+function refused(names: string, advice: string, harmless?: RegExp, shown?: string): Unsupported {
+  return { names: names.split(' '), isFatal: true, advice, harmless, shown };
 }
 
-function warned(names: string, advice: string, harmless = OFF): Unsupported {
-  return { names: names.split(' '), isFatal: false, advice, harmless };
+function warned(names: string, advice: string, harmless = OFF, shown?: string): Unsupported {
+  return { names: names.split(' '), isFatal: false, advice, harmless, shown };
 }
 
 export const UNSUPPORTED: readonly Unsupported[] = [
-  refused('replicaof slaveof', 'list all nodes in join instead', /^(|no one)$/),
+  refused('replicaof slaveof', 'list all nodes in join instead', /^(|no one)$/, ''),
   refused('sentinel', 'every node is a sentinel; see sentinel-port'),
   refused('loadmodule', 'modules cannot be loaded; JSON, search and Bloom filters are built in'),
   refused('tls-ca-cert-dir', 'use tls-ca-cert-file instead', OFF),
   refused('tls-auth-clients-user', 'clients must use AUTH instead', OFF),
   refused('unixsocketgroup', "set the setgid bit of the socket's directory instead", /^$/),
   refused('rdma-port import-mode bind-source-addr socket-mark-id', 'not supported', OFF),
-  warned('min-replicas-to-write min-slaves-to-write', 'a write needs a majority of the replicas instead'),
-  warned('maxmemory-clients', 'clients share the working memory'),
-  warned('acl-pubsub-default', 'new users get no channels', /^resetchannels$/),
+  warned('min-replicas-to-write min-slaves-to-write', 'a write needs a majority of the replicas instead', OFF, '0'),
+  warned('maxmemory-clients', 'clients share the working memory', OFF, '0'),
+  warned('acl-pubsub-default', 'new users get no channels', /^resetchannels$/, 'resetchannels'),
   warned('aof-load-corrupt-tail-max-size', 'a corrupt file is not loaded'),
-  warned('syslog-enabled', 'the log goes to logfile or standard output'),
+  warned('syslog-enabled', 'the log goes to logfile or standard output', OFF, 'no'),
   warned('tls-client-cert-file tls-client-key-file tls-client-key-file-pass', 'nodes present tls-cert-file'),
   warned(
     'cluster-announce-tls-port cluster-announce-client-ipv4 cluster-announce-client-ipv6 cluster-announce-client-port cluster-announce-client-tls-port',
     'use announce-host and announce-port instead',
   ),
 ];
+
+/** The directives of `coterie server` that are neither Redis's nor settings of `coterie start`. */
+export const OWN_DIRECTIVES: Readonly<Record<string, { readonly help: string; readonly rule: Rule }>> = {
+  'load-redis-files': {
+    help: 'yes (the default) or no: whether a new cluster loads the RDB or append-only file in dir.',
+    rule: field(ofFiles, 'load-redis-files', YES_OR_NO),
+  },
+  restore: {
+    help: "Replaces the cluster's data with the file in dir, once. The server prints the value when it starts with the file in place.",
+    rule: field(ofFiles, 'restore', [
+      'the value that the server prints when it starts with the file in place, such as 5c0f12aa-9e3779b9',
+      value => /^([0-9a-f]{8}-[0-9a-f]{8})?$/.exec(value)?.[0],
+    ]),
+  },
+  'accept-nodes': {
+    help: 'yes or no (the default): whether other nodes may join a node that has user lines or an aclfile, but neither join nor cluster-secret.',
+    rule: field((to: Translation) => to, 'acceptsNodes', YES_OR_NO),
+  },
+};

@@ -2,6 +2,7 @@ import { sha256Hex } from '../../lib/sha.ts';
 import { isLoopback } from '../address.ts';
 import { type BindAddress, type Config, ConfigError, type RedisConf } from '../config.ts';
 import { type ConfigSources, givenSettings, parseConfig, type Sourced } from '../parse-config.ts';
+import { SETTINGS } from '../schema.ts';
 import type { Directive } from './directive-syntax.ts';
 import { defaultOutputLimits } from './output-limits.ts';
 import { SERVER_SETTINGS } from './server-settings.ts';
@@ -26,7 +27,6 @@ export interface ServerHost {
 /** Settings by name, as their sources gave them. */
 type Given = (name: string) => unknown;
 
-const PATHS = ['aclfile', 'unixsocket', 'tls-cert-file', 'tls-key-file', 'tls-ca-cert-file', 'data-dir', 'backup-dir'];
 const REDIS_DEFAULTS = { preset: 'redis', bind: '0.0.0.0', 'protected-mode': 'yes' } as const;
 const ALL_IPV6: BindAddress = { host: '::', isOptional: true };
 const DEFAULT_PORT = 6379;
@@ -45,10 +45,8 @@ export function serverConfig(
   const { users, tunables } = translation;
   const directives = new Map(translation.settings);
   const set = (name: string, value: string) => directives.set(name, { value, origin: () => name });
-  for (const name of PATHS) {
-    const path = directives.get(name);
-    if (path !== undefined) directives.set(name, { ...path, value: host.resolve(String(path.value)) });
-  }
+  for (const [name, each] of directives)
+    if (SETTINGS.get(name)?.isPath) directives.set(name, { ...each, value: host.resolve(String(each.value)) });
   const [primary, ...alsoBind] = byPreference(translation.bind ?? []);
   if (primary !== undefined) set('bind', primary.host);
   else if (translation.bind !== undefined) set('port', 'none');

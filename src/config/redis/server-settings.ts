@@ -36,17 +36,3 @@ export const SERVER_SETTINGS = {
   'shutdown-on-sigterm': shutdownFlags,
   'shutdown-on-sigint': shutdownFlags,
 } as const satisfies Record<string, TuningSetting>;
-
-/** Redis's names for settings of Coterie. */
-export const ALIASES: Readonly<Record<string, string>> = {
-  'client-query-buffer-limit': 'query-buffer-limit',
-  'availability-zone': 'zone',
-  'cluster-port': 'bus-port',
-  'cluster-announce-ip': 'announce-host',
-  'cluster-announce-port': 'announce-port',
-  'cluster-announce-bus-port': 'announce-bus-port',
-  'replica-announce-ip': 'announce-host',
-  'replica-announce-port': 'announce-port',
-  'slave-announce-ip': 'announce-host',
-  'slave-announce-port': 'announce-port',
-};

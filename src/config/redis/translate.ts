@@ -1,9 +1,9 @@
+import { REDIS_TUNING } from '../../protocol/redis/tuning-settings.ts';
 import { nearest } from '../nearest.ts';
-import { configSchema } from '../schema.ts';
+import { configSchema, REDIS_NAMES } from '../schema.ts';
 import { ignore, objectTo, type Rule, setting } from './directive-rules.ts';
 import type { Directive, ParsedLine } from './directive-syntax.ts';
-import { TRANSLATED, UNSUPPORTED, WITHOUT_EFFECT } from './directives.ts';
-import { OWN_DIRECTIVES } from './own-directives.ts';
+import { OWN_DIRECTIVES, TRANSLATED, UNSUPPORTED, WITHOUT_EFFECT } from './directives.ts';
 import { Translation } from './translation.ts';
 
 const REDIS_RULES: ReadonlyMap<string, Rule> = new Map([
@@ -14,16 +14,18 @@ const REDIS_RULES: ReadonlyMap<string, Rule> = new Map([
 
 /** Where both have a name, it has Redis's meaning. */
 const RULES: ReadonlyMap<string, Rule> = new Map([
-  ...Object.keys(configSchema.shape).map(name => [name, setting()] as const),
+  ...Object.keys(configSchema.shape).map(name => [name, setting(name)] as const),
   ['keyspaces', () => 'keyspaces in the YAML file that COTERIE_CONFIG names'],
   ['join', (directive, to) => void to.set('join', directive.args.join(), directive)],
   ...Object.entries(OWN_DIRECTIVES).map(([name, { rule }]) => [name, rule] as const),
   ...REDIS_RULES,
 ]);
 
-/** Whether Redis or Valkey has a directive of this name. */
-export function isOfRedis(name: string): boolean {
-  return REDIS_RULES.has(name);
+/** Whether Redis 7.2 is known to start with this directive, given that Coterie accepts its value. */
+export function redisAccepts(name: string, [value = '']: readonly string[]): boolean {
+  const min = REDIS_NAMES.get(name)?.min;
+  if (min !== undefined) return Number(value) >= min;
+  return REDIS_RULES.has(name) && REDIS_TUNING.get(name)?.suitsRedis?.(value) !== false;
 }
 
 /** Whether Redis has a directive of this name, and Coterie no setting. */

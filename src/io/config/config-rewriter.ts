@@ -6,8 +6,9 @@ import { DEFAULT_USER } from '../../commands/acl/users.ts';
 import { TABLE } from '../../commands/execution/command-lookup.ts';
 import type { Config, RedisConf } from '../../config/config.ts';
 import { decodeRedisConf } from '../../config/config-text.ts';
-import { redisAccepts } from '../../config/redis/redis-accepts.ts';
 import { rewriteDirectives } from '../../config/redis/rewrite.ts';
+import { redisAccepts } from '../../config/redis/translate.ts';
+import { SETTINGS } from '../../config/schema.ts';
 import type { ConfigChanges } from '../../node/settings/unsaved-config.ts';
 import { hashOfPassword, readUsers, withDefaultUser } from '../../node/users/configured-users.ts';
 import { DEFAULT_USER_LINE } from '../../node/users/user-directives.ts';
@@ -15,12 +16,6 @@ import { type BusGuard, busSecretsOf, SET_CLUSTER_SECRET } from '../bus/bus-guar
 import { replaceFile } from '../replace-file.ts';
 import { aclFileOf } from './system-acl-file.ts';
 
-/** Settings that change together with a directive of Redis, which is written in their place. */
-const WRITTEN_AS: ReadonlyMap<string, string> = new Map([
-  ['log-level', 'loglevel'],
-  ['query-buffer-limit', 'client-query-buffer-limit'],
-  ['output-buffer-limit', 'client-output-buffer-limit'],
-]);
 const LISTS = ['save', 'shutdown-on-sigterm', 'shutdown-on-sigint', 'client-output-buffer-limit'];
 
 type Directives = Map<string, string[][]>;
@@ -161,7 +156,7 @@ function addSettings(directives: Directives, config: Config, changed: ReadonlyMa
   for (const [name, value] of changed) {
     if (/^db\d+\./.test(name)) {
       if (dataDir === undefined) return `${name} is no directive, and there is no data-dir`;
-    } else if (changed.has(WRITTEN_AS.get(name) ?? '')) directives.set(name, []);
+    } else if (SETTINGS.get(name)?.redis?.names?.some(each => changed.has(each))) directives.set(name, []);
     else directives.set(name, [LISTS.includes(name) ? value.split(' ') : [value]]);
   }
   // Redis has no name for this level.

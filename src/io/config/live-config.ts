@@ -1,27 +1,19 @@
 import { statSync } from 'node:fs';
 import { resolve } from 'node:path';
-import type { z } from 'zod';
 import { IMMUTABLE } from '../../commands/server/config-set.ts';
 import type { SettingProblem } from '../../commands/server-ports/settings.ts';
 import type { Config } from '../../config/config.ts';
 import { configGet, syncsEveryWrite } from '../../config/config-get.ts';
 import { withKeyspaceSetting } from '../../config/keyspace-settings.ts';
+import { ownKeyword } from '../../config/redis/directive-rules.ts';
 import { bufferLimitFor, defaultOutputLimits, parseOutputLimits } from '../../config/redis/output-limits.ts';
-import { ALIASES, SERVER_SETTINGS } from '../../config/redis/server-settings.ts';
-import { configSchema } from '../../config/schema.ts';
-import { settings } from '../../config/setting.ts';
+import { SERVER_SETTINGS } from '../../config/redis/server-settings.ts';
+import { configSchema, REDIS_NAMES, SETTINGS, type SettingName } from '../../config/schema.ts';
 import type { Log } from '../../lib/ports/log.ts';
 import { DEFAULT_REQUEST_LIMITS } from '../../protocol/resp/request-limits.ts';
 import type { ClientAddresses } from '../client-port/client-server.ts';
 import { maxClientsByOpenFiles } from '../startup/open-files.ts';
 import type { Certificates } from '../tls/certificates.ts';
-
-/** Maps the values of Redis's `loglevel` to `log-level`. */
-const LOG_LEVELS: ReadonlyMap<string, string> = new Map([
-  ...['debug', 'verbose', 'notice'].map(level => [level, 'info'] as const),
-  ['warning', 'warn'],
-  ['nothing', 'silent'],
-]);
 
 /** The valid values of Redis's settings that choose how much may be lost in a crash. */
 const PERSISTENCE: ReadonlyMap<string, RegExp> = new Map([
@@ -91,12 +83,11 @@ export class LiveConfig {
     if (typeof ofKeyspace === 'string') return { name: given, reason: `argument must be ${ofKeyspace}` };
     if (ofKeyspace !== undefined) return ofKeyspace;
     const [name, value] = inOwnTerms(given, text);
-    const schema = (configSchema.shape as Partial<Record<string, z.ZodType>>)[name];
-    const setting = schema && settings.get(schema);
+    const setting = SETTINGS.get(name);
     // An application that supplies its own log controls the level itself.
     if (!setting?.mutable || (name === 'log-level' && this.#log.setLevel === undefined))
       return { name: given, reason: IMMUTABLE };
-    const { data } = schema!.safeParse(value);
+    const { data } = configSchema.shape[name as SettingName].safeParse(value);
     if (data === undefined) return { name: given, reason: `argument must be ${setting.allowed}` };
     if (name === 'maxclients' && Number(data) > maxClientsByOpenFiles())
       return {
@@ -113,9 +104,10 @@ export class LiveConfig {
 
 /** Translates Redis's names, units and keywords to those of the schema. */
 function inOwnTerms(name: string, text: string): readonly [string, string] {
-  if (name === 'loglevel') return ['log-level', LOG_LEVELS.get(text.toLowerCase()) ?? text];
+  const { name: own = name, keywords = {} } = REDIS_NAMES.get(name) ?? {};
+  if (name === 'loglevel') return [own, ownKeyword(keywords, text) ?? text];
   if (name === 'shutdown-timeout') return [name, text === '0' ? '10s' : text.replace(/^\d+$/, '$&s')];
-  return [ALIASES[name] ?? name, text.toLowerCase()];
+  return [own, text.toLowerCase()];
 }
 
 /** @returns the changed configuration, or why the value is rejected. */

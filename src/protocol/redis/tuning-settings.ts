@@ -9,6 +9,15 @@ export interface TuningSetting {
   readonly standard: string;
   /** @returns the value as `CONFIG GET` shows it, or Redis's reason to reject it. */
   parse(text: string): string | { readonly reason: string };
+  /** Whether Redis 7.2 is known to start with a value that `parse` has returned. By default it is. */
+  suitsRedis?(value: string): boolean;
+}
+
+const INT_MAX = 2 ** 31 - 1;
+
+/** The range that Redis accepts, which is narrower than Coterie's. */
+function inRedis(min: number, max = INT_MAX): (value: string) => boolean {
+  return value => !/^-?\d+$/.test(value) || (Number(value) >= min && Number(value) <= max);
 }
 
 export function toggle(standard: 'yes' | 'no'): TuningSetting {
@@ -17,10 +26,11 @@ export function toggle(standard: 'yes' | 'no'): TuningSetting {
   return { standard, parse };
 }
 
-function integer(standard: number, min = 0): TuningSetting {
+function integer(standard: number, suitsRedis = inRedis(0), min = 0): TuningSetting {
   const max = Number.MAX_SAFE_INTEGER;
   return {
     standard: String(standard),
+    suitsRedis,
     parse(text) {
       if (!/^(0|-?[1-9]\d{0,18})$/.test(text)) return { reason: "argument couldn't be parsed into an integer" };
       const number = Number(text);
@@ -29,9 +39,9 @@ function integer(standard: number, min = 0): TuningSetting {
   };
 }
 
-function bytes(standard: number): TuningSetting {
+function bytes(standard: number, suitsRedis = inRedis(0)): TuningSetting {
   const parse = (text: string) => parseSize(text)?.toString() ?? { reason: 'argument must be a memory value' };
-  return { standard: String(standard), parse };
+  return { standard: String(standard), parse, suitsRedis };
 }
 
 /** @param words the first is the default. */
@@ -40,25 +50,21 @@ export function word(...words: readonly string[]): TuningSetting {
   return { standard: words[0]!, parse: text => words.find(word => word === text.toLowerCase()) ?? { reason } };
 }
 
-function text(standard: string): TuningSetting {
-  return { standard, parse: text => text };
+/** Any text, which Redis may check more strictly. */
+function text(standard: string, suitsRedis = (_: string) => false): TuningSetting {
+  return { standard, parse: text => text, suitsRedis };
 }
 
 const ENCODINGS = {
-  'hash-max-listpack-entries': integer(512),
-  'hash-max-ziplist-entries': integer(512),
-  'hash-max-listpack-value': bytes(64),
-  'hash-max-ziplist-value': bytes(64),
-  'list-max-listpack-size': integer(-2, -(2 ** 31)),
-  'list-max-ziplist-size': integer(-2, -(2 ** 31)),
+  'hash-max-listpack-entries hash-max-ziplist-entries': integer(512),
+  'hash-max-listpack-value hash-max-ziplist-value': bytes(64),
+  'list-max-listpack-size list-max-ziplist-size': integer(-2, inRedis(-INT_MAX), -(2 ** 31)),
   'list-compress-depth': integer(0),
   'set-max-intset-entries': integer(512),
   'set-max-listpack-entries': integer(128),
   'set-max-listpack-value': bytes(64),
-  'zset-max-listpack-entries': integer(128),
-  'zset-max-ziplist-entries': integer(128),
-  'zset-max-listpack-value': bytes(64),
-  'zset-max-ziplist-value': bytes(64),
+  'zset-max-listpack-entries zset-max-ziplist-entries': integer(128),
+  'zset-max-listpack-value zset-max-ziplist-value': bytes(64),
   'hll-sparse-max-bytes': bytes(3000),
   'stream-node-max-bytes': bytes(4096),
   'stream-node-max-entries': integer(100),
@@ -67,13 +73,13 @@ const ENCODINGS = {
 const MEMORY = {
   activedefrag: toggle('no'),
   activerehashing: toggle('yes'),
-  'active-defrag-cycle-max': integer(25),
-  'active-defrag-cycle-min': integer(1),
-  'active-defrag-ignore-bytes': bytes(100 << 20),
-  'active-defrag-max-scan-fields': integer(1000),
-  'active-defrag-threshold-lower': integer(10),
-  'active-defrag-threshold-upper': integer(100),
-  'active-expire-effort': integer(1),
+  'active-defrag-cycle-max': integer(25, inRedis(1, 99)),
+  'active-defrag-cycle-min': integer(1, inRedis(1, 99)),
+  'active-defrag-ignore-bytes': bytes(100 << 20, inRedis(1, Number.MAX_SAFE_INTEGER)),
+  'active-defrag-max-scan-fields': integer(1000, inRedis(1, Number.MAX_SAFE_INTEGER)),
+  'active-defrag-threshold-lower': integer(10, inRedis(0, 1000)),
+  'active-defrag-threshold-upper': integer(100, inRedis(0, 1000)),
+  'active-expire-effort': integer(1, inRedis(1, 10)),
   'jemalloc-bg-thread': toggle('yes'),
   'lazyfree-lazy-eviction': toggle('no'),
   'lazyfree-lazy-expire': toggle('no'),
@@ -82,8 +88,8 @@ const MEMORY = {
   'lazyfree-lazy-user-flush': toggle('no'),
   'lfu-decay-time': integer(1),
   'lfu-log-factor': integer(10),
-  'maxmemory-eviction-tenacity': integer(10),
-  'maxmemory-samples': integer(5),
+  'maxmemory-eviction-tenacity': integer(10, inRedis(0, 100)),
+  'maxmemory-samples': integer(5, inRedis(1, 64)),
 };
 
 const FILES = {
@@ -104,38 +110,34 @@ const FILES = {
 const REPLICATION = {
   // A secret, so it is not kept.
   masterauth: { standard: '', parse: () => '' },
-  masteruser: text(''),
-  'min-replicas-max-lag': integer(10),
-  'min-slaves-max-lag': integer(10),
+  masteruser: text('', inRedis(0)),
+  'min-replicas-max-lag min-slaves-max-lag': integer(10),
   'propagation-error-behavior': word('ignore', 'panic', 'panic-on-replicas'),
   'replica-announced': toggle('yes'),
   'replica-ignore-disk-write-errors': toggle('no'),
-  'repl-backlog-size': bytes(1 << 20),
+  'repl-backlog-size': bytes(1 << 20, inRedis(1, Number.MAX_SAFE_INTEGER)),
   'repl-backlog-ttl': integer(3600),
   'repl-disable-tcp-nodelay': toggle('no'),
-  'repl-diskless-load': word('disabled', 'on-empty-db', 'swapdb', 'flushdb', 'flush-before-load'),
+  'repl-diskless-load': {
+    ...word('disabled', 'on-empty-db', 'swapdb', 'flushdb', 'flush-before-load'),
+    suitsRedis: (value: string) => !value.startsWith('flush'),
+  },
   'repl-diskless-sync': toggle('yes'),
   'repl-diskless-sync-delay': integer(5),
   'repl-diskless-sync-max-replicas': integer(0),
-  'repl-ping-replica-period': integer(10),
-  'repl-ping-slave-period': integer(10),
-  'repl-timeout': integer(60),
-  'replica-ignore-maxmemory': toggle('yes'),
-  'replica-lazy-flush': toggle('no'),
-  'replica-priority': integer(100),
-  'replica-read-only': toggle('yes'),
-  'replica-serve-stale-data': toggle('yes'),
-  'slave-ignore-maxmemory': toggle('yes'),
-  'slave-lazy-flush': toggle('no'),
-  'slave-priority': integer(100),
-  'slave-read-only': toggle('yes'),
-  'slave-serve-stale-data': toggle('yes'),
+  'repl-ping-replica-period repl-ping-slave-period': integer(10, inRedis(1)),
+  'repl-timeout': integer(60, inRedis(1)),
+  'replica-ignore-maxmemory slave-ignore-maxmemory': toggle('yes'),
+  'replica-lazy-flush slave-lazy-flush': toggle('no'),
+  'replica-priority slave-priority': integer(100),
+  'replica-read-only slave-read-only': toggle('yes'),
+  'replica-serve-stale-data slave-serve-stale-data': toggle('yes'),
 };
 
 const PROCESS = {
   hz: integer(10),
   'dynamic-hz': toggle('yes'),
-  'io-threads': integer(1),
+  'io-threads': integer(1, inRedis(1, 128)),
   'io-threads-do-reads': toggle('no'),
   'latency-tracking': toggle('yes'),
   'latency-tracking-info-percentiles': text('50 99 99.9'),
@@ -157,11 +159,9 @@ const CLUSTER = {
   'cluster-link-sendbuf-limit': bytes(0),
   'cluster-migration-barrier': integer(1),
   'cluster-node-timeout': integer(15_000),
-  'cluster-replica-no-failover': toggle('no'),
-  'cluster-replica-validity-factor': integer(10),
+  'cluster-replica-no-failover cluster-slave-no-failover': toggle('no'),
+  'cluster-replica-validity-factor cluster-slave-validity-factor': integer(10),
   'cluster-require-full-coverage': toggle('yes'),
-  'cluster-slave-no-failover': toggle('no'),
-  'cluster-slave-validity-factor': integer(10),
 };
 
 const TLS = {
@@ -172,8 +172,11 @@ const TLS = {
   'tls-session-caching': toggle('yes'),
 };
 
+/** By name. A key of the tables above may have a second name, which the setting had in an earlier Redis. */
 export const REDIS_TUNING: ReadonlyMap<string, TuningSetting> = new Map(
-  Object.entries({ ...ENCODINGS, ...MEMORY, ...FILES, ...REPLICATION, ...PROCESS, ...CLUSTER, ...TLS }),
+  Object.entries({ ...ENCODINGS, ...MEMORY, ...FILES, ...REPLICATION, ...PROCESS, ...CLUSTER, ...TLS }).flatMap(
+    ([names, setting]) => names.split(' ').map(name => [name, setting]),
+  ),
 );
 
 /** The range of a numeric setting. */
