@@ -1,5 +1,5 @@
 import type { ClockGuard } from '../cluster/clocks/clock-guard.ts';
-import { workMeter } from '../lib/work-meter.ts';
+import { workMeter } from '../lib/time-slices.ts';
 import type { StringsAndCollections } from './crdt/all-keys.ts';
 import { ExpiredCollections, type Sweep } from './crdt/expired-collections.ts';
 import type { Durability } from './durability.ts';

@@ -1,4 +1,4 @@
-import { workMeter } from '../lib/work-meter.ts';
+import { workMeter } from '../lib/time-slices.ts';
 import type { Node } from './node.ts';
 
 const TICK_MS = 20;

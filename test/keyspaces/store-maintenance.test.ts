@@ -4,7 +4,7 @@ import { Placement } from '../../src/cluster/replica-placement/placement.ts';
 import { Keyspace } from '../../src/keyspaces/leaderless/keyspace/keyspace.ts';
 import { StoreMaintenance } from '../../src/keyspaces/store-maintenance.ts';
 import { runAllSteps } from '../../src/lib/steps.ts';
-import { workMeter } from '../../src/lib/work-meter.ts';
+import { workMeter } from '../../src/lib/time-slices.ts';
 import { SLOT_COUNT, slotOf } from '../../src/protocol/redis/slots.ts';
 import { RecordStore } from '../../src/storage/record-store.ts';
 import { ConflictJournal } from '../../src/storage/records/conflict-journal.ts';

@@ -2,7 +2,7 @@ import { beforeEach, describe, expect, test, vi } from 'vitest';
 import { Actors } from '../../src/cluster/clocks/actors.ts';
 import { EMPTY_VECTOR } from '../../src/cluster/clocks/vector-clock.ts';
 import { halfSipHash } from '../../src/lib/half-sip-hash.ts';
-import { workMeter } from '../../src/lib/work-meter.ts';
+import { workMeter } from '../../src/lib/time-slices.ts';
 import { SLOT_COUNT, slotOf } from '../../src/protocol/redis/slots.ts';
 import { PAGE_BYTES } from '../../src/storage/allocator/size-classes.ts';
 import { Slab } from '../../src/storage/allocator/slab.ts';

@@ -1,6 +1,6 @@
 import type { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
-import { MAX_CLIENT_UNITS_PER_ITERATION, workMeter } from '../../lib/work-meter.ts';
+import { MAX_CLIENT_UNITS_PER_ITERATION, workMeter } from '../../lib/time-slices.ts';
 import type { Reader } from '../../node/sessions/reply-memory.ts';
 import type { Sender } from '../../node/sessions/request-memory.ts';
 import type { Session } from '../../node/sessions/session.ts';

@@ -1,5 +1,5 @@
 import { getHeapSpaceStatistics, getHeapStatistics } from 'node:v8';
-import { workMeter } from '../../lib/work-meter.ts';
+import { workMeter } from '../../lib/time-slices.ts';
 import { collectGarbage } from './collect-garbage.ts';
 
 const CHECK_INTERVAL_MS = 10_000;

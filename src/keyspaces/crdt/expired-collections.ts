@@ -1,4 +1,4 @@
-import { workMeter } from '../../lib/work-meter.ts';
+import { workMeter } from '../../lib/time-slices.ts';
 import { slotOf } from '../../protocol/redis/slots.ts';
 import { NEVER } from '../../storage/records/record.ts';
 import type { StringsAndCollections } from './all-keys.ts';

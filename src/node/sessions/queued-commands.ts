@@ -1,4 +1,4 @@
-import { MAX_CLIENT_UNITS_PER_ITERATION, workMeter } from '../../lib/work-meter.ts';
+import { MAX_CLIENT_UNITS_PER_ITERATION, workMeter } from '../../lib/time-slices.ts';
 
 /** Approximate limits per client and event-loop iteration, as for pipelined commands. */
 const MAX_ARGUMENTS_PER_SLICE = 10_000;

@@ -9,7 +9,7 @@ import type { Disk } from '../../lib/ports/disk.ts';
 import type { Log, LogFields } from '../../lib/ports/log.ts';
 import type { NodeName, PeerIdentity } from '../../lib/ports/outbox.ts';
 import type { Random } from '../../lib/ports/random.ts';
-import { workMeter } from '../../lib/work-meter.ts';
+import { workMeter } from '../../lib/time-slices.ts';
 import type { ProcessLimits } from '../../node/memory-plan.ts';
 import { Node } from '../../node/node.ts';
 import { DEFAULT_HINTS, defaultNodeOptions, type NodeOptions } from '../../node/node-options.ts';

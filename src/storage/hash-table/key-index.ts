@@ -1,4 +1,4 @@
-import { workMeter } from '../../lib/work-meter.ts';
+import { workMeter } from '../../lib/time-slices.ts';
 import { SlotSet } from '../../protocol/redis/slot-set.ts';
 import { SLOT_COUNT } from '../../protocol/redis/slots.ts';
 import { CellMemory, type CellsRef } from '../allocator/cell-memory.ts';

@@ -1,5 +1,5 @@
 import { assert } from '../../lib/assert.ts';
-import { workMeter } from '../../lib/work-meter.ts';
+import { workMeter } from '../../lib/time-slices.ts';
 
 /** The greatest hash of a key. */
 export const LAST_HASH = 0xffff_ffff;

@@ -1,4 +1,4 @@
-import { workMeter } from '../../lib/work-meter.ts';
+import { workMeter } from '../../lib/time-slices.ts';
 import type { SlotSet } from '../../protocol/redis/slot-set.ts';
 import { SLOT_COUNT } from '../../protocol/redis/slots.ts';
 import type { KeyIndex } from './key-index.ts';

@@ -1,7 +1,7 @@
 import type { ByteRange } from '../../lib/byte-range.ts';
 import type { ChunkedDoubles } from '../../lib/chunked-array.ts';
 import { NO_BYTES, ownCopy } from '../../lib/own-bytes.ts';
-import { workMeter } from '../../lib/work-meter.ts';
+import { workMeter } from '../../lib/time-slices.ts';
 import { SINCE } from '../../protocol/redis/log-version.ts';
 import { CommandError } from '../../protocol/resp/command-error.ts';
 import type { RecordCursor } from '../../storage/hash-table/record-cursor.ts';

@@ -1,4 +1,4 @@
-import { workMeter } from '../../lib/work-meter.ts';
+import { workMeter } from '../../lib/time-slices.ts';
 
 /** The units of one time slice: about 5 ms, and several times that while V8 recompiles. */
 const UNITS_PER_SLICE = 2_500;

@@ -7,7 +7,7 @@ const urlOf = (path: string): string => JSON.stringify(new URL(`../../../src/${p
 const PROGRAM = `
   import { getHeapSpaceStatistics } from 'node:v8';
   import { releaseMemoryWhenIdle } from ${urlOf('io/process/idle-memory.ts')};
-  import { workMeter } from ${urlOf('lib/work-meter.ts')};
+  import { workMeter } from ${urlOf('lib/time-slices.ts')};
   let check;
   globalThis.setInterval = action => ((check = action), { unref() {} });
   let clientBytes = 0;

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { CollectionCache } from '../../../src/keyspaces/crdt/collection-cache.ts';
 import { MessageType } from '../../../src/keyspaces/wire/message-type.ts';
 import { SeededRandom } from '../../../src/lib/seeded-random.ts';
-import { workMeter } from '../../../src/lib/work-meter.ts';
+import { workMeter } from '../../../src/lib/time-slices.ts';
 import { Node } from '../../../src/node/node.ts';
 import { Session } from '../../../src/node/sessions/session.ts';
 import { storedKeyspace } from '../../../src/sim/checkers/stored-keyspace.ts';

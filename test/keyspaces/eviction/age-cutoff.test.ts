@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { Actors } from '../../../src/cluster/clocks/actors.ts';
 import { keysFlushedBy, nextFlushStamp } from '../../../src/keyspaces/eviction/age-cutoff.ts';
-import { workMeter } from '../../../src/lib/work-meter.ts';
+import { workMeter } from '../../../src/lib/time-slices.ts';
 import { slotOf } from '../../../src/protocol/redis/slots.ts';
 import { RecordStore } from '../../../src/storage/record-store.ts';
 import { NEVER } from '../../../src/storage/records/record.ts';

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { SeededRandom } from '../../../src/lib/seeded-random.ts';
-import { workMeter } from '../../../src/lib/work-meter.ts';
+import { workMeter } from '../../../src/lib/time-slices.ts';
 import { Slab } from '../../../src/storage/allocator/slab.ts';
 import { KeyIndex } from '../../../src/storage/hash-table/key-index.ts';
 import { PackedRecords } from '../../../src/storage/hash-table/packed-records.ts';

@@ -8,7 +8,7 @@ import type { StateMachine } from '../../../../src/keyspaces/strong/state-machin
 import { ByteWriter } from '../../../../src/lib/byte-writer.ts';
 import { randomBelow } from '../../../../src/lib/random.ts';
 import { SeededRandom } from '../../../../src/lib/seeded-random.ts';
-import { workMeter } from '../../../../src/lib/work-meter.ts';
+import { workMeter } from '../../../../src/lib/time-slices.ts';
 import { WorkingMemory } from '../../../../src/lib/working-memory.ts';
 import { NEWEST_VERSION } from '../../../../src/protocol/redis/log-version.ts';
 import { PreservedPages } from '../../../../src/types/collections/pages/preserved-pages.ts';
