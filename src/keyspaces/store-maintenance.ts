@@ -1,22 +1,20 @@
 import type { ClockGuard } from '../cluster/clocks/clock-guard.ts';
-import { workMeter } from '../lib/time-slices.ts';
+import { PER_SLICE, PER_TASK, workMeter } from '../lib/time-slices.ts';
 import type { StringsAndCollections } from './crdt/all-keys.ts';
 import { ExpiredCollections, type Sweep } from './crdt/expired-collections.ts';
 import type { Durability } from './durability.ts';
 
-/** The records that each task examines per step: about 0.1 ms. */
-const RECORDS_PER_STEP = 500;
 /** One tick takes 2 ms or 16 steps at most: a tenth of the node's time. */
 const BUDGET_MS = 2;
 const MAX_STEPS = 16;
 /** A step of compaction may visit many more records than it moves, so a tick also ends after this much work. */
-const MAX_UNITS = 30_000;
+const MAX_UNITS = 3 * PER_SLICE.lookups;
 /**
  * While more than a tenth of the examined records have expired, a tick takes up to a quarter of the node's time, as in
  * Redis. Otherwise keys with short TTLs would pile up until memory is full.
  */
 const BACKLOG_BUDGET_MS = 5;
-const BACKLOG = RECORDS_PER_STEP / 10;
+const BACKLOG = PER_TASK.records / 10;
 /** A busy node's ticks are late. During a backlog, one tick makes up for those it has missed, up to this many. */
 const MAX_TICKS_DUE = 10;
 const TICK_MS = 20;
@@ -77,13 +75,13 @@ export class StoreMaintenance {
   /** `isIdle`: there was nothing to do. `expired`: the number of expired values dropped. */
   #step(wallMs: number): { readonly isIdle: boolean; readonly expired: number } {
     const { store, placement, durability } = this.#keyspace;
-    const freed = store.freeDropped(RECORDS_PER_STEP);
+    const freed = store.freeDropped(PER_TASK.records);
     const leaves = placement.isSingleNode ? 'nothing' : 'tombstones';
     // Also while the disk rejects writes: replicated values keep arriving, and expired ones would fill the memory.
     const mayDrop = this.#clock.mayDropExpired;
-    const expired = mayDrop ? store.expiry.sweep(wallMs, RECORDS_PER_STEP, leaves, this.#publisher()) : 0;
+    const expired = mayDrop ? store.expiry.sweep(wallMs, PER_TASK.records, leaves, this.#publisher()) : 0;
     // Compaction cannot move the records of dropped slots, and would use up the time for freeing them.
-    const hasMoved = freed === 0 && store.memory.compact(RECORDS_PER_STEP);
+    const hasMoved = freed === 0 && store.memory.compact(PER_TASK.records);
     const dropsTombstones =
       durability.refusal === undefined && placement.isSingleNode && store.accounts.tombstoneCount > 0;
     if (dropsTombstones) this.#dropTombstones();
@@ -93,7 +91,7 @@ export class StoreMaintenance {
   /** In a cluster of one member no older version can return, so tombstones are not needed. */
   #dropTombstones(): void {
     const { store } = this.#keyspace;
-    let left = RECORDS_PER_STEP;
+    let left = PER_TASK.records;
     while (left > 0) {
       const next = store.accounts.tombstoneSlots.firstFrom(this.#slot);
       const slot = next < 0 ? store.accounts.tombstoneSlots.firstFrom(0) : next;

@@ -1,7 +1,5 @@
 import type { Steps } from './steps.ts';
-
-/** Bytes copied per time slice: about 5 ms, because the memory is freshly allocated. */
-export const COPIED_PER_SLICE = 4 << 20;
+import { COPIED_PER_SLICE } from './time-slices.ts';
 
 /** `Buffer.concat` in time slices. @param length the total of the parts, which must not change meanwhile. */
 export function* concatInSlices(parts: Iterable<Uint8Array>, length: number): Steps<Buffer> {

@@ -4,9 +4,6 @@
  */
 export type Steps<T> = Generator<void, T, void>;
 
-/** The slots per step of work on all slots: about a millisecond before JIT compilation. */
-export const SLOTS_PER_STEP = 512;
-
 /** Runs all remaining steps at once. @returns the result. */
 export function runAllSteps<T>(steps: Steps<T>): T {
   for (;;) {
@@ -20,4 +17,9 @@ export function runInSlices<T>(steps: Steps<T>, later: (action: () => void) => v
   const step = steps.next();
   if (step.done) done(step.value);
   else later(() => runInSlices(steps, later, done));
+}
+
+/** For a stream in which undefined marks the end of a step. */
+export function pausing<T>(steps: Steps<T>): Generator<undefined, T, void> {
+  return steps as Generator<undefined, T, void>;
 }

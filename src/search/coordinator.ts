@@ -2,6 +2,7 @@ import { writeData } from '../commands/core/reply-map.ts';
 import { concatInSlices } from '../lib/concat-in-slices.ts';
 import type { Steps } from '../lib/steps.ts';
 import { sum } from '../lib/sum.ts';
+import { COST, Pace } from '../lib/time-slices.ts';
 import { CommandError } from '../protocol/resp/command-error.ts';
 import type { ReplyWriter } from '../protocol/resp/reply-writer.ts';
 import { AggregateRequest } from './aggregate/aggregate-request.ts';
@@ -11,7 +12,6 @@ import type { ReducerPorts } from './aggregate/reducers.ts';
 import { Arguments, decodeArguments, heapBytesOfCommand, parseCount } from './arguments.ts';
 import { fail, unsupported } from './errors.ts';
 import type { MemoryAccount } from './memory-account.ts';
-import { LOOKUP_NS, Pace } from './pace.ts';
 import { SearchRequest } from './query/search-request.ts';
 import { writeInfo } from './results/info-reply.ts';
 import { merged } from './results/merge.ts';
@@ -190,7 +190,7 @@ export class Coordinator<Wait> {
     )) {
       this.#ports.memory.hold(heapBytesOf(tag));
       if (tag !== tags.at(-1)) tags.push(tag);
-      if (pace.spend(LOOKUP_NS)) yield;
+      if (pace.spend(COST.lookup)) yield;
     }
     this.#reply.set(tags.length);
     yield* writeElements(this.#reply, tags, this.#ports.memory, pace);

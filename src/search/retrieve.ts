@@ -1,10 +1,10 @@
 import type { Steps } from '../lib/steps.ts';
+import type { Pace } from '../lib/time-slices.ts';
 import { ContentLoader } from './documents/content.ts';
 import { unsupported } from './errors.ts';
 import type { IndexContent } from './index/index-content.ts';
 import type { DefinedIndex } from './index/index-set.ts';
 import type { MemoryAccount } from './memory-account.ts';
-import type { Pace } from './pace.ts';
 import { Evaluation, type Matches } from './query/evaluation.ts';
 import { type Retrieval, type SortKey, unknownProperty } from './query/options.ts';
 import { BY_DISTANCE, hitToValue, orderOf, type Rank } from './results/hit.ts';

@@ -1,5 +1,6 @@
 import type { Steps } from '../lib/steps.ts';
 import { sum } from '../lib/sum.ts';
+import { STEPS_PER_SLICE } from '../lib/time-slices.ts';
 import { type SlotRange, slotFilter } from '../protocol/redis/slots.ts';
 import { AggregateRequest } from './aggregate/aggregate-request.ts';
 import { heapBytesOfCommand } from './arguments.ts';
@@ -7,7 +8,6 @@ import { fail } from './errors.ts';
 import type { IndexContent } from './index/index-content.ts';
 import type { DefinedIndex } from './index/index-set.ts';
 import type { MemoryAccount } from './memory-account.ts';
-import { STEPS_PER_SLICE } from './pace.ts';
 import type { Retrieval } from './query/options.ts';
 import { SearchRequest } from './query/search-request.ts';
 import { anyTerm } from './query/term-matcher.ts';

@@ -1,5 +1,5 @@
 import type { Steps } from '../lib/steps.ts';
-import { LOOKUP_NS, type Pace } from './pace.ts';
+import { COST, type Pace } from '../lib/time-slices.ts';
 
 /** Keeps the first `k` items of an order, in a binary heap whose root is the last of them. */
 export class TopK<T> {
@@ -29,7 +29,7 @@ export class TopK<T> {
       const item = heap[end]!;
       heap[end] = heap[0]!;
       this.#siftDown(item, end);
-      if (pace.spend(2 * LOOKUP_NS)) yield;
+      if (pace.spend(2 * COST.lookup)) yield;
     }
     return heap;
   }

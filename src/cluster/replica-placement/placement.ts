@@ -1,5 +1,6 @@
 import { type ReplicaCount, type ReplicaCounts, resolveCount } from '../../lib/replica-count.ts';
-import { SLOTS_PER_STEP, type Steps } from '../../lib/steps.ts';
+import type { Steps } from '../../lib/steps.ts';
+import { SLOTS_PER_TASK } from '../../lib/time-slices.ts';
 import type { SlotSet } from '../../protocol/redis/slot-set.ts';
 import { SLOT_COUNT } from '../../protocol/redis/slots.ts';
 import { MAX_MEMBERS } from '../membership/cluster.ts';
@@ -87,7 +88,7 @@ export class Placement {
     const slots = new PlacedSlots(rings.epoch, replicaSets, before?.slotFacts, isNext);
     for (let slot = 0; slot < SLOT_COUNT; slot++) {
       slots.place(slot);
-      if (slot % SLOTS_PER_STEP === SLOTS_PER_STEP - 1) yield;
+      if (slot % SLOTS_PER_TASK === SLOTS_PER_TASK - 1) yield;
     }
     return new Placement(rings, n, slots);
   }

@@ -1,4 +1,5 @@
-import { SLOTS_PER_STEP, type Steps } from '../../lib/steps.ts';
+import type { Steps } from '../../lib/steps.ts';
+import { SLOTS_PER_TASK } from '../../lib/time-slices.ts';
 import { SLOT_COUNT } from '../../protocol/redis/slots.ts';
 import type { PreferenceLists } from './preference-walk.ts';
 
@@ -31,7 +32,7 @@ export class PreferenceTable {
         lists.push(Array.from(members));
       }
       listOf[slot] = node.list;
-      if (slot % SLOTS_PER_STEP === SLOTS_PER_STEP - 1) yield;
+      if (slot % SLOTS_PER_TASK === SLOTS_PER_TASK - 1) yield;
     }
     return new PreferenceTable(length, lists, listOf);
   }

@@ -1,4 +1,5 @@
-import { SLOTS_PER_STEP, type Steps } from '../../lib/steps.ts';
+import type { Steps } from '../../lib/steps.ts';
+import { SLOTS_PER_TASK } from '../../lib/time-slices.ts';
 import { SLOT_COUNT } from '../../protocol/redis/slots.ts';
 import { DISTANCE_BITS } from './tokens.ts';
 
@@ -42,7 +43,7 @@ export class TokenCircle {
       yield;
     }
     const owners = new Uint16Array(packed.length);
-    for (let slot = 0; slot < SLOT_COUNT; slot += SLOTS_PER_STEP) {
+    for (let slot = 0; slot < SLOT_COUNT; slot += SLOTS_PER_TASK) {
       sort(packed, firstOfSlot, slot, owners);
       yield;
     }
@@ -71,9 +72,9 @@ function distribute(tokens: Uint32Array, member: number, next: Uint32Array, pack
   }
 }
 
-/** Sorts the tokens of `SLOTS_PER_STEP` slots and extracts their owners. */
+/** Sorts the tokens of `SLOTS_PER_TASK` slots and extracts their owners. */
 function sort(packed: Uint32Array, firstOfSlot: Uint32Array, firstSlot: number, owners: Uint16Array): void {
-  const end = firstSlot + SLOTS_PER_STEP;
+  const end = firstSlot + SLOTS_PER_TASK;
   for (let slot = firstSlot; slot < end; slot++) packed.subarray(firstOfSlot[slot], firstOfSlot[slot + 1]).sort();
   for (let i = firstOfSlot[firstSlot]!; i < firstOfSlot[end]!; i++) owners[i] = packed[i]! & OWNER_MASK;
 }

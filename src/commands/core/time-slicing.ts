@@ -3,7 +3,7 @@ import type { Span } from '../../types/collections/interfaces.ts';
 import type { DatasetKeys } from '../../types/dataset/dataset-keys.ts';
 import type { DatasetContext } from './context.ts';
 
-/** A command processes this many keys or elements per time slice. */
+/** A command processes this many keys or elements per time slice. Scripts pay by slices, so the log version fixes it. */
 export const SLICE_SIZE = 1_000;
 
 /** What a command does for each of its elements. It captures nothing, so that a short command allocates nothing. */

@@ -44,7 +44,7 @@ import type {
   Written,
 } from '../../types/dataset/dataset-keys.ts';
 import { eventsOf, type KeyEvent } from '../../types/dataset/key-events.ts';
-import { NO_SCRIPT } from '../../types/dataset/work-budget.ts';
+import { NO_SCRIPT } from '../../types/dataset/shared-state.ts';
 import { MAX_REPLY_BYTES, needsStrong, replyTooLong } from '../core/errors.ts';
 import { SLICE_SIZE } from '../core/time-slicing.ts';
 import type { CommandEvents } from './command-events.ts';
@@ -149,7 +149,7 @@ export class Executor implements DatasetKeys {
   /**
    * Calls `run` or `proceed` with another reply writer.
    *
-   * @param chargeScript only if a script has called the command. See `WorkBudget.chargeScript`.
+   * @param chargeScript only if a script has called the command. See `CommandWork.chargeScript`.
    */
   redirected(reply: ReplyWriter, slice: () => void, chargeScript: (steps: number) => void = NO_SCRIPT): void {
     const { work } = this.dataset;

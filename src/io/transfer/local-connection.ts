@@ -1,11 +1,9 @@
 import RedisParser from 'redis-parser';
+import { PER_SLICE } from '../../lib/time-slices.ts';
 import type { LoaderSession } from '../loader-session.ts';
 import type { Connection, Reply, Request } from '../redis-client/resp-client.ts';
 import { ConnectionClosed } from '../redis-client/transient-errors.ts';
 import type { RunningNode } from '../startup/run-node.ts';
-
-/** Limited so that the node keeps responding to its peers. */
-const MAX_COMMANDS_PER_ITERATION = 1_000;
 
 interface Pending<Text> {
   readonly requests: readonly Request[];
@@ -72,7 +70,7 @@ export class LocalConnection<Text extends string | Buffer> implements Connection
       return pending.result.reject(new ConnectionClosed(1, 'the connection to the node was closed'));
     }
     session.resume();
-    const end = Math.min(pending.requests.length, pending.started + MAX_COMMANDS_PER_ITERATION);
+    const end = Math.min(pending.requests.length, pending.started + PER_SLICE.commands);
     while (pending.started < end && session.execute(pending.requests[pending.started]!.map(toBuffer)))
       pending.started++;
     session.flush();

@@ -1,6 +1,7 @@
 import type { Stamp } from '../../cluster/clocks/hybrid-clock.ts';
 import { clientKeyOf, nameIn } from '../../lib/field-key.ts';
 import { getOrCreate } from '../../lib/get-or-create.ts';
+import { ENCODED_PER_SLICE } from '../../lib/time-slices.ts';
 import { ChunkedOutput } from '../../protocol/rdb/chunked-output.ts';
 import { TABLE_ENCODINGS, writeElement } from '../../protocol/rdb/value-output.ts';
 import { slotOf } from '../../protocol/redis/slots.ts';
@@ -9,8 +10,6 @@ import type { CrdtType } from '../../storage/records/value-type.ts';
 import { fieldIn, scoreIn } from './field-names.ts';
 import type { FieldRecords, KeyState } from './field-records.ts';
 
-/** The bytes of records that one `take` encodes. */
-const STEP_BYTES = 256 << 10;
 const NAMES_PER_READ = 256;
 
 /**
@@ -57,7 +56,7 @@ export class CollectionSnapshot {
   take(): Uint8Array {
     let bytes = this.#out.unreadBytes;
     for (const hash of this.#pending.keys()) {
-      if (bytes >= STEP_BYTES) break;
+      if (bytes >= ENCODED_PER_SLICE) break;
       this.#store.scan(this.slot, hash, 1, ref => (bytes += this.#encode(hash, ref)), hash);
     }
     return this.#out.take();

@@ -1,17 +1,17 @@
-import { workMeter } from '../../lib/time-slices.ts';
+import { PER_SLICE, PER_TASK, workMeter } from '../../lib/time-slices.ts';
 import { slotOf } from '../../protocol/redis/slots.ts';
 import { NEVER } from '../../storage/records/record.ts';
 import type { StringsAndCollections } from './all-keys.ts';
 import { FIELDS_PER_SWEEP } from './crdt-collections.ts';
 
 /** Index entries visited per tick. */
-const ENTRIES_PER_TICK = 1_000;
+const ENTRIES_PER_TICK = PER_TASK.lookups / 2;
 
 /** Approximate limit of records that sweeps delete per tick. Further keys stay due. */
-const RECORDS_PER_TICK = 2_000;
+const RECORDS_PER_TICK = 4 * PER_TASK.records;
 
 /** Limits the work of sweeps per tick: a sweep may search a large collection and find nothing to delete yet. */
-const UNITS_PER_TICK = 20_000;
+const UNITS_PER_TICK = 2 * PER_SLICE.lookups;
 
 /**
  * Starts the next step of a key's sweep. `skipped`: another node is responsible, or it is too early. `busy`: too many

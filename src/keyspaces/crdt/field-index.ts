@@ -1,6 +1,7 @@
 import type { ActorIndex } from '../../cluster/clocks/actors.ts';
 import { type ByteRange, rangeOf, viewOf } from '../../lib/byte-range.ts';
 import { fieldKeyOf } from '../../lib/field-key.ts';
+import { PER_TASK } from '../../lib/time-slices.ts';
 import { SLOT_COUNT, slotOf } from '../../protocol/redis/slots.ts';
 import { NO_RECORD, type RecordRef, type RecordStore } from '../../storage/record-store.ts';
 import { NEVER } from '../../storage/records/record.ts';
@@ -16,9 +17,6 @@ const EMPTY_ENTRY_BYTES = STATS_BYTES + 64;
 
 /** A due time that is always in the past. 0 would mean never. */
 export const ALREADY_DUE = 1;
-
-/** Pages and records per call of `compact`: less than a millisecond. */
-const COMPACTED_PER_STEP = 500;
 
 /**
  * A local, in-memory index from each collection's key to its `CollectionStats`, the names of its live records, and the
@@ -171,11 +169,11 @@ export class FieldIndex implements CollectionRecords {
   /** Frees memory incrementally. */
   compact(): void {
     for (const store of [this.entries, this.#registers]) {
-      store.freeDropped(COMPACTED_PER_STEP);
-      store.memory.compact(COMPACTED_PER_STEP);
+      store.freeDropped(PER_TASK.records);
+      store.memory.compact(PER_TASK.records);
     }
-    this.#names.pages.freeReleased(COMPACTED_PER_STEP);
-    this.#names.pages.compact(COMPACTED_PER_STEP);
+    this.#names.pages.freeReleased(PER_TASK.records);
+    this.#names.pages.compact(PER_TASK.records);
   }
 
   // `CollectionRecords`, for the sets of names

@@ -1,4 +1,5 @@
 import type { Peer } from '../../cluster/peers/peer.ts';
+import { PER_SLICE } from '../../lib/time-slices.ts';
 import type { RecordStore } from '../../storage/record-store.ts';
 
 /** A keyspace's eviction on this node, as the rest of the node sees it. */
@@ -30,4 +31,4 @@ export interface HitCounters {
  * The victims that one step chooses beyond those that offset new writes: a few milliseconds of work. So eviction keeps
  * pace with any write rate, but works off a lowered limit gradually.
  */
-export const VICTIMS_PER_STEP = 1_000;
+export const VICTIMS_PER_STEP = PER_SLICE.commands;

@@ -1,5 +1,6 @@
 import type { Stamp } from '../../cluster/clocks/hybrid-clock.ts';
 import type { Peer } from '../../cluster/peers/peer.ts';
+import { PER_SLICE } from '../../lib/time-slices.ts';
 import { isVolatile } from '../../protocol/redis/eviction-policy.ts';
 import { SLOT_COUNT, slotOf } from '../../protocol/redis/slots.ts';
 import { NO_RECORD, type RecordStore } from '../../storage/record-store.ts';
@@ -52,7 +53,7 @@ const MAX_WHILE_DELAYING = 5 / 4;
 /** A flush involves all members, so it frees up to this much more than it must. */
 const FLUSHED = 1 / 16;
 
-const FREED_PER_STEP = 20_000;
+const FREED_PER_STEP = 2 * PER_SLICE.lookups;
 
 /** How long clients wait for a catch-up, or for a tombstone to be collected. A mirror keeps each for over 10 s. */
 const MAX_DELAY_MS = 30_000;

@@ -1,5 +1,6 @@
 import { NO_STAMP, type Stamp, stampAt } from '../../cluster/clocks/hybrid-clock.ts';
 import type { Clock } from '../../lib/ports/clock.ts';
+import { PER_TASK } from '../../lib/time-slices.ts';
 import type { MirrorKeyspace } from './mirror-keyspace.ts';
 import type { Stability } from './stability.ts';
 
@@ -8,12 +9,11 @@ import type { Stability } from './stability.ts';
  * Otherwise passes start at this interval, for expired values.
  */
 const INTERVAL_MS = 5_000;
-const RECORDS_PER_TICK = 2_000;
 /** While a cache needs the memory. */
-const URGENT_RECORDS_PER_TICK = 16_000;
+const URGENT_RECORDS_PER_TICK = 8 * PER_TASK.lookups;
 /** A tick examines more records while tombstones are being created, so that no rate of writes outruns it. */
 const RECORDS_PER_NEW_TOMBSTONE = 4;
-const MAX_RECORDS_PER_TICK = 64_000;
+const MAX_RECORDS_PER_TICK = 32 * PER_TASK.lookups;
 
 /**
  * Garbage-collects tombstones that all members have. A record from before the deletion is still ignored afterwards,
@@ -44,7 +44,7 @@ export class StableTombstones {
   /** @param stableUpTo `Gossip.collectableUpTo`. */
   tick(stableUpTo: Stamp): void {
     const { store, evictor } = this.#keyspace;
-    const least = evictor.needsCollection ? URGENT_RECORDS_PER_TICK : RECORDS_PER_TICK;
+    const least = evictor.needsCollection ? URGENT_RECORDS_PER_TICK : PER_TASK.lookups;
     const created = Math.max(0, store.accounts.tombstoneCount - this.#tombstones);
     this.#collect(Math.min(least + created * RECORDS_PER_NEW_TOMBSTONE, MAX_RECORDS_PER_TICK), stableUpTo);
     this.#tombstones = store.accounts.tombstoneCount;

@@ -1,5 +1,6 @@
-import { COPIED_PER_SLICE, concatInSlices } from '../../lib/concat-in-slices.ts';
+import { concatInSlices } from '../../lib/concat-in-slices.ts';
 import type { Steps } from '../../lib/steps.ts';
+import { COPIED_PER_SLICE } from '../../lib/time-slices.ts';
 import type { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
 
 /**

@@ -6,6 +6,7 @@ import type { Server } from '../../commands/core/server.ts';
 import type { ClientQuery, ClientQueryResponse } from '../../commands/server-ports/clients.ts';
 import { Fifo } from '../../lib/fifo.ts';
 import type { NodeName } from '../../lib/ports/outbox.ts';
+import { PER_SLICE } from '../../lib/time-slices.ts';
 import type { ClientMessage } from './client-messages.ts';
 
 export interface ClientQueriesPorts extends PollPorts {
@@ -38,9 +39,6 @@ const MAX_QUERIES = 1000;
 
 /** The limit on queued responses. Further queries are dropped. */
 const MAX_UNSENT = 10_000;
-
-/** Clients or names examined per event-loop iteration. */
-const TEXTS_PER_ITERATION = 1000;
 
 /**
  * Queries all nodes about their clients, and responds to such queries. A long response is sent in chunks, one per
@@ -110,7 +108,7 @@ export class ClientQueries {
 
   #sendChunk(): void {
     const { clock, timeoutMs, later } = this.#ports;
-    let left = TEXTS_PER_ITERATION;
+    let left = PER_SLICE.commands;
     for (let next = this.#unsent.peek(); next !== undefined && left > 0; next = this.#unsent.peek()) {
       const texts: string[] = [];
       // The requester has already timed out.

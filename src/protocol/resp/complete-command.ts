@@ -1,12 +1,12 @@
 import { bufferView } from '../../lib/buffer-view.ts';
 import type { Steps } from '../../lib/steps.ts';
+import { PER_SLICE } from '../../lib/time-slices.ts';
 import { CR, DOLLAR, LF, NINE, STAR, ZERO } from './ascii.ts';
 
 /** `endOfCompleteCommand` leaves the command to `CommandFramer`. */
 export const NOT_COMPLETE = -1;
 
 const MAX_DIGITS = 7;
-const ARGUMENTS_PER_STEP = 25_000;
 
 const MAX_KNOWN_BYTES = 16;
 const KNOWN_NAMES = 64;
@@ -52,9 +52,9 @@ export function argumentsOf(bytes: Buffer, from: number, memory = bytes.buffer):
 /** `argumentsOf` for a command of any length that begins at 0. */
 export function* argumentsInSteps(bytes: Buffer): Steps<Buffer[]> {
   const args = new Array<Buffer>(countAt(bytes, 0));
-  for (let first = 0, at = 0; first < args.length; first += ARGUMENTS_PER_STEP) {
+  for (let first = 0, at = 0; first < args.length; first += PER_SLICE.elements) {
     if (first > 0) yield;
-    at = fillArguments(args, first, Math.min(first + ARGUMENTS_PER_STEP, args.length), bytes, at, bytes.buffer);
+    at = fillArguments(args, first, Math.min(first + PER_SLICE.elements, args.length), bytes, at, bytes.buffer);
   }
   return args;
 }

@@ -1,5 +1,6 @@
 import type { Executor } from '../../commands/execution/executor.ts';
 import type { ScriptKind } from '../../commands/server-ports/scripts.ts';
+import { COST } from '../../lib/time-slices.ts';
 import { NO_WORKING_LIMITS } from '../../lib/working-memory.ts';
 import { type LogVersion, NEWEST_VERSION, SINCE } from '../../protocol/redis/log-version.ts';
 import { MAX_BUFFER_BYTES, MIN_BUFFER_BYTES } from '../lua/lua.ts';
@@ -51,8 +52,6 @@ const MAX_LOCAL_STEPS = 15_000_000;
 
 /** The limit for a library's code: enough for 700 kB. */
 const MAX_STEPS_TO_LOAD = 5_000_000;
-/** The number of steps that take as long as one key operation. */
-const STEPS_PER_WORK = 200;
 
 /** `Lua.maxBufferBytes` as a share of the working memory. Lua may take half of that, and a buffer has up to four copies. */
 const BUFFER_SHARE = 1 / 8;
@@ -248,7 +247,7 @@ export class Execution {
       runner.load(library, Math.min(this.#steps, MAX_STEPS_TO_LOAD), host),
     );
     this.#steps -= loaded.steps;
-    this.#executor.dataset.work.spend(loaded.steps / STEPS_PER_WORK);
+    this.#executor.dataset.work.add(COST.luaStep * loaded.steps);
     return loaded;
   }
 
@@ -330,7 +329,7 @@ export class Execution {
   /** Counts work that the entry's budget does not bound: towards the time slice, or the budget of a local batch. */
   #spendTime(steps: number): void {
     if (this.isLocal) this.#shortRunSteps += steps;
-    else this.#executor.dataset.work.spend(steps / STEPS_PER_WORK);
+    else this.#executor.dataset.work.add(COST.luaStep * steps);
   }
 
   #isOutOfMemory(): boolean {

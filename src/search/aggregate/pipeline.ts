@@ -1,8 +1,9 @@
 import { getOrCreate } from '../../lib/get-or-create.ts';
+import { pausing } from '../../lib/steps.ts';
 import { sum } from '../../lib/sum.ts';
+import { COST, Pace } from '../../lib/time-slices.ts';
 import type { Expression } from '../expression/parse-expression.ts';
 import type { MemoryAccount } from '../memory-account.ts';
-import { LOOKUP_NS, Pace, pausing } from '../pace.ts';
 import { pageOfHits, totalOf } from '../results/merge.ts';
 import type { Part } from '../results/part.ts';
 import { TopK } from '../top-k.ts';
@@ -91,7 +92,7 @@ export class Pipeline {
             return keys.push(values) - 1;
           });
           for (const state of states) state.add(group, row);
-          if (this.pace.spend(LOOKUP_NS + 100 * (by.length + states.length))) yield;
+          if (this.pace.spend(COST.lookup + 100 * (by.length + states.length))) yield;
         }
     }
     this.total = groups.size;
@@ -118,7 +119,7 @@ export class Pipeline {
     );
     let order = 0;
     for (const row of rows) {
-      if (row === undefined || this.pace.spend(LOOKUP_NS * keys.length)) yield;
+      if (row === undefined || this.pace.spend(COST.lookup * keys.length)) yield;
       if (row === undefined) continue;
       const dropped = top.add({ row, values: keys.map(({ name }) => row.get(name) ?? null), order: order++ })?.row;
       if (dropped !== row)

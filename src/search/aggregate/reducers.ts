@@ -1,8 +1,8 @@
 import { sha256Hex } from '../../lib/sha.ts';
+import type { Pace } from '../../lib/time-slices.ts';
 import { Arguments } from '../arguments.ts';
 import { unsupported } from '../errors.ts';
 import type { MemoryAccount } from '../memory-account.ts';
-import type { Pace } from '../pace.ts';
 import { type SortKey, withoutAt } from '../query/options.ts';
 import { lowerCase } from '../text/unicode.ts';
 import {

@@ -1,11 +1,11 @@
 import { assert } from '../../lib/assert.ts';
 import type { Steps } from '../../lib/steps.ts';
+import { COST, type Pace } from '../../lib/time-slices.ts';
 import { NO_RECORD } from '../../storage/record-store.ts';
 import type { OpenHash } from '../../types/collections/open-hash.ts';
 import type { Dataset } from '../../types/dataset/dataset.ts';
 import { fail } from '../errors.ts';
 import type { MemoryAccount } from '../memory-account.ts';
-import { LOOKUP_NS, type Pace } from '../pace.ts';
 import { type Location, locationOf } from '../schema/field.ts';
 import type { Schema } from '../schema/schema.ts';
 import { heapBytesOf, type Row } from '../value.ts';
@@ -77,7 +77,7 @@ export class ContentLoader {
           stored instanceof StoredJson ? yield* this.#loadJson(stored, location) : stored.get(location.bytes),
         );
       }
-      if (this.#pace.spend(LOOKUP_NS)) yield;
+      if (this.#pace.spend(COST.lookup)) yield;
     }
     if (hasAll) yield* this.#addAll(row, stored ?? this.#open(key));
     return row;
@@ -95,7 +95,7 @@ export class ContentLoader {
       const name = field.toString('latin1');
       if (!row.has(name) && !this.#schema.isMetadata(name)) this.#add(row, name, name, value);
     };
-    yield* this.#pace.inBlocks(0, stored.size, LOOKUP_NS, (from, to) => stored.visit(from, to - from, add));
+    yield* this.#pace.inBlocks(0, stored.size, COST.lookup, (from, to) => stored.visit(from, to - from, add));
   }
 
   *#loadJson(stored: StoredJson, location: Location): Steps<string | null | undefined> {
@@ -108,7 +108,7 @@ export class ContentLoader {
       checkSize(bytes);
       this.#hold(text.length);
       texts.push(text.toString('latin1'));
-      if (this.#pace.spend(LOOKUP_NS + text.length)) yield;
+      if (this.#pace.spend(COST.lookup + text.length)) yield;
     }
     return texts.length === 0 ? undefined : `[${texts.join()}]`;
   }

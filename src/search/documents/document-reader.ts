@@ -1,4 +1,5 @@
 import type { Steps } from '../../lib/steps.ts';
+import { COST, type Pace } from '../../lib/time-slices.ts';
 import { CommandError } from '../../protocol/resp/command-error.ts';
 import { NO_RECORD } from '../../storage/record-store.ts';
 import { NEVER } from '../../storage/records/record.ts';
@@ -8,7 +9,6 @@ import type { Dataset } from '../../types/dataset/dataset.ts';
 import { expiredUntilMs } from '../../types/dataset/execution-context.ts';
 import { fail } from '../errors.ts';
 import type { Expression } from '../expression/parse-expression.ts';
-import { LOOKUP_NS, type Pace } from '../pace.ts';
 import { asPoint } from '../point.ts';
 import type { Field, Location } from '../schema/field.ts';
 import type { Schema } from '../schema/schema.ts';
@@ -162,7 +162,7 @@ export class DocumentReader {
         fail(`Invalid vector in ${field.name}: expected an array of ${spec.dimensions} numbers`);
       this.#count(vectorBytes(spec));
       vectors.push(Buffer.from(encodeVector(spec, numbers)).toString('latin1'));
-      if (this.#pace.spend(LOOKUP_NS + 100 * spec.dimensions)) yield;
+      if (this.#pace.spend(COST.lookup + 100 * spec.dimensions)) yield;
     }
     return vectors.length > 0 ? vectors : null;
   }

@@ -1,11 +1,11 @@
 import type { Steps } from '../../lib/steps.ts';
+import { COST, type Pace } from '../../lib/time-slices.ts';
 import type { OpenChunks } from '../../types/collections/open-chunks.ts';
 import type { Sequence } from '../../types/dataset/compact-list.ts';
 import { Meter } from '../../types/dataset/meter.ts';
 import { select } from '../../types/json/path/select.ts';
 import { ChunkedText } from '../../types/json/text/chunked-text.ts';
 import { JsonNode } from '../../types/json/text/json-node.ts';
-import { LOOKUP_NS, type Pace } from '../pace.ts';
 import type { Location } from '../schema/field.ts';
 import { toUtf8 } from '../text/unicode.ts';
 
@@ -29,7 +29,7 @@ export class StoredJson {
     const steps = select(this.#root, path!.segments);
     for (;;) {
       const { done, value } = steps.next();
-      if (this.#pace.spend(LOOKUP_NS + 2 * this.#meter.endSlice())) yield;
+      if (this.#pace.spend(COST.lookup + 2 * this.#meter.endSlice())) yield;
       if (done) return value;
       while (this.#pace.spend(0)) yield;
     }
@@ -51,7 +51,7 @@ export class StoredJson {
       const isArray = node.kind === 'array';
       for (let scalar = isArray ? node.first() : node; scalar; scalar = isArray ? scalar.next() : undefined) {
         if (scalar.kind !== 'null') each(scalar);
-        if (this.#pace.spend(LOOKUP_NS)) yield;
+        if (this.#pace.spend(COST.lookup)) yield;
       }
     }
     return hasAny;

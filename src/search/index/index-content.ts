@@ -1,7 +1,7 @@
 import type { Steps } from '../../lib/steps.ts';
+import { COST, type Pace } from '../../lib/time-slices.ts';
 import type { PageTable } from '../../types/collections/pages/page-table.ts';
 import type { FieldValues, IndexedDocument } from '../documents/document-reader.ts';
-import { LOOKUP_NS, type Pace } from '../pace.ts';
 import { asPoint } from '../point.ts';
 import type { Field } from '../schema/field.ts';
 import type { Schema } from '../schema/schema.ts';
@@ -81,7 +81,7 @@ export class IndexContent {
 
   valuesOf(id: number, { position }: Field): NonNullable<FieldValues> {
     const record = this.documents.recordOf(id);
-    this.pace.add(LOOKUP_NS + heapBytesOf(record));
+    this.pace.add(COST.lookup + heapBytesOf(record));
     return record[2][position] ?? [];
   }
 
@@ -128,14 +128,14 @@ export class IndexContent {
     for (let i = 0; i < values.length; i++) {
       const value = values[i]!;
       numbers?.[change](typeof value === 'number' ? value : asPoint(value)!.latitude, id);
-      if (this.pace.spend(LOOKUP_NS)) yield;
+      if (this.pace.spend(COST.lookup)) yield;
       if (tags === undefined || typeof value !== 'string') continue;
       for (let start = 0, end = 0; end < value.length || start === 0; start = end + 1) {
         end = field.separator === '' ? -1 : value.indexOf(field.separator, start);
         if (end < 0) end = value.length;
         const tag = trimBytes(value.slice(start, end));
         if (tag !== '' || field.flags.has('INDEXEMPTY')) tags[change](normalizedTag(field, tag), id);
-        if (this.pace.spend(LOOKUP_NS)) yield;
+        if (this.pace.spend(COST.lookup)) yield;
       }
     }
   }

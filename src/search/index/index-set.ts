@@ -1,17 +1,14 @@
 import { getOrCreate } from '../../lib/get-or-create.ts';
 import { sha1Hex } from '../../lib/sha.ts';
 import type { Steps } from '../../lib/steps.ts';
+import { Pace, PER_TASK, STEPS_PER_SLICE } from '../../lib/time-slices.ts';
 import type { ValueType } from '../../storage/records/value-type.ts';
 import { PageTable } from '../../types/collections/pages/page-table.ts';
 import type { ChangeListener } from '../../types/dataset/changes.ts';
 import type { Databases } from '../../types/dataset/databases.ts';
-import { Pace, STEPS_PER_SLICE } from '../pace.ts';
 import { type Catalog, type Definition, encodeCatalog, findDefinition, NO_INDEXES } from '../schema/catalog.ts';
 import { Schema } from '../schema/schema.ts';
 import { type IndexHost, type IndexPorts, LiveIndex } from './live-index.ts';
-
-const MOVED_PER_STEP = 500;
-const FREED_PER_SLICE = 5_000;
 
 /** The pages of all indexes of a replica, so that a small index takes little memory. */
 class IndexPages extends PageTable {
@@ -84,7 +81,7 @@ export class IndexSet {
   /** One time slice of freeing or building an index. Call this between entries. @returns false if there was no work. */
   work(mayBuild: boolean): boolean {
     this.#adopt();
-    if (this.#host?.pages.freeReleased(FREED_PER_SLICE)) return true;
+    if (this.#host?.pages.freeReleased(PER_TASK.elements)) return true;
     const index = this.#busy.values().find(each => mayBuild || !each.isBuilding);
     if (index === undefined) return false;
     const steps = index.isBuilding ? index.build() : index.renumber();
@@ -98,7 +95,7 @@ export class IndexSet {
 
   /** One step of defragmenting memory. Call this between entries. */
   compact(): void {
-    this.#host?.pages.compact(MOVED_PER_STEP);
+    this.#host?.pages.compact(PER_TASK.records);
   }
 
   /** Frees all indexes of a replica that is given up. */

@@ -1,12 +1,12 @@
 import type { Log } from '../../lib/ports/log.ts';
 import type { Steps } from '../../lib/steps.ts';
+import { COST, type Pace } from '../../lib/time-slices.ts';
 import { END_OF_KEYS, FIRST_POSITION, pageOf, type ScanPosition } from '../../storage/operations/key-page.ts';
 import { TreeSortedSet } from '../../types/collections/btree/tree-sorted-set.ts';
 import type { PageTable } from '../../types/collections/pages/page-table.ts';
 import type { Dataset } from '../../types/dataset/dataset.ts';
 import { expiredUntilMs } from '../../types/dataset/execution-context.ts';
 import { DocumentReader } from '../documents/document-reader.ts';
-import { LOOKUP_NS, type Pace } from '../pace.ts';
 import type { Schema } from '../schema/schema.ts';
 import type { Stemmer } from '../text/stems.ts';
 import { ChangedKeys } from './changed-keys.ts';
@@ -122,7 +122,7 @@ export class LiveIndex {
       for (const key of page.keys.map(bytes => bytes.toString('latin1')))
         if (schema.hasPrefixOf(key)) this.noteChange(key);
       this.#updates = this.#updateChanged();
-      if (this.content.pace.spend(SCANNED_PER_PAGE * LOOKUP_NS)) yield;
+      if (this.content.pace.spend(SCANNED_PER_PAGE * COST.lookup)) yield;
     }
   }
 
@@ -131,7 +131,7 @@ export class LiveIndex {
     const { documents, pace } = this.content;
     for (yield* this.catchUp(); this.failure === undefined && documents.isSparse; yield* this.catchUp()) {
       this.#updates = this.#reinsertLast();
-      if (pace.spend(6 * LOOKUP_NS)) yield;
+      if (pace.spend(6 * COST.lookup)) yield;
     }
   }
 
@@ -169,7 +169,7 @@ export class LiveIndex {
           lastProblem: reader.problem,
           lastKey: name,
         });
-      if (pace.spend(6 * LOOKUP_NS + 2 * reader.bytes)) yield;
+      if (pace.spend(6 * COST.lookup + 2 * reader.bytes)) yield;
     }
   }
 

@@ -1,10 +1,10 @@
 import { NO_BYTES } from '../../lib/own-bytes.ts';
 import type { Steps } from '../../lib/steps.ts';
+import type { Pace } from '../../lib/time-slices.ts';
 import { PageTree } from '../../types/collections/btree/btree.ts';
 import { RANKING } from '../../types/collections/btree/layout.ts';
 import { firstWordOf, secondWordOf } from '../../types/collections/btree/score-words.ts';
 import type { PageTable } from '../../types/collections/pages/page-table.ts';
-import type { Pace } from '../pace.ts';
 import { scratchId } from './scratch.ts';
 
 export interface NumberBounds {

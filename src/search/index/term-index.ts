@@ -1,11 +1,11 @@
 import { assert } from '../../lib/assert.ts';
 import { NO_BYTES } from '../../lib/own-bytes.ts';
 import type { Steps } from '../../lib/steps.ts';
+import type { Pace } from '../../lib/time-slices.ts';
 import { PageTree } from '../../types/collections/btree/btree.ts';
 import { firstWordOfKey, secondWordOfKey } from '../../types/collections/btree/key-words.ts';
 import { SORTED_KEYS } from '../../types/collections/btree/layout.ts';
 import type { PageTable } from '../../types/collections/pages/page-table.ts';
-import type { Pace } from '../pace.ts';
 import { Column } from './column.ts';
 import { scratchBytes, scratchId } from './scratch.ts';
 

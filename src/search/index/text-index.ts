@@ -2,8 +2,8 @@ import { ByteReader } from '../../lib/byte-reader.ts';
 import { ByteWriter } from '../../lib/byte-writer.ts';
 import { getOrCreate } from '../../lib/get-or-create.ts';
 import type { Steps } from '../../lib/steps.ts';
+import { COST, type Pace } from '../../lib/time-slices.ts';
 import type { PageTable } from '../../types/collections/pages/page-table.ts';
-import { LOOKUP_NS, type Pace } from '../pace.ts';
 import type { Field } from '../schema/field.ts';
 import type { Schema } from '../schema/schema.ts';
 import { STEM_MARK, type Stemmer, stemOf } from '../text/stems.ts';
@@ -82,7 +82,7 @@ export class TextIndex {
   *#remove(id: number, batch: Batch, kept: Batch): Steps<void> {
     for (const term of batch.keys()) {
       if (!kept.has(term)) this.terms.remove(term, id);
-      if (this.#pace.spend(2 * LOOKUP_NS)) yield;
+      if (this.#pace.spend(2 * COST.lookup)) yield;
     }
   }
 
@@ -95,7 +95,7 @@ export class TextIndex {
       const earlier = termId === undefined ? undefined : this.terms.payloadOf(termId, id);
       maxFrequency = Math.max(maxFrequency, this.#encode(earlier, list));
       if (!areSame(replaced?.get(term), list)) this.terms.add(term, id, out.view());
-      if (this.#pace.spend(3 * LOOKUP_NS + 5 * out.length)) yield;
+      if (this.#pace.spend(3 * COST.lookup + 5 * out.length)) yield;
     }
     this.maxFrequencies.set(id, maxFrequency);
   }
@@ -135,7 +135,7 @@ export class TextIndex {
         position += i === 0 ? 1 : VALUE_DISTANCE - 1;
         if (text === '' && field.flags.has('INDEXEMPTY')) add('');
         for (const word of wordsOf(text)) {
-          if (this.#pace.spend(LOOKUP_NS)) yield;
+          if (this.#pace.spend(COST.lookup)) yield;
           if (this.#schema.stopWords.has(word)) continue;
           const stem = field.flags.has('NOSTEM') ? word : stemOf(word, language, this.#stemmer);
           add(word);

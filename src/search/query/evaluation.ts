@@ -1,9 +1,9 @@
 import type { Steps } from '../../lib/steps.ts';
+import { COST } from '../../lib/time-slices.ts';
 import { fail } from '../errors.ts';
 import type { IndexContent } from '../index/index-content.ts';
 import type { TermIndex } from '../index/term-index.ts';
 import type { MemoryAccount } from '../memory-account.ts';
-import { LOOKUP_NS } from '../pace.ts';
 import type { Neighbor } from '../vector/ranking.ts';
 import type { VectorIndex } from '../vector/vector-index.ts';
 import type { VectorQuery } from '../vector/vector-search.ts';
@@ -189,7 +189,7 @@ export class Evaluation {
         for (const key of keys) {
           const id = documents.idOf(key);
           if (id !== undefined && (among === undefined || positionIn(among, id) >= 0)) found.add(id);
-          if (pace.spend(LOOKUP_NS)) yield;
+          if (pace.spend(COST.lookup)) yield;
         }
         return yield* found.finish(pace);
       },

@@ -1,5 +1,5 @@
 import type { Steps } from '../../lib/steps.ts';
-import { LOOKUP_NS, type Pace } from '../pace.ts';
+import { COST, type Pace } from '../../lib/time-slices.ts';
 
 /** Distinct ids of documents, in ascending order. */
 export type Ids = Uint32Array;
@@ -84,7 +84,7 @@ export class IdCollector {
     const bitmap = this.#bitmap;
     if (bitmap === undefined) {
       const ids = new Uint32Array(this.#listed);
-      if (pace.spend(LOOKUP_NS + 50 * ids.length)) yield;
+      if (pace.spend(COST.lookup + 50 * ids.length)) yield;
       return this.#isAscending ? ids : ids.sort().filter((id, i) => i === 0 || id !== ids[i - 1]);
     }
     const ids = new Uint32Array(Math.min(this.#added, this.#idLimit));

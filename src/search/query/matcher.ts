@@ -1,8 +1,8 @@
 import type { Steps } from '../../lib/steps.ts';
 import { sum } from '../../lib/sum.ts';
+import { COST } from '../../lib/time-slices.ts';
 import type { IndexContent } from '../index/index-content.ts';
 import type { MemoryAccount } from '../memory-account.ts';
-import { LOOKUP_NS } from '../pace.ts';
 import { IdCollector, type Ids, withoutIds } from './ids.ts';
 import type { Proximity } from './syntax.ts';
 
@@ -87,7 +87,7 @@ export function intersection(
       // One word may have a million positions in a document.
       for (const positions of placed) {
         lists.push(ascending(positions, id));
-        if (pace.spend(LOOKUP_NS)) yield;
+        if (pace.spend(COST.lookup)) yield;
       }
       if (areNear(lists, proximity)) kept[count++] = id;
       memory.hold(heapBytes - memory.heapBytes);

@@ -1,8 +1,8 @@
 import type { Steps } from '../../lib/steps.ts';
+import { COST } from '../../lib/time-slices.ts';
 import { degreesOf, distanceBetween, type GeoPoint } from '../../types/geo/geohash.ts';
 import type { IndexContent } from '../index/index-content.ts';
 import { isInBounds, type NumberBounds, type NumberIndex } from '../index/number-index.ts';
-import { LOOKUP_NS } from '../pace.ts';
 import { asPoint } from '../point.ts';
 import type { Field } from '../schema/field.ts';
 import { filterIds, IdCollector, type Ids } from './ids.ts';
@@ -45,7 +45,7 @@ export function inCircle(content: IndexContent, field: Field, center: GeoPoint, 
       return yield* filterIds(
         among ?? (yield* collect(content, latitudes, band)),
         content.pace,
-        2 * LOOKUP_NS,
+        2 * COST.lookup,
         matches,
       );
     },

@@ -1,12 +1,12 @@
 import { matchesKeyPattern } from '../../commands/core/glob.ts';
 import { NO_BYTES } from '../../lib/own-bytes.ts';
 import type { Steps } from '../../lib/steps.ts';
+import { COST, type Pace } from '../../lib/time-slices.ts';
 import { fail } from '../errors.ts';
 import type { IndexContent } from '../index/index-content.ts';
 import type { TermIndex } from '../index/term-index.ts';
 import { visitOccurrences } from '../index/text-index.ts';
 import type { MemoryAccount } from '../memory-account.ts';
-import { LOOKUP_NS, type Pace } from '../pace.ts';
 import type { Field } from '../schema/field.ts';
 import { isWithinEdits } from '../text/edit-distance.ts';
 import { STEM_MARK } from '../text/stems.ts';
@@ -39,7 +39,7 @@ export function* expand(
   skipsStems: boolean,
   add: (id: number) => void,
 ): Steps<void> {
-  if (pace.spend(LOOKUP_NS)) yield;
+  if (pace.spend(COST.lookup)) yield;
   if (pattern.kind === 'exact' || pattern.kind === 'word') {
     const id = index.idOf(pattern.text);
     if (id !== undefined) add(id);
@@ -48,7 +48,7 @@ export function* expand(
   const { prefix = '', matches } = testOf(pattern, pace);
   for (const [term, id] of index.terms(prefix)) {
     if (!(skipsStems && term.startsWith(STEM_MARK)) && matches(term)) add(id);
-    if (pace.spend(LOOKUP_NS + term.length)) yield;
+    if (pace.spend(COST.lookup + term.length)) yield;
   }
 }
 
@@ -82,11 +82,11 @@ function visitAmong(
   pace: Pace,
   each: Visitor,
 ): Steps<void> {
-  pace.add(LOOKUP_NS);
+  pace.add(COST.lookup);
   if (among === undefined) return index.visit(term, wantsPayloads, pace, each);
   if (index.countOf(term) < SCANNED_PER_LOOKUP * among.length)
     return index.visit(term, wantsPayloads, pace, (id, payload) => positionIn(among, id) >= 0 && each(id, payload));
-  return pace.inBlocks(0, among.length, LOOKUP_NS, (from, to) => {
+  return pace.inBlocks(0, among.length, COST.lookup, (from, to) => {
     for (let i = from; i < to; i++) {
       const payload = index.payloadOf(term, among[i]!);
       if (payload !== undefined) each(among[i]!, payload);
@@ -108,7 +108,7 @@ function* visitPayloads(
   );
   for (const id of long) {
     each(id, index.payloadOf(term, id)!);
-    if (pace.spend(LOOKUP_NS)) yield;
+    if (pace.spend(COST.lookup)) yield;
   }
 }
 
@@ -145,7 +145,7 @@ function candidateTerms(content: IndexContent, terms: readonly number[]): (id: n
     for (const word of values.values().flatMap(wordsOf)) {
       const term = text.terms.idOf(word);
       if (term !== undefined && positionIn(sorted, term) >= 0) found.add(term);
-      pace.add(2 * LOOKUP_NS);
+      pace.add(2 * COST.lookup);
     }
     return [...found];
   };
@@ -182,7 +182,7 @@ export function anyWord(
     ...anyTerm(content, text.terms, terms, wanted && isInFields),
     positions(id, list) {
       const candidates = termsIn(id);
-      pace.add(LOOKUP_NS * candidates.length);
+      pace.add(COST.lookup * candidates.length);
       for (const term of candidates) {
         const payload = text.terms.payloadOf(term, id) ?? NO_BYTES;
         pace.add(20 * payload.length);

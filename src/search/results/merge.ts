@@ -1,7 +1,7 @@
-import type { Steps } from '../../lib/steps.ts';
+import { pausing, type Steps } from '../../lib/steps.ts';
 import { sum } from '../../lib/sum.ts';
+import { COST, type Pace } from '../../lib/time-slices.ts';
 import type { MemoryAccount } from '../memory-account.ts';
-import { LOOKUP_NS, type Pace, pausing } from '../pace.ts';
 import type { Retrieval } from '../query/options.ts';
 import { TopK } from '../top-k.ts';
 import { compareValues, heapBytesOf, heapBytesOfRow } from '../value.ts';
@@ -54,7 +54,7 @@ export function* pageOfHits(
   for (const hit of hits) {
     if (position >= end) return;
     if (position++ >= request.offset) yield hit;
-    if (pace.spend(2 * LOOKUP_NS + 20 * parts.length)) yield;
+    if (pace.spend(2 * COST.lookup + 20 * parts.length)) yield;
   }
 }
 
@@ -62,7 +62,7 @@ function* reordered(hits: Iterable<Hit>, top: TopK<Hit>, memory: MemoryAccount, 
   for (const hit of hits) {
     const dropped = top.add(hit);
     if (dropped !== hit) memory.hold(heapBytesOfHit(hit) - (dropped ? heapBytesOfHit(dropped) : 0));
-    if (pace.spend(4 * LOOKUP_NS)) yield;
+    if (pace.spend(4 * COST.lookup)) yield;
   }
   return yield* top.sorted(pace);
 }

@@ -1,10 +1,10 @@
 import { MAX_REPLY_BYTES, replyTooLong } from '../../commands/core/errors.ts';
 import { readerOf } from '../../lib/byte-reader.ts';
 import { ByteWriter } from '../../lib/byte-writer.ts';
+import { COST, type Pace } from '../../lib/time-slices.ts';
 import { REPLY_COPIES } from '../../protocol/resp/reply-writer.ts';
 import { fail } from '../errors.ts';
 import type { MemoryAccount } from '../memory-account.ts';
-import { LOOKUP_NS, type Pace } from '../pace.ts';
 import type { Definition } from '../schema/catalog.ts';
 import { decodeValue, encodeValue, isList, type Value } from '../value.ts';
 
@@ -72,7 +72,7 @@ export class PartWriter {
       this.#chunks.push(this.#out.view());
       this.#out = new ByteWriter(CHUNK_BYTES + CHUNK_BYTES / 8, true);
     }
-    return this.#pace.spend(2 * LOOKUP_NS + 2 * added);
+    return this.#pace.spend(2 * COST.lookup + 2 * added);
   }
 
   finish(): readonly Buffer[] {

@@ -1,12 +1,12 @@
 import { MAX_REPLY_BYTES, replyTooLong } from '../../commands/core/errors.ts';
 import type { Steps } from '../../lib/steps.ts';
+import { Pace } from '../../lib/time-slices.ts';
 import { printfG } from '../../protocol/redis/printf-g.ts';
 import { REPLY_COPIES, ReplyWriter } from '../../protocol/resp/reply-writer.ts';
 import type { Pipeline } from '../aggregate/pipeline.ts';
 import { fail } from '../errors.ts';
 import { scratchBytes } from '../index/scratch.ts';
 import type { MemoryAccount } from '../memory-account.ts';
-import { Pace } from '../pace.ts';
 import { PAYLOAD, type SearchRequest } from '../query/search-request.ts';
 import { asText, heapBytesOf, isList, type Row, type Value } from '../value.ts';
 import { pageOfHits, totalOf } from './merge.ts';

@@ -1,4 +1,5 @@
 import type { Steps } from '../../lib/steps.ts';
+import type { Pace } from '../../lib/time-slices.ts';
 import type { MemoryAccount } from '../memory-account.ts';
 import { BitSet } from './bit-set.ts';
 import { DistanceHeap } from './distance-heap.ts';
@@ -7,7 +8,6 @@ import type { Layer } from './hnsw-layer.ts';
 import { drainAscending, type Neighbor } from './ranking.ts';
 import { Batch, type Probe } from './segment.ts';
 import { NONE } from './slot-lists.ts';
-import type { StepBudget } from './step-budget.ts';
 
 /** What a search of one layer looks for. */
 export interface BeamGoal {
@@ -17,12 +17,12 @@ export interface BeamGoal {
   readonly radius: number;
   /** The search passes through other nodes, but does not keep them. */
   readonly admits: ((node: number) => boolean) | undefined;
-  /** The search gives up when its budget has spent this much. */
-  readonly maxSpent: number;
+  /** The search gives up when the total of its pace reaches this. */
+  readonly maxNs: number;
 }
 
 export function nearestNodes(ef: number): BeamGoal {
-  return { ef, radius: Number.NEGATIVE_INFINITY, admits: undefined, maxSpent: Number.POSITIVE_INFINITY };
+  return { ef, radius: Number.NEGATIVE_INFINITY, admits: undefined, maxNs: Number.POSITIVE_INFINITY };
 }
 
 /** The goal in upper layers. With a single candidate, a search often descends into the wrong cluster. */
@@ -40,7 +40,7 @@ export class Beam {
   readonly #graph: Graph;
   readonly #probe: Probe;
   readonly #sketch: Probe | undefined;
-  readonly #budget: StepBudget;
+  readonly #pace: Pace;
   readonly #memory: MemoryAccount | undefined;
   readonly #kept: DistanceHeap;
   /** The nodes to expand, with negated distances, so that the nearest is on top. */
@@ -49,11 +49,11 @@ export class Beam {
   #entries: readonly Neighbor[] = [];
   #seedRow = 0;
 
-  constructor(graph: Graph, probe: Probe, budget: StepBudget, memory?: MemoryAccount) {
+  constructor(graph: Graph, probe: Probe, pace: Pace, memory?: MemoryAccount) {
     this.#graph = graph;
     this.#probe = probe;
     this.#sketch = graph.sketches?.sketchOf(probe);
-    this.#budget = budget;
+    this.#pace = pace;
     this.#memory = memory;
     this.#kept = new DistanceHeap(memory);
     this.#frontier = new DistanceHeap(memory);
@@ -92,8 +92,8 @@ export class Beam {
   /** Runs one step. @returns whether the search of the layer is over. */
   #advance(layer: Layer, goal: BeamGoal, visited: BitSet): boolean {
     const frontier = this.#frontier;
-    while (this.#budget.spent < goal.maxSpent) {
-      if (this.#budget.shouldYield()) return false;
+    while (this.#pace.totalNs < goal.maxNs) {
+      if (this.#pace.spend(0)) return false;
       if (frontier.size > 0) {
         if (-frontier.topDistance > this.#bound(goal)) break;
         const node = frontier.topId;
@@ -113,7 +113,7 @@ export class Beam {
    */
   #seed(node: number, goal: BeamGoal, visited: BitSet): void {
     const graph = this.#graph;
-    this.#budget.spent++;
+    this.#pace.add(graph.store.distanceNs);
     if (graph.isLive(node) && visited.add(node))
       this.#offer(node, graph.store.distance(this.#probe, graph.lists.first(node)), goal);
   }
@@ -126,7 +126,7 @@ export class Beam {
     let count = 0;
     for (let i = at + 1, end = i + page[at]!; i < end; i++) if (visited.add(page[i]!)) nodes.slots[count++] = page[i]!;
     nodes.count = count;
-    this.#budget.spent += 1 + count;
+    this.#pace.add((1 + count) * this.#graph.store.distanceNs);
   }
 
   #expand(node: number, layer: Layer, goal: BeamGoal, visited: BitSet): void {

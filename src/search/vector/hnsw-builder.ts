@@ -1,13 +1,12 @@
 import type { Steps } from '../../lib/steps.ts';
+import { Pace } from '../../lib/time-slices.ts';
 import { Beam, type BeamGoal, DESCENT, nearestNodes } from './beam.ts';
 import { FIRST_NODE, type Graph, INSERTING, PENDING } from './hnsw.ts';
 import type { Layer } from './hnsw-layer.ts';
 import type { Neighbor } from './ranking.ts';
 import type { Probe } from './segment.ts';
 import { NONE } from './slot-lists.ts';
-import { StepBudget } from './step-budget.ts';
-import type { VectorSpec } from './vector-spec.ts';
-import { MAX_EF_CONSTRUCTION } from './vector-spec.ts';
+import { MAX_EF_CONSTRUCTION, type VectorSpec } from './vector-spec.ts';
 
 /** A sweep reads all links, so it waits until this fraction of the nodes is dead. */
 const SWEEP_DAMAGE = 1 / 256;
@@ -33,14 +32,13 @@ export class GraphBuilder {
   readonly #graph: Graph;
   readonly #isCosine: boolean;
   readonly #goal: BeamGoal;
-  readonly #budget: StepBudget;
+  readonly #pace = new Pace();
   #work: Steps<void> | undefined;
 
   constructor(spec: VectorSpec, graph: Graph) {
     this.#graph = graph;
     this.#isCosine = spec.metric === 'COSINE';
     this.#goal = nearestNodes(Math.min(Math.max(spec.efConstruction, graph.m), MAX_EF_CONSTRUCTION));
-    this.#budget = new StepBudget(spec);
   }
 
   /** The number of vectors to insert and of dead nodes to unlink. */
@@ -60,10 +58,10 @@ export class GraphBuilder {
   *#catchUp(): Steps<void> {
     const graph = this.#graph;
     while (this.backlog > 0) {
-      if (this.#needsRebuild()) yield* graph.clear(this.#budget);
+      if (this.#needsRebuild()) yield* graph.clear(this.#pace);
       else if (graph.damage > SWEEP_DAMAGE) yield* this.#sweep();
       else yield* this.#insert();
-      if (this.#budget.shouldYield()) yield;
+      if (this.#pace.spend(0)) yield;
     }
   }
 
@@ -78,7 +76,7 @@ export class GraphBuilder {
     if (graph.lists.first(INSERTING) === NONE) graph.moveFirst(PENDING, INSERTING);
     const probe = this.#copyOf(INSERTING);
     graph.sketches?.set(node, probe);
-    const beam = new Beam(graph, probe, this.#budget);
+    const beam = new Beam(graph, probe, this.#pace);
     let found: readonly Neighbor[] = [];
     for (const layer of graph.layers.toReversed()) {
       found = yield* beam.search(layer, layer.has(node) ? this.#goal : DESCENT);
@@ -125,8 +123,7 @@ export class GraphBuilder {
         const node = layer.nodeAt(row);
         if (graph.isLive(node) && !layer.linksOf(node).every(link => graph.isLive(link)))
           yield* this.#repair(level, node);
-        this.#budget.spent++;
-        if (this.#budget.shouldYield()) yield;
+        if (this.#pace.spend(this.#graph.store.distanceNs)) yield;
       }
     }
     graph.dead.release(count);
@@ -142,7 +139,7 @@ export class GraphBuilder {
     const found =
       lost.length < kept.length && lost.length * layer.maxLinks <= MAX_RANKED
         ? this.#rank(node, new Set(lost.flatMap(link => layer.linksOf(link))))
-        : yield* new Beam(graph, this.#copyOf(node), this.#budget).descendTo(level, this.#goal);
+        : yield* new Beam(graph, this.#copyOf(node), this.#pace).descendTo(level, this.#goal);
     const candidates = found.filter(({ id }) => id !== node && !kept.includes(id));
     const links = yield* this.#select(candidates, kept, Math.max(before.length, graph.m));
     // All candidates may have died meanwhile, and no sweep would return to a node without links.
@@ -158,7 +155,7 @@ export class GraphBuilder {
     const ranked: Neighbor[] = [];
     for (const id of others)
       if (this.#graph.isLive(id)) ranked.push({ id, distance: store.distance(probe, lists.first(id)) });
-    this.#budget.spent += ranked.length;
+    this.#pace.add(ranked.length * this.#graph.store.distanceNs);
     return ranked.sort((a, b) => a.distance - b.distance);
   }
 
@@ -168,7 +165,7 @@ export class GraphBuilder {
     for (let i = 0; i < ascending.length && links.length < max; i++) {
       const candidate = ascending[i]!;
       if (this.#graph.isLive(candidate.id) && !this.#isCovered(candidate, links)) links.push(candidate.id);
-      if (this.#budget.shouldYield()) yield;
+      if (this.#pace.spend(0)) yield;
     }
     return links;
   }
@@ -179,7 +176,7 @@ export class GraphBuilder {
     const probe = store.view(lists.first(id));
     for (const link of links) {
       const slot = lists.first(link);
-      this.#budget.spent++;
+      this.#pace.add(this.#graph.store.distanceNs);
       if (slot !== NONE && store.distance(probe, slot) < distance) return true;
     }
     return false;

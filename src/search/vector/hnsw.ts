@@ -1,11 +1,11 @@
 import type { Steps } from '../../lib/steps.ts';
+import type { Pace } from '../../lib/time-slices.ts';
 import type { BitSet } from './bit-set.ts';
 import { DeadNodes } from './dead-nodes.ts';
 import { Layer } from './hnsw-layer.ts';
 import { slotBytes } from './segment.ts';
 import { Sketches } from './sketches.ts';
 import { NONE, SlotLists } from './slot-lists.ts';
-import type { StepBudget } from './step-budget.ts';
 import { MAX_M, type VectorSpec } from './vector-spec.ts';
 import type { VectorStore } from './vector-store.ts';
 
@@ -108,11 +108,11 @@ export class Graph {
   }
 
   /** Makes all vectors pending again, and frees the links. */
-  *clear(budget: StepBudget): Steps<void> {
-    for (let node = FIRST_NODE; node < this.nodeLimit; budget.spent++) {
+  *clear(pace: Pace): Steps<void> {
+    for (let node = FIRST_NODE; node < this.nodeLimit; ) {
       if (this.isLive(node)) this.moveFirst(node, PENDING);
       else node++;
-      if (budget.shouldYield()) yield;
+      if (pace.spend(this.store.distanceNs)) yield;
     }
     this.layers = [];
     this.sketches?.clear();

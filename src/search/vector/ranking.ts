@@ -1,4 +1,5 @@
 import type { Steps } from '../../lib/steps.ts';
+import { PER_STEP } from '../../lib/time-slices.ts';
 import type { MemoryAccount } from '../memory-account.ts';
 import { DistanceHeap } from './distance-heap.ts';
 
@@ -8,14 +9,12 @@ export interface Neighbor {
   readonly distance: number;
 }
 
-const POPS_PER_STEP = 1024;
-
 /** Empties a heap. @returns its entries by ascending distance and id. */
 export function* drainAscending(heap: DistanceHeap): Steps<Neighbor[]> {
   const neighbors: Neighbor[] = [];
   for (; heap.size > 0; heap.pop()) {
     neighbors.push({ id: heap.topId, distance: heap.topDistance });
-    if (neighbors.length % POPS_PER_STEP === 0) yield;
+    if (neighbors.length % PER_STEP.elements === 0) yield;
   }
   return neighbors.reverse();
 }

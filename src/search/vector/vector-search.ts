@@ -1,4 +1,5 @@
 import type { Steps } from '../../lib/steps.ts';
+import { Pace } from '../../lib/time-slices.ts';
 import type { MemoryAccount } from '../memory-account.ts';
 import { positionIn } from '../query/ids.ts';
 import { Beam, type BeamGoal } from './beam.ts';
@@ -7,7 +8,6 @@ import { DEGENERATE, type Graph, INSERTING, PENDING } from './hnsw.ts';
 import { type Neighbor, Ranking } from './ranking.ts';
 import { type Probe, toProbe } from './segment.ts';
 import { NONE, type SlotLists } from './slot-lists.ts';
-import { StepBudget } from './step-budget.ts';
 import type { VectorSpec } from './vector-spec.ts';
 import type { VectorStore } from './vector-store.ts';
 
@@ -55,7 +55,7 @@ export class VectorSearch {
   readonly #limit: number;
   readonly #radius: number;
   readonly #probe: Probe;
-  readonly #budget: StepBudget;
+  readonly #pace = new Pace();
   /** The number of distances in a scan. */
   readonly #scanCost: number;
 
@@ -65,7 +65,6 @@ export class VectorSearch {
     this.#limit = limit;
     this.#radius = radius;
     this.#probe = toProbe(index.spec, query.vector);
-    this.#budget = new StepBudget(index.spec);
     this.#scanCost = index.store.length * Math.min(1, (query.among?.length ?? UNLIMITED) / index.documentCount);
   }
 
@@ -73,6 +72,11 @@ export class VectorSearch {
     if (this.#limit === 0 || this.#index.documentCount === 0) return [];
     const ranking = (yield* this.#approximate()) ?? (yield* this.#scan());
     return yield* ranking.drain();
+  }
+
+  /** The work so far. */
+  get #distances(): number {
+    return this.#pace.totalNs / this.#index.store.distanceNs;
   }
 
   *#scan(): Steps<Ranking> {
@@ -87,10 +91,10 @@ export class VectorSearch {
     const { among } = this.#query;
     const end = among?.length ?? store.length;
     for (let at = from; at < end; at++) {
-      if (this.#budget.shouldYield()) return at;
+      if (this.#pace.spend(0)) return at;
       const slot = among === undefined ? at : documents.first(among[at]!);
       if (slot !== NONE && documents.isFirst(slot)) this.#rankDocument(ranking, slot);
-      else this.#budget.spent++;
+      else this.#pace.add(store.distanceNs);
     }
     return NONE;
   }
@@ -105,7 +109,7 @@ export class VectorSearch {
     const costPerCandidate = (graph.m * store.length) / this.#scanCost;
     // More candidates make up for the dead links.
     let ef = Math.round(Math.max(this.#query.ef ?? spec.efRuntime, minEf) * (1 + 4 * graph.damage));
-    for (; this.#budget.spent + ef * costPerCandidate + graph.pendingCount < this.#scanCost; ef *= 4) {
+    for (; this.#distances + ef * costPerCandidate + graph.pendingCount < this.#scanCost; ef *= 4) {
       const ranking = yield* this.#searchGraph(graph, ef);
       if (ranking !== undefined) return ranking;
     }
@@ -117,9 +121,9 @@ export class VectorSearch {
     const { store, documentCount } = this.#index;
     const unranked = [PENDING, INSERTING, DEGENERATE];
     if (graph.linking !== NONE) unranked.push(graph.linking);
-    const beam = new Beam(graph, this.#probe, this.#budget, this.#query.memory);
+    const beam = new Beam(graph, this.#probe, this.#pace, this.#query.memory);
     const nodes = yield* beam.descendTo(0, this.#goal(graph, ef, unranked));
-    if (nodes.length < ef || this.#budget.spent >= this.#scanCost) return undefined;
+    if (nodes.length < ef || this.#distances >= this.#scanCost) return undefined;
     const ranking = new Ranking(this.#limit, this.#radius, this.#query.memory);
     const seen = store.length > documentCount ? new BitSet(store.length) : undefined;
     for (const { id, distance } of nodes) {
@@ -143,18 +147,18 @@ export class VectorSearch {
     };
     const margin = Math.abs(this.#radius) * (this.#query.epsilon ?? this.#index.spec.epsilon);
     const radius = this.#limit === UNLIMITED ? this.#radius + margin : Number.NEGATIVE_INFINITY;
-    return { ef, radius, admits, maxSpent: this.#scanCost };
+    return { ef, radius, admits, maxNs: Math.ceil(this.#scanCost) * this.#index.store.distanceNs };
   }
 
   /** @param seen the first slots of the documents ranked so far, if a document can be in several lists. */
   *#rankList(ranking: Ranking, lists: SlotLists, list: number, seen: BitSet | undefined): Steps<void> {
-    const { documents } = this.#index;
+    const { store, documents } = this.#index;
     for (let slot = lists.first(list); slot !== NONE; slot = lists.next(slot)) {
       const id = documents.listOf(slot);
       const first = documents.first(id);
       if (this.#isAmong(id) && (seen === undefined || seen.add(first))) this.#rankDocument(ranking, first);
-      else this.#budget.spent++;
-      if (this.#budget.shouldYield()) yield;
+      else this.#pace.add(store.distanceNs);
+      if (this.#pace.spend(0)) yield;
     }
   }
 
@@ -163,7 +167,7 @@ export class VectorSearch {
     let distance = UNLIMITED;
     for (let slot = firstSlot; slot !== NONE; slot = documents.next(slot)) {
       distance = Math.min(distance, store.distance(this.#probe, slot));
-      this.#budget.spent++;
+      this.#pace.add(store.distanceNs);
     }
     const id = documents.listOf(firstSlot);
     if (distance <= ranking.bound && this.#query.accepts(id)) ranking.add(id, distance);

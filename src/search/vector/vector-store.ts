@@ -1,15 +1,20 @@
 import { type Batch, MAX_SMALL_BYTES, type Probe, Segment, slotBytes } from './segment.ts';
-import type { VectorSpec } from './vector-spec.ts';
+import { type VectorSpec, vectorBytes } from './vector-spec.ts';
 
 const MAX_SEGMENT_BYTES = 64 * 2 ** 20;
 const GROWTH = 1.25;
 const UNMEASURED = -1;
+/** A distance has a fixed cost, with its lookups and heap operations, and reads a vector from a random address. */
+const DISTANCE_NS = 100;
+const BYTES_PER_NS = 7.5;
 
 /**
  * The vectors of an index, in slots 0 to `length` − 1 without gaps. The first segment is copied to grow while it is
  * small, and to shrink once half of its vectors are gone. Beyond it, the store grows and shrinks by whole segments.
  */
 export class VectorStore {
+  /** The estimated time of one distance. An integer, so that sums are exact. */
+  readonly distanceNs: number;
   readonly #spec: VectorSpec;
   readonly #segments: Segment[] = [];
   /** A full segment has 2^shift slots. */
@@ -21,6 +26,7 @@ export class VectorStore {
   #committed = 0;
 
   constructor(spec: VectorSpec) {
+    this.distanceNs = DISTANCE_NS + Math.ceil(vectorBytes(spec) / BYTES_PER_NS);
     this.#spec = spec;
     this.#shift = 31 - Math.clz32(MAX_SEGMENT_BYTES / slotBytes(spec));
     this.#mask = (1 << this.#shift) - 1;

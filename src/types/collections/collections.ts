@@ -4,8 +4,7 @@ import type { Steps } from '../../lib/steps.ts';
 import { CommandError } from '../../protocol/resp/command-error.ts';
 import { NEVER } from '../../storage/records/record.ts';
 import { type ModuleTypeName, type ValueType, WRONG_TYPE } from '../../storage/records/value-type.ts';
-import type { SharedState } from '../dataset/shared-state.ts';
-import type { WorkBudget } from '../dataset/work-budget.ts';
+import type { CommandWork, SharedState } from '../dataset/shared-state.ts';
 import { BrokenTreeError, openTrees } from './btree/open-tree.ts';
 import {
   HASH_ENCODINGS,
@@ -44,7 +43,7 @@ export interface CollectionRecords {
   putCollection(collection: OpenCollection): void;
   remove(key: Buffer): void;
   /** Absent if visits are not metered. */
-  readonly work?: WorkBudget;
+  readonly work?: CommandWork;
   /** The clock that hash fields expire by. Absent if none do. */
   readonly shared?: SharedState;
 }

@@ -1,7 +1,7 @@
 import type { ByteRange } from '../../lib/byte-range.ts';
 import type { ChunkedDoubles } from '../../lib/chunked-array.ts';
 import { NO_BYTES, ownCopy } from '../../lib/own-bytes.ts';
-import { workMeter } from '../../lib/time-slices.ts';
+import { COST, PER_TASK, workMeter } from '../../lib/time-slices.ts';
 import { SINCE } from '../../protocol/redis/log-version.ts';
 import { CommandError } from '../../protocol/resp/command-error.ts';
 import type { RecordCursor } from '../../storage/hash-table/record-cursor.ts';
@@ -23,17 +23,11 @@ import { DatasetValue } from './dataset-value.ts';
 import type { ExecutionContext } from './execution-context.ts';
 import { GrowingValues } from './growing-values.ts';
 import { digestWith, digestWithWords } from './running-digest.ts';
-import { SharedState } from './shared-state.ts';
+import { type CommandWork, SharedState } from './shared-state.ts';
 import { ValueTypes } from './value-types.ts';
-import type { WorkBudget } from './work-budget.ts';
 
 /** The per-key overhead in `Dataset.bytes`. */
 export const KEY_BYTES = 64;
-
-/** Pages freed, and pages or records moved, in one call of `compact`: less than a millisecond. */
-const FREED_PER_STEP = 2_000;
-const MOVED_PER_STEP = 500;
-const FREED_PER_WORK_UNIT = 10;
 
 /** The work of changing a key besides its lookup: releasing the old value, and storing the change. */
 const UNITS_PER_CHANGE = 2;
@@ -77,7 +71,7 @@ export class Dataset implements CollectionRecords {
   indexBytes = 0;
   readonly shared: SharedState;
   readonly types: ValueTypes;
-  readonly work: WorkBudget;
+  readonly work: CommandWork;
   /** Slots whose `removedAt` has changed. The caller that persists them takes them out. */
   readonly slotsWithRemovals = new NumberSet();
   #store: RecordStore;
@@ -193,7 +187,7 @@ export class Dataset implements CollectionRecords {
 
   /** The key's record, if it is live. */
   #lookUp(key: Buffer): Found | undefined {
-    this.work.spend(1);
+    this.work.add(COST.record);
     const record = this.#store.seek(key);
     if (record.ref !== NO_RECORD && (record.expiryAtMs === NEVER || this.#isLive(record.ref))) return record;
     for (const listener of this.#listeners.missed) listener.missed!(key);
@@ -269,17 +263,17 @@ export class Dataset implements CollectionRecords {
 
   /** One step of freeing the pages of deleted collections and defragmenting memory. */
   compact(): void {
-    this.#collections.pages.freeReleased(FREED_PER_STEP);
-    this.#collections.pages.compact(MOVED_PER_STEP);
-    this.#collections.expiringHashes.compact(MOVED_PER_STEP);
-    this.#store.memory.compact(MOVED_PER_STEP);
+    this.#collections.pages.freeReleased(PER_TASK.lookups);
+    this.#collections.pages.compact(PER_TASK.records);
+    this.#collections.expiringHashes.compact(PER_TASK.records);
+    this.#store.memory.compact(PER_TASK.records);
     this.#store.releaseCursor();
   }
 
   /** Frees pages of replaced collections in proportion to new allocations. @returns whether to call this again. */
   freeOverdue(): boolean {
-    const freed = this.#collections.pages.freeOverdue(FREED_PER_STEP);
-    if (freed > 0) this.work.spend(freed / FREED_PER_WORK_UNIT);
+    const freed = this.#collections.pages.freeOverdue(PER_TASK.lookups);
+    if (freed > 0) this.work.add(COST.element * freed);
     return freed > 0;
   }
 
@@ -328,7 +322,7 @@ export class Dataset implements CollectionRecords {
     const { shared } = this;
     // In log version 1, modifying a string counts as writing all of it.
     shared.writtenBytes += key.length + (shared.context.logVersion >= SINCE.appendedBytes ? addedBytes : length);
-    this.work.spend(addedBytes >>> 10);
+    this.work.add(COST.record * (addedBytes >>> 10));
   }
 
   /** How much of a new value only replaces a recent one. Each change of a packed collection rewrites all of it. */
@@ -349,7 +343,7 @@ export class Dataset implements CollectionRecords {
     const previous = this.#release(key, undefined);
     const length = Math.max(old.length, offset + bytes.length);
     const value = length > MAX_INLINE_VALUE ? this.#growing.extend(old, offset, length) : extended(old, length);
-    if (value.buffer !== old.buffer) this.work.spend(old.length >>> 10);
+    if (value.buffer !== old.buffer) this.work.add(COST.record * (old.length >>> 10));
     value.set(bytes, offset);
     this.#countWritten(key, length, Math.max(bytes.length, length - old.length));
     this.#write(key, value, 0, length, atMs, previous, undefined);
@@ -375,7 +369,7 @@ export class Dataset implements CollectionRecords {
     if (this.#isPast(atMs)) return void this.remove(key);
     const { slot, hash, ref, actor, start, end } = this.#store.seek(key);
     for (const listener of this.#listeners.beforeChange) listener.beforeChange!(slot, hash, ref);
-    this.work.spend(UNITS_PER_CHANGE + ((end - start) >>> 10));
+    this.work.add(COST.record * (UNITS_PER_CHANGE + ((end - start) >>> 10)));
     if (this.shared.context.logVersion >= SINCE.workingLimits) this.shared.rewrittenBytes += end - start;
     this.#store.setExpiry(slot, hash, key, atMs, ++this.shared.version, actor);
     this.#recordExpiry(slot, atMs);
@@ -442,7 +436,7 @@ export class Dataset implements CollectionRecords {
   #release(key: Buffer, successor: OpenCollection | undefined): ValueType | undefined {
     const record = this.#store.seek(key);
     workMeter.units += UNITS_PER_CHANGE;
-    this.work.spend(UNITS_PER_CHANGE);
+    this.work.add(COST.record * UNITS_PER_CHANGE);
     const { beforeChange } = this.#listeners;
     for (let i = 0; i < beforeChange.length; i++) beforeChange[i]!.beforeChange!(record.slot, record.hash, record.ref);
     if (record.ref === NO_RECORD) return undefined;

@@ -1,9 +1,31 @@
+import { COST, Pace, SLICE_NS, workMeter } from '../../lib/time-slices.ts';
 import { type ExecutionContext, INITIAL_CONTEXT } from './execution-context.ts';
-import { WorkBudget } from './work-budget.ts';
+
+/** What a script pays for each element that its commands visit. */
+const STEPS_PER_ELEMENT = 15;
+const ELEMENTS_PER_UNIT = 10;
+
+export const NO_SCRIPT = (): void => {};
+
+/** The time slice of a keyspace's commands, and the part of their work that all replicas count alike. */
+export class CommandWork extends Pace {
+  /** Charges Lua steps to the script that called the running command. Throws if the script has none left. */
+  chargeScript: (steps: number) => void = NO_SCRIPT;
+  /** The elements visited so far. A command adds the same number on all replicas. */
+  visited = 0;
+
+  /** Accounts for elements that are about to be visited. */
+  visit(count: number): void {
+    this.visited += count;
+    this.ns += COST.element * count;
+    workMeter.units += Math.ceil(count / ELEMENTS_PER_UNIT);
+    this.chargeScript(STEPS_PER_ELEMENT * count);
+  }
+}
 
 /** What the datasets of one keyspace have in common, because one command or script may use several of them. */
 export class SharedState {
-  readonly work = new WorkBudget();
+  readonly work = new CommandWork(SLICE_NS);
   readonly #bytes: () => number;
   context = INITIAL_CONTEXT;
   /** The number of changes so far. */

@@ -1,5 +1,5 @@
 import type { Peer } from '../../../cluster/peers/peer.ts';
-import { SLOTS_PER_STEP } from '../../../lib/steps.ts';
+import { SLOTS_PER_TASK } from '../../../lib/time-slices.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import type { ReplicationContext } from '../keyspace/replication-context.ts';
 import type { AntiEntropy } from './anti-entropy.ts';
@@ -102,7 +102,7 @@ function unownedSlotsOf({ store, placement }: Keyspace): Set<number> {
 
 /** Takes the next slots, and rotates them to the back in case their owners reject them. @returns them ascending. */
 function nextRoundRobin(waiting: Set<number>): readonly number[] {
-  const next = [...waiting].slice(0, SLOTS_PER_STEP);
+  const next = [...waiting].slice(0, SLOTS_PER_TASK);
   for (const slot of next) {
     waiting.delete(slot);
     waiting.add(slot);

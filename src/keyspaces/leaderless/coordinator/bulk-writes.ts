@@ -1,4 +1,5 @@
 import { Fifo } from '../../../lib/fifo.ts';
+import { PER_TASK } from '../../../lib/time-slices.ts';
 import type { OutcomeSink } from '../../../storage/operations/outcome.ts';
 import { fieldsMs, forwardedFieldsMs } from '../../crdt/limits.ts';
 import type { ReplicationContext } from '../keyspace/replication-context.ts';
@@ -9,7 +10,7 @@ const SMALL_RECORDS = 10;
 /** The assumed size of a write whose size is not known yet. */
 export const UNKNOWN_RECORDS = SMALL_RECORDS + 1;
 /** The budget of records per tick. A write is never split, so the last one may exceed it. */
-const RECORDS_PER_TICK = 2_000;
+const RECORDS_PER_TICK = 4 * PER_TASK.records;
 /** Backpressure: queued writes wait while this many records are unacknowledged. */
 const MAX_PENDING_RECORDS = 10_000;
 /** For a forwarded write of this many records, the forwarding node is told to extend its timeout. */

@@ -1,10 +1,9 @@
+import { PER_TASK } from '../../../lib/time-slices.ts';
 import { NEVER } from '../../../storage/records/record.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import type { ReplicationContext } from '../keyspace/replication-context.ts';
 import type { ReadCoordinator } from './read-coordinator.ts';
 
-/** Records examined in one tick. */
-const RECORDS_PER_TICK = 500;
 /** The approximate limit on concurrent reads. */
 const MAX_READS_IN_FLIGHT = 64;
 /** The interval between scans, in monotonic ms. The replica that has a value may be down during the first. */
@@ -46,7 +45,7 @@ export class PrematurelyExpired {
       this.#isScanning = true;
       this.#latestExpiryMs = NEVER;
     }
-    for (let left = RECORDS_PER_TICK; left > 0 && this.#readsInFlight < MAX_READS_IN_FLIGHT; ) {
+    for (let left = PER_TASK.records; left > 0 && this.#readsInFlight < MAX_READS_IN_FLIGHT; ) {
       const slot = store.accounts.tombstoneSlots.firstFrom(this.#slot);
       if (slot < 0) {
         this.#slot = 0;

@@ -5,6 +5,7 @@ import type { Log } from '../../../lib/ports/log.ts';
 import type { NodeName } from '../../../lib/ports/outbox.ts';
 import { resolveCount } from '../../../lib/replica-count.ts';
 import type { Steps } from '../../../lib/steps.ts';
+import { PER_SLICE, PER_TASK } from '../../../lib/time-slices.ts';
 import { Reservation, type WorkingMemory } from '../../../lib/working-memory.ts';
 import { NO_RECORD } from '../../../storage/record-store.ts';
 import { mergeRecreated } from '../../../storage/records/recreated-keys.ts';
@@ -31,13 +32,8 @@ export interface HintOptions {
   readonly replayRate: number;
 }
 
-/**
- * Limits for one tick: blocks of hints checked or expired, and fallback records reassigned or checked after a flush.
- * Together they take a few ms.
- */
+/** Blocks of hints checked or expired in one tick. */
 const BLOCKS_PER_TICK = 4;
-const REASSIGNED_PER_TICK = 1_000;
-const SWEPT_PER_TICK = 2_000;
 
 /** Memory of an average record besides its key and value. */
 const RECORD_OVERHEAD_BYTES = 96;
@@ -236,7 +232,7 @@ export class Hints {
           if (references === this.#references) this.#setReferences(hint, 0);
           else references.delete(hint);
         }
-        if (++visited % SWEPT_PER_TICK === 0) yield;
+        if (++visited % PER_TASK.lookups === 0) yield;
       }
     }
     if (!this.holdsFallbackRecords) this.#dropFallbackStores();
@@ -355,7 +351,7 @@ export class Hints {
   #reassignSome(): void {
     const before = this.#formerReferences[0];
     if (before === undefined) return;
-    let left = REASSIGNED_PER_TICK;
+    let left = PER_SLICE.commands;
     for (const hint of before.keys()) {
       if (left-- === 0) return;
       before.delete(hint);

@@ -1,5 +1,6 @@
 import { maxRoundTripMs, type Peer } from '../../../cluster/peers/peer.ts';
 import { Polls } from '../../../cluster/peers/polls.ts';
+import { PER_TASK } from '../../../lib/time-slices.ts';
 import { firstOperationId } from '../../operation-id.ts';
 import { type CollectReply, CollectRequest } from '../../wire/tombstone-messages.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
@@ -18,8 +19,6 @@ const MAX_BATCHES_IN_FLIGHT = 8;
 /** A batch takes about five round trips. To start one in most ticks, the limit grows with the distance to other regions. */
 const ROUND_TRIP_MS_PER_BATCH = 5;
 const MAX_REMOTE_BATCHES_IN_FLIGHT = 64;
-/** Records examined in one tick. */
-const RECORDS_PER_TICK = 2000;
 /** While a cache needs the memory, rounds follow each other at once, and a tick examines this many times as much. */
 const URGENT_STEPS = 8;
 /** The timeout of a batch: longer than its barrier and the one before it may take together. */
@@ -123,7 +122,7 @@ export class TombstoneCollector {
   }
 
   #gather(nowMs: number): void {
-    const group = this.#scan.next(RECORDS_PER_TICK, BATCH_ENTRIES);
+    const group = this.#scan.next(PER_TASK.lookups, BATCH_ENTRIES);
     if (group === undefined) return;
     this.#context.counters.tombstonesProposed += group.entries.length;
     this.#runStep(group.keyspace, group.replicas, new TombstoneBatch(group.entries), nowMs + TIMEOUT_MS);

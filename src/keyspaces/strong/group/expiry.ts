@@ -1,5 +1,6 @@
 import type { Steps } from '../../../lib/steps.ts';
 import { sum } from '../../../lib/sum.ts';
+import { PER_SLICE } from '../../../lib/time-slices.ts';
 import type { Dataset } from '../../../types/dataset/dataset.ts';
 import type { StrongRequest } from '../../strong-request.ts';
 import { internalRequest, REMOVE_EXPIRED, REMOVE_EXPIRED_FIELDS } from '../requests/internal-request.ts';
@@ -8,8 +9,6 @@ import { KeyBudget } from './key-budget.ts';
 
 /** How many records the leader examines for one entry, times the `ExpiryEffort`. */
 const EXAMINED_RECORDS = 5_000;
-/** How many of those it examines in one event-loop iteration: about 5 ms. */
-const EXAMINED_PER_STEP = 10_000;
 /** How many hashes with expired fields it names in one entry, times the `ExpiryEffort`. */
 const NAMED_HASHES = 2_000;
 /** As in Redis, there is a backlog while more than this share of the examined records has expired. */
@@ -112,9 +111,9 @@ class DatasetExpiry {
     const limit = share * this.#keyEffort.next(this.#hasKeyBacklog, store.accounts.expiringCount);
     const requests: StrongRequest[] = [];
     let found = 0;
-    for (let examined = 0; examined < Math.min(limit, store.accounts.recordCount); examined += EXAMINED_PER_STEP) {
+    for (let examined = 0; examined < Math.min(limit, store.accounts.recordCount); examined += PER_SLICE.lookups) {
       if (examined > 0) yield;
-      const expired = store.expiry.findExpired(nowMs, Math.min(limit - examined, EXAMINED_PER_STEP));
+      const expired = store.expiry.findExpired(nowMs, Math.min(limit - examined, PER_SLICE.lookups));
       requests.push(...this.#requests(REMOVE_EXPIRED, expired, budget));
       found += expired.length;
     }

@@ -1,7 +1,7 @@
 import { assert } from '../../../lib/assert.ts';
-import { COPIED_PER_SLICE } from '../../../lib/concat-in-slices.ts';
 import type { Clock } from '../../../lib/ports/clock.ts';
 import type { NodeName } from '../../../lib/ports/outbox.ts';
+import { COPIED_PER_SLICE } from '../../../lib/time-slices.ts';
 import type { LogVersion } from '../../../protocol/redis/log-version.ts';
 import { Configuration, type MemberId } from '../../../raft/configuration.ts';
 import type { Entry } from '../../../raft/entry.ts';

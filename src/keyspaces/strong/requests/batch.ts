@@ -4,6 +4,7 @@ import { ByteWriter } from '../../../lib/byte-writer.ts';
 import { concatInSlices } from '../../../lib/concat-in-slices.ts';
 import { GatherWriter } from '../../../lib/gather-writer.ts';
 import { runAllSteps, type Steps } from '../../../lib/steps.ts';
+import { PER_SLICE } from '../../../lib/time-slices.ts';
 import { NO_WORKING_LIMITS, type WorkingLimits } from '../../../lib/working-memory.ts';
 import {
   FIRST_VERSION,
@@ -74,8 +75,6 @@ export function encodeBatch(batch: Batch): Buffer {
   writeBatch(out, batch);
   return Buffer.from(out.view());
 }
-
-const ARGUMENTS_PER_STEP = 20_000;
 
 /**
  * Decodes a batch, yielding inside long commands.
@@ -173,7 +172,7 @@ function* decodeRequests(input: ByteReader): Steps<readonly Request[]> {
       const args = new Array<Buffer>(input.count(4));
       for (let i = 0; i < args.length; i++) {
         args[i] = input.bytes();
-        if ((i + 1) % ARGUMENTS_PER_STEP === 0) yield;
+        if ((i + 1) % PER_SLICE.elements === 0) yield;
       }
       commands[c] = args;
     }

@@ -1,5 +1,6 @@
-import { COPIED_PER_SLICE, concatInSlices } from '../../../lib/concat-in-slices.ts';
+import { concatInSlices } from '../../../lib/concat-in-slices.ts';
 import { Fifo } from '../../../lib/fifo.ts';
+import { COPIED_PER_SLICE, MAX_SLICE_MS, STEPS_PER_SLICE } from '../../../lib/time-slices.ts';
 import { BlockPool } from '../../../protocol/resp/block-pool.ts';
 import { CommandError } from '../../../protocol/resp/command-error.ts';
 import { errorIn, isErrorReply, stringsIn } from '../../../protocol/resp/encoded-reply.ts';
@@ -8,7 +9,6 @@ import { Cursors } from '../../../search/aggregate/cursors.ts';
 import { decodeArguments, encodeArguments } from '../../../search/arguments.ts';
 import { Coordinator, type Waiting } from '../../../search/coordinator.ts';
 import { MemoryAccount } from '../../../search/memory-account.ts';
-import { MAX_SLICE_MS, STEPS_PER_SLICE } from '../../../search/pace.ts';
 import { DEFINE_INDEX, DELETE_DOCUMENTS, READ_INDEX, type ShardOperation } from '../../../search/shard-operations.ts';
 import type { NodeHost } from '../../engine-host.ts';
 import type { SearchCall } from '../../strong-request.ts';

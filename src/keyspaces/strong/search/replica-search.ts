@@ -3,6 +3,7 @@ import { writeData } from '../../../commands/core/reply-map.ts';
 import type { Executor } from '../../../commands/execution/executor.ts';
 import { SeededRandom } from '../../../lib/seeded-random.ts';
 import type { Steps } from '../../../lib/steps.ts';
+import { COST, MAX_SLICE_MS, Pace, STEPS_PER_SLICE } from '../../../lib/time-slices.ts';
 import type { WorkingMemory } from '../../../lib/working-memory.ts';
 import type { SlotRange } from '../../../protocol/redis/slots.ts';
 import { CommandError } from '../../../protocol/resp/command-error.ts';
@@ -13,7 +14,6 @@ import { fail } from '../../../search/errors.ts';
 import { IndexSet } from '../../../search/index/index-set.ts';
 import type { IndexPorts } from '../../../search/index/live-index.ts';
 import { MemoryAccount } from '../../../search/memory-account.ts';
-import { LOOKUP_NS, MAX_SLICE_MS, Pace, STEPS_PER_SLICE } from '../../../search/pace.ts';
 import { changeCatalog, findDefinition, replayChange, unknownIndex } from '../../../search/schema/catalog.ts';
 import { Schema } from '../../../search/schema/schema.ts';
 import {
@@ -191,7 +191,7 @@ export class ReplicaSearch {
     for (const { key } of slots.values().flatMap(range => keysIn(executor.dataset, range))) {
       const reader = new DocumentReader(executor.dataset, schema, pace);
       if (schema.hasPrefixOf(key.toString('latin1')) && (yield* reader.read(key))) executor.remove(key);
-      if (pace.spend(4 * LOOKUP_NS + reader.bytes)) yield;
+      if (pace.spend(4 * COST.lookup + reader.bytes)) yield;
     }
   }
 

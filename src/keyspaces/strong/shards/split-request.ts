@@ -1,8 +1,9 @@
 import { isKeyword } from '../../../commands/core/arguments.ts';
 import { MAX_REPLY_BYTES, NO_MEMORY_FOR_REPLY, replyTooLong } from '../../../commands/core/errors.ts';
-import { COPIED_PER_SLICE, concatInSlices } from '../../../lib/concat-in-slices.ts';
+import { concatInSlices } from '../../../lib/concat-in-slices.ts';
 import { runInSlices, type Steps } from '../../../lib/steps.ts';
 import { sum } from '../../../lib/sum.ts';
+import { COPIED_PER_SLICE } from '../../../lib/time-slices.ts';
 import { slotOf } from '../../../protocol/redis/slots.ts';
 import {
   bodyOf,

@@ -2,6 +2,7 @@ import { encodeModuleValue } from '../../../commands/modules/module-types.ts';
 import { rangeOf } from '../../../lib/byte-range.ts';
 import { stable } from '../../../lib/own-bytes.ts';
 import type { Steps } from '../../../lib/steps.ts';
+import { ENCODED_PER_SLICE, PER_TASK } from '../../../lib/time-slices.ts';
 import { beginExpiringHash, EXPIRING_HASH } from '../../../protocol/rdb/expiring-hashes.ts';
 import type { KeyOutput } from '../../../protocol/rdb/file-output.ts';
 import { MODULE_VALUE } from '../../../protocol/rdb/module-values.ts';
@@ -32,11 +33,8 @@ import { EntryParts } from '../../../types/streams/stream-values.ts';
 import { CopyError } from '../../keyspace-copy.ts';
 import type { DatasetEncoder, EachRecord } from './dataset-encoder.ts';
 
-/** The work of one time slice, in bytes: a few milliseconds. */
-const SLICE_BYTES = 256 << 10;
 /** What a key, an element or a leaf counts as, besides its bytes. */
 const ITEM_BYTES = 128;
-const FREED_PAGES_PER_SLICE = 500;
 
 export interface KeySource {
   readonly dataset: DatasetEncoder;
@@ -84,7 +82,7 @@ export class KeyEncoder {
   /** @returns whether the time slice has ended. */
   #spend(bytes: number): boolean {
     this.#spentBytes += ITEM_BYTES + bytes;
-    if (this.#spentBytes < SLICE_BYTES) return false;
+    if (this.#spentBytes < ENCODED_PER_SLICE) return false;
     this.#spentBytes = 0;
     this.#slices++;
     return true;
@@ -94,7 +92,7 @@ export class KeyEncoder {
     this.#spentBytes += ITEM_BYTES + key.length + record.length;
     if (!this.#isLive(deadline)) return;
     const isLong = record.length > MAX_INLINE_VALUE;
-    if (type === 'string' && record.length < SLICE_BYTES / 4)
+    if (type === 'string' && record.length < ENCODED_PER_SLICE / 4)
       this.#begin(key, deadline, ENCODING.string).string(record);
     else if (isTableType(type) && !isTree(record) && !hasDeadlines(record))
       this.#writePacked(type, record, this.#begin(key, deadline, TABLE_ENCODINGS[type]));
@@ -174,7 +172,7 @@ export class KeyEncoder {
   *#writeModuleValue(type: ModuleTypeName, chunks: StoredElements, out: RdbOutput): Steps<void> {
     for (const part of encodeModuleValue(type, () => Iterator.from(chunks.read()).map(({ name }) => stable(name)))) {
       if (part !== undefined) out.raw(part);
-      if (this.#spend(part?.length ?? SLICE_BYTES)) yield;
+      if (this.#spend(part?.length ?? ENCODED_PER_SLICE)) yield;
     }
   }
 
@@ -197,7 +195,7 @@ export class KeyEncoder {
     yield* this.#writeNodes(elements, this.#output.value);
     for (const _ of writeStreamState(stream, { length, firstId }, rest, true)) yield;
     metadata.release();
-    while (scratch.freeReleased(FREED_PAGES_PER_SLICE) === FREED_PAGES_PER_SLICE) yield;
+    while (scratch.freeReleased(PER_TASK.records) === PER_TASK.records) yield;
   }
 
   *#writeNodes(elements: StoredElements, out: RdbOutput): Steps<void> {

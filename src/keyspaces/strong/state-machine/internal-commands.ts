@@ -1,5 +1,6 @@
 import { type Executor, SLICE_SIZE } from '../../../commands/execution/executor.ts';
 import type { Steps } from '../../../lib/steps.ts';
+import { COST } from '../../../lib/time-slices.ts';
 import { slotOf } from '../../../protocol/redis/slots.ts';
 import { replyingErrors } from '../../../protocol/resp/command-error.ts';
 import { errorReply } from '../../../protocol/resp/encoded-reply.ts';
@@ -149,7 +150,7 @@ function* removeExpired({ keys, pause }: InternalContext, args: readonly Buffer[
   const { work } = keys.dataset;
   for (let i = 1; i < args.length; i++) {
     keys.dataset.removeExpired(args[i]!);
-    work.spend(1);
+    work.add(COST.record);
     if (work.isSpent) yield* pause();
   }
   keys.reply.ok();

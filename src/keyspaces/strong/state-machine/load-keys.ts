@@ -2,6 +2,7 @@ import { filler } from '../../../commands/keys/restore-collection.ts';
 import { viewOf } from '../../../lib/byte-range.ts';
 import { NO_BYTES } from '../../../lib/own-bytes.ts';
 import type { Steps } from '../../../lib/steps.ts';
+import { COST } from '../../../lib/time-slices.ts';
 import { COLLECTION_ENCODINGS, elementsIn } from '../../../protocol/rdb/encodings.ts';
 import { collectionEncodingOf, type KeyPiece, readPiece } from '../../../protocol/rdb/key-pieces.ts';
 import { RdbFormatError } from '../../../protocol/rdb/rdb-error.ts';
@@ -52,7 +53,7 @@ function* storePieces(context: ShardCommandContext, input: RdbInput): Steps<stri
       dataset.collections.abandon();
       return `ERR the key ${JSON.stringify(key.toString('utf8', 0, 100))} cannot be read: ${error.message}`;
     }
-    dataset.work.spend(1 + (piece.length >>> 10));
+    dataset.work.add(COST.record * (1 + (piece.length >>> 10)));
     if (dataset.work.isSpent) yield* context.pause();
   }
   return undefined;

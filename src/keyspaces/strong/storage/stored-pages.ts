@@ -3,13 +3,14 @@ import { ByteWriter } from '../../../lib/byte-writer.ts';
 import { Bitmap, NumberList } from '../../../lib/chunked-array.ts';
 import { NO_BYTES } from '../../../lib/own-bytes.ts';
 import type { DiskFailure, TableDisk } from '../../../lib/ports/disk.ts';
+import { PER_TASK } from '../../../lib/time-slices.ts';
 import type { PageNumber } from '../../../types/collections/pages/page-memory.ts';
 import type { PageTable } from '../../../types/collections/pages/page-table.ts';
 import { LARGE_BYTES } from '../../record-table.ts';
 import type { DatasetPrefix } from './dataset-ids.ts';
 
 /** Pages written per time slice: about 5 ms. */
-const PAGES_PER_SLICE = 2_000;
+const PAGES_PER_SLICE = 4 * PER_TASK.records;
 
 /**
  * Backpressure for early writes. They delay the flushes that clients wait for, and the disk stops flushing altogether

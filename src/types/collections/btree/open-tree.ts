@@ -1,5 +1,6 @@
 import { ChunkedDoubles, NumberList } from '../../../lib/chunked-array.ts';
 import type { Steps } from '../../../lib/steps.ts';
+import { PER_SLICE, PER_TASK } from '../../../lib/time-slices.ts';
 import { NO_PAGE, type PageNumber } from '../pages/page-memory.ts';
 import type { PageTable } from '../pages/page-table.ts';
 import { PageTree } from './btree.ts';
@@ -11,11 +12,6 @@ import { Leaf } from './leaf.ts';
 export class BrokenTreeError extends Error {
   override readonly name = 'BrokenTreeError';
 }
-
-/** Leaves, or individually read elements, per step: about 2 ms. */
-const READ_PER_STEP = 10_000;
-/** Inner nodes built per step. */
-const BUILT_PER_STEP = 500;
 
 interface Node {
   readonly page: PageNumber;
@@ -106,7 +102,7 @@ class LeafChain {
 
   *read(): Steps<Level> {
     const level = new Level();
-    let left = READ_PER_STEP;
+    let left = PER_SLICE.lookups;
     for (let page = this.#first; page !== NO_PAGE; ) {
       const leaf = this.#check(page);
       const { next, size, first, second } = leaf;
@@ -116,7 +112,7 @@ class LeafChain {
       left--;
       if (leaf.hasLarge) left -= this.#readLarge(page);
       if (left <= 0) {
-        left = READ_PER_STEP;
+        left = PER_SLICE.lookups;
         yield;
       }
       page = next;
@@ -179,7 +175,7 @@ function* buildParents(table: PageTable, children: Level): Steps<Level> {
       node.insert(child - start, page, size, first, second);
     }
     parents.add({ ...children.at(start), page: node.page, size: node.size });
-    if (i % BUILT_PER_STEP === BUILT_PER_STEP - 1) yield;
+    if (i % PER_TASK.records === PER_TASK.records - 1) yield;
   }
   return parents;
 }

@@ -4,6 +4,7 @@ import { ByteWriter } from '../../../lib/byte-writer.ts';
 import { NumberList } from '../../../lib/chunked-array.ts';
 import { type HashKey, halfSipHash } from '../../../lib/half-sip-hash.ts';
 import type { Steps } from '../../../lib/steps.ts';
+import { PER_SLICE } from '../../../lib/time-slices.ts';
 import { Cursor } from '../btree/cursor.ts';
 import { InnerNode } from '../btree/inner-node.ts';
 import { wordOfKey } from '../btree/key-words.ts';
@@ -25,9 +26,6 @@ export interface PageTableOptions {
   /** The maximum number of children of an inner node, 4 to 1,024. */
   readonly fanOut?: number;
 }
-
-/** Pages that `freeUnclaimed` examines per step: less than a millisecond. */
-const EXAMINED_PER_STEP = 10_000;
 
 /** More than one, so that a backlog of released pages shrinks. */
 const FREED_PER_NEW_PAGE = 2;
@@ -294,7 +292,7 @@ export class PageTable {
     const restored = this.#restored;
     for (let page = 1; page < this.memory.end; page++) {
       if (this.#isPersistent(page) && !(restored.open(page) && restored.isClaimed)) this.free(page);
-      if (page % EXAMINED_PER_STEP === 0) yield;
+      if (page % PER_SLICE.lookups === 0) yield;
     }
     this.#restored = new RestoredLeaves();
   }

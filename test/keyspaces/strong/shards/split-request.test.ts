@@ -3,7 +3,7 @@ import { internalRequest } from '../../../../src/keyspaces/strong/requests/inter
 import { commandOf } from '../../../../src/keyspaces/strong/shards/shard-commands.ts';
 import { FIRST_MAP, runsAfter } from '../../../../src/keyspaces/strong/shards/shard-map.ts';
 import { splitByKeys, splitBySlots } from '../../../../src/keyspaces/strong/shards/split-request.ts';
-import { COPIED_PER_SLICE } from '../../../../src/lib/concat-in-slices.ts';
+import { COPIED_PER_SLICE } from '../../../../src/lib/time-slices.ts';
 import { hashTagOf } from '../../../../src/protocol/redis/slots.ts';
 
 it.for(['keys', 'slots'])('large replies of a request that was split by %s are joined in time slices', kind => {
