@@ -1,22 +1,23 @@
 import type { ReplicaContext } from '../../../commands/core/context.ts';
 import type { RegisteredCommand } from '../../../commands/core/registered-command.ts';
-import { isOnScripts, replicatedCommand } from '../../../commands/execution/command-lookup.ts';
+import { commandsOf, isOnScripts, replicatedCommand } from '../../../commands/execution/command-lookup.ts';
 import { DatabaseSelection } from '../../../commands/execution/database-selection.ts';
 import { Executor } from '../../../commands/execution/executor.ts';
 import { assert } from '../../../lib/assert.ts';
 import type { Steps } from '../../../lib/steps.ts';
+import { type LogVersion, NEWEST_VERSION, SINCE } from '../../../protocol/redis/log-version.ts';
 import { BlockPool } from '../../../protocol/resp/block-pool.ts';
 import { REPLY_COPIES, ReplyWriter } from '../../../protocol/resp/reply-writer.ts';
 import { Functions } from '../../../scripting/functions/functions.ts';
 import { MAX_MEMORY_BYTES as LUA_BYTES } from '../../../scripting/lua/machine.ts';
-import { Execution } from '../../../scripting/scripts/execution.ts';
+import { Execution, type RequestMode } from '../../../scripting/scripts/execution.ts';
 import { Scripts } from '../../../scripting/scripts/scripts.ts';
 import { OUT_OF_MEMORY } from '../../../storage/operations/outcome.ts';
 import type { Databases } from '../../../types/dataset/databases.ts';
 import { STORED_COPIES } from '../../../types/dataset/require-memory.ts';
 import type { SharedState } from '../../../types/dataset/shared-state.ts';
 import type { ScriptingHost } from '../../engine-host.ts';
-import type { Request } from '../../strong-request.ts';
+import { bytesOf, type Request } from '../../strong-request.ts';
 import { dropRecords } from '../blocking/undoable-pops.ts';
 import type { Replica } from '../replica.ts';
 import { CallerPermissions } from '../requests/caller-permissions.ts';
@@ -39,6 +40,10 @@ export interface RunnerPorts
   hasDiskBacklog?(): boolean;
 }
 
+export interface BatchMode extends Pick<RequestMode, 'isLocal' | 'isReplying'> {
+  readonly version: LogVersion;
+}
+
 /** Once the replies to a log entry reach this size, further reads in it are rejected. A single transaction can do that. */
 const MAX_REPLY_BYTES = 1 << 30;
 const REPLIES_TOO_LONG = `ERR the replies to these commands have more than ${MAX_REPLY_BYTES} bytes: send fewer at once`;
@@ -50,6 +55,7 @@ const NO_ARGUMENTS: readonly Buffer[] = [];
 
 /** Runs single commands on a replica, with their client's permissions and in time slices. */
 export class CommandRunner {
+  mode: BatchMode = { version: NEWEST_VERSION, isLocal: false, isReplying: false };
   readonly reply = new ReplyWriter(new BlockPool());
   readonly request = { hasFailedWrite: false };
   readonly executor: Executor;
@@ -154,8 +160,37 @@ export class CommandRunner {
     };
   }
 
+  beginBatch(mode: BatchMode): void {
+    this.mode = mode;
+    this.slots.beginBatch();
+    this.execution.beginBatch(mode.version);
+  }
+
+  /**
+   * Decides once whether memory is full for a transaction or script, as Redis does. If not, all of it runs, whatever it
+   * allocates. If so, a transaction with a `denyoom` command is rejected. What a script calls is unknown, so there the
+   * first write decides: a `denyoom` command fails, and any other admits the rest of the request.
+   *
+   * The limit comes from the entry and the size from the content, so all replicas decide alike.
+   *
+   * @returns whether memory is full, and the log version decides for the request as a whole.
+   */
+  checkMemory(request: Request): boolean {
+    const shared = this.#shared;
+    const { version, isLocal, isReplying } = this.mode;
+    const checksWhole = version >= SINCE.limits;
+    let isOutOfMemory = request.isOutOfMemory === true;
+    shared.isAdmitted = false;
+    if (checksWhole && shared.context.limitBytes !== 0 && (request.watched !== undefined || isOnScripts(request))) {
+      isOutOfMemory ||= !shared.hasMemoryFor(mayGrow(request) ? bytesOf(request) : 0);
+      shared.isAdmitted = true;
+    }
+    this.execution.begin({ isLocal, isReplying, isOutOfMemory, scriptSteps: request.scriptSteps });
+    return checksWhole && isOutOfMemory;
+  }
+
   /** Call this for each command of a run. @param isRead as in `Request`, but for that command. */
-  beginRequest(request: Request, isReplying: boolean, isRead: boolean): void {
+  beginRequest(request: Request, isRead: boolean): void {
     const { protocol, caller, selection, ttlMs = 0 } = request;
     this.selection.begin(selection?.dbIndex ?? 0, selection?.count ?? 1, isRead);
     this.#permissions.begin(caller);
@@ -165,7 +200,7 @@ export class CommandRunner {
     this.#isTransaction = request.watched !== undefined;
     this.#shared.defaultTtlMs = ttlMs;
     this.reply.protocol = protocol;
-    const events = this.effects.beginRequest(request, isReplying);
+    const events = this.effects.beginRequest(request, this.mode.isReplying);
     this.executor.beginRequest(isRead && (request.watched === undefined || !isOnScripts(request)), events);
   }
 
@@ -279,6 +314,10 @@ export class CommandRunner {
     this.reply.truncate(replyStart);
     this.#innerReply.truncate(0);
   }
+}
+
+export function mayGrow(request: Request): boolean {
+  return commandsOf(request).some(command => command?.mayGrow);
 }
 
 /** Whether the command reads an index, which may differ between replicas. */

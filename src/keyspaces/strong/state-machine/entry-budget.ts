@@ -1,7 +1,16 @@
+import { isKeyword } from '../../../commands/core/arguments.ts';
 import type { RegisteredCommand } from '../../../commands/core/registered-command.ts';
+import { commandsOf, isOnScripts } from '../../../commands/execution/command-lookup.ts';
 import { NO_WORKING_LIMITS } from '../../../lib/working-memory.ts';
+import { SINCE } from '../../../protocol/redis/log-version.ts';
 import { parseInteger } from '../../../protocol/resp/int64.ts';
-import type { Dataset, ValueSize } from '../../../types/dataset/dataset.ts';
+import { READ_INDEX } from '../../../search/shard-operations.ts';
+import type { Databases } from '../../../types/dataset/databases.ts';
+import type { ValueSize } from '../../../types/dataset/dataset.ts';
+import type { SharedState } from '../../../types/dataset/shared-state.ts';
+import type { Request } from '../../strong-request.ts';
+import { IN_SLOTS } from '../shards/shard-commands.ts';
+import { type CommandRunner, isQuery } from './command-runner.ts';
 
 /** The reply bytes of one entry. */
 const MAX_BYTES = 64 << 20;
@@ -35,50 +44,100 @@ const RETURN_WHOLE_VALUES: ReadonlySet<string> = new Set([
  * size of its keys, which all replicas know. Before log version 4 only scripts are charged.
  */
 export class EntryBudget {
-  readonly maxReplyBytes: number;
-  readonly #maxStoredBytes: number;
-  /** The fraction that has been used. */
+  readonly #runner: CommandRunner;
+  readonly #databases: Databases;
+  readonly #shared: SharedState;
+  #maxReplyBytes = 0;
+  #maxStoredBytes = 0;
+  /** Fractions of an entry's budget. */
   #used = 0;
-  readonly #limit: number;
+  #limit = 1;
+  /** Whether commands count. Scripts always do. */
+  #chargesCommands = false;
+  /** Other replicas skip the requests after this one, so there this replica may end the batch by its real costs. */
+  #lastReplicated = -1;
+  /** The counters at the start of the current command. */
+  readonly #start = { replyBytes: 0, visited: 0, storedBytes: 0 };
 
-  /**
-   * @param isLocal whether the batch runs outside the log.
-   * @param shards those of the keyspace. A node may run a batch for each of them at once.
-   */
-  constructor(isLocal: boolean, { totalBytes } = NO_WORKING_LIMITS, shards = 1) {
-    const workingBytes = (WORKING_SHARE * totalBytes) / shards;
-    this.maxReplyBytes = Math.min(MAX_BYTES, workingBytes);
+  constructor(runner: CommandRunner, databases: Databases) {
+    this.#runner = runner;
+    this.#databases = databases;
+    this.#shared = databases.shared;
+  }
+
+  /** @param isAlone whether the batch is a single command or transaction. */
+  beginBatch(requests: readonly Request[], isAlone: boolean): void {
+    const { mode, shard } = this.#runner;
+    const { totalBytes } = this.#shared.context.workingLimits ?? NO_WORKING_LIMITS;
+    // A node may run a batch for each shard at once.
+    const workingBytes = (WORKING_SHARE * totalBytes) / shard.map.shards.length;
+    this.#maxReplyBytes = Math.min(MAX_BYTES, workingBytes);
     this.#maxStoredBytes = Math.min(MAX_STORED_BYTES, workingBytes);
-    this.#limit = isLocal ? LOCAL_SHARE : 1;
+    this.#used = 0;
+    this.#limit = mode.isLocal ? LOCAL_SHARE : 1;
+    this.#chargesCommands = mode.version >= SINCE.limits && !mode.isLocal && !isAlone;
+    this.#lastReplicated = mode.isLocal ? -1 : requests.findLastIndex(each => !each.isRead || isOnScripts(each));
   }
 
-  get isSpent(): boolean {
-    return this.#used >= this.#limit;
+  /** Whether the batch must end before the next command of the request at this position. */
+  isSpentAt(position: number): boolean {
+    if (this.#used >= this.#limit) return true;
+    return position > this.#lastReplicated && this.#runner.reply.byteLength >= this.#maxReplyBytes;
   }
 
-  exhaust(): void {
-    this.#used += this.#limit;
-  }
-
-  /** @param share as `Execution.share`. */
-  chargeScripts(share: number): void {
-    this.#used += share;
-  }
-
-  chargeWork(replyBytes: number, visitedElements: number): void {
-    this.#used += replyBytes / this.maxReplyBytes + visitedElements / MAX_ELEMENTS;
-  }
-
-  chargeStored(bytes: number): void {
-    this.#used += bytes / this.#maxStoredBytes;
-  }
-
-  chargeRead(dataset: Dataset, command: RegisteredCommand, args: readonly Buffer[]): void {
+  /** Call this before each command, also one that this replica skips. */
+  chargeRead({ selection }: Request, command: RegisteredCommand | undefined, args: readonly Buffer[]): void {
+    if (!this.#chargesCommands || !command?.isReplicable || !command.isPureRead) return;
+    const dataset = this.#databases.forReading(selection?.dbIndex ?? 0);
     for (const index of command.keyIndexes(args)) {
       const size = dataset.valueSizeOf(args[index]!);
-      if (size !== undefined) this.#used += replyBytesOf(command, args, size, this.maxReplyBytes) / this.maxReplyBytes;
+      if (size !== undefined)
+        this.#used += replyBytesOf(command, args, size, this.#maxReplyBytes) / this.#maxReplyBytes;
     }
   }
+
+  beginCommand(replyBytes: number): void {
+    this.#start.replyBytes = replyBytes;
+    this.#start.visited = this.#shared.work.visited;
+    this.#start.storedBytes = this.#shared.writtenBytes + this.#shared.rewrittenBytes;
+  }
+
+  /** Call this after each command that has run. */
+  chargeCommand(command: RegisteredCommand | undefined, isReadOnly: boolean): void {
+    const { mode } = this.#runner;
+    const { work, writtenBytes, rewrittenBytes } = this.#shared;
+    const isScript = command?.isOnScripts === true;
+    const visited = work.visited - this.#start.visited;
+    if (this.#chargesCommands && (isScript || (!isReadOnly && command?.isWrite !== false)))
+      this.#chargeReplyAndVisits(isScript ? 0 : visited);
+    else if (mode.isLocal) this.#used += visited / MAX_ELEMENTS;
+    if (mode.version >= SINCE.storedBytesBudget)
+      this.#used += (writtenBytes + rewrittenBytes - this.#start.storedBytes) / this.#maxStoredBytes;
+  }
+
+  /** Call this after each request, for its scripts and searches. */
+  chargeRequest(request: Request, position: number): void {
+    const { mode, execution } = this.#runner;
+    this.#used += execution.share;
+    if (mode.isLocal || !isSearch(request)) return;
+    // Only the replica that replies knows what a search has cost. It may end the entry for that reason if the others
+    // skip the rest anyway. Otherwise, and after a transaction, all replicas end it here.
+    if (position <= this.#lastReplicated || request.watched !== undefined) this.#used += this.#limit;
+    else if (mode.isReplying) this.#chargeReplyAndVisits(this.#shared.work.visited - this.#start.visited);
+  }
+
+  #chargeReplyAndVisits(visited: number): void {
+    const replyBytes = this.#runner.reply.byteLength - this.#start.replyBytes;
+    this.#used += replyBytes / this.#maxReplyBytes + visited / MAX_ELEMENTS;
+  }
+}
+
+function isSearch(request: Request): boolean {
+  if (request.watched !== undefined)
+    return commandsOf(request).some(command => command !== undefined && isQuery(command));
+  const args = request.commands[0];
+  if (!request.isRead || args === undefined || commandsOf(request)[0] !== undefined) return false;
+  return isKeyword(args[isKeyword(args[0]!, IN_SLOTS) ? 2 : 0]!, READ_INDEX);
 }
 
 /** An estimate of how much of a value the read returns. */
