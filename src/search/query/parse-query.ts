@@ -1,3 +1,35 @@
+/**
+ * A recursive descent parser of search queries, with a method for each production. `Scanner` and `Operands` read the
+ * tokens in capitals. Keywords ignore case. From dialect 2 on:
+ *
+ *     query        = [expression] ["=>" knn]
+ *     expression   = union
+ *     union        = intersection {"|" intersection}
+ *     intersection = unary {unary}
+ *     unary        = ("-" | "~") unary | attributed
+ *     attributed   = primary [ATTRIBUTES]
+ *     primary      = "(" expression ")" | "@" fieldClause | "*" | "ismissing" "(" "@" missing ")" | fuzzy | term
+ *     term         = phrase | PATTERN
+ *     phrase       = QUOTED
+ *     fuzzy        = "%" TEXT "%" | "%%" TEXT "%%" | "%%%" TEXT "%%%"
+ *     fieldClause  = FIELD (comparison | ":" "{" tags "}" | ":" "[" range "]" | {"|" ["@"] FIELD} ":" unary)
+ *     missing      = FIELD
+ *     tags         = TAG {"|" TAG}
+ *     comparison   = ("==" | "!=" | "<" | "<=" | ">" | ">=") BOUND
+ *     range        = "vector_range" BOUND VECTOR | BOUND [BOUND] | BOUND BOUND BOUND TEXT
+ *     knn          = "[" "knn" TEXT "@" FIELD VECTOR {TEXT TEXT} "]" [ATTRIBUTES]
+ *
+ * Dialect 1 has no `knn`, `missing`, `comparison`, parameters or range of one bound, and another precedence:
+ *
+ *     expression   = intersection
+ *     intersection = union {union}
+ *     union        = unary {"|" unary}
+ *     unary        = ("-" | "~") intersection | attributed
+ *
+ * There, adjacent words form one `primary`, and a `fieldClause` ends in a `union`. The operand of `~` ends at the next
+ * `~`, and that of `-` also at a `-` or `"`.
+ */
+
 import { parseCount } from '../arguments.ts';
 import { fail } from '../errors.ts';
 import { normalizedTag } from '../index/index-content.ts';
@@ -36,12 +68,6 @@ function joined(kind: 'and' | 'or', parts: readonly Parsed[]): Parsed {
   return clauses.length > 1 ? { kind, clauses } : clauses[0];
 }
 
-/**
- * A recursive descent parser. The dialects differ in precedence, from the tightest:
- *
- *     dialect 2    @field: - ~    intersection    |
- *     dialect 1    adjacent words    |    @field:    intersection    -    ~
- */
 class QueryParser {
   readonly #input: Scanner;
   readonly #operands: Operands;
@@ -90,7 +116,7 @@ class QueryParser {
     this.#countClause();
     return input.nested(() => {
       const operator = input.match(/[-~]/y);
-      if (operator === undefined) return this.#withAttributes(this.#primary());
+      if (operator === undefined) return this.#attributed();
       const clause = this.#isFirstDialect ? this.#intersection(operator === '-' ? '-~"' : '~') : this.#unary();
       return clause && { kind: operator === '-' ? 'not' : 'optional', clause };
     });
@@ -100,7 +126,8 @@ class QueryParser {
     if (++this.#clauses > MAX_CLAUSES) fail(`ERR a query has at most ${MAX_CLAUSES} terms and clauses`);
   }
 
-  #withAttributes(parsed: Parsed): Parsed {
+  #attributed(): Parsed {
+    const parsed = this.#primary();
     return this.#operands
       .attributes()
       .reduce((clause, [name, value]) => clause && withAttribute(clause, name, value), parsed);
@@ -109,7 +136,7 @@ class QueryParser {
   #primary(): Parsed {
     const input = this.#input;
     if (input.accept('(')) return this.#closedBy(')', this.#expression());
-    if (input.accept('@')) return this.#inField();
+    if (input.accept('@')) return this.#fieldClause();
     if (input.match(/\*(?![\w\x80-\xff\\$"'])/y)) return { kind: 'all' };
     if (!this.#isFirstDialect && input.match(/ismissing\s*\(\s*@/iy)) return this.#closedBy(')', this.#missing());
     if (input.peek() === '%') return this.#fuzzy();
@@ -170,7 +197,7 @@ class QueryParser {
 
   // Fields
 
-  #inField(): Parsed {
+  #fieldClause(): Parsed {
     const input = this.#input;
     const fields = [this.#operands.field()];
     const operator = this.#isFirstDialect ? undefined : input.adjacent(/\s*(?:[!=]=|[<>]=?)/y);
