@@ -54,7 +54,8 @@ function outcomeOf(machine: StateMachine, line: string | readonly string[], prot
   while (replies === undefined) replies = machine.resume();
   return {
     reply: replies[0]!.toString('latin1'),
-    slices: machine.keysAt(0).slices,
+    // In 0.6.0, the keys are the executor.
+    slices: (machine.executor ?? machine.keysAt(0)).slices,
     visited: shared.work.visited,
     digest: shared.digest,
   };

@@ -50,7 +50,7 @@ export function awaitElements(type: 'list' | 'zset', keys: readonly Buffer[]): A
       const found = held.find(key);
       if (found === undefined) return 0;
       if (found.type !== type) return 'other type';
-      return (type === 'list' ? held.openList(key) : held.openSortedSet(key)).size;
+      return held.open(key, type).size;
     },
   };
 }

@@ -1,21 +1,21 @@
 import type { Databases } from '../../types/dataset/databases.ts';
 import type { DatabaseAccess } from '../core/context.ts';
-import type { Executor } from './executor.ts';
+import type { CommandKeys } from './command-keys.ts';
 
 /** Points an executor at one of a keyspace's databases, and runs the operations that involve others. */
 export class DatabaseSelection implements DatabaseAccess {
   readonly #databases: Databases;
-  readonly #executor: Executor;
+  readonly #keys: CommandKeys;
   readonly #firstDb: number;
   readonly #flushedAll: () => void;
   #count = 1;
   #isRead = false;
 
   /** @param flushedAll is called after `FLUSHALL`, which clears no dataset that is already empty. */
-  constructor(databases: Databases, executor: Executor, firstDb: number, flushedAll: () => void) {
+  constructor(databases: Databases, keys: CommandKeys, firstDb: number, flushedAll: () => void) {
     this.#flushedAll = flushedAll;
     this.#databases = databases;
-    this.#executor = executor;
+    this.#keys = keys;
     this.#firstDb = firstDb;
   }
 
@@ -27,7 +27,7 @@ export class DatabaseSelection implements DatabaseAccess {
   }
 
   get selected(): number {
-    return this.#firstDb + this.#executor.dataset.dbIndex;
+    return this.#firstDb + this.#keys.dataset.dbIndex;
   }
 
   has(db: number): boolean {
@@ -36,15 +36,15 @@ export class DatabaseSelection implements DatabaseAccess {
 
   select(db: number): void {
     const dbIndex = db - this.#firstDb;
-    this.#executor.dataset = this.#isRead ? this.#databases.forReading(dbIndex) : this.#databases.at(dbIndex);
+    this.#keys.dataset = this.#isRead ? this.#databases.forReading(dbIndex) : this.#databases.at(dbIndex);
   }
 
   in<T>(db: number, action: () => T): T {
-    return this.#executor.in(this.#databases.at(db - this.#firstDb), action);
+    return this.#keys.in(this.#databases.at(db - this.#firstDb), action);
   }
 
   copy(from: Buffer, db: number, to: Buffer, done: () => void): void {
-    this.#executor.copy(from, to, done, this.#databases.at(db - this.#firstDb));
+    this.#keys.copy(from, to, done, this.#databases.at(db - this.#firstDb));
   }
 
   swap(first: number, second: number): void {
@@ -55,7 +55,7 @@ export class DatabaseSelection implements DatabaseAccess {
 
   flushAll(): void {
     // The selected one is cleared even if it is empty, so that tracking clients are always told.
-    this.#executor.dataset.clear();
+    this.#keys.dataset.clear();
     for (const dataset of this.#databases.filled) dataset.clear();
     this.#flushedAll();
   }

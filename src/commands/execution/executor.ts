@@ -1,125 +1,32 @@
-import { type ByteRange, copyBytes } from '../../lib/byte-range.ts';
-import { halfSipHash } from '../../lib/half-sip-hash.ts';
-import { SeededRandom } from '../../lib/seeded-random.ts';
-import { MINUS } from '../../protocol/resp/ascii.ts';
 import { CommandError } from '../../protocol/resp/command-error.ts';
-import { MAX_DECIMAL_BYTES, writeDecimal } from '../../protocol/resp/decimal.ts';
-import { parseShortInteger } from '../../protocol/resp/int64.ts';
 import type { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
-import { bytesOf, DetachedValue } from '../../storage/operations/detached-value.ts';
-import { type Increment, valueAfter } from '../../storage/operations/increment.ts';
-import { conditionHolds, type Mutation, refusalOf, resolveExpiry } from '../../storage/operations/mutation.ts';
-import type { LiveValue } from '../../storage/operations/outcome.ts';
-import { MAX_EXPECTED } from '../../storage/record-store.ts';
-import { NEVER } from '../../storage/records/record.ts';
-import type { CrdtType, ModuleTypeName } from '../../storage/records/value-type.ts';
-import type { Opened } from '../../types/collections/collections.ts';
-import { expiringHashOf, OpenExpiringHash } from '../../types/collections/field-expiry/open-expiring-hash.ts';
-import type {
-  Chunks,
-  ExpiringHash,
-  Hash,
-  List,
-  MemberSet,
-  SortedMap,
-  SortedSet,
-} from '../../types/collections/interfaces.ts';
-import type {
-  CollectionType,
-  OpenCollection,
-  Report,
-  TypedCollection,
-} from '../../types/collections/open-collection.ts';
-import type { ChangeListener } from '../../types/dataset/changes.ts';
 import { CommandMemory, WorkingMemoryError } from '../../types/dataset/command-memory.ts';
 import type { Dataset } from '../../types/dataset/dataset.ts';
-import type {
-  DatasetKeys,
-  LongRead,
-  ReadMode,
-  ReadReply,
-  ReadsReply,
-  WriteReply,
-  WritesReply,
-  Written,
-} from '../../types/dataset/dataset-keys.ts';
-import { eventsOf, type KeyEvent } from '../../types/dataset/key-events.ts';
 import { NO_SCRIPT } from '../../types/dataset/shared-state.ts';
-import { MAX_REPLY_BYTES, needsStrong, replyTooLong } from '../core/errors.ts';
+import { MAX_REPLY_BYTES, replyTooLong } from '../core/errors.ts';
 import { SLICE_SIZE } from '../core/time-slicing.ts';
-import type { CommandEvents } from './command-events.ts';
-
-export { SLICE_SIZE };
-
-const APPLIED: Written = { status: 'written', applied: true, before: undefined };
-const NOT_APPLIED: Written = { status: 'written', applied: false, before: undefined };
-
-/** One step of a `LongRead` costs as much as visiting this many elements. */
-const ELEMENTS_PER_STEP = 10;
+import { CommandKeys } from './command-keys.ts';
 
 /** The RESP overhead that a reply may have on top of `MAX_REPLY_BYTES`. */
 const PROTOCOL_BYTES = 1 << 20;
 
-/** Scratch space for the text of a counter, as one view for each length. */
-const DIGITS = Buffer.alloc(MAX_DECIMAL_BYTES);
-const DIGITS_OF_LENGTH = Array.from({ length: DIGITS.length + 1 }, (_, length) => DIGITS.subarray(0, length));
-
-/**
- * Runs commands on a dataset, one at a time. Provides the reply writer, time slicing, keyspace notifications and a
- * deterministic random source.
- */
-export class Executor implements DatasetKeys {
-  /** The selected database. */
-  dataset: Dataset;
-  /** Whether other replicas skip this request. It must then not affect the random numbers of later ones. */
-  isLocal = false;
+/** Runs commands one at a time and in time slices. Turns their errors into replies, and commits their changes. */
+export class Executor {
+  readonly keys: CommandKeys;
   /** Unlimited, unless the caller sets limits before each command. */
   readonly memory = new CommandMemory(() => this.#hasChangedKeys());
   /** Whether the current command's reply counts towards `memory`. */
   countsReply = true;
   /** The commands so far that have been refused for lack of `memory`. */
   memoryRefusals = 0;
-  readonly #isCrdt: boolean;
-  #reply: ReplyWriter;
-  #events: CommandEvents | undefined;
-  #random: SeededRandom | undefined;
-  /** Part of the random seed of local requests, so that two in the same millisecond differ. */
-  #localRequests = 0;
   #replyStart = 0;
   #changesAtStart = 0;
   #slices = 0;
   #nextSlice: (() => void) | undefined;
-  /** Another dataset, in which the current command is building a collection. */
-  #destination: Dataset | undefined;
 
-  /** @param isCrdt whether to reject operations that need a total order: lists, streams, and renaming or copying strings. */
+  /** @param isCrdt as for `CommandKeys`. */
   constructor(dataset: Dataset, reply: ReplyWriter, isCrdt = false) {
-    this.dataset = dataset;
-    this.#reply = reply;
-    this.#isCrdt = isCrdt;
-  }
-
-  // Running commands
-
-  /** @param events collects keyspace notifications; undefined if this node publishes none. */
-  beginRequest(isLocal: boolean, events: CommandEvents | undefined): void {
-    this.#random = undefined;
-    if (isLocal) this.#localRequests++;
-    this.isLocal = isLocal;
-    this.#events = events;
-  }
-
-  /** Later lookups and changes cause no keyspace notifications. */
-  endRequest(): void {
-    this.#events = undefined;
-  }
-
-  get reply(): ReplyWriter {
-    return this.#reply;
-  }
-
-  get events(): CommandEvents | undefined {
-    return this.#events;
+    this.keys = new CommandKeys(this, dataset, reply, isCrdt);
   }
 
   /** Whether the current command has more time slices: call `proceed`. */
@@ -134,8 +41,8 @@ export class Executor implements DatasetKeys {
 
   /** Runs a command's first time slice. @param argument is passed to it, which saves a closure. */
   run<T = undefined>(command: (argument: T) => void, argument?: T): void {
-    this.#replyStart = this.#reply.byteLength;
-    this.#changesAtStart = this.dataset.shared.version;
+    this.#replyStart = this.keys.reply.byteLength;
+    this.#changesAtStart = this.keys.dataset.shared.version;
     this.#slices = 0;
     this.#runSlice(command, argument as T);
   }
@@ -152,22 +59,22 @@ export class Executor implements DatasetKeys {
    * @param chargeScript only if a script has called the command. See `CommandWork.chargeScript`.
    */
   redirected(reply: ReplyWriter, slice: () => void, chargeScript: (steps: number) => void = NO_SCRIPT): void {
-    const { work } = this.dataset;
-    const outerReply = this.#reply;
+    const { work } = this.keys.dataset;
+    const outerReply = this.keys.reply;
     const outerCharge = work.chargeScript;
-    this.#reply = reply;
+    this.keys.reply = reply;
     work.chargeScript = chargeScript;
     try {
       slice();
     } finally {
-      this.#reply = outerReply;
+      this.keys.reply = outerReply;
       work.chargeScript = outerCharge;
     }
   }
 
   #runSlice<T>(slice: (argument: T) => void, argument: T): void {
     this.#slices++;
-    const reply = this.#reply;
+    const { reply } = this.keys;
     if (this.countsReply) reply.budget = this.memory;
     try {
       slice(argument);
@@ -182,332 +89,25 @@ export class Executor implements DatasetKeys {
     } finally {
       reply.budget = undefined;
     }
-    if (!this.isRunning) this.commit();
-    this.dataset.store.releaseCursor();
+    if (!this.isRunning) this.keys.commit();
+    this.keys.dataset.store.releaseCursor();
     // Publishing after each slice bounds the notifications that a command on many keys holds.
-    if (this.#events !== undefined && !this.dataset.collections.hasChanges) this.#events.publish();
+    if (this.keys.events !== undefined && !this.keys.dataset.collections.hasChanges) this.keys.events.publish();
   }
 
   #hasChangedKeys(): boolean {
-    return this.dataset.shared.version !== this.#changesAtStart || this.dataset.collections.hasChanges;
-  }
-
-  commit(): void {
-    const { collections } = this.dataset;
-    if (this.#events !== undefined) for (const changed of collections.changes) this.#notifyCollection(changed);
-    collections.commit();
-  }
-
-  /** Runs the action with another database selected. */
-  in<T>(dataset: Dataset, action: () => T): T {
-    const selected = this.dataset;
-    this.dataset = dataset;
-    try {
-      return action();
-    } finally {
-      this.dataset = selected;
-    }
+    return this.keys.dataset.shared.version !== this.#changesAtStart || this.keys.dataset.collections.hasChanges;
   }
 
   /** Aborts the current command, because it has thrown or its script was stopped. */
   abandon(): void {
     this.#nextSlice = undefined;
-    this.dataset.collections.abandon();
-    this.#destination?.collections.abandon();
-    this.#destination = undefined;
-    this.#events?.drop();
+    this.keys.discard();
   }
 
   /** Schedules the command's next time slice. Nothing else may touch the dataset until then. */
   runLater(slice: () => void): void {
     this.#nextSlice = slice;
-  }
-
-  // What commands see
-
-  get logVersion(): number {
-    return this.dataset.context.logVersion;
-  }
-
-  get isInScript(): boolean {
-    return this.dataset.work.chargeScript !== NO_SCRIPT;
-  }
-
-  /** Hit counters differ between replicas, so a script must not see them. */
-  get showsHits(): boolean {
-    return !this.isInScript && this.dataset.shared.isLfu();
-  }
-
-  random(bound: number): number {
-    const { version, nowMs } = this.dataset.shared;
-    this.#random ??= new SeededRandom(version + nowMs + (this.isLocal ? this.#localRequests : 0));
-    return this.#random.uint32() % bound;
-  }
-
-  find(key: Buffer): LiveValue | undefined {
-    return this.dataset.find(key);
-  }
-
-  findString(key: Buffer): LiveValue | undefined {
-    return this.dataset.findString(key);
-  }
-
-  hashOf(bytes: Uint8Array): number {
-    return halfSipHash(bytes, this.dataset.collections.pages.hashKey);
-  }
-
-  bytesOf(key: Buffer): number {
-    return this.dataset.valueSizeOf(key)?.bytes ?? 0;
-  }
-
-  hasMemoryFor(bytes: number): boolean {
-    return this.dataset.shared.hasMemoryFor(bytes);
-  }
-
-  countVisits(count: number): void {
-    this.dataset.work.visit(count);
-  }
-
-  notify(key: Buffer, event?: KeyEvent): void {
-    this.#events?.add(key, event);
-  }
-
-  #notifyCollection(collection: OpenCollection): void {
-    const { key, isEmpty, expiry } = collection;
-    const exists = !isEmpty && (expiry === 'keep' || expiry === NEVER || expiry > this.dataset.shared.nowMs);
-    const change = { existed: this.dataset.has(key), exists };
-    if (expiry === 'keep') this.#events!.addCollection(key, change);
-    else this.#events!.addValue(key, change);
-    if (expiringHashOf(collection)?.hasReplacedExpired) this.#events!.addFirst(key, 'hexpired');
-  }
-
-  put(key: Buffer, value: Uint8Array, expiry: number | 'keep'): void {
-    const existed = this.#events !== undefined && this.dataset.has(key);
-    this.dataset.put(key, value, expiry);
-    this.#events?.addValue(key, { existed, exists: this.dataset.has(key) });
-  }
-
-  addShort(key: Buffer, amount: number): number | undefined {
-    const found = this.dataset.valueInPlace(key, 'string');
-    const before = found === undefined ? 0 : shortIntegerIn(found);
-    if (before === undefined) return undefined;
-    this.dataset.put(key, digitsOf(before + amount), 'keep');
-    if (found === undefined) this.#events?.add(key, 'new');
-    this.#events?.add(key, 'incrby');
-    return before + amount;
-  }
-
-  writeInto(key: Buffer, offset: number, bytes: Uint8Array): number {
-    const existed = this.#events !== undefined && this.dataset.has(key);
-    const length = this.dataset.writeInto(key, offset, bytes);
-    this.#events?.addValue(key, { existed, exists: true });
-    return length;
-  }
-
-  remove(key: Buffer, event: KeyEvent = 'del'): boolean {
-    this.#reportReplaced(key);
-    const existed = this.dataset.remove(key);
-    if (existed) this.#events?.add(key, event);
-    return existed;
-  }
-
-  move(from: Buffer, to: Buffer): void {
-    if (this.#isCrdt) {
-      const { type = 'string' } = this.find(from)!;
-      if (type === 'string') this.#requireOrder('RENAME of a string');
-      // Only the fields that move are removed from the old key. Other replicas may have added more.
-      const source = this.#open(from, type as CrdtType);
-      source.visit(0, Number.POSITIVE_INFINITY, field => source.collection.report?.(field, undefined));
-    }
-    this.#reportReplaced(to);
-    // Redis deletes the destination first, so it is always new.
-    this.#events?.add(to, 'new');
-    this.#events?.add(from, 'rename_from');
-    this.#events?.add(to, 'rename_to');
-    this.dataset.shared.withoutDefaultTtl(() => this.dataset.move(from, to));
-  }
-
-  copy(from: Buffer, to: Buffer, done: () => void, destination = this.dataset): void {
-    const found = this.find(from)!;
-    const { type = 'string', expiryAtMs } = found;
-    const store = (action: () => void): void =>
-      destination.shared.withoutDefaultTtl(() => this.in(destination, action));
-    if (type === 'string') {
-      this.#requireOrder('COPY of a string');
-      store(() => this.put(to, bytesOf(found), expiryAtMs));
-      return done();
-    }
-    const source = this.dataset.collections.open(from, type);
-    const copy: TypedCollection = this.in(destination, () =>
-      source instanceof OpenExpiringHash ? this.newExpiringHash(to, expiryAtMs) : this.#create(to, type, expiryAtMs),
-    );
-    const commit = (): void => {
-      this.#destination = undefined;
-      store(() => this.commit());
-      done();
-    };
-    this.#destination = destination;
-    const slice = (first: number, end: number): void => {
-      if (copy instanceof OpenExpiringHash) copy.copyFrom(source as OpenExpiringHash, first, end - first);
-      else copy.collection.copyFrom(source.collection, first, end - first);
-    };
-    this.inSlices(source.size, slice, commit);
-  }
-
-  // Collections
-
-  openHash(key: Buffer): Hash {
-    return this.#open(key, 'hash');
-  }
-
-  openExpiringHash(key: Buffer): ExpiringHash {
-    return this.dataset.collections.openExpiringHash(key);
-  }
-
-  openSet(key: Buffer): MemberSet {
-    return this.#open(key, 'set');
-  }
-
-  openSortedSet(key: Buffer): SortedSet {
-    return this.#open(key, 'zset');
-  }
-
-  openList(key: Buffer): List {
-    return this.dataset.collections.open(key, 'list');
-  }
-
-  openStream(key: Buffer): SortedMap {
-    return this.dataset.collections.open(key, 'stream');
-  }
-
-  openChunks(key: Buffer, type: ModuleTypeName): Chunks {
-    return this.dataset.collections.open(key, type);
-  }
-
-  newHash(key: Buffer, expiryAtMs?: number): Hash {
-    return this.#create(key, 'hash', expiryAtMs);
-  }
-
-  newExpiringHash(key: Buffer, expiryAtMs?: number): OpenExpiringHash {
-    this.#requireOrder('a hash with fields that expire');
-    this.#reportReplaced(key);
-    return this.dataset.collections.createExpiringHash(key, expiryAtMs);
-  }
-
-  newSet(key: Buffer, expiryAtMs?: number): MemberSet {
-    return this.#create(key, 'set', expiryAtMs);
-  }
-
-  newSortedSet(key: Buffer, expiryAtMs?: number): SortedSet {
-    return this.#create(key, 'zset', expiryAtMs);
-  }
-
-  newList(key: Buffer, expiryAtMs?: number): List {
-    this.#requireOrder('a list');
-    return this.#create(key, 'list', expiryAtMs);
-  }
-
-  newStream(key: Buffer, expiryAtMs?: number): SortedMap {
-    this.#requireOrder('a stream');
-    return this.#create(key, 'stream', expiryAtMs);
-  }
-
-  newChunks(key: Buffer, type: ModuleTypeName, expiryAtMs?: number): Chunks {
-    this.#requireOrder(`a value of the type ${type}`);
-    return this.#create(key, type, expiryAtMs);
-  }
-
-  scratchSet(): MemberSet {
-    return this.dataset.collections.scratchSet();
-  }
-
-  #create<T extends CollectionType>(key: Buffer, type: T, expiryAtMs: number | undefined): Opened[T] {
-    this.#reportReplaced(key);
-    return this.dataset.collections.create(key, type, expiryAtMs);
-  }
-
-  #requireOrder(operation: string): void {
-    if (this.#isCrdt) throw new CommandError(needsStrong(operation));
-  }
-
-  #reportReplaced(key: Buffer): void {
-    for (const listener of this.dataset.listeners.all) listener.replaced?.(key);
-  }
-
-  /** Opens a collection, and has it report its elements if a listener wants them. */
-  #open<T extends CrdtType>(key: Buffer, type: T): Opened[T] {
-    const { collections, listeners } = this.dataset;
-    const opened = collections.open(key, type);
-    if (listeners.elementChanged.length > 0) opened.collection.report = reportTo(listeners.elementChanged, key, type);
-    return opened;
-  }
-
-  // KeyAccess
-
-  read(key: Buffer, wanted: ReadMode, project: ReadReply): void {
-    const isForStrings = wanted === 'value' || wanted === 'length';
-    project(this.#reply, isForStrings ? this.findString(key) : this.find(key));
-  }
-
-  readInSlices(key: Buffer, begin: (value: Uint8Array | undefined) => LongRead): void {
-    const read = begin(this.findString(key)?.valueInPlace());
-    const run = (from: number, to: number): boolean => {
-      this.dataset.work.visit(ELEMENTS_PER_STEP * (to - from));
-      return read.run(from, to);
-    };
-    this.searchInSlices(read.steps, run, () => read.reply(this.#reply));
-  }
-
-  readAll(keys: readonly Buffer[], wantsValue: boolean, project: ReadsReply): void {
-    const found: (LiveValue | undefined)[] = [];
-    let bytes = 0;
-    this.#forEach(
-      keys,
-      key => {
-        const value = this.dataset.findStable(key);
-        // As in Redis, MGET returns nil for other types.
-        const isHidden = wantsValue && value?.type !== 'string';
-        if (wantsValue && !isHidden) bytes += value?.length ?? 0;
-        found.push(isHidden ? undefined : value);
-      },
-      () => {
-        if (bytes > MAX_REPLY_BYTES) this.#reply.error(replyTooLong(MAX_REPLY_BYTES, bytes));
-        else project(this.#reply, found);
-      },
-    );
-  }
-
-  set(key: Buffer, value: Buffer): void {
-    this.put(key, value, NEVER);
-    this.#reply.ok();
-  }
-
-  write(key: Buffer, mutation: Mutation, project: WriteReply): void {
-    const needsString = mutation.kind === 'add' || mutation.returnBefore === true;
-    const refusal = refusalOf(mutation, needsString ? this.find(key) : undefined);
-    if (refusal !== undefined) this.#reply.error(refusal.error);
-    else project(this.#reply, this.#change(key, mutation));
-  }
-
-  writeAll(keys: readonly Buffer[], mutationOf: (index: number) => Mutation, project: WritesReply): void {
-    const outcomes: Written[] = [];
-    this.#forEach(
-      keys,
-      (key, index) => outcomes.push(this.#change(key, mutationOf(index))),
-      () => project(this.#reply, outcomes),
-    );
-  }
-
-  #forEach(keys: readonly Buffer[], action: (key: Buffer, index: number) => void, done: () => void): void {
-    const slice = (from: number, to: number): void => {
-      for (let i = from; i < to; i++) {
-        // A few keys are not worth discarding the hashes of the commands that follow.
-        if (i % MAX_EXPECTED === 0 && keys.length >= MAX_EXPECTED)
-          this.dataset.store.prefetcher.lookAhead(keys.slice(i, i + MAX_EXPECTED));
-        action(keys[i]!, i);
-      }
-    };
-    this.inSlices(keys.length, slice, done);
   }
 
   inSlices(count: number, slice: (from: number, to: number) => void, done = () => {}): void {
@@ -542,54 +142,9 @@ export class Executor implements DatasetKeys {
   /** Replaces an oversized reply by an error, unless the command has already changed something. */
   #refuseLongReply(): void {
     if (this.memory.usedBytes > this.memory.maxBytes) this.memory.exceeded();
-    const bytes = this.#reply.byteLength - this.#replyStart;
-    if (bytes <= MAX_REPLY_BYTES + PROTOCOL_BYTES || this.dataset.collections.hasChanges) return;
-    this.#reply.truncate(this.#replyStart);
+    const bytes = this.keys.reply.byteLength - this.#replyStart;
+    if (bytes <= MAX_REPLY_BYTES + PROTOCOL_BYTES || this.keys.dataset.collections.hasChanges) return;
+    this.keys.reply.truncate(this.#replyStart);
     throw new CommandError(replyTooLong(MAX_REPLY_BYTES, bytes));
   }
-
-  #change(key: Buffer, mutation: Mutation): Written {
-    const found = this.find(key);
-    const applied = conditionHolds(mutation, found);
-    const before = mutation.returnBefore ? found && DetachedValue.copyOf(found, true) : undefined;
-    // Commands run serially here, so an increment needs no CRDT counter.
-    if (mutation.kind === 'add') this.dataset.put(key, valueAfter(found, mutation), 'keep');
-    else if (applied) this.#apply(key, resolveExpiry(mutation, found));
-    if (applied) this.#notifyOf(key, mutation, found === undefined);
-    if (before === undefined) return applied ? APPLIED : NOT_APPLIED;
-    return { status: 'written', applied, before };
-  }
-
-  #notifyOf(key: Buffer, mutation: Mutation, isNew: boolean): void {
-    if (this.#events === undefined) return;
-    if (isNew) this.#events.add(key, 'new');
-    for (const event of eventsOf(mutation, this.dataset.shared.nowMs)) this.#events.add(key, event);
-    // The expiry time was in the past.
-    if (mutation.kind === 'set' && !this.dataset.has(key)) this.#events.add(key, 'expired');
-  }
-
-  #apply(key: Buffer, mutation: Exclude<Mutation, Increment>): void {
-    if (mutation.kind === 'delete') this.dataset.remove(key);
-    else if (mutation.kind === 'set')
-      this.dataset.put(key, mutation.value, mutation.staysPersistent ? 'keep' : mutation.expiry);
-    else this.dataset.expireAt(key, mutation.atMs);
-  }
-}
-
-function shortIntegerIn({ bytes, start, end }: ByteRange): number | undefined {
-  if (end - start > DIGITS.length) return undefined;
-  copyBytes(bytes, start, DIGITS, 0, end - start);
-  return parseShortInteger(DIGITS_OF_LENGTH[end - start]!);
-}
-
-/** Valid until the next call. */
-function digitsOf(integer: number): Buffer {
-  DIGITS[0] = MINUS;
-  return DIGITS_OF_LENGTH[writeDecimal(DIGITS, integer < 0 ? 1 : 0, Math.abs(integer))]!;
-}
-
-function reportTo(listeners: readonly ChangeListener[], key: Buffer, type: CrdtType): Report {
-  return (element, value, origin) => {
-    for (const listener of listeners) listener.elementChanged!({ key, type, element, value, origin });
-  };
 }

@@ -19,15 +19,15 @@ export class WholeKeyspace implements KeyspaceAccess {
   }
 
   get #dataset(): Dataset {
-    return this.#executor.dataset;
+    return this.#executor.keys.dataset;
   }
 
   get logVersion(): number {
-    return this.#executor.logVersion;
+    return this.#executor.keys.logVersion;
   }
 
   deferReply(): (fill: (reply: ReplyWriter) => void) => void {
-    return fill => fill(this.#executor.reply);
+    return fill => fill(this.#executor.keys.reply);
   }
 
   list(from: ScanPosition, limit: number, done: (page: KeyPage) => void, type?: string): void {
@@ -53,7 +53,7 @@ export class WholeKeyspace implements KeyspaceAccess {
   }
 
   random(bound: number): number {
-    return this.#executor.random(bound);
+    return this.#executor.keys.random(bound);
   }
 
   countSteps(steps: number): void {

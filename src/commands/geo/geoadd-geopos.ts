@@ -66,7 +66,7 @@ const GEOHASH: DatasetCommand = {
 };
 
 function replyPoints(context: DatasetContext, write: (point: GeoPoint | undefined) => void): void {
-  const members = context.keys.openSortedSet(context.args[1]!);
+  const members = context.keys.open(context.args[1]!, 'zset');
   replyForEach(context, member => {
     const score = members.score(member);
     write(score === undefined ? undefined : decodePoint(score));
@@ -82,7 +82,7 @@ const GEODIST: DatasetCommand = {
   run({ args, keys, reply }) {
     if (args.length > 5) throw new CommandError(SYNTAX_ERROR);
     const unit = args.length === 5 ? unitFrom(args[4]!) : 1;
-    const members = keys.openSortedSet(args[1]!);
+    const members = keys.open(args[1]!, 'zset');
     const [from, to] = [members.score(args[2]!), members.score(args[3]!)];
     if (from === undefined || to === undefined) reply.nullBulk();
     else reply.bulkString(distanceText(distanceBetween(decodePoint(from), decodePoint(to)) / unit));

@@ -45,7 +45,7 @@ class FoundMembers {
 /** Finds the members in an area, and replies with them or stores them. */
 export function searchArea(context: DatasetContext, kind: SearchKind): void {
   const { args, keys } = context;
-  const members = keys.openSortedSet(args[kind.area === 'options' && kind.mayStore ? 2 : 1]!);
+  const members = keys.open(args[kind.area === 'options' && kind.mayStore ? 2 : 1]!, 'zset');
   const options = parseSearch(args, kind, members, keys.logVersion);
   const { count, isAny, order = count > 0 && !isAny ? 'asc' : undefined } = options;
   find(keys, members, options, found => {

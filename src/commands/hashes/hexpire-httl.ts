@@ -103,7 +103,7 @@ function ttlCommand(name: string, { unitMs, isRelative }: TimeUnit, summary: str
     summary,
     run(context) {
       const { args, keys, reply, server } = context;
-      const hash = keys.openHash(args[1]!);
+      const hash = keys.open(args[1]!, 'hash');
       const baseMs = isRelative ? server.wallMs() : 0;
       replyForFields(context, parseOnlyFields(args), field => {
         const atMs = isExpiring(hash) ? hash.expiryOf(field) : NEVER;
@@ -120,7 +120,7 @@ const HPERSIST: DatasetCommand = {
   summary: 'Remove the expiry of hash fields',
   run(context) {
     const { args, keys, reply } = context;
-    const hash = keys.openHash(args[1]!);
+    const hash = keys.open(args[1]!, 'hash');
     replyForFields(context, parseOnlyFields(args), field => {
       if (hash.get(field) === undefined) return reply.integer(NO_FIELD);
       if (!isExpiring(hash) || hash.expiryOf(field) === NEVER) return reply.integer(NO_EXPIRY);

@@ -21,7 +21,7 @@ function readCommand(name: string, parts: Parts, summary: string): DatasetComman
 }
 
 function replyFields({ args, keys, reply }: DatasetContext, parts: Parts): void {
-  const hash = keys.openHash(args[1]!);
+  const hash = keys.open(args[1]!, 'hash');
   if (parts.fields && parts.values) reply.map(liveSize(hash));
   else reply.array(liveSize(hash));
   const write = (field: Buffer, value: Buffer): void => {
@@ -39,7 +39,7 @@ const HRANDFIELD: DatasetCommand = {
   summary: 'Return random fields of a hash',
   run({ args, keys, reply }) {
     if (args.length === 2)
-      return withLiveFields(keys, keys.openHash(args[1]!), hash => {
+      return withLiveFields(keys, keys.open(args[1]!, 'hash'), hash => {
         if (hash.size === 0) reply.nullBulk();
         else hash.visit(keys.random(hash.size), 1, field => reply.bulk(field));
       });
@@ -50,7 +50,7 @@ const HRANDFIELD: DatasetCommand = {
       reply.bulk(field);
       if (hasPairs) reply.bulk(value);
     };
-    withLiveFields(keys, keys.openHash(args[1]!), hash =>
+    withLiveFields(keys, keys.open(args[1]!, 'hash'), hash =>
       visitRandom(
         keys,
         hash.size,
@@ -75,7 +75,7 @@ const HSCAN: DatasetCommand = {
   run: context =>
     scanCollection(
       context,
-      key => context.keys.openHash(key),
+      key => context.keys.open(key, 'hash'),
       (hash, cursor, count, found) => hash.scan(cursor, count, (field, value) => found.push([field, value])),
       isRedis88(context.keys.logVersion) ? 'novalues' : undefined,
     ),

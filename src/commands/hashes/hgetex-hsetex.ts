@@ -19,7 +19,7 @@ const HGETDEL: DatasetCommand = {
   summary: 'Read hash fields and delete them',
   run(context) {
     const { args, keys, reply } = context;
-    const hash = keys.openHash(args[1]!);
+    const hash = keys.open(args[1]!, 'hash');
     replyWithValues(context, hash, parseOnlyFields(args), field => {
       replyBulk(reply, hash.get(field));
       hash.delete(field);

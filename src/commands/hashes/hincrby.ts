@@ -38,7 +38,7 @@ const HASH_VALUE_ERRORS = new Map([
 function addShort({ args, keys, reply }: DatasetContext): boolean {
   const amount = parseShortInteger(args[3]!);
   if (amount === undefined) return false;
-  const hash = keys.openHash(args[1]!);
+  const hash = keys.open(args[1]!, 'hash');
   const stored = hash.get(args[2]!);
   const before = stored === undefined ? 0 : parseShortInteger(stored);
   if (before === undefined) return false;
@@ -55,7 +55,7 @@ function addToField({ args, keys, reply }: DatasetContext, isInteger: boolean): 
   // An invalid increment is reported before any error about the key.
   const first = sumWith(undefined, delta);
   if ('error' in first) return reply.error(first.error);
-  const hash = keys.openHash(key!);
+  const hash = keys.open(key!, 'hash');
   const result = sumWith(hash.get(field!), delta);
   if ('error' in result) return reply.error(HASH_VALUE_ERRORS.get(result.error) ?? result.error);
   hash.set(field!, Buffer.from(result.sum), 'sum');

@@ -40,7 +40,7 @@ const HMSET: DatasetCommand = {
 function setFields(context: DatasetContext, name: string, loop: ElementLoop<Hash>): void {
   const { args, keys, reply } = context;
   if (args.length % 2 !== 0) reply.error(wrongArity(name));
-  else runLoop(context, loop, keys.openHash(args[1]!), (args.length - 2) / 2);
+  else runLoop(context, loop, keys.open(args[1]!, 'hash'), (args.length - 2) / 2);
 }
 
 const HSETNX: DatasetCommand = {
@@ -54,7 +54,7 @@ const HSETNX: DatasetCommand = {
   summary: 'Set a hash field unless it exists',
   run({ args, keys, reply }) {
     const [, key, field, value] = args;
-    const hash = keys.openHash(key!);
+    const hash = keys.open(key!, 'hash');
     const isNew = hash.get(field!) === undefined;
     if (isNew) hash.set(field!, value!);
     replyBoolean(reply, isNew);
@@ -69,7 +69,7 @@ const HDEL: DatasetCommand = {
   flags: ['write', 'fast'],
   keyFlags: ['RW', 'delete'],
   summary: 'Delete hash fields, and return the number deleted',
-  run: context => deleteArguments(context, context.keys.openHash(context.args[1]!)),
+  run: context => deleteArguments(context, context.keys.open(context.args[1]!, 'hash')),
 };
 
 const HGET: DatasetCommand = {
@@ -80,7 +80,7 @@ const HGET: DatasetCommand = {
   flags: ['readonly', 'fast'],
   keyFlags: ['RO', 'access'],
   summary: 'Read one field of a hash',
-  run: ({ args, keys, reply }) => replyBulk(reply, keys.openHash(args[1]!).get(args[2]!)),
+  run: ({ args, keys, reply }) => replyBulk(reply, keys.open(args[1]!, 'hash').get(args[2]!)),
 };
 
 const HMGET: DatasetCommand = {
@@ -90,7 +90,7 @@ const HMGET: DatasetCommand = {
   arity: -3,
   summary: 'Read several fields of a hash',
   run(context) {
-    const hash = context.keys.openHash(context.args[1]!);
+    const hash = context.keys.open(context.args[1]!, 'hash');
     replyForEach(context, field => replyBulk(context.reply, hash.get(field)));
   },
 };
@@ -100,7 +100,7 @@ const HEXISTS: DatasetCommand = {
   name: 'hexists',
   keyFlags: ['RO'],
   summary: 'Check whether a hash has a field',
-  run: ({ args, keys, reply }) => replyBoolean(reply, keys.openHash(args[1]!).get(args[2]!) !== undefined),
+  run: ({ args, keys, reply }) => replyBoolean(reply, keys.open(args[1]!, 'hash').get(args[2]!) !== undefined),
 };
 
 const HSTRLEN: DatasetCommand = {
@@ -108,7 +108,7 @@ const HSTRLEN: DatasetCommand = {
   name: 'hstrlen',
   keyFlags: ['RO'],
   summary: "Return the length of a hash field's value in bytes",
-  run: ({ args, keys, reply }) => reply.integer(keys.openHash(args[1]!).get(args[2]!)?.length ?? 0),
+  run: ({ args, keys, reply }) => reply.integer(keys.open(args[1]!, 'hash').get(args[2]!)?.length ?? 0),
 };
 
 const HLEN: DatasetCommand = {
@@ -118,7 +118,7 @@ const HLEN: DatasetCommand = {
   arity: 2,
   keyFlags: ['RO'],
   summary: 'Count the fields of a hash',
-  run: ({ args, keys, reply }) => reply.integer(liveSize(keys.openHash(args[1]!))),
+  run: ({ args, keys, reply }) => reply.integer(liveSize(keys.open(args[1]!, 'hash'))),
 };
 
 export const HSET_HGET_COMMANDS: readonly DatasetCommand[] = [

@@ -31,8 +31,6 @@ import { visitReversed } from '../sorted-sets/sorted-set-command.ts';
 import { openStream } from '../streams/stream-command.ts';
 import { isDataset } from '../strings/compare-and-set.ts';
 
-const OPEN = { list: 'openList', set: 'openSet', hash: 'openHash', zset: 'openSortedSet' } as const;
-
 export const DUMP: KeyCommand = {
   name: 'dump',
   crdt: true,
@@ -104,7 +102,7 @@ function encodeValue(
     return runSteps(keys, encodeChunks(keys, key, found.type, parts), () => done(MODULE_VALUE, parts));
   }
   const [type, encoding] = [found.type!, found.encoding];
-  const collection = keys[OPEN[type]](key);
+  const collection = keys.open(key, type);
   const output = outputFor(type, collection, encoding);
   const { size } = collection;
   const add: EachElement = (name, value, number) => output.add(name, value, number);
@@ -120,7 +118,7 @@ function encodeValue(
 }
 
 function* encodeChunks(keys: DatasetKeys, key: Buffer, type: ModuleTypeName, parts: Uint8Array[]): Steps<void> {
-  const chunks = keys.openChunks(key, type);
+  const chunks = keys.open(key, type);
   keys.countVisits(chunks.size);
   function* readChunks(): Generator<Buffer> {
     for (let position = 0; position < chunks.size; position++) yield chunks.at(position)!;

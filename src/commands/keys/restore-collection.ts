@@ -29,8 +29,6 @@ import { restoreModuleValue } from './restore-module-value.ts';
 
 const BAD_FORMAT = 'ERR Bad data format';
 
-const CREATE = { list: 'newList', set: 'newSet', hash: 'newHash', zset: 'newSortedSet' } as const;
-
 /**
  * Restores a collection and replies. A first pass validates all elements before any is stored.
  *
@@ -54,14 +52,14 @@ export function restoreCollection(
     restoreParts(context, keys, expiry, {
       read: () => elementsIn(input(), collection),
       byteLength: ({ item, value }) => item.length + (value?.length ?? 0),
-      fill: () => filler(collection.type, keys[CREATE[collection.type]](key, expiry), 0),
+      fill: () => filler(collection.type, keys.create(key, collection.type, expiry), 0),
     });
   else if (expiring !== undefined) restoreExpiringHash(context, keys, expiry, () => elementsIn(input(), expiring));
   else if (isStream(encoding) || (isStreamOfRedis8(encoding) && isLater && version < FIRST_VALKEY_VERSION))
     restoreParts(context, keys, expiry, {
       read: () => streamParts(input(), encoding, isRedis88(keys.logVersion)),
       byteLength: storedBytesOf,
-      fill: () => streamFiller(new Stream(keys.newStream(key, expiry)), keys.logVersion),
+      fill: () => streamFiller(new Stream(keys.create(key, 'stream', expiry)), keys.logVersion),
     });
   else if (encoding === MODULE_VALUE && keys.logVersion >= SINCE.modules)
     runMetered(keys, context.reply, meter => checked(restoreModuleValue(context, keys, input(), expiry, meter)));
@@ -83,7 +81,12 @@ function restoreExpiringHash(
       hasExpiry ||= expiryAtMs !== undefined;
       return item.length + value!.length;
     },
-    fill: () => filler('hash', keys[hasExpiry ? 'newExpiringHash' : 'newHash'](key, expiry), context.server.wallMs()),
+    fill: () =>
+      filler(
+        'hash',
+        hasExpiry ? keys.createExpiringHash(key, expiry) : keys.create(key, 'hash', expiry),
+        context.server.wallMs(),
+      ),
   });
 }
 

@@ -38,7 +38,7 @@ export function* restoreModuleValue(
   requireMemory(keys, fields.bytes);
   if (expiry !== NEVER && expiry <= server.wallMs()) keys.remove(args[1]!);
   else {
-    const chunks = keys.newChunks(args[1]!, type.name, expiry);
+    const chunks = keys.create(args[1]!, type.name, expiry);
     for (const chunk of restored) {
       chunks.insert(chunks.size, chunk);
       if (meter.spendLinear(chunk.length)) yield;

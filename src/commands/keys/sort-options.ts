@@ -117,6 +117,7 @@ export function namedValue(keys: DatasetKeys, pattern: SortPattern, element: Buf
   if (pattern === 'nothing') return undefined;
   const key = Buffer.concat([pattern.before, element, pattern.after]);
   const found = keys.find(key);
-  if (pattern.field !== undefined) return found?.type === 'hash' ? keys.openHash(key).get(pattern.field) : undefined;
+  if (pattern.field !== undefined)
+    return found?.type === 'hash' ? keys.open(key, 'hash').get(pattern.field) : undefined;
   return found?.type === 'string' ? bytesOf(found) : undefined;
 }

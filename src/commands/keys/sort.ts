@@ -79,12 +79,12 @@ function sort(context: DatasetContext, options: SortOptions): void {
 function openElements(keys: DatasetKeys, key: Buffer): List | MemberSet | SortedSet {
   switch (keys.find(key)?.type) {
     case 'set':
-      return keys.openSet(key);
+      return keys.open(key, 'set');
     case 'zset':
-      return keys.openSortedSet(key);
+      return keys.open(key, 'zset');
     case 'list':
     case undefined:
-      return keys.openList(key);
+      return keys.open(key, 'list');
     default:
       throw new CommandError(WRONG_TYPE);
   }
@@ -211,7 +211,7 @@ function replyValues({ keys, reply }: DatasetContext, values: ValueCopies): void
 
 function storeValues({ keys, reply }: DatasetContext, destination: Buffer, values: ValueCopies): void {
   requireMemory(keys, values.byteLength, values.byteLength + ELEMENT_BYTES * values.size);
-  const list = keys.newList(destination);
+  const list = keys.create(destination, 'list');
   const add = (i: number) => list.insert(i, values.at(i) ?? NO_BYTES);
   eachInSlices(keys, values.size, add, () => reply.integer(values.size));
 }

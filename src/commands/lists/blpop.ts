@@ -38,7 +38,7 @@ function popOne(context: DatasetContext, end: End): void {
   findFirst(
     context,
     args.slice(1, -1),
-    key => keys.openList(key),
+    key => keys.open(key, 'list'),
     (key, list) => {
       reply.array(2);
       reply.bulk(key);

@@ -34,13 +34,13 @@ const RPOPLPUSH: DatasetCommand = {
 /** Moves an element from the source list to the destination, and replies with it, or with null. */
 export function moveElement({ args, keys, reply }: DatasetContext, from: End, to: End): void {
   const [, source, destination] = args;
-  const list = keys.openList(source!);
+  const list = keys.open(source!, 'list');
   if (list.size === 0) return reply.nullBulk();
   // As in Redis, check the destination's type only now, but before anything is modified.
-  keys.openList(destination!);
+  keys.open(destination!, 'list');
   const element = pop(list, from);
   // The destination may be the source.
-  push(keys.openList(destination!), to, element);
+  push(keys.open(destination!, 'list'), to, element);
   keys.notify(destination!, PUSHED[to]);
   keys.notify(source!, POPPED[from]);
   reply.bulk(element);

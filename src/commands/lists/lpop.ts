@@ -24,7 +24,7 @@ function popFromKey(context: DatasetContext, name: string, end: End): void {
   const { args, keys, reply } = context;
   if (args.length > 3) return reply.error(wrongArity(name));
   const count = args.length === 3 ? integerFrom(0, args[2]!, 'ERR value is out of range, must be positive') : undefined;
-  const list = keys.openList(args[1]!);
+  const list = keys.open(args[1]!, 'list');
   if (count !== undefined && list.size > 0) return popElements(context, args[1]!, list, end, count);
   if (count !== undefined) reply.nullArray();
   else if (list.size === 0) reply.nullBulk();
@@ -78,7 +78,7 @@ export function popFromFirst(context: DatasetContext, { names, end, count }: Mul
     reply.bulk(key);
     popElements(context, key, list, end, count);
   };
-  findFirst(context, names, key => keys.openList(key), found);
+  findFirst(context, names, key => keys.open(key, 'list'), found);
 }
 
 export const LPOP_COMMANDS: readonly DatasetCommand[] = [

@@ -20,7 +20,7 @@ const LPOS: DatasetCommand = {
   summary: 'Return the indexes at which a value occurs in a list',
   run({ args, keys, reply }) {
     const { rank, count, maxLength } = parsePositionOptions(args, keys.logVersion);
-    const list = keys.openList(args[1]!);
+    const list = keys.open(args[1]!, 'list');
     const end = rank < 0 ? 'right' : 'left';
     const wanted = count === 0 ? Number.POSITIVE_INFINITY : (count ?? 1);
     const positions = new CompactList(NUMBERS, keys.memory);
@@ -79,7 +79,7 @@ const LREM: DatasetCommand = {
   summary: 'Delete occurrences of a value in a list',
   run({ args, keys, reply }) {
     const count = integerOf(args[2]!);
-    const list = keys.openList(args[1]!);
+    const list = keys.open(args[1]!, 'list');
     const wanted = count === 0 ? Number.POSITIVE_INFINITY : Math.abs(count);
     let removed = 0;
     const isEnough = (found: readonly number[]): boolean => {
@@ -117,7 +117,7 @@ const LINSERT: DatasetCommand = {
     const [, key, where, pivot, element] = args;
     const isAfter = isKeyword(where!, 'after');
     if (!isAfter && !isKeyword(where!, 'before')) return reply.error(SYNTAX_ERROR);
-    const list = keys.openList(key!);
+    const list = keys.open(key!, 'list');
     if (list.size === 0) return reply.integer(0);
     let isInserted = false;
     const insertAt = ([position]: readonly number[]): boolean => {

@@ -24,8 +24,8 @@ function pushCommand(name: string, end: End, lists: 'any' | 'existing', summary:
     summary,
     run(context) {
       const { args, keys, reply } = context;
-      if (lists === 'existing' && keys.openList(args[1]!).size === 0) reply.integer(0);
-      else runLoop(context, pushEach, keys.openList(args[1]!), args.length - 2);
+      if (lists === 'existing' && keys.open(args[1]!, 'list').size === 0) reply.integer(0);
+      else runLoop(context, pushEach, keys.open(args[1]!, 'list'), args.length - 2);
     },
   };
 }
@@ -38,7 +38,7 @@ const LLEN: DatasetCommand = {
   flags: ['readonly', 'fast'],
   keyFlags: ['RO'],
   summary: 'Count the elements of a list',
-  run: ({ args, keys, reply }) => reply.integer(keys.openList(args[1]!).size),
+  run: ({ args, keys, reply }) => reply.integer(keys.open(args[1]!, 'list').size),
 };
 
 const LINDEX: DatasetCommand = {
@@ -50,7 +50,7 @@ const LINDEX: DatasetCommand = {
   keyFlags: ['RO', 'access'],
   summary: 'Read the list element at an index',
   run({ args, keys, reply }) {
-    const list = keys.openList(args[1]!);
+    const list = keys.open(args[1]!, 'list');
     replyBulk(reply, list.size === 0 ? undefined : list.at(positionOf(integerOf(args[2]!), list.size)));
   },
 };
@@ -64,7 +64,7 @@ const LSET: DatasetCommand = {
   keyFlags: ['RW', 'update'],
   summary: 'Overwrite the list element at an index',
   run({ args, keys, reply }) {
-    const list = keys.openList(args[1]!);
+    const list = keys.open(args[1]!, 'list');
     if (list.size === 0) return reply.error('ERR no such key');
     const position = positionOf(integerOf(args[2]!), list.size);
     if (position < 0 || position >= list.size) return reply.error('ERR index out of range');
@@ -95,7 +95,7 @@ const LRANGE: DatasetCommand = {
   summary: 'Read a range of a list by index',
   run({ args, keys, reply }) {
     const [start, stop] = [integerOf(args[2]!), integerOf(args[3]!)];
-    const list = keys.openList(args[1]!);
+    const list = keys.open(args[1]!, 'list');
     const range = rangeOf(start, stop, list.size);
     const count = range.to - range.from;
     reply.array(count);
@@ -114,7 +114,7 @@ const LTRIM: DatasetCommand = {
   run({ args, keys, reply }) {
     const [start, stop] = [integerOf(args[2]!), integerOf(args[3]!)];
     const key = args[1]!;
-    const list = keys.openList(key);
+    const list = keys.open(key, 'list');
     const { from, to } = rangeOf(start, stop, list.size);
     // As in Redis, the event fires even if nothing is trimmed.
     if (list.size > 0) keys.notify(key);

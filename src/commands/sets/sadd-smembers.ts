@@ -24,7 +24,7 @@ const SADD: DatasetCommand = {
   flags: ['write', 'denyoom', 'fast'],
   keyFlags: ['RW', 'insert'],
   summary: 'Add members to a set, and return the number of new ones',
-  run: context => runLoop(context, ADD_EACH, context.keys.openSet(context.args[1]!), context.args.length - 2),
+  run: context => runLoop(context, ADD_EACH, context.keys.open(context.args[1]!, 'set'), context.args.length - 2),
 };
 
 const SREM: DatasetCommand = {
@@ -35,7 +35,7 @@ const SREM: DatasetCommand = {
   flags: ['write', 'fast'],
   keyFlags: ['RW', 'delete'],
   summary: 'Remove members from a set, and return the number removed',
-  run: context => deleteArguments(context, context.keys.openSet(context.args[1]!)),
+  run: context => deleteArguments(context, context.keys.open(context.args[1]!, 'set')),
 };
 
 const SMOVE: DatasetCommand = {
@@ -50,10 +50,10 @@ const SMOVE: DatasetCommand = {
   summary: 'Move a member between two sets atomically',
   run({ args, keys, reply }) {
     const [, from, to, member] = args;
-    const source = keys.openSet(from!);
+    const source = keys.open(from!, 'set');
     // As in Redis, the destination's type is not checked in this case.
     if (source.size === 0) return reply.integer(0);
-    const destination = keys.openSet(to!);
+    const destination = keys.open(to!, 'set');
     if (from!.equals(to!)) return replyBoolean(reply, source.has(member!));
     const isThere = source.delete(member!);
     if (isThere) {
@@ -72,7 +72,7 @@ const SISMEMBER: DatasetCommand = {
   flags: ['readonly', 'fast'],
   keyFlags: ['RO'],
   summary: 'Check whether a set has a member',
-  run: ({ args, keys, reply }) => replyBoolean(reply, keys.openSet(args[1]!).has(args[2]!)),
+  run: ({ args, keys, reply }) => replyBoolean(reply, keys.open(args[1]!, 'set').has(args[2]!)),
 };
 
 const SMISMEMBER: DatasetCommand = {
@@ -84,7 +84,7 @@ const SMISMEMBER: DatasetCommand = {
   keyFlags: ['RO', 'access'],
   summary: 'Check for each of several members whether a set has it',
   run(context) {
-    const set = context.keys.openSet(context.args[1]!);
+    const set = context.keys.open(context.args[1]!, 'set');
     replyForEach(context, member => replyBoolean(context.reply, set.has(member)));
   },
 };
@@ -97,7 +97,7 @@ const SCARD: DatasetCommand = {
   flags: ['readonly', 'fast'],
   keyFlags: ['RO'],
   summary: 'Count the members of a set',
-  run: ({ args, keys, reply }) => reply.integer(keys.openSet(args[1]!).size),
+  run: ({ args, keys, reply }) => reply.integer(keys.open(args[1]!, 'set').size),
 };
 
 const SMEMBERS: DatasetCommand = {
@@ -108,7 +108,7 @@ const SMEMBERS: DatasetCommand = {
   flags: ['readonly'],
   keyFlags: ['RO', 'access'],
   summary: 'Read a whole set',
-  run: ({ args, keys, reply }) => replyMembers(keys, reply, keys.openSet(args[1]!)),
+  run: ({ args, keys, reply }) => replyMembers(keys, reply, keys.open(args[1]!, 'set')),
 };
 
 const SSCAN: DatasetCommand = {
@@ -122,7 +122,7 @@ const SSCAN: DatasetCommand = {
   run: context =>
     scanCollection(
       context,
-      key => context.keys.openSet(key),
+      key => context.keys.open(key, 'set'),
       (set, cursor, count, found) => set.scan(cursor, count, member => found.push([member])),
     ),
 };

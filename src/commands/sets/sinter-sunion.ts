@@ -112,13 +112,13 @@ const SDIFFSTORE: DatasetCommand = {
 function openSets(keys: DatasetKeys, names: readonly Buffer[], done: (sets: readonly MemberSet[]) => void): void {
   keys.memory.hold(OPEN_KEY_BYTES * names.length, 'heap');
   const sets: MemberSet[] = [];
-  const open = (i: number) => sets.push(keys.openSet(names[i]!));
+  const open = (i: number) => sets.push(keys.open(names[i]!, 'set'));
   eachInSlices(keys, names.length, open, () => done(sets));
 }
 
 /** Stores the selection in the destination, which may be one of the sources, and replies with its size. */
 function store({ args, keys, reply }: DatasetContext, selection: Selection): void {
-  const stored = keys.newSet(args[1]!);
+  const stored = keys.create(args[1]!, 'set');
   addSelection(keys, selection, stored, () => reply.integer(stored.size));
 }
 

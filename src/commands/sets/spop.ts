@@ -21,7 +21,7 @@ const SRANDMEMBER: DatasetCommand = {
   run({ args, keys, reply }) {
     if (args.length > 3) return reply.error(SYNTAX_ERROR);
     const count = args.length === 3 ? parseRandomCount(args[2]!) : undefined;
-    const set = keys.openSet(args[1]!);
+    const set = keys.open(args[1]!, 'set');
     const visit = (from: number, visited: number): void => set.visit(from, visited, member => reply.bulk(member));
     if (count !== undefined) visitRandom(keys, set.size, count, visited => reply.array(visited), visit);
     else if (set.size === 0) reply.nullBulk();
@@ -41,7 +41,7 @@ const SPOP: DatasetCommand = {
     const { args, keys, reply } = context;
     if (args.length > 3) return reply.error(SYNTAX_ERROR);
     if (args.length === 3) return popSeveral(context);
-    const set = keys.openSet(args[1]!);
+    const set = keys.open(args[1]!, 'set');
     if (set.size === 0) reply.nullBulk();
     else reply.bulk(popAny(keys, set));
   },
@@ -51,7 +51,7 @@ function popSeveral({ args, keys, reply }: DatasetContext): void {
   const key = args[1]!;
   const count = parseInteger(args[2]!);
   if (count === undefined || count < 0) return reply.error('ERR value is out of range, must be positive');
-  const set = keys.openSet(key);
+  const set = keys.open(key, 'set');
   if (set.size > 0 && count >= set.size) {
     keys.notify(key);
     return replyMembers(keys, reply, set, () => keys.remove(key));

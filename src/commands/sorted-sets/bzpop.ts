@@ -35,7 +35,7 @@ function popOne(context: DatasetContext, isMax: boolean): void {
   findFirst(
     context,
     args.slice(1, -1),
-    key => keys.openSortedSet(key),
+    key => keys.open(key, 'zset'),
     (key, members) =>
       popMembers(context, key, members, 1, isMax, (member, score) => {
         reply.array(3);

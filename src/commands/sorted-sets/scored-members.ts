@@ -77,7 +77,7 @@ export class ScoredMembers {
     const bytes = this.#members.byteLength + ELEMENT_BYTES * this.size;
     // A sorted set has each member in two trees.
     requireMemory(keys, bytes, 2 * bytes);
-    const stored = keys.newSortedSet(key);
+    const stored = keys.create(key, 'zset');
     const add = (i: number) => stored.set(this.#members.at(i)!, this.#scores[i]!);
     eachInSlices(keys, this.size, add, () => reply.integer(stored.size));
   }

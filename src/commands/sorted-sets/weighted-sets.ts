@@ -52,7 +52,7 @@ export function openSets(
 }
 
 function openAny(keys: DatasetKeys, key: Buffer): WeightedSet['members'] {
-  return keys.find(key)?.type === 'set' ? withScores(keys.openSet(key)) : keys.openSortedSet(key);
+  return keys.find(key)?.type === 'set' ? withScores(keys.open(key, 'set')) : keys.open(key, 'zset');
 }
 
 function withScores(set: MemberSet): WeightedSet['members'] {

@@ -111,12 +111,12 @@ const SET_EACH: ElementLoop<{ readonly update: ScoreUpdate; readonly members: So
 
 /** Sets the scores, and replies like `ZADD`. */
 export function setScores(context: DatasetContext, update: ScoreUpdate): void {
-  runLoop(context, SET_EACH, { update, members: context.keys.openSortedSet(context.args[1]!) }, update.scores.length);
+  runLoop(context, SET_EACH, { update, members: context.keys.open(context.args[1]!, 'zset') }, update.scores.length);
 }
 
 function increment(context: DatasetContext, options: ScoreUpdate, member: Buffer, amount: number): void {
   const { args, keys, reply } = context;
-  const members = keys.openSortedSet(args[1]!);
+  const members = keys.open(args[1]!, 'zset');
   const held = members.score(member);
   const score = held === undefined ? amount : held + amount;
   const isLeftOut = held !== undefined && options.nx;

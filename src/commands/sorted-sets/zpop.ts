@@ -25,7 +25,7 @@ function popFromKey(context: DatasetContext, isMax: boolean): void {
   const { args, keys, reply } = context;
   if (args.length > 3) return reply.error(SYNTAX_ERROR);
   const count = args.length === 3 ? integerFrom(0, args[2]!, 'ERR value is out of range, must be positive') : undefined;
-  const members = keys.openSortedSet(args[1]!);
+  const members = keys.open(args[1]!, 'zset');
   const popped = Math.min(count ?? 1, members.size);
   // Without a count the reply is a flat pair, even in RESP3.
   const isPair = count === undefined && popped === 1;
@@ -106,7 +106,7 @@ export function popFromFirst(context: DatasetContext, { names, end, count }: Mul
       writeScore(context, score);
     });
   };
-  findFirst(context, names, key => keys.openSortedSet(key), found);
+  findFirst(context, names, key => keys.open(key, 'zset'), found);
 }
 
 export const ZPOP_COMMANDS: readonly DatasetCommand[] = [

@@ -18,7 +18,7 @@ const ZRANDMEMBER: DatasetCommand = {
   run(context) {
     const { args, keys, reply } = context;
     const options = args.length === 2 ? undefined : parseRandomPairs(args.slice(2), 'withscores');
-    const members = keys.openSortedSet(args[1]!);
+    const members = keys.open(args[1]!, 'zset');
     if (options === undefined) {
       if (members.size === 0) reply.nullBulk();
       else members.visit(keys.random(members.size), 1, member => reply.bulk(member));
@@ -50,7 +50,7 @@ const ZSCAN: DatasetCommand = {
     const textOf = (score: number): string => (isCompact ? compact(score) : printfG(score, 17));
     scanCollection(
       context,
-      key => keys.openSortedSet(key),
+      key => keys.open(key, 'zset'),
       (members, cursor, count, found) =>
         members.scan(cursor, count, (member, score) => found.push([member, Buffer.from(textOf(score))])),
     );

@@ -54,7 +54,7 @@ function fixedRangeCommand(
 function replyRange(context: DatasetContext, kind: Kind): void {
   const { args, keys, reply } = context;
   const { range, isReversed, withScores, offset, count } = parseQuery(args.slice(2), kind, keys.logVersion);
-  const members = keys.openSortedSet(args[1]!);
+  const members = keys.open(args[1]!, 'zset');
   const span = applyLimit(range(members), offset, count, isReversed);
   beginMembers(reply, Math.max(0, span.to - span.from), withScores);
   const write = (member: Buffer, score: number): void => writeMember(context, member, score, withScores);
@@ -74,7 +74,7 @@ const ZRANGESTORE: DatasetCommand = {
   run(context) {
     const { args, keys } = context;
     const { range, isReversed, offset, count } = parseQuery(args.slice(3), { isStored: true }, keys.logVersion);
-    const members = keys.openSortedSet(args[2]!);
+    const members = keys.open(args[2]!, 'zset');
     const span = applyLimit(range(members), offset, count, isReversed);
     const found = new ScoredMembers(keys.memory, Math.max(0, span.to - span.from));
     const add = (member: Buffer, score: number): void => found.add(member, score);
@@ -131,7 +131,7 @@ function removalCommand(name: string, order: Order, usage: string, summary: stri
 function removeRange({ args, keys, reply }: DatasetContext, order: Order): void {
   const key = args[1]!;
   const range = parseRange(args.slice(2), order, false, keys.logVersion);
-  const members = keys.openSortedSet(key);
+  const members = keys.open(key, 'zset');
   const { from, to } = range(members);
   if (to > from) keys.notify(key);
   removePositions(keys, key, members, { from, to }, () => reply.integer(Math.max(0, to - from)));

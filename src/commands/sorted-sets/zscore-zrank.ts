@@ -16,7 +16,7 @@ const ZREM: DatasetCommand = {
   flags: ['write', 'fast'],
   keyFlags: ['RW', 'delete'],
   summary: 'Remove members from a sorted set, and return the number removed',
-  run: context => deleteArguments(context, context.keys.openSortedSet(context.args[1]!)),
+  run: context => deleteArguments(context, context.keys.open(context.args[1]!, 'zset')),
 };
 
 const ZCARD: DatasetCommand = {
@@ -26,7 +26,7 @@ const ZCARD: DatasetCommand = {
   arity: 2,
   keyFlags: ['RO'],
   summary: 'Count the members of a sorted set',
-  run: ({ args, keys, reply }) => reply.integer(keys.openSortedSet(args[1]!).size),
+  run: ({ args, keys, reply }) => reply.integer(keys.open(args[1]!, 'zset').size),
 };
 
 const ZSCORE: DatasetCommand = {
@@ -35,7 +35,7 @@ const ZSCORE: DatasetCommand = {
   usage: 'key member',
   arity: 3,
   summary: 'Read the score of one member',
-  run: context => replyScore(context, context.keys.openSortedSet(context.args[1]!).score(context.args[2]!)),
+  run: context => replyScore(context, context.keys.open(context.args[1]!, 'zset').score(context.args[2]!)),
 };
 
 const ZMSCORE: DatasetCommand = {
@@ -45,7 +45,7 @@ const ZMSCORE: DatasetCommand = {
   arity: -3,
   summary: 'Read the scores of several members',
   run(context) {
-    const members = context.keys.openSortedSet(context.args[1]!);
+    const members = context.keys.open(context.args[1]!, 'zset');
     replyForEach(context, member => replyScore(context, members.score(member)));
   },
 };
@@ -76,7 +76,7 @@ function replyRank(context: DatasetContext, shown: (rank: number, size: number) 
   const withScore = args.length === 4;
   if (args.length > 4) return reply.error(wrongArity(args[0]!.toString('latin1').toLowerCase()));
   if (withScore && !isKeyword(args[3]!, 'withscore')) return reply.error(SYNTAX_ERROR);
-  const members = keys.openSortedSet(args[1]!);
+  const members = keys.open(args[1]!, 'zset');
   const rank = members.rank(args[2]!);
   if (rank === undefined) return withScore ? reply.nullArray() : reply.nullBulk();
   if (withScore) reply.array(2);
@@ -101,7 +101,7 @@ const ZLEXCOUNT: DatasetCommand = {
 };
 
 function replyCount({ args, keys, reply }: DatasetContext, range: MemberRange): void {
-  const { from, to } = range(keys.openSortedSet(args[1]!));
+  const { from, to } = range(keys.open(args[1]!, 'zset'));
   reply.integer(Math.max(0, to - from));
 }
 

@@ -45,7 +45,7 @@ export function nextDeliveries(deliveries: bigint, logVersion: number): bigint {
 
 /** Opens the key's stream until the command ends. @throws CommandError if the key has another type. */
 export function openStream(keys: DatasetKeys, key: Buffer): Stream {
-  return new Stream(keys.openStream(key));
+  return new Stream(keys.open(key, 'stream'));
 }
 
 /**

@@ -1,7 +1,8 @@
 import type { CommandFailed } from '../../commands/core/command-failures.ts';
 import type { Call } from '../../commands/core/key-operation.ts';
+import { SLICE_SIZE } from '../../commands/core/time-slicing.ts';
 import { CommandEvents } from '../../commands/execution/command-events.ts';
-import { Executor, SLICE_SIZE } from '../../commands/execution/executor.ts';
+import { Executor } from '../../commands/execution/executor.ts';
 import { sum } from '../../lib/sum.ts';
 import { Reservation, type WorkingMemory } from '../../lib/working-memory.ts';
 import { keyName } from '../../protocol/redis/key-limits.ts';
@@ -160,7 +161,7 @@ export class CollectionCache {
   }
 
   bytesOf(key: Buffer): number {
-    return this.#executor.bytesOf(key);
+    return this.#executor.keys.bytesOf(key);
   }
 
   /** The number of the key's elements. */
@@ -224,7 +225,7 @@ export class CollectionCache {
 
   /** Runs a command on hashes, sets or sorted sets to completion. */
   run({ command, args, protocol }: Call, nowMs: number, wantsEvents = false): Run {
-    const keys = this.#executor;
+    const { keys } = this.#executor;
     const reply = this.#reply;
     const server = { wallMs: () => nowMs, wallMicros: () => 1000 * nowMs };
     const context = { args, reply, keys, server, keyspace: { countSteps: () => {} } };
@@ -239,7 +240,7 @@ export class CollectionCache {
       else reply.error('ERR this is not a command on hashes, sets or sorted sets');
     });
     if (error !== undefined) {
-      keys.abandon();
+      this.#executor.abandon();
       reply.truncate(0);
       reply.error(error);
     }
@@ -254,11 +255,11 @@ export class CollectionCache {
 
   /** @returns the error if the command was aborted. It has then changed only the cache. */
   #runToEnd(args: readonly Buffer[], command: () => void): string | undefined {
-    const keys = this.#executor;
+    const executor = this.#executor;
     try {
-      keys.run(command);
-      while (keys.isRunning && keys.slices < MAX_SLICES) keys.proceed();
-      return keys.isRunning ? TOO_MANY_ELEMENTS : undefined;
+      executor.run(command);
+      while (executor.isRunning && executor.slices < MAX_SLICES) executor.proceed();
+      return executor.isRunning ? TOO_MANY_ELEMENTS : undefined;
     } catch (error) {
       return this.#host.commandFailed(args, error);
     }

@@ -41,8 +41,8 @@ export class Functions implements FunctionAccess {
   }
 
   call(args: readonly Buffer[], isReadOnly: boolean): void {
-    const { reply } = this.#executor;
-    const called = this.#libraries.findFunction(textOf(args[1]!, this.#executor.logVersion) ?? '');
+    const { reply } = this.#executor.keys;
+    const called = this.#libraries.findFunction(textOf(args[1]!, this.#executor.keys.logVersion) ?? '');
     if (called === undefined) return reply.error('ERR Function not found');
     const callArguments = keysAndArguments(args, 'ERR Bad number of keys provided');
     if (typeof callArguments === 'string') return reply.error(callArguments);
@@ -53,7 +53,7 @@ export class Functions implements FunctionAccess {
   }
 
   load(code: Buffer, replaces: boolean): void {
-    const { reply } = this.#executor;
+    const { reply } = this.#executor.keys;
     const library = this.#libraryOf(code, replaces || this.#isRepeated(code) ? undefined : this.#libraries);
     add([library], this.#libraries);
     reply.bulkString(library.name);
@@ -61,7 +61,7 @@ export class Functions implements FunctionAccess {
 
   #isRepeated(code: Buffer): boolean {
     if (!this.#mayBeRepeated()) return false;
-    return this.#libraries.get(parseLibraryCode(code, this.#executor.logVersion).name)?.code.equals(code) === true;
+    return this.#libraries.get(parseLibraryCode(code, this.#executor.keys.logVersion).name)?.code.equals(code) === true;
   }
 
   /**
@@ -71,7 +71,7 @@ export class Functions implements FunctionAccess {
    * @throws CommandError if the code is not a valid library.
    */
   #libraryOf(code: Buffer, others: Libraries | undefined): Library {
-    const { name, source } = parseLibraryCode(code, this.#executor.logVersion);
+    const { name, source } = parseLibraryCode(code, this.#executor.keys.logVersion);
     if (others?.get(name) !== undefined) throw new CommandError(`ERR Library '${name}' already exists`);
     const sha = sha1Hex(code);
     const { error, steps, functions } = this.#execution.load({ sha, source });
@@ -86,18 +86,18 @@ export class Functions implements FunctionAccess {
   }
 
   delete(name: string): void {
-    const { reply } = this.#executor;
+    const { reply } = this.#executor.keys;
     if (this.#libraries.delete(name) || this.#mayBeRepeated()) reply.ok();
     else reply.error('ERR Library not found');
   }
 
   flush(): void {
     this.#libraries.clear();
-    this.#executor.reply.ok();
+    this.#executor.keys.reply.ok();
   }
 
   list({ pattern, withCode }: ListedLibraries): void {
-    const { reply } = this.#executor;
+    const { reply } = this.#executor.keys;
     const all = this.#libraries.all();
     const listed = pattern === undefined ? all : all.filter(({ name }) => matchesGlob(name, pattern));
     reply.array(listed.length);
@@ -117,7 +117,7 @@ export class Functions implements FunctionAccess {
   }
 
   #describe({ name, description, flags }: LibraryFunction): void {
-    const { reply } = this.#executor;
+    const { reply } = this.#executor.keys;
     reply.map(3);
     reply.bulkString('name');
     reply.bulkString(name);
@@ -132,16 +132,16 @@ export class Functions implements FunctionAccess {
   /** No function is ever running between two commands. */
   stats(): void {
     const { count: libraryCount, functionCount } = this.#libraries;
-    writeFunctionStats(this.#executor.reply, { libraryCount, functionCount });
+    writeFunctionStats(this.#executor.keys.reply, { libraryCount, functionCount });
   }
 
   dump(): void {
     const payload = payloadOf(this.#libraries.all());
-    this.#check(payload, () => this.#executor.reply.bulk(payload.seal()));
+    this.#check(payload, () => this.#executor.keys.reply.bulk(payload.seal()));
   }
 
   restore(bytes: Buffer, policy: LibraryPolicy): void {
-    const { logVersion, memory } = this.#executor;
+    const { logVersion, memory } = this.#executor.keys;
     const payload = new Payload(bytes);
     this.#check(payload, () => this.#restoreNext(codesIn(payload, logVersion, memory), new Libraries(), policy));
   }
@@ -154,7 +154,7 @@ export class Functions implements FunctionAccess {
   /** Loads the libraries in sequence, in time slices. The replica gets all of them or none. */
   #restoreNext(codes: readonly Buffer[], restored: Libraries, policy: LibraryPolicy): void {
     for (const [i, code] of codes.entries()) {
-      if (this.#executor.dataset.work.isSpent)
+      if (this.#executor.keys.dataset.work.isSpent)
         return this.#executor.runLater(() => this.#restoreNext(codes.slice(i), restored, policy));
       add([this.#libraryOf(code, restored)], restored);
     }
@@ -162,7 +162,7 @@ export class Functions implements FunctionAccess {
   }
 
   #join(restored: readonly Library[], policy: LibraryPolicy): void {
-    const { reply } = this.#executor;
+    const { reply } = this.#executor.keys;
     const existing =
       policy === 'append'
         ? restored.find(({ name, code }) => this.#libraries.get(name) !== undefined && !this.#isRepeated(code))

@@ -51,7 +51,7 @@ export interface ScriptPorts {
   readonly scriptCompiler?: FastTier | undefined;
   /** The error if the call leaves the script's slot in a sharded keyspace. */
   checkSlots?(command: RegisteredCommand, args: readonly Buffer[]): string | undefined;
-  /** Runs a command, which writes its reply to `executor.reply`. */
+  /** Runs a command, which writes its reply to `executor.keys.reply`. */
   run(command: RegisteredCommand, args: readonly Buffer[]): void;
 }
 
@@ -91,7 +91,7 @@ export class CommandCalls implements ScriptHost {
     this.charge = 0;
     this.#hasWritten = false;
     this.#writtenBytesBefore = this.#writtenBytes();
-    this.#bytesBefore = this.#executor.dataset.shared.bytes;
+    this.#bytesBefore = this.#executor.keys.dataset.shared.bytes;
     return this;
   }
 
@@ -102,19 +102,19 @@ export class CommandCalls implements ScriptHost {
 
   /** From log version 4 on every change counts, even a deletion, because it is buffered for the disk. */
   #writtenBytes(): number {
-    const { writtenBytes, version } = this.#executor.dataset.shared;
+    const { writtenBytes, version } = this.#executor.keys.dataset.shared;
     return this.#policy.version >= SINCE.limits ? writtenBytes + KEY_BYTES * version : writtenBytes;
   }
 
   /** Negative if the keyspace has shrunk. Unlike `#writtenBytes`, it counts the elements of large collections. */
   grownBytes(): number {
-    return this.#policy.version < SINCE.limits ? 0 : this.#executor.dataset.shared.bytes - this.#bytesBefore;
+    return this.#policy.version < SINCE.limits ? 0 : this.#executor.keys.dataset.shared.bytes - this.#bytesBefore;
   }
 
   /** Enough to fill the keyspace, or to rewrite all of it. */
   #writeLimit(): number {
     if (this.#policy.version < SINCE.limits) return MIN_WRITE_LIMIT;
-    const { limitBytes } = this.#executor.dataset.context;
+    const { limitBytes } = this.#executor.keys.dataset.context;
     return Math.max(MIN_WRITE_LIMIT, limitBytes || DEFAULT_WRITE_LIMIT, 2 * this.#bytesBefore);
   }
 

@@ -247,7 +247,7 @@ export class Execution {
       runner.load(library, Math.min(this.#steps, MAX_STEPS_TO_LOAD), host),
     );
     this.#steps -= loaded.steps;
-    this.#executor.dataset.work.add(COST.luaStep * loaded.steps);
+    this.#executor.keys.dataset.work.add(COST.luaStep * loaded.steps);
     return loaded;
   }
 
@@ -257,7 +257,7 @@ export class Execution {
    * @param stepsToLoad the steps to load a function's library. They are charged once per entry.
    */
   run(call: ScriptCall, flags: ScriptFlags, isReadOnly: boolean, stepsToLoad = 0): void {
-    const { reply } = this.#executor;
+    const { reply } = this.#executor.keys;
     const error = this.#refusalOf(flags, isReadOnly);
     this.#calls.wasRefusedMemory = error === NEEDS_ALLOW_OOM;
     if (error !== undefined) return reply.error(error);
@@ -289,13 +289,13 @@ export class Execution {
       takesGrants: this.#version >= SINCE.grants,
     };
     this.#grantedDownTo = this.#stepsAtCommand - STEPS_WITHOUT_GRANT;
-    const { reply } = this.#executor;
+    const { reply } = this.#executor.keys;
     this.#ran(runner, runner.run(call, this.#steps + this.#freeSteps, host, reply, this.#maxBufferBytes));
   }
 
   /** What the script has deleted is extra, so that it can return whatever it has popped. */
   readonly #maxBufferBytes = (): number => {
-    const { totalBytes } = this.#executor.dataset.shared.context.workingLimits ?? NO_WORKING_LIMITS;
+    const { totalBytes } = this.#executor.keys.dataset.shared.context.workingLimits ?? NO_WORKING_LIMITS;
     const bytes = Math.max(BUFFER_SHARE * totalBytes, MIN_BUFFER_BYTES);
     if (bytes >= MAX_BUFFER_BYTES) return MAX_BUFFER_BYTES;
     return Math.min(bytes + Math.max(0, -this.#calls.grownBytes()), MAX_BUFFER_BYTES);
@@ -329,11 +329,11 @@ export class Execution {
   /** Counts work that the entry's budget does not bound: towards the time slice, or the budget of a local batch. */
   #spendTime(steps: number): void {
     if (this.isLocal) this.#shortRunSteps += steps;
-    else this.#executor.dataset.work.add(COST.luaStep * steps);
+    else this.#executor.keys.dataset.work.add(COST.luaStep * steps);
   }
 
   #isOutOfMemory(): boolean {
-    return this.#mode.isOutOfMemory || !this.#executor.hasMemoryFor(0);
+    return this.#mode.isOutOfMemory || !this.#executor.keys.hasMemoryFor(0);
   }
 
   /** Only scripts with declared flags are rejected up front. Others fail at the forbidden command. */

@@ -1,13 +1,12 @@
 import { maxTextBytesIn } from '../../commands/core/arguments.ts';
 import type { ScriptAccess } from '../../commands/core/context.ts';
 import { NOT_AN_INTEGER } from '../../commands/core/errors.ts';
-import type { Executor } from '../../commands/execution/executor.ts';
+import type { CommandKeys } from '../../commands/execution/command-keys.ts';
 import { getOrCreate } from '../../lib/get-or-create.ts';
 import { sha1Hex } from '../../lib/sha.ts';
 import { keysAndArguments } from './call-arguments.ts';
 import type { Execution } from './execution.ts';
-import type { ScriptCache } from './script-cache.ts';
-import { HEAP_BYTES_PER_SCRIPT } from './script-cache.ts';
+import { HEAP_BYTES_PER_SCRIPT, type ScriptCache } from './script-cache.ts';
 import { parseShebang, type Shebang } from './shebang.ts';
 
 const NO_SCRIPT = 'NOSCRIPT No matching script. Please use EVAL.';
@@ -18,20 +17,20 @@ const SOURCE_COPIES = 12;
 
 /** `EVAL` and `SCRIPT`, as the replicas of a strong keyspace execute them. */
 export class Scripts implements ScriptAccess {
-  readonly #executor: Executor;
+  readonly #keys: CommandKeys;
   readonly #cache: ScriptCache;
   readonly #execution: Execution;
   /** By the source in the cache. */
   readonly #shebangs = new WeakMap<Buffer, Shebang>();
 
-  constructor(executor: Executor, cache: ScriptCache, execution: Execution) {
-    this.#executor = executor;
+  constructor(keys: CommandKeys, cache: ScriptCache, execution: Execution) {
+    this.#keys = keys;
     this.#cache = cache;
     this.#execution = execution;
   }
 
   load(source: Buffer): void {
-    const { reply, memory } = this.#executor;
+    const { reply, memory } = this.#keys;
     const sha = sha1Hex(source);
     if (!this.#cache.get(sha)?.isLoaded) memory.require(HEAP_BYTES_PER_SCRIPT * this.#cache.count, 'heap');
     const error = this.#compileErrorOf(sha, source) ?? (this.#cache.load(sha, source) ? undefined : CACHE_IS_FULL);
@@ -41,11 +40,11 @@ export class Scripts implements ScriptAccess {
 
   /** Caches a script as `EVAL` does, without running it. */
   cache(source: Buffer): void {
-    if (this.#recordUse(sha1Hex(source), source)) this.#executor.reply.ok();
+    if (this.#recordUse(sha1Hex(source), source)) this.#keys.reply.ok();
   }
 
   exists(shas: readonly Buffer[]): void {
-    const { reply } = this.#executor;
+    const { reply } = this.#keys;
     reply.array(shas.length);
     for (const sha of shas)
       reply.integer(sha.length === SHA_LENGTH && this.#cache.get(shaOf(sha)) !== undefined ? 1 : 0);
@@ -53,18 +52,18 @@ export class Scripts implements ScriptAccess {
 
   flush(): void {
     this.#cache.flush();
-    this.#executor.reply.ok();
+    this.#keys.reply.ok();
   }
 
   evaluate(args: readonly Buffer[], { isReadOnly, isByHash }: { isReadOnly: boolean; isByHash: boolean }): void {
     const [, script] = args as [Buffer, Buffer];
     if (!isByHash) this.#evaluate(args, isReadOnly, sha1Hex(script), script);
     else if (script.length === SHA_LENGTH) this.#evaluate(args, isReadOnly, shaOf(script), undefined);
-    else this.#executor.reply.error(NO_SCRIPT);
+    else this.#keys.reply.error(NO_SCRIPT);
   }
 
   #evaluate(args: readonly Buffer[], isReadOnly: boolean, sha: string, given: Buffer | undefined): void {
-    const { reply } = this.#executor;
+    const { reply } = this.#keys;
     const callArguments = keysAndArguments(args, NOT_AN_INTEGER);
     if (typeof callArguments === 'string') return reply.error(callArguments);
     const cached = this.#cache.get(sha);
@@ -79,7 +78,7 @@ export class Scripts implements ScriptAccess {
 
   /** @returns false if the script cannot run now. */
   #recordUse(sha: string, source: Buffer): boolean {
-    const { reply } = this.#executor;
+    const { reply } = this.#keys;
     const { isLocal } = this.#execution;
     const isNew = this.#cache.get(sha) === undefined;
     if (isNew && isLocal) {
@@ -99,9 +98,9 @@ export class Scripts implements ScriptAccess {
 
   /** Why the source is not a valid script, in latin1. */
   #compileErrorOf(sha: string, source: Buffer): string | undefined {
-    const shebang = parseShebang(source, maxTextBytesIn(this.#executor.logVersion));
+    const shebang = parseShebang(source, maxTextBytesIn(this.#keys.logVersion));
     if (typeof shebang === 'string') return shebang;
-    this.#executor.memory.require(SOURCE_COPIES * source.length);
+    this.#keys.memory.require(SOURCE_COPIES * source.length);
     const error = this.#execution.check({ sha, source: shebang.source });
     return error && `ERR Error compiling script (new function): ${error}`;
   }

@@ -45,14 +45,14 @@ export class BloomFilter {
 
   /** @throws CommandError if the key has another type. */
   static open(keys: DatasetKeys, key: Buffer, meter: Meter): BloomFilter | undefined {
-    const chunks = keys.openChunks(key, BLOOM_TYPE_NAME);
+    const chunks = keys.open(key, BLOOM_TYPE_NAME);
     return chunks.size === 0 ? undefined : new BloomFilter(keys, chunks, meter);
   }
 
   /** @throws CommandError if it does not fit in memory. */
   static *create(keys: DatasetKeys, key: Buffer, header: Header, meter: Meter): Steps<BloomFilter> {
     requireMemory(keys, totalOf(header, 'bytes'));
-    const chunks = keys.newChunks(key, BLOOM_TYPE_NAME);
+    const chunks = keys.create(key, BLOOM_TYPE_NAME);
     chunks.insert(0, encodeHeader(header));
     const filter = new BloomFilter(keys, chunks, meter);
     yield* filter.#allocate(header);

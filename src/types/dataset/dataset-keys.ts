@@ -62,6 +62,15 @@ export interface KeyAccess {
   writeAll(keys: readonly Buffer[], mutationOf: (index: number) => Mutation, project: WritesReply): void;
 }
 
+interface CollectionOf extends Readonly<Record<ModuleTypeName, Chunks>> {
+  readonly hash: Hash;
+  readonly list: List;
+  readonly set: MemberSet;
+  readonly zset: SortedSet;
+  /** `streams/stream.ts` describes the contents. */
+  readonly stream: SortedMap;
+}
+
 /** The keys of one node's `Dataset`. Commands run on it serially, so each can read and write atomically. */
 export interface DatasetKeys extends KeyAccess {
   /** The highest version of the log entries applied so far (`log-version.ts`). The same on all replicas. */
@@ -76,33 +85,22 @@ export interface DatasetKeys extends KeyAccess {
   /** Like `find`. @throws CommandError if the value is not a string. */
   findString(key: Buffer): LiveValue | undefined;
   /**
-   * Opens the key's hash, empty if the key is missing, until the command ends. Changes are then stored, and an empty
-   * hash is deleted. Reopen a key after it has been modified.
+   * Opens the key's collection, empty if the key is missing, until the command ends. Changes are then stored, and an
+   * empty collection is deleted. Reopen a key after it has been modified.
    *
    * @throws CommandError if the key has another type.
    */
-  openHash(key: Buffer): Hash;
-  /** Like `openHash`, for a command that may give fields an expiry. Only in strong keyspaces, from log version 3 on. */
+  open<T extends keyof CollectionOf>(key: Buffer, type: T): CollectionOf[T];
+  /** Like `open`, for a command that may give fields an expiry. Only in strong keyspaces, from log version 3 on. */
   openExpiringHash(key: Buffer): ExpiringHash;
-  openList(key: Buffer): List;
-  openSet(key: Buffer): MemberSet;
-  openSortedSet(key: Buffer): SortedSet;
-  /** `streams/stream.ts` describes the contents. */
-  openStream(key: Buffer): SortedMap;
-  openChunks(key: Buffer, type: ModuleTypeName): Chunks;
   /**
    * Creates an empty collection that replaces the key's value, of any type, when the command ends. If it is still empty
    * then, the key is deleted. Open all sources first, because the key may be one of them.
    *
    * @param expiryAtMs a future time in Unix milliseconds, or `NEVER` (the default).
    */
-  newHash(key: Buffer, expiryAtMs?: number): Hash;
-  newExpiringHash(key: Buffer, expiryAtMs?: number): ExpiringHash;
-  newList(key: Buffer, expiryAtMs?: number): List;
-  newSet(key: Buffer, expiryAtMs?: number): MemberSet;
-  newSortedSet(key: Buffer, expiryAtMs?: number): SortedSet;
-  newStream(key: Buffer, expiryAtMs?: number): SortedMap;
-  newChunks(key: Buffer, type: ModuleTypeName, expiryAtMs?: number): Chunks;
+  create<T extends keyof CollectionOf>(key: Buffer, type: T, expiryAtMs?: number): CollectionOf[T];
+  createExpiringHash(key: Buffer, expiryAtMs?: number): ExpiringHash;
   /** Stores the changed collections now, and closes them. Opening a collection takes time for each uncommitted one. */
   commit(): void;
   /** Accounts for other work as if this many elements were visited. The count must be the same on all replicas. */

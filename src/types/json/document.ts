@@ -30,7 +30,7 @@ const SPLICE_BYTES = 256;
 /** @throws CommandError if the key has another type. */
 export function openJsonChunks(keys: DatasetKeys, key: Buffer): Chunks {
   try {
-    return keys.openChunks(key, JSON_TYPE_NAME);
+    return keys.open(key, JSON_TYPE_NAME);
   } catch (error) {
     throw error instanceof CommandError ? new CommandError('Existing key has wrong Redis type') : error;
   }

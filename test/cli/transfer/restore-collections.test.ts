@@ -43,7 +43,7 @@ const elements = Array.from({ length: COUNT }, (_, i) => `element ${i}`);
 
 const makeList = () =>
   maker.make([], undefined, {}, keys => {
-    const list = keys.openList(Buffer.from('list'));
+    const list = keys.open(Buffer.from('list'), 'list');
     for (const element of elements) list.insert(list.size, Buffer.from(element));
   });
 
@@ -86,9 +86,9 @@ it('a list whose elements differ from those sent is not restored', async () => {
 it('small collections are set by one transaction, which is retried as a whole', async () => {
   refused = new Set([1]);
   const path = await maker.make([], undefined, {}, keys => {
-    for (let i = 0; i < 3; i++) keys.openList(Buffer.from(`small${i}`)).insert(0, Buffer.from('x'));
-    keys.openHash(Buffer.from('hash')).set(Buffer.from('field'), Buffer.from('value'));
-    keys.newSortedSet(Buffer.from('zset')).set(Buffer.from('member'), 1.5);
+    for (let i = 0; i < 3; i++) keys.open(Buffer.from(`small${i}`), 'list').insert(0, Buffer.from('x'));
+    keys.open(Buffer.from('hash'), 'hash').set(Buffer.from('field'), Buffer.from('value'));
+    keys.create(Buffer.from('zset'), 'zset').set(Buffer.from('member'), 1.5);
   });
   expect((await restore(path)).stdout).toContain('keyspace 3 (strong): 5 keys\n');
   expect([...lists].sort()).toEqual([

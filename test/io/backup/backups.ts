@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach } from 'vitest';
 import { Actors } from '../../../src/cluster/clocks/actors.ts';
 import { bootstrapTopology } from '../../../src/cluster/membership/topology.ts';
-import type { Executor } from '../../../src/commands/execution/executor.ts';
+import type { CommandKeys } from '../../../src/commands/execution/command-keys.ts';
 import { BlockWriter } from '../../../src/io/disk/batch-block.ts';
 import { LoggedStore } from '../../../src/io/disk/logged-store.ts';
 import { writeFlush } from '../../../src/keyspaces/leaderless/storage/flush-table.ts';
@@ -79,7 +79,7 @@ export class BackupMaker {
     versions: readonly Version[],
     id = A_CLUSTER,
     flushes: Readonly<Record<number, number>> = {},
-    fillStrong?: (keys: Executor) => void,
+    fillStrong?: (keys: CommandKeys) => void,
   ): Promise<string> {
     const number = ++this.#count;
     const store = LoggedStore.open(join(this.root, `data${number}`));
@@ -121,12 +121,12 @@ export class BackupMaker {
   }
 }
 
-function writeStrong(disk: Disk, actors: Actors, fill: (keys: Executor) => void, origin: typeof ONLY_NODE): void {
+function writeStrong(disk: Disk, actors: Actors, fill: (keys: CommandKeys) => void, origin: typeof ONLY_NODE): void {
   const machine = testMachine({}, actors);
-  const [replica, executor] = [machine.replica, machine.keysAt(0)];
+  const { replica, executor } = machine;
   const stored = new ReplicaDisk(disk, 3, actors, () => {});
   stored.persist(replica);
-  executor.run(() => fill(executor));
+  executor.run(() => fill(machine.keysAt(0)));
   stored.putState(origin.applied, replica, origin.generation);
 }
 

@@ -46,10 +46,10 @@ describe('A stream entry that 0.3.0 has overwritten', () => {
     const machine = testMachine();
     const run = (line: string): string => runOn(machine, line.split(' '));
     for (const id of [1, 2]) run(`XADD s ${id} f v`);
-    machine.keysAt(0).run(() =>
+    machine.executor.run(() =>
       machine
         .keysAt(0)
-        .openStream(Buffer.from('s'))
+        .open(Buffer.from('s'), 'stream')
         .set(keyWithId(ENTRIES, 1n << 64n), bytes),
     );
     const error = '-ERR the stream entry 1-0 is damaged: remove it with XDEL\r\n';

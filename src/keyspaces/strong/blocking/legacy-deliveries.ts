@@ -1,4 +1,4 @@
-import type { Executor } from '../../../commands/execution/executor.ts';
+import type { CommandKeys } from '../../../commands/execution/command-keys.ts';
 import type { Steps } from '../../../lib/steps.ts';
 import { REDELIVERY_KEY } from '../../../protocol/redis/key-limits.ts';
 import { SINCE } from '../../../protocol/redis/log-version.ts';
@@ -35,10 +35,10 @@ const HDEL = Buffer.from('hdel');
 
 /** The hash of delivery records; undefined if there are none. */
 function deliveryRecords(keys: DatasetKeys): Hash | undefined {
-  return keys.find(REDELIVERY_KEY)?.type === 'hash' ? keys.openHash(REDELIVERY_KEY) : undefined;
+  return keys.find(REDELIVERY_KEY)?.type === 'hash' ? keys.open(REDELIVERY_KEY, 'hash') : undefined;
 }
 
-export function* handOver(keys: Executor, [, record, ...args]: readonly Buffer[], run: RunCommand): Steps<void> {
+export function* handOver(keys: CommandKeys, [, record, ...args]: readonly Buffer[], run: RunCommand): Steps<void> {
   if (keys.dataset.has(REDELIVERY_KEY) && deliveryRecords(keys) === undefined)
     return keys.reply.error(`WRONGTYPE redelivery-window needs the key ${REDELIVERY_KEY} for a hash: delete it`);
   // The keyspace's default TTL is for clients' keys.
@@ -53,7 +53,7 @@ export function* handOver(keys: Executor, [, record, ...args]: readonly Buffer[]
 }
 
 export function* putBack(
-  keys: Executor,
+  keys: CommandKeys,
   databases: Databases,
   [, ...fields]: readonly Buffer[],
   run: RunCommand,
@@ -76,7 +76,7 @@ export function* putBack(
 }
 
 export function* confirm(
-  keys: Executor,
+  keys: CommandKeys,
   databases: Databases,
   [, ...records]: readonly Buffer[],
   run: RunCommand,
@@ -94,13 +94,13 @@ function fieldOf(record: Buffer, index: number): Buffer {
 }
 
 /** The inverse of `fieldOf`. */
-function recordOf({ logVersion }: Executor, field: Buffer): Buffer {
+function recordOf({ logVersion }: CommandKeys, field: Buffer): Buffer {
   const prefix = logVersion >= SINCE.undoRecords ? /^\d+#/.exec(field.toString('latin1')) : null;
   return field.subarray(prefix?.[0].length ?? 0);
 }
 
 /** The fields of a record in the selected database, in the order of the pop. */
-function storedFields(keys: Executor, record: Buffer): Buffer[] {
+function storedFields(keys: CommandKeys, record: Buffer): Buffer[] {
   const hash = deliveryRecords(keys);
   const fields: Buffer[] = [];
   for (let field = record; hash?.get(field) !== undefined; field = fieldOf(record, fields.length)) {

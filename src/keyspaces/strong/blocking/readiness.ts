@@ -1,6 +1,6 @@
 import type { Awaited } from '../../../commands/core/blocking.ts';
+import type { CommandKeys } from '../../../commands/execution/command-keys.ts';
 import { knownCommand } from '../../../commands/execution/command-lookup.ts';
-import type { Executor } from '../../../commands/execution/executor.ts';
 import { isRedis72 } from '../../../protocol/redis/redis-version.ts';
 import { CommandError } from '../../../protocol/resp/command-error.ts';
 
@@ -21,14 +21,14 @@ export function awaitedBy(args: readonly Buffer[]): Awaited | undefined {
   }
 }
 
-export function replyHasElements(keys: Executor, args: readonly Buffer[]): void {
+export function replyHasElements(keys: CommandKeys, args: readonly Buffer[]): void {
   const awaited = awaitedBy(args)!;
   const counts = awaited.keys.map(key => awaited.countAt(keys, key, keys.dataset.shared.nowMs));
   if (counts.some(count => count !== 'other type' && count > 0)) keys.reply.integer(1);
   else keys.reply.integer(isRedis72(keys.logVersion) && counts.includes('other type') ? 2 : 0);
 }
 
-export function replyResolved(keys: Executor, args: readonly Buffer[]): void {
+export function replyResolved(keys: CommandKeys, args: readonly Buffer[]): void {
   const resolved = knownCommand(args)!.blocking!.resolved?.(args, keys) ?? args;
   keys.reply.array(resolved.length);
   for (const argument of resolved) keys.reply.bulk(argument);

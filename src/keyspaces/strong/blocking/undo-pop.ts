@@ -1,6 +1,6 @@
 import { isKeyword } from '../../../commands/core/arguments.ts';
+import type { CommandKeys } from '../../../commands/execution/command-keys.ts';
 import { knownCommand } from '../../../commands/execution/command-lookup.ts';
-import type { Executor } from '../../../commands/execution/executor.ts';
 import { MalformedMessageError, readerOf } from '../../../lib/byte-reader.ts';
 import { ByteWriter } from '../../../lib/byte-writer.ts';
 import { NO_BYTES } from '../../../lib/own-bytes.ts';
@@ -69,7 +69,7 @@ function keepingNewScores(push: readonly Buffer[]): readonly Buffer[] {
  * @returns the reply of the pop.
  */
 export function* popAndRecord(
-  { dataset }: Executor,
+  { dataset }: CommandKeys,
   args: readonly Buffer[],
   run: RunCommand,
   store: (part: Buffer, index: number) => Steps<unknown>,
@@ -100,7 +100,7 @@ export const MAY_HAVE_LOST = 'elements that were taken for a disconnected client
  * @param part as `encodeCommand`: from log version 3 on the TTL in milliseconds, if there was one; then the push.
  * Anything else is ignored.
  */
-export function* pushBack({ dataset }: Executor, part: Buffer, run: RunCommand): Steps<RefusedPush | undefined> {
+export function* pushBack({ dataset }: CommandKeys, part: Buffer, run: RunCommand): Steps<RefusedPush | undefined> {
   const isCurrent = dataset.context.logVersion >= SINCE.undoRecords;
   const push = decodeCommand(part);
   const ttl = isCurrent && parseInteger(push[0] ?? NO_BYTES) !== undefined ? push.shift() : undefined;

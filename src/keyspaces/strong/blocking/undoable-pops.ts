@@ -1,4 +1,4 @@
-import type { Executor } from '../../../commands/execution/executor.ts';
+import type { CommandKeys } from '../../../commands/execution/command-keys.ts';
 import { NO_BYTES } from '../../../lib/own-bytes.ts';
 import type { Steps } from '../../../lib/steps.ts';
 import { SINCE } from '../../../protocol/redis/log-version.ts';
@@ -72,7 +72,7 @@ export function ownerOf(id: Buffer): { readonly actor: string; readonly windowMs
 }
 
 export function* undoablePop(
-  keys: Executor,
+  keys: CommandKeys,
   databases: Databases,
   [, id, ...args]: readonly Buffer[],
   run: RunCommand,
@@ -94,7 +94,7 @@ export function* undoablePop(
 }
 
 export function* undoPop(
-  keys: Executor,
+  keys: CommandKeys,
   databases: Databases,
   [, id]: readonly Buffer[],
   run: RunCommand,

@@ -81,12 +81,12 @@ export class ReplicaSearch {
   /** Runs a whole `FT.*` command of a transaction. The keyspace then has only this shard. */
   run(command: readonly Buffer[], isWrite: boolean): void {
     const { executor, effects } = this.#request;
-    if (!isWrite && !effects.isReplying) return executor.reply.nullBulk();
+    if (!isWrite && !effects.isReplying) return executor.keys.reply.nullBulk();
     const args = decodeArguments(command);
-    if (!isWrite) this.#memory.hold(executor.reply.byteLength, 'external');
+    if (!isWrite) this.#memory.hold(executor.keys.reply.byteLength, 'external');
     // The executor's random numbers are the same on all replicas only if all draw them.
-    const random = new SeededRandom(executor.dataset.shared.nowMs);
-    const coordinator = new Coordinator(args, executor.reply, {
+    const random = new SeededRandom(executor.keys.dataset.shared.nowMs);
+    const coordinator = new Coordinator(args, executor.keys.reply, {
       ask: (operation, operands = args) => this.#answer(operation, operands, undefined, false),
       delay: undefined,
       cursors: undefined,
@@ -101,7 +101,7 @@ export class ReplicaSearch {
   start([operation, ...command]: readonly Buffer[], slots?: readonly SlotRange[]): void {
     const { executor } = this.#request;
     const steps = this.#answer(String(operation) as ShardOperation, decodeArguments(command), slots, true);
-    executor.run(() => this.#runInSlices(steps, chunks => writeData(executor.reply, chunks)));
+    executor.run(() => this.#runInSlices(steps, chunks => writeData(executor.keys.reply, chunks)));
   }
 
   /** The current command gets no further time slice. */
@@ -111,17 +111,18 @@ export class ReplicaSearch {
 
   #runInSlices<T>(steps: Steps<T>, done: (result: T) => void = () => {}): void {
     const { executor } = this.#request;
-    const { reply } = executor;
+    const { reply } = executor.keys;
     const replyStart = reply.byteLength;
     const localUntilMs = this.#ports.monotonicMs() + MAX_LOCAL_MS;
     const runSlice = (): void => {
       const startMs = this.#ports.monotonicMs();
       // Outside the log, slices run without a pause. Using them up sends the read through the log.
-      if (startMs > localUntilMs && executor.dataset.context.local !== undefined) return executor.runLater(runSlice);
+      if (startMs > localUntilMs && executor.keys.dataset.context.local !== undefined)
+        return executor.runLater(runSlice);
       try {
         for (let left = STEPS_PER_SLICE; left > 0; left--) {
           // Bounds a batch of reads. The steps of a write may differ between replicas, and must not be charged.
-          if (executor.isLocal) executor.countVisits(VISITS_PER_STEP);
+          if (executor.keys.isLocal) executor.keys.countVisits(VISITS_PER_STEP);
           const step = steps.next();
           if (step.done) {
             this.#memory.release();
@@ -145,7 +146,7 @@ export class ReplicaSearch {
     slots: readonly SlotRange[] | undefined,
     mayRetry: boolean,
   ): Steps<readonly Buffer[]> {
-    const { dbIndex } = this.#request.executor.dataset;
+    const { dbIndex } = this.#request.executor.keys.dataset;
     const { catalog } = this.#shard;
     if (operation === LIST_INDEXES)
       return encodeArguments(catalog.filter(each => each.dbIndex === dbIndex).map(({ name }) => name));
@@ -188,9 +189,9 @@ export class ReplicaSearch {
     const { executor } = this.#request;
     const pace = new Pace();
     this.#authorize(schema, READ_WRITE);
-    for (const { key } of slots.values().flatMap(range => keysIn(executor.dataset, range))) {
-      const reader = new DocumentReader(executor.dataset, schema, pace);
-      if (schema.hasPrefixOf(key.toString('latin1')) && (yield* reader.read(key))) executor.remove(key);
+    for (const { key } of slots.values().flatMap(range => keysIn(executor.keys.dataset, range))) {
+      const reader = new DocumentReader(executor.keys.dataset, schema, pace);
+      if (schema.hasPrefixOf(key.toString('latin1')) && (yield* reader.read(key))) executor.keys.remove(key);
       if (pace.spend(4 * COST.lookup + reader.bytes)) yield;
     }
   }

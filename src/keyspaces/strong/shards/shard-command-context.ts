@@ -1,4 +1,4 @@
-import type { Executor } from '../../../commands/execution/executor.ts';
+import type { CommandKeys } from '../../../commands/execution/command-keys.ts';
 import type { Steps } from '../../../lib/steps.ts';
 import type { Replica } from '../replica.ts';
 import type { ReplicaSearch } from '../search/replica-search.ts';
@@ -8,7 +8,7 @@ import type { ShardState } from './shard-state.ts';
 /** What the internal commands of sharding run on. */
 export interface ShardCommandContext {
   /** The selected database, and the reply. */
-  readonly keys: Executor;
+  readonly keys: CommandKeys;
   readonly replica: Replica;
   readonly effects: SideEffects;
   readonly shard: ShardState;

@@ -21,7 +21,7 @@ export class ShardKeyspace extends WholeKeyspace {
   }
 
   override flush(done: (error: undefined) => void): void {
-    this.#flushed(this.#executor.dataset);
+    this.#flushed(this.#executor.keys.dataset);
     super.flush(done);
   }
 
@@ -35,7 +35,7 @@ export class ShardKeyspace extends WholeKeyspace {
   override count(done: (result: { readonly count: number }) => void): void {
     const { map, id } = this.#shard;
     if (!isSharded(map)) return super.count(done);
-    const { dataset } = this.#executor;
+    const { dataset } = this.#executor.keys;
     const owned = runsOf(map, id);
     dataset.work.chargeScript(countSlots(owned));
     done({ count: countIn(dataset, owned) });

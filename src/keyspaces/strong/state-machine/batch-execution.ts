@@ -68,7 +68,7 @@ export class BatchExecution {
       ends.push(reply.byteLength);
     }
     assert(!executor.isRunning && !execution.isPaused, 'Cannot end a batch: a command or script is unfinished');
-    executor.endRequest();
+    executor.keys.endRequest();
     slots.endBatch();
     return joinReplies(reply, mode.isReplying ? ends : []);
   }

@@ -88,7 +88,8 @@ export class CommandRunner {
     const { databases } = replica;
     const { shared } = databases;
     const executor = new Executor(databases.at(0), this.reply);
-    const selection = new DatabaseSelection(databases, executor, ports.firstDb, () => {
+    const { keys } = executor;
+    const selection = new DatabaseSelection(databases, keys, ports.firstDb, () => {
       dropRecords(databases);
       this.search.flushed();
     });
@@ -127,11 +128,11 @@ export class CommandRunner {
       lua,
       scriptCompiler,
     });
-    const scripts = new Scripts(executor, replica.scripts, this.execution);
+    const scripts = new Scripts(keys, replica.scripts, this.execution);
     this.#context = {
       args: NO_ARGUMENTS,
       reply: this.reply,
-      keys: executor,
+      keys,
       request: this.request,
       databases: selection,
       keyspace: new ShardKeyspace(executor, this.shard, dataset => this.search.flushed(dataset)),
@@ -148,7 +149,8 @@ export class CommandRunner {
     };
     this.#internalContext = {
       hasDiskBacklog: () => ports.hasDiskBacklog?.() === true,
-      keys: executor,
+      executor,
+      keys,
       replica,
       shard: this.shard,
       search: this.search,
@@ -201,7 +203,7 @@ export class CommandRunner {
     this.#shared.defaultTtlMs = ttlMs;
     this.reply.protocol = protocol;
     const events = this.effects.beginRequest(request, this.mode.isReplying);
-    this.executor.beginRequest(isRead && (request.watched === undefined || !isOnScripts(request)), events);
+    this.executor.keys.beginRequest(isRead && (request.watched === undefined || !isOnScripts(request)), events);
   }
 
   /** Starts a client's command, or rejects it. If `mustPause` afterwards, `runToEnd` finishes it. */
@@ -210,7 +212,7 @@ export class CommandRunner {
     if (denied !== undefined) this.reply.errorBytes(denied);
     else if (!this.#hasMemoryFor(command, args)) this.reply.error(OUT_OF_MEMORY.error);
     else if (this.reply.byteLength >= MAX_REPLY_BYTES && command.isPureRead) this.reply.error(REPLIES_TOO_LONG);
-    else if (this.executor.isLocal ? !command.isOnScripts : this.#isTransaction && isQuery(command))
+    else if (this.executor.keys.isLocal ? !command.isOnScripts : this.#isTransaction && isQuery(command))
       // No other replica depends on the outcome, so the replies that only this one holds can count too.
       this.#run(command, args, REPLY_COPIES * this.reply.byteLength);
     else this.#run(command, args, this.#isTransaction ? this.#requestBytes(command) : 0);
@@ -248,8 +250,8 @@ export class CommandRunner {
     const executor = this.executor;
     const context = this.#context;
     context.args = args;
-    context.reply = executor.reply;
-    if (command.isOnScripts) executor.isLocal = false;
+    context.reply = executor.keys.reply;
+    if (command.isOnScripts) executor.keys.isLocal = false;
     executor.memory.begin(this.#shared.context.workingLimits, heldBytes);
     // Scripts and queries limit their own replies.
     executor.countsReply = !command.isOnScripts && command.definition.scope !== 'indexes';

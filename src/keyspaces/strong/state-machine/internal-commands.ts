@@ -1,4 +1,5 @@
-import { type Executor, SLICE_SIZE } from '../../../commands/execution/executor.ts';
+import { SLICE_SIZE } from '../../../commands/core/time-slicing.ts';
+import type { Executor } from '../../../commands/execution/executor.ts';
 import type { Steps } from '../../../lib/steps.ts';
 import { COST } from '../../../lib/time-slices.ts';
 import { slotOf } from '../../../protocol/redis/slots.ts';
@@ -49,6 +50,7 @@ import { loadKeys } from './load-keys.ts';
 /** What an internal command runs on. */
 export interface InternalContext extends ShardCommandContext {
   readonly scripts: Scripts;
+  readonly executor: Executor;
   readonly databases: Databases;
   /** Runs an ordinary command to completion. */
   readonly run: RunCommand;
@@ -162,26 +164,26 @@ function* removeExpired({ keys, pause }: InternalContext, args: readonly Buffer[
  */
 const MAX_REMOVED = 10_000;
 
-function* removeExpiredFields({ keys: executor, pause }: InternalContext, [, ...keys]: readonly Buffer[]): Steps<void> {
-  const { work } = executor.dataset;
+function* removeExpiredFields({ executor, pause }: InternalContext, [, ...keys]: readonly Buffer[]): Steps<void> {
+  const { work } = executor.keys.dataset;
   let left = MAX_REMOVED;
-  executor.events?.begin('hexpired', []);
+  executor.keys.events?.begin('hexpired', []);
   for (const key of keys)
     for (let removed = SLICE_SIZE; removed === SLICE_SIZE && left > 0; left -= removed) {
       removed = removeSome(executor, key, Math.min(left, SLICE_SIZE));
       if (work.isSpent) yield* pause();
     }
-  executor.reply.ok();
+  executor.keys.reply.ok();
 }
 
 /** The key may have changed since the leader named it. @returns the number of fields deleted. */
 function removeSome(executor: Executor, key: Buffer, limit: number): number {
   let removed = 0;
   executor.run(() => {
-    const hash = executor.find(key)?.type === 'hash' ? executor.openHash(key) : undefined;
+    const hash = executor.keys.find(key)?.type === 'hash' ? executor.keys.open(key, 'hash') : undefined;
     if (hash instanceof OpenExpiringHash) removed = hash.removeExpired(limit);
     // An expired key would otherwise be named again and again, until it is removed.
-    else executor.dataset.collections.expiringHashes.set(key, NEVER);
+    else executor.keys.dataset.collections.expiringHashes.set(key, NEVER);
   });
   return removed;
 }

@@ -65,7 +65,7 @@ export class SideEffects {
     dataset.listen({
       missed: key => {
         this.#misses++;
-        this.#executor.events?.missed(key);
+        this.#executor.keys.events?.missed(key);
       },
       expired: key => {
         if (this.#replica.expiresByLog) this.#notify(dataset, key, 'expired');
@@ -88,7 +88,7 @@ export class SideEffects {
   }
 
   beginCommand(command: RegisteredCommand, args: readonly Buffer[]): void {
-    this.#executor.events?.begin(
+    this.#executor.keys.events?.begin(
       command.event,
       this.#ports.keyspaceEvents!.has('keymiss') ? command.keysRead(args) : [],
     );
@@ -117,7 +117,7 @@ export class SideEffects {
 
   evicted(key: Buffer): void {
     this.#ports.evicted?.();
-    this.#notify(this.#executor.dataset, key, 'evicted');
+    this.#notify(this.#executor.keys.dataset, key, 'evicted');
   }
 
   /** The key has expired on its way from another shard. */
@@ -127,7 +127,7 @@ export class SideEffects {
 
   /** Popped elements could not be pushed back. */
   lost({ key, error }: RefusedPush): void {
-    const db = this.#ports.firstDb + this.#executor.dataset.dbIndex;
+    const db = this.#ports.firstDb + this.#executor.keys.dataset.dbIndex;
     if (this.isReplying) this.#ports.log.warn(MAY_HAVE_LOST, { db, key: key.toString(), reason: error });
   }
 

@@ -1,6 +1,8 @@
 import type { Actors } from '../../../cluster/clocks/actors.ts';
+import { SLICE_SIZE } from '../../../commands/core/time-slicing.ts';
+import type { CommandKeys } from '../../../commands/execution/command-keys.ts';
 import { commandsOf } from '../../../commands/execution/command-lookup.ts';
-import { type Executor, SLICE_SIZE } from '../../../commands/execution/executor.ts';
+import type { Executor } from '../../../commands/execution/executor.ts';
 import { assert } from '../../../lib/assert.ts';
 import type { HashKey } from '../../../lib/half-sip-hash.ts';
 import type { Steps } from '../../../lib/steps.ts';
@@ -46,6 +48,7 @@ function mayTakeLong(request: Request): boolean {
 export class StateMachine {
   readonly replica: Replica;
   readonly databases: Databases;
+  readonly executor: Executor;
   readonly effects: SideEffects;
   readonly shard: ShardState;
   readonly indexes: IndexSet;
@@ -64,6 +67,7 @@ export class StateMachine {
     if (ports.isLfu !== undefined) this.#shared.isLfu = ports.isLfu;
     this.#runner = new CommandRunner(this.replica, ports);
     this.entryMemory = new EntryMemory(ports.workingMemory);
+    this.executor = this.#runner.executor;
     this.effects = this.#runner.effects;
     this.shard = this.#runner.shard;
     this.indexes = this.#runner.search.indexes;
@@ -76,11 +80,11 @@ export class StateMachine {
   }
 
   /** The keys of a database, for reading between entries. Valid until the next call. */
-  keysAt(dbIndex: number): Executor {
-    const { executor } = this.#runner;
-    executor.memory.begin();
-    executor.dataset = this.databases.forReading(dbIndex);
-    return executor;
+  keysAt(dbIndex: number): CommandKeys {
+    const { keys } = this.executor;
+    keys.memory.begin();
+    keys.dataset = this.databases.forReading(dbIndex);
+    return keys;
   }
 
   /** The script of the entry that has yielded. */
@@ -119,7 +123,7 @@ export class StateMachine {
   /** Runs the next time slice of the batch. @returns as `apply`. */
   resume(): Replies | undefined {
     const { done, value } = this.#paused!.next();
-    if (!done) return void this.entryMemory.resize(this.#runner.heldBytes, this.#runner.executor.memory.heapBytes);
+    if (!done) return void this.entryMemory.resize(this.#runner.heldBytes, this.executor.memory.heapBytes);
     this.entryMemory.release();
     this.#paused = undefined;
     return value;
