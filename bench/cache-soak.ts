@@ -12,15 +12,15 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isReady, listNodes } from '../src/io/redis-client/node-list.ts';
 import { type Reply, RespConnection } from '../src/io/redis-client/resp-client.ts';
-import { command, untilReady } from './harness/contestant.ts';
+import { freePorts } from '../test/support/free-ports.ts';
+import { temporaryDirectory } from '../test/support/temporary-directory.ts';
+import { command } from './harness/contestant.ts';
 import { commandLine, numberFlag, orRefuse, readFlags } from './harness/flags.ts';
-import { freePorts } from './harness/free-ports.ts';
 import { memoryOf } from './harness/proc.ts';
 import { grouped, markdownTable, mib } from './harness/report.ts';
 import type { ServerProcess } from './harness/server-process.ts';
 import { startNode } from './harness/start-coterie.ts';
 import { median } from './harness/statistics.ts';
-import { temporaryDirectory } from './harness/temporary-directory.ts';
 
 const KINDS = ['eventual', 'quorum', 'mirror', 'strong'];
 const TURNS = 10;
@@ -61,12 +61,12 @@ async function connect({ port }: ServerProcess, db: number): Promise<RespConnect
 
 async function untilWhole(servers: readonly ServerProcess[]): Promise<void> {
   for (const server of servers) {
-    await untilReady(server, async () => {
+    await server.untilReady(async () => {
       const nodes = await listNodes({ host: '127.0.0.1', port: server.port }, '', TIMEOUT_MS);
       return nodes.length === servers.length && nodes.every(isReady);
     });
     // A new node rejects writes until it has compared its clock with another one, which takes seconds under load.
-    await untilReady(server, async () => (await command(server, 'DEL', 'probe')) === 0);
+    await server.untilReady(async () => (await command(server, 'DEL', 'probe')) === 0);
   }
 }
 

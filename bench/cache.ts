@@ -107,7 +107,7 @@ async function compareMisses(exponent: number, clients: 'all nodes' | 'one node'
   const leader = String(
     await command(coterie.servers[0]!, 'SENTINEL', 'GET-MASTER-ADDR-BY-NAME', 'mymaster').catch(() => ''),
   );
-  const up = coterie.servers.filter(({ hasEnded }) => !hasEnded);
+  const up = coterie.servers.filter(({ isRunning }) => isRunning);
   const servers = clients === 'one node' ? [up.find(({ port }) => !leader.endsWith(`,${port}`))!] : up;
   const trace = zipfTrace(exponent);
   const [ofRedis, ...ours] = await Promise.all([

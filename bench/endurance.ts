@@ -12,11 +12,11 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Redis } from 'ioredis';
+import { temporaryDirectory } from '../test/support/temporary-directory.ts';
 import { numberFlag, orRefuse, readFlags } from './harness/flags.ts';
 import { memoryOf } from './harness/proc.ts';
 import { mib } from './harness/report.ts';
 import { startCoterie } from './harness/start-coterie.ts';
-import { temporaryDirectory } from './harness/temporary-directory.ts';
 
 const KEYS = 2_000;
 const KEYS_A_ROUND = 50;

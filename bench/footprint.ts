@@ -5,10 +5,11 @@
  *     npm run bench -- footprint [--only start|idle|load] [--rounds 9 --keys 300000 --limit-mib 256]
  */
 import { setTimeout as sleep } from 'node:timers/promises';
+import { freePorts } from '../test/support/free-ports.ts';
+import { temporaryDirectory } from '../test/support/temporary-directory.ts';
 import { command } from './harness/contestant.ts';
 import { benchmarkKey, fill } from './harness/fill.ts';
 import { commandLine, numberFlag, orRefuse, readFlags } from './harness/flags.ts';
-import { freePorts } from './harness/free-ports.ts';
 import { describeMachine, machineLine } from './harness/machine.ts';
 import { cpuSeconds, memoryOf } from './harness/proc.ts';
 import { runRedisBenchmark } from './harness/redis-benchmark.ts';
@@ -16,7 +17,6 @@ import { markdownTable, mib } from './harness/report.ts';
 import { requireRedis } from './harness/start-redis.ts';
 import { coterieServer, installCoterie, redisServer, type Starter, timeToFirstWrite } from './harness/start-server.ts';
 import { median } from './harness/statistics.ts';
-import { temporaryDirectory } from './harness/temporary-directory.ts';
 
 /** Until a node has released the memory of its startup. */
 const IDLE_MS = 25_000;

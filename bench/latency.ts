@@ -6,11 +6,11 @@
  */
 import { fileURLToPath } from 'node:url';
 import { sum } from '../src/lib/sum.ts';
+import { freePorts } from '../test/support/free-ports.ts';
 import { runClosedLoop } from './harness/closed-loop.ts';
-import { type Contestant, untilReady } from './harness/contestant.ts';
+import type { Contestant } from './harness/contestant.ts';
 import { benchmarkKey } from './harness/fill.ts';
 import { commandLine, numberFlag, orRefuse, readFlags } from './harness/flags.ts';
-import { freePorts } from './harness/free-ports.ts';
 import { describeMachine, machineLine } from './harness/machine.ts';
 import { runRedisBenchmark } from './harness/redis-benchmark.ts';
 import { markdownTable } from './harness/report.ts';
@@ -96,7 +96,7 @@ async function onLoopback(): Promise<void> {
 async function startProxy(port: number, targetPort: number): Promise<ServerProcess> {
   const args = [PROXY, ...[port, targetPort, ZONE_DELAY_MS].map(String)];
   const proxy = new ServerProcess('proxy', port, process.execPath, args);
-  await untilReady(proxy, async () => proxy.lines.includes('listening'));
+  await proxy.printed(/^listening$/m);
   return proxy;
 }
 

@@ -6,10 +6,11 @@
  *     npm run bench -- restart --eventual      `coterie start` and its database 0, instead of `coterie-server`
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { command, untilReady } from './harness/contestant.ts';
+import { freePorts } from '../test/support/free-ports.ts';
+import { temporaryDirectory } from '../test/support/temporary-directory.ts';
+import { command } from './harness/contestant.ts';
 import { benchmarkKey, fill } from './harness/fill.ts';
 import { commandLine, numberFlag, orRefuse, readFlags } from './harness/flags.ts';
-import { freePorts } from './harness/free-ports.ts';
 import { describeMachine, machineLine } from './harness/machine.ts';
 import { cpuSeconds, memoryOf } from './harness/proc.ts';
 import { markdownTable, mib, writeJson } from './harness/report.ts';
@@ -17,7 +18,6 @@ import { ServerProcess } from './harness/server-process.ts';
 import { requireRedis } from './harness/start-redis.ts';
 import { coterieServer, installCoterie, redisServer, type Starter, timeToFirstWrite } from './harness/start-server.ts';
 import { median } from './harness/statistics.ts';
-import { temporaryDirectory } from './harness/temporary-directory.ts';
 
 /** Upper bound on Coterie ÷ Redis. */
 const TARGET = 1.5;
@@ -90,13 +90,13 @@ async function prepare(starter: Starter): Promise<() => ServerProcess> {
 async function rewriteAof(server: ServerProcess): Promise<void> {
   const isDone = async (): Promise<boolean> =>
     String(await command(server, 'INFO', 'persistence')).includes('aof_rewrite_in_progress:0');
-  await untilReady(server, isDone);
+  await server.untilReady(isDone);
   await command(server, 'BGREWRITEAOF');
-  await untilReady(server, isDone);
+  await server.untilReady(isDone);
 }
 
 async function untilAtRest(server: ServerProcess): Promise<void> {
-  await untilReady(server, async () => {
+  await server.untilReady(async () => {
     const before = cpuSeconds(server.pid);
     await sleep(REST_MS);
     return cpuSeconds(server.pid) - before < (MAX_REST_SHARE * REST_MS) / 1000;

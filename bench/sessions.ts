@@ -8,14 +8,14 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { isReady, listNodes } from '../src/io/redis-client/node-list.ts';
-import { Contestant, untilReady } from './harness/contestant.ts';
+import { freePorts } from '../test/support/free-ports.ts';
+import { temporaryDirectory } from '../test/support/temporary-directory.ts';
+import { Contestant } from './harness/contestant.ts';
 import { numberFlag, orRefuse, readFlags } from './harness/flags.ts';
-import { freePorts } from './harness/free-ports.ts';
 import { cpuSeconds } from './harness/proc.ts';
 import { runRedisBenchmark } from './harness/redis-benchmark.ts';
 import { startNode } from './harness/start-coterie.ts';
 import { requireRedis } from './harness/start-redis.ts';
-import { temporaryDirectory } from './harness/temporary-directory.ts';
 
 const NODES = 3;
 const KEYSPACES = [
@@ -44,7 +44,7 @@ const servers = seeds.map((_, i) =>
   startNode(ports[i]!, ports[NODES + i]!, ['--name', `n${i + 1}`, '--config', config, '--join', seeds.join(',')]),
 );
 for (const server of servers)
-  await untilReady(server, async () => {
+  await server.untilReady(async () => {
     const nodes = await listNodes({ host: '127.0.0.1', port: server.port }, '', 2_000);
     return nodes.length === NODES && nodes.every(isReady);
   });

@@ -9,15 +9,15 @@
  */
 
 import { rmSync } from 'node:fs';
+import { freePorts } from '../test/support/free-ports.ts';
+import { temporaryDirectory } from '../test/support/temporary-directory.ts';
 import { buildCommit } from './compare/builds.ts';
 import { commandLine, listFlag, numberFlag, orRefuse, readFlags } from './harness/flags.ts';
-import { freePorts } from './harness/free-ports.ts';
 import { describeMachine, machineLine } from './harness/machine.ts';
 import { PAUSE_PROBE } from './harness/probe-report.ts';
 import { markdownTable } from './harness/report.ts';
 import { requireRedis } from './harness/start-redis.ts';
 import { coterieServer, installCoterie, redisServer, timeToFirstWrite } from './harness/start-server.ts';
-import { temporaryDirectory } from './harness/temporary-directory.ts';
 import { CAPACITY_HEADINGS, measureCapacity } from './size/capacity.ts';
 import { type Dataset, mixedDataset, smallKeys } from './size/datasets.ts';
 import { leaderlessTable } from './size/leaderless.ts';

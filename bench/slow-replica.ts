@@ -7,10 +7,10 @@ import { once } from 'node:events';
 import { type AddressInfo, connect, createServer } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isReady, listNodes } from '../src/io/redis-client/node-list.ts';
-import { Contestant, untilReady } from './harness/contestant.ts';
+import { freePorts } from '../test/support/free-ports.ts';
+import { Contestant } from './harness/contestant.ts';
 import { fill } from './harness/fill.ts';
 import { commandLine, numberFlag, orRefuse, readFlags } from './harness/flags.ts';
-import { freePorts } from './harness/free-ports.ts';
 import { smallKey } from './harness/load-plan.ts';
 import { describeMachine, machineLine } from './harness/machine.ts';
 import { grouped, markdownTable } from './harness/report.ts';
@@ -43,7 +43,7 @@ const servers = NAMES.map((name, i) =>
   startNode(ports[i]!, busPorts[i]!, ['--name', name, '--join', seeds, '--announce-bus-port', `${relayPorts[i]}`]),
 );
 for (const server of servers)
-  await untilReady(server, async () => {
+  await server.untilReady(async () => {
     const nodes = await listNodes({ host: '127.0.0.1', port: server.port }, '', 2_000);
     return nodes.length === NAMES.length && nodes.every(isReady);
   });

@@ -6,6 +6,7 @@
  */
 import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
+import { temporaryDirectory } from '../test/support/temporary-directory.ts';
 import type { Contestant } from './harness/contestant.ts';
 import { commandLine, numberFlag, orRefuse, readFlags } from './harness/flags.ts';
 import { describeMachine, machineLine } from './harness/machine.ts';
@@ -13,7 +14,6 @@ import { runRedisBenchmark } from './harness/redis-benchmark.ts';
 import { markdownTable } from './harness/report.ts';
 import { startCoterie } from './harness/start-coterie.ts';
 import { pairwiseRatio } from './harness/statistics.ts';
-import { temporaryDirectory } from './harness/temporary-directory.ts';
 
 const LOAD = { command: 'SET', connections: 50, keys: 100_000, valueBytes: 64 } as const;
 const SETUPS = [

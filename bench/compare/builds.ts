@@ -2,12 +2,12 @@ import { execFileSync, spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, mkdtempSync, renameSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { Contestant, command, untilReady } from '../harness/contestant.ts';
-import { freePorts } from '../harness/free-ports.ts';
+import { freePorts } from '../../test/support/free-ports.ts';
+import { temporaryDirectory } from '../../test/support/temporary-directory.ts';
+import { Contestant, command } from '../harness/contestant.ts';
 import { ServerProcess } from '../harness/server-process.ts';
 import { leaderOf, untilFormed } from '../harness/start-coterie.ts';
 import { installCoterie } from '../harness/start-server.ts';
-import { temporaryDirectory } from '../harness/temporary-directory.ts';
 
 const ROOT = fileURLToPath(new URL('../../', import.meta.url));
 export const PASSWORD = 'password-of-the-benchmark';
@@ -61,7 +61,7 @@ export async function startServers(build: Build, nodes: number, storage: 'memory
     return new ServerProcess(`coterie n${i + 1}`, ports[i]!, process.execPath, args);
   });
   await untilFormed(servers);
-  for (const server of servers) await untilReady(server, async () => (await command(server, 'DEL', 'missing')) === 0);
+  for (const server of servers) await server.untilReady(async () => (await command(server, 'DEL', 'missing')) === 0);
   const leader = await leaderOf(new Contestant(build.name, servers));
   return new Contestant(build.name, [leader, ...servers.filter(server => server !== leader)]);
 }

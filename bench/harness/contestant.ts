@@ -3,7 +3,6 @@ import { type Reply, sendRequests } from '../../src/io/redis-client/resp-client.
 import { cpuSeconds } from './proc.ts';
 import type { ServerProcess } from './server-process.ts';
 
-const READY_TIMEOUT_MS = 60_000;
 const POLL_INTERVAL_MS = 100;
 const REQUEST_TIMEOUT_MS = 10_000;
 /** The CPU share that an idle server may use for timers, gossip and statistics. */
@@ -60,14 +59,4 @@ export async function command(server: ServerProcess, ...args: string[]): Promise
   const reply = (await sendRequests({ host: '127.0.0.1', port: server.port }, requests, REQUEST_TIMEOUT_MS)).at(-1);
   if (reply instanceof Error) throw reply;
   return reply!;
-}
-
-/** Waits until `isReady` returns true. @throws an Error with the last lines of the server's output. */
-export async function untilReady(server: ServerProcess, isReady: () => Promise<boolean>): Promise<void> {
-  const deadlineMs = performance.now() + READY_TIMEOUT_MS;
-  while (performance.now() < deadlineMs && !server.hasEnded) {
-    if (await isReady().catch(() => false)) return;
-    await sleep(POLL_INTERVAL_MS);
-  }
-  throw new Error(`${server.name} did not become ready:\n${server.lines.slice(-20).join('\n')}`);
 }

@@ -1,8 +1,8 @@
 import { execFile } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { temporaryDirectory } from '../../test/support/temporary-directory.ts';
 import type { BenchmarkResult } from './redis-benchmark.ts';
-import { temporaryDirectory } from './temporary-directory.ts';
 
 /** An RPC of etcd's KV service (`rpc.proto`): a put, or a linearizable single-key range. */
 export type EtcdOperation = 'Put' | 'Range';

@@ -3,10 +3,10 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { NODE_ENVIRONMENT, NODE_FLAGS } from '../../src/io/process/process-tuning.ts';
 import { isReady, listNodes } from '../../src/io/redis-client/node-list.ts';
-import { Contestant, command, untilReady } from './contestant.ts';
-import { freePorts } from './free-ports.ts';
+import { freePorts } from '../../test/support/free-ports.ts';
+import { temporaryDirectory } from '../../test/support/temporary-directory.ts';
+import { Contestant, command } from './contestant.ts';
 import { ServerProcess } from './server-process.ts';
-import { temporaryDirectory } from './temporary-directory.ts';
 
 const MAIN = fileURLToPath(new URL('../../src/main.ts', import.meta.url));
 const PLAIN = fileURLToPath(new URL('../plain-server.ts', import.meta.url));
@@ -68,7 +68,7 @@ export async function startCoterie(
 /** Waits until every node sees all nodes alive. */
 export async function untilFormed(servers: readonly ServerProcess[]): Promise<void> {
   for (const server of servers) {
-    await untilReady(server, async () => {
+    await server.untilReady(async () => {
       const entries = await listNodes(
         { host: '127.0.0.1', port: server.port },
         server.password ?? '',
@@ -121,14 +121,14 @@ export async function startPlain(appendfsync?: 'always' | 'everysec'): Promise<C
   const [port] = await freePorts(1);
   const file = appendfsync === undefined ? [] : [join(temporaryDirectory(), 'appended'), appendfsync];
   const server = new ServerProcess('plain server', port!, process.execPath, [PLAIN, String(port), ...file]);
-  await untilReady(server, async () => server.lines.includes('listening'));
+  await server.printed(/^listening$/m);
   return new Contestant('plain', [server]);
 }
 
 /** Waits for the strong keyspace to have a leader, and returns it. */
 export async function leaderOf({ servers }: Contestant): Promise<ServerProcess> {
   let leader: ServerProcess | undefined;
-  await untilReady(servers[0]!, async () => {
+  await servers[0]!.untilReady(async () => {
     const name = await groupField(servers[0]!, 'leader');
     leader = servers.find(server => server.name === `coterie ${name}`);
     return leader !== undefined;

@@ -1,9 +1,9 @@
 import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
-import { Contestant, untilReady } from './contestant.ts';
-import { freePorts } from './free-ports.ts';
+import { freePorts } from '../../test/support/free-ports.ts';
+import { temporaryDirectory } from '../../test/support/temporary-directory.ts';
+import { Contestant } from './contestant.ts';
 import { ServerProcess } from './server-process.ts';
-import { temporaryDirectory } from './temporary-directory.ts';
 
 /** Exits with an error message when etcd or its load generator is not installed. */
 export function requireEtcd(): void {
@@ -34,7 +34,7 @@ export async function startEtcd(members: number): Promise<Contestant> {
     flags.push('--initial-cluster', peers.join(','), '--initial-cluster-state', 'new');
     return new ServerProcess(`etcd ${name}`, ports[i]!, 'etcd', flags);
   });
-  for (const server of servers) await untilReady(server, async () => statusOf(server).leader !== 0);
+  for (const server of servers) await server.untilReady(async () => statusOf(server).leader !== 0);
   const leader = servers.find(server => statusOf(server).isLeader)!;
   return new Contestant('etcd', [leader, ...servers.filter(server => server !== leader)]);
 }

@@ -1,8 +1,8 @@
 import { execFileSync } from 'node:child_process';
-import { Contestant, command, untilReady } from './contestant.ts';
-import { freePorts } from './free-ports.ts';
+import { freePorts } from '../../test/support/free-ports.ts';
+import { temporaryDirectory } from '../../test/support/temporary-directory.ts';
+import { Contestant, command } from './contestant.ts';
 import { ServerProcess } from './server-process.ts';
-import { temporaryDirectory } from './temporary-directory.ts';
 
 /** Exits with an error message when the programs of Redis are not installed. */
 export function requireRedis(): void {
@@ -53,7 +53,7 @@ export async function startRedis(
     return new ServerProcess(index === 0 ? 'redis' : `redis replica ${index}`, port, 'redis-server', flags);
   });
   for (const [index, server] of servers.entries()) {
-    await untilReady(server, async () => {
+    await server.untilReady(async () => {
       const info = String(await command(server, 'INFO', 'replication'));
       return index === 0 ? info.includes('role:master') : info.includes('master_link_status:up');
     });

@@ -1,14 +1,12 @@
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { bundleProgram } from '../../scripts/bundle.ts';
+import { temporaryDirectory } from '../../test/support/temporary-directory.ts';
 import { command } from './contestant.ts';
 import { ServerProcess } from './server-process.ts';
-import { temporaryDirectory } from './temporary-directory.ts';
 
 const POLL_MS = 5;
-const READY_TIMEOUT_MS = 120_000;
 
 /** Starts a server that keeps its data in `directory`, and does not wait until it responds. */
 export type Starter = (port: number, directory: string, ...directives: readonly string[]) => ServerProcess;
@@ -47,10 +45,8 @@ export async function timeToFirstWrite(
 ): Promise<{ readonly server: ServerProcess; readonly seconds: number }> {
   const startedMs = performance.now();
   const server = start();
-  while (performance.now() - startedMs < READY_TIMEOUT_MS && !server.hasEnded) {
-    const reply = await command(server, 'SET', 'bench:first', 'write').catch(() => undefined);
-    if (reply !== undefined) return { server, seconds: (performance.now() - startedMs) / 1000 };
-    await sleep(POLL_MS);
-  }
-  throw new Error(`${server.name} has accepted no write:\n${server.lines.slice(-20).join('\n')}`);
+  await server.untilReady(async () => (await command(server, 'SET', 'bench:first', 'write')) === 'OK', {
+    intervalMs: POLL_MS,
+  });
+  return { server, seconds: (performance.now() - startedMs) / 1000 };
 }

@@ -3,13 +3,13 @@
 import { execFileSync } from 'node:child_process';
 import { renameSync, rmSync } from 'node:fs';
 import { dirname, join } from 'node:path';
+import { freePorts } from '../../test/support/free-ports.ts';
+import { temporaryDirectory } from '../../test/support/temporary-directory.ts';
 import { command } from '../harness/contestant.ts';
-import { freePorts } from '../harness/free-ports.ts';
 import { cpuSeconds } from '../harness/proc.ts';
 import type { ServerProcess } from '../harness/server-process.ts';
 import { addItems, COMMON_SHAPES } from '../harness/shapes.ts';
 import { redisServer } from '../harness/start-server.ts';
-import { temporaryDirectory } from '../harness/temporary-directory.ts';
 import { NODES, ServerCluster } from './server-cluster.ts';
 import { IN_MEMORY, until, untilDiskRests, untilLoaded } from './servers.ts';
 

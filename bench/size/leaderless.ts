@@ -42,7 +42,7 @@ export async function leaderlessTable(program: string, keys: number, image?: str
     await scenario.prepare(image);
     return markdownTable(HEADINGS, await scenario.run());
   } catch (error) {
-    for (const { name, lines } of cluster.servers) process.stderr.write(`${name}:\n${lines.slice(-20).join('\n')}\n`);
+    for (const { name, tail } of cluster.servers) process.stderr.write(`${name}:\n${tail}\n`);
     throw error;
   } finally {
     await Promise.all(cluster.servers.map(server => server.kill()));

@@ -30,7 +30,7 @@ export async function maintenanceTable(program: string, oldProgram: string, byte
     for (const index of NODES) cluster.start(index, oldProgram);
     return markdownTable(HEADINGS, await new Scenario(cluster, Math.round(bytes / VALUE_BYTES)).run());
   } catch (error) {
-    for (const { lines } of cluster.servers) process.stderr.write(`${lines.slice(-30).join('\n')}\n\n`);
+    for (const { tail } of cluster.servers) process.stderr.write(`${tail}\n\n`);
     throw error;
   } finally {
     await cluster.remove();

@@ -3,11 +3,11 @@ import { cpSync, existsSync, readFileSync, renameSync, writeFileSync } from 'nod
 import { connect, createServer, type Socket } from 'node:net';
 import { join } from 'node:path';
 import { NODE_ENVIRONMENT, NODE_FLAGS } from '../../src/io/process/process-tuning.ts';
+import { freePorts } from '../../test/support/free-ports.ts';
+import { temporaryDirectory } from '../../test/support/temporary-directory.ts';
 import { command } from '../harness/contestant.ts';
-import { freePorts } from '../harness/free-ports.ts';
 import { PAUSE_PROBE } from '../harness/probe-report.ts';
 import { ServerProcess } from '../harness/server-process.ts';
-import { temporaryDirectory } from '../harness/temporary-directory.ts';
 
 const HOST = '127.0.0.1';
 const BOOTSTRAP_NODES = 3;

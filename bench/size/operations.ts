@@ -3,14 +3,14 @@
 import { renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { freePorts } from '../../test/support/free-ports.ts';
+import { temporaryDirectory } from '../../test/support/temporary-directory.ts';
 import { command } from '../harness/contestant.ts';
-import { freePorts } from '../harness/free-ports.ts';
 import { cpuSeconds, endedChildrenSeconds, writtenBytes } from '../harness/proc.ts';
 import type { ServerProcess } from '../harness/server-process.ts';
 import { addItems, COMMON_SHAPES } from '../harness/shapes.ts';
 import { coterieServer, redisServer } from '../harness/start-server.ts';
 import { longestWaitDuring } from '../harness/steady-writer.ts';
-import { temporaryDirectory } from '../harness/temporary-directory.ts';
 import { measureReplica, measureVoter } from './catch-up.ts';
 import { type Dataset, fill } from './datasets.ts';
 import { IN_MEMORY, infoOf, ON_DISK, POLL_INTERVAL_MS, untilDiskRests, untilLoaded } from './servers.ts';

@@ -2,11 +2,11 @@ import { execFile } from 'node:child_process';
 import { rmSync } from 'node:fs';
 import { promisify } from 'node:util';
 import { fieldOf, type Reply } from '../../src/io/redis-client/resp-client.ts';
+import { freePorts } from '../../test/support/free-ports.ts';
+import { temporaryDirectory } from '../../test/support/temporary-directory.ts';
 import { command } from '../harness/contestant.ts';
-import { freePorts } from '../harness/free-ports.ts';
 import type { ServerProcess } from '../harness/server-process.ts';
 import { coterieServer } from '../harness/start-server.ts';
-import { temporaryDirectory } from '../harness/temporary-directory.ts';
 import { ON_DISK, TIMEOUT_MS, until } from './servers.ts';
 
 export const NODES = [0, 1, 2] as const;

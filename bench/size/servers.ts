@@ -20,13 +20,13 @@ export async function infoOf(server: ServerProcess, field: string): Promise<numb
 /** @returns the seconds until the server's first reply, which may be `LOADING`. @throws if it has another number of keys. */
 export async function untilLoaded(server: ServerProcess, keys: unknown = 0): Promise<number> {
   const startMs = performance.now();
-  for (let repliedMs: number | undefined; !server.hasEnded; await sleep(POLL_INTERVAL_MS)) {
+  for (let repliedMs: number | undefined; server.isRunning; await sleep(POLL_INTERVAL_MS)) {
     const reply = await command(server, 'DBSIZE').catch((error: Error) => error);
     if (!(reply instanceof Error) || reply.message.startsWith('LOADING')) repliedMs ??= performance.now();
     if (reply === keys) return (repliedMs! - startMs) / 1000;
     if (!(reply instanceof Error)) throw new Error(`${server.name} has ${reply} keys instead of ${keys}`);
   }
-  throw new Error(`${server.name} has exited:\n${server.lines.slice(-20).join('\n')}`);
+  throw new Error(`${server.name} has exited:\n${server.tail}`);
 }
 
 export async function untilDiskRests({ pid }: ServerProcess): Promise<void> {
@@ -47,6 +47,6 @@ export async function until(
     !(await holds().catch(() => false));
     await sleep(POLL_INTERVAL_MS)
   )
-    if (performance.now() > deadlineMs || servers.some(server => server.hasEnded))
+    if (performance.now() > deadlineMs || servers.some(server => !server.isRunning))
       throw new Error(`Gave up waiting until ${condition}`);
 }

@@ -1,7 +1,7 @@
 import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { freePorts } from '../e2e/test-cluster.ts';
+import { freePorts } from '../support/free-ports.ts';
 import { cookiesOf, request, requestJson, startReceiver } from './http.ts';
 import { ProxiedCluster } from './proxied-cluster.ts';
 import { directoryWith, EVENTUALLY, INSTALLED, startService } from './service.ts';

@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { freePorts } from '../e2e/test-cluster.ts';
+import { freePorts } from '../support/free-ports.ts';
 import { DEADLINE_MS, until } from '../support/until.ts';
 import { cookiesOf, request, requestJson, startReceiver } from './http.ts';
 import { startPostgres } from './postgres.ts';

@@ -1,8 +1,9 @@
 import { join } from 'node:path';
 import { Redis } from 'ioredis';
 import { expect, onTestFinished } from 'vitest';
-import { freePorts, TestCluster, type TestNode } from '../e2e/test-cluster.ts';
+import { TestCluster, type TestNode } from '../e2e/test-cluster.ts';
 import { leaderOf } from '../programs/leader-of.ts';
+import { freePorts } from '../support/free-ports.ts';
 import { request } from './http.ts';
 import { directoryWith, startService } from './service.ts';
 

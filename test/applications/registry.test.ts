@@ -1,7 +1,7 @@
 import { createHash, randomBytes } from 'node:crypto';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { freePorts } from '../e2e/test-cluster.ts';
+import { freePorts } from '../support/free-ports.ts';
 import { request, requestJson } from './http.ts';
 import { ProxiedCluster } from './proxied-cluster.ts';
 import { directoryWith, startService } from './service.ts';

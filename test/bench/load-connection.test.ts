@@ -3,7 +3,7 @@ import { type AddressInfo, createServer, type Socket } from 'node:net';
 import { afterEach, expect, it } from 'vitest';
 import { LoadConnection } from '../../bench/harness/load-connection.ts';
 import type { LoadPlan } from '../../bench/harness/load-plan.ts';
-import { freePorts } from '../e2e/test-cluster.ts';
+import { freePorts } from '../support/free-ports.ts';
 import { until } from '../support/until.ts';
 
 const PLAN: LoadPlan = {

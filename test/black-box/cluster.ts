@@ -1,8 +1,8 @@
 import { mkdirSync } from 'node:fs';
-import { type AddressInfo, createServer } from 'node:net';
 import { join } from 'node:path';
 import { isReady } from '../../src/io/redis-client/node-list.ts';
 import { elements, textOf } from '../compatibility/replies.ts';
+import { freePorts } from '../support/free-ports.ts';
 import { SmallFileSystem } from '../support/small-file-system.ts';
 import { NodeProcess } from './node-process.ts';
 import { DATABASES, STRONG } from './outcome.ts';
@@ -136,13 +136,4 @@ export class Cluster {
     if (replicas.includes('refilling\r\n$3\r\nyes')) return `COTERIE EXPLAIN says ${shown(replicas, 2000)}`;
     return info.includes('aof_last_write_status:ok') ? undefined : 'its disk refuses writes';
   }
-}
-
-/** Distinct free ports, chosen by the operating system. */
-async function freePorts(count: number): Promise<number[]> {
-  const servers = times(count, () => createServer());
-  await Promise.all(servers.map(server => new Promise<void>(resolve => server.listen(0, '127.0.0.1', resolve))));
-  const ports = servers.map(server => (server.address() as AddressInfo).port);
-  await Promise.all(servers.map(server => new Promise(resolve => server.close(resolve))));
-  return ports;
 }

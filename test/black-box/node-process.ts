@@ -1,8 +1,6 @@
-import { type ChildProcess, spawn } from 'node:child_process';
-import { once } from 'node:events';
 import { appendFileSync } from 'node:fs';
-import { createInterface } from 'node:readline';
 import { NODE_ENVIRONMENT, NODE_FLAGS } from '../../src/io/process/process-tuning.ts';
+import { cleanEnvironment, Subprocess } from '../support/subprocess.ts';
 import { Connection } from './connection.ts';
 import { STRONG } from './outcome.ts';
 import { Finding, type Watchdog } from './watchdog.ts';
@@ -31,7 +29,7 @@ export class NodeProcess {
   readonly expectedErrors: RegExp[] = [];
   readonly #watchdog: Watchdog;
   readonly #connections = new Set<Connection>();
-  #child: ChildProcess | undefined;
+  #process: Subprocess | undefined;
   /** How often it has disconnected the clients of the strong keyspace, because it was cut off from the majority. */
   #cutOffs = 0;
 
@@ -42,52 +40,45 @@ export class NodeProcess {
   }
 
   get isRunning(): boolean {
-    return this.#child !== undefined;
+    return this.#process !== undefined;
   }
 
   get pid(): number | undefined {
-    return this.#child?.pid;
+    return this.#process?.child.pid;
   }
 
   /** @param flags for this start only. */
   start(flags: readonly string[] = []): void {
     if (this.#watchdog.isStopped) return;
-    const inherited = Object.entries(process.env).filter(([name]) => !name.startsWith('COTERIE_'));
-    const env = { ...Object.fromEntries(inherited), ...NODE_ENVIRONMENT, COTERIE_POISON_BUFFERS: '1' };
-    const args = [...NODE_FLAGS, ...this.settings.command, ...flags];
-    const child = spawn(process.execPath, args, { env, stdio: ['ignore', 'pipe', 'pipe'] });
-    const lastLines: string[] = [];
-    for (const input of [child.stdout, child.stderr])
-      createInterface({ input }).on('line', line => {
-        if (lastLines.push(line.slice(0, 400)) > 20) lastLines.shift();
-        this.#logged(line);
-      });
-    child.on('close', (status, signal) => {
-      if (this.#child !== child) return;
-      this.#watchdog.fail(new Finding(`${this.name} exited with ${status ?? signal}:\n${lastLines.join('\n')}`));
+    const env = { ...cleanEnvironment(), ...NODE_ENVIRONMENT, COTERIE_POISON_BUFFERS: '1' };
+    const command = [process.execPath, ...NODE_FLAGS, ...this.settings.command, ...flags];
+    const node = new Subprocess(command, { env, keepsOnlyTail: true });
+    node.onLine(line => this.#logged(line));
+    void node.ended.then(({ status, signal }) => {
+      if (this.#process !== node) return;
+      this.#watchdog.fail(new Finding(`${this.name} exited with ${status ?? signal}:\n${node.tail}`));
     });
-    this.#child = child;
+    this.#process = node;
   }
 
   async stop(signal: 'SIGTERM' | 'SIGKILL'): Promise<void> {
-    const child = this.#child;
-    if (child === undefined) return;
-    this.#child = undefined;
+    const node = this.#process;
+    if (node === undefined) return;
+    this.#process = undefined;
     this.isReady = false;
     this.stops++;
     if (signal === 'SIGKILL' || this.settings.dataDir === undefined) this.losses++;
-    if (child.exitCode !== null || child.signalCode !== null) return;
-    const closed = once(child, 'close');
-    child.kill(signal);
-    const stuck = this.#watchdog.failed.catch(() => child.kill('SIGKILL'));
-    await Promise.race([this.#watchdog.expect(() => `${this.name} to exit after ${signal}`, closed), stuck]);
-    await closed;
-    if (signal === 'SIGTERM' && child.exitCode !== 0)
-      throw new Finding(`${this.name} exited with ${child.exitCode ?? child.signalCode} after SIGTERM`);
+    if (node.hasExited) return;
+    const ended = node.end(signal);
+    const stuck = this.#watchdog.failed.catch(() => node.kill());
+    await Promise.race([this.#watchdog.expect(() => `${this.name} to exit after ${signal}`, ended), stuck]);
+    const exit = await node.ended;
+    if (signal === 'SIGTERM' && exit.status !== 0)
+      throw new Finding(`${this.name} exited with ${exit.status ?? exit.signal} after SIGTERM`);
   }
 
   signal(signal: 'SIGSTOP' | 'SIGCONT'): void {
-    this.#child?.kill(signal);
+    this.#process?.child.kill(signal);
   }
 
   connect(db = 0): Connection {

@@ -1,13 +1,13 @@
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { rmSync, writeFileSync } from 'node:fs';
 import { createServer, type Server } from 'node:net';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { configSchema } from '../../src/config/schema.ts';
 import { settings } from '../../src/config/setting.ts';
+import { temporaryDirectory } from '../support/temporary-directory.ts';
 import { CoterieProcess, coterie } from './coterie-process.ts';
 
-const folder = mkdtempSync(join(tmpdir(), 'coterie-cli-'));
+const folder = temporaryDirectory();
 afterAll(() => rmSync(folder, { recursive: true }));
 
 describe('on a usage error, coterie prints one line and exits with 2', () => {

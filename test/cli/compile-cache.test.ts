@@ -1,15 +1,16 @@
-import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { freePortRange } from '../support/free-ports.ts';
 import { SLOW } from '../support/long.ts';
-import { CoterieProcess, freePortRange } from './coterie-process.ts';
+import { temporaryDirectory } from '../support/temporary-directory.ts';
+import { CoterieProcess } from './coterie-process.ts';
 
 describe('The compile cache', () => {
   let home: string;
 
   beforeEach(() => {
-    home = mkdtempSync(join(tmpdir(), 'coterie-home-'));
+    home = temporaryDirectory();
   });
 
   afterEach(() => rmSync(home, { recursive: true }));

@@ -1,7 +1,7 @@
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { inject, onTestFinished } from 'vitest';
-import { freePorts } from '../e2e/test-cluster.ts';
+import { freePorts } from '../support/free-ports.ts';
 import { until } from '../support/until.ts';
 import { CoterieProcess } from './coterie-process.ts';
 import { run, temporaryDir } from './server-process.ts';

@@ -2,8 +2,9 @@ import { describe, expect, it, onTestFinished } from 'vitest';
 import { uncoveredCommands } from '../container/coverage.ts';
 import { runScenario, SERVER_FLAGS, type SmallNode } from '../container/run-scenario.ts';
 import { SCENARIOS } from '../container/scenarios.ts';
+import { freePortRange } from '../support/free-ports.ts';
 import { isLong } from '../support/long.ts';
-import { CoterieProcess, freePortRange } from './coterie-process.ts';
+import { CoterieProcess } from './coterie-process.ts';
 import { temporaryDir } from './server-process.ts';
 
 /** Half the heap of a container of 512 MiB. `npm run test:container` runs all cases in a real one. */

@@ -4,9 +4,9 @@ import { connect, type Socket } from 'node:net';
 import { join } from 'node:path';
 import { Redis } from 'ioredis';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import { freePorts } from '../e2e/test-cluster.ts';
+import { freePortRange, freePorts } from '../support/free-ports.ts';
 import { until } from '../support/until.ts';
-import { CoterieProcess, freePortRange } from './coterie-process.ts';
+import { CoterieProcess } from './coterie-process.ts';
 import { aofOf, run, temporaryDir } from './server-process.ts';
 
 const MIB = 1 << 20;

@@ -3,20 +3,19 @@ import {
   copyFileSync,
   cpSync,
   mkdirSync,
-  mkdtempSync,
   readdirSync,
   readFileSync,
   rmSync,
   symlinkSync,
   writeFileSync,
 } from 'node:fs';
-import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { bundleProgram } from '../../scripts/bundle.ts';
 import { whyNodeIsTooOld } from '../../src/io/package-version.ts';
 import { isLong, SLOW } from '../support/long.ts';
+import { temporaryDirectory } from '../support/temporary-directory.ts';
 
 const ROOT = fileURLToPath(new URL('../../', import.meta.url));
 const EXAMPLE = /```js\n(import \{ startNode \}.*?)```/s.exec(
@@ -44,7 +43,7 @@ console.log(new SimulatedCluster().client('n1', 3).call('EVAL', 'return _VERSION
 
 /** A folder outside the project, as a user's is. */
 function emptyFolder(): string {
-  const folder = mkdtempSync(join(tmpdir(), 'coterie-package-'));
+  const folder = temporaryDirectory();
   onTestFinished(() => rmSync(folder, { recursive: true }));
   return folder;
 }

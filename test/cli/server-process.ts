@@ -1,15 +1,14 @@
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { rmSync } from 'node:fs';
 import { onTestFinished } from 'vitest';
 import { type Reply, sendRequests } from '../../src/io/redis-client/resp-client.ts';
 import { encodeRequest } from '../../src/protocol/resp/request-encoder.ts';
+import { temporaryDirectory } from '../support/temporary-directory.ts';
 import { DEADLINE_MS } from '../support/until.ts';
 import { CoterieProcess } from './coterie-process.ts';
 
 /** A directory that is removed after the test. */
 export function temporaryDir(): string {
-  const dir = mkdtempSync(join(tmpdir(), 'coterie-server-'));
+  const dir = temporaryDirectory();
   onTestFinished(() => rmSync(dir, { recursive: true, force: true }));
   return dir;
 }
@@ -43,16 +42,12 @@ export class ServerProcess extends CoterieProcess {
     await this.printed(/Ready to accept connections/);
     return this;
   }
-
-  async kill(): Promise<void> {
-    await this.end('SIGKILL');
-  }
 }
 
 /** Like `ServerProcess`, from a redis.conf. Resolves when the server is ready. */
 export async function startWithFile(file: string, env: Record<string, string> = {}): Promise<CoterieProcess> {
   const server = new CoterieProcess(['server', file, '--bind', '127.0.0.1'], env);
-  onTestFinished(async () => void (await server.end('SIGKILL')));
+  onTestFinished(() => server.kill());
   await server.printed(/Ready to accept connections/);
   return server;
 }

@@ -1,13 +1,14 @@
-import { closeSync, mkdtempSync, openSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { closeSync, openSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { connect, type Socket } from 'node:net';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, expect, it, onTestFinished } from 'vitest';
 import { FileDisk } from '../../src/io/disk/file-disk.ts';
+import { freePortRange } from '../support/free-ports.ts';
 import { SLOW } from '../support/long.ts';
 import { mayMount, SmallFileSystem } from '../support/small-file-system.ts';
+import { temporaryDirectory } from '../support/temporary-directory.ts';
 import { until } from '../support/until.ts';
-import { CoterieProcess, freePortRange } from './coterie-process.ts';
+import { CoterieProcess } from './coterie-process.ts';
 
 const running: CoterieProcess[] = [];
 afterEach(() => {
@@ -52,7 +53,7 @@ it.each([
   ['', []],
   [', also one that is to leave the cluster first', ['--leave-on-shutdown', 'yes', '--leave-timeout', '1s']],
 ])('SIGTERM stops a node that is still waiting for its disk%s', SLOW, async (_, flags) => {
-  const directory = mkdtempSync(join(tmpdir(), 'start-'));
+  const directory = temporaryDirectory();
   onTestFinished(() => rmSync(directory, { recursive: true }));
   const holder = (await FileDisk.open(join(directory, 'store'))) as FileDisk;
   const { node } = await start(['--data-dir', directory, '--shutdown-timeout', '1s', ...flags]);
@@ -79,7 +80,7 @@ it.skipIf(!mayMount)(
   'logging to a full disk resumes when space is free, and the last line is written before the exit',
   SLOW,
   async () => {
-    const directory = mkdtempSync(join(tmpdir(), 'start-'));
+    const directory = temporaryDirectory();
     const fileSystem = new SmallFileSystem(join(directory, 'small'), 1 << 20);
     onTestFinished(() => {
       fileSystem.unmount();

@@ -5,9 +5,10 @@ import { type Request, sendRequests } from '../../src/io/redis-client/resp-clien
 import { hasRedisTls, RedisProcess } from '../commands/redis-process.ts';
 import { flagsOf } from '../e2e/test-cluster.ts';
 import { Authority } from '../io/tls/authority.ts';
+import { freePortRange } from '../support/free-ports.ts';
 import { SLOW } from '../support/long.ts';
 import { DEADLINE_MS, until } from '../support/until.ts';
-import { CoterieProcess, coterie, freePortRange } from './coterie-process.ts';
+import { CoterieProcess, coterie } from './coterie-process.ts';
 
 const authority = new Authority();
 const foreign = new Authority('foreign');

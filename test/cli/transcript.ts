@@ -2,8 +2,8 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { text } from 'node:stream/consumers';
 import { expect, inject, onTestFinished } from 'vitest';
+import { freePortRange } from '../support/free-ports.ts';
 import { readFile } from '../support/read-file.ts';
-import { freePortRange } from './coterie-process.ts';
 
 const NEXT_COMMAND = '--- next command\n';
 

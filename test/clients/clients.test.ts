@@ -4,8 +4,9 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { RedisProcess } from '../commands/redis-process.ts';
-import { freePorts, TestCluster } from '../e2e/test-cluster.ts';
+import { TestCluster } from '../e2e/test-cluster.ts';
 import { Authority, openssl } from '../io/tls/authority.ts';
+import { freePorts } from '../support/free-ports.ts';
 
 const HERE = fileURLToPath(new URL('.', import.meta.url));
 

@@ -1,7 +1,8 @@
 import type { Redis } from 'ioredis';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { freePorts, TestCluster, type TestNode } from '../e2e/test-cluster.ts';
+import { TestCluster, type TestNode } from '../e2e/test-cluster.ts';
 import { leaderOf } from '../programs/leader-of.ts';
+import { freePorts } from '../support/free-ports.ts';
 import { addressesOf, JAVA, SOME, Writer } from './writer.ts';
 
 /**

@@ -1,11 +1,13 @@
-import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
+import { spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, mkdtempSync, rmSync } from 'node:fs';
+import { existsSync, rmSync } from 'node:fs';
 import { connect, type Socket } from 'node:net';
-import { homedir, tmpdir } from 'node:os';
+import { homedir } from 'node:os';
 import { join } from 'node:path';
 import { REDIS_VERSION } from '../../src/protocol/redis/redis-version.ts';
 import { encodeRequest } from '../../src/protocol/resp/request-encoder.ts';
+import { Subprocess } from '../support/subprocess.ts';
+import { temporaryDirectory } from '../support/temporary-directory.ts';
 
 /** Where `scripts/install-test-tools.sh` puts Redis 7.2, which Debian 12 does not have. */
 const INSTALLED = join(process.env['XDG_CACHE_HOME'] || join(homedir(), '.cache'), 'coterie/redis-7.2/bin');
@@ -52,14 +54,14 @@ export function requireRedis72(): void {
 
 /** A Redis server without persistence, with one connection to it. */
 export class RedisProcess {
-  readonly #process: ChildProcess;
+  readonly #process: Subprocess;
   readonly #directory: string;
   readonly #socket: Socket;
   /** What has arrived and was not taken yet, as latin1. */
   #received = '';
   #onData: () => void = () => {};
 
-  private constructor(process: ChildProcess, directory: string, socket: Socket) {
+  private constructor(process: Subprocess, directory: string, socket: Socket) {
     this.#process = process;
     this.#directory = directory;
     this.#socket = socket;
@@ -75,26 +77,18 @@ export class RedisProcess {
 
   /** Starts another version of Redis, or Valkey. */
   static async startProgram(program: string, ...options: readonly string[]): Promise<RedisProcess> {
-    const directory = mkdtempSync(join(tmpdir(), 'coterie-redis-'));
+    const directory = temporaryDirectory();
     const path = join(directory, 'socket');
     const own = ['--port', '0', '--unixsocket', path, '--save', '', '--dir', directory];
-    const process = spawn(program, [...own, ...options], { stdio: ['ignore', 'pipe', 'inherit'] });
-    await new Promise<void>((resolve, reject) => {
-      process.on('exit', code => reject(new Error(`redis-server ended with ${code}`)));
-      process.stdout.on('data', (line: Buffer) => {
-        if (/ready to accept connections/i.test(String(line))) resolve();
-      });
-    });
+    const process = new Subprocess([program, ...own, ...options]);
+    await process.printed(/ready to accept connections/i);
     const socket = connect(path);
-    await new Promise<void>((resolve, reject) => {
-      socket.once('connect', resolve);
-      socket.once('error', reject);
-    });
+    await once(socket, 'connect');
     return new RedisProcess(process, directory, socket);
   }
 
   get pid(): number {
-    return this.#process.pid!;
+    return this.#process.child.pid!;
   }
 
   /** The Unix socket, for further connections. */
@@ -130,9 +124,9 @@ export class RedisProcess {
 
   async stop(): Promise<void> {
     this.#socket.destroy();
-    if (this.#process.exitCode === null && this.#process.signalCode === null) {
-      this.#process.kill();
-      await once(this.#process, 'exit');
+    if (!this.#process.hasExited) {
+      this.#process.child.kill();
+      await once(this.#process.child, 'exit');
     }
     rmSync(this.#directory, { recursive: true, force: true });
   }

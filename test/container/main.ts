@@ -3,11 +3,12 @@
  *
  *     npm run test:container -- [SCENARIO...] [--only REGEX] [--port PORT]
  */
-import { execFileSync, spawn, spawnSync } from 'node:child_process';
-import { once } from 'node:events';
+
+import { execFileSync, spawnSync } from 'node:child_process';
 import { parseArgs } from 'node:util';
 import { bundleProgram } from '../../scripts/bundle.ts';
 import { pathOf } from '../support/read-file.ts';
+import { DEADLINE_MS, Subprocess } from '../support/subprocess.ts';
 import { uncoveredCommands } from './coverage.ts';
 import { runScenario, SERVER_FLAGS, type SmallNode } from './run-scenario.ts';
 import { SCENARIOS } from './scenarios.ts';
@@ -25,32 +26,22 @@ function docker(...args: readonly string[]): string {
 /** The checkout, mounted into the base of the image. */
 class Container implements SmallNode {
   readonly port = Number(values.port);
-  output = '';
   readonly #id = docker(
     ...'create --memory 512m --memory-swap 512m --network host --volume /data --volume'.split(' '),
     `${pathOf('.')}:/app:ro`,
     ...`node:24-bookworm-slim node /app/${FOLDER}/main.js server --dir /data --port ${this.port}`.split(' '),
     ...SERVER_FLAGS,
   );
-  #ended: Promise<unknown> | undefined;
+  process: Subprocess | undefined;
 
-  start(): Promise<void> {
-    const child = spawn('docker', ['start', '--attach', this.#id]);
-    this.output = '';
-    this.#ended = once(child, 'close');
-    return new Promise((resolve, reject) => {
-      child.on('close', status => reject(new Error(`the node exited with ${status} while it started`)));
-      for (const stream of [child.stdout, child.stderr])
-        stream.on('data', chunk => {
-          this.output += chunk;
-          if (this.output.includes('Ready to accept connections')) resolve();
-        });
-    });
+  async start(): Promise<void> {
+    this.process = new Subprocess(['docker', 'start', '--attach', this.#id]);
+    await this.process.printed(/Ready to accept connections/, 10 * DEADLINE_MS);
   }
 
   async kill(): Promise<void> {
     spawnSync('docker', ['kill', this.#id]);
-    await this.#ended;
+    await this.process?.ended;
   }
 
   /** The most resident memory since the last call. */
@@ -84,7 +75,7 @@ for (const name of positionals.length > 0 ? positionals : SCENARIOS.map(each => 
     report('restarted');
   } catch (error) {
     failures.push(`${name}: ${(error as Error).message}`);
-    console.log(`  FAILED ${(error as Error).message}\n${container.output.slice(-3_000)}`);
+    console.log(`  FAILED ${(error as Error).message}\n${container.process?.tail}`);
   }
   container.remove();
 }

@@ -1,16 +1,16 @@
 // @module-tag slow
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+
+import { rmSync } from 'node:fs';
 import { expect, it } from 'vitest';
 import { isLong } from '../support/long.ts';
+import { temporaryDirectory } from '../support/temporary-directory.ts';
 import { until } from '../support/until.ts';
 import { nodesSeenBy, TestCluster, TestNode } from './test-cluster.ts';
 
 it.each(['with a data-dir that was emptied', ...(isLong ? ['in memory'] : [])])(
   'a node that bootstrapped alone, was joined, and restarts without --join never runs a second cluster: it exits with instructions, or has rejoined (%s)',
   async where => {
-    const directory = mkdtempSync(join(tmpdir(), 'coterie-'));
+    const directory = temporaryDirectory();
     const extra = where === 'in memory' ? [] : ['--data-dir', directory];
     const cluster = await TestCluster.start(1, extra);
     let again: TestNode | undefined;
@@ -50,7 +50,7 @@ it.each(['with a data-dir that was emptied', ...(isLong ? ['in memory'] : [])])(
 );
 
 it('a node with its cluster on disk keeps running, and logs it, when another cluster claims it as a member', async () => {
-  const directory = mkdtempSync(join(tmpdir(), 'coterie-'));
+  const directory = temporaryDirectory();
   const cluster = await TestCluster.start(1, ['--data-dir', directory]);
   try {
     const n2 = await cluster.add('n2');
@@ -78,7 +78,7 @@ it('a node with its cluster on disk keeps running, and logs it, when another clu
 });
 
 it('a node that bootstrapped alone and was removed rejoins without --join, and bootstraps no second cluster', async () => {
-  const directory = mkdtempSync(join(tmpdir(), 'coterie-'));
+  const directory = temporaryDirectory();
   const cluster = await TestCluster.start(1, ['--data-dir', directory]);
   try {
     await cluster.add('n2');

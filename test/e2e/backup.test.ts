@@ -1,12 +1,14 @@
 // @module-tag slow
-import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+
+import { existsSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Redis } from 'ioredis';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { Backup } from '../../src/io/backup/backup.ts';
 import { MergedRecords } from '../../src/io/backup/merged-records.ts';
-import { coterie, freePortRange } from '../cli/coterie-process.ts';
+import { coterie } from '../cli/coterie-process.ts';
+import { freePortRange } from '../support/free-ports.ts';
+import { temporaryDirectory } from '../support/temporary-directory.ts';
 import { until } from '../support/until.ts';
 import { TestCluster } from './test-cluster.ts';
 
@@ -101,7 +103,7 @@ describe('a backup of three nodes', () => {
   let paths: string[] = [];
 
   beforeAll(async () => {
-    directory = mkdtempSync(join(tmpdir(), 'coterie-backup-'));
+    directory = temporaryDirectory();
     const config = join(directory, 'coterie.yaml');
     writeFileSync(config, CONFIG);
     source = await TestCluster.start(3, name => ['--config', config, '--data-dir', join(directory, name)]);
@@ -211,7 +213,7 @@ async function wrongKeys(client: Redis, expected: ReadonlyMap<string, Expected>)
 }
 
 it('a backup names the keyspaces that evict by age when it is made', async () => {
-  const directory = mkdtempSync(join(tmpdir(), 'coterie-backup-'));
+  const directory = temporaryDirectory();
   const cluster = await TestCluster.start(1, name => ['--data-dir', join(directory, name), '--maxmemory', '8mb']);
   onTestFinished(async () => {
     await cluster.stop();
@@ -230,7 +232,7 @@ it('a backup names the keyspaces that evict by age when it is made', async () =>
 });
 
 it('backup --all reaches nodes that announce an address which only their clients can use', async () => {
-  const directory = mkdtempSync(join(tmpdir(), 'coterie-backup-'));
+  const directory = temporaryDirectory();
   const unused = String(await freePortRange(1));
   const cluster = await TestCluster.start(2, name => ['--data-dir', join(directory, name), '--announce-port', unused]);
   onTestFinished(async () => {

@@ -1,9 +1,10 @@
 // @module-tag slow
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+
+import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { coterie } from '../cli/coterie-process.ts';
+import { temporaryDirectory } from '../support/temporary-directory.ts';
 import { TestCluster } from './test-cluster.ts';
 
 const CONFIG = `
@@ -13,7 +14,7 @@ keyspaces:
   - { db: 1, name: strong, policy: strong, ttl: 1h }
 `;
 
-const directory = mkdtempSync(join(tmpdir(), 'coterie-cache-backup-'));
+const directory = temporaryDirectory();
 let cluster: TestCluster;
 
 beforeAll(async () => {

@@ -1,11 +1,12 @@
 // @module-tag slow
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+
+import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Redis } from 'ioredis';
 import { expect, it, onTestFinished } from 'vitest';
 import { coterie } from '../cli/coterie-process.ts';
 import { flipIn } from '../io/backup/backups.ts';
+import { temporaryDirectory } from '../support/temporary-directory.ts';
 import { TestCluster } from './test-cluster.ts';
 
 const HOUR_MS = 3_600_000;
@@ -70,7 +71,7 @@ async function write(client: Redis, type: Type, key: string, count: number): Pro
 }
 
 it('collections of every size come back from a backup whole, in order and with their expiries; damaged ones do not', async () => {
-  const directory = mkdtempSync(join(tmpdir(), 'coterie-collections-'));
+  const directory = temporaryDirectory();
   onTestFinished(() => rmSync(directory, { recursive: true, force: true }));
   const source = await TestCluster.start(1, ['--data-dir', join(directory, 'n1')]);
   onTestFinished(() => source.stop());
@@ -129,7 +130,7 @@ async function contentOf(client: Redis, key: string): Promise<string> {
 }
 
 it('streams come back with their consumer groups and pending entries', async () => {
-  const directory = mkdtempSync(join(tmpdir(), 'coterie-streams-'));
+  const directory = temporaryDirectory();
   onTestFinished(() => rmSync(directory, { recursive: true, force: true }));
   const source = await TestCluster.start(1, ['--data-dir', join(directory, 'n1')]);
   onTestFinished(() => source.stop());

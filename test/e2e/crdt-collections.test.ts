@@ -1,14 +1,16 @@
 // @module-tag slow
+
 import { once } from 'node:events';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { rmSync, writeFileSync } from 'node:fs';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Redis } from 'ioredis';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { coterie } from '../cli/coterie-process.ts';
+import { freePorts } from '../support/free-ports.ts';
+import { temporaryDirectory } from '../support/temporary-directory.ts';
 import { until } from '../support/until.ts';
-import { flagsOf, freePorts, TestCluster } from './test-cluster.ts';
+import { flagsOf, TestCluster } from './test-cluster.ts';
 
 /** The databases that stay writable on both sides of a partition. */
 const DBS = [0, 2];
@@ -93,7 +95,7 @@ describe('two nodes that accepted writes during a partition', () => {
   };
 
   beforeAll(async () => {
-    directory = mkdtempSync(join(tmpdir(), 'coterie-merging-'));
+    directory = temporaryDirectory();
     relays = (await freePorts(2)).map(port => new Relay(port));
     for (const relay of relays) await relay.listen();
     cluster = await TestCluster.start(2, name => {

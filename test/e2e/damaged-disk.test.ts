@@ -1,10 +1,11 @@
 // @module-tag slow
-import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+
+import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Redis } from 'ioredis';
 import { afterEach, describe, expect, it } from 'vitest';
 import { SeededRandom } from '../../src/lib/seeded-random.ts';
+import { temporaryDirectory } from '../support/temporary-directory.ts';
 import { until } from '../support/until.ts';
 import { TestCluster } from './test-cluster.ts';
 
@@ -60,7 +61,7 @@ describe('a data directory with a flipped bit', () => {
   });
 
   it('never serves corrupt data or crashes the node: the damage is detected, dropped and repaired from other replicas', async () => {
-    directory = mkdtempSync(join(tmpdir(), 'coterie-damaged-'));
+    directory = temporaryDirectory();
     const config = join(directory, 'coterie.yaml');
     writeFileSync(config, CONFIG);
     cluster = await TestCluster.start(3, name => ['--config', config, '--data-dir', join(directory, name)]);

@@ -1,5 +1,4 @@
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Redis } from 'ioredis';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
@@ -11,6 +10,7 @@ import { Watchdog } from '../black-box/watchdog.ts';
 import { coterie } from '../cli/coterie-process.ts';
 import { hasRedis, RedisProcess } from '../commands/redis-process.ts';
 import { SLOW } from '../support/long.ts';
+import { temporaryDirectory } from '../support/temporary-directory.ts';
 import { DEADLINE_MS, until } from '../support/until.ts';
 import { TestCluster } from './test-cluster.ts';
 
@@ -60,7 +60,7 @@ const READ_ALL: readonly Args[] = DATABASES.flatMap(db => [
 ]);
 
 describe('A strong keyspace with sixteen databases', () => {
-  const directory = mkdtempSync(join(tmpdir(), 'coterie-databases-'));
+  const directory = temporaryDirectory();
   const watchdog = new Watchdog(DEADLINE_MS);
   const connections: Connection[] = [];
   let cluster: TestCluster;

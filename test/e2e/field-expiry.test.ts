@@ -1,5 +1,4 @@
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Redis } from 'ioredis';
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
@@ -7,6 +6,7 @@ import { coterie } from '../cli/coterie-process.ts';
 import { hasRedis8, REDIS_8 } from '../commands/redis-8.ts';
 import { RedisProcess } from '../commands/redis-process.ts';
 import { SLOW } from '../support/long.ts';
+import { temporaryDirectory } from '../support/temporary-directory.ts';
 import { until } from '../support/until.ts';
 import { TestCluster } from './test-cluster.ts';
 
@@ -46,7 +46,7 @@ describe('Hash fields that expire', () => {
     coterie([command, '-p', `${cluster.nodes[0]!.port}`, ...args]);
 
   beforeAll(async () => {
-    directory = mkdtempSync(join(tmpdir(), 'coterie-fields-'));
+    directory = temporaryDirectory();
     cluster = await TestCluster.start(1, ['--data-dir', join(directory, 'n1')]);
     client = cluster.client(0, 3);
   });

@@ -11,9 +11,9 @@ import { CoterieProcess, coterie } from '../cli/coterie-process.ts';
 import { aofOf, emptyRdbOf, run, ServerProcess, temporaryDir } from '../cli/server-process.ts';
 import { hasRedis, RedisProcess } from '../commands/redis-process.ts';
 import { valueIn } from '../protocol/rdb/value-in.ts';
+import { freePorts } from '../support/free-ports.ts';
 import { SLOW } from '../support/long.ts';
 import { until } from '../support/until.ts';
-import { freePorts } from './test-cluster.ts';
 
 const AOF = ['--appendonly', 'yes'];
 const PAST = Date.now() - 60_000;

@@ -17,10 +17,11 @@ import { hasRedis, REDIS_CLI } from '../commands/redis-process.ts';
 import { RedisServer } from '../migration/redis-server.ts';
 import { roundTrip } from '../migration/round-trip.ts';
 import { LIBRARY } from '../migration/workload.ts';
+import { freePorts } from '../support/free-ports.ts';
 import { SLOW } from '../support/long.ts';
 import { until } from '../support/until.ts';
 import { deliverLate, proxyTo } from './request-proxy.ts';
-import { freePorts, TestCluster } from './test-cluster.ts';
+import { TestCluster } from './test-cluster.ts';
 
 let cluster: TestCluster;
 let target: Redis;

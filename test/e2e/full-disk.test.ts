@@ -1,9 +1,10 @@
 // @module-tag slow
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+
+import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { mayMount, SmallFileSystem } from '../support/small-file-system.ts';
+import { temporaryDirectory } from '../support/temporary-directory.ts';
 import { until } from '../support/until.ts';
 import { TestCluster } from './test-cluster.ts';
 
@@ -24,7 +25,7 @@ describe.skipIf(!mayMount)('a disk that is full', () => {
   let cluster: TestCluster | undefined;
 
   beforeEach(() => {
-    directory = mkdtempSync(join(tmpdir(), 'coterie-full-'));
+    directory = temporaryDirectory();
   });
 
   afterEach(async () => {

@@ -1,16 +1,17 @@
 // @module-tag slow
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+
+import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { coterie } from '../cli/coterie-process.ts';
+import { temporaryDirectory } from '../support/temporary-directory.ts';
 import { TestCluster } from './test-cluster.ts';
 
 const LIBRARY = `#!lua name=counts
 redis.register_function('count', function(keys) return redis.call('INCR', keys[1]) end)`;
 
 it('functions survive a restart, and come back from a backup', async () => {
-  const directory = mkdtempSync(join(tmpdir(), 'coterie-functions-'));
+  const directory = temporaryDirectory();
   onTestFinished(() => rmSync(directory, { recursive: true, force: true }));
   const options = ['--data-dir', join(directory, 'n1')];
   const before = await TestCluster.start(1, options);

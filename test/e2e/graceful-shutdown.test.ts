@@ -1,10 +1,9 @@
 import { once } from 'node:events';
-import { mkdtempSync, rmSync } from 'node:fs';
+import { rmSync } from 'node:fs';
 import { connect, type Socket } from 'node:net';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { SLOW } from '../support/long.ts';
+import { temporaryDirectory } from '../support/temporary-directory.ts';
 import { DEADLINE_MS, until } from '../support/until.ts';
 import { TestCluster } from './test-cluster.ts';
 
@@ -60,7 +59,7 @@ describe('a graceful shutdown', () => {
   });
 
   it('finishes the transaction of a client that does not read its replies', SLOW, async () => {
-    const directory = mkdtempSync(join(tmpdir(), 'coterie-shutdown-'));
+    const directory = temporaryDirectory();
     onTestFinished(() => rmSync(directory, { recursive: true }));
     const cluster = await start(1, '30s', '--data-dir', directory);
     const [node, client] = [cluster.nodes[0]!, cluster.client(0, 1)];

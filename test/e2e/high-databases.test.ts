@@ -1,13 +1,13 @@
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { coterie } from '../cli/coterie-process.ts';
 import { SLOW } from '../support/long.ts';
+import { temporaryDirectory } from '../support/temporary-directory.ts';
 import { TestCluster } from './test-cluster.ts';
 
 it('the keys of 64 databases are backed up and restored', SLOW, async () => {
-  const directory = mkdtempSync(join(tmpdir(), 'coterie-high-databases-'));
+  const directory = temporaryDirectory();
   onTestFinished(() => rmSync(directory, { recursive: true, force: true }));
   const flags = ['--preset', 'redis', '--databases', '64'];
   const source = await TestCluster.start(1, [...flags, '--data-dir', join(directory, 'n1')]);

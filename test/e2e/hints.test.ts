@@ -1,9 +1,9 @@
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Redis } from 'ioredis';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { SLOW } from '../support/long.ts';
+import { temporaryDirectory } from '../support/temporary-directory.ts';
 import { until } from '../support/until.ts';
 import { TestCluster } from './test-cluster.ts';
 
@@ -25,7 +25,7 @@ describe('hints between real processes', () => {
   let clients: Redis[];
 
   beforeAll(async () => {
-    directory = mkdtempSync(join(tmpdir(), 'coterie-hints-'));
+    directory = temporaryDirectory();
     const file = join(directory, 'coterie.yaml');
     writeFileSync(file, KEYSPACES);
     cluster = await TestCluster.start(5, ['--config', file]);

@@ -6,9 +6,10 @@ import { hashTagOf, slotOf } from '../../src/protocol/redis/slots.ts';
 import { CoterieProcess, coterie } from '../cli/coterie-process.ts';
 import { run } from '../cli/server-process.ts';
 import { hasRedis, RedisProcess } from '../commands/redis-process.ts';
+import { freePorts } from '../support/free-ports.ts';
 import { DEADLINE_MS, until } from '../support/until.ts';
 import { deliverLate, proxyTo } from './request-proxy.ts';
-import { freePorts, TestCluster } from './test-cluster.ts';
+import { TestCluster } from './test-cluster.ts';
 
 const KEYS = Array.from({ length: 200 }, (_, i) => `key${i}`);
 const HALF = 8_192;

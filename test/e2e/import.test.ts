@@ -1,5 +1,4 @@
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { Redis } from 'ioredis';
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
@@ -8,10 +7,12 @@ import { type Connection, RespConnection } from '../../src/io/redis-client/resp-
 import { importKeys } from '../../src/io/transfer/import/import-keys.ts';
 import { Importer } from '../../src/io/transfer/import/importer.ts';
 import { RestoreTarget } from '../../src/io/transfer/restore/restore-target.ts';
-import { coterie, freePortRange } from '../cli/coterie-process.ts';
+import { coterie } from '../cli/coterie-process.ts';
 import { hasRedis, RedisProcess } from '../commands/redis-process.ts';
 import { valueIn } from '../protocol/rdb/value-in.ts';
+import { freePortRange } from '../support/free-ports.ts';
 import { SLOW } from '../support/long.ts';
+import { temporaryDirectory } from '../support/temporary-directory.ts';
 import { TestCluster } from './test-cluster.ts';
 
 const PASSWORD = 'se:cret@';
@@ -49,7 +50,7 @@ describe.runIf(hasRedis())('coterie import', () => {
   let target: Redis;
 
   beforeAll(async () => {
-    directory = mkdtempSync(join(tmpdir(), 'coterie-import-'));
+    directory = temporaryDirectory();
     const port = await freePortRange(1);
     redis = await RedisProcess.start('--port', `${port}`, '--dir', directory, '--requirepass', PASSWORD);
     source = new Redis(port, '127.0.0.1', { password: PASSWORD });

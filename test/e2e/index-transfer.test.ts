@@ -10,8 +10,9 @@ import { moduleValueParts } from '../../src/protocol/rdb/module-values.ts';
 import { CoterieProcess, coterie } from '../cli/coterie-process.ts';
 import { aofOf, emptyRdbOf, run, ServerProcess, temporaryDir } from '../cli/server-process.ts';
 import { hasRedis, RedisProcess } from '../commands/redis-process.ts';
+import { freePorts } from '../support/free-ports.ts';
 import { DEADLINE_MS } from '../support/until.ts';
-import { freePorts, TestCluster } from './test-cluster.ts';
+import { TestCluster } from './test-cluster.ts';
 
 const BOOKS = [
   'HSET b:1 title dune year 1965',

@@ -1,10 +1,11 @@
 // @module-tag slow
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+
+import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { Redis } from 'ioredis';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { hasRedis72, RedisProcess } from '../commands/redis-process.ts';
+import { temporaryDirectory } from '../support/temporary-directory.ts';
 import { until } from '../support/until.ts';
 import { TestCluster } from './test-cluster.ts';
 
@@ -13,7 +14,7 @@ const ENDLESS = "local key = 'done'\nwhile redis.call('EXISTS', key) == 0 do end
 const LIBRARY =
   "#!lua name=loops\nredis.register_function('wait', function() while redis.call('EXISTS', 'done') == 0 do end end)";
 
-const directory = mkdtempSync(join(tmpdir(), 'coterie-kills-'));
+const directory = temporaryDirectory();
 let cluster: TestCluster;
 
 beforeAll(async () => {

@@ -1,10 +1,11 @@
 // @module-tag slow
+
 import { execFile } from 'node:child_process';
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { expect, inject, it, onTestFinished } from 'vitest';
+import { temporaryDirectory } from '../support/temporary-directory.ts';
 import { until } from '../support/until.ts';
 import { TestCluster } from './test-cluster.ts';
 
@@ -23,7 +24,7 @@ it('A strong keyspace takes a value of 100 MB through any node', async () => {
 });
 
 it('A value of 100 MB survives a crash, and is restored from a backup', async () => {
-  const directory = mkdtempSync(join(tmpdir(), 'large-commands-'));
+  const directory = temporaryDirectory();
   const cluster = await TestCluster.start(1, ['--data-dir', join(directory, 'n1'), '--backup-dir', directory]);
   onTestFinished(async () => {
     await cluster.stop();

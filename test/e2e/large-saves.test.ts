@@ -9,9 +9,9 @@ import { listShards } from '../../src/io/redis-client/shard-list.ts';
 import { run, ServerProcess, temporaryDir } from '../cli/server-process.ts';
 import { hasRedis8, REDIS_8 } from '../commands/redis-8.ts';
 import { RedisProcess } from '../commands/redis-process.ts';
+import { freePorts } from '../support/free-ports.ts';
 import { isLong } from '../support/long.ts';
 import { DEADLINE_MS, until } from '../support/until.ts';
-import { freePorts } from './test-cluster.ts';
 
 const IN_MEMORY = ['--save', ''];
 

@@ -16,8 +16,8 @@ import { Payload } from '../../src/protocol/rdb/payload.ts';
 import { ENCODING } from '../../src/protocol/rdb/value-output.ts';
 import { errorReply } from '../../src/protocol/resp/encoded-reply.ts';
 import { aofOf, temporaryDir } from '../cli/server-process.ts';
+import { freePorts } from '../support/free-ports.ts';
 import { SLOW } from '../support/long.ts';
-import { freePorts } from './test-cluster.ts';
 
 const FUTURE = Date.now() + 3_600_000;
 

@@ -1,11 +1,11 @@
 import { once } from 'node:events';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { rmSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Redis } from 'ioredis';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { SLOW } from '../support/long.ts';
+import { temporaryDirectory } from '../support/temporary-directory.ts';
 import { until } from '../support/until.ts';
 import { TestCluster } from './test-cluster.ts';
 
@@ -18,7 +18,7 @@ let directory: string;
 let cluster: TestCluster;
 
 beforeAll(async () => {
-  directory = mkdtempSync(join(tmpdir(), 'coterie-local-reads-'));
+  directory = temporaryDirectory();
   const config = join(directory, 'coterie.yaml');
   writeFileSync(config, KEYSPACES);
   cluster = await TestCluster.start(3, ['--config', config, '--cluster-enabled', 'no']);

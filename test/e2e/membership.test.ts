@@ -1,9 +1,10 @@
 import { availableParallelism } from 'node:os';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { NODES_PER_CPU } from '../../src/cli/local-cluster/cluster-plan.ts';
+import { freePorts } from '../support/free-ports.ts';
 import { isLong, SLOW } from '../support/long.ts';
 import { until } from '../support/until.ts';
-import { freePorts, nodesSeenBy, TestCluster, TestNode } from './test-cluster.ts';
+import { nodesSeenBy, TestCluster, TestNode } from './test-cluster.ts';
 
 const MANY = isLong ? Math.min(30, (NODES_PER_CPU / 2) * availableParallelism()) : 6;
 const LOGGED = 'another running node is named n2';

@@ -1,8 +1,9 @@
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { HEAP_PROBE, type HeapReport, probe } from '../../bench/harness/probe-report.ts';
 import { addItems, COMMON_SHAPES, REDIS_8_SHAPES, type Shape, STRONG_SHAPES } from '../../bench/harness/shapes.ts';
-import { CoterieProcess, freePortRange } from '../cli/coterie-process.ts';
+import { CoterieProcess } from '../cli/coterie-process.ts';
 import { run, temporaryDir } from '../cli/server-process.ts';
+import { freePortRange } from '../support/free-ports.ts';
 import { isLong, SLOW } from '../support/long.ts';
 import { peakResidentMibOf } from '../support/resident-memory.ts';
 import { until } from '../support/until.ts';

@@ -1,10 +1,11 @@
 // @module-tag slow
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+
+import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Redis } from 'ioredis';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { coterie } from '../cli/coterie-process.ts';
+import { temporaryDirectory } from '../support/temporary-directory.ts';
 import { until } from '../support/until.ts';
 import { fill, mirrorStatus } from './mirror-load.ts';
 import { TestCluster } from './test-cluster.ts';
@@ -33,7 +34,7 @@ async function connectedClients(length: number): Promise<Redis[]> {
 
 describe('A node that is merging a mirror delta', () => {
   beforeEach(async () => {
-    directory = mkdtempSync(join(tmpdir(), 'coterie-mirror-merge-'));
+    directory = temporaryDirectory();
     cluster = await TestCluster.start(2, name => ['--fault-commands', 'yes', '--data-dir', join(directory, name)]);
     [writer, reader] = [cluster.client(0, 2), cluster.client(1, 2)];
     await until('n2 serves the keyspace', async () => (await reader.dbsize()) === 0);

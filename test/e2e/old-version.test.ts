@@ -1,12 +1,12 @@
 import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Redis } from 'ioredis';
 import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { coterie } from '../cli/coterie-process.ts';
 import { SLOW } from '../support/long.ts';
+import { temporaryDirectory } from '../support/temporary-directory.ts';
 import { until } from '../support/until.ts';
 import { COMMON, type Command, ONLY_IN_LOG, PAYLOADS, SCRIPT, STRONG } from './keys-of-0.3.0.ts';
 import { TestCluster } from './test-cluster.ts';
@@ -28,7 +28,7 @@ const EXPIRES_AT_MS = 4_102_444_800_000;
 let directory: string;
 let cluster: TestCluster | undefined;
 beforeEach(() => {
-  directory = mkdtempSync(join(tmpdir(), 'coterie-old-'));
+  directory = temporaryDirectory();
 });
 afterEach(async () => {
   await cluster?.stop();

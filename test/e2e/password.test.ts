@@ -2,9 +2,10 @@ import { once } from 'node:events';
 import { connect } from 'node:net';
 import { Redis } from 'ioredis';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { freePorts } from '../support/free-ports.ts';
 import { SLOW } from '../support/long.ts';
 import { until } from '../support/until.ts';
-import { freePorts, TestNode } from './test-cluster.ts';
+import { TestNode } from './test-cluster.ts';
 
 const PASSWORD = 'open sesame';
 

@@ -1,10 +1,11 @@
 // @module-tag slow
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+
+import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Redis } from 'ioredis';
 import { afterEach, describe, expect, it } from 'vitest';
 import { isLong } from '../support/long.ts';
+import { temporaryDirectory } from '../support/temporary-directory.ts';
 import { until } from '../support/until.ts';
 import { nodesSeenBy, TestCluster, type TestNode } from './test-cluster.ts';
 
@@ -130,7 +131,7 @@ describe('a power cut', () => {
   it.each([3, 1])(
     `of %i nodes keeps every write acknowledged under sync, and under batched those before the last flush, ${ROUNDS} times`,
     async count => {
-      directory = mkdtempSync(join(tmpdir(), 'coterie-power-'));
+      directory = temporaryDirectory();
       const config = join(directory, 'coterie.yaml');
       writeFileSync(config, CONFIG);
       cluster = await TestCluster.start(count, name => ['--config', config, '--data-dir', join(directory, name)]);

@@ -1,9 +1,9 @@
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { type NodeSettings, startNode } from '../../src/index.ts';
 import { run, ServerProcess, temporaryDir } from '../cli/server-process.ts';
+import { freePorts } from '../support/free-ports.ts';
 import { SLOW } from '../support/long.ts';
 import { until } from '../support/until.ts';
-import { freePorts } from './test-cluster.ts';
 
 async function start(settings: NodeSettings) {
   const errors: string[] = [];

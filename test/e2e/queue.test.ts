@@ -1,9 +1,10 @@
 // @module-tag slow
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+
+import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { Redis } from 'ioredis';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { temporaryDirectory } from '../support/temporary-directory.ts';
 import { until } from '../support/until.ts';
 import { SHORT_TIMEOUT, TestCluster } from './test-cluster.ts';
 
@@ -62,7 +63,7 @@ describe('a queue on three nodes with disks, each of which is killed once', () =
   let cluster: TestCluster;
 
   beforeAll(async () => {
-    directory = mkdtempSync(join(tmpdir(), 'coterie-queue-'));
+    directory = temporaryDirectory();
     cluster = await TestCluster.start(3, name => [...SHORT_TIMEOUT, '--data-dir', join(directory, name)]);
     await until('it has a leader', async () => (await cluster.client(0, 3).set('ready', '1')) === 'OK');
   });

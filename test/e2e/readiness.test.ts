@@ -1,14 +1,15 @@
 // @module-tag slow
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+
+import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { coterie } from '../cli/coterie-process.ts';
+import { temporaryDirectory } from '../support/temporary-directory.ts';
 import { until } from '../support/until.ts';
 import { TestCluster } from './test-cluster.ts';
 
 it('after a power cut that one of three nodes does not survive, the others serve clients and still lack data', async () => {
-  const folder = mkdtempSync(join(tmpdir(), 'readiness-'));
+  const folder = temporaryDirectory();
   onTestFinished(() => rmSync(folder, { recursive: true }));
   const cluster = await TestCluster.start(3, name => ['--data-dir', join(folder, name)]);
   onTestFinished(() => cluster.stop());

@@ -1,10 +1,11 @@
 // @module-tag slow
-import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+
+import { existsSync, mkdirSync, readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { coterie } from '../cli/coterie-process.ts';
 import { run } from '../cli/server-process.ts';
+import { temporaryDirectory } from '../support/temporary-directory.ts';
 import { until } from '../support/until.ts';
 import { untilShards } from './shards-of.ts';
 import { TestCluster, type TestNode } from './test-cluster.ts';
@@ -12,7 +13,7 @@ import { TestCluster, type TestNode } from './test-cluster.ts';
 const KEYS = Array.from({ length: 200 }, (_, i) => `key${i}`);
 
 it('writes that a forced recovery gives up can be restored from what a returning node sets aside', async () => {
-  const directory = mkdtempSync(join(tmpdir(), 'coterie-recovery-'));
+  const directory = temporaryDirectory();
   const flags = (name: string) => ['--preset', 'redis', '--shards', '2', '--data-dir', join(directory, name)];
   const cluster = await TestCluster.start(3, flags);
   onTestFinished(async () => {

@@ -1,6 +1,6 @@
 // @module-tag slow
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+
+import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { Redis } from 'ioredis';
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
@@ -8,8 +8,10 @@ import { CoterieProcess, coterie } from '../cli/coterie-process.ts';
 import { hasRedis8, REDIS_8 } from '../commands/redis-8.ts';
 import { RedisProcess } from '../commands/redis-process.ts';
 import { AT_MS, redis88Commands } from '../compatibility/redis-8.8-commands.ts';
+import { freePorts } from '../support/free-ports.ts';
+import { temporaryDirectory } from '../support/temporary-directory.ts';
 import { until } from '../support/until.ts';
-import { freePorts, TestCluster } from './test-cluster.ts';
+import { TestCluster } from './test-cluster.ts';
 
 const LARGE = 'x'.repeat(300_000);
 
@@ -62,7 +64,7 @@ describe.runIf(hasRedis8())('What the commands of Redis 8.8 have written', () =>
   const cli = (command: string, ...args: readonly string[]) => [command, '-p', `${cluster.nodes[0]!.port}`, ...args];
 
   beforeAll(async () => {
-    directory = mkdtempSync(join(tmpdir(), 'coterie-8.8-'));
+    directory = temporaryDirectory();
     cluster = await TestCluster.start(1, ['--preset', 'redis', '--data-dir', join(directory, 'n1')]);
     client = cluster.client(0);
   });

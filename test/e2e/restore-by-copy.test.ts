@@ -2,9 +2,9 @@ import { cpSync, globSync, readdirSync, readFileSync, rmSync, statSync, utimesSy
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { run, ServerProcess, temporaryDir } from '../cli/server-process.ts';
+import { freePorts } from '../support/free-ports.ts';
 import { SLOW } from '../support/long.ts';
 import { until } from '../support/until.ts';
-import { freePorts } from './test-cluster.ts';
 
 /** @returns the flag that the server names as it refuses to start. */
 async function refusal(server: ServerProcess, reason: string): Promise<readonly string[]> {

@@ -15,10 +15,10 @@ import { sendRequests } from '../../src/io/redis-client/resp-client.ts';
 import { RdbFileOutput } from '../../src/protocol/rdb/file-output.ts';
 import { ENCODING } from '../../src/protocol/rdb/value-output.ts';
 import { aofOf, run, ServerProcess, temporaryDir } from '../cli/server-process.ts';
+import { freePorts } from '../support/free-ports.ts';
 import { SLOW } from '../support/long.ts';
 import { mayMount, SmallFileSystem } from '../support/small-file-system.ts';
 import { until } from '../support/until.ts';
-import { freePorts } from './test-cluster.ts';
 
 const STARTED = 'Background saving started';
 const SHUTDOWN_FAILED = '-ERR Errors trying to SHUTDOWN. Check logs.';

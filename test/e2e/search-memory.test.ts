@@ -2,8 +2,8 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { freePortRange } from '../cli/coterie-process.ts';
 import { run, startWithFile, temporaryDir } from '../cli/server-process.ts';
+import { freePortRange } from '../support/free-ports.ts';
 
 it('a node with a small heap refuses an aggregation that would exhaust it, and runs the next', async () => {
   const [dir, port] = [temporaryDir(), await freePortRange(1)];

@@ -3,9 +3,10 @@ import { Redis } from 'ioredis';
 import { expect, it, onTestFinished } from 'vitest';
 import { startNode } from '../../src/index.ts';
 import { Authority } from '../io/tls/authority.ts';
+import { freePorts } from '../support/free-ports.ts';
 import { until } from '../support/until.ts';
 import { WideAreaNetwork } from './regions/wide-area-network.ts';
-import { freePorts, nodesSeenBy } from './test-cluster.ts';
+import { nodesSeenBy } from './test-cluster.ts';
 
 it('a second region joins over TLS at a distance of 200 ms, gets all keys, and can be forgotten', async () => {
   const authority = new Authority();

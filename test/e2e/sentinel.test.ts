@@ -1,8 +1,9 @@
 import { Redis } from 'ioredis';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { sendRequests } from '../../src/io/redis-client/resp-client.ts';
+import { freePorts } from '../support/free-ports.ts';
 import { DEADLINE_MS, until } from '../support/until.ts';
-import { flagsOf, freePorts, TestCluster } from './test-cluster.ts';
+import { flagsOf, TestCluster } from './test-cluster.ts';
 
 const host = '127.0.0.1';
 

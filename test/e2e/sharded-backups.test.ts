@@ -1,15 +1,17 @@
 // @module-tag slow
-import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+
+import { mkdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest';
 import { fieldOf, type Reply } from '../../src/io/redis-client/resp-client.ts';
 import { coterie } from '../cli/coterie-process.ts';
 import { run } from '../cli/server-process.ts';
+import { freePorts } from '../support/free-ports.ts';
+import { temporaryDirectory } from '../support/temporary-directory.ts';
 import { until } from '../support/until.ts';
 import { proxyTo } from './request-proxy.ts';
 import { reshard, shardsField, untilShards } from './shards-of.ts';
-import { freePorts, TestCluster, TestNode } from './test-cluster.ts';
+import { TestCluster, TestNode } from './test-cluster.ts';
 
 const KEYS = Array.from({ length: 300 }, (_, i) => `key${i}`);
 const ITEMS = Array.from({ length: 5_000 }, (_, i) => `item${i}`);
@@ -38,7 +40,7 @@ let target: TestCluster;
 let partial: TestNode;
 
 beforeAll(async () => {
-  directory = mkdtempSync(join(tmpdir(), 'coterie-sharded-'));
+  directory = temporaryDirectory();
   const ports = await freePorts(8);
   const seeds = ports
     .slice(4)

@@ -9,9 +9,10 @@ import { ValueRestorer } from '../../src/io/transfer/value-restorer.ts';
 import { CHECKPOINT_KEY } from '../../src/protocol/redis/key-limits.ts';
 import { coterie } from '../cli/coterie-process.ts';
 import { aofOf, run, ServerProcess, temporaryDir } from '../cli/server-process.ts';
+import { freePorts } from '../support/free-ports.ts';
 import { deliverLate, proxyTo } from './request-proxy.ts';
 import { reshard, shardsField, untilShards } from './shards-of.ts';
-import { freePorts, TestCluster } from './test-cluster.ts';
+import { TestCluster } from './test-cluster.ts';
 
 const ITEMS = ['first', 'second', 'third'];
 

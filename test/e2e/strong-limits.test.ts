@@ -1,9 +1,10 @@
 // @module-tag slow
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+
+import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ChainableCommander } from 'ioredis';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import { temporaryDirectory } from '../support/temporary-directory.ts';
 import { until } from '../support/until.ts';
 import { TestCluster } from './test-cluster.ts';
 
@@ -23,7 +24,7 @@ async function errorsOf(commands: ChainableCommander): Promise<readonly string[]
 }
 
 describe('Three nodes with a strong keyspace on disk', () => {
-  const directory = mkdtempSync(join(tmpdir(), 'coterie-limits-'));
+  const directory = temporaryDirectory();
   let cluster: TestCluster;
   const configure = (setting: string, value: string): Promise<unknown> =>
     Promise.all([0, 1, 2].map(node => cluster.client(node).config('SET', setting, value)));

@@ -1,5 +1,4 @@
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { Redis } from 'ioredis';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -7,6 +6,7 @@ import { randomBelow } from '../../src/lib/random.ts';
 import { SeededRandom } from '../../src/lib/seeded-random.ts';
 import { type ClientOperation, checkLinearizability } from '../../src/sim/checkers/linearizability.ts';
 import { SLOW } from '../support/long.ts';
+import { temporaryDirectory } from '../support/temporary-directory.ts';
 import { until } from '../support/until.ts';
 import { SHORT_TIMEOUT, TestCluster, type TestNode } from './test-cluster.ts';
 
@@ -89,7 +89,7 @@ function testStrongKeyspace(reads: string): void {
   const killedMs: number[] = [];
 
   beforeAll(async () => {
-    directory = mkdtempSync(join(tmpdir(), 'coterie-strong-'));
+    directory = temporaryDirectory();
     cluster = await TestCluster.start(3, name => [
       ...SHORT_TIMEOUT,
       '--reads',

@@ -2,8 +2,9 @@ import type { ConnectionOptions } from 'node:tls';
 import { Redis } from 'ioredis';
 import { inject } from 'vitest';
 import { isReady } from '../../src/io/redis-client/node-list.ts';
-import { CoterieProcess, isFree } from '../cli/coterie-process.ts';
+import { CoterieProcess } from '../cli/coterie-process.ts';
 import type { Authority } from '../io/tls/authority.ts';
+import { freePorts } from '../support/free-ports.ts';
 import { DEADLINE_MS, until } from '../support/until.ts';
 
 /** The default, for tests that inject faults and whose clients expect errors. */
@@ -210,21 +211,4 @@ export async function nodesSeenBy(client: Redis): Promise<Map<string, Map<string
       return [entry.get('name')!, entry];
     }),
   );
-}
-
-/** Each Vitest worker has its own port range, outside the kernel's ephemeral range. */
-const FIRST_PORT = 11_000;
-const PORTS_OF_WORKER = 1_000;
-const WORKERS = 5;
-let lastPort = process.pid;
-
-/** Ports that were free a moment ago, all different. */
-export async function freePorts(count: number): Promise<number[]> {
-  const first = FIRST_PORT + PORTS_OF_WORKER * (Number(process.env['VITEST_POOL_ID'] ?? 0) % WORKERS);
-  const ports: number[] = [];
-  while (ports.length < count) {
-    const port = first + (++lastPort % PORTS_OF_WORKER);
-    if (await isFree(port)) ports.push(port);
-  }
-  return ports;
 }

@@ -1,15 +1,15 @@
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Redis } from 'ioredis';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { encodeRequest } from '../../src/protocol/resp/request-encoder.ts';
 import { SLOW } from '../support/long.ts';
+import { temporaryDirectory } from '../support/temporary-directory.ts';
 import { until } from '../support/until.ts';
 import { TestCluster } from './test-cluster.ts';
 
 describe('Three nodes with disks', () => {
-  const directory = mkdtempSync(join(tmpdir(), 'coterie-tools-'));
+  const directory = temporaryDirectory();
   let cluster: TestCluster;
 
   beforeAll(async () => {

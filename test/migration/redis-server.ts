@@ -1,6 +1,6 @@
 import { Redis } from 'ioredis';
 import { RedisProcess } from '../commands/redis-process.ts';
-import { freePorts } from '../e2e/test-cluster.ts';
+import { freePorts } from '../support/free-ports.ts';
 
 /** A Redis on a TCP port, with a user that has only the permissions of a replica. */
 export class RedisServer {

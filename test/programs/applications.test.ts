@@ -1,7 +1,8 @@
 import { Redis } from 'ioredis';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { RedisProcess } from '../commands/redis-process.ts';
-import { freePorts, TestCluster } from '../e2e/test-cluster.ts';
+import { TestCluster } from '../e2e/test-cluster.ts';
+import { freePorts } from '../support/free-ports.ts';
 import { until } from '../support/until.ts';
 import { type Addresses, type Application, RunningApplication } from './application.ts';
 import { APPLICATIONS, ON_EVENTUAL, ON_REDIS } from './applications.ts';

@@ -1,9 +1,9 @@
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, onTestFailed } from 'vitest';
 import { TestCluster } from '../e2e/test-cluster.ts';
 import { isLong } from '../support/long.ts';
+import { temporaryDirectory } from '../support/temporary-directory.ts';
 import { until } from '../support/until.ts';
 import { RunningApplication } from './application.ts';
 import { MANY_JOBS } from './applications.ts';
@@ -20,7 +20,7 @@ describe('Queues on three nodes with disks, each of which is killed once', () =>
   let cluster: TestCluster;
 
   beforeAll(async () => {
-    directory = mkdtempSync(join(tmpdir(), 'coterie-jobs-'));
+    directory = temporaryDirectory();
     cluster = await TestCluster.start(3, name => ['--preset', 'redis', '--data-dir', join(directory, name)]);
   });
   afterAll(async () => {

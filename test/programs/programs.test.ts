@@ -4,7 +4,8 @@ import { promisify } from 'node:util';
 import { Redis } from 'ioredis';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { RedisProcess } from '../commands/redis-process.ts';
-import { freePorts, TestCluster } from '../e2e/test-cluster.ts';
+import { TestCluster } from '../e2e/test-cluster.ts';
+import { freePorts } from '../support/free-ports.ts';
 import { leaderOf } from './leader-of.ts';
 import { NODE_PROGRAMS, takeLock, useSentinel } from './node-programs.ts';
 

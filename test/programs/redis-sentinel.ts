@@ -1,19 +1,17 @@
-import { type ChildProcess, spawn } from 'node:child_process';
-import { once } from 'node:events';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Redis } from 'ioredis';
-import { freePorts } from '../e2e/test-cluster.ts';
-import { until } from '../support/until.ts';
+import { freePorts } from '../support/free-ports.ts';
+import { Subprocess } from '../support/subprocess.ts';
+import { temporaryDirectory } from '../support/temporary-directory.ts';
 
 /** A Redis Sentinel that knows one master, `mymaster`. */
 export class RedisSentinel {
   readonly address: string;
-  readonly #process: ChildProcess;
+  readonly #process: Subprocess;
   readonly #directory: string;
 
-  private constructor(port: number, process: ChildProcess, directory: string) {
+  private constructor(port: number, process: Subprocess, directory: string) {
     this.address = `127.0.0.1:${port}`;
     this.#process = process;
     this.#directory = directory;
@@ -21,21 +19,19 @@ export class RedisSentinel {
 
   static async start(masterPort: number): Promise<RedisSentinel> {
     const [port] = await freePorts(1);
-    const directory = mkdtempSync(join(tmpdir(), 'coterie-sentinel-'));
+    const directory = temporaryDirectory();
     const file = join(directory, 'sentinel.conf');
     writeFileSync(file, `port ${port}\nsentinel monitor mymaster 127.0.0.1 ${masterPort} 1\n`);
-    const process = spawn('redis-server', [file, '--sentinel'], { stdio: ['ignore', 'ignore', 'inherit'] });
+    const process = new Subprocess(['redis-server', file, '--sentinel']);
     const client = new Redis(port!, '127.0.0.1', { retryStrategy: () => 25 });
     client.on('error', () => {});
-    await until('the sentinel listens', async () => (await client.ping()) === 'PONG', 10_000);
+    await process.untilReady(async () => (await client.ping()) === 'PONG');
     client.disconnect();
     return new RedisSentinel(port!, process, directory);
   }
 
   async stop(): Promise<void> {
-    const exited = once(this.#process, 'exit');
-    this.#process.kill();
-    await exited;
+    await this.#process.stop();
     rmSync(this.#directory, { recursive: true, force: true });
   }
 }

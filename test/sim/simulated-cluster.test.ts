@@ -1,10 +1,10 @@
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { afterEach, describe, expect, test, vi } from 'vitest';
 import { SimulatedCluster } from '../../src/sim/index.ts';
 import { SLOW } from '../support/long.ts';
+import { temporaryDirectory } from '../support/temporary-directory.ts';
 
 afterEach(() => {
   vi.restoreAllMocks();
@@ -16,7 +16,7 @@ describe('docs/internals/simulator.md', () => {
     const example = /```ts\n([\s\S]*?)```/.exec(page)![1]!;
     const promised = [...example.matchAll(/console\.log\(.*\/\/ (.*)/g)].map(match => match[1]);
     expect(promised).toHaveLength(4);
-    const folder = mkdtempSync(join(tmpdir(), 'coterie-'));
+    const folder = temporaryDirectory();
     const file = join(folder, 'example.ts');
     const simulator = new URL('../../src/sim/index.ts', import.meta.url).href;
     writeFileSync(file, example.replace("'coterie/sim'", JSON.stringify(simulator)));

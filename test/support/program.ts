@@ -1,10 +1,9 @@
-import { spawn } from 'node:child_process';
 import { globSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import type { TestProject } from 'vitest/node';
 import { bundleProgram } from '../../scripts/bundle.ts';
+import { cleanEnvironment, Subprocess } from './subprocess.ts';
 
 declare module 'vitest' {
   interface ProvidedContext {
@@ -34,11 +33,8 @@ function changedMs(pattern: string): number {
 
 /** Otherwise the first nodes of all test workers would compile the same code. */
 async function fillCompileCache(directory: string): Promise<void> {
-  const node = spawn(process.execPath, [PROGRAM, 'start', '--port', '0', '--bus-port', '0'], {
-    env: { ...process.env, NODE_COMPILE_CACHE: directory },
-    stdio: ['ignore', 'pipe', 'inherit'],
-  });
-  for await (const line of createInterface({ input: node.stdout })) {
-    if (line.includes('bootstrapped the cluster')) node.kill();
-  }
+  const env = { ...cleanEnvironment(), NODE_COMPILE_CACHE: directory };
+  const node = new Subprocess([process.execPath, PROGRAM, 'start', '--port', '0', '--bus-port', '0'], { env });
+  node.onLine(line => line.includes('bootstrapped the cluster') && node.child.kill());
+  await node.ended;
 }

@@ -1,7 +1,7 @@
 import { spawnSync } from 'node:child_process';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { temporaryDirectory } from './temporary-directory.ts';
 
 /** `scripts/install-test-tools.sh` installs it. */
 export const hasPromtool = spawnSync('promtool', ['--version']).status === 0;
@@ -14,7 +14,7 @@ export function promtool(args: readonly string[], input = ''): string {
 
 /** The same with one more argument: a file with this content. */
 export function promtoolOn(args: readonly string[], content: object): string {
-  const folder = mkdtempSync(join(tmpdir(), 'promtool-'));
+  const folder = temporaryDirectory();
   try {
     const file = join(folder, 'input.yml');
     writeFileSync(file, JSON.stringify(content));

@@ -1,7 +1,7 @@
 import { vi } from 'vitest';
+import { DEADLINE_MS } from './subprocess.ts';
 
-/** How long a test waits for something that must happen. It only ends a test that hangs, also on a very busy machine. */
-export const DEADLINE_MS = 180_000;
+export { DEADLINE_MS };
 
 /**
  * Waits until the condition holds; an error counts as not yet.

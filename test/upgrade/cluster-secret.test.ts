@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { expect, inject, it, onTestFinished } from 'vitest';
 import { CoterieProcess } from '../cli/coterie-process.ts';
 import { run, temporaryDir } from '../cli/server-process.ts';
-import { freePorts } from '../e2e/test-cluster.ts';
+import { freePorts } from '../support/free-ports.ts';
 import { until } from '../support/until.ts';
 import { extractRelease } from './old-program.ts';
 

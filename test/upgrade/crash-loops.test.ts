@@ -1,7 +1,8 @@
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { CoterieProcess, freePortRange } from '../cli/coterie-process.ts';
+import { CoterieProcess } from '../cli/coterie-process.ts';
 import { run, temporaryDir } from '../cli/server-process.ts';
 import { times } from '../commands/modules/module-replica.ts';
+import { freePortRange } from '../support/free-ports.ts';
 import { extractRelease } from './old-program.ts';
 
 const OLD_PROGRAM = extractRelease('0.6.0');

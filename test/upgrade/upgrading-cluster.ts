@@ -1,11 +1,11 @@
-import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { mkdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Redis } from 'ioredis';
 import { expect, inject } from 'vitest';
 import { NEWEST_VERSION } from '../../src/protocol/redis/log-version.ts';
 import { coterie } from '../cli/coterie-process.ts';
 import { TestCluster, TestNode } from '../e2e/test-cluster.ts';
+import { temporaryDirectory } from '../support/temporary-directory.ts';
 import { until } from '../support/until.ts';
 
 const BASE_PORT = Number(process.env['BASE_PORT'] ?? 7700);
@@ -46,7 +46,7 @@ interface Group {
 export class UpgradingCluster {
   readonly cluster: TestCluster;
   readonly deployment: Deployment;
-  readonly #directory = mkdtempSync(join(tmpdir(), 'coterie-upgrade-'));
+  readonly #directory = temporaryDirectory();
   readonly #oldProgram: string;
   readonly #clients: readonly Redis[];
   /** The output of processes that have been stopped. */

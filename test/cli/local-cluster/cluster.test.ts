@@ -1,12 +1,14 @@
-import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
-import { availableParallelism, tmpdir } from 'node:os';
+import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, expect, it, onTestFinished } from 'vitest';
 import { cpuWarning, MAX_NODES, NODES_PER_CPU, planNodes } from '../../../src/cli/local-cluster/cluster-plan.ts';
+import { freePortRange, isFree } from '../../support/free-ports.ts';
 import { SLOW } from '../../support/long.ts';
+import { temporaryDirectory } from '../../support/temporary-directory.ts';
 import { DEADLINE_MS, until } from '../../support/until.ts';
-import { CoterieProcess, coterie, freePortRange, isFree } from '../coterie-process.ts';
+import { CoterieProcess, coterie } from '../coterie-process.ts';
 
 const running: CoterieProcess[] = [];
 afterEach(() => {
@@ -125,7 +127,7 @@ it('has no console with --http-port none', SLOW, async () => {
 });
 
 it('becomes ready with an aclfile that disables the default user, and prints how to authenticate', SLOW, async () => {
-  const directory = mkdtempSync(join(tmpdir(), 'coterie-cluster-'));
+  const directory = temporaryDirectory();
   onTestFinished(() => rmSync(directory, { recursive: true, force: true }));
   writeFileSync(join(directory, 'users.acl'), 'user default off\nuser admin on >secret ~* &* +@all\n');
   const { cluster } = await startCluster(2, ['--aclfile', join(directory, 'users.acl')]);
@@ -162,7 +164,7 @@ it(
   "keeps each node's data in its own directory below data-dir, and prints the directory to restart it with",
   SLOW,
   async () => {
-    const directory = mkdtempSync(join(tmpdir(), 'cluster-'));
+    const directory = temporaryDirectory();
     onTestFinished(() => rmSync(directory, { recursive: true }));
     const dataDir = join(directory, 'data');
     const { cluster, pids } = await startCluster(2, ['--data-dir', dataDir]);

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { configure } from '../../../src/cli/server/configure.ts';
 import { parseDirectives } from '../../../src/config/redis/directive-syntax.ts';
-import { freePorts } from '../../e2e/test-cluster.ts';
+import { freePorts } from '../../support/free-ports.ts';
 import { SLOW } from '../../support/long.ts';
 import { run, ServerProcess, temporaryDir } from '../server-process.ts';
 

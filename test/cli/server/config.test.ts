@@ -3,9 +3,9 @@ import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { TRANSLATED } from '../../../src/config/redis/directives.ts';
 import { sendRequests } from '../../../src/io/redis-client/resp-client.ts';
+import { freePortRange } from '../../support/free-ports.ts';
 import { SLOW } from '../../support/long.ts';
 import { DEADLINE_MS } from '../../support/until.ts';
-import { freePortRange } from '../coterie-process.ts';
 import { run, startWithFile, temporaryDir } from '../server-process.ts';
 
 const set = async (port: number, ...pairs: readonly string[]) =>

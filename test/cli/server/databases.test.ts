@@ -1,8 +1,8 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
+import { freePortRange } from '../../support/free-ports.ts';
 import { SLOW } from '../../support/long.ts';
-import { freePortRange } from '../coterie-process.ts';
 import { aofOf, run, ServerProcess, temporaryDir } from '../server-process.ts';
 
 const PROBLEM = 'database 40 is in use, but databases is 16: set databases to 41 or more';

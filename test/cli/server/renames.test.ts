@@ -4,9 +4,10 @@ import { expect, it, onTestFinished } from 'vitest';
 import { renamesOf } from '../../../src/cli/server/renames.ts';
 import { hasRedis } from '../../commands/redis-process.ts';
 import { RedisServer } from '../../migration/redis-server.ts';
+import { freePortRange } from '../../support/free-ports.ts';
 import { SLOW } from '../../support/long.ts';
 import { until } from '../../support/until.ts';
-import { CoterieProcess, coterie, freePortRange } from '../coterie-process.ts';
+import { CoterieProcess, coterie } from '../coterie-process.ts';
 import { aofOf, run, ServerProcess, temporaryDir } from '../server-process.ts';
 
 const rename = (...pairs: readonly string[]) => pairs.flatMap(pair => ['--rename-command', ...pair.split('=')]);

@@ -1,12 +1,11 @@
-import { spawn } from 'node:child_process';
-import { once } from 'node:events';
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { sendRequests } from '../../../src/io/redis-client/resp-client.ts';
 import { hasRedis72, REDIS_SERVER } from '../../commands/redis-process.ts';
 import { SLOW } from '../../support/long.ts';
-import { DEADLINE_MS, until } from '../../support/until.ts';
+import { Subprocess } from '../../support/subprocess.ts';
+import { DEADLINE_MS } from '../../support/until.ts';
 import { configuredServer } from '../configured-servers.ts';
 import { run } from '../server-process.ts';
 
@@ -47,11 +46,8 @@ it.skipIf(!hasRedis72()).each(VALUES)('Redis starts with a rewritten file: %s', 
   expect(await state()).toEqual(rewritten);
   await server.loseDisk();
 
-  const redis = spawn(REDIS_SERVER, [server.file, '--loglevel', 'notice', '--appendonly', 'no']);
-  onTestFinished(async () => void (redis.kill('SIGKILL') && (await once(redis, 'exit'))));
-  let output = '';
-  for (const stream of [redis.stdout, redis.stderr]) stream.on('data', text => (output += text));
-  await until('Redis starts or fails', () => /Ready to accept|FATAL|Critical/.test(output) || redis.exitCode !== null);
-  expect(output).toContain('Ready to accept');
+  const redis = new Subprocess([REDIS_SERVER, server.file, '--loglevel', 'notice', '--appendonly', 'no']);
+  onTestFinished(() => redis.kill());
+  await redis.printed(/Ready to accept/);
   expect(await run(port, 'PING', 'AUTH second', 'AUTH eve e')).toEqual([expect.stringMatching(/^-NO/), 'OK', 'OK']);
 });

@@ -1,13 +1,14 @@
 import { once } from 'node:events';
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { connect, type Socket } from 'node:net';
-import { networkInterfaces, tmpdir } from 'node:os';
+import { networkInterfaces } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { RespConnection } from '../../../src/io/redis-client/resp-client.ts';
-import { freePorts } from '../../e2e/test-cluster.ts';
+import { freePorts } from '../../support/free-ports.ts';
 import { SLOW } from '../../support/long.ts';
+import { temporaryDirectory } from '../../support/temporary-directory.ts';
 import { DEADLINE_MS, until } from '../../support/until.ts';
 import { CoterieProcess, coterie } from '../coterie-process.ts';
 import { run, ServerProcess, temporaryDir } from '../server-process.ts';
@@ -23,7 +24,7 @@ describe('coterie server with a redis.conf', () => {
   let server: CoterieProcess;
 
   beforeAll(async () => {
-    dir = mkdtempSync(join(tmpdir(), 'coterie-server-'));
+    dir = temporaryDirectory();
     [port] = (await freePorts(1)) as [number];
     mkdirSync(join(dir, 'conf.d'));
     writeFileSync(join(dir, 'conf.d/1.conf'), 'hz 20\nslowlog-max-len 7\n');

@@ -3,9 +3,10 @@ import { once } from 'node:events';
 import { mkdirSync, readlinkSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
+import { freePortRange } from '../../support/free-ports.ts';
 import { SLOW } from '../../support/long.ts';
 import { readFile } from '../../support/read-file.ts';
-import { coterie, freePortRange } from '../coterie-process.ts';
+import { coterie } from '../coterie-process.ts';
 import { run, startWithFile, temporaryDir } from '../server-process.ts';
 
 const has = (program: string) => spawnSync(program, ['--version']).status === 0;

@@ -1,5 +1,4 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { SeededRandom } from '../../../src/lib/seeded-random.ts';
@@ -7,6 +6,7 @@ import { Crc64 } from '../../../src/protocol/rdb/crc64.ts';
 import { RdbOutput } from '../../../src/protocol/rdb/rdb-output.ts';
 import { ENCODING, ListOutput } from '../../../src/protocol/rdb/value-output.ts';
 import { SLOW } from '../../support/long.ts';
+import { temporaryDirectory } from '../../support/temporary-directory.ts';
 import { coterie } from '../coterie-process.ts';
 import { FakeCluster, fields } from '../fake-cluster.ts';
 
@@ -16,7 +16,7 @@ const END = 255;
 let directory: string;
 let cluster: FakeCluster;
 beforeAll(() => {
-  directory = mkdtempSync(join(tmpdir(), 'coterie-import-'));
+  directory = temporaryDirectory();
 });
 afterAll(() => rmSync(directory, { recursive: true, force: true }));
 beforeEach(async () => {

@@ -5,8 +5,8 @@ import { randomElement } from '../../../src/lib/random.ts';
 import type { SeededRandom } from '../../../src/lib/seeded-random.ts';
 import { coterie } from '../../cli/coterie-process.ts';
 import { temporaryDir } from '../../cli/server-process.ts';
+import { freePorts } from '../../support/free-ports.ts';
 import { until } from '../../support/until.ts';
-import { freePorts } from '../test-cluster.ts';
 import { type Contents, Ledger } from './ledger.ts';
 import { Machine } from './machine.ts';
 

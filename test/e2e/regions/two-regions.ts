@@ -1,10 +1,11 @@
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Redis } from 'ioredis';
 import { remoteRegionsIn } from '../../../src/cli/admin/region-table.ts';
 import type { RemoteRegion } from '../../../src/lib/remote-regions.ts';
-import { flagsOf, freePorts, nodesSeenBy, TestCluster, TestNode } from '../test-cluster.ts';
+import { freePorts } from '../../support/free-ports.ts';
+import { temporaryDirectory } from '../../support/temporary-directory.ts';
+import { flagsOf, nodesSeenBy, TestCluster, TestNode } from '../test-cluster.ts';
 import { WideAreaNetwork } from './wide-area-network.ts';
 
 /** The region of each node, by index. */
@@ -15,7 +16,7 @@ export const INDEXES = [...REGION_OF.keys()];
 export class TwoRegions {
   readonly network: WideAreaNetwork;
   cluster = new TestCluster([]);
-  readonly #directory = mkdtempSync(join(tmpdir(), 'coterie-regions-'));
+  readonly #directory = temporaryDirectory();
   #httpPorts: readonly number[] = [];
   #operators: readonly Redis[] = [];
 

@@ -1,5 +1,4 @@
-import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { BackupDirectory } from '../../../src/io/backup/backup-directory.ts';
@@ -7,11 +6,12 @@ import { FileDisk } from '../../../src/io/disk/file-disk.ts';
 import type { BackupResult } from '../../../src/lib/ports/disk.ts';
 import { SLOW } from '../../support/long.ts';
 import { mayMount, SmallFileSystem } from '../../support/small-file-system.ts';
+import { temporaryDirectory } from '../../support/temporary-directory.ts';
 
 let root: string;
 let disk: FileDisk;
 beforeEach(async () => {
-  root = mkdtempSync(join(tmpdir(), 'coterie-backups-'));
+  root = temporaryDirectory();
   disk = (await FileDisk.open(join(root, 'data'))) as FileDisk;
   for (let i = 0; i < 6; i++) disk.put(Buffer.of(3, i), Buffer.alloc(1 << 20, i));
   await new Promise(resolve => disk.flush(resolve));

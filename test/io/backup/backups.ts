@@ -1,5 +1,4 @@
-import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach } from 'vitest';
 import { Actors } from '../../../src/cluster/clocks/actors.ts';
@@ -24,6 +23,7 @@ import { slotOf } from '../../../src/protocol/redis/slots.ts';
 import { unitsIn } from '../../../src/storage/records/counter-crdt.ts';
 import { NEVER, type StoredRecord, withIncrement } from '../../../src/storage/records/record.ts';
 import { testMachine } from '../../keyspaces/strong/test-machine.ts';
+import { temporaryDirectory } from '../../support/temporary-directory.ts';
 
 /** A version of a key as a node has it on disk. */
 export interface Version {
@@ -162,7 +162,7 @@ export function recordOf(actors: Actors, { stamp, actor = 'n1.00', value, expiry
 export function backupMaker(): BackupMaker {
   const maker = new BackupMaker();
   beforeEach(() => {
-    maker.root = mkdtempSync(join(tmpdir(), 'coterie-backup-'));
+    maker.root = temporaryDirectory();
     maker.origin = ONLY_NODE;
     maker.caches = [];
     maker.shard = undefined;

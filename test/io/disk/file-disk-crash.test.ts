@@ -1,6 +1,5 @@
 import { spawn, spawnSync } from 'node:child_process';
-import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { cpSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { FileDisk } from '../../../src/io/disk/file-disk.ts';
@@ -8,6 +7,7 @@ import { segmentPath, segmentsIn } from '../../../src/io/disk/wal/wal-segment.ts
 import { randomBelow } from '../../../src/lib/random.ts';
 import { SeededRandom } from '../../../src/lib/seeded-random.ts';
 import { isLong, SLOW } from '../../support/long.ts';
+import { temporaryDirectory } from '../../support/temporary-directory.ts';
 import { type Found, modelAfter } from './batches.ts';
 import { flipBit } from './stores.ts';
 
@@ -21,7 +21,7 @@ describe('FileDisk in a process that crashes', () => {
   let path: string;
 
   beforeEach(() => {
-    dir = mkdtempSync(join(tmpdir(), 'disk-crash-'));
+    dir = temporaryDirectory();
     path = join(dir, 'store');
   });
 

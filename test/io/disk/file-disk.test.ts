@@ -1,6 +1,6 @@
 // @module-tag slow
-import { cpSync, mkdtempSync, readFileSync, renameSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+
+import { cpSync, readFileSync, renameSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setImmediate as turn } from 'node:timers/promises';
 import { crc32 } from 'node:zlib';
@@ -11,6 +11,7 @@ import { segmentPath, segmentsIn } from '../../../src/io/disk/wal/wal-segment.ts
 import type { DiskFailure } from '../../../src/lib/ports/disk.ts';
 import { temporaryDir } from '../../cli/server-process.ts';
 import { mayMount, SmallFileSystem } from '../../support/small-file-system.ts';
+import { temporaryDirectory } from '../../support/temporary-directory.ts';
 import { until } from '../../support/until.ts';
 import { type DiskBench, describeDisk } from './conformance.ts';
 import { changeFile, filesOf, flipBit } from './stores.ts';
@@ -18,7 +19,7 @@ import { changeFile, filesOf, flipBit } from './stores.ts';
 describeDisk(
   'FileDisk',
   async (): Promise<DiskBench> => {
-    const root = mkdtempSync(join(tmpdir(), 'file-disk-'));
+    const root = temporaryDirectory();
     const at = (name: string) => join(root, name);
     return {
       open: name => FileDisk.open(at(name)),
@@ -58,7 +59,7 @@ describeDisk(
 const MIB = 1 << 20;
 
 it.skipIf(!mayMount)('a full FileDisk reports that it is full until all pending writes are durable', async () => {
-  const root = mkdtempSync(join(tmpdir(), 'file-disk-full-'));
+  const root = temporaryDirectory();
   const small = new SmallFileSystem(join(root, 'small'), 64 * MIB);
   onTestFinished(() => {
     small.unmount();
@@ -90,7 +91,7 @@ it.skipIf(!mayMount)('a full FileDisk reports that it is full until all pending 
 });
 
 it('a closed FileDisk writes nothing', async () => {
-  const root = mkdtempSync(join(tmpdir(), 'file-disk-closed-'));
+  const root = temporaryDirectory();
   onTestFinished(() => rmSync(root, { recursive: true }));
   const disk = (await FileDisk.open(root)) as FileDisk;
   await new Promise(resolve => disk.close(resolve));

@@ -1,10 +1,10 @@
 import { once } from 'node:events';
-import { closeSync, mkdtempSync, openSync, rmSync, writeSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { closeSync, openSync, rmSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { FileSync, type FilesToSync } from '../../../src/io/disk/file-sync.ts';
 import type { DiskFailure } from '../../../src/lib/ports/disk.ts';
+import { temporaryDirectory } from '../../support/temporary-directory.ts';
 import { DEADLINE_MS } from '../../support/until.ts';
 
 describe.each(['the thread pool', 'its worker'])('FileSync with %s', thread => {
@@ -14,7 +14,7 @@ describe.each(['the thread pool', 'its worker'])('FileSync with %s', thread => {
   let sync: FileSync;
 
   beforeEach(async () => {
-    directory = mkdtempSync(join(tmpdir(), 'file-sync-'));
+    directory = temporaryDirectory();
     file = openSync(join(directory, 'file'), 'w');
     names = openSync(directory, 'r');
     sync = new FileSync(failure => expect.unreachable(failure.message));

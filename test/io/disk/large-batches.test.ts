@@ -1,6 +1,4 @@
-import { closeSync, mkdtempSync, openSync, rmSync, statSync, truncateSync, writeSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { closeSync, openSync, rmSync, statSync, truncateSync, writeSync } from 'node:fs';
 import { crc32 } from 'node:zlib';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { BlockWriter } from '../../../src/io/disk/batch-block.ts';
@@ -11,13 +9,14 @@ import { checkSegment } from '../../../src/io/disk/wal/wal-reader.ts';
 import { beginHeader, RECORD_HEADER_BYTES, type Segment, segmentPath } from '../../../src/io/disk/wal/wal-segment.ts';
 import { MAX_RECORD_BYTES, WalWriter } from '../../../src/io/disk/wal/wal-writer.ts';
 import { SLOW } from '../../support/long.ts';
+import { temporaryDirectory } from '../../support/temporary-directory.ts';
 import { contentsOf, flipBit } from './stores.ts';
 
 let path: string;
 let segment: Segment;
 
 beforeEach(() => {
-  path = mkdtempSync(join(tmpdir(), 'large-batches-'));
+  path = temporaryDirectory();
   const store = LoggedStore.open(path);
   segment = store.next;
   store.close();

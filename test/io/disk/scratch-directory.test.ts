@@ -1,9 +1,9 @@
-import { existsSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { existsSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeEach, expect, it, vi } from 'vitest';
 import { ScratchDirectory } from '../../../src/io/disk/scratch-directory.ts';
 import type { ScratchFile } from '../../../src/lib/ports/scratch-space.ts';
+import { temporaryDirectory } from '../../support/temporary-directory.ts';
 import { DEADLINE_MS } from '../../support/until.ts';
 import { flipBit } from './stores.ts';
 
@@ -12,7 +12,7 @@ let path: string;
 let scratch: ScratchDirectory;
 
 beforeEach(async () => {
-  const parent = mkdtempSync(join(tmpdir(), 'scratch-'));
+  const parent = temporaryDirectory();
   path = join(parent, 'scratch');
   scratch = new ScratchDirectory(path);
   await vi.waitFor(() => expect(scratch.freeBytes).toBeGreaterThan(0), DEADLINE_MS);

@@ -1,5 +1,4 @@
-import { cpSync, mkdtempSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { cpSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { BlockWriter } from '../../../src/io/disk/batch-block.ts';
@@ -19,6 +18,7 @@ import type { Disk, DiskFailure } from '../../../src/lib/ports/disk.ts';
 import { randomBelow } from '../../../src/lib/random.ts';
 import { SeededRandom } from '../../../src/lib/seeded-random.ts';
 import { SLOW } from '../../support/long.ts';
+import { temporaryDirectory } from '../../support/temporary-directory.ts';
 import { type Found, scanAll } from './batches.ts';
 import { changeFile, flipBit } from './stores.ts';
 
@@ -36,7 +36,7 @@ describe('The write-ahead log', () => {
   let path: string;
 
   beforeEach(() => {
-    directory = mkdtempSync(join(tmpdir(), 'write-ahead-'));
+    directory = temporaryDirectory();
     path = join(directory, 'store');
   });
 

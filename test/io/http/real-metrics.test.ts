@@ -1,5 +1,4 @@
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { type CoterieNode, startNode } from '../../../src/index.ts';
@@ -10,12 +9,13 @@ import { metricOf, seriesIn } from '../../node/metrics/scraped.ts';
 import { Nodes } from '../../node/test-nodes.ts';
 import { hasPromtool, promtool } from '../../support/promtool.ts';
 import { readFile } from '../../support/read-file.ts';
+import { temporaryDirectory } from '../../support/temporary-directory.ts';
 import { DEADLINE_MS, until } from '../../support/until.ts';
 
 const TLS_EXPIRY = 'coterie_tls_expiry_time_seconds';
 
 describe('The metrics of two real nodes with disks, in two regions', () => {
-  const folder = mkdtempSync(join(tmpdir(), 'metrics-'));
+  const folder = temporaryDirectory();
   const nodes: CoterieNode[] = [];
   let texts: readonly string[] = [];
   /** The names of all series that have a value, and the one that needs TLS. */

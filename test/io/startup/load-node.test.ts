@@ -1,6 +1,5 @@
-import fs, { mkdtempSync, readdirSync, readFileSync, readlinkSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import fs, { readdirSync, readFileSync, readlinkSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { FileDisk } from '../../../src/io/disk/file-disk.ts';
@@ -11,6 +10,7 @@ import type { Log } from '../../../src/lib/ports/log.ts';
 import type { Node } from '../../../src/node/node.ts';
 import type { DiskProblem } from '../../../src/node/storage/node-storage.ts';
 import { SLOW } from '../../support/long.ts';
+import { temporaryDirectory } from '../../support/temporary-directory.ts';
 
 const LOG: Log = { info: () => {}, warn: () => {}, error: () => {} };
 const OPTIONS = { hasSeeds: true, isRestoring: false, log: LOG };
@@ -28,7 +28,7 @@ describe('loadNode', () => {
   let mayBootstrap: boolean;
 
   beforeEach(() => {
-    root = mkdtempSync(join(tmpdir(), 'load-node-'));
+    root = temporaryDirectory();
     dataDir = join(root, 'data');
     hasSeeds = true;
   });

@@ -1,8 +1,6 @@
 import { once } from 'node:events';
-import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
+import { readdirSync, rmSync } from 'node:fs';
 import { connect, createServer, Socket } from 'node:net';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { loadConfig } from '../../../src/cli/load-config.ts';
 import { DEFAULT_BUS_LIMITS } from '../../../src/io/bus/limits.ts';
@@ -11,15 +9,16 @@ import { NameClaim } from '../../../src/io/startup/name-claim.ts';
 import { RunningNode } from '../../../src/io/startup/run-node.ts';
 import type { Log } from '../../../src/lib/ports/log.ts';
 import { NodeDisk } from '../../../src/node/storage/node-disk.ts';
-import { freePorts } from '../../e2e/test-cluster.ts';
+import { freePorts } from '../../support/free-ports.ts';
 import { SLOW } from '../../support/long.ts';
 import { plant } from '../../support/plant.ts';
+import { temporaryDirectory } from '../../support/temporary-directory.ts';
 import { DEADLINE_MS, until } from '../../support/until.ts';
 
 const log: Log = { info: () => {}, warn: () => {}, error: () => {} };
 
 function emptyDirectory(): string {
-  const directory = mkdtempSync(join(tmpdir(), 'run-node-'));
+  const directory = temporaryDirectory();
   onTestFinished(() => rmSync(directory, { recursive: true }));
   return directory;
 }

@@ -1,12 +1,13 @@
-import { mkdtempSync, rmSync } from 'node:fs';
+import { rmSync } from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
 import { connect } from 'node:net';
-import os, { tmpdir } from 'node:os';
+import os from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { startNode } from '../../../src/index.ts';
 import { fieldOf, type Reply } from '../../../src/io/redis-client/resp-client.ts';
 import { run } from '../../cli/server-process.ts';
+import { temporaryDirectory } from '../../support/temporary-directory.ts';
 import { until } from '../../support/until.ts';
 
 const ANY_PORTS = { port: 0, 'bus-port': 0, 'log-level': 'silent' } as const;
@@ -39,7 +40,7 @@ it.each(['eventual', 'quorum', 'mirror', 'strong'] as const)(
 );
 
 it('a node with a data-dir that is named after its container logs advice to set a name', async () => {
-  const directory = mkdtempSync(join(tmpdir(), 'start-node-'));
+  const directory = temporaryDirectory();
   const hostname = vi.spyOn(os, 'hostname').mockReturnValue('3f1c2a9b7d10');
   syncBuiltinESMExports();
   onTestFinished(() => {
@@ -81,7 +82,7 @@ it('a setting that is unknown or invalid is named, and a secret is not shown', a
 });
 
 it('a node that cannot start leaves no port and no data directory open', async () => {
-  const directory = mkdtempSync(join(tmpdir(), 'start-node-'));
+  const directory = temporaryDirectory();
   onTestFinished(() => rmSync(directory, { recursive: true }));
   const first = await startNode(ANY_PORTS);
   const taken = { ...ANY_PORTS, 'bus-port': first.bus.port, 'data-dir': directory };

@@ -1,9 +1,9 @@
 import { execFileSync } from 'node:child_process';
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll } from 'vitest';
 import type { TlsConfig } from '../../../src/config/config.ts';
+import { temporaryDirectory } from '../../support/temporary-directory.ts';
 
 /** The paths of a certificate and its key. */
 export interface Issued {
@@ -32,7 +32,7 @@ export function openssl(...args: readonly string[]): void {
  * run.
  */
 export class Authority {
-  readonly directory = mkdtempSync(join(tmpdir(), 'coterie-tls-'));
+  readonly directory = temporaryDirectory();
   readonly cert = join(this.directory, 'ca.crt');
   readonly #key = join(this.directory, 'ca.key');
   #issued = 0;

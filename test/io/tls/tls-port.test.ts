@@ -7,7 +7,7 @@ import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { type NodeSettings, startNode } from '../../../src/index.ts';
 import { sendRequests } from '../../../src/io/redis-client/resp-client.ts';
 import type { BusAddress } from '../../../src/lib/ports/outbox.ts';
-import { freePorts } from '../../e2e/test-cluster.ts';
+import { freePorts } from '../../support/free-ports.ts';
 import { SLOW } from '../../support/long.ts';
 import { DEADLINE_MS, until } from '../../support/until.ts';
 import { Authority } from './authority.ts';
