@@ -1,4 +1,4 @@
-import { isRedis88 } from '../../protocol/redis/redis-version.ts';
+import { SINCE } from '../../protocol/redis/log-version.ts';
 import { CommandError } from '../../protocol/resp/command-error.ts';
 import { NEVER } from '../../storage/records/record.ts';
 import { requireString } from '../../types/dataset/require-memory.ts';
@@ -32,7 +32,7 @@ export const BITOP: DatasetCommand = {
   summary: 'Combine strings bitwise, and store the result',
   run(context) {
     const { args, keys } = context;
-    const operation = keywordIn(args[1]!, isRedis88(keys.logVersion) ? REDIS_88_OPERATIONS : OPERATIONS);
+    const operation = keywordIn(args[1]!, keys.logVersion >= SINCE.redis88 ? REDIS_88_OPERATIONS : OPERATIONS);
     if (operation === undefined) throw new CommandError(SYNTAX_ERROR);
     if (operation === 'not' && args.length !== 4)
       throw new CommandError('ERR BITOP NOT must be called with a single source key.');

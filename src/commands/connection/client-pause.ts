@@ -1,4 +1,4 @@
-import { isRedis72 } from '../../protocol/redis/redis-version.ts';
+import { SINCE } from '../../protocol/redis/log-version.ts';
 import { parseInteger } from '../../protocol/resp/int64.ts';
 import { isKeyword } from '../core/arguments.ts';
 import { MAX_TIMEOUT_MS, TIMEOUT_OUT_OF_RANGE } from '../core/blocking.ts';
@@ -33,7 +33,7 @@ function pause({ args, reply, server }: CommandContext<ClientsPort>): void {
 export function parseTimeout(argument: Buffer, logVersion = Number.POSITIVE_INFINITY): number | string {
   const timeoutMs = parseInteger(argument);
   if (timeoutMs === undefined) return 'ERR timeout is not an integer or out of range';
-  if (timeoutMs >= MAX_TIMEOUT_MS && isRedis72(logVersion)) return TIMEOUT_OUT_OF_RANGE;
+  if (timeoutMs >= MAX_TIMEOUT_MS && logVersion >= SINCE.redis72) return TIMEOUT_OUT_OF_RANGE;
   return timeoutMs < 0 ? 'ERR timeout is negative' : timeoutMs;
 }
 

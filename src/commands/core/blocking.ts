@@ -1,5 +1,5 @@
+import { SINCE } from '../../protocol/redis/log-version.ts';
 import { parseDouble } from '../../protocol/redis/parse-double.ts';
-import { isRedis72 } from '../../protocol/redis/redis-version.ts';
 import { CommandError } from '../../protocol/resp/command-error.ts';
 import type { DatasetKeys } from '../../types/dataset/dataset-keys.ts';
 import { textOf } from './arguments.ts';
@@ -63,7 +63,7 @@ export const TIMEOUT_OUT_OF_RANGE = 'ERR timeout is out of range';
 export function timeoutMsOf(seconds: Buffer, logVersion = Number.POSITIVE_INFINITY): number {
   const parsed = parseDouble(textOf(seconds, logVersion) ?? '', true);
   if (parsed === undefined) throw new CommandError('ERR timeout is not a float or out of range');
-  if (parsed * 1000 >= MAX_TIMEOUT_MS && isRedis72(logVersion)) throw new CommandError(TIMEOUT_OUT_OF_RANGE);
+  if (parsed * 1000 >= MAX_TIMEOUT_MS && logVersion >= SINCE.redis72) throw new CommandError(TIMEOUT_OUT_OF_RANGE);
   if (parsed < 0 || parsed * 1000 >= MAX_TIMEOUT_MS) throw new CommandError('ERR timeout is negative');
   return parsed === 0 ? Number.POSITIVE_INFINITY : Math.ceil(parsed * 1000);
 }

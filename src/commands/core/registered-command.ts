@@ -1,6 +1,5 @@
 import { assert } from '../../lib/assert.ts';
 import { FIRST_VERSION, SINCE } from '../../protocol/redis/log-version.ts';
-import { isRedis72 } from '../../protocol/redis/redis-version.ts';
 import { isKeyEvent, type KeyEvent } from '../../types/dataset/key-events.ts';
 import type { Blocking } from './blocking.ts';
 import { type Command, type DatasetCommand, NO_KEYS } from './command.ts';
@@ -155,7 +154,7 @@ export class RegisteredCommand implements CommandSpec {
 
   /** Like `acceptsArgumentCount`, for a call in a log entry of this version. */
   acceptsArgumentCountIn(logVersion: number, argumentCount: number): boolean {
-    const arity = isRedis72(logVersion) ? undefined : this.definition.formerly?.arity;
+    const arity = logVersion >= SINCE.redis72 ? undefined : this.definition.formerly?.arity;
     if (arity === undefined) return this.acceptsArgumentCount(argumentCount);
     return arity < 0 ? argumentCount >= -arity : argumentCount === arity;
   }

@@ -1,4 +1,4 @@
-import { isRedis88 } from '../../protocol/redis/redis-version.ts';
+import { SINCE } from '../../protocol/redis/log-version.ts';
 import type { DatasetCommand } from '../core/command.ts';
 import type { DatasetContext } from '../core/context.ts';
 import { parseRandomPairs, visitRandom } from '../core/random-elements.ts';
@@ -77,7 +77,7 @@ const HSCAN: DatasetCommand = {
       context,
       key => context.keys.open(key, 'hash'),
       (hash, cursor, count, found) => hash.scan(cursor, count, (field, value) => found.push([field, value])),
-      isRedis88(context.keys.logVersion) ? 'novalues' : undefined,
+      context.keys.logVersion >= SINCE.redis88 ? 'novalues' : undefined,
     ),
 };
 

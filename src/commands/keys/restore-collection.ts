@@ -13,7 +13,6 @@ import { RdbFormatError, StringTooLongError, UnsupportedError } from '../../prot
 import { RdbInput } from '../../protocol/rdb/rdb-input.ts';
 import { isStream, isStreamOfRedis8, streamParts } from '../../protocol/rdb/streams.ts';
 import { SINCE } from '../../protocol/redis/log-version.ts';
-import { isRedis88 } from '../../protocol/redis/redis-version.ts';
 import { CommandError } from '../../protocol/resp/command-error.ts';
 import { NEVER } from '../../storage/records/record.ts';
 import { type AnyCollection, elementWriter } from '../../types/collections/elements.ts';
@@ -57,7 +56,7 @@ export function restoreCollection(
   else if (expiring !== undefined) restoreExpiringHash(context, keys, expiry, () => elementsIn(input(), expiring));
   else if (isStream(encoding) || (isStreamOfRedis8(encoding) && isLater && version < FIRST_VALKEY_VERSION))
     restoreParts(context, keys, expiry, {
-      read: () => streamParts(input(), encoding, isRedis88(keys.logVersion)),
+      read: () => streamParts(input(), encoding, keys.logVersion >= SINCE.redis88),
       byteLength: storedBytesOf,
       fill: () => streamFiller(new Stream(keys.create(key, 'stream', expiry)), keys.logVersion),
     });

@@ -1,5 +1,4 @@
 import { SINCE } from '../../protocol/redis/log-version.ts';
-import { isRedis72 } from '../../protocol/redis/redis-version.ts';
 import { CommandError } from '../../protocol/resp/command-error.ts';
 import type { List } from '../../types/collections/interfaces.ts';
 import { CompactList, NUMBERS } from '../../types/dataset/compact-list.ts';
@@ -60,7 +59,7 @@ function parsePositionOptions(args: readonly Buffer[], logVersion: number): Posi
     if (value === undefined) throw new CommandError(SYNTAX_ERROR);
     if (isKeyword(option, 'rank')) {
       rank = integerOf(value);
-      if (value.equals(MIN_INT64) && isRedis72(logVersion)) throw new CommandError(RANK_OUT_OF_RANGE);
+      if (value.equals(MIN_INT64) && logVersion >= SINCE.redis72) throw new CommandError(RANK_OUT_OF_RANGE);
       if (rank === 0) throw new CommandError(RANK_OF_ZERO);
     } else if (isKeyword(option, 'count')) count = integerFrom(0, value, "ERR COUNT can't be negative");
     else if (isKeyword(option, 'maxlen')) maxLength = integerFrom(0, value, "ERR MAXLEN can't be negative");

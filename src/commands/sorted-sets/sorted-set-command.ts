@@ -1,6 +1,5 @@
 import { SINCE } from '../../protocol/redis/log-version.ts';
 import { printfG } from '../../protocol/redis/printf-g.ts';
-import { isRedis72 } from '../../protocol/redis/redis-version.ts';
 import type { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
 import type { SortedSet, Span } from '../../types/collections/interfaces.ts';
 import type { DatasetKeys } from '../../types/dataset/dataset-keys.ts';
@@ -32,7 +31,7 @@ export function writeMember(context: DatasetContext, member: Uint8Array, score: 
 
 /** Redis 7.0 writes 17 digits, so 0.1 is `0.10000000000000001`. */
 export function writeScore({ keys, reply }: DatasetContext, score: number): void {
-  if (isRedis72(keys.logVersion)) reply.double(score);
+  if (keys.logVersion >= SINCE.redis72) reply.double(score);
   else reply.decimal(printfG(score, 17));
 }
 

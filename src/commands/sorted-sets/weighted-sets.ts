@@ -1,4 +1,4 @@
-import { isRedis88 } from '../../protocol/redis/redis-version.ts';
+import { SINCE } from '../../protocol/redis/log-version.ts';
 import { CommandError } from '../../protocol/resp/command-error.ts';
 import type { MemberSet, SortedSet } from '../../types/collections/interfaces.ts';
 import type { DatasetKeys } from '../../types/dataset/dataset-keys.ts';
@@ -92,7 +92,7 @@ function weightOf(argument: Buffer, logVersion: number): number {
 }
 
 function aggregateOf(argument: Buffer, logVersion: number): Aggregate {
-  if (isRedis88(logVersion) && isKeyword(argument, 'count')) return 'count';
+  if (logVersion >= SINCE.redis88 && isKeyword(argument, 'count')) return 'count';
   const aggregate = (['sum', 'min', 'max'] as const).find(name => isKeyword(argument, name));
   if (aggregate === undefined) throw new CommandError(SYNTAX_ERROR);
   return aggregate;

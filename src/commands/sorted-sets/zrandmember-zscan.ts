@@ -1,6 +1,6 @@
 import { compactScore } from '../../protocol/rdb/value-output.ts';
+import { SINCE } from '../../protocol/redis/log-version.ts';
 import { printfG } from '../../protocol/redis/printf-g.ts';
-import { isRedis72 } from '../../protocol/redis/redis-version.ts';
 import { shortestDouble } from '../../protocol/redis/shortest-double.ts';
 import type { DatasetCommand } from '../core/command.ts';
 import { parseRandomPairs, visitRandom } from '../core/random-elements.ts';
@@ -46,7 +46,7 @@ const ZSCAN: DatasetCommand = {
   run(context) {
     const { args, keys } = context;
     const isCompact = keys.find(args[1]!)?.encoding === 'listpack';
-    const compact = isRedis72(keys.logVersion) ? shortestDouble : compactScore;
+    const compact = keys.logVersion >= SINCE.redis72 ? shortestDouble : compactScore;
     const textOf = (score: number): string => (isCompact ? compact(score) : printfG(score, 17));
     scanCollection(
       context,

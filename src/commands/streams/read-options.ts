@@ -1,4 +1,4 @@
-import { isRedis72, isRedis88 } from '../../protocol/redis/redis-version.ts';
+import { SINCE } from '../../protocol/redis/log-version.ts';
 import { CommandError } from '../../protocol/resp/command-error.ts';
 import type { DatasetKeys } from '../../types/dataset/dataset-keys.ts';
 import { parseTimeout } from '../connection/client-pause.ts';
@@ -65,7 +65,7 @@ export function parseRead(
     } else if (isKeyword(option, 'noack')) {
       if (!isGroup) throw new CommandError(onlyForGroups('NOACK'));
       noAck = true;
-    } else if (isKeyword(option, 'claim') && more > 0 && (replica === undefined || isRedis88(logVersion))) {
+    } else if (isKeyword(option, 'claim') && more > 0 && (replica === undefined || logVersion >= SINCE.redis88)) {
       if (!isGroup) throw new CommandError(onlyForGroups('CLAIM'));
       minIdleMs = integerOf(args[++i]!, 'ERR min-idle-time is not an integer or out of range');
       if (minIdleMs < 0) throw new CommandError('ERR min-idle-time must be a positive integer');
@@ -75,7 +75,7 @@ export function parseRead(
 }
 
 function unbalanced(isGroup: boolean, logVersion: number): string {
-  const [name, id] = !isRedis72(logVersion) ? ['XREAD', '$'] : isGroup ? ["'xreadgroup'", '>'] : ["'xread'", '$'];
+  const [name, id] = logVersion < SINCE.redis72 ? ['XREAD', '$'] : isGroup ? ["'xreadgroup'", '>'] : ["'xread'", '$'];
   return `ERR Unbalanced ${name} list of streams: for each stream key an ID or '${id}' must be specified.`;
 }
 

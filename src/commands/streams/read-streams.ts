@@ -1,5 +1,5 @@
 import type { Steps } from '../../lib/steps.ts';
-import { isRedis72, isRedis88 } from '../../protocol/redis/redis-version.ts';
+import { SINCE } from '../../protocol/redis/log-version.ts';
 import { DOLLAR, PLUS } from '../../protocol/resp/ascii.ts';
 import { CommandError } from '../../protocol/resp/command-error.ts';
 import type { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
@@ -98,7 +98,7 @@ export function readStreams(context: DatasetContext, options: ReadOptions, claim
   };
   keys.searchInSlices(options.keys.length, findParts, isRefused => {
     if (isRefused) return;
-    if (reader === undefined || !isRedis72(keys.logVersion)) return readParts(context, options, parts);
+    if (reader === undefined || keys.logVersion < SINCE.redis72) return readParts(context, options, parts);
     // The consumer is seen also in streams that have nothing for it.
     const touch = (key: Buffer) =>
       touchConsumer(context, key, openStream(keys, key).group(reader.group)!, reader.consumer);
@@ -173,7 +173,7 @@ function startOf(argument: Buffer, stream: Stream, isGroup: boolean, logVersion:
     if (isGroup) throw new CommandError(meaninglessInGroup('$'));
     return stream.state.lastId;
   }
-  if (isSymbol(argument, PLUS) && isRedis88(logVersion)) {
+  if (isSymbol(argument, PLUS) && logVersion >= SINCE.redis88) {
     if (isGroup) throw new CommandError(meaninglessInGroup('+'));
     return (stream.lastEntryId ?? 1n) - 1n;
   }

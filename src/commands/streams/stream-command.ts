@@ -1,5 +1,4 @@
 import { SINCE } from '../../protocol/redis/log-version.ts';
-import { isRedis72, isRedis88 } from '../../protocol/redis/redis-version.ts';
 import { CommandError } from '../../protocol/resp/command-error.ts';
 import { MAX_INT64 } from '../../protocol/resp/int64.ts';
 import type { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
@@ -40,7 +39,7 @@ export const REDIS_88_DEFAULTS = {
 
 /** The delivery count after one more delivery. It stays at the maximum, with which `XNACK` marks a fatal failure. */
 export function nextDeliveries(deliveries: bigint, logVersion: number): bigint {
-  return deliveries === MAX_INT64 && isRedis88(logVersion) ? deliveries : deliveries + 1n;
+  return deliveries === MAX_INT64 && logVersion >= SINCE.redis88 ? deliveries : deliveries + 1n;
 }
 
 /** Opens the key's stream until the command ends. @throws CommandError if the key has another type. */
@@ -63,7 +62,7 @@ export function touchConsumer(
   const known = group.consumer(name);
   if (known === undefined) keys.notify(key, 'xgroup-createconsumer');
   const seenMs = server.wallMs();
-  if (!isRedis72(keys.logVersion)) return group.touch(name, { seenMs });
+  if (keys.logVersion < SINCE.redis72) return group.touch(name, { seenMs });
   return group.touch(name, { seenMs, activeMs: isActive ? seenMs : known ? activeMsOf(known) : NEVER_ACTIVE });
 }
 

@@ -1,4 +1,4 @@
-import { isRedis88 } from '../../protocol/redis/redis-version.ts';
+import { SINCE } from '../../protocol/redis/log-version.ts';
 import { CommandError } from '../../protocol/resp/command-error.ts';
 import { REFERENCE_POLICIES, type ReferencePolicy } from '../../types/streams/references.ts';
 import { NODE_ENTRIES } from '../../types/streams/stream.ts';
@@ -61,11 +61,11 @@ export function parseTrimOptions(args: readonly Buffer[], isAdd: boolean, logVer
       keeps = isLength ? atLeastZero(threshold, 'MAXLEN') : parseId(threshold);
     } else if (isKeyword(option, 'limit') && more > 0) limit = atLeastZero(args[++i]!, 'LIMIT');
     else if (isAdd && isKeyword(option, 'nomkstream')) mustExist = true;
-    else if (isRedis88(logVersion) && policy === undefined && keywordIn(option, REFERENCE_POLICIES))
+    else if (logVersion >= SINCE.redis88 && policy === undefined && keywordIn(option, REFERENCE_POLICIES))
       policy = keywordIn(option, REFERENCE_POLICIES);
-    else if (isRedis88(logVersion) && isAdd && isKeyword(option, 'idmpauto') && more > 0)
+    else if (logVersion >= SINCE.redis88 && isAdd && isKeyword(option, 'idmpauto') && more > 0)
       idempotent = idempotentAdd(idempotent, args[++i]!, undefined);
-    else if (isRedis88(logVersion) && isAdd && isKeyword(option, 'idmp') && more > 1)
+    else if (logVersion >= SINCE.redis88 && isAdd && isKeyword(option, 'idmp') && more > 1)
       idempotent = idempotentAdd(idempotent, args[++i]!, args[++i]!);
     else if (isAdd) break;
     else throw new CommandError(SYNTAX_ERROR);

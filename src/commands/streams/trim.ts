@@ -1,5 +1,5 @@
 import type { Steps } from '../../lib/steps.ts';
-import { isRedis88 } from '../../protocol/redis/redis-version.ts';
+import { SINCE } from '../../protocol/redis/log-version.ts';
 import type { DatasetKeys } from '../../types/dataset/dataset-keys.ts';
 import type { ConsumerGroup } from '../../types/streams/consumer-group.ts';
 import { prepareRemoval } from '../../types/streams/references.ts';
@@ -25,7 +25,7 @@ function excessOf(stream: Stream, { keeps }: Trim): number {
 function trimmedCount(stream: Stream, trim: Trim, logVersion: number): number {
   const excess = excessOf(stream, trim);
   if (!trim.isApproximate || excess === 0) return excess;
-  const nodeEntries = isRedis88(logVersion) ? stream.nodeEntries : NODE_ENTRIES;
+  const nodeEntries = logVersion >= SINCE.redis88 ? stream.nodeEntries : NODE_ENTRIES;
   const whole = stream.wholeNodes(excess, nodeEntries);
   return trim.limit === 0 || whole <= trim.limit ? whole : stream.wholeNodes(trim.limit, nodeEntries);
 }

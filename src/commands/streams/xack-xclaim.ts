@@ -1,4 +1,4 @@
-import { isRedis72 } from '../../protocol/redis/redis-version.ts';
+import { SINCE } from '../../protocol/redis/log-version.ts';
 import { CommandError } from '../../protocol/resp/command-error.ts';
 import { UNLIMITED_MEMORY } from '../../types/dataset/command-memory.ts';
 import { CompactList } from '../../types/dataset/compact-list.ts';
@@ -72,7 +72,7 @@ class Claim {
     this.#group = group;
     this.#options = options;
     this.#nowMs = context.server.wallMs();
-    if (isRedis72(context.keys.logVersion)) touchConsumer(context, context.args[1]!, group, context.args[3]!);
+    if (context.keys.logVersion >= SINCE.redis72) touchConsumer(context, context.args[1]!, group, context.args[3]!);
   }
 
   add(id: StreamId): 'claimed' | 'deleted' | 'left' {

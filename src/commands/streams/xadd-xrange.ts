@@ -1,4 +1,4 @@
-import { isRedis72 } from '../../protocol/redis/redis-version.ts';
+import { SINCE } from '../../protocol/redis/log-version.ts';
 import { STAR } from '../../protocol/resp/ascii.ts';
 import { CommandError } from '../../protocol/resp/command-error.ts';
 import { contentHash } from '../../types/streams/content-hash.ts';
@@ -98,7 +98,7 @@ function newId(
   if (wanted > lastId) return wanted;
   if (given === undefined) return lastId + 1n;
   const isExhausted = lastOfMillisecond(wanted) === lastId;
-  if (given.hasSequence || lastOfMillisecond(wanted) < lastId || (isExhausted && isRedis72(logVersion)))
+  if (given.hasSequence || lastOfMillisecond(wanted) < lastId || (isExhausted && logVersion >= SINCE.redis72))
     throw new CommandError('ERR The ID specified in XADD is equal or smaller than the target stream top item');
   if (isExhausted) throw new CommandError('ERR Elements are too large to be stored');
   return lastId + 1n;
@@ -207,7 +207,7 @@ const XSETID: DatasetCommand = {
     const { entriesAdded, maxDeletedId } = parseCounters(args, id);
     const stream = openStream(keys, args[1]!);
     if (!stream.exists) return reply.error('ERR no such key');
-    if (id < stream.state.maxDeletedId && isRedis72(keys.logVersion))
+    if (id < stream.state.maxDeletedId && keys.logVersion >= SINCE.redis72)
       return reply.error('ERR The ID specified in XSETID is smaller than current max_deleted_entry_id');
     if (id < (stream.lastEntryId ?? 0n))
       return reply.error('ERR The ID specified in XSETID is smaller than the target stream top item');

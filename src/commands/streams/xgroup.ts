@@ -1,4 +1,4 @@
-import { isRedis72 } from '../../protocol/redis/redis-version.ts';
+import { SINCE } from '../../protocol/redis/log-version.ts';
 import { DOLLAR } from '../../protocol/resp/ascii.ts';
 import { CommandError } from '../../protocol/resp/command-error.ts';
 import type { DatasetKeys } from '../../types/dataset/dataset-keys.ts';
@@ -115,7 +115,7 @@ const CREATECONSUMER: DatasetCommand = {
     const group = findGroup(context)?.group;
     if (group === undefined) return;
     const isNew = group.consumer(args[4]!) === undefined;
-    const activeMs = isRedis72(keys.logVersion) ? NEVER_ACTIVE : undefined;
+    const activeMs = keys.logVersion >= SINCE.redis72 ? NEVER_ACTIVE : undefined;
     if (isNew) group.touch(args[4]!, { seenMs: server.wallMs(), activeMs });
     replyBoolean(reply, isNew);
   },

@@ -1,5 +1,5 @@
 import type { Steps } from '../../lib/steps.ts';
-import { isRedis72 } from '../../protocol/redis/redis-version.ts';
+import { SINCE } from '../../protocol/redis/log-version.ts';
 import type { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
 import type { Consumer, ConsumerGroup } from '../../types/streams/consumer-group.ts';
 import { lagOf } from '../../types/streams/read-counter.ts';
@@ -133,7 +133,7 @@ function* writeGroup(
   reply.array(consumers.length);
   for (const consumer of consumers) {
     const { name, seenMs } = consumer;
-    const activeMs = isRedis72(logVersion) ? activeMsOf(consumer) : undefined;
+    const activeMs = logVersion >= SINCE.redis72 ? activeMsOf(consumer) : undefined;
     writeFields(
       reply,
       { name, 'seen-time': seenMs, 'active-time': activeMs, 'pel-count': group.pendingCount(consumer) },
@@ -204,7 +204,7 @@ const CONSUMERS: DatasetCommand = {
     eachInSlices(keys, consumers.length, i => {
       const consumer = consumers.at(i)!;
       const idle = Math.max(0, server.wallMs() - consumer.seenMs);
-      const inactive = isRedis72(keys.logVersion) ? inactiveMs(consumer, server.wallMs()) : undefined;
+      const inactive = keys.logVersion >= SINCE.redis72 ? inactiveMs(consumer, server.wallMs()) : undefined;
       writeFields(reply, { name: consumer.name, pending: group.pendingCount(consumer), idle, inactive });
     });
   },

@@ -1,4 +1,4 @@
-import { isRedis88 } from '../../protocol/redis/redis-version.ts';
+import { SINCE } from '../../protocol/redis/log-version.ts';
 import type { Mutation } from '../../storage/operations/mutation.ts';
 import { NEVER } from '../../storage/records/record.ts';
 import { isKeyword } from '../core/arguments.ts';
@@ -53,7 +53,7 @@ const SET: KeyCommand = {
 
 function setWithOptions(context: KeyCommandContext): void {
   const { args, keys, reply, server } = context;
-  const options = parseSetOptions(args, server.wallMs(), !isDataset(keys) || isRedis88(keys.logVersion));
+  const options = parseSetOptions(args, server.wallMs(), !isDataset(keys) || keys.logVersion >= SINCE.redis88);
   if (typeof options === 'string') return reply.error(options);
   const { expiry, condition, comparison, returnBefore } = options;
   if (comparison !== undefined) return setIf(context, options, comparison);

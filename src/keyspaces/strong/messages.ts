@@ -3,6 +3,7 @@ import { SCRIPT_KINDS } from '../../commands/server-ports/scripts.ts';
 import { type ByteReader, MalformedMessageError, readerOf } from '../../lib/byte-reader.ts';
 import { GatherWriter } from '../../lib/gather-writer.ts';
 import { actor, list, name, natural, type Parsed, parserOf } from '../../lib/message-schemas.ts';
+import { LOG_VERSIONS } from '../../protocol/redis/log-version.ts';
 import { MAX_MEMBERS } from '../../raft/configuration.ts';
 import { LARGE_COMMAND_BYTES, packMessage, packToView, unpack, unpackInPlace } from '../../raft/host/packed.ts';
 import { parseRaftMessage } from '../../raft/host/raft-wire.ts';
@@ -134,7 +135,7 @@ const poll = groupStatus.extend({
    * The leader's log version, or the receiver's highest if that is lower. An unknown version is treated as absent. The
    * field's name is wire format: 0.6.0 reads it.
    */
-  commandVersion: z.literal([1, 2, 3, 4, 5, 6]).optional().catch(undefined),
+  commandVersion: z.literal(LOG_VERSIONS).optional().catch(undefined),
   /** The least of the members' limits. */
   workingLimits,
   /** The log's clock on the leader. */

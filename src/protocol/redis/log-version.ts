@@ -5,8 +5,9 @@ import { assert } from '../../lib/assert.ts';
  * reply of a command or script needs a new version. That includes Lua's libraries and its step counts. Each log entry
  * carries its version, and replicas keep the old semantics for old entries.
  */
-export type LogVersion = 1 | 2 | 3 | 4 | 5 | 6;
+export type LogVersion = (typeof LOG_VERSIONS)[number];
 
+export const LOG_VERSIONS = [1, 2, 3, 4, 5, 6] as const;
 export const FIRST_VERSION: LogVersion = 1;
 export const NEWEST_VERSION: LogVersion = 6;
 
@@ -25,6 +26,7 @@ export const SINCE = {
   expiryByLog: 2, // Only entries delete expired keys.
   entryLimits: 2, // An entry carries the memory limit and the clock's offset.
   appendedBytes: 2, // A write into a string is charged for the bytes that it adds, not for the whole value.
+  scriptPauses: 2, // A script can pause after a command, and so may run longer.
   redisLua: 2, // Lua's libraries match those of Redis in their edge cases and errors.
   libraryCharges: 2, // cjson, cmsgpack and struct charge steps for each value.
 

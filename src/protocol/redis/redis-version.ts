@@ -5,18 +5,8 @@ export const REDIS_VERSION = '8.8.0';
 
 /** The version of Redis that a script sees in a log entry of this version. */
 export function redisVersionIn(logVersion: number): string {
-  if (isRedis88(logVersion)) return REDIS_VERSION;
-  return isRedis72(logVersion) ? '7.2.11' : '7.0.15';
-}
-
-/** Whether older commands have the options that Redis has added up to 8.8 in this log version. */
-export function isRedis88(logVersion: number): boolean {
-  return logVersion >= SINCE.redis88;
-}
-
-/** Whether commands have the effects and replies of Redis 7.2 in this log version, or else those of Redis 7.0. */
-export function isRedis72(logVersion: number): boolean {
-  return logVersion >= SINCE.redis72;
+  if (logVersion >= SINCE.redis88) return REDIS_VERSION;
+  return logVersion >= SINCE.redis72 ? '7.2.11' : '7.0.15';
 }
 
 /**

@@ -1,6 +1,5 @@
 import type { RegisteredCommand } from '../../commands/core/registered-command.ts';
 import { FIRST_VERSION, type LogVersion, NEWEST_VERSION, SINCE } from '../../protocol/redis/log-version.ts';
-import { isRedis72 } from '../../protocol/redis/redis-version.ts';
 
 /**
  * Forbidden in version 1 scripts: each replica removed expired keys at a different time, and these commands counted
@@ -25,7 +24,7 @@ export function accessTo(command: RegisteredCommand, version: LogVersion): Acces
 
 function decide(command: RegisteredCommand, version: LogVersion): Access {
   if (!command.existsIn(version) || isTooNew(command, version)) return 'unknown';
-  const isNoScript = command.isNoScript || (command.definition.formerly?.isNoScript && !isRedis72(version));
+  const isNoScript = command.isNoScript || (command.definition.formerly?.isNoScript && version < SINCE.redis72);
   const wasExcluded = version < SINCE.genericCommands && NOT_IN_FIRST_VERSION.has(command.name);
   return isNoScript || wasExcluded || !command.isReplicableIn(version) ? 'forbidden' : 'allowed';
 }

@@ -29,14 +29,9 @@ export const DEFAULT_SCRIPT_STEPS = 20_000_000_000;
  * All other commands of the keyspace wait for a script. A version 1 script cannot pause, so it must finish before the
  * election timeout: 15 million steps take up to 0.15 s. Versions 2 and 3 get about a second.
  */
-const LIMITS: Readonly<Record<LogVersion, { readonly request: number; readonly entry: number }>> = {
-  1: { request: 15_000_000, entry: 15_000_000 },
-  2: { request: 100_000_000, entry: 20_000_000 },
-  3: { request: 100_000_000, entry: 20_000_000 },
-  4: { request: DEFAULT_SCRIPT_STEPS, entry: 20_000_000 },
-  5: { request: DEFAULT_SCRIPT_STEPS, entry: 20_000_000 },
-  6: { request: DEFAULT_SCRIPT_STEPS, entry: 20_000_000 },
-};
+const LIMITS = { request: DEFAULT_SCRIPT_STEPS, entry: 20_000_000 };
+const FORMER_LIMITS = { request: 100_000_000, entry: 20_000_000 };
+const UNPAUSED_LIMITS = { request: 15_000_000, entry: 15_000_000 };
 
 /**
  * From log version 4 on, a script may use this share of its limit without calling a command, but at least the limit of
@@ -86,6 +81,7 @@ export class Execution {
   /** That of the current script: `#calls`, or what the fast tier has put before it. */
   #host: ScriptHost;
   #version: LogVersion = NEWEST_VERSION;
+  #limits = LIMITS;
   #paused: ScriptRunner | undefined;
   #mode: RequestMode = { isLocal: false, isReplying: false, isOutOfMemory: false };
   /** The steps left for the current request. */
@@ -116,6 +112,7 @@ export class Execution {
   /** Call this before each batch of requests. @param version determines the Lua libraries and step limits. */
   beginBatch(version: LogVersion): void {
     this.#version = version;
+    this.#limits = version >= SINCE.limits ? LIMITS : version >= SINCE.scriptPauses ? FORMER_LIMITS : UNPAUSED_LIMITS;
     this.#needsEntry = false;
     this.#loaded.clear();
   }
@@ -156,12 +153,12 @@ export class Execution {
   }
 
   #limitInEntry(): number {
-    return this.#mode.scriptSteps ?? LIMITS[this.#version].request;
+    return this.#mode.scriptSteps ?? this.#limits.request;
   }
 
   /** The share of an entry's step budget that the current request has used. At 1, the entry runs no further request. */
   get share(): number {
-    const { entry } = LIMITS[this.#version];
+    const { entry } = this.#limits;
     const limit = this.#limit();
     return (1 - this.#steps / limit) * (limit / entry) + this.#shortRunSteps / entry;
   }
@@ -212,7 +209,7 @@ export class Execution {
 
   #resumeScript(runner: ScriptRunner): void {
     const { commandSlices } = this.#host;
-    const allowed = Math.max(SHARE_BETWEEN_COMMANDS * this.#limit(), LIMITS[3].request);
+    const allowed = Math.max(SHARE_BETWEEN_COMMANDS * this.#limit(), FORMER_LIMITS.request);
     if (this.#version >= SINCE.limits && this.#stepsAtCommand - runner.stepsLeft > allowed) runner.exhaust();
     const steps = runner.resume();
     if (steps === undefined && this.#host.commandSlices > commandSlices) this.#stepsAtCommand = runner.stepsLeft;

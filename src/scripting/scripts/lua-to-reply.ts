@@ -1,6 +1,5 @@
 import { SINCE } from '../../protocol/redis/log-version.ts';
 import { printfG } from '../../protocol/redis/printf-g.ts';
-import { isRedis72 } from '../../protocol/redis/redis-version.ts';
 import { shortestDouble } from '../../protocol/redis/shortest-double.ts';
 import { MAX_INT64, MIN_INT64 } from '../../protocol/resp/int64.ts';
 import type { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
@@ -68,7 +67,11 @@ function writeTable(lua: LuaStack, reply: ReplyWriter, protocol: 2 | 3, nesting:
   const double = lua.typeOf(-1) === 'number' ? lua.number(-1) : undefined;
   lua.pop();
   if (double !== undefined)
-    return writeText(reply, ',', isRedis72(lua.version) ? shortestDouble(double) : printfG(double, 17, lua.version));
+    return writeText(
+      reply,
+      ',',
+      lua.version >= SINCE.redis72 ? shortestDouble(double) : printfG(double, 17, lua.version),
+    );
   // In version 1 a big number ends at a NUL.
   const bigNumber = textField(lua, 'big_number', lua.version >= SINCE.redisLua);
   if (bigNumber !== undefined) return writeText(reply, '(', oneLine(bigNumber));

@@ -1,7 +1,7 @@
 import { sha1Hex } from '../../lib/sha.ts';
 import { SINCE } from '../../protocol/redis/log-version.ts';
 import { printfG } from '../../protocol/redis/printf-g.ts';
-import { isRedis72, redisVersionIn } from '../../protocol/redis/redis-version.ts';
+import { redisVersionIn } from '../../protocol/redis/redis-version.ts';
 import { shortestDouble } from '../../protocol/redis/shortest-double.ts';
 import { errorIn, isErrorReply } from '../../protocol/resp/encoded-reply.ts';
 import { toInt } from '../lua/libraries/c-integers.ts';
@@ -130,7 +130,10 @@ export class RedisLibrary {
     set_repl(lua) {
       if (lua.version < SINCE.redisLua) return 0;
       if (lua.top !== 1)
-        raiseError(lua, `redis.set_repl() requires ${isRedis72(lua.version) ? 'one argument' : 'two arguments'}.`);
+        raiseError(
+          lua,
+          `redis.set_repl() requires ${lua.version >= SINCE.redis72 ? 'one argument' : 'two arguments'}.`,
+        );
       const flags = Math.trunc(lua.number(1));
       if (flags >= REPLICATION.REPL_NONE && flags <= REPLICATION.REPL_ALL) return 0;
       return raiseError(lua, 'Invalid replication flags. Use REPL_AOF, REPL_REPLICA, REPL_ALL or REPL_NONE.');
@@ -246,7 +249,7 @@ function argumentAt(lua: LuaStack, index: number): Buffer {
 /** Lua itself would round a number to 14 digits. */
 function numberArgument({ version }: LuaStack, number: number): Buffer {
   // Adding 0 turns −0 into 0.
-  return bytesOfText(isRedis72(version) ? shortestDouble(number + 0) : printfG(number, 17, version));
+  return bytesOfText(version >= SINCE.redis72 ? shortestDouble(number + 0) : printfG(number, 17, version));
 }
 
 function versionFields(logVersion: number): { readonly REDIS_VERSION_NUM: number; readonly REDIS_VERSION: string } {

@@ -1,7 +1,7 @@
 import type { Steps } from '../../lib/steps.ts';
 import type { StreamOutput } from '../../protocol/rdb/stream-output.ts';
 import type { StreamPart } from '../../protocol/rdb/streams.ts';
-import { isRedis72 } from '../../protocol/redis/redis-version.ts';
+import { SINCE } from '../../protocol/redis/log-version.ts';
 import { CommandError } from '../../protocol/resp/command-error.ts';
 import type { Consumer, ConsumerGroup } from './consumer-group.ts';
 import type { Entry, Stream } from './stream.ts';
@@ -143,7 +143,7 @@ export function streamFiller(stream: Stream, logVersion: number): (part: StreamP
       case 'consumer':
         consumer = group.touch(part.name, {
           seenMs: part.seenMs,
-          activeMs: isRedis72(logVersion) ? part.activeMs : undefined,
+          activeMs: logVersion >= SINCE.redis72 ? part.activeMs : undefined,
         });
         return;
       case 'pending':

@@ -1,12 +1,10 @@
 import fc from 'fast-check';
 import { expect, it, vi } from 'vitest';
 import { LUA_MODULE } from '../../../src/io/package/lua-module.ts';
-import { knownVersion, NEWEST_VERSION } from '../../../src/protocol/redis/log-version.ts';
+import { LOG_VERSIONS } from '../../../src/protocol/redis/log-version.ts';
 import { ReplyWriter } from '../../../src/protocol/resp/reply-writer.ts';
 import { Lua } from '../../../src/scripting/lua/lua.ts';
 import { ScriptRunner } from '../../../src/scripting/scripts/script-runner.ts';
-
-const VERSIONS = Array.from({ length: NEWEST_VERSION }, (_, i) => knownVersion(i + 1));
 
 const ARGUMENT = fc.oneof(
   fc.double().map(value => (Number.isFinite(value) ? String(value) : '0/0')),
@@ -33,7 +31,7 @@ function outcomeOf(runner: ScriptRunner, source: string, limit: number): object 
   return { calls, steps, reply: Buffer.concat(reply.takeSegments()).toString('latin1') };
 }
 
-it.each(VERSIONS)(
+it.each(LOG_VERSIONS)(
   "In log version %i, redis.call gets the same arguments and takes the same steps from Lua's memory as through its C API",
   version => {
     const runner = new ScriptRunner(version, LUA_MODULE);

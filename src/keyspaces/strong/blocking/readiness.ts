@@ -1,7 +1,7 @@
 import type { Awaited } from '../../../commands/core/blocking.ts';
 import type { CommandKeys } from '../../../commands/execution/command-keys.ts';
 import { knownCommand } from '../../../commands/execution/command-lookup.ts';
-import { isRedis72 } from '../../../protocol/redis/redis-version.ts';
+import { SINCE } from '../../../protocol/redis/log-version.ts';
 import { CommandError } from '../../../protocol/resp/command-error.ts';
 
 /* Two internal commands. Each takes a whole blocking command as its arguments. */
@@ -25,7 +25,7 @@ export function replyHasElements(keys: CommandKeys, args: readonly Buffer[]): vo
   const awaited = awaitedBy(args)!;
   const counts = awaited.keys.map(key => awaited.countAt(keys, key, keys.dataset.shared.nowMs));
   if (counts.some(count => count !== 'other type' && count > 0)) keys.reply.integer(1);
-  else keys.reply.integer(isRedis72(keys.logVersion) && counts.includes('other type') ? 2 : 0);
+  else keys.reply.integer(keys.logVersion >= SINCE.redis72 && counts.includes('other type') ? 2 : 0);
 }
 
 export function replyResolved(keys: CommandKeys, args: readonly Buffer[]): void {

@@ -6,7 +6,6 @@ import { CommandRenames } from '../../../commands/core/command-renames.ts';
 import type { RegisteredCommand } from '../../../commands/core/registered-command.ts';
 import { TABLE } from '../../../commands/execution/command-lookup.ts';
 import { SINCE } from '../../../protocol/redis/log-version.ts';
-import { isRedis72 } from '../../../protocol/redis/redis-version.ts';
 import type { Caller } from '../../strong-request.ts';
 
 /** Parsing ACL rules takes far longer than most commands, so this many results are cached. */
@@ -63,7 +62,7 @@ export class CallerPermissions {
     const clientInfo = `id=${clientId} db=${this.#selectedDb()} user=${user}`;
     this.#refused({ reason: denial.reason, context, object: denial.object, username: user, clientInfo });
     if (context === 'multi') return textOf(denial, 'exec', user);
-    return textOf(denial, isRedis72(this.#logVersion()) ? 'script' : 'script of 7.0', user);
+    return textOf(denial, this.#logVersion() >= SINCE.redis72 ? 'script' : 'script of 7.0', user);
   }
 
   #denialOf(command: RegisteredCommand, args: readonly Buffer[]): Denial | undefined {
