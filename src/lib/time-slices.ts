@@ -44,7 +44,9 @@ export const SLOTS_PER_TASK = 512;
  * items cost. Only differences are meaningful.
  */
 export const workMeter = { units: 0 };
-export const MAX_CLIENT_UNITS_PER_ITERATION = 2 * PER_SLICE.lookups;
+
+/** A client's share of an event-loop iteration: its work, the arguments in 64 KiB, or the bytes that a socket delivers. */
+export const PER_CLIENT = { units: 2 * PER_SLICE.lookups, arguments: 10_000, bytes: 2 << 20 } as const;
 
 /** Divides work into intervals of equal estimated length: steps, by default. */
 export class Pace {

@@ -1,6 +1,6 @@
 import type { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
-import { MAX_CLIENT_UNITS_PER_ITERATION, workMeter } from '../../lib/time-slices.ts';
+import { PER_CLIENT, workMeter } from '../../lib/time-slices.ts';
 import type { Reader } from '../../node/sessions/reply-memory.ts';
 import type { Sender } from '../../node/sessions/request-memory.ts';
 import type { Session } from '../../node/sessions/session.ts';
@@ -39,13 +39,6 @@ export interface ClientLimits {
 
 /** A connection's commands are paused while this many reply bytes are unread. */
 const OUTPUT_HIGH_WATER_BYTES = 1024 * 1024;
-
-/**
- * Approximate limits per client and event-loop iteration, since a client may pipeline a gigabyte: the arguments that
- * fit in a 64 KiB chunk and, for large values, the bytes that a socket delivers in one iteration.
- */
-const MAX_ARGUMENTS_PER_ITERATION = 10_000;
-const MAX_BYTES_PER_ITERATION = 2 * 1024 * 1024;
 
 /** Those limits assume cheap commands. Thousands of CRDT updates take far longer, so a pipeline is also timed. */
 const MAX_RUN_MS = 20;
@@ -341,7 +334,7 @@ export class ClientSocketPump implements Sender, Reader {
       if (count % COMMANDS_PER_CLOCK_READING === 0) {
         const nowMs = performance.now();
         untilMs ??= nowMs + MAX_RUN_MS;
-        if (nowMs > untilMs) this.#unitsRun = MAX_CLIENT_UNITS_PER_ITERATION;
+        if (nowMs > untilMs) this.#unitsRun = PER_CLIENT.units;
       }
       if (this.#isOverBudget()) {
         this.wake();
@@ -354,8 +347,8 @@ export class ClientSocketPump implements Sender, Reader {
         return true;
       }
       // Decoding this many arguments used up the iteration. The command runs in a later one.
-      if (args === undefined || (isNew && args.length > MAX_ARGUMENTS_PER_ITERATION)) {
-        this.#argumentsRun = MAX_ARGUMENTS_PER_ITERATION;
+      if (args === undefined || (isNew && args.length > PER_CLIENT.arguments)) {
+        this.#argumentsRun = PER_CLIENT.arguments;
         this.wake();
         return false;
       }
@@ -371,11 +364,10 @@ export class ClientSocketPump implements Sender, Reader {
   }
 
   #isOverBudget(): boolean {
-    if (this.#argumentsRun >= MAX_ARGUMENTS_PER_ITERATION || this.#unitsRun >= MAX_CLIENT_UNITS_PER_ITERATION)
-      return true;
+    if (this.#argumentsRun >= PER_CLIENT.arguments || this.#unitsRun >= PER_CLIENT.units) return true;
     // Fast path: this runs before every command, and input this large is rare.
-    if (this.#bytesToRun < MAX_BYTES_PER_ITERATION) return false;
-    return this.#bytesToRun - this.#decoder.bufferedBytes >= MAX_BYTES_PER_ITERATION;
+    if (this.#bytesToRun < PER_CLIENT.bytes) return false;
+    return this.#bytesToRun - this.#decoder.bufferedBytes >= PER_CLIENT.bytes;
   }
 
   /**

@@ -4,7 +4,7 @@ import type { Dot } from '../../cluster/clocks/vector-clock.ts';
 import type { KeyCall } from '../../commands/core/key-operation.ts';
 import { Histogram } from '../../lib/histogram.ts';
 import type { Steps } from '../../lib/steps.ts';
-import { MAX_CLIENT_UNITS_PER_ITERATION, workMeter } from '../../lib/time-slices.ts';
+import { PER_CLIENT, workMeter } from '../../lib/time-slices.ts';
 import { SLOT_COUNT, slotOf } from '../../protocol/redis/slots.ts';
 import { MAX_INLINE_VALUE } from '../../storage/hash-table/record-layout.ts';
 import { DetachedValue } from '../../storage/operations/detached-value.ts';
@@ -78,12 +78,7 @@ export class MirrorKeyspace {
   #redundantCopies = 0;
   #writtenBytes = 0;
 
-  constructor(
-    policy: KeyspacePolicy,
-    host: EngineHost,
-    conflictJournalBytes: number,
-    sliceUnits = MAX_CLIENT_UNITS_PER_ITERATION,
-  ) {
+  constructor(policy: KeyspacePolicy, host: EngineHost, conflictJournalBytes: number, sliceUnits = PER_CLIENT.units) {
     this.policy = policy;
     this.#host = host;
     this.log = new ChangeLog(host.workingMemory);

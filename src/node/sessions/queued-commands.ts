@@ -1,8 +1,4 @@
-import { MAX_CLIENT_UNITS_PER_ITERATION, workMeter } from '../../lib/time-slices.ts';
-
-/** Approximate limits per client and event-loop iteration, as for pipelined commands. */
-const MAX_ARGUMENTS_PER_SLICE = 10_000;
-const MAX_BYTES_PER_SLICE = 2 * 1024 * 1024;
+import { PER_CLIENT, workMeter } from '../../lib/time-slices.ts';
 
 /** The arguments of a command to run on this node, or the encoded reply to one that the replicas have run. */
 export type Step = readonly Buffer[] | Buffer;
@@ -31,9 +27,9 @@ export class QueuedCommands {
    * @returns whether the rest must continue in the next iteration.
    */
   run(begin: (step: Step) => boolean): boolean {
-    let left = MAX_ARGUMENTS_PER_SLICE;
-    let bytesLeft = MAX_BYTES_PER_SLICE;
-    const lastUnits = workMeter.units + MAX_CLIENT_UNITS_PER_ITERATION;
+    let left: number = PER_CLIENT.arguments;
+    let bytesLeft = PER_CLIENT.bytes;
+    const lastUnits = workMeter.units + PER_CLIENT.units;
     for (let step = this.#next; step !== undefined; step = this.#next) {
       if (left <= 0 || bytesLeft <= 0 || workMeter.units >= lastUnits) return true;
       if (!begin(step)) return false;

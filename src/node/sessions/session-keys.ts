@@ -2,6 +2,7 @@ import type { CommandTable } from '../../commands/core/command-table.ts';
 import type { CrdtKeys } from '../../commands/core/context.ts';
 import { ANY_LENGTH, type Call, type KeyOperation } from '../../commands/core/key-operation.ts';
 import type { RegisteredCommand } from '../../commands/core/registered-command.ts';
+import { SLICE_SIZE } from '../../commands/core/time-slicing.ts';
 import { MAX_KEYS_OF_COMMAND, TOO_MANY_KEYS } from '../../keyspaces/crdt/limits.ts';
 import { type KeyedDatabase, NEEDS_PEERS } from '../../keyspaces/database.ts';
 import type { SessionState } from '../../keyspaces/session-state.ts';
@@ -34,8 +35,6 @@ import type { PartialReplies } from './partial-replies.ts';
 import type { PendingReply, ReplyQueue } from './reply-queue.ts';
 import type { SelectedKeyspace } from './selected-keyspace.ts';
 import { SlotCounts } from './slot-counts.ts';
-
-const STEPS_PER_SLICE = 1_000;
 
 /** Runs operations on keys, on this node or another. */
 export interface OperationRunner extends OperationStarter {
@@ -191,7 +190,7 @@ export class SessionKeys implements CrdtKeys {
     const pending = this.#replies.defer();
     const call = forCollection && this.#callOf(this.#table.lookupCall(forCollection)!, forCollection, pending);
     const runFrom = (read: LongRead, from: number): void => {
-      const to = Math.min(from + STEPS_PER_SLICE, read.steps);
+      const to = Math.min(from + SLICE_SIZE, read.steps);
       if (read.run(from, to) || to === read.steps) pending.fill(reply => read.reply(reply));
       else this.pause(() => runFrom(read, to));
     };
