@@ -62,7 +62,7 @@ async function connect({ port }: ServerProcess, db: number): Promise<RespConnect
 async function untilWhole(servers: readonly ServerProcess[]): Promise<void> {
   for (const server of servers) {
     await server.untilReady(async () => {
-      const nodes = await listNodes({ host: '127.0.0.1', port: server.port }, '', TIMEOUT_MS);
+      const nodes = await listNodes({ host: '127.0.0.1', port: server.port }, TIMEOUT_MS);
       return nodes.length === servers.length && nodes.every(isReady);
     });
     // A new node rejects writes until it has compared its clock with another one, which takes seconds under load.

@@ -178,7 +178,7 @@ async function everyMember(holds: (node: NodeEntry) => boolean): Promise<boolean
 
 async function members(): Promise<readonly NodeEntry[]> {
   const { port } = cluster.servers[0]!;
-  return await listNodes({ host: '127.0.0.1', port }, '', 2_000).catch(() => []);
+  return await listNodes({ host: '127.0.0.1', port }, 2_000).catch(() => []);
 }
 
 async function transferred(): Promise<number> {

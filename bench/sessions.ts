@@ -45,7 +45,7 @@ const servers = seeds.map((_, i) =>
 );
 for (const server of servers)
   await server.untilReady(async () => {
-    const nodes = await listNodes({ host: '127.0.0.1', port: server.port }, '', 2_000);
+    const nodes = await listNodes({ host: '127.0.0.1', port: server.port }, 2_000);
     return nodes.length === NODES && nodes.every(isReady);
   });
 const cluster = new Contestant('coterie', servers);

@@ -70,8 +70,7 @@ export async function untilFormed(servers: readonly ServerProcess[]): Promise<vo
   for (const server of servers) {
     await server.untilReady(async () => {
       const entries = await listNodes(
-        { host: '127.0.0.1', port: server.port },
-        server.password ?? '',
+        { host: '127.0.0.1', port: server.port, password: server.password },
         REQUEST_TIMEOUT_MS,
       );
       return entries.length === servers.length && entries.every(isReady);
@@ -104,7 +103,7 @@ export function startNode(
 /** Starts a node that joins the cluster, without waiting for the join. */
 export async function addCoterie(cluster: Contestant, flags: readonly string[]): Promise<ServerProcess> {
   const [port, busPort] = await freePorts(2);
-  const nodes = await listNodes({ host: '127.0.0.1', port: cluster.port }, '', REQUEST_TIMEOUT_MS);
+  const nodes = await listNodes({ host: '127.0.0.1', port: cluster.port }, REQUEST_TIMEOUT_MS);
   const seeds = nodes.map(node => node.get('bus')).join(',');
   const name = `n${cluster.servers.length + 1}`;
   const own = ['--name', name, '--port', String(port), '--bus-port', String(busPort), '--join', seeds, ...flags];

@@ -77,7 +77,7 @@ export class Watch {
     this.#resident.set(name, series);
     this.#polls++;
     try {
-      const nodes = await listNodes({ host: '127.0.0.1', port }, '', REQUEST_TIMEOUT_MS);
+      const nodes = await listNodes({ host: '127.0.0.1', port }, REQUEST_TIMEOUT_MS);
       for (const node of nodes) {
         const status = node.get('status');
         if (status !== 'alive') count(this.#notAlive, `${name} calls ${node.get('name')} ${status}`);

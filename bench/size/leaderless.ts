@@ -210,7 +210,7 @@ class Scenario {
     const { servers } = this.#cluster;
     for (const server of servers)
       await this.#until(`${server.name} is settled`, async () => {
-        const nodes = await listNodes({ host: '127.0.0.1', port: server.port }, '', TIMEOUT_MS);
+        const nodes = await listNodes({ host: '127.0.0.1', port: server.port }, TIMEOUT_MS);
         if (nodes.length < servers.length || !nodes.every(isReady)) return false;
         const info = String(await command(server, 'INFO', 'all'));
         return /^hints_pending:0/m.test(info) && /^nodes_refilling:0/m.test(info);

@@ -3,7 +3,7 @@ import { isLoopback, parseHost, parsePort } from '../config/address.ts';
 import { readEnvironment } from '../config/environment.ts';
 import { Failure } from '../io/process/failure.ts';
 import type { Shell } from '../io/process/shell.ts';
-import type { NodeAccess } from '../io/redis-client/endpoint.ts';
+import type { Endpoint } from '../io/redis-client/endpoint.ts';
 import { addTlsOptions, anyTlsOption, readTlsOptions, type TlsOptions } from './tls-options.ts';
 
 /** The options of subcommands that connect to a running node. They follow redis-cli, so `-h` is the host, not help. */
@@ -27,7 +27,7 @@ export function addNodeOptions(command: Command): Command {
 }
 
 /** The node's address and password, from the options and the environment. @throws Failure with status 2 */
-export function nodeOf(given: NodeOptions, env: Shell['env']): NodeAccess {
+export function nodeOf(given: NodeOptions, env: Shell['env']): Endpoint {
   const settings = readEnvironment(env);
   const options = isForOwnTlsNode(given, settings) ? { ...given, ...ownTlsOptions(settings) } : given;
   const { host, user } = options;
@@ -42,7 +42,7 @@ export function nodeOf(given: NodeOptions, env: Shell['env']): NodeAccess {
   if (unused !== undefined) throw new Failure(2, `--${unused}: has no effect alone; expected --tls too`);
   const tls = options.tls && readTlsOptions(options, '--', settings.get('COTERIE_TLS_KEY_FILE_PASS'));
   const password = options.password ?? settings.get('COTERIE_PASSWORD') ?? '';
-  return { address: { host, port, tls, user }, password };
+  return { host, port, tls, user, password };
 }
 
 type Variables = ReadonlyMap<string, string>;

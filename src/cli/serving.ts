@@ -7,8 +7,8 @@ import { type ProbedKeyspace, whyNoKeyspaceResponds } from '../io/startup/readin
 const SAMPLE = Array.from({ length: 256 }, (_, i) => `coterie-probe-${i}`);
 
 /** Why clients should not use the node at this address; undefined if they may. */
-export function whyNotServing(address: Endpoint, password: string, timeoutMs: number): Promise<string | undefined> {
-  return probing(address, password, timeoutMs, whyNoKeyspaceResponds);
+export function whyNotServing(address: Endpoint, timeoutMs: number): Promise<string | undefined> {
+  return probing(address, timeoutMs, whyNoKeyspaceResponds);
 }
 
 /**
@@ -18,11 +18,10 @@ export function whyNotServing(address: Endpoint, password: string, timeoutMs: nu
  */
 export function whyKeysAreUnavailable(
   address: Endpoint,
-  password: string,
   timeoutMs: number,
   scope: 'all' | 'local',
 ): Promise<string | undefined> {
-  return probing(address, password, timeoutMs, async keyspaces => {
+  return probing(address, timeoutMs, async keyspaces => {
     for (const { name, readsLocally, errorsOf } of keyspaces) {
       if (scope === 'local' && !readsLocally) continue;
       const errors = await errorsOf(SAMPLE);
@@ -34,7 +33,6 @@ export function whyKeysAreUnavailable(
 
 async function probing(
   address: Endpoint,
-  password: string,
   timeoutMs: number,
   judge: (keyspaces: readonly (ProbedKeyspace & ListedKeyspace)[]) => Promise<string | undefined>,
 ): Promise<string | undefined> {
@@ -44,7 +42,7 @@ async function probing(
     return replies.filter(reply => reply instanceof Error).map(({ message }) => message);
   };
   try {
-    const login = [...authRequests(address, password), STANDALONE];
+    const login = [...authRequests(address), STANDALONE];
     const list = (await connection.send([...login, ['COTERIE', 'KEYSPACES']], timeoutMs)).at(-1)!;
     const databases = [...keyspacesIn(list)];
     // The databases of one keyspace fail together.

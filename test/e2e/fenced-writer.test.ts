@@ -147,7 +147,7 @@ describe('a client that keeps writing keys with a TTL in the slots of the fence'
   });
 
   it('does not stop import --follow', async () => {
-    const connection = new ClusterConnection(await busyNode(), '', 9, () => connection.close());
+    const connection = new ClusterConnection(await busyNode(), 9, () => connection.close());
     onTestFinished(() => connection.close());
     const writer = new CheckpointStore(connection, 9, 0);
     for (const n of [1, 2]) expect(await writer.commit([['INCR', 'n']], { ...CHECKPOINT, databases: [] })).toEqual([n]);
@@ -163,7 +163,7 @@ describe('a batch that a stalled node holds has no effect after a later run', ()
       await restoreOver(connection, db, false);
     },
     follow: async (port: number, db: number, user?: string): Promise<void> => {
-      const connection = new ClusterConnection({ host: '127.0.0.1', port }, '', db, () => {});
+      const connection = new ClusterConnection({ host: '127.0.0.1', port }, db, () => {});
       onTestFinished(() => connection.close());
       if (user !== undefined) await connection.repeat([['AUTH', user, 'any']]);
       const writer = new CheckpointStore(connection, db, user === undefined ? 0 : db);

@@ -40,7 +40,7 @@ describe('A batch of an import', () => {
   const increment = (writer: CheckpointStore) => writer.commit([['INCR', 'n']], { ...CHECKPOINT, databases: [] });
 
   async function writerAt(port: number): Promise<CheckpointStore> {
-    const connection = new ClusterConnection({ host: '127.0.0.1', port }, '', 0, () => {});
+    const connection = new ClusterConnection({ host: '127.0.0.1', port }, 0, () => {});
     onTestFinished(() => connection.close());
     const writer = new CheckpointStore(connection, 0, 0);
     await writer.open();
@@ -106,7 +106,7 @@ describe('A batch of an import', () => {
     const proxy = await proxyTo(port, 'DBSIZE', (read, node, client) =>
       ++reads === 1 ? client.destroy() : node.write(read),
     );
-    const connection = new ClusterConnection({ host: '127.0.0.1', port: proxy }, '', 0, () => {});
+    const connection = new ClusterConnection({ host: '127.0.0.1', port: proxy }, 0, () => {});
     onTestFinished(() => connection.close());
     const first = new CheckpointStore(connection, 0, 0);
     await increment(first);

@@ -158,7 +158,7 @@ describe.runIf(hasRedis())('coterie import', () => {
   it('does not drop the TTL of a key that is created again between its PTTL and its DUMP', async () => {
     const host = '127.0.0.1';
     const connection = RespConnection.ofBytes(connectTo({ host, port: source.options.port! }));
-    const node = await RestoreTarget.open({ host, port: cluster.nodes[0]!.port }, '');
+    const node = await RestoreTarget.open({ host, port: cluster.nodes[0]!.port });
     const holder = source.duplicate({ db: 6 });
     onTestFinished(async () => {
       await holder.flushdb();

@@ -169,7 +169,7 @@ describe('A saved file', () => {
 
   it('of a resharded cluster is restored into as many shards, which exist before the first key', async () => {
     const [dir, [port]] = [temporaryDir(), (await freePorts(1)) as [number]];
-    const shards = async () => (await listShards({ host: '127.0.0.1', port }, '', 0)).shards.map(({ slots }) => slots);
+    const shards = async () => (await listShards({ host: '127.0.0.1', port }, 0)).shards.map(({ slots }) => slots);
     const first = await new ServerProcess(dir, port).ready();
     const sets = Array.from({ length: 300 }, (_, i) => `SET k${i} ${i}`);
     await run(port, ...sets, `RPUSH list ${'item '.repeat(5000)}last`, 'COTERIE RESHARD 0 2');

@@ -17,7 +17,7 @@ import { TestCluster } from './test-cluster.ts';
 const ITEMS = ['first', 'second', 'third'];
 
 async function restoreList(port: number): Promise<void> {
-  const target = await RestoreTarget.open({ host: '127.0.0.1', port }, '');
+  const target = await RestoreTarget.open({ host: '127.0.0.1', port });
   onTestFinished(() => target.close());
   await target.select(0);
   const parts = ITEMS.map(item => collectionPart('list', [[item]]));

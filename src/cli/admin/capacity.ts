@@ -42,15 +42,14 @@ export async function whyDataDoesNotFit(
   remaining: readonly string[],
   regions: number,
   entry: Endpoint,
-  password: string,
   timeoutMs: number,
 ): Promise<string | undefined> {
   let usages: readonly Usage[];
   let sharded: ReadonlyMap<number, ShardList>;
   try {
-    usages = await Promise.all(members.map(member => usageOf(member, entry, password, timeoutMs)));
+    usages = await Promise.all(members.map(member => usageOf(member, entry, timeoutMs)));
     const hasShards = usages.some(({ keyspaces }) => keyspaces.some(({ shards }) => shards !== SLOT_COUNT));
-    sharded = hasShards ? await listAllShards(entry, password) : new Map();
+    sharded = hasShards ? await listAllShards(entry) : new Map();
   } catch (error) {
     return (error as Error).message;
   }
@@ -105,10 +104,10 @@ function bytesPerNode(parts: readonly KeyspaceUsage[], count: number, regions: n
   return (oneCopy * Math.ceil((shards * Math.min(replicas, count)) / count)) / shards;
 }
 
-async function usageOf(member: NodeEntry, entry: Endpoint, password: string, timeoutMs: number): Promise<Usage> {
+async function usageOf(member: NodeEntry, entry: Endpoint, timeoutMs: number): Promise<Usage> {
   const node = member.get('name')!;
   const address = endpointOf(member, entry);
-  const requests = [...authRequests(address, password), ['INFO', 'memory', 'coterie']];
+  const requests = [...authRequests(address), ['INFO', 'memory', 'coterie']];
   const replies = await sendRequests(address, requests, timeoutMs)
     .then(throwOnError)
     .catch((error: Error) => {

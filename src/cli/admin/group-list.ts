@@ -12,8 +12,8 @@ export interface GroupEntry {
   readonly members: readonly { readonly node: string; readonly isVoter: boolean; readonly applied: number }[];
 }
 
-export async function listGroups(address: Endpoint, password: string): Promise<GroupEntry[]> {
-  const groups = (await callNode(address, password, ['COTERIE', 'GROUPS'])) as readonly Reply[];
+export async function listGroups(address: Endpoint): Promise<GroupEntry[]> {
+  const groups = (await callNode(address, ['COTERIE', 'GROUPS'])) as readonly Reply[];
   return groups.map(group => ({
     db: ['db', 'shard'].flatMap(field => fieldOf(group, field) ?? []).join('/'),
     hasVacancy: fieldOf(group, 'vacancy') === 'yes',

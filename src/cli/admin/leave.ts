@@ -39,7 +39,7 @@ export function leaveCommand(shell: Shell): Command {
 }
 
 async function leave(options: Options, { env, out }: Shell): Promise<void> {
-  const { address, password } = nodeOf(options, env);
+  const address = nodeOf(options, env);
   if (options.ifScaledDown) {
     const cause = await retrying(() => stopCauseOf(hostname(), env)).catch((error: Error) => {
       throw new Failure(1, `cannot tell whether this pod is scaled away, so its node stays a member: ${error.message}`);
@@ -50,12 +50,12 @@ async function leave(options: Options, { env, out }: Shell): Promise<void> {
         error => error instanceof AccessDenied,
       );
     const report = (reason: string) => out(`the cluster cannot spare this node yet: ${reason}\n`);
-    if (cause === 'restart') await waitUntilRedundant(address, password, isClusterStopping, report);
+    if (cause === 'restart') await waitUntilRedundant(address, isClusterStopping, report);
     if (cause !== 'scaled-away') return;
   }
   let reportedMs = Number.NEGATIVE_INFINITY;
   const seen = new Set<string | undefined>();
-  const step = () => advance(address, password, seen);
+  const step = () => advance(address, seen);
   let progress = await step().catch(error => (options.ifScaledDown ? 'waiting for the node' : fail(address, error)));
   while (progress !== undefined) {
     if (performance.now() - reportedMs >= REPORT_MS) {
@@ -79,17 +79,13 @@ function fail(address: Endpoint, error: Error): never {
  * @param seen the names under which the node has replied so far.
  * @returns what the node waits for; undefined once it has left.
  */
-async function advance(
-  address: Endpoint,
-  password: string,
-  seen: Set<string | undefined>,
-): Promise<string | undefined> {
+async function advance(address: Endpoint, seen: Set<string | undefined>): Promise<string | undefined> {
   const call = async (...request: readonly string[]): Promise<Reply | undefined> =>
-    (await sendRequests(address, [...authRequests(address, password), request], TIMEOUT_MS)).at(-1);
+    (await sendRequests(address, [...authRequests(address), request], TIMEOUT_MS)).at(-1);
   // Until it has read its disk, a member does not know that it is one.
   const read = await call('EXISTS', 'coterie-probe');
   if (errorCodeOf(read!) === 'LOADING') return 'the node is loading its data';
-  const nodes = await listNodes(address, password, TIMEOUT_MS);
+  const nodes = await listNodes(address, TIMEOUT_MS);
   const self = nodes.find(node => node.get('myself') === 'yes');
   const [name, ring] = [self?.get('name'), self?.get('ring') ?? 'none'];
   if (ring === 'none') return undefined;
@@ -99,7 +95,7 @@ async function advance(
       `this address leads to ${[...seen].join(' and ')}: connect to one node, and check coterie status`,
     );
   if (ring === 'leaving' || ring === 'departing') {
-    const obstacles = await obstaclesIn(nodes, address, password);
+    const obstacles = await obstaclesIn(nodes, address);
     return [`the node is ${ring}`, ...nodes.flatMap(movesOf), ...obstacles].join('; ');
   }
   const reply = await call('COTERIE', 'NODE', 'LEAVE', name!);
@@ -110,14 +106,10 @@ async function advance(
 }
 
 /** What may keep the other members from taking over this node's data. */
-async function obstaclesIn(
-  nodes: readonly NodeEntry[],
-  address: Endpoint,
-  password: string,
-): Promise<readonly string[]> {
+async function obstaclesIn(nodes: readonly NodeEntry[], address: Endpoint): Promise<readonly string[]> {
   const dead = nodes.filter(node => node.get('ring') !== 'none' && ['dead', 'left'].includes(node.get('status')!));
   // The user may lack the permission to list the shards.
-  const sharded = await listAllShards(address, password).catch(() => new Map<number, ShardList>());
+  const sharded = await listAllShards(address).catch(() => new Map<number, ShardList>());
   return [
     ...dead.map(node => `${node.get('name')} is down: start it, or remove it with COTERIE NODE FORGET`),
     ...[...sharded].flatMap(([db, { problem }]) => (problem === '' ? [] : `database ${db}: ${problem}`)),

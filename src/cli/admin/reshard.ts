@@ -51,20 +51,20 @@ function between(min: number, max: number): (text: string) => number {
 
 async function reshard(options: Options, { env, out, err }: Shell): Promise<void> {
   const { db, shards, force } = options;
-  const { address, password } = nodeOf(options, env);
-  const nodes = await listNodes(address, password, TIMEOUT_MS).catch(error => noResponse(address, error));
+  const address = nodeOf(options, env);
+  const nodes = await listNodes(address, TIMEOUT_MS).catch(error => noResponse(address, error));
   const members = new Map(
     nodes
       .filter(node => node.get('ring') !== 'none')
       .map(node => [node.get('name')!, node.get('myself') === 'yes' ? address : endpointOf(node, address)]),
   );
   const ask = failingOver([address, ...members.values()]);
-  let list = await ask(node => listShards(node, password, db));
-  if (list.shards.length === 1 && shards > 1 && !force) await checkCommands(members, password, db, err);
-  await ask(node => callNode(node, password, ['COTERIE', 'RESHARD', String(db), String(shards)]));
+  let list = await ask(node => listShards(node, db));
+  if (list.shards.length === 1 && shards > 1 && !force) await checkCommands(members, db, err);
+  await ask(node => callNode(node, ['COTERIE', 'RESHARD', String(db), String(shards)]));
   for (let reportedMs = 0; list.wanted !== shards || progressOf(list) !== undefined; ) {
     await sleep(POLL_MS);
-    const next = await ask(node => listShards(node, password, db));
+    const next = await ask(node => listShards(node, db));
     if (next.version < list.version) continue;
     if (next.wanted !== list.wanted && next.wanted !== shards)
       throw new Failure(1, `another command has changed the goal to ${next.wanted} shards`);
@@ -100,15 +100,10 @@ function failingOver(nodes: readonly Endpoint[]): <T>(request: (node: Endpoint) 
 }
 
 /** @throws Failure if sharding may break a client. Each node counts the commands of its own clients. */
-async function checkCommands(
-  members: ReadonlyMap<string, Endpoint>,
-  password: string,
-  db: number,
-  err: Shell['err'],
-): Promise<void> {
+async function checkCommands(members: ReadonlyMap<string, Endpoint>, db: number, err: Shell['err']): Promise<void> {
   const lists = await Promise.all(
     [...members].map(([name, node]) =>
-      listShards(node, password, db).catch((error: Error) => {
+      listShards(node, db).catch((error: Error) => {
         throw new Failure(
           1,
           `cannot check the commands of the clients of ${name}: ${error.message}`,

@@ -24,7 +24,6 @@ const FAILED_POLLS = 5;
  */
 export async function waitUntilRedundant(
   address: Endpoint,
-  password: string,
   isClusterStopping: () => Promise<boolean>,
   report: (reason: string) => void,
 ): Promise<void> {
@@ -32,9 +31,7 @@ export async function waitUntilRedundant(
   const targets = new Map<string, number>();
   let [healthy, failed, reported] = [0, 0, ''];
   for (; healthy < HEALTHY_POLLS && failed < FAILED_POLLS; await sleep(POLL_MS)) {
-    const view = await Promise.all([listNodes(address, password, TIMEOUT_MS), listGroups(address, password)]).catch(
-      () => undefined,
-    );
+    const view = await Promise.all([listNodes(address, TIMEOUT_MS), listGroups(address)]).catch(() => undefined);
     failed = view === undefined ? failed + 1 : 0;
     if (view === undefined) continue;
     const [nodes, groups] = view;

@@ -65,6 +65,6 @@ export function formatShards(db: number, list: ShardList): string {
 }
 
 /** A table for each keyspace that has several shards, after an empty line. */
-export async function describeAllShards(address: Endpoint, password: string): Promise<string> {
-  return Array.from(await listAllShards(address, password), ([db, list]) => `\n${formatShards(db, list)}`).join('');
+export async function describeAllShards(address: Endpoint): Promise<string> {
+  return Array.from(await listAllShards(address), ([db, list]) => `\n${formatShards(db, list)}`).join('');
 }

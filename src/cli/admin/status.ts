@@ -77,15 +77,15 @@ function wholeNumber(text: string): number {
 }
 
 async function status(options: StatusOptions, { env, out, err }: Shell): Promise<void> {
-  const { address, password } = nodeOf(options, env);
+  const address = nodeOf(options, env);
   const endMs = performance.now() + 1000 * (options.wait ?? 0);
   for (let reported = ''; ; await sleep(RETRY_MS)) {
     let nodes: readonly NodeEntry[] | undefined;
     try {
-      nodes = await listNodes(address, password, TIMEOUT_MS).catch(error => noResponse(address, error));
-      await check(nodes, options, address, password);
+      nodes = await listNodes(address, TIMEOUT_MS).catch(error => noResponse(address, error));
+      await check(nodes, options, address);
       // The user may lack the permission to list the groups.
-      return out(describe(nodes) + (await describeAllShards(address, password).catch(() => '')));
+      return out(describe(nodes) + (await describeAllShards(address).catch(() => '')));
     } catch (error) {
       if (!(error instanceof Failure) || performance.now() >= endMs) {
         if (nodes !== undefined) out(describe(nodes));
@@ -110,37 +110,28 @@ function describe(nodes: readonly NodeEntry[]): string {
 }
 
 /** @throws Failure for the first check that fails. */
-async function check(
-  nodes: readonly NodeEntry[],
-  options: StatusOptions,
-  address: Endpoint,
-  password: string,
-): Promise<void> {
+async function check(nodes: readonly NodeEntry[], options: StatusOptions, address: Endpoint): Promise<void> {
   const endpoint = formatAddress(address);
   const self = nodes.find(node => node.get('myself') === 'yes');
   const isMember = self?.get('ring') === 'member';
   if (options.ready) {
     const reason = isMember
-      ? (whyIncomplete(self) ??
-        (await whyUnavailable(self, nodes, address, password)) ??
-        (await whyNoVoter(nodes, address, password)))
+      ? (whyIncomplete(self) ?? (await whyUnavailable(self, nodes, address)) ?? (await whyNoVoter(nodes, address)))
       : NO_MEMBER;
     if (reason !== undefined) throw new Failure(1, `${endpoint} is not ready: ${reason}`);
   }
   if (options.serving) {
-    const reason = isMember ? await whyNotServing(address, password, TIMEOUT_MS) : NO_MEMBER;
+    const reason = isMember ? await whyNotServing(address, TIMEOUT_MS) : NO_MEMBER;
     if (reason !== undefined) throw new Failure(1, `${endpoint} does not serve clients: ${reason}`);
   }
   if (options.members !== undefined) {
-    const reason = isMember
-      ? await whyUnhealthy(nodes, options.members, address, password)
-      : `${endpoint} is not a member`;
+    const reason = isMember ? await whyUnhealthy(nodes, options.members, address) : `${endpoint} is not a member`;
     if (reason !== undefined)
       throw new Failure(1, `the cluster does not have ${options.members} healthy members: ${reason}`);
   }
   if (options.canShrinkTo !== undefined) {
     const reason = isMember
-      ? await whyCannotShrink(self, nodes, options.canShrinkTo, address, password)
+      ? await whyCannotShrink(self, nodes, options.canShrinkTo, address)
       : `${endpoint} is not a member`;
     if (reason !== undefined) throw new Failure(1, `the cluster cannot shrink: ${reason}`);
   }
@@ -151,15 +142,14 @@ async function whyCannotShrink(
   nodes: readonly NodeEntry[],
   remaining: readonly string[],
   address: Endpoint,
-  password: string,
 ): Promise<string | undefined> {
-  const fault = await whyUnhealthy(nodes, nodes.length, address, password);
+  const fault = await whyUnhealthy(nodes, nodes.length, address);
   if (fault !== undefined) return fault;
   const regions = Map.groupBy(nodes, node => node.get('region'));
   const members = regions.get(self.get('region'))!;
   const absent = remaining.find(name => !members.some(node => node.get('name') === name));
   if (absent !== undefined) return `${absent} is not a member`;
-  return whyDataDoesNotFit(members, remaining, regions.size, address, password, TIMEOUT_MS);
+  return whyDataDoesNotFit(members, remaining, regions.size, address, TIMEOUT_MS);
 }
 
 function whyIncomplete(self: NodeEntry): string | undefined {
@@ -167,14 +157,10 @@ function whyIncomplete(self: NodeEntry): string | undefined {
 }
 
 /** While a member is down, a group may have no leader that could add this node, or bring it up to date. */
-async function whyNoVoter(
-  nodes: readonly NodeEntry[],
-  address: Endpoint,
-  password: string,
-): Promise<string | undefined> {
+async function whyNoVoter(nodes: readonly NodeEntry[], address: Endpoint): Promise<string | undefined> {
   if (nodes.some(node => statusOf(node) !== 'alive' || node.get('reachable') === 'no')) return undefined;
   // The user may lack the permission.
-  const groups = await listGroups(address, password).catch(() => []);
+  const groups = await listGroups(address).catch(() => []);
   const short = groups.find(({ hasVacancy }) => hasVacancy);
   if (short) return `database ${short.db} is short of voters, and this node has not become one yet`;
   const lagging = groups.find(({ isLagging }) => isLagging);
@@ -186,12 +172,11 @@ async function whyUnavailable(
   self: NodeEntry,
   nodes: readonly NodeEntry[],
   address: Endpoint,
-  password: string,
 ): Promise<string | undefined> {
   const down = nodes.filter(node => (statusOf(node) ?? 'alive') !== 'alive');
   if (!down.some(node => node.get('region') === self.get('region'))) return undefined;
   const scope = remoteRegionsIn(nodes).some(({ reachable }) => reachable === 0) ? 'local' : 'all';
-  const reason = await whyKeysAreUnavailable(address, password, TIMEOUT_MS, scope);
+  const reason = await whyKeysAreUnavailable(address, TIMEOUT_MS, scope);
   return reason && `${down.map(node => `${node.get('name')} is ${statusOf(node)}`).join(', ')}, and ${reason}`;
 }
 
@@ -200,12 +185,9 @@ async function whyUnhealthy(
   nodes: readonly NodeEntry[],
   count: number,
   address: Endpoint,
-  password: string,
 ): Promise<string | undefined> {
   return (
-    whyUnsettled(nodes, count) ??
-    (await whyKeysAreUnavailable(address, password, TIMEOUT_MS, 'all')) ??
-    placementFaultOf(nodes)
+    whyUnsettled(nodes, count) ?? (await whyKeysAreUnavailable(address, TIMEOUT_MS, 'all')) ?? placementFaultOf(nodes)
   );
 }
 

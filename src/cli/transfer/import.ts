@@ -47,12 +47,12 @@ export function importCommand(shell: Shell): Command {
 
 async function runImport(source: string | undefined, options: Options, shell: Shell): Promise<void> {
   checkMode(source, options);
-  const { address, password } = nodeOf(options, shell.env);
+  const address = nodeOf(options, shell.env);
   const redis = source !== undefined && isRedisUrl(source) ? parseRedisUrl(source, options, shell.env) : undefined;
   if (options.cluster && source !== undefined && redis === undefined)
     throw new Failure(2, '--cluster needs the redis:// URL of a node');
   const pairs = parseDatabaseMap(options.map);
-  const target = await RestoreTarget.open(address, password);
+  const target = await RestoreTarget.open(address);
   try {
     const importer = new Importer(
       target,
@@ -62,7 +62,7 @@ async function runImport(source: string | undefined, options: Options, shell: Sh
     if (options.follow || options.finish) {
       target.close();
       const databases = options.cluster ? onlyFirst(importer.databases) : importer.databases;
-      const cluster = { address, password, keyspaces: target.keyspaces, databases };
+      const cluster = { address, keyspaces: target.keyspaces, databases };
       if (options.finish && options.cluster)
         return await finishClusterImport(options.force ? 'force' : redis, cluster, shell);
       if (options.finish) return await finishImport(cluster, shell);

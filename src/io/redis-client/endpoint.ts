@@ -9,6 +9,8 @@ export interface Endpoint extends BusAddress {
   readonly tls?: ConnectionOptions | undefined;
   /** Undefined for the user `default`. */
   readonly user?: string | undefined;
+  /** Empty or undefined for none. */
+  readonly password?: string | undefined;
 }
 
 export function connectTo({ host, port, tls }: Endpoint): Socket {
@@ -22,7 +24,7 @@ export function connectTo({ host, port, tls }: Endpoint): Socket {
 }
 
 /** The requests that authenticate a new connection. */
-export function authRequests({ user }: Endpoint, password: string): readonly (readonly string[])[] {
+export function authRequests({ user, password = '' }: Endpoint): readonly (readonly string[])[] {
   if (user !== undefined) return [['AUTH', user, password]];
   return password === '' ? [] : [['AUTH', password]];
 }
@@ -36,10 +38,4 @@ function explain(error: NodeJS.ErrnoException, isCertificateError: boolean): str
     return `its certificate is for another name; give that name as the host or as sni (${reason})`;
   if (isCertificateError) return `its certificate is not trusted (${error.message.split(';')[0]}); check cacert`;
   return reason === 'wrong version number' ? 'this port does not speak TLS' : reason;
-}
-
-/** A running node, and the password with which a tool logs in. */
-export interface NodeAccess {
-  readonly address: Endpoint;
-  readonly password: string;
 }

@@ -10,16 +10,16 @@ const DISCOVERY_TIMEOUT_MS = 5_000;
 export type NodeEntry = ReadonlyMap<string, string>;
 
 /** Queries a node for the members of its cluster. @throws an Error with the reason if there is no valid reply. */
-export async function listNodes(address: Endpoint, password: string, timeoutMs: number): Promise<NodeEntry[]> {
-  const replies = await sendRequests(address, [...authRequests(address, password), ['COTERIE', 'NODES']], timeoutMs);
+export async function listNodes(address: Endpoint, timeoutMs: number): Promise<NodeEntry[]> {
+  const replies = await sendRequests(address, [...authRequests(address), ['COTERIE', 'NODES']], timeoutMs);
   const list = throwOnError(replies).at(-1);
   if (!Array.isArray(list)) throw new Error('the reply to COTERIE NODES is not a list');
   return list.map(toEntry);
 }
 
 /** The addresses that the other nodes announce, with the same TLS options and user. None if the query fails. */
-export async function otherNodes(given: Endpoint, password: string): Promise<Endpoint[]> {
-  const nodes = await listNodes(given, password, DISCOVERY_TIMEOUT_MS).catch(() => []);
+export async function otherNodes(given: Endpoint): Promise<Endpoint[]> {
+  const nodes = await listNodes(given, DISCOVERY_TIMEOUT_MS).catch(() => []);
   return nodes
     .flatMap(node => parseAddress(node.get('client') ?? '') ?? [])
     .filter(address => formatAddress(address) !== formatAddress(given))

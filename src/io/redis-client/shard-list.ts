@@ -24,12 +24,12 @@ export interface ShardList {
 }
 
 /** @throws an Error for an error reply, or if there is none. */
-export async function callNode(address: Endpoint, password: string, request: Request): Promise<Reply> {
-  return throwOnError(await sendRequests(address, [...authRequests(address, password), request], TIMEOUT_MS)).at(-1)!;
+export async function callNode(address: Endpoint, request: Request): Promise<Reply> {
+  return throwOnError(await sendRequests(address, [...authRequests(address), request], TIMEOUT_MS)).at(-1)!;
 }
 
-export async function listShards(address: Endpoint, password: string, db: number): Promise<ShardList> {
-  return shardsIn(await callNode(address, password, ['COTERIE', 'SHARDS', String(db)]));
+export async function listShards(address: Endpoint, db: number): Promise<ShardList> {
+  return shardsIn(await callNode(address, ['COTERIE', 'SHARDS', String(db)]));
 }
 
 export function shardsIn(reply: Reply): ShardList {
@@ -62,8 +62,8 @@ export function progressOf({ wanted, slotsToMove, shards, problem }: ShardList):
 }
 
 /** The shards of each keyspace that has several, by its first database. */
-export async function listAllShards(address: Endpoint, password: string): Promise<ReadonlyMap<number, ShardList>> {
-  const groups = (await callNode(address, password, ['COTERIE', 'GROUPS'])) as readonly Reply[];
+export async function listAllShards(address: Endpoint): Promise<ReadonlyMap<number, ShardList>> {
+  const groups = (await callNode(address, ['COTERIE', 'GROUPS'])) as readonly Reply[];
   const databases = groups.filter(group => fieldOf(group, 'shard') === 0).map(group => Number(fieldOf(group, 'db')));
-  return new Map(await Promise.all(databases.map(async db => [db, await listShards(address, password, db)] as const)));
+  return new Map(await Promise.all(databases.map(async db => [db, await listShards(address, db)] as const)));
 }

@@ -10,7 +10,7 @@ import { Failure } from '../process/failure.ts';
 import type { Shell } from '../process/shell.ts';
 import { RdbReader } from '../rdb/rdb-reader.ts';
 import { RefusedError, type ReplicaStream, requestRdb } from '../rdb/replica-stream.ts';
-import { authRequests, connectTo, type Endpoint, type NodeAccess } from '../redis-client/endpoint.ts';
+import { authRequests, connectTo, type Endpoint } from '../redis-client/endpoint.ts';
 import { otherNodes } from '../redis-client/node-list.ts';
 import { type RedisUrl, type Request, RespConnection, throwOnError } from '../redis-client/resp-client.ts';
 import { defaultDatabaseMap } from './database-map.ts';
@@ -36,29 +36,25 @@ export interface ExportOptions {
 }
 
 /** Copies the keys and functions of a running cluster. @throws Failure */
-export async function exportCluster(
-  { address, password }: NodeAccess,
-  options: ExportOptions,
-  shell: Shell,
-): Promise<void> {
+export async function exportCluster(address: Endpoint, options: ExportOptions, shell: Shell): Promise<void> {
   let { target, pairs } = options;
-  const node = await RestoreTarget.open(address, password);
+  const node = await RestoreTarget.open(address);
   node.close();
   if (pairs.length === 0 && typeof target !== 'string' && target.db !== undefined)
     pairs = defaultDatabaseMap(target.db, node.keyspaces).map(([inRedis, inCluster]) => [inCluster, inRedis]);
   if (pairs.length === 0) pairs = Array.from(node.keyspaces.keys(), db => [db, db]);
   const [sources, destinations] = [pairs.map(([from]) => from), pairs.map(([, to]) => to)];
-  await refuseUnfinishedImport(address, password, node.keyspaces, sources);
+  await refuseUnfinishedImport(address, node.keyspaces, sources);
   // Only a node accepts this option. That matters behind NAT, where an announced address may be another server's.
   const replconf = [['REPLCONF', 'rdb-databases', pairs.map(pair => pair.join('=')).join(',')]];
   if (!options.fieldExpiry) replconf.push(['REPLCONF', 'rdb-field-expiry', '0']);
-  const download: Download = () => downloadRdb(address, password, replconf);
+  const download: Download = () => downloadRdb(address, replconf);
   if (typeof target === 'string') await exportFile(target, download, shell);
   else await exportRunning(target, download, destinations, shell);
 }
 
 /** Fetches the file from the node, or from another one if that has no replica. @throws Failure */
-async function* downloadRdb(given: Endpoint, password: string, replconf: readonly Request[]): AsyncGenerator<Buffer> {
+async function* downloadRdb(given: Endpoint, replconf: readonly Request[]): AsyncGenerator<Buffer> {
   const nodes = [given];
   /** Why each node so far has sent no file. */
   const reasons: string[] = [];
@@ -66,12 +62,12 @@ async function* downloadRdb(given: Endpoint, password: string, replconf: readonl
     const socket = connectTo(node);
     let file: ReplicaStream | undefined;
     try {
-      const reply = await requestRdb(socket, [...authRequests(node, password), ...replconf]);
+      const reply = await requestRdb(socket, [...authRequests(node), ...replconf]);
       if (!('refusal' in reply)) {
         file = reply;
         return yield* file.chunks;
       }
-      if (i === 0 && reply.refusal.startsWith(NO_REPLICA)) nodes.push(...(await otherNodes(given, password)));
+      if (i === 0 && reply.refusal.startsWith(NO_REPLICA)) nodes.push(...(await otherNodes(given)));
       throw new RefusedError(reply.refusal);
     } catch (error) {
       if (!(error instanceof RefusedError || (error instanceof Error && 'code' in error))) throw error;

@@ -3,7 +3,7 @@ import { parseAddress } from '../../config/address.ts';
 import type { BackupResult } from '../../lib/ports/disk.ts';
 import { Failure } from '../process/failure.ts';
 import type { Shell } from '../process/shell.ts';
-import { authRequests, type Endpoint, type NodeAccess } from '../redis-client/endpoint.ts';
+import { authRequests, type Endpoint } from '../redis-client/endpoint.ts';
 import { sendLongRequests } from '../redis-client/long-request.ts';
 import { listNodes, type NodeEntry, noResponse, statusOf } from '../redis-client/node-list.ts';
 import { fieldOf, type Reply, type Request, sendRequests, throwOnError } from '../redis-client/resp-client.ts';
@@ -11,23 +11,18 @@ import { fieldOf, type Reply, type Request, sendRequests, throwOnError } from '.
 const TIMEOUT_MS = 5_000;
 
 /** Makes this node, or all nodes of its cluster, back up their data directories. @throws Failure */
-export async function requestBackup(
-  { address, password }: NodeAccess,
-  name: string,
-  ofAll: boolean,
-  { out }: Shell,
-): Promise<void> {
-  const nodes = await listNodes(address, password, TIMEOUT_MS).catch(error => noResponse(address, error));
+export async function requestBackup(address: Endpoint, name: string, ofAll: boolean, { out }: Shell): Promise<void> {
+  const nodes = await listNodes(address, TIMEOUT_MS).catch(error => noResponse(address, error));
   const targets = nodes.filter(node => ofAll || isEntryNode(node));
-  const before = await shardLayouts(address, password);
+  const before = await shardLayouts(address);
   const errors = await Promise.all(
     targets.map(async node => {
-      const made = await backUpNode(node, address, password, name);
+      const made = await backUpNode(node, address, name);
       if ('path' in made) out(`${node.get('name')}: ${made.path}\n`);
       return 'error' in made ? [`${node.get('name')}: ${made.error}`] : [];
     }),
   );
-  const lines = [...errors.flat(), ...backupGaps(before, await shardLayouts(address, password))];
+  const lines = [...errors.flat(), ...backupGaps(before, await shardLayouts(address))];
   if (lines.length > 0) throw new Failure(1, ...lines);
 }
 
@@ -39,18 +34,18 @@ const isEntryNode = (node: NodeEntry) => node.get('myself') === 'yes';
  * here, as in a container. That address is the fallback, for nodes before 0.4.0 and for a broken link between the two.
  * Every request names its node, because behind a load balancer each connection to `entry` may reach another one.
  */
-async function backUpNode(node: NodeEntry, entry: Endpoint, password: string, name: string): Promise<BackupResult> {
+async function backUpNode(node: NodeEntry, entry: Endpoint, name: string): Promise<BackupResult> {
   const status = statusOf(node);
   if (status !== 'alive' && status !== 'suspect') return { error: `no backup was made: the node is ${status}` };
-  const made = await sendBackup(entry, password, [name, 'NODE', node.get('name') ?? '']);
+  const made = await sendBackup(entry, [name, 'NODE', node.get('name') ?? '']);
   const announced = isEntryNode(node) ? entry : parseAddress(node.get('client') ?? '');
   if ('path' in made || announced === undefined) return made;
   const isUnsent = [NO_REMOTE_BACKUP, 'ERR wrong number of arguments'].some(start => made.error.startsWith(start));
-  return isUnsent ? sendBackup({ ...entry, ...announced }, password, [name]) : made;
+  return isUnsent ? sendBackup({ ...entry, ...announced }, [name]) : made;
 }
 
-async function sendBackup(address: Endpoint, password: string, args: readonly string[]): Promise<BackupResult> {
-  const login = authRequests(address, password);
+async function sendBackup(address: Endpoint, args: readonly string[]): Promise<BackupResult> {
+  const login = authRequests(address);
   try {
     const replies = await sendLongRequests(address, [...login, ['COTERIE', 'BACKUP', ...args]]);
     return { path: String(throwOnError(replies).at(-1)) };
@@ -69,9 +64,9 @@ interface ShardLayout {
 type ShardLayouts = ReadonlyMap<string, ShardLayout>;
 
 /** Empty if the node does not tell, because of its release or the user's permissions. */
-async function shardLayouts(address: Endpoint, password: string): Promise<ShardLayouts> {
+async function shardLayouts(address: Endpoint): Promise<ShardLayouts> {
   const request = async (args: Request): Promise<readonly Reply[]> => {
-    const replies = await sendRequests(address, [...authRequests(address, password), args], TIMEOUT_MS).catch(() => []);
+    const replies = await sendRequests(address, [...authRequests(address), args], TIMEOUT_MS).catch(() => []);
     const reply = replies.at(-1);
     return Array.isArray(reply) ? reply : [];
   };

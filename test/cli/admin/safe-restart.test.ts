@@ -19,7 +19,6 @@ async function reasonsOf(self: object, other: object, member = { voter: 'yes', a
   const address = { host: '127.0.0.1', port: Number(node.port) };
   await waitUntilRedundant(
     address,
-    '',
     async () => reasons.length > 0,
     reason => reasons.push(reason),
   );
@@ -51,7 +50,6 @@ it('a node may stop only when the member that was down is back', SLOW, async () 
   const address = { host: '127.0.0.1', port: cluster.nodes[0]!.port };
   const waiting = waitUntilRedundant(
     address,
-    '',
     async () => false,
     reason => events.push(reason),
   );

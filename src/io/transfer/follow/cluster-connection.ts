@@ -32,7 +32,6 @@ export function obstacleIn({ name, hasDefaultTtl }: ListedKeyspace): string | un
 
 /** A connection to a cluster, which moves to another node if its own fails. */
 export class ClusterConnection {
-  readonly #password: string;
   readonly db: number;
   readonly #log: (text: string) => void;
   readonly #given: Endpoint;
@@ -49,17 +48,16 @@ export class ClusterConnection {
   onDisconnect: () => void = () => {};
 
   /** @param db selected on each new connection. */
-  constructor(address: Endpoint, password: string, db: number, log: (text: string) => void) {
+  constructor(address: Endpoint, db: number, log: (text: string) => void) {
     this.#given = address;
     this.#nodes = [address];
-    this.#password = password;
     this.db = db;
     this.#log = log;
   }
 
   /** Another connection to the same cluster. A failure of both is logged once. */
   sibling(): ClusterConnection {
-    const sibling = new ClusterConnection(this.#given, this.#password, this.db, this.#log);
+    const sibling = new ClusterConnection(this.#given, this.db, this.#log);
     sibling.#origin = this;
     sibling.#failures = this.#failures;
     return sibling;
@@ -70,7 +68,7 @@ export class ClusterConnection {
    * outlast all of today's members. Without permission for that, only the given node is used.
    */
   async discoverNodes(intervalMs = DISCOVERY_MS): Promise<void> {
-    const others = await otherNodes(this.#nodes[0]!, this.#password);
+    const others = await otherNodes(this.#nodes[0]!);
     if (this.#isClosed) return;
     if (others.length > 0) {
       const nodes = [this.#nodes[0]!, ...others, this.#given];
@@ -147,7 +145,7 @@ export class ClusterConnection {
     const [node] = this.#nodes as [Endpoint];
     this.#connection = RespConnection.ofBytes(connectTo(node).setNoDelay(true));
     // Behind NAT, an announced address may belong to another server, such as the source.
-    const login = [...authRequests(node, this.#password), ['COTERIE', 'KEYSPACES'], ['SELECT', String(this.db)]];
+    const login = [...authRequests(node), ['COTERIE', 'KEYSPACES'], ['SELECT', String(this.db)]];
     const replies = await this.#connection.send([...login, STANDALONE], LOGIN_TIMEOUT_MS);
     const keyspaces = throwOnError(replies.slice(0, -1)).at(-2)!;
     const obstacle = obstacleIn(keyspacesIn(textOf(keyspaces)).get(this.db)!);

@@ -11,7 +11,6 @@ const MAY_EVICT =
 
 export interface FollowTarget {
   readonly address: Endpoint;
-  readonly password: string;
   readonly keyspaces: ReadonlyMap<number, ListedKeyspace>;
   /** Maps source databases to the cluster's. */
   readonly databases: ReadonlyMap<number, number>;
@@ -26,7 +25,7 @@ export function mayEvict({ keyspaces, databases }: FollowTarget): boolean {
 }
 
 /** A connection to the database of the checkpoint. @throws Failure if the target cannot follow a source. */
-export function connect({ address, password, keyspaces, databases }: FollowTarget, shell: Shell): ClusterConnection {
+export function connect({ address, keyspaces, databases }: FollowTarget, shell: Shell): ClusterConnection {
   const targets = [...databases.values()];
   const names = new Set(targets.map(db => keyspaces.get(db)!.isStrong && keyspaces.get(db)!.name));
   if (names.size > 1 || names.has(false) || new Set(targets).size < targets.length)
@@ -34,7 +33,7 @@ export function connect({ address, password, keyspaces, databases }: FollowTarge
   const home = Math.min(...targets);
   const obstacle = obstacleIn(keyspaces.get(home)!);
   if (obstacle !== undefined) throw new Failure(1, `${formatAddress(address)}: ${obstacle}`);
-  return new ClusterConnection(address, password, home, logTo(shell));
+  return new ClusterConnection(address, home, logTo(shell));
 }
 
 /** @throws Failure if what the cluster holds rules the import out. */

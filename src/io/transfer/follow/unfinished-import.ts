@@ -20,11 +20,10 @@ const TIMEOUT_MS = 60_000;
  */
 export async function refuseUnfinishedImport(
   address: Endpoint,
-  password: string,
   keyspaces: ReadonlyMap<number, ListedKeyspace>,
   databases: readonly number[],
 ): Promise<void> {
-  const login = [...authRequests(address, password), STANDALONE];
+  const login = [...authRequests(address), STANDALONE];
   const names = new Set(databases.map(db => keyspaces.get(db)?.name));
   const strong = [...keyspaces].flatMap(([db, { name, isStrong }]) => (isStrong && names.has(name) ? db : []));
   const reads = strong.flatMap(db => [

@@ -12,7 +12,7 @@ import { StrongRecords } from '../../backup/strong-records.ts';
 import { chooseSources, type StrongSources } from '../../backup/strong-sources.ts';
 import { Failure } from '../../process/failure.ts';
 import type { Shell } from '../../process/shell.ts';
-import type { NodeAccess } from '../../redis-client/endpoint.ts';
+import type { Endpoint } from '../../redis-client/endpoint.ts';
 import { Omissions } from '../import/omissions.ts';
 import { createIndex, describeIndex } from '../index-transfer.ts';
 import { storedValue } from '../value-parts.ts';
@@ -39,11 +39,7 @@ export interface RestoreOptions {
 }
 
 /** Writes the keys in backups of one cluster to a running cluster. @throws Failure unless all were restored. */
-export async function restoreBackups(
-  { address, password }: NodeAccess,
-  options: RestoreOptions,
-  shell: Shell,
-): Promise<void> {
+export async function restoreBackups(address: Endpoint, options: RestoreOptions, shell: Shell): Promise<void> {
   const backups: Backup[] = [];
   let target: RestoreTarget | undefined;
   try {
@@ -51,7 +47,7 @@ export async function restoreBackups(
     refuseOtherClusters(backups);
     const sources = await chooseSources(backups);
     if (!options.partial) refuseMissingSlots(sources, backups);
-    target = await RestoreTarget.open(address, password);
+    target = await RestoreTarget.open(address);
     await refuseOtherKeyspaces(backups, target);
     warnOfMissingBackups(backups, shell);
     await restoreAll(backups, sources, target, shell);

@@ -98,9 +98,9 @@ export class RestoreTarget {
   }
 
   /** @throws Failure */
-  static async open(address: Endpoint, password: string): Promise<RestoreTarget> {
+  static async open(address: Endpoint): Promise<RestoreTarget> {
     const connection = new RespConnection(address);
-    const login = authRequests(address, password);
+    const login = authRequests(address);
     try {
       const replies = await connection.send([...login, ['COTERIE', 'KEYSPACES'], STANDALONE], TIMEOUT_MS);
       const keyspaces = keyspacesIn(throwOnError(replies.slice(0, -1)).at(-1)!);

@@ -18,7 +18,7 @@ async function startNode(): Promise<FakeCluster> {
 }
 
 async function connectTo(node: FakeCluster): Promise<ClusterConnection> {
-  const connection = new ClusterConnection(addressOf(node), '', 0, () => {});
+  const connection = new ClusterConnection(addressOf(node), 0, () => {});
   onTestFinished(() => connection.close());
   await connection.discoverNodes(10);
   return connection;
@@ -52,7 +52,7 @@ it('an export does not take an unavailable checkpoint for a missing one', async 
   const check = (error: string, leader = '', logVersion = '1'): Promise<void> => {
     const groups = array([fields({ db: '0', name: 'strong', leader, 'log-version': logVersion })]);
     node.answer = ([command]) => (command === 'GET' ? `-${error}\r\n` : command === 'COTERIE' ? groups : undefined);
-    return refuseUnfinishedImport(addressOf(node), '', new Map([[0, { name: 'strong', isStrong: true }]]), [0]);
+    return refuseUnfinishedImport(addressOf(node), new Map([[0, { name: 'strong', isStrong: true }]]), [0]);
   };
   await expect(check('UNAVAILABLE no leader')).rejects.toThrow('no leader');
   await expect(check('UNAVAILABLE no majority', 'n1', '3')).rejects.toThrow('no majority');
@@ -73,5 +73,5 @@ it.each([
   const error = '-UNAVAILABLE a voter runs a version that cannot run this command or transaction: upgrade it first\r\n';
   node.answer = ([command]) => (command === 'GET' ? error : command === 'COTERIE' ? groups : undefined);
   const keyspaces = new Map([[db, { name: 'strong', isStrong: true }]]);
-  await expect(refuseUnfinishedImport(addressOf(node), '', keyspaces, [db])).resolves.toBeUndefined();
+  await expect(refuseUnfinishedImport(addressOf(node), keyspaces, [db])).resolves.toBeUndefined();
 });
