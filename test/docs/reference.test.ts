@@ -66,6 +66,7 @@ describe('docs/using/errors.md', () => {
   const OTHER_WORDS = new Set([
     'BCAST',
     'BYRADIUS',
+    'COPY',
     'EOF',
     'FORCE',
     'FORGET',
@@ -73,6 +74,7 @@ describe('docs/using/errors.md', () => {
     'INFO',
     'METRICS',
     'PLACEMENT',
+    'RENAME',
     'RESP',
     'RESTORE',
     'STORE',
