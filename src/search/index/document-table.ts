@@ -4,7 +4,7 @@ import { ByteWriter } from '../../lib/byte-writer.ts';
 import { NO_BYTES } from '../../lib/own-bytes.ts';
 import type { Steps } from '../../lib/steps.ts';
 import type { Pace } from '../../lib/time-slices.ts';
-import { PageTree } from '../../types/collections/btree/btree.ts';
+import { BTree } from '../../types/collections/btree/btree.ts';
 import { FIELDS } from '../../types/collections/btree/layout.ts';
 import { TreeHash } from '../../types/collections/btree/tree-hash.ts';
 import type { PageTable } from '../../types/collections/pages/page-table.ts';
@@ -30,14 +30,14 @@ export class DocumentTable {
   readonly scores = new Column();
   readonly #idsByKey: TreeHash;
   /** The sort word is the id, and the value a `DocumentRecord`. */
-  readonly #records: PageTree;
+  readonly #records: BTree;
   #idLimit = 0;
   /** All ids below this one are in use. */
   #usedBelow = 0;
 
   constructor(pages: PageTable) {
     this.#idsByKey = new TreeHash(pages);
-    this.#records = new PageTree(pages, FIELDS);
+    this.#records = new BTree(pages, FIELDS);
   }
 
   get size(): number {

@@ -1,7 +1,7 @@
 import { NO_BYTES } from '../../lib/own-bytes.ts';
 import type { Steps } from '../../lib/steps.ts';
 import type { Pace } from '../../lib/time-slices.ts';
-import { PageTree } from '../../types/collections/btree/btree.ts';
+import { BTree } from '../../types/collections/btree/btree.ts';
 import { RANKING } from '../../types/collections/btree/layout.ts';
 import { firstWordOf, secondWordOf } from '../../types/collections/btree/score-words.ts';
 import type { PageTable } from '../../types/collections/pages/page-table.ts';
@@ -23,10 +23,10 @@ const AFTER_ALL_IDS = Buffer.alloc(5, 0xff);
 /** Documents in the order of a number. */
 export class NumberIndex {
   /** The sort words are the number, and the key is the document's id. */
-  readonly #tree: PageTree;
+  readonly #tree: BTree;
 
   constructor(pages: PageTable) {
-    this.#tree = new PageTree(pages, RANKING);
+    this.#tree = new BTree(pages, RANKING);
   }
 
   add(number: number, document: number): void {

@@ -2,7 +2,7 @@ import { assert } from '../../lib/assert.ts';
 import { NO_BYTES } from '../../lib/own-bytes.ts';
 import type { Steps } from '../../lib/steps.ts';
 import type { Pace } from '../../lib/time-slices.ts';
-import { PageTree } from '../../types/collections/btree/btree.ts';
+import { BTree } from '../../types/collections/btree/btree.ts';
 import { firstWordOfKey, secondWordOfKey } from '../../types/collections/btree/key-words.ts';
 import { SORTED_KEYS } from '../../types/collections/btree/layout.ts';
 import type { PageTable } from '../../types/collections/pages/page-table.ts';
@@ -14,16 +14,16 @@ const MAX_TERMS = 2 ** 32;
 /** An inverted index: a sorted dictionary of terms, and for each term its documents in the order of their ids. */
 export class TermIndex {
   /** A term's bytes, with its id as the value. */
-  readonly #dictionary: PageTree;
+  readonly #dictionary: BTree;
   /** The sort words are the ids of a term and a document. The value is the posting's payload. */
-  readonly #postings: PageTree;
+  readonly #postings: BTree;
   /** The number of each term's documents. For an unused id it is the next unused one. */
   #counts = new Column();
   #firstUnused = 0;
 
   constructor(pages: PageTable) {
-    this.#dictionary = new PageTree(pages, SORTED_KEYS);
-    this.#postings = new PageTree(pages, SORTED_KEYS);
+    this.#dictionary = new BTree(pages, SORTED_KEYS);
+    this.#postings = new BTree(pages, SORTED_KEYS);
   }
 
   get columnBytes(): number {

@@ -1,6 +1,6 @@
 import type { ByteRange } from '../../lib/byte-range.ts';
 import type { ValueType } from '../../storage/records/value-type.ts';
-import type { PageTree } from './btree/btree.ts';
+import type { BTree } from './btree/btree.ts';
 import { FIELDS, ITEMS, type Layout, MEMBERS, RANKING, SCORES, SORTED_KEYS } from './btree/layout.ts';
 import { TreeList } from './btree/tree-list.ts';
 import { TreeMemberSet } from './btree/tree-member-set.ts';
@@ -43,7 +43,7 @@ export interface Encodings<F extends Encoding> {
   /** One for each tree of the large encoding. */
   readonly layouts: readonly Layout[];
   /** @param trees restored trees, one for each layout; omitted for a new collection. */
-  makeTree(pages: PageTable, trees?: readonly PageTree[]): F & Tree;
+  makeTree(pages: PageTable, trees?: readonly BTree[]): F & Tree;
   /** Copies a range of elements. In a list they are appended. */
   copy(from: F, to: F, position: number, count: number): void;
   /** Adjusts the value of the record before it is stored. */

@@ -1,5 +1,5 @@
 import { assert } from '../../lib/assert.ts';
-import { PageTree } from './btree/btree.ts';
+import { BTree } from './btree/btree.ts';
 import { layoutOf } from './btree/leaf.ts';
 import { ENCODINGS, type Tree } from './encodings.ts';
 import { NO_PAGE, type PageNumber } from './pages/page-memory.ts';
@@ -33,9 +33,9 @@ export class StoredTrees {
     if (cached?.roots[0] === root) return cached;
     const pages = this.#pages;
     assert(pages.headers.of(root)?.countedBytes !== undefined, 'Cannot open a collection: its tree is missing');
-    const trees: PageTree[] = [];
+    const trees: BTree[] = [];
     for (let first = root; first !== NO_PAGE; first = trees[trees.length - 1]!.header.nextTree)
-      trees.push(new PageTree(pages, layoutOf(pages.memory, first), first));
+      trees.push(new BTree(pages, layoutOf(pages.memory, first), first));
     return BY_FIRST_LAYOUT.get(layoutOf(pages.memory, root))!.makeTree(pages, trees);
   }
 

@@ -20,7 +20,7 @@ const FIRST_BYTES = 128;
  * `find` and `seek` position the cursor, and the other methods read or change the element there. The cursor is valid
  * until a change, or until another tree of the same layout is used.
  */
-export class PageTree {
+export class BTree {
   /** The first leaf. */
   readonly first: PageNumber;
   readonly header: TreeHeader;
@@ -149,7 +149,7 @@ export class PageTree {
    * Appends a range of another tree's elements, a leaf at a time. This tree must have the same layout and table options,
    * must not be empty, and must sort before the range.
    */
-  appendFrom(source: PageTree, position: number, count: number): void {
+  appendFrom(source: BTree, position: number, count: number): void {
     source.seek(position);
     let { page, slot } = source.#cursor;
     const leaf = new Leaf(source.#table.memory, this.#cursor.layout);

@@ -3,7 +3,7 @@ import type { Steps } from '../../../lib/steps.ts';
 import { PER_SLICE, PER_TASK } from '../../../lib/time-slices.ts';
 import { NO_PAGE, type PageNumber } from '../pages/page-memory.ts';
 import type { PageTable } from '../pages/page-table.ts';
-import { PageTree } from './btree.ts';
+import { BTree } from './btree.ts';
 import { InnerNode } from './inner-node.ts';
 import type { Layout } from './layout.ts';
 import { Leaf } from './leaf.ts';
@@ -55,8 +55,8 @@ export function* openTrees(
   table: PageTable,
   layouts: readonly Layout[],
   roots: readonly PageNumber[],
-): Steps<readonly PageTree[]> {
-  const opened: PageTree[] = [];
+): Steps<readonly BTree[]> {
+  const opened: BTree[] = [];
   try {
     for (const [i, layout] of layouts.entries()) opened.push(yield* openTree(table, layout, roots[i]!));
     const sizes = opened.slice(-2).map(({ size }) => size);
@@ -69,7 +69,7 @@ export function* openTrees(
 }
 
 /** Bulk loading: follows the chain of leaves, and builds the inner nodes level by level. */
-function* openTree(table: PageTable, layout: Layout, first: PageNumber): Steps<PageTree> {
+function* openTree(table: PageTable, layout: Layout, first: PageNumber): Steps<BTree> {
   const chain = new LeafChain(table, layout, first);
   let level = yield* chain.read();
   let height = 0;
@@ -78,7 +78,7 @@ function* openTree(table: PageTable, layout: Layout, first: PageNumber): Steps<P
   header.setRoot(level.at(0).page, height);
   header.addToSize(chain.size);
   header.addToContent(chain.contentBytes);
-  return new PageTree(table, layout, first);
+  return new BTree(table, layout, first);
 }
 
 /** Validates the leaves of a tree, mostly from their summaries in `RestoredLeaves`. */

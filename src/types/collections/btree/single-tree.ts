@@ -1,14 +1,14 @@
 import type { PageNumber } from '../pages/page-memory.ts';
-import type { PageTree } from './btree.ts';
+import type { BTree } from './btree.ts';
 
 /** A large collection that consists of one B+ tree. */
 export class SingleTree {
   roots: readonly PageNumber[];
-  readonly tree: PageTree;
+  readonly tree: BTree;
   readonly #elementBytes: number;
 
   /** @param elementBytes the per-element overhead in `bytes`. */
-  constructor(tree: PageTree, elementBytes: number) {
+  constructor(tree: BTree, elementBytes: number) {
     this.tree = tree;
     this.roots = [tree.first];
     this.#elementBytes = elementBytes;

@@ -1,6 +1,6 @@
 import type { Hash } from '../interfaces.ts';
 import type { PageTable } from '../pages/page-table.ts';
-import { PageTree } from './btree.ts';
+import { BTree } from './btree.ts';
 import { FIELDS } from './layout.ts';
 import { SingleTree } from './single-tree.ts';
 
@@ -10,8 +10,8 @@ const FIELD_BYTES = 16;
 export class TreeHash extends SingleTree implements Hash {
   readonly #table: PageTable;
 
-  constructor(table: PageTable, trees?: readonly PageTree[]) {
-    super(trees?.[0] ?? new PageTree(table, FIELDS), FIELD_BYTES);
+  constructor(table: PageTable, trees?: readonly BTree[]) {
+    super(trees?.[0] ?? new BTree(table, FIELDS), FIELD_BYTES);
     this.#table = table;
   }
 

@@ -1,7 +1,7 @@
 import { assert } from '../../../lib/assert.ts';
 import type { List } from '../interfaces.ts';
 import type { PageTable } from '../pages/page-table.ts';
-import { PageTree } from './btree.ts';
+import { BTree } from './btree.ts';
 import { ITEMS } from './layout.ts';
 import { SingleTree } from './single-tree.ts';
 
@@ -9,8 +9,8 @@ const ELEMENT_BYTES = 6;
 
 /** A large list: a tree that is indexed by position. */
 export class TreeList extends SingleTree implements List {
-  constructor(table: PageTable, trees?: readonly PageTree[]) {
-    super(trees?.[0] ?? new PageTree(table, ITEMS), ELEMENT_BYTES);
+  constructor(table: PageTable, trees?: readonly BTree[]) {
+    super(trees?.[0] ?? new BTree(table, ITEMS), ELEMENT_BYTES);
   }
 
   at(position: number): Buffer | undefined {

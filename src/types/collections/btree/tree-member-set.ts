@@ -1,6 +1,6 @@
 import type { MemberSet } from '../interfaces.ts';
 import type { PageTable } from '../pages/page-table.ts';
-import { PageTree } from './btree.ts';
+import { BTree } from './btree.ts';
 import { MEMBERS } from './layout.ts';
 import { SingleTree } from './single-tree.ts';
 
@@ -10,8 +10,8 @@ const MEMBER_BYTES = 14;
 export class TreeMemberSet extends SingleTree implements MemberSet {
   readonly #table: PageTable;
 
-  constructor(table: PageTable, trees?: readonly PageTree[]) {
-    super(trees?.[0] ?? new PageTree(table, MEMBERS), MEMBER_BYTES);
+  constructor(table: PageTable, trees?: readonly BTree[]) {
+    super(trees?.[0] ?? new BTree(table, MEMBERS), MEMBER_BYTES);
     this.#table = table;
   }
 

@@ -1,6 +1,6 @@
 import type { SortedMap } from '../interfaces.ts';
 import type { PageTable } from '../pages/page-table.ts';
-import { PageTree } from './btree.ts';
+import { BTree } from './btree.ts';
 import { firstWordOfKey, secondWordOfKey } from './key-words.ts';
 import { SORTED_KEYS } from './layout.ts';
 import { SingleTree } from './single-tree.ts';
@@ -9,8 +9,8 @@ const KEY_BYTES = 20;
 
 /** A large sorted map: a tree ordered by key. */
 export class TreeSortedMap extends SingleTree implements SortedMap {
-  constructor(table: PageTable, trees?: readonly PageTree[]) {
-    super(trees?.[0] ?? new PageTree(table, SORTED_KEYS), KEY_BYTES);
+  constructor(table: PageTable, trees?: readonly BTree[]) {
+    super(trees?.[0] ?? new BTree(table, SORTED_KEYS), KEY_BYTES);
   }
 
   get contentBytes(): number {

@@ -3,7 +3,7 @@ import { NO_BYTES } from '../../../lib/own-bytes.ts';
 import type { SortedSet } from '../interfaces.ts';
 import type { PageNumber } from '../pages/page-memory.ts';
 import type { PageTable } from '../pages/page-table.ts';
-import { PageTree } from './btree.ts';
+import { BTree } from './btree.ts';
 import { RANKING, SCORES } from './layout.ts';
 import type { Leaf } from './leaf.ts';
 import { firstWordOf, scoreOf, secondWordOf } from './score-words.ts';
@@ -18,13 +18,13 @@ const MEMBER_BYTES = 40;
 export class TreeSortedSet implements SortedSet {
   readonly roots: readonly PageNumber[];
   readonly #table: PageTable;
-  readonly #scores: PageTree;
-  readonly #ranking: PageTree;
+  readonly #scores: BTree;
+  readonly #ranking: BTree;
 
-  constructor(table: PageTable, trees?: readonly PageTree[]) {
+  constructor(table: PageTable, trees?: readonly BTree[]) {
     this.#table = table;
-    this.#scores = trees?.[0] ?? new PageTree(table, SCORES);
-    this.#ranking = trees?.[1] ?? new PageTree(table, RANKING);
+    this.#scores = trees?.[0] ?? new BTree(table, SCORES);
+    this.#ranking = trees?.[1] ?? new BTree(table, RANKING);
     this.roots = [this.#scores.first, this.#ranking.first];
   }
 

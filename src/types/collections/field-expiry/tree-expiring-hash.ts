@@ -1,5 +1,5 @@
 import { NEVER } from '../../../storage/records/record.ts';
-import type { PageTree } from '../btree/btree.ts';
+import type { BTree } from '../btree/btree.ts';
 import { TreeHash } from '../btree/tree-hash.ts';
 import { TreeSortedSet } from '../btree/tree-sorted-set.ts';
 import type { PageTable } from '../pages/page-table.ts';
@@ -14,7 +14,7 @@ export class TreeExpiringHash extends TreeHash implements HashWithDeadlines {
   #deadlines: TreeSortedSet | undefined;
 
   /** @param trees the restored fields, followed by the two trees of the sorted set if there is one. */
-  constructor(table: PageTable, trees?: readonly PageTree[]) {
+  constructor(table: PageTable, trees?: readonly BTree[]) {
     super(table, trees);
     this.#table = table;
     if (trees !== undefined && trees.length > 1) this.#setDeadlines(new TreeSortedSet(table, trees.slice(1)));
