@@ -30,9 +30,9 @@ export class ChangedKeys {
       yield key;
     }
     for (const { tree } = this.#rest; tree.size > 0; ) {
-      tree.seek(tree.size - 1);
-      const key = tree.key.toString('latin1');
-      tree.remove();
+      const cursor = tree.at(tree.size - 1);
+      const key = tree.keyAt(cursor).toString('latin1');
+      tree.remove(cursor);
       yield key;
     }
   }

@@ -67,8 +67,9 @@ export class DocumentTable {
   }
 
   #read(id: number): ByteReader {
-    assert(this.#records.find(id, 0, NO_BYTES), 'Cannot read a document: a posting has outlived it');
-    return readerOf(this.#records.value);
+    const cursor = this.#records.findByWords(id);
+    assert(cursor.isFound, 'Cannot read a document: a posting has outlived it');
+    return readerOf(this.#records.valueAt(cursor));
   }
 
   /** @returns the id of a new document, which needs a `put`. */
@@ -94,14 +95,14 @@ export class DocumentTable {
   }
 
   #idAt(position: number): number {
-    this.#records.seek(position);
-    return this.#records.wordAt(0);
+    return this.#records.firstWordAt(this.#records.at(position));
   }
 
   put(id: number, record: DocumentRecord, { slot, version, score }: IndexedDocument): void {
     encodeValue(out, record);
-    if (this.#records.find(id, 0, NO_BYTES)) this.#records.replace(NO_BYTES, out.view());
-    else this.#records.insert(NO_BYTES, out.view(), id);
+    const cursor = this.#records.findByWords(id);
+    if (cursor.isFound) this.#records.replace(cursor, NO_BYTES, out.view());
+    else this.#records.insert(cursor, NO_BYTES, out.view());
     out.reset();
     this.slots.set(id, slot);
     this.versions.set(id, version);
@@ -110,8 +111,7 @@ export class DocumentTable {
 
   delete(key: string, id: number): void {
     this.#idsByKey.delete(scratchBytes(key));
-    this.#records.find(id, 0, NO_BYTES);
-    this.#records.remove();
+    this.#records.remove(this.#records.findByWords(id));
     this.versions.set(id, Number.NaN);
     this.#usedBelow = Math.min(this.#usedBelow, id);
     if (id === this.#idLimit - 1) this.#idLimit = this.size === 0 ? 0 : this.#idAt(this.size - 1) + 1;

@@ -3,7 +3,6 @@ import type { Steps } from '../../lib/steps.ts';
 import type { Pace } from '../../lib/time-slices.ts';
 import { BTree } from '../../types/collections/btree/btree.ts';
 import { RANKING } from '../../types/collections/btree/layout.ts';
-import { firstWordOf, secondWordOf } from '../../types/collections/btree/score-words.ts';
 import type { PageTable } from '../../types/collections/pages/page-table.ts';
 import { scratchId } from './scratch.ts';
 
@@ -31,11 +30,12 @@ export class NumberIndex {
 
   add(number: number, document: number): void {
     const key = scratchId(document);
-    if (!this.#seek(number, key)) this.#tree.insert(key, NO_BYTES, firstWordOf(number), secondWordOf(number));
+    const cursor = this.#tree.findByScore(number, key);
+    if (!cursor.isFound) this.#tree.insert(cursor, key);
   }
 
   remove(number: number, document: number): void {
-    if (this.#seek(number, scratchId(document))) this.#tree.remove();
+    this.#tree.remove(this.#tree.findByScore(number, scratchId(document)));
   }
 
   release(): void {
@@ -55,11 +55,6 @@ export class NumberIndex {
   }
 
   #countBelow(number: number, countsEqual: boolean): number {
-    this.#seek(number, countsEqual ? AFTER_ALL_IDS : NO_BYTES);
-    return this.#tree.position;
-  }
-
-  #seek(number: number, key: Uint8Array): boolean {
-    return this.#tree.find(firstWordOf(number), secondWordOf(number), key);
+    return this.#tree.positionOf(this.#tree.findByScore(number, countsEqual ? AFTER_ALL_IDS : NO_BYTES));
   }
 }

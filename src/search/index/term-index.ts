@@ -3,7 +3,7 @@ import { NO_BYTES } from '../../lib/own-bytes.ts';
 import type { Steps } from '../../lib/steps.ts';
 import type { Pace } from '../../lib/time-slices.ts';
 import { BTree } from '../../types/collections/btree/btree.ts';
-import { firstWordOfKey, secondWordOfKey } from '../../types/collections/btree/key-words.ts';
+import type { Cursor } from '../../types/collections/btree/cursor.ts';
 import { SORTED_KEYS } from '../../types/collections/btree/layout.ts';
 import type { PageTable } from '../../types/collections/pages/page-table.ts';
 import { Column } from './column.ts';
@@ -40,19 +40,19 @@ export class TermIndex {
 
   /** Adds a posting, or replaces its payload. */
   add(term: string, document: number, payload: Uint8Array = NO_BYTES): void {
-    const id = this.idOf(term) ?? this.#insertTerm(term);
-    if (this.has(id, document)) return this.#postings.replace(NO_BYTES, payload);
-    this.#postings.insert(NO_BYTES, payload, id, document);
+    const entry = this.#find(term);
+    const id = entry.isFound ? this.#idAt(entry) : this.#insertTerm(entry, term);
+    const posting = this.#postings.findByWords(id, document);
+    if (posting.isFound) return this.#postings.replace(posting, NO_BYTES, payload);
+    this.#postings.insert(posting, NO_BYTES, payload);
     this.#counts.set(id, this.countOf(id) + 1);
   }
 
-  /** The dictionary's cursor must be at the term's place. */
-  #insertTerm(term: string): number {
+  #insertTerm(cursor: Cursor, term: string): number {
     const id = this.#firstUnused;
     assert(id < MAX_TERMS, 'Cannot index a term: a field has at most 2^32 in one shard');
     this.#firstUnused = Number.isNaN(this.#counts.get(id)) ? id + 1 : this.#counts.get(id);
-    const key = scratchBytes(term);
-    this.#dictionary.insert(key, scratchId(id), firstWordOfKey(key), secondWordOfKey(key));
+    this.#dictionary.insert(cursor, scratchBytes(term), scratchId(id));
     this.#counts.set(id, 0);
     return id;
   }
@@ -60,12 +60,10 @@ export class TermIndex {
   /** Removes a posting, if there is one. */
   remove(term: string, document: number): void {
     const id = this.idOf(term);
-    if (id === undefined || !this.has(id, document)) return;
-    this.#postings.remove();
+    if (id === undefined || !this.#postings.remove(this.#postings.findByWords(id, document))) return;
     this.#counts.set(id, this.countOf(id) - 1);
     if (this.countOf(id) > 0) return;
-    this.#seek(term);
-    this.#dictionary.remove();
+    this.#dictionary.remove(this.#find(term));
     this.#counts.set(id, this.#firstUnused);
     this.#firstUnused = id;
     if (this.termCount === 0) [this.#counts, this.#firstUnused] = [new Column(), 0];
@@ -77,12 +75,16 @@ export class TermIndex {
   }
 
   idOf(term: string): number | undefined {
-    return this.#seek(term) ? this.#dictionary.value.readUInt32BE() : undefined;
+    const entry = this.#find(term);
+    return entry.isFound ? this.#idAt(entry) : undefined;
   }
 
-  #seek(term: string): boolean {
-    const key = scratchBytes(term);
-    return this.#dictionary.find(firstWordOfKey(key), secondWordOfKey(key), key);
+  #idAt(entry: Cursor): number {
+    return this.#dictionary.valueAt(entry).readUInt32BE();
+  }
+
+  #find(term: string): Cursor {
+    return this.#dictionary.find(scratchBytes(term));
   }
 
   /** The number of documents with the term. */
@@ -91,22 +93,22 @@ export class TermIndex {
   }
 
   has(id: number, document: number): boolean {
-    return this.#postings.find(id, document, NO_BYTES);
+    return this.#postings.findByWords(id, document).isFound;
   }
 
   /** Valid until the next change. */
   payloadOf(id: number, document: number): Buffer | undefined {
-    return this.has(id, document) ? this.#postings.value : undefined;
+    const cursor = this.#postings.findByWords(id, document);
+    return cursor.isFound ? this.#postings.valueAt(cursor) : undefined;
   }
 
   /** The terms with this prefix, in order. */
   *terms(prefix: string): Generator<readonly [term: string, id: number], void> {
-    this.#seek(prefix);
-    for (let { position } = this.#dictionary; position < this.termCount; position++) {
-      this.#dictionary.seek(position);
-      const term = this.#dictionary.key.toString('latin1');
+    for (let position = this.#dictionary.positionOf(this.#find(prefix)); position < this.termCount; position++) {
+      const entry = this.#dictionary.at(position);
+      const term = this.#dictionary.keyAt(entry).toString('latin1');
       if (!term.startsWith(prefix)) return;
-      yield [term, this.#dictionary.value.readUInt32BE()];
+      yield [term, this.#idAt(entry)];
     }
   }
 
@@ -117,8 +119,7 @@ export class TermIndex {
     pace: Pace,
     each: (document: number, payload: Buffer) => void,
   ): Steps<void> {
-    this.has(id, 0);
-    const { position } = this.#postings;
+    const position = this.#postings.positionOf(this.#postings.findByWords(id));
     return pace.inBlocks(position, position + this.countOf(id), wantsPayloads ? 200 : 30, (from, to) =>
       this.#postings.visit(from, to - from, (leaf, slot) =>
         each(leaf.wordAt(slot, 1), wantsPayloads ? leaf.valueAt(slot) : NO_BYTES),

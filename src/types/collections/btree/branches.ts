@@ -1,56 +1,70 @@
 import { assert } from '../../../lib/assert.ts';
-import { NO_PAGE, type PageNumber } from '../pages/page-memory.ts';
-import type { PageTable } from '../pages/page-table.ts';
+import { NO_PAGE, type PageMemory, type PageNumber } from '../pages/page-memory.ts';
 import type { TreeHeader } from '../pages/tree-headers.ts';
-import type { Cursor } from './cursor.ts';
-import type { InnerNode } from './inner-node.ts';
+import type { Cursor, Path } from './cursor.ts';
+import { type Child, InnerNode } from './inner-node.ts';
+import type { Layout } from './layout.ts';
+import { Leaf } from './leaf.ts';
+
+/** What inner nodes need of the `PageTable`. */
+interface NodeTable {
+  readonly memory: PageMemory;
+  readonly fanOut: number;
+  addInner(): PageNumber;
+  free(page: PageNumber): void;
+}
 
 /**
- * The inner nodes of a B+ tree. Seeks record their path in the cursor. Every inner node has at least two children, so
+ * The operations on the inner nodes of the B+ trees of one layout. Every inner node has at least two children, so
  * each leaf has a sibling.
  *
  * An element belongs to the last leaf whose first element does not sort after it. As the separator, a node stores only
  * the sort words of that first element, or lower ones if it has been removed. On a tie, the element itself is compared.
  */
 export class Branches {
-  readonly #table: PageTable;
-  readonly #cursor: Cursor;
-  readonly #header: TreeHeader;
+  readonly #table: NodeTable;
+  /** Reusable views, which carry nothing from one call to the next. */
+  readonly leaf: Leaf;
+  readonly otherLeaf: Leaf;
+  readonly #node: InnerNode;
+  readonly #otherNode: InnerNode;
+  readonly #parent: InnerNode;
 
-  constructor(table: PageTable, cursor: Cursor, header: TreeHeader) {
+  constructor(table: NodeTable, layout: Layout) {
     this.#table = table;
-    this.#cursor = cursor;
-    this.#header = header;
+    this.leaf = new Leaf(table.memory, layout);
+    this.otherLeaf = new Leaf(table.memory, layout);
+    this.#node = new InnerNode(table.memory);
+    this.#otherNode = new InnerNode(table.memory);
+    this.#parent = new InnerNode(table.memory);
   }
 
   // Seeking
 
-  /** Descends to the leaf where an element belongs. The caller searches the leaf. */
-  seek(first: number, second: number, key: Uint8Array): void {
-    let page = this.#header.root;
-    for (let level = 0, { height } = this.#header; level < height; level++) {
-      const node = this.#cursor.node.open(page);
-      let low = 1;
-      let high = node.count;
-      while (low < high) {
-        const middle = (low + high) >>> 1;
-        if (this.#startsAfter(node, middle, first, second, key)) high = middle;
-        else low = middle + 1;
-      }
-      this.#cursor.pages[level] = page;
-      this.#cursor.indexes[level] = low - 1;
-      page = node.pageAt(low - 1);
+  find(tree: TreeHeader, first: number, second: number, key: Uint8Array): Cursor {
+    let page = tree.root;
+    assert(page !== NO_PAGE, 'Cannot use a collection: it has been released');
+    let path: Path | undefined;
+    for (let level = tree.height; level > 0; level--) {
+      const node = this.#node.open(page);
+      let index = node.search(first, second);
+      if (node.firstWordAt(index) === first && node.secondWordAt(index) === second)
+        index = this.#breakTie(node, index, key);
+      path = { page, index, up: path };
+      page = node.pageAt(index);
     }
-    this.#openLeaf(page);
+    const slot = this.leaf.open(page).search(first, second, key);
+    return { page, slot: slot < 0 ? ~slot : slot, path, isFound: slot >= 0, first: first | 0, second: second | 0 };
   }
 
-  /** Moves the cursor to a position; `size` means after the last element. */
-  seekPosition(position: number): void {
-    let page = this.#header.root;
+  at(tree: TreeHeader, position: number): Cursor {
+    let { root: page, size } = tree;
+    assert(position >= 0 && position <= size, 'Cannot go to a position: the tree has fewer elements');
+    assert(page !== NO_PAGE, 'Cannot use a collection: it has been released');
+    let path: Path | undefined;
     let left = position;
-    let size = this.#header.size;
-    for (let level = 0, { height } = this.#header; level < height; level++) {
-      const node = this.#cursor.node.open(page);
+    for (let level = tree.height; level > 0; level--) {
+      const node = this.#node.open(page);
       let index = 0;
       // Count from the nearer end, because lists are mostly used at their ends.
       if (2 * left < size) for (; left >= node.sizeAt(index); index++) left -= node.sizeAt(index);
@@ -60,113 +74,83 @@ export class Branches {
         while (left < 0) left += node.sizeAt(--index);
       }
       size = node.sizeAt(index);
-      this.#cursor.pages[level] = page;
-      this.#cursor.indexes[level] = index;
+      path = { page, index, up: path };
       page = node.pageAt(index);
     }
-    this.#openLeaf(page);
-    this.#cursor.slot = left;
+    return { page, slot: left | 0, path, isFound: left < size, first: 0, second: 0 };
   }
 
-  /** The position of the first element of the cursor's leaf. */
-  get start(): number {
-    let start = 0;
-    for (let level = 0, { height } = this.#header; level < height; level++) {
-      const node = this.#cursor.node.open(this.#cursor.pages[level]!);
-      for (let index = this.#cursor.indexes[level]! - 1; index >= 0; index--) start += node.sizeAt(index);
-    }
-    return start;
+  positionOf({ path, slot }: Cursor): number {
+    let position = slot;
+    for (let step = path; step !== undefined; step = step.up)
+      position += this.#node.open(step.page).sizeBefore(step.index);
+    return position;
   }
 
-  get isAtFirst(): boolean {
-    for (let level = 0, { height } = this.#header; level < height; level++)
-      if (this.#cursor.indexes[level] !== 0) return false;
-    return true;
+  // Changes. Adding or merging leaves invalidates all paths.
+
+  addToSize(tree: TreeHeader, path: Path | undefined, difference: number): void {
+    tree.addToSize(difference);
+    for (let step = path; step !== undefined; step = step.up)
+      this.#node.open(step.page).addToSize(step.index, difference);
   }
 
-  // Changes. Adding or merging leaves invalidates the cursor's path.
-
-  /** Updates the counts along the cursor's path. */
-  addToSize(difference: number): void {
-    this.#header.addToSize(difference);
-    for (let level = 0, { height } = this.#header; level < height; level++) {
-      this.#cursor.node.open(this.#cursor.pages[level]!).addToSize(this.#cursor.indexes[level]!, difference);
-    }
-  }
-
-  /**
-   * Links in the right half of the cursor's leaf after a split: `size` elements, with these sort words in the first.
-   */
-  addLeaf(leaf: PageNumber, size: number, first: number, second: number): void {
-    let added = { page: leaf, size, first, second };
-    for (let level = this.#header.height - 1; level >= 0; level--) {
-      const node = this.#cursor.node.open(this.#cursor.pages[level]!);
-      const index = this.#cursor.indexes[level]!;
+  /** Links in the right half of the path's leaf after a split. */
+  addLeaf(tree: TreeHeader, path: Path | undefined, leaf: Child): void {
+    let added = leaf;
+    for (let step = path; step !== undefined; step = step.up) {
+      const node = this.#node.open(step.page);
+      const { index } = step;
       node.addToSize(index, -added.size);
-      if (node.count < this.#table.fanOut) {
-        node.insert(index + 1, added.page, added.size, added.first, added.second);
-        return;
-      }
+      if (node.count < this.#table.fanOut) return node.insert(index + 1, added);
       const other = this.#split(node, index);
-      const isLeft = index < node.count;
-      const target = isLeft ? node : other;
-      target.insert(isLeft ? index + 1 : index + 1 - node.count, added.page, added.size, added.first, added.second);
+      if (index < node.count) node.insert(index + 1, added);
+      else other.insert(index + 1 - node.count, added);
       added = { page: other.page, size: other.size, first: other.firstWordAt(0), second: other.secondWordAt(0) };
     }
-    const root = this.#cursor.node.open(this.#table.addInner());
-    root.insert(0, this.#header.root, this.#header.size - added.size, 0, 0);
-    root.insert(1, added.page, added.size, added.first, added.second);
-    this.#header.setRoot(root.page, this.#header.height + 1);
+    const root = this.#node.open(this.#table.addInner());
+    root.insert(0, { page: tree.root, size: tree.size - added.size, first: 0, second: 0 });
+    root.insert(1, added);
+    tree.setRoot(root.page, tree.height + 1);
   }
 
-  /**
-   * The cursor's leaf and its right sibling, or its left sibling if it is the last child. Undefined if the root is a
-   * leaf.
-   */
-  siblings(): readonly [left: PageNumber, right: PageNumber] | undefined {
-    if (this.#header.height === 0) return undefined;
-    const node = this.#cursor.node.open(this.#cursor.pages[this.#header.height - 1]!);
-    const left = leftOfPair(node, this.#cursor.indexes[this.#header.height - 1]!);
+  /** The path's leaf and its right sibling, or its left sibling if it is the last child. */
+  siblings(path: Path): readonly [left: PageNumber, right: PageNumber] {
+    const node = this.#node.open(path.page);
+    const left = leftOfPair(node, path.index);
     return [node.pageAt(left), node.pageAt(left + 1)];
   }
 
   /** Unlinks the right one of the `siblings`, whose elements have been moved to the left one, and rebalances. */
-  mergeSiblings(): void {
-    const node = this.#cursor.node.open(this.#cursor.pages[this.#header.height - 1]!);
-    mergePair(node, leftOfPair(node, this.#cursor.indexes[this.#header.height - 1]!));
-    for (let level = this.#header.height - 1; level > 0; level--) {
-      if (this.#cursor.node.open(this.#cursor.pages[level]!).count >= Math.max(2, this.#table.fanOut >> 2)) return;
-      const parent = this.#cursor.parent.open(this.#cursor.pages[level - 1]!);
-      if (!this.#mergeOrBalance(parent, leftOfPair(parent, this.#cursor.indexes[level - 1]!))) return;
+  mergeSiblings(tree: TreeHeader, path: Path): void {
+    const node = this.#node.open(path.page);
+    mergePair(node, leftOfPair(node, path.index));
+    for (let step = path; step.up !== undefined; step = step.up) {
+      if (this.#node.open(step.page).count >= Math.max(2, this.#table.fanOut >> 2)) return;
+      const parent = this.#parent.open(step.up.page);
+      if (!this.#mergeOrBalance(parent, leftOfPair(parent, step.up.index))) return;
     }
-    this.#dropIdleRoot();
+    this.#dropIdleRoot(tree);
   }
 
-  /** Detaches the nodes. @returns the root, for freeing. */
-  release(): PageNumber {
-    const root = this.#header.root;
-    this.#header.setRoot(NO_PAGE, 0);
-    return root;
-  }
-
-  #openLeaf(page: PageNumber): void {
-    assert(page !== NO_PAGE, 'Cannot use a collection: it has been released');
-    this.#cursor.page = page;
-    this.#cursor.leaf.open(page);
-  }
-
-  /** Whether all elements under the child sort after the given one. */
-  #startsAfter(node: InnerNode, index: number, first: number, second: number, key: Uint8Array): boolean {
-    const word = node.firstWordAt(index);
-    if (word !== first) return word > first;
-    const { sortWords } = this.#cursor.layout;
-    if (sortWords === 2 && node.secondWordAt(index) !== second) return node.secondWordAt(index) > second;
-    return this.#cursor.otherLeaf.open(this.#firstLeafOf(node.pageAt(index))).compare(0, first, second, key) > 0;
+  /** The child for a key that has the sort words of the child `last`, and perhaps of those before it. */
+  #breakTie(node: InnerNode, last: number, key: Uint8Array): number {
+    const first = node.firstWordAt(last);
+    const second = node.secondWordAt(last);
+    let low = 1;
+    for (let high = last + 1; low < high; ) {
+      const middle = (low + high) >>> 1;
+      const isTie = node.firstWordAt(middle) === first && node.secondWordAt(middle) === second;
+      if (isTie && this.leaf.open(this.#firstLeafOf(node.pageAt(middle))).compare(0, first, second, key) > 0)
+        high = middle;
+      else low = middle + 1;
+    }
+    return low - 1;
   }
 
   #firstLeafOf(page: PageNumber): PageNumber {
     let leaf = page;
-    while (this.#table.memory.isInner(leaf)) leaf = this.#cursor.otherNode.open(leaf).pageAt(0);
+    while (this.#table.memory.isInner(leaf)) leaf = this.#otherNode.open(leaf).pageAt(0);
     return leaf;
   }
 
@@ -177,15 +161,15 @@ export class Branches {
   #split(node: InnerNode, index: number): InnerNode {
     const { count } = node;
     const middle = index === count - 1 ? count - 1 : index === 0 ? 1 : count >> 1;
-    const other = this.#cursor.otherNode.open(this.#table.addInner());
+    const other = this.#otherNode.open(this.#table.addInner());
     other.takeFrom(node, middle, count, 0);
     return other;
   }
 
   /** Merges the children at `left` and `left + 1`, or else evens them out. @returns whether they were merged. */
   #mergeOrBalance(parent: InnerNode, left: number): boolean {
-    const node = this.#cursor.node.open(parent.pageAt(left));
-    const other = this.#cursor.otherNode.open(parent.pageAt(left + 1));
+    const node = this.#node.open(parent.pageAt(left));
+    const other = this.#otherNode.open(parent.pageAt(left + 1));
     const total = node.count + other.count;
     if (total <= (this.#table.fanOut * 3) >> 2) {
       node.takeFrom(other, 0, other.count, node.count);
@@ -204,10 +188,10 @@ export class Branches {
     return false;
   }
 
-  #dropIdleRoot(): void {
-    const root = this.#cursor.node.open(this.#header.root);
+  #dropIdleRoot(tree: TreeHeader): void {
+    const root = this.#node.open(tree.root);
     if (root.count > 1) return;
-    this.#header.setRoot(root.pageAt(0), this.#header.height - 1);
+    tree.setRoot(root.pageAt(0), tree.height - 1);
     this.#table.free(root.page);
   }
 }

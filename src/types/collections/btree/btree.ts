@@ -3,10 +3,13 @@ import { NO_BYTES } from '../../../lib/own-bytes.ts';
 import { NO_PAGE, type PageNumber } from '../pages/page-memory.ts';
 import type { PageTable } from '../pages/page-table.ts';
 import type { TreeHeader } from '../pages/tree-headers.ts';
-import { Branches } from './branches.ts';
+import type { Branches } from './branches.ts';
 import type { Cursor } from './cursor.ts';
-import type { Layout } from './layout.ts';
+import { LENGTH_MASK, sizeOf, writeEntry } from './entry.ts';
+import { wordOfKey } from './key-words.ts';
+import { type Layout, SCORES } from './layout.ts';
 import { HEADER_BYTES, Leaf } from './leaf.ts';
+import { firstWordOf, secondWordOf } from './score-words.ts';
 
 /** The block size of a new tree's leaf. */
 const FIRST_BYTES = 128;
@@ -17,24 +20,23 @@ const FIRST_BYTES = 128;
  * sibling when it is small. The left leaf keeps its page number, so the number of the first leaf identifies the tree
  * for its lifetime.
  *
- * `find` and `seek` position the cursor, and the other methods read or change the element there. The cursor is valid
- * until a change, or until another tree of the same layout is used.
+ * A search returns a `Cursor`, with which the caller reads, changes or inserts the element without searching again.
  */
 export class BTree {
   /** The first leaf. */
   readonly first: PageNumber;
   readonly header: TreeHeader;
   readonly #table: PageTable;
-  readonly #cursor: Cursor;
+  readonly #layout: Layout;
   readonly #branches: Branches;
 
   /** @param first the first leaf of an existing tree; omitted for a new one. */
   constructor(table: PageTable, layout: Layout, first?: PageNumber) {
     this.#table = table;
-    this.#cursor = table.cursorOf(layout);
+    this.#layout = layout;
     this.first = first ?? table.addLeaf(layout, FIRST_BYTES, NO_PAGE);
     this.header = first === undefined ? table.headers.create(this.first) : table.headers.of(first)!;
-    this.#branches = new Branches(table, this.#cursor, this.header);
+    this.#branches = table.branchesOf(layout);
   }
 
   /** Number of elements. */
@@ -49,49 +51,61 @@ export class BTree {
 
   /** Releases all pages. The tree must not be used afterwards. */
   release(): void {
-    this.#table.release(this.#branches.release());
+    this.#table.release(this.header.root);
+    this.header.setRoot(NO_PAGE, 0);
   }
 
-  // The cursor
+  // Searching
 
-  /** Moves the cursor to an element or its insertion point. @returns whether the element exists. */
-  find(first: number, second: number, key: Uint8Array): boolean {
-    this.#branches.seek(first, second, key);
-    const slot = this.#cursor.leaf.search(first, second, key);
-    this.#cursor.slot = slot < 0 ? ~slot : slot;
-    return slot >= 0;
+  /** For layouts whose sort words are derived from the key: its hash code, or its first bytes. */
+  find(key: Uint8Array): Cursor {
+    if (this.#layout.keyWords === 1) return this.#branches.find(this.header, this.#table.hash(key), 0, key);
+    return this.#branches.find(this.header, wordOfKey(key, 0), wordOfKey(key, 1), key);
   }
 
-  /** Moves the cursor to a position; `size` means after the last element. */
-  seek(position: number): void {
-    assert(position >= 0 && position <= this.size, 'Cannot go to a position: the tree has fewer elements');
-    this.#branches.seekPosition(position);
+  /** For `RANKING`. */
+  findByScore(score: number, key: Uint8Array): Cursor {
+    return this.#branches.find(this.header, firstWordOf(score), secondWordOf(score), key);
   }
 
-  get position(): number {
-    return this.#branches.start + this.#cursor.slot;
+  /** Searches for the empty key with these sort words, which comes before any other key that has them. */
+  findByWords(first: number, second = 0): Cursor {
+    return this.#branches.find(this.header, first, second, NO_BYTES);
   }
 
-  get key(): Buffer {
-    return this.#cursor.leaf.keyAt(this.#cursor.slot);
+  /** @param position `size` means after the last element. */
+  at(position: number): Cursor {
+    return this.#branches.at(this.header, position);
   }
 
-  get value(): Buffer {
-    return this.#cursor.leaf.valueAt(this.#cursor.slot);
+  // The element at a cursor
+
+  keyAt({ page, slot }: Cursor): Buffer {
+    return this.#branches.leaf.open(page).keyAt(slot);
   }
 
-  /** A word of the cursor's slot; see `Layout.words`. */
-  wordAt(index: number): number {
-    return this.#cursor.leaf.wordAt(this.#cursor.slot, index);
+  valueAt({ page, slot }: Cursor): Buffer {
+    return this.#branches.leaf.open(page).valueAt(slot);
   }
 
-  // Iteration. It uses a private view of the leaves, so a callback may read any tree.
+  scoreAt({ page, slot }: Cursor): number {
+    return this.#branches.leaf.open(page).scoreAt(slot);
+  }
+
+  firstWordAt({ page, slot }: Cursor): number {
+    return this.#branches.leaf.open(page).wordAt(slot, 0);
+  }
+
+  positionOf(cursor: Cursor): number {
+    return this.#branches.positionOf(cursor);
+  }
+
+  // Iteration. It has its own view of the leaves, so a callback may read any tree, and change any other.
 
   /** Visits `count` elements, starting at a position. */
   visit(from: number, count: number, each: (leaf: Leaf, slot: number) => void): void {
     if (from >= this.size || count <= 0) return;
-    this.seek(from);
-    this.#visitFromHere((leaf, slot, visited) => {
+    this.#visitFrom(this.at(from), (leaf, slot, visited) => {
       if (visited === count) return false;
       each(leaf, slot);
       return true;
@@ -105,10 +119,9 @@ export class BTree {
    * @returns the next element's first sort word, which is never 0; 0 at the end.
    */
   scan(cursor: number, count: number, each: (leaf: Leaf, slot: number) => void): number {
-    this.find(cursor, 0, NO_BYTES);
     let last = -1;
     let next = 0;
-    this.#visitFromHere((leaf, slot, visited) => {
+    this.#visitFrom(this.findByWords(cursor), (leaf, slot, visited) => {
       const word = leaf.wordAt(slot, 0);
       if (visited >= Math.max(1, count) && word !== last) {
         next = word;
@@ -122,27 +135,20 @@ export class BTree {
   }
 
   /** Visits elements from the cursor on, until `each` returns false. */
-  #visitFromHere(each: (leaf: Leaf, slot: number, visited: number) => boolean): void {
-    const leaf = new Leaf(this.#table.memory, this.#cursor.layout);
-    let slot = this.#cursor.slot;
+  #visitFrom(start: Cursor, each: (leaf: Leaf, slot: number, visited: number) => boolean): void {
     let visited = 0;
-    for (let page = this.#cursor.page; page !== NO_PAGE; page = leaf.next) {
+    const leaf = new Leaf(this.#table.memory, this.#layout);
+    for (let { page, slot } = start; page !== NO_PAGE; page = leaf.next, slot = 0) {
       leaf.open(page);
       for (; slot < leaf.size; slot++) if (!each(leaf, slot, visited++)) return;
-      slot = 0;
     }
   }
 
   // Changes
 
-  /** Inserts an element before the cursor. The numbers are the slot's words; see `Layout.words`. */
-  insert(key: Uint8Array, value: Uint8Array = NO_BYTES, first = 0, second = 0, third = 0): void {
-    const { words } = this.#cursor.entry;
-    words[0] = first;
-    words[1] = second;
-    words[2] = third;
-    this.#cursor.entry.keyPage = this.#pageFor(key);
-    this.#insertEntry(key, value);
+  /** Inserts the element that was searched for, or in a list any element, before the cursor. @returns its cursor. */
+  insert(cursor: Cursor, key: Uint8Array, value: Uint8Array = NO_BYTES): Cursor {
+    return this.#insert(cursor, key, this.#pageFor(key), value);
   }
 
   /**
@@ -150,9 +156,8 @@ export class BTree {
    * must not be empty, and must sort before the range.
    */
   appendFrom(source: BTree, position: number, count: number): void {
-    source.seek(position);
-    let { page, slot } = source.#cursor;
-    const leaf = new Leaf(source.#table.memory, this.#cursor.layout);
+    let { page, slot } = source.at(position);
+    const leaf = new Leaf(source.#table.memory, this.#layout);
     for (let left = count; left > 0; page = leaf.next, slot = 0) {
       const end = Math.min(leaf.open(page).size, slot + left);
       this.#appendSlots(leaf, slot, end);
@@ -166,54 +171,52 @@ export class BTree {
       bytes += from.bytesAt(slot);
       this.header.addToContent(from.contentBytesAt(slot));
     }
-    this.seek(this.size);
-    this.#table.beforeChange(this.#cursor.page);
-    this.#branches.addToSize(end - start);
-    this.#addLeaf(from, start, end, bytes);
-    const added = this.#cursor.otherLeaf.open(this.#cursor.leaf.next);
+    const last = this.at(this.size);
+    this.#table.beforeChange(last.page);
+    this.#branches.addToSize(this.header, last.path, end - start);
+    const added = this.#addLeaf(last, from, start, end, bytes);
     for (let slot = start; slot < end; slot++)
       if (from.hasLargeAt(slot))
         added.setLargePages(slot - start, this.#pageFor(from.keyAt(slot)), this.#pageFor(from.valueAt(slot)));
   }
 
-  /** Replaces the value at the cursor, or the key if the layout has no values. */
-  replace(key: Uint8Array, value: Uint8Array = NO_BYTES): void {
-    const { leaf } = this.#cursor;
-    const { slot } = this.#cursor;
-    const { hasValue, words } = this.#cursor.layout;
-    this.#table.beforeChange(this.#cursor.page);
+  /** Replaces the value that a search has found, or an element of a list. */
+  replace(cursor: Cursor, key: Uint8Array, value: Uint8Array = NO_BYTES): void {
+    const { page, slot } = cursor;
+    const leaf = this.#openToChange(page);
+    const { hasValue } = this.#layout;
     if (leaf.overwrite(slot, hasValue ? value : key)) return;
     const keyPage = leaf.keyPageAt(slot);
     const replaced = hasValue ? leaf.valuePageAt(slot) : keyPage;
     this.header.addToContent(-leaf.contentBytesAt(slot));
     if (replaced !== NO_PAGE) this.#table.free(replaced);
-    for (let i = 0; i < words; i++) this.#cursor.entry.words[i] = leaf.wordAt(slot, i);
-    this.#cursor.entry.keyPage = hasValue ? keyPage : this.#pageFor(key);
     leaf.remove(slot, 1);
-    this.#branches.addToSize(-1);
-    this.#insertEntry(key, value);
+    this.#branches.addToSize(this.header, cursor.path, -1);
+    this.#insert(cursor, key, hasValue ? keyPage : this.#pageFor(key), value);
   }
 
-  /** Overwrites a word that is not a sort word. */
-  setWord(index: number, word: number): void {
-    assert(index >= this.#cursor.layout.sortWords, 'Cannot overwrite a word: the order of elements depends on it');
-    this.#table.beforeChange(this.#cursor.page);
-    this.#cursor.leaf.setWord(this.#cursor.slot, index, word);
+  setScore({ page, slot }: Cursor, score: number): void {
+    assert(this.#layout === SCORES, 'Cannot overwrite a score: the order of elements depends on it');
+    const leaf = this.#openToChange(page);
+    leaf.setWord(slot, 1, firstWordOf(score));
+    leaf.setWord(slot, 2, secondWordOf(score));
   }
 
-  /** Removes the element at the cursor. */
-  remove(): void {
-    this.#removeHere(1);
+  /** Removes the element at the cursor. @returns false if there is none. */
+  remove(cursor: Cursor): boolean {
+    if (cursor.isFound) this.#removeSlots(cursor, 1);
+    return cursor.isFound;
   }
 
   /** Removes a range of elements, one leaf at a time. */
   removeRange(position: number, count: number): void {
-    for (let left = Math.min(count, this.size - position); left > 0; ) {
-      this.seek(position);
-      const here = Math.min(left, this.#cursor.leaf.size - this.#cursor.slot);
-      this.#removeHere(here);
-      left -= here;
-    }
+    for (let left = Math.min(count, this.size - position); left > 0; )
+      left -= this.#removeSlots(this.at(position), left);
+  }
+
+  #openToChange(page: PageNumber): Leaf {
+    this.#table.beforeChange(page);
+    return this.#branches.leaf.open(page);
   }
 
   /** @returns a new overflow page, or `NO_PAGE` if the key or value fits into a leaf. */
@@ -221,119 +224,116 @@ export class BTree {
     return part.length > this.#table.leafBytes ? this.#table.addLarge(part) : NO_PAGE;
   }
 
-  /** Inserts the cursor's `entry`, whose words and key page are already set. */
-  #insertEntry(key: Uint8Array, value: Uint8Array): void {
-    const { entry } = this.#cursor;
-    entry.key = key;
-    entry.value = value;
-    entry.valuePage = this.#pageFor(value);
-    this.#table.beforeChange(this.#cursor.page);
-    while (!this.#reserve()) {
-      const { position } = this;
-      this.#split();
-      if (this.#cursor.layout.sortWords === 0) this.seek(position);
-      else this.find(entry.words[0]!, entry.words[1]!, key);
-      this.#table.beforeChange(this.#cursor.page);
+  #insert(before: Cursor, key: Uint8Array, keyPage: PageNumber, value: Uint8Array): Cursor {
+    const { hasValue, sortWords } = this.#layout;
+    const entry = { key, keyPage, value: hasValue ? value : undefined, valuePage: this.#pageFor(value) };
+    const size = sizeOf(entry);
+    const { first, second } = before;
+    let cursor = before;
+    let leaf = this.#openToChange(cursor.page);
+    while (!this.#reserve(cursor.page, leaf, size & LENGTH_MASK)) {
+      const position = this.positionOf(cursor);
+      this.#split(cursor, leaf);
+      cursor = sortWords === 0 ? this.at(position) : this.#branches.find(this.header, first >>> 0, second >>> 0, key);
+      leaf = this.#openToChange(cursor.page);
     }
-    this.#cursor.leaf.insert(this.#cursor.slot, entry);
-    this.#branches.addToSize(1);
+    writeEntry(entry, leaf.bytes, leaf.insert(cursor.slot, size, first, second));
+    this.#branches.addToSize(this.header, cursor.path, 1);
     this.header.addToContent(key.length + value.length);
-    entry.clear();
+    return cursor;
   }
 
-  /** Grows or defragments the leaf for the cursor's `entry`. @returns false if the leaf must be split first. */
-  #reserve(): boolean {
-    const { leaf } = this.#cursor;
-    if (leaf.fits(this.#cursor.entry)) return true;
-    const bytes = leaf.bytesWith(this.#cursor.entry);
+  /** Grows or defragments the leaf for an entry of this length. @returns false if the leaf must be split first. */
+  #reserve(page: PageNumber, leaf: Leaf, length: number): boolean {
+    if (leaf.fits(length)) return true;
+    const bytes = leaf.bytesWith(length);
     const { leafBytes } = this.#table;
     if (bytes > leafBytes && leaf.size > 1) return false;
     // A list grows at its ends, so its leaves fill quickly and are doubled. Other leaves grow slowly.
-    const most = this.#cursor.layout.sortWords === 0 ? Math.min(2 * bytes, leafBytes) : 0;
-    this.#rebuild(0, leaf.size, Math.max(bytes + (bytes >> 3), most));
+    const most = this.#layout.sortWords === 0 ? Math.min(2 * bytes, leafBytes) : 0;
+    this.#rebuild(page, leaf, leaf.size, Math.max(bytes + (bytes >> 3), most));
     return true;
   }
 
-  /** Moves the leaf to a new block, keeping the slots `[start, end)`. */
-  #rebuild(start: number, end: number, bytes: number): void {
+  /** Moves the leaf to a new block, keeping its first `count` slots. */
+  #rebuild(page: PageNumber, leaf: Leaf, count: number, bytes: number): void {
     const { memory } = this.#table;
     const block = memory.slab.allocate(bytes);
-    this.#cursor.otherLeaf.create(block, this.#cursor.leaf.next).append(this.#cursor.leaf, start, end);
-    memory.replaceBlock(this.#cursor.page, block);
-    this.#cursor.leaf.openBlock(block);
+    this.#branches.otherLeaf.create(block, leaf.next).append(leaf, 0, count);
+    memory.replaceBlock(page, block);
+    leaf.openBlock(block);
   }
 
   /**
    * Splits the leaf in half. At either end of the tree only one element is split off, because more insertions will
    * follow there, and the other leaf stays full.
    */
-  #split(): void {
-    const { leaf } = this.#cursor;
+  #split(cursor: Cursor, leaf: Leaf): void {
+    const { page } = cursor;
     const { size } = leaf;
-    const isAtEnd = leaf.next === NO_PAGE && this.#cursor.slot === size;
-    const isAtBegin = this.#cursor.slot === 0 && this.#branches.isAtFirst;
+    const isAtEnd = leaf.next === NO_PAGE && cursor.slot === size;
+    const isAtBegin = cursor.slot === 0 && page === this.first;
     const start = isAtEnd ? size - 1 : isAtBegin ? 1 : leaf.middle();
     let moved = HEADER_BYTES;
     for (let slot = start; slot < size; slot++) moved += leaf.bytesAt(slot);
     const left = leaf.usedBytes + HEADER_BYTES - moved;
-    this.#addLeaf(leaf, start, size, moved);
-    this.#rebuild(0, start, left);
+    this.#addLeaf(cursor, leaf, start, size, moved);
+    this.#rebuild(page, leaf, start, left);
   }
 
   /** Links in a leaf with copies of these slots after the cursor's leaf, whose count in the branches includes them. */
-  #addLeaf(from: Leaf, start: number, end: number, bytes: number): void {
-    const { leaf } = this.#cursor;
-    const page = this.#table.addLeaf(this.#cursor.layout, bytes, leaf.next);
-    const other = this.#cursor.otherLeaf.open(page);
+  #addLeaf(after: Cursor, from: Leaf, start: number, end: number, bytes: number): Leaf {
+    const leaf = this.#branches.leaf.open(after.page);
+    const page = this.#table.addLeaf(this.#layout, bytes, leaf.next);
+    const other = this.#branches.otherLeaf.open(page);
     other.append(from, start, end);
-    const words = this.#cursor.layout.sortWords;
+    const words = this.#layout.sortWords;
     const first = words > 0 ? other.wordAt(0, 0) : 0;
     const second = words > 1 ? other.wordAt(0, 1) : 0;
     leaf.next = page;
-    this.#branches.addLeaf(page, end - start, first, second);
+    this.#branches.addLeaf(this.header, after.path, { page, size: end - start, first, second });
+    return other;
   }
 
-  /** Removes elements of the current leaf, starting at the cursor. */
-  #removeHere(count: number): void {
-    const { leaf } = this.#cursor;
-    this.#table.beforeChange(this.#cursor.page);
-    for (let slot = this.#cursor.slot; slot < this.#cursor.slot + count; slot++) {
+  /** Removes elements of one leaf, starting at the cursor. @returns how many. */
+  #removeSlots(cursor: Cursor, maxCount: number): number {
+    const leaf = this.#openToChange(cursor.page);
+    const count = Math.min(maxCount, leaf.size - cursor.slot);
+    for (let slot = cursor.slot; slot < cursor.slot + count; slot++) {
       this.header.addToContent(-leaf.contentBytesAt(slot));
       if (leaf.hasLargeAt(slot)) for (const large of leaf.largePagesAt(slot)) this.#table.free(large);
     }
-    leaf.remove(this.#cursor.slot, count);
-    this.#branches.addToSize(-count);
+    leaf.remove(cursor.slot, count);
+    this.#branches.addToSize(this.header, cursor.path, -count);
     const bytes = leaf.usedBytes;
     const isSmall = bytes < this.#table.leafBytes >> 1 || leaf.size === 0;
-    if (!isSmall || !this.#merge()) this.#shrink(bytes);
+    if (!isSmall || !this.#merge(cursor, leaf)) this.#shrink(cursor.page, leaf, bytes);
+    return count;
   }
 
   /** Shrinks a block that is less than a third full. A threshold of half would undo the doubling of a list's leaf. */
-  #shrink(bytes: number): void {
+  #shrink(page: PageNumber, leaf: Leaf, bytes: number): void {
     const { memory } = this.#table;
-    const length = memory.slab.lengthOf(memory.blockOf(this.#cursor.page));
-    if (length > FIRST_BYTES && 3 * bytes < length) this.#rebuild(0, this.#cursor.leaf.size, bytes + (bytes >> 3));
+    const length = memory.slab.lengthOf(memory.blockOf(page));
+    if (length > FIRST_BYTES && 3 * bytes < length) this.#rebuild(page, leaf, leaf.size, bytes + (bytes >> 3));
   }
 
   /** Merges a small leaf with a sibling. @returns false if the two are too large together. */
-  #merge(): boolean {
-    const pair = this.#branches.siblings();
-    if (pair === undefined) return false;
-    const [left, right] = pair;
-    const { leaf } = this.#cursor;
-    const other = this.#cursor.otherLeaf.open(this.#cursor.page === left ? right : left);
+  #merge({ page, path }: Cursor, leaf: Leaf): boolean {
+    if (path === undefined) return false;
+    const [left, right] = this.#branches.siblings(path);
+    const other = this.#branches.otherLeaf.open(page === left ? right : left);
     const bytes = leaf.usedBytes + other.usedBytes - HEADER_BYTES;
     if (bytes > (this.#table.leafBytes * 3) >> 2 && leaf.size > 0) return false;
-    this.#cursor.page = left;
     if (leaf.open(left).size === 0) this.#table.replaceLeaf(left, right);
     else {
       this.#table.beforeChange(left);
-      this.#rebuild(0, leaf.size, bytes);
+      this.#rebuild(left, leaf, leaf.size, bytes);
       leaf.append(other.open(right), 0, other.size);
       leaf.next = other.next;
       this.#table.free(right);
     }
-    this.#branches.mergeSiblings();
+    this.#branches.mergeSiblings(this.header, path);
     return true;
   }
 }

@@ -1,5 +1,4 @@
 import { copyBytes } from '../../../lib/byte-range.ts';
-import { NO_BYTES } from '../../../lib/own-bytes.ts';
 import { NO_PAGE, type PageNumber } from '../pages/page-memory.ts';
 
 /*
@@ -23,51 +22,36 @@ const NUMBER_BYTES = 4;
 /** Key lengths from this value on take two bytes: the low 7 bits with the high bit set, then the remaining bits. */
 export const LONG_KEY = 0x80;
 
-/** An element that is being inserted into a leaf. One instance is reused for all writes. */
-export class NewEntry {
-  /** The slot's leading words: the sort words, then the score's words. */
-  readonly words = new Uint32Array(3);
-  key: Uint8Array = NO_BYTES;
-  value: Uint8Array = NO_BYTES;
-  /** The overflow pages, if any. */
-  keyPage: PageNumber = NO_PAGE;
-  valuePage: PageNumber = NO_PAGE;
-  readonly #hasValue: boolean;
+/** The entry of an element that is being inserted into a leaf. */
+export interface NewEntry {
+  readonly key: Uint8Array;
+  /** Undefined if the layout has no values. */
+  readonly value: Uint8Array | undefined;
+  /** The overflow pages, or `NO_PAGE`. */
+  readonly keyPage: PageNumber;
+  readonly valuePage: PageNumber;
+}
 
-  constructor(hasValue: boolean) {
-    this.#hasValue = hasValue;
-  }
+/** The flags and the length of the encoded entry. */
+export function sizeOf({ key, value, keyPage, valuePage }: NewEntry): number {
+  const keySize = keyPage === NO_PAGE ? key.length : HAS_LARGE_KEY | NUMBER_BYTES;
+  if (value === undefined) return keySize;
+  const valueSize = valuePage === NO_PAGE ? value.length : HAS_LARGE_VALUE | NUMBER_BYTES;
+  return ((keySize & LENGTH_MASK) < LONG_KEY ? 1 : 2) + keySize + valueSize;
+}
 
-  /** The encoded size of the entry. */
-  get length(): number {
-    const key = this.keyPage === NO_PAGE ? this.key.length : NUMBER_BYTES;
-    if (!this.#hasValue) return key;
-    return (key < LONG_KEY ? 1 : 2) + key + (this.valuePage === NO_PAGE ? this.value.length : NUMBER_BYTES);
-  }
-
-  get flags(): number {
-    return (this.keyPage === NO_PAGE ? 0 : HAS_LARGE_KEY) | (this.valuePage === NO_PAGE ? 0 : HAS_LARGE_VALUE);
-  }
-
-  write(to: Buffer, offset: number): void {
-    let at = offset;
-    if (this.#hasValue) {
-      const length = this.keyPage === NO_PAGE ? this.key.length : NUMBER_BYTES;
-      if (length < LONG_KEY) to[at++] = length;
-      else {
-        to[at++] = (length & 0x7f) | LONG_KEY;
-        to[at++] = length >>> 7;
-      }
+export function writeEntry({ key, value, keyPage, valuePage }: NewEntry, to: Buffer, offset: number): void {
+  let at = offset;
+  if (value !== undefined) {
+    const length = keyPage === NO_PAGE ? key.length : NUMBER_BYTES;
+    if (length < LONG_KEY) to[at++] = length;
+    else {
+      to[at++] = (length & 0x7f) | LONG_KEY;
+      to[at++] = length >>> 7;
     }
-    at = writePart(to, at, this.key, this.keyPage);
-    if (this.#hasValue) writePart(to, at, this.value, this.valuePage);
   }
-
-  /** Drops the references to the caller's buffers. */
-  clear(): void {
-    this.key = NO_BYTES;
-    this.value = NO_BYTES;
-  }
+  at = writePart(to, at, key, keyPage);
+  if (value !== undefined) writePart(to, at, value, valuePage);
 }
 
 /** @returns the end offset. */

@@ -14,6 +14,15 @@ const SIZE = 4;
 const NO_WORDS = new Uint32Array(0);
 const NO_DOUBLES = new Float64Array(0);
 
+/** A node, as its parent describes it. */
+export interface Child {
+  readonly page: PageNumber;
+  readonly size: number;
+  /** The sort words that bound its elements from below. */
+  readonly first: number;
+  readonly second: number;
+}
+
 /**
  * A reusable view of an inner node's block.
  *
@@ -60,9 +69,7 @@ export class InnerNode {
 
   /** Number of elements in the subtree. */
   get size(): number {
-    let size = 0;
-    for (let index = this.count - 1; index >= 0; index--) size += this.sizeAt(index);
-    return size;
+    return this.sizeBefore(this.count);
   }
 
   pageAt(index: number): PageNumber {
@@ -81,6 +88,30 @@ export class InnerNode {
     return this.#words[this.#childAt(index) + SECOND]!;
   }
 
+  /** The last child whose sort words are at most these, or else the first child. */
+  search(first: number, second: number): number {
+    const words = this.#words;
+    const start = this.#childAt(0);
+    let low = 1;
+    for (let high = this.count; low < high; ) {
+      const middle = (low + high) >>> 1;
+      const at = start + STRIDE * middle;
+      const word = words[at + FIRST]!;
+      if (word > first || (word === first && words[at + SECOND]! > second)) high = middle;
+      else low = middle + 1;
+    }
+    return low - 1;
+  }
+
+  /** Number of elements under the children before this one. */
+  sizeBefore(index: number): number {
+    const doubles = this.#doubles;
+    const start = (this.#childAt(0) + SIZE) >> 1;
+    let size = 0;
+    for (let i = 0; i < index; i++) size += doubles[start + (STRIDE >> 1) * i]!;
+    return size;
+  }
+
   addToSize(index: number, difference: number): void {
     this.#doubles[(this.#childAt(index) + SIZE) >> 1]! += difference;
   }
@@ -91,7 +122,7 @@ export class InnerNode {
     this.#words[at + SECOND] = second;
   }
 
-  insert(index: number, page: PageNumber, size: number, first: number, second: number): void {
+  insert(index: number, { page, size, first, second }: Child): void {
     this.#insertGap(index, 1);
     const at = this.#childAt(index);
     this.setWords(index, first, second);

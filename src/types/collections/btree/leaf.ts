@@ -4,16 +4,9 @@ import { NO_BYTES } from '../../../lib/own-bytes.ts';
 import type { BlockRef } from '../../../storage/allocator/slab-page.ts';
 import { digestWith } from '../../dataset/running-digest.ts';
 import { NO_PAGE, type PageMemory, type PageNumber } from '../pages/page-memory.ts';
-import {
-  HAS_LARGE_KEY,
-  HAS_LARGE_VALUE,
-  LENGTH_MASK,
-  LONG_KEY,
-  type NewEntry,
-  OFFSET_SHIFT,
-  SIZE_MASK,
-} from './entry.ts';
+import { HAS_LARGE_KEY, HAS_LARGE_VALUE, LENGTH_MASK, LONG_KEY, OFFSET_SHIFT, SIZE_MASK } from './entry.ts';
 import { LAYOUTS, type Layout } from './layout.ts';
+import { scoreOf } from './score-words.ts';
 
 const HEADER_WORDS = 3;
 export const HEADER_BYTES = 4 * HEADER_WORDS;
@@ -61,8 +54,11 @@ export class Leaf {
 
   openBlock(block: BlockRef): this {
     const page = this.#memory.slab.pageOf(block);
-    this.#words = page.words;
-    this.#bytes = page.bytes;
+    // Storing a reference costs a write barrier, and the view is often on this page already.
+    if (this.#words !== page.words) {
+      this.#words = page.words;
+      this.#bytes = page.bytes;
+    }
     this.#head = page.wordOffset(block);
     return this;
   }
@@ -108,6 +104,12 @@ export class Leaf {
 
   setWord(slot: number, index: number, word: number): void {
     this.#words[this.#slotAt(slot) + index] = word;
+  }
+
+  /** In both layouts of a sorted set, the score is in the last two words. */
+  scoreAt(slot: number): number {
+    const at = this.#slotAt(slot) + this.layout.words;
+    return scoreOf(this.#words[at - 2]!, this.#words[at - 1]!);
   }
 
   keyAt(slot: number): Buffer {
@@ -191,11 +193,16 @@ export class Leaf {
 
   /** Binary search. @returns the element's slot, or the bitwise complement of its insertion point. */
   search(first: number, second: number, key: Uint8Array): number {
+    const words = this.#words;
+    const stride = this.#stride;
+    const wanted = first >>> 0;
+    const start = this.#slotAt(0);
     let low = 0;
     let high = this.size;
     while (low < high) {
       const middle = (low + high) >>> 1;
-      const order = this.compare(middle, first, second, key);
+      const word = words[start + middle * stride]!;
+      const order = word < wanted ? -1 : word > wanted ? 1 : this.compare(middle, first, second, key);
       if (order === 0) return middle;
       if (order < 0) low = middle + 1;
       else high = middle;
@@ -224,27 +231,33 @@ export class Leaf {
 
   // Changing
 
-  /** The block size that the leaf needs with one more entry. */
-  bytesWith(entry: NewEntry): number {
-    return this.usedBytes + 4 * this.#stride + entry.length;
+  /** The block size that the leaf needs with one more entry of this length. */
+  bytesWith(length: number): number {
+    return this.usedBytes + 4 * this.#stride + length;
   }
 
-  /** Whether the entry fits between the slots and the entries. */
-  fits(entry: NewEntry): boolean {
+  /** Whether an entry of this length fits between the slots and the entries. */
+  fits(length: number): boolean {
     const free = (this.#words[this.#head + 1]! >>> 16) - HEADER_BYTES - 4 * this.#stride * this.size;
-    return free >= 4 * this.#stride + entry.length;
+    return free >= 4 * this.#stride + length;
   }
 
-  /** Inserts an entry before the element at `slot`. The entry must fit. */
-  insert(slot: number, entry: NewEntry): void {
-    const { length } = entry;
-    const at = this.#openSlot(slot);
-    const offset = this.#takeBytes(length);
+  /**
+   * Inserts a slot with these sort words, for an entry with this length and flags, which must fit.
+   *
+   * @returns the entry's offset in `bytes`.
+   */
+  insert(slot: number, size: number, first = 0, second = 0): number {
     const words = this.#words;
-    const { words: count } = this.layout;
-    for (let i = 0; i < count; i++) words[at + i] = entry.words[i]!;
-    words[at + count] = (offset << OFFSET_SHIFT) | entry.flags | length;
-    entry.write(this.#bytes, 4 * this.#head + offset);
+    const at = this.#slotAt(slot);
+    const end = this.#slotAt(this.size);
+    if (at < end) words.copyWithin(at + this.#stride, at, end);
+    words[this.#head]!++;
+    const offset = this.#takeBytes(size & LENGTH_MASK);
+    if (this.layout.sortWords > 0) words[at] = first;
+    if (this.layout.sortWords > 1) words[at + 1] = second;
+    words[at + this.#stride - 1] = (offset << OFFSET_SHIFT) | size;
+    return 4 * this.#head + offset;
   }
 
   /** Removes `count` elements, starting at `slot`. Their space is reclaimed when the leaf moves to another block. */
@@ -324,14 +337,6 @@ export class Leaf {
     return 4 * this.#head + (this.entryWordAt(slot) >>> OFFSET_SHIFT);
   }
 
-  /** Appends a slot for an entry with this length and flags. @returns the entry's offset in `bytes`. */
-  appendEntry(size: number): number {
-    const at = this.#openSlot(this.size);
-    const offset = this.#takeBytes(size & LENGTH_MASK);
-    this.#words[at + this.#stride - 1] = (offset << OFFSET_SHIFT) | size;
-    return 4 * this.#head + offset;
-  }
-
   #slotAt(slot: number): number {
     return this.#head + HEADER_WORDS + slot * this.#stride;
   }
@@ -347,15 +352,6 @@ export class Leaf {
       this.#keyTo = from + length;
     } else this.#keyTo = this.#end;
     this.#keyFrom = from;
-  }
-
-  /** Inserts an uninitialized slot. @returns the index of its first word. */
-  #openSlot(slot: number): number {
-    const at = this.#slotAt(slot);
-    const end = this.#slotAt(this.size);
-    if (at < end) this.#words.copyWithin(at + this.#stride, at, end);
-    this.#words[this.#head] = this.#words[this.#head]! + 1;
-    return at;
   }
 
   /** Allocates space for an entry. @returns its offset. */

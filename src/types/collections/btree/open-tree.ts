@@ -4,21 +4,13 @@ import { PER_SLICE, PER_TASK } from '../../../lib/time-slices.ts';
 import { NO_PAGE, type PageNumber } from '../pages/page-memory.ts';
 import type { PageTable } from '../pages/page-table.ts';
 import { BTree } from './btree.ts';
-import { InnerNode } from './inner-node.ts';
+import { type Child, InnerNode } from './inner-node.ts';
 import type { Layout } from './layout.ts';
 import { Leaf } from './leaf.ts';
 
 /** Thrown when the restored pages of a collection are missing, damaged, or belong to another one. */
 export class BrokenTreeError extends Error {
   override readonly name = 'BrokenTreeError';
-}
-
-interface Node {
-  readonly page: PageNumber;
-  readonly size: number;
-  /** The sort words that bound its elements from below. */
-  readonly first: number;
-  readonly second: number;
 }
 
 const NODE_WORDS = 3;
@@ -32,12 +24,12 @@ class Level {
     return this.#words.length / NODE_WORDS;
   }
 
-  add({ page, size, first, second }: Node): void {
+  add({ page, size, first, second }: Child): void {
     this.#sizes.set(this.length, size);
     for (const word of [page, first, second]) this.#words.push(word);
   }
 
-  at(index: number): Node {
+  at(index: number): Child {
     const [words, at] = [this.#words, NODE_WORDS * index];
     return { page: words.at(at), size: this.#sizes.get(index), first: words.at(at + 1), second: words.at(at + 2) };
   }
@@ -170,10 +162,8 @@ function* buildParents(table: PageTable, children: Level): Steps<Level> {
   for (let i = 0, child = 0; i < count; i++) {
     node.open(table.addInner());
     const start = child;
-    for (const end = Math.floor(((i + 1) * total) / count); child < end; child++) {
-      const { page, size, first, second } = children.at(child);
-      node.insert(child - start, page, size, first, second);
-    }
+    for (const end = Math.floor(((i + 1) * total) / count); child < end; child++)
+      node.insert(child - start, children.at(child));
     parents.add({ ...children.at(start), page: node.page, size: node.size });
     if (i % PER_TASK.records === PER_TASK.records - 1) yield;
   }

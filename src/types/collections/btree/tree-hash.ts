@@ -8,29 +8,24 @@ const FIELD_BYTES = 16;
 
 /** A large hash: a tree ordered by the hash codes of the fields. */
 export class TreeHash extends SingleTree implements Hash {
-  readonly #table: PageTable;
-
   constructor(table: PageTable, trees?: readonly BTree[]) {
     super(trees?.[0] ?? new BTree(table, FIELDS), FIELD_BYTES);
-    this.#table = table;
   }
 
   get(field: Uint8Array): Buffer | undefined {
-    return this.tree.find(this.#table.hash(field), 0, field) ? this.tree.value : undefined;
+    const cursor = this.tree.find(field);
+    return cursor.isFound ? this.tree.valueAt(cursor) : undefined;
   }
 
   set(field: Uint8Array, value: Uint8Array): boolean {
-    const hash = this.#table.hash(field);
-    const isNew = !this.tree.find(hash, 0, field);
-    if (isNew) this.tree.insert(field, value, hash);
-    else this.tree.replace(field, value);
-    return isNew;
+    const cursor = this.tree.find(field);
+    if (cursor.isFound) this.tree.replace(cursor, field, value);
+    else this.tree.insert(cursor, field, value);
+    return !cursor.isFound;
   }
 
   delete(field: Uint8Array): boolean {
-    const isThere = this.tree.find(this.#table.hash(field), 0, field);
-    if (isThere) this.tree.remove();
-    return isThere;
+    return this.tree.remove(this.tree.find(field));
   }
 
   visit(from: number, count: number, each: (field: Buffer, value: Buffer) => void): void {

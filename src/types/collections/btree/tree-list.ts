@@ -15,19 +15,16 @@ export class TreeList extends SingleTree implements List {
 
   at(position: number): Buffer | undefined {
     if (position < 0 || position >= this.size) return undefined;
-    this.tree.seek(position);
-    return this.tree.key;
+    return this.tree.keyAt(this.tree.at(position));
   }
 
   set(position: number, value: Uint8Array): void {
     assert(position >= 0 && position < this.size, 'Cannot set an element: the list is shorter');
-    this.tree.seek(position);
-    this.tree.replace(value);
+    this.tree.replace(this.tree.at(position), value);
   }
 
   insert(position: number, value: Uint8Array): void {
-    this.tree.seek(position);
-    this.tree.insert(value);
+    this.tree.insert(this.tree.at(position), value);
   }
 
   remove(position: number, count: number): void {

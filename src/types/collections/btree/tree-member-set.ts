@@ -8,28 +8,22 @@ const MEMBER_BYTES = 14;
 
 /** A large set: a tree ordered by the hash codes of the members. */
 export class TreeMemberSet extends SingleTree implements MemberSet {
-  readonly #table: PageTable;
-
   constructor(table: PageTable, trees?: readonly BTree[]) {
     super(trees?.[0] ?? new BTree(table, MEMBERS), MEMBER_BYTES);
-    this.#table = table;
   }
 
   has(member: Uint8Array): boolean {
-    return this.tree.find(this.#table.hash(member), 0, member);
+    return this.tree.find(member).isFound;
   }
 
   add(member: Uint8Array): boolean {
-    const hash = this.#table.hash(member);
-    const isNew = !this.tree.find(hash, 0, member);
-    if (isNew) this.tree.insert(member, undefined, hash);
-    return isNew;
+    const cursor = this.tree.find(member);
+    if (!cursor.isFound) this.tree.insert(cursor, member);
+    return !cursor.isFound;
   }
 
   delete(member: Uint8Array): boolean {
-    const isThere = this.has(member);
-    if (isThere) this.tree.remove();
-    return isThere;
+    return this.tree.remove(this.tree.find(member));
   }
 
   visit(from: number, count: number, each: (member: Buffer) => void): void {

@@ -1,7 +1,6 @@
 import type { SortedMap } from '../interfaces.ts';
 import type { PageTable } from '../pages/page-table.ts';
 import { BTree } from './btree.ts';
-import { firstWordOfKey, secondWordOfKey } from './key-words.ts';
 import { SORTED_KEYS } from './layout.ts';
 import { SingleTree } from './single-tree.ts';
 
@@ -18,20 +17,19 @@ export class TreeSortedMap extends SingleTree implements SortedMap {
   }
 
   get(key: Uint8Array): Buffer | undefined {
-    return this.#find(key) ? this.tree.value : undefined;
+    const cursor = this.tree.find(key);
+    return cursor.isFound ? this.tree.valueAt(cursor) : undefined;
   }
 
   set(key: Uint8Array, value: Uint8Array): boolean {
-    const isNew = !this.#find(key);
-    if (isNew) this.tree.insert(key, value, firstWordOfKey(key), secondWordOfKey(key));
-    else this.tree.replace(key, value);
-    return isNew;
+    const cursor = this.tree.find(key);
+    if (cursor.isFound) this.tree.replace(cursor, key, value);
+    else this.tree.insert(cursor, key, value);
+    return !cursor.isFound;
   }
 
   delete(key: Uint8Array): boolean {
-    const isThere = this.#find(key);
-    if (isThere) this.tree.remove();
-    return isThere;
+    return this.tree.remove(this.tree.find(key));
   }
 
   remove(position: number, count: number): void {
@@ -39,15 +37,10 @@ export class TreeSortedMap extends SingleTree implements SortedMap {
   }
 
   countBefore(key: Uint8Array): number {
-    this.#find(key);
-    return this.tree.position;
+    return this.tree.positionOf(this.tree.find(key));
   }
 
   visit(from: number, count: number, each: (key: Buffer, value: Buffer) => void): void {
     this.tree.visit(from, count, (leaf, slot) => each(leaf.keyAt(slot), leaf.valueAt(slot)));
-  }
-
-  #find(key: Uint8Array): boolean {
-    return this.tree.find(firstWordOfKey(key), secondWordOfKey(key), key);
   }
 }

@@ -67,7 +67,6 @@ export class TreeExpiringHash extends TreeHash implements HashWithDeadlines {
   }
 
   positionOf(field: Uint8Array): number {
-    this.tree.find(this.#table.hash(field), 0, field);
-    return this.tree.position;
+    return this.tree.positionOf(this.tree.find(field));
   }
 }

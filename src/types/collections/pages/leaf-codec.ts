@@ -72,7 +72,7 @@ export function readElements(
     const length = size & LENGTH_MASK;
     left -= length;
     if (left < 0) throw new MalformedMessageError('Cannot read a leaf: its entries are longer than it says');
-    const to = leaf.appendEntry(size);
+    const to = leaf.insert(slot, size);
     const first = firstWord(layout, size);
     for (let i = first; i < layout.words; i++) leaf.setWord(slot, i, reader.u32());
     reader.copy(length, leaf.bytes, to);

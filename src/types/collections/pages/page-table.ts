@@ -5,7 +5,7 @@ import { NumberList } from '../../../lib/chunked-array.ts';
 import { type HashKey, halfSipHash } from '../../../lib/half-sip-hash.ts';
 import type { Steps } from '../../../lib/steps.ts';
 import { PER_SLICE } from '../../../lib/time-slices.ts';
-import { Cursor } from '../btree/cursor.ts';
+import { Branches } from '../btree/branches.ts';
 import { InnerNode } from '../btree/inner-node.ts';
 import { wordOfKey } from '../btree/key-words.ts';
 import { LAYOUTS, type Layout, SORTED_KEYS } from '../btree/layout.ts';
@@ -50,7 +50,7 @@ export class PageTable {
   readonly hashKey: HashKey;
   readonly #leaves: readonly Leaf[];
   readonly #inner: InnerNode;
-  readonly #cursors: readonly Cursor[];
+  readonly #branches: readonly Branches[];
   /** Persistent pages that were changed or freed since the last `takeChanged`. */
   #changed = new NumberSet();
   readonly #snapshots = new Set<PageSnapshot>();
@@ -69,7 +69,7 @@ export class PageTable {
     this.fanOut = fanOut;
     this.#leaves = LAYOUTS.map(layout => new Leaf(this.memory, layout));
     this.#inner = new InnerNode(this.memory);
-    this.#cursors = LAYOUTS.map(layout => new Cursor(this.memory, layout));
+    this.#branches = LAYOUTS.map(layout => new Branches(this, layout));
   }
 
   get usedBytes(): number {
@@ -84,9 +84,8 @@ export class PageTable {
     return this.#hash(key, this.hashKey);
   }
 
-  /** The cursor that all trees of this layout share. */
-  cursorOf(layout: Layout): Cursor {
-    return this.#cursors[layout.id - 1]!;
+  branchesOf(layout: Layout): Branches {
+    return this.#branches[layout.id - 1]!;
   }
 
   // Changing pages
