@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { Group } from '../../src/keyspaces/strong/group/group.ts';
+import { OutgoingSnapshots } from '../../src/keyspaces/strong/snapshot/outgoing-snapshots.ts';
 import { groupSeenBy, STRONG, votersSeenBy } from '../keyspaces/strong/strong-nodes.ts';
 import { isLong, SLOW } from '../support/long.ts';
 import { plant } from '../support/plant.ts';
@@ -35,7 +35,7 @@ describe('leader-region', () => {
   });
 
   it('does not move a leader that is sending a snapshot', SLOW, () => {
-    plant(Group.prototype, 'isSendingSnapshot', { get: () => true });
+    plant(OutgoingSnapshots.prototype, 'isSending', { get: () => true });
     const nodes = new RegionNodes('a1 a2', ledFrom('b')).form();
     nodes.start('b1', { expectNodes: 99 });
     nodes.form().until(() => votersSeenBy(nodes, 'a1').includes('b1'));

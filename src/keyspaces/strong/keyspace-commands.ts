@@ -64,7 +64,7 @@ export class KeyspaceCommands implements StrongCommands {
       windowMs: redeliveryWindowMs,
       queueOf: slot => shards.ownerOf(slot).waitReports,
       isSharded: () => isSharded(shards.map),
-      fitsVersion: (slot, args) => logVersionOf(args) <= shards.ownerOf(slot).group.logVersion,
+      fitsVersion: (slot, args) => logVersionOf(args) <= shards.ownerOf(slot).group.versions.known,
       mayHaveLost: (dbIndex, key, reason) => log.warn(MAY_HAVE_LOST, { db: db + dbIndex, key: key.toString(), reason }),
       refusalOf: request => {
         const [refusal] = refusalsOf({ commands: [request.args], watched: undefined });

@@ -261,7 +261,7 @@ describe('A script that has written', () => {
     nodes.disconnect(cutOff);
     expect(replyOf(nodes, caller)).toBe(':1');
     nodes.write(leader, 30);
-    expect(nodes.groupOf(cutOff).script?.awaited).toBeDefined();
+    expect(nodes.groupOf(cutOff).applier.script?.awaited).toBeDefined();
     nodes.connect(cutOff);
     nodes.expectEqualReplicas();
     if (policy === ON_DISK) nodes.restart(cutOff);

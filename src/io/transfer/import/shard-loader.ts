@@ -41,7 +41,7 @@ export class ShardLoader {
     await this.#retrying(() => this.#call('write', 'ping'));
     const { admission, group } = this.#shard;
     await this.#pollWhile(() => admission.waitsForVersion(internalRequest('write', 0, commandOf(LOAD_KEYS))));
-    return group.logVersion >= SINCE.loadKeys;
+    return group.versions.known >= SINCE.loadKeys;
   }
 
   /** Fences earlier loads. The empty mark recurs, so no attempt reuses the mark of one that may still be in flight. */

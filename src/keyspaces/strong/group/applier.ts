@@ -92,6 +92,7 @@ export class Applier {
   #slice = 0;
   #isFinishing = false;
   #waitTicks = 0;
+  #failedIndex = 0;
   #recovery: Recovery | undefined;
   #script: { readonly run: ScriptRun; readonly sinceMs: number; readonly grants: GrantReader } | undefined;
   #isResponding = false;
@@ -122,6 +123,11 @@ export class Applier {
 
   get hasFailed(): boolean {
     return this.#pause === 'failed';
+  }
+
+  /** The entry whose exception has stopped the applier. */
+  get failedIndex(): number | undefined {
+    return this.hasFailed ? this.#failedIndex : undefined;
   }
 
   get waitsForGrant(): boolean {
@@ -235,6 +241,7 @@ export class Applier {
         if (entry.kind === 'command') yield* this.#runOne(machine, entry, results);
       } catch (error) {
         this.#script = undefined;
+        this.#failedIndex = entry.index;
         this.#ports.failed({ index: entry.index, args: machine.currentCommand, error });
         machine.entryMemory.release();
         yield 'failed';

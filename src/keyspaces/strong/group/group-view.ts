@@ -116,14 +116,14 @@ export class GroupView {
   }
 
   get #shownLeader(): NodeName | undefined {
-    if (this.#group.failedIndex !== undefined) return this.#pollingLeader?.name;
+    if (this.#group.applier.failedIndex !== undefined) return this.#pollingLeader?.name;
     const { leader } = this.#voters.status;
     return leader && nodeOfActor(leader);
   }
 
   /** Whether the group has a live leader, as far as this node knows. */
   get hasLeader(): boolean {
-    if (this.#group.failedIndex !== undefined) return this.#pollingLeader !== undefined;
+    if (this.#group.applier.failedIndex !== undefined) return this.#pollingLeader !== undefined;
     const [leader] = this.#voters.nodes;
     return this.#group.raft === undefined
       ? leader !== undefined && this.#voters.isReachable(leader) && this.#pollingLeader !== undefined
@@ -168,7 +168,7 @@ export class GroupView {
 
   /** The memory that a member needs, according to the leader. */
   get memberBytes(): number {
-    return this.#group.leads ? this.#group.keyBytes : (this.#lastPoll?.poll.bytes ?? 0);
+    return this.#group.leads ? this.#group.keys.usedBytes : (this.#lastPoll?.poll.bytes ?? 0);
   }
 
   get voterCount(): number {
@@ -207,7 +207,8 @@ export class GroupView {
 
   /** Why requests cannot run now, for error replies. */
   unavailableReason(): string {
-    const { failedIndex, lifeCycle } = this.#group;
+    const { lifeCycle } = this.#group;
+    const { failedIndex } = this.#group.applier;
     if (lifeCycle.isBootstrapping) return stillApplying(this.#host.self.name);
     if (failedIndex !== undefined && !this.hasLeader)
       return `the keyspace has stopped at log entry ${failedIndex} because of an internal error: see the log of this node`;
@@ -245,9 +246,9 @@ export class GroupView {
       db: this.#policy.db,
       name: this.#policy.name,
       leader: this.#shownLeader,
-      failedIndex: this.#group.failedIndex,
+      failedIndex: this.#group.applier.failedIndex,
       term: raft?.term ?? 0,
-      logVersion: this.#group.logVersion,
+      logVersion: this.#group.versions.known,
       localReads: this.#group.reads.localCount,
       ...(this.#hasVacancy && { hasVacancy: true }),
       commit: raft?.log.commit ?? 0,

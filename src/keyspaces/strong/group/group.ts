@@ -1,8 +1,6 @@
 import { assert } from '../../../lib/assert.ts';
 import type { Clock } from '../../../lib/ports/clock.ts';
-import type { NodeName } from '../../../lib/ports/outbox.ts';
 import { COPIED_PER_SLICE } from '../../../lib/time-slices.ts';
-import type { LogVersion } from '../../../protocol/redis/log-version.ts';
 import { Configuration, type MemberId } from '../../../raft/configuration.ts';
 import type { Entry } from '../../../raft/entry.ts';
 import type { GroupSnapshot, StoredGroup } from '../../../raft/host/group-log.ts';
@@ -20,7 +18,6 @@ import type { RaftLimits, RaftPorts } from '../../../raft/options.ts';
 import { bootstrapSnapshot, type SnapshotChunk } from '../../../raft/snapshot.ts';
 import type { LogTime } from '../../../types/dataset/execution-context.ts';
 import { bytesOf, type Request } from '../../strong-request.ts';
-import { type ScriptStatus, statusOf } from '../long-scripts/script-status.ts';
 import type { MemberStatus } from '../messages.ts';
 import {
   type Batch,
@@ -33,7 +30,7 @@ import {
 import { StateDigests } from '../state-machine/state-digests.ts';
 import type { StateMachine } from '../state-machine/state-machine.ts';
 import type { ReplicaDisk, RestoredReplica } from '../storage/replica-disk.ts';
-import { Applier, type EntryFailure, type RunningScript, type ScriptEvents } from './applier.ts';
+import { Applier, type EntryFailure, type ScriptEvents } from './applier.ts';
 import { EntryGaps } from './entry-gaps.ts';
 import { entryAt, LifeCycle } from './life-cycle.ts';
 import { LogClock } from './log-clock.ts';
@@ -96,15 +93,14 @@ export class Group extends RaftMember<BatchResult> {
   protected readonly replicatesInParallel = true;
   readonly reads: Reads;
   readonly gaps: EntryGaps;
-  readonly compaction: LogCompaction;
+  readonly applier: Pick<Applier, 'script' | 'failedIndex' | 'killRecoveredScript'>;
+  readonly keys: Pick<MemberKeys, 'usedBytes' | 'outgoing'>;
   readonly retention: LogRetention;
   readonly lifeCycle: LifeCycle;
   readonly versions: VersionNegotiation;
   readonly memberLimits: MemberLimits;
   readonly clock: LogClock;
   readonly digests = new StateDigests();
-  /** The last index that was in the log when this process started. */
-  lastRestored = 0;
   /** Public, for the parts. */
   declare lastApplied: number;
   readonly #actor: string;
@@ -113,7 +109,9 @@ export class Group extends RaftMember<BatchResult> {
   /** The requests of this member's proposals, until they are applied. Decoding them again cost a tenth of a `SET`. */
   readonly #proposed = new WeakMap<BatchDone, readonly Request[]>();
   readonly #applier: Applier;
-  #failedIndex = 0;
+  readonly #compaction: LogCompaction;
+  /** The last index that was in the log when this process started. */
+  #lastRestored = 0;
   /** The proposals that are being encoded in time slices. */
   readonly #encoding = new Set<BatchDone>();
   /** Undefined until this node has had a member. */
@@ -123,17 +121,18 @@ export class Group extends RaftMember<BatchResult> {
     super(actor, ports, { ...LIMITS, heartbeatTicks: ports.heartbeatTicks });
     this.#actor = actor;
     const keys = new MemberKeys(ports.makeMachine);
-    this.#keys = keys;
+    this.keys = this.#keys = keys;
     this.#ports = ports;
-    this.versions = new VersionNegotiation(ports);
+    this.versions = new VersionNegotiation(this, ports);
     this.memberLimits = new MemberLimits(ports);
     this.clock = new LogClock(ports.clock);
     const applier = this.#makeApplier(ports);
-    this.#applier = applier;
+    this.applier = this.#applier = applier;
     this.gaps = new EntryGaps(applier);
     this.retention = new LogRetention(this, keys, logLimits);
-    this.compaction = new LogCompaction(this, keys, logLimits);
+    this.#compaction = new LogCompaction(this, keys, logLimits);
     this.reads = new Reads(this, applier, {
+      lastRestored: () => this.#lastRestored,
       localReadIndex: () => this.localReadIndex(),
       workingLimits: () => ports.workingMemory.limits,
       allowTimeFor: bytes => this.allowTimeFor(bytes),
@@ -145,6 +144,7 @@ export class Group extends RaftMember<BatchResult> {
         this.retention.clear();
         this.end(nextId);
       },
+      loadSnapshot: () => this.loadSnapshot(),
       bootstrapWith: snapshot => this.bootstrapWith(snapshot),
     });
   }
@@ -154,7 +154,7 @@ export class Group extends RaftMember<BatchResult> {
       machine: () => this.machine,
       monotonicMs: () => ports.clock.monotonicMs(),
       committedAt: index => (index <= (this.raft?.log.commit ?? 0) ? entryAt(this.raft!.log, index) : undefined),
-      beforeScripts: () => this.compaction.reservationFor(ports.appliedByMembers),
+      beforeScripts: () => this.#compaction.reservationFor(ports.appliedByMembers),
       needsGrant: ports.needsGrant,
       killed: ports.killed,
       isOwn: ({ proposal }) => this.callbackOf(proposal) !== undefined,
@@ -170,7 +170,6 @@ export class Group extends RaftMember<BatchResult> {
       },
       save: (index, mustNotWait) => this.#keys.disk?.saveEarly(index, this.machine.databases, mustNotWait),
       failed: failure => {
-        this.#failedIndex = failure.index;
         this.gaps.dropReaders();
         ports.failed(failure);
       },
@@ -214,10 +213,10 @@ export class Group extends RaftMember<BatchResult> {
     }
     this.clock.restore(this.#appliedTime);
     this.#adoptState();
-    this.lastRestored = entries.at(-1)?.index ?? this.lastApplied;
+    this.#lastRestored = entries.at(-1)?.index ?? this.lastApplied;
     const complete = (data: Uint8Array): Uint8Array =>
       withHeader(data, {
-        version: this.versions.append(this.raft!.term),
+        version: this.versions.append(),
         time: this.clock.next(this.#appliedTime.ms),
         limitBytes: this.#ports.limitBytes(),
         workingLimits: this.memberLimits.least,
@@ -235,12 +234,6 @@ export class Group extends RaftMember<BatchResult> {
     return this.#keys.machine;
   }
 
-  /** The memory that another member would need; 0 without keys, so that any node has room for a new shard. */
-  get keyBytes(): number {
-    const { keyCount, usedBytes } = this.machine.databases;
-    return keyCount === 0 ? 0 : usedBytes;
-  }
-
   get isVoter(): boolean {
     return this.configuration?.isVoter(this.id) ?? false;
   }
@@ -252,11 +245,6 @@ export class Group extends RaftMember<BatchResult> {
 
   override get isSilent(): boolean {
     return this.isFailing || this.#applier.hasFailed;
-  }
-
-  /** The entry at which this member has stopped because of an exception; undefined if there is none. */
-  get failedIndex(): number | undefined {
-    return this.#applier.hasFailed ? this.#failedIndex : undefined;
   }
 
   get isOnlyVoter(): boolean {
@@ -279,49 +267,20 @@ export class Group extends RaftMember<BatchResult> {
     return this.#keys.isReceiving || this.raft?.log.isDiscarded === true;
   }
 
-  get isSendingSnapshot(): boolean {
-    return this.#keys.outgoing.isSending;
-  }
-
   /** Whether this member is between entries, and cannot go on because its disk rejects writes. */
   get isStuckOnDisk(): boolean {
     return this.#applier.waitsForDisk ? this.#keys.disk!.refusesPages : this.isFailing && !this.isApplying;
-  }
-
-  get script(): RunningScript | undefined {
-    return this.#applier.script;
-  }
-
-  /** Undefined unless this member is making progress with a script. */
-  get scriptStatus(): ScriptStatus | undefined {
-    const { script } = this;
-    return script !== undefined && this.isAdvancing ? statusOf(script, this.machine) : undefined;
   }
 
   get leads(): boolean {
     return this.raft?.role === 'leader';
   }
 
-  /** The version of the entries that this node proposes. The leader may raise it. */
-  get logVersion(): LogVersion {
-    return this.versions.known;
-  }
-
-  /** Whether this node leads, and its next entry would raise the log version. */
-  get canRaiseVersion(): boolean {
-    return this.leads && this.versions.canRise;
-  }
-
-  /** On the leader: whether the node supports the versions of all entries in the log. */
-  canAdd(node: NodeName): boolean {
-    return this.#ports.versionOf(node) >= this.versions.ofLeader(this.raft?.term ?? 0);
-  }
-
   // Proposals
 
   /** Proposes requests as one batch. @returns as `proposeBytes`. */
   propose(requests: readonly Request[], done: BatchDone): boolean {
-    const version = this.logVersion;
+    const version = this.versions.known;
     if (!requests.every(request => fitsVersion(version, request))) return false;
     // The leader overwrites this header.
     const time = { ms: this.#ports.clock.wallMs(), offsetMs: 0 };
@@ -391,7 +350,7 @@ export class Group extends RaftMember<BatchResult> {
       this.gaps.schedule(this.#keys.outgoing.expireReservation);
       const log = this.raft && { first: this.retention.first, applied: this.raft.log.applied };
       this.#keys.outgoing.tick(log, member => this.raft?.matchOf(member) ?? 0, this.#ports.workingMemory);
-      this.compaction.tick();
+      this.#compaction.tick();
     }
     this.retention.tick();
     super.tick();
@@ -435,7 +394,7 @@ export class Group extends RaftMember<BatchResult> {
 
   /** Other entries carry no time, or one from before this process started. */
   #isNewCommand({ kind, index }: Entry): boolean {
-    return kind === 'command' && index > this.lastRestored;
+    return kind === 'command' && index > this.#lastRestored;
   }
 
   #ranUpTo(index: number): void {
@@ -448,12 +407,12 @@ export class Group extends RaftMember<BatchResult> {
   // Snapshots
 
   protected takeSnapshot(raft: RaftView): Compaction | undefined {
-    return this.compaction.takeSnapshot(raft);
+    return this.#compaction.takeSnapshot(raft);
   }
 
   /** Drops the entries up to this index, although the log is not long. */
   trimLog(upTo: number): void {
-    this.compaction.trimUpTo = upTo;
+    this.#compaction.trimUpTo = upTo;
     this.run();
   }
 
@@ -473,7 +432,7 @@ export class Group extends RaftMember<BatchResult> {
     return chunk.isLast ? snapshotAt(chunk.snapshot) : undefined;
   }
 
-  loadSnapshot(): void {
+  protected loadSnapshot(): void {
     if (!this.#keys.hasReceived) return;
     this.lastApplied = this.#keys.loadSnapshot();
     this.clock.observeSnapshot(this.#appliedTime);

@@ -17,11 +17,11 @@ interface EndingMember extends Pick<RaftMember<BatchResult>, 'raft' | 'id' | 'fa
   readonly leads: boolean;
   readonly hasDiscardedKeys: boolean;
   readonly versions: VersionNegotiation;
-  loadSnapshot(): void;
 }
 
 interface LifeCyclePorts {
   readonly actor: string;
+  loadSnapshot(): void;
   end(nextId: MemberId): void;
   bootstrapWith(snapshot: GroupSnapshot): void;
 }
@@ -130,11 +130,6 @@ export class LifeCycle {
     this.#endAfterWholeLog();
   }
 
-  /** As `Applier.killRecoveredScript`. */
-  killRecoveredScript(): boolean {
-    return this.#applier.killRecoveredScript();
-  }
-
   /**
    * Ends this member, and applies the rest of its log. Clients may have been told that those entries are committed,
    * although this member has not learned that. The keys then start the next generation, or are set aside.
@@ -146,7 +141,7 @@ export class LifeCycle {
     const last = log?.last ?? 0;
     const isInMemory = !this.#member.hasDiscardedKeys || this.#keys.hasReceived;
     this.#isSettingAside = true;
-    this.#member.loadSnapshot();
+    this.#ports.loadSnapshot();
     this.#endMember();
     const rest = (): readonly Entry[] => {
       const next = this.#member.lastApplied + 1;

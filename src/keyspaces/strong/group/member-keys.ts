@@ -37,6 +37,12 @@ export class MemberKeys {
     this.machine = makeMachine();
   }
 
+  /** The memory that another member would need; 0 without keys, so that any node has room for a new shard. */
+  get usedBytes(): number {
+    const { keyCount, usedBytes } = this.machine.databases;
+    return keyCount === 0 ? 0 : usedBytes;
+  }
+
   get isReceiving(): boolean {
     return this.#incoming !== undefined;
   }

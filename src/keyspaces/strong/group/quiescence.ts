@@ -127,8 +127,8 @@ export class Quiescence {
   }
 
   get #isBusy(): boolean {
-    const { isAwaited, isApplying, isSilent, canRaiseVersion } = this.#group;
-    return isAwaited || isApplying || isSilent || canRaiseVersion || this.#ports.hasRequests();
+    const { isAwaited, isApplying, isSilent, versions } = this.#group;
+    return isAwaited || isApplying || isSilent || versions.canRaise || this.#ports.hasRequests();
   }
 
   #isIdleSince(sinceMs: number): boolean {

@@ -18,9 +18,8 @@ const NEEDS_ENTRY = 'UNAVAILABLE the disk refuses writes, and this read is so lo
 interface ReadingMember extends Pick<RaftMember<BatchResult>, 'raft' | 'whenUpToDate'> {
   readonly machine: StateMachine;
   readonly clock: LogClock;
-  readonly logVersion: LogVersion;
+  readonly versions: { readonly known: LogVersion };
   readonly lastApplied: number;
-  readonly lastRestored: number;
   readonly canServe: boolean;
   readonly isOnlyVoter: boolean;
   readonly isStuckOnDisk: boolean;
@@ -29,6 +28,7 @@ interface ReadingMember extends Pick<RaftMember<BatchResult>, 'raft' | 'whenUpTo
 }
 
 interface ReadPorts {
+  lastRestored(): number;
   localReadIndex(): number | undefined;
   workingLimits(): WorkingLimits;
   allowTimeFor(bytes: number): void;
@@ -79,11 +79,11 @@ export class Reads {
    * @param leastMs as `#timeOfLocalRead`.
    */
   #readNow(requests: readonly Request[], leastMs: number | undefined, done: BatchDone): void {
-    const { clock, machine, logVersion } = this.#member;
+    const { clock, machine, versions } = this.#member;
     const local = { nowMs: Math.max(leastMs ?? 0, clock.readMs()), expiresKeys: false };
     // Commands have the semantics of the last applied entry. If an older release wrote that, a new entry updates them.
     const isOutdated = machine.databases.shared.context.logVersion < OLDEST_PROPOSED_VERSION;
-    const joining = isOutdated ? undefined : machine.read(requests, local, logVersion, this.#ports.workingLimits());
+    const joining = isOutdated ? undefined : machine.read(requests, local, versions.known, this.#ports.workingLimits());
     if (joining === undefined) {
       if (!this.#member.propose(requests, done)) done({ status: 'not-applied' });
       return;
@@ -98,9 +98,9 @@ export class Reads {
 
   /** Serves `READONLY` connections with whatever this voter has applied, even without a leader. */
   readStale(requests: readonly Request[], done: BatchDone): void {
-    const { isOnlyVoter, lastRestored, lastApplied, canServe } = this.#member;
+    const { isOnlyVoter, lastApplied, canServe } = this.#member;
     // The only voter is never stale, so after a restart it first applies its log.
-    if (canServe && this.#hasReadableKeys && lastApplied >= Math.max(1, isOnlyVoter ? lastRestored : 0))
+    if (canServe && this.#hasReadableKeys && lastApplied >= Math.max(1, isOnlyVoter ? this.#ports.lastRestored() : 0))
       this.#readWithoutLog(requests, NEEDS_LEADER, done);
     else done({ status: 'applied', replies: requests.map(() => NEEDS_LEADER) });
   }
@@ -112,17 +112,17 @@ export class Reads {
    * @returns as `Group.propose`.
    */
   readWithoutDisk(requests: readonly Request[], done: BatchDone): boolean {
-    const { isStuckOnDisk, lastApplied, lastRestored } = this.#member;
-    if (!isStuckOnDisk || !this.#member.isOnlyVoter || lastApplied < lastRestored) return false;
+    const { isStuckOnDisk, lastApplied } = this.#member;
+    if (!isStuckOnDisk || !this.#member.isOnlyVoter || lastApplied < this.#ports.lastRestored()) return false;
     this.#readWithoutLog(requests, errorReply(NEEDS_ENTRY), done);
     return true;
   }
 
   /** @param refusal the reply to a command that would need the log. */
   #readWithoutLog(requests: readonly Request[], refusal: Buffer, done: BatchDone): void {
-    const { clock, machine, logVersion } = this.#member;
+    const { clock, machine, versions } = this.#member;
     const read = (some: readonly Request[]) =>
-      machine.read(some, { nowMs: clock.readMs(), expiresKeys: true }, logVersion, this.#ports.workingLimits());
+      machine.read(some, { nowMs: clock.readMs(), expiresKeys: true }, versions.known, this.#ports.workingLimits());
     const end = (replies: readonly Buffer[]): void =>
       done({ status: 'applied', replies: requests.map((_, i) => replies[i] ?? NO_BYTES) });
     // Which command needs the log is unknown, so the batch ends after its first. A run comes back as single commands.

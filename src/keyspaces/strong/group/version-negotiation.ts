@@ -19,6 +19,11 @@ import { versionOf } from '../requests/batch.ts';
 import { LOAD_KEYS } from '../requests/internal-request.ts';
 import { IN_SLOTS } from '../shards/shard-commands.ts';
 
+interface NegotiatingMember {
+  readonly leads: boolean;
+  readonly raft: { readonly term: number } | undefined;
+}
+
 export interface VersionPorts {
   /** The nodes in the group, as far as this node knows, even if it is not one of them. */
   members(): readonly NodeName[];
@@ -36,12 +41,14 @@ export interface VersionPorts {
  * later leader has those entries, and adds no member that cannot apply them.
  */
 export class VersionNegotiation {
+  readonly #member: NegotiatingMember;
   readonly #ports: VersionPorts;
   #known = OLDEST_PROPOSED_VERSION;
   /** The highest version that this node has given to an entry as the leader of a term. */
   #appended = { term: 0, version: OLDEST_PROPOSED_VERSION };
 
-  constructor(ports: VersionPorts) {
+  constructor(member: NegotiatingMember, ports: VersionPorts) {
+    this.#member = member;
     this.#ports = ports;
   }
 
@@ -61,6 +68,16 @@ export class VersionNegotiation {
     return this.known < NEWEST_VERSION && this.#ofMembers() > this.known;
   }
 
+  /** Whether this node leads, and its next entry would raise the version. */
+  get canRaise(): boolean {
+    return this.#member.leads && this.canRise;
+  }
+
+  /** On the leader: whether the node supports the versions of all entries in the log. */
+  canAdd(node: NodeName): boolean {
+    return this.#ports.versionOf(node) >= this.ofLeader();
+  }
+
   /** Records that all members support this version: an entry of it is committed, or the leader says so. */
   learn(version: LogVersion): void {
     this.#known = higherVersion(this.#known, version);
@@ -76,16 +93,17 @@ export class VersionNegotiation {
   }
 
   /** The version of the leader's next entry, which a new member must support. */
-  ofLeader(term: number): LogVersion {
+  ofLeader(): LogVersion {
     if (this.#known === NEWEST_VERSION) return NEWEST_VERSION;
-    const least = this.#appended.term === term ? higherVersion(this.known, this.#appended.version) : this.known;
+    const least =
+      this.#appended.term === this.#member.raft?.term ? higherVersion(this.known, this.#appended.version) : this.known;
     return higherVersion(least, this.#ofMembers());
   }
 
   /** Like `ofLeader`, for an entry that is being appended. */
-  append(term: number): LogVersion {
-    const version = this.ofLeader(term);
-    if (version > this.#known) this.#appended = { term, version };
+  append(): LogVersion {
+    const version = this.ofLeader();
+    if (version > this.#known) this.#appended = { term: this.#member.raft!.term, version };
     return version;
   }
 

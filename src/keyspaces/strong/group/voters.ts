@@ -7,6 +7,7 @@ import type { ConfigurationChange, MemberId } from '../../../raft/configuration.
 import { nextStep, type VoterCandidate, type VoterPool, votersWanted } from '../../../raft/host/voters.ts';
 import type { EngineHost } from '../../engine-host.ts';
 import type { KeyspacePolicy } from '../../policy.ts';
+import { scriptStatusOf } from '../long-scripts/script-status.ts';
 import type { GroupStatus, MemberStatus, Poll, Report, StrongMessage } from '../messages.ts';
 import { Absences } from './absences.ts';
 import { compareGenerations, FIRST_GENERATION } from './generation.ts';
@@ -210,7 +211,7 @@ export class Voters {
     const electorate = this.#members.voterPool(topology, configuration!, wantedOf);
     const members = configuration!.members();
     const living = electorate.living.filter(
-      ({ id, name }) => members.includes(id) || (this.#group.canAdd(name) && !this.#reports.get(name)?.isFull),
+      ({ id, name }) => members.includes(id) || (this.#group.versions.canAdd(name) && !this.#reports.get(name)?.isFull),
     );
     const step = this.#nextStep({ ...electorate, living }, topology);
     this.#hasStep = step !== undefined;
@@ -287,7 +288,7 @@ export class Voters {
   #moveLeader(living: readonly VoterCandidate[], topology: Topology, nowMs: number): void {
     const { id, configuration, raft } = this.#group;
     // Only the sender can throttle writes to the pace of its snapshot.
-    if (this.#group.isSendingSnapshot) return;
+    if (this.#group.keys.outgoing.isSending) return;
     const voting = living.filter(each => configuration!.isVoter(each.id) && !this.#reports.get(each.name)?.isStopping);
     const planned = voting.find(({ name }) => name === this.#planned[0]);
     if (planned !== undefined && this.#isHandoverDue && this.#isCurrent(planned)) {
@@ -324,9 +325,10 @@ export class Voters {
 
   #poll(names: readonly NodeName[]): void {
     const { generation, term, isSettled, members } = this.status;
-    const { clock, isAdvancing, scriptStatus: script } = this.#group;
+    const { clock, isAdvancing } = this.#group;
+    const script = scriptStatusOf(this.#group);
     const poll = { generation, term, isSettled, members, time: clock.now(), isApplying: isAdvancing };
-    const size = this.#planned.length > 0 && { bytes: this.#group.keyBytes };
+    const size = this.#planned.length > 0 && { bytes: this.#group.keys.usedBytes };
     for (const name of names) {
       const isUnheard = this.isUnheard(name);
       this.#unanswered.set(name, (this.#unanswered.get(name) ?? 0) + 1);

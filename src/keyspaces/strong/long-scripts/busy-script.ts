@@ -6,7 +6,7 @@ import { writeFunctionStats } from '../../../scripting/functions/function-stats.
 import type { Request } from '../../strong-request.ts';
 import type { RequestRouter } from '../requests/request-router.ts';
 import type { ShardContext } from '../requests/shard-context.ts';
-import type { ScriptStatus } from './script-status.ts';
+import { type ScriptStatus, scriptStatusOf } from './script-status.ts';
 import type { SupervisorPorts } from './script-supervisor.ts';
 
 /** A kill is repeated at this interval, because the leader may change and messages may be lost. */
@@ -39,9 +39,9 @@ export class BusyScript {
   /** The script that a request of this node would wait for. */
   #script(): ScriptStatus | undefined {
     const { group, view } = this.#shard;
-    if (group.script === undefined && view.leaderScript === undefined) return undefined;
+    if (group.applier.script === undefined && view.leaderScript === undefined) return undefined;
     if (!group.leads && !this.#router.canRunHere) return view.leaderScript;
-    return group.scriptStatus;
+    return scriptStatusOf(group);
   }
 
   /** The reply to a client's request, if that should not wait for the script. */
@@ -60,7 +60,7 @@ export class BusyScript {
 
   kill(target: KillTarget, done: KillDone): void {
     const { host, group, timeoutMs } = this.#shard;
-    if (target === 'any' && group.lifeCycle.killRecoveredScript()) return done(undefined);
+    if (target === 'any' && group.applier.killRecoveredScript()) return done(undefined);
     const nowMs = host.clock.monotonicMs();
     this.#lastId = (this.#lastId ?? host.random.uint32()) + 1;
     this.#kills.set(this.#lastId, { target, done, repeatMs: nowMs, deadlineMs: nowMs + timeoutMs });

@@ -23,7 +23,16 @@ export const scriptStatus = z.object({
 /** A long script, as `BUSY` and `FUNCTION STATS` need it on any node. */
 export type ScriptStatus = Parsed<typeof scriptStatus>;
 
-export function statusOf({ index, kind, ms }: RunningScript, machine: StateMachine): ScriptStatus {
+interface ScriptHost {
+  readonly applier: { readonly script: RunningScript | undefined };
+  readonly isAdvancing: boolean;
+  readonly machine: StateMachine;
+}
+
+/** Undefined unless the member is making progress with a script. */
+export function scriptStatusOf({ applier: { script }, isAdvancing, machine }: ScriptHost): ScriptStatus | undefined {
+  if (script === undefined || !isAdvancing) return undefined;
+  const { index, kind, ms } = script;
   const args = kind === 'function' ? machine.currentCommand.slice(0, MAX_ARGUMENTS) : [];
   const command = args.map(arg => arg.toString('latin1', 0, MAX_ARGUMENT_BYTES));
   const { count: libraryCount, functionCount } = machine.replica.libraries;

@@ -53,7 +53,8 @@ export class ScriptSupervisor {
 
   /** Call this when a script needs a grant, and at each tick. */
   check(): void {
-    const { script, leads, raft } = this.#group;
+    const { leads, raft } = this.#group;
+    const { script } = this.#group.applier;
     if (script === undefined || !leads) return;
     const isBusy = script.ms >= this.#ports.longScripts().busyAfterMs;
     for (const [key, { target }] of isBusy ? this.#kills : []) {

@@ -153,7 +153,7 @@ export class Recovery {
               voters: log.configurations.latest.voters,
               lastTerm: log.lastTerm,
               lastIndex: log.last,
-              hasFailed: group.failedIndex !== undefined,
+              hasFailed: group.applier.failedIndex !== undefined,
             },
     };
   }
@@ -205,7 +205,7 @@ export class Recovery {
       keys: group.machine.databases.keyCount,
     });
     // The group gets index definitions and keys from the other shards, so it must add no node that they would refuse.
-    for (const other of this.#shards.all) group.versions.learn(other.group.logVersion);
+    for (const other of this.#shards.all) group.versions.learn(other.group.versions.known);
     group.lifeCycle.rebootstrap(generation, prepare);
     const starting = { group, deadlineMs: this.#host.clock.monotonicMs() + APPLY_MS, done };
     this.#starting.add(starting);

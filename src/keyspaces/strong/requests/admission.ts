@@ -36,7 +36,7 @@ export class Admission {
    */
   waitsForVersion(request: StrongRequest): boolean {
     const { group, view } = this.#shard;
-    if (fitsVersion(group.logVersion, request)) return false;
+    if (fitsVersion(group.versions.known, request)) return false;
     return !view.hasHeardLeader || group.versions.canRise;
   }
 
@@ -48,7 +48,7 @@ export class Admission {
   admit(request: StrongRequest): Buffer | undefined {
     const { policy, group, view } = this.#shard;
     const { ttlMs, scriptSteps = DEFAULT_SCRIPT_STEPS } = policy;
-    if (!fitsVersion(group.logVersion, request))
+    if (!fitsVersion(group.versions.known, request))
       return errorReply(view.hasLeader ? TOO_NEW : `UNAVAILABLE ${view.unavailableReason()}`);
     const hasScripts = !isRun(request) && isOnScripts(request);
     const bytes = bytesOf(request);
@@ -75,7 +75,7 @@ export class Admission {
 
   tick(): void {
     this.#leastFreeBytes = undefined;
-    if (!this.#isProbing && this.#shard.group.canRaiseVersion) this.#raiseVersion();
+    if (!this.#isProbing && this.#shard.group.versions.canRaise) this.#raiseVersion();
   }
 
   /** An idle shard must not wait for a write: meanwhile it could add an older node, which the other shards refuse. */

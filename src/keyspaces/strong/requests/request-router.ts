@@ -57,7 +57,7 @@ export class RequestRouter implements BatchRunner {
   }
 
   get acceptsRuns(): boolean {
-    return this.#group.logVersion >= SINCE.runs;
+    return this.#group.versions.known >= SINCE.runs;
   }
 
   get isBusy(): boolean {
@@ -128,7 +128,7 @@ export class RequestRouter implements BatchRunner {
     if (isSharded) this.#outage.tick();
     else this.#outage.reset();
     this.#throttle.tick();
-    if (this.#group.isVoter && this.#group.failedIndex === undefined) this.#monitor.tick();
+    if (this.#group.isVoter && this.#group.applier.failedIndex === undefined) this.#monitor.tick();
     else this.#monitor.reset();
   }
 }

@@ -37,7 +37,7 @@ export class IndexReserve {
   #record(shard: Shard): void {
     const bytes = actualBytesOf(shard);
     const isCurrent = Math.abs(bytes - recordedBytesOf(shard)) <= TOLERANCE * bytes + TOLERANCE_BYTES;
-    if (isCurrent || shard.group.logVersion < SINCE.modules) return;
+    if (isCurrent || shard.group.versions.known < SINCE.modules) return;
     const request = internalRequest('write', 0, commandOf(RECORD_INDEX_BYTES, bytes));
     this.#recording.add(shard);
     if (!shard.group.propose([request], () => this.#recording.delete(shard))) this.#recording.delete(shard);

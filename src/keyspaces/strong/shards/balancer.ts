@@ -134,7 +134,7 @@ export class Balancer {
       keepsLeader: id === ROOT_SHARD || isFixed,
       isEmptying,
       bytes: shard?.view.memberBytes ?? 0,
-      canAdd: name => !isFixed && (shard?.group.canAdd(name) ?? true),
+      canAdd: name => !isFixed && (shard?.group.versions.canAdd(name) ?? true),
     };
   }
 

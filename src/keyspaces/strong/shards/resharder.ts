@@ -255,7 +255,7 @@ export class Resharder {
 
   /** The source may have keys of a type that an older voter of the target cannot import. */
   *#awaitLogVersion({ from, to }: Transfer): Task<void> {
-    const versionOf = (id: ShardId): number => this.#shards.get(id)?.group.logVersion ?? 0;
+    const versionOf = (id: ShardId): number => this.#shards.get(id)?.group.versions.known ?? 0;
     if (!(yield* this.#waitFor(() => versionOf(to) >= versionOf(from))))
       throw new TaskError(`shard ${to} has an older log version than shard ${from}: start and upgrade all members`);
   }

@@ -116,7 +116,7 @@ export class ScriptSharing {
     // A shard that was bootstrapped again may have lost its copy. One at an older log version ignores the catalog.
     const state = [
       root.group.machine.shard.scriptsVersion.get(),
-      ...this.#shards.all.flatMap(({ group }) => [group.lifeCycle.generation.number, group.logVersion]),
+      ...this.#shards.all.flatMap(({ group }) => [group.lifeCycle.generation.number, group.versions.known]),
     ].join();
     if (state === this.#copiedState) return;
     this.#copyToAll(problem => {

@@ -214,9 +214,9 @@ it.each([ON_DISK, STRONG])(
 describe('The entries after a snapshot in transit', SLOW, () => {
   it('wait on the disk', () => {
     const { limits, leader, groupOf, catchUp } = stalledSnapshot();
-    expect(groupOf(leader).isSendingSnapshot).toBe(true);
+    expect(groupOf(leader).keys.outgoing.isSending).toBe(true);
     expect(groupOf(leader).raft!.log.bytes).toBeLessThan(3 * limits.compactAfter);
-    expect([catchUp(), groupOf(leader).isSendingSnapshot]).toEqual([1, false]);
+    expect([catchUp(), groupOf(leader).keys.outgoing.isSending]).toEqual([1, false]);
   });
 
   it('wait in memory without a disk, until other work needs that', () => {

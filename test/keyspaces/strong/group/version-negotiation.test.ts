@@ -1,11 +1,11 @@
 import { describe, expect, it, vi } from 'vitest';
 import { knownCommand } from '../../../../src/commands/execution/command-lookup.ts';
-import { Group } from '../../../../src/keyspaces/strong/group/group.ts';
+import type { Group } from '../../../../src/keyspaces/strong/group/group.ts';
 import { Resharder } from '../../../../src/keyspaces/strong/shards/resharder.ts';
 import { formatRanges, MEASURE_SLOTS } from '../../../../src/keyspaces/strong/shards/shard-commands.ts';
 import type { StrongKeyspace } from '../../../../src/keyspaces/strong/strong-keyspace.ts';
 import { BUS_FEATURES } from '../../../../src/lib/ports/outbox.ts';
-import { NEWEST_VERSION } from '../../../../src/protocol/redis/log-version.ts';
+import { type LogVersion, NEWEST_VERSION } from '../../../../src/protocol/redis/log-version.ts';
 import { linkAll, Nodes } from '../../../node/test-nodes.ts';
 import { SLOW } from '../../../support/long.ts';
 import { plant } from '../../../support/plant.ts';
@@ -166,7 +166,7 @@ describe('During a rolling upgrade', () => {
     expect(versionsAfterWrite()).toEqual([6, 6, 6]);
     nodes.unknownFeatures.add('commands-5');
     restart();
-    expect(groupOf(nodes, 'n1').logVersion).toBe(6);
+    expect(groupOf(nodes, 'n1').versions.known).toBe(6);
   });
 
   it('a follower does not raise the version by what it knows of the members, which may be out of date', () => {
@@ -298,7 +298,7 @@ describe('During a rolling upgrade', () => {
   it('a voter that receives an entry of a later version exits with instructions', () => {
     const nodes = threeStrong();
     const group = groupOf(nodes, 'n1');
-    plant(Group.prototype, 'logVersion', { get: () => NEWEST_VERSION + 1 });
+    group.versions.learn((NEWEST_VERSION + 1) as LogVersion);
     group.propose([{ protocol: 2, isRead: false, commands: [[Buffer.from('GET')]], watched: undefined }], () => {});
     expect(() => nodes.advance(1_000)).toThrow(/Cannot run a log entry of version \d: .* Start a later version of it/);
   });

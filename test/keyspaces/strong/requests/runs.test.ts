@@ -84,7 +84,7 @@ describe('The commands of one socket read', () => {
   it('are separate requests while a voter runs 0.5.0', () => {
     const nodes = cluster();
     const client = nodes.client('n1');
-    vi.spyOn(nodes.keyspaceOf('n1').group, 'logVersion', 'get').mockReturnValue(4);
+    vi.spyOn(nodes.keyspaceOf('n1').group.versions, 'known', 'get').mockReturnValue(4);
     const writes = watchBatches('write');
     expect(client.pipeline(times(3, 'INCR k'))).toBe(':1 :2 :3');
     expect(writes()).toEqual([[1, 1, 1]]);

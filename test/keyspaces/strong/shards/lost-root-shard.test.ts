@@ -40,6 +40,10 @@ describe('A root shard that is recovered without a replica', () => {
     nodes.connect(idle);
     nodes.advance(1_000);
     const { group } = nodes.keyspaceOf(survivor);
-    expect([group.machine.shard.catalog.length, group.logVersion, group.canAdd(idle)]).toEqual([1, 6, false]);
+    expect([group.machine.shard.catalog.length, group.versions.known, group.versions.canAdd(idle)]).toEqual([
+      1,
+      6,
+      false,
+    ]);
   });
 });
