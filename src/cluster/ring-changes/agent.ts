@@ -1,3 +1,4 @@
+import { assert } from '../../lib/assert.ts';
 import { nodeOfActor } from '../../lib/identifier.ts';
 import type { NodeName } from '../../lib/ports/outbox.ts';
 import type { Random } from '../../lib/ports/random.ts';
@@ -272,6 +273,8 @@ export class TopologyAgent {
   }
 
   #adopt(topology: Topology): void {
+    assert(topology.epoch >= this.#topology.epoch, 'Cannot adopt an epoch: a later one is in use');
+    assert(topology.epoch <= this.#latest.epoch, 'Cannot adopt an epoch: it is not known to be committed');
     const names = new Set(allMembers(topology).map(({ name }) => name));
     const gone = allMembers(this.#topology).filter(({ name }) => !names.has(name));
     this.#topology = topology;

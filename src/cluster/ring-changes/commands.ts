@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { assert } from '../../lib/assert.ts';
 import { list, name, orNothing, type Parsed, parserOf, uint32 } from '../../lib/message-schemas.ts';
 import type { NodeName } from '../../lib/ports/outbox.ts';
 import { pack, unpack } from '../../raft/host/packed.ts';
@@ -64,7 +65,10 @@ export interface Applied {
 /** The placement group's state machine, and the only source of new epochs. Deterministic. */
 export function applyCommand(topology: Topology, command: TopologyCommand): Applied {
   try {
-    return { topology: stepOf(topology, command), error: undefined };
+    const next = stepOf(topology, command);
+    // Only the quorums of consecutive epochs intersect.
+    assert(next === topology || next.epoch === topology.epoch + 1, 'Cannot change the ring: a step takes one epoch');
+    return { topology: next, error: undefined };
   } catch (error) {
     if (!(error instanceof TopologyError)) throw error;
     return { topology, error: error.message };

@@ -1,3 +1,4 @@
+import { assert } from '../../lib/assert.ts';
 import type { NodeName } from '../../lib/ports/outbox.ts';
 import { regionOf, regionsOf } from '../../lib/region.ts';
 import { allMembers, isOwner, type Topology, targetOf } from '../membership/topology.ts';
@@ -128,7 +129,8 @@ export class ForcedRemoval {
   }
 
   #end(error: string | undefined): void {
-    const { done } = this.#survey!;
+    assert(this.#survey !== undefined, 'Cannot end a survey: it has ended already');
+    const { done } = this.#survey;
     this.#survey = undefined;
     done(error);
   }

@@ -3,6 +3,7 @@ import type { Call } from '../../commands/core/key-operation.ts';
 import { SLICE_SIZE } from '../../commands/core/time-slicing.ts';
 import { CommandEvents } from '../../commands/execution/command-events.ts';
 import { Executor } from '../../commands/execution/executor.ts';
+import { assert } from '../../lib/assert.ts';
 import { sum } from '../../lib/sum.ts';
 import { Reservation, type WorkingMemory } from '../../lib/working-memory.ts';
 import { keyName } from '../../protocol/redis/key-limits.ts';
@@ -130,6 +131,7 @@ export class CollectionCache {
 
   #dropIfOversized(): void {
     const largest = this.#largest;
+    assert(largest === undefined || this.#entries.has(largest.name), 'Cannot drop a collection: it is not cached');
     if (largest !== undefined && largest.bytes > LARGEST_SHARE * this.#host.workingMemory.limits.totalBytes)
       this.drop(Buffer.from(largest.name, 'latin1'));
   }
@@ -216,6 +218,7 @@ export class CollectionCache {
     // Replicated writes also make the cache grow.
     this.#evict();
     this.#dataset.compact();
+    assert((this.#entries.size === 0) === (this.#entryBytes === 0), 'Cannot size the cache: it is miscounted');
     this.#reservation.resize(this.#bytes);
   }
 

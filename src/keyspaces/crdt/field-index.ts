@@ -1,4 +1,5 @@
 import type { ActorIndex } from '../../cluster/clocks/actors.ts';
+import { assert } from '../../lib/assert.ts';
 import { type ByteRange, rangeOf, viewOf } from '../../lib/byte-range.ts';
 import { fieldKeyOf } from '../../lib/field-key.ts';
 import { PER_TASK } from '../../lib/time-slices.ts';
@@ -194,6 +195,7 @@ export class FieldIndex implements CollectionRecords {
 
   #putNames(key: Buffer, names: Buffer): void {
     const ref = this.#find(key);
+    assert(ref !== NO_RECORD, 'Cannot index a field: its collection has no entry');
     const held = this.entries.records.valueView(ref);
     // A large set is a tree, whose root does not change.
     if (names.compare(held, STATS_BYTES) === 0) return;

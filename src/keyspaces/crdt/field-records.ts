@@ -1,4 +1,5 @@
 import { wallMsOf } from '../../cluster/clocks/hybrid-clock.ts';
+import { assert } from '../../lib/assert.ts';
 import { clientKeyOf, fieldKeyOf, nameIn } from '../../lib/field-key.ts';
 import { keyName } from '../../protocol/redis/key-limits.ts';
 import { slotOf } from '../../protocol/redis/slots.ts';
@@ -101,6 +102,7 @@ export class FieldRecords implements FieldObserver {
 
   #lifetimeAt(key: Buffer, register: number): Lifetime {
     const ref = this.find(fieldKeyOf(key, expiryNameOf(register)));
+    assert(ref !== NO_RECORD, 'Cannot read an expiry: the index lists a register that has no record');
     return lifetimeIn(register, this.#store.records.valueView(ref), this.#store.records.stampOf(ref));
   }
 
@@ -170,6 +172,7 @@ export class FieldRecords implements FieldObserver {
       return { type: CRDT_TYPES.find(type => stats[type] > 0), size, cutoffMs, hidesOtherType: false };
     const store = this.#store;
     const fields = this.fieldsOf(key).filter(field => !this.hasExpired(field, cutoffMs));
+    assert(fields.length > 0, 'Cannot choose a type: the stats count fields that the index lacks');
     const isLater = (a: LiveField, b: LiveField): boolean =>
       (store.records.stampOf(a.ref) - store.records.stampOf(b.ref) || a.name[0]! - b.name[0]!) > 0;
     const type = typeOfName(fields.reduce((a, b) => (isLater(a, b) ? a : b)).name);

@@ -1,6 +1,7 @@
 import type { ActorIndex } from '../../cluster/clocks/actors.ts';
 import { NO_STAMP, type Stamp } from '../../cluster/clocks/hybrid-clock.ts';
 import type { Dot } from '../../cluster/clocks/vector-clock.ts';
+import { assert } from '../../lib/assert.ts';
 import { sum } from '../../lib/sum.ts';
 import { Reservation, type WorkingMemory } from '../../lib/working-memory.ts';
 import { SlotSet } from '../../protocol/redis/slot-set.ts';
@@ -85,6 +86,10 @@ export class ChangeLog {
       this.#size -= log.discard(upTo);
       if (log.stamps.length === 0) this.#byActor.delete(actor);
     }
+    assert(
+      (this.#size === 0) === (this.#reservation.bytes === 0),
+      'Cannot trim the change log: its size is miscounted',
+    );
   }
 
   /**
@@ -129,6 +134,7 @@ export class ChangeLog {
       latest = Math.max(latest, stamps.at(-1)!);
       earliest = Math.min(earliest, stamps[0]!);
     }
+    assert(earliest > this.#floor, 'Cannot halve the change log: it lists a discarded write');
     while (this.#size > this.#maxWrites / 2) {
       earliest += Math.ceil((latest - earliest) / 2);
       this.discard(earliest);

@@ -1,3 +1,4 @@
+import { assert } from '../../lib/assert.ts';
 import { Fifo } from '../../lib/fifo.ts';
 import type { Clock } from '../../lib/ports/clock.ts';
 import { runAllSteps, type Steps } from '../../lib/steps.ts';
@@ -28,8 +29,9 @@ export class MergeLock {
     return this.#merge !== undefined;
   }
 
-  /** Runs a merge. The lock must be free. @param done runs before the actions that have waited. */
+  /** Runs a merge. @param done runs before the actions that have waited. */
   hold(steps: Steps<void>, done: () => void): void {
+    assert(!this.isHeld, 'Cannot begin a merge: another one holds the lock');
     this.#merge = { steps, done, sinceMs: this.#host.clock.monotonicMs() };
     this.#resume();
   }

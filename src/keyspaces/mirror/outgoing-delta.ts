@@ -1,4 +1,5 @@
 import { NO_STAMP } from '../../cluster/clocks/hybrid-clock.ts';
+import { assert } from '../../lib/assert.ts';
 import {
   END_OF_KEYS,
   FIRST_POSITION,
@@ -125,6 +126,7 @@ export class OutgoingDelta {
   }
 
   #endRound(): void {
+    assert(this.#announced === undefined, 'Cannot end a round: an announced value has not been sent');
     this.#round = undefined;
     this.#ranges = partition(this.#after, []);
     this.#isFirstRound = false;

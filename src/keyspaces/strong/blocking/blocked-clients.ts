@@ -1,3 +1,4 @@
+import { assert } from '../../../lib/assert.ts';
 import { slotOf } from '../../../protocol/redis/slots.ts';
 import { errorIn, errorReply, isErrorReply, isNullReply, stringsIn } from '../../../protocol/resp/encoded-reply.ts';
 import type { BlockedRequest, BlockingRequest } from '../../strong-request.ts';
@@ -175,6 +176,7 @@ export class BlockedClients {
   }
 
   #take(blocked: Blocked): void {
+    assert(blocked.state === 'waiting' || blocked.state === 'checking', 'Cannot wake a client: it is not queued');
     blocked.state = 'taking';
     const { request, args } = blocked;
     if (request.blocking.undo === undefined) this.#run(blocked, args, reply => this.#end(blocked, reply));
@@ -194,6 +196,7 @@ export class BlockedClients {
   }
 
   #pop(blocked: Blocked): void {
+    assert(blocked.pop === undefined, 'Cannot pop for a client: its last pop is in flight');
     const { dbIndex, args } = blocked;
     const pop = this.#deliveries.begin(dbIndex, awaitedBy(args)!.keys[0]!);
     blocked.pop = pop;

@@ -1,5 +1,6 @@
 import type { Peer } from '../../../cluster/peers/peer.ts';
 import type { Awaited } from '../../../commands/core/blocking.ts';
+import { assert } from '../../../lib/assert.ts';
 import { getOrCreate } from '../../../lib/get-or-create.ts';
 import type { Clock } from '../../../lib/ports/clock.ts';
 import type { ChangeListener } from '../../../types/dataset/changes.ts';
@@ -143,7 +144,9 @@ export class WaitQueue {
       process!.clients.delete(id);
       for (const name of client.names) {
         const waiting = this.#byKey.get(name)!;
-        waiting.splice(waiting.indexOf(client), 1);
+        const position = waiting.indexOf(client);
+        assert(position >= 0, 'Cannot remove a blocked client: it is not queued on each of its keys');
+        waiting.splice(position, 1);
         if (waiting.length === 0) this.#byKey.delete(name);
         // The element that was reserved for this client is free for another.
         else if (client.wokenFor === name && client.awaited.share !== undefined) this.#readyKeys.add(name);
@@ -209,6 +212,7 @@ export class WaitQueue {
   }
 
   tick(): void {
+    assert(this.#processes.size > 0 || this.#byKey.size === 0, 'Cannot serve blocked clients: no process has them');
     const nowMs = this.#ports.clock.monotonicMs();
     for (const [actor, { heardMs, clients }] of this.#processes) {
       if (nowMs - heardMs > SILENCE_MS) {
