@@ -3,7 +3,14 @@ import { SLOT_COUNT } from '../../../protocol/redis/slots.ts';
 import { Failure } from '../../process/failure.ts';
 import type { Shell } from '../../process/shell.ts';
 import type { Endpoint } from '../../redis-client/endpoint.ts';
-import { type RedisUrl, firstErrorIn, type Reply, RespConnection, sendRequests, throwOnError } from '../../redis-client/resp-client.ts';
+import {
+  firstErrorIn,
+  type RedisUrl,
+  type Reply,
+  RespConnection,
+  sendRequests,
+  throwOnError,
+} from '../../redis-client/resp-client.ts';
 import { importRunning } from './import-source.ts';
 import type { Importer } from './importer.ts';
 
