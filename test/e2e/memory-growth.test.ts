@@ -41,7 +41,7 @@ class ProbedNode extends CoterieProcess {
     return Number(new RegExp(`${field}:(\\d+)`).exec(String(await run(this.port, 'INFO memory')))![1]);
   }
 
-  /** The formula in docs/operating/memory.md. */
+  /** The formula in docs/operating/sizing.md. */
   async expectDocumentedSize(): Promise<void> {
     const dataMib = (await this.info('used_memory_dataset')) / MIB;
     expect(peakResidentMibOf(this.child.pid!)).toBeLessThan(384 + 1.25 * dataMib);

@@ -3,7 +3,7 @@ import { workingLimitsOf } from '../../src/node/memory-plan.ts';
 
 const MIB = 2 ** 20;
 
-// The examples in docs/operating/memory.md, a small container, and a small heap on a large machine.
+// The examples in docs/operating/sizing.md, a small container, and a small heap on a large machine.
 it.each([
   { container: 512, heap: 304, data: 0, expected: [256, 124] },
   { container: 512, heap: 304, data: 100, expected: [137, 68] },
