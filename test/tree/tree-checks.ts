@@ -200,11 +200,8 @@ export function deadFiles(tree: Tree, entries: readonly string[]): string[] {
 
 /** Files that a page names in backticks, by full path or suffix, and that do not exist. */
 export function missingFiles(page: string, paths: readonly string[]): string[] {
-  const named = [...page.matchAll(/`([\w./…-]+\.ts)`/g)].map(([, name]) => name!);
-  return named.filter(name => {
-    const end = `/${name.replace('…/', 'keyspaces/leaderless/')}`;
-    return !paths.some(path => `/${path}`.endsWith(end));
-  });
+  const named = [...page.matchAll(/`([\w./-]+\.ts)`/g)].map(([, name]) => name!);
+  return named.filter(name => !paths.some(path => `/${path}`.endsWith(`/${name}`)));
 }
 
 /** `path:line: word before and after`, for every match in the code. */

@@ -1,4 +1,4 @@
-import { readdirSync, readFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { SLOW } from '../support/long.ts';
 import {
@@ -71,6 +71,12 @@ describe('The tree', () => {
     );
     expect(pages.length).toBeGreaterThan(20);
     for (const page of pages) expect(missingFiles(readFileSync(new URL(page, root), 'utf8'), paths), page).toEqual([]);
+  });
+
+  it('has each path of ARCHITECTURE.md exactly as it is written', () => {
+    const page = readFileSync(new URL('../docs/ARCHITECTURE.md', SRC), 'utf8');
+    const paths = [...page.matchAll(/`([^` ]+(?:\.ts|\/))`/g)].map(([, path]) => path!);
+    expect(paths.filter(path => !existsSync(new URL(path, SRC)))).toEqual(['src/']);
   });
 
   it('rounds durations in messages to whole milliseconds', () => {
@@ -209,7 +215,7 @@ describe('The checks detect', () => {
   });
 
   it('a file that a page names and that is not there', () => {
-    const page = '`storage/a.ts`, `…/b.ts`, `c.ts` and `storage/c.ts`';
+    const page = '`storage/a.ts`, `leaderless/b.ts`, `c.ts` and `storage/c.ts`';
     expect(missingFiles(page, ['src/storage/a.ts', 'src/keyspaces/leaderless/b.ts', 'src/lib/c.ts'])).toEqual([
       'storage/c.ts',
     ]);
