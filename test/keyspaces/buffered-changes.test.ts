@@ -2,7 +2,7 @@ import { expect, test, vi } from 'vitest';
 import { BufferedChanges } from '../../src/keyspaces/buffered-changes.ts';
 import type { Changes } from '../../src/keyspaces/record-table.ts';
 import { SeededRandom } from '../../src/lib/seeded-random.ts';
-import { stageFor } from '../../src/sim/disk/staged-changes.ts';
+import { stageFor } from '../../src/sim/disk/simulated-disk.ts';
 import { COALESCED_KEYS, MIN_COALESCED_BYTES } from '../../src/types/dataset/changes.ts';
 import { liveMemory } from '../support/live-memory.ts';
 import { SLOW } from '../support/long.ts';

@@ -14,12 +14,14 @@ import {
   LIMITS,
   onDiskOf,
   parseFaults,
+  type ReshardingSimulationOptions,
   replayCommand,
   SIMULATED_KEYSPACES,
   type SimulationOptions,
   type SimulationReport,
   shrinkFaults,
   simulate,
+  simulateResharding,
   WORKLOADS,
 } from '../../sim/index.ts';
 import { checkOptions } from '../../sim/options.ts';
@@ -31,7 +33,6 @@ import {
   nodesIn,
   type RegionOptions,
 } from '../../sim/world/regions.ts';
-import { runReshardings } from './simulate-resharding.ts';
 import { simulateSeeds, simulateTimed, type TimedReport } from './simulate-seeds.ts';
 
 const [, MAX_SEED] = LIMITS.seed;
@@ -236,5 +237,22 @@ function codeVersion(): string {
     return `commit ${described.trim()}`;
   } catch {
     return `version ${packageVersion()}`;
+  }
+}
+
+/** `coterie simulate --shards`: runs consecutive seeds. @throws Failure at the first that fails. */
+function runReshardings(
+  first: Partial<ReshardingSimulationOptions> & { readonly seed: number },
+  seeds: number,
+  { json, verbose }: { readonly json?: true; readonly verbose?: true },
+  shell: Shell,
+): void {
+  for (let { seed } = first; seed < first.seed + seeds && !shell.isOutputClosed; seed++) {
+    const { summary, failure, moves, events } = simulateResharding({ ...first, seed });
+    if (verbose) (json ? shell.err : shell.out)(`${events.join('\n')}\n`);
+    shell.out(`${json ? JSON.stringify({ seed, summary, moves, failure: failure ?? null }) : summary}\n`);
+    if (failure === undefined) continue;
+    if (!json) shell.out(`${failure}\n`);
+    throw new Failure(1, `seed ${seed} has failed: replay it with --seed ${seed} --verbose`);
   }
 }

@@ -1,6 +1,7 @@
 import { regionOf } from '../../lib/region.ts';
 import type { RemoteMember } from '../../lib/remote-regions.ts';
 import { keyspaceWith } from '../../protocol/redis/databases.ts';
+import { SINCE } from '../../protocol/redis/log-version.ts';
 import { slotOf } from '../../protocol/redis/slots.ts';
 import { isKeyword, parseName } from '../core/arguments.ts';
 import { type Command, type ConnectionCommand, SECOND_ARGUMENT } from '../core/command.ts';
@@ -9,6 +10,7 @@ import type { CommandContext } from '../core/context.ts';
 import { SYNTAX_ERROR } from '../core/errors.ts';
 import { replyOutcome } from '../core/replies.ts';
 import { type ReplyFields, writeData } from '../core/reply-map.ts';
+import { type KillPorts, killScripts } from '../scripting/kill.ts';
 import type { ClusterPort, ServerMoves, ServerNode } from '../server-ports/cluster.ts';
 import type { KeyspacesPort } from '../server-ports/keyspaces.ts';
 import type { ReplicationPort, ReplicaVersion } from '../server-ports/replication.ts';
@@ -19,14 +21,36 @@ import { COTERIE_ADMIN_DEFAULTS, COTERIE_DEFAULTS } from './coterie-command.ts';
 import { DEL_IF_FAILED } from './del-if-failed.ts';
 import { LINK } from './fault-injection.ts';
 import { COTERIE_HELP } from './help.ts';
-import { KILL_SCRIPT } from './kill-script.ts';
 import { NODE } from './node.ts';
 import { QUARANTINE } from './quarantine.ts';
 import { REGION } from './region.ts';
 import { SESSION } from './session.ts';
 import { RESHARD, SHARDS } from './shards.ts';
-import { STANDALONE } from './standalone.ts';
 import { CONVERGED, SYNC } from './sync.ts';
+
+export const STANDALONE: ConnectionCommand = {
+  ...COTERIE_DEFAULTS,
+  name: 'standalone',
+  logVersion: SINCE.clusterView,
+  arity: 2,
+  summary: 'Show this connection the whole keyspace, and never redirect it',
+  complexity: 'O(1)',
+  run({ connection, reply }) {
+    connection.isStandalone = true;
+    reply.ok();
+  },
+};
+
+/** Takes the place of Redis's `SHUTDOWN NOSAVE`, which does not help here: a restart runs the script again. */
+const KILL_SCRIPT: ConnectionCommand<KillPorts> = {
+  ...COTERIE_ADMIN_DEFAULTS,
+  name: 'killscript',
+  logVersion: SINCE.grants,
+  arity: 2,
+  summary: 'Stop a long script or function even if it has written, and keep its writes so far',
+  complexity: 'O(N) where N is the number of shards',
+  run: context => killScripts(context, 'any'),
+};
 
 const yesOrNo = (value: boolean) => (value ? 'yes' : 'no');
 

@@ -1,4 +1,5 @@
 import { NO_BYTES } from '../../lib/own-bytes.ts';
+import type { Steps } from '../../lib/steps.ts';
 import {
   COLLECTION_ENCODINGS,
   type CollectionEncoding,
@@ -7,24 +8,26 @@ import {
 } from '../../protocol/rdb/encodings.ts';
 import { expiringHashEncoding } from '../../protocol/rdb/expiring-hashes.ts';
 import { FIRST_VALKEY_VERSION } from '../../protocol/rdb/file-items.ts';
-import { MODULE_VALUE } from '../../protocol/rdb/module-values.ts';
+import { MODULE_VALUE, ModuleFields, readModuleTypeId } from '../../protocol/rdb/module-values.ts';
 import type { Payload } from '../../protocol/rdb/payload.ts';
 import { RdbFormatError, StringTooLongError, UnsupportedError } from '../../protocol/rdb/rdb-error.ts';
 import { RdbInput } from '../../protocol/rdb/rdb-input.ts';
 import { isStream, isStreamOfRedis8, streamParts } from '../../protocol/rdb/streams.ts';
+import { MAX_STRING_BYTES } from '../../protocol/redis/key-limits.ts';
 import { SINCE } from '../../protocol/redis/log-version.ts';
 import { CommandError } from '../../protocol/resp/command-error.ts';
 import { NEVER } from '../../storage/records/record.ts';
 import { type AnyCollection, elementWriter } from '../../types/collections/elements.ts';
 import type { DatasetKeys } from '../../types/dataset/dataset-keys.ts';
+import type { Meter } from '../../types/dataset/meter.ts';
 import { ELEMENT_BYTES, requireMemory, STORED_COPIES } from '../../types/dataset/require-memory.ts';
 import { Stream } from '../../types/streams/stream.ts';
 import { storedBytesOf, streamFiller } from '../../types/streams/stream-rdb.ts';
 import type { KeyCommandContext } from '../core/context.ts';
 import { takeInSlices } from '../core/time-slicing.ts';
 import { runMetered } from '../modules/metered.ts';
+import { moduleTypeFor } from '../modules/module-types.ts';
 import { FORMER_NEWEST_VERSION } from './payload-check.ts';
-import { restoreModuleValue } from './restore-module-value.ts';
 
 const BAD_FORMAT = 'ERR Bad data format';
 
@@ -146,4 +149,41 @@ export function rejectCorrupt<T>(read: () => T): T {
     if (error instanceof UnsupportedError) throw new CommandError(`${BAD_FORMAT}: ${error.message}`);
     throw error instanceof RdbFormatError ? new CommandError(BAD_FORMAT) : error;
   }
+}
+
+/**
+ * Restores a value of a module type, and replies.
+ *
+ * @param expiry Unix milliseconds, or `NEVER`.
+ * @throws CommandError or RdbFormatError, before the key changes.
+ */
+function* restoreModuleValue(
+  { args, reply, server }: KeyCommandContext,
+  keys: DatasetKeys,
+  input: RdbInput,
+  expiry: number,
+  meter: Meter,
+): Steps<void> {
+  const id = readModuleTypeId(input);
+  const type = moduleTypeFor(id);
+  if (type === undefined)
+    throw new UnsupportedError(`version ${id.version} of the module type ${id.name} is not supported`);
+  const fields = new ModuleFields();
+  for (let before = 0; fields.read(input); before = fields.bytes) {
+    if (fields.bytes > MAX_STRING_BYTES) throw new RdbFormatError('a module value is too long');
+    keys.memory.hold(fields.bytes - before);
+    if (meter.spendLinear(fields.bytes - before)) yield;
+  }
+  if (input.remaining > 0) throw new RdbFormatError('there is more than one value');
+  const restored = yield* type.fromRdb(fields.all, id.version, meter, keys.logVersion);
+  requireMemory(keys, fields.bytes);
+  if (expiry !== NEVER && expiry <= server.wallMs()) keys.remove(args[1]!);
+  else {
+    const chunks = keys.create(args[1]!, type.name, expiry);
+    for (const chunk of restored) {
+      chunks.insert(chunks.size, chunk);
+      if (meter.spendLinear(chunk.length)) yield;
+    }
+  }
+  reply.ok();
 }

@@ -4,13 +4,13 @@ import { rangesInRegionOf, servedRanges } from '../../commands/cluster/cluster-s
 import type { Membership, ServerNode, ServerSlotRange } from '../../commands/server-ports/cluster.ts';
 import type { ServerShards } from '../../commands/server-ports/replication.ts';
 import type { Database } from '../../keyspaces/database.ts';
+import { countSlots } from '../../keyspaces/strong/shards/shard-map.ts';
 import { type HashKey, halfSipHash } from '../../lib/half-sip-hash.ts';
 import type { NodeName, PeerIdentity } from '../../lib/ports/outbox.ts';
 import { inRegion } from '../../lib/region.ts';
 import type { Cluster } from '../cluster.ts';
 import type { ClusterMember } from '../cluster-member.ts';
 import type { NodeOptions } from '../node-options.ts';
-import { shardRanges, withShardSlots } from './shard-slots.ts';
 
 interface KeyspaceView {
   readonly version: number;
@@ -218,4 +218,27 @@ function isUp(node: ServerNode): boolean {
 /** The number of nodes of each region that are listed for a slot. */
 function listLengthOf({ policy, replicaCount }: Database): number {
   return policy.policy === 'strong' || policy.replicas === 'all' ? replicaCount : policy.replicas;
+}
+
+type Shards = ServerShards['shards'];
+
+/**
+ * The voters of each slot of a sharded keyspace, the leader first. Cluster clients reject a map with gaps, so this node
+ * stands in for voters that it does not know yet.
+ */
+function shardRanges(shards: Shards, members: readonly ServerNode[], self: ServerNode): readonly ServerSlotRange[] {
+  const ranges = shards.flatMap(({ slots, voters }) => {
+    const nodes = voters.flatMap(voter => members.find(({ name }) => name === voter) ?? []);
+    return slots.map(({ first, last }) => ({ first, last, nodes: nodes.length > 0 ? nodes : [self] }));
+  });
+  return ranges.sort((a, b) => a.first - b.first);
+}
+
+/** The node with the slots that it leads and votes on, instead of those that the ring gives it. */
+function withShardSlots(node: ServerNode, shards: Shards): ServerNode {
+  return {
+    ...node,
+    primarySlots: countSlots(shards.flatMap(({ slots, voters }) => (voters[0] === node.name ? slots : []))),
+    replicaSlots: countSlots(shards.flatMap(({ slots, voters }) => (voters.includes(node.name) ? slots : []))),
+  };
 }

@@ -3,6 +3,7 @@ import type { Connection } from '../../commands/core/connection.ts';
 import type { Membership, ServerNode } from '../../commands/server-ports/cluster.ts';
 import type { ClusterEndpoint, ClusterView } from '../../commands/server-ports/cluster-view.ts';
 import { CROSS_SLOT } from '../../keyspaces/strong/shards/request-scope.ts';
+import type { Log } from '../../lib/ports/log.ts';
 import { type DatabaseRange, keyspaceWith, lastDbOf } from '../../protocol/redis/databases.ts';
 import { slotOf } from '../../protocol/redis/slots.ts';
 import type { NodeOptions, NodePorts } from '../node-options.ts';
@@ -11,7 +12,45 @@ import type { SharedSettings } from '../settings/shared-settings.ts';
 import { Announcements } from './announcements.ts';
 import { CurrentLayout } from './current-layout.ts';
 import type { EndpointLayout } from './endpoint-layout.ts';
-import { ViewAdvice } from './view-advice.ts';
+
+const MAX_HOSTS = 1_000;
+
+const DUPLICATE_KEYS =
+  'a cluster client scans or counts keys, and gets all of them from each master: set cluster-view to redis, which needs a strong default-keyspace';
+const OTHER_VIEW = 'another member has cluster-view redis, and this node has not: give all nodes the same';
+
+/** Warns once of each sign that a node with the default view needs `cluster-view: redis`. */
+class ViewAdvice {
+  readonly #log: Log;
+  /** The hosts of cluster clients, which often request the map and scan on different connections. */
+  readonly #hosts = new Set<string>();
+  readonly #logged = new Set<string>();
+
+  constructor(log: Log) {
+    this.#log = log;
+  }
+
+  sawClusterClient(connection: Connection): void {
+    if (this.#hosts.size < MAX_HOSTS) this.#hosts.add(hostOf(connection));
+  }
+
+  sawScan(connection: Connection): void {
+    if (this.#hosts.has(hostOf(connection))) this.#warn(DUPLICATE_KEYS, { client: connection.address });
+  }
+
+  sawOtherView(member: string): void {
+    this.#warn(OTHER_VIEW, { member });
+  }
+
+  #warn(event: string, fields: Readonly<Record<string, string>>): void {
+    if (!this.#logged.has(event)) this.#log.warn(event, fields);
+    this.#logged.add(event);
+  }
+}
+
+function hostOf({ address }: Connection): string {
+  return address.slice(0, address.lastIndexOf(':'));
+}
 
 interface ViewHost extends Pick<NodeStatus, 'cluster'> {
   readonly membership: Membership;

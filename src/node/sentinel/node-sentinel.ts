@@ -10,8 +10,76 @@ import type { Cluster } from '../cluster.ts';
 import type { NodeOptions } from '../node-options.ts';
 import type { Session } from '../sessions/session.ts';
 import { reachesMajority } from '../users/user-changes.ts';
-import { CutOffDetector } from './cut-off-detector.ts';
-import { MasterAnnouncer } from './master-announcer.ts';
+
+const SWITCH_MASTER = Buffer.from('+switch-master');
+
+/** Clients choose their names for the master, so these are limited in number and length. */
+const MAX_NAMES = 64;
+const VALID_NAME = /^[!-~]{1,256}$/;
+
+/**
+ * Publishes `+switch-master`. Like a Redis Sentinel, each node notifies only its own subscribers. Clients ignore
+ * messages about other master names, so there is one message for each name in use.
+ */
+class MasterAnnouncer {
+  readonly #configuredName: string;
+  readonly #publish: (channel: Buffer, payload: Buffer) => void;
+  /** The other names that clients have queried, the least recent first. */
+  readonly #queriedNames = new Set<string>();
+  #announced: BusAddress | undefined;
+
+  constructor(configuredName: string, publish: (channel: Buffer, payload: Buffer) => void) {
+    this.#configuredName = configuredName;
+    this.#publish = publish;
+  }
+
+  addName(name: string): void {
+    if (name === this.#configuredName || !VALID_NAME.test(name)) return;
+    const names = this.#queriedNames;
+    names.delete(name);
+    if (names.add(name).size > MAX_NAMES) names.delete(names.values().next().value!);
+  }
+
+  /** Publishes the master's address if it has changed. */
+  update(master: BusAddress): void {
+    const before = this.#announced;
+    this.#announced = master;
+    if (before === undefined || (before.host === master.host && before.port === master.port)) return;
+    for (const name of [this.#configuredName, ...this.#queriedNames])
+      this.#publish(SWITCH_MASTER, Buffer.from(`${name} ${before.host} ${before.port} ${master.host} ${master.port}`));
+  }
+}
+
+/**
+ * Detects that this node is cut off from a Raft group: it has reached neither a leader nor a majority of the voters for
+ * the whole timeout. An election, however slow, does not count, because the voters still reach each other.
+ */
+class CutOffDetector {
+  readonly #timeoutMs: number;
+  #connectedMs: number | undefined;
+  /** Why this node is cut off; undefined if it is not. */
+  reason: string | undefined;
+
+  /** @param timeoutMs 0 for never. */
+  constructor(timeoutMs: number) {
+    this.#timeoutMs = timeoutMs || Number.POSITIVE_INFINITY;
+  }
+
+  sawLeader(nowMs: number): void {
+    this.#connectedMs = nowMs;
+    this.reason = undefined;
+  }
+
+  /** A voter counts even without a direct link, if the failure detector reaches it through another node. */
+  sawNoLeader(voters: readonly Peer[], nowMs: number): void {
+    const reached = voters.filter(({ alive, suspect }) => alive && !suspect).length;
+    if (this.#connectedMs === undefined || 2 * reached > voters.length) this.#connectedMs = nowMs;
+    const isCutOff = nowMs - this.#connectedMs >= this.#timeoutMs;
+    this.reason = isCutOff
+      ? `this node is cut off from the majority: ${reached} of ${voters.length} voters reachable`
+      : undefined;
+  }
+}
 
 export interface SentinelHost {
   readonly clock: Clock;

@@ -1,4 +1,4 @@
-import { bufferView } from '../../lib/buffer-view.ts';
+import { bufferView } from '../../lib/own-bytes.ts';
 import type { Steps } from '../../lib/steps.ts';
 import { PER_SLICE } from '../../lib/time-slices.ts';
 import { CR, DOLLAR, LF, NINE, STAR, ZERO } from './ascii.ts';

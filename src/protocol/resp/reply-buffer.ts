@@ -1,5 +1,4 @@
-import { bufferView } from '../../lib/buffer-view.ts';
-import { isReused } from '../../lib/own-bytes.ts';
+import { bufferView, isReused } from '../../lib/own-bytes.ts';
 import { poison } from '../../lib/poison.ts';
 import { BlockPool } from './block-pool.ts';
 

@@ -2,17 +2,22 @@ import { maxTextBytesIn, textOf } from '../../commands/core/arguments.ts';
 import type { FunctionAccess, LibraryPolicy, ListedLibraries } from '../../commands/core/context.ts';
 import { matchesGlob } from '../../commands/core/glob.ts';
 import type { Executor } from '../../commands/execution/executor.ts';
+import { checkPayload } from '../../commands/keys/payload-check.ts';
 import { sha1Hex } from '../../lib/sha.ts';
+import { LIBRARY } from '../../protocol/rdb/file-items.ts';
 import { Payload } from '../../protocol/rdb/payload.ts';
+import { RdbFormatError } from '../../protocol/rdb/rdb-error.ts';
+import { RdbInput } from '../../protocol/rdb/rdb-input.ts';
+import { RdbOutput } from '../../protocol/rdb/rdb-output.ts';
 import { LF } from '../../protocol/resp/ascii.ts';
 import { CommandError } from '../../protocol/resp/command-error.ts';
 import { splitInlineArguments } from '../../protocol/resp/inline-arguments.ts';
+import { type CommandMemory, UNLIMITED_MEMORY } from '../../types/dataset/command-memory.ts';
 import { keysAndArguments } from '../scripts/call-arguments.ts';
 import type { Execution } from '../scripts/execution.ts';
 import { HEAP_BYTES_PER_SCRIPT } from '../scripts/script-cache.ts';
 import { writeFunctionStats } from './function-stats.ts';
 import { Libraries, type Library, type LibraryFunction } from './libraries.ts';
-import { codesIn, payloadOf } from './library-payload.ts';
 
 /** The pattern for library and function names. */
 const NAME = /^\w+$/;
@@ -207,4 +212,32 @@ function parseLibraryCode(code: Buffer, logVersion: number): LibraryCode {
 /** The code without its first line. */
 function sourceOf(code: Buffer): Buffer {
   return code.subarray(code.indexOf(LF));
+}
+
+/** The payload of `FUNCTION DUMP`, without its checksum. */
+export function payloadOf(libraries: readonly Library[]): Payload {
+  const output = new RdbOutput();
+  for (const { code } of libraries) {
+    output.u8(LIBRARY);
+    output.string(code);
+  }
+  return Payload.containing([output.view()]);
+}
+
+/** The code of each library. @throws CommandError if the payload contains anything else. */
+function codesIn(payload: Payload, logVersion: number, memory: CommandMemory = UNLIMITED_MEMORY): readonly Buffer[] {
+  checkPayload(payload, logVersion);
+  const input = new RdbInput(payload.value);
+  const codes: Buffer[] = [];
+  try {
+    while (input.remaining > 0) {
+      if (input.u8() !== LIBRARY) throw new CommandError('ERR given type is not a function');
+      codes.push(input.string());
+      memory.hold(codes.at(-1)!.length);
+      memory.require(HEAP_BYTES_PER_SCRIPT * codes.length, 'heap');
+    }
+  } catch (error) {
+    throw error instanceof RdbFormatError ? new CommandError('ERR Failed loading library payload') : error;
+  }
+  return codes;
 }

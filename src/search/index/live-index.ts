@@ -2,6 +2,7 @@ import type { Log } from '../../lib/ports/log.ts';
 import type { Steps } from '../../lib/steps.ts';
 import { COST, type Pace } from '../../lib/time-slices.ts';
 import { END_OF_KEYS, FIRST_POSITION, pageOf, type ScanPosition } from '../../storage/operations/key-page.ts';
+import { TreeMemberSet } from '../../types/collections/btree/tree-member-set.ts';
 import { TreeSortedSet } from '../../types/collections/btree/tree-sorted-set.ts';
 import type { PageTable } from '../../types/collections/pages/page-table.ts';
 import type { Dataset } from '../../types/dataset/dataset.ts';
@@ -9,8 +10,48 @@ import { expiredUntilMs } from '../../types/dataset/execution-context.ts';
 import { DocumentReader } from '../documents/document-reader.ts';
 import type { Schema } from '../schema/schema.ts';
 import type { Stemmer } from '../text/stems.ts';
-import { ChangedKeys } from './changed-keys.ts';
 import { IndexContent } from './index-content.ts';
+import { scratchBytes } from './scratch.ts';
+
+const MAX_HEAP_KEYS = 256;
+const MAX_HEAP_KEY_BYTES = 256;
+
+/** The keys that an index has to read again. One script may change millions, so all but a few wait outside the heap. */
+class ChangedKeys {
+  readonly #few = new Set<string>();
+  readonly #rest: TreeMemberSet;
+
+  constructor(pages: PageTable) {
+    this.#rest = new TreeMemberSet(pages);
+  }
+
+  get isEmpty(): boolean {
+    return this.#few.size === 0 && this.#rest.size === 0;
+  }
+
+  add(key: string): void {
+    if (this.#few.size < MAX_HEAP_KEYS && key.length <= MAX_HEAP_KEY_BYTES) this.#few.add(key);
+    else if (!this.#few.has(key)) this.#rest.add(scratchBytes(key));
+  }
+
+  /** Removes each key as it yields it. Keys that are added meanwhile may remain. */
+  *drain(): Generator<string, void> {
+    for (const key of this.#few) {
+      this.#few.delete(key);
+      yield key;
+    }
+    for (const { tree } = this.#rest; tree.size > 0; ) {
+      const cursor = tree.at(tree.size - 1);
+      const key = tree.keyAt(cursor).toString('latin1');
+      tree.remove(cursor);
+      yield key;
+    }
+  }
+
+  release(): void {
+    this.#rest.release();
+  }
+}
 
 const SCANNED_PER_PAGE = 32;
 

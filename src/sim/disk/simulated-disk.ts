@@ -12,7 +12,19 @@ import {
 import type { VirtualTime } from '../world/virtual-clock.ts';
 import { type ScratchDrive, SimulatedScratch } from './simulated-scratch.ts';
 import type { Change, SimulatedStore } from './simulated-store.ts';
-import { stageFor } from './staged-changes.ts';
+
+/** `Disk.stage` as a list of calls. */
+export function stageFor(disk: Omit<StagedChanges, 'commit'>): StagedChanges {
+  const calls: (() => void)[] = [];
+  return {
+    put: (key, value, tail) => calls.push(disk.put.bind(disk, Buffer.from(key), Buffer.from(value), tail)),
+    delete: key => calls.push(disk.delete.bind(disk, Buffer.from(key))),
+    deleteRange: (from, to) => calls.push(disk.deleteRange.bind(disk, Buffer.from(from), Buffer.from(to))),
+    commit() {
+      for (const call of calls.splice(0)) call();
+    },
+  };
+}
 
 /**
  * `put`: a change was added to the open batch. `flush`: the flush of a batch has begun. `flushed`: the batch is

@@ -9,7 +9,7 @@ import {
   ListpackOutput,
   tableOutput,
 } from '../../../src/protocol/rdb/value-output.ts';
-import { payloadOf } from '../../../src/scripting/functions/library-payload.ts';
+import { payloadOf } from '../../../src/scripting/functions/functions.ts';
 
 /** A whole payload, as latin1. */
 export function sealed(encoding: number, value: readonly Uint8Array[]): string {

@@ -3,18 +3,19 @@ import { CHECKPOINT_KEY } from '../../../protocol/redis/key-limits.ts';
 import { NEWEST_VERSION } from '../../../protocol/redis/log-version.ts';
 import { slotOf } from '../../../protocol/redis/slots.ts';
 import { integerIn, stringsIn } from '../../../protocol/resp/encoded-reply.ts';
+import { BOOTSTRAP_INDEX } from '../../../raft/snapshot.ts';
 import { NO_RECORD } from '../../../storage/record-store.ts';
 import type { Dataset } from '../../../types/dataset/dataset.ts';
 import type { EngineHost } from '../../engine-host.ts';
 import type { KeyspacePolicy } from '../../policy.ts';
 import type { KeyspaceMemory } from '../group/evictor.ts';
+import type { Group } from '../group/group.ts';
 import type { BatchOutcome } from '../requests/batch.ts';
+import type { Shard } from '../shard.ts';
 import { Balancer } from './balancer.ts';
-import { isFirstLeader } from './initial-shards.ts';
 import { adoptionOf } from './map-adoption.ts';
 import { NodeCapacity } from './node-capacity.ts';
 import { copyScripts } from './script-sharing.ts';
-import { clockLeadMs } from './shard-clocks.ts';
 import {
   type Argument,
   EXPORT_SLOTS,
@@ -334,4 +335,30 @@ export class Resharder {
 
 function hasCheckpoint({ store }: Dataset): boolean {
   return store.find(slotOf(CHECKPOINT_KEY), store.hashOf(CHECKPOINT_KEY), CHECKPOINT_KEY) !== NO_RECORD;
+}
+
+/**
+ * Whether this node leads a new keyspace: no earlier leader has appended a command. Only that leader commits its `shards`
+ * setting, so no later election, restart or join can divide a keyspace that is in use.
+ */
+function isFirstLeader({ leads, raft }: Group): boolean {
+  if (!leads || raft === undefined || raft.log.snapshot.index > BOOTSTRAP_INDEX) return false;
+  const { log, term } = raft;
+  for (let index = log.first; index <= log.last && log.termAt(index) !== term; index++)
+    if (log.slice(index, index)[0]!.kind === 'command') return false;
+  return true;
+}
+
+/**
+ * How far the Unix time of the shard `to` is ahead of that of `from`. Every node follows the clocks of all shards through
+ * their leaders' polls, so this does not depend on how long a request takes.
+ */
+export function clockLeadMs(shards: ShardSet, from: ShardId, to: ShardId): number {
+  const [source, target] = [shards.get(from), shards.get(to)];
+  return source && target ? Math.round(unixMsOf(target) - unixMsOf(source)) : 0;
+}
+
+/** The polls of a leader in another region arrive half a round trip late. */
+function unixMsOf({ group, view }: Shard): number {
+  return group.clock.unixMs() + (view.leaderPeer?.roundTripMs ?? 0) / 2;
 }

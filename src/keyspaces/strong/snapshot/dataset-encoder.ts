@@ -1,6 +1,9 @@
 import { readerOf } from '../../../lib/byte-reader.ts';
+import { ByteWriter } from '../../../lib/byte-writer.ts';
 import type { ChunkedDoubles } from '../../../lib/chunked-array.ts';
+import { Fifo } from '../../../lib/fifo.ts';
 import { GatherWriter } from '../../../lib/gather-writer.ts';
+import { ownCopy } from '../../../lib/own-bytes.ts';
 import type { Reservation, WorkingMemory } from '../../../lib/working-memory.ts';
 import { SLOT_COUNT } from '../../../protocol/redis/slots.ts';
 import { MAX_INLINE_VALUE } from '../../../storage/hash-table/record-layout.ts';
@@ -12,8 +15,51 @@ import type { StoredPages } from '../../../types/collections/stored-elements.ts'
 import type { Dataset } from '../../../types/dataset/dataset.ts';
 import type { ValueTypes } from '../../../types/dataset/value-types.ts';
 import { LARGE_BYTES } from '../../record-table.ts';
-import { FrameQueue } from './frame-queue.ts';
 import { type Frame, framed, PAGES } from './frames.ts';
+
+const BLOCK_BYTES = 64 << 10;
+
+/** Frames whose order does not matter. Short ones are joined into blocks, so that the heap has no object for each. */
+class FrameQueue {
+  byteLength = 0;
+  readonly #closed = new Fifo<Frame>();
+  #open: ByteWriter | undefined;
+
+  put(frame: Frame): void {
+    const length = lengthOf(frame);
+    this.byteLength += length;
+    if (length >= BLOCK_BYTES) return this.#closed.put(frame);
+    this.#open ??= new ByteWriter();
+    for (const part of frame) this.#open.raw(part);
+    if (this.#open.length >= BLOCK_BYTES) this.#close(this.#open);
+  }
+
+  /** Removes one or more whole frames. The queue must not be empty. */
+  take(): Frame {
+    if (this.#closed.isEmpty) this.#close(this.#open!);
+    const frames = this.#closed.peek()!;
+    this.#closed.drop();
+    this.byteLength -= lengthOf(frames);
+    return frames;
+  }
+
+  /** The copy shares the blocks. */
+  clone(): FrameQueue {
+    const [copy, all] = [new FrameQueue(), [] as Frame[]];
+    while (this.byteLength > 0) all.push(this.take());
+    for (const queue of [this, copy]) for (const frames of all) queue.put(frames);
+    return copy;
+  }
+
+  #close(open: ByteWriter): void {
+    this.#closed.put([ownCopy(open.view())]);
+    open.reset();
+  }
+}
+
+function lengthOf(frame: Frame): number {
+  return frame.reduce((sum, { length }) => sum + length, 0);
+}
 
 /** The views are valid until the dataset changes. @param deadline the expiry on the log's clock. */
 export type EachRecord = (key: Buffer, type: ValueType, deadline: number, value: Buffer) => void;

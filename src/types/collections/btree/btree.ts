@@ -6,8 +6,7 @@ import type { TreeHeader } from '../pages/tree-headers.ts';
 import type { Branches } from './branches.ts';
 import type { Cursor } from './cursor.ts';
 import { LENGTH_MASK, sizeOf, writeEntry } from './entry.ts';
-import { wordOfKey } from './key-words.ts';
-import { type Layout, SCORES } from './layout.ts';
+import { type Layout, SCORES, wordOfKey } from './layout.ts';
 import { HEADER_BYTES, Leaf } from './leaf.ts';
 import { firstWordOf, secondWordOf } from './score-words.ts';
 

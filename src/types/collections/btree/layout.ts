@@ -29,3 +29,9 @@ export const RANKING: Layout = { id: 5, sortWords: 2, keyWords: 0, words: 2, has
 export const SORTED_KEYS: Layout = { id: 6, sortWords: 2, keyWords: 2, words: 2, hasValue: true };
 
 export const LAYOUTS: readonly Layout[] = [ITEMS, MEMBERS, FIELDS, SCORES, RANKING, SORTED_KEYS];
+
+/** A sort word of a key: four of its bytes as an integer, padded with zeros. */
+export function wordOfKey(key: Uint8Array, index: number): number {
+  const at = 4 * index;
+  return (((key[at] ?? 0) << 24) | ((key[at + 1] ?? 0) << 16) | ((key[at + 2] ?? 0) << 8) | (key[at + 3] ?? 0)) >>> 0;
+}

@@ -11,7 +11,7 @@ import { SeededRandom } from '../../../../src/lib/seeded-random.ts';
 import { workMeter } from '../../../../src/lib/time-slices.ts';
 import { WorkingMemory } from '../../../../src/lib/working-memory.ts';
 import { NEWEST_VERSION } from '../../../../src/protocol/redis/log-version.ts';
-import { PreservedPages } from '../../../../src/types/collections/pages/preserved-pages.ts';
+import { PreservedPages } from '../../../../src/types/collections/pages/page-snapshot.ts';
 import { RandomCommands } from '../../../compatibility/random-commands.ts';
 import { SLOW } from '../../../support/long.ts';
 import { runOn, testMachine } from '../test-machine.ts';
