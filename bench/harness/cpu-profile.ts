@@ -64,7 +64,7 @@ export function selfTimes(profile: CpuProfile, lastUs: number): { rows: Function
 const STAGE_LOCATIONS = {
   'Socket and kernel': /^\(program\)| node:(net|internal\/stream)|^write(Buffer|v|\w+String)$/,
   'Decoding and session': / src\/(io\/client-port|node\/sessions)\//,
-  Disk: / src\/(io\/disk|node\/storage|keyspaces\/(strong\/storage|durability))/,
+  Disk: / src\/(io\/disk|node\/persistence|keyspaces\/(strong\/persistence|durability))/,
   Bus: / src\/(io\/bus|keyspaces\/wire)\//,
   'Data structures': / src\/(storage|types)\//,
   'Lua and its libraries': / src\/scripting\/(lua|compiled|scripts\/(redis-library|reply-to-lua|lua-to-reply))/,

@@ -1,8 +1,8 @@
 import type { Peer } from '../cluster/peers/peer.ts';
 import type { Unavailable } from '../commands/core/context.ts';
 import type { KeyOperation } from '../commands/core/key-operation.ts';
-import type { DatabaseSize, ServerKeyspace } from '../commands/server-ports/keyspaces.ts';
-import type { ExplainSubject, ReplicaVersion } from '../commands/server-ports/replication.ts';
+import type { DatabaseSize, ServerKeyspace } from '../commands/server-interfaces/keyspaces.ts';
+import type { ExplainSubject, ReplicaVersion } from '../commands/server-interfaces/replication.ts';
 import { globalLevelOf } from '../lib/replica-count.ts';
 import { lastDbOf } from '../protocol/redis/databases.ts';
 import type { SlotRange } from '../protocol/redis/slots.ts';

@@ -1,14 +1,14 @@
 import type { Actors } from '../cluster/clocks/actors.ts';
 import type { ClockGuard } from '../cluster/clocks/clock-guard.ts';
 import type { HybridClock } from '../cluster/clocks/hybrid-clock.ts';
-import type { ProcessFacts } from '../cluster/membership/group-members.ts';
-import type { Topology } from '../cluster/membership/topology.ts';
 import type { Peer } from '../cluster/peers/peer.ts';
 import type { EpochMembers } from '../cluster/replica-placement/members.ts';
+import type { ProcessFacts } from '../cluster/topology/group-members.ts';
+import type { Topology } from '../cluster/topology/topology.ts';
 import type { AclLogEvent } from '../commands/acl/users.ts';
 import type { CommandFailed } from '../commands/core/command-failures.ts';
 import type { RegisteredCommand } from '../commands/core/registered-command.ts';
-import type { LongScripts } from '../commands/server-ports/scripts.ts';
+import type { LongScripts } from '../commands/server-interfaces/scripts.ts';
 import type { HashKey } from '../lib/half-sip-hash.ts';
 import type { Log } from '../lib/ports/log.ts';
 import type { BusFeature, NodeName } from '../lib/ports/outbox.ts';

@@ -1,6 +1,6 @@
-import type { Topology } from '../cluster/membership/topology.ts';
 import type { Peer } from '../cluster/peers/peer.ts';
 import type { EpochMembers } from '../cluster/replica-placement/members.ts';
+import type { Topology } from '../cluster/topology/topology.ts';
 import type { NodeName } from '../lib/ports/outbox.ts';
 import type { Steps } from '../lib/steps.ts';
 import type { VoterCandidate } from '../raft/host/voters.ts';

@@ -1,6 +1,6 @@
 import type { Actors } from '../cluster/clocks/actors.ts';
 import { wallMsOf } from '../cluster/clocks/hybrid-clock.ts';
-import type { ExplainSubject, ReplicaConflict, ReplicaVersion } from '../commands/server-ports/replication.ts';
+import type { ExplainSubject, ReplicaConflict, ReplicaVersion } from '../commands/server-interfaces/replication.ts';
 import type { Clock } from '../lib/ports/clock.ts';
 import type { NodeName } from '../lib/ports/outbox.ts';
 import { slotOf } from '../protocol/redis/slots.ts';

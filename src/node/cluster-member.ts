@@ -1,12 +1,12 @@
 import { Bootstrap, type BootstrapEvent } from '../cluster/bootstrap/bootstrap.ts';
 import type { ClockGuard } from '../cluster/clocks/clock-guard.ts';
 import { type HybridClock, wallMsOf } from '../cluster/clocks/hybrid-clock.ts';
-import { CLOCK_UNKNOWN, type ClockVerdict } from '../cluster/gossip/clock-skew.ts';
-import type { MemberState, MembershipEvent } from '../cluster/gossip/member.ts';
-import { Swim } from '../cluster/gossip/swim.ts';
-import type { SwimMessage } from '../cluster/gossip/swim-messages.ts';
-import { allMembers, type ClusterIdentity, isOwner, type Topology } from '../cluster/membership/topology.ts';
+import { CLOCK_UNKNOWN, type ClockVerdict } from '../cluster/failure-detector/clock-skew.ts';
+import type { MemberState, MembershipEvent } from '../cluster/failure-detector/member.ts';
+import { Swim } from '../cluster/failure-detector/swim.ts';
+import type { SwimMessage } from '../cluster/failure-detector/swim-messages.ts';
 import { NO_LIMITS, type Peer } from '../cluster/peers/peer.ts';
+import { allMembers, type ClusterIdentity, isOwner, type Topology } from '../cluster/topology/topology.ts';
 import { BUS_FEATURES, type NodeName, type PeerIdentity } from '../lib/ports/outbox.ts';
 import { inRegion, regionOf } from '../lib/region.ts';
 import { FaultInjector } from './admin/fault-injection.ts';
@@ -17,12 +17,12 @@ import { logBootstrap, logClock, logMembership } from './log-events.ts';
 import type { NodeOptions, NodePorts } from './node-options.ts';
 import { PeerAddresses } from './peer-addresses.ts';
 import { PeerLinks } from './peer-links.ts';
+import type { NodeStorage } from './persistence/node-storage.ts';
 import { ProcessIncarnations } from './process-incarnations.ts';
 import { ProcessLiveness } from './process-liveness.ts';
 import { RingChanges } from './ring-changes.ts';
 import { recordRoundTrip, unmeasured } from './round-trips.ts';
 import type { SharedSettings } from './settings/shared-settings.ts';
-import type { NodeStorage } from './storage/node-storage.ts';
 
 const NO_PEERS: readonly Peer[] = [];
 

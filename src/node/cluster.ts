@@ -1,9 +1,9 @@
 import type { HybridClock } from '../cluster/clocks/hybrid-clock.ts';
-import { type ClusterIdentity, isSameRing, type Topology, targetOf } from '../cluster/membership/topology.ts';
 import { Peer } from '../cluster/peers/peer.ts';
 import { Members } from '../cluster/replica-placement/members.ts';
 import type { Ring } from '../cluster/ring/ring.ts';
 import type { RingCache } from '../cluster/ring/ring-cache.ts';
+import { type ClusterIdentity, isSameRing, type Topology, targetOf } from '../cluster/topology/topology.ts';
 import type { Database } from '../keyspaces/database.ts';
 import type { Engine, NextEpoch, TransferProgress } from '../keyspaces/engine.ts';
 import type { ClusterHost } from '../keyspaces/engine-host.ts';

@@ -1,6 +1,6 @@
 import { Packr } from 'msgpackr';
 import { parseBootstrapMessage } from '../cluster/bootstrap/bootstrap-messages.ts';
-import { parseSwimMessage } from '../cluster/gossip/swim-messages.ts';
+import { parseSwimMessage } from '../cluster/failure-detector/swim-messages.ts';
 import { parseTopologyMessage } from '../cluster/ring-changes/messages.ts';
 import { type Encoded, MessageType } from '../keyspaces/wire/message-type.ts';
 import { ByteWriter } from '../lib/byte-writer.ts';

@@ -1,4 +1,4 @@
-import type { SwimMessage } from '../cluster/gossip/swim-messages.ts';
+import type { SwimMessage } from '../cluster/failure-detector/swim-messages.ts';
 import type { Peer } from '../cluster/peers/peer.ts';
 import type { Cluster } from './cluster.ts';
 

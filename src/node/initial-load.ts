@@ -1,4 +1,4 @@
-import type { InitialDataset } from '../cluster/membership/topology.ts';
+import type { InitialDataset } from '../cluster/topology/topology.ts';
 import type { Log } from '../lib/ports/log.ts';
 import type { SharedSettings } from './settings/shared-settings.ts';
 

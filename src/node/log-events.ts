@@ -1,7 +1,7 @@
 import type { BootstrapEvent } from '../cluster/bootstrap/bootstrap.ts';
-import type { ClockVerdict } from '../cluster/gossip/clock-skew.ts';
-import type { MembershipEvent } from '../cluster/gossip/member.ts';
-import { allMembers, isMember, type Topology, targetOf } from '../cluster/membership/topology.ts';
+import type { ClockVerdict } from '../cluster/failure-detector/clock-skew.ts';
+import type { MembershipEvent } from '../cluster/failure-detector/member.ts';
+import { allMembers, isMember, type Topology, targetOf } from '../cluster/topology/topology.ts';
 import type { Log } from '../lib/ports/log.ts';
 import type { NodeName } from '../lib/ports/outbox.ts';
 

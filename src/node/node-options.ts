@@ -1,5 +1,5 @@
 import type { DatasetOffer } from '../cluster/bootstrap/initial-dataset.ts';
-import type { SwimTimings } from '../cluster/gossip/swim-options.ts';
+import type { SwimTimings } from '../cluster/failure-detector/swim-options.ts';
 import type { RingCache } from '../cluster/ring/ring-cache.ts';
 import type { Server } from '../commands/core/server.ts';
 import type { AntiEntropyOptions } from '../keyspaces/leaderless/anti-entropy/anti-entropy.ts';
@@ -16,9 +16,9 @@ import type { Random } from '../lib/ports/random.ts';
 import type { FastTier } from '../scripting/scripts/short-runs.ts';
 import type { Stemmer } from '../search/text/stems.ts';
 import type { ProcessLimits } from './memory-plan.ts';
+import type { NodeDiskOptions } from './persistence/node-disk.ts';
 import type { ConfigOrigin } from './settings/config-edits.ts';
 import type { ConfigChanges } from './settings/unsaved-config.ts';
-import type { NodeDiskOptions } from './storage/node-disk.ts';
 import type { UsersByName } from './users/configured-users.ts';
 import type { Vitals } from './vitals.ts';
 

@@ -1,5 +1,5 @@
-import type { MemberState } from '../cluster/gossip/member.ts';
-import { type ClusterMember, isSameAddress } from '../cluster/membership/cluster.ts';
+import type { MemberState } from '../cluster/failure-detector/member.ts';
+import { type ClusterMember, isSameAddress } from '../cluster/topology/cluster.ts';
 import type { BusAddress, NodeName, Outbox } from '../lib/ports/outbox.ts';
 
 /** How long links to former members are kept. */

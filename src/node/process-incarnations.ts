@@ -1,4 +1,4 @@
-import type { MemberState } from '../cluster/gossip/member.ts';
+import type { MemberState } from '../cluster/failure-detector/member.ts';
 import { formatAddress } from '../config/address.ts';
 import type { NodeName, PeerIdentity } from '../lib/ports/outbox.ts';
 

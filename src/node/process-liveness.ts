@@ -1,5 +1,5 @@
-import type { MemberState } from '../cluster/gossip/member.ts';
-import type { ProcessFacts } from '../cluster/membership/group-members.ts';
+import type { MemberState } from '../cluster/failure-detector/member.ts';
+import type { ProcessFacts } from '../cluster/topology/group-members.ts';
 import { nodeOfActor } from '../lib/identifier.ts';
 import type { NodeName } from '../lib/ports/outbox.ts';
 

@@ -1,14 +1,21 @@
 import type { NamedActor } from '../cluster/bootstrap/bootstrap-messages.ts';
-import type { MemberState } from '../cluster/gossip/member.ts';
-import { clusterMember } from '../cluster/membership/cluster.ts';
-import type { ProcessFacts } from '../cluster/membership/group-members.ts';
+import type { MemberState } from '../cluster/failure-detector/member.ts';
+import { maxRoundTripMs } from '../cluster/peers/peer.ts';
+import { TopologyAgent } from '../cluster/ring-changes/agent.ts';
+import type { TopologyCommand } from '../cluster/ring-changes/commands.ts';
+import type { TopologyMessage } from '../cluster/ring-changes/messages.ts';
+import type { GroupDisk } from '../cluster/ring-changes/placement-group.ts';
+import type { RequestDone } from '../cluster/ring-changes/requests.ts';
+import { TransferEta } from '../cluster/ring-changes/transfer-eta.ts';
+import { clusterMember } from '../cluster/topology/cluster.ts';
+import type { ProcessFacts } from '../cluster/topology/group-members.ts';
 import {
   type RegionLimit,
   regionLimitOf,
   replicaLimitOf,
   stricterLimit,
   usesRegions,
-} from '../cluster/membership/region-rules.ts';
+} from '../cluster/topology/region-rules.ts';
 import {
   allMembers,
   isMember,
@@ -18,15 +25,8 @@ import {
   STALE,
   type Topology,
   targetOf,
-} from '../cluster/membership/topology.ts';
-import { maxRoundTripMs } from '../cluster/peers/peer.ts';
-import { TopologyAgent } from '../cluster/ring-changes/agent.ts';
-import type { TopologyCommand } from '../cluster/ring-changes/commands.ts';
-import type { TopologyMessage } from '../cluster/ring-changes/messages.ts';
-import type { GroupDisk } from '../cluster/ring-changes/placement-group.ts';
-import type { RequestDone } from '../cluster/ring-changes/requests.ts';
-import { TransferEta } from '../cluster/ring-changes/transfer-eta.ts';
-import type { ServerMoves, ServerNode } from '../commands/server-ports/cluster.ts';
+} from '../cluster/topology/topology.ts';
+import type { ServerMoves, ServerNode } from '../commands/server-interfaces/cluster.ts';
 import type { KeyspacePolicy } from '../keyspaces/policy.ts';
 import type { Log } from '../lib/ports/log.ts';
 import type { NodeName, PeerIdentity } from '../lib/ports/outbox.ts';

@@ -1,6 +1,6 @@
 import { cacheLimitsOf } from './cache-limits.ts';
+import { FieldWorkload } from './crdt-collections/field-workload.ts';
 import { allFaults, NO_FAULTS } from './faults/fault-kinds.ts';
-import { FieldWorkload } from './fields/field-workload.ts';
 import { checkOptions, DEFAULT_SIMULATION, type SimulationOptions } from './options.ts';
 import type { SimulationReport } from './report.ts';
 import { Simulation } from './simulation.ts';

@@ -3,14 +3,23 @@ import type { Connection } from '../../src/commands/core/connection.ts';
 import type { Server } from '../../src/commands/core/server.ts';
 import { changeOfImmutable } from '../../src/commands/server/config-set.ts';
 import { LatencySpikes } from '../../src/commands/server/latency-spikes.ts';
-import type { ClientQuery, ClientQueryResponse } from '../../src/commands/server-ports/clients.ts';
-import type { Membership, ServerMoves, ServerNode, ServerSlotRange } from '../../src/commands/server-ports/cluster.ts';
-import type { ServerKeyspace } from '../../src/commands/server-ports/keyspaces.ts';
-import type { ServerMemory } from '../../src/commands/server-ports/process.ts';
-import type { ExplainSubject, QuarantinedRecord, ReplicaVersion } from '../../src/commands/server-ports/replication.ts';
-import { type KillDone, NOT_BUSY } from '../../src/commands/server-ports/scripts.ts';
-import type { SettingProblem } from '../../src/commands/server-ports/settings.ts';
-import type { ServerDisk } from '../../src/commands/server-ports/storage.ts';
+import type { ClientQuery, ClientQueryResponse } from '../../src/commands/server-interfaces/clients.ts';
+import type {
+  Membership,
+  ServerMoves,
+  ServerNode,
+  ServerSlotRange,
+} from '../../src/commands/server-interfaces/cluster.ts';
+import type { ServerKeyspace } from '../../src/commands/server-interfaces/keyspaces.ts';
+import type { ServerMemory } from '../../src/commands/server-interfaces/process.ts';
+import type {
+  ExplainSubject,
+  QuarantinedRecord,
+  ReplicaVersion,
+} from '../../src/commands/server-interfaces/replication.ts';
+import { type KillDone, NOT_BUSY } from '../../src/commands/server-interfaces/scripts.ts';
+import type { SettingProblem } from '../../src/commands/server-interfaces/settings.ts';
+import type { ServerDisk } from '../../src/commands/server-interfaces/storage.ts';
 import type { BackupResult } from '../../src/lib/ports/disk.ts';
 import type { RemoteMember } from '../../src/lib/remote-regions.ts';
 import { WorkingMemory } from '../../src/lib/working-memory.ts';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { LAN_TIMINGS } from '../../src/cluster/gossip/swim-options.ts';
+import { LAN_TIMINGS } from '../../src/cluster/failure-detector/swim-options.ts';
 import type { Config } from '../../src/config/config.ts';
 import { parseConfig } from '../../src/config/parse-config.ts';
 import { configSchema, DEFAULT_KEYSPACES, type SettingName } from '../../src/config/schema.ts';
@@ -8,7 +8,7 @@ import { DEFAULT_BUS_LIMITS } from '../../src/io/bus/limits.ts';
 import { ClientBackpressure } from '../../src/io/client-port/client-backpressure.ts';
 import { parseDuration, parseSize } from '../../src/lib/units.ts';
 import { DEFAULT_DISK, DEFAULT_REPLICATION_LIMITS } from '../../src/node/node-options.ts';
-import { DiskBackpressure } from '../../src/node/storage/disk-backpressure.ts';
+import { DiskBackpressure } from '../../src/node/persistence/disk-backpressure.ts';
 import { slotOf } from '../../src/protocol/redis/slots.ts';
 import { EVENTUAL, SLOPPY, TestNetwork } from '../keyspaces/leaderless/test-network.ts';
 import { client, Nodes, three } from '../node/test-nodes.ts';

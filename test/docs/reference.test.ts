@@ -1,7 +1,7 @@
 import { readdirSync } from 'node:fs';
 import { describe, expect, it, vi } from 'vitest';
 import { METRICS } from '../../src/node/metrics/exposition.ts';
-import { TimedDisk } from '../../src/node/storage/timed-disk.ts';
+import { TimedDisk } from '../../src/node/persistence/timed-disk.ts';
 import { EVENTUAL } from '../keyspaces/leaderless/test-network.ts';
 import { WatchedNodes } from '../node/console/watched-nodes.ts';
 import { alone, restart, run } from '../node/nodes-with-disks.ts';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { advanced, withoutMember } from '../../src/cluster/membership/topology.ts';
+import { advanced, withoutMember } from '../../src/cluster/topology/topology.ts';
 import { Durability } from '../../src/keyspaces/durability.ts';
 import { slotOf } from '../../src/protocol/redis/slots.ts';
 import {

@@ -1,8 +1,8 @@
 import { Actors } from '../../src/cluster/clocks/actors.ts';
 import type { Peer } from '../../src/cluster/peers/peer.ts';
 import type { KeyOperation } from '../../src/commands/core/key-operation.ts';
-import type { ServerKeyspace } from '../../src/commands/server-ports/keyspaces.ts';
-import type { ReplicaVersion } from '../../src/commands/server-ports/replication.ts';
+import type { ServerKeyspace } from '../../src/commands/server-interfaces/keyspaces.ts';
+import type { ReplicaVersion } from '../../src/commands/server-interfaces/replication.ts';
 import { CrdtCollections } from '../../src/keyspaces/crdt/crdt-collections.ts';
 import { type Database, describeEmpty, type KeyedDatabase } from '../../src/keyspaces/database.ts';
 import { IN_MEMORY } from '../../src/keyspaces/durability.ts';

@@ -1,5 +1,5 @@
 import { describe, expect, it, vi } from 'vitest';
-import { regionLimitOf } from '../../src/cluster/membership/region-rules.ts';
+import { regionLimitOf } from '../../src/cluster/topology/region-rules.ts';
 import type { PeerIdentity } from '../../src/lib/ports/outbox.ts';
 import { SLOW } from '../support/long.ts';
 import { Nodes, three } from './test-nodes.ts';

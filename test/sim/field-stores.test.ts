@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { FieldWorkload } from '../../src/sim/fields/field-workload.ts';
+import { FieldWorkload } from '../../src/sim/crdt-collections/field-workload.ts';
 import { DEFAULT_SIMULATION } from '../../src/sim/index.ts';
 import { VirtualWorld } from '../../src/sim/world/virtual-world.ts';
 import { SLOW } from '../support/long.ts';

@@ -1,6 +1,6 @@
 import { describe, test } from 'vitest';
 import { Durability } from '../../src/keyspaces/durability.ts';
-import { NodeStorage } from '../../src/node/storage/node-storage.ts';
+import { NodeStorage } from '../../src/node/persistence/node-storage.ts';
 import { SimulatedStore } from '../../src/sim/disk/simulated-store.ts';
 import { NO_FAULTS } from '../../src/sim/index.ts';
 import { SLOW } from '../support/long.ts';

@@ -1,7 +1,7 @@
 import { describe, test } from 'vitest';
 import { WriteQuorum } from '../../src/keyspaces/leaderless/keyspace/write-quorum.ts';
-import { LeaderlessSession } from '../../src/keyspaces/leaderless/sessions/leaderless-session.ts';
-import { SessionSink } from '../../src/keyspaces/leaderless/sessions/session-sink.ts';
+import { LeaderlessSession } from '../../src/keyspaces/leaderless/session-guarantees/leaderless-session.ts';
+import { SessionSink } from '../../src/keyspaces/leaderless/session-guarantees/session-sink.ts';
 import { SLOW } from '../support/long.ts';
 import { plant } from '../support/plant.ts';
 import { expectCaught } from './planting.ts';

@@ -1,5 +1,5 @@
 import { describe, it } from 'vitest';
-import { Redelivery } from '../../src/keyspaces/strong/blocking/redelivery.ts';
+import { Redelivery } from '../../src/keyspaces/strong/blocked-clients/redelivery.ts';
 import { Group } from '../../src/keyspaces/strong/group/group.ts';
 import { Admission } from '../../src/keyspaces/strong/requests/admission.ts';
 import { RequestFlow } from '../../src/keyspaces/strong/shards/request-flow.ts';

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { Executor } from '../../src/commands/execution/executor.ts';
-import { WaitQueue } from '../../src/keyspaces/strong/blocking/wait-queue.ts';
+import { WaitQueue } from '../../src/keyspaces/strong/blocked-clients/wait-queue.ts';
 import { LogClock } from '../../src/keyspaces/strong/group/log-clock.ts';
 import {
   DEFAULT_STRONG_FAULTS,

@@ -23,8 +23,8 @@ const LAYERS: Readonly<Record<string, readonly (readonly string[])[]>> = {
   protocol: [['redis'], ['resp'], ['rdb']],
   cluster: [
     ['clocks', 'peers', 'ring'],
-    ['membership'],
-    ['gossip', 'replica-placement', 'ring-changes'],
+    ['topology'],
+    ['failure-detector', 'replica-placement', 'ring-changes'],
     ['bootstrap'],
   ],
 };

@@ -100,8 +100,8 @@ describe('The checks detect', () => {
     const files = {
       'raft/a.ts': "import { b } from '../storage/b.ts';\n",
       'storage/b.ts': "import type { A } from '../raft/a.ts';\nimport {\n  x,\n  y,\n} from './missing.ts';\n",
-      'cluster/ring/c.ts': "export { c } from '../gossip/c.ts';\n",
-      'cluster/gossip/c.ts': "import '../ring/c.ts';\n",
+      'cluster/ring/c.ts': "export { c } from '../failure-detector/c.ts';\n",
+      'cluster/failure-detector/c.ts': "import '../ring/c.ts';\n",
       'node/d.ts': "const later = import('../io/e.ts');\n",
       'io/e.ts': "import '../sim/f.ts';\n",
       'sim/f.ts': "import '../node/d.ts';\n",
@@ -110,7 +110,7 @@ describe('The checks detect', () => {
     expect(wrongDirections(tree(files))).toEqual([
       'raft/a.ts imports storage/b.ts',
       'storage/b.ts imports storage/missing.ts, which is not there',
-      'cluster/ring/c.ts imports cluster/gossip/c.ts',
+      'cluster/ring/c.ts imports cluster/failure-detector/c.ts',
       'node/d.ts imports io/e.ts',
       'io/e.ts imports sim/f.ts',
       'odd/g.ts: odd has no layer',

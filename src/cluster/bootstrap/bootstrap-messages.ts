@@ -12,8 +12,8 @@ import {
   uint32,
 } from '../../lib/message-schemas.ts';
 import type { NodeName } from '../../lib/ports/outbox.ts';
-import { MAX_MEMBERS } from '../membership/cluster.ts';
-import { cluster, regionLimit, tokens } from '../membership/topology-wire.ts';
+import { MAX_MEMBERS } from '../topology/cluster.ts';
+import { cluster, regionLimit, tokens } from '../topology/topology-wire.ts';
 import type { SharedKeyspace } from './shared-keyspaces.ts';
 
 /** A candidate's bus address, for nodes that have not met it yet. */

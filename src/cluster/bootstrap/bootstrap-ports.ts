@@ -1,7 +1,7 @@
 import type { BusAddress, NodeName, PeerIdentity } from '../../lib/ports/outbox.ts';
 import type { Random } from '../../lib/ports/random.ts';
-import type { LimitingKeyspace, RegionLimit } from '../membership/region-rules.ts';
-import type { ClusterIdentity } from '../membership/topology.ts';
+import type { LimitingKeyspace, RegionLimit } from '../topology/region-rules.ts';
+import type { ClusterIdentity } from '../topology/topology.ts';
 import type { BootstrapMessage, NamedActor } from './bootstrap-messages.ts';
 import type { DatasetOffer } from './initial-dataset.ts';
 

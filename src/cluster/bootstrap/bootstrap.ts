@@ -1,15 +1,16 @@
 import { assert } from '../../lib/assert.ts';
 import type { NodeName, PeerIdentity } from '../../lib/ports/outbox.ts';
 import { randomHex } from '../../lib/random.ts';
-import { clusterMember, isSameAddress } from '../membership/cluster.ts';
+import { BOOTSTRAP_TOKENS } from '../ring/tokens.ts';
+import { clusterMember, isSameAddress } from '../topology/cluster.ts';
 import {
   type RegionLimit,
   regionLimitOf,
   stricterLimit,
   tooManyRegions,
   usesRegions,
-} from '../membership/region-rules.ts';
-import type { InitialDataset } from '../membership/topology.ts';
+} from '../topology/region-rules.ts';
+import type { InitialDataset } from '../topology/topology.ts';
 import {
   allMembers,
   bootstrapTopology,
@@ -18,8 +19,7 @@ import {
   isOwner,
   regionConflictOf,
   type Topology,
-} from '../membership/topology.ts';
-import { BOOTSTRAP_TOKENS } from '../ring/tokens.ts';
+} from '../topology/topology.ts';
 import type { BootstrapBody, BootstrapMessage, NamedActor, ProposalId } from './bootstrap-messages.ts';
 import type { BootstrapOptions, BootstrapPorts } from './bootstrap-ports.ts';
 import { BootstrapVote } from './bootstrap-vote.ts';

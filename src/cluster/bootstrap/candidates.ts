@@ -1,6 +1,6 @@
 import type { BusAddress, NodeName, PeerIdentity } from '../../lib/ports/outbox.ts';
-import { compareNames, MAX_MEMBERS } from '../membership/cluster.ts';
-import type { RegionLimit } from '../membership/region-rules.ts';
+import { compareNames, MAX_MEMBERS } from '../topology/cluster.ts';
+import type { RegionLimit } from '../topology/region-rules.ts';
 import type { CandidateAddress } from './bootstrap-messages.ts';
 import type { DatasetOffer } from './initial-dataset.ts';
 

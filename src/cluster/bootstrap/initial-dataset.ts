@@ -1,5 +1,5 @@
 import type { NodeName } from '../../lib/ports/outbox.ts';
-import type { InitialDataset } from '../membership/topology.ts';
+import type { InitialDataset } from '../topology/topology.ts';
 
 /** A node's offer to fill a new cluster with the files of the Redis server that it replaces. */
 export interface DatasetOffer {

@@ -2,7 +2,7 @@ import type { BusFeature, NodeName } from '../../lib/ports/outbox.ts';
 import { DEFAULT_REGION } from '../../lib/region.ts';
 import { Latency } from './latency.ts';
 
-/** A member's state according to SWIM (`cluster/gossip/member.ts`). */
+/** A member's state according to SWIM (`cluster/failure-detector/member.ts`). */
 export interface SwimState {
   readonly status: string;
   readonly rebuilding: boolean;

@@ -1,9 +1,9 @@
 import type { NodeName } from '../../lib/ports/outbox.ts';
 import { regionOf } from '../../lib/region.ts';
-import type { ClusterMember } from '../membership/cluster.ts';
-import { allMembers, type ClusterIdentity, ringMembers, type Topology } from '../membership/topology.ts';
 import { Peer } from '../peers/peer.ts';
 import type { RingCache } from '../ring/ring-cache.ts';
+import type { ClusterMember } from '../topology/cluster.ts';
+import { allMembers, type ClusterIdentity, ringMembers, type Topology } from '../topology/topology.ts';
 import type { PeeredRing, Rings } from './rings.ts';
 
 /** The members at one epoch, and the rings that they form. */

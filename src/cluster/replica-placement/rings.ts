@@ -8,7 +8,7 @@ export interface PeeredRing {
   readonly peers: readonly Peer[];
 }
 
-/** The rings of one epoch (`cluster/membership/topology.ts`). */
+/** The rings of one epoch (`cluster/topology/topology.ts`). */
 export interface Rings {
   readonly epoch: number;
   readonly phase: 'settled' | 'merge' | 'pass';

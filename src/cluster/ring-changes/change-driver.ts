@@ -1,7 +1,7 @@
 import type { NodeName } from '../../lib/ports/outbox.ts';
 import { regionOf } from '../../lib/region.ts';
-import type { ClusterMember } from '../membership/cluster.ts';
-import { allMembers, type Topology } from '../membership/topology.ts';
+import type { ClusterMember } from '../topology/cluster.ts';
+import { allMembers, type Topology } from '../topology/topology.ts';
 import type { TopologyCommand } from './commands.ts';
 import type { Progress, Report } from './messages.ts';
 

@@ -3,14 +3,14 @@ import { assert } from '../../lib/assert.ts';
 import { list, name, orNothing, type Parsed, parserOf, uint32 } from '../../lib/message-schemas.ts';
 import type { NodeName } from '../../lib/ports/outbox.ts';
 import { pack, unpack } from '../../raft/host/packed.ts';
-import { type ClusterMember, MAX_MEMBERS } from '../membership/cluster.ts';
+import { type ClusterMember, MAX_MEMBERS } from '../topology/cluster.ts';
 import {
   missingRegion,
   type RegionLimit,
   tooManyRegions,
   tooOldForRegions,
   usesRegions,
-} from '../membership/region-rules.ts';
+} from '../topology/region-rules.ts';
 import {
   advanced,
   allMembers,
@@ -25,8 +25,8 @@ import {
   withoutMember,
   withoutRegions,
   withReplacement,
-} from '../membership/topology.ts';
-import { member, parseTopology, regionLimit } from '../membership/topology-wire.ts';
+} from '../topology/topology.ts';
+import { member, parseTopology, regionLimit } from '../topology/topology-wire.ts';
 
 /**
  * The steps that the placement group commits:

@@ -1,5 +1,5 @@
 import type { NodeName } from '../../lib/ports/outbox.ts';
-import { allMembers, type Topology } from '../membership/topology.ts';
+import { allMembers, type Topology } from '../topology/topology.ts';
 
 /** How long a ready member waits for the others, in monotonic ms. Preparing can take this long in a large cluster. */
 const MAX_WAIT_MS = 1_000;

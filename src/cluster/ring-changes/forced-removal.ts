@@ -1,7 +1,7 @@
 import { assert } from '../../lib/assert.ts';
 import type { NodeName } from '../../lib/ports/outbox.ts';
 import { regionOf, regionsOf } from '../../lib/region.ts';
-import { allMembers, isOwner, type Topology, targetOf } from '../membership/topology.ts';
+import { allMembers, isOwner, type Topology, targetOf } from '../topology/topology.ts';
 import { applyCommand } from './commands.ts';
 import type { TopologyMessage } from './messages.ts';
 import type { RequestDone } from './requests.ts';

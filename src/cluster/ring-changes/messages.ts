@@ -11,7 +11,7 @@ import {
   uint32,
 } from '../../lib/message-schemas.ts';
 import { raftMessage } from '../../raft/host/raft-wire.ts';
-import { MAX_MEMBERS } from '../membership/cluster.ts';
+import { MAX_MEMBERS } from '../topology/cluster.ts';
 import { command } from './commands.ts';
 
 const epoch = uint32;

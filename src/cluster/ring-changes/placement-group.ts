@@ -12,7 +12,7 @@ import {
   type Results,
 } from '../../raft/host/raft-member.ts';
 import { bootstrapSnapshot, type SnapshotChunk, type SnapshotReader } from '../../raft/snapshot.ts';
-import type { Topology } from '../membership/topology.ts';
+import type { Topology } from '../topology/topology.ts';
 import {
   applyCommand,
   decodeCommand,

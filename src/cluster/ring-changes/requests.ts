@@ -1,7 +1,7 @@
 import { fnv1a } from '../../lib/fnv1a.ts';
 import { nodeOfActor } from '../../lib/identifier.ts';
 import type { NodeName } from '../../lib/ports/outbox.ts';
-import { BUSY, isMember, STALE, type Topology } from '../membership/topology.ts';
+import { BUSY, isMember, STALE, type Topology } from '../topology/topology.ts';
 import type { TopologyCommand } from './commands.ts';
 
 /** Called when a request completes, with the reason if it failed. */

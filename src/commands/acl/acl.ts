@@ -6,7 +6,7 @@ import { container } from '../core/container.ts';
 import { echo, NOT_AN_INTEGER, quote, wrongArity, wrongSubcommandCall } from '../core/errors.ts';
 import { writeLatin1, writeTexts } from '../core/replies.ts';
 import { CATEGORIES, categoriesOf } from '../server/command-details.ts';
-import type { ClientsPort } from '../server-ports/clients.ts';
+import type { ClientsPort } from '../server-interfaces/clients.ts';
 import { lineOf } from './acl-file.ts';
 import { textOf } from './denial.ts';
 import type { Selector } from './selector.ts';

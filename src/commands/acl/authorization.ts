@@ -1,7 +1,7 @@
 import { clientLine } from '../connection/client-line.ts';
 import type { CommandContext } from '../core/context.ts';
 import type { RegisteredCommand } from '../core/registered-command.ts';
-import type { ClientsPort } from '../server-ports/clients.ts';
+import type { ClientsPort } from '../server-interfaces/clients.ts';
 import { textOf } from './denial.ts';
 import type { AclLogEvent } from './users.ts';
 

@@ -2,7 +2,7 @@ import type { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
 import { parseName } from '../core/arguments.ts';
 import { ADMIN_DEFAULTS, type Command, type ConnectionCommand } from '../core/command.ts';
 import type { CommandContext } from '../core/context.ts';
-import type { ClientsPort } from '../server-ports/clients.ts';
+import type { ClientsPort } from '../server-interfaces/clients.ts';
 import { MAX_RULE_BYTES, TOO_MANY_RULES, UserRules } from './user-rules.ts';
 import { DEFAULT_USER, type Users, usernameError } from './users.ts';
 

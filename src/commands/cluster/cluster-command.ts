@@ -1,11 +1,11 @@
 import type { ConnectionCommand } from '../core/command.ts';
 import type { CommandContext } from '../core/context.ts';
-import type { ClusterPort } from '../server-ports/cluster.ts';
-import type { ClusterViewPort } from '../server-ports/cluster-view.ts';
-import type { KeyspacesPort } from '../server-ports/keyspaces.ts';
-import type { ReplicationPort } from '../server-ports/replication.ts';
-import type { SettingsPort } from '../server-ports/settings.ts';
-import type { StoragePort } from '../server-ports/storage.ts';
+import type { ClusterPort } from '../server-interfaces/cluster.ts';
+import type { ClusterViewPort } from '../server-interfaces/cluster-view.ts';
+import type { KeyspacesPort } from '../server-interfaces/keyspaces.ts';
+import type { ReplicationPort } from '../server-interfaces/replication.ts';
+import type { SettingsPort } from '../server-interfaces/settings.ts';
+import type { StoragePort } from '../server-interfaces/storage.ts';
 
 type Ports = ClusterPort & ClusterViewPort & KeyspacesPort & ReplicationPort & SettingsPort & StoragePort;
 

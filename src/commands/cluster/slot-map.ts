@@ -1,7 +1,7 @@
 import { sum } from '../../lib/sum.ts';
 import { keyspaceWith } from '../../protocol/redis/databases.ts';
-import type { ServerNode } from '../server-ports/cluster.ts';
-import type { ClusterEndpoint } from '../server-ports/cluster-view.ts';
+import type { ServerNode } from '../server-interfaces/cluster.ts';
+import type { ClusterEndpoint } from '../server-interfaces/cluster-view.ts';
 import type { ClusterContext } from './cluster-command.ts';
 import { rangesInRegionOf, type ServedRange, servedRanges } from './cluster-slots.ts';
 

@@ -5,7 +5,7 @@ import { isKeyword, parseName } from '../core/arguments.ts';
 import type { ConnectionCommand } from '../core/command.ts';
 import type { CommandContext } from '../core/context.ts';
 import { NOT_AN_INTEGER, quote, SYNTAX_ERROR, wrongSubcommandCall } from '../core/errors.ts';
-import type { ClientFilter, ClientsPort } from '../server-ports/clients.ts';
+import type { ClientFilter, ClientsPort } from '../server-interfaces/clients.ts';
 import { CLIENT_ADMIN_DEFAULTS } from './client-command.ts';
 import { matchesFilter, parseClientType } from './client-queries.ts';
 import { replyWithSum } from './cluster-wide-replies.ts';

@@ -5,7 +5,7 @@ import { MAX_TIMEOUT_MS, TIMEOUT_OUT_OF_RANGE } from '../core/blocking.ts';
 import type { ConnectionCommand } from '../core/command.ts';
 import type { CommandContext } from '../core/context.ts';
 import { wrongSubcommandCall } from '../core/errors.ts';
-import type { ClientsPort } from '../server-ports/clients.ts';
+import type { ClientsPort } from '../server-interfaces/clients.ts';
 import { CLIENT_ADMIN_DEFAULTS } from './client-command.ts';
 
 export const PAUSE: ConnectionCommand<ClientsPort> = {

@@ -8,7 +8,7 @@ import {
   type ClientQuery,
   type ClientsPort,
   type ClientType,
-} from '../server-ports/clients.ts';
+} from '../server-interfaces/clients.ts';
 import { clientLine } from './client-line.ts';
 
 /** One node's full response. Texts are produced lazily; undefined marks an item that did not match. */

@@ -6,8 +6,8 @@ import type { CommandContext } from '../core/context.ts';
 import { notBootstrapped, SYNTAX_ERROR } from '../core/errors.ts';
 import { MAX_PATTERN_BYTES } from '../core/glob.ts';
 import { replyOutcome, writeLatin1, writeTexts } from '../core/replies.ts';
-import type { ClientsPort, Tracking } from '../server-ports/clients.ts';
-import type { ClusterPort } from '../server-ports/cluster.ts';
+import type { ClientsPort, Tracking } from '../server-interfaces/clients.ts';
+import type { ClusterPort } from '../server-interfaces/cluster.ts';
 import { CLIENT_DEFAULTS } from './client-command.ts';
 
 const MAX_PREFIXES = 1_000;

@@ -4,7 +4,7 @@ import type { Command, ConnectionCommand } from '../core/command.ts';
 import { container } from '../core/container.ts';
 import type { CommandContext } from '../core/context.ts';
 import { quote, SYNTAX_ERROR } from '../core/errors.ts';
-import { type ClientFilter, type ClientsPort, MAX_IDS } from '../server-ports/clients.ts';
+import { type ClientFilter, type ClientsPort, MAX_IDS } from '../server-interfaces/clients.ts';
 import { CLIENT_ADMIN_DEFAULTS, CLIENT_DEFAULTS } from './client-command.ts';
 import { KILL, UNBLOCK } from './client-kill.ts';
 import { attributeError, CLIENT_NAMES, clientLine, idIn } from './client-line.ts';

@@ -6,7 +6,7 @@ import type { ConnectionCommand } from '../core/command.ts';
 import type { CommandContext } from '../core/context.ts';
 import { quote } from '../core/errors.ts';
 import { writeData } from '../core/reply-map.ts';
-import type { ClientsPort } from '../server-ports/clients.ts';
+import type { ClientsPort } from '../server-interfaces/clients.ts';
 import { attributeError, CLIENT_NAMES } from './client-line.ts';
 
 const NOT_AUTHENTICATED =

@@ -4,7 +4,7 @@ import { NO_SUCH_DATABASE, parseDatabase, parseName } from '../core/arguments.ts
 import type { Command, ConnectionCommand, PlainCommand } from '../core/command.ts';
 import { databaseIn } from '../core/database-argument.ts';
 import { SYNTAX_ERROR, wrongArity } from '../core/errors.ts';
-import type { ClientsPort } from '../server-ports/clients.ts';
+import type { ClientsPort } from '../server-interfaces/clients.ts';
 import { authenticate, HELLO, LOGIN_DEFAULTS, WRONG_PASSWORD } from './hello.ts';
 
 const NOTHING = Buffer.alloc(0);

@@ -1,6 +1,6 @@
-import type { ClientsPort } from '../server-ports/clients.ts';
-import type { ClusterViewPort } from '../server-ports/cluster-view.ts';
-import type { KeyspacesPort } from '../server-ports/keyspaces.ts';
+import type { ClientsPort } from '../server-interfaces/clients.ts';
+import type { ClusterViewPort } from '../server-interfaces/cluster-view.ts';
+import type { KeyspacesPort } from '../server-interfaces/keyspaces.ts';
 import type { Blocking } from './blocking.ts';
 import type {
   AnyContext,

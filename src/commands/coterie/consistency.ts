@@ -7,7 +7,7 @@ import type { Consistency } from '../core/connection.ts';
 import type { CommandContext } from '../core/context.ts';
 import { SYNTAX_ERROR } from '../core/errors.ts';
 import { writeData } from '../core/reply-map.ts';
-import type { KeyspacesPort } from '../server-ports/keyspaces.ts';
+import type { KeyspacesPort } from '../server-interfaces/keyspaces.ts';
 import { COTERIE_DEFAULTS } from './coterie-command.ts';
 
 /** `COTERIE CONSISTENCY [READ count] [WRITE count]`: R and W of this connection, until it selects another keyspace. */

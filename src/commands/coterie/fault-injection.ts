@@ -2,7 +2,7 @@ import { isKeyword, parseName } from '../core/arguments.ts';
 import type { ConnectionCommand } from '../core/command.ts';
 import type { CommandContext } from '../core/context.ts';
 import { echo, FAULTS_ARE_OFF, SYNTAX_ERROR } from '../core/errors.ts';
-import type { ClusterPort } from '../server-ports/cluster.ts';
+import type { ClusterPort } from '../server-interfaces/cluster.ts';
 import { COTERIE_ADMIN_DEFAULTS } from './coterie-command.ts';
 
 const FAULT_INJECTION_DEFAULTS = {

@@ -3,7 +3,7 @@ import type { ConnectionCommand } from '../core/command.ts';
 import type { CommandContext } from '../core/context.ts';
 import { echo, SYNTAX_ERROR } from '../core/errors.ts';
 import { replyOutcome } from '../core/replies.ts';
-import type { ClusterPort } from '../server-ports/cluster.ts';
+import type { ClusterPort } from '../server-interfaces/cluster.ts';
 import { COTERIE_ADMIN_DEFAULTS } from './coterie-command.ts';
 import { injectFault } from './fault-injection.ts';
 

@@ -3,8 +3,8 @@ import { SINCE } from '../../protocol/redis/log-version.ts';
 import { isKeyword, parseName } from '../core/arguments.ts';
 import type { ConnectionCommand } from '../core/command.ts';
 import { echo, SYNTAX_ERROR } from '../core/errors.ts';
-import type { ClusterPort } from '../server-ports/cluster.ts';
-import { groupName, type ReplicationPort, type ServerGroup } from '../server-ports/replication.ts';
+import type { ClusterPort } from '../server-interfaces/cluster.ts';
+import { groupName, type ReplicationPort, type ServerGroup } from '../server-interfaces/replication.ts';
 import { COTERIE_ADMIN_DEFAULTS } from './coterie-command.ts';
 
 const LOST =

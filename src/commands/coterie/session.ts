@@ -1,7 +1,7 @@
 import type { ConnectionCommand } from '../core/command.ts';
 import { notBootstrapped, wrongArity } from '../core/errors.ts';
 import { replyOutcome } from '../core/replies.ts';
-import type { ClusterPort } from '../server-ports/cluster.ts';
+import type { ClusterPort } from '../server-interfaces/cluster.ts';
 import { COTERIE_DEFAULTS } from './coterie-command.ts';
 
 /** `COTERIE SESSION [token]`: transfers a session to another connection, possibly on another node. */

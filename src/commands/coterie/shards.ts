@@ -5,7 +5,7 @@ import type { ConnectionCommand } from '../core/command.ts';
 import { NOT_AN_INTEGER } from '../core/errors.ts';
 import { replyOutcome } from '../core/replies.ts';
 import { writeData } from '../core/reply-map.ts';
-import type { ReplicationPort } from '../server-ports/replication.ts';
+import type { ReplicationPort } from '../server-interfaces/replication.ts';
 import { COTERIE_ADMIN_DEFAULTS, COTERIE_DEFAULTS } from './coterie-command.ts';
 
 export const SHARDS: ConnectionCommand<ReplicationPort> = {

@@ -4,8 +4,8 @@ import type { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
 import type { ConnectionCommand } from '../core/command.ts';
 import type { CommandContext } from '../core/context.ts';
 import { wrongArity } from '../core/errors.ts';
-import type { KeyspacesPort } from '../server-ports/keyspaces.ts';
-import type { ReplicationPort } from '../server-ports/replication.ts';
+import type { KeyspacesPort } from '../server-interfaces/keyspaces.ts';
+import type { ReplicationPort } from '../server-interfaces/replication.ts';
 import { COTERIE_DEFAULTS } from './coterie-command.ts';
 
 export const CONVERGED: ConnectionCommand<KeyspacesPort & ReplicationPort> = {

@@ -11,9 +11,9 @@ import { type Command, type ConnectionCommand, type KeyCommand, SECOND_ARGUMENT 
 import { container } from '../core/container.ts';
 import { NOT_AN_INTEGER, SYNTAX_ERROR } from '../core/errors.ts';
 import { writeFields } from '../core/reply-map.ts';
-import type { ClientsPort } from '../server-ports/clients.ts';
-import type { KeyspacesPort } from '../server-ports/keyspaces.ts';
-import type { ProcessPort } from '../server-ports/process.ts';
+import type { ClientsPort } from '../server-interfaces/clients.ts';
+import type { KeyspacesPort } from '../server-interfaces/keyspaces.ts';
+import type { ProcessPort } from '../server-interfaces/process.ts';
 
 /** The longest value that Redis embeds in its object (`embstr`). */
 const MAX_EMBEDDED_BYTES = 44;

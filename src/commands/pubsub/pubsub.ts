@@ -6,7 +6,7 @@ import { container } from '../core/container.ts';
 import type { CommandContext } from '../core/context.ts';
 import { CHANNEL_TOO_LONG, wrongSubcommandCall } from '../core/errors.ts';
 import { MAX_PATTERN_BYTES } from '../core/glob.ts';
-import type { ClientsPort } from '../server-ports/clients.ts';
+import type { ClientsPort } from '../server-interfaces/clients.ts';
 import type { SubscriptionKind } from './subscriptions.ts';
 
 /** Shared by the subscribe and unsubscribe commands. */

@@ -6,7 +6,7 @@ import { DEFAULT_USER } from '../acl/users.ts';
 import type { Connection } from '../core/connection.ts';
 import type { CommandContext } from '../core/context.ts';
 import { echo, SYNTAX_ERROR } from '../core/errors.ts';
-import type { SettingProblem } from '../server-ports/settings.ts';
+import type { SettingProblem } from '../server-interfaces/settings.ts';
 import { type ConfigPorts, NUMBER_SETTINGS, setTunable, settingsOf } from './redis-tunables.ts';
 
 /** Longer than any value: a path, or a password. */

@@ -3,7 +3,7 @@ import { container } from '../core/container.ts';
 import type { CommandContext } from '../core/context.ts';
 import { isGlob, matchesGlob } from '../core/glob.ts';
 import { writeData } from '../core/reply-map.ts';
-import type { StatsPort } from '../server-ports/stats.ts';
+import type { StatsPort } from '../server-interfaces/stats.ts';
 import { changeSettings } from './config-set.ts';
 import { type ConfigPorts, settingsOf } from './redis-tunables.ts';
 

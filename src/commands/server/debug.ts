@@ -2,8 +2,8 @@ import { truncatedText } from '../core/arguments.ts';
 import { ADMIN_DEFAULTS, type Command, type ConnectionCommand } from '../core/command.ts';
 import { container } from '../core/container.ts';
 import { FAULTS_ARE_OFF } from '../core/errors.ts';
-import type { ClientsPort } from '../server-ports/clients.ts';
-import type { ClusterPort } from '../server-ports/cluster.ts';
+import type { ClientsPort } from '../server-interfaces/clients.ts';
+import type { ClusterPort } from '../server-interfaces/cluster.ts';
 
 /** A day: more than any test waits. */
 const MAX_SECONDS = 86_400;

@@ -8,9 +8,9 @@ import { container } from '../core/container.ts';
 import type { CommandContext } from '../core/context.ts';
 import { SYNTAX_ERROR } from '../core/errors.ts';
 import { writeData } from '../core/reply-map.ts';
-import type { ClientsPort } from '../server-ports/clients.ts';
-import type { HotKeyMetric, HotKeyOptions } from '../server-ports/hot-keys.ts';
-import type { StatsPort } from '../server-ports/stats.ts';
+import type { ClientsPort } from '../server-interfaces/clients.ts';
+import type { HotKeyMetric, HotKeyOptions } from '../server-interfaces/hot-keys.ts';
+import type { StatsPort } from '../server-interfaces/stats.ts';
 
 const DEFAULTS = {
   scope: 'connection',

@@ -6,7 +6,7 @@ import { ADMIN_DEFAULTS, type Command, type ConnectionCommand } from '../core/co
 import { container } from '../core/container.ts';
 import { quote } from '../core/errors.ts';
 import { writeData } from '../core/reply-map.ts';
-import type { StatsPort } from '../server-ports/stats.ts';
+import type { StatsPort } from '../server-interfaces/stats.ts';
 import type { LatencyEvent, LatencySpikes, SpikeHistory } from './latency-spikes.ts';
 
 const LATEST: ConnectionCommand<StatsPort> = {

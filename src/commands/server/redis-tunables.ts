@@ -1,8 +1,8 @@
 import { type NumberRange, REDIS_TUNING, RUNTIME_NUMBERS } from '../../protocol/redis/tuning-settings.ts';
-import type { ClientsPort } from '../server-ports/clients.ts';
-import type { ScriptsPort } from '../server-ports/scripts.ts';
-import type { SettingsPort } from '../server-ports/settings.ts';
-import type { StatsPort } from '../server-ports/stats.ts';
+import type { ClientsPort } from '../server-interfaces/clients.ts';
+import type { ScriptsPort } from '../server-interfaces/scripts.ts';
+import type { SettingsPort } from '../server-interfaces/settings.ts';
+import type { StatsPort } from '../server-interfaces/stats.ts';
 
 export type ConfigPorts = ClientsPort & ScriptsPort & SettingsPort & StatsPort;
 

@@ -5,7 +5,7 @@ import { isKeyword } from '../core/arguments.ts';
 import type { Command, ConnectionCommand } from '../core/command.ts';
 import { NO_DISK, SYNTAX_ERROR } from '../core/errors.ts';
 import { replyOutcome } from '../core/replies.ts';
-import type { StoragePort } from '../server-ports/storage.ts';
+import type { StoragePort } from '../server-interfaces/storage.ts';
 import { lastSaveSeconds } from './persistence-info.ts';
 
 // Scripts recognise these texts of Redis.

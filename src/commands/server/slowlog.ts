@@ -4,8 +4,8 @@ import { container } from '../core/container.ts';
 import type { CommandContext } from '../core/context.ts';
 import { wrongSubcommandCall } from '../core/errors.ts';
 import { writeData } from '../core/reply-map.ts';
-import type { ClientsPort } from '../server-ports/clients.ts';
-import type { StatsPort } from '../server-ports/stats.ts';
+import type { ClientsPort } from '../server-interfaces/clients.ts';
+import type { StatsPort } from '../server-interfaces/stats.ts';
 
 const SLOWLOG_DEFAULTS = { scope: 'connection', flags: ['admin', 'loading', 'stale'], group: 'server' } as const;
 

@@ -5,10 +5,10 @@ import { SINCE } from '../../protocol/redis/log-version.ts';
 import { ADMIN_DEFAULTS, type Command, type ConnectionCommand } from '../core/command.ts';
 import type { Connection } from '../core/connection.ts';
 import { NOT_AN_INTEGER, quote, SYNTAX_ERROR } from '../core/errors.ts';
-import type { ClusterViewPort } from '../server-ports/cluster-view.ts';
-import type { KeyspacesPort } from '../server-ports/keyspaces.ts';
-import type { RdbExportPort } from '../server-ports/rdb-export.ts';
-import type { SettingsPort } from '../server-ports/settings.ts';
+import type { ClusterViewPort } from '../server-interfaces/cluster-view.ts';
+import type { KeyspacesPort } from '../server-interfaces/keyspaces.ts';
+import type { RdbExportPort } from '../server-interfaces/rdb-export.ts';
+import type { SettingsPort } from '../server-interfaces/settings.ts';
 
 const ONLY_SNAPSHOTS =
   'ERR this server has no replication stream, and sends only RDB files: use redis-cli --rdb 7.0 or later, or coterie export';

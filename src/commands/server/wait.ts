@@ -7,8 +7,8 @@ import type { Command, ConnectionCommand } from '../core/command.ts';
 import type { AnyContext } from '../core/context.ts';
 import { NOT_AN_INTEGER } from '../core/errors.ts';
 import { writeData } from '../core/reply-map.ts';
-import type { ClientsPort } from '../server-ports/clients.ts';
-import type { ClusterPort } from '../server-ports/cluster.ts';
+import type { ClientsPort } from '../server-interfaces/clients.ts';
+import type { ClusterPort } from '../server-interfaces/cluster.ts';
 
 const WAIT_DEFAULTS = {
   scope: 'connection',

@@ -7,8 +7,8 @@ import type { Transaction } from '../core/connection.ts';
 import type { CommandContext } from '../core/context.ts';
 import { needsStrong, notBootstrapped, WATCHED_ELSEWHERE } from '../core/errors.ts';
 import type { RegisteredCommand } from '../core/registered-command.ts';
-import type { ClusterPort } from '../server-ports/cluster.ts';
-import type { KeyspacesPort } from '../server-ports/keyspaces.ts';
+import type { ClusterPort } from '../server-interfaces/cluster.ts';
+import type { KeyspacesPort } from '../server-interfaces/keyspaces.ts';
 
 /*
  * In a strong keyspace a transaction is atomic: the replicas run its commands on keys as one request, and the client's

@@ -1,8 +1,8 @@
 import { Actors } from '../../cluster/clocks/actors.ts';
 import { RecordReader } from '../../keyspaces/record-table.ts';
+import type { StoredState } from '../../keyspaces/strong/persistence/replica-disk.ts';
 import { ROOT_SHARD } from '../../keyspaces/strong/shards/shard-map.ts';
 import { CATALOG_KEY } from '../../keyspaces/strong/shards/shard-state.ts';
-import type { StoredState } from '../../keyspaces/strong/storage/replica-disk.ts';
 import { MalformedMessageError, readerOf } from '../../lib/byte-reader.ts';
 import type { SavedIndex } from '../../protocol/rdb/search-indexes.ts';
 import { slotOf } from '../../protocol/redis/slots.ts';

@@ -3,7 +3,7 @@ import type { Disk } from '../../lib/ports/disk.ts';
 import type { Log } from '../../lib/ports/log.ts';
 import type { BusAddress } from '../../lib/ports/outbox.ts';
 import type { Node } from '../../node/node.ts';
-import type { DiskProblem } from '../../node/storage/node-storage.ts';
+import type { DiskProblem } from '../../node/persistence/node-storage.ts';
 import { CorruptStoreError, type DataDir, DataDirError } from './data-dir.ts';
 
 /** How often to poll whether the node has loaded its data. */

@@ -2,7 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { DatasetOffer } from '../../cluster/bootstrap/initial-dataset.ts';
 import { RingCache } from '../../cluster/ring/ring-cache.ts';
 import { isRetryable } from '../../cluster/ring-changes/requests.ts';
-import type { ServerKeyspace } from '../../commands/server-ports/keyspaces.ts';
+import type { ServerKeyspace } from '../../commands/server-interfaces/keyspaces.ts';
 import type { Config } from '../../config/config.ts';
 import { StrongKeyspace } from '../../keyspaces/strong/strong-keyspace.ts';
 import type { Disk } from '../../lib/ports/disk.ts';

@@ -1,8 +1,8 @@
 import type { Peer } from '../../cluster/peers/peer.ts';
 import type { Unavailable } from '../../commands/core/context.ts';
 import type { KeyOperation } from '../../commands/core/key-operation.ts';
-import type { ServerKeyspace } from '../../commands/server-ports/keyspaces.ts';
-import type { ExplainSubject, ReplicaVersion } from '../../commands/server-ports/replication.ts';
+import type { ServerKeyspace } from '../../commands/server-interfaces/keyspaces.ts';
+import type { ExplainSubject, ReplicaVersion } from '../../commands/server-interfaces/replication.ts';
 import type { Clock } from '../../lib/ports/clock.ts';
 import { slotOf } from '../../protocol/redis/slots.ts';
 import type { KeyWatcher } from '../../storage/observers.ts';
@@ -22,8 +22,8 @@ import type { Hints } from './hinted-handoff/hints.ts';
 import type { Keyspace } from './keyspace/keyspace.ts';
 import type { ReplicationContext } from './keyspace/replication-context.ts';
 import type { Receivers } from './message-router.ts';
-import { LeaderlessSession, type SessionContext } from './sessions/leaderless-session.ts';
-import { SessionSink } from './sessions/session-sink.ts';
+import { LeaderlessSession, type SessionContext } from './session-guarantees/leaderless-session.ts';
+import { SessionSink } from './session-guarantees/session-sink.ts';
 import { keepLiveKeys } from './whole-keyspace/live-keys.ts';
 
 interface EngineParts

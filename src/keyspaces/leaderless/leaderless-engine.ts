@@ -1,9 +1,9 @@
 import { NO_STAMP } from '../../cluster/clocks/hybrid-clock.ts';
-import type { Topology } from '../../cluster/membership/topology.ts';
 import type { Peer } from '../../cluster/peers/peer.ts';
 import { Placement } from '../../cluster/replica-placement/placement.ts';
+import type { Topology } from '../../cluster/topology/topology.ts';
 import { isWrite, type KeyOperation } from '../../commands/core/key-operation.ts';
-import type { QuarantinedRecord } from '../../commands/server-ports/replication.ts';
+import type { QuarantinedRecord } from '../../commands/server-interfaces/replication.ts';
 import { assert } from '../../lib/assert.ts';
 import { clientKeyOf } from '../../lib/field-key.ts';
 import type { NodeName } from '../../lib/ports/outbox.ts';
@@ -39,11 +39,11 @@ import { applyRemoteRecord, type ReplicationContext, type ReplicationLimits } fr
 import { RequestTimers } from './keyspace/request-timers.ts';
 import { LeaderlessDatabase } from './leaderless-database.ts';
 import { Codecs, MessageRouter } from './message-router.ts';
+import { LeaderlessStorage } from './persistence/leaderless-storage.ts';
 import { FutureEpochQueue } from './replica/future-epoch-queue.ts';
 import { Replica } from './replica/replica.ts';
-import type { SessionContext } from './sessions/leaderless-session.ts';
-import { WatermarkWaits } from './sessions/watermark-waits.ts';
-import { LeaderlessStorage } from './storage/leaderless-storage.ts';
+import type { SessionContext } from './session-guarantees/leaderless-session.ts';
+import { WatermarkWaits } from './session-guarantees/watermark-waits.ts';
 import { CollectingReplica } from './tombstones/collecting-replica.ts';
 import { DeliveryBarrier } from './tombstones/delivery-barrier.ts';
 import { type CollectorOptions, TombstoneCollector } from './tombstones/tombstone-collector.ts';

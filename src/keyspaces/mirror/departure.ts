@@ -1,5 +1,5 @@
-import { isOwner, lostMembers, type Topology, targetOf } from '../../cluster/membership/topology.ts';
 import type { Peer } from '../../cluster/peers/peer.ts';
+import { isOwner, lostMembers, type Topology, targetOf } from '../../cluster/topology/topology.ts';
 import type { Outcome, OutcomeSink } from '../../storage/operations/outcome.ts';
 import type { Gossip } from './gossip.ts';
 import type { MirrorKeyspace } from './mirror-keyspace.ts';

@@ -1,6 +1,6 @@
 import { NO_STAMP, type Stamp } from '../../cluster/clocks/hybrid-clock.ts';
-import { lostMembers, type Topology } from '../../cluster/membership/topology.ts';
 import { maxRoundTripMs, type Peer } from '../../cluster/peers/peer.ts';
+import { lostMembers, type Topology } from '../../cluster/topology/topology.ts';
 import { getOrCreate } from '../../lib/get-or-create.ts';
 import { randomElement } from '../../lib/random.ts';
 import type { Steps } from '../../lib/steps.ts';

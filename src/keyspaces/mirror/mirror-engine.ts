@@ -1,5 +1,5 @@
-import { isOwner, type Topology, targetOf } from '../../cluster/membership/topology.ts';
 import type { Peer } from '../../cluster/peers/peer.ts';
+import { isOwner, type Topology, targetOf } from '../../cluster/topology/topology.ts';
 import type { NodeName } from '../../lib/ports/outbox.ts';
 import { SLOT_COUNT } from '../../protocol/redis/slots.ts';
 import type { VoterCandidate } from '../../raft/host/voters.ts';

@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { SCRIPT_KINDS } from '../../commands/server-ports/scripts.ts';
+import { SCRIPT_KINDS } from '../../commands/server-interfaces/scripts.ts';
 import { type ByteReader, MalformedMessageError, readerOf } from '../../lib/byte-reader.ts';
 import { GatherWriter } from '../../lib/gather-writer.ts';
 import { actor, list, name, natural, type Parsed, parserOf } from '../../lib/message-schemas.ts';
@@ -11,8 +11,8 @@ import type { Message } from '../../raft/messages.ts';
 import type { LogTime } from '../../types/dataset/execution-context.ts';
 import type { Request } from '../strong-request.ts';
 import { type Encoded, MessageType } from '../wire/message-type.ts';
-import { awaitedBy } from './blocking/readiness.ts';
-import type { BlockedClient } from './blocking/wait-queue.ts';
+import { awaitedBy } from './blocked-clients/readiness.ts';
+import type { BlockedClient } from './blocked-clients/wait-queue.ts';
 import type { Generation } from './group/generation.ts';
 import { scriptStatus } from './long-scripts/script-status.ts';
 import { readDbIndex, writeDbIndex } from './placements.ts';

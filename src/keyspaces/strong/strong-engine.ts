@@ -11,8 +11,8 @@ import type { KeyspacePolicy } from '../policy.ts';
 import { MessageType } from '../wire/message-type.ts';
 import { type LogLimits, logLimitsWithin } from './group/log-limits.ts';
 import { databaseOf } from './messages.ts';
+import { StrongStorage } from './persistence/strong-storage.ts';
 import type { Shard } from './shard.ts';
-import { StrongStorage } from './storage/strong-storage.ts';
 import { StrongKeyspace } from './strong-keyspace.ts';
 
 /** The engine of `strong` keyspaces. Each shard is a Raft group (D. Ongaro, 2014) that replicates a log of commands. */

@@ -1,5 +1,5 @@
 import type { Peer } from '../../cluster/peers/peer.ts';
-import type { DatabaseSize, ServerKeyspace } from '../../commands/server-ports/keyspaces.ts';
+import type { DatabaseSize, ServerKeyspace } from '../../commands/server-interfaces/keyspaces.ts';
 import { getOrCreate } from '../../lib/get-or-create.ts';
 import type { NodeName } from '../../lib/ports/outbox.ts';
 import { sum } from '../../lib/sum.ts';
@@ -13,6 +13,7 @@ import type { Durability } from '../durability.ts';
 import type { EngineHost, ScriptingHost } from '../engine-host.ts';
 import type { KeyspaceCopy } from '../keyspace-copy.ts';
 import type { KeyspacePolicy } from '../policy.ts';
+import { type CountDone, countRequest, flushRequest, StrongDatabaseKeys } from './database-keys.ts';
 import type { Group } from './group/group.ts';
 import type { LogLimits } from './group/log-limits.ts';
 import { KeyspaceCommands } from './keyspace-commands.ts';
@@ -25,7 +26,6 @@ import { splitByServer } from './shards/shard-map.ts';
 import { ShardMemory } from './shards/shard-memory.ts';
 import { ShardSet } from './shards/shard-set.ts';
 import { KeyspaceCopies } from './snapshot/keyspace-copies.ts';
-import { type CountDone, countRequest, flushRequest, StrongDatabaseKeys } from './strong-database.ts';
 
 /** A request's timeout, as a multiple of `request-timeout`. It outlasts an election. */
 const TIMEOUT_FACTOR = 5;

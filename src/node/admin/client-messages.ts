@@ -1,6 +1,11 @@
 import { z } from 'zod';
 import { SUBSCRIPTION_KINDS } from '../../commands/pubsub/subscriptions.ts';
-import { CLIENT_TYPES, type ClientFilter, type ClientQuery, MAX_IDS } from '../../commands/server-ports/clients.ts';
+import {
+  CLIENT_TYPES,
+  type ClientFilter,
+  type ClientQuery,
+  MAX_IDS,
+} from '../../commands/server-interfaces/clients.ts';
 import { list, type Parsed, parserOf } from '../../lib/message-schemas.ts';
 import { CHANNEL_SPACES } from '../../protocol/redis/channel-space.ts';
 

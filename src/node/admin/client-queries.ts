@@ -3,7 +3,7 @@ import { awaitReachable, type PollPorts, Polls } from '../../cluster/peers/polls
 import { endpointWith, runLocalQuery } from '../../commands/connection/client-queries.ts';
 import type { Connection } from '../../commands/core/connection.ts';
 import type { Server } from '../../commands/core/server.ts';
-import type { ClientQuery, ClientQueryResponse } from '../../commands/server-ports/clients.ts';
+import type { ClientQuery, ClientQueryResponse } from '../../commands/server-interfaces/clients.ts';
 import { Fifo } from '../../lib/fifo.ts';
 import type { NodeName } from '../../lib/ports/outbox.ts';
 import { PER_SLICE } from '../../lib/time-slices.ts';

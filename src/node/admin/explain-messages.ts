@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import type { ReplicaConflict, ReplicaVersion } from '../../commands/server-ports/replication.ts';
+import type { ReplicaConflict, ReplicaVersion } from '../../commands/server-interfaces/replication.ts';
 import { bytes, list, type Parsed, parserOf } from '../../lib/message-schemas.ts';
 
 const text = z.string();

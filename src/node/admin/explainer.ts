@@ -1,6 +1,6 @@
 import type { Peer } from '../../cluster/peers/peer.ts';
 import { type PollPorts, Polls } from '../../cluster/peers/polls.ts';
-import type { ExplainSubject, ReplicaVersion } from '../../commands/server-ports/replication.ts';
+import type { ExplainSubject, ReplicaVersion } from '../../commands/server-interfaces/replication.ts';
 import { type Database, keysOf } from '../../keyspaces/database.ts';
 import type { NodeName } from '../../lib/ports/outbox.ts';
 import { slotOf } from '../../protocol/redis/slots.ts';

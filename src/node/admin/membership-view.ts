@@ -1,8 +1,8 @@
-import { allMembers } from '../../cluster/membership/topology.ts';
 import type { Peer } from '../../cluster/peers/peer.ts';
+import { allMembers } from '../../cluster/topology/topology.ts';
 import { rangesInRegionOf, servedRanges } from '../../commands/cluster/cluster-slots.ts';
-import type { Membership, ServerNode, ServerSlotRange } from '../../commands/server-ports/cluster.ts';
-import type { ServerShards } from '../../commands/server-ports/replication.ts';
+import type { Membership, ServerNode, ServerSlotRange } from '../../commands/server-interfaces/cluster.ts';
+import type { ServerShards } from '../../commands/server-interfaces/replication.ts';
 import type { Database } from '../../keyspaces/database.ts';
 import { countSlots } from '../../keyspaces/strong/shards/shard-map.ts';
 import { type HashKey, halfSipHash } from '../../lib/half-sip-hash.ts';

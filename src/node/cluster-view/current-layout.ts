@@ -1,5 +1,5 @@
-import type { Membership, ServerNode } from '../../commands/server-ports/cluster.ts';
-import type { ServerShards } from '../../commands/server-ports/replication.ts';
+import type { Membership, ServerNode } from '../../commands/server-interfaces/cluster.ts';
+import type { ServerShards } from '../../commands/server-interfaces/replication.ts';
 import { ALL_SLOTS, ROOT_SHARD } from '../../keyspaces/strong/shards/shard-map.ts';
 import type { StrongCommands } from '../../keyspaces/strong-request.ts';
 import type { Clock } from '../../lib/ports/clock.ts';

@@ -1,5 +1,5 @@
 import { stampAt } from '../../cluster/clocks/hybrid-clock.ts';
-import type { ReplicaVersion } from '../../commands/server-ports/replication.ts';
+import type { ReplicaVersion } from '../../commands/server-interfaces/replication.ts';
 import { slotOf } from '../../protocol/redis/slots.ts';
 import { splitInlineArguments } from '../../protocol/resp/inline-arguments.ts';
 import { listOf, verb } from './diagnosis/phrases.ts';

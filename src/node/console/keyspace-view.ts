@@ -1,4 +1,4 @@
-import type { ServerKeyspace } from '../../commands/server-ports/keyspaces.ts';
+import type { ServerKeyspace } from '../../commands/server-interfaces/keyspaces.ts';
 import { quantileMicros } from '../../lib/histogram.ts';
 import { sum } from '../../lib/sum.ts';
 import { SLOT_COUNT } from '../../protocol/redis/slots.ts';

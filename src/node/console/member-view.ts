@@ -1,4 +1,4 @@
-import type { ServerNode } from '../../commands/server-ports/cluster.ts';
+import type { ServerNode } from '../../commands/server-interfaces/cluster.ts';
 import { inRegion } from '../../lib/region.ts';
 import { SLOT_COUNT } from '../../protocol/redis/slots.ts';
 import type { Node } from '../node.ts';

@@ -1,4 +1,4 @@
-import type { Topology } from '../../cluster/membership/topology.ts';
+import type { Topology } from '../../cluster/topology/topology.ts';
 import { regionOf } from '../../lib/region.ts';
 import { maxKnown, remoteRegionsOf } from '../../lib/remote-regions.ts';
 import { sum } from '../../lib/sum.ts';

@@ -1,4 +1,4 @@
-import type { SavedFile } from '../../commands/server-ports/saves.ts';
+import type { SavedFile } from '../../commands/server-interfaces/saves.ts';
 import type { Database } from '../../keyspaces/database.ts';
 import type { KeyspaceCopy } from '../../keyspaces/keyspace-copy.ts';
 import { FIRST_MAP } from '../../keyspaces/strong/shards/shard-map.ts';

@@ -1,5 +1,5 @@
 import type { Server } from '../../commands/core/server.ts';
-import type { SaveCause, SavedFile, ServerSaves, ShutdownOptions } from '../../commands/server-ports/saves.ts';
+import type { SaveCause, SavedFile, ServerSaves, ShutdownOptions } from '../../commands/server-interfaces/saves.ts';
 import type { Database } from '../../keyspaces/database.ts';
 import { CopyError } from '../../keyspaces/keyspace-copy.ts';
 import { StrongKeyspace } from '../../keyspaces/strong/strong-keyspace.ts';

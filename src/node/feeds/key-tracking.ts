@@ -1,6 +1,6 @@
 import type { Peer } from '../../cluster/peers/peer.ts';
 import type { Connection, TrackingOptions } from '../../commands/core/connection.ts';
-import type { Tracking } from '../../commands/server-ports/clients.ts';
+import type { Tracking } from '../../commands/server-interfaces/clients.ts';
 import type { Database } from '../../keyspaces/database.ts';
 import type { WorkingMemory } from '../../lib/working-memory.ts';
 import type { KeyWatcher } from '../../storage/observers.ts';

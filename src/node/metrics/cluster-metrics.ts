@@ -1,5 +1,5 @@
-import type { MemberStatus } from '../../cluster/gossip/member.ts';
-import type { ServerMoves } from '../../commands/server-ports/cluster.ts';
+import type { MemberStatus } from '../../cluster/failure-detector/member.ts';
+import type { ServerMoves } from '../../commands/server-interfaces/cluster.ts';
 import { fromInfo, type Metric, type Sample } from './metric.ts';
 import type { Scrape } from './scrape.ts';
 

@@ -1,5 +1,5 @@
 import type { RegisteredCommand } from '../../commands/core/registered-command.ts';
-import type { CommandErrors } from '../../commands/server-ports/stats.ts';
+import type { CommandErrors } from '../../commands/server-interfaces/stats.ts';
 import { Histogram } from '../../lib/histogram.ts';
 
 /** This many commands are timed per tick, then one in `SAMPLE_INTERVAL`. */

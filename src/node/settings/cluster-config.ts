@@ -1,4 +1,4 @@
-import type { SettingsPort } from '../../commands/server-ports/settings.ts';
+import type { SettingsPort } from '../../commands/server-interfaces/settings.ts';
 import type { Log } from '../../lib/ports/log.ts';
 import { KEYSPACE_EVENTS } from '../../protocol/redis/keyspace-event-flags.ts';
 import type { NodeOptions } from '../node-options.ts';

@@ -1,4 +1,4 @@
-import type { Topology } from '../../cluster/membership/topology.ts';
+import type { Topology } from '../../cluster/topology/topology.ts';
 import { regionsOf } from '../../lib/region.ts';
 import type { Report } from '../violation.ts';
 import type { SimProcess } from '../world/sim-process.ts';

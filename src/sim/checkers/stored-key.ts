@@ -1,4 +1,4 @@
-import { isMember, type Topology } from '../../cluster/membership/topology.ts';
+import { isMember, type Topology } from '../../cluster/topology/topology.ts';
 import { slotOf } from '../../protocol/redis/slots.ts';
 import { NEVER } from '../../storage/records/record.ts';
 import type { SimProcess } from '../world/sim-process.ts';

@@ -1,5 +1,5 @@
-import { allMembers, isMember, type Topology, targetOf } from '../../cluster/membership/topology.ts';
 import type { RequestDone } from '../../cluster/ring-changes/requests.ts';
+import { allMembers, isMember, type Topology, targetOf } from '../../cluster/topology/topology.ts';
 import type { NodeName } from '../../lib/ports/outbox.ts';
 import type { Random } from '../../lib/ports/random.ts';
 import { randomBelow, randomElement, shuffled } from '../../lib/random.ts';

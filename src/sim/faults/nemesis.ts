@@ -1,4 +1,4 @@
-import { freshClockMs, LAN_TIMINGS } from '../../cluster/gossip/swim-options.ts';
+import { freshClockMs, LAN_TIMINGS } from '../../cluster/failure-detector/swim-options.ts';
 import type { Random } from '../../lib/ports/random.ts';
 import { randomBelow, randomChance, randomElement, randomFraction, shuffled } from '../../lib/random.ts';
 import type { DiskMoment } from '../disk/simulated-disk.ts';

@@ -1,8 +1,8 @@
-import type { MemberStatus, MembershipEvent } from '../../cluster/gossip/member.ts';
-import { Swim } from '../../cluster/gossip/swim.ts';
-import type { SwimMessage } from '../../cluster/gossip/swim-messages.ts';
-import type { SwimTimings } from '../../cluster/gossip/swim-options.ts';
-import { type ClusterMember, clusterMember } from '../../cluster/membership/cluster.ts';
+import type { MemberStatus, MembershipEvent } from '../../cluster/failure-detector/member.ts';
+import { Swim } from '../../cluster/failure-detector/swim.ts';
+import type { SwimMessage } from '../../cluster/failure-detector/swim-messages.ts';
+import type { SwimTimings } from '../../cluster/failure-detector/swim-options.ts';
+import { type ClusterMember, clusterMember } from '../../cluster/topology/cluster.ts';
 import type { NodeName, PeerIdentity } from '../../lib/ports/outbox.ts';
 import { randomBelow, randomChance, randomHex } from '../../lib/random.ts';
 import { SeededRandom } from '../../lib/seeded-random.ts';

@@ -1,4 +1,4 @@
-import { type Topology, targetOf } from '../../cluster/membership/topology.ts';
+import { type Topology, targetOf } from '../../cluster/topology/topology.ts';
 import type { NodeName } from '../../lib/ports/outbox.ts';
 import { regionOf } from '../../lib/region.ts';
 import { newestTopology } from '../checkers/stored-key.ts';

@@ -1,5 +1,5 @@
-import { targetOf } from '../../cluster/membership/topology.ts';
 import type { TopologyAgent } from '../../cluster/ring-changes/agent.ts';
+import { targetOf } from '../../cluster/topology/topology.ts';
 import { regionQuotas } from '../../raft/host/region-quotas.ts';
 import { votersWanted } from '../../raft/host/voters.ts';
 

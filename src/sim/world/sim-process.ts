@@ -1,5 +1,5 @@
-import type { Topology } from '../../cluster/membership/topology.ts';
 import type { RingCache } from '../../cluster/ring/ring-cache.ts';
+import type { Topology } from '../../cluster/topology/topology.ts';
 import { LUA_MODULE } from '../../io/package/lua-module.ts';
 import { snowballStem } from '../../io/package/stemmer.ts';
 import type { HintOptions } from '../../keyspaces/leaderless/hinted-handoff/hints.ts';

@@ -1,5 +1,5 @@
-import type { Topology } from '../../cluster/membership/topology.ts';
 import { RingCache } from '../../cluster/ring/ring-cache.ts';
+import type { Topology } from '../../cluster/topology/topology.ts';
 import { SeededRandom } from '../../lib/seeded-random.ts';
 import { Epochs } from '../checkers/epochs.ts';
 import { Drives } from '../disk/simulated-drive.ts';

@@ -2,7 +2,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { DiskTable } from '../../../src/lib/ports/disk-tables.ts';
-import { CACHES_KEY } from '../../../src/node/storage/node-table.ts';
+import { CACHES_KEY } from '../../../src/node/persistence/node-table.ts';
 import { CHECKPOINT_KEY } from '../../../src/protocol/redis/key-limits.ts';
 import { backupMaker, flipIn } from '../../io/backup/backups.ts';
 import { coterie } from '../coterie-process.ts';

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { parseBootstrapMessage } from '../../../src/cluster/bootstrap/bootstrap-messages.ts';
-import { clusterMember } from '../../../src/cluster/membership/cluster.ts';
-import { advanced, withMember, withoutDeparting, withoutMember } from '../../../src/cluster/membership/topology.ts';
+import { clusterMember } from '../../../src/cluster/topology/cluster.ts';
+import { advanced, withMember, withoutDeparting, withoutMember } from '../../../src/cluster/topology/topology.ts';
 import { SLOW } from '../../support/long.ts';
 import { BootstrapBench } from './bootstrap-bench.ts';
 import { BootstrapNetwork } from './bootstrap-network.ts';

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { Candidates } from '../../../src/cluster/bootstrap/candidates.ts';
-import { MAX_MEMBERS } from '../../../src/cluster/membership/cluster.ts';
+import { MAX_MEMBERS } from '../../../src/cluster/topology/cluster.ts';
 import type { PeerIdentity } from '../../../src/lib/ports/outbox.ts';
 import { identityOf } from '../../../src/sim/measurements/membership-network.ts';
 

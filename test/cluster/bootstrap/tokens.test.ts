@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { parseCluster } from '../../../src/cluster/membership/topology-wire.ts';
+import { parseCluster } from '../../../src/cluster/topology/topology-wire.ts';
 import { BootstrapNetwork } from './bootstrap-network.ts';
 
 const NAMES = ['n1', 'n2', 'n3'];

@@ -1,5 +1,9 @@
 // @module-tag slow
 import { describe, expect, it } from 'vitest';
+import { Peer } from '../../../src/cluster/peers/peer.ts';
+import { Members } from '../../../src/cluster/replica-placement/members.ts';
+import { Placement } from '../../../src/cluster/replica-placement/placement.ts';
+import { RingCache } from '../../../src/cluster/ring/ring-cache.ts';
 import {
   advanced,
   bootstrapTopology,
@@ -9,11 +13,7 @@ import {
   withMember,
   withoutMember,
   withReplacement,
-} from '../../../src/cluster/membership/topology.ts';
-import { Peer } from '../../../src/cluster/peers/peer.ts';
-import { Members } from '../../../src/cluster/replica-placement/members.ts';
-import { Placement } from '../../../src/cluster/replica-placement/placement.ts';
-import { RingCache } from '../../../src/cluster/ring/ring-cache.ts';
+} from '../../../src/cluster/topology/topology.ts';
 import { randomBelow } from '../../../src/lib/random.ts';
 import { SeededRandom } from '../../../src/lib/seeded-random.ts';
 import { runAllSteps } from '../../../src/lib/steps.ts';

@@ -1,12 +1,12 @@
 import { describe, expect, it } from 'vitest';
+import { ChangeDriver } from '../../../src/cluster/ring-changes/change-driver.ts';
 import {
   advanced,
   bootstrapTopology,
   type Topology,
   withMember,
   withoutMember,
-} from '../../../src/cluster/membership/topology.ts';
-import { ChangeDriver } from '../../../src/cluster/ring-changes/change-driver.ts';
+} from '../../../src/cluster/topology/topology.ts';
 
 function member(name: string) {
   const at = { host: name, port: 1 };

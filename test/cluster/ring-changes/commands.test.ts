@@ -1,12 +1,12 @@
 import { describe, expect, it } from 'vitest';
-import { MAX_MEMBERS } from '../../../src/cluster/membership/cluster.ts';
-import { bootstrapTopology, STALE, type Topology, targetOf } from '../../../src/cluster/membership/topology.ts';
 import {
   applyCommand,
   decodeTopology,
   encodeTopology,
   type TopologyCommand,
 } from '../../../src/cluster/ring-changes/commands.ts';
+import { MAX_MEMBERS } from '../../../src/cluster/topology/cluster.ts';
+import { bootstrapTopology, STALE, type Topology, targetOf } from '../../../src/cluster/topology/topology.ts';
 import { member } from './group-network.ts';
 
 /** A cluster with the most members that it may have. */

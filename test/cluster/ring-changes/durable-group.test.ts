@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { withMember } from '../../../src/cluster/membership/topology.ts';
+import { withMember } from '../../../src/cluster/topology/topology.ts';
 import { GroupNetwork, member, type NetworkOptions, RETRY_MS, type Sent } from './group-network.ts';
 
 const NAMES = ['n1', 'n2', 'n3'];

@@ -1,5 +1,5 @@
-import { bootstrapTopology, type Topology } from '../../../src/cluster/membership/topology.ts';
 import { applyCommand, decodeCommand, type TopologyCommand } from '../../../src/cluster/ring-changes/commands.ts';
+import { bootstrapTopology, type Topology } from '../../../src/cluster/topology/topology.ts';
 import { randomBelow, randomChance, randomFraction } from '../../../src/lib/random.ts';
 import type { MemberId } from '../../../src/raft/configuration.ts';
 import type { Effects } from '../../../src/raft/effects.ts';

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { bootstrapTopology, type Topology } from '../../../src/cluster/membership/topology.ts';
 import { EpochBarrier } from '../../../src/cluster/ring-changes/epoch-barrier.ts';
+import { bootstrapTopology, type Topology } from '../../../src/cluster/topology/topology.ts';
 import { GroupNetwork, member } from './group-network.ts';
 
 const NAMES = ['n1', 'n2', 'n3'];

@@ -1,8 +1,8 @@
-import type { ClusterMember } from '../../../src/cluster/membership/cluster.ts';
-import { bootstrapTopology, type Topology } from '../../../src/cluster/membership/topology.ts';
 import { TopologyAgent } from '../../../src/cluster/ring-changes/agent.ts';
 import type { Progress, TopologyMessage } from '../../../src/cluster/ring-changes/messages.ts';
 import { type GroupDisk, PLACEMENT_LOG } from '../../../src/cluster/ring-changes/placement-group.ts';
+import type { ClusterMember } from '../../../src/cluster/topology/cluster.ts';
+import { bootstrapTopology, type Topology } from '../../../src/cluster/topology/topology.ts';
 import { nodeOfActor } from '../../../src/lib/identifier.ts';
 import { SeededRandom } from '../../../src/lib/seeded-random.ts';
 import { restoreGroup } from '../../../src/raft/host/group-log.ts';

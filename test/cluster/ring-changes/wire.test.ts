@@ -1,6 +1,5 @@
 import { Packr } from 'msgpackr';
 import { describe, expect, it } from 'vitest';
-import { bootstrapTopology, withMember } from '../../../src/cluster/membership/topology.ts';
 import {
   decodeCommand,
   decodeTopology,
@@ -8,6 +7,7 @@ import {
   encodeTopology,
 } from '../../../src/cluster/ring-changes/commands.ts';
 import { parseTopologyMessage, type TopologyMessage } from '../../../src/cluster/ring-changes/messages.ts';
+import { bootstrapTopology, withMember } from '../../../src/cluster/topology/topology.ts';
 import { Configuration } from '../../../src/raft/configuration.ts';
 import { parseRaftMessage } from '../../../src/raft/host/raft-wire.ts';
 import type { MessageBody } from '../../../src/raft/messages.ts';

@@ -8,7 +8,7 @@ import { LostDataError, loadNode } from '../../../src/io/startup/load-node.ts';
 import type { Disk } from '../../../src/lib/ports/disk.ts';
 import type { Log } from '../../../src/lib/ports/log.ts';
 import type { Node } from '../../../src/node/node.ts';
-import type { DiskProblem } from '../../../src/node/storage/node-storage.ts';
+import type { DiskProblem } from '../../../src/node/persistence/node-storage.ts';
 import { SLOW } from '../../support/long.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
 

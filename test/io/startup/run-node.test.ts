@@ -8,7 +8,7 @@ import { DataDir } from '../../../src/io/startup/data-dir.ts';
 import { NameClaim } from '../../../src/io/startup/name-claim.ts';
 import { RunningNode } from '../../../src/io/startup/run-node.ts';
 import type { Log } from '../../../src/lib/ports/log.ts';
-import { NodeDisk } from '../../../src/node/storage/node-disk.ts';
+import { NodeDisk } from '../../../src/node/persistence/node-disk.ts';
 import { freePorts } from '../../support/free-ports.ts';
 import { SLOW } from '../../support/long.ts';
 import { plant } from '../../support/plant.ts';

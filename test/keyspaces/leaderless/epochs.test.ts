@@ -1,6 +1,6 @@
 import { describe, expect, it, vi } from 'vitest';
-import { advanced, withMember } from '../../../src/cluster/membership/topology.ts';
 import { Placement } from '../../../src/cluster/replica-placement/placement.ts';
+import { advanced, withMember } from '../../../src/cluster/topology/topology.ts';
 import { slotOf } from '../../../src/protocol/redis/slots.ts';
 import { DB, joining, movingKey, stillKey } from './joining.ts';
 import { between, type CopiedOutcome, ofType, only, QUORUM, read, TestNetwork, WRITTEN } from './test-network.ts';

@@ -1,5 +1,5 @@
 import { expect } from 'vitest';
-import { advanced, type Topology, withMember } from '../../../src/cluster/membership/topology.ts';
+import { advanced, type Topology, withMember } from '../../../src/cluster/topology/topology.ts';
 import { slotOf } from '../../../src/protocol/redis/slots.ts';
 import { TestNetwork } from './test-network.ts';
 

@@ -1,6 +1,6 @@
 import { describe, expect, it, vi } from 'vitest';
-import { advanced, withMember, withoutMember } from '../../../src/cluster/membership/topology.ts';
 import { Placement } from '../../../src/cluster/replica-placement/placement.ts';
+import { advanced, withMember, withoutMember } from '../../../src/cluster/topology/topology.ts';
 import { SLOT_COUNT, slotOf } from '../../../src/protocol/redis/slots.ts';
 import { SLOW } from '../../support/long.ts';
 import { DB, finish, joining, movingKey, stillKey } from './joining.ts';

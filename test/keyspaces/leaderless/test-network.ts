@@ -1,9 +1,9 @@
 import { Actors } from '../../../src/cluster/clocks/actors.ts';
 import { ClockGuard } from '../../../src/cluster/clocks/clock-guard.ts';
 import { HybridClock, STAMP_EPOCH_MS } from '../../../src/cluster/clocks/hybrid-clock.ts';
-import type { ClusterMember } from '../../../src/cluster/membership/cluster.ts';
-import { allMembers, bootstrapTopology, type Topology } from '../../../src/cluster/membership/topology.ts';
 import { RingCache } from '../../../src/cluster/ring/ring-cache.ts';
+import type { ClusterMember } from '../../../src/cluster/topology/cluster.ts';
+import { allMembers, bootstrapTopology, type Topology } from '../../../src/cluster/topology/topology.ts';
 import { RETHROW } from '../../../src/commands/core/command-failures.ts';
 import { ANY_LENGTH } from '../../../src/commands/core/key-operation.ts';
 import { Durability, type FlushPort } from '../../../src/keyspaces/durability.ts';

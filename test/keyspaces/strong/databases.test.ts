@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import type { KeyspacePolicy } from '../../../src/keyspaces/policy.ts';
-import { GRACE_MS } from '../../../src/keyspaces/strong/blocking/redelivery.ts';
+import { GRACE_MS } from '../../../src/keyspaces/strong/blocked-clients/redelivery.ts';
 import { DEFAULT_LOG_LIMITS } from '../../../src/keyspaces/strong/group/log-limits.ts';
-import { datasetRanges } from '../../../src/keyspaces/strong/storage/dataset-ids.ts';
+import { datasetRanges } from '../../../src/keyspaces/strong/persistence/dataset-ids.ts';
 import { StrongEngine } from '../../../src/keyspaces/strong/strong-engine.ts';
 import type { StrongKeyspace } from '../../../src/keyspaces/strong/strong-keyspace.ts';
 import { MessageType } from '../../../src/keyspaces/wire/message-type.ts';

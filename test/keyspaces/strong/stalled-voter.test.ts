@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { StoredPages } from '../../../src/keyspaces/strong/storage/stored-pages.ts';
+import { StoredPages } from '../../../src/keyspaces/strong/persistence/stored-pages.ts';
 import { DEFAULT_REPLICATION_LIMITS } from '../../../src/node/node-options.ts';
 import { linkAll, Nodes } from '../../node/test-nodes.ts';
 import { SLOW } from '../../support/long.ts';

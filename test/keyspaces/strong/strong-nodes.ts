@@ -1,4 +1,4 @@
-import type { ServerGroup } from '../../../src/commands/server-ports/replication.ts';
+import type { ServerGroup } from '../../../src/commands/server-interfaces/replication.ts';
 import type { KeyspacePolicy } from '../../../src/keyspaces/policy.ts';
 import type { Session } from '../../../src/node/sessions/session.ts';
 import { executeAlone } from '../../node/execute-alone.ts';

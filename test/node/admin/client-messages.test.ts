@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { SUBSCRIPTION_KINDS } from '../../../src/commands/pubsub/subscriptions.ts';
-import { CLIENT_TYPES, type ClientFilter, type ClientQuery } from '../../../src/commands/server-ports/clients.ts';
+import { CLIENT_TYPES, type ClientFilter, type ClientQuery } from '../../../src/commands/server-interfaces/clients.ts';
 import { type ClientMessage, parseClientMessage } from '../../../src/node/admin/client-messages.ts';
 import { decodeControl, encodeControl } from '../../../src/node/control-messages.ts';
 import { CHANNEL_SPACES } from '../../../src/protocol/redis/channel-space.ts';

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import type { ReplicaVersion } from '../../../src/commands/server-ports/replication.ts';
+import type { ReplicaVersion } from '../../../src/commands/server-interfaces/replication.ts';
 import { escapeBytes } from '../../../src/node/console/escape-bytes.ts';
 import { keyViewOf, parseKey } from '../../../src/node/console/key-view.ts';
 

@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { bootstrapTopology } from '../../../src/cluster/membership/topology.ts';
 import { encodeTopology } from '../../../src/cluster/ring-changes/commands.ts';
 import { PLACEMENT_LOG } from '../../../src/cluster/ring-changes/placement-group.ts';
+import { bootstrapTopology } from '../../../src/cluster/topology/topology.ts';
 import type { DiskFailure } from '../../../src/lib/ports/disk.ts';
 import { DiskTable } from '../../../src/lib/ports/disk-tables.ts';
 import { SeededRandom } from '../../../src/lib/seeded-random.ts';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type { Topology } from '../../../src/cluster/membership/topology.ts';
+import type { Topology } from '../../../src/cluster/topology/topology.ts';
 import { Epochs } from '../../../src/sim/checkers/epochs.ts';
 import type { Violation } from '../../../src/sim/violation.ts';
 import type { SimProcess } from '../../../src/sim/world/sim-process.ts';

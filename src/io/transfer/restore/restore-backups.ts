@@ -1,4 +1,4 @@
-import { allMembers } from '../../../cluster/membership/topology.ts';
+import { allMembers } from '../../../cluster/topology/topology.ts';
 import { formatRanges } from '../../../keyspaces/strong/shards/shard-commands.ts';
 import type { NodeName } from '../../../lib/ports/outbox.ts';
 import { CHECKPOINT_KEY } from '../../../protocol/redis/key-limits.ts';

@@ -26,7 +26,7 @@ import { MessageType } from '../../wire/message-type.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import { announceLargeValue } from '../keyspace/large-values.ts';
 import { type ReplicationContext, ROUND_TRIPS_PER_STEP } from '../keyspace/replication-context.ts';
-import { versionSeenHere } from '../sessions/seen-here.ts';
+import { versionSeenHere } from '../session-guarantees/seen-here.ts';
 import type { Coordinator } from './coordinator.ts';
 import { ReplayWindow } from './replay-window.ts';
 import { NO_LOCAL_REPLICAS } from './replica-selection.ts';

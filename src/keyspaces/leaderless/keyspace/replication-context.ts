@@ -1,8 +1,8 @@
 import type { ActorIndex, Actors } from '../../../cluster/clocks/actors.ts';
 import type { ClockGuard } from '../../../cluster/clocks/clock-guard.ts';
 import type { HybridClock } from '../../../cluster/clocks/hybrid-clock.ts';
-import type { ProcessFacts } from '../../../cluster/membership/group-members.ts';
 import type { Peer } from '../../../cluster/peers/peer.ts';
+import type { ProcessFacts } from '../../../cluster/topology/group-members.ts';
 import { isFieldKey } from '../../../lib/field-key.ts';
 import type { Clock } from '../../../lib/ports/clock.ts';
 import { type MergeOutcome, NO_RECORD } from '../../../storage/record-store.ts';

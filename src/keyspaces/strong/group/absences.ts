@@ -1,4 +1,4 @@
-import type { ProcessFacts } from '../../../cluster/membership/group-members.ts';
+import type { ProcessFacts } from '../../../cluster/topology/group-members.ts';
 import type { NodeName } from '../../../lib/ports/outbox.ts';
 
 /** The default of `replace-voter-after`. It outlasts the restart of a machine. */

@@ -1,7 +1,7 @@
-import { processOf } from '../../../cluster/membership/group-members.ts';
-import type { Topology } from '../../../cluster/membership/topology.ts';
 import type { Peer } from '../../../cluster/peers/peer.ts';
-import type { ServerGroup } from '../../../commands/server-ports/replication.ts';
+import { processOf } from '../../../cluster/topology/group-members.ts';
+import type { Topology } from '../../../cluster/topology/topology.ts';
+import type { ServerGroup } from '../../../commands/server-interfaces/replication.ts';
 import { nodeOfActor } from '../../../lib/identifier.ts';
 import type { NodeName } from '../../../lib/ports/outbox.ts';
 import type { MemberId } from '../../../raft/configuration.ts';

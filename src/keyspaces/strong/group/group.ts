@@ -19,6 +19,7 @@ import { bootstrapSnapshot, type SnapshotChunk } from '../../../raft/snapshot.ts
 import type { LogTime } from '../../../types/dataset/execution-context.ts';
 import { bytesOf, type Request } from '../../strong-request.ts';
 import type { MemberStatus } from '../messages.ts';
+import type { ReplicaDisk, RestoredReplica } from '../persistence/replica-disk.ts';
 import {
   type Batch,
   type BatchDone,
@@ -29,7 +30,6 @@ import {
 } from '../requests/batch.ts';
 import { StateDigests } from '../state-machine/state-digests.ts';
 import type { StateMachine } from '../state-machine/state-machine.ts';
-import type { ReplicaDisk, RestoredReplica } from '../storage/replica-disk.ts';
 import { Applier, type EntryFailure, type ScriptEvents } from './applier.ts';
 import { EntryGaps } from './entry-gaps.ts';
 import { entryAt, LifeCycle } from './life-cycle.ts';

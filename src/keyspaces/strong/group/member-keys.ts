@@ -1,10 +1,10 @@
 import type { SnapshotChunk, SnapshotMeta } from '../../../raft/snapshot.ts';
 import type { RecordJournal } from '../../../storage/observers.ts';
+import type { ReplicaDisk } from '../persistence/replica-disk.ts';
 import type { Replica } from '../replica.ts';
 import { SnapshotInstaller } from '../snapshot/install-snapshot.ts';
 import { OutgoingSnapshots } from '../snapshot/outgoing-snapshots.ts';
 import type { StateMachine } from '../state-machine/state-machine.ts';
-import type { ReplicaDisk } from '../storage/replica-disk.ts';
 import type { Generation } from './generation.ts';
 
 const NO_JOURNAL: RecordJournal = { recordStored() {}, recordRemoved() {}, slotDropped() {}, cleared() {} };

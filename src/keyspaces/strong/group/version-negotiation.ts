@@ -14,7 +14,7 @@ import {
 import type { Entry } from '../../../raft/entry.ts';
 import { SHARD_OPERATIONS } from '../../../search/shard-operations.ts';
 import type { Request } from '../../strong-request.ts';
-import { RESOLVE } from '../blocking/readiness.ts';
+import { RESOLVE } from '../blocked-clients/readiness.ts';
 import { versionOf } from '../requests/batch.ts';
 import { LOAD_KEYS } from '../requests/internal-request.ts';
 import { IN_SLOTS } from '../shards/shard-commands.ts';

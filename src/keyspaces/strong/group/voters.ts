@@ -1,5 +1,5 @@
-import { GroupMembers, stayingMembers } from '../../../cluster/membership/group-members.ts';
-import { allMembers, type Topology } from '../../../cluster/membership/topology.ts';
+import { GroupMembers, stayingMembers } from '../../../cluster/topology/group-members.ts';
+import { allMembers, type Topology } from '../../../cluster/topology/topology.ts';
 import { nodeOfActor } from '../../../lib/identifier.ts';
 import type { NodeName } from '../../../lib/ports/outbox.ts';
 import { regionOf, regionsOf } from '../../../lib/region.ts';

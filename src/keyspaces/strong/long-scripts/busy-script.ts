@@ -1,11 +1,11 @@
 import { knownCommand } from '../../../commands/execution/command-lookup.ts';
-import { busyError, type KillDone, type KillTarget, NOT_BUSY } from '../../../commands/server-ports/scripts.ts';
+import { busyError, type KillDone, type KillTarget, NOT_BUSY } from '../../../commands/server-interfaces/scripts.ts';
 import { errorReply } from '../../../protocol/resp/encoded-reply.ts';
 import { ReplyWriter } from '../../../protocol/resp/reply-writer.ts';
 import { writeFunctionStats } from '../../../scripting/functions/function-stats.ts';
 import type { Request } from '../../strong-request.ts';
-import type { RequestRouter } from '../requests/request-router.ts';
 import type { ShardContext } from '../requests/shard-context.ts';
+import type { RequestRouter } from '../requests/voter-router.ts';
 import { type ScriptStatus, scriptStatusOf } from './script-status.ts';
 import type { SupervisorPorts } from './script-supervisor.ts';
 

@@ -1,6 +1,6 @@
 import type { Peer } from '../../../cluster/peers/peer.ts';
-import type { LongScripts } from '../../../commands/server-ports/scripts.ts';
-import { busyError, type KillTarget, NOT_BUSY } from '../../../commands/server-ports/scripts.ts';
+import type { LongScripts } from '../../../commands/server-interfaces/scripts.ts';
+import { busyError, type KillTarget, NOT_BUSY } from '../../../commands/server-interfaces/scripts.ts';
 import type { RunningScript } from '../group/applier.ts';
 import type { Group } from '../group/group.ts';
 import type { KillRequest, StrongMessage } from '../messages.ts';

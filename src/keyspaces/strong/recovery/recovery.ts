@@ -1,6 +1,6 @@
-import { allMembers, lostMembers } from '../../../cluster/membership/topology.ts';
 import type { Peer } from '../../../cluster/peers/peer.ts';
 import { Polls } from '../../../cluster/peers/polls.ts';
+import { allMembers, lostMembers } from '../../../cluster/topology/topology.ts';
 import { fnv1a } from '../../../lib/fnv1a.ts';
 import type { NodeName } from '../../../lib/ports/outbox.ts';
 import type { EngineHost } from '../../engine-host.ts';

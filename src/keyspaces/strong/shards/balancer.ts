@@ -1,4 +1,4 @@
-import { stayingMembers } from '../../../cluster/membership/group-members.ts';
+import { stayingMembers } from '../../../cluster/topology/group-members.ts';
 import type { NodeName } from '../../../lib/ports/outbox.ts';
 import { regionOf } from '../../../lib/region.ts';
 import { type RegionQuotas, regionQuotas } from '../../../raft/host/region-quotas.ts';

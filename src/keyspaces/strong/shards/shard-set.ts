@@ -1,5 +1,5 @@
-import { allMembers } from '../../../cluster/membership/topology.ts';
 import type { Peer } from '../../../cluster/peers/peer.ts';
+import { allMembers } from '../../../cluster/topology/topology.ts';
 import { randomElement } from '../../../lib/random.ts';
 import type { EngineHost } from '../../engine-host.ts';
 import { encodeStrong, type MapMessage } from '../messages.ts';

@@ -9,7 +9,7 @@ import { type EachElement, visitElements } from '../../../types/collections/elem
 import { OpenExpiringHash } from '../../../types/collections/field-expiry/open-expiring-hash.ts';
 import { type Databases, INTERNAL_INDEX } from '../../../types/dataset/databases.ts';
 import type { Dataset } from '../../../types/dataset/dataset.ts';
-import { hasMisplacedRecords } from '../blocking/undoable-pops.ts';
+import { hasMisplacedRecords } from '../blocked-clients/undoable-pops.ts';
 import type { ShardCommandContext } from './shard-command-context.ts';
 import { parseRanges } from './shard-commands.ts';
 import type { SlotRange } from './shard-map.ts';

@@ -18,7 +18,7 @@ import { STORED_COPIES } from '../../../types/dataset/require-memory.ts';
 import type { SharedState } from '../../../types/dataset/shared-state.ts';
 import type { ScriptingHost } from '../../engine-host.ts';
 import { bytesOf, type Request } from '../../strong-request.ts';
-import { dropRecords } from '../blocking/undoable-pops.ts';
+import { dropRecords } from '../blocked-clients/undoable-pops.ts';
 import type { Replica } from '../replica.ts';
 import { CallerPermissions } from '../requests/caller-permissions.ts';
 import { ReplicaSearch, type ReplicaSearchPorts } from '../search/replica-search.ts';

@@ -10,10 +10,10 @@ import { SHARD_OPERATIONS } from '../../../search/shard-operations.ts';
 import { NEVER } from '../../../storage/records/record.ts';
 import { OpenExpiringHash } from '../../../types/collections/field-expiry/open-expiring-hash.ts';
 import type { Databases } from '../../../types/dataset/databases.ts';
-import { CONFIRM, confirm, HAND_OVER, handOver, PUT_BACK, putBack } from '../blocking/legacy-deliveries.ts';
-import { HAS_ELEMENTS, RESOLVE, replyHasElements, replyResolved } from '../blocking/readiness.ts';
-import type { RunCommand } from '../blocking/undo-pop.ts';
-import { UNDO_POP, UNDOABLE_POP, undoablePop, undoPop } from '../blocking/undoable-pops.ts';
+import { CONFIRM, confirm, HAND_OVER, handOver, PUT_BACK, putBack } from '../blocked-clients/legacy-deliveries.ts';
+import { HAS_ELEMENTS, RESOLVE, replyHasElements, replyResolved } from '../blocked-clients/readiness.ts';
+import type { RunCommand } from '../blocked-clients/undo-pop.ts';
+import { UNDO_POP, UNDOABLE_POP, undoablePop, undoPop } from '../blocked-clients/undoable-pops.ts';
 import { GRANT_STEPS } from '../long-scripts/grants.ts';
 import {
   COUNT_ALL,

@@ -16,7 +16,7 @@ import type { LocalRead } from '../../../types/dataset/execution-context.ts';
 import type { SharedState } from '../../../types/dataset/shared-state.ts';
 import type { NodeHost } from '../../engine-host.ts';
 import type { Request } from '../../strong-request.ts';
-import { dropRecords } from '../blocking/undoable-pops.ts';
+import { dropRecords } from '../blocked-clients/undoable-pops.ts';
 import { Replica } from '../replica.ts';
 import type { Batch } from '../requests/batch.ts';
 import type { ShardState } from '../shards/shard-state.ts';

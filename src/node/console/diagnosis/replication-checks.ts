@@ -1,4 +1,4 @@
-import { groupName } from '../../../commands/server-ports/replication.ts';
+import { groupName } from '../../../commands/server-interfaces/replication.ts';
 import { sum } from '../../../lib/sum.ts';
 import type { Problem, Step } from '../views.ts';
 import { capitalize, databasesOf, formatCount, listOf, namesOf, percent, verb } from './phrases.ts';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { advanced, withoutMember } from '../../../../src/cluster/membership/topology.ts';
+import { advanced, withoutMember } from '../../../../src/cluster/topology/topology.ts';
 import type { ConvergenceResult } from '../../../../src/keyspaces/database.ts';
 import { joining } from '../joining.ts';
 import { between, EVENTUAL, ofType, TestNetwork } from '../test-network.ts';

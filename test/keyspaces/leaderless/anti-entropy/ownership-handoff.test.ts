@@ -1,5 +1,5 @@
 import { describe, expect, it, vi } from 'vitest';
-import { advanced, withoutMember } from '../../../../src/cluster/membership/topology.ts';
+import { advanced, withoutMember } from '../../../../src/cluster/topology/topology.ts';
 import { SLOT_COUNT, slotOf } from '../../../../src/protocol/redis/slots.ts';
 import { SLOW } from '../../../support/long.ts';
 import { DB, finish, joining, movingKey } from '../joining.ts';

@@ -1,5 +1,5 @@
 import { describe, expect, it, vi } from 'vitest';
-import { advanced, withMember } from '../../../../src/cluster/membership/topology.ts';
+import { advanced, withMember } from '../../../../src/cluster/topology/topology.ts';
 import { WriteCoordinator } from '../../../../src/keyspaces/leaderless/coordinator/write-coordinator.ts';
 import { Keyspace } from '../../../../src/keyspaces/leaderless/keyspace/keyspace.ts';
 import { joining, movingKey } from '../joining.ts';

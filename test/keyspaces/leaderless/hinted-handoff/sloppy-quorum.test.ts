@@ -1,6 +1,6 @@
 import { describe, expect, it, vi } from 'vitest';
 import { stampAt } from '../../../../src/cluster/clocks/hybrid-clock.ts';
-import { advanced, withoutMember } from '../../../../src/cluster/membership/topology.ts';
+import { advanced, withoutMember } from '../../../../src/cluster/topology/topology.ts';
 import { FallbackReplica } from '../../../../src/keyspaces/leaderless/hinted-handoff/fallback-replica.ts';
 import { SloppyQuorum } from '../../../../src/keyspaces/leaderless/hinted-handoff/sloppy-quorum.ts';
 import { slotOf } from '../../../../src/protocol/redis/slots.ts';

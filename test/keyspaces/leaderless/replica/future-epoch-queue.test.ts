@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { Actors } from '../../../../src/cluster/clocks/actors.ts';
-import { advanced, withoutMember } from '../../../../src/cluster/membership/topology.ts';
 import { Peer } from '../../../../src/cluster/peers/peer.ts';
+import { advanced, withoutMember } from '../../../../src/cluster/topology/topology.ts';
 import { FutureEpochQueue } from '../../../../src/keyspaces/leaderless/replica/future-epoch-queue.ts';
 import { LayoutCodec } from '../../../../src/keyspaces/wire/layout.ts';
 import { RecordCodec } from '../../../../src/keyspaces/wire/record-codec.ts';

@@ -1,5 +1,5 @@
 import { describe, expect, it, vi } from 'vitest';
-import { advanced, type Topology, withMember, withoutMember } from '../../../../src/cluster/membership/topology.ts';
+import { advanced, type Topology, withMember, withoutMember } from '../../../../src/cluster/topology/topology.ts';
 import { CollectingReplica } from '../../../../src/keyspaces/leaderless/tombstones/collecting-replica.ts';
 import { SLOW } from '../../../support/long.ts';
 import { DB, finish, joining, movingKey } from '../joining.ts';

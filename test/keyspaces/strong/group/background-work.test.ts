@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { GRACE_MS } from '../../../../src/keyspaces/strong/blocking/redelivery.ts';
+import { GRACE_MS } from '../../../../src/keyspaces/strong/blocked-clients/redelivery.ts';
 import type { StrongKeyspace } from '../../../../src/keyspaces/strong/strong-keyspace.ts';
 import type { Databases } from '../../../../src/types/dataset/databases.ts';
 import { Nodes } from '../../../node/test-nodes.ts';

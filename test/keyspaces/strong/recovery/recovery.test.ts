@@ -1,5 +1,5 @@
 import { describe, expect, it, vi } from 'vitest';
-import { decodeState } from '../../../../src/keyspaces/strong/storage/replica-disk.ts';
+import { decodeState } from '../../../../src/keyspaces/strong/persistence/replica-disk.ts';
 import type { BackupResult, Disk } from '../../../../src/lib/ports/disk.ts';
 import { DiskTable } from '../../../../src/lib/ports/disk-tables.ts';
 import { SLOW } from '../../../support/long.ts';

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it, vi } from 'vitest';
-import { RequestRouter } from '../../../../src/keyspaces/strong/requests/request-router.ts';
+import { RequestRouter } from '../../../../src/keyspaces/strong/requests/voter-router.ts';
 import { ReplyWriter } from '../../../../src/protocol/resp/reply-writer.ts';
 import { LinkedNodes } from '../../../node/linked-nodes.ts';
 import { SLOW } from '../../../support/long.ts';

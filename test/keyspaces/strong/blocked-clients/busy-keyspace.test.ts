@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { Deliveries } from '../../../../src/keyspaces/strong/blocking/deliveries.ts';
+import { Deliveries } from '../../../../src/keyspaces/strong/blocked-clients/deliveries.ts';
 import type { Nodes } from '../../../node/test-nodes.ts';
 import { SLOW } from '../../../support/long.ts';
 import { plant } from '../../../support/plant.ts';

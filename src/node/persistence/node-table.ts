@@ -1,8 +1,8 @@
-import type { ProcessIncarnation } from '../../cluster/gossip/member.ts';
-import { FORMER_ACTORS } from '../../cluster/gossip/member-table.ts';
-import type { ClusterIdentity } from '../../cluster/membership/topology.ts';
-import { parseCluster } from '../../cluster/membership/topology-wire.ts';
+import type { ProcessIncarnation } from '../../cluster/failure-detector/member.ts';
+import { FORMER_ACTORS } from '../../cluster/failure-detector/member-table.ts';
 import { DEFAULT_TOKENS } from '../../cluster/ring/tokens.ts';
+import type { ClusterIdentity } from '../../cluster/topology/topology.ts';
+import { parseCluster } from '../../cluster/topology/topology-wire.ts';
 import type { Completeness } from '../../keyspaces/engine-storage.ts';
 import { readerOf } from '../../lib/byte-reader.ts';
 import { nodeOfActor } from '../../lib/identifier.ts';

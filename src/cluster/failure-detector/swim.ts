@@ -2,7 +2,7 @@ import type { NodeName, PeerIdentity } from '../../lib/ports/outbox.ts';
 import type { Random } from '../../lib/ports/random.ts';
 import { randomBelow, randomChance } from '../../lib/random.ts';
 import { regionOf } from '../../lib/region.ts';
-import type { ClusterMember } from '../membership/cluster.ts';
+import type { ClusterMember } from '../topology/cluster.ts';
 import { ClockSkewDetector, type ClockVerdict } from './clock-skew.ts';
 import { LocalHealth } from './local-health.ts';
 import { eventsBetween, type MemberState, type MemberStatus, type MembershipEvent } from './member.ts';

@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
-import type { MemberState } from '../../../src/cluster/gossip/member.ts';
-import { MemberTable, type ProcessStart } from '../../../src/cluster/gossip/member-table.ts';
-import { NUMBER_LIMIT, rumorOf } from '../../../src/cluster/gossip/swim-messages.ts';
-import { LAN_TIMINGS } from '../../../src/cluster/gossip/swim-options.ts';
-import { clusterMember } from '../../../src/cluster/membership/cluster.ts';
+import type { MemberState } from '../../../src/cluster/failure-detector/member.ts';
+import { MemberTable, type ProcessStart } from '../../../src/cluster/failure-detector/member-table.ts';
+import { NUMBER_LIMIT, rumorOf } from '../../../src/cluster/failure-detector/swim-messages.ts';
+import { LAN_TIMINGS } from '../../../src/cluster/failure-detector/swim-options.ts';
+import { clusterMember } from '../../../src/cluster/topology/cluster.ts';
 import { identityOf } from '../../../src/sim/measurements/membership-network.ts';
 
 const NAMES = ['n1', 'n2', 'n3', 'n4', 'n5'];

@@ -6,7 +6,7 @@ import { bytesOf, type Request } from '../../strong-request.ts';
 import { type Group, TICK_MS } from '../group/group.ts';
 import type { GroupView } from '../group/group-view.ts';
 import type { ForwardedBatch } from '../messages.ts';
-import { WriteThrottle } from '../storage/write-throttle.ts';
+import { WriteThrottle } from '../persistence/write-throttle.ts';
 import type { BatchDone } from './batch.ts';
 import type { BatchRunner } from './command-queue.ts';
 import { RemoteVoter } from './remote-voter.ts';

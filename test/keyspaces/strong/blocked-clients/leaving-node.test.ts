@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { GRACE_MS } from '../../../../src/keyspaces/strong/blocking/redelivery.ts';
+import { GRACE_MS } from '../../../../src/keyspaces/strong/blocked-clients/redelivery.ts';
 import type { Nodes } from '../../../node/test-nodes.ts';
 import { SLOW } from '../../../support/long.ts';
 import { STRONG, StrongClient, threeStrong } from '../strong-nodes.ts';

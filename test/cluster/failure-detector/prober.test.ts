@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import { LocalHealth } from '../../../src/cluster/gossip/local-health.ts';
-import { ProbeOrder } from '../../../src/cluster/gossip/probe-order.ts';
-import { Prober } from '../../../src/cluster/gossip/prober.ts';
-import { LAN_TIMINGS } from '../../../src/cluster/gossip/swim-options.ts';
+import { LocalHealth } from '../../../src/cluster/failure-detector/local-health.ts';
+import { ProbeOrder } from '../../../src/cluster/failure-detector/probe-order.ts';
+import { Prober } from '../../../src/cluster/failure-detector/prober.ts';
+import { LAN_TIMINGS } from '../../../src/cluster/failure-detector/swim-options.ts';
 import { SeededRandom } from '../../../src/lib/seeded-random.ts';
 
 const PERIOD_MS = LAN_TIMINGS.probeIntervalMs;

@@ -2,7 +2,7 @@ import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { describe, expect, it } from 'vitest';
 import type { Disk, DiskDone } from '../../../src/lib/ports/disk.ts';
-import { NodeDisk } from '../../../src/node/storage/node-disk.ts';
+import { NodeDisk } from '../../../src/node/persistence/node-disk.ts';
 import { until } from '../../support/until.ts';
 
 /**

@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { GroupMembers } from '../../../src/cluster/membership/group-members.ts';
-import { bootstrapTopology, withMember, withoutMember } from '../../../src/cluster/membership/topology.ts';
+import { GroupMembers } from '../../../src/cluster/topology/group-members.ts';
+import { bootstrapTopology, withMember, withoutMember } from '../../../src/cluster/topology/topology.ts';
 import { Configuration } from '../../../src/raft/configuration.ts';
 import { member } from '../ring-changes/group-network.ts';
 

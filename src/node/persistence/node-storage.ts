@@ -1,14 +1,14 @@
-import type { MemberState, ProcessIncarnation } from '../../cluster/gossip/member.ts';
-import { FORMER_ACTORS, firstBootNumber, type ProcessStart } from '../../cluster/gossip/member-table.ts';
-import { type LimitingKeyspace, regionLimitOf } from '../../cluster/membership/region-rules.ts';
+import type { MemberState, ProcessIncarnation } from '../../cluster/failure-detector/member.ts';
+import { FORMER_ACTORS, firstBootNumber, type ProcessStart } from '../../cluster/failure-detector/member-table.ts';
+import { type GroupDisk, PLACEMENT_LOG } from '../../cluster/ring-changes/placement-group.ts';
+import { type LimitingKeyspace, regionLimitOf } from '../../cluster/topology/region-rules.ts';
 import {
   type ClusterIdentity,
   isMember,
   isOwner,
   regionConflictOf,
   type Topology,
-} from '../../cluster/membership/topology.ts';
-import { type GroupDisk, PLACEMENT_LOG } from '../../cluster/ring-changes/placement-group.ts';
+} from '../../cluster/topology/topology.ts';
 import { Durability, IN_MEMORY } from '../../keyspaces/durability.ts';
 import type { EngineStorage, Recovered, StoragePorts } from '../../keyspaces/engine-storage.ts';
 import type { DurabilityMode } from '../../keyspaces/policy.ts';

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { ClockSkewDetector } from '../../../src/cluster/gossip/clock-skew.ts';
+import { ClockSkewDetector } from '../../../src/cluster/failure-detector/clock-skew.ts';
 
 const LIMIT_MS = 2_000;
 const HOUR_MS = 3_600_000;

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import { Deliveries, type Pop } from '../../../../src/keyspaces/strong/blocking/deliveries.ts';
-import { HAND_OVER } from '../../../../src/keyspaces/strong/blocking/legacy-deliveries.ts';
-import { GRACE_MS, Redelivery } from '../../../../src/keyspaces/strong/blocking/redelivery.ts';
-import { RECORD_TTL_MS } from '../../../../src/keyspaces/strong/blocking/undoable-pops.ts';
+import { Deliveries, type Pop } from '../../../../src/keyspaces/strong/blocked-clients/deliveries.ts';
+import { HAND_OVER } from '../../../../src/keyspaces/strong/blocked-clients/legacy-deliveries.ts';
+import { GRACE_MS, Redelivery } from '../../../../src/keyspaces/strong/blocked-clients/redelivery.ts';
+import { RECORD_TTL_MS } from '../../../../src/keyspaces/strong/blocked-clients/undoable-pops.ts';
 import { internalRequest } from '../../../../src/keyspaces/strong/requests/internal-request.ts';
 import { SeededRandom } from '../../../../src/lib/seeded-random.ts';
 import { linkAll, type Nodes } from '../../../node/test-nodes.ts';

@@ -1,5 +1,5 @@
 import type { NodeName, PeerIdentity } from '../../lib/ports/outbox.ts';
-import type { ClusterMember } from '../membership/cluster.ts';
+import type { ClusterMember } from '../topology/cluster.ts';
 
 /** `unknown`: in the member list, but not heard of yet. */
 export type MemberStatus = 'alive' | 'suspect' | 'dead' | 'left' | 'unknown';

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { BlockedClients } from '../../../../src/keyspaces/strong/blocking/blocked-clients.ts';
-import { RECORD_TTL_MS } from '../../../../src/keyspaces/strong/blocking/undoable-pops.ts';
-import { WaitQueue } from '../../../../src/keyspaces/strong/blocking/wait-queue.ts';
+import { BlockedClients } from '../../../../src/keyspaces/strong/blocked-clients/blocked-clients.ts';
+import { RECORD_TTL_MS } from '../../../../src/keyspaces/strong/blocked-clients/undoable-pops.ts';
+import { WaitQueue } from '../../../../src/keyspaces/strong/blocked-clients/wait-queue.ts';
 import type { StrongKeyspace } from '../../../../src/keyspaces/strong/strong-keyspace.ts';
 import { INTERNAL_INDEX } from '../../../../src/types/dataset/databases.ts';
 import type { Nodes } from '../../../node/test-nodes.ts';

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { DiskBackpressure } from '../../../src/node/storage/disk-backpressure.ts';
+import { DiskBackpressure } from '../../../src/node/persistence/disk-backpressure.ts';
 
 const TICKS = 10_000;
 const MIB = 1 << 20;

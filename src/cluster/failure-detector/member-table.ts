@@ -1,6 +1,6 @@
 import { fnv1a } from '../../lib/fnv1a.ts';
 import type { NodeName, PeerIdentity } from '../../lib/ports/outbox.ts';
-import type { ClusterMember } from '../membership/cluster.ts';
+import type { ClusterMember } from '../topology/cluster.ts';
 import {
   type Condition,
   compareMembers,

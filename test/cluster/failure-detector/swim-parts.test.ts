@@ -1,17 +1,17 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { LocalHealth } from '../../../src/cluster/gossip/local-health.ts';
+import { LocalHealth } from '../../../src/cluster/failure-detector/local-health.ts';
 import {
   compareMembers,
   eventsBetween,
   type MemberState,
   type MemberStatus,
-} from '../../../src/cluster/gossip/member.ts';
-import { ProbeOrder } from '../../../src/cluster/gossip/probe-order.ts';
-import { RumorQueue } from '../../../src/cluster/gossip/rumor-queue.ts';
-import { Suspicion, suspicionTimeoutMs } from '../../../src/cluster/gossip/suspicion.ts';
-import { memberOf, parseSwimMessage, rumorOf } from '../../../src/cluster/gossip/swim-messages.ts';
-import { LAN_TIMINGS, minSuspicionMs, retransmitLimit } from '../../../src/cluster/gossip/swim-options.ts';
+} from '../../../src/cluster/failure-detector/member.ts';
+import { ProbeOrder } from '../../../src/cluster/failure-detector/probe-order.ts';
+import { RumorQueue } from '../../../src/cluster/failure-detector/rumor-queue.ts';
+import { Suspicion, suspicionTimeoutMs } from '../../../src/cluster/failure-detector/suspicion.ts';
+import { memberOf, parseSwimMessage, rumorOf } from '../../../src/cluster/failure-detector/swim-messages.ts';
+import { LAN_TIMINGS, minSuspicionMs, retransmitLimit } from '../../../src/cluster/failure-detector/swim-options.ts';
 import { SeededRandom } from '../../../src/lib/seeded-random.ts';
 import { identityOf } from '../../../src/sim/measurements/membership-network.ts';
 

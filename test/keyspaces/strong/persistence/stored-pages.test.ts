@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { keysOfPage, pageAfter, StoredPages } from '../../../../src/keyspaces/strong/storage/stored-pages.ts';
+import { keysOfPage, pageAfter, StoredPages } from '../../../../src/keyspaces/strong/persistence/stored-pages.ts';
 import type { Disk, DiskReader } from '../../../../src/lib/ports/disk.ts';
 import { runAllSteps } from '../../../../src/lib/steps.ts';
 import { TreeMemberSet } from '../../../../src/types/collections/btree/tree-member-set.ts';

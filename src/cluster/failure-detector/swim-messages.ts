@@ -1,8 +1,8 @@
 import { z } from 'zod';
 import * as wire from '../../lib/message-schemas.ts';
 import type { NodeName } from '../../lib/ports/outbox.ts';
-import { MAX_MEMBERS } from '../membership/cluster.ts';
-import { weight } from '../membership/topology-wire.ts';
+import { MAX_MEMBERS } from '../topology/cluster.ts';
+import { weight } from '../topology/topology-wire.ts';
 import { type MemberState, STATUS_RANK } from './member.ts';
 
 /** The limit on witnesses per rumor. */

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import type { Peer } from '../../../../src/cluster/peers/peer.ts';
-import { WaitQueue } from '../../../../src/keyspaces/strong/blocking/wait-queue.ts';
+import { WaitQueue } from '../../../../src/keyspaces/strong/blocked-clients/wait-queue.ts';
 import { NEWEST_VERSION } from '../../../../src/protocol/redis/log-version.ts';
 import { runOn, testMachine } from '../test-machine.ts';
 

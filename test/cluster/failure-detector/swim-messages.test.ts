@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import type { MemberState, MembershipEvent } from '../../../src/cluster/gossip/member.ts';
-import { Swim } from '../../../src/cluster/gossip/swim.ts';
-import { type Rumor, rumorOf, type SwimMessage } from '../../../src/cluster/gossip/swim-messages.ts';
-import { clusterMember } from '../../../src/cluster/membership/cluster.ts';
+import type { MemberState, MembershipEvent } from '../../../src/cluster/failure-detector/member.ts';
+import { Swim } from '../../../src/cluster/failure-detector/swim.ts';
+import { type Rumor, rumorOf, type SwimMessage } from '../../../src/cluster/failure-detector/swim-messages.ts';
+import { clusterMember } from '../../../src/cluster/topology/cluster.ts';
 import { SeededRandom } from '../../../src/lib/seeded-random.ts';
 import { identityOf } from '../../../src/sim/measurements/membership-network.ts';
 

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import type { ClusterMember } from '../../../src/cluster/membership/cluster.ts';
+import type { ClusterMember } from '../../../src/cluster/topology/cluster.ts';
 import {
   advanced,
   allMembers,
@@ -15,8 +15,8 @@ import {
   withoutDeparting,
   withoutMember,
   withReplacement,
-} from '../../../src/cluster/membership/topology.ts';
-import { parseTopology } from '../../../src/cluster/membership/topology-wire.ts';
+} from '../../../src/cluster/topology/topology.ts';
+import { parseTopology } from '../../../src/cluster/topology/topology-wire.ts';
 import { SLOW } from '../../support/long.ts';
 
 function member(name: string, changes: Partial<ClusterMember> = {}): ClusterMember {

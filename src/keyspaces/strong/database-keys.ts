@@ -1,5 +1,5 @@
 import type { Unavailable } from '../../commands/core/context.ts';
-import type { ReplicaVersion } from '../../commands/server-ports/replication.ts';
+import type { ReplicaVersion } from '../../commands/server-interfaces/replication.ts';
 import type { NodeName } from '../../lib/ports/outbox.ts';
 import { type SlotRange, slotOf } from '../../protocol/redis/slots.ts';
 import { errorIn, integerIn } from '../../protocol/resp/encoded-reply.ts';
