@@ -52,9 +52,14 @@ function isListed(command: RegisteredCommand): boolean {
 }
 
 /** The keyspaces that support a command. A test compares this with the replies of a node. */
-export function keyspacesOf({ definition, isReplicated, isOnFields, fullName }: RegisteredCommand): 'all' | 'strong' {
+export function keyspacesOf({
+  definition,
+  runsInStateMachine,
+  isOnFields,
+  fullName,
+}: RegisteredCommand): 'all' | 'strong' {
   if (definition.scope === 'scripts') return definition.runWithoutScripts === undefined ? 'strong' : 'all';
-  const needsLog = isReplicated && definition.scope !== 'keys' && !isOnFields;
+  const needsLog = runsInStateMachine && definition.scope !== 'keys' && !isOnFields;
   return needsLog || fullName === 'watch' ? 'strong' : 'all';
 }
 

@@ -50,7 +50,7 @@ export interface KeyedDatabase extends AnyDatabase, DatabaseKeys {
    *
    * @param need W.
    */
-  setHere?(slot: number, key: Buffer, value: Buffer, need: number, session?: SessionState): boolean;
+  trySetLocally?(slot: number, key: Buffer, value: Buffer, need: number, session?: SessionState): boolean;
   /**
    * Returns an `OOM` error if the values of one command would together exceed the memory limit of a replica.
    *

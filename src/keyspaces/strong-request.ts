@@ -110,6 +110,8 @@ export interface StrongRequest extends Request {
   split?(): readonly StrongRequest[];
 }
 
+export const isTransaction = ({ watched }: Pick<Request, 'watched'>): boolean => watched !== undefined;
+
 export function isRun({ commands, watched }: Pick<Request, 'commands' | 'watched'>): boolean {
   return commands.length > 1 && watched === undefined;
 }

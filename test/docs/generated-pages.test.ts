@@ -11,7 +11,7 @@ it.each(Object.entries(REFERENCE_PAGES))('%s is up to date (npm run reference:wr
 
 it('the command reference says "strong" for exactly the commands that another keyspace refuses', () => {
   const nodes = alone();
-  const commands = createCommandTable().withSubcommands.filter(each => each.usesKeyspace || each.isReplicated);
+  const commands = createCommandTable().withSubcommands.filter(each => each.usesKeyspace || each.runsInStateMachine);
   expect(commands.length).toBeGreaterThan(200);
   const mislabelled = commands.filter(command => {
     const words = command.fullName.split('|');

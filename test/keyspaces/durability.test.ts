@@ -58,7 +58,7 @@ describe('A write that has to be on disk', () => {
   it('is left to its own node at W=1 only if no other node owns the key, and while the disk accepts it', () => {
     const key = Buffer.from('k');
     const isDoneHere = ({ network }: ReturnType<typeof onDisk>) =>
-      network.node('n1').engine.databases.get(0)!.setHere(slotOf(key), key, Buffer.from('v'), 1);
+      network.node('n1').engine.databases.get(0)!.trySetLocally(slotOf(key), key, Buffer.from('v'), 1);
     const full = onDisk(1);
     full.network.node('n1').disk.refusal = 'MISCONF full';
     expect([onDisk(1), onDisk(3), full].map(isDoneHere)).toEqual([true, false, false]);

@@ -44,7 +44,7 @@ class MapDatabase implements KeyedDatabase {
     return value && new DetachedValue(value.length, NEVER, value);
   }
 
-  setHere(_slot: number, key: Uint8Array, value: Buffer): boolean {
+  trySetLocally(_slot: number, key: Uint8Array, value: Buffer): boolean {
     this.#values.set(Buffer.from(key).toString('latin1'), Buffer.from(value));
     return true;
   }
@@ -54,7 +54,7 @@ class MapDatabase implements KeyedDatabase {
     const found = this.findHere(slot, key);
     if (operation.kind === 'read') return sink.complete({ status: 'read', found });
     const mutation = operation.kind === 'write' ? operation.mutation : undefined;
-    if (mutation?.kind === 'set') this.setHere(slot, key, Buffer.from(mutation.value));
+    if (mutation?.kind === 'set') this.trySetLocally(slot, key, Buffer.from(mutation.value));
     else if (mutation?.kind === 'delete') this.#values.delete(Buffer.from(key).toString('latin1'));
     else return sink.complete({ status: 'refused', error: 'ERR a map cannot do that' });
     sink.complete({ status: 'written', applied: mutation.kind === 'set' || found !== undefined, before: undefined });

@@ -99,7 +99,7 @@ export class Client {
   /** Sends the lines as one socket read. @returns how many have started. */
   sendTogether(lines: readonly string[]): number {
     const waiting = lines.findIndex(line => !this.session.execute(splitInlineArguments(Buffer.from(line))!));
-    this.session.flush();
+    this.session.endPipeline();
     return waiting < 0 ? lines.length : waiting;
   }
 

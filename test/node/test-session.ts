@@ -141,7 +141,7 @@ export class TestSession implements OperationRunner {
     throw new Error('these keyspaces have no order of all commands');
   }
 
-  setHere(_database: Database, _slot: number, _key: Buffer, _value: Buffer, need: number): boolean {
+  trySetLocally(_database: Database, _slot: number, _key: Buffer, _value: Buffer, need: number): boolean {
     return this.setsHere && need === 1;
   }
 

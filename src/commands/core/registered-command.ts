@@ -23,7 +23,7 @@ export class RegisteredCommand implements CommandSpec {
   /** False if the key positions hold channels. */
   readonly hasKeys: boolean;
   /** Whether the command runs on the replicas when the client has selected a strong keyspace. */
-  readonly isReplicated: boolean;
+  readonly runsInStateMachine: boolean;
   /** Whether other keyspaces run it too, at one replica of its CRDT collections (`runOnFields`) instead of with `run`. */
   readonly isOnFields: boolean;
   /** Whether the replicas of a strong keyspace can run the command, at least in a script. */
@@ -86,7 +86,7 @@ export class RegisteredCommand implements CommandSpec {
     const isElsewhere = this.#keyCountAt !== undefined || this.#optionalKeyIndexes !== undefined;
     this.hasKeys = (keys.first > 0 || isElsewhere) && !definition.keyFlags?.includes('not_key');
     this.isOnIndexes = scope === 'indexes';
-    this.isReplicated = ['keys', 'dataset', 'databases', 'scripts', 'indexes'].includes(scope);
+    this.runsInStateMachine = ['keys', 'dataset', 'databases', 'scripts', 'indexes'].includes(scope);
     this.isOnFields = definition.crdt === true && (scope === 'dataset' || scope === 'databases');
     this.isReplicable = scope !== 'connection' || definition.runOnReplica !== undefined;
     const needsNode = scope === 'connection' || scope === 'channels';

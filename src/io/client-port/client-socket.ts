@@ -40,7 +40,7 @@ export interface ClientLimits {
 /** A connection's commands are paused while this many reply bytes are unread. */
 const OUTPUT_HIGH_WATER_BYTES = 1024 * 1024;
 
-/** Those limits assume cheap commands. Thousands of CRDT updates take far longer, so a pipeline is also timed. */
+/** The `PER_CLIENT` limits assume cheap commands. Thousands of CRDT updates take far longer, so a pipeline is also timed. */
 const MAX_RUN_MS = 20;
 const COMMANDS_PER_CLOCK_READING = 512;
 
@@ -263,6 +263,7 @@ export class ClientSocketPump implements Sender, Reader {
     this.#host.flushLater(this);
   }
 
+  /** Called at the end of the event-loop iteration after `wake`. */
   flush(): void {
     this.#willFlush = false;
     this.#argumentsRun = 0;
@@ -279,7 +280,7 @@ export class ClientSocketPump implements Sender, Reader {
     if (this.#socket.destroyed) return;
     if (this.#session.connection.isClosed) return this.destroy();
     const isCaughtUp = this.#runCommands();
-    this.#flush();
+    this.#writeOutput();
     this.#enforceClassLimit();
     this.#countMemory();
     const { isClosing, blocked } = this.#session.connection;
@@ -322,7 +323,7 @@ export class ClientSocketPump implements Sender, Reader {
   /** @returns whether all commands read so far have run. */
   #runCommands(): boolean {
     const isCaughtUp = this.#startCommands();
-    this.#session.flush();
+    this.#session.endPipeline();
     return isCaughtUp;
   }
 
@@ -381,7 +382,7 @@ export class ClientSocketPump implements Sender, Reader {
     }
     const { output } = this.#session;
     const { unsentBytes } = this.#session.traffic;
-    if (output.byteLength >= OUTPUT_HIGH_WATER_BYTES || unsentBytes > 0) this.#flush();
+    if (output.byteLength >= OUTPUT_HIGH_WATER_BYTES || unsentBytes > 0) this.#writeOutput();
     const { byteLength } = this.#unread;
     return (
       (byteLength > 0 && byteLength >= this.#highWaterBytes) ||
@@ -403,7 +404,7 @@ export class ClientSocketPump implements Sender, Reader {
     return false;
   }
 
-  #flush(): void {
+  #writeOutput(): void {
     const { output } = this.#session;
     const { unsentBytes } = this.#session.traffic;
     const unread = this.#unread;

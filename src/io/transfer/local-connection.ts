@@ -73,7 +73,7 @@ export class LocalConnection<Text extends string | Buffer> implements Connection
     const end = Math.min(pending.requests.length, pending.started + PER_SLICE.commands);
     while (pending.started < end && session.execute(pending.requests[pending.started]!.map(toBuffer)))
       pending.started++;
-    session.flush();
+    session.endPipeline();
     // The session reuses its buffers, so the parser gets a copy.
     const output = Buffer.concat(session.output.takeSegments());
     session.output.recycle();

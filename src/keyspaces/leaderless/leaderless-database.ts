@@ -99,14 +99,14 @@ export class LeaderlessDatabase implements KeyedDatabase {
     return isKnown || keyspace.isSoleReplica ? undefined : NEEDS_PEERS;
   }
 
-  setHere(slot: number, key: Buffer, value: Buffer, need: number, state?: LeaderlessSession): boolean {
+  trySetLocally(slot: number, key: Buffer, value: Buffer, need: number, state?: LeaderlessSession): boolean {
     const keyspace = this.#keyspace;
     const { context, coordinator } = this.#engine;
     if (need !== 1 || !keyspace.canAcknowledgeLocally(slot) || !keyspace.hasMemoryFor(value.length)) return false;
     if (!keyspace.peersHaveMemoryFor(value.length) || keyspace.collections.has(slot, key)) return false;
     if (context.guard.cannotTimestampReason !== undefined || this.policy.ttlMs) return false;
     const hash = keyspace.store.hashOf(key);
-    coordinator.replicator.setHere(keyspace, slot, hash, key, value);
+    coordinator.replicator.setLocally(keyspace, slot, hash, key, value);
     state?.recordWrite(slot, hash, context.stamps.last);
     return true;
   }

@@ -239,7 +239,7 @@ export class MirrorDatabase implements KeyedDatabase {
       : this.keyspace.findString(slot, key);
   }
 
-  setHere(slot: number, key: Buffer, value: Buffer, _need: number, session?: MirrorSession): boolean {
+  trySetLocally(slot: number, key: Buffer, value: Buffer, _need: number, session?: MirrorSession): boolean {
     if (
       this.departure.needsCopy ||
       this.policy.ttlMs ||

@@ -37,7 +37,7 @@ import { ScriptSupervisor } from './long-scripts/script-supervisor.ts';
 import { encodeStrong, type Poll, type Report, type StrongMessage } from './messages.ts';
 import { Admission } from './requests/admission.ts';
 import { CommandQueue } from './requests/command-queue.ts';
-import { RequestRouter } from './requests/voter-router.ts';
+import { VoterRouter } from './requests/voter-router.ts';
 import { MapAdoption } from './shards/map-adoption.ts';
 import { isSharded, ROOT_SHARD, runsOf, type ShardId, type ShardMap } from './shards/shard-map.ts';
 import { NOT_SERVED } from './shards/shard-state.ts';
@@ -83,7 +83,7 @@ function mayOvertake(message: StrongMessage): boolean {
  * One Raft group of a strong keyspace, as this node takes part in it: its member if it has one, its clients' requests,
  * and the leader's background work. This class wires those parts together, and passes messages and ticks to them.
  *
- *     Admission → CommandQueue → RequestRouter → Group (Raft) → Applier → StateMachine
+ *     Admission → CommandQueue → VoterRouter → Group (Raft) → Applier → StateMachine
  *                                     └→ another node's voter
  */
 export class Shard {
@@ -105,7 +105,7 @@ export class Shard {
   readonly #expiry: Expiry;
   readonly #redelivery: Redelivery;
   readonly #voters: Voters;
-  readonly #router: RequestRouter;
+  readonly #router: VoterRouter;
   readonly #supervisor: ScriptSupervisor;
   readonly #logger: GroupLogger;
   /** On the leader: the blocked clients of all nodes. */
@@ -147,7 +147,7 @@ export class Shard {
     });
     this.eviction = new Evictor(group, policy, host, () => this.#evictors, ports.memory);
     const context = { policy, host, group, view, eviction: this.eviction, timeoutMs, send: this.#send.bind(this) };
-    this.#router = new RequestRouter(context);
+    this.#router = new VoterRouter(context);
     this.queue = new CommandQueue(this.#router, clock, timeoutMs, host.soon);
     this.admission = new Admission(context, this.queue, () => this.keptBytes);
     const scriptPorts = { longScripts: host.longScripts, deliver: this.#deliver.bind(this) };
@@ -244,7 +244,7 @@ export class Shard {
   // Requests
 
   /** Proposes a batch without queueing it. */
-  get writer(): Pick<RequestRouter, 'write'> {
+  get writer(): Pick<VoterRouter, 'write'> {
     return this.#router;
   }
 

@@ -138,8 +138,8 @@ export class LoadMeter {
 }
 
 /** `PING`, `SAVE` and `KEYS` say nothing about how fast a keyspace reads and writes keys. */
-function isOnKeys({ isReplicated, fullName }: RegisteredCommand): boolean {
-  return isReplicated || fullName === 'exec';
+function isOnKeys({ runsInStateMachine, fullName }: RegisteredCommand): boolean {
+  return runsInStateMachine || fullName === 'exec';
 }
 
 function noCounts(): number[] {

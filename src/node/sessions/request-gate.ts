@@ -19,9 +19,9 @@ export function requestGate(node: NodeStatus, events: KeyspaceEvents, clock: Clo
       if (reason !== undefined) request.complete(errorReply(`UNAVAILABLE ${reason}`));
       else database.commands.submit(request);
     },
-    setHere(database, slot, key, value, need, session) {
+    trySetLocally(database, slot, key, value, need, session) {
       const mayWrite = node.member.unavailableReason === undefined && !events.hasCommandEvents;
-      return mayWrite && database.setHere?.(slot, key, value, need, session) === true;
+      return mayWrite && database.trySetLocally?.(slot, key, value, need, session) === true;
     },
   };
 }

@@ -59,7 +59,7 @@ export class SelectedKeyspace implements KeyspaceSelection {
     return this.#database;
   }
 
-  /** The selected keyspace, for operations on single keys. */
+  /** The selected keyspace, unless it is strong. It runs operations on single keys. */
   get keyed(): KeyedDatabase | undefined {
     if (this.#database === undefined) this.#resolve();
     return this.#keyed;
@@ -110,15 +110,15 @@ export class SelectedKeyspace implements KeyspaceSelection {
     // With one region, a keyspace's levels are reported as releases without regions did.
     const shown = (level: Consistency): Consistency =>
       localReplicaCount === replicaCount ? globalLevelOf(level) : level;
-    return { read: this.#read ?? shown(this.readCount), write: this.#write ?? shown(this.writeCount) };
+    return { read: this.#read ?? shown(this.readLevel), write: this.#write ?? shown(this.writeLevel) };
   }
 
   /** R as set by the client or the keyspace's policy. */
-  get readCount(): Consistency {
+  get readLevel(): Consistency {
     return this.#read ?? this.database?.policy.read ?? 'one';
   }
 
-  get writeCount(): Consistency {
+  get writeLevel(): Consistency {
     return this.#write ?? this.database?.policy.write ?? 'one';
   }
 
@@ -156,7 +156,7 @@ export class SelectedKeyspace implements KeyspaceSelection {
     // Mirror and strong keyspaces ignore the connection's W.
     const usesWriteQuorum = policy.policy === 'eventual' || policy.policy === 'quorum';
     this.#copies = usesWriteQuorum
-      ? resolveCount(this.writeCount, replicaCount, localReplicaCount)
+      ? resolveCount(this.writeLevel, replicaCount, localReplicaCount)
       : this.#database.describe().writeNeed;
   }
 }

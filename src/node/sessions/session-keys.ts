@@ -42,9 +42,9 @@ export interface OperationRunner extends OperationStarter {
   isServing(): boolean;
   /**
    * The fast path for a plain `SET`: stores the value and returns true if this node may coordinate it and its own
-   * acknowledgement is enough. Otherwise does nothing. `Database.setHere` describes how to reply.
+   * acknowledgement is enough. Otherwise does nothing. `Database.trySetLocally` describes how to reply.
    */
-  setHere(
+  trySetLocally(
     database: KeyedDatabase,
     slot: number,
     key: Buffer,
@@ -218,9 +218,10 @@ export class SessionKeys implements CrdtKeys {
   set(key: Buffer, value: Buffer): void {
     const database = this.#selected.keyed!;
     const { sessionState, writeNeed } = this.#selected;
-    if (!this.#runner.setHere(database, slotOf(key), key, value, writeNeed, sessionState))
-      this.write(key, { kind: 'set', value, expiry: NEVER, condition: 'always', returnBefore: false }, replyOk);
-    else if (database.durability.waitsForDisk) this.#replyWhenDurable(database);
+    const isStored = this.#runner.trySetLocally(database, slotOf(key), key, value, writeNeed, sessionState);
+    if (!isStored)
+      return this.write(key, { kind: 'set', value, expiry: NEVER, condition: 'always', returnBefore: false }, replyOk);
+    if (database.durability.waitsForDisk) this.#replyWhenDurable(database);
     else this.#replies.current.ok();
   }
 
@@ -297,8 +298,8 @@ export class SessionKeys implements CrdtKeys {
 
   /** Captures the settings for operations created later, when the connection may have selected another keyspace. */
   #settings(): OperationSettings {
-    const { db, readCount, writeCount } = this.#selected;
-    return { db, readCount, writeCount };
+    const { db, readLevel, writeLevel } = this.#selected;
+    return { db, readLevel, writeLevel };
   }
 
   /** Runs one operation. Later commands on its slot wait until it completes. */
@@ -348,18 +349,18 @@ export class SessionKeys implements CrdtKeys {
 }
 
 /** The connection's settings that accompany each operation. */
-type OperationSettings = Pick<SelectedKeyspace, 'db' | 'readCount' | 'writeCount'>;
+type OperationSettings = Pick<SelectedKeyspace, 'db' | 'readLevel' | 'writeLevel'>;
 
-function readOf({ db, readCount }: OperationSettings, slot: number, key: Buffer, maxValueBytes: number): KeyOperation {
-  return { kind: 'read', db, slot, key, need: readCount, maxValueBytes };
+function readOf({ db, readLevel }: OperationSettings, slot: number, key: Buffer, maxValueBytes: number): KeyOperation {
+  return { kind: 'read', db, slot, key, need: readLevel, maxValueBytes };
 }
 
-function writeOf({ db, readCount, writeCount }: OperationSettings, key: Buffer, mutation: Mutation): KeyOperation {
-  return { kind: 'write', db, slot: slotOf(key), key, mutation, need: writeCount, readNeed: readCount };
+function writeOf({ db, readLevel, writeLevel }: OperationSettings, key: Buffer, mutation: Mutation): KeyOperation {
+  return { kind: 'write', db, slot: slotOf(key), key, mutation, need: writeLevel, readNeed: readLevel };
 }
 
 function callOf(
-  { db, readCount, writeCount }: OperationSettings,
+  { db, readLevel, writeLevel }: OperationSettings,
   key: Buffer,
   call: Call,
   isWrite: boolean,
@@ -374,8 +375,8 @@ function callOf(
     args,
     protocol,
     isWrite,
-    need: writeCount,
-    readNeed: readCount,
+    need: writeLevel,
+    readNeed: readLevel,
   };
 }
 

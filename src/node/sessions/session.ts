@@ -18,7 +18,7 @@ const MAX_UNREAD_BYTES = 1024 * 1024;
 
 /**
  * Executes a connection's commands, and keeps their replies in order. It does no socket I/O. Its owner passes each
- * command to `execute`, calls `flush` after the last, and sends `output`. After `onProgress` it calls `resume`.
+ * command to `execute`, calls `endPipeline` after the last, and sends `output`. After `onProgress` it calls `resume`.
  *
  *     execute → #start: is it valid? must it wait? → #run → its handler, `SessionKeys` or `StrongSession`
  *        └────→ #join the run of the previous command
@@ -124,8 +124,8 @@ export class Session {
   }
 
   /** Submits the commands that wait for others to join them. */
-  flush(): void {
-    this.#submitRun();
+  endPipeline(): void {
+    this.#submitOpenRequest();
     this.#releaseArguments();
   }
 
@@ -151,7 +151,10 @@ export class Session {
     // `HOTKEYS` needs the size of each reply.
     if (this.#environment.hotKeys.isActive) return false;
     const command = table.lookupValid(args, this.context);
-    if (!command?.joinsRuns || !this.#strong.join(args, latencies.of(this.connection.selected.firstDb, command)))
+    if (
+      !command?.joinsRuns ||
+      !this.#strong.join(args, command, latencies.of(this.connection.selected.firstDb, command))
+    )
       return false;
     this.recorder.started(command, args);
     if (this.connection.tracking !== undefined) this.#environment.tracking.clients.trim();
@@ -187,7 +190,7 @@ export class Session {
     const { clock, counters, hotKeys, latencies, slowLog, spikes } = this.#environment;
     const latency = latencies.of(this.connection.selected.firstDb, command);
     this.#isExecuting = true;
-    this.#submitRun();
+    this.#submitOpenRequest();
     // CONFIG SET may lower the threshold so far that it counts as slow itself.
     const isTimed =
       latencies.takesSample() || slowLog.timesAll || spikes.thresholdMs > 0 || hotKeys.isActive || command.isAdmin;
@@ -196,7 +199,8 @@ export class Session {
     this.#replies.markCurrent();
     const errorsBefore = counters.totalErrorReplies;
     try {
-      if (command.isReplicated && this.context.strong !== undefined) this.#strong.run(args, command);
+      // The handler runs on every voter of a strong keyspace, on one replica of a CRDT collection, or here.
+      if (command.runsInStateMachine && this.connection.selected.strong) this.#strong.openRequest(args, command);
       else if (command.isOnFields) this.#keys.call(args, command);
       else command.run(this.context);
     } catch (error) {
@@ -212,9 +216,9 @@ export class Session {
     this.recorder.answered(args, latency, latency.sampleMs, deferral === undefined ? this.#replies.currentBytes : 0);
   }
 
-  #submitRun(): void {
+  #submitOpenRequest(): void {
     try {
-      this.#strong.flush();
+      this.#strong.submitOpenRequest();
     } catch (error) {
       this.#replies.failPending(this.recorder.failed(this.context.args, error));
     }

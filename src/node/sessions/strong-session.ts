@@ -91,7 +91,7 @@ export class StrongSession implements StrongTransactions, RequestOwner {
   readonly #onProgress: () => void;
   /** The commands and transactions without a reply. */
   #inFlight = 0;
-  /** The last request until `flush`. Further commands may join it. */
+  /** The last request until it is submitted. Further commands may join it. */
   #open: ClientRequest | undefined;
   #watched: Watched | undefined;
   readonly #server: StrongServer;
@@ -135,8 +135,8 @@ export class StrongSession implements StrongTransactions, RequestOwner {
     return this.#watched !== undefined;
   }
 
-  /** Starts a request for a command on keys or scripts. Call `flush` before this, and after it. */
-  run(args: readonly Buffer[], command: RegisteredCommand): void {
+  /** Makes a request of a command. Unless it searches or blocks, it stays open for others to `join`. */
+  openRequest(args: readonly Buffer[], command: RegisteredCommand): void {
     if (command.isOnIndexes) return this.#search(args, command);
     const timeoutMs = command.blocking && timeoutIn(args, command.blocking);
     if (timeoutMs !== undefined) return this.#block(args, command, timeoutMs);
@@ -154,9 +154,8 @@ export class StrongSession implements StrongTransactions, RequestOwner {
    * Adds the connection's next command to the open run, if it fits there. Reads may follow a write, but
    * no write a read: reads that need no log entry must not fail with one.
    */
-  join(args: readonly Buffer[], latency: CommandLatency): boolean {
+  join(args: readonly Buffer[], command: RegisteredCommand, latency: CommandLatency): boolean {
     const run = this.#open!;
-    const { command } = latency;
     if (run.isRead && (command.isWrite || run.mayBeStale !== this.#mayBeStale(args))) return false;
     if (!this.replies.extend(run.pending, { args, latency }, MAX_RUN_BYTES)) return false;
     run.add(args, command);
@@ -164,8 +163,7 @@ export class StrongSession implements StrongTransactions, RequestOwner {
     return true;
   }
 
-  /** Submits the open request. */
-  flush(): void {
+  submitOpenRequest(): void {
     const request = this.#open;
     if (request === undefined) return;
     this.#open = undefined;

@@ -52,7 +52,7 @@ export class ServerConnection {
     if (!this.#isOpen) return;
     this.#session.sendMessages(Number.POSITIVE_INFINITY);
     while (this.#isOpen && !this.#waiting.isEmpty && this.#session.execute(this.#waiting.peek()!)) this.#waiting.drop();
-    this.#session.flush();
+    this.#session.endPipeline();
     const { output } = this.#session;
     if (output.byteLength === 0) return;
     const replies = Buffer.concat(output.takeSegments());

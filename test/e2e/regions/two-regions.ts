@@ -1,7 +1,7 @@
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Redis } from 'ioredis';
-import { remoteRegionsIn } from '../../../src/cli/admin/status.ts';
+import { remoteRegionsIn } from '../../../src/cli/admin/region-table.ts';
 import type { RemoteRegion } from '../../../src/lib/remote-regions.ts';
 import { freePorts } from '../../support/free-ports.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';

@@ -53,7 +53,7 @@ describe('A write to a slot that moves', () => {
       network
         .node(stays[0])
         .engine.databases.get(keyspace.db)!
-        .setHere(slotOf(Buffer.from(key)), Buffer.from(key), Buffer.from('v'), 1),
+        .trySetLocally(slotOf(Buffer.from(key)), Buffer.from(key), Buffer.from('v'), 1),
     ).toBe(true);
     network.hold(() => true);
     const outcomes = network.set(leaves, key, 'w', 0);
@@ -62,7 +62,7 @@ describe('A write to a slot that moves', () => {
       network
         .node(leaves)
         .engine.databases.get(0)!
-        .setHere(slotOf(Buffer.from(key)), Buffer.from(key), Buffer.from('v'), 1),
+        .trySetLocally(slotOf(Buffer.from(key)), Buffer.from(key), Buffer.from('v'), 1),
     ]).toEqual([[], false]);
     network.release();
     expect(only(outcomes)).toEqual(WRITTEN);
@@ -227,7 +227,7 @@ describe('A ring with fewer members than N that grows', () => {
     network.adopt(merge);
     const key = Buffer.from('k');
     const { engine } = network.node('n1');
-    expect(engine.databases.get(DB)!.setHere(slotOf(key), key, Buffer.from('v'), 1)).toBe(false);
+    expect(engine.databases.get(DB)!.trySetLocally(slotOf(key), key, Buffer.from('v'), 1)).toBe(false);
     network.drop(ofType('replicated'));
     const outcomes = network.set('n1', 'k', 'v');
     network.advance(100);

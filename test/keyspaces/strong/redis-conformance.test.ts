@@ -22,7 +22,7 @@ function argumentsOf(line: string): Buffer[] {
 
 /** The groups that have only commands on data. */
 const COMMON_GROUPS = Object.entries(GROUPS).filter(([, lines]) =>
-  lines.every(line => TABLE.lookupCall(argumentsOf(line))?.isReplicated === true),
+  lines.every(line => TABLE.lookupCall(argumentsOf(line))?.runsInStateMachine === true),
 );
 
 const STRONG_GROUPS = {

@@ -90,7 +90,10 @@ export class ShardLoader {
     const { promise, resolve } = Promise.withResolvers<Buffer>();
     const request = internalRequest(kind, 0, commandOf(...args), reply => resolve(Buffer.from(reply)));
     // Admission gets a copy, because it would add the keyspace's default TTL.
-    const rejection = this.#shard.admission.admit({ ...request, mayGrow: (request.commands[0]![3]?.length ?? 0) > 0 });
+    const rejection = this.#shard.admission.admit({
+      ...request,
+      mayGrow: (request.commands[0]![3]?.length ?? 0) > 0,
+    });
     if (rejection === undefined) this.#shard.queue.submit(request);
     const reply = rejection ?? (await promise);
     if (isErrorReply(reply)) throw failureOf(errorIn(reply)!);

@@ -37,7 +37,7 @@ export class Replicator {
    * The hot path: an unconditional SET for which this node's acknowledgement suffices. The caller waits for the disk if
    * necessary.
    */
-  setHere(keyspace: Keyspace, slot: number, hash: number, key: Uint8Array, value: Uint8Array): void {
+  setLocally(keyspace: Keyspace, slot: number, hash: number, key: Uint8Array, value: Uint8Array): void {
     const { store } = keyspace;
     const { stamps, guard, self } = this.#context;
     const stamp = stamps.next(guard.stampMs());
@@ -46,13 +46,13 @@ export class Replicator {
     const dot = { actor: self, stamp };
     const vector = store.records.vectorOf(ref);
     const counter = store.records.counterOf(ref);
-    this.replicateAcknowledged(keyspace, slot, key, { dot, value, vector, expiry: undefined, counter }, 0);
+    this.replicateWithoutWaiting(keyspace, slot, key, { dot, value, vector, expiry: undefined, counter });
   }
 
   /** Evicts a live record. Like a write at W = 1 it is not acknowledged: hints and anti-entropy repair a loss. */
   evict(keyspace: Keyspace, slot: number, key: Uint8Array): void {
     const record = this.storeLocally(keyspace, slot, keyspace.store.hashOf(key), key, deletionOf(key).mutation);
-    this.replicateAcknowledged(keyspace, slot, key, record, 0);
+    this.replicateWithoutWaiting(keyspace, slot, key, record);
   }
 
   /** Stores the mutation locally, under a new timestamp unless it is a reset. @returns the new version. */
@@ -107,11 +107,11 @@ export class Replicator {
     };
   }
 
-  /** Sends a version that needs no further acknowledgement to the writers of this region, and to the other regions. */
-  replicateAcknowledged(keyspace: Keyspace, slot: number, key: Uint8Array, record: StoredRecord, id: number): void {
-    const remote = keyspace.placement.remoteWriters(slot);
-    this.replicate(keyspace, slot, key, record, id, remote);
-    if (remote !== 0) this.relay.send(keyspace, slot, key, record);
+  /** Sends a version to the writers of this region, and through relays to the others. With `id` 0 none responds. */
+  replicateWithoutWaiting(keyspace: Keyspace, slot: number, key: Uint8Array, record: StoredRecord, id = 0): void {
+    const relayed = keyspace.placement.remoteWriters(slot);
+    this.replicate(keyspace, slot, key, record, id, relayed);
+    if (relayed !== 0) this.relay.send(keyspace, slot, key, record);
   }
 
   /**

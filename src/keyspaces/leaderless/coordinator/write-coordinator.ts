@@ -161,7 +161,7 @@ export class WriteCoordinator {
     const wantsCopy = isFieldKey(key) && keyspace.hasSessions;
     if (quorum.reached) {
       const id = wantsCopy ? this.#pending.takeId() : 0;
-      this.#replicator.replicateAcknowledged(keyspace, slot, key, record, id);
+      this.#replicator.replicateWithoutWaiting(keyspace, slot, key, record, id);
       if (wantsCopy) this.#context.timers.writeStarted(id);
       if (wantsCopy) this.fieldAcks.expect(id, keyspace, slot, stampOf(record));
       return sink.complete(outcome);

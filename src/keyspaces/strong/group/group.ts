@@ -214,7 +214,7 @@ export class Group extends RaftMember<BatchResult> {
     this.clock.restore(this.#appliedTime);
     this.#adoptState();
     this.#lastRestored = entries.at(-1)?.index ?? this.lastApplied;
-    const complete = (data: Uint8Array): Uint8Array =>
+    const stampEntry = (data: Uint8Array): Uint8Array =>
       withHeader(data, {
         version: this.versions.append(),
         time: this.clock.next(this.#appliedTime.ms),
@@ -225,7 +225,7 @@ export class Group extends RaftMember<BatchResult> {
     // This process has bootstrapped the group again, and a survivor of the previous generation may still hold a lease.
     if (lease.isEnabled && this.lifeCycle.generation.by === this.#actor) lease.promise();
     this.#lease = lease;
-    return { snapshots: this.#keys.outgoing, older: this.retention.spilled, complete, lease };
+    return { snapshots: this.#keys.outgoing, older: this.retention.spilled, complete: stampEntry, lease };
   }
 
   // Status

@@ -5,7 +5,7 @@ import { ReplyWriter } from '../../../protocol/resp/reply-writer.ts';
 import { writeFunctionStats } from '../../../scripting/functions/function-stats.ts';
 import type { Request } from '../../strong-request.ts';
 import type { ShardContext } from '../requests/shard-context.ts';
-import type { RequestRouter } from '../requests/voter-router.ts';
+import type { VoterRouter } from '../requests/voter-router.ts';
 import { type ScriptStatus, scriptStatusOf } from './script-status.ts';
 import type { SupervisorPorts } from './script-supervisor.ts';
 
@@ -22,7 +22,7 @@ interface Kill {
 /** A shard's long script, as the clients of this node meet it: their commands get `BUSY`, and they can kill it. */
 export class BusyScript {
   readonly #shard: ShardContext;
-  readonly #router: RequestRouter;
+  readonly #router: VoterRouter;
   readonly #ports: SupervisorPorts;
   readonly #kills = new Map<number, Kill>();
   /** Starts at random, so that an answer to an earlier process of this node matches no kill. */
@@ -30,7 +30,7 @@ export class BusyScript {
   /** The entry of a script that has ended, although the local voter or the leader's last poll may still show it. */
   #endedIndex: number | undefined;
 
-  constructor(shard: ShardContext, router: RequestRouter, ports: SupervisorPorts) {
+  constructor(shard: ShardContext, router: VoterRouter, ports: SupervisorPorts) {
     this.#shard = shard;
     this.#router = router;
     this.#ports = ports;

@@ -162,9 +162,11 @@ export class Lane implements LaneQueue {
     for (let i = 0; i < batch.length; i++) {
       let queued = batch[i]!;
       const reply = replies[i]!;
-      if (reply.length === 0) putBack(queued);
+      const hasRun = reply.length > 0;
+      if (!hasRun) putBack(queued);
       if (queued.state !== 'in flight') continue;
       const parts = indexedReplies(queued.request, reply);
+      // A run that has failed or stopped midway becomes one request per command, linked by `next`.
       if (parts !== undefined) queued.channel.split(queued);
       for (const part of parts ?? [reply]) {
         queued.state = 'in flight';

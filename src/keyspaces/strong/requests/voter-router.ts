@@ -62,7 +62,7 @@ class Outage {
 }
 
 /** Routes requests to the local voter, or to another one if there is none or it cannot serve. */
-export class RequestRouter implements BatchRunner {
+export class VoterRouter implements BatchRunner {
   readonly remote: RemoteVoter;
   readonly #group: Group;
   readonly #shard: ShardContext;
@@ -135,14 +135,14 @@ export class RequestRouter implements BatchRunner {
 
   #writeThrottled(requests: readonly Request[], done: BatchDone): boolean {
     const bytes = (): number => requests.reduce((sum, request) => sum + bytesOf(request), 0);
-    const isHeld = this.#holds(bytes, () => {
+    const isHeld = this.#deferIfThrottled(bytes, () => {
       if (this.#withdrawn.has(done) || !this.#group.proposeImmutable(requests, done)) done({ status: 'not-applied' });
     });
     return isHeld || this.#group.proposeImmutable(requests, done);
   }
 
   /** Delays a batch while eviction or a snapshot lags. @returns false if the caller should run it now. */
-  #holds(bytes: () => number, run: () => void): boolean {
+  #deferIfThrottled(bytes: () => number, run: () => void): boolean {
     return this.#shard.eviction.holds(run) || this.#throttle.holds(bytes, run);
   }
 
@@ -151,7 +151,7 @@ export class RequestRouter implements BatchRunner {
     const receive = (): void => this.#group.receive(message);
     const isHeld =
       message.type === 'forward' &&
-      this.#holds(() => message.commands.reduce((sum, { data }) => sum + data.length, 0), receive);
+      this.#deferIfThrottled(() => message.commands.reduce((sum, { data }) => sum + data.length, 0), receive);
     if (!isHeld) receive();
   }
 

@@ -189,14 +189,17 @@ export class RequestFlow implements ChannelOwner {
     const rejection = busy ?? (request.isAdmitted ? undefined : shard.admission.admit(request));
     if (rejection !== undefined) shard.quiescence.rejected();
     if (rejection !== undefined && isRun(request)) return this.#routeEachCommand(routed);
-    if (!isSharded(this.#map)) {
-      const refusals = refusalsOf(request);
-      for (const { command } of refusals) shards.countRefusal(command);
-      if (refusals !== NO_REFUSALS) shards.hasSplitMset ||= hasSplitMset(request);
-    }
+    if (!isSharded(this.#map)) this.#countWhatShardsWouldRefuse(request);
     if (rejection !== undefined) return this.#reply(request, rejection);
     this.#inFlight += lengthOf(request);
     shard.queue.submit(request, channel, order);
+  }
+
+  #countWhatShardsWouldRefuse(request: StrongRequest): void {
+    const { shards } = this.#ports;
+    const refusals = refusalsOf(request);
+    for (const { command } of refusals) shards.countRefusal(command);
+    if (refusals !== NO_REFUSALS) shards.hasSplitMset ||= hasSplitMset(request);
   }
 
   // Stalling

@@ -5,7 +5,7 @@ import { MAX_KEY_BYTES, RESTORE_PREFIX } from '../../../protocol/redis/key-limit
 import { slotOf } from '../../../protocol/redis/slots.ts';
 import { DEFINE_INDEX, DELETE_DOCUMENTS, READ_INDEX } from '../../../search/shard-operations.ts';
 import { slotAt } from '../../../storage/operations/key-page.ts';
-import { isRun, type Request } from '../../strong-request.ts';
+import { isRun, isTransaction, type Request } from '../../strong-request.ts';
 import { HAS_ELEMENTS, RESOLVE } from '../blocked-clients/readiness.ts';
 import { UNDO_POP, UNDOABLE_POP } from '../blocked-clients/undoable-pops.ts';
 import { COUNT_ALL } from '../requests/internal-request.ts';
@@ -79,7 +79,7 @@ export function refusalsOf(request: Calls): readonly Refusal[] {
 
 /** Whether the request has an `MSET` that a sharded keyspace would run slot by slot. */
 export function hasSplitMset(request: Calls): boolean {
-  if (request.watched !== undefined) return false;
+  if (isTransaction(request)) return false;
   return commandsOf(request).some(
     (command, i) => command?.fullName === 'mset' && nestedScopeOf(command, request.commands[i]!).kind === 'refused',
   );

@@ -8,7 +8,7 @@ import { OUT_OF_MEMORY } from '../../../storage/operations/outcome.ts';
 import type { Databases } from '../../../types/dataset/databases.ts';
 import type { SharedState } from '../../../types/dataset/shared-state.ts';
 import type { NodeHost } from '../../engine-host.ts';
-import { isRun, type Request } from '../../strong-request.ts';
+import { isRun, isTransaction, type Request } from '../../strong-request.ts';
 import { joinReplies } from '../join-replies.ts';
 import { writeIndex } from '../requests/run-reply.ts';
 import { NOT_SERVED } from '../shards/shard-state.ts';
@@ -60,9 +60,7 @@ export class BatchExecution {
     for (let r = 0; r < requests.length; r++) {
       const request = requests[r]!;
       if (this.#hasTurn(r) && this.#serves(request)) {
-        yield* request.watched === undefined
-          ? this.#runCommands(request, r, prefetcher)
-          : this.#runTransaction(request);
+        yield* isTransaction(request) ? this.#runTransaction(request) : this.#runCommands(request, r, prefetcher);
         this.#budget.chargeRequest(request, r);
       }
       ends.push(reply.byteLength);

@@ -1,7 +1,7 @@
 import { commandsOf } from '../../../commands/execution/command-lookup.ts';
 import { MAX_EXPECTED } from '../../../storage/record-store.ts';
 import type { Databases } from '../../../types/dataset/databases.ts';
-import type { Request } from '../../strong-request.ts';
+import { isTransaction, type Request } from '../../strong-request.ts';
 
 /** Loads the records of a batch's next commands into the CPU cache, which overlaps their cache misses. */
 export class BatchPrefetcher {
@@ -11,7 +11,7 @@ export class BatchPrefetcher {
 
   constructor(requests: readonly Request[]) {
     for (const request of requests) {
-      if (request.watched !== undefined) continue;
+      if (isTransaction(request)) continue;
       const resolved = commandsOf(request);
       for (let c = 0; c < resolved.length; c++)
         this.#keys.push(resolved[c]?.keys.first === 1 ? request.commands[c]![1] : undefined);

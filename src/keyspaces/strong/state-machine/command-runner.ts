@@ -17,7 +17,7 @@ import type { Databases } from '../../../types/dataset/databases.ts';
 import { STORED_COPIES } from '../../../types/dataset/require-memory.ts';
 import type { SharedState } from '../../../types/dataset/shared-state.ts';
 import type { ScriptingHost } from '../../engine-host.ts';
-import { bytesOf, type Request } from '../../strong-request.ts';
+import { bytesOf, isTransaction, type Request } from '../../strong-request.ts';
 import { dropRecords } from '../blocked-clients/undoable-pops.ts';
 import type { Replica } from '../replica.ts';
 import { CallerPermissions } from '../requests/caller-permissions.ts';
@@ -183,7 +183,7 @@ export class CommandRunner {
     const checksWhole = version >= SINCE.limits;
     let isOutOfMemory = request.isOutOfMemory === true;
     shared.isAdmitted = false;
-    if (checksWhole && shared.context.limitBytes !== 0 && (request.watched !== undefined || isOnScripts(request))) {
+    if (checksWhole && shared.context.limitBytes !== 0 && (isTransaction(request) || isOnScripts(request))) {
       isOutOfMemory ||= !shared.hasMemoryFor(mayGrow(request) ? bytesOf(request) : 0);
       shared.isAdmitted = true;
     }
@@ -199,11 +199,11 @@ export class CommandRunner {
     this.request.hasFailedWrite = false;
     this.#repliedBytes = 0;
     this.#bytesBefore = undefined;
-    this.#isTransaction = request.watched !== undefined;
+    this.#isTransaction = isTransaction(request);
     this.#shared.defaultTtlMs = ttlMs;
     this.reply.protocol = protocol;
     const events = this.effects.beginRequest(request, this.mode.isReplying);
-    this.executor.keys.beginRequest(isRead && (request.watched === undefined || !isOnScripts(request)), events);
+    this.executor.keys.beginRequest(isRead && (!isTransaction(request) || !isOnScripts(request)), events);
   }
 
   /** Starts a client's command, or rejects it. If `mustPause` afterwards, `runToEnd` finishes it. */

@@ -8,7 +8,7 @@ import { READ_INDEX } from '../../../search/shard-operations.ts';
 import type { Databases } from '../../../types/dataset/databases.ts';
 import type { ValueSize } from '../../../types/dataset/dataset.ts';
 import type { SharedState } from '../../../types/dataset/shared-state.ts';
-import type { Request } from '../../strong-request.ts';
+import { isTransaction, type Request } from '../../strong-request.ts';
 import { IN_SLOTS } from '../shards/shard-commands.ts';
 import { type CommandRunner, isQuery } from './command-runner.ts';
 
@@ -122,7 +122,7 @@ export class EntryBudget {
     if (mode.isLocal || !isSearch(request)) return;
     // Only the replica that replies knows what a search has cost. It may end the entry for that reason if the others
     // skip the rest anyway. Otherwise, and after a transaction, all replicas end it here.
-    if (position <= this.#lastReplicated || request.watched !== undefined) this.#used += this.#limit;
+    if (position <= this.#lastReplicated || isTransaction(request)) this.#used += this.#limit;
     else if (mode.isReplying) this.#chargeReplyAndVisits(this.#shared.work.visited - this.#start.visited);
   }
 
@@ -133,8 +133,7 @@ export class EntryBudget {
 }
 
 function isSearch(request: Request): boolean {
-  if (request.watched !== undefined)
-    return commandsOf(request).some(command => command !== undefined && isQuery(command));
+  if (isTransaction(request)) return commandsOf(request).some(command => command !== undefined && isQuery(command));
   const args = request.commands[0];
   if (!request.isRead || args === undefined || commandsOf(request)[0] !== undefined) return false;
   return isKeyword(args[isKeyword(args[0]!, IN_SLOTS) ? 2 : 0]!, READ_INDEX);

@@ -15,7 +15,7 @@ import { type Databases, INTERNAL_INDEX } from '../../../types/dataset/databases
 import type { LocalRead } from '../../../types/dataset/execution-context.ts';
 import type { SharedState } from '../../../types/dataset/shared-state.ts';
 import type { NodeHost } from '../../engine-host.ts';
-import type { Request } from '../../strong-request.ts';
+import { isTransaction, type Request } from '../../strong-request.ts';
 import { dropRecords } from '../blocked-clients/undoable-pops.ts';
 import { Replica } from '../replica.ts';
 import type { Batch } from '../requests/batch.ts';
@@ -38,7 +38,7 @@ type Replies = readonly Buffer[];
 
 function mayTakeLong(request: Request): boolean {
   if (request.commands.some(args => args.length > MAX_LOCAL_READ)) return true;
-  return request.watched !== undefined && commandsOf(request).some(each => each?.definition.scope === 'keyspace');
+  return isTransaction(request) && commandsOf(request).some(each => each?.definition.scope === 'keyspace');
 }
 
 /**

@@ -34,7 +34,7 @@ function send(chunks: readonly Buffer[]): void {
   for (const [i, { session }] of clients.entries()) {
     decoder.push(chunks[i]!);
     for (let args = decoder.next(); args !== undefined; args = decoder.next()) session.execute(args);
-    session.flush();
+    session.endPipeline();
   }
   nodes.settle();
   for (const client of clients)

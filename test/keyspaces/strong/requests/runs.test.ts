@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it, vi } from 'vitest';
-import { RequestRouter } from '../../../../src/keyspaces/strong/requests/voter-router.ts';
+import { VoterRouter } from '../../../../src/keyspaces/strong/requests/voter-router.ts';
 import { ReplyWriter } from '../../../../src/protocol/resp/reply-writer.ts';
 import { LinkedNodes } from '../../../node/linked-nodes.ts';
 import { SLOW } from '../../../support/long.ts';
@@ -16,7 +16,7 @@ function cluster(...options: ConstructorParameters<typeof ShardedNodes>): Sharde
 
 /** @returns a function that gives the number of commands in each request of each batch so far. */
 function watchBatches(kind: 'read' | 'write'): () => number[][] {
-  const { mock } = vi.spyOn(RequestRouter.prototype, kind);
+  const { mock } = vi.spyOn(VoterRouter.prototype, kind);
   return () => mock.calls.map(([requests]) => requests.map(({ commands }) => commands.length));
 }
 

@@ -35,9 +35,9 @@ function entryOf(wallMs: number, args: readonly string[], dbIndex = 0): Batch {
 }
 
 /** Whether a client can send the command to the replicas. */
-function isReplicated(args: readonly string[]): boolean {
+function runsInStateMachine(args: readonly string[]): boolean {
   const command = knownCommand(args.map(word => Buffer.from(word, 'latin1')));
-  return command?.isReplicated === true && command.acceptsArgumentCount(args.length);
+  return command?.runsInStateMachine === true && command.acceptsArgumentCount(args.length);
 }
 
 /** Runs an entry to its end. @returns the replies. */
@@ -155,7 +155,7 @@ describe('A snapshot of the state machine', () => {
 
   it('has the scripts and functions as of that index, so that it replies like the source', SLOW, () => {
     for (let seed = 1; seed <= 100; seed++) {
-      const commands = new RandomCommands(seed, 3, true, 'scripting').sequence().filter(isReplicated);
+      const commands = new RandomCommands(seed, 3, true, 'scripting').sequence().filter(runsInStateMachine);
       const source = machine();
       const half = commands.length >> 1;
       for (const args of commands.slice(0, half)) run(source, entryOf(1, args));
