@@ -8,7 +8,7 @@ import type { Topology } from '../cluster/topology/topology.ts';
 import type { AclLogEvent } from '../commands/acl/users.ts';
 import type { CommandFailed } from '../commands/core/command-failures.ts';
 import type { RegisteredCommand } from '../commands/core/registered-command.ts';
-import type { LongScripts } from '../commands/server-interfaces/scripts.ts';
+import type { LongScripts } from '../commands/server-interfaces/keyspaces.ts';
 import type { HashKey } from '../lib/half-sip-hash.ts';
 import type { Log } from '../lib/ports/log.ts';
 import type { BusFeature, NodeName } from '../lib/ports/outbox.ts';

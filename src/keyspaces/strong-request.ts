@@ -1,7 +1,7 @@
 import type { Blocking } from '../commands/core/blocking.ts';
 import type { RegisteredCommand } from '../commands/core/registered-command.ts';
+import type { KillDone, KillTarget } from '../commands/server-interfaces/keyspaces.ts';
 import type { ServerGroup, ServerShards } from '../commands/server-interfaces/replication.ts';
-import type { KillDone, KillTarget } from '../commands/server-interfaces/scripts.ts';
 import { transferMs } from '../lib/transfer-ms.ts';
 import { type DatabaseRange, lastDbOf } from '../protocol/redis/databases.ts';
 

@@ -46,13 +46,13 @@ export {
 export { formatReport, replayCommand, type SimulationReport } from './report.ts';
 export { SimulatedClient, type SimulatedReply } from './simulated-client.ts';
 export { SimulatedCluster, type SimulatedClusterOptions } from './simulated-cluster.ts';
+export { type KillsSimulationOptions, type KillsSimulationReport, simulateKills } from './strong/kills-workload.ts';
+export { type LimitsSimulationOptions, type LimitsSimulationReport, simulateLimits } from './strong/limits-workload.ts';
 export {
   type ReshardingSimulationOptions,
   type ReshardingSimulationReport,
   simulateResharding,
 } from './strong/shards/simulate-resharding.ts';
-export { type KillsSimulationOptions, type KillsSimulationReport, simulateKills } from './strong/simulate-kills.ts';
-export { type LimitsSimulationOptions, type LimitsSimulationReport, simulateLimits } from './strong/simulate-limits.ts';
 export { type QueueSimulationOptions, type QueueSimulationReport, simulateQueues } from './strong/simulate-queues.ts';
 export {
   DEFAULT_STRONG_FAULTS,

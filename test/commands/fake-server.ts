@@ -10,15 +10,14 @@ import type {
   ServerNode,
   ServerSlotRange,
 } from '../../src/commands/server-interfaces/cluster.ts';
-import type { ServerKeyspace } from '../../src/commands/server-interfaces/keyspaces.ts';
-import type { ServerMemory } from '../../src/commands/server-interfaces/process.ts';
+import { type KillDone, NOT_BUSY, type ServerKeyspace } from '../../src/commands/server-interfaces/keyspaces.ts';
 import type {
   ExplainSubject,
   QuarantinedRecord,
   ReplicaVersion,
 } from '../../src/commands/server-interfaces/replication.ts';
-import { type KillDone, NOT_BUSY } from '../../src/commands/server-interfaces/scripts.ts';
 import type { SettingProblem } from '../../src/commands/server-interfaces/settings.ts';
+import type { ServerMemory } from '../../src/commands/server-interfaces/stats.ts';
 import type { ServerDisk } from '../../src/commands/server-interfaces/storage.ts';
 import type { BackupResult } from '../../src/lib/ports/disk.ts';
 import type { RemoteMember } from '../../src/lib/remote-regions.ts';

@@ -1,7 +1,6 @@
 import type { ConnectionCommand } from '../core/command.ts';
 import type { CommandContext } from '../core/context.ts';
-import type { ClusterPort } from '../server-interfaces/cluster.ts';
-import type { ClusterViewPort } from '../server-interfaces/cluster-view.ts';
+import type { ClusterPort, ClusterViewPort } from '../server-interfaces/cluster.ts';
 import type { KeyspacesPort } from '../server-interfaces/keyspaces.ts';
 import type { ReplicationPort } from '../server-interfaces/replication.ts';
 import type { SettingsPort } from '../server-interfaces/settings.ts';

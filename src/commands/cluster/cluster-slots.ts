@@ -1,7 +1,6 @@
 import { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
 import { type ReplyFields, writeData } from '../core/reply-map.ts';
-import type { ServerNode, ServerSlotRange } from '../server-interfaces/cluster.ts';
-import type { ClusterView } from '../server-interfaces/cluster-view.ts';
+import type { ClusterView, ServerNode, ServerSlotRange } from '../server-interfaces/cluster.ts';
 
 /**
  * The slot map for `CLUSTER SLOTS` and `CLUSTER SHARDS`. It is exact: for each slot it has the live replicas of the

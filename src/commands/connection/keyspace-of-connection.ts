@@ -3,7 +3,7 @@ import { END_OF_KEYS, type ScanPosition, scanPositionOf, slotAt } from '../../st
 import type { Connection } from '../core/connection.ts';
 import type { KeyspaceAccess, Unavailable } from '../core/context.ts';
 import type { ServerBase } from '../core/server.ts';
-import type { ClusterViewPort } from '../server-interfaces/cluster-view.ts';
+import type { ClusterViewPort } from '../server-interfaces/cluster.ts';
 import type { KeyspacesPort } from '../server-interfaces/keyspaces.ts';
 
 /** As `SessionState`. */

@@ -1,5 +1,5 @@
 import type { ClientsPort } from '../server-interfaces/clients.ts';
-import type { ClusterViewPort } from '../server-interfaces/cluster-view.ts';
+import type { ClusterViewPort } from '../server-interfaces/cluster.ts';
 import type { KeyspacesPort } from '../server-interfaces/keyspaces.ts';
 import type { Blocking } from './blocking.ts';
 import type {

@@ -16,7 +16,7 @@ import type { KeyspacesPort } from '../server-interfaces/keyspaces.ts';
 import type { ReplicationPort, ReplicaVersion } from '../server-interfaces/replication.ts';
 import { BACKUP } from './backup.ts';
 import { CONFLICTS } from './conflicts.ts';
-import { CONSISTENCY } from './consistency.ts';
+import { CONSISTENCY, SESSION } from './consistency.ts';
 import { COTERIE_ADMIN_DEFAULTS, COTERIE_DEFAULTS } from './coterie-command.ts';
 import { DEL_IF_FAILED } from './del-if-failed.ts';
 import { LINK } from './fault-injection.ts';
@@ -24,7 +24,6 @@ import { COTERIE_HELP } from './help.ts';
 import { NODE } from './node.ts';
 import { QUARANTINE } from './quarantine.ts';
 import { REGION } from './region.ts';
-import { SESSION } from './session.ts';
 import { RESHARD, SHARDS } from './shards.ts';
 import { CONVERGED, SYNC } from './sync.ts';
 

@@ -13,7 +13,7 @@ import { NOT_AN_INTEGER, SYNTAX_ERROR } from '../core/errors.ts';
 import { writeFields } from '../core/reply-map.ts';
 import type { ClientsPort } from '../server-interfaces/clients.ts';
 import type { KeyspacesPort } from '../server-interfaces/keyspaces.ts';
-import type { ProcessPort } from '../server-interfaces/process.ts';
+import type { ProcessPort } from '../server-interfaces/stats.ts';
 
 /** The longest value that Redis embeds in its object (`embstr`). */
 const MAX_EMBEDDED_BYTES = 44;

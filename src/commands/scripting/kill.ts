@@ -1,8 +1,13 @@
 import type { ConnectionCommand } from '../core/command.ts';
 import type { CommandContext } from '../core/context.ts';
 import { replyOutcome } from '../core/replies.ts';
-import type { KeyspacesPort } from '../server-interfaces/keyspaces.ts';
-import { joinKills, type KillTarget, type ScriptKind, type ScriptsPort } from '../server-interfaces/scripts.ts';
+import {
+  joinKills,
+  type KeyspacesPort,
+  type KillTarget,
+  type ScriptKind,
+  type ScriptsPort,
+} from '../server-interfaces/keyspaces.ts';
 
 export type KillPorts = KeyspacesPort & ScriptsPort;
 

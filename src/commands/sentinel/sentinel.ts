@@ -4,8 +4,7 @@ import { ADMIN_DEFAULTS, type Command, type ConnectionCommand } from '../core/co
 import { container } from '../core/container.ts';
 import type { CommandContext } from '../core/context.ts';
 import { type ReplyFields, writeData } from '../core/reply-map.ts';
-import type { ClusterPort, ServerNode } from '../server-interfaces/cluster.ts';
-import type { SentinelPort } from '../server-interfaces/sentinel.ts';
+import type { ClusterPort, SentinelPort, ServerNode } from '../server-interfaces/cluster.ts';
 
 /*
  * The Sentinel commands that clients use, so that applications configured for Sentinel can list the nodes as their

@@ -2,7 +2,7 @@ import type { ChannelSpace } from '../../protocol/redis/channel-space.ts';
 import type { Users } from '../acl/users.ts';
 import type { Connection, TrackingOptions } from '../core/connection.ts';
 import type { Channels, SubscriptionKind } from '../pubsub/subscriptions.ts';
-import type { ClusterViewPort } from './cluster-view.ts';
+import type { ClusterViewPort } from './cluster.ts';
 
 /** The limit on ids in a filter, so that each client can be compared with all of them. */
 export const MAX_IDS = 100;

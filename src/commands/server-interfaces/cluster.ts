@@ -1,6 +1,8 @@
 import type { BusAddress } from '../../lib/ports/outbox.ts';
 import type { InRegion } from '../../lib/region.ts';
 import type { RemoteMember } from '../../lib/remote-regions.ts';
+import type { SlotRange } from '../../protocol/redis/slots.ts';
+import type { Connection } from '../core/connection.ts';
 
 /** A node of the cluster, as clients see it. */
 export interface ServerNode extends InRegion {
@@ -99,4 +101,63 @@ export interface ClusterPort {
   readonly faultCommands: boolean;
   /** Isolates one node, or cuts the link between two; with `down: false` undoes that. */
   injectFault(about: readonly string[], down: boolean): void;
+}
+
+/** One port of a node, which `cluster-view: redis` presents as a Redis server with its own address and id. */
+export interface ClusterEndpoint extends ServerNode {
+  /** Undefined for a master. */
+  readonly master: ClusterEndpoint | undefined;
+  readonly replicas: readonly ClusterEndpoint[];
+  /** The shards that the master leads, and their slots in ascending order. A replica has its master's. */
+  readonly shards: readonly number[];
+  readonly slots: readonly SlotRange[];
+}
+
+/** How this node presents the cluster to clients of Redis Cluster (decision 0046). */
+export interface ClusterView {
+  /** False if `redirect` has nothing to say. A field, because every command reads it. */
+  readonly mayRedirect: boolean;
+  /** The `MOVED` or `CROSSSLOT` error for a command on these keys; undefined if this node runs it. */
+  redirect(connection: Connection, keys: readonly Buffer[], isWrite: boolean): string | undefined;
+  /** Undefined if the connection sees the whole keyspace. */
+  endpointOf(connection: Connection): ClusterEndpoint | undefined;
+  /** The endpoints of all nodes. Only for a connection that has one. */
+  endpoints(): readonly ClusterEndpoint[];
+  /** Whether the connection gets the keyspace events of a key. */
+  showsEvents(connection: Connection, db: number, key: Buffer): boolean;
+  /** This node's zone, unless that is the default one. */
+  readonly availabilityZone: string | undefined;
+  /** The node's `cluster-announce-hostname`. */
+  hostnameOf(node: ServerNode): string | undefined;
+  /** The host that `cluster-preferred-endpoint-type` selects; null if clients should use the one they have. */
+  preferredHostOf(node: ServerNode): string | null;
+  /** A client has requested the slot map. */
+  sawClusterClient(connection: Connection): void;
+  /** A client lists or counts the whole keyspace. */
+  sawScan(connection: Connection): void;
+}
+
+export interface ClusterViewPort {
+  readonly clusterView: ClusterView;
+}
+
+/** What a node tells the clients of Redis Sentinel. */
+export interface Sentinel {
+  /** The name under which `SENTINEL MASTERS` lists the master. */
+  readonly masterName: string;
+  /** Why this node can serve no keyspace and refuses clients; undefined while it accepts them. */
+  readonly refusal: string | undefined;
+  /** Why this node names no master, and refuses clients on `sentinel-port`. Some clients query no other node otherwise. */
+  readonly abstention: string | undefined;
+  /**
+   * Calls `done` once with the master, or with undefined if the client should query another node. During an election
+   * the call may be asynchronous.
+   *
+   * @param name the client's name for the master. Later changes are published under it, too.
+   */
+  findMaster(name: string, done: (master: ServerNode | undefined) => void): void;
+}
+
+export interface SentinelPort {
+  readonly sentinel: Sentinel;
 }

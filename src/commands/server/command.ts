@@ -9,7 +9,7 @@ import type { RegisteredCommand } from '../core/registered-command.ts';
 import { writeData } from '../core/reply-map.ts';
 import type { ServerBase } from '../core/server.ts';
 import { MODULE_TYPES } from '../modules/module-types.ts';
-import type { ClusterViewPort } from '../server-interfaces/cluster-view.ts';
+import type { ClusterViewPort } from '../server-interfaces/cluster.ts';
 import { categoriesOf, commandDocs, commandInfo, setOfNames } from './command-details.ts';
 
 /** Shared by the subcommands of COMMAND. */

@@ -9,8 +9,7 @@ import type { CommandContext } from '../core/context.ts';
 import { SYNTAX_ERROR } from '../core/errors.ts';
 import { writeData } from '../core/reply-map.ts';
 import type { ClientsPort } from '../server-interfaces/clients.ts';
-import type { HotKeyMetric, HotKeyOptions } from '../server-interfaces/hot-keys.ts';
-import type { StatsPort } from '../server-interfaces/stats.ts';
+import type { HotKeyMetric, HotKeyOptions, StatsPort } from '../server-interfaces/stats.ts';
 
 const DEFAULTS = {
   scope: 'connection',

@@ -6,7 +6,7 @@ import { replicationOffsets } from '../cluster/slot-map.ts';
 import type { Connection } from '../core/connection.ts';
 import type { Server } from '../core/server.ts';
 import { MODULE_INFO } from '../modules/module-types.ts';
-import type { ClusterEndpoint } from '../server-interfaces/cluster-view.ts';
+import type { ClusterEndpoint } from '../server-interfaces/cluster.ts';
 import type { ServerKeyspace } from '../server-interfaces/keyspaces.ts';
 import { groupName } from '../server-interfaces/replication.ts';
 import { persistence } from './persistence-info.ts';

@@ -1,6 +1,6 @@
 import { type NumberRange, REDIS_TUNING, RUNTIME_NUMBERS } from '../../protocol/redis/tuning-settings.ts';
 import type { ClientsPort } from '../server-interfaces/clients.ts';
-import type { ScriptsPort } from '../server-interfaces/scripts.ts';
+import type { ScriptsPort } from '../server-interfaces/keyspaces.ts';
 import type { SettingsPort } from '../server-interfaces/settings.ts';
 import type { StatsPort } from '../server-interfaces/stats.ts';
 

@@ -5,9 +5,9 @@ import { SINCE } from '../../protocol/redis/log-version.ts';
 import { ADMIN_DEFAULTS, type Command, type ConnectionCommand } from '../core/command.ts';
 import type { Connection } from '../core/connection.ts';
 import { NOT_AN_INTEGER, quote, SYNTAX_ERROR } from '../core/errors.ts';
-import type { ClusterViewPort } from '../server-interfaces/cluster-view.ts';
+import type { ClusterViewPort } from '../server-interfaces/cluster.ts';
 import type { KeyspacesPort } from '../server-interfaces/keyspaces.ts';
-import type { RdbExportPort } from '../server-interfaces/rdb-export.ts';
+import type { RdbExportPort } from '../server-interfaces/saves.ts';
 import type { SettingsPort } from '../server-interfaces/settings.ts';
 
 const ONLY_SNAPSHOTS =

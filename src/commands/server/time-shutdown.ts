@@ -7,7 +7,7 @@ import type { Command, PlainCommand } from '../core/command.ts';
 import type { CommandContext } from '../core/context.ts';
 import { NOT_AN_INTEGER, SYNTAX_ERROR } from '../core/errors.ts';
 import { writeData } from '../core/reply-map.ts';
-import type { ProcessPort } from '../server-interfaces/process.ts';
+import type { ProcessPort } from '../server-interfaces/stats.ts';
 import type { StoragePort } from '../server-interfaces/storage.ts';
 
 const TIME: PlainCommand = {

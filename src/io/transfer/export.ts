@@ -1,5 +1,5 @@
 import { open, rm } from 'node:fs/promises';
-import { NO_REPLICA } from '../../commands/server-interfaces/rdb-export.ts';
+import { NO_REPLICA } from '../../commands/server-interfaces/saves.ts';
 import { formatAddress } from '../../config/address.ts';
 import { EXPIRING_HASH_VERSION } from '../../protocol/rdb/expiring-hashes.ts';
 import { readHeader } from '../../protocol/rdb/file-items.ts';

@@ -3,18 +3,32 @@ import { MalformedMessageError, readerOf } from '../../lib/byte-reader.ts';
 import { slotOf } from '../../protocol/redis/slots.ts';
 import { MAX_EXPECTED } from '../../storage/record-store.ts';
 import { BatchMessages, decodeBatchedWrites } from '../wire/batch-messages.ts';
-import { ConvergenceReply, ConvergenceRequest } from '../wire/convergence-messages.ts';
 import { CompareFields, DifferingFields } from '../wire/field-messages.ts';
-import { Flushed, LatestStampReply, LatestStampRequest } from '../wire/flush-messages.ts';
 import { ForwardMessages } from '../wire/forward-messages.ts';
-import { FallbackRequest, Hinted, HintHandoff } from '../wire/hint-messages.ts';
-import { CountedKeys, CountKeys, ListedKeys, ListKeys } from '../wire/key-messages.ts';
+import {
+  CountedKeys,
+  CountKeys,
+  Flushed,
+  LatestStampReply,
+  LatestStampRequest,
+  ListedKeys,
+  ListKeys,
+} from '../wire/key-messages.ts';
 import { LayoutCodec } from '../wire/layout.ts';
 import { MessageType } from '../wire/message-type.ts';
 import type { RecordCodec } from '../wire/record-codec.ts';
-import { ReplicaMessages, type Replicate } from '../wire/replica-messages.ts';
+import { FallbackRequest, Hinted, HintHandoff, ReplicaMessages, type Replicate } from '../wire/replica-messages.ts';
 import { SeenCodec } from '../wire/seen-codec.ts';
-import { SyncCompare, SyncDiffering, SyncOpen, SyncPage, SyncPageReply, SyncRoot } from '../wire/sync-messages.ts';
+import {
+  ConvergenceReply,
+  ConvergenceRequest,
+  SyncCompare,
+  SyncDiffering,
+  SyncOpen,
+  SyncPage,
+  SyncPageReply,
+  SyncRoot,
+} from '../wire/sync-messages.ts';
 import { BarrierReply, BarrierRequest, Collected, CollectReply, CollectRequest } from '../wire/tombstone-messages.ts';
 import type { AntiEntropy } from './anti-entropy/anti-entropy.ts';
 import type { ConvergenceCheck } from './anti-entropy/convergence-check.ts';

@@ -1,6 +1,6 @@
 import { isMember } from '../../cluster/topology/topology.ts';
+import { joinKills, type KillDone, type KillTarget } from '../../commands/server-interfaces/keyspaces.ts';
 import type { ServerGroup, ServerShards } from '../../commands/server-interfaces/replication.ts';
-import { joinKills, type KillDone, type KillTarget } from '../../commands/server-interfaces/scripts.ts';
 import type { NodeName } from '../../lib/ports/outbox.ts';
 import { sum } from '../../lib/sum.ts';
 import { errorIn, errorReply } from '../../protocol/resp/encoded-reply.ts';

@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { SCRIPT_KINDS } from '../../commands/server-interfaces/scripts.ts';
+import { SCRIPT_KINDS } from '../../commands/server-interfaces/keyspaces.ts';
 import { type ByteReader, MalformedMessageError, readerOf } from '../../lib/byte-reader.ts';
 import { GatherWriter } from '../../lib/gather-writer.ts';
 import { actor, list, name, natural, type Parsed, parserOf } from '../../lib/message-schemas.ts';

@@ -1,14 +1,29 @@
 import { MalformedMessageError } from '../../lib/byte-reader.ts';
-import { slotOf } from '../../protocol/redis/slots.ts';
+import { SLOT_COUNT, slotOf } from '../../protocol/redis/slots.ts';
 import { type Digest, EMPTY_DIGEST } from '../../storage/merkle/contribution.ts';
 import type { StoredRecord } from '../../storage/records/record.ts';
 import type { KnownVersion } from '../../storage/records/versions.ts';
 import { readSlot } from './checked-reads.ts';
-import type { Field, ValueOf } from './fields.ts';
-import { boolean, checked, concat, digest, last, list, natural, slot, struct, u8, u16, u32 } from './fields.ts';
+import {
+  boolean,
+  checked,
+  concat,
+  digest,
+  type Field,
+  last,
+  list,
+  natural,
+  slot,
+  struct,
+  u8,
+  u16,
+  u32,
+  type ValueOf,
+} from './fields.ts';
 import { layout } from './layout.ts';
 import { CHILDREN, isBlock } from './merkle-tree.ts';
 import { MessageType } from './message-type.ts';
+import { readSlotRuns, slotMarks, writeSlotRuns } from './slot-runs.ts';
 
 /** The header of every anti-entropy message. Rounds are numbered by the node that opens them. */
 const head = { round: natural, db: u8 };
@@ -180,3 +195,35 @@ function faultOfPage({ slot, fromHash, nextHash, records }: SyncPageReply): stri
 function isEmpty([low, high]: Digest): boolean {
   return low === 0 && high === 0;
 }
+
+/** Two words for each slot, at index 2 × slot. Only the slots that hold records are sent. */
+const slotDigests: Field<Uint32Array> = {
+  write: ({ out }, words) =>
+    writeSlotRuns(
+      out,
+      slot => words[2 * slot] !== 0 || words[2 * slot + 1] !== 0,
+      slot => {
+        out.u32(words[2 * slot]!);
+        out.u32(words[2 * slot + 1]!);
+      },
+    ),
+  read(input) {
+    const words = new Uint32Array(2 * SLOT_COUNT);
+    readSlotRuns(input, slot => {
+      words[2 * slot] = input.u32();
+      words[2 * slot + 1] = input.u32();
+    });
+    return words;
+  },
+};
+
+/** Requests the digests of all slots in one keyspace. */
+export const ConvergenceRequest = layout(MessageType.convergence, struct({ id: natural, epoch: u32, db: u8 }));
+export type ConvergenceRequest = ValueOf<typeof ConvergenceRequest>;
+
+/** The digests of the records that the node holds, and the slots that it is rebuilding. */
+export const ConvergenceReply = layout(
+  MessageType.convergenceReply,
+  struct({ id: natural, words: slotDigests, rebuilding: last(slotMarks) }),
+);
+export type ConvergenceReply = ValueOf<typeof ConvergenceReply>;

@@ -1,5 +1,5 @@
 import type { Server } from '../../commands/core/server.ts';
-import type { ServerMemory } from '../../commands/server-interfaces/process.ts';
+import type { ServerMemory } from '../../commands/server-interfaces/stats.ts';
 import type { WorkingMemory } from '../../lib/working-memory.ts';
 import { fullBytesOf, workingLimitsOf } from '../memory-plan.ts';
 import type { NodeOptions, ProcessFacts } from '../node-options.ts';

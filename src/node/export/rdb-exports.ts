@@ -1,6 +1,6 @@
 import type { Connection } from '../../commands/core/connection.ts';
 import { TABLE } from '../../commands/execution/command-lookup.ts';
-import type { RdbRequest } from '../../commands/server-interfaces/rdb-export.ts';
+import type { RdbRequest } from '../../commands/server-interfaces/saves.ts';
 import { randomHex } from '../../lib/random.ts';
 import type { NodePorts } from '../node-options.ts';
 import type { NodeStatus } from '../node-status.ts';

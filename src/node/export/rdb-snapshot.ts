@@ -1,4 +1,4 @@
-import { NO_REPLICA, type RdbRequest } from '../../commands/server-interfaces/rdb-export.ts';
+import { NO_REPLICA, type RdbRequest } from '../../commands/server-interfaces/saves.ts';
 import type { Database, StrongDatabase } from '../../keyspaces/database.ts';
 import { CopyError, type KeyspaceCopy, WAITING } from '../../keyspaces/keyspace-copy.ts';
 import { isSharded } from '../../keyspaces/strong/shards/shard-map.ts';

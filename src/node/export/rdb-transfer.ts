@@ -1,4 +1,4 @@
-import type { RdbRequest } from '../../commands/server-interfaces/rdb-export.ts';
+import type { RdbRequest } from '../../commands/server-interfaces/saves.ts';
 import type { Database } from '../../keyspaces/database.ts';
 import { CopyError } from '../../keyspaces/keyspace-copy.ts';
 import type { Clock } from '../../lib/ports/clock.ts';

@@ -1,5 +1,7 @@
 import type { Peer } from '../../cluster/peers/peer.ts';
 import { awaitReachable, type PollPorts, Polls } from '../../cluster/peers/polls.ts';
+import type { ClientConnection } from '../sessions/client-connection.ts';
+import type { SessionSubscriptions } from '../sessions/session-subscriptions.ts';
 import type { FeedMessage, FeedName } from './feed-messages.ts';
 
 export interface FeedPorts extends PollPorts {
@@ -140,4 +142,12 @@ export class Feed {
       else this.#send(peer, listener);
     }
   }
+}
+
+/** The part of a client's `Session` that `MONITOR` and client-side caching push messages to. */
+export interface FeedSession {
+  readonly connection: ClientConnection;
+  readonly context: { readonly subscriptions: SessionSubscriptions };
+  readonly traffic: { readonly unsentBytes: number };
+  whenReplied(action: () => void): void;
 }

@@ -1,6 +1,6 @@
 import type { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
 import type { Push } from '../pubsub/subscriber.ts';
-import type { FeedSession } from './feed-session.ts';
+import type { FeedSession } from './feed.ts';
 
 /** The memory overhead of a queued message, excluding its key. */
 const OVERHEAD_BYTES = 128;

@@ -5,8 +5,7 @@ import type { Database } from '../../keyspaces/database.ts';
 import type { WorkingMemory } from '../../lib/working-memory.ts';
 import type { KeyWatcher } from '../../storage/observers.ts';
 import type { Cluster } from '../cluster.ts';
-import { Feed, type FeedPorts } from './feed.ts';
-import type { FeedSession } from './feed-session.ts';
+import { Feed, type FeedPorts, type FeedSession } from './feed.ts';
 import { TrackingClients } from './tracking-clients.ts';
 
 export interface TrackingPorts extends FeedPorts {

@@ -6,8 +6,7 @@ import type { Monitoring } from '../../commands/server-interfaces/clients.ts';
 import type { Clock } from '../../lib/ports/clock.ts';
 import type { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
 import type { Push } from '../pubsub/subscriber.ts';
-import { Feed, type FeedPorts } from './feed.ts';
-import type { FeedSession } from './feed-session.ts';
+import { Feed, type FeedPorts, type FeedSession } from './feed.ts';
 
 /** `MONITOR`: streams the commands of all nodes' clients to this node's monitors. */
 export class Monitors implements Monitoring {

@@ -1,7 +1,7 @@
 import type { Connection, TrackingOptions } from '../../commands/core/connection.ts';
 import type { RegisteredCommand } from '../../commands/core/registered-command.ts';
 import type { WorkingMemory } from '../../lib/working-memory.ts';
-import type { FeedSession } from './feed-session.ts';
+import type { FeedSession } from './feed.ts';
 import { invalidate, reportBrokenRedirect } from './invalidation.ts';
 import { TrackedKeys } from './tracked-keys.ts';
 

@@ -1,11 +1,10 @@
 import { BUCKETS, type Histogram, upperMicrosOf } from '../../lib/histogram.ts';
 import type { Node } from '../node.ts';
 import { CLIENT_METRICS } from './client-metrics.ts';
-import { CLUSTER_METRICS } from './cluster-metrics.ts';
+import { CLUSTER_METRICS, REGION_METRICS } from './cluster-metrics.ts';
 import { KEYSPACE_METRICS } from './keyspace-metrics.ts';
 import type { Metric, Sample } from './metric.ts';
 import { PROCESS_METRICS } from './process-metrics.ts';
-import { REGION_METRICS } from './region-metrics.ts';
 import { REPLICATION_METRICS } from './replication-metrics.ts';
 import { Scrape } from './scrape.ts';
 

@@ -1,6 +1,6 @@
 import type { ServerKeyspace } from '../../commands/server-interfaces/keyspaces.ts';
-import type { ServerMemory } from '../../commands/server-interfaces/process.ts';
 import type { ServerGroup } from '../../commands/server-interfaces/replication.ts';
+import type { ServerMemory } from '../../commands/server-interfaces/stats.ts';
 import type { EngineGauges, ReplicationLag } from '../../keyspaces/engine-stats.ts';
 import { type RemoteRegion, remoteRegionsOf } from '../../lib/remote-regions.ts';
 import { keyspaceWith } from '../../protocol/redis/databases.ts';

@@ -1,6 +1,5 @@
 import type { Peer } from '../../cluster/peers/peer.ts';
-import type { Membership, ServerNode } from '../../commands/server-interfaces/cluster.ts';
-import type { Sentinel } from '../../commands/server-interfaces/sentinel.ts';
+import type { Membership, Sentinel, ServerNode } from '../../commands/server-interfaces/cluster.ts';
 import type { StrongDatabase } from '../../keyspaces/database.ts';
 import type { Clock } from '../../lib/ports/clock.ts';
 import type { Log } from '../../lib/ports/log.ts';

@@ -5,7 +5,7 @@ import type {
   HotKeyReport,
   HotKeyTracking,
   Usage,
-} from '../../commands/server-interfaces/hot-keys.ts';
+} from '../../commands/server-interfaces/stats.ts';
 import { HeavyHitters } from '../../lib/heavy-hitters.ts';
 import type { Clock } from '../../lib/ports/clock.ts';
 import { SeededRandom } from '../../lib/seeded-random.ts';

@@ -2,11 +2,14 @@ import { ROOT_SHARD } from '../../keyspaces/strong/shards/shard-map.ts';
 import { getOrCreate } from '../../lib/get-or-create.ts';
 import type { Random } from '../../lib/ports/random.ts';
 import { randomBelow, randomElement, randomFraction } from '../../lib/random.ts';
+import { Simulation } from '../simulation.ts';
+import type { Violation } from '../violation.ts';
 import type { Behaviour, Checker, Pace, Request, Workload } from '../workloads/workload.ts';
 import type { VirtualWorld } from '../world/virtual-world.ts';
 import { type Args, request } from './queue-requests.ts';
 import { RaftTarget } from './raft-group.ts';
 import { replicasOf } from './shards/shard-replicas.ts';
+import { DEFAULT_STRONG_SIMULATION, type StrongSimulationOptions, strongWorld } from './simulate-strong.ts';
 
 /** Idles for `ARGV[1]` time slices, then counts to `ARGV[2]`, one slice each. A log line costs a slice, but no CPU. */
 const SCRIPT = `
@@ -101,4 +104,32 @@ export class KillsWorkload implements Workload {
     ];
     return [request([NO_THRESHOLD, randomElement(random, kills)!])];
   }
+}
+
+export type KillsSimulationOptions = Pick<StrongSimulationOptions, 'seed' | 'nodes' | 'durationMs' | 'db' | 'faults'>;
+
+export interface KillsSimulationReport {
+  /** The first violation, which ended the run. */
+  readonly violation: Violation | undefined;
+  readonly counts: Readonly<KillCounts>;
+  /** The faults and the nodes' logs, one line each. */
+  readonly events: readonly string[];
+}
+
+/**
+ * Runs and kills long scripts in a strong keyspace, and checks the invariants of `KillsWorkload`. Even seeds also kill
+ * scripts that have written.
+ *
+ * @throws a RangeError for a power cut without disks.
+ */
+export function simulateKills(options: Partial<KillsSimulationOptions> = {}): KillsSimulationReport {
+  const all = { ...DEFAULT_STRONG_SIMULATION, clients: 4, ...options };
+  const { world, faults, events } = strongWorld(all);
+  const workload = new KillsWorkload(world, { db: all.db, killsWriters: all.seed % 2 === 0 });
+  new Simulation(world, { ...all, faults }, workload).run();
+  return {
+    violation: world.violation,
+    counts: workload.counts,
+    events: events.filter(line => !line.includes('a script logged')),
+  };
 }

@@ -1,13 +1,15 @@
 import type { Random } from '../../lib/ports/random.ts';
 import { randomBelow, randomChance, randomElement, randomFraction, randomLogUniform } from '../../lib/random.ts';
 import type { ProcessLimits } from '../../node/memory-plan.ts';
-import { type EvictionPolicy, isVolatile } from '../../protocol/redis/eviction-policy.ts';
+import { EVICTION_POLICIES, type EvictionPolicy, isVolatile } from '../../protocol/redis/eviction-policy.ts';
 import { evictedKeysOf } from '../cache-limits.ts';
-import type { ViolationKind } from '../violation.ts';
+import { Simulation } from '../simulation.ts';
+import type { Violation, ViolationKind } from '../violation.ts';
 import type { Behaviour, Checker, Pace, Request, Workload } from '../workloads/workload.ts';
 import type { VirtualWorld } from '../world/virtual-world.ts';
 import { type Args, request } from './queue-requests.ts';
 import { RaftTarget } from './raft-group.ts';
+import { DEFAULT_STRONG_SIMULATION, type StrongSimulationOptions, strongWorld } from './simulate-strong.ts';
 
 export const MAX_MEMORY_BYTES = 64 << 10;
 export const MAX_IN_FLIGHT_BYTES = 1 << 10;
@@ -159,4 +161,42 @@ export class LimitsWorkload implements Workload {
   #fail(kind: ViolationKind, what: string): void {
     this.#world.report({ kind, what });
   }
+}
+
+export interface LimitsSimulationOptions
+  extends Pick<StrongSimulationOptions, 'seed' | 'nodes' | 'durationMs' | 'db' | 'faults'> {
+  /** By default consecutive seeds have different ones. */
+  readonly policy: EvictionPolicy;
+  /** Replaces `maxmemory` by this capacity of the slabs. */
+  readonly maxSlabPages?: number;
+}
+
+export interface LimitsSimulationReport {
+  /** The first violation, which ended the run. */
+  readonly violation: Violation | undefined;
+  readonly policy: EvictionPolicy;
+  readonly counts: Readonly<LimitsCounts>;
+  /** The faults and the nodes' logs, one line each. */
+  readonly events: readonly string[];
+}
+
+/**
+ * Runs a strong keyspace with limits so tiny that its memory and its queues are full most of the time, and checks the
+ * invariants of `LimitsWorkload`.
+ *
+ * @throws a RangeError for a power cut without disks.
+ */
+export function simulateLimits(options: Partial<LimitsSimulationOptions> = {}): LimitsSimulationReport {
+  const all = { ...DEFAULT_STRONG_SIMULATION, ...options };
+  const policy = options.policy ?? EVICTION_POLICIES[all.seed % EVICTION_POLICIES.length]!;
+  const { world, faults, events } = strongWorld(all, {
+    cache: { maxMemoryBytes: all.maxSlabPages === undefined ? MAX_MEMORY_BYTES : 0, evictionPolicy: policy },
+    maxSlabPages: all.maxSlabPages,
+    processLimitsOf,
+    maxInFlightBytes: MAX_IN_FLIGHT_BYTES,
+  });
+  const hasFaults = Object.values(faults).some(rate => rate > 0);
+  const workload = new LimitsWorkload(world, { db: all.db, policy, hasFaults });
+  new Simulation(world, { ...all, faults }, workload).run();
+  return { violation: world.violation, policy, counts: workload.counts, events };
 }

@@ -3,18 +3,26 @@ import { describe, expect, it } from 'vitest';
 import { Actors } from '../../../src/cluster/clocks/actors.ts';
 import { nameOf } from '../../../src/keyspaces/crdt/field-names.ts';
 import { BatchedReadWriter, BatchedWritesWriter, BatchMessages } from '../../../src/keyspaces/wire/batch-messages.ts';
-import { ConvergenceReply, ConvergenceRequest } from '../../../src/keyspaces/wire/convergence-messages.ts';
 import { CompareFields, DifferingFields } from '../../../src/keyspaces/wire/field-messages.ts';
-import { Flushed, LatestStampReply, LatestStampRequest } from '../../../src/keyspaces/wire/flush-messages.ts';
 import { ForwardMessages } from '../../../src/keyspaces/wire/forward-messages.ts';
-import { FallbackRequest, Hinted, HintHandoff } from '../../../src/keyspaces/wire/hint-messages.ts';
-import { CountedKeys, CountKeys, emptyCounts, ListedKeys, ListKeys } from '../../../src/keyspaces/wire/key-messages.ts';
+import {
+  CountedKeys,
+  CountKeys,
+  emptyCounts,
+  Flushed,
+  LatestStampReply,
+  LatestStampRequest,
+  ListedKeys,
+  ListKeys,
+} from '../../../src/keyspaces/wire/key-messages.ts';
 import { LayoutCodec } from '../../../src/keyspaces/wire/layout.ts';
 import type { Encoded } from '../../../src/keyspaces/wire/message-type.ts';
 import { PubSubMessages } from '../../../src/keyspaces/wire/pubsub-messages.ts';
 import { RecordCodec } from '../../../src/keyspaces/wire/record-codec.ts';
-import { ReplicaMessages } from '../../../src/keyspaces/wire/replica-messages.ts';
+import { FallbackRequest, Hinted, HintHandoff, ReplicaMessages } from '../../../src/keyspaces/wire/replica-messages.ts';
 import {
+  ConvergenceReply,
+  ConvergenceRequest,
   SyncCompare,
   SyncDiffering,
   SyncOpen,

@@ -2,22 +2,29 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { Actors } from '../../../src/cluster/clocks/actors.ts';
 import { MAX_STAMP } from '../../../src/cluster/clocks/hybrid-clock.ts';
-import type { KeyOperation } from '../../../src/commands/core/key-operation.ts';
-import { ANY_LENGTH } from '../../../src/commands/core/key-operation.ts';
+import { ANY_LENGTH, type KeyOperation } from '../../../src/commands/core/key-operation.ts';
 import {
   BatchedReadWriter,
   BatchedWritesWriter,
   decodeBatchedWrites,
 } from '../../../src/keyspaces/wire/batch-messages.ts';
-import { ConvergenceReply, ConvergenceRequest } from '../../../src/keyspaces/wire/convergence-messages.ts';
 import { CompareFields, DifferingFields } from '../../../src/keyspaces/wire/field-messages.ts';
-import { Flushed, LatestStampReply, LatestStampRequest } from '../../../src/keyspaces/wire/flush-messages.ts';
-import { FallbackRequest, Hinted, HintHandoff } from '../../../src/keyspaces/wire/hint-messages.ts';
-import { CountedKeys, CountKeys, emptyCounts, ListedKeys, ListKeys } from '../../../src/keyspaces/wire/key-messages.ts';
+import {
+  CountedKeys,
+  CountKeys,
+  emptyCounts,
+  Flushed,
+  LatestStampReply,
+  LatestStampRequest,
+  ListedKeys,
+  ListKeys,
+} from '../../../src/keyspaces/wire/key-messages.ts';
 import { ROOT_BLOCK } from '../../../src/keyspaces/wire/merkle-tree.ts';
 import { RecordCodec } from '../../../src/keyspaces/wire/record-codec.ts';
-import { ReplicaMessages } from '../../../src/keyspaces/wire/replica-messages.ts';
+import { FallbackRequest, Hinted, HintHandoff, ReplicaMessages } from '../../../src/keyspaces/wire/replica-messages.ts';
 import {
+  ConvergenceReply,
+  ConvergenceRequest,
   SyncCompare,
   SyncDiffering,
   SyncOpen,

@@ -2,11 +2,20 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { ANY_LENGTH } from '../../../src/commands/core/key-operation.ts';
 import { BatchedReadWriter } from '../../../src/keyspaces/wire/batch-messages.ts';
-import { ConvergenceReply, ConvergenceRequest } from '../../../src/keyspaces/wire/convergence-messages.ts';
-import { Flushed, LatestStampReply, LatestStampRequest } from '../../../src/keyspaces/wire/flush-messages.ts';
-import { FallbackRequest, Hinted, HintHandoff } from '../../../src/keyspaces/wire/hint-messages.ts';
-import { CountedKeys, CountKeys, emptyCounts, ListedKeys, ListKeys } from '../../../src/keyspaces/wire/key-messages.ts';
 import {
+  CountedKeys,
+  CountKeys,
+  emptyCounts,
+  Flushed,
+  LatestStampReply,
+  LatestStampRequest,
+  ListedKeys,
+  ListKeys,
+} from '../../../src/keyspaces/wire/key-messages.ts';
+import { FallbackRequest, Hinted, HintHandoff } from '../../../src/keyspaces/wire/replica-messages.ts';
+import {
+  ConvergenceReply,
+  ConvergenceRequest,
   type KeyedRecord,
   SyncCompare,
   SyncDiffering,

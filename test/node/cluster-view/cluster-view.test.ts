@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type { ClusterEndpoint } from '../../../src/commands/server-interfaces/cluster-view.ts';
+import type { ClusterEndpoint } from '../../../src/commands/server-interfaces/cluster.ts';
 import { sum } from '../../../src/lib/sum.ts';
 import { hashTagOf } from '../../../src/protocol/redis/slots.ts';
 import { NEVER } from '../../../src/storage/records/record.ts';

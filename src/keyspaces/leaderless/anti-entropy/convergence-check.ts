@@ -3,7 +3,7 @@ import { type PollPolicy, Polls } from '../../../cluster/peers/polls.ts';
 import { SLOT_COUNT } from '../../../protocol/redis/slots.ts';
 import type { ConvergenceResult } from '../../database.ts';
 import { firstOperationId } from '../../operation-id.ts';
-import { ConvergenceReply, ConvergenceRequest } from '../../wire/convergence-messages.ts';
+import { ConvergenceReply, ConvergenceRequest } from '../../wire/sync-messages.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import { isOfThisEpoch, type ReplicationContext } from '../keyspace/replication-context.ts';
 

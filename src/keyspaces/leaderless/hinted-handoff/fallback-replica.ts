@@ -1,7 +1,7 @@
 import { NO_STAMP, type Stamp } from '../../../cluster/clocks/hybrid-clock.ts';
 import type { Peer } from '../../../cluster/peers/peer.ts';
 import { stampOf } from '../../../storage/records/versions.ts';
-import type { FallbackRequest } from '../../wire/hint-messages.ts';
+import type { FallbackRequest } from '../../wire/replica-messages.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import { applyRemoteRecord, isOfThisEpoch, type ReplicationContext } from '../keyspace/replication-context.ts';
 import type { Hints } from './hints.ts';

@@ -3,7 +3,7 @@ import { DeadlineQueue } from '../../../lib/deadline-queue.ts';
 import { getOrCreate } from '../../../lib/get-or-create.ts';
 import type { HintBacklog } from '../../engine-stats.ts';
 import { firstOperationId } from '../../operation-id.ts';
-import { HintHandoff } from '../../wire/hint-messages.ts';
+import { HintHandoff } from '../../wire/replica-messages.ts';
 import { BACKGROUND_BYTES_PER_MS } from '../keyspace/large-values.ts';
 import type { ReplicationContext } from '../keyspace/replication-context.ts';
 import { recordsUnder } from '../keyspace/slot-pages.ts';

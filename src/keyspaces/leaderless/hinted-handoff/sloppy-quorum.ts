@@ -1,6 +1,6 @@
 import type { Peer } from '../../../cluster/peers/peer.ts';
 import type { StoredRecord } from '../../../storage/records/record.ts';
-import { FallbackRequest } from '../../wire/hint-messages.ts';
+import { FallbackRequest } from '../../wire/replica-messages.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import type { ReplicationContext } from '../keyspace/replication-context.ts';
 

@@ -11,8 +11,14 @@ import {
   storedVersionOf,
 } from '../../../storage/records/versions.ts';
 import type { BatchedRead, BatchMessages } from '../../wire/batch-messages.ts';
-import { Hinted, type HintHandoff } from '../../wire/hint-messages.ts';
-import type { ReplicaRead, ReplicaReadReply, Replicate, Replicated } from '../../wire/replica-messages.ts';
+import {
+  Hinted,
+  type HintHandoff,
+  type ReplicaRead,
+  type ReplicaReadReply,
+  type Replicate,
+  type Replicated,
+} from '../../wire/replica-messages.ts';
 import { summaryOf } from '../coordinator/field-comparisons.ts';
 import { unobservedBy } from '../coordinator/overwrites.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';

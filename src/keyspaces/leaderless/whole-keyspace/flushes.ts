@@ -4,7 +4,7 @@ import { DeadlineQueue } from '../../../lib/deadline-queue.ts';
 import { SLOT_COUNT } from '../../../protocol/redis/slots.ts';
 import { type OutcomeSink, WRITTEN } from '../../../storage/operations/outcome.ts';
 import { firstOperationId } from '../../operation-id.ts';
-import { Flushed, LatestStampReply, LatestStampRequest } from '../../wire/flush-messages.ts';
+import { Flushed, LatestStampReply, LatestStampRequest } from '../../wire/key-messages.ts';
 import type { Hints } from '../hinted-handoff/hints.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import { isOfThisEpoch, type ReplicationContext } from '../keyspace/replication-context.ts';

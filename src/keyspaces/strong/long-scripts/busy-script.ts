@@ -1,5 +1,5 @@
 import { knownCommand } from '../../../commands/execution/command-lookup.ts';
-import { busyError, type KillDone, type KillTarget, NOT_BUSY } from '../../../commands/server-interfaces/scripts.ts';
+import { busyError, type KillDone, type KillTarget, NOT_BUSY } from '../../../commands/server-interfaces/keyspaces.ts';
 import { errorReply } from '../../../protocol/resp/encoded-reply.ts';
 import { ReplyWriter } from '../../../protocol/resp/reply-writer.ts';
 import { writeFunctionStats } from '../../../scripting/functions/function-stats.ts';

@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { SCRIPT_KINDS } from '../../../commands/server-interfaces/scripts.ts';
+import { SCRIPT_KINDS } from '../../../commands/server-interfaces/keyspaces.ts';
 import { list, natural, type Parsed } from '../../../lib/message-schemas.ts';
 import type { RunningScript } from '../group/applier.ts';
 import type { StateMachine } from '../state-machine/state-machine.ts';

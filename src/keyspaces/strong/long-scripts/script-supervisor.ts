@@ -1,6 +1,10 @@
 import type { Peer } from '../../../cluster/peers/peer.ts';
-import type { LongScripts } from '../../../commands/server-interfaces/scripts.ts';
-import { busyError, type KillTarget, NOT_BUSY } from '../../../commands/server-interfaces/scripts.ts';
+import {
+  busyError,
+  type KillTarget,
+  type LongScripts,
+  NOT_BUSY,
+} from '../../../commands/server-interfaces/keyspaces.ts';
 import type { RunningScript } from '../group/applier.ts';
 import type { Group } from '../group/group.ts';
 import type { KillRequest, StrongMessage } from '../messages.ts';

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import { HintHandoff } from '../../../../src/keyspaces/wire/hint-messages.ts';
 import { LayoutCodec } from '../../../../src/keyspaces/wire/layout.ts';
 import type { Encoded, MessageType } from '../../../../src/keyspaces/wire/message-type.ts';
 import { RecordCodec } from '../../../../src/keyspaces/wire/record-codec.ts';
+import { HintHandoff } from '../../../../src/keyspaces/wire/replica-messages.ts';
 import { TestNetwork } from '../test-network.ts';
 
 const KEY = Buffer.from('k');
