@@ -40,11 +40,6 @@ export function parseAddress(text: string): BusAddress | undefined {
   return host === undefined || !port ? undefined : { host, port };
 }
 
-/** The inverse of `parseAddress`. */
-export function formatAddress({ host, port }: BusAddress): string {
-  return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`;
-}
-
 /** True for `0.0.0.0` and `::`, which are for listening on all interfaces and not for connecting. */
 export function isWildcard(host: string): boolean {
   return host === '0.0.0.0' || host === '::';

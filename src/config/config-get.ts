@@ -1,4 +1,4 @@
-import { formatAddress } from './address.ts';
+import { formatAddress } from '../lib/ports/outbox.ts';
 import type { Config } from './config.ts';
 import { keyspaceSettingsOf } from './keyspace-settings.ts';
 import { UNSUPPORTED } from './redis/directives.ts';

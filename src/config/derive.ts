@@ -1,7 +1,7 @@
 import { IDENTIFIER } from '../lib/identifier.ts';
-import type { BusAddress } from '../lib/ports/outbox.ts';
+import { type BusAddress, formatAddress } from '../lib/ports/outbox.ts';
 import { DEFAULT_DATABASES, databasesIn, keyspaceWith } from '../protocol/redis/databases.ts';
-import { formatAddress, isDnsName, isLoopback, isWildcard } from './address.ts';
+import { isDnsName, isLoopback, isWildcard } from './address.ts';
 import type { Config, Machine, ReportProblem, TlsConfig } from './config.ts';
 import { type KeyspaceConfig, problemOf, toKeyspaceConfig } from './keyspace.ts';
 import type { Requirement } from './kinds.ts';

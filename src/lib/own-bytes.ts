@@ -47,3 +47,8 @@ const View = Reflect.get(Buffer, Symbol.species) as new (memory: ArrayBufferLike
 export function bufferView(memory: ArrayBufferLike, byteOffset: number, length: number): Buffer {
   return new View(memory, byteOffset, length);
 }
+
+/** The text's UTF-8 bytes as a latin1 string. */
+export function toUtf8(text: string): string {
+  return Buffer.from(text).toString('latin1');
+}

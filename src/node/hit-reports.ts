@@ -3,6 +3,7 @@ import type { Peer } from '../cluster/peers/peer.ts';
 import type { Database } from '../keyspaces/database.ts';
 import type { HitCounters } from '../keyspaces/eviction/eviction.ts';
 import { evictionPolicyOf } from '../keyspaces/policy.ts';
+import { getOrCreate } from '../lib/get-or-create.ts';
 import { bytes, db, type Parsed, parserOf } from '../lib/message-schemas.ts';
 import { usesHits } from '../protocol/redis/eviction-policy.ts';
 import { HitLog } from '../storage/hit-log.ts';
@@ -76,9 +77,7 @@ function byEvictor(
   for (const position of positions) {
     for (const peer of counters.evictorsOf(slotAt(position))) {
       if (peer.isSelf || !peer.reachable) continue;
-      const list = lists.get(peer);
-      if (list === undefined) lists.set(peer, [position]);
-      else list.push(position);
+      getOrCreate(lists, peer, () => []).push(position);
     }
   }
   return lists;

@@ -1,6 +1,5 @@
 import type { MemberState } from '../cluster/failure-detector/member.ts';
-import { formatAddress } from '../config/address.ts';
-import type { NodeName, PeerIdentity } from '../lib/ports/outbox.ts';
+import { formatAddress, type NodeName, type PeerIdentity } from '../lib/ports/outbox.ts';
 
 /** The limit on tracked names. Above it, the oldest non-member is evicted. */
 const MAX_NAMES = 4_096;

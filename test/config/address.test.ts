@@ -1,14 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import {
-  formatAddress,
-  isDnsName,
-  isLoopback,
-  isWildcard,
-  parseAddress,
-  parseHost,
-  parsePort,
-} from '../../src/config/address.ts';
+import { isDnsName, isLoopback, isWildcard, parseAddress, parseHost, parsePort } from '../../src/config/address.ts';
+import { formatAddress } from '../../src/lib/ports/outbox.ts';
 
 describe('an address', () => {
   it.each([

@@ -1,6 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Command, InvalidArgumentError } from 'commander';
-import { formatAddress } from '../../config/address.ts';
 import { Failure } from '../../io/process/failure.ts';
 import type { Shell } from '../../io/process/shell.ts';
 import type { Endpoint } from '../../io/redis-client/endpoint.ts';
@@ -13,6 +12,7 @@ import {
   statusOf,
 } from '../../io/redis-client/node-list.ts';
 import { NO_MEMBER } from '../../io/startup/readiness-rule.ts';
+import { formatAddress } from '../../lib/ports/outbox.ts';
 import { addNodeOptions, type NodeOptions, nodeOf } from '../node-address.ts';
 import { whyKeysAreUnavailable, whyNotServing } from '../serving.ts';
 import { formatTable } from '../table.ts';

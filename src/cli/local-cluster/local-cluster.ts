@@ -1,10 +1,10 @@
 import { availableParallelism } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { formatAddress, isWildcard } from '../../config/address.ts';
+import { isWildcard } from '../../config/address.ts';
 import type { Config } from '../../config/config.ts';
 import type { Shell } from '../../io/process/shell.ts';
 import { onStopSignals } from '../../io/process/signals.ts';
-import type { BusAddress } from '../../lib/ports/outbox.ts';
+import { type BusAddress, formatAddress } from '../../lib/ports/outbox.ts';
 import { shellWord } from '../../node/console/shell-commands.ts';
 import { forEachLimited } from '../concurrency-limit.ts';
 import type { ChildNode, Exit } from './child-node.ts';

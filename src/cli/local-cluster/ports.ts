@@ -1,7 +1,6 @@
 import { createServer } from 'node:net';
-import { formatAddress } from '../../config/address.ts';
 import { Failure } from '../../io/process/failure.ts';
-import type { BusAddress } from '../../lib/ports/outbox.ts';
+import { type BusAddress, formatAddress } from '../../lib/ports/outbox.ts';
 
 /** Turns a listen error that the user can fix into a `Failure` with advice. Returns other errors unchanged. */
 export function explainListenError(error: unknown): unknown {

@@ -1,7 +1,6 @@
 import { appendFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { buffer } from 'node:stream/consumers';
-import { formatAddress } from '../../config/address.ts';
 import { parseServerArguments } from '../../config/redis/directive-syntax.ts';
 import type { Translation } from '../../config/redis/translation.ts';
 import { FirstLoad } from '../../io/dump-files/first-load.ts';
@@ -10,6 +9,7 @@ import { Failure } from '../../io/process/failure.ts';
 import { createLog } from '../../io/process/log.ts';
 import type { Shell } from '../../io/process/shell.ts';
 import type { Log } from '../../lib/ports/log.ts';
+import { formatAddress } from '../../lib/ports/outbox.ts';
 import { REDIS_VERSION } from '../../protocol/redis/redis-version.ts';
 import { runUntilStopped } from '../run-until-stopped.ts';
 import { configure } from './configure.ts';

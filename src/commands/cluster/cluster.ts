@@ -1,7 +1,6 @@
-import { sum } from '../../lib/sum.ts';
 import { keyspaceWith } from '../../protocol/redis/databases.ts';
 import { SINCE } from '../../protocol/redis/log-version.ts';
-import { SLOT_COUNT, type SlotRange, slotOf } from '../../protocol/redis/slots.ts';
+import { countSlots, SLOT_COUNT, type SlotRange, slotOf } from '../../protocol/redis/slots.ts';
 import { truncatedText } from '../core/arguments.ts';
 import type { Command, ConnectionCommand } from '../core/command.ts';
 import { container } from '../core/container.ts';
@@ -33,9 +32,10 @@ function clusterInfo(context: ClusterContext): Readonly<Record<string, string | 
   const { nodes, ranges } = server.clusterView.endpointOf(connection)
     ? slotMapOf(context)
     : { nodes: membership.nodes(connection.db), ranges: servedRanges(membership.slotRanges(connection.db)) };
-  const assigned = count(ranges);
-  const failed = count(failedRanges(context));
-  const suspected = Math.min(assigned - failed, count(ranges.filter(range => range.nodes[0]!.status === 'suspect')));
+  const assigned = countSlots(ranges);
+  const failed = countSlots(failedRanges(context));
+  const suspects = ranges.filter(range => range.nodes[0]!.status === 'suspect');
+  const suspected = Math.min(assigned - failed, countSlots(suspects));
   const tolerated = tuningOf(server, 'cluster-require-full-coverage') === 'yes' ? 0 : SLOT_COUNT - 1;
   const epoch = membership.cluster?.epoch ?? 0;
   return {
@@ -63,10 +63,6 @@ function failedRanges({ server, connection: { db } }: ClusterContext): readonly 
   const isStrict = keyspace?.sloppy === false && server.remoteMembers().length === 0;
   const need = isStrict ? Math.max(keyspace.readNeed, keyspace.writeNeed) : 1;
   return server.membership.slotRanges(db).filter(({ nodes }) => nodes.length > 0 && nodes.filter(isLive).length < need);
-}
-
-function count(ranges: readonly SlotRange[]): number {
-  return sum(ranges.map(({ first, last }) => last - first + 1));
 }
 
 const MYID: ClusterCommand = {

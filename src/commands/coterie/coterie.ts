@@ -1,3 +1,4 @@
+import { formatAddress } from '../../lib/ports/outbox.ts';
 import { regionOf } from '../../lib/region.ts';
 import type { RemoteMember } from '../../lib/remote-regions.ts';
 import { keyspaceWith } from '../../protocol/redis/databases.ts';
@@ -53,11 +54,6 @@ const KILL_SCRIPT: ConnectionCommand<KillPorts> = {
 
 const yesOrNo = (value: boolean) => (value ? 'yes' : 'no');
 
-/** `host:port`, an IPv6 address in brackets. */
-function addressOf({ host, port }: ServerNode['client']): string {
-  return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`;
-}
-
 const NODES: ConnectionCommand<ClusterPort> = {
   ...COTERIE_DEFAULTS,
   name: 'nodes',
@@ -90,8 +86,8 @@ function describeNode(node: ServerNode, moves: ServerMoves | undefined): ReplyFi
     'held-down': yesOrNo(node.heldDown),
     'clock-off': yesOrNo(node.clockOff),
     ring: node.ring,
-    client: addressOf(node.client),
-    bus: addressOf(node.bus),
+    client: formatAddress(node.client),
+    bus: formatAddress(node.bus),
     zone: node.zone,
     weight: node.weight,
     'slots-first': node.primarySlots,
@@ -146,7 +142,7 @@ const RING: ConnectionCommand<ClusterPort & KeyspacesPort> = {
         name: node.name,
         status: node.status,
         refilling: yesOrNo(node.refilling),
-        client: addressOf(node.client),
+        client: formatAddress(node.client),
         zone: node.zone,
         ...(replicas.some(({ region }) => region !== undefined) && { region: regionOf(node) }),
       })),

@@ -1,4 +1,5 @@
 import { quantileMicros } from '../../lib/histogram.ts';
+import { toUtf8 } from '../../lib/own-bytes.ts';
 import { regionOf } from '../../lib/region.ts';
 import { type RemoteRegion, remoteRegionsOf } from '../../lib/remote-regions.ts';
 import { REDIS_VERSION, redisMode } from '../../protocol/redis/redis-version.ts';
@@ -50,16 +51,11 @@ function server(of: Server, connection: Connection): InfoFields {
     hz,
     configured_hz: hz,
     lru_clock: Math.floor(of.wallMs() / 1000) % 2 ** 24,
-    executable: utf8Bytes(of.executable),
-    config_file: utf8Bytes(of.configFile),
+    executable: toUtf8(of.executable),
+    config_file: toUtf8(of.configFile),
     io_threads_active: 0,
     ...(availabilityZone !== undefined && { availability_zone: availabilityZone }),
   };
-}
-
-/** `INFO` is written as latin1. */
-function utf8Bytes(text: string): string {
-  return Buffer.from(text).toString('latin1');
 }
 
 function clients(of: Server): InfoFields {

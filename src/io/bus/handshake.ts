@@ -1,6 +1,5 @@
-import { formatAddress } from '../../config/address.ts';
 import { assert } from '../../lib/assert.ts';
-import { BUS_FEATURES, type NodeName, type PeerIdentity } from '../../lib/ports/outbox.ts';
+import { BUS_FEATURES, formatAddress, type NodeName, type PeerIdentity } from '../../lib/ports/outbox.ts';
 import {
   encodeEarlyRefusal,
   encodeHandshakeFrame,

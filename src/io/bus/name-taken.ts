@@ -1,5 +1,4 @@
-import { formatAddress } from '../../config/address.ts';
-import type { PeerIdentity } from '../../lib/ports/outbox.ts';
+import { formatAddress, type PeerIdentity } from '../../lib/ports/outbox.ts';
 
 const PREFIX = 'another running node is named ';
 

@@ -316,8 +316,7 @@ export class ClientSocketPump implements Sender, Reader {
 
   #discardOutput(): void {
     this.#session.sendMessages(Number.POSITIVE_INFINITY);
-    this.#session.output.takeSegments();
-    this.#session.output.recycle();
+    this.#session.output.discard();
   }
 
   /** @returns whether all commands read so far have run. */
@@ -431,7 +430,8 @@ export class ClientSocketPump implements Sender, Reader {
         session.sendMessages(this.#highWaterBytes);
       if (session.traffic.unsentBytes > 0) this.wake();
     }
-    if (session.traffic.unsentBytes > this.#limits.outputBufferLimitBytes) this.#dropSlowSubscriber();
+    if (session.traffic.unsentBytes > this.#limits.outputBufferLimitBytes)
+      this.disconnect('closed a subscriber that reads too slowly', session.traffic.unsentBytes);
   }
 
   #enforceClassLimit(): void {
@@ -466,7 +466,8 @@ export class ClientSocketPump implements Sender, Reader {
         unread.byteLength > outputBufferLimitBytes ||
         (unread.byteLength >= this.#highWaterBytes && this.#decoder.bufferedBytes >= this.#readAheadBytes);
       if (!isAboveLimit) return;
-      if (unread.readBytes < enoughBytes) this.#dropSlowReader();
+      if (unread.readBytes < enoughBytes)
+        this.disconnect('closed a connection that does not read its replies', unread.byteLength);
       else this.#watchReader();
     }, unreadTimeoutMs).unref();
   }
@@ -492,14 +493,6 @@ export class ClientSocketPump implements Sender, Reader {
   #dropUnauthenticated(): void {
     this.#host.log('closed a connection that did not authenticate in time', { client: this.address });
     this.destroy();
-  }
-
-  #dropSlowReader(): void {
-    this.disconnect('closed a connection that does not read its replies', this.#unread.byteLength);
-  }
-
-  #dropSlowSubscriber(): void {
-    this.disconnect('closed a subscriber that reads too slowly', this.#session.traffic.unsentBytes);
   }
 
   #dropOversizedQuery(): void {

@@ -1,5 +1,6 @@
 import { isIP } from 'node:net';
-import { formatAddress, parseAddress } from '../../config/address.ts';
+import { parseAddress } from '../../config/address.ts';
+import { formatAddress } from '../../lib/ports/outbox.ts';
 import { Failure } from '../process/failure.ts';
 import { authRequests, type Endpoint } from './endpoint.ts';
 import { type Reply, sendRequests, throwOnError } from './resp-client.ts';

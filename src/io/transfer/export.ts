@@ -1,6 +1,6 @@
 import { open, rm } from 'node:fs/promises';
 import { NO_REPLICA } from '../../commands/server-interfaces/saves.ts';
-import { formatAddress } from '../../config/address.ts';
+import { formatAddress } from '../../lib/ports/outbox.ts';
 import { EXPIRING_HASH_VERSION } from '../../protocol/rdb/expiring-hashes.ts';
 import { readHeader } from '../../protocol/rdb/file-items.ts';
 import { RdbFormatError } from '../../protocol/rdb/rdb-error.ts';

@@ -75,8 +75,7 @@ export class LocalConnection<Text extends string | Buffer> implements Connection
       pending.started++;
     session.endPipeline();
     // The session reuses its buffers, so the parser gets a copy.
-    const output = Buffer.concat(session.output.takeSegments());
-    session.output.recycle();
+    const output = session.output.takeCopy();
     if (output.length > 0) this.#parser.execute(output);
     if (pending.replies.length === pending.requests.length) {
       this.#pending = undefined;

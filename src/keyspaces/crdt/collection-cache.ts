@@ -248,8 +248,7 @@ export class CollectionCache {
       reply.error(error);
     }
     keys.endRequest();
-    const run = { reply: Buffer.concat(reply.takeSegments()), edits: this.#edits.take(), events: this.#events };
-    reply.recycle();
+    const run = { reply: reply.takeCopy(), edits: this.#edits.take(), events: this.#events };
     this.#events = [];
     if (error === undefined && !isOutOfMemory(run.reply)) return run;
     for (const { key } of run.edits) this.drop(key);

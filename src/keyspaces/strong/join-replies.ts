@@ -13,8 +13,7 @@ export function joinReplies(reply: ReplyWriter, ends: readonly number[]): Steps<
   const length = ends.at(-1) ?? 0;
   if (length > COPIED_PER_SLICE) return split(concatInSlices(reply.drain(), length), ends);
   if (length === 0 && reply.byteLength > COPIED_PER_SLICE) reply.truncate(0);
-  const joined = Buffer.concat(reply.takeSegments(), length);
-  reply.recycle();
+  const joined = reply.takeCopy(length);
   return split(joined, ends);
 }
 

@@ -60,3 +60,8 @@ export interface Outbox {
   /** Closes the link to this address and stops redialling. */
   disconnect(address: BusAddress): void;
 }
+
+/** `host:port`, with an IPv6 address in brackets. */
+export function formatAddress({ host, port }: BusAddress): string {
+  return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`;
+}

@@ -4,10 +4,10 @@ import { rangesInRegionOf, servedRanges } from '../../commands/cluster/cluster-s
 import type { Membership, ServerNode, ServerSlotRange } from '../../commands/server-interfaces/cluster.ts';
 import type { ServerShards } from '../../commands/server-interfaces/replication.ts';
 import type { Database } from '../../keyspaces/database.ts';
-import { countSlots } from '../../keyspaces/strong/shards/shard-map.ts';
 import { type HashKey, halfSipHash } from '../../lib/half-sip-hash.ts';
 import type { NodeName, PeerIdentity } from '../../lib/ports/outbox.ts';
 import { inRegion } from '../../lib/region.ts';
+import { countSlots } from '../../protocol/redis/slots.ts';
 import type { Cluster } from '../cluster.ts';
 import type { ClusterMember } from '../cluster-member.ts';
 import type { NodeOptions } from '../node-options.ts';

@@ -39,6 +39,6 @@ export class Backlog {
   }
 }
 
-function sizeOf({ channel, payload }: Unsent): number {
+export function sizeOf({ channel, payload }: Unsent): number {
   return OVERHEAD_BYTES + channel.length + payload.length;
 }

@@ -1,10 +1,9 @@
 import type { Publication } from '../../keyspaces/wire/pubsub-messages.ts';
 import { Fifo } from '../../lib/fifo.ts';
+import { sizeOf } from './backlog.ts';
 
 /** The limit on bytes held back behind a long publication, which can take minutes to arrive. */
 const MAX_HELD_BYTES = 64 << 20;
-/** The memory overhead of a held publication, excluding its bytes. */
-const OVERHEAD_BYTES = 256;
 
 /**
  * Restores the order of one member's publications. On the bus a short message may overtake a long one, so each
@@ -56,8 +55,4 @@ export class OrderedInbox {
       this.#deliver(next);
     }
   }
-}
-
-function sizeOf({ channel, payload }: Publication): number {
-  return OVERHEAD_BYTES + channel.length + payload.length;
 }

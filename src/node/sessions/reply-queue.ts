@@ -286,8 +286,7 @@ export class ReplyQueue {
   /** A writer whose output is discarded. */
   #discard(): ReplyWriter {
     this.#suppressedReply ??= new ReplyWriter(this.#sidePool, this.#errors);
-    this.#suppressedReply.takeSegments();
-    this.#suppressedReply.recycle();
+    this.#suppressedReply.discard();
     return this.#suppressedReply;
   }
 

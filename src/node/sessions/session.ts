@@ -138,9 +138,7 @@ export class Session {
     }
     if (this.context.exec !== undefined) this.#runExec();
     this.#releaseArguments();
-    if (!this.connection.isClosed) return;
-    this.output.takeSegments();
-    this.output.recycle();
+    if (this.connection.isClosed) this.output.discard();
   }
 
   /** Adds a valid command to the open run. The state of the connection was checked for the run's first command. */

@@ -2,6 +2,7 @@ import { lineOf } from '../../commands/acl/acl-file.ts';
 import { MAX_RULE_BYTES, UserRules } from '../../commands/acl/user-rules.ts';
 import { DEFAULT_USER, type Login, type User, type Users } from '../../commands/acl/users.ts';
 import type { CommandTable } from '../../commands/core/command-table.ts';
+import { toUtf8 } from '../../lib/own-bytes.ts';
 import type { AclFile } from '../../lib/ports/acl-file.ts';
 import type { Clock } from '../../lib/ports/clock.ts';
 import type { Log } from '../../lib/ports/log.ts';
@@ -10,7 +11,7 @@ import type { Overridable } from '../settings/config-edits.ts';
 import { compareStamps, type SettingEntry } from '../settings/setting-messages.ts';
 import type { SharedSettings } from '../settings/shared-settings.ts';
 import { AclLog } from './acl-log.ts';
-import { latin1Of, readUsers, type UsersByName, withDefaultUser, withoutLineBreak } from './configured-users.ts';
+import { readUsers, type UsersByName, withDefaultUser, withoutLineBreak } from './configured-users.ts';
 import { needsPassword } from './needs-password.ts';
 import { DEFAULT_USER_LINE, directivesOfUser, REQUIREPASS, userOfDirective } from './user-directives.ts';
 
@@ -296,7 +297,7 @@ export class ClusterUsers implements Users, Overridable {
     if (file === undefined) return `${self} is not configured to use an ACL file: set aclfile on every node`;
     if (action === 'save') {
       const error = this.#host.refusalOfSave?.() ?? file.write(linesOf(this.all()));
-      return error === undefined ? OK_PREFIX : latin1Of(`${self} cannot write ${file.path}: ${error}`);
+      return error === undefined ? OK_PREFIX : toUtf8(`${self} cannot write ${file.path}: ${error}`);
     }
     const users = readUsers(file, this.table);
     if (typeof users === 'string') return `${self} cannot read ${users}. No change was made`;

@@ -2,6 +2,7 @@ import { parseAclFile } from '../../commands/acl/acl-file.ts';
 import { UserRules } from '../../commands/acl/user-rules.ts';
 import { DEFAULT_USER } from '../../commands/acl/users.ts';
 import type { CommandTable } from '../../commands/core/command-table.ts';
+import { toUtf8 } from '../../lib/own-bytes.ts';
 import type { AclFile } from '../../lib/ports/acl-file.ts';
 import { sha256Hex } from '../../lib/sha.ts';
 import { CR, LF } from '../../protocol/resp/ascii.ts';
@@ -11,13 +12,8 @@ export type UsersByName = ReadonlyMap<string, UserRules>;
 /** Returns the users in the file, or a one-line error in latin1. */
 export function readUsers(file: AclFile, table: CommandTable): UsersByName | string {
   const read = file.read();
-  const users = 'error' in read ? latin1Of(read.error) : parseAclFile(read.toString('latin1'), table);
-  return typeof users === 'string' ? `${latin1Of(file.path)}: ${users}` : users;
-}
-
-/** The text's UTF-8 bytes as a latin1 string. */
-export function latin1Of(text: string): string {
-  return Buffer.from(text).toString('latin1');
+  const users = 'error' in read ? toUtf8(read.error) : parseAclFile(read.toString('latin1'), table);
+  return typeof users === 'string' ? `${toUtf8(file.path)}: ${users}` : users;
 }
 
 /** Adds the default user if the file lacks it. The `password` setting replaces any passwords that the file gives it. */

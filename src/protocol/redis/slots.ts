@@ -1,4 +1,5 @@
 import { clientKeyOf } from '../../lib/field-key.ts';
+import { sum } from '../../lib/sum.ts';
 import { crc16 } from './crc16.ts';
 
 /** The number of slots that keys are divided into, as in Redis Cluster. */
@@ -53,4 +54,8 @@ export function slotFilter(ranges: readonly SlotRange[]): (slot: number) => bool
   const isIncluded = new Uint8Array(SLOT_COUNT);
   for (const { first, last } of ranges) isIncluded.fill(1, first, last + 1);
   return slot => isIncluded[slot] === 1;
+}
+
+export function countSlots(ranges: readonly SlotRange[]): number {
+  return sum(ranges.map(({ first, last }) => last - first + 1));
 }

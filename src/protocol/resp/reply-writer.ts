@@ -83,6 +83,18 @@ export class ReplyWriter {
     return this.#buffer.takeSegments();
   }
 
+  /** Empties the writer into a new buffer, which has its first `length` bytes. */
+  takeCopy(length?: number): Buffer {
+    const copy = Buffer.concat(this.#buffer.takeSegments(), length);
+    this.recycle();
+    return copy;
+  }
+
+  discard(): void {
+    this.#buffer.takeSegments();
+    this.recycle();
+  }
+
   /** Like `takeSegments`, but the caller owns the result. */
   detachSegments(): Buffer[] {
     return this.#buffer.detachSegments();

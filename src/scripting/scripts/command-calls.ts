@@ -173,8 +173,7 @@ export class CommandCalls implements ScriptHost {
   /** Call this when the script has ended. Discards the reply of a command that it did not wait for. */
   end(): void {
     this.#isAtomic = false;
-    this.#reply.takeSegments();
-    this.#reply.recycle();
+    this.#reply.discard();
   }
 
   /**

@@ -1,3 +1,4 @@
+import { toUtf8 } from '../../lib/own-bytes.ts';
 import type { Steps } from '../../lib/steps.ts';
 import { COST, type Pace } from '../../lib/time-slices.ts';
 import { CommandError } from '../../protocol/resp/command-error.ts';
@@ -13,7 +14,6 @@ import { asPoint } from '../point.ts';
 import type { Field, Location } from '../schema/field.ts';
 import type { Schema } from '../schema/schema.ts';
 import { LANGUAGES } from '../text/stems.ts';
-import { toUtf8 } from '../text/unicode.ts';
 import { asNumber, isTrue, type Row, type Value } from '../value.ts';
 import { encodeVector, type VectorSpec, vectorBytes } from '../vector/vector-spec.ts';
 import { StoredJson, textOfNode } from './stored-json.ts';

@@ -1,3 +1,4 @@
+import { toUtf8 } from '../../lib/own-bytes.ts';
 import type { Steps } from '../../lib/steps.ts';
 import { COST, type Pace } from '../../lib/time-slices.ts';
 import type { OpenChunks } from '../../types/collections/open-chunks.ts';
@@ -7,7 +8,6 @@ import { select } from '../../types/json/path/select.ts';
 import { ChunkedText } from '../../types/json/text/chunked-text.ts';
 import { JsonNode } from '../../types/json/text/json-node.ts';
 import type { Location } from '../schema/field.ts';
-import { toUtf8 } from '../text/unicode.ts';
 
 /** A JSON document, for reading. It has its own copy of the text, so the dataset may change between its steps. */
 export class StoredJson {

@@ -1,13 +1,11 @@
+import { toUtf8 } from '../../lib/own-bytes.ts';
+
 function isAscii(bytes: string): boolean {
   return !/[\x80-\xff]/.test(bytes);
 }
 
 export function fromUtf8(bytes: string): string {
   return isAscii(bytes) ? bytes : Buffer.from(bytes, 'latin1').toString();
-}
-
-export function toUtf8(text: string): string {
-  return Buffer.from(text).toString('latin1');
 }
 
 /** Changes text in UTF-8. Of other bytes, only the ASCII letters change. */

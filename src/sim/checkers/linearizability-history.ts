@@ -1,3 +1,4 @@
+import { getOrCreate } from '../../lib/get-or-create.ts';
 import { isRead, keysOf } from './linearizability-model.ts';
 import type { Command, Reply } from './redis-commands/command.ts';
 
@@ -96,9 +97,7 @@ export function splitHistory(history: readonly ClientOperation[], earlyMs: numbe
   const parts = new Map<string, Relevant[]>();
   for (const each of relevant) {
     const group = groups.of(each.keys[0]!);
-    const part = parts.get(group);
-    if (part === undefined) parts.set(group, [each]);
-    else part.push(each);
+    getOrCreate(parts, group, () => []).push(each);
   }
   return [...parts.values()].map(part => toPart(part, earlyMs));
 }

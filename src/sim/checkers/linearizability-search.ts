@@ -1,3 +1,4 @@
+import { getOrCreate } from '../../lib/get-or-create.ts';
 import { codeOf, outcomeOf, type PartialHistory, PUT_BACK, type Step } from './linearizability-history.ts';
 import { ModelRedis } from './linearizability-model.ts';
 import type { Reply } from './redis-commands/command.ts';
@@ -297,9 +298,7 @@ class TaskQueue {
 
   add(from: Configuration, tries: Task['tries']): void {
     const score = from.score - this.#penalties[tries];
-    const tasks = this.#tasks.get(score);
-    if (tasks === undefined) this.#tasks.set(score, [{ from, tries }]);
-    else tasks.push({ from, tries });
+    getOrCreate(this.#tasks, score, () => []).push({ from, tries });
     this.#best = Math.max(this.#best, score);
   }
 

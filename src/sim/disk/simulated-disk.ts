@@ -9,6 +9,7 @@ import {
   RESERVED_FIRST_BYTE,
   type StagedChanges,
 } from '../../lib/ports/disk.ts';
+import { keyName } from '../../protocol/redis/key-limits.ts';
 import type { VirtualTime } from '../world/virtual-clock.ts';
 import { type ScratchDrive, SimulatedScratch } from './simulated-scratch.ts';
 import type { Change, SimulatedStore } from './simulated-store.ts';
@@ -112,7 +113,7 @@ export class SimulatedDisk implements Disk {
   }
 
   deleteRange(from: Uint8Array, to: Uint8Array): void {
-    this.#add({ change: 'deleteRange', key: named(from), to: latin1(to) }, from.length + to.length);
+    this.#add({ change: 'deleteRange', key: named(from), to: keyName(to) }, from.length + to.length);
   }
 
   stage(): StagedChanges {
@@ -149,7 +150,7 @@ export class SimulatedDisk implements Disk {
   }
 
   scan(from: Uint8Array, to: Uint8Array, reader: DiskReader): void {
-    const keys = this.#store.keys(latin1(from), latin1(to));
+    const keys = this.#store.keys(keyName(from), keyName(to));
     const entries = new Map(keys.map(key => [key, this.#store.entries.get(key)]));
     const deliver = (start: number): void => {
       const end = Math.min(keys.length, start + CHUNK_ENTRIES);
@@ -171,7 +172,7 @@ export class SimulatedDisk implements Disk {
 
   backup(to: string, done: DiskDone, ranges?: readonly KeyRange[]): void {
     const copy = this.#store.copy(
-      key => ranges?.some(([from, end]) => key >= latin1(from) && key < latin1(end)) ?? true,
+      key => ranges?.some(([from, end]) => key >= keyName(from) && key < keyName(end)) ?? true,
     );
     const complete = (failure: DiskFailure | undefined): void => this.#enter(() => done(failure));
     this.#runLater(this.#drive.flushMs(), () => {
@@ -255,11 +256,7 @@ function call(all: readonly DiskDone[], failure: DiskFailure | undefined): void 
 /** Converts the key to a string, and asserts that it is not reserved by the disk. */
 function named(key: Uint8Array): string {
   assert(key.length > 0 && key[0] !== RESERVED_FIRST_BYTE, 'Cannot use a key: it is empty or reserved');
-  return latin1(key);
-}
-
-function latin1(bytes: Uint8Array): string {
-  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('latin1');
+  return keyName(key);
 }
 
 function bytesOf(key: string): Buffer {

@@ -55,8 +55,7 @@ export class ServerConnection {
     this.#session.endPipeline();
     const { output } = this.#session;
     if (output.byteLength === 0) return;
-    const replies = Buffer.concat(output.takeSegments());
-    output.recycle();
+    const replies = output.takeCopy();
     this.#deliver(replies);
     if (this.#session.waitsForReader) this.#wake();
   }

@@ -1,5 +1,5 @@
 import { setTimeout as wait } from 'node:timers/promises';
-import { formatAddress } from '../../../config/address.ts';
+import { formatAddress } from '../../../lib/ports/outbox.ts';
 import { Failure } from '../../process/failure.ts';
 import { authRequests, connectTo, type Endpoint, STANDALONE } from '../../redis-client/endpoint.ts';
 import { keyspacesIn, type ListedKeyspace } from '../../redis-client/keyspace-list.ts';

@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import { tmpdir } from 'node:os';
-import { formatAddress } from '../../../config/address.ts';
+import { formatAddress } from '../../../lib/ports/outbox.ts';
 import { sha1Hex } from '../../../lib/sha.ts';
 import { Failure } from '../../process/failure.ts';
 import type { Shell } from '../../process/shell.ts';

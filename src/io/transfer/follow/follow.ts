@@ -1,5 +1,5 @@
 import { tmpdir } from 'node:os';
-import { formatAddress } from '../../../config/address.ts';
+import { formatAddress } from '../../../lib/ports/outbox.ts';
 import { sum } from '../../../lib/sum.ts';
 import { Failure } from '../../process/failure.ts';
 import type { Shell } from '../../process/shell.ts';

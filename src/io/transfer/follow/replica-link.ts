@@ -1,6 +1,6 @@
 import type { Socket } from 'node:net';
 import { setTimeout as wait } from 'node:timers/promises';
-import { formatAddress } from '../../../config/address.ts';
+import { formatAddress } from '../../../lib/ports/outbox.ts';
 import { encodeRequest } from '../../../protocol/resp/request-encoder.ts';
 import { Failure } from '../../process/failure.ts';
 import { DisconnectedError, RefusedError, type ReplicationPosition, requestSync } from '../../rdb/replica-stream.ts';

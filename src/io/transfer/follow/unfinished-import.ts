@@ -1,4 +1,4 @@
-import { formatAddress } from '../../../config/address.ts';
+import { formatAddress } from '../../../lib/ports/outbox.ts';
 import { DEFAULT_DATABASES } from '../../../protocol/redis/databases.ts';
 import { CHECKPOINT_KEY } from '../../../protocol/redis/key-limits.ts';
 import { SINCE } from '../../../protocol/redis/log-version.ts';

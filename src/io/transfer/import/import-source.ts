@@ -1,6 +1,6 @@
 import { createReadStream } from 'node:fs';
 import { stat } from 'node:fs/promises';
-import { formatAddress } from '../../../config/address.ts';
+import { formatAddress } from '../../../lib/ports/outbox.ts';
 import { RdbFormatError } from '../../../protocol/rdb/rdb-error.ts';
 import { Failure } from '../../process/failure.ts';
 import type { Shell } from '../../process/shell.ts';

@@ -1,4 +1,4 @@
-import { formatAddress } from '../../../config/address.ts';
+import { formatAddress } from '../../../lib/ports/outbox.ts';
 import { SLOT_COUNT } from '../../../protocol/redis/slots.ts';
 import { Failure } from '../../process/failure.ts';
 import type { Shell } from '../../process/shell.ts';

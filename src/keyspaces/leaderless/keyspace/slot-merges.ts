@@ -1,4 +1,5 @@
 import type { Peer } from '../../../cluster/peers/peer.ts';
+import { getOrCreate } from '../../../lib/get-or-create.ts';
 import { SLOT_COUNT } from '../../../protocol/redis/slots.ts';
 
 /** A peer from which a slot has been merged. */
@@ -92,9 +93,7 @@ export class SlotMerges {
   }
 
   #add(slot: number, source: Source): void {
-    const sources = this.#sources.get(slot);
-    if (sources === undefined) this.#sources.set(slot, [source]);
-    else sources.push(source);
+    getOrCreate(this.#sources, slot, () => []).push(source);
   }
 
   #count(slot: number): Merged {

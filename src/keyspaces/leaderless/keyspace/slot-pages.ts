@@ -1,3 +1,4 @@
+import { getOrCreate } from '../../../lib/get-or-create.ts';
 import type { RecordRef, RecordStore } from '../../../storage/record-store.ts';
 import { isSameVersion, storedVersionOf } from '../../../storage/records/versions.ts';
 import { BODY_THRESHOLD_BYTES } from '../../wire/message-type.ts';
@@ -70,9 +71,7 @@ export function recordsUnder(store: RecordStore, slot: number, hashes: readonly 
 function groupByHash(entries: readonly PageEntry[]): Map<number, PageEntry[]> {
   const groups = new Map<number, PageEntry[]>();
   for (const entry of entries) {
-    const group = groups.get(entry.hash);
-    if (group === undefined) groups.set(entry.hash, [entry]);
-    else group.push(entry);
+    getOrCreate(groups, entry.hash, () => []).push(entry);
   }
   return groups;
 }

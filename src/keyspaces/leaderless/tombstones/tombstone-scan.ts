@@ -1,4 +1,5 @@
 import type { Peer } from '../../../cluster/peers/peer.ts';
+import { getOrCreate } from '../../../lib/get-or-create.ts';
 import type { TombstoneEntry } from '../../wire/tombstone-messages.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import { tombstonesFrom } from './tombstones.ts';
@@ -105,9 +106,7 @@ function slotGroupsOf(keyspace: Keyspace): SlotGroup[] {
   ) {
     const replicas = placement.replicasOf(slot);
     if (!replicas[0]!.isSelf) continue;
-    const slots = slotsOf.get(replicas);
-    if (slots === undefined) slotsOf.set(replicas, [slot]);
-    else slots.push(slot);
+    getOrCreate(slotsOf, replicas, () => []).push(slot);
   }
   const groups = [...slotsOf].map(([replicas, slots]) => ({ keyspace, replicas, slots }));
   return placement.hasRegions ? mergeSameReplicas(groups) : groups;

@@ -206,9 +206,7 @@ export class WaitQueue {
   #wake(client: Waiting, name: string, wakeUps: Map<Peer, number[]>): void {
     client.wokenFor = name;
     client.wokenMs = this.#ports.clock.monotonicMs();
-    const ids = wakeUps.get(client.node);
-    if (ids === undefined) wakeUps.set(client.node, [client.id]);
-    else ids.push(client.id);
+    getOrCreate(wakeUps, client.node, () => []).push(client.id);
   }
 
   tick(): void {

@@ -1,10 +1,10 @@
 import type { KeyspaceAccess } from '../../../commands/core/context.ts';
 import type { Executor } from '../../../commands/execution/executor.ts';
-import { slotOf } from '../../../protocol/redis/slots.ts';
+import { countSlots, slotOf } from '../../../protocol/redis/slots.ts';
 import type { ReplyWriter } from '../../../protocol/resp/reply-writer.ts';
 import { END_OF_KEYS, type KeyPage, type ScanPosition, scanPositionOf } from '../../../storage/operations/key-page.ts';
 import type { Dataset } from '../../../types/dataset/dataset.ts';
-import { countSlots, isSharded, ownerOf, runsOf } from './shard-map.ts';
+import { isSharded, ownerOf, runsOf } from './shard-map.ts';
 import type { ShardState } from './shard-state.ts';
 import { countIn } from './slot-keys.ts';
 

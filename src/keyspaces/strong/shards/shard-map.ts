@@ -2,7 +2,6 @@ import { z } from 'zod';
 import { assert } from '../../../lib/assert.ts';
 import { MalformedMessageError } from '../../../lib/byte-reader.ts';
 import { list, name, natural, type Parsed, parserOf, uint32 } from '../../../lib/message-schemas.ts';
-import { sum } from '../../../lib/sum.ts';
 import { MAX_SHARDS } from '../../../protocol/redis/databases.ts';
 import { SLOT_COUNT, type SlotRange } from '../../../protocol/redis/slots.ts';
 import { MAX_MEMBERS } from '../../../raft/configuration.ts';
@@ -140,10 +139,6 @@ export function isSharded({ shards }: ShardMap): boolean {
 
 export function includesSlot({ first, last }: SlotRange, slot: number): boolean {
   return slot >= first && slot <= last;
-}
-
-export function countSlots(ranges: readonly SlotRange[]): number {
-  return sum(ranges.map(({ first, last }) => last - first + 1));
 }
 
 export function runsOf({ runs }: ShardMap, id: ShardId): readonly SlotRun[] {

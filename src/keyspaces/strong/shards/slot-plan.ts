@@ -1,6 +1,6 @@
 import { sum } from '../../../lib/sum.ts';
-import { SLOT_COUNT } from '../../../protocol/redis/slots.ts';
-import { countSlots, runsOf, type ShardId, type ShardMap, type Transfer } from './shard-map.ts';
+import { countSlots, SLOT_COUNT } from '../../../protocol/redis/slots.ts';
+import { runsOf, type ShardId, type ShardMap, type Transfer } from './shard-map.ts';
 
 /** How many slots each shard has beyond an equal share. Negative if it lacks some. */
 function surpluses(map: ShardMap): readonly { readonly id: ShardId; readonly slots: number }[] {

@@ -1,14 +1,14 @@
 import { assert } from '../../../lib/assert.ts';
 import type { Steps } from '../../../lib/steps.ts';
 import { sum } from '../../../lib/sum.ts';
-import { slotOf } from '../../../protocol/redis/slots.ts';
+import { countSlots, slotOf } from '../../../protocol/redis/slots.ts';
 import { DELETE_DOCUMENTS, READ_INDEX } from '../../../search/shard-operations.ts';
 import type { RunCommand } from '../blocked-clients/undo-pop.ts';
 import { dropRecords } from '../blocked-clients/undoable-pops.ts';
 import { COUNT_ALL } from '../requests/internal-request.ts';
 import type { ShardCommandContext } from './shard-command-context.ts';
 import { parseRanges } from './shard-commands.ts';
-import { ALL_SLOTS, countSlots, includesSlot, ownerOf, type SlotRange, splitByServer } from './shard-map.ts';
+import { ALL_SLOTS, includesSlot, ownerOf, type SlotRange, splitByServer } from './shard-map.ts';
 import type { ShardState } from './shard-state.ts';
 import { countIn, keysIn } from './slot-keys.ts';
 

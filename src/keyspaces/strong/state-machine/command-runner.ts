@@ -280,8 +280,7 @@ export class CommandRunner {
     const heldBytes = Math.min((this.#shared.context.workingLimits?.totalBytes ?? 0) / 2, MAX_REPLY_BYTES);
     this.executor.redirected(this.#innerReply, () => this.#run(replicatedCommand(args)!, args, heldBytes));
     yield* this.runToEnd(this.#innerReply);
-    const reply = Buffer.concat(this.#innerReply.takeSegments());
-    this.#innerReply.recycle();
+    const reply = this.#innerReply.takeCopy();
     return reply;
   }
 
