@@ -118,6 +118,8 @@ export class BTree {
    * @returns the next element's first sort word, which is never 0; 0 at the end.
    */
   scan(cursor: number, count: number, each: (leaf: Leaf, slot: number) => void): number {
+    // A client's cursor has 64 bits, a sort word 32.
+    if (cursor >= 2 ** 32) return 0;
     let last = -1;
     let next = 0;
     this.#visitFrom(this.findByWords(cursor), (leaf, slot, visited) => {

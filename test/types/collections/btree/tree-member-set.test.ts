@@ -64,3 +64,9 @@ test('A visitor callback may read the same set', () => {
   });
   expect(both).toBe(500);
 });
+
+test.each([2 ** 32, 2 ** 32 + 5, 2 ** 64])('A scan from cursor %d, beyond every hash, finds nothing', cursor => {
+  const set = new TreeMemberSet(new TestedPages({ name: '', leafBytes: 64 }, new Rng(1)).table);
+  for (let i = 0; i < 100; i++) set.add(Buffer.from(`${i}`));
+  expect(set.scan(cursor, 10, () => expect.unreachable())).toBe(0);
+});
