@@ -34,7 +34,8 @@ async function ephemeralPorts(count: number): Promise<number[]> {
  * those are below the kernel's ephemeral range, from which any outgoing connection may take one.
  */
 export async function freePortRange(count: number): Promise<number> {
-  for (let first = 16_000 + (process.pid % 670) * 10; first < 55_000; first += count) {
+  const worker = Number(process.env['VITEST_POOL_ID'] ?? 0) % WORKERS;
+  for (let first = 16_500 + PORTS_OF_WORKER * worker + (process.pid % 15) * 10; first < 55_000; first += count) {
     const ports = Array.from({ length: count }, (_, index) => first + index);
     const free = await Promise.all(ports.flatMap(port => [isFree(port), isFree(port + 10_000)]));
     if (free.every(Boolean)) return first;

@@ -141,7 +141,7 @@ export class Session {
     if (this.connection.isClosed) this.output.discard();
   }
 
-  /** Adds a valid command to the open run. The state of the connection was checked for the run's first command. */
+  /** Adds the command to the open run if it is valid and fits. The run's first command has checked the connection. */
   #join(args: readonly Buffer[]): boolean {
     const { table, latencies, maxPendingReplies } = this.#environment;
     if (!this.#strong.hasOpenRun || this.#replies.length >= maxPendingReplies || this.#replies.isSaturated)

@@ -151,8 +151,8 @@ export class StrongSession implements StrongTransactions, RequestOwner {
   }
 
   /**
-   * Adds the connection's next command to the open run, if it fits there. Reads may follow a write, but
-   * no write a read: reads that need no log entry must not fail with one.
+   * Adds the connection's next command to the open run, if it fits there. A write cannot join a run of reads: they would
+   * then need a log entry, and fail if it failed.
    */
   join(args: readonly Buffer[], command: RegisteredCommand, latency: CommandLatency): boolean {
     const run = this.#open!;

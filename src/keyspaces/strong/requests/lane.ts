@@ -26,7 +26,7 @@ const MAX_BATCH_BYTES = 1 << 20;
 const MIN_BATCH_LENGTH = 16;
 /** A batch of this many commands amortizes its costs well enough, and waits for no more. */
 const TARGET_BATCH_LENGTH = 128;
-/** A batch stops waiting after this many event-loop iterations without a new request. The first sends the last replies. */
+/** A batch stops waiting after this many iterations without a request. One only sends the previous batch's replies. */
 const QUIET_ITERATIONS = 2;
 
 const LOST = errorReply(
@@ -156,7 +156,7 @@ export class Lane implements LaneQueue {
     this.#ports.ended();
   }
 
-  /** What has not run is put back before any reply, which may recall the waiting requests of its channel. */
+  /** Requeues what has not run before it replies: a reply may make `RequestFlow` reroute its waiting requests. */
   #respond(batch: readonly Queued[], replies: readonly Buffer[]): void {
     const answered: { readonly queued: Queued; readonly reply: Buffer }[] = [];
     for (let i = 0; i < batch.length; i++) {
