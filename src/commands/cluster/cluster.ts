@@ -14,7 +14,7 @@ import { isLive, servedRanges, writeShards, writeSlots } from './cluster-slots.t
 import { COUNTKEYSINSLOT, GETKEYSINSLOT } from './keys-in-slot.ts';
 import { myselfOf, replicationOffsets, type SlotMap, slotMapOf } from './slot-map.ts';
 
-export const INFO: ClusterCommand = {
+const INFO: ClusterCommand = {
   ...CLUSTER_DEFAULTS,
   name: 'info',
   arity: 2,

@@ -61,10 +61,10 @@ function parseCount(argument: Buffer, replicas: number): Consistency | 'default'
   return count !== undefined && count >= 1 && count <= replicas ? count : undefined;
 }
 
-/** `COTERIE SESSION [token]`: transfers a session to another connection, possibly on another node. */
 /** Far longer than any token. */
 const MAX_TOKEN_BYTES = 16 << 20;
 
+/** `COTERIE SESSION [token]`: transfers a session to another connection, possibly on another node. */
 export const SESSION: ConnectionCommand<ClusterPort> = {
   ...COTERIE_DEFAULTS,
   name: 'session',

@@ -28,7 +28,7 @@ import { REGION } from './region.ts';
 import { RESHARD, SHARDS } from './shards.ts';
 import { CONVERGED, SYNC } from './sync.ts';
 
-export const STANDALONE: ConnectionCommand = {
+const STANDALONE: ConnectionCommand = {
   ...COTERIE_DEFAULTS,
   name: 'standalone',
   logVersion: SINCE.clusterView,

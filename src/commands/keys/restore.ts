@@ -15,7 +15,7 @@ import { isDataset } from '../strings/compare-and-set.ts';
 import { checkPayload } from './payload-check.ts';
 import { rejectCorrupt, restoreCollection } from './restore-collection.ts';
 
-export interface RestoreOptions {
+interface RestoreOptions {
   /** Whether an existing key is overwritten. */
   readonly replaces: boolean;
   /** Whether the TTL is a Unix time. */

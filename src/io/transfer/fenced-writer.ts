@@ -20,7 +20,7 @@
  * Invariant: a batch cannot run after a later batch of its run, or after the first batch of a later run. If the two
  * runs differ in `fenceDatabase`, that is the later run's first batch in the same database.
  *
- * A sharded keyspace refuses all this with `CROSSSLOT`; see `strong-sender.ts`.
+ * A sharded keyspace refuses all this with `CROSSSLOT`; see `SlotWriter`.
  */
 
 import { randomUUID } from 'node:crypto';

@@ -11,7 +11,7 @@ function arithmetic(compute: (a: number, b: number) => number): Operator {
   return (a, b) => compute(operand(a), operand(b));
 }
 
-export const OPERATORS: Readonly<Record<string, Operator>> = {
+const OPERATORS: Readonly<Record<string, Operator>> = {
   '==': (a, b) => compareValues(a, b) === 0,
   '!=': (a, b) => compareValues(a, b) !== 0,
   '<': (a, b) => compareValues(a, b) < 0,

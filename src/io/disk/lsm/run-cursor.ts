@@ -174,7 +174,7 @@ export class RunCursor {
  * @param lastKey that of this block.
  * @returns their offsets, in order.
  */
-export function salvage(entry: BlockReader, previousKey: Uint8Array, lastKey: Uint8Array): number[] {
+function salvage(entry: BlockReader, previousKey: Uint8Array, lastKey: Uint8Array): number[] {
   const { bytes } = entry;
   const usable: number[] = [];
   /** Since the last intact entry. */

@@ -353,7 +353,7 @@ function isFirstLeader({ leads, raft }: Group): boolean {
  * How far the Unix time of the shard `to` is ahead of that of `from`. Every node follows the clocks of all shards through
  * their leaders' polls, so this does not depend on how long a request takes.
  */
-export function clockLeadMs(shards: ShardSet, from: ShardId, to: ShardId): number {
+function clockLeadMs(shards: ShardSet, from: ShardId, to: ShardId): number {
   const [source, target] = [shards.get(from), shards.get(to)];
   return source && target ? Math.round(unixMsOf(target) - unixMsOf(source)) : 0;
 }
