@@ -40,6 +40,8 @@ export interface Length {
 const QUIET_SHARE = 0.1;
 /** The limit on rounds, as a multiple of the requested number. */
 const MAX_REPETITION = 3;
+/** The first side has been idle while the others started, and an idle node releases memory, compiled code included. */
+const UNMEASURED_ROUNDS = 5;
 
 /** A contestant with its load. */
 export interface Side {
@@ -81,6 +83,12 @@ export async function duel(each: Case, contestants: readonly Contestant[], lengt
  * @returns each side's samples in round order.
  */
 export async function alternate(sides: readonly Side[], count: number): Promise<Sample[][]> {
+  for (let round = 0; round < UNMEASURED_ROUNDS; round++)
+    for (const { prepare, run, contestant } of sides) {
+      await prepare?.();
+      await run();
+      await contestant.rest();
+    }
   const pids = sides.flatMap(({ contestant }) => contestant.pids);
   const rounds: Sample[][] = [];
   const quietRounds = () => rounds.filter(round => loudest(round) <= QUIET_SHARE).length;
