@@ -376,6 +376,45 @@ bus-stall-timeout: 10s
 # Allowed: a duration from 0ms to 10m. CONFIG SET can change it.
 shutdown-timeout: 10s
 
+# -- Search --------------------------------------------------------------------------------------------------
+
+# The scorer of a query without SCORER.
+# Allowed: BM25STD, BM25STD.NORM, BM25STD.TANH, BM25, TFIDF, TFIDF.DOCNORM, DISMAX or DOCSCORE. CONFIG SET can
+# change it.
+search-default-scorer: BM25STD
+
+# The dialect of a query without DIALECT. FT.HYBRID uses at least 2.
+# Allowed: a whole number from 1 to 4. CONFIG SET can change it.
+search-default-dialect: 1
+
+# The time limit of a query without TIMEOUT, in milliseconds; 0 means unlimited.
+# Allowed: a whole number from 0 to 2147483647. CONFIG SET can change it.
+search-timeout: 5000
+
+# How far FT.SEARCH and FT.HYBRID can page: the largest offset and count of LIMIT.
+# Allowed: a whole number from 0 to 2147483648. CONFIG SET can change it.
+search-max-search-results: 1000000
+
+# The most rows that FT.AGGREGATE returns without a cursor, and the largest count of its LIMIT.
+# Allowed: a whole number from 0 to 2147483648. CONFIG SET can change it.
+search-max-aggregate-results: 2147483648
+
+# A prefix, suffix or infix of fewer bytes matches nothing.
+# Allowed: a whole number from 1 to 2147483647. CONFIG SET can change it.
+search-min-prefix: 1
+
+# The most terms that a prefix, wildcard or fuzzy term matches in a shard. Further ones are left out.
+# Allowed: a whole number from 1 to 4294967296. CONFIG SET can change it.
+search-max-prefix-expansions: 4294967296
+
+# The longest time that a cursor may be idle, in milliseconds.
+# Allowed: a whole number from 1 to 2147483647. CONFIG SET can change it.
+search-cursor-max-idle: 300000
+
+# The scorer BM25STD.TANH divides a score by this before it applies tanh.
+# Allowed: a whole number from 1 to 10000. CONFIG SET can change it.
+search-bm25std-tanh-factor: 4
+
 # -- Replication and repair ----------------------------------------------------------------------------------
 
 # How far this node's clock may differ from the median clock of all members. Beyond that the node coordinates

@@ -35,6 +35,7 @@ import { PUBSUB_COMMANDS } from './pubsub/pubsub.ts';
 import { EVAL_COMMANDS } from './scripting/eval.ts';
 import { FUNCTION_COMMANDS } from './scripting/function.ts';
 import { SEARCH_COMMANDS } from './search/search-commands.ts';
+import { FT_CONFIG } from './search/search-config.ts';
 import { SENTINEL } from './sentinel/sentinel.ts';
 import { commandCommand } from './server/command.ts';
 import { CONFIG } from './server/config.ts';
@@ -158,6 +159,7 @@ export function createCommandTable(): CommandTable {
     ...COMPARE_AND_SET_COMMANDS,
     ...Object.values(MODULE_TYPES).flatMap(({ commands }) => commands),
     ...SEARCH_COMMANDS,
+    FT_CONFIG,
     ...TRANSACTION_COMMANDS,
     ACL,
     COTERIE,

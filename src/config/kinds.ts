@@ -165,6 +165,11 @@ export function choice<const T extends string>(...words: readonly T[]) {
   return scalarKind(oneOf(words), words.join('|'), value => words.find(word => word === value));
 }
 
+/** One of these upper-case names, in any letter case. */
+export function keyword<const T extends string>(...names: readonly T[]) {
+  return scalarKind(oneOf(names), 'name', value => names.find(name => name === value.toUpperCase()));
+}
+
 /** A value of `maxmemory-policy`, in any letter case, as in Redis. */
 export function evictionPolicy() {
   return scalarKind(oneOf(EVICTION_POLICIES), 'policy', value =>

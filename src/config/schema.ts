@@ -2,6 +2,7 @@ import { z } from 'zod';
 import { MAX_WEIGHT } from '../cluster/ring/tokens.ts';
 import { DEFAULT_REGION } from '../lib/region.ts';
 import { DEFAULT_DATABASES, MAX_DB, MAX_SHARDS } from '../protocol/redis/databases.ts';
+import { SCORER_NAMES, SEARCH_NUMBERS, type SearchNumber } from '../protocol/redis/search-settings.ts';
 import { keyspaceSchema } from './keyspace.ts';
 import {
   addresses,
@@ -14,6 +15,7 @@ import {
   fileMode,
   host,
   identifier,
+  keyword,
   path,
   port,
   portOrNone,
@@ -423,6 +425,49 @@ const limits = {
   ),
 };
 
+function searchNumber(name: SearchNumber, help: string) {
+  const { standard, min, max } = SEARCH_NUMBERS[name];
+  return mutable(count(min, max), String(standard), help, AS_IN_REDIS);
+}
+
+const search = {
+  'search-default-scorer': mutable(
+    keyword(...SCORER_NAMES),
+    SCORER_NAMES[0],
+    'The scorer of a query without SCORER.',
+    AS_IN_REDIS,
+  ),
+  'search-default-dialect': searchNumber(
+    'search-default-dialect',
+    'The dialect of a query without DIALECT. FT.HYBRID uses at least 2.',
+  ),
+  'search-timeout': searchNumber(
+    'search-timeout',
+    'The time limit of a query without TIMEOUT, in milliseconds; 0 means unlimited.',
+  ),
+  'search-max-search-results': searchNumber(
+    'search-max-search-results',
+    'How far FT.SEARCH and FT.HYBRID can page: the largest offset and count of LIMIT.',
+  ),
+  'search-max-aggregate-results': searchNumber(
+    'search-max-aggregate-results',
+    'The most rows that FT.AGGREGATE returns without a cursor, and the largest count of its LIMIT.',
+  ),
+  'search-min-prefix': searchNumber('search-min-prefix', 'A prefix, suffix or infix of fewer bytes matches nothing.'),
+  'search-max-prefix-expansions': searchNumber(
+    'search-max-prefix-expansions',
+    'The most terms that a prefix, wildcard or fuzzy term matches in a shard. Further ones are left out.',
+  ),
+  'search-cursor-max-idle': searchNumber(
+    'search-cursor-max-idle',
+    'The longest time that a cursor may be idle, in milliseconds.',
+  ),
+  'search-bm25std-tanh-factor': searchNumber(
+    'search-bm25std-tanh-factor',
+    'The scorer BM25STD.TANH divides a score by this before it applies tanh.',
+  ),
+};
+
 const replication = {
   'max-clock-drift': setting(
     duration('200ms', '10m'),
@@ -533,6 +578,7 @@ export const SECTIONS: Readonly<Record<string, Readonly<Record<string, z.ZodType
   'The cluster': cluster,
   Clients: clients,
   Limits: limits,
+  Search: search,
   'Replication and repair': replication,
   Durability: durability,
   'Fault injection': faults,
@@ -547,6 +593,7 @@ export const configSchema = z.strictObject({
   ...cluster,
   ...clients,
   ...limits,
+  ...search,
   ...replication,
   ...durability,
   ...faults,

@@ -78,7 +78,9 @@ export class Coordinator<Wait> {
         case 'ft._list':
           return writeData(this.#reply, new Set(yield* ask(LIST_INDEXES)));
         case 'ft.dropindex':
-          if (deletesDocuments(new Arguments(this.#args, 2))) return yield* this.#dropWithDocuments();
+          return yield* this.#drop(hasFlag(this.#args, 'DD'));
+        case 'ft.drop':
+          return yield* this.#drop(!hasFlag(this.#args, 'KEEPDOCS'));
       }
       const [refusal] = yield* ask(DEFINE_INDEX);
       if (refusal === undefined) this.#reply.ok();
@@ -88,10 +90,17 @@ export class Coordinator<Wait> {
     }
   }
 
+  *#drop(deletesDocuments: boolean): Waiting<Wait, void> {
+    const command = ['ft.dropindex', this.#args[1]!];
+    if (deletesDocuments) yield* this.#dropWithDocuments(command);
+    else yield* this.#ports.ask(DEFINE_INDEX, command);
+    this.#reply.ok();
+  }
+
   /** The root shard decides what is deleted. Another shard may still have an old index or alias of that name. */
-  *#dropWithDocuments(): Waiting<Wait, void> {
+  *#dropWithDocuments(command: readonly string[]): Waiting<Wait, void> {
     const { ask } = this.#ports;
-    const [name, ...definition] = decodeArguments(yield* ask(RESOLVE_INDEX));
+    const [name, ...definition] = decodeArguments(yield* ask(RESOLVE_INDEX, command));
     yield* ask(DELETE_DOCUMENTS, definition);
     try {
       // Another client may have dropped the index meanwhile.
@@ -100,7 +109,6 @@ export class Coordinator<Wait> {
       if (!(error instanceof CommandError)) throw error;
       throw new CommandError(`INDETERMINATE the documents were deleted, but the index may remain: ${error.message}`);
     }
-    this.#reply.ok();
   }
 
   /**
@@ -129,18 +137,22 @@ export class Coordinator<Wait> {
   }
 
   *#search(request: SearchRequest): Waiting<Wait, void> {
-    yield* writeHits(this.#reply, request, yield* this.#gather(request.options.timeoutMs), this.#ports.memory);
+    yield* writeHits(this.#reply, request, yield* this.#gather(request.options.maxWaitMs), this.#ports.memory);
   }
 
   *#aggregate(request: AggregateRequest): Waiting<Wait, void> {
-    const { timeoutMs } = request.options;
+    const { timeoutMs, maxWaitMs, settings } = request.options;
     const cursor = request.cursor && { ...request.cursor, owner: this.#cursors.owner, timeoutMs };
     const { memory, random, monotonicMs } = this.#ports;
     memory.hold(request.heapBytes);
-    const parts = yield* this.#gather(timeoutMs);
+    const parts = yield* this.#gather(maxWaitMs);
     if (cursor !== undefined) return yield* this.#openCursor(request, parts, cursor);
     const pipeline = new Pipeline(request, parts, { memory, random });
-    yield* withTimeout(writeRows(this.#reply, pipeline, Number.POSITIVE_INFINITY, memory), timeoutMs, monotonicMs);
+    yield* withTimeout(
+      writeRows(this.#reply, pipeline, settings['search-max-aggregate-results'], memory),
+      timeoutMs,
+      monotonicMs,
+    );
   }
 
   *#openCursor(request: AggregateRequest, parts: readonly Part[], options: Omit<Cursor, 'pipeline'>): Steps<void> {
@@ -206,9 +218,11 @@ function* copyChunks(parts: readonly Part[], memory: MemoryAccount): Steps<void>
     }
 }
 
-function deletesDocuments(args: Arguments): boolean {
+/** Parses the only option of a command, which follows the index's name. */
+function hasFlag(command: readonly string[], flag: string): boolean {
+  const args = new Arguments(command, 2);
   // Older versions of redis-py send an empty argument instead of none.
-  const deletes = args.accept('DD', '') === 'DD';
+  const isGiven = args.accept(flag, '') === flag;
   args.end();
-  return deletes;
+  return isGiven;
 }

@@ -6,9 +6,10 @@ import type { IndexContent } from './index/index-content.ts';
 import type { DefinedIndex } from './index/index-set.ts';
 import type { MemoryAccount } from './memory-account.ts';
 import { Evaluation, type Matches } from './query/evaluation.ts';
-import { type Retrieval, type SortKey, unknownProperty } from './query/options.ts';
+import { type Retrieval, unknownProperty } from './query/options.ts';
 import { BY_DISTANCE, hitToValue, orderOf, type Rank } from './results/hit.ts';
 import { PartWriter } from './results/part.ts';
+import { bestScoreOf, needsBestScore } from './results/score-scaling.ts';
 import { lowerCase } from './text/unicode.ts';
 import { TopK } from './top-k.ts';
 import { heapBytesOf, type Row, type Value } from './value.ts';
@@ -42,18 +43,20 @@ export function* retrieve(
   const matches = yield* evaluation.run(request.limit > 0 && (isByScore || request.hasScores));
   const total = matches.ids.length;
   const loader = new ContentLoader(dataset, schema, request.project(schema, [...distances.keys()]), memory, pace);
-  const candidateAt = ranker(content, evaluation, matches, request.sortBy);
+  const candidateAt = ranker(content, evaluation, matches, request);
 
   // Which of these neighbours are among the nearest of all shards is not known yet, so no other order can drop any.
   const order = orderOf(request, knn);
-  const needsAll = knn !== undefined && order !== BY_DISTANCE;
+  const needsBest = needsBestScore(request);
+  const needsAll = knn !== undefined && (order !== BY_DISTANCE || needsBest);
   const end = request.limit === 0 ? 0 : Math.min(total, needsAll ? total : request.offset + request.limit);
   const skipped = isVisible === undefined && !needsAll ? request.offset : 0;
   const isUnordered = knn === undefined && request.limit === Number.POSITIVE_INFINITY && total > MAX_ORDERED_ROWS;
   const top = new TopK<Candidate>(end, needsAll ? BY_DISTANCE : order);
   const sorted = isUnordered || end === 0 ? undefined : yield* selectTop(top, total, candidateAt, memory, pace);
 
-  const part = new PartWriter({ fingerprint, progress: 1, total, skipped, knn }, memory, pace);
+  const bestScore = needsBest ? yield* bestScoreOf(total, candidateAt, pace) : undefined;
+  const part = new PartWriter({ fingerprint, progress: 1, total, skipped, knn, bestScore }, memory, pace);
   const computed: Row = new Map();
   for (let i = skipped; i < end; i++) {
     const candidate = sorted?.[i] ?? candidateAt(i);
@@ -70,7 +73,7 @@ function ranker(
   content: IndexContent,
   { distances, knn }: Evaluation,
   { ids, relevance }: Matches,
-  sortBy: SortKey | undefined,
+  { sortBy, options }: Retrieval,
 ): (position: number) => Candidate {
   const { versions, scores } = content.documents;
   const nearest = knn && distances.get(knn.as);
@@ -80,7 +83,7 @@ function ranker(
     return {
       id,
       version: versions.get(id),
-      score: scores.get(id) * (relevance?.[position] ?? 1),
+      score: (options.scorer?.isDisMax ? 1 : scores.get(id)) * (relevance?.[position] ?? 1),
       distance: nearest?.get(id) ?? 0,
       sortKey: sortKeyOf?.(id) ?? null,
     };

@@ -1,8 +1,8 @@
 import type { Steps } from '../lib/steps.ts';
+import { DEFAULT_SEARCH_SETTINGS } from '../protocol/redis/search-settings.ts';
 import { fail } from './errors.ts';
 
-/** A query that times out returns no result at all, so this is ten times Redis's default. */
-export const DEFAULT_TIMEOUT_MS = 5_000;
+export const DEFAULT_TIMEOUT_MS = DEFAULT_SEARCH_SETTINGS['search-timeout'];
 
 export const TIMED_OUT = 'Timeout limit was reached';
 

@@ -144,6 +144,7 @@ export class FakeServer implements Server, Membership {
   readonly rememberPassword = () => {};
   readonly shareSettings: Server['shareSettings'] = (_, done) => done();
   readonly rewriteConfig = () => 'The server is running without a config file';
+  readonly setting = (name: string): string | undefined => this.settings().get(name);
   readonly tuning = new Map<string, string>();
   readonly hotKeys = new HotKeys({ wallMs: () => 0, monotonicMs: () => 0 }, () => ({ system: 0, user: 0 }));
   readonly slowCommands = new SlowLog();

@@ -4,6 +4,7 @@ import { stringify } from 'yaml';
 import { type Config, ConfigError } from '../../src/config/config.ts';
 import { type ConfigSources, parseConfig } from '../../src/config/parse-config.ts';
 import { configSchema } from '../../src/config/schema.ts';
+import { DEFAULT_SEARCH_SETTINGS } from '../../src/protocol/redis/search-settings.ts';
 import { SLOW } from '../support/long.ts';
 
 const machine = { hostname: 'host-1', addresses: ['10.0.0.9'] };
@@ -30,6 +31,7 @@ function refuse(given: Given): readonly string[] {
 describe('defaults', () => {
   it('a node without settings listens on the loopback interface and bootstraps a cluster alone', () => {
     expect(accept({})).toEqual({
+      ...DEFAULT_SEARCH_SETTINGS,
       preset: 'none',
       shards: 1,
       reads: 'confirmed',

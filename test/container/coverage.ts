@@ -9,12 +9,13 @@ const EXEMPT: Readonly<Record<string, string>> = {
   'It finds or changes one element, which is among its arguments': `hexists hstrlen hincrby hincrbyfloat sismember smove
     zscore zrank zrevrank zcount zlexcount geodist xgroup|create xgroup|createconsumer xgroup|setid xidmprecord`,
   'It transfers a filter in chunks, without a copy of the rest': 'bf.scandump bf.loadchunk',
-  'It shares its code and its limits with a command that has a case': 'evalsha evalsha_ro ft._replay ft.cursor sync',
+  'It shares its code and its limits with a command that has a case':
+    'evalsha evalsha_ro ft._replay ft.cursor ft.drop sync',
   'It reads or changes the state of connections': `asking auth client hello quit reset readonly readwrite discard unwatch
     monitor replconf wait waitaof pubsub|channels pubsub|numpat pubsub|shardchannels`,
   'It depends on the configuration, the members or bounded statistics, and not on the data': `acl command config debug
     hotkeys info lastsave latency lolwut memory module role shutdown slowlog time sentinel function|kill function|stats
-    script|kill ft._list ft.info ft.aliasadd ft.aliasdel ft.aliasupdate`,
+    script|kill ft._list ft.config ft.info ft.aliasadd ft.aliasdel ft.aliasupdate`,
   'It administers a cluster, and reads data only in pages': 'cluster coterie',
 };
 

@@ -59,6 +59,16 @@ export const SEARCH_COMMANDS: readonly IndexCommand[] = [
     complexity: 'O(1), or with DD O(N) where N is the number of keys',
     summary: 'Delete an index, and with DD its documents',
   },
+  {
+    ...WRITE,
+    name: 'ft.drop',
+    usage: 'name [KEEPDOCS]',
+    arity: -2,
+    categories: ['search', 'dangerous'],
+    complexity: 'O(N) where N is the number of keys, or with KEEPDOCS O(1)',
+    logVersion: SINCE.search88,
+    summary: 'Delete an index, and without KEEPDOCS its documents',
+  },
   { ...WRITE, name: 'ft.aliasadd', usage: 'alias name', arity: 3, summary: 'Give an index another name' },
   { ...WRITE, name: 'ft.aliasupdate', usage: 'alias name', arity: 3, summary: 'Point an alias at an index' },
   { ...WRITE, name: 'ft.aliasdel', usage: 'alias', arity: 2, summary: 'Delete an alias' },
@@ -97,7 +107,7 @@ export const SEARCH_COMMANDS: readonly IndexCommand[] = [
   {
     ...QUERY,
     name: 'ft.aggregate',
-    usage: `name query [ADDSCORES] [LOAD (count field...)] [GROUPBY (count property...) [REDUCE (function count [argument...] [AS alias])]...] [APPLY expression AS alias] [FILTER expression] [SORTBY (count (property [ASC|DESC])...) [MAX count]] [LIMIT (offset count)] [WITHCURSOR [COUNT count] [MAXIDLE milliseconds]] ${QUERY_OPTIONS}`,
+    usage: `name query [WITHCOUNT|WITHOUTCOUNT] [ADDSCORES] [LOAD (count field...)] [GROUPBY (count property...) [REDUCE (function count [argument...] [AS alias])]...] [APPLY expression AS alias] [FILTER expression] [SORTBY (count (property [ASC|DESC])...) [MAX count]] [LIMIT (offset count)] [WITHCURSOR [COUNT count] [MAXIDLE milliseconds]] ${QUERY_OPTIONS}`,
     summary: 'Group, sort and transform the documents that match a query',
   },
   {

@@ -8,6 +8,8 @@ export interface SettingProblem {
 export interface SettingsPort {
   /** The configuration for `CONFIG GET`, under Redis's names where Redis has the setting. Contains no secrets. */
   settings(): ReadonlyMap<string, string>;
+  /** One setting of the schema, without the cost of `settings`. */
+  readonly setting: (name: string) => string | undefined;
   /** The settings of `REDIS_TUNING` that were set on this node. Only `rdbcompression` has an effect. */
   readonly tuning: Map<string, string>;
   /** Changes startup settings atomically: all or none. */

@@ -19,7 +19,12 @@ const PROTECTED = ['dir', 'dbfilename'];
 type Change = (done: (error?: string) => void) => void;
 
 /** `CONFIG SET`: changes all of the settings or none. Tools often set immutable ones to their current value. */
-export function changeSettings({ args, reply, server, connection }: CommandContext<ConfigPorts>): void {
+export function changeSettings({
+  args,
+  reply,
+  server,
+  connection,
+}: Pick<CommandContext<ConfigPorts>, 'args' | 'reply' | 'server' | 'connection'>): void {
   if (args.length % 2 === 1) return reply.error(SYNTAX_ERROR);
   const refuse = (name: string, reason: string): void =>
     reply.errorBytes(`ERR CONFIG SET failed (possibly related to argument '${name}') - ${reason}`);

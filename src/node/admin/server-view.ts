@@ -220,6 +220,7 @@ export function serverOf(node: ServerParts, options: NodeOptions, ports: NodePor
     // Settings
     settings: () =>
       new Map([...options.settings, [KEYSPACE_EVENTS, shownEventSelection(node.keyspaceEvents.selection)]]),
+    setting: name => options.settings.get(name),
     tuning: new Map(),
     reconfigure: ports.reconfigure ?? (values => changeOfImmutable(values, options.settings)),
     refusalOfSetting(name) {

@@ -28,6 +28,7 @@ import {
   writeReply,
 } from '../../protocol/resp/encoded-reply.ts';
 import type { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
+import { withSettings } from '../../search/query-settings.ts';
 import type { ClientConnection } from './client-connection.ts';
 import { ClientRequest, type RequestOwner } from './client-request.ts';
 import type { CommandLatency } from './command-latencies.ts';
@@ -39,7 +40,7 @@ export interface StrongRunner {
   submit(database: StrongDatabase, request: StrongRequest): void;
 }
 
-type StrongServer = Pick<Server, 'renames' | 'clusterEnabled' | 'clusterView' | 'membership'>;
+type StrongServer = Pick<Server, 'renames' | 'clusterEnabled' | 'clusterView' | 'membership' | 'setting'>;
 
 type WriteReply = (reply: ReplyWriter, bytes: Buffer) => void;
 
@@ -201,13 +202,13 @@ export class StrongSession implements StrongTransactions, RequestOwner {
     return { clientId: id, db, user: user.name, permissions: user.rules.permissions.text, renames, shards };
   }
 
-  #search(args: readonly Buffer[], { mayGrow }: RegisteredCommand): void {
+  #search(args: readonly Buffer[], { name, mayGrow }: RegisteredCommand): void {
     const { protocol, user } = this.#connection;
     const { strong, selection } = this.#connection.selected;
     const pending = this.replies.defer();
     this.#inFlight++;
     strong!.commands.search({
-      args,
+      args: withSettings(args, name, this.#server.setting),
       protocol,
       selection,
       mayGrow,
@@ -267,11 +268,12 @@ export class StrongSession implements StrongTransactions, RequestOwner {
       this.replies.current.error(watched.database === database ? UNGUARDED : WATCHED_ELSEWHERE);
       return remainder?.run(undefined);
     }
+    const resolved = commands.map(knownCommand);
     const request = {
       protocol,
       isRead,
-      commands,
-      resolved: commands.map(knownCommand),
+      commands: this.#withSearchSettings(commands, resolved),
+      resolved,
       watched: watched?.keys ?? [],
       caller: this.#callerOf(true, this.#renames !== undefined && isOnScripts({ commands })),
       selection,
@@ -281,6 +283,13 @@ export class StrongSession implements StrongTransactions, RequestOwner {
     const write: WriteReply = (reply, bytes) =>
       remainder !== undefined && isArrayReply(bytes) ? reply.array(remainder.length) : writeReply(reply, bytes);
     this.#submit(request, write, remainder);
+  }
+
+  #withSearchSettings(commands: Request['commands'], resolved: NonNullable<Request['resolved']>): Request['commands'] {
+    for (const command of resolved)
+      if (command?.isOnIndexes)
+        return commands.map((args, i) => withSettings(args, resolved[i]?.name, this.#server.setting));
+    return commands;
   }
 
   watch(keys: readonly Buffer[]): void {

@@ -14,7 +14,8 @@ type Options = Pick<NodeOptions, 'preset' | 'settings'> & Partial<Pick<NodeOptio
 
 /**
  * The settings that decide which keys exist, and that `CONFIG SET` therefore changes on all nodes: eviction policies,
- * and under the preset, where any node may be the leader that evicts, also `maxmemory`.
+ * and under the preset, where any node may be the leader that evicts, also `maxmemory`. It also shares the
+ * `search-*` settings, so that a query has the same answer on every node.
  *
  * As with users, the latest `CONFIG SET` overrides every node's configuration, until that is edited (`ConfigEdits`).
  */
@@ -83,7 +84,7 @@ export class ClusterConfig implements Overridable {
   }
 
   #isShared(name: string): boolean {
-    return this.#sharedNames.test(name) && this.#values.has(name);
+    return (this.#sharedNames.test(name) || name.startsWith('search-')) && this.#values.has(name);
   }
 
   #apply(setting: string, value: string, isStarting: boolean): void {

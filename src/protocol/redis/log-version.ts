@@ -63,6 +63,7 @@ export const SINCE = {
   // Coterie 0.7.0
   workingLimits: 6, // An entry carries `ExecutionContext.workingLimits`.
   loadKeys: 6, // The internal command `load-keys`.
+  search88: 6, // FT.HYBRID, FT.DROP and FT.CONFIG.
   exactFloats: 6, // RESTORE reads the narrow floats in a JSON document exactly.
   cjsonTotalLimit: 6, // The size limit of cjson.encode applies to the whole text, not to each table.
 } as const satisfies Record<string, LogVersion>;

@@ -55,6 +55,12 @@ function text(standard: string, suitsRedis = (_: string) => false): TuningSettin
   return { standard, parse: text => text, suitsRedis };
 }
 
+/** A setting whose other values would change answers. */
+function fixed(standard: string): TuningSetting {
+  const reason = `only '${standard}' is supported`;
+  return { standard, parse: text => (text.toLowerCase() === standard ? standard : { reason }) };
+}
+
 const ENCODINGS = {
   'hash-max-listpack-entries hash-max-ziplist-entries': integer(512),
   'hash-max-listpack-value hash-max-ziplist-value': bytes(64),
@@ -172,11 +178,71 @@ const TLS = {
   'tls-session-caching': toggle('yes'),
 };
 
+/** `search-settings.ts` has those with an effect. */
+const SEARCH = {
+  'search-enable-unstable-features': fixed('no'),
+  'search-ext-load': fixed(''),
+  'search-friso-ini': fixed(''),
+  'search-index-cursor-limit': fixed('4096'),
+  'search-min-stem-len': fixed('4'),
+  'search-monitor-expiration': fixed('yes'),
+  'search-multi-text-slop': fixed('100'),
+  'search-on-oom': fixed('fail'),
+  'search-on-timeout': fixed('fail'),
+  'search-_simulate-in-flex': fixed('no'),
+  'search-bg-index-sleep-duration-us': integer(1),
+  'search-bg-index-sleep-gap': integer(100),
+  'search-conn-per-shard': integer(0),
+  'search-connect-timeout': integer(10_000),
+  'search-cursor-reply-threshold': integer(1),
+  'search-disk-buffer-percentage': integer(20),
+  'search-fork-gc-clean-threshold': integer(100),
+  'search-fork-gc-retry-interval': integer(5),
+  'search-fork-gc-run-interval': integer(30),
+  'search-fork-gc-sleep-before-exit': integer(0),
+  'search-gc-scan-size': integer(100),
+  'search-indexer-yield-every-ops': integer(1000),
+  'search-io-threads': integer(1),
+  'search-max-doctablesize': integer(1_000_000),
+  'search-min-operation-workers': integer(4),
+  'search-min-phonetic-term-len': integer(3),
+  'search-no-gc': toggle('no'),
+  'search-no-mem-pools': toggle('no'),
+  'search-partial-indexed-docs': toggle('no'),
+  'search-raw-docid-encoding': toggle('no'),
+  'search-threads': integer(20),
+  'search-tiered-hnsw-buffer-limit': integer(1024),
+  'search-topology-validation-timeout': integer(30_000),
+  'search-union-iterator-heap': integer(20),
+  'search-vss-max-resize': integer(0),
+  'search-workers': integer(0),
+  'search-workers-priority-bias-threshold': integer(1),
+  'search-_bg-index-mem-pct-thr': integer(100),
+  'search-_bg-index-oom-pause-time': integer(0),
+  'search-_fallback-to-main-thread-when-block-client-unavailable': toggle('yes'),
+  'search-_free-resource-on-thread': toggle('yes'),
+  'search-_info-on-zero-indexes': toggle('no'),
+  'search-_max-trim-delay-ms': integer(5000),
+  'search-_min-trim-delay-ms': integer(2000),
+  'search-_numeric-compress': toggle('no'),
+  'search-_numeric-ranges-parents': integer(0),
+  'search-_print-profile-clock': toggle('yes'),
+  'search-_prioritize-intersect-union-children': toggle('no'),
+  'search-_trimming-state-check-delay-ms': integer(100),
+};
+
 /** By name. A key of the tables above may have a second name, which the setting had in an earlier Redis. */
 export const REDIS_TUNING: ReadonlyMap<string, TuningSetting> = new Map(
-  Object.entries({ ...ENCODINGS, ...MEMORY, ...FILES, ...REPLICATION, ...PROCESS, ...CLUSTER, ...TLS }).flatMap(
-    ([names, setting]) => names.split(' ').map(name => [name, setting]),
-  ),
+  Object.entries({
+    ...ENCODINGS,
+    ...MEMORY,
+    ...FILES,
+    ...REPLICATION,
+    ...PROCESS,
+    ...CLUSTER,
+    ...TLS,
+    ...SEARCH,
+  }).flatMap(([names, setting]) => names.split(' ').map(name => [name, setting])),
 );
 
 /** The range of a numeric setting. */

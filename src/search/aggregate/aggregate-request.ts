@@ -10,6 +10,7 @@ import {
   unknownProperty,
   withoutAt,
 } from '../query/options.ts';
+import { splitSettings } from '../query-settings.ts';
 import type { Schema } from '../schema/schema.ts';
 import { parseReducer, type Reducer } from './reducers.ts';
 
@@ -48,7 +49,7 @@ const PARSED_BYTES = 128;
 
 // Redis's defaults.
 const SORTED_ROWS = 10;
-const CURSOR: CursorOptions = { count: 1_000, maxIdleMs: 300_000 };
+const CURSOR_ROWS = 1_000;
 
 /** The parsed arguments of `FT.AGGREGATE`. Shards match and load the rows, and the client's node runs the stages. */
 export class AggregateRequest implements Retrieval {
@@ -56,6 +57,8 @@ export class AggregateRequest implements Retrieval {
   readonly stages: Stage[] = [];
   readonly cursor: CursorOptions | undefined;
   readonly hasScores: boolean = false;
+  /** Whether the reply's count includes the rows after a `LIMIT`. */
+  readonly countsAll: boolean = false;
   readonly sortBy = undefined;
   readonly isRanked = false;
   readonly offset: number = 0;
@@ -73,8 +76,9 @@ export class AggregateRequest implements Retrieval {
 
   /** @throws CommandError */
   constructor(command: readonly string[]) {
-    const args = new Arguments(command, 2);
-    this.options = new QueryOptions(args.text());
+    const [given, settings] = splitSettings(command);
+    const args = new Arguments(given, 2);
+    this.options = new QueryOptions(args.text(), settings);
     while (args.hasMore) {
       const option = args.keyword();
       if (option === 'LOAD') this.#parseLoad(args);
@@ -83,12 +87,14 @@ export class AggregateRequest implements Retrieval {
       else if (option === 'GROUPBY') this.#parseGrouping(args);
       else if (option === 'SORTBY') this.#parseSort(args);
       else if (option === 'LIMIT') this.#parseLimit(args);
-      else if (option === 'WITHCURSOR') this.cursor = parseCursor(args);
+      else if (option === 'WITHCURSOR') this.cursor = parseCursor(args, settings['search-cursor-max-idle']);
+      else if (option === 'WITHCOUNT' || option === 'WITHOUTCOUNT') this.countsAll = option === 'WITHCOUNT';
       else if (option === 'ADDSCORES') this.hasScores = true;
       else this.options.parse(option, args);
       if (this.stages.length > MAX_STAGES || this.#expressionBytes > MAX_EXPRESSION_BYTES)
         fail(`ERR an aggregation has at most ${MAX_STAGES} steps, and ${MAX_EXPRESSION_BYTES} bytes of expressions`);
     }
+    if (this.countsAll && this.cursor) fail('FT.AGGREGATE does not support using WITHCOUNT and WITHCURSOR together');
     const [first] = this.stages;
     if (first?.kind !== 'arrange' || first.keys.length > 0) return;
     // Shards then load only the rows of the page.
@@ -183,6 +189,9 @@ export class AggregateRequest implements Retrieval {
 
   #parseLimit(args: Arguments): void {
     const [offset, limit] = [args.count(), args.count()];
+    const maxRows = this.options.settings['search-max-aggregate-results'];
+    // The largest value means unlimited.
+    if (limit > maxRows && maxRows < 2 ** 31) fail(`LIMIT exceeds maximum of ${maxRows}`);
     if (limit === 0 && offset > 0) fail('The `offset` of the LIMIT must be 0 when `num` is 0');
     if (this.#arrangement === undefined) this.#arrange([], offset, limit);
     else Object.assign(this.#arrangement, { offset, limit });
@@ -194,11 +203,11 @@ export class AggregateRequest implements Retrieval {
   }
 }
 
-function parseCursor(args: Arguments): CursorOptions {
-  let { count, maxIdleMs } = CURSOR;
+function parseCursor(args: Arguments, idleLimitMs: number): CursorOptions {
+  let [count, maxIdleMs] = [CURSOR_ROWS, idleLimitMs];
   for (;;) {
     if (args.accept('COUNT')) count = args.count(1);
-    else if (args.accept('MAXIDLE')) maxIdleMs = Math.min(args.count(1), CURSOR.maxIdleMs);
+    else if (args.accept('MAXIDLE')) maxIdleMs = Math.min(args.count(1), idleLimitMs);
     else return { count, maxIdleMs };
   }
 }

@@ -39,18 +39,22 @@ export class Pipeline {
   readonly pace = new Pace();
   /** Redis's count: the documents read so far or the groups, less those that a filter has dropped. */
   total = 0;
+  /** Whether `total` includes the rows after a `LIMIT`, once all rows are read. */
+  readonly countsAll: boolean;
   readonly #ports: ReducerPorts;
 
   constructor(request: AggregateRequest, parts: readonly Part[], ports: ReducerPorts) {
     this.memory = ports.memory;
+    this.countsAll = request.countsAll;
     this.#ports = ports;
     this.rows = request.stages.reduce((rows, stage) => this.#run(stage, rows), this.#documents(request, parts));
   }
 
   *#documents(request: AggregateRequest, parts: readonly Part[]): Rows {
-    this.total = Math.min(totalOf(parts), request.limit === 0 ? Number.POSITIVE_INFINITY : request.offset);
+    const isCounted = this.countsAll || request.limit === 0;
+    this.total = isCounted ? totalOf(parts) : Math.min(totalOf(parts), request.offset);
     for (const hit of pageOfHits(request, parts, this.memory, this.pace)) {
-      if (hit !== undefined) this.total++;
+      if (hit !== undefined && !isCounted) this.total++;
       if (request.hasScores) hit?.row.set(SCORE_PROPERTY, hit.score);
       yield hit?.row;
     }
@@ -134,8 +138,8 @@ export class Pipeline {
     let position = 0;
     for (const row of rows) {
       if (row === undefined) yield;
-      else if (limit > 0 && position++ >= offset) yield row;
-      if (limit > 0 && position === offset + limit) return;
+      else if (position++ >= offset && position <= offset + limit) yield row;
+      if (limit > 0 && !this.countsAll && position === offset + limit) return;
     }
   }
 }

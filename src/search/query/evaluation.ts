@@ -8,7 +8,16 @@ import type { Neighbor } from '../vector/ranking.ts';
 import type { VectorIndex } from '../vector/vector-index.ts';
 import type { VectorQuery } from '../vector/vector-search.ts';
 import { filterIds, IdCollector, type Ids, positionIn } from './ids.ts';
-import { complement, everything, intersection, type Matcher, optional, union, weighted } from './matcher.ts';
+import {
+  complement,
+  everything,
+  intersection,
+  type Matcher,
+  optional,
+  scoredByBest,
+  union,
+  weighted,
+} from './matcher.ts';
 import type { QueryOptions } from './options.ts';
 import { parseQuery } from './parse-query.ts';
 import { inBounds, inCircle } from './range-matcher.ts';
@@ -120,22 +129,22 @@ export class Evaluation {
         const { slop = this.#options.slop, isInOrder = this.#options.isInOrder } = clause;
         return intersection(content, yield* this.#bindAll(clause.clauses), { slop, isInOrder }, this.#memory);
       }
-      case 'or':
-        return union(content, yield* this.#bindAll(clause.clauses));
+      case 'or': {
+        const parts = yield* this.#bindAll(clause.clauses);
+        return this.#ofAlternatives(union(content, parts), () => parts);
+      }
       case 'not':
         return complement(content, yield* this.#bind(clause.clause));
       case 'optional':
         return optional(content, yield* this.#bind(clause.clause));
       case 'weighted':
         return weighted(yield* this.#bind(clause.clause), clause.weight);
-      case 'text':
-        return anyWord(
-          content,
-          yield* this.#expand(content.text.terms, this.#formsOf(clause.pattern, clause.fields)),
-          clause.fields,
-          this.#options.scorer,
-          this.#memory,
-        );
+      case 'text': {
+        const terms = yield* this.#expand(content.text.terms, this.#formsOf(clause.pattern, clause.fields));
+        const anyOf = (some: readonly number[]): Matcher =>
+          anyWord(content, some, clause.fields, this.#options.scorer, this.#memory);
+        return this.#ofAlternatives(anyOf(terms), () => terms.values().map(term => anyOf([term])));
+      }
       case 'tag': {
         const tags = content.tags.get(clause.field)!;
         return anyTerm(content, tags, yield* this.#expand(tags, clause.patterns));
@@ -157,6 +166,10 @@ export class Evaluation {
     }
   }
 
+  #ofAlternatives(matcher: Matcher, alternatives: () => Iterable<Matcher>): Matcher {
+    return this.#options.scorer?.isDisMax ? scoredByBest(this.#content, matcher, alternatives, this.#memory) : matcher;
+  }
+
   *#bindAll(clauses: readonly Clause[]): Steps<readonly Matcher[]> {
     const matchers: Matcher[] = [];
     for (const clause of clauses) matchers.push(yield* this.#bind(clause));
@@ -172,11 +185,16 @@ export class Evaluation {
   *#expand(index: TermIndex, patterns: readonly Pattern[]): Steps<readonly number[]> {
     const { pace, text } = this.#content;
     const terms: number[] = [];
-    const add = (term: number): void => {
-      this.#memory.hold(TERM_BYTES);
-      terms.push(term);
-    };
-    for (const pattern of patterns) yield* expand(index, pattern, pace, index === text.terms, add);
+    const { 'search-min-prefix': minBytes, 'search-max-prefix-expansions': maxTerms } = this.#options.settings;
+    for (const pattern of patterns) {
+      if (pattern.text.length < minBytes && ['prefix', 'suffix', 'infix'].includes(pattern.kind)) continue;
+      const end = terms.length + maxTerms;
+      yield* expand(index, pattern, pace, index === text.terms, term => {
+        if (terms.length === end) return;
+        this.#memory.hold(TERM_BYTES);
+        terms.push(term);
+      });
+    }
     return terms;
   }
 

@@ -3,7 +3,7 @@ import { sum } from '../../lib/sum.ts';
 import { COST } from '../../lib/time-slices.ts';
 import type { IndexContent } from '../index/index-content.ts';
 import type { MemoryAccount } from '../memory-account.ts';
-import { IdCollector, type Ids, withoutIds } from './ids.ts';
+import { IdCollector, type Ids, positionIn, withoutIds } from './ids.ts';
 import type { Proximity } from './syntax.ts';
 
 /** A clause of a query, bound to the content of an index. */
@@ -63,6 +63,35 @@ export function union({ documents, pace }: IndexContent, parts: readonly Matcher
     score: scoreOfAny(parts),
     positions: positionsOfAll(parts),
   };
+}
+
+/** A matcher of alternatives, which scores by the best of them instead of their sum. */
+export function scoredByBest(
+  { pace }: IndexContent,
+  matcher: Matcher,
+  alternatives: () => Iterable<Matcher>,
+  memory: MemoryAccount,
+): Matcher {
+  function* score(ids: Ids, add: (id: number, score: number) => void): Steps<void> {
+    const bytes = 2 * Float64Array.BYTES_PER_ELEMENT * ids.length;
+    memory.hold(bytes, 'external');
+    const best = new Float64Array(ids.length);
+    for (const part of alternatives()) {
+      if (part.score === undefined) continue;
+      const matches = yield* part.select(ids);
+      const sums = new Float64Array(matches.length);
+      yield* part.score(matches, (id, value) => {
+        const [inPart, inAll] = [positionIn(matches, id), positionIn(ids, id)];
+        sums[inPart]! += value;
+        best[inAll] = Math.max(best[inAll]!, sums[inPart]!);
+      });
+    }
+    yield* pace.inBlocks(0, ids.length, 100, (from, to) => {
+      for (let i = from; i < to; i++) add(ids[i]!, best[i]!);
+    });
+    memory.hold(-bytes, 'external');
+  }
+  return { ...matcher, score: matcher.score && score };
 }
 
 export function intersection(

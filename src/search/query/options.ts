@@ -1,9 +1,10 @@
+import { DEFAULT_SEARCH_SETTINGS, SCORER_NAMES, type SearchSettings } from '../../protocol/redis/search-settings.ts';
 import type { Arguments } from '../arguments.ts';
 import type { Projected, Projection } from '../documents/content.ts';
 import { fail, unsupported } from '../errors.ts';
 import type { Schema } from '../schema/schema.ts';
 import { parseLanguage } from '../text/stems.ts';
-import { SCORERS } from './scorers.ts';
+import { SCORERS, type Scorer } from './scorers.ts';
 import type { Clause } from './syntax.ts';
 
 /** What `FT.SEARCH` and `FT.AGGREGATE` have in common: which documents match, and how they score. */
@@ -12,26 +13,34 @@ export class QueryOptions {
   readonly parameters = new Map<string, string>();
   /** Further conditions, from options such as `INKEYS`. */
   readonly filters: ((schema: Schema) => Clause)[] = [];
-  dialect = 1;
-  /** Undefined without `TIMEOUT`. */
-  timeoutMs: number | undefined;
+  readonly settings: SearchSettings;
+  dialect: number;
+  timeoutMs: number;
+  /** How long the query waits for a build: undefined, for no limit, without `TIMEOUT`. */
+  maxWaitMs: number | undefined;
   isVerbatim = false;
   language: string | undefined;
   inFields: ReadonlySet<string> | undefined;
   slop: number | undefined;
   isInOrder = false;
-  scorer = SCORERS['BM25STD'];
+  scorer: Scorer | undefined;
 
-  constructor(query: string) {
+  constructor(query: string, settings = DEFAULT_SEARCH_SETTINGS) {
     this.query = query;
+    this.settings = settings;
+    this.dialect = settings['search-default-dialect'];
+    this.timeoutMs = settings['search-timeout'] || Number.POSITIVE_INFINITY;
+    this.scorer = SCORERS[settings['search-default-scorer']];
   }
 
   /** Reads the arguments of an option. @throws CommandError, also if the option is unknown. */
   parse(option: string, args: Arguments): void {
     if (option === 'PARAMS') this.#parseParameters(args.list());
     else if (option === 'DIALECT') this.dialect = args.count(1, 4);
-    else if (option === 'TIMEOUT') this.timeoutMs = args.count() || Number.POSITIVE_INFINITY;
-    else if (option === 'VERBATIM') this.isVerbatim = true;
+    else if (option === 'TIMEOUT') {
+      this.timeoutMs = args.count() || Number.POSITIVE_INFINITY;
+      this.maxWaitMs = this.timeoutMs;
+    } else if (option === 'VERBATIM') this.isVerbatim = true;
     else if (option === 'LANGUAGE') this.language = parseLanguage(args.text());
     else if (option === 'INFIELDS') {
       const names = args.list();
@@ -42,7 +51,7 @@ export class QueryOptions {
     } else if (option === 'SLOP') this.slop = args.accept('-1') ? undefined : args.count();
     else if (option === 'INORDER') this.isInOrder = true;
     else if (option === 'SCORER')
-      this.scorer = SCORERS[args.accept(...Object.keys(SCORERS)) ?? unsupported(`SCORER ${args.text()}`)];
+      this.scorer = SCORERS[args.accept(...SCORER_NAMES) ?? unsupported(`SCORER ${args.text()}`)];
     else
       args.rejectKeyword(
         'HIGHLIGHT',

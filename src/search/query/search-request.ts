@@ -1,14 +1,13 @@
+import { DEFAULT_SEARCH_SETTINGS } from '../../protocol/redis/search-settings.ts';
 import { Arguments } from '../arguments.ts';
 import type { Projected, Projection } from '../documents/content.ts';
 import { fail } from '../errors.ts';
+import { splitSettings } from '../query-settings.ts';
 import type { Field, FieldType } from '../schema/field.ts';
 import type { Schema } from '../schema/schema.ts';
 import { parseBounds, parseCircle } from './operands.ts';
 import { parseProjected, QueryOptions, type Retrieval, type SortKey, withoutAt } from './options.ts';
 import type { Clause } from './syntax.ts';
-
-/** Redis's default of `search-max-search-results`. */
-const MAX_RESULTS = 1_000_000;
 
 /** The name under which a result's row carries its payload to the coordinator. */
 export const PAYLOAD = '\0payload';
@@ -19,7 +18,7 @@ export class SearchRequest implements Retrieval {
   readonly isRanked = true;
   readonly sortBy: SortKey | undefined;
   readonly offset: number = 0;
-  readonly limit: number = 10;
+  readonly limit: number;
   readonly hasContent: boolean = true;
   readonly hasScores: boolean = false;
   readonly hasPayloads: boolean = false;
@@ -28,11 +27,13 @@ export class SearchRequest implements Retrieval {
 
   /** @throws CommandError */
   constructor(command: readonly string[]) {
-    const args = new Arguments(command, 2);
-    this.options = new QueryOptions(args.text());
+    const [given, settings] = splitSettings(command);
+    const args = new Arguments(given, 2);
+    this.options = new QueryOptions(args.text(), settings);
+    this.limit = Math.min(10, settings['search-max-search-results']);
     while (args.hasMore) {
       const option = args.keyword();
-      if (option === 'LIMIT') [this.offset, this.limit] = [args.count(), args.count()];
+      if (option === 'LIMIT') [this.offset, this.limit] = parseLimit(args, settings['search-max-search-results']);
       else if (option === 'SORTBY')
         this.sortBy = { name: withoutAt(args.text()), isDescending: args.accept('ASC', 'DESC') === 'DESC' };
       else if (option === 'RETURN') this.#returned = parseProjected(args.nested());
@@ -45,8 +46,6 @@ export class SearchRequest implements Retrieval {
       else if (option !== 'WITHCOUNT' && option !== 'WITHOUTCOUNT') this.options.parse(option, args);
     }
     if (this.#returned?.length === 0) this.hasContent = false;
-    if (this.limit > MAX_RESULTS) fail(`LIMIT exceeds maximum of ${MAX_RESULTS}`);
-    if (this.offset > MAX_RESULTS) fail(`OFFSET exceeds maximum of ${MAX_RESULTS}`);
   }
 
   project({ payloadField }: Schema, distances: readonly string[]): Projection {
@@ -64,6 +63,14 @@ export class SearchRequest implements Retrieval {
       hasAllMatches: this.options.dialect > 2,
     };
   }
+}
+
+function parseLimit(args: Arguments, max: number): [offset: number, limit: number] {
+  const [offset, limit] = [args.count(), args.count()];
+  if (limit > max) fail(`LIMIT exceeds maximum of ${max}`);
+  if (offset > max) fail(`OFFSET exceeds maximum of ${max}`);
+  // Redis ends a page at the maximum. Under the default it may reach beyond, as it always could here.
+  return [offset, max === DEFAULT_SEARCH_SETTINGS['search-max-search-results'] ? limit : Math.min(limit, max - offset)];
 }
 
 function parseFilter(option: 'FILTER' | 'GEOFILTER', args: Arguments): (schema: Schema) => Clause {

@@ -7,6 +7,7 @@ import { TopK } from '../top-k.ts';
 import { compareValues, heapBytesOf, heapBytesOfRow } from '../value.ts';
 import { BY_DISTANCE, type Hit, hitFromValue, orderOf } from './hit.ts';
 import { type Part, valuesOfPart } from './part.ts';
+import { needsBestScore, scaled } from './score-scaling.ts';
 
 const HIT_BYTES = 128;
 
@@ -42,18 +43,26 @@ export function* pageOfHits(
   const partOrder = knn === undefined ? order : BY_DISTANCE;
   const end = Math.min(totalOf(parts), request.offset + request.limit);
   // Versions are unique only within a shard.
-  const all = merged(
-    parts.map(part => valuesOfPart(part, memory, pace).map(hitFromValue)),
-    (a, b) => partOrder(a, b) || compareValues(a.key, b.key),
-  );
+  const all = (): Generator<Hit, undefined> =>
+    merged(
+      parts.map(part => valuesOfPart(part, memory, pace).map(hitFromValue)),
+      (a, b) => partOrder(a, b) || compareValues(a.key, b.key),
+    );
+  // A shard's best neighbour may not be among the nearest of all shards.
+  let bestScore = knn === undefined ? Math.max(...parts.map(part => part.bestScore ?? 0)) : 0;
+  if (knn !== undefined && needsBestScore(request))
+    for (const { score } of all().take(totalOf(parts))) {
+      bestScore = Math.max(bestScore, score);
+      if (pace.spend(2 * COST.lookup)) yield;
+    }
   const hits =
     order === partOrder
-      ? all
-      : yield* pausing(reordered(all.take(totalOf(parts)), new TopK<Hit>(end, order), memory, pace));
+      ? all()
+      : yield* pausing(reordered(all().take(totalOf(parts)), new TopK<Hit>(end, order), memory, pace));
   let position = skipped;
   for (const hit of hits) {
     if (position >= end) return;
-    if (position++ >= request.offset) yield hit;
+    if (position++ >= request.offset) yield scaled(hit, request.options, bestScore);
     if (pace.spend(2 * COST.lookup + 20 * parts.length)) yield;
   }
 }

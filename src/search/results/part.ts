@@ -25,6 +25,8 @@ export interface PartHeader {
   /** How many hits at the start were left out. */
   readonly skipped?: number;
   readonly knn?: { readonly k: number; readonly as: string } | undefined;
+  /** The highest score of all matches, if the scorer needs it. */
+  readonly bestScore?: number | undefined;
   readonly info?: IndexStatus;
 }
 

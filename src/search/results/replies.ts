@@ -145,7 +145,7 @@ export function* writeRows(
       continue;
     }
     count++;
-    firstTotal ??= pipeline.total;
+    if (!pipeline.countsAll) firstTotal ??= pipeline.total;
     if (body.protocol === 3) body.map(2);
     yield* writeRow(body, row, memory, pipeline.pace);
     writeEmpty(body, 'values');

@@ -15,7 +15,7 @@ const SENT_IN_CONTEXT =
 
 /** Commands that would stop the server or other clients, change what these may do, or end the replies. */
 const DISRUPTIVE =
-  /^(?:shutdown|quit|reset|monitor|p?sync|replconf|wait|debug\|.*|sentinel\|.*|config\|set|client\|(?:kill|pause|reply|unblock|tracking)|acl\|(?:setuser|deluser|load))$/;
+  /^(?:shutdown|quit|reset|monitor|p?sync|replconf|wait|debug\|.*|sentinel\|.*|(?:ft\.)?config\|set|client\|(?:kill|pause|reply|unblock|tracking)|acl\|(?:setuser|deluser|load))$/;
 
 /** Commands on data that the Redis 7.2 of the comparison lacks. They have tests of their own. */
 const NOT_IN_REDIS_7_2 = /^(?:hp?(?:expire.*|ttl)|hpersist|h[gs]etex|hgetdel|(?:json|bf)\..*|coterie\|deliffailed)$/;
