@@ -1,4 +1,5 @@
 // @module-tag slow
+
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { decodeStrong } from '../../src/keyspaces/strong/messages.ts';
 import type { CopyMessage } from '../../src/keyspaces/strong/snapshot/copy-messages.ts';
@@ -6,6 +7,7 @@ import { LocalSnapshot } from '../../src/keyspaces/strong/snapshot/shard-snapsho
 import { MessageType } from '../../src/keyspaces/wire/message-type.ts';
 import { DumpStatus, versionOf } from '../../src/node/export/dump-status.ts';
 import { type RdbSink, RdbSnapshot } from '../../src/node/export/rdb-snapshot.ts';
+import { warningsIn } from '../../src/protocol/rdb/file-warnings.ts';
 import { hashTagOf } from '../../src/protocol/redis/slots.ts';
 import { PageTable } from '../../src/types/collections/pages/page-table.ts';
 import { ShardedNodes } from '../keyspaces/strong/shards/sharded-nodes.ts';
@@ -89,6 +91,13 @@ describe('An RDB file from a node that lacks a shard', () => {
     nodes.advance(20_000);
     expect([save.finish().result, save.names, save.text.includes('after')]).toEqual(['complete', NAMES, false]);
     expect(save.text.match(/<item\d+>/g)).toHaveLength(1_000);
+  });
+
+  it('names a key of that shard for which Redis would refuse it', () => {
+    const { nodes, reader, tag } = cluster();
+    nodes.client('n1').call(`JSON.SET ${tag} $ ${'['.repeat(128)}${']'.repeat(128)}`);
+    const file = Buffer.from(new Save(nodes, reader).finish().text, 'latin1');
+    expect(warningsIn(file)).toEqual([expect.stringContaining(tag)]);
   });
 
   it('has large collections as they were before a flush', () => {

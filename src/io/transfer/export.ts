@@ -3,6 +3,7 @@ import { NO_REPLICA } from '../../commands/server-interfaces/saves.ts';
 import { formatAddress } from '../../lib/ports/outbox.ts';
 import { EXPIRING_HASH_VERSION } from '../../protocol/rdb/expiring-hashes.ts';
 import { readHeader } from '../../protocol/rdb/file-items.ts';
+import { WARNINGS_TAIL_BYTES, warningsIn } from '../../protocol/rdb/file-warnings.ts';
 import { RdbFormatError } from '../../protocol/rdb/rdb-error.ts';
 import { RdbInput } from '../../protocol/rdb/rdb-input.ts';
 import { renameDurably } from '../disk/durable-files.ts';
@@ -90,8 +91,9 @@ async function exportFile(path: string, download: Download, shell: Shell): Promi
   const temporary = `${path}.${process.pid}.tmp`;
   let bytes = 0;
   let header: Buffer = Buffer.alloc(0);
+  let warnings: readonly string[];
   try {
-    const file = await open(temporary, 'wx', 0o600);
+    const file = await open(temporary, 'wx+', 0o600);
     try {
       await reporting(
         shell,
@@ -105,6 +107,9 @@ async function exportFile(path: string, download: Download, shell: Shell): Promi
         },
       );
       await file.sync();
+      const tail = Buffer.alloc(Math.min(bytes, WARNINGS_TAIL_BYTES));
+      await file.read(tail, 0, tail.length, bytes - tail.length);
+      warnings = warningsIn(tail);
     } finally {
       await file.close();
     }
@@ -114,6 +119,7 @@ async function exportFile(path: string, download: Download, shell: Shell): Promi
     throw error instanceof Error && 'code' in error ? new Failure(1, `cannot write ${path}: ${error.message}`) : error;
   }
   shell.out(`${path}: ${bytes} bytes\n`);
+  for (const warning of warnings) shell.err(`coterie: ${warning}\n`);
   if (hasFieldExpiry(header))
     shell.err('coterie: hash fields expire, so this file needs Redis 7.4 or later; see --no-field-expiry\n');
 }

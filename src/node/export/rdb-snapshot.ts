@@ -6,10 +6,12 @@ import { StrongKeyspace } from '../../keyspaces/strong/strong-keyspace.ts';
 import type { Clock } from '../../lib/ports/clock.ts';
 import { EXPIRING_HASH_VERSION } from '../../protocol/rdb/expiring-hashes.ts';
 import { type KeyOutput, RdbFileOutput } from '../../protocol/rdb/file-output.ts';
+import { WARNINGS_FIELD } from '../../protocol/rdb/file-warnings.ts';
 import { WRITTEN_VERSION } from '../../protocol/rdb/payload.ts';
 import { CHECKPOINT_KEY } from '../../protocol/redis/key-limits.ts';
 import { hiddenKeysProblem } from '../hidden-databases.ts';
 import { type Pause, RETRYING, ScannedKeys } from './scanned-keys.ts';
+import { UnloadableKeys } from './unloadable-keys.ts';
 
 /** How long the strong keyspaces may take to confirm that this node is up to date. */
 export const START_TIMEOUT_MS = 10_000;
@@ -25,7 +27,8 @@ export interface RdbSink {
   /** Backpressure. The snapshot continues at the first `resume` or `tick` at which this is false. */
   isFull(): boolean;
   write(chunk: Uint8Array): void;
-  finish(keys: number): void;
+  /** @param warnings name the keys for which Redis would refuse the file. */
+  finish(keys: number, warnings: readonly string[]): void;
   /** @param error a `CopyError`, or a bug. */
   fail(error: unknown): void;
   /** No leader has confirmed that this node is up to date. `begin` has not been called. */
@@ -45,6 +48,7 @@ export class RdbSnapshot {
   /** What the next slice waits for. */
   #waitsFor: 'iteration' | 'sink' | 'keyspace' | 'retry' | undefined;
   #progressMs: number;
+  readonly #unloadable = new UnloadableKeys();
   #keys = 0;
   #isOver = false;
 
@@ -143,6 +147,8 @@ export class RdbSnapshot {
         while (file.value.isFull) yield file.take();
       }
     }
+    const { warnings } = this.#unloadable;
+    if (warnings.length > 0) file.addAuxiliary(WARNINGS_FIELD, warnings.join('\n'));
     while (file.value.isFull) yield file.take();
     yield file.finish();
   }
@@ -151,10 +157,12 @@ export class RdbSnapshot {
   #keysInto(file: RdbFileOutput): KeyOutput {
     return {
       value: file.value,
+      inspect: part => this.#unloadable.inspect(part),
       beginKey: (db, key, expiryAtMs, encoding) => {
         if (key.length === CHECKPOINT_KEY.length && CHECKPOINT_KEY.equals(key))
           throw new CopyError(`the import into database ${db} has not ended, so its keys would never expire`);
         this.#keys++;
+        this.#unloadable.beginKey(db, key, encoding);
         file.beginKey(this.#request.databases.get(db)!, key, expiryAtMs, encoding);
       },
     };
@@ -175,7 +183,7 @@ export class RdbSnapshot {
       const { done, value } = this.#chunks!.next();
       if (done) {
         this.cancel();
-        this.#sink.finish(this.#keys);
+        this.#sink.finish(this.#keys, this.#unloadable.warnings);
       } else if (value === WAITING) this.#waitsFor = 'keyspace';
       else if (value === RETRYING) this.#waitsFor = 'retry';
       else {

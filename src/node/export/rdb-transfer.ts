@@ -65,7 +65,8 @@ export class RdbTransfer {
         hasWritten = true;
         session.output.raw(chunk);
       },
-      finish(keys) {
+      finish(keys, warnings) {
+        for (const warning of warnings) log.warn(warning, { client: connection.address });
         log.info('sent an RDB file', { client: connection.address, keys });
         // No stream of writes follows.
         connection.closeAfterReply();

@@ -307,7 +307,10 @@ export class Saves implements ServerSaves {
       },
       isFull: () => job.writer!.isFull || (job.pacer.isSpent && !job.causes.has('save')),
       write: chunk => job.writer!.write(chunk),
-      finish: () => job.writer!.commit(),
+      finish: (_keys, warnings) => {
+        for (const warning of warnings) this.#ports.log.warn(warning);
+        job.writer!.commit();
+      },
       fail: error => {
         const { failures } = this.#node.clients;
         this.#abort(

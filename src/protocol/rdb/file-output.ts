@@ -9,6 +9,8 @@ export interface KeyOutput {
   beginKey(db: number, key: Uint8Array, expiryAtMs: number | undefined, encoding: number): void;
   /** Takes the value of the last key, after its type byte. */
   readonly value: ChunkedOutput;
+  /** Must be shown each part of a module's value, and may be shown those of other values. */
+  inspect?(part: Uint8Array): void;
 }
 
 /** Encodes an RDB file chunk by chunk. Databases may come in any order, and more than once. */

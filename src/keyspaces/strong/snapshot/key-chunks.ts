@@ -104,7 +104,9 @@ export function chunkReader(output: KeyOutput, isWanted: (slot: number) => boole
       if (kind === FAILURE) throw new CopyError(input.bytes().toString());
       if (kind === PART) {
         const part = input.bytes();
-        if (isCopying) output.value.raw(part);
+        if (!isCopying) continue;
+        output.inspect?.(part);
+        output.value.raw(part);
       } else {
         const [db, key, atMs, encoding] = [input.u16(), input.bytes(), input.f64(), input.u8()];
         isCopying = isWanted(slotOf(key));

@@ -171,7 +171,10 @@ export class KeyEncoder {
 
   *#writeModuleValue(type: ModuleTypeName, chunks: StoredElements, out: RdbOutput): Steps<void> {
     for (const part of encodeModuleValue(type, () => Iterator.from(chunks.read()).map(({ name }) => stable(name)))) {
-      if (part !== undefined) out.raw(part);
+      if (part !== undefined) {
+        this.#output.inspect?.(part);
+        out.raw(part);
+      }
       if (this.#spend(part?.length ?? ENCODED_PER_SLICE)) yield;
     }
   }
