@@ -6,10 +6,10 @@ import { type AddressInfo, createServer } from 'node:net';
 import { join } from 'node:path';
 import { afterAll, beforeAll, beforeEach, expect, it, onTestFinished } from 'vitest';
 import { RdbFileOutput } from '../../src/protocol/rdb/file-output.ts';
-import { moduleValueParts } from '../../src/protocol/rdb/module-values.ts';
 import { CoterieProcess, coterie } from '../cli/coterie-process.ts';
 import { aofOf, emptyRdbOf, run, ServerProcess, temporaryDir } from '../cli/server-process.ts';
 import { hasRedis, RedisProcess } from '../commands/redis-process.ts';
+import { recordOf } from '../protocol/rdb/redis-records.ts';
 import { freePorts } from '../support/free-ports.ts';
 import { DEADLINE_MS } from '../support/until.ts';
 import { TestCluster } from './test-cluster.ts';
@@ -40,20 +40,18 @@ const LOGGED = aofOf(
   'FT.SYNUPDATE bücher group a b',
 );
 const REFUSALS = [
-  `1 search indexes in Redis's own format, such as "stack"`,
+  'search index "stack" of database 0 (its encoding version is 99, and this release reads 17 to 27)',
   'FT.CREATE "shapes" (ERR GEOSHAPE is not supported)',
   'FT.SYNUPDATE "bücher" (ERR FT.SYNUPDATE is not supported)',
 ];
 
-/** The beginning of an index, and the empty list of dictionaries that Redis Stack always writes. */
+/** An index of an unknown version, and the empty list of dictionaries that Redis Stack always writes. */
 const STACK_RDB = Buffer.concat([
   emptyRdbOf('7.4.0').subarray(0, -9),
-  Buffer.of(247),
-  ...moduleValueParts({ name: 'ft_index0', version: 24 }, [1n, 1n, { stringBytes: 6 }, Buffer.from('stack\0'), 51n]),
-  Buffer.of(247),
-  ...moduleValueParts({ name: 'scdtype00', version: 1 }, [2n, 0n]),
+  recordOf('ft_index0', 99, 'stack 51'),
+  recordOf('scdtype00', 1),
   emptyRdbOf('7.4.0').subarray(-9),
-] as Uint8Array[]);
+]);
 
 let cluster: TestCluster;
 let port: number;
@@ -118,6 +116,52 @@ it.runIf(hasRedis())('Redis loads a file with indexes, and an export names those
     stdout: expect.stringContaining('1 keys'),
     stderr: expect.stringMatching(/not exported: search index "bücher" .* unknown command 'FT.CREATE'/),
   });
+});
+
+it('a file of Redis brings its indexes, aliases and template hashes, at a start and in an import', async () => {
+  const [dir, [own]] = [temporaryDir(), await freePorts(1)];
+  const rule = 'HASH 1 b: 0 0 0 0 1 0 0';
+  const indexes = [
+    `shapes 0x53 1 area 0 32 0 0 1 ${rule} 0 0`,
+    `books 0x153 1 year 0 2 0 0 ${rule} 2 a 1 g b 1 g 0 1 shelf`,
+  ];
+  const items = [
+    '\xf2\x09\x01\x04year\xfe\0',
+    // Redis Enterprise's opcodes 121 and 107.
+    '\x79\x05\x6b\x3c',
+    '\x20\x03b:1\x09\x041965',
+    '\x1e\x03b:2\x0b\x0b\0\0\0\x02\0\x09\x01\x07\x01\xff',
+    '\xff\0\0\0\0\0\0\0\0',
+  ];
+  const parts = [
+    Buffer.from('REDIS0015'),
+    recordOf('ft_index0', 27, ...indexes),
+    Buffer.from(items.join(''), 'latin1'),
+  ];
+  writeFileSync(join(dir, 'dump.rdb'), Buffer.concat(parts));
+  expect(await onCluster('import', join(dir, 'dump.rdb'))).toMatchObject({
+    status: 1,
+    stderr:
+      'coterie: not imported: 2 synonyms of search index "books" of database 0 (synonyms are not supported)\n' +
+      'coterie: not imported: search index "shapes" of database 0 (ERR GEOSHAPE is not supported)\n',
+  });
+  const server = await new ServerProcess(dir, own!).ready();
+  await expect.poll(() => server.stdout.match(/not loaded: /g), { timeout: DEADLINE_MS }).toHaveLength(2);
+  for (const each of [port, own!])
+    expect(await run(each, 'FT._LIST', SEARCH, 'HGET b:2 year')).toEqual([['books'], FOUND, '7']);
+});
+
+it('a save and an export name a key for which Redis would refuse the file', async () => {
+  const [dir, [own]] = [temporaryDir(), await freePorts(1)];
+  const server = await new ServerProcess(dir, own!).ready();
+  await run(own!, `JSON.SET deep $ ${'['.repeat(128)}${']'.repeat(128)}`, 'SAVE');
+  await expect.poll(() => server.stdout, { timeout: DEADLINE_MS }).toMatch(/deep.* of 128 levels/);
+  const path = join(temporaryDir(), 'export.rdb');
+  expect(await coterie(['export', path, '-p', `${own}`])).toMatchObject({
+    status: 0,
+    stderr: 'coterie: Redis would refuse this file: the key "deep" of database 0 is a JSON document of 128 levels\n',
+  });
+  expect(await onCluster('import', path)).toMatchObject({ status: 0, stderr: '' });
 });
 
 it('an append-only file is loaded and imported with its indexes, and the others are named', async () => {

@@ -8,11 +8,20 @@ import {
 } from '../../protocol/rdb/encodings.ts';
 import { expiringHashEncoding } from '../../protocol/rdb/expiring-hashes.ts';
 import { FIRST_VALKEY_VERSION } from '../../protocol/rdb/file-items.ts';
-import { MODULE_VALUE, ModuleFields, readModuleTypeId } from '../../protocol/rdb/module-values.ts';
+import { Decompressor } from '../../protocol/rdb/lzf.ts';
+import {
+  MODULE_VALUE,
+  type ModuleField,
+  ModuleFields,
+  readCompressedField,
+  readModuleField,
+  readModuleTypeId,
+} from '../../protocol/rdb/module-values.ts';
 import type { Payload } from '../../protocol/rdb/payload.ts';
 import { RdbFormatError, StringTooLongError, UnsupportedError } from '../../protocol/rdb/rdb-error.ts';
 import { RdbInput } from '../../protocol/rdb/rdb-input.ts';
 import { isStream, isStreamOfRedis8, streamParts } from '../../protocol/rdb/streams.ts';
+import { TEMPLATE_VERSION, templateHashEncoding } from '../../protocol/rdb/template-hashes.ts';
 import { MAX_STRING_BYTES } from '../../protocol/redis/key-limits.ts';
 import { SINCE } from '../../protocol/redis/log-version.ts';
 import { CommandError } from '../../protocol/resp/command-error.ts';
@@ -31,6 +40,8 @@ import { FORMER_NEWEST_VERSION } from './payload-check.ts';
 
 const BAD_FORMAT = 'ERR Bad data format';
 
+const DECOMPRESSED_PER_STEP = 256 << 10;
+
 /**
  * Restores a collection and replies. A first pass validates all elements before any is stored.
  *
@@ -46,7 +57,8 @@ export function restoreCollection(
   const { value, version } = payload;
   const encoding = value[0]!;
   const key = context.args[1]!;
-  const collection = COLLECTION_ENCODINGS[encoding];
+  const collection =
+    COLLECTION_ENCODINGS[encoding] ?? (version === TEMPLATE_VERSION ? templateHashEncoding(encoding) : undefined);
   const expiring = keys.logVersion >= SINCE.fieldExpiry ? expiringHashEncoding(encoding, version) : undefined;
   const isLater = version > FORMER_NEWEST_VERSION;
   const input = (): RdbInput => new RdbInput(value.subarray(1));
@@ -169,7 +181,7 @@ function* restoreModuleValue(
   if (type === undefined)
     throw new UnsupportedError(`version ${id.version} of the module type ${id.name} is not supported`);
   const fields = new ModuleFields();
-  for (let before = 0; fields.read(input); before = fields.bytes) {
+  for (let before = 0; fields.add(yield* readField(input, meter, keys.logVersion)); before = fields.bytes) {
     if (fields.bytes > MAX_STRING_BYTES) throw new RdbFormatError('a module value is too long');
     keys.memory.hold(fields.bytes - before);
     if (meter.spendLinear(fields.bytes - before)) yield;
@@ -186,4 +198,15 @@ function* restoreModuleValue(
     }
   }
   reply.ok();
+}
+
+/** Like `readModuleField`, but decompresses in time slices, and only what fits into the working memory. */
+function* readField(input: RdbInput, meter: Meter, logVersion: number): Steps<ModuleField | undefined> {
+  const compressed = logVersion >= SINCE.longModuleValues ? readCompressedField(input) : undefined;
+  if (compressed === undefined) return readModuleField(input);
+  if (compressed.length > MAX_STRING_BYTES) throw new RdbFormatError('a module value is too long');
+  meter.memory.require(compressed.length);
+  const decompressor = new Decompressor(compressed.bytes, compressed.length);
+  while (decompressor.advance(DECOMPRESSED_PER_STEP)) if (meter.spendLinear(DECOMPRESSED_PER_STEP)) yield;
+  return decompressor.output;
 }

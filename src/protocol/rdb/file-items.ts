@@ -1,4 +1,4 @@
-import { readModuleTypeId } from './module-values.ts';
+import { type ModuleTypeId, readModuleTypeId } from './module-values.ts';
 import { RdbFormatError } from './rdb-error.ts';
 import type { RdbInput } from './rdb-input.ts';
 import { decodeIndex, INDEX_FIELD, type SavedIndex } from './search-indexes.ts';
@@ -12,7 +12,9 @@ export type RdbItem =
   | { readonly kind: 'library'; readonly source: Buffer }
   | { readonly kind: 'index'; readonly index: SavedIndex }
   /** A module's auxiliary data. Parts for `skipModulePart` follow. */
-  | { readonly kind: 'module'; readonly name: string }
+  | { readonly kind: 'module'; readonly id: ModuleTypeId }
+  /** The field names that later hashes refer to. */
+  | { readonly kind: 'hash-template'; readonly id: number; readonly names: readonly Buffer[] }
   /** The file is the snapshot of a multi-part append-only file (Redis 7): later writes are in other files. */
   | { readonly kind: 'aof-base' }
   /** The database in which the replication stream continues after this snapshot. */
@@ -46,17 +48,30 @@ export const FIRST_VALKEY_VERSION = 80;
 /** A hash with fields that expire, which is the only one so far. */
 const FIRST_FORKED_TYPE = 22;
 
-/** The RDB version of Redis 8.8. */
-const NEWEST_REDIS_VERSION = 14;
-
-/** For messages. */
-export const KNOWN_VERSIONS = `this release reads Redis up to 8.8 (version ${NEWEST_REDIS_VERSION}) and Valkey 9 (${FIRST_VALKEY_VERSION})`;
-
-export function isKnownVersion(version: number): boolean {
-  return version <= NEWEST_REDIS_VERSION || version === FIRST_VALKEY_VERSION;
+/** A release of Redis, and its RDB version. */
+export interface RedisFormat {
+  readonly release: string;
+  readonly version: number;
 }
 
-/** The opcodes. Any other byte is the type of a key's value. */
+export const NEWEST_FORMAT: RedisFormat = { release: '8.10', version: 15 };
+
+/** For messages. */
+export function knownVersions({ release, version } = NEWEST_FORMAT): string {
+  return `this release reads Redis up to ${release} (version ${version}) and Valkey 9 (${FIRST_VALKEY_VERSION})`;
+}
+
+export function isKnownVersion(version: number, newest = NEWEST_FORMAT): boolean {
+  return version <= newest.version || version === FIRST_VALKEY_VERSION;
+}
+
+/** A byte up to this one is the type of a key's value. */
+const LAST_VALUE_TYPE = 32;
+
+/** The opcodes. Only Redis Enterprise writes the first two. */
+const RAM_IDLE_TIME = 107;
+const KEY_SLOT = 121;
+const HASH_TEMPLATE = 242;
 const SLOT = 244;
 export const LIBRARY = 245;
 const LIBRARY_PRE_GA = 246;
@@ -112,10 +127,18 @@ export function readItem(input: RdbInput, version: number): RdbItem {
         return { kind: 'library', source: input.string() };
       case LIBRARY_PRE_GA:
         throw new RdbFormatError('it has functions in the format of a Redis 7.0 release candidate');
-      case MODULE: {
-        const { name } = readModuleTypeId(input);
-        return { kind: 'module', name };
+      case MODULE:
+        return { kind: 'module', id: readModuleTypeId(input) };
+      case HASH_TEMPLATE: {
+        const id = input.length();
+        return {
+          kind: 'hash-template',
+          id,
+          names: Array.from(input.strings(input.length()), name => Buffer.from(name)),
+        };
       }
+      case RAM_IDLE_TIME:
+      case KEY_SLOT:
       case IDLE_TIME:
         input.length();
         break;
@@ -146,6 +169,7 @@ export function readItem(input: RdbInput, version: number): RdbItem {
       case END:
         return { kind: 'end' };
       default:
+        if (first > LAST_VALUE_TYPE) throw new RdbFormatError(`unknown opcode or value type ${first}`);
         return { kind: 'key', key: input.string(), expiryAtMs, encoding: first, hasMetadata };
     }
   }

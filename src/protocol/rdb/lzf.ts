@@ -17,29 +17,55 @@ export const MAX_RATIO = 88;
 
 /** @param length the decompressed length. @throws RdbFormatError */
 export function decompress(input: Uint8Array, length: number): Buffer {
-  // Otherwise a few corrupt bytes could request any amount of memory.
-  if (length > input.length * MAX_RATIO)
-    throw new RdbFormatError(`${input.length} compressed bytes cannot expand to ${length}`);
-  const output = Buffer.allocUnsafe(length);
-  let from = 0;
-  let to = 0;
-  while (from < input.length) {
-    const control = input[from++]!;
-    if (control < MAX_LITERALS) {
-      const end = from + control + 1;
-      if (end > input.length || to + control >= length) throw new RdbFormatError('a compressed string is too long');
-      while (from < end) output[to++] = input[from++]!;
-    } else {
-      const isLong = control >> 5 === 7;
-      const count = (control >> 5) + 2 + (isLong ? (input[from++] ?? length) : 0);
-      const source = to - ((control & 31) << 8) - (input[from++] ?? length) - 1;
-      if (source < 0 || to + count > length)
-        throw new RdbFormatError('a compressed string has an invalid back-reference');
-      for (let i = 0; i < count; i++) output[to++] = output[source + i]!;
-    }
+  const decompressor = new Decompressor(input, length);
+  decompressor.advance(length);
+  return decompressor.output;
+}
+
+/** Decompresses a string in steps. */
+export class Decompressor {
+  readonly output: Buffer;
+  readonly #input: Uint8Array;
+  #from = 0;
+  #to = 0;
+
+  /** @param length the decompressed length. @throws RdbFormatError */
+  constructor(input: Uint8Array, length: number) {
+    // Otherwise a few corrupt bytes could request any amount of memory.
+    if (length > input.length * MAX_RATIO)
+      throw new RdbFormatError(`${input.length} compressed bytes cannot expand to ${length}`);
+    this.#input = input;
+    this.output = Buffer.allocUnsafe(length);
   }
-  if (to !== length) throw new RdbFormatError('a compressed string is too short');
-  return output;
+
+  /** Adds a little more than this many bytes to the output. @returns whether more follows. @throws RdbFormatError */
+  advance(bytes: number): boolean {
+    const input = this.#input;
+    const { output } = this;
+    const { length } = output;
+    let from = this.#from;
+    let to = this.#to;
+    for (const limit = to + bytes; from < input.length && to <= limit; ) {
+      const control = input[from++]!;
+      if (control < MAX_LITERALS) {
+        const end = from + control + 1;
+        if (end > input.length || to + control >= length) throw new RdbFormatError('a compressed string is too long');
+        while (from < end) output[to++] = input[from++]!;
+      } else {
+        const isLong = control >> 5 === 7;
+        const count = (control >> 5) + 2 + (isLong ? (input[from++] ?? length) : 0);
+        const source = to - ((control & 31) << 8) - (input[from++] ?? length) - 1;
+        if (source < 0 || to + count > length)
+          throw new RdbFormatError('a compressed string has an invalid back-reference');
+        for (let i = 0; i < count; i++) output[to++] = output[source + i]!;
+      }
+    }
+    this.#from = from;
+    this.#to = to;
+    if (from < input.length) return true;
+    if (to !== length) throw new RdbFormatError('a compressed string is too short');
+    return false;
+  }
 }
 
 /** The last position of each three-byte sequence, by hash. Positions continue across inputs, so none needs to clear it. */

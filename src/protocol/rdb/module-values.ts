@@ -1,5 +1,5 @@
 import { RdbFormatError } from './rdb-error.ts';
-import type { RdbInput } from './rdb-input.ts';
+import { LZF, type RdbInput } from './rdb-input.ts';
 import { RdbOutput } from './rdb-output.ts';
 
 /** The type byte of a module value. Its type's ID follows, then fields that each begin with their kind, then `END`. */
@@ -55,6 +55,17 @@ export function readModuleField(input: RdbInput): ModuleField | undefined {
   }
 }
 
+/** Reads a field without decompressing it, if it is a compressed string. Otherwise it consumes nothing. */
+export function readCompressedField(input: RdbInput): { readonly length: number; readonly bytes: Buffer } | undefined {
+  const start = input.at;
+  if (input.length() === STRING && input.u8() === LZF) {
+    const compressedLength = input.length();
+    return { length: input.length(), bytes: input.raw(compressedLength) };
+  }
+  input.at = start;
+  return undefined;
+}
+
 /** Skips one field of a module's data. @returns whether more follows. */
 export function skipModulePart(input: RdbInput): boolean {
   return readModuleField(input) !== undefined;
@@ -66,9 +77,8 @@ export class ModuleFields {
   /** The total length of the strings. */
   bytes = 0;
 
-  /** Reads one field. @returns whether more follows. */
-  read(input: RdbInput): boolean {
-    const field = readModuleField(input);
+  /** @param field undefined at the end of the value. @returns whether more follows. */
+  add(field: ModuleField | undefined): boolean {
     if (field === undefined) return false;
     if (this.all.push(field) > MAX_FIELDS) throw new RdbFormatError('a module value has too many fields');
     if (typeof field === 'object') this.bytes += field.length;

@@ -1,6 +1,7 @@
 import { Crc64 } from './crc64.ts';
 import { EXPIRING_HASH, EXPIRING_HASH_VERSION } from './expiring-hashes.ts';
 import { SINCE_8_8, SINCE_8_8_VERSION } from './streams.ts';
+import { TEMPLATE_VERSION } from './template-hashes.ts';
 
 /** The footer of a `DUMP` payload: the RDB version in 2 bytes, and the checksum of everything before it. */
 const FOOTER_BYTES = 10;
@@ -61,6 +62,11 @@ export class Payload {
   /** Valid after all blocks were added. */
   get hasValidChecksum(): boolean {
     return this.bytes.length >= FOOTER_BYTES && this.#checksum.value.equals(this.bytes.subarray(this.#end));
+  }
+
+  /** Redis 8.10 replicates `HIMPORT SET` as a `RESTORE` with zeros in place of the checksum. */
+  get omitsChecksum(): boolean {
+    return this.version === TEMPLATE_VERSION && NO_CHECKSUM.equals(this.bytes.subarray(this.#end));
   }
 
   /** The RDB version in the footer; 0 if there is no footer. */

@@ -146,6 +146,17 @@ export class RdbInput {
     }
   }
 
+  /** Consumes this many strings at once, and decodes them lazily. */
+  strings(count: number): Generator<Buffer, void> {
+    const start = this.at;
+    for (let left = count; left > 0; left--) this.#skipString();
+    return new RdbInput(this.since(start), this.#mayGrow).#remainingStrings();
+  }
+
+  *#remainingStrings(): Generator<Buffer, void> {
+    while (this.remaining > 0) yield this.string();
+  }
+
   /** Like `string`, for a caller that time-slices its work: a payload's limit applies only to a compressed string. */
   longString(): Buffer {
     return this.#mayGrow || this.peek() >= INT8 ? this.string() : this.raw(this.length());

@@ -21,12 +21,3 @@ export function decodeIndex(json: Buffer): SavedIndex {
   }
   throw new RdbFormatError('the definition of a search index is damaged');
 }
-
-/**
- * What the auxiliary records of Redis's search module hold, by the name of their type. Their fields are the position in
- * the file, a count, and then that many entries, each of which begins with its name.
- */
-export const REDIS_SEARCH_RECORDS: ReadonlyMap<string, string> = new Map([
-  ['ft_index0', 'search indexes'],
-  ['scdtype00', 'spelling dictionaries'],
-]);

@@ -64,6 +64,8 @@ export const SINCE = {
   workingLimits: 6, // An entry carries `ExecutionContext.workingLimits`.
   loadKeys: 6, // The internal command `load-keys`.
   search88: 6, // FT.HYBRID, FT.DROP and FT.CONFIG.
+  templateHashes: 6, // Payloads may have RDB version 15, with its encodings of hashes.
+  longModuleValues: 6, // RESTORE decompresses a module's strings in time slices, also above 16 MiB.
   exactFloats: 6, // RESTORE reads the narrow floats in a JSON document exactly.
   cjsonTotalLimit: 6, // The size limit of cjson.encode applies to the whole text, not to each table.
 } as const satisfies Record<string, LogVersion>;

@@ -204,10 +204,10 @@ describe('A file of a later server', () => {
   });
 
   it('has its version named if that is unknown and cannot be read', async () => {
-    const { status, stderr } = await importingBytes(fileOf(output => output.raw(Buffer.of(31, 1, 120)), 'REDIS0015'));
+    const { status, stderr } = await importingBytes(fileOf(output => output.raw(Buffer.of(99, 60)), 'REDIS0016'));
     expect(status).toBe(1);
     expect(stderr).toContain(
-      'its RDB version 15 is unknown (unknown value type 31); this release reads Redis up to 8.8',
+      'its RDB version 16 is unknown (unknown opcode or value type 99); this release reads Redis up to 8.10',
     );
   });
 

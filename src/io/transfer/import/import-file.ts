@@ -2,19 +2,18 @@ import {
   CHECKSUM_BYTES,
   FIRST_WITH_CHECKSUM,
   isKnownVersion,
-  KNOWN_VERSIONS,
+  knownVersions,
   readHeader,
   readItem,
 } from '../../../protocol/rdb/file-items.ts';
-import { readModuleField } from '../../../protocol/rdb/module-values.ts';
 import { RdbFormatError } from '../../../protocol/rdb/rdb-error.ts';
-import { REDIS_SEARCH_RECORDS, type SavedIndex } from '../../../protocol/rdb/search-indexes.ts';
+import type { SavedIndex } from '../../../protocol/rdb/search-indexes.ts';
 import { KEY_METADATA_SETS } from '../../../protocol/rdb/unsupported-values.ts';
 import type { RdbReader } from '../../rdb/rdb-reader.ts';
 import { readValue } from './imported-value.ts';
 import type { Importer } from './importer.ts';
 import type { KeyLoader } from './key-loader.ts';
-import { quoted } from './omissions.ts';
+import { readModuleRecord } from './module-records.ts';
 
 /** Receives the content of a file. */
 export type FileConsumer = Pick<Importer, 'add' | 'addLibrary' | 'addIndex' | 'omit' | 'omitIndex' | 'mapFieldExpiry'>;
@@ -47,7 +46,7 @@ export async function importFile(
   } catch (error) {
     // Most of a later version is readable, so it is rejected only now.
     if (!(error instanceof RdbFormatError) || isKnownVersion(version)) throw error;
-    throw new RdbFormatError(`its RDB version ${version} is unknown (${error.message}); ${KNOWN_VERSIONS}`);
+    throw new RdbFormatError(`its RDB version ${version} is unknown (${error.message}); ${knownVersions()}`);
   }
 }
 
@@ -62,6 +61,7 @@ async function importItems(
   let streamDb = 0;
   let redisMajor = 0;
   const indexes: SavedIndex[] = [];
+  const templates = new Map<number, readonly Buffer[]>();
   for (;;) {
     if (loader !== undefined) await loader.copyKeys(reader, db, version);
     const item = await reader.read(input => readItem(input, version));
@@ -72,26 +72,17 @@ async function importItems(
     else if (item.kind === 'aof-base') await onAofBase?.();
     else if (item.kind === 'library') await importer.addLibrary(item.source);
     else if (item.kind === 'index') indexes.push(item.index);
+    else if (item.kind === 'hash-template') templates.set(item.id, item.names);
     else if (item.kind === 'key') {
       if (item.hasMetadata) importer.omit(KEY_METADATA_SETS, item.key, false);
-      await importer.add({ ...item, db }, await readValue(reader, item.encoding, version, importer.mapFieldExpiry));
-    } else await omitModuleRecord(reader, item.name, importer);
+      const value = await readValue(reader, item.encoding, version, importer.mapFieldExpiry, templates);
+      await importer.add({ ...item, db }, value);
+    } else for (const index of await readModuleRecord(reader, item.id, importer)) indexes.push(index);
   }
   if (version >= FIRST_WITH_CHECKSUM) await compareChecksum(reader);
   await loader?.flush();
   for (const index of indexes) await importer.addIndex(index);
   return { streamDb, redisMajor };
-}
-
-async function omitModuleRecord(reader: RdbReader, type: string, importer: FileConsumer): Promise<void> {
-  const head: string[] = [];
-  for (let field = await reader.read(readModuleField); field !== undefined; field = await reader.read(readModuleField))
-    // Names end with a zero byte.
-    if (head.length < 3) head.push(Buffer.isBuffer(field) ? quoted(field.subarray(0, -1)) : String(field));
-  const [, count, firstName] = head;
-  const what = REDIS_SEARCH_RECORDS.get(type);
-  if (what === undefined) importer.omit('auxiliary records of modules', Buffer.from(type), false);
-  else if (firstName !== undefined) importer.omitIndex(`${count} ${what} in Redis's own format, such as ${firstName}`);
 }
 
 async function compareChecksum(reader: RdbReader): Promise<void> {

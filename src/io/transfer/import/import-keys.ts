@@ -1,4 +1,4 @@
-import { isKnownVersion, KNOWN_VERSIONS } from '../../../protocol/rdb/file-items.ts';
+import { isKnownVersion, knownVersions } from '../../../protocol/rdb/file-items.ts';
 import { Payload } from '../../../protocol/rdb/payload.ts';
 import { RdbFormatError } from '../../../protocol/rdb/rdb-error.ts';
 import type { SavedIndex } from '../../../protocol/rdb/search-indexes.ts';
@@ -142,7 +142,7 @@ async function importBatch(
       await importer.add({ db, key, expiryAtMs }, await readValue(reader, encoding, version));
     } catch (error) {
       if (!(error instanceof RdbFormatError)) throw error;
-      const reason = isKnownVersion(version) ? error.message : `RDB version ${version} is unknown; ${KNOWN_VERSIONS}`;
+      const reason = isKnownVersion(version) ? error.message : `RDB version ${version} is unknown; ${knownVersions()}`;
       importer.omit(`values that cannot be read (${reason})`, key);
     }
   }

@@ -3,7 +3,13 @@ import { runAllSteps } from '../../../lib/steps.ts';
 import type { CollectionEncoding, RdbElement } from '../../../protocol/rdb/encodings.ts';
 import { checkValueType } from '../../../protocol/rdb/file-items.ts';
 import { collectionEncodingOf } from '../../../protocol/rdb/key-pieces.ts';
-import { MODULE_VALUE, ModuleFields, readModuleTypeId, skipModulePart } from '../../../protocol/rdb/module-values.ts';
+import {
+  MODULE_VALUE,
+  ModuleFields,
+  readModuleField,
+  readModuleTypeId,
+  skipModulePart,
+} from '../../../protocol/rdb/module-values.ts';
 import { RdbFormatError } from '../../../protocol/rdb/rdb-error.ts';
 import type { RdbInput } from '../../../protocol/rdb/rdb-input.ts';
 import {
@@ -18,6 +24,7 @@ import {
   type StreamPart,
   type StreamState,
 } from '../../../protocol/rdb/streams.ts';
+import { type HashTemplates, templateHashEncoding } from '../../../protocol/rdb/template-hashes.ts';
 import { ARRAY, skipArrayElement, skipArrayHeader } from '../../../protocol/rdb/unsupported-values.ts';
 import { compactScore, ENCODING } from '../../../protocol/rdb/value-output.ts';
 import { NEWEST_VERSION } from '../../../protocol/redis/log-version.ts';
@@ -63,10 +70,11 @@ export async function readValue(
   encoding: number,
   version: number,
   mapFieldExpiry = (atMs: number) => atMs,
+  templates?: HashTemplates,
 ): Promise<Uint8Array | ChunkedValue | Unsupported> {
   checkValueType(version, encoding);
   if (encoding === ENCODING.string) return reader.read(input => input.string());
-  const collection = collectionEncodingOf(encoding, version);
+  const collection = collectionEncodingOf(encoding, version) ?? templateHashEncoding(encoding, templates);
   if (collection !== undefined)
     return { type: collection.type, parts: collectionParts(reader, collection, mapFieldExpiry) };
   if (isStream(encoding) || isStreamOfRedis8(encoding)) return { type: 'stream', parts: streamParts(reader, encoding) };
@@ -89,7 +97,7 @@ async function readModuleValue(reader: RdbReader): Promise<ChunkedValue | Unsupp
     };
   }
   const fields = new ModuleFields();
-  while (await reader.read(input => fields.read(input)));
+  while (fields.add(await reader.read(readModuleField)));
   try {
     return {
       type: type.name,
