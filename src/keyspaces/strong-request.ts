@@ -94,6 +94,8 @@ export interface StrongRequest extends Request {
   readonly source?: RequestSource;
   /** Whether it goes through the log although it is a read. */
   readonly usesLog?: boolean;
+  /** Set for a shard's part of a search, which is not batched with other requests. */
+  readonly search?: Pick<SearchCall, 'isAbandoned'> | undefined;
   /** Whether it may miss the latest writes, if it is a read (`READONLY`). */
   mayBeStale?: boolean;
   /** Whether it is rejected above `maxmemory`. */
@@ -165,6 +167,9 @@ export interface SearchCall extends Pick<StrongRequest, 'protocol' | 'selection'
   /** Whether the connection has closed, or is about to. */
   isAbandoned(): boolean;
 }
+
+/** The error for a search that `isAbandoned`. */
+export const ABANDONED = 'UNAVAILABLE the connection is closing';
 
 /** The commands of a linearizable keyspace. */
 export interface StrongCommands {

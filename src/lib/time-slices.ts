@@ -26,7 +26,7 @@ const TASK_NS = 1_000_000;
 /** Searches yield this often, so that their caller can also end a slice by the clock, after `MAX_SLICE_MS`. */
 const STEP_NS = 200_000;
 export const STEPS_PER_SLICE = 16;
-export const MAX_SLICE_MS = 10;
+export const MAX_SLICE_MS = 4;
 
 /** How many items of each kind fit. */
 export const PER_SLICE = itemsIn(SLICE_NS);
@@ -93,6 +93,31 @@ export class Pace {
       const end = Math.min(start + length, to);
       run(start, end);
       if (this.spend(nsEach * (end - start))) yield;
+    }
+  }
+}
+
+/** A time slice that several tasks share. It ends after a number of steps, or earlier by the clock if they are slow. */
+export class Slice {
+  /** How many have run. */
+  steps = 0;
+  isSpent = false;
+  readonly #monotonicMs: () => number;
+  readonly #maxSteps: number;
+  readonly #untilMs: number;
+
+  constructor(monotonicMs: () => number = () => 0, maxSteps = STEPS_PER_SLICE) {
+    this.#monotonicMs = monotonicMs;
+    this.#maxSteps = maxSteps;
+    this.#untilMs = monotonicMs() + MAX_SLICE_MS;
+  }
+
+  /** Runs one step, and further ones until they or the slice end. @returns the last step's result. */
+  run<T>(steps: Steps<T>): IteratorResult<void, T> {
+    for (;;) {
+      const step = steps.next();
+      this.isSpent = ++this.steps >= this.#maxSteps || this.#monotonicMs() > this.#untilMs;
+      if (step.done || this.isSpent) return step;
     }
   }
 }

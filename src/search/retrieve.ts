@@ -1,6 +1,7 @@
 import type { Steps } from '../lib/steps.ts';
 import type { Pace } from '../lib/time-slices.ts';
 import { ContentLoader } from './documents/content.ts';
+import type { DocumentSnapshot } from './documents/document-snapshot.ts';
 import { unsupported } from './errors.ts';
 import type { IndexContent } from './index/index-content.ts';
 import type { DefinedIndex } from './index/index-set.ts';
@@ -18,23 +19,28 @@ import { heapBytesOf, type Row, type Value } from './value.ts';
 const MAX_ORDERED_ROWS = 100_000;
 const CANDIDATE_BYTES = 128;
 
+/** An index and its documents, at the same point in time. */
+export interface IndexView extends DefinedIndex {
+  readonly snapshot: DocumentSnapshot;
+}
+
 interface Candidate extends Rank {
   readonly id: number;
 }
 
 /**
- * Runs a query on one replica. Neither its keys nor its index may change between the steps.
+ * Runs a query on one replica. Its index must not change between the steps.
  *
  * @param isVisible undefined if this shard answers for all slots.
  * @returns the chunks of its part of the result.
  */
 export function* retrieve(
-  { index, fingerprint }: DefinedIndex,
+  { index, fingerprint, snapshot }: IndexView,
   request: Retrieval,
   isVisible: ((id: number) => boolean) | undefined,
   memory: MemoryAccount,
 ): Steps<readonly Buffer[]> {
-  const { content, dataset, schema } = index;
+  const { content, schema } = index;
   const { documents, pace } = content;
   const evaluation = new Evaluation(content, request.options, isVisible, memory);
   const { distances } = evaluation;
@@ -42,7 +48,7 @@ export function* retrieve(
   const isByScore = request.isRanked && request.sortBy === undefined && knn === undefined;
   const matches = yield* evaluation.run(request.limit > 0 && (isByScore || request.hasScores));
   const total = matches.ids.length;
-  const loader = new ContentLoader(dataset, schema, request.project(schema, [...distances.keys()]), memory, pace);
+  const loader = new ContentLoader(snapshot, schema, request.project(schema, [...distances.keys()]), memory, pace);
   const candidateAt = ranker(content, evaluation, matches, request);
 
   // Which of these neighbours are among the nearest of all shards is not known yet, so no other order can drop any.

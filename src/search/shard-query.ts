@@ -1,6 +1,5 @@
 import type { Steps } from '../lib/steps.ts';
 import { sum } from '../lib/sum.ts';
-import { STEPS_PER_SLICE } from '../lib/time-slices.ts';
 import { type SlotRange, slotFilter } from '../protocol/redis/slots.ts';
 import { AggregateRequest } from './aggregate/aggregate-request.ts';
 import { heapBytesOfCommand } from './arguments.ts';
@@ -12,7 +11,7 @@ import type { Retrieval } from './query/options.ts';
 import { SearchRequest } from './query/search-request.ts';
 import { anyTerm } from './query/term-matcher.ts';
 import { type IndexStatus, PartWriter } from './results/part.ts';
-import { retrieve } from './retrieve.ts';
+import { type IndexView, retrieve } from './retrieve.ts';
 import { withTimeout } from './timeout.ts';
 
 export interface IndexRead {
@@ -20,21 +19,21 @@ export interface IndexRead {
   readonly args: readonly string[];
   /** The slots to answer for; undefined for all. While slots move, a shard also has keys of others. */
   readonly slots: readonly SlotRange[] | undefined;
-  /** Whether the caller can repeat the read later if the index is incomplete. A transaction cannot. */
-  readonly mayRetry: boolean;
   readonly memory: MemoryAccount;
+  /** Steps that build and refresh the index first, unless the caller has done so. The timeout includes them. */
+  readonly preparation?: Steps<void>;
   mayBuild(): boolean;
+  /** Whether the build can go on after evictions, and the caller would ask again. */
   canEvict(): boolean;
   monotonicMs(): number;
 }
 
 /**
- * Answers a read on one replica, between two commands of its log. Nothing else may run there between the steps, so the
- * result is that of one point in time.
+ * Answers a read on one replica. Nothing else may change the index between the steps.
  *
  * @returns the chunks of its part of the result.
  */
-export function readIndex(defined: DefinedIndex, read: IndexRead): Steps<readonly Buffer[]> {
+export function readIndex(defined: IndexView, read: IndexRead): Steps<readonly Buffer[]> {
   read.memory.hold(heapBytesOfCommand(read.args));
   const command = read.args[0]!.toLowerCase();
   const request =
@@ -46,18 +45,15 @@ export function readIndex(defined: DefinedIndex, read: IndexRead): Steps<readonl
   return withTimeout(answer(defined, read, request ?? command), request?.options.timeoutMs, read.monotonicMs);
 }
 
-function* answer(defined: DefinedIndex, read: IndexRead, request: Retrieval | string): Steps<readonly Buffer[]> {
+function* answer(defined: IndexView, read: IndexRead, request: Retrieval | string): Steps<readonly Buffer[]> {
   const { index, fingerprint } = defined;
   const { content, dataset } = index;
-  const building = index.build();
-  const buildSteps = read.mayRetry ? STEPS_PER_SLICE : Number.POSITIVE_INFINITY;
-  for (let left = buildSteps; index.isBuilding && left > 0 && read.mayBuild() && !building.next().done; left--) yield;
-  yield* index.refresh();
+  yield* read.preparation ?? [];
   if (index.failure !== undefined) fail(`ERR the index has failed on this node: ${index.failure}`);
   // As for a single key, only the log may decide that a document has expired.
   const { local } = dataset.context;
-  if (local !== undefined && index.hasExpiredBy(local.nowMs)) {
-    dataset.shared.hasReadExpiring = true;
+  if (local !== undefined && !index.isBuilding && index.hasExpiredBy(local.nowMs)) {
+    defined.snapshot.hasReadExpiring = true;
     return [];
   }
 
@@ -69,7 +65,7 @@ function* answer(defined: DefinedIndex, read: IndexRead, request: Retrieval | st
     return yield* retrieve(defined, request, isVisible, read.memory);
   const part = new PartWriter(header, read.memory, content.pace);
   if (!index.isBuilding) yield* listTags(content, read.args[2]!, isVisible, part);
-  else if (!read.mayBuild() && !(read.mayRetry && read.canEvict()))
+  else if (!read.mayBuild() && !read.canEvict())
     fail('OOM the index cannot be completed: raise maxmemory, delete keys or drop an index');
   return part.finish();
 }

@@ -3,7 +3,8 @@ import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { Expiry } from '../../src/keyspaces/strong/group/expiry.ts';
 import { LiveIndex } from '../../src/search/index/live-index.ts';
 import { NumberIndex } from '../../src/search/index/number-index.ts';
-import { Schema } from '../../src/search/schema/schema.ts';
+import { SharedScan } from '../../src/search/index/shared-scan.ts';
+import { END_OF_KEYS } from '../../src/storage/operations/key-page.ts';
 import { ShardedNodes } from '../keyspaces/strong/shards/sharded-nodes.ts';
 import type { Client } from '../node/linked-nodes.ts';
 import type { Reply } from '../protocol/resp/reference-reply-decoder.ts';
@@ -151,6 +152,12 @@ function compareWithScans(seed: number, rounds: number): void {
   expect(nodes.logged.filter(line => /has failed|although both have run/.test(line))).toEqual([]);
 }
 
+const { advance } = SharedScan.prototype;
+
+function skipFirstHalf(this: SharedScan<unknown>, visit: Parameters<typeof advance>[0]): readonly unknown[] {
+  return advance.call(this, from => visit(Math.max(from, END_OF_KEYS / 2)));
+}
+
 describe('Every index equals a scan of the keys', () => {
   it('after random commands and faults', () => compareWithScans(1, 10));
 
@@ -159,7 +166,7 @@ describe('Every index equals a scan of the keys', () => {
   it.for([
     ['expired documents stay', LiveIndex.prototype, 'hasExpiredBy', { value: (): boolean => false }],
     ['old numbers stay', NumberIndex.prototype, 'remove', { value: () => {} }],
-    ['existing keys are skipped', Schema.prototype, 'hasPrefixOf', { value: (): boolean => false }],
+    ['existing keys are skipped', SharedScan.prototype, 'advance', { value: skipFirstHalf }],
   ] as const)('unless %s', SLOW, ([, prototype, name, bug]) => {
     plant(prototype, name, bug);
     expectSomeSeed(1, seed => {

@@ -26,7 +26,7 @@ import { type CopyMessage, parseCopyMessage } from './snapshot/copy-messages.ts'
  * - `raft`: between the members of its group.
  * - `poll` → `report`: the leader sends the group's status to every node, which responds with its member id and
  *   progress.
- * - `run` → `ran`: a node forwards its clients' requests to a voter.
+ * - `run` → `ran`: a node forwards its clients' requests to a voter. During a search, `running` renews its timeout.
  * - `wait` → `call` → `wait` or `leave`: a node registers blocked clients, and the leader wakes them.
  * - `kill` → `killed`: a node asks the leader to kill a long script.
  * - `copy`: snapshots for RDB files, about the whole keyspace.
@@ -47,6 +47,7 @@ export type StrongMessage =
   | Poll
   | ({ readonly type: 'report' } & Report)
   | ({ readonly type: 'run' } & ForwardedBatch)
+  | { readonly type: 'running'; readonly id: number }
   | { readonly type: 'ran'; readonly id: number; readonly outcome: BatchOutcome }
   | {
       readonly type: 'wait';
@@ -179,6 +180,7 @@ const KIND = {
   'map-version': 11,
   idle: 12,
   resume: 13,
+  running: 14,
   copy: 16,
   recovery: 20,
   kill: 32,
@@ -235,6 +237,9 @@ export function encodeStrong(db: number, message: StrongMessage, shard = ROOT_SH
       out.f64(message.id);
       out.u8(message.isRead ? 1 : 0);
       writeRequests(out, message.requests);
+      break;
+    case 'running':
+      out.f64(message.id);
       break;
     case 'ran':
       writeOutcome(message.id, message.outcome);
@@ -326,6 +331,8 @@ function read(input: ByteReader, kind: number): StrongMessage | undefined {
       const message = parseRecoveryMessage(unpack(input.rest()));
       return message && { type: 'recovery', message };
     }
+    case KIND.running:
+      return { type: 'running', id: input.f64() };
     case KIND['map-version']:
       return { type: 'map-version', version: input.f64() };
     case KIND.idle:

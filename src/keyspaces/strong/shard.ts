@@ -57,6 +57,7 @@ export interface ShardPorts {
   memory(): KeyspaceMemory;
   /** This node's member has applied entries. */
   applied(shard: Shard): void;
+  searchQueued(shard: Shard): void;
   /** The leader has woken these blocked clients of this node. */
   wake(ids: readonly number[]): void;
   evicted(): void;
@@ -192,6 +193,7 @@ export class Shard {
         this.#waits.serve();
         this.eviction.check();
       },
+      searchQueued: () => this.#ports.searchQueued(this),
       failed: ({ index, args, error }) =>
         this.#log.error(ENTRY_FAILED, { db, index, ...describeFailure(TABLE, args, error) }),
       needsGrant: () => this.#supervisor.check(),
@@ -317,6 +319,8 @@ export class Shard {
         return this.#voters.reported(from.name, message);
       case 'run':
         return this.#router.runFor(from, message);
+      case 'running':
+        return this.#router.remote.running(from, message.id);
       case 'ran':
         if (message.outcome.status === 'applied') this.busyScript.ended();
         return this.#router.remote.ran(from, message.id, message.outcome);

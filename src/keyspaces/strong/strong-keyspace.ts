@@ -19,7 +19,7 @@ import type { LogLimits } from './group/log-limits.ts';
 import { KeyspaceCommands } from './keyspace-commands.ts';
 import { decodeStrong, shardOf } from './messages.ts';
 import { COUNT_ALL } from './requests/internal-request.ts';
-import { IndexBuilder } from './search/index-builder.ts';
+import { SearchScheduler } from './search/search-scheduler.ts';
 import { Shard, type ShardPorts } from './shard.ts';
 import { IdleShards } from './shards/idle-shards.ts';
 import { splitByServer } from './shards/shard-map.ts';
@@ -42,7 +42,7 @@ export class StrongKeyspace implements StrongDatabase {
   readonly eviction: ShardMemory;
   readonly copies: KeyspaceCopies;
   readonly #idle: IdleShards;
-  readonly #indexBuilder: IndexBuilder;
+  readonly #searchScheduler: SearchScheduler;
   readonly #node: NodeName;
   #watcher: KeyWatcher | undefined;
 
@@ -63,8 +63,9 @@ export class StrongKeyspace implements StrongDatabase {
       applied: shard => {
         this.shards.learn(shard.group.machine.shard.map);
         this.eviction.changed(shard);
-        this.#indexBuilder.check(shard);
+        this.#searchScheduler.check(shard);
       },
+      searchQueued: shard => this.#searchScheduler.check(shard),
       wake: ids => this.commands.blocked.wake(ids),
       evicted: () => this.eviction.evictedKeys++,
       wouldRefuse: command => this.shards.countRefusal(command),
@@ -77,7 +78,7 @@ export class StrongKeyspace implements StrongDatabase {
     this.commands = new KeyspaceCommands(this.shards, this.eviction, policy, host, ports.timeoutMs);
     this.copies = new KeyspaceCopies(this.shards, policy.db, host);
     this.#idle = new IdleShards(this.shards, policy.db, host);
-    this.#indexBuilder = new IndexBuilder(this.eviction, host.later);
+    this.#searchScheduler = new SearchScheduler(this.eviction, host);
     this.#node = host.self.name;
   }
 
@@ -109,7 +110,7 @@ export class StrongKeyspace implements StrongDatabase {
     this.eviction.tick();
     for (const shard of this.shards.all) {
       shard.tick();
-      this.#indexBuilder.check(shard);
+      this.#searchScheduler.check(shard);
     }
     this.#idle.tick();
     this.shards.tick();

@@ -1,15 +1,12 @@
-import { assert } from '../../lib/assert.ts';
 import type { Steps } from '../../lib/steps.ts';
 import { COST, type Pace } from '../../lib/time-slices.ts';
-import { NO_RECORD } from '../../storage/record-store.ts';
-import type { OpenHash } from '../../types/collections/open-hash.ts';
-import type { Dataset } from '../../types/dataset/dataset.ts';
 import { fail } from '../errors.ts';
 import type { MemoryAccount } from '../memory-account.ts';
 import { type Location, locationOf } from '../schema/field.ts';
 import type { Schema } from '../schema/schema.ts';
 import { heapBytesOf, type Row } from '../value.ts';
 import { typedValue } from './document-reader.ts';
+import type { DocumentSnapshot } from './document-snapshot.ts';
 import { StoredJson } from './stored-json.ts';
 
 /** A field of `RETURN` or `LOAD`. */
@@ -34,9 +31,9 @@ const FIELD_OVERHEAD_BYTES = 64;
 const STRING_BYTES = heapBytesOf('');
 const WHOLE_JSON = locationOf('$', true);
 
-/** Loads the content of results from their keys. The dataset must not change between its steps. */
+/** Loads the content of results from their keys. */
 export class ContentLoader {
-  readonly #dataset: Dataset;
+  readonly #snapshot: DocumentSnapshot;
   readonly #schema: Schema;
   readonly #memory: MemoryAccount;
   readonly #pace: Pace;
@@ -46,8 +43,8 @@ export class ContentLoader {
   #bytes = 0;
   #heapBytes = 0;
 
-  constructor(dataset: Dataset, schema: Schema, projection: Projection, memory: MemoryAccount, pace: Pace) {
-    this.#dataset = dataset;
+  constructor(snapshot: DocumentSnapshot, schema: Schema, projection: Projection, memory: MemoryAccount, pace: Pace) {
+    this.#snapshot = snapshot;
     this.#schema = schema;
     this.#memory = memory;
     this.#pace = pace;
@@ -59,7 +56,7 @@ export class ContentLoader {
   *load(key: string, computed: Row): Steps<Row> {
     const { fields, hasAll } = this.#projection;
     const row: Row = new Map();
-    let stored: OpenHash | StoredJson | undefined;
+    let stored: Buffer | StoredJson | undefined;
     this.#memory.hold(-this.#heapBytes);
     this.#heapBytes = 0;
     this.#bytes = 0;
@@ -74,7 +71,9 @@ export class ContentLoader {
           row,
           source,
           as,
-          stored instanceof StoredJson ? yield* this.#loadJson(stored, location) : stored.get(location.bytes),
+          stored instanceof StoredJson
+            ? yield* this.#loadJson(stored, location)
+            : yield* this.#snapshot.field(stored, location.bytes),
         );
       }
       if (this.#pace.spend(COST.lookup)) yield;
@@ -83,7 +82,7 @@ export class ContentLoader {
     return row;
   }
 
-  *#addAll(row: Row, stored: OpenHash | StoredJson): Steps<void> {
+  *#addAll(row: Row, stored: Buffer | StoredJson): Steps<void> {
     if (stored instanceof StoredJson) {
       const whole = this.#projection.hasAllMatches
         ? yield* this.#loadJson(stored, WHOLE_JSON)
@@ -95,7 +94,7 @@ export class ContentLoader {
       const name = field.toString('latin1');
       if (!row.has(name) && !this.#schema.isMetadata(name)) this.#add(row, name, name, value);
     };
-    yield* this.#pace.inBlocks(0, stored.size, COST.lookup, (from, to) => stored.visit(from, to - from, add));
+    yield* this.#snapshot.visitFields(stored, add);
   }
 
   *#loadJson(stored: StoredJson, location: Location): Steps<string | null | undefined> {
@@ -113,13 +112,10 @@ export class ContentLoader {
     return texts.length === 0 ? undefined : `[${texts.join()}]`;
   }
 
-  #open(name: string): OpenHash | StoredJson {
-    const { collections, store } = this.#dataset;
+  /** @returns a JSON document, or the key of a hash. */
+  #open(name: string): Buffer | StoredJson {
     const key = Buffer.from(name, 'latin1');
-    const record = store.seek(key);
-    assert(record.ref !== NO_RECORD, 'Cannot load a result: the index has a key that the dataset lacks');
-    const opened = collections.peek(key, this.#schema.keyType, record);
-    return opened.type === 'hash' ? opened : new StoredJson(opened, this.#pace);
+    return this.#schema.isJson ? this.#snapshot.json(key) : key;
   }
 
   #add(row: Row, source: string, as: string, value: Buffer | string | null | undefined): void {

@@ -69,7 +69,7 @@ export class DocumentReader {
     if (!this.#isLive(record.expiryAtMs)) return undefined;
     const [slot, version] = [record.slot, store.records.stampOf(record.ref)];
     const opened = collections.peek(key, schema.keyType, record);
-    const source = opened.type === 'hash' ? opened : new StoredJson(opened, this.#pace);
+    const source = opened.type === 'hash' ? opened : StoredJson.copyOf(opened, this.#pace);
     try {
       if (schema.filter !== undefined && !(yield* this.#passes(schema.filter, source, key))) return undefined;
       const fields: FieldValues[] = [];

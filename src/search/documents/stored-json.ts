@@ -15,9 +15,14 @@ export class StoredJson {
   readonly #meter = new Meter();
   readonly #pace: Pace;
 
-  constructor({ collection: { encoded } }: OpenChunks, pace: Pace) {
+  static copyOf({ collection: { encoded } }: OpenChunks, pace: Pace): StoredJson {
     const chunks: Buffer[] = [];
     encoded.visit(0, encoded.size, chunk => chunks.push(Buffer.from(chunk)));
+    return new StoredJson(chunks, pace);
+  }
+
+  /** @param chunks must not change. */
+  constructor(chunks: Buffer[], pace: Pace) {
     this.#root = new JsonNode(new ChunkedText(chunks, this.#meter));
     this.#meter.allow(this.#root.end);
     this.#meter.spendLinear(this.#root.end >> 1);

@@ -1,20 +1,15 @@
 import { getOrCreate } from '../../lib/get-or-create.ts';
 import { sha1Hex } from '../../lib/sha.ts';
 import type { Steps } from '../../lib/steps.ts';
-import { Pace, PER_TASK, STEPS_PER_SLICE } from '../../lib/time-slices.ts';
-import type { ValueType } from '../../storage/records/value-type.ts';
-import { PageTable } from '../../types/collections/pages/page-table.ts';
-import type { ChangeListener } from '../../types/dataset/changes.ts';
+import { Pace, PER_TASK, Slice, STEPS_PER_SLICE } from '../../lib/time-slices.ts';
 import type { Databases } from '../../types/dataset/databases.ts';
-import { type Catalog, type Definition, encodeCatalog, findDefinition, NO_INDEXES } from '../schema/catalog.ts';
+import type { Dataset } from '../../types/dataset/dataset.ts';
+import { type Catalog, type Definition, differenceOf, encodeCatalog, NO_INDEXES } from '../schema/catalog.ts';
 import { Schema } from '../schema/schema.ts';
+import { IndexPages } from './index-pages.ts';
+import type { KeyDirectory } from './key-directory.ts';
+import { KeyFeed } from './key-feed.ts';
 import { type IndexHost, type IndexPorts, LiveIndex } from './live-index.ts';
-
-/** The pages of all indexes of a replica, so that a small index takes little memory. */
-class IndexPages extends PageTable {
-  /** They go neither to disk nor into snapshots, so their changes are not tracked. */
-  override beforeChange(): void {}
-}
 
 /** An index with what it was made from. */
 export interface DefinedIndex {
@@ -29,18 +24,20 @@ export class IndexSet {
   readonly #databases: Databases;
   readonly #catalog: () => Catalog;
   readonly #ports: IndexPorts;
-  /** Undefined until the first index. */
+  /** Undefined until the first index. All share its pages, so that a small one takes little memory. */
   #host: IndexHost | undefined;
-  /** The catalog that `#all` was made from; undefined if an index has to be replaced. */
-  #adopted: Catalog | undefined = NO_INDEXES;
-  #all = new Map<Definition, DefinedIndex>();
-  #unlisten: readonly (() => void)[] = [];
-  /** Those that no longer follow their dataset. */
+  #adopted = NO_INDEXES;
+  /** By the `qualified` names and aliases of `#adopted`. */
+  readonly #byName = new Map<string, DefinedIndex>();
+  readonly #feeds = new Map<Dataset, KeyFeed>();
+  /** All that have not failed. */
+  readonly #intact = new Set<LiveIndex>();
+  /** Those that have to be built again. */
   readonly #obsolete = new Set<LiveIndex>();
-  /** Those with changes of the current entry. */
-  readonly #changed = new Set<LiveIndex>();
-  /** Those that may have background work, in the order of their turns. */
-  readonly #busy = new Set<LiveIndex>();
+  /** How many keys of each index the current entry has written. */
+  readonly #writes = new Map<LiveIndex, number>();
+  /** What may have background work, in the order of their turns. */
+  readonly #busy = new Set<LiveIndex | KeyFeed>();
 
   constructor(databases: Databases, catalog: () => Catalog, ports: IndexPorts) {
     this.#databases = databases;
@@ -50,52 +47,79 @@ export class IndexSet {
 
   /** @param name that of the index, or an alias. */
   find(dbIndex: number, name: string): DefinedIndex | undefined {
-    const definition = findDefinition(this.#adopt(), dbIndex, name);
-    return definition && this.#all.get(definition);
+    this.#adopt();
+    return this.#byName.get(qualified(dbIndex, name));
+  }
+
+  directoryOf(dataset: Dataset): KeyDirectory | undefined {
+    this.#adopt();
+    return this.#feeds.get(dataset)?.directory;
   }
 
   get isBehind(): boolean {
-    return this.#changed.size > 0 || this.#adopted !== this.#catalog();
+    return this.#writes.size > 0 || this.#isOutdated;
   }
 
-  /** Call this at the end of an entry. Unlike other steps in this folder, these are whole time slices. */
+  /**
+   * Call this at the end of an entry. It indexes as many keys as the entry has written, so writes neither outrun an index
+   * nor wait for its backlog. Unlike other steps in this folder, these are whole time slices.
+   */
   *catchUp(): Steps<void> {
     this.#adopt();
     let steps = 0;
-    for (const index of this.#changed) {
-      for (const _ of index.catchUp()) if (++steps % STEPS_PER_SLICE === 0) yield;
-      if (index.hasBacklog) this.#busy.add(index);
+    for (const [index, count] of this.#writes) {
+      // A build may be in the middle of a far larger document.
+      const maxSteps = index.isBuilding ? steps + count * STEPS_PER_SLICE : Number.POSITIVE_INFINITY;
+      for (const _ of index.catchUp(count)) {
+        if (++steps === maxSteps) break;
+        if (steps % STEPS_PER_SLICE === 0) yield;
+      }
+      this.wake(index);
     }
-    this.#changed.clear();
+    this.#writes.clear();
+  }
+
+  /** Call this when the index may have got background work. */
+  wake(index: LiveIndex): void {
+    if (index.hasBacklog) this.#busy.add(index);
   }
 
   /** Whether an index may lack documents. */
   get isBuilding(): boolean {
-    return this.#adopted !== this.#catalog() || this.#busy.values().some(({ isBuilding }) => isBuilding);
+    return this.#isOutdated || this.#feeds.values().some(({ isBuilding }) => isBuilding);
   }
 
   get hasBackgroundWork(): boolean {
-    return this.#busy.size > 0 || this.#adopted !== this.#catalog() || this.#host?.pages.hasReleased === true;
+    return this.#busy.size > 0 || this.#isOutdated || this.#host?.pages.hasReleased === true;
   }
 
-  /** One time slice of freeing or building an index. Call this between entries. @returns false if there was no work. */
-  work(mayBuild: boolean): boolean {
+  /** Continues the build of an index while that is allowed. The steps may be abandoned. */
+  *build(index: LiveIndex, mayBuild: () => boolean): Steps<void> {
+    const feed = this.#feeds.get(index.dataset)!;
+    if (!mayBuild()) feed.dropDirectory();
+    for (const steps = feed.build(); index.isBuilding && mayBuild() && !steps.next().done; ) yield;
+  }
+
+  /** One time slice of freeing or building indexes. Call this between entries. @returns false if there was no work. */
+  work(mayBuild: boolean, slice = new Slice()): boolean {
     this.#adopt();
     if (this.#host?.pages.freeReleased(PER_TASK.elements)) return true;
-    const index = this.#busy.values().find(each => mayBuild || !each.isBuilding);
-    if (index === undefined) return false;
-    const steps = index.isBuilding ? index.build() : index.renumber();
-    let left = STEPS_PER_SLICE;
-    while (left > 0 && !steps.next().done) left--;
-    if (left > 0) index.linkVectors();
-    this.#busy.delete(index);
-    if (index.isBuilding || index.hasBacklog) this.#busy.add(index);
-    return true;
+    for (const task of this.#busy) {
+      const isFeed = task instanceof KeyFeed;
+      if (isFeed && !mayBuild) task.dropDirectory();
+      if (isFeed ? !mayBuild && task.isBuilding : task.readers > 0) continue;
+      const { done } = slice.run(isFeed ? task.build() : task.maintain());
+      this.#busy.delete(task);
+      if (!done) this.#busy.add(task);
+      if (slice.isSpent) break;
+    }
+    return slice.steps > 0;
   }
 
   /** One step of defragmenting memory. Call this between entries. */
   compact(): void {
     this.#host?.pages.compact(PER_TASK.records);
+    for (const feed of this.#feeds.values()) feed.compact();
   }
 
   /** Frees all indexes of a replica that is given up. */
@@ -103,24 +127,27 @@ export class IndexSet {
     this.#adopt(NO_INDEXES);
   }
 
-  #adopt(catalog = this.#catalog()): Catalog {
-    if (catalog === this.#adopted) return catalog;
-    const fingerprints = catalog.map(definition => sha1Hex(encodeCatalog([{ ...definition, aliases: [] }])));
-    const kept = this.#keepOnly(new Set(fingerprints));
-    this.#all = new Map();
-    for (const [i, definition] of catalog.entries()) {
-      const fingerprint = fingerprints[i]!;
-      this.#all.set(definition, { definition, fingerprint, index: kept.get(fingerprint) ?? this.#create(definition) });
-    }
+  get #isOutdated(): boolean {
+    return this.#adopted !== this.#catalog() || this.#obsolete.size > 0;
+  }
 
-    for (const unlisten of this.#unlisten) unlisten();
-    const byDataset = Map.groupBy(
-      this.#all.values().map(({ index }) => index),
-      ({ dataset }) => dataset,
-    );
-    this.#unlisten = Array.from(byDataset, ([dataset, indexes]) => dataset.listen(this.#listenerOf(indexes)));
+  #adopt(catalog = this.#catalog()): void {
+    if (catalog === this.#adopted && this.#obsolete.size === 0) return;
+    const [removed, added] = this.#obsolete.size > 0 ? [this.#adopted, catalog] : differenceOf(this.#adopted, catalog);
+    const wanted = new Map(added.map(each => [sha1Hex(encodeCatalog([{ ...each, aliases: [] }])), each]));
+    const kept = new Map<string, LiveIndex>();
+    for (const definition of removed) {
+      const { fingerprint, index } = this.#byName.get(qualified(definition.dbIndex, definition.name))!;
+      for (const name of namesOf(definition)) this.#byName.delete(name);
+      if (wanted.has(fingerprint) && !this.#obsolete.has(index)) kept.set(fingerprint, index);
+      else this.#drop(index);
+    }
+    if (this.#intact.size === 0) this.#host?.pages.clear();
+    for (const [fingerprint, definition] of wanted) {
+      const defined = { definition, fingerprint, index: kept.get(fingerprint) ?? this.#create(definition) };
+      for (const name of namesOf(definition)) this.#byName.set(name, defined);
+    }
     this.#adopted = catalog;
-    return catalog;
   }
 
   #create({ dbIndex, args }: Definition): LiveIndex {
@@ -129,61 +156,50 @@ export class IndexSet {
       ...this.#ports,
       pages: new IndexPages({ hashKey: dataset.store.hashKey }),
       pace: new Pace(),
-      // The others are built again, on cleared pages.
-      failed: () => this.#replace(Array.from(this.#all.values(), ({ index }) => index).filter(hasPages)),
+      failed: index => {
+        // The others are built again, on cleared pages.
+        this.#intact.delete(index);
+        this.#replace(this.#intact);
+      },
     };
     const index = new LiveIndex(new Schema(args), dataset, this.#host);
-    if (index.isBuilding) this.#busy.add(index);
+    const feed = getOrCreate(this.#feeds, dataset, () => this.#newFeed(dataset));
+    this.#intact.add(index);
+    feed.add(index);
+    if (feed.isBuilding) this.#busy.add(feed);
     return index;
   }
 
-  /** Drops the other indexes, and the obsolete ones. @returns the remaining ones by their fingerprints. */
-  #keepOnly(fingerprints: ReadonlySet<string>): ReadonlyMap<string, LiveIndex> {
-    const kept = new Map<string, LiveIndex>();
-    for (const { fingerprint, index } of this.#all.values())
-      if (fingerprints.has(fingerprint) && !this.#obsolete.has(index)) kept.set(fingerprint, index);
-      else this.#drop(index);
-    if (!kept.values().some(hasPages)) this.#host?.pages.clear();
-    return kept;
+  #newFeed(dataset: Dataset): KeyFeed {
+    return new KeyFeed(dataset, {
+      pace: this.#host!.pace,
+      written: index => this.#writes.set(index, (this.#writes.get(index) ?? 0) + 1),
+      fed: index => this.wake(index),
+      replaced: indexes => this.#replace(indexes),
+    });
   }
 
   #drop(index: LiveIndex): void {
-    if (hasPages(index)) index.releasePages();
+    const feed = this.#feeds.get(index.dataset)!;
+    feed.delete(index);
+    if (feed.isEmpty) this.#feeds.delete(index.dataset);
+    if (this.#intact.delete(index)) index.releasePages();
     index.dispose();
-    for (const set of [this.#obsolete, this.#changed, this.#busy]) set.delete(index);
+    for (const set of [this.#obsolete, this.#writes, this.#busy]) set.delete(index);
   }
 
-  #replace(indexes: readonly LiveIndex[]): void {
-    for (const index of indexes) this.#obsolete.add(index);
-    this.#adopted = undefined;
-  }
-
-  #listenerOf(indexes: readonly LiveIndex[]): ChangeListener {
-    const byPrefix = new Map<string, LiveIndex[]>();
-    for (const index of indexes)
-      for (const prefix of index.schema.prefixes) getOrCreate(byPrefix, prefix, () => []).push(index);
-    const lengths = [...new Set(byPrefix.keys().map(({ length }) => length))];
-    const types = new Set<ValueType | undefined>(indexes.map(({ schema }) => schema.keyType));
-    const note = (bytes: Buffer): void => {
-      const key = bytes.toString('latin1');
-      for (const length of lengths)
-        for (const index of byPrefix.get(key.slice(0, length)) ?? []) {
-          if (this.#obsolete.has(index)) continue;
-          index.noteChange(key);
-          this.#changed.add(index);
-        }
-    };
-    return {
-      changed(_slot, key, previous, type) {
-        if (types.has(previous) || types.has(type)) note(key);
-      },
-      expiryChanged: (_slot, key) => note(key),
-      cleared: () => this.#replace(indexes),
-      swapped: () => this.#replace(indexes),
-    };
+  #replace(indexes: Iterable<LiveIndex>): void {
+    for (const index of indexes) {
+      index.dispose();
+      this.#obsolete.add(index);
+    }
   }
 }
 
-function hasPages({ failure }: LiveIndex): boolean {
-  return failure === undefined;
+function qualified(dbIndex: number, name: string): string {
+  return `${dbIndex} ${name}`;
+}
+
+function namesOf({ dbIndex, name, aliases }: Definition): readonly string[] {
+  return [name, ...aliases].map(each => qualified(dbIndex, each));
 }

@@ -1,8 +1,7 @@
+import { assert } from '../../lib/assert.ts';
 import type { Log } from '../../lib/ports/log.ts';
 import type { Steps } from '../../lib/steps.ts';
-import { COST, type Pace } from '../../lib/time-slices.ts';
-import { END_OF_KEYS, FIRST_POSITION, pageOf, type ScanPosition } from '../../storage/operations/key-page.ts';
-import { TreeMemberSet } from '../../types/collections/btree/tree-member-set.ts';
+import { COST, type Pace, STEPS_PER_SLICE } from '../../lib/time-slices.ts';
 import { TreeSortedSet } from '../../types/collections/btree/tree-sorted-set.ts';
 import type { PageTable } from '../../types/collections/pages/page-table.ts';
 import type { Dataset } from '../../types/dataset/dataset.ts';
@@ -10,50 +9,14 @@ import { expiredUntilMs } from '../../types/dataset/execution-context.ts';
 import { DocumentReader } from '../documents/document-reader.ts';
 import type { Schema } from '../schema/schema.ts';
 import type { Stemmer } from '../text/stems.ts';
+import { ChangedKeys } from './changed-keys.ts';
 import { IndexContent } from './index-content.ts';
-import { scratchBytes } from './scratch.ts';
 
-const MAX_HEAP_KEYS = 256;
-const MAX_HEAP_KEY_BYTES = 256;
+/** The most maintenance that a query waits for: about half a second. */
+const MAX_OWED_STEPS = 2_500;
 
-/** The keys that an index has to read again. One script may change millions, so all but a few wait outside the heap. */
-class ChangedKeys {
-  readonly #few = new Set<string>();
-  readonly #rest: TreeMemberSet;
-
-  constructor(pages: PageTable) {
-    this.#rest = new TreeMemberSet(pages);
-  }
-
-  get isEmpty(): boolean {
-    return this.#few.size === 0 && this.#rest.size === 0;
-  }
-
-  add(key: string): void {
-    if (this.#few.size < MAX_HEAP_KEYS && key.length <= MAX_HEAP_KEY_BYTES) this.#few.add(key);
-    else if (!this.#few.has(key)) this.#rest.add(scratchBytes(key));
-  }
-
-  /** Removes each key as it yields it. Keys that are added meanwhile may remain. */
-  *drain(): Generator<string, void> {
-    for (const key of this.#few) {
-      this.#few.delete(key);
-      yield key;
-    }
-    for (const { tree } = this.#rest; tree.size > 0; ) {
-      const cursor = tree.at(tree.size - 1);
-      const key = tree.keyAt(cursor).toString('latin1');
-      tree.remove(cursor);
-      yield key;
-    }
-  }
-
-  release(): void {
-    this.#rest.release();
-  }
-}
-
-const SCANNED_PER_PAGE = 32;
+/** Added to the number of documents, so that the fixed cost of an index does not pass for the cost of its first ones. */
+const DAMPING_DOCUMENTS = 64;
 
 export interface IndexPorts {
   readonly stemmer: Stemmer;
@@ -66,11 +29,16 @@ export interface IndexPorts {
 export interface IndexHost extends IndexPorts {
   readonly pages: PageTable;
   readonly pace: Pace;
-  /** An index has thrown, perhaps in the middle of a change to the pages. */
-  failed(): void;
+  /** The index has thrown, perhaps in the middle of a change to the pages. */
+  failed(index: LiveIndex): void;
 }
 
-/** Keeps the content of an index equal to the keys of a dataset: it scans them once, and then follows their changes. */
+/**
+ * Keeps the content of an index equal to the keys of a dataset, which a `KeyFeed` names. While it has readers, the
+ * content is frozen, and changed keys wait.
+ *
+ * All steps of this class may be abandoned, and entries may be applied between them.
+ */
 export class LiveIndex {
   readonly schema: Schema;
   readonly content: IndexContent;
@@ -78,16 +46,24 @@ export class LiveIndex {
   readonly rejections = { count: 0, lastProblem: 'N/A', lastKey: 'N/A' };
   /** An exception has left the content unusable. The keys are not affected, so the replica carries on. */
   failure: string | undefined;
+  /** The number of queries that have paused between entries. */
+  readers = 0;
+  /** Set by the feed until it has named all existing keys. The result is below 1. */
+  buildProgress: (() => number) | undefined;
   readonly #host: IndexHost;
   /** Keys by the log time at which they, or one of their indexed fields, expire. */
   readonly #deadlines: TreeSortedSet;
   readonly #changed: ChangedKeys;
-  /** Works through `#changed`. It outlives an abandoned query, so that no document stays half updated. */
-  #updates: Steps<void> | undefined;
-  #scanned: ScanPosition;
+  /** About how many of `#changed` writes have created. */
+  #newKeys = 0;
+  /** The change of one document. It outlives abandoned steps, so that no document stays half updated. */
+  #update: Steps<void> | undefined;
+  /** How far queries are ahead of the maintenance that they have kept waiting. */
+  #owedSteps = 0;
   /** This index's part of the shared pages. */
   #pageBytes: number;
   #countedBytes = 0;
+  #isDisposed = false;
 
   constructor(schema: Schema, dataset: Dataset, host: IndexHost) {
     const { pages } = host;
@@ -98,7 +74,6 @@ export class LiveIndex {
     this.#host = host;
     this.#deadlines = new TreeSortedSet(pages);
     this.#changed = new ChangedKeys(pages);
-    this.#scanned = dataset.store.accounts.keyCount === 0 ? END_OF_KEYS : FIRST_POSITION;
     this.#pageBytes = pages.usedBytes - usedBytes;
     this.#count();
   }
@@ -109,113 +84,120 @@ export class LiveIndex {
 
   /** From 0 to 1. */
   get progress(): number {
-    return this.#scanned / END_OF_KEYS;
+    return this.buildProgress?.() ?? 1;
   }
 
   get isBuilding(): boolean {
-    return this.#scanned < END_OF_KEYS && this.failure === undefined;
+    return this.buildProgress !== undefined;
   }
 
+  /** Whether it has been dropped, or has failed. */
+  get isDisposed(): boolean {
+    return this.#isDisposed;
+  }
+
+  /** Whether `refresh` has work. */
+  get isStale(): boolean {
+    return this.#isBehind || this.hasExpiredBy(expiredUntilMs(this.dataset.context));
+  }
+
+  /** Whether `maintain` has work. */
   get hasBacklog(): boolean {
-    if (this.failure !== undefined) return false;
-    return this.#updates !== undefined || this.content.documents.isSparse || this.content.sumOfVectors('backlog') > 0;
+    return this.#isBehind || this.#needsMaintenance;
   }
 
-  noteChange(key: string): void {
+  /** Whether `maintain` must run before the next query. Queries are slow without a graph, and would starve its build. */
+  get isOverdue(): boolean {
+    return this.#owedSteps >= STEPS_PER_SLICE && this.#needsMaintenance;
+  }
+
+  get #isBehind(): boolean {
+    return !this.#isDisposed && (this.#update !== undefined || this.#changed.size > 0);
+  }
+
+  get #needsMaintenance(): boolean {
+    if (this.#isDisposed || this.isBuilding) return false;
+    return this.content.documents.isSparse || this.content.sumOfVectors('backlog') > 0;
+  }
+
+  /** Entitles maintenance to as many steps as a query has taken. */
+  chargeQuery(steps: number): void {
+    this.#owedSteps = this.#needsMaintenance ? Math.min(this.#owedSteps + steps, MAX_OWED_STEPS) : 0;
+  }
+
+  noteChange(key: string, isNew = false): void {
     this.#guarded(() => this.#changed.add(key));
+    if (isNew) this.#newKeys++;
   }
 
   hasExpiredBy(ms: number): boolean {
-    return this.failure === undefined && this.#deadlines.size > 0 && this.#deadlines.countBelow(ms, true) > 0;
+    return !this.#isDisposed && this.#deadlines.size > 0 && this.#deadlines.countBelow(ms, true) > 0;
   }
 
-  /** Indexes the changed keys. The steps may be abandoned, and entries may be applied between them. */
-  *catchUp(): Steps<void> {
-    while (this.failure === undefined && (this.#updates !== undefined || !this.#changed.isEmpty)) {
-      this.#guarded(() => {
-        this.#updates ??= this.#updateChanged();
-        if (this.#updates.next().done) this.#updates = undefined;
-      });
+  /** Indexes up to `count` changed keys, unless there are readers. */
+  *catchUp(count = Number.POSITIVE_INFINITY): Steps<void> {
+    let left = count + Number(this.#update !== undefined);
+    const advance = (): void => {
+      for (; left > 0 && this.#isBehind; left--) {
+        this.#update ??= this.#read(this.#changed.take());
+        if (!this.#update.next().done) return;
+        this.#update = undefined;
+      }
+    };
+    for (; ; yield) {
+      if (this.readers === 0) this.#guarded(advance);
       this.#count();
       this.dataset.store.releaseCursor();
-      if (this.#updates !== undefined) yield;
+      if (this.#update === undefined || this.readers > 0) return;
     }
   }
 
-  /** Like `catchUp`, and removes what has expired but has yet to be deleted. */
+  /** Indexes all changed keys, and removes what has expired but has yet to be deleted. */
   *refresh(): Steps<void> {
-    const ms = expiredUntilMs(this.dataset.context);
-    for (yield* this.catchUp(); this.hasExpiredBy(ms); yield* this.catchUp())
+    for (yield* this.catchUp(); this.isStale; yield* this.catchUp()) {
+      assert(this.readers === 0, 'Cannot refresh an index: a query is reading it');
       this.#deadlines.visit(0, 1, key => this.noteChange(key.toString('latin1')));
-  }
-
-  /** Continues the scan. Its steps are like those of `catchUp`. */
-  *build(): Steps<void> {
-    const { dataset, schema } = this;
-    for (yield* this.catchUp(); this.isBuilding; yield* this.catchUp()) {
-      const page = pageOf(
-        dataset.store,
-        this.#scanned,
-        SCANNED_PER_PAGE,
-        ref => dataset.typeOf(ref) === schema.keyType,
-      );
-      this.#scanned = page.next;
-      for (const key of page.keys.map(bytes => bytes.toString('latin1')))
-        if (schema.hasPrefixOf(key)) this.noteChange(key);
-      this.#updates = this.#updateChanged();
-      if (this.content.pace.spend(SCANNED_PER_PAGE * COST.lookup)) yield;
     }
   }
 
-  /** Gives the last documents lower ids, after most others were deleted. Its steps are like those of `catchUp`. */
-  *renumber(): Steps<void> {
-    const { documents, pace } = this.content;
-    for (yield* this.catchUp(); this.failure === undefined && documents.isSparse; yield* this.catchUp()) {
-      this.#updates = this.#reinsertLast();
-      if (pace.spend(6 * COST.lookup)) yield;
+  /** Indexes changed keys, makes the ids dense again, and links vectors, unless there are readers. */
+  *maintain(): Steps<void> {
+    for (yield* this.catchUp(); this.readers === 0 && this.#needsMaintenance; yield* this.catchUp()) {
+      this.#owedSteps = Math.max(0, this.#owedSteps - 1);
+      if (this.content.documents.isSparse) this.#update = this.#removeLast();
+      else yield this.#linkVectors();
     }
   }
 
-  *#reinsertLast(): Steps<void> {
+  /** Lets the last document get a lower id. */
+  *#removeLast(): Steps<void> {
     const { documents } = this.content;
     const key = documents.keyOf(documents.idLimit - 1);
     yield* this.content.update(key, undefined);
     this.#changed.add(key);
-    yield* this.#updateChanged();
   }
 
-  /** About a millisecond of inserting vectors into their graphs. */
-  linkVectors(): void {
-    this.#guarded(() =>
-      this.content.vectors
-        .values()
-        .find(({ backlog }) => backlog > 0)
-        ?.maintain(),
-    );
+  #linkVectors(): void {
+    const vectors = this.content.vectors.values().find(({ backlog }) => backlog > 0)!;
+    this.#guarded(() => vectors.maintain());
     this.#count();
   }
 
-  *#updateChanged(): Steps<void> {
+  *#read(name: string): Steps<void> {
     const { pace } = this.content;
-    for (const name of this.#changed.drain()) {
-      const key = Buffer.from(name, 'latin1');
-      const reader = new DocumentReader(this.dataset, this.schema, pace);
-      const isPartial = this.#host.isPartial(this.dataset.dbIndex, key);
-      yield* this.content.update(name, isPartial ? undefined : yield* reader.read(key));
-      if (Number.isFinite(reader.validUntilMs)) this.#deadlines.set(key, reader.validUntilMs);
-      else if (this.#deadlines.size > 0) this.#deadlines.delete(key);
-      if (reader.problem !== undefined)
-        Object.assign(this.rejections, {
-          count: this.rejections.count + 1,
-          lastProblem: reader.problem,
-          lastKey: name,
-        });
-      if (pace.spend(6 * COST.lookup + 2 * reader.bytes)) yield;
-    }
+    const key = Buffer.from(name, 'latin1');
+    const reader = new DocumentReader(this.dataset, this.schema, pace);
+    const isPartial = this.#host.isPartial(this.dataset.dbIndex, key);
+    yield* this.content.update(name, isPartial ? undefined : yield* reader.read(key));
+    if (Number.isFinite(reader.validUntilMs)) this.#deadlines.set(key, reader.validUntilMs);
+    else if (this.#deadlines.size > 0) this.#deadlines.delete(key);
+    if (reader.problem !== undefined)
+      Object.assign(this.rejections, { count: this.rejections.count + 1, lastProblem: reader.problem, lastKey: name });
+    if (pace.spend(6 * COST.lookup + 2 * reader.bytes)) yield;
   }
 
   #guarded(change: () => void): void {
-    if (this.failure !== undefined) return;
+    if (this.#isDisposed) return;
     const { pages } = this.#host;
     const { usedBytes } = pages;
     try {
@@ -228,13 +210,22 @@ export class LiveIndex {
         error: error instanceof Error ? (error.stack ?? this.failure) : this.failure,
       });
       this.dispose();
-      this.#host.failed();
+      this.#host.failed(this);
     }
   }
 
-  #count(bytes = this.failure === undefined ? this.#pageBytes + this.content.unpagedBytes : 0): void {
+  #count(): void {
+    const bytes = this.#isDisposed ? 0 : this.#expectedBytes();
     this.dataset.indexBytes += bytes - this.#countedBytes;
     this.#countedBytes = bytes;
+  }
+
+  /** Includes the new keys that wait. Otherwise writes during a query could take the memory that these need. */
+  #expectedBytes(): number {
+    const { documents, unpagedBytes } = this.content;
+    this.#newKeys = Math.min(this.#newKeys, this.#changed.size);
+    const waitingShare = this.#newKeys / (documents.size + DAMPING_DOCUMENTS);
+    return Math.round((this.#pageBytes + unpagedBytes) * (1 + waitingShare));
   }
 
   releasePages(): void {
@@ -245,8 +236,10 @@ export class LiveIndex {
 
   /** Frees the memory beside the pages. */
   dispose(): void {
-    this.#updates = undefined;
+    this.#isDisposed = true;
+    this.#update = undefined;
+    this.buildProgress = undefined;
     this.content.dispose();
-    this.#count(0);
+    this.#count();
   }
 }

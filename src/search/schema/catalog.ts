@@ -1,3 +1,4 @@
+import { getOrCreate } from '../../lib/get-or-create.ts';
 import type { SavedIndex } from '../../protocol/rdb/search-indexes.ts';
 import { Arguments } from '../arguments.ts';
 import { fail, unsupported } from '../errors.ts';
@@ -22,8 +23,28 @@ export const NO_INDEXES: Catalog = [];
 const MAX_INDEXES = 4_096;
 const MAX_CATALOG_BYTES = 4 << 20;
 
+/** Definitions are immutable, so a change of the catalog encodes only those that are new. */
+const TEXTS = new WeakMap<Definition, string>();
+const ENCODINGS = new WeakMap<Catalog, Buffer>();
+
+function textOf(definition: Definition): string {
+  return getOrCreate(TEXTS, definition, () => JSON.stringify(definition));
+}
+
+/** The result must not be modified. */
 export function encodeCatalog(catalog: Catalog): Buffer {
-  return Buffer.from(JSON.stringify(catalog), 'latin1');
+  return getOrCreate(ENCODINGS, catalog, () => Buffer.from(`[${catalog.map(textOf).join()}]`, 'latin1'));
+}
+
+/** The parts of two catalogs between their common start and their common end. */
+export function differenceOf(before: Catalog, after: Catalog): readonly [removed: Catalog, added: Catalog] {
+  const agreeAt = (i: number): boolean =>
+    before.at(i) === after.at(i) || textOf(before.at(i)!) === textOf(after.at(i)!);
+  const shorter = Math.min(before.length, after.length);
+  let [head, tail] = [0, 0];
+  while (head < shorter && agreeAt(head)) head++;
+  while (head + tail < shorter && agreeAt(-1 - tail)) tail++;
+  return [before.slice(head, before.length - tail), after.slice(head, after.length - tail)];
 }
 
 export function decodeCatalog(bytes: Buffer): Catalog {

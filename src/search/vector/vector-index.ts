@@ -13,7 +13,6 @@ export type { Neighbor, VectorQuery };
 
 export type Blobs = Pick<readonly Uint8Array[], 'length' | 'at'>;
 
-const STEPS_PER_MAINTAIN = 5;
 /** Slots and nodes are signed 32-bit integers. */
 const MAX_VECTORS = 2_000_000_000;
 /** The heap objects of a store, a graph and their tables. */
@@ -105,9 +104,9 @@ export class VectorIndex {
     return new VectorSearch(this.#contents, query, Number.POSITIVE_INFINITY, radius).run();
   }
 
-  /** Works on the backlog for about a millisecond. @throws RangeError if memory runs out. The index remains usable. */
+  /** One step of work on the backlog. @throws RangeError if memory runs out. The index remains usable. */
   maintain(): void {
-    for (let i = 0; i < STEPS_PER_MAINTAIN && this.backlog > 0; i++) this.#contents.builder?.step();
+    if (this.backlog > 0) this.#contents.builder?.step();
   }
 
   /** Frees the memory for the ids from `idLimit` on, which must have no vectors. */

@@ -72,6 +72,7 @@ export interface GroupPorts extends MemberPorts, ScriptEvents, VersionPorts, Lim
   makeMachine(): StateMachine;
   /** Entries have been applied, and the keys can be read. */
   applied(): void;
+  searchQueued(): void;
   /** An entry has thrown, and this member has stopped. */
   failed(failure: EntryFailure): void;
   /** Runs the action in a later event-loop iteration. */
@@ -135,6 +136,7 @@ export class Group extends RaftMember<BatchResult> {
       lastRestored: () => this.#lastRestored,
       localReadIndex: () => this.localReadIndex(),
       workingLimits: () => ports.workingMemory.limits,
+      searchQueued: ports.searchQueued,
       allowTimeFor: bytes => this.allowTimeFor(bytes),
       later: ports.later,
     });

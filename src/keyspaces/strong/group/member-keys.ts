@@ -103,6 +103,7 @@ export class MemberKeys {
   #release(machine: StateMachine | undefined): void {
     if (machine === undefined) return;
     const { replica } = machine;
+    machine.searches.abort();
     machine.indexes.dispose();
     replica.setJournals(() => NO_JOURNAL);
     for (const dataset of replica.databases.all) dataset.clear();

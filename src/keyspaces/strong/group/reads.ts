@@ -4,10 +4,13 @@ import type { WorkingLimits } from '../../../lib/working-memory.ts';
 import { type LogVersion, OLDEST_PROPOSED_VERSION } from '../../../protocol/redis/log-version.ts';
 import { errorReply } from '../../../protocol/resp/encoded-reply.ts';
 import type { RaftMember } from '../../../raft/host/raft-member.ts';
+import type { LocalRead } from '../../../types/dataset/execution-context.ts';
 import { isRun, type Request } from '../../strong-request.ts';
 import type { BatchDone, BatchResult } from '../requests/batch.ts';
 import { NEEDS_LEADER } from '../requests/command-queue.ts';
 import { countReplied } from '../requests/run-reply.ts';
+import type { SearchOutcome } from '../search/search-queue.ts';
+import { shardSearchOf } from '../search/shard-search.ts';
 import type { StateMachine } from '../state-machine/state-machine.ts';
 import type { Applier } from './applier.ts';
 import type { LogClock } from './log-clock.ts';
@@ -31,6 +34,7 @@ interface ReadPorts {
   lastRestored(): number;
   localReadIndex(): number | undefined;
   workingLimits(): WorkingLimits;
+  searchQueued(): void;
   allowTimeFor(bytes: number): void;
   later(action: () => void): void;
 }
@@ -112,9 +116,40 @@ export class Reads {
    * @returns as `Group.propose`.
    */
   readWithoutDisk(requests: readonly Request[], done: BatchDone): boolean {
-    const { isStuckOnDisk, lastApplied } = this.#member;
-    if (!isStuckOnDisk || !this.#member.isOnlyVoter || lastApplied < this.#ports.lastRestored()) return false;
+    if (!this.isCurrentWithoutDisk) return false;
     this.#readWithoutLog(requests, errorReply(NEEDS_ENTRY), done);
+    return true;
+  }
+
+  get isCurrentWithoutDisk(): boolean {
+    const { isStuckOnDisk, lastApplied } = this.#member;
+    return isStuckOnDisk && this.#member.isOnlyVoter && lastApplied >= this.#ports.lastRestored();
+  }
+
+  /** Like `read`, for a search, which runs between entries. @param keepAlive as in `QueuedSearch`. */
+  search(request: Request, done: BatchDone, keepAlive: () => boolean): boolean {
+    const member = this.#member;
+    const giveUp = (): void => done({ status: 'not-applied' });
+    const queue = (local?: LocalRead): void => {
+      member.machine.searches.add({ ...shardSearchOf(request), local, keepAlive, done: ended });
+      this.#ports.searchQueued();
+    };
+    const ended = (outcome: SearchOutcome): void => {
+      if (typeof outcome !== 'string') {
+        this.#ports.allowTimeFor(outcome.length);
+        done({ status: 'applied', replies: [outcome] });
+      } else if (
+        outcome === 'aborted' ||
+        !member.propose([], ({ status }) => (status === 'applied' ? queue() : giveUp()))
+      )
+        giveUp();
+    };
+    const expiresKeys = this.isCurrentWithoutDisk;
+    const start = (): void => queue({ nowMs: member.clock.readMs(), expiresKeys });
+    if (!expiresKeys && this.#timeOfLocalRead([request]) === undefined)
+      return member.whenUpToDate(isUpToDate => (isUpToDate ? start() : giveUp()));
+    this.localCount++;
+    start();
     return true;
   }
 

@@ -47,11 +47,8 @@ export class CallerPermissions {
     return this.#denialOf(command, args) === undefined;
   }
 
-  /** As `Permissions.hasPrefix`. */
-  allowPrefix(prefix: string, access: number): boolean {
-    return (
-      this.#caller === undefined || this.#permissionsOf(this.#caller).hasPrefix(this.#selectedDb(), prefix, access)
-    );
+  get caller(): Caller | undefined {
+    return this.#caller;
   }
 
   /** @returns the error if the client may not run the command. */
@@ -70,10 +67,10 @@ export class CallerPermissions {
     if (caller === undefined) return undefined;
     // Earlier log versions do not check the DB option of COPY: the command itself rejects every other database.
     const checked = command.fullName === 'copy' && this.#logVersion() < SINCE.databases ? args.slice(0, 3) : args;
-    return this.#permissionsOf(caller).denialOf(command, checked, this.#selectedDb());
+    return this.of(caller).denialOf(command, checked, this.#selectedDb());
   }
 
-  #permissionsOf({ permissions: text }: Caller): Permissions {
+  of({ permissions: text }: Caller): Permissions {
     let permissions = this.#byText.get(text);
     if (permissions === undefined) {
       if (this.#byText.size === MAX_CACHED) this.#byText.clear();

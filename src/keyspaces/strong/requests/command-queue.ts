@@ -1,9 +1,10 @@
 import type { Clock } from '../../../lib/ports/clock.ts';
 import { errorReply } from '../../../protocol/resp/encoded-reply.ts';
 import type { StrongRequest } from '../../strong-request.ts';
+import { ABANDONED } from '../../strong-request.ts';
 import type { BatchDone } from './batch.ts';
-import { Channel, type Queued } from './channel.ts';
-import { Lane } from './lane.ts';
+import { Channel, type LaneQueue, type Queued } from './channel.ts';
+import { Lane, type LanePorts } from './lane.ts';
 
 /** Runs batches of requests on a member of the group, local or remote. */
 export interface BatchRunner {
@@ -18,10 +19,14 @@ export interface BatchRunner {
   read(requests: readonly StrongRequest[], done: BatchDone): boolean;
   /** Like `read`, on the local voter. A reply may be `NEEDS_LEADER`. */
   readStale(requests: readonly StrongRequest[], done: BatchDone): true;
+  /** Like `read`, for a search. @param keepAlive as in `QueuedSearch`. */
+  search(request: StrongRequest, done: BatchDone, keepAlive: () => boolean): boolean;
   /** The write has timed out. Cancels it if that is still possible. */
   withdraw(done: BatchDone): void;
   /** Whether the group's log version has runs. */
   readonly acceptsRuns: boolean;
+  /** Whether the group's log version allows `search`. */
+  readonly queuesSearches: boolean;
   /** Whether the voters are making progress with a long entry. */
   readonly isBusy: boolean;
   /** Whether the group is known to be down, so that requests should fail without waiting. */
@@ -35,7 +40,7 @@ export const NEEDS_LEADER = Buffer.from('needs a leader');
 
 /**
  * Batches the requests of this node's clients to one shard, and enforces their timeouts. Requests wait in the `Channel`
- * of their connection, from which three lanes take their batches.
+ * of their connection, from which three lanes take their batches. A search has a lane to itself, so nothing waits for it.
  *
  * The queue has no limit of its own: sessions stop reading from their clients (`RequestMemory`). A timeout counts from
  * the last progress, so a long queue slows its clients down, and only a stalled one fails their requests.
@@ -49,6 +54,8 @@ export class CommandQueue {
   /** `READONLY` reads, which must not wait for those that need a leader. */
   readonly #staleReads: Lane;
   readonly #lanes: readonly Lane[];
+  readonly #searches = new Map<LaneQueue, Lane>();
+  readonly #lanePorts: Omit<LanePorts, 'run'>;
   /** Requests that arrive together share one reading of the clock. */
   #arrivalMs = 0;
 
@@ -65,6 +72,7 @@ export class CommandQueue {
         for (const lane of this.#lanes) lane.proceed();
       },
     };
+    this.#lanePorts = ports;
     this.#writes = new Lane({
       ...ports,
       run: (requests, done) => runner.write(requests, done),
@@ -80,7 +88,7 @@ export class CommandQueue {
   }
 
   get isEmpty(): boolean {
-    return this.#lanes.every(({ length }) => length === 0);
+    return this.#searches.size === 0 && this.#lanes.every(({ length }) => length === 0);
   }
 
   get #unavailable(): string {
@@ -94,7 +102,8 @@ export class CommandQueue {
   submit(request: StrongRequest, channel = new Channel(), order = 0): void {
     // A read that follows a write shares its entry, instead of waiting for it.
     const usesLog = !request.isRead || request.usesLog || channel.last?.lane === this.#writes;
-    const lane = usesLog ? this.#writes : request.mayBeStale ? this.#staleReads : this.#reads;
+    const shared = usesLog ? this.#writes : request.mayBeStale ? this.#staleReads : this.#reads;
+    const lane = request.search !== undefined && this.#runner.queuesSearches ? this.#newSearchLane(request) : shared;
     const failsAtOnce = lane !== this.#staleReads && lane.length === 0 && !channel.first && this.#runner.isDown;
     if (!lane.isGathering) this.#arrivalMs = this.#clock.monotonicMs();
     channel.put(request, order, lane, this.#arrivalMs);
@@ -102,11 +111,33 @@ export class CommandQueue {
     else lane.startSoon();
   }
 
+  #newSearchLane(request: StrongRequest): Lane {
+    const keepAlive = (): boolean => {
+      lane.noteProgress();
+      return lane.length > 0 && !request.search!.isAbandoned();
+    };
+    const run = (_: unknown, done: BatchDone): boolean => {
+      if (!request.search!.isAbandoned()) return this.#runner.search(request, done, keepAlive);
+      done({ status: 'applied', replies: [errorReply(ABANDONED)] });
+      return true;
+    };
+    const lane: Lane = new Lane({ ...this.#lanePorts, run });
+    this.#searches.set(lane, lane);
+    return lane;
+  }
+
+  get #allLanes(): readonly Lane[] {
+    return [...this.#lanes, ...this.#searches.values()];
+  }
+
   #reply(queued: Queued, reply: Buffer): void {
     const { channel, next } = queued;
     if (queued.state === 'ended') return;
     if (reply === NEEDS_LEADER) return this.#divert(queued);
-    if (next !== undefined && next.lane !== queued.lane) channel.heldUntilMs = this.#clock.monotonicMs();
+    if (next !== undefined && next.lane !== queued.lane) {
+      channel.heldUntilMs = this.#clock.monotonicMs();
+      this.#searches.get(next.lane)?.startSoon();
+    }
     channel.end(queued, reply);
   }
 
@@ -123,20 +154,21 @@ export class CommandQueue {
     const nowMs = this.#clock.monotonicMs();
     this.#arrivalMs = nowMs;
     const { isBusy, isDown } = this.#runner;
-    for (const lane of [this.#reads, this.#writes]) {
+    for (const lane of this.#searches.keys()) if (lane.length === 0) this.#searches.delete(lane);
+    for (const lane of [this.#reads, this.#writes, ...this.#searches.values()]) {
       if (isDown) lane.fail(nowMs, queued => queued.lane !== this.#staleReads);
       lane.expire(nowMs, this.#timeoutMs, isBusy);
     }
-    for (const lane of this.#lanes) lane.tick();
+    for (const lane of this.#allLanes) lane.tick();
   }
 
   /** Gives this reply to all requests that are in no batch. */
   recall(reply: Buffer): void {
-    for (const channel of this.#lanes.flatMap(({ turns }) => [...turns])) channel.recall(reply);
+    for (const channel of this.#allLanes.flatMap(({ turns }) => [...turns])) channel.recall(reply);
   }
 
   /** Fails all requests now, as if they had timed out. */
   abort(): void {
-    for (const lane of this.#lanes) lane.fail(this.#clock.monotonicMs(), () => true);
+    for (const lane of this.#allLanes) lane.fail(this.#clock.monotonicMs(), () => true);
   }
 }

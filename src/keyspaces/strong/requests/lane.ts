@@ -186,6 +186,11 @@ export class Lane implements LaneQueue {
     });
   }
 
+  /** The batch in flight is advancing, so its timeout starts again. */
+  noteProgress(): void {
+    this.#hasProgressed = true;
+  }
+
   /**
    * Fails the requests that have seen no progress for the timeout.
    *

@@ -6,8 +6,10 @@ import type { ShardContext } from './shard-context.ts';
 interface InFlight {
   readonly peer: Peer;
   readonly isRead: boolean;
-  readonly deadlineMs: number;
+  deadlineMs: number;
   readonly done: BatchDone;
+  /** For a search: called whenever the voter reports that it is still at work. */
+  readonly keepAlive: (() => void) | undefined;
 }
 
 /**
@@ -29,21 +31,35 @@ export class RemoteVoter {
   }
 
   /** Forwards the requests to the first voter that is known to serve. @returns false if there is none yet. */
-  run(isRead: boolean, requests: readonly Request[], done: BatchDone): boolean {
+  run(isRead: boolean, requests: readonly Request[], done: BatchDone, keepAlive?: () => void): boolean {
     const voters = this.#shard.view.reachableOthers();
-    if (voters.some(voter => this.#serving.has(voter) && this.#forward(voter, isRead, requests, done))) return true;
+    if (voters.some(voter => this.#serving.has(voter) && this.#forward(voter, isRead, requests, done, keepAlive)))
+      return true;
     const pending = new Set([...this.#inFlight.values()].map(({ peer }) => peer));
     for (const voter of voters) if (!pending.has(voter)) this.#forward(voter, true, [], () => {});
     return false;
   }
 
-  #forward(peer: Peer, isRead: boolean, requests: readonly Request[], done: BatchDone): boolean {
+  #forward(
+    peer: Peer,
+    isRead: boolean,
+    requests: readonly Request[],
+    done: BatchDone,
+    keepAlive?: () => void,
+  ): boolean {
     const { host, timeoutMs, send } = this.#shard;
     const id = ++this.#lastId;
     if (!send(peer, { type: 'run', actor: host.actor, id, isRead, requests })) return false;
     const deadlineMs = host.clock.monotonicMs() + timeoutMs + extraMs(requests);
-    this.#inFlight.set(id, { peer, isRead, done, deadlineMs });
+    this.#inFlight.set(id, { peer, isRead, done, keepAlive, deadlineMs });
     return true;
+  }
+
+  running(from: Peer, id: number): void {
+    const pending = this.#inFlight.get(id);
+    if (pending?.peer !== from) return;
+    pending.deadlineMs = this.#shard.host.clock.monotonicMs() + this.#shard.timeoutMs;
+    pending.keepAlive?.();
   }
 
   ran(from: Peer, id: number, outcome: BatchOutcome): void {

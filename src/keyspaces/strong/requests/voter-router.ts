@@ -7,6 +7,7 @@ import { type Group, TICK_MS } from '../group/group.ts';
 import type { GroupView } from '../group/group-view.ts';
 import type { ForwardedBatch } from '../messages.ts';
 import { WriteThrottle } from '../persistence/write-throttle.ts';
+import { isShardSearch } from '../search/shard-search.ts';
 import type { BatchDone } from './batch.ts';
 import type { BatchRunner } from './command-queue.ts';
 import { RemoteVoter } from './remote-voter.ts';
@@ -94,6 +95,12 @@ export class VoterRouter implements BatchRunner {
     return this.canRunHere ? this.#group.reads.read(requests, done) : this.remote.run(true, requests, done);
   }
 
+  search(request: Request, done: BatchDone, keepAlive: () => boolean): boolean {
+    const { reads } = this.#group;
+    if (this.canRunHere || reads.isCurrentWithoutDisk) return reads.search(request, done, keepAlive);
+    return this.remote.run(true, [request], done, keepAlive);
+  }
+
   readStale(requests: readonly Request[], done: BatchDone): true {
     this.#group.reads.readStale(requests, done);
     return true;
@@ -106,6 +113,10 @@ export class VoterRouter implements BatchRunner {
 
   get acceptsRuns(): boolean {
     return this.#group.versions.known >= SINCE.runs;
+  }
+
+  get queuesSearches(): boolean {
+    return this.#group.versions.known >= SINCE.searchQueue;
   }
 
   get isBusy(): boolean {
@@ -162,8 +173,20 @@ export class VoterRouter implements BatchRunner {
     this.#lastForwarded.set(from, { actor, id });
     const done: BatchDone = outcome => void this.#shard.send(from, { type: 'ran', id, outcome });
     const hasBegun =
-      this.canRunHere && (isRead ? this.#group.reads.read(requests, done) : this.#writeThrottled(requests, done));
+      this.canRunHere && (isRead ? this.#readFor(from, id, requests, done) : this.#writeThrottled(requests, done));
     if (!hasBegun) done({ status: 'not-applied' });
+  }
+
+  #readFor(from: Peer, id: number, requests: readonly Request[], done: BatchDone): boolean {
+    const { host, send, group } = this.#shard;
+    if (
+      requests.length !== 1 ||
+      !isShardSearch(requests[0]!) ||
+      !this.queuesSearches ||
+      !host.supports(from, 'commands-6')
+    )
+      return group.reads.read(requests, done);
+    return group.reads.search(requests[0]!, done, () => send(from, { type: 'running', id }) || from.linked);
   }
 
   membersChanged(): void {

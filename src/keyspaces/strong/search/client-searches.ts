@@ -11,7 +11,7 @@ import { Coordinator, type Waiting } from '../../../search/coordinator.ts';
 import { MemoryAccount } from '../../../search/memory-account.ts';
 import { DEFINE_INDEX, DELETE_DOCUMENTS, READ_INDEX, type ShardOperation } from '../../../search/shard-operations.ts';
 import type { NodeHost } from '../../engine-host.ts';
-import type { SearchCall } from '../../strong-request.ts';
+import { ABANDONED, type SearchCall } from '../../strong-request.ts';
 import { resultOf } from '../shards/shard-tasks.ts';
 
 /** Starts something, and calls `resume` once when that has ended. */
@@ -110,10 +110,11 @@ export class ClientSearches {
 function* ask(operation: ShardOperation, args: readonly Buffer[], call: SearchCall): Search<readonly Buffer[]> {
   const { selection, caller, mayGrow } = call;
   const isRead = operation !== DEFINE_INDEX && operation !== DELETE_DOCUMENTS;
-  if (operation === READ_INDEX && call.isAbandoned()) throw new CommandError('UNAVAILABLE the connection is closing');
+  const search = operation === READ_INDEX ? call : undefined;
+  if (search?.isAbandoned()) throw new CommandError(ABANDONED);
   const commands = [[Buffer.from(operation), ...args]];
   const reply = yield* resultOf<Buffer>(complete =>
-    call.submit({ protocol: 2, isRead, commands, watched: undefined, selection, caller, mayGrow, complete }),
+    call.submit({ protocol: 2, isRead, commands, watched: undefined, selection, caller, mayGrow, search, complete }),
   );
   if (isErrorReply(reply)) throw new CommandError(errorIn(reply, 'utf8'));
   return [...stringsIn(reply)];

@@ -4,15 +4,15 @@ import type { Executor } from '../../../commands/execution/executor.ts';
 import { SeededRandom } from '../../../lib/seeded-random.ts';
 import type { Steps } from '../../../lib/steps.ts';
 import { COST, MAX_SLICE_MS, Pace, STEPS_PER_SLICE } from '../../../lib/time-slices.ts';
-import type { WorkingMemory } from '../../../lib/working-memory.ts';
 import type { SlotRange } from '../../../protocol/redis/slots.ts';
 import { CommandError } from '../../../protocol/resp/command-error.ts';
 import { decodeArguments, encodeArguments } from '../../../search/arguments.ts';
 import { Coordinator } from '../../../search/coordinator.ts';
 import { DocumentReader } from '../../../search/documents/document-reader.ts';
+import { DocumentSnapshot } from '../../../search/documents/document-snapshot.ts';
 import { fail } from '../../../search/errors.ts';
-import { IndexSet } from '../../../search/index/index-set.ts';
-import type { IndexPorts } from '../../../search/index/live-index.ts';
+import { type DefinedIndex, IndexSet } from '../../../search/index/index-set.ts';
+import type { IndexPorts, LiveIndex } from '../../../search/index/live-index.ts';
 import { MemoryAccount } from '../../../search/memory-account.ts';
 import { changeCatalog, findDefinition, replayChange, unknownIndex } from '../../../search/schema/catalog.ts';
 import { Schema } from '../../../search/schema/schema.ts';
@@ -26,14 +26,22 @@ import {
 import { readIndex } from '../../../search/shard-query.ts';
 import type { Databases } from '../../../types/dataset/databases.ts';
 import type { Dataset } from '../../../types/dataset/dataset.ts';
+import type { NodeHost } from '../../engine-host.ts';
+import type { Caller } from '../../strong-request.ts';
 import type { CallerPermissions } from '../requests/caller-permissions.ts';
 import { ALL_SLOTS, isSharded, ROOT_SHARD } from '../shards/shard-map.ts';
 import type { ShardState } from '../shards/shard-state.ts';
-import { keysIn } from '../shards/slot-keys.ts';
+import { SlotGuard } from '../shards/slot-guard.ts';
 import type { SideEffects } from '../state-machine/side-effects.ts';
+import { candidateKeys } from './candidate-keys.ts';
+import { SearchQueue } from './search-queue.ts';
+import type { ShardSearch } from './shard-search.ts';
 
-export interface ReplicaSearchPorts extends Omit<IndexPorts, 'isPartial'> {
-  readonly workingMemory: WorkingMemory;
+export interface ReplicaSearchPorts
+  extends Omit<IndexPorts, 'isPartial'>,
+    Pick<NodeHost, 'commandFailed' | 'workingMemory'> {
+  /** The number of the keyspace's first database. */
+  readonly firstDb: number;
   monotonicMs(): number;
   /** Whether this node has the memory to continue building an index. */
   mayBuildIndex(): boolean;
@@ -60,6 +68,7 @@ const MAX_LOCAL_MS = 50;
  */
 export class ReplicaSearch {
   readonly indexes: IndexSet;
+  readonly queue: SearchQueue;
   readonly #shard: ShardState;
   readonly #request: CurrentRequest;
   readonly #ports: ReplicaSearchPorts;
@@ -76,6 +85,10 @@ export class ReplicaSearch {
     this.#request = request;
     this.#ports = ports;
     this.#memory = new MemoryAccount(ports.workingMemory);
+    const slots = new SlotGuard(shard, () => {});
+    const resolve = ({ request, dbIndex, args }: ShardSearch): DefinedIndex | undefined =>
+      slots.admitsAlone(request) ? this.#find(dbIndex, args, request.caller) : undefined;
+    this.queue = new SearchQueue(this.indexes, databases.shared, resolve, ports);
   }
 
   /** Runs a whole `FT.*` command of a transaction. The keyspace then has only this shard. */
@@ -97,7 +110,10 @@ export class ReplicaSearch {
     this.#runInSlices(coordinator.run());
   }
 
-  /** Starts this shard's share of a command that the client's node coordinates. */
+  /**
+   * Starts this shard's share of a command that the client's node coordinates. From log version 6 on, searches go to the
+   * `queue` instead.
+   */
   start([operation, ...command]: readonly Buffer[], slots?: readonly SlotRange[]): void {
     const { executor } = this.#request;
     const steps = this.#answer(String(operation) as ShardOperation, decodeArguments(command), slots, true);
@@ -155,15 +171,41 @@ export class ReplicaSearch {
       yield* this.#deleteDocuments(new Schema(args), slots ?? [ALL_SLOTS]);
       return [];
     }
-    const unknown = (): never => unknownIndex(args[0]!.toLowerCase(), args[1]!);
     if (operation === RESOLVE_INDEX) {
-      const definition = findDefinition(catalog, dbIndex, args[1]!) ?? unknown();
+      const definition = findDefinition(catalog, dbIndex, args[1]!) ?? unknownIndex(args[0]!.toLowerCase(), args[1]!);
       return encodeArguments([definition.name, ...definition.args]);
     }
-    const defined = this.indexes.find(dbIndex, args[1]!) ?? unknown();
-    this.#authorize(defined.index.schema, READ);
-    const { mayBuildIndex: mayBuild, canEvict, monotonicMs } = this.#ports;
-    return yield* readIndex(defined, { args, slots, mayRetry, memory: this.#memory, mayBuild, canEvict, monotonicMs });
+    const defined = this.#find(dbIndex, args, this.#request.permissions.caller);
+    const snapshot = new DocumentSnapshot(defined.index);
+    const chunks = yield* readIndex(
+      { ...defined, snapshot },
+      {
+        args,
+        slots,
+        memory: this.#memory,
+        preparation: this.#prepare(defined.index, !mayRetry && args[0]!.toLowerCase() !== 'ft.info'),
+        mayBuild: this.#ports.mayBuildIndex,
+        canEvict: () => mayRetry && this.#ports.canEvict(),
+        monotonicMs: this.#ports.monotonicMs,
+      },
+    );
+    defined.index.dataset.shared.hasReadExpiring ||= snapshot.hasReadExpiring;
+    return chunks;
+  }
+
+  #find(dbIndex: number, [command, name]: readonly string[], caller: Caller | undefined): DefinedIndex {
+    const defined = this.indexes.find(dbIndex, name!) ?? unknownIndex(command!.toLowerCase(), name!);
+    this.#authorize(defined.index.schema, READ, dbIndex, caller);
+    return defined;
+  }
+
+  *#prepare(index: LiveIndex, mustComplete: boolean): Steps<void> {
+    const building = this.indexes.build(index, this.#ports.mayBuildIndex);
+    yield* building.take(mustComplete ? Number.POSITIVE_INFINITY : STEPS_PER_SLICE);
+    if (index.isBuilding || !index.isStale) return;
+    yield* this.queue.finishReadersOf(index);
+    yield* index.refresh();
+    this.indexes.wake(index);
   }
 
   /** @returns the reason if `FT._REPLAY` is refused. An error would end the import whose transaction it is part of. */
@@ -171,7 +213,9 @@ export class ReplicaSearch {
     const isReplay = args[0]!.toLowerCase() === 'ft._replay';
     const [change, command] = isReplay ? [replayChange, args.slice(1)] : [changeCatalog, args];
     try {
-      this.#shard.catalog = change(this.#shard.catalog, dbIndex, command, schema => this.#authorize(schema, READ));
+      this.#shard.catalog = change(this.#shard.catalog, dbIndex, command, schema =>
+        this.#authorize(schema, READ, dbIndex, this.#request.permissions.caller),
+      );
       return [];
     } catch (error) {
       if (isReplay && error instanceof CommandError) return [Buffer.from(error.message)];
@@ -180,16 +224,18 @@ export class ReplicaSearch {
   }
 
   /** As in Redis, a user needs all keys that the index could have. Counts and scores would reveal the others. */
-  #authorize({ prefixes }: Schema, access: number): void {
-    if (!prefixes.every(prefix => this.#request.permissions.allowPrefix(prefix, access)))
+  #authorize({ prefixes }: Schema, access: number, dbIndex: number, caller: Caller | undefined): void {
+    const permissions = caller && this.#request.permissions.of(caller);
+    if (permissions && !prefixes.every(prefix => permissions.hasPrefix(this.#ports.firstDb + dbIndex, prefix, access)))
       fail('NOPERM User does not have the required permissions to query the index');
   }
 
   *#deleteDocuments(schema: Schema, slots: readonly SlotRange[]): Steps<void> {
     const { executor } = this.#request;
     const pace = new Pace();
-    this.#authorize(schema, READ_WRITE);
-    for (const { key } of slots.values().flatMap(range => keysIn(executor.keys.dataset, range))) {
+    const { dataset } = executor.keys;
+    this.#authorize(schema, READ_WRITE, dataset.dbIndex, this.#request.permissions.caller);
+    for (const { key } of yield* candidateKeys(dataset, this.indexes.directoryOf(dataset), schema.prefixes, slots)) {
       const reader = new DocumentReader(executor.keys.dataset, schema, pace);
       if (schema.hasPrefixOf(key.toString('latin1')) && (yield* reader.read(key))) executor.keys.remove(key);
       if (pace.spend(4 * COST.lookup + reader.bytes)) yield;

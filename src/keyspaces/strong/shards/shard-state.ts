@@ -61,9 +61,11 @@ class Register<T> {
     return this.#decoded.value;
   }
 
-  set(encoded: Buffer): void {
+  /** @param value what `encoded` decodes to, if the caller has that. */
+  set(encoded: Buffer, value?: T): void {
     const dataset = this.#databases.at(INTERNAL_INDEX);
     dataset.shared.withoutDefaultTtl(() => dataset.put(this.#key, encoded, NEVER));
+    if (value !== undefined) this.#decoded = { version: dataset.shared.version, value };
   }
 }
 
@@ -112,7 +114,7 @@ export class ShardState {
 
   set catalog(catalog: Catalog) {
     const encoded = encodeCatalog(catalog);
-    if (!encoded.equals(encodeCatalog(this.catalog))) this.#catalog.set(encoded);
+    if (!encoded.equals(encodeCatalog(this.catalog))) this.#catalog.set(encoded, catalog);
   }
 
   get hasHadIndexes(): boolean {

@@ -51,6 +51,14 @@ export class SlotGuard {
     return false;
   }
 
+  /** Like `admits`, for a request outside any batch. */
+  admitsAlone(request: Request): boolean {
+    this.beginBatch();
+    const isAdmitted = this.admits(request);
+    this.endBatch();
+    return isAdmitted;
+  }
+
   /** Whether the admitted request changes scripts or functions that other shards copy. */
   get changesSharedScripts(): boolean {
     return this.#scope?.kind === 'scripts';

@@ -1,15 +1,13 @@
-import { isKeyword } from '../../../commands/core/arguments.ts';
 import type { RegisteredCommand } from '../../../commands/core/registered-command.ts';
 import { commandsOf, isOnScripts } from '../../../commands/execution/command-lookup.ts';
 import { NO_WORKING_LIMITS } from '../../../lib/working-memory.ts';
 import { SINCE } from '../../../protocol/redis/log-version.ts';
 import { parseInteger } from '../../../protocol/resp/int64.ts';
-import { READ_INDEX } from '../../../search/shard-operations.ts';
 import type { Databases } from '../../../types/dataset/databases.ts';
 import type { ValueSize } from '../../../types/dataset/dataset.ts';
 import type { SharedState } from '../../../types/dataset/shared-state.ts';
 import { isTransaction, type Request } from '../../strong-request.ts';
-import { IN_SLOTS } from '../shards/shard-commands.ts';
+import { isShardSearch } from '../search/shard-search.ts';
 import { type CommandRunner, isQuery } from './command-runner.ts';
 
 /** The reply bytes of one entry. */
@@ -134,9 +132,7 @@ export class EntryBudget {
 
 function isSearch(request: Request): boolean {
   if (isTransaction(request)) return commandsOf(request).some(command => command !== undefined && isQuery(command));
-  const args = request.commands[0];
-  if (!request.isRead || args === undefined || commandsOf(request)[0] !== undefined) return false;
-  return isKeyword(args[isKeyword(args[0]!, IN_SLOTS) ? 2 : 0]!, READ_INDEX);
+  return request.isRead && commandsOf(request)[0] === undefined && isShardSearch(request);
 }
 
 /** An estimate of how much of a value the read returns. */

@@ -14,11 +14,11 @@ import { RecordStore } from '../../../storage/record-store.ts';
 import { type Databases, INTERNAL_INDEX } from '../../../types/dataset/databases.ts';
 import type { LocalRead } from '../../../types/dataset/execution-context.ts';
 import type { SharedState } from '../../../types/dataset/shared-state.ts';
-import type { NodeHost } from '../../engine-host.ts';
 import { isTransaction, type Request } from '../../strong-request.ts';
 import { dropRecords } from '../blocked-clients/undoable-pops.ts';
 import { Replica } from '../replica.ts';
 import type { Batch } from '../requests/batch.ts';
+import type { SearchQueue } from '../search/search-queue.ts';
 import type { ShardState } from '../shards/shard-state.ts';
 import { BatchExecution, MAX_LOCAL_READ } from './batch-execution.ts';
 import { CommandRunner, type RunnerPorts } from './command-runner.ts';
@@ -29,7 +29,7 @@ import type { SideEffects } from './side-effects.ts';
 const SWEPT_PER_REQUEST = 4;
 const SWEPT_PER_BATCH = 64;
 
-export interface StateMachinePorts extends RunnerPorts, Pick<NodeHost, 'commandFailed' | 'workingMemory'> {
+export interface StateMachinePorts extends RunnerPorts {
   /** For `OBJECT FREQ`. */
   readonly isLfu?: () => boolean;
 }
@@ -52,6 +52,7 @@ export class StateMachine {
   readonly effects: SideEffects;
   readonly shard: ShardState;
   readonly indexes: IndexSet;
+  readonly searches: SearchQueue;
   readonly entryMemory: EntryMemory;
   readonly #shared: SharedState;
   readonly #runner: CommandRunner;
@@ -71,6 +72,7 @@ export class StateMachine {
     this.effects = this.#runner.effects;
     this.shard = this.#runner.shard;
     this.indexes = this.#runner.search.indexes;
+    this.searches = this.#runner.search.queue;
     this.#batch = new BatchExecution(this.#runner, databases, ports);
     databases.observe(dataset => {
       // A replica is also cleared when it is discarded, perhaps with half of a snapshot.

@@ -30,6 +30,8 @@ class Driven {
         return true;
       },
       read: () => false,
+      search: () => false,
+      queuesSearches: true,
       readStale: () => true,
       withdraw: () => {},
       acceptsRuns: true,

@@ -1,0 +1,150 @@
+import { assert } from '../../lib/assert.ts';
+import { type ByteRange, viewOf } from '../../lib/byte-range.ts';
+import { stable } from '../../lib/own-bytes.ts';
+import type { Steps } from '../../lib/steps.ts';
+import { COST } from '../../lib/time-slices.ts';
+import { CommandError } from '../../protocol/resp/command-error.ts';
+import { NO_RECORD, type RecordRef } from '../../storage/record-store.ts';
+import { NEVER } from '../../storage/records/record.ts';
+import { OpenExpiringHash } from '../../types/collections/field-expiry/open-expiring-hash.ts';
+import type { PageSnapshot } from '../../types/collections/pages/page-snapshot.ts';
+import { type StoredElement, StoredElements, type StoredPages } from '../../types/collections/stored-elements.ts';
+import type { Dataset } from '../../types/dataset/dataset.ts';
+import { type ExecutionContext, expiredUntilMs } from '../../types/dataset/execution-context.ts';
+import type { IndexContent } from '../index/index-content.ts';
+import type { MemoryAccount } from '../memory-account.ts';
+import { heapBytesOf, MAP_ENTRY_BYTES } from '../value.ts';
+import { StoredJson } from './stored-json.ts';
+
+interface CopyOnWrite {
+  readonly pages: PageSnapshot;
+  readonly memory: MemoryAccount;
+  readonly unlisten: () => void;
+  countedPageBytes: number;
+}
+
+/** The documents of an index as they were when a query began. Writes may follow only after `preserve`. */
+export class DocumentSnapshot {
+  /** Whether the query has met something that has expired by this node's clock, but not by the log's. */
+  hasReadExpiring = false;
+  readonly #dataset: Dataset;
+  readonly #content: IndexContent;
+  readonly #context: ExecutionContext;
+  /** The values of the records that have changed since, by key. Both are in latin1. */
+  readonly #oldRecords = new Map<string, string>();
+  #copying: CopyOnWrite | undefined;
+  /** Set once the old versions have outgrown the working memory. Only a query that loads documents then fails. */
+  #failure: CommandError | undefined;
+
+  constructor({ dataset, content }: { readonly dataset: Dataset; readonly content: IndexContent }) {
+    this.#dataset = dataset;
+    this.#content = content;
+    this.#context = dataset.context;
+  }
+
+  /** Copies on write until `release`. The index must stay frozen. @param memory an account of its own. */
+  preserve(memory: MemoryAccount): void {
+    const unlisten = this.#dataset.listen({ beforeChange: (_slot, _hash, ref) => this.#beforeChange(ref) });
+    this.#copying = { pages: this.#dataset.collections.pages.snapshot(), memory, unlisten, countedPageBytes: 0 };
+  }
+
+  release(): void {
+    this.#copying?.unlisten();
+    this.#copying?.pages.end();
+    this.#copying?.memory.release();
+    this.#copying = undefined;
+    this.#oldRecords.clear();
+  }
+
+  #beforeChange(ref: RecordRef): void {
+    if (ref === NO_RECORD || this.#dataset.typeOf(ref) !== this.#content.schema.keyType) return this.countMemory();
+    const { records } = this.#dataset.store;
+    const key = records.keyView(ref).toString('latin1');
+    if (this.#oldRecords.has(key) || this.#content.documents.idOf(key) === undefined) return this.countMemory();
+    const value = records.valueView(ref).toString('latin1');
+    this.#oldRecords.set(key, value);
+    this.countMemory(MAP_ENTRY_BYTES + heapBytesOf(key) + heapBytesOf(value));
+  }
+
+  /** Call this after each pause: the pages of a deleted key are preserved only when they are freed. */
+  countMemory(addedHeapBytes = 0): void {
+    const copying = this.#copying;
+    if (copying === undefined) return;
+    try {
+      copying.memory.hold(addedHeapBytes);
+      copying.memory.hold(copying.pages.preservedBytes - copying.countedPageBytes, 'external');
+      copying.countedPageBytes = copying.pages.preservedBytes;
+    } catch (error) {
+      if (!(error instanceof CommandError)) throw error;
+      this.#failure = error;
+      this.release();
+    }
+  }
+
+  json(key: Buffer): StoredJson {
+    return new StoredJson(
+      Array.from(this.#elementsOf(key), ({ name }) => stable(name)),
+      this.#content.pace,
+    );
+  }
+
+  /** The arguments of `each` are valid only during the call. */
+  *visitFields(key: Buffer, each: (name: Buffer, value: Buffer) => void): Steps<void> {
+    for (const { name, value, number } of this.#elementsOf(key)) {
+      if (this.#isLive(number)) each(name, value);
+      if (this.#content.pace.spend(COST.lookup)) yield;
+    }
+  }
+
+  /** The result is valid until the next step. */
+  *field(key: Buffer, name: Buffer): Steps<Buffer | undefined> {
+    if (this.#oldRecordOf(key) === undefined) return this.#currentField(key, name);
+    for (const field of this.#elementsOf(key)) {
+      if (field.name.equals(name)) return this.#isLive(field.number) ? field.value : undefined;
+      if (this.#content.pace.spend(COST.element)) yield;
+    }
+    return undefined;
+  }
+
+  #currentField(key: Buffer, name: Buffer): Buffer | undefined {
+    const hash = this.#dataset.collections.peek(key, 'hash', this.#currentRecordOf(key));
+    const deadline = hash instanceof OpenExpiringHash ? hash.collection.encoded.deadlineOf(name) : NEVER;
+    return this.#isLive(deadline) ? hash.collection.encoded.get(name) : undefined;
+  }
+
+  #isLive(deadline: number): boolean {
+    if (deadline === NEVER) return true;
+    if (deadline <= expiredUntilMs(this.#context)) return false;
+    this.hasReadExpiring ||= deadline <= (this.#context.local?.nowMs ?? 0);
+    return true;
+  }
+
+  #elementsOf(key: Buffer): Iterable<StoredElement> {
+    const old = this.#oldRecordOf(key);
+    const record = old === undefined ? stable(viewOf(this.#currentRecordOf(key))) : Buffer.from(old, 'latin1');
+    return new StoredElements(this.#content.schema.keyType, record, this.#pages).read();
+  }
+
+  #oldRecordOf(key: Buffer): string | undefined {
+    if (this.#failure !== undefined) throw this.#failure;
+    return this.#oldRecords.size === 0 ? undefined : this.#oldRecords.get(key.toString('latin1'));
+  }
+
+  #currentRecordOf(key: Buffer): ByteRange {
+    const record = this.#dataset.store.seek(key);
+    assert(record.ref !== NO_RECORD, 'Cannot load a result: the index has a key that the dataset lacks');
+    return record;
+  }
+
+  /** `preserve` may be called while a document is being read. */
+  readonly #pages: StoredPages = {
+    leaf: page =>
+      this.#oldPages?.leaf(page, false) ?? Buffer.from(this.#dataset.collections.pages.encode(page)!.content),
+    large: page => this.#oldPages?.large(page) ?? this.#dataset.collections.pages.encode(page)!.tail!,
+  };
+
+  get #oldPages(): PageSnapshot | undefined {
+    if (this.#failure !== undefined) throw this.#failure;
+    return this.#copying?.pages;
+  }
+}
