@@ -12,6 +12,7 @@ import {
   type Caller,
   type Request,
   type RequestSource,
+  type SearchCall,
   type StrongRequest,
   type WatchedKey,
 } from '../../keyspaces/strong-request.ts';
@@ -29,6 +30,7 @@ import {
 } from '../../protocol/resp/encoded-reply.ts';
 import type { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
 import { withSettings } from '../../search/query-settings.ts';
+import { awaitIndexes } from './await-indexes.ts';
 import type { ClientConnection } from './client-connection.ts';
 import { ClientRequest, type RequestOwner } from './client-request.ts';
 import type { CommandLatency } from './command-latencies.ts';
@@ -87,6 +89,8 @@ const NO_MEMORY_TO_WATCH =
 export class StrongSession implements StrongTransactions, RequestOwner {
   readonly replies: ReplyQueue;
   readonly source: RequestSource;
+  /** Whether a transaction has yet to be submitted. Later commands would overtake it. */
+  awaitsIndexes = false;
   readonly #connection: ClientConnection;
   readonly #runner: StrongRunner;
   readonly #onProgress: () => void;
@@ -203,21 +207,29 @@ export class StrongSession implements StrongTransactions, RequestOwner {
   }
 
   #search(args: readonly Buffer[], { name, mayGrow }: RegisteredCommand): void {
-    const { protocol, user } = this.#connection;
-    const { strong, selection } = this.#connection.selected;
     const pending = this.replies.defer();
     this.#inFlight++;
-    strong!.commands.search({
+    this.#connection.selected.strong!.commands.search({
+      ...this.#searchClient(),
       args: withSettings(args, name, this.#server.setting),
-      protocol,
-      selection,
       mayGrow,
-      caller: this.#callerOf(true),
-      user: user.name,
-      submit: request => this.#runner.submit(strong!, Object.assign(request, { source: this.source })),
-      isAbandoned: () => this.#connection.isClosed || this.#connection.isClosing,
       complete: reply => this.completed({ commands: [args], pending }, reply),
     });
+  }
+
+  /** @param outlivesClient whether the search goes on after the client has disconnected. */
+  #searchClient(outlivesClient = false): Omit<SearchCall, 'args' | 'complete'> {
+    const connection = this.#connection;
+    const { strong, selection } = connection.selected;
+    return {
+      protocol: connection.protocol,
+      selection,
+      mayGrow: false,
+      caller: this.#callerOf(true),
+      user: connection.user.name,
+      submit: request => this.#runner.submit(strong!, Object.assign(request, { source: this.source })),
+      isAbandoned: () => connection.isClosing || (connection.isClosed && !outlivesClient),
+    };
   }
 
   /** Runs a blocking command. The connection has no other request in flight, and starts none until it returns. */
@@ -269,10 +281,13 @@ export class StrongSession implements StrongTransactions, RequestOwner {
       return remainder?.run(undefined);
     }
     const resolved = commands.map(knownCommand);
+    const isOnIndexes = anyIsOnIndexes(resolved);
     const request = {
       protocol,
       isRead,
-      commands: this.#withSearchSettings(commands, resolved),
+      commands: isOnIndexes
+        ? commands.map((args, i) => withSettings(args, resolved[i]?.name, this.#server.setting))
+        : commands,
       resolved,
       watched: watched?.keys ?? [],
       caller: this.#callerOf(true, this.#renames !== undefined && isOnScripts({ commands })),
@@ -282,14 +297,20 @@ export class StrongSession implements StrongTransactions, RequestOwner {
     };
     const write: WriteReply = (reply, bytes) =>
       remainder !== undefined && isArrayReply(bytes) ? reply.array(remainder.length) : writeReply(reply, bytes);
-    this.#submit(request, write, remainder);
+    const pending = this.#withReply(request, write, remainder);
+    // A sharded keyspace refuses the transaction, and a stale read must not need a leader.
+    if (isOnIndexes && database!.commands.shardCount === 1 && !request.mayBeStale)
+      this.#submitAfterIndexes(database!, pending);
+    else this.#runner.submit(database!, pending);
   }
 
-  #withSearchSettings(commands: Request['commands'], resolved: NonNullable<Request['resolved']>): Request['commands'] {
-    for (const command of resolved)
-      if (command?.isOnIndexes)
-        return commands.map((args, i) => withSettings(args, resolved[i]?.name, this.#server.setting));
-    return commands;
+  #submitAfterIndexes(database: StrongDatabase, transaction: StrongRequest): void {
+    this.awaitsIndexes = true;
+    awaitIndexes(transaction, database.commands, this.#searchClient(!transaction.isRead), error => {
+      this.awaitsIndexes = false;
+      if (error === undefined) this.#runner.submit(database, transaction);
+      else transaction.complete(error);
+    });
   }
 
   watch(keys: readonly Buffer[]): void {
@@ -322,7 +343,7 @@ export class StrongSession implements StrongTransactions, RequestOwner {
       watched.names.clear();
       reply.error(NO_MEMORY_TO_WATCH);
     };
-    this.#submit(this.#readOf([WATCH, ...keys]), write);
+    this.#runner.submit(database, this.#withReply(this.#readOf([WATCH, ...keys]), write));
   }
 
   /** As in `CommandContext`. */
@@ -347,7 +368,8 @@ export class StrongSession implements StrongTransactions, RequestOwner {
     return { protocol: 2, isRead: true, commands: [args], watched: undefined, selection, mayGrow: false };
   }
 
-  #submit(request: Omit<StrongRequest, 'complete'>, write: WriteReply, remainder?: Remainder): void {
+  /** Reserves the request's place in the order of replies. */
+  #withReply(request: Omit<StrongRequest, 'complete'>, write: WriteReply, remainder?: Remainder): StrongRequest {
     const pending = this.replies.defer(true, bytesOf(request), argumentsIn(request));
     const complete = (bytes: Buffer): void => {
       this.#inFlight--;
@@ -356,7 +378,7 @@ export class StrongSession implements StrongTransactions, RequestOwner {
       this.#onProgress();
     };
     this.#inFlight++;
-    this.#runner.submit(this.#connection.selected.strong!, Object.assign(request, { source: this.source, complete }));
+    return Object.assign(request, { source: this.source, complete });
   }
 
   #mayBeStale(args: readonly Buffer[]): boolean {
@@ -370,6 +392,11 @@ export class StrongSession implements StrongTransactions, RequestOwner {
     const indexes = clusterEnabled ? knownCommand(args)?.keyIndexes(args) : undefined;
     return !indexes?.some(i => membership.isMasterOf(db, slotOf(args[i]!)));
   }
+}
+
+function anyIsOnIndexes(commands: NonNullable<Request['resolved']>): boolean {
+  for (const command of commands) if (command?.isOnIndexes) return true;
+  return false;
 }
 
 /** Returns undefined if the command does not block, or has an invalid argument, which its handler then reports. */
