@@ -32,7 +32,7 @@ export interface WatchedKey {
 /** What the replicas need to know about a request's client. */
 export interface Caller {
   readonly clientId: number;
-  /** The user's name, and `Permissions.text`. Both in latin1. */
+  /** The user's name, and `UserRules.permissionsText`. Both in latin1. */
   readonly user: string;
   readonly permissions: string;
   /** For scripts, the `CommandRenames.text` of the client's node. Since log version 4. */

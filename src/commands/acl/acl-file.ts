@@ -6,9 +6,14 @@ import { DEFAULT_USER, type User, usernameError } from './users.ts';
 /** A rule with a prefix, in ASCII. Any other token may be a password that lacks its `>`, or the space before it. */
 const SAFE_TO_ECHO = /^([-+~%&]|db=)[!-;=?-~]*$/;
 
-/** Formats a user for `ACL LIST` and the ACL file, in latin1. */
+/** Formats a user for the ACL file, in latin1. */
 export function lineOf({ name, rules }: User): string {
   return `user ${name} ${rules.text}`;
+}
+
+/** Formats a user for `ACL LIST`, in latin1. */
+export function shownLineOf({ name, rules }: User): string {
+  return `user ${name} ${rules.shownText}`;
 }
 
 /**

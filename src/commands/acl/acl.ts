@@ -7,7 +7,7 @@ import { echo, NOT_AN_INTEGER, quote, wrongArity, wrongSubcommandCall } from '..
 import { writeLatin1, writeTexts } from '../core/replies.ts';
 import { CATEGORIES, categoriesOf } from '../server/command-details.ts';
 import type { ClientsPort } from '../server-interfaces/clients.ts';
-import { lineOf } from './acl-file.ts';
+import { shownLineOf } from './acl-file.ts';
 import { textOf } from './denial.ts';
 import type { Selector } from './selector.ts';
 import { USER_CHANGES } from './setuser.ts';
@@ -39,7 +39,7 @@ const LIST: ConnectionCommand<ClientsPort> = {
   ...ALL_USERS_DEFAULTS,
   name: 'list',
   summary: 'Show all users as lines of an aclfile',
-  run: ({ reply, server }) => writeTexts(reply, server.users.all().map(lineOf)),
+  run: ({ reply, server }) => writeTexts(reply, server.users.all().map(shownLineOf)),
 };
 
 const GETUSER: ConnectionCommand<ClientsPort> = {

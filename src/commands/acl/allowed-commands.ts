@@ -1,6 +1,6 @@
 import { parseName } from '../core/arguments.ts';
 import type { CommandCatalog, CommandSpec } from '../core/description.ts';
-import { CATEGORIES, categoriesOf } from '../server/command-details.ts';
+import { CATEGORIES, categoriesOf, impliedCategoriesOf } from '../server/command-details.ts';
 import REDIS_FACTS from '../server/redis-facts.json' with { type: 'json' };
 import { hasWhitespace, RULE_SYNTAX, RuleError } from './rule-error.ts';
 
@@ -12,6 +12,7 @@ const ABSENT: ReadonlySet<string> = new Set(REDIS_FACTS.absent);
 /** The commands of a selector: `+get`, `-@admin`, `+client|id`, `+select|3`. Later rules override earlier ones. */
 export class AllowedCommands {
   readonly #table: CommandCatalog;
+  readonly #categoriesOf: typeof categoriesOf;
   /** Whether the rules start from `+@all` or from `-@all`. */
   #beginsWithAll = false;
   /** The remaining rules in order: whether each target is allowed (`+`) or denied (`-`). */
@@ -19,7 +20,9 @@ export class AllowedCommands {
   /** The verdict by `CommandSpec.id`: allowed, denied, or allowed only with these lower-case first arguments. */
   #decided: (boolean | Set<string> | undefined)[] = [];
 
-  constructor(table: CommandCatalog) {
+  /** @param hasRedisCategories see `search-categories.ts`. */
+  constructor(table: CommandCatalog, hasRedisCategories: boolean) {
+    this.#categoriesOf = hasRedisCategories ? categoriesOf : impliedCategoriesOf;
     this.#table = table;
   }
 
@@ -49,7 +52,7 @@ export class AllowedCommands {
   #commandsOf(name: string): readonly CommandSpec[] | undefined {
     const category = CATEGORIES.find(each => `@${each}` === name);
     if (category !== undefined)
-      return this.#table.withSubcommands.filter(each => categoriesOf(each).includes(category));
+      return this.#table.withSubcommands.filter(each => this.#categoriesOf(each).includes(category));
     const command = this.#lookup(name);
     return command && [command, ...(command.subcommands?.all ?? [])];
   }

@@ -21,8 +21,8 @@ export class Selector {
   #databases: ReadonlySet<number> | undefined;
 
   /** A new selector allows no commands, keys or channels, and all databases. */
-  constructor(table: CommandCatalog) {
-    this.commands = new AllowedCommands(table);
+  constructor(table: CommandCatalog, hasRedisCategories: boolean) {
+    this.commands = new AllowedCommands(table, hasRedisCategories);
   }
 
   get isUnrestricted(): boolean {

@@ -31,7 +31,7 @@ const SETUSER: ConnectionCommand<ClientsPort> = {
     const problem = usernameError(name) ?? (isLong ? TOO_MANY_RULES : undefined);
     if (problem !== undefined) return reply.error(`ERR ${problem}`);
     const tokens = args.slice(3).map(arg => arg.toString('latin1'));
-    const rules = server.users.get(name)?.rules.with(tokens) ?? UserRules.parse(tokens, server.users.table);
+    const rules = (server.users.get(name)?.rules ?? UserRules.read('', server.users.table)).with(tokens);
     if (rules instanceof UserRules)
       replyWhenDone(context, (users, done) => users.change(new Map([[name, rules]]), done));
     else if (rules.rule === undefined) reply.errorBytes(`ERR ${rules.reason}`);

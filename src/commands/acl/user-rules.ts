@@ -3,6 +3,7 @@ import { sha256Hex } from '../../lib/sha.ts';
 import type { CommandCatalog } from '../core/description.ts';
 import { Permissions } from './permissions.ts';
 import { RuleError } from './rule-error.ts';
+import { dependsOnMark, REDIS_CATEGORIES_MARK } from './search-categories.ts';
 import { Selector } from './selector.ts';
 
 /** The size limit of one rule, and of all rules of a user together. */
@@ -25,18 +26,22 @@ export class UserRules {
   #sanitizing = 'sanitize-payload';
   #selectors: [Selector, ...Selector[]];
   #permissions!: Permissions;
+  /** What `text` starts with: `REDIS_CATEGORIES_MARK` and a space, or nothing. */
+  #mark = '';
   readonly #table: CommandCatalog;
+  readonly #hasRedisCategories: boolean;
 
-  private constructor(table: CommandCatalog) {
+  private constructor(table: CommandCatalog, hasRedisCategories: boolean) {
+    this.#hasRedisCategories = hasRedisCategories;
     this.#table = table;
-    this.#selectors = [new Selector(table)];
+    this.#selectors = [new Selector(table, hasRedisCategories)];
   }
 
   /** Applies latin1 rules to a new user, which is off and has no permissions. A selector may span several arguments. */
   static parse(tokens: readonly string[], table: CommandCatalog): UserRules | InvalidRule {
     const rules = withWholeSelectors(tokens);
     if (!Array.isArray(rules)) return rules;
-    const user = new UserRules(table);
+    const user = new UserRules(table, rules[0] === REDIS_CATEGORIES_MARK);
     for (const rule of rules) {
       try {
         user.#apply(rule);
@@ -46,7 +51,8 @@ export class UserRules {
       }
     }
     user.#permissions = new Permissions(user.#selectors);
-    return user.text.length > MAX_RULE_BYTES ? { reason: TOO_MANY_RULES } : user;
+    if (user.#hasRedisCategories && dependsOnMark(user.#permissions.text)) user.#mark = `${REDIS_CATEGORIES_MARK} `;
+    return user.shownText.length > MAX_RULE_BYTES ? { reason: TOO_MANY_RULES } : user;
   }
 
   /** Parses the `text` of a user or of permissions. Unknown rules from a later version leave no permissions. */
@@ -55,9 +61,10 @@ export class UserRules {
     return user instanceof UserRules ? user : UserRules.read('', table);
   }
 
-  /** Returns a copy with additional rules applied. */
+  /** Returns a copy with additional rules applied. It gets Redis's categories, unless that changes the present rules. */
   with(tokens: readonly string[]): UserRules | InvalidRule {
-    return UserRules.parse([...this.text.split(' '), ...tokens], this.#table);
+    const mark = dependsOnMark(this.#permissions.text) ? [] : [REDIS_CATEGORIES_MARK];
+    return UserRules.parse([...mark, ...this.text.split(' '), ...tokens], this.#table);
   }
 
   get permissions(): Permissions {
@@ -83,8 +90,18 @@ export class UserRules {
     return flags.filter(flag => flag !== undefined);
   }
 
-  /** The canonical form of the rules, as in `ACL LIST`. */
+  /** The canonical form of the rules, as they are stored. */
   get text(): string {
+    return this.#mark + this.shownText;
+  }
+
+  /** Like `text`, without flags and passwords. */
+  get permissionsText(): string {
+    return this.#mark + this.#permissions.text;
+  }
+
+  /** The rules as in `ACL LIST`. */
+  get shownText(): string {
     return [...this.flags, ...this.hashes.map(hash => `#${hash}`), this.#permissions.text].join(' ');
   }
 
@@ -111,7 +128,7 @@ export class UserRules {
 
   #reset(): void {
     for (const rule of ['off', 'resetpass', 'sanitize-payload']) this.#apply(rule);
-    this.#selectors = [new Selector(this.#table)];
+    this.#selectors = [new Selector(this.#table, this.#hasRedisCategories)];
   }
 
   #removePassword(hash: string): void {
@@ -120,7 +137,7 @@ export class UserRules {
   }
 
   #addSelector(rules: string): void {
-    const selector = new Selector(this.#table);
+    const selector = new Selector(this.#table, this.#hasRedisCategories);
     for (const rule of rules.split(' ')) if (rule !== '') selector.apply(rule);
     // The canonical form is split at spaces, so such a pattern would close the selector early.
     if (/\)( |$)/.test(selector.describe())) throw new RuleError("A pattern in a selector cannot end in ')'");

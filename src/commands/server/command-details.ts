@@ -49,8 +49,28 @@ const CATEGORY_OF_GROUP: Readonly<Record<string, string>> = {
   transactions: 'transaction',
 };
 
-/** The command's categories, including those implied by its flags (server.c, `setImplicitACLCategories`). */
+/** What a search command has beside `search`. Its flags imply nothing, because it belongs to a module in Redis. */
+const SEARCH_CATEGORIES: Readonly<Record<string, readonly string[]>> = {
+  'ft._list': ['admin', 'slow'],
+  'ft._replay': ['write', 'slow', 'dangerous'],
+  'ft.aggregate': ['read'],
+  'ft.config': ['admin'],
+  'ft.cursor': ['read'],
+  'ft.drop': ['write', 'slow', 'dangerous'],
+  'ft.dropindex': ['write', 'slow', 'dangerous'],
+  'ft.hybrid': ['read'],
+  'ft.search': ['read'],
+  'ft.tagvals': ['read', 'slow', 'dangerous'],
+};
+
+/** The command's categories in Redis. */
 export function categoriesOf(command: CommandSpec): string[] {
+  if (command.definition.group !== 'search') return impliedCategoriesOf(command);
+  return [...(SEARCH_CATEGORIES[command.fullName.split('|')[0]!] ?? []), 'search'];
+}
+
+/** The command's categories, including those implied by its flags (server.c, `setImplicitACLCategories`). */
+export function impliedCategoriesOf(command: CommandSpec): string[] {
   const { group, categories = [CATEGORY_OF_GROUP[group] ?? group] } = command.definition;
   const isAdmin = command.has('admin');
   const all = new Set([

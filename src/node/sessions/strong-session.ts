@@ -203,7 +203,7 @@ export class StrongSession implements StrongTransactions, RequestOwner {
     )
       return undefined;
     const { id, db } = this.#connection;
-    return { clientId: id, db, user: user.name, permissions: user.rules.permissions.text, renames, shards };
+    return { clientId: id, db, user: user.name, permissions: user.rules.permissionsText, renames, shards };
   }
 
   #search(args: readonly Buffer[], { name, mayGrow }: RegisteredCommand): void {

@@ -1,4 +1,4 @@
-import { lineOf } from '../../commands/acl/acl-file.ts';
+import { lineOf, shownLineOf } from '../../commands/acl/acl-file.ts';
 import { MAX_RULE_BYTES, UserRules } from '../../commands/acl/user-rules.ts';
 import { DEFAULT_USER, type Login, type User, type Users } from '../../commands/acl/users.ts';
 import type { CommandTable } from '../../commands/core/command-table.ts';
@@ -296,17 +296,19 @@ export class ClusterUsers implements Users, Overridable {
     const { file, self } = this.#host;
     if (file === undefined) return `${self} is not configured to use an ACL file: set aclfile on every node`;
     if (action === 'save') {
-      const error = this.#host.refusalOfSave?.() ?? file.write(linesOf(this.all()));
+      const error = this.#host.refusalOfSave?.() ?? file.write(linesOf(this.all(), lineOf));
       return error === undefined ? OK_PREFIX : toUtf8(`${self} cannot write ${file.path}: ${error}`);
     }
     const users = readUsers(file, this.table);
     if (typeof users === 'string') return `${self} cannot read ${users}. No change was made`;
     const refusal = this.#host.refusalOfUsers(() => users);
     if (refusal !== undefined) return `${refusal}. No change was made`;
-    return OK_PREFIX + sha256Hex(linesOf([...users.keys()].sort().map(name => ({ name, rules: users.get(name)! }))));
+    const sorted = [...users.keys()].sort().map(name => ({ name, rules: users.get(name)! }));
+    // A 0.6.0 node must get the same hash.
+    return OK_PREFIX + sha256Hex(linesOf(sorted, shownLineOf));
   }
 }
 
-function linesOf(users: readonly User[]): Buffer {
-  return Buffer.from(users.map(user => `${lineOf(user)}\n`).join(''), 'latin1');
+function linesOf(users: readonly User[], format: typeof lineOf): Buffer {
+  return Buffer.from(users.map(user => `${format(user)}\n`).join(''), 'latin1');
 }

@@ -67,6 +67,7 @@ export const SINCE = {
   search88: 6, // FT.HYBRID, FT.DROP and FT.CONFIG.
   templateHashes: 6, // Payloads may have RDB version 15, with its encodings of hashes.
   longModuleValues: 6, // RESTORE decompresses a module's strings in time slices, also above 16 MiB.
+  searchCategories: 6, // A caller can have Redis's ACL categories of FT.* commands.
   exactFloats: 6, // RESTORE reads the narrow floats in a JSON document exactly.
   cjsonTotalLimit: 6, // The size limit of cjson.encode applies to the whole text, not to each table.
 } as const satisfies Record<string, LogVersion>;

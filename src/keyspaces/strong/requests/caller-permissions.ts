@@ -1,5 +1,6 @@
 import { type Denial, textOf } from '../../../commands/acl/denial.ts';
 import type { Permissions } from '../../../commands/acl/permissions.ts';
+import { withoutMark } from '../../../commands/acl/search-categories.ts';
 import { UserRules } from '../../../commands/acl/user-rules.ts';
 import type { AclLogEvent } from '../../../commands/acl/users.ts';
 import { CommandRenames } from '../../../commands/core/command-renames.ts';
@@ -70,7 +71,8 @@ export class CallerPermissions {
     return this.of(caller).denialOf(command, checked, this.#selectedDb());
   }
 
-  of({ permissions: text }: Caller): Permissions {
+  of(caller: Caller): Permissions {
+    const text = this.#logVersion() >= SINCE.searchCategories ? caller.permissions : withoutMark(caller.permissions);
     let permissions = this.#byText.get(text);
     if (permissions === undefined) {
       if (this.#byText.size === MAX_CACHED) this.#byText.clear();
