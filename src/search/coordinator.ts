@@ -11,12 +11,14 @@ import { Pipeline } from './aggregate/pipeline.ts';
 import type { ReducerPorts } from './aggregate/reducers.ts';
 import { Arguments, decodeArguments, heapBytesOfCommand, parseCount } from './arguments.ts';
 import { fail, unsupported } from './errors.ts';
+import { fuse } from './hybrid/fusion.ts';
+import { HybridRequest } from './hybrid/hybrid-request.ts';
 import type { MemoryAccount } from './memory-account.ts';
 import { SearchRequest } from './query/search-request.ts';
 import { writeInfo } from './results/info-reply.ts';
 import { merged } from './results/merge.ts';
 import { decodeParts, type Part, valuesOfPart } from './results/part.ts';
-import { writeElements, writeHits, writeRows } from './results/replies.ts';
+import { writeElements, writeHits, writeHybrid, writeRows } from './results/replies.ts';
 import {
   DEFINE_INDEX,
   DELETE_DOCUMENTS,
@@ -69,6 +71,8 @@ export class Coordinator<Wait> {
           return yield* this.#search(new SearchRequest(this.#args));
         case 'ft.aggregate':
           return yield* this.#aggregate(new AggregateRequest(this.#args));
+        case 'ft.hybrid':
+          return yield* this.#hybrid(new HybridRequest(this.#args));
         case 'ft.cursor':
           return yield* this.#continueCursor(new Arguments(this.#args, 1));
         case 'ft.tagvals':
@@ -153,6 +157,18 @@ export class Coordinator<Wait> {
       timeoutMs,
       monotonicMs,
     );
+  }
+
+  *#hybrid(request: HybridRequest): Waiting<Wait, void> {
+    const { timeoutMs, maxWaitMs } = request.options;
+    const { memory, random, monotonicMs } = this.#ports;
+    const startMs = monotonicMs();
+    memory.hold(request.aggregation.heapBytes);
+    const parts = yield* this.#gather(maxWaitMs);
+    const fused = yield* withTimeout(fuse(request, parts, memory), timeoutMs, monotonicMs);
+    const pipeline = new Pipeline(request.aggregation, fused, { memory, random });
+    const elapsedMs = (): number => monotonicMs() - startMs;
+    yield* withTimeout(writeHybrid(this.#reply, pipeline, elapsedMs), timeoutMs, monotonicMs);
   }
 
   *#openCursor(request: AggregateRequest, parts: readonly Part[], options: Omit<Cursor, 'pipeline'>): Steps<void> {

@@ -3,6 +3,7 @@ import type { Pace } from '../lib/time-slices.ts';
 import { ContentLoader } from './documents/content.ts';
 import type { DocumentSnapshot } from './documents/document-snapshot.ts';
 import { unsupported } from './errors.ts';
+import { Highlighter } from './highlight/highlighter.ts';
 import type { IndexContent } from './index/index-content.ts';
 import type { DefinedIndex } from './index/index-set.ts';
 import type { MemoryAccount } from './memory-account.ts';
@@ -48,7 +49,9 @@ export function* retrieve(
   const isByScore = request.isRanked && request.sortBy === undefined && knn === undefined;
   const matches = yield* evaluation.run(request.limit > 0 && (isByScore || request.hasScores));
   const total = matches.ids.length;
-  const loader = new ContentLoader(snapshot, schema, request.project(schema, [...distances.keys()]), memory, pace);
+  const projection = request.project(schema, [...distances.keys()]);
+  const loader = new ContentLoader(snapshot, schema, projection, memory, pace);
+  const highlighter = request.markup && new Highlighter(request.markup, projection, content, matches.matcher, memory);
   const candidateAt = ranker(content, evaluation, matches, request);
 
   // Which of these neighbours are among the nearest of all shards is not known yet, so no other order can drop any.
@@ -62,7 +65,8 @@ export function* retrieve(
   const sorted = isUnordered || end === 0 ? undefined : yield* selectTop(top, total, candidateAt, memory, pace);
 
   const bestScore = needsBest ? yield* bestScoreOf(total, candidateAt, pace) : undefined;
-  const part = new PartWriter({ fingerprint, progress: 1, total, skipped, knn, bestScore }, memory, pace);
+  const metric = request.metricIn?.(schema);
+  const part = new PartWriter({ fingerprint, progress: 1, total, skipped, knn, bestScore, metric }, memory, pace);
   const computed: Row = new Map();
   for (let i = skipped; i < end; i++) {
     const candidate = sorted?.[i] ?? candidateAt(i);
@@ -70,7 +74,9 @@ export function* retrieve(
     for (const [name, byId] of distances)
       if (byId.has(candidate.id)) computed.set(name, byId.get(candidate.id)!);
       else computed.delete(name);
-    if (part.add(hitToValue(key, candidate, yield* loader.load(key, computed)))) yield;
+    const row = yield* loader.load(key, computed);
+    if (highlighter !== undefined) yield* highlighter.apply(candidate.id, row);
+    if (part.add(hitToValue(key, candidate, row))) yield;
   }
   return part.finish();
 }

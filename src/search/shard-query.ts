@@ -4,6 +4,7 @@ import { type SlotRange, slotFilter } from '../protocol/redis/slots.ts';
 import { AggregateRequest } from './aggregate/aggregate-request.ts';
 import { heapBytesOfCommand } from './arguments.ts';
 import { fail } from './errors.ts';
+import { HybridRequest } from './hybrid/hybrid-request.ts';
 import type { IndexContent } from './index/index-content.ts';
 import type { DefinedIndex } from './index/index-set.ts';
 import type { MemoryAccount } from './memory-account.ts';
@@ -15,7 +16,7 @@ import { type IndexView, retrieve } from './retrieve.ts';
 import { withTimeout } from './timeout.ts';
 
 export interface IndexRead {
-  /** `FT.SEARCH`, `FT.AGGREGATE`, `FT.TAGVALS` or `FT.INFO`. */
+  /** `FT.SEARCH`, `FT.AGGREGATE`, `FT.HYBRID`, `FT.TAGVALS` or `FT.INFO`. */
   readonly args: readonly string[];
   /** The slots to answer for; undefined for all. While slots move, a shard also has keys of others. */
   readonly slots: readonly SlotRange[] | undefined;
@@ -36,16 +37,24 @@ export interface IndexRead {
 export function readIndex(defined: IndexView, read: IndexRead): Steps<readonly Buffer[]> {
   read.memory.hold(heapBytesOfCommand(read.args));
   const command = read.args[0]!.toLowerCase();
-  const request =
-    command === 'ft.search'
-      ? new SearchRequest(read.args)
-      : command === 'ft.aggregate'
-        ? new AggregateRequest(read.args)
-        : undefined;
-  return withTimeout(answer(defined, read, request ?? command), request?.options.timeoutMs, read.monotonicMs);
+  const queries = queriesOf(command, read.args);
+  return withTimeout(answer(defined, read, queries ?? command), queries?.[0]?.options.timeoutMs, read.monotonicMs);
 }
 
-function* answer(defined: IndexView, read: IndexRead, request: Retrieval | string): Steps<readonly Buffer[]> {
+/** Each yields a part, and all must see the same state. Undefined for a command that is no query. */
+function queriesOf(command: string, args: readonly string[]): readonly Retrieval[] | undefined {
+  if (command === 'ft.search') return [new SearchRequest(args)];
+  if (command === 'ft.aggregate') return [new AggregateRequest(args)];
+  if (command !== 'ft.hybrid') return undefined;
+  const { text, vector } = new HybridRequest(args);
+  return [text, vector];
+}
+
+function* answer(
+  defined: IndexView,
+  read: IndexRead,
+  request: readonly Retrieval[] | string,
+): Steps<readonly Buffer[]> {
   const { index, fingerprint } = defined;
   const { content, dataset } = index;
   yield* read.preparation ?? [];
@@ -61,8 +70,11 @@ function* answer(defined: IndexView, read: IndexRead, request: Retrieval | strin
   const header = { fingerprint, progress: index.progress };
   if (request === 'ft.info')
     return new PartWriter({ ...header, info: yield* statusOf(defined, isVisible) }, read.memory, content.pace).finish();
-  if (!index.isBuilding && typeof request !== 'string')
-    return yield* retrieve(defined, request, isVisible, read.memory);
+  if (!index.isBuilding && typeof request !== 'string') {
+    const chunks: Buffer[] = [];
+    for (const query of request) chunks.push(...(yield* retrieve(defined, query, isVisible, read.memory)));
+    return chunks;
+  }
   const part = new PartWriter(header, read.memory, content.pace);
   if (!index.isBuilding) yield* listTags(content, read.args[2]!, isVisible, part);
   else if (!read.mayBuild() && !read.canEvict())

@@ -10,7 +10,7 @@ const EXEMPT: Readonly<Record<string, string>> = {
     zscore zrank zrevrank zcount zlexcount geodist xgroup|create xgroup|createconsumer xgroup|setid xidmprecord`,
   'It transfers a filter in chunks, without a copy of the rest': 'bf.scandump bf.loadchunk',
   'It shares its code and its limits with a command that has a case':
-    'evalsha evalsha_ro ft._replay ft.cursor ft.drop sync',
+    'evalsha evalsha_ro ft._replay ft.cursor ft.drop ft.hybrid sync',
   'It reads or changes the state of connections': `asking auth client hello quit reset readonly readwrite discard unwatch
     monitor replconf wait waitaof pubsub|channels pubsub|numpat pubsub|shardchannels`,
   'It depends on the configuration, the members or bounded statistics, and not on the data': `acl command config debug

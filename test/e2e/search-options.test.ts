@@ -57,3 +57,62 @@ it.each([2, 3] as const)('node-redis parses the replies in RESP%i', async RESP =
   const { cursor } = await ft.aggregateWithCursor('words', '*', { LOAD: '@v', COUNT: 1 });
   expect(await ft.cursorRead('words', cursor as never)).toMatchObject({ results: [{ v: 'x' }] });
 });
+
+it('FT.HYBRID and HIGHLIGHT answer in RESP3', async () => {
+  const client = await createClient({ RESP: 3, socket: { host: '127.0.0.1', port } }).connect();
+  onTestFinished(() => client.destroy());
+  const ask = (line: string) => client.sendCommand(line.split(' '));
+  expect(await ask('FT.HYBRID words SEARCH cat VSIM @v $v LOAD 1 @__key PARAMS 2 v x')).toEqual({
+    total_results: 2,
+    results: [{ __key: 'a' }, { __key: 'b' }],
+    warnings: [],
+    execution_time: expect.any(Number),
+  });
+  expect(await ask('FT.SEARCH words cat HIGHLIGHT')).toMatchObject({
+    results: [{ extra_attributes: { t: '<b>cat</b>,dog,dog,dog' } }],
+  });
+  expect(await ask('FT.CONFIG GET timeout')).toEqual({ TIMEOUT: '5000' });
+});
+
+it('WITHCOUNT counts the rows after a LIMIT', async () => {
+  const lines = ['WITHOUTCOUNT', 'WITHCOUNT', 'WITHCOUNT FILTER 1'].map(
+    each => `FT.AGGREGATE words * ${each} LIMIT 0 1`,
+  );
+  expect(await run(port, ...lines)).toEqual([1, 2, 2].map(count => [count, []]));
+});
+
+it('FT.DROP deletes the documents, unless it has KEEPDOCS', async () => {
+  const create = 'FT.CREATE i SCHEMA t TEXT';
+  const lines = [create, 'FT.DROP i KEEPDOCS', 'DBSIZE', create, 'FT.DROP i', 'DBSIZE', 'FT._LIST'];
+  expect(await run(port, 'SELECT 9', 'HSET k t x', ...lines)).toEqual(['OK', 1, 'OK', 'OK', 1, 'OK', 'OK', 0, []]);
+});
+
+it.for([
+  ['DEFAULT_DIALECT 2', 'FT.SEARCH words $w NOCONTENT PARAMS 2 w cat', [1, 'a']],
+  ['DEFAULT_SCORER dismax', 'FT.SEARCH words dog NOCONTENT WITHSCORES', [1, 'a', '6']],
+  ['MAXSEARCHRESULTS 1', 'FT.SEARCH words * NOCONTENT SCORER DOCSCORE', [2, 'a']],
+  ['MAXAGGREGATERESULTS 1', 'FT.AGGREGATE words *', [1, []]],
+  ['MINPREFIX 3', 'FT.SEARCH words ca*', [0]],
+  ['MAXEXPANSIONS 1', "FT.SEARCH words w'???' NOCONTENT WITHSCORES SCORER DISMAX DIALECT 2", [1, 'a', '2']],
+] as const)('FT.CONFIG SET %s takes effect, also in a transaction', async ([setting, query, expected]) => {
+  const [[[name, standard]]] = (await run(port, `FT.CONFIG GET ${setting.split(' ')[0]}`)) as [[[string, string]]];
+  const restore = `FT.CONFIG SET ${name} ${standard.replace('unlimited', '-1')}`;
+  const replies = await run(port, `FT.CONFIG SET ${setting}`, query, 'MULTI', query, 'EXEC', restore);
+  expect(replies).toEqual(['OK', expected, 'OK', 'QUEUED', [expected], 'OK']);
+});
+
+it('a setting that would change answers, and is not implemented, is refused', async () => {
+  const replies = await run(port, 'CONFIG SET search-on-timeout return', 'CONFIG SET search-workers 4');
+  expect(replies.map(String)).toEqual([expect.stringContaining("only 'fail' is supported"), 'OK']);
+});
+
+it("a new user has Redis's categories", async () => {
+  const replies = await run(
+    port,
+    'ACL SETUSER u on nopass ~* +@read',
+    'AUTH u any',
+    'FT.SEARCH words x',
+    'FT.INFO words',
+  );
+  expect(replies.map(String)).toEqual(['OK', 'OK', '0', expect.stringContaining('NOPERM')]);
+});

@@ -21,6 +21,13 @@ const SEARCHES = [
   'WITHSCORES SLOP 1 INORDER INFIELDS 1 body',
   'SORTBY tags DESC RETURN 3 n AS x LIMIT 1 2',
   'FILTER n 0 (4 INKEYS 1 a:1',
+  'WITHSCORES SCORER DISMAX HIGHLIGHT TAGS < > SUMMARIZE FRAGS 2 LEN 3',
+  'WITHSCORES SCORER BM25STD.NORM SUMMARIZE FIELDS 1 body LEN 1',
+];
+
+const HYBRIDS = [
+  'YIELD_SCORE_AS t VSIM @v $v KNN 2 K 3 FILTER 3 * POLICY ADHOC LOAD 2 @n @__score SORTBY 2 @t DESC LIMIT 1 3',
+  'VSIM @v $v RANGE 2 RADIUS 99 COMBINE LINEAR 4 ALPHA 1 BETA 2 GROUPBY 1 @n REDUCE MAX 1 @__score AS m',
 ];
 
 /** Runs damaged commands. The replica rethrows all but a `CommandError`. @returns how many have succeeded. */
@@ -41,6 +48,7 @@ export function fuzz(seed: number, count: number): number {
     const args = dice.pick([
       ['FT.SEARCH', index, query, ...options(SEARCHES)],
       ['FT.AGGREGATE', index, query, ...options(STAGES)],
+      ['FT.HYBRID', index, 'SEARCH', dice.condition().text, ...options(HYBRIDS).slice(0, -2)],
       createCommand(index).split(' ').with(1, 'new'),
     ]);
     for (const fragment of dice.some(FRAGMENTS, 3)) {

@@ -69,6 +69,8 @@ describe('A query holds at least the heap that it uses, or fails:', SLOW, () => 
     ['a vector range', `FT.SEARCH i "@v:[VECTOR_RANGE 1e9 $v]" ${vector}`],
     ['patterns', `FT.SEARCH i ${'wo*|*or*|'.repeat(3)}%%%word123%%% LIMIT 0 0`],
     ['clauses', `FT.SEARCH i ${times(5_000, i => `word${i}`).join('|')}`],
+    ['a hybrid query', 'FT.HYBRID i SEARCH red VSIM @v $v COMBINE RRF 2 WINDOW 20000 LOAD * PARAMS 2 v 00000000'],
+    ['highlights', 'FT.SEARCH j x RETURN 1 u HIGHLIGHT TAGS <strong> </strong>'],
     ['a phrase', 'FT.SEARCH j "x x x x x x" INORDER NOCONTENT'],
   ] as const)('%s', ([, line]) => {
     workingMemory.limits = { totalBytes: 64 * MIB, heapBytes: MIB };

@@ -152,7 +152,7 @@ describe('Bad input', () => {
     ['FT.CREATE j TEMPORARY 5 SCHEMA t TEXT', 'TEMPORARY is not supported'],
     ['FT.CREATE j SCHEMA v VECTOR FLAT 2 DIM 2', 'without specifying TYPE'],
     ['FT.ALTER i SCHEMA ADD name TAG', 'Duplicate field in schema - name'],
-    ['FT.SEARCH i * HIGHLIGHT', 'HIGHLIGHT is not supported'],
+    ['FT.SEARCH i * EXPLAINSCORE', 'EXPLAINSCORE is not supported'],
     ['FT.SEARCH i * SORTBY size', 'Property `size` not loaded nor in schema'],
     ['FT.SEARCH i "@price:[1"', 'Syntax error at offset 9'],
     [`FT.SEARCH i ${'('.repeat(9_000)}`, 'levels of nesting'],

@@ -101,7 +101,7 @@ export const SEARCH_COMMANDS: readonly IndexCommand[] = [
   {
     ...QUERY,
     name: 'ft.search',
-    usage: `name query [NOCONTENT] [WITHSCORES] [WITHPAYLOADS] [WITHSORTKEYS] [RETURN (count (field [AS alias])...)] [SORTBY field [ASC|DESC]] [LIMIT (offset count)] [INKEYS (count id...)] [INFIELDS (count field...)] [SLOP slop] [INORDER] [LANGUAGE language] ${QUERY_OPTIONS}`,
+    usage: `name query [NOCONTENT] [WITHSCORES] [WITHPAYLOADS] [WITHSORTKEYS] [RETURN (count (field [AS alias])...)] [SUMMARIZE [FIELDS (count field...)] [FRAGS count] [LEN count] [SEPARATOR text]] [HIGHLIGHT [FIELDS (count field...)] [TAGS (open close)]] [SORTBY field [ASC|DESC]] [LIMIT (offset count)] [INKEYS (count id...)] [INFIELDS (count field...)] [SLOP slop] [INORDER] [LANGUAGE language] ${QUERY_OPTIONS}`,
     summary: 'Return the documents that match a query',
   },
   {
@@ -109,6 +109,15 @@ export const SEARCH_COMMANDS: readonly IndexCommand[] = [
     name: 'ft.aggregate',
     usage: `name query [WITHCOUNT|WITHOUTCOUNT] [ADDSCORES] [LOAD (count field...)] [GROUPBY (count property...) [REDUCE (function count [argument...] [AS alias])]...] [APPLY expression AS alias] [FILTER expression] [SORTBY (count (property [ASC|DESC])...) [MAX count]] [LIMIT (offset count)] [WITHCURSOR [COUNT count] [MAXIDLE milliseconds]] ${QUERY_OPTIONS}`,
     summary: 'Group, sort and transform the documents that match a query',
+  },
+  {
+    ...QUERY,
+    name: 'ft.hybrid',
+    usage:
+      'name SEARCH query [SCORER scorer] [YIELD_SCORE_AS alias] VSIM (field vector) [(KNN|RANGE) count (option value)...] [FILTER query] [YIELD_SCORE_AS alias] [COMBINE ((RRF|LINEAR) count (option value)...)] [LOAD (count field...)] [GROUPBY (count property...) [REDUCE (function count [argument...] [AS alias])]...] [APPLY expression AS alias] [FILTER expression] [SORTBY (count (property [ASC|DESC])...)] [NOSORT] [LIMIT (offset count)] [TIMEOUT milliseconds] PARAMS (count (name value)...)',
+    since: '8.4.0',
+    logVersion: SINCE.search88,
+    summary: 'Combine the best matches of a text query and of a vector query',
   },
   {
     ...READ,

@@ -138,6 +138,6 @@ export class ContentLoader {
   }
 }
 
-function checkSize(bytes: number): void {
+export function checkSize(bytes: number): void {
   if (bytes > MAX_CONTENT_BYTES) fail(`ERR a result has at most ${MAX_CONTENT_BYTES} bytes: return fewer fields`);
 }

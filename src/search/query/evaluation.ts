@@ -34,6 +34,7 @@ const CLAUSE_BYTES = 1_536;
 const MIN_COUNTED_IDS = 1_024;
 
 export interface Matches {
+  readonly matcher: Matcher;
   readonly ids: Ids;
   /** The relevance of each of `ids`, if it was wanted and is not 1 for all. */
   readonly relevance: Float64Array | undefined;
@@ -57,7 +58,8 @@ export class Evaluation {
     isVisible: ((id: number) => boolean) | undefined,
     memory: MemoryAccount,
   ) {
-    const { filter, knn } = parseQuery(content.schema, options);
+    const parsed = parseQuery(content.schema, options);
+    const { filter, knn } = options.rewrite?.(parsed, content.schema) ?? parsed;
     const further = options.filters.map(clauseOf => clauseOf(content.schema));
     this.knn = knn;
     this.#memory = memory;
@@ -71,7 +73,7 @@ export class Evaluation {
     const matcher = yield* this.#bind(this.#filter);
     const ids = yield* this.#select(matcher);
     this.#memory.hold(ids.byteLength, 'external');
-    return { ids, relevance: wantsRelevance ? yield* this.#relevanceOf(ids, matcher) : undefined };
+    return { matcher, ids, relevance: wantsRelevance ? yield* this.#relevanceOf(ids, matcher) : undefined };
   }
 
   *#relevanceOf(ids: Ids, { score }: Matcher): Steps<Float64Array | undefined> {

@@ -10,6 +10,9 @@ import type { Proximity } from './syntax.ts';
 export interface Matcher {
   /** An upper bound of the matches. An intersection starts with its smallest part. */
   readonly estimate: number;
+  /** For highlighting: the clauses whose words count, and the clause's own words. */
+  readonly parts?: readonly Matcher[];
+  readonly terms?: readonly number[];
   /** @param among undefined for all documents. */
   select(among: Ids | undefined): Steps<Ids>;
   /** Reports the relevance of documents that match. Absent if the clause has no words. */
@@ -39,7 +42,7 @@ export function complement(content: IndexContent, excluded: Matcher): Matcher {
 
 /** Matches everything, and raises the score of what the part matches. */
 export function optional(content: IndexContent, part: Matcher): Matcher {
-  return { ...everything(content), score: scoreOfAny([part]) };
+  return { ...everything(content), parts: [part], score: scoreOfAny([part]) };
 }
 
 export function weighted(part: Matcher, weight: number): Matcher {
@@ -62,6 +65,7 @@ export function union({ documents, pace }: IndexContent, parts: readonly Matcher
     },
     score: scoreOfAny(parts),
     positions: positionsOfAll(parts),
+    parts,
   };
 }
 
@@ -133,6 +137,7 @@ export function intersection(
     },
     score: scores.length > 0 ? score : undefined,
     positions: positionsOfAll(parts),
+    parts,
   };
 }
 

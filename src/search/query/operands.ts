@@ -71,11 +71,7 @@ export class Operands {
   vector(field: Field): Uint8Array {
     this.#input.peek();
     const blob = this.parameter() ?? this.#input.reject();
-    const expected = vectorBytes(field.vector!);
-    if (blob.length === expected) return Buffer.from(blob, 'latin1');
-    return fail(
-      `Error parsing vector similarity query: query vector blob size (${blob.length}) does not match index's expected size (${expected}).`,
-    );
+    return parseVector(blob, field);
   }
 
   /** Reads `w'…'`, or an operand with optional stars around it. */
@@ -142,4 +138,12 @@ export function parseCircle([longitude, latitude, radius, unit]: readonly string
     center: asPoint(`${longitude},${latitude}`) ?? fail('Invalid GeoFilter lat/lon'),
     radiusM: parseNumber(radius!, 0) * (METERS.get(unit!.toLowerCase()) ?? fail('Invalid GeoFilter unit')),
   };
+}
+
+export function parseVector(blob: string, field: Field): Uint8Array {
+  const expected = vectorBytes(field.vector!);
+  if (blob.length === expected) return Buffer.from(blob, 'latin1');
+  return fail(
+    `Error parsing vector similarity query: query vector blob size (${blob.length}) does not match index's expected size (${expected}).`,
+  );
 }

@@ -2,10 +2,12 @@ import { DEFAULT_SEARCH_SETTINGS, SCORER_NAMES, type SearchSettings } from '../.
 import type { Arguments } from '../arguments.ts';
 import type { Projected, Projection } from '../documents/content.ts';
 import { fail, unsupported } from '../errors.ts';
+import type { Markup } from '../highlight/markup.ts';
 import type { Schema } from '../schema/schema.ts';
 import { parseLanguage } from '../text/stems.ts';
+import type { VectorSpec } from '../vector/vector-spec.ts';
 import { SCORERS, type Scorer } from './scorers.ts';
-import type { Clause } from './syntax.ts';
+import type { Clause, ParsedQuery } from './syntax.ts';
 
 /** What `FT.SEARCH` and `FT.AGGREGATE` have in common: which documents match, and how they score. */
 export class QueryOptions {
@@ -24,6 +26,8 @@ export class QueryOptions {
   slop: number | undefined;
   isInOrder = false;
   scorer: Scorer | undefined;
+  /** Checks or changes the parsed query. @throws CommandError */
+  rewrite: ((parsed: ParsedQuery, schema: Schema) => ParsedQuery) | undefined;
 
   constructor(query: string, settings = DEFAULT_SEARCH_SETTINGS) {
     this.query = query;
@@ -37,10 +41,8 @@ export class QueryOptions {
   parse(option: string, args: Arguments): void {
     if (option === 'PARAMS') this.#parseParameters(args.list());
     else if (option === 'DIALECT') this.dialect = args.count(1, 4);
-    else if (option === 'TIMEOUT') {
-      this.timeoutMs = args.count() || Number.POSITIVE_INFINITY;
-      this.maxWaitMs = this.timeoutMs;
-    } else if (option === 'VERBATIM') this.isVerbatim = true;
+    else if (option === 'TIMEOUT') this.limitTime(args.count());
+    else if (option === 'VERBATIM') this.isVerbatim = true;
     else if (option === 'LANGUAGE') this.language = parseLanguage(args.text());
     else if (option === 'INFIELDS') {
       const names = args.list();
@@ -63,6 +65,12 @@ export class QueryOptions {
         'NOSTOPWORDS',
         'WITHPAYLOADS',
       );
+  }
+
+  /** @param timeoutMs that of the option `TIMEOUT`. */
+  limitTime(timeoutMs: number): void {
+    this.timeoutMs = timeoutMs || Number.POSITIVE_INFINITY;
+    this.maxWaitMs = this.timeoutMs;
   }
 
   #parseParameters(list: readonly string[]): void {
@@ -88,6 +96,9 @@ export interface Retrieval {
   readonly hasScores: boolean;
   readonly offset: number;
   readonly limit: number;
+  readonly markup?: Markup | undefined;
+  /** For the vector subquery of `FT.HYBRID`. */
+  metricIn?(schema: Schema): VectorSpec['metric'];
   /** @param distances the names of the query's vector clauses. @throws CommandError */
   project(schema: Schema, distances: readonly string[]): Projection;
 }

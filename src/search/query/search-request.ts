@@ -2,6 +2,7 @@ import { DEFAULT_SEARCH_SETTINGS } from '../../protocol/redis/search-settings.ts
 import { Arguments } from '../arguments.ts';
 import type { Projected, Projection } from '../documents/content.ts';
 import { fail } from '../errors.ts';
+import { Markup } from '../highlight/markup.ts';
 import { splitSettings } from '../query-settings.ts';
 import type { Field, FieldType } from '../schema/field.ts';
 import type { Schema } from '../schema/schema.ts';
@@ -23,6 +24,7 @@ export class SearchRequest implements Retrieval {
   readonly hasScores: boolean = false;
   readonly hasPayloads: boolean = false;
   readonly hasSortKeys: boolean = false;
+  readonly markup: Markup | undefined;
   readonly #returned: readonly Projected[] | undefined;
 
   /** @throws CommandError */
@@ -37,6 +39,8 @@ export class SearchRequest implements Retrieval {
       else if (option === 'SORTBY')
         this.sortBy = { name: withoutAt(args.text()), isDescending: args.accept('ASC', 'DESC') === 'DESC' };
       else if (option === 'RETURN') this.#returned = parseProjected(args.nested());
+      else if (option === 'HIGHLIGHT' || option === 'SUMMARIZE')
+        this.markup = (this.markup ?? new Markup()).parse(option, args);
       else if (option === 'NOCONTENT') this.hasContent = false;
       else if (option === 'WITHSCORES') this.hasScores = true;
       else if (option === 'WITHPAYLOADS') this.hasPayloads = true;

@@ -180,6 +180,7 @@ export function anyWord(
   };
   return {
     ...anyTerm(content, text.terms, terms, wanted && isInFields),
+    terms,
     positions(id, list) {
       const candidates = termsIn(id);
       pace.add(COST.lookup * candidates.length);

@@ -76,6 +76,6 @@ function* reordered(hits: Iterable<Hit>, top: TopK<Hit>, memory: MemoryAccount, 
   return yield* top.sorted(pace);
 }
 
-function heapBytesOfHit({ key, sortKey, row }: Hit): number {
+export function heapBytesOfHit({ key, sortKey, row }: Hit): number {
   return HIT_BYTES + heapBytesOf(key) + heapBytesOf(sortKey) + heapBytesOfRow(row);
 }

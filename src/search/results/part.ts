@@ -7,6 +7,7 @@ import { fail } from '../errors.ts';
 import type { MemoryAccount } from '../memory-account.ts';
 import type { Definition } from '../schema/catalog.ts';
 import { decodeValue, encodeValue, isList, type Value } from '../value.ts';
+import type { VectorSpec } from '../vector/vector-spec.ts';
 
 /*
  * One shard's part of a result is a list of chunks, and so are the joined parts of several shards:
@@ -27,6 +28,8 @@ export interface PartHeader {
   readonly knn?: { readonly k: number; readonly as: string } | undefined;
   /** The highest score of all matches, if the scorer needs it. */
   readonly bestScore?: number | undefined;
+  /** As `Retrieval.metricIn`. */
+  readonly metric?: VectorSpec['metric'] | undefined;
   readonly info?: IndexStatus;
 }
 

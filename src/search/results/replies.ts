@@ -51,7 +51,6 @@ export function* writeElements(
 
 function* writeRow(reply: ReplyWriter, row: Row, memory: MemoryAccount, pace: Pace): Steps<void> {
   memory.hold(REPLY_COPIES * ROW_FRAMING_BYTES[reply.protocol], 'external');
-  if (reply.protocol === 3) reply.simple('extra_attributes');
   reply.map(row.size);
   for (const [name, value] of row) {
     writeString(reply, name, memory);
@@ -115,7 +114,7 @@ export function* writeHits(
       hit.row.delete(PAYLOAD);
     }
     if (hasSortKeys) writeScalar(named('sortkey'), sortKeyText(hit.sortKey), memory);
-    if (hasContent) yield* writeRow(reply, hit.row, memory, pace);
+    if (hasContent) yield* writeRow(named('extra_attributes'), hit.row, memory, pace);
     writeEmpty(reply, 'values');
   }
   endResults(reply, total);
@@ -146,7 +145,10 @@ export function* writeRows(
     }
     count++;
     if (!pipeline.countsAll) firstTotal ??= pipeline.total;
-    if (body.protocol === 3) body.map(2);
+    if (body.protocol === 3) {
+      body.map(2);
+      body.simple('extra_attributes');
+    }
     yield* writeRow(body, row, memory, pipeline.pace);
     writeEmpty(body, 'values');
   }
@@ -155,4 +157,29 @@ export function* writeRows(
   for (const segment of body.takeSegments()) reply.raw(segment);
   endResults(reply, pipeline.total);
   return count === limit;
+}
+
+/** The reply to `FT.HYBRID`. Unlike the others, it has the same structure in both protocols. */
+export function* writeHybrid(reply: ReplyWriter, pipeline: Pipeline, elapsedMs: () => number): Steps<void> {
+  const body = new ReplyWriter();
+  body.protocol = reply.protocol;
+  let count = 0;
+  for (const row of pipeline.rows) {
+    if (row === undefined) {
+      yield;
+      continue;
+    }
+    count++;
+    yield* writeRow(body, row, pipeline.memory, pipeline.pace);
+  }
+  reply.map(4);
+  reply.simple('total_results');
+  reply.integer(pipeline.total);
+  reply.simple('results');
+  reply.array(count);
+  for (const segment of body.takeSegments()) reply.raw(segment);
+  reply.simple('warnings');
+  reply.array(0);
+  reply.simple('execution_time');
+  reply.double(elapsedMs());
 }

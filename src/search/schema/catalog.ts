@@ -63,7 +63,7 @@ export function findDefinition(catalog: Catalog, dbIndex: number, name: string):
 
 /** Redis Stack words this error differently for each command, and libraries compare the whole text. */
 export function unknownIndex(command: string, name: string): never {
-  if (command === 'ft.search' || command === 'ft.aggregate') fail(`No such index ${name}`);
+  if (['ft.search', 'ft.aggregate', 'ft.hybrid'].includes(command)) fail(`No such index ${name}`);
   return fail(command === 'ft.dropindex' ? 'Unknown Index name' : 'Unknown index name');
 }
 

@@ -49,3 +49,10 @@ it('a change outlasts restarts and reaches new nodes, which warn if they are con
   expect(nodes.map(node => node.values())).toEqual(nodes.map(() => '8,noeviction,0'));
   expect(nodes.map(node => node.warnings)).toEqual([[], [{ setting: 'maxmemory', value: '8', configured: '9' }], []]);
 });
+
+it('the settings of search are cluster-wide', () => {
+  const settings = new Map([['search-default-dialect', '1']]);
+  const log = { info() {}, warn() {}, error() {} };
+  const node = new ClusterConfig({ preset: undefined, settings }, { set() {} }, () => undefined, log);
+  expect(node.isClusterWide('search-default-dialect')).toBe(true);
+});

@@ -12,7 +12,7 @@ import {
   SINCE,
 } from '../../../protocol/redis/log-version.ts';
 import type { Entry } from '../../../raft/entry.ts';
-import { SHARD_OPERATIONS } from '../../../search/shard-operations.ts';
+import { READ_INDEX, SHARD_OPERATIONS } from '../../../search/shard-operations.ts';
 import type { Request } from '../../strong-request.ts';
 import { RESOLVE } from '../blocked-clients/readiness.ts';
 import { versionOf } from '../requests/batch.ts';
@@ -127,6 +127,7 @@ export function logVersionOf(args: readonly Buffer[]): number {
   if (isKeyword(args[0]!, RESOLVE)) return logVersionOf(args.slice(1));
   if (isKeyword(args[0]!, IN_SLOTS)) return logVersionOf(args.slice(2));
   if (isKeyword(args[0]!, LOAD_KEYS)) return SINCE.loadKeys;
+  if (isKeyword(args[0]!, READ_INDEX)) return logVersionOf(args.slice(1));
   if (keywordIn(args[0]!, SHARD_OPERATIONS) !== undefined) return SINCE.modules;
   return knownCommand(args)?.logVersionOf(args) ?? FIRST_VERSION;
 }
