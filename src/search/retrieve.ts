@@ -12,7 +12,8 @@ import { type Retrieval, unknownProperty } from './query/options.ts';
 import { BY_DISTANCE, hitToValue, orderOf, type Rank } from './results/hit.ts';
 import { PartWriter } from './results/part.ts';
 import { bestScoreOf, needsBestScore } from './results/score-scaling.ts';
-import { lowerCase } from './text/unicode.ts';
+import { foldsCase } from './schema/field.ts';
+import { foldCase } from './text/unicode.ts';
 import { TopK } from './top-k.ts';
 import { heapBytesOf, type Row, type Value } from './value.ts';
 
@@ -111,11 +112,11 @@ function sortKeyReader(
   const field = content.schema.field(name) ?? unknownProperty(name);
   if (field.type === 'VECTOR') unsupported('SORTBY with a VECTOR field');
   const column = content.columns.get(field);
-  const ignoresCase = field.flags.has('SORTABLE') && !field.flags.has('UNF') && !content.schema.isJson;
+  const ignoresCase = foldsCase(field);
   return id => {
     const only = column?.get(id) ?? Number.NaN;
     const first = Number.isNaN(only) ? content.valuesOf(id, field)[0] : only;
-    return ignoresCase && typeof first === 'string' ? lowerCase(first) : first;
+    return ignoresCase && typeof first === 'string' ? foldCase(first) : first;
   };
 }
 

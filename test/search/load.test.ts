@@ -110,7 +110,7 @@ describe("The client's node", () => {
     searcher.start('FT.AGGREGATE i * LOAD 1 t WITHCURSOR COUNT 1');
     searcher.parts[0]!.fill(0);
     searcher.start('FT.CURSOR READ i 1');
-    expect(searcher.replies[1]).toEqual([[2, ['t', 'red w1']], 1]);
+    expect(searcher.replies[1]).toEqual([[1, ['t', 'red w1']], 1]);
   });
 
   it('groups long strings by keys that V8 hashes', () => {

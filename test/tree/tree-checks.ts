@@ -173,6 +173,20 @@ export function reachingForTheWorld(tree: Tree): string[] {
     ]);
 }
 
+const APPLIES_ENTRIES =
+  /^(?:commands|types|scripting|protocol|keyspaces\/strong|search\/(?:schema|documents|expression|text))\/|^search\/[^/]+$/;
+/** Powers of two and of BigInts are exact, and Unicode never changes the category Cc. */
+const LEFT_TO_THE_RUNTIME =
+  /\bMath\.(?:log\w*|exp\w*|pow|a?(?:sin|cos|tan)\w?|cbrt|hypot)\b|(?<!\b[24]|\dn) \*\* |\\[pP]\{(?!Cc)|\bDate\.parse|\bIntl\b|\.(?:normalize|localeCompare|toLocale\w+)\(/;
+
+/** Files that take part in applying a log entry, and use what may differ between versions of Node.js. */
+export function runtimeDependentFiles(tree: Tree): string[] {
+  return [...tree]
+    .filter(([path, source]) => APPLIES_ENTRIES.test(path) && LEFT_TO_THE_RUNTIME.test(withoutText(source)))
+    .map(([path]) => path)
+    .sort();
+}
+
 export function usesOfAny(tree: Tree): string[] {
   return [...tree].flatMap(([path, source]) => matches(path, source, ANY));
 }

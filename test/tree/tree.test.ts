@@ -9,6 +9,7 @@ import {
   importsOf,
   missingFiles,
   reachingForTheWorld,
+  runtimeDependentFiles,
   runtimeModules,
   type Tree,
   unroundedDurations,
@@ -56,6 +57,11 @@ describe('The tree', () => {
     expect(reachingForTheWorld(TREE)).toEqual([]);
   });
 
+  it('decides no write by what differs between versions of Node.js', () => {
+    // The first formats sizes for INFO. The second has aggregations, and the filters of old entries.
+    expect(runtimeDependentFiles(TREE)).toEqual(['commands/server/info-sections.ts', 'search/expression/semantics.ts']);
+  });
+
   it('has no any', () => {
     expect(usesOfAny(TREE)).toEqual([]);
   });
@@ -96,6 +102,12 @@ describe('The tree', () => {
 });
 
 describe('The checks detect', () => {
+  it.for(['10 ** n', 'Math.log2(n)', '/\\p{L}/u', 'Date.parse(a)', 'a.localeCompare(b)'])('%s in a command', code => {
+    expect(runtimeDependentFiles(tree({ 'commands/a.ts': code, 'commands/b.ts': '2 ** n' }))).toEqual([
+      'commands/a.ts',
+    ]);
+  });
+
   it('an upward import, one within a layer, and one of a missing file', () => {
     const files = {
       'raft/a.ts': "import { b } from '../storage/b.ts';\n",

@@ -21,6 +21,7 @@ const UNITS = { m: 1, km: 1_000, ft: 0.3048, mi: 1_609.34 } as const;
 
 /** Decimal places of a distance. */
 const SHOWN_DIGITS = 4;
+const SHOWN_SCALE = 10_000;
 
 /** @throws CommandError, as do the other parsers in this file. */
 export function numberOf(argument: Buffer, logVersion: number, error = NOT_A_FLOAT): number {
@@ -55,7 +56,7 @@ export function unitFrom(argument: Buffer): number {
 
 /** Formats a distance as Redis does: four decimal places, rounding half to even. */
 export function distanceText(distance: number): string {
-  const scaled = distance * 10 ** SHOWN_DIGITS;
+  const scaled = distance * SHOWN_SCALE;
   const isTie = scaled % 1 === 0.5;
   const digits = isTie ? 2 * Math.round(scaled / 2) : Math.round(scaled);
   const text = String(digits).padStart(SHOWN_DIGITS + 1, '0');

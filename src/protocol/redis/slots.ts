@@ -40,7 +40,7 @@ export function hashTagOf(slot: number): string {
   if (tags === undefined) {
     tags = Buffer.alloc(3 * SLOT_COUNT);
     const tag = Buffer.alloc(3);
-    for (let n = 0; n < 64 ** 3; n++) {
+    for (let n = 0; n < 2 ** 18; n++) {
       for (let i = 0; i < 3; i++) tag[i] = 0x30 + ((n >> (6 * i)) & 63);
       const at = 3 * slotOf(tag);
       if (tags[at] === 0) tags.set(tag, at);

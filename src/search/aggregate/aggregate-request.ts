@@ -114,7 +114,7 @@ export class AggregateRequest implements Retrieval {
       name => !distances.includes(name) && !(this.hasScores && name === SCORE_PROPERTY),
     );
     for (const name of implied) if (!schema.field(name) && !this.#loadsAll && name !== '__key') unknownProperty(name);
-    const named = (name: string): Projected => ({ source: name, as: name });
+    const named = (name: string): Projected => ({ source: name, as: name, isImplied: true });
     return {
       hasAll: this.#loadsAll,
       fields: [...distances.map(named), ...this.#loaded, ...implied.map(named)],
@@ -183,7 +183,8 @@ export class AggregateRequest implements Retrieval {
     // The keys may come from a stage after an earlier `LIMIT`.
     const limited = this.#arrangement?.keys.length === 0 ? this.#arrangement : undefined;
     if (limited !== undefined) this.stages.splice(this.stages.indexOf(limited), 1);
-    const limit = (args.accept('MAX') && args.count()) || (limited?.limit ?? SORTED_ROWS);
+    const max = args.accept('MAX') ? args.count() : limited?.limit;
+    const limit = limited?.limit === 0 ? 0 : max || (keys.length > 0 ? SORTED_ROWS : Number.POSITIVE_INFINITY);
     this.#arrange(keys, limited?.offset ?? 0, limit);
   }
 

@@ -73,7 +73,7 @@ export class Pipeline {
       if (row === undefined) continue;
       const value = evaluate(row);
       if (as === undefined && !isTrue(value)) {
-        this.total--;
+        this.total = Math.max(0, this.total - 1);
         continue;
       }
       this.memory.hold(heapBytesOf(value));

@@ -78,22 +78,26 @@ function parseOperands(name: string, args: Arguments, property: () => string): R
     case 'COUNT':
       return countRows;
     case 'SUM':
-      return fold(property(), 0, (sum, number) => sum + number);
+      return summed(property(), (sum, count) => (count > 0 ? sum : Number.NaN));
     case 'MIN':
       return fold(property(), Number.POSITIVE_INFINITY, Math.min);
     case 'MAX':
       return fold(property(), Number.NEGATIVE_INFINITY, Math.max);
     case 'AVG':
-      return average(property());
+      return summed(property(), (sum, count) => sum / count);
     case 'STDDEV':
       return standardDeviation(property());
     case 'QUANTILE':
       return quantile(property(), args.number(0, 1));
     case 'COUNT_DISTINCT':
     case 'COUNT_DISTINCTISH':
-      return distinct(property(), ({ size }) => size);
+      return distinct(
+        property(),
+        value => (value === null ? [] : [value]),
+        ({ size }) => size,
+      );
     case 'TOLIST':
-      return distinct(property(), values => [...values.values()]);
+      return distinct(property(), elementsOf, values => [...values.values()]);
     case 'FIRST_VALUE':
       return firstValue(
         property(),
@@ -104,6 +108,11 @@ function parseOperands(name: string, args: Arguments, property: () => string): R
     default:
       return unsupported(`the reducer ${name}`);
   }
+}
+
+function elementsOf(value: Value = null): readonly Value[] {
+  if (value === null) return [];
+  return isList(value) ? value : [value];
 }
 
 function countRows(): Accumulator {
@@ -136,7 +145,7 @@ function fold(
   };
 }
 
-function average(property: string): Reducer['begin'] {
+function summed(property: string, resultOf: (sum: number, count: number) => number): Reducer['begin'] {
   return () => {
     const [sums, counts]: [number[], number[]] = [[], []];
     return {
@@ -146,7 +155,7 @@ function average(property: string): Reducer['begin'] {
         sums[group] = (sums[group] ?? 0) + (number ?? 0);
         counts[group] = (counts[group] ?? 0) + Number(number !== undefined);
       },
-      result: group => sums[group]! / counts[group]!,
+      result: group => resultOf(sums[group]!, counts[group]!),
     };
   };
 }
@@ -159,11 +168,12 @@ function standardDeviation(property: string): Reducer['begin'] {
       groupBytes: 3 * ELEMENT_BYTES,
       add(group, row) {
         if (group === counts.length) for (const column of [counts, means, squares]) column.push(0);
-        const number = asNumber(row.get(property) ?? null);
-        if (number === undefined) return;
-        const deviation = number - means[group]!;
-        means[group]! += deviation / ++counts[group]!;
-        squares[group]! += deviation * (number - means[group]!);
+        for (const number of elementsOf(row.get(property)).map(asNumber)) {
+          if (number === undefined) continue;
+          const deviation = number - means[group]!;
+          means[group]! += deviation / ++counts[group]!;
+          squares[group]! += deviation * (number - means[group]!);
+        }
       },
       result: group => (counts[group]! > 1 ? Math.sqrt(squares[group]! / (counts[group]! - 1)) : 0),
     };
@@ -176,11 +186,12 @@ function quantile(property: string, share: number): Reducer['begin'] {
     return {
       groupBytes: ARRAY_BYTES,
       add(group, row) {
-        const number = asNumber(row.get(property) ?? null);
         lists[group] ??= [];
-        if (number === undefined || Number.isNaN(number)) return;
-        memory.hold(heapBytesOf(number));
-        lists[group].push(number);
+        for (const number of elementsOf(row.get(property)).map(asNumber)) {
+          if (number === undefined || Number.isNaN(number)) continue;
+          memory.hold(heapBytesOf(number));
+          lists[group].push(number);
+        }
       },
       // Quickselect takes linear time.
       result(group, pace) {
@@ -200,15 +211,18 @@ function quantile(property: string, share: number): Reducer['begin'] {
   };
 }
 
-function distinct(property: string, resultOf: (values: ReadonlyMap<unknown, Value>) => Value): Reducer['begin'] {
+function distinct(
+  property: string,
+  valuesOf: (value: Value) => readonly Value[],
+  resultOf: (values: ReadonlyMap<unknown, Value>) => Value,
+): Reducer['begin'] {
   return ({ memory }) => {
     const maps: Map<unknown, Value>[] = [];
     return {
       groupBytes: MAP_BYTES,
       add(group, row) {
-        const value = row.get(property) ?? [];
         maps[group] ??= new Map();
-        for (const each of isList(value) ? value : [value]) {
+        for (const each of valuesOf(row.get(property) ?? null)) {
           const { size } = maps[group];
           if (maps[group].set(identityOf(each), each).size > size) memory.hold(bytesWithIdentity(each));
         }

@@ -2,10 +2,11 @@ import type { Steps } from '../../lib/steps.ts';
 import { COST, type Pace } from '../../lib/time-slices.ts';
 import { fail } from '../errors.ts';
 import type { MemoryAccount } from '../memory-account.ts';
-import { type Location, locationOf } from '../schema/field.ts';
+import { foldsCase, type Location, locationOf } from '../schema/field.ts';
 import type { Schema } from '../schema/schema.ts';
-import { heapBytesOf, type Row } from '../value.ts';
-import { typedValue } from './document-reader.ts';
+import { foldCase } from '../text/unicode.ts';
+import { asNumber, asText, heapBytesOf, type Row, type Value } from '../value.ts';
+import { loadTyped, typedValue } from './document-reader.ts';
 import type { DocumentSnapshot } from './document-snapshot.ts';
 import { StoredJson } from './stored-json.ts';
 
@@ -14,13 +15,15 @@ export interface Projected {
   /** A field's name, a hash field or a JSONPath. */
   readonly source: string;
   readonly as: string;
+  /** Whether a step uses the field without loading it. It then has the value by which it sorts. */
+  readonly isImplied?: boolean;
 }
 
 /** Which fields a result has. */
 export interface Projection {
   readonly hasAll: boolean;
   readonly fields: readonly Projected[];
-  /** Whether `NUMERIC` fields become numbers. Otherwise they keep their text. */
+  /** Whether `NUMERIC` fields become numbers. Otherwise they keep all their digits. */
   readonly isTyped: boolean;
   /** Whether a JSONPath yields an array of all its matches, as from dialect 3 on. Otherwise it yields the first. */
   readonly hasAllMatches?: boolean;
@@ -63,6 +66,7 @@ export class ContentLoader {
     for (let i = 0; i < fields.length; i++) {
       const { source, as } = fields[i]!;
       const location = this.#locations[i];
+      if (row.has(as)) continue;
       if (computed.has(source)) row.set(as, computed.get(source)!);
       else if (source === '__key') this.#add(row, source, as, key);
       else if (location !== undefined) {
@@ -75,11 +79,20 @@ export class ContentLoader {
             ? yield* this.#loadJson(stored, location)
             : yield* this.#snapshot.field(stored, location.bytes),
         );
+        if (row.has(as)) row.set(as, this.#normalized(fields[i]!, row.get(as)!));
       }
       if (this.#pace.spend(COST.lookup)) yield;
     }
     if (hasAll) yield* this.#addAll(row, stored ?? this.#open(key));
     return row;
+  }
+
+  #normalized({ source, isImplied }: Projected, value: Value): Value {
+    const field = this.#schema.field(source);
+    if (field === undefined || typeof value !== 'string') return value;
+    if (this.#projection.hasAll && source === field.identifier) return value;
+    if (field.type === 'NUMERIC') return shortened(value);
+    return isImplied && foldsCase(field) ? foldCase(value) : value;
   }
 
   *#addAll(row: Row, stored: Buffer | StoredJson): Steps<void> {
@@ -97,7 +110,12 @@ export class ContentLoader {
     yield* this.#snapshot.visitFields(stored, add);
   }
 
-  *#loadJson(stored: StoredJson, location: Location): Steps<string | null | undefined> {
+  *#loadJson(stored: StoredJson, location: Location): Steps<number | string | null | undefined> {
+    if (this.#projection.isTyped) {
+      const value = yield* loadTyped(stored, location);
+      // A larger number, such as a 64-bit id, keeps its digits.
+      if (typeof value !== 'number' || Math.abs(value) <= Number.MAX_SAFE_INTEGER) return value;
+    }
     if (!this.#projection.hasAllMatches) return yield* stored.load(location);
     const texts: string[] = [];
     let bytes = 0;
@@ -118,11 +136,14 @@ export class ContentLoader {
     return this.#schema.isJson ? this.#snapshot.json(key) : key;
   }
 
-  #add(row: Row, source: string, as: string, value: Buffer | string | null | undefined): void {
+  #add(row: Row, source: string, as: string, value: Buffer | number | string | null | undefined): void {
     if (value === undefined) return;
-    this.#count(FIELD_OVERHEAD_BYTES + (value?.length ?? 0));
+    this.#count(FIELD_OVERHEAD_BYTES + (typeof value === 'number' ? 0 : (value?.length ?? 0)));
     const text = Buffer.isBuffer(value) ? value.toString('latin1') : value;
-    row.set(as, this.#projection.isTyped ? typedValue(this.#schema.field(source), text) : text);
+    row.set(
+      as,
+      this.#projection.isTyped && typeof text === 'string' ? typedValue(this.#schema.field(source), text) : text,
+    );
   }
 
   #count(bytes: number): void {
@@ -136,6 +157,13 @@ export class ContentLoader {
     this.#memory.hold(STRING_BYTES + length);
     this.#heapBytes += STRING_BYTES + length;
   }
+}
+
+/** A number as Redis returns it, such as 1.5 for 1.50, unless that would lose digits. */
+function shortened(text: string): string {
+  const number = asNumber(text);
+  if (number === undefined || Math.abs(number) > Number.MAX_SAFE_INTEGER || String(number) === text) return text;
+  return Number(asText(number)) === number ? asText(number) : text;
 }
 
 export function checkSize(bytes: number): void {

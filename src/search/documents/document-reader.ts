@@ -109,8 +109,8 @@ export class DocumentReader {
     const row: Row = new Map([['__key', key.toString('latin1')]]);
     for (const name of filter.properties) {
       const location = row.has(name) ? undefined : this.#schema.locate(name);
-      const value = location && (yield* this.#load(source, location));
-      if (value !== undefined) row.set(name, typedValue(this.#schema.field(name), value));
+      const value = location && (yield* this.#operand(source, location, name));
+      if (value !== undefined) row.set(name, value);
     }
     try {
       return isTrue(filter.evaluate(row));
@@ -118,6 +118,14 @@ export class DocumentReader {
       if (error instanceof CommandError) return false;
       throw error;
     }
+  }
+
+  /** As in Redis, a filter ignores the types of the schema: all values of a hash are strings. */
+  *#operand(source: OpenHash | StoredJson, location: Location, name: string): Steps<Value | undefined> {
+    const schema = this.#schema;
+    if (source instanceof StoredJson && !schema.isLegacy) return yield* loadTyped(source, location);
+    const text = yield* this.#load(source, location);
+    return text && schema.isLegacy ? typedValue(schema.field(name), text) : text;
   }
 
   *#load(source: OpenHash | StoredJson, location: Location): Steps<string | null | undefined> {
@@ -160,6 +168,8 @@ export class DocumentReader {
       const numbers = mayFit ? (JSON.parse(textOfNode(node)) as unknown[]) : [];
       if (numbers.length !== spec.dimensions || !numbers.every(each => typeof each === 'number'))
         fail(`Invalid vector in ${field.name}: expected an array of ${spec.dimensions} numbers`);
+      if (spec.type.endsWith('INT8') && !this.#schema.isLegacy && !numbers.every(Number.isInteger))
+        fail(`Invalid vector in ${field.name}: expected integers`);
       this.#count(vectorBytes(spec));
       vectors.push(Buffer.from(encodeVector(spec, numbers)).toString('latin1'));
       if (this.#pace.spend(COST.lookup + 100 * spec.dimensions)) yield;
@@ -168,7 +178,15 @@ export class DocumentReader {
   }
 }
 
-/** In expressions, the value of a `NUMERIC` field is a number. */
+/** The first match of a path, for expressions: JSON's numbers and Booleans are numbers. */
+export function* loadTyped(json: StoredJson, location: Location): Steps<number | string | null | undefined> {
+  const [node] = yield* json.select(location);
+  if (node === undefined) return undefined;
+  if (node.kind === 'null') return null;
+  return node.kind === 'number' || node.kind === 'boolean' ? Number(node.value()) : textOfNode(node);
+}
+
+/** In an aggregation, the value of a `NUMERIC` field is a number. */
 export function typedValue(field: Field | undefined, text: string | null): Value {
   return field?.type === 'NUMERIC' ? (asNumber(text) ?? text) : text;
 }

@@ -1,17 +1,19 @@
 import { distanceBetween } from '../../types/geo/geohash.ts';
 import { fail, unsupported } from '../errors.ts';
 import { asPoint } from '../point.ts';
-import { mapText, trimBytes } from '../text/unicode.ts';
+import { trimBytes } from '../text/unicode.ts';
 import { asNumber, asText, heapBytesOf, type Value } from '../value.ts';
-import { dayOfYear, formatTime, parseTime } from './time-format.ts';
+import { exp, log, log2 } from './exponentials.ts';
+import { dayOfYear, formatTime, ISO_FORMAT, parseTime } from './time-format.ts';
 
 type Call = (operands: readonly Value[]) => Value;
 type Builtin = readonly [minOperands: number, maxOperands: number, call: Call];
+export type Functions = Readonly<Record<string, Builtin>>;
 
 const MAX_FORMATTED_BYTES = 16 << 20;
 const MAX_SPLIT_PARTS = 1_024;
 
-function text(value: Value = null): string {
+export function text(value: Value = null): string {
   return typeof value === 'string' ? value : fail('Invalid type for an argument of a function: expected a string');
 }
 
@@ -19,24 +21,36 @@ function number(value: Value = null): number {
   return asNumber(value) ?? fail('Invalid type for an argument of a function: expected a number');
 }
 
-function ofNumber(compute: (number: number) => number): Builtin {
+export function ofNumber(compute: (number: number) => number): Builtin {
   return [1, 1, ([value]) => compute(asNumber(value!) ?? Number.NaN)];
 }
 
-function ofText(change: (text: string) => string): Builtin {
-  return [1, 1, ([value]) => (typeof value === 'string' ? mapText(value, change) : null)];
+export function ofText(change: (bytes: string) => string): Builtin {
+  return [1, 1, ([value]) => (typeof value === 'string' ? change(value) : null)];
 }
 
-function ofTime(compute: (date: Date, operand: Value | undefined) => Value, maxOperands = 1): Builtin {
+export function ofTime(
+  compute: (date: Date, operand: Value | undefined) => Value,
+  maxOperands = 1,
+  minMs = 0,
+): Builtin {
   const call: Call = ([value, operand]) => {
     const date = new Date(1_000 * (asNumber(value!) ?? Number.NaN));
-    return date.getTime() >= 0 ? compute(date, operand) : null;
+    return date.getTime() >= minMs ? compute(date, operand) : null;
   };
   return [1, maxOperands, call];
 }
 
 function roundedDownTo(seconds: number): Builtin {
   return ofTime(date => seconds * Math.floor(date.getTime() / 1_000 / seconds));
+}
+
+/** Changes the case of the ASCII letters. @param from the first letter of their alphabet. */
+function shifted(bytes: string, from: 'a' | 'A', to: 'a' | 'A'): string {
+  const [first, shift] = [from.charCodeAt(0), to.charCodeAt(0) - from.charCodeAt(0)];
+  const copy = Buffer.from(bytes, 'latin1');
+  for (let i = 0; i < copy.length; i++) if (copy[i]! >= first && copy[i]! < first + 26) copy[i]! += shift;
+  return copy.toString('latin1');
 }
 
 function substr([value, from, length]: readonly Value[]): string {
@@ -81,46 +95,44 @@ function geodistance(operands: readonly Value[]): number {
   return a && b ? Math.round(100 * distanceBetween(a, b)) / 100 : Number.NaN;
 }
 
-const FUNCTIONS: ReadonlyMap<string, Builtin> = new Map(
-  Object.entries<Builtin>({
-    abs: ofNumber(Math.abs),
-    ceil: ofNumber(Math.ceil),
-    exp: ofNumber(Math.exp),
-    floor: ofNumber(Math.floor),
-    log: ofNumber(Math.log),
-    log2: ofNumber(Math.log2),
-    sqrt: ofNumber(Math.sqrt),
-    to_number: [1, 1, ([value]) => number(value)],
-    exists: [1, 1, ([value]) => Number(value !== null)],
-    geodistance: [2, 4, geodistance],
+export const FUNCTIONS: Functions = {
+  abs: ofNumber(Math.abs),
+  ceil: ofNumber(Math.ceil),
+  exp: ofNumber(exp),
+  floor: ofNumber(Math.floor),
+  log: ofNumber(log),
+  log2: ofNumber(log2),
+  sqrt: ofNumber(Math.sqrt),
+  to_number: [1, 1, ([value]) => number(value)],
+  exists: [1, 1, ([value]) => Number(value !== null)],
+  geodistance: [2, 4, geodistance],
 
-    lower: ofText(each => each.toLowerCase()),
-    upper: ofText(each => each.toUpperCase()),
-    to_str: [1, 1, ([value]) => asText(value!)],
-    strlen: [1, 1, ([value]) => text(value).length],
-    startswith: [2, 2, ([value, prefix]) => Number(text(value).startsWith(text(prefix)))],
-    contains: [2, 2, contains],
-    substr: [3, 3, substr],
-    format: [1, Number.POSITIVE_INFINITY, format],
-    split: [1, 3, split],
+  lower: ofText(bytes => shifted(bytes, 'A', 'a')),
+  upper: ofText(bytes => shifted(bytes, 'a', 'A')),
+  to_str: [1, 1, ([value]) => asText(value!)],
+  strlen: [1, 1, ([value]) => text(value).length],
+  startswith: [2, 2, ([value, prefix]) => Number(text(value).startsWith(text(prefix)))],
+  contains: [2, 2, contains],
+  substr: [3, 3, substr],
+  format: [1, Number.POSITIVE_INFINITY, format],
+  split: [1, 3, split],
 
-    minute: roundedDownTo(60),
-    hour: roundedDownTo(3_600),
-    day: roundedDownTo(86_400),
-    month: ofTime(date => Date.UTC(date.getUTCFullYear(), date.getUTCMonth()) / 1_000),
-    year: ofTime(date => date.getUTCFullYear()),
-    monthofyear: ofTime(date => date.getUTCMonth()),
-    dayofyear: ofTime(dayOfYear),
-    dayofmonth: ofTime(date => date.getUTCDate()),
-    dayofweek: ofTime(date => date.getUTCDay()),
-    timefmt: ofTime((date, pattern = '%FT%TZ') => formatTime(date, text(pattern)), 2),
-    parsetime: [2, 2, ([value, pattern]) => parseTime(text(value), text(pattern))],
-  }),
-);
+  minute: roundedDownTo(60),
+  hour: roundedDownTo(3_600),
+  day: roundedDownTo(86_400),
+  month: ofTime(date => Date.UTC(date.getUTCFullYear(), date.getUTCMonth()) / 1_000),
+  year: ofTime(date => date.getUTCFullYear()),
+  monthofyear: ofTime(date => date.getUTCMonth()),
+  dayofyear: ofTime(dayOfYear),
+  dayofmonth: ofTime(date => date.getUTCDate()),
+  dayofweek: ofTime(date => date.getUTCDay()),
+  timefmt: ofTime((date, pattern = ISO_FORMAT) => formatTime(date, text(pattern)) || null, 2, Number.NEGATIVE_INFINITY),
+  parsetime: [2, 2, ([value, pattern]) => parseTime(text(value), text(pattern))],
+};
 
 /** @throws CommandError */
-export function functionNamed(name: string, operandCount: number): Call {
+export function functionNamed(functions: Functions, name: string, operandCount: number): Call {
   if (name === 'matched_terms') unsupported(name);
-  const [min, max, call] = FUNCTIONS.get(name) ?? fail(`Unknown function name '${name}'`);
+  const [min, max, call] = Object.hasOwn(functions, name) ? functions[name]! : fail(`Unknown function name '${name}'`);
   return operandCount >= min && operandCount <= max ? call : fail(`Invalid number of arguments for function '${name}'`);
 }

@@ -1,41 +1,20 @@
 import { fail } from '../errors.ts';
 import { Scanner } from '../query/scanner.ts';
 import { unescaped } from '../text/words.ts';
-import { asNumber, compareValues, heapBytesOf, isTrue, type Row, type Value } from '../value.ts';
+import { asNumber, heapBytesOf, isTrue, type Row, type Value } from '../value.ts';
 import { functionNamed } from './functions.ts';
-
-type Operator = (a: Value, b: Value) => number | boolean;
-
-function arithmetic(compute: (a: number, b: number) => number): Operator {
-  const operand = (value: Value): number => asNumber(value) ?? fail('Could not convert value to a number');
-  return (a, b) => compute(operand(a), operand(b));
-}
-
-const OPERATORS: Readonly<Record<string, Operator>> = {
-  '==': (a, b) => compareValues(a, b) === 0,
-  '!=': (a, b) => compareValues(a, b) !== 0,
-  '<': (a, b) => compareValues(a, b) < 0,
-  '<=': (a, b) => compareValues(a, b) <= 0,
-  '>': (a, b) => compareValues(a, b) > 0,
-  '>=': (a, b) => compareValues(a, b) >= 0,
-  '+': arithmetic((a, b) => a + b),
-  '-': arithmetic((a, b) => a - b),
-  '*': arithmetic((a, b) => a * b),
-  '/': arithmetic((a, b) => (b === 0 ? Number.NaN : a / b)),
-  '%': arithmetic((a, b) => a % b),
-  // C's `pow` gives 1 in these cases, and JavaScript NaN.
-  '^': arithmetic((a, b) => (a === 1 || (a === -1 && Math.abs(b) === Number.POSITIVE_INFINITY) ? 1 : a ** b)),
-};
+import { AGGREGATION, type Semantics } from './semantics.ts';
 
 /** An expression of `APPLY` or `FILTER`. */
 export interface Expression {
   readonly text: string;
   readonly properties: ReadonlySet<string>;
   /** @throws CommandError */
-  readonly evaluate: Evaluate;
+  readonly evaluate: (row: Row) => Value;
 }
 
-type Evaluate = (row: Row) => Value;
+/** Undefined stands for a missing property, if the semantics allow that. */
+type Evaluate = (row: Row) => Value | undefined;
 
 const MAX_EXPRESSION_BYTES = 64 << 10;
 /** An evaluation cannot pause. This bounds the properties that it reads plus the results of its functions. */
@@ -47,28 +26,34 @@ const LEVELS = [/\|\|/y, /&&/y, /[=!]=|[<>]=?/y, /[+-]/y, /[*/%]/y];
 const COMPARISON_LEVEL = 2;
 
 /** @throws CommandError */
-export function parseExpression(text: string): Expression {
+export function parseExpression(text: string, semantics = AGGREGATION): Expression {
   if (text.length > MAX_EXPRESSION_BYTES) fail(`ERR an expression has at most ${MAX_EXPRESSION_BYTES} bytes`);
   const input = new Scanner(text, /[ \t\r\n]*/y);
-  const parser = new ExpressionParser(input);
+  const parser = new ExpressionParser(input, semantics);
   const evaluate = parser.whole();
   return input.peek() === '' ? { text, properties: parser.properties, evaluate } : input.reject();
+}
+
+function present(value: Value | undefined): Value {
+  return value === undefined ? fail('A property is missing') : value;
 }
 
 class ExpressionParser {
   readonly properties = new Set<string>();
   readonly #input: Scanner;
+  readonly #semantics: Semantics;
   #evaluatedBytes = 0;
 
-  constructor(input: Scanner) {
+  constructor(input: Scanner, semantics: Semantics) {
     this.#input = input;
+    this.#semantics = semantics;
   }
 
-  whole(): Evaluate {
+  whole(): Expression['evaluate'] {
     const evaluate = this.#binary(0);
     return row => {
       this.#evaluatedBytes = 0;
-      return evaluate(row);
+      return present(evaluate(row));
     };
   }
 
@@ -89,9 +74,10 @@ class ExpressionParser {
     if (rest.length === 0) return first;
     return row =>
       rest.reduce((left, [operator, right]) => {
-        if (operator === '||') return Number(isTrue(left) || isTrue(right(row)));
-        if (operator === '&&') return Number(isTrue(left) && isTrue(right(row)));
-        return Number(OPERATORS[operator]!(left, right(row)));
+        if (operator === '||') return Number(isTrue(left ?? null) || isTrue(right(row) ?? null));
+        if (operator === '&&') return Number(isTrue(left ?? null) && isTrue(right(row) ?? null));
+        const value = left === undefined ? undefined : right(row);
+        return value === undefined && level === COMPARISON_LEVEL ? 0 : this.#apply(operator, left, value);
       }, first(row));
   }
 
@@ -99,7 +85,11 @@ class ExpressionParser {
     const base = this.#primary();
     if (!this.#input.accept('^')) return base;
     const exponent = this.#binary(LEVELS.length);
-    return row => Number(OPERATORS['^']!(base(row), exponent(row)));
+    return row => this.#apply('^', base(row), exponent(row));
+  }
+
+  #apply(operator: string, a: Value | undefined, b: Value | undefined): number {
+    return Number(this.#semantics.operators[operator]!(present(a), present(b)));
   }
 
   #primary(): Evaluate {
@@ -107,14 +97,15 @@ class ExpressionParser {
     if (input.accept('(')) return this.#closed(this.#binary(0));
     if (input.accept('!')) {
       const operand = this.#binary(COMPARISON_LEVEL);
-      return row => Number(!isTrue(operand(row)));
+      return row => Number(!isTrue(present(operand(row))));
     }
     if (input.accept('@')) {
       const name = this.#property();
-      return row =>
-        row.has(name)
-          ? this.#counted(row.get(name) as Value)
-          : fail(`Could not find the value for a parameter name, consider using EXISTS if applicable for ${name}`);
+      return row => {
+        if (row.has(name)) return this.#counted(row.get(name) as Value);
+        if (this.#semantics.allowsMissing) return undefined;
+        return fail(`Could not find the value for a parameter name, consider using EXISTS if applicable for ${name}`);
+      };
     }
     const literal = this.#literal();
     return literal === undefined
@@ -140,14 +131,16 @@ class ExpressionParser {
     if (!input.accept('(')) fail(`Unknown symbol '${name}'`);
     if (name === 'exists' && input.accept('@')) {
       const property = this.#closed(this.#property());
-      return row => Number((row.get(property) ?? null) !== null);
+      const { exists } = this.#semantics;
+      return row => Number(exists(row.get(property)));
     }
     const operands: Evaluate[] = [];
     while (input.peek() !== ')' && (operands.length === 0 || input.accept(','))) operands.push(this.#binary(0));
     input.expect(')');
-    if (name === 'case' && operands.length === 3) return row => operands[isTrue(operands[0]!(row)) ? 1 : 2]!(row);
-    const call = functionNamed(name, operands.length);
-    return row => this.#counted(call(operands.map(operand => operand(row))));
+    if (name === 'case' && operands.length === 3)
+      return row => operands[isTrue(present(operands[0]!(row))) ? 1 : 2]!(row);
+    const call = functionNamed(this.#semantics.functions, name, operands.length);
+    return row => this.#counted(call(operands.map(operand => present(operand(row)))));
   }
 
   #closed<T>(parsed: T): T {

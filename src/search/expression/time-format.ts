@@ -1,6 +1,9 @@
 import { fail, unsupported } from '../errors.ts';
+import { trimBytes } from '../text/unicode.ts';
 
 /** The numeric conversions of C's `strftime` and `strptime`, in UTC. */
+
+export const ISO_FORMAT = '%FT%TZ';
 
 const DAY_MS = 86_400_000;
 const MAX_PATTERN_BYTES = 1_024;
@@ -29,16 +32,16 @@ function partsOf(pattern: string): readonly (string | readonly [start: number, e
 }
 
 export function formatTime(date: Date, pattern: string): string | null {
-  if (date.getUTCFullYear() > 9_999) return null;
+  if (date.getUTCFullYear() < 0 || date.getUTCFullYear() > 9_999) return null;
   const iso = date.toISOString();
   return partsOf(pattern)
     .map(part => (typeof part === 'string' ? part : iso.slice(...part)))
     .join('');
 }
 
-/** @returns Unix seconds; null if the text does not fit the pattern. */
-export function parseTime(text: string, pattern: string): number | null {
-  let iso = '2000-01-01T00:00:00Z';
+/** Copies the numbers of a text into an ISO 8601 time. @returns null if the text does not fit the pattern. */
+export function isoTimeOf(text: string, pattern: string, defaults: string): string | null {
+  let iso = defaults;
   let at = 0;
   for (const part of partsOf(pattern)) {
     if (typeof part === 'string') {
@@ -51,6 +54,17 @@ export function parseTime(text: string, pattern: string): number | null {
     iso = iso.slice(0, start) + digits.padStart(end - start, '0') + iso.slice(end);
     at += digits.length;
   }
-  const ms = Date.parse(iso);
-  return Number.isNaN(ms) ? null : ms / 1_000;
+  return iso;
+}
+
+/** As in C, the defaults are the year 1900 and the day before the first. @returns Unix seconds; null if invalid. */
+export function parseTime(text: string, pattern: string): number | null {
+  const spaced = (each: string): string => trimBytes(each).replace(/[ \t-\r]+/g, ' ');
+  const iso = isoTimeOf(spaced(text), spaced(pattern), '____-01-__T00:00:00');
+  if (iso === null) return null;
+  const read = (start: number, length = 2): number => Number(iso.slice(start, start + length));
+  const [month, day, hour, minute, second] = [read(5), read(8), read(11), read(14), read(17)];
+  if (month < 1 || month > 12 || day < 1 || day > 31 || hour > 23 || minute > 59 || second > 61) return null;
+  const year = iso[0] === '_' ? (read(2) < 69 ? 2000 : 1900) + (read(2) || 0) : read(0, 4);
+  return new Date(0).setUTCFullYear(year, month - 1, day || 0) / 1_000 + 3_600 * hour + 60 * minute + second;
 }

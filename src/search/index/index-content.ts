@@ -133,7 +133,7 @@ export class IndexContent {
       for (let start = 0, end = 0; end < value.length || start === 0; start = end + 1) {
         end = field.separator === '' ? -1 : value.indexOf(field.separator, start);
         if (end < 0) end = value.length;
-        const tag = trimBytes(value.slice(start, end));
+        const tag = field.separator === '' ? value : trimBytes(value.slice(start, end));
         if (tag !== '' || field.flags.has('INDEXEMPTY')) tags[change](normalizedTag(field, tag), id);
         if (this.pace.spend(COST.lookup)) yield;
       }

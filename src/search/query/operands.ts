@@ -4,7 +4,7 @@ import type { NumberBounds } from '../index/number-index.ts';
 import { asPoint } from '../point.ts';
 import type { Field, FieldType } from '../schema/field.ts';
 import type { Schema } from '../schema/schema.ts';
-import { trimBytes } from '../text/unicode.ts';
+import { unescapedPunctuation } from '../text/words.ts';
 import { asNumber } from '../value.ts';
 import { vectorBytes } from '../vector/vector-spec.ts';
 import type { QueryOptions } from './options.ts';
@@ -12,6 +12,8 @@ import type { Scanner } from './scanner.ts';
 import type { Pattern } from './syntax.ts';
 
 const NUMBER = /[+-]?(?:inf(?:inity)?|(?:\d+(?:\.\d*)?|\.\d+)(?:e[+-]?\d+)?)(?![\w\x80-\xff\\])/iy;
+/** It ends before any final whitespace that has no backslash. */
+const TAG_TEXT = /(?:[ \t\r\n]*(?:[^|{}*\\ \t\r\n]|\\.))+/sy;
 const METERS: ReadonlyMap<string, number> = new Map(Object.entries({ m: 1, km: 1_000, mi: 1_609.34, ft: 0.3048 }));
 
 /** A parameter may be used many times. */
@@ -47,7 +49,16 @@ export class Operands {
     if (this.#input.text[this.#input.at] !== '$') return undefined;
     if (this.#options.dialect === 1) this.#input.reject('Syntax error: parameters need DIALECT 2');
     this.#input.at++;
-    const name = this.#input.word();
+    return this.#expand(this.#input.word());
+  }
+
+  /** Inside a tag or a pattern, `$name` is text unless there is such a parameter. */
+  #expandIfDefined(text: string): string {
+    const { dialect, parameters } = this.#options;
+    return dialect > 1 && text[0] === '$' && parameters.has(text.slice(1)) ? this.#expand(text.slice(1)) : text;
+  }
+
+  #expand(name: string): string {
     const value = this.#options.parameters.get(name) ?? fail(`No such parameter \`${name}\``);
     this.#expandedBytes += value.length;
     if (this.#expandedBytes > MAX_EXPANDED_BYTES)
@@ -60,12 +71,23 @@ export class Operands {
     return this.parameter() ?? this.#input.adjacent(NUMBER) ?? this.#input.word();
   }
 
+  /** A parameter in place of a word. */
+  wordParameter(): string | undefined {
+    const value = this.parameter();
+    return value && unescapedPunctuation(value);
+  }
+
+  number(): string {
+    const input = this.#input;
+    let isNegated = false;
+    while (!input.sees(NUMBER) && input.sees(/[+-]/y)) isNegated = isNegated !== (input.match(/[+-]/y) === '-');
+    const text = this.parameter() ?? input.adjacent(NUMBER) ?? input.reject();
+    return isNegated ? String(-parseNumber(text)) : text;
+  }
+
   /** A number, which a `(` makes an exclusive bound. */
   bound(): string {
-    const bracket = this.#input.accept('(') ? '(' : '';
-    const sign = this.#input.match(/[+-](?=\$)/y);
-    const text = this.parameter() ?? this.#input.adjacent(NUMBER) ?? this.#input.reject();
-    return bracket + (sign === '-' ? String(-parseNumber(text)) : text);
+    return (this.#input.accept('(') ? '(' : '') + this.number();
   }
 
   vector(field: Field): Uint8Array {
@@ -78,9 +100,9 @@ export class Operands {
   pattern(plain: 'exact' | 'word', operand: () => string): Pattern {
     const input = this.#input;
     if (this.#options.dialect > 1 && input.adjacent(/w(?=['"])/y))
-      return { kind: 'wildcard', text: input.quoted() ?? input.reject() };
+      return { kind: 'wildcard', text: this.#expandIfDefined(input.quoted() ?? input.reject()) };
     const hasLeadingStar = input.adjacent(/\*/y);
-    const text = this.parameter() ?? operand();
+    const text = operand();
     if (input.adjacent(/\*/y)) return { kind: hasLeadingStar ? 'infix' : 'prefix', text };
     return { kind: hasLeadingStar ? 'suffix' : plain, text };
   }
@@ -89,14 +111,17 @@ export class Operands {
   tag(): Pattern {
     const input = this.#input;
     input.adjacent(/[ \t\r\n]*/y);
-    return this.pattern('exact', () => {
-      const hasLeadingStar = input.text[input.at - 1] === '*';
-      const text = input.quoted() ?? input.adjacent(/(?:[^|{}*\\]|\\.)+/sy) ?? input.reject();
-      const tag = text.replace(/\\([^a-z0-9\x80-\xff])/gi, '$1');
-      // A space next to a star is inside the tag: `new\ *` does not match `newark`.
-      const [before, after] = [hasLeadingStar ? '*' : '', input.text[input.at] === '*' ? '*' : ''];
-      return trimBytes(before + tag + after).slice(before.length, after ? -1 : undefined);
-    });
+    return this.pattern('exact', () => unescapedPunctuation(input.quoted() ?? this.#unquotedTag()));
+  }
+
+  #unquotedTag(): string {
+    const input = this.#input;
+    const first = this.parameter();
+    const rest = input.adjacent(TAG_TEXT) ?? '';
+    // A space next to a star is inside the tag: `new *` does not match `newark`.
+    const space = input.adjacent(/[ \t\r\n]+(?=\*)/y) ?? '';
+    if (first === undefined && rest + space === '') input.reject();
+    return (first ?? '') + rest.replace(/(?<= )\$\w+/g, word => this.#expandIfDefined(word)) + space;
   }
 
   /** Reads `=>{$name: value; …}`, if that is next. The names are in lower case. */

@@ -9,13 +9,14 @@
  *     unary        = ("-" | "~") unary | attributed
  *     attributed   = primary [ATTRIBUTES]
  *     primary      = "(" expression ")" | "@" fieldClause | "*" | "ismissing" "(" "@" missing ")" | fuzzy | term
- *     term         = phrase | PATTERN
+ *     term         = decimal | phrase | PATTERN
+ *     decimal      = DIGITS "." DIGITS
  *     phrase       = QUOTED
  *     fuzzy        = "%" TEXT "%" | "%%" TEXT "%%" | "%%%" TEXT "%%%"
  *     fieldClause  = FIELD (comparison | ":" "{" tags "}" | ":" "[" range "]" | {"|" ["@"] FIELD} ":" unary)
  *     missing      = FIELD
  *     tags         = TAG {"|" TAG}
- *     comparison   = ("==" | "!=" | "<" | "<=" | ">" | ">=") BOUND
+ *     comparison   = ("==" | "!=" | "<" | "<=" | ">" | ">=") NUMBER
  *     range        = "vector_range" BOUND VECTOR | BOUND [BOUND] | BOUND BOUND BOUND TEXT
  *     knn          = "[" "knn" TEXT "@" FIELD VECTOR {TEXT TEXT} "]" [ATTRIBUTES]
  *
@@ -52,7 +53,11 @@ const FILLER = /[^!-\xff]|[!#&,/<>?^`\x7f]|=(?!>)|\+(?![\d$.]|inf)|\.(?!\d)|(?<=
 const IGNORED = new RegExp(`(?:${FILLER})*`, 'iy');
 /** Dialect 1 ignores all apostrophes. Redis OM puts a pair around words that it wants stemmed, and in any order. */
 const IGNORED_IN_FIRST_DIALECT = new RegExp(`(?:${FILLER}|')*`, 'iy');
-const WORD_START = /[\w\x80-\xff\\]/y;
+const WORD_START = /[\w\x80-\xff\\]|-\d/y;
+/** As in Redis, a minus before a digit is a sign. It is part of the word, and excludes nothing. */
+const NEGATIVE_NUMBER = /-(?:\d*\.)?\d+(?:e[+-]?\d+)?/iy;
+const UNARY_OPERATOR = /~|-(?!\.?\d)/y;
+const DECIMAL = /\d+\.\d+(?![\w\x80-\xff\\*])/y;
 
 /** Undefined for stop words, which neither match nor exclude anything. */
 type Parsed = Clause | undefined;
@@ -87,8 +92,9 @@ class QueryParser {
 
   query(): ParsedQuery {
     const input = this.#input;
-    const filter = (input.peek() === '' ? undefined : this.#expression()) ?? NOTHING;
+    const parsed = input.peek() === '' ? undefined : this.#expression();
     const knn = input.accept('=>') ? this.#knn() : undefined;
+    const filter: Clause = parsed ?? (knn === undefined ? NOTHING : { kind: 'all' });
     return input.peek() === '' ? { filter, knn } : input.reject();
   }
 
@@ -115,7 +121,7 @@ class QueryParser {
     const input = this.#input;
     this.#countClause();
     return input.nested(() => {
-      const operator = input.match(/[-~]/y);
+      const operator = input.match(UNARY_OPERATOR);
       if (operator === undefined) return this.#attributed();
       const clause = this.#isFirstDialect ? this.#intersection(operator === '-' ? '-~"' : '~') : this.#unary();
       return clause && { kind: operator === '-' ? 'not' : 'optional', clause };
@@ -156,18 +162,27 @@ class QueryParser {
   #term(): Parsed {
     const input = this.#input;
     let phrase: string | undefined;
-    // A sign or a decimal point separates words, as it does in documents.
+    // A plus or a point separates words, as it does in documents.
     input.adjacent(/[+.]*/y);
+    const decimal = input.adjacent(DECIMAL);
+    if (decimal !== undefined) return this.#decimal(decimal);
     const pattern = this.#operands.pattern('word', () => {
       phrase = input.quoted();
-      return phrase === undefined ? input.word() : unescaped(phrase);
+      if (phrase !== undefined) return unescaped(phrase);
+      return this.#operands.wordParameter() ?? input.adjacent(NEGATIVE_NUMBER) ?? input.word();
     });
     return phrase !== undefined && pattern.kind === 'word' ? this.#phrase(phrase) : this.#text(pattern);
   }
 
+  /** In a document, it is one word if its point is escaped, and otherwise two. */
+  #decimal(number: string): Parsed {
+    const word = (text: string): Parsed => this.#text({ kind: 'exact', text });
+    return joined('or', [word(number), joined('and', number.split('.').map(word))]);
+  }
+
   #phrase(text: string): Parsed {
     if (text === '') {
-      this.#requireEmptyValues(this.#fields ?? this.#schema.fields);
+      if (this.#fields !== undefined) this.#requireEmptyValues(this.#fields);
       return this.#text({ kind: 'exact', text });
     }
     const words = joined(
@@ -180,7 +195,8 @@ class QueryParser {
   #fuzzy(): Parsed {
     const marks = this.#input.match(/%+/y)!;
     if (marks.length > MAX_EDITS) this.#input.reject();
-    return this.#closedBy(marks, this.#text({ kind: 'fuzzy', text: this.#operands.text(), edits: marks.length }));
+    const text = this.#operands.wordParameter() ?? (this.#input.adjacent(/""|''/y) ? '' : this.#operands.text());
+    return this.#closedBy(marks, this.#text({ kind: 'fuzzy', text, edits: marks.length }));
   }
 
   #text(pattern: Pattern): Parsed {
@@ -235,7 +251,7 @@ class QueryParser {
   }
 
   #comparison(field: Field | undefined, operator: string): Clause {
-    const bound = (operator.length === 1 ? '(' : '') + this.#operands.bound();
+    const bound = (operator.length === 1 ? '(' : '') + this.#operands.number();
     const clause = this.#numbers(field, operator[0] === '<' ? '-inf' : bound, operator[0] === '>' ? 'inf' : bound);
     return operator === '!=' ? { kind: 'not', clause } : clause;
   }
@@ -251,7 +267,7 @@ class QueryParser {
     if (input.match(/vector_range\b/iy) && operands.hasType(field, 'VECTOR'))
       return { kind: 'vector-range', field, radius: parseNumber(operands.bound(), 0), vector: operands.vector(field) };
     const first = operands.bound();
-    const second = input.peek() === ']' && !this.#isFirstDialect ? first : operands.bound();
+    const second = input.peek() === ']' && !this.#isFirstDialect && first[0] !== '(' ? first : operands.bound();
     if (input.peek() === ']') return this.#numbers(field, first, second);
     const circle = parseCircle([first, second, operands.bound(), operands.text()]);
     return operands.hasType(field, 'GEO') ? { kind: 'geo', field, ...circle } : NOTHING;

@@ -59,7 +59,8 @@ export class SearchRequest implements Retrieval {
     const leading = this.sortBy === undefined ? distances : [...distances, this.sortBy.name];
     const rank = ({ as }: Projected): number => Number(!leading.includes(as));
     const fields =
-      this.#returned?.toSorted((a, b) => rank(a) - rank(b)) ?? leading.map(name => ({ source: name, as: name }));
+      this.#returned?.toSorted((a, b) => rank(a) - rank(b)) ??
+      leading.map(name => ({ source: name, as: name, isImplied: true }));
     return {
       hasAll: this.#returned === undefined,
       fields: [...fields, ...payload],

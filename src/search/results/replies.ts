@@ -156,6 +156,8 @@ export function* writeRows(
   beginResults(reply, firstTotal ?? pipeline.total, count, 1);
   for (const segment of body.takeSegments()) reply.raw(segment);
   endResults(reply, pipeline.total);
+  // Each read of a cursor has its own count.
+  pipeline.total = 0;
   return count === limit;
 }
 

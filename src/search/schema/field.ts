@@ -58,12 +58,19 @@ export function parseField(args: Arguments, position: number, isJson: boolean): 
   let [weight, separator] = [1, isJson ? '' : ','];
   for (;;) {
     const option = args.accept<FieldOption>(...OPTIONS[type]);
-    if (option === undefined) return { ...location, name, position, type, flags, weight, separator, vector };
+    if (option === undefined) break;
     if (option === 'PHONETIC') unsupported(option);
     else if (option === 'WEIGHT') weight = args.number(0, Number.MAX_SAFE_INTEGER);
     else if (option === 'SEPARATOR') separator = parseSeparator(args.text());
     else flags.add(option);
   }
+  if (flags.has('SORTABLE') && (isJson || type === 'NUMERIC' || flags.has('CASESENSITIVE'))) flags.add('UNF');
+  return { ...location, name, position, type, flags, weight, separator, vector };
+}
+
+/** Whether the field's strings are sorted and grouped without regard to case. */
+export function foldsCase({ flags }: Field): boolean {
+  return flags.has('SORTABLE') && !flags.has('UNF');
 }
 
 function parseSeparator(text: string): string {

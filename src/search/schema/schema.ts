@@ -1,7 +1,9 @@
+import { NEWEST_VERSION, SINCE } from '../../protocol/redis/log-version.ts';
 import { JSON_TYPE_NAME } from '../../types/json/document.ts';
 import { Arguments } from '../arguments.ts';
 import { fail } from '../errors.ts';
 import { type Expression, parseExpression } from '../expression/parse-expression.ts';
+import { INDEX_FILTER, LEGACY_INDEX_FILTER } from '../expression/semantics.ts';
 import { parseLanguage } from '../text/stems.ts';
 import { lowerCase } from '../text/unicode.ts';
 import { STOP_WORDS } from '../text/words.ts';
@@ -12,6 +14,8 @@ const FLAGS = ['NOOFFSETS', 'NOHL', 'NOFIELDS', 'NOFREQS', 'MAXTEXTFIELDS'] as c
 
 /** The parsed arguments of `FT.CREATE`: which keys an index has, and which of their fields. */
 export class Schema {
+  /** Whether it selects documents as before `SINCE.indexFilters`. Only `FT.DROPINDEX DD` in such an entry does. */
+  readonly isLegacy: boolean;
   readonly isJson: boolean = false;
   readonly prefixes: readonly string[];
   readonly filter: Expression | undefined;
@@ -26,7 +30,8 @@ export class Schema {
   readonly #byName = new Map<string, Field>();
 
   /** @param definition the arguments after the index's name. @throws CommandError */
-  constructor(definition: readonly string[]) {
+  constructor(definition: readonly string[], logVersion: number = NEWEST_VERSION) {
+    this.isLegacy = logVersion < SINCE.indexFilters;
     const args = new Arguments(definition);
     const named = new Map<string, string>();
     let prefixes: readonly string[] = [];
@@ -36,7 +41,8 @@ export class Schema {
       if (flag !== undefined) this.flags.add(flag);
       else if (option === 'ON') this.isJson = args.oneOf('HASH', 'JSON') === 'JSON';
       else if (option === 'PREFIX') prefixes = args.list();
-      else if (option === 'FILTER') this.filter = parseExpression(args.text());
+      else if (option === 'FILTER')
+        this.filter = parseExpression(args.text(), this.isLegacy ? LEGACY_INDEX_FILTER : INDEX_FILTER);
       else if (option === 'LANGUAGE') this.language = parseLanguage(args.text());
       else if (option === 'SCORE') this.score = args.number(0, 1);
       else if (option === 'STOPWORDS') this.stopWords = new Set(args.list().map(lowerCase));
@@ -46,6 +52,7 @@ export class Schema {
     }
     const locate = (option: string): Location | undefined =>
       named.has(option) ? locationOf(named.get(option)!, this.isJson) : undefined;
+    if (this.flags.has('NOOFFSETS')) this.flags.add('NOHL');
     this.prefixes = prefixes.length > 0 ? prefixes : [''];
     this.languageField = locate('LANGUAGE_FIELD');
     this.scoreField = locate('SCORE_FIELD');

@@ -20,8 +20,14 @@ export function lowerCase(bytes: string): string {
   return isAscii(bytes) ? bytes.toLowerCase() : mapText(bytes, text => text.toLowerCase().replaceAll('ς', 'σ'));
 }
 
+/** Unicode's full case folding, which also turns `ß` into `ss`. It leaves the dotless i alone. */
+export function foldCase(bytes: string): string {
+  if (isAscii(bytes)) return bytes.toLowerCase();
+  return lowerCase(mapText(bytes, text => text.toLowerCase().replace(/[^ı]+/g, run => run.toUpperCase())));
+}
+
 /** `String.trim` would also remove 0xa0, which ends many UTF-8 sequences. */
-export function trimBytes(bytes: string, characters = ' \t\r\n'): string {
+export function trimBytes(bytes: string, characters = ' \t\n\v\f\r'): string {
   let [start, end] = [0, bytes.length];
   while (start < end && characters.includes(bytes[start]!)) start++;
   while (end > start && characters.includes(bytes[end - 1]!)) end--;

@@ -24,6 +24,11 @@ export function unescaped(text: string): string {
   return text.includes('\\') ? text.replace(/\\(.)/gs, '$1') : text;
 }
 
+/** For tags and parameters, in which a backslash before a letter or a digit stands for itself. */
+export function unescapedPunctuation(text: string): string {
+  return text.includes('\\') ? text.replace(/\\([^a-zA-Z0-9\x80-\xff])/g, '$1') : text;
+}
+
 /** In lower case. */
 export function* wordsOf(text: string): Generator<string, void> {
   for (let start = 0; start < text.length; ) {

@@ -168,7 +168,7 @@ export class ReplicaSearch {
       return encodeArguments(catalog.filter(each => each.dbIndex === dbIndex).map(({ name }) => name));
     if (operation === DEFINE_INDEX) return this.#define(dbIndex, args);
     if (operation === DELETE_DOCUMENTS) {
-      yield* this.#deleteDocuments(new Schema(args), slots ?? [ALL_SLOTS]);
+      yield* this.#deleteDocuments(new Schema(args, this.#request.executor.keys.logVersion), slots ?? [ALL_SLOTS]);
       return [];
     }
     if (operation === RESOLVE_INDEX) {

@@ -1,0 +1,113 @@
+import { describe, expect, it } from 'vitest';
+import { SearchReplica } from './replica.ts';
+import { Searcher } from './searcher.ts';
+
+const hashes = new SearchReplica([
+  'FT.CREATE i SCHEMA t TEXT g TAG street TAG SORTABLE code TAG CASESENSITIVE SORTABLE n NUMERIC v VECTOR FLAT 6 TYPE INT8 DIM 1 DISTANCE_METRIC L2',
+  String.raw`HSET a t 'gate-17 e\-mail 2\.5' g 'x-y,dark red' street Straße code b n 1.50 v A`,
+  String.raw`HSET b t 'gate-18 2.5' g 'c:\dir,costs $5' street STRASSE code C n 1700000000.123456 v B`,
+  String.raw`HSET c t 'frost \-17 info' street allee code a n -2`,
+]);
+
+const documents = new SearchReplica([
+  'FT.CREATE i ON JSON SCHEMA $.g AS g TAG $.g AS split TAG SEPARATOR ,',
+  `JSON.SET a $ '{"g":"kim ","rank":10,"id":9007199254740993}'`,
+  `JSON.SET b $ '{"g":"kim","rank":9}'`,
+]);
+
+function found(replica: SearchReplica, query: string, p = '', dialect = '2'): string {
+  const reply = replica.ask(['FT.SEARCH', 'i', query, 'NOCONTENT', 'PARAMS', '2', 'p', p, 'DIALECT', dialect]);
+  return Array.isArray(reply) ? reply.slice(1).sort().join(' ') : String(reply);
+}
+
+describe('A query', () => {
+  it.for([
+    ['@t:(gate-17)', ''],
+    ['-17', 'c'],
+    ['frost -1*', 'c'],
+    ['gate -(17)', 'b'],
+    ['gate - 17', 'b'],
+    ['-info', 'a b'],
+    ['@t:2.5', 'a b'],
+    ['@n:[- 2 + 1.5]', 'a c'],
+    ['""', ''],
+  ])('%s finds "%s" in both dialects', ([query, keys]) => {
+    for (const dialect of ['1', '2']) expect(found(hashes, query!, '', dialect)).toBe(keys);
+  });
+
+  it.for([
+    ['$p', 'e\\-mail', 'a'],
+    ['$p*', 'e\\-m', 'a'],
+    ['%$p%', 'e\\-meil', 'a'],
+    ["w'$p'", 'f?o*', 'c'],
+    ['@g:{$p}', 'x\\-y', 'a'],
+    ['@g:{$p}', 'c:\\dir', 'b'],
+    ['@g:{ $p }', 'costs $5', 'b'],
+    ['@g:{costs $5}', '', 'b'],
+    ['@g:{$p red}', 'dark', 'a'],
+    ['@g:{dark $p}', 'red', 'a'],
+    ["@g:{w'$p'}", 'x?y', 'a'],
+    ['(the)=>[KNN 1 @v $p]', 'B', 'b'],
+  ])('%s with the parameter %s finds "%s"', ([query, p, keys]) => expect(found(hashes, query!, p)).toBe(keys));
+
+  it.for([
+    ['@g:{kim }', 'b'],
+    ['@g:{kim\\ }', 'a'],
+    ['@g:{"kim "}', 'a'],
+    ['@g:{$p}', 'a'],
+    ['@split:{kim}', 'a b'],
+  ])('%s finds "%s" in JSON', ([query, keys]) => expect(found(documents, query!, 'kim ')).toBe(keys));
+
+  it.for(['@n:[(1]', '@n<=(1'])('%s is refused', query => expect(found(hashes, query)).toContain('Syntax error'));
+
+  it.for([
+    ['SORTBY code NOCONTENT', '3,b,c,a'],
+    ['SORTBY street NOCONTENT', '3,c,a,b'],
+    ['RETURN 1 n', '3,a,n,1.5,b,n,1700000000.123456,c,n,-2'],
+    ['RETURN 4 code AS n n LIMIT 0 1', '3,a,n,b'],
+  ])('with %s returns %s', ([options, reply]) => expect(String(hashes.ask(`FT.SEARCH i * ${options}`))).toBe(reply));
+});
+
+describe('An aggregation', () => {
+  const lastColumn = (replica: SearchReplica, steps: string): string =>
+    (replica.ask(`FT.AGGREGATE i * ${steps}`) as string[][])
+      .slice(1)
+      .map(row => row.at(-1))
+      .join(' ');
+
+  it.for([
+    ['GROUPBY 1 @street', 'strasse allee'],
+    ['LOAD 1 @street SORTBY 1 @street MAX 1', 'STRASSE'],
+    ['GROUPBY 1 @code', 'b C a'],
+    ['APPLY @n/0 AS x', 'inf inf -inf'],
+    ['GROUPBY 0 REDUCE SUM 1 @code', 'nan'],
+    [`APPLY 'split("1,3")' AS x GROUPBY 0 REDUCE COUNT_DISTINCT 1 @x`, '1'],
+    [`APPLY 'split("1,3")' AS x GROUPBY 0 REDUCE QUANTILE 2 @x 1`, '3'],
+    [`LIMIT 0 1 APPLY 'split("1,3,5")' AS x GROUPBY 0 REDUCE STDDEV 1 @x`, '2'],
+    [`LIMIT 0 1 APPLY 'timefmt(parsetime("99-3  7", "%y-%m %H"))' AS x`, '1999-02-28T07:00:00Z'],
+    ['LIMIT 0 1 SORTBY 1 @code MAX 0', 'C a b'],
+    ['LIMIT 0 0 SORTBY 1 @code MAX 1', ''],
+  ])('with %s yields "%s"', ([steps, values]) => expect(lastColumn(hashes, steps!)).toBe(values));
+
+  it('sorts the numbers of JSON as numbers, and keeps the digits of a large one', () => {
+    expect(lastColumn(documents, 'LOAD 3 $.rank AS r SORTBY 1 @r')).toBe('9 10');
+    expect(lastColumn(documents, 'LOAD 1 $.id LIMIT 0 1')).toBe('9007199254740993');
+  });
+
+  it('cannot order text and a number', () => {
+    expect(hashes.ask('FT.AGGREGATE i * FILTER @code>1')).toContain('Error converting string');
+  });
+
+  it('counts the rows of each read of a cursor', () => {
+    const searcher = new Searcher(documents, { monotonicMs: () => 0 });
+    for (const line of ['FT.AGGREGATE i * WITHCURSOR COUNT 1', 'FT.CURSOR READ i 1', 'FT.CURSOR READ i 1']) {
+      searcher.start(line);
+      searcher.finish();
+    }
+    expect(searcher.replies).toEqual([
+      [[1, []], 1],
+      [[1, []], 1],
+      [[0], 0],
+    ]);
+  });
+});
