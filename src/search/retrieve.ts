@@ -51,7 +51,7 @@ export function* retrieve(
   const matches = yield* evaluation.run(request.limit > 0 && (isByScore || request.hasScores));
   const total = matches.ids.length;
   const projection = request.project(schema, [...distances.keys()]);
-  const loader = new ContentLoader(snapshot, schema, projection, memory, pace);
+  const loader = new ContentLoader(snapshot, schema, projection, index.dataset.context.logVersion, memory, pace);
   const highlighter = request.markup && new Highlighter(request.markup, projection, content, matches.matcher, memory);
   const candidateAt = ranker(content, evaluation, matches, request);
 

@@ -97,7 +97,7 @@ function* statusOf(
   const counts = {
     documents: isVisible ? yield* documents.count(isVisible, pace) : documents.size,
     terms: text.terms.termCount,
-    postings: sum([text.terms, ...tags.values()].map(({ postingCount }) => postingCount)),
+    postings: sum([text.terms, ...tags.values(), ...content.numbers.values()].map(({ postingCount }) => postingCount)),
     bytes,
     vectorBytes: content.sumOfVectors('bytes'),
     backlog: content.sumOfVectors('backlog'),

@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { applyOn, testMachine, transactionOf } from '../keyspaces/strong/test-machine.ts';
 import { SearchReplica } from './replica.ts';
 import { Searcher } from './searcher.ts';
 
@@ -58,14 +59,33 @@ describe('A query', () => {
     ['@split:{kim}', 'a b'],
   ])('%s finds "%s" in JSON', ([query, keys]) => expect(found(documents, query!, 'kim ')).toBe(keys));
 
-  it.for(['@n:[(1]', '@n<=(1'])('%s is refused', query => expect(found(hashes, query)).toContain('Syntax error'));
+  it.for(['@n:[(1]', '@n<=(1', '@n<>1'])('%s is refused', query =>
+    expect(found(hashes, query)).toContain('Syntax error'),
+  );
 
   it.for([
     ['SORTBY code NOCONTENT', '3,b,c,a'],
     ['SORTBY street NOCONTENT', '3,c,a,b'],
+    ['FILTER n "" 2 NOCONTENT FORMAT STRING', '1,a'],
+    ['FILTER unknown 0 2', '0'],
     ['RETURN 1 n', '3,a,n,1.5,b,n,1700000000.123456,c,n,-2'],
     ['RETURN 4 code AS n n LIMIT 0 1', '3,a,n,b'],
   ])('with %s returns %s', ([options, reply]) => expect(String(hashes.ask(`FT.SEARCH i * ${options}`))).toBe(reply));
+});
+
+it('FT.INFO shows implied options, and counts numbers as records', () => {
+  const info = String(
+    new SearchReplica(['FT.CREATE i NOOFFSETS SCHEMA n NUMERIC SORTABLE', 'HSET a n 1']).ask('FT.INFO i'),
+  );
+  for (const part of ['NOOFFSETS,NOHL', 'SORTABLE,UNF', 'num_records,1']) expect(info).toContain(part);
+});
+
+it.for([
+  [5, 'Unknown argument `ASYNC`'],
+  [6, '+OK'],
+] as const)('In version %i, obsolete options get %s', ([version, reply]) => {
+  const create = transactionOf('FT.CREATE i ASYNC NOSCOREIDX SCHEMA t TEXT');
+  expect(applyOn(testMachine(), [create], { version })[0]).toContain(reply);
 });
 
 describe('An aggregation', () => {
@@ -92,6 +112,11 @@ describe('An aggregation', () => {
   it('sorts the numbers of JSON as numbers, and keeps the digits of a large one', () => {
     expect(lastColumn(documents, 'LOAD 3 $.rank AS r SORTBY 1 @r')).toBe('9 10');
     expect(lastColumn(documents, 'LOAD 1 $.id LIMIT 0 1')).toBe('9007199254740993');
+  });
+
+  it('groups as the shards of 0.6.0 do while the cluster may have any', () => {
+    const lines = ['FT.CREATE i SCHEMA g TAG SORTABLE', 'HSET a g Teal', 'FT.AGGREGATE i * GROUPBY 1 @g'];
+    expect(applyOn(testMachine(), [transactionOf(...lines)], { version: 5 })[0]).toContain('Teal');
   });
 
   it('cannot order text and a number', () => {

@@ -64,6 +64,8 @@ export const SINCE = {
   workingLimits: 6, // An entry carries `ExecutionContext.workingLimits`.
   searchQueue: 6, // All voters run searches between entries, and so accept many at once.
   indexFilters: 6, // FT.DROPINDEX DD selects documents as Redis does, and alike on all versions of Node.js.
+  ignoredIndexOptions: 6, // FT.CREATE accepts ASYNC and NOSCOREIDX.
+  sortValues: 6, // Shards return SORTABLE strings folded, and JSON's numbers as numbers. All must, or groups would split.
   loadKeys: 6, // The internal command `load-keys`.
   search88: 6, // FT.HYBRID, FT.DROP and FT.CONFIG.
   templateHashes: 6, // Payloads may have RDB version 15, with its encodings of hashes.

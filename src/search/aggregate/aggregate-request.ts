@@ -90,6 +90,7 @@ export class AggregateRequest implements Retrieval {
       else if (option === 'WITHCURSOR') this.cursor = parseCursor(args, settings['search-cursor-max-idle']);
       else if (option === 'WITHCOUNT' || option === 'WITHOUTCOUNT') this.countsAll = option === 'WITHCOUNT';
       else if (option === 'ADDSCORES') this.hasScores = true;
+      else if (option === 'RETURN') fail('RETURN is not supported on FT.AGGREGATE: use LOAD');
       else this.options.parse(option, args);
       if (this.stages.length > MAX_STAGES || this.#expressionBytes > MAX_EXPRESSION_BYTES)
         fail(`ERR an aggregation has at most ${MAX_STAGES} steps, and ${MAX_EXPRESSION_BYTES} bytes of expressions`);

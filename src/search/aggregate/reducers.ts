@@ -1,7 +1,7 @@
 import { sha256Hex } from '../../lib/sha.ts';
 import type { Pace } from '../../lib/time-slices.ts';
 import { Arguments } from '../arguments.ts';
-import { unsupported } from '../errors.ts';
+import { fail, unsupported } from '../errors.ts';
 import type { MemoryAccount } from '../memory-account.ts';
 import { type SortKey, withoutAt } from '../query/options.ts';
 import { lowerCase } from '../text/unicode.ts';
@@ -76,7 +76,7 @@ export function parseReducer(outer: Arguments, use: (property: string) => string
 function parseOperands(name: string, args: Arguments, property: () => string): Reducer['begin'] {
   switch (name) {
     case 'COUNT':
-      return countRows;
+      return args.hasMore ? fail('Count accepts 0 values only') : countRows;
     case 'SUM':
       return summed(property(), (sum, count) => (count > 0 ? sum : Number.NaN));
     case 'MIN':

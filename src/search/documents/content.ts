@@ -1,5 +1,6 @@
 import type { Steps } from '../../lib/steps.ts';
 import { COST, type Pace } from '../../lib/time-slices.ts';
+import { SINCE } from '../../protocol/redis/log-version.ts';
 import { fail } from '../errors.ts';
 import type { MemoryAccount } from '../memory-account.ts';
 import { foldsCase, type Location, locationOf } from '../schema/field.ts';
@@ -41,17 +42,26 @@ export class ContentLoader {
   readonly #memory: MemoryAccount;
   readonly #pace: Pace;
   readonly #projection: Projection;
+  readonly #hasSortValues: boolean;
   readonly #locations: readonly (Location | undefined)[];
   /** The size of the current result. */
   #bytes = 0;
   #heapBytes = 0;
 
-  constructor(snapshot: DocumentSnapshot, schema: Schema, projection: Projection, memory: MemoryAccount, pace: Pace) {
+  constructor(
+    snapshot: DocumentSnapshot,
+    schema: Schema,
+    projection: Projection,
+    logVersion: number,
+    memory: MemoryAccount,
+    pace: Pace,
+  ) {
     this.#snapshot = snapshot;
     this.#schema = schema;
     this.#memory = memory;
     this.#pace = pace;
     this.#projection = projection;
+    this.#hasSortValues = logVersion >= SINCE.sortValues;
     this.#locations = projection.fields.map(({ source }) => schema.locate(source));
   }
 
@@ -92,7 +102,7 @@ export class ContentLoader {
     if (field === undefined || typeof value !== 'string') return value;
     if (this.#projection.hasAll && source === field.identifier) return value;
     if (field.type === 'NUMERIC') return shortened(value);
-    return isImplied && foldsCase(field) ? foldCase(value) : value;
+    return isImplied && this.#hasSortValues && foldsCase(field) ? foldCase(value) : value;
   }
 
   *#addAll(row: Row, stored: Buffer | StoredJson): Steps<void> {
@@ -111,7 +121,7 @@ export class ContentLoader {
   }
 
   *#loadJson(stored: StoredJson, location: Location): Steps<number | string | null | undefined> {
-    if (this.#projection.isTyped) {
+    if (this.#projection.isTyped && this.#hasSortValues) {
       const value = yield* loadTyped(stored, location);
       // A larger number, such as a 64-bit id, keeps its digits.
       if (typeof value !== 'number' || Math.abs(value) <= Number.MAX_SAFE_INTEGER) return value;

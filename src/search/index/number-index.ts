@@ -28,6 +28,10 @@ export class NumberIndex {
     this.#tree = new BTree(pages, RANKING);
   }
 
+  get postingCount(): number {
+    return this.#tree.size;
+  }
+
   add(number: number, document: number): void {
     const key = scratchId(document);
     const cursor = this.#tree.findByScore(number, key);

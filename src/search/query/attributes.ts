@@ -1,5 +1,6 @@
 import { parseCount } from '../arguments.ts';
 import { fail, unsupported } from '../errors.ts';
+import { asNumber } from '../value.ts';
 import { parseNumber } from './operands.ts';
 import type { Clause, Proximity, VectorClause } from './syntax.ts';
 
@@ -17,7 +18,11 @@ export function withAttribute(clause: Clause, name: string, value: string): Clau
   const near = (proximity: Proximity): Clause => (clause.kind === 'and' ? { ...clause, ...proximity } : clause);
   switch (name) {
     case 'weight':
-      return { kind: 'weighted', clause, weight: parseNumber(value, 0) };
+      return {
+        kind: 'weighted',
+        clause,
+        weight: (asNumber(value) ?? -1) >= 0 ? parseNumber(value) : invalid(name, value),
+      };
     case 'slop':
       return near({ slop: value === '-1' ? undefined : (parseCount(value) ?? invalid(name, value)) });
     case 'inorder':

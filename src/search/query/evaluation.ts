@@ -70,8 +70,11 @@ export class Evaluation {
   }
 
   *run(wantsRelevance: boolean): Steps<Matches> {
+    const { knn } = this;
+    // As in Redis, its distance comes before those of the filter.
+    const nearest = knn && this.#neighbors(knn, (vectors, query) => vectors.nearest(query, knn.k));
     const matcher = yield* this.#bind(this.#filter);
-    const ids = yield* this.#select(matcher);
+    const ids = yield* this.#select(matcher, nearest);
     this.#memory.hold(ids.byteLength, 'external');
     return { matcher, ids, relevance: wantsRelevance ? yield* this.#relevanceOf(ids, matcher) : undefined };
   }
@@ -92,14 +95,13 @@ export class Evaluation {
     return relevance;
   }
 
-  *#select(matcher: Matcher): Steps<Ids> {
-    const { knn } = this;
-    if (knn === undefined) {
+  *#select(matcher: Matcher, nearest: Matcher | undefined): Steps<Ids> {
+    if (nearest === undefined) {
       const ids = yield* matcher.select(undefined);
       return this.#isVisible === undefined ? ids : yield* filterIds(ids, this.#content.pace, 20, this.#isVisible);
     }
     const among = this.#filter.kind === 'all' ? undefined : yield* matcher.select(undefined);
-    return yield* this.#neighbors(knn, (vectors, query) => vectors.nearest(query, knn.k)).select(among);
+    return yield* nearest.select(among);
   }
 
   *#bind(clause: Clause): Steps<Matcher> {

@@ -52,6 +52,7 @@ export class QueryOptions {
       this.filters.push(() => ({ kind: 'keys', keys }));
     } else if (option === 'SLOP') this.slop = args.accept('-1') ? undefined : args.count();
     else if (option === 'INORDER') this.isInOrder = true;
+    else if (option === 'FORMAT' && args.accept('STRING')) return;
     else if (option === 'SCORER')
       this.scorer = SCORERS[args.accept(...SCORER_NAMES) ?? unsupported(`SCORER ${args.text()}`)];
     else

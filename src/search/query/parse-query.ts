@@ -216,7 +216,7 @@ class QueryParser {
   #fieldClause(): Parsed {
     const input = this.#input;
     const fields = [this.#operands.field()];
-    const operator = this.#isFirstDialect ? undefined : input.adjacent(/\s*(?:[!=]=|[<>]=?)/y);
+    const operator = this.#isFirstDialect ? undefined : input.adjacent(/\s*(?:[!=]==?|[<>]=?)(?!\s*[<=>!])/y);
     if (operator !== undefined) return this.#comparison(fields[0], operator.trim());
     while (input.match(/\|\s*@?/y)) fields.push(this.#operands.field());
     input.expect(':');
@@ -253,7 +253,7 @@ class QueryParser {
   #comparison(field: Field | undefined, operator: string): Clause {
     const bound = (operator.length === 1 ? '(' : '') + this.#operands.number();
     const clause = this.#numbers(field, operator[0] === '<' ? '-inf' : bound, operator[0] === '>' ? 'inf' : bound);
-    return operator === '!=' ? { kind: 'not', clause } : clause;
+    return operator[0] === '!' ? { kind: 'not', clause } : clause;
   }
 
   #numbers(field: Field | undefined, min: string, max: string): Clause {

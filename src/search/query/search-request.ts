@@ -4,11 +4,10 @@ import type { Projected, Projection } from '../documents/content.ts';
 import { fail } from '../errors.ts';
 import { Markup } from '../highlight/markup.ts';
 import { splitSettings } from '../query-settings.ts';
-import type { Field, FieldType } from '../schema/field.ts';
 import type { Schema } from '../schema/schema.ts';
 import { parseBounds, parseCircle } from './operands.ts';
 import { parseProjected, QueryOptions, type Retrieval, type SortKey, withoutAt } from './options.ts';
-import type { Clause } from './syntax.ts';
+import { type Clause, NOTHING } from './syntax.ts';
 
 /** The name under which a result's row carries its payload to the coordinator. */
 export const PAYLOAD = '\0payload';
@@ -45,7 +44,9 @@ export class SearchRequest implements Retrieval {
       else if (option === 'WITHSCORES') this.hasScores = true;
       else if (option === 'WITHPAYLOADS') this.hasPayloads = true;
       else if (option === 'WITHSORTKEYS') this.hasSortKeys = true;
-      else if (option === 'FILTER' || option === 'GEOFILTER') this.options.filters.push(parseFilter(option, args));
+      else if (option === 'FILTER' || option === 'GEOFILTER')
+        this.options.filters.push(parseFilter(option, args, this.options));
+      else if (option === 'MAX') fail('SORTBY MAX is not supported by FT.SEARCH: use LIMIT');
       // The count is always exact, which both allow.
       else if (option !== 'WITHCOUNT' && option !== 'WITHOUTCOUNT') this.options.parse(option, args);
     }
@@ -78,16 +79,21 @@ function parseLimit(args: Arguments, max: number): [offset: number, limit: numbe
   return [offset, max === DEFAULT_SEARCH_SETTINGS['search-max-search-results'] ? limit : Math.min(limit, max - offset)];
 }
 
-function parseFilter(option: 'FILTER' | 'GEOFILTER', args: Arguments): (schema: Schema) => Clause {
-  const name = args.text();
-  const fieldIn = (schema: Schema, type: FieldType): Field => {
+/** In dialect 1, an empty number is 0, and a filter on an unknown field matches nothing. `DIALECT` may follow the filter. */
+function parseFilter(
+  option: 'FILTER' | 'GEOFILTER',
+  args: Arguments,
+  options: QueryOptions,
+): (schema: Schema) => Clause {
+  const [name, type] = [args.text(), option === 'FILTER' ? 'NUMERIC' : 'GEO'];
+  const given = Array.from({ length: option === 'FILTER' ? 2 : 4 }, () => args.text());
+  return schema => {
+    const isLenient = options.dialect === 1;
+    const operands = given.map(text => text || (isLenient ? '0' : fail('Numeric/Geo filter value/s cannot be empty')));
     const field = schema.field(name);
-    return field?.type === type ? field : fail(`Expected a ${type} field near ${name}`);
+    if (field?.type !== type) return isLenient ? NOTHING : fail(`Expected a ${type} field near ${name}`);
+    return option === 'FILTER'
+      ? { kind: 'number', field, bounds: parseBounds(operands[0]!, operands[1]!) }
+      : { kind: 'geo', field, ...parseCircle(operands) };
   };
-  if (option === 'FILTER') {
-    const bounds = parseBounds(args.text(), args.text());
-    return schema => ({ kind: 'number', field: fieldIn(schema, 'NUMERIC'), bounds });
-  }
-  const circle = parseCircle([args.text(), args.text(), args.text(), args.text()]);
-  return schema => ({ kind: 'geo', field: fieldIn(schema, 'GEO'), ...circle });
 }

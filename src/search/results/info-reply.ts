@@ -75,6 +75,7 @@ function describeKeys(schema: Schema): ReplyFields {
     default_score: String(schema.score),
     score_field: schema.scoreField?.bytes,
     payload_field: schema.payloadField?.bytes,
+    indexes_all: 'false',
   };
 }
 

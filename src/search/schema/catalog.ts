@@ -1,5 +1,6 @@
 import { getOrCreate } from '../../lib/get-or-create.ts';
 import type { SavedIndex } from '../../protocol/rdb/search-indexes.ts';
+import { NEWEST_VERSION } from '../../protocol/redis/log-version.ts';
 import { Arguments } from '../arguments.ts';
 import { fail, unsupported } from '../errors.ts';
 import { parseField } from './field.ts';
@@ -78,12 +79,13 @@ export function changeCatalog(
   dbIndex: number,
   args: readonly string[],
   authorize: (schema: Schema) => void,
+  logVersion: number = NEWEST_VERSION,
 ): Catalog {
   const [command, name] = [args[0]!.toLowerCase(), args[1]!];
   const named = findDefinition(catalog, dbIndex, name);
   const edited = [...catalog];
   const checked = (definition: Definition | undefined): Definition => {
-    authorize(new Schema((definition ?? unknownIndex(command, name)).args));
+    authorize(new Schema((definition ?? unknownIndex(command, name)).args, logVersion));
     return definition!;
   };
   const update = (definition: Definition, change: Partial<Definition>): void => {
@@ -113,9 +115,9 @@ export function changeCatalog(
 }
 
 /** Like `changeCatalog`, but a command whose result is there already changes nothing. */
-export const replayChange: typeof changeCatalog = (catalog, dbIndex, args, authorize) => {
+export const replayChange: typeof changeCatalog = (catalog, dbIndex, args, authorize, logVersion) => {
   const named = findDefinition(catalog, dbIndex, args[1]!);
-  if (!isInEffect(args, named)) return changeCatalog(catalog, dbIndex, args, authorize);
+  if (!isInEffect(args, named)) return changeCatalog(catalog, dbIndex, args, authorize, logVersion);
   if (named !== undefined) authorize(new Schema(named.args));
   return catalog;
 };

@@ -11,10 +11,12 @@ import { type Field, type Location, locationOf, parseField } from './field.ts';
 
 const MAX_FIELDS = 1_024;
 const FLAGS = ['NOOFFSETS', 'NOHL', 'NOFIELDS', 'NOFREQS', 'MAXTEXTFIELDS'] as const;
+/** Redis still accepts these from old clients. */
+const IGNORED = ['ASYNC', 'NOSCOREIDX'];
 
 /** The parsed arguments of `FT.CREATE`: which keys an index has, and which of their fields. */
 export class Schema {
-  /** Whether it selects documents as before `SINCE.indexFilters`. Only `FT.DROPINDEX DD` in such an entry does. */
+  /** Whether it selects documents as before `SINCE.indexFilters`. That of a live index never does. */
   readonly isLegacy: boolean;
   readonly isJson: boolean = false;
   readonly prefixes: readonly string[];
@@ -47,6 +49,7 @@ export class Schema {
       else if (option === 'SCORE') this.score = args.number(0, 1);
       else if (option === 'STOPWORDS') this.stopWords = new Set(args.list().map(lowerCase));
       else if (/^(LANGUAGE|SCORE|PAYLOAD)_FIELD$/.test(option)) named.set(option, args.text());
+      else if (IGNORED.includes(option) && logVersion >= SINCE.ignoredIndexOptions) continue;
       // The content of an index depends only on its definition and the keys, never on time.
       else args.rejectKeyword('TEMPORARY', 'SKIPINITIALSCAN', 'INDEXALL');
     }

@@ -213,8 +213,12 @@ export class ReplicaSearch {
     const isReplay = args[0]!.toLowerCase() === 'ft._replay';
     const [change, command] = isReplay ? [replayChange, args.slice(1)] : [changeCatalog, args];
     try {
-      this.#shard.catalog = change(this.#shard.catalog, dbIndex, command, schema =>
-        this.#authorize(schema, READ, dbIndex, this.#request.permissions.caller),
+      this.#shard.catalog = change(
+        this.#shard.catalog,
+        dbIndex,
+        command,
+        schema => this.#authorize(schema, READ, dbIndex, this.#request.permissions.caller),
+        this.#request.executor.keys.logVersion,
       );
       return [];
     } catch (error) {
