@@ -45,6 +45,19 @@ it('large documents are found and returned whole, also after clients have left i
   await call('CONFIG SET maxmemory 0');
 });
 
+it('a search that would take minutes lets writes pass, and ends with its client', async () => {
+  const [{ call, count }, searcher] = [connect(0), connect(0)];
+  await call('FT.CREATE slow PREFIX 1 slow: SCHEMA text TEXT');
+  await call('HSET slow:1 text', Array.from({ length: 30_000 }, (_, i) => `word${i}`).join(' '));
+  const id = await searcher.call('CLIENT ID');
+  const search = searcher.call(`FT.SEARCH slow ${'*zz*|'.repeat(10_000)}x TIMEOUT 0`).catch(() => 'closed');
+  await until('it has begun', async () => String(await call(`CLIENT LIST ID ${id}`)).includes('cmd=ft.search'));
+  for (let i = 2; i <= 10; i++) await call(`HSET slow:${i} text new`);
+  searcher.client.disconnect();
+  await call(`CLIENT KILL ID ${id}`);
+  expect([await search, await count('slow', 'new')]).toEqual(['closed', 9]);
+});
+
 it('each node finds each acknowledged write, also right after the leader is killed', async () => {
   const leaderName = await leaderOf(cluster.nodes[0]!.port);
   const leader = cluster.nodes.findIndex(({ name }) => name === leaderName);

@@ -1,5 +1,7 @@
 import { describe, expect, it, vi } from 'vitest';
-import { ReplicaSearch } from '../../src/keyspaces/strong/search/replica-search.ts';
+import { type QueuedSearch, SearchQueue } from '../../src/keyspaces/strong/search/search-queue.ts';
+import type { Steps } from '../../src/lib/steps.ts';
+import { Slice } from '../../src/lib/time-slices.ts';
 import { IndexSet } from '../../src/search/index/index-set.ts';
 import { NumberIndex } from '../../src/search/index/number-index.ts';
 import { ShardedNodes } from '../keyspaces/strong/shards/sharded-nodes.ts';
@@ -40,10 +42,10 @@ describe('While slots move', SLOW, () => {
   it('a search counts each key once', () => expect(countsDuringResharding()).toEqual(new Set(['500'])));
 
   it('unless shards answer for all keys that they have', () => {
-    const { start } = ReplicaSearch.prototype;
-    plant(ReplicaSearch.prototype, 'start', {
-      value(args: readonly Buffer[]) {
-        start.call(this, args);
+    const { add } = SearchQueue.prototype;
+    plant(SearchQueue.prototype, 'add', {
+      value(search: QueuedSearch) {
+        add.call(this, { ...search, slots: undefined });
       },
     });
     expect(countsDuringResharding().size).toBeGreaterThan(1);
@@ -97,6 +99,14 @@ it('a long query yields, times out, and deposes no leader', SLOW, () => {
   const before = terms();
   fill(client, 2_000);
   nodes.areSlow = true;
+  // The timeout counts only the query's own time slices, which take no time here otherwise.
+  const { run } = Slice.prototype;
+  plant(Slice.prototype, 'run', {
+    value(steps: Steps<unknown>) {
+      nodes.nowMs += 20;
+      return run.call(this, steps);
+    },
+  });
   expect(client.call(`FT.SEARCH i ${'*x*|'.repeat(5_000)}x`)).toBe('-Timeout limit was reached');
   expect(client.ask(COUNT)).toEqual([2_000]);
   expect(terms()).toEqual(before);

@@ -60,7 +60,7 @@ export class IndexContent {
       else this.numbers.set(field, new NumberIndex(pages));
     }
     const { documents, text } = this;
-    const common = [documents.slots, documents.versions, documents.scores, text.lengths, text.maxFrequencies];
+    const common = [documents.slots, documents.versions, documents.scores, ...text.columns];
     this.#columns = [...common, ...this.columns.values()];
     this.#termIndexes = [text.terms, this.missing, ...this.tags.values()];
   }
@@ -105,8 +105,9 @@ export class IndexContent {
       else if (field.type === 'TEXT') hasNewText = true;
       else {
         this.columns.get(field)?.set(id, values?.length === 1 ? (values[0] as number) : Number.NaN);
-        if (old) yield* this.#post('remove', field, old, id);
-        if (values) yield* this.#post('add', field, values, id);
+        const kept = old?.every((value, at) => value === values?.[at]) ? old.length : 0;
+        if (old && kept === 0) yield* this.#post('remove', field, old, id);
+        if (values) yield* this.#post('add', field, values.slice(kept), id);
       }
     }
     if (hasNewText && this.text.fields.length > 0) yield* this.text.update(id, before, after);

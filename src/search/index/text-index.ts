@@ -23,6 +23,17 @@ const MAX_BATCH_WORDS = 1 << 17;
 /** For each term, the field and the position of each occurrence. */
 type Batch = ReadonlyMap<string, readonly number[]>;
 
+/** How far a text reaches: the position after its last word, and the total weight of its words. */
+interface Extent {
+  readonly position: number;
+  readonly weight: number;
+}
+
+const START: Extent = { position: 0, weight: 0 };
+
+/** Weights and lengths are whole numbers, which add up to the same total in any order, and so on all replicas. */
+const UNITS_PER_WEIGHT = 1e6;
+
 const NO_TERMS: Batch = new Map();
 
 const out = new ByteWriter();
@@ -47,6 +58,9 @@ export class TextIndex {
   totalLength = 0;
   /** The weighted frequency of each document's most frequent term. */
   readonly maxFrequencies = new Column();
+  /** Each document's `Extent`. */
+  readonly #endPositions = new Column();
+  readonly #endWeights = new Column();
   readonly #schema: Schema;
   readonly #stemmer: Stemmer;
   readonly #pace: Pace;
@@ -59,24 +73,93 @@ export class TextIndex {
     this.#pace = pace;
   }
 
-  /** Postings that a short document keeps are left alone. Those of a long one are all replaced. */
-  *update(id: number, before: DocumentRecord, after: DocumentRecord): Steps<void> {
-    const old = before[2].length === 0 ? NO_TERMS : yield* this.#retract(id, before);
-    this.maxFrequencies.set(id, 0);
-    const length = yield* this.#analyze(after, (batch, isFirst) => this.#post(id, batch, isFirst ? old : undefined));
-    this.totalLength += length;
-    this.lengths.set(id, length);
+  /** Those with a number for each document. */
+  get columns(): readonly Column[] {
+    return [this.lengths, this.maxFrequencies, this.#endPositions, this.#endWeights];
   }
 
-  /** Subtracts a document's length. @returns its postings if they are one batch; otherwise it removes them. */
-  *#retract(id: number, record: DocumentRecord): Steps<Batch> {
-    let remaining = NO_TERMS;
-    this.totalLength -= yield* this.#analyze(record, (batch, isFirst, isLast) => {
-      if (!isFirst || !isLast) return this.#remove(id, batch, NO_TERMS);
-      remaining = batch;
-      return [];
-    });
-    return remaining;
+  *update(id: number, before: DocumentRecord, after: DocumentRecord): Steps<void> {
+    const kept = this.#keptValues(before, after);
+    const oldMaxFrequency = this.maxFrequencies.get(id);
+    if (before[2].length > 0) this.totalLength -= this.lengths.get(id);
+    if (kept === 0) yield* this.#replaceAll(id, before, after);
+    else {
+      const maxTruncated = yield* this.#replaceTail(id, before, after, kept);
+      const maxOfTail = this.maxFrequencies.get(id);
+      // If the most frequent term has become rarer, only the whole text tells which one follows it.
+      if (maxTruncated === oldMaxFrequency && maxOfTail < oldMaxFrequency) yield* this.#replaceAll(id, after, after);
+      else this.maxFrequencies.set(id, Math.max(maxOfTail, oldMaxFrequency));
+    }
+    this.totalLength += this.lengths.get(id);
+  }
+
+  /** How many values at the start are unchanged, as after an append; 0 unless they are most of the old text. */
+  #keptValues([, oldLanguage, old]: DocumentRecord, [, language, values]: DocumentRecord): number {
+    if (oldLanguage !== language) return 0;
+    let [count, balance, isSame] = [0, 0, true];
+    for (const { position } of this.fields) {
+      const [before, after] = [(old[position] ?? []) as readonly string[], values[position] ?? []];
+      for (const [i, text] of before.entries()) {
+        isSame &&= text === after[i];
+        count += Number(isSame);
+        balance += isSame ? text.length : -text.length;
+      }
+      isSame &&= before.length === after.length;
+    }
+    return balance > 0 ? count : 0;
+  }
+
+  /** Postings that a short document keeps are left alone. Those of a long one are all replaced. */
+  *#replaceAll(id: number, before: DocumentRecord, after: DocumentRecord): Steps<void> {
+    let old = NO_TERMS;
+    if (before[2].length > 0)
+      yield* this.#analyze(before, 0, START, (batch, isFirst, isLast) => {
+        if (!isFirst || !isLast) return this.#remove(id, batch, NO_TERMS);
+        old = batch;
+        return [];
+      });
+    this.maxFrequencies.set(id, 0);
+    const post = (batch: Batch, isFirst: boolean): Steps<void> => this.#post(id, batch, isFirst ? old : undefined);
+    this.#setEnd(id, yield* this.#analyze(after, 0, START, post));
+  }
+
+  /**
+   * Replaces the values after the first `kept`. `maxFrequencies` then covers only the terms of the new ones.
+   *
+   * @returns the highest frequency that a term of the old ones had.
+   */
+  *#replaceTail(id: number, before: DocumentRecord, after: DocumentRecord, kept: number): Steps<number> {
+    const truncated = { maxFrequency: 0 };
+    const tail = yield* this.#analyze(before, kept, START, batch => this.#truncate(id, batch, truncated));
+    const head = {
+      position: this.#endPositions.get(id) - tail.position,
+      weight: this.#endWeights.get(id) - tail.weight,
+    };
+    this.maxFrequencies.set(id, 0);
+    this.#setEnd(id, yield* this.#analyze(after, kept, head, batch => this.#post(id, batch, undefined)));
+    return truncated.maxFrequency;
+  }
+
+  /** Removes as many occurrences from the end of each posting as the batch has. */
+  *#truncate(id: number, batch: Batch, seen: { maxFrequency: number }): Steps<void> {
+    for (const [term, { length }] of batch) {
+      const list: number[] = [];
+      visitOccurrences(this.terms.payloadOf(this.terms.idOf(term)!, id)!, (field, position) =>
+        list.push(field, position),
+      );
+      seen.maxFrequency = Math.max(seen.maxFrequency, this.#encode(undefined, list));
+      list.length -= length;
+      this.#encode(undefined, list);
+      if (list.length === 0) this.terms.remove(term, id);
+      else this.terms.add(term, id, out.view());
+      if (this.#pace.spend(3 * COST.lookup + 20 * list.length)) yield;
+    }
+  }
+
+  #setEnd(id: number, { position, weight }: Extent): void {
+    this.#endPositions.set(id, position);
+    this.#endWeights.set(id, weight);
+    this.lengths.set(id, Math.ceil(weight / UNITS_PER_WEIGHT));
   }
 
   *#remove(id: number, batch: Batch, kept: Batch): Steps<void> {
@@ -122,16 +205,23 @@ export class TextIndex {
     return frequency;
   }
 
-  /** @param each returns the steps that handle a batch. @returns the weighted number of words. */
+  /**
+   * @param skipped the number of values to leave out, which reach up to `start`.
+   * @param each returns the steps that handle a batch.
+   */
   *#analyze(
     [, language, values]: DocumentRecord,
+    skipped: number,
+    start: Extent,
     each: (batch: Batch, isFirst: boolean, isLast: boolean) => Iterable<void, void, void>,
-  ): Steps<number> {
+  ): Steps<Extent> {
     let batch = new Map<string, number[]>();
-    let [position, length, words, batches] = [0, 0, 0, 0];
+    let { position, weight } = start;
+    let [seen, words, batches] = [0, 0, 0];
     for (const field of this.fields) {
       const add = (term: string): number => getOrCreate(batch, term, () => []).push(field.position, position);
       for (const [i, text] of ((values[field.position] ?? []) as readonly string[]).entries()) {
+        if (seen++ < skipped) continue;
         position += i === 0 ? 1 : VALUE_DISTANCE - 1;
         if (text === '' && field.flags.has('INDEXEMPTY')) add('');
         for (const word of wordsOf(text)) {
@@ -141,7 +231,7 @@ export class TextIndex {
           add(word);
           if (stem !== word) add(STEM_MARK + stem);
           position++;
-          length += field.weight;
+          weight += Math.round(field.weight * UNITS_PER_WEIGHT);
           if (++words < MAX_BATCH_WORDS && batch.size < MAX_BATCH_TERMS) continue;
           yield* each(batch, batches++ === 0, false);
           [batch, words] = [new Map(), 0];
@@ -149,8 +239,7 @@ export class TextIndex {
       }
     }
     yield* each(batch, batches === 0, true);
-    // Whole numbers add up to the same total in any order, and so on all replicas.
-    return Math.ceil(length);
+    return { position, weight };
   }
 
   /** The terms that match a query's word: itself, its stem, and the words that have that stem. */

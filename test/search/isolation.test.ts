@@ -1,0 +1,201 @@
+import { describe, expect, it } from 'vitest';
+import { RemoteVoter } from '../../src/keyspaces/strong/requests/remote-voter.ts';
+import { VoterRouter } from '../../src/keyspaces/strong/requests/voter-router.ts';
+import { DocumentSnapshot } from '../../src/search/documents/document-snapshot.ts';
+import { LiveIndex } from '../../src/search/index/live-index.ts';
+import { ShardedNodes } from '../keyspaces/strong/shards/sharded-nodes.ts';
+import type { Client } from '../node/linked-nodes.ts';
+import { SLOW } from '../support/long.ts';
+import { plant } from '../support/plant.ts';
+import { times } from './vector/model.ts';
+
+const CREATE = 'FT.CREATE i PREFIX 1 d: SCHEMA t TEXT';
+const COUNT = 'FT.SEARCH i * LIMIT 0 0';
+const DOCUMENTS = 300;
+
+/** A search for all documents that takes about this many time slices. */
+const longSearch = (slices = 100, options = ''): string =>
+  `FT.SEARCH i ${'*zz*|'.repeat(20 * slices)}red LIMIT 0 1000 ${options}`;
+
+function start(nodeCount = 1, lines = [CREATE, ...times(DOCUMENTS, i => `HSET d:${i} t red,w${i}`)]) {
+  const nodes = new ShardedNodes({}, nodeCount);
+  const name = [...nodes.nodes.keys()].find(each => !nodes.keyspaceOf(each).group.isVoter) ?? 'n1';
+  const [client, searcher] = [nodes.client(name), nodes.client(name)];
+  client.pipeline(lines);
+  const begin = (line: string): void => {
+    nodes.areSlow = true;
+    searcher.send(line);
+    nodes.advance(100);
+  };
+  return { nodes, client, searcher, begin, memory: nodes.node(name).workingMemory };
+}
+
+function isWaiting({ session }: Client): boolean {
+  session.resume();
+  return session.isWaiting;
+}
+
+describe('Reads, writes and short searches pass a long search', () => {
+  function doPass(nodeCount: number): boolean {
+    const { client, searcher, begin } = start(nodeCount);
+    begin(longSearch());
+    expect(client.pipeline(['GET k', COUNT, 'SET k v', 'DEL d:1'])).toBe(`$-1 *1 :${DOCUMENTS} +OK :1`);
+    const havePassed = isWaiting(searcher);
+    expect(client.ask(COUNT)).toEqual([DOCUMENTS - 1]);
+    expect(searcher.pipeline([])).toContain(` :${DOCUMENTS} `);
+    return havePassed;
+  }
+
+  it('on a voter', () => expect(doPass(1)).toBe(true));
+
+  it('on a node without one', () => expect(doPass(4)).toBe(true));
+
+  it('unless it runs in a log entry', () => {
+    plant(VoterRouter.prototype, 'queuesSearches', { get: () => false });
+    expect(doPass(1)).toBe(false);
+  });
+});
+
+describe('A long search returns the documents as they were at its start', () => {
+  const MANY_FIELDS = times(600, i => `f${i} ${'v'.repeat(i === 5 ? 20_000 : 20)}`).join(' ');
+  const TYPES = {
+    hashes: {
+      create: CREATE,
+      write: (i: number) => `HSET d:${i} t red,w${i} ${i % 2 === 0 && i < 10 ? MANY_FIELDS : 'f5 small'}`,
+      change: (i: number) => `HSET d:${i} t blue f5 changed`,
+    },
+    JSON: {
+      create: 'FT.CREATE i ON JSON PREFIX 1 d: SCHEMA $.t AS t TEXT',
+      write: (i: number) =>
+        `JSON.SET d:${i} $ '{"t":"red w${i}","x":"${'x'.repeat(i % 2 === 0 && i < 10 ? 99_000 : 1)}"}'`,
+      change: (i: number) => `JSON.SET d:${i} $.t '"blue"'`,
+    },
+  };
+
+  function isUnchanged(type: keyof typeof TYPES, options: string): boolean {
+    const { create, write, change } = TYPES[type];
+    const { nodes, client, searcher, begin, memory } = start(1, [
+      create,
+      ...times(DOCUMENTS, write),
+      'HEXPIRE d:0 999 FIELDS 1 f5',
+    ]);
+    const before = client.call(longSearch(0, options));
+    begin(longSearch(50, options));
+    client.pipeline([...[0, 1, 1, 2].map(change), 'DEL d:3 d:4', 'RENAME d:6 d:5', 'SET d:8 x', write(4), write(999)]);
+    expect(isWaiting(searcher)).toBe(true);
+    const during = searcher.pipeline([]);
+    nodes.advance(100);
+    expect(memory.usedBytes).toBe(0);
+    return during === before;
+  }
+
+  it.for([
+    ['hashes', ''],
+    ['hashes', 'RETURN 2 t f5'],
+    ['JSON', ''],
+  ] as const)('%s %s', ([type, options]) => expect(isUnchanged(type, options)).toBe(true));
+
+  it('unless they are not copied on write', () => {
+    plant(DocumentSnapshot.prototype, 'preserve', { value: () => {} });
+    const { client, searcher, begin } = start();
+    begin(longSearch(50));
+    client.call('HSET d:1 t blue');
+    expect(searcher.pipeline([])).toContain('blue');
+  });
+
+  it.for([
+    ['', '-OOM'],
+    ['NOCONTENT', `*${DOCUMENTS + 1} `],
+  ])('or fails if it needs them and they exceed the working memory: %s', ([options, reply]) => {
+    const { client, searcher, begin, memory } = start();
+    const overwrite = (fill: string): string =>
+      client.pipeline(times(200, i => `HSET d:${i} x ${fill.repeat(40_000)}`));
+    overwrite('a');
+    memory.limits = { totalBytes: 10 << 20, heapBytes: 10 << 20 };
+    begin(longSearch(100, options));
+    expect(overwrite('b')).not.toContain('OOM');
+    expect(searcher.pipeline([]).slice(0, reply!.length)).toBe(reply);
+  });
+});
+
+describe('During a long search', () => {
+  it('a transaction finds its own write, and the search does not', () => {
+    const { client, searcher, begin } = start();
+    begin(longSearch(50));
+    expect(client.pipeline(['MULTI', 'HSET d:new t red', COUNT, 'EXEC'])).toContain(`:${DOCUMENTS + 1}`);
+    expect(searcher.pipeline([])).toContain(` :${DOCUMENTS} `);
+  });
+
+  it.for([
+    ['FT.DROPINDEX i DD', '-No such index'],
+    ['FLUSHALL', '-No such index'],
+    ['SWAPDB 0 1', '*1 :0'],
+    ['FT.ALTER i SCHEMA ADD n NUMERIC', ` :${DOCUMENTS} `],
+  ])('%s makes it start again', ([line, reply]) => {
+    const { nodes, client, searcher, begin, memory } = start();
+    begin(longSearch(50));
+    expect(client.call(line!)).toBe('+OK');
+    expect(searcher.pipeline([])).toContain(reply);
+    nodes.advance(100);
+    expect(memory.usedBytes).toBe(0);
+  });
+
+  it('new keys reserve the memory of their postings', () => {
+    const { nodes, client, begin } = start();
+    const { index } = nodes.keyspaceOf('n1').group.machine.indexes.find(0, 'i')!;
+    const before = index.bytes;
+    begin(longSearch());
+    client.pipeline(times(DOCUMENTS, i => `HSET d:new${i} t red`));
+    expect(index.content.documents.size).toBe(DOCUMENTS);
+    expect(index.bytes).toBeGreaterThan(1.5 * before);
+  });
+
+  it('a client that leaves ends it', () => {
+    const { nodes, searcher, begin, memory } = start();
+    begin(longSearch(400));
+    searcher.session.close();
+    nodes.advance(300);
+    expect(memory.usedBytes).toBe(0);
+  });
+});
+
+it.for([true, false])('A forwarded search outlasts the request timeout if its voter is heard: %s', SLOW, isHeard => {
+  if (!isHeard) plant(RemoteVoter.prototype, 'running', { value: () => {} });
+  const { nodes, client, searcher, begin } = start(4);
+  client.call(`HSET d:more t ${times(DOCUMENTS, i => `more${i}`)}`);
+  begin(longSearch(350));
+  nodes.advance(12_000);
+  expect(searcher.pipeline([])).toContain(isHeard ? ` :${DOCUMENTS} ` : '-UNAVAILABLE');
+});
+
+it("A transaction waits for a build outside the log, ahead of its client's later commands", () => {
+  const { nodes, client, searcher } = start(
+    1,
+    times(2_000, i => `HSET d:${i} t ${'w,'.repeat(100)}`),
+  );
+  nodes.areSlow = true;
+  client.call(CREATE);
+  expect(searcher.sendTogether(['MULTI', COUNT, 'SET k first', 'EXEC', 'GET k'])).toBe(4);
+  nodes.advance(100);
+  expect(client.pipeline(['GET k', 'DEL d:1'])).toBe('$-1 :1');
+  expect(searcher.pipeline(['GET k'])).toMatch(/\*2 \*1 :1999 \+OK \$5 first$/);
+});
+
+it.for([true, false])('Overlapping searches let a graph grow if they are charged: %s', areCharged => {
+  if (!areCharged) plant(LiveIndex.prototype, 'chargeQuery', { value: () => {} });
+  const create = `${CREATE} v VECTOR HNSW 6 TYPE UINT8 DIM 4 DISTANCE_METRIC L2`;
+  const { nodes, client } = start(
+    1,
+    times(1_500, i => `HSET d:${i} t w${i % DOCUMENTS} v ${1_000 + i}`),
+  );
+  const searchers = times(8, () => nodes.client('n1'));
+  nodes.areSlow = true;
+  client.pipeline([create, COUNT]);
+  const { content } = nodes.keyspaceOf('n1').group.machine.indexes.find(0, 'i')!.index;
+  const backlogs = times(60, () => {
+    for (const [i, each] of searchers.entries()) if (!isWaiting(each)) each.send(longSearch(2 + i));
+    nodes.advance(20);
+    return content.sumOfVectors('backlog');
+  });
+  expect(backlogs.at(-1)! < backlogs[3]!).toBe(areCharged);
+});
