@@ -388,27 +388,27 @@ search-default-scorer: BM25STD
 search-default-dialect: 1
 
 # The time limit of a query without TIMEOUT, in milliseconds; 0 means unlimited.
-# Allowed: a whole number from 0 to 2147483647. CONFIG SET can change it.
+# Allowed: a whole number from 0. CONFIG SET can change it.
 search-timeout: 5000
 
 # How far FT.SEARCH and FT.HYBRID can page: the largest offset and count of LIMIT.
-# Allowed: a whole number from 0 to 2147483648. CONFIG SET can change it.
+# Allowed: a whole number from 0. CONFIG SET can change it.
 search-max-search-results: 1000000
 
 # The most rows that FT.AGGREGATE returns without a cursor, and the largest count of its LIMIT.
-# Allowed: a whole number from 0 to 2147483648. CONFIG SET can change it.
+# Allowed: a whole number from 0. CONFIG SET can change it.
 search-max-aggregate-results: 2147483648
 
 # A prefix, suffix or infix of fewer bytes matches nothing.
-# Allowed: a whole number from 1 to 2147483647. CONFIG SET can change it.
+# Allowed: a whole number from 1. CONFIG SET can change it.
 search-min-prefix: 1
 
 # The most terms that a prefix, wildcard or fuzzy term matches in a shard. Further ones are left out.
-# Allowed: a whole number from 1 to 4294967296. CONFIG SET can change it.
+# Allowed: a whole number from 1. CONFIG SET can change it.
 search-max-prefix-expansions: 4294967296
 
 # The longest time that a cursor may be idle, in milliseconds.
-# Allowed: a whole number from 1 to 2147483647. CONFIG SET can change it.
+# Allowed: a whole number from 1. CONFIG SET can change it.
 search-cursor-max-idle: 300000
 
 # The scorer BM25STD.TANH divides a score by this before it applies tanh.

@@ -117,6 +117,13 @@ export function count(min: number, max: number) {
   });
 }
 
+/** A limit, for which anything above `max` is as good as `max`. */
+export function limit(min: number, max: number) {
+  return scalarKind(`a whole number from ${min}`, 'n', value =>
+    /^\d{1,20}$/.test(value) && Number(value) >= min ? Math.min(Number(value), max) : undefined,
+  );
+}
+
 /** A number from `min` to `max`. */
 export function ratio(min: number, max: number) {
   return scalarKind(`a number from ${min} to ${max}`, 'x', value => {

@@ -16,6 +16,7 @@ import {
   host,
   identifier,
   keyword,
+  limit,
   path,
   port,
   portOrNone,
@@ -425,9 +426,9 @@ const limits = {
   ),
 };
 
-function searchNumber(name: SearchNumber, help: string) {
+function searchNumber(name: SearchNumber, kind: typeof count, help: string) {
   const { standard, min, max } = SEARCH_NUMBERS[name];
-  return mutable(count(min, max), String(standard), help, AS_IN_REDIS);
+  return mutable(kind(min, max), String(standard), help, AS_IN_REDIS);
 }
 
 const search = {
@@ -439,31 +440,42 @@ const search = {
   ),
   'search-default-dialect': searchNumber(
     'search-default-dialect',
+    count,
     'The dialect of a query without DIALECT. FT.HYBRID uses at least 2.',
   ),
   'search-timeout': searchNumber(
     'search-timeout',
+    limit,
     'The time limit of a query without TIMEOUT, in milliseconds; 0 means unlimited.',
   ),
   'search-max-search-results': searchNumber(
     'search-max-search-results',
+    limit,
     'How far FT.SEARCH and FT.HYBRID can page: the largest offset and count of LIMIT.',
   ),
   'search-max-aggregate-results': searchNumber(
     'search-max-aggregate-results',
+    limit,
     'The most rows that FT.AGGREGATE returns without a cursor, and the largest count of its LIMIT.',
   ),
-  'search-min-prefix': searchNumber('search-min-prefix', 'A prefix, suffix or infix of fewer bytes matches nothing.'),
+  'search-min-prefix': searchNumber(
+    'search-min-prefix',
+    limit,
+    'A prefix, suffix or infix of fewer bytes matches nothing.',
+  ),
   'search-max-prefix-expansions': searchNumber(
     'search-max-prefix-expansions',
+    limit,
     'The most terms that a prefix, wildcard or fuzzy term matches in a shard. Further ones are left out.',
   ),
   'search-cursor-max-idle': searchNumber(
     'search-cursor-max-idle',
+    limit,
     'The longest time that a cursor may be idle, in milliseconds.',
   ),
   'search-bm25std-tanh-factor': searchNumber(
     'search-bm25std-tanh-factor',
+    count,
     'The scorer BM25STD.TANH divides a score by this before it applies tanh.',
   ),
 };

@@ -11,7 +11,7 @@ import { Pipeline } from './aggregate/pipeline.ts';
 import type { ReducerPorts } from './aggregate/reducers.ts';
 import { Arguments, decodeArguments, heapBytesOfCommand, parseCount } from './arguments.ts';
 import { fail, unsupported } from './errors.ts';
-import { fuse } from './hybrid/fusion.ts';
+import { fuse, hybridWarningsOf } from './hybrid/fusion.ts';
 import { HybridRequest } from './hybrid/hybrid-request.ts';
 import type { MemoryAccount } from './memory-account.ts';
 import { SearchRequest } from './query/search-request.ts';
@@ -168,7 +168,7 @@ export class Coordinator<Wait> {
     const fused = yield* withTimeout(fuse(request, parts, memory), timeoutMs, monotonicMs);
     const pipeline = new Pipeline(request.aggregation, fused, { memory, random });
     const elapsedMs = (): number => monotonicMs() - startMs;
-    yield* withTimeout(writeHybrid(this.#reply, pipeline, elapsedMs), timeoutMs, monotonicMs);
+    yield* withTimeout(writeHybrid(this.#reply, pipeline, hybridWarningsOf(parts), elapsedMs), timeoutMs, monotonicMs);
   }
 
   *#openCursor(request: AggregateRequest, parts: readonly Part[], options: Omit<Cursor, 'pipeline'>): Steps<void> {

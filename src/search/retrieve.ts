@@ -66,8 +66,13 @@ export function* retrieve(
   const sorted = isUnordered || end === 0 ? undefined : yield* selectTop(top, total, candidateAt, memory, pace);
 
   const bestScore = needsBest ? yield* bestScoreOf(total, candidateAt, pace) : undefined;
+  const { warning } = evaluation;
   const metric = request.metricIn?.(schema);
-  const part = new PartWriter({ fingerprint, progress: 1, total, skipped, knn, bestScore, metric }, memory, pace);
+  const part = new PartWriter(
+    { fingerprint, progress: 1, total, skipped, knn, bestScore, metric, warning },
+    memory,
+    pace,
+  );
   const computed: Row = new Map();
   for (let i = skipped; i < end; i++) {
     const candidate = sorted?.[i] ?? candidateAt(i);

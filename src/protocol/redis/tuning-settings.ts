@@ -180,7 +180,6 @@ const TLS = {
 
 /** `search-settings.ts` has those with an effect. */
 const SEARCH = {
-  'search-enable-unstable-features': fixed('no'),
   'search-ext-load': fixed(''),
   'search-friso-ini': fixed(''),
   'search-index-cursor-limit': fixed('4096'),
@@ -196,6 +195,7 @@ const SEARCH = {
   'search-connect-timeout': integer(10_000),
   'search-cursor-reply-threshold': integer(1),
   'search-disk-buffer-percentage': integer(20),
+  'search-enable-unstable-features': toggle('no'),
   'search-fork-gc-clean-threshold': integer(100),
   'search-fork-gc-retry-interval': integer(5),
   'search-fork-gc-run-interval': integer(30),

@@ -4,7 +4,7 @@ import { sum } from '../../lib/sum.ts';
 import { COST, Pace } from '../../lib/time-slices.ts';
 import type { Expression } from '../expression/parse-expression.ts';
 import type { MemoryAccount } from '../memory-account.ts';
-import { pageOfHits, totalOf } from '../results/merge.ts';
+import { pageOfHits, totalOf, warningsOf } from '../results/merge.ts';
 import type { Part } from '../results/part.ts';
 import { TopK } from '../top-k.ts';
 import {
@@ -41,11 +41,13 @@ export class Pipeline {
   total = 0;
   /** Whether `total` includes the rows after a `LIMIT`, once all rows are read. */
   readonly countsAll: boolean;
+  readonly warnings: readonly string[];
   readonly #ports: ReducerPorts;
 
   constructor(request: AggregateRequest, parts: readonly Part[], ports: ReducerPorts) {
     this.memory = ports.memory;
     this.countsAll = request.countsAll;
+    this.warnings = warningsOf(parts);
     this.#ports = ports;
     this.rows = request.stages.reduce((rows, stage) => this.#run(stage, rows), this.#documents(request, parts));
   }

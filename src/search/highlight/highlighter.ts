@@ -43,8 +43,12 @@ export class Highlighter {
     for (const { source, as } of projection.fields)
       this.#fields.set(as, byIdentifier.get(schema.field(source)?.identifier ?? source));
     for (const name of markup.byField.keys())
-      if ((projection.hasAll || this.#fields.has(name)) && !schema.field(name) && !this.#fields.get(name))
-        fail(`Property \`${name}\` is not in schema`);
+      if (
+        projection.hasAll
+          ? !schema.field(name)
+          : this.#fields.has(name) && !schema.field(name) && !this.#fields.get(name)
+      )
+        fail(`No such property \`${name}\`: it is not in schema`);
   }
 
   /** Changes the row of a document that the query matches. */
@@ -55,7 +59,7 @@ export class Highlighter {
     yield* this.#findTerms(this.#matcher, id, weights);
     for (const [name, text] of row) {
       const field = this.#fields.get(name);
-      const style = this.#styleOf(this.#markup.byField.has(name) ? name : (field?.name ?? name));
+      const style = this.#styleOf(name);
       if (this.#content.pace.spend(COST.lookup)) yield;
       if (style === undefined || typeof text !== 'string') continue;
       const matched = new MatchedText(text, this.#content);

@@ -50,7 +50,7 @@ export class MatchedText {
   /** Call this once, if the text is the document's value of an indexed field. */
   *locate(id: number, field: Field, terms: Iterable<number>, memory: MemoryAccount): Steps<void> {
     const base = yield* this.#firstPosition(id, field);
-    const maxWords = Math.ceil(this.text.length / 2);
+    const maxWords = 1 + (this.text.length >> 1);
     memory.hold(Uint32Array.BYTES_PER_ELEMENT * maxWords, 'external');
     const marks = new Uint32Array(maxWords);
     let count = 0;
@@ -79,7 +79,7 @@ export class MatchedText {
         yield;
         continue;
       }
-      const term = this.#content.text.terms.idOf(this.#termText(word.start, word.end)!);
+      const term = this.#content.text.terms.idOf(this.#termText(word.start, word.end) ?? '');
       if (term !== undefined)
         yield* this.#visit(term, id, field, position => {
           first = Math.min(first, position);
@@ -97,6 +97,8 @@ export class MatchedText {
 
   *#words({ start, ordinal }: typeof BEGINNING): Generator<Word | undefined, void> {
     const { schema, pace } = this.#content;
+    // With `INDEXEMPTY`, an empty value is a word.
+    if (this.text === '') yield { start, end: start, ordinal };
     while (start < this.text.length) {
       const end = endOfWord(this.text, start);
       const word = end > start ? this.#termText(start, end) : undefined;

@@ -44,5 +44,7 @@ export function rejectIn(clause: string, args: Arguments): never {
 
 export function rejectDialect(args: Arguments): void {
   if (args.accept('DIALECT'))
-    fail('DIALECT is not supported in FT.HYBRID or any of its subqueries. Set search-default-dialect instead');
+    fail(
+      'DIALECT is not supported in FT.HYBRID or any of its subqueries. Please check the documentation on search-default-dialect configuration.',
+    );
 }

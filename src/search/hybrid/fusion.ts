@@ -7,7 +7,7 @@ import { COST, Pace } from '../../lib/time-slices.ts';
 import { SCORE_PROPERTY } from '../aggregate/aggregate-request.ts';
 import type { MemoryAccount } from '../memory-account.ts';
 import { type Hit, hitToValue } from '../results/hit.ts';
-import { heapBytesOfHit, pageOfHits } from '../results/merge.ts';
+import { heapBytesOfHit, pageOfHits, warningsOf } from '../results/merge.ts';
 import { decodeParts, type Part, PartWriter } from '../results/part.ts';
 import { TopK } from '../top-k.ts';
 import { compareValues, type Row, type Value } from '../value.ts';
@@ -50,6 +50,17 @@ export function* fuse(request: HybridRequest, parts: readonly Part[], memory: Me
   return decodeParts(part.finish());
 }
 
+export function hybridWarningsOf(parts: readonly Part[]): readonly string[] {
+  return [
+    ...warningsOf(partsOf('text', parts)).map(warning => `${warning} (SEARCH)`),
+    ...warningsOf(partsOf('vector', parts)).map(warning => `${warning} (VSIM)`),
+  ];
+}
+
+function partsOf(subquery: 'text' | 'vector', parts: readonly Part[]): readonly Part[] {
+  return parts.filter((_, i) => i % 2 === Number(subquery === 'vector'));
+}
+
 function* collect(
   request: HybridRequest,
   parts: readonly Part[],
@@ -57,8 +68,8 @@ function* collect(
   pace: Pace,
 ): Steps<ReadonlyMap<string, Fused>> {
   const documents = new Map<string, Fused>();
-  for (const [position, subquery] of (['text', 'vector'] as const).entries()) {
-    const own = parts.filter((_, i) => i % 2 === position);
+  for (const subquery of ['text', 'vector'] as const) {
+    const own = partsOf(subquery, parts);
     let rank = 0;
     for (const hit of pageOfHits(request[subquery], own, memory, pace)) {
       if (hit === undefined) {
@@ -84,10 +95,10 @@ function rowOf({ textScoreAs, similarity, combination, loaded }: HybridRequest, 
     if (name !== undefined && value !== undefined) row.set(name, value);
   };
   set(textScoreAs, fused.text);
-  for (const { source, as } of loaded)
-    set(as, source === SCORE_PROPERTY && combination.as === undefined ? fused.combined : fused.hit.row.get(as));
-  for (const [name, value] of fused.hit.row) set(name, value);
+  for (const { as } of loaded)
+    set(as, as === SCORE_PROPERTY && combination.as === undefined ? fused.combined : fused.hit.row.get(as));
   set(similarity.as, fused.vector);
   set(combination.as, fused.combined);
+  for (const [name, value] of fused.hit.row) if (!row.has(name)) row.set(name, value);
   return row;
 }

@@ -6,23 +6,10 @@ import { QueryOptions, type Retrieval } from '../query/options.ts';
 import type { Clause, ParsedQuery } from '../query/syntax.ts';
 import { splitSettings } from '../query-settings.ts';
 import type { Schema } from '../schema/schema.ts';
-import { CountedOptions, rejectDialect, rejectIn } from './counted-options.ts';
+import type { Combination } from './combination.ts';
+import { rejectDialect, rejectIn } from './counted-options.ts';
 import { DISTANCE, Similarity } from './similarity.ts';
 import { Tail } from './tail.ts';
-
-/** The `COMBINE` clause. */
-interface Combination {
-  /** How many of the best hits of each subquery are combined. */
-  readonly window: number;
-  readonly as?: string | undefined;
-  /** What a hit adds to its document's score. @param rank from 1. */
-  share(subquery: 'text' | 'vector', rank: number, score: number): number;
-}
-
-// Redis's defaults.
-const WINDOW = 20;
-const RRF_CONSTANT = 60;
-const WEIGHTS = { text: 0.3, vector: 0.7 };
 
 /** The parsed arguments of `FT.HYBRID`: two subqueries, how their hits are combined, and an aggregation of the result. */
 export class HybridRequest {
@@ -47,8 +34,8 @@ export class HybridRequest {
     this.options = new QueryOptions(args.text(), settings);
     this.textScoreAs = parseTextOptions(args, this.options);
     this.similarity = new Similarity(args);
-    this.combination = parseCombination(args);
     const tail = new Tail(args, settings['search-max-search-results']);
+    this.combination = tail.combination;
     this.loaded = tail.loaded;
     this.aggregation = new AggregateRequest(['ft.aggregate', given[1]!, '*', ...tail.options]);
     this.#scoreNames = [this.textScoreAs, this.similarity.as, this.combination.as].filter(name => name !== undefined);
@@ -100,34 +87,6 @@ function parseTextOptions(args: Arguments, options: QueryOptions): string | unde
     else as = args.accept('YIELD_SCORE_AS') ? args.text() : rejectIn('SEARCH', args);
   }
   return as;
-}
-
-function parseCombination(args: Arguments): Combination {
-  if (!args.accept('COMBINE')) return { window: WINDOW, share: byRank(RRF_CONSTANT) };
-  const method = args.oneOf('RRF', 'LINEAR');
-  const own = method === 'RRF' ? (['CONSTANT'] as const) : (['ALPHA', 'BETA'] as const);
-  const options = new CountedOptions(args, method, [...own, 'WINDOW', 'YIELD_SCORE_AS']);
-  return {
-    window: options.count('WINDOW') ?? WINDOW,
-    as: options.text('YIELD_SCORE_AS'),
-    share:
-      method === 'RRF'
-        ? byRank(options.number('CONSTANT') ?? RRF_CONSTANT)
-        : byWeights(options.number('ALPHA'), options.number('BETA')),
-  };
-}
-
-/** Reciprocal rank fusion. */
-function byRank(constant: number): Combination['share'] {
-  return (_, rank) => 1 / (constant + rank);
-}
-
-function byWeights(alpha: number | undefined, beta: number | undefined): Combination['share'] {
-  const weights =
-    (alpha ?? beta) === undefined
-      ? WEIGHTS
-      : { text: alpha ?? fail('Missing value for ALPHA'), vector: beta ?? fail('Missing value for BETA') };
-  return (subquery, _, score) => weights[subquery] * score;
 }
 
 function withoutVectors(parsed: ParsedQuery, clause: string): ParsedQuery {

@@ -4,6 +4,7 @@ import { parseVector } from '../query/operands.ts';
 import type { Clause, ParsedQuery, VectorClause } from '../query/syntax.ts';
 import type { Field } from '../schema/field.ts';
 import type { Schema } from '../schema/schema.ts';
+import { asNumber } from '../value.ts';
 import { CountedOptions } from './counted-options.ts';
 
 /** The name of the vector subquery's distance, which is its sort key. */
@@ -56,7 +57,8 @@ export class Similarity {
     const options = new CountedOptions(args, 'KNN', ['K', 'EF_RUNTIME', 'SHARD_K_RATIO']);
     const ef = options.count('EF_RUNTIME');
     // Redis can trade recall for speed with it. Here each shard returns all K neighbours.
-    options.number('SHARD_K_RATIO', ratio => ratio > 0 && ratio <= 1);
+    const ratio = asNumber(options.text('SHARD_K_RATIO') ?? 1) ?? 0;
+    if (ratio <= 0 || ratio > 1) fail('Invalid shard k ratio value');
     this.#k = options.count('K') ?? fail('Missing required argument K');
     if (ef !== undefined) this.#tuning = { ef };
   }
@@ -79,8 +81,9 @@ export class Similarity {
     const policy = options.text('POLICY')?.toUpperCase() ?? 'BATCHES';
     if (policy !== 'ADHOC' && policy !== 'BATCHES') fail('POLICY: Invalid value for argument');
     if (options.count('BATCH_SIZE') && policy === 'ADHOC')
-      failVector("'batch size' is irrelevant for the selected policy");
-    if (count > 1 && this.#radius !== undefined) failVector('hybrid query attributes were sent for a non-hybrid query');
+      failVector("SEARCH_ADHOC_BATCH_SIZE_IRRELEVANT 'batch size' is irrelevant for the selected policy");
+    if (count > 1 && this.#radius !== undefined)
+      failVector('SEARCH_HYBRID_ATTR_NON_HYBRID hybrid query attributes were sent for a non-hybrid query');
     this.#tuning = { ...this.#tuning, isExact: policy === 'ADHOC' };
     return filter;
   }

@@ -3,6 +3,7 @@ import { Arguments } from '../arguments.ts';
 import type { Projected } from '../documents/content.ts';
 import { fail, unsupported } from '../errors.ts';
 import { parseProjected, withoutAt } from '../query/options.ts';
+import { DEFAULT_COMBINATION, parseCombination } from './combination.ts';
 import { rejectDialect } from './counted-options.ts';
 
 const DEFAULT_ROWS = 10;
@@ -16,6 +17,7 @@ const REPEATABLE = ['LOAD', 'APPLY'];
 export class Tail {
   /** The fields that `LOAD` names. */
   readonly loaded: Projected[] = [];
+  readonly combination = DEFAULT_COMBINATION;
   readonly #loads: (readonly string[])[] = [];
   readonly #steps: (readonly string[])[] = [];
   readonly #maxRows: number;
@@ -30,6 +32,7 @@ export class Tail {
       if (seen.has(option) && !REPEATABLE.includes(option)) fail(`${option}: Argument specified multiple times`);
       seen.add(option);
       if (option === 'LOAD') this.#parseLoad(args);
+      else if (option === 'COMBINE') this.combination = parseCombination(args);
       else if (option === 'FORMAT') args.accept('STRING') ?? unsupported(`FORMAT ${args.text()}`);
       else if (option !== 'NOSORT') this.#steps.push([option, ...this.#operandsOf(option, args)]);
     }

@@ -45,6 +45,8 @@ export class Evaluation {
   readonly knn: Knn | undefined;
   /** For each vector clause that has a name: the distances of its matches. */
   readonly distances = new Map<string, Map<number, number>>();
+  /** Why matches may be missing. */
+  warning: string | undefined;
   readonly #memory: MemoryAccount;
   readonly #content: IndexContent;
   readonly #options: QueryOptions;
@@ -194,7 +196,10 @@ export class Evaluation {
       if (pattern.text.length < minBytes && ['prefix', 'suffix', 'infix'].includes(pattern.kind)) continue;
       const end = terms.length + maxTerms;
       yield* expand(index, pattern, pace, index === text.terms, term => {
-        if (terms.length === end) return;
+        if (terms.length === end) {
+          this.warning = 'Max prefix expansions limit was reached';
+          return;
+        }
         this.#memory.hold(TERM_BYTES);
         terms.push(term);
       });

@@ -26,6 +26,7 @@ export class QueryOptions {
   slop: number | undefined;
   isInOrder = false;
   scorer: Scorer | undefined;
+  tanhFactor: number;
   /** Checks or changes the parsed query. @throws CommandError */
   rewrite: ((parsed: ParsedQuery, schema: Schema) => ParsedQuery) | undefined;
 
@@ -35,6 +36,7 @@ export class QueryOptions {
     this.dialect = settings['search-default-dialect'];
     this.timeoutMs = settings['search-timeout'] || Number.POSITIVE_INFINITY;
     this.scorer = SCORERS[settings['search-default-scorer']];
+    this.tanhFactor = settings['search-bm25std-tanh-factor'];
   }
 
   /** Reads the arguments of an option. @throws CommandError, also if the option is unknown. */
@@ -53,6 +55,7 @@ export class QueryOptions {
     } else if (option === 'SLOP') this.slop = args.accept('-1') ? undefined : args.count();
     else if (option === 'INORDER') this.isInOrder = true;
     else if (option === 'FORMAT' && args.accept('STRING')) return;
+    else if (option === 'BM25STD_TANH_FACTOR') this.tanhFactor = args.count(1, 10_000);
     else if (option === 'SCORER')
       this.scorer = SCORERS[args.accept(...SCORER_NAMES) ?? unsupported(`SCORER ${args.text()}`)];
     else

@@ -15,6 +15,10 @@ export function totalOf(parts: readonly Part[]): number {
   return Math.min(sum(parts.map(({ total }) => total!)), parts[0]!.knn?.k ?? Number.POSITIVE_INFINITY);
 }
 
+export function warningsOf(parts: readonly Part[]): readonly string[] {
+  return [...new Set(parts.flatMap(({ warning }) => warning ?? []))];
+}
+
 /** Merges sorted sequences. There are few, so each item is compared with the next of all others. */
 export function* merged<T>(
   sequences: readonly Iterator<T, undefined>[],

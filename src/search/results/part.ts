@@ -30,6 +30,7 @@ export interface PartHeader {
   readonly bestScore?: number | undefined;
   /** As `Retrieval.metricIn`. */
   readonly metric?: VectorSpec['metric'] | undefined;
+  readonly warning?: string | undefined;
   readonly info?: IndexStatus;
 }
 

@@ -9,7 +9,7 @@ import { scratchBytes } from '../index/scratch.ts';
 import type { MemoryAccount } from '../memory-account.ts';
 import { PAYLOAD, type SearchRequest } from '../query/search-request.ts';
 import { asText, heapBytesOf, isList, type Row, type Value } from '../value.ts';
-import { pageOfHits, totalOf } from './merge.ts';
+import { pageOfHits, totalOf, warningsOf } from './merge.ts';
 import type { Part } from './part.ts';
 
 /** Room for the framing of the values that the shards have returned. */
@@ -78,11 +78,17 @@ function beginResults(reply: ReplyWriter, total: number, count: number, width: n
   reply.array(count);
 }
 
-function endResults(reply: ReplyWriter, total: number): void {
+function writeWarnings(reply: ReplyWriter, name: string, warnings: readonly string[]): void {
+  reply.simple(name);
+  reply.array(warnings.length);
+  for (const warning of warnings) reply.simple(warning);
+}
+
+function endResults(reply: ReplyWriter, total: number, warnings: readonly string[]): void {
   if (reply.protocol === 2) return;
   reply.simple('total_results');
   reply.integer(total);
-  writeEmpty(reply, 'warning');
+  writeWarnings(reply, 'warning', warnings);
 }
 
 /** The reply to `FT.SEARCH`. */
@@ -117,7 +123,7 @@ export function* writeHits(
     if (hasContent) yield* writeRow(named('extra_attributes'), hit.row, memory, pace);
     writeEmpty(reply, 'values');
   }
-  endResults(reply, total);
+  endResults(reply, total, warningsOf(parts));
 }
 
 function sortKeyText(value: Value): string | null {
@@ -155,14 +161,19 @@ export function* writeRows(
   // In RESP2, Redis sends the count as soon as it has one row.
   beginResults(reply, firstTotal ?? pipeline.total, count, 1);
   for (const segment of body.takeSegments()) reply.raw(segment);
-  endResults(reply, pipeline.total);
+  endResults(reply, pipeline.total, pipeline.warnings);
   // Each read of a cursor has its own count.
   pipeline.total = 0;
   return count === limit;
 }
 
 /** The reply to `FT.HYBRID`. Unlike the others, it has the same structure in both protocols. */
-export function* writeHybrid(reply: ReplyWriter, pipeline: Pipeline, elapsedMs: () => number): Steps<void> {
+export function* writeHybrid(
+  reply: ReplyWriter,
+  pipeline: Pipeline,
+  warnings: readonly string[],
+  elapsedMs: () => number,
+): Steps<void> {
   const body = new ReplyWriter();
   body.protocol = reply.protocol;
   let count = 0;
@@ -180,8 +191,7 @@ export function* writeHybrid(reply: ReplyWriter, pipeline: Pipeline, elapsedMs: 
   reply.simple('results');
   reply.array(count);
   for (const segment of body.takeSegments()) reply.raw(segment);
-  reply.simple('warnings');
-  reply.array(0);
+  writeWarnings(reply, 'warnings', warnings);
   reply.simple('execution_time');
   reply.double(elapsedMs());
 }

@@ -17,8 +17,7 @@ export function* bestScoreOf(count: number, rankAt: (position: number) => Rank, 
   return best;
 }
 
-export function scaled(hit: Hit, { scorer, settings }: QueryOptions, bestScore: number): Hit {
-  if (scorer?.scaling === 'tanh')
-    return { ...hit, score: Math.tanh(hit.score / settings['search-bm25std-tanh-factor']) };
+export function scaled(hit: Hit, { scorer, tanhFactor }: QueryOptions, bestScore: number): Hit {
+  if (scorer?.scaling === 'tanh') return { ...hit, score: Math.tanh(hit.score / tanhFactor) };
   return bestScore > 0 ? { ...hit, score: hit.score / bestScore } : hit;
 }
