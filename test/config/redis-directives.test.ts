@@ -65,6 +65,11 @@ describe('The table of directives', () => {
 });
 
 describe('A redis.conf', () => {
+  it('has the settings of search', () => {
+    const text = 'search-default-scorer tfidf\nsearch-timeout 9223372036854775807\nsearch-workers 8';
+    expect(accept(text)).toMatchObject({ 'search-default-scorer': 'TFIDF', 'search-timeout': 2 ** 31 - 1 });
+  });
+
   it("has Redis's quoting, units and letter case, with any line ending, and its last value wins", () => {
     const text =
       '  # a "comment\r\nPORT 1\r\nport 6380\r\nrequirepass "a #b\\x21\\""\r\nMaxMemory 2MB\r\nloglevel WARNING\r\n';

@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { fitsVersion } from '../../src/keyspaces/strong/group/version-negotiation.ts';
+import { withSettings } from '../../src/search/query-settings.ts';
 import { READ_INDEX } from '../../src/search/shard-operations.ts';
 import { ShardedNodes } from '../keyspaces/strong/shards/sharded-nodes.ts';
 import { requestOf } from '../keyspaces/strong/test-machine.ts';
@@ -74,4 +75,12 @@ describe('Scorers', () => {
       expect(scores('SCORER BM25STD.TANH')).toEqual(raw.map(score => Math.tanh(score / 4)));
     }
   });
+});
+
+it('a reply warns if search-max-prefix-expansions has left out terms', () => {
+  const args = "FT.HYBRID i SEARCH w'???' VSIM @v $v PARAMS 2 v A".split(' ').map(each => Buffer.from(each));
+  const sent = withSettings(args, 'ft.hybrid', name => (name === 'search-max-prefix-expansions' ? '1' : undefined));
+  expect(new SearchReplica(SETUP).ask(sent.map(String))).toContainEqual([
+    'Max prefix expansions limit was reached (SEARCH)',
+  ]);
 });

@@ -84,7 +84,7 @@ export class Tail {
 function* parseReducers(args: Arguments): Generator<string, void> {
   while (args.accept('REDUCE')) {
     const [name, operands] = [args.keyword(), args.list()];
-    if (operands.length > 0) propertyIn(name, operands[0]!);
+    if (operands.length > 0 && name !== 'COLLECT') propertyIn(name, operands[0]!);
     yield* ['REDUCE', name, ...counted(operands), ...parseAlias(args)];
   }
 }
