@@ -79,7 +79,7 @@ function parseLimit(args: Arguments, max: number): [offset: number, limit: numbe
   return [offset, max === DEFAULT_SEARCH_SETTINGS['search-max-search-results'] ? limit : Math.min(limit, max - offset)];
 }
 
-/** In dialect 1, an empty number is 0, and a filter on an unknown field matches nothing. `DIALECT` may follow the filter. */
+/** In dialect 1, an empty bound or coordinate is 0, and a filter on an unknown field matches nothing. `DIALECT` may follow the filter. */
 function parseFilter(
   option: 'FILTER' | 'GEOFILTER',
   args: Arguments,
@@ -89,6 +89,7 @@ function parseFilter(
   const given = Array.from({ length: option === 'FILTER' ? 2 : 4 }, () => args.text());
   return schema => {
     const isLenient = options.dialect === 1;
+    if (isLenient && given[2] === '') fail('Invalid GeoFilter radius');
     const operands = given.map(text => text || (isLenient ? '0' : fail('Numeric/Geo filter value/s cannot be empty')));
     const field = schema.field(name);
     if (field?.type !== type) return isLenient ? NOTHING : fail(`Expected a ${type} field near ${name}`);
