@@ -17,6 +17,7 @@ import type { WorkingMemory } from '../lib/working-memory.ts';
 import type { ChannelSpace } from '../protocol/redis/channel-space.ts';
 import type { FastTier } from '../scripting/scripts/short-runs.ts';
 import type { Stemmer } from '../search/text/stems.ts';
+import type { GraphCache } from '../search/vector/graph-cache.ts';
 import type { Durability } from './durability.ts';
 import type { KeyspaceEvents } from './keyspace-events.ts';
 import type { DurabilityMode } from './policy.ts';
@@ -77,6 +78,7 @@ export interface ScriptingHost {
   /** The WebAssembly module in which scripts run. */
   readonly lua: Uint8Array;
   readonly stemmer: Stemmer;
+  readonly graphs: GraphCache;
   /** Undefined if `compile-scripts` is off. */
   readonly scriptCompiler?: FastTier | undefined;
   /** Publishes a message for a script, to the subscribers on all nodes. */

@@ -7,6 +7,7 @@ import type { HintOptions } from '../keyspaces/leaderless/hinted-handoff/hints.t
 import type { ReplicationLimits } from '../keyspaces/leaderless/keyspace/replication-context.ts';
 import type { LeaderlessOptions } from '../keyspaces/leaderless/leaderless-engine.ts';
 import type { AclFile } from '../lib/ports/acl-file.ts';
+import type { CacheFiles } from '../lib/ports/cache-files.ts';
 import type { Clock } from '../lib/ports/clock.ts';
 import type { Backups, Disk } from '../lib/ports/disk.ts';
 import type { DumpFiles } from '../lib/ports/dump-files.ts';
@@ -114,6 +115,8 @@ export interface NodePorts {
   readonly scriptCompiler?: FastTier | undefined;
   /** The node's data on disk. Undefined for a node that keeps everything in memory. */
   readonly disk?: Disk | undefined;
+  /** For the graphs of vector indexes. Undefined without a disk. */
+  readonly graphFiles?: CacheFiles | undefined;
   /** Starts a graceful shutdown. Undefined if clients cannot stop the node. */
   stop?(): void;
   /** Undefined if all startup settings are immutable. */

@@ -19,6 +19,7 @@ import type { NodeName, PeerIdentity } from '../lib/ports/outbox.ts';
 import { randomHex } from '../lib/random.ts';
 import { WorkingMemory } from '../lib/working-memory.ts';
 import { KEYSPACE_EVENTS, parseEventSelection } from '../protocol/redis/keyspace-event-flags.ts';
+import { GraphCache } from '../search/vector/graph-cache.ts';
 import { ClientQueries } from './admin/client-queries.ts';
 import { Explainer } from './admin/explainer.ts';
 import { HttpAuthenticator } from './admin/http-auth.ts';
@@ -72,6 +73,7 @@ export class Node implements NodeStatus {
   readonly member: ClusterMember;
   readonly clients: Clients;
   readonly rdbExports: RdbExports;
+  readonly graphs: GraphCache;
   /** Undefined except under `coterie server`. */
   readonly saves: Saves | undefined;
   readonly runner: SessionEnvironment['runner'];
@@ -121,6 +123,7 @@ export class Node implements NodeStatus {
     this.#makeEngines = engines;
     this.#options = options;
     this.#ports = ports;
+    this.graphs = new GraphCache(ports.graphFiles, ports.log);
     this.#memoryBudget = new MemoryBudget(options, () => this.initialLoad.isPending);
     this.#guard = new ClockGuard(
       ports.clock,
@@ -417,6 +420,7 @@ export class Node implements NodeStatus {
       log: this.#ports.log,
       lua: this.#ports.lua,
       stemmer: this.#ports.stemmer,
+      graphs: this.graphs,
       scriptCompiler: this.#ports.scriptCompiler,
       keyspaceEvents: this.keyspaceEvents,
       publish: (space, channel, payload) => this.pubsub.publish(space, channel, payload),

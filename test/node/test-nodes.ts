@@ -10,6 +10,7 @@ import type { EngineFactory } from '../../src/node/make-engines.ts';
 import { Node } from '../../src/node/node.ts';
 import type { NodeOptions, NodePorts } from '../../src/node/node-options.ts';
 import { ScriptCompiler } from '../../src/scripting/compiled/script-compiler.ts';
+import { SimulatedCache } from '../../src/sim/disk/simulated-cache.ts';
 import { SimulatedDisk } from '../../src/sim/disk/simulated-disk.ts';
 import { NO_DISK_FAULTS, SimulatedDrive } from '../../src/sim/disk/simulated-drive.ts';
 import { VirtualTime } from '../../src/sim/world/virtual-clock.ts';
@@ -140,7 +141,9 @@ export class Nodes {
       aclFile: ports.aclFile,
       dumpFiles: ports.dumpFiles,
     };
-    const node = new Node(options, nodePorts, engines);
+    const drive = nodePorts.disk && this.drives.get(name);
+    const graphFiles = drive && new SimulatedCache(drive, nodePorts.later);
+    const node = new Node(options, { ...nodePorts, graphFiles }, engines);
     this.nodes.set(name, node);
     return node;
   }

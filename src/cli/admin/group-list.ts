@@ -8,6 +8,7 @@ export interface GroupEntry {
   readonly db: string;
   readonly hasVacancy: boolean;
   readonly isLagging: boolean;
+  readonly isIndexing: boolean;
   readonly commit: number;
   readonly members: readonly { readonly node: string; readonly isVoter: boolean; readonly applied: number }[];
 }
@@ -18,6 +19,7 @@ export async function listGroups(address: Endpoint): Promise<GroupEntry[]> {
     db: ['db', 'shard'].flatMap(field => fieldOf(group, field) ?? []).join('/'),
     hasVacancy: fieldOf(group, 'vacancy') === 'yes',
     isLagging: fieldOf(group, 'lagging') === 'yes',
+    isIndexing: fieldOf(group, 'indexing') === 'yes',
     commit: Number(fieldOf(group, 'commit')),
     members: (fieldOf(group, 'members') as readonly Reply[]).map(member => ({
       node: String(fieldOf(member, 'node')),

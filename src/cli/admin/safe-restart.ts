@@ -6,7 +6,7 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Endpoint } from '../../io/redis-client/endpoint.ts';
-import { listNodes, type NodeEntry, placementFaultOf, statusOf } from '../../io/redis-client/node-list.ts';
+import { endpointOf, listNodes, type NodeEntry, placementFaultOf, statusOf } from '../../io/redis-client/node-list.ts';
 import { type GroupEntry, listGroups } from './group-list.ts';
 
 const TIMEOUT_MS = 5_000;
@@ -17,7 +17,7 @@ const HEALTHY_POLLS = 3;
 const FAILED_POLLS = 5;
 
 /**
- * Resolves once every other member is alive and has its data, or this node is no working member itself.
+ * Resolves once every other member is alive and has its data and indexes, or this node is no working member itself.
  *
  * @param isClusterStopping whether all nodes are meant to stop, so that none will return.
  * @param report called with each new reason to wait.
@@ -42,6 +42,7 @@ export async function waitUntilRedundant(
     const faults = absent.length > 0 ? absent : groups.flatMap(group => faultsOfVoters(self!, group, targets));
     // Waiting does not help a placement group that has lost its majority.
     if (faults.length === 0 && self!.get('placement') === 'short-of-voters') faults.push(placementFaultOf(nodes)!);
+    if (faults.length === 0) faults.push(...(await faultsOfIndexes(self!, nodes, address)));
     healthy = faults.length === 0 ? healthy + 1 : 0;
     if (faults.length === 0) continue;
     if (await isClusterStopping()) return;
@@ -58,6 +59,17 @@ function faultsOfMembers(self: NodeEntry, nodes: readonly NodeEntry[]): string[]
     const isNeeded = node.get('refilling') === 'yes' && self.get('refilling') === 'no';
     return isNeeded ? `${node.get('name')} does not have all its data yet` : [];
   });
+}
+
+/** Only a member itself knows. One that cannot be queried delays no restart, since no data is at stake. */
+async function faultsOfIndexes(self: NodeEntry, nodes: readonly NodeEntry[], entry: Endpoint): Promise<string[]> {
+  const others = nodes.filter(
+    node => node !== self && node.get('ring') !== 'none' && node.get('region') === self.get('region'),
+  );
+  const groups = await Promise.all(others.map(node => listGroups(endpointOf(node, entry)).catch(() => [])));
+  return others
+    .filter((_, i) => groups[i]!.some(({ isIndexing }) => isIndexing))
+    .map(node => `${node.get('name')} is rebuilding its search indexes`);
 }
 
 function faultsOfVoters(self: NodeEntry, { db, members }: GroupEntry, targets: ReadonlyMap<string, number>): string[] {

@@ -164,7 +164,12 @@ async function whyNoVoter(nodes: readonly NodeEntry[], address: Endpoint): Promi
   const short = groups.find(({ hasVacancy }) => hasVacancy);
   if (short) return `database ${short.db} is short of voters, and this node has not become one yet`;
   const lagging = groups.find(({ isLagging }) => isLagging);
-  return placementFaultOf(nodes) ?? (lagging && `it is catching up in database ${lagging.db}`);
+  const indexing = groups.find(({ isIndexing }) => isIndexing);
+  return (
+    placementFaultOf(nodes) ??
+    (lagging && `it is catching up in database ${lagging.db}`) ??
+    (indexing && `it is rebuilding the search indexes of database ${indexing.db}`)
+  );
 }
 
 /** Judges the node's own region: restarts there must be able to go on while another region is away. */

@@ -217,6 +217,7 @@ const GROUPS: ConnectionCommand<ClusterPort & ReplicationPort> = {
       ...(group.shard !== undefined && { shard: group.shard }),
       ...(group.hasVacancy && { vacancy: 'yes' }),
       ...(group.isLagging && { lagging: 'yes' }),
+      ...(group.isIndexing && { indexing: 'yes' }),
     }));
     writeData(reply, groups);
   },

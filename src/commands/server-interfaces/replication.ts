@@ -41,6 +41,8 @@ export interface ServerGroup {
   readonly hasVacancy?: boolean;
   /** Whether this node's voter has yet to catch up with a leader. */
   readonly isLagging?: boolean;
+  /** Whether this node's voter is rebuilding its search indexes, after a start or a snapshot. */
+  readonly isIndexing?: boolean;
   readonly db: number;
   /** Only in a keyspace with several shards. */
   readonly shard?: number;

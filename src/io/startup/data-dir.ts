@@ -25,11 +25,13 @@ const LOCK_RETRY_MS = 100;
  * cannot be renamed.
  *
  *     store               the node's data
+ *     graphs              a cache of the graphs of vector indexes
  *     member              an empty file: the node has belonged to a cluster, even if the store no longer says so
  *     set-aside-<time>    a store that the node could not use, kept for inspection
  */
 export class DataDir {
   readonly path: string;
+  readonly graphsPath: string;
   readonly #store: string;
   /** Resolves with the open store. Rejects with a DataDirError. */
   readonly disk: Promise<FileDisk>;
@@ -39,6 +41,7 @@ export class DataDir {
   /** Starts opening the store in a worker thread, without blocking the caller. */
   constructor(path: string) {
     this.path = path;
+    this.graphsPath = join(path, 'graphs');
     this.#store = join(path, 'store');
     this.disk = this.#explainErrors(async () => {
       this.#prepare();

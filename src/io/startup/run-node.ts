@@ -21,6 +21,7 @@ import { configOriginOf } from '../config/config-origin.ts';
 import { ConfigRewriter } from '../config/config-rewriter.ts';
 import { LiveConfig } from '../config/live-config.ts';
 import { aclFileOf } from '../config/system-acl-file.ts';
+import { CacheDirectory } from '../disk/cache-directory.ts';
 import { FlushQueue } from '../flush-queue.ts';
 import { HttpServer } from '../http/http-server.ts';
 import type { NodeAddresses } from '../listen.ts';
@@ -78,6 +79,7 @@ export class RunningNode {
   readonly #shutdownRequested = Promise.withResolvers<void>();
   #join: readonly BusAddress[];
   #isMarkedAsMember = false;
+  #graphFiles: CacheDirectory | undefined;
   #diskClosed: Promise<void> | undefined;
   // Set by `start`.
   #node!: Node;
@@ -145,6 +147,7 @@ export class RunningNode {
   ): Node {
     // A node that bootstrapped without --join must not bootstrap a second cluster after it was removed from the first.
     if (this.#config.join.length === 0) this.#join = formerCluster;
+    this.#graphFiles ??= this.#dataDir && new CacheDirectory(this.#dataDir.graphsPath);
     const ports = this.#nodePorts(disk, dumpFiles);
     const options = nodeOptionsOf(this.#live, clients, this.addresses.bus);
     this.#node = new Node({ ...options, alone: this.#join.length === 0, onlyJoins, datasetOffer }, ports);
@@ -237,10 +240,12 @@ export class RunningNode {
       this.#clients.close(Math.max(0, closeUntilMs - SYSTEM_CLOCK.monotonicMs())),
       prepare(deadlineMs),
     ]);
+    node.graphs.saveAll();
     const [isPrepared, isHandedOff] = await Promise.all([
       // The last clients may have disconnected while elements were being popped for them.
       prepare(deadlineMs / 4),
       repeatWhile(() => node.handOffWrites(), handOffUntilMs - SYSTEM_CLOCK.monotonicMs()),
+      repeatWhile(() => node.graphs.isSaving, deadlineMs / 4),
     ]);
     if (!isPrepared)
       this.#log.warn('stopping before a strong keyspace has transferred leadership or resolved its pops', {});
@@ -309,6 +314,7 @@ export class RunningNode {
         this.#rewriter.refusalOfAclSave(this.#live.current, this.#node.users.default.rules, this.#hasPeers()),
       refusalOfUsers: proposed => this.#busGuard.refusalOfUsers(proposed),
       disk,
+      graphFiles: this.#graphFiles,
       dumpFiles,
       backups: disk && new BackupDirectory(disk, config.name, this.#dataDir!.path, config['backup-dir']),
     };
@@ -400,9 +406,10 @@ export class RunningNode {
   #closeDisk(): Promise<void> {
     this.#diskClosed ??= new Promise(resolve => {
       if (this.#node.storage === undefined) return resolve();
+      const graphsClosed = this.#graphFiles?.close();
       this.#node.storage.close(failure => {
         if (failure !== undefined) this.#log.error('stopped with data that is not on disk', { reason: failure });
-        resolve();
+        resolve(graphsClosed);
       });
     });
     return this.#diskClosed;

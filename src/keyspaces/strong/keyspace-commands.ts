@@ -15,6 +15,7 @@ import { Recovery } from './recovery/recovery.ts';
 import { internalRequest } from './requests/internal-request.ts';
 import { ClientSearches } from './search/client-searches.ts';
 import { reservedBytesOf } from './search/index-reserve.ts';
+import { IndexWarmUp } from './search/index-warm-up.ts';
 import { refusalsOf } from './shards/request-scope.ts';
 import { Resharder } from './shards/resharder.ts';
 import { ScriptSharing } from './shards/script-sharing.ts';
@@ -41,6 +42,7 @@ export class KeyspaceCommands implements StrongCommands {
   readonly #scripts: ScriptSharing;
   readonly #resharder: Resharder;
   readonly #searches: ClientSearches;
+  readonly #warmUp: IndexWarmUp;
 
   constructor(shards: ShardSet, memory: KeyspaceMemory, policy: KeyspacePolicy, host: EngineHost, timeoutMs: number) {
     this.#shards = shards;
@@ -49,6 +51,7 @@ export class KeyspaceCommands implements StrongCommands {
     this.#scripts = new ScriptSharing(shards, host.clock);
     this.#resharder = new Resharder(shards, memory, policy, host, timeoutMs);
     this.#searches = new ClientSearches(host);
+    this.#warmUp = new IndexWarmUp(memory);
     this.router = new SlotRouter(shards, this.#scripts, host, timeoutMs);
     this.recovery = new Recovery(shards, policy.db, host);
     this.blocked = this.#makeBlockedClients();
@@ -126,6 +129,7 @@ export class KeyspaceCommands implements StrongCommands {
     this.router.retry();
     this.#scripts.tick();
     this.#searches.tick();
+    for (const shard of this.#shards.all) this.#warmUp.check(shard);
     this.#resharder.tick();
     this.recovery.tick();
   }
@@ -134,10 +138,11 @@ export class KeyspaceCommands implements StrongCommands {
 
   describeGroups(): readonly ServerGroup[] {
     const { all, map } = this.#shards;
-    return all.map(({ id, view, lags }) => ({
-      ...view.describe(),
-      ...(lags && view.voterCount > 1 && { isLagging: true }),
-      ...(isSharded(map) && { shard: id }),
+    return all.map(shard => ({
+      ...shard.view.describe(),
+      ...(shard.lags && shard.view.voterCount > 1 && { isLagging: true }),
+      ...(this.#warmUp.check(shard) && { isIndexing: true }),
+      ...(isSharded(map) && { shard: shard.id }),
     }));
   }
 

@@ -12,6 +12,7 @@ import { MessageType } from '../wire/message-type.ts';
 import { type LogLimits, logLimitsWithin } from './group/log-limits.ts';
 import { databaseOf } from './messages.ts';
 import { StrongStorage } from './persistence/strong-storage.ts';
+import { isCatchingUp } from './search/index-warm-up.ts';
 import type { Shard } from './shard.ts';
 import { StrongKeyspace } from './strong-keyspace.ts';
 
@@ -20,7 +21,7 @@ export class StrongEngine implements Engine, EngineMembership {
   readonly membership = this;
   readonly messageTypes = [MessageType.strong];
   readonly databases: ReadonlyMap<number, StrongKeyspace>;
-  readonly #host: EngineHost;
+  readonly #host: EngineHost & ScriptingHost;
   readonly #logLimits: LogLimits;
   /** What the logs retain for lagging followers, beyond their usual size. */
   readonly #logMemory: Reservation;
@@ -60,6 +61,7 @@ export class StrongEngine implements Engine, EngineMembership {
 
   tick(): void {
     for (const keyspace of this.databases.values()) keyspace.tick();
+    this.#host.graphs.tick(this.#host.clock.monotonicMs(), () => this.#shards.some(isCatchingUp));
     const { compactAfter, memoryBytes } = this.#logLimits;
     const logBytes = sum(this.#shards.map(({ group }) => group.raft?.log.bytes ?? 0));
     // Only large entries exceed the limit, and they must not keep other work out until the next compaction.

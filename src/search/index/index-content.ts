@@ -73,7 +73,7 @@ export class IndexContent {
     return bytes;
   }
 
-  sumOfVectors(measure: 'bytes' | 'backlog'): number {
+  sumOfVectors(measure: 'bytes' | 'backlog' | 'changes'): number {
     let total = 0;
     for (const vectors of this.vectors.values()) total += vectors[measure];
     return total;

@@ -56,6 +56,11 @@ export class IndexSet {
     return this.#feeds.get(dataset)?.directory;
   }
 
+  /** Undefined until `work` has followed a change of the catalog. */
+  get all(): Iterable<LiveIndex> | undefined {
+    return this.#isOutdated ? undefined : this.#intact;
+  }
+
   get isBehind(): boolean {
     return this.#writes.size > 0 || this.#isOutdated;
   }
@@ -150,7 +155,8 @@ export class IndexSet {
     this.#adopted = catalog;
   }
 
-  #create({ dbIndex, args }: Definition): LiveIndex {
+  #create({ dbIndex, name, args }: Definition): LiveIndex {
+    const { graphs, replicaName } = this.#ports;
     const dataset = this.#databases.at(dbIndex);
     this.#host ??= {
       ...this.#ports,
@@ -166,6 +172,7 @@ export class IndexSet {
     const feed = getOrCreate(this.#feeds, dataset, () => this.#newFeed(dataset));
     this.#intact.add(index);
     feed.add(index);
+    if (graphs !== undefined) index.cacheGraphs(graphs, [replicaName, dbIndex, name], () => this.wake(index));
     if (feed.isBuilding) this.#busy.add(feed);
     return index;
   }

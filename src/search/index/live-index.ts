@@ -9,6 +9,8 @@ import { expiredUntilMs } from '../../types/dataset/execution-context.ts';
 import { DocumentReader } from '../documents/document-reader.ts';
 import type { Schema } from '../schema/schema.ts';
 import type { Stemmer } from '../text/stems.ts';
+import type { GraphCache } from '../vector/graph-cache.ts';
+import type { VectorIndex } from '../vector/vector-index.ts';
 import { ChangedKeys } from './changed-keys.ts';
 import { IndexContent } from './index-content.ts';
 
@@ -21,6 +23,10 @@ const DAMPING_DOCUMENTS = 64;
 export interface IndexPorts {
   readonly stemmer: Stemmer;
   readonly log: Log;
+  /** Without it, each index builds its graphs anew. */
+  readonly graphs?: GraphCache | undefined;
+  /** Distinguishes the replica from the others of its node, also after a restart. */
+  readonly replicaName: string;
   /** Whether the key is still arriving from another shard. It changes again when it is complete. */
   isPartial(dbIndex: number, key: Buffer): boolean;
 }
@@ -54,6 +60,8 @@ export class LiveIndex {
   /** Keys by the log time at which they, or one of their indexed fields, expire. */
   readonly #deadlines: TreeSortedSet;
   readonly #changed: ChangedKeys;
+  /** These return the graphs to the cache. */
+  readonly #detachers: ((hasFailed: boolean) => void)[] = [];
   /** About how many of `#changed` writes have created. */
   #newKeys = 0;
   /** The change of one document. It outlives abandoned steps, so that no document stays half updated. */
@@ -117,7 +125,18 @@ export class LiveIndex {
 
   get #needsMaintenance(): boolean {
     if (this.#isDisposed || this.isBuilding) return false;
-    return this.content.documents.isSparse || this.content.sumOfVectors('backlog') > 0;
+    return this.content.documents.isSparse || this.#vectorsToLink !== undefined;
+  }
+
+  get #vectorsToLink(): VectorIndex | undefined {
+    for (const vectors of this.content.vectors.values()) if (vectors.needsMaintenance) return vectors;
+    return undefined;
+  }
+
+  /** @param path identifies the index on this node. @param wake is called when `maintain` may have got work. */
+  cacheGraphs(graphs: GraphCache, path: readonly (number | string)[], wake: () => void): void {
+    for (const [{ name }, index] of this.content.vectors)
+      if (index.spec.algorithm === 'HNSW') this.#detachers.push(graphs.attach([...path, name], { index, wake }));
   }
 
   /** Entitles maintenance to as many steps as a query has taken. */
@@ -178,8 +197,7 @@ export class LiveIndex {
   }
 
   #linkVectors(): void {
-    const vectors = this.content.vectors.values().find(({ backlog }) => backlog > 0)!;
-    this.#guarded(() => vectors.maintain());
+    this.#guarded(() => this.#vectorsToLink!.maintain());
     this.#count();
   }
 
@@ -239,6 +257,7 @@ export class LiveIndex {
     this.#isDisposed = true;
     this.#update = undefined;
     this.buildProgress = undefined;
+    for (const detach of this.#detachers.splice(0)) detach(this.failure !== undefined);
     this.content.dispose();
     this.#count();
   }

@@ -16,6 +16,10 @@ export class BitSet {
     return (word & bit) === 0;
   }
 
+  has(member: number): boolean {
+    return (this.#words[member >> 5]! & (1 << (member & 31))) !== 0;
+  }
+
   clear(): void {
     this.#words.fill(0);
   }

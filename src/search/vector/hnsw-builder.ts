@@ -44,7 +44,8 @@ export class GraphBuilder {
   /** The number of vectors to insert and of dead nodes to unlink. */
   get backlog(): number {
     const { pendingCount, damage, dead } = this.#graph;
-    return Math.max(pendingCount + (damage > SWEEP_DAMAGE ? dead.linkedCount : 0), this.#work === undefined ? 0 : 1);
+    const hasWork = this.#work !== undefined || this.#needsRebuild();
+    return Math.max(pendingCount + (damage > SWEEP_DAMAGE ? dead.linkedCount : 0), Number(hasWork));
   }
 
   /** @throws RangeError if memory runs out. A later step tries again. */

@@ -1,6 +1,7 @@
 import type { Steps } from '../../lib/steps.ts';
 import type { Pace } from '../../lib/time-slices.ts';
 import type { BitSet } from './bit-set.ts';
+import { Fingerprints } from './fingerprints.ts';
 import { Layer } from './hnsw-layer.ts';
 import { IntTable } from './int-table.ts';
 import { slotBytes } from './segment.ts';
@@ -42,6 +43,14 @@ class DeadNodes {
     this.#newest = node;
   }
 
+  /** Adds a node to which no link leads. */
+  addFree(node: number): void {
+    if (this.#size++ === 0) this.#newest = node;
+    else this.#next.set(node, 0, this.#oldest);
+    this.#oldest = node;
+    this.#freeCount++;
+  }
+
   /** Allows the reuse of the `count` oldest nodes that were still linked. */
   release(count: number): void {
     this.#freeCount += count;
@@ -69,6 +78,21 @@ export const FIRST_NODE = 3;
 
 const MIN_M = 2;
 
+/** The `M` that the graph of a field uses. */
+export function mOf(spec: VectorSpec): number {
+  return Math.min(Math.max(spec.m, MIN_M), MAX_M);
+}
+
+/** A graph without its vectors. It names no document, so it cannot make a search return a wrong one. */
+export interface Skeleton {
+  readonly m: number;
+  readonly nodeLimit: number;
+  readonly layers: Layer[];
+  readonly fingerprints: Fingerprints;
+  /** Below `FIRST_NODE` for a vector without a node. */
+  readonly nodeOf: (slot: number) => number;
+}
+
 /**
  * The state of an HNSW graph (Malkov and Yashunin, arXiv:1603.09320). `GraphBuilder` links it, and `Beam` searches it.
  *
@@ -79,6 +103,7 @@ export class Graph {
   readonly m: number;
   readonly store: VectorStore;
   readonly lists = new SlotLists();
+  readonly fingerprints = new Fingerprints();
   readonly sketches: Sketches | undefined;
   /** From the bottom up. */
   layers: Layer[] = [];
@@ -91,21 +116,23 @@ export class Graph {
   linking = NONE;
   /** The visited set of a finished search, for the next one. */
   spareVisited: BitSet | undefined;
+  /** During a restore, the nodes from this one on are not in `dead`, even if they have no vector. */
+  #unclassified = NONE;
 
   constructor(spec: VectorSpec, store: VectorStore) {
-    this.m = Math.min(Math.max(spec.m, MIN_M), MAX_M);
+    this.m = mOf(spec);
     this.store = store;
     this.sketches = Sketches.suit(spec) ? new Sketches(spec, store, this.lists) : undefined;
   }
 
   /** The memory in use, and what the pending vectors will take. */
   get bytes(): number {
-    const { lists, dead, layers, sketches } = this;
+    const { lists, fingerprints, dead, layers, sketches } = this;
     // A row of the bottom layer has 2m + 1 words. The upper layers, `lists` and `dead` add about one each.
     const nodeBytes = 4 * (2 * this.m + 4) + (sketches === undefined ? 0 : slotBytes(sketches.spec));
     const newNodes = Math.max(0, FIRST_NODE + this.liveCount + this.pendingCount - this.nodeLimit);
     const linkBytes = layers.reduce((bytes, { table }) => bytes + table.bytes, 0);
-    return lists.bytes + dead.bytes + linkBytes + (sketches?.bytes ?? 0) + newNodes * nodeBytes;
+    return lists.bytes + fingerprints.bytes + dead.bytes + linkBytes + (sketches?.bytes ?? 0) + newNodes * nodeBytes;
   }
 
   /** The fraction of links that are expected to lead to dead nodes. */
@@ -113,11 +140,32 @@ export class Graph {
     return this.dead.linkedCount / Math.max(1, this.dead.linkedCount + this.liveCount);
   }
 
+  /** Searches cannot use the graph meanwhile. */
+  get isRestoring(): boolean {
+    return this.#unclassified !== NONE;
+  }
+
+  /** Shares this graph's tables, and is valid until the next step of its builder. */
+  get skeleton(): Skeleton {
+    const { m, nodeLimit, layers, fingerprints, lists, linking } = this;
+    const nodeOf = (slot: number): number => (lists.listOf(slot) === linking ? PENDING : lists.listOf(slot));
+    return { m, nodeLimit, layers, fingerprints, nodeOf };
+  }
+
   isLive(node: number): boolean {
     return node >= FIRST_NODE && this.lists.first(node) !== NONE;
   }
 
-  add(slot: number, norm: number): void {
+  /** Makes room for vectors. @throws RangeError */
+  fit(slots: number): void {
+    this.lists.fit(FIRST_NODE, slots);
+    this.fingerprints.fit(slots);
+  }
+
+  /** Follows `VectorStore.push`. */
+  add(slot: number): void {
+    const { bytes, norm } = this.store.view(slot);
+    this.fingerprints.pushHashOf(bytes);
     const isRegular = norm > 0 && Number.isFinite(norm);
     this.lists.add(isRegular ? PENDING : DEGENERATE, slot);
     if (isRegular) this.pendingCount++;
@@ -127,14 +175,20 @@ export class Graph {
   swapRemove(slot: number, last: number): void {
     const list = this.lists.listOf(slot);
     this.lists.swapRemove(slot, last);
+    this.fingerprints.swapRemove(slot);
     this.#countRemoval(list);
   }
 
   /** Moves a vector of the list `from`, which must have one. */
   moveFirst(from: number, to: number): void {
+    this.move(this.lists.first(from), to);
+  }
+
+  move(slot: number, to: number): void {
+    const from = this.lists.listOf(slot);
     if (to < FIRST_NODE) this.pendingCount++;
     else if (!this.isLive(to)) this.liveCount++;
-    this.lists.move(this.lists.first(from), to);
+    this.lists.move(slot, to);
     this.#countRemoval(from);
   }
 
@@ -156,6 +210,26 @@ export class Graph {
     this.moveFirst(INSERTING, this.dead.takeFree() ?? this.nodeLimit++);
   }
 
+  /** Takes over the nodes of a skeleton, without vectors. @throws RangeError, and then takes none. */
+  beginRestore({ nodeLimit, layers }: Skeleton): void {
+    this.dead.reserve(nodeLimit);
+    this.lists.fit(nodeLimit, this.store.length);
+    // This allocates all sketches. Searches also read those of dead nodes.
+    this.sketches?.set(nodeLimit - 1, this.store.view(0));
+    this.layers = layers;
+    this.nodeLimit = nodeLimit;
+    this.#unclassified = FIRST_NODE;
+  }
+
+  /** Records whether the next restored node is live, dead or free. The last one ends the restore. */
+  classifyNode(linked: BitSet): void {
+    const node = this.#unclassified++;
+    if (this.#unclassified === this.nodeLimit) this.#unclassified = NONE;
+    if (this.isLive(node)) return;
+    if (linked.has(node)) this.dead.add(node);
+    else this.dead.addFree(node);
+  }
+
   /** Makes all vectors pending again, and frees the links. */
   *clear(pace: Pace): Steps<void> {
     for (let node = FIRST_NODE; node < this.nodeLimit; ) {
@@ -175,7 +249,7 @@ export class Graph {
     if (list === PENDING || list === INSERTING) this.pendingCount--;
     else if (list >= FIRST_NODE && !this.isLive(list)) {
       this.liveCount--;
-      this.dead.add(list);
+      if (!this.isRestoring || list < this.#unclassified) this.dead.add(list);
     }
   }
 }

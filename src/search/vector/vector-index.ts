@@ -1,8 +1,9 @@
 import { assert } from '../../lib/assert.ts';
 import type { Steps } from '../../lib/steps.ts';
-import { FIRST_NODE, Graph } from './hnsw.ts';
+import { Graph, type Skeleton } from './hnsw.ts';
 import { GraphBuilder } from './hnsw-builder.ts';
 import type { Neighbor } from './ranking.ts';
+import { restoreGraph } from './restore-graph.ts';
 import { toProbe } from './segment.ts';
 import { NONE, SlotLists } from './slot-lists.ts';
 import { type Searchable, type VectorQuery, VectorSearch } from './vector-search.ts';
@@ -13,6 +14,9 @@ export type { Neighbor, VectorQuery };
 
 export type Blobs = Pick<readonly Uint8Array[], 'length' | 'at'>;
 
+/** A query scans this many vectors about as fast as it searches a graph. */
+export const FEW_VECTORS = 1_024;
+
 /** Slots and nodes are signed 32-bit integers. */
 const MAX_VECTORS = 2_000_000_000;
 /** The heap objects of a store, a graph and their tables. */
@@ -21,6 +25,7 @@ const FIXED_BYTES = 4_096;
 interface Contents extends Searchable {
   documentCount: number;
   readonly builder: GraphBuilder | undefined;
+  restoring?: Steps<void> | undefined;
 }
 
 function emptyContents(spec: VectorSpec): Contents {
@@ -37,9 +42,16 @@ function emptyContents(spec: VectorSpec): Contents {
  * Searches may interleave, and may be abandoned at any step. No search may continue after `set` or `maintain`.
  */
 export class VectorIndex {
+  readonly spec: VectorSpec;
+  /** While this is set, `maintain` does nothing, so no link changes. */
+  isPaused = false;
   #contents: Contents;
+  /** Until it is restored. The `bytes` of the pending vectors stand for its memory. */
+  #inherited: Skeleton | undefined;
+  #changes = 0;
 
   constructor(spec: VectorSpec) {
+    this.spec = spec;
     this.#contents = emptyContents(spec);
   }
 
@@ -56,7 +68,37 @@ export class VectorIndex {
 
   /** The number of insertions and deletions that await `maintain`. */
   get backlog(): number {
-    return this.#contents.builder?.backlog ?? 0;
+    return Math.max(this.#contents.builder?.backlog ?? 0, Number(this.#inherited !== undefined));
+  }
+
+  /** Whether `maintain` has work that it may do now. */
+  get needsMaintenance(): boolean {
+    return !this.isPaused && this.backlog > 0;
+  }
+
+  /** The number of vectors that have ever been inserted into the graph, or deleted. */
+  get changes(): number {
+    return this.#changes;
+  }
+
+  /** The number of vectors that no longer await insertion. */
+  get linkedCount(): number {
+    const { store, graph } = this.#contents;
+    return graph === undefined || graph.liveCount === 0 ? 0 : store.length - graph.pendingCount;
+  }
+
+  get isRestoring(): boolean {
+    return this.#inherited !== undefined;
+  }
+
+  /** Valid until the next step of `maintain`, or forever after `dispose`. Undefined without nodes. */
+  get skeleton(): Skeleton | undefined {
+    return this.#inherited ?? (this.linkedCount > 0 ? this.#contents.graph!.skeleton : undefined);
+  }
+
+  /** Lets `maintain`, which must not have run yet, start from these links. It should first have all its vectors. */
+  restore(skeleton: Skeleton): void {
+    this.#inherited = skeleton;
   }
 
   /**
@@ -80,16 +122,15 @@ export class VectorIndex {
         documents.move(old[i]!, id);
         old[i] = NONE;
       } else {
-        const probe = toProbe(spec, vector);
-        const slot = store.push(probe);
+        const slot = store.push(toProbe(spec, vector));
         documents.add(id, slot);
-        graph?.add(slot, probe.norm);
+        graph?.add(slot);
       }
     }
     // In descending order, so that no removal moves a slot that is yet to be removed.
     for (const slot of old.sort((a, b) => b - a)) if (slot !== NONE) this.#remove(slot);
     this.#contents.documentCount += Math.sign(vectors.length) - Math.sign(old.length);
-    if (store.length === 0) this.dispose();
+    if (store.length === 0) this.#clear();
   }
 
   /** The `k` nearest documents, or all if there are fewer, by ascending distance and id. */
@@ -106,7 +147,16 @@ export class VectorIndex {
 
   /** One step of work on the backlog. @throws RangeError if memory runs out. The index remains usable. */
   maintain(): void {
-    if (this.backlog > 0) this.#contents.builder?.step();
+    const { graph, builder } = this.#contents;
+    if (graph === undefined || !this.needsMaintenance) return;
+    if (this.#inherited === undefined) {
+      const { pendingCount } = graph;
+      builder!.step();
+      this.#changes += Math.max(0, pendingCount - graph.pendingCount);
+    } else {
+      this.#contents.restoring ??= restoreGraph(graph, this.#inherited);
+      if (this.#contents.restoring.next().done) this.#inherited = this.#contents.restoring = undefined;
+    }
   }
 
   /** Frees the memory for the ids from `idLimit` on, which must have no vectors. */
@@ -116,13 +166,18 @@ export class VectorIndex {
 
   /** Empties the index, and leaves its memory to the garbage collector. */
   dispose(): void {
+    this.#inherited = undefined;
+    this.#clear();
+  }
+
+  #clear(): void {
     this.#contents.store.clear();
     this.#contents.graph?.sketches?.clear();
-    this.#contents = emptyContents(this.#contents.spec);
+    this.#contents = emptyContents(this.spec);
   }
 
   #checkLength(vector: Uint8Array): void {
-    assert(vector.length === vectorBytes(this.#contents.spec), 'Cannot use a vector of the wrong length');
+    assert(vector.length === vectorBytes(this.spec), 'Cannot use a vector of the wrong length');
   }
 
   #fit(ids: number, slots: number): void {
@@ -130,11 +185,12 @@ export class VectorIndex {
     assert(slots <= MAX_VECTORS, 'Cannot index a vector: a field has at most two billion in one shard');
     store.fit(slots);
     documents.fit(ids, slots);
-    graph?.lists.fit(FIRST_NODE, slots);
+    graph?.fit(slots);
   }
 
   #remove(slot: number): void {
     const { store, documents, graph } = this.#contents;
+    this.#changes++;
     store.swapRemove(slot);
     documents.swapRemove(slot, store.length);
     graph?.swapRemove(slot, store.length);

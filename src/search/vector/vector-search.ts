@@ -102,7 +102,8 @@ export class VectorSearch {
   /** @returns undefined if a scan is needed. */
   *#approximate(): Steps<Ranking | undefined> {
     const { graph, spec, store, documentCount } = this.#index;
-    if (graph === undefined || graph.liveCount === 0 || graph.damage > MAX_DAMAGE) return undefined;
+    if (graph === undefined || graph.isRestoring || graph.liveCount === 0 || graph.damage > MAX_DAMAGE)
+      return undefined;
     if (this.#query.isExact || this.#scanCost <= MAX_ALWAYS_EXACT) return undefined;
     if (!Number.isFinite(this.#probe.norm) || Math.min(this.#limit, this.#radius) === UNLIMITED) return undefined;
     const minEf = this.#limit === UNLIMITED ? 2 * graph.m : (this.#limit * store.length) / documentCount;

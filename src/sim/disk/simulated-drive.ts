@@ -15,7 +15,7 @@ import { SimulatedStore, TAIL_BATCHES } from './simulated-store.ts';
  *   the process was not told.
  * - `lost-tail`: after a crash flushed batches are lost too. The store reports that when it is opened (`Disk.lost`),
  *   until the next write.
- * - `damage`: after a crash an entry is damaged. So is a scratch file when it is read.
+ * - `damage`: after a crash an entry is damaged. So is a scratch or cache file when it is read.
  *
  * The simulation's episodes set `isFull` and `isReadOnly`. `damageOne` may be called at any time.
  */
@@ -38,6 +38,7 @@ export class SimulatedDrive implements Drive {
   readonly #random: Random;
   readonly #stores = new Map<string, SimulatedStore>();
   readonly #holders = new Map<string, SimulatedDisk>();
+  readonly cacheFiles = new Map<string, readonly Uint8Array[]>();
   /** How often each kind of fault has occurred. */
   readonly counts: Record<DiskFaultKind, number> = { 'slow-flush': 0, 'torn-batch': 0, 'lost-tail': 0, damage: 0 };
   rates: DiskFaultRates;

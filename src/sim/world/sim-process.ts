@@ -15,6 +15,7 @@ import { Node } from '../../node/node.ts';
 import { DEFAULT_HINTS, defaultNodeOptions, type NodeOptions } from '../../node/node-options.ts';
 import { ScriptCompiler } from '../../scripting/compiled/script-compiler.ts';
 import type { CacheLimits } from '../cache-limits.ts';
+import { SimulatedCache } from '../disk/simulated-cache.ts';
 import { type Drives, type SimulatedDrive, STORE } from '../disk/simulated-drive.ts';
 import { BALLAST_KEYSPACE, NODE_KEYSPACES } from '../options.ts';
 import type { Regions } from './regions.ts';
@@ -129,6 +130,7 @@ export class SimProcess implements Endpoint {
     this.#world = world;
     this.#drive = drives?.at(index);
     this.#lastTickMs = time.nowMs;
+    const later = (action: () => void): void => time.in(TIME_SLICE_MS, () => this.enter(action));
     this.#makeNode = () =>
       new Node(optionsOf(index, world, replaces), {
         clock,
@@ -143,13 +145,14 @@ export class SimProcess implements Endpoint {
           cpuSeconds: () => ({ system: 0, user: 0 }),
         },
         soon: action => time.in(0, () => this.enter(action)),
-        later: action => time.in(TIME_SLICE_MS, () => this.enter(action)),
+        later,
         rings: world.rings,
         lua: LUA_MODULE,
         stemmer: snowballStem,
         // Replicas with and without compiled scripts must stay equal.
         scriptCompiler: index % 2 === 0 ? new ScriptCompiler(LUA_MODULE, { warmUpRuns: index }) : undefined,
         disk: this.#drive && this.#openDisk(this.#drive),
+        graphFiles: this.#drive && new SimulatedCache(this.#drive, later),
       });
     this.#node = this.#makeNode();
     trace.record(TraceKind.start, time.nowMs, index, index);

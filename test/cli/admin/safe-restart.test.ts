@@ -8,12 +8,26 @@ import { array, FakeCluster, fields } from '../fake-cluster.ts';
 const SELF = { name: 'n1', status: 'alive', ring: 'member', refilling: 'no', myself: 'yes' };
 
 /** The reasons for which n1 waits, in a cluster that is being stopped by the second poll. */
-async function reasonsOf(self: object, other: object, member = { voter: 'yes', applied: '7' }): Promise<string[]> {
+async function reasonsOf(
+  self: object,
+  other: object,
+  member = { voter: 'yes', applied: '7' },
+  indexing = 'no',
+): Promise<string[]> {
   const node = await FakeCluster.start();
   onTestFinished(() => node.stop());
   node.nodes = [fields({ ...SELF, ...self }), fields({ ...SELF, name: 'n2', myself: 'no', ...other })];
   const members = array([fields({ node: 'n1', voter: 'yes', applied: '7' }), fields({ node: 'n2', ...member })]);
-  const group = array(['+db\r\n', ':3\r\n', '+commit\r\n', ':7\r\n', '+members\r\n', members]);
+  const group = array([
+    '+db\r\n',
+    ':3\r\n',
+    '+commit\r\n',
+    ':7\r\n',
+    '+indexing\r\n',
+    `+${indexing}\r\n`,
+    '+members\r\n',
+    members,
+  ]);
   node.answer = words => (words[1] === 'GROUPS' ? array([group]) : undefined);
   const reasons: string[] = [];
   const address = { host: '127.0.0.1', port: Number(node.port) };
@@ -26,7 +40,7 @@ async function reasonsOf(self: object, other: object, member = { voter: 'yes', a
 }
 
 it(
-  'a pod waits for a member that is down, lacks data or is catching up, until the whole cluster stops',
+  'a pod waits for a member that is down, lacks data or indexes, or is catching up, until the whole cluster stops',
   SLOW,
   async () => {
     const reasons = await Promise.all([
@@ -35,9 +49,17 @@ it(
       reasonsOf({}, {}, { voter: 'no', applied: '7' }),
       reasonsOf({}, {}, { voter: 'yes', applied: '6' }),
       reasonsOf({ ring: 'none' }, { status: 'dead' }),
+      reasonsOf({}, {}, undefined, 'yes'),
     ]);
     const catchingUp = ['n2 is catching up in database 3'];
-    expect(reasons).toEqual([['n2 is dead'], ['n2 does not have all its data yet'], catchingUp, catchingUp, []]);
+    expect(reasons).toEqual([
+      ['n2 is dead'],
+      ['n2 does not have all its data yet'],
+      catchingUp,
+      catchingUp,
+      [],
+      ['n2 is rebuilding its search indexes'],
+    ]);
   },
 );
 

@@ -79,6 +79,7 @@ it.each([
 it.for([
   ['vacancy', 'database 3/1 is short of voters'],
   ['lagging', 'it is catching up in database 3/1'],
+  ['indexing', 'it is rebuilding the search indexes of database 3/1'],
 ] as const)('with --ready waits for a shard that reports %s', async ([field, reason]) => {
   const node = fields({ name: 'n1', myself: 'yes', status: 'alive', ring: 'member', refilling: 'no' });
   const group = array([...['db', '3', 'shard', '1', field, 'yes', 'members'].map(bulk), array([])]);

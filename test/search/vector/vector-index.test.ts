@@ -129,8 +129,8 @@ describe('The checks detect', () => {
   it('a vector that is neither linked nor scanned', () => {
     const { add } = Graph.prototype;
     plant(Graph.prototype, 'add', {
-      value(this: Graph, slot: number, norm: number) {
-        add.call(this, slot, norm);
+      value(this: Graph, slot: number) {
+        add.call(this, slot);
         if (this.liveCount > 0) this.moveFirst(PENDING, this.reserveNode());
       },
     });

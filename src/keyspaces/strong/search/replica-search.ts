@@ -38,7 +38,7 @@ import { SearchQueue } from './search-queue.ts';
 import type { ShardSearch } from './shard-search.ts';
 
 export interface ReplicaSearchPorts
-  extends Omit<IndexPorts, 'isPartial'>,
+  extends Omit<IndexPorts, 'isPartial' | 'replicaName'>,
     Pick<NodeHost, 'commandFailed' | 'workingMemory'> {
   /** The number of the keyspace's first database. */
   readonly firstDb: number;
@@ -79,6 +79,8 @@ export class ReplicaSearch {
     this.indexes = new IndexSet(databases, () => shard.catalog, {
       stemmer: ports.stemmer,
       log: ports.log,
+      graphs: ports.graphs,
+      replicaName: `${ports.firstDb}/${shard.id}`,
       isPartial: (dbIndex, key) => shard.isPartial(dbIndex, key),
     });
     this.#shard = shard;
