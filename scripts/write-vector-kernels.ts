@@ -120,6 +120,31 @@ const batchKernel = (name: string): string => `
       (br_if $vector ${advance('$queue', 4, '$end')}))
     (local.get $words))`;
 
+/** Four elements from `$at`, scaled and rounded. */
+const codes = (offset: number): string => `
+  (i32x4.trunc_sat_f32x4_s (f32x4.nearest (f32x4.mul
+    (f32x4.div (v128.load offset=${offset} (local.get $at)) (local.get $max))
+    (f32x4.splat (f32.const 127)))))`;
+
+const MAX_LANES = times(4, i => `(f32x4.extract_lane ${i} (local.get $max))`);
+
+/** Writes the FLOAT32 vector at address 0 to another address as INT8, scaled so that its largest element is ±127. */
+const QUANTIZE = `
+  (func (export "quantize") (param $to i32) (param $bytes i32)
+    (local $at i32) (local $max v128)
+    (loop $lanes
+      (local.set $max (f32x4.pmax (local.get $max) (f32x4.abs (v128.load (local.get $at)))))
+      (br_if $lanes ${advance('$at', 16, '$bytes')}))
+    (local.set $max (f32x4.splat ${fold('f32.max', MAX_LANES)}))
+    (local.set $at (i32.const 0))
+    (loop $block
+      (v128.store (local.get $to)
+        (i8x16.narrow_i16x8_s
+          (i16x8.narrow_i32x4_s ${codes(0)} ${codes(16)})
+          (i16x8.narrow_i32x4_s ${codes(32)} ${codes(48)})))
+      (local.set $to (i32.add (local.get $to) (i32.const 16)))
+      (br_if $block ${advance('$at', 64, '$bytes')})))`;
+
 /** @returns the module in Base64. */
 export async function assembleKernels(): Promise<string> {
   const kernels = Object.entries(ELEMENTS).flatMap(([type, element]) => {
@@ -131,7 +156,7 @@ export async function assembleKernels(): Promise<string> {
       batchKernel(`l2_${type}`),
     ];
   });
-  const text = `(module (import "env" "memory" (memory 1)) ${kernels.join('\n')})`;
+  const text = `(module (import "env" "memory" (memory 1)) ${kernels.join('\n')} ${QUANTIZE})`;
   return Buffer.from((await wabt()).parseWat('kernels.wat', text).toBinary({}).buffer).toString('base64');
 }
 

@@ -8,7 +8,7 @@ import { NONE } from './slot-lists.ts';
 /** Fingerprints have no secret key, so clients can make them collide. Such vectors are inserted again. */
 const MAX_PROBES = 64;
 /** Computing a sketch takes about as long as this many distances. */
-const SKETCH_DISTANCES = 8;
+const SKETCH_DISTANCES = 4;
 
 /** A hash table from the fingerprints of a skeleton to its nodes, with linear probing. */
 class NodeFinder {

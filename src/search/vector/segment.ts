@@ -11,7 +11,9 @@ declare const WebAssembly: {
 type Kernel = (addressA: number, addressB: number, bytes: number) => number;
 type BatchKernel = (queueStart: number, queueEnd: number, sumsAddress: number, bytes: number) => void;
 type KernelName = `${'dot' | 'l2'}_${VectorType}`;
-type Kernels = Readonly<Record<KernelName, Kernel> & Record<`batch_${KernelName}`, BatchKernel>>;
+type Kernels = Readonly<Record<KernelName, Kernel> & Record<`batch_${KernelName}`, BatchKernel>> & {
+  quantize(toAddress: number, bytes: number): void;
+};
 
 /** A vector to measure distances from. Its bytes must not change while it is in use. */
 export interface Probe {
@@ -114,6 +116,14 @@ export function toProbe(spec: VectorSpec, bytes: Uint8Array): Probe {
   memory.load(probe, paddedBytes(spec));
   probe.norm = Math.sqrt(memory.kernels[`dot_${spec.type}`](0, 0, paddedBytes(spec)));
   return probe;
+}
+
+/** A `FLOAT32` vector as `INT8`, scaled so that its largest element is ±127. Valid until the next distance or call. */
+export function quantizedView(spec: VectorSpec, vector: Probe): Uint8Array {
+  const memory = scratchMemory();
+  memory.load(vector, paddedBytes(spec));
+  memory.kernels.quantize(DATA_ADDRESS, paddedBytes(spec));
+  return memory.bytes.subarray(DATA_ADDRESS, DATA_ADDRESS + spec.dimensions);
 }
 
 /**

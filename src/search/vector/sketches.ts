@@ -1,11 +1,10 @@
-import { type Batch, type Probe, toProbe } from './segment.ts';
+import { type Batch, type Probe, quantizedView, toProbe } from './segment.ts';
 import { NONE, type SlotLists } from './slot-lists.ts';
 import type { VectorSpec } from './vector-spec.ts';
 import { VectorStore } from './vector-store.ts';
 
 /** A shorter vector is read almost as fast as its sketch. */
 const MIN_DIMENSIONS = 128;
-const MAX_CODE = 127;
 
 /**
  * An 8-bit copy of each node's direction. A graph search mostly waits for memory, and rejects most nodes that it
@@ -16,7 +15,7 @@ const MAX_CODE = 127;
  */
 export class Sketches {
   readonly spec: VectorSpec;
-  readonly #metric: VectorSpec['metric'];
+  readonly #vectorSpec: VectorSpec;
   readonly #vectors: VectorStore;
   readonly #lists: SlotLists;
   /** Its slots are nodes. */
@@ -29,7 +28,7 @@ export class Sketches {
   /** @param lists each node's slots in `vectors`. */
   constructor(spec: VectorSpec, vectors: VectorStore, lists: SlotLists) {
     this.spec = { ...spec, type: 'INT8', metric: 'COSINE' };
-    this.#metric = spec.metric;
+    this.#vectorSpec = spec;
     this.#vectors = vectors;
     this.#lists = lists;
     this.#codes = new VectorStore(this.spec);
@@ -39,22 +38,14 @@ export class Sketches {
     return this.#codes.bytes;
   }
 
-  /** Scales a vector so that its largest element is ±127. */
-  sketchOf({ bytes }: Probe): Probe {
-    const { dimensions } = this.spec;
-    const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
-    let max = 0;
-    for (let i = 0; i < dimensions; i++) max = Math.max(max, Math.abs(view.getFloat32(4 * i, true)));
-    const scale = MAX_CODE / max;
-    const codes = new Uint8Array(dimensions);
-    for (let i = 0; i < dimensions; i++) codes[i] = Math.floor(scale * view.getFloat32(4 * i, true) + 0.5);
-    return toProbe(this.spec, codes);
+  sketchOf(vector: Probe): Probe {
+    return toProbe(this.spec, quantizedView(this.#vectorSpec, vector).slice());
   }
 
   /** @throws RangeError if memory runs out. */
   set(node: number, vector: Probe): void {
     this.#codes.fit(Math.max(node + 1, this.#codes.length));
-    this.#codes.write(node, this.sketchOf(vector));
+    this.#codes.write(node, toProbe(this.spec, quantizedView(this.#vectorSpec, vector)));
   }
 
   clear(): void {
@@ -75,11 +66,11 @@ export class Sketches {
   }
 
   #distanceAt(cosine: number, probeNorm: number, node: number): number {
-    if (this.#metric === 'COSINE') return 1 - cosine;
+    if (this.#vectorSpec.metric === 'COSINE') return 1 - cosine;
     const slot = this.#lists.first(node);
     if (slot === NONE) return Number.POSITIVE_INFINITY;
     const norm = this.#vectors.normOf(slot);
     const dot = cosine * probeNorm * norm;
-    return this.#metric === 'IP' ? 1 - dot : probeNorm * probeNorm + norm * norm - 2 * dot;
+    return this.#vectorSpec.metric === 'IP' ? 1 - dot : probeNorm * probeNorm + norm * norm - 2 * dot;
   }
 }
