@@ -3,6 +3,7 @@ import { Pace } from '../../lib/time-slices.ts';
 import { Beam, type BeamGoal, DESCENT, nearestNodes } from './beam.ts';
 import { FIRST_NODE, type Graph, INSERTING, PENDING } from './hnsw.ts';
 import type { Layer } from './hnsw-layer.ts';
+import { duplicateAmong } from './near-duplicates.ts';
 import type { Neighbor } from './ranking.ts';
 import type { Probe } from './segment.ts';
 import { NONE } from './slot-lists.ts';
@@ -14,8 +15,6 @@ const SWEEP_DAMAGE = 1 / 256;
 const REBUILD_DAMAGE = 1 / 2;
 /** A graph that has shrunk to this fraction of its peak is rebuilt, to free its tables. */
 const REBUILD_OCCUPANCY = 1 / 4;
-/** Cosine distances below this are rounding errors: the vectors have the same direction. */
-const SAME_DIRECTION = 5e-7;
 /** Limits the candidates of a repair, which are measured in one step. */
 const MAX_RANKED = 1024;
 
@@ -30,14 +29,14 @@ const MAX_RANKED = 1024;
  */
 export class GraphBuilder {
   readonly #graph: Graph;
-  readonly #isCosine: boolean;
+  readonly #spec: VectorSpec;
   readonly #goal: BeamGoal;
   readonly #pace = new Pace();
   #work: Steps<void> | undefined;
 
   constructor(spec: VectorSpec, graph: Graph) {
     this.#graph = graph;
-    this.#isCosine = spec.metric === 'COSINE';
+    this.#spec = spec;
     this.#goal = nearestNodes(Math.min(Math.max(spec.efConstruction, graph.m), MAX_EF_CONSTRUCTION));
   }
 
@@ -86,23 +85,13 @@ export class GraphBuilder {
     if (graph.lists.first(INSERTING) === NONE) return;
     // If all candidates have died meanwhile, the next insertion starts over with this vector.
     if (graph.liveCount > 0 && graph.layers[0]!.linksOf(node).length === 0) return;
-    const duplicate = this.#duplicateAmong(found, probe);
+    const duplicate = duplicateAmong(this.#spec, graph, found, probe);
     if (duplicate !== undefined) return graph.moveFirst(INSERTING, duplicate.id);
     graph.createNode();
     graph.linking = node;
     for (const layer of graph.layers)
       if (layer.has(node)) for (const neighbor of layer.linksOf(node)) yield* this.#link(layer, neighbor, node);
     graph.linking = NONE;
-  }
-
-  #duplicateAmong(found: readonly Neighbor[], probe: Probe): Neighbor | undefined {
-    const { store, lists } = this.#graph;
-    const own = store.distance(probe, lists.first(INSERTING));
-    return found.find(
-      ({ id, distance }) =>
-        this.#graph.isLive(id) &&
-        (this.#isCosine ? distance < SAME_DIRECTION : distance === own && store.equals(lists.first(id), probe.bytes)),
-    );
   }
 
   /** Adds a link. If `from` then has too many, it keeps the most diverse. */

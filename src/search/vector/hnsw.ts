@@ -96,8 +96,8 @@ export interface Skeleton {
 /**
  * The state of an HNSW graph (Malkov and Yashunin, arXiv:1603.09320). `GraphBuilder` links it, and `Beam` searches it.
  *
- * A node is a list of slots with the same vector: as separate nodes, duplicates would fill each other's links and trap
- * searches. A node whose list is empty is dead. Searches skip it, and its number is reused once no link leads to it.
+ * A node is a list of slots with the same vector, but for noise (`near-duplicates.ts`). A node whose list is empty is
+ * dead. Searches skip it, and its number is reused once no link leads to it.
  */
 export class Graph {
   readonly m: number;

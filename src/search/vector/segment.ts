@@ -118,6 +118,14 @@ export function toProbe(spec: VectorSpec, bytes: Uint8Array): Probe {
   return probe;
 }
 
+/** Whatever the metric of the field. */
+export function euclideanDistance(spec: VectorSpec, a: Probe, { bytes }: Probe): number {
+  const [memory, length] = [scratchMemory(), paddedBytes(spec)];
+  memory.load(a, length);
+  memory.bytes.fill(0, DATA_ADDRESS + bytes.length, DATA_ADDRESS + length).set(bytes, DATA_ADDRESS);
+  return Math.sqrt(memory.kernels[`l2_${spec.type}`](0, DATA_ADDRESS, length));
+}
+
 /** A `FLOAT32` vector as `INT8`, scaled so that its largest element is ±127. Valid until the next distance or call. */
 export function quantizedView(spec: VectorSpec, vector: Probe): Uint8Array {
   const memory = scratchMemory();

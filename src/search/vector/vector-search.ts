@@ -5,6 +5,7 @@ import { positionIn } from '../query/ids.ts';
 import { Beam, type BeamGoal } from './beam.ts';
 import { BitSet } from './bit-set.ts';
 import { DEGENERATE, type Graph, INSERTING, PENDING } from './hnsw.ts';
+import { leastDistanceIn } from './near-duplicates.ts';
 import { type Neighbor, Ranking } from './ranking.ts';
 import { type Probe, toProbe } from './segment.ts';
 import { NONE, type SlotLists } from './slot-lists.ts';
@@ -119,7 +120,7 @@ export class VectorSearch {
 
   /** @returns undefined if the graph has cost too much or given too few documents. */
   *#searchGraph(graph: Graph, ef: number): Steps<Ranking | undefined> {
-    const { store, documentCount } = this.#index;
+    const { spec, store, documentCount } = this.#index;
     const unranked = [PENDING, INSERTING, DEGENERATE];
     if (graph.linking !== NONE) unranked.push(graph.linking);
     const beam = new Beam(graph, this.#probe, this.#pace, this.#query.memory);
@@ -127,10 +128,9 @@ export class VectorSearch {
     if (nodes.length < ef || this.#distances >= this.#scanCost) return undefined;
     const ranking = new Ranking(this.#limit, this.#radius, this.#query.memory);
     const seen = store.length > documentCount ? new BitSet(store.length) : undefined;
-    for (const { id, distance } of nodes) {
-      if (distance > ranking.bound) break;
-      yield* this.#rankList(ranking, graph.lists, id, seen);
-    }
+    for (const node of nodes)
+      if (leastDistanceIn(spec, graph, node, this.#probe) <= ranking.bound)
+        yield* this.#rankList(ranking, graph.lists, node.id, seen);
     if (this.#limit !== UNLIMITED && !ranking.isFull) return undefined;
     for (const list of unranked) yield* this.#rankList(ranking, graph.lists, list, seen);
     return ranking;

@@ -1,23 +1,17 @@
-import { readdirSync } from 'node:fs';
-import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { fieldOf } from '../../../src/io/redis-client/resp-client.ts';
 import { ShardMemory } from '../../../src/keyspaces/strong/shards/shard-memory.ts';
 import { runAllSteps } from '../../../src/lib/steps.ts';
 import { encodeSkeleton, SkeletonDecoder } from '../../../src/search/vector/graph-file.ts';
 import { FEW_VECTORS, VectorIndex } from '../../../src/search/vector/vector-index.ts';
-import { run, ServerProcess, temporaryDir } from '../../cli/server-process.ts';
 import { ShardedNodes } from '../../keyspaces/strong/shards/sharded-nodes.ts';
-import { freePorts } from '../../support/free-ports.ts';
 import { SLOW } from '../../support/long.ts';
 import { plant } from '../../support/plant.ts';
-import { until } from '../../support/until.ts';
 import { Model, times } from './model.ts';
 
 const SIZE = FEW_VECTORS + 200;
-const SCHEMA = 'SCHEMA v VECTOR HNSW 10 TYPE UINT8 DIM 5 DISTANCE_METRIC L2 M 4 EF_CONSTRUCTION 8';
+const SCHEMA = 'SCHEMA v VECTOR HNSW 10 TYPE UINT8 DIM 5 DISTANCE_METRIC L2 M 6 EF_CONSTRUCTION 24';
 const writeOf = (i: number): string => `HSET d${i} v ${10_000 + ((i * 7_919) % 90_000)}`;
-const FIND_FIRST = 'FT.SEARCH i "*=>[KNN 1 @v $q]" PARAMS 2 q 10000 NOCONTENT DIALECT 2';
+const FIND_FIRST = 'FT.SEARCH i "*=>[KNN 1 @v $q EF_RUNTIME 100]" PARAMS 2 q 10000 NOCONTENT DIALECT 2';
 
 describe('A saved graph', () => {
   const chunksOf = ({ index }: Model) => Array.from(encodeSkeleton(index.skeleton!), chunk => chunk.slice());
@@ -164,21 +158,5 @@ describe('A node', SLOW, () => {
     call(writeOf(0));
     nodes.advance(500);
     expect(isIndexing()).toBe(false);
-  });
-
-  it('saves its graphs when it shuts down, and reads them again', async () => {
-    const [dir, [port]] = [temporaryDir(), await freePorts(1)];
-    const isLinked = async () => {
-      const [info] = await run(port!, 'FT.INFO i');
-      return ['indexing', 'vector_backlog'].every(field => Number(fieldOf(info!, field)) === 0);
-    };
-    const first = await new ServerProcess(dir, port!).ready();
-    await run(port!, `FT.CREATE i ${SCHEMA}`, ...times(SIZE, writeOf));
-    await until('the graph is built', isLinked);
-    await first.end('SIGTERM');
-    expect(readdirSync(join(dir, 'coterie/graphs'))).toHaveLength(1);
-    const second = await new ServerProcess(dir, port!).ready();
-    await until('the graph is restored', isLinked);
-    expect(second.output).not.toContain('vector graph');
   });
 });

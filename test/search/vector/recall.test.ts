@@ -129,6 +129,33 @@ describe('HNSW finds nine of the ten nearest', () => {
   });
 });
 
+describe('Near-duplicates', () => {
+  it.each(['L2', 'IP'] as const)('share a node in %s, and keep their own distances', metric => {
+    const model = new Model({ metric });
+    const scaled = (point: Point): Point => point.map(x => x / Math.hypot(...point));
+    const common = times(5, () => model.randomPoint());
+    const copy = (id: number): Point => common[id % 5]!.map(x => x + model.below(100) / 20_000);
+    for (let id = 0; id < 1_000; id++) model.set(id, scaled(id % 2 === 0 ? model.randomPoint() : copy(id)));
+    const { index } = model.catchUp();
+    expect(index.skeleton!.nodeLimit).toBeLessThan(520);
+    for (let id = 0; id < 100; id++) {
+      const query = model.query(model.points.get(id)![0]!);
+      const [nearest] = runAllSteps(index.nearest({ ...query, isExact: true }, 1));
+      expect(runAllSteps(index.within(query, nearest!.distance))).toContainEqual(nearest);
+    }
+  });
+
+  it('are not assumed for distinct vectors far from the origin', () => {
+    const model = new Model();
+    for (let id = 0; id < 100; id++)
+      model.set(
+        id,
+        model.randomPoint().map(x => x + 1e6),
+      );
+    expect(model.catchUp().index.skeleton!.nodeLimit).toBeGreaterThan(100);
+  });
+});
+
 describe('Sketches', () => {
   it.each([
     ['COSINE', 0],
