@@ -24,6 +24,7 @@ await dispatch(
       file: 'bench/search.ts',
       summary: 'vector search against hnswlib and FAISS, filters, and indexed writes',
     },
+    'vector-restart': { file: 'bench/vector-restart.ts', summary: 'recall and time of restarts with a vector index' },
     sessions: { file: 'bench/sessions.ts', summary: 'the cost of session guarantees' },
     load: { file: 'bench/load.ts', summary: 'latency and memory under 1,000 connections' },
     'slow-replica': { file: 'bench/slow-replica.ts', summary: 'quorum read latency with one slow replica' },
