@@ -50,7 +50,7 @@ function expectGood({ recall, cost }: ReturnType<typeof measure>, maxCost = SIZE
 function churn(model: Model, writes: number, writesPerMaintain: number): Model {
   for (let i = 1; i <= writes; i++) {
     model.set(model.below(SIZE), model.randomPoint());
-    if (i % writesPerMaintain === 0) model.index.maintain();
+    if (i % writesPerMaintain === 0) times(5, () => model.index.maintain());
   }
   return model;
 }
