@@ -51,8 +51,9 @@ export function fuzz(seed: number, count: number): number {
       ['FT.HYBRID', index, 'SEARCH', dice.condition().text, ...options(HYBRIDS).slice(0, -2)],
       createCommand(index).split(' ').with(1, 'new'),
     ]);
+    const queryAt = args[0] === 'FT.HYBRID' ? 3 : 2;
     for (const fragment of dice.some(FRAGMENTS, 3)) {
-      const at = 2 + dice.below(2) * dice.below(args.length - 2);
+      const at = queryAt + dice.below(2) * dice.below(args.length - queryAt);
       const from = dice.below(args[at]!.length + 1);
       args[at] =
         dice.below(8) === 0 ? fragment : args[at]!.slice(0, from) + fragment + args[at]!.slice(from + dice.below(3));

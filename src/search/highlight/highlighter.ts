@@ -62,8 +62,8 @@ export class Highlighter {
       const style = this.#styleOf(name);
       if (this.#content.pace.spend(COST.lookup)) yield;
       if (style === undefined || typeof text !== 'string') continue;
-      const matched = new MatchedText(text, this.#content);
-      if (field !== undefined) yield* matched.locate(id, field, weights.keys(), this.#memory);
+      const matched = new MatchedText(text, this.#content, this.#memory);
+      if (field !== undefined) yield* matched.locate(id, field, weights.keys());
       row.set(name, yield* this.#styled(matched, style, weights));
       this.#memory.hold(-matched.bytes, 'external');
     }

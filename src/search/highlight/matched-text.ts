@@ -2,7 +2,7 @@ import { NO_BYTES } from '../../lib/own-bytes.ts';
 import type { Steps } from '../../lib/steps.ts';
 import { COST } from '../../lib/time-slices.ts';
 import type { IndexContent } from '../index/index-content.ts';
-import { visitOccurrences } from '../index/text-index.ts';
+import { visitOccurrencesInSlices } from '../index/text-index.ts';
 import type { MemoryAccount } from '../memory-account.ts';
 import type { Field } from '../schema/field.ts';
 import { endOfWord, wordsOf } from '../text/words.ts';
@@ -30,12 +30,14 @@ const BEGINNING = { start: 0, ordinal: 0 };
 export class MatchedText {
   readonly text: string;
   readonly #content: IndexContent;
+  readonly #memory: MemoryAccount;
   /** For each word up to the last match: 1 + its term, or 0. */
   #marks = new Uint32Array(0);
 
-  constructor(text: string, content: IndexContent) {
+  constructor(text: string, content: IndexContent, memory: MemoryAccount) {
     this.text = text;
     this.#content = content;
+    this.#memory = memory;
   }
 
   get hasMatches(): boolean {
@@ -48,10 +50,10 @@ export class MatchedText {
   }
 
   /** Call this once, if the text is the document's value of an indexed field. */
-  *locate(id: number, field: Field, terms: Iterable<number>, memory: MemoryAccount): Steps<void> {
+  *locate(id: number, field: Field, terms: Iterable<number>): Steps<void> {
     const base = yield* this.#firstPosition(id, field);
     const maxWords = 1 + (this.text.length >> 1);
-    memory.hold(Uint32Array.BYTES_PER_ELEMENT * maxWords, 'external');
+    this.#memory.hold(Uint32Array.BYTES_PER_ELEMENT * maxWords, 'external');
     const marks = new Uint32Array(maxWords);
     let count = 0;
     for (const term of terms)
@@ -91,8 +93,11 @@ export class MatchedText {
 
   *#visit(term: number, id: number, field: Field, each: (position: number) => void): Steps<void> {
     const payload = this.#content.text.terms.payloadOf(term, id) ?? NO_BYTES;
-    visitOccurrences(payload, (inField, position) => inField === field.position && each(position));
-    if (this.#content.pace.spend(COST.lookup + 10 * payload.length)) yield;
+    const { pace } = this.#content;
+    this.#memory.hold(payload.length, 'external');
+    yield* visitOccurrencesInSlices(payload, pace, (inField, position) => inField === field.position && each(position));
+    this.#memory.hold(-payload.length, 'external');
+    if (pace.spend(COST.lookup)) yield;
   }
 
   *#words({ start, ordinal }: typeof BEGINNING): Generator<Word | undefined, void> {

@@ -1,4 +1,4 @@
-import { ByteReader } from '../../lib/byte-reader.ts';
+import { ByteReader, readerOf } from '../../lib/byte-reader.ts';
 import { ByteWriter } from '../../lib/byte-writer.ts';
 import { getOrCreate } from '../../lib/get-or-create.ts';
 import type { Steps } from '../../lib/steps.ts';
@@ -46,6 +46,21 @@ export function visitOccurrences(payload: Buffer, each: (field: number, position
     const field = input.varint();
     position += input.varint();
     each(field, position);
+  }
+}
+
+/** Like `visitOccurrences`, in time slices. It works on a copy of the payload. */
+export function* visitOccurrencesInSlices(
+  payload: Buffer,
+  pace: Pace,
+  each: (field: number, position: number) => void,
+): Steps<void> {
+  const own = readerOf(Buffer.from(payload));
+  for (let position = 0; own.remaining > 0; ) {
+    const field = own.varint();
+    position += own.varint();
+    each(field, position);
+    if (pace.spend(50)) yield;
   }
 }
 
