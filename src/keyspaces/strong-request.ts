@@ -48,8 +48,9 @@ export interface Caller {
 }
 
 /**
- * One command, a transaction, or a *run*: consecutive commands on keys from one socket read. A run only saves work. Its
- * commands behave as if each were a request of its own, and it is split into those wherever they fare differently.
+ * One command, a transaction, or a *run*: consecutive commands on keys, or calls of scripts, from one socket read. A run
+ * only saves work. Its commands behave as if each were a request of its own, and it is split into those wherever they
+ * fare differently.
  */
 export interface Request {
   /** The RESP version of the reply. */

@@ -103,7 +103,7 @@ export class RegisteredCommand implements CommandSpec {
     this.isNoScript = this.has('noscript');
     this.isPubSub = this.has('pubsub');
     this.isPureRead = !this.isWrite && !this.isOnScripts && this.has('readonly');
-    this.joinsRuns = (scope === 'keys' || scope === 'dataset') && this.hasKeys && !this.isBarrier;
+    this.joinsRuns = ['keys', 'dataset', 'scripts'].includes(scope) && this.hasKeys && !this.isBarrier;
     this.hasOneKey =
       this.hasKeys && keys.first === 1 && keys.last === 1 && !isElsewhere && definition.keyPatternIndex === undefined;
     this.isPublication = scope === 'channels';

@@ -55,6 +55,7 @@ export class ClientRequest implements StrongRequest {
       single.caller = this.caller;
       single.selection = this.selection;
       single.ttlMs = single.isRead ? undefined : this.ttlMs;
+      single.scriptSteps = this.scriptSteps;
       single.mayBeStale = this.mayBeStale;
       return single;
     });

@@ -161,6 +161,9 @@ export class StrongSession implements StrongTransactions, RequestOwner {
    */
   join(args: readonly Buffer[], command: RegisteredCommand, latency: CommandLatency): boolean {
     const run = this.#open!;
+    if (command.isOnScripts !== run.resolved[0]!.isOnScripts) return false;
+    // Scripts share their caller, which depends on their keys if clients are redirected.
+    if (command.isOnScripts && (command.isWrite === run.isRead || this.#server.clusterView.mayRedirect)) return false;
     if (run.isRead && (command.isWrite || run.mayBeStale !== this.#mayBeStale(args))) return false;
     if (!this.replies.extend(run.pending, { args, latency }, MAX_RUN_BYTES)) return false;
     run.add(args, command);

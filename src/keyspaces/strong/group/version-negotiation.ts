@@ -17,6 +17,7 @@ import type { Request } from '../../strong-request.ts';
 import { RESOLVE } from '../blocked-clients/readiness.ts';
 import { versionOf } from '../requests/batch.ts';
 import { LOAD_KEYS } from '../requests/internal-request.ts';
+import { isScriptRun } from '../requests/script-run.ts';
 import { IN_SLOTS } from '../shards/shard-commands.ts';
 
 interface NegotiatingMember {
@@ -115,8 +116,10 @@ export class VersionNegotiation {
 }
 
 /** Whether a log entry of this version can carry the request. */
-export function fitsVersion(version: LogVersion, { commands, caller }: Request): boolean {
+export function fitsVersion(version: LogVersion, request: Request): boolean {
   if (version === NEWEST_VERSION) return true;
+  const { commands, caller } = request;
+  if (version < SINCE.scriptRuns && isScriptRun(request)) return false;
   if (caller?.shards !== undefined && version < SINCE.clusterView) return false;
   if (caller?.permissions.split(/[ ()]/).some(rule => namesNewerCommand(version, rule))) return false;
   return commands.every(args => logVersionOf(args) <= version);

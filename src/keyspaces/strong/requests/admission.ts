@@ -7,6 +7,7 @@ import { sizeErrorOf } from '../group/request-size.ts';
 import { fitsVersion } from '../group/version-negotiation.ts';
 import type { CommandQueue } from './command-queue.ts';
 import { internalRequest } from './internal-request.ts';
+import { isScriptRun } from './script-run.ts';
 import type { ShardContext } from './shard-context.ts';
 
 const TOO_NEW = 'UNAVAILABLE a node runs a version that cannot run this command or transaction: upgrade it first';
@@ -50,13 +51,14 @@ export class Admission {
     const { ttlMs, scriptSteps = DEFAULT_SCRIPT_STEPS } = policy;
     if (!fitsVersion(group.versions.known, request))
       return errorReply(view.hasLeader ? TOO_NEW : `UNAVAILABLE ${view.unavailableReason()}`);
-    const hasScripts = !isRun(request) && isOnScripts(request);
+    const hasScripts = isRun(request) ? isScriptRun(request) : isOnScripts(request);
     const bytes = bytesOf(request);
     if (ttlMs && !request.isRead) request.ttlMs = ttlMs;
     if (hasScripts && scriptSteps !== DEFAULT_SCRIPT_STEPS) request.scriptSteps = scriptSteps;
     // A script may free memory, so it runs, restricted.
     if (hasScripts && !request.mayGrow && !request.isRead)
       request.isOutOfMemory = this.#checkMemory(bytes) !== undefined;
+    if (request.isOutOfMemory && isRun(request)) return errorReply(OUT_OF_MEMORY.error);
     const error =
       sizeErrorOf(request, bytes, group.memberLimits) ?? (request.mayGrow ? this.#checkMemory(bytes) : undefined);
     return error === undefined ? undefined : errorReply(error);

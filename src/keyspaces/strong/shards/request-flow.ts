@@ -3,6 +3,7 @@ import { errorReply, isErrorReply } from '../../../protocol/resp/encoded-reply.t
 import type { NodeHost } from '../../engine-host.ts';
 import { isRun, lengthOf, type RequestSource, type StrongRequest } from '../../strong-request.ts';
 import { Channel, type ChannelOwner, type OrderedRequest } from '../requests/channel.ts';
+import { isScriptRun } from '../requests/script-run.ts';
 import { hasSplitMset, NO_REFUSALS, refusalsOf, scopeOf } from './request-scope.ts';
 import type { ScriptSharing } from './script-sharing.ts';
 import { isSharded, ROOT_SHARD, type ShardId, type ShardMap, serverOf } from './shard-map.ts';
@@ -130,7 +131,8 @@ export class RequestFlow implements ChannelOwner {
       case 'run': {
         const ids = scope.slots.map(slot => (slot === undefined ? undefined : serverOf(this.#map, slot)));
         const hasOneShard = ids.every(id => id !== undefined && id === ids[0]);
-        return hasOneShard ? this.#send(ids[0], routed) : this.#routeEachCommand(routed);
+        const needsSharing = isScriptRun(request) && this.#ports.scripts.unsharedIn(request) !== undefined;
+        return hasOneShard && !needsSharing ? this.#send(ids[0], routed) : this.#routeEachCommand(routed);
       }
     }
     const sources = routed.hasSharedScripts ? undefined : this.#ports.scripts.unsharedIn(request);

@@ -11,6 +11,7 @@ import type { NodeHost } from '../../engine-host.ts';
 import { isRun, isTransaction, type Request } from '../../strong-request.ts';
 import { joinReplies } from '../join-replies.ts';
 import { writeIndex } from '../requests/run-reply.ts';
+import { isScriptRun, scriptOf } from '../requests/script-run.ts';
 import { NOT_SERVED } from '../shards/shard-state.ts';
 import { BatchPrefetcher } from './batch-prefetcher.ts';
 import { type BatchMode, type CommandRunner, isQuery, mayGrow } from './command-runner.ts';
@@ -100,9 +101,11 @@ export class BatchExecution {
     const resolved = commandsOf(request);
     const lengths: number[] = [];
     let hasErrors = false;
-    this.#runner.checkMemory(request);
+    const areScripts = commands.length > 1 && isScriptRun(request);
+    if (!areScripts) this.#runner.checkMemory(request);
     for (let c = 0; c < commands.length && this.#hasTurn(position); c++) {
       const command = resolved[c];
+      if (areScripts) this.#beginScript(scriptOf(request, c));
       const isReadOnly = commands.length === 1 ? request.isRead : !command!.isWrite;
       prefetcher?.advance(this.#databases, request);
       this.#budget.chargeRead(request, command, commands[c]!);
@@ -113,10 +116,17 @@ export class BatchExecution {
       const rest = this.#call(command, commands[c]!, isReadOnly);
       if (rest !== undefined) yield* rest;
       if (commands.length === 1) return;
+      if (areScripts && c + 1 < commands.length) this.#budget.chargeRequest(request, position);
       hasErrors ||= reply.isErrorAt(replyStart);
       lengths.push(reply.byteLength - replyStart);
     }
     if (mode.isReplying && (hasErrors || lengths.length < commands.length)) writeIndex(reply, lengths);
+  }
+
+  /** Each script of a run has its own slot, step limit and memory check. */
+  #beginScript(script: Request): void {
+    this.#runner.slots.admits(script);
+    this.#runner.checkMemory(script);
   }
 
   *#runTransaction(request: Request): Steps<void> {
