@@ -1,3 +1,4 @@
+import type { RegisteredCommand } from '../../commands/core/registered-command.ts';
 import { assert } from '../../lib/assert.ts';
 import type { CallResult, ScriptHost, StepCounter } from '../scripts/script-host.ts';
 import { fallBack } from './meter.ts';
@@ -43,8 +44,8 @@ export class CallJournal implements ScriptHost {
     return this.#host.commandSlices + (this.#replayed ?? 0);
   }
 
-  call(args: readonly Buffer[], protocol: 2 | 3, script: StepCounter): CallResult {
-    if (this.#replayed === undefined) return this.#record(args, protocol, script);
+  call(args: readonly Buffer[], protocol: 2 | 3, script: StepCounter, named?: RegisteredCommand): CallResult {
+    if (this.#replayed === undefined) return this.#record(args, protocol, script, named);
     const recorded = this.#calls[this.#replayed];
     if (recorded === undefined) return this.#host.call(args, protocol, script);
     assert(args.length === recorded.args.length && args.every((arg, i) => arg.equals(recorded.args[i]!)), MISMATCH);
@@ -53,9 +54,9 @@ export class CallJournal implements ScriptHost {
     return recorded.result;
   }
 
-  #record(args: readonly Buffer[], protocol: 2 | 3, script: StepCounter): CallResult {
+  #record(args: readonly Buffer[], protocol: 2 | 3, script: StepCounter, named?: RegisteredCommand): CallResult {
     this.#steps = 0;
-    const result = this.#host.call(args, protocol, this);
+    const result = this.#host.call(args, protocol, this, named);
     this.#calls.push({ args, result, steps: this.#steps });
     // Only WebAssembly can wait for a command that takes several time slices.
     if (result === undefined || this.#calls.length >= this.#maxCalls) return fallBack();

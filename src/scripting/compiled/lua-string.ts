@@ -1,7 +1,4 @@
-import { bytesOfText, copyOf, SHORT_BYTES } from '../lua/stack-reader.ts';
-
-/** Up to this length a loop builds a string faster than a call into the runtime. */
-const SHORT_TEXT = 6;
+import { bytesOfText, copyOf, latin1Of, SHORT_BYTES } from '../lua/stack-reader.ts';
 
 /**
  * A Lua string, as bytes, as latin1 text, or both. Most strings only pass from arguments, constants and replies to
@@ -9,6 +6,8 @@ const SHORT_TEXT = 6;
  */
 export class LuaString {
   readonly length: number;
+  /** An inline cache: what this name stands for in an immutable table, such as a library. */
+  binding: { readonly table: object; readonly value: unknown } | undefined;
   #text: string | undefined;
   /** Holds the string from `#start` on. */
   #source: Buffer | undefined;
@@ -57,6 +56,7 @@ export class LuaString {
 
   equals(other: LuaString): boolean {
     if (this.length !== other.length) return false;
+    if (this.#hash !== undefined && other.#hash !== undefined && this.#hash !== other.#hash) return false;
     if (this.length > SHORT_BYTES) return this.text === other.text;
     for (let i = 0; i < this.length; i++) if (this.#byteAt(i) !== other.#byteAt(i)) return false;
     return true;
@@ -70,18 +70,18 @@ export class LuaString {
   static join(parts: readonly LuaString[], length: number): LuaString {
     const joined = Buffer.allocUnsafe(length);
     let at = 0;
-    for (const part of parts) {
-      if (part.length > SHORT_BYTES) joined.set(part.bytes, at);
-      else for (let i = 0; i < part.length; i++) joined[at + i] = part.#byteAt(i);
-      at += part.length;
-    }
+    for (let i = 0; i < parts.length; i++) at = parts[i]!.#copyTo(joined, at);
     return LuaString.ofBytes(joined, 0, length);
   }
-}
 
-function latin1Of(bytes: Buffer, from: number, to: number): string {
-  if (to - from > SHORT_TEXT) return bytes.toString('latin1', from, to);
-  let text = '';
-  for (let i = from; i < to; i++) text += String.fromCharCode(bytes[i]!);
-  return text;
+  /** @returns the offset after the copy. */
+  #copyTo(target: Buffer, at: number): number {
+    const { length } = this;
+    const source = this.#source;
+    const start = this.#start;
+    if (length > SHORT_BYTES) target.set(this.bytes, at);
+    else if (source === undefined) for (let i = 0; i < length; i++) target[at + i] = this.#text!.charCodeAt(i);
+    else for (let i = 0; i < length; i++) target[at + i] = source[start + i]!;
+    return at + length;
+  }
 }

@@ -18,8 +18,15 @@ export function call(callee: Value, args: Value[]): Value[] {
 
 function get(table: Value, key: Value): Value {
   if (table instanceof LuaTable) return table.get(key);
-  const field = table instanceof Map && key instanceof LuaString ? (table as LibraryTable).get(key.text) : undefined;
-  return field === undefined ? fallBack() : field;
+  if (!(key instanceof LuaString)) return fallBack();
+  return key.binding !== undefined && key.binding.table === table ? (key.binding.value as Value) : fieldOf(table, key);
+}
+
+function fieldOf(library: Value, name: LuaString): Value {
+  const value = library instanceof Map ? (library as LibraryTable).get(name.text) : undefined;
+  if (value === undefined) return fallBack();
+  name.binding = { table: library as LibraryTable, value };
+  return value;
 }
 
 /** The text of one side of a comparison that is not between numbers. */

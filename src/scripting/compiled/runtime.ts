@@ -5,11 +5,13 @@ import { Json } from '../lua/libraries/json.ts';
 import type { LibraryFields } from '../lua/libraries/library.ts';
 import { MESSAGE_PACK } from '../lua/libraries/message-pack.ts';
 import { STRUCT } from '../lua/libraries/struct.ts';
-import { writeResult } from '../scripts/lua-to-reply.ts';
+import { TYPE_FIELDS, writeResult } from '../scripts/lua-to-reply.ts';
 import { RedisLibrary } from '../scripts/redis-library.ts';
 import type { ScriptHost } from '../scripts/script-host.ts';
-import { pushList, type ScriptCall } from '../scripts/script-runner.ts';
+import type { ScriptCall } from '../scripts/script-runner.ts';
+import { commandCall } from './command-call.ts';
 import { LuaString } from './lua-string.ts';
+import { meter, STEPS } from './meter.ts';
 import type { NativeCalls } from './native-calls.ts';
 import { call } from './operators.ts';
 import {
@@ -21,11 +23,18 @@ import {
   TABLE_FUNCTIONS,
 } from './standard-library.ts';
 import type { LuaFunction, Value } from './table.ts';
+import { type LibraryTable, LuaTable } from './table.ts';
 import { ValueStack } from './value-stack.ts';
+
+/** Deeper arrays are left to `writeResult`, which has the limit. */
+const MAX_PLAIN_NESTING = 8;
 
 /** The globals of compiled scripts. A script that reads a missing one, or changes any, falls back. */
 export class Runtime {
-  readonly globals: Map<string, Value>;
+  readonly globals: LibraryTable;
+  /** `KEYS` and `ARGV` are refilled for each run, so that no global ever changes. */
+  readonly #keys = new LuaTable(0, 0, false);
+  readonly #args = new LuaTable(0, 0, false);
   readonly #redis = new RedisLibrary();
   readonly #json = new Json();
   readonly #stack: ValueStack;
@@ -36,10 +45,16 @@ export class Runtime {
     this.#stack = new ValueStack(version);
     this.globals = tableOf({
       ...baseFunctions(native),
+      KEYS: this.#keys,
+      ARGV: this.#args,
       table: tableOf(TABLE_FUNCTIONS),
       string: tableOf(stringFunctions(native)),
       math: tableOf({ ...mathFields(native), ...this.#adapt({ random, randomseed }) }),
-      redis: tableOf(this.#adapt(this.#redis.fieldsOf(version))),
+      redis: tableOf({
+        ...this.#adapt(this.#redis.fieldsOf(version)),
+        call: commandCall(this.#redis, this.#stack, true),
+        pcall: commandCall(this.#redis, this.#stack, false),
+      }),
       cjson: tableOf({ ...this.#adapt(this.#json.libraryOf(version)), null: null }),
       cmsgpack: tableOf(this.#adapt(MESSAGE_PACK)),
       bit: tableOf(this.#adapt(BIT)),
@@ -66,20 +81,43 @@ export class Runtime {
     this.#redis.begin(host);
     this.#json.reset();
     try {
-      pushList(stack, args);
-      pushList(stack, keys);
-      this.globals.set('KEYS', stack.take()).set('ARGV', stack.take());
-      stack.reset([call(main, [])[0]]);
-      writeResult(stack, reply, this.#redis.protocol);
+      this.#args.reset(stringsOf(args));
+      this.#keys.reset(stringsOf(keys));
+      this.#writeResult(call(main, [])[0], reply, 0);
     } finally {
       // The arguments would keep their log entry in memory.
-      this.globals.set('KEYS', undefined).set('ARGV', undefined);
+      this.#args.reset([]);
+      this.#keys.reset([]);
       stack.reset([]);
       this.#redis.end();
     }
   }
+
+  /** Writes plain arrays itself. `writeResult` would look in each for the fields that mark other types of replies. */
+  #writeResult(value: Value, reply: ReplyWriter, nesting: number): void {
+    if (!(value instanceof LuaTable) || value.hasHashPart || nesting > MAX_PLAIN_NESTING) {
+      this.#stack.reset([value]);
+      return writeResult(this.#stack, reply, this.#redis.protocol, nesting);
+    }
+    let length = 0;
+    while (value.get(length + 1) !== undefined) length++;
+    for (let i = 0; i < TYPE_FIELDS.length; i++) meter.intern(TYPE_FIELDS[i]!.length);
+    meter.spend(STEPS.stackValue * (TYPE_FIELDS.length + 2 * length + 1));
+    reply.array(length);
+    for (let i = 1; i <= length; i++) this.#writeResult(value.get(i), reply, nesting + 1);
+  }
 }
 
-function tableOf(fields: Fields): Map<string, Value> {
+function stringsOf(list: readonly Buffer[]): Value[] {
+  meter.spend(STEPS.allocation + STEPS.stackValue + (STEPS.value + STEPS.stackValue) * list.length);
+  const strings = new Array<Value>(list.length);
+  for (let i = 0; i < list.length; i++) {
+    meter.intern(list[i]!.length);
+    strings[i] = LuaString.ofBytes(list[i]!, 0, list[i]!.length);
+  }
+  return strings;
+}
+
+function tableOf(fields: Fields): LibraryTable {
   return new Map(Object.entries(fields));
 }

@@ -39,10 +39,18 @@ export class LuaTable {
   /** Free slots are taken from the end. There is none from this index on. */
   #freeBelow = 0;
 
-  constructor(elements: number, fields: number) {
-    meter.spend(STEPS.allocation + STEPS.value * elements);
+  /** @param isCharged false outside a run. */
+  constructor(elements: number, fields: number, isCharged = true) {
+    if (isCharged) meter.spend(STEPS.allocation + STEPS.value * elements);
     this.#array = nils(elements);
     if (fields > 0) this.#allocateSlots(fields);
+  }
+
+  /** Replaces the whole content by these elements. It takes ownership of the array. */
+  reset(elements: Value[]): void {
+    this.#array = elements;
+    this.#slots = NO_SLOTS;
+    this.#freeBelow = 0;
   }
 
   get hasHashPart(): boolean {

@@ -39,9 +39,9 @@ export class ValueStack implements LuaStack {
     return results === 1 ? [args[this.#top - 1]] : args.slice(this.#top - results, this.#top);
   }
 
-  reset(values: Value[]): void {
+  reset(values: Value[], top = values.length): void {
     this.#values = values;
-    this.#top = values.length;
+    this.#top = top;
   }
 
   get top(): number {
@@ -136,16 +136,8 @@ export class ValueStack implements LuaStack {
     return this.#string(index).length;
   }
 
-  shortArguments(): (Buffer | number)[] | undefined {
-    const args = new Array<Buffer | number>(this.#top);
-    for (let i = 0; i < args.length; i++) {
-      const value = this.#values[i];
-      if (!(value instanceof LuaString) && typeof value !== 'number') return undefined;
-      if (value instanceof LuaString) meter.spend(value.length);
-      args[i] = value instanceof LuaString ? value.bytes : value;
-    }
-    return args.length === 0 ? undefined : args;
-  }
+  /** `commandCall` takes the arguments of commands itself. */
+  readonly shortArguments = fallBack;
 
   // Writing
 

@@ -60,3 +60,13 @@ export function bytesOfText(latin1: string): Buffer {
   for (let i = 0; i < bytes.length; i++) bytes[i] = latin1.charCodeAt(i);
   return bytes;
 }
+
+/** Up to this length a loop builds a string faster than a call into the runtime. */
+const SHORT_TEXT = 6;
+
+export function latin1Of(bytes: Buffer, from: number, to: number): string {
+  if (to - from > SHORT_TEXT) return bytes.toString('latin1', from, to);
+  let text = '';
+  for (let i = from; i < to; i++) text += String.fromCharCode(bytes[i]!);
+  return text;
+}

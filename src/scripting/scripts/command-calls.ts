@@ -153,10 +153,10 @@ export class CommandCalls implements ScriptHost {
     return Math.max(MIN_WRITE_LIMIT, limitBytes || DEFAULT_WRITE_LIMIT, 2 * this.#bytesBefore);
   }
 
-  call(given: readonly Buffer[], protocol: 2 | 3, script: StepCounter): CallResult {
+  call(given: readonly Buffer[], protocol: 2 | 3, script: StepCounter, named?: RegisteredCommand): CallResult {
     this.#reply.protocol = protocol;
     const args = this.#ports.permissions.translate(given);
-    const command = args && knownCommand(args);
+    const command = args === given && named !== undefined ? named : args && knownCommand(args);
     this.#isAtomic = command?.isWrite === true && this.#policy.version >= SINCE.atomicCalls;
     return this.#runSlice(script, () => this.#begin(command, args ?? given));
   }
@@ -214,7 +214,8 @@ export class CommandCalls implements ScriptHost {
     if (access === 'forbidden') return 'ERR This Redis command is not allowed from script';
     const denied = this.#ports.permissions.check(command, args, 'lua') ?? this.#ports.checkSlots?.(command, args);
     if (denied !== undefined) return denied;
-    for (const index of command.keyIndexes(args)) if (args[index]!.length > MAX_KEY_BYTES) return KEY_TOO_LONG;
+    for (let i = 1; i < args.length; i++)
+      if (args[i]!.length > MAX_KEY_BYTES && command.keyIndexes(args).includes(i)) return KEY_TOO_LONG;
     // As in Redis, a read-only script may not publish either.
     if (!command.isWrite && !command.isPubSub) return undefined;
     if (!this.#policy.mayWrite) return 'ERR Write commands are not allowed from read-only scripts.';

@@ -58,6 +58,8 @@ function integerOf(value: number): number | bigint {
 }
 
 /** A table with one of these fields is not an array reply. The first match wins. */
+export const TYPE_FIELDS = ['err', 'ok', 'double', 'big_number', 'verbatim_string', 'map', 'set'] as const;
+
 function writeTable(lua: LuaStack, reply: ReplyWriter, protocol: 2 | 3, nesting: number): void {
   const error = textField(lua, 'err');
   if (error !== undefined) return reply.errorBytes(error.replace(/[\r\n]+$/, ''));

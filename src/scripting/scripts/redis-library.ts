@@ -28,6 +28,7 @@ const REPLICATION = { REPL_NONE: 0, REPL_AOF: 1, REPL_SLAVE: 2, REPL_REPLICA: 2,
 /** The cost of a command in script steps. `redis.call` is the most common source of slowness. */
 const STEPS_PER_CALL = 400;
 const STEPS_PER_ARGUMENT = 100;
+export const STEPS_PER_SHORT_CALL = 3 + STEPS_PER_CALL;
 
 /** Prevents a script from filling the disk with log lines. */
 export const STEPS_PER_LOG_LINE = 500_000;
@@ -53,6 +54,11 @@ export class RedisLibrary {
   /** Drops the host, which may hold the script's commands and their replies. */
   end(): void {
     this.#host = undefined;
+  }
+
+  /** That of the running script. */
+  get host(): ScriptHost {
+    return this.#host!;
   }
 
   /** The RESP version that the script has chosen. */
@@ -247,7 +253,7 @@ function argumentAt(lua: LuaStack, index: number): Buffer {
 }
 
 /** Lua itself would round a number to 14 digits. */
-function numberArgument({ version }: LuaStack, number: number): Buffer {
+export function numberArgument({ version }: LuaStack, number: number): Buffer {
   // Adding 0 turns −0 into 0.
   return bytesOfText(version >= SINCE.redis72 ? shortestDouble(number + 0) : printfG(number, 17, version));
 }
@@ -297,13 +303,17 @@ function takeArguments(lua: LuaStack): readonly Buffer[] {
  * because replicas of all versions must stop a script at the same point.
  */
 function takeShortArguments(lua: LuaStack, values: (Buffer | number)[]): readonly Buffer[] {
-  let steps = 3 + STEPS_PER_CALL;
+  let steps = STEPS_PER_SHORT_CALL;
   for (let i = 0; i < values.length; i++) {
     const value = values[i]!;
-    steps += STEPS_PER_ARGUMENT + (typeof value === 'number' ? 5 : 7 + stepsForBytes(value.length));
+    steps += stepsOfArgument(value);
     if (typeof value === 'number') values[i] = numberArgument(lua, value);
   }
   lua.chargeSteps(steps);
   lua.top = 0;
   return values as Buffer[];
+}
+
+export function stepsOfArgument(value: Buffer | number): number {
+  return STEPS_PER_ARGUMENT + (typeof value === 'number' ? 5 : 7 + stepsForBytes(value.length));
 }

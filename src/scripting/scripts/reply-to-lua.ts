@@ -1,5 +1,6 @@
 import { COLON, CR, DOLLAR, MINUS, STAR, ZERO } from '../../protocol/resp/ascii.ts';
 import type { LuaStack } from '../lua/lua-stack.ts';
+import { latin1Of } from '../lua/stack-reader.ts';
 
 const PERCENT = 0x25;
 
@@ -29,7 +30,9 @@ class ReplyReader {
     const head = this.#line();
     switch (String.fromCharCode(type)) {
       case '+':
-        return pushFields(lua, { ok: head });
+        lua.newTable(0, 2);
+        lua.pushText(head);
+        return lua.setField(-2, 'ok');
       case '-':
         lua.newTable(0, 2);
         lua.pushText(head);
@@ -99,8 +102,9 @@ class ReplyReader {
   }
 
   #line(): string {
-    const end = this.#bytes.indexOf(CR, this.#at);
-    const line = this.#bytes.toString('latin1', this.#at, end);
+    let end = this.#at;
+    while (this.#bytes[end] !== CR) end++;
+    const line = latin1Of(this.#bytes, this.#at, end);
     this.#at = end + 2;
     return line;
   }

@@ -233,7 +233,7 @@ function setArguments(lua: Lua, { keys, args }: ScriptCall): void {
   lua.setGlobal('ARGV');
 }
 
-export function pushList(lua: LuaStack, list: readonly Buffer[]): void {
+function pushList(lua: LuaStack, list: readonly Buffer[]): void {
   lua.newTable(list.length);
   for (let i = 0; i < list.length; i++) {
     lua.pushBytes(list[i]!);

@@ -78,12 +78,12 @@ export class BothTiers {
       get commandSlices() {
         return host.commandSlices;
       },
-      call(args, protocol, script) {
+      call(args, protocol, script, named) {
         const chargeSteps = (steps: number): void => {
           commandSteps += steps;
           script.chargeSteps(steps);
         };
-        const result = host.call(args, protocol, { chargeSteps });
+        const result = host.call(args, protocol, { chargeSteps }, named);
         if (result !== undefined) replies.push(result);
         return result;
       },

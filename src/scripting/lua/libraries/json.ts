@@ -1,6 +1,6 @@
 import { SINCE } from '../../../protocol/redis/log-version.ts';
 import type { Lua } from '../lua.ts';
-import type { LuaStack } from '../lua-stack.ts';
+import type { LuaStack, StackFunction } from '../lua-stack.ts';
 import type { HostFunction } from '../machine.ts';
 import { JsonDecoder } from './json-decoder.ts';
 import { JsonEncoder } from './json-encoder.ts';
@@ -14,6 +14,7 @@ const STEPS_PER_NEW = 10_000;
 /** `cjson`: Redis's lua-cjson 2.1. */
 export class Json {
   readonly #settings = { ...DEFAULT_SETTINGS };
+  #mayHaveChanged = false;
   readonly #functions: Library = {
     encode: lua => {
       if (lua.top !== 1) failArgument(lua, 1, 'encode', 'expected 1 argument');
@@ -28,12 +29,20 @@ export class Json {
 
   /** Call this before each script. */
   reset(): void {
-    Object.assign(this.#settings, DEFAULT_SETTINGS);
+    if (this.#mayHaveChanged) Object.assign(this.#settings, DEFAULT_SETTINGS);
+    this.#mayHaveChanged = false;
   }
 
   libraryOf(version: Lua['version']): Library {
     const functions = version < SINCE.redisLua ? settingFunctionsIn1(this.#settings) : settingFunctions(this.#settings);
-    return { ...this.#functions, ...functions };
+    const tracked = Object.entries(functions).map(([name, change]): [string, StackFunction] => [
+      name,
+      lua => {
+        this.#mayHaveChanged = true;
+        return change(lua);
+      },
+    ]);
+    return { ...this.#functions, ...Object.fromEntries(tracked) };
   }
 
   /** Adds the remaining fields to the library table on top of the stack. */

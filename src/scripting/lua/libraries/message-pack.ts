@@ -256,7 +256,8 @@ class PackReader {
     this.#lua.newTable();
     for (let i = 1; i <= length; i++) {
       if (this.#isDue()) yield;
-      yield* this.#push(depth + 1);
+      const element = this.#push(depth + 1);
+      if (element !== NO_WORK) yield* element;
       this.#lua.setElement(-2, i);
     }
   }
@@ -265,8 +266,10 @@ class PackReader {
     this.#lua.newTable();
     for (let i = 0; i < length; i++) {
       if (this.#isDue()) yield;
-      yield* this.#push(depth + 1);
-      yield* this.#push(depth + 1);
+      const key = this.#push(depth + 1);
+      if (key !== NO_WORK) yield* key;
+      const value = this.#push(depth + 1);
+      if (value !== NO_WORK) yield* value;
       this.#lua.setPair(-3);
     }
   }
