@@ -26,7 +26,6 @@ import {
 import { readIndex } from '../../../search/shard-query.ts';
 import type { Databases } from '../../../types/dataset/databases.ts';
 import type { Dataset } from '../../../types/dataset/dataset.ts';
-import type { NodeHost } from '../../engine-host.ts';
 import type { Caller } from '../../strong-request.ts';
 import type { CallerPermissions } from '../requests/caller-permissions.ts';
 import { ALL_SLOTS, isSharded, ROOT_SHARD } from '../shards/shard-map.ts';
@@ -34,19 +33,12 @@ import type { ShardState } from '../shards/shard-state.ts';
 import { SlotGuard } from '../shards/slot-guard.ts';
 import type { SideEffects } from '../state-machine/side-effects.ts';
 import { candidateKeys } from './candidate-keys.ts';
-import { SearchQueue } from './search-queue.ts';
+import { type SearchPorts, SearchQueue } from './search-queue.ts';
 import type { ShardSearch } from './shard-search.ts';
 
-export interface ReplicaSearchPorts
-  extends Omit<IndexPorts, 'isPartial' | 'replicaName'>,
-    Pick<NodeHost, 'commandFailed' | 'workingMemory'> {
+export interface ReplicaSearchPorts extends Omit<IndexPorts, 'isPartial' | 'replicaName'>, SearchPorts {
   /** The number of the keyspace's first database. */
   readonly firstDb: number;
-  monotonicMs(): number;
-  /** Whether this node has the memory to continue building an index. */
-  mayBuildIndex(): boolean;
-  /** Whether eviction can free memory on this node. */
-  canEvict(): boolean;
 }
 
 /** The request that the replica is running. */

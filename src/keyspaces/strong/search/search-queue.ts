@@ -13,8 +13,8 @@ import { MemoryAccount } from '../../../search/memory-account.ts';
 import { readIndex } from '../../../search/shard-query.ts';
 import type { LocalRead } from '../../../types/dataset/execution-context.ts';
 import type { SharedState } from '../../../types/dataset/shared-state.ts';
+import type { NodeHost } from '../../engine-host.ts';
 import { NOT_SERVED } from '../shards/shard-state.ts';
-import type { ReplicaSearchPorts } from './replica-search.ts';
 import type { ShardSearch } from './shard-search.ts';
 
 /** Several queries of an index take turns, so that a short one can pass a long one. Each needs its own memory. */
@@ -23,6 +23,14 @@ const MAX_READERS = 4;
 const KEEP_ALIVE_MS = 100;
 
 const CRLF = Buffer.from('\r\n');
+
+export interface SearchPorts extends Pick<NodeHost, 'commandFailed' | 'workingMemory'> {
+  monotonicMs(): number;
+  /** Whether this node has the memory to continue building an index. */
+  mayBuildIndex(): boolean;
+  /** Whether eviction can free memory on this node. */
+  canEvict(): boolean;
+}
 
 /**
  * - `needs entry`: a document has expired by `local`. Only the log may decide that, so it must advance first.
@@ -66,7 +74,7 @@ export class SearchQueue {
   readonly #indexes: IndexSet;
   readonly #shared: SharedState;
   readonly #resolve: Resolve;
-  readonly #ports: ReplicaSearchPorts;
+  readonly #ports: SearchPorts;
   /** All that have no outcome yet. Any others in the lines are skipped. */
   readonly #searches = new Set<QueuedSearch>();
   readonly #lines = new Map<string, Line>();
@@ -76,7 +84,7 @@ export class SearchQueue {
   readonly #outcomes: (readonly [QueuedSearch, SearchOutcome])[] = [];
   #keepAliveMs = 0;
 
-  constructor(indexes: IndexSet, shared: SharedState, resolve: Resolve, ports: ReplicaSearchPorts) {
+  constructor(indexes: IndexSet, shared: SharedState, resolve: Resolve, ports: SearchPorts) {
     this.#indexes = indexes;
     this.#shared = shared;
     this.#resolve = resolve;
