@@ -1,8 +1,9 @@
 /**
- * Prints how many of Coterie's functions are called per command, from the client's bytes to its reply on one node. V8
+ * Prints how many of Coterie's functions are called per command, from the client's bytes to its reply. V8
  * counts exactly only what it compiles after the counting has begun, so this is a process of its own.
  *
- * Each argument is a pipeline: the number of repeats, then commands separated by `;`, in which `#` varies.
+ * The arguments are the numbers of nodes and clients, then pipelines: each a number of repeats, then commands
+ * separated by `;`, in which `#` varies.
  */
 import { Session } from 'node:inspector/promises';
 
@@ -15,12 +16,15 @@ const { RequestDecoder } = await import('../../../../src/protocol/resp/request-d
 const { encodeRequest } = await import('../../../../src/protocol/resp/request-encoder.ts');
 const { DEFAULT_REQUEST_LIMITS } = await import('../../../../src/protocol/resp/request-limits.ts');
 const { LinkedNodes } = await import('../../../node/linked-nodes.ts');
+const { groupSeenBy } = await import('../strong-nodes.ts');
 
-const nodes = new LinkedNodes({ alone: true }, undefined, 1);
-const clients = Array.from({ length: 50 }, () => nodes.client('n1', 'SELECT 3'));
+const [nodeCount, clientCount] = process.argv.slice(2, 4).map(Number) as [number, number];
+const nodes = new LinkedNodes({ alone: nodeCount === 1 }, undefined, nodeCount);
+const leader = groupSeenBy(nodes, 'n1').leader!;
+const clients = Array.from({ length: clientCount }, () => nodes.client(leader, 'SELECT 3'));
+nodes.defersSoon = true;
 const decoder = new RequestDecoder(DEFAULT_REQUEST_LIMITS);
 decoder.authenticated = true;
-nodes.defersSoon = true;
 
 /** The calls since the last time. */
 async function takeCalls(): Promise<number> {
@@ -41,13 +45,13 @@ function send(chunks: readonly Buffer[]): void {
     if (client.session.isWaiting || /-[A-Z]/.test(client.received())) throw new Error('A command has not succeeded');
 }
 
-for (const pipeline of process.argv.slice(2)) {
+for (const pipeline of process.argv.slice(4)) {
   const [, repeats, commands] = /^(\d+) (.*)/.exec(pipeline)!;
   const lines = new Array<string>(Number(repeats)).fill(commands!).join(';').split(';');
   const chunks = clients.map((_, client) =>
     Buffer.concat(lines.map((line, i) => encodeRequest(line.replace('#', `${client}:${i}`).split(' ')))),
   );
-  // Creates the keys.
+  // Creates the keys, and compiles the scripts.
   send(chunks);
   await takeCalls();
   send(chunks);

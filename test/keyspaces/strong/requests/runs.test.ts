@@ -31,11 +31,23 @@ const ON_KEYS = fc.constantFrom(
 );
 const BETWEEN_RUNS = fc.constantFrom(
   ...['PING', 'GET', 'NOSUCH', 'SELECT 0', 'SELECT 1', 'CLIENT REPLY SKIP', 'WATCH #', 'MULTI;INCR #;EXEC'],
-  `EVAL "return redis.call('exists', KEYS[1])" 1 #`,
 );
+const INCR_SCRIPT = `EVAL "return redis.call('incr', KEYS[1])" 1`;
+const SCRIPTS = fc
+  .array(
+    fc.constantFrom(
+      ...[`${INCR_SCRIPT} #`, `${INCR_SCRIPT} ${MOVES}b`, `EVAL_RO "return redis.call('exists', KEYS[1])" 1 #`],
+      ...[`EVAL "return redis.call('del', '${STAYS}c')" 1 #`, `EVAL "redis.call('select', 2)" 0`, 'EVALSHA none 1 #'],
+    ),
+    { minLength: 1, maxLength: 4 },
+  )
+  .map(lines => lines.join(';'));
 const PIPELINE = fc
-  .array(fc.tuple(fc.oneof({ weight: 5, arbitrary: ON_KEYS }, BETWEEN_RUNS), KEY), { maxLength: 60, size: 'max' })
-  .map(calls => calls.flatMap(([lines, key]) => lines.replace('#', key).split(';')));
+  .array(fc.tuple(fc.oneof({ weight: 5, arbitrary: ON_KEYS }, BETWEEN_RUNS, SCRIPTS), KEY), {
+    maxLength: 60,
+    size: 'max',
+  })
+  .map(calls => calls.flatMap(([lines, key]) => lines.replaceAll('#', key).split(';')));
 
 /** Compares pipelines with the same commands sent one at a time. */
 function compareWithSingleCommands(nodes: ShardedNodes, name: string): void {
@@ -150,5 +162,37 @@ describe('The commands of one socket read', () => {
     const client = cluster({}, 1).client('n1', 'CONFIG SET slowlog-log-slower-than 0');
     client.pipeline(['INCR first', 'GET second', 'INCR third']);
     expect(client.call('SLOWLOG GET').match(/first|second|third/g)).toEqual(['third', 'second', 'first']);
+  });
+});
+
+describe('The scripts of one socket read', () => {
+  it.for([
+    [6, [3, 1]],
+    [5, [1, 1, 1, 1]],
+  ] as const)('form these requests in log version %i: %j', ([version, lengths]) => {
+    const nodes = cluster();
+    const client = nodes.client('n1');
+    const { versions } = nodes.keyspaceOf('n1').group;
+    vi.spyOn(versions, 'known', 'get').mockReturnValue(version);
+    vi.spyOn(versions, 'canRise', 'get').mockReturnValue(false);
+    const writes = watchBatches('write');
+    expect(client.pipeline([...times(3, `${INCR_SCRIPT} k`), 'INCR k'])).toBe(integers(1, 4));
+    expect(writes()).toEqual([lengths]);
+  });
+
+  it('each have their own step limit, and run once if their entry ends in between', () => {
+    const nodes = cluster({ scriptSteps: 15_000_000 });
+    const writes = watchBatches('write');
+    const long = `EVAL "for i = 1, 3e6 do end return redis.call('incr', KEYS[1])" 1 k`;
+    expect(nodes.client('n1').pipeline(times(9, long))).toBe(integers(1, 9));
+    expect(writes().length).toBeGreaterThan(1);
+    expect(nodes.replies(0, 'GET k')).toEqual(['9']);
+  });
+
+  it('each find the memory as the one before has left it', () => {
+    const fill = `EVAL "redis.call('set', KEYS[1], string.rep('x', 2e6))" 1 ballast`;
+    const free = `EVAL "return redis.call('del', KEYS[1])" 1 ballast`;
+    const client = cluster({ maxMemoryBytes: 1 << 20 }).client('n1');
+    expect(client.pipeline([fill, `${INCR_SCRIPT} k`, free, `${INCR_SCRIPT} k`])).toMatch(/^\$-1 -OOM .* :1 :1$/);
   });
 });

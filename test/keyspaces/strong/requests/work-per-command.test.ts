@@ -2,6 +2,8 @@ import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 
+const SCRIPT = `EVAL return{redis.call('incr',KEYS[1]),redis.call('pttl',KEYS[1])} 1 n#`;
+
 /** Function calls per command, for pipelines as `count-calls.ts` takes them. The counts do not depend on the machine. */
 const CALLS = {
   '16 SET s# v': 272,
@@ -13,16 +15,24 @@ const CALLS = {
   '16 RPOP l#': 448,
   '16 ZADD z# 1 m': 312,
   '8 GET s#;SET s# v': 287,
+  [`16 ${SCRIPT}`]: 850,
   '1 SET s# v': 472,
   '1 GET s#': 449,
 };
 
-it('A short command makes as many function calls as recorded here, within 5 %', () => {
-  const script = join(import.meta.dirname, 'count-calls.ts');
-  const counts = String(execFileSync(process.execPath, [script, ...Object.keys(CALLS)])).split('\n');
-  const measured = Object.entries(CALLS).map(([pipeline, recorded], i) => {
-    const calls = Number(counts[i]);
-    return [pipeline, Math.abs(calls - recorded) <= 0.05 * recorded ? recorded : calls];
-  });
-  expect(Object.fromEntries(measured)).toEqual(CALLS);
-});
+it.for([
+  { nodes: 1, clients: 50, calls: CALLS },
+  { nodes: 1, clients: 1, calls: { '1 SET s# v': 1155, [`1 ${SCRIPT}`]: 1716 } },
+  { nodes: 3, clients: 1, calls: { '1 SET s# v': 3219 } },
+])(
+  'A command makes the recorded function calls, within 5 %: $nodes nodes, $clients clients',
+  ({ nodes, clients, calls }) => {
+    const args = [join(import.meta.dirname, 'count-calls.ts'), String(nodes), String(clients), ...Object.keys(calls)];
+    const counts = String(execFileSync(process.execPath, args)).split('\n');
+    const measured = Object.entries(calls).map(([pipeline, recorded], i) => {
+      const count = Number(counts[i]);
+      return [pipeline, Math.abs(count - recorded) <= 0.05 * recorded ? recorded : count];
+    });
+    expect(Object.fromEntries(measured)).toEqual(calls);
+  },
+);
