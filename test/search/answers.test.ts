@@ -59,6 +59,11 @@ describe('A query', () => {
     ['@split:{kim}', 'a b'],
   ])('%s finds "%s" in JSON', ([query, keys]) => expect(found(documents, query!, 'kim ')).toBe(keys));
 
+  it('returns the distance of KNN before that of a range', () => {
+    const query = '@v:[VECTOR_RANGE 9 $p]=>{$yield_distance_as:r}=>[KNN 1 @v $p AS k]';
+    expect(String(hashes.ask(`FT.SEARCH i '${query}' RETURN 2 r k PARAMS 2 p A DIALECT 2`))).toBe('1,a,k,0,r,0');
+  });
+
   it.for(['@n:[(1]', '@n<=(1', '@n<>1'])('%s is refused', query =>
     expect(found(hashes, query)).toContain('Syntax error'),
   );

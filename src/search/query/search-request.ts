@@ -58,7 +58,7 @@ export class SearchRequest implements Retrieval {
     if (!this.hasContent) return { hasAll: false, fields: payload, isTyped: false };
     // As in Redis, the distances and the sort key come first.
     const leading = this.sortBy === undefined ? distances : [...distances, this.sortBy.name];
-    const rank = ({ as }: Projected): number => Number(!leading.includes(as));
+    const rank = ({ as }: Projected): number => (leading.includes(as) ? leading.indexOf(as) : leading.length);
     const fields =
       this.#returned?.toSorted((a, b) => rank(a) - rank(b)) ??
       leading.map(name => ({ source: name, as: name, isImplied: true }));
