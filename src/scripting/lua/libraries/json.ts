@@ -1,6 +1,6 @@
 import { SINCE } from '../../../protocol/redis/log-version.ts';
 import type { Lua } from '../lua.ts';
-import type { LuaStack, StackFunction } from '../lua-stack.ts';
+import type { LuaStack } from '../lua-stack.ts';
 import type { HostFunction } from '../machine.ts';
 import { JsonDecoder } from './json-decoder.ts';
 import { JsonEncoder } from './json-encoder.ts';
@@ -35,7 +35,7 @@ export class Json {
 
   libraryOf(version: Lua['version']): Library {
     const functions = version < SINCE.redisLua ? settingFunctionsIn1(this.#settings) : settingFunctions(this.#settings);
-    const tracked = Object.entries(functions).map(([name, change]): [string, StackFunction] => [
+    const tracked = Object.entries(functions).map(([name, change]): [string, Library[string]] => [
       name,
       lua => {
         this.#mayHaveChanged = true;
