@@ -76,7 +76,7 @@ export class VectorIndex {
     return !this.isPaused && this.backlog > 0;
   }
 
-  /** The number of vectors that have ever been inserted into the graph, or deleted. */
+  /** Counts deletions, insertions into the graph, and dead nodes that were unlinked. */
   get changes(): number {
     return this.#changes;
   }
@@ -150,9 +150,9 @@ export class VectorIndex {
     const { graph, builder } = this.#contents;
     if (graph === undefined || !this.needsMaintenance) return;
     if (this.#inherited === undefined) {
-      const { pendingCount } = graph;
+      const before = graph.pendingCount + graph.dead.linkedCount;
       builder!.step();
-      this.#changes += Math.max(0, pendingCount - graph.pendingCount);
+      this.#changes += Math.max(0, before - graph.pendingCount - graph.dead.linkedCount);
     } else {
       this.#contents.restoring ??= restoreGraph(graph, this.#inherited);
       if (this.#contents.restoring.next().done) this.#inherited = this.#contents.restoring = undefined;

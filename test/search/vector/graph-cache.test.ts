@@ -50,6 +50,13 @@ describe('A saved graph', () => {
     expect(recallOf(model.catchUp())).toBeGreaterThan(0.98);
   });
 
+  it('counts a repair as a change, and needs none once it is saved again', () => {
+    const model = restored(new Model().fill(100).catchUp());
+    for (let id = 0; id < 10; id++) model.set(id);
+    expect([model.index.changes, model.catchUp().index.changes]).toEqual([10, 20]);
+    expect(restored(model).catchUp().index.changes).toBe(0);
+  });
+
   it('is refused or harmless, whatever its words are', SLOW, () => {
     const original = new Model({ m: 2, efConstruction: 4 }).fill(40).catchUp();
     for (let round = 0; round < 300; round++) {
