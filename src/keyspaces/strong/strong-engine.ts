@@ -61,7 +61,7 @@ export class StrongEngine implements Engine, EngineMembership {
 
   tick(): void {
     for (const keyspace of this.databases.values()) keyspace.tick();
-    this.#host.graphs.tick(this.#host.clock.monotonicMs(), () => this.#shards.some(isCatchingUp));
+    this.#host.graphs.tick(this.#host.clock, () => this.#shards.some(isCatchingUp));
     const { compactAfter, memoryBytes } = this.#logLimits;
     const logBytes = sum(this.#shards.map(({ group }) => group.raft?.log.bytes ?? 0));
     // Only large entries exceed the limit, and they must not keep other work out until the next compaction.

@@ -1,5 +1,6 @@
 import { getOrCreate } from '../../lib/get-or-create.ts';
 import type { CacheFiles } from '../../lib/ports/cache-files.ts';
+import type { Clock } from '../../lib/ports/clock.ts';
 import type { Log } from '../../lib/ports/log.ts';
 import { sha1Hex } from '../../lib/sha.ts';
 import { sum } from '../../lib/sum.ts';
@@ -86,9 +87,9 @@ export class GraphCache {
   }
 
   /** @param expectsIndexes whether a replica is catching up, and so may be about to attach its indexes. */
-  tick(nowMs: number, expectsIndexes: () => boolean): void {
-    if (nowMs < this.#nextCheckMs || this.#entries.size === 0) return;
-    this.#nextCheckMs = nowMs + CHECK_MS;
+  tick(clock: Pick<Clock, 'monotonicMs'>, expectsIndexes: () => boolean): void {
+    if (this.#entries.size === 0 || clock.monotonicMs() < this.#nextCheckMs) return;
+    this.#nextCheckMs = clock.monotonicMs() + CHECK_MS;
     const keepsOrphans = expectsIndexes();
     for (const entry of this.#entries.values()) {
       if (entry.isBusy) continue;

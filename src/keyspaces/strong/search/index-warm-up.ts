@@ -22,6 +22,7 @@ export class IndexWarmUp {
   /** Call this also at each tick. @returns whether the shard is warming up. */
   check(shard: Shard): boolean {
     const { indexes } = shard.group.machine;
+    if (this.#targets.get(indexes)?.size === 0) return false;
     if (!shard.hasMember || shard.group.applier.failedIndex !== undefined) return false;
     const targets = this.#targets.get(indexes) ?? targetsOf(indexes);
     if (targets === undefined) return shard.group.machine.shard.catalog.length > 0;
