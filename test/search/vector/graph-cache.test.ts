@@ -108,6 +108,12 @@ describe('A node', SLOW, () => {
     expect([insertions(), call('FT.ALTER i SCHEMA ADD t TAG'), insertions()]).toEqual([SIZE, '+OK', 0]);
   });
 
+  it('unless the new index ignores it', () => {
+    plant(VectorIndex.prototype, 'restore', { value: () => {} });
+    const { call, insertions } = indexed('none');
+    expect([insertions(), call('FT.ALTER i SCHEMA ADD t TAG'), insertions()]).toEqual([SIZE, '+OK', SIZE]);
+  });
+
   it('keeps a graph through a snapshot from the leader', () => {
     const { nodes, insertions } = indexed('none', 3);
     expect(insertions()).toBe(SIZE);
