@@ -1,4 +1,4 @@
-import { assert } from '../lib/assert.ts';
+import { AssertionError } from '../lib/assert.ts';
 import type { Configuration } from './configuration.ts';
 import type { Entry } from './entry.ts';
 
@@ -48,7 +48,8 @@ export class ConfigurationHistory {
   /** The configuration in force at `index`, which must not be before the snapshot. */
   at(index: number): Configuration {
     const step = this.#steps.findLast(candidate => candidate.index <= index);
-    assert(step !== undefined, `Cannot find the configuration at ${index}: the history starts after it`);
+    if (step === undefined)
+      throw new AssertionError(`Cannot find the configuration at ${index}: the history starts after it`);
     return step.configuration;
   }
 

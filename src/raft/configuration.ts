@@ -49,8 +49,15 @@ export class Configuration {
 
   /** The highest value that a majority of the voters has reached; 0 without voters. */
   reachedByMajority(numberOf: (voter: MemberId) => number): number {
-    const numbers = this.voters.map(numberOf).sort((a, b) => b - a);
-    return numbers[this.majority - 1] ?? 0;
+    const numbers = this.voters.map(numberOf);
+    let highest = numbers.length === 0 ? 0 : Number.NEGATIVE_INFINITY;
+    // For so few numbers, counting is cheaper than `sort`.
+    for (const number of numbers) {
+      let reached = 0;
+      for (const other of numbers) if (other >= number) reached++;
+      if (number > highest && reached >= this.majority) highest = number;
+    }
+    return highest;
   }
 
   /** The configuration after this change, or why the change is not possible. */

@@ -22,6 +22,7 @@ interface OwnRead {
   readonly index: number;
 }
 
+const NO_READS: readonly OwnRead[] = [];
 const NO_HOLDERS: readonly MemberId[] = [];
 
 /** The state that only a leader has. It is created at the election and dropped when the leader steps down. */
@@ -182,6 +183,7 @@ export class Leader {
    * @returns the read indexes for this member's own reads.
    */
   answerReads(): readonly OwnRead[] {
+    if (this.#reads.isEmpty) return NO_READS;
     const { log, lease } = this.#context;
     const { latest } = log.configurations;
     const own: OwnRead[] = [];
@@ -258,7 +260,7 @@ export class Leader {
     if (log.commit === log.last || !this.replication.advanceCommit(this.#grants?.holders ?? NO_HOLDERS)) return;
     for (const entry of log.slice(this.#countedTo + 1, log.commit)) this.#uncommittedBytes -= entryBytes(entry);
     this.#countedTo = log.commit;
-    assert(this.#uncommittedBytes >= 0, `Cannot have ${this.#uncommittedBytes} uncommitted bytes`);
+    assert(this.#uncommittedBytes >= 0, 'Cannot commit more bytes than were appended');
   }
 
   /** Whether this leader's own removal is committed, so that it has to step down (thesis §4.2.2). */
@@ -269,7 +271,8 @@ export class Leader {
   }
 
   flush(): void {
-    if (this.hasCommittedOwnTerm && this.#reads.begin(this.#context.log.commit)) this.#heartbeat();
+    if (this.#reads.hasWaiting && this.hasCommittedOwnTerm && this.#reads.begin(this.#context.log.commit))
+      this.#heartbeat();
     this.replication.flush();
   }
 }

@@ -1,4 +1,4 @@
-import { assert } from '../lib/assert.ts';
+import { AssertionError, assert } from '../lib/assert.ts';
 import { adopt } from '../lib/own-bytes.ts';
 import { ConfigurationHistory } from './configuration-history.ts';
 import { type Entry, type EntryBody, entriesWithin, entryBytes, type Position } from './entry.ts';
@@ -51,7 +51,7 @@ export class Log {
     this.#floor = floor;
     this.#entries = [];
     this.configurations = new ConfigurationHistory(index, configuration);
-    for (const entry of entries) this.#push(entry);
+    for (const entry of entries) this.#push(entry.index, entry.term, entry);
     assert(
       applied >= index && applied <= this.last,
       `Cannot have applied ${applied}: the log is ${index} to ${this.last}`,
@@ -120,11 +120,11 @@ export class Log {
 
   /** The entries from `from` to `to`, both included, up to `maxBytes` but at least one. */
   slice(from: number, to: number, maxBytes = Number.POSITIVE_INFINITY): Entry[] {
-    assert(
-      from >= this.first && to <= this.last,
-      `Cannot read ${from} to ${to}: the log is ${this.first} to ${this.last}`,
-    );
-    return entriesWithin(this.#entries, from - this.first, to - this.first + 1, maxBytes);
+    const { first, last } = this;
+    // `assert` would format these numbers several times for each entry.
+    if (from < first || to > last)
+      throw new AssertionError(`Cannot read ${from} to ${to}: the log is ${first} to ${last}`);
+    return entriesWithin(this.#entries, from - first, to - first + 1, maxBytes);
   }
 
   /**
@@ -158,8 +158,9 @@ export class Log {
   }
 
   append(term: number, body: EntryBody): void {
-    assert(term >= this.lastTerm, `Cannot append at term ${term}: the log is at term ${this.lastTerm}`);
-    this.#push({ ...body, index: this.last + 1, term });
+    if (term < this.lastTerm)
+      throw new AssertionError(`Cannot append at term ${term}: the log is at term ${this.lastTerm}`);
+    this.#push(this.last + 1, term, body);
   }
 
   /**
@@ -172,8 +173,9 @@ export class Log {
     if (!this.has(previous)) return undefined;
     const unknown = entries.findIndex(entry => !this.has(entry));
     if (unknown >= 0) {
-      this.#truncateFrom(entries[unknown]!.index);
-      for (const entry of entries.slice(unknown)) this.#push(entry);
+      const { index } = entries[unknown]!;
+      if (index <= this.last) this.#truncateFrom(index);
+      for (const entry of entries.slice(unknown)) this.#push(entry.index, entry.term, entry);
     }
     return previous.index + entries.length;
   }
@@ -191,7 +193,7 @@ export class Log {
 
   commitTo(index: number): void {
     if (index <= this.#commit) return;
-    assert(index <= this.last, `Cannot commit ${index}: the log ends at ${this.last}`);
+    if (index > this.last) throw new AssertionError(`Cannot commit ${index}: the log ends at ${this.last}`);
     this.#commit = index;
   }
 
@@ -300,9 +302,13 @@ export class Log {
     this.#unpersisted = index + 1;
   }
 
-  #push(entry: Entry): void {
-    assert(entry.index === this.last + 1, `Cannot append ${entry.index}: the log ends at ${this.last}`);
-    this.#entries.push(entry.kind === 'command' ? { ...entry, data: adopt(entry.data) } : entry);
+  #push(index: number, term: number, body: EntryBody): void {
+    if (index !== this.last + 1) throw new AssertionError(`Cannot append ${index}: the log ends at ${this.last}`);
+    const entry: Entry =
+      body.kind === 'command'
+        ? { index, term, kind: 'command', proposal: body.proposal, data: adopt(body.data) }
+        : { ...body, index, term };
+    this.#entries.push(entry);
     this.#bytes += entryBytes(entry);
     this.configurations.append(entry);
   }

@@ -152,14 +152,13 @@ class Inflights {
   }
 
   add(last: number): void {
-    assert(!this.isFull, `Cannot send more: ${this.#max} messages are in flight`);
+    assert(!this.isFull, 'Cannot send more: too many messages are in flight');
     this.#lasts.push(last);
   }
 
   /** An acknowledgement of `index` also covers all earlier messages. */
   freeUpTo(index: number): void {
-    const kept = this.#lasts.findIndex(last => last > index);
-    this.#lasts = kept < 0 ? [] : this.#lasts.slice(kept);
+    while (this.#lasts.length > 0 && this.#lasts[0]! <= index) this.#lasts.shift();
   }
 
   /** Frees the oldest entry, to allow a message whose response shows which of the others arrived. */

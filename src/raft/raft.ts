@@ -458,7 +458,7 @@ export class Raft {
 
   #send(to: MemberId, body: MessageBody, term = this.term): void {
     if (this.#messages.length >= this.#limits.maxWaitingMessages) return;
-    this.#messages.push({ ...body, from: this.id, to, term });
+    this.#messages.push({ from: this.id, to, term, ...body });
   }
 }
 

@@ -52,6 +52,10 @@ export class ReadIndex {
     this.#waiting.set(request.member, request);
   }
 
+  get isEmpty(): boolean {
+    return this.#waiting.size === 0 && this.#rounds.length === 0;
+  }
+
   get hasWaiting(): boolean {
     return this.#waiting.size > 0;
   }

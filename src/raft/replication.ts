@@ -162,7 +162,7 @@ export class Replication {
 
   #sendAppends(member: MemberId, progress: Progress): void {
     const { log, term, snapshots, send } = this.#context;
-    while (progress.canSend && this.#isDue(progress)) {
+    while (this.#isDue(progress) && progress.canSend) {
       if (progress.next < this.#first)
         return progress.needsSnapshot(
           snapshots.resume(member, term, this.#first) ?? snapshots.begin(member, term, log.snapshot),
@@ -172,7 +172,7 @@ export class Replication {
       const { prevTerm, entries: next } = run;
       const entries = progress.state === 'probe' && !fitsProbe(progress, next) ? [] : next;
       const prevIndex = progress.next - 1;
-      send(member, { type: 'append', prevIndex, prevTerm, commit: log.commit, ...this.#retention, entries });
+      send(member, { type: 'append', prevIndex, prevTerm, commit: log.commit, entries, ...this.#retention });
       progress.sent(prevIndex + entries.length, log.commit);
     }
   }

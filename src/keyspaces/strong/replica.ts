@@ -70,7 +70,8 @@ export class Replica {
 
   /** For a node without a disk, which never persists scripts and libraries. */
   discardUnsaved(): void {
-    this.scripts.unsaved.clear();
-    this.libraries.unsaved.clear();
+    // Clearing allocates, even if the set is empty.
+    if (this.scripts.unsaved.size > 0) this.scripts.unsaved.clear();
+    if (this.libraries.unsaved.size > 0) this.libraries.unsaved.clear();
   }
 }

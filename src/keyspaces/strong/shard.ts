@@ -198,7 +198,7 @@ export class Shard {
         this.#log.error(ENTRY_FAILED, { db, index, ...describeFailure(TABLE, args, error) }),
       needsGrant: () => this.#supervisor.check(),
       killed: script => this.#supervisor.killed(script),
-      appliedByMembers: () => this.#voters.status.members,
+      appliedBy: member => this.#voters.appliedBy(member),
       later: action => host.later(action),
       members: () => this.group.configuration?.members().map(nodeOfActor) ?? this.#voters.nodes,
       versionOf: name => this.#versionOf(name),

@@ -168,7 +168,7 @@ export class GroupLog {
   }
 
   #putState(): void {
-    this.#put(this.#keys.state, { ...this.#hardState, last: this.#last });
+    this.#put(this.#keys.state, { last: this.#last, ...this.#hardState });
   }
 
   #putSnapshot({ meta, bytes }: GroupSnapshot): void {

@@ -348,7 +348,7 @@ export abstract class RaftMember<Result> {
       if (received !== undefined) this.loadSnapshot(received);
       // While entries are being applied, the effects contain no further committed ones.
       if (this.isApplying) this.#respond(effects, new Map());
-      else this.apply(effects.committed, results => this.#respond(effects, results));
+      else if (!onlyAppends(effects)) this.apply(effects.committed, results => this.#respond(effects, results));
       raft.done(effects);
     };
   }
@@ -360,7 +360,7 @@ export abstract class RaftMember<Result> {
    * @returns the messages that have to wait.
    */
   #sendEarly({ hardState, messages }: Effects): readonly Message[] {
-    if (!this.replicatesInParallel || hardState !== undefined) return messages;
+    if (!this.replicatesInParallel || hardState !== undefined || messages.length === 0) return messages;
     for (const message of messages) if (isFromLeader(message)) this.#send(message);
     return messages.filter(message => !isFromLeader(message));
   }
@@ -378,6 +378,12 @@ export abstract class RaftMember<Result> {
     }
     for (const number of reads) take(this.#reads, number)?.(true);
   }
+}
+
+/** Whether the effects extend the log, and have nothing for the state machine. Its turn comes with the commit. */
+function onlyAppends({ hardState, snapshotChunks, entries, committed, decisions, reads }: Effects): boolean {
+  const others = snapshotChunks.length + committed.length + decisions.length + reads.length;
+  return entries.length > 0 && others === 0 && hardState === undefined;
 }
 
 function take<T>(from: Map<number, T>, number: number): T | undefined {

@@ -18,7 +18,6 @@ import type { RaftLimits, RaftPorts } from '../../../raft/options.ts';
 import { bootstrapSnapshot, type SnapshotChunk } from '../../../raft/snapshot.ts';
 import type { LogTime } from '../../../types/dataset/execution-context.ts';
 import { bytesOf, type Request } from '../../strong-request.ts';
-import type { MemberStatus } from '../messages.ts';
 import type { ReplicaDisk, RestoredReplica } from '../persistence/replica-disk.ts';
 import {
   type Batch,
@@ -67,8 +66,8 @@ export interface GroupPorts extends MemberPorts, ScriptEvents, VersionPorts, Lim
   /** `reads: local`. */
   readonly usesLeases: boolean;
   readonly heartbeatTicks: number;
-  /** The members and their progress, as the leader last reported it. */
-  appliedByMembers(): readonly MemberStatus[];
+  /** Another member's last applied entry, as the leader last reported it. */
+  appliedBy(member: MemberId): number;
   makeMachine(): StateMachine;
   /** Entries have been applied, and the keys can be read. */
   applied(): void;
@@ -156,7 +155,7 @@ export class Group extends RaftMember<BatchResult> {
       machine: () => this.machine,
       monotonicMs: () => ports.clock.monotonicMs(),
       committedAt: index => (index <= (this.raft?.log.commit ?? 0) ? entryAt(this.raft!.log, index) : undefined),
-      beforeScripts: () => this.#compaction.reservationFor(ports.appliedByMembers),
+      beforeScripts: () => this.#compaction.reservationFor(ports.appliedBy),
       needsGrant: ports.needsGrant,
       killed: ports.killed,
       isOwn: ({ proposal }) => this.callbackOf(proposal) !== undefined,

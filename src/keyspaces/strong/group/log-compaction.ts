@@ -1,7 +1,7 @@
+import type { MemberId } from '../../../raft/configuration.ts';
 import type { GroupSnapshot } from '../../../raft/host/group-log.ts';
 import type { Compaction, RaftMember, RaftView } from '../../../raft/host/raft-member.ts';
 import type { SnapshotMeta } from '../../../raft/snapshot.ts';
-import type { MemberStatus } from '../messages.ts';
 import type { BatchResult } from '../requests/batch.ts';
 import { isCompactionDue, type LogLimits } from './log-limits.ts';
 import type { LogRetention } from './log-retention.ts';
@@ -62,13 +62,11 @@ export class LogCompaction {
   }
 
   /** The action that keeps the current state for voters that may need a snapshot; undefined if none does. */
-  reservationFor(members: () => readonly MemberStatus[]): (() => void) | undefined {
+  reservationFor(appliedBy: (member: MemberId) => number): (() => void) | undefined {
     const { raft, id: self } = this.#member;
     if (raft === undefined || raft.log.first <= 1) return undefined;
-    const { first, snapshot } = raft.log;
-    const lagging = members().flatMap(({ id, isVoter, applied }) =>
-      isVoter && id !== self && applied < first - 1 ? id : [],
-    );
+    const { first, snapshot, configurations, commit } = raft.log;
+    const lagging = configurations.at(commit).voters.filter(id => id !== self && appliedBy(id) < first - 1);
     if (lagging.length === 0) return undefined;
     return () => this.#keys.outgoing.reserve(this.#member.lastApplied, lagging, snapshot.index);
   }

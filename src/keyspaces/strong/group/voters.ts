@@ -103,18 +103,19 @@ export class Voters {
     const configuration = raft?.log.configurations.at(raft.log.commit);
     const members = configuration?.members() ?? [];
     if (raft === undefined || members.length === 0) return { ...this.#polled, leader: this.#polled.members[0]?.id };
-    const appliedBy = (member: MemberId): number => {
-      if (member === id) return raft.log.applied;
-      return this.#applied.get(member) ?? this.#polled.members.find(each => each.id === member)?.applied ?? 0;
-    };
     const statusOf = (member: MemberId): MemberStatus => ({
       id: member,
       isVoter: configuration!.isVoter(member),
-      applied: appliedBy(member),
+      applied: member === id ? raft.log.applied : this.appliedBy(member),
     });
     const leaderFirst = [...members].sort((a, b) => Number(b === leader) - Number(a === leader));
     const isSettled = !raft.log.configurations.hasUncommitted(raft.log.commit);
     return { generation, term: raft.term, isSettled, members: leaderFirst.map(statusOf), leader };
+  }
+
+  /** Another member's last applied entry, according to its report or the leader's poll. */
+  appliedBy(member: MemberId): number {
+    return this.#applied.get(member) ?? this.#polled.members.find(({ id }) => id === member)?.applied ?? 0;
   }
 
   /** On the leader: whether the group is as planned, and all voters have applied the whole log. */

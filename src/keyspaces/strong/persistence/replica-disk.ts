@@ -248,6 +248,7 @@ export class ReplicaDisk {
 
   /** Writes the scripts or libraries that were added, and deletes those that were removed. */
   #putNamed<T>(named: Named<T>, keyOf: (name: string) => Buffer, write: (to: ByteWriter, value: T) => void): void {
+    if (named.unsaved.size === 0) return;
     for (const name of named.unsaved) {
       const value = named.get(name);
       if (value === undefined) this.#disk.delete(keyOf(name));
