@@ -47,6 +47,8 @@ export class FrameWriter {
   /** Queues a message of any size so that it arrives after everything offered before it, on either lane. */
   offerOrdered(head: Uint8Array, body: Uint8Array | undefined): boolean {
     const bytes = head.length + (body === undefined ? 0 : body.length);
+    // The small lane is cheaper, and there is nothing to overtake.
+    if (bytes <= MAX_PAYLOAD_BYTES && this.isEmpty) return this.#small.offer(head, body);
     return bytes <= this.#maxMessageBytes && this.#large.offer(head, body, this.#small.offeredBytes);
   }
 

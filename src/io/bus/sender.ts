@@ -1,6 +1,7 @@
 import type { Socket } from 'node:net';
 import type { Backpressure } from '../backpressure.ts';
 import type { FlushQueue } from '../flush-queue.ts';
+import { writeEagerly } from '../write-parts.ts';
 import { Batch } from './batch.ts';
 import { FrameWriter } from './frame-writer.ts';
 import type { BusLimits } from './limits.ts';
@@ -115,19 +116,14 @@ export class Sender {
 
   /** Passes the batch to the socket in one write. */
   #write(): void {
-    const { parts } = this.#batch;
     const socket = this.#socket;
-    const last = parts.length - 1;
     this.#unconfirmedBytes += this.#batch.bytes;
-    if (last > 0) socket.cork();
-    for (let i = 0; i < last; i++) socket.write(parts[i]!);
-    socket.write(parts[last]!, this.#onWritten);
-    if (last > 0) socket.uncork();
+    writeEagerly(socket, this.#batch.parts, this.#onWritten);
     if (socket.writableLength === 0) this.#batch.release(this.#context.pool);
     else this.#writing = true;
   }
 
-  /** Also called for a write that finished synchronously; then there is nothing left to do. */
+  /** May also be called for a write that finished synchronously; then there is nothing left to do. */
   readonly #onWritten = (): void => {
     if (!this.#writing || this.#closed || this.#socket.writableLength > 0) return;
     this.#writing = false;

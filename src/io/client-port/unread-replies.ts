@@ -1,6 +1,7 @@
 import type { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
 import { Fifo } from '../../lib/fifo.ts';
+import { writeEagerly, writeParts } from '../write-parts.ts';
 
 /** Limit on one socket write. The socket reports only complete writes, so this is also the precision of `readBytes`. */
 const MAX_WRITE_BYTES = 1024 * 1024;
@@ -50,11 +51,11 @@ export class UnreadReplies {
   send(segments: readonly Buffer[], bytes: number): void {
     this.#addedBytes += bytes;
     if (bytes <= MAX_WRITE_BYTES && !this.isWaiting) {
-      this.#write(segments, this.#afterEachWrite);
+      writeEagerly(this.#socket, segments, this.#afterEachWrite);
       return;
     }
     // An empty write with a callback is the only way to learn when a pending short write completes.
-    if (!this.isWaiting && this.#socket.writableLength > 0) this.#write([NOTHING], this.#onWritten);
+    if (!this.isWaiting && this.#socket.writableLength > 0) writeParts(this.#socket, [NOTHING], this.#onWritten);
     for (const segment of segments) {
       for (let at = 0; at < segment.length; at += MAX_WRITE_BYTES) {
         this.#waiting.put(segment.subarray(at, at + MAX_WRITE_BYTES));
@@ -77,15 +78,6 @@ export class UnreadReplies {
     }
     this.#waitingBytes -= bytes;
     // `drain` is not enough: it is not emitted after small writes, or after some that complete synchronously.
-    this.#write(segments, this.#onWritten);
-  }
-
-  #write(segments: readonly Buffer[], onWritten: (() => void) | undefined): void {
-    const socket = this.#socket;
-    const last = segments.length - 1;
-    if (last > 0) socket.cork();
-    for (let i = 0; i < last; i++) socket.write(segments[i]!);
-    socket.write(segments[last]!, onWritten);
-    if (last > 0) socket.uncork();
+    writeParts(this.#socket, segments, this.#onWritten);
   }
 }

@@ -81,7 +81,7 @@ describe('frames', () => {
           const headBytes = numbered(i, head);
           const bodyBytes = body === null ? undefined : numbered(i, body);
           const whole = Buffer.concat([headBytes, bodyBytes ?? Buffer.alloc(0)]);
-          const isLarge = ordered || whole.length > MAX_PAYLOAD_BYTES;
+          const isLarge = (ordered && !writer.isEmpty) || whole.length > MAX_PAYLOAD_BYTES;
           const accepted = ordered ? writer.offerOrdered(headBytes, bodyBytes) : writer.offer(headBytes, bodyBytes);
           headBytes.fill(0xee); // the caller may reuse a head
           if (accepted) (isLarge ? large : small).push(whole);
@@ -123,10 +123,10 @@ describe('frames', () => {
     for (const message of messages) expect(wanted[message.readUInt32BE(0)]!.equals(message)).toBe(true);
   });
 
-  test('short ordered messages share a write, up to the size of a fragment', () => {
+  test('short ordered messages share a write: the first on the small lane, and others up to the size of a fragment', () => {
     const writer = newWriter();
     for (let i = 0; i < 5; i++) writer.offerOrdered(numbered(i, Math.floor(0.3 * MAX_PAYLOAD_BYTES)), undefined);
-    expect([takeBatch(writer), takeBatch(writer)].map(bytes => framesOf(bytes).length)).toEqual([3, 2]);
+    expect([takeBatch(writer), takeBatch(writer)].map(bytes => framesOf(bytes).length)).toEqual([1 + 3, 1]);
   });
 
   test('empty messages arrive on either lane', () => {
