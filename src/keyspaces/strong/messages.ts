@@ -5,6 +5,7 @@ import { GatherWriter } from '../../lib/gather-writer.ts';
 import { actor, list, name, natural, type Parsed, parserOf } from '../../lib/message-schemas.ts';
 import { LOG_VERSIONS } from '../../protocol/redis/log-version.ts';
 import { MAX_MEMBERS } from '../../raft/configuration.ts';
+import { hasBinaryForm, readAppend, writeAppend } from '../../raft/host/append-wire.ts';
 import { LARGE_COMMAND_BYTES, packMessage, packToView, unpack, unpackInPlace } from '../../raft/host/packed.ts';
 import { parseRaftMessage } from '../../raft/host/raft-wire.ts';
 import type { Message } from '../../raft/messages.ts';
@@ -181,6 +182,7 @@ const KIND = {
   idle: 12,
   resume: 13,
   running: 14,
+  'binary-raft': 15,
   copy: 16,
   recovery: 20,
   kill: 32,
@@ -191,8 +193,13 @@ const IN_SHARD = 9;
 const STATUSES = ['applied', 'not-applied', 'unknown'] as const;
 const out = new GatherWriter(LARGE_COMMAND_BYTES);
 
-/** Encodes the type byte, the number of the keyspace's first database and the kind, then the fields in the order of `StrongMessage`. */
-export function encodeStrong(db: number, message: StrongMessage, shard = ROOT_SHARD): Encoded {
+/**
+ * Encodes the type byte, the number of the keyspace's first database and the kind, then the fields in the order of
+ * `StrongMessage`.
+ *
+ * @param readsBinary whether the receiver knows the binary form of Raft's appends, which 0.6.0 does not.
+ */
+export function encodeStrong(db: number, message: StrongMessage, shard = ROOT_SHARD, readsBinary = false): Encoded {
   out.reset();
   out.u8(MessageType.strong);
   out.u8(db);
@@ -200,16 +207,15 @@ export function encodeStrong(db: number, message: StrongMessage, shard = ROOT_SH
     out.u8(IN_SHARD);
     out.u32(shard);
   }
-  out.u8(KIND[message.type]);
+  const binary = readsBinary && message.type === 'raft' && hasBinaryForm(message.message) ? message.message : undefined;
+  out.u8(KIND[binary === undefined ? message.type : 'binary-raft']);
   switch (message.type) {
-    case 'raft': {
-      const { head, tail } = packMessage(message.message);
+    case 'raft':
       out.f64(message.generation.number);
       out.text(message.generation.by);
-      out.raw(head);
-      if (tail !== undefined) out.raw(tail);
+      if (binary === undefined) writePacked(message.message);
+      else writeAppend(out, binary);
       break;
-    }
     case 'poll':
     case 'report':
     case 'kill':
@@ -262,6 +268,12 @@ export function encodeStrong(db: number, message: StrongMessage, shard = ROOT_SH
   return { head: head!, body: rest.length === 1 ? rest[0] : Buffer.concat(rest) };
 }
 
+function writePacked(message: Message): void {
+  const { head, tail } = packMessage(message);
+  out.raw(head);
+  if (tail !== undefined) out.raw(tail);
+}
+
 function writeIdle({ id, group: { term, index, time } }: IdleShard): void {
   out.u32(id);
   out.f64(term);
@@ -309,6 +321,8 @@ function read(input: ByteReader, kind: number): StrongMessage | undefined {
       const message = parseRaftMessage(packed.length >= LARGE_COMMAND_BYTES ? unpackInPlace(packed) : unpack(packed));
       return message && { type: 'raft', generation, message };
     }
+    case KIND['binary-raft']:
+      return { type: 'raft', generation: { number: input.f64(), by: input.text() }, message: readAppend(input) };
     case KIND.poll:
       return parsePoll(unpack(input.rest()));
     case KIND.report:

@@ -475,7 +475,7 @@ export class Shard {
 
   #send(to: Peer, message: StrongMessage): boolean {
     this.quiescence.observe(message);
-    const encoded = encodeStrong(this.#policy.db, message, this.id);
+    const encoded = encodeStrong(this.#policy.db, message, this.id, this.#host.supports(to, 'commands-6'));
     return mayOvertake(message) ? this.#host.send(to, encoded) : this.#host.sendOrdered(to, encoded);
   }
 

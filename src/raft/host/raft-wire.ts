@@ -5,7 +5,7 @@ import type { Entry, ProposalId } from '../entry.ts';
 import type { Message } from '../messages.ts';
 
 /** The limit on entries or commands in one message. */
-const MAX_LIST = 65_536;
+export const MAX_LIST = 65_536;
 
 const configuration = z
   .object({ voters: list(actor, MAX_MEMBERS), learners: list(actor, MAX_MEMBERS) })

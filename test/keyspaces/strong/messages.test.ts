@@ -1,9 +1,12 @@
-import { expect, it } from 'vitest';
+import fc from 'fast-check';
+import { describe, expect, it } from 'vitest';
 import { FIRST_GENERATION } from '../../../src/keyspaces/strong/group/generation.ts';
-import { encodeStrong } from '../../../src/keyspaces/strong/messages.ts';
+import { decodeStrong, encodeStrong } from '../../../src/keyspaces/strong/messages.ts';
+import { MalformedMessageError } from '../../../src/lib/byte-reader.ts';
 import { LARGE_COMMAND_BYTES } from '../../../src/raft/host/packed.ts';
+import type { Message } from '../../../src/raft/messages.ts';
 
-function encodeAppend(count: number, data: Buffer) {
+function encodeAppend(count: number, data: Buffer, readsBinary = false) {
   const entry = { kind: 'command', term: 1, proposal: { origin: 'n1', number: 1 }, data } as const;
   const entries = Array.from({ length: count }, (_, i) => ({ ...entry, index: i + 1 }));
   const message = {
@@ -16,7 +19,7 @@ function encodeAppend(count: number, data: Buffer) {
     commit: 0,
     entries,
   } as const;
-  return encodeStrong(3, { type: 'raft', generation: FIRST_GENERATION, message });
+  return encodeStrong(3, { type: 'raft', generation: FIRST_GENERATION, message }, 0, readsBinary);
 }
 
 // The bus sends a body by reference, possibly many event-loop iterations later.
@@ -29,4 +32,50 @@ it.each([
   const sent = Buffer.from(body!);
   encodeAppend(1, Buffer.alloc(1_000, 'b'));
   expect(sent.equals(body!)).toBe(true);
+});
+
+describe('The binary form of appends', () => {
+  const natural = fc.integer({ min: 0, max: 2 ** 50 });
+  const actor = fc.string({ minLength: 1 });
+  const envelope = { from: actor, to: actor, term: natural };
+  const entry = fc.record({
+    kind: fc.constant('command'),
+    term: natural,
+    proposal: fc.record({ origin: actor, number: natural }),
+    data: fc.uint8Array().map(bytes => Buffer.from(bytes)),
+  });
+  const append = fc
+    .tuple(
+      fc.record({ ...envelope, type: fc.constant('append'), prevIndex: natural, prevTerm: natural, commit: natural }),
+      fc.record({ neededAfter: natural }, { requiredKeys: [] }),
+      fc.array(entry, { maxLength: 3 }),
+    )
+    .map(([fields, retention, entries]) => ({
+      ...fields,
+      ...retention,
+      entries: entries.map((each, i) => ({ ...each, index: fields.prevIndex + 1 + i })),
+    }));
+  const reply = fc.record({ ...envelope, type: fc.constant('append-reply'), index: natural });
+  const encode = (message: Message): Buffer =>
+    Buffer.from(encodeStrong(3, { type: 'raft', generation: FIRST_GENERATION, message }, 0, true).head);
+
+  it('keeps every field, and is rejected if truncated', () => {
+    fc.assert(
+      fc.property(fc.oneof(append, reply), fc.nat(), (message, cut) => {
+        const bytes = encode(message);
+        expect(decodeStrong(bytes)).toEqual({ type: 'raft', generation: FIRST_GENERATION, message });
+        expect(() => decodeStrong(bytes.subarray(0, cut % bytes.length))).toThrow(MalformedMessageError);
+      }),
+    );
+  });
+
+  it.each([{ index: -1 }, { index: 0.5 }, { term: Number.NaN }, { from: '' }])('is rejected with %o', fault => {
+    const bytes = encode({ type: 'append-reply', from: 'a', to: 'b', term: 1, index: 1, ...fault });
+    expect(() => decodeStrong(bytes)).toThrow(MalformedMessageError);
+  });
+
+  it('does not copy a large command', () => {
+    const data = Buffer.alloc(LARGE_COMMAND_BYTES);
+    expect(encodeAppend(1, data, true).body === data).toBe(true);
+  });
 });
