@@ -20,7 +20,7 @@ import { requireRedis } from './harness/start-redis.ts';
 
 const PARTS = {
   pipeline: ['One node in memory, pipeline 16', comparePipelines],
-  durable: ['Three nodes on disk, 50 clients, against Redis with `WAIT 1` and `always`', compareWithWait],
+  durable: ['Three nodes on disk, against Redis with `WAIT 1` and `always`', compareWithWait],
   etcd: ['Three nodes on disk, 50 clients, against etcd', compareWithEtcd],
   memory: ['Peak memory of one node on disk', comparePeakMemory],
   leaderless: ['Databases 0 to 2 on three nodes, pipeline 16', compareLeaderless],

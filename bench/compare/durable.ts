@@ -16,7 +16,11 @@ import { DURABLE_KEYS, DURABLE_WARM_UP_TURNS, loadOn, unpipelinedSide, warmedUp 
 const DEFERRED_WORK_MS = 250;
 
 /** The load of `bench/durable.ts`, at the leader. */
-export async function compareWithWait({ builds, rounds, seconds }: Comparison): Promise<string> {
+export async function compareWithWait(comparison: Comparison): Promise<string> {
+  return `50 clients:\n\n${await compareClients(comparison, 50)}\n\nOne client:\n\n${await compareClients(comparison, 1)}`;
+}
+
+async function compareClients({ builds, rounds, seconds }: Comparison, clients: number): Promise<string> {
   const sideOf = async (contestant: Contestant, warmUpTurns: number, ...after: string[][]): Promise<Side> => {
     const load = loadOn(contestant);
     const value = 'x'.repeat(load.valueBytes);
@@ -24,7 +28,7 @@ export async function compareWithWait({ builds, rounds, seconds }: Comparison): 
     const run = async () => {
       const { operations, perSecond, p99Ms } = await runClosedLoop({
         ...load,
-        clients: load.connections,
+        clients,
         seconds,
         operation,
       });

@@ -9,7 +9,6 @@ export class FlushQueue {
   #isScheduled = false;
   #actions: (() => void)[] = [];
   #waiting: Flushable[] = [];
-  #running: Flushable[] = [];
 
   /** The caller must not add an item again before it has been flushed. */
   add(item: Flushable): void {
@@ -38,9 +37,7 @@ export class FlushQueue {
     if (this.#actions.length > 0) this.#schedule();
     this.iteration++;
     const items = this.#waiting;
-    this.#waiting = this.#running;
-    this.#running = items;
+    this.#waiting = [];
     for (const item of items) item.flush();
-    items.length = 0;
   };
 }

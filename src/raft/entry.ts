@@ -43,13 +43,10 @@ export function entryBytes(entry: EntryBody): number {
 
 /** The first entries of `all[start, end)`, up to `maxBytes` but at least one. */
 export function entriesWithin(all: readonly Entry[], start: number, end: number, maxBytes: number): Entry[] {
-  const entries: Entry[] = [];
-  let bytes = 0;
-  for (let at = start; at < end; at++) {
-    const entry = all[at]!;
-    bytes += entryBytes(entry);
-    if (bytes > maxBytes && entries.length > 0) break;
-    entries.push(entry);
+  let at = start;
+  for (let bytes = 0; at < end; at++) {
+    bytes += entryBytes(all[at]!);
+    if (bytes > maxBytes && at > start) break;
   }
-  return entries;
+  return all.slice(start, at);
 }

@@ -125,7 +125,7 @@ export class Proposals {
   }
 
   takeDecisions(): Decision[] {
-    return this.#decisions.splice(0);
+    return this.#decisions.length === 0 ? [] : this.#decisions.splice(0);
   }
 
   #dropBefore(term: number): void {

@@ -260,19 +260,19 @@ export class Raft {
    * depend only on the hard state. Empty if that is not durable.
    */
   takeHeartbeats(): readonly Message[] {
-    if (this.#outstanding?.hardState !== undefined || this.#hasNewHardState) return [];
+    if (this.#outstanding?.hardState !== undefined || this.#hasNewHardState()) return [];
     const heartbeats = this.#messages.filter(isHeartbeat);
     if (heartbeats.length > 0) this.#messages = this.#messages.filter(message => !isHeartbeat(message));
     return heartbeats;
   }
 
-  get #hasNewHardState(): boolean {
+  #hasNewHardState(): boolean {
     const { term, vote, floor } = this.#persistedHardState;
     return term !== this.term || vote !== this.vote || floor !== this.#log.floor;
   }
 
   #takeHardState(): HardState | undefined {
-    if (!this.#hasNewHardState) return undefined;
+    if (!this.#hasNewHardState()) return undefined;
     const { floor } = this.#log;
     this.#persistedHardState = { term: this.term, vote: this.vote, ...(floor && { floor }) };
     return this.#persistedHardState;

@@ -64,7 +64,7 @@ export class IncomingSnapshot {
 
   /** The chunks to persist, in order. */
   takeChunks(): readonly SnapshotChunk[] {
-    return this.#chunks.splice(0);
+    return this.#chunks.length === 0 ? [] : this.#chunks.splice(0);
   }
 }
 

@@ -19,5 +19,6 @@ export function joinReplies(reply: ReplyWriter, ends: readonly number[]): Steps<
 
 function* split(joined: Buffer | Steps<Buffer>, ends: readonly number[]): Steps<readonly Buffer[]> {
   const all = Buffer.isBuffer(joined) ? joined : yield* joined;
+  if (ends.length === 1) return [all];
   return ends.map((end, i) => all.subarray(i === 0 ? 0 : ends[i - 1], end));
 }

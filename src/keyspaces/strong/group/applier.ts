@@ -1,10 +1,11 @@
 import { isOnScripts } from '../../../commands/execution/command-lookup.ts';
+import { readerOf } from '../../../lib/byte-reader.ts';
 import type { Entry } from '../../../raft/entry.ts';
 import type { Results } from '../../../raft/host/raft-member.ts';
 import type { ScriptRun } from '../../../scripting/scripts/execution.ts';
 import type { Request } from '../../strong-request.ts';
 import { type GrantPoint, GrantReader, STEPS_PER_GRANT } from '../long-scripts/grants.ts';
-import { type Batch, type BatchResult, decodeBatch } from '../requests/batch.ts';
+import { type Batch, type BatchResult, decodeBatch, readHeader } from '../requests/batch.ts';
 import type { StateMachine } from '../state-machine/state-machine.ts';
 
 /** An exception while applying an entry. */
@@ -249,7 +250,11 @@ export class Applier {
       }
       this.#ports.ran(entry.index);
     }
-    if (entries.length > 0) yield* this.#save(entries.at(-1)!.index);
+    while (entries.length > 0 && this.#recovery === undefined) {
+      const pause = this.#ports.save(entries.at(-1)!.index, this.#isFinishing);
+      if (pause === undefined) break;
+      yield pause;
+    }
     // Called while still busy, so that `done` cannot apply further entries reentrantly.
     this.#isResponding = true;
     done(results);
@@ -257,7 +262,8 @@ export class Applier {
   }
 
   *#runOne(machine: StateMachine, entry: CommandEntry, results: Map<number, BatchResult>): Generator<Pause, void> {
-    const batch = yield* decode(entry, this.#ports.takeRequests(entry));
+    const requests = this.#ports.takeRequests(entry);
+    const batch = requests === undefined ? yield* decode(entry) : readHeader(readerOf(dataOf(entry)), requests);
     const replies = machine.apply(batch, this.#ports.isOwn(entry)) ?? (yield* this.#runRest(machine, entry.index));
     if (this.#ports.isOwn(entry)) results.set(entry.proposal.number, { replies });
   }
@@ -289,19 +295,14 @@ export class Applier {
     if (steps === 0) this.#ports.killed(this.script!);
     return steps;
   }
-
-  *#save(index: number): Generator<Pause, void> {
-    while (this.#recovery === undefined) {
-      const pause = this.#ports.save(index, this.#isFinishing);
-      if (pause === undefined) return;
-      yield pause;
-    }
-  }
 }
 
-/** @param known as for `decodeBatch`. */
-function* decode({ data }: CommandEntry, known?: readonly Request[]): Generator<Pause, Batch> {
-  const decoding = decodeBatch(Buffer.from(data.buffer, data.byteOffset, data.length), known);
+function dataOf({ data }: CommandEntry): Buffer {
+  return Buffer.isBuffer(data) ? data : Buffer.from(data.buffer, data.byteOffset, data.length);
+}
+
+function* decode(entry: CommandEntry): Generator<Pause, Batch> {
+  const decoding = decodeBatch(dataOf(entry));
   let decoded = decoding.next();
   for (; !decoded.done; decoded = decoding.next()) yield 'soon';
   return decoded.value;

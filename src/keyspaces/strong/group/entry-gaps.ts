@@ -32,7 +32,7 @@ export class EntryGaps {
   }
 
   runReaders(): void {
-    for (const action of this.#readers.splice(0)) action();
+    if (this.#readers.length > 0) for (const action of this.#readers.splice(0)) action();
   }
 
   dropReaders(): void {

@@ -59,6 +59,12 @@ const LIMITS: Partial<RaftLimits> = {
 /** A follower that catches up accepts no more while it has this much to apply. */
 const MAX_UNAPPLIED_BYTES = 16 << 20;
 
+/**
+ * A proposal's callback holds its requests until they are applied, because decoding them again costs a tenth of a `SET`.
+ * Unlike a `WeakMap`, this makes no work for the garbage collector.
+ */
+type ProposalDone = BatchDone & { requests?: readonly Request[] | undefined };
+
 export interface GroupPorts extends MemberPorts, ScriptEvents, VersionPorts, LimitPorts {
   readonly clock: Clock;
   /** The keyspace's memory limit on this node in bytes; 0 means unlimited. */
@@ -106,8 +112,6 @@ export class Group extends RaftMember<BatchResult> {
   readonly #actor: string;
   readonly #ports: GroupPorts;
   readonly #keys: MemberKeys;
-  /** The requests of this member's proposals, until they are applied. Decoding them again cost a tenth of a `SET`. */
-  readonly #proposed = new WeakMap<BatchDone, readonly Request[]>();
   readonly #applier: Applier;
   readonly #compaction: LogCompaction;
   /** The last index that was in the log when this process started. */
@@ -160,9 +164,9 @@ export class Group extends RaftMember<BatchResult> {
       killed: ports.killed,
       isOwn: ({ proposal }) => this.callbackOf(proposal) !== undefined,
       takeRequests: ({ proposal }) => {
-        const done = this.callbackOf(proposal);
-        const requests = done && this.#proposed.get(done);
-        if (done !== undefined) this.#proposed.delete(done);
+        const done: ProposalDone | undefined = this.callbackOf(proposal);
+        const requests = done?.requests;
+        if (done !== undefined) done.requests = undefined;
         return requests;
       },
       ran: index => {
@@ -317,8 +321,8 @@ export class Group extends RaftMember<BatchResult> {
   }
 
   /** Like `propose`, for requests whose bytes never change. This member then applies them without decoding the entry. */
-  proposeImmutable(requests: readonly Request[], done: BatchDone): boolean {
-    this.#proposed.set(done, requests);
+  proposeImmutable(requests: readonly Request[], done: ProposalDone): boolean {
+    done.requests = requests;
     return this.propose(requests, done);
   }
 

@@ -1,5 +1,5 @@
 import { knownCommand } from '../../../commands/execution/command-lookup.ts';
-import { ByteReader } from '../../../lib/byte-reader.ts';
+import { type ByteReader, readerOf } from '../../../lib/byte-reader.ts';
 import { ByteWriter } from '../../../lib/byte-writer.ts';
 import { concatInSlices } from '../../../lib/concat-in-slices.ts';
 import { GatherWriter } from '../../../lib/gather-writer.ts';
@@ -76,26 +76,25 @@ export function encodeBatch(batch: Batch): Buffer {
   return Buffer.from(out.view());
 }
 
-/**
- * Decodes a batch, yielding inside long commands.
- *
- * @param known the batch's requests, if this node has encoded them. Only the header is read then.
- * @throws MalformedMessageError
- */
-export function* decodeBatch(bytes: Buffer, known?: readonly Request[]): Steps<Batch> {
-  const input = new ByteReader();
-  input.open(bytes);
+/** Decodes a batch, yielding inside long commands. @throws MalformedMessageError */
+export function* decodeBatch(bytes: Buffer): Steps<Batch> {
+  const input = readerOf(bytes);
+  const batch = readHeader(input, []);
+  batch.requests = yield* decodeRequests(input);
+  return batch;
+}
+
+/** Reads only the header, for a node that still has the requests that it encoded. @throws MalformedMessageError */
+export function readHeader(
+  input: ByteReader,
+  requests: readonly Request[],
+): EntryHeader & { requests: readonly Request[] } {
   const version = knownVersion(input.u8());
-  const ms = input.f64();
-  const [offsetMs, limitBytes] = version < SINCE.entryLimits ? [0, 0] : [input.f64(), input.f64()];
+  const hasLimits = version >= SINCE.entryLimits;
+  const time = { ms: input.f64(), offsetMs: hasLimits ? input.f64() : 0 };
+  const limitBytes = hasLimits ? input.f64() : 0;
   const workingLimits = version < SINCE.workingLimits ? undefined : { totalBytes: input.f64(), heapBytes: input.f64() };
-  return {
-    version,
-    time: { ms, offsetMs },
-    limitBytes,
-    workingLimits,
-    requests: known ?? (yield* decodeRequests(input)),
-  };
+  return { version, time, limitBytes, workingLimits, requests };
 }
 
 /**
@@ -108,7 +107,7 @@ export function withHeader(batch: Uint8Array, header: EntryHeader): Uint8Array {
   if (proposed === FIRST_VERSION) return batch;
   const version = higherVersion(proposed, header.version);
   const fields = fieldsOf(header, version);
-  const missing = fields.length - fieldsOf(header, proposed).length;
+  const missing = version === proposed ? 0 : fields.length - fieldsOf(header, proposed).length;
   const entry = missing === 0 ? batch : Buffer.concat([Buffer.alloc(8 * missing), batch]);
   entry[0] = version;
   const view = new DataView(entry.buffer, entry.byteOffset + 1);

@@ -86,6 +86,7 @@ export class Lane implements LaneQueue {
 
   /** Starts the next batch now, unless more requests are expected. */
   proceed(): void {
+    if (this.length === 0) return;
     if (this.#expectsMore()) this.startSoon();
     else this.#start();
   }
