@@ -53,6 +53,8 @@ for (const pipeline of process.argv.slice(4)) {
   );
   // Creates the keys, and compiles the scripts.
   send(chunks);
+  // Followers apply an entry when the next one arrives.
+  if (nodeCount > 1) send(chunks);
   await takeCalls();
   send(chunks);
   process.stdout.write(`${Math.round((await takeCalls()) / clients.length / lines.length)}\n`);
