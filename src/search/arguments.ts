@@ -42,6 +42,11 @@ export class Arguments {
     return this.#option;
   }
 
+  /** An argument in upper case, without consuming it; empty after the last. */
+  peek(ahead = 0): string {
+    return this.#args[this.#at + ahead]?.toUpperCase() ?? '';
+  }
+
   /** Consumes the next argument if it is one of these keywords. */
   accept<K extends string>(...keywords: readonly K[]): K | undefined {
     const next = this.#args[this.#at]?.toUpperCase();

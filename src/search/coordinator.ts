@@ -3,6 +3,7 @@ import { concatInSlices } from '../lib/concat-in-slices.ts';
 import type { Steps } from '../lib/steps.ts';
 import { sum } from '../lib/sum.ts';
 import { COST, Pace } from '../lib/time-slices.ts';
+import { NEWEST_VERSION, SINCE } from '../protocol/redis/log-version.ts';
 import { CommandError } from '../protocol/resp/command-error.ts';
 import type { ReplyWriter } from '../protocol/resp/reply-writer.ts';
 import { AggregateRequest } from './aggregate/aggregate-request.ts';
@@ -45,6 +46,8 @@ export interface CoordinatorPorts<Wait> extends ReducerPorts {
   readonly delay: Wait;
   /** Undefined in a transaction. */
   readonly cursors: { readonly all: Cursors; readonly owner: string } | undefined;
+  /** In a transaction, that of its entry. */
+  readonly logVersion?: number;
   monotonicMs(): number;
 }
 
@@ -82,9 +85,9 @@ export class Coordinator<Wait> {
         case 'ft._list':
           return writeData(this.#reply, new Set(yield* ask(LIST_INDEXES)));
         case 'ft.dropindex':
-          return yield* this.#drop(hasFlag(this.#args, 'DD'));
+          return yield* this.#drop(this.#hasFlag('DD'));
         case 'ft.drop':
-          return yield* this.#drop(!hasFlag(this.#args, 'KEEPDOCS'));
+          return yield* this.#drop(!this.#hasFlag('KEEPDOCS', '_FORCEKEEPDOCS'));
       }
       const [refusal] = yield* ask(DEFINE_INDEX);
       if (refusal === undefined) this.#reply.ok();
@@ -92,6 +95,16 @@ export class Coordinator<Wait> {
     } finally {
       this.#cursorMemory?.release();
     }
+  }
+
+  /** Parses the only option of a command, which follows the index's name. */
+  #hasFlag(...spellings: readonly string[]): boolean {
+    const args = new Arguments(this.#args, 2);
+    // Older versions of redis-py send an empty argument instead of none.
+    const isGiven = Boolean(args.accept(...spellings, ''));
+    if ((this.#ports.logVersion ?? NEWEST_VERSION) < SINCE.searchSyntax) args.end();
+    if (this.#args.length > 3) fail(`ERR wrong number of arguments for '${this.#args[0]!.toLowerCase()}' command`);
+    return args.hasMore ? fail(`SEARCH_ARG_UNRECOGNIZED Unknown argument \`${args.text()}\``) : isGiven;
   }
 
   *#drop(deletesDocuments: boolean): Waiting<Wait, void> {
@@ -185,10 +198,11 @@ export class Coordinator<Wait> {
   }
 
   *#continueCursor(args: Arguments): Steps<void> {
-    const action = args.oneOf('READ', 'DEL');
+    const action = args.accept('READ', 'DEL') ?? fail(`ERR unknown subcommand '${args.text()}'. Try READ or DEL.`);
     args.text();
     const id = parseCount(args.text()) ?? fail('Bad cursor ID');
-    const count = args.accept('COUNT') && args.count();
+    const given = args.accept('COUNT') ? args.text() : '0';
+    const count = parseCount(given) ?? fail(`Bad value for COUNT: \`${given}\``);
     args.end();
     const cursor =
       this.#cursors.all.take(id, this.#cursors.owner) ??
@@ -232,13 +246,4 @@ function* copyChunks(parts: readonly Part[], memory: MemoryAccount): Steps<void>
       memory.hold(chunk.length, 'external');
       chunks[i] = yield* concatInSlices([chunk], chunk.length);
     }
-}
-
-/** Parses the only option of a command, which follows the index's name. */
-function hasFlag(command: readonly string[], flag: string): boolean {
-  const args = new Arguments(command, 2);
-  // Older versions of redis-py send an empty argument instead of none.
-  const isGiven = args.accept(flag, '') === flag;
-  args.end();
-  return isGiven;
 }

@@ -3,7 +3,7 @@ import { CommandError } from '../protocol/resp/command-error.ts';
 const MAX_MESSAGE_BYTES = 512;
 
 /**
- * Ends a command with an error. Libraries match Redis Stack's texts, which have no error code.
+ * Ends a command with an error. Where libraries match Redis Stack's text, it lacks the `SEARCH_` code of Redis 8.8.
  *
  * @param message in latin1, because it may quote a client's bytes.
  */

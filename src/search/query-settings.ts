@@ -3,9 +3,9 @@
 
 import {
   DEFAULT_SEARCH_SETTINGS,
+  isSearchNumber,
   SCORER_NAMES,
   SEARCH_NUMBERS,
-  type SearchNumber,
   type SearchSettings,
 } from '../protocol/redis/search-settings.ts';
 import { Arguments } from './arguments.ts';
@@ -33,12 +33,8 @@ export function splitSettings(command: readonly string[]): readonly [readonly st
   const settings = { ...DEFAULT_SEARCH_SETTINGS };
   for (const args = new Arguments(last.slice(MARK.length).split(' ', 2 * DEFAULTS.length)); args.hasMore; ) {
     const name = args.text();
-    if (isNumber(name)) settings[name] = args.count(SEARCH_NUMBERS[name].min, SEARCH_NUMBERS[name].max);
+    if (isSearchNumber(name)) settings[name] = args.count(SEARCH_NUMBERS[name].min, SEARCH_NUMBERS[name].max);
     else settings['search-default-scorer'] = args.oneOf(...SCORER_NAMES);
   }
   return [command.slice(0, -1), settings];
-}
-
-function isNumber(name: string): name is SearchNumber {
-  return Object.hasOwn(SEARCH_NUMBERS, name);
 }

@@ -56,7 +56,7 @@ function* answer(
   request: readonly Retrieval[] | string,
 ): Steps<readonly Buffer[]> {
   const { index, fingerprint } = defined;
-  const { content, dataset } = index;
+  const { content, dataset, statistics } = index;
   yield* read.preparation ?? [];
   if (index.failure !== undefined) fail(`ERR the index has failed on this node: ${index.failure}`);
   // As for a single key, only the log may decide that a document has expired.
@@ -68,17 +68,22 @@ function* answer(
 
   const isVisible = read.slots && visibilityIn(content, read.slots);
   const header = { fingerprint, progress: index.progress };
-  if (request === 'ft.info')
-    return new PartWriter({ ...header, info: yield* statusOf(defined, isVisible) }, read.memory, content.pace).finish();
+  const isOutOfMemory = index.isBuilding && !read.mayBuild() && !read.canEvict();
+  // A query that waits for the build asks again.
+  if (request === 'ft.info' || !index.isBuilding) statistics.uses++;
+  if (request === 'ft.info') {
+    const info = { ...(yield* statusOf(defined, isVisible)), isOutOfMemory };
+    return new PartWriter({ ...header, info }, read.memory, content.pace).finish();
+  }
   if (!index.isBuilding && typeof request !== 'string') {
     const chunks: Buffer[] = [];
     for (const query of request) chunks.push(...(yield* retrieve(defined, query, isVisible, read.memory)));
+    statistics.dialects |= 1 << request[0]!.options.dialect;
     return chunks;
   }
   const part = new PartWriter(header, read.memory, content.pace);
   if (!index.isBuilding) yield* listTags(content, read.args[2]!, isVisible, part);
-  else if (!read.mayBuild() && !read.canEvict())
-    fail('OOM the index cannot be completed: raise maxmemory, delete keys or drop an index');
+  else if (isOutOfMemory) fail('OOM the index cannot be completed: raise maxmemory, delete keys or drop an index');
   return part.finish();
 }
 
@@ -90,10 +95,11 @@ function visibilityIn({ documents }: IndexContent, slots: readonly SlotRange[]):
 }
 
 function* statusOf(
-  { definition, index: { content, rejections, bytes } }: DefinedIndex,
+  { definition, index: { content, statistics, bytes } }: DefinedIndex,
   isVisible: Visibility,
 ): Steps<IndexStatus> {
   const { documents, pace, tags, text } = content;
+  const { rejections, ...others } = statistics;
   const counts = {
     documents: isVisible ? yield* documents.count(isVisible, pace) : documents.size,
     terms: text.terms.termCount,
@@ -103,11 +109,13 @@ function* statusOf(
     backlog: content.sumOfVectors('backlog'),
     rejections: rejections.count,
   };
-  return { definition, counts, lastRejection: [rejections.lastProblem, rejections.lastKey] };
+  return { definition, counts, lastRejection: [rejections.problem, rejections.key], statistics: others };
 }
 
 function* listTags(content: IndexContent, name: string, isVisible: Visibility, part: PartWriter): Steps<void> {
-  const tags = content.tags.get(content.schema.field(name) ?? fail('No such field')) ?? fail('Not a tag field');
+  const tags =
+    content.tags.get(content.schema.field(name) ?? fail('SEARCH_ATTR_BAD No such field')) ??
+    fail('SEARCH_ATTR_BAD Not a tag field');
   for (const [tag, id] of tags.terms('')) {
     const isUsed = isVisible === undefined || (yield* anyTerm(content, tags, [id]).select(undefined)).some(isVisible);
     if (isUsed && part.add(tag)) yield;

@@ -108,7 +108,14 @@ export function compareValues(a: Value, b: Value): number {
   return x === undefined || y === undefined ? compareValues(asText(a), asText(b)) : compareValues(x, y);
 }
 
+function compareLists(a: readonly Value[], b: readonly Value[]): number {
+  let order = 0;
+  for (let i = 0; order === 0 && i < Math.min(a.length, b.length); i++) order = compareValues(a[i]!, b[i]!);
+  return order || a.length - b.length;
+}
+
 /** The order of `SORTBY`: a missing value comes last in both directions. */
 export function compareSortKeys(a: Value, b: Value, isDescending: boolean): number {
+  if (isList(a) && isList(b)) return isDescending ? compareLists(b, a) : compareLists(a, b);
   return isDescending || a === null || b === null ? compareValues(b, a) : compareValues(a, b);
 }

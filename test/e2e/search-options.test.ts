@@ -41,6 +41,8 @@ it.each([
   ['FT.SEARCH json * RETURN 2 tags $.absent DIALECT 3', [1, 'j', ['tags', '["x","y"]']]],
   ['FT.SEARCH json * DIALECT 3', [1, 'j', ['$', '[{"tags":["x","y"]}]']]],
   ['FT.AGGREGATE json * DIALECT 3', '-ERR DIALECT 3 in an aggregation of JSON is not supported'],
+  ['FT.CONFIG HELP minprefix', [['MINPREFIX', 'Description', 'The setting search-min-prefix', 'Value', '1']]],
+  ['FT.CONFIG SET TIMEOUT soon', '-SEARCH_PARSE_ARGS Could not convert argument to expected type'],
   ['FT._REPLAY FT.ALTER words', 'ALTER must be followed by SCHEMA'],
   ['FT._REPLAY FT.ALIASADD x', 'Unknown index name (or name is an alias itself)'],
   ['FT._REPLAY FT.DROPINDEX words DD', 'Unknown argument `DD`'],

@@ -44,6 +44,7 @@ describe('A query', () => {
     ['@g:{$p}', 'x\\-y', 'a'],
     ['@g:{$p}', 'c:\\dir', 'b'],
     ['@g:{ $p }', 'costs $5', 'b'],
+    ['@g:{$p|x-y}', '', 'a'],
     ['@g:{costs $5}', '', 'b'],
     ['@g:{$p red}', 'dark', 'a'],
     ['@g:{dark $p}', 'red', 'a'],
@@ -86,11 +87,37 @@ it('FT.INFO shows implied options, and counts numbers as records', () => {
 });
 
 it.for([
-  [5, 'Unknown argument `ASYNC`'],
-  [6, '+OK'],
-] as const)('In version %i, obsolete options get %s', ([version, reply]) => {
-  const create = transactionOf('FT.CREATE i ASYNC NOSCOREIDX SCHEMA t TEXT');
-  expect(applyOn(testMachine(), [create], { version })[0]).toContain(reply);
+  ['FT.CREATE i ASYNC NOSCOREIDX SCHEMA t TEXT', '-Unknown argument `ASYNC`', '+OK'],
+  ['FT.CREATE i SCHEMA t TEXT SORTABLE weight NUMERIC', '-Bad arguments for WEIGHT', '+OK'],
+  ['FT.CREATE i SCHEMA g TAG separator AS s TEXT', '-Tag separator must', '+OK'],
+  ['FT.CREATE i SCHEMA t TEXT SORTABLE WEIGHT 2 NOSTEM tag TAG', '+OK', '+OK'],
+  ['FT.CREATE i ON JSON SCHEMA $[ TEXT', 'Error occurred', '-SEARCH_PATH_BAD'],
+  ['FT.CREATE i FILTER abs() SCHEMA t TEXT', '-Invalid number of arguments', '-SEARCH_EXPR'],
+  ['FT.DROPINDEX i NOW', '-Unknown argument', '-SEARCH_ARG_UNRECOGNIZED'],
+] as const)('%s gets %s in version 5, and then %s', ([line, before, after]) => {
+  expect(applyOn(testMachine(), [transactionOf(line)], { version: 5 })[0]).toContain(before);
+  expect(applyOn(testMachine(), [transactionOf(line)], { version: 6 })[0]).toContain(after);
+});
+
+it.for([
+  ['FT.SEARCH i * FILTER n 1 many', 'Bad upper range: many'],
+  ['FT.SEARCH i * DIALECT 5', 'DIALECT requires'],
+  ['FT.SEARCH i "gate @n:{x}" DIALECT 2', 'SEARCH_SYNTAX Expected a TAG field at offset 5 near n'],
+  ['FT.AGGREGATE i * FILTER @x', 'SEARCH_PROP_NOT_FOUND Property not loaded nor in pipeline: `x`'],
+  ['FT.AGGREGATE i * GROUPBY 1 @x', 'No such property `x`'],
+])('%s fails with %s', ([line, error]) => expect(hashes.ask(line!)).toContain(error));
+
+it('a stem does not match in a named NOSTEM field, nor a fuzzy term an empty value in dialect 1', () => {
+  const writes = ['HSET a s walk', 'HSET b t walk', 'HSET c t walking', 'HSET d s ""'];
+  const replica = new SearchReplica(['FT.CREATE i SCHEMA s TEXT INDEXEMPTY t TEXT NOSTEM', ...writes]);
+  expect(found(replica, '@s|t:walking')).toBe('a c');
+  expect(['1', '2'].map(dialect => found(replica, '%x%', '', dialect))).toEqual(['', 'd']);
+});
+
+it('the path $name is that key, or else $.name', () => {
+  const writes = [`JSON.SET a $ '{"g":"x"}'`, `JSON.SET b $ '{"g":"x","$g":"y"}'`];
+  const replica = new SearchReplica(['FT.CREATE i ON JSON SCHEMA $g AS g TAG', ...writes]);
+  expect([found(replica, '@g:{x}'), found(replica, '@g:{y}')]).toEqual(['a', 'b']);
 });
 
 describe('An aggregation', () => {
@@ -111,6 +138,8 @@ describe('An aggregation', () => {
     [`LIMIT 0 1 APPLY 'split("1,3,5")' AS x GROUPBY 0 REDUCE STDDEV 1 @x`, '2'],
     [`LIMIT 0 1 APPLY 'timefmt(parsetime("99-3  7", "%y-%m %H"))' AS x`, '1999-02-28T07:00:00Z'],
     ['LIMIT 0 1 SORTBY 1 @code MAX 0', 'C a b'],
+    ['FILTER @n<0 LOAD 1 @code', 'a'],
+    [`APPLY 'split(format("x,%s", @code))' AS x SORTBY 1 @x`, 'x,C x,a x,b'],
     ['LIMIT 0 0 SORTBY 1 @code MAX 1', ''],
   ])('with %s yields "%s"', ([steps, values]) => expect(lastColumn(hashes, steps!)).toBe(values));
 
@@ -122,6 +151,10 @@ describe('An aggregation', () => {
   it('groups as the shards of 0.6.0 do while the cluster may have any', () => {
     const lines = ['FT.CREATE i SCHEMA g TAG SORTABLE', 'HSET a g Teal', 'FT.AGGREGATE i * GROUPBY 1 @g'];
     expect(applyOn(testMachine(), [transactionOf(...lines)], { version: 5 })[0]).toContain('Teal');
+  });
+
+  it('returns sort keys', () => {
+    expect(hashes.ask('FT.AGGREGATE i * WITHSORTKEYS SORTBY 1 @n MAX 1')).toEqual([3, '#-2', ['n', '-2']]);
   });
 
   it('cannot order text and a number', () => {

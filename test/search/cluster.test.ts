@@ -87,7 +87,7 @@ it('a search waits for the build, while writes and FT.INFO do not', () => {
   client.call(CREATE);
   searcher.send(COUNT);
   expect(client.call('DEL d:1 d:2')).toBe(':2');
-  expect(client.call(`${COUNT} TIMEOUT 1`)).toMatch(/^-Timeout limit was reached/);
+  expect(client.call(`${COUNT} TIMEOUT 1`)).toMatch(/^-SEARCH_TIMEOUT Timeout limit was reached/);
   expect(infoOf(client, 'percent_indexed')).toBeLessThan(1);
   expect(searcher.pipeline([])).toBe('*1 :11998');
 });
@@ -107,9 +107,50 @@ it('a long query yields, times out, and deposes no leader', SLOW, () => {
       return run.call(this, steps);
     },
   });
-  expect(client.call(`FT.SEARCH i ${'*x*|'.repeat(5_000)}x`)).toBe('-Timeout limit was reached');
+  expect(client.call(`FT.SEARCH i ${'*x*|'.repeat(5_000)}x`)).toBe('-SEARCH_TIMEOUT Timeout limit was reached');
   expect(client.ask(COUNT)).toEqual([2_000]);
   expect(terms()).toEqual(before);
+});
+
+it('search-timeout limits a query without TIMEOUT', () => {
+  const query = `FT.SEARCH i ${'*w*|'.repeat(200)}w LIMIT 0 0`;
+  const settings = new Map<string, string>();
+  const nodes = new ShardedNodes({}, 1, { settings });
+  const client = nodes.client('n1', CREATE);
+  fill(client, 200);
+  const { run } = Slice.prototype;
+  plant(Slice.prototype, 'run', {
+    value(steps: Steps<unknown>) {
+      nodes.nowMs += 5;
+      return run.call(this, steps);
+    },
+  });
+  expect(client.ask(query)).toEqual([200]);
+  settings.set('search-timeout', '1');
+  expect(client.ask(query)).toContain('Timeout limit was reached');
+  expect(client.ask(`${query} TIMEOUT 0`)).toEqual([200]);
+});
+
+it('search-cursor-max-idle ends a cursor, also one with a longer MAXIDLE', () => {
+  const settings = new Map<string, string>();
+  const nodes = new ShardedNodes({}, 1, { settings });
+  const client = nodes.client('n1', CREATE);
+  fill(client, 3);
+  const open = (options: string) => (client.ask(`FT.AGGREGATE i * WITHCURSOR ${options}`) as Reply[])[1];
+  const earlier = open('COUNT 1');
+  settings.set('search-cursor-max-idle', '500');
+  const ids = [earlier, open('COUNT 1'), open('COUNT 1 MAXIDLE 9000')];
+  nodes.advance(600);
+  expect(ids.map(id => client.ask(`FT.CURSOR DEL i ${id}`) === 'OK')).toEqual([true, false, false]);
+});
+
+it('FT.INFO counts a use once, and the invalid values of each field in all shards', () => {
+  const client = new ShardedNodes({ shards: 3 }, 1).client('n1', CREATE, `${COUNT} DIALECT 3`);
+  client.pipeline(Array.from({ length: 9 }, (_, i) => `HSET d:${i} n none`));
+  const info = String(client.ask('FT.INFO i'));
+  expect(info).toContain('number_of_uses,2,dialect_stats,dialect_1,0,dialect_2,0,dialect_3,1');
+  expect(info).toContain('attribute,n,Index Errors,indexing failures,9');
+  expect(info).toContain('attribute,t,Index Errors,indexing failures,0');
 });
 
 it('a search sees the earlier commands of its transaction, and replicas stay equal', () => {

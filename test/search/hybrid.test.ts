@@ -1,10 +1,14 @@
 import { describe, expect, it } from 'vitest';
 import { fitsVersion } from '../../src/keyspaces/strong/group/version-negotiation.ts';
 import { withSettings } from '../../src/search/query-settings.ts';
+import { hitFromValue, hitToValue } from '../../src/search/results/hit.ts';
+import { PartWriter } from '../../src/search/results/part.ts';
 import { READ_INDEX } from '../../src/search/shard-operations.ts';
+import type { Value } from '../../src/search/value.ts';
 import { ShardedNodes } from '../keyspaces/strong/shards/sharded-nodes.ts';
 import { requestOf } from '../keyspaces/strong/test-machine.ts';
 import type { Reply } from '../protocol/resp/reference-reply-decoder.ts';
+import { plant } from '../support/plant.ts';
 import { SearchReplica } from './replica.ts';
 
 // By the frequency of "owl" the order is a, b, c. The distances from the vector A are 0 for d, 1 for c, 4 for b.
@@ -42,10 +46,24 @@ describe('FT.HYBRID', () => {
 
   it.for(CASES)('%s', ([rest, expected]) => expect(shown(replica.ask(hybrid(rest)))).toBe(expected));
 
-  it('ranks among the hits of all shards', () => {
-    const client = new ShardedNodes({ shards: 3 }).client('n1');
+  function wrongWith(shards: number): readonly unknown[] {
+    const client = new ShardedNodes({ shards }).client('n1');
     client.pipeline(SETUP);
-    for (const [rest, expected] of CASES) expect(shown(client.ask(hybrid(rest)))).toBe(expected);
+    return CASES.filter(([rest, expected]) => shown(client.ask(hybrid(rest))) !== expected);
+  }
+
+  it('ranks among the hits of all shards', () => expect(wrongWith(3)).toEqual([]));
+
+  it("whose hits lack the distances by which shards' parts are merged is noticed", () => {
+    const { add } = PartWriter.prototype;
+    plant(PartWriter.prototype, 'add', {
+      value(value: Value) {
+        const hit = hitFromValue(value);
+        return add.call(this, hitToValue(hit.key, { ...hit, distance: 0 }, hit.row));
+      },
+    });
+    expect(wrongWith(1)).toEqual([]);
+    expect(wrongWith(3)).not.toEqual([]);
   });
 
   it('is not sent to a shard that may have a node without it', () => {

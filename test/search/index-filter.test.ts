@@ -21,6 +21,21 @@ function deletes(version: LogVersion, ...setup: readonly (string | string[])[]):
   return reply!.endsWith(':0\r\n');
 }
 
+it.for([
+  ['ON JSON SCHEMA $[*] TAG', '[["a"],["b"]]', '[["a","b"]]'],
+  ['ON JSON SCHEMA $ TAG', '["a",true]', 'true'],
+  ['SCHEMA f GEO', '7,50 ', '7, 50'],
+  ['SCHEMA f NUMERIC', '1e999', 'inf'],
+  ['SCHEMA f NUMERIC', '1e-999', '0e1'],
+  ['FILTER @f==1||@g==2 SCHEMA f AS g TAG', '1', '2'],
+] as const)('With %s, DD keeps %s, which Redis does not index, and deletes %s', ([options, kept, deleted]) => {
+  const create = `FT.CREATE i ${options}`;
+  const write = options.includes('JSON') ? ['JSON.SET', 'k', '$'] : ['HSET', 'k', 'f'];
+  expect(deletes(5, create, [...write, kept])).toBe(true);
+  expect(deletes(6, create, [...write, kept])).toBe(false);
+  expect(deletes(6, create, [...write, deleted])).toBe(true);
+});
+
 describe('The FILTER of an index', () => {
   it.for([
     ['HASH', '@absent == 1 || @nine == 9', true, false],

@@ -14,7 +14,7 @@ export function container(
   data: ContainerData,
   subcommands: readonly Command[],
   help = helpLines(subcommands),
-): Command {
+): ConnectionCommand {
   return {
     ...data,
     scope: 'connection',

@@ -107,7 +107,7 @@ export const SEARCH_COMMANDS: readonly IndexCommand[] = [
   {
     ...QUERY,
     name: 'ft.aggregate',
-    usage: `name query [WITHCOUNT|WITHOUTCOUNT] [ADDSCORES] [LOAD (count field...)] [GROUPBY (count property...) [REDUCE (function count [argument...] [AS alias])]...] [APPLY expression AS alias] [FILTER expression] [SORTBY (count (property [ASC|DESC])...) [MAX count]] [LIMIT (offset count)] [WITHCURSOR [COUNT count] [MAXIDLE milliseconds]] ${QUERY_OPTIONS}`,
+    usage: `name query [WITHCOUNT|WITHOUTCOUNT] [ADDSCORES] [WITHSORTKEYS] [LOAD (count field...)] [GROUPBY (count property...) [REDUCE (function count [argument...] [AS alias])]...] [APPLY expression AS alias] [FILTER expression] [SORTBY (count (property [ASC|DESC])...) [MAX count]] [LIMIT (offset count)] [WITHCURSOR [COUNT count] [MAXIDLE milliseconds]] ${QUERY_OPTIONS}`,
     summary: 'Group, sort and transform the documents that match a query',
   },
   {

@@ -1,7 +1,10 @@
 import { SINCE } from '../../protocol/redis/log-version.ts';
+import { isSearchNumber, SEARCH_NUMBERS } from '../../protocol/redis/search-settings.ts';
 import { parseName } from '../core/arguments.ts';
 import { ADMIN_DEFAULTS, type Command, type ConnectionCommand } from '../core/command.ts';
-import { container } from '../core/container.ts';
+import { container, helpCommand, helpLines } from '../core/container.ts';
+import type { CommandContext } from '../core/context.ts';
+import { SimpleString, writeData } from '../core/reply-map.ts';
 import { changeSettings } from '../server/config-set.ts';
 import { type ConfigPorts, settingsOf } from '../server/redis-tunables.ts';
 
@@ -22,6 +25,8 @@ const IRREGULAR: Readonly<Record<string, readonly string[]>> = {
   'search-min-stem-len': ['MINSTEMLEN'],
   'search-no-gc': ['NOGC'],
   'search-threads': ['SEARCH_THREADS'],
+  'search-workers': ['WORKERS', 'WORKER_THREADS'],
+  'search-workers-priority-bias-threshold': ['WORKERS_PRIORITY_BIAS_THRESHOLD', 'PRIVILEGED_THREADS_NUM'],
 };
 
 const RESULT_LIMIT = /^search-max-\w+-results$/;
@@ -53,6 +58,29 @@ function valueOfSetting({ setting }: Option, text: string): string {
   return text.replace(/^true$/i, 'yes').replace(/^false$/i, 'no');
 }
 
+function problemOfNumber({ name, setting }: Option, text: string): string | undefined {
+  if (!isSearchNumber(setting)) return undefined;
+  if (!/^-?\d+$/.test(text)) return 'Could not convert argument to expected type';
+  const { min, max } = SEARCH_NUMBERS[setting];
+  if (Number(text) >= min && Number(text) <= max) return undefined;
+  return `Value is outside acceptable bounds: ${name} must be between ${min} and ${max} inclusive`;
+}
+
+function writeOptions({ args, reply, server }: CommandContext<ConfigPorts>, isDescribed: boolean): void {
+  const wanted = parseName(args[2]!).toUpperCase();
+  const entries = optionsOf(server)
+    .filter(({ name }) => wanted === '*' || name === wanted)
+    .map(option => {
+      const value = option.value === '' ? null : shownValue(option);
+      const described = { Description: `The setting ${option.setting}`, Value: value };
+      const help = reply.protocol === 3 ? [described] : Object.entries(described).flat();
+      return [new SimpleString(option.name), ...(isDescribed ? help : [value])];
+    });
+  if (reply.protocol === 2) return writeData(reply, entries);
+  reply.map(entries.length);
+  for (const each of entries.flat()) writeData(reply, each);
+}
+
 const FACTS = { group: 'search', since: '8.0.0', logVersion: SINCE.search88 } as const;
 const DEFAULTS = { ...ADMIN_DEFAULTS, ...FACTS, categories: [], complexity: 'O(1)' } as const;
 
@@ -62,18 +90,7 @@ const GET: ConnectionCommand<ConfigPorts> = {
   usage: 'option',
   arity: 3,
   summary: 'Show one search setting, or all with *',
-  run({ args, reply, server }) {
-    const wanted = parseName(args[2]!).toUpperCase();
-    const options = optionsOf(server).filter(({ name }) => wanted === '*' || name === wanted);
-    if (reply.protocol === 3) reply.map(options.length);
-    else reply.array(options.length);
-    for (const option of options) {
-      if (reply.protocol === 2) reply.array(2);
-      reply.simple(option.name);
-      if (option.value === '') reply.nullBulk();
-      else reply.bulk(Buffer.from(shownValue(option)));
-    }
-  },
+  run: context => writeOptions(context, false),
 };
 
 const SET: ConnectionCommand<ConfigPorts> = {
@@ -86,13 +103,27 @@ const SET: ConnectionCommand<ConfigPorts> = {
     const wanted = parseName(args[2]!).toUpperCase();
     const option = optionsOf(server).find(({ name }) => name === wanted);
     if (option === undefined) return reply.error('Invalid option');
-    const call = ['config', 'set', option.setting, valueOfSetting(option, parseName(args[3]!))];
+    const value = valueOfSetting(option, parseName(args[3]!));
+    const problem = problemOfNumber(option, value);
+    if (problem !== undefined) return reply.error(`SEARCH_PARSE_ARGS ${problem}`);
+    const call = ['config', 'set', option.setting, value];
     changeSettings({ args: call.map(each => Buffer.from(each, 'latin1')), reply, server, connection });
   },
 };
 
+const USAGE = helpCommand('ft.config', 'search', helpLines([GET, SET]));
+
+const HELP: ConnectionCommand<ConfigPorts> = {
+  ...DEFAULTS,
+  name: 'help',
+  usage: '[option]',
+  arity: -2,
+  summary: 'List the subcommands, or show the setting that an option stands for',
+  run: context => (context.args.length === 2 ? USAGE.run(context) : writeOptions(context, true)),
+};
+
 /** The `search-*` settings under their names from before Redis 8. */
-export const FT_CONFIG: Command = container(
-  { ...FACTS, name: 'ft.config', summary: 'Read and change the settings of search' },
-  [GET, SET],
-);
+export const FT_CONFIG: Command = {
+  ...container({ ...FACTS, name: 'ft.config', summary: 'Read and change the settings of search' }, []),
+  subcommands: [GET, SET, HELP],
+};

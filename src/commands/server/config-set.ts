@@ -1,4 +1,5 @@
 import { KEYSPACE_EVENTS, parseEventSelection } from '../../protocol/redis/keyspace-event-flags.ts';
+import { isSearchNumber, SEARCH_NUMBERS } from '../../protocol/redis/search-settings.ts';
 import { REDIS_TUNING } from '../../protocol/redis/tuning-settings.ts';
 import { parseInteger } from '../../protocol/resp/int64.ts';
 import { UserRules } from '../acl/user-rules.ts';
@@ -76,7 +77,11 @@ function changeOf(server: ConfigPorts, name: string, value: Buffer): Change | st
     return done => server.selectKeyspaceEvents(events, () => done());
   }
   if (name === 'requirepass') return changeOfPassword(server, Buffer.from(value));
-  const parsed = REDIS_TUNING.get(name)?.parse(value.toString()) ?? parseNumber(name, value);
+  if (isSearchNumber(name)) {
+    const number = parseNumber(SEARCH_NUMBERS[name], value);
+    return typeof number === 'object' ? number.reason : undefined;
+  }
+  const parsed = REDIS_TUNING.get(name)?.parse(value.toString()) ?? parseNumber(NUMBER_SETTINGS.get(name), value);
   if (typeof parsed !== 'string') return parsed?.reason;
   return done => {
     setTunable(server, name, parsed);
@@ -84,9 +89,11 @@ function changeOf(server: ConfigPorts, name: string, value: Buffer): Change | st
   };
 }
 
-/** Undefined unless the setting is one of `NUMBER_SETTINGS`. */
-function parseNumber(name: string, value: Buffer): string | { readonly reason: string } | undefined {
-  const setting = NUMBER_SETTINGS.get(name);
+/** Undefined for a setting without a range. */
+function parseNumber(
+  setting: { readonly min: number; readonly max?: number } | undefined,
+  value: Buffer,
+): string | { readonly reason: string } | undefined {
   if (setting === undefined) return undefined;
   const { min, max = Number.MAX_SAFE_INTEGER } = setting;
   const number = parseInteger(value);

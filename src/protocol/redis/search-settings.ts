@@ -29,6 +29,10 @@ export const SEARCH_NUMBERS = {
 
 export type SearchNumber = keyof typeof SEARCH_NUMBERS;
 
+export function isSearchNumber(name: string): name is SearchNumber {
+  return Object.hasOwn(SEARCH_NUMBERS, name);
+}
+
 export type SearchSettings = Readonly<Record<SearchNumber, number> & { 'search-default-scorer': ScorerName }>;
 
 export const DEFAULT_SEARCH_SETTINGS = {

@@ -26,8 +26,7 @@ export function toggle(standard: 'yes' | 'no'): TuningSetting {
   return { standard, parse };
 }
 
-function integer(standard: number, suitsRedis = inRedis(0), min = 0): TuningSetting {
-  const max = Number.MAX_SAFE_INTEGER;
+function integer(standard: number, suitsRedis = inRedis(0), min = 0, max = Number.MAX_SAFE_INTEGER): TuningSetting {
   return {
     standard: String(standard),
     suitsRedis,
@@ -194,7 +193,7 @@ const SEARCH = {
   'search-conn-per-shard': integer(0),
   'search-connect-timeout': integer(10_000),
   'search-cursor-reply-threshold': integer(1),
-  'search-disk-buffer-percentage': integer(20),
+  'search-disk-buffer-percentage': integer(20, inRedis(0), 0, 100),
   'search-enable-unstable-features': toggle('no'),
   'search-fork-gc-clean-threshold': integer(100),
   'search-fork-gc-retry-interval': integer(5),

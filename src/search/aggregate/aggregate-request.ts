@@ -1,4 +1,4 @@
-import { Arguments } from '../arguments.ts';
+import { Arguments, parseCount } from '../arguments.ts';
 import type { Projected, Projection } from '../documents/content.ts';
 import { fail, unsupported } from '../errors.ts';
 import { type Expression, parseExpression } from '../expression/parse-expression.ts';
@@ -57,6 +57,7 @@ export class AggregateRequest implements Retrieval {
   readonly stages: Stage[] = [];
   readonly cursor: CursorOptions | undefined;
   readonly hasScores: boolean = false;
+  readonly hasSortKeys: boolean = false;
   /** Whether the reply's count includes the rows after a `LIMIT`. */
   readonly countsAll: boolean = false;
   readonly sortBy = undefined;
@@ -67,8 +68,10 @@ export class AggregateRequest implements Retrieval {
   #loadsAll = false;
   /** The properties that rows have after the stages so far. */
   #known = new Set<string>();
-  /** Those that stages read without a `LOAD`. They must be in the schema. */
-  readonly #implied: string[] = [];
+  /** Those that stages read without a `LOAD`. Each has the error for a schema that lacks it. */
+  readonly #implied = new Map<string, (name: string) => never>();
+  /** The positions of loaded and implied properties in a row: the order of their first mention. */
+  readonly #positions = new Map<string, number>();
   #isGrouped = false;
   /** The last one since the last grouping. As in Redis, `SORTBY` and `LIMIT` share it wherever they stand. */
   #arrangement: Arrangement | undefined;
@@ -90,6 +93,7 @@ export class AggregateRequest implements Retrieval {
       else if (option === 'WITHCURSOR') this.cursor = parseCursor(args, settings['search-cursor-max-idle']);
       else if (option === 'WITHCOUNT' || option === 'WITHOUTCOUNT') this.countsAll = option === 'WITHCOUNT';
       else if (option === 'ADDSCORES') this.hasScores = true;
+      else if (option === 'WITHSORTKEYS') this.hasSortKeys = true;
       else if (option === 'RETURN') fail('RETURN is not supported on FT.AGGREGATE: use LOAD');
       else this.options.parse(option, args);
       if (this.stages.length > MAX_STAGES || this.#expressionBytes > MAX_EXPRESSION_BYTES)
@@ -103,6 +107,11 @@ export class AggregateRequest implements Retrieval {
     this.stages.shift();
   }
 
+  /** The first property by which the result is sorted. */
+  get sortedBy(): string | undefined {
+    return this.#arrangement?.keys[0]?.name;
+  }
+
   /** The heap of the parsed expressions. */
   get heapBytes(): number {
     return PARSED_BYTES * this.#expressionBytes;
@@ -111,41 +120,50 @@ export class AggregateRequest implements Retrieval {
   project(schema: Schema, distances: readonly string[]): Projection {
     if (schema.isJson && this.options.dialect > 2)
       unsupported(`DIALECT ${this.options.dialect} in an aggregation of JSON`);
-    const implied = this.#implied.filter(
+    const implied = [...this.#implied.keys()].filter(
       name => !distances.includes(name) && !(this.hasScores && name === SCORE_PROPERTY),
     );
-    for (const name of implied) if (!schema.field(name) && !this.#loadsAll && name !== '__key') unknownProperty(name);
+    for (const name of implied)
+      if (!schema.field(name) && !this.#loadsAll && name !== '__key') this.#implied.get(name)!(name);
     const named = (name: string): Projected => ({ source: name, as: name, isImplied: true });
+    const stored = [...this.#loaded, ...implied.map(named)];
+    stored.sort((a, b) => this.#positions.get(a.as)! - this.#positions.get(b.as)!);
     return {
       hasAll: this.#loadsAll,
-      fields: [...distances.map(named), ...this.#loaded, ...implied.map(named)],
+      fields: [...distances.map(named), ...stored],
       isTyped: true,
     };
   }
 
-  readonly #use = (property: string): string => {
+  readonly #use = (property: string, reject = unknownProperty): string => {
     const name = withoutAt(property);
     if (this.#known.has(name)) return name;
-    if (this.#isGrouped) fail(`Property \`${name}\` not loaded nor in pipeline`);
-    this.#implied.push(name);
-    this.#known.add(name);
+    if (this.#isGrouped) notInPipeline(name);
+    this.#implied.set(name, reject);
+    this.#mention(name);
     return name;
   };
+
+  #mention(name: string): void {
+    this.#known.add(name);
+    if (!this.#positions.has(name)) this.#positions.set(name, this.#positions.size);
+  }
 
   #expression(text: string): Expression {
     const expression = parseExpression(text);
     this.#expressionBytes += text.length;
-    for (const name of expression.properties) this.#use(name);
+    for (const name of expression.properties) this.#use(name, notInPipeline);
     return expression;
   }
 
   #parseLoad(args: Arguments): void {
     if (this.#isGrouped) fail('LOAD cannot be applied after projectors or reducers');
     if (args.accept('*')) this.#loadsAll = true;
+    else if (args.hasMore && parseCount(args.peek()) === undefined) args.reject('Expected number of fields or `*`');
     else
       for (const field of parseProjected(args.nested(), withoutAt)) {
         this.#loaded.push(field);
-        this.#known.add(field.as);
+        this.#mention(field.as);
       }
   }
 
@@ -161,7 +179,7 @@ export class AggregateRequest implements Retrieval {
       .list()
       .map(name =>
         name.startsWith('@')
-          ? this.#use(name)
+          ? this.#use(name, noSuchProperty)
           : args.reject(`Unknown property \`${name}\`. Did you mean \`@${name}\`?`),
       );
     const reducers: Reducer[] = [];
@@ -203,6 +221,14 @@ export class AggregateRequest implements Retrieval {
     this.#arrangement = { kind: 'arrange', keys, offset, limit };
     this.stages.push(this.#arrangement);
   }
+}
+
+function notInPipeline(name: string): never {
+  return fail(`SEARCH_PROP_NOT_FOUND Property not loaded nor in pipeline: \`${name}\``);
+}
+
+function noSuchProperty(name: string): never {
+  return fail(`SEARCH_PROP_NOT_FOUND No such property \`${name}\``);
 }
 
 function parseCursor(args: Arguments, idleLimitMs: number): CursorOptions {

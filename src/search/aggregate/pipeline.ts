@@ -42,12 +42,16 @@ export class Pipeline {
   /** Whether `total` includes the rows after a `LIMIT`, once all rows are read. */
   readonly countsAll: boolean;
   readonly warnings: readonly string[];
+  /** Undefined without `WITHSORTKEYS`. */
+  readonly sortKeyOf: ((row: Row) => Value) | undefined;
   readonly #ports: ReducerPorts;
 
   constructor(request: AggregateRequest, parts: readonly Part[], ports: ReducerPorts) {
     this.memory = ports.memory;
     this.countsAll = request.countsAll;
     this.warnings = warningsOf(parts);
+    const { hasSortKeys, sortedBy } = request;
+    if (hasSortKeys) this.sortKeyOf = row => (sortedBy && row.get(sortedBy)) ?? null;
     this.#ports = ports;
     this.rows = request.stages.reduce((rows, stage) => this.#run(stage, rows), this.#documents(request, parts));
   }

@@ -10,12 +10,12 @@ import type { Dataset } from '../../types/dataset/dataset.ts';
 import { expiredUntilMs } from '../../types/dataset/execution-context.ts';
 import { fail } from '../errors.ts';
 import type { Expression } from '../expression/parse-expression.ts';
-import { asPoint } from '../point.ts';
 import type { Field, Location } from '../schema/field.ts';
 import type { Schema } from '../schema/schema.ts';
 import { LANGUAGES } from '../text/stems.ts';
 import { asNumber, isTrue, type Row, type Value } from '../value.ts';
 import { encodeVector, type VectorSpec, vectorBytes } from '../vector/vector-spec.ts';
+import { checkKind, isPortable, validated } from './field-values.ts';
 import { StoredJson, textOfNode } from './stored-json.ts';
 
 /** The numbers or strings of a field, or the bytes of its vectors; null if the document lacks the field. */
@@ -34,6 +34,7 @@ export interface IndexedDocument {
 
 const MAX_INDEXED_BYTES = 16 << 20;
 const VALUE_OVERHEAD_BYTES = 16;
+const NOT_PORTABLE = 'Redis would not index this value';
 
 /** No finite number in canonical JSON is longer, with its comma. */
 const MAX_JSON_NUMBER_BYTES = 32;
@@ -49,15 +50,20 @@ export class DocumentReader {
   validUntilMs = Number.POSITIVE_INFINITY;
   /** Why the key cannot be indexed. As in Redis, one invalid field excludes the whole document. */
   problem: string | undefined;
+  /** The field that is being read, or that has the problem. */
+  field: Field | undefined;
   readonly #dataset: Dataset;
   readonly #schema: Schema;
   readonly #pace: Pace;
+  readonly #isStrict: boolean;
   #bytes = 0;
 
-  constructor(dataset: Dataset, schema: Schema, pace: Pace) {
+  /** @param isStrict also leaves out the documents that an index has here, but not in Redis. */
+  constructor(dataset: Dataset, schema: Schema, pace: Pace, isStrict = false) {
     this.#dataset = dataset;
     this.#schema = schema;
     this.#pace = pace;
+    this.#isStrict = isStrict;
   }
 
   /** The first step takes all that it needs from the dataset. @returns undefined unless the key belongs in the index. */
@@ -75,8 +81,10 @@ export class DocumentReader {
       const fields: FieldValues[] = [];
       for (let i = 0; i < schema.fields.length; i++) {
         const field = schema.fields[i]!;
+        this.field = field;
         fields.push(source instanceof StoredJson ? yield* this.#inJson(source, field) : this.#inHash(source, field));
       }
+      this.field = undefined;
       const score = schema.scoreField && asNumber((yield* this.#load(source, schema.scoreField)) ?? null);
       const named = schema.languageField && (yield* this.#load(source, schema.languageField))?.toLowerCase();
       const language = named !== undefined && LANGUAGES.has(named) ? named : schema.language;
@@ -112,12 +120,11 @@ export class DocumentReader {
       const value = location && (yield* this.#operand(source, location, name));
       if (value !== undefined) row.set(name, value);
     }
-    try {
-      return isTrue(filter.evaluate(row));
-    } catch (error) {
-      if (error instanceof CommandError) return false;
-      throw error;
-    }
+    if (!holds(filter, row)) return false;
+    if (!this.#isStrict) return true;
+    // Redis knows a field with an alias only by that alias.
+    for (const { identifier } of this.#schema.fields) if (!this.#schema.field(identifier)) row.delete(identifier);
+    return holds(filter, row);
   }
 
   /** As in Redis, a filter ignores the types of the schema: all values of a hash are strings. */
@@ -142,21 +149,24 @@ export class DocumentReader {
 
   #inHash(hash: OpenHash, field: Field): FieldValues {
     const text = this.#hashField(hash, field);
-    return text === undefined ? null : [validated(field, text)];
+    return text === undefined ? null : [this.#validated(field, text)];
   }
 
   *#inJson(json: StoredJson, field: Field): Steps<FieldValues> {
     if (field.vector !== undefined) return yield* this.#vectorsIn(json, field, field.vector);
     const values: (number | string)[] = [];
-    const exists = yield* json.scalars(field, node => {
-      const { kind } = node;
-      const fits =
-        kind === (field.type === 'NUMERIC' ? 'number' : 'string') || (field.type === 'TAG' && kind === 'boolean');
-      if (!fits) fail(`Invalid JSON type: ${kind} cannot represent the ${field.type} field ${field.name}`);
+    const exists = yield* json.scalars(field, (node, isListed) => {
+      checkKind(field, node, isListed);
+      if (this.#isStrict && isListed && node.kind === 'boolean') fail(NOT_PORTABLE);
       this.#count(node.end - node.start);
-      values.push(validated(field, textOfNode(node)));
+      values.push(this.#validated(field, textOfNode(node)));
     });
+    if (this.#isStrict && (yield* json.hasArrayAmongMatches(field))) fail(NOT_PORTABLE);
     return exists ? values : null;
+  }
+
+  #validated(field: Field, text: string): number | string {
+    return this.#isStrict && !isPortable(field, text) ? fail(NOT_PORTABLE) : validated(field, text);
   }
 
   *#vectorsIn(json: StoredJson, field: Field, spec: VectorSpec): Steps<FieldValues> {
@@ -166,7 +176,9 @@ export class DocumentReader {
       if (node.kind === 'null') continue;
       const mayFit = node.kind === 'array' && node.end - node.start <= MAX_JSON_NUMBER_BYTES * spec.dimensions;
       const numbers = mayFit ? (JSON.parse(textOfNode(node)) as unknown[]) : [];
-      if (numbers.length !== spec.dimensions || !numbers.every(each => typeof each === 'number'))
+      if (mayFit && numbers.length !== spec.dimensions)
+        fail(`SEARCH_VECTOR_LEN_BAD Invalid vector length. Expected ${spec.dimensions}, got ${numbers.length}`);
+      if (!mayFit || !numbers.every(each => typeof each === 'number'))
         fail(`Invalid vector in ${field.name}: expected an array of ${spec.dimensions} numbers`);
       if (spec.type.endsWith('INT8') && !this.#schema.isLegacy && !numbers.every(Number.isInteger))
         fail(`Invalid vector in ${field.name}: expected integers`);
@@ -191,10 +203,11 @@ export function typedValue(field: Field | undefined, text: string | null): Value
   return field?.type === 'NUMERIC' ? (asNumber(text) ?? text) : text;
 }
 
-function validated({ type, vector }: Field, text: string): number | string {
-  if (type === 'NUMERIC') return asNumber(text) ?? fail(`Invalid numeric value: '${text}'`);
-  if (type === 'GEO' && asPoint(text) === undefined) fail(`Invalid geo string: '${text}'`);
-  if (vector !== undefined && text.length !== vectorBytes(vector))
-    fail(`Could not add vector with blob size ${text.length} (expected size ${vectorBytes(vector)})`);
-  return text;
+function holds(filter: Expression, row: Row): boolean {
+  try {
+    return isTrue(filter.evaluate(row));
+  } catch (error) {
+    if (error instanceof CommandError) return false;
+    throw error;
+  }
 }

@@ -30,12 +30,12 @@ export class StoredJson {
   }
 
   /** @throws CommandError if the path takes too long. */
-  *select({ path }: Location): Steps<Sequence<JsonNode>> {
+  *select({ path, fallback }: Location): Steps<Sequence<JsonNode>> {
     const steps = select(this.#root, path!.segments);
     for (;;) {
       const { done, value } = steps.next();
       if (this.#pace.spend(COST.lookup + 2 * this.#meter.endSlice())) yield;
-      if (done) return value;
+      if (done) return value.length === 0 && fallback ? yield* this.select(fallback) : value;
       while (this.#pace.spend(0)) yield;
     }
   }
@@ -48,18 +48,29 @@ export class StoredJson {
   }
 
   /** Visits the matches other than null, and the elements of an array in its place. @returns whether there are any. */
-  *scalars(location: Location, each: (node: JsonNode) => void): Steps<boolean> {
+  *scalars(location: Location, each: (node: JsonNode, isListed: boolean) => void): Steps<boolean> {
     let hasAny = false;
-    for (const node of yield* this.select(location)) {
+    const nodes = yield* this.select(location);
+    for (const node of nodes) {
       if (node.kind === 'null') continue;
       hasAny = true;
       const isArray = node.kind === 'array';
       for (let scalar = isArray ? node.first() : node; scalar; scalar = isArray ? scalar.next() : undefined) {
-        if (scalar.kind !== 'null') each(scalar);
+        if (scalar.kind !== 'null') each(scalar, isArray || nodes.length > 1);
         if (this.#pace.spend(COST.lookup)) yield;
       }
     }
     return hasAny;
+  }
+
+  /** Whether there are several matches, of which one is an array. */
+  *hasArrayAmongMatches(location: Location): Steps<boolean> {
+    const nodes = yield* this.select(location);
+    for (const { kind } of nodes) {
+      if (kind === 'array') return nodes.length > 1;
+      if (this.#pace.spend(COST.lookup)) yield;
+    }
+    return false;
   }
 }
 

@@ -4,7 +4,7 @@ import { asPoint } from '../point.ts';
 import { trimBytes } from '../text/unicode.ts';
 import { asNumber, asText, heapBytesOf, type Value } from '../value.ts';
 import { exp, log, log2 } from './exponentials.ts';
-import { dayOfYear, formatTime, ISO_FORMAT, parseTime } from './time-format.ts';
+import { dayOfYear, formatTime, ISO_FORMAT, MAX_PATTERN_BYTES, parseTime } from './time-format.ts';
 
 type Call = (operands: readonly Value[]) => Value;
 type Builtin = readonly [minOperands: number, maxOperands: number, call: Call];
@@ -126,13 +126,21 @@ export const FUNCTIONS: Functions = {
   dayofyear: ofTime(dayOfYear),
   dayofmonth: ofTime(date => date.getUTCDate()),
   dayofweek: ofTime(date => date.getUTCDay()),
-  timefmt: ofTime((date, pattern = ISO_FORMAT) => formatTime(date, text(pattern)) || null, 2, Number.NEGATIVE_INFINITY),
+  timefmt: ofTime(
+    (date, pattern = ISO_FORMAT) =>
+      (text(pattern).length <= MAX_PATTERN_BYTES && formatTime(date, text(pattern))) || null,
+    2,
+    Number.NEGATIVE_INFINITY,
+  ),
   parsetime: [2, 2, ([value, pattern]) => parseTime(text(value), text(pattern))],
 };
 
 /** @throws CommandError */
-export function functionNamed(functions: Functions, name: string, operandCount: number): Call {
+export function functionNamed(functions: Functions, name: string, operandCount: number, hasOldErrors: boolean): Call {
   if (name === 'matched_terms') unsupported(name);
   const [min, max, call] = Object.hasOwn(functions, name) ? functions[name]! : fail(`Unknown function name '${name}'`);
-  return operandCount >= min && operandCount <= max ? call : fail(`Invalid number of arguments for function '${name}'`);
+  if (operandCount >= min && operandCount <= max) return call;
+  if (hasOldErrors) fail(`Invalid number of arguments for function '${name}'`);
+  const expected = min === max ? min : `between ${min} and ${max}`;
+  return fail(`SEARCH_EXPR Function '${name}' expects ${expected} arguments, but got ${operandCount}`);
 }

@@ -3,7 +3,7 @@ import { Scanner } from '../query/scanner.ts';
 import { unescaped } from '../text/words.ts';
 import { asNumber, heapBytesOf, isTrue, type Row, type Value } from '../value.ts';
 import { functionNamed } from './functions.ts';
-import { AGGREGATION, type Semantics } from './semantics.ts';
+import { AGGREGATION, LEGACY_INDEX_FILTER, type Semantics } from './semantics.ts';
 
 /** An expression of `APPLY` or `FILTER`. */
 export interface Expression {
@@ -128,6 +128,8 @@ class ExpressionParser {
 
   #call(name: string): Evaluate {
     const input = this.#input;
+    const hasOldErrors = this.#semantics === LEGACY_INDEX_FILTER;
+    if (!hasOldErrors && input.sees(/\w/y)) input.reject();
     if (!input.accept('(')) fail(`Unknown symbol '${name}'`);
     if (name === 'exists' && input.accept('@')) {
       const property = this.#closed(this.#property());
@@ -139,7 +141,7 @@ class ExpressionParser {
     input.expect(')');
     if (name === 'case' && operands.length === 3)
       return row => operands[isTrue(present(operands[0]!(row))) ? 1 : 2]!(row);
-    const call = functionNamed(this.#semantics.functions, name, operands.length);
+    const call = functionNamed(this.#semantics.functions, name, operands.length, hasOldErrors);
     return row => this.#counted(call(operands.map(operand => present(operand(row)))));
   }
 

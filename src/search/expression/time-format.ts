@@ -6,7 +6,7 @@ import { trimBytes } from '../text/unicode.ts';
 export const ISO_FORMAT = '%FT%TZ';
 
 const DAY_MS = 86_400_000;
-const MAX_PATTERN_BYTES = 1_024;
+export const MAX_PATTERN_BYTES = 1_024;
 
 /** Where each conversion is in an ISO 8601 time. */
 const ISO_RANGES: ReadonlyMap<string, readonly [start: number, end: number]> = new Map(

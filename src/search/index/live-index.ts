@@ -13,6 +13,7 @@ import type { GraphCache } from '../vector/graph-cache.ts';
 import type { VectorIndex } from '../vector/vector-index.ts';
 import { ChangedKeys } from './changed-keys.ts';
 import { IndexContent } from './index-content.ts';
+import { IndexStatistics } from './index-statistics.ts';
 
 /** The most maintenance that a query waits for: about half a second. */
 const MAX_OWED_STEPS = 2_500;
@@ -49,7 +50,7 @@ export class LiveIndex {
   readonly schema: Schema;
   readonly content: IndexContent;
   readonly dataset: Dataset;
-  readonly rejections = { count: 0, lastProblem: 'N/A', lastKey: 'N/A' };
+  readonly statistics = new IndexStatistics();
   /** An exception has left the content unusable. The keys are not affected, so the replica carries on. */
   failure: string | undefined;
   /** The number of queries that have paused between entries. */
@@ -209,8 +210,7 @@ export class LiveIndex {
     yield* this.content.update(name, isPartial ? undefined : yield* reader.read(key));
     if (Number.isFinite(reader.validUntilMs)) this.#deadlines.set(key, reader.validUntilMs);
     else if (this.#deadlines.size > 0) this.#deadlines.delete(key);
-    if (reader.problem !== undefined)
-      Object.assign(this.rejections, { count: this.rejections.count + 1, lastProblem: reader.problem, lastKey: name });
+    if (reader.problem !== undefined) this.statistics.reject(key, reader.problem, reader.field);
     if (pace.spend(6 * COST.lookup + 2 * reader.bytes)) yield;
   }
 

@@ -4,6 +4,7 @@ import { fail } from '../errors.ts';
 import type { IndexContent } from '../index/index-content.ts';
 import type { TermIndex } from '../index/term-index.ts';
 import type { MemoryAccount } from '../memory-account.ts';
+import type { Field } from '../schema/field.ts';
 import type { Neighbor } from '../vector/ranking.ts';
 import type { VectorIndex } from '../vector/vector-index.ts';
 import type { VectorQuery } from '../vector/vector-search.ts';
@@ -145,12 +146,8 @@ export class Evaluation {
         return optional(content, yield* this.#bind(clause.clause));
       case 'weighted':
         return weighted(yield* this.#bind(clause.clause), clause.weight);
-      case 'text': {
-        const terms = yield* this.#expand(content.text.terms, this.#formsOf(clause.pattern, clause.fields));
-        const anyOf = (some: readonly number[]): Matcher =>
-          anyWord(content, some, clause.fields, this.#options.scorer, this.#memory);
-        return this.#ofAlternatives(anyOf(terms), () => terms.values().map(term => anyOf([term])));
-      }
+      case 'text':
+        return yield* this.#text(clause.pattern, clause.fields);
       case 'tag': {
         const tags = content.tags.get(clause.field)!;
         return anyTerm(content, tags, yield* this.#expand(tags, clause.patterns));
@@ -170,6 +167,23 @@ export class Evaluation {
       case 'keys':
         return this.#withKeys(clause.keys);
     }
+  }
+
+  /** Of the fields that a query names, only those without `NOSTEM` match by stem. */
+  *#text(pattern: Pattern, fields: readonly Field[] | undefined): Steps<Matcher> {
+    const forms = this.#formsOf(pattern, fields);
+    const stemmed = fields?.filter(({ flags }) => !flags.has('NOSTEM'));
+    if (forms.length === 1 || stemmed?.length === fields?.length) return yield* this.#words(forms, fields);
+    this.#memory.hold(CLAUSE_BYTES);
+    const parts = [yield* this.#words([pattern], fields), yield* this.#words(forms.slice(1), stemmed)];
+    return this.#ofAlternatives(union(this.#content, parts), () => parts);
+  }
+
+  *#words(patterns: readonly Pattern[], fields: readonly Field[] | undefined): Steps<Matcher> {
+    const terms = yield* this.#expand(this.#content.text.terms, patterns);
+    const anyOf = (some: readonly number[]): Matcher =>
+      anyWord(this.#content, some, fields, this.#options.scorer, this.#memory);
+    return this.#ofAlternatives(anyOf(terms), () => terms.values().map(term => anyOf([term])));
   }
 
   #ofAlternatives(matcher: Matcher, alternatives: () => Iterable<Matcher>): Matcher {
@@ -195,7 +209,10 @@ export class Evaluation {
     for (const pattern of patterns) {
       if (pattern.text.length < minBytes && ['prefix', 'suffix', 'infix'].includes(pattern.kind)) continue;
       const end = terms.length + maxTerms;
+      // Redis's dialect 1 does not know empty values.
+      const hidden = pattern.kind === 'fuzzy' && this.#options.dialect === 1 ? index.idOf('') : undefined;
       yield* expand(index, pattern, pace, index === text.terms, term => {
+        if (term === hidden) return;
         if (terms.length === end) {
           this.warning = 'Max prefix expansions limit was reached';
           return;

@@ -25,6 +25,8 @@ export class Operands {
   readonly #schema: Schema;
   readonly #options: QueryOptions;
   #expandedBytes = 0;
+  /** The offset of the last field's `@`. */
+  #fieldAt = 0;
 
   constructor(input: Scanner, schema: Schema, options: QueryOptions) {
     this.#input = input;
@@ -34,14 +36,17 @@ export class Operands {
 
   /** Reads the name after an `@`. In dialect 1, an unknown field is no error, and matches nothing. */
   field(): Field | undefined {
-    const { at } = this.#input;
+    this.#fieldAt = this.#input.at - 1;
     const name = this.#input.word();
     const field = this.#schema.field(name);
-    return field ?? (this.#options.dialect === 1 ? undefined : fail(`Unknown field at offset ${at - 1} near ${name}`));
+    return (
+      field ?? (this.#options.dialect === 1 ? undefined : fail(`Unknown field at offset ${this.#fieldAt} near ${name}`))
+    );
   }
 
-  hasType(field: Field | undefined, type: FieldType): field is Field {
-    if (field?.type !== type && this.#options.dialect > 1) fail(`Expected a ${type} field near ${field?.name}`);
+  hasType(field: Field | undefined, type: FieldType | 'GEOSHAPE'): field is Field {
+    if (field?.type !== type && this.#options.dialect > 1)
+      fail(`SEARCH_SYNTAX Expected a ${type} field at offset ${this.#fieldAt} near ${field?.name}`);
     return field?.type === type;
   }
 
@@ -155,13 +160,17 @@ export function parseBounds(min: string, max: string): NumberBounds {
   };
 }
 
+export function metersIn(unit: string): number | undefined {
+  return METERS.get(unit.toLowerCase());
+}
+
 export function parseCircle([longitude, latitude, radius, unit]: readonly string[]): {
   center: GeoPoint;
   radiusM: number;
 } {
   return {
     center: asPoint(`${longitude},${latitude}`) ?? fail('Invalid GeoFilter lat/lon'),
-    radiusM: parseNumber(radius!, 0) * (METERS.get(unit!.toLowerCase()) ?? fail('Invalid GeoFilter unit')),
+    radiusM: parseNumber(radius!, 0) * (metersIn(unit!) ?? fail('Invalid GeoFilter unit')),
   };
 }
 

@@ -1,5 +1,5 @@
 import { DEFAULT_SEARCH_SETTINGS, SCORER_NAMES, type SearchSettings } from '../../protocol/redis/search-settings.ts';
-import type { Arguments } from '../arguments.ts';
+import { type Arguments, parseCount } from '../arguments.ts';
 import type { Projected, Projection } from '../documents/content.ts';
 import { fail, unsupported } from '../errors.ts';
 import type { Markup } from '../highlight/markup.ts';
@@ -42,7 +42,7 @@ export class QueryOptions {
   /** Reads the arguments of an option. @throws CommandError, also if the option is unknown. */
   parse(option: string, args: Arguments): void {
     if (option === 'PARAMS') this.#parseParameters(args.list());
-    else if (option === 'DIALECT') this.dialect = args.count(1, 4);
+    else if (option === 'DIALECT') this.dialect = parseDialect(args);
     else if (option === 'TIMEOUT') this.limitTime(args.count());
     else if (option === 'VERBATIM') this.isVerbatim = true;
     else if (option === 'LANGUAGE') this.language = parseLanguage(args.text());
@@ -84,6 +84,14 @@ export class QueryOptions {
       this.parameters.set(list[i]!, list[i + 1]!);
     }
   }
+}
+
+function parseDialect(args: Arguments): number {
+  if (!args.hasMore) fail('SEARCH_PARSE_ARGS Need an argument for DIALECT');
+  const dialect = parseCount(args.text());
+  return dialect && dialect <= 4
+    ? dialect
+    : fail('SEARCH_PARSE_ARGS DIALECT requires a non negative integer >=1 and <= 4');
 }
 
 export interface SortKey {

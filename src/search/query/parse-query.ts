@@ -57,6 +57,7 @@ const WORD_START = /[\w\x80-\xff\\]|-\d/y;
 /** As in Redis, a minus before a digit is a sign. It is part of the word, and excludes nothing. */
 const NEGATIVE_NUMBER = /-(?:\d*\.)?\d+(?:e[+-]?\d+)?/iy;
 const UNARY_OPERATOR = /~|-(?!\.?\d)/y;
+const SHAPE_RELATION = /(?:within|contains|intersects|disjoint)\b/iy;
 const DECIMAL = /\d+\.\d+(?![\w\x80-\xff\\*])/y;
 
 /** Undefined for stop words, which neither match nor exclude anything. */
@@ -241,12 +242,16 @@ class QueryParser {
 
   #tags(field: Field | undefined): Clause {
     const patterns: Pattern[] = [];
+    let hasEmptyLiteral = false;
     do {
       this.#countClause();
-      patterns.push(this.#operands.tag());
+      const isParameter = this.#input.adjacent(/[ \t\r\n]*(?=\$)/y) !== undefined;
+      const pattern = this.#operands.tag();
+      patterns.push(pattern);
+      hasEmptyLiteral ||= pattern.text === '' && !(isParameter && pattern.kind === 'exact');
     } while (this.#input.accept('|'));
     if (!this.#operands.hasType(field, 'TAG')) return NOTHING;
-    if (patterns.some(({ text }) => text === '')) this.#requireEmptyValues([field]);
+    if (hasEmptyLiteral) this.#requireEmptyValues([field]);
     return { kind: 'tag', field, patterns: patterns.map(each => ({ ...each, text: normalizedTag(field, each.text) })) };
   }
 
@@ -266,10 +271,13 @@ class QueryParser {
     const [input, operands] = [this.#input, this.#operands];
     if (input.match(/vector_range\b/iy) && operands.hasType(field, 'VECTOR'))
       return { kind: 'vector-range', field, radius: parseNumber(operands.bound(), 0), vector: operands.vector(field) };
+    if (input.sees(SHAPE_RELATION)) operands.hasType(field, 'GEOSHAPE');
     const first = operands.bound();
     const second = input.peek() === ']' && !this.#isFirstDialect && first[0] !== '(' ? first : operands.bound();
     if (input.peek() === ']') return this.#numbers(field, first, second);
-    const circle = parseCircle([first, second, operands.bound(), operands.text()]);
+    const radius = operands.bound();
+    if (input.peek() === ']') fail(`Syntax error at offset ${input.at} near ${radius}: a radius needs a unit`);
+    const circle = parseCircle([first, second, radius, operands.text()]);
     return operands.hasType(field, 'GEO') ? { kind: 'geo', field, ...circle } : NOTHING;
   }
 

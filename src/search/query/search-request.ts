@@ -5,7 +5,8 @@ import { fail } from '../errors.ts';
 import { Markup } from '../highlight/markup.ts';
 import { splitSettings } from '../query-settings.ts';
 import type { Schema } from '../schema/schema.ts';
-import { parseBounds, parseCircle } from './operands.ts';
+import { asNumber } from '../value.ts';
+import { metersIn, parseBounds, parseCircle } from './operands.ts';
 import { parseProjected, QueryOptions, type Retrieval, type SortKey, withoutAt } from './options.ts';
 import { type Clause, NOTHING } from './syntax.ts';
 
@@ -47,6 +48,7 @@ export class SearchRequest implements Retrieval {
       else if (option === 'FILTER' || option === 'GEOFILTER')
         this.options.filters.push(parseFilter(option, args, this.options));
       else if (option === 'MAX') fail('SORTBY MAX is not supported by FT.SEARCH: use LIMIT');
+      else if (option === 'ADDSCORES') fail('SEARCH_PARSE_ARGS ADDSCORES is not supported on FT.SEARCH');
       // The count is always exact, which both allow.
       else if (option !== 'WITHCOUNT' && option !== 'WITHOUTCOUNT') this.options.parse(option, args);
     }
@@ -73,11 +75,22 @@ export class SearchRequest implements Retrieval {
 
 function parseLimit(args: Arguments, max: number): [offset: number, limit: number] {
   const [offset, limit] = [args.count(), args.count()];
-  if (limit > max) fail(`LIMIT exceeds maximum of ${max}`);
-  if (offset > max) fail(`OFFSET exceeds maximum of ${max}`);
+  if (limit > max) fail(`SEARCH_LIMIT_OVER LIMIT exceeds maximum of ${max}`);
+  if (offset > max) fail(`SEARCH_LIMIT_OVER OFFSET exceeds maximum of ${max}`);
   // Redis ends a page at the maximum. Under the default it may reach beyond, as it always could here.
   return [offset, max === DEFAULT_SEARCH_SETTINGS['search-max-search-results'] ? limit : Math.min(limit, max - offset)];
 }
+
+const OPERAND_ERRORS = {
+  FILTER: ['Bad lower range', 'Bad upper range'],
+  GEOFILTER: [
+    'Bad arguments for <lon>',
+    'Bad arguments for <lat>',
+    'Bad arguments for <radius>',
+    'Unknown distance unit',
+  ],
+};
+const UNIT_POSITION = 3;
 
 /** In dialect 1, an empty bound or coordinate is 0, and a filter on an unknown field matches nothing. `DIALECT` may follow the filter. */
 function parseFilter(
@@ -86,13 +99,20 @@ function parseFilter(
   options: QueryOptions,
 ): (schema: Schema) => Clause {
   const [name, type] = [args.text(), option === 'FILTER' ? 'NUMERIC' : 'GEO'];
-  const given = Array.from({ length: option === 'FILTER' ? 2 : 4 }, () => args.text());
+  const errors = OPERAND_ERRORS[option];
+  const given = errors.map(() =>
+    args.hasMore ? args.text() : fail(`${option} requires ${errors.length + 1} arguments`),
+  );
   return schema => {
     const isLenient = options.dialect === 1;
     if (isLenient && given[2] === '') fail('Invalid GeoFilter radius');
     const operands = given.map(text => text || (isLenient ? '0' : fail('Numeric/Geo filter value/s cannot be empty')));
     const field = schema.field(name);
     if (field?.type !== type) return isLenient ? NOTHING : fail(`Expected a ${type} field near ${name}`);
+    for (const [i, text] of operands.entries()) {
+      const value = i === UNIT_POSITION ? metersIn(text) : asNumber(text.trim().replace(/^\(/, ''));
+      if (value === undefined) fail(`SEARCH_PARSE_ARGS ${errors[i]}: ${given[i]}`);
+    }
     return option === 'FILTER'
       ? { kind: 'number', field, bounds: parseBounds(operands[0]!, operands[1]!) }
       : { kind: 'geo', field, ...parseCircle(operands) };

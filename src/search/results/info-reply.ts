@@ -1,6 +1,7 @@
 import { type ReplyData, type ReplyFields, writeData } from '../../commands/core/reply-map.ts';
 import { sum } from '../../lib/sum.ts';
 import type { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
+import { NO_REJECTIONS, type Rejections } from '../index/index-statistics.ts';
 import type { Field } from '../schema/field.ts';
 import { Schema } from '../schema/schema.ts';
 import { STOP_WORDS } from '../text/words.ts';
@@ -18,7 +19,7 @@ function bytes(latin1: string): Buffer {
 export function writeInfo(reply: ReplyWriter, parts: readonly Part[]): void {
   const statuses = parts.map(({ info }) => info!);
   const total = (name: keyof IndexStatus['counts']): number => sum(statuses.map(({ counts }) => counts[name]));
-  const { definition, lastRejection } = statuses.find(({ counts }) => counts.rejections > 0) ?? statuses[0]!;
+  const { definition } = statuses[0]!;
   const schema = new Schema(definition.args);
   const progress = sum(parts.map(part => part.progress)) / parts.length;
   const fields: Readonly<Record<string, ReplyData>> = {
@@ -52,10 +53,12 @@ export function writeInfo(reply: ReplyWriter, parts: readonly Part[]): void {
     create_arguments: definition.args.map(bytes),
     aliases: definition.aliases.map(bytes),
     'Index Errors': {
-      'indexing failures': total('rejections'),
-      'last indexing error': bytes(lastRejection[0]),
-      'last indexing error key': bytes(lastRejection[1]),
+      ...describeRejections(
+        statuses.map(({ counts, lastRejection: [problem, key] }) => ({ count: counts.rejections, problem, key })),
+      ),
+      'background indexing status': statuses.some(({ isOutOfMemory }) => isOutOfMemory) ? 'OOM failure' : 'OK',
     },
+    ...describeStatistics(schema, statuses),
   };
   reply.map(Object.keys(fields).length);
   for (const [name, value] of Object.entries(fields)) {
@@ -63,6 +66,33 @@ export function writeInfo(reply: ReplyWriter, parts: readonly Part[]): void {
     if (DOUBLES.test(name)) reply.double(value as number);
     else writeData(reply, value);
   }
+}
+
+function describeStatistics({ fields }: Schema, statuses: readonly IndexStatus[]): Record<string, ReplyData> {
+  const shards = statuses.flatMap(({ statistics }) => statistics ?? []);
+  if (shards.length < statuses.length) return {};
+  const isUsed = (dialect: number): boolean => shards.some(({ dialects }) => dialects & (1 << dialect));
+  return {
+    // Each use reaches all shards.
+    number_of_uses: Math.max(...shards.map(({ uses }) => uses)),
+    dialect_stats: Object.fromEntries([1, 2, 3, 4].map(dialect => [`dialect_${dialect}`, Number(isUsed(dialect))])),
+    'field statistics': fields.map(field => ({
+      identifier: field.bytes,
+      attribute: bytes(field.name),
+      'Index Errors': describeRejections(
+        shards.flatMap(({ fieldRejections }) => fieldRejections[field.position] ?? []),
+      ),
+    })),
+  };
+}
+
+function describeRejections(ofShards: readonly Rejections[]): ReplyFields {
+  const { problem, key } = ofShards.find(({ count }) => count > 0) ?? NO_REJECTIONS;
+  return {
+    'indexing failures': sum(ofShards.map(({ count }) => count)),
+    'last indexing error': bytes(problem),
+    'last indexing error key': bytes(key),
+  };
 }
 
 function describeKeys(schema: Schema): ReplyFields {

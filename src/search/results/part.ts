@@ -4,6 +4,7 @@ import { ByteWriter } from '../../lib/byte-writer.ts';
 import { COST, type Pace } from '../../lib/time-slices.ts';
 import { REPLY_COPIES } from '../../protocol/resp/reply-writer.ts';
 import { fail } from '../errors.ts';
+import type { IndexStatistics } from '../index/index-statistics.ts';
 import type { MemoryAccount } from '../memory-account.ts';
 import type { Definition } from '../schema/catalog.ts';
 import { decodeValue, encodeValue, isList, type Value } from '../value.ts';
@@ -40,6 +41,9 @@ export interface IndexStatus {
     Record<'documents' | 'terms' | 'postings' | 'bytes' | 'vectorBytes' | 'backlog' | 'rejections', number>
   >;
   readonly lastRejection: readonly [problem: string, key: string];
+  /** A shard of 0.6.0 sends neither of these. */
+  readonly statistics?: Pick<IndexStatistics, 'uses' | 'dialects' | 'fieldRejections'>;
+  readonly isOutOfMemory?: boolean;
 }
 
 export interface Part extends PartHeader {

@@ -60,6 +60,12 @@ function* writeRow(reply: ReplyWriter, row: Row, memory: MemoryAccount, pace: Pa
   }
 }
 
+/** In RESP3, writes the name of the next value. */
+function named(reply: ReplyWriter, name: string): ReplyWriter {
+  if (reply.protocol === 3) reply.simple(name);
+  return reply;
+}
+
 function writeEmpty(reply: ReplyWriter, name: string): void {
   if (reply.protocol === 2) return;
   reply.simple(name);
@@ -102,10 +108,6 @@ export function* writeHits(
   const pace = new Pace();
   const total = totalOf(parts);
   const width = 1 + Number(hasContent) + Number(hasScores) + Number(hasPayloads) + Number(hasSortKeys);
-  const named = (name: string): ReplyWriter => {
-    if (reply.protocol === 3) reply.simple(name);
-    return reply;
-  };
   beginResults(reply, total, Math.max(0, Math.min(limit, total - offset)), width);
   for (const hit of pageOfHits(request, parts, memory, pace)) {
     if (hit === undefined) {
@@ -113,14 +115,14 @@ export function* writeHits(
       continue;
     }
     if (reply.protocol === 3) reply.map(width + 1);
-    writeString(named('id'), hit.key, memory);
-    if (hasScores) named('score').double(hit.score);
+    writeString(named(reply, 'id'), hit.key, memory);
+    if (hasScores) named(reply, 'score').double(hit.score);
     if (hasPayloads) {
-      writeScalar(named('payload'), hit.row.get(PAYLOAD) ?? null, memory);
+      writeScalar(named(reply, 'payload'), hit.row.get(PAYLOAD) ?? null, memory);
       hit.row.delete(PAYLOAD);
     }
-    if (hasSortKeys) writeScalar(named('sortkey'), sortKeyText(hit.sortKey), memory);
-    if (hasContent) yield* writeRow(named('extra_attributes'), hit.row, memory, pace);
+    if (hasSortKeys) writeScalar(named(reply, 'sortkey'), sortKeyText(hit.sortKey), memory);
+    if (hasContent) yield* writeRow(named(reply, 'extra_attributes'), hit.row, memory, pace);
     writeEmpty(reply, 'values');
   }
   endResults(reply, total, warningsOf(parts));
@@ -128,7 +130,7 @@ export function* writeHits(
 
 function sortKeyText(value: Value): string | null {
   if (typeof value === 'number') return `#${printfG(value, 17)}`;
-  return value === null ? null : `$${value}`;
+  return typeof value === 'string' ? `$${value}` : null;
 }
 
 /** The reply to `FT.AGGREGATE`, with the next rows of a pipeline. @returns whether there may be more. */
@@ -142,6 +144,8 @@ export function* writeRows(
   body.protocol = reply.protocol;
   let count = 0;
   let firstTotal: number | undefined;
+  const { sortKeyOf } = pipeline;
+  const width = sortKeyOf ? 2 : 1;
   while (count < limit) {
     const { done, value: row } = pipeline.rows.next();
     if (done) break;
@@ -151,15 +155,13 @@ export function* writeRows(
     }
     count++;
     if (!pipeline.countsAll) firstTotal ??= pipeline.total;
-    if (body.protocol === 3) {
-      body.map(2);
-      body.simple('extra_attributes');
-    }
-    yield* writeRow(body, row, memory, pipeline.pace);
+    if (body.protocol === 3) body.map(width + 1);
+    if (sortKeyOf) writeScalar(named(body, 'sortkey'), sortKeyText(sortKeyOf(row)), memory);
+    yield* writeRow(named(body, 'extra_attributes'), row, memory, pipeline.pace);
     writeEmpty(body, 'values');
   }
   // In RESP2, Redis sends the count as soon as it has one row.
-  beginResults(reply, firstTotal ?? pipeline.total, count, 1);
+  beginResults(reply, firstTotal ?? pipeline.total, count, width);
   for (const segment of body.takeSegments()) reply.raw(segment);
   endResults(reply, pipeline.total, pipeline.warnings);
   // Each read of a cursor has its own count.

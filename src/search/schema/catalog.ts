@@ -96,7 +96,7 @@ export function changeCatalog(
     if (named !== undefined) fail('Index already exists');
     edited.push(checked({ dbIndex, name, args: args.slice(2), aliases: [] }));
   } else if (command === 'ft.dropindex') edited.splice(edited.indexOf(checked(named)), 1);
-  else if (command === 'ft.alter') update(checked(named), { args: [...named!.args, ...addedFields(args)] });
+  else if (command === 'ft.alter') update(checked(named), { args: [...named!.args, ...addedFields(args, logVersion)] });
   else {
     const isAlias = named !== undefined && named.name !== name;
     if (command === 'ft.aliasdel' && !isAlias) fail('Alias does not exist');
@@ -146,12 +146,12 @@ function isInEffect([command, name, ...rest]: readonly string[], named: Definiti
   }
 }
 
-function addedFields(args: readonly string[]): readonly string[] {
+function addedFields(args: readonly string[], logVersion: number): readonly string[] {
   const options = new Arguments(args, 2);
   if (options.accept('SKIPINITIALSCAN')) unsupported('SKIPINITIALSCAN');
   if (!options.accept('SCHEMA')) fail('ALTER must be followed by SCHEMA');
   if (!options.accept('ADD')) fail('Unknown action passed to ALTER SCHEMA');
   // Appended to the definition, a stray option would change the last field.
-  parseField(options, 0, false);
+  parseField(options, 0, false, logVersion);
   return args.slice(4);
 }

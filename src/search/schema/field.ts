@@ -1,3 +1,5 @@
+import { NEWEST_VERSION, SINCE } from '../../protocol/redis/log-version.ts';
+import { CommandError } from '../../protocol/resp/command-error.ts';
 import { parsePath } from '../../types/json/path/parse-path.ts';
 import type { Path } from '../../types/json/path/syntax.ts';
 import type { Arguments } from '../arguments.ts';
@@ -11,6 +13,8 @@ export interface Location {
   readonly bytes: Buffer;
   /** Undefined in a hash. */
   readonly path: Path | undefined;
+  /** Where to look if the path has no match. `$name` is a key in `JSON.GET`, but `$.name` in Redis's indexes. */
+  readonly fallback?: Location | undefined;
 }
 
 const TYPES = ['TEXT', 'TAG', 'NUMERIC', 'GEO', 'VECTOR'] as const;
@@ -41,14 +45,33 @@ export interface Field extends Location {
 }
 
 /** @throws CommandError for an invalid path. */
-export function locationOf(identifier: string, isJson: boolean): Location {
+export function locationOf(identifier: string, isJson: boolean, logVersion: number = NEWEST_VERSION): Location {
   const bytes = Buffer.from(identifier, 'latin1');
-  return { identifier, bytes, path: isJson ? parsePath(bytes) : undefined };
+  if (!isJson || logVersion < SINCE.searchSyntax)
+    return { identifier, bytes, path: isJson ? parsePath(bytes) : undefined };
+  const path = parseJsonPath(bytes);
+  const lacksDot = /^\$\w/.test(identifier);
+  return { identifier, bytes, path, fallback: lacksDot ? locationOf(identifier.slice(1), true) : undefined };
+}
+
+function parseJsonPath(bytes: Buffer): Path {
+  try {
+    return parsePath(bytes);
+  } catch (error) {
+    throw error instanceof CommandError
+      ? new CommandError(`SEARCH_PATH_BAD Invalid JSONPath: ${error.message}`)
+      : error;
+  }
+}
+
+/** As in `t TEXT SORTABLE weight NUMERIC`. No valid value of these options is a type or `AS`. */
+function isFieldNamedLikeOption(args: Arguments): boolean {
+  return ['WEIGHT', 'SEPARATOR', 'PHONETIC'].includes(args.peek()) && ['AS', ...TYPES].includes(args.peek(1));
 }
 
 /** Parses one field of a `SCHEMA`. */
-export function parseField(args: Arguments, position: number, isJson: boolean): Field {
-  const location = locationOf(args.text(), isJson);
+export function parseField(args: Arguments, position: number, isJson: boolean, logVersion: number): Field {
+  const location = locationOf(args.text(), isJson, logVersion);
   const name = args.accept('AS') ? args.text() : location.identifier;
   if (args.accept('GEOSHAPE')) unsupported('GEOSHAPE');
   if (!args.hasMore) fail(`Field \`${name}\` does not have a type`);
@@ -56,7 +79,7 @@ export function parseField(args: Arguments, position: number, isJson: boolean): 
   const vector = type === 'VECTOR' ? parseVectorSpec(args) : undefined;
   const flags = new Set<FieldOption>();
   let [weight, separator] = [1, isJson ? '' : ','];
-  for (;;) {
+  while (logVersion < SINCE.searchSyntax || !isFieldNamedLikeOption(args)) {
     const option = args.accept<FieldOption>(...OPTIONS[type]);
     if (option === undefined) break;
     if (option === 'PHONETIC') unsupported(option);

@@ -30,10 +30,12 @@ export class Schema {
   readonly payloadField: Location | undefined;
   readonly fields: Field[] = [];
   readonly #byName = new Map<string, Field>();
+  readonly #logVersion: number;
 
   /** @param definition the arguments after the index's name. @throws CommandError */
   constructor(definition: readonly string[], logVersion: number = NEWEST_VERSION) {
     this.isLegacy = logVersion < SINCE.indexFilters;
+    this.#logVersion = logVersion;
     const args = new Arguments(definition);
     const named = new Map<string, string>();
     let prefixes: readonly string[] = [];
@@ -54,14 +56,14 @@ export class Schema {
       else args.rejectKeyword('TEMPORARY', 'SKIPINITIALSCAN', 'INDEXALL');
     }
     const locate = (option: string): Location | undefined =>
-      named.has(option) ? locationOf(named.get(option)!, this.isJson) : undefined;
+      named.has(option) ? locationOf(named.get(option)!, this.isJson, logVersion) : undefined;
     if (this.flags.has('NOOFFSETS')) this.flags.add('NOHL');
     this.prefixes = prefixes.length > 0 ? prefixes : [''];
     this.languageField = locate('LANGUAGE_FIELD');
     this.scoreField = locate('SCORE_FIELD');
     this.payloadField = locate('PAYLOAD_FIELD');
     if (!args.hasMore) fail('Fields arguments are missing');
-    while (args.hasMore) this.#add(parseField(args, this.fields.length, this.isJson));
+    while (args.hasMore) this.#add(parseField(args, this.fields.length, this.isJson, logVersion));
   }
 
   #add(field: Field): void {
@@ -90,6 +92,9 @@ export class Schema {
 
   /** Resolves a name in `RETURN`, `LOAD` or `FILTER`: that of a field, or else any hash field or JSONPath. */
   locate(name: string): Location | undefined {
-    return this.field(name) ?? (this.isJson && !name.startsWith('$') ? undefined : locationOf(name, this.isJson));
+    return (
+      this.field(name) ??
+      (this.isJson && !name.startsWith('$') ? undefined : locationOf(name, this.isJson, this.#logVersion))
+    );
   }
 }

@@ -137,3 +137,16 @@ describe('The checks detect', () => {
     expect(checkReadsOwnWrites).toThrow('a write is missing');
   });
 });
+
+it('on the same graph, a larger EPSILON finds all that a smaller one finds', () => {
+  const model = new Model({ m: 4, efConstruction: 4, metric: 'COSINE' }).fill(2_000).catchUp();
+  let gained = 0;
+  for (const point of times(20, () => model.randomPoint())) {
+    const idsWith = (epsilon: number): number[] =>
+      runAllSteps(model.index.within(model.query(point, { epsilon }), 0.5)).map(({ id }) => id);
+    const [fewer, more] = [idsWith(0.001), idsWith(0.1)];
+    expect(fewer.filter(id => !more.includes(id))).toEqual([]);
+    gained += more.length - fewer.length;
+  }
+  expect(gained).toBeGreaterThan(0);
+});

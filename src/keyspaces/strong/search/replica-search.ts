@@ -97,6 +97,7 @@ export class ReplicaSearch {
       ask: (operation, operands = args) => this.#answer(operation, operands, undefined, false),
       delay: undefined,
       cursors: undefined,
+      logVersion: executor.keys.logVersion,
       memory: this.#memory,
       random: bound => random.uint32() % bound,
       monotonicMs: this.#ports.monotonicMs,
@@ -234,7 +235,7 @@ export class ReplicaSearch {
     const { dataset } = executor.keys;
     this.#authorize(schema, READ_WRITE, dataset.dbIndex, this.#request.permissions.caller);
     for (const { key } of yield* candidateKeys(dataset, this.indexes.directoryOf(dataset), schema.prefixes, slots)) {
-      const reader = new DocumentReader(executor.keys.dataset, schema, pace);
+      const reader = new DocumentReader(executor.keys.dataset, schema, pace, !schema.isLegacy);
       if (schema.hasPrefixOf(key.toString('latin1')) && (yield* reader.read(key))) executor.keys.remove(key);
       if (pace.spend(4 * COST.lookup + reader.bytes)) yield;
     }
