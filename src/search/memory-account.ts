@@ -1,11 +1,17 @@
 import { type MemoryKind, Reservation, type WorkingMemory } from '../lib/working-memory.ts';
-import { fail } from './errors.ts';
+import { CommandError } from '../protocol/resp/command-error.ts';
 
 /** Queries leave this share of the working memory to other requests. */
 const SPARED_SHARE = 1 / 4;
 
 /** Up to this much of each kind is counted but never refused, so that large work does not make small queries fail. */
 const SMALL_BYTES = 64 << 10;
+
+export class QueryMemoryError extends CommandError {
+  constructor(bytes: number) {
+    super(`OOM not enough working memory for a query of ${bytes} bytes or more: match or load less`);
+  }
+}
 
 /** The working memory of one query or cursor. Its owner must `release` it. */
 export class MemoryAccount {
@@ -37,8 +43,7 @@ export class MemoryAccount {
   /** @throws CommandError unless queries may take this many more bytes. */
   requireFree(bytes: number, kind: MemoryKind): void {
     const available = this.#memory.freeBytesOf(kind) - SPARED_SHARE * this.#memory.limitOf(kind);
-    if (bytes > available)
-      fail(`OOM not enough working memory for a query of ${this.totalBytes + bytes} bytes or more: match or load less`);
+    if (bytes > available) throw new QueryMemoryError(this.totalBytes + bytes);
   }
 
   release(): void {

@@ -50,6 +50,12 @@ describe('With an index for each tenant', () => {
     expect(times(50, i => replica.ask(count(i)))).toEqual(Array(50).fill([40]));
   });
 
+  it('a transaction builds only the one that it searches', () => {
+    const replica = tenants(0);
+    expect(applyOn(replica.machine, [transactionOf(create(0), create(1), count(1))])[0]).toContain(':40');
+    expect(replica.machine.indexes.find(0, 't0')!.index.content.documents.size).toBe(0);
+  });
+
   it('creating and dropping one visits no other key, and encodes no other definition', () => {
     const replica = tenants(49);
     const cycle = (): void => run(replica, [create(49), count(49), 'FT.DROPINDEX t49 DD']);
@@ -66,6 +72,7 @@ describe('With an index for each tenant', () => {
     applyOn(machine, [], { limitBytes: machine.databases.shared.bytes });
     machine.indexes.compact();
     expect(machine.databases.usedBytes).toBeLessThan(before - 8 * KEYS);
+    run(replica, []);
     expect(replica.ask(count(49))).toEqual([40]);
   });
 

@@ -17,8 +17,12 @@ const DOCUMENTS = 300;
 const longSearch = (slices = 100, options = ''): string =>
   `FT.SEARCH i ${'*zz*|'.repeat(20 * slices)}red LIMIT 0 1000 ${options}`;
 
-function start(nodeCount = 1, lines = [CREATE, ...times(DOCUMENTS, i => `HSET d:${i} t red,w${i}`)]) {
-  const nodes = new ShardedNodes({}, nodeCount);
+function start(
+  nodeCount = 1,
+  lines = [CREATE, ...times(DOCUMENTS, i => `HSET d:${i} t red,w${i}`)],
+  maxMemoryBytes = 0,
+) {
+  const nodes = new ShardedNodes({ maxMemoryBytes }, nodeCount);
   const name = [...nodes.nodes.keys()].find(each => !nodes.keyspaceOf(each).group.isVoter) ?? 'n1';
   const [client, searcher] = [nodes.client(name), nodes.client(name)];
   client.pipeline(lines);
@@ -140,14 +144,43 @@ describe('During a long search', () => {
     expect(memory.usedBytes).toBe(0);
   });
 
-  it('new keys reserve the memory of their postings', () => {
+  it('the size of the index falls with deleted keys, and does not rise with new ones by a guess', () => {
     const { nodes, client, begin } = start();
     const { index } = nodes.keyspaceOf('n1').group.machine.indexes.find(0, 'i')!;
     const before = index.bytes;
     begin(longSearch());
-    client.pipeline(times(DOCUMENTS, i => `HSET d:new${i} t red`));
-    expect(index.content.documents.size).toBe(DOCUMENTS);
-    expect(index.bytes).toBeGreaterThan(1.5 * before);
+    client.pipeline(times(DOCUMENTS, i => `HSET d:new${i} other 1`));
+    expect(index.bytes).toBeLessThan(1.1 * before);
+    client.call(`DEL ${times(DOCUMENTS, i => `d:new${i} d:${i}`).join(' ')}`);
+    expect(index.bytes).toBeLessThan(0.5 * before);
+  });
+
+  it('writes leave room for their postings', () => {
+    const write = (i: number): string => `HSET d:${i} t red,w${i},${times(40, String)}`;
+    const { nodes, client, searcher, begin } = start(1, [CREATE, ...times(DOCUMENTS, write)], 1 << 20);
+    begin(longSearch(200));
+    const replies = times(30, round => client.pipeline(times(100, i => write(1_000 + 100 * round + i))));
+    expect([isWaiting(searcher), replies.at(-1)!.slice(0, 4)]).toEqual([true, '-OOM']);
+    client.call(COUNT);
+    expect(nodes.keyspaceOf('n1').group.machine.databases.usedBytes).toBeLessThan(1.5 * 2 ** 20);
+  });
+
+  it('another waits if both do not fit into the working memory', () => {
+    const { client, searcher, begin, memory } = start();
+    memory.limits = { totalBytes: 8 << 20, heapBytes: 2.75 * 2 ** 20 };
+    begin(longSearch(50));
+    expect([client.call(longSearch(50)), searcher.pipeline([])].join()).not.toContain('OOM');
+  });
+
+  it('keys outside the index are not copied', () => {
+    const { nodes, client, searcher, begin, memory } = start();
+    const overwrite = (fill: string): string =>
+      client.pipeline(times(100, i => `HSET other f${i} ${fill.repeat(40_000)}`));
+    overwrite('a');
+    begin(longSearch(50));
+    overwrite('b');
+    nodes.advance(100);
+    expect([isWaiting(searcher), memory.usedBytes < 3 << 20]).toEqual([true, true]);
   });
 
   it('a client that leaves ends it', () => {
@@ -168,17 +201,41 @@ it.for([true, false])('A forwarded search outlasts the request timeout if its vo
   expect(searcher.pipeline([])).toContain(isHeard ? ` :${DOCUMENTS} ` : '-UNAVAILABLE');
 });
 
-it("A transaction waits for a build outside the log, ahead of its client's later commands", () => {
-  const { nodes, client, searcher } = start(
-    1,
-    times(2_000, i => `HSET d:${i} t ${'w,'.repeat(100)}`),
-  );
+describe('A transaction that searches during a build', () => {
+  function startTransaction() {
+    const started = start(
+      1,
+      times(2_000, i => `HSET d:${i} t ${'w,'.repeat(400)}`),
+    );
+    started.nodes.areSlow = true;
+    started.client.call(CREATE);
+    expect(started.searcher.sendTogether(['MULTI', COUNT, 'SET k first', 'EXEC'])).toBe(3);
+    started.nodes.advance(100);
+    return started;
+  }
+
+  it('waits outside the log', () => {
+    const { client, searcher } = startTransaction();
+    expect(client.pipeline(['GET k', 'DEL d:1'])).toBe('$-1 :1');
+    expect(searcher.pipeline(['EXEC', 'GET k'])).toMatch(/\*2 \*1 :1999 \+OK \$5 first$/);
+  });
+
+  it('is discarded if its client leaves', () => {
+    const { client, searcher } = startTransaction();
+    searcher.session.connection.hasEndedInput = true;
+    expect(searcher.pipeline(['EXEC'])).toContain('-UNAVAILABLE');
+    expect(client.pipeline([COUNT, 'GET k'])).toBe('*1 :2000 $-1');
+  });
+});
+
+it('A small write does not wait for the large documents of a build', () => {
+  const { nodes, client } = start(1, [`HSET d:large t ${'w,'.repeat(300_000)}`]);
   nodes.areSlow = true;
   client.call(CREATE);
-  expect(searcher.sendTogether(['MULTI', COUNT, 'SET k first', 'EXEC', 'GET k'])).toBe(4);
   nodes.advance(100);
-  expect(client.pipeline(['GET k', 'DEL d:1'])).toBe('$-1 :1');
-  expect(searcher.pipeline(['GET k'])).toMatch(/\*2 \*1 :1999 \+OK \$5 first$/);
+  client.call('HSET d:small t w');
+  expect(nodes.keyspaceOf('n1').group.machine.indexes.find(0, 'i')!.index.isStale).toBe(true);
+  expect(client.ask(COUNT)).toEqual([2]);
 });
 
 it.for([true, false])('Overlapping searches let a graph grow if they are charged: %s', areCharged => {

@@ -94,6 +94,8 @@ export interface Transaction {
   readonly isAtomic: boolean;
   /** Whether a queued command runs only on the client's node, even if the transaction is atomic. */
   hasNodeCommands: boolean;
+  /** Whether it has an `FT.*` command. */
+  isOnIndexes: boolean;
   /** In an atomic transaction: the database that is selected after the queued commands. */
   db: number;
 }

@@ -58,6 +58,7 @@ const MULTI: ConnectionCommand<ClusterPort> = {
       isAborted: !isBootstrapped,
       isAtomic,
       hasNodeCommands: false,
+      isOnIndexes: false,
       db: connection.db,
     };
     if (isBootstrapped) reply.ok();
@@ -163,6 +164,7 @@ export function queueCommand(
   transaction.isRead &&= !command.isWrite && !command.isPublication;
   transaction.mayGrow ||= command.mayGrow;
   transaction.hasNodeCommands ||= command.inTransaction === 'node';
+  transaction.isOnIndexes ||= command.isOnIndexes;
   reply.simple('QUEUED');
   return true;
 }

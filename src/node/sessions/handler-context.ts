@@ -94,7 +94,7 @@ export class HandlerContext implements CommandContext {
     this.exec.start(commands);
   }
 
-  runSplit({ commands, isRead, mayGrow }: Transaction): void {
+  runSplit({ commands, isRead, mayGrow, isOnIndexes }: Transaction): void {
     const split = new SplitTransaction(commands, this.#environment.table);
     if (split.replicated.length === 0 && !this.#parts.strong.isWatching) return this.runQueued(commands);
     const queued = new QueuedCommands();
@@ -103,7 +103,10 @@ export class HandlerContext implements CommandContext {
       // Not left to `Session.resume`, so that the transactions of this node's clients publish in commit order.
       this.#parts.continueExec();
     };
-    this.#parts.strong.transact({ commands: split.replicated, isRead, mayGrow }, { length: commands.length, run });
+    this.#parts.strong.transact(
+      { commands: split.replicated, isRead, mayGrow, isOnIndexes },
+      { length: commands.length, run },
+    );
     this.exec = queued;
   }
 }

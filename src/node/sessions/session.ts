@@ -266,7 +266,6 @@ export class Session {
   #isBusy(): boolean {
     const { length, isSaturated, heldBytes } = this.#replies;
     if (length >= this.#environment.maxPendingReplies || isSaturated || heldBytes >= MAX_HELD_REPLY_BYTES) return true;
-    if (this.#strong.awaitsIndexes) return true;
     // A message is sent before its command returns, so later commands need not wait for the reply.
     return this.#keys.hasPaused || (this.#last?.isBarrier === true && !this.#last.isPublication && this.#hasPending());
   }
@@ -283,9 +282,12 @@ export class Session {
     return command.keyIndexes(this.context.args).some(index => this.#keys.mustWait(this.context.args[index]!));
   }
 
-  /** Whether the command has to wait for its keyspace, for eviction, or for published messages to be sent. */
+  /** Whether the command has to wait for its keyspace, for an index, for eviction, or for published messages. */
   #hasBackpressure(command: RegisteredCommand): boolean {
-    const { pubsub } = this.#environment;
+    const { clock, pubsub } = this.#environment;
+    const { transaction } = this.connection;
+    if (transaction?.isOnIndexes && command.fullName === 'exec' && this.#strong.awaitsIndexes(transaction, clock))
+      return true;
     if (command.usesKeyspace && this.connection.selected.keyed?.delaysCommand?.(this.#onProgress)) return true;
     if (command.mayGrow && this.connection.selected.database?.eviction?.delaysWrite?.(this.#onProgress)) return true;
     if (!pubsub.hasBacklog || !(command.isPublication || command.isOnScripts || command.fullName === 'exec'))

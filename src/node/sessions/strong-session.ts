@@ -16,6 +16,7 @@ import {
   type StrongRequest,
   type WatchedKey,
 } from '../../keyspaces/strong-request.ts';
+import type { Clock } from '../../lib/ports/clock.ts';
 import type { WorkingMemory } from '../../lib/working-memory.ts';
 import { slotOf } from '../../protocol/redis/slots.ts';
 import { CommandError } from '../../protocol/resp/command-error.ts';
@@ -30,11 +31,11 @@ import {
 } from '../../protocol/resp/encoded-reply.ts';
 import type { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
 import { withSettings } from '../../search/query-settings.ts';
-import { awaitIndexes } from './await-indexes.ts';
 import type { ClientConnection } from './client-connection.ts';
 import { ClientRequest, type RequestOwner } from './client-request.ts';
 import type { CommandLatency } from './command-latencies.ts';
 import { HeldArguments } from './held-arguments.ts';
+import { IndexWait } from './index-wait.ts';
 import type { ReplyQueue } from './reply-queue.ts';
 
 /** Submits whole commands to a strong keyspace. */
@@ -71,6 +72,12 @@ const WATCH = Buffer.from('watch');
 const OBJECT_REFCOUNT = [Buffer.from('object'), Buffer.from('refcount')];
 const UNGUARDED = 'EXECABORT Transaction discarded because a WATCH before it has failed: watch the keys again.';
 
+/**
+ * A client that has closed its side may still read replies, as `nc` does. If its transaction waits for longer than this,
+ * it has probably given up, and the late writes would replace newer ones.
+ */
+const HALF_CLOSED_WAIT_MS = 1_000;
+
 /** A run is a connection's turn in the queue, so it is short. */
 const MAX_RUN_COMMANDS = 32;
 const MAX_RUN_BYTES = 16 << 10;
@@ -89,8 +96,6 @@ const NO_MEMORY_TO_WATCH =
 export class StrongSession implements StrongTransactions, RequestOwner {
   readonly replies: ReplyQueue;
   readonly source: RequestSource;
-  /** Whether a transaction has yet to be submitted. Later commands would overtake it. */
-  awaitsIndexes = false;
   readonly #connection: ClientConnection;
   readonly #runner: StrongRunner;
   readonly #onProgress: () => void;
@@ -99,6 +104,7 @@ export class StrongSession implements StrongTransactions, RequestOwner {
   /** The last request until it is submitted. Further commands may join it. */
   #open: ClientRequest | undefined;
   #watched: Watched | undefined;
+  #indexWait: IndexWait | undefined;
   readonly #server: StrongServer;
   readonly #memory: WorkingMemory;
   /** As `CommandRenames.text`. */
@@ -220,8 +226,7 @@ export class StrongSession implements StrongTransactions, RequestOwner {
     });
   }
 
-  /** @param outlivesClient whether the search goes on after the client has disconnected. */
-  #searchClient(outlivesClient = false): Omit<SearchCall, 'args' | 'complete'> {
+  #searchClient(): Omit<SearchCall, 'args' | 'complete'> {
     const connection = this.#connection;
     const { strong, selection } = connection.selected;
     return {
@@ -231,7 +236,7 @@ export class StrongSession implements StrongTransactions, RequestOwner {
       caller: this.#callerOf(true),
       user: connection.user.name,
       submit: request => this.#runner.submit(strong!, Object.assign(request, { source: this.source })),
-      isAbandoned: () => connection.isClosing || (connection.isClosed && !outlivesClient),
+      isAbandoned: () => connection.isClosing || connection.isClosed,
     };
   }
 
@@ -272,19 +277,24 @@ export class StrongSession implements StrongTransactions, RequestOwner {
 
   /** With a `remainder`, a successful reply is only the header of the array. */
   transact(
-    { commands, isRead, mayGrow }: Pick<Transaction, 'isRead' | 'mayGrow'> & Pick<Request, 'commands'>,
+    {
+      commands,
+      isRead,
+      mayGrow,
+      isOnIndexes,
+    }: Pick<Transaction, 'isRead' | 'mayGrow' | 'isOnIndexes'> & Pick<Request, 'commands'>,
     remainder?: Remainder,
   ): void {
     const { protocol } = this.#connection;
     const { strong: database, selection } = this.#connection.selected;
     const watched = this.#watched;
+    const error = (watched && errorOfWatch(watched, database)) ?? this.#indexWait?.error;
     this.unwatch();
-    if (watched !== undefined && (watched.database !== database || watched.hasFailed)) {
-      this.replies.current.error(watched.database === database ? UNGUARDED : WATCHED_ELSEWHERE);
+    if (error !== undefined) {
+      this.replies.current.error(error);
       return remainder?.run(undefined);
     }
     const resolved = commands.map(knownCommand);
-    const isOnIndexes = anyIsOnIndexes(resolved);
     const request = {
       protocol,
       isRead,
@@ -300,20 +310,23 @@ export class StrongSession implements StrongTransactions, RequestOwner {
     };
     const write: WriteReply = (reply, bytes) =>
       remainder !== undefined && isArrayReply(bytes) ? reply.array(remainder.length) : writeReply(reply, bytes);
-    const pending = this.#withReply(request, write, remainder);
-    // A sharded keyspace refuses the transaction, and a stale read must not need a leader.
-    if (isOnIndexes && database!.commands.shardCount === 1 && !request.mayBeStale)
-      this.#submitAfterIndexes(database!, pending);
-    else this.#runner.submit(database!, pending);
+    this.#submit(request, write, remainder);
   }
 
-  #submitAfterIndexes(database: StrongDatabase, transaction: StrongRequest): void {
-    this.awaitsIndexes = true;
-    awaitIndexes(transaction, database.commands, this.#searchClient(!transaction.isRead), error => {
-      this.awaitsIndexes = false;
-      if (error === undefined) this.#runner.submit(database, transaction);
-      else transaction.complete(error);
-    });
+  /** Whether `EXEC` has to wait, for a transaction that `isOnIndexes`. */
+  awaitsIndexes(transaction: Transaction, clock: Clock): boolean {
+    const connection = this.#connection;
+    const keyspace = connection.selected.strong?.commands;
+    // A sharded keyspace refuses the transaction, and a stale read must not need a leader.
+    if (keyspace?.shardCount !== 1 || transaction.isAborted || (transaction.isRead && connection.isReadOnly))
+      return false;
+    if (this.#indexWait === undefined) {
+      const [client, untilMs] = [this.#searchClient(), clock.monotonicMs() + HALF_CLOSED_WAIT_MS];
+      const isAbandoned = (): boolean =>
+        client.isAbandoned() || (connection.hasEndedInput && clock.monotonicMs() > untilMs);
+      this.#indexWait = new IndexWait(transaction, keyspace, { ...client, isAbandoned }, this.#onProgress);
+    }
+    return !this.#indexWait.isOver;
   }
 
   watch(keys: readonly Buffer[]): void {
@@ -346,7 +359,7 @@ export class StrongSession implements StrongTransactions, RequestOwner {
       watched.names.clear();
       reply.error(NO_MEMORY_TO_WATCH);
     };
-    this.#runner.submit(database, this.#withReply(this.#readOf([WATCH, ...keys]), write));
+    this.#submit(this.#readOf([WATCH, ...keys]), write);
   }
 
   /** As in `CommandContext`. */
@@ -358,11 +371,12 @@ export class StrongSession implements StrongTransactions, RequestOwner {
     });
   }
 
-  /** @returns whether keys were watched. */
+  /** Also called whenever a transaction ends. @returns whether keys were watched. */
   unwatch(): boolean {
     const wasWatching = this.isWatching;
     this.#watched?.held.release();
     this.#watched = undefined;
+    this.#indexWait = undefined;
     return wasWatching;
   }
 
@@ -371,8 +385,7 @@ export class StrongSession implements StrongTransactions, RequestOwner {
     return { protocol: 2, isRead: true, commands: [args], watched: undefined, selection, mayGrow: false };
   }
 
-  /** Reserves the request's place in the order of replies. */
-  #withReply(request: Omit<StrongRequest, 'complete'>, write: WriteReply, remainder?: Remainder): StrongRequest {
+  #submit(request: Omit<StrongRequest, 'complete'>, write: WriteReply, remainder?: Remainder): void {
     const pending = this.replies.defer(true, bytesOf(request), argumentsIn(request));
     const complete = (bytes: Buffer): void => {
       this.#inFlight--;
@@ -381,7 +394,7 @@ export class StrongSession implements StrongTransactions, RequestOwner {
       this.#onProgress();
     };
     this.#inFlight++;
-    return Object.assign(request, { source: this.source, complete });
+    this.#runner.submit(this.#connection.selected.strong!, Object.assign(request, { source: this.source, complete }));
   }
 
   #mayBeStale(args: readonly Buffer[]): boolean {
@@ -397,9 +410,9 @@ export class StrongSession implements StrongTransactions, RequestOwner {
   }
 }
 
-function anyIsOnIndexes(commands: NonNullable<Request['resolved']>): boolean {
-  for (const command of commands) if (command?.isOnIndexes) return true;
-  return false;
+function errorOfWatch({ database, hasFailed }: Watched, selected: StrongDatabase | undefined): string | undefined {
+  if (database !== selected) return WATCHED_ELSEWHERE;
+  return hasFailed ? UNGUARDED : undefined;
 }
 
 /** Returns undefined if the command does not block, or has an invalid argument, which its handler then reports. */

@@ -47,6 +47,8 @@ export class ContentLoader {
   /** The size of the current result. */
   #bytes = 0;
   #heapBytes = 0;
+  /** The copy of the last JSON document. */
+  #jsonBytes = 0;
 
   constructor(
     snapshot: DocumentSnapshot,
@@ -143,7 +145,11 @@ export class ContentLoader {
   /** @returns a JSON document, or the key of a hash. */
   #open(name: string): Buffer | StoredJson {
     const key = Buffer.from(name, 'latin1');
-    return this.#schema.isJson ? this.#snapshot.json(key) : key;
+    if (!this.#schema.isJson) return key;
+    const json = this.#snapshot.json(key);
+    this.#memory.hold(json.bytes - this.#jsonBytes, 'external');
+    this.#jsonBytes = json.bytes;
+    return json;
   }
 
   #add(row: Row, source: string, as: string, value: Buffer | number | string | null | undefined): void {

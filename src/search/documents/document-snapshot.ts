@@ -7,6 +7,7 @@ import { CommandError } from '../../protocol/resp/command-error.ts';
 import { NO_RECORD, type RecordRef } from '../../storage/record-store.ts';
 import { NEVER } from '../../storage/records/record.ts';
 import { OpenExpiringHash } from '../../types/collections/field-expiry/open-expiring-hash.ts';
+import { isTree } from '../../types/collections/open-collection.ts';
 import type { PageSnapshot } from '../../types/collections/pages/page-snapshot.ts';
 import { type StoredElement, StoredElements, type StoredPages } from '../../types/collections/stored-elements.ts';
 import type { Dataset } from '../../types/dataset/dataset.ts';
@@ -17,7 +18,8 @@ import { heapBytesOf, MAP_ENTRY_BYTES } from '../value.ts';
 import { StoredJson } from './stored-json.ts';
 
 interface CopyOnWrite {
-  readonly pages: PageSnapshot;
+  /** It copies the changed pages of all keys, so it starts only when a command uses a large document of the index. */
+  pages: PageSnapshot | undefined;
   readonly memory: MemoryAccount;
   readonly unlisten: () => void;
   countedPageBytes: number;
@@ -44,16 +46,27 @@ export class DocumentSnapshot {
 
   /** Copies on write until `release`. The index must stay frozen. @param memory an account of its own. */
   preserve(memory: MemoryAccount): void {
-    const unlisten = this.#dataset.listen({ beforeChange: (_slot, _hash, ref) => this.#beforeChange(ref) });
-    this.#copying = { pages: this.#dataset.collections.pages.snapshot(), memory, unlisten, countedPageBytes: 0 };
+    const unlisten = this.#dataset.listen({
+      opening: ref => this.#preservePagesOf(ref),
+      beforeChange: (_slot, _hash, ref) => this.#beforeChange(ref),
+    });
+    this.#copying = { pages: undefined, memory, unlisten, countedPageBytes: 0 };
   }
 
   release(): void {
     this.#copying?.unlisten();
-    this.#copying?.pages.end();
+    this.#copying?.pages?.end();
     this.#copying?.memory.release();
     this.#copying = undefined;
     this.#oldRecords.clear();
+  }
+
+  #preservePagesOf(ref: RecordRef): void {
+    const { collections, store } = this.#dataset;
+    const { schema } = this.#content;
+    if (this.#copying!.pages !== undefined || this.#dataset.typeOf(ref) !== schema.keyType) return;
+    if (isTree(store.records.valueView(ref)) && schema.hasPrefixOf(store.records.keyView(ref).toString('latin1')))
+      this.#copying!.pages = collections.pages.snapshot();
   }
 
   #beforeChange(ref: RecordRef): void {
@@ -63,6 +76,7 @@ export class DocumentSnapshot {
     if (this.#oldRecords.has(key) || this.#content.documents.idOf(key) === undefined) return this.countMemory();
     const value = records.valueView(ref).toString('latin1');
     this.#oldRecords.set(key, value);
+    this.#preservePagesOf(ref);
     this.countMemory(MAP_ENTRY_BYTES + heapBytesOf(key) + heapBytesOf(value));
   }
 
@@ -70,10 +84,11 @@ export class DocumentSnapshot {
   countMemory(addedHeapBytes = 0): void {
     const copying = this.#copying;
     if (copying === undefined) return;
+    const pageBytes = copying.pages?.preservedBytes ?? 0;
     try {
       copying.memory.hold(addedHeapBytes);
-      copying.memory.hold(copying.pages.preservedBytes - copying.countedPageBytes, 'external');
-      copying.countedPageBytes = copying.pages.preservedBytes;
+      copying.memory.hold(pageBytes - copying.countedPageBytes, 'external');
+      copying.countedPageBytes = pageBytes;
     } catch (error) {
       if (!(error instanceof CommandError)) throw error;
       this.#failure = error;
@@ -136,7 +151,7 @@ export class DocumentSnapshot {
     return record;
   }
 
-  /** `preserve` may be called while a document is being read. */
+  /** The snapshot of the pages may start while a document is being read. */
   readonly #pages: StoredPages = {
     leaf: page =>
       this.#oldPages?.leaf(page, false) ?? Buffer.from(this.#dataset.collections.pages.encode(page)!.content),

@@ -29,6 +29,10 @@ export class StoredJson {
     this.#pace = pace;
   }
 
+  get bytes(): number {
+    return this.#root.end;
+  }
+
   /** @throws CommandError if the path takes too long. */
   *select({ path, fallback }: Location): Steps<Sequence<JsonNode>> {
     const steps = select(this.#root, path!.segments);

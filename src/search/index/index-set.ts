@@ -11,12 +11,21 @@ import type { KeyDirectory } from './key-directory.ts';
 import { KeyFeed } from './key-feed.ts';
 import { type IndexHost, type IndexPorts, LiveIndex } from './live-index.ts';
 
+/** Even a text of short, distinct words is indexed at this rate. */
+const MIN_BYTES_PER_STEP = 128;
+
 /** An index with what it was made from. */
 export interface DefinedIndex {
   readonly definition: Definition;
   /** Equal for equal definitions, whatever their aliases. */
   readonly fingerprint: string;
   readonly index: LiveIndex;
+}
+
+/** Of a whole replica. */
+export interface Sizes {
+  readonly keyBytes: number;
+  readonly indexBytes: number;
 }
 
 /** The indexes of one replica, as its catalog defines them. A dataset without an index has no listener. */
@@ -34,8 +43,10 @@ export class IndexSet {
   readonly #intact = new Set<LiveIndex>();
   /** Those that have to be built again. */
   readonly #obsolete = new Set<LiveIndex>();
-  /** How many keys of each index the current entry has written. */
-  readonly #writes = new Map<LiveIndex, number>();
+  /** The keys of each index that the current entry has written. */
+  readonly #writes = new Map<LiveIndex, { readonly count: number; readonly lastKey: Buffer }>();
+  /** Those that readers have left behind, with the sizes at that time. The oldest is first. */
+  readonly #lagging = new Map<LiveIndex, Sizes>();
   /** What may have background work, in the order of their turns. */
   readonly #busy = new Set<LiveIndex | KeyFeed>();
 
@@ -72,21 +83,36 @@ export class IndexSet {
   *catchUp(): Steps<void> {
     this.#adopt();
     let steps = 0;
-    for (const [index, count] of this.#writes) {
-      // A build may be in the middle of a far larger document.
-      const maxSteps = index.isBuilding ? steps + count * STEPS_PER_SLICE : Number.POSITIVE_INFINITY;
+    for (const [index, { count, lastKey }] of this.#writes) {
+      let stepsLeft: number | undefined;
       for (const _ of index.catchUp(count)) {
-        if (++steps === maxSteps) break;
-        if (steps % STEPS_PER_SLICE === 0) yield;
+        // The backlog may have far larger documents than the entry.
+        stepsLeft ??= count * (STEPS_PER_SLICE + (index.dataset.valueSizeOf(lastKey)?.bytes ?? 0) / MIN_BYTES_PER_STEP);
+        if (--stepsLeft <= 0) break;
+        if (++steps % STEPS_PER_SLICE === 0) yield;
       }
+      if (index.readers > 0) getOrCreate(this.#lagging, index, () => this.#sizes);
       this.wake(index);
     }
     this.#writes.clear();
   }
 
+  /** The current sizes. If queries have kept an index from following its keys, also those before that. */
+  get recentSizes(): readonly Sizes[] {
+    for (const [index, sizes] of this.#lagging)
+      if (index.isBehind) return [this.#sizes, sizes];
+      else this.#lagging.delete(index);
+    return [this.#sizes];
+  }
+
+  get #sizes(): Sizes {
+    return { keyBytes: this.#databases.shared.bytes, indexBytes: this.#databases.sum(({ indexBytes }) => indexBytes) };
+  }
+
   /** Call this when the index may have got background work. */
   wake(index: LiveIndex): void {
     if (index.hasBacklog) this.#busy.add(index);
+    if (!index.isBehind) this.#lagging.delete(index);
   }
 
   /** Whether an index may lack documents. */
@@ -98,11 +124,16 @@ export class IndexSet {
     return this.#busy.size > 0 || this.#isOutdated || this.#host?.pages.hasReleased === true;
   }
 
-  /** Continues the build of an index while that is allowed. The steps may be abandoned. */
-  *build(index: LiveIndex, mayBuild: () => boolean): Steps<void> {
+  /**
+   * Continues the build of an index while that is allowed. The steps may be abandoned.
+   *
+   * @param isUrgent for a transaction, which must not wait for other builds.
+   */
+  *build(index: LiveIndex, mayBuild: () => boolean, isUrgent = false): Steps<void> {
     const feed = this.#feeds.get(index.dataset)!;
     if (!mayBuild()) feed.dropDirectory();
-    for (const steps = feed.build(); index.isBuilding && mayBuild() && !steps.next().done; ) yield;
+    const steps = isUrgent ? feed.buildAlone(index) : feed.build();
+    while (index.isBuilding && mayBuild() && !steps.next().done) yield;
   }
 
   /** One time slice of freeing or building indexes. Call this between entries. @returns false if there was no work. */
@@ -180,7 +211,8 @@ export class IndexSet {
   #newFeed(dataset: Dataset): KeyFeed {
     return new KeyFeed(dataset, {
       pace: this.#host!.pace,
-      written: index => this.#writes.set(index, (this.#writes.get(index) ?? 0) + 1),
+      written: (index, lastKey) =>
+        this.#writes.set(index, { count: (this.#writes.get(index)?.count ?? 0) + 1, lastKey }),
       fed: index => this.wake(index),
       replaced: indexes => this.#replace(indexes),
     });
@@ -192,7 +224,7 @@ export class IndexSet {
     if (feed.isEmpty) this.#feeds.delete(index.dataset);
     if (this.#intact.delete(index)) index.releasePages();
     index.dispose();
-    for (const set of [this.#obsolete, this.#writes, this.#busy]) set.delete(index);
+    for (const set of [this.#obsolete, this.#writes, this.#lagging, this.#busy]) set.delete(index);
   }
 
   #replace(indexes: Iterable<LiveIndex>): void {

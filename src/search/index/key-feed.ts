@@ -1,6 +1,6 @@
 import type { Steps } from '../../lib/steps.ts';
 import { COST, type Pace } from '../../lib/time-slices.ts';
-import { pageOf } from '../../storage/operations/key-page.ts';
+import { END_OF_KEYS, FIRST_POSITION, pageOf } from '../../storage/operations/key-page.ts';
 import type { ValueType } from '../../storage/records/value-type.ts';
 import type { Dataset } from '../../types/dataset/dataset.ts';
 import { JSON_TYPE_NAME } from '../../types/json/document.ts';
@@ -19,7 +19,7 @@ const MAX_FILL_FOR_DIRECTORY = 7 / 8;
 export interface KeyFeedPorts {
   readonly pace: Pace;
   /** A write has given the index a key. */
-  written(index: LiveIndex): void;
+  written(index: LiveIndex, key: Buffer): void;
   /** A build has given the index keys, or has ended. */
   fed(index: LiveIndex): void;
   /** The dataset has been flushed or swapped, so its indexes must be replaced. */
@@ -55,9 +55,9 @@ export class KeyFeed {
     this.#unlisten = dataset.listen({
       changed: (_slot, key, previous, type) => {
         if (isDocument(previous) !== isDocument(type)) this.#directory?.set(key, isDocument(type));
-        if (isDocument(previous) || isDocument(type)) this.#noteWrite(key, previous === undefined);
+        if (isDocument(previous) || isDocument(type)) this.#noteWrite(key, previous, type);
       },
-      expiryChanged: (_slot, key) => this.#noteWrite(key, false),
+      expiryChanged: (_slot, key) => this.#noteWrite(key),
       cleared: () => ports.replaced(this.#indexes),
       swapped: () => ports.replaced(this.#indexes),
     });
@@ -111,11 +111,14 @@ export class KeyFeed {
     this.dropDirectory();
   }
 
-  #noteWrite(bytes: Buffer, isNew: boolean): void {
+  /** The types are those before and after the write. Both are omitted for a change of the expiry. */
+  #noteWrite(bytes: Buffer, previous?: ValueType, type?: ValueType): void {
     const key = bytes.toString('latin1');
     this.#byPrefix.visit(key, index => {
-      index.noteChange(key, isNew);
-      this.#ports.written(index);
+      const { keyType } = index.schema;
+      if ((previous ?? type) !== undefined && previous !== keyType && type !== keyType) return;
+      index.noteChange(key, Number(type === keyType) - Number(previous === keyType));
+      this.#ports.written(index, bytes);
     });
   }
 
@@ -125,6 +128,28 @@ export class KeyFeed {
       this.#indexing ??= this.#index(this.#scan.isActive ? this.#scanPage() : this.#listPage());
       if (!this.#indexing.next().done) yield;
       else this.#indexing = undefined;
+    }
+  }
+
+  /** Builds one index from the start, without waiting for the others. If the steps are abandoned, `build` goes on. */
+  *buildAlone(index: LiveIndex): Steps<void> {
+    const { schema } = index;
+    for (const key of this.directory?.keysWith(schema.prefixes) ?? this.#allKeys()) {
+      if (this.#ports.pace.spend(2 * COST.lookup)) yield;
+      if (!schema.hasPrefixOf(key)) continue;
+      index.noteChange(key);
+      yield* index.catchUp(1);
+    }
+    this.#scan.leave(index);
+    this.#listings.delete(index);
+    this.#endBuild(index);
+  }
+
+  *#allKeys(): Generator<string, undefined> {
+    for (let from = FIRST_POSITION; from < END_OF_KEYS; ) {
+      const { keys, next } = pageOf(this.#dataset.store, from, KEYS_PER_PAGE, () => true);
+      for (const key of keys) yield key.toString('latin1');
+      from = next;
     }
   }
 

@@ -63,8 +63,8 @@ export class LiveIndex {
   readonly #changed: ChangedKeys;
   /** These return the graphs to the cache. */
   readonly #detachers: ((hasFailed: boolean) => void)[] = [];
-  /** About how many of `#changed` writes have created. */
-  #newKeys = 0;
+  /** About how many of `#changed` were created, less those that were deleted. */
+  #growth = 0;
   /** The change of one document. It outlives abandoned steps, so that no document stays half updated. */
   #update: Steps<void> | undefined;
   /** How far queries are ahead of the maintenance that they have kept waiting. */
@@ -107,12 +107,12 @@ export class LiveIndex {
 
   /** Whether `refresh` has work. */
   get isStale(): boolean {
-    return this.#isBehind || this.hasExpiredBy(expiredUntilMs(this.dataset.context));
+    return this.isBehind || this.hasExpiredBy(expiredUntilMs(this.dataset.context));
   }
 
   /** Whether `maintain` has work. */
   get hasBacklog(): boolean {
-    return this.#isBehind || this.#needsMaintenance;
+    return this.isBehind || this.#needsMaintenance;
   }
 
   /** Whether `maintain` must run before the next query. Queries are slow without a graph, and would starve its build. */
@@ -120,7 +120,8 @@ export class LiveIndex {
     return this.#owedSteps >= STEPS_PER_SLICE && this.#needsMaintenance;
   }
 
-  get #isBehind(): boolean {
+  /** Whether changed keys wait. */
+  get isBehind(): boolean {
     return !this.#isDisposed && (this.#update !== undefined || this.#changed.size > 0);
   }
 
@@ -145,9 +146,10 @@ export class LiveIndex {
     this.#owedSteps = this.#needsMaintenance ? Math.min(this.#owedSteps + steps, MAX_OWED_STEPS) : 0;
   }
 
-  noteChange(key: string, isNew = false): void {
+  /** @param growth 1 if a write has created the key, and −1 if it has deleted it. */
+  noteChange(key: string, growth = 0): void {
     this.#guarded(() => this.#changed.add(key));
-    if (isNew) this.#newKeys++;
+    this.#growth += growth;
   }
 
   hasExpiredBy(ms: number): boolean {
@@ -158,8 +160,8 @@ export class LiveIndex {
   *catchUp(count = Number.POSITIVE_INFINITY): Steps<void> {
     let left = count + Number(this.#update !== undefined);
     const advance = (): void => {
-      for (; left > 0 && this.#isBehind; left--) {
-        this.#update ??= this.#read(this.#changed.take());
+      for (; left > 0 && this.isBehind; left--) {
+        this.#update ??= this.#read(this.#takeChanged());
         if (!this.#update.next().done) return;
         this.#update = undefined;
       }
@@ -170,6 +172,11 @@ export class LiveIndex {
       this.dataset.store.releaseCursor();
       if (this.#update === undefined || this.readers > 0) return;
     }
+  }
+
+  #takeChanged(): string {
+    this.#growth -= this.#growth / this.#changed.size;
+    return this.#changed.take();
   }
 
   /** Indexes all changed keys, and removes what has expired but has yet to be deleted. */
@@ -238,12 +245,14 @@ export class LiveIndex {
     this.#countedBytes = bytes;
   }
 
-  /** Includes the new keys that wait. Otherwise writes during a query could take the memory that these need. */
+  /**
+   * Without the deleted keys that wait: otherwise eviction would not lower the size during a query, and would go on. It
+   * is never more than the real size, because no key may be evicted on an estimate.
+   */
   #expectedBytes(): number {
     const { documents, unpagedBytes } = this.content;
-    this.#newKeys = Math.min(this.#newKeys, this.#changed.size);
-    const waitingShare = this.#newKeys / (documents.size + DAMPING_DOCUMENTS);
-    return Math.round((this.#pageBytes + unpagedBytes) * (1 + waitingShare));
+    const deleted = Math.min(Math.max(0, -this.#growth), documents.size);
+    return Math.round((this.#pageBytes + unpagedBytes) * (1 - deleted / (documents.size + DAMPING_DOCUMENTS)));
   }
 
   releasePages(): void {

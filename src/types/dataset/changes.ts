@@ -21,6 +21,8 @@ export interface ChangeListener {
   readonly readsStore?: boolean;
   /** Precedes `changed` and `expiryChanged`, for copy-on-write. @param ref the current record, or `NO_RECORD`. */
   beforeChange?(slot: number, hash: number, ref: RecordRef): void;
+  /** A command opens a collection. It may change a large one's pages before `beforeChange`. */
+  opening?(ref: RecordRef): void;
   /** The value that is about to be overwritten or deleted has expired. */
   expired?(key: Buffer): void;
   /**
@@ -45,13 +47,14 @@ export interface ChangeListener {
 
 /** A dataset's listeners. Frequent calls have their own lists, so that they cost nothing while no listener wants them. */
 export type Listeners = Readonly<
-  Record<'all' | 'beforeChange' | 'changed' | 'missed' | 'elementChanged', readonly ChangeListener[]>
+  Record<'all' | 'opening' | 'beforeChange' | 'changed' | 'missed' | 'elementChanged', readonly ChangeListener[]>
 >;
 
 export function listenersOf(all: readonly ChangeListener[]): Listeners {
   const having = (method: keyof ChangeListener) => all.filter(listener => listener[method] !== undefined);
   return {
     all,
+    opening: having('opening'),
     beforeChange: having('beforeChange'),
     changed: having('changed'),
     missed: having('missed'),

@@ -147,6 +147,8 @@ export class Dataset implements CollectionRecords {
     if (live === undefined) return undefined;
     this.#store.countHit(live.ref);
     if (this.types.typeOf(live.actor) !== type) throw new CommandError(WRONG_TYPE);
+    const { opening } = this.#listeners;
+    for (let i = 0; i < opening.length; i++) opening[i]!.opening!(live.ref);
     return live;
   }
 

@@ -97,7 +97,7 @@ export class Evictor implements HitCounters {
     const { maxMemoryBytes } = this.#policy;
     if (maxMemoryBytes === 0) return 0;
     const { databases, shard } = this.#group.machine;
-    const limit = limitOfKeys(this.#memory().limitOf(shard.id), databases);
+    const limit = limitOfKeys(this.#memory().limitOf(shard.id), indexes);
     const overshoot = Math.max(maxMemoryBytes, MIN_OVERSHOOT_BYTES);
     if (this.canEvict && !this.#isExhausted) return Math.max(databases.shared.bytes, limit) + overshoot;
     // Other shards evict for one that has no victims, for example because all its keys are moving.

@@ -195,7 +195,7 @@ export class ReplicaSearch {
   }
 
   *#prepare(index: LiveIndex, mustComplete: boolean): Steps<void> {
-    const building = this.indexes.build(index, this.#ports.mayBuildIndex);
+    const building = this.indexes.build(index, this.#ports.mayBuildIndex, mustComplete);
     yield* building.take(mustComplete ? Number.POSITIVE_INFINITY : STEPS_PER_SLICE);
     if (index.isBuilding || !index.isStale) return;
     yield* this.queue.finishReadersOf(index);

@@ -9,7 +9,7 @@ import { errorReply } from '../../../protocol/resp/encoded-reply.ts';
 import { DocumentSnapshot } from '../../../search/documents/document-snapshot.ts';
 import type { DefinedIndex, IndexSet } from '../../../search/index/index-set.ts';
 import type { LiveIndex } from '../../../search/index/live-index.ts';
-import { MemoryAccount } from '../../../search/memory-account.ts';
+import { MemoryAccount, QueryMemoryError } from '../../../search/memory-account.ts';
 import { readIndex } from '../../../search/shard-query.ts';
 import type { LocalRead } from '../../../types/dataset/execution-context.ts';
 import type { SharedState } from '../../../types/dataset/shared-state.ts';
@@ -19,6 +19,8 @@ import type { ShardSearch } from './shard-search.ts';
 
 /** Several queries of an index take turns, so that a short one can pass a long one. Each needs its own memory. */
 const MAX_READERS = 4;
+/** For all indexes together, because a write may have to copy its old value for each query. */
+const MAX_QUERIES = 8;
 
 const KEEP_ALIVE_MS = 100;
 
@@ -83,6 +85,9 @@ export class SearchQueue {
   /** They are reported after the time slice, because a client's next command may apply entries at once. */
   readonly #outcomes: (readonly [QueuedSearch, SearchOutcome])[] = [];
   #keepAliveMs = 0;
+  #queryCount = 0;
+  /** It falls when the queries do not fit into memory together, until the queue is empty. */
+  #maxQueries = MAX_QUERIES;
 
   constructor(indexes: IndexSet, shared: SharedState, resolve: Resolve, ports: SearchPorts) {
     this.#indexes = indexes;
@@ -98,6 +103,7 @@ export class SearchQueue {
   /** The replica must have applied all entries that the search has to see. */
   add(search: QueuedSearch): void {
     const name = `${search.dbIndex} ${search.args[1]}`;
+    if (this.#searches.size === 0) this.#maxQueries = MAX_QUERIES;
     this.#searches.add(search);
     getOrCreate(this.#lines, name, () => new Fifo()).put(search);
     this.#turns.add(name);
@@ -141,7 +147,8 @@ export class SearchQueue {
     const line = this.#lines.get(name)!;
     for (; !line.isEmpty; line.drop()) {
       const search = line.peek()!;
-      if (this.#searches.has(search) && (slice.isSpent || !this.#tryToStart(search, slice))) return;
+      const isFull = slice.isSpent || this.#queryCount >= this.#maxQueries;
+      if (this.#searches.has(search) && (isFull || !this.#tryToStart(search, slice))) return;
     }
     this.#lines.delete(name);
     this.#turns.delete(name);
@@ -182,6 +189,7 @@ export class SearchQueue {
     const steps = encoded(() => readIndex({ ...defined, snapshot }, read));
     const query = { search, index, snapshot, memory, clock, steps };
     index.readers++;
+    this.#queryCount++;
     if (this.#run(query, slice)) return;
     snapshot.preserve(new MemoryAccount(workingMemory));
     this.#turns.add(query);
@@ -206,7 +214,10 @@ export class SearchQueue {
       if (!done) return false;
       this.#end(query.search, query.snapshot.hasReadExpiring ? 'needs entry' : value);
     } catch (error) {
-      this.#fail(query.search, error);
+      if (error instanceof QueryMemoryError && this.#queryCount > 1) {
+        this.#maxQueries = this.#queryCount - 1;
+        this.add(query.search);
+      } else this.#fail(query.search, error);
     }
     this.#release(query);
     return true;
@@ -215,6 +226,7 @@ export class SearchQueue {
   #release(query: Query): void {
     this.#turns.delete(query);
     query.index.readers--;
+    this.#queryCount--;
     query.snapshot.release();
     query.memory.release();
   }
