@@ -54,7 +54,6 @@ it('a search that would take minutes lets writes pass, and ends with its client'
   await until('it has begun', async () => String(await call(`CLIENT LIST ID ${id}`)).includes('cmd=ft.search'));
   for (let i = 2; i <= 10; i++) await call(`HSET slow:${i} text new`);
   searcher.client.disconnect();
-  await call(`CLIENT KILL ID ${id}`);
   expect([await search, await count('slow', 'new')]).toEqual(['closed', 9]);
 });
 

@@ -28,8 +28,8 @@ describe('With an index for each tenant', () => {
     while (machine.indexes.work(true));
   }
 
-  function tenants(indexes: number): SearchReplica {
-    const replica = new SearchReplica();
+  function tenants(indexes: number, isMemoryScarce = () => false): SearchReplica {
+    const replica = new SearchReplica([], { isMemoryScarce });
     run(
       replica,
       times(KEYS, i => `HSET t${i % 50}:${i} n ${i}`),
@@ -65,11 +65,12 @@ describe('With an index for each tenant', () => {
   });
 
   it('a build goes on when the directory yields its memory', () => {
-    const replica = tenants(10);
+    let isScarce = false;
+    const replica = tenants(10, () => isScarce);
     const { machine } = replica;
     applyOn(machine, [requestOf(create(49))]);
     const before = machine.databases.usedBytes;
-    applyOn(machine, [], { limitBytes: machine.databases.shared.bytes });
+    isScarce = true;
     machine.indexes.compact();
     expect(machine.databases.usedBytes).toBeLessThan(before - 8 * KEYS);
     run(replica, []);

@@ -284,10 +284,9 @@ export class Session {
 
   /** Whether the command has to wait for its keyspace, for an index, for eviction, or for published messages. */
   #hasBackpressure(command: RegisteredCommand): boolean {
-    const { clock, pubsub } = this.#environment;
+    const { pubsub } = this.#environment;
     const { transaction } = this.connection;
-    if (transaction?.isOnIndexes && command.fullName === 'exec' && this.#strong.awaitsIndexes(transaction, clock))
-      return true;
+    if (transaction?.isOnIndexes && command.fullName === 'exec' && this.#strong.awaitsIndexes(transaction)) return true;
     if (command.usesKeyspace && this.connection.selected.keyed?.delaysCommand?.(this.#onProgress)) return true;
     if (command.mayGrow && this.connection.selected.database?.eviction?.delaysWrite?.(this.#onProgress)) return true;
     if (!pubsub.hasBacklog || !(command.isPublication || command.isOnScripts || command.fullName === 'exec'))

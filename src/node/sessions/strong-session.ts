@@ -16,7 +16,6 @@ import {
   type StrongRequest,
   type WatchedKey,
 } from '../../keyspaces/strong-request.ts';
-import type { Clock } from '../../lib/ports/clock.ts';
 import type { WorkingMemory } from '../../lib/working-memory.ts';
 import { slotOf } from '../../protocol/redis/slots.ts';
 import { CommandError } from '../../protocol/resp/command-error.ts';
@@ -43,7 +42,7 @@ export interface StrongRunner {
   submit(database: StrongDatabase, request: StrongRequest): void;
 }
 
-type StrongServer = Pick<Server, 'renames' | 'clusterEnabled' | 'clusterView' | 'membership' | 'setting'>;
+type StrongServer = Pick<Server, 'renames' | 'clusterEnabled' | 'clusterView' | 'membership' | 'setting' | 'wallMs'>;
 
 type WriteReply = (reply: ReplyWriter, bytes: Buffer) => void;
 
@@ -73,8 +72,8 @@ const OBJECT_REFCOUNT = [Buffer.from('object'), Buffer.from('refcount')];
 const UNGUARDED = 'EXECABORT Transaction discarded because a WATCH before it has failed: watch the keys again.';
 
 /**
- * A client that has closed its side may still read replies, as `nc` does. If its transaction waits for longer than this,
- * it has probably given up, and the late writes would replace newer ones.
+ * A client that has closed its side may still read replies, as `nc` does. If its search takes longer than this, it has
+ * probably given up. The search would then delay others, and a transaction's late writes would replace newer ones.
  */
 const HALF_CLOSED_WAIT_MS = 1_000;
 
@@ -229,6 +228,7 @@ export class StrongSession implements StrongTransactions, RequestOwner {
   #searchClient(): Omit<SearchCall, 'args' | 'complete'> {
     const connection = this.#connection;
     const { strong, selection } = connection.selected;
+    const untilMs = this.#server.wallMs() + HALF_CLOSED_WAIT_MS;
     return {
       protocol: connection.protocol,
       selection,
@@ -236,7 +236,8 @@ export class StrongSession implements StrongTransactions, RequestOwner {
       caller: this.#callerOf(true),
       user: connection.user.name,
       submit: request => this.#runner.submit(strong!, Object.assign(request, { source: this.source })),
-      isAbandoned: () => connection.isClosing || connection.isClosed,
+      isAbandoned: () =>
+        connection.isClosing || connection.isClosed || (connection.hasEndedInput && this.#server.wallMs() > untilMs),
     };
   }
 
@@ -314,18 +315,13 @@ export class StrongSession implements StrongTransactions, RequestOwner {
   }
 
   /** Whether `EXEC` has to wait, for a transaction that `isOnIndexes`. */
-  awaitsIndexes(transaction: Transaction, clock: Clock): boolean {
+  awaitsIndexes(transaction: Transaction): boolean {
     const connection = this.#connection;
     const keyspace = connection.selected.strong?.commands;
     // A sharded keyspace refuses the transaction, and a stale read must not need a leader.
     if (keyspace?.shardCount !== 1 || transaction.isAborted || (transaction.isRead && connection.isReadOnly))
       return false;
-    if (this.#indexWait === undefined) {
-      const [client, untilMs] = [this.#searchClient(), clock.monotonicMs() + HALF_CLOSED_WAIT_MS];
-      const isAbandoned = (): boolean =>
-        client.isAbandoned() || (connection.hasEndedInput && clock.monotonicMs() > untilMs);
-      this.#indexWait = new IndexWait(transaction, keyspace, { ...client, isAbandoned }, this.#onProgress);
-    }
+    this.#indexWait ??= new IndexWait(transaction, keyspace, this.#searchClient(), this.#onProgress);
     return !this.#indexWait.isOver;
   }
 

@@ -211,6 +211,7 @@ export class IndexSet {
   #newFeed(dataset: Dataset): KeyFeed {
     return new KeyFeed(dataset, {
       pace: this.#host!.pace,
+      isMemoryScarce: () => this.#ports.isMemoryScarce?.() === true,
       written: (index, lastKey) =>
         this.#writes.set(index, { count: (this.#writes.get(index)?.count ?? 0) + 1, lastKey }),
       fed: index => this.wake(index),

@@ -13,11 +13,11 @@ const KEYS_PER_PAGE = 32;
 
 /** A database with this many indexes probably has one for each tenant, and keeps creating and dropping them. */
 const MIN_INDEXES_FOR_DIRECTORY = 8;
-/** The directory only saves time, so it is dropped once the keys fill this share of their memory limit. */
-const MAX_FILL_FOR_DIRECTORY = 7 / 8;
 
 export interface KeyFeedPorts {
   readonly pace: Pace;
+  /** The directory only saves time, and must not cause evictions. */
+  isMemoryScarce(): boolean;
   /** A write has given the index a key. */
   written(index: LiveIndex, key: Buffer): void;
   /** A build has given the index keys, or has ended. */
@@ -80,7 +80,11 @@ export class KeyFeed {
     const hasKeys = this.#dataset.store.accounts.keyCount > 0;
     this.#indexes.add(index);
     for (const prefix of index.schema.prefixes) this.#byPrefix.add(prefix, index);
-    if (this.#directory === undefined && this.#indexes.size >= MIN_INDEXES_FOR_DIRECTORY && this.#hasSpareMemory) {
+    if (
+      this.#directory === undefined &&
+      this.#indexes.size >= MIN_INDEXES_FOR_DIRECTORY &&
+      !this.#ports.isMemoryScarce()
+    ) {
       this.#directory = new KeyDirectory(this.#dataset);
       if (hasKeys) this.#scan.join(this.#directory);
     }
@@ -197,15 +201,10 @@ export class KeyFeed {
     this.#ports.fed(index);
   }
 
-  get #hasSpareMemory(): boolean {
-    const { context, bytes } = this.#dataset.shared;
-    return context.limitBytes === 0 || bytes < MAX_FILL_FOR_DIRECTORY * context.limitBytes;
-  }
-
   /** One step of reclaiming memory. */
   compact(): void {
-    if (this.#hasSpareMemory) this.#directory?.compact();
-    else this.dropDirectory();
+    if (this.#directory !== undefined && this.#ports.isMemoryScarce()) this.dropDirectory();
+    this.#directory?.compact();
   }
 
   dropDirectory(): void {

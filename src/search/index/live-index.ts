@@ -24,6 +24,8 @@ const DAMPING_DOCUMENTS = 64;
 export interface IndexPorts {
   readonly stemmer: Stemmer;
   readonly log: Log;
+  /** Whether the keyspace is close to its memory limit. By default it never is. */
+  readonly isMemoryScarce?: (() => boolean) | undefined;
   /** Without it, each index builds its graphs anew. */
   readonly graphs?: GraphCache | undefined;
   /** Distinguishes the replica from the others of its node, also after a restart. */

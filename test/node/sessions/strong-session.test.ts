@@ -45,6 +45,7 @@ it('WATCH accepts 300,000 keys', () => {
     commands: [[Buffer.from('PING')]],
     isRead: true,
     mayGrow: false,
+    isOnIndexes: false,
   });
   expect(requests.at(-1)!.watched).toHaveLength(300_000);
   expect(output()).toMatch(/^\+OK\r\n/);

@@ -36,6 +36,8 @@ export interface KeyspaceMemory {
   readonly canEvict: boolean;
   /** Whether search indexes may continue to be built. */
   readonly hasRoomForIndexes: boolean;
+  /** Whether what only saves time should give up its memory. */
+  readonly isScarce: boolean;
   /** The size at which the shard would fill `maxmemory`; 0 if that is unlimited. */
   limitOf(id: ShardId): number;
   /** The size down to which the shard evicts, so that all together use this share of `maxmemory`. */
@@ -96,7 +98,7 @@ export class Evictor implements HitCounters {
   get limitBytes(): number {
     const { maxMemoryBytes } = this.#policy;
     if (maxMemoryBytes === 0) return 0;
-    const { databases, shard } = this.#group.machine;
+    const { databases, indexes, shard } = this.#group.machine;
     const limit = limitOfKeys(this.#memory().limitOf(shard.id), indexes);
     const overshoot = Math.max(maxMemoryBytes, MIN_OVERSHOOT_BYTES);
     if (this.canEvict && !this.#isExhausted) return Math.max(databases.shared.bytes, limit) + overshoot;

@@ -71,6 +71,7 @@ export class ReplicaSearch {
     this.indexes = new IndexSet(databases, () => shard.catalog, {
       stemmer: ports.stemmer,
       log: ports.log,
+      isMemoryScarce: ports.isMemoryScarce,
       graphs: ports.graphs,
       replicaName: `${ports.firstDb}/${shard.id}`,
       isPartial: (dbIndex, key) => shard.isPartial(dbIndex, key),

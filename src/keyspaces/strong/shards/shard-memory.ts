@@ -19,6 +19,8 @@ const MEASURED_KEYS = 4_096;
 /** An index that has filled `maxmemory` must fit again after a restart, although its size varies. */
 const INDEX_BUILD_SHARE = 1.25;
 
+const SCARCE_SHARE = 7 / 8;
+
 interface Usage {
   readonly bytes: number;
   /** The part of `bytes` in slots that another shard owns: those that are arriving, or have left. */
@@ -71,8 +73,17 @@ export class ShardMemory implements Eviction, KeyspaceMemory {
   get hasRoomForIndexes(): boolean {
     const limit = INDEX_BUILD_SHARE * this.#policy.maxMemoryBytes;
     const { all } = this.#shards;
-    if (limit === 0 || sum(all.map(({ eviction }) => eviction.usedBytes())) <= limit) return true;
+    if (limit === 0 || this.#usedBytes <= limit) return true;
     return sum(all.map(actualBytesOf)) < INDEX_BUILD_SHARE * sum(all.map(recordedBytesOf));
+  }
+
+  get isScarce(): boolean {
+    const { maxMemoryBytes } = this.#policy;
+    return maxMemoryBytes > 0 && this.#usedBytes > SCARCE_SHARE * maxMemoryBytes;
+  }
+
+  get #usedBytes(): number {
+    return sum(this.#shards.all.map(({ eviction }) => eviction.usedBytes()));
   }
 
   get hitCounters(): readonly HitCounters[] {
