@@ -1,4 +1,5 @@
 import { describe, expect, it, vi } from 'vitest';
+import { Headroom } from '../../src/search/index/headroom.ts';
 import { KeyDirectory } from '../../src/search/index/key-directory.ts';
 import { KeyFeed } from '../../src/search/index/key-feed.ts';
 import { TermIndex } from '../../src/search/index/term-index.ts';
@@ -28,8 +29,8 @@ describe('With an index for each tenant', () => {
     while (machine.indexes.work(true));
   }
 
-  function tenants(indexes: number, isMemoryScarce = () => false): SearchReplica {
-    const replica = new SearchReplica([], { isMemoryScarce });
+  function tenants(indexes: number, headroom = () => Headroom.UNLIMITED): SearchReplica {
+    const replica = new SearchReplica([], { headroom });
     run(
       replica,
       times(KEYS, i => `HSET t${i % 50}:${i} n ${i}`),
@@ -65,12 +66,12 @@ describe('With an index for each tenant', () => {
   });
 
   it('a build goes on when the directory yields its memory', () => {
-    let isScarce = false;
-    const replica = tenants(10, () => isScarce);
+    let headroom = Headroom.UNLIMITED;
+    const replica = tenants(10, () => headroom);
     const { machine } = replica;
     applyOn(machine, [requestOf(create(49))]);
     const before = machine.databases.usedBytes;
-    isScarce = true;
+    headroom = new Headroom(100, 90);
     machine.indexes.compact();
     expect(machine.databases.usedBytes).toBeLessThan(before - 8 * KEYS);
     run(replica, []);

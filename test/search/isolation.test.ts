@@ -1,7 +1,10 @@
 import { describe, expect, it } from 'vitest';
+import type { KeyspacePolicy } from '../../src/keyspaces/policy.ts';
 import { RemoteVoter } from '../../src/keyspaces/strong/requests/remote-voter.ts';
 import { VoterRouter } from '../../src/keyspaces/strong/requests/voter-router.ts';
+import { ShardMemory } from '../../src/keyspaces/strong/shards/shard-memory.ts';
 import { DocumentSnapshot } from '../../src/search/documents/document-snapshot.ts';
+import { Headroom } from '../../src/search/index/headroom.ts';
 import { LiveIndex } from '../../src/search/index/live-index.ts';
 import { ShardedNodes } from '../keyspaces/strong/shards/sharded-nodes.ts';
 import type { Client } from '../node/linked-nodes.ts';
@@ -20,9 +23,9 @@ const longSearch = (slices = 100, options = ''): string =>
 function start(
   nodeCount = 1,
   lines = [CREATE, ...times(DOCUMENTS, i => `HSET d:${i} t red,w${i}`)],
-  maxMemoryBytes = 0,
+  policy: Partial<KeyspacePolicy> = {},
 ) {
-  const nodes = new ShardedNodes({ maxMemoryBytes }, nodeCount);
+  const nodes = new ShardedNodes(policy, nodeCount);
   const name = [...nodes.nodes.keys()].find(each => !nodes.keyspaceOf(each).group.isVoter) ?? 'n1';
   const [client, searcher] = [nodes.client(name), nodes.client(name)];
   client.pipeline(lines);
@@ -144,27 +147,6 @@ describe('During a long search', () => {
     expect(memory.usedBytes).toBe(0);
   });
 
-  it('the size of the index falls with deleted keys, and does not rise with new ones by a guess', () => {
-    const { nodes, client, begin } = start();
-    const { index } = nodes.keyspaceOf('n1').group.machine.indexes.find(0, 'i')!;
-    const before = index.bytes;
-    begin(longSearch());
-    client.pipeline(times(DOCUMENTS, i => `HSET d:new${i} other 1`));
-    expect(index.bytes).toBeLessThan(1.1 * before);
-    client.call(`DEL ${times(DOCUMENTS, i => `d:new${i} d:${i}`).join(' ')}`);
-    expect(index.bytes).toBeLessThan(0.5 * before);
-  });
-
-  it('writes leave room for their postings', () => {
-    const write = (i: number): string => `HSET d:${i} t red,w${i},${times(40, String)}`;
-    const { nodes, client, searcher, begin } = start(1, [CREATE, ...times(DOCUMENTS, write)], 1 << 20);
-    begin(longSearch(200));
-    const replies = times(30, round => client.pipeline(times(100, i => write(1_000 + 100 * round + i))));
-    expect([isWaiting(searcher), replies.at(-1)!.slice(0, 4)]).toEqual([true, '-OOM']);
-    client.call(COUNT);
-    expect(nodes.keyspaceOf('n1').group.machine.databases.usedBytes).toBeLessThan(1.5 * 2 ** 20);
-  });
-
   it('another waits if both do not fit into the working memory', () => {
     const { client, searcher, begin, memory } = start();
     memory.limits = { totalBytes: 8 << 20, heapBytes: 2.75 * 2 ** 20 };
@@ -189,6 +171,30 @@ describe('During a long search', () => {
     searcher.session.close();
     nodes.advance(300);
     expect(memory.usedBytes).toBe(0);
+  });
+});
+
+describe('Writes during a long search leave the memory about full', () => {
+  const LIMIT = 1 << 20;
+  const write = (i: number): string => `HSET d:${i} t red,w${i},${times(60, String)}`;
+
+  function filledShare(evictionPolicy: 'noeviction' | 'allkeys-lru'): number {
+    const policy = { maxMemoryBytes: LIMIT, evictionPolicy };
+    const { nodes, client, begin } = start(1, [CREATE, ...times(DOCUMENTS, write)], policy);
+    begin(longSearch());
+    for (let round = 0; round < 20; round++) client.pipeline(times(100, i => write(1_000 + 100 * round + i)));
+    client.call(COUNT);
+    nodes.advance(500);
+    return nodes.keyspaceOf('n1').group.machine.databases.usedBytes / LIMIT;
+  }
+
+  it.for(['noeviction', 'allkeys-lru'] as const)('with %s', policy =>
+    expect(Math.abs(filledShare(policy) - 1)).toBeLessThan(0.25),
+  );
+
+  it('unless the index may lag without a limit', () => {
+    plant(ShardMemory.prototype, 'headroom', { get: () => Headroom.UNLIMITED });
+    expect(filledShare('noeviction')).toBeGreaterThan(1.5);
   });
 });
 

@@ -183,7 +183,7 @@ export class Shard {
           wouldRefuse: this.#ports.wouldRefuse,
           hasDiskBacklog: () => this.#durability.hasBacklog,
           monotonicMs: () => host.clock.monotonicMs(),
-          isMemoryScarce: () => this.#ports.memory().isScarce,
+          headroom: () => this.#ports.memory().headroom,
           mayBuildIndex: () => this.#ports.memory().hasRoomForIndexes,
           canEvict: () => this.#ports.memory().canEvict && !this.group.isStuckOnDisk,
           isLfu: () => isLfu(this.#policy.evictionPolicy),

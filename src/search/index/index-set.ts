@@ -11,8 +11,15 @@ import type { KeyDirectory } from './key-directory.ts';
 import { KeyFeed } from './key-feed.ts';
 import { type IndexHost, type IndexPorts, LiveIndex } from './live-index.ts';
 
-/** Even a text of short, distinct words is indexed at this rate. */
+/** Even a text of short, distinct words is indexed at this rate, and takes at most this much memory for its size. */
 const MIN_BYTES_PER_STEP = 128;
+const MAX_BYTES_PER_BYTE = 16;
+
+/** The keys of an index that the current entry has written. */
+interface Writes {
+  readonly count: number;
+  readonly lastKey: Buffer;
+}
 
 /** An index with what it was made from. */
 export interface DefinedIndex {
@@ -20,12 +27,6 @@ export interface DefinedIndex {
   /** Equal for equal definitions, whatever their aliases. */
   readonly fingerprint: string;
   readonly index: LiveIndex;
-}
-
-/** Of a whole replica. */
-export interface Sizes {
-  readonly keyBytes: number;
-  readonly indexBytes: number;
 }
 
 /** The indexes of one replica, as its catalog defines them. A dataset without an index has no listener. */
@@ -43,10 +44,7 @@ export class IndexSet {
   readonly #intact = new Set<LiveIndex>();
   /** Those that have to be built again. */
   readonly #obsolete = new Set<LiveIndex>();
-  /** The keys of each index that the current entry has written. */
-  readonly #writes = new Map<LiveIndex, { readonly count: number; readonly lastKey: Buffer }>();
-  /** Those that readers have left behind, with the sizes at that time. The oldest is first. */
-  readonly #lagging = new Map<LiveIndex, Sizes>();
+  readonly #writes = new Map<LiveIndex, Writes>();
   /** What may have background work, in the order of their turns. */
   readonly #busy = new Set<LiveIndex | KeyFeed>();
 
@@ -76,43 +74,29 @@ export class IndexSet {
     return this.#writes.size > 0 || this.#isOutdated;
   }
 
-  /**
-   * Call this at the end of an entry. It indexes as many keys as the entry has written, so writes neither outrun an index
-   * nor wait for its backlog. Unlike other steps in this folder, these are whole time slices.
-   */
+  /** Call this at the end of an entry. Unlike other steps in this folder, these are whole time slices. */
   *catchUp(): Steps<void> {
     this.#adopt();
     let steps = 0;
-    for (const [index, { count, lastKey }] of this.#writes) {
-      let stepsLeft: number | undefined;
-      for (const _ of index.catchUp(count)) {
-        // The backlog may have far larger documents than the entry.
-        stepsLeft ??= count * (STEPS_PER_SLICE + (index.dataset.valueSizeOf(lastKey)?.bytes ?? 0) / MIN_BYTES_PER_STEP);
-        if (--stepsLeft <= 0) break;
-        if (++steps % STEPS_PER_SLICE === 0) yield;
-      }
-      if (index.readers > 0) getOrCreate(this.#lagging, index, () => this.#sizes);
+    for (const [index, writes] of this.#writes) {
+      const work = index.readers === 0 ? follow(index, writes) : this.#limitLag(index, writes);
+      for (const _ of work) if (++steps % STEPS_PER_SLICE === 0) yield;
       this.wake(index);
     }
     this.#writes.clear();
   }
 
-  /** The current sizes. If queries have kept an index from following its keys, also those before that. */
-  get recentSizes(): readonly Sizes[] {
-    for (const [index, sizes] of this.#lagging)
-      if (index.isBehind) return [this.#sizes, sizes];
-      else this.#lagging.delete(index);
-    return [this.#sizes];
-  }
-
-  get #sizes(): Sizes {
-    return { keyBytes: this.#databases.shared.bytes, indexBytes: this.#databases.sum(({ indexBytes }) => indexBytes) };
+  /** Backpressure: writes wait for the queries of a frozen index before its size is too far off for the memory limit. */
+  *#limitLag(index: LiveIndex, writes: Writes): Steps<void> {
+    index.lagBytes += writes.count * MAX_BYTES_PER_BYTE * documentBytesOf(index, writes);
+    if (index.lagBytes <= this.#ports.headroom().maxLagBytes) return;
+    yield* this.#ports.finishReadersOf(index);
+    yield* index.catchUp();
   }
 
   /** Call this when the index may have got background work. */
   wake(index: LiveIndex): void {
     if (index.hasBacklog) this.#busy.add(index);
-    if (!index.isBehind) this.#lagging.delete(index);
   }
 
   /** Whether an index may lack documents. */
@@ -211,7 +195,7 @@ export class IndexSet {
   #newFeed(dataset: Dataset): KeyFeed {
     return new KeyFeed(dataset, {
       pace: this.#host!.pace,
-      isMemoryScarce: () => this.#ports.isMemoryScarce?.() === true,
+      isMemoryScarce: () => this.#ports.headroom().isScarce,
       written: (index, lastKey) =>
         this.#writes.set(index, { count: (this.#writes.get(index)?.count ?? 0) + 1, lastKey }),
       fed: index => this.wake(index),
@@ -225,7 +209,7 @@ export class IndexSet {
     if (feed.isEmpty) this.#feeds.delete(index.dataset);
     if (this.#intact.delete(index)) index.releasePages();
     index.dispose();
-    for (const set of [this.#obsolete, this.#writes, this.#lagging, this.#busy]) set.delete(index);
+    for (const set of [this.#obsolete, this.#writes, this.#busy]) set.delete(index);
   }
 
   #replace(indexes: Iterable<LiveIndex>): void {
@@ -234,6 +218,21 @@ export class IndexSet {
       this.#obsolete.add(index);
     }
   }
+}
+
+/** Does about as much work as the writes have caused, so they neither outrun the index nor wait for its backlog. */
+function* follow(index: LiveIndex, writes: Writes): Steps<void> {
+  let stepsLeft: number | undefined;
+  for (const _ of index.catchUp(writes.count)) {
+    stepsLeft ??= writes.count * (STEPS_PER_SLICE + documentBytesOf(index, writes) / MIN_BYTES_PER_STEP);
+    if (--stepsLeft <= 0) return;
+    yield;
+  }
+}
+
+/** The size of the last written document. If that was deleted, what an average one takes in the index. */
+function documentBytesOf({ dataset, bytes, content }: LiveIndex, { lastKey }: Writes): number {
+  return dataset.valueSizeOf(lastKey)?.bytes ?? bytes / Math.max(1, content.documents.size);
 }
 
 function qualified(dbIndex: number, name: string): string {

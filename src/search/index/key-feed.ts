@@ -121,7 +121,7 @@ export class KeyFeed {
     this.#byPrefix.visit(key, index => {
       const { keyType } = index.schema;
       if ((previous ?? type) !== undefined && previous !== keyType && type !== keyType) return;
-      index.noteChange(key, Number(type === keyType) - Number(previous === keyType));
+      index.noteChange(key);
       this.#ports.written(index, bytes);
     });
   }

@@ -12,20 +12,19 @@ import type { Stemmer } from '../text/stems.ts';
 import type { GraphCache } from '../vector/graph-cache.ts';
 import type { VectorIndex } from '../vector/vector-index.ts';
 import { ChangedKeys } from './changed-keys.ts';
+import type { Headroom } from './headroom.ts';
 import { IndexContent } from './index-content.ts';
 import { IndexStatistics } from './index-statistics.ts';
 
 /** The most maintenance that a query waits for: about half a second. */
 const MAX_OWED_STEPS = 2_500;
 
-/** Added to the number of documents, so that the fixed cost of an index does not pass for the cost of its first ones. */
-const DAMPING_DOCUMENTS = 64;
-
 export interface IndexPorts {
   readonly stemmer: Stemmer;
   readonly log: Log;
-  /** Whether the keyspace is close to its memory limit. By default it never is. */
-  readonly isMemoryScarce?: (() => boolean) | undefined;
+  headroom(): Headroom;
+  /** Runs the index's paused queries to their end. */
+  finishReadersOf(index: LiveIndex): Steps<void>;
   /** Without it, each index builds its graphs anew. */
   readonly graphs?: GraphCache | undefined;
   /** Distinguishes the replica from the others of its node, also after a restart. */
@@ -57,6 +56,8 @@ export class LiveIndex {
   failure: string | undefined;
   /** The number of queries that have paused between entries. */
   readers = 0;
+  /** About how much the keys that have changed during those queries can change `bytes`. */
+  lagBytes = 0;
   /** Set by the feed until it has named all existing keys. The result is below 1. */
   buildProgress: (() => number) | undefined;
   readonly #host: IndexHost;
@@ -65,8 +66,6 @@ export class LiveIndex {
   readonly #changed: ChangedKeys;
   /** These return the graphs to the cache. */
   readonly #detachers: ((hasFailed: boolean) => void)[] = [];
-  /** About how many of `#changed` were created, less those that were deleted. */
-  #growth = 0;
   /** The change of one document. It outlives abandoned steps, so that no document stays half updated. */
   #update: Steps<void> | undefined;
   /** How far queries are ahead of the maintenance that they have kept waiting. */
@@ -109,12 +108,12 @@ export class LiveIndex {
 
   /** Whether `refresh` has work. */
   get isStale(): boolean {
-    return this.isBehind || this.hasExpiredBy(expiredUntilMs(this.dataset.context));
+    return this.#isBehind || this.hasExpiredBy(expiredUntilMs(this.dataset.context));
   }
 
   /** Whether `maintain` has work. */
   get hasBacklog(): boolean {
-    return this.isBehind || this.#needsMaintenance;
+    return this.#isBehind || this.#needsMaintenance;
   }
 
   /** Whether `maintain` must run before the next query. Queries are slow without a graph, and would starve its build. */
@@ -122,8 +121,7 @@ export class LiveIndex {
     return this.#owedSteps >= STEPS_PER_SLICE && this.#needsMaintenance;
   }
 
-  /** Whether changed keys wait. */
-  get isBehind(): boolean {
+  get #isBehind(): boolean {
     return !this.#isDisposed && (this.#update !== undefined || this.#changed.size > 0);
   }
 
@@ -148,10 +146,8 @@ export class LiveIndex {
     this.#owedSteps = this.#needsMaintenance ? Math.min(this.#owedSteps + steps, MAX_OWED_STEPS) : 0;
   }
 
-  /** @param growth 1 if a write has created the key, and −1 if it has deleted it. */
-  noteChange(key: string, growth = 0): void {
+  noteChange(key: string): void {
     this.#guarded(() => this.#changed.add(key));
-    this.#growth += growth;
   }
 
   hasExpiredBy(ms: number): boolean {
@@ -162,23 +158,19 @@ export class LiveIndex {
   *catchUp(count = Number.POSITIVE_INFINITY): Steps<void> {
     let left = count + Number(this.#update !== undefined);
     const advance = (): void => {
-      for (; left > 0 && this.isBehind; left--) {
-        this.#update ??= this.#read(this.#takeChanged());
+      for (; left > 0 && this.#isBehind; left--) {
+        this.#update ??= this.#read(this.#changed.take());
         if (!this.#update.next().done) return;
         this.#update = undefined;
       }
     };
     for (; ; yield) {
       if (this.readers === 0) this.#guarded(advance);
+      if (!this.#isBehind) this.lagBytes = 0;
       this.#count();
       this.dataset.store.releaseCursor();
       if (this.#update === undefined || this.readers > 0) return;
     }
-  }
-
-  #takeChanged(): string {
-    this.#growth -= this.#growth / this.#changed.size;
-    return this.#changed.take();
   }
 
   /** Indexes all changed keys, and removes what has expired but has yet to be deleted. */
@@ -242,19 +234,9 @@ export class LiveIndex {
   }
 
   #count(): void {
-    const bytes = this.#isDisposed ? 0 : this.#expectedBytes();
+    const bytes = this.#isDisposed ? 0 : this.#pageBytes + this.content.unpagedBytes;
     this.dataset.indexBytes += bytes - this.#countedBytes;
     this.#countedBytes = bytes;
-  }
-
-  /**
-   * Without the deleted keys that wait: otherwise eviction would not lower the size during a query, and would go on. It
-   * is never more than the real size, because no key may be evicted on an estimate.
-   */
-  #expectedBytes(): number {
-    const { documents, unpagedBytes } = this.content;
-    const deleted = Math.min(Math.max(0, -this.#growth), documents.size);
-    return Math.round((this.#pageBytes + unpagedBytes) * (1 - deleted / (documents.size + DAMPING_DOCUMENTS)));
   }
 
   releasePages(): void {

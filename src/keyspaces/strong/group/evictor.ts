@@ -1,6 +1,7 @@
 import type { Peer } from '../../../cluster/peers/peer.ts';
 import { isVolatile } from '../../../protocol/redis/eviction-policy.ts';
 import { CHECKPOINT_KEY, REDELIVERY_KEY, RESTORE_PREFIX } from '../../../protocol/redis/key-limits.ts';
+import type { Headroom } from '../../../search/index/headroom.ts';
 import type { RecordStore } from '../../../storage/record-store.ts';
 import { NEVER } from '../../../storage/records/record.ts';
 import { type Dataset, KEY_BYTES } from '../../../types/dataset/dataset.ts';
@@ -36,8 +37,7 @@ export interface KeyspaceMemory {
   readonly canEvict: boolean;
   /** Whether search indexes may continue to be built. */
   readonly hasRoomForIndexes: boolean;
-  /** Whether what only saves time should give up its memory. */
-  readonly isScarce: boolean;
+  readonly headroom: Headroom;
   /** The size at which the shard would fill `maxmemory`; 0 if that is unlimited. */
   limitOf(id: ShardId): number;
   /** The size down to which the shard evicts, so that all together use this share of `maxmemory`. */
@@ -98,8 +98,8 @@ export class Evictor implements HitCounters {
   get limitBytes(): number {
     const { maxMemoryBytes } = this.#policy;
     if (maxMemoryBytes === 0) return 0;
-    const { databases, indexes, shard } = this.#group.machine;
-    const limit = limitOfKeys(this.#memory().limitOf(shard.id), indexes);
+    const { databases, shard } = this.#group.machine;
+    const limit = limitOfKeys(this.#memory().limitOf(shard.id), databases);
     const overshoot = Math.max(maxMemoryBytes, MIN_OVERSHOOT_BYTES);
     if (this.canEvict && !this.#isExhausted) return Math.max(databases.shared.bytes, limit) + overshoot;
     // Other shards evict for one that has no victims, for example because all its keys are moving.

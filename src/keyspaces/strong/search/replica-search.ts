@@ -11,6 +11,7 @@ import { Coordinator } from '../../../search/coordinator.ts';
 import { DocumentReader } from '../../../search/documents/document-reader.ts';
 import { DocumentSnapshot } from '../../../search/documents/document-snapshot.ts';
 import { fail } from '../../../search/errors.ts';
+import { Headroom } from '../../../search/index/headroom.ts';
 import { type DefinedIndex, IndexSet } from '../../../search/index/index-set.ts';
 import type { IndexPorts, LiveIndex } from '../../../search/index/live-index.ts';
 import { MemoryAccount } from '../../../search/memory-account.ts';
@@ -36,7 +37,10 @@ import { candidateKeys } from './candidate-keys.ts';
 import { type SearchPorts, SearchQueue } from './search-queue.ts';
 import type { ShardSearch } from './shard-search.ts';
 
-export interface ReplicaSearchPorts extends Omit<IndexPorts, 'isPartial' | 'replicaName'>, SearchPorts {
+export interface ReplicaSearchPorts
+  extends Pick<IndexPorts, 'stemmer' | 'log' | 'graphs'>,
+    Partial<Pick<IndexPorts, 'headroom'>>,
+    SearchPorts {
   /** The number of the keyspace's first database. */
   readonly firstDb: number;
 }
@@ -71,7 +75,8 @@ export class ReplicaSearch {
     this.indexes = new IndexSet(databases, () => shard.catalog, {
       stemmer: ports.stemmer,
       log: ports.log,
-      isMemoryScarce: ports.isMemoryScarce,
+      headroom: ports.headroom ?? (() => Headroom.UNLIMITED),
+      finishReadersOf: index => this.queue.finishReadersOf(index),
       graphs: ports.graphs,
       replicaName: `${ports.firstDb}/${shard.id}`,
       isPartial: (dbIndex, key) => shard.isPartial(dbIndex, key),

@@ -122,7 +122,7 @@ export class SearchQueue {
     this.#report();
   }
 
-  /** Runs the readers of an index to their end, for a transaction that has to refresh it. */
+  /** Runs the readers of an index to their end, for an entry that has to change it. */
   *finishReadersOf(index: LiveIndex): Steps<void> {
     for (const turn of this.#turns)
       while (typeof turn !== 'string' && turn.index === index && this.#turns.has(turn))

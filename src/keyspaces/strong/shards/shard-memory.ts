@@ -1,6 +1,7 @@
 import type { Clock } from '../../../lib/ports/clock.ts';
 import { sum } from '../../../lib/sum.ts';
 import { isVolatile } from '../../../protocol/redis/eviction-policy.ts';
+import { Headroom } from '../../../search/index/headroom.ts';
 import type { Dataset } from '../../../types/dataset/dataset.ts';
 import type { LapEnd } from '../../eviction/clock-hand.ts';
 import type { Eviction, HitCounters } from '../../eviction/eviction.ts';
@@ -18,8 +19,6 @@ const MEASURED_KEYS = 4_096;
 
 /** An index that has filled `maxmemory` must fit again after a restart, although its size varies. */
 const INDEX_BUILD_SHARE = 1.25;
-
-const SCARCE_SHARE = 7 / 8;
 
 interface Usage {
   readonly bytes: number;
@@ -77,9 +76,9 @@ export class ShardMemory implements Eviction, KeyspaceMemory {
     return sum(all.map(actualBytesOf)) < INDEX_BUILD_SHARE * sum(all.map(recordedBytesOf));
   }
 
-  get isScarce(): boolean {
+  get headroom(): Headroom {
     const { maxMemoryBytes } = this.#policy;
-    return maxMemoryBytes > 0 && this.#usedBytes > SCARCE_SHARE * maxMemoryBytes;
+    return maxMemoryBytes === 0 ? Headroom.UNLIMITED : new Headroom(maxMemoryBytes, this.#usedBytes);
   }
 
   get #usedBytes(): number {
