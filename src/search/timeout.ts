@@ -4,7 +4,7 @@ import { fail } from './errors.ts';
 
 export const DEFAULT_TIMEOUT_MS = DEFAULT_SEARCH_SETTINGS['search-timeout'];
 
-export const TIMED_OUT = 'SEARCH_TIMEOUT Timeout limit was reached';
+export const TIMED_OUT = 'Timeout limit was reached';
 
 /** Fails steps that take too long. @param timeoutMs undefined for the default. */
 export function* withTimeout<T>(steps: Steps<T>, timeoutMs: number | undefined, monotonicMs: () => number): Steps<T> {

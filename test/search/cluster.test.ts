@@ -87,7 +87,7 @@ it('a search waits for the build, while writes and FT.INFO do not', () => {
   client.call(CREATE);
   searcher.send(COUNT);
   expect(client.call('DEL d:1 d:2')).toBe(':2');
-  expect(client.call(`${COUNT} TIMEOUT 1`)).toMatch(/^-SEARCH_TIMEOUT Timeout limit was reached/);
+  expect(client.call(`${COUNT} TIMEOUT 1`)).toMatch(/^-Timeout limit was reached/);
   expect(infoOf(client, 'percent_indexed')).toBeLessThan(1);
   expect(searcher.pipeline([])).toBe('*1 :11998');
 });
@@ -107,7 +107,7 @@ it('a long query yields, times out, and deposes no leader', SLOW, () => {
       return run.call(this, steps);
     },
   });
-  expect(client.call(`FT.SEARCH i ${'*x*|'.repeat(5_000)}x`)).toBe('-SEARCH_TIMEOUT Timeout limit was reached');
+  expect(client.call(`FT.SEARCH i ${'*x*|'.repeat(5_000)}x`)).toBe('-Timeout limit was reached');
   expect(client.ask(COUNT)).toEqual([2_000]);
   expect(terms()).toEqual(before);
 });
