@@ -8,8 +8,11 @@ const SPARED_SHARE = 1 / 4;
 const SMALL_BYTES = 64 << 10;
 
 export class QueryMemoryError extends CommandError {
+  readonly bytes: number;
+
   constructor(bytes: number) {
     super(`OOM not enough working memory for a query of ${bytes} bytes or more: match or load less`);
+    this.bytes = bytes;
   }
 }
 

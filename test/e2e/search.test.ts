@@ -1,4 +1,7 @@
 // @module-tag slow
+import { once } from 'node:events';
+import { createConnection } from 'node:net';
+import { text as readAll } from 'node:stream/consumers';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { leaderOf } from '../programs/leader-of.ts';
 import { until } from '../support/until.ts';
@@ -49,12 +52,19 @@ it('a search that would take minutes lets writes pass, and ends with its client'
   const [{ call, count }, searcher] = [connect(0), connect(0)];
   await call('FT.CREATE slow PREFIX 1 slow: SCHEMA text TEXT');
   await call('HSET slow:1 text', Array.from({ length: 30_000 }, (_, i) => `word${i}`).join(' '));
+  expect(await count('slow')).toBe(1);
   const id = await searcher.call('CLIENT ID');
-  const search = searcher.call(`FT.SEARCH slow ${'*zz*|'.repeat(10_000)}x TIMEOUT 0`).catch(() => 'closed');
+  const search = searcher.call(`FT.SEARCH slow ${'*zz*|'.repeat(8_000)}x TIMEOUT 0`).catch(String);
   await until('it has begun', async () => String(await call(`CLIENT LIST ID ${id}`)).includes('cmd=ft.search'));
+  expect(await count('slow')).toBe(1);
   for (let i = 2; i <= 10; i++) await call(`HSET slow:${i} text new`);
+  // This transaction has to wait for the search. Its client sends a further command, and leaves.
+  const leaving = createConnection(cluster.nodes[0]!.port, '127.0.0.1');
+  leaving.write('SELECT 3\r\nMULTI\r\nDEL slow:2\r\nFT.SEARCH slow new\r\nEXEC\r\n');
+  await once(leaving, 'readable');
+  expect(await readAll(leaving.end('PING\r\n'))).toContain('-UNAVAILABLE');
   searcher.client.disconnect();
-  expect([await search, await count('slow', 'new')]).toEqual(['closed', 9]);
+  expect([await search, await count('slow', 'new')]).toEqual([expect.stringMatching(/closed|closing/), 9]);
 });
 
 it('each node finds each acknowledged write, also right after the leader is killed', async () => {

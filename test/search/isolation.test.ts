@@ -147,6 +147,33 @@ describe('During a long search', () => {
     expect(memory.usedBytes).toBe(0);
   });
 
+  it('small changes of a large document pass, also under maxmemory', () => {
+    const { client, searcher, begin } = start(1, undefined, { maxMemoryBytes: 16 << 20 });
+    client.call(`HSET d:1 body ${'x'.repeat(500_000)}`);
+    begin(longSearch());
+    client.pipeline(times(50, () => 'HINCRBY d:1 views 1'));
+    expect(isWaiting(searcher)).toBe(true);
+  });
+
+  it('a write that has to wait for it goes on when its client leaves', () => {
+    const { nodes, client, searcher, begin } = start(1, undefined, { maxMemoryBytes: 4 << 20 });
+    begin(longSearch(400));
+    client.send(`HSET d:1 body ${'x'.repeat(500_000)}`);
+    nodes.advance(300);
+    expect(isWaiting(client)).toBe(true);
+    searcher.session.close();
+    nodes.advance(300);
+    expect(isWaiting(client)).toBe(false);
+  });
+
+  it('another that could never fit fails at once', () => {
+    const { client, searcher, begin, memory } = start();
+    client.call(`HSET d:huge t huge body ${'x'.repeat(7 << 20)}`);
+    memory.limits = { totalBytes: 16 << 20, heapBytes: 8 << 20 };
+    begin(longSearch(30));
+    expect([client.call('FT.SEARCH i huge').slice(0, 4), isWaiting(searcher)]).toEqual(['-OOM', true]);
+  });
+
   it('another waits if both do not fit into the working memory', () => {
     const { client, searcher, begin, memory } = start();
     memory.limits = { totalBytes: 8 << 20, heapBytes: 2.75 * 2 ** 20 };
@@ -182,7 +209,8 @@ describe('Writes during a long search leave the memory about full', () => {
     const policy = { maxMemoryBytes: LIMIT, evictionPolicy };
     const { nodes, client, begin } = start(1, [CREATE, ...times(DOCUMENTS, write)], policy);
     begin(longSearch());
-    for (let round = 0; round < 20; round++) client.pipeline(times(100, i => write(1_000 + 100 * round + i)));
+    for (let round = 0; round < 20; round++)
+      client.pipeline([...times(100, i => write(1_000 + 100 * round + i)), 'HINCRBY d:stats n 1']);
     client.call(COUNT);
     nodes.advance(500);
     return nodes.keyspaceOf('n1').group.machine.databases.usedBytes / LIMIT;

@@ -216,6 +216,7 @@ describe('An index', () => {
     const queries = ['old', '"w7 x w8"', '"w16382 x w16383"', '"w149998 x w149999"', '"x x"'];
     expect(queries.map(query => replica.find(query))).toEqual(['', 'd', 'd', 'd', '']);
     replica.ask('HSET d t x');
+    expect(replica.find('w7')).toBe('');
     expect(replica.machine.indexes.find(0, 'i')!.index.content.text.terms.postingCount).toBe(1);
   });
 });

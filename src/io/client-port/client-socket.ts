@@ -395,8 +395,10 @@ export class ClientSocketPump implements Sender, Reader {
     else this.#socket.resume();
   }
 
-  /** Whether commands wait only for the client to read its replies, and the query buffer has space for more. */
+  /** Whether commands wait for an index, or only for the client to read its replies, and the query buffer has space. */
   #mayReadAhead(): boolean {
+    // A paused socket would not report that the client has left.
+    if (this.#session.isAwaitingIndexes) return this.#decoder.bufferedBytes < this.#readAheadBytes;
     if (this.#isPaused || !this.#decoder.authenticated || !this.#outputIsFull()) return false;
     if (this.#decoder.bufferedBytes < this.#readAheadBytes) return true;
     this.#watchReader();

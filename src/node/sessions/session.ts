@@ -310,6 +310,11 @@ export class Session {
     return this.#hasPending() || this.isReplyingToExec;
   }
 
+  /** Whether an `EXEC` waits for search indexes. */
+  get isAwaitingIndexes(): boolean {
+    return this.#strong.isAwaitingIndexes;
+  }
+
   /** Whether a transaction is paused until the client reads its replies. Call `resume` once it has. */
   get waitsForReader(): boolean {
     return this.context.exec?.waitsForReader === true;

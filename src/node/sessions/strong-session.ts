@@ -141,6 +141,10 @@ export class StrongSession implements StrongTransactions, RequestOwner {
     return commands !== undefined && commands[0]!.joinsRuns && commands.length < MAX_RUN_COMMANDS;
   }
 
+  get isAwaitingIndexes(): boolean {
+    return this.#indexWait?.isOver === false;
+  }
+
   get isWatching(): boolean {
     return this.#watched !== undefined;
   }
@@ -322,7 +326,7 @@ export class StrongSession implements StrongTransactions, RequestOwner {
     if (keyspace?.shardCount !== 1 || transaction.isAborted || (transaction.isRead && connection.isReadOnly))
       return false;
     this.#indexWait ??= new IndexWait(transaction, keyspace, this.#searchClient(), this.#onProgress);
-    return !this.#indexWait.isOver;
+    return this.isAwaitingIndexes;
   }
 
   watch(keys: readonly Buffer[]): void {

@@ -79,7 +79,7 @@ export class IndexSet {
     this.#adopt();
     let steps = 0;
     for (const [index, writes] of this.#writes) {
-      const work = index.readers === 0 ? follow(index, writes) : this.#limitLag(index, writes);
+      const work = index.readers === 0 ? follow(index, writes) : this.#limitLag(index);
       for (const _ of work) if (++steps % STEPS_PER_SLICE === 0) yield;
       this.wake(index);
     }
@@ -87,9 +87,8 @@ export class IndexSet {
   }
 
   /** Backpressure: writes wait for the queries of a frozen index before its size is too far off for the memory limit. */
-  *#limitLag(index: LiveIndex, writes: Writes): Steps<void> {
-    index.lagBytes += writes.count * MAX_BYTES_PER_BYTE * documentBytesOf(index, writes);
-    if (index.lagBytes <= this.#ports.headroom().maxLagBytes) return;
+  *#limitLag(index: LiveIndex): Steps<void> {
+    if (MAX_BYTES_PER_BYTE * Math.abs(index.unindexedBytes) <= this.#ports.headroom().maxLagBytes) return;
     yield* this.#ports.finishReadersOf(index);
     yield* index.catchUp();
   }
@@ -196,8 +195,10 @@ export class IndexSet {
     return new KeyFeed(dataset, {
       pace: this.#host!.pace,
       isMemoryScarce: () => this.#ports.headroom().isScarce,
-      written: (index, lastKey) =>
-        this.#writes.set(index, { count: (this.#writes.get(index)?.count ?? 0) + 1, lastKey }),
+      written: (index, lastKey, grownBytes) => {
+        this.#writes.set(index, { count: (this.#writes.get(index)?.count ?? 0) + 1, lastKey });
+        index.unindexedBytes += grownBytes;
+      },
       fed: index => this.wake(index),
       replaced: indexes => this.#replace(indexes),
     });

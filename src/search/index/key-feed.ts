@@ -18,8 +18,8 @@ export interface KeyFeedPorts {
   readonly pace: Pace;
   /** The directory only saves time, and must not cause evictions. */
   isMemoryScarce(): boolean;
-  /** A write has given the index a key. */
-  written(index: LiveIndex, key: Buffer): void;
+  /** A write has given the index a key. @param grownBytes negative if the key has shrunk. */
+  written(index: LiveIndex, key: Buffer, grownBytes: number): void;
   /** A build has given the index keys, or has ended. */
   fed(index: LiveIndex): void;
   /** The dataset has been flushed or swapped, so its indexes must be replaced. */
@@ -45,6 +45,8 @@ export class KeyFeed {
   /** In the order of their turns. */
   readonly #listings = new Map<LiveIndex, Listing>();
   readonly #unlisten: () => void;
+  /** The size of the dataset before the current write. */
+  #bytes: number;
   #directory: KeyDirectory | undefined;
   /** Indexes the last page of keys. It outlives the steps of `build`, so that no scan runs ahead of its indexes. */
   #indexing: Steps<void> | undefined;
@@ -52,10 +54,12 @@ export class KeyFeed {
   constructor(dataset: Dataset, ports: KeyFeedPorts) {
     this.#dataset = dataset;
     this.#ports = ports;
+    this.#bytes = dataset.bytes;
     this.#unlisten = dataset.listen({
       changed: (_slot, key, previous, type) => {
         if (isDocument(previous) !== isDocument(type)) this.#directory?.set(key, isDocument(type));
         if (isDocument(previous) || isDocument(type)) this.#noteWrite(key, previous, type);
+        this.#bytes = dataset.bytes;
       },
       expiryChanged: (_slot, key) => this.#noteWrite(key),
       cleared: () => ports.replaced(this.#indexes),
@@ -122,7 +126,7 @@ export class KeyFeed {
       const { keyType } = index.schema;
       if ((previous ?? type) !== undefined && previous !== keyType && type !== keyType) return;
       index.noteChange(key);
-      this.#ports.written(index, bytes);
+      this.#ports.written(index, bytes, this.#dataset.bytes - this.#bytes);
     });
   }
 

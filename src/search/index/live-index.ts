@@ -56,8 +56,8 @@ export class LiveIndex {
   failure: string | undefined;
   /** The number of queries that have paused between entries. */
   readers = 0;
-  /** About how much the keys that have changed during those queries can change `bytes`. */
-  lagBytes = 0;
+  /** How much its keys have grown since the content last equalled them. Negative if they have shrunk. */
+  unindexedBytes = 0;
   /** Set by the feed until it has named all existing keys. The result is below 1. */
   buildProgress: (() => number) | undefined;
   readonly #host: IndexHost;
@@ -166,7 +166,7 @@ export class LiveIndex {
     };
     for (; ; yield) {
       if (this.readers === 0) this.#guarded(advance);
-      if (!this.#isBehind) this.lagBytes = 0;
+      if (!this.#isBehind) this.unindexedBytes = 0;
       this.#count();
       this.dataset.store.releaseCursor();
       if (this.#update === undefined || this.readers > 0) return;

@@ -80,13 +80,13 @@ export class SearchQueue {
   /** All that have no outcome yet. Any others in the lines are skipped. */
   readonly #searches = new Set<QueuedSearch>();
   readonly #lines = new Map<string, Line>();
+  readonly #queries = new Set<Query>();
   /** Round robin of the queries and the names of the lines. */
   readonly #turns = new Set<Query | string>();
   /** They are reported after the time slice, because a client's next command may apply entries at once. */
   readonly #outcomes: (readonly [QueuedSearch, SearchOutcome])[] = [];
   #keepAliveMs = 0;
-  #queryCount = 0;
-  /** It falls when the queries do not fit into memory together, until the queue is empty. */
+  /** It falls when the queries do not fit into memory together, and rises with each that succeeds. */
   #maxQueries = MAX_QUERIES;
 
   constructor(indexes: IndexSet, shared: SharedState, resolve: Resolve, ports: SearchPorts) {
@@ -124,14 +124,16 @@ export class SearchQueue {
 
   /** Runs the readers of an index to their end, for an entry that has to change it. */
   *finishReadersOf(index: LiveIndex): Steps<void> {
-    for (const turn of this.#turns)
-      while (typeof turn !== 'string' && turn.index === index && this.#turns.has(turn))
-        yield this.#continue(turn, new Slice(this.#ports.monotonicMs, 1));
+    for (const query of this.#queries)
+      while (query.index === index && this.#queries.has(query)) {
+        this.#keepAlive();
+        yield this.#continue(query, new Slice(this.#ports.monotonicMs, 1));
+      }
   }
 
   abort(): void {
     for (const search of this.#searches) this.#end(search, 'aborted');
-    for (const turn of this.#turns) if (typeof turn !== 'string') this.#release(turn);
+    for (const query of this.#queries) this.#release(query);
     this.#lines.clear();
     this.#turns.clear();
     this.#report();
@@ -147,7 +149,7 @@ export class SearchQueue {
     const line = this.#lines.get(name)!;
     for (; !line.isEmpty; line.drop()) {
       const search = line.peek()!;
-      const isFull = slice.isSpent || this.#queryCount >= this.#maxQueries;
+      const isFull = slice.isSpent || this.#queries.size >= this.#maxQueries;
       if (this.#searches.has(search) && (isFull || !this.#tryToStart(search, slice))) return;
     }
     this.#lines.delete(name);
@@ -189,7 +191,7 @@ export class SearchQueue {
     const steps = encoded(() => readIndex({ ...defined, snapshot }, read));
     const query = { search, index, snapshot, memory, clock, steps };
     index.readers++;
-    this.#queryCount++;
+    this.#queries.add(query);
     if (this.#run(query, slice)) return;
     snapshot.preserve(new MemoryAccount(workingMemory));
     this.#turns.add(query);
@@ -212,10 +214,11 @@ export class SearchQueue {
       query.clock.ms += this.#ports.monotonicMs() - startMs;
       query.index.chargeQuery(slice.steps - startSteps);
       if (!done) return false;
+      this.#maxQueries = Math.min(this.#maxQueries + 1, MAX_QUERIES);
       this.#end(query.search, query.snapshot.hasReadExpiring ? 'needs entry' : value);
     } catch (error) {
-      if (error instanceof QueryMemoryError && this.#queryCount > 1) {
-        this.#maxQueries = this.#queryCount - 1;
+      if (error instanceof QueryMemoryError && this.#isCrowdedOut(query, error.bytes)) {
+        this.#maxQueries = this.#queries.size - 1;
         this.add(query.search);
       } else this.#fail(query.search, error);
     }
@@ -223,10 +226,15 @@ export class SearchQueue {
     return true;
   }
 
+  /** Whether the other queries hold so much memory that it is worth waiting for. */
+  #isCrowdedOut(query: Query, neededBytes: number): boolean {
+    return sum(Array.from(this.#queries, other => (other === query ? 0 : other.memory.totalBytes))) > neededBytes / 4;
+  }
+
   #release(query: Query): void {
     this.#turns.delete(query);
     query.index.readers--;
-    this.#queryCount--;
+    this.#queries.delete(query);
     query.snapshot.release();
     query.memory.release();
   }
