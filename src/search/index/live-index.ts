@@ -25,7 +25,7 @@ export interface IndexPorts {
   headroom(): Headroom;
   /** Runs the index's paused queries to their end. */
   finishReadersOf(index: LiveIndex): Steps<void>;
-  /** Without it, each index builds its graphs anew. */
+  /** Without it, each index rebuilds its graphs. */
   readonly graphs?: GraphCache | undefined;
   /** Distinguishes the replica from the others of its node, also after a restart. */
   readonly replicaName: string;
