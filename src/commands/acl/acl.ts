@@ -5,7 +5,7 @@ import { ADMIN_DEFAULTS, type Command, type ConnectionCommand } from '../core/co
 import { container } from '../core/container.ts';
 import { echo, NOT_AN_INTEGER, quote, wrongArity, wrongSubcommandCall } from '../core/errors.ts';
 import { writeLatin1, writeTexts } from '../core/replies.ts';
-import { CATEGORIES, categoriesOf } from '../server/command-details.ts';
+import { CATEGORIES, categoriesOf, listedNameOf } from '../server/command-details.ts';
 import type { ClientsPort } from '../server-interfaces/clients.ts';
 import { shownLineOf } from './acl-file.ts';
 import { textOf } from './denial.ts';
@@ -85,10 +85,7 @@ const CAT: ConnectionCommand<ClientsPort> = {
     const category = CATEGORIES.find(each => isKeyword(args[2]!, each));
     if (category === undefined) return reply.errorBytes(`ERR Unknown category '${echo(args[2]!)}'`);
     const commands = server.users.table.withSubcommands.filter(each => categoriesOf(each).includes(category));
-    writeTexts(
-      reply,
-      commands.map(({ fullName }) => fullName),
-    );
+    writeTexts(reply, commands.map(listedNameOf));
   },
 };
 

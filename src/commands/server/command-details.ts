@@ -84,6 +84,11 @@ export function impliedCategoriesOf(command: CommandSpec): string[] {
   return CATEGORIES.filter(category => all.has(category));
 }
 
+/** The name in the replies of `COMMAND` and `ACL CAT`. Redis's search module registers its commands in upper case. */
+export function listedNameOf({ fullName, definition }: CommandSpec): string {
+  return definition.group === 'search' ? fullName.toUpperCase() : fullName;
+}
+
 const FACTS_OF_REDIS: Readonly<Record<string, CommandFacts>> = REDIS_FACTS.commands;
 
 /** Redis's metadata for the command, overridden by the command's own. */
@@ -97,7 +102,7 @@ export function commandInfo(command: CommandSpec, isClusterEndpoint = false): Re
   // Redis's tips make a cluster client send commands such as `DBSIZE` to every master.
   const { tips } = (isClusterEndpoint && FACTS_OF_REDIS[fullName]) || factsOf(command);
   return [
-    fullName,
+    listedNameOf(command),
     definition.arity,
     setOfNames(COMMAND_FLAGS.filter(flag => command.has(flag))),
     keys.first,
@@ -114,7 +119,7 @@ export function commandInfo(command: CommandSpec, isClusterEndpoint = false): Re
 export function commandDocs(command: CommandSpec): ReplyFields {
   const { summary, group, usage } = command.definition;
   const { since, complexity } = factsOf(command);
-  const subcommands = command.subcommands?.all.map(each => [each.fullName, commandDocs(each)]);
+  const subcommands = command.subcommands?.all.map(each => [listedNameOf(each), commandDocs(each)]);
   return {
     summary,
     since,

@@ -10,7 +10,7 @@ import { writeData } from '../core/reply-map.ts';
 import type { ServerBase } from '../core/server.ts';
 import { MODULE_TYPES } from '../modules/module-types.ts';
 import type { ClusterViewPort } from '../server-interfaces/cluster.ts';
-import { categoriesOf, commandDocs, commandInfo, setOfNames } from './command-details.ts';
+import { categoriesOf, commandDocs, commandInfo, listedNameOf, setOfNames } from './command-details.ts';
 
 /** Shared by the subcommands of COMMAND. */
 const COMMAND_DEFAULTS = {
@@ -121,7 +121,7 @@ function replyDocs({ args, reply, server }: CommandContext, table: CommandTable)
     args.length === 2 ? enabled(table.all, server) : args.slice(2).flatMap(name => find(table, name, server) ?? []);
   reply.map(commands.length);
   for (const command of commands) {
-    reply.bulkString(command.fullName);
+    reply.bulkString(listedNameOf(command));
     writeData(reply, commandDocs(command));
   }
 }
@@ -149,9 +149,7 @@ function replyKeys({ args, reply, server }: CommandContext, table: CommandTable,
 function replyList({ args, reply, server }: CommandContext, table: CommandTable): void {
   const wanted = args.length === 2 ? () => true : filterOf(args);
   if (wanted === undefined) return reply.error(SYNTAX_ERROR);
-  const names = enabled(table.withSubcommands, server)
-    .filter(wanted)
-    .map(command => command.fullName);
+  const names = enabled(table.withSubcommands, server).filter(wanted).map(listedNameOf);
   writeData(reply, names);
 }
 
