@@ -411,6 +411,14 @@ search-max-prefix-expansions: 4294967296
 # Allowed: a whole number from 1. CONFIG SET can change it.
 search-cursor-max-idle: 300000
 
+# The most idle cursors of one index on a node. A node has at most 4096 in all.
+# Allowed: a whole number from 0. CONFIG SET can change it.
+search-index-cursor-limit: 4096
+
+# What a query does above maxmemory if no key can be evicted: run, fail, or return no results and a warning.
+# Allowed: ignore, fail or return. CONFIG SET can change it.
+search-on-oom: ignore
+
 # The scorer BM25STD.TANH divides a score by this before it applies tanh.
 # Allowed: a whole number from 1 to 10000. CONFIG SET can change it.
 search-bm25std-tanh-factor: 4

@@ -172,9 +172,9 @@ export function choice<const T extends string>(...words: readonly T[]) {
   return scalarKind(oneOf(words), words.join('|'), value => words.find(word => word === value));
 }
 
-/** One of these upper-case names, in any letter case. */
+/** One of these names, in any letter case. */
 export function keyword<const T extends string>(...names: readonly T[]) {
-  return scalarKind(oneOf(names), 'name', value => names.find(name => name === value.toUpperCase()));
+  return scalarKind(oneOf(names), 'name', value => names.find(name => name.toUpperCase() === value.toUpperCase()));
 }
 
 /** A value of `maxmemory-policy`, in any letter case, as in Redis. */

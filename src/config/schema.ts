@@ -2,7 +2,7 @@ import { z } from 'zod';
 import { MAX_WEIGHT } from '../cluster/ring/tokens.ts';
 import { DEFAULT_REGION } from '../lib/region.ts';
 import { DEFAULT_DATABASES, MAX_DB, MAX_SHARDS } from '../protocol/redis/databases.ts';
-import { SCORER_NAMES, SEARCH_NUMBERS, type SearchNumber } from '../protocol/redis/search-settings.ts';
+import { OOM_POLICIES, SCORER_NAMES, SEARCH_NUMBERS, type SearchNumber } from '../protocol/redis/search-settings.ts';
 import { keyspaceSchema } from './keyspace.ts';
 import {
   addresses,
@@ -472,6 +472,17 @@ const search = {
     'search-cursor-max-idle',
     limit,
     'The longest time that a cursor may be idle, in milliseconds.',
+  ),
+  'search-index-cursor-limit': searchNumber(
+    'search-index-cursor-limit',
+    limit,
+    'The most idle cursors of one index on a node. A node has at most 4096 in all.',
+  ),
+  'search-on-oom': mutable(
+    keyword(...OOM_POLICIES),
+    OOM_POLICIES[0],
+    'What a query does above maxmemory if no key can be evicted: run, fail, or return no results and a warning.',
+    AS_IN_REDIS,
   ),
   'search-bm25std-tanh-factor': searchNumber(
     'search-bm25std-tanh-factor',

@@ -11,14 +11,16 @@ import type { Cursor, Cursors } from './aggregate/cursors.ts';
 import { Pipeline } from './aggregate/pipeline.ts';
 import type { ReducerPorts } from './aggregate/reducers.ts';
 import { Arguments, decodeArguments, heapBytesOfCommand, parseCount } from './arguments.ts';
-import { fail, unsupported } from './errors.ts';
+import { fail, OUT_OF_MEMORY, unsupported } from './errors.ts';
 import { fuse, hybridWarningsOf } from './hybrid/fusion.ts';
 import { HybridRequest } from './hybrid/hybrid-request.ts';
 import type { MemoryAccount } from './memory-account.ts';
+import type { QueryOptions } from './query/options.ts';
 import { SearchRequest } from './query/search-request.ts';
+import { splitSettings } from './query-settings.ts';
 import { writeInfo } from './results/info-reply.ts';
 import { merged } from './results/merge.ts';
-import { decodeParts, type Part, valuesOfPart } from './results/part.ts';
+import { decodeParts, type Part, SKIPPED_PART, valuesOfPart } from './results/part.ts';
 import { writeElements, writeHits, writeHybrid, writeRows } from './results/replies.ts';
 import {
   DEFINE_INDEX,
@@ -81,7 +83,7 @@ export class Coordinator<Wait> {
         case 'ft.tagvals':
           return yield* this.#listTags();
         case 'ft.info':
-          return writeInfo(this.#reply, yield* this.#gather(undefined));
+          return yield* this.#describe();
         case 'ft._list':
           return writeData(this.#reply, new Set(yield* ask(LIST_INDEXES)));
         case 'ft.dropindex':
@@ -153,17 +155,35 @@ export class Coordinator<Wait> {
     }
   }
 
+  /** Like `#gather`, for a query. @param subqueries the number of parts that a shard returns. */
+  *#gatherHits({ maxWaitMs, settings }: QueryOptions, subqueries = 1): Waiting<Wait, readonly Part[]> {
+    try {
+      return yield* this.#gather(maxWaitMs);
+    } catch (error) {
+      const isOutOfMemory = error instanceof CommandError && error.message === OUT_OF_MEMORY;
+      if (!isOutOfMemory || settings['search-on-oom'] !== 'return') throw error;
+      return new Array<Part>(subqueries).fill(SKIPPED_PART);
+    }
+  }
+
+  *#describe(): Waiting<Wait, void> {
+    const [, settings] = splitSettings(this.#args);
+    const parts = yield* this.#gather(undefined);
+    writeInfo(this.#reply, parts, this.#ports.cursors?.all, settings['search-index-cursor-limit']);
+  }
+
   *#search(request: SearchRequest): Waiting<Wait, void> {
-    yield* writeHits(this.#reply, request, yield* this.#gather(request.options.maxWaitMs), this.#ports.memory);
+    yield* writeHits(this.#reply, request, yield* this.#gatherHits(request.options), this.#ports.memory);
   }
 
   *#aggregate(request: AggregateRequest): Waiting<Wait, void> {
-    const { timeoutMs, maxWaitMs, settings } = request.options;
+    const { timeoutMs, settings } = request.options;
     const cursor = request.cursor && { ...request.cursor, owner: this.#cursors.owner, timeoutMs };
     const { memory, random, monotonicMs } = this.#ports;
     memory.hold(request.heapBytes);
-    const parts = yield* this.#gather(maxWaitMs);
-    if (cursor !== undefined) return yield* this.#openCursor(request, parts, cursor);
+    const parts = yield* this.#gatherHits(request.options);
+    if (cursor !== undefined)
+      return yield* this.#openCursor(request, parts, { ...cursor, index: parts[0]!.fingerprint });
     const pipeline = new Pipeline(request, parts, { memory, random });
     yield* withTimeout(
       writeRows(this.#reply, pipeline, settings['search-max-aggregate-results'], memory),
@@ -173,11 +193,11 @@ export class Coordinator<Wait> {
   }
 
   *#hybrid(request: HybridRequest): Waiting<Wait, void> {
-    const { timeoutMs, maxWaitMs } = request.options;
+    const { timeoutMs } = request.options;
     const { memory, random, monotonicMs } = this.#ports;
     const startMs = monotonicMs();
     memory.hold(request.aggregation.heapBytes);
-    const parts = yield* this.#gather(maxWaitMs);
+    const parts = yield* this.#gatherHits(request.options, 2);
     const fused = yield* withTimeout(fuse(request, parts, memory), timeoutMs, monotonicMs);
     const pipeline = new Pipeline(request.aggregation, fused, { memory, random });
     const elapsedMs = (): number => monotonicMs() - startMs;
@@ -185,7 +205,7 @@ export class Coordinator<Wait> {
   }
 
   *#openCursor(request: AggregateRequest, parts: readonly Part[], options: Omit<Cursor, 'pipeline'>): Steps<void> {
-    const { id, memory } = this.#cursors.all.open();
+    const { id, memory } = this.#cursors.all.open(options.index, request.options.settings['search-index-cursor-limit']);
     this.#cursorMemory = memory;
     memory.hold(heapBytesOfCommand(this.#args) + request.heapBytes);
     yield* copyChunks(parts, memory);
@@ -198,6 +218,7 @@ export class Coordinator<Wait> {
   }
 
   *#continueCursor(args: Arguments): Steps<void> {
+    if (args.accept('GC')) return this.#expireCursors();
     const action = args.accept('READ', 'DEL') ?? fail(`ERR unknown subcommand '${args.text()}'. Try READ or DEL.`);
     args.text();
     const id = parseCount(args.text()) ?? fail('Bad cursor ID');
@@ -210,6 +231,13 @@ export class Coordinator<Wait> {
     this.#cursorMemory = cursor.pipeline.memory;
     if (action === 'DEL') this.#reply.ok();
     else yield* this.#readCursor(id, { ...cursor, count: count || cursor.count });
+  }
+
+  #expireCursors(): void {
+    const { all } = this.#cursors;
+    const before = all.size;
+    all.tick();
+    this.#reply.integer(before - all.size);
   }
 
   *#readCursor(id: number, cursor: Cursor): Steps<void> {

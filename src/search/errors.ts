@@ -1,5 +1,7 @@
 import { CommandError } from '../protocol/resp/command-error.ts';
 
+export const OUT_OF_MEMORY = 'SEARCH_OOM Not enough memory available to execute the query';
+
 const MAX_MESSAGE_BYTES = 512;
 
 /**

@@ -4,6 +4,7 @@
 import {
   DEFAULT_SEARCH_SETTINGS,
   isSearchNumber,
+  OOM_POLICIES,
   SCORER_NAMES,
   SEARCH_NUMBERS,
   type SearchSettings,
@@ -11,16 +12,16 @@ import {
 import { Arguments } from './arguments.ts';
 
 const MARK = '\0search settings:';
-const QUERIES: ReadonlySet<string | undefined> = new Set(['ft.search', 'ft.aggregate', 'ft.hybrid']);
+const COMMANDS: ReadonlySet<string | undefined> = new Set(['ft.search', 'ft.aggregate', 'ft.hybrid', 'ft.info']);
 const DEFAULTS = Object.entries(DEFAULT_SEARCH_SETTINGS).map(([name, value]) => [name, String(value)] as const);
 
-/** Leaves any command but a query unchanged. */
+/** Leaves a command unchanged if no setting affects it. */
 export function withSettings(
   args: readonly Buffer[],
   commandName: string | undefined,
   settingOf: (name: string) => string | undefined,
 ): readonly Buffer[] {
-  if (!QUERIES.has(commandName)) return args;
+  if (!COMMANDS.has(commandName)) return args;
   const changed = DEFAULTS.filter(([name, standard]) => (settingOf(name) ?? standard) !== standard);
   if (changed.length === 0) return args;
   return [...args, Buffer.from(MARK + changed.map(([name]) => `${name} ${settingOf(name)}`).join(' '))];
@@ -34,7 +35,13 @@ export function splitSettings(command: readonly string[]): readonly [readonly st
   for (const args = new Arguments(last.slice(MARK.length).split(' ', 2 * DEFAULTS.length)); args.hasMore; ) {
     const name = args.text();
     if (isSearchNumber(name)) settings[name] = args.count(SEARCH_NUMBERS[name].min, SEARCH_NUMBERS[name].max);
+    else if (name === 'search-on-oom') settings[name] = parsePolicy(args);
     else settings['search-default-scorer'] = args.oneOf(...SCORER_NAMES);
   }
   return [command.slice(0, -1), settings];
+}
+
+function parsePolicy(args: Arguments): SearchSettings['search-on-oom'] {
+  const text = args.text();
+  return OOM_POLICIES.find(policy => policy === text) ?? args.reject(`Unknown policy ${text}`);
 }

@@ -1,5 +1,5 @@
 import type { Steps } from '../lib/steps.ts';
-import type { Pace } from '../lib/time-slices.ts';
+import { COST, type Pace } from '../lib/time-slices.ts';
 import { ContentLoader } from './documents/content.ts';
 import type { DocumentSnapshot } from './documents/document-snapshot.ts';
 import { unsupported } from './errors.ts';
@@ -114,6 +114,11 @@ function sortKeyReader(
   distances: ReadonlyMap<number, number> | undefined,
 ): (id: number) => Value | undefined {
   if (distances !== undefined) return id => distances.get(id);
+  if (name === '__key' && content.schema.field(name) === undefined)
+    return id => {
+      content.pace.add(COST.lookup);
+      return content.documents.keyOf(id);
+    };
   const field = content.schema.field(name) ?? unknownProperty(name);
   if (field.type === 'VECTOR') unsupported('SORTBY with a VECTOR field');
   const column = content.columns.get(field);

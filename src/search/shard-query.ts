@@ -3,7 +3,7 @@ import { sum } from '../lib/sum.ts';
 import { type SlotRange, slotFilter } from '../protocol/redis/slots.ts';
 import { AggregateRequest } from './aggregate/aggregate-request.ts';
 import { heapBytesOfCommand } from './arguments.ts';
-import { fail } from './errors.ts';
+import { fail, OUT_OF_MEMORY } from './errors.ts';
 import { HybridRequest } from './hybrid/hybrid-request.ts';
 import type { IndexContent } from './index/index-content.ts';
 import type { DefinedIndex } from './index/index-set.ts';
@@ -26,6 +26,8 @@ export interface IndexRead {
   mayBuild(): boolean;
   /** Whether the build can go on after evictions, and the caller would ask again. */
   canEvict(): boolean;
+  /** Whether the keyspace is above `maxmemory`, and eviction cannot help. */
+  isFull(): boolean;
   monotonicMs(): number;
 }
 
@@ -38,7 +40,9 @@ export function readIndex(defined: IndexView, read: IndexRead): Steps<readonly B
   read.memory.hold(heapBytesOfCommand(read.args));
   const command = read.args[0]!.toLowerCase();
   const queries = queriesOf(command, read.args);
-  return withTimeout(answer(defined, read, queries ?? command), queries?.[0]?.options.timeoutMs, read.monotonicMs);
+  const options = queries?.[0]?.options;
+  if (options && options.settings['search-on-oom'] !== 'ignore' && read.isFull()) fail(OUT_OF_MEMORY);
+  return withTimeout(answer(defined, read, queries ?? command), options?.timeoutMs, read.monotonicMs);
 }
 
 /** Each yields a part, and all must see the same state. Undefined for a command that is no query. */

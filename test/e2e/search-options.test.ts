@@ -43,10 +43,27 @@ it.each([
   ['FT.AGGREGATE json * DIALECT 3', '-ERR DIALECT 3 in an aggregation of JSON is not supported'],
   ['FT.CONFIG HELP minprefix', [['MINPREFIX', 'Description', 'The setting search-min-prefix', 'Value', '1']]],
   ['FT.CONFIG SET TIMEOUT soon', '-SEARCH_PARSE_ARGS Could not convert argument to expected type'],
+  ['FT.CONFIG SET NOGC', '-SEARCH_OPTION_BAD Not modifiable at runtime'],
+  ['FT.CONFIG SET GC_POLICY fork', '-SEARCH_OPTION_BAD Not modifiable at runtime'],
+  ['CONFIG SET search-no-gc no', 'OK'],
+  ['FT.CONFIG GET gc_policy', [['GC_POLICY', 'fork']]],
+  ['FT.CONFIG SET ON_OOM panic', '-SEARCH_PARSE_ARGS Invalid ON_OOM value'],
+  ['COMMAND LIST FILTERBY PATTERN ft.se*', ['FT.SEARCH']],
+  ['FT.SEARCH words cat LOAD 3 @p AS q', [1, 'a', ['q', 'secret', 't', 'cat,dog,dog,dog']]],
+  ['FT.SEARCH words * NOCONTENT LOAD 1 @__key SORTBY __key DESC', [2, 'b', 'a']],
   ['FT._REPLAY FT.ALTER words', 'ALTER must be followed by SCHEMA'],
   ['FT._REPLAY FT.ALIASADD x', 'Unknown index name (or name is an alias itself)'],
   ['FT._REPLAY FT.DROPINDEX words DD', 'Unknown argument `DD`'],
 ])('%s replies %j', async (command, reply) => expect(await run(port, command)).toEqual([reply]));
+
+it.for([
+  ['FT.CONFIG SET TIMEOUT', 'wrong number of arguments'],
+  ['FT.CONFIG SET _NUMERIC_RANGES_PARENTS 7', 'between 0 and 2'],
+  ['FT.CONFIG SET _MAX_TRIM_DELAY_MS 7', 'must be greater than'],
+  ['CONFIG SET search-no-gc yes', 'immutable'],
+] as const)('%s fails with "%s"', async ([command, error]) =>
+  expect(String(await run(port, command))).toContain(error),
+);
 
 it.each([2, 3] as const)('node-redis parses the replies in RESP%i', async RESP => {
   const client = await createClient({ RESP: RESP as 2, socket: { host: '127.0.0.1', port } }).connect();
@@ -74,6 +91,10 @@ it('FT.HYBRID and HIGHLIGHT answer in RESP3', async () => {
     results: [{ extra_attributes: { t: '<b>cat</b>,dog,dog,dog' } }],
   });
   expect(await ask('FT.CONFIG GET timeout')).toEqual({ TIMEOUT: '5000' });
+  expect(await ask('FT.INFO words')).toMatchObject({
+    attributes: [{ WEIGHT: 2 }, {}],
+    index_definition: { default_score: 1 },
+  });
 });
 
 it('WITHCOUNT counts the rows after a LIMIT', async () => {
@@ -101,6 +122,37 @@ it.for([
   const restore = `FT.CONFIG SET ${name} ${standard.replace('unlimited', '-1')}`;
   const replies = await run(port, `FT.CONFIG SET ${setting}`, query, 'MULTI', query, 'EXEC', restore);
   expect(replies).toEqual(['OK', expected, 'OK', 'QUEUED', [expected], 'OK']);
+});
+
+it.for([
+  ['ignore', /^1,a$/, /^total_results,2,/],
+  ['FAIL', /^-SEARCH_OOM/, /^-SEARCH_OOM/],
+  ['return', /^0$/, /^total_results,0,.*insufficient memory,/],
+] as const)('search-on-oom %s applies only above maxmemory', async ([policy, ofSearch, ofHybrid]) => {
+  onTestFinished(async () => void (await run(port, 'CONFIG SET maxmemory 0 search-on-oom ignore', 'DEL large')));
+  const search = 'FT.SEARCH words cat NOCONTENT';
+  const before = await run(port, `CONFIG SET search-on-oom ${policy}`, search, 'SETRANGE large 2000000 x');
+  expect(before).toEqual(['OK', [1, 'a'], 2_000_001]);
+  await run(port, 'CONFIG SET maxmemory 1mb');
+  expect(String(await run(port, search))).toMatch(ofSearch);
+  expect(String(await run(port, 'FT.HYBRID words SEARCH cat VSIM @v $v PARAMS 2 v x'))).toMatch(ofHybrid);
+});
+
+it('search-index-cursor-limit applies to each index, under any of its names', async () => {
+  onTestFinished(
+    async () => void (await run(port, 'CONFIG SET search-index-cursor-limit 4096', 'SELECT 8', 'FLUSHDB')),
+  );
+  const ask = async (...lines: readonly string[]) => (await run(port, 'SELECT 8', ...lines)).at(-1);
+  const open = (index: string) => ask(`FT.AGGREGATE ${index} * WITHCURSOR COUNT 1`);
+  await ask('FT.CREATE i SCHEMA t TEXT', 'FT.CREATE j SCHEMA t TEXT', 'FT.ALIASADD alias i', 'HSET k t x');
+  await ask('CONFIG SET search-index-cursor-limit 1');
+  const [, id] = (await open('i')) as [unknown, number];
+  expect(await open('alias')).toContain('INDEX_CURSOR_LIMIT of 1');
+  expect(await open('j')).toHaveLength(2);
+  expect(await ask('FT.CURSOR GC i 0')).toBe(0);
+  expect(String(await ask('FT.INFO i'))).toContain('index_capacity,1,index_total,1');
+  expect(String(await ask('MULTI', 'FT.INFO i', 'EXEC'))).toContain('num_docs,1');
+  expect(String(await ask(`FT.CURSOR DEL i ${id}`, 'FT.INFO i'))).toContain('index_total,0');
 });
 
 it('a setting that would change answers, and is not implemented, is refused', async () => {

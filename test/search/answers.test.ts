@@ -114,6 +114,14 @@ it('a stem does not match in a named NOSTEM field, nor a fuzzy term an empty val
   expect(['1', '2'].map(dialect => found(replica, '%x%', '', dialect))).toEqual(['', 'd']);
 });
 
+it('FT.HYBRID checks the size of its vector once the index has a document', () => {
+  const replica = new SearchReplica(['FT.CREATE i SCHEMA v VECTOR FLAT 6 TYPE INT8 DIM 1 DISTANCE_METRIC L2']);
+  const query = 'FT.HYBRID i SEARCH * VSIM @v $p PARAMS 2 p long';
+  expect(String(replica.ask(query))).toContain('total_results,0');
+  replica.ask('HSET a v A');
+  expect(replica.ask(query)).toContain('blob size (4)');
+});
+
 it('the path $name is that key, or else $.name', () => {
   const writes = [`JSON.SET a $ '{"g":"x"}'`, `JSON.SET b $ '{"g":"x","$g":"y"}'`];
   const replica = new SearchReplica(['FT.CREATE i ON JSON SCHEMA $g AS g TAG', ...writes]);

@@ -8,6 +8,7 @@ export type ReplyData =
   | null
   | Uint8Array
   | SimpleString
+  | Double
   | readonly ReplyData[]
   | ReadonlySet<ReplyData>
   | ReplyFields;
@@ -25,6 +26,15 @@ export class SimpleString {
   }
 }
 
+/** A number that is written as a double, also if it is whole. */
+export class Double {
+  readonly value: number;
+
+  constructor(value: number) {
+    this.value = value;
+  }
+}
+
 /** Writes nested data. Undefined fields are left out, and fractions are written as text, as in Redis's replies. */
 export function writeData(reply: ReplyWriter, data: ReplyData): void {
   if (data === null) reply.nullBulk();
@@ -32,6 +42,7 @@ export function writeData(reply: ReplyWriter, data: ReplyData): void {
   else if (typeof data !== 'object') reply.bulkString(String(data));
   else if (data instanceof Uint8Array) reply.bulk(data);
   else if (data instanceof SimpleString) reply.simple(data.text);
+  else if (data instanceof Double) reply.double(data.value);
   else if (Symbol.iterator in data) {
     if ('length' in data) reply.array(data.length);
     else reply.set(data.size);

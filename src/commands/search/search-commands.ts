@@ -101,7 +101,7 @@ export const SEARCH_COMMANDS: readonly IndexCommand[] = [
   {
     ...QUERY,
     name: 'ft.search',
-    usage: `name query [NOCONTENT] [WITHSCORES] [WITHPAYLOADS] [WITHSORTKEYS] [RETURN (count (field [AS alias])...)] [SUMMARIZE [FIELDS (count field...)] [FRAGS count] [LEN count] [SEPARATOR text]] [HIGHLIGHT [FIELDS (count field...)] [TAGS (open close)]] [SORTBY field [ASC|DESC]] [LIMIT (offset count)] [INKEYS (count id...)] [INFIELDS (count field...)] [SLOP slop] [INORDER] [LANGUAGE language] ${QUERY_OPTIONS}`,
+    usage: `name query [NOCONTENT] [WITHSCORES] [WITHPAYLOADS] [WITHSORTKEYS] [RETURN (count (field [AS alias])...)] [LOAD (count field...)] [SUMMARIZE [FIELDS (count field...)] [FRAGS count] [LEN count] [SEPARATOR text]] [HIGHLIGHT [FIELDS (count field...)] [TAGS (open close)]] [SORTBY field [ASC|DESC]] [LIMIT (offset count)] [INKEYS (count id...)] [INFIELDS (count field...)] [SLOP slop] [INORDER] [LANGUAGE language] ${QUERY_OPTIONS}`,
     summary: 'Return the documents that match a query',
   },
   {
@@ -122,8 +122,10 @@ export const SEARCH_COMMANDS: readonly IndexCommand[] = [
   {
     ...READ,
     name: 'ft.cursor',
-    usage: '(READ|DEL) name cursor [COUNT count]',
+    usage: '(READ|DEL|GC) name cursor [COUNT count]',
     arity: -4,
-    summary: 'Continue or end an aggregation',
+    // Only the node that has opened a cursor knows it.
+    tips: ['request_policy:special'],
+    summary: 'Continue or end an aggregation, or end all that have timed out',
   },
 ];

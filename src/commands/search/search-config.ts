@@ -1,9 +1,11 @@
 import { SINCE } from '../../protocol/redis/log-version.ts';
-import { isSearchNumber, SEARCH_NUMBERS } from '../../protocol/redis/search-settings.ts';
+import { isSearchNumber, OOM_POLICIES, SEARCH_NUMBERS } from '../../protocol/redis/search-settings.ts';
+import { REDIS_TUNING } from '../../protocol/redis/tuning-settings.ts';
 import { parseName } from '../core/arguments.ts';
 import { ADMIN_DEFAULTS, type Command, type ConnectionCommand } from '../core/command.ts';
 import { container, helpCommand, helpLines } from '../core/container.ts';
 import type { CommandContext } from '../core/context.ts';
+import { wrongArity } from '../core/errors.ts';
 import { SimpleString, writeData } from '../core/reply-map.ts';
 import { changeSettings } from '../server/config-set.ts';
 import { type ConfigPorts, settingsOf } from '../server/redis-tunables.ts';
@@ -25,15 +27,32 @@ const IRREGULAR: Readonly<Record<string, readonly string[]>> = {
   'search-min-stem-len': ['MINSTEMLEN'],
   'search-no-gc': ['NOGC'],
   'search-threads': ['SEARCH_THREADS'],
-  'search-workers': ['WORKERS', 'WORKER_THREADS'],
   'search-workers-priority-bias-threshold': ['WORKERS_PRIORITY_BIAS_THRESHOLD', 'PRIVILEGED_THREADS_NUM'],
 };
+
+/** Redis's obsolete options with their defaults. They have no setting, and cannot be changed. */
+const OBSOLETE: Readonly<Record<string, string>> = {
+  FORK_GC_CLEAN_NUMERIC_EMPTY_NODES: 'yes',
+  _FORK_GC_CLEAN_NUMERIC_EMPTY_NODES: 'yes',
+  GC_POLICY: 'fork',
+  MT_MODE: 'MT_MODE_OFF',
+  OSS_GLOBAL_PASSWORD: '',
+  UPGRADE_INDEX: '',
+  WORKER_THREADS: '0',
+};
+
+const POLICIES: Readonly<Record<string, readonly string[]>> = {
+  ON_OOM: OOM_POLICIES,
+  ON_TIMEOUT: ['fail', 'return', 'return-strict'],
+};
+const [MIN_DELAY, MAX_DELAY] = ['_MIN_TRIM_DELAY_MS', '_MAX_TRIM_DELAY_MS'];
 
 const RESULT_LIMIT = /^search-max-\w+-results$/;
 const UNLIMITED = String(2 ** 31);
 
 interface Option {
   readonly name: string;
+  /** Empty for an obsolete option. */
   readonly setting: string;
   /** As in `CONFIG GET`. */
   readonly value: string;
@@ -45,7 +64,8 @@ function optionsOf(server: ConfigPorts): readonly Option[] {
     .flatMap(([setting, value]) => {
       const names = IRREGULAR[setting] ?? [setting.slice(PREFIX.length).replaceAll('-', '_').toUpperCase()];
       return names.map(name => ({ name, setting, value }));
-    });
+    })
+    .concat(Object.entries(OBSOLETE).map(([name, value]) => ({ name, setting: '', value })));
 }
 
 function shownValue({ setting, value }: Option): string {
@@ -59,11 +79,28 @@ function valueOfSetting({ setting }: Option, text: string): string {
 }
 
 function problemOfNumber({ name, setting }: Option, text: string): string | undefined {
-  if (!isSearchNumber(setting)) return undefined;
+  const range = isSearchNumber(setting) ? SEARCH_NUMBERS[setting] : REDIS_TUNING.get(setting)?.range;
+  if (range === undefined) return undefined;
   if (!/^-?\d+$/.test(text)) return 'Could not convert argument to expected type';
-  const { min, max } = SEARCH_NUMBERS[setting];
+  const { min, max } = range;
   if (Number(text) >= min && Number(text) <= max) return undefined;
   return `Value is outside acceptable bounds: ${name} must be between ${min} and ${max} inclusive`;
+}
+
+function problemOfDelay({ name }: Option, text: string, all: readonly Option[]): string | undefined {
+  const [min, max] = [MIN_DELAY, MAX_DELAY].map(delay => Number(all.find(each => each.name === delay)!.value));
+  if (name === MIN_DELAY && Number(text) >= max!) return `${name} (${text}) must be less than ${MAX_DELAY} (${max})`;
+  if (name === MAX_DELAY && Number(text) <= min!) return `${name} (${text}) must be greater than ${MIN_DELAY} (${min})`;
+  return undefined;
+}
+
+function problemOfPolicy({ name }: Option, text: string): string | undefined {
+  return POLICIES[name]?.includes(text.toLowerCase()) === false ? `Invalid ${name} value` : undefined;
+}
+
+function descriptionOf({ setting }: Option): string {
+  if (setting === '') return 'Obsolete, and without effect';
+  return `The setting ${setting}${REDIS_TUNING.has(setting) ? ', which changes nothing here' : ''}`;
 }
 
 function writeOptions({ args, reply, server }: CommandContext<ConfigPorts>, isDescribed: boolean): void {
@@ -72,7 +109,7 @@ function writeOptions({ args, reply, server }: CommandContext<ConfigPorts>, isDe
     .filter(({ name }) => wanted === '*' || name === wanted)
     .map(option => {
       const value = option.value === '' ? null : shownValue(option);
-      const described = { Description: `The setting ${option.setting}`, Value: value };
+      const described = { Description: descriptionOf(option), Value: value };
       const help = reply.protocol === 3 ? [described] : Object.entries(described).flat();
       return [new SimpleString(option.name), ...(isDescribed ? help : [value])];
     });
@@ -96,15 +133,20 @@ const GET: ConnectionCommand<ConfigPorts> = {
 const SET: ConnectionCommand<ConfigPorts> = {
   ...DEFAULTS,
   name: 'set',
-  usage: 'option value',
-  arity: 4,
+  usage: 'option [value]',
+  arity: -3,
   summary: 'Change a search setting',
   run({ args, reply, server, connection }) {
     const wanted = parseName(args[2]!).toUpperCase();
-    const option = optionsOf(server).find(({ name }) => name === wanted);
-    if (option === undefined) return reply.error('Invalid option');
+    const all = optionsOf(server);
+    const option = all.find(({ name }) => name === wanted);
+    if (option === undefined) return reply.error('SEARCH_OPTION_INVALID Invalid option');
+    if (option.setting === '' || REDIS_TUNING.get(option.setting)?.isImmutable)
+      return reply.error('SEARCH_OPTION_BAD Not modifiable at runtime');
+    if (args.length !== 4) return reply.error(wrongArity('ft.config|set'));
     const value = valueOfSetting(option, parseName(args[3]!));
-    const problem = problemOfNumber(option, value);
+    const problem =
+      problemOfNumber(option, value) ?? problemOfDelay(option, value, all) ?? problemOfPolicy(option, value);
     if (problem !== undefined) return reply.error(`SEARCH_PARSE_ARGS ${problem}`);
     const call = ['config', 'set', option.setting, value];
     changeSettings({ args: call.map(each => Buffer.from(each, 'latin1')), reply, server, connection });

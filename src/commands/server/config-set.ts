@@ -8,7 +8,7 @@ import type { Connection } from '../core/connection.ts';
 import type { CommandContext } from '../core/context.ts';
 import { echo, SYNTAX_ERROR } from '../core/errors.ts';
 import type { SettingProblem } from '../server-interfaces/settings.ts';
-import { type ConfigPorts, NUMBER_SETTINGS, setTunable, settingsOf } from './redis-tunables.ts';
+import { type ConfigPorts, NUMBER_SETTINGS, setTunable, settingsOf, tuningOf } from './redis-tunables.ts';
 
 /** Longer than any value: a path, or a password. */
 const MAX_VALUE_BYTES = 4096;
@@ -81,7 +81,9 @@ function changeOf(server: ConfigPorts, name: string, value: Buffer): Change | st
     const number = parseNumber(SEARCH_NUMBERS[name], value);
     return typeof number === 'object' ? number.reason : undefined;
   }
-  const parsed = REDIS_TUNING.get(name)?.parse(value.toString()) ?? parseNumber(NUMBER_SETTINGS.get(name), value);
+  const tuning = REDIS_TUNING.get(name);
+  if (tuning?.isImmutable && value.toString() !== tuningOf(server, name)) return IMMUTABLE;
+  const parsed = tuning?.parse(value.toString()) ?? parseNumber(NUMBER_SETTINGS.get(name), value);
   if (typeof parsed !== 'string') return parsed?.reason;
   return done => {
     setTunable(server, name, parsed);

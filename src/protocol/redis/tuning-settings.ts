@@ -11,9 +11,14 @@ export interface TuningSetting {
   parse(text: string): string | { readonly reason: string };
   /** Whether Redis 7.2 is known to start with a value that `parse` has returned. By default it is. */
   suitsRedis?(value: string): boolean;
+  /** Of an integer. */
+  readonly range?: Required<NumberRange>;
+  /** Whether `CONFIG SET` refuses to change it, as in Redis. */
+  readonly isImmutable?: boolean;
 }
 
 const INT_MAX = 2 ** 31 - 1;
+const UINT_MAX = 2 ** 32 - 1;
 
 /** The range that Redis accepts, which is narrower than Coterie's. */
 function inRedis(min: number, max = INT_MAX): (value: string) => boolean {
@@ -30,6 +35,7 @@ function integer(standard: number, suitsRedis = inRedis(0), min = 0, max = Numbe
   return {
     standard: String(standard),
     suitsRedis,
+    range: { min, max },
     parse(text) {
       if (!/^(0|-?[1-9]\d{0,18})$/.test(text)) return { reason: "argument couldn't be parsed into an integer" };
       const number = Number(text);
@@ -58,6 +64,14 @@ function text(standard: string, suitsRedis = (_: string) => false): TuningSettin
 function fixed(standard: string): TuningSetting {
   const reason = `only '${standard}' is supported`;
   return { standard, parse: text => (text.toLowerCase() === standard ? standard : { reason }) };
+}
+
+function between(min: number, max: number, standard: number): TuningSetting {
+  return integer(standard, undefined, min, max);
+}
+
+function immutable(setting: TuningSetting): TuningSetting {
+  return { ...setting, isImmutable: true };
 }
 
 const ENCODINGS = {
@@ -179,55 +193,53 @@ const TLS = {
 
 /** `search-settings.ts` has those with an effect. */
 const SEARCH = {
-  'search-ext-load': fixed(''),
-  'search-friso-ini': fixed(''),
-  'search-index-cursor-limit': fixed('4096'),
+  'search-ext-load': immutable(fixed('')),
+  'search-friso-ini': immutable(fixed('')),
   'search-min-stem-len': fixed('4'),
   'search-monitor-expiration': fixed('yes'),
-  'search-multi-text-slop': fixed('100'),
-  'search-on-oom': fixed('fail'),
+  'search-multi-text-slop': immutable(fixed('100')),
   'search-on-timeout': fixed('fail'),
-  'search-_simulate-in-flex': fixed('no'),
-  'search-bg-index-sleep-duration-us': integer(1),
-  'search-bg-index-sleep-gap': integer(100),
+  'search-_simulate-in-flex': immutable(fixed('no')),
+  'search-bg-index-sleep-duration-us': between(1, 999_999, 1),
+  'search-bg-index-sleep-gap': immutable(between(1, UINT_MAX, 100)),
   'search-conn-per-shard': integer(0),
   'search-connect-timeout': integer(10_000),
   'search-cursor-reply-threshold': integer(1),
-  'search-disk-buffer-percentage': integer(20, inRedis(0), 0, 100),
+  'search-disk-buffer-percentage': between(0, 100, 20),
   'search-enable-unstable-features': toggle('no'),
   'search-fork-gc-clean-threshold': integer(100),
   'search-fork-gc-retry-interval': integer(5),
   'search-fork-gc-run-interval': integer(30),
   'search-fork-gc-sleep-before-exit': integer(0),
   'search-gc-scan-size': integer(100),
-  'search-indexer-yield-every-ops': integer(1000),
-  'search-io-threads': integer(1),
-  'search-max-doctablesize': integer(1_000_000),
+  'search-indexer-yield-every-ops': between(1, UINT_MAX, 1000),
+  'search-io-threads': immutable(integer(1)),
+  'search-max-doctablesize': immutable(between(1, 100_000_000, 1_000_000)),
   'search-min-operation-workers': integer(4),
   'search-min-phonetic-term-len': integer(3),
-  'search-no-gc': toggle('no'),
-  'search-no-mem-pools': toggle('no'),
-  'search-partial-indexed-docs': toggle('no'),
-  'search-raw-docid-encoding': toggle('no'),
-  'search-threads': integer(20),
-  'search-tiered-hnsw-buffer-limit': integer(1024),
+  'search-no-gc': immutable(toggle('no')),
+  'search-no-mem-pools': immutable(toggle('no')),
+  'search-partial-indexed-docs': immutable(toggle('no')),
+  'search-raw-docid-encoding': immutable(toggle('no')),
+  'search-threads': immutable(integer(20)),
+  'search-tiered-hnsw-buffer-limit': immutable(integer(1024)),
   'search-topology-validation-timeout': integer(30_000),
   'search-union-iterator-heap': integer(20),
   'search-vss-max-resize': integer(0),
   'search-workers': integer(0),
-  'search-workers-priority-bias-threshold': integer(1),
-  'search-_bg-index-mem-pct-thr': integer(100),
-  'search-_bg-index-oom-pause-time': integer(0),
+  'search-workers-priority-bias-threshold': immutable(integer(1)),
+  'search-_bg-index-mem-pct-thr': between(0, 100, 100),
+  'search-_bg-index-oom-pause-time': between(0, UINT_MAX, 0),
   'search-_fallback-to-main-thread-when-block-client-unavailable': toggle('yes'),
   'search-_free-resource-on-thread': toggle('yes'),
   'search-_info-on-zero-indexes': toggle('no'),
   'search-_max-trim-delay-ms': integer(5000),
   'search-_min-trim-delay-ms': integer(2000),
   'search-_numeric-compress': toggle('no'),
-  'search-_numeric-ranges-parents': integer(0),
+  'search-_numeric-ranges-parents': between(0, 2, 0),
   'search-_print-profile-clock': toggle('yes'),
   'search-_prioritize-intersect-union-children': toggle('no'),
-  'search-_trimming-state-check-delay-ms': integer(100),
+  'search-_trimming-state-check-delay-ms': between(1, UINT_MAX, 100),
 };
 
 /** By name. A key of the tables above may have a second name, which the setting had in an earlier Redis. */

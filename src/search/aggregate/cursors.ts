@@ -8,6 +8,8 @@ import type { Pipeline } from './pipeline.ts';
 export interface Cursor extends CursorOptions {
   /** The user and the database that may read it. */
   readonly owner: string;
+  /** The fingerprint of its index. */
+  readonly index: string;
   readonly pipeline: Pipeline;
   readonly timeoutMs: number | undefined;
 }
@@ -24,6 +26,7 @@ const CURSOR_BYTES = 4_096;
 export class Cursors {
   /** The least recently read comes first. */
   readonly #idle = new Map<number, Cursor & { readonly untilMs: number }>();
+  readonly #countByIndex = new Map<string, number>();
   readonly #held = { totalBytes: 0, heapBytes: 0 };
   readonly #clock: Clock;
   readonly #memory: WorkingMemory;
@@ -36,8 +39,18 @@ export class Cursors {
     this.#lastId = seed * 2 ** 20;
   }
 
+  get size(): number {
+    return this.#idle.size;
+  }
+
+  countOf(index: string): number {
+    return this.#countByIndex.get(index) ?? 0;
+  }
+
   /** The caller must `put` a cursor, or release the memory. @throws CommandError if there is no room for one. */
-  open(): { readonly id: number; readonly memory: MemoryAccount } {
+  open(index: string, maxOfIndex: number): { readonly id: number; readonly memory: MemoryAccount } {
+    if (this.countOf(index) >= maxOfIndex)
+      fail(`SEARCH_LIMIT_OVER INDEX_CURSOR_LIMIT of ${maxOfIndex} has been reached for an index`);
     if (this.#idle.size >= MAX_CURSORS) fail(`ERR a node has at most ${MAX_CURSORS} cursors`);
     const memory = new MemoryAccount(this.#memory);
     memory.requireFree(CURSOR_BYTES, 'heap');
@@ -77,7 +90,10 @@ export class Cursors {
     return this.#held.totalBytes > MAX_SHARE * totalBytes || this.#held.heapBytes > MAX_SHARE * heapBytes;
   }
 
-  #count({ pipeline: { memory } }: Cursor, sign: 1 | -1): void {
+  #count({ index, pipeline: { memory } }: Cursor, sign: 1 | -1): void {
+    const count = this.countOf(index) + sign;
+    if (count === 0) this.#countByIndex.delete(index);
+    else this.#countByIndex.set(index, count);
     this.#held.totalBytes += sign * memory.totalBytes;
     this.#held.heapBytes += sign * memory.heapBytes;
   }

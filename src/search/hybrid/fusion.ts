@@ -8,7 +8,7 @@ import { SCORE_PROPERTY } from '../aggregate/aggregate-request.ts';
 import type { MemoryAccount } from '../memory-account.ts';
 import { type Hit, hitToValue } from '../results/hit.ts';
 import { heapBytesOfHit, pageOfHits, warningsOf } from '../results/merge.ts';
-import { decodeParts, type Part, PartWriter } from '../results/part.ts';
+import { decodeParts, type Part, PartWriter, SKIPPED_PART } from '../results/part.ts';
 import { TopK } from '../top-k.ts';
 import { compareValues, type Row, type Value } from '../value.ts';
 import type { VectorSpec } from '../vector/vector-spec.ts';
@@ -51,6 +51,7 @@ export function* fuse(request: HybridRequest, parts: readonly Part[], memory: Me
 }
 
 export function hybridWarningsOf(parts: readonly Part[]): readonly string[] {
+  if (parts.includes(SKIPPED_PART)) return warningsOf(parts);
   return [
     ...warningsOf(partsOf('text', parts)).map(warning => `${warning} (SEARCH)`),
     ...warningsOf(partsOf('vector', parts)).map(warning => `${warning} (VSIM)`),

@@ -2,6 +2,7 @@ import { AggregateRequest, SCORE_PROPERTY } from '../aggregate/aggregate-request
 import { Arguments } from '../arguments.ts';
 import type { Projected, Projection } from '../documents/content.ts';
 import { fail } from '../errors.ts';
+import type { IndexContent } from '../index/index-content.ts';
 import { QueryOptions, type Retrieval } from '../query/options.ts';
 import type { Clause, ParsedQuery } from '../query/syntax.ts';
 import { splitSettings } from '../query-settings.ts';
@@ -62,10 +63,10 @@ export class HybridRequest {
     return { options, sortBy: undefined, isRanked: true, hasScores: true, offset: 0, limit, project: this.#project };
   }
 
-  readonly #vectorQuery = (parsed: ParsedQuery, schema: Schema): ParsedQuery => {
+  readonly #vectorQuery = (parsed: ParsedQuery, content: IndexContent): ParsedQuery => {
     const { filter } = withoutVectors(parsed, 'VSIM FILTER');
     if (contains(filter, 'weighted')) fail('Weight attributes are not allowed in FT.HYBRID VSIM FILTER');
-    return this.similarity.query(filter, schema, this.options.parameters, this.combination.window);
+    return this.similarity.query(filter, content, this.options.parameters, this.combination.window);
   };
 
   /** Shards load all that the aggregation reads, except for the scores. */

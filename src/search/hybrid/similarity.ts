@@ -1,10 +1,13 @@
 import { type Arguments, parseCount } from '../arguments.ts';
 import { fail } from '../errors.ts';
+import type { IndexContent } from '../index/index-content.ts';
 import { parseVector } from '../query/operands.ts';
+import { unknownParameter } from '../query/options.ts';
 import type { Clause, ParsedQuery, VectorClause } from '../query/syntax.ts';
 import type { Field } from '../schema/field.ts';
 import type { Schema } from '../schema/schema.ts';
 import { asNumber } from '../value.ts';
+import { vectorBytes } from '../vector/vector-spec.ts';
 import { CountedOptions } from './counted-options.ts';
 
 /** The name of the vector subquery's distance, which is its sort key. */
@@ -44,10 +47,17 @@ export class Similarity {
   }
 
   /** Adds the vector clause to the parsed `filter`. */
-  query(filter: Clause, schema: Schema, parameters: ReadonlyMap<string, string>, window: number): ParsedQuery {
+  query(
+    filter: Clause,
+    { schema, documents }: IndexContent,
+    parameters: ReadonlyMap<string, string>,
+    window: number,
+  ): ParsedQuery {
     const field = this.fieldIn(schema);
-    const blob = parameters.get(this.#parameter) ?? fail(`No such parameter \`${this.#parameter}\``);
-    const clause = { ...this.#tuning, field, vector: parseVector(blob, field), as: DISTANCE };
+    const blob = parameters.get(this.#parameter) ?? unknownParameter(this.#parameter);
+    // As in Redis, an empty index does not check the vector.
+    const vector = documents.size === 0 ? new Uint8Array(vectorBytes(field.vector!)) : parseVector(blob, field);
+    const clause = { ...this.#tuning, field, vector, as: DISTANCE };
     if (this.#radius === undefined) return { filter, knn: { ...clause, k: Math.min(this.#k, window) } };
     const range: Clause = { ...clause, kind: 'vector-range', radius: this.#radius };
     return { filter: filter.kind === 'all' ? range : { kind: 'and', clauses: [filter, range] }, knn: undefined };

@@ -62,7 +62,7 @@ export class Evaluation {
     memory: MemoryAccount,
   ) {
     const parsed = parseQuery(content.schema, options);
-    const { filter, knn } = options.rewrite?.(parsed, content.schema) ?? parsed;
+    const { filter, knn } = options.rewrite?.(parsed, content) ?? parsed;
     const further = options.filters.map(clauseOf => clauseOf(content.schema));
     this.knn = knn;
     this.#memory = memory;

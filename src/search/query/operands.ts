@@ -7,7 +7,7 @@ import type { Schema } from '../schema/schema.ts';
 import { unescapedPunctuation } from '../text/words.ts';
 import { asNumber } from '../value.ts';
 import { vectorBytes } from '../vector/vector-spec.ts';
-import type { QueryOptions } from './options.ts';
+import { type QueryOptions, unknownParameter } from './options.ts';
 import type { Scanner } from './scanner.ts';
 import type { Pattern } from './syntax.ts';
 
@@ -64,7 +64,7 @@ export class Operands {
   }
 
   #expand(name: string): string {
-    const value = this.#options.parameters.get(name) ?? fail(`No such parameter \`${name}\``);
+    const value = this.#options.parameters.get(name) ?? unknownParameter(name);
     this.#expandedBytes += value.length;
     if (this.#expandedBytes > MAX_EXPANDED_BYTES)
       fail(`ERR a query uses at most ${MAX_EXPANDED_BYTES} bytes of parameters`);

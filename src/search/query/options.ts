@@ -3,6 +3,7 @@ import { type Arguments, parseCount } from '../arguments.ts';
 import type { Projected, Projection } from '../documents/content.ts';
 import { fail, unsupported } from '../errors.ts';
 import type { Markup } from '../highlight/markup.ts';
+import type { IndexContent } from '../index/index-content.ts';
 import type { Schema } from '../schema/schema.ts';
 import { parseLanguage } from '../text/stems.ts';
 import type { VectorSpec } from '../vector/vector-spec.ts';
@@ -28,7 +29,7 @@ export class QueryOptions {
   scorer: Scorer | undefined;
   tanhFactor: number;
   /** Checks or changes the parsed query. @throws CommandError */
-  rewrite: ((parsed: ParsedQuery, schema: Schema) => ParsedQuery) | undefined;
+  rewrite: ((parsed: ParsedQuery, content: IndexContent) => ParsedQuery) | undefined;
 
   constructor(query: string, settings = DEFAULT_SEARCH_SETTINGS) {
     this.query = query;
@@ -127,6 +128,10 @@ export function parseProjected(args: Arguments, nameOf = (text: string): string 
 
 export function unknownProperty(name: string): never {
   return fail(`Property \`${name}\` not loaded nor in schema`);
+}
+
+export function unknownParameter(name: string): never {
+  return fail(`SEARCH_PARAM_NOT_FOUND Parameter not found \`${name}\``);
 }
 
 export function withoutAt(name: string): string {

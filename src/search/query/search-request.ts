@@ -26,6 +26,8 @@ export class SearchRequest implements Retrieval {
   readonly hasSortKeys: boolean = false;
   readonly markup: Markup | undefined;
   readonly #returned: readonly Projected[] | undefined;
+  /** Returned beside all fields, unless there is a `RETURN`. */
+  readonly #loaded: Projected[] = [];
 
   /** @throws CommandError */
   constructor(command: readonly string[]) {
@@ -39,6 +41,7 @@ export class SearchRequest implements Retrieval {
       else if (option === 'SORTBY')
         this.sortBy = { name: withoutAt(args.text()), isDescending: args.accept('ASC', 'DESC') === 'DESC' };
       else if (option === 'RETURN') this.#returned = parseProjected(args.nested());
+      else if (option === 'LOAD') this.#parseLoad(args);
       else if (option === 'HIGHLIGHT' || option === 'SUMMARIZE')
         this.markup = (this.markup ?? new Markup()).parse(option, args);
       else if (option === 'NOCONTENT') this.hasContent = false;
@@ -55,15 +58,20 @@ export class SearchRequest implements Retrieval {
     if (this.#returned?.length === 0) this.hasContent = false;
   }
 
+  #parseLoad(args: Arguments): void {
+    if (!args.accept('*')) for (const field of parseProjected(args.nested(), withoutAt)) this.#loaded.push(field);
+  }
+
   project({ payloadField }: Schema, distances: readonly string[]): Projection {
     const payload = this.hasPayloads && payloadField ? [{ source: payloadField.identifier, as: PAYLOAD }] : [];
     if (!this.hasContent) return { hasAll: false, fields: payload, isTyped: false };
     // As in Redis, the distances and the sort key come first.
     const leading = this.sortBy === undefined ? distances : [...distances, this.sortBy.name];
     const rank = ({ as }: Projected): number => (leading.includes(as) ? leading.indexOf(as) : leading.length);
-    const fields =
-      this.#returned?.toSorted((a, b) => rank(a) - rank(b)) ??
-      leading.map(name => ({ source: name, as: name, isImplied: true }));
+    const fields = this.#returned?.toSorted((a, b) => rank(a) - rank(b)) ?? [
+      ...leading.map(name => ({ source: name, as: name, isImplied: true })),
+      ...this.#loaded,
+    ];
     return {
       hasAll: this.#returned === undefined,
       fields: [...fields, ...payload],

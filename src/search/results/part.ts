@@ -50,6 +50,15 @@ export interface Part extends PartHeader {
   readonly chunks: Buffer[];
 }
 
+/** Stands in for the parts of a query that has not run, under `search-on-oom return`. */
+export const SKIPPED_PART: Part = {
+  fingerprint: '',
+  progress: 1,
+  total: 0,
+  warning: 'Coordinator failed to execute the query due to insufficient memory',
+  chunks: [],
+};
+
 /** A name or value in a decoded row, without its characters. */
 const DECODED_BYTES = 64;
 

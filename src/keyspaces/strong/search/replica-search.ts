@@ -34,13 +34,10 @@ import type { ShardState } from '../shards/shard-state.ts';
 import { SlotGuard } from '../shards/slot-guard.ts';
 import type { SideEffects } from '../state-machine/side-effects.ts';
 import { candidateKeys } from './candidate-keys.ts';
-import { type SearchPorts, SearchQueue } from './search-queue.ts';
+import { isFull, type SearchPorts, SearchQueue } from './search-queue.ts';
 import type { ShardSearch } from './shard-search.ts';
 
-export interface ReplicaSearchPorts
-  extends Pick<IndexPorts, 'stemmer' | 'log' | 'graphs'>,
-    Partial<Pick<IndexPorts, 'headroom'>>,
-    SearchPorts {
+export interface ReplicaSearchPorts extends Pick<IndexPorts, 'stemmer' | 'log' | 'graphs'>, SearchPorts {
   /** The number of the keyspace's first database. */
   readonly firstDb: number;
 }
@@ -187,6 +184,7 @@ export class ReplicaSearch {
         preparation: this.#prepare(defined.index, !mayRetry && args[0]!.toLowerCase() !== 'ft.info'),
         mayBuild: this.#ports.mayBuildIndex,
         canEvict: () => mayRetry && this.#ports.canEvict(),
+        isFull: () => isFull(this.#ports),
         monotonicMs: this.#ports.monotonicMs,
       },
     );

@@ -8,7 +8,7 @@ import { CommandError } from '../../../protocol/resp/command-error.ts';
 import { errorReply } from '../../../protocol/resp/encoded-reply.ts';
 import { DocumentSnapshot } from '../../../search/documents/document-snapshot.ts';
 import type { DefinedIndex, IndexSet } from '../../../search/index/index-set.ts';
-import type { LiveIndex } from '../../../search/index/live-index.ts';
+import type { IndexPorts, LiveIndex } from '../../../search/index/live-index.ts';
 import { MemoryAccount, QueryMemoryError } from '../../../search/memory-account.ts';
 import { readIndex } from '../../../search/shard-query.ts';
 import type { LocalRead } from '../../../types/dataset/execution-context.ts';
@@ -26,12 +26,18 @@ const KEEP_ALIVE_MS = 100;
 
 const CRLF = Buffer.from('\r\n');
 
-export interface SearchPorts extends Pick<NodeHost, 'commandFailed' | 'workingMemory'> {
+export interface SearchPorts
+  extends Pick<NodeHost, 'commandFailed' | 'workingMemory'>,
+    Partial<Pick<IndexPorts, 'headroom'>> {
   monotonicMs(): number;
   /** Whether this node has the memory to continue building an index. */
   mayBuildIndex(): boolean;
   /** Whether eviction can free memory on this node. */
   canEvict(): boolean;
+}
+
+export function isFull({ headroom, canEvict }: SearchPorts): boolean {
+  return headroom?.().isExceeded === true && !canEvict();
 }
 
 /**
@@ -187,7 +193,15 @@ export class SearchQueue {
     const { workingMemory, mayBuildIndex: mayBuild, canEvict } = this.#ports;
     const { index } = defined;
     const [snapshot, memory, clock] = [new DocumentSnapshot(index), new MemoryAccount(workingMemory), { ms: 0 }];
-    const read = { args: search.args, slots: search.slots, memory, mayBuild, canEvict, monotonicMs: () => clock.ms };
+    const read = {
+      args: search.args,
+      slots: search.slots,
+      memory,
+      mayBuild,
+      canEvict,
+      isFull: () => isFull(this.#ports),
+      monotonicMs: () => clock.ms,
+    };
     const steps = encoded(() => readIndex({ ...defined, snapshot }, read));
     const query = { search, index, snapshot, memory, clock, steps };
     index.readers++;
