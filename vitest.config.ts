@@ -25,13 +25,15 @@ const FEWER_COLLECTIONS = [
 const MAX_WORKERS = isLong ? availableParallelism() : 4;
 
 /** Tests that need packages of their own, the history of the repository, or minutes. `npm run test:<name>` runs one of them. */
-const NAMED = ['programs', 'applications', 'clients', 'upgrade', 'migration'];
+const NAMED = ['programs', 'applications', 'clients', 'upgrade', 'migration', 'archive'];
 const named = NAMED.filter(name => name === process.env['NAMED_TESTS']);
 const testsOf = (name: string): string => `test/${name}/**/*.test.ts`;
 
 /** Linux's file system in memory: tests kill processes, not machines, and there no flush waits for a disk. */
 const IN_MEMORY = '/dev/shm';
 const NEEDED_BYTES = 4 << 30;
+/** The tests of the archive write tens of GB. */
+const isInMemory = hasSpace(IN_MEMORY) && !named.includes('archive');
 
 /** Every process that a test starts finds here what others have compiled, as do Vitest's own. */
 const NODE_COMPILE_CACHE = fileURLToPath(new URL('node_modules/.cache/compiled', import.meta.url));
@@ -59,7 +61,7 @@ export default defineConfig({
     // Generous, for machines that are busy with something else as well.
     testTimeout: isLong ? 7_200_000 : 600_000,
     hookTimeout: 600_000,
-    env: { NODE_COMPILE_CACHE, COTERIE_POISON_BUFFERS: '1', ...(hasSpace(IN_MEMORY) && { TMPDIR: IN_MEMORY }) },
+    env: { NODE_COMPILE_CACHE, COTERIE_POISON_BUFFERS: '1', ...(isInMemory && { TMPDIR: IN_MEMORY }) },
     // Node.js runs the sources itself, as it does in production: no test mocks a module.
     experimental: { viteModuleRunner: false, nodeLoader: false },
     setupFiles: ['test/support/seed-properties.ts', 'test/support/poison-buffers.ts'],

@@ -486,6 +486,25 @@ tombstone-horizon: 1h
 # Allowed: a path. Default: the path of data-dir with -backups appended.
 # backup-dir:
 
+# The directory in which the node keeps base backups and all changes since, for coterie restore --until. It
+# writes to <node> in it.
+# Allowed: a path. Default: none, and nothing is archived.
+# archive-dir:
+
+# How far back the archive reaches, if archive-max-size allows.
+# Allowed: a duration from 10s to 3650d.
+archive-retention: 7d
+
+# The size of this node's archive above which its oldest bases are removed, with their changes. The newest
+# always stays.
+# Allowed: a size from 1mb to 1000000gb. Default: half of the file system of archive-dir.
+# archive-max-size:
+
+# How often changes are written to the archive. A longer interval makes fewer files, and a restore no less
+# precise.
+# Allowed: a duration from 100ms to 1m.
+archive-interval: 1s
+
 # How long an acknowledged write may take to reach the disk, in keyspaces with durability: batched.
 # Allowed: a duration from 10ms to 10m.
 flush-interval: 1s

@@ -86,7 +86,7 @@ function rowOf(node, problem, isSelf, region) {
         second(`${client.host}:${client.port}`),
         region === undefined ? undefined : second(`region ${region}`),
       ],
-      [condition, age],
+      [condition, age, now?.archive && second(`archive lag ${span(now.archive.lagMs)}`)],
       now?.load === undefined ? UNKNOWN : gauge(busyShare(node), `${rate(now.load.commandsPerSecond)}/s`),
       gauge(memoryShare(node), health && usage(health.memory)),
       gauge(diskShare(node), health?.disk && usage(health.disk)),

@@ -64,6 +64,15 @@ backups:
   # Instead: one ReadWriteMany claim for all nodes.
   existingClaim: ""
 
+# Point-in-time recovery. The archive is in /backups/archive, on the volume for backups.
+archive:
+  enabled: false
+  retention: 7d
+  # For each node, such as 10gb. Empty: half of its volume. Required with backups.existingClaim.
+  maxSize: ""
+  # Further containers of each pod, such as rclone, which can mount the volume `backups`.
+  sidecars: []
+
 # Whether pods must (DoNotSchedule) or should (ScheduleAnyway) be spread evenly.
 spread:
   zones: ScheduleAnyway

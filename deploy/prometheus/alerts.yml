@@ -128,6 +128,13 @@ groups:
 
   - name: coterie-resources
     rules:
+      - alert: CoterieArchiveBehind
+        expr: coterie_archive_lag_seconds > 120 or coterie_archive_failing == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: The archive of {{ $labels.instance }} is failing or behind
+          description: Recent moments may not be restorable. Check the node's log, and the space and speed of archive-dir.
       - alert: CoterieDiskFailing
         expr: coterie_disk_failing == 1
         for: 30s

@@ -20,6 +20,7 @@ export const SUBCOMMANDS = new Map<string, () => Promise<(shell: Shell) => Comma
   ['leave', async () => (await import('./admin/leave.ts')).leaveCommand],
   ['reshard', async () => (await import('./admin/reshard.ts')).reshardCommand],
   ['backup', async () => (await import('./transfer/backup.ts')).backupCommand],
+  ['archive', async () => (await import('./transfer/archive.ts')).archiveCommand],
   ['restore', async () => (await import('./transfer/restore.ts')).restoreCommand],
   ['import', async () => (await import('./transfer/import.ts')).importCommand],
   ['export', async () => (await import('./transfer/export.ts')).exportCommand],

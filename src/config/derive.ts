@@ -32,7 +32,8 @@ export function deriveConfig(from: Settings, machine: Machine, report: ReportPro
   checkPreset(from, keyspaces, report);
   checkClusterView(from, keyspaces, report);
   checkQueues(from, report);
-  checkBackupDir(from, report);
+  checkBackupDir('backup-dir', from, report);
+  checkBackupDir('archive-dir', from, report);
   if (from.routing === 'redirect') report(['routing'], 'redirect is not available yet; expected any');
   return {
     ...from,
@@ -225,12 +226,12 @@ function checkQueues(from: Settings, report: ReportProblem): void {
 }
 
 /** Compares only the texts of the paths: relative paths and links are not resolved. */
-function checkBackupDir(from: Settings, report: ReportProblem): void {
-  const [data, backups] = [from['data-dir'], from['backup-dir']].map(path => path?.replace(/\/+$/, ''));
+function checkBackupDir(name: 'backup-dir' | 'archive-dir', from: Settings, report: ReportProblem): void {
+  const [data, backups] = [from['data-dir'], from[name]].map(path => path?.replace(/\/+$/, ''));
   if (backups === undefined) return;
-  if (data === undefined) report(['backup-dir'], 'there is no data-dir to back up; expected a data-dir too');
+  if (data === undefined) report([name], 'there is no data-dir to back up; expected a data-dir too');
   else if (backups === data || backups.startsWith(`${data}/`)) {
-    report(['backup-dir'], 'is inside data-dir; expected a directory outside of it');
+    report([name], 'is inside data-dir; expected a directory outside of it');
   }
 }
 

@@ -555,6 +555,26 @@ const durability = {
     'the path of data-dir with -backups appended',
     'The directory for backups. It is created if it does not exist. COTERIE BACKUP <backup> writes to <backup>/<node> in it.',
   ),
+  'archive-dir': derived(
+    path(),
+    'none, and nothing is archived',
+    'The directory in which the node keeps base backups and all changes since, for coterie restore --until. It writes to <node> in it.',
+  ),
+  'archive-retention': setting(
+    duration('10s', '3650d'),
+    '7d',
+    'How far back the archive reaches, if archive-max-size allows.',
+  ),
+  'archive-max-size': derived(
+    size('1mb', '1000000gb'),
+    'half of the file system of archive-dir',
+    "The size of this node's archive above which its oldest bases are removed, with their changes. The newest always stays.",
+  ),
+  'archive-interval': setting(
+    duration('100ms', '1m'),
+    '1s',
+    'How often changes are written to the archive. A longer interval makes fewer files, and a restore no less precise.',
+  ),
   'flush-interval': setting(
     duration('10ms', '10m'),
     '1s',

@@ -2,6 +2,7 @@ import type { DatasetOffer } from '../cluster/bootstrap/initial-dataset.ts';
 import type { SwimTimings } from '../cluster/failure-detector/swim-options.ts';
 import type { RingCache } from '../cluster/ring/ring-cache.ts';
 import type { Server } from '../commands/core/server.ts';
+import type { StoragePort } from '../commands/server-interfaces/storage.ts';
 import type { AntiEntropyOptions } from '../keyspaces/leaderless/anti-entropy/anti-entropy.ts';
 import type { HintOptions } from '../keyspaces/leaderless/hinted-handoff/hints.ts';
 import type { ReplicationLimits } from '../keyspaces/leaderless/keyspace/replication-context.ts';
@@ -131,6 +132,7 @@ export interface NodePorts {
   readonly refusalOfUsers?: (proposed: () => UsersByName) => string | undefined;
   /** Why `ACL SAVE` must not write the current users, because the node could not start with them. */
   readonly refusalOfAclSave?: () => string | undefined;
+  readonly archive?: StoragePort['archive'];
   /** Undefined if the node makes no backups. */
   readonly backups?: Backups | undefined;
   /** Undefined if the node does not write Redis's files. */

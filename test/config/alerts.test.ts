@@ -75,6 +75,7 @@ const CASES: Readonly<Record<string, readonly Series[]>> = {
   CoterieMirrorBehind: gauge('coterie_mirror_sync_age_seconds', 100, 1),
   CoterieRegionAway: gauge('coterie_region_members_reachable', 0, 1),
   CoterieRegionBehind: [regionLag(100, 3), regionLag(5, 3), regionLag(100, 2)],
+  CoterieArchiveBehind: gauge('coterie_archive_lag_seconds', 200, 60, { coterie_archive_failing: steady(0) }),
   CoterieDiskFailing: gauge('coterie_disk_failing', 1, 0),
   CoterieDiskNearlyFull: gauge('coterie_disk_free_bytes', 5, 15, { coterie_disk_size_bytes: steady(100) }),
   CoterieDiskSlow: [5, 0].map(slow => durations('coterie_disk_flush_duration_seconds', slow)),

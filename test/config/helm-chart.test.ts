@@ -47,6 +47,18 @@ describe.runIf(hasHelm())('The Helm chart', () => {
     expect(readFile('deploy/kubernetes/coterie.yaml')).toBe(plainManifest());
   });
 
+  it('enables the archive, with a size for each node that shares a volume', () => {
+    const shared = 'archive.enabled=true,backups.existingClaim=shared';
+    expect(() => render(shared)).toThrow('set archive.maxSize');
+    const find = render(`${shared},archive.maxSize=1gb,archive.retention=1h,archive.sidecars[0].name=rclone`);
+    expect(configOf(find)).toMatchObject({
+      'archive-dir': '/backups/archive',
+      'archive-max-size': 2 ** 30,
+      'archive-retention': 3_600_000,
+    });
+    expect(find('StatefulSet').spec.template.spec.containers[1]).toEqual({ name: 'rclone' });
+  });
+
   it('passes a region to the nodes', () => {
     expect(configOf(render('config.region=eu')).region).toBe('eu');
   });

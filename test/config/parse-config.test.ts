@@ -98,6 +98,10 @@ describe('defaults', () => {
       'disk-queue-limit': 64 << 20,
       salvage: false,
       'backup-dir': undefined,
+      'archive-dir': undefined,
+      'archive-retention': 604_800_000,
+      'archive-max-size': undefined,
+      'archive-interval': 1000,
       'hint-max-bytes': 64 << 20,
       'hint-max-age': 10_800_000,
       'hint-replay-rate': 2000,
@@ -490,6 +494,7 @@ describe('settings that contradict each other', () => {
       { 'bus-queue-low-water': '8mb' },
       '--bus-queue-low-water: is not below bus-queue-high-water; expected less than 8388608 bytes',
     ],
+    [{ 'archive-dir': '/a' }, '--archive-dir: there is no data-dir to back up; expected a data-dir too'],
     [{ 'backup-dir': '/b' }, '--backup-dir: there is no data-dir to back up; expected a data-dir too'],
     [
       { 'data-dir': '/d/', 'backup-dir': '/d//' },

@@ -42,6 +42,7 @@ export const ENTRIES: readonly string[] = [
   'sim/index.ts',
   'io/disk/file-sync-worker.ts',
   'io/disk/disk-worker.ts',
+  'io/archive/archive-worker.ts',
 ];
 
 /** Globals that give a core access to time, randomness, the process or a later event-loop iteration. */

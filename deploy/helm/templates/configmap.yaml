@@ -13,7 +13,7 @@
 {{- fail "config.cluster-view=redis needs a strong keyspace: set preset=redis, or config.default-keyspace=3" }}
 {{- end }}
 {{- range $name, $_ := .Values.config }}
-{{- if regexMatch "^(name|preset|zone|bind|(bus-|http-|tls-)?port|join|expect-nodes|password|cluster-secret|(data|backup)-dir|maxmemory-(total|policy)|leave-on-shutdown|tls-(cluster|replication|http|auth-clients|(cert|key|ca-cert)-file))$" $name }}
+{{- if regexMatch "^(name|preset|zone|bind|(bus-|http-|tls-)?port|join|expect-nodes|password|cluster-secret|(data|backup)-dir|archive-(dir|retention|max-size)|maxmemory-(total|policy)|leave-on-shutdown|tls-(cluster|replication|http|auth-clients|(cert|key|ca-cert)-file))$" $name }}
 {{- fail (printf "config.%s is managed by the chart: remove it, and see values.yaml for the value that sets it" $name) }}
 {{- end }}
 {{- end -}}

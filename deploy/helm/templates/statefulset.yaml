@@ -1,5 +1,6 @@
 {{- $name := include "coterie.name" . }}
 {{- $tls := .Values.tls }}
+{{- $archive := .Values.archive | default dict }}
 {{- $scheme := empty $tls.existingSecret | ternary "HTTP" "HTTPS" -}}
 apiVersion: apps/v1
 kind: StatefulSet
@@ -71,6 +72,13 @@ spec:
             - { name: COTERIE_HTTP_PORT, value: "8080" }
             - { name: COTERIE_DATA_DIR, value: /data/node }
             - { name: COTERIE_BACKUP_DIR, value: /backups }
+            {{- if $archive.enabled }}
+            - { name: COTERIE_ARCHIVE_DIR, value: /backups/archive }
+            - { name: COTERIE_ARCHIVE_RETENTION, value: {{ $archive.retention | default "7d" }} }
+            {{- if or $archive.maxSize .Values.backups.existingClaim }}
+            - { name: COTERIE_ARCHIVE_MAX_SIZE, value: {{ required "the nodes share backups.existingClaim: set archive.maxSize" $archive.maxSize }} }
+            {{- end }}
+            {{- end }}
             - { name: COTERIE_MAXMEMORY_TOTAL, value: {{ include "coterie.maxmemory" . | quote }} }
             - { name: COTERIE_MAXMEMORY_POLICY, value: {{ .Values.maxmemoryPolicy }} }
             {{- if .Values.config }}
@@ -151,6 +159,9 @@ spec:
             limits: { memory: 64Mi }
           volumeMounts:
             - { name: backups, mountPath: /backups }
+        {{- end }}
+        {{- if and $archive.enabled $archive.sidecars }}
+        {{- toYaml $archive.sidecars | nindent 8 }}
         {{- end }}
       volumes:
         - { name: tmp, emptyDir: {} }

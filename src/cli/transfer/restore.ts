@@ -1,21 +1,59 @@
-import { Command } from 'commander';
+import { Command, InvalidArgumentError } from 'commander';
+import { MAX_PATTERN_BYTES } from '../../commands/core/glob.ts';
+import { explainingErrors } from '../../io/archive/archive.ts';
 import type { Shell } from '../../io/process/shell.ts';
 import { type RestoreOptions, restoreBackups } from '../../io/transfer/restore/restore-backups.ts';
+import { type MomentOptions, restoreMoment } from '../../io/transfer/restore/restore-moment.ts';
+import { MAX_DB } from '../../protocol/redis/databases.ts';
 import { addNodeOptions, type NodeOptions, nodeOf } from '../node-address.ts';
+import { parseMoment } from './moment.ts';
 
-type Options = NodeOptions & RestoreOptions;
+type Options = NodeOptions & RestoreOptions & Partial<MomentOptions>;
 
-/** `coterie restore`: loads backups into a running cluster of any size. */
+/** `coterie restore`: loads backups, or a moment of an archive, into a running cluster of any size. */
 export function restoreCommand(shell: Shell): Command {
   const command = new Command('restore')
-    .summary('restore backups into a running cluster')
+    .summary('restore backups or an archive into a running cluster')
     .description(
       'Reads backups of one cluster and writes their keys to a running cluster of any size through one node. If several backups have a key, the ' +
-        'newest version wins, field by field in a collection. Each shard of a strong keyspace is restored from the one backup that has applied most of its log. Deleted and expired keys are not restored. Existing keys are overwritten. Warns if the backup of a member is missing. Exits with 1 if not everything in the backups was restored.',
+        'newest version wins, field by field in a collection. Each shard of a strong keyspace is restored from the one backup that has applied most of its log. Deleted and expired keys are not restored. Existing keys are overwritten. Warns if the backup of a member is missing. Exits with 1 if not everything in the backups was restored. ' +
+        'With --until it restores a moment from the archives of the nodes, and refuses a cluster that has keys unless --db and --match exclude them.',
     )
-    .requiredOption('--from <dir...>', 'one or more directories created by COTERIE BACKUP')
-    .option('--partial', 'restore a sharded keyspace even if the backups lack some of its slots');
-  return addNodeOptions(command).action((options: Options) =>
-    restoreBackups(nodeOf(options, shell.env), options, shell),
-  );
+    .requiredOption(
+      '--from <dir...>',
+      'one or more directories created by COTERIE BACKUP; with --until, the archive-dir of the nodes',
+    )
+    .option('--until <time>', 'the moment to restore: ISO 8601, a form like "10m ago", or latest', momentOf)
+    .option('--db <n>', 'restore only this database', databaseOf)
+    .option('--match <pattern>', 'restore only the keys that match, as in SCAN', patternOf)
+    .option('--overwrite', 'with --until: replace existing keys; those that the moment lacks stay')
+    .option(
+      '--work-dir <dir>',
+      "with --until: where to rebuild the data of the nodes, instead of the system's temporary directory",
+    )
+    .option('--partial', 'restore even if slots of a sharded keyspace, or the archives of several nodes, are missing');
+  return addNodeOptions(command).action(({ until, ...options }: Options) => {
+    const address = nodeOf(options, shell.env);
+    if (until === undefined) return restoreBackups(address, options, shell);
+    return explainingErrors(() => restoreMoment(address, { ...options, until }, shell));
+  });
+}
+
+function momentOf(text: string): MomentOptions['until'] {
+  const moment = text === 'latest' ? text : parseMoment(text, Date.now());
+  if (moment === undefined)
+    throw new InvalidArgumentError('Expected a time such as 2027-01-02T07:50:00Z, "10m ago" or latest.');
+  return moment;
+}
+
+function databaseOf(text: string): number {
+  if (!/^\d+$/.test(text) || Number(text) > MAX_DB)
+    throw new InvalidArgumentError(`Expected a number from 0 to ${MAX_DB}.`);
+  return Number(text);
+}
+
+function patternOf(text: string): string {
+  if (text === '' || Buffer.byteLength(text) > MAX_PATTERN_BYTES)
+    throw new InvalidArgumentError(`Expected 1 to ${MAX_PATTERN_BYTES} bytes.`);
+  return text;
 }

@@ -30,8 +30,21 @@ export interface StoragePort {
   readonly disk: ServerDisk | undefined;
   /** Only `coterie server` writes Redis's files. */
   readonly saves?: ServerSaves | undefined;
+  /** Returns undefined without `archive-dir`. */
+  readonly archive?: (() => ArchiveStatus | undefined) | undefined;
   /** Backs up the current on-disk data. Calls `done` once, possibly synchronously, with the path or an error reply. */
   backup(name: string, done: (made: BackupResult) => void): void;
   /** Like `backup`, on any member. The backup is stored on that member's machine. */
   backupMember(member: string, name: string, done: (made: BackupResult) => void): void;
+}
+
+export interface ArchiveStatus {
+  /** The last moment that can be restored, in Unix milliseconds; undefined until this process knows of one. */
+  readonly archivedMs: number | undefined;
+  /** The age of that moment, or else of the process. */
+  readonly lagMs: number;
+  readonly bytes: number;
+  readonly isWritingBase: boolean;
+  /** Why the last changes or the last base could not be written. */
+  readonly failure: string | undefined;
 }

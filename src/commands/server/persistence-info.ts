@@ -19,6 +19,19 @@ export function persistence(of: Server): Fields {
     aof_enabled: disk === undefined ? 0 : 1,
     ...rewriteFields(saves),
     aof_last_write_status: disk?.refusal === undefined ? 'ok' : 'err',
+    ...archiveFields(of),
+  };
+}
+
+function archiveFields(of: Server): Fields {
+  const archive = of.archive?.();
+  if (archive === undefined) return {};
+  return {
+    archive_last_time_ms: archive.archivedMs ?? 0,
+    archive_lag_ms: archive.lagMs,
+    archive_bytes: archive.bytes,
+    archive_base_in_progress: Number(archive.isWritingBase),
+    archive_last_write_status: archive.failure === undefined ? 'ok' : 'err',
   };
 }
 

@@ -75,7 +75,7 @@ export class BackupStore {
 }
 
 /** @returns a function that removes the directory. So does a signal that ends the process. */
-function removerOf(directory: string): () => void {
+export function removerOf(directory: string): () => void {
   if (temporaryCopies.size === 0) for (const signal of STOP_SIGNALS) process.on(signal, removeAllAndStop);
   temporaryCopies.add(directory);
   return () => removeCopy(directory);

@@ -34,7 +34,7 @@ export function readBackupMarker(path: string): BackupMarker | undefined {
  */
 export async function writeBackup(
   to: string,
-  snapshot: Snapshot,
+  snapshot: Pick<Snapshot, 'entries'>,
   ranges?: readonly KeyRange[],
   signal?: AbortSignal,
 ): Promise<void> {
@@ -61,7 +61,7 @@ export async function writeBackup(
 /** @returns the number of entries. */
 async function fill(
   path: string,
-  snapshot: Snapshot,
+  snapshot: Pick<Snapshot, 'entries'>,
   ranges?: readonly KeyRange[],
   signal?: AbortSignal,
 ): Promise<number> {

@@ -8,13 +8,16 @@ import { entryCrc } from './entry-crc.ts';
  *     operation (1 byte) · key length (4) · value length (4) · key · value · CRC-32 of all these (4)
  *
  * Numbers are little-endian. The checksum is 0 in the WAL.
- * In a `deleteRange` the key is the start of the range and the value its end.
+ * In a `deleteRange` the key is the start of the range and the value its end. Only archives have `chunked`.
  */
-export type BatchOperation = 'put' | 'delete' | 'deleteRange' | 'damaged';
+export type BatchOperation = 'put' | 'delete' | 'deleteRange' | 'damaged' | 'chunked';
 
 /** The index is the operation's code on disk. */
-const OPERATIONS: readonly BatchOperation[] = ['put', 'delete', 'deleteRange', 'damaged'];
-const CODES = { put: 0, delete: 1, deleteRange: 2, damaged: 3 } as const satisfies Record<BatchOperation, number>;
+const OPERATIONS: readonly BatchOperation[] = ['put', 'delete', 'deleteRange', 'damaged', 'chunked'];
+const CODES = { put: 0, delete: 1, deleteRange: 2, damaged: 3, chunked: 4 } as const satisfies Record<
+  BatchOperation,
+  number
+>;
 
 export const HEADER_BYTES = 9;
 export const CHECKSUM_BYTES = 4;

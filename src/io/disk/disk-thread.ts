@@ -19,6 +19,7 @@ export type ThreadRequest =
       readonly to: string;
       readonly ranges: readonly KeyRange[] | undefined;
     }
+  | { readonly kind: 'link'; readonly id: number; readonly to: string }
   | { readonly kind: 'retry'; readonly id: number }
   | { readonly kind: 'close'; readonly id: number };
 
@@ -122,6 +123,10 @@ export class DiskThread {
 
   backup(to: string, done: DiskDone, ranges?: readonly KeyRange[]): void {
     this.#send({ kind: 'backup', id: this.#register(done), to, ranges });
+  }
+
+  linkSnapshot(to: string, done: DiskDone): void {
+    this.#send({ kind: 'link', id: this.#register(done), to });
   }
 
   close(done: () => void): void {

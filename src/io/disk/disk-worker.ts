@@ -63,6 +63,11 @@ function handle(request: ThreadRequest): void {
     case 'backup':
       backups = Promise.all([backups, backup(request)]).then(() => {});
       return;
+    case 'link':
+      return finish(
+        request.id,
+        attempt(`link the tables of ${path}`, () => store.linkSnapshot(request.to)),
+      );
     case 'close':
       return void close(request.id);
   }

@@ -13,8 +13,10 @@ import { type Batch, BatchWriter } from './batch-writer.ts';
 import { failureOf } from './disk-failure.ts';
 import { DiskThread } from './disk-thread.ts';
 import { FileSync } from './file-sync.ts';
+import type { LogPart } from './logged-store.ts';
 import type { OnProgress } from './lsm/lsm-tree.ts';
 import { ScratchDirectory } from './scratch-directory.ts';
+import { addTimestamp } from './wal/timestamp.ts';
 import { CHECKPOINT_BYTES } from './wal/wal-reader.ts';
 import { SEGMENT_BYTES, WalWriter } from './wal/wal-writer.ts';
 
@@ -50,6 +52,8 @@ export class FileDisk implements Disk {
   /** The batch that is being flushed, or whose flush has failed. */
   #batch: Batch | undefined;
   #batchCount = 0;
+  /** The changes of all batches but the open one. */
+  #takenCount = 0;
   /** Bytes of a large batch that are already on disk. */
   #progressBytes = 0;
   #openBatch = 0;
@@ -78,10 +82,14 @@ export class FileDisk implements Disk {
   readonly torn: string | undefined;
   readonly isCopy: boolean;
   readonly scratch: ScratchDirectory;
+  readonly path: string;
+  /** Called when the WAL has begun a new segment. */
+  onSegment: (() => void) | undefined;
 
   /** @throws the system error */
   private constructor(path: string, thread: DiskThread) {
     const { found, segment } = thread.opened;
+    this.path = path;
     this.lost = found.lost;
     this.torn = found.torn;
     this.isCopy = found.isCopy;
@@ -140,6 +148,20 @@ export class FileDisk implements Disk {
 
   get openBatch(): number {
     return this.#openBatch;
+  }
+
+  /** The number of changes since the disk was opened. */
+  get changeCount(): number {
+    return this.#takenCount + this.#open.count;
+  }
+
+  /** What is durable of the WAL's current segment. */
+  get walEnd(): LogPart {
+    return { segment: this.#log.segment, end: this.#log.durableEnd, isSealed: false };
+  }
+
+  addTimestamp(ms: number): void {
+    addTimestamp(this.#open, ms);
   }
 
   put(key: Uint8Array, value: Uint8Array, tail?: Uint8Array): void {
@@ -207,6 +229,12 @@ export class FileDisk implements Disk {
     this.#thread.backup(to, done, ranges);
   }
 
+  /** Like `backup`, but with hard links. The manifest tells where the WAL continues. */
+  linkSnapshot(to: string, done: DiskDone): void {
+    this.#checkpoint();
+    this.#thread.linkSnapshot(to, done);
+  }
+
   close(done: DiskDone): void {
     const scratchClosed = this.scratch.close();
     this.flush(failure => {
@@ -252,6 +280,7 @@ export class FileDisk implements Disk {
       if (this.#open.byteLength === 0) return callAll(this.#takeWaiting(), undefined);
       if (this.#segmentsBehind >= this.#maxSegmentsBehind || this.#bytesBehind >= MAX_BYTES_BEHIND) return;
       this.#batchCount = this.#open.count;
+      this.#takenCount += this.#batchCount;
       this.#batch = this.#open.take(this.#spare);
       this.#spare = undefined;
       this.#served = this.#takeWaiting();
@@ -326,6 +355,7 @@ export class FileDisk implements Disk {
     } catch (error) {
       return failureOf(error, 'begin a segment of the log');
     }
+    this.onSegment?.();
     this.#bytesBehind += durableEnd;
     this.#lagBytes += lagOf(durableEnd);
     this.#segmentsBehind++;
@@ -348,8 +378,7 @@ export class FileDisk implements Disk {
   #checkpoint(): void {
     clearTimeout(this.#checkpointTimer);
     this.#checkpointTimer = undefined;
-    const { segment, durableEnd } = this.#log;
-    this.#thread.follow({ segment, end: durableEnd, isSealed: false });
+    this.#thread.follow(this.walEnd);
   }
 
   #fail(failure: DiskFailure): void {

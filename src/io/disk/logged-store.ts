@@ -1,4 +1,5 @@
-import { closeSync, openSync, renameSync, rmSync, statfsSync } from 'node:fs';
+import { closeSync, linkSync, mkdirSync, openSync, renameSync, rmSync, statfsSync } from 'node:fs';
+import { basename, join } from 'node:path';
 import type { Disk, KeyRange } from '../../lib/ports/disk.ts';
 import { readBackupMarker, writeBackup } from './backup-files.ts';
 import { makeDirectory } from './blocking-files.ts';
@@ -8,7 +9,7 @@ import { spaceIn } from './disk-space.ts';
 import { openOrMigrate } from './leveldb/migration.ts';
 import { compact, DEFAULT_POLICY } from './lsm/compaction.ts';
 import type { LsmTree, OnProgress, Snapshot } from './lsm/lsm-tree.ts';
-import { bytesOf } from './lsm/manifest.ts';
+import { bytesOf, MANIFEST_FILE, tablesOf } from './lsm/manifest.ts';
 import { DamagedTable } from './lsm/sstable.ts';
 import { lockStore, type StoreLock } from './store-lock.ts';
 import { blocksOf, CHECKPOINT_BYTES, type CheckedSegment, checkSegment } from './wal/wal-reader.ts';
@@ -204,6 +205,14 @@ export class LoggedStore {
     } finally {
       snapshot.close();
     }
+  }
+
+  /** Fills a new directory with hard links to the tables and the manifest, which include all parts so far. */
+  linkSnapshot(to: string): void {
+    this.checkpoint();
+    mkdirSync(to);
+    const tables = tablesOf(this.tree.version.runs).map(({ path }) => basename(path));
+    for (const name of [...tables, MANIFEST_FILE]) linkSync(join(this.#path, name), join(to, name));
   }
 
   close(): void {

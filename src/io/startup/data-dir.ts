@@ -33,8 +33,8 @@ export class DataDir {
   readonly path: string;
   readonly graphsPath: string;
   readonly #store: string;
-  /** Resolves with the open store. Rejects with a DataDirError. */
-  readonly disk: Promise<FileDisk>;
+  /** Resolves with the store that was opened last. Rejects with a DataDirError. */
+  disk: Promise<FileDisk>;
   /** How far the store's tables have been checked or migrated, which takes most of the time to open it. */
   checked: ReadProgress = { readBytes: 0, totalBytes: 0 };
 
@@ -91,7 +91,8 @@ export class DataDir {
 
   /** Opens the store again after `replaceStore`. @throws DataDirError */
   reopen(): Promise<FileDisk> {
-    return this.#explainErrors(() => this.#open(this.#store));
+    this.disk = this.#explainErrors(() => this.#open(this.#store));
+    return this.disk;
   }
 
   /** Creates the directory if it is missing. Rejects a backup, and a directory that is itself a store. */

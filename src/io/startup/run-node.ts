@@ -12,6 +12,7 @@ import type { BusAddress } from '../../lib/ports/outbox.ts';
 import { Node } from '../../node/node.ts';
 import type { NodePorts } from '../../node/node-options.ts';
 import { ScriptCompiler } from '../../scripting/compiled/script-compiler.ts';
+import type { Archiver } from '../archive/archiver.ts';
 import { BackupDirectory } from '../backup/backup-directory.ts';
 import { Bus, type BusEvents } from '../bus/bus.ts';
 import { BusGuard, type GuardedNode } from '../bus/bus-guard.ts';
@@ -38,6 +39,7 @@ import { loadNode, type Rejoining, refuseWhileOpening } from './load-node.ts';
 import { NameClaim } from './name-claim.ts';
 import { busOptionsOf, clientOptionsOf, nodeOptionsOf } from './node-options.ts';
 import { needsSeeds, SeedFinder } from './seed-finder.ts';
+import { startArchiver } from './start-archiver.ts';
 
 /** What `coterie server` adds to a node: the files of Redis. */
 export interface RedisFilePorts {
@@ -80,6 +82,7 @@ export class RunningNode {
   #join: readonly BusAddress[];
   #isMarkedAsMember = false;
   #graphFiles: CacheDirectory | undefined;
+  #archiver: Archiver | undefined;
   #diskClosed: Promise<void> | undefined;
   // Set by `start`.
   #node!: Node;
@@ -129,6 +132,7 @@ export class RunningNode {
       refuseWhileOpening(this.#dataDir, error => this.#clients.refuseEarly(error));
       const options = { hasSeeds: this.#join.length > 0, isRestoring: redisFiles.isRestoring ?? false, log: this.#log };
       await this.#orClose(loadNode(this.#dataDir, makeNode, options));
+      this.#archiver = startArchiver(this.#config, await this.#dataDir.disk, this.#node, this.#log);
     }
 
     this.#bus.open();
@@ -159,6 +163,7 @@ export class RunningNode {
   #supervise(nowMs: number, lagMs: number): void {
     const node = this.#node;
     this.#vitals.tick(nowMs, lagMs);
+    this.#archiver?.tick(nowMs);
     this.#certificates?.tick(nowMs);
     this.#clients.tick(nowMs);
     this.#pressure.tick();
@@ -256,7 +261,7 @@ export class RunningNode {
     this.#seeds.stop();
     if (node.cluster?.peers.some(({ isSelf, reachable }) => !isSelf && reachable))
       await sleep(Math.min(LEAVE_NOTICE_MS, deadlineMs / 8));
-    await this.#bus.close(deadlineMs / 2);
+    await Promise.all([this.#bus.close(deadlineMs / 2), this.#archiver?.finish(deadlineMs / 2)]);
     await this.#closeDisk();
   }
 
@@ -316,6 +321,7 @@ export class RunningNode {
       disk,
       graphFiles: this.#graphFiles,
       dumpFiles,
+      archive: () => this.#archiver?.status,
       backups: disk && new BackupDirectory(disk, config.name, this.#dataDir!.path, config['backup-dir']),
     };
   }
@@ -406,6 +412,7 @@ export class RunningNode {
   #closeDisk(): Promise<void> {
     this.#diskClosed ??= new Promise(resolve => {
       if (this.#node.storage === undefined) return resolve();
+      this.#archiver?.stop();
       const graphsClosed = this.#graphFiles?.close();
       this.#node.storage.close(failure => {
         if (failure !== undefined) this.#log.error('stopped with data that is not on disk', { reason: failure });

@@ -7,10 +7,10 @@ export function megabytes(bytes: number): number {
 }
 
 /** Prints progress periodically while the action runs. */
-export async function reporting(shell: Shell, progress: () => string, action: () => Promise<unknown>): Promise<void> {
+export async function reporting<T>(shell: Shell, progress: () => string, action: () => Promise<T>): Promise<T> {
   const timer = setInterval(() => shell.err(`coterie: ${progress()}\n`), REPORT_MS);
   try {
-    await action();
+    return await action();
   } finally {
     clearInterval(timer);
   }

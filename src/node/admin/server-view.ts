@@ -3,7 +3,7 @@ import { CommandRenames } from '../../commands/core/command-renames.ts';
 import { NO_DISK, notBootstrapped } from '../../commands/core/errors.ts';
 import type { Server } from '../../commands/core/server.ts';
 import { changeOfImmutable } from '../../commands/server/config-set.ts';
-import { NOT_BUSY } from '../../commands/server-interfaces/keyspaces.ts';
+import { NOT_BUSY, type ServerKeyspace } from '../../commands/server-interfaces/keyspaces.ts';
 import { type Database, type DatabaseKeys, describeEmpty, keysOf } from '../../keyspaces/database.ts';
 import { NO_GAUGES } from '../../keyspaces/engine-stats.ts';
 import type { KeyspaceEvents } from '../../keyspaces/keyspace-events.ts';
@@ -115,12 +115,10 @@ export function serverOf(node: ServerParts, options: NodeOptions, ports: NodePor
     isLoading: () => node.member.isLoading || node.initialLoad.isPending,
     disk: storage?.disk,
     saves: node.saves,
+    archive: ports.archive,
     backup(name, done) {
       if (storage === undefined) return done({ error: NO_DISK });
-      const caches = keyspaces()
-        .filter(mayEvictByAge)
-        .map(({ db }) => db);
-      storage.backup(name, caches, done);
+      storage.backup(name, cachesAmong(keyspaces()), done);
     },
     backupMember: (member, name, done) => node.remoteBackups.request(member, name, done),
     sendRdb: (connection, request) => node.rdbExports.begin(connection, request),
@@ -294,4 +292,9 @@ function statisticsOf(node: ServerParts, ports: NodePorts): Record<string, strin
 
 function notStrong(db: number): string {
   return `ERR there is no strong keyspace ${db}`;
+}
+
+/** The databases in which a flush may be an eviction by age. */
+export function cachesAmong(keyspaces: readonly ServerKeyspace[]): readonly number[] {
+  return keyspaces.filter(mayEvictByAge).map(({ db }) => db);
 }

@@ -41,6 +41,7 @@ function healthOf(node: ObservedNode, meter: LoadMeter, durations: ProblemDurati
   const [certificate] = vitals?.certificates().toSorted((a, b) => a.expiresMs - b.expiresMs) ?? [];
   const error = server.disk?.refusal;
   const disk = vitals?.disk;
+  const archive = server.archive?.();
   return {
     upForMs: Math.max(0, server.wallMs() - server.startedWallMs),
     clients: node.clients.sessions.size,
@@ -55,6 +56,7 @@ function healthOf(node: ObservedNode, meter: LoadMeter, durations: ProblemDurati
       error === undefined
         ? undefined
         : { error: truncate(error), forMs: durations.msSince('disk', server.monotonicMs()) },
+    ...(archive && { archive: { lagMs: archive.lagMs, failure: archive.failure && truncate(archive.failure) } }),
     clockOffsetMs: ['ok', 'off'].includes(clockVerdict.state) ? clockVerdict.offsetMs : undefined,
     hints: gauges?.hintsPending ?? 0,
     quarantined: gauges?.quarantined ?? 0,

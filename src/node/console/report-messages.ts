@@ -38,6 +38,7 @@ const health = z.object({
   disk: z.object({ usedBytes: amount, totalBytes: amount }).optional(),
   /** The error that clients get while the disk rejects writes. */
   refusal: z.object({ error: text, forMs: amount.optional() }).optional(),
+  archive: z.object({ lagMs: amount, failure: text.optional() }).optional(),
   /** Relative to the median of the members' clocks. Undefined while unknown. */
   clockOffsetMs: z.number().optional(),
   hints: amount,

@@ -1,3 +1,4 @@
+import type { ArchiveStatus, StoragePort } from '../../commands/server-interfaces/storage.ts';
 import type { Metric } from './metric.ts';
 
 /** The process, its disk and its certificates. */
@@ -93,9 +94,32 @@ export const PROCESS_METRICS: readonly Metric[] = [
   },
   {
     type: 'gauge',
+    name: 'archive_lag_seconds',
+    help: 'Age of the last moment in the archive.',
+    read: ({ node }) => ofArchive(node.server, ({ lagMs }) => lagMs / 1000),
+  },
+  {
+    type: 'gauge',
+    name: 'archive_failing',
+    help: '1 while changes or a base cannot be written to the archive.',
+    read: ({ node }) => ofArchive(node.server, ({ failure }) => failure !== undefined),
+  },
+  {
+    type: 'gauge',
+    name: 'archive_size_bytes',
+    help: 'Size of the archive of this node.',
+    read: ({ node }) => ofArchive(node.server, ({ bytes }) => bytes),
+  },
+  {
+    type: 'gauge',
     name: 'tls_expiry_time_seconds',
     labels: ['setting'],
     help: 'When the first certificate in the file of this setting expires, in Unix time.',
     read: ({ node }) => node.vitals?.certificates().map(({ expiresMs, setting }) => [expiresMs / 1000, setting]),
   },
 ];
+
+function ofArchive<T>({ archive }: StoragePort, read: (status: ArchiveStatus) => T): T | undefined {
+  const status = archive?.();
+  return status && read(status);
+}

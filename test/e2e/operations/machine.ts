@@ -10,6 +10,8 @@ export class Machine {
   readonly port: number;
   readonly busPort: number;
   readonly dir: string;
+  /** How far the wall clock of the next process is ahead. */
+  clockSkewMs = 0;
   readonly #program: string;
   readonly #conf: string;
   #process: CoterieProcess | undefined;
@@ -50,9 +52,10 @@ export class Machine {
   start(seeds: readonly Machine[], flags: readonly string[] = []): void {
     const peers = seeds.length === 0 ? [] : ['--join', seeds.map(({ busPort }) => `127.0.0.1:${busPort}`).join()];
     const own = ['--name', this.name, '--bus-port', String(this.busPort), '--request-timeout', '1s'];
+    const skew = encodeURIComponent(`const { now } = Date; Date.now = () => now() + ${this.clockSkewMs};`);
     this.#process = new CoterieProcess(
       ['server', this.#conf, ...own, ...peers, ...flags],
-      {},
+      this.clockSkewMs === 0 ? {} : { NODE_OPTIONS: `--import=data:text/javascript,${skew}` },
       { program: this.#program },
     );
   }

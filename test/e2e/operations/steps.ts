@@ -205,3 +205,11 @@ export const CLUSTER_STEPS: Readonly<Record<string, Step>> = {
   joinAndForget,
   loseMajorityOfDisks,
 };
+
+const killTwo: Step = async site => {
+  const machines = shuffled(site.random, site.members).slice(0, 2);
+  await site.stop(machines, 'SIGKILL');
+  site.start(machines);
+};
+
+export const ARCHIVE_STEPS: Readonly<Record<string, Step>> = { reshard, killTwo, replaceDisk };

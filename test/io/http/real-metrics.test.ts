@@ -25,9 +25,8 @@ describe('The metrics of two real nodes with disks, in two regions', () => {
     for (const [name, region] of Object.entries({ n1: 'eu', n2: 'us' })) {
       const ports = { port: 0, 'bus-port': 0, 'http-port': 0 };
       const seeds = nodes.length === 0 ? {} : { join: [`127.0.0.1:${nodes[0]!.bus.port}`] };
-      nodes.push(
-        await startNode({ name, region, ...ports, ...seeds, 'data-dir': join(folder, name), 'log-level': 'silent' }),
-      );
+      const folders = { 'data-dir': join(folder, name), 'archive-dir': join(folder, 'archive') };
+      nodes.push(await startNode({ name, region, ...ports, ...seeds, ...folders, 'log-level': 'silent' }));
     }
     const get = ({ http }: CoterieNode, path: string) => fetch(`http://127.0.0.1:${http!.port}${path}`);
     for (const node of nodes) await until('the node is ready', async () => (await get(node, '/readyz')).ok);

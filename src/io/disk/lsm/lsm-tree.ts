@@ -193,7 +193,8 @@ export class LsmTree {
   }
 }
 
-function* entriesOf({ runs, deleted }: Version, from: Uint8Array, to?: Uint8Array): Generator<BlockReader> {
+/** As `Snapshot.entries`. */
+export function* entriesOf({ runs, deleted }: Version, from: Uint8Array, to?: Uint8Array): Generator<BlockReader> {
   const merged = new MergingCursor(runs, deleted);
   try {
     for (merged.seek(from); merged.current !== undefined; merged.next()) {

@@ -87,9 +87,13 @@ function check(file: SegmentFile, from: number): Omit<CheckedSegment, 'segment'>
 }
 
 /** Yields the entries of checked segments. A block is valid until the next one is requested. @throws the system error */
-export function* blocksOf(directory: string, segments: readonly CheckedSegment[]): Generator<FilledBlock> {
+export function* blocksOf(
+  directory: string,
+  segments: readonly CheckedSegment[],
+  blockBytes = BLOCK_BYTES,
+): Generator<FilledBlock> {
   let unread = segments.flatMap(({ extents }) => extents).reduce((sum, { from, to }) => sum + to - from, 0);
-  let block = Buffer.allocUnsafeSlow(Math.min(unread, BLOCK_BYTES));
+  let block = Buffer.allocUnsafeSlow(Math.min(unread, blockBytes));
   let filled = 0;
   try {
     for (const bytes of payloadsOf(directory, segments)) {
@@ -102,7 +106,7 @@ export function* blocksOf(directory: string, segments: readonly CheckedSegment[]
         const length = lengthOfWholeEntries(block);
         if (length > 0) yield { block, length };
         // The next block begins with the incomplete entry, and has space for all of it.
-        const next = Buffer.allocUnsafeSlow(Math.max(BLOCK_BYTES, (endOfEntry(block, length) ?? 0) - length));
+        const next = Buffer.allocUnsafeSlow(Math.max(blockBytes, (endOfEntry(block, length) ?? 0) - length));
         filled = block.copy(next, 0, length);
         free(block);
         block = next;

@@ -15,8 +15,10 @@ import type { Shell } from '../../process/shell.ts';
 import type { Endpoint } from '../../redis-client/endpoint.ts';
 import { Omissions } from '../import/omissions.ts';
 import { createIndex, describeIndex } from '../index-transfer.ts';
+import { reporting } from '../progress.ts';
 import { storedValue } from '../value-parts.ts';
 import { ValueRestorer } from '../value-restorer.ts';
+import { type KeySelection, selectedKeys, selectsDatabase } from './key-selection.ts';
 import { RestoreTarget } from './restore-target.ts';
 
 /** Keys in the backups that are not restored, by reason. */
@@ -31,15 +33,28 @@ interface SkippedKeys {
   readonly streamEntries: Omissions;
 }
 
-export interface RestoreOptions {
+export interface RestoreOptions extends KeySelection {
   /** The directories of the backups. */
   readonly from: readonly string[];
   /** Whether to restore a sharded keyspace although the backups lack some of its slots. */
   readonly partial?: true;
 }
 
-/** Writes the keys in backups of one cluster to a running cluster. @throws Failure unless all were restored. */
-export async function restoreBackups(address: Endpoint, options: RestoreOptions, shell: Shell): Promise<void> {
+/** No backup has some slots of a sharded keyspace. Nothing was written. */
+export class MissingSlots extends Failure {}
+
+/**
+ * Writes the keys in backups of one cluster to a running cluster.
+ *
+ * @param beforeWriting is called once the backups have passed all checks.
+ * @throws Failure unless all were restored.
+ */
+export async function restoreBackups(
+  address: Endpoint,
+  options: RestoreOptions,
+  shell: Shell,
+  beforeWriting?: () => Promise<void>,
+): Promise<void> {
   const backups: Backup[] = [];
   let target: RestoreTarget | undefined;
   try {
@@ -48,9 +63,11 @@ export async function restoreBackups(address: Endpoint, options: RestoreOptions,
     const sources = await chooseSources(backups);
     if (!options.partial) refuseMissingSlots(sources, backups);
     target = await RestoreTarget.open(address);
-    await refuseOtherKeyspaces(backups, target);
+    await refuseOtherKeyspaces(backups, target, options);
     warnOfMissingBackups(backups, shell);
-    await restoreAll(backups, sources, target, shell);
+    await beforeWriting?.();
+    const progress = (): string => `restored so far: ${target!.report.join(', ') || 'nothing'}`;
+    await reporting(shell, progress, () => restoreAll(backups, sources, target!, options, shell));
   } catch (error) {
     throw error instanceof BackupError ? new Failure(1, error.message) : error;
   } finally {
@@ -66,9 +83,13 @@ function refuseOtherClusters([first, ...others]: readonly Backup[]): void {
   throw new Failure(1, `${first!.path} and ${other.path} are from different clusters: restore one after the other`);
 }
 
-async function refuseOtherKeyspaces(backups: readonly Backup[], { keyspaces }: RestoreTarget): Promise<void> {
+async function refuseOtherKeyspaces(
+  backups: readonly Backup[],
+  { keyspaces }: RestoreTarget,
+  selection: KeySelection,
+): Promise<void> {
   for (const backup of backups) {
-    const missing = [...(await backup.dbs())].filter(db => !keyspaces.has(db));
+    const missing = [...(await backup.dbs())].filter(db => selectsDatabase(selection, db) && !keyspaces.has(db));
     if (missing.length === 0) continue;
     const there = [...keyspaces.keys()].join(', ');
     throw new Failure(
@@ -88,7 +109,7 @@ function refuseMissingSlots(sources: StrongSources, backups: readonly Backup[]):
   const nodes = membersWithoutBackup(backups);
   const wanted = nodes.length > 0 ? `those of ${nodes.join(', ')}` : 'earlier or later ones';
   const lines = missingSlots(sources).map(line => `${line}: add ${wanted}, or use --partial to restore the rest`);
-  if (lines.length > 0) throw new Failure(1, ...lines);
+  if (lines.length > 0) throw new MissingSlots(1, ...lines);
 }
 
 /** This is no failure: a node may have been down, and the others may have all of its keys. */
@@ -104,6 +125,7 @@ async function restoreAll(
   backups: readonly Backup[],
   sources: StrongSources,
   target: RestoreTarget,
+  selection: KeySelection,
   { out }: Shell,
 ): Promise<void> {
   const records = new MergedRecords(backups);
@@ -118,11 +140,11 @@ async function restoreAll(
   const checkpoints: BackupKey[] = [];
   let omittedIndexes: readonly string[];
   try {
-    await loadAll(strong, target);
-    await setAll(new MergedKeys(records).read(), target, skipped);
-    await setAll(withoutCheckpoints(strong.read(), checkpoints), target, skipped);
+    if (selection.db === undefined && selection.match === undefined) await loadAll(strong, target);
+    await setAll(selectedKeys(new MergedKeys(records).read(), selection), target, skipped);
+    await setAll(withoutCheckpoints(selectedKeys(strong.read(), selection), checkpoints), target, skipped);
     await target.finish();
-    omittedIndexes = await createIndexes(strong, target);
+    omittedIndexes = await createIndexes(strong, target, selection);
     // An import that resumes from a checkpoint relies on all other keys.
     await setAll(checkpoints, target, skipped);
     await target.finish();
@@ -157,9 +179,14 @@ async function loadAll(strong: StrongRecords, target: RestoreTarget): Promise<vo
 }
 
 /** Indexes come after the keys, so that they take no memory from those. @returns as `createIndex`. */
-async function createIndexes(strong: StrongRecords, target: RestoreTarget): Promise<readonly string[]> {
+async function createIndexes(
+  strong: StrongRecords,
+  target: RestoreTarget,
+  selection: KeySelection,
+): Promise<readonly string[]> {
   const omitted: string[] = [];
   for (const index of strong.indexes()) {
+    if (selection.match !== undefined || !selectsDatabase(selection, index.db)) continue;
     if (target.keyspaces.has(index.db)) {
       await target.select(index.db);
       omitted.push(...(await createIndex(target, index)));

@@ -35,6 +35,12 @@ export function datasetPrefix(content: Content, side: Side, firstDb: number, pos
     : [FIRST_OWN_TABLE + 4 * firstDb + (content === 'pages' ? 2 : 0) + side, overflow];
 }
 
+/** Undefined if the table has no datasets. */
+export function contentOfTable(table: number): Content | undefined {
+  if (table >= FIRST_OWN_TABLE) return table % 4 < 2 ? 'records' : 'pages';
+  return (['records', 'pages'] as const).find(content => SHARED_TABLES[content].some(each => each === table));
+}
+
 /** The disk keys of all datasets that a keyspace can have from this position on, as half-open ranges. */
 export function datasetRanges(
   content: Content,

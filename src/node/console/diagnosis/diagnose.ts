@@ -12,6 +12,7 @@ import {
   checkRebuilding,
 } from './replication-checks.ts';
 import {
+  checkArchives,
   checkCertificates,
   checkDiskSpace,
   checkFailingDisks,
@@ -37,6 +38,7 @@ const CHECKS: readonly Check[] = [
   checkPlacementGroup,
   checkCertificates,
   checkDiskSpace,
+  checkArchives,
   checkMemory,
   checkLoad,
   checkQuarantine,

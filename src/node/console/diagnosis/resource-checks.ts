@@ -7,6 +7,7 @@ import { outage, type ReportingNode, type Situation, warning } from './situation
 const NEARLY_FULL = 0.9;
 /** A value that does not fit is rejected, so a keyspace never quite reaches its `maxmemory`. */
 const FULL = 0.99;
+const MAX_ARCHIVE_LAG_MS = 120_000;
 const DAY_MS = 86_400_000;
 const CERTIFICATE_WARNING_MS = 14 * DAY_MS;
 
@@ -49,6 +50,22 @@ function freeSpaceStep({ name, health }: ReportingNode, text: string): Step {
     label: 'Do this',
     text: `${text} Old backups and set-aside-… can be deleted; store must stay.`,
     command: { where: `on the machine of ${name}`, line: `du -sh ${shellWord(health.dataDir)}/*` },
+  };
+}
+
+export function checkArchives({ reporting }: Situation): Problem | undefined {
+  const nodes = reporting.filter(
+    ({ health: { archive } }) => archive && (archive.failure !== undefined || archive.lagMs > MAX_ARCHIVE_LAG_MS),
+  );
+  if (nodes.length === 0) return undefined;
+  const { lagMs, failure } = nodes[0]!.health.archive!;
+  const state = failure === undefined ? 'behind' : 'failing';
+  const title = `The ${verb(nodes, 'archive', 'archives')} of ${namesOf(nodes)} ${verb(nodes, 'is', 'are')} ${state}`;
+  const reason = failure === undefined ? '' : ` The error is “${failure}”.`;
+  return {
+    ...warning(nodes, `archive ${state}`, title),
+    affected: `No client. The archive of ${nodes[0]!.name} lacks the last ${formatCount(Math.ceil(lagMs / 1000), 'second')}.${reason}`,
+    steps: [{ label: 'Do this', text: 'Check the space and speed of archive-dir, or lower archive-max-size.' }],
   };
 }
 

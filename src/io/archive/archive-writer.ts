@@ -1,0 +1,136 @@
+import { ArchiveDirectory, type ArchiveOptions } from './archive-directory.ts';
+import { ChainWriter, type NodeState } from './chain-writer.ts';
+import { Spool } from './spool.ts';
+import { BrokenChain } from './wal-tail.ts';
+
+/** How long a step works on each chain. */
+const SLICE_MS = 1_000;
+/** Chains are removed whole, so one should have only this share of the limits of age and size. */
+const CHAIN_SHARE = 1 / 4;
+const MAX_CHAIN_MS = 86_400_000;
+/** Bounds what a restore replays, unless the base is larger. */
+const MAX_CHANGE_BYTES = 1 << 30;
+/** A failed base is tried again after this multiple of the time that it took. */
+const BASE_BACKOFF = 5;
+
+export interface StepRequest extends NodeState {
+  /** Whether the spool has the snapshot that the previous step asked for. */
+  readonly hasSnapshot: boolean;
+}
+
+export interface StepReport {
+  /** What should precede the next step. */
+  readonly needs: 'changes' | 'snapshot' | 'nothing' | 'backoff';
+  /** The last moment that can be restored. Undefined while no chain is being continued. */
+  readonly archivedMs: number | undefined;
+  readonly bytes: number | undefined;
+  readonly isWritingBase: boolean;
+  readonly failure: string | undefined;
+  /** Why this step has ended a chain early. */
+  readonly gap: string | undefined;
+}
+
+/**
+ * Keeps the archive of one node, in blocking steps. While a new chain gets its base, the current one goes on, so that
+ * the two overlap. After an error it starts again from the files, like a new process.
+ */
+export class ArchiveWriter {
+  readonly #options: ArchiveOptions;
+  readonly #spool: Spool;
+  #directory: ArchiveDirectory | undefined;
+  #current: ChainWriter | undefined;
+  #next: ChainWriter | undefined;
+  /** Monotonic. */
+  #baseBeganMs = 0;
+  #failedBase: { readonly reason: string; readonly retryAtMs: number } | undefined;
+  #gap: string | undefined;
+
+  constructor(options: ArchiveOptions) {
+    this.#options = options;
+    this.#spool = new Spool(options.store);
+  }
+
+  step(request: StepRequest): StepReport {
+    this.#gap = undefined;
+    try {
+      return this.#report(this.#work(request), this.#failedBase?.reason);
+    } catch (error) {
+      const [reason, nowMs] = [(error as Error).message, performance.now()];
+      if (this.#next !== undefined || request.hasSnapshot)
+        this.#failedBase = { reason, retryAtMs: nowMs + BASE_BACKOFF * (nowMs - this.#baseBeganMs) };
+      this.#directory = this.#current = this.#next = undefined;
+      return this.#report('backoff', reason);
+    }
+  }
+
+  #work(request: StepRequest): StepReport['needs'] {
+    const directory = this.#directory ?? this.#open();
+    directory.prune(request.nowMs, this.#current?.path);
+    if (request.hasSnapshot) {
+      this.#baseBeganMs = performance.now();
+      this.#next = ChainWriter.begin(directory, this.#spool, request.nowMs);
+    }
+    this.#unlessBroken(() => this.#current?.advance(request, timeSlice()));
+    this.#next?.advance(request, timeSlice());
+    if (this.#canSwitch) {
+      this.#current = this.#next;
+      this.#next = this.#failedBase = undefined;
+    }
+    const chains = [this.#current, this.#next].filter(chain => chain !== undefined);
+    this.#spool.releaseBefore(Math.min(request.durable.segment, ...chains.map(chain => chain.neededSegment)));
+    if (this.#next === undefined) {
+      this.#spool.releaseSnapshot();
+      if (this.#isBaseDue(directory, request.nowMs)) return 'snapshot';
+    }
+    return chains.every(chain => chain.hasReached(request.durable)) ? 'changes' : 'nothing';
+  }
+
+  #open(): ArchiveDirectory {
+    const directory = new ArchiveDirectory(this.#options);
+    const { newest } = directory;
+    this.#unlessBroken(() => {
+      if (newest !== undefined) this.#current = ChainWriter.resume(directory, this.#spool, newest);
+    });
+    this.#directory = directory;
+    return directory;
+  }
+
+  #unlessBroken(continueChain: () => void): void {
+    try {
+      continueChain();
+    } catch (error) {
+      if (!(error instanceof BrokenChain)) throw error;
+      this.#gap = error.message;
+      this.#current = undefined;
+    }
+  }
+
+  /** Whether the next chain has every moment after the end of the current one. */
+  get #canSwitch(): boolean {
+    const { firstMs, archivedMs } = this.#next ?? {};
+    if (firstMs === undefined || archivedMs === undefined) return false;
+    const endMs = this.#current?.archivedMs ?? firstMs;
+    return firstMs <= endMs && endMs <= archivedMs;
+  }
+
+  #isBaseDue(directory: ArchiveDirectory, nowMs: number): boolean {
+    if (performance.now() < (this.#failedBase?.retryAtMs ?? 0)) return false;
+    if (this.#current === undefined || this.#failedBase !== undefined) return true;
+    const { path, firstMs, baseBytes } = this.#current;
+    const maxChangeBytes = Math.max(baseBytes, Math.min(CHAIN_SHARE * directory.maxBytes, MAX_CHANGE_BYTES));
+    const maxAgeMs = Math.min(CHAIN_SHARE * this.#options.retentionMs, MAX_CHAIN_MS);
+    return directory.bytesOf(path) - baseBytes > maxChangeBytes || nowMs - firstMs! > maxAgeMs;
+  }
+
+  #report(needs: StepReport['needs'], failure: string | undefined): StepReport {
+    const isWritingBase = this.#next !== undefined || needs === 'snapshot';
+    const [archivedMs, bytes] = [this.#current?.archivedMs, this.#directory?.bytes];
+    return { needs, archivedMs, bytes, isWritingBase, failure, gap: this.#gap };
+  }
+}
+
+/** @returns whether there is time left. */
+function timeSlice(): () => boolean {
+  const endMs = performance.now() + SLICE_MS;
+  return () => performance.now() < endMs;
+}

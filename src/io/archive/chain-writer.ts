@@ -1,0 +1,151 @@
+import { join } from 'node:path';
+import { type BlockReader, BlockWriter, free } from '../disk/batch-block.ts';
+import { entriesOf } from '../disk/lsm/lsm-tree.ts';
+import { type LogPosition, readManifest, tablesOf } from '../disk/lsm/manifest.ts';
+import { timestampOf } from '../disk/wal/timestamp.ts';
+import type { ArchiveDirectory } from './archive-directory.ts';
+import { encodeFile, type Flush, formatFileName, type Membership } from './archive-file.ts';
+import { Chain } from './chain.ts';
+import { FIRST_STORE_KEY, isWorthChunking, ValueSplitter } from './chunked-values.ts';
+import { kindOfEntry } from './entry-kinds.ts';
+import { FlushDetector } from './flush-detector.ts';
+import type { Spool } from './spool.ts';
+import { BrokenChain, WalTail } from './wal-tail.ts';
+
+/** The entries of a file, before compression. */
+const FILE_BYTES = 2 << 20;
+/** After a smaller step back of the clock, timestamps are ignored until it has caught up. */
+const MAX_STEP_BACK_MS = 5_000;
+
+/** What the archive needs to know of its node. */
+export interface NodeState extends Membership {
+  readonly nowMs: number;
+  /** The end of what is durable in the WAL. */
+  readonly durable: LogPosition;
+  /** The first segment of this process. Earlier ones may have a torn end. */
+  readonly firstSegment: number;
+  /** The databases in which a flush may be an eviction. */
+  readonly caches: readonly number[];
+}
+
+/** Writes one chain. After an error it must be discarded, and the chain resumed from its files. */
+export class ChainWriter {
+  readonly path: string;
+  /** The first timestamp, and the last one that is in a file. */
+  firstMs: number | undefined;
+  archivedMs: number | undefined;
+  baseBytes = 0;
+  /** The segment from which the chain would be resumed. */
+  neededSegment: number;
+  readonly #tail: WalTail;
+  readonly #directory: ArchiveDirectory;
+  readonly #out = new BlockWriter();
+  readonly #splitter = new ValueSplitter();
+  readonly #detector = new FlushDetector();
+  /** What remains to be written of the base. */
+  #base: Iterator<BlockReader> | undefined;
+  #files = 0;
+  #lastMs: number | undefined;
+  readonly #flushes: Flush[] = [];
+
+  private constructor(directory: ArchiveDirectory, path: string, tail: WalTail) {
+    this.#directory = directory;
+    this.path = path;
+    this.#tail = tail;
+    this.neededSegment = tail.cursor.segment.number;
+  }
+
+  /** Begins a chain whose base is the spool's snapshot. */
+  static begin(directory: ArchiveDirectory, spool: Spool, nowMs: number): ChainWriter {
+    const [version] = readManifest(spool.snapshotPath);
+    const damage = tablesOf(version.runs).find(table => table.damage !== undefined)?.damage;
+    if (damage !== undefined) throw new Error(damage);
+    const tail = WalTail.at(spool, version.applied!);
+    const writer = new ChainWriter(directory, directory.addChain(nowMs), tail);
+    writer.#base = entriesOf(version, FIRST_STORE_KEY);
+    return writer;
+  }
+
+  /** @throws BrokenChain unless the spool has the WAL from the end of the chain on. */
+  static resume(directory: ArchiveDirectory, spool: Spool, path: string): ChainWriter {
+    const chain = new Chain(path);
+    const last = chain.files().at(-1);
+    const header = last && chain.read(last)?.header;
+    if (last === undefined || header === undefined || chain.damage !== undefined) throw new BrokenChain(chain.damage);
+    const writer = new ChainWriter(directory, path, WalTail.resume(spool, header.cursor));
+    writer.firstMs = header.firstMs;
+    writer.baseBytes = header.baseBytes;
+    writer.archivedMs = writer.#lastMs = last.lastMs;
+    writer.#files = last.number;
+    return writer;
+  }
+
+  hasReached(position: LogPosition): boolean {
+    return this.#base === undefined && this.#tail.hasReached(position);
+  }
+
+  /** Archives more of the base, and then of the WAL. @throws BrokenChain, or the system error. */
+  advance(node: NodeState, hasTime: () => boolean): void {
+    while (this.#base !== undefined) {
+      const { done, value } = this.#base.next();
+      if (done) this.#base = undefined;
+      else this.#add(value, node);
+      if (!hasTime()) return;
+    }
+    try {
+      while (!this.#tail.hasReached(node.durable)) {
+        for (const entry of this.#tail.read(node.durable, node.firstSegment)) this.#addChange(entry, node);
+        if (!hasTime()) break;
+      }
+    } catch (error) {
+      if (error instanceof BrokenChain) this.#publish(node);
+      throw error;
+    }
+    this.#publish(node);
+  }
+
+  #addChange(entry: BlockReader, node: NodeState): void {
+    const ms = timestampOf(entry);
+    if (ms === undefined) {
+      this.#detector.observe(entry);
+      return this.#add(entry, node);
+    }
+    const lastMs = this.#lastMs ?? 0;
+    if (ms < lastMs - MAX_STEP_BACK_MS) throw new BrokenChain('the clock was set back');
+    if (ms <= lastMs) return;
+    this.firstMs ??= ms;
+    this.#lastMs = ms;
+    this.#flushes.push(...this.#detector.take(ms).filter(({ db }) => !node.caches.includes(db)));
+    this.#out.addEntry(entry);
+  }
+
+  #add(entry: BlockReader, node: NodeState): void {
+    const kind = kindOfEntry(entry);
+    if (kind === 'unused') return;
+    if (!isWorthChunking(entry, kind)) this.#out.add(entry.operation, entry.key, entry.value);
+    else for (const _ of this.#splitter.split(entry, kind, this.#out)) this.#writeIfFull(node);
+    this.#writeIfFull(node);
+  }
+
+  #writeIfFull(node: NodeState): void {
+    if (this.#out.length >= FILE_BYTES) this.#write(node);
+  }
+
+  #publish(node: NodeState): void {
+    if (this.#lastMs !== this.archivedMs) this.#write(node);
+  }
+
+  /** The cursor is still before an entry that is being added. Repeating that after a restart does no harm. */
+  #write({ clusterId, members }: Membership): void {
+    const [lastMs, flushes] = [this.#lastMs, this.#flushes.splice(0)];
+    const path = join(this.path, formatFileName({ number: ++this.#files, lastMs, hasFlush: flushes.length > 0 }));
+    const { firstMs, baseBytes } = this;
+    const header = { clusterId, members, firstMs, baseBytes, cursor: this.#tail.cursor, flushes };
+    const content = encodeFile(path, header, this.#out.takeBorrowed());
+    this.#directory.addFile(path, content, lastMs);
+    if (this.archivedMs === undefined) this.baseBytes += content.length;
+    this.archivedMs = lastMs;
+    this.neededSegment = header.cursor.segment.number;
+    free(content);
+  }
+}

@@ -1,0 +1,65 @@
+import { linkSync, mkdirSync, rmSync } from 'node:fs';
+import { readdir, rm, stat } from 'node:fs/promises';
+import { join } from 'node:path';
+import { diskSpaceOf } from '../disk/disk-space.ts';
+import { type Segment, segmentPath, segmentsIn } from '../disk/wal/wal-segment.ts';
+
+/** Bounds the work of a check. As many segments have at least 64 GiB. */
+const MAX_HELD_FILES = 16_384;
+
+/**
+ * Hard links to the files of a store that the archive has yet to read: segments of the WAL, and the tables for a base.
+ * So the store deletes its files as usual, and never waits for the archive. The methods throw the system error.
+ */
+export class Spool {
+  readonly path: string;
+  readonly snapshotPath: string;
+  readonly #store: string;
+
+  constructor(store: string) {
+    this.#store = store;
+    this.path = join(store, 'unarchived');
+    this.snapshotPath = join(this.path, 'snapshot');
+  }
+
+  add(segment: Segment): void {
+    mkdirSync(this.path, { recursive: true });
+    linkSync(segmentPath(this.#store, segment), segmentPath(this.path, segment));
+  }
+
+  segments(): readonly Segment[] {
+    return segmentsIn(this.path);
+  }
+
+  releaseBefore(number: number): void {
+    for (const segment of this.segments())
+      if (segment.number < number) rmSync(segmentPath(this.path, segment), { force: true });
+  }
+
+  releaseSnapshot(): void {
+    rmSync(this.snapshotPath, { recursive: true, force: true });
+  }
+
+  remove(): void {
+    rmSync(this.path, { recursive: true, force: true });
+  }
+
+  /**
+   * Drops the files that the store has deleted, once they take a third of the space that would be free without them.
+   *
+   * @returns the number of bytes dropped.
+   */
+  async enforceLimit(): Promise<number> {
+    const held: string[] = [];
+    let bytes = 0;
+    for (const name of await readdir(this.path, { recursive: true })) {
+      const stats = await stat(join(this.path, name)).catch(() => undefined);
+      if (!stats?.isFile() || stats.nlink > 1) continue;
+      held.push(name);
+      bytes += stats.size;
+    }
+    if (held.length <= MAX_HELD_FILES && 2 * bytes <= (await diskSpaceOf(this.path)).freeBytes) return 0;
+    for (const name of held) await rm(join(this.path, name), { force: true });
+    return bytes;
+  }
+}

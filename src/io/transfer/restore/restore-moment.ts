@@ -1,0 +1,112 @@
+import { mkdtempSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { Archive, formatRange, formatTime } from '../../archive/archive.ts';
+import { HEARTBEAT_MS } from '../../archive/archiver.ts';
+import type { Chain } from '../../archive/chain.ts';
+import { Replay } from '../../archive/replay.ts';
+import { removerOf } from '../../backup/backup-store.ts';
+import { Failure } from '../../process/failure.ts';
+import type { Shell } from '../../process/shell.ts';
+import type { Endpoint } from '../../redis-client/endpoint.ts';
+import { reporting } from '../progress.ts';
+import { refuseExistingKeys } from './key-selection.ts';
+import { MissingSlots, type RestoreOptions, restoreBackups } from './restore-backups.ts';
+
+/** The nodes are cut at slightly different instants, so a slot may have left one shard and not reached the other. */
+const STEPS_BACK_MS = [0, 100, 300, 1_000, 3_000];
+/** A running node has archived a moment after this time, even if it is idle. */
+const ARCHIVED_AFTER_MS = HEARTBEAT_MS + 3_000;
+const POLL_MS = 250;
+
+export interface MomentOptions extends RestoreOptions {
+  /** Unix milliseconds. */
+  readonly until: number | 'latest';
+  readonly overwrite?: true;
+  /** Where the nodes' stores are rebuilt. */
+  readonly workDir?: string;
+}
+
+/** Writes the keys that an archive has for some moment to a running cluster. @throws Failure, or the system error. */
+export async function restoreMoment(address: Endpoint, options: MomentOptions, shell: Shell): Promise<void> {
+  const archive = await openArchive(options);
+  const untilMs = options.until === 'latest' ? latestIn(archive, options) : options.until;
+  chainsAt(archive, untilMs, options);
+  if (!options.overwrite) await refuseExistingKeys(address, options);
+  for (const backMs of STEPS_BACK_MS) {
+    try {
+      return await restoreExactly(archive, untilMs - backMs, address, options, shell);
+    } catch (error) {
+      if (!(error instanceof MissingSlots) || backMs === STEPS_BACK_MS.at(-1)) throw error;
+      shell.err(`coterie: some slots are in no node's archive at ${formatTime(untilMs - backMs)}: stepping back\n`);
+    }
+  }
+}
+
+/** Waits for a moment that is so recent that the nodes may still be archiving it. */
+async function openArchive({ from, until }: MomentOptions): Promise<Archive> {
+  for (; ; await sleep(POLL_MS)) {
+    const archive = new Archive(from);
+    if (until === 'latest' || until > Date.now() || until < Date.now() - ARCHIVED_AFTER_MS) return archive;
+    const { chains, missing } = archive.coverageAt(until);
+    const awaited = chains.length === 0 ? archive.chains.map(({ node }) => node) : missing;
+    const isBehind = (node: string): boolean => (archive.rangesOf(node).at(-1)?.toMs ?? until) < until;
+    if (!awaited.some(isBehind) || archive.damage.length > 0) return archive;
+  }
+}
+
+function latestIn(archive: Archive, { partial }: MomentOptions): number {
+  const ranges = partial ? archive.chains.flatMap(({ range }) => range ?? []) : archive.ranges();
+  if (ranges.length > 0) return Math.max(...ranges.map(({ toMs }) => toMs));
+  throw new Failure(
+    1,
+    ...archive.damage,
+    'no moment is in the archives of enough nodes: add the others, or use --partial',
+  );
+}
+
+/** @throws Failure if they are too few. */
+function chainsAt(archive: Archive, ms: number, { partial }: MomentOptions): readonly Chain[] {
+  const { chains, missing, isSufficient } = archive.coverageAt(ms);
+  if (isSufficient || (partial && chains.length > 0)) return chains;
+  const ranges = archive.ranges().map(formatRange).join(', ') || 'nothing';
+  const detail =
+    chains.length === 0 ? '' : ` of ${missing.join(', ')}: add theirs, or use --partial to restore the rest`;
+  throw new Failure(1, ...archive.damage, `${formatTime(ms)} is not in the archive${detail}`, `restorable: ${ranges}`);
+}
+
+async function restoreExactly(
+  archive: Archive,
+  ms: number,
+  address: Endpoint,
+  options: MomentOptions,
+  shell: Shell,
+): Promise<void> {
+  const directory = mkdtempSync(join(options.workDir ?? tmpdir(), 'coterie-restore-'));
+  const remove = removerOf(directory);
+  try {
+    const backups = new Map<Chain, string>();
+    // A replay that finds damage changes the choice of chains.
+    const nextChain = (): Chain | undefined => chainsAt(archive, ms, options).find(chain => !backups.has(chain));
+    for (let chain = nextChain(); chain !== undefined; chain = nextChain()) {
+      const [replay, path] = [new Replay(chain, ms), join(directory, chain.node)];
+      if (
+        await reporting(
+          shell,
+          () => replay.progress,
+          () => replay.writeBackup(path),
+        )
+      )
+        backups.set(chain, path);
+    }
+    for (const line of archive.damage) shell.err(`coterie: warning: ${line}\n`);
+    await restoreBackups(address, { ...options, from: [...backups.values()] }, shell, async () => {
+      // Clients may have written during a long replay.
+      if (!options.overwrite) await refuseExistingKeys(address, options);
+      shell.out(`restoring ${formatTime(ms)} from ${Array.from(backups.keys(), ({ node }) => node).join(', ')}\n`);
+    });
+  } finally {
+    remove();
+  }
+}

@@ -1,0 +1,204 @@
+import { execFileSync } from 'node:child_process';
+import { randomBytes } from 'node:crypto';
+import { globSync, readdirSync, renameSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
+import { basename, join } from 'node:path';
+import { expect, it, onTestFinished, vi } from 'vitest';
+import { SlotCoverage } from '../../src/keyspaces/strong/snapshot/slot-coverage.ts';
+import { coterie } from '../cli/coterie-process.ts';
+import { temporaryDir } from '../cli/server-process.ts';
+import { freePorts } from '../support/free-ports.ts';
+import { SLOW } from '../support/long.ts';
+import { until } from '../support/until.ts';
+import { archiveInfo, bytesIn, documented, untilArchived } from './archives.ts';
+import { TestCluster } from './test-cluster.ts';
+
+const iso = (ms: number): string => new Date(ms).toISOString();
+
+async function archivingNode(...more: readonly string[]) {
+  const root = temporaryDir();
+  const [data, archive] = [join(root, 'data'), join(root, 'archive')];
+  const paths = { '/var/lib/coterie': data, '/mnt/archive': archive, '/mnt/fetched': archive };
+  const cluster = await TestCluster.start(1, [
+    ...documented('start', paths).slice(1),
+    '--archive-interval',
+    '100ms',
+    ...more,
+  ]);
+  onTestFinished(() => cluster.stop());
+  const node = cluster.nodes[0]!;
+  const strong = cluster.client(0, 3);
+  const target = ['-p', String(node.port)];
+  const moment = async (): Promise<string> => iso(await untilArchived(node.port, () => strong.incr('tick')));
+  const restore = (time: string, ...flags: readonly string[]) =>
+    coterie(['restore', '--from', archive, '--until', time, ...target, ...flags]);
+  const start = async (): Promise<void> => {
+    node.start();
+    await cluster.untilWhole();
+    await until('the client has reconnected', async () => (await strong.incr('tick')) > 0);
+  };
+  await moment();
+  return { cluster, node, strong, data, archive, paths, target, moment, restore, start };
+}
+
+it('undoes a FLUSHALL in every kind of keyspace, with the commands of the manual', async () => {
+  const { cluster, strong, paths, target, moment } = await archivingNode();
+  const clients = [0, 1, 2, 3].map(db => cluster.client(0, db));
+  const large = randomBytes(10_000).toString('hex');
+  for (const client of clients) await client.pipeline().set('large', large).hset('cart:1', 'a', 1).exec();
+  await moment();
+  for (const client of clients) await client.expire('large', 100_000);
+  const before = await moment();
+  await strong.flushall();
+  await moment();
+
+  const { stdout } = await coterie(documented('archive /mnt', paths));
+  expect(stdout).toMatch(/^n1: (\S+ to \S+)\nrestorable: \1\nflush after /);
+  const flushes = [...stdout.matchAll(/^flush after (\S+): databases? (.*) on n1$/gm)];
+  expect(flushes.flatMap(line => line[2]!.split(', ')).sort()).toEqual(['0', '1', '2', '3']);
+  const time = flushes[0]![1]!;
+  const undo = [...documented('--until 2027', { ...paths, '2027-01-02T08:12:30.481Z': time }), ...target];
+  expect(await coterie(undo)).toMatchObject({
+    status: 1,
+    stdout: '',
+    stderr: expect.stringContaining('database 3 already has keys, such as "tick"'),
+  });
+  await strong.del('tick');
+  expect(await coterie(undo)).toMatchObject({
+    status: 0,
+    stderr: '',
+    stdout: expect.stringMatching(`^restoring ${time} from n1\n`),
+  });
+  for (const client of clients) {
+    expect(await client.get('large')).toBe(large);
+    expect(await client.ttl('large')).toBeGreaterThan(0);
+    expect(await client.hgetall('cart:1')).toEqual({ a: '1' });
+  }
+
+  for (const client of clients) await client.pipeline().set('large', 'new').hset('cart:1', 'b', 2).exec();
+  expect(await coterie([...documented('--match', { ...paths, '10m ago': before }), ...target])).toMatchObject({
+    status: 0,
+  });
+  expect(await Promise.all(clients.map(client => client.hlen('cart:1')))).toEqual([2, 2, 2, 1]);
+  expect(await strong.get('large')).toBe('new');
+});
+
+it(
+  'continues its chain after a kill, archives the last write at a shutdown, and outlives its cluster',
+  SLOW,
+  async () => {
+    const { node, strong, data, archive, paths, target, moment, restore, start } = await archivingNode(
+      '--shutdown-timeout',
+      '1m',
+    );
+    await strong.set('a', 1);
+    await node.end('SIGKILL');
+    await start();
+    await moment();
+    await strong.set('b', 2);
+    await node.end('SIGTERM');
+    expect(readdirSync(join(archive, 'n1'))).toHaveLength(1);
+    const verified = await coterie(documented('--verify', paths));
+    expect(verified).toMatchObject({ status: 0, stdout: expect.stringMatching(/^verified (\d+) of \1 files/) });
+    const end = /restorable: \S+ to (\S+)/.exec(verified.stdout)![1]!;
+
+    rmSync(data, { recursive: true });
+    await start();
+    await moment();
+    expect(await restore(end, '--match', '[ab]')).toMatchObject({ status: 0, stderr: '' });
+    expect(await strong.mget('a', 'b')).toEqual(['1', '2']);
+    expect((await restore(iso(Date.parse(end) + 1))).stderr).toMatch(
+      /is not in the archive\n.*restorable: \S+ to \S+, /,
+    );
+    await moment();
+    expect(await coterie([...documented('latest', paths), ...target, '--overwrite'])).toMatchObject({ status: 0 });
+  },
+);
+
+it('steps back from a moment that lacks slots, and names a damaged file with the last whole moment', SLOW, async () => {
+  const { strong, archive, moment, restore } = await archivingNode();
+  const firstMs = Date.parse(await moment());
+  await until('the archive has half a second', async () => Date.parse(await moment()) > firstMs + 500);
+  await strong.set('a', 1);
+  const whole = await moment();
+  const missing = vi.spyOn(SlotCoverage.prototype, 'missing', 'get').mockReturnValueOnce([{ first: 1, last: 2 }]);
+  expect(await restore(whole, '--overwrite')).toMatchObject({
+    status: 0,
+    stdout: expect.stringContaining(`restoring ${iso(Date.parse(whole) - 100)}`),
+    stderr: expect.stringContaining('stepping back'),
+  });
+  missing.mockRestore();
+
+  await strong.del('a');
+  await moment();
+  const later = await moment();
+  const files = globSync(`${archive}/n1/*/*.log`).sort();
+  const file = files[files.findIndex(path => path.includes(`-${Date.parse(whole)}.`)) + 1]!;
+  truncateSync(file, 20);
+  const failure = {
+    status: 1,
+    stderr: expect.stringContaining(`${file} is damaged: its chain is whole until ${whole}`),
+  };
+  expect(await coterie(['archive', '--verify', archive])).toMatchObject(failure);
+  expect(await restore(later, '--overwrite')).toMatchObject({ ...failure, stdout: '' });
+  rmSync(file);
+  expect((await coterie(['archive', archive])).stderr).toContain(
+    `${basename(file).slice(0, 8)}* is missing: its chain is whole until ${whole}`,
+  );
+  expect(await restore(whole, '--match', 'a')).toMatchObject({ status: 0 });
+  expect(await strong.get('a')).toBe('1');
+});
+
+it('accepts writes while the archive fails or hangs, reports that, and catches up without a gap', SLOW, async () => {
+  const [httpPort] = await freePorts(1);
+  const { node, strong, archive, moment, restore, start } = await archivingNode('--http-port', String(httpPort));
+  const get = async (path: string): Promise<string> => (await fetch(`http://127.0.0.1:${httpPort}${path}`)).text();
+  const write = async (key: string): Promise<void> => {
+    for (let i = 0; i < 10; i++) await strong.set(key, Buffer.alloc(1 << 20, i));
+  };
+  await node.end('SIGKILL');
+  renameSync(archive, `${archive}.away`);
+  writeFileSync(archive, '');
+  await start();
+  await write('failing');
+  await until('INFO has the failure', async () => (await archiveInfo(node.port, 'last_write_status')) === 'err');
+  expect(await get('/metrics')).toMatch(/^coterie_archive_lag_seconds \d[\s\S]*^coterie_archive_failing 1$/m);
+  await until('the console has the failure', async () =>
+    (await get('/console/overview')).includes('The archive of n1 is failing'),
+  );
+
+  await node.end('SIGKILL');
+  rmSync(archive);
+  renameSync(`${archive}.away`, archive);
+  // Opening a pipe blocks, like a volume that hangs.
+  const last = globSync(`${archive}/n1/*/*.log`).sort().at(-1)!;
+  renameSync(last, `${last}.away`);
+  execFileSync('mkfifo', [last]);
+  await start();
+  await write('hanging');
+  expect(await archiveInfo(node.port, 'last_time_ms')).toBe('0');
+
+  await node.end('SIGKILL');
+  renameSync(`${last}.away`, last);
+  await start();
+  const time = await moment();
+  expect(readdirSync(join(archive, 'n1'))).toHaveLength(1);
+  await strong.flushall();
+  expect(await restore(time)).toMatchObject({ status: 0 });
+  for (const key of ['failing', 'hanging']) expect(await strong.getrange(key, -1, -1)).toBe('\x09');
+});
+
+it('archives no large value again for EXPIRE, SETBIT or APPEND', SLOW, async () => {
+  const { cluster, strong, archive, moment, restore } = await archivingNode();
+  const clients = [cluster.client(0, 0), cluster.client(0, 2), strong];
+  for (const client of clients) await client.set('large', randomBytes(1 << 20));
+  await moment();
+  const before = bytesIn(archive);
+  for (const client of clients) await client.expire('large', 100_000);
+  await strong.setbit('large', 4e6, 1);
+  await strong.append('large', 'end');
+  const [time, value] = [await moment(), await strong.getBuffer('large')];
+  expect(bytesIn(archive) - before).toBeLessThan(500_000);
+  await strong.flushall();
+  await restore(time);
+  expect((await strong.getBuffer('large'))!.equals(value!)).toBe(true);
+});

@@ -1,0 +1,109 @@
+import { rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { crc32 } from 'node:zlib';
+import { onTestFinished } from 'vitest';
+import { Archive } from '../../../src/io/archive/archive.ts';
+import type { ArchiveOptions } from '../../../src/io/archive/archive-directory.ts';
+import { ArchiveWriter, type StepReport } from '../../../src/io/archive/archive-writer.ts';
+import { Replay } from '../../../src/io/archive/replay.ts';
+import { Spool } from '../../../src/io/archive/spool.ts';
+import { FileDisk } from '../../../src/io/disk/file-disk.ts';
+import { LsmTree } from '../../../src/io/disk/lsm/lsm-tree.ts';
+import { NO_BYTES } from '../../../src/lib/own-bytes.ts';
+import { DiskTable } from '../../../src/lib/ports/disk-tables.ts';
+import { temporaryDir } from '../../cli/server-process.ts';
+
+/** The checksum of each value, by key. */
+type State = ReadonlyMap<number, number>;
+
+const keyOf = (key: number): Uint8Array => Uint8Array.of(DiskTable.strongPage, key);
+
+/** A real store whose archive is written in this thread and in virtual time, with a model of each timestamp's state. */
+export class ArchivedStore {
+  readonly #root = temporaryDir();
+  readonly options: ArchiveOptions;
+  readonly spool: Spool;
+  readonly values = new Map<number, Buffer>();
+  readonly states = new Map<number, State>();
+  nowMs = 1e12;
+  #disk: FileDisk | undefined;
+  #writer!: ArchiveWriter;
+  #firstSegment = 0;
+
+  constructor(options: Partial<ArchiveOptions> = {}) {
+    const [path, store] = [join(this.#root, 'n1'), join(this.#root, 'store')];
+    this.options = { path, store, retentionMs: 1e9, maxBytes: undefined, ...options };
+    this.spool = new Spool(this.options.store);
+    onTestFinished(() => this.close());
+  }
+
+  get archive(): Archive {
+    return new Archive([this.options.path]);
+  }
+
+  async restart(): Promise<this> {
+    await this.close();
+    const disk = (await FileDisk.open(this.options.store)) as FileDisk;
+    disk.onSegment = () => this.spool.add(disk.walEnd.segment);
+    disk.onSegment();
+    this.#disk = disk;
+    this.#firstSegment = disk.walEnd.segment.number;
+    this.#writer = new ArchiveWriter(this.options);
+    return this;
+  }
+
+  async close(): Promise<void> {
+    const disk = this.#disk;
+    this.#disk = undefined;
+    if (disk !== undefined) await new Promise(resolve => disk.close(resolve));
+  }
+
+  put(key: number, value: Buffer): void {
+    this.#disk!.put(keyOf(key), value);
+    this.values.set(key, value);
+  }
+
+  deleteRange(from: number, to: number): void {
+    if (to === from + 1) this.#disk!.delete(keyOf(from));
+    else this.#disk!.deleteRange(keyOf(from), keyOf(to));
+    for (let key = from; key < to; key++) this.values.delete(key);
+  }
+
+  stamp(): void {
+    this.nowMs += 10;
+    this.#disk!.addTimestamp(this.nowMs);
+    this.states.set(this.nowMs, new Map(Array.from(this.values, ([key, value]) => [key, crc32(value)])));
+  }
+
+  flush(): Promise<unknown> {
+    return new Promise(resolve => this.#disk!.flush(resolve));
+  }
+
+  /** Takes steps as `Archiver` does, until it would pause. */
+  async archiveAll(hasSnapshot = false): Promise<StepReport> {
+    const disk = this.#disk!;
+    if (hasSnapshot) await new Promise(resolve => disk.linkSnapshot(this.spool.snapshotPath, resolve));
+    this.stamp();
+    await this.flush();
+    const durable = { segment: disk.walEnd.segment.number, offset: disk.walEnd.end };
+    const node = { clusterId: 'c', members: ['n1'], caches: [], nowMs: this.nowMs, firstSegment: this.#firstSegment };
+    const report = this.#writer.step({ ...node, durable, hasSnapshot });
+    return report.needs === 'changes' || report.needs === 'backoff'
+      ? report
+      : this.archiveAll(report.needs === 'snapshot');
+  }
+
+  /** Undefined if the archive lacks the moment. */
+  async restore(ms: number): Promise<State | undefined> {
+    const [chain] = this.archive.coverageAt(ms).chains;
+    const path = join(this.#root, 'restored');
+    rmSync(path, { recursive: true, force: true });
+    if (chain === undefined || !(await new Replay(chain, ms).writeBackup(path))) return undefined;
+    return new Map(
+      LsmTree.open(path)
+        .snapshot()
+        .entries(NO_BYTES)
+        .map(({ key, value }) => [key[1]!, crc32(value)]),
+    );
+  }
+}
