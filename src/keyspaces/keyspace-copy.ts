@@ -1,3 +1,4 @@
+import type { SavedFeed } from '../protocol/rdb/change-feeds.ts';
 import type { KeyOutput } from '../protocol/rdb/file-output.ts';
 import type { SavedIndex } from '../protocol/rdb/search-indexes.ts';
 import type { SlotRange } from '../protocol/redis/slots.ts';
@@ -27,6 +28,7 @@ export interface KeyspaceCopy {
   /** The code of each function library, by name. */
   readonly libraries: ReadonlyMap<string, Buffer>;
   readonly indexes: readonly SavedIndex[];
+  readonly feeds: readonly SavedFeed[];
   /** The databases that have keys, once for each shard. */
   readonly databases: readonly { readonly db: number; readonly hasFieldExpiry: boolean }[];
   /** The count of changes that it includes, by shard. */

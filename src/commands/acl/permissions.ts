@@ -53,8 +53,12 @@ export class Permissions {
     return this.selectors.some(selector => selector.hasDatabase(db) && selector.keys.allowPrefix(prefix, access));
   }
 
+  hasKey(db: number, key: Buffer, access: number): boolean {
+    return this.selectors.some(selector => selector.hasDatabase(db) && selector.keys.allow(key, access));
+  }
+
   mayRead(db: number, key: Buffer): boolean {
-    return this.selectors.some(selector => selector.hasDatabase(db) && selector.keys.allow(key, READ));
+    return this.hasKey(db, key, READ);
   }
 }
 

@@ -116,7 +116,7 @@ export interface IndexCommand extends Description {
   run(context: IndexContext): void;
 }
 
-/** A command on the scripts and functions of a strong keyspace. */
+/** A command on the scripts, functions or change feeds of a strong keyspace. */
 export interface ScriptCommand extends Description {
   readonly scope: 'scripts';
   /** Whether the command may modify keys or scripts, although Redis does not flag it `write`. */

@@ -1,3 +1,4 @@
+import type { FeedOptions } from '../../protocol/redis/change-feeds.ts';
 import type { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
 import type { KeyPage, ScanPosition } from '../../storage/operations/key-page.ts';
 import type { DatasetKeys, KeyAccess } from '../../types/dataset/dataset-keys.ts';
@@ -99,6 +100,14 @@ export interface ListedLibraries {
   readonly withCode: boolean;
 }
 
+/** The change feeds of the selected database. Changes throw a `CommandError` if they are refused. */
+export interface FeedAccess {
+  set(options: FeedOptions): void;
+  /** @returns whether there was such a feed. */
+  delete(stream: string): boolean;
+  list(): readonly FeedOptions[];
+}
+
 /** The context that every command gets. */
 export interface AnyContext {
   /** The command's name comes first. */
@@ -126,6 +135,7 @@ export interface DatasetContext extends KeyCommandContext {
 
 export interface DatabasesContext extends DatasetContext {
   readonly databases: DatabaseAccess;
+  readonly feeds: FeedAccess;
 }
 
 export interface KeyspaceContext extends AnyContext {
@@ -139,6 +149,7 @@ export interface PublisherContext extends AnyContext {
 export interface ScriptContext extends AnyContext {
   readonly scripts: ScriptAccess;
   readonly functions: FunctionAccess;
+  readonly feeds: FeedAccess;
 }
 
 export interface IndexContext extends AnyContext {

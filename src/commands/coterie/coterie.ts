@@ -21,6 +21,7 @@ import { CONSISTENCY, SESSION } from './consistency.ts';
 import { COTERIE_ADMIN_DEFAULTS, COTERIE_DEFAULTS } from './coterie-command.ts';
 import { DEL_IF_FAILED } from './del-if-failed.ts';
 import { LINK } from './fault-injection.ts';
+import { FEED_COMMANDS } from './feeds.ts';
 import { COTERIE_HELP } from './help.ts';
 import { NODE } from './node.ts';
 import { QUARANTINE } from './quarantine.ts';
@@ -301,6 +302,7 @@ export const COTERIE: Command = container(
     LINK,
     DEL_IF_FAILED,
     KILL_SCRIPT,
+    ...FEED_COMMANDS,
   ],
   Object.entries(COTERIE_HELP).flatMap(([syntax, lines]) => [syntax, ...lines.map(line => `    ${line}`)]),
 );

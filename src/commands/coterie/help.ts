@@ -7,8 +7,10 @@ export const COTERIE_HELP: Readonly<Record<string, readonly string[]>> = {
     "a number, ONE, QUORUM, ALL, LOCAL-ONE, LOCAL-QUORUM, or DEFAULT for the keyspace's own.",
   ],
   'CONVERGED [<db>]': ['Count the slots of a keyspace whose replicas currently differ.'],
+  'DELFEED <stream>': ['Stop a change feed, and keep its stream.'],
   'DELIFFAILED <key>': ['In a transaction of a strong keyspace: delete <key> if an earlier write has failed.'],
   'EXPLAIN <key>': ["Show each replica's version of <key>, and the nodes for which it holds hints."],
+  FEEDS: ['List the change feeds of this database.'],
   'GROUPS [BOOTSTRAP <db>[/<shard>]|PLACEMENT [FORCE]]': [
     'List the Raft groups of strong keyspaces: leader, term, members and applied indexes.',
     'BOOTSTRAP (or FOUND) starts a new group from the most recent replica after a majority was lost.',
@@ -37,6 +39,9 @@ export const COTERIE_HELP: Readonly<Record<string, readonly string[]>> = {
   'SESSION [<token>]': [
     "Return a token for this connection's session, or resume the session of a token:",
     'later commands then see everything that it has read and written.',
+  ],
+  'SETFEED <stream> MAXLEN <count> [PREFIX <prefix>] [EVENTS <classes>]': [
+    'Append an entry to <stream> for each change of a key in this database.',
   ],
   'SHARDS <db>': ['Show the shards of a strong keyspace with their sizes, and the progress of a resharding.'],
   STANDALONE: ['Under cluster-view redis: show this connection all keys, and never redirect it.'],

@@ -45,11 +45,13 @@ const SWAPDB: DatabasesCommand = {
   databasesIn: args => args.slice(1),
   group: 'server',
   summary: 'Exchange the keys of two databases of the keyspace',
-  run({ args, databases, reply }) {
+  run({ args, databases, feeds, reply }) {
     const [first, second] = [parseInteger(args[1]!), parseInteger(args[2]!)];
     if (!isInt32(first)) return reply.error('ERR invalid first DB index');
     if (!isInt32(second)) return reply.error('ERR invalid second DB index');
     if (!databases.has(first) || !databases.has(second)) return reply.error(NO_SUCH_DATABASE);
+    if (first !== second && [first, second].some(db => databases.in(db, () => feeds.list().length > 0)))
+      return reply.error('ERR SWAPDB is not allowed on a database with a change feed');
     databases.swap(first, second);
     reply.ok();
   },

@@ -1,9 +1,11 @@
 import { Actors } from '../../cluster/clocks/actors.ts';
 import { RecordReader } from '../../keyspaces/record-table.ts';
+import { FEEDS_KEY, savedFeeds } from '../../keyspaces/strong/change-feeds/definitions.ts';
 import type { StoredState } from '../../keyspaces/strong/persistence/replica-disk.ts';
 import { ROOT_SHARD } from '../../keyspaces/strong/shards/shard-map.ts';
 import { CATALOG_KEY } from '../../keyspaces/strong/shards/shard-state.ts';
 import { MalformedMessageError, readerOf } from '../../lib/byte-reader.ts';
+import type { SavedFeed } from '../../protocol/rdb/change-feeds.ts';
 import type { SavedIndex } from '../../protocol/rdb/search-indexes.ts';
 import { slotOf } from '../../protocol/redis/slots.ts';
 import { readLibrary } from '../../scripting/functions/libraries.ts';
@@ -44,12 +46,21 @@ export class StrongRecords {
   }
 
   /** @throws BackupError */
-  *indexes(): Generator<SavedIndex> {
+  indexes(): Generator<SavedIndex> {
+    return this.#definitions(CATALOG_KEY, savedIndexes);
+  }
+
+  /** @throws BackupError */
+  feeds(): Generator<SavedFeed> {
+    return this.#definitions(FEEDS_KEY, savedFeeds);
+  }
+
+  *#definitions<T>(key: Buffer, decode: (encoded: Uint8Array, firstDb: number) => readonly T[]): Generator<T> {
     for (const [db, { sources }] of this.#sources) {
       const source = latestRoot(sources);
-      const catalog = source && internalValue(source.backup, source, CATALOG_KEY);
-      if (catalog === 'damaged') this.damaged++;
-      else if (catalog !== undefined) yield* savedIndexes(catalog, db);
+      const encoded = source && internalValue(source.backup, source, key);
+      if (encoded === 'damaged') this.damaged++;
+      else if (encoded !== undefined) yield* decode(encoded, db);
     }
   }
 

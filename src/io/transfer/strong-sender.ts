@@ -99,6 +99,8 @@ export class StrongSender {
 
   /** As `StepSender`. */
   async send(steps: readonly Step[], db: number): Promise<readonly Reply[]> {
+    // The commands on change feeds are idempotent, and must work with full memory and on all shards.
+    if (firstCommandOf(steps) === 'COTERIE') return this.#sendUnfenced(steps);
     if (!(await this.#writer.isPermitted(db))) return sendPipelined(this.#send, steps);
     if (steps[0] !== this.#first) this.#batches++;
     this.#first = steps[0]!;

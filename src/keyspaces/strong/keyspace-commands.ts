@@ -9,6 +9,7 @@ import type { KeyspacePolicy } from '../policy.ts';
 import type { BlockedRequest, BlockingRequest, SearchCall, StrongCommands, StrongRequest } from '../strong-request.ts';
 import { BlockedClients } from './blocked-clients/blocked-clients.ts';
 import { MAY_HAVE_LOST } from './blocked-clients/undo-pop.ts';
+import { FeedForwarder } from './change-feeds/feed-forwarder.ts';
 import type { KeyspaceMemory } from './group/evictor.ts';
 import { logVersionOf } from './group/version-negotiation.ts';
 import { Recovery } from './recovery/recovery.ts';
@@ -41,6 +42,7 @@ export class KeyspaceCommands implements StrongCommands {
   readonly #host: EngineHost;
   readonly #scripts: ScriptSharing;
   readonly #resharder: Resharder;
+  readonly #feeds: FeedForwarder;
   readonly #searches: ClientSearches;
   readonly #warmUp: IndexWarmUp;
 
@@ -53,6 +55,7 @@ export class KeyspaceCommands implements StrongCommands {
     this.#searches = new ClientSearches(host);
     this.#warmUp = new IndexWarmUp(memory);
     this.router = new SlotRouter(shards, this.#scripts, host, timeoutMs);
+    this.#feeds = new FeedForwarder(shards, this.router, host.clock);
     this.recovery = new Recovery(shards, policy.db, host);
     this.blocked = this.#makeBlockedClients();
   }
@@ -128,6 +131,7 @@ export class KeyspaceCommands implements StrongCommands {
     this.blocked.tick();
     this.router.retry();
     this.#scripts.tick();
+    this.#feeds.tick();
     this.#searches.tick();
     for (const shard of this.#shards.all) this.#warmUp.check(shard);
     this.#resharder.tick();

@@ -138,6 +138,8 @@ export class RdbSnapshot {
     for (const keyspace of hasKeys ? this.#keyspaces : []) {
       for (const index of copies.get(keyspace)?.indexes ?? [])
         if (databases.has(index.db)) file.addIndex({ ...index, db: databases.get(index.db)! });
+      for (const feed of copies.get(keyspace)?.feeds ?? [])
+        if (databases.has(feed.db)) file.addFeed({ ...feed, db: databases.get(feed.db)! });
       const steps =
         keyspace.commands === undefined
           ? new ScannedKeys(keyspace, output, () => this.#schedule()).write()

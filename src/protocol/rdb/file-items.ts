@@ -1,3 +1,4 @@
+import { decodeFeed, FEED_FIELD, type SavedFeed } from './change-feeds.ts';
 import { type ModuleTypeId, readModuleTypeId } from './module-values.ts';
 import { RdbFormatError } from './rdb-error.ts';
 import type { RdbInput } from './rdb-input.ts';
@@ -11,6 +12,7 @@ export type RdbItem =
   /** A function library. */
   | { readonly kind: 'library'; readonly source: Buffer }
   | { readonly kind: 'index'; readonly index: SavedIndex }
+  | { readonly kind: 'feed'; readonly feed: SavedFeed }
   /** A module's auxiliary data. Parts for `skipModulePart` follow. */
   | { readonly kind: 'module'; readonly id: ModuleTypeId }
   /** The field names that later hashes refer to. */
@@ -147,6 +149,7 @@ export function readItem(input: RdbInput, version: number): RdbItem {
         break;
       case AUX: {
         const name = input.string().toString('latin1');
+        if (name === FEED_FIELD) return { kind: 'feed', feed: decodeFeed(input.string()) };
         if (name === INDEX_FIELD) return { kind: 'index', index: decodeIndex(input.string()) };
         const value = input.string().toString('latin1');
         if (name === 'repl-stream-db') return { kind: 'stream-database', db: Math.max(0, Number(value)) };

@@ -1,3 +1,4 @@
+import { FEED_FIELD, type SavedFeed } from './change-feeds.ts';
 import { ChunkedOutput } from './chunked-output.ts';
 import { Crc64 } from './crc64.ts';
 import { AUX, DATABASE, END, EXPIRY_MS, LIBRARY } from './file-items.ts';
@@ -32,6 +33,10 @@ export class RdbFileOutput implements KeyOutput {
   addLibrary(code: Uint8Array): void {
     this.value.u8(LIBRARY);
     this.value.string(code);
+  }
+
+  addFeed(feed: SavedFeed): void {
+    this.addAuxiliary(FEED_FIELD, JSON.stringify(feed));
   }
 
   addIndex(index: SavedIndex): void {

@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import { list, natural, type Parsed, parserOf } from '../../lib/message-schemas.ts';
-import { RdbFormatError } from './rdb-error.ts';
+import { decodeJsonField } from './json-field.ts';
 
 /** A file has this auxiliary field once for each search index. Redis ignores unknown fields. */
 export const INDEX_FIELD = 'coterie-index';
@@ -13,11 +13,5 @@ export type SavedIndex = Parsed<typeof savedIndex>;
 
 /** @param json the value of `INDEX_FIELD`. @throws RdbFormatError */
 export function decodeIndex(json: Buffer): SavedIndex {
-  try {
-    const index = parseIndex(JSON.parse(json.toString()));
-    if (index !== undefined) return index;
-  } catch (error) {
-    if (!(error instanceof SyntaxError)) throw error;
-  }
-  throw new RdbFormatError('the definition of a search index is damaged');
+  return decodeJsonField(json, parseIndex, 'the definition of a search index');
 }

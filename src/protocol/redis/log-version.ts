@@ -68,6 +68,7 @@ export const SINCE = {
   ignoredIndexOptions: 6, // FT.CREATE accepts ASYNC and NOSCOREIDX.
   sortValues: 6, // Shards return SORTABLE strings folded, and JSON's numbers as numbers. All must, or groups would split.
   scriptRuns: 6, // A run can consist of calls of scripts and functions.
+  changeFeeds: 6,
   loadKeys: 6, // The internal command `load-keys`.
   search88: 6, // FT.HYBRID, FT.DROP and FT.CONFIG.
   templateHashes: 6, // Payloads may have RDB version 15, with its encodings of hashes.

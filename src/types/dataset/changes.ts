@@ -13,7 +13,7 @@ export interface ElementChange {
 }
 
 /**
- * The one way to observe a `Dataset`. Snapshots, blocked clients, client tracking and CRDT collections
+ * The one way to observe a `Dataset`. Snapshots, blocked clients, client tracking, change feeds and CRDT collections
  * are all listeners. Calls are synchronous, and a listener must not modify the dataset or look up its keys.
  */
 export interface ChangeListener {
@@ -33,6 +33,8 @@ export interface ChangeListener {
    */
   changed?(slot: number, key: Buffer, previous: ValueType | undefined, type: ValueType | undefined): void;
   expiryChanged?(slot: number, key: Buffer): void;
+  /** All keys are about to be deleted. This call may look them up. */
+  beforeClear?(): void;
   /** All keys have been deleted. */
   cleared?(): void;
   /** The dataset now belongs to another database. */

@@ -298,6 +298,11 @@ export class Dataset implements CollectionRecords {
     this.#put(collection.key, bytes, start, end, collection.expiry, collection);
   }
 
+  /** Stores a key that has already expired. No client sees it, and its removal counts as an expiry. */
+  putExpired(key: Buffer): void {
+    this.#write(key, NO_BYTES, 0, 0, this.shared.context.time.ms, this.#release(key, undefined), undefined);
+  }
+
   #put(
     key: Buffer,
     source: Uint8Array,
@@ -404,6 +409,7 @@ export class Dataset implements CollectionRecords {
   }
 
   clear(): void {
+    for (const listener of this.#listeners.all) listener.beforeClear?.();
     this.shared.version++;
     // As in Redis, flushing an expired key does not abort a transaction that watches it.
     for (const slot of this.#store.slots.toArray())

@@ -26,6 +26,14 @@ export function idAt(milliseconds: number, sequence = 0n): StreamId {
   return (BigInt(milliseconds) << SEQUENCE_BITS) | sequence;
 }
 
+export function millisecondsOf(id: StreamId): bigint {
+  return id >> SEQUENCE_BITS;
+}
+
+export function sequenceOf(id: StreamId): bigint {
+  return id & MAX_NUMBER;
+}
+
 export function lastOfMillisecond(id: StreamId): StreamId {
   return id | MAX_NUMBER;
 }

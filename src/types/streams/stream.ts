@@ -115,8 +115,19 @@ export class Stream {
   /** Appends an entry, whose ID must exceed the last one. @param parts alternating fields and values. */
   append(id: StreamId, parts: readonly Uint8Array[]): void {
     this.#map.set(keyWithId(ENTRIES, id), entryBytes(parts));
+    this.#countAppended(id, 1n);
+  }
+
+  /** Like `append`, for one or more entries with consecutive IDs. */
+  appendAll(firstId: StreamId, entries: readonly (readonly Uint8Array[])[]): void {
+    let id = firstId - 1n;
+    for (const parts of entries) this.#map.set(keyWithId(ENTRIES, ++id), entryBytes(parts));
+    this.#countAppended(id, BigInt(entries.length));
+  }
+
+  #countAppended(lastId: StreamId, count: bigint): void {
     const { maxDeletedId, entriesAdded, lastGroup, idempotency } = this.#state;
-    this.#store({ lastId: id, maxDeletedId, entriesAdded: entriesAdded + 1n, lastGroup, idempotency });
+    this.#store({ lastId, maxDeletedId, entriesAdded: entriesAdded + count, lastGroup, idempotency });
   }
 
   /** @returns whether there was such an entry. */

@@ -189,6 +189,8 @@ async function countKeys(file: AsyncIterable<Buffer>, databases: ReadonlyMap<num
     },
     async addLibrary() {},
     async addIndex() {},
+    async addFeed() {},
+    async defineFeeds() {},
     omit() {},
     omitIndex() {},
     mapFieldExpiry: atMs => atMs,

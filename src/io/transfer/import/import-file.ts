@@ -16,7 +16,10 @@ import type { KeyLoader } from './key-loader.ts';
 import { readModuleRecord } from './module-records.ts';
 
 /** Receives the content of a file. */
-export type FileConsumer = Pick<Importer, 'add' | 'addLibrary' | 'addIndex' | 'omit' | 'omitIndex' | 'mapFieldExpiry'>;
+export type FileConsumer = Pick<
+  Importer,
+  'add' | 'addLibrary' | 'addIndex' | 'addFeed' | 'defineFeeds' | 'omit' | 'omitIndex' | 'mapFieldExpiry'
+>;
 
 /** What a file says about the commands that follow it. */
 export interface FileOrigin {
@@ -72,6 +75,7 @@ async function importItems(
     else if (item.kind === 'aof-base') await onAofBase?.();
     else if (item.kind === 'library') await importer.addLibrary(item.source);
     else if (item.kind === 'index') indexes.push(item.index);
+    else if (item.kind === 'feed') await importer.addFeed(item.feed);
     else if (item.kind === 'hash-template') templates.set(item.id, item.names);
     else if (item.kind === 'key') {
       if (item.hasMetadata) importer.omit(KEY_METADATA_SETS, item.key, false);
@@ -82,6 +86,7 @@ async function importItems(
   if (version >= FIRST_WITH_CHECKSUM) await compareChecksum(reader);
   await loader?.flush();
   for (const index of indexes) await importer.addIndex(index);
+  await importer.defineFeeds();
   return { streamDb, redisMajor };
 }
 

@@ -1,11 +1,13 @@
 import { hash } from 'node:crypto';
 import { isFieldKey } from '../../../lib/field-key.ts';
+import type { SavedFeed } from '../../../protocol/rdb/change-feeds.ts';
 import type { SavedIndex } from '../../../protocol/rdb/search-indexes.ts';
 import { MAX_KEY_BYTES } from '../../../protocol/redis/key-limits.ts';
 import { slotOf } from '../../../protocol/redis/slots.ts';
 import { BrokenCollectionError } from '../../backup/stored-collection.ts';
 import { Failure } from '../../process/failure.ts';
 import { isInterruption } from '../../redis-client/transient-errors.ts';
+import { FeedTransfer } from '../feed-transfer.ts';
 import { createIndex, describeIndex } from '../index-transfer.ts';
 import type { RestoreTarget } from '../restore/restore-target.ts';
 import type { ChunkedValue } from '../value-parts.ts';
@@ -69,6 +71,7 @@ export interface SourceKey {
 export class Importer {
   readonly #target: RestoreTarget;
   readonly #values: ValueRestorer;
+  readonly #feeds: FeedTransfer;
   /** Maps source databases to the cluster's databases. */
   readonly databases: ReadonlyMap<number, number>;
   readonly #mapExpiry: (atMs: number) => number;
@@ -90,7 +93,7 @@ export class Importer {
   hasAllKeys = true;
   /** The source databases that have keys, but are not mapped. */
   readonly omittedDatabases = new Set<number>();
-  /** Describes the search indexes that were left out. They do not count against `hasAllKeys`. */
+  /** Describes the search indexes and change feeds that were left out. They do not count against `hasAllKeys`. */
   readonly omittedIndexes = new Set<string>();
   /** Set if a function library or an index was omitted only because of an election or a partition. */
   interruption: Failure | undefined;
@@ -100,6 +103,7 @@ export class Importer {
     this.#mapExpiry = mapExpiry;
     this.#target = target;
     this.#values = new ValueRestorer(target);
+    this.#feeds = new FeedTransfer(target);
     this.databases = databases;
     const targets = [...databases.values()];
     for (const [i, to] of targets.entries()) if (targets.indexOf(to) < i) this.#origins.set(to, new KeyOrigins());
@@ -122,7 +126,7 @@ export class Importer {
     const obstacle = isExpired ? undefined : await this.#rejectionReason(source);
     if (isExpired) this.expired++;
     else if (obstacle !== undefined) this.omit(obstacle, key, this.databases.has(source.db));
-    else {
+    else if (!this.#feeds.isRunningStream(this.#target.db, key)) {
       const reason = (await this.#values.restore(key, value, expiryAtMs))?.reason;
       if (reason === NO_ELEMENTS) this.empty++;
       else if (reason !== undefined) this.omit(reason, key);
@@ -174,6 +178,17 @@ export class Importer {
       if (isInterruption(error)) this.interruption = error;
       this.omitIndex(describeIndex(index, error.message.replace(/, with args beginning with.*/s, '')));
     }
+  }
+
+  /** Call this before the keys. @throws Failure */
+  async addFeed(feed: SavedFeed): Promise<void> {
+    const omitted = await this.#feeds.add(feed, this.databases.get(feed.db));
+    if (omitted !== undefined) this.omitIndex(omitted);
+  }
+
+  /** Call this after the keys. @throws Failure */
+  defineFeeds(): Promise<void> {
+    return this.#feeds.define();
   }
 
   omitIndex(what: string): void {

@@ -126,6 +126,7 @@ async function deleteAll(connection: Connection<Buffer>, target: RestoreTarget, 
     if (reply instanceof Error) throw new Failure(1, `this node replied ${reply.message}`).causedBy(reply);
     return reply!;
   };
+  await deleteFeeds(connection, target);
   await target.select(0);
   if (!isSharded) {
     const requests = transaction(['FLUSHALL'], ['FUNCTION', 'FLUSH']);
@@ -148,6 +149,25 @@ async function deleteAll(connection: Connection<Buffer>, target: RestoreTarget, 
   }
   await read('SELECT', '0');
   await target.finish();
+}
+
+/** A flush keeps change feeds and their streams. @param connection only reads. @throws Failure */
+async function deleteFeeds(connection: Connection<Buffer>, target: RestoreTarget): Promise<void> {
+  for (const db of target.keyspaces.keys()) {
+    // While a node runs 0.6.0, this is an error, and there are no feeds.
+    const [, feeds] = await connection.send(
+      [
+        ['SELECT', String(db)],
+        ['COTERIE', 'FEEDS'],
+        ['SELECT', '0'],
+      ],
+      TIMEOUT_MS,
+    );
+    for (const [, stream] of Array.isArray(feeds) ? feeds : []) {
+      await target.select(db);
+      await target.request(['COTERIE', 'DELFEED', stream]);
+    }
+  }
 }
 
 /** @param connection only reads. @throws Failure */

@@ -9,6 +9,7 @@ import type { NodeHost } from '../../engine-host.ts';
 import { ClockHand, type LapEnd, type VictimSource } from '../../eviction/clock-hand.ts';
 import { type HitCounters, VICTIMS_PER_STEP } from '../../eviction/eviction.ts';
 import { evictionPolicyOf, type KeyspacePolicy } from '../../policy.ts';
+import type { ChangeFeed } from '../change-feeds/change-feed.ts';
 import { EVICT, internalRequest } from '../requests/internal-request.ts';
 import { limitOfKeys } from '../search/limit-of-keys.ts';
 import { isSharded, type ShardId, serverOf } from '../shards/shard-map.ts';
@@ -198,12 +199,12 @@ export class Evictor implements HitCounters {
   }
 
   #evict(bytes: number): void {
-    const { databases, shard } = this.#group.machine;
+    const { databases, shard, feeds } = this.#group.machine;
     const { map, id } = shard;
     const wantedBytes = bytes - this.#levelAt(STOP_SHARE);
     const neededBytes = Math.min(wantedBytes, Math.max(0, bytes - this.#expectedBytes));
     const sources = databases.filled.map(dataset =>
-      sourceOf(dataset, this.#policy.maxMemoryBytes, slot => serverOf(map, slot) === id),
+      sourceOf(dataset, feeds.of(dataset), this.#policy.maxMemoryBytes, slot => serverOf(map, slot) === id),
     );
     const demand = { neededBytes, wantedBytes, maxVictims: VICTIMS_PER_STEP, onLapEnd: this.#memory().lapEndOf(id) };
     const policy = evictionPolicyOf(this.#policy);
@@ -237,6 +238,7 @@ function isOfRestore(key: Buffer): boolean {
 
 function sourceOf(
   dataset: Dataset,
+  feeds: readonly ChangeFeed[],
   maxMemoryBytes: number,
   isServed: (slot: number) => boolean,
 ): VictimSource & { readonly dbIndex: number } {
@@ -252,6 +254,8 @@ function sourceOf(
       if (type === 'hash' && store.records.keyView(ref).equals(REDELIVERY_KEY)) return undefined;
       // An import could neither continue nor restore its expiry times without its checkpoint.
       if (type === 'string' && store.records.keyView(ref).equals(CHECKPOINT_KEY)) return undefined;
+      if (type === 'stream' && feeds.some(({ stream }) => stream.key.equals(store.records.keyView(ref))))
+        return undefined;
       const atMs = store.records.expiryAtMs(ref);
       const bytes =
         KEY_BYTES +

@@ -5,6 +5,7 @@ import type { Entry } from '../../../raft/entry.ts';
 import type { RaftView } from '../../../raft/host/raft-member.ts';
 import type { LogTime } from '../../../types/dataset/execution-context.ts';
 import type { Request } from '../../strong-request.ts';
+import type { ChangeFeed } from '../change-feeds/change-feed.ts';
 import { decodeBatch } from '../requests/batch.ts';
 
 /** Beyond these limits a round trip to the leader is cheaper than examining the entries. */
@@ -29,6 +30,7 @@ export class PendingWrites {
    * An entry also advances the log's time, and so expires keys that it does not name.
    *
    * @param applied the last entry that has been applied, and `time` its time.
+   * @param feeds any write may append to their streams.
    * @returns the log's time at entry `last`; undefined if the reads conflict with an entry up to there.
    */
   timeFor(
@@ -37,10 +39,11 @@ export class PendingWrites {
     applied: number,
     last: number,
     time: LogTime,
+    feeds: readonly ChangeFeed[],
   ): number | undefined {
     if (applied >= last) return time.ms;
     const read = last - applied <= MAX_ENTRIES && applied + 1 >= log.first ? slotsOf(reads) : undefined;
-    if (read === undefined) return undefined;
+    if (read === undefined || feeds.some(({ stream }) => read.has(stream.slot))) return undefined;
     let { ms } = time;
     for (const entry of log.slice(applied + 1, last)) {
       if (entry.kind !== 'command') continue;

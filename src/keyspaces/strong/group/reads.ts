@@ -69,8 +69,9 @@ export class Reads {
   #timeOfLocalRead(requests: readonly Request[]): number | undefined {
     const index = this.#ports.localReadIndex();
     if (index === undefined || !this.#hasReadableKeys) return undefined;
-    const { time } = this.#member.machine.databases.shared.context;
-    return this.#pendingWrites.timeFor(requests, this.#member.raft!.log, this.#member.lastApplied, index, time);
+    const { machine, raft, lastApplied } = this.#member;
+    const { time } = machine.databases.shared.context;
+    return this.#pendingWrites.timeFor(requests, raft!.log, lastApplied, index, time, machine.feeds.all);
   }
 
   get #hasReadableKeys(): boolean {

@@ -10,7 +10,7 @@ import { HAS_ELEMENTS, RESOLVE } from '../blocked-clients/readiness.ts';
 import { UNDO_POP, UNDOABLE_POP } from '../blocked-clients/undoable-pops.ts';
 import { COUNT_ALL } from '../requests/internal-request.ts';
 import { LIST_KEYS } from '../requests/key-listing.ts';
-import { CACHE_SCRIPT, IN_SLOTS, parseRanges } from './shard-commands.ts';
+import { CACHE_SCRIPT, DELIVER_EVENTS, IN_SLOTS, parseRanges } from './shard-commands.ts';
 import type { SlotRange } from './shard-map.ts';
 
 /** What a request touches, and so where it runs in a sharded keyspace. */
@@ -21,7 +21,7 @@ export type Scope =
   | { readonly kind: 'keys'; readonly step: number }
   /** One command on whole slots: on all, unless it is wrapped in `IN_SLOTS`. */
   | { readonly kind: 'slots'; readonly ranges?: readonly SlotRange[] }
-  /** A change of scripts, functions or search indexes, which all shards need. */
+  /** A change of scripts, functions, search indexes or change feeds, which all shards need. */
   | { readonly kind: 'scripts' }
   /** A run, with the slot of each command; undefined for one that does not have exactly one. */
   | { readonly kind: 'run'; readonly slots: readonly (number | undefined)[] }
@@ -110,6 +110,7 @@ function scopeOfInternal(args: readonly Buffer[]): Scope {
     case RESOLVE:
       return scopeOfCommand(args.slice(1));
     case UNDO_POP:
+    case DELIVER_EVENTS:
       return { kind: 'slot', slot: slotOf(args[1]!) };
     case LIST_KEYS:
       return { kind: 'slot', slot: slotAt(Number(args[1])) };

@@ -3,6 +3,7 @@ import type { Clock } from '../../../lib/ports/clock.ts';
 import { sha1Hex } from '../../../lib/sha.ts';
 import { integerIn, stringsIn } from '../../../protocol/resp/encoded-reply.ts';
 import type { Request } from '../../strong-request.ts';
+import type { EncodedCopy } from './script-copies.ts';
 import { CACHE_SCRIPT, EXPORT_SCRIPTS, IMPORT_SCRIPTS, LIST_SCRIPTS } from './shard-commands.ts';
 import { decodeMap, isSharded, ROOT_SHARD, runsOf, type ShardId } from './shard-map.ts';
 import type { ShardSet } from './shard-set.ts';
@@ -28,20 +29,20 @@ export function* copyScripts(shards: ShardSet, to: ShardId): Task<void> {
   for (const id of [ROOT_SHARD, to]) checkLeader(shards, id);
   for (let attempt = 0; attempt < MAX_COPY_ATTEMPTS; attempt++) {
     const [listed] = stringsIn(yield* call(shards, to, 'read', LIST_SCRIPTS));
-    const [map, copy] = stringsIn(yield* call(shards, ROOT_SHARD, 'read', EXPORT_SCRIPTS, listed!));
+    const [map, ...copy] = stringsIn(yield* call(shards, ROOT_SHARD, 'read', EXPORT_SCRIPTS, listed!));
     shards.learn(decodeMap(map!));
-    if (integerIn(yield* call(shards, to, 'write', IMPORT_SCRIPTS, copy!)) === 1) return;
+    if (integerIn(yield* call(shards, to, 'write', IMPORT_SCRIPTS, ...copy)) === 1) return;
   }
   throw new TaskError(`shard ${to}: its scripts change faster than they can be copied`);
 }
 
 /** The complete copies that all shards but the root have. @throws TaskError if any does not respond. */
-export function* fetchCopies(shards: ShardSet): Task<readonly Buffer[]> {
+export function* fetchCopies(shards: ShardSet): Task<readonly EncodedCopy[]> {
   const ids = shards.map.shards.map(({ id }) => id).filter(id => id !== ROOT_SHARD);
-  const copies: Buffer[] = [];
+  const copies: EncodedCopy[] = [];
   const problems = yield* runForEach(ids, function* (id) {
-    const [, copy] = stringsIn(yield* call(shards, id, 'read', EXPORT_SCRIPTS, ''));
-    copies.push(copy!);
+    const [, ...copy] = stringsIn(yield* call(shards, id, 'read', EXPORT_SCRIPTS, ''));
+    copies.push(copy);
   });
   for (const problem of problems.values()) if (problem !== undefined) throw new TaskError(problem);
   return copies;

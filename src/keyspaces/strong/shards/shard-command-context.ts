@@ -1,5 +1,6 @@
 import type { CommandKeys } from '../../../commands/execution/command-keys.ts';
 import type { Steps } from '../../../lib/steps.ts';
+import type { ReplicaFeeds } from '../change-feeds/replica-feeds.ts';
 import type { Replica } from '../replica.ts';
 import type { ReplicaSearch } from '../search/replica-search.ts';
 import type { SideEffects } from '../state-machine/side-effects.ts';
@@ -13,6 +14,7 @@ export interface ShardCommandContext {
   readonly effects: SideEffects;
   readonly shard: ShardState;
   readonly search: ReplicaSearch;
+  readonly feeds: ReplicaFeeds;
   /** Yields if the time slice is used up. */
   pause(): Steps<void>;
 }

@@ -29,10 +29,19 @@ export const IMPORT_SLOTS = 'import-slots';
 export const CACHE_SCRIPT = 'cache-script';
 /** `list-scripts`: replies with the SHA-1 of each script and library. */
 export const LIST_SCRIPTS = 'list-scripts';
-/** `export-scripts listed`: replies with the shard's map, and a copy that omits the listed code. */
+/** `export-scripts listed`: replies with the shard's map, a copy that omits the listed code, and the feeds. */
 export const EXPORT_SCRIPTS = 'export-scripts';
-/** `import-scripts copy`. */
+/** `import-scripts copy feeds`. 0.6.0 omits and ignores the feeds. */
 export const IMPORT_SCRIPTS = 'import-scripts';
+
+// Those of change feeds, from log version 6 on.
+
+/** `deliver-events stream feed-id sender first chunk…`: appends the chunks that the stream does not have yet. */
+export const DELIVER_EVENTS = 'deliver-events';
+/** `trim-outbox feed-id sender next`: deletes the chunks that have been delivered. */
+export const TRIM_OUTBOX = 'trim-outbox';
+/** `restart-feeds generation`: after a recovery, replaces the shard's outboxes with a `rescan`. */
+export const RESTART_FEEDS = 'restart-feeds';
 
 export type Argument = Buffer | string | number;
 

@@ -3,6 +3,7 @@ import { type Catalog, decodeCatalog, encodeCatalog, NO_INDEXES } from '../../..
 import { NO_RECORD } from '../../../storage/record-store.ts';
 import { NEVER } from '../../../storage/records/record.ts';
 import { type Databases, INTERNAL_INDEX } from '../../../types/dataset/databases.ts';
+import { decodeFeeds, encodeFeeds, FEEDS_KEY, type FeedDefinitions, NO_FEEDS } from '../change-feeds/definitions.ts';
 import { decodeMap, encodeMap, FIRST_MAP, ROOT_SHARD, type ShardId, type ShardMap, serverOf } from './shard-map.ts';
 
 /** The reply to a request that has not run, because the shard does not serve its slots. No RESP reply is this short. */
@@ -12,19 +13,20 @@ export function isNotServed(reply: Buffer): boolean {
   return reply.length === NOT_SERVED.length;
 }
 
+const SHARD_PREFIX = 'shard:';
+
 export const MAP_KEY = Buffer.from('shard:map');
 const WANTED_KEY = Buffer.from('shard:wanted');
 const SCRIPTS_KEY = Buffer.from('shard:scripts');
 export const CATALOG_KEY = Buffer.from('shard:indexes');
 const INDEX_BYTES_KEY = Buffer.from('shard:index-bytes');
+const FEED_GENERATION_KEY = Buffer.from('shard:feed-generation');
 const PARTIAL_KEY = Buffer.from('shard:partial');
 export const LOAD_MARK_KEY = Buffer.from('shard:load');
 
 /** Whether a key of the internal dataset belongs to the shard. All others belong to their slots, and move with them. */
 export function isShardKey(key: Buffer): boolean {
-  return [MAP_KEY, WANTED_KEY, SCRIPTS_KEY, CATALOG_KEY, INDEX_BYTES_KEY, PARTIAL_KEY, LOAD_MARK_KEY].some(each =>
-    each.equals(key),
-  );
+  return key.toString('latin1', 0, SHARD_PREFIX.length) === SHARD_PREFIX;
 }
 
 /** A value in the internal dataset, which snapshots and the disk therefore carry. It is decoded once per change. */
@@ -77,14 +79,17 @@ export class ShardState {
   readonly id: ShardId;
   /** In the root shard: the number of shards that an operator has last asked for. */
   readonly wanted: Register<number>;
-  /** The version of the root shard's scripts, functions and catalog that this shard has (`script-copies.ts`). */
+  /** The version of the root shard's scripts, functions, catalog and feeds that this shard has (`script-copies.ts`). */
   readonly scriptsVersion: Register<number>;
   /** Roughly what the leader's search indexes took when they were last complete. It is kept only under `maxmemory`. */
   readonly indexBytes: Register<number>;
+  /** The last recovery of the shard that its change feeds have reported. */
+  readonly feedGeneration: Register<number>;
   /** What the latest transfer has added to `Dataset.bytes` in this process. It is not replicated. */
   importedBytes = 0;
   readonly #map: Register<ShardMap>;
   readonly #catalog: Register<Catalog>;
+  readonly #feeds: Register<FeedDefinitions>;
   /** The key of which only a part has arrived, after the index of its database (u16). Empty if there is none. */
   readonly #partial: Register<{ readonly dbIndex: number; readonly key: Buffer } | undefined>;
   readonly #databases: Databases;
@@ -94,6 +99,8 @@ export class ShardState {
     this.wanted = new Register(databases, WANTED_KEY, Number);
     this.scriptsVersion = new Register(databases, SCRIPTS_KEY, Number);
     this.indexBytes = new Register(databases, INDEX_BYTES_KEY, Number);
+    this.feedGeneration = new Register(databases, FEED_GENERATION_KEY, Number);
+    this.#feeds = new Register(databases, FEEDS_KEY, decodeFeeds);
     this.#map = new Register(databases, MAP_KEY, decodeMap);
     this.#catalog = new Register(databases, CATALOG_KEY, decodeCatalog);
     this.#partial = new Register(databases, PARTIAL_KEY, bytes =>
@@ -119,6 +126,18 @@ export class ShardState {
 
   get hasHadIndexes(): boolean {
     return this.#catalog.get() !== undefined;
+  }
+
+  /** It stays the same object until the definitions change. */
+  get feeds(): FeedDefinitions {
+    return this.#feeds.get() ?? NO_FEEDS;
+  }
+
+  set feeds(definitions: FeedDefinitions) {
+    const encoded = encodeFeeds(definitions);
+    if (!encoded.equals(encodeFeeds(this.feeds))) this.#feeds.set(encoded, definitions);
+    // Otherwise each replica would create these datasets when it first reads the definitions.
+    for (const { dbIndex } of definitions) this.#databases.at(dbIndex);
   }
 
   /** The version follows the clock, so it also rises after the root shard was bootstrapped again without its data. */

@@ -9,7 +9,9 @@ import { type EachElement, visitElements } from '../../../types/collections/elem
 import { OpenExpiringHash } from '../../../types/collections/field-expiry/open-expiring-hash.ts';
 import { type Databases, INTERNAL_INDEX } from '../../../types/dataset/databases.ts';
 import type { Dataset } from '../../../types/dataset/dataset.ts';
+import type { SharedState } from '../../../types/dataset/shared-state.ts';
 import { hasMisplacedRecords } from '../blocked-clients/undoable-pops.ts';
+import type { ChangeFeed } from '../change-feeds/change-feed.ts';
 import type { ShardCommandContext } from './shard-command-context.ts';
 import { parseRanges } from './shard-commands.ts';
 import type { SlotRange } from './shard-map.ts';
@@ -30,10 +32,12 @@ const TRANSFER_SLOTS = 512;
 const SCALE_STEP_MS = 10;
 const MAX_SCALE = 16;
 
+const MAX_FEED_LAG_MS = 2_000;
+
 const EMPTY = Buffer.alloc(0);
 
 export function measureSlots(
-  { keys, replica: { databases } }: ShardCommandContext,
+  { keys, replica: { databases }, feeds }: ShardCommandContext,
   [, text, roundTripMs, logVersion]: readonly Buffer[],
 ): void {
   // An older caller does not check that the target's voters know the types of these keys.
@@ -41,8 +45,15 @@ export function measureSlots(
     return keys.reply.error('UNAVAILABLE the leader of shard 0 runs an older version: upgrade it');
   if (hasMisplacedRecords(databases) || databases.filled.some(dataset => dataset.has(REDELIVERY_KEY)))
     return keys.reply.error('UNAVAILABLE blocking pops from before the resharding have yet to be confirmed');
+  if (feeds.all.some(feed => wouldStallTransfer(feed, databases.shared)))
+    return keys.reply.error('UNAVAILABLE the events of a change feed have yet to reach their stream');
   const scale = Math.min(MAX_SCALE, 1 + Number(roundTripMs) / SCALE_STEP_MS);
   keys.reply.integer(lastSlotOfTransfer(databases, parseRanges(text!)[0]!, scale));
+}
+
+/** A transfer waits for the outbox while its slots are frozen, and those may include the stream's own. */
+function wouldStallTransfer({ outbox: { oldest }, isLocal }: ChangeFeed, { nowMs }: SharedState): boolean {
+  return oldest !== undefined && (isLocal || nowMs - oldest.addedMs > MAX_FEED_LAG_MS);
 }
 
 function lastSlotOfTransfer({ all }: Databases, { first, last }: SlotRange, scale: number): number {
@@ -80,11 +91,14 @@ function decodeCursor(bytes: Buffer): Cursor {
 }
 
 export function exportSlots(
-  { keys: { reply }, replica, shard }: ShardCommandContext,
+  { keys: { reply }, replica, shard, feeds }: ShardCommandContext,
   [, version, cursor]: readonly Buffer[],
 ): void {
   const { map } = shard;
   if (map.version !== Number(version) || map.transfer?.from !== shard.id) return reply.raw(NOT_SERVED);
+  // The target's events for these keys must not overtake the ones from before the freeze.
+  if (feeds.all.some(({ outbox }) => (outbox.oldest?.mapVersion ?? map.version) < map.version))
+    return reply.raw(NOT_SERVED);
   const writer = new ChunkWriter(replica.databases);
   const next = writer.write(map.transfer, cursor!.length === 0 ? START : decodeCursor(cursor!));
   reply.array(2);

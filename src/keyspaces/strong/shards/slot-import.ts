@@ -58,7 +58,7 @@ export function* importSlots(
       );
       if (piece === Piece.expired) dataset.remove(key);
       else if (!(yield* importKey(databases, dataset, key, input, toOwnTime))) partial = key;
-      if (!dataset.has(key)) context.effects.expiredInTransit(dataset, key);
+      if (!dataset.has(key)) expiredInTransit(context, dataset, key);
     } else {
       dataset = databases.at(input.u16());
       if (input.u8() === 1 && dataset.dbIndex !== INTERNAL_INDEX)
@@ -70,6 +70,12 @@ export function* importSlots(
   context.shard.importedBytes = shared.bytes - ownBytes;
   context.shard.notePartial(dataset.dbIndex, partial);
   reply.integer(Math.floor(shared.nowMs));
+}
+
+/** The transfer may yet be aborted. So for a change feed the key expires once, in whichever shard then serves it. */
+function expiredInTransit({ feeds, effects }: ShardCommandContext, dataset: Dataset, key: Buffer): void {
+  if (feeds.of(dataset).length > 0) dataset.putExpired(key);
+  else effects.expiredInTransit(dataset, key);
 }
 
 /**

@@ -3,6 +3,7 @@ import type { Steps } from '../../../lib/steps.ts';
 import { sum } from '../../../lib/sum.ts';
 import { countSlots, slotOf } from '../../../protocol/redis/slots.ts';
 import { DELETE_DOCUMENTS, READ_INDEX } from '../../../search/shard-operations.ts';
+import type { Dataset } from '../../../types/dataset/dataset.ts';
 import type { RunCommand } from '../blocked-clients/undo-pop.ts';
 import { dropRecords } from '../blocked-clients/undoable-pops.ts';
 import { COUNT_ALL } from '../requests/internal-request.ts';
@@ -39,7 +40,7 @@ export function* runInSlots(
   [, text, ...command]: readonly Buffer[],
   run: RunCommand,
 ): Steps<void> {
-  const { keys, replica, search, shard, pause } = context;
+  const { keys, replica, search, shard } = context;
   const [ranges, name] = [parseRanges(text!), String(command[0])];
   if (name === READ_INDEX || name === DELETE_DOCUMENTS) return search.start(command, ranges);
   const isOnAll = name === COUNT_ALL || name === 'flushall';
@@ -48,14 +49,25 @@ export function* runInSlots(
   // Clearing a whole dataset takes constant time.
   if (countSlots([...ranges, ...foreignRanges(shard)]) === countSlots([ALL_SLOTS]))
     return keys.reply.raw(yield* run(command));
-  for (const dataset of datasets)
-    for (const { key } of ranges.values().flatMap(range => keysIn(dataset, range))) {
-      dataset.remove(key);
-      if (dataset.work.isSpent) yield* pause();
-    }
+  for (const dataset of datasets) yield* flushSlots(context, dataset, ranges);
   search.flushed(isOnAll ? undefined : keys.dataset);
   dropRecords(replica.databases, isOnAll ? undefined : keys.dataset, id => isIn(ranges, id));
   keys.reply.ok();
+}
+
+function* flushSlots(
+  { feeds, pause }: ShardCommandContext,
+  dataset: Dataset,
+  ranges: readonly SlotRange[],
+): Steps<void> {
+  const recording = feeds.of(dataset);
+  feeds.recorder.flushed(recording, ranges);
+  feeds.recorder.cause = 'flush';
+  for (const { key } of ranges.values().flatMap(range => keysIn(dataset, range))) {
+    if (!recording.some(({ stream }) => stream.isAt(key))) dataset.remove(key);
+    if (dataset.work.isSpent) yield* pause();
+  }
+  feeds.recorder.cause = undefined;
 }
 
 function isIn(ranges: readonly SlotRange[], key: Buffer): boolean {

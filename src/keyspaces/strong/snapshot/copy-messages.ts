@@ -21,6 +21,8 @@ const summary = z.object({
   libraries: list(z.object({ name: z.string(), code: bytes })),
   /** The root shard's search indexes, as `encodeCatalog`. */
   catalog: bytes.optional(),
+  /** Its change feeds, as `encodeFeeds`. */
+  feeds: bytes.optional(),
 });
 
 /** What an RDB file must know of a shard's snapshot before its first key. */

@@ -6,6 +6,7 @@ import { encodeCatalog } from '../../../search/schema/catalog.ts';
 import { PageTable } from '../../../types/collections/pages/page-table.ts';
 import type { LogTime } from '../../../types/dataset/execution-context.ts';
 import { CopyError, type CopyFilter, type CopySteps } from '../../keyspace-copy.ts';
+import { encodeFeeds } from '../change-feeds/definitions.ts';
 import { ROOT_SHARD, runsOf } from '../shards/shard-map.ts';
 import type { StateMachine } from '../state-machine/state-machine.ts';
 import type { SnapshotSummary } from './copy-messages.ts';
@@ -42,7 +43,7 @@ export class LocalSnapshot implements ShardSnapshot {
   #held: Reservation | undefined;
 
   /** The state machine must be between two log entries. */
-  constructor({ replica, shard: { id, map, catalog } }: StateMachine) {
+  constructor({ replica, shard: { id, map, catalog, feeds } }: StateMachine) {
     const { databases, libraries } = replica;
     this.summary = {
       mapVersion: map.version,
@@ -54,7 +55,7 @@ export class LocalSnapshot implements ShardSnapshot {
         hasFieldExpiry: collections.expiringHashes.size > 0,
       })),
       libraries: id === ROOT_SHARD ? libraries.all().map(({ name, code }) => ({ name, code })) : [],
-      ...(id === ROOT_SHARD && { catalog: encodeCatalog(catalog) }),
+      ...(id === ROOT_SHARD && { catalog: encodeCatalog(catalog), feeds: encodeFeeds(feeds) }),
     };
     this.#time = { ...replica.header.time };
     this.#scratch = new PageTable({ hashKey: databases.at(0).store.hashKey });

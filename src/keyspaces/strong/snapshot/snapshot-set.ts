@@ -2,6 +2,7 @@ import type { KeyOutput } from '../../../protocol/rdb/file-output.ts';
 import { SLOT_COUNT } from '../../../protocol/redis/slots.ts';
 import { savedIndexes } from '../../../search/schema/catalog.ts';
 import type { CopyFilter, CopySteps, KeyspaceCopy } from '../../keyspace-copy.ts';
+import { savedFeeds } from '../change-feeds/definitions.ts';
 import { ALL_SLOTS, ownerOf, ROOT_SHARD, type ShardId, splitByServer } from '../shards/shard-map.ts';
 import type { ShardSet } from '../shards/shard-set.ts';
 import type { SnapshotSummary } from './copy-messages.ts';
@@ -46,6 +47,11 @@ export class SnapshotSet implements KeyspaceCopy {
     return new Map(
       this.#snapshots.get(ROOT_SHARD)!.summary.libraries.map(({ name, code }) => [name, Buffer.from(code)]),
     );
+  }
+
+  get feeds(): KeyspaceCopy['feeds'] {
+    const { feeds } = this.#snapshots.get(ROOT_SHARD)!.summary;
+    return feeds === undefined ? [] : savedFeeds(feeds, this.#firstDb);
   }
 
   get indexes(): KeyspaceCopy['indexes'] {

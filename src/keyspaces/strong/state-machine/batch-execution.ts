@@ -49,7 +49,7 @@ export class BatchExecution {
 
   /** @returns the steps that join the replies. Other batches may run between them. */
   *run(requests: readonly Request[], mode: BatchMode): Steps<Steps<readonly Buffer[]>> {
-    const { reply, execution, executor, slots } = this.#runner;
+    const { reply, execution, executor, slots, feeds } = this.#runner;
     assert(this.currentCommand === NO_COMMAND, 'Cannot run a batch: a command of the last one has not ended');
     assert(reply.byteLength === 0, 'Cannot run a batch: the last one has left replies, which other clients would get');
     const isAlone = requests.length === 1 && !isRun(requests[0]!);
@@ -67,6 +67,7 @@ export class BatchExecution {
       ends.push(reply.byteLength);
     }
     assert(!executor.isRunning && !execution.isPaused, 'Cannot end a batch: a command or script is unfinished');
+    if (feeds.recorder.pendingBytes > 0) yield* this.#runner.publishEvents();
     executor.keys.endRequest();
     slots.endBatch();
     return joinReplies(reply, mode.isReplying ? ends : []);
@@ -96,7 +97,7 @@ export class BatchExecution {
 
   /** Runs one command, or those of a run. */
   *#runCommands(request: Request, position: number, prefetcher: BatchPrefetcher | undefined): Steps<void> {
-    const { reply, mode } = this.#runner;
+    const { reply, mode, feeds } = this.#runner;
     const { commands } = request;
     const resolved = commandsOf(request);
     const lengths: number[] = [];
@@ -105,6 +106,8 @@ export class BatchExecution {
     if (!areScripts) this.#runner.checkMemory(request);
     for (let c = 0; c < commands.length && this.#hasTurn(position); c++) {
       const command = resolved[c];
+      if (feeds.recorder.pendingBytes > 0 && feeds.areDueBefore(command, commands[c]!))
+        yield* this.#runner.publishEvents();
       if (areScripts) this.#beginScript(scriptOf(request, c));
       const isReadOnly = commands.length === 1 ? request.isRead : !command!.isWrite;
       prefetcher?.advance(this.#databases, request);
@@ -130,9 +133,10 @@ export class BatchExecution {
   }
 
   *#runTransaction(request: Request): Steps<void> {
-    const { reply, mode, execution, executor } = this.#runner;
+    const { reply, mode, execution, executor, feeds } = this.#runner;
     const { commands, watched } = request;
     const resolved = commandsOf(request);
+    if (feeds.recorder.pendingBytes > 0) yield* this.#runner.publishEvents();
     // Whether the transaction began with memory full, and has not written yet.
     let isUndecided = this.#runner.checkMemory(request);
     for (let c = 0; c < commands.length; c++) this.#budget.chargeRead(request, resolved[c], commands[c]!);

@@ -19,6 +19,8 @@ import type { SharedState } from '../../../types/dataset/shared-state.ts';
 import type { ScriptingHost } from '../../engine-host.ts';
 import { bytesOf, isTransaction, type Request } from '../../strong-request.ts';
 import { dropRecords } from '../blocked-clients/undoable-pops.ts';
+import { FeedAdmin } from '../change-feeds/feed-admin.ts';
+import { ReplicaFeeds } from '../change-feeds/replica-feeds.ts';
 import type { Replica } from '../replica.ts';
 import { CallerPermissions } from '../requests/caller-permissions.ts';
 import { ReplicaSearch, type ReplicaSearchPorts } from '../search/replica-search.ts';
@@ -65,6 +67,7 @@ export class CommandRunner {
   readonly shard: ShardState;
   readonly slots: SlotGuard;
   readonly search: ReplicaSearch;
+  readonly feeds: ReplicaFeeds;
   readonly #databases: Databases;
   readonly #shared: SharedState;
   readonly #permissions: CallerPermissions;
@@ -113,6 +116,7 @@ export class CommandRunner {
     const { log, lua, scriptCompiler } = ports;
     this.shard = new ShardState(databases, ports.shardId);
     this.slots = new SlotGuard(this.shard, command => ports.wouldRefuse?.(command));
+    this.feeds = new ReplicaFeeds(databases, this.shard);
     this.search = new ReplicaSearch(
       databases,
       this.shard,
@@ -137,6 +141,13 @@ export class CommandRunner {
       databases: selection,
       keyspace: new ShardKeyspace(executor, this.shard, dataset => this.search.flushed(dataset)),
       indexes: this.search,
+      feeds: new FeedAdmin({
+        feeds: this.feeds,
+        shard: this.shard,
+        keys,
+        permissions: this.#permissions,
+        firstDb: ports.firstDb,
+      }),
       scripts,
       functions: new Functions(executor, replica.libraries, this.execution, () => this.slots.mayBeRepeated),
       server: { wallMs: () => shared.nowMs, wallMicros: () => shared.nowMs * 1_000 },
@@ -154,6 +165,7 @@ export class CommandRunner {
       replica,
       shard: this.shard,
       search: this.search,
+      feeds: this.feeds,
       scripts,
       databases,
       effects,
@@ -282,6 +294,13 @@ export class CommandRunner {
     yield* this.runToEnd(this.#innerReply);
     const reply = this.#innerReply.takeCopy();
     return reply;
+  }
+
+  /** Stores the pending events of change feeds. Call this between requests, or the commands of a run. */
+  *publishEvents(): Steps<void> {
+    this.executor.keys.endRequest();
+    this.effects.endRequest();
+    for (const _ of this.feeds.publish()) if (this.mustPause) yield* this.runToEnd();
   }
 
   /** @returns as `Dataset.freeOverdue`. */

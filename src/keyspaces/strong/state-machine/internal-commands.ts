@@ -14,6 +14,7 @@ import { CONFIRM, confirm, HAND_OVER, handOver, PUT_BACK, putBack } from '../blo
 import { HAS_ELEMENTS, RESOLVE, replyHasElements, replyResolved } from '../blocked-clients/readiness.ts';
 import type { RunCommand } from '../blocked-clients/undo-pop.ts';
 import { UNDO_POP, UNDOABLE_POP, undoablePop, undoPop } from '../blocked-clients/undoable-pops.ts';
+import { deliverEvents, restartFeeds, trimOutbox } from '../change-feeds/feed-commands.ts';
 import { GRANT_STEPS } from '../long-scripts/grants.ts';
 import {
   COUNT_ALL,
@@ -29,6 +30,7 @@ import type { ShardCommandContext } from '../shards/shard-command-context.ts';
 import {
   ADOPT_MAP,
   CACHE_SCRIPT,
+  DELIVER_EVENTS,
   DROP_FOREIGN,
   EXPORT_SCRIPTS,
   EXPORT_SLOTS,
@@ -39,6 +41,8 @@ import {
   LIST_SCRIPTS,
   MEASURE_SLOTS,
   PREPARE_IMPORT,
+  RESTART_FEEDS,
+  TRIM_OUTBOX,
   WANT_SHARDS,
 } from '../shards/shard-commands.ts';
 import { isSharded, serverOf } from '../shards/shard-map.ts';
@@ -87,6 +91,9 @@ export const INTERNAL_COMMANDS: ReadonlyMap<string, Handler> = new Map<string, H
   [LIST_SCRIPTS, listScripts],
   [EXPORT_SCRIPTS, exportScripts],
   [IMPORT_SCRIPTS, importScripts],
+  [DELIVER_EVENTS, deliverEvents],
+  [TRIM_OUTBOX, trimOutbox],
+  [RESTART_FEEDS, restartFeeds],
   [RECORD_INDEX_BYTES, setRegister('indexBytes')],
   ...SHARD_OPERATIONS.map((name): [string, Handler] => [name, ({ search }, args) => search.start(args)]),
   // The applier has read it ahead of its turn.
@@ -137,14 +144,16 @@ function replyVersions({ keys: { reply, dataset } }: InternalContext, [, ...watc
 
 /** A key that has changed since it was chosen may have lost its expiry, or be another one after `SWAPDB`. */
 function evict(
-  { keys: { reply, dataset }, effects }: InternalContext,
+  { keys: { reply, dataset }, effects, feeds }: InternalContext,
   [, version, ...chosen]: readonly Buffer[],
 ): void {
   const chosenAt = Number(version!.toString('latin1'));
+  feeds.recorder.cause = 'eviction';
   for (const key of chosen) {
     if (!dataset.has(key)) dataset.removeExpired(key);
     else if (dataset.versionOf(key) <= chosenAt && dataset.remove(key)) effects.evicted(key);
   }
+  feeds.recorder.cause = undefined;
   reply.ok();
 }
 

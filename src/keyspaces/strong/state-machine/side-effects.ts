@@ -87,6 +87,11 @@ export class SideEffects {
     return this.events;
   }
 
+  /** Later changes are not the client's own. */
+  endRequest(): void {
+    this.#clientId = 0;
+  }
+
   beginCommand(command: RegisteredCommand, args: readonly Buffer[]): void {
     this.#executor.keys.events?.begin(
       command.event,

@@ -16,6 +16,7 @@ import type { LocalRead } from '../../../types/dataset/execution-context.ts';
 import type { SharedState } from '../../../types/dataset/shared-state.ts';
 import { isTransaction, type Request } from '../../strong-request.ts';
 import { dropRecords } from '../blocked-clients/undoable-pops.ts';
+import type { ReplicaFeeds } from '../change-feeds/replica-feeds.ts';
 import { Replica } from '../replica.ts';
 import type { Batch } from '../requests/batch.ts';
 import type { SearchQueue } from '../search/search-queue.ts';
@@ -53,6 +54,7 @@ export class StateMachine {
   readonly shard: ShardState;
   readonly indexes: IndexSet;
   readonly searches: SearchQueue;
+  readonly feeds: ReplicaFeeds;
   readonly entryMemory: EntryMemory;
   readonly #shared: SharedState;
   readonly #runner: CommandRunner;
@@ -73,6 +75,7 @@ export class StateMachine {
     this.shard = this.#runner.shard;
     this.indexes = this.#runner.search.indexes;
     this.searches = this.#runner.search.queue;
+    this.feeds = this.#runner.feeds;
     this.#batch = new BatchExecution(this.#runner, databases, ports);
     databases.observe(dataset => {
       // A replica is also cleared when it is discarded, perhaps with half of a snapshot.
@@ -146,7 +149,9 @@ export class StateMachine {
       databases.at(0).sweepExpired(Number.POSITIVE_INFINITY);
       replica.resetDigest();
     }
+    this.feeds.beginEntry();
     const joining = yield* this.#batch.run(requests, { version, isLocal: false, isReplying: wantsReplies });
+    this.feeds.recorder.endEntry();
     if (this.indexes.isBehind) yield* this.indexes.catchUp();
     const replies = yield* joining;
     if (!replica.expiresByLog) databases.at(0).sweepExpired(SWEPT_PER_BATCH + SWEPT_PER_REQUEST * requests.length);
@@ -158,6 +163,7 @@ export class StateMachine {
     this.#paused = undefined;
     this.entryMemory.release();
     this.#batch.abandon();
+    this.feeds.abandonEntry();
   }
 
   /**

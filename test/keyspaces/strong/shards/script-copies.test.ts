@@ -20,7 +20,11 @@ it('A recovered root shard loses its indexes to a later copy, but not to a shard
   const machine = testMachine();
   runOn(machine, ['SET', 'k', 'v']);
   const catalogAfter = (...copies: readonly Buffer[]): Catalog => {
-    recoverScripts(machine.shard, machine.replica, copies);
+    recoverScripts(
+      machine.shard,
+      machine.replica,
+      copies.map(copy => [copy]),
+    );
     return machine.shard.catalog;
   };
   expect(catalogAfter(copyOf(7), copyOf(7, CATALOG))).toEqual(CATALOG);

@@ -1,0 +1,86 @@
+import { FEED_CLASSES, type FeedOptions } from '../../protocol/redis/change-feeds.ts';
+import { SINCE } from '../../protocol/redis/log-version.ts';
+import { CommandError } from '../../protocol/resp/command-error.ts';
+import { integerFrom, keywordIn, truncatedText } from '../core/arguments.ts';
+import type { ScriptCommand } from '../core/command.ts';
+import { needsStrong, SYNTAX_ERROR } from '../core/errors.ts';
+import { writeData } from '../core/reply-map.ts';
+
+const MAX_NAME_BYTES = 1_024;
+
+/** Like functions, feeds are defined in the root shard, and copied to the others. */
+const FEED_DEFAULTS = {
+  scope: 'scripts',
+  logVersion: SINCE.changeFeeds,
+  mayWrite: false,
+  flags: ['write', 'noscript'],
+  since: '7.0.0',
+  group: 'coterie',
+  complexity: 'O(N) where N is the number of feeds',
+  runWithoutScripts: ({ reply }) => reply.error(needsStrong('a change feed')),
+} as const satisfies Partial<ScriptCommand>;
+
+const SET_FEED: ScriptCommand = {
+  ...FEED_DEFAULTS,
+  name: 'setfeed',
+  usage: 'stream MAXLEN count [PREFIX prefix] [EVENTS classes]',
+  arity: -5,
+  summary: 'Record the changes of keys in a stream',
+  run({ args, feeds, reply }) {
+    feeds.set(optionsIn(args));
+    reply.ok();
+  },
+};
+
+const DELETE_FEED: ScriptCommand = {
+  ...FEED_DEFAULTS,
+  name: 'delfeed',
+  usage: 'stream',
+  arity: 3,
+  summary: 'Stop a change feed, and keep its stream',
+  run: ({ args, feeds, reply }) => reply.integer(Number(feeds.delete(nameIn(args[2]!)))),
+};
+
+const LIST_FEEDS: ScriptCommand = {
+  ...FEED_DEFAULTS,
+  name: 'feeds',
+  arity: 2,
+  flags: ['noscript'],
+  summary: 'List the change feeds of the selected database',
+  run({ feeds, reply }) {
+    const listed = feeds.list().map(({ stream, maxLength, prefix, classes }) => ({
+      stream: Buffer.from(stream, 'latin1'),
+      maxlen: maxLength,
+      prefix: Buffer.from(prefix, 'latin1'),
+      events: classes,
+    }));
+    writeData(reply, listed);
+  },
+};
+
+function optionsIn(args: readonly Buffer[]): FeedOptions {
+  const options = { stream: nameIn(args[2]!), prefix: '', classes: FEED_CLASSES, maxLength: 0 };
+  for (let i = 3; i < args.length; i += 2) {
+    const [keyword, value] = [keywordIn(args[i]!, ['maxlen', 'prefix', 'events']), args[i + 1]];
+    if (keyword === undefined || value === undefined) throw new CommandError(SYNTAX_ERROR);
+    if (keyword === 'maxlen') options.maxLength = integerFrom(1, value, 'ERR The MAXLEN argument must be >= 1.');
+    else if (keyword === 'prefix') options.prefix = nameIn(value);
+    else options.classes = classesIn(truncatedText(value));
+  }
+  if (options.maxLength === 0) throw new CommandError('ERR a feed needs MAXLEN');
+  return { ...options, maxLength: Math.min(options.maxLength, Number.MAX_SAFE_INTEGER) };
+}
+
+function nameIn(argument: Buffer): string {
+  if (argument.length > MAX_NAME_BYTES)
+    throw new CommandError(`ERR the stream and the prefix of a feed have at most ${MAX_NAME_BYTES} bytes`);
+  return argument.toString('latin1');
+}
+
+function classesIn(text: string): string {
+  if (text === '' || ![...text].every(letter => letter === 'A' || FEED_CLASSES.includes(letter)))
+    throw new CommandError(`ERR Invalid event class character. Use 'A${FEED_CLASSES}'.`);
+  return [...FEED_CLASSES].filter(letter => text.includes(letter) || text.includes('A')).join('');
+}
+
+export const FEED_COMMANDS: readonly ScriptCommand[] = [SET_FEED, DELETE_FEED, LIST_FEEDS];

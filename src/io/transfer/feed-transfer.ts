@@ -1,0 +1,51 @@
+import type { SavedFeed } from '../../protocol/rdb/change-feeds.ts';
+import { fieldOf, type Reply } from '../redis-client/resp-client.ts';
+import { quoted } from './import/omissions.ts';
+import type { RestoreTarget } from './restore/restore-target.ts';
+
+/**
+ * Change feeds on their way into a cluster. No consumer may get an event twice, so a feed is defined after the keys. One
+ * that the cluster already has keeps its definition, its stream and its consumer groups, and reports the new keys.
+ */
+export class FeedTransfer {
+  readonly #target: RestoreTarget;
+  readonly #missing: SavedFeed[] = [];
+  readonly #running: SavedFeed[] = [];
+
+  constructor(target: RestoreTarget) {
+    this.#target = target;
+  }
+
+  /**
+   * Call this before the keys of the feed's database.
+   *
+   * @param db the database in the target; undefined if it has none.
+   * @returns a description of the feed if it has to be left out.
+   * @throws Failure
+   */
+  async add(feed: SavedFeed, db: number | undefined): Promise<string | undefined> {
+    const target = this.#target;
+    const stream = Buffer.from(feed.stream, 'latin1');
+    if (db === undefined || target.isRedis || !target.keyspaces.get(db)?.isStrong)
+      return `change feed ${quoted(stream)} of database ${feed.db} (it needs a strong keyspace of Coterie)`;
+    await target.select(db);
+    const listed = (await target.request(['COTERIE', 'FEEDS'])) as readonly Reply[];
+    const isRunning = listed.some(each => fieldOf(each, 'stream') === stream.toString());
+    (isRunning ? this.#running : this.#missing).push({ ...feed, db });
+    return undefined;
+  }
+
+  /** Whether the key must not be overwritten. */
+  isRunningStream(db: number, key: Uint8Array): boolean {
+    return this.#running.some(feed => feed.db === db && Buffer.from(feed.stream, 'latin1').equals(key));
+  }
+
+  /** Call this after the keys. @throws Failure */
+  async define(): Promise<void> {
+    for (const { db, stream, maxLength, prefix, classes } of this.#missing.splice(0)) {
+      const options = [stream, 'MAXLEN', String(maxLength), 'PREFIX', prefix, 'EVENTS', classes];
+      await this.#target.select(db);
+      await this.#target.request(['COTERIE', 'SETFEED', ...options.map(each => Buffer.from(each, 'latin1'))]);
+    }
+  }
+}

@@ -1,0 +1,85 @@
+import { getOrCreate } from '../../../lib/get-or-create.ts';
+import type { Clock } from '../../../lib/ports/clock.ts';
+import { errorIn, isErrorReply } from '../../../protocol/resp/encoded-reply.ts';
+import { FIRST_GENERATION } from '../group/generation.ts';
+import { internalRequest } from '../requests/internal-request.ts';
+import type { Shard } from '../shard.ts';
+import { commandOf, DELIVER_EVENTS, RESTART_FEEDS, TRIM_OUTBOX } from '../shards/shard-commands.ts';
+import type { ShardSet } from '../shards/shard-set.ts';
+import { call, resultOf, runTask, type Task, TaskError } from '../shards/shard-tasks.ts';
+import type { SlotRouter } from '../shards/slot-router.ts';
+import type { ChangeFeed } from './change-feed.ts';
+import type { Delivery } from './outbox.ts';
+
+const RETRY_MS = 100;
+
+interface Progress {
+  /** When the next delivery may begin, on the monotonic clock. Infinite while one is in flight. */
+  nextMs: number;
+  /** The replica's count of changes when the outbox was last found empty. */
+  emptyAt: number;
+}
+
+/**
+ * On the leader of each shard: delivers its outboxes to the streams of their feeds. A chunk stays in the outbox until the
+ * stream has it, so the next leader simply continues. Deliveries begin at a tick, so that each carries many events.
+ */
+export class FeedForwarder {
+  readonly #shards: ShardSet;
+  readonly #router: SlotRouter;
+  readonly #clock: Clock;
+  readonly #steps = new WeakMap<Shard, () => void>();
+  readonly #progress = new WeakMap<ChangeFeed, Progress>();
+
+  constructor(shards: ShardSet, router: SlotRouter, clock: Clock) {
+    this.#shards = shards;
+    this.#router = router;
+    this.#clock = clock;
+  }
+
+  tick(): void {
+    for (const shard of this.#shards.all)
+      if (shard.group.leads && shard.group.machine.shard.feeds.length > 0)
+        shard.group.gaps.schedule(getOrCreate(this.#steps, shard, () => () => this.#step(shard)));
+  }
+
+  #step(shard: Shard): void {
+    if (!shard.group.leads) return;
+    // All outboxes are read first, because a task may start the next entry.
+    const due = shard.group.machine.feeds.all.flatMap(feed => {
+      const progress = getOrCreate(this.#progress, feed, () => ({ nextMs: 0, emptyAt: -1 }));
+      const task = this.#clock.monotonicMs() >= progress.nextMs ? this.#nextTask(shard, feed, progress) : undefined;
+      return task === undefined ? [] : { task, progress };
+    });
+    for (const { task, progress } of due) {
+      progress.nextMs = Number.POSITIVE_INFINITY;
+      runTask(task, problem => {
+        progress.nextMs = problem === undefined ? 0 : this.#clock.monotonicMs() + RETRY_MS;
+      });
+    }
+  }
+
+  #nextTask(shard: Shard, feed: ChangeFeed, progress: Progress): Task<void> | undefined {
+    const { machine, lifeCycle } = shard.group;
+    const generation = lifeCycle.generation.number;
+    if (generation !== (machine.shard.feedGeneration.get() ?? FIRST_GENERATION.number))
+      return this.#restart(shard, generation);
+    // A lookup at each tick would keep the node from idling.
+    if (progress.emptyAt === machine.databases.shared.version) return undefined;
+    const delivery = feed.outbox.nextDelivery();
+    if (delivery === undefined) progress.emptyAt = machine.databases.shared.version;
+    return delivery && this.#deliver(shard, feed, feed.sender, delivery);
+  }
+
+  /** A shard that has recovered from a lost majority may have lost writes that consumers have seen. */
+  *#restart({ id }: Shard, generation: number): Task<void> {
+    yield* call(this.#shards, id, 'write', RESTART_FEEDS, generation);
+  }
+
+  *#deliver(shard: Shard, { stream, definition }: ChangeFeed, sender: string, { first, chunks }: Delivery): Task<void> {
+    const command = commandOf(DELIVER_EVENTS, stream.key, definition.id, sender, first, ...chunks);
+    const reply = yield* resultOf<Buffer>(done => this.#router.submit(internalRequest('write', 0, command, done)));
+    if (isErrorReply(reply)) throw new TaskError(errorIn(reply));
+    yield* call(this.#shards, shard.id, 'write', TRIM_OUTBOX, definition.id, sender, first + chunks.length);
+  }
+}

@@ -1,0 +1,87 @@
+import { type ByteReader, readerOf } from '../../../lib/byte-reader.ts';
+import type { Steps } from '../../../lib/steps.ts';
+import { slotOf } from '../../../protocol/redis/slots.ts';
+import type { OpenStream } from '../../../types/collections/open-stream.ts';
+import type { Dataset } from '../../../types/dataset/dataset.ts';
+import { Stream } from '../../../types/streams/stream.ts';
+import { idAt, LAST_ID, type StreamId, sequenceOf } from '../../../types/streams/stream-id.ts';
+import { FeedEvent, RESCAN, readEvent } from './events.ts';
+
+/** The entries that one step appends or copies. Each step changes the key's version, so this is part of the log version. */
+const ENTRIES_PER_STEP = 500;
+const TRIMMED_PER_STEP = 10_000;
+
+/**
+ * The ID after `lastId`, with a time of at least `ms`. Unlike that of `XADD`, its sequence number does not start again
+ * with each millisecond, so a reader can tell whether it has missed an entry.
+ */
+export function nextId(lastId: StreamId, ms: number): StreamId {
+  const next = lastId + 1n;
+  const atTime = idAt(Math.floor(ms), sequenceOf(next));
+  return atTime > next ? atTime : next;
+}
+
+/** Stores the open collections, without the TTL that the current request gives to new keys. */
+export function commit({ shared, collections }: Dataset): void {
+  shared.withoutDefaultTtl(() => collections.commit());
+}
+
+/** The stream of a feed, in the shard that serves its slot. It is an ordinary key, which clients may change or delete. */
+export class FeedStream {
+  readonly key: Buffer;
+  readonly slot: number;
+  readonly dataset: Dataset;
+  /** The stream as it was before a flush, until `append` has copied it back. */
+  #flushed: OpenStream | undefined;
+
+  constructor(dataset: Dataset, key: Buffer) {
+    this.dataset = dataset;
+    this.key = key;
+    this.slot = slotOf(key);
+  }
+
+  isAt(key: Buffer): boolean {
+    return key.equals(this.key) && this.dataset.find(key)?.type === 'stream';
+  }
+
+  /** Call this before the dataset is cleared. Its pages must stay readable. */
+  preserve(): void {
+    if (this.isAt(this.key)) this.#flushed ??= this.dataset.collections.open(this.key, 'stream');
+  }
+
+  /** Drops the events if a client has stored another type under the key, or has used up the IDs. */
+  *append(events: Buffer, maxLength: number): Steps<void> {
+    const { dataset, key } = this;
+    if (this.#flushed !== undefined) yield* this.#copyBack(this.#flushed);
+    if ((dataset.find(key)?.type ?? 'stream') !== 'stream') return;
+    const isUnannounced = !dataset.has(key) && events[0] !== FeedEvent.rescan;
+    const input = readerOf(isUnannounced ? Buffer.concat([RESCAN, events]) : events);
+    while (this.#appendSome(input, maxLength)) yield;
+  }
+
+  /** @returns whether there is more to append or to trim. */
+  #appendSome(input: ByteReader, maxLength: number): boolean {
+    const { collections, shared } = this.dataset;
+    const stream = new Stream(collections.open(this.key, 'stream'));
+    const entries: (readonly Buffer[])[] = [];
+    while (input.remaining > 0 && entries.length < ENTRIES_PER_STEP) entries.push(readEvent(input));
+    if (stream.state.lastId > LAST_ID - BigInt(entries.length)) return false;
+    if (entries.length > 0) stream.appendAll(nextId(stream.state.lastId, shared.nowMs), entries);
+    const excess = stream.length - maxLength;
+    if (excess > 0) stream.trim(0, Math.min(excess, TRIMMED_PER_STEP));
+    commit(this.dataset);
+    return input.remaining > 0 || excess > TRIMMED_PER_STEP;
+  }
+
+  *#copyBack(flushed: OpenStream): Steps<void> {
+    this.#flushed = undefined;
+    // The transaction that has flushed the key may also have written it.
+    if (this.dataset.has(this.key)) return;
+    for (let position = 0; position < flushed.size; position += ENTRIES_PER_STEP) {
+      const { collection } = this.dataset.collections.open(this.key, 'stream');
+      collection.copyFrom(flushed.collection, position, Math.min(ENTRIES_PER_STEP, flushed.size - position));
+      commit(this.dataset);
+      yield;
+    }
+  }
+}
