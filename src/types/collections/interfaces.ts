@@ -102,8 +102,8 @@ export interface SortedMap {
   /** About the length of all keys and values. The same on all replicas. */
   readonly contentBytes: number;
   get(key: Uint8Array): Buffer | undefined;
-  /** @returns whether the key is new. */
-  set(key: Uint8Array, value: Uint8Array): boolean;
+  /** @param isLikelyLast only affects the speed. @returns whether the key is new. */
+  set(key: Uint8Array, value: Uint8Array, isLikelyLast?: boolean): boolean;
   delete(key: Uint8Array): boolean;
   remove(position: number, count: number): void;
   countBefore(key: Uint8Array): number;

@@ -26,9 +26,9 @@ export class OpenStream implements SortedMap {
     return this.collection.encoded.get(key);
   }
 
-  set(key: Uint8Array, value: Uint8Array): boolean {
+  set(key: Uint8Array, value: Uint8Array, isLikelyLast = false): boolean {
     this.collection.convertIfNeeded(packedBytes(key.length) + packedBytes(value.length));
-    const isNew = this.collection.encoded.set(key, value);
+    const isNew = this.collection.encoded.set(key, value, isLikelyLast);
     this.collection.markChanged(value);
     return isNew;
   }

@@ -129,6 +129,15 @@ export function keyWithId(prefix: Buffer, id: StreamId): Buffer {
   return key.subarray(0, writeNumber(key, sequenceAt, id & MAX_NUMBER));
 }
 
+/** Changes a key into that of the next ID, which is faster than encoding it. @returns false if that takes more than its last byte. */
+export function incrementId(key: Buffer): boolean {
+  // A zero may be the length of the sequence number 0.
+  const last = key[key.length - 1]!;
+  if (last === 0 || last === 0xff) return false;
+  key[key.length - 1] = last + 1;
+  return true;
+}
+
 /** Decodes the ID that follows the prefix of a key. */
 export function idIn(key: Buffer, prefix: Buffer): StreamId {
   const sequenceAt = prefix.length + 1 + key[prefix.length]!;

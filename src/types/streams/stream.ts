@@ -5,7 +5,7 @@ import { BYTES, type Codec, CompactList, type Sequence } from '../dataset/compac
 import { ConsumerGroup } from './consumer-group.ts';
 import { Producers } from './producers.ts';
 import { FIRST_ID, LAST_ID, type StreamId } from './stream-id.ts';
-import { ENTRIES, GROUPS, groupKey, idIn, keysWith, keyWithId, STATE_KEY } from './stream-keys.ts';
+import { ENTRIES, GROUPS, groupKey, idIn, incrementId, keysWith, keyWithId, STATE_KEY } from './stream-keys.ts';
 import { EntryParts, entryBytes, groupBytes, type StreamState, stateBytes, stateIn } from './stream-values.ts';
 
 /** Redis's `stream-node-max-entries`: an approximate trim removes whole nodes of this size. */
@@ -114,15 +114,18 @@ export class Stream {
 
   /** Appends an entry, whose ID must exceed the last one. @param parts alternating fields and values. */
   append(id: StreamId, parts: readonly Uint8Array[]): void {
-    this.#map.set(keyWithId(ENTRIES, id), entryBytes(parts));
+    this.#map.set(keyWithId(ENTRIES, id), entryBytes(parts), true);
     this.#countAppended(id, 1n);
   }
 
   /** Like `append`, for one or more entries with consecutive IDs. */
   appendAll(firstId: StreamId, entries: readonly (readonly Uint8Array[])[]): void {
-    let id = firstId - 1n;
-    for (const parts of entries) this.#map.set(keyWithId(ENTRIES, ++id), entryBytes(parts));
-    this.#countAppended(id, BigInt(entries.length));
+    let key = keyWithId(ENTRIES, firstId);
+    for (let i = 0; i < entries.length; i++) {
+      if (i > 0 && !incrementId(key)) key = keyWithId(ENTRIES, firstId + BigInt(i));
+      this.#map.set(key, entryBytes(entries[i]!), true);
+    }
+    this.#countAppended(firstId + BigInt(entries.length - 1), BigInt(entries.length));
   }
 
   #countAppended(lastId: StreamId, count: bigint): void {

@@ -3,7 +3,7 @@ import type { Steps } from '../../../lib/steps.ts';
 import { slotOf } from '../../../protocol/redis/slots.ts';
 import type { OpenStream } from '../../../types/collections/open-stream.ts';
 import type { Dataset } from '../../../types/dataset/dataset.ts';
-import { Stream } from '../../../types/streams/stream.ts';
+import { NODE_ENTRIES, Stream } from '../../../types/streams/stream.ts';
 import { idAt, LAST_ID, type StreamId, sequenceOf } from '../../../types/streams/stream-id.ts';
 import { FeedEvent, RESCAN, readEvent } from './events.ts';
 
@@ -19,6 +19,11 @@ export function nextId(lastId: StreamId, ms: number): StreamId {
   const next = lastId + 1n;
   const atTime = idAt(Math.floor(ms), sequenceOf(next));
   return atTime > next ? atTime : next;
+}
+
+/** A full stream is trimmed by this many more entries than necessary, so that most appends need no trim. */
+function slackOf(maxLength: number): number {
+  return Math.min(NODE_ENTRIES, Math.floor(maxLength / 100));
 }
 
 /** Stores the open collections, without the TTL that the current request gives to new keys. */
@@ -53,8 +58,9 @@ export class FeedStream {
   *append(events: Buffer, maxLength: number): Steps<void> {
     const { dataset, key } = this;
     if (this.#flushed !== undefined) yield* this.#copyBack(this.#flushed);
-    if ((dataset.find(key)?.type ?? 'stream') !== 'stream') return;
-    const isUnannounced = !dataset.has(key) && events[0] !== FeedEvent.rescan;
+    const found = dataset.find(key);
+    if (found !== undefined && found.type !== 'stream') return;
+    const isUnannounced = found === undefined && events[0] !== FeedEvent.rescan;
     const input = readerOf(isUnannounced ? Buffer.concat([RESCAN, events]) : events);
     while (this.#appendSome(input, maxLength)) yield;
   }
@@ -68,7 +74,7 @@ export class FeedStream {
     if (stream.state.lastId > LAST_ID - BigInt(entries.length)) return false;
     if (entries.length > 0) stream.appendAll(nextId(stream.state.lastId, shared.nowMs), entries);
     const excess = stream.length - maxLength;
-    if (excess > 0) stream.trim(0, Math.min(excess, TRIMMED_PER_STEP));
+    if (excess > 0) stream.trim(0, Math.min(excess + slackOf(maxLength), TRIMMED_PER_STEP));
     commit(this.dataset);
     return input.remaining > 0 || excess > TRIMMED_PER_STEP;
   }

@@ -6,12 +6,14 @@ import type { TreeHeader } from '../pages/tree-headers.ts';
 import type { Branches } from './branches.ts';
 import type { Cursor } from './cursor.ts';
 import { LENGTH_MASK, sizeOf, writeEntry } from './entry.ts';
-import { type Layout, SCORES, wordOfKey } from './layout.ts';
+import { type Layout, SCORES, SORTED_KEYS, wordOfKey } from './layout.ts';
 import { HEADER_BYTES, Leaf } from './leaf.ts';
 import { firstWordOf, secondWordOf } from './score-words.ts';
 
 /** The block size of a new tree's leaf. */
 const FIRST_BYTES = 128;
+/** With the content of this many leaves, one that is nearly empty wastes little. */
+const LONG_LEAVES = 8;
 
 /**
  * A counted B+ tree (D. Comer, "The Ubiquitous B-Tree", 1979, §3, plus the size of each subtree), which finds elements
@@ -60,6 +62,15 @@ export class BTree {
   find(key: Uint8Array): Cursor {
     if (this.#layout.keyWords === 1) return this.#branches.find(this.header, this.#table.hash(key), 0, key);
     return this.#branches.find(this.header, wordOfKey(key, 0), wordOfKey(key, 1), key);
+  }
+
+  /** Like `find` with `SORTED_KEYS`, and faster for a key that sorts after all others. */
+  findFromEnd(key: Uint8Array): Cursor {
+    const { page, slot, path } = this.at(this.size);
+    const first = wordOfKey(key, 0);
+    const second = wordOfKey(key, 1);
+    if (slot === 0 || this.#branches.leaf.open(page).compare(slot - 1, first, second, key) >= 0) return this.find(key);
+    return { page, slot, path, isFound: false, first: first | 0, second: second | 0 };
   }
 
   /** For `RANKING`. */
@@ -250,8 +261,10 @@ export class BTree {
     const bytes = leaf.bytesWith(length);
     const { leafBytes } = this.#table;
     if (bytes > leafBytes && leaf.size > 1) return false;
-    // A list grows at its ends, so its leaves fill quickly and are doubled. Other leaves grow slowly.
-    const most = this.#layout.sortWords === 0 ? Math.min(2 * bytes, leafBytes) : 0;
+    // A list grows at its ends, so its leaves fill quickly and are doubled. So does the last leaf of a long stream,
+    // which gets its full size at once. Other leaves grow slowly.
+    const isTail = this.#layout === SORTED_KEYS && leaf.next === NO_PAGE && this.contentBytes > LONG_LEAVES * leafBytes;
+    const most = isTail ? leafBytes : this.#layout.sortWords === 0 ? Math.min(2 * bytes, leafBytes) : 0;
     this.#rebuild(page, leaf, leaf.size, Math.max(bytes + (bytes >> 3), most));
     return true;
   }

@@ -21,8 +21,8 @@ export class TreeSortedMap extends SingleTree implements SortedMap {
     return cursor.isFound ? this.tree.valueAt(cursor) : undefined;
   }
 
-  set(key: Uint8Array, value: Uint8Array): boolean {
-    const cursor = this.tree.find(key);
+  set(key: Uint8Array, value: Uint8Array, isLikelyLast = false): boolean {
+    const cursor = isLikelyLast ? this.tree.findFromEnd(key) : this.tree.find(key);
     if (cursor.isFound) this.tree.replace(cursor, key, value);
     else this.tree.insert(cursor, key, value);
     return !cursor.isFound;
