@@ -53,6 +53,7 @@ export const NOTES: Readonly<Record<string, string>> = {
   increx: '`BYFLOAT` computes in decimal up to 10^308, like `INCRBYFLOAT`.',
   msetex: 'With shards, the keys must be in one slot.',
   'function|list function|flush': 'Only strong keyspaces have libraries.',
+  'coterie|setfeed coterie|delfeed coterie|feeds': 'See [change feeds](../using/change-feeds.md).',
   'script|kill function|kill function|stats coterie|killscript': 'See [long scripts](../using/strong.md#long-scripts).',
   'client|pause': 'To stop all writes and expiry, pause every node; eviction continues.',
   'client|tracking': 'See the [differences](../using/caching.md#differences-from-redis).',

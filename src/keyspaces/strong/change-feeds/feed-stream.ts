@@ -3,6 +3,7 @@ import type { Steps } from '../../../lib/steps.ts';
 import { slotOf } from '../../../protocol/redis/slots.ts';
 import type { OpenStream } from '../../../types/collections/open-stream.ts';
 import type { Dataset } from '../../../types/dataset/dataset.ts';
+import type { SharedState } from '../../../types/dataset/shared-state.ts';
 import { NODE_ENTRIES, Stream } from '../../../types/streams/stream.ts';
 import { idAt, LAST_ID, type StreamId, sequenceOf } from '../../../types/streams/stream-id.ts';
 import { FeedEvent, RESCAN, readEvent } from './events.ts';
@@ -10,6 +11,10 @@ import { FeedEvent, RESCAN, readEvent } from './events.ts';
 /** The entries that one step appends or copies. Each step changes the key's version, so this is part of the log version. */
 const ENTRIES_PER_STEP = 500;
 const TRIMMED_PER_STEP = 10_000;
+
+/** Streams stop growing once the keys exceed their memory limit by this share, unless they are small. */
+const OVERSHOOT_SHARE = 1 / 16;
+const SMALL_STREAM_BYTES = 256 << 10;
 
 /**
  * The ID after `lastId`, with a time of at least `ms`. Unlike that of `XADD`, its sequence number does not start again
@@ -19,6 +24,12 @@ export function nextId(lastId: StreamId, ms: number): StreamId {
   const next = lastId + 1n;
   const atTime = idAt(Math.floor(ms), sequenceOf(next));
   return atTime > next ? atTime : next;
+}
+
+/** Commands such as `EXPIRE` cause events even while memory is full. */
+function mayGrow({ contentBytes }: OpenStream, shared: SharedState): boolean {
+  const { limitBytes } = shared.context;
+  return limitBytes === 0 || contentBytes < SMALL_STREAM_BYTES || shared.bytes < (1 + OVERSHOOT_SHARE) * limitBytes;
 }
 
 /** A full stream is trimmed by this many more entries than necessary, so that most appends need no trim. */
@@ -66,9 +77,11 @@ export class FeedStream {
   }
 
   /** @returns whether there is more to append or to trim. */
-  #appendSome(input: ByteReader, maxLength: number): boolean {
+  #appendSome(input: ByteReader, definedLength: number): boolean {
     const { collections, shared } = this.dataset;
-    const stream = new Stream(collections.open(this.key, 'stream'));
+    const map = collections.open(this.key, 'stream');
+    const stream = new Stream(map);
+    const maxLength = mayGrow(map, shared) ? definedLength : Math.min(definedLength, stream.length || 1);
     const entries: (readonly Buffer[])[] = [];
     while (input.remaining > 0 && entries.length < ENTRIES_PER_STEP) entries.push(readEvent(input));
     if (stream.state.lastId > LAST_ID - BigInt(entries.length)) return false;

@@ -96,8 +96,10 @@ describe('With reads: local', () => {
     { write: ['EVAL', "return redis.call('DEL', 'k')", '0'], read: 'GET k', isLocal: false },
     { write: 'SET x 1', read: 'DBSIZE', isLocal: false },
     { write: 'SET x 1', read: 'SORT_RO list GET *', isLocal: false },
+    { write: 'SET x 1', read: 'XLEN feed', isLocal: false },
   ])('after $write, which a follower has not applied, $read is local: $isLocal', ({ write, read, isLocal }) => {
     const { nodes, leader, follower } = cluster(LOCAL);
+    leader.client.call('COTERIE SETFEED feed MAXLEN 9');
     hideCommits(nodes, follower);
     leader.client.send(write);
     nodes.settle();

@@ -1,0 +1,108 @@
+// @module-tag slow
+
+import { expect, it } from 'vitest';
+import { Outbox } from '../../../../src/keyspaces/strong/change-feeds/outbox.ts';
+import type { Client } from '../../../node/linked-nodes.ts';
+import { plant } from '../../../support/plant.ts';
+import { plain } from '../../crdt/crdt-nodes.ts';
+import { MOVES, ShardedNodes, STAYS } from '../shards/sharded-nodes.ts';
+
+/** Each as `event subject`. */
+function eventsIn(client: Client, stream: string): readonly string[] {
+  const entries = plain(client.call(`XRANGE ${stream} - +`)).split(/ ?\d+-\d+ event /);
+  return entries.slice(1).map(entry => entry.replace(/ (key|slots)/, ''));
+}
+
+/** Two shards, each with one voter on its own node. */
+function twoShards(durability: 'none' | 'sync') {
+  const nodes = new ShardedNodes({ shards: 2, replicas: 1, durability });
+  nodes.advance(10_000);
+  const { shards } = nodes.keyspaceOf('n1').commands.describeShards();
+  const voters = shards.map(({ voters }) => voters[0]!);
+  const restart = (shard: number, meanwhile = () => {}) => {
+    nodes.advance(1_000);
+    nodes.disconnect(voters[shard]!);
+    nodes.kill(voters[shard]!);
+    meanwhile();
+    nodes.start(voters[shard]!);
+    nodes.advance(100);
+    nodes.connect(voters[shard]!);
+    nodes.advance(10_000);
+  };
+  return { nodes, voters, restart };
+}
+
+it('defining or deleting a feed needs its prefix and its stream', () => {
+  const nodes = new ShardedNodes({}, 1);
+  nodes.client('n1', 'ACL SETUSER app on nopass +@all %R~app:* ~feed ~all', 'COTERIE SETFEED all MAXLEN 9');
+  const app = nodes.client('n1', 'AUTH app x');
+  for (const args of ['SETFEED feed MAXLEN 9 PREFIX app', 'SETFEED app:feed MAXLEN 9 PREFIX app:', 'DELFEED all'])
+    expect(app.call(`COTERIE ${args}`)).toMatch(/^-NOPERM/);
+  expect(app.call('COTERIE SETFEED all MAXLEN 9 PREFIX app:')).toMatch(/^-NOPERM/);
+  expect(app.call('COTERIE SETFEED feed MAXLEN 9 PREFIX app:')).toBe('+OK');
+});
+
+it('a feed belongs to one database', () => {
+  const client = new ShardedNodes({}, 1).client('n1', 'SELECT 2', 'COTERIE SETFEED feed MAXLEN 9', 'SELECT 0');
+  expect(client.pipeline(['COTERIE FEEDS', 'SET a 1', 'MOVE a 2', 'FLUSHDB', 'SWAPDB 0 1'])).toBe('*0 +OK :1 +OK +OK');
+  expect(client.call('SWAPDB 0 2')).toMatch(/^-ERR .* change feed/);
+  client.pipeline(['FLUSHALL', 'SELECT 2']);
+  expect(eventsIn(client, 'feed')).toEqual(['rescan', 'write a', 'flush 0-16383']);
+});
+
+it('a cache reports each eviction, and never evicts the stream', () => {
+  const nodes = new ShardedNodes({ maxMemoryBytes: 1 << 20, evictionPolicy: 'allkeys-random' });
+  const client = nodes.client('n2', 'COTERIE SETFEED feed MAXLEN 1000 EVENTS e');
+  const keys = Array.from({ length: 300 }, (_, i) => `k${i}`);
+  for (const key of keys) client.call(`SETRANGE ${key} 50000 v`);
+  nodes.advance(1_000);
+  const evicted = keys.filter(key => client.call(`EXISTS ${key}`) === ':0').map(key => `evicted ${key}`);
+  expect(evicted.length).toBeGreaterThan(200);
+  expect(eventsIn(client, 'feed').toSorted()).toEqual([...evicted, 'rescan'].sort());
+});
+
+it.each([
+  ['keeps its events', Number.POSITIVE_INFINITY, ['a', 'b', 'c'].map(key => `write ${STAYS}${key}`)],
+  ['that overflows reports a rescan', 0, ['rescan', `write ${STAYS}c`]],
+])("while the stream's shard is down, an outbox %s", (_, maxBytes, events) => {
+  const { nodes, voters, restart } = twoShards('sync');
+  const client = nodes.client(voters[0]!, `COTERIE SETFEED ${MOVES} MAXLEN 99`);
+  const { add } = Outbox.prototype;
+  const limited: typeof add = function (this: Outbox, chunk, mapVersion) {
+    add.call(this, chunk, mapVersion, maxBytes);
+  };
+  plant(Outbox.prototype, 'add', { value: limited });
+  restart(1, () => {
+    for (const key of 'abc') expect(client.call(`SET ${STAYS}${key} v`)).toBe('+OK');
+    nodes.advance(10_000);
+  });
+  expect(eventsIn(client, MOVES)).toEqual(['rescan', 'rescan', ...events]);
+});
+
+it.each([0, 1])('a feed goes on after shard %i has lost its data, and reports a rescan', lost => {
+  const { nodes, voters, restart } = twoShards('none');
+  const [key, stream] = lost === 0 ? [STAYS, MOVES] : [MOVES, STAYS];
+  const client = nodes.client(voters[1 - lost]!, `COTERIE SETFEED ${stream} MAXLEN 99`);
+  for (let i = 0; i < 5; i++) client.call(`INCR ${key}`);
+  restart(lost);
+  expect(client.call(`COTERIE GROUPS BOOTSTRAP 0/${lost}`)).toBe('+OK');
+  nodes.advance(5_000);
+  client.call(`SET ${key}new v`);
+  nodes.advance(1_000);
+  expect(eventsIn(client, stream).slice(-3)).toEqual([`write ${key}`, 'rescan', `write ${key}new`]);
+});
+
+it('a deleted feed leaves no outbox behind, and its successor misses nothing', () => {
+  const nodes = new ShardedNodes({ shards: 2 }, 1);
+  const client = nodes.client('n1');
+  const internalKeys = [];
+  for (let round = 0; round < 3; round++) {
+    client.pipeline([`COTERIE SETFEED ${STAYS} MAXLEN 1`, `SET ${MOVES}${round} v`]);
+    nodes.advance(500);
+    expect(eventsIn(client, STAYS)).toEqual([`write ${MOVES}${round}`]);
+    client.call(`COTERIE DELFEED ${STAYS}`);
+    const { all } = nodes.keyspaceOf('n1').shards;
+    internalKeys.push(all.map(({ group }) => group.machine.databases.internal!.store.accounts.keyCount));
+  }
+  expect(internalKeys[2]).toEqual(internalKeys[0]);
+});

@@ -1,0 +1,107 @@
+import { expect, it } from 'vitest';
+import type { StateMachine } from '../../../../src/keyspaces/strong/state-machine/state-machine.ts';
+import { applyOn, requestOf, testMachine, transactionOf } from '../test-machine.ts';
+
+const run = (machine: StateMachine, ...lines: readonly string[]) =>
+  lines.map(line => applyOn(machine, [requestOf(line)])[0]!.trim());
+
+/** Each as `number event subject`. */
+function entriesOf(machine: StateMachine, stream = 'feed'): readonly string[] {
+  const words = run(machine, `XRANGE ${stream} - +`)[0]!.split('\r\n');
+  const text = words.filter(word => !/^([*$]\d+|event|key|slots)$/.test(word)).join(' ');
+  return text.split(/ ?\b1000-/).slice(1);
+}
+
+function withFeed(options = ''): StateMachine {
+  const machine = testMachine();
+  expect(run(machine, `COTERIE SETFEED feed MAXLEN 100000 ${options}`.trim())).toEqual(['+OK']);
+  return machine;
+}
+
+const mset = (count: number) => `MSET ${Array.from({ length: count }, (_, i) => `k${i} v`).join(' ')}`;
+
+it.each([
+  [
+    '',
+    'SET a 1; SET a 2 NX; GET a; DEL b; EXPIRE a 9; PERSIST a; RENAME a b',
+    'write a,expire a,expire a,write b,del a',
+  ],
+  ['', 'BF.ADD f x; JSON.SET j $ 1; SETBIT s 9 1; LPUSH l 1 2; LPOP l 2', 'write f,write j,write s,write l,del l'],
+  ['PREFIX ab', 'MSET a 1 ab 1 abc 1 b 1', 'write ab,write abc'],
+  ['EVENTS h', 'SET a 1; HSET h f v; EXPIRE h 9; SET h v; HSET g f v; DEL a g', 'write h,write h,write g,del g'],
+  ['EVENTS g', 'SET a 1; EXPIRE a 9; DEL a; FLUSHDB', 'expire a,del a,flush 0-16383'],
+  ['EVENTS e', 'MSET a 1 b 1; evict 99 a; DEL b', 'evicted a'],
+  ['', 'COTERIE SETFEED other MAXLEN 9; XGROUP CREATE feed g 0; SET a 1', 'write a'],
+  ['', 'COTERIE SETFEED feed MAXLEN 9; COTERIE SETFEED feed MAXLEN 9 PREFIX b; MSET a 1 b 1', 'rescan,write b'],
+  ['', 'SET a 1; COTERIE DELFEED feed; SET b 1', 'write a'],
+  ['', 'SET a 1; SET feed v; SET b 1; DEL feed; SET c 1', 'write c'],
+  ['', 'XSETID feed 18446744073709551615-18446744073709551615; SET a 1', ''],
+])('a feed with "%s" reports %s', (options, lines, events) => {
+  const machine = withFeed(options);
+  run(machine, ...lines.split('; '));
+  const expected = ['rescan', ...events.split(',').filter(Boolean)];
+  expect(entriesOf(machine)).toEqual(expected.map((event, i) => `${i + 1} ${event}`));
+});
+
+it.each([
+  ['s MAXLEN 0', 'must be >= 1'],
+  ['s PREFIX p', 'needs MAXLEN'],
+  ['s MAXLEN 1 PREFIX', 'syntax error'],
+  ['s MAXLEN 1 EVENTS KEA', 'Invalid event class character'],
+  [`s MAXLEN 1 PREFIX ${'p'.repeat(1_025)}`, 'at most 1024 bytes'],
+  ['string MAXLEN 1', 'WRONGTYPE'],
+])('SETFEED refuses case %#', (args, error) => {
+  const [, reply, feeds] = run(testMachine(), 'SET string v', `COTERIE SETFEED ${args}`, 'COTERIE FEEDS');
+  expect([reply, feeds]).toEqual([expect.stringContaining(error), '*0']);
+});
+
+it('a read in the same entry sees the event, and replicas that skip the read stay equal', () => {
+  const [replying, other] = [withFeed(), withFeed()];
+  const read = { ...requestOf('XLEN feed'), isRead: true };
+  const requests = [requestOf('SET a 1'), read, requestOf('SET b 1'), transactionOf('XLEN feed'), requestOf('DEL a')];
+  expect(applyOn(replying, requests).join('').split('\r\n')).toEqual(['+OK', ':2', '+OK', '*1', ':3', ':1', '']);
+  applyOn(other, requests, { wantsReplies: false });
+  expect({ ...other.replica.header, placements: [] }).toEqual({ ...replying.replica.header, placements: [] });
+});
+
+it.each([3, 3_000])('%i entries and their consumer group survive flushes', count => {
+  const machine = withFeed();
+  run(machine, mset(count), 'XGROUP CREATE feed g 0', 'XREADGROUP GROUP g c COUNT 2 STREAMS feed >');
+  const [entries, pending] = [entriesOf(machine), run(machine, 'XPENDING feed g')];
+  expect(entries.at(-1)).toBe(`${count + 1} write k${count - 1}`);
+  applyOn(machine, [transactionOf('FLUSHALL', 'RPUSH a 1', 'FLUSHDB')]);
+  const added = ['flush 0-16383', 'write a', 'flush 0-16383'].map((event, i) => `${count + 2 + i} ${event}`);
+  expect(entriesOf(machine)).toEqual([...entries, ...added]);
+  expect(run(machine, 'XPENDING feed g', 'DBSIZE')).toEqual([...pending, ':1']);
+});
+
+it('a trimmed stream keeps counting, and never exceeds MAXLEN', () => {
+  const machine = withFeed();
+  run(machine, mset(25_000), 'COTERIE SETFEED feed MAXLEN 2', 'DEL k0');
+  expect(entriesOf(machine)).toEqual(['25001 write k24999', '25002 del k0']);
+});
+
+it('a request whose events do not fit ends in a rescan', () => {
+  const machine = withFeed();
+  const script = "for i = 1, 3000 do redis.call('INCR', KEYS[1]) end";
+  const workingLimits = { totalBytes: 16 << 20, heapBytes: 16 << 20 };
+  applyOn(machine, [requestOf(['EVAL', script, '1', 'k'.repeat(1_000)])], { workingLimits });
+  run(machine, 'SET a 1');
+  expect(entriesOf(machine).slice(-2)).toEqual(['2095 rescan', '2096 write a']);
+});
+
+it("a stream does not get the keyspace's default TTL, and grows with full memory", () => {
+  const machine = withFeed();
+  run(machine, 'SET a 1', 'DEL feed');
+  applyOn(machine, [{ ...requestOf('DEL a'), ttlMs: 50 }], { limitBytes: 1 });
+  expect(run(machine, 'TTL feed', 'XLEN feed')).toEqual([':-1', ':2']);
+});
+
+it('a large stream stops growing above the memory limit', () => {
+  const machine = withFeed();
+  const key = 'k'.repeat(10_000);
+  run(machine, `SET ${key} v`);
+  for (let i = 0; i < 200; i++) applyOn(machine, [requestOf(`EXPIRE ${key} 9`)], { limitBytes: 1_000_000 });
+  expect(machine.databases.shared.bytes).toBeLessThan(1_100_000);
+  expect(entriesOf(machine).at(-1)).toBe(`202 expire ${key}`);
+});
