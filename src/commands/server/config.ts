@@ -52,6 +52,7 @@ const SET: ConnectionCommand<ConfigPorts> = {
   name: 'set',
   usage: 'parameter value [parameter value ...]',
   arity: -4,
+  isBarrier: true,
   summary: 'Change settings without a restart',
   run: changeSettings,
 };

@@ -54,6 +54,11 @@ describe('CONFIG GET', () => {
 });
 
 describe('CONFIG SET', () => {
+  it('does not overtake an earlier write of its pipeline', async () => {
+    const { run } = await start();
+    expect(await run('SELECT 3', 'SETRANGE k 2000000 x', 'CONFIG SET maxmemory 1mb', 'STRLEN k')).toBe('2000001');
+  });
+
   it('accepts the current value of an immutable setting, and no other', async () => {
     const { run } = await start();
     expect(await run('CONFIG SET hint-replay-rate 2000')).toBe('OK');
