@@ -127,10 +127,10 @@ it('a restore brings the feed and repeats no event, and keeps the stream of a fe
   const [source, target] = await Promise.all([startCluster(1), startCluster(1)]);
   await reshard(target.port, 2);
   const feeds = (await run(source.port, ...DEFINED)).at(-1);
-  expect(await coterie(['backup', '-p', `${source.port}`, 'backup'])).toMatchObject({ status: 0 });
+  expect(await coterie(['backup', '-p', `${source.port}`, '--all', 'backup'])).toMatchObject({ status: 0 });
   await run(source.port, 'FLUSHALL');
   for (const { port } of [source, target])
-    expect(await coterie(['restore', '-p', `${port}`, '--from', join(source.dir, 'backup')])).toMatchObject({
+    expect(await coterie(['restore', '-p', `${port}`, '--from', join(source.dir, 'backup', 'n1')])).toMatchObject({
       status: 0,
     });
   await expectEvents(source.port, 'flush 0-16383', 'write ü:1');

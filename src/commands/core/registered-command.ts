@@ -223,10 +223,10 @@ function handlerOnReplica(definition: Command): (context: ReplicaContext) => voi
 
 /** Outside of strong keyspaces, commands that need a Raft log are rejected. */
 function handlerOnNode(definition: Command): (context: CommandContext<Server>) => void {
-  if (definition.scope === 'scripts')
+  const { scope, group } = definition;
+  if (scope === 'scripts' && group === 'scripting')
     return definition.runWithoutScripts ?? (({ reply }) => reply.error(NEEDS_SCRIPTS));
-  if (definition.scope !== 'dataset' && definition.scope !== 'databases' && definition.scope !== 'indexes')
-    return definition.run;
+  if (scope !== 'dataset' && scope !== 'databases' && scope !== 'indexes' && scope !== 'scripts') return definition.run;
   const error = needsStrong(definition.name.toUpperCase());
   return ({ reply }) => reply.error(error);
 }

@@ -3,7 +3,7 @@ import { SINCE } from '../../protocol/redis/log-version.ts';
 import { CommandError } from '../../protocol/resp/command-error.ts';
 import { integerFrom, keywordIn, truncatedText } from '../core/arguments.ts';
 import type { ScriptCommand } from '../core/command.ts';
-import { needsStrong, SYNTAX_ERROR } from '../core/errors.ts';
+import { SYNTAX_ERROR } from '../core/errors.ts';
 import { writeData } from '../core/reply-map.ts';
 
 const MAX_NAME_BYTES = 1_024;
@@ -17,7 +17,6 @@ const FEED_DEFAULTS = {
   since: '7.0.0',
   group: 'coterie',
   complexity: 'O(N) where N is the number of feeds',
-  runWithoutScripts: ({ reply }) => reply.error(needsStrong('a change feed')),
 } as const satisfies Partial<ScriptCommand>;
 
 const SET_FEED: ScriptCommand = {

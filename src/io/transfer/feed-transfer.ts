@@ -1,7 +1,14 @@
 import type { SavedFeed } from '../../protocol/rdb/change-feeds.ts';
-import { fieldOf, type Reply } from '../redis-client/resp-client.ts';
+import type { Reply } from '../redis-client/resp-client.ts';
 import { quoted } from './import/omissions.ts';
 import type { RestoreTarget } from './restore/restore-target.ts';
+
+export const LIST_FEEDS = ['COTERIE', 'FEEDS'];
+
+/** The streams in a reply to `LIST_FEEDS`. That is an error, and there are none, in other keyspaces and on 0.6.0. */
+export function streamsIn<Text>(reply: Reply<Text>): readonly Text[] {
+  return Array.isArray(reply) ? reply.map(([, stream]) => stream) : [];
+}
 
 /**
  * Change feeds on their way into a cluster. No consumer may get an event twice, so a feed is defined after the keys. One
@@ -23,16 +30,15 @@ export class FeedTransfer {
    * @returns a description of the feed if it has to be left out.
    * @throws Failure
    */
-  async add(feed: SavedFeed, db: number | undefined): Promise<string | undefined> {
+  async add(feed: SavedFeed, db: number | undefined): Promise<readonly string[]> {
     const target = this.#target;
     const stream = Buffer.from(feed.stream, 'latin1');
     if (db === undefined || target.isRedis || !target.keyspaces.get(db)?.isStrong)
-      return `change feed ${quoted(stream)} of database ${feed.db} (it needs a strong keyspace of Coterie)`;
+      return [`change feed ${quoted(stream)} of database ${feed.db} (it needs a strong keyspace of Coterie)`];
     await target.select(db);
-    const listed = (await target.request(['COTERIE', 'FEEDS'])) as readonly Reply[];
-    const isRunning = listed.some(each => fieldOf(each, 'stream') === stream.toString());
+    const isRunning = streamsIn(await target.request(LIST_FEEDS)).includes(stream.toString());
     (isRunning ? this.#running : this.#missing).push({ ...feed, db });
-    return undefined;
+    return [];
   }
 
   /** Whether the key must not be overwritten. */

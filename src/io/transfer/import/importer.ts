@@ -182,8 +182,7 @@ export class Importer {
 
   /** Call this before the keys. @throws Failure */
   async addFeed(feed: SavedFeed): Promise<void> {
-    const omitted = await this.#feeds.add(feed, this.databases.get(feed.db));
-    if (omitted !== undefined) this.omitIndex(omitted);
+    for (const what of await this.#feeds.add(feed, this.databases.get(feed.db))) this.omitIndex(what);
   }
 
   /** Call this after the keys. @throws Failure */

@@ -13,6 +13,7 @@ import type { RunningNode } from '../../startup/run-node.ts';
 import { CommandReplay } from '../aof/command-replay.ts';
 import { postponed, restoreExpiries, type Send, setsExpiry } from '../aof/postponed-expiry.ts';
 import { restoreFieldExpiries, setsFieldExpiry } from '../aof/postponed-fields.ts';
+import { LIST_FEEDS, streamsIn } from '../feed-transfer.ts';
 import { FencedWriter } from '../fenced-writer.ts';
 import { LocalConnection } from '../local-connection.ts';
 import { REPLAY, transaction } from '../restore/restore-step.ts';
@@ -154,16 +155,8 @@ async function deleteAll(connection: Connection<Buffer>, target: RestoreTarget, 
 /** A flush keeps change feeds and their streams. @param connection only reads. @throws Failure */
 async function deleteFeeds(connection: Connection<Buffer>, target: RestoreTarget): Promise<void> {
   for (const db of target.keyspaces.keys()) {
-    // While a node runs 0.6.0, this is an error, and there are no feeds.
-    const [, feeds] = await connection.send(
-      [
-        ['SELECT', String(db)],
-        ['COTERIE', 'FEEDS'],
-        ['SELECT', '0'],
-      ],
-      TIMEOUT_MS,
-    );
-    for (const [, stream] of Array.isArray(feeds) ? feeds : []) {
+    const [, feeds] = await connection.send([['SELECT', String(db)], LIST_FEEDS, ['SELECT', '0']], TIMEOUT_MS);
+    for (const stream of streamsIn(feeds!)) {
       await target.select(db);
       await target.request(['COTERIE', 'DELFEED', stream]);
     }

@@ -6,6 +6,7 @@ import { authRequests, type Endpoint, STANDALONE } from '../../redis-client/endp
 import { keyspacesIn } from '../../redis-client/keyspace-list.ts';
 import { noResponse } from '../../redis-client/node-list.ts';
 import { RespConnection, throwOnError } from '../../redis-client/resp-client.ts';
+import { LIST_FEEDS, streamsIn } from '../feed-transfer.ts';
 
 const TIMEOUT_MS = 60_000;
 
@@ -52,6 +53,8 @@ async function findKey(
   const replies = await connection.send([...authRequests(address), ['COTERIE', 'KEYSPACES'], STANDALONE], TIMEOUT_MS);
   const keyspaces = keyspacesIn(throwOnError(replies.slice(0, -1)).at(-1)!);
   for (const db of only === undefined ? keyspaces.keys() : [only]) {
+    // These survive a flush, and a restore leaves them alone.
+    const streams = streamsIn((await connection.send([['SELECT', String(db)], LIST_FEEDS], TIMEOUT_MS))[1]!);
     let cursor = '0';
     do {
       const requests = [
@@ -60,7 +63,7 @@ async function findKey(
       ];
       const [, page] = throwOnError(await connection.send(requests, TIMEOUT_MS));
       const [next, keys] = page as readonly [string, readonly string[]];
-      const key = keys.find(each => !each.startsWith(RESTORE_PREFIX));
+      const key = keys.find(each => !each.startsWith(RESTORE_PREFIX) && !streams.includes(each));
       if (key !== undefined) return { db, key };
       cursor = next;
     } while (cursor !== '0');

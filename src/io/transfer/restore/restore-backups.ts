@@ -13,6 +13,7 @@ import { chooseSources, type StrongSources } from '../../backup/strong-sources.t
 import { Failure } from '../../process/failure.ts';
 import type { Shell } from '../../process/shell.ts';
 import type { Endpoint } from '../../redis-client/endpoint.ts';
+import { FeedTransfer } from '../feed-transfer.ts';
 import { Omissions } from '../import/omissions.ts';
 import { createIndex, describeIndex } from '../index-transfer.ts';
 import { reporting } from '../progress.ts';
@@ -138,13 +139,17 @@ async function restoreAll(
     streamEntries: new Omissions(),
   };
   const checkpoints: BackupKey[] = [];
-  let omittedIndexes: readonly string[];
+  const feeds = new FeedTransfer(target);
+  const omitted: string[] = [];
   try {
     if (selection.db === undefined && selection.match === undefined) await loadAll(strong, target);
+    for (const feed of strong.feeds())
+      if (selectsDatabase(selection, feed.db)) omitted.push(...(await feeds.add(feed, feed.db)));
     await setAll(selectedKeys(new MergedKeys(records).read(), selection), target, skipped);
-    await setAll(withoutCheckpoints(selectedKeys(strong.read(), selection), checkpoints), target, skipped);
+    await setAll(withoutCheckpoints(selectedKeys(strong.read(), selection), checkpoints), target, skipped, feeds);
     await target.finish();
-    omittedIndexes = await createIndexes(strong, target, selection);
+    omitted.push(...(await createIndexes(strong, target, selection)));
+    if (selection.match === undefined) await feeds.define();
     // An import that resumes from a checkpoint relies on all other keys.
     await setAll(checkpoints, target, skipped);
     await target.finish();
@@ -159,7 +164,7 @@ async function restoreAll(
   const losses = [
     ...skipped.unfit.lines('restored'),
     ...skipped.streamEntries.lines('restored'),
-    ...omittedIndexes.map(what => `not restored: ${what}`),
+    ...omitted.map(what => `not restored: ${what}`),
     ...missingSlots(sources),
     ...damage,
     ...checkpoints.map(
@@ -210,6 +215,7 @@ async function setAll(
   keys: AsyncIterable<BackupKey> | Iterable<BackupKey>,
   target: RestoreTarget,
   skipped: SkippedKeys,
+  feeds?: FeedTransfer,
 ): Promise<void> {
   const values = new ValueRestorer(target);
   for await (const found of keys) {
@@ -218,6 +224,7 @@ async function setAll(
       continue;
     }
     const { db, key, expiryAtMs } = found;
+    if (feeds?.isRunningStream(db, key)) continue;
     const onDamagedEntry = (id: StreamId): void =>
       skipped.streamEntries.add('damaged stream entries', Buffer.concat([key, Buffer.from(` ${textOfId(id)}`)]));
     const value = found.value instanceof Uint8Array ? found.value : storedValue(found.value, onDamagedEntry);
