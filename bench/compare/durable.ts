@@ -10,7 +10,7 @@ import { startRedis } from '../harness/start-redis.ts';
 import { median } from '../harness/statistics.ts';
 import { PASSWORD, startServers } from './builds.ts';
 import { type Comparison, medianOf, noiseCell, ratioCell } from './comparison.ts';
-import { DURABLE_KEYS, DURABLE_WARM_UP_TURNS, loadOn, unpipelinedSide, warmedUp } from './loads.ts';
+import { DURABLE_KEYS, LONG_WARM_UP_ROUNDS, loadOn, timedSide, unpipelinedSide } from './loads.ts';
 
 /** The disk thread finishes its checkpoint within this time after a load. That belongs to the load's turn, not the next side's. */
 const DEFERRED_WORK_MS = 250;
@@ -21,7 +21,7 @@ export async function compareWithWait(comparison: Comparison): Promise<string> {
 }
 
 async function compareClients({ builds, rounds, seconds }: Comparison, clients: number): Promise<string> {
-  const sideOf = async (contestant: Contestant, warmUpTurns: number, ...after: string[][]): Promise<Side> => {
+  const sideOf = (contestant: Contestant, ...after: string[][]): Side => {
     const load = loadOn(contestant);
     const value = 'x'.repeat(load.valueBytes);
     const operation = () => [['SET', benchmarkKey(Math.floor(Math.random() * DURABLE_KEYS)), value], ...after];
@@ -34,30 +34,28 @@ async function compareClients({ builds, rounds, seconds }: Comparison, clients: 
       });
       return { requests: operations, requestsPerSecond: perSecond, p99Ms };
     };
-    for (let turn = 0; turn < warmUpTurns; turn++) await run();
-    await contestant.rest();
     return { contestant, run };
   };
-  const sides: Side[] = [];
-  for (const build of builds) sides.push(await sideOf(await startServers(build, 3, 'disk'), DURABLE_WARM_UP_TURNS));
-  sides.push(await sideOf(await startRedis(2, 'always', PASSWORD), 2, ['WAIT', '1', '0']));
+  const clusters = await Promise.all(builds.map(build => startServers(build, 3, 'disk')));
+  const sides = clusters.map(cluster => sideOf(cluster));
+  sides.push(sideOf(await startRedis(2, 'always', PASSWORD), ['WAIT', '1', '0']));
   return measureAndStop(sides, rounds);
 }
 
 /** The writes of `bench/strong.ts`. */
 export async function compareWithEtcd({ builds, rounds, seconds }: Comparison): Promise<string> {
-  const sides: Side[] = [];
-  for (const build of builds) sides.push(await unpipelinedSide(await startServers(build, 3, 'disk'), seconds));
+  const clusters = await Promise.all(builds.map(build => startServers(build, 3, 'disk')));
+  const sides = clusters.map(cluster => unpipelinedSide(cluster, seconds));
   const etcd = await startEtcd(3);
   const run = (requests: number) => runH2load(etcd.port, 'Put', { ...loadOn(etcd), requests });
-  sides.push(await warmedUp(etcd, { run, seconds, turns: 2 }));
+  sides.push(timedSide(etcd, { run, seconds }));
   return measureAndStop(sides, rounds);
 }
 
 /** The ratios refer to the last side. */
 async function measureAndStop(sides: readonly Side[], rounds: number): Promise<string> {
   const withPause = (side: Side): Side => ({ ...side, run: () => side.run().finally(() => sleep(DEFERRED_WORK_MS)) });
-  const all = await alternate(sides.map(withPause), rounds);
+  const all = await alternate(sides.map(withPause), rounds, LONG_WARM_UP_ROUNDS);
   await Promise.all(sides.map(({ contestant }) => contestant.stop()));
   const rows = all.map((samples, i) => [
     sides[i]!.contestant.name,

@@ -7,11 +7,11 @@ import { mixedPipelines } from './mixed-pipelines.ts';
 export const COMMANDS = ['SET', 'GET', 'MIX', 'INCR', 'HSET', 'HGET', 'LPUSH', 'RPOP', 'ZADD'] as const;
 export type Command = (typeof COMMANDS)[number];
 
-const CALIBRATION_REQUESTS = 10_000;
+const FIRST_REQUESTS = 2_400;
 /** At least one pipeline for each connection. */
 const MIN_REQUESTS = 800;
-/** Unpipelined writes need many turns to warm up: code that runs once per batch is slow to reach the JIT. */
-export const DURABLE_WARM_UP_TURNS = 8;
+/** For unpipelined writes and job queues: code that runs once per batch is slow to reach the JIT. */
+export const LONG_WARM_UP_ROUNDS = 13;
 export const DURABLE_KEYS = 100_000;
 
 /** The options of `fill` and `runRedisBenchmark` that the parts have in common. */
@@ -30,8 +30,8 @@ export async function preload(contestant: Contestant, commands: readonly Command
   if (needs('ZADD')) await fill({ ...load, collection: 'zset', keyOf: i => `member:${digitsOf(i)}` });
 }
 
-/** A command at pipeline 16, warmed up. */
-export function pipelinedSide(contestant: Contestant, name: Command, seconds: number, db = 0): Promise<Side> {
+/** A command at pipeline 16. */
+export function pipelinedSide(contestant: Contestant, name: Command, seconds: number, db = 0): Side {
   const load = loadOn(contestant, db);
   const run =
     name === 'MIX'
@@ -43,34 +43,32 @@ export function pipelinedSide(contestant: Contestant, name: Command, seconds: nu
     await runRedisBenchmark({ ...load, command: 'LPUSH', requests: missing });
     await contestant.rest();
   };
-  return warmedUp(contestant, { run, seconds, turns: 2, prepare: name === 'RPOP' ? refillList : undefined });
+  return timedSide(contestant, { run, seconds, prepare: name === 'RPOP' ? refillList : undefined });
 }
 
-/** `SET` without pipelining, warmed up. */
-export function unpipelinedSide(contestant: Contestant, seconds: number): Promise<Side> {
+/** `SET` without pipelining. */
+export function unpipelinedSide(contestant: Contestant, seconds: number): Side {
   const load = { ...loadOn(contestant), keys: DURABLE_KEYS, pipeline: 1, command: 'SET' } as const;
   const run = (requests: number) => runRedisBenchmark({ ...load, requests });
-  return warmedUp(contestant, { run, seconds, turns: DURABLE_WARM_UP_TURNS });
+  return timedSide(contestant, { run, seconds });
 }
 
-interface WarmUp {
+interface Load {
   readonly run: (requests: number) => Promise<{ readonly requestsPerSecond: number }>;
   readonly prepare?: ((requests: number) => Promise<void>) | undefined;
   readonly seconds: number;
-  readonly turns: number;
 }
 
-/** Runs a load several times, and sizes each turn to `seconds` from the rate of the previous one. */
-export async function warmedUp(contestant: Contestant, { run, prepare, seconds, turns }: WarmUp): Promise<Side> {
-  let requests = CALIBRATION_REQUESTS;
-  for (let turn = 0; turn <= turns; turn++) {
-    await prepare?.(requests);
-    requests = Math.max(MIN_REQUESTS, Math.ceil((await run(requests)).requestsPerSecond * seconds));
-  }
-  await contestant.rest();
+/** Sizes each turn of a load to `seconds`, from the rate of the previous one. */
+export function timedSide(contestant: Contestant, { run, prepare, seconds }: Load): Side {
+  let requests = FIRST_REQUESTS;
   return {
     contestant,
     prepare: async () => prepare?.(requests),
-    run: async () => ({ ...(await run(requests)), requests }),
+    run: async () => {
+      const result = { ...(await run(requests)), requests };
+      requests = Math.max(MIN_REQUESTS, Math.ceil(result.requestsPerSecond * seconds));
+      return result;
+    },
   };
 }

@@ -1,5 +1,5 @@
 import type { Contestant } from '../harness/contestant.ts';
-import { alternate, type Sample, type Side } from '../harness/duel.ts';
+import { alternate, type Sample } from '../harness/duel.ts';
 import { grouped, markdownTable } from '../harness/report.ts';
 import { startCoterie } from '../harness/start-coterie.ts';
 import { startRedis } from '../harness/start-redis.ts';
@@ -35,11 +35,12 @@ export async function comparePipelines(comparison: Comparison): Promise<string> 
 
 /** `SET` and `GET` in the `eventual`, `quorum` and `mirror` keyspaces of `coterie start`. */
 export async function compareLeaderless(comparison: Comparison): Promise<string> {
-  const contestants: Contestant[] = [];
-  for (const { program } of comparison.builds) contestants.push(await startCoterie(3, [], 'none', { program }));
+  const contestants = await Promise.all(
+    comparison.builds.map(({ program }) => startCoterie(3, [], 'none', { program })),
+  );
   const rows: string[][] = [];
   for (const db of [0, 1, 2]) {
-    for (const contestant of contestants) await preload(contestant, ['SET'], db);
+    await Promise.all(contestants.map(contestant => preload(contestant, ['SET'], db)));
     for (const command of ['SET', 'GET'] as const) {
       const [ours, theirs] = await measure(contestants, command, db, comparison);
       const ratios = [ratioCell(theirs!, ours!, 'cpuUs'), ratioCell(ours!, theirs!, 'requestsPerSecond')];
@@ -58,7 +59,6 @@ async function measure(
   { rounds, seconds }: Comparison,
 ): Promise<Sample[][]> {
   process.stderr.write(`${command}, db ${db} …\n`);
-  const sides: Side[] = [];
-  for (const contestant of contestants) sides.push(await pipelinedSide(contestant, command, seconds, db));
+  const sides = contestants.map(contestant => pipelinedSide(contestant, command, seconds, db));
   return alternate(sides, rounds);
 }

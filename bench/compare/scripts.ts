@@ -6,7 +6,7 @@ import { grouped, markdownTable } from '../harness/report.ts';
 import { startRedis } from '../harness/start-redis.ts';
 import { PASSWORD, startServers } from './builds.ts';
 import { type Comparison, cpuCell, medianOf, noiseCell, ratioCell } from './comparison.ts';
-import { loadOn, warmedUp } from './loads.ts';
+import { LONG_WARM_UP_ROUNDS, loadOn, timedSide } from './loads.ts';
 
 export const SCRIPT_LOADS = ['Rate limiter', 'BullMQ', 'asynq', 'Laravel'] as const;
 type ScriptLoad = (typeof SCRIPT_LOADS)[number];
@@ -20,10 +20,12 @@ export async function compareScripts({ builds, rounds, seconds }: Comparison): P
   for (const [load, nodes] of SCRIPT_CASES) {
     const title = nodes === 1 ? load : `${load}, ${nodes} nodes`;
     process.stderr.write(`${title} …\n`);
-    const sides: Side[] = [];
-    for (const build of builds) sides.push(await scriptSide(await startServers(build, nodes, 'memory'), load, seconds));
-    sides.push(await scriptSide(await startRedis(nodes - 1, undefined, PASSWORD), load, seconds));
-    const [ours, theirs, redis] = await alternate(sides, rounds);
+    const contestants = await Promise.all([
+      ...builds.map(build => startServers(build, nodes, 'memory')),
+      startRedis(nodes - 1, undefined, PASSWORD),
+    ]);
+    const sides = await Promise.all(contestants.map(contestant => scriptSide(contestant, load, seconds)));
+    const [ours, theirs, redis] = await alternate(sides, rounds, LONG_WARM_UP_ROUNDS);
     await Promise.all(sides.map(({ contestant }) => contestant.stop()));
     rows.push([
       title,
@@ -40,7 +42,7 @@ export async function compareScripts({ builds, rounds, seconds }: Comparison): P
   return markdownTable(['', ...cpu, 'per second', '÷ Redis', `${name} ÷ Redis`, 'other processes'], rows);
 }
 
-/** A job queue, or the rate limiter at pipeline 16, warmed up. */
+/** A job queue, or the rate limiter at pipeline 16. */
 export async function scriptSide(contestant: Contestant, name: ScriptLoad, seconds: number): Promise<Side> {
   const load = loadOn(contestant);
   await command(contestant.servers[0]!, 'SCRIPT', 'LOAD', RATE_LIMITER);
@@ -48,5 +50,5 @@ export async function scriptSide(contestant: Contestant, name: ScriptLoad, secon
     name === 'Rate limiter'
       ? runRedisBenchmark({ ...load, command: 'EVALSHA', requests })
       : { requestsPerSecond: await measureJobs(name, load, requests) };
-  return warmedUp(contestant, { run, seconds, turns: 3 });
+  return timedSide(contestant, { run, seconds });
 }

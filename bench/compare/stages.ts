@@ -4,7 +4,7 @@ import { fileURLToPath } from 'node:url';
 import { NODE_FLAGS } from '../../src/io/process/process-tuning.ts';
 import { temporaryDirectory } from '../../test/support/temporary-directory.ts';
 import { STAGES, stageShares } from '../harness/cpu-profile.ts';
-import type { Side } from '../harness/duel.ts';
+import { type Side, warmUp } from '../harness/duel.ts';
 import { installAllQueues } from '../harness/job-queues.ts';
 import { threadSeconds } from '../harness/proc.ts';
 import { markdownTable } from '../harness/report.ts';
@@ -29,10 +29,10 @@ export function profileStages({ commands, seconds }: Comparison): Promise<string
     const intervals: Interval[] = [];
     const node = await startServers(build, 1, 'memory');
     await preload(node, commands);
-    for (const command of commands) intervals.push(...(await record(await pipelinedSide(node, command, 2 * seconds))));
+    for (const command of commands) intervals.push(...(await record(pipelinedSide(node, command, 2 * seconds))));
     await node.stop();
     const cluster = await startServers(build, 3, 'disk');
-    intervals.push(...(await record(await unpipelinedSide(cluster, 3 * seconds))).slice(0, 2));
+    intervals.push(...(await record(unpipelinedSide(cluster, 3 * seconds))).slice(0, 2));
     await cluster.stop();
     return intervals;
   });
@@ -80,8 +80,10 @@ async function tableOfStages(
   );
 }
 
-/** Runs one turn. @returns an interval for each server. */
-async function record({ contestant, prepare, run }: Side): Promise<Interval[]> {
+/** Warms up, and runs one turn. @returns an interval for each server. */
+async function record(side: Side): Promise<Interval[]> {
+  const { contestant, prepare, run } = side;
+  await warmUp([side]);
   const nowUs = () => Number(process.hrtime.bigint() / 1_000n);
   await prepare?.();
   const [before, fromUs] = [contestant.pids.map(threadSeconds), nowUs()];

@@ -40,8 +40,7 @@ export interface Length {
 const QUIET_SHARE = 0.1;
 /** The limit on rounds, as a multiple of the requested number. */
 const MAX_REPETITION = 3;
-/** The first side has been idle while the others started, and an idle node releases memory, compiled code included. */
-const UNMEASURED_ROUNDS = 5;
+const WARM_UP_ROUNDS = 8;
 
 /** A contestant with its load. */
 export interface Side {
@@ -82,13 +81,12 @@ export async function duel(each: Case, contestants: readonly Contestant[], lengt
  *
  * @returns each side's samples in round order.
  */
-export async function alternate(sides: readonly Side[], count: number): Promise<Sample[][]> {
-  for (let round = 0; round < UNMEASURED_ROUNDS; round++)
-    for (const { prepare, run, contestant } of sides) {
-      await prepare?.();
-      await run();
-      await contestant.rest();
-    }
+export async function alternate(
+  sides: readonly Side[],
+  count: number,
+  warmUpRounds = WARM_UP_ROUNDS,
+): Promise<Sample[][]> {
+  await warmUp(sides, warmUpRounds);
   const pids = sides.flatMap(({ contestant }) => contestant.pids);
   const rounds: Sample[][] = [];
   const quietRounds = () => rounds.filter(round => loudest(round) <= QUIET_SHARE).length;
@@ -96,12 +94,28 @@ export async function alternate(sides: readonly Side[], count: number): Promise<
     const round: Sample[] = new Array(sides.length);
     for (let turn = 0; turn < sides.length; turn++) {
       const index = (rounds.length + turn) % sides.length;
+      await keepAwake(sides);
       round[index] = await measure(sides[index]!, pids);
     }
     rounds.push(round);
   }
   const kept = quietest(rounds, count);
   return sides.map((_, index) => kept.map(round => round[index]!));
+}
+
+/** Runs unmeasured rounds. Sides must not warm up one after another: the first would be cold again at the end. */
+export async function warmUp(sides: readonly Side[], rounds = WARM_UP_ROUNDS): Promise<void> {
+  for (let round = 0; round < rounds; round++)
+    for (const { prepare, run, contestant } of sides) {
+      await keepAwake(sides);
+      await prepare?.();
+      await run();
+      await contestant.rest();
+    }
+}
+
+async function keepAwake(sides: readonly Side[]): Promise<void> {
+  for (const { contestant } of sides) await contestant.keepAwake();
 }
 
 /** The `count` least noisy rounds, in their original order. */
