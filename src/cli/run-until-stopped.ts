@@ -9,6 +9,7 @@ import { DataDirError } from '../io/startup/data-dir.ts';
 import { openNode, stopNode } from '../io/startup/open-node.ts';
 import type { RedisFilePorts, RunningNode } from '../io/startup/run-node.ts';
 import type { Log } from '../lib/ports/log.ts';
+import { sum } from '../lib/sum.ts';
 import { explainListenError } from './local-cluster/ports.ts';
 
 export interface RunOptions {
@@ -62,8 +63,11 @@ export async function runUntilStopped(config: Config, log: Log, options: RunOpti
   // Node.js does it at exit: too late for the other nodes of a local cluster, and never after a crash.
   flushCompileCache();
   limitV8Memory();
-  const { clients } = running.core;
-  releaseMemoryWhenIdle(() => clients.counters.totalNetInputBytes + clients.counters.totalNetOutputBytes);
+  const { clients, server } = running.core;
+  releaseMemoryWhenIdle(
+    () => clients.counters.totalNetInputBytes + clients.counters.totalNetOutputBytes,
+    () => sum(server.keyspaces().map(({ reservedBytes }) => reservedBytes)),
+  );
   running.shutdownRequested.then(() => stop('SHUTDOWN'));
   let failure: unknown;
   Promise.resolve(options.whenListening(running, stopping.signal)).catch((error: unknown) => {

@@ -3,6 +3,13 @@ import { workMeter } from '../../lib/time-slices.ts';
 import { collectGarbage } from './collect-garbage.ts';
 
 const CHECK_INTERVAL_MS = 10_000;
+/**
+ * The collection also frees the hidden classes of short-lived objects, and with them most optimized code. Compiling that
+ * again takes seconds, so after the first collection a pause between two bursts of load must not cause another.
+ */
+const LATER_IDLE_MS = 600_000;
+/** This much memory in buffers without data is worth that cost. Large requests and deleted values leave it behind. */
+const MIN_GARBAGE_BYTES = 64 << 20;
 /** A smaller young generation is not worth a full collection. */
 const MIN_RELEASED_BYTES = 4 << 20;
 /** The collection stops the process for a time that grows with the heap, and must stay below an election timeout. */
@@ -15,16 +22,24 @@ const MAX_IDLE_CLIENT_BYTES = 64 << 10;
  * and V8 leaves it at that (decision 0014). Only for a process that runs nothing but the node.
  *
  * @param clientBytes the bytes received from clients and sent to them, since the start or `CONFIG RESETSTAT`.
+ * @param dataBytes the memory that the keyspaces have reserved.
  */
-export function releaseMemoryWhenIdle(clientBytes: () => number): void {
+export function releaseMemoryWhenIdle(clientBytes: () => number, dataBytes: () => number): void {
   let workUnits = workMeter.units;
   let bytes = clientBytes();
+  let idleMs = 0;
+  let minIdleMs = CHECK_INTERVAL_MS;
   setInterval(() => {
     const isIdle = workMeter.units === workUnits && Math.abs(clientBytes() - bytes) <= MAX_IDLE_CLIENT_BYTES;
     workUnits = workMeter.units;
     bytes = clientBytes();
+    idleMs = isIdle ? idleMs + CHECK_INTERVAL_MS : 0;
     if (!isIdle || youngGenerationBytes() < MIN_RELEASED_BYTES) return;
-    if (getHeapStatistics().used_heap_size <= MAX_HEAP_BYTES) collectGarbage('last-resort');
+    const { used_heap_size, external_memory } = getHeapStatistics();
+    const isDue = idleMs >= minIdleMs || external_memory - dataBytes() >= MIN_GARBAGE_BYTES;
+    if (!isDue || used_heap_size > MAX_HEAP_BYTES) return;
+    collectGarbage('last-resort');
+    minIdleMs = LATER_IDLE_MS;
   }, CHECK_INTERVAL_MS).unref();
 }
 

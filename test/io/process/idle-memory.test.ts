@@ -3,7 +3,7 @@ import { expect, it } from 'vitest';
 
 const urlOf = (path: string): string => JSON.stringify(new URL(`../../../src/${path}`, import.meta.url));
 
-/** Grows the young generation, then prints its size after each of four kinds of interval. */
+/** Grows the young generation, then prints its size after each kind of interval. */
 const PROGRAM = `
   import { getHeapSpaceStatistics } from 'node:v8';
   import { releaseMemoryWhenIdle } from ${urlOf('io/process/idle-memory.ts')};
@@ -11,14 +11,16 @@ const PROGRAM = `
   let check;
   globalThis.setInterval = action => ((check = action), { unref() {} });
   let clientBytes = 0;
-  releaseMemoryWhenIdle(() => clientBytes);
+  let dataBytes = 1e8;
+  globalThis.data = new ArrayBuffer(dataBytes);
+  releaseMemoryWhenIdle(() => clientBytes, () => dataBytes);
   const survivors = [];
   const grow = () => {
     for (let i = 0; i < 2e6; i++) survivors[i % 2e5] = { i };
   };
   grow();
-  const sizeAfterCheck = () => {
-    check();
+  const sizeAfterCheck = (checks = 1) => {
+    while (checks-- > 0) check();
     return getHeapSpaceStatistics().find(space => space.space_name === 'new_space').physical_space_size >> 20;
   };
   workMeter.units++;
@@ -27,9 +29,17 @@ const PROGRAM = `
   const withPubSub = sizeAfterCheck();
   clientBytes += 5_000;
   const idle = sizeAfterCheck();
+  grow();
+  workMeter.units++;
+  const betweenBursts = sizeAfterCheck(60);
+  const idleAgain = sizeAfterCheck();
+  grow();
+  workMeter.units++;
+  dataBytes = 0;
+  const afterDeletion = sizeAfterCheck(2);
   globalThis.ballast = Array.from({ length: 100 }, () => new Array(2 ** 17).fill(0.5));
   grow();
-  console.log(JSON.stringify({ withKeys, withPubSub, idle, withLargeHeap: sizeAfterCheck() }));`;
+  console.log(JSON.stringify({ withKeys, withPubSub, idle, betweenBursts, idleAgain, afterDeletion, withLargeHeap: sizeAfterCheck() }));`;
 
 it("a process shrinks V8's young generation, unless it is busy or the pause would be long", () => {
   const flags = ['--max-semi-space-size=16', '--input-type=module', '--eval', PROGRAM];
@@ -38,4 +48,7 @@ it("a process shrinks V8's young generation, unless it is busy or the pause woul
   expect(mib.withPubSub).toBeGreaterThanOrEqual(16);
   expect(mib.withLargeHeap).toBeGreaterThanOrEqual(16);
   expect(mib.idle).toBeLessThan(8);
+  expect(mib.betweenBursts).toBeGreaterThanOrEqual(16);
+  expect(mib.afterDeletion).toBeLessThan(8);
+  expect(mib.idleAgain).toBeLessThan(8);
 });
