@@ -1,4 +1,5 @@
 import { isInfinite } from '../../protocol/redis/decimals.ts';
+import { decimalBytes } from '../../protocol/resp/decimal.ts';
 import { parseShortInteger } from '../../protocol/resp/int64.ts';
 import { type Increment, NOT_A_FLOAT, NOT_AN_INTEGER, sumWith } from '../../storage/operations/increment.ts';
 import { latin1Of, MAX_NUMBER_BYTES } from '../../storage/records/counter-crdt.ts';
@@ -42,7 +43,7 @@ function addShort({ args, keys, reply }: DatasetContext): boolean {
   const stored = hash.get(args[2]!);
   const before = stored === undefined ? 0 : parseShortInteger(stored);
   if (before === undefined) return false;
-  hash.set(args[2]!, Buffer.from(`${before + amount}`, 'latin1'), 'sum');
+  hash.set(args[2]!, decimalBytes(before + amount), 'sum');
   reply.integer(before + amount);
   return true;
 }

@@ -3,7 +3,7 @@ import { MINUS, PLUS } from '../../protocol/resp/ascii.ts';
 import { CommandError } from '../../protocol/resp/command-error.ts';
 import { parseInteger } from '../../protocol/resp/int64.ts';
 import type { SortedSet, Span } from '../../types/collections/interfaces.ts';
-import { integerOf, textOf } from '../core/arguments.ts';
+import { integerOf, isKeyword, textOf } from '../core/arguments.ts';
 
 /** Resolves a range to positions. */
 export type MemberRange = (members: SortedSet) => Span;
@@ -28,6 +28,8 @@ export function scoreRange(min: Buffer, max: Buffer, logVersion: number): Member
 
 /** Parses a score with an optional `(`. Like `strtod` in Redis, it skips whitespace and reads an empty string as 0. */
 function parseScoreBound(argument: Buffer, logVersion: number): Bound<number> | undefined {
+  if (isKeyword(argument, '-inf')) return { value: Number.NEGATIVE_INFINITY, isExclusive: false };
+  if (isKeyword(argument, '+inf')) return { value: Number.POSITIVE_INFINITY, isExclusive: false };
   const integer = parseInteger(argument);
   if (Number.isSafeInteger(integer)) return { value: integer!, isExclusive: false };
   const isExclusive = argument[0] === OPEN;

@@ -1,4 +1,4 @@
-import { ZERO } from './ascii.ts';
+import { MINUS, ZERO } from './ascii.ts';
 
 /** The longest number that `writeDecimal` writes, and a sign. */
 export const MAX_DECIMAL_BYTES = 17;
@@ -36,4 +36,15 @@ function digitsOf(value: number): number {
   let digits = 2;
   for (let bound = 100; value >= bound; bound *= 10) digits++;
   return digits;
+}
+
+const scratch = new Uint8Array(MAX_DECIMAL_BYTES);
+
+/** The text of a safe integer. −0 has no sign. */
+export function decimalBytes(integer: number): Buffer {
+  scratch[0] = MINUS;
+  const length = writeDecimal(scratch, integer < 0 ? 1 : 0, Math.abs(integer));
+  const bytes = Buffer.allocUnsafe(length);
+  for (let i = 0; i < length; i++) bytes[i] = scratch[i]!;
+  return bytes;
 }

@@ -155,7 +155,7 @@ export class ReplyWriter {
 
   /** A bulk string in UTF-8. */
   bulkString(text: string): void {
-    const size = Buffer.byteLength(text);
+    const size = isShortAscii(text) ? text.length : Buffer.byteLength(text);
     this.#header(DOLLAR, size);
     this.#text(text, size);
     this.#crlf();
@@ -278,8 +278,11 @@ export class ReplyWriter {
     const block = this.#buffer.reserve(1);
     block[this.#buffer.end] = type;
     this.#buffer.advanceTo(this.#buffer.end + 1);
-    const oneLine = text.replaceAll(/[\r\n]/g, ' ');
-    this.#text(oneLine, Buffer.byteLength(oneLine));
+    if (isShortAscii(text)) this.#text(text, text.length);
+    else {
+      const oneLine = text.replaceAll(/[\r\n]/g, ' ');
+      this.#text(oneLine, Buffer.byteLength(oneLine));
+    }
     this.#crlf();
   }
 
@@ -290,6 +293,23 @@ export class ReplyWriter {
       return;
     }
     const block = this.#buffer.reserve(size);
-    this.#buffer.advanceTo(this.#buffer.end + block.write(text, this.#buffer.end));
+    const { end } = this.#buffer;
+    if (size > SHORT_TEXT || size !== text.length) block.write(text, end);
+    else for (let i = 0; i < size; i++) block[end + i] = text.charCodeAt(i);
+    this.#buffer.advanceTo(end + size);
   }
+}
+
+/** Up to this length a loop is faster than a call into the runtime. */
+const SHORT_TEXT = 12;
+
+/** False if the text has a line break. */
+function isShortAscii(text: string): boolean {
+  const { length } = text;
+  if (length > SHORT_TEXT) return false;
+  for (let i = 0; i < length; i++) {
+    const code = text.charCodeAt(i);
+    if (code <= CR || code > 0x7f) return false;
+  }
+  return true;
 }

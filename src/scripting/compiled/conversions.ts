@@ -34,9 +34,11 @@ export function isTrue(value: Value): boolean {
 export function parseNumber(value: Value, parse: (numeral: LuaString) => Value = fallBack): number | undefined {
   if (!(value instanceof LuaString)) return typeof value === 'number' ? value : undefined;
   meter.spend(STEPS.numberText);
-  if (!DECIMAL.test(value.text)) return NO_NUMERAL.test(value.text) ? undefined : (parse(value) as number | undefined);
+  const { shortInteger } = value;
+  if (shortInteger === undefined && !DECIMAL.test(value.text))
+    return NO_NUMERAL.test(value.text) ? undefined : (parse(value) as number | undefined);
   meter.spend(STEPS_PER_DIGIT * value.length);
-  return Number(value.text);
+  return shortInteger ?? Number(value.text);
 }
 
 export function toNumber(value: Value): number {

@@ -1,4 +1,7 @@
+import { ZERO } from '../../protocol/resp/ascii.ts';
 import { bytesOfText, copyOf, latin1Of, SHORT_BYTES } from '../lua/stack-reader.ts';
+
+const EXACT_DIGITS = 15;
 
 /**
  * A Lua string, as bytes, as latin1 text, or both. Most strings only pass from arguments, constants and replies to
@@ -52,6 +55,18 @@ export class LuaString {
       hash ^= (hash << 5) + (hash >>> 2) + this.#byteAt(end - 1);
     this.#hash = hash;
     return hash;
+  }
+
+  /** The number, if the string consists of a few digits. */
+  get shortInteger(): number | undefined {
+    if (this.length === 0 || this.length > EXACT_DIGITS) return undefined;
+    let integer = 0;
+    for (let i = 0; i < this.length; i++) {
+      const digit = this.#byteAt(i) - ZERO;
+      if (digit < 0 || digit > 9) return undefined;
+      integer = 10 * integer + digit;
+    }
+    return integer;
   }
 
   equals(other: LuaString): boolean {

@@ -3,6 +3,7 @@ import { SINCE } from '../../protocol/redis/log-version.ts';
 import { printfG } from '../../protocol/redis/printf-g.ts';
 import { redisVersionIn } from '../../protocol/redis/redis-version.ts';
 import { shortestDouble } from '../../protocol/redis/shortest-double.ts';
+import { decimalBytes } from '../../protocol/resp/decimal.ts';
 import { errorIn, isErrorReply } from '../../protocol/resp/encoded-reply.ts';
 import { toInt } from '../lua/libraries/c-integers.ts';
 import {
@@ -254,8 +255,8 @@ function argumentAt(lua: LuaStack, index: number): Buffer {
 
 /** Lua itself would round a number to 14 digits. */
 export function numberArgument({ version }: LuaStack, number: number): Buffer {
-  // Adding 0 turns −0 into 0.
-  return bytesOfText(version >= SINCE.redis72 ? shortestDouble(number + 0) : printfG(number, 17, version));
+  if (version < SINCE.redis72) return bytesOfText(printfG(number, 17, version));
+  return Number.isSafeInteger(number) ? decimalBytes(number) : bytesOfText(shortestDouble(number));
 }
 
 function versionFields(logVersion: number): { readonly REDIS_VERSION_NUM: number; readonly REDIS_VERSION: string } {

@@ -1,6 +1,6 @@
 /** The usual size of a page. */
 export const PAGE_BYTES = 1 << 20;
-const MIN_PAGE_BYTES = 4 << 10;
+export const MIN_PAGE_BYTES = 4 << 10;
 const MAX_PAGE_BYTES = 64 << 20;
 /** A `BlockRef` has 16 bits for the block. */
 export const MAX_BLOCKS_PER_PAGE = 1 << 16;

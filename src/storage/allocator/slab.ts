@@ -1,5 +1,5 @@
 import { assert } from '../../lib/assert.ts';
-import { blockBytesOf, MAX_BLOCK_BYTES, nextPageBytes, sizeClassOf } from './size-classes.ts';
+import { blockBytesOf, MAX_BLOCK_BYTES, MIN_PAGE_BYTES, nextPageBytes, sizeClassOf } from './size-classes.ts';
 import { type BlockRef, SlabPage } from './slab-page.ts';
 
 /**
@@ -233,7 +233,9 @@ export class Slab {
   }
 
   #takePage(bytes: number): SlabPage {
-    const spareAt = this.#spares.findLastIndex(page => page.bytes.length === bytes);
+    // The first pages of most classes differ slightly in size.
+    const maxBytes = Math.max(bytes, MIN_PAGE_BYTES);
+    const spareAt = this.#spares.findLastIndex(({ bytes: { length } }) => length >= bytes && length <= maxBytes);
     if (spareAt >= 0) return this.#spares.splice(spareAt, 1)[0]!;
     this.releaseSpares(SPARE_PAGES);
     this.#reservedBytes += bytes;

@@ -1,3 +1,4 @@
+import { copyBytes } from '../../lib/byte-range.ts';
 import type { ProducedMessage } from '../../protocol/rdb/streams.ts';
 import type { SortedMap } from '../collections/interfaces.ts';
 import type { StreamId } from './stream-id.ts';
@@ -32,6 +33,7 @@ const ENTRY = 6;
 
 const MAX_NUMBER = (1n << 64n) - 1n;
 const MAX_ID_BYTES = 18;
+const scratch = Buffer.alloc(MAX_ID_BYTES);
 /** The prefix of a group's keys: the kind byte and the group's number. */
 const GROUP_BYTES = 5;
 
@@ -123,10 +125,11 @@ function prefixOf(kind: number, ...numbers: readonly number[]): Buffer {
 
 /** Appends an encoded ID to a prefix. */
 export function keyWithId(prefix: Buffer, id: StreamId): Buffer {
-  const key = Buffer.allocUnsafe(prefix.length + MAX_ID_BYTES);
-  key.set(prefix);
-  const sequenceAt = writeNumber(key, prefix.length, id >> 64n);
-  return key.subarray(0, writeNumber(key, sequenceAt, id & MAX_NUMBER));
+  const length = writeNumber(scratch, writeNumber(scratch, 0, id >> 64n), id & MAX_NUMBER);
+  const key = Buffer.allocUnsafe(prefix.length + length);
+  copyBytes(prefix, 0, key, 0, prefix.length);
+  copyBytes(scratch, 0, key, prefix.length, length);
+  return key;
 }
 
 /** Changes a key into that of the next ID, which is faster than encoding it. @returns false if that takes more than its last byte. */

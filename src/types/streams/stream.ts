@@ -142,7 +142,7 @@ export class Stream {
 
   /** Removes entries by position. Unlike `delete`, this leaves `maxDeletedId` unchanged. */
   trim(position: number, count: number): void {
-    this.#map.remove(this.#firstEntry() + position, count);
+    if (count > 0) this.#map.remove(this.#firstEntry() + position, count);
   }
 
   /** The entries per node: 100, or 10 or 1 if that many of average size would not fit into one of Redis's nodes. */

@@ -53,14 +53,14 @@ export function scopeOf(request: Calls): Scope {
     return { kind: 'run', slots: scopes.map(scope => (scope.kind === 'slot' ? scope.slot : undefined)) };
   }
   if (watched === undefined) return scopeOfCommand(commands[0]!, resolved[0]);
-  const slots = new Set(watched.map(({ key }) => slotOf(key)));
-  for (const [i, args] of commands.entries()) {
-    const scope = nestedScopeOf(resolved[i]!, args);
+  const slots = watched.map(({ key }) => slotOf(key));
+  for (let i = 0; i < commands.length; i++) {
+    const scope = nestedScopeOf(resolved[i]!, commands[i]!);
     if (scope.kind === 'refused') return scope;
-    if (scope.kind === 'slot') slots.add(scope.slot);
+    if (scope.kind === 'slot') slots.push(scope.slot);
   }
-  const [slot, other] = slots;
-  if (other !== undefined) return { kind: 'refused', command: 'exec', error: CROSS_SLOT };
+  const slot = slots[0];
+  if (slots.some(other => other !== slot)) return { kind: 'refused', command: 'exec', error: CROSS_SLOT };
   return slot === undefined ? KEYLESS : { kind: 'slot', slot };
 }
 
@@ -130,6 +130,7 @@ function scopeOfInternal(args: readonly Buffer[]): Scope {
 
 /** The scope of a command that must run in one shard, as in a transaction or script. The errors are Redis Cluster's. */
 export function nestedScopeOf(command: RegisteredCommand, args: readonly Buffer[]): Scope {
+  if (command.hasOneKey) return { kind: 'slot', slot: slotOf(args[1]!) };
   if (command.fullName === 'swapdb') return refusal(command, 'ERR SWAPDB is not allowed in cluster mode');
   if (isOnAllKeys(command) || changesScripts(command))
     return refusal(

@@ -61,7 +61,9 @@ export class BatchExecution {
     for (let r = 0; r < requests.length; r++) {
       const request = requests[r]!;
       if (this.#hasTurn(r) && this.#serves(request)) {
-        yield* isTransaction(request) ? this.#runTransaction(request) : this.#runCommands(request, r, prefetcher);
+        yield* isTransaction(request)
+          ? this.#runTransaction(request, prefetcher)
+          : this.#runCommands(request, r, prefetcher);
         this.#budget.chargeRequest(request, r);
       }
       ends.push(reply.byteLength);
@@ -132,7 +134,7 @@ export class BatchExecution {
     this.#runner.checkMemory(script);
   }
 
-  *#runTransaction(request: Request): Steps<void> {
+  *#runTransaction(request: Request, prefetcher: BatchPrefetcher | undefined): Steps<void> {
     const { reply, mode, execution, executor, feeds } = this.#runner;
     const { commands, watched } = request;
     const resolved = commandsOf(request);
@@ -153,6 +155,7 @@ export class BatchExecution {
       const command = resolved[c];
       const replyStart = reply.byteLength;
       const { memoryRefusals } = executor;
+      prefetcher?.advance(this.#databases, request);
       const isSkipped = skipsWrites && command?.isWrite && command.definition !== DEL_IF_FAILED;
       const rest = isSkipped ? void reply.error(SKIPPED_WRITE) : this.#call(command, commands[c]!, request.isRead);
       if (rest !== undefined) yield* rest;

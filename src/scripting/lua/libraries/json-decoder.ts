@@ -139,7 +139,7 @@ export class JsonDecoder {
   }
 
   #next(): Token {
-    this.#match(WHITESPACE);
+    if ((this.#text[this.#at] ?? '') <= ' ') this.#match(WHITESPACE);
     this.#start = this.#at;
     const first = this.#text[this.#at] ?? '';
     // A NUL ends the text, as in C.
@@ -198,8 +198,9 @@ export class JsonDecoder {
 
   #match(pattern: RegExp): string | undefined {
     pattern.lastIndex = this.#at;
-    const found = pattern.exec(this.#text)?.[0];
-    if (found !== undefined) this.#at += found.length;
+    if (!pattern.test(this.#text)) return undefined;
+    const found = this.#text.slice(this.#at, pattern.lastIndex);
+    this.#at = pattern.lastIndex;
     return found;
   }
 }

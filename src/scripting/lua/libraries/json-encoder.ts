@@ -161,7 +161,9 @@ const STEPS_PER_ADDED = 8;
 
 function quoted(lua: LuaStack, index: number): string {
   const text = lua.text(index);
-  const json = text.replace(lua.version < SINCE.redisLua ? NOT_PLAIN_IN_1 : NOT_PLAIN, escaped);
+  const notPlain = lua.version < SINCE.redisLua ? NOT_PLAIN_IN_1 : NOT_PLAIN;
+  // `replace` with a function is slow even without a match.
+  const json = text.search(notPlain) < 0 ? text : text.replace(notPlain, escaped);
   lua.chargeSteps(STEPS_PER_ADDED * (json.length - text.length) + (text.length >>> 3), SINCE.libraryCharges);
   return `"${json}"`;
 }
