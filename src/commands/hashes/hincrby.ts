@@ -3,6 +3,7 @@ import { decimalBytes } from '../../protocol/resp/decimal.ts';
 import { parseShortInteger } from '../../protocol/resp/int64.ts';
 import { type Increment, NOT_A_FLOAT, NOT_AN_INTEGER, sumWith } from '../../storage/operations/increment.ts';
 import { latin1Of, MAX_NUMBER_BYTES } from '../../storage/records/counter-crdt.ts';
+import type { DatasetKeys } from '../../types/dataset/dataset-keys.ts';
 import type { DatasetCommand } from '../core/command.ts';
 import type { DatasetContext } from '../core/context.ts';
 import { HASH_DEFAULTS } from './hset-hget.ts';
@@ -19,7 +20,11 @@ const HINCRBY: DatasetCommand = {
   ...NUMBER_DEFAULTS,
   name: 'hincrby',
   summary: 'Increment a hash field by an integer',
-  run: context => void (addShort(context) || addToField(context, true)),
+  run(context) {
+    const sum = addShortToField(context.keys, context.args);
+    if (sum === undefined) addToField(context, true);
+    else context.reply.integer(sum);
+  },
 };
 
 const HINCRBYFLOAT: DatasetCommand = {
@@ -35,17 +40,16 @@ const HASH_VALUE_ERRORS = new Map([
   [NOT_A_FLOAT, 'ERR hash value is not a float'],
 ]);
 
-/** The common case, without BigInt. @returns false if a number is not a short integer; nothing has changed then. */
-function addShort({ args, keys, reply }: DatasetContext): boolean {
+/** The common case, without BigInt. @returns the sum; undefined, without a change, if a number is not a short integer. */
+export function addShortToField(keys: DatasetKeys, args: readonly Buffer[]): number | undefined {
   const amount = parseShortInteger(args[3]!);
-  if (amount === undefined) return false;
+  if (amount === undefined) return undefined;
   const hash = keys.open(args[1]!, 'hash');
   const stored = hash.get(args[2]!);
   const before = stored === undefined ? 0 : parseShortInteger(stored);
-  if (before === undefined) return false;
+  if (before === undefined) return undefined;
   hash.set(args[2]!, decimalBytes(before + amount), 'sum');
-  reply.integer(before + amount);
-  return true;
+  return before + amount;
 }
 
 function addToField({ args, keys, reply }: DatasetContext, isInteger: boolean): void {

@@ -143,7 +143,7 @@ interface Search {
  * A match is usually near the end at which the search starts, so the search begins with a short range and doubles it.
  * In earlier log versions it visits whole slices, and scripts are charged for those.
  */
-const FIRST_RANGE = 8;
+export const FIRST_RANGE = 8;
 
 /**
  * Finds the elements of a list that equal `element`.

@@ -1,9 +1,10 @@
 import { SINCE } from '../../protocol/redis/log-version.ts';
+import { STAR } from '../../protocol/resp/ascii.ts';
 import { CommandError } from '../../protocol/resp/command-error.ts';
 import { REFERENCE_POLICIES, type ReferencePolicy } from '../../types/streams/references.ts';
 import { NODE_ENTRIES } from '../../types/streams/stream.ts';
 import { parseId, type StreamId } from '../../types/streams/stream-id.ts';
-import { integerOf, isKeyword, keywordIn } from '../core/arguments.ts';
+import { integerOf, isKeyword, isSymbol, keywordIn } from '../core/arguments.ts';
 import { SYNTAX_ERROR } from '../core/errors.ts';
 
 /** The trimming strategy of `XADD` and `XTRIM`. */
@@ -50,6 +51,7 @@ export function parseTrimOptions(args: readonly Buffer[], isAdd: boolean, logVer
   let i = 2;
   for (; i < args.length; i++) {
     const option = args[i]!;
+    if (isAdd && isSymbol(option, STAR)) break;
     const more = args.length - 1 - i;
     const isLength = isKeyword(option, 'maxlen');
     if ((isLength || isKeyword(option, 'minid')) && more > 0) {

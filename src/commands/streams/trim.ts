@@ -22,7 +22,7 @@ function excessOf(stream: Stream, { keeps }: Trim): number {
   return typeof keeps === 'bigint' ? stream.countBefore(keeps) : Math.max(0, stream.length - keeps);
 }
 
-function trimmedCount(stream: Stream, trim: Trim, logVersion: number): number {
+export function trimmedCount(stream: Stream, trim: Trim, logVersion: number): number {
   const excess = excessOf(stream, trim);
   if (!trim.isApproximate || excess === 0) return excess;
   const nodeEntries = logVersion >= SINCE.redis88 ? stream.nodeEntries : NODE_ENTRIES;

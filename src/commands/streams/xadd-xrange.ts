@@ -85,7 +85,7 @@ function append(
 }
 
 /** @throws CommandError */
-function newId(
+export function newId(
   stream: Stream,
   given: ReturnType<typeof parseNewId> | undefined,
   nowMs: number,

@@ -38,13 +38,17 @@ function digitsOf(value: number): number {
   return digits;
 }
 
-const scratch = new Uint8Array(MAX_DECIMAL_BYTES);
+/** The length of a safe integer's text. */
+export function decimalLength(integer: number): number {
+  let length = integer < 0 ? 2 : 1;
+  for (let power = 10; power <= Math.abs(integer); power *= 10) length++;
+  return length;
+}
 
 /** The text of a safe integer. −0 has no sign. */
 export function decimalBytes(integer: number): Buffer {
-  scratch[0] = MINUS;
-  const length = writeDecimal(scratch, integer < 0 ? 1 : 0, Math.abs(integer));
-  const bytes = Buffer.allocUnsafe(length);
-  for (let i = 0; i < length; i++) bytes[i] = scratch[i]!;
+  const bytes = Buffer.allocUnsafe(decimalLength(integer));
+  bytes[0] = MINUS;
+  writeDecimal(bytes, integer < 0 ? 1 : 0, Math.abs(integer));
   return bytes;
 }

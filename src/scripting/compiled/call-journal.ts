@@ -1,11 +1,11 @@
-import type { RegisteredCommand } from '../../commands/core/registered-command.ts';
 import { assert } from '../../lib/assert.ts';
-import type { CallResult, ScriptHost, StepCounter } from '../scripts/script-host.ts';
+import { DirectReply } from '../direct/direct-handler.ts';
+import type { Callee, CallResult, ScriptHost, StepCounter } from '../scripts/script-host.ts';
 import { fallBack } from './meter.ts';
 
 interface RecordedCall {
   readonly args: readonly Buffer[];
-  readonly result: CallResult;
+  readonly result: CallResult | DirectReply;
   readonly steps: number;
 }
 
@@ -44,23 +44,28 @@ export class CallJournal implements ScriptHost {
     return this.#host.commandSlices + (this.#replayed ?? 0);
   }
 
-  call(args: readonly Buffer[], protocol: 2 | 3, script: StepCounter, named?: RegisteredCommand): CallResult {
-    if (this.#replayed === undefined) return this.#record(args, protocol, script, named);
+  call(args: readonly Buffer[], protocol: 2 | 3, script: StepCounter): CallResult {
+    if (this.#replayed === undefined) return this.#record(args, this.#host.call(args, protocol, this), script);
     const recorded = this.#calls[this.#replayed];
     if (recorded === undefined) return this.#host.call(args, protocol, script);
     assert(args.length === recorded.args.length && args.every((arg, i) => arg.equals(recorded.args[i]!)), MISMATCH);
     this.#replayed++;
     script.chargeSteps(recorded.steps);
-    return recorded.result;
+    return recorded.result instanceof DirectReply ? recorded.result.encode() : recorded.result;
   }
 
-  #record(args: readonly Buffer[], protocol: 2 | 3, script: StepCounter, named?: RegisteredCommand): CallResult {
+  /** Only compiled code calls this, so there is nothing to replay. */
+  callResolved(args: readonly Buffer[], callee: Callee, script: StepCounter): CallResult | DirectReply {
+    return this.#record(args, this.#host.callResolved(args, callee, this), script);
+  }
+
+  #record<Result extends RecordedCall['result']>(args: readonly Buffer[], result: Result, script: StepCounter): Result {
+    const steps = this.#steps;
     this.#steps = 0;
-    const result = this.#host.call(args, protocol, this, named);
-    this.#calls.push({ args, result, steps: this.#steps });
+    this.#calls.push({ args, result, steps });
     // Only WebAssembly can wait for a command that takes several time slices.
     if (result === undefined || this.#calls.length >= this.#maxCalls) return fallBack();
-    script.chargeSteps(this.#steps);
+    script.chargeSteps(steps);
     return result;
   }
 

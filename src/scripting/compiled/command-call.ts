@@ -1,11 +1,14 @@
-import type { RegisteredCommand } from '../../commands/core/registered-command.ts';
 import { knownCommand, TABLE } from '../../commands/execution/command-lookup.ts';
 import { isErrorReply } from '../../protocol/resp/encoded-reply.ts';
+import { DIRECT_HANDLERS } from '../direct/all-handlers.ts';
+import { DirectReply, type DirectValue, OK } from '../direct/direct-handler.ts';
 import { numberArgument, type RedisLibrary, STEPS_PER_SHORT_CALL, stepsOfArgument } from '../scripts/redis-library.ts';
 import { pushReply } from '../scripts/reply-to-lua.ts';
+import type { Callee } from '../scripts/script-host.ts';
+import { interned } from './conversions.ts';
 import { LuaString } from './lua-string.ts';
 import { fallBack, meter, STEPS } from './meter.ts';
-import type { LuaFunction } from './table.ts';
+import { type LuaFunction, LuaTable, type Value } from './table.ts';
 import type { ValueStack } from './value-stack.ts';
 
 /** `redis.call` or `redis.pcall` for compiled code. The arguments bypass the stack, and any error falls back. */
@@ -22,7 +25,10 @@ export function commandCall(redis: RedisLibrary, stack: ValueStack, raises: bool
       steps += STEPS.stackValue + stepsOfArgument(given) + args[i]!.length;
     }
     meter.spend(steps);
-    const reply = redis.host.call(args, redis.protocol, stack, commandNamed(name));
+    const { host, protocol } = redis;
+    const callee = protocol === 2 ? calleeNamed(name) : undefined;
+    const reply = callee === undefined ? host.call(args, protocol, stack) : host.callResolved(args, callee, stack);
+    if (reply instanceof DirectReply) return [luaValueOf(reply.value)];
     if (reply === undefined || (raises && isErrorReply(reply))) return fallBack();
     stack.reset(values, 0);
     pushReply(stack, reply);
@@ -31,10 +37,38 @@ export function commandCall(redis: RedisLibrary, stack: ValueStack, raises: bool
 }
 
 /** A name is nearly always a constant, so each call site looks it up once. Undefined for a container of subcommands. */
-function commandNamed(name: LuaString): RegisteredCommand | undefined {
+function calleeNamed(name: LuaString): Callee | undefined {
   if (name.binding?.table !== TABLE) {
     const command = knownCommand([name.bytes]);
-    name.binding = { table: TABLE, value: command?.subcommands === undefined ? command : undefined };
+    const isWhole = command !== undefined && command.subcommands === undefined;
+    name.binding = { table: TABLE, value: isWhole ? { command, direct: DIRECT_HANDLERS.get(command) } : undefined };
   }
-  return name.binding.value as RegisteredCommand | undefined;
+  return name.binding.value as Callee | undefined;
+}
+
+const [STATUS_FIELD, STATUS_OK] = [LuaString.ofText('ok'), LuaString.ofText('OK')];
+
+/** The value that `pushReply` makes of the encoded reply, at the same charge. */
+function luaValueOf(value: DirectValue): Value {
+  meter.spend(STEPS.stackValue);
+  if (typeof value === 'number') return value;
+  if (typeof value === 'string') return interned(value);
+  if (value === null) return false;
+  if (value === OK) return statusTable();
+  if (!Array.isArray(value)) {
+    meter.intern(value.length);
+    return LuaString.ofBytes(value, 0, value.length);
+  }
+  const table = new LuaTable(value.length, 0);
+  for (let i = 0; i < value.length; i++) table.set(i + 1, luaValueOf(value[i]!));
+  return table;
+}
+
+function statusTable(): LuaTable {
+  meter.spend(STEPS.stackValue);
+  meter.intern(STATUS_FIELD.length);
+  meter.intern(STATUS_OK.length);
+  const table = new LuaTable(0, 2);
+  table.set(STATUS_FIELD, STATUS_OK);
+  return table;
 }

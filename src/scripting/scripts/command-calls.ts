@@ -9,7 +9,9 @@ import { BlockPool } from '../../protocol/resp/block-pool.ts';
 import { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
 import { OUT_OF_MEMORY } from '../../storage/operations/outcome.ts';
 import { KEY_BYTES } from '../../types/dataset/dataset.ts';
-import type { CallResult, ScriptHost, StepCounter } from './script-host.ts';
+import { STEPS_PER_ELEMENT } from '../../types/dataset/shared-state.ts';
+import { DECLINED, type DirectHandler, DirectReply, type DirectResult } from '../direct/direct-handler.ts';
+import type { Callee, CallResult, ScriptHost, StepCounter } from './script-host.ts';
 import { chargeOfCommand, type FastTier } from './short-runs.ts';
 
 /**
@@ -86,6 +88,8 @@ export interface ScriptPorts {
   readonly scriptCompiler?: FastTier | undefined;
   /** The error if the call leaves the script's slot in a sharded keyspace. */
   checkSlots?(command: RegisteredCommand, args: readonly Buffer[]): string | undefined;
+  /** Accounts for a call, and tries its direct handler. If that declines, `run` must follow. */
+  beginCall(command: RegisteredCommand, args: readonly Buffer[], direct?: DirectHandler): DirectResult;
   /** Runs a command, which writes its reply to `executor.keys.reply`. */
   run(command: RegisteredCommand, args: readonly Buffer[]): void;
 }
@@ -153,12 +157,28 @@ export class CommandCalls implements ScriptHost {
     return Math.max(MIN_WRITE_LIMIT, limitBytes || DEFAULT_WRITE_LIMIT, 2 * this.#bytesBefore);
   }
 
-  call(given: readonly Buffer[], protocol: 2 | 3, script: StepCounter, named?: RegisteredCommand): CallResult {
-    this.#reply.protocol = protocol;
-    const args = this.#ports.permissions.translate(given);
-    const command = args === given && named !== undefined ? named : args && knownCommand(args);
-    this.#isAtomic = command?.isWrite === true && this.#policy.version >= SINCE.atomicCalls;
-    return this.#runSlice(script, () => this.#begin(command, args ?? given));
+  call(given: readonly Buffer[], protocol: 2 | 3, script: StepCounter): CallResult {
+    const translated = this.#ports.permissions.translate(given);
+    const command = translated && knownCommand(translated);
+    const args = translated ?? given;
+    const error = this.#admit(command, args);
+    if (error === undefined) this.#ports.beginCall(command!, args);
+    return this.#start(error ?? command!, args, protocol, script);
+  }
+
+  callResolved(args: readonly Buffer[], { command, direct }: Callee, script: StepCounter): CallResult | DirectReply {
+    if (this.#ports.permissions.translate(args) !== args) return this.call(args, 2, script);
+    const { work } = this.#executor.keys.dataset;
+    const { visited } = work;
+    const error = this.#admit(command, args);
+    const value = error === undefined ? this.#ports.beginCall(command, args, direct) : DECLINED;
+    if (value === DECLINED) return this.#start(error ?? command, args, 2, script);
+    const reply = new DirectReply(value);
+    const steps = STEPS_PER_ELEMENT * (work.visited - visited);
+    this.commandSlices++;
+    this.charge += steps + chargeOfCommand(reply.length);
+    script.chargeSteps(steps);
+    return reply;
   }
 
   proceed(script = STOPPED_SCRIPT): CallResult {
@@ -192,16 +212,30 @@ export class CommandCalls implements ScriptHost {
     script.chargeSteps(this.charge - charge);
     if (this.#executor.isRunning) return undefined;
     const reply = this.#reply.take();
-    this.charge += chargeOfCommand(reply);
+    this.charge += chargeOfCommand(reply.length);
     return reply;
   }
 
-  #begin(command: RegisteredCommand | undefined, args: readonly Buffer[]): void {
+  /** @returns the error if the script may not make this call. */
+  #admit(command: RegisteredCommand | undefined, args: readonly Buffer[]): string | undefined {
     const error = this.#refusalOf(command, args);
-    this.wasRefusedMemory ||= error === OUT_OF_MEMORY.error;
-    if (error !== undefined) return this.#reply.error(error);
-    this.#hasWritten ||= command!.isWrite;
-    this.#ports.run(command!, args);
+    this.#isAtomic = command?.isWrite === true && this.#policy.version >= SINCE.atomicCalls;
+    if (error === undefined) this.#hasWritten ||= command!.isWrite;
+    else this.wasRefusedMemory ||= error === OUT_OF_MEMORY.error;
+    return error;
+  }
+
+  /** Runs the first time slice of a command, or replies with an error. */
+  #start(
+    command: RegisteredCommand | string,
+    args: readonly Buffer[],
+    protocol: 2 | 3,
+    script: StepCounter,
+  ): CallResult {
+    this.#reply.protocol = protocol;
+    return this.#runSlice(script, () =>
+      typeof command === 'string' ? this.#reply.error(command) : this.#ports.run(command, args),
+    );
   }
 
   /** The error texts are Redis's (script.c, `scriptCall`). */

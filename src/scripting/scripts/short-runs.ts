@@ -24,8 +24,8 @@ export function chargeOfRun({ args }: ScriptCall, host: ScriptHost): number {
 }
 
 /** The charge for a command, without the elements that it visits. */
-export function chargeOfCommand(reply: Buffer): number {
-  return STEPS_PER_COMMAND + STEPS_PER_BYTE * reply.length;
+export function chargeOfCommand(replyBytes: number): number {
+  return STEPS_PER_COMMAND + STEPS_PER_BYTE * replyBytes;
 }
 
 /** @param steps those of the run itself, without `compileSteps`. */

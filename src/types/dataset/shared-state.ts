@@ -2,7 +2,7 @@ import { COST, Pace, SLICE_NS, workMeter } from '../../lib/time-slices.ts';
 import { type ExecutionContext, INITIAL_CONTEXT } from './execution-context.ts';
 
 /** What a script pays for each element that its commands visit. */
-const STEPS_PER_ELEMENT = 15;
+export const STEPS_PER_ELEMENT = 15;
 const ELEMENTS_PER_UNIT = 10;
 
 export const NO_SCRIPT = (): void => {};

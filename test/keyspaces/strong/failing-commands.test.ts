@@ -48,7 +48,7 @@ describe('A read that throws', () => {
 
   it('in a read-only script leaves other scripts working', () => {
     const nodes = nodesWithBug();
-    expect(nodes.reply('n1', 3, "EVAL_RO redis.call('GET','bad') 0")).toBe(INTERNAL_ERROR);
+    expect(nodes.reply('n1', 3, "EVAL_RO redis.call('STRLEN','bad') 0")).toBe(INTERNAL_ERROR);
     expect(nodes.reply('n1', 3, "EVAL return(redis.call('INCR','n')) 0")).toBe(':1');
     expect(stoppedNodes(nodes)).toEqual([]);
   });

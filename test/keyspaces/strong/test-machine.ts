@@ -41,7 +41,8 @@ export function transactionOf(...lines: readonly Line[]): Request {
   return { protocol: 2, isRead: false, commands: lines.map(argumentsOf), watched: [] };
 }
 
-interface EntryOptions {
+export interface EntryOptions {
+  readonly nowMs?: number;
   readonly version?: LogVersion | undefined;
   readonly limitBytes?: number;
   readonly workingLimits?: WorkingLimits | undefined;
@@ -52,10 +53,10 @@ interface EntryOptions {
 export function applyOn(
   machine: StateMachine,
   requests: readonly Request[],
-  { version = NEWEST_VERSION, limitBytes = 0, workingLimits, wantsReplies = true }: EntryOptions = {},
+  { version = NEWEST_VERSION, nowMs = 1_000, limitBytes = 0, workingLimits, wantsReplies = true }: EntryOptions = {},
 ): readonly string[] {
   let replies = machine.apply(
-    { version, time: { ms: 1_000, offsetMs: 0 }, limitBytes, workingLimits, requests },
+    { version, time: { ms: nowMs, offsetMs: 0 }, limitBytes, workingLimits, requests },
     wantsReplies,
   );
   while (replies === undefined) replies = machine.resume();

@@ -1,4 +1,5 @@
 import { deepStrictEqual, ok } from 'node:assert';
+import type { RegisteredCommand } from '../../../src/commands/core/registered-command.ts';
 import { LUA_MODULE } from '../../../src/io/package/lua-module.ts';
 import type { StateMachine } from '../../../src/keyspaces/strong/state-machine/state-machine.ts';
 import type { Request } from '../../../src/keyspaces/strong-request.ts';
@@ -6,11 +7,12 @@ import type { LogVersion } from '../../../src/protocol/redis/log-version.ts';
 import { ReplyWriter } from '../../../src/protocol/resp/reply-writer.ts';
 import { meter } from '../../../src/scripting/compiled/meter.ts';
 import { BUDGET, ScriptCompiler } from '../../../src/scripting/compiled/script-compiler.ts';
+import { DirectReply } from '../../../src/scripting/direct/direct-handler.ts';
 import type { Execution } from '../../../src/scripting/scripts/execution.ts';
-import type { ScriptHost } from '../../../src/scripting/scripts/script-host.ts';
+import type { CallResult, ScriptHost, StepCounter } from '../../../src/scripting/scripts/script-host.ts';
 import { type ScriptCall, withRunner } from '../../../src/scripting/scripts/script-runner.ts';
 import type { FastRun, FastTier } from '../../../src/scripting/scripts/short-runs.ts';
-import { applyOn, requestOf, testMachine } from '../../keyspaces/strong/test-machine.ts';
+import { applyOn, type EntryOptions, requestOf, testMachine } from '../../keyspaces/strong/test-machine.ts';
 
 /** A replica, with all that it does to the outside. */
 class ObservedReplica {
@@ -18,7 +20,7 @@ class ObservedReplica {
   #effects: string[] = [];
   #calls = 0;
 
-  constructor(scriptCompiler?: FastTier) {
+  constructor(hasEvents: () => boolean, scriptCompiler?: FastTier) {
     const note = (...facts: unknown[]): void => void this.#effects.push(facts.join(' '));
     const log = (message: string, fields?: object): void => note(message, JSON.stringify(fields));
     this.#machine = testMachine({
@@ -26,19 +28,37 @@ class ObservedReplica {
       log: { info: log, warn: log, error: log },
       publish: note,
       countReads: note,
+      wouldRefuse: note,
       refused: ({ object }) => note('refused', object),
-      keyspaceEvents: { hasCommandEvents: true, has: () => true, publish: note },
+      keyspaceEvents: {
+        get hasCommandEvents() {
+          return hasEvents();
+        },
+        has: () => true,
+        publish: note,
+      },
       calledByScript: (db, _command, args) => note(this.#calls++, db, ...args),
     });
   }
 
-  apply(requests: readonly Request[], limitBytes: number) {
+  apply(requests: readonly Request[], options: EntryOptions) {
     this.#effects = [];
     this.#calls = 0;
-    const replies = applyOn(this.#machine, requests, { limitBytes });
-    const { digest, version, bytes, writtenBytes } = this.#machine.databases.shared;
+    const replies = applyOn(this.#machine, requests, options);
+    const { digest, version, bytes, writtenBytes, rewrittenBytes, work } = this.#machine.databases.shared;
     const { share } = this.#machine.script as Execution;
-    return { replies, calls: this.#calls, effects: this.#effects, digest, version, bytes, writtenBytes, share };
+    return {
+      replies,
+      calls: this.#calls,
+      effects: this.#effects,
+      digest,
+      version,
+      bytes,
+      writtenBytes,
+      rewrittenBytes,
+      visited: work.visited,
+      share,
+    };
   }
 }
 
@@ -48,17 +68,24 @@ export class BothTiers {
   maxCalls = Number.POSITIVE_INFINITY;
   /** The highest ratio of a run's steps in WebAssembly to the meter's bound on them. */
   tightestBound = 0;
+  /** Keyspace events turn direct handlers off. */
+  hasEvents = false;
+  /** Those that a direct handler has run. */
+  readonly directCommands = new Set<RegisteredCommand>();
   readonly compiler = new ScriptCompiler(LUA_MODULE, { warmUpRuns: 0, maxCalls: () => this.maxCalls });
-  readonly #plain = new ObservedReplica();
-  readonly #compiling = new ObservedReplica({
+  readonly #plain = new ObservedReplica(() => this.hasEvents);
+  readonly #compiling = new ObservedReplica(() => this.hasEvents, {
     stats: this.compiler.stats,
     run: (...args) => this.#runAndMeasure(...args),
   });
 
   /** @throws if the replicas differ in any way. */
-  apply(requests: readonly Request[], limitBytes = 0): { readonly replies: readonly string[]; readonly calls: number } {
-    const expected = this.#plain.apply(requests, limitBytes);
-    deepStrictEqual(this.#compiling.apply(requests, limitBytes), expected);
+  apply(
+    requests: readonly Request[],
+    options: EntryOptions = {},
+  ): { readonly replies: readonly string[]; readonly calls: number } {
+    const expected = this.#plain.apply(requests, options);
+    deepStrictEqual(this.#compiling.apply(requests, options), expected);
     return expected;
   }
 
@@ -71,6 +98,18 @@ export class BothTiers {
   #runAndMeasure(call: ScriptCall, version: LogVersion, host: ScriptHost, reply: ReplyWriter): FastRun | undefined {
     const replies: Buffer[] = [];
     let commandSteps = 0;
+    const recorded = <Result extends CallResult | DirectReply>(
+      script: StepCounter,
+      run: (counter: StepCounter) => Result,
+    ): Result => {
+      const chargeSteps = (steps: number): void => {
+        commandSteps += steps;
+        script.chargeSteps(steps);
+      };
+      const result = run({ chargeSteps });
+      if (result !== undefined) replies.push(result instanceof DirectReply ? result.encode() : result);
+      return result;
+    };
     const recording: ScriptHost = {
       get charge() {
         return host.charge;
@@ -78,13 +117,10 @@ export class BothTiers {
       get commandSlices() {
         return host.commandSlices;
       },
-      call(args, protocol, script, named) {
-        const chargeSteps = (steps: number): void => {
-          commandSteps += steps;
-          script.chargeSteps(steps);
-        };
-        const result = host.call(args, protocol, { chargeSteps }, named);
-        if (result !== undefined) replies.push(result);
+      call: (args, protocol, script) => recorded(script, counter => host.call(args, protocol, counter)),
+      callResolved: (args, callee, script) => {
+        const result = recorded(script, counter => host.callResolved(args, callee, counter));
+        if (result instanceof DirectReply) this.directCommands.add(callee.command);
         return result;
       },
       proceed: script => host.proceed(script),

@@ -1,8 +1,10 @@
 /** Compares compiled scripts with WebAssembly: `npm run fuzz:lua -- MINUTES [FIRST_SEED]`. */
+
 import type { Request } from '../../../src/keyspaces/strong-request.ts';
 import { SeededRandom } from '../../../src/lib/seeded-random.ts';
 import { RandomScripts } from '../../compatibility/random-scripts.ts';
 import { requestOf, transactionOf } from '../../keyspaces/strong/test-machine.ts';
+import { fuzzCalls } from '../direct/random-calls.ts';
 import { BothTiers } from './both-tiers.ts';
 import { RandomPrograms } from './random-programs.ts';
 
@@ -31,9 +33,10 @@ export function fuzz(seed: number): BothTiers {
       caller: oneIn(20) ? RESTRICTED : undefined,
       scriptSteps: STEP_LIMIT,
     };
+    tiers.hasEvents = i % 2 === 0;
     try {
       tiers.maxCalls = Number.POSITIVE_INFINITY;
-      const { calls } = tiers.apply([request], oneIn(20) ? 1 : 0);
+      const { calls } = tiers.apply([request], { limitBytes: oneIn(20) ? 1 : 0 });
       for (tiers.maxCalls = Math.min(calls, MAX_FORCED_CALLS); tiers.maxCalls > 0; tiers.maxCalls--)
         tiers.apply([request]);
       if (oneIn(5)) tiers.run('del', 'k', 'n', 'h', 'l', 'z', 's', 'x');
@@ -49,6 +52,7 @@ if (import.meta.main) {
   const total = { scripts: 0, compiledRuns: 0, fallbacks: 0, tightestBound: 0 };
   for (let seed = firstSeed; performance.now() < 60_000 * minutes; seed++) {
     const { compiler, tightestBound } = fuzz(seed);
+    fuzzCalls(seed);
     total.scripts += SCRIPTS_PER_SEED;
     total.compiledRuns += compiler.stats.runs;
     total.fallbacks += compiler.stats.fallbacks;

@@ -25,7 +25,15 @@ function outcomeOf(runner: ScriptRunner, source: string, limit: number): object 
   const steps = runner.run(
     script,
     limit,
-    { call, commandSlices: 0, charge: 0, proceed: () => undefined, allows: () => true, log: () => {} },
+    {
+      call,
+      commandSlices: 0,
+      charge: 0,
+      callResolved: () => undefined,
+      proceed: () => undefined,
+      allows: () => true,
+      log: () => {},
+    },
     reply,
   );
   return { calls, steps, reply: Buffer.concat(reply.takeSegments()).toString('latin1') };

@@ -50,6 +50,7 @@ function stepsOf(version: LogVersion, expression: string): number {
     call: () => Buffer.from('+OK\r\n'),
     commandSlices: 0,
     charge: 0,
+    callResolved: () => undefined,
     proceed: () => undefined,
     allows: () => true,
     log: () => {},

@@ -10,6 +10,7 @@ const HOST = {
   call: () => Buffer.from('+OK\r\n'),
   commandSlices: 0,
   charge: 0,
+  callResolved: () => undefined,
   proceed: () => undefined,
   allows: () => true,
   log: () => {},

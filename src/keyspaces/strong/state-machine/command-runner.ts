@@ -8,6 +8,12 @@ import type { Steps } from '../../../lib/steps.ts';
 import { type LogVersion, NEWEST_VERSION, SINCE } from '../../../protocol/redis/log-version.ts';
 import { BlockPool } from '../../../protocol/resp/block-pool.ts';
 import { REPLY_COPIES, ReplyWriter } from '../../../protocol/resp/reply-writer.ts';
+import {
+  DECLINED,
+  type DirectHandler,
+  type DirectResult,
+  tryDirect,
+} from '../../../scripting/direct/direct-handler.ts';
 import { Functions } from '../../../scripting/functions/functions.ts';
 import { MAX_MEMORY_BYTES as LUA_BYTES } from '../../../scripting/lua/machine.ts';
 import { Execution, type RequestMode } from '../../../scripting/scripts/execution.ts';
@@ -107,12 +113,6 @@ export class CommandRunner {
       refusal => effects.denied(refusal),
       () => shared.context.logVersion,
     );
-    const run = (command: RegisteredCommand, args: readonly Buffer[]): void => {
-      effects.calledByScript(command, args);
-      // A script may replace large collections many times before it ends.
-      while (this.freeOverdue());
-      this.#run(command, args, this.#requestBytes(command) + Math.min(LUA_BYTES, executor.memory.maxBytes / 2));
-    };
     const { log, lua, scriptCompiler } = ports;
     this.shard = new ShardState(databases, ports.shardId);
     this.slots = new SlotGuard(this.shard, command => ports.wouldRefuse?.(command));
@@ -127,7 +127,8 @@ export class CommandRunner {
       executor,
       permissions: this.#permissions,
       checkSlots: (command, args) => this.slots.checkCall(command, args, effects.isReplying),
-      run,
+      beginCall: (command, args, direct) => this.#beginCall(command, args, direct),
+      run: (command, args) => this.#run(command, args, executor.memory.usedBytes),
       log,
       lua,
       scriptCompiler,
@@ -255,6 +256,23 @@ export class CommandRunner {
     let bytes = 0;
     for (let i = 0; i < args.length; i++) bytes += args[i]!.length;
     return this.#shared.hasMemoryFor(bytes);
+  }
+
+  /** As in `ScriptPorts`. */
+  #beginCall(command: RegisteredCommand, args: readonly Buffer[], direct?: DirectHandler): DirectResult {
+    const { keys, memory } = this.executor;
+    this.effects.calledByScript(command, args);
+    // A script may replace large collections many times before it ends.
+    while (this.freeOverdue());
+    memory.begin(
+      this.#shared.context.workingLimits,
+      this.#requestBytes(command) + Math.min(LUA_BYTES, memory.maxBytes / 2),
+    );
+    if (direct === undefined) return DECLINED;
+    this.effects.beginCommand(command, args);
+    const value = tryDirect(direct, keys, args);
+    if (value !== DECLINED) this.effects.endCommand(command, args);
+    return value;
   }
 
   /** @param heldBytes the part of the working memory that is not available to the command. */

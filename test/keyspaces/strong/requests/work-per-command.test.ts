@@ -15,7 +15,7 @@ const CALLS = {
   '16 RPOP l#': 448,
   '16 ZADD z# 1 m': 312,
   '8 GET s#;SET s# v': 287,
-  [`16 ${SCRIPT}`]: 850,
+  [`16 ${SCRIPT}`]: 795,
   '1 SET s# v': 472,
   '1 GET s#': 449,
 };
