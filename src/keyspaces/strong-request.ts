@@ -48,9 +48,9 @@ export interface Caller {
 }
 
 /**
- * One command, a transaction, or a *run*: consecutive commands on keys, or calls of scripts, from one socket read. A run
- * only saves work. Its commands behave as if each were a request of its own, and it is split into those wherever they
- * fare differently.
+ * One command, a transaction, or a *run*: consecutive commands on keys, calls of scripts, or transactions from one socket
+ * read. A run only saves work. Its parts behave as if each were a request of its own, and it is split into those wherever
+ * they fare differently.
  */
 export interface Request {
   /** The RESP version of the reply. */
@@ -62,6 +62,8 @@ export interface Request {
   readonly commands: readonly (readonly Buffer[])[];
   /** The entry of the command table for each of `commands`, if they have been looked up. */
   readonly resolved?: readonly (RegisteredCommand | undefined)[] | undefined;
+  /** Set only for a run of transactions, on its client's node. `commands` then has the commands of all. */
+  readonly transactions?: readonly StrongRequest[] | undefined;
   /** Set only for a transaction, which runs if none of these keys has changed. */
   readonly watched: readonly WatchedKey[] | undefined;
   /**
@@ -109,7 +111,7 @@ export interface StrongRequest extends Request {
   scriptSteps?: number | undefined;
   /** Called once with the encoded reply, now or later. An error is the reply to every command of a run. */
   complete(reply: Buffer): void;
-  /** Replaces a run by one request for each of its commands. */
+  /** Replaces a run by one request for each of its commands or transactions. */
   split?(): readonly StrongRequest[];
 }
 
@@ -119,9 +121,9 @@ export function isRun({ commands, watched }: Pick<Request, 'commands' | 'watched
   return commands.length > 1 && watched === undefined;
 }
 
-/** The number of replies that the client gets: one, except for a run. */
-export function lengthOf({ commands, watched }: Request): number {
-  return watched === undefined ? commands.length : 1;
+/** The number of a run's parts; otherwise 1. */
+export function lengthOf({ commands, watched, transactions }: Request): number {
+  return watched === undefined ? (transactions ?? commands).length : 1;
 }
 
 /** A blocking command, such as `BLPOP`. */
@@ -252,7 +254,7 @@ export function bytesIn(args: readonly Buffer[]): number {
   return bytes;
 }
 
-export function argumentsIn({ commands }: Request): number {
+export function argumentsIn({ commands }: Pick<Request, 'commands'>): number {
   let count = 0;
   for (const { length } of commands) count += length;
   return count;

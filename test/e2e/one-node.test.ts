@@ -92,6 +92,18 @@ describe('a node with misbehaving clients', () => {
     );
   });
 
+  it('pipelined transactions before a protocol error get all their replies', async () => {
+    const queued = 'MULTI\r\nINCR pipelined\r\n';
+    const replies = await exchange(
+      port,
+      `SELECT 3\r\n${queued}EXEC\r\n${queued}EXEC\r\n${queued}*1\r\n$-5\r\n`,
+      closes,
+    );
+    expect(replies.replaceAll('\r\n', ' ')).toBe(
+      '+OK +OK +QUEUED *1 :1 +OK +QUEUED *1 :2 +OK +QUEUED -ERR Protocol error: invalid bulk length ',
+    );
+  });
+
   it('a client that half-closes after a pipeline gets every reply', async () => {
     const socket = connect(port, '127.0.0.1');
     let reply = '';

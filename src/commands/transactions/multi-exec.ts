@@ -1,6 +1,7 @@
 import { keyspaceWith } from '../../protocol/redis/databases.ts';
 import { SINCE } from '../../protocol/redis/log-version.ts';
 import { parseInteger } from '../../protocol/resp/int64.ts';
+import type { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
 import { ARGUMENT_BYTES, SMALL_REQUEST_BYTES } from '../../protocol/resp/request-cost.ts';
 import { type Command, type ConnectionCommand, EVERY_ARGUMENT, type PlainCommand } from '../core/command.ts';
 import type { Transaction } from '../core/connection.ts';
@@ -21,6 +22,8 @@ const ABORTED = 'EXECABORT Transaction discarded because of previous errors.';
 
 const NO_MEMORY =
   'OOM this node has no working memory left for the transaction: split it, or give the node more memory';
+
+const QUEUED = Buffer.from('+QUEUED\r\n');
 
 /** The array of a queued command, and the buffer of its copy. */
 const COMMAND_BYTES = 250;
@@ -48,19 +51,8 @@ const MULTI: ConnectionCommand<ClusterPort> = {
   run({ connection, strong, reply, server }) {
     if (connection.transaction !== undefined) return reply.error('ERR MULTI calls can not be nested');
     const isBootstrapped = server.membership.cluster !== undefined;
-    const isAtomic = strong !== undefined;
     // A client pipelines the whole transaction without waiting for this reply, so it must begin in any case.
-    connection.transaction = {
-      commands: [],
-      bytes: 0,
-      isRead: true,
-      mayGrow: false,
-      isAborted: !isBootstrapped,
-      isAtomic,
-      hasNodeCommands: false,
-      isOnIndexes: false,
-      db: connection.db,
-    };
+    connection.transaction = newTransaction(connection.db, strong !== undefined, !isBootstrapped);
     if (isBootstrapped) reply.ok();
     else reply.error(notBootstrapped(server.membership));
   },
@@ -132,6 +124,26 @@ const UNWATCH: PlainCommand = {
 
 export const TRANSACTION_COMMANDS: readonly Command[] = [MULTI, EXEC, DISCARD, WATCH, UNWATCH];
 
+export function newTransaction(db: number, isAtomic: boolean, isAborted = false): Transaction {
+  return {
+    commands: [],
+    bytes: 0,
+    isRead: true,
+    mayGrow: false,
+    isAborted,
+    isAtomic,
+    hasNodeCommands: false,
+    isOnIndexes: false,
+    db,
+  };
+}
+
+/** The replies to `MULTI` and to the commands that it has queued. */
+export function writeQueued(reply: ReplyWriter, count: number): void {
+  reply.ok();
+  for (let i = 0; i < count; i++) reply.copy(QUEUED);
+}
+
 /** Rejects EXEC itself. As in Redis, this discards the transaction. */
 export function refuseExec(context: CommandContext, error: string): void {
   context.connection.transaction = undefined;
@@ -165,7 +177,7 @@ export function queueCommand(
   transaction.mayGrow ||= command.mayGrow;
   transaction.hasNodeCommands ||= command.inTransaction === 'node';
   transaction.isOnIndexes ||= command.isOnIndexes;
-  reply.simple('QUEUED');
+  reply.copy(QUEUED);
   return true;
 }
 

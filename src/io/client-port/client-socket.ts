@@ -343,7 +343,9 @@ export class ClientSocketPump implements Sender, Reader {
       const isNew = !this.#commands.isReady;
       const args = this.#commands.peek();
       if (args === undefined && !this.#decoder.isDecoding) {
-        if (this.#decoder.error !== undefined) this.#refuse(this.#decoder.error);
+        if (this.#decoder.error === undefined) return true;
+        this.#session.endPipeline();
+        this.#refuse(this.#decoder.error);
         return true;
       }
       // Decoding this many arguments used up the iteration. The command runs in a later one.

@@ -1,12 +1,20 @@
 import type { RegisteredCommand } from '../../commands/core/registered-command.ts';
 import type { Caller, RequestSource, Selection, StrongRequest, WatchedKey } from '../../keyspaces/strong-request.ts';
 import { isErrorReply } from '../../protocol/resp/encoded-reply.ts';
+import type { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
 import type { PendingReply, ReplyQueue } from './reply-queue.ts';
+
+/** A run is a connection's turn in the queue, so it is short. */
+export const MAX_RUN_COMMANDS = 32;
+export const MAX_RUN_BYTES = 16 << 10;
+
+export type WriteReply = (reply: ReplyWriter, bytes: Buffer) => void;
 
 export interface RequestOwner {
   readonly source: RequestSource;
   readonly replies: ReplyQueue;
-  completed(request: ClientRequest, reply: Buffer): void;
+  /** @param count the `lengthOf` the request. */
+  completed(pending: PendingReply, count: number, reply: Buffer, write?: WriteReply): void;
 }
 
 /** A client's command in a strong keyspace, and those that have joined it to form a run. */
@@ -46,7 +54,7 @@ export class ClientRequest implements StrongRequest {
 
   complete(reply: Buffer): void {
     if (this.commands.length > 1 && isErrorReply(reply)) for (const single of this.split()) single.complete(reply);
-    else this.#owner.completed(this, reply);
+    else this.#owner.completed(this.pending, this.commands.length, reply);
   }
 
   split(): readonly ClientRequest[] {

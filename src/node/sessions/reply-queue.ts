@@ -162,12 +162,17 @@ export class ReplyQueue {
    *
    * @returns false if anything lies between the two, or their arguments would exceed `maxBytes`.
    */
-  extend(pending: PendingReply, call: Call, maxBytes: number): boolean {
-    const bytes = bytesIn(call.args);
+  extend(
+    pending: PendingReply,
+    call: Call,
+    maxBytes: number,
+    bytes = bytesIn(call.args),
+    argumentCount = call.args.length,
+  ): boolean {
     if (pending !== this.#last || pending.tail !== undefined || pending.callbacks !== undefined) return false;
     if (pending.isSuppressed !== this.suppressed > 0 || pending.inFlightBytes + bytes > maxBytes) return false;
     pending.calls.push(call);
-    this.#addBytes(pending, bytes, call.args.length);
+    this.#addBytes(pending, bytes, argumentCount);
     this.#length++;
     return true;
   }

@@ -1,11 +1,13 @@
 import { isKeyword } from '../../commands/core/arguments.ts';
 import type { RegisteredCommand } from '../../commands/core/registered-command.ts';
+import { newTransaction } from '../../commands/transactions/multi-exec.ts';
 import { writeReply } from '../../protocol/resp/encoded-reply.ts';
 import type { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
 import { ClientConnection, type ClientSocket } from './client-connection.ts';
 import { ClientTraffic } from './client-traffic.ts';
 import { CommandRecorder } from './command-recorder.ts';
 import { HandlerContext, NO_ARGUMENTS } from './handler-context.ts';
+import type { OpenTransactions } from './open-transactions.ts';
 import { ReplyQueue } from './reply-queue.ts';
 import type { SessionEnvironment } from './session-environment.ts';
 import { SessionKeys } from './session-keys.ts';
@@ -103,6 +105,7 @@ export class Session {
 
     const hasJoined = !isRenamed && this.#join(args);
     if (!hasJoined) {
+      if (this.#strong.openTransactions !== undefined) this.#submitTransactions();
       const hasStarted = this.#start(args, isRenamed);
       if (!hasStarted) return false;
     }
@@ -114,6 +117,7 @@ export class Session {
 
   /** Replies to a command that could not be decoded. @returns as `execute`. */
   reject(error: string): boolean {
+    this.#submitTransactions();
     if (this.isReplyingToExec || this.#isBusy()) return false;
     if (this.context.exec !== undefined) this.#endExec();
     const { transaction } = this.connection;
@@ -144,11 +148,14 @@ export class Session {
   /** Adds the command to the open run if it is valid and fits. The run's first command has checked the connection. */
   #join(args: readonly Buffer[]): boolean {
     const { table, latencies, maxPendingReplies } = this.#environment;
-    if (!this.#strong.hasOpenRun || this.#replies.length >= maxPendingReplies || this.#replies.isSaturated)
-      return false;
+    const transactions = this.#strong.openTransactions;
+    if (transactions === undefined && !this.#strong.hasOpenRun) return false;
+    if (this.#replies.length >= maxPendingReplies || this.#replies.isSaturated) return false;
     // `HOTKEYS` needs the size of each reply.
     if (this.#environment.hotKeys.isActive) return false;
+    if (transactions !== undefined && !this.#mayJoinTransactions()) return false;
     const command = table.lookupValid(args, this.context);
+    if (transactions !== undefined) return command !== undefined && this.#joinTransactions(transactions, command, args);
     if (
       !command?.joinsRuns ||
       !this.#strong.join(args, command, latencies.of(this.connection.selected.firstDb, command))
@@ -157,6 +164,31 @@ export class Session {
     this.recorder.started(command, args);
     if (this.connection.tracking !== undefined) this.#environment.tracking.clients.trim();
     return true;
+  }
+
+  #mayJoinTransactions(): boolean {
+    const { server } = this.#environment;
+    return this.connection.tracking === undefined && this.#replies.suppressed === 0 && !server.clusterView.mayRedirect;
+  }
+
+  /** Does the work of `MULTI`, of queuing a command, or of `EXEC`. */
+  #joinTransactions(transactions: OpenTransactions, command: RegisteredCommand, args: readonly Buffer[]): boolean {
+    const { connection } = this;
+    const isMulti = connection.transaction === undefined;
+    if (command.fullName !== (isMulti ? 'multi' : 'exec')) return !isMulti && transactions.queue(command, args);
+    const latency = this.#environment.latencies.of(connection.selected.firstDb, command);
+    if (isMulti) latency.add(latency.sampleMs);
+    else if (!transactions.commit({ args, latency })) return false;
+    this.recorder.started(command, args);
+    connection.transaction = isMulti ? newTransaction(connection.db, true) : undefined;
+    return true;
+  }
+
+  /** Call this before anything else replies, because the open transactions may owe replies. */
+  #submitTransactions(): void {
+    this.#isExecuting = true;
+    this.#submitOpenRequest();
+    this.#isExecuting = false;
   }
 
   /** @param isRenamed whether `rename-command` has taken this name away. @returns as `execute`. */

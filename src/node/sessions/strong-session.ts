@@ -10,6 +10,7 @@ import {
   argumentsIn,
   bytesOf,
   type Caller,
+  lengthOf,
   type Request,
   type RequestSource,
   type SearchCall,
@@ -28,14 +29,20 @@ import {
   isIntegerReply,
   writeReply,
 } from '../../protocol/resp/encoded-reply.ts';
-import type { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
 import { withSettings } from '../../search/query-settings.ts';
 import type { ClientConnection } from './client-connection.ts';
-import { ClientRequest, type RequestOwner } from './client-request.ts';
+import {
+  ClientRequest,
+  MAX_RUN_BYTES,
+  MAX_RUN_COMMANDS,
+  type RequestOwner,
+  type WriteReply,
+} from './client-request.ts';
 import type { CommandLatency } from './command-latencies.ts';
 import { HeldArguments } from './held-arguments.ts';
 import { IndexWait } from './index-wait.ts';
-import type { ReplyQueue } from './reply-queue.ts';
+import { joinsTransactions, OpenTransactions } from './open-transactions.ts';
+import type { PendingReply, ReplyQueue } from './reply-queue.ts';
 
 /** Submits whole commands to a strong keyspace. */
 export interface StrongRunner {
@@ -43,8 +50,6 @@ export interface StrongRunner {
 }
 
 type StrongServer = Pick<Server, 'renames' | 'clusterEnabled' | 'clusterView' | 'membership' | 'setting' | 'wallMs'>;
-
-type WriteReply = (reply: ReplyWriter, bytes: Buffer) => void;
 
 /** The rest of a transaction of which the replicas run only a part. */
 export interface Remainder {
@@ -77,10 +82,6 @@ const UNGUARDED = 'EXECABORT Transaction discarded because a WATCH before it has
  */
 const HALF_CLOSED_WAIT_MS = 1_000;
 
-/** A run is a connection's turn in the queue, so it is short. */
-const MAX_RUN_COMMANDS = 32;
-const MAX_RUN_BYTES = 16 << 10;
-
 /** The limit on a connection's watched keys in bytes, and the memory overhead per key. */
 const MAX_WATCHED_BYTES = 128 << 20;
 const WATCHED_KEY_BYTES = 100;
@@ -102,6 +103,8 @@ export class StrongSession implements StrongTransactions, RequestOwner {
   #inFlight = 0;
   /** The last request until it is submitted. Further commands may join it. */
   #open: ClientRequest | undefined;
+  /** Like `#open`, if that request is a transaction. */
+  openTransactions: OpenTransactions | undefined;
   #watched: Watched | undefined;
   #indexWait: IndexWait | undefined;
   readonly #server: StrongServer;
@@ -181,15 +184,16 @@ export class StrongSession implements StrongTransactions, RequestOwner {
   }
 
   submitOpenRequest(): void {
-    const request = this.#open;
+    const request = this.#open ?? this.openTransactions?.close();
     if (request === undefined) return;
-    this.#open = undefined;
+    if (this.#open === undefined) this.#inFlight += lengthOf(request);
+    this.#open = this.openTransactions = undefined;
     this.#runner.submit(this.#connection.selected.strong!, request);
   }
 
-  completed({ commands, pending }: Pick<ClientRequest, 'commands' | 'pending'>, reply: Buffer): void {
-    this.#inFlight -= commands.length;
-    this.replies.fill(pending, writeReply, reply);
+  completed(pending: PendingReply, count: number, reply: Buffer, write = writeReply): void {
+    this.#inFlight -= count;
+    this.replies.fill(pending, write, reply);
     this.#onProgress();
   }
 
@@ -225,7 +229,7 @@ export class StrongSession implements StrongTransactions, RequestOwner {
       ...this.#searchClient(),
       args: withSettings(args, name, this.#server.setting),
       mayGrow,
-      complete: reply => this.completed({ commands: [args], pending }, reply),
+      complete: reply => this.completed(pending, 1, reply),
     });
   }
 
@@ -300,6 +304,11 @@ export class StrongSession implements StrongTransactions, RequestOwner {
       return remainder?.run(undefined);
     }
     const resolved = commands.map(knownCommand);
+    const caller = this.#callerOf(true, this.#renames !== undefined && isOnScripts({ commands }));
+    if (!isRead && !watched && !remainder && !caller && resolved.every(joinsTransactions)) {
+      this.openTransactions = new OpenTransactions(this, this.#connection, { commands, resolved, mayGrow });
+      return;
+    }
     const request = {
       protocol,
       isRead,
@@ -308,7 +317,7 @@ export class StrongSession implements StrongTransactions, RequestOwner {
         : commands,
       resolved,
       watched: watched?.keys ?? [],
-      caller: this.#callerOf(true, this.#renames !== undefined && isOnScripts({ commands })),
+      caller,
       selection,
       mayGrow,
       mayBeStale: watched === undefined && this.#connection.isReadOnly && commands.every(this.#mayBeStale, this),

@@ -53,7 +53,7 @@ export class Admission {
       return errorReply(view.hasLeader ? TOO_NEW : `UNAVAILABLE ${view.unavailableReason()}`);
     const hasScripts = isRun(request) ? isScriptRun(request) : isOnScripts(request);
     const bytes = bytesOf(request);
-    if (ttlMs && !request.isRead) request.ttlMs = ttlMs;
+    if (ttlMs && !request.isRead) for (const each of request.transactions ?? [request]) each.ttlMs = ttlMs;
     if (hasScripts && scriptSteps !== DEFAULT_SCRIPT_STEPS) request.scriptSteps = scriptSteps;
     // A script may free memory, so it runs, restricted.
     if (hasScripts && !request.mayGrow && !request.isRead)

@@ -3,6 +3,7 @@ import { extraMs, isRun, lengthOf, type StrongRequest } from '../../strong-reque
 import type { BatchDone, BatchOutcome } from './batch.ts';
 import type { Channel, LaneQueue, Queued } from './channel.ts';
 import { countReplied, indexedReplies } from './run-reply.ts';
+import { expandRuns, joinRuns } from './transaction-run.ts';
 
 export interface LanePorts {
   /** As `BatchRunner.write`. */
@@ -103,7 +104,7 @@ export class Lane implements LaneQueue {
     while (this.turns.size > 0 && this.#inFlight === undefined && this.#stalledUntil === undefined) {
       const batch = this.#take();
       if (batch.length === 0) break;
-      const requests = batch.map(({ request }) => request);
+      const requests = expandRuns(batch);
       const done: BatchDone = outcome => this.#inFlight?.done === done && this.#ended(batch, requests, outcome);
       this.#expected = 0;
       this.#inFlight = { batch, done };
@@ -146,11 +147,12 @@ export class Lane implements LaneQueue {
     this.#hasProgressed ||= outcome.status === 'applied';
     // A batch that completed synchronously cost neither messages nor an fsync, so waiting would gain nothing.
     if (!this.#isStarting) this.#expected = Math.min(this.length, TARGET_BATCH_LENGTH);
-    const replies = outcome.status === 'applied' ? outcome.replies : batch.map(() => LOST);
+    const replies = outcome.status === 'applied' ? outcome.replies : requests.map(() => LOST);
     const ran = countReplied(requests, replies);
     const isPartial = ran < requests.reduce((length, request) => length + lengthOf(request), 0);
     this.#maxLength = Math.min(Math.max(MIN_BATCH_LENGTH, 2 * (isPartial ? ran : this.#maxLength)), MAX_BATCH_LENGTH);
-    this.#respond(batch, replies);
+    const joined = requests.length === batch.length ? { batch, replies } : joinRuns(batch, replies);
+    this.#respond(joined.batch, joined.replies);
     this.#inFlight = undefined;
     if (isPartial && (ran > 0 || requests.some(isRun))) this.#continueInNextIteration();
     else if (isPartial) this.#stalledUntil = 'tick';

@@ -43,13 +43,13 @@ const STEPS: ReadonlyMap<string, number> = new Map(
   Object.entries({ mget: 1, mset: 2, del: 1, unlink: 1, exists: 1, touch: 1 }),
 );
 
-type Calls = Pick<Request, 'commands' | 'resolved' | 'watched'>;
+type Calls = Pick<Request, 'commands' | 'resolved' | 'watched' | 'transactions'>;
 
 export function scopeOf(request: Calls): Scope {
   const { commands, watched } = request;
   const resolved = commandsOf(request);
   if (isRun(request)) {
-    const scopes = commands.map((args, i) => scopeOfCommand(args, resolved[i]));
+    const scopes = scopesInRun(request);
     return { kind: 'run', slots: scopes.map(scope => (scope.kind === 'slot' ? scope.slot : undefined)) };
   }
   if (watched === undefined) return scopeOfCommand(commands[0]!, resolved[0]);
@@ -64,6 +64,11 @@ export function scopeOf(request: Calls): Scope {
   return slot === undefined ? KEYLESS : { kind: 'slot', slot };
 }
 
+function scopesInRun(run: Calls): readonly Scope[] {
+  const resolved = commandsOf(run);
+  return run.transactions?.map(scopeOf) ?? run.commands.map((args, i) => scopeOfCommand(args, resolved[i]));
+}
+
 /** Stands for a request whose commands each have one key at most. Compare it by identity. */
 export const NO_REFUSALS: readonly Refusal[] = [];
 
@@ -72,14 +77,15 @@ export function refusalsOf(request: Calls): readonly Refusal[] {
   const { commands, watched } = request;
   const isSafe = (command: RegisteredCommand | undefined, i: number): boolean =>
     command === undefined || command.hasOneKey || commands[i]!.length <= 2;
-  if (watched === undefined && commandsOf(request).every(isSafe)) return NO_REFUSALS;
-  const scopes = isRun(request) ? commands.map(args => scopeOfCommand(args)) : [scopeOf(request)];
+  if (watched === undefined && request.transactions === undefined && commandsOf(request).every(isSafe))
+    return NO_REFUSALS;
+  const scopes = isRun(request) ? scopesInRun(request) : [scopeOf(request)];
   return scopes.filter(scope => scope.kind === 'refused').filter(scope => !isFenced(request, scope));
 }
 
 /** Whether the request has an `MSET` that a sharded keyspace would run slot by slot. */
 export function hasSplitMset(request: Calls): boolean {
-  if (isTransaction(request)) return false;
+  if (isTransaction(request) || request.transactions !== undefined) return false;
   return commandsOf(request).some(
     (command, i) => command?.fullName === 'mset' && nestedScopeOf(command, request.commands[i]!).kind === 'refused',
   );

@@ -1,5 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it, vi } from 'vitest';
+import { CommandQueue } from '../../../../src/keyspaces/strong/requests/command-queue.ts';
 import { VoterRouter } from '../../../../src/keyspaces/strong/requests/voter-router.ts';
 import { ReplyWriter } from '../../../../src/protocol/resp/reply-writer.ts';
 import { LinkedNodes } from '../../../node/linked-nodes.ts';
@@ -42,8 +43,15 @@ const SCRIPTS = fc
     { minLength: 1, maxLength: 4 },
   )
   .map(lines => lines.join(';'));
+const QUEUED = fc.oneof(
+  { weight: 8, arbitrary: ON_KEYS },
+  fc.constantFrom('PING', 'GET', 'MULTI', 'DISCARD', 'SELECT 1', 'PUBLISH c m', `${INCR_SCRIPT} #`, `INCR ${STAYS}n`),
+);
+const TRANSACTIONS = fc
+  .array(fc.array(QUEUED, { maxLength: 3 }), { minLength: 2, maxLength: 5 })
+  .map(all => all.flatMap(lines => ['MULTI', ...lines, 'EXEC']).join(';'));
 const PIPELINE = fc
-  .array(fc.tuple(fc.oneof({ weight: 5, arbitrary: ON_KEYS }, BETWEEN_RUNS, SCRIPTS), KEY), {
+  .array(fc.tuple(fc.oneof({ weight: 5, arbitrary: ON_KEYS }, BETWEEN_RUNS, SCRIPTS, TRANSACTIONS), KEY), {
     maxLength: 60,
     size: 'max',
   })
@@ -194,5 +202,68 @@ describe('The scripts of one socket read', () => {
     const free = `EVAL "return redis.call('del', KEYS[1])" 1 ballast`;
     const client = cluster({ maxMemoryBytes: 1 << 20 }).client('n1');
     expect(client.pipeline([fill, `${INCR_SCRIPT} k`, free, `${INCR_SCRIPT} k`])).toMatch(/^\$-1 -OOM .* :1 :1$/);
+  });
+});
+
+describe('The transactions of one socket read', () => {
+  const each = (...lines: readonly string[]): string[] => lines.flatMap(line => ['MULTI', ...line.split(';'), 'EXEC']);
+  const counts = (to: number): string => integers(1, to).replaceAll(':', '+OK +QUEUED *1 :');
+
+  it('are one request in the queue, and one each in the log', () => {
+    const client = cluster().client('n1');
+    const [submit, writes] = [vi.spyOn(CommandQueue.prototype, 'submit'), watchBatches('write')];
+    expect(client.pipeline(each(...times(3, 'INCR k')))).toBe(counts(3));
+    expect([submit.mock.calls.length, writes()]).toEqual([1, [[1, 1, 1]]]);
+  });
+
+  it('have all their replies wherever the read ends', () => {
+    const client = cluster({}, 1).client('n1');
+    for (let end = 1; end < 9; end++) {
+      const lines = each(...times(3, `INCR k${end}`));
+      expect(`${client.pipeline(lines.slice(0, end))} ${client.pipeline(lines.slice(end))}`).toBe(counts(3));
+    }
+    expect(client.pipeline(each(...times(70, 'INCR many')))).toBe(counts(70));
+  });
+
+  it('each get the default TTL', () => {
+    const client = cluster({ ttlMs: 100_000 }, 1).client('n1');
+    client.pipeline(each('INCR a', 'INCR b'));
+    expect(client.pipeline(['PERSIST a', 'PERSIST b'])).toBe(':1 :1');
+  });
+
+  it('are refused one by one when memory is full', () => {
+    const client = cluster({ maxMemoryBytes: 1 << 20 }).client('n1', 'SET a 1', 'SET b 2');
+    client.call(`EVAL "redis.call('set', 'ballast', string.rep('x', 2e6))" 0`);
+    const replies = client.pipeline(each('DEL a', 'SET c 3', 'DEL b'));
+    expect(replies.replace(/-OOM [^+]*/, '-OOM ')).toBe(`${counts(1)} +OK +QUEUED -OOM ${counts(1)}`);
+  });
+
+  it('run once each if their entry ends in between', () => {
+    const client = cluster().client('n1', `SETRANGE large ${8 << 20} x`);
+    const writes = watchBatches('write');
+    const replies = client.pipeline(each(...times(12, 'INCR n;HGETALL large')));
+    expect(replies.replaceAll(/ -WRONGTYPE [a-zA-Z ]*value/g, '').replaceAll('+QUEUED *2', '*1')).toBe(counts(12));
+    expect(writes().map(({ length }) => length)).toEqual([12, 4]);
+  });
+
+  it('keep their order while their slots move', SLOW, () => {
+    const nodes = cluster();
+    const clients = ['n1', 'n2', 'n3'].map(name => nodes.client(name));
+    let rounds = 0;
+    nodes.areSlow = true;
+    nodes.reshard(2, () => {
+      if (rounds === 200) return;
+      rounds++;
+      for (const [i, client] of clients.entries()) client.sendTogether(each(...times(2, `INCR ${MOVES}${i}`)));
+    });
+    nodes.advance(2_000);
+    for (const client of clients) expect(client.received()).toBe(counts(2 * rounds));
+  });
+
+  it('each get an error without a majority', () => {
+    const nodes = cluster();
+    const client = nodes.client('n1');
+    nodes.disconnect('n1');
+    expect(client.pipeline(each('INCR a', 'INCR b'))).toMatch(/^(\+OK \+QUEUED -(UNAVAILABLE|INDETERMINATE)[^+]*){2}$/);
   });
 });
