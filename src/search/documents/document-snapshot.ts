@@ -25,10 +25,17 @@ interface CopyOnWrite {
   countedPageBytes: number;
 }
 
+interface SnapshotIndex {
+  readonly dataset: Dataset;
+  readonly content: IndexContent;
+  readonly isDisposed: boolean;
+}
+
 /** The documents of an index as they were when a query began. Writes may follow only after `preserve`. */
 export class DocumentSnapshot {
   /** Whether the query has met something that has expired by this node's clock, but not by the log's. */
   hasReadExpiring = false;
+  readonly #index: SnapshotIndex;
   readonly #dataset: Dataset;
   readonly #content: IndexContent;
   readonly #context: ExecutionContext;
@@ -38,7 +45,9 @@ export class DocumentSnapshot {
   /** Set once the old versions have outgrown the working memory. Only a query that loads documents then fails. */
   #failure: CommandError | undefined;
 
-  constructor({ dataset, content }: { readonly dataset: Dataset; readonly content: IndexContent }) {
+  constructor(index: SnapshotIndex) {
+    const { dataset, content } = index;
+    this.#index = index;
     this.#dataset = dataset;
     this.#content = content;
     this.#context = dataset.context;
@@ -46,9 +55,10 @@ export class DocumentSnapshot {
 
   /** Copies on write until `release`. The index must stay frozen. @param memory an account of its own. */
   preserve(memory: MemoryAccount): void {
+    // A query learns only at its next turn that its index was dropped or replaced, and the content freed.
     const unlisten = this.#dataset.listen({
-      opening: ref => this.#preservePagesOf(ref),
-      beforeChange: (_slot, _hash, ref) => this.#beforeChange(ref),
+      opening: ref => (this.#index.isDisposed ? this.release() : this.#preservePagesOf(ref)),
+      beforeChange: (_slot, _hash, ref) => (this.#index.isDisposed ? this.release() : this.#beforeChange(ref)),
     });
     this.#copying = { pages: undefined, memory, unlisten, countedPageBytes: 0 };
   }
