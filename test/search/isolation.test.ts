@@ -147,6 +147,12 @@ describe('During a long search', () => {
     expect(memory.usedBytes).toBe(0);
   });
 
+  it.for(['FT.DROPINDEX i', 'FT.ALTER i SCHEMA ADD n NUMERIC'])('a write can follow %s before its next turn', line => {
+    const { client, begin } = start();
+    begin(longSearch(50));
+    expect(client.pipeline(['MULTI', line, 'FT.INFO i', 'HSET d:1 u v', 'EXEC', 'HGET d:1 u'])).toMatch(/:1 \$1 v$/);
+  });
+
   it('small changes of a large document pass, also under maxmemory', () => {
     const { client, searcher, begin } = start(1, undefined, { maxMemoryBytes: 16 << 20 });
     client.call(`HSET d:1 body ${'x'.repeat(500_000)}`);
@@ -236,14 +242,14 @@ it.for([true, false])('A forwarded search outlasts the request timeout if its vo
 });
 
 describe('A transaction that searches during a build', () => {
-  function startTransaction() {
+  function startTransaction(lines = ['MULTI', COUNT, 'SET k first', 'EXEC']) {
     const started = start(
       1,
       times(2_000, i => `HSET d:${i} t ${'w,'.repeat(400)}`),
     );
     started.nodes.areSlow = true;
     started.client.call(CREATE);
-    expect(started.searcher.sendTogether(['MULTI', COUNT, 'SET k first', 'EXEC'])).toBe(3);
+    expect(started.searcher.sendTogether(lines)).toBe(lines.length - 1);
     started.nodes.advance(100);
     return started;
   }
@@ -254,10 +260,20 @@ describe('A transaction that searches during a build', () => {
     expect(searcher.pipeline(['EXEC', 'GET k'])).toMatch(/\*2 \*1 :1999 \+OK \$5 first$/);
   });
 
+  it.for([
+    ['READONLY', 'MULTI'],
+    ['SELECT 1', 'MULTI', 'SELECT 0'],
+  ])('also after %s', lines => {
+    const { searcher } = startTransaction([...lines, COUNT, 'EXEC']);
+    expect(searcher.session.isAwaitingIndexes).toBe(true);
+    expect(searcher.pipeline(['EXEC'])).toMatch(/:2000$/);
+  });
+
   it('is discarded if its client leaves', () => {
     const { client, searcher } = startTransaction();
     searcher.session.connection.hasEndedInput = true;
     expect(searcher.pipeline(['EXEC'])).toContain('-UNAVAILABLE');
+    expect(searcher.isConnected).toBe(false);
     expect(client.pipeline([COUNT, 'GET k'])).toBe('*1 :2000 $-1');
   });
 });

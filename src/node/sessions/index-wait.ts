@@ -1,14 +1,36 @@
 import type { Transaction } from '../../commands/core/connection.ts';
 import { knownCommand } from '../../commands/execution/command-lookup.ts';
-import type { SearchCall, StrongCommands } from '../../keyspaces/strong-request.ts';
+import type { StrongDatabase } from '../../keyspaces/database.ts';
+import type { KeyspacePolicy } from '../../keyspaces/policy.ts';
+import { type SearchCall, type Selection, selectionOf } from '../../keyspaces/strong-request.ts';
+import { keyspaceWith } from '../../protocol/redis/databases.ts';
 import { errorIn } from '../../protocol/resp/encoded-reply.ts';
+import { parseInteger } from '../../protocol/resp/int64.ts';
 
 /** The commands that need a complete index. */
 const QUERIES: ReadonlySet<string | undefined> = new Set(['ft.search', 'ft.aggregate', 'ft.hybrid', 'ft.tagvals']);
 
 /** A search that takes no time, apart from its wait for the index. */
-function probeOf(index: string): readonly Buffer[] {
-  return ['ft.search', index, '*', 'INKEYS', '1', '', 'LIMIT', '0', '0'].map(each => Buffer.from(each, 'latin1'));
+const PROBE = ['*', 'INKEYS', '1', '', 'LIMIT', '0', '0'].map(each => Buffer.from(each));
+const SEARCH = Buffer.from('ft.search');
+
+type Probe = Pick<SearchCall, 'args' | 'selection'>;
+
+/** One for each index that the commands query, in the database that is selected by then. */
+function probesOf({ commands }: Transaction, selected: Selection | undefined, policy: KeyspacePolicy): Iterator<Probe> {
+  const probes = new Map<string, Probe>();
+  let selection = selected;
+  for (const args of commands) {
+    const name = knownCommand(args)?.name;
+    const db = name === 'select' ? parseInteger(args[1]!) : undefined;
+    if (db !== undefined && keyspaceWith([policy], db)) selection = selectionOf(policy, db);
+    if (QUERIES.has(name))
+      probes.set(`${selection?.dbIndex} ${args[1]!.toString('latin1')}`, {
+        args: [SEARCH, args[1]!, ...PROBE],
+        selection,
+      });
+  }
+  return probes.values();
 }
 
 /**
@@ -21,19 +43,18 @@ export class IndexWait {
   error: string | undefined;
 
   constructor(
-    { commands }: Transaction,
-    keyspace: StrongCommands,
+    transaction: Transaction,
+    { commands: keyspace, policy }: StrongDatabase,
     client: Omit<SearchCall, 'args' | 'complete'>,
     done: () => void,
   ) {
-    const queries = commands.filter(args => QUERIES.has(knownCommand(args)?.name));
-    const names = new Set(queries.map(args => args[1]!.toString('latin1'))).values();
+    const probes = probesOf(transaction, client.selection, policy);
     const awaitNext = (reply?: Buffer): void => {
-      const name = names.next().value;
+      const probe: Probe | undefined = probes.next().value;
       this.error = reply && errorIn(reply)?.match(/^(UNAVAILABLE|BUSY) .*/)?.[0];
-      this.isOver = name === undefined || this.error !== undefined;
+      this.isOver = probe === undefined || this.error !== undefined;
       if (this.isOver) done();
-      else keyspace.search({ ...client, args: probeOf(name!), complete: awaitNext });
+      else keyspace.search({ ...client, ...probe!, complete: awaitNext });
     };
     awaitNext();
   }

@@ -7,6 +7,7 @@ import type { Server } from '../../commands/core/server.ts';
 import { isOnScripts, knownCommand } from '../../commands/execution/command-lookup.ts';
 import type { StrongDatabase } from '../../keyspaces/database.ts';
 import {
+  ABANDONED,
   argumentsIn,
   bytesOf,
   type Caller,
@@ -297,7 +298,11 @@ export class StrongSession implements StrongTransactions, RequestOwner {
     const { protocol } = this.#connection;
     const { strong: database, selection } = this.#connection.selected;
     const watched = this.#watched;
-    const error = (watched && errorOfWatch(watched, database)) ?? this.#indexWait?.error;
+    const waitError = this.#indexWait?.error;
+    // The client's later commands would be just as late.
+    if (waitError === ABANDONED) this.#connection.closeAfterReply();
+    const mayIgnore = isRead && this.#connection.isReadOnly && waitError !== ABANDONED;
+    const error = (watched && errorOfWatch(watched, database)) ?? (mayIgnore ? undefined : waitError);
     this.unwatch();
     if (error !== undefined) {
       this.replies.current.error(error);
@@ -329,12 +334,13 @@ export class StrongSession implements StrongTransactions, RequestOwner {
 
   /** Whether `EXEC` has to wait, for a transaction that `isOnIndexes`. */
   awaitsIndexes(transaction: Transaction): boolean {
-    const connection = this.#connection;
-    const keyspace = connection.selected.strong?.commands;
-    // A sharded keyspace refuses the transaction, and a stale read must not need a leader.
-    if (keyspace?.shardCount !== 1 || transaction.isAborted || (transaction.isRead && connection.isReadOnly))
+    const { strong } = this.#connection.selected;
+    // A sharded keyspace refuses the transaction.
+    if (strong?.commands.shardCount !== 1 || transaction.isAborted) return false;
+    // A stale read must not need a leader.
+    if (transaction.isRead && this.#connection.isReadOnly && strong.commands.reachableLeader === undefined)
       return false;
-    this.#indexWait ??= new IndexWait(transaction, keyspace, this.#searchClient(), this.#onProgress);
+    this.#indexWait ??= new IndexWait(transaction, strong, this.#searchClient(), this.#onProgress);
     return this.isAwaitingIndexes;
   }
 

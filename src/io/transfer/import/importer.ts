@@ -89,6 +89,8 @@ export class Importer {
   seen = 0;
   /** Whether any hash field had an expiry. */
   hasFieldExpiries = false;
+  /** Whether the source had a search index. */
+  hasIndexes = false;
   /** Whether all keys of the mapped databases, and all functions, have been imported so far. */
   hasAllKeys = true;
   /** The source databases that have keys, but are not mapped. */
@@ -168,6 +170,7 @@ export class Importer {
   /** Call this after the keys, so that the index takes no memory from those. @throws Failure */
   async addIndex(index: SavedIndex): Promise<void> {
     const db = this.databases.get(index.db);
+    this.hasIndexes = true;
     if (db === undefined) return this.omitIndex(describeIndex(index, 'that database is not imported'));
     await this.finish();
     await this.#target.select(db);

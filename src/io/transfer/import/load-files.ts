@@ -104,6 +104,8 @@ export async function loadFiles(
     if (files.isAppendOnly) await restoreAllExpiries(connection, target, hasFields);
     const { omittedDatabases, omittedIndexes } = importer;
     for (const what of omittedIndexes) observer.omitIndex(what);
+    if (importer.hasIndexes && target.keyspace.evicts)
+      observer.warn('the search indexes are built next, and evict keys if they do not fit into maxmemory');
     const omissions = importer.omittedData('imported');
     if (omissions.length === 0 || omittedDatabases.size === 0) return omissions;
     return [tooFewDatabases(Math.max(...omittedDatabases), sameNumbers.size)];
