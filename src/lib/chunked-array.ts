@@ -1,4 +1,6 @@
 const MIN_CHUNK_LENGTH = 16;
+const NO_WORDS = new Uint32Array(0);
+const NO_DOUBLES = new Float64Array(0);
 
 /**
  * A sparse array of up to 2^32 numbers outside the JavaScript heap, all initially 0. It allocates a chunk when an element
@@ -10,10 +12,18 @@ abstract class ChunkedArray<Chunk extends Uint32Array | Float64Array> {
   protected readonly shift: number;
   protected readonly mask: number;
   protected chunks: (Chunk | undefined)[] = [];
+  /** Empty until it replaces the chunks, which saves each access an indirection. */
+  protected dense: Chunk;
+  readonly #length: number;
   #byteLength = 0;
 
-  /** @param chunkLength a power of two. */
-  constructor(chunkLength = 1 << 16) {
+  /**
+   * @param chunkLength a power of two.
+   * @param length only for a short array: a multiple of `chunkLength`. Once it has all chunks, they are joined.
+   */
+  constructor(chunkLength = 1 << 16, length = 0) {
+    this.#length = length;
+    this.dense = this.allocate(0);
     this.shift = 31 - Math.clz32(chunkLength);
     this.mask = chunkLength - 1;
   }
@@ -34,7 +44,8 @@ abstract class ChunkedArray<Chunk extends Uint32Array | Float64Array> {
   }
 
   clone(): this {
-    const clone: this = Reflect.construct(this.constructor, [this.mask + 1]);
+    const clone: this = Reflect.construct(this.constructor, [this.mask + 1, this.#length]);
+    clone.dense = this.dense.slice() as Chunk;
     clone.chunks = this.chunks.map(chunk => chunk?.slice() as Chunk | undefined);
     clone.#byteLength = this.#byteLength;
     return clone;
@@ -42,6 +53,7 @@ abstract class ChunkedArray<Chunk extends Uint32Array | Float64Array> {
 
   clear(): void {
     this.chunks = [];
+    this.dense = this.allocate(0);
     this.#byteLength = 0;
   }
 
@@ -54,40 +66,65 @@ abstract class ChunkedArray<Chunk extends Uint32Array | Float64Array> {
     chunk[index & this.mask] = value;
     this.#byteLength += chunk.byteLength - (old?.byteLength ?? 0);
     this.chunks[index >>> this.shift] = chunk;
+    if (this.#byteLength === this.#length * chunk.BYTES_PER_ELEMENT) this.#joinChunks();
+  }
+
+  #joinChunks(): void {
+    this.dense = this.allocate(this.#length);
+    for (const [i, chunk] of this.chunks.entries()) this.dense.set(chunk!, i << this.shift);
+    this.chunks = [];
   }
 }
 
 export class ChunkedWords extends ChunkedArray<Uint32Array> {
   get(index: number): number {
+    return index < this.dense.length ? this.dense[index]! : this.#getInChunk(index);
+  }
+
+  #getInChunk(index: number): number {
     const chunk = this.chunks[index >>> this.shift];
     return chunk !== undefined && (index & this.mask) < chunk.length ? chunk[index & this.mask]! : 0;
   }
 
   set(index: number, value: number): void {
+    if (index < this.dense.length) this.dense[index] = value;
+    else this.#setInChunk(index, value);
+  }
+
+  #setInChunk(index: number, value: number): void {
     const chunk = this.chunks[index >>> this.shift];
     if (chunk !== undefined && (index & this.mask) < chunk.length) chunk[index & this.mask] = value;
     else this.extend(index, value);
   }
 
   protected allocate(length: number): Uint32Array {
-    return new Uint32Array(length);
+    return length === 0 ? NO_WORDS : new Uint32Array(length);
   }
 }
 
 export class ChunkedDoubles extends ChunkedArray<Float64Array> {
   get(index: number): number {
+    return index < this.dense.length ? this.dense[index]! : this.#getInChunk(index);
+  }
+
+  #getInChunk(index: number): number {
     const chunk = this.chunks[index >>> this.shift];
     return chunk !== undefined && (index & this.mask) < chunk.length ? chunk[index & this.mask]! : 0;
   }
 
   set(index: number, value: number): void {
+    if (index < this.dense.length) this.dense[index] = value;
+    else this.#setInChunk(index, value);
+  }
+
+  #setInChunk(index: number, value: number): void {
     const chunk = this.chunks[index >>> this.shift];
     if (chunk !== undefined && (index & this.mask) < chunk.length) chunk[index & this.mask] = value;
     else this.extend(index, value);
   }
 
   protected allocate(length: number): Float64Array {
-    return new Float64Array(length);
+    return length === 0 ? NO_DOUBLES : new Float64Array(length);
   }
 }
 

@@ -24,6 +24,11 @@ export class Prefetcher {
     this.#index.load();
   }
 
+  /** `slotOf`, which costs nothing for the next key of `lookAhead`. */
+  slotOf(key: Uint8Array): number {
+    return this.#hasher.slotOf(key);
+  }
+
   /** Prefetches these keys, whose bytes must not change afterwards. */
   lookAhead(keys: readonly (Uint8Array | undefined)[]): void {
     this.#hasher.clear();

@@ -27,3 +27,14 @@ test('a list spans chunks, and can be filled again', () => {
     expect([list.take(5), list.pop()]).toEqual([[offset, offset + 1], undefined]);
   }
 });
+
+test('a short array keeps its numbers and its size when its chunks are joined', () => {
+  const array = new ChunkedDoubles(16, 64);
+  for (const index of [63, 0, 20, 40, 41]) array.set(index, index + 1);
+  const clone = array.clone();
+  array.set(20, 7);
+  expect([0, 1, 20, 40, 41, 63].map(index => clone.get(index))).toEqual([1, 0, 21, 41, 42, 64]);
+  expect([array.get(20), array.byteLength]).toEqual([7, 512]);
+  array.clear();
+  expect([array.get(20), array.byteLength]).toEqual([0, 0]);
+});

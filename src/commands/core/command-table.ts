@@ -118,9 +118,11 @@ export class CommandTable implements CommandCatalog {
 }
 
 function errorInKeys(command: RegisteredCommand, args: readonly Buffer[]): string | undefined {
-  for (const index of command.keyIndexes(args)) {
-    if (args[index]!.length > MAX_KEY_BYTES) return KEY_TOO_LONG;
-    if (isFieldKey(args[index]!)) return RESERVED_KEY;
+  const indexes = command.keyIndexes(args);
+  for (let i = 0; i < indexes.length; i++) {
+    const key = args[indexes[i]!]!;
+    if (key.length > MAX_KEY_BYTES) return KEY_TOO_LONG;
+    if (isFieldKey(key)) return RESERVED_KEY;
   }
   return undefined;
 }

@@ -111,26 +111,27 @@ export class RecordEvictor implements Eviction {
     const evictionPolicy = evictionPolicyOf(policy);
     if (evictionPolicy === 'noeviction') return false;
     if (!isVolatile(evictionPolicy)) return true;
-    if (sizesOf(this.#keyspace).expiring === 0 && !this.#fitsWithoutExpired) return false;
+    if (sizesOf(this.#keyspace).expiring === 0 && !this.#fitsWithoutExpired()) return false;
     return (
-      !this.#hasTooManyTombstones || (this.#isDelaying && this.#usedBytes < MAX_WHILE_DELAYING * policy.maxMemoryBytes)
+      !this.#hasTooManyTombstones() ||
+      (this.#isDelaying() && this.#usedBytes() < MAX_WHILE_DELAYING * policy.maxMemoryBytes)
     );
   }
 
   /** Expired collections wait for all members before they are collected, but can be evicted at once. */
-  get #fitsWithoutExpired(): boolean {
+  #fitsWithoutExpired(): boolean {
     const { collections, policy } = this.#keyspace;
     const expiredBytes = collections.records.index?.expiredBytes ?? 0;
-    return expiredBytes > 0 && this.#usedBytes - expiredBytes < policy.maxMemoryBytes;
+    return expiredBytes > 0 && this.#usedBytes() - expiredBytes < policy.maxMemoryBytes;
   }
 
-  get #hasTooManyTombstones(): boolean {
+  #hasTooManyTombstones(): boolean {
     const { policy } = this.#keyspace;
     return tombstoneBytesOf(this.#keyspace) >= MAX_TOMBSTONES * policy.maxMemoryBytes;
   }
 
   get isPaused(): boolean {
-    return isVolatile(evictionPolicyOf(this.#keyspace.policy)) && this.#isBehind;
+    return isVolatile(evictionPolicyOf(this.#keyspace.policy)) && this.#isBehind();
   }
 
   get stores(): readonly (RecordStore | undefined)[] {
@@ -154,7 +155,7 @@ export class RecordEvictor implements Eviction {
     const { policy } = this.#keyspace;
     const { maxMemoryBytes } = policy;
     if (maxMemoryBytes === 0) return true;
-    const bytes = this.#usedBytes + valueBytes;
+    const bytes = this.#usedBytes() + valueBytes;
     if (bytes < (1 - HEADROOM) * maxMemoryBytes) return true;
     if (valueBytes >= maxMemoryBytes || !this.canEvict || this.isPaused) return bytes < maxMemoryBytes;
     if (!this.#isScheduled) this.#host.later(this.#afterWrites);
@@ -163,42 +164,42 @@ export class RecordEvictor implements Eviction {
   }
 
   delaysWrite(resume: () => void): boolean {
-    if (!this.#isDelaying && !this.#awaitsCatchUp) return false;
+    if (this.#keyspace.policy.maxMemoryBytes === 0 || (!this.#isDelaying() && !this.#awaitsCatchUp())) return false;
     this.#delayed.add(resume);
     return true;
   }
 
   /** Whether memory is nearly full, and this node will evict again once it has caught up. */
-  get #awaitsCatchUp(): boolean {
+  #awaitsCatchUp(): boolean {
     const { maxMemoryBytes } = this.#keyspace.policy;
-    if (maxMemoryBytes === 0 || this.#usedBytes < (1 - HEADROOM / 2) * maxMemoryBytes || !this.isPaused) return false;
+    if (maxMemoryBytes === 0 || this.#usedBytes() < (1 - HEADROOM / 2) * maxMemoryBytes || !this.isPaused) return false;
     return this.canEvict && this.#catchUp.durationMs(this.#host.clock.monotonicMs()) < MAX_DELAY_MS;
   }
 
-  get #isDelaying(): boolean {
-    return this.#awaitsCollection && !this.#isCollectionStalled;
+  #isDelaying(): boolean {
+    return this.#awaitsCollection() && !this.#isCollectionStalled();
   }
 
   /** Stays true until a tombstone is collected. A member with a full disk is reachable, but confirms none. */
-  get #isCollectionStalled(): boolean {
+  #isCollectionStalled(): boolean {
     return this.#host.clock.monotonicMs() - this.#waitingSinceMs >= MAX_DELAY_MS;
   }
 
   /** Whether only the collection of tombstones can free memory, and nothing prevents it. */
-  get #awaitsCollection(): boolean {
+  #awaitsCollection(): boolean {
     const { policy } = this.#keyspace;
-    if (policy.maxMemoryBytes === 0 || !this.#hasTooManyTombstones) return false;
-    const isFull = this.#usedBytes >= (1 - 2 * HEADROOM) * policy.maxMemoryBytes;
+    if (policy.maxMemoryBytes === 0 || !this.#hasTooManyTombstones()) return false;
+    const isFull = this.#usedBytes() >= (1 - 2 * HEADROOM) * policy.maxMemoryBytes;
     return isFull && isVolatile(evictionPolicyOf(policy)) && !this.#ports.isCollectionBlocked();
   }
 
   #resumeDelayed(): void {
     const { collectedCount } = this.#keyspace.store.accounts;
-    if (collectedCount !== this.#collectedCount || !(this.#awaitsCollection || this.#isCollectionStalled))
+    if (collectedCount !== this.#collectedCount || !(this.#awaitsCollection() || this.#isCollectionStalled()))
       this.#waitingSinceMs = Number.POSITIVE_INFINITY;
     else this.#waitingSinceMs = Math.min(this.#waitingSinceMs, this.#host.clock.monotonicMs());
     this.#collectedCount = collectedCount;
-    if (this.#delayed.size === 0 || this.#isDelaying || this.#awaitsCatchUp) return;
+    if (this.#delayed.size === 0 || this.#isDelaying() || this.#awaitsCatchUp()) return;
     const delayed = [...this.#delayed];
     this.#delayed.clear();
     for (const resume of delayed) resume();
@@ -221,21 +222,21 @@ export class RecordEvictor implements Eviction {
     this.#resumeDelayed();
   }
 
-  get #isBehind(): boolean {
+  #isBehind(): boolean {
     return this.#ports.peers().length > 1 && this.#catchUp.isBehind(this.#host.clock.monotonicMs());
   }
 
   /** Whether a key may consist of several writes: the fields of a collection, or the increments of a counter. */
-  get #hasCompoundKeys(): boolean {
+  #hasCompoundKeys(): boolean {
     const { store, collections } = this.#keyspace;
     return collections.records.index !== undefined || store.records.hasCounters;
   }
 
-  get #usedBytes(): number {
+  #usedBytes(): number {
     return this.#keyspace.store.memory.usedBytes + this.#keyspace.collections.usedBytes;
   }
 
-  get #mayWrite(): boolean {
+  #mayWrite(): boolean {
     const canTimestamp = this.#host.clock.cannotTimestampReason === undefined;
     return canTimestamp && this.#keyspace.durability.refusal === undefined && this.#ports.mayWrite();
   }
@@ -243,22 +244,22 @@ export class RecordEvictor implements Eviction {
   #step(headroom: number): void {
     const { policy, store } = this.#keyspace;
     const limit = policy.maxMemoryBytes;
-    if (limit === 0 || !this.canEvict || !this.#mayWrite || this.isPaused) return;
+    if (limit === 0 || !this.canEvict || !this.#mayWrite() || this.isPaused) return;
     // The memory of dropped slots counts as used until it is freed.
     if (store.freeDropped(FREED_PER_STEP) >= FREED_PER_STEP) return;
-    this.#allowedBytes = Math.max(limit, Math.min(this.#allowedBytes, this.#usedBytes));
+    this.#allowedBytes = Math.max(limit, Math.min(this.#allowedBytes, this.#usedBytes()));
     const mayFlush = !isVolatile(evictionPolicyOf(policy));
-    const hasTooMany = this.#hasTooManyTombstones;
+    const hasTooMany = this.#hasTooManyTombstones();
     if (hasTooMany && !mayFlush) return;
     this.#evictsByAge = mayFlush && (hasTooMany || (this.#evictsByAge && this.#ports.isCollectionBlocked()));
-    const liveBytes = this.#usedBytes - tombstoneBytesOf(this.#keyspace);
-    const excess = Math.max(liveBytes - (1 - headroom) * limit, this.#usedBytes - limit);
-    if (this.#evictsByAge || (mayFlush && this.#hasCompoundKeys && this.#isBehind)) this.#evictOldest(limit);
+    const liveBytes = this.#usedBytes() - tombstoneBytesOf(this.#keyspace);
+    const excess = Math.max(liveBytes - (1 - headroom) * limit, this.#usedBytes() - limit);
+    if (this.#evictsByAge || (mayFlush && this.#hasCompoundKeys() && this.#isBehind())) this.#evictOldest(limit);
     else if (excess > 0) {
       const wantedBytes = excess + BATCH * limit;
       this.#evictChosen(Math.min(wantedBytes, Math.max(0, liveBytes - this.#liveBytes)), wantedBytes);
     }
-    this.#liveBytes = this.#usedBytes - tombstoneBytesOf(this.#keyspace);
+    this.#liveBytes = this.#usedBytes() - tombstoneBytesOf(this.#keyspace);
   }
 
   #evictChosen(neededBytes: number, wantedBytes: number): void {
@@ -305,7 +306,7 @@ export class RecordEvictor implements Eviction {
 
   #evictOldest(limit: number): void {
     const { store } = this.#keyspace;
-    const usedBytes = this.#usedBytes;
+    const usedBytes = this.#usedBytes();
     if (usedBytes < (1 - BATCH) * limit || store.slots.isEmpty) return;
     const share = 1 - ((1 - FLUSHED) * limit) / usedBytes;
     this.#ports.flush(nextFlushStamp(store, share, Math.max(0, usedBytes - this.#allowedBytes)));
@@ -323,10 +324,10 @@ export class RecordEvictor implements Eviction {
     if (!mayEvictByAge(policy) || !store.accounts.hasRecordsAfter(upTo)) return store.flush(upTo);
     const events = this.#host.keyspaceEvents;
     const publishes = events.areOn && events.has('evicted');
-    const flushed = publishes || this.#hasCompoundKeys ? keysFlushedBy(store, upTo, publishes) : [];
+    const flushed = publishes || this.#hasCompoundKeys() ? keysFlushedBy(store, upTo, publishes) : [];
     const { keys } = sizesOf(this.#keyspace);
     store.flush(upTo);
-    const mayWrite = this.#mayWrite;
+    const mayWrite = this.#mayWrite();
     for (const { key, isRevived } of flushed) {
       const slot = slotOf(key);
       if (evictLater !== undefined) evictLater(key);

@@ -77,6 +77,10 @@ export class LeaderlessDatabase implements KeyedDatabase {
     this.#keyspace.store.prefetcher.lookAhead(keys);
   }
 
+  slotOf(key: Buffer): number {
+    return this.#keyspace.store.prefetcher.slotOf(key);
+  }
+
   findHere(
     slot: number,
     key: Buffer,

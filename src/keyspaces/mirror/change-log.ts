@@ -53,7 +53,7 @@ export class ChangeLog {
     this.#reservation = new Reservation(memory, 'external');
   }
 
-  get #maxWrites(): number {
+  #maxWrites(): number {
     return Math.min(MAX_WRITES, (MAX_MEMORY_SHARE * this.#memory.limits.totalBytes) / WRITE_BYTES);
   }
 
@@ -75,7 +75,7 @@ export class ChangeLog {
       this.#byActor.set(actor, log);
     }
     log.add(stamp, position);
-    if (++this.#size > this.#maxWrites) this.#discardOlderHalf();
+    if (++this.#size > this.#maxWrites()) this.#discardOlderHalf();
   }
 
   /** Discards the writes up to this timestamp. */
@@ -135,7 +135,7 @@ export class ChangeLog {
       earliest = Math.min(earliest, stamps[0]!);
     }
     assert(earliest > this.#floor, 'Cannot halve the change log: it lists a discarded write');
-    while (this.#size > this.#maxWrites / 2) {
+    while (this.#size > this.#maxWrites() / 2) {
       earliest += Math.ceil((latest - earliest) / 2);
       this.discard(earliest);
     }

@@ -101,7 +101,7 @@ export class MirrorDatabase implements KeyedDatabase {
     this.#tombstones = new StableTombstones(this.keyspace, this.#stability, host.clock);
     const { store, collections, durability } = this.keyspace;
     this.collections = collections;
-    const isSingleNode = (): boolean => this.#peers.length === 1;
+    const isSingleNode = (): boolean => this.#peers().length === 1;
     const placement = {
       get isSingleNode(): boolean {
         return isSingleNode();
@@ -110,17 +110,17 @@ export class MirrorDatabase implements KeyedDatabase {
     this.maintenance = new StoreMaintenance(
       { store, collections, durability, placement },
       host.clock,
-      () => host.keyspaceEvents.publisherOfExpired(policy.db, () => this.#peers),
+      () => host.keyspaceEvents.publisherOfExpired(policy.db, () => this.#peers()),
       key => this.#sweep(key),
     );
     this.eviction = new RecordEvictor(this.keyspace, host, {
-      peers: () => this.#peers,
-      replicasOf: () => this.#peers,
+      peers: () => this.#peers(),
+      replicasOf: () => this.#peers(),
       mayWrite: () => this.keyspace.isComplete && !this.#lock.isHeld && !this.departure.isLeaving,
       isFetching: () => false,
       caughtUpMs: () => this.gossip.caughtUpMs,
       catchUp: missedMs => this.gossip.catchUp(missedMs),
-      isCollectionBlocked: () => this.#peers.some(({ reachable }) => !reachable),
+      isCollectionBlocked: () => this.#peers().some(({ reachable }) => !reachable),
       expire: (slot, key) => this.keyspace.applyAll(slot, [deletionOf(key)]),
       flush: upTo => this.keyspace.flush(upTo),
     });
@@ -178,12 +178,12 @@ export class MirrorDatabase implements KeyedDatabase {
   #tick(): void {
     this.#isTickDue = false;
     this.#minFreeBytesElsewhere = Math.min(
-      ...this.#peers.map(({ freeBytes }) => freeBytes.get(this.policy.db) ?? Number.POSITIVE_INFINITY),
+      ...this.#peers().map(({ freeBytes }) => freeBytes.get(this.policy.db) ?? Number.POSITIVE_INFINITY),
     );
     this.gossip.tick();
     this.digestCheck.tick();
     this.#stability.tick();
-    this.#comparison.tick(this.#peers);
+    this.#comparison.tick(this.#peers());
     this.#tombstones.tick(this.gossip.collectableUpTo);
     this.maintenance.tick();
     this.eviction.tick();
@@ -193,7 +193,7 @@ export class MirrorDatabase implements KeyedDatabase {
     this.departure.tick(this.#lock.clock.monotonicMs());
   }
 
-  get #peers(): readonly Peer[] {
+  #peers(): readonly Peer[] {
     return this.#members.peers;
   }
 
@@ -226,6 +226,10 @@ export class MirrorDatabase implements KeyedDatabase {
 
   prefetch(keys: readonly (Buffer | undefined)[]): void {
     this.keyspace.store.prefetcher.lookAhead(keys);
+  }
+
+  slotOf(key: Buffer): number {
+    return this.keyspace.store.prefetcher.slotOf(key);
   }
 
   findHere(
@@ -298,7 +302,7 @@ export class MirrorDatabase implements KeyedDatabase {
   #sweep(key: Buffer): ReturnType<Sweep> {
     const { keyspace, collections } = this;
     if (
-      !this.#peers[0]!.isSelf ||
+      !this.#peers()[0]!.isSelf ||
       this.departure.isLeaving ||
       !keyspace.isComplete ||
       this.#declineReason() !== undefined
@@ -325,7 +329,7 @@ export class MirrorDatabase implements KeyedDatabase {
   describe(): ServerKeyspace {
     return {
       ...describeEmpty(this.policy),
-      replicas: this.#peers.length,
+      replicas: this.#peers().length,
       readNeed: 1,
       writeNeed: 1,
       durability: this.durability.mode,
@@ -379,7 +383,7 @@ export class MirrorDatabase implements KeyedDatabase {
 
   converged(done: (result: ConvergenceResult) => void): void {
     if (this.#lock.isHeld) return this.#lock.whenFree(() => this.converged(done));
-    if (this.keyspace.isComplete) this.#comparison.converged(this.#peers, done);
+    if (this.keyspace.isComplete) this.#comparison.converged(this.#peers(), done);
     else done(INCOMPLETE);
   }
 
@@ -414,7 +418,7 @@ export class MirrorDatabase implements KeyedDatabase {
   #outOfMemoryError(valueBytes: number): Extract<Outcome, { status: 'refused' }> | undefined {
     if (!this.keyspace.store.memory.hasSpace || !this.eviction.admits(valueBytes)) return OUT_OF_MEMORY;
     if (valueBytes < this.#minFreeBytesElsewhere) return undefined;
-    const full = this.#peers.filter(peer => !peer.isSelf && peer.lacksMemoryFor(this.policy.db, valueBytes));
+    const full = this.#peers().filter(peer => !peer.isSelf && peer.lacksMemoryFor(this.policy.db, valueBytes));
     return full.length === 0 ? undefined : outOfMemoryOn(full.map(({ name }) => name));
   }
 

@@ -410,7 +410,7 @@ export class MirrorKeyspace {
 
   #evictRestLater(key: Buffer): void {
     // A clock may be off for days, and the repairs would pile up.
-    const rest = this.#canTimestamp ? restOf(this, key) : undefined;
+    const rest = this.#canTimestamp() ? restOf(this, key) : undefined;
     // Copied, because the key may be a view of a message.
     if (rest !== undefined) this.flushRepairs.add({ ...rest, key: Buffer.from(key) });
   }
@@ -420,11 +420,11 @@ export class MirrorKeyspace {
     // slow clock.
     this.#host.stamps.observe(this.summary.base);
     this.#journal?.stateChanged(this.state.stored);
-    if (!this.isComplete || !this.#canTimestamp) return this.flushRepairs.persist();
+    if (!this.isComplete || !this.#canTimestamp()) return this.flushRepairs.persist();
     this.flushRepairs.drain(repair => (repair.kind === 'key' ? evictRest(this, repair) : this.#rewriteExpiry(repair)));
   }
 
-  get #canTimestamp(): boolean {
+  #canTimestamp(): boolean {
     return this.#host.clock.cannotTimestampReason === undefined;
   }
 

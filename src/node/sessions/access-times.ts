@@ -35,10 +35,13 @@ export class AccessTimes {
   record(command: RegisteredCommand, args: readonly Buffer[], isNoTouch = false): void {
     this.#usesKeys[command.id] ??= command.hasKeys && !command.isOnScripts && !INSPECTS.test(command.fullName);
     if (!this.#usesKeys[command.id] || (isNoTouch && !command.isWrite && command.fullName !== 'touch')) return;
-    for (const index of command.keyIndexes(args)) {
-      this.#due[this.#dueCount++] = cellOf(args[index]!);
-      if (this.#dueCount === this.#due.length) this.#writeDue();
-    }
+    if (command.hasOneKey) this.#touch(args[1]!);
+    else for (const index of command.keyIndexes(args)) this.#touch(args[index]!);
+  }
+
+  #touch(key: Buffer): void {
+    this.#due[this.#dueCount++] = cellOf(key);
+    if (this.#dueCount === this.#due.length) this.#writeDue();
   }
 
   #writeDue(): void {

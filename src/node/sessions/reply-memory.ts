@@ -41,14 +41,14 @@ export class ReplyMemory {
 
   /** The backlog at which a client's commands wait. @param usualBytes that backlog while there is enough memory. */
   backlogLimit(usualBytes: number): number {
-    return this.#bytes > this.#limit / 2 ? SCARCE_BACKLOG_BYTES : usualBytes;
+    return this.#bytes() > this.#limit() / 2 ? SCARCE_BACKLOG_BYTES : usualBytes;
   }
 
   /** Updates the size of a connection's replies. @returns `countedBytes` for its next call. */
   countReplies(bytes: number, countedBytes: number): number {
-    const counted = Math.min(bytes, Math.floor(CONNECTION_SHARE * this.#limit));
+    const counted = Math.min(bytes, Math.floor(CONNECTION_SHARE * this.#limit()));
     this.#replyBytes += counted - countedBytes;
-    this.isFull ||= this.#bytes > this.#limit;
+    this.isFull ||= this.#bytes() > this.#limit();
     return counted;
   }
 
@@ -58,15 +58,15 @@ export class ReplyMemory {
   }
 
   tick(nowMs: number): void {
-    this.#reservation.resize(this.#bytes);
+    this.#reservation.resize(this.#bytes());
     // Short messages are mostly heap objects. No pause would stop those from other nodes.
-    const maxMessageBytes = Math.min(this.#limit, this.#memory.limits.heapBytes);
+    const maxMessageBytes = Math.min(this.#limit(), this.#memory.limits.heapBytes);
     if (this.#messageBytes > maxMessageBytes) this.#evict(this.#messageBytes - maxMessageBytes / 2);
-    else if (this.#bytes > this.#limit) {
+    else if (this.#bytes() > this.#limit()) {
       // A socket does not report the end of a short write, so some counts may be too high.
       this.#wakeAll();
       this.#fullSinceMs ??= nowMs;
-      if (nowMs - this.#fullSinceMs >= MAX_PAUSE_MS) this.#evict(this.#bytes - this.#limit / 2);
+      if (nowMs - this.#fullSinceMs >= MAX_PAUSE_MS) this.#evict(this.#bytes() - this.#limit() / 2);
     } else this.#resume();
   }
 
@@ -90,11 +90,11 @@ export class ReplyMemory {
     }
   }
 
-  get #bytes(): number {
+  #bytes(): number {
     return this.#replyBytes + this.#messageBytes;
   }
 
-  get #limit(): number {
+  #limit(): number {
     return SHARE * this.#memory.limits.totalBytes;
   }
 }

@@ -128,7 +128,11 @@ export class SessionKeys implements CrdtKeys {
    * could miss an earlier write, change the result of an earlier read, or return an older version than an earlier read.
    */
   mustWait(key: Buffer): boolean {
-    return this.#inFlight.has(slotOf(key));
+    return this.#inFlight.has(this.#slotOf(key));
+  }
+
+  #slotOf(key: Buffer): number {
+    return this.#selected.keyed?.slotOf?.(key) ?? slotOf(key);
   }
 
   /** Suspends a long command until a later event-loop iteration. */
@@ -153,7 +157,7 @@ export class SessionKeys implements CrdtKeys {
   }
 
   read(key: Buffer, wanted: ReadMode, project: ReadReply): void {
-    const slot = slotOf(key);
+    const slot = this.#slotOf(key);
     const { sessionState, readNeed } = this.#selected;
     const found = this.#runner.isServing()
       ? this.#selected.keyed!.findHere(slot, key, readNeed, sessionState)
@@ -218,7 +222,7 @@ export class SessionKeys implements CrdtKeys {
   set(key: Buffer, value: Buffer): void {
     const database = this.#selected.keyed!;
     const { sessionState, writeNeed } = this.#selected;
-    const isStored = this.#runner.trySetLocally(database, slotOf(key), key, value, writeNeed, sessionState);
+    const isStored = this.#runner.trySetLocally(database, this.#slotOf(key), key, value, writeNeed, sessionState);
     if (!isStored)
       return this.write(key, { kind: 'set', value, expiry: NEVER, condition: 'always', returnBefore: false }, replyOk);
     if (database.durability.waitsForDisk) this.#replyWhenDurable(database);

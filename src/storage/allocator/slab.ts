@@ -87,15 +87,15 @@ export class Slab {
 
   /** The number of pages, less their share of free memory. */
   get filledPages(): number {
-    return (this.#pageCount * this.#usedBytes) / Math.max(1, this.#reservedBytes);
+    return (this.#pageCount() * this.#usedBytes) / Math.max(1, this.#reservedBytes);
   }
 
   /** False when half of the reserve above `MAX_PAGES` is gone. The rest is for tombstones and moved blocks. */
   get hasSpace(): boolean {
-    return this.#pageCount < (MAX_PAGES + ADDRESSABLE_PAGES) / 2;
+    return this.#pageCount() < (MAX_PAGES + ADDRESSABLE_PAGES) / 2;
   }
 
-  get #pageCount(): number {
+  #pageCount(): number {
     return this.#pages.length - 1 - this.#freeIndexes.length;
   }
 

@@ -25,6 +25,11 @@ export class KeyHasher {
     return at < 0 ? halfSipHash(key, this.#hashKey) : this.#hashes[at]!;
   }
 
+  /** Cached for the next of the keys that were hashed early. */
+  slotOf(key: Uint8Array): number {
+    return this.#next < this.#end && this.#keys[this.#next] === key ? this.#slots[this.#next]! : slotOf(key);
+  }
+
   /** Sets the cursor's key, slot and hash. */
   position(cursor: RecordCursor, key: Uint8Array): void {
     const at = this.#take(key);

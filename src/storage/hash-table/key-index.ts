@@ -29,7 +29,7 @@ export class KeyIndex {
   readonly #records: PackedRecords;
   readonly #memory: CellMemory;
   /** For each slot: the ref of its cells, and the number of home cells. */
-  readonly #tables = slotWords();
+  readonly #tables = slotWords(2);
   readonly #counts = slotWords();
   /** For the few slots with skewed hashes: the record count at which to retry shrinking the table. */
   readonly #shrinkAt = new Map<number, number>();

@@ -327,12 +327,13 @@ export class PackedRecords {
     return { dot, value, vector: this.vectorOf(ref), expiry: this.expiryOf(ref), counter: this.counterOf(ref) };
   }
 
-  /** Prefetches the record's first two cache lines. */
+  /** Prefetches the record's first 128 bytes, which may span three cache lines. */
   load(ref: RecordRef): number {
     const page = this.#slab.pageOf(ref);
     const { words } = page;
     const at = page.wordOffset(ref);
-    return words[at]! ^ words[Math.min(at + 16, words.length - 1)]!;
+    const last = at + (page.blockBytes >> 2) - 1;
+    return words[at]! ^ words[Math.min(at + 16, last)]! ^ words[Math.min(at + 31, last)]!;
   }
 
   keyEquals(ref: RecordRef, key: Uint8Array): boolean {

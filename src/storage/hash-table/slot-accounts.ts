@@ -26,7 +26,7 @@ export class SlotAccounts {
   readonly #slots: SlotSet;
   readonly #records: PackedRecords;
   /** For each slot, its value count, `newestStampIn` and `oldestStampIn`. Every write uses them, so they are adjacent. */
-  readonly #valuesAndStamps = slotDoubles();
+  readonly #valuesAndStamps = slotDoubles(3);
   readonly #expiringIn = slotWords();
   readonly #tombstonesIn = slotWords();
   readonly #tombstoneBytesIn = slotDoubles();
@@ -173,7 +173,7 @@ export class SlotAccounts {
       return countIn(this.#tombstonesIn, this.tombstoneSlots, slot, change);
     }
     this.#keyCount += change;
-    this.#valuesAndStamps.add(valuesAt(slot), change);
+    this.#valuesAndStamps.set(valuesAt(slot), this.keysIn(slot) + change);
     if (expiryAtMs === NEVER) return;
     if (expiryAtMs < this.earliestExpiryMs) this.earliestExpiryMs = expiryAtMs;
     this.#expiringCount += change;

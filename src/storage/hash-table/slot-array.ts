@@ -3,13 +3,14 @@
  * arrays, so they take memory only where slots are in use.
  */
 import { ChunkedDoubles, ChunkedWords } from '../../lib/chunked-array.ts';
+import { SLOT_COUNT } from '../../protocol/redis/slots.ts';
 
 const CHUNK_LENGTH = 512;
 
-export function slotWords(): ChunkedWords {
-  return new ChunkedWords(CHUNK_LENGTH);
+export function slotWords(perSlot = 1): ChunkedWords {
+  return new ChunkedWords(CHUNK_LENGTH, perSlot * SLOT_COUNT);
 }
 
-export function slotDoubles(): ChunkedDoubles {
-  return new ChunkedDoubles(CHUNK_LENGTH);
+export function slotDoubles(perSlot = 1): ChunkedDoubles {
+  return new ChunkedDoubles(CHUNK_LENGTH, perSlot * SLOT_COUNT);
 }

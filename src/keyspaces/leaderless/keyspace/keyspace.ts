@@ -263,7 +263,7 @@ export class Keyspace {
     if (merged.all >= others.length) return true;
     const hasAwaited = others.every(peer => !peer.isAwaited || mergedFrom(peer));
     if (hasAwaited && this.#found === 'torn') return true;
-    if (!hasAwaited && this.#writesLocally) return false;
+    if (!hasAwaited && this.#writesLocally()) return false;
     return this.#hasWitnesses(others, mergedFrom, merged, true);
   }
 
@@ -291,14 +291,14 @@ export class Keyspace {
     const { placement, writeNeed } = this;
     const { all, local } = placement.ownerCounts;
     const witnesses = (n: number, w: number): number => Math.max(1, n - Math.max(w, maySkipOne ? 2 : 1) + 1);
-    if (complete < (this.#writesLocally ? 1 : witnesses(all, writeNeed))) return false;
+    if (complete < (this.#writesLocally() ? 1 : witnesses(all, writeNeed))) return false;
     if (!placement.hasRegions || others.every(peer => peer.isRemote || mergedFrom(peer))) return true;
     // A connection may write at `local-quorum` although the policy's W is greater.
     return localComplete >= witnesses(local, Math.min(writeNeed, placement.needOf('local-quorum')));
   }
 
   /** Whether the policy's W leaves out other regions. */
-  get #writesLocally(): boolean {
+  #writesLocally(): boolean {
     return this.placement.hasRegions && isLocalLevel(this.policy.write);
   }
 

@@ -91,13 +91,13 @@ export class LeaderlessSession implements SessionState {
   /** As a holder, this process may have served the session whatever it has of a key. */
   #untrackedVersionOf(slot: number, key: Uint8Array): SeenVersion | undefined {
     const { placement, syncWatermark, lastFlush } = this.#keyspace;
-    if (!this.#holdsUntracked || !placement.ownsSlot(slot)) return undefined;
+    if (!this.#holdsUntracked() || !placement.ownsSlot(slot)) return undefined;
     const version = versionSeenHere(this.#context, this.#keyspace, slot, key) ?? lastFlush.seen;
     return version !== undefined && version.expiryStamp > syncWatermark.upTo ? version : undefined;
   }
 
   /** Whether this process has served untracked versions that another owner may lack. */
-  get #holdsUntracked(): boolean {
+  #holdsUntracked(): boolean {
     return this.#isHolder || this.#heldUpTo > this.#keyspace.syncWatermark.upTo;
   }
 
@@ -220,7 +220,7 @@ export class LeaderlessSession implements SessionState {
       version: this.#shared.fieldAcks.confirm(this.#keyspace, key.slot, key.version),
     }));
     const keys = [...here, ...(this.#elsewhere?.entries() ?? [])];
-    const holders = this.#holdsUntracked ? [...new Set([...this.#holders, self])] : this.#holders;
+    const holders = this.#holdsUntracked() ? [...new Set([...this.#holders, self])] : this.#holders;
     // A node that is cut off has not seen this node's timestamps, and must still order later writes after them.
     const heldUpTo = holders.length > 0 ? this.#context.stamps.last : undefined;
     return keys.length + holders.length === 0
