@@ -3,6 +3,7 @@ import { randomBytes } from 'node:crypto';
 import { globSync, readdirSync, renameSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { expect, it, onTestFinished, vi } from 'vitest';
+import { readArchiveFile } from '../../src/io/archive/archive-file.ts';
 import { SlotCoverage } from '../../src/keyspaces/strong/snapshot/slot-coverage.ts';
 import { coterie } from '../cli/coterie-process.ts';
 import { temporaryDir } from '../cli/server-process.ts';
@@ -201,4 +202,21 @@ it('archives no large value again for EXPIRE, SETBIT or APPEND', SLOW, async () 
   await strong.flushall();
   await restore(time);
   expect((await strong.getBuffer('large'))!.equals(value!)).toBe(true);
+});
+
+it('archives no users, and leaves nothing behind once it is turned off', SLOW, async () => {
+  const { node, strong, data, archive, moment } = await archivingNode();
+  await strong.call('ACL', 'SETUSER', 'some-user', 'on', '>password');
+  await strong.set('some-key', 1);
+  await moment();
+  await node.end('SIGKILL');
+  const content = globSync(`${archive}/n1/*/*.log`)
+    .map(path => readArchiveFile(path).entries().bytes)
+    .join();
+  expect([content.includes('some-key'), content.includes('some-user')]).toEqual([true, false]);
+
+  const plain = await TestCluster.start(1, ['--data-dir', data]);
+  onTestFinished(() => plain.stop());
+  await until('the spool is gone', () => !readdirSync(join(data, 'store')).includes('unarchived'));
+  expect(await archiveInfo(plain.nodes[0]!.port, 'lag_ms')).toBeUndefined();
 });

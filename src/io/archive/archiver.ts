@@ -188,7 +188,7 @@ export class Archiver {
   async #checkSpool(): Promise<void> {
     this.#spoolCheckAtMs = Number.POSITIVE_INFINITY;
     const bytes = await this.#spool.enforceLimit().catch(() => 0);
-    if (bytes > 0) this.#log.error('the archive is too far behind: dropped changes to free the data disk', { bytes });
+    if (bytes > 0) this.#log.error('the archive is too far behind: dropped its queue to free the data disk', { bytes });
     this.#spoolCheckAtMs = performance.now() + SPOOL_CHECK_MS;
   }
 }

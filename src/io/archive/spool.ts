@@ -5,7 +5,7 @@ import { diskSpaceOf } from '../disk/disk-space.ts';
 import { type Segment, segmentPath, segmentsIn } from '../disk/wal/wal-segment.ts';
 
 /** Bounds the work of a check. As many segments have at least 64 GiB. */
-const MAX_HELD_FILES = 16_384;
+const MAX_SEGMENTS = 16_384;
 
 /**
  * Hard links to the files of a store that the archive has yet to read: segments of the WAL, and the tables for a base.
@@ -50,16 +50,25 @@ export class Spool {
    * @returns the number of bytes dropped.
    */
   async enforceLimit(): Promise<number> {
-    const held: string[] = [];
-    let bytes = 0;
-    for (const name of await readdir(this.path, { recursive: true })) {
-      const stats = await stat(join(this.path, name)).catch(() => undefined);
-      if (!stats?.isFile() || stats.nlink > 1) continue;
-      held.push(name);
-      bytes += stats.size;
-    }
-    if (held.length <= MAX_HELD_FILES && 2 * bytes <= (await diskSpaceOf(this.path)).freeBytes) return 0;
-    for (const name of held) await rm(join(this.path, name), { force: true });
+    const [tables, segments] = [await heldIn(this.snapshotPath), await heldIn(this.path)];
+    const { freeBytes } = await diskSpaceOf(this.path);
+    if (segments.paths.length <= MAX_SEGMENTS && 2 * (tables.bytes + segments.bytes) <= freeBytes) return 0;
+    // The loss of a base leaves no gap.
+    const { paths, bytes } = tables.bytes > segments.bytes ? tables : segments;
+    for (const path of paths) await rm(path, { force: true });
     return bytes;
   }
+}
+
+/** The files that have no other link. The archive's thread may release them meanwhile. */
+async function heldIn(directory: string): Promise<{ readonly paths: readonly string[]; readonly bytes: number }> {
+  const held = { paths: [] as string[], bytes: 0 };
+  for (const name of await readdir(directory).catch(() => [])) {
+    const path = join(directory, name);
+    const stats = await stat(path).catch(() => undefined);
+    if (!stats?.isFile() || stats.nlink > 1) continue;
+    held.paths.push(path);
+    held.bytes += stats.size;
+  }
+  return held;
 }

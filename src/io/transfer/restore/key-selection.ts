@@ -1,10 +1,10 @@
 import { matchesGlobExactly } from '../../../commands/core/glob.ts';
+import { formatAddress } from '../../../lib/ports/outbox.ts';
 import { RESTORE_PREFIX } from '../../../protocol/redis/key-limits.ts';
 import type { BackupKey } from '../../backup/backup-key.ts';
 import { Failure } from '../../process/failure.ts';
 import { authRequests, type Endpoint, STANDALONE } from '../../redis-client/endpoint.ts';
 import { keyspacesIn } from '../../redis-client/keyspace-list.ts';
-import { noResponse } from '../../redis-client/node-list.ts';
 import { RespConnection, throwOnError } from '../../redis-client/resp-client.ts';
 import { LIST_FEEDS, streamsIn } from '../feed-transfer.ts';
 
@@ -36,7 +36,9 @@ export async function* selectedKeys(
 export async function refuseExistingKeys(address: Endpoint, selection: KeySelection): Promise<void> {
   const connection = new RespConnection(address);
   const found = await findKey(connection, address, selection)
-    .catch((error: Error) => noResponse(address, error))
+    .catch((error: Error) => {
+      throw new Failure(1, `cannot look for existing keys at ${formatAddress(address)}: ${error.message}`);
+    })
     .finally(() => connection.close());
   if (found === undefined) return;
   throw new Failure(
