@@ -55,7 +55,7 @@ export class KeyspaceCommands implements StrongCommands {
     this.#searches = new ClientSearches(host);
     this.#warmUp = new IndexWarmUp(memory);
     this.router = new SlotRouter(shards, this.#scripts, host, timeoutMs);
-    this.#feeds = new FeedForwarder(shards, this.router, host.clock);
+    this.#feeds = new FeedForwarder(shards, this.router, host);
     this.recovery = new Recovery(shards, policy.db, host);
     this.blocked = this.#makeBlockedClients();
   }

@@ -25,5 +25,10 @@ export const CHECKPOINT_KEY = Buffer.from('coterie:import-checkpoint');
  */
 export const RESTORE_PREFIX = 'coterie-restore:';
 
+export function isOfRestore(key: Uint8Array): boolean {
+  for (let i = 0; i < RESTORE_PREFIX.length; i++) if (key[i] !== RESTORE_PREFIX.charCodeAt(i)) return false;
+  return key.length > RESTORE_PREFIX.length;
+}
+
 /** Redis's maximum string length, its default `proto-max-bulk-len`. */
 export const MAX_STRING_BYTES = 512 << 20;

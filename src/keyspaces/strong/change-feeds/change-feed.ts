@@ -49,13 +49,13 @@ export class ChangeFeed {
   }
 
   /** Stores the pending events. */
-  *publish(maxOutboxBytes: number): Steps<void> {
+  *publish(outboxLimitOf: (feed: ChangeFeed) => number): Steps<void> {
     const { map } = this.#shard;
     const { isLocal } = this;
     if (isLocal && map !== FIRST_MAP) yield* this.#drainOutbox();
     for (const chunk of this.pending.take()) {
       if (isLocal) yield* this.stream.append(chunk, this.definition.maxLength);
-      else this.outbox.add(chunk, map.version, maxOutboxBytes);
+      else this.outbox.add(chunk, map.version, outboxLimitOf(this));
       yield;
     }
   }

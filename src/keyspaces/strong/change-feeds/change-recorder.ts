@@ -1,3 +1,4 @@
+import { isOfRestore } from '../../../protocol/redis/key-limits.ts';
 import type { SlotRange } from '../../../protocol/redis/slots.ts';
 import type { ValueType } from '../../../storage/records/value-type.ts';
 import type { ChangeListener } from '../../../types/dataset/changes.ts';
@@ -91,7 +92,7 @@ export class ChangeRecorder {
   #isReported(feeds: readonly ChangeFeed[], slot: number, key: Buffer): boolean {
     if (!this.#isInEntry || this.cause === 'flush' || serverOf(this.#map, slot) !== this.#shardId) return false;
     for (const { stream } of feeds) if (stream.slot === slot && stream.key.equals(key)) return false;
-    return true;
+    return !isOfRestore(key);
   }
 
   #changed(

@@ -1,6 +1,7 @@
 import { getOrCreate } from '../../../lib/get-or-create.ts';
 import type { Clock } from '../../../lib/ports/clock.ts';
 import { errorIn, isErrorReply } from '../../../protocol/resp/encoded-reply.ts';
+import type { NodeHost } from '../../engine-host.ts';
 import { FIRST_GENERATION } from '../group/generation.ts';
 import { internalRequest } from '../requests/internal-request.ts';
 import type { Shard } from '../shard.ts';
@@ -12,12 +13,15 @@ import type { ChangeFeed } from './change-feed.ts';
 import type { Delivery } from './outbox.ts';
 
 const RETRY_MS = 100;
+const BACKLOG_BYTES = 64 << 10;
 
 interface Progress {
   /** When the next delivery may begin, on the monotonic clock. Infinite while one is in flight. */
   nextMs: number;
   /** The replica's count of changes when the outbox was last found empty. */
   emptyAt: number;
+  /** Whether the last delivery was so large that the next one should not wait for a tick. */
+  hasBacklog: boolean;
 }
 
 /**
@@ -28,10 +32,12 @@ export class FeedForwarder {
   readonly #shards: ShardSet;
   readonly #router: SlotRouter;
   readonly #clock: Clock;
+  readonly #later: NodeHost['later'];
   readonly #steps = new WeakMap<Shard, () => void>();
   readonly #progress = new WeakMap<ChangeFeed, Progress>();
 
-  constructor(shards: ShardSet, router: SlotRouter, clock: Clock) {
+  constructor(shards: ShardSet, router: SlotRouter, { clock, later }: NodeHost) {
+    this.#later = later;
     this.#shards = shards;
     this.#router = router;
     this.#clock = clock;
@@ -47,7 +53,7 @@ export class FeedForwarder {
     if (!shard.group.leads) return;
     // All outboxes are read first, because a task may start the next entry.
     const due = shard.group.machine.feeds.all.flatMap(feed => {
-      const progress = getOrCreate(this.#progress, feed, () => ({ nextMs: 0, emptyAt: -1 }));
+      const progress = getOrCreate(this.#progress, feed, () => ({ nextMs: 0, emptyAt: -1, hasBacklog: false }));
       const task = this.#clock.monotonicMs() >= progress.nextMs ? this.#nextTask(shard, feed, progress) : undefined;
       return task === undefined ? [] : { task, progress };
     });
@@ -55,6 +61,7 @@ export class FeedForwarder {
       progress.nextMs = Number.POSITIVE_INFINITY;
       runTask(task, problem => {
         progress.nextMs = problem === undefined ? 0 : this.#clock.monotonicMs() + RETRY_MS;
+        if (problem === undefined && progress.hasBacklog) this.#later(() => this.tick());
       });
     }
   }
@@ -68,6 +75,7 @@ export class FeedForwarder {
     if (progress.emptyAt === machine.databases.shared.version) return undefined;
     const delivery = feed.outbox.nextDelivery();
     if (delivery === undefined) progress.emptyAt = machine.databases.shared.version;
+    progress.hasBacklog = feed.outbox.bytes >= BACKLOG_BYTES;
     return delivery && this.#deliver(shard, feed, feed.sender, delivery);
   }
 

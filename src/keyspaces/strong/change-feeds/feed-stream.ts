@@ -1,6 +1,7 @@
 import { type ByteReader, readerOf } from '../../../lib/byte-reader.ts';
 import type { Steps } from '../../../lib/steps.ts';
 import { slotOf } from '../../../protocol/redis/slots.ts';
+import { NEVER } from '../../../storage/records/record.ts';
 import type { OpenStream } from '../../../types/collections/open-stream.ts';
 import type { Dataset } from '../../../types/dataset/dataset.ts';
 import type { SharedState } from '../../../types/dataset/shared-state.ts';
@@ -56,6 +57,14 @@ export class FeedStream {
     this.slot = slotOf(key);
   }
 
+  get exists(): boolean {
+    return this.#flushed !== undefined || this.isAt(this.key);
+  }
+
+  get length(): number {
+    return this.isAt(this.key) ? this.dataset.sizeOf(this.key)!.size : 0;
+  }
+
   isAt(key: Buffer): boolean {
     return key.equals(this.key) && this.dataset.find(key)?.type === 'stream';
   }
@@ -72,6 +81,8 @@ export class FeedStream {
     const found = dataset.find(key);
     if (found !== undefined && found.type !== 'stream') return;
     const isUnannounced = found === undefined && events[0] !== FeedEvent.rescan;
+    // A stream that a client has created may have the keyspace's default TTL.
+    if (found !== undefined && found.expiryAtMs !== NEVER) dataset.expireAt(key, NEVER);
     const input = readerOf(isUnannounced ? Buffer.concat([RESCAN, events]) : events);
     while (this.#appendSome(input, maxLength)) yield;
   }
@@ -87,7 +98,8 @@ export class FeedStream {
     if (stream.state.lastId > LAST_ID - BigInt(entries.length)) return false;
     if (entries.length > 0) stream.appendAll(nextId(stream.state.lastId, shared.nowMs), entries);
     const excess = stream.length - maxLength;
-    if (excess > 0) stream.trim(0, Math.min(excess + slackOf(maxLength), TRIMMED_PER_STEP));
+    if (excess > 0)
+      stream.trim(0, Math.min(excess + (maxLength === definedLength ? slackOf(maxLength) : 0), TRIMMED_PER_STEP));
     commit(this.dataset);
     return input.remaining > 0 || excess > TRIMMED_PER_STEP;
   }

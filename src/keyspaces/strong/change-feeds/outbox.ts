@@ -20,8 +20,8 @@ interface Chunk {
 }
 
 /** A delivery ends with the chunk that reaches either limit. */
-const DELIVERY_BYTES = 256 << 10;
-const DELIVERY_CHUNKS = 2_000;
+const DELIVERY_BYTES = 2 << 20;
+const DELIVERY_CHUNKS = 8_000;
 
 /**
  * The events of one feed that a shard has yet to deliver to the shard with the feed's stream. It is a stream in the
@@ -47,6 +47,10 @@ export class Outbox {
     stream.append(nextId(stream.state.lastId, mapVersion), [time, events]);
     while (map.contentBytes > maxBytes && stream.length > 1) stream.trim(0, 1);
     commit(this.#internal);
+  }
+
+  get bytes(): number {
+    return this.#internal.valueSizeOf(this.#key)?.bytes ?? 0;
   }
 
   get oldest(): Chunk | undefined {

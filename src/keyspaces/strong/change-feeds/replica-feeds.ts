@@ -1,5 +1,6 @@
 import type { RegisteredCommand } from '../../../commands/core/registered-command.ts';
 import type { Steps } from '../../../lib/steps.ts';
+import { sum } from '../../../lib/sum.ts';
 import { NO_WORKING_LIMITS } from '../../../lib/working-memory.ts';
 import type { Databases } from '../../../types/dataset/databases.ts';
 import type { Dataset } from '../../../types/dataset/dataset.ts';
@@ -25,6 +26,8 @@ export class ReplicaFeeds {
   readonly #shard: ShardState;
   #definitions = NO_FEEDS;
   #feeds: readonly ChangeFeed[] = [];
+  /** Deleted feeds, until they have published their last events. Those in other shards' outboxes are lost. */
+  #ended: ChangeFeed[] = [];
   #listeners: readonly (() => void)[] = [];
 
   constructor(databases: Databases, shard: ShardState) {
@@ -69,12 +72,15 @@ export class ReplicaFeeds {
     for (const dropped of before.keys().filter(feed => !this.#feeds.includes(feed))) {
       dropped.outbox.delete();
       dropped.inbox.delete();
+      if (dropped.isLocal && dropped.stream.exists) this.#ended.push(dropped);
+      this.recorder.add(dropped, FeedEvent.rescan);
     }
     // A new shard gets the definitions before its first slot, and so has missed nothing.
     if (runsOf(this.#shard.map, this.#shard.id).length === 0) return;
     for (const feed of this.#feeds) {
-      const { prefix, classes } = feed.definition;
-      if (before.get(feed)?.prefix !== prefix || before.get(feed)?.classes !== classes)
+      const { prefix, classes, maxLength } = feed.definition;
+      const isShortened = feed.isLocal && feed.stream.length > maxLength;
+      if (before.get(feed)?.prefix !== prefix || before.get(feed)?.classes !== classes || isShortened)
         this.recorder.add(feed, FeedEvent.rescan);
     }
   }
@@ -90,22 +96,28 @@ export class ReplicaFeeds {
 
   /** Whether to publish the pending events before this command. All replicas must ask, even those that skip it. */
   areDueBefore(command: RegisteredCommand | undefined, args: readonly Buffer[]): boolean {
-    if (!command?.hasOneKey || this.recorder.pendingBytes >= CHUNK_BYTES) return true;
+    if (!command?.hasOneKey || this.recorder.pendingBytes >= CHUNK_BYTES || this.#ended.length > 0) return true;
     const key = args[1]!;
     return this.#feeds.some(({ stream }) => stream.key.length === key.length && stream.key.equals(key));
   }
 
   /** Its steps are shorter than a time slice. */
   *publish(): Steps<void> {
-    const outboxes = this.#shard.map.shards.length * this.#feeds.length;
-    for (const feed of this.#feeds)
-      if (!feed.pending.isEmpty) yield* feed.publish(Math.max(MIN_OUTBOX_BYTES, this.#maxBytes / outboxes));
+    while (this.#ended.length > 0) yield* this.#ended.shift()!.publish(this.#outboxLimitOf);
+    for (const feed of this.#feeds) if (!feed.pending.isEmpty) yield* feed.publish(this.#outboxLimitOf);
     this.recorder.pendingBytes = 0;
   }
+
+  /** An outbox may use the part of the shard's share that the others leave free. */
+  readonly #outboxLimitOf = (feed: ChangeFeed): number => {
+    const usedBytes = sum(this.#feeds.map(other => (other === feed ? 0 : other.outbox.bytes)));
+    return Math.max(MIN_OUTBOX_BYTES, this.#maxBytes / this.#shard.map.shards.length - usedBytes);
+  };
 
   /** The replica is then discarded, or starts a new generation, which reports a `rescan`. */
   abandonEntry(): void {
     this.#load(NO_FEEDS);
+    this.#ended = [];
     this.recorder.pendingBytes = 0;
     this.recorder.endEntry();
   }

@@ -1,6 +1,6 @@
 import type { Peer } from '../../../cluster/peers/peer.ts';
 import { isVolatile } from '../../../protocol/redis/eviction-policy.ts';
-import { CHECKPOINT_KEY, REDELIVERY_KEY, RESTORE_PREFIX } from '../../../protocol/redis/key-limits.ts';
+import { CHECKPOINT_KEY, isOfRestore, REDELIVERY_KEY } from '../../../protocol/redis/key-limits.ts';
 import type { Headroom } from '../../../search/index/headroom.ts';
 import type { RecordStore } from '../../../storage/record-store.ts';
 import { NEVER } from '../../../storage/records/record.ts';
@@ -230,10 +230,6 @@ export class Evictor implements HitCounters {
     });
     if (!hasBegun) this.#isInFlight = false;
   }
-}
-
-function isOfRestore(key: Buffer): boolean {
-  return key.length > RESTORE_PREFIX.length && key.toString('latin1', 0, RESTORE_PREFIX.length) === RESTORE_PREFIX;
 }
 
 function sourceOf(

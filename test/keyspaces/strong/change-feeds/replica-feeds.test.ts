@@ -33,7 +33,8 @@ it.each([
   ['EVENTS e', 'MSET a 1 b 1; evict 99 a; DEL b', 'evicted a'],
   ['', 'COTERIE SETFEED other MAXLEN 9; XGROUP CREATE feed g 0; SET a 1', 'write a'],
   ['', 'COTERIE SETFEED feed MAXLEN 9; COTERIE SETFEED feed MAXLEN 9 PREFIX b; MSET a 1 b 1', 'rescan,write b'],
-  ['', 'SET a 1; COTERIE DELFEED feed; SET b 1', 'write a'],
+  ['', 'SET a 1; COTERIE DELFEED feed; SET b 1', 'write a,rescan'],
+  ['', 'SET coterie-restore:1 v; RENAME coterie-restore:1 a', 'write a'],
   ['', 'SET a 1; SET feed v; SET b 1; DEL feed; SET c 1', 'write c'],
   ['', 'XSETID feed 18446744073709551615-18446744073709551615; SET a 1', ''],
 ])('a feed with "%s" reports %s', (options, lines, events) => {
@@ -78,7 +79,7 @@ it.each([3, 3_000])('%i entries and their consumer group survive flushes', count
 it('a trimmed stream keeps counting, and never exceeds MAXLEN', () => {
   const machine = withFeed();
   run(machine, mset(25_000), 'COTERIE SETFEED feed MAXLEN 2', 'DEL k0');
-  expect(entriesOf(machine)).toEqual(['25001 write k24999', '25002 del k0']);
+  expect(entriesOf(machine)).toEqual(['25002 rescan', '25003 del k0']);
 });
 
 it('a request whose events do not fit ends in a rescan', () => {
@@ -104,4 +105,17 @@ it('a large stream stops growing above the memory limit', () => {
   for (let i = 0; i < 200; i++) applyOn(machine, [requestOf(`EXPIRE ${key} 9`)], { limitBytes: 1_000_000 });
   expect(machine.databases.shared.bytes).toBeLessThan(1_100_000);
   expect(entriesOf(machine).at(-1)).toBe(`202 expire ${key}`);
+});
+
+it('a stream keeps its length far above the memory limit, and loses a TTL', () => {
+  const machine = withFeed();
+  run(machine, mset(10_000), 'EXPIRE feed 9');
+  for (let i = 0; i < 5; i++) applyOn(machine, [requestOf(`DEL k${i}`)], { limitBytes: 1 });
+  expect(run(machine, 'XLEN feed', 'TTL feed')).toEqual([':10001', ':-1']);
+});
+
+it('a transaction that deletes the feed still reports its earlier writes', () => {
+  const machine = withFeed();
+  applyOn(machine, [transactionOf('SET a 1', 'COTERIE DELFEED feed')]);
+  expect(entriesOf(machine)).toEqual(['1 rescan', '2 write a', '3 rescan']);
 });
