@@ -87,7 +87,8 @@ describe('The write-ahead log', () => {
     const [begins, ends] = await write();
     const random = new SeededRandom(1);
     const cuts = [
-      begins + 1,
+      // The first bytes are a random checksum. If they were zero, an earlier cut would leave no trace.
+      begins + 7,
       begins + 15,
       begins + 17,
       ends - 5,
