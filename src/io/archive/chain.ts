@@ -62,7 +62,7 @@ export class Chain {
     this.#endAt(files[this.#count - 1]);
   }
 
-  /** Lists them anew, because all chains together may have millions. */
+  /** Reads the directory at each call, because all chains together may have millions. */
   files(): readonly FileName[] {
     return filesIn(this.path).slice(0, this.#count);
   }

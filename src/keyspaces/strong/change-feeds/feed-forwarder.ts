@@ -26,7 +26,8 @@ interface Progress {
 
 /**
  * On the leader of each shard: delivers its outboxes to the streams of their feeds. A chunk stays in the outbox until the
- * stream has it, so the next leader simply continues. Deliveries begin at a tick, so that each carries many events.
+ * stream has it, so the next leader simply continues. Without a backlog, deliveries wait for a tick, so that each
+ * carries many events.
  */
 export class FeedForwarder {
   readonly #shards: ShardSet;
