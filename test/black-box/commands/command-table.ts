@@ -18,7 +18,8 @@ const DISRUPTIVE =
   /^(?:shutdown|quit|reset|monitor|p?sync|replconf|wait|debug\|.*|sentinel\|.*|(?:ft\.)?config\|set|client\|(?:kill|pause|reply|unblock|tracking)|acl\|(?:setuser|deluser|load))$/;
 
 /** Commands on data that the Redis 7.2 of the comparison lacks. They have tests of their own. */
-const NOT_IN_REDIS_7_2 = /^(?:hp?(?:expire.*|ttl)|hpersist|h[gs]etex|hgetdel|(?:json|bf)\..*|coterie\|deliffailed)$/;
+const NOT_IN_REDIS_7_2 =
+  /^(?:hp?(?:expire.*|ttl)|hpersist|h[gs]etex|hgetdel|(?:json|bf)\..*|coterie\|(?:deliffailed|setfeed))$/;
 
 /** Commands that would move keys into databases that no check reads. */
 const ACROSS_DATABASES = /^(?:move|swapdb)$/;
