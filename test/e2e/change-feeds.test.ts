@@ -139,6 +139,15 @@ it('a restore brings the feed and repeats no event, and keeps the stream of a fe
   await expectEvents(target.port, 'del ü:1');
 });
 
+it('a restore into a cache that is too small keeps the stream', async () => {
+  const [source, target] = await Promise.all([startCluster(1), startCluster(1)]);
+  await run(source.port, ...DEFINED, 'SELECT 6', ...Array.from({ length: 400 }, (_, i) => `SETRANGE k${i} 50000 v`));
+  await run(target.port, 'CONFIG SET maxmemory 2mb maxmemory-policy allkeys-random');
+  await coterie(['backup', '-p', `${source.port}`, '--all', 'backup']);
+  await coterie(['restore', '-p', `${target.port}`, '--from', join(source.dir, 'backup', 'n1')]);
+  await expectEvents(target.port, 'rescan');
+});
+
 it('a feed comes back from dump.rdb, and an import keeps its stream', async () => {
   const [dir, other, [first, second]] = [temporaryDir(), temporaryDir(), await freePorts(2)];
   await new ServerProcess(dir, first!).ready();

@@ -77,7 +77,7 @@ function nameIn(argument: Buffer): string {
 }
 
 function classesIn(text: string): string {
-  if (text === '' || ![...text].every(letter => letter === 'A' || FEED_CLASSES.includes(letter)))
+  if (![...text].every(letter => letter === 'A' || FEED_CLASSES.includes(letter)))
     throw new CommandError(`ERR Invalid event class character. Use 'A${FEED_CLASSES}'.`);
   return [...FEED_CLASSES].filter(letter => text.includes(letter) || text.includes('A')).join('');
 }

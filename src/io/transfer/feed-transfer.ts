@@ -10,16 +10,24 @@ export function streamsIn<Text>(reply: Reply<Text>): readonly Text[] {
   return Array.isArray(reply) ? reply.map(([, stream]) => stream) : [];
 }
 
+function isRunningIn(feeds: Reply, stream: Buffer): boolean {
+  return Array.isArray(feeds) && feeds.some(fields => fields[1] === stream.toString() && fields.at(-1) !== '');
+}
+
 /**
- * Change feeds on their way into a cluster. No consumer may get an event twice, so a feed is defined after the keys. One
- * that the cluster already has keeps its definition, its stream and its consumer groups, and reports the new keys.
+ * Change feeds on their way into a cluster. No consumer may get an event twice, so a feed is paused until the keys
+ * have arrived. That already protects its stream from eviction. A feed that is running in the cluster keeps its
+ * definition, its stream and its consumer groups, and reports the new keys.
  */
 export class FeedTransfer {
   readonly #target: RestoreTarget;
-  readonly #missing: SavedFeed[] = [];
+  readonly #definesFeeds: boolean;
+  readonly #paused: SavedFeed[] = [];
   readonly #running: SavedFeed[] = [];
 
-  constructor(target: RestoreTarget) {
+  /** @param definesFeeds false if only some keys are transferred. */
+  constructor(target: RestoreTarget, definesFeeds = true) {
+    this.#definesFeeds = definesFeeds;
     this.#target = target;
   }
 
@@ -36,8 +44,11 @@ export class FeedTransfer {
     if (db === undefined || target.isRedis || !target.keyspaces.get(db)?.isStrong)
       return [`change feed ${quoted(stream)} of database ${feed.db} (it needs a strong keyspace of Coterie)`];
     await target.select(db);
-    const isRunning = streamsIn(await target.request(LIST_FEEDS)).includes(stream.toString());
-    (isRunning ? this.#running : this.#missing).push({ ...feed, db });
+    if (isRunningIn(await target.request(LIST_FEEDS), stream)) this.#running.push({ ...feed, db });
+    else if (this.#definesFeeds) {
+      this.#paused.push({ ...feed, db });
+      await this.#set({ ...feed, db, classes: '' });
+    }
     return [];
   }
 
@@ -48,10 +59,12 @@ export class FeedTransfer {
 
   /** Call this after the keys. @throws Failure */
   async define(): Promise<void> {
-    for (const { db, stream, maxLength, prefix, classes } of this.#missing.splice(0)) {
-      const options = [stream, 'MAXLEN', String(maxLength), 'PREFIX', prefix, 'EVENTS', classes];
-      await this.#target.select(db);
-      await this.#target.request(['COTERIE', 'SETFEED', ...options.map(each => Buffer.from(each, 'latin1'))]);
-    }
+    for (const feed of this.#paused.splice(0)) await this.#set(feed);
+  }
+
+  async #set({ db, stream, maxLength, prefix, classes }: SavedFeed): Promise<void> {
+    const options = [stream, 'MAXLEN', String(maxLength), 'PREFIX', prefix, 'EVENTS', classes];
+    await this.#target.select(db);
+    await this.#target.request(['COTERIE', 'SETFEED', ...options.map(each => Buffer.from(each, 'latin1'))]);
   }
 }

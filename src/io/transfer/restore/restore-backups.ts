@@ -139,7 +139,7 @@ async function restoreAll(
     streamEntries: new Omissions(),
   };
   const checkpoints: BackupKey[] = [];
-  const feeds = new FeedTransfer(target);
+  const feeds = new FeedTransfer(target, selection.match === undefined);
   const omitted: string[] = [];
   try {
     if (selection.db === undefined && selection.match === undefined) await loadAll(strong, target);
@@ -149,7 +149,7 @@ async function restoreAll(
     await setAll(withoutCheckpoints(selectedKeys(strong.read(), selection), checkpoints), target, skipped, feeds);
     await target.finish();
     omitted.push(...(await createIndexes(strong, target, selection)));
-    if (selection.match === undefined) await feeds.define();
+    await feeds.define();
     // An import that resumes from a checkpoint relies on all other keys.
     await setAll(checkpoints, target, skipped);
     await target.finish();

@@ -29,8 +29,10 @@ const EVENT_BYTES = 2;
  * can go unreported.
  */
 export class ChangeRecorder {
-  /** The size of the pending events of all feeds. Their publisher resets it. */
+  /** The size of the pending events of all feeds. */
   pendingBytes = 0;
+  /** Whether they include a flush that may have removed a stream. */
+  hasCleared = false;
   /** Why keys are being deleted, unless a client has named them. */
   cause: 'eviction' | 'flush' | undefined;
   readonly #shardId: ShardId;
@@ -55,6 +57,11 @@ export class ChangeRecorder {
     this.#isInEntry = false;
   }
 
+  published(): void {
+    this.pendingBytes = 0;
+    this.hasCleared = false;
+  }
+
   /** @param feeds all of one database. */
   listenerOf(feeds: readonly ChangeFeed[]): ChangeListener {
     return {
@@ -72,6 +79,7 @@ export class ChangeRecorder {
       },
       beforeClear: () => {
         if (!this.#isInEntry) return;
+        this.hasCleared = true;
         for (const feed of feeds) if (feed.isLocal) feed.stream.preserve();
         this.flushed(feeds, runsOf(this.#map, this.#shardId));
       },

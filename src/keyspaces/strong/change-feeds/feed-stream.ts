@@ -7,6 +7,7 @@ import type { Dataset } from '../../../types/dataset/dataset.ts';
 import type { SharedState } from '../../../types/dataset/shared-state.ts';
 import { NODE_ENTRIES, Stream } from '../../../types/streams/stream.ts';
 import { idAt, LAST_ID, type StreamId, sequenceOf } from '../../../types/streams/stream-id.ts';
+import { bytesOfKey } from '../shards/slot-keys.ts';
 import { FeedEvent, RESCAN, readEvent } from './events.ts';
 
 /** The entries that one step appends or copies. Each step changes the key's version, so this is part of the log version. */
@@ -48,7 +49,7 @@ export class FeedStream {
   readonly key: Buffer;
   readonly slot: number;
   readonly dataset: Dataset;
-  /** The stream as it was before a flush, until `append` has copied it back. */
+  /** The stream as it was before a flush, until `copyBack`. */
   #flushed: OpenStream | undefined;
 
   constructor(dataset: Dataset, key: Buffer) {
@@ -58,11 +59,19 @@ export class FeedStream {
   }
 
   get exists(): boolean {
-    return this.#flushed !== undefined || this.isAt(this.key);
+    return this.isFlushed || this.isAt(this.key);
   }
 
   get length(): number {
     return this.isAt(this.key) ? this.dataset.sizeOf(this.key)!.size : 0;
+  }
+
+  get bytes(): number {
+    return this.isAt(this.key) ? bytesOfKey(this.dataset, this.key) : 0;
+  }
+
+  get isFlushed(): boolean {
+    return this.#flushed !== undefined;
   }
 
   isAt(key: Buffer): boolean {
@@ -77,7 +86,7 @@ export class FeedStream {
   /** Drops the events if a client has stored another type under the key, or has used up the IDs. */
   *append(events: Buffer, maxLength: number): Steps<void> {
     const { dataset, key } = this;
-    if (this.#flushed !== undefined) yield* this.#copyBack(this.#flushed);
+    if (this.isFlushed) yield* this.copyBack();
     const found = dataset.find(key);
     if (found !== undefined && found.type !== 'stream') return;
     const isUnannounced = found === undefined && events[0] !== FeedEvent.rescan;
@@ -104,10 +113,10 @@ export class FeedStream {
     return input.remaining > 0 || excess > TRIMMED_PER_STEP;
   }
 
-  *#copyBack(flushed: OpenStream): Steps<void> {
+  /** If `isFlushed`, this must run before anything else uses the key. */
+  *copyBack(): Steps<void> {
+    const flushed = this.#flushed!;
     this.#flushed = undefined;
-    // The transaction that has flushed the key may also have written it.
-    if (this.dataset.has(this.key)) return;
     for (let position = 0; position < flushed.size; position += ENTRIES_PER_STEP) {
       const { collection } = this.dataset.collections.open(this.key, 'stream');
       collection.copyFrom(flushed.collection, position, Math.min(ENTRIES_PER_STEP, flushed.size - position));

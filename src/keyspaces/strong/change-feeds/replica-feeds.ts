@@ -79,6 +79,7 @@ export class ReplicaFeeds {
     if (runsOf(this.#shard.map, this.#shard.id).length === 0) return;
     for (const feed of this.#feeds) {
       const { prefix, classes, maxLength } = feed.definition;
+      if (classes === '' && !before.has(feed)) continue;
       const isShortened = feed.isLocal && feed.stream.length > maxLength;
       if (before.get(feed)?.prefix !== prefix || before.get(feed)?.classes !== classes || isShortened)
         this.recorder.add(feed, FeedEvent.rescan);
@@ -101,11 +102,17 @@ export class ReplicaFeeds {
     return this.#feeds.some(({ stream }) => stream.key.length === key.length && stream.key.equals(key));
   }
 
+  /** Copies back the streams that the current transaction or script has flushed, if its next command names them. */
+  *copyBackFor(args: readonly Buffer[]): Steps<void> {
+    for (const { stream } of [...this.#ended, ...this.#feeds])
+      if (stream.isFlushed && args.some(argument => argument.equals(stream.key))) yield* stream.copyBack();
+  }
+
   /** Its steps are shorter than a time slice. */
   *publish(): Steps<void> {
     while (this.#ended.length > 0) yield* this.#ended.shift()!.publish(this.#outboxLimitOf);
     for (const feed of this.#feeds) if (!feed.pending.isEmpty) yield* feed.publish(this.#outboxLimitOf);
-    this.recorder.pendingBytes = 0;
+    this.recorder.published();
   }
 
   /** An outbox may use the part of the shard's share that the others leave free. */
@@ -118,7 +125,7 @@ export class ReplicaFeeds {
   abandonEntry(): void {
     this.#load(NO_FEEDS);
     this.#ended = [];
-    this.recorder.pendingBytes = 0;
+    this.recorder.published();
     this.recorder.endEntry();
   }
 }

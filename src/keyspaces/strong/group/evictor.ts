@@ -10,6 +10,7 @@ import { ClockHand, type LapEnd, type VictimSource } from '../../eviction/clock-
 import { type HitCounters, VICTIMS_PER_STEP } from '../../eviction/eviction.ts';
 import { evictionPolicyOf, type KeyspacePolicy } from '../../policy.ts';
 import type { ChangeFeed } from '../change-feeds/change-feed.ts';
+import { streamTrims } from '../change-feeds/stream-trims.ts';
 import { EVICT, internalRequest } from '../requests/internal-request.ts';
 import { limitOfKeys } from '../search/limit-of-keys.ts';
 import { isSharded, type ShardId, serverOf } from '../shards/shard-map.ts';
@@ -198,10 +199,12 @@ export class Evictor implements HitCounters {
     );
   }
 
-  #evict(bytes: number): void {
+  #evict(usedBytes: number): void {
     const { databases, shard, feeds } = this.#group.machine;
     const { map, id } = shard;
-    const wantedBytes = bytes - this.#levelAt(STOP_SHARE);
+    const trims = streamTrims(feeds.all, this.#policy.maxMemoryBytes);
+    const bytes = trims.reduce((left, trim) => left - trim.bytes, usedBytes);
+    const wantedBytes = Math.max(0, bytes - this.#levelAt(STOP_SHARE));
     const neededBytes = Math.min(wantedBytes, Math.max(0, bytes - this.#expectedBytes));
     const sources = databases.filled.map(dataset =>
       sourceOf(dataset, feeds.of(dataset), this.#policy.maxMemoryBytes, slot => serverOf(map, slot) === id),
@@ -219,6 +222,7 @@ export class Evictor implements HitCounters {
         ...keys,
       ]);
     });
+    requests.push(...trims.map(({ request }) => request));
     const leftBytes = named.reduce((left, victim) => left - victim.bytes, bytes);
     this.#expectedBytes = Math.min(leftBytes, bytes - neededBytes);
     this.#isBehind = leftBytes > Math.max(this.#expectedBytes, this.#levelAt(1));

@@ -156,6 +156,7 @@ export class BatchExecution {
       const replyStart = reply.byteLength;
       const { memoryRefusals } = executor;
       prefetcher?.advance(this.#databases, request);
+      if (feeds.recorder.hasCleared) yield* this.#runner.runSteps(feeds.copyBackFor(commands[c]!));
       const isSkipped = skipsWrites && command?.isWrite && command.definition !== DEL_IF_FAILED;
       const rest = isSkipped ? void reply.error(SKIPPED_WRITE) : this.#call(command, commands[c]!, request.isRead);
       if (rest !== undefined) yield* rest;

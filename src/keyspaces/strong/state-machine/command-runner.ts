@@ -264,6 +264,7 @@ export class CommandRunner {
     this.effects.calledByScript(command, args);
     // A script may replace large collections many times before it ends.
     while (this.freeOverdue());
+    if (this.feeds.recorder.hasCleared) for (const _ of this.feeds.copyBackFor(args));
     memory.begin(
       this.#shared.context.workingLimits,
       this.#requestBytes(command) + Math.min(LUA_BYTES, memory.maxBytes / 2),
@@ -318,7 +319,12 @@ export class CommandRunner {
   *publishEvents(): Steps<void> {
     this.executor.keys.endRequest();
     this.effects.endRequest();
-    for (const _ of this.feeds.publish()) if (this.mustPause) yield* this.runToEnd();
+    yield* this.runSteps(this.feeds.publish());
+  }
+
+  /** @param steps each shorter than a time slice. */
+  *runSteps(steps: Steps<void>): Steps<void> {
+    for (const _ of steps) if (this.mustPause) yield* this.runToEnd();
   }
 
   /** @returns as `Dataset.freeOverdue`. */

@@ -61,6 +61,19 @@ it('a cache reports each eviction, and never evicts the stream', () => {
   expect(eventsIn(client, 'feed').toSorted()).toEqual([...evicted, 'rescan'].sort());
 });
 
+it.each([1, 3])('a stream leaves half of a cache with %i shards to the keys', shards => {
+  const nodes = new ShardedNodes({ shards, maxMemoryBytes: 4 << 20, evictionPolicy: 'allkeys-lru' }, 1);
+  const client = nodes.client('n1', 'COTERIE SETFEED feed MAXLEN 1000000');
+  for (let i = 0; i < 1_500; i++) {
+    expect(client.call(`SET ${'k'.repeat(4_000)}${i} v`)).toBe('+OK');
+    if (i % 10 === 0) nodes.advance(100);
+  }
+  const [keys, entries] = ['DBSIZE', 'XLEN feed'].map(line => Number(client.call(line).slice(1)));
+  expect(keys).toBeGreaterThan(100);
+  expect(entries).toBeGreaterThan(300);
+  expect(entries).toBeLessThan(700);
+});
+
 it.each([
   ['keeps its events', Number.POSITIVE_INFINITY, ['a', 'b', 'c'].map(key => `write ${STAYS}${key}`)],
   ['that overflows reports a rescan', 0, ['rescan', `write ${STAYS}c`]],

@@ -76,6 +76,18 @@ it.each([3, 3_000])('%i entries and their consumer group survive flushes', count
   expect(run(machine, 'XPENDING feed g', 'DBSIZE')).toEqual([...pending, ':1']);
 });
 
+const FLUSHING_SCRIPT = "redis.call('FLUSHALL') redis.call('XGROUP', 'CREATE', 'feed', 'h', '0', 'MKSTREAM')";
+
+it.each([
+  ['transaction', transactionOf('FLUSHALL', 'XGROUP CREATE feed h 0 MKSTREAM')],
+  ['script', requestOf(['EVAL', FLUSHING_SCRIPT, '0'])],
+])('a %s finds the stream after its own flush', (_, request) => {
+  const machine = withFeed();
+  run(machine, mset(2_000), 'XGROUP CREATE feed g 0');
+  applyOn(machine, [request]);
+  expect(run(machine, 'XLEN feed', 'XGROUP DESTROY feed g', 'XGROUP DESTROY feed h')).toEqual([':2002', ':1', ':1']);
+});
+
 it('a trimmed stream keeps counting, and never exceeds MAXLEN', () => {
   const machine = withFeed();
   run(machine, mset(25_000), 'COTERIE SETFEED feed MAXLEN 2', 'DEL k0');
