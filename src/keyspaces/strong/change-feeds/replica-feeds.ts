@@ -104,7 +104,7 @@ export class ReplicaFeeds {
 
   /** Copies back the streams that the current transaction or script has flushed, if its next command names them. */
   *copyBackFor(args: readonly Buffer[]): Steps<void> {
-    for (const { stream } of [...this.#ended, ...this.#feeds])
+    for (const { stream } of this.#feeds)
       if (stream.isFlushed && args.some(argument => argument.equals(stream.key))) yield* stream.copyBack();
   }
 

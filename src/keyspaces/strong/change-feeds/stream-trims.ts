@@ -1,5 +1,5 @@
+import type { StrongRequest } from '../../strong-request.ts';
 import { internalRequest } from '../requests/internal-request.ts';
-import type { Request } from '../requests/request.ts';
 import { commandOf } from '../shards/shard-commands.ts';
 import type { ChangeFeed } from './change-feed.ts';
 
@@ -7,7 +7,7 @@ import type { ChangeFeed } from './change-feed.ts';
 const STREAMS_SHARE = 1 / 2;
 
 export interface StreamTrim {
-  readonly request: Request;
+  readonly request: StrongRequest;
   /** About what it frees. */
   readonly bytes: number;
 }

@@ -4,7 +4,7 @@ import { commandsOf, isOnScripts, replicatedCommand } from '../../../commands/ex
 import { DatabaseSelection } from '../../../commands/execution/database-selection.ts';
 import { Executor } from '../../../commands/execution/executor.ts';
 import { assert } from '../../../lib/assert.ts';
-import type { Steps } from '../../../lib/steps.ts';
+import { runAllSteps, type Steps } from '../../../lib/steps.ts';
 import { type LogVersion, NEWEST_VERSION, SINCE } from '../../../protocol/redis/log-version.ts';
 import { BlockPool } from '../../../protocol/resp/block-pool.ts';
 import { REPLY_COPIES, ReplyWriter } from '../../../protocol/resp/reply-writer.ts';
@@ -264,7 +264,7 @@ export class CommandRunner {
     this.effects.calledByScript(command, args);
     // A script may replace large collections many times before it ends.
     while (this.freeOverdue());
-    if (this.feeds.recorder.hasCleared) for (const _ of this.feeds.copyBackFor(args));
+    if (this.feeds.recorder.hasCleared) runAllSteps(this.feeds.copyBackFor(args));
     memory.begin(
       this.#shared.context.workingLimits,
       this.#requestBytes(command) + Math.min(LUA_BYTES, memory.maxBytes / 2),
