@@ -184,7 +184,10 @@ export class RequestFlow implements ChannelOwner {
     const { shards } = this.#ports;
     const { request, order } = routed;
     const shard = id === undefined ? undefined : shards.get(id);
-    if (shard === undefined || shard.admission.waitsForVersion(request)) return this.#hold(routed);
+    if (shard === undefined) return this.#hold(routed);
+    // The parts of a run may need a lower log version than the run itself.
+    if (shard.admission.waitsForVersion(request))
+      return isRun(request) ? this.#routeEachCommand(routed) : this.#hold(routed);
     const channel = getOrCreate(this.#channels, shard.id, this.#newChannel);
     // As in Redis, the commands that follow a script on its own connection wait for it.
     const busy = this.#client && !channel.first ? shard.busyScript.replyTo(request) : undefined;

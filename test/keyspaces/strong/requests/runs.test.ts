@@ -1,5 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it, vi } from 'vitest';
+import { VersionNegotiation } from '../../../../src/keyspaces/strong/group/version-negotiation.ts';
 import { CommandQueue } from '../../../../src/keyspaces/strong/requests/command-queue.ts';
 import { VoterRouter } from '../../../../src/keyspaces/strong/requests/voter-router.ts';
 import { ReplyWriter } from '../../../../src/protocol/resp/reply-writer.ts';
@@ -186,6 +187,16 @@ describe('The scripts of one socket read', () => {
     const writes = watchBatches('write');
     expect(client.pipeline([...times(3, `${INCR_SCRIPT} k`), 'INCR k'])).toBe(integers(1, 4));
     expect(writes()).toEqual([lengths]);
+  });
+
+  it('need no leader for READONLY reads in a log version without runs of scripts', () => {
+    const nodes = new LinkedNodes({ clusterEnabled: false });
+    const name = groupSeenBy(nodes, 'n1').leader === 'n1' ? 'n2' : 'n1';
+    const read = 'EVAL_RO "return 1" 1 k';
+    const client = nodes.client(name, 'SELECT 3', read, 'READONLY');
+    vi.spyOn(VersionNegotiation.prototype, 'known', 'get').mockReturnValue(5);
+    nodes.disconnect(name);
+    expect(client.pipeline(times(3, read))).toBe(':1 :1 :1');
   });
 
   it('each have their own step limit, and run once if their entry ends in between', () => {
