@@ -18,8 +18,8 @@ const MAX_HEAP_BYTES = 96 << 20;
 const MAX_IDLE_CLIENT_BYTES = 64 << 10;
 
 /**
- * Shrinks V8's young generation whenever the process has been idle for a while. Startup and load grow it to 32 MiB,
- * and V8 leaves it at that (decision 0014). Only for a process that runs nothing but the node.
+ * Frees dead buffers and shrinks V8's young generation while the process is idle. Startup and load grow that to 32 MiB,
+ * and V8 leaves it so (decision 0014). Only for a process that runs nothing but the node.
  *
  * @param clientBytes the bytes received from clients and sent to them, since the start or `CONFIG RESETSTAT`.
  * @param dataBytes the memory that the keyspaces have reserved.
@@ -29,16 +29,20 @@ export function releaseMemoryWhenIdle(clientBytes: () => number, dataBytes: () =
   let bytes = clientBytes();
   let idleMs = 0;
   let minIdleMs = CHECK_INTERVAL_MS;
+  /** The buffers without data that the last collection could not free. */
+  let liveBytes = 0;
+  const bufferBytes = (): number => getHeapStatistics().external_memory - dataBytes();
   setInterval(() => {
     const isIdle = workMeter.units === workUnits && Math.abs(clientBytes() - bytes) <= MAX_IDLE_CLIENT_BYTES;
     workUnits = workMeter.units;
     bytes = clientBytes();
     idleMs = isIdle ? idleMs + CHECK_INTERVAL_MS : 0;
-    if (!isIdle || youngGenerationBytes() < MIN_RELEASED_BYTES) return;
-    const { used_heap_size, external_memory } = getHeapStatistics();
-    const isDue = idleMs >= minIdleMs || external_memory - dataBytes() >= MIN_GARBAGE_BYTES;
-    if (!isDue || used_heap_size > MAX_HEAP_BYTES) return;
+    if (!isIdle || getHeapStatistics().used_heap_size > MAX_HEAP_BYTES) return;
+    liveBytes = Math.min(liveBytes, bufferBytes());
+    const canShrink = idleMs >= minIdleMs && youngGenerationBytes() >= MIN_RELEASED_BYTES;
+    if (!canShrink && bufferBytes() - liveBytes < MIN_GARBAGE_BYTES) return;
     collectGarbage('last-resort');
+    liveBytes = bufferBytes();
     minIdleMs = LATER_IDLE_MS;
   }, CHECK_INTERVAL_MS).unref();
 }

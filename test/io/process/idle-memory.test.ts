@@ -5,7 +5,7 @@ const urlOf = (path: string): string => JSON.stringify(new URL(`../../../src/${p
 
 /** Grows the young generation, then prints its size after each kind of interval. */
 const PROGRAM = `
-  import { getHeapSpaceStatistics } from 'node:v8';
+  import { GCProfiler, getHeapSpaceStatistics, getHeapStatistics } from 'node:v8';
   import { releaseMemoryWhenIdle } from ${urlOf('io/process/idle-memory.ts')};
   import { workMeter } from ${urlOf('lib/time-slices.ts')};
   let check;
@@ -37,11 +37,19 @@ const PROGRAM = `
   workMeter.units++;
   dataBytes = 0;
   const afterDeletion = sizeAfterCheck(2);
+  globalThis.request = new ArrayBuffer(2e8);
+  globalThis.request = undefined;
+  check();
+  const afterLargeRequest = getHeapStatistics().external_memory >> 20;
+  const profiler = new GCProfiler();
+  profiler.start();
+  sizeAfterCheck(10);
+  const repeats = profiler.stop().statistics.filter(({ gcType }) => gcType === 'MarkSweepCompact').length;
   globalThis.ballast = Array.from({ length: 100 }, () => new Array(2 ** 17).fill(0.5));
   grow();
-  console.log(JSON.stringify({ withKeys, withPubSub, idle, betweenBursts, idleAgain, afterDeletion, withLargeHeap: sizeAfterCheck() }));`;
+  console.log(JSON.stringify({ withKeys, withPubSub, idle, betweenBursts, idleAgain, afterDeletion, afterLargeRequest, repeats, withLargeHeap: sizeAfterCheck(60) }));`;
 
-it("a process shrinks V8's young generation, unless it is busy or the pause would be long", () => {
+it("a process shrinks V8's young generation and frees dead buffers, unless it is busy or the pause would be long", () => {
   const flags = ['--max-semi-space-size=16', '--input-type=module', '--eval', PROGRAM];
   const mib = JSON.parse(execFileSync(process.execPath, flags, { encoding: 'utf8' }));
   expect(mib.withKeys).toBeGreaterThanOrEqual(16);
@@ -50,5 +58,7 @@ it("a process shrinks V8's young generation, unless it is busy or the pause woul
   expect(mib.idle).toBeLessThan(8);
   expect(mib.betweenBursts).toBeGreaterThanOrEqual(16);
   expect(mib.afterDeletion).toBeLessThan(8);
+  expect(mib.afterLargeRequest).toBeLessThan(200);
+  expect(mib.repeats).toBeLessThan(10);
   expect(mib.idleAgain).toBeLessThan(8);
 });
