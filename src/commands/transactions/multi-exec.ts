@@ -159,8 +159,7 @@ export function queueCommand(
   if (NOT_QUEUED.has(command.fullName)) return false;
   const { args, connection, reply } = context;
   const transaction = connection.transaction!;
-  let bytes = 0;
-  for (const { length } of args) bytes += ARGUMENT_BYTES + length;
+  const bytes = queuedBytesOf(args);
   transaction.bytes += bytes;
   const rejection = command.fullName === 'select' ? queueSelect(context) : rejectionOf(command, transaction);
   const error = rejection ?? reserveMemory(context, bytes);
@@ -172,13 +171,24 @@ export function queueCommand(
   }
   // Arguments are views, so each command may pin a separate buffer that other clients' requests have filled.
   const wastesMemory = transaction.commands.length >= UNCOPIED_COMMANDS && args.at(-1)!.buffer.byteLength > 2 * bytes;
-  if (!transaction.isAborted) transaction.commands.push(wastesMemory ? copyOf(args) : args);
+  addCommand(transaction, command, wastesMemory ? copyOf(args) : args);
+  reply.copy(QUEUED);
+  return true;
+}
+
+/** What a command adds to `Transaction.bytes`. */
+export function queuedBytesOf(args: readonly Buffer[]): number {
+  let bytes = 0;
+  for (let i = 0; i < args.length; i++) bytes += ARGUMENT_BYTES + args[i]!.length;
+  return bytes;
+}
+
+export function addCommand(transaction: Transaction, command: RegisteredCommand, args: readonly Buffer[]): void {
+  if (!transaction.isAborted) transaction.commands.push(args);
   transaction.isRead &&= !command.isWrite && !command.isPublication;
   transaction.mayGrow ||= command.mayGrow;
   transaction.hasNodeCommands ||= command.inTransaction === 'node';
   transaction.isOnIndexes ||= command.isOnIndexes;
-  reply.copy(QUEUED);
-  return true;
 }
 
 /** @param bytes the memory of the current command. @returns the error if the transaction cannot hold it. */

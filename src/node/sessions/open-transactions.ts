@@ -1,7 +1,6 @@
 import type { RegisteredCommand } from '../../commands/core/registered-command.ts';
-import { writeQueued } from '../../commands/transactions/multi-exec.ts';
-import { argumentsIn, bytesIn, bytesOf, type StrongRequest } from '../../keyspaces/strong-request.ts';
-import { ARGUMENT_BYTES } from '../../protocol/resp/request-cost.ts';
+import { addCommand, queuedBytesOf, writeQueued } from '../../commands/transactions/multi-exec.ts';
+import { argumentsIn, bytesOf, type StrongRequest } from '../../keyspaces/strong-request.ts';
 import type { ClientConnection } from './client-connection.ts';
 import { MAX_RUN_BYTES, MAX_RUN_COMMANDS, type RequestOwner } from './client-request.ts';
 import type { Call, PendingReply } from './reply-queue.ts';
@@ -36,12 +35,10 @@ export class OpenTransactions {
   /** Adds a valid command to the connection's transaction. @returns false if it does not fit. */
   queue(command: RegisteredCommand, args: readonly Buffer[]): boolean {
     const transaction = this.#connection.transaction!;
-    const bytes = transaction.bytes + bytesIn(args) + ARGUMENT_BYTES * args.length;
+    const bytes = transaction.bytes + queuedBytesOf(args);
     if (!joinsTransactions(command) || bytes > MAX_RUN_BYTES || this.#commandCount >= MAX_RUN_COMMANDS) return false;
-    transaction.commands.push(args);
+    addCommand(transaction, command, args);
     transaction.bytes = bytes;
-    transaction.isRead &&= !command.isWrite;
-    transaction.mayGrow ||= command.mayGrow;
     this.#queued.push(command);
     this.#commandCount++;
     return true;

@@ -69,7 +69,7 @@ export class Channel {
     this.last = queued;
   }
 
-  /** Replaces a run by one request for each command. `queued` becomes the first, and the others are waiting. */
+  /** Replaces a run by its commands or transactions. `queued` becomes the first, and the others are waiting. */
   split(queued: Queued): void {
     const [first, ...others] = queued.request.split!();
     queued.request = first!;

@@ -1,7 +1,6 @@
 import type { Clock } from '../../../lib/ports/clock.ts';
 import { errorReply } from '../../../protocol/resp/encoded-reply.ts';
-import type { StrongRequest } from '../../strong-request.ts';
-import { ABANDONED } from '../../strong-request.ts';
+import { ABANDONED, type StrongRequest } from '../../strong-request.ts';
 import type { BatchDone } from './batch.ts';
 import { Channel, type LaneQueue, type Queued } from './channel.ts';
 import { Lane, type LanePorts } from './lane.ts';

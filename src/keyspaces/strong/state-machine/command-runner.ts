@@ -23,7 +23,7 @@ import type { Databases } from '../../../types/dataset/databases.ts';
 import { STORED_COPIES } from '../../../types/dataset/require-memory.ts';
 import type { SharedState } from '../../../types/dataset/shared-state.ts';
 import type { ScriptingHost } from '../../engine-host.ts';
-import { bytesOf, isTransaction, type Request } from '../../strong-request.ts';
+import { bytesIn, bytesOf, isTransaction, type Request } from '../../strong-request.ts';
 import { dropRecords } from '../blocked-clients/undoable-pops.ts';
 import { FeedAdmin } from '../change-feeds/feed-admin.ts';
 import { ReplicaFeeds } from '../change-feeds/replica-feeds.ts';
@@ -252,10 +252,7 @@ export class CommandRunner {
 
   /** Checks a single command, and before log version 4 each command of a transaction. */
   #hasMemoryFor(command: RegisteredCommand, args: readonly Buffer[]): boolean {
-    if (this.#shared.context.limitBytes === 0 || !command.mayGrow) return true;
-    let bytes = 0;
-    for (let i = 0; i < args.length; i++) bytes += args[i]!.length;
-    return this.#shared.hasMemoryFor(bytes);
+    return this.#shared.context.limitBytes === 0 || !command.mayGrow || this.#shared.hasMemoryFor(bytesIn(args));
   }
 
   /** As in `ScriptPorts`. */
