@@ -1,13 +1,24 @@
 import { slotOf } from '../protocol/redis/slots.ts';
 import type { KeyHasher } from './hash-table/key-hasher.ts';
-import type { KeyIndex } from './hash-table/key-index.ts';
+import { type KeyIndex, MAX_EXPECTED } from './hash-table/key-index.ts';
+import type { AccountsReader } from './hash-table/slot-accounts.ts';
+import type { SlotDigests } from './merkle/slot-digests.ts';
 
 /** Loads the records of upcoming commands into the CPU cache together, so that their cache misses overlap. */
 export class Prefetcher {
   readonly #hasher: KeyHasher;
   readonly #index: KeyIndex;
+  readonly #accounts: AccountsReader;
+  readonly #digests: SlotDigests | undefined;
+  /** The keys of the last `lookAhead`. */
+  readonly #slots = new Uint16Array(MAX_EXPECTED);
+  readonly #hashes = new Uint32Array(MAX_EXPECTED);
+  /** Unused. It keeps the compiler from optimizing away reads. */
+  loaded = 0;
 
-  constructor(hasher: KeyHasher, index: KeyIndex) {
+  constructor(hasher: KeyHasher, index: KeyIndex, accounts: AccountsReader, digests: SlotDigests | undefined) {
+    this.#accounts = accounts;
+    this.#digests = digests;
     this.#hasher = hasher;
     this.#index = index;
   }
@@ -29,14 +40,29 @@ export class Prefetcher {
     return this.#hasher.slotOf(key);
   }
 
-  /** Prefetches these keys, whose bytes must not change afterwards. */
+  /** Prefetches up to `MAX_EXPECTED` keys, whose bytes must not change afterwards. */
   lookAhead(keys: readonly (Uint8Array | undefined)[]): void {
     this.#hasher.clear();
+    let count = 0;
     for (const key of keys) {
-      if (key === undefined) continue;
+      if (key === undefined || count === MAX_EXPECTED) continue;
       const slot = slotOf(key);
-      this.#index.expect(slot, this.#hasher.hashAhead(key, slot));
+      this.#slots[count] = slot;
+      this.#hashes[count++] = this.#hasher.hashAhead(key, slot);
     }
+    // In a loop of its own, because finding a slot's table misses the cache too.
+    for (let i = 0; i < count; i++) this.#index.expect(this.#slots[i]!, this.#hashes[i]!);
     this.#index.load();
+  }
+
+  /** Also prefetches the accounts and digests of the keys' slots. */
+  lookAheadOfWrites(keys: readonly Uint8Array[]): void {
+    this.lookAhead(keys);
+    let sum = 0;
+    for (let i = 0; i < keys.length; i++) {
+      const slot = this.#slots[i]!;
+      sum ^= this.#accounts.keysIn(slot) ^ (this.#digests?.lowWordOf(slot) ?? 0);
+    }
+    this.loaded = sum;
   }
 }

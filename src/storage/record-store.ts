@@ -103,9 +103,9 @@ export class RecordStore {
     this.accounts = this.#accounts;
     this.memory = new StoreMemory(this.#slab, this.#records, this.#index, this.#accounts, this.#cursor);
     this.expiry = new RecordExpiry(this, this.#records, this.#index, this.#accounts);
-    this.prefetcher = new Prefetcher(this.#hasher, this.#index);
     if (options.hasDigests ?? true)
       this.#digests = new RecordDigests(this.actors, this.#records, this.#index, this.#accounts);
+    this.prefetcher = new Prefetcher(this.#hasher, this.#index, this.#accounts, this.#digests?.bySlot);
   }
 
   get digests(): RecordDigests {

@@ -13,7 +13,7 @@ import { FIRST_POSITION, type ScanPosition, scanPositionOf, slotAt } from '../..
 import { asOf, conditionHolds, type Mutation, refusalOf, resolveExpiry } from '../../storage/operations/mutation.ts';
 import type { LiveValue, Outcome } from '../../storage/operations/outcome.ts';
 import { StoredValue } from '../../storage/operations/stored-value.ts';
-import { NO_RECORD, type RecordRef, RecordStore } from '../../storage/record-store.ts';
+import { MAX_EXPECTED, NO_RECORD, type RecordRef, RecordStore } from '../../storage/record-store.ts';
 import { ConflictJournal } from '../../storage/records/conflict-journal.ts';
 import { dotsOf, NEVER } from '../../storage/records/record.ts';
 import { includesRecord } from '../../storage/records/record-merger.ts';
@@ -239,8 +239,7 @@ export class MirrorKeyspace {
   *mergeDelta(changes: readonly ReceivedChange[], status: DeltaStatus, restores: boolean): Steps<void> {
     const news: (Dot & { readonly position: ScanPosition })[] = [];
     const wallMs = this.#host.clock.wallMs();
-    yield* this.#merge(changes, status, restores, ({ key, record }) => {
-      const position = scanPositionOf(slotOf(key), this.store.hashOf(key));
+    yield* this.#merge(changes, status, restores, ({ record }, position) => {
       const dots = dotsToList(record, status.progress.summary).filter(dot => !this.summary.has(dot));
       for (const { actor, stamp } of dots) news.push({ actor, stamp, position });
       if (dots.length > 0) this.delays.add(Math.max(0, wallMs - wallMsOf(stampOf(record))));
@@ -266,7 +265,7 @@ export class MirrorKeyspace {
     changes: readonly ReceivedChange[],
     status: DeltaStatus,
     restores: boolean,
-    onStored: (change: Change) => void,
+    onStored: (change: Change, position: ScanPosition) => void,
   ): Steps<void> {
     this.#journal?.begin();
     const { usedBytes } = this.store.memory;
@@ -276,11 +275,17 @@ export class MirrorKeyspace {
     const base = sendersBaseOf(status);
     const stored: Change[] = [];
     let sliceEnd = workMeter.units + this.#sliceUnits;
-    for (const change of changes) {
+    const { prefetcher } = this.store;
+    for (let i = 0; i < changes.length; i++) {
       if (workMeter.units >= sliceEnd) sliceEnd = yield* this.#nextSlice();
-      if (!this.#mergeOne(change, change.sendersBase ?? base, restores)) continue;
+      if (i % MAX_EXPECTED === 0)
+        prefetcher.lookAheadOfWrites(changes.slice(i, i + MAX_EXPECTED).map(({ key }) => key));
+      const change = changes[i]!;
+      const slot = prefetcher.slotOf(change.key);
+      const hash = this.store.hashOf(change.key);
+      if (!this.#mergeOne(slot, hash, change, change.sendersBase ?? base, restores)) continue;
       stored.push(change);
-      onStored(change);
+      onStored(change, scanPositionOf(slot, hash));
       this.#freeFlushed(usedBytes);
     }
     this.#journal?.commit();
@@ -329,7 +334,7 @@ export class MirrorKeyspace {
 
   /** Stores a record from the disk. Call `restore` after the last one. */
   load(change: Change): void {
-    this.#mergeOne(change, undefined, true);
+    this.#mergeOne(slotOf(change.key), this.store.hashOf(change.key), change, undefined, true);
     this.state.addMerged(change.record);
   }
 
@@ -344,10 +349,14 @@ export class MirrorKeyspace {
    * @param sendersBase as `ReplicaRecord.base`.
    * @returns whether the local record has changed.
    */
-  #mergeOne({ key, record }: Change, sendersBase: Stamp | undefined, restores: boolean): boolean {
+  #mergeOne(
+    slot: number,
+    hash: number,
+    { key, record }: Change,
+    sendersBase: Stamp | undefined,
+    restores: boolean,
+  ): boolean {
     const { store } = this;
-    const slot = slotOf(key);
-    const hash = store.hashOf(key);
     this.#host.stamps.observe(stampOf(record));
     // This node had the write, a later write deleted the key, and the tombstone was collected. If the record's expiry
     // is new, however, the value had only expired here, and another node extended its TTL in time.

@@ -8,7 +8,7 @@ import {
   scanPositionOf,
   slotAt,
 } from '../../storage/operations/key-page.ts';
-import type { RecordRef, RecordStore } from '../../storage/record-store.ts';
+import { MAX_EXPECTED, type RecordRef, type RecordStore } from '../../storage/record-store.ts';
 import { dotsOf } from '../../storage/records/record.ts';
 import { hasResets } from './change-log.ts';
 import { type DeltaLimits, deltaBytesOf } from './delta-limits.ts';
@@ -154,10 +154,19 @@ function* candidatesIn(keyspace: MirrorKeyspace, ranges: readonly KeyRange[]): G
     // A damaged replica has records that neither its log nor its summary vector shows, and may be their only source.
     if (needsUnlisted || state.coverage === 'damaged' || !log.coversDelta(keyspace.summary, known))
       yield* scan(store, range);
-    else
-      for (const position of log.positionsMissingIn(known, range.from, range.to))
-        yield { position, known, isListed: true, visited: 1 };
+    else {
+      const positions = log.positionsMissingIn(known, range.from, range.to);
+      for (let i = 0; i < positions.length; i++) {
+        if (i % MAX_EXPECTED === 0) prefetch(store, positions.subarray(i, i + MAX_EXPECTED));
+        yield { position: positions[i]!, known, isListed: true, visited: 1 };
+      }
+    }
   }
+}
+
+function prefetch({ prefetcher }: RecordStore, positions: Float64Array): void {
+  for (const position of positions) prefetcher.expect(slotAt(position), hashAt(position));
+  prefetcher.load();
 }
 
 function* scan(store: RecordStore, { from, to, summary: known }: KeyRange): Generator<Candidate, void, void> {

@@ -30,6 +30,10 @@ export class SlotDigests {
     return [this.#digests[2 * slot]!, this.#digests[2 * slot + 1]!];
   }
 
+  lowWordOf(slot: number): number {
+    return this.#digests[2 * slot]!;
+  }
+
   /** One digest over `slots[from, to)`; `to` may be beyond the end. */
   over(slots: Uint16Array, from: number, to: number): Digest {
     const digests = this.#digests;

@@ -65,7 +65,7 @@ export class Replica {
 
   /** Prefetches the keys of the next writes, which are usually all of one keyspace. */
   lookAhead(writes: readonly Replicate[]): void {
-    this.#context.keyspaces.get(writes[0]!.db)?.store.prefetcher.lookAhead(writes.map(({ key }) => key));
+    this.#context.keyspaces.get(writes[0]!.db)?.store.prefetcher.lookAheadOfWrites(writes.map(({ key }) => key));
   }
 
   /** @returns false as `onReplicate` does. */
