@@ -10,8 +10,9 @@ export function streamsIn<Text>(reply: Reply<Text>): readonly Text[] {
   return Array.isArray(reply) ? reply.map(([, stream]) => stream) : [];
 }
 
-function isRunningIn(feeds: Reply, stream: Buffer): boolean {
-  return Array.isArray(feeds) && feeds.some(fields => fields[1] === stream.toString() && fields.at(-1) !== '');
+/** Like `streamsIn`, without the feeds that are paused. */
+export function runningStreamsIn(reply: Reply): readonly string[] {
+  return Array.isArray(reply) ? streamsIn(reply.filter(fields => fields.at(-1) !== '')) : [];
 }
 
 /**
@@ -44,7 +45,8 @@ export class FeedTransfer {
     if (db === undefined || target.isRedis || !target.keyspaces.get(db)?.isStrong)
       return [`change feed ${quoted(stream)} of database ${feed.db} (it needs a strong keyspace of Coterie)`];
     await target.select(db);
-    if (isRunningIn(await target.request(LIST_FEEDS), stream)) this.#running.push({ ...feed, db });
+    const running = runningStreamsIn(await target.request(LIST_FEEDS));
+    if (running.includes(stream.toString())) this.#running.push({ ...feed, db });
     else if (this.#definesFeeds) {
       this.#paused.push({ ...feed, db });
       await this.#set({ ...feed, db, classes: '' });
