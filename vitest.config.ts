@@ -5,7 +5,9 @@ import { configDefaults, defineConfig } from 'vitest/config';
 import { BaseSequencer, type TestSpecification } from 'vitest/node';
 import { isLong } from './test/support/long.ts';
 
-/** Folders whose tests have real processes, sockets or disks. */
+if (process.platform === 'win32') throw new Error('The tests do not run on Windows: use WSL 2');
+
+/** Folders whose tests have real processes, sockets or disks. They run only on Linux, whose `/proc` they read. */
 const REAL = 'test/{black-box,cli,e2e,io}/**/*.test.ts';
 
 /** The files of a project share the workers' processes, and what these have loaded and compiled. */
@@ -16,7 +18,8 @@ const SHARING = { isolate: false, restoreMocks: true } as const;
  * full garbage collection every few tests.
  */
 const FEWER_COLLECTIONS = [
-  '--external-memory-accounted-in-global-limit',
+  // V8 adds and removes such flags freely, and Node.js exits at one that it does not know.
+  ...(process.versions.node.startsWith('24.') ? ['--external-memory-accounted-in-global-limit'] : []),
   '--initial-old-space-size=512',
   '--min-semi-space-size=32',
 ];
@@ -25,15 +28,15 @@ const FEWER_COLLECTIONS = [
 const MAX_WORKERS = isLong ? availableParallelism() : 4;
 
 /** Tests that need packages of their own, the history of the repository, or minutes. `npm run test:<name>` runs one of them. */
-const NAMED = ['programs', 'applications', 'clients', 'upgrade', 'migration', 'archive'];
+const NAMED = ['package', 'programs', 'applications', 'clients', 'upgrade', 'migration', 'archive'];
 const named = NAMED.filter(name => name === process.env['NAMED_TESTS']);
 const testsOf = (name: string): string => `test/${name}/**/*.test.ts`;
 
 /** Linux's file system in memory: tests kill processes, not machines, and there no flush waits for a disk. */
 const IN_MEMORY = '/dev/shm';
 const NEEDED_BYTES = 4 << 30;
-/** The tests of the archive write tens of GB. */
-const isInMemory = hasSpace(IN_MEMORY) && !named.includes('archive');
+/** The tests of the archive write tens of GB. Those of the package execute files, which it may forbid. */
+const isInMemory = hasSpace(IN_MEMORY) && !named.some(name => name === 'archive' || name === 'package');
 
 /** Every process that a test starts finds here what others have compiled, as do Vitest's own. */
 const NODE_COMPILE_CACHE = fileURLToPath(new URL('node_modules/.cache/compiled', import.meta.url));
@@ -76,7 +79,7 @@ export default defineConfig({
         extends: true,
         test: {
           name: 'real',
-          include: [REAL],
+          include: process.platform === 'linux' ? [REAL] : [],
           // With the default, a node on a busy machine answers UNAVAILABLE although nothing is wrong.
           provide: { nodeFlags: ['--request-timeout', '10s'] },
           globalSetup: 'test/support/program.ts',

@@ -128,21 +128,17 @@ it('a node that is reachable without a secret logs a warning, and never logs a s
   expect(node.stdout).not.toContain('hunter2');
 });
 
-it.runIf(process.platform === 'linux')(
-  'client connections leave a node the file descriptors that it needs itself',
-  SLOW,
-  async () => {
-    const { node, port } = await start([], {}, 300);
-    const clients = Array.from({ length: 300 }, () => connect({ host: '127.0.0.1', port }).on('error', () => {}));
-    onTestFinished(() => {
-      for (const client of clients) client.destroy();
-    });
-    const refused = new Set<Socket>();
-    for (const client of clients) client.once('data', () => refused.add(client));
-    await until('half of them are refused', () => refused.size >= 150);
-    expect(node.stdout).toMatch(/"maxclients":10000,"taken":150,"openFiles":300/);
-  },
-);
+it('client connections leave a node the file descriptors that it needs itself', SLOW, async () => {
+  const { node, port } = await start([], {}, 300);
+  const clients = Array.from({ length: 300 }, () => connect({ host: '127.0.0.1', port }).on('error', () => {}));
+  onTestFinished(() => {
+    for (const client of clients) client.destroy();
+  });
+  const refused = new Set<Socket>();
+  for (const client of clients) client.once('data', () => refused.add(client));
+  await until('half of them are refused', () => refused.size >= 150);
+  expect(node.stdout).toMatch(/"maxclients":10000,"taken":150,"openFiles":300/);
+});
 
 it('a closed log pipe does not keep the node from exiting', SLOW, async () => {
   const gone = await start();

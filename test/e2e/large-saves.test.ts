@@ -138,7 +138,7 @@ describe('A saved file', () => {
     expect(await client.dbsize()).toBe(cases.length);
   });
 
-  it.runIf(process.platform === 'linux')('takes no memory in proportion to a list', async () => {
+  it('takes no memory in proportion to a list', async () => {
     const [dir, [port]] = [temporaryDir(), (await freePorts(1)) as [number]];
     const { child } = await new ServerProcess(dir, port, ...IN_MEMORY).ready();
     const items = Array.from({ length: 1024 }, () => randomBytes(4096));

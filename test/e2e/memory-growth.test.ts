@@ -70,52 +70,48 @@ async function growingShapes(node: ProbedNode, db: number, shapes: Record<string
   return growing;
 }
 
-describe.runIf(process.platform === 'linux')(
-  'Ten times the data needs no more heap',
-  { ...SLOW, timeout: 1_800_000 },
-  () => {
-    it('in a strong keyspace, also after a restart, and a flush returns the memory', async () => {
-      const [port, args] = [await freePortRange(1), ['server', '--dir', temporaryDir(), '--save', '86400 1']];
-      const node = await new ProbedNode(port, args).ready();
-      expect(await growingShapes(node, 0, { ...COMMON_SHAPES, ...STRONG_SHAPES, ...REDIS_8_SHAPES })).toEqual([]);
-      const samples = ['DBSIZE', 'GET page:7', 'HGET files 7', 'LLEN jobs', 'ZRANGE top:7 0 -1', 'JSON.GET doc:7'];
-      const [replies, report] = [await run(port, ...samples), await node.probe()];
-      await node.end('SIGKILL');
+describe('Ten times the data needs no more heap', { ...SLOW, timeout: 1_800_000 }, () => {
+  it('in a strong keyspace, also after a restart, and a flush returns the memory', async () => {
+    const [port, args] = [await freePortRange(1), ['server', '--dir', temporaryDir(), '--save', '86400 1']];
+    const node = await new ProbedNode(port, args).ready();
+    expect(await growingShapes(node, 0, { ...COMMON_SHAPES, ...STRONG_SHAPES, ...REDIS_8_SHAPES })).toEqual([]);
+    const samples = ['DBSIZE', 'GET page:7', 'HGET files 7', 'LLEN jobs', 'ZRANGE top:7 0 -1', 'JSON.GET doc:7'];
+    const [replies, report] = [await run(port, ...samples), await node.probe()];
+    await node.end('SIGKILL');
 
-      const restarted = await new ProbedNode(port, args).ready();
-      expect(await run(port, ...samples)).toEqual(replies);
-      expect(hasGrown(report, await restarted.probe())).toBe(false);
-      await restarted.expectDocumentedSize();
-      await run(port, 'FLUSHALL');
-      await until('the memory is returned', async () => (await restarted.info('used_memory_rss')) < 384 * MIB);
-    });
+    const restarted = await new ProbedNode(port, args).ready();
+    expect(await run(port, ...samples)).toEqual(replies);
+    expect(hasGrown(report, await restarted.probe())).toBe(false);
+    await restarted.expectDocumentedSize();
+    await run(port, 'FLUSHALL');
+    await until('the memory is returned', async () => (await restarted.info('used_memory_rss')) < 384 * MIB);
+  });
 
-    // Databases 0 and 1 have the same store.
-    it.each(isLong ? [0, 1, 2] : [0, 2])('in database %i of a cluster', async db => {
-      const first = await freePortRange(2);
-      const ports = [first, first + 1];
-      const args = [
-        'start',
-        '--request-timeout',
-        '10s',
-        '--join',
-        ports.map(port => `127.0.0.1:${port + 10_000}`).join(),
-      ];
-      const [node] = await Promise.all(
-        ports.map(port => new ProbedNode(port, [...args, '--name', `n${port}`], SMALL_HEAP).ready(db)),
-      );
-      expect(await growingShapes(node!, db, COMMON_SHAPES)).toEqual([]);
-    });
+  // Databases 0 and 1 have the same store.
+  it.each(isLong ? [0, 1, 2] : [0, 2])('in database %i of a cluster', async db => {
+    const first = await freePortRange(2);
+    const ports = [first, first + 1];
+    const args = [
+      'start',
+      '--request-timeout',
+      '10s',
+      '--join',
+      ports.map(port => `127.0.0.1:${port + 10_000}`).join(),
+    ];
+    const [node] = await Promise.all(
+      ports.map(port => new ProbedNode(port, [...args, '--name', `n${port}`], SMALL_HEAP).ready(db)),
+    );
+    expect(await growingShapes(node!, db, COMMON_SHAPES)).toEqual([]);
+  });
 
-    it('unless a planted bug keeps the Buffer of each value', async () => {
-      const leak =
-        'const{set}=Map.prototype,kept=[];Map.prototype.set=function(k,v){if(Buffer.isBuffer(v))kept.push(v);return(set.call(this,k,v))}';
-      const node = await new ProbedNode(
-        await freePortRange(1),
-        ['start'],
-        `--import=data:text/javascript,${leak}`,
-      ).ready();
-      expect(await growingShapes(node, 0, { strings: COMMON_SHAPES['large strings'] })).toHaveLength(1);
-    });
-  },
-);
+  it('unless a planted bug keeps the Buffer of each value', async () => {
+    const leak =
+      'const{set}=Map.prototype,kept=[];Map.prototype.set=function(k,v){if(Buffer.isBuffer(v))kept.push(v);return(set.call(this,k,v))}';
+    const node = await new ProbedNode(
+      await freePortRange(1),
+      ['start'],
+      `--import=data:text/javascript,${leak}`,
+    ).ready();
+    expect(await growingShapes(node, 0, { strings: COMMON_SHAPES['large strings'] })).toHaveLength(1);
+  });
+});

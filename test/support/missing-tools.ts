@@ -8,6 +8,7 @@ import { CHROMIUM, canBeProcessOne, hasTini } from './tools.ts';
 
 /** Each tool on which a `runIf` depends, with the tests that need it. */
 const TOOLS: readonly (readonly [tests: string, tool: string, isPresent: () => boolean])[] = [
+  ['real processes, sockets and disks', 'Linux', () => process.platform === 'linux'],
   ['import and export', 'Redis 7.0 or 7.2', hasRedis],
   ['comparisons of replies', 'Redis 7.2', hasRedis72],
   ['comparisons of hash field expiry', 'Redis 8.8', hasRedis8],

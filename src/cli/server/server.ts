@@ -8,6 +8,7 @@ import { packageVersion } from '../../io/package-version.ts';
 import { Failure } from '../../io/process/failure.ts';
 import { createLog } from '../../io/process/log.ts';
 import type { Shell } from '../../io/process/shell.ts';
+import { whyDataDirIsUnsupported } from '../../io/startup/platform.ts';
 import type { Log } from '../../lib/ports/log.ts';
 import { formatAddress } from '../../lib/ports/outbox.ts';
 import { REDIS_VERSION } from '../../protocol/redis/redis-version.ts';
@@ -40,6 +41,8 @@ export async function runServer(args: readonly string[], shell: Shell): Promise<
   const parsed = parseServerArguments(args);
   const input = parsed.readsInput ? await buffer(process.stdin) : undefined;
   const { config, translation } = await configure(readDirectives(parsed, input), shell.env, parsed.file);
+  const unsupported = whyDataDirIsUnsupported(config['data-dir']);
+  if (unsupported !== undefined) throw new Failure(1, unsupported);
   const { process: options, files } = translation;
   const supervisor = supervisorOf(options, shell.env);
   const logFile = options.logfile === '' ? undefined : writableLog(resolve(files.dir, options.logfile));

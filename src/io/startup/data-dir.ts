@@ -6,6 +6,7 @@ import { CANNOT_START_FROM_BACKUP, type DiskFailure, type ReadProgress } from '.
 import { readBackupMarker } from '../disk/backup-files.ts';
 import { makeDirectory, syncDirectory } from '../disk/blocking-files.ts';
 import { FileDisk } from '../disk/file-disk.ts';
+import { whyDataDirIsUnsupported } from './platform.ts';
 
 /** The data directory cannot be used. The message tells the operator what to do. */
 export class DataDirError extends Error {
@@ -98,6 +99,8 @@ export class DataDir {
   /** Creates the directory if it is missing. Rejects a backup, and a directory that is itself a store. */
   #prepare(): void {
     const { path } = this;
+    const unsupported = whyDataDirIsUnsupported(path);
+    if (unsupported !== undefined) throw new DataDirError(unsupported);
     if (readBackupMarker(path) !== undefined) throw new DataDirError(`${path}: ${CANNOT_START_FROM_BACKUP}`);
     if (existsSync(join(path, 'CURRENT')))
       throw new DataDirError(`${path}: it is itself a store: move its contents to ${this.#store}`);

@@ -135,7 +135,7 @@ it('coterie server becomes a daemon with a pidfile and a logfile that can be rot
   expect((await new ServerProcess(dir, port, ...args, '--bus-port', '0').ended).status).toBe(0);
   const pid = Number(readFileSync(join(dir, 'pid'), 'utf8'));
   onTestFinished(() => void (existsSync(join(dir, 'pid')) && process.kill(pid, 'SIGKILL')));
-  if (process.platform === 'linux') expect(readFileSync(`/proc/${pid}/cmdline`, 'utf8')).not.toContain('sesame');
+  expect(readFileSync(`/proc/${pid}/cmdline`, 'utf8')).not.toContain('sesame');
   const second = new ServerProcess(dir, port, ...args);
   expect([(await second.ended).status, second.stderr]).toEqual([1, expect.stringContaining('is in use')]);
   renameSync(join(dir, 'log'), join(dir, 'log.1'));

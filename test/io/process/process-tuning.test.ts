@@ -1,6 +1,5 @@
 import { execFileSync, spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
-import { platform } from 'node:os';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { NODE_FLAGS } from '../../../src/io/process/process-tuning.ts';
 import { CoterieProcess } from '../../cli/coterie-process.ts';
@@ -34,7 +33,7 @@ function tuned({ flags = [], args = [], env = {}, limitMib = 0, hasParentChannel
   return found;
 }
 
-describe.runIf(platform() !== 'win32')('restartTuned', SLOW, () => {
+describe('restartTuned', SLOW, () => {
   it('adds the settings, and keeps the process id, the arguments and standard input', () => {
     expect(tuned({ args: ['server', '', 'a b'] })).toEqual({
       args: ['server', '', 'a b'],
@@ -61,7 +60,7 @@ describe.runIf(platform() !== 'win32')('restartTuned', SLOW, () => {
   });
 });
 
-it.runIf(platform() === 'linux')('coterie start runs with the flags of Node.js that it needs', SLOW, async () => {
+it('coterie start runs with the flags of Node.js that it needs', SLOW, async () => {
   const node = new CoterieProcess(['start', '--port', '0', '--bus-port', '0']);
   onTestFinished(() => void node.child.kill('SIGKILL'));
   await node.printed(/listening/);

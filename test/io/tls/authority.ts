@@ -1,4 +1,4 @@
-import { execFileSync } from 'node:child_process';
+import { execFileSync, spawnSync } from 'node:child_process';
 import { readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll } from 'vitest';
@@ -27,6 +27,12 @@ export function openssl(...args: readonly string[]): void {
   execFileSync('openssl', args, { stdio: 'pipe' });
 }
 
+/** Older versions and LibreSSL lack `req -CA`. */
+function requireOpenssl3(): void {
+  const version = spawnSync('openssl', ['version'], { encoding: 'utf8' }).stdout?.trim() ?? 'none';
+  if (!/^OpenSSL [3-9]/.test(version)) throw new Error(`The TLS tests need OpenSSL 3, and this machine has ${version}`);
+}
+
 /**
  * A certificate authority made with openssl. Create it outside of tests: its files are removed after the test file has
  * run.
@@ -38,6 +44,7 @@ export class Authority {
   #issued = 0;
 
   constructor(name = 'authority') {
+    requireOpenssl3();
     openssl('req', '-x509', ...NEW_KEY, '-subj', `/CN=${name}`, '-days', '90', '-keyout', this.#key, '-out', this.cert);
     afterAll(() => rmSync(this.directory, { recursive: true }));
   }
