@@ -58,8 +58,11 @@ class SimulatorFirst extends BaseSequencer {
 export default defineConfig({
   test: {
     pool: 'forks',
-    reporters: ['default', './test/support/missing-tools.ts'],
-    tags: [{ name: 'slow', description: 'Skipped by npm test. See test/support/long.ts.' }],
+    reporters: ['./test/support/suite-reporter.ts', './test/support/missing-tools.ts'],
+    tags: [
+      { name: 'slow', description: 'In test:slow instead of npm test. See test/support/long.ts.' },
+      { name: 'release', description: 'Only in a suite of test:release.' },
+    ],
     maxWorkers: MAX_WORKERS,
     // Generous, for machines that are busy with something else as well.
     testTimeout: isLong ? 7_200_000 : 600_000,

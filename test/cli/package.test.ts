@@ -5,7 +5,7 @@ import { expect, it, onTestFinished } from 'vitest';
 import { whyNodeIsTooOld } from '../../src/io/package-version.ts';
 import { expectInstalled, runIn } from '../package/installation.ts';
 import { freePortRange } from '../support/free-ports.ts';
-import { isLong, SLOW } from '../support/long.ts';
+import { LONG_ONLY, SLOW } from '../support/long.ts';
 import { CoterieProcess } from './coterie-process.ts';
 import { temporaryDir } from './server-process.ts';
 
@@ -54,7 +54,7 @@ it('On Windows, a node with a data directory is refused before it writes anythin
   expect(readdirSync(dir)).toEqual([]);
 });
 
-it.runIf(isLong)('npm install of a git URL provides the package', () => {
+it('npm install of a git URL provides the package', LONG_ONLY, () => {
   const folder = temporaryDir();
   runIn(folder, 'npm', 'install', `git+file://${ROOT}`);
   expectInstalled(folder);

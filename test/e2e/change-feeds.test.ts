@@ -9,7 +9,7 @@ import { randomBelow, randomElement } from '../../src/lib/random.ts';
 import { SeededRandom } from '../../src/lib/seeded-random.ts';
 import { coterie } from '../cli/coterie-process.ts';
 import { run, ServerProcess, temporaryDir } from '../cli/server-process.ts';
-import { hasRedis } from '../commands/redis-process.ts';
+import { hasRedisCli } from '../commands/redis-process.ts';
 import { freePorts } from '../support/free-ports.ts';
 import { readFile } from '../support/read-file.ts';
 import { until } from '../support/until.ts';
@@ -159,7 +159,7 @@ it('a feed comes back from dump.rdb, and an import keeps its stream', async () =
   await expectEvents(second!, 'rescan', 'del ü:1', 'write ü:1');
 });
 
-it.skipIf(!hasRedis)('the example in the documentation prints what it shows', async () => {
+it.runIf(hasRedisCli())('the example in the documentation prints what it shows', async () => {
   const { port } = await startCluster(1);
   const [, example] = /```console\n(.*?)```/s.exec(readFile('docs/using/change-feeds.md'))!;
   const printed = example!.match(/(?<=^> ).*/gm)!.map(line => {

@@ -1,4 +1,5 @@
 // @module-tag slow
+
 import { once } from 'node:events';
 import { connect } from 'node:net';
 import { expect, it, onTestFinished } from 'vitest';
@@ -6,7 +7,7 @@ import { SeededRandom } from '../../src/lib/seeded-random.ts';
 import { encodeRequest } from '../../src/protocol/resp/request-encoder.ts';
 import { type Call, COMMANDS, callOf, ENDLESS, ExtremeCalls, SET_UP } from '../commands/extreme-calls.ts';
 import { seedRange } from '../sim/seed-range.ts';
-import { isLong } from '../support/long.ts';
+import { isLong, LONG_ONLY } from '../support/long.ts';
 import { until } from '../support/until.ts';
 import { TestCluster } from './test-cluster.ts';
 
@@ -74,7 +75,7 @@ it.each(seedRange(5, 1))('Real nodes reply to every command with extreme argumen
   await expectHealthy(cluster);
 });
 
-it.runIf(isLong)('A score of 512 MiB gets an error', async () => {
+it('A score of 512 MiB gets an error', LONG_ONLY, async () => {
   const cluster = await startCluster();
   const digits = Buffer.alloc(512 << 20, '1');
   for (const db of [0, STRONG_DB])

@@ -3,7 +3,7 @@ import type { KeyspacePolicy } from '../../src/keyspaces/policy.ts';
 import type { NodeOptions } from '../../src/node/node-options.ts';
 import { EVENTUAL, MIRROR, QUORUM } from '../keyspaces/leaderless/test-network.ts';
 import { ON_DISK, STRONG } from '../keyspaces/strong/strong-nodes.ts';
-import { isLong, SLOW } from '../support/long.ts';
+import { LONG_ONLY, SLOW } from '../support/long.ts';
 import { Client } from './linked-nodes.ts';
 import { storeOf } from './nodes-with-disks.ts';
 import { RegionNodes } from './region-nodes.ts';
@@ -52,20 +52,24 @@ describe('A region that is away', () => {
     nodes.form().until(() => nodes.call('a1', 'GET only-here') === '$1 v');
   });
 
-  it.runIf(isLong).each([
+  it.each([
     [1, 'a1 a2 b1 b2'],
     [2, 'a1 a2 b1'],
-  ])('returns without one node, which is removed only if its region has other replicas: %i', SLOW, (replicas, left) => {
-    const nodes = cutOff(new RegionNodes('a1 a2 b1 b2', horizon({ ...LOCAL, replicas })).form(), 'b');
-    fillWithTombstones(nodes);
-    nodes.advance(8_000);
-    nodes.heal('b1');
-    nodes.cut('b2');
-    nodes.advance(2_500);
-    expect(nodes.node('a1').cluster!.topology.epoch).toBe(1);
-    nodes.advance(20_000);
-    expect(nodes.members('a1')).toBe(left);
-  });
+  ])(
+    'returns without one node, which is removed only if its region has other replicas: %i',
+    LONG_ONLY,
+    (replicas, left) => {
+      const nodes = cutOff(new RegionNodes('a1 a2 b1 b2', horizon({ ...LOCAL, replicas })).form(), 'b');
+      fillWithTombstones(nodes);
+      nodes.advance(8_000);
+      nodes.heal('b1');
+      nodes.cut('b2');
+      nodes.advance(2_500);
+      expect(nodes.node('a1').cluster!.topology.epoch).toBe(1);
+      nodes.advance(20_000);
+      expect(nodes.members('a1')).toBe(left);
+    },
+  );
 });
 
 describe('COTERIE REGION FORGET', () => {

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { OutgoingSnapshots } from '../../src/keyspaces/strong/snapshot/outgoing-snapshots.ts';
 import { groupSeenBy, STRONG, votersSeenBy } from '../keyspaces/strong/strong-nodes.ts';
-import { isLong, SLOW } from '../support/long.ts';
+import { LONG_ONLY, SLOW } from '../support/long.ts';
 import { plant } from '../support/plant.ts';
 import { Client } from './linked-nodes.ts';
 import { RegionNodes } from './region-nodes.ts';
@@ -43,19 +43,15 @@ describe('leader-region', () => {
     expect(leaderRegion(nodes)).toBe('a');
   });
 
-  it.runIf(isLong)(
-    'gives that one of two regions the majority of both groups, so that it outlives the other',
-    SLOW,
-    () => {
-      const nodes = new RegionNodes('a1 a2 a3 b1 b2 b3', ledFrom('b')).form();
-      nodes.until(() => voterRegions(nodes, 'b1') === 'abb aabbb');
-      nodes.cut('a');
-      nodes.advance(15_000);
-      expect([voterRegions(nodes, 'b1'), nodes.call('b3', 'SET k v', 3)]).toEqual(['abb aabbb', '+OK']);
-    },
-  );
+  it('gives that one of two regions the majority of both groups, so that it outlives the other', LONG_ONLY, () => {
+    const nodes = new RegionNodes('a1 a2 a3 b1 b2 b3', ledFrom('b')).form();
+    nodes.until(() => voterRegions(nodes, 'b1') === 'abb aabbb');
+    nodes.cut('a');
+    nodes.advance(15_000);
+    expect([voterRegions(nodes, 'b1'), nodes.call('b3', 'SET k v', 3)]).toEqual(['abb aabbb', '+OK']);
+  });
 
-  it.runIf(isLong)('waits for 30 s without an interruption', SLOW, () => {
+  it('waits for 30 s without an interruption', LONG_ONLY, () => {
     const nodes = new RegionNodes('a1 a2', ledFrom('b')).form();
     nodes.start('b1', { expectNodes: 99 });
     nodes.form().advance(20_000);
@@ -67,10 +63,10 @@ describe('leader-region', () => {
     nodes.until(() => leaderRegion(nodes) === 'b');
   });
 
-  it.runIf(isLong).each([
+  it.each([
     ['nodes disagree', (name: string) => (name[0] === 'a' ? 'b' : 'a')],
     ['it names no region', () => 'c'],
-  ])('is ignored with a warning if %s', SLOW, (_, settingOf) => {
+  ])('is ignored with a warning if %s', LONG_ONLY, (_, settingOf) => {
     const nodes = new RegionNodes('', { expectNodes: 4 });
     for (const name of ['a1', 'a2', 'b1', 'b2']) nodes.start(name, ledFrom(settingOf(name)));
     nodes.form().advance(5_000);

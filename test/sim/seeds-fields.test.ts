@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { isLong, SLOW, seedCount, slowUnlessFirst } from '../support/long.ts';
+import { isLong, LONG_ONLY, SLOW, seedCount, slowUnlessFirst } from '../support/long.ts';
 import { fieldsIn, partitionedFields } from './field-runs.ts';
 import { expectSound } from './seeds.ts';
 
@@ -18,7 +18,7 @@ for (const [i, seed] of PARTITION_SEEDS.entries())
     if (isLong) expectSound(seed, partitionedFields(0, 1));
   });
 
-test.runIf(isLong).each(seedsUpTo(4))('fields on disks keep every guarantee: seed %i', seed => {
+test.each(seedsUpTo(4))('fields on disks keep every guarantee: seed %i', LONG_ONLY, seed => {
   expectSound(seed, fieldsIn(6, 8));
   expectSound(seed, fieldsIn(10));
 });

@@ -10,10 +10,18 @@ export function seedCount(long: number, short: number): number {
 }
 
 /**
- * Options for a test that takes more than about half a second. `npm test` skips it; CI and `npm run test:long` run
+ * Options for a test that takes more than about half a second. `npm test` omits it; CI and `npm run test:long` run
  * it. The comment `@module-tag` does the same for a whole file. Each promise keeps a test without this tag.
  */
 export const SLOW = { tags: ['slow'] };
+
+/** Options for a test that only one suite of `npm run test:release` runs. */
+export function releaseOnly(isRunning: boolean): { tags: string[]; skip: boolean } {
+  return { tags: ['release'], skip: !isRunning };
+}
+
+/** Options for a test that only `npm run test:long` runs. */
+export const LONG_ONLY = releaseOnly(isLong);
 
 /** The options for one of several seeds of a test, of which `npm test` runs only the first. */
 export function slowUnlessFirst(index: number): Partial<typeof SLOW> {

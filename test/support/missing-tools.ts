@@ -4,7 +4,7 @@ import { hasRedis8 } from '../commands/redis-8.ts';
 import { hasRedis, hasRedis72, hasRedisCli, hasRedisTls } from '../commands/redis-process.ts';
 import { hasPromtool } from './promtool.ts';
 import { mayMount } from './small-file-system.ts';
-import { CHROMIUM, canBeProcessOne, hasTini } from './tools.ts';
+import { CHROMIUM, canBeProcessOne, findExecutable, hasTini } from './tools.ts';
 
 /** Each tool on which a `runIf` depends, with the tests that need it. */
 const TOOLS: readonly (readonly [tests: string, tool: string, isPresent: () => boolean])[] = [
@@ -18,6 +18,7 @@ const TOOLS: readonly (readonly [tests: string, tool: string, isPresent: () => b
   ['checks of metrics and alerts', 'promtool', () => hasPromtool],
   ['the chart', 'helm', hasHelm],
   ["the image's entry point", 'tini', hasTini],
+  ['the systemd unit', 'systemd and Python 3', () => ['systemd-analyze', 'python3'].every(findExecutable)],
   ['signals to process 1', 'permission to unshare', canBeProcessOne],
   ['full disks', 'permission to mount', () => mayMount],
 ];

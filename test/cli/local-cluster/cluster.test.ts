@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { afterEach, expect, it, onTestFinished } from 'vitest';
 import { cpuWarning, MAX_NODES, NODES_PER_CPU, planNodes } from '../../../src/cli/local-cluster/cluster-plan.ts';
 import { freePortRange, isFree } from '../../support/free-ports.ts';
-import { SLOW } from '../../support/long.ts';
+import { releaseOnly, SLOW } from '../../support/long.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
 import { DEADLINE_MS, until } from '../../support/until.ts';
 import { CoterieProcess, coterie } from '../coterie-process.ts';
@@ -196,7 +196,9 @@ it('warns of more nodes than the CPUs can run', () => {
 });
 
 // `npm run test:large-cluster` runs it alone: its processes would starve the nodes of other tests.
-it.runIf(process.env['LARGE_CLUSTER'])('starts and stops as many nodes as the CPUs can run', async () => {
+const LARGE_CLUSTER = releaseOnly(process.env['LARGE_CLUSTER'] === 'yes');
+
+it('starts and stops as many nodes as the CPUs can run', LARGE_CLUSTER, async () => {
   const nodes = Math.min(MAX_NODES, NODES_PER_CPU * availableParallelism());
   // The kernel picks the ports of up to 10,000 outgoing connections from 32,768 upwards.
   const { cluster, pids } = await startAt(11_001, nodes, [], {}, 540_000);

@@ -35,8 +35,10 @@ describe.each([1, 2, 3, 4, 5] as const)('Logs of version %d that a release has r
     expect(LOGS.flatMap(differenceIn)).toEqual([]);
   });
 
-  // Version 1 lacks the collections of this log.
-  it.runIf(version > 1)('expose a change in what a script is charged', () => {
+  // Version 1 lacks the collections that the next test needs.
+  if (version === 1) return;
+
+  it('expose a change in what a script is charged', () => {
     const { chargeSteps } = Lua.prototype;
     plant(Lua.prototype, 'chargeSteps', {
       value(this: Lua, steps: number, since?: 1 | 2) {

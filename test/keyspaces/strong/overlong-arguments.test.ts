@@ -4,7 +4,7 @@ import type { Request } from '../../../src/keyspaces/strong-request.ts';
 import { isSizeLimitError } from '../../../src/lib/size-limit-error.ts';
 import { ListpackBuilder } from '../../../src/protocol/rdb/listpack-builder.ts';
 import { Payload } from '../../../src/protocol/rdb/payload.ts';
-import { isLong, SLOW } from '../../support/long.ts';
+import { LONG_ONLY, SLOW } from '../../support/long.ts';
 import { plant } from '../../support/plant.ts';
 import { applyOn, requestOf, runOn, testMachine } from './test-machine.ts';
 
@@ -90,7 +90,7 @@ describe('An entry at which 0.5.0 has stopped gets an error, and the next reques
 
   it('if its score is too long for a string', SLOW, () => expectError(Buffer.alloc(512 << 20)));
 
-  it.runIf(isLong)('if its score is too long for a BigInt', () =>
+  it('if its score is too long for a BigInt', LONG_ONLY, () =>
     expectError(Buffer.alloc(300 << 20, 'f').fill('0x', 0, 2)),
   );
 });
