@@ -28,7 +28,7 @@ describe('The compile cache', () => {
     expect(files).toBeGreaterThan(2);
   });
 
-  it('is kept below XDG_CACHE_HOME where that is set', async () => {
+  it('is kept below XDG_CACHE_HOME where that is set', SLOW, async () => {
     const [status, files] = await run({ HOME: '/dev/null', XDG_CACHE_HOME: join(home, 'c') }, 'c');
     expect(status).toBe(0);
     expect(files).toBeGreaterThan(2);

@@ -63,18 +63,22 @@ it.each([
   await new Promise(resolve => holder.close(resolve));
 });
 
-it('on a pipe every line of the log is JSON, names the node, and the last one is written before the exit', async () => {
-  const { node } = await start();
-  node.child.kill('SIGTERM');
-  await node.ended;
-  const lines = node.stdout
-    .trimEnd()
-    .split('\n')
-    .map(line => JSON.parse(line));
-  for (const line of lines)
-    expect(line).toMatchObject({ name: 'n1', level: expect.any(String), time: expect.any(String) });
-  expect(lines.at(-1)).toMatchObject({ level: 'info', msg: 'stopped' });
-});
+it(
+  'on a pipe every line of the log is JSON, names the node, and the last one is written before the exit',
+  SLOW,
+  async () => {
+    const { node } = await start();
+    node.child.kill('SIGTERM');
+    await node.ended;
+    const lines = node.stdout
+      .trimEnd()
+      .split('\n')
+      .map(line => JSON.parse(line));
+    for (const line of lines)
+      expect(line).toMatchObject({ name: 'n1', level: expect.any(String), time: expect.any(String) });
+    expect(lines.at(-1)).toMatchObject({ level: 'info', msg: 'stopped' });
+  },
+);
 
 it.skipIf(!mayMount)(
   'logging to a full disk resumes when space is free, and the last line is written before the exit',

@@ -3,6 +3,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { temporaryDir } from '../cli/server-process.ts';
+import { SLOW } from '../support/long.ts';
 import { pathOf, readFile } from '../support/read-file.ts';
 
 const SUBCOMMANDS = Array.from(
@@ -24,7 +25,7 @@ function commandFor(...args: readonly string[]): string {
   return spawnSync('/bin/sh', [pathOf('deploy/image/entrypoint'), ...args], options).stdout.trim();
 }
 
-it("the image's entry point runs every subcommand of coterie", () => {
+it("the image's entry point runs every subcommand of coterie", SLOW, () => {
   const names = [...SUBCOMMANDS.filter(name => name !== 'server'), 'help', '--version'];
   expect(names).toContain('reshard');
   expect(names.map(name => commandFor(name, 'x'))).toEqual(names.map(name => `node /app/dist/bin/main.js ${name} x`));

@@ -123,7 +123,7 @@ describe('a node with misbehaving clients', () => {
     expect(await bystander.ping()).toBe('PONG');
   });
 
-  it('a client that does not read its replies does not make the node grow without bound', async () => {
+  it('a client that does not read its replies does not make the node grow without bound', SLOW, async () => {
     const value = 'v'.repeat(1024 * 1024);
     const client = cluster.client(0);
     await client.set('megabyte', value);

@@ -1,9 +1,9 @@
+// @module-tag slow
 import { cpSync, globSync, readdirSync, readFileSync, rmSync, statSync, utimesSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { run, ServerProcess, temporaryDir } from '../cli/server-process.ts';
 import { freePorts } from '../support/free-ports.ts';
-import { SLOW } from '../support/long.ts';
 import { until } from '../support/until.ts';
 
 /** @returns the flag that the server names as it refuses to start. */
@@ -50,7 +50,7 @@ describe('A backup that is copied into dir', () => {
     expect(await run(port, 'AUTH secret', 'GET k')).toEqual(['OK', 'later']);
   });
 
-  it('is restored in place of an append-only file, and not under a wrong name or value', SLOW, async () => {
+  it('is restored in place of an append-only file, and not under a wrong name or value', async () => {
     const { dir, port, dump, start } = await site();
     const aof = ['--appendonly', 'yes'];
     const first = await start(...aof).ready();
@@ -68,7 +68,7 @@ describe('A backup that is copied into dir', () => {
     expect(globSync('before-coterie-*/appendonlydir/*', { cwd: dir })).toHaveLength(2);
   });
 
-  it('is kept by a save, each time', SLOW, async () => {
+  it('is kept by a save, each time', async () => {
     const { dir, port, dump, start } = await site();
     await start().ready();
     const backups: Buffer[] = [];
@@ -83,7 +83,7 @@ describe('A backup that is copied into dir', () => {
     expect(new Set(keptIn(dir))).toEqual(new Set(backups));
   });
 
-  it('is restored on three nodes, although another one wrote it and the advice is followed late', SLOW, async () => {
+  it('is restored on three nodes, although another one wrote it and the advice is followed late', async () => {
     const ports = await freePorts(6);
     const dirs = [temporaryDir(), temporaryDir(), temporaryDir()];
     const seeds = ports.slice(3).map(port => `127.0.0.1:${port}`);
@@ -110,7 +110,7 @@ describe('A backup that is copied into dir', () => {
 });
 
 describe('A node starts beside its own file', () => {
-  it('after a move of dir, a crash during the rename, and an upgrade from 0.5.0', SLOW, async () => {
+  it('after a move of dir, a crash during the rename, and an upgrade from 0.5.0', async () => {
     const { dir, port, dump, start } = await site();
     const recordPath = join(dir, 'coterie/saves.json');
     const readRecord = () => JSON.parse(readFileSync(recordPath, 'utf8'));
@@ -143,7 +143,7 @@ describe('A node starts beside its own file', () => {
     await expectStart();
   });
 
-  it('if another node of its cluster shares dir and has saved last', SLOW, async () => {
+  it('if another node of its cluster shares dir and has saved last', async () => {
     const [ports, dir] = [await freePorts(4), temporaryDir()];
     const seeds = ports.slice(2).map(port => `127.0.0.1:${port}`);
     const start = (i: number) =>
@@ -178,7 +178,7 @@ describe('A single server with a damaged store', () => {
   it.each([
     ['manifest', (store: string) => flipBit(store, /^MANIFEST$/)],
     ['directory', (store: string) => rmSync(store, { recursive: true })],
-  ])('(%s) refuses to start each time, and restores dump.rdb with the flag that it names', SLOW, async (_, damage) => {
+  ])('(%s) refuses to start each time, and restores dump.rdb with the flag that it names', async (_, damage) => {
     const { port, store, start } = await stoppedServer();
     damage(store);
     const flag = await refusal(start(), 'is damaged');
@@ -187,7 +187,7 @@ describe('A single server with a damaged store', () => {
     expect(await run(port, 'GET k')).toEqual(['saved']);
   });
 
-  it('refuses to start if entries may be missing, and keeps the others with salvage', SLOW, async () => {
+  it('refuses to start if entries may be missing, and keeps the others with salvage', async () => {
     const { port, store, start } = await stoppedServer();
     writeFileSync(join(store, 'lost'), 'wal-1 is missing');
     for (let i = 0; i < 2; i++) await refusal(start(), '--salvage yes');
@@ -196,7 +196,7 @@ describe('A single server with a damaged store', () => {
   });
 });
 
-it('Nodes whose stores are all damaged form no empty cluster', SLOW, async () => {
+it('Nodes whose stores are all damaged form no empty cluster', async () => {
   const ports = await freePorts(4);
   const dirs = [temporaryDir(), temporaryDir()];
   const seeds = ports.slice(2).map(port => `127.0.0.1:${port}`);

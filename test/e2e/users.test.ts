@@ -5,6 +5,7 @@ import { createClient } from 'redis';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { SystemAclFile } from '../../src/io/config/system-acl-file.ts';
 import { CoterieProcess } from '../cli/coterie-process.ts';
+import { SLOW } from '../support/long.ts';
 import { temporaryDirectory } from '../support/temporary-directory.ts';
 import { until } from '../support/until.ts';
 import { TestCluster } from './test-cluster.ts';
@@ -95,7 +96,7 @@ describe('An aclfile', () => {
     [Buffer.from(TEXT, 'latin1'), 'line 1: not UTF-8, perhaps a legacy code page; save the file as UTF-8'],
     ['\nuser ann +gett', 'line 2: +gett: Unknown command or category name in ACL'],
     [undefined, 'cannot be read (ENOENT); expected a file with users'],
-  ])('that is invalid aborts the start with one line', async (content, reason) => {
+  ])('that is invalid aborts the start with one line', SLOW, async (content, reason) => {
     const path = content === undefined ? join(directory, 'missing') : fileWith('wrong.acl', content);
     const node = new CoterieProcess(['start', '--port', '0', '--aclfile', path]);
     expect((await node.ended).status).toBe(2);

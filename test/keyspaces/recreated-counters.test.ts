@@ -1,8 +1,8 @@
+// @module-tag slow
 import { describe, expect, it } from 'vitest';
 import { MessageType } from '../../src/keyspaces/wire/message-type.ts';
 import { storedKeyspace } from '../../src/sim/checkers/stored-keyspace.ts';
 import type { Client } from '../node/linked-nodes.ts';
-import { SLOW } from '../support/long.ts';
 import { CrdtNodes } from './crdt/crdt-nodes.ts';
 
 /** Lets time pass until one node has collected the only record, which the others keep. @returns a client of that node. */
@@ -25,7 +25,7 @@ describe.each([1, 2])('A counter in database %i whose tombstone only one replica
     { old: ['SET k 5 EX 25'], next: ['INCR k', 'EXPIRE k 900'], value: '1', expires: true },
     { old: expiring, next: ['SET k 10'], value: '10', expires: false },
     { old: ['INCRBY k 5', 'DEL k'], next: ['INCR k', 'EXPIRE k 900'], value: '1', expires: true },
-  ])('starts afresh with $next after $old', db === 2 ? {} : SLOW, ({ old, next, value, expires }) => {
+  ])('starts afresh with $next after $old', ({ old, next, value, expires }) => {
     const nodes = new CrdtNodes();
     nodes.wallOffsetsMs.set('n1', 300);
     for (const line of old) nodes.at('n2', db).call(line);
@@ -73,7 +73,7 @@ describe('A counter of a mirror that a partitioned node increments before it exp
 });
 
 describe('An expired value of an idle mirror', () => {
-  it('leaves no tombstone', SLOW, () => {
+  it('leaves no tombstone', () => {
     const nodes = new CrdtNodes();
     nodes.at('n3', 2).call('SET k 1 EX 30');
     nodes.advance(55_000);

@@ -87,7 +87,7 @@ describe('COTERIE REGION FORGET', () => {
     expect([nodes.call('a1', 'GET k', 1), nodes.call('a1', 'SET k v', 3)]).toEqual(['$1 v', '+OK']);
   });
 
-  it('leaves database 3 to the surviving voter, even if the operator bootstraps it on every node', () => {
+  it('leaves database 3 to the surviving voter, even if the operator bootstraps it on every node', SLOW, () => {
     const nodes = new RegionNodes('a1 a2 b1 b2', IN_MEMORY).form();
     nodes.call('a1', 'SET kept v', 3);
     nodes.advance(1_000);

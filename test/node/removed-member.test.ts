@@ -29,7 +29,7 @@ describe('A process whose node was removed from the ring', () => {
     expect(say(nodes, dropped, 'COTERIE NODE LEAVE')).toBe('-ERR this node has left the cluster\r\n');
   });
 
-  it('before its join was complete says so', () => {
+  it('before its join was complete says so', SLOW, () => {
     const nodes = new LinkedNodes({});
     nodes.lost = ({ bytes }) => bytes[0] !== MessageType.control;
     const joiner = nodes.start('n4');
@@ -119,7 +119,7 @@ describe('A process whose node was removed from the ring', () => {
     expect([left.member.hasLeft, left.member.ringChanges!.droppedBecause]).toEqual([true, undefined]);
   });
 
-  it('ignores messages for a later process with its name', () => {
+  it('ignores messages for a later process with its name', SLOW, () => {
     const nodes = three();
     const left = nodes.nodes.get('n3')!;
     say(nodes, left, 'COTERIE NODE LEAVE');

@@ -79,7 +79,7 @@ describe.for([1, 3])('With %i shards', shards => {
   });
 });
 
-it('a search waits for the build, while writes and FT.INFO do not', () => {
+it('a search waits for the build, while writes and FT.INFO do not', SLOW, () => {
   const nodes = new ShardedNodes({}, 1);
   const [client, searcher] = [nodes.client('n1'), nodes.client('n1')];
   fill(client, 12_000);
@@ -214,7 +214,7 @@ describe('Indexes count towards maxmemory', () => {
     expect(indexed).toBeGreaterThan(plain! / 6);
   });
 
-  it.for([1, 2])('and keep their share during a rebuild, with %i shards', shards => {
+  it.for([1, 2])('and keep their share during a rebuild, with %i shards', SLOW, shards => {
     const nodes = new ShardedNodes({ maxMemoryBytes, shards, durability: 'sync' }, 1);
     expect(fill(nodes.client('n1', CREATE), 2_000)).toContain('OOM');
     const slowBuild = vi.spyOn(IndexSet.prototype, 'work').mockReturnValue(false);
@@ -228,7 +228,7 @@ describe('Indexes count towards maxmemory', () => {
     expect(fill(client, 2_000)).not.toContain('OOM');
   });
 
-  it('and a search waits for a build that has outrun eviction', () => {
+  it('and a search waits for a build that has outrun eviction', SLOW, () => {
     const nodes = new ShardedNodes({ maxMemoryBytes: 4_000_000, evictionPolicy: 'allkeys-lru' });
     const client = nodes.client('n1');
     client.pipeline(Array.from({ length: 900 }, (_, i) => `HSET d:${i} v ${'x'.repeat(4_000)}`));
@@ -291,7 +291,7 @@ describe('Indexes count towards maxmemory', () => {
   });
 });
 
-it('an index that throws fails its searches, and no write or other index', () => {
+it('an index that throws fails its searches, and no write or other index', SLOW, () => {
   const nodes = new ShardedNodes({}, 1);
   const client = nodes.client('n1', CREATE, 'FT.CREATE j SCHEMA n TAG');
   plant(NumberIndex.prototype, 'add', { value: () => new ArrayBuffer(2 ** 52) });

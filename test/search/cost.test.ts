@@ -5,6 +5,7 @@ import { KeyFeed } from '../../src/search/index/key-feed.ts';
 import { TermIndex } from '../../src/search/index/term-index.ts';
 import { RecordStore } from '../../src/storage/record-store.ts';
 import { applyOn, requestOf, transactionOf } from '../keyspaces/strong/test-machine.ts';
+import { SLOW } from '../support/long.ts';
 import { plant } from '../support/plant.ts';
 import { Dice } from './model.ts';
 import { SearchReplica } from './replica.ts';
@@ -127,7 +128,7 @@ describe('A change at the end of a document', () => {
     expect(replica.find('"common news"')).toBe('d');
   });
 
-  it.for([1, 2, 3])('leaves the postings and statistics of a new index, with seed %i', seed => {
+  it.for([1, 2, 3])('leaves the postings and statistics of a new index, with seed %i', SLOW, seed => {
     const dice = new Dice(seed);
     const replica = new SearchReplica([`FT.CREATE i ${SCHEMA}`, `JSON.SET d $ '{"a":"x","m":[],"z":[]}'`]);
     const words = (): string => times(dice.below(5), () => dice.pick(['run', 'running', 'the', 'x', 'y'])).join(' ');

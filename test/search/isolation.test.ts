@@ -57,7 +57,7 @@ describe('Reads, writes and short searches pass a long search', () => {
 
   it('on a node without one', () => expect(doPass(4)).toBe(true));
 
-  it('unless it runs in a log entry', () => {
+  it('unless it runs in a log entry', SLOW, () => {
     plant(VoterRouter.prototype, 'queuesSearches', { get: () => false });
     expect(doPass(1)).toBe(false);
   });
@@ -113,7 +113,7 @@ describe('A long search returns the documents as they were at its start', () => 
   it.for([
     ['', '-OOM'],
     ['NOCONTENT', `*${DOCUMENTS + 1} `],
-  ])('or fails if it needs them and they exceed the working memory: %s', ([options, reply]) => {
+  ])('or fails if it needs them and they exceed the working memory: %s', SLOW, ([options, reply]) => {
     const { client, searcher, begin, memory } = start();
     const overwrite = (fill: string): string =>
       client.pipeline(times(200, i => `HSET d:${i} x ${fill.repeat(40_000)}`));
@@ -125,7 +125,7 @@ describe('A long search returns the documents as they were at its start', () => 
   });
 });
 
-describe('During a long search', () => {
+describe('During a long search', SLOW, () => {
   it('a transaction finds its own write, and the search does not', () => {
     const { client, searcher, begin } = start();
     begin(longSearch(50));
@@ -207,7 +207,7 @@ describe('During a long search', () => {
   });
 });
 
-describe('Writes during a long search leave the memory about full', () => {
+describe('Writes during a long search leave the memory about full', SLOW, () => {
   const LIMIT = 1 << 20;
   const write = (i: number): string => `HSET d:${i} t red,w${i},${times(60, String)}`;
 
@@ -288,7 +288,7 @@ it('A small write does not wait for the large documents of a build', () => {
   expect(client.ask(COUNT)).toEqual([2]);
 });
 
-it.for([true, false])('Overlapping searches let a graph grow if they are charged: %s', areCharged => {
+it.for([true, false])('Overlapping searches let a graph grow if they are charged: %s', SLOW, areCharged => {
   if (!areCharged) plant(LiveIndex.prototype, 'chargeQuery', { value: () => {} });
   const create = `${CREATE} v VECTOR HNSW 6 TYPE UINT8 DIM 4 DISTANCE_METRIC L2`;
   const { nodes, client } = start(

@@ -3,6 +3,7 @@ import { Scanner } from '../../src/search/query/scanner.ts';
 import { LANGUAGES } from '../../src/search/text/stems.ts';
 import { applyOn, transactionOf } from '../keyspaces/strong/test-machine.ts';
 import { seedRange } from '../sim/seed-range.ts';
+import { SLOW } from '../support/long.ts';
 import { plant } from '../support/plant.ts';
 import { fuzz } from './fuzzer.ts';
 import { createCommand, Dice } from './model.ts';
@@ -91,7 +92,7 @@ describe('Queries', () => {
     ]);
   });
 
-  it('agree with a scan of many documents, also once most are deleted', () => {
+  it('agree with a scan of many documents, also once most are deleted', SLOW, () => {
     const dice = new Dice(1);
     const docs = Array.from({ length: 6_000 }, () => ({ ...dice.doc(), n: dice.below(9) }));
     const replica = new SearchReplica([createCommand('JSON')]);

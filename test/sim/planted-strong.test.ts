@@ -1,3 +1,4 @@
+// @module-tag slow
 import { describe, it } from 'vitest';
 import { PendingWrites } from '../../src/keyspaces/strong/group/pending-writes.ts';
 import { REPLICAS_DIFFER } from '../../src/keyspaces/strong/state-machine/state-digests.ts';
@@ -11,7 +12,6 @@ import { Replication } from '../../src/raft/replication.ts';
 import { NO_FAULTS } from '../../src/sim/faults/fault-kinds.ts';
 import { LOCAL_READS } from '../../src/sim/strong/simulate-strong.ts';
 import { Databases } from '../../src/types/dataset/databases.ts';
-import { SLOW } from '../support/long.ts';
 import { plant } from '../support/plant.ts';
 import { expectCaught } from './planting-strong.ts';
 
@@ -20,7 +20,7 @@ import { expectCaught } from './planting-strong.ts';
 const STRINGS = { onlyStrings: true, keys: 5 };
 
 describe('the simulator catches, in strong keyspaces,', () => {
-  it('a read that a deposed leader answers', SLOW, () => {
+  it('a read that a deposed leader answers', () => {
     const { takeConfirmed } = ReadIndex.prototype;
     const hasty: typeof takeConfirmed = function (this: ReadIndex, configuration) {
       for (const voter of configuration.voters) this.acknowledge(voter, this.lastRound);
@@ -37,7 +37,7 @@ describe('the simulator catches, in strong keyspaces,', () => {
     expectCaught(11, { ...STRINGS, db: 9, nodes: 3, clients: 12, readers: 8, transferEveryMs: 300, faults });
   });
 
-  it('a command that is applied twice after a retry', SLOW, () => {
+  it('a command that is applied twice after a retry', () => {
     plant(ForwardedCommands.prototype, 'outcomeOf', { value: () => undefined });
     expectCaught(1, STRINGS);
   });
@@ -45,7 +45,7 @@ describe('the simulator catches, in strong keyspaces,', () => {
   it.each([
     ['snapshot', 3, 2],
     ['disk', 9, 1],
-  ] as const)('a SWAPDB that a %s forgets', SLOW, (_, db, seed) => {
+  ] as const)('a SWAPDB that a %s forgets', (_, db, seed) => {
     const { restore } = Databases.prototype;
     const unswapped: typeof restore = function (this: Databases, placements) {
       restore.call(
@@ -57,7 +57,7 @@ describe('the simulator catches, in strong keyspaces,', () => {
     expectCaught(seed, { ...STRINGS, db, databases: 3, faults: { ...NO_FAULTS, crash: 20 } });
   });
 
-  it('a snapshot that is newer than its index', SLOW, () => {
+  it('a snapshot that is newer than its index', () => {
     const { snapshotMeta } = Raft.prototype;
     const older: typeof snapshotMeta = function (this: Raft, index = this.log.applied) {
       return snapshotMeta.call(this, Math.max(this.log.snapshot.index, index - 3));
@@ -68,7 +68,7 @@ describe('the simulator catches, in strong keyspaces,', () => {
 });
 
 /** `test/raft/planted-leases.test.ts` has a bug for each rule of the lease itself. */
-describe('the simulator catches, with reads: local,', SLOW, () => {
+describe('the simulator catches, with reads: local,', () => {
   const READING = { ...LOCAL_READS, ...STRINGS, durationMs: 6_000 };
   type Arguments = Parameters<PendingWrites['timeFor']>;
 

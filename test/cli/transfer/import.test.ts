@@ -143,7 +143,7 @@ describe('An RDB file', () => {
     }
   });
 
-  it('that is corrupt is never accepted as intact', async () => {
+  it('that is corrupt is never accepted as intact', SLOW, async () => {
     const random = new SeededRandom(1);
     for (let run = 0; run < 100; run++) {
       const damaged = Buffer.from(SMALL);

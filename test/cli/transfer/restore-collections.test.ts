@@ -1,5 +1,6 @@
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { backupMaker } from '../../io/backup/backups.ts';
+import { SLOW } from '../../support/long.ts';
 import { coterie } from '../coterie-process.ts';
 import { FakeCluster, fields } from '../fake-cluster.ts';
 
@@ -49,17 +50,21 @@ const makeList = () =>
 
 const restore = (path: string) => coterie(['restore', '-p', cluster.port, '--from', path]);
 
-it('a large list is built under a temporary key, and a batch that is rejected temporarily is added exactly once', async () => {
-  refused = new Set([1, 3, 4, 10]);
-  expect(await restore(await makeList())).toEqual({
-    status: 0,
-    stderr: '',
-    stdout: 'keyspace 3 (strong): 1 keys\nleft out: 0 deleted, 0 expired\n',
-  });
-  expect([...lists]).toEqual([['list', elements]]);
-  const grow = ['RPUSH coterie-restore', 'PEXPIRE coterie-restore'];
-  expect(run).toEqual([...grow, ...grow, ...grow, ...grow, ...grow, 'RENAME coterie-restore', 'PERSIST list']);
-});
+it(
+  'a large list is built under a temporary key, and a batch that is rejected temporarily is added exactly once',
+  SLOW,
+  async () => {
+    refused = new Set([1, 3, 4, 10]);
+    expect(await restore(await makeList())).toEqual({
+      status: 0,
+      stderr: '',
+      stdout: 'keyspace 3 (strong): 1 keys\nleft out: 0 deleted, 0 expired\n',
+    });
+    expect([...lists]).toEqual([['list', elements]]);
+    const grow = ['RPUSH coterie-restore', 'PEXPIRE coterie-restore'];
+    expect(run).toEqual([...grow, ...grow, ...grow, ...grow, ...grow, 'RENAME coterie-restore', 'PERSIST list']);
+  },
+);
 
 it('an error in the middle leaves the key as it was, and a temporary one that expires', async () => {
   const answer = cluster.answer;

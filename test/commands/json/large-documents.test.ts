@@ -103,6 +103,6 @@ it.for([
   expect(visits).toBeLessThan(whole.visits / 100);
 });
 
-it('the parsers agree with JSON.parse on damaged input, and only ever refuse it', () => {
+it('the parsers agree with JSON.parse on damaged input, and only ever refuse it', SLOW, () => {
   expect(times(300, fuzz).filter(selecting => selecting > 0).length).toBeGreaterThan(50);
 });

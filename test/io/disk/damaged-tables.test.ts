@@ -6,6 +6,7 @@ import { LsmTree } from '../../../src/io/disk/lsm/lsm-tree.ts';
 import { randomBelow } from '../../../src/lib/random.ts';
 import { SeededRandom } from '../../../src/lib/seeded-random.ts';
 import { temporaryDir } from '../../cli/server-process.ts';
+import { SLOW } from '../../support/long.ts';
 import { blockOf, type Change, type Contents, changeFile, contentsOf, filesOf, flipBit } from './stores.ts';
 
 const KEYS = Array.from({ length: 2_500 }, (_, i) => `key ${String(i).padStart(4, '0')}`);
@@ -36,7 +37,7 @@ function lostAtOpen(acknowledges = false): string | undefined {
   return store.found.lost;
 }
 
-it('Any flipped bit is reported, and a scan returns only what was written, in order', () => {
+it('Any flipped bit is reported, and a scan returns only what was written, in order', SLOW, () => {
   const random = new SeededRandom(7);
   const written = new Set([...OLD, ...NEW].map(String));
   for (let flip = 0; flip < 120; flip++) {

@@ -7,7 +7,7 @@ import { MergingCursor } from '../../../src/io/disk/lsm/merging-cursor.ts';
 import { randomBelow } from '../../../src/lib/random.ts';
 import { SeededRandom } from '../../../src/lib/seeded-random.ts';
 import { temporaryDir } from '../../cli/server-process.ts';
-import { isLong } from '../../support/long.ts';
+import { isLong, slowUnlessFirst } from '../../support/long.ts';
 import { plant } from '../../support/plant.ts';
 import { blockOf, type Change, type Contents, contentsOf, drain, filesOf, interceptChanges, Model } from './stores.ts';
 
@@ -76,7 +76,8 @@ function checkAgainstModel(seed: number): void {
 }
 
 describe('An LSM tree', () => {
-  it.each([...Array(isLong ? 50 : 3).keys()])('equals its model, with seed %i', checkAgainstModel);
+  for (let seed = 0; seed < (isLong ? 50 : 3); seed++)
+    it(`equals its model, with seed ${seed}`, slowUnlessFirst(seed), () => checkAgainstModel(seed));
 
   it('does not if a merge leaves what it has merged in its inputs (a planted bug)', () => {
     const { get } = Object.getOwnPropertyDescriptor(MergingCursor.prototype, 'rest')!;

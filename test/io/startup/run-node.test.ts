@@ -105,7 +105,7 @@ describe('the data-dir of a node whose name is taken', () => {
     },
   );
 
-  it('can be used under another name if the node never had a cluster', async () => {
+  it('can be used under another name if the node never had a cluster', SLOW, async () => {
     const directory = emptyDirectory();
     await startAndFail(directory, { join: '127.0.0.1:1' });
     for (let start = 0; start < 2; start++) await startAndStop(directory, { name: 'n2' });

@@ -1,3 +1,4 @@
+// @module-tag slow
 import { describe, expect, it } from 'vitest';
 import { Actors } from '../../../src/cluster/clocks/actors.ts';
 import { keysFlushedBy, nextFlushStamp } from '../../../src/keyspaces/eviction/age-cutoff.ts';

@@ -68,7 +68,7 @@ class Cache {
   }
 }
 
-describe.each(KINDS)('a $name keyspace without maxmemory, at the capacity of its slab', kind => {
+describe.each(KINDS)('a $name keyspace without maxmemory, at the capacity of its slab', SLOW, kind => {
   const atCapacity = (policy: EvictionPolicy): Cache => new Cache(kind, policy, { maxMemoryBytes: 0 }, 3, 40);
 
   it('evicts', SLOW, () => {
@@ -184,7 +184,7 @@ describe.each(KINDS)('a full $name keyspace', kind => {
   });
 });
 
-describe.each([EVENTUAL, MIRROR])('a volatile policy in a $name keyspace', kind => {
+describe.each([EVENTUAL, MIRROR])('a volatile policy in a $name keyspace', SLOW, kind => {
   it('spares keys without a TTL whose names belonged to collections with one', () => {
     const cache = new Cache(kind, 'volatile-random');
     const { client } = cache;
@@ -307,7 +307,7 @@ describe.each([EVENTUAL, MIRROR])('a volatile policy in a $name keyspace', kind 
   });
 });
 
-describe.each([EVENTUAL, MIRROR])('a CRDT collection in a full $name keyspace', kind => {
+describe.each([EVENTUAL, MIRROR])('a CRDT collection in a full $name keyspace', SLOW, kind => {
   it.each(kind === MIRROR ? ['down'] : ['up', 'down'])('is evicted whole while another node is %s', SLOW, others => {
     const cache = new Cache(kind, 'allkeys-lru');
     if (others === 'down') cache.nodes.disconnect('n3');
@@ -338,7 +338,7 @@ describe.each([EVENTUAL, MIRROR])('a CRDT collection in a full $name keyspace', 
   });
 });
 
-describe.each([EVENTUAL, MIRROR])('an expired counter in a full $name keyspace', kind => {
+describe.each([EVENTUAL, MIRROR])('an expired counter in a full $name keyspace', SLOW, kind => {
   it('stays expired if eviction by age removes its first increment', () => {
     const cache = new Cache(kind, 'allkeys-lru');
     const { client, nodes } = cache;
@@ -386,7 +386,7 @@ it('A mirror shows no part of a key whose first write arrives after its eviction
   expect(['whole', 'user', 'quota'].map(key => cache.client.call(`EXISTS ${key}`))).toEqual([':1', ':0', ':0']);
 });
 
-describe('a node that receives more collections than it can hold', () => {
+describe('a node that receives more collections than it can hold', SLOW, () => {
   const limit = { maxMemoryBytes: 25 * LIMIT, evictionPolicy: 'allkeys-lru' } as const;
   const fields = Array.from({ length: 100 }, (_, i) => `f${i} ${VALUE.repeat(10)}`).join(' ');
 
@@ -419,23 +419,27 @@ describe('eviction', () => {
     expect([cache.count('late', 0, 40), cache.count('k', 0, 200)]).toEqual([40, 0]);
   });
 
-  it('keeps a strong keyspace near its limit under a volatile policy if only a stream of small keys expires', () => {
-    const cache = new Cache(STRONG, 'volatile-lru');
-    const clients = ['n1', 'n2', 'n3'].flatMap(name => [0, 1, 2].map(() => cache.nodes.at(name, STRONG.db)));
-    // Messages take a turn, so new keys with an expiry arrive before the last ones are evicted.
-    cache.nodes.areSlow = true;
-    for (let i = 0; i < 400; i++) {
-      const client = clients[i % clients.length]!;
-      client.session.resume();
-      client.received();
-      client.send(`SET kept${i} ${VALUE}`);
-      client.send(`SET k${i} 1 EX 1000`);
-      if (i % 10 === 0) cache.nodes.advance(20);
-      else cache.nodes.settle();
-    }
-    expect(cache.at('n1').usedBytes).toBeGreaterThan(0.9 * LIMIT);
-    expect(cache.at('n1').usedBytes).toBeLessThan(1.5 * LIMIT);
-  });
+  it(
+    'keeps a strong keyspace near its limit under a volatile policy if only a stream of small keys expires',
+    SLOW,
+    () => {
+      const cache = new Cache(STRONG, 'volatile-lru');
+      const clients = ['n1', 'n2', 'n3'].flatMap(name => [0, 1, 2].map(() => cache.nodes.at(name, STRONG.db)));
+      // Messages take a turn, so new keys with an expiry arrive before the last ones are evicted.
+      cache.nodes.areSlow = true;
+      for (let i = 0; i < 400; i++) {
+        const client = clients[i % clients.length]!;
+        client.session.resume();
+        client.received();
+        client.send(`SET kept${i} ${VALUE}`);
+        client.send(`SET k${i} 1 EX 1000`);
+        if (i % 10 === 0) cache.nodes.advance(20);
+        else cache.nodes.settle();
+      }
+      expect(cache.at('n1').usedBytes).toBeGreaterThan(0.9 * LIMIT);
+      expect(cache.at('n1').usedBytes).toBeLessThan(1.5 * LIMIT);
+    },
+  );
 
   it('makes a client of a mirror wait for the collection of tombstones under a volatile policy', SLOW, () => {
     const cache = new Cache(MIRROR, 'volatile-lru');
@@ -497,7 +501,7 @@ describe('eviction', () => {
   it.each<[string, Partial<KeyspacePolicy>]>([
     ['without a limit', { maxMemoryBytes: 0 }],
     ['with noeviction', { maxMemoryBytes: 100 * LIMIT, evictionPolicy: 'noeviction' }],
-  ])('works in short steps in a strong keyspace after a bulk load %s', (_, duringLoad) => {
+  ])('works in short steps in a strong keyspace after a bulk load %s', SLOW, (_, duringLoad) => {
     const cache = new Cache(STRONG, 'allkeys-lru', {}, 1);
     const { policy } = cache.nodes.nodes.get('n1')!.cluster!.databaseOf(STRONG.db)!;
     const configure = (settings: object) => Object.defineProperties(policy, Object.getOwnPropertyDescriptors(settings));
@@ -547,7 +551,7 @@ describe('eviction', () => {
     expect(write(3, 250)).toEqual(['+OK', '-OOM']);
   });
 
-  it('stays within maxmemory-total while a volatile cache cannot shrink, because its node is cut off', () => {
+  it('stays within maxmemory-total while a volatile cache cannot shrink, because its node is cut off', SLOW, () => {
     const keyspaces = [{ ...EVENTUAL, evictionPolicy: 'volatile-lru' } as const, MIRROR];
     const nodes = new CrdtNodes(3, { keyspaces, maxMemoryTotalBytes: () => LIMIT });
     const write = (db: number): void => {
@@ -567,7 +571,7 @@ describe('eviction', () => {
   });
 });
 
-describe.each([EVENTUAL, MIRROR])('a $name cache with a member whose disk is full', kind => {
+describe.each([EVENTUAL, MIRROR])('a $name cache with a member whose disk is full', SLOW, kind => {
   function withFullDisk(evictionPolicy: EvictionPolicy): Cache {
     const cache = new Cache(kind, evictionPolicy, { durability: 'batched' });
     cache.nodes.drives.get('n3')!.isFull = true;

@@ -129,27 +129,31 @@ describe('a cluster with two regions', () => {
     },
   );
 
-  it.each(LEVELS)('gives a session that changes region current data or STALE in database %i at %s', (db, level) => {
-    const regions = new TwoRegions(6);
-    const writer = regions.client('n1', db, level);
-    const moved = (): SimulatedClient => {
-      const token = String(writer.call('COTERIE', 'SESSION'));
-      const client = regions.client('n4', db, level);
-      client.call('COTERIE', 'SESSION', token);
-      return client;
-    };
-    writer.call('SET', 'k', 'first');
-    writer.call('HSET', 'hash', 'f', 'first');
-    expect(regions.client('n4', db, level).call('GET', 'k')).toBe(null);
-    expect(moved().call('GET', 'k')).toBe('first');
-    writer.call('HSET', 'hash', 'f', 'second');
-    expect(moved().call('HGET', 'hash', 'f')).toBe('second');
-    regions.partition('cut');
-    writer.call('SET', 'k', 'second');
-    writer.call('HSET', 'hash', 'f', 'third');
-    expect(() => moved().call('GET', 'k')).toThrow(/^STALE/);
-    expect(() => moved().call('HGET', 'hash', 'f')).toThrow(/^STALE/);
-  });
+  it.each(LEVELS)(
+    'gives a session that changes region current data or STALE in database %i at %s',
+    SLOW,
+    (db, level) => {
+      const regions = new TwoRegions(6);
+      const writer = regions.client('n1', db, level);
+      const moved = (): SimulatedClient => {
+        const token = String(writer.call('COTERIE', 'SESSION'));
+        const client = regions.client('n4', db, level);
+        client.call('COTERIE', 'SESSION', token);
+        return client;
+      };
+      writer.call('SET', 'k', 'first');
+      writer.call('HSET', 'hash', 'f', 'first');
+      expect(regions.client('n4', db, level).call('GET', 'k')).toBe(null);
+      expect(moved().call('GET', 'k')).toBe('first');
+      writer.call('HSET', 'hash', 'f', 'second');
+      expect(moved().call('HGET', 'hash', 'f')).toBe('second');
+      regions.partition('cut');
+      writer.call('SET', 'k', 'second');
+      writer.call('HSET', 'hash', 'f', 'third');
+      expect(() => moved().call('GET', 'k')).toThrow(/^STALE/);
+      expect(() => moved().call('HGET', 'hash', 'f')).toThrow(/^STALE/);
+    },
+  );
 
   it('lets the other region stand in at local-one, but not at local-quorum', SLOW, () => {
     const regions = new TwoRegions(8);

@@ -222,7 +222,7 @@ describe('A mirror replica that lags a little', () => {
     expect(asker(nodes, 'n2')('GET c')).toBe('$1\r\n6\r\n');
   });
 
-  it.each(['new keys', 'a hot key'])('slows a faster writer of %s, and sees its writes all the time', kind => {
+  it.each(['new keys', 'a hot key'])('slows a faster writer of %s, and sees its writes all the time', SLOW, kind => {
     start();
     nodes.areSlow = true;
     const writers = Array.from({ length: 4 }, () => new Client(nodes, 'n1'));
@@ -591,7 +591,7 @@ describe('A mirror replica that lags far behind', () => {
 describe.each([
   ['a small delta', 10],
   ['a catch-up', KEYS],
-])('A mirror cache that gets an eviction by age in %s', (_, backlog) => {
+])('A mirror cache that gets an eviction by age in %s', SLOW, (_, backlog) => {
   /** Writes the hash `user`. @returns a function that makes n1 flush between its two fields. */
   function writeHash(): () => void {
     const cache = { ...MIRROR, maxMemoryBytes: 10_000_000, evictionPolicy: 'allkeys-lru' } as const;
@@ -644,7 +644,7 @@ describe.each([
   });
 });
 
-describe('A flush whose node dies in the middle of a delta', () => {
+describe('A flush whose node dies in the middle of a delta', SLOW, () => {
   it.each([
     ['a small delta', 10],
     ['a catch-up', KEYS],
@@ -671,7 +671,7 @@ describe('A flush whose node dies in the middle of a delta', () => {
   });
 });
 
-describe('A mirror cache that is catching up', () => {
+describe('A mirror cache that is catching up', SLOW, () => {
   /** Only n3 has the hash `user`. @returns a function that makes n1 flush between its two fields. */
   function writeHash(): () => void {
     const cache = { ...MIRROR, durability: 'sync', maxMemoryBytes: 10_000_000, evictionPolicy: 'allkeys-lru' } as const;
@@ -745,7 +745,7 @@ describe('A mirror replica that starts empty', () => {
   });
 });
 
-describe('A mirror replica beside one that waits for a dead source', () => {
+describe('A mirror replica beside one that waits for a dead source', SLOW, () => {
   const ALL = ['n1n2', 'n1n3', 'n1n4', 'n2n3', 'n2n4', 'n3n4'];
   const only = (...pairs: string[]): void => {
     nodes.lost = without(...ALL.filter(pair => !pairs.includes(pair)));
@@ -906,7 +906,7 @@ it('A mirror replica pulls from a peer as soon as that has caught up', () => {
   expect(keysOn('n1')).toBe(keysOn('n2'));
 });
 
-describe('A mirror replica that must catch up before it evicts', () => {
+describe('A mirror replica that must catch up before it evicts', SLOW, () => {
   it('does not wait for a member that is stuck in its own catch-up', () => {
     start();
     beginCatchUp();

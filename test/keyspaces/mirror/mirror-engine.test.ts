@@ -427,7 +427,7 @@ describe('A node of a mirror keyspace', () => {
   });
 });
 
-describe('A node whose join can still be cancelled', () => {
+describe('A node whose join can still be cancelled', SLOW, () => {
   it.each(['SET k v', 'FLUSHDB'])('acknowledges %s only once an established member has it', command => {
     const nodes = new LinkedNodes(WITH_MIRROR);
     // The slots of database 0 never arrive.
@@ -447,7 +447,7 @@ describe('A node whose join can still be cancelled', () => {
   });
 });
 
-describe('A node that leaves with a mirror keyspace', () => {
+describe('A node that leaves with a mirror keyspace', SLOW, () => {
   const hasLeft = (nodes: Nodes, name: string): boolean => nodes.nodes.get(name)!.member.ringChanges!.hasLeft;
 
   /** The numbers of keys that n1 and n2 load from their disks. */
@@ -524,7 +524,7 @@ describe('A node that leaves with a mirror keyspace', () => {
   });
 });
 
-describe('What a node of a mirror keyspace knows of others', () => {
+describe('What a node of a mirror keyspace knows of others', SLOW, () => {
   let nodes: Nodes;
 
   beforeEach(() => {
@@ -589,7 +589,7 @@ describe('What a node of a mirror keyspace knows of others', () => {
   });
 });
 
-describe('A mirror keyspace with a member down', () => {
+describe('A mirror keyspace with a member down', SLOW, () => {
   it.each(['DEL missing$', 'HDEL h missing$', 'HDEL missing$ f'])(
     'keeps the tombstones of %s within maxmemory',
     line => {

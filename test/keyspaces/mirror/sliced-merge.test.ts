@@ -1,3 +1,4 @@
+// @module-tag slow
 import { beforeEach, describe, expect, it, vi } from 'vitest';
 import { MergeLock } from '../../../src/keyspaces/mirror/merge-lock.ts';
 import { MessageType } from '../../../src/keyspaces/wire/message-type.ts';

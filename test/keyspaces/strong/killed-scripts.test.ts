@@ -170,7 +170,7 @@ describe('SCRIPT KILL', () => {
     expect(replyOf(nodes, caller)).toMatch(KILLED);
   });
 
-  it.each([1, 3])('ends the script after a restart of all %d nodes', count => {
+  it.each([1, 3])('ends the script after a restart of all %d nodes', SLOW, count => {
     const nodes = new ScriptNodes(ON_DISK, count);
     begin(nodes, 'n1', ENDLESS);
     nodes.restart(...nodes.nodes.keys());
@@ -254,19 +254,23 @@ describe('A script that has written', () => {
     nodes.expectEqualReplicas();
   });
 
-  it.each([POLICY, ON_DISK])('gives way to a snapshot on a voter that has missed its grants: $durability', policy => {
-    const nodes = new ScriptNodes(policy);
-    const [leader, , cutOff] = nodes.voters;
-    const caller = begin(nodes, leader, LONG_WRITER, 1_500);
-    nodes.disconnect(cutOff);
-    expect(replyOf(nodes, caller)).toBe(':1');
-    nodes.write(leader, 30);
-    expect(nodes.groupOf(cutOff).applier.script?.awaited).toBeDefined();
-    nodes.connect(cutOff);
-    nodes.expectEqualReplicas();
-    if (policy === ON_DISK) nodes.restart(cutOff);
-    nodes.expectEqualReplicas();
-  });
+  it.each([POLICY, ON_DISK])(
+    'gives way to a snapshot on a voter that has missed its grants: $durability',
+    SLOW,
+    policy => {
+      const nodes = new ScriptNodes(policy);
+      const [leader, , cutOff] = nodes.voters;
+      const caller = begin(nodes, leader, LONG_WRITER, 1_500);
+      nodes.disconnect(cutOff);
+      expect(replyOf(nodes, caller)).toBe(':1');
+      nodes.write(leader, 30);
+      expect(nodes.groupOf(cutOff).applier.script?.awaited).toBeDefined();
+      nodes.connect(cutOff);
+      nodes.expectEqualReplicas();
+      if (policy === ON_DISK) nodes.restart(cutOff);
+      nodes.expectEqualReplicas();
+    },
+  );
 
   it('ends even if its grants need a voter that must first get a snapshot', () => {
     const nodes = new ScriptNodes();
@@ -345,7 +349,7 @@ describe('A script that has written', () => {
 it.each([
   ['kills a script that has not written', ENDLESS, '$-1'],
   ['finishes a script that has written', LONG_WRITER, '$3 300'],
-])('COTERIE GROUPS BOOTSTRAP %s', (_, script, count) => {
+])('COTERIE GROUPS BOOTSTRAP %s', SLOW, (_, script, count) => {
   const nodes = new ScriptNodes();
   const [survivor, ...lost] = nodes.voters;
   begin(nodes, survivor, script, 1_500);
@@ -356,7 +360,7 @@ it.each([
   expect(call(nodes, survivor, 'GET n')).toBe(count);
 });
 
-describe('A recovery with an endless script that has written', () => {
+describe('A recovery with an endless script that has written', SLOW, () => {
   function recovering(policy: KeyspacePolicy) {
     const nodes = new ScriptNodes(policy);
     const [survivor, ...lost] = nodes.voters;

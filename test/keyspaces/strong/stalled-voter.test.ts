@@ -1,8 +1,8 @@
+// @module-tag slow
 import { describe, expect, it } from 'vitest';
 import { StoredPages } from '../../../src/keyspaces/strong/persistence/stored-pages.ts';
 import { DEFAULT_REPLICATION_LIMITS } from '../../../src/node/node-options.ts';
 import { linkAll, Nodes } from '../../node/test-nodes.ts';
-import { SLOW } from '../../support/long.ts';
 import { plant } from '../../support/plant.ts';
 import { EVENTUAL } from '../leaderless/test-network.ts';
 import { groupSeenBy, ON_DISK, StrongClient, threeStrong } from './strong-nodes.ts';
@@ -71,7 +71,7 @@ describe('The clients of a node are served by other voters when its own', () => 
   it.each([
     ['17 s with a write', 17_000, 'INCR n'],
     ['70 s without writes', 70_000, 'GET n'],
-  ])('installs a snapshot, which resumes after %s', SLOW, (_, interruptionMs, command) => {
+  ])('installs a snapshot, which resumes after %s', (_, interruptionMs, command) => {
     const nodes = threeStrong(ON_DISK);
     const leader = groupSeenBy(nodes, 'n1').leader!;
     const node = NAMES.find(name => name !== leader)!;
@@ -178,7 +178,7 @@ function fillDiskDuringCopy(nodes: Nodes, node: string): void {
   client.send('COPY list copy');
 }
 
-it('A follower forwards writes while the pages of a large one wait for its full disk', SLOW, () => {
+it('A follower forwards writes while the pages of a large one wait for its full disk', () => {
   const nodes = threeStrong(ON_DISK);
   const node = NAMES.find(name => name !== groupSeenBy(nodes, 'n1').leader)!;
   fillDiskDuringCopy(nodes, node);
@@ -186,7 +186,7 @@ it('A follower forwards writes while the pages of a large one wait for its full 
   expect(count(nodes, node, 1).replies).toEqual([':1\r\n']);
 });
 
-it('The only voter serves reads while the pages of a large write wait for a full disk', SLOW, () => {
+it('The only voter serves reads while the pages of a large write wait for a full disk', () => {
   const nodes = new Nodes();
   nodes.add('n1', { keyspaces: [EVENTUAL, ON_DISK], expectNodes: 1, alone: true });
   nodes.advance(5_000);
@@ -219,7 +219,7 @@ describe('Deleting keys makes room on all nodes, although a follower', () => {
     nodes.nodes.get(leader)!.linkDown(node);
   };
 
-  it.each(Object.entries({ ...FAULTS, 'has no link to the leader': cut }))('%s', SLOW, (_, cause) => {
+  it.each(Object.entries({ ...FAULTS, 'has no link to the leader': cut }))('%s', (_, cause) => {
     const nodes = threeStrong({ ...ON_DISK, maxMemoryBytes: 1 << 20 });
     const leader = groupSeenBy(nodes, 'n1').leader!;
     const client = new StrongClient(nodes, leader);

@@ -126,7 +126,7 @@ describe('With cluster-view redis', () => {
     expect(client.call(`CLUSTER REPLICAS ${b.clusterNodeId}`)).toMatch(/^\*2 /);
   });
 
-  it.for([1, 2])('a script without keys writes only through their master, with %i shards', shards => {
+  it.for([1, 2])('a script without keys writes only through their master, with %i shards', SLOW, shards => {
     const nodes = new RedisView(shards, 4);
     const endpoints = nodes.nodes.get('n1')!.clusterView.endpoints();
     const append = `EVAL "for _, k in ipairs(redis.call('KEYS', '*')) do redis.call('APPEND', k, '!') end" 0`;

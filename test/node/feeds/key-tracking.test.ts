@@ -38,7 +38,7 @@ describe.each(DATABASES)('A client that tracks keys in database %d', db => {
     }
   });
 
-  it.each(['DEL k', 'PEXPIRE k 100000', 'INCR k'])('is notified of %s', line => {
+  it.each(['DEL k', 'PEXPIRE k 100000', 'INCR k'])('is notified of %s', SLOW, line => {
     const nodes = nodesOf(3);
     const writer = nodes.client('n1', `SELECT ${db}`, 'SET k 1');
     nodes.advance(600);
@@ -120,7 +120,7 @@ describe('A client that tracks keys', () => {
     [['CLIENT TRACKING ON OPTIN', 'MULTI', 'CLIENT CACHING YES', 'GET k', 'EXEC']],
     [['CLIENT TRACKING ON OPTOUT', 'CLIENT CACHING NO', 'NO-SUCH-COMMAND', 'GET k']],
     [['CLIENT TRACKING ON', 'MULTI', 'SET k 1', 'GET k', 'EXEC']],
-  ])('is notified of a key that it has read by %j', lines => {
+  ])('is notified of a key that it has read by %j', SLOW, lines => {
     const nodes = nodesOf(3);
     const client = nodes.client('n2', 'HELLO 3');
     for (const line of lines) client.call(line);

@@ -5,6 +5,7 @@ import { RdbInput } from '../../../src/protocol/rdb/rdb-input.ts';
 import { RdbOutput } from '../../../src/protocol/rdb/rdb-output.ts';
 import { readStreamGroup, type StreamPart } from '../../../src/protocol/rdb/streams.ts';
 import { ENCODING } from '../../../src/protocol/rdb/value-output.ts';
+import { SLOW } from '../../support/long.ts';
 
 /** A group with one consumer. Each pending entry has its position as its number of deliveries. */
 function readGroup(pending: readonly number[], owned: readonly number[]): Iterable<StreamPart> {
@@ -42,7 +43,7 @@ describe('the pending entries of a group in RDB format', () => {
     expect(() => readGroup([2, 4], [id])).toThrow('a pending entry that its group lacks');
   });
 
-  it('take no heap', () => {
+  it('take no heap', SLOW, () => {
     const ids = Array.from({ length: 50_000 }, (_, i) => i);
     const before = liveHeapBytes();
     const group = readGroup(ids, ids);

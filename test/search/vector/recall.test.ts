@@ -5,6 +5,7 @@ import { Layer } from '../../../src/search/vector/hnsw-layer.ts';
 import { Sketches } from '../../../src/search/vector/sketches.ts';
 import type { VectorQuery } from '../../../src/search/vector/vector-index.ts';
 import { VectorStore } from '../../../src/search/vector/vector-store.ts';
+import { SLOW } from '../../support/long.ts';
 import { plant } from '../../support/plant.ts';
 import { Model, type Point, times } from './model.ts';
 
@@ -84,13 +85,13 @@ describe('HNSW finds nine of the ten nearest', () => {
     );
   });
 
-  it('under updates, and reuses the nodes', () => {
+  it('under updates, and reuses the nodes', SLOW, () => {
     const { model, graph } = builtWithGraph();
     expectGood(measure(churn(model, 2 * SIZE, 3)));
     expect(graph.nodeLimit).toBeLessThan(1.1 * SIZE);
   });
 
-  it('while maintenance falls behind, and afterwards', () => {
+  it('while maintenance falls behind, and afterwards', SLOW, () => {
     const { model, graph } = builtWithGraph();
     for (const writes of [SIZE / 10, SIZE / 5, 3 * SIZE]) expectGood(measure(churn(model, writes, 100)), SIZE + 1);
     expect(model.index.backlog).toBeGreaterThan(SIZE / 2);
@@ -105,7 +106,7 @@ describe('HNSW finds nine of the ten nearest', () => {
     expectGood(measure(model.catchUp()));
   });
 
-  it.each([1, SIZE])('after 99 percent are deleted, %i at a time, and frees their nodes', batch => {
+  it.each([1, SIZE])('after 99 percent are deleted, %i at a time, and frees their nodes', SLOW, batch => {
     const { model, graph } = builtWithGraph();
     for (let id = SIZE / 100; id < SIZE; id++) {
       model.set(id);
@@ -117,7 +118,7 @@ describe('HNSW finds nine of the ten nearest', () => {
     expectGood(measure(model.fill(SIZE).catchUp()));
   });
 
-  it.each(['L2', 'COSINE'] as const)('in %s among duplicate, zero, infinite and NaN vectors', metric => {
+  it.each(['L2', 'COSINE'] as const)('in %s among duplicate, zero, infinite and NaN vectors', SLOW, metric => {
     const model = new Model({ metric });
     const common = times(5, () => model.randomPoint());
     const copy = (id: number): Point => common[id % 5]!.map(x => (metric === 'L2' ? x : (x * id) / 7));

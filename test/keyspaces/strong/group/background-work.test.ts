@@ -1,9 +1,9 @@
+// @module-tag slow
 import { describe, expect, it } from 'vitest';
 import { GRACE_MS } from '../../../../src/keyspaces/strong/blocked-clients/redelivery.ts';
 import type { StrongKeyspace } from '../../../../src/keyspaces/strong/strong-keyspace.ts';
 import type { Databases } from '../../../../src/types/dataset/databases.ts';
 import { Nodes } from '../../../node/test-nodes.ts';
-import { SLOW } from '../../../support/long.ts';
 import { EVENTUAL } from '../../leaderless/test-network.ts';
 import { groupSeenBy, STRONG, StrongClient, threeStrong } from '../strong-nodes.ts';
 
@@ -42,7 +42,7 @@ describe('While long entries follow each other without a gap, the leader', () =>
     expect(databasesOn(nodes, groupSeenBy(nodes, 'n1').leader!).keyCount).toBeLessThan(12);
   });
 
-  it('removes expired keys', SLOW, () => {
+  it('removes expired keys', () => {
     const nodes = threeStrong();
     let written = 0;
     saturate(nodes, 6_000, () => `SET key${written++} v PX 1`);
@@ -50,7 +50,7 @@ describe('While long entries follow each other without a gap, the leader', () =>
     expect(databasesOn(nodes, groupSeenBy(nodes, 'n1').leader!).keyCount).toBeLessThan(8);
   });
 
-  it('redelivers elements', SLOW, () => {
+  it('redelivers elements', () => {
     const nodes = threeStrong({ ...STRONG, redeliveryWindowMs: 100 });
     const { leader } = groupSeenBy(nodes, 'n1');
     const follower = leader === 'n1' ? 'n2' : 'n1';
@@ -85,25 +85,21 @@ describe('Active expiry', () => {
     ['keys', 6_000, names => names.map(name => `SET ${name} v PX 1`)],
     ['hashes', 2_500, names => names.map(name => setFields(name, ['f']))],
     ['fields of one hash', 12_000, names => [setFields('large', names)]],
-  ])(
-    'keeps up with a client that writes %s faster than one entry normally removes them',
-    SLOW,
-    (_, perTick, commandsFor) => {
-      const { nodes, client } = nodeWithTtlsEverywhere();
-      const sizes = range(8).map(tick => {
-        for (const command of ['MULTI', ...commandsFor(range(perTick).map(i => `${tick}:${i}`)), 'EXEC'])
-          client.send(command);
-        nodes.settle();
-        expect(client.replies()).not.toMatch(/^-/m);
-        const bytes = databasesOn(nodes, 'n1').sum(each => each.bytes);
-        nodes.advance(20);
-        return bytes;
-      });
-      expect(sizes.at(-1)).toBeLessThan(1.5 * sizes[0]!);
-    },
-  );
+  ])('keeps up with a client that writes %s faster than one entry normally removes them', (_, perTick, commandsFor) => {
+    const { nodes, client } = nodeWithTtlsEverywhere();
+    const sizes = range(8).map(tick => {
+      for (const command of ['MULTI', ...commandsFor(range(perTick).map(i => `${tick}:${i}`)), 'EXEC'])
+        client.send(command);
+      nodes.settle();
+      expect(client.replies()).not.toMatch(/^-/m);
+      const bytes = databasesOn(nodes, 'n1').sum(each => each.bytes);
+      nodes.advance(20);
+      return bytes;
+    });
+    expect(sizes.at(-1)).toBeLessThan(1.5 * sizes[0]!);
+  });
 
-  it('gives a database with many expired keys most of each entry, but no more than usual', SLOW, () => {
+  it('gives a database with many expired keys most of each entry, but no more than usual', () => {
     const { nodes, client } = nodeWithTtlsEverywhere();
     const databases = databasesOn(nodes, 'n1');
     const before = databases.keyCount;

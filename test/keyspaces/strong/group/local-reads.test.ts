@@ -107,7 +107,7 @@ describe('With reads: local', () => {
     expect(atOnce(follower, read) !== '').toBe(isLocal);
   });
 
-  describe('a key that the leader has reported as expired', () => {
+  describe('a key that the leader has reported as expired', SLOW, () => {
     /** @returns what a follower with a slower clock replies at once. */
     function readExpired(): string {
       const { nodes, leader, follower } = cluster(LOCAL);
@@ -178,7 +178,7 @@ describe('With reads: local', () => {
     expect([follower, other].map(voter => atOnce(voter, 'GET k'))).toEqual([V, V]);
   });
 
-  it.each(['leader', 'follower'] as const)('writes do not wait for a %s that has stopped gracefully', role => {
+  it.each(['leader', 'follower'] as const)('writes do not wait for a %s that has stopped gracefully', SLOW, role => {
     const { nodes, other, [role]: stopping } = cluster(LOCAL);
     const fromMs = nodes.nowMs;
     while (nodes.nodes.get(stopping.name)!.prepareShutdown()) {
@@ -192,7 +192,7 @@ describe('With reads: local', () => {
     expect(timeToWrite(nodes, other)).toBeLessThan(100);
   });
 
-  it('a leader that pauses often still replaces a voter', () => {
+  it('a leader that pauses often still replaces a voter', SLOW, () => {
     const nodes = new Nodes();
     const names = ['n1', 'n2', 'n3', 'n4'];
     for (const name of names) nodes.add(name, { keyspaces: [EVENTUAL, LOCAL], expectNodes: 4 });
@@ -290,7 +290,7 @@ describe('After READONLY', () => {
     expect(reader.call('GET n')).toBe('+OK\r\n$1\r\n2\r\n');
   });
 
-  describe('a pipeline', () => {
+  describe('a pipeline', SLOW, () => {
     const LENGTH = 90;
 
     /** How many reads of the pipeline have run. The client reads no reply. */
@@ -366,7 +366,7 @@ describe('After READONLY', () => {
   });
 });
 
-it('Thousands of writes that wait for a read and are then rejected get their errors', () => {
+it('Thousands of writes that wait for a read and are then rejected get their errors', SLOW, () => {
   const nodes = new Nodes();
   const keyspaces = [EVENTUAL, { ...STRONG, maxMemoryBytes: 1 }];
   nodes.add('n1', { ...ALONE, maxPendingReplies: 20_000, keyspaces });

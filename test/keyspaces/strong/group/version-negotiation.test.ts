@@ -69,7 +69,7 @@ function shardVersions(nodes: ShardedNodes): readonly (number | undefined)[] {
 }
 
 describe('After a rolling upgrade', () => {
-  it('idle shards raise their versions without a write', () => {
+  it('idle shards raise their versions without a write', SLOW, () => {
     const nodes = shardsBeforeUpgrade(3);
     expect(shardVersions(nodes)).toEqual([4, 4]);
     upgradeLinks(nodes);

@@ -199,7 +199,7 @@ describe('The scripts of one socket read', () => {
     expect(client.pipeline(times(3, read))).toBe(':1 :1 :1');
   });
 
-  it('each have their own step limit, and run once if their entry ends in between', () => {
+  it('each have their own step limit, and run once if their entry ends in between', SLOW, () => {
     const nodes = cluster({ scriptSteps: 15_000_000 });
     const writes = watchBatches('write');
     const long = `EVAL "for i = 1, 3e6 do end return redis.call('incr', KEYS[1])" 1 k`;

@@ -1,6 +1,7 @@
 import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
+import { SLOW } from '../../../support/long.ts';
 
 const SCRIPT = `EVAL return{redis.call('incr',KEYS[1]),redis.call('pttl',KEYS[1])} 1 n#`;
 
@@ -26,6 +27,7 @@ it.for([
   { nodes: 3, clients: 1, calls: { '1 SET s# v': 3109 } },
 ])(
   'A command makes the recorded function calls, within 5 %: $nodes nodes, $clients clients',
+  SLOW,
   ({ nodes, clients, calls }) => {
     const args = [join(import.meta.dirname, 'count-calls.ts'), String(nodes), String(clients), ...Object.keys(calls)];
     const counts = String(execFileSync(process.execPath, args)).split('\n');

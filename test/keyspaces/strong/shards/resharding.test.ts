@@ -114,7 +114,7 @@ describe('Resharding', () => {
     ]);
   });
 
-  it('moves an unconfirmed pop with its slot, even after SWAPDB', () => {
+  it('moves an unconfirmed pop with its slot, even after SWAPDB', SLOW, () => {
     const nodes = new ShardedNodes({ redeliveryWindowMs: 10_000 });
     nodes.client('n3', `RPUSH ${MOVES} job`, `BLPOP ${MOVES} 0`);
     nodes.advance(200);
