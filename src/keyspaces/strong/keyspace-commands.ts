@@ -37,10 +37,10 @@ export class KeyspaceCommands implements StrongCommands {
   readonly blocked: BlockedClients;
   readonly router: SlotRouter;
   readonly recovery: Recovery;
+  readonly scripts: ScriptSharing;
   readonly #shards: ShardSet;
   readonly #policy: KeyspacePolicy;
   readonly #host: EngineHost;
-  readonly #scripts: ScriptSharing;
   readonly #resharder: Resharder;
   readonly #feeds: FeedForwarder;
   readonly #searches: ClientSearches;
@@ -50,11 +50,11 @@ export class KeyspaceCommands implements StrongCommands {
     this.#shards = shards;
     this.#policy = policy;
     this.#host = host;
-    this.#scripts = new ScriptSharing(shards, host.clock);
+    this.scripts = new ScriptSharing(shards, policy.db, host);
     this.#resharder = new Resharder(shards, memory, policy, host, timeoutMs);
     this.#searches = new ClientSearches(host);
     this.#warmUp = new IndexWarmUp(memory);
-    this.router = new SlotRouter(shards, this.#scripts, host, timeoutMs);
+    this.router = new SlotRouter(shards, this.scripts, host, timeoutMs);
     this.#feeds = new FeedForwarder(shards, this.router, host);
     this.recovery = new Recovery(shards, policy.db, host);
     this.blocked = this.#makeBlockedClients();
@@ -130,7 +130,7 @@ export class KeyspaceCommands implements StrongCommands {
     if (departureError !== undefined) this.blocked.unblockAll(departureError);
     this.blocked.tick();
     this.router.retry();
-    this.#scripts.tick();
+    this.scripts.tick();
     this.#feeds.tick();
     this.#searches.tick();
     for (const shard of this.#shards.all) this.#warmUp.check(shard);

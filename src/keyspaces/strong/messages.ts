@@ -34,8 +34,9 @@ import { type CopyMessage, parseCopyMessage } from './snapshot/copy-messages.ts'
  * - `recovery`: `COTERIE GROUPS BOOTSTRAP`.
  * - `map-version` → `map`: the shard map, for a node that has an older one.
  * - `idle` → nothing, or `resume`: one heartbeat for all quiescent shards.
+ * - `scripts-flushed`: to every node, after `SCRIPT FLUSH` in a keyspace with shards.
  *
- * All but `copy`, `recovery`, `map-version`, `map` and `idle` belong to one shard.
+ * All but `copy`, `recovery`, `map-version`, `map`, `idle` and `scripts-flushed` belong to one shard.
  */
 export type StrongMessage =
   | { readonly type: 'raft'; readonly generation: Generation; readonly message: Message }
@@ -45,6 +46,7 @@ export type StrongMessage =
   | { readonly type: 'map-version'; readonly version: number }
   | { readonly type: 'idle'; readonly shards: readonly IdleShard[] }
   | { readonly type: 'resume' }
+  | { readonly type: 'scripts-flushed' }
   | Poll
   | ({ readonly type: 'report' } & Report)
   | ({ readonly type: 'run' } & ForwardedBatch)
@@ -185,6 +187,7 @@ const KIND = {
   'binary-raft': 15,
   copy: 16,
   recovery: 20,
+  'scripts-flushed': 21,
   kill: 32,
   killed: 33,
 } as const;
@@ -353,6 +356,8 @@ function read(input: ByteReader, kind: number): StrongMessage | undefined {
       return readIdle(input);
     case KIND.resume:
       return { type: 'resume' };
+    case KIND['scripts-flushed']:
+      return { type: 'scripts-flushed' };
     case KIND.run:
       return {
         type: 'run',

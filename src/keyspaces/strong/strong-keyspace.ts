@@ -102,6 +102,7 @@ export class StrongKeyspace implements StrongDatabase {
     else if (message.type === 'recovery') this.commands.recovery.receive(from, message.message);
     else if (message.type === 'map-version') this.shards.receiveVersion(from, message.version);
     else if (message.type === 'idle') this.#idle.receive(from, message.shards);
+    else if (message.type === 'scripts-flushed') this.commands.scripts.forgetShared();
     // Otherwise the shard is retired, or so new that the map has yet to arrive.
     else this.shards.get(shardOf(bytes))?.receive(from, message);
   }

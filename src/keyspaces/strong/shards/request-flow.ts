@@ -1,3 +1,4 @@
+import { knownCommand } from '../../../commands/execution/command-lookup.ts';
 import { getOrCreate } from '../../../lib/get-or-create.ts';
 import { errorReply, isErrorReply } from '../../../protocol/resp/encoded-reply.ts';
 import type { NodeHost } from '../../engine-host.ts';
@@ -160,6 +161,7 @@ export class RequestFlow implements ChannelOwner {
         request.complete(error || reply);
         resume();
       };
+      if (knownCommand(request.commands[0]!)?.fullName === 'script|flush') this.#ports.scripts.announceFlush();
       if (!isErrorReply(reply)) this.#ports.scripts.shareChange(end);
       else if (EXISTS.test(String(reply))) this.#ports.scripts.shareChange(() => end());
       else end();

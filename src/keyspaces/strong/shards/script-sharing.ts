@@ -1,8 +1,9 @@
 import { knownCommand } from '../../../commands/execution/command-lookup.ts';
-import type { Clock } from '../../../lib/ports/clock.ts';
 import { sha1Hex } from '../../../lib/sha.ts';
 import { integerIn, stringsIn } from '../../../protocol/resp/encoded-reply.ts';
+import type { EngineHost } from '../../engine-host.ts';
 import type { Request } from '../../strong-request.ts';
+import { encodeStrong } from '../messages.ts';
 import type { EncodedCopy } from './script-copies.ts';
 import { CACHE_SCRIPT, EXPORT_SCRIPTS, IMPORT_SCRIPTS, LIST_SCRIPTS } from './shard-commands.ts';
 import { decodeMap, isSharded, ROOT_SHARD, runsOf, type ShardId } from './shard-map.ts';
@@ -51,18 +52,20 @@ export function* fetchCopies(shards: ShardSet): Task<readonly EncodedCopy[]> {
 /** Makes the scripts and functions that a client sends available in all shards, before its next command runs. */
 export class ScriptSharing {
   readonly #shards: ShardSet;
-  readonly #clock: Clock;
+  readonly #db: number;
+  readonly #host: EngineHost;
   /** By SHA-1, oldest first. */
-  readonly #sharedUntilMs = new Map<string, number>();
+  #sharedUntilMs = new Map<string, number>();
   /** The callers that wait for the next round of copies; undefined while none is running. */
   #waiting: Done[] | undefined;
   /** What `tick` had seen before its last successful round. */
   #copiedState = '';
   #checkMs = 0;
 
-  constructor(shards: ShardSet, clock: Clock) {
+  constructor(shards: ShardSet, db: number, host: EngineHost) {
     this.#shards = shards;
-    this.#clock = clock;
+    this.#db = db;
+    this.#host = host;
   }
 
   /** The scripts of the request's `EVAL`s that some shard may lack. A client may follow them with `EVALSHA` on any key. */
@@ -71,7 +74,7 @@ export class ScriptSharing {
     for (const args of commands) {
       const name = knownCommand(args)?.fullName;
       if (name !== 'eval' && name !== 'eval_ro') continue;
-      if (this.#clock.monotonicMs() < (this.#sharedUntilMs.get(sha1Hex(args[1]!)) ?? 0)) continue;
+      if (this.#host.clock.monotonicMs() < (this.#sharedUntilMs.get(sha1Hex(args[1]!)) ?? 0)) continue;
       sources ??= [];
       if (!sources.some(source => source.equals(args[1]!))) sources.push(args[1]!);
       if (sources.length === MAX_SHARED) break;
@@ -81,11 +84,13 @@ export class ScriptSharing {
 
   /** A failure is ignored: the `EVAL` needs only its own shard, and reports a syntax error itself. */
   shareSources(sources: readonly Buffer[], done: () => void): void {
+    // A flush in the meantime replaces the map, and may remove these scripts too.
+    const shared = this.#sharedUntilMs;
     runTask(this.#cacheAndCopy(sources), () => {
       for (const sha of sources.map(source => sha1Hex(source))) {
-        this.#sharedUntilMs.delete(sha);
-        this.#sharedUntilMs.set(sha, this.#clock.monotonicMs() + SHARED_MS);
-        if (this.#sharedUntilMs.size > MAX_SHARED) this.#sharedUntilMs.delete(this.#sharedUntilMs.keys().next().value!);
+        shared.delete(sha);
+        shared.set(sha, this.#host.clock.monotonicMs() + SHARED_MS);
+        if (shared.size > MAX_SHARED) shared.delete(shared.keys().next().value!);
       }
       done();
     });
@@ -97,9 +102,20 @@ export class ScriptSharing {
     yield resume => this.#copyToAll(resume);
   }
 
+  /** Call this after `SCRIPT FLUSH`. A node that misses the message shares its scripts again within `SHARED_MS`. */
+  announceFlush(): void {
+    this.forgetShared();
+    for (const peer of this.#shards.peers())
+      if (this.#host.supports(peer, 'commands-6'))
+        this.#host.send(peer, encodeStrong(this.#db, { type: 'scripts-flushed' }));
+  }
+
+  forgetShared(): void {
+    this.#sharedUntilMs = new Map();
+  }
+
   /** Call this after a command such as `SCRIPT FLUSH` or `FUNCTION LOAD` has run in the root shard. */
   shareChange(done: Done): void {
-    this.#sharedUntilMs.clear();
     this.#copyToAll(done);
   }
 
@@ -110,10 +126,10 @@ export class ScriptSharing {
       !isSharded(map) ||
       !root.view.servesAsLeader ||
       this.#waiting !== undefined ||
-      this.#clock.monotonicMs() < this.#checkMs
+      this.#host.clock.monotonicMs() < this.#checkMs
     )
       return;
-    this.#checkMs = this.#clock.monotonicMs() + CHECK_INTERVAL_MS;
+    this.#checkMs = this.#host.clock.monotonicMs() + CHECK_INTERVAL_MS;
     // A shard that was bootstrapped again may have lost its copy. One at an older log version ignores the catalog.
     const state = [
       root.group.machine.shard.scriptsVersion.get(),

@@ -72,4 +72,14 @@ describe('A sharded keyspace', () => {
     expect(run(nodes, `SCRIPT FLUSH; ${callOf('return 1')}`)).toContain('NOSCRIPT');
     expect(run(nodes, `FUNCTION DELETE l; FCALL f 1 ${MOVES}`)).toContain('Function not found');
   });
+
+  it('copies the script of an EVAL to all shards again after a SCRIPT FLUSH through any node', () => {
+    const nodes = new ShardedNodes({ shards: 2 });
+    const calls = `EVAL "return 1" 1 ${MOVES}; EVALSHA ${sha1Hex(Buffer.from('return 1'))} 1 ${STAYS}`;
+    expect(run(nodes, calls)).toBe(':1 :1');
+    for (const name of ['n1', 'n2']) {
+      expect(nodes.client(name).call('SCRIPT FLUSH')).toBe('+OK');
+      expect(run(nodes, calls), name).toBe(':1 :1');
+    }
+  });
 });
