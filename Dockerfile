@@ -24,7 +24,7 @@ WORKDIR /app
 ENV NODE_ENV=production \
     COTERIE_BIND=0.0.0.0 \
     COTERIE_PROTECTED_MODE=no
-COPY package.json LICENSE ./
+COPY package.json LICENSE NOTICE ./
 COPY config ./config
 COPY console ./console
 COPY deploy ./deploy

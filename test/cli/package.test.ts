@@ -14,7 +14,7 @@ const MANIFEST = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'));
 const PACKAGED: readonly string[] = MANIFEST.files;
 
 /** The folders that a node needs beside the compiled code. */
-const SHIPPED = PACKAGED.filter(name => !/^(dist|docs|.*\.md)$/.test(name));
+const SHIPPED = PACKAGED.filter(name => !/^(dist|docs|NOTICE|.*\.md)$/.test(name));
 
 it('The package has every file that its README links to', () => {
   const links = readFileSync(join(ROOT, 'README.md'), 'utf8').matchAll(/\]\((?!#|https?:)([^/)#]+)/g);
@@ -26,6 +26,11 @@ it('The package has every file that its README links to', () => {
 it.each(SHIPPED)('The image has the folder %s of the package', name => {
   expect(readFileSync(join(ROOT, 'Dockerfile'), 'utf8')).toContain(`COPY ${name} ./${name}\n`);
   expect(readFileSync(join(ROOT, '.dockerignore'), 'utf8')).toContain(`!${name}\n`);
+});
+
+it('The image has the license and the notices', () => {
+  expect(readFileSync(join(ROOT, 'Dockerfile'), 'utf8')).toMatch(/^COPY .*LICENSE NOTICE /m);
+  expect(readFileSync(join(ROOT, '.dockerignore'), 'utf8')).toContain('!LICENSE\n!NOTICE\n');
 });
 
 it.each([

@@ -30,7 +30,7 @@ function anchorsOf(page: string): string[] {
 }
 
 it('every relative link leads to an existing file and heading', () => {
-  const pages = ['README.md', 'CONTRIBUTING.md', 'CHANGELOG.md', ...DOCS];
+  const pages = ['README.md', 'CONTRIBUTING.md', 'CHANGELOG.md', 'SECURITY.md', ...DOCS];
   const links = pages.flatMap(page => linksOf(page).map(link => ({ page, ...link })));
   expect(links.filter(({ anchor }) => anchor !== undefined).length).toBeGreaterThan(20);
   const broken = links.filter(

@@ -33,6 +33,7 @@ export function expectInstalled(folder: string, node = process.execPath): void {
   const main = join(folder, 'node_modules/coterie', manifest.bin.coterie);
   expect(runIn(folder, node, main, '--version')).toMatch(/^\d+\.\d+\.\d+\n$/);
   expect(readFileSync(join(main, '../LICENSES.txt'), 'utf8')).toMatch(/^# zod .*\n\nMIT License/m);
+  expect(readFileSync(join(folder, 'node_modules/coterie/NOTICE'), 'utf8')).toContain('the Snowball project');
   const server = join(folder, 'node_modules/coterie', manifest.bin['coterie-server']);
   expect(runIn(folder, node, server, '--version')).toMatch(/^Coterie .* v=/);
   writeFileSync(join(folder, 'console.mjs'), FETCH_CONSOLE);
