@@ -57,8 +57,9 @@ export interface KeyedDatabase extends AnyDatabase, DatabaseKeys {
    * Returns an `OOM` error if the values of one command would together exceed the memory limit of a replica.
    *
    * @param mutationOf takes an index into `slots`.
+   * @param reservedBytes what earlier commands have yet to write, which may all go to one replica.
    */
-  checkMemory?(slots: Uint16Array, mutationOf: (index: number) => Mutation): string | undefined;
+  checkMemory?(slots: Uint16Array, mutationOf: (index: number) => Mutation, reservedBytes: number): string | undefined;
   /**
    * Whether new writes are held back. A connection with an operation in flight then starts no further command, which
    * could overtake it.

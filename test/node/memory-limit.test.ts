@@ -1,6 +1,9 @@
 import { describe, expect, it } from 'vitest';
-import { EVENTUAL } from '../keyspaces/leaderless/test-network.ts';
+import type { EvictionPolicy } from '../../src/protocol/redis/eviction-policy.ts';
+import { EVENTUAL, MIRROR, QUORUM } from '../keyspaces/leaderless/test-network.ts';
 import { SLOW } from '../support/long.ts';
+import { executeAlone } from './execute-alone.ts';
+import { LinkedNodes } from './linked-nodes.ts';
 import { client, linkAll, Nodes } from './test-nodes.ts';
 
 const KB = 1024;
@@ -108,5 +111,42 @@ describe('maxmemory of another node', () => {
       const [reply, count] = run('n3', mset, `EXISTS ${keys.join(' ')}`);
       expect(count).toBe(reply === '+OK\r\n' ? ':1000\r\n' : ':0\r\n');
     }
+  });
+});
+
+describe.each([EVENTUAL, QUORUM, MIRROR])('maxmemory of a $name keyspace', policy => {
+  const KEYS = 3_000;
+
+  function start(evictionPolicy: EvictionPolicy, maxMemoryBytes = 8_192 * KB): LinkedNodes {
+    const keyspaces = [{ ...policy, maxMemoryBytes, evictionPolicy }];
+    return new LinkedNodes({ alone: true, keyspaces, defaultKeyspace: policy.db }, undefined, 1);
+  }
+
+  /** The replies to six commands of 3 MB, each of which takes several event-loop iterations. */
+  function msetTogether(nodes: LinkedNodes): readonly string[] {
+    const value = Buffer.alloc(KB);
+    const clients = Array.from({ length: 6 }, () => nodes.client('n1'));
+    for (const [c, { session }] of clients.entries()) {
+      const pairs = Array.from({ length: KEYS }, (_, i) => [Buffer.from(`${c}:${i}`), value]);
+      expect(executeAlone(session, [Buffer.from('MSET'), ...pairs.flat()])).toBe(true);
+    }
+    return clients.map(each => each.pipeline([]).split(' ')[0]!);
+  }
+
+  it('counts the rest of the MSETs in progress, and only until they end', () => {
+    const nodes = start('noeviction');
+    expect(msetTogether(nodes)).toEqual(['+OK', '+OK', '-OOM', '-OOM', '-OOM', '-OOM']);
+    expect(nodes.client('n1').call(`MSET a ${large(500)} b ${large(500)}`)).toBe('+OK');
+  });
+
+  it('refuses no concurrent MSET in a cache', SLOW, () => {
+    expect(msetTogether(start('allkeys-lru'))).toEqual(Array(6).fill('+OK'));
+  });
+
+  it('allows a DEL of several keys above the limit', () => {
+    // The values fit, but not their records.
+    const full = start('noeviction', 200 * KB + 1).client('n1', `MSET a ${large(100)} b ${large(100)}`);
+    expect(full.call('SET d v')).toMatch(/^-OOM/);
+    expect(full.call('DEL a b')).toBe(':2');
   });
 });

@@ -115,13 +115,16 @@ export class LeaderlessDatabase implements KeyedDatabase {
     return true;
   }
 
-  checkMemory(slots: Uint16Array, mutationOf: (index: number) => Mutation): string | undefined {
+  checkMemory(slots: Uint16Array, mutationOf: (index: number) => Mutation, reservedBytes: number): string | undefined {
     const keyspace = this.#keyspace;
     const { db, maxMemoryBytes } = this.policy;
     if (maxMemoryBytes === 0 && keyspace.peersHaveMemoryFor(Number.MAX_VALUE)) return undefined;
     const bytes = this.#bytesByMember(slots, mutationOf);
-    if ([...bytes].some(([peer, sum]) => peer.isSelf && !keyspace.hasMemoryFor(sum))) return OUT_OF_MEMORY.error;
-    const full = [...bytes].filter(([peer, sum]) => peer.lacksMemoryFor(db, sum)).map(([{ name }]) => name);
+    if ([...bytes].some(([peer, sum]) => peer.isSelf && !keyspace.hasMemoryFor(reservedBytes + sum)))
+      return OUT_OF_MEMORY.error;
+    const full = [...bytes]
+      .filter(([peer, sum]) => peer.lacksMemoryFor(db, reservedBytes + sum))
+      .map(([{ name }]) => name);
     return full.length === 0 ? undefined : outOfMemoryOn(full).error;
   }
 

@@ -258,13 +258,14 @@ export class MirrorDatabase implements KeyedDatabase {
     return true;
   }
 
-  checkMemory(slots: Uint16Array, mutationOf: (index: number) => Mutation): string | undefined {
-    let bytes = 0;
+  checkMemory(slots: Uint16Array, mutationOf: (index: number) => Mutation, reservedBytes: number): string | undefined {
+    let bytes: number | undefined;
     for (let i = 0; i < slots.length; i++) {
       const mutation = mutationOf(i);
-      if (mutation.kind === 'set') bytes += mutation.value.length;
+      if (mutation.kind === 'set') bytes = (bytes ?? reservedBytes) + mutation.value.length;
     }
-    return this.#outOfMemoryError(bytes)?.error;
+    // Deletions need no memory.
+    return bytes === undefined ? undefined : this.#outOfMemoryError(bytes)?.error;
   }
 
   run(operation: KeyOperation, sink: OutcomeSink, session?: MirrorSession): void {

@@ -4,6 +4,7 @@ import type { KeyedDatabase } from '../../keyspaces/database.ts';
 import type { SessionState } from '../../keyspaces/session-state.ts';
 import { Fifo } from '../../lib/fifo.ts';
 import { isCollection, type Outcome, type OutcomeSink } from '../../storage/operations/outcome.ts';
+import { AdmittedValues } from './admitted-values.ts';
 
 // Costs are in bytes. The work for an operation or a field is counted as the bytes that take about as long to replicate.
 const NODE_BUDGET = 16 << 20;
@@ -28,6 +29,7 @@ export class SharedBudget {
   connections = 0;
   /** The cost of all operations in flight. */
   cost = 0;
+  readonly admitted = new AdmittedValues();
 
   /** Whether a connection may add to its operations in flight, which have this cost. */
   admits(own: number): boolean {
@@ -81,6 +83,7 @@ export class OperationWindow {
     if (isAlone) this.#budget.connections++;
     this.#cost += windowed.cost;
     this.#budget.cost += windowed.cost;
+    if (operation.kind === 'write') this.#budget.admitted.started(operation.db, operation.mutation);
     try {
       this.#starter.run(database, operation, windowed, state);
     } catch (error) {

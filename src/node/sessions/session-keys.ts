@@ -27,6 +27,7 @@ import type {
   WritesReply,
   Written,
 } from '../../types/dataset/dataset-keys.ts';
+import type { AdmittedValues } from './admitted-values.ts';
 import type { ClientCounters } from './client-counters.ts';
 import { type CollectionsHost, runOnCollections } from './multi-collection-command.ts';
 import { firstReadMaxBytes, MultiKeyCommand, type MultiKeyHost } from './multi-key-command.ts';
@@ -81,6 +82,7 @@ export class SessionKeys implements CrdtKeys {
   /** This connection's operations in flight, by slot. */
   readonly #inFlight = new SlotCounts();
   readonly #window: OperationWindow;
+  readonly #admitted: AdmittedValues;
   /** Long commands that have yielded to other clients. */
   readonly #paused = new Fifo<() => void>();
   /** The latest multi-key command, until it completes. */
@@ -100,6 +102,7 @@ export class SessionKeys implements CrdtKeys {
     this.#replies = replies;
     this.#runner = runner;
     this.#window = new OperationWindow(runner, budget);
+    this.#admitted = budget.admitted;
     this.#table = table;
     this.#clock = clock;
     this.#counters = counters;
@@ -250,8 +253,10 @@ export class SessionKeys implements CrdtKeys {
   writeAll(keys: readonly Buffer[], mutationOf: (index: number) => Mutation, project: WritesReply): void {
     const settings = this.#settings();
     const slots = slotsOf(keys);
-    const error = this.#selected.keyed!.checkMemory?.(slots, mutationOf);
+    const database = this.#selected.keyed!;
+    const error = database.checkMemory?.(slots, mutationOf, this.#admitted.reservedBytes(database.policy));
     if (error !== undefined) return this.#replies.defer().fill(reply => reply.error(error));
+    this.#admitted.add(settings.db, keys.length, mutationOf);
     const operationOf = (i: number): KeyOperation => writeOf(settings, keys[i]!, mutationOf(i));
     this.#runAll(slots, operationOf, (reply, outcomes) => project(reply, outcomes as readonly Written[]));
   }
