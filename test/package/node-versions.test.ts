@@ -19,7 +19,8 @@ const folder = temporaryDirectory();
 const installed = join(folder, 'node_modules/coterie');
 
 beforeAll(() => {
-  runIn(pathOf(''), 'npm', 'pack', '--silent', '--pack-destination', folder);
+  // This packs what `npm ci` or `npm run build` has built.
+  runIn(pathOf(''), 'npm', 'pack', '--silent', '--ignore-scripts', '--pack-destination', folder);
   // The packages from which the package `node` takes its binary.
   const binaries = VERSIONS.map(version => `node-${version}@npm:node-linux-${process.arch}@${version}`);
   const options = ['--prefix', folder, '--loglevel', 'error', '--no-audit', '--no-bin-links'];
