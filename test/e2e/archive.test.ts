@@ -95,6 +95,8 @@ it(
     await node.end('SIGKILL');
     await start();
     await moment();
+    const latest = [...documented('latest', paths), ...target, '--overwrite'];
+    expect(await coterie(latest)).toMatchObject({ status: 0 });
     await strong.set('b', 2);
     await node.end('SIGTERM');
     expect(readdirSync(join(archive, 'n1'))).toHaveLength(1);
@@ -110,8 +112,10 @@ it(
     expect((await restore(iso(Date.parse(end) + 1))).stderr).toMatch(
       /is not in the archive\n.*restorable: \S+ to \S+, /,
     );
-    await moment();
-    expect(await coterie([...documented('latest', paths), ...target, '--overwrite'])).toMatchObject({ status: 0 });
+    expect(await coterie(latest)).toMatchObject({
+      status: 1,
+      stderr: expect.stringMatching(`name a time.*\n.*${end}`),
+    });
   },
 );
 

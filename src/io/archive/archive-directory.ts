@@ -65,7 +65,7 @@ export class ArchiveDirectory {
 
   /** @returns the path of the new chain. */
   addChain(nowMs: number): string {
-    const chain = join(this.#options.path, newChainName(nowMs));
+    const chain = join(this.#options.path, newChainName(nowMs, this.newest));
     makeDirectory(chain);
     this.#chains.set(chain, { bytes: 0, lastMs: undefined });
     return chain;

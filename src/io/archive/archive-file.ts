@@ -45,6 +45,8 @@ export interface FileName {
 export interface Membership {
   readonly clusterId: string;
   readonly members: readonly NodeName[];
+  /** Whether a keyspace on disk has `replicas: 1`. */
+  readonly hasSingleCopies: boolean;
 }
 
 /** A `FLUSHDB`, or one database of a `FLUSHALL`. */
@@ -64,6 +66,8 @@ export interface WalCursor {
 export interface FileHeader extends Membership {
   /** The chain's first timestamp. */
   readonly firstMs: number | undefined;
+  /** Whether the node had no chain to continue when it began this one. */
+  readonly followsGap: boolean;
   /** The size of the earlier files that have a part of the base. */
   readonly baseBytes: number;
   /** Where the next file continues. */

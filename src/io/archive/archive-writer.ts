@@ -68,7 +68,7 @@ export class ArchiveWriter {
     directory.prune(request.nowMs, this.#current?.path);
     if (request.hasSnapshot) {
       this.#baseBeganMs = performance.now();
-      this.#next = ChainWriter.begin(directory, this.#spool, request.nowMs);
+      this.#next = ChainWriter.begin(directory, this.#spool, request.nowMs, this.#current === undefined);
     }
     this.#unlessBroken(() => this.#current?.advance(request, timeSlice()));
     this.#next?.advance(request, timeSlice());

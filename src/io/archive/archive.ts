@@ -11,7 +11,7 @@ export interface Coverage {
   readonly chains: readonly Chain[];
   /** The other members. An earlier state of theirs is of no use: it may have keys whose tombstones are gone. */
   readonly missing: readonly NodeName[];
-  /** Whether at most one of three or more members is missing, so that a majority of any three replicas remains. */
+  /** Whether at most one of three or more members is missing, and its keys have other replicas. */
   readonly isSufficient: boolean;
 }
 
@@ -19,8 +19,8 @@ export function formatTime(ms: number): string {
   return new Date(ms).toISOString();
 }
 
-export function formatRange({ fromMs, toMs }: TimeRange): string {
-  return `${formatTime(fromMs)} to ${formatTime(toMs)}`;
+export function formatRanges(ranges: readonly TimeRange[], none = 'nothing'): string {
+  return ranges.map(({ fromMs, toMs }) => `${formatTime(fromMs)} to ${formatTime(toMs)}`).join(', ') || none;
 }
 
 /** The chains of a cluster's nodes, opened for reading. */
@@ -55,7 +55,12 @@ export class Archive {
       );
     const byNode = new Map(found.map(({ chain }) => [chain.node, chain]));
     const missing = [...new Set(found.flatMap(({ members }) => members))].filter(name => !byNode.has(name));
-    return { chains: [...byNode.values()], missing, isSufficient: missing.length <= 1 && byNode.size > missing.length };
+    const maxMissing = found.some(({ hasSingleCopies }) => hasSingleCopies) ? 0 : 1;
+    return {
+      chains: [...byNode.values()],
+      missing,
+      isSufficient: missing.length <= maxMissing && byNode.size > missing.length,
+    };
   }
 
   /** The moments that can be restored. */

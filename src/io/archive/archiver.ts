@@ -7,6 +7,7 @@ import type { Log } from '../../lib/ports/log.ts';
 import { CACHES_KEY } from '../../node/persistence/node-table.ts';
 import type { FileDisk } from '../disk/file-disk.ts';
 import type { ArchiveOptions } from './archive-directory.ts';
+import type { Membership } from './archive-file.ts';
 import type { StepReport, StepRequest } from './archive-writer.ts';
 import type { NodeState } from './chain-writer.ts';
 import { Spool } from './spool.ts';
@@ -23,7 +24,7 @@ export interface ArchivedNode {
   /** The cluster's time in Unix milliseconds; undefined while the node does not know it. */
   nowMs(): number | undefined;
   /** Only called once `nowMs` has been defined. */
-  describe(): Pick<NodeState, 'clusterId' | 'members' | 'caches'>;
+  describe(): Pick<NodeState, keyof Membership | 'caches'>;
 }
 
 /**

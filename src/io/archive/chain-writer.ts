@@ -39,6 +39,7 @@ export class ChainWriter {
   neededSegment: number;
   readonly #tail: WalTail;
   readonly #directory: ArchiveDirectory;
+  readonly #followsGap: boolean;
   readonly #out = new BlockWriter();
   readonly #splitter = new ValueSplitter();
   readonly #detector = new FlushDetector();
@@ -48,20 +49,21 @@ export class ChainWriter {
   #lastMs: number | undefined;
   readonly #flushes: Flush[] = [];
 
-  private constructor(directory: ArchiveDirectory, path: string, tail: WalTail) {
+  private constructor(directory: ArchiveDirectory, path: string, tail: WalTail, followsGap: boolean) {
     this.#directory = directory;
     this.path = path;
     this.#tail = tail;
+    this.#followsGap = followsGap;
     this.neededSegment = tail.cursor.segment.number;
   }
 
   /** Begins a chain whose base is the spool's snapshot. */
-  static begin(directory: ArchiveDirectory, spool: Spool, nowMs: number): ChainWriter {
+  static begin(directory: ArchiveDirectory, spool: Spool, nowMs: number, followsGap: boolean): ChainWriter {
     const [version] = readManifest(spool.snapshotPath);
     const damage = tablesOf(version.runs).find(table => table.damage !== undefined)?.damage;
     if (damage !== undefined) throw new Error(damage);
     const tail = WalTail.at(spool, version.applied!);
-    const writer = new ChainWriter(directory, directory.addChain(nowMs), tail);
+    const writer = new ChainWriter(directory, directory.addChain(nowMs), tail, followsGap);
     writer.#base = entriesOf(version, FIRST_STORE_KEY);
     return writer;
   }
@@ -72,7 +74,7 @@ export class ChainWriter {
     const last = chain.files().at(-1);
     const header = last && chain.read(last)?.header;
     if (last === undefined || header === undefined || chain.damage !== undefined) throw new BrokenChain(chain.damage);
-    const writer = new ChainWriter(directory, path, WalTail.resume(spool, header.cursor));
+    const writer = new ChainWriter(directory, path, WalTail.resume(spool, header.cursor), header.followsGap);
     writer.firstMs = header.firstMs;
     writer.baseBytes = header.baseBytes;
     writer.archivedMs = writer.#lastMs = last.lastMs;
@@ -136,11 +138,11 @@ export class ChainWriter {
   }
 
   /** The cursor is still before an entry that is being added. Repeating that after a restart does no harm. */
-  #write({ clusterId, members }: Membership): void {
+  #write({ clusterId, members, hasSingleCopies }: Membership): void {
     const [lastMs, flushes] = [this.#lastMs, this.#flushes.splice(0)];
     const path = join(this.path, formatFileName({ number: ++this.#files, lastMs, hasFlush: flushes.length > 0 }));
-    const { firstMs, baseBytes } = this;
-    const header = { clusterId, members, firstMs, baseBytes, cursor: this.#tail.cursor, flushes };
+    const chain = { firstMs: this.firstMs, followsGap: this.#followsGap, baseBytes: this.baseBytes };
+    const header = { clusterId, members, hasSingleCopies, ...chain, cursor: this.#tail.cursor, flushes };
     const content = encodeFile(path, header, this.#out.takeBorrowed());
     this.#directory.addFile(path, content, lastMs);
     if (this.archivedMs === undefined) this.baseBytes += content.length;

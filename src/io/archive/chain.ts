@@ -12,7 +12,7 @@ import {
   readArchiveFile,
 } from './archive-file.ts';
 
-const CHAIN_NAME = /^\d{8}T\d{6}\.\d{3}Z-[\da-f]{8}$/;
+const CHAIN_NAME = /^(\d{4})(\d\d)(\d\dT\d\d)(\d\d)(\d\d\.\d{3}Z)-[\da-f]{8}$/;
 
 /** Unix milliseconds, inclusive. */
 export interface TimeRange {
@@ -20,9 +20,14 @@ export interface TimeRange {
   readonly toMs: number;
 }
 
-/** Names sort by age. The random part keeps a node that has lost its archive from reusing one. */
-export function newChainName(nowMs: number): string {
-  return `${new Date(nowMs).toISOString().replace(/[-:]/g, '')}-${randomBytes(4).toString('hex')}`;
+/**
+ * Names sort by age, even if the clock was set back. The random part keeps a node that has lost its archive from
+ * reusing one.
+ */
+export function newChainName(nowMs: number, previousPath: string | undefined): string {
+  const previousMs = previousPath ? Date.parse(basename(previousPath).replace(CHAIN_NAME, '$1-$2-$3:$4:$5')) : 0;
+  const time = new Date(Math.max(nowMs, previousMs + 1));
+  return `${time.toISOString().replace(/[-:]/g, '')}-${randomBytes(4).toString('hex')}`;
 }
 
 /** The paths of the chains in a node's directory, from old to new. @throws the system error */
@@ -46,8 +51,9 @@ export class Chain {
   range: TimeRange | undefined;
   /** Names the file at which it ends early. */
   damage: string | undefined;
+  /** From the file with the first timestamp. Defined if `range` is. */
+  readonly firstHeader: FileHeader | undefined;
   #count: number;
-  readonly #firstMs: number | undefined;
 
   /** @throws the system error */
   constructor(path: string) {
@@ -58,7 +64,7 @@ export class Chain {
     this.#count = gap < 0 ? files.length : gap;
     if (gap >= 0) this.damage = `${join(path, String(gap + 1).padStart(8, '0'))}* is missing`;
     const first = files.find(({ lastMs }) => lastMs !== undefined);
-    this.#firstMs = first && this.read(first)?.header.firstMs;
+    this.firstHeader = first && this.read(first)?.header;
     this.#endAt(files[this.#count - 1]);
   }
 
@@ -92,7 +98,7 @@ export class Chain {
   }
 
   #endAt(last: FileName | undefined): void {
-    const [fromMs, toMs] = [this.#firstMs, last?.lastMs];
+    const [fromMs, toMs] = [this.firstHeader?.firstMs, last?.lastMs];
     this.range = fromMs === undefined || toMs === undefined ? undefined : { fromMs, toMs };
   }
 }

@@ -22,11 +22,12 @@ export function startArchiver(config: Config, disk: FileDisk, node: Node, log: L
     retentionMs: config['archive-retention'],
     maxBytes: config['archive-max-size'],
   };
-  return new Archiver(disk, archivedNode(node), options, config['archive-interval'], log);
+  return new Archiver(disk, archivedNode(node, config), options, config['archive-interval'], log);
 }
 
 /** Its time is the median of the members' clocks, so that all archives mean the same moment by it. */
-function archivedNode(node: Node): ArchivedNode {
+function archivedNode(node: Node, { keyspaces }: Config): ArchivedNode {
+  const hasSingleCopies = keyspaces.some(({ replicas, durability }) => replicas === 1 && durability !== 'none');
   let memberSinceMs: number | undefined;
   return {
     nowMs() {
@@ -39,7 +40,8 @@ function archivedNode(node: Node): ArchivedNode {
     },
     describe() {
       const { id, peers } = node.cluster!;
-      return { clusterId: id, members: peers.map(({ name }) => name), caches: cachesAmong(node.server.keyspaces()) };
+      const members = peers.map(({ name }) => name);
+      return { clusterId: id, members, hasSingleCopies, caches: cachesAmong(node.server.keyspaces()) };
     },
   };
 }

@@ -1,6 +1,6 @@
 import { setImmediate } from 'node:timers/promises';
 import type { NodeName } from '../../lib/ports/outbox.ts';
-import { Archive, formatRange, formatTime } from '../archive/archive.ts';
+import { Archive, formatRanges, formatTime } from '../archive/archive.ts';
 import { Failure } from '../process/failure.ts';
 import type { Shell } from '../process/shell.ts';
 import { reporting } from './progress.ts';
@@ -21,8 +21,8 @@ export async function listArchive(directories: readonly string[], verifies: bool
   if (verifies) await verify(archive, shell);
   const [flushes, ranges] = [flushesIn(archive), archive.ranges()];
   for (const node of new Set(archive.chains.map(({ node }) => node)))
-    out(`${node}: ${archive.rangesOf(node).map(formatRange).join(', ') || 'no complete base'}\n`);
-  out(`restorable: ${ranges.map(formatRange).join(', ') || 'nothing'}\n`);
+    out(`${node}: ${formatRanges(archive.rangesOf(node), 'no complete base')}\n`);
+  out(`restorable: ${formatRanges(ranges)}\n`);
   for (const { atMs, dbs, nodes } of flushes) {
     const databases = `database${dbs.size > 1 ? 's' : ''} ${[...dbs].sort((a, b) => a - b).join(', ')}`;
     out(`flush after ${formatTime(atMs)}: ${databases} on ${[...nodes].sort().join(', ')}\n`);

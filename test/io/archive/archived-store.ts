@@ -4,6 +4,7 @@ import { crc32 } from 'node:zlib';
 import { onTestFinished } from 'vitest';
 import { Archive } from '../../../src/io/archive/archive.ts';
 import type { ArchiveOptions } from '../../../src/io/archive/archive-directory.ts';
+import type { Membership } from '../../../src/io/archive/archive-file.ts';
 import { ArchiveWriter, type StepReport } from '../../../src/io/archive/archive-writer.ts';
 import { Replay } from '../../../src/io/archive/replay.ts';
 import { Spool } from '../../../src/io/archive/spool.ts';
@@ -26,12 +27,13 @@ export class ArchivedStore {
   readonly values = new Map<number, Buffer>();
   readonly states = new Map<number, State>();
   nowMs = 1e12;
+  membership: Membership = { clusterId: 'c', members: ['n1'], hasSingleCopies: false };
   #disk: FileDisk | undefined;
   #writer!: ArchiveWriter;
   #firstSegment = 0;
 
-  constructor(options: Partial<ArchiveOptions> = {}) {
-    const [path, store] = [join(this.#root, 'n1'), join(this.#root, 'store')];
+  constructor(options: Partial<ArchiveOptions> = {}, name = 'n1') {
+    const [path, store] = [join(this.#root, name), join(this.#root, 'store')];
     this.options = { path, store, retentionMs: 1e9, maxBytes: undefined, ...options };
     this.spool = new Spool(this.options.store);
     onTestFinished(() => this.close());
@@ -86,7 +88,7 @@ export class ArchivedStore {
     this.stamp();
     await this.flush();
     const durable = { segment: disk.walEnd.segment.number, offset: disk.walEnd.end };
-    const node = { clusterId: 'c', members: ['n1'], caches: [], nowMs: this.nowMs, firstSegment: this.#firstSegment };
+    const node = { ...this.membership, caches: [], nowMs: this.nowMs, firstSegment: this.#firstSegment };
     const report = this.#writer.step({ ...node, durable, hasSnapshot });
     return report.needs === 'changes' || report.needs === 'backoff'
       ? report

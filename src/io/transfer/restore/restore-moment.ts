@@ -2,9 +2,10 @@ import { mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { Archive, formatRange, formatTime } from '../../archive/archive.ts';
+import { Archive, formatRanges, formatTime } from '../../archive/archive.ts';
 import { HEARTBEAT_MS } from '../../archive/archiver.ts';
 import type { Chain } from '../../archive/chain.ts';
+import { endOf, latestMoment } from '../../archive/latest-moment.ts';
 import { Replay } from '../../archive/replay.ts';
 import { removerOf } from '../../backup/backup-store.ts';
 import { Failure } from '../../process/failure.ts';
@@ -31,7 +32,7 @@ export interface MomentOptions extends RestoreOptions {
 /** Writes the keys that an archive has for some moment to a running cluster. @throws Failure, or the system error. */
 export async function restoreMoment(address: Endpoint, options: MomentOptions, shell: Shell): Promise<void> {
   const archive = await openArchive(options);
-  const untilMs = options.until === 'latest' ? latestIn(archive, options) : options.until;
+  const untilMs = options.until === 'latest' ? latestIn(archive, options, shell) : options.until;
   chainsAt(archive, untilMs, options);
   if (!options.overwrite) await refuseExistingKeys(address, options);
   for (const backMs of STEPS_BACK_MS) {
@@ -56,21 +57,18 @@ async function openArchive({ from, until }: MomentOptions): Promise<Archive> {
   }
 }
 
-function latestIn(archive: Archive, { partial }: MomentOptions): number {
-  const ranges = partial ? archive.chains.flatMap(({ range }) => range ?? []) : archive.ranges();
-  if (ranges.length > 0) return Math.max(...ranges.map(({ toMs }) => toMs));
-  throw new Failure(
-    1,
-    ...archive.damage,
-    'no moment is in the archives of enough nodes: add the others, or use --partial',
-  );
+function latestIn(archive: Archive, { partial }: MomentOptions, { err }: Shell): number {
+  const [ms, endMs] = [latestMoment(archive, partial === true), endOf(archive.chains)];
+  if (endMs > ms + ARCHIVED_AFTER_MS)
+    err(`coterie: warning: some nodes have later moments, up to ${formatTime(endMs)}: see coterie archive\n`);
+  return ms;
 }
 
 /** @throws Failure if they are too few. */
 function chainsAt(archive: Archive, ms: number, { partial }: MomentOptions): readonly Chain[] {
   const { chains, missing, isSufficient } = archive.coverageAt(ms);
   if (isSufficient || (partial && chains.length > 0)) return chains;
-  const ranges = archive.ranges().map(formatRange).join(', ') || 'nothing';
+  const ranges = formatRanges(archive.ranges());
   const detail =
     chains.length === 0 ? '' : ` of ${missing.join(', ')}: add theirs, or use --partial to restore the rest`;
   throw new Failure(1, ...archive.damage, `${formatTime(ms)} is not in the archive${detail}`, `restorable: ${ranges}`);
