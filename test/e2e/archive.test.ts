@@ -224,3 +224,38 @@ it('archives no users, and leaves nothing behind once it is turned off', SLOW, a
   await until('the spool is gone', () => !readdirSync(join(data, 'store')).includes('unarchived'));
   expect(await archiveInfo(plain.nodes[0]!.port, 'lag_ms')).toBeUndefined();
 });
+
+it('takes nothing from a node that has left, and still archives its stale keys', SLOW, async () => {
+  const { cluster, data, archive, moment, restore } = await archivingNode();
+  const other = await cluster.add('n2', [
+    '--data-dir',
+    `${data}2`,
+    '--archive-dir',
+    archive,
+    '--shutdown-timeout',
+    '1m',
+  ]);
+  await cluster.untilWhole();
+  await until('n2 has a base', async () => Number(await archiveInfo(other.port, 'last_time_ms')) > 0);
+  await until('n2 has left', async () => (await coterie(['leave', '-p', String(other.port)])).status === 0);
+  const time = await moment();
+  await other.end('SIGTERM');
+  expect((await restore(time, '--overwrite')).stdout).toContain(`restoring ${time} from n1\n`);
+});
+
+it('restores search indexes and change feeds, and repeats no event', SLOW, async () => {
+  const { strong, moment, restore } = await archivingNode();
+  await strong.call('COTERIE', 'SETFEED', 'changes', 'MAXLEN', 100, 'PREFIX', 'user:');
+  await strong.call('FT.CREATE', 'users', 'PREFIX', 1, 'user:', 'SCHEMA', 'name', 'TEXT');
+  await strong.hset('user:1', 'name', 'Ada');
+  const time = await moment();
+  await strong.hset('user:2', 'name', 'Ada');
+  await strong.call('COTERIE', 'DELFEED', 'changes');
+  await strong.flushall();
+  expect(await restore(time)).toMatchObject({ status: 0, stderr: '' });
+  await strong.hset('user:3', 'name', 'Grace');
+  expect(String(await strong.xrange('changes', '-', '+')).match(/user:\d/g)).toEqual(['user:1', 'user:3']);
+  const search = async (): Promise<string> => String(await strong.call('FT.SEARCH', 'users', 'Ada', 'NOCONTENT'));
+  await until('the index has the key', async () => (await search()).includes('user:1'));
+  expect(await search()).not.toContain('user:2');
+});

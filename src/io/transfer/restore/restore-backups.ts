@@ -1,4 +1,4 @@
-import { allMembers } from '../../../cluster/topology/topology.ts';
+import { allMembers, type Topology } from '../../../cluster/topology/topology.ts';
 import { formatRanges } from '../../../keyspaces/strong/shards/shard-commands.ts';
 import type { NodeName } from '../../../lib/ports/outbox.ts';
 import { CHECKPOINT_KEY } from '../../../protocol/redis/key-limits.ts';
@@ -44,36 +44,39 @@ export interface RestoreOptions extends KeySelection {
 /** No backup has some slots of a sharded keyspace. Nothing was written. */
 export class MissingSlots extends Failure {}
 
-/**
- * Writes the keys in backups of one cluster to a running cluster.
- *
- * @param beforeWriting is called once the backups have passed all checks.
- * @throws Failure unless all were restored.
- */
+interface RestoreHooks {
+  /** The backups to use; at least one. */
+  choose(backups: readonly Backup[]): readonly Backup[];
+  /** Called once they have passed all checks. */
+  beforeWriting(chosen: readonly Backup[]): Promise<void>;
+}
+
+/** Writes the keys in backups of one cluster to a running cluster. @throws Failure unless all were restored. */
 export async function restoreBackups(
   address: Endpoint,
   options: RestoreOptions,
   shell: Shell,
-  beforeWriting?: () => Promise<void>,
+  hooks?: RestoreHooks,
 ): Promise<void> {
-  const backups: Backup[] = [];
+  const opened: Backup[] = [];
   let target: RestoreTarget | undefined;
   try {
-    for (const path of options.from) backups.push(await Backup.open(path));
-    refuseOtherClusters(backups);
+    for (const path of options.from) opened.push(await Backup.open(path));
+    refuseOtherClusters(opened);
+    const backups = hooks?.choose(opened) ?? opened;
     const sources = await chooseSources(backups);
     if (!options.partial) refuseMissingSlots(sources, backups);
     target = await RestoreTarget.open(address);
     await refuseOtherKeyspaces(backups, target, options);
     warnOfMissingBackups(backups, shell);
-    await beforeWriting?.();
+    await hooks?.beforeWriting(backups);
     const progress = (): string => `restored so far: ${target!.report.join(', ') || 'nothing'}`;
     await reporting(shell, progress, () => restoreAll(backups, sources, target!, options, shell));
   } catch (error) {
     throw error instanceof BackupError ? new Failure(1, error.message) : error;
   } finally {
     target?.close();
-    for (const backup of backups) await backup.close();
+    for (const backup of opened) await backup.close();
   }
 }
 
@@ -252,10 +255,14 @@ async function damageIn(backups: readonly Backup[], damaged: number): Promise<re
  * The members of the cluster that have none of these backups, by the latest topology in them. Joining and departing
  * members count, because they hold keys too. Those that were declared lost could not have been backed up.
  */
-function membersWithoutBackup(backups: readonly Pick<Backup, 'node' | 'topology'>[]): NodeName[] {
-  const { topology } = backups.reduce((a, b) => (b.topology.epoch > a.topology.epoch ? b : a));
+function membersWithoutBackup(backups: readonly Backup[]): NodeName[] {
+  const topology = latestTopology(backups);
   const accountedFor = new Set([...backups.map(({ node }) => node), ...(topology.change?.lost ?? [])]);
   return allMembers(topology)
     .map(({ name }) => name)
     .filter(name => !accountedFor.has(name));
+}
+
+export function latestTopology(backups: readonly Backup[]): Topology {
+  return backups.reduce((a, b) => (b.topology.epoch > a.topology.epoch ? b : a)).topology;
 }

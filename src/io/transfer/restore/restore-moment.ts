@@ -2,18 +2,20 @@ import { mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { isMember } from '../../../cluster/topology/topology.ts';
 import { Archive, formatRanges, formatTime } from '../../archive/archive.ts';
 import { HEARTBEAT_MS } from '../../archive/archiver.ts';
 import type { Chain } from '../../archive/chain.ts';
 import { endOf, latestMoment } from '../../archive/latest-moment.ts';
 import { Replay } from '../../archive/replay.ts';
+import type { Backup } from '../../backup/backup.ts';
 import { removerOf } from '../../backup/backup-store.ts';
 import { Failure } from '../../process/failure.ts';
 import type { Shell } from '../../process/shell.ts';
 import type { Endpoint } from '../../redis-client/endpoint.ts';
 import { reporting } from '../progress.ts';
 import { refuseExistingKeys } from './key-selection.ts';
-import { MissingSlots, type RestoreOptions, restoreBackups } from './restore-backups.ts';
+import { latestTopology, MissingSlots, type RestoreOptions, restoreBackups } from './restore-backups.ts';
 
 /** The nodes are cut at slightly different instants, so a slot may have left one shard and not reached the other. */
 const STEPS_BACK_MS = [0, 100, 300, 1_000, 3_000];
@@ -89,22 +91,27 @@ async function restoreExactly(
     const nextChain = (): Chain | undefined => chainsAt(archive, ms, options).find(chain => !backups.has(chain));
     for (let chain = nextChain(); chain !== undefined; chain = nextChain()) {
       const [replay, path] = [new Replay(chain, ms), join(directory, chain.node)];
-      if (
-        await reporting(
-          shell,
-          () => replay.progress,
-          () => replay.writeBackup(path),
-        )
-      )
-        backups.set(chain, path);
+      const progress = (): string => replay.progress;
+      if (await reporting(shell, progress, () => replay.writeBackup(path))) backups.set(chain, path);
     }
     for (const line of archive.damage) shell.err(`coterie: warning: ${line}\n`);
-    await restoreBackups(address, { ...options, from: [...backups.values()] }, shell, async () => {
-      // Clients may have written during a long replay.
-      if (!options.overwrite) await refuseExistingKeys(address, options);
-      shell.out(`restoring ${formatTime(ms)} from ${Array.from(backups.keys(), ({ node }) => node).join(', ')}\n`);
+    await restoreBackups(address, { ...options, from: [...backups.values()] }, shell, {
+      choose: withoutFormerMembers,
+      async beforeWriting(chosen) {
+        // Clients may have written during a long replay.
+        if (!options.overwrite) await refuseExistingKeys(address, options);
+        shell.out(`restoring ${formatTime(ms)} from ${chosen.map(({ node }) => node).join(', ')}\n`);
+      },
     });
   } finally {
     remove();
   }
+}
+
+/** A node may go on archiving after its removal. It then has deleted keys whose tombstones the members have collected. */
+function withoutFormerMembers(backups: readonly Backup[]): readonly Backup[] {
+  const topology = latestTopology(backups);
+  const members = backups.filter(({ node }) => isMember(topology, node));
+  if (members.length === 0) throw new Failure(1, 'only nodes that had left the cluster have this moment');
+  return members;
 }
