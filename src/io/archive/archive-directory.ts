@@ -7,6 +7,7 @@ import { chainPathsIn, filesIn, newChainName } from './chain.ts';
 
 /** What an archive on the file system of the data leaves free: this much, or a quarter of a small one. */
 const RESERVED_BYTES = 1 << 30;
+const RESERVED_INODES = 1 << 16;
 /** Most files of a quiet node are far smaller than the block that they take. */
 const BLOCK_BYTES = 4 << 10;
 
@@ -21,14 +22,18 @@ export interface ArchiveOptions {
 
 interface ChainUsage {
   bytes: number;
-  lastMs: number | undefined;
+  /** The number of files with timestamps, and the last timestamp in the first of them. */
+  logFiles: number;
+  completedMs: number | undefined;
 }
 
 /** The chains of one node, within the limits of age and size. The methods throw the system error. */
 export class ArchiveDirectory {
   readonly maxBytes: number;
+  /** Half of the inodes. On ext4, small files would use up all of them in a quarter of the space. */
+  readonly maxLogFiles: number;
   readonly #options: ArchiveOptions;
-  readonly #reservedBytes: number;
+  readonly #isBesideStore: boolean;
   /** By path, from old to new. */
   readonly #chains = new Map<string, ChainUsage>();
 
@@ -37,45 +42,44 @@ export class ArchiveDirectory {
     const { path, store } = options;
     this.#options = options;
     makeDirectory(path);
-    const { totalBytes } = spaceIn(statfsSync(path));
-    this.maxBytes = options.maxBytes ?? (totalBytes / 2 || Number.POSITIVE_INFINITY);
-    this.#reservedBytes = statSync(path).dev === statSync(store).dev ? Math.min(RESERVED_BYTES, totalBytes / 4) : 0;
+    const stats = statfsSync(path);
+    this.maxBytes = options.maxBytes ?? (spaceIn(stats).totalBytes / 2 || Number.POSITIVE_INFINITY);
+    // A file system without a fixed number of inodes reports 0, or fewer than are free.
+    this.maxLogFiles = Math.max(stats.files, stats.ffree) / 2 || Number.POSITIVE_INFINITY;
+    this.#isBesideStore = statSync(path).dev === statSync(store).dev;
     this.#emptyTrash();
     for (const chain of chainPathsIn(path)) {
       const files = filesIn(chain);
       const bytes = files.reduce((sum, file) => sum + inBlocks(statSync(join(chain, formatFileName(file))).size), 0);
-      const lastMs = files.at(-1)?.lastMs;
-      if (lastMs === undefined) this.#remove(chain);
-      else this.#chains.set(chain, { bytes, lastMs });
+      const times = files.flatMap(({ lastMs }) => lastMs ?? []);
+      if (times.length === 0) this.#remove(chain);
+      else this.#chains.set(chain, { bytes, logFiles: times.length, completedMs: times[0] });
     }
   }
 
   get bytes(): number {
-    return this.#chains.values().reduce((sum, { bytes }) => sum + bytes, 0);
+    return this.#total('bytes');
   }
 
   /** The newest chain whose base is complete. */
   get newest(): string | undefined {
-    return [...this.#chains].findLast(([, { lastMs }]) => lastMs !== undefined)?.[0];
+    return [...this.#chains].findLast(([, { logFiles }]) => logFiles > 0)?.[0];
   }
 
-  bytesOf(chain: string): number {
-    return this.#chains.get(chain)!.bytes;
+  usageOf(chain: string): Readonly<ChainUsage> {
+    return this.#chains.get(chain)!;
   }
 
   /** @returns the path of the new chain. */
   addChain(nowMs: number): string {
     const chain = join(this.#options.path, newChainName(nowMs, this.newest));
     makeDirectory(chain);
-    this.#chains.set(chain, { bytes: 0, lastMs: undefined });
+    this.#chains.set(chain, { bytes: 0, logFiles: 0, completedMs: undefined });
     return chain;
   }
 
   addFile(path: string, content: Uint8Array, lastMs: number | undefined): void {
-    if (this.#reservedBytes > 0 && spaceIn(statfsSync(dirname(path))).freeBytes - content.length < this.#reservedBytes)
-      throw new Error(
-        `it shares a file system with data-dir, and leaves the last ${this.#reservedBytes} bytes to that`,
-      );
+    if (this.#isBesideStore) requireReserve(dirname(path), content.length);
     try {
       replaceDurably(path, content);
     } catch (error) {
@@ -84,15 +88,26 @@ export class ArchiveDirectory {
     }
     const usage = this.#chains.get(dirname(path))!;
     usage.bytes += inBlocks(content.length);
-    usage.lastMs = lastMs;
+    if (lastMs !== undefined) usage.logFiles++;
+    usage.completedMs ??= lastMs;
   }
 
-  /** Removes the oldest chains while a limit is exceeded, but only those before `kept`. */
+  /**
+   * Removes the oldest chains while a limit is exceeded, but only those before `kept`. A chain ages from the start of the
+   * next one. Otherwise a node that returns empty after a long time would remove the only copy of its data.
+   */
   prune(nowMs: number, kept = this.newest): void {
-    for (const [chain, { lastMs }] of this.#chains) {
-      if (chain === kept || lastMs === undefined) return;
-      if (this.bytes > this.maxBytes || lastMs < nowMs - this.#options.retentionMs) this.#remove(chain);
+    const chains = [...this.#chains];
+    for (const [i, [chain]] of chains.entries()) {
+      const replacedMs = chains[i + 1]?.[1].completedMs;
+      if (chain === kept || replacedMs === undefined) return;
+      const isFull = this.bytes > this.maxBytes || this.#total('logFiles') > this.maxLogFiles;
+      if (isFull || replacedMs < nowMs - this.#options.retentionMs) this.#remove(chain);
     }
+  }
+
+  #total(field: 'bytes' | 'logFiles'): number {
+    return this.#chains.values().reduce((sum, usage) => sum + usage[field], 0);
   }
 
   /** Renames it first, because a part of a chain would look like damage. */
@@ -109,6 +124,19 @@ export class ArchiveDirectory {
   #emptyTrash(): void {
     rmSync(this.#trash, { recursive: true, force: true });
   }
+}
+
+function requireReserve(directory: string, neededBytes: number): void {
+  const stats = statfsSync(directory);
+  const { totalBytes, freeBytes } = spaceIn(stats);
+  const [bytes, inodes] = [
+    Math.min(RESERVED_BYTES, totalBytes / 4),
+    Math.min(RESERVED_INODES, Math.floor(stats.files / 4)),
+  ];
+  if ((totalBytes > 0 && freeBytes - neededBytes < bytes) || stats.ffree < inodes)
+    throw new Error(
+      `it shares a file system with data-dir, and leaves that the last ${bytes} bytes and ${inodes} inodes`,
+    );
 }
 
 function inBlocks(bytes: number): number {

@@ -5,7 +5,7 @@ import { BrokenChain } from './wal-tail.ts';
 
 /** How long a step works on each chain. */
 const SLICE_MS = 1_000;
-/** Chains are removed whole, so one should have only this share of the limits of age and size. */
+/** Chains are removed whole, so one should have only this share of each limit. */
 const CHAIN_SHARE = 1 / 4;
 const MAX_CHAIN_MS = 86_400_000;
 /** Bounds what a restore replays, unless the base is larger. */
@@ -119,7 +119,12 @@ export class ArchiveWriter {
     const { path, firstMs, baseBytes } = this.#current;
     const maxChangeBytes = Math.max(baseBytes, Math.min(CHAIN_SHARE * directory.maxBytes, MAX_CHANGE_BYTES));
     const maxAgeMs = Math.min(CHAIN_SHARE * this.#options.retentionMs, MAX_CHAIN_MS);
-    return directory.bytesOf(path) - baseBytes > maxChangeBytes || nowMs - firstMs! > maxAgeMs;
+    const { bytes, logFiles } = directory.usageOf(path);
+    return (
+      bytes - baseBytes > maxChangeBytes ||
+      logFiles > CHAIN_SHARE * directory.maxLogFiles ||
+      nowMs - firstMs! > maxAgeMs
+    );
   }
 
   #report(needs: StepReport['needs'], failure: string | undefined): StepReport {

@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto';
-import { cpSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, renameSync, rmSync, statfsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { ArchiveDirectory } from '../../../src/io/archive/archive-directory.ts';
@@ -89,6 +89,32 @@ describe('An archive', SLOW, () => {
     expect([range!.toMs, others]).toEqual([store.nowMs, []]);
     expect(store.nowMs - range!.fromMs).toSatisfy(ms => ms >= 10_000 && ms < 14_000);
     expect(await store.restore(range!.fromMs)).toEqual(store.states.get(range!.fromMs));
+  });
+
+  it('keeps the last chain of a node that returns empty after more than its retention', async () => {
+    const store = await new ArchivedStore({ retentionMs: 10_000 }).restart();
+    store.put(1, Buffer.from('the only copy'));
+    await store.archiveAll();
+    const lastMs = store.nowMs;
+    await store.close();
+    rmSync(store.options.store, { recursive: true });
+    store.nowMs += 60_000;
+    await store.restart();
+    for (let i = 0; i < 2; i++) await store.archiveAll();
+    expect(await store.restore(lastMs)).toEqual(store.states.get(lastMs));
+  });
+
+  it.runIf(mayMount)('takes half of the inodes at most, and leaves the last ones to the store', async () => {
+    const volume = new SmallFileSystem(join(temporaryDir(), 'volume'), 1 << 30);
+    onTestFinished(() => volume.unmount());
+    volume.limitInodes(400);
+    const store = await new ArchivedStore({
+      path: join(volume.path, 'n1'),
+      store: join(volume.path, 'store'),
+    }).restart();
+    for (let i = 0; i < 400; i++) expect((await store.archiveAll()).failure).toBeUndefined();
+    for (let i = 0; statfsSync(volume.path).ffree > 30; i++) writeFileSync(join(volume.path, `other${i}`), '');
+    expect((await store.archiveAll()).failure).toContain('100 inodes');
   });
 
   it('stays within its size, but keeps a last chain that is larger', async () => {
