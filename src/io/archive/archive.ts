@@ -44,7 +44,7 @@ export class Archive {
   /** @throws Failure if two clusters have the moment. */
   coverageAt(ms: number): Coverage {
     const found = this.chains.flatMap(chain => {
-      const header = chain.covers(ms) ? chain.headerAt(ms) : undefined;
+      const header = chain.headerAt(ms);
       return header === undefined ? [] : { chain, ...header };
     });
     const other = found.find(({ clusterId }) => clusterId !== found[0]!.clusterId);

@@ -2,6 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { readdirSync } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
 import type { NodeName } from '../../lib/ports/outbox.ts';
+import { bisect } from '../disk/lsm/bisect.ts';
 import {
   ArchiveError,
   type ArchiveFile,
@@ -47,40 +48,47 @@ export function filesIn(chainPath: string): readonly FileName[] {
 export class Chain {
   readonly path: string;
   readonly node: NodeName;
-  /** The moments that it can restore; undefined if its base is incomplete. */
-  range: TimeRange | undefined;
   /** Names the file at which it ends early. */
   damage: string | undefined;
   /** From the file with the first timestamp. Defined if `range` is. */
   readonly firstHeader: FileHeader | undefined;
   #count: number;
+  /** The parts of the files' names, with 0 for no timestamp. All chains together may have millions. */
+  readonly #lastMs: Float64Array;
+  readonly #hasFlush: Uint8Array;
 
   /** @throws the system error */
   constructor(path: string) {
     this.path = path;
     this.node = basename(dirname(resolve(path)));
     const files = filesIn(path);
+    this.#lastMs = Float64Array.from(files, ({ lastMs = 0 }) => lastMs);
+    this.#hasFlush = Uint8Array.from(files, ({ hasFlush }) => Number(hasFlush));
     const gap = files.findIndex(({ number }, i) => number !== i + 1);
     this.#count = gap < 0 ? files.length : gap;
     if (gap >= 0) this.damage = `${join(path, String(gap + 1).padStart(8, '0'))}* is missing`;
     const first = files.find(({ lastMs }) => lastMs !== undefined);
     this.firstHeader = first && this.read(first)?.header;
-    this.#endAt(files[this.#count - 1]);
   }
 
-  /** Reads the directory at each call, because all chains together may have millions. */
+  /** The moments that it can restore; undefined if its base is incomplete. */
+  get range(): TimeRange | undefined {
+    const [fromMs, toMs] = [this.firstHeader?.firstMs, this.#lastMs[this.#count - 1]];
+    return fromMs && toMs ? { fromMs, toMs } : undefined;
+  }
+
   files(): readonly FileName[] {
-    return filesIn(this.path).slice(0, this.#count);
+    return Array.from({ length: this.#count }, (_, index) => this.#file(index));
   }
 
   covers(ms: number): boolean {
     return this.range !== undefined && this.range.fromMs <= ms && ms <= this.range.toMs;
   }
 
-  /** The header of the file that has this moment. */
+  /** The header of the file that has this moment; undefined if there is none. */
   headerAt(ms: number): FileHeader | undefined {
-    const file = this.files().find(({ lastMs = 0 }) => lastMs >= ms);
-    return file && this.read(file)?.header;
+    if (!this.covers(ms)) return undefined;
+    return this.read(this.#file(bisect(this.#count, index => this.#lastMs[index]! >= ms)))?.header;
   }
 
   /** @returns undefined if the chain ends before this file, or does so from now on. */
@@ -92,13 +100,11 @@ export class Chain {
       if (!(error instanceof ArchiveError)) throw error;
       this.damage = error.message;
       this.#count = file.number - 1;
-      this.#endAt(this.files().at(-1));
       return undefined;
     }
   }
 
-  #endAt(last: FileName | undefined): void {
-    const [fromMs, toMs] = [this.firstHeader?.firstMs, last?.lastMs];
-    this.range = fromMs === undefined || toMs === undefined ? undefined : { fromMs, toMs };
+  #file(index: number): FileName {
+    return { number: index + 1, lastMs: this.#lastMs[index] || undefined, hasFlush: this.#hasFlush[index] === 1 };
   }
 }

@@ -117,6 +117,14 @@ describe('An archive', SLOW, () => {
     expect((await store.archiveAll()).failure).toContain('100 inodes');
   });
 
+  it('lists a chain once, and does without one that is removed while it is read', async () => {
+    const store = await new ArchivedStore().restart();
+    await store.archiveAll();
+    const { archive } = store;
+    rmSync(archive.chains[0]!.path, { recursive: true });
+    expect([archive.ranges(), archive.damage]).toEqual([[], [expect.stringContaining('ENOENT')]]);
+  });
+
   it('stays within its size, but keeps a last chain that is larger', async () => {
     const store = await new ArchivedStore({ maxBytes: 1e6 }).restart();
     for (let i = 0; i < 40; i++) {
