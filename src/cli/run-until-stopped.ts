@@ -1,5 +1,6 @@
 import { flushCompileCache } from 'node:module';
 import type { Config } from '../config/config.ts';
+import { exitDespiteThread } from '../io/process/blocked-exit.ts';
 import { Failure } from '../io/process/failure.ts';
 import { releaseMemoryWhenIdle } from '../io/process/idle-memory.ts';
 import { releaseMemoryUnderPressure } from '../io/process/memory-pressure.ts';
@@ -74,6 +75,7 @@ export async function runUntilStopped(config: Config, log: Log, options: RunOpti
     if (!stopping.signal.aborted) failure = error;
     stop('the start has failed');
   });
+  exitDespiteThread(() => running.mayHaveBlockedThread);
   const reason = await Promise.race([stopped.promise, running.turnedAway]);
   if (reason !== undefined) throw new Failure(1, reason);
   if (failure !== undefined) throw failure;

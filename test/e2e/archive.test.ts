@@ -155,7 +155,12 @@ it('steps back from a moment that lacks slots, and names a damaged file with the
 
 it('accepts writes while the archive fails or hangs, reports that, and catches up without a gap', SLOW, async () => {
   const [httpPort] = await freePorts(1);
-  const { node, strong, archive, moment, restore, start } = await archivingNode('--http-port', String(httpPort));
+  const { node, strong, archive, moment, restore, start } = await archivingNode(
+    '--http-port',
+    String(httpPort),
+    '--shutdown-timeout',
+    '2s',
+  );
   const get = async (path: string): Promise<string> => (await fetch(`http://127.0.0.1:${httpPort}${path}`)).text();
   const write = async (key: string): Promise<void> => {
     for (let i = 0; i < 10; i++) await strong.set(key, Buffer.alloc(1 << 20, i));
@@ -182,7 +187,7 @@ it('accepts writes while the archive fails or hangs, reports that, and catches u
   await write('hanging');
   expect(await archiveInfo(node.port, 'last_time_ms')).toBe('0');
 
-  await node.end('SIGKILL');
+  expect(await node.end('SIGTERM')).toBe(0);
   renameSync(`${last}.away`, last);
   await start();
   const time = await moment();

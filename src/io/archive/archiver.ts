@@ -43,6 +43,7 @@ export class Archiver {
   readonly #stopped = new AbortController();
   readonly #running: Promise<void>;
   #worker: Worker | undefined;
+  #isInStep = false;
   /** The last segment that was added to the spool. */
   #spooled = 0;
   #spoolCheckAtMs = 0;
@@ -68,6 +69,11 @@ export class Archiver {
     const lagMs =
       archivedMs === undefined ? performance.now() - this.#startedMs : (this.#node.nowMs() ?? Date.now()) - archivedMs;
     return { ...this.#status, lagMs: Math.max(0, Math.round(lagMs)) };
+  }
+
+  /** Whether the thread may be waiting for the volume. `stop` cannot interrupt that. */
+  get mayBeBlocked(): boolean {
+    return this.#isInStep && this.#worker !== undefined;
   }
 
   /** Call this between the node's tasks, where a flush could begin too. */
@@ -137,8 +143,10 @@ export class Archiver {
     this.#worker ??= new Worker(WORKER, options).on('error', () => {
       this.#worker = undefined;
     });
+    this.#isInStep = true;
     this.#worker.postMessage(request);
     const [report] = await once(this.#worker, 'message', { signal: this.#stopped.signal });
+    this.#isInStep = false;
     return report as StepReport;
   }
 

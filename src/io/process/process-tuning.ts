@@ -13,6 +13,10 @@ export const NODE_FLAGS: readonly string[] = [
 /** glibc gives each allocation of 1 MiB its own mapping, so that a store's freed pages return to the OS. */
 export const NODE_ENVIRONMENT = { MALLOC_MMAP_THRESHOLD_: '1048576' } as const;
 
+/** Whether `process.execve` may be called. */
+export const CAN_EXEC =
+  process.platform !== 'win32' && !('bun' in process.versions) && process.permission === undefined;
+
 /** A path that names an inherited file descriptor, as a shell's `<(command)` does. */
 const DESCRIPTOR_PATH = /\/(dev|proc\/self)\/fd\//;
 
@@ -25,11 +29,10 @@ const DESCRIPTOR_PATH = /\/(dev|proc\/self)\/fd\//;
 export function restartTuned(): void {
   const { argv, env, execArgv, execPath } = process;
   const missing = NODE_FLAGS.filter(flag => !isGiven(flag));
-  const canExec = process.platform !== 'win32' && !('bun' in process.versions) && process.permission === undefined;
   // `execve` closes all other file descriptors, including the channel to a parent process.
   const needsDescriptors =
     process.send !== undefined || [...argv, ...Object.values(env)].some(text => DESCRIPTOR_PATH.test(text!));
-  if (missing.length === 0 || !canExec || needsDescriptors) return;
+  if (missing.length === 0 || !CAN_EXEC || needsDescriptors) return;
   process.execve?.(execPath, [execPath, ...missing, ...execArgv, ...argv.slice(1)], { ...NODE_ENVIRONMENT, ...env });
 }
 

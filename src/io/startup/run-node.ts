@@ -269,6 +269,10 @@ export class RunningNode {
     return this.#node;
   }
 
+  get mayHaveBlockedThread(): boolean {
+    return this.#archiver?.mayBeBlocked === true;
+  }
+
   /** Undefined until the node knows its cluster. */
   clusterId(): string | undefined {
     return this.#node.cluster?.id;
