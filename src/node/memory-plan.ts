@@ -9,6 +9,8 @@ export interface ProcessLimits {
   readonly residentBytes: number;
   /** V8's limit on the heap. */
   readonly heapBytes: number;
+  /** The part of `residentBytes` that is kept for the archive's thread. */
+  readonly archiveBytes?: number;
 }
 
 /** Resident bytes per byte of data. An eighth is for partly used pages, and a sixteenth for the old values of snapshots. */
@@ -26,10 +28,21 @@ const HEAP_GROWTH = 2;
 /** The part of V8's limit that live objects can fill before the process does little but collect garbage. */
 const USABLE_HEAP_SHARE = 0.6;
 const MIN_WORKING_HEAP_BYTES = 8 * MIB;
+const ARCHIVE_THREAD_BYTES = 56 * MIB;
 
 /** The memory that a node needs beside its data: three quarters of a small container, within bounds. */
 export function baseBytesOf(residentLimitBytes: number): number {
   return Math.min(Math.max(0.75 * residentLimitBytes, MIN_BASE_BYTES), MAX_BASE_BYTES);
+}
+
+/** The limit on the digests of one chain of the archive: enough for a node that is full of large values. */
+export function digestBytesOf(residentLimitBytes: number): number {
+  return Math.min(residentLimitBytes / 128, 1_024 * MIB);
+}
+
+/** The memory that an archive adds. During a base it writes two chains. */
+export function archiveBytesOf(residentLimitBytes: number): number {
+  return ARCHIVE_THREAD_BYTES + 2 * digestBytesOf(residentLimitBytes);
 }
 
 /**
@@ -47,13 +60,13 @@ export function fullBytesOf(totalLimitBytes: number, keyspaceLimits: readonly nu
  * is empty that it could neither rewrite nor restore once it is full.
  */
 export function workingLimitsOf(
-  { residentBytes, heapBytes }: ProcessLimits,
+  { residentBytes, heapBytes, archiveBytes = 0 }: ProcessLimits,
   usedBytes: number,
   fullBytes = 0,
 ): WorkingLimits {
   const baseBytes = baseBytesOf(residentBytes);
   const dataBytes = baseBytes + DATA_FACTOR * fullBytes <= residentBytes ? Math.max(usedBytes, fullBytes) : usedBytes;
-  const unusedBytes = Math.max(0, residentBytes - baseBytes - DATA_FACTOR * dataBytes);
+  const unusedBytes = Math.max(0, residentBytes - baseBytes - archiveBytes - DATA_FACTOR * dataBytes);
   const totalBytes = WORKING_SHARE_OF_BASE * baseBytes + WORKING_SHARE_OF_DATA * dataBytes + unusedBytes;
   const usableHeapBytes = Math.max(MIN_WORKING_HEAP_BYTES, USABLE_HEAP_SHARE * (heapBytes - RUNTIME_HEAP_BYTES));
   return {

@@ -24,3 +24,8 @@ it('an empty node keeps the memory for its limit free, if that fits', () => {
   expect(workingLimitsOf(limits, 0, 100 * MIB)).toEqual(workingLimitsOf(limits, 100 * MIB));
   expect(workingLimitsOf(limits, 0, 400 * MIB)).toEqual(workingLimitsOf(limits, 0));
 });
+
+it('memory that the archive needs is not working memory', () => {
+  const limits = { residentBytes: 512 * MIB, heapBytes: 304 * MIB, archiveBytes: 64 * MIB };
+  expect(workingLimitsOf(limits, 0).totalBytes).toBe(192 * MIB);
+});

@@ -1,16 +1,15 @@
 import { hash } from 'node:crypto';
-import { totalmem } from 'node:os';
 import { crc32 } from 'node:zlib';
 import { ByteWriter } from '../../lib/byte-writer.ts';
+import { digestBytesOf } from '../../node/memory-plan.ts';
 import { free } from '../disk/batch-block.ts';
+import { SYSTEM_PROCESS } from '../process/system-ports.ts';
 
 /** A slot has a tag, which is a hash of the key and never 0, and 96 bits of the SHA-256 of key and chunk. */
 const TAG_BYTES = 4;
 const SLOT_BYTES = 16;
 const MAX_PROBES = 32;
 const FIRST_BYTES = MAX_PROBES * SLOT_BYTES;
-/** Enough for a node whose memory is full of large values. */
-const MAX_BYTES = Math.min(totalmem(), process.constrainedMemory() || totalmem(), 2 ** 37) / 128;
 
 /**
  * Remembers the last chunk of each key by its digest, in a hash table with linear probing. Keys with the same tag
@@ -22,7 +21,7 @@ export class ChunkDigests {
   #slots = Buffer.alloc(FIRST_BYTES);
   #usedBytes = 0;
 
-  constructor(maxBytes = MAX_BYTES) {
+  constructor(maxBytes = digestBytesOf(SYSTEM_PROCESS.limits!.residentBytes)) {
     this.#maxBytes = maxBytes;
   }
 

@@ -1,6 +1,6 @@
 import type { Config } from '../../config/config.ts';
 import type { Log } from '../../lib/ports/log.ts';
-import { baseBytesOf, DATA_FACTOR, fullBytesOf } from '../../node/memory-plan.ts';
+import { archiveBytesOf, baseBytesOf, DATA_FACTOR, fullBytesOf } from '../../node/memory-plan.ts';
 
 const MIB = 2 ** 20;
 
@@ -13,7 +13,7 @@ function expectedResidentBytes(config: Config, baseBytes: number): number | unde
 
 /** @param limitBytes the memory limit of the process's cgroup; 0 if it has none. */
 export function warnOfMemoryLimit(config: Config, limitBytes: number, log: Log): void {
-  const baseBytes = baseBytesOf(limitBytes);
+  const baseBytes = baseBytesOf(limitBytes) + (config['archive-dir'] === undefined ? 0 : archiveBytesOf(limitBytes));
   const neededBytes = expectedResidentBytes(config, baseBytes);
   if (neededBytes === undefined || limitBytes === 0 || limitBytes >= neededBytes) return;
   const fitsMib = Math.floor((limitBytes - baseBytes) / DATA_FACTOR / MIB);

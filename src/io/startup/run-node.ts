@@ -9,6 +9,7 @@ import type { Disk } from '../../lib/ports/disk.ts';
 import type { DumpFiles } from '../../lib/ports/dump-files.ts';
 import type { Log } from '../../lib/ports/log.ts';
 import type { BusAddress } from '../../lib/ports/outbox.ts';
+import { archiveBytesOf } from '../../node/memory-plan.ts';
 import { Node } from '../../node/node.ts';
 import type { NodePorts } from '../../node/node-options.ts';
 import { ScriptCompiler } from '../../scripting/compiled/script-compiler.ts';
@@ -300,12 +301,14 @@ export class RunningNode {
 
   #nodePorts(disk: Disk | undefined, dumpFiles: DumpFiles | undefined): NodePorts {
     const config = this.#config;
+    const limits = SYSTEM_PROCESS.limits!;
+    const archiveBytes = config['archive-dir'] === undefined ? 0 : archiveBytesOf(limits.residentBytes);
     return {
       clock: SYSTEM_CLOCK,
       random: this.#random,
       outbox: this.#bus,
       log: this.#log,
-      process: SYSTEM_PROCESS,
+      process: { ...SYSTEM_PROCESS, limits: { ...limits, archiveBytes } },
       vitals: this.#vitals,
       soon: action => this.#flushQueue.before(action),
       // The node must not run after its disk is closed.

@@ -11,6 +11,7 @@ it.each([
   [{ 'maxmemory-total': 48 * MIB }, 256, undefined],
   [{ maxmemory: 1024 * MIB, 'maxmemory-total': 512 * MIB }, 1024, undefined],
   [{ maxmemory: 1024 * MIB }, 0, undefined],
+  [{ maxmemory: 100 * MIB, 'archive-dir': '/archive' }, 512, 'set maxmemory-total to 51mb'],
   [{}, 256, undefined],
 ])('with %j in a container of %d MiB, the warning ends with: %s', (settings, limitMib, end) => {
   const config = { maxmemory: 0, 'maxmemory-total': 0, keyspaces: [{ maxMemoryBytes: 0 }], ...settings };
