@@ -11,7 +11,7 @@ import { freePorts } from '../support/free-ports.ts';
 import { SLOW } from '../support/long.ts';
 import { until } from '../support/until.ts';
 import { archiveInfo, bytesIn, documented, untilArchived } from './archives.ts';
-import { TestCluster } from './test-cluster.ts';
+import { nodesSeenBy, TestCluster } from './test-cluster.ts';
 
 const iso = (ms: number): string => new Date(ms).toISOString();
 
@@ -231,7 +231,7 @@ it('archives no users, and leaves nothing behind once it is turned off', SLOW, a
 });
 
 it('takes nothing from a node that has left, and still archives its stale keys', SLOW, async () => {
-  const { cluster, data, archive, moment, restore } = await archivingNode();
+  const { cluster, strong, data, archive, moment, restore } = await archivingNode();
   const other = await cluster.add('n2', [
     '--data-dir',
     `${data}2`,
@@ -243,6 +243,7 @@ it('takes nothing from a node that has left, and still archives its stale keys',
   await cluster.untilWhole();
   await until('n2 has a base', async () => Number(await archiveInfo(other.port, 'last_time_ms')) > 0);
   await until('n2 has left', async () => (await coterie(['leave', '-p', String(other.port)])).status === 0);
+  await until('n1 knows that', async () => !(await nodesSeenBy(strong)).has('n2'));
   const time = await moment();
   await other.end('SIGTERM');
   expect((await restore(time, '--overwrite')).stdout).toContain(`restoring ${time} from n1\n`);
