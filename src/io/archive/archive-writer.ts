@@ -58,8 +58,10 @@ export class ArchiveWriter {
       const [reason, nowMs] = [(error as Error).message, performance.now()];
       if (this.#next !== undefined || request.hasSnapshot)
         this.#failedBase = { reason, retryAtMs: nowMs + BASE_BACKOFF * (nowMs - this.#baseBeganMs) };
-      this.#directory = this.#current = this.#next = undefined;
-      return this.#report('backoff', reason);
+      this.#next = undefined;
+      const report = this.#report('backoff', reason);
+      this.#directory = this.#current = undefined;
+      return report;
     }
   }
 

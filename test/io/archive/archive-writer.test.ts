@@ -117,6 +117,17 @@ describe('An archive', SLOW, () => {
     expect((await store.archiveAll()).failure).toContain('100 inodes');
   });
 
+  it('reports its last moment and its size, although no write has succeeded since a restart', async () => {
+    const store = await new ArchivedStore().restart();
+    const { archivedMs, bytes } = await store.archiveAll();
+    plant(ArchiveDirectory.prototype, 'addFile', {
+      value() {
+        throw new Error('full');
+      },
+    });
+    expect(await (await store.restart()).archiveAll()).toMatchObject({ failure: 'full', archivedMs, bytes });
+  });
+
   it('lists a chain once, and does without one that is removed while it is read', async () => {
     const store = await new ArchivedStore().restart();
     await store.archiveAll();
