@@ -105,6 +105,14 @@ it.each([0, 1])('a feed goes on after shard %i has lost its data, and reports a 
   expect(eventsIn(client, stream).slice(-3)).toEqual([`write ${key}`, 'rescan', `write ${key}new`]);
 });
 
+it('a backlog of several deliveries is forwarded within one tick', () => {
+  const nodes = new ShardedNodes({ shards: 2 }, 1);
+  const client = nodes.client('n1', `COTERIE SETFEED ${STAYS} MAXLEN 9999`);
+  for (let i = 0; i < 400; i++) client.call(`INCR ${MOVES}${'k'.repeat(50_000)}`);
+  nodes.advance(100);
+  expect(client.call(`XLEN ${STAYS}`)).toBe(':402');
+});
+
 it('a deleted feed leaves no outbox behind, and its successor misses nothing', () => {
   const nodes = new ShardedNodes({ shards: 2 }, 1);
   const client = nodes.client('n1');
