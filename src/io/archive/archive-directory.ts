@@ -8,6 +8,8 @@ import { chainPathsIn, filesIn, newChainName } from './chain.ts';
 /** What an archive on the file system of the data leaves free: this much, or a quarter of a small one. */
 const RESERVED_BYTES = 1 << 30;
 const RESERVED_INODES = 1 << 16;
+/** The size limit never leaves less than this share of itself. */
+const MIN_KEPT_SHARE = 1 / 8;
 /** Most files of a quiet node are far smaller than the block that they take. */
 const BLOCK_BYTES = 4 << 10;
 
@@ -94,15 +96,18 @@ export class ArchiveDirectory {
 
   /**
    * Removes the oldest chains while a limit is exceeded, but only those before `kept`. A chain ages from the start of the
-   * next one. Otherwise a node that returns empty after a long time would remove the only copy of its data.
+   * next one, and makes room only for chains of some size. Otherwise a node that returns empty would remove the only
+   * copy of its data.
    */
   prune(nowMs: number, kept = this.newest): void {
     const chains = [...this.#chains];
-    for (const [i, [chain]] of chains.entries()) {
+    for (const [i, [chain, { bytes }]] of chains.entries()) {
       const replacedMs = chains[i + 1]?.[1].completedMs;
       if (chain === kept || replacedMs === undefined) return;
-      const isFull = this.bytes > this.maxBytes || this.#total('logFiles') > this.maxLogFiles;
-      if (isFull || replacedMs < nowMs - this.#options.retentionMs) this.#remove(chain);
+      const isTooLarge = this.bytes > this.maxBytes && this.bytes - bytes >= MIN_KEPT_SHARE * this.maxBytes;
+      const isFull = isTooLarge || this.#total('logFiles') > this.maxLogFiles;
+      if (!isFull && replacedMs >= nowMs - this.#options.retentionMs) return;
+      this.#remove(chain);
     }
   }
 

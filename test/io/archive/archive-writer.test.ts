@@ -91,18 +91,21 @@ describe('An archive', SLOW, () => {
     expect(await store.restore(range!.fromMs)).toEqual(store.states.get(range!.fromMs));
   });
 
-  it('keeps the last chain of a node that returns empty after more than its retention', async () => {
-    const store = await new ArchivedStore({ retentionMs: 10_000 }).restart();
-    store.put(1, Buffer.from('the only copy'));
-    await store.archiveAll();
-    const lastMs = store.nowMs;
-    await store.close();
-    rmSync(store.options.store, { recursive: true });
-    store.nowMs += 60_000;
-    await store.restart();
-    for (let i = 0; i < 2; i++) await store.archiveAll();
-    expect(await store.restore(lastMs)).toEqual(store.states.get(lastMs));
-  });
+  it.each([{ retentionMs: 10_000 }, { maxBytes: 200_000 }])(
+    'keeps the last chain of a node that returns empty, despite %o',
+    async limit => {
+      const store = await new ArchivedStore(limit).restart();
+      store.put(1, randomBytes(300_000));
+      await store.archiveAll();
+      const lastMs = store.nowMs;
+      await store.close();
+      rmSync(store.options.store, { recursive: true });
+      store.nowMs += 60_000;
+      await store.restart();
+      for (let i = 0; i < 2; i++) await store.archiveAll();
+      expect(await store.restore(lastMs)).toEqual(store.states.get(lastMs));
+    },
+  );
 
   it.runIf(mayMount)('takes half of the inodes at most, and leaves the last ones to the store', async () => {
     const volume = new SmallFileSystem(join(temporaryDir(), 'volume'), 1 << 30);
