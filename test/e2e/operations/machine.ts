@@ -1,8 +1,11 @@
-import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { globSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type Reply, type Request, sendRequests } from '../../../src/io/redis-client/resp-client.ts';
 import { CoterieProcess } from '../../cli/coterie-process.ts';
 import { DEADLINE_MS } from '../../support/until.ts';
+
+/** The path of an executable, or a function that chooses one at each start. */
+export type Program = string | ((machine: Machine) => string);
 
 /** A machine that runs `coterie server` from its own `redis.conf`. */
 export class Machine {
@@ -12,11 +15,11 @@ export class Machine {
   readonly dir: string;
   /** How far the wall clock of the next process is ahead. */
   clockSkewMs = 0;
-  readonly #program: string;
+  readonly #program: Program;
   readonly #conf: string;
   #process: CoterieProcess | undefined;
 
-  constructor(program: string, root: string, name: string, [port, busPort]: readonly number[]) {
+  constructor(program: Program, root: string, name: string, [port, busPort]: readonly number[]) {
     this.name = name;
     this.port = port!;
     this.busPort = busPort!;
@@ -34,6 +37,10 @@ export class Machine {
 
   get dump(): string {
     return join(this.dir, 'dump.rdb');
+  }
+
+  get isEmpty(): boolean {
+    return readdirSync(this.dir).length === 0;
   }
 
   get isRunning(): boolean {
@@ -56,7 +63,7 @@ export class Machine {
     this.#process = new CoterieProcess(
       ['server', this.#conf, ...own, ...peers, ...flags],
       this.clockSkewMs === 0 ? {} : { NODE_OPTIONS: `--import=data:text/javascript,${skew}` },
-      { program: this.#program },
+      { program: typeof this.#program === 'string' ? this.#program : this.#program(this) },
     );
   }
 
@@ -70,9 +77,9 @@ export class Machine {
     mkdirSync(this.dir);
   }
 
-  /** Flips a bit in the file that lists the tables of the store. */
+  /** Flips a bit in the file that lists the tables of the store. Up to 0.6.0 its name has a number. */
   damageManifest(): void {
-    const path = join(this.dir, 'coterie/store/MANIFEST');
+    const path = globSync(join(this.dir, 'coterie/store/MANIFEST{,-??????}'))[0]!;
     const bytes = readFileSync(path);
     bytes[bytes.length >> 1]! ^= 0x10;
     writeFileSync(path, bytes);

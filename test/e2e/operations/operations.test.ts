@@ -21,19 +21,7 @@ describe.for([
   it.for(seedRange(10, 1))('seed %i', { timeout: 1_800_000 }, async seed => {
     const site = new Site(program(), new SeededRandom(seed));
     onTestFinished(() => site.close());
-    for (let i = 0; i < size; i++) site.members = [...site.members, await site.addMachine()];
-    site.start(site.members);
-    await site.untilHealthy();
-    site.startWrites();
-    const done: string[] = [];
-    for (const [name, step] of shuffled(site.random, Object.entries(steps))) {
-      done.push(name);
-      try {
-        await step(site);
-        await site.check();
-      } catch (error) {
-        throw new Error(`${done.join(', ')}: ${(error as Error).message}\n${site.logs}`, { cause: error });
-      }
-    }
+    await site.open(size);
+    for (const [name, step] of shuffled(site.random, Object.entries(steps))) await site.perform(name, step);
   });
 });

@@ -1,6 +1,6 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { expect } from 'vitest';
-import { fieldOf, type Reply } from '../../../src/io/redis-client/resp-client.ts';
+import { fieldOf, type Reply, type Request } from '../../../src/io/redis-client/resp-client.ts';
 import { randomElement } from '../../../src/lib/random.ts';
 import type { SeededRandom } from '../../../src/lib/seeded-random.ts';
 import { coterie } from '../../cli/coterie-process.ts';
@@ -8,7 +8,7 @@ import { temporaryDir } from '../../cli/server-process.ts';
 import { freePorts } from '../../support/free-ports.ts';
 import { until } from '../../support/until.ts';
 import { type Contents, Ledger } from './ledger.ts';
-import { Machine } from './machine.ts';
+import { Machine, type Program } from './machine.ts';
 
 const WRITE_INTERVAL_MS = 25;
 const WRITE_TIMEOUT_MS = 3_000;
@@ -32,13 +32,14 @@ export class Site {
   maxMemory = 0;
   shards = 1;
   backup: Backup | undefined;
-  readonly #program: string;
+  readonly #program: Program;
   readonly #root = temporaryDir();
   readonly #machines: Machine[] = [];
+  readonly #steps: string[] = [];
   #writing: Promise<void> | undefined;
   #isWriting = false;
 
-  constructor(program: string, random: SeededRandom) {
+  constructor(program: Program, random: SeededRandom) {
     this.#program = program;
     this.random = random;
   }
@@ -57,6 +58,14 @@ export class Site {
     machine.edit(/^requirepass /, `requirepass ${password}`);
     this.#machines.push(machine);
     return machine;
+  }
+
+  /** Starts the first members, and the writer. */
+  async open(size: number): Promise<void> {
+    for (let i = 0; i < size; i++) this.members = [...this.members, await this.addMachine()];
+    this.start(this.members);
+    await this.untilHealthy();
+    this.startWrites();
   }
 
   start(machines: readonly Machine[], flags: readonly string[] = []): void {
@@ -82,6 +91,17 @@ export class Site {
       undefined,
       POLL_MS,
     );
+  }
+
+  /** Repeats the requests until none fails. */
+  async read(machine: Machine, requests: readonly Request[]): Promise<readonly Reply[]> {
+    let replies: readonly Reply[] = [];
+    await until(`${machine.name} can read all keys`, async () => {
+      replies = await machine.send(this.password, requests);
+      for (const reply of replies) if (reply instanceof Error) throw reply;
+      return true;
+    });
+    return replies;
   }
 
   cli(machine: Machine, command: string, ...flags: readonly string[]): ReturnType<typeof coterie> {
@@ -135,14 +155,14 @@ export class Site {
     if (violation !== undefined) throw new Error(violation);
   }
 
-  /** Waits until each member serves, and each shard has all its voters. */
-  untilHealthy(): Promise<void> {
+  /** Waits until these members serve, and each shard has all its voters. */
+  untilHealthy(machines = this.members): Promise<void> {
     const count = this.members.length;
     const hasAllVoters = (group: Reply): boolean =>
       (fieldOf(group, 'members') as readonly Reply[]).map(member => fieldOf(member, 'voter')).join() ===
       Array(Math.min(3, count)).fill('yes').join();
     return this.whileGuarded('all members are healthy', async () => {
-      for (const machine of this.members) {
+      for (const machine of machines) {
         expect(await this.cli(machine, 'status', '--ready', '--members', String(count))).toMatchObject({ stderr: '' });
         const groups = await this.groups(machine);
         expect(groups.map(hasAllVoters)).toEqual(Array(this.shards).fill(true));
@@ -162,12 +182,7 @@ export class Site {
     const expected = [...this.ledger.contents].filter(([, expectation]) => expectation !== 'unknown');
     const isLarge = (key: string): boolean => key.startsWith('large');
     const requests = expected.map(([key]) => (isLarge(key) ? ['HSTRLEN', key, 'field'] : ['GET', key]));
-    const reader = this.anyMember();
-    let replies: readonly Reply[] = [];
-    await until('all keys can be read', async () => {
-      replies = await reader.send(this.password, requests);
-      return !replies.some(reply => reply instanceof Error);
-    });
+    const replies = await this.read(this.anyMember(), requests);
     const wrong = (expectation: string): number =>
       expected.filter(([key, each], i) => {
         const isThere = replies[i] === (isLarge(key) ? LARGE_FIELD_BYTES : key);
@@ -175,6 +190,17 @@ export class Site {
       }).length;
     expect(wrong('present'), 'acknowledged keys that are lost').toBe(0);
     expect(wrong('absent'), 'keys that a restore should have removed').toBe(0);
+  }
+
+  /** Runs a step and checks its result. An error has the steps so far, and the logs. */
+  async perform(name: string, step: (site: Site) => Promise<void>): Promise<void> {
+    this.#steps.push(name);
+    try {
+      await step(this);
+      await this.check();
+    } catch (error) {
+      throw new Error(`${this.#steps.join(', ')}: ${(error as Error).message}\n${this.logs}`, { cause: error });
+    }
   }
 
   async close(): Promise<void> {

@@ -11,7 +11,7 @@ export type Step = (site: Site) => Promise<void>;
 
 const anySignal = (site: Site) => randomElement(site.random, ['SIGTERM', 'SIGKILL'] as const)!;
 
-async function restartInTurn(site: Site, machines: readonly Machine[]): Promise<void> {
+export async function restartInTurn(site: Site, machines: readonly Machine[]): Promise<void> {
   for (const machine of machines) {
     await machine.stop(anySignal(site));
     site.start([machine]);
@@ -78,10 +78,15 @@ const rotatePassword: Step = async site => {
   await rewriteAll(site);
 };
 
+/** Unless a command has changed the password before, each node keeps the old one until its own restart. */
 const editPassword: Step = async site => {
   changePassword(site);
   for (const machine of site.members) machine.edit(/^(requirepass|user default) /, `requirepass ${site.password}`);
-  await restartInTurn(site, site.members);
+  for (const machine of site.members) {
+    await machine.stop(anySignal(site));
+    site.start([machine]);
+    await site.untilHealthy([machine]);
+  }
 };
 
 const joinWithFormerPassword: Step = async site => {
