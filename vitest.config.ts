@@ -28,7 +28,7 @@ const FEWER_COLLECTIONS = [
 const MAX_WORKERS = isLong ? availableParallelism() : 4;
 
 /** Tests that need packages of their own, the history of the repository, or minutes. `npm run test:<name>` runs one of them. */
-const NAMED = ['package', 'programs', 'applications', 'clients', 'upgrade', 'migration', 'archive'];
+const NAMED = ['package', 'programs', 'applications', 'clients', 'upgrade', 'mixed-versions', 'migration', 'archive'];
 const named = NAMED.filter(name => name === process.env['NAMED_TESTS']);
 const testsOf = (name: string): string => `test/${name}/**/*.test.ts`;
 

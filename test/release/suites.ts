@@ -47,6 +47,7 @@ export const SUITES: readonly Suite[] = [
     IMAGE ?? '',
   ),
   script('container', () => unless(succeeds('docker', 'info'), 'a running Docker engine')),
+  script('mixed-versions', () => []),
   script('archive', () => absent('micromamba')),
   // Four rounds have each layout once, with every fault that fits it.
   script('black-box', needsRedis72, '--rounds', '4', '--steps', '4', '--minutes', '60'),

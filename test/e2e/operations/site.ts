@@ -94,9 +94,9 @@ export class Site {
   }
 
   /** Repeats the requests until none fails. */
-  async read(machine: Machine, requests: readonly Request[]): Promise<readonly Reply[]> {
+  async untilAllSucceed(machine: Machine, requests: readonly Request[]): Promise<readonly Reply[]> {
     let replies: readonly Reply[] = [];
-    await until(`${machine.name} can read all keys`, async () => {
+    await until(`${machine.name} runs all requests`, async () => {
       replies = await machine.send(this.password, requests);
       for (const reply of replies) if (reply instanceof Error) throw reply;
       return true;
@@ -182,7 +182,7 @@ export class Site {
     const expected = [...this.ledger.contents].filter(([, expectation]) => expectation !== 'unknown');
     const isLarge = (key: string): boolean => key.startsWith('large');
     const requests = expected.map(([key]) => (isLarge(key) ? ['HSTRLEN', key, 'field'] : ['GET', key]));
-    const replies = await this.read(this.anyMember(), requests);
+    const replies = await this.untilAllSucceed(this.anyMember(), requests);
     const wrong = (expectation: string): number =>
       expected.filter(([key, each], i) => {
         const isThere = replies[i] === (isLarge(key) ? LARGE_FIELD_BYTES : key);
