@@ -40,12 +40,14 @@ export function restartTuned(): void {
  * Limits the heap's growth between full collections, where V8 would let it quadruple. A small container also does
  * without the mid-tier compiler: the first load queues hundreds of jobs for it, and glibc retains their 30 MiB.
  *
+ * Pretenuring is off, because one burst would make V8 allocate all later requests in the old generation.
+ *
  * Call this after startup: with these flags V8 rejects all cached code, including that of Node.js itself.
  */
 export function limitV8Memory(): void {
   const flags = isSmallContainer() ? ['--heap-growing-percent=30', '--no-maglev'] : ['--heap-growing-percent=100'];
   const { setFlagsFromString } = process.getBuiltinModule('node:v8');
-  for (const flag of flags) if (!isGiven(flag)) setFlagsFromString(flag);
+  for (const flag of [...flags, '--no-allocation-site-pretenuring']) if (!isGiven(flag)) setFlagsFromString(flag);
 }
 
 /** Whether Node.js was started with this flag, whatever its value. */
