@@ -160,7 +160,7 @@ export class LeaderlessEngine implements Engine, EngineMembership, Sharding, Rep
     });
     this.collectingReplica = new CollectingReplica(this.context, this.barrier);
     this.collector = new TombstoneCollector(this.context, this.collectingReplica, options.collector);
-    this.replica = new Replica(this.context, codecs.batches, this.coordinator.replicator.relay);
+    this.replica = new Replica(this.context, codecs.batches, this.coordinator.replicator.relay, this.flushes);
     this.#router = new MessageRouter(codecs, this, this.#futureEpoch);
     for (const keyspace of keyspaces) keyspace.evictor = this.#makeEvictor(keyspace);
     this.databases = new Map(keyspaces.map(keyspace => [keyspace.db, new LeaderlessDatabase(keyspace, this)]));

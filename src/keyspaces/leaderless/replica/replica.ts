@@ -24,6 +24,7 @@ import { unobservedBy } from '../coordinator/overwrites.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import { announceLargeValue } from '../keyspace/large-values.ts';
 import { applyRemoteRecord, passesQuarantine, type ReplicationContext } from '../keyspace/replication-context.ts';
+import type { Flushes } from '../whole-keyspace/flushes.ts';
 import type { Relay } from './relay.ts';
 
 /** The replica's side of reads and writes: it stores what coordinators send and reports what it holds. */
@@ -31,10 +32,12 @@ export class Replica {
   readonly #context: ReplicationContext;
   readonly #batchMessages: BatchMessages;
   readonly #relay: Relay;
+  readonly #flushes: Flushes;
 
-  constructor(context: ReplicationContext, batchMessages: BatchMessages, relay: Relay) {
+  constructor(context: ReplicationContext, batchMessages: BatchMessages, relay: Relay, flushes: Flushes) {
     this.#context = context;
     this.#relay = relay;
+    this.#flushes = flushes;
     this.#batchMessages = batchMessages;
   }
 
@@ -111,7 +114,7 @@ export class Replica {
   }
 
   #respond(from: Peer, keyspace: Keyspace, message: ReplicaRead, slot: number): void {
-    const { store } = keyspace;
+    const { store, policy, durability } = keyspace;
     keyspace.reads.record(slot);
     const ref = store.find(slot, store.hashOf(message.key), message.key);
     const held = storedVersionOf(store, ref);
@@ -123,9 +126,12 @@ export class Replica {
     const record = status === 'record' ? (flushed ?? this.#withoutExpired(store.records.read(ref))) : undefined;
     const fields = summaryOf(this.#context, keyspace, slot, message.key);
     const reply = { id, rebuilding, status, record, fields } as const;
+    // No record resets flushed increments, so the flush itself must precede the response. Otherwise the coordinator
+    // would count them, and add its next increment to a total that the flush discards.
+    const followsFlush = durability.refusal === undefined && this.#flushes.remind(from, keyspace);
     // With blocking read repair the response also acknowledges that this node holds the version.
-    if (keyspace.policy.readRepair === 'async' || keyspace.durability.mayAcknowledge) this.#reply(from, reply);
-    else keyspace.durability.whenMayAcknowledge(() => this.#reply(from, reply));
+    if ((policy.readRepair === 'async' && !followsFlush) || durability.mayAcknowledge) this.#reply(from, reply);
+    else durability.whenMayAcknowledge(() => this.#reply(from, reply));
   }
 
   /**

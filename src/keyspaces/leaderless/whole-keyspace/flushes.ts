@@ -98,8 +98,14 @@ export class Flushes {
 
   /** Sends a reachable peer the flushes that it has not confirmed. */
   peerReturned(peer: Peer): void {
-    for (const keyspace of this.#context.keyspaces.values())
-      if (!peer.isSelf && !keyspace.lastFlush.isKnownTo(peer)) this.#notify(peer, keyspace);
+    if (!peer.isSelf) for (const keyspace of this.#context.keyspaces.values()) this.remind(peer, keyspace);
+  }
+
+  /** Announces the last flush again if the peer has not confirmed it. @returns whether it has not. */
+  remind(peer: Peer, keyspace: Keyspace): boolean {
+    if (keyspace.lastFlush.isKnownTo(peer)) return false;
+    this.#notify(peer, keyspace);
+    return true;
   }
 
   linkDown(peer: Peer): void {
