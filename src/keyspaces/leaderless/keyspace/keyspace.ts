@@ -2,6 +2,7 @@ import type { Stamp } from '../../../cluster/clocks/hybrid-clock.ts';
 import type { Dot } from '../../../cluster/clocks/vector-clock.ts';
 import type { Peer } from '../../../cluster/peers/peer.ts';
 import type { Placement } from '../../../cluster/replica-placement/placement.ts';
+import { BOOTSTRAP_EPOCH } from '../../../cluster/topology/topology.ts';
 import type { NodeName } from '../../../lib/ports/outbox.ts';
 import { isLocalLevel, quorumsOverlap, type ReplicaCount, resolveCount } from '../../../lib/replica-count.ts';
 import { SlotSet } from '../../../protocol/redis/slot-set.ts';
@@ -70,7 +71,8 @@ export class Keyspace {
   );
   /**
    * The slots that have moved since all members last reported that they have nothing left to hand off
-   * (`ownership-handoff.ts`). Until the next such report, a non-owner may have keys of these slots.
+   * (`ownership-handoff.ts`). Until the next such report, a non-owner may have keys of these slots. A new process
+   * does not know which slots moved before it started, so it assumes that all did.
    */
   readonly mayHaveUnownedRecords = new SlotSet();
   readonly reads = new SlotReads();
@@ -110,6 +112,8 @@ export class Keyspace {
     this.collections.defaultTtlMs = policy.ttlMs ?? 0;
     this.#placement = placement;
     this.#beginPendingSlots();
+    if (placement.epoch > BOOTSTRAP_EPOCH)
+      for (let slot = 0; slot < SLOT_COUNT; slot++) this.mayHaveUnownedRecords.add(slot);
   }
 
   get db(): number {

@@ -71,6 +71,19 @@ describe('A DEL that finds nothing', () => {
     },
   );
 
+  it('deletes the value of a former owner that is down, although its coordinator has restarted since', SLOW, () => {
+    const { network, merge } = joining();
+    const { key, stays, comeBack } = changedWithout(network, merge);
+    network.kill(stays[0]);
+    network.restartEmpty(stays[0]);
+    network.advance(5_000);
+    leftByDel(network, stays[0], key);
+    comeBack();
+    for (const name of [...stays, 'n4']) expect(network.valueAt(name, key)).not.toBe('late');
+    network.advance(30_000);
+    expect(leftByDel(network, stays[0], key)).toBeUndefined();
+  });
+
   it('deletes the value that only a future owner has', () => {
     const { network, merge } = joining();
     network.adopt(merge);
