@@ -46,14 +46,18 @@ export function seenIn(store: RecordStore, ref: RecordRef): SeenVersion | undefi
 }
 
 /** Whether the stored version is recent enough for a client that has seen `seen`. */
-export function holdsAtLeast(
-  { flushedUpTo }: RecordStore,
-  actors: Actors,
-  held: SeenVersion | undefined,
-  seen: SeenVersion,
-  wallMs: number,
-): boolean {
-  return seen.stamp <= flushedUpTo || isAtLeast(actors, held, seen, wallMs);
+export function holdsAtLeast(store: RecordStore, ref: RecordRef, seen: SeenVersion, wallMs: number): boolean {
+  if (seen.stamp <= store.flushedUpTo) return true;
+  return isAtLeast(store.actors, seenIn(store, ref), seen, wallMs) && !counterMayLack(store, ref, seen, wallMs);
+}
+
+/** An increment gives a counter a later dot, but does not supersede the writes that its node has missed. */
+function counterMayLack({ records }: RecordStore, ref: RecordRef, seen: SeenVersion, wallMs: number): boolean {
+  const counter = ref === NO_RECORD || seen.fields !== undefined ? undefined : records.counterOf(ref);
+  if (counter === undefined) return false;
+  const isRecreated = wallMs >= seen.absentAtMs && records.beginningOf(ref) > seen.stamp;
+  const covering = [counter.base, counter.expired, counter.totals.find(({ actor }) => actor === seen.actor)];
+  return !isRecreated && !covering.some(dot => dot !== undefined && dot.stamp >= seen.stamp);
 }
 
 /** Whether `held` is the version `seen`, or a later one. */

@@ -1,10 +1,12 @@
 import { describe, expect, it } from 'vitest';
 import { ANY_LENGTH } from '../../../src/commands/core/key-operation.ts';
+import { MessageType } from '../../../src/keyspaces/wire/message-type.ts';
 import { slotOf } from '../../../src/protocol/redis/slots.ts';
 import { SimulatedCluster } from '../../../src/sim/index.ts';
 import { bytesOf } from '../../../src/storage/operations/detached-value.ts';
 import type { Outcome } from '../../../src/storage/operations/outcome.ts';
 import { SLOW } from '../../support/long.ts';
+import { CrdtNodes, plain } from '../crdt/crdt-nodes.ts';
 import { EVENTUAL, TestNetwork } from './test-network.ts';
 
 /** Three nodes, of which `n1` has written `new` to a key that the others have as `old`. */
@@ -170,5 +172,39 @@ describe('a session in database 0', () => {
     expect((client.call('COTERIE', 'SESSION') as string).length).toBeLessThan(300);
     cluster.advance(30_000);
     expect((client.call('COTERIE', 'SESSION') as string).length).toBeLessThan(20);
+  });
+});
+
+describe('a session that moves to a node with a later, concurrent increment', () => {
+  function movedAfter(write: string): { readonly nodes: CrdtNodes; readonly get: () => string } {
+    const nodes = new CrdtNodes();
+    nodes.client('n3', 'INCRBY c 100');
+    nodes.lost = ({ bytes }) => bytes[0] !== MessageType.control;
+    const token = plain(nodes.client('n1', write).call('COTERIE SESSION'));
+    nodes.advance(20);
+    nodes.client('n2', 'INCR c');
+    nodes.lost = () => false;
+    return { nodes, get: () => plain(nodes.client('n2', `COTERIE SESSION ${token}`).call('GET c')) };
+  }
+
+  it.each([
+    ['INCRBY c 10', '111'],
+    ['SET c 10', '11'],
+    ['DEL c', '1'],
+  ])('sees its own %s', (write, value) => {
+    expect(movedAfter(write).get()).toBe(value);
+  });
+
+  it('is served without its write once the only node that had it is dead', () => {
+    const { nodes, get } = movedAfter('INCRBY c 10');
+    nodes.crash('n1');
+    nodes.advance(4_000);
+    expect(get()).toBe('101');
+  });
+
+  it('queries no other node if its write has arrived', () => {
+    const { nodes, get } = movedAfter('INCRBY c 10');
+    get();
+    expect(nodes.bytesSentBy(get)).toBe(0);
   });
 });

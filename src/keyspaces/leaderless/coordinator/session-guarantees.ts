@@ -1,6 +1,13 @@
 import type { ActorIndex } from '../../../cluster/clocks/actors.ts';
 import { nodeOfActor } from '../../../lib/identifier.ts';
-import { holdsAtLeast, type SeenFields, seenIn } from '../../../storage/records/seen-version.ts';
+import { NO_RECORD } from '../../../storage/record-store.ts';
+import {
+  holdsAtLeast,
+  isAtLeast,
+  type SeenFields,
+  type SeenVersion,
+  seenIn,
+} from '../../../storage/records/seen-version.ts';
 import { isSameDigest } from '../../crdt/field-buckets.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import type { ReplicationContext } from '../keyspace/replication-context.ts';
@@ -31,18 +38,18 @@ export class SessionGuarantees {
   isSatisfiedLocally(keyspace: Keyspace, request: KeyRead): boolean {
     if (request.session === undefined) return true;
     const { minimum, holders } = request.session;
-    const { actors, clock, self } = this.#context;
+    const { clock, self } = this.#context;
     if (minimum === undefined) return holders.every(holder => holder === self);
     const { store, collections } = keyspace;
     const here = new LocalRecordView(this.#context, keyspace, request);
-    const held = seenIn(store, here.ref);
+    const { ref } = here;
     const { fields } = minimum;
     // The process that wrote the version could confirm the deletion too, but its region may be far or away.
-    const mayBeCollected = held === undefined && fields === undefined && keyspace.placement.hasRegions;
+    const mayBeCollected = ref === NO_RECORD && fields === undefined && keyspace.placement.hasRegions;
     if (mayBeCollected && keyspace.collected.isDeletedAfter(here.slot, store.hashOf(here.key), minimum.stamp))
       return true;
     // A live string hides all fields.
-    if (fields === undefined || here.hasString) return holdsAtLeast(store, actors, held, minimum, clock.wallMs());
+    if (fields === undefined || here.hasString) return holdsAtLeast(store, ref, minimum, clock.wallMs());
     if (minimum.stamp <= store.flushedUpTo) return true;
     if (fields.digest === undefined) return false;
     return (
@@ -56,9 +63,7 @@ export class SessionGuarantees {
     const { minimum, holders } = read.request.session!;
     if (minimum?.fields !== undefined)
       return this.#haveFields(read, minimum.actor, minimum.fields) ? undefined : minimum.actor;
-    // The process that wrote the version holds it or a newer one. If it holds nothing, the key was deleted and the
-    // tombstone garbage collected.
-    if (minimum !== undefined) return this.#hasResponded(read, minimum.actor) ? undefined : minimum.actor;
+    if (minimum !== undefined) return this.#haveVersion(read, minimum) ? undefined : minimum.actor;
     // A process that does not own the key has nothing.
     return holders.find(holder => this.#ownerOf(read, holder) !== undefined && !this.#hasResponded(read, holder));
   }
@@ -68,7 +73,7 @@ export class SessionGuarantees {
     const { actors, processes } = this.#context;
     const awaited = this.awaitedBy(read)!;
     const isDead = this.#ownerOf(read, awaited)?.peer.isAwaited === false || processes.isGone(actors.nameOf(awaited));
-    return isDead && read.quorum.owners.every(owner => hasResponded(owner) || !owner.peer.isAwaited);
+    return isDead && haveLiveOwnersResponded(read);
   }
 
   /** The error text for the client. */
@@ -80,6 +85,17 @@ export class SessionGuarantees {
     return minimum === undefined
       ? `this session may have seen a newer version of the key on ${node}, which does not answer`
       : `this session has seen a newer version of the key: ${node} wrote it, and no reachable replica has it`;
+  }
+
+  /** Whether the responses account for a version that the local record does not show. */
+  #haveVersion(read: PendingRead, seen: SeenVersion): boolean {
+    // The process that wrote the version holds it or a newer one. If it holds nothing, the key was deleted and the
+    // tombstone garbage collected.
+    if (this.#hasResponded(read, seen.actor)) return true;
+    // A later counter may have been recreated after such a deletion, so a dead writer is not waited for.
+    const { actors, clock } = this.#context;
+    const { keyspace, ref } = read.here;
+    return haveLiveOwnersResponded(read) && isAtLeast(actors, seenIn(keyspace.store, ref), seen, clock.wallMs());
   }
 
   /** Whether the owners that have responded have, between them, all the fields that the session has seen on `actor`. */
@@ -104,6 +120,10 @@ export class SessionGuarantees {
     const node = nodeOfActor(this.#context.actors.nameOf(actor));
     return quorum.owners.find(({ peer }) => peer.name === node);
   }
+}
+
+function haveLiveOwnersResponded({ quorum }: PendingRead): boolean {
+  return quorum.owners.every(owner => hasResponded(owner) || !owner.peer.isAwaited);
 }
 
 /** The live processes that have responded to the read with complete data, including this one. */

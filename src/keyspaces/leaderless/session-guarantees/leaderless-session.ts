@@ -170,14 +170,14 @@ export class LeaderlessSession implements SessionState {
   }
 
   #isNewEnough(store: RecordStore, slot: number, hash: number, ref: RecordRef): boolean {
-    const { actors, clock, self } = this.#context;
+    const { clock, self } = this.#context;
     const seen = this.#elsewhere?.get(slot, hash);
     if (seen === undefined) {
       this.#dropSyncedHolders();
       return this.#holders.every(holder => holder === self);
     }
     if (seen.fields !== undefined) return false;
-    if (!holdsAtLeast(store, actors, seenIn(store, ref), seen, clock.wallMs())) return false;
+    if (!holdsAtLeast(store, ref, seen, clock.wallMs())) return false;
     this.caughtUp(slot, hash);
     return true;
   }
