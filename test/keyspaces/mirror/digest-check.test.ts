@@ -5,6 +5,7 @@ import type { Steps } from '../../../src/lib/steps.ts';
 import { type Nodes, three } from '../../node/test-nodes.ts';
 import { SLOW } from '../../support/long.ts';
 import { plant } from '../../support/plant.ts';
+import { CrdtNodes } from '../crdt/crdt-nodes.ts';
 import { EVENTUAL, MIRROR } from '../leaderless/test-network.ts';
 import { asker, DELTA, databaseOf, keyspaceOf, without } from './mirror-nodes.ts';
 
@@ -93,4 +94,31 @@ describe('Mirror replicas with the same writes', () => {
     expect(onAll('GET c')).toEqual(Array(3).fill('$3\r\n200\r\n'));
     expect(NAMES.map(mismatches)).toEqual([0, 0, 0]);
   });
+});
+
+it('Mirror replicas agree on the TTL of a partly flushed counter after the node that relayed it is lost', SLOW, () => {
+  const cluster = new CrdtNodes();
+  const passOnly = (link: string): void => {
+    cluster.lost = ({ from, to, bytes }) => bytes[0] === MessageType.mirror && bytes[2] === DELTA && from + to !== link;
+    cluster.advance(8_000);
+  };
+  cluster.lost = without('n1n2', 'n1n3', 'n2n3');
+  for (const [name, line] of [
+    ['n3', 'INCR c'],
+    ['n1', 'FLUSHDB'],
+    ['n2', 'INCR c'],
+    ['n2', 'EXPIRE c 1000'],
+  ] as const) {
+    cluster.at(name, 2).send(line);
+    cluster.advance(20);
+  }
+  passOnly('n2n3');
+  passOnly('n3n1');
+  // n3 would write the TTL again when it learns of the flush.
+  cluster.crash('n3');
+  const [flushed, kept] = cluster.replies(2, 'EXPIRETIME c');
+  expect(flushed).toBe(':-1');
+  cluster.lost = () => false;
+  cluster.advance(20_000);
+  expect(cluster.replies(2, 'EXPIRETIME c')).toEqual([kept]);
 });
