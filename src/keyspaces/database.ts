@@ -106,6 +106,8 @@ interface AnyDatabase {
   readonly localReplicaCount?: number;
   /** The first N nodes of the slot's preference list. */
   replicasOf(slot: number): readonly Peer[];
+  /** The nodes that may hold the slot's keys for unreachable replicas. Absent if the engine has no sloppy quorums. */
+  fallbacksOf?(slot: number): readonly Peer[];
 
   /** Reports the changes of this node's replica to the watcher; undefined stops that. */
   watch(watcher: KeyWatcher | undefined): void;

@@ -190,6 +190,7 @@ function describeVersion(version: ReplicaVersion): ReplyFields {
     'expires-at-ms': version.expiryAtMs,
     vector: version.vector,
     'hints-for': version.hintsFor,
+    fallback: version.isFallback ? 'yes' : undefined,
   };
 }
 

@@ -18,6 +18,8 @@ export interface ReplicaVersion {
   readonly vector?: readonly string[] | undefined;
   /** The nodes for which this replica has a hint for the key. */
   readonly hintsFor?: readonly string[] | undefined;
+  /** Set if the node holds the key only for replicas that were unreachable. */
+  readonly isFallback?: boolean;
   /** The versions that lost on this replica, newest first. Only if requested. */
   readonly conflicts?: readonly ReplicaConflict[] | undefined;
 }

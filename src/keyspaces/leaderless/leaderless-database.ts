@@ -69,6 +69,10 @@ export class LeaderlessDatabase implements KeyedDatabase {
     return this.#keyspace.placement.replicasOf(slot);
   }
 
+  fallbacksOf(slot: number): readonly Peer[] {
+    return this.policy.sloppy ? this.#keyspace.placement.fallbacksOf(slot) : [];
+  }
+
   newSessionState(): LeaderlessSession | undefined {
     return this.#keyspace.hasSessions ? new LeaderlessSession(this.#keyspace, this.#engine.sessionContext) : undefined;
   }
@@ -193,12 +197,13 @@ export class LeaderlessDatabase implements KeyedDatabase {
   }
 
   versionHere(key: Uint8Array, what: ExplainSubject): ReplicaVersion {
-    const { store, rebuild } = this.#keyspace;
+    const { collections, conflicts, rebuild } = this.#keyspace;
     const { context, hints } = this.#engine;
     const slot = slotOf(key);
+    const store = hints.holdsFallbackRecords ? this.#keyspace.storeOf(slot) : this.#keyspace.store;
     const owed = hints.peersOwed(this.#keyspace, slot, store.hashOf(key));
     return {
-      ...describeVersion(this.#keyspace, key, what, { ...context, self: context.here }),
+      ...describeVersion({ store, collections, conflicts }, key, what, { ...context, self: context.here }),
       refilling: rebuild.isPending(slot),
       ...(owed.length > 0 && { hintsFor: owed }),
     };

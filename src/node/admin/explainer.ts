@@ -26,20 +26,25 @@ export class Explainer {
   explain(db: number, key: Buffer, what: ExplainSubject, done: (versions: readonly ReplicaVersion[]) => void): void {
     const database = this.#ports.databaseOf(db)!;
     const replicas = database.replicasOf(slotOf(key));
+    const fallbacks = database.fallbacksOf?.(slotOf(key)) ?? [];
     const versions = new Map<Peer, ReplicaVersion>();
     const { timeoutMs, send } = this.#ports;
     this.#polls.begin({
       timeoutMs,
       isTimeoutRenewed: true,
       isDone: awaited => !awaited.some(({ isSelf, linked, alive }) => isSelf || (linked && alive)),
-      members: replicas,
+      members: [...replicas, ...fallbacks],
       send: (peer, id) => {
         if (!peer.isSelf) return send(peer.name, { type: 'ask', id, db, key, what });
         readVersion(database, db, key, what, version => this.#polls.receive(peer, id, version));
         return true;
       },
       onResponse: (version, from) => versions.set(from, version),
-      done: () => done(replicas.map(peer => versions.get(peer) ?? noResponseFrom(peer))),
+      done: () =>
+        done([
+          ...replicas.map(peer => versions.get(peer) ?? noResponseFrom(peer)),
+          ...fallbacks.flatMap(peer => asFallback(versions.get(peer))),
+        ]),
     });
   }
 
@@ -66,6 +71,11 @@ function readVersion(
   const read = (): void => done(keysOf(database, db).versionHere(key, what));
   if (database.whenReadable === undefined) read();
   else database.whenReadable(slotOf(key), read);
+}
+
+/** A fallback replica is listed only while it holds the key. */
+function asFallback(version: ReplicaVersion | undefined): readonly ReplicaVersion[] {
+  return version === undefined || version.status === 'absent' ? [] : [{ ...version, isFallback: true }];
 }
 
 function noResponseFrom({ name }: Peer): ReplicaVersion {
