@@ -42,7 +42,7 @@ const OUTPUT_HIGH_WATER_BYTES = 1024 * 1024;
 
 /** The `PER_CLIENT` limits assume cheap commands. Thousands of CRDT updates take far longer, so a pipeline is also timed. */
 const MAX_RUN_MS = 20;
-const COMMANDS_PER_CLOCK_READING = 512;
+const COMMANDS_PER_CLOCK_READING = 64;
 
 export interface ClientSocketHost {
   /** Schedules one call of `flush` at the end of this event-loop iteration. Not called again until then. */

@@ -105,7 +105,7 @@ it('a pipeline of slow commands yields earlier than one of cheap commands', asyn
   vi.spyOn(performance, 'now').mockImplementation(() => execute.mock.calls.length / 10);
   socket.emit('data', Buffer.from('PING\r\n'.repeat(5_000)));
   vi.mocked(performance.now).mockRestore();
-  expect(execute.mock.calls.length).toBeLessThanOrEqual(1_024);
+  expect(execute.mock.calls.length).toBeLessThanOrEqual(320);
   await vi.waitUntil(() => execute.mock.calls.length === 5_000, { timeout: DEADLINE_MS });
 });
 
