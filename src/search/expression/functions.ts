@@ -1,9 +1,10 @@
 import { distanceBetween } from '../../types/geo/geohash.ts';
 import { fail, unsupported } from '../errors.ts';
 import { asPoint } from '../point.ts';
-import { trimBytes } from '../text/unicode.ts';
+import { changeAsciiCase } from '../text/unicode.ts';
 import { asNumber, asText, heapBytesOf, type Value } from '../value.ts';
 import { exp, log, log2 } from './exponentials.ts';
+import { countOccurrences, formatText, splitText } from './strings.ts';
 import { dayOfYear, formatTime, ISO_FORMAT, MAX_PATTERN_BYTES, parseTime } from './time-format.ts';
 
 type Call = (operands: readonly Value[]) => Value;
@@ -11,7 +12,6 @@ type Builtin = readonly [minOperands: number, maxOperands: number, call: Call];
 export type Functions = Readonly<Record<string, Builtin>>;
 
 const MAX_FORMATTED_BYTES = 16 << 20;
-const MAX_SPLIT_PARTS = 1_024;
 
 export function text(value: Value = null): string {
   return typeof value === 'string' ? value : fail('Invalid type for an argument of a function: expected a string');
@@ -45,47 +45,20 @@ function roundedDownTo(seconds: number): Builtin {
   return ofTime(date => seconds * Math.floor(date.getTime() / 1_000 / seconds));
 }
 
-/** Changes the case of the ASCII letters. @param from the first letter of their alphabet. */
-function shifted(bytes: string, from: 'a' | 'A', to: 'a' | 'A'): string {
-  const [first, shift] = [from.charCodeAt(0), to.charCodeAt(0) - from.charCodeAt(0)];
-  const copy = Buffer.from(bytes, 'latin1');
-  for (let i = 0; i < copy.length; i++) if (copy[i]! >= first && copy[i]! < first + 26) copy[i]! += shift;
-  return copy.toString('latin1');
-}
-
 function substr([value, from, length]: readonly Value[]): string {
   const [whole, start] = [text(value), number(from)];
   return start < -whole.length ? '' : whole.slice(start).slice(0, number(length));
 }
 
-function contains([value, part]: readonly Value[]): number {
-  const [whole, sought] = [text(value), text(part)];
-  if (sought === '') return whole.length + 1;
-  let count = 0;
-  for (let at = whole.indexOf(sought); at >= 0; at = whole.indexOf(sought, at + 1)) count++;
-  return count;
-}
-
 function format([template, ...values]: readonly Value[]): string {
   if (heapBytesOf([template!, values]) > MAX_FORMATTED_BYTES)
     fail(`ERR format takes at most ${MAX_FORMATTED_BYTES} bytes`);
-  return text(template).replace(/%.?/gs, specifier => {
-    if (specifier === '%%') return '%';
-    if (specifier !== '%s') fail('Unknown format specifier passed');
-    return values.length === 0 ? fail('Not enough arguments for format') : asText(values.shift() ?? '(null)');
-  });
+  const texts = values.map(value => asText(value ?? '(null)'));
+  return formatText(text(template), texts);
 }
 
 function split([value, separators = ',', stripped = ' ']: readonly Value[]): Value {
-  const whole = text(value);
-  const parts: string[] = [];
-  for (let start = 0, end = 0; end <= whole.length && parts.length < MAX_SPLIT_PARTS; end++) {
-    if (end < whole.length && !text(separators).includes(whole[end]!)) continue;
-    const part = trimBytes(whole.slice(start, end), text(stripped));
-    if (part !== '') parts.push(part);
-    start = end + 1;
-  }
-  return parts;
+  return splitText(text(value), value === '' ? '' : text(separators), text(stripped));
 }
 
 /** Each point is a string, or two numbers. @returns metres, with two decimals. */
@@ -107,12 +80,12 @@ export const FUNCTIONS: Functions = {
   exists: [1, 1, ([value]) => Number(value !== null)],
   geodistance: [2, 4, geodistance],
 
-  lower: ofText(bytes => shifted(bytes, 'A', 'a')),
-  upper: ofText(bytes => shifted(bytes, 'a', 'A')),
+  lower: ofText(bytes => changeAsciiCase(bytes, 'lower')),
+  upper: ofText(bytes => changeAsciiCase(bytes, 'upper')),
   to_str: [1, 1, ([value]) => asText(value!)],
   strlen: [1, 1, ([value]) => text(value).length],
   startswith: [2, 2, ([value, prefix]) => Number(text(value).startsWith(text(prefix)))],
-  contains: [2, 2, contains],
+  contains: [2, 2, ([value, part]) => countOccurrences(text(value), text(part))],
   substr: [3, 3, substr],
   format: [1, Number.POSITIVE_INFINITY, format],
   split: [1, 3, split],

@@ -1,4 +1,4 @@
-import { mapText } from '../text/unicode.ts';
+import { changeCase } from '../text/unicode.ts';
 import { compareValues, type Value } from '../value.ts';
 import { FUNCTIONS, type Functions, ofNumber, ofText, ofTime, text } from './functions.ts';
 import { arithmetic, comparisons, OPERATORS, type Operators } from './operators.ts';
@@ -37,8 +37,8 @@ export const AGGREGATION: Semantics = {
     exp: ofNumber(Math.exp),
     log: ofNumber(Math.log),
     log2: ofNumber(Math.log2),
-    lower: ofText(bytes => mapText(bytes, each => each.toLowerCase())),
-    upper: ofText(bytes => mapText(bytes, each => each.toUpperCase())),
+    lower: ofText(bytes => changeCase(bytes, 'lower')),
+    upper: ofText(bytes => changeCase(bytes, 'upper')),
   },
   allowsMissing: false,
   exists: value => value !== undefined && value !== null,

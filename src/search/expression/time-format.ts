@@ -1,5 +1,4 @@
 import { fail, unsupported } from '../errors.ts';
-import { trimBytes } from '../text/unicode.ts';
 
 /** The numeric conversions of C's `strftime` and `strptime`, in UTC. */
 
@@ -57,9 +56,14 @@ export function isoTimeOf(text: string, pattern: string, defaults: string): stri
   return iso;
 }
 
+/** Trims and collapses white space. It keeps only as many words as a pattern can match. */
+function spaced(text: string): string {
+  const words = text.split(/[ \t-\r]+/, MAX_PATTERN_BYTES);
+  return words.filter(word => word !== '').join(' ');
+}
+
 /** As in C, the defaults are the year 1900 and the day before the first. @returns Unix seconds; null if invalid. */
 export function parseTime(text: string, pattern: string): number | null {
-  const spaced = (each: string): string => trimBytes(each).replace(/[ \t-\r]+/g, ' ');
   const iso = isoTimeOf(spaced(text), spaced(pattern), '____-01-__T00:00:00');
   if (iso === null) return null;
   const read = (start: number, length = 2): number => Number(iso.slice(start, start + length));
