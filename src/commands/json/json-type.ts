@@ -1,6 +1,4 @@
-import { runAllSteps } from '../../lib/steps.ts';
 import { RdbFormatError } from '../../protocol/rdb/rdb-error.ts';
-import { Meter } from '../../types/dataset/meter.ts';
 import { cborToJson } from '../../types/json/cbor.ts';
 import { JSON_TYPE_NAME } from '../../types/json/document.ts';
 import { splitIntoChunks, textsOf } from '../../types/json/text/chunks.ts';
@@ -55,8 +53,6 @@ export const JSON_TYPE: ModuleType = {
   },
 
   toCommands(chunks) {
-    // A damaged backup may have pages of different ages.
-    const { text } = runAllSteps(parseJson(Buffer.concat([...textsOf(chunks)]), new Meter()));
-    return [['JSON.SET', '$', text]];
+    return [['JSON.SET', '$', Buffer.concat([...textsOf(chunks)])]];
   },
 };

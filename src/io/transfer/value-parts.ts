@@ -1,9 +1,15 @@
-import type { ModuleType } from '../../commands/modules/module-type.ts';
+import type { KeylessCommand, ModuleType } from '../../commands/modules/module-type.ts';
 import { MODULE_TYPES } from '../../commands/modules/module-types.ts';
+import { runAllSteps } from '../../lib/steps.ts';
 import { CommandError } from '../../protocol/resp/command-error.ts';
 import { isModuleType, type ValueType } from '../../storage/records/value-type.ts';
+import { Meter } from '../../types/dataset/meter.ts';
+import { JSON_TYPE_NAME } from '../../types/json/document.ts';
+import { splitIntoChunks, textsOf } from '../../types/json/text/chunks.ts';
+import { parseJson } from '../../types/json/text/parse-json.ts';
 import type { StreamId } from '../../types/streams/stream-id.ts';
 import { type BackupCollection, BrokenCollectionError, type ElementArgs } from '../backup/stored-collection.ts';
+import { jsonCommands } from './json-commands.ts';
 import { entriesAddedBy, type KeyRequest, streamRequests } from './stream-requests.ts';
 
 /** The limits on elements and bytes in one command. A larger element is sent alone. */
@@ -12,6 +18,9 @@ const MAX_BYTES = 1 << 20;
 
 /** A longer string is sent in chunks, since a strong keyspace with a voter of 0.4.0 accepts only 16 MiB. */
 export const MAX_ARGUMENT_BYTES = 15 << 20;
+
+/** Each command on a JSON document visits all its chunks, so it counts as at least this much of a transaction. */
+const JSON_COMMAND_BYTES = MAX_BYTES / 32;
 
 const ADD = { hash: 'HSET', list: 'RPUSH', set: 'SADD', zset: 'ZADD' } as const;
 
@@ -31,6 +40,8 @@ export interface ValuePart {
 export interface ChunkedValue {
   readonly type: ValueType;
   readonly parts: Iterable<ValuePart> | AsyncIterable<ValuePart>;
+  /** Instead of `parts`, the valid chunks of a JSON document. How that is divided depends on the target. */
+  readonly document?: () => readonly Buffer[];
 }
 
 /** Collects as many items as fit in one transaction. */
@@ -92,7 +103,33 @@ export function streamPart(requests: readonly KeyRequest[]): ValuePart {
  * @throws BrokenCollectionError while the parts are read.
  */
 export function storedValue(stored: BackupCollection, onDamagedEntry: (id: StreamId) => void): ChunkedValue {
+  if (stored.type === JSON_TYPE_NAME) return jsonValue(() => validChunksOf(stored));
   return { type: stored.type, parts: partsOf(stored, onDamagedEntry) };
+}
+
+/** A damaged backup may have pages of different ages. */
+function validChunksOf(stored: BackupCollection): readonly Buffer[] {
+  const chunks = Iterator.from(stored.read()).map(([chunk]) => Buffer.from(chunk!));
+  const meter = new Meter();
+  try {
+    const { text } = runAllSteps(parseJson(Buffer.concat([...textsOf(chunks)]), meter));
+    return runAllSteps(splitIntoChunks(text, 0, meter));
+  } catch (error) {
+    throw error instanceof CommandError ? new BrokenCollectionError(error.message) : error;
+  }
+}
+
+export function jsonValue(document: () => readonly Buffer[]): ChunkedValue {
+  return { type: JSON_TYPE_NAME, parts: [], document };
+}
+
+/** @param fits whether the target accepts the document in one command, which is much faster. */
+export function jsonParts(chunks: readonly Buffer[], fits: boolean): Iterable<ValuePart> {
+  if (fits) return moduleParts(MODULE_TYPES[JSON_TYPE_NAME], chunks);
+  // Merging a member takes a lookup, however short it is.
+  return commandParts(jsonCommands(chunks), command =>
+    command[0] === 'JSON.MERGE' ? MAX_BYTES : JSON_COMMAND_BYTES + lengthOfArgs(command),
+  );
 }
 
 function* partsOf(stored: BackupCollection, onDamagedEntry: (id: StreamId) => void): Generator<ValuePart> {
@@ -109,13 +146,20 @@ function* partsOf(stored: BackupCollection, onDamagedEntry: (id: StreamId) => vo
 }
 
 /** The whole value counts as one element. */
-export function* moduleParts(type: ModuleType, chunks: Iterable<Buffer>): Generator<ValuePart> {
+function* commandParts(
+  all: Iterable<KeylessCommand>,
+  lengthOf: (command: KeylessCommand) => number,
+): Generator<ValuePart> {
   let elements = 1;
+  for (const commands of batchesOf(all, lengthOf)) {
+    yield { requests: commands.map(command => key => command.toSpliced(1, 0, key)), elements };
+    elements = 0;
+  }
+}
+
+export function* moduleParts(type: ModuleType, chunks: Iterable<Buffer>): Generator<ValuePart> {
   try {
-    for (const commands of batchesOf(type.toCommands(chunks), lengthOfArgs)) {
-      yield { requests: commands.map(command => key => command.toSpliced(1, 0, key)), elements };
-      elements = 0;
-    }
+    yield* commandParts(type.toCommands(chunks), lengthOfArgs);
   } catch (error) {
     throw error instanceof CommandError ? new BrokenCollectionError(error.message) : error;
   }

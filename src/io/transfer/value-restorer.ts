@@ -7,7 +7,14 @@ import type { Request } from '../redis-client/resp-client.ts';
 import { uniqueKey } from './fenced-writer.ts';
 import { type Step, transaction } from './restore/restore-step.ts';
 import type { RestoreTarget } from './restore/restore-target.ts';
-import { type ChunkedValue, longString, MAX_ARGUMENT_BYTES, type ValuePart } from './value-parts.ts';
+import {
+  type ChunkedValue,
+  jsonParts,
+  lengthOfArgs,
+  longString,
+  MAX_ARGUMENT_BYTES,
+  type ValuePart,
+} from './value-parts.ts';
 
 /** The TTL of the temporary key, in case the restore is interrupted. */
 const LEFTOVER_MS = 3_600_000;
@@ -135,13 +142,20 @@ export class ValueRestorer {
     return { kind: 'unfit', reason: 'collections that are evicted before they are complete (see maxmemory)' };
   }
 
-  async #restoreAtomically(key: Uint8Array, { type, parts }: ChunkedValue, expiry: readonly Request[]): Promise<void> {
+  async #restoreAtomically(
+    key: Uint8Array,
+    { type, parts, document }: ChunkedValue,
+    expiry: readonly Request[],
+  ): Promise<void> {
     this.#slot = slotOf(key);
     this.#count = 0;
     this.#expiring = 0;
     this.#countedParts = 0;
     this.#hasGrown = false;
-    const last = await this.#growAllButLast(parts);
+    const chunks = document?.();
+    const last = await this.#growAllButLast(
+      chunks ? jsonParts(chunks, await this.#target.accepts(lengthOfArgs(chunks))) : parts,
+    );
     if (!this.#hasGrown && !last.isHuge) {
       const requests = transaction(['DEL', key], ...last.requests.map(request => request(key)), ...expiry);
       return this.#target.add({ requests, completesKey: true });

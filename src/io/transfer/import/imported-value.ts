@@ -31,6 +31,7 @@ import { NEWEST_VERSION } from '../../../protocol/redis/log-version.ts';
 import { CommandError } from '../../../protocol/resp/command-error.ts';
 import { isModuleType } from '../../../storage/records/value-type.ts';
 import { Meter } from '../../../types/dataset/meter.ts';
+import { JSON_TYPE_NAME } from '../../../types/json/document.ts';
 import type { ElementArgs } from '../../backup/stored-collection.ts';
 import type { RdbReader } from '../../rdb/rdb-reader.ts';
 import { type KeyRequest, RdbStreamRequests } from '../stream-requests.ts';
@@ -38,6 +39,7 @@ import {
   Batch,
   type ChunkedValue,
   collectionPart,
+  jsonValue,
   lengthOfArgs,
   lengthOfRequest,
   moduleParts,
@@ -99,10 +101,9 @@ async function readModuleValue(reader: RdbReader): Promise<ChunkedValue | Unsupp
   const fields = new ModuleFields();
   while (fields.add(await reader.read(readModuleField)));
   try {
-    return {
-      type: type.name,
-      parts: moduleParts(type, runAllSteps(type.fromRdb(fields.all, id.version, new Meter(), NEWEST_VERSION))),
-    };
+    const chunks = runAllSteps(type.fromRdb(fields.all, id.version, new Meter(), NEWEST_VERSION));
+    if (type.name === JSON_TYPE_NAME) return jsonValue(() => [...chunks]);
+    return { type: type.name, parts: moduleParts(type, chunks) };
   } catch (error) {
     if (!(error instanceof CommandError)) throw error;
     return { unsupported: `values of the module type ${id.name} (${error.message})` };
