@@ -56,6 +56,19 @@ export class StoredElements {
     for (const [{ size }] of this.#leavesOf(0, this.#encodings.layouts[0]!, true)) yield size;
   }
 
+  /** The leaves of a collection with one tree, for `readLeaf`. A packed collection has the single leaf `NO_PAGE`. */
+  *leafPages(): Generator<PageNumber> {
+    if (!isTree(this.#record)) return yield NO_PAGE;
+    for (const [, , page] of this.#leavesOf(0, this.#encodings.layouts[0]!, true)) yield page;
+  }
+
+  *readLeaf(page: PageNumber): Generator<StoredElement, void> {
+    if (page === NO_PAGE) return yield* this.#packed();
+    const input = readerOf(this.#pages.leaf(page, false));
+    const { size, layout } = readLeafHeader(input);
+    for (let left = size; left > 0; left--) yield this.#readElement(input, layout);
+  }
+
   #packed(): readonly StoredElement[] {
     const [range, all] = [rangeOf(this.#record), Number.POSITIVE_INFINITY];
     const elements: StoredElement[] = [];
@@ -86,7 +99,11 @@ export class StoredElements {
     }
   }
 
-  *#leavesOf(root: number, layout: Layout, isHeaderEnough: boolean): Generator<readonly [LeafHeader, ByteReader]> {
+  *#leavesOf(
+    root: number,
+    layout: Layout,
+    isHeaderEnough: boolean,
+  ): Generator<readonly [LeafHeader, ByteReader, PageNumber]> {
     let page = rootsIn(this.#record)[root] ?? NO_PAGE;
     // Brent's algorithm: a cycle returns to the page that was marked at the last power of two.
     for (let count = 1, marked = NO_PAGE; count === 1 || page !== NO_PAGE; count++) {
@@ -95,7 +112,7 @@ export class StoredElements {
       if (header.layout !== layout || header.size === 0 || page === marked)
         throw new MalformedMessageError(`page ${page} belongs to another collection`);
       if ((count & (count - 1)) === 0) marked = page;
-      yield [header, input];
+      yield [header, input, page];
       page = header.next;
     }
   }

@@ -2,7 +2,7 @@ import { encodeModuleValue } from '../../../commands/modules/module-types.ts';
 import { rangeOf } from '../../../lib/byte-range.ts';
 import { stable } from '../../../lib/own-bytes.ts';
 import type { Steps } from '../../../lib/steps.ts';
-import { ENCODED_PER_SLICE, PER_TASK } from '../../../lib/time-slices.ts';
+import { ENCODED_PER_SLICE } from '../../../lib/time-slices.ts';
 import { beginExpiringHash, EXPIRING_HASH } from '../../../protocol/rdb/expiring-hashes.ts';
 import type { KeyOutput } from '../../../protocol/rdb/file-output.ts';
 import { MODULE_VALUE } from '../../../protocol/rdb/module-values.ts';
@@ -19,11 +19,9 @@ import { CommandError } from '../../../protocol/resp/command-error.ts';
 import { MAX_INLINE_VALUE } from '../../../storage/hash-table/record-layout.ts';
 import { NEVER } from '../../../storage/records/record.ts';
 import { isModuleType, type ModuleTypeName, type ValueType } from '../../../storage/records/value-type.ts';
-import { TreeSortedMap } from '../../../types/collections/btree/tree-sorted-map.ts';
 import { type EachElement, visitElements } from '../../../types/collections/elements.ts';
 import { ENCODINGS } from '../../../types/collections/encodings.ts';
 import { hasDeadlines, isTree } from '../../../types/collections/open-collection.ts';
-import type { PageTable } from '../../../types/collections/pages/page-table.ts';
 import { StoredElements } from '../../../types/collections/stored-elements.ts';
 import type { LogTime } from '../../../types/dataset/execution-context.ts';
 import { Stream } from '../../../types/streams/stream.ts';
@@ -32,6 +30,7 @@ import { pairsOf, writeStreamState } from '../../../types/streams/stream-rdb.ts'
 import { EntryParts } from '../../../types/streams/stream-values.ts';
 import { CopyError } from '../../keyspace-copy.ts';
 import type { DatasetEncoder, EachRecord } from './dataset-encoder.ts';
+import { StreamMetadata } from './stream-metadata.ts';
 
 /** What a key, an element or a leaf counts as, besides its bytes. */
 const ITEM_BYTES = 128;
@@ -41,8 +40,6 @@ export interface KeySource {
   readonly db: number;
   /** That of the snapshot. */
   readonly time: LogTime;
-  /** Holds the consumer groups of one stream at a time. */
-  readonly scratch: PageTable;
   readonly hasFieldExpiry: boolean;
   isWanted(slot: number): boolean;
 }
@@ -181,24 +178,20 @@ export class KeyEncoder {
 
   /** The state and the groups come before the entries in the sorted map, and after them in the file. */
   *#writeStream(elements: StoredElements, begin: Begin): Steps<void> {
-    const { scratch } = this.#source;
-    const metadata = new TreeSortedMap(scratch);
     const startsNode = nodeSplitter();
     let [nodeCount, length] = [0, 0];
     let firstId: bigint | undefined;
     yield* this.#forEach(elements, (name, value) => {
-      if (name[0] !== ENTRIES[0]) return void metadata.set(name, value);
+      if (name[0] !== ENTRIES[0]) return;
       if (startsNode(value)) nodeCount++;
       length++;
       firstId ??= idIn(name, ENTRIES);
     });
-    const stream = new Stream(metadata);
+    const stream = new Stream(yield* StreamMetadata.of(elements, bytes => this.#spend(bytes)));
     const rest = new StreamOutput(stream.state.idempotency !== undefined, this.#output.value);
     begin(rest.encoding).count(nodeCount);
     yield* this.#writeNodes(elements, this.#output.value);
     for (const _ of writeStreamState(stream, { length, firstId }, rest, true)) yield;
-    metadata.release();
-    while (scratch.freeReleased(PER_TASK.records) === PER_TASK.records) yield;
   }
 
   *#writeNodes(elements: StoredElements, out: RdbOutput): Steps<void> {

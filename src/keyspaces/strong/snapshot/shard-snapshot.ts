@@ -3,7 +3,6 @@ import { Reservation, type WorkingMemory } from '../../../lib/working-memory.ts'
 import type { KeyOutput } from '../../../protocol/rdb/file-output.ts';
 import { slotFilter } from '../../../protocol/redis/slots.ts';
 import { encodeCatalog } from '../../../search/schema/catalog.ts';
-import { PageTable } from '../../../types/collections/pages/page-table.ts';
 import type { LogTime } from '../../../types/dataset/execution-context.ts';
 import { CopyError, type CopyFilter, type CopySteps } from '../../keyspace-copy.ts';
 import { encodeFeeds } from '../change-feeds/definitions.ts';
@@ -39,7 +38,6 @@ export class LocalSnapshot implements ShardSnapshot {
   /** Those that have yet to be read, by the index of their database. */
   readonly #datasets = new Map<number, DatasetEncoder>();
   readonly #time: LogTime;
-  readonly #scratch: PageTable;
   #held: Reservation | undefined;
 
   /** The state machine must be between two log entries. */
@@ -58,7 +56,6 @@ export class LocalSnapshot implements ShardSnapshot {
       ...(id === ROOT_SHARD && { catalog: encodeCatalog(catalog), feeds: encodeFeeds(feeds) }),
     };
     this.#time = { ...replica.header.time };
-    this.#scratch = new PageTable({ hashKey: databases.at(0).store.hashKey });
     for (const each of databases.filled) this.#datasets.set(each.dbIndex, new DatasetEncoder(each, true, () => {}));
   }
 
@@ -71,7 +68,7 @@ export class LocalSnapshot implements ShardSnapshot {
     // A key in a slot that the shard does not own may have arrived only in part.
     const isOwned = slotFilter(this.summary.slots);
     const isWanted = (slot: number): boolean => isOwned(slot) && request.isWanted(slot);
-    const source = { time: this.#time, scratch: this.#scratch, hasFieldExpiry, isWanted };
+    const source = { time: this.#time, hasFieldExpiry, isWanted };
     for (const dbIndex of this.#datasets.keys()) if (!databases.has(firstDb + dbIndex)) this.#release(dbIndex);
     const encoders = new Map<number, KeyEncoder>();
     for (const [dbIndex, dataset] of this.#datasets)
