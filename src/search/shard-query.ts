@@ -46,7 +46,7 @@ export function readIndex(defined: IndexView, read: IndexRead): Steps<readonly B
 }
 
 /** Each yields a part, and all must see the same state. Undefined for a command that is no query. */
-function queriesOf(command: string, args: readonly string[]): readonly Retrieval[] | undefined {
+export function queriesOf(command: string, args: readonly string[]): readonly Retrieval[] | undefined {
   if (command === 'ft.search') return [new SearchRequest(args)];
   if (command === 'ft.aggregate') return [new AggregateRequest(args)];
   if (command !== 'ft.hybrid') return undefined;

@@ -269,6 +269,18 @@ describe('A transaction that searches during a build', () => {
     expect(searcher.pipeline(['EXEC'])).toMatch(/:2000$/);
   });
 
+  it.for(['READWRITE', 'READONLY'])('is discarded after its TIMEOUT, with %s', mode => {
+    const last = mode === 'READONLY' ? 'GET k' : 'SET k first';
+    const { client, searcher } = startTransaction([mode, 'MULTI', `${COUNT} TIMEOUT 10`, last, 'EXEC']);
+    expect(searcher.pipeline(['EXEC'])).toMatch(/-EXECABORT .*Timeout limit was reached: the index is \d+% built$/);
+    expect(client.call('GET k')).toBe('$-1');
+  });
+
+  it('waits if one of its queries would', () => {
+    const { searcher } = startTransaction(['MULTI', 'FT.SEARCH i timeout', `${COUNT} TIMEOUT 10`, 'EXEC']);
+    expect(searcher.pipeline(['EXEC'])).toContain('*2 *1 :0');
+  });
+
   it('is discarded if its client leaves', () => {
     const { client, searcher } = startTransaction();
     searcher.session.connection.hasEndedInput = true;

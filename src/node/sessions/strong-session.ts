@@ -301,7 +301,8 @@ export class StrongSession implements StrongTransactions, RequestOwner {
     const waitError = this.#indexWait?.error;
     // The client's later commands would be just as late.
     if (waitError === ABANDONED) this.#connection.closeAfterReply();
-    const mayIgnore = isRead && this.#connection.isReadOnly && waitError !== ABANDONED;
+    const mayIgnore =
+      isRead && this.#connection.isReadOnly && waitError !== ABANDONED && !waitError?.startsWith('EXECABORT');
     const error = (watched && errorOfWatch(watched, database)) ?? (mayIgnore ? undefined : waitError);
     this.unwatch();
     if (error !== undefined) {
