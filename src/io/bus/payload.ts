@@ -1,4 +1,5 @@
 import { Packr } from 'msgpackr';
+import { ownCopy } from '../../lib/own-bytes.ts';
 
 /** No records, no structure cloning, no maps as plain objects: a peer's bytes become plain data and nothing else. */
 const packr = new Packr({ useRecords: false, mapsAsObjects: false, moreTypes: false });
@@ -7,7 +8,8 @@ const MAX_DEPTH = 4;
 
 /** A handshake payload: MessagePack arrays of strings, binary, numbers and booleans. */
 export function encodePayload(fields: readonly unknown[]): Buffer {
-  return packr.pack(fields);
+  // A link keeps its handshake, and msgpackr's buffer is as large as the largest message of the process.
+  return ownCopy(packr.pack(fields));
 }
 
 /** @returns the fields, or undefined when `bytes` is not exactly one payload. */

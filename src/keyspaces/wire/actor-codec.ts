@@ -1,5 +1,6 @@
 import type { ActorIndex, Actors } from '../../cluster/clocks/actors.ts';
 import { type ByteReader, MalformedMessageError } from '../../lib/byte-reader.ts';
+import { ownCopy } from '../../lib/own-bytes.ts';
 
 /** A dot's length prefix for the actor's name is one byte. */
 const MAX_NAME_BYTES = 255;
@@ -24,7 +25,7 @@ export class ActorCodec {
   encode(actor: ActorIndex): Uint8Array {
     let name = this.#names[actor];
     if (name === undefined) {
-      name = Buffer.from(this.#actors.nameOf(actor));
+      name = ownCopy(Buffer.from(this.#actors.nameOf(actor)));
       this.#names[actor] = name;
     }
     return name;

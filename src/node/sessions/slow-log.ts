@@ -1,5 +1,6 @@
 import type { Connection } from '../../commands/core/connection.ts';
 import type { SlowCommand, SlowCommands } from '../../commands/server-interfaces/stats.ts';
+import { ownCopy } from '../../lib/own-bytes.ts';
 
 /** As in Redis: an entry has at most 32 arguments, and 128 bytes of each. */
 const MAX_ARGUMENTS = 32;
@@ -79,9 +80,9 @@ function truncate(args: readonly Buffer[]): readonly Buffer[] {
   const isLong = args.length > MAX_ARGUMENTS;
   const shown = args.slice(0, isLong ? MAX_ARGUMENTS - 1 : MAX_ARGUMENTS).map(argument => {
     const left = argument.length - MAX_ARGUMENT_BYTES;
-    if (left <= 0) return Buffer.from(argument);
+    if (left <= 0) return argument;
     return Buffer.concat([argument.subarray(0, MAX_ARGUMENT_BYTES), Buffer.from(`... (${left} more bytes)`)]);
   });
   if (isLong) shown.push(Buffer.from(`... (${args.length - shown.length} more arguments)`));
-  return shown;
+  return shown.map(ownCopy);
 }

@@ -3,6 +3,7 @@ import type { FunctionAccess, LibraryPolicy, ListedLibraries } from '../../comma
 import { matchesGlob } from '../../commands/core/glob.ts';
 import type { Executor } from '../../commands/execution/executor.ts';
 import { checkPayload } from '../../commands/keys/payload-check.ts';
+import { ownCopy } from '../../lib/own-bytes.ts';
 import { sha1Hex } from '../../lib/sha.ts';
 import { LIBRARY } from '../../protocol/rdb/file-items.ts';
 import { Payload } from '../../protocol/rdb/payload.ts';
@@ -87,7 +88,7 @@ export class Functions implements FunctionAccess {
     if (error !== undefined) throw new CommandError(`ERR ${Buffer.from(error, 'latin1')}`);
     if (functions.length === 0) throw new CommandError('ERR No functions registered');
     // Copy the code, so that its log entry is not retained.
-    return { name, code: Buffer.from(code), sha, steps, functions };
+    return { name, code: ownCopy(code), sha, steps, functions };
   }
 
   delete(name: string): void {

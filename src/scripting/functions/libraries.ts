@@ -1,5 +1,6 @@
 import type { ByteReader } from '../../lib/byte-reader.ts';
 import type { ByteWriter } from '../../lib/byte-writer.ts';
+import { ownCopy } from '../../lib/own-bytes.ts';
 import { sha1Hex } from '../../lib/sha.ts';
 import { SCRIPT_FLAGS, type ScriptFlag } from '../scripts/shebang.ts';
 
@@ -36,7 +37,7 @@ export function writeLibrary(out: ByteWriter, { name, code, steps, functions }: 
 
 export function readLibrary(input: ByteReader): Library {
   const name = input.text();
-  const code = Buffer.from(input.bytes());
+  const code = ownCopy(input.bytes());
   const steps = input.u32();
   const functions = Array.from({ length: input.count(4) }, () => readFunction(input));
   return { name, code, sha: sha1Hex(code), steps, functions };
@@ -46,7 +47,7 @@ function readFunction(input: ByteReader): LibraryFunction {
   const name = input.text();
   const bits = input.u8();
   const flags = SCRIPT_FLAGS.filter((_, i) => bits & (1 << i));
-  const description = input.u8() === 1 ? Buffer.from(input.bytes()) : undefined;
+  const description = input.u8() === 1 ? ownCopy(input.bytes()) : undefined;
   return { name, description, flags };
 }
 

@@ -1,4 +1,5 @@
 import { assert } from '../../lib/assert.ts';
+import { ownCopy } from '../../lib/own-bytes.ts';
 import { type Lua, REGISTRY } from '../lua/lua.ts';
 import { SCRIPT_FLAGS } from '../scripts/shebang.ts';
 import type { LibraryFunction } from './libraries.ts';
@@ -154,7 +155,7 @@ export function functionsIn(lua: Lua): readonly LibraryFunction[] {
   lua.pushNil();
   for (; lua.next(-2); lua.pop()) {
     const name = field(lua, 'name', () => lua.text(-1));
-    const description = field(lua, 'description', () => (lua.isGiven(-1) ? lua.bytes(-1) : undefined));
+    const description = field(lua, 'description', () => (lua.isGiven(-1) ? ownCopy(lua.bytes(-1)) : undefined));
     const flags = field(lua, 'flags', () => SCRIPT_FLAGS.filter(flag => field(lua, flag, () => lua.isGiven(-1))));
     functions.push({ name, description, flags });
   }

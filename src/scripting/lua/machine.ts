@@ -1,4 +1,5 @@
 import { assert } from '../../lib/assert.ts';
+import { ownCopy } from '../../lib/own-bytes.ts';
 import { SINCE } from '../../protocol/redis/log-version.ts';
 import { DEFAULT_BUFFER_LIMIT, Lua } from './lua.ts';
 import { type Image, type LuaMemory, PAGE_BYTES } from './memory-image.ts';
@@ -282,7 +283,7 @@ export class LuaMachine {
     });
     const taken = steps - Math.max(0, instance.exports.fuel.value);
     if (fault !== undefined || error !== undefined) return { steps: taken, error: fault ?? error! };
-    return { ...instance.memory.capture(), source: Buffer.from(source), steps: taken };
+    return { ...instance.memory.capture(), source: ownCopy(source), steps: taken };
   }
 
   /**

@@ -18,7 +18,7 @@ export function writeScript(out: ByteWriter, { isLoaded, number, source }: Cache
 }
 
 export function readScript(input: ByteReader): CachedScript {
-  return { isLoaded: input.u8() === 1, number: input.f64(), source: Buffer.from(input.bytes()) };
+  return { isLoaded: input.u8() === 1, number: input.f64(), source: ownCopy(input.bytes()) };
 }
 
 /** As in Redis 7.4 and later, so that clients that keep generating new scripts cannot fill the cache. */

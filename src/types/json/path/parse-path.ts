@@ -1,3 +1,4 @@
+import { ownCopy } from '../../../lib/own-bytes.ts';
 import { CommandError } from '../../../protocol/resp/command-error.ts';
 import { MAX_PATH_BYTES } from '../limits.ts';
 import { numberIn } from '../text/numbers.ts';
@@ -195,7 +196,7 @@ class PathParser {
 }
 
 function nameSelector(name: string): Selector {
-  return { kind: 'name', name: Buffer.from(JSON.stringify(name)) };
+  return { kind: 'name', name: ownCopy(Buffer.from(JSON.stringify(name))) };
 }
 
 function joined(kind: 'and' | 'or', tests: readonly Test[]): Test {
