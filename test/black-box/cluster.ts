@@ -23,6 +23,7 @@ export interface ClusterOptions extends Layout {
   readonly directory: string;
   /** Whether each data directory is on a file system of its own, which can fill up. */
   readonly hasVolumes: boolean;
+  readonly takesHeapSnapshots?: boolean;
   /** More flags for every node. */
   readonly settings?: readonly string[];
 }
@@ -60,7 +61,8 @@ export class Cluster {
         ...(dataDir === undefined ? [] : ['--data-dir', dataDir, '--backup-dir', this.backupDir]),
       ];
       const logFile = join(directory, `${name}.log`);
-      return new NodeProcess({ name, port, httpPort, dataDir, command, logFile }, watchdog);
+      const heapSnapshotDir = options.takesHeapSnapshots ? join(directory, `${name}-heap`) : undefined;
+      return new NodeProcess({ name, port, httpPort, dataDir, command, logFile, heapSnapshotDir }, watchdog);
     });
   }
 

@@ -15,6 +15,7 @@ interface Options {
   readonly steps: number;
   readonly faults?: FaultName[];
   readonly soak?: number;
+  readonly heapSnapshots?: true;
   readonly shards?: number[];
   readonly reads?: string;
   readonly deadline?: number;
@@ -32,6 +33,7 @@ const options = new Command('npm run test:black-box --')
     'one long round with disks, BullMQ, churn and a kill every minute, after any resharding; memory must level off',
     parseNumber,
   )
+  .option('--heap-snapshots', 'in a soak, also judge the live memory of the node that is never killed')
   .option(
     '--shards <list>',
     'reshard five nodes with disks to each of these counts, with BullMQ and a kill every 20 s',
@@ -74,6 +76,7 @@ async function passes(seed: number): Promise<boolean> {
       seed,
       steps: options.steps,
       soakMinutes: options.soak,
+      takesHeapSnapshots: options.heapSnapshots,
       shards: options.shards,
       reads: options.reads,
       faults: options.faults?.filter(name => FAULTS[name].fits(layout)),

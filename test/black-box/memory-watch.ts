@@ -1,11 +1,8 @@
 import { getOrCreate } from '../../src/lib/get-or-create.ts';
-import { trendOf } from './memory-trend.ts';
+import { MIN_JUDGED_MINUTES, trendOf } from './memory-trend.ts';
 import type { NodeProcess } from './node-process.ts';
 import type { Stage } from './stage.ts';
 import { Finding } from './watchdog.ts';
-
-/** In a shorter run the warm-up outlasts the first third. */
-const MIN_JUDGED_MINUTES = 30;
 
 type Gauge = (infoField: (name: string) => number) => number;
 
@@ -25,8 +22,7 @@ export class MemoryWatch {
   }
 
   async sample(): Promise<void> {
-    const info = await this.#node.visit(0, connection => connection.must('INFO', 'everything'));
-    const field = (name: string): number => Number(new RegExp(`^${name}:(\\d+)`, 'm').exec(info)![1]);
+    const field = await this.#node.memoryInfo();
     for (const [name, gauge] of Object.entries(GAUGES))
       getOrCreate(this.#samplesMib, name, () => []).push(Math.round(gauge(field) / 2 ** 20));
   }

@@ -13,6 +13,8 @@ export interface NodeSettings {
   /** The executable and its arguments. */
   readonly command: readonly string[];
   readonly logFile: string;
+  /** Where SIGUSR2 makes it write heap snapshots. */
+  readonly heapSnapshotDir?: string | undefined;
 }
 
 /** A node's process. It is a finding if it exits by itself, or logs an error that no injected fault explains. */
@@ -50,8 +52,15 @@ export class NodeProcess {
   /** @param flags for this start only. */
   start(flags: readonly string[] = []): void {
     if (this.#watchdog.isStopped) return;
-    const env = { ...cleanEnvironment(), ...NODE_ENVIRONMENT, COTERIE_POISON_BUFFERS: '1' };
-    const command = [process.execPath, ...NODE_FLAGS, ...this.settings.command, ...flags];
+    const { heapSnapshotDir } = this.settings;
+    const probe = heapSnapshotDir === undefined ? [] : ['--import', import.meta.resolve('./snapshot-probe.ts')];
+    const env = {
+      ...cleanEnvironment(),
+      ...NODE_ENVIRONMENT,
+      COTERIE_POISON_BUFFERS: '1',
+      HEAP_SNAPSHOTS: heapSnapshotDir,
+    };
+    const command = [process.execPath, ...NODE_FLAGS, ...probe, ...this.settings.command, ...flags];
     const node = new Subprocess(command, { env, keepsOnlyTail: true });
     node.onLine(line => this.#logged(line));
     void node.ended.then(({ status, signal }) => {
@@ -77,7 +86,7 @@ export class NodeProcess {
       throw new Finding(`${this.name} exited with ${exit.status ?? exit.signal} after SIGTERM`);
   }
 
-  signal(signal: 'SIGSTOP' | 'SIGCONT'): void {
+  signal(signal: 'SIGSTOP' | 'SIGCONT' | 'SIGUSR2'): void {
     this.#process?.child.kill(signal);
   }
 
@@ -98,6 +107,12 @@ export class NodeProcess {
     } finally {
       connection.close();
     }
+  }
+
+  /** The numeric fields of `INFO memory`. */
+  async memoryInfo(): Promise<(field: string) => number> {
+    const info = await this.visit(0, connection => connection.must('INFO', 'memory'));
+    return field => Number(new RegExp(`^${field}:(\\d+)`, 'm').exec(info)![1]);
   }
 
   /** How often it had a reason to close all connections to this database. */

@@ -36,6 +36,8 @@ export interface RoundOptions {
   readonly steps: number;
   /** Makes the round a soak of this length, with disks: BullMQ and `churnWorkloads` run too. */
   readonly soakMinutes?: number | undefined;
+  /** In a soak. They raise the node's resident memory. */
+  readonly takesHeapSnapshots?: boolean | undefined;
   /** Makes the round reshard five nodes with disks to each of these counts, with BullMQ and kills. */
   readonly shards?: readonly number[] | undefined;
   /** The nodes' `reads` setting. */
@@ -94,10 +96,11 @@ export async function runRound(options: RoundOptions): Promise<Tally> {
   const interrupt = (): void => watchdog.fail(signal!.reason);
   signal?.addEventListener('abort', interrupt);
   const redis = await RedisProcess.start(...REDIS_SETTINGS);
+  const { takesHeapSnapshots = false } = options;
   const hasVolumes = faults.includes('full-disk');
   const readFlags = reads === undefined ? [] : ['--reads', reads];
   const cluster = await Cluster.create(
-    { ...layout, program, directory, hasVolumes, settings: [...NODE_SETTINGS, ...readFlags] },
+    { ...layout, program, directory, hasVolumes, takesHeapSnapshots, settings: [...NODE_SETTINGS, ...readFlags] },
     watchdog,
   );
   const spare = await Cluster.create(
@@ -154,6 +157,7 @@ export async function runRound(options: RoundOptions): Promise<Tally> {
       soakMinutes === undefined ? `--faults ${faults.join() || 'none'}` : `--soak ${soakMinutes}`,
       ...(shards ? [`--shards ${shards}`] : []),
       ...readFlags,
+      ...(takesHeapSnapshots ? ['--heap-snapshots'] : []),
     ].join(' ');
     const stepMs = Math.round(clockBaseMs() - firstClockBaseMs);
     report = [

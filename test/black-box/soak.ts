@@ -1,3 +1,4 @@
+import { HeapWatch } from './heap-watch.ts';
 import type { Load, Workload } from './load.ts';
 import { MemoryWatch } from './memory-watch.ts';
 import type { NodeProcess } from './node-process.ts';
@@ -13,6 +14,7 @@ const KILL_INTERVAL_MS = 60_000;
 const KILLS_UNTIL_DELETION = 3;
 const FREEZE_MS = 4_000;
 const SAMPLES_PER_KILL = 12;
+const KILLS_PER_HEAP_SNAPSHOT = 5;
 
 /** The workloads that only a soak has. Each keeps creating and discarding something that a node could leak. */
 export function churnWorkloads(stage: Stage, rng: Rng): Workload[] {
@@ -27,6 +29,7 @@ export async function soak(stage: Stage, load: Load, rng: Rng, minutes: number):
   const { cluster, watchdog, tally, uncertainKeys } = stage;
   const survivor = await cluster.leader();
   const memory = new MemoryWatch(survivor);
+  const heap = cluster.options.takesHeapSnapshots ? new HeapWatch(stage, survivor) : undefined;
   const abandonedCounts: number[] = [];
   const startMs = performance.now();
   for (let kill = 1; kill <= minutes; kill++) {
@@ -36,6 +39,12 @@ export async function soak(stage: Stage, load: Load, rng: Rng, minutes: number):
       await memory.sample();
     }
     stage.disturbances++;
+    if (heap !== undefined && kill % KILLS_PER_HEAP_SNAPSHOT === 0) {
+      await load.stop();
+      await heap.sample();
+      await cluster.untilHealthy();
+      load.start();
+    }
     if (kill % 2 === 1) await depose(stage, survivor);
     const leader = await cluster.leader();
     const followers = cluster.nodes.filter(node => node !== leader && node !== survivor);
@@ -50,6 +59,7 @@ export async function soak(stage: Stage, load: Load, rng: Rng, minutes: number):
     const [from = 0, to = 0] = [-2, -1].map(offset => abandonedCounts.at(offset - KILLS_UNTIL_DELETION));
     await deleteKeys(leader, [...uncertainKeys].slice(from, to));
   }
+  heap?.judge(minutes);
   memory.judge(stage, minutes);
 }
 
