@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { configSchema } from '../../src/config/schema.ts';
 import { settings } from '../../src/config/setting.ts';
+import { SLOW } from '../support/long.ts';
 import { temporaryDirectory } from '../support/temporary-directory.ts';
 import { CoterieProcess, coterie } from './coterie-process.ts';
 
@@ -69,7 +70,7 @@ describe('--help', () => {
   });
 });
 
-describe('a port in use is one line and exit status 1', () => {
+describe('a port in use is one line and exit status 1', SLOW, () => {
   let holder: Server;
   let port = 0;
   beforeAll(async () => {

@@ -123,7 +123,7 @@ it('log-level: error omits lower levels', SLOW, async () => {
   expect(node.stdout).toBe('');
 });
 
-it('a node that is reachable without a secret logs a warning, and never logs a secret', async () => {
+it('a node that is reachable without a secret logs a warning, and never logs a secret', SLOW, async () => {
   const { node } = await start(['--bind', '0.0.0.0', '--bus-bind', '127.0.0.1'], { COTERIE_CLUSTER_SECRET: 'hunter2' });
   node.child.kill('SIGTERM');
   await node.ended;

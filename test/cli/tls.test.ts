@@ -59,7 +59,7 @@ describe('with a coterie cluster that accepts only TLS', () => {
     expect(await coterie(['status', '--serving'], env)).toMatchObject({ status: 0, stderr: '' });
   });
 
-  it('backup --all reaches every node, and restore brings a key back', async () => {
+  it('backup --all reaches every node, and restore brings a key back', SLOW, async () => {
     await until('a key is set', async () => (await send(['SELECT', '1'], ['SET', 'kept', 'v']))[1] === 'OK');
     const { stdout, stderr } = await coterie(['backup', 'b1', '--all', ...node, ...TLS]);
     const paths = [...stdout.matchAll(/^n[12]: (.*)$/gm)].map(match => match[1]!);
@@ -69,7 +69,7 @@ describe('with a coterie cluster that accepts only TLS', () => {
     expect(await send(['SELECT', '1'], ['GET', 'kept'])).toEqual(['OK', 'v']);
   });
 
-  it.runIf(hasRedisTls())('import reads from a Redis with TLS and its own CA', async () => {
+  it.runIf(hasRedisTls())('import reads from a Redis with TLS and its own CA', SLOW, async () => {
     const redisPort = await freePortRange(1);
     const redis = await RedisProcess.start(
       ...flagsOf({ ...foreign.settingsFor('redis'), 'tls-port': redisPort, 'repl-diskless-sync-delay': 0 }),
@@ -115,7 +115,7 @@ it('status --tls reports that a port does not speak TLS', SLOW, async () => {
   expect(stderr).toContain('speak TLS');
 });
 
-it.each(['start', 'cluster'])('%s exits with status 2 and one line if a file cannot be used', async command => {
+it.each(['start', 'cluster'])('%s exits with status 2 and one line if a file cannot be used', SLOW, async command => {
   const process = new CoterieProcess([command, ...flagsOf({ ...FILES, 'tls-cluster': 'yes', 'tls-key-file': 'none' })]);
   expect(await process.ended).toMatchObject({ status: 2 });
   expect(process.stderr).toBe('coterie: tls-key-file: "none" cannot be read (ENOENT); expected a PEM file\n');

@@ -69,7 +69,7 @@ describe.runIf(hasRedis72())('Random commands', () => {
     }
   });
 
-  it('differ only as docs/using/compatibility.md says, which `npm run compatibility` writes', async () => {
+  it('differ only as docs/using/compatibility.md says, which `npm run compatibility` writes', SLOW, async () => {
     const written = readFileSync(new URL('../../docs/using/compatibility.md', import.meta.url), 'utf8');
     expect(await compatibilityDocument(comparison)).toBe(written);
   });

@@ -67,7 +67,7 @@ describe.runIf(hasRedis8())('What Redis has added since 7.2, compared with Redis
     await expectSame([get, stop, start, start, reset, ...traffic, get, stop, 'GET a', get, reset, get], protocol);
   });
 
-  it.for(['strings', 'streams'] as const)('has the same replies and keyspace events for %s', async subject => {
+  it.for(['strings', 'streams'] as const)('has the same replies and keyspace events for %s', SLOW, async subject => {
     const events = ['CONFIG SET notify-keyspace-events EAnm', 'PSUBSCRIBE __keyevent@3__:*'];
     for (const seed of seedRange(500, 8)) {
       const [protocol, begin] = seed % 2 === 0 ? ['2', []] : ['3', events];
@@ -125,7 +125,7 @@ describe.runIf(hasRedis8())('What Redis has added since 7.2, compared with Redis
     ]);
   });
 
-  it('restores the producers and released entries that either has dumped', async () => {
+  it('restores the producers and released entries that either has dumped', SLOW, async () => {
     const duplicate = 'XADD s IDMPAUTO auto * a 1 b 2 a 1 c 3';
     for (const seed of seedRange(50, 2)) {
       const lines = [duplicate, 'XADD s * f v', 'XGROUP CREATE s late 0', 'XREADGROUP GROUP late c STREAMS s >'];

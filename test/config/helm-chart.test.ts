@@ -4,6 +4,7 @@ import { parse, parseAllDocuments } from 'yaml';
 import { CHART, hasHelm, helm, plainManifest } from '../../scripts/write-manifest.ts';
 import { type Config, ConfigError } from '../../src/config/config.ts';
 import { parseConfig } from '../../src/config/parse-config.ts';
+import { SLOW } from '../support/long.ts';
 import { readFile } from '../support/read-file.ts';
 
 const EVERYTHING = [
@@ -47,7 +48,7 @@ describe.runIf(hasHelm())('The Helm chart', () => {
     expect(readFile('deploy/kubernetes/coterie.yaml')).toBe(plainManifest());
   });
 
-  it('enables the archive, with a size for each node that shares a volume', () => {
+  it('enables the archive, with a size for each node that shares a volume', SLOW, () => {
     const shared = 'archive.enabled=true,backups.existingClaim=shared';
     expect(() => render(shared)).toThrow('set archive.maxSize');
     const find = render(`${shared},archive.maxSize=1gb,archive.retention=1h,archive.sidecars[0].name=rclone`);
@@ -91,12 +92,12 @@ describe.runIf(hasHelm())('The Helm chart', () => {
     expect(find('CronJob').spec.schedule).toBe('@daily');
   });
 
-  it('restarts no pod when only the number of replicas changes', () => {
+  it('restarts no pod when only the number of replicas changes', SLOW, () => {
     const [three, five] = ['replicas=3', 'replicas=5'].map(values => render(values)('StatefulSet').spec.template);
     expect(five).toEqual(three);
   });
 
-  it('lets no pods that kubectl has added bootstrap a cluster without pod 0', () => {
+  it('lets no pods that kubectl has added bootstrap a cluster without pod 0', SLOW, () => {
     const script: string = render('replicas=1')('StatefulSet').spec.template.spec.containers[0].args[2];
     const expectedBy = (ordinal: number, configured: number): number => {
       const probe = `uname() { echo cache-coterie-${ordinal}; }\n${script.replace(/exec .*/, 'printenv COTERIE_EXPECT_NODES')}`;

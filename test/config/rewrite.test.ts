@@ -2,6 +2,7 @@ import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { parseDirectives } from '../../src/config/redis/directive-syntax.ts';
 import { rewriteDirectives } from '../../src/config/redis/rewrite.ts';
+import { SLOW } from '../support/long.ts';
 
 const rewrite = (text: string, directives: Record<string, string[][]>) =>
   rewriteDirectives(text, new Map(Object.entries(directives)));
@@ -22,7 +23,7 @@ it('a directive that is new, or that an include could override, goes to the end,
   ]);
 });
 
-it('any value is read back as it was written', () => {
+it('any value is read back as it was written', SLOW, () => {
   fc.assert(
     fc.property(fc.array(fc.oneof(fc.string(), fc.string({ unit: 'binary' })), { minLength: 1 }), args => {
       expect(parseDirectives(rewrite('', { dir: [args] }), 'redis.conf')).toMatchObject([{ name: 'dir', args }]);

@@ -179,7 +179,7 @@ describe('A strong keyspace with sixteen databases', () => {
   it.each([
     ['SET k changed', '*1\r\n$1\r\nk\r\n'],
     ['SWAPDB 8 9', '_\r\n'],
-  ])('invalidates a tracked key after %s', async (command, keys) => {
+  ])('invalidates a tracked key after %s', SLOW, async (command, keys) => {
     for (const node of cluster.nodes.keys()) {
       // Every voter has then applied the earlier writes, and reported them.
       for (const each of cluster.nodes.keys()) await run(connectTo(each), 'GET k');

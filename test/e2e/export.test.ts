@@ -40,7 +40,7 @@ describe.runIf(hasRedis())('An export', () => {
 
   const exporting = (...args: readonly string[]) => coterie(['export', '-p', `${port}`, ...args]);
 
-  it('has all keyspaces, types, expiries, consumer groups and functions, by each of the three ways', async () => {
+  it('has all keyspaces, types, expiries, consumer groups and functions, by each of the three ways', SLOW, async () => {
     await fill(twin.client, 120);
     const map = Array.from({ length: 13 }, (_, db) => `${db}=${db + 3}`).join(',');
     expect(await coterie(['import', '-p', `${port}`, '--map', map, twin.url])).toMatchObject({ status: 0 });
@@ -123,7 +123,7 @@ describe.runIf(hasRedis())('An export', () => {
     socket.destroy();
   });
 
-  it('to Redis 7.2 is refused while hash fields expire, unless their expiry is dropped', async () => {
+  it('to Redis 7.2 is refused while hash fields expire, unless their expiry is dropped', SLOW, async () => {
     await strong.hset('h', 'a', 1, 'b', 2);
     await strong.call('HEXPIRE', 'h', 3_600, 'FIELDS', 1, 'a');
     const path = join(temporaryDir(), 'dump.rdb');
@@ -141,7 +141,7 @@ describe.runIf(hasRedis())('An export', () => {
     expect(await twin.client.hgetall('h')).toEqual({ a: '1', b: '2' });
   });
 
-  it('fails if Redis evicts keys meanwhile', async () => {
+  it('fails if Redis evicts keys meanwhile', SLOW, async () => {
     await strong.eval("for i = 1, 400 do redis.call('SET', i, string.rep('x', 20000)) end", 0);
     const cache = await started('--maxmemory', '6mb', '--maxmemory-policy', 'allkeys-lru');
     const { status, stderr } = await exporting(`${cache.url}/0`);

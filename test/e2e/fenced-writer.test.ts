@@ -81,7 +81,7 @@ async function restoreOver(connection: Connection, db: number, withList: boolean
   return target.report;
 }
 
-it('a restore survives unknown outcomes, adds no element twice, and overwrites no later write', async () => {
+it('a restore survives unknown outcomes, adds no element twice, and overwrites no later write', SLOW, async () => {
   const moments: readonly Moment[] = ['at once', 'just before its retry', 'after the restore'];
   await Promise.all(
     moments.map(async (moment, i) => {

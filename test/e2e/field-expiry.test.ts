@@ -56,7 +56,7 @@ describe('Hash fields that expire', () => {
   });
   beforeEach(() => client.flushall());
 
-  it('take their key with them, without being accessed', async () => {
+  it('take their key with them, without being accessed', SLOW, async () => {
     expect(await client.call('HSETEX', 'h', 'PX', 20, 'FIELDS', 1, 'a', 'x'.repeat(1 << 20))).toBe(1);
     await until('the key is gone', async () => (await client.dbsize()) === 0);
   });

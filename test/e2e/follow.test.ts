@@ -127,6 +127,7 @@ describe('A batch of an import', () => {
 
 it.each(['PEXPIREAT k TIME', 'HPEXPIREAT k TIME FIELDS 1 f'])(
   'a stalled copy of %s from the cut-over does not affect later writes',
+  SLOW,
   async line => {
     const checkpoint = {
       format: 1,

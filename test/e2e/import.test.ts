@@ -137,7 +137,7 @@ describe.runIf(hasRedis())('coterie import', () => {
     expect(await target.fcall('one', 0)).toBe(1);
   });
 
-  it('keeps the pending entries that were trimmed or deleted from their stream', async () => {
+  it('keeps the pending entries that were trimmed or deleted from their stream', SLOW, async () => {
     const removals = { gaps: ['XTRIM gaps MAXLEN 4', 'XDEL gaps 4-0 6-0'], emptied: ['XTRIM emptied MAXLEN 0'] };
     await source.select(9);
     onTestFinished(async () => void (await source.pipeline().flushdb().select(0).exec()));

@@ -47,7 +47,7 @@ function load(content: readonly string[] | Buffer): Promise<readonly string[]> {
   });
 }
 
-it.each(['FLUSHALL', 'INCR', 'PEXPIREAT'])('a late %s of an interrupted load has no effect', async command => {
+it.each(['FLUSHALL', 'INCR', 'PEXPIREAT'])('a late %s of an interrupted load has no effect', SLOW, async command => {
   const lines = ['INCR n', `SET lease 1 PXAT ${FUTURE}`];
   const { send } = LocalConnection.prototype;
   let resume: (() => Promise<unknown>) | undefined;
@@ -76,12 +76,12 @@ it('a load waits until its node has bootstrapped the cluster', async () => {
   expect(await client.get('k')).toBe('v');
 });
 
-it('a load keeps the selected database from one batch to the next', async () => {
+it('a load keeps the selected database from one batch to the next', SLOW, async () => {
   await load(['SELECT 3', ...Array(1_500).fill('INCR n'), 'SWAPDB 0 3']);
   expect([await client.get('n'), await client.dbsize()]).toEqual(['1500', 1]);
 });
 
-it('a load replaces the data of a keyspace at maxmemory', async () => {
+it('a load replaces the data of a keyspace at maxmemory', SLOW, async () => {
   await client.set('old', Buffer.alloc(2 << 20));
   await client.config('SET', 'maxmemory', '1mb');
   await load(['SET new 1']);

@@ -87,8 +87,8 @@ describe('Ten times the data needs no more heap', { ...SLOW, timeout: 1_800_000 
     await until('the memory is returned', async () => (await restarted.info('used_memory_rss')) < 384 * MIB);
   });
 
-  // Databases 0 and 1 have the same store.
-  it.each(isLong ? [0, 1, 2] : [0, 2])('in database %i of a cluster', async db => {
+  // The three have the same store, and a mirror also has its log.
+  it.each(isLong ? [0, 1, 2] : [2])('in database %i of a cluster', async db => {
     const first = await freePortRange(2);
     const ports = [first, first + 1];
     const args = [

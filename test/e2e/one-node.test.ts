@@ -155,7 +155,7 @@ describe('a node with misbehaving clients', () => {
     await ended.stop();
   });
 
-  it('SIGTERM sends all replies to executed commands, executes nothing more, and exits 0', async () => {
+  it('SIGTERM sends all replies to executed commands, executes nothing more, and exits 0', SLOW, async () => {
     const drained = await TestCluster.start(1);
     const client = drained.client(0);
     await client.set('large', 'x'.repeat(1 << 20));

@@ -51,14 +51,14 @@ describe('Through a real socket', () => {
     expect(await client.get('n')).toBe('1');
   });
 
-  it('stream entries of every size read back as they were written', async () => {
+  it('stream entries of every size read back as they were written', SLOW, async () => {
     const payloads = [3_300, 4_000, 8_000, 60_000, 1_000_000].flatMap(bytes => [...'abc'].map(c => c.repeat(bytes)));
     for (const payload of payloads) await client.xadd('events', '*', 'payload', payload);
     const entries = await client.xrange('events', '-', '+');
     expect(entries.map(([, fields], i) => fields[1] === payloads[i])).toEqual(payloads.map(() => true));
   });
 
-  it('a command that yields completes although the client sends nothing more', async () => {
+  it('a command that yields completes although the client sends nothing more', SLOW, async () => {
     const eventual = cluster.client(0, 0);
     expect(await eventual.randomkey()).toBeNull();
     const names = Array.from({ length: 3_000 }, (_, i) => `name:${i}`);

@@ -17,7 +17,7 @@ describe.each([
   ['none', 'redis'],
   ['redis', 'none'],
 ] as const)('Data of preset %s, and a node with preset %s:', (own, other) => {
-  it('the cluster and the data directory refuse the node, and keep the data', async () => {
+  it('the cluster and the data directory refuse the node, and keep the data', SLOW, async () => {
     const dataDir = temporaryDir();
     const first = await start({ preset: own, 'data-dir': dataDir });
     await until('it serves clients', async () => (await run(first.client.port, 'SET k v'))[0] === 'OK');

@@ -2,6 +2,7 @@ import { Redis } from 'ioredis';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { sendRequests } from '../../src/io/redis-client/resp-client.ts';
 import { freePorts } from '../support/free-ports.ts';
+import { SLOW } from '../support/long.ts';
 import { DEADLINE_MS, until } from '../support/until.ts';
 import { flagsOf, TestCluster } from './test-cluster.ts';
 
@@ -40,29 +41,33 @@ describe('Three nodes with the preset and a sentinel-port', () => {
     expect(await call(data, 'CONFIG GET sentinel-port')).toEqual(['sentinel-port', String(sentinel)]);
   });
 
-  it('move a blocked client away from a master that is cut off, which fails /readyz until the cut heals', async () => {
-    const [, port] = (await call(sentinelPorts[0]!, 'SENTINEL GET-MASTER-ADDR-BY-NAME main')) as string[];
-    const index = cluster.nodes.findIndex(node => node.port === Number(port));
-    const other = (index + 1) % 3;
-    const statusOf = async (i: number) => (await fetch(`http://${host}:${httpPorts[i]}/readyz`)).status;
-    const sentinels = [index, other].map(i => ({ host, port: sentinelPorts[i]! }));
-    const client = new Redis({ sentinels, name: 'main', maxRetriesPerRequest: null }).on('error', () => {});
-    const listener = new Redis(sentinels[1]!);
-    onTestFinished(() => void [client, listener].map(each => each.disconnect()));
-    const switched = new Promise(resolve => listener.once('message', (_, message) => resolve(message)));
-    await Promise.all([client.ping(), listener.subscribe('+switch-master')]);
-    const popped = client.blpop('jobs', 0);
+  it(
+    'move a blocked client away from a master that is cut off, which fails /readyz until the cut heals',
+    SLOW,
+    async () => {
+      const [, port] = (await call(sentinelPorts[0]!, 'SENTINEL GET-MASTER-ADDR-BY-NAME main')) as string[];
+      const index = cluster.nodes.findIndex(node => node.port === Number(port));
+      const other = (index + 1) % 3;
+      const statusOf = async (i: number) => (await fetch(`http://${host}:${httpPorts[i]}/readyz`)).status;
+      const sentinels = [index, other].map(i => ({ host, port: sentinelPorts[i]! }));
+      const client = new Redis({ sentinels, name: 'main', maxRetriesPerRequest: null }).on('error', () => {});
+      const listener = new Redis(sentinels[1]!);
+      onTestFinished(() => void [client, listener].map(each => each.disconnect()));
+      const switched = new Promise(resolve => listener.once('message', (_, message) => resolve(message)));
+      await Promise.all([client.ping(), listener.subscribe('+switch-master')]);
+      const popped = client.blpop('jobs', 0);
 
-    const operator = cluster.client(other);
-    await operator.call('COTERIE', 'NODE', 'DOWN', cluster.nodes[index]!.name);
-    expect(await switched).toMatch(new RegExp(`^main ${host} ${port} ${host} \\d+$`));
-    const job = 'x'.repeat(1 << 20);
-    await operator.rpush('jobs', job);
-    expect((await popped)?.[1] === job).toBe(true);
-    expect([await statusOf(index), await statusOf(other)]).toEqual([503, 200]);
+      const operator = cluster.client(other);
+      await operator.call('COTERIE', 'NODE', 'DOWN', cluster.nodes[index]!.name);
+      expect(await switched).toMatch(new RegExp(`^main ${host} ${port} ${host} \\d+$`));
+      const job = 'x'.repeat(1 << 20);
+      await operator.rpush('jobs', job);
+      expect((await popped)?.[1] === job).toBe(true);
+      expect([await statusOf(index), await statusOf(other)]).toEqual([503, 200]);
 
-    await operator.call('COTERIE', 'NODE', 'UP', cluster.nodes[index]!.name);
-    await until('the node is ready again', async () => (await statusOf(index)) === 200);
-    expect(await call(Number(port), 'GET started')).toBe('yes');
-  });
+      await operator.call('COTERIE', 'NODE', 'UP', cluster.nodes[index]!.name);
+      await until('the node is ready again', async () => (await statusOf(index)) === 200);
+      expect(await call(Number(port), 'GET started')).toBe('yes');
+    },
+  );
 });

@@ -156,7 +156,7 @@ function testStrongKeyspace(reads: string): void {
     }
   });
 
-  it('has everything after all nodes were killed at once', async () => {
+  it('has everything after all nodes were killed at once', SLOW, async () => {
     const client = cluster.client(1, 3);
     await until('it answers', async () => (await client.set('last', 'word')) === 'OK');
     await Promise.all(cluster.nodes.map(node => node.end('SIGKILL')));

@@ -40,7 +40,7 @@ describe('three nodes on one machine', () => {
     expect(await reader.exists(...keys)).toBe(keys.length);
   });
 
-  it('a pipeline of collection commands continues in order after backpressure has stopped it', async () => {
+  it('a pipeline of collection commands continues in order after backpressure has stopped it', SLOW, async () => {
     const client = cluster.client(0, 1);
     const members = Array.from({ length: 1100 }, (_, i) => i);
     await client.sadd('few', 7);
@@ -84,7 +84,7 @@ describe('three nodes on one machine', () => {
     expect(await cluster.client(2, 1).mget(...pairs.map(([key]) => key))).toEqual(pairs.map(([, value]) => value));
   });
 
-  it('a pipeline is answered in its order, whatever the keys', async () => {
+  it('a pipeline is answered in its order, whatever the keys', SLOW, async () => {
     const pipeline = cluster.client(0, 1).pipeline();
     for (let i = 0; i < 300; i++)
       pipeline

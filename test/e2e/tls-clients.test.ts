@@ -53,7 +53,7 @@ it.each<[string, () => Redis | Cluster]>([
       });
     },
   ],
-])('ioredis works with TLS and a user as %s', async (_, connect) => {
+])('ioredis works with TLS and a user as %s', SLOW, async (_, connect) => {
   const client = connect();
   onTestFinished(() => client.disconnect());
   await expectToWork(client);
@@ -78,7 +78,7 @@ it.runIf(hasRedisTls())('redis-cli works with --tls and --user, and shows why it
   expect(await run('PING')).toContain('this port takes only TLS');
 });
 
-it('coterie status logs in with --user', async () => {
+it('coterie status logs in with --user', SLOW, async () => {
   const args = ['status', '--serving', '-p', String(first.port), ...authority.clientFlags(), '-a', LOGIN.password];
   expect(await coterie([...args, '--user', LOGIN.username])).toMatchObject({ status: 0, stderr: '' });
   expect(await coterie(args)).toMatchObject({ status: 1 });

@@ -24,7 +24,7 @@ describe('Three nodes with disks', () => {
   const field = async (client: Redis, name: string): Promise<string | undefined> =>
     new RegExp(`^${name}:(.*)\\r$`, 'm').exec(await client.info('all'))?.[1];
 
-  it.each([0, 3])('count the rejected and the failed calls of each command in database %d', async db => {
+  it.each([0, 3])('count the rejected and the failed calls of each command in database %d', SLOW, async db => {
     const client = cluster.client(0, db);
     await client.set('text', 'x'.repeat(1 << 20));
     await client.config('RESETSTAT');
@@ -39,22 +39,26 @@ describe('Three nodes with disks', () => {
     expect(await field(client, 'cmdstat_select')).toMatch(/^calls=1,.*,rejected_calls=0,failed_calls=1$/);
   });
 
-  it.each([0, 3])('rank keys by their bytes with HOTKEYS in database %d, after their client has left', async db => {
-    const [operator, client] = [cluster.client(0), cluster.client(0, db)];
-    await operator.call('HOTKEYS', 'START', 'METRICS', 1, 'NET', 'COUNT', 2);
-    await client.set('large', 'x'.repeat(1 << 20));
-    await client.getBuffer('large');
-    await client.pipeline(Array.from({ length: 50 }, () => ['get', 'often'])).exec();
-    await client.get('once');
-    await client.quit();
-    await operator.call('HOTKEYS', 'STOP');
-    const [report] = (await operator.call('HOTKEYS', 'GET')) as [unknown[]];
-    const [set, get] = [encodeRequest(['set', 'large', 'x'.repeat(1 << 20)]), encodeRequest(['get', 'large'])];
-    const largeBytes = set.length + get.length + '+OK\r\n$1048576\r\n\r\n'.length + (1 << 20);
-    expect(report.slice(-2)).toEqual(['by-net-bytes', ['large', largeBytes, 'often', expect.any(Number)]]);
-    await operator.call('HOTKEYS', 'RESET');
-    expect(await operator.call('HOTKEYS', 'GET')).toBeNull();
-  });
+  it.each([0, 3])(
+    'rank keys by their bytes with HOTKEYS in database %d, after their client has left',
+    SLOW,
+    async db => {
+      const [operator, client] = [cluster.client(0), cluster.client(0, db)];
+      await operator.call('HOTKEYS', 'START', 'METRICS', 1, 'NET', 'COUNT', 2);
+      await client.set('large', 'x'.repeat(1 << 20));
+      await client.getBuffer('large');
+      await client.pipeline(Array.from({ length: 50 }, () => ['get', 'often'])).exec();
+      await client.get('once');
+      await client.quit();
+      await operator.call('HOTKEYS', 'STOP');
+      const [report] = (await operator.call('HOTKEYS', 'GET')) as [unknown[]];
+      const [set, get] = [encodeRequest(['set', 'large', 'x'.repeat(1 << 20)]), encodeRequest(['get', 'large'])];
+      const largeBytes = set.length + get.length + '+OK\r\n$1048576\r\n\r\n'.length + (1 << 20);
+      expect(report.slice(-2)).toEqual(['by-net-bytes', ['large', largeBytes, 'often', expect.any(Number)]]);
+      await operator.call('HOTKEYS', 'RESET');
+      expect(await operator.call('HOTKEYS', 'GET')).toBeNull();
+    },
+  );
 
   it('count a blocking command that fails', async () => {
     const client = cluster.client(0, 3);
@@ -63,7 +67,7 @@ describe('Three nodes with disks', () => {
     expect(await field(client, 'cmdstat_blpop')).toMatch(/^calls=1,.*,failed_calls=1$/);
   });
 
-  it('answer MODULE LIST, and MEMORY STATS with the memory of the keys', async () => {
+  it('answer MODULE LIST, and MEMORY STATS with the memory of the keys', SLOW, async () => {
     const client = cluster.client(1, 2);
     const stat = async (name: string): Promise<number> => {
       const stats = (await client.call('MEMORY', 'STATS')) as unknown[];

@@ -38,7 +38,7 @@ describe('Three nodes with disks and an aclfile', () => {
     return client.on('error', () => {});
   }
 
-  it('keep the cache of node-redis fresh, whichever node is written to', async () => {
+  it('keep the cache of node-redis fresh, whichever node is written to', SLOW, async () => {
     const url = `redis://127.0.0.1:${cluster.nodes[0]!.port}/1`;
     const client = await createClient({ url, RESP: 3, clientSideCache: {} }).connect();
     onTestFinished(() => client.destroy());
@@ -51,7 +51,7 @@ describe('Three nodes with disks and an aclfile', () => {
     await until('the cache has the new value', async () => (await client.get('price')) === '2');
   });
 
-  it('show the monitor of ioredis the commands of all nodes', async () => {
+  it('show the monitor of ioredis the commands of all nodes', SLOW, async () => {
     const monitor = await cluster.client(0).monitor();
     onTestFinished(() => monitor.disconnect());
     const seen: string[] = [];
@@ -60,7 +60,7 @@ describe('Three nodes with disks and an aclfile', () => {
     await until('it is shown', () => seen.includes('3 set,seen,a b'));
   });
 
-  it('have the users that they have acknowledged after all were killed', async () => {
+  it('have the users that they have acknowledged after all were killed', SLOW, async () => {
     await cluster.client(0).call('ACL', 'SETUSER', 'bob', 'on', '>b', '+ping', '+info');
     await cluster.client(0).call('ACL', 'SETUSER', 'ann', '-get');
     await Promise.all(cluster.nodes.map(node => node.end('SIGKILL')));
@@ -70,7 +70,7 @@ describe('Three nodes with disks and an aclfile', () => {
     await expect(as('ann', 'Zoë', 1).get('ann:1')).rejects.toThrow(/^NOPERM/);
   });
 
-  it('write their files at ACL SAVE, and read them at ACL LOAD', async () => {
+  it('write their files at ACL SAVE, and read them at ACL LOAD', SLOW, async () => {
     const path = join(directory, 'n3.acl');
     chmodSync(path, 0o660);
     expect(await cluster.client(0).call('ACL', 'SAVE')).toBe('OK');

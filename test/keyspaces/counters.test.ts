@@ -67,7 +67,7 @@ describe.each([0, 1, 2])('A counter in database %i', db => {
     expectEverywhere('GET k', bulk('-8.5'));
   });
 
-  it('increments a value that was SET, and keeps its expiry', () => {
+  it('increments a value that was SET, and keeps its expiry', SLOW, () => {
     asks[0]!('SET k 5 EX 100');
     const expiry = asks[0]!('EXPIRETIME k');
     nodes.advance(500);
@@ -121,7 +121,7 @@ describe.each([0, 1, 2])('A counter in database %i', db => {
     expect(asks[0]!('GETDEL k', 'INCRBY other 1000')).toBe(`${bulk('1000')}:1000\r\n`);
   });
 
-  it('keeps its increments across a restart from disk', () => {
+  it('keeps its increments across a restart from disk', SLOW, () => {
     const keyspaces = ALL.keyspaces!.map(each => ({ ...each, durability: 'sync' as const }));
     nodes = three({ keyspaces });
     asks = clientsOf(nodes, db);

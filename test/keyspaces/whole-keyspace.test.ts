@@ -64,7 +64,7 @@ describe.each([
     expect(other.call('DBSIZE')).toBe(11);
   });
 
-  it('FLUSHDB deletes all keys on all nodes, and a SET after it stays', () => {
+  it('FLUSHDB deletes all keys on all nodes, and a SET after it stays', SLOW, () => {
     for (const [i, client] of [clients[0]!, clients[3]!].entries()) {
       client.call('SET', 'k', 'old');
       cluster.advance(1_000);
@@ -124,7 +124,7 @@ describe('With disks', () => {
 });
 
 describe('A node without a quorum', () => {
-  it('names the missing replicas, and returns no partial result', () => {
+  it('names the missing replicas, and returns no partial result', SLOW, () => {
     const parted = new SimulatedCluster({ nodes: 3 });
     const [quorum, eventual] = [parted.client('n1', 1), parted.client('n1', 0)];
     quorum.call('SET', 'k', 'v');

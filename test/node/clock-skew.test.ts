@@ -94,7 +94,7 @@ describe('A node whose clock is skewed', () => {
     },
   );
 
-  it.each([HOUR_MS, -HOUR_MS])('by %i ms expires keys on time, and sets correct expiries', offsetMs => {
+  it.each([HOUR_MS, -HOUR_MS])('by %i ms expires keys on time, and sets correct expiries', SLOW, offsetMs => {
     const nodes = judged();
     expect(run(nodes, 'n1', 'SET before v PX 60000')).toBe('+OK\r\n');
     nodes.wallOffsetsMs.set('n2', offsetMs);
@@ -141,7 +141,7 @@ describe('A node that starts with a skewed clock', () => {
     return nodes;
   }
 
-  it.each([HOUR_MS, -HOUR_MS])('by %i ms timestamps nothing with that clock', offsetMs => {
+  it.each([HOUR_MS, -HOUR_MS])('by %i ms timestamps nothing with that clock', SLOW, offsetMs => {
     const nodes = restarted(offsetMs);
     for (let i = 0; i < 100; i++) {
       run(nodes, 'n3', `SET key${i} v`, 'SELECT 1', `SET key${i} v`);
@@ -196,7 +196,7 @@ describe('A node of three that starts while another is down', () => {
     },
   );
 
-  it('expires no key too early, though its own clock is an hour ahead', () => {
+  it('expires no key too early, though its own clock is an hour ahead', SLOW, () => {
     const nodes = pair(HOUR_MS);
     expect(run(nodes, 'n1', 'SET k v PX 60000')).toBe('+OK\r\n');
     expect(run(nodes, 'n3', 'TTL k')).toMatch(/^:(59|60)\r\n$/);

@@ -54,7 +54,7 @@ describe('A keyspace event', () => {
       ]);
   });
 
-  it('comes once from a transaction, and from a blocked client', () => {
+  it('comes once from a transaction, and from a blocked client', SLOW, () => {
     const { nodes, at, ask, listen } = cluster();
     ask(at('n1'), 'CONFIG SET notify-keyspace-events EA');
     const events = listen('n1');
@@ -68,7 +68,7 @@ describe('A keyspace event', () => {
     expect(events()).toEqual(['3 set a', '3 rpush l', '3 del a', '3 lpop l']);
   });
 
-  it('comes once after another node has become the leader', () => {
+  it('comes once after another node has become the leader', SLOW, () => {
     const { nodes, at, ask, listen } = cluster();
     ask(at('n1'), 'CONFIG SET notify-keyspace-events EA');
     const leader = groupSeenBy(nodes, 'n1').leader!;
@@ -82,7 +82,7 @@ describe('A keyspace event', () => {
     expect(events()).toEqual(['3 set a', '3 expire a', '3 expired a', '3 set b']);
   });
 
-  it('reports within a second that a key has expired, though no client reads it', () => {
+  it('reports within a second that a key has expired, though no client reads it', SLOW, () => {
     const { nodes, at, ask, listen } = cluster();
     ask(at('n1'), 'CONFIG SET notify-keyspace-events Ex');
     const events = listen('n2');

@@ -59,7 +59,7 @@ describe.each([
     expect(answers(nodes)).toEqual(['old', 'old']);
   });
 
-  it('reports what it waits for', () => {
+  it('reports what it waits for', SLOW, () => {
     const nodes = withoutThird('batched');
     const remedy = 'must still merge data that n3 may have. Start n3, or abandon that data with COTERIE NODE FORGET';
     for (const command of ['GET k', 'SET k new'])
@@ -68,7 +68,7 @@ describe.each([
       );
   });
 
-  it('or until that node is forgotten', () => {
+  it('or until that node is forgotten', SLOW, () => {
     const nodes = withoutThird('batched');
     run(nodes, nodes.nodes.get('n1')!, 'COTERIE NODE FORGET n3', 0, 10_000);
     expect(answers(nodes)).toEqual(['old', 'old']);
@@ -96,7 +96,7 @@ describe('When two of three nodes are killed and return while the third is parti
     expect(answers(withWriteOnThird('sync'))).toEqual(['new', 'new']);
   });
 
-  it('they do not serve reads without its last write if it is batched', () => {
+  it('they do not serve reads without its last write if it is batched', SLOW, () => {
     const nodes = withWriteOnThird('batched');
     expect(answers(nodes)).toEqual(['-UNAVAILABLE', '-UNAVAILABLE']);
     nodes.lost = () => false;

@@ -115,7 +115,7 @@ describe('A node', () => {
     expect(redis.progress()).toBe(0);
   });
 
-  it('ignores --replace with a warning if it is already a member', () => {
+  it('ignores --replace with a warning if it is already a member', SLOW, () => {
     const replaces = (node: string, replaced: string) => {
       const nodes = three();
       nodes.advance(1_000);
@@ -131,7 +131,7 @@ describe('A node', () => {
     expect(replaces('n3', 'n0')).toEqual([]);
   });
 
-  it('ignores --replace with a warning if there is no such member, and joins', () => {
+  it('ignores --replace with a warning if there is no such member, and joins', SLOW, () => {
     const nodes = three();
     nodes.kill('n3');
     for (const name of ['n1', 'n2']) nodes.nodes.get(name)!.linkDown('n3');
@@ -318,7 +318,7 @@ describe('A node', () => {
 });
 
 describe('A malformed message', () => {
-  it('of any type does not throw, and the node keeps serving', () => {
+  it('of any type does not throw, and the node keeps serving', SLOW, () => {
     const nodes = three();
     const node = nodes.nodes.get('n1')!;
     const message = fc.tuple(fc.nat(12), fc.uint8Array({ maxLength: 80 }));

@@ -171,7 +171,7 @@ describe('A save', () => {
 });
 
 describe('A save rule', () => {
-  it('needs both its time and its changes, and waits 5 s after a failure', () => {
+  it('needs both its time and its changes, and waits 5 s after a failure', SLOW, () => {
     const { nodes, written, send } = cluster({ save: '5 2' });
     const savesAfter = (ms: number): number => {
       nodes.advance(ms);

@@ -40,7 +40,7 @@ describe('A process whose node was removed from the ring', () => {
     expect(joiner.member.ringChanges!.droppedBecause).toBe('its join was cancelled: restart it to join again');
   });
 
-  it('after it had handed off its data runs until it is stopped', () => {
+  it('after it had handed off its data runs until it is stopped', SLOW, () => {
     const nodes = three();
     const left = nodes.nodes.get('n3')!;
     expect(say(nodes, left, 'COTERIE NODE LEAVE')).toBe('+OK\r\n');
@@ -73,7 +73,7 @@ describe('A process whose node was removed from the ring', () => {
     ]);
   });
 
-  it('stays out if it was told to leave while it joined, even if all that it had sent arrives once more', () => {
+  it('stays out if it was told to leave while it joined, even if all that it had sent arrives once more', SLOW, () => {
     const nodes = three();
     const n1 = nodes.nodes.get('n1')!;
     const sent: Envelope[] = [];
@@ -107,7 +107,7 @@ describe('A process whose node was removed from the ring', () => {
     ]);
   });
 
-  it('adopts no later changes of the ring', () => {
+  it('adopts no later changes of the ring', SLOW, () => {
     const nodes = three();
     const left = nodes.nodes.get('n3')!;
     say(nodes, left, 'COTERIE NODE LEAVE');

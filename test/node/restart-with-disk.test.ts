@@ -37,7 +37,7 @@ describe('A node of three that restarts with its disk', () => {
     expect(n3.cluster!.rebuildingSlots).toBe(0);
   });
 
-  it('replaces its previous process, even if its clock was set back and no message reached it at first', () => {
+  it('replaces its previous process, even if its clock was set back and no message reached it at first', SLOW, () => {
     const nodes = three(DURABLE);
     nodes.kill('n3');
     restartThird(nodes, DURABLE);
@@ -75,7 +75,7 @@ describe('A node of three that restarts with its disk', () => {
     expect(restartThird(nodes, DURABLE).storage!.problem).toEqual({ found: 'unusable', reason: 'the disk is gone' });
   });
 
-  it("takes a boot number above its last process's, even if that one had raised its own", () => {
+  it("takes a boot number above its last process's, even if that one had raised its own", SLOW, () => {
     const nodes = three(DURABLE);
     nodes.kill('n3');
     nodes.drives.delete('n3');
@@ -217,28 +217,32 @@ describe('A node of three that restarts with its disk', () => {
     },
   );
 
-  it('serves no batched quorum read after its own crash while it reaches one other node: the third may have its last write', () => {
-    const changes = { keyspaces: [{ ...QUORUM, db: 0, durability: 'batched' as const }] };
-    const nodes = three(changes);
-    // After a power cut of all three, which is over: a later crash is a loss of its own.
-    for (const name of ['n1', 'n2', 'n3']) nodes.kill(name);
-    for (const name of ['n1', 'n2', 'n3']) nodes.add(name, changes);
-    nodes.advance(20);
-    linkAll(nodes);
-    nodes.advance(3_000);
-    nodes.lost = ({ from, to }) => from === 'n2' || to === 'n2';
-    expect(run(nodes, nodes.nodes.get('n1')!, 'SET q 1')).toBe('+OK\r\n');
-    for (const name of ['n1', 'n2']) nodes.nodes.get(name)!.linkDown('n3');
-    nodes.kill('n3');
-    nodes.kill('n1');
-    nodes.nodes.get('n2')!.linkDown('n1');
-    nodes.lost = () => false;
-    const n3 = nodes.add('n3', changes);
-    nodes.advance(31_000);
-    nodes.link('n2', 'n3');
-    nodes.advance(3_000);
-    expect(run(nodes, n3, 'GET q', 0, 1_000)).toContain('-UNAVAILABLE');
-  });
+  it(
+    'serves no batched quorum read after its own crash while it reaches one other node: the third may have its last write',
+    SLOW,
+    () => {
+      const changes = { keyspaces: [{ ...QUORUM, db: 0, durability: 'batched' as const }] };
+      const nodes = three(changes);
+      // After a power cut of all three, which is over: a later crash is a loss of its own.
+      for (const name of ['n1', 'n2', 'n3']) nodes.kill(name);
+      for (const name of ['n1', 'n2', 'n3']) nodes.add(name, changes);
+      nodes.advance(20);
+      linkAll(nodes);
+      nodes.advance(3_000);
+      nodes.lost = ({ from, to }) => from === 'n2' || to === 'n2';
+      expect(run(nodes, nodes.nodes.get('n1')!, 'SET q 1')).toBe('+OK\r\n');
+      for (const name of ['n1', 'n2']) nodes.nodes.get(name)!.linkDown('n3');
+      nodes.kill('n3');
+      nodes.kill('n1');
+      nodes.nodes.get('n2')!.linkDown('n1');
+      nodes.lost = () => false;
+      const n3 = nodes.add('n3', changes);
+      nodes.advance(31_000);
+      nodes.link('n2', 'n3');
+      nodes.advance(3_000);
+      expect(run(nodes, n3, 'GET q', 0, 1_000)).toContain('-UNAVAILABLE');
+    },
+  );
 
   it('queries all reachable replicas for a read with R = 1 while it lacks the last writes before its crash', () => {
     const changes = { keyspaces: [{ ...EVENTUAL, durability: 'batched' as const }] };

@@ -3,6 +3,7 @@ import { MessageType } from '../../src/keyspaces/wire/message-type.ts';
 import { DEFAULT_REPLICATION_LIMITS, type NodeOptions } from '../../src/node/node-options.ts';
 import { EVENTUAL } from '../keyspaces/leaderless/test-network.ts';
 import { STRONG } from '../keyspaces/strong/strong-nodes.ts';
+import { SLOW } from '../support/long.ts';
 import { Client, LinkedNodes } from './linked-nodes.ts';
 
 const TIMEOUT_MS = 3_000;
@@ -121,7 +122,7 @@ describe('+switch-master', () => {
   });
 });
 
-it('An election disconnects no client and leaves the nodes ready, however long it takes', () => {
+it('An election disconnects no client and leaves the nodes ready, however long it takes', SLOW, () => {
   const nodes = new Sentinels(ALL_STRONG);
   const [leader, a, b] = nodes.roles();
   const clients = [a, b].map(name => nodes.client(name, 'SET k v'));
@@ -138,7 +139,7 @@ it('An election disconnects no client and leaves the nodes ready, however long i
 });
 
 describe('A cut-off node whose keyspaces are all strong', () => {
-  it.each([0, 1])('disconnects and refuses clients until the cut heals (role %i)', role => {
+  it.each([0, 1])('disconnects and refuses clients until the cut heals (role %i)', SLOW, role => {
     const nodes = new Sentinels(ALL_STRONG);
     const name = nodes.roles()[role]!;
     const clients = ['SET k v', 'BLPOP list 0', 'SUBSCRIBE news'].map(line => nodes.client(name, line));
@@ -190,7 +191,7 @@ describe('A cut-off node whose keyspaces are all strong', () => {
 });
 
 describe('A cut-off node with other keyspaces', () => {
-  it('disconnects only the clients of the strong keyspace, once, and stays ready', () => {
+  it('disconnects only the clients of the strong keyspace, once, and stays ready', SLOW, () => {
     const nodes = new Sentinels();
     const [eventual, strong] = [nodes.client('n2'), nodes.client('n2', 'SELECT 3')];
     nodes.cutOff('n2');
@@ -202,13 +203,13 @@ describe('A cut-off node with other keyspaces', () => {
     expect(nodes.nodes.get('n2')!.sentinel.unreadyReason).toBeUndefined();
   });
 
-  it('names itself if no client uses the strong keyspace', () => {
+  it('names itself if no client uses the strong keyspace', SLOW, () => {
     const nodes = new Sentinels();
     nodes.cutOff('n2');
     expect(nodes.masterAt('n2')).toBe('n2');
   });
 
-  it('names no master for a while each time that it has disconnected clients', () => {
+  it('names no master for a while each time that it has disconnected clients', SLOW, () => {
     const nodes = new Sentinels();
     nodes.client('n2', 'SELECT 3');
     nodes.cutOff('n2');

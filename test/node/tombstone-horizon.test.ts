@@ -144,7 +144,7 @@ describe('The horizon of a dead member', () => {
 });
 
 describe('When values fill the memory while a node is down', () => {
-  it('the error does not blame the node, and the node stays a member', () => {
+  it('the error does not blame the node, and the node stays a member', SLOW, () => {
     const { nodes, n1 } = withOneCutOff();
     const session = client(n1);
     for (let i = 0; i < 20; i++) session.execute(`SET key:${i} ${'v'.repeat(20_000)}`);

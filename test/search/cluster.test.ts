@@ -66,7 +66,7 @@ describe.for([1, 3])('With %i shards', shards => {
     expect(client.pipeline(['SELECT 0', 'FLUSHALL', 'SELECT 1', 'FT._LIST'])).toBe('+OK +OK +OK *0');
   });
 
-  it('pages from different nodes have each document once', () => {
+  it('pages from different nodes have each document once', SLOW, () => {
     const nodes = new ShardedNodes({ shards, durability: 'sync' });
     fill(nodes.client('n1', CREATE), 90);
     nodes.kill('n2');
@@ -112,7 +112,7 @@ it('a long query yields, times out, and deposes no leader', SLOW, () => {
   expect(terms()).toEqual(before);
 });
 
-it('search-timeout limits a query without TIMEOUT', () => {
+it('search-timeout limits a query without TIMEOUT', SLOW, () => {
   const query = `FT.SEARCH i ${'*w*|'.repeat(200)}w LIMIT 0 0`;
   const settings = new Map<string, string>();
   const nodes = new ShardedNodes({}, 1, { settings });
@@ -200,7 +200,7 @@ it.for([
 describe('Indexes count towards maxmemory', () => {
   const maxMemoryBytes = 300_000;
 
-  it.for(['noeviction', 'allkeys-lru'] as const)('with %s', evictionPolicy => {
+  it.for(['noeviction', 'allkeys-lru'] as const)('with %s', SLOW, evictionPolicy => {
     const [plain, indexed] = ['PING', CREATE].map(line => {
       const nodes = new ShardedNodes({ maxMemoryBytes, evictionPolicy });
       const client = nodes.client('n1', line);

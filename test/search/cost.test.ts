@@ -58,7 +58,7 @@ describe('With an index for each tenant', () => {
     expect(replica.machine.indexes.find(0, 't0')!.index.content.documents.size).toBe(0);
   });
 
-  it('creating and dropping one visits no other key, and encodes no other definition', () => {
+  it('creating and dropping one visits no other key, and encodes no other definition', SLOW, () => {
     const replica = tenants(49);
     const cycle = (): void => run(replica, [create(49), count(49), 'FT.DROPINDEX t49 DD']);
     expect(scansOf(cycle)).toBe(0);
@@ -103,9 +103,9 @@ describe('With an index for each tenant', () => {
       return digestOfRandomCommands() === digest;
     }
 
-    it('after random commands', () => expect(doAgree()).toBe(true));
+    it('after random commands', SLOW, () => expect(doAgree()).toBe(true));
 
-    it('unless it misses keys', () => {
+    it('unless it misses keys', SLOW, () => {
       plant(KeyDirectory.prototype, 'set', { value: () => {} });
       expect(doAgree()).toBe(false);
     });

@@ -8,6 +8,7 @@ import type { Value } from '../../src/search/value.ts';
 import { ShardedNodes } from '../keyspaces/strong/shards/sharded-nodes.ts';
 import { requestOf } from '../keyspaces/strong/test-machine.ts';
 import type { Reply } from '../protocol/resp/reference-reply-decoder.ts';
+import { SLOW } from '../support/long.ts';
 import { plant } from '../support/plant.ts';
 import { SearchReplica } from './replica.ts';
 
@@ -52,9 +53,9 @@ describe('FT.HYBRID', () => {
     return CASES.filter(([rest, expected]) => shown(client.ask(hybrid(rest))) !== expected);
   }
 
-  it('ranks among the hits of all shards', () => expect(wrongWith(3)).toEqual([]));
+  it('ranks among the hits of all shards', SLOW, () => expect(wrongWith(3)).toEqual([]));
 
-  it("whose hits lack the distances by which shards' parts are merged is noticed", () => {
+  it("whose hits lack the distances by which shards' parts are merged is noticed", SLOW, () => {
     const { add } = PartWriter.prototype;
     plant(PartWriter.prototype, 'add', {
       value(value: Value) {
@@ -79,7 +80,7 @@ describe('Scorers', () => {
     expect(replica.find('owl|elk', 'WITHSCORES SCORER DISMAX')).toBe('a 3 b 2 c 2 d 1');
   });
 
-  it.for([1, 3])('BM25STD.NORM divides by the best match of %i shards, also on another page', shards => {
+  it.for([1, 3])('BM25STD.NORM divides by the best match of %i shards, also on another page', SLOW, shards => {
     const client = new ShardedNodes({ shards }).client('n1');
     client.pipeline(SETUP);
     for (const query of ['owl|elk', '"(owl|elk)=>[KNN 2 @v $v]"']) {

@@ -55,7 +55,7 @@ describe('Reads, writes and short searches pass a long search', () => {
 
   it('on a voter', () => expect(doPass(1)).toBe(true));
 
-  it('on a node without one', () => expect(doPass(4)).toBe(true));
+  it('on a node without one', SLOW, () => expect(doPass(4)).toBe(true));
 
   it('unless it runs in a log entry', SLOW, () => {
     plant(VoterRouter.prototype, 'queuesSearches', { get: () => false });
@@ -100,9 +100,9 @@ describe('A long search returns the documents as they were at its start', () => 
     ['hashes', ''],
     ['hashes', 'RETURN 2 t f5'],
     ['JSON', ''],
-  ] as const)('%s %s', ([type, options]) => expect(isUnchanged(type, options)).toBe(true));
+  ] as const)('%s %s', SLOW, ([type, options]) => expect(isUnchanged(type, options)).toBe(true));
 
-  it('unless they are not copied on write', () => {
+  it('unless they are not copied on write', SLOW, () => {
     plant(DocumentSnapshot.prototype, 'preserve', { value: () => {} });
     const { client, searcher, begin } = start();
     begin(longSearch(50));
@@ -254,7 +254,7 @@ describe('A transaction that searches during a build', () => {
     return started;
   }
 
-  it('waits outside the log', () => {
+  it('waits outside the log', SLOW, () => {
     const { client, searcher } = startTransaction();
     expect(client.pipeline(['GET k', 'DEL d:1'])).toBe('$-1 :1');
     expect(searcher.pipeline(['EXEC', 'GET k'])).toMatch(/\*2 \*1 :1999 \+OK \$5 first$/);
@@ -263,7 +263,7 @@ describe('A transaction that searches during a build', () => {
   it.for([
     ['READONLY', 'MULTI'],
     ['SELECT 1', 'MULTI', 'SELECT 0'],
-  ])('also after %s', lines => {
+  ])('also after %s', SLOW, lines => {
     const { searcher } = startTransaction([...lines, COUNT, 'EXEC']);
     expect(searcher.session.isAwaitingIndexes).toBe(true);
     expect(searcher.pipeline(['EXEC'])).toMatch(/:2000$/);
@@ -281,7 +281,7 @@ describe('A transaction that searches during a build', () => {
     expect(searcher.pipeline(['EXEC'])).toContain('*2 *1 :0');
   });
 
-  it('is discarded if its client leaves', () => {
+  it('is discarded if its client leaves', SLOW, () => {
     const { client, searcher } = startTransaction();
     searcher.session.connection.hasEndedInput = true;
     expect(searcher.pipeline(['EXEC'])).toContain('-UNAVAILABLE');

@@ -170,7 +170,7 @@ describe('An index', () => {
     expect(replica.ask('FT.SEARCH 2 red LIMIT 0 0')).toEqual([4_000]);
   });
 
-  it('gives its documents low ids again, and finds them meanwhile', () => {
+  it('gives its documents low ids again, and finds them meanwhile', SLOW, () => {
     const replica = new SearchReplica([`FT.CREATE i ${SCHEMA}`]);
     const { indexes } = replica.machine;
     load(replica, 2_000, write);

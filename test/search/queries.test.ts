@@ -175,7 +175,9 @@ describe('Bad input', () => {
     expect(String(replica.ask('FT.INFO i'))).toContain('The indexed fields have more than');
   });
 
-  it.for(seedRange(100, 1))('throws nothing, with seed %i', seed => expect(fuzz(seed, 2_000)).toBeGreaterThan(80));
+  it.for(seedRange(100, 1))('throws nothing, with seed %i', SLOW, seed =>
+    expect(fuzz(seed, 2_000)).toBeGreaterThan(80),
+  );
 
   it('that makes the parser throw is found by the fuzzer', () => {
     plant(Scanner.prototype, 'reject', { value: () => undefined });

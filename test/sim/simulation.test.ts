@@ -84,7 +84,7 @@ describe('a simulation', () => {
     expect(faults[kind]).toBeGreaterThan(0);
   });
 
-  test('fails if a requested kind of fault never occurred', () => {
+  test('fails if a requested kind of fault never occurred', SLOW, () => {
     const { violation } = simulate({ durationMs: 300, faults: { ...NO_FAULTS, loss: 1e-9 } });
     expect(violation).toMatchObject({ kind: 'idle', what: 'loss was requested and never occurred' });
   });

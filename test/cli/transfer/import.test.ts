@@ -154,7 +154,7 @@ describe('An RDB file', () => {
     }
   });
 
-  it('without a checksum is accepted unchecked', async () => {
+  it('without a checksum is accepted unchecked', SLOW, async () => {
     const file = Buffer.from(SMALL).fill(0, SMALL.length - 8);
     expect(await importingBytes(file)).toMatchObject({ status: 0, stderr: '' });
   });

@@ -66,7 +66,7 @@ it(
   },
 );
 
-it('an error in the middle leaves the key as it was, and a temporary one that expires', async () => {
+it('an error in the middle leaves the key as it was, and a temporary one that expires', SLOW, async () => {
   const answer = cluster.answer;
   let execs = 0;
   cluster.answer = words => (words[0] === 'EXEC' && ++execs === 4 ? '-OOM no memory\r\n' : answer(words));
@@ -77,7 +77,7 @@ it('an error in the middle leaves the key as it was, and a temporary one that ex
   expect(run.at(-1)).toBe('PEXPIRE coterie-restore');
 });
 
-it('a list whose elements differ from those sent is not restored', async () => {
+it('a list whose elements differ from those sent is not restored', SLOW, async () => {
   const answer = cluster.answer;
   cluster.answer = words => (words[0] === 'LLEN' ? `:${COUNT - 1}\r\n` : answer(words));
   const { status, stderr } = await restore(await makeList());

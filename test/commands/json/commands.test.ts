@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { SLOW } from '../../support/long.ts';
 import { ModuleReplica } from '../modules/module-replica.ts';
 
 const DOCUMENT = '{"n":1,"s":"é","t":true,"a":[1,2.0,{"n":2.5}],"o":{}}';
@@ -125,7 +126,7 @@ describe('Limits', () => {
     expect(replica.call('JSON.ARRPOP k')).toBe('0');
   });
 
-  it('stop an exponential path, which yields until then', () => {
+  it('stop an exponential path, which yields until then', SLOW, () => {
     const replica = withDocument(nested(128));
     expect(replica.call('JSON.DEL k', `$${'..[?@'.repeat(30)}.x${']'.repeat(30)}`)).toMatch(
       /^-ERR the command needs more/,

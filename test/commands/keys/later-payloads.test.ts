@@ -3,6 +3,7 @@ import { compress } from '../../../src/protocol/rdb/lzf.ts';
 import { Payload } from '../../../src/protocol/rdb/payload.ts';
 import { LZF } from '../../../src/protocol/rdb/rdb-input.ts';
 import { RdbOutput } from '../../../src/protocol/rdb/rdb-output.ts';
+import { SLOW } from '../../support/long.ts';
 import { ModuleReplica, payloadOf, sealed } from '../modules/module-replica.ts';
 
 function ofVersion15(latin1: string): Buffer {
@@ -43,7 +44,7 @@ function compressedDocument(text: string): Buffer {
   return sealed(out.view(), compressed, Buffer.of(0));
 }
 
-it('RESTORE decompresses a document above 16 MiB in time slices, from log version 6 on', () => {
+it('RESTORE decompresses a document above 16 MiB in time slices, from log version 6 on', SLOW, () => {
   const replica = new ModuleReplica();
   const text = 'x'.repeat(17 << 20);
   const payload = compressedDocument(`"${text}"`);

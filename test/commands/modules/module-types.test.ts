@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { MODULE_TYPES } from '../../../src/commands/modules/module-types.ts';
+import { SLOW } from '../../support/long.ts';
 import { Inputs } from '../json/fuzzer.ts';
 import { ModuleReplica, payloadOf, sealed, times } from './module-replica.ts';
 
@@ -78,7 +79,7 @@ describe('The RDB form', () => {
     expect(replica.call('JSON.GET k')).toBe(text);
   });
 
-  it('is refused or gives a usable value if it is damaged', () => {
+  it('is refused or gives a usable value if it is damaged', SLOW, () => {
     const replica = new ModuleReplica();
     const inputs = new Inputs(1);
     replica.call('BF.INSERT k CAPACITY 1 ITEMS a b');

@@ -54,7 +54,7 @@ it('replaces an unfinished backup of a killed process', SLOW, async () => {
   expect(existsSync(left)).toBe(false);
 });
 
-it.each(['../x', 'a/b', '..', ''])('fails an assertion for the name %j', name => {
+it.each(['../x', 'a/b', '..', ''])('fails an assertion for the name %j', SLOW, name => {
   expect(() => new BackupDirectory(disk, 'n1', 'data', root).make(name, () => {})).toThrow('not an identifier');
 });
 

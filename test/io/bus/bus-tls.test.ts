@@ -7,6 +7,7 @@ import type { TlsFiles } from '../../../src/config/config.ts';
 import type { Requirement } from '../../../src/config/kinds.ts';
 import type { BusTls } from '../../../src/io/bus/bus-tls.ts';
 import { Certificates } from '../../../src/io/tls/certificates.ts';
+import { SLOW } from '../../support/long.ts';
 import { Authority, tlsConfig } from '../tls/authority.ts';
 import { closeAll, expectTalk, impostor, join, startBus, stranger, type TestBus, until } from './support.ts';
 
@@ -121,7 +122,7 @@ it('a link comes up once the files have the missing authority', async () => {
   await join(a, b);
 });
 
-it('short and long messages arrive unchanged, also those that wait when the bus closes', async () => {
+it('short and long messages arrive unchanged, also those that wait when the bus closes', SLOW, async () => {
   const [a, b] = await pair(tlsOf('yes'), tlsOf('yes'));
   await join(a, b);
   const sent = Array.from({ length: 2_000 }, (_, i) => randomBytes(i % 500 === 0 ? 3_000_000 : 1 + i));

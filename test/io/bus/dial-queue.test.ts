@@ -5,6 +5,7 @@ import { type Dialler, DialQueue } from '../../../src/io/bus/dial-queue.ts';
 import { DEFAULT_BUS_LIMITS } from '../../../src/io/bus/limits.ts';
 import { SeededRandom } from '../../../src/lib/seeded-random.ts';
 import { VirtualTime } from '../../cluster/bootstrap/virtual-time.ts';
+import { SLOW } from '../../support/long.ts';
 import { closeAll, impostor, join, startBus, until } from './support.ts';
 
 afterEach(closeAll);
@@ -120,7 +121,7 @@ describe('A bus', () => {
     await join(a, await startBus({ name: 'b' }));
   });
 
-  it('doubles the timeout for a busy peer after each handshake that timed out', async () => {
+  it('doubles the timeout for a busy peer after each handshake that timed out', SLOW, async () => {
     // Time passes only while `until` polls, a millisecond each time.
     vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval', 'performance'] });
     onTestFinished(() => void vi.useRealTimers());

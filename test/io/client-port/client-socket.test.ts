@@ -19,7 +19,7 @@ describe('a client that reads nothing', () => {
     await readBytes(client, 6000 * `$10000\r\n${text}\r\n`.length);
   });
 
-  it('cannot send more than query-buffer-limit ahead, and is disconnected after the timeout', async () => {
+  it('cannot send more than query-buffer-limit ahead, and is disconnected after the timeout', SLOW, async () => {
     const { client, logged } = await connected({ queryBufferLimitBytes: 8 * MIB, unreadTimeoutMs: 50 });
     client.write(echo('x'.repeat(10_000)).repeat(6000));
     await vi.waitUntil(() => client.closed, { timeout: DEADLINE_MS });
@@ -82,21 +82,25 @@ it('a client above output-buffer-limit stays connected while it reads that much 
   expect(logged).toEqual(['closed a connection that does not read its replies']);
 });
 
-it('a long pipeline runs over many event-loop iterations, and other clients are served between them', async () => {
-  const { client, test, pump, socket } = await connected();
-  const other = await connected();
-  const waitingBytes = () => pump.queuedBytes - pump.unreadBytes;
-  test.execute('GET large');
-  test.begun[0]!.complete(zeros(32 * MIB));
-  pump.flush();
-  client.end('PING\r\n'.repeat(100_000));
-  await vi.waitUntil(() => waitingBytes() === 600_000, { timeout: DEADLINE_MS });
-  socket.once('drain', () => other.client.write('PING\r\n'));
-  const read = readBytes(client, `$${32 * MIB}\r\n\r\n`.length + 32 * MIB + 100_000 * '+PONG\r\n'.length);
-  await once(other.client, 'data');
-  expect(waitingBytes()).toBeGreaterThan(0);
-  await read;
-});
+it(
+  'a long pipeline runs over many event-loop iterations, and other clients are served between them',
+  SLOW,
+  async () => {
+    const { client, test, pump, socket } = await connected();
+    const other = await connected();
+    const waitingBytes = () => pump.queuedBytes - pump.unreadBytes;
+    test.execute('GET large');
+    test.begun[0]!.complete(zeros(32 * MIB));
+    pump.flush();
+    client.end('PING\r\n'.repeat(100_000));
+    await vi.waitUntil(() => waitingBytes() === 600_000, { timeout: DEADLINE_MS });
+    socket.once('drain', () => other.client.write('PING\r\n'));
+    const read = readBytes(client, `$${32 * MIB}\r\n\r\n`.length + 32 * MIB + 100_000 * '+PONG\r\n'.length);
+    await once(other.client, 'data');
+    expect(waitingBytes()).toBeGreaterThan(0);
+    await read;
+  },
+);
 
 it('a pipeline of slow commands yields earlier than one of cheap commands', async () => {
   const { test, socket } = await connected();
@@ -152,7 +156,7 @@ it('a client with an incomplete command above query-buffer-limit is disconnected
   expect(logged).toEqual(['closed a connection whose command is above query-buffer-limit']);
 });
 
-it('a slow client still gets replies above output-buffer-limit', async () => {
+it('a slow client still gets replies above output-buffer-limit', SLOW, async () => {
   const { client, test, pump } = await connected();
   for (const line of ['GET large', 'GET small']) test.execute(line);
   test.begun[0]!.complete(zeros(65 * MIB));
@@ -163,7 +167,7 @@ it('a slow client still gets replies above output-buffer-limit', async () => {
   await readBytes(client, `$${65 * MIB}\r\n\r\n$1\r\n1\r\n`.length + 65 * MIB);
 });
 
-it('the memory of a large reply is free as soon as the client has read it', async () => {
+it('the memory of a large reply is free as soon as the client has read it', SLOW, async () => {
   const { client, test, pump, pool } = await connected();
   test.execute(`MGET ${Array.from({ length: 10_000 }, (_, i) => `key:${i}`).join(' ')}`);
   for (let i = 0; i < test.begun.length; i++) test.begun[i]!.complete(zeros(1000));

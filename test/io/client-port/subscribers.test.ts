@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import type { ClientLimits } from '../../../src/io/client-port/client-socket.ts';
+import { SLOW } from '../../support/long.ts';
 import { until } from '../../support/until.ts';
 import { connected, MIB, readBytes } from './connected.ts';
 
@@ -19,7 +20,7 @@ async function subscribed(limits: Partial<ClientLimits> = {}) {
 }
 
 describe('A subscriber', () => {
-  it('that does not read is disconnected when more than output-buffer-limit waits for it', async () => {
+  it('that does not read is disconnected when more than output-buffer-limit waits for it', SLOW, async () => {
     const { publish, pump, logged, socket } = await subscribed();
     let most = 0;
     await until('it is disconnected', () => {

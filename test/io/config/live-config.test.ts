@@ -6,6 +6,7 @@ import { describe, expect, it, onTestFinished } from 'vitest';
 import { configSchema } from '../../../src/config/schema.ts';
 import { type NodeSettings, startNode } from '../../../src/index.ts';
 import { sendRequests } from '../../../src/io/redis-client/resp-client.ts';
+import { SLOW } from '../../support/long.ts';
 import { DEADLINE_MS, until } from '../../support/until.ts';
 import { Authority } from '../tls/authority.ts';
 
@@ -67,7 +68,7 @@ describe('CONFIG SET', () => {
     expect(await run('CONFIG SET cluster-secret other')).toMatch(/Unknown option/);
   });
 
-  it.each([0, 2, 3])('changes maxmemory, which then holds in database %d', async db => {
+  it.each([0, 2, 3])('changes maxmemory, which then holds in database %d', SLOW, async db => {
     const { run } = await start();
     const write = () => run(`SELECT ${db}`, `SET k ${'x'.repeat(2 << 20)}`);
     expect(await run('CONFIG SET maxmemory 1mb', 'CONFIG GET maxmemory')).toBe('maxmemory,1048576');
@@ -119,7 +120,7 @@ describe('CONFIG SET', () => {
     expect(await run('CONFIG GET slowlog-max-len transfer-rate')).toBe('slowlog-max-len,128,transfer-rate,16777216');
   });
 
-  it('changes the certificate, which HTTPS uses and the metrics show', async () => {
+  it('changes the certificate, which HTTPS uses and the metrics show', SLOW, async () => {
     const files = authority.settingsFor('n1');
     const { node, run } = await start({ ...files, 'tls-http': true, 'http-port': 0 });
     const daysLeft = async (): Promise<number> => {

@@ -90,17 +90,21 @@ it('Damage is reported until it is acknowledged, and new damage again', () => {
   expect(lostAtOpen()).toContain('in 2 of its blocks');
 });
 
-it('Damage in an open store fails scans and backups, and the next process learns of it after a merge', async () => {
-  const store = LoggedStore.open(path);
-  const garbage = [blockOf([['x', 'x'.repeat(5 << 20)]]), blockOf([['x', undefined]])];
-  store.tree.write(garbage, store.tree.version.applied);
-  damageValue('key 0001');
-  expect(() => contentsOf(store)).toThrow('is damaged');
-  expect(() => [...store.compact()]).toThrow('is damaged');
-  Array.from(store.compact());
-  expect(filesOf(path, 'damaged')).toEqual([`${tables[1]}.damaged`]);
-  expect(contentsOf(store)).toEqual(withDamaged('key 0001'));
-  await expect(store.backup(join(path, 'backup'))).rejects.toThrow('is damaged');
-  store.close();
-  expect(lostAtOpen()).toContain('is damaged');
-});
+it(
+  'Damage in an open store fails scans and backups, and the next process learns of it after a merge',
+  SLOW,
+  async () => {
+    const store = LoggedStore.open(path);
+    const garbage = [blockOf([['x', 'x'.repeat(5 << 20)]]), blockOf([['x', undefined]])];
+    store.tree.write(garbage, store.tree.version.applied);
+    damageValue('key 0001');
+    expect(() => contentsOf(store)).toThrow('is damaged');
+    expect(() => [...store.compact()]).toThrow('is damaged');
+    Array.from(store.compact());
+    expect(filesOf(path, 'damaged')).toEqual([`${tables[1]}.damaged`]);
+    expect(contentsOf(store)).toEqual(withDamaged('key 0001'));
+    await expect(store.backup(join(path, 'backup'))).rejects.toThrow('is damaged');
+    store.close();
+    expect(lostAtOpen()).toContain('is damaged');
+  },
+);

@@ -6,6 +6,7 @@ import { bytesOf } from '../../../src/io/disk/lsm/manifest.ts';
 import { segmentsIn } from '../../../src/io/disk/wal/wal-segment.ts';
 import { WalWriter } from '../../../src/io/disk/wal/wal-writer.ts';
 import { temporaryDir } from '../../cli/server-process.ts';
+import { SLOW } from '../../support/long.ts';
 import { afterPowerCuts } from './power-cuts.ts';
 import { blockOf, type Change, contentsOf, filesOf, interceptChanges } from './stores.ts';
 
@@ -45,7 +46,7 @@ it('A checkpoint deletes its segments, and writes nothing that they delete', () 
   store.close();
 });
 
-it('A power cut during a checkpoint, a merge or a recovery loses nothing', () => {
+it('A power cut during a checkpoint, a merge or a recovery loses nothing', SLOW, () => {
   const path = temporaryDir();
   const store = storeBeforeCheckpoint(path);
   const work = (): void => {
@@ -75,7 +76,7 @@ it.each([...Array(8).keys()])('A checkpoint whose system call %i fails can be re
   expectWhole(path);
 });
 
-it('Merges keep pace with checkpoints that never let the event loop run', () => {
+it('Merges keep pace with checkpoints that never let the event loop run', SLOW, () => {
   const store = LoggedStore.open(temporaryDir());
   const compactor = new Compactor(store, error => expect.fail(String(error)));
   for (let i = 0; i < 40; i++) {

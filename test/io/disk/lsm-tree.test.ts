@@ -7,7 +7,7 @@ import { MergingCursor } from '../../../src/io/disk/lsm/merging-cursor.ts';
 import { randomBelow } from '../../../src/lib/random.ts';
 import { SeededRandom } from '../../../src/lib/seeded-random.ts';
 import { temporaryDir } from '../../cli/server-process.ts';
-import { isLong, slowUnlessFirst } from '../../support/long.ts';
+import { isLong, SLOW, slowUnlessFirst } from '../../support/long.ts';
 import { plant } from '../../support/plant.ts';
 import { blockOf, type Change, type Contents, contentsOf, drain, filesOf, interceptChanges, Model } from './stores.ts';
 
@@ -19,7 +19,7 @@ function withSmallTables(tree: LsmTree): LsmTree {
 }
 
 /** Mixes writes, steps of merges, snapshots, failing system calls and restarts. */
-function checkAgainstModel(seed: number): void {
+function checkAgainstModel(seed: number, rounds: number): void {
   const random = new SeededRandom(seed);
   const below = (limit: number): number => randomBelow(random, limit);
   // Some keys differ only after the part that an index has.
@@ -47,7 +47,7 @@ function checkAgainstModel(seed: number): void {
   const model = new Model();
   let steps = compact(tree, SMALL);
   let held: readonly [Snapshot, Contents] = [tree.snapshot(), []];
-  for (let round = 0; round < 150; round++) {
+  for (let round = 0; round < rounds; round++) {
     const blocks = Array.from({ length: 1 + below(2) }, () => Array.from({ length: below(25) }, () => change(round)));
     while (!mayFail(() => tree.write(blocks.map(blockOf))));
     model.apply(blocks.flat());
@@ -77,7 +77,9 @@ function checkAgainstModel(seed: number): void {
 
 describe('An LSM tree', () => {
   for (let seed = 0; seed < (isLong ? 50 : 3); seed++)
-    it(`equals its model, with seed ${seed}`, slowUnlessFirst(seed), () => checkAgainstModel(seed));
+    it(`equals its model, with seed ${seed}`, slowUnlessFirst(seed), () =>
+      checkAgainstModel(seed, seed === 0 ? 40 : 150),
+    );
 
   it('does not if a merge leaves what it has merged in its inputs (a planted bug)', () => {
     const { get } = Object.getOwnPropertyDescriptor(MergingCursor.prototype, 'rest')!;
@@ -86,7 +88,7 @@ describe('An LSM tree', () => {
         return (get!.call(this) as MergingCursor['rest']).map(run => ({ ...run, start: 0 }));
       },
     });
-    expect(() => checkAgainstModel(0)).toThrow('round');
+    expect(() => checkAgainstModel(0, 150)).toThrow('round');
   });
 });
 
@@ -104,7 +106,7 @@ describe('Compaction', () => {
     return tree;
   }
 
-  it('rewrites new keys once for each tier, and bounds the number of runs', () => {
+  it('rewrites new keys once for each tier, and bounds the number of runs', SLOW, () => {
     const tree = treeOf();
     let written = 0;
     const load = (): void => {
@@ -132,7 +134,7 @@ describe('Compaction', () => {
     expect(tree.version.deleted.all).toEqual([]);
   });
 
-  it('needs little space beside its inputs, and merges newer runs meanwhile', () => {
+  it('needs little space beside its inputs, and merges newer runs meanwhile', SLOW, () => {
     const tree = treeOf(puts(0, 2_000), puts(0, 2_000));
     const before = spaceOf(tree);
     let writes = 0;

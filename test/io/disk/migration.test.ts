@@ -1,4 +1,5 @@
 // The stores of these tests are written by the LevelDB of the earlier releases.
+
 import { spawnSync } from 'node:child_process';
 import { cpSync, readdirSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -12,6 +13,7 @@ import { WalWriter } from '../../../src/io/disk/wal/wal-writer.ts';
 import { randomBelow } from '../../../src/lib/random.ts';
 import { SeededRandom } from '../../../src/lib/seeded-random.ts';
 import { temporaryDir } from '../../cli/server-process.ts';
+import { SLOW } from '../../support/long.ts';
 import { afterPowerCuts } from './power-cuts.ts';
 import { blockOf, bytes, type Contents, contentsOf, filesOf, flipBit, interceptChanges, Model } from './stores.ts';
 
@@ -62,17 +64,21 @@ function migrate(path: string): { readonly lost: string | undefined; readonly co
 const levelFilesOf = (path: string) =>
   [...filesOf(path, 'ldb'), ...filesOf(path, 'log'), join(path, 'CURRENT')].map(file => crc32(readFileSync(file)));
 
-it.each([false, true])('A LevelDB is migrated whole, and then refuses the store; compressed: %s', async compression => {
-  const [path, contents] = await oldStore(250, compression);
-  expect(migrate(path)).toEqual({ lost: undefined, contents });
-  expect(readdirSync(path).filter(name => /ldb|log/i.test(name))).toEqual([]);
-  await expect(new ClassicLevel(path).open()).rejects.toMatchObject({
-    cause: { message: expect.stringMatching(/^Invalid argument: .*needs coterie 0\.7\.0/) },
-  });
-  expect(migrate(path)).toEqual({ lost: undefined, contents });
-});
+it.each([false, true])(
+  'A LevelDB is migrated whole, and then refuses the store; compressed: %s',
+  SLOW,
+  async compression => {
+    const [path, contents] = await oldStore(250, compression);
+    expect(migrate(path)).toEqual({ lost: undefined, contents });
+    expect(readdirSync(path).filter(name => /ldb|log/i.test(name))).toEqual([]);
+    await expect(new ClassicLevel(path).open()).rejects.toMatchObject({
+      cause: { message: expect.stringMatching(/^Invalid argument: .*needs coterie 0\.7\.0/) },
+    });
+    expect(migrate(path)).toEqual({ lost: undefined, contents });
+  },
+);
 
-it('A power cut during a migration leaves either the unchanged LevelDB or the new store', async () => {
+it('A power cut during a migration leaves either the unchanged LevelDB or the new store', SLOW, async () => {
   const [path, contents] = await oldStore(5);
   const before = levelFilesOf(path);
   const formats = new Set<boolean>();
@@ -108,7 +114,7 @@ it('A missing log of LevelDB is reported, and the other files are kept', async (
   expect(filesOf(path, 'damaged')).toContainEqual(expect.stringContaining('.ldb'));
 });
 
-it('A flipped bit in a LevelDB is reported or harmless', async () => {
+it('A flipped bit in a LevelDB is reported or harmless', SLOW, async () => {
   const [path, whole] = await oldStore(12);
   const random = new SeededRandom(1);
   const names = readdirSync(path).filter(name => /ldb|log|MANIFEST/.test(name));
@@ -128,7 +134,7 @@ it('A flipped bit in a LevelDB is reported or harmless', async () => {
   expect(outcomes).toEqual(new Set(['lost', 'corrupt', 'harmless']));
 });
 
-it('The LevelDB of another application is refused, and one in use is locked', async () => {
+it('The LevelDB of another application is refused, and one in use is locked', SLOW, async () => {
   const path = temporaryDir();
   const other = new ClassicLevel(path);
   await other.put('key', 'value');

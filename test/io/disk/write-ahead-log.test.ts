@@ -124,7 +124,7 @@ describe('The write-ahead log', () => {
     }
   });
 
-  it('reports data loss when a segment is missing', async () => {
+  it('reports data loss when a segment is missing', SLOW, async () => {
     await write();
     rmSync(logFile());
     const disk = await open();

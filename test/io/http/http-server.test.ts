@@ -11,6 +11,7 @@ import { STRONG } from '../../keyspaces/strong/strong-nodes.ts';
 import { FOUR_KEYSPACES } from '../../node/metrics/scraped.ts';
 import { alone, restart, run } from '../../node/nodes-with-disks.ts';
 import { Nodes, three } from '../../node/test-nodes.ts';
+import { SLOW } from '../../support/long.ts';
 import { until } from '../../support/until.ts';
 
 const ROUTES: Routes = {
@@ -171,7 +172,7 @@ describe('A node is live, but not ready', () => {
   it('before its cluster is bootstrapped', () =>
     expectNotReady(new Nodes().add('n1'), 'it is not a member of a cluster: 1 of 3 members seen'));
 
-  it('after it has left', () => {
+  it('after it has left', SLOW, () => {
     const nodes = three();
     const node = nodes.nodes.get('n3')!;
     node.server.leave('n3', () => {});
@@ -190,13 +191,13 @@ describe('A node that has lost the others', () => {
     return get('/readyz').finally(() => clearInterval(time));
   }
 
-  it("is not ready if no keyspace can be read, and reports each one's error", async () => {
+  it("is not ready if no keyspace can be read, and reports each one's error", SLOW, async () => {
     expect(await readinessOf([QUORUM, STRONG].map((policy, db) => ({ ...policy, db })))).toMatch(
       /^503 quorum answers UNAVAILABLE .+; strong answers UNAVAILABLE .+\n$/,
     );
   });
 
-  it('is not ready once it is cut off from a strong default keyspace, although another can be read', async () => {
+  it('is not ready once it is cut off from a strong default keyspace, although another can be read', SLOW, async () => {
     const nodes = three({ keyspaces: [MIRROR, STRONG], defaultKeyspace: STRONG.db, cutOffTimeoutMs: 1_000 });
     const { get } = await serve(nodes.nodes.get('n1'));
     nodes.lost = () => true;

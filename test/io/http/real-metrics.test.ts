@@ -7,6 +7,7 @@ import { sendRequests } from '../../../src/io/redis-client/resp-client.ts';
 import { METRICS } from '../../../src/node/metrics/exposition.ts';
 import { metricOf, seriesIn } from '../../node/metrics/scraped.ts';
 import { Nodes } from '../../node/test-nodes.ts';
+import { SLOW } from '../../support/long.ts';
 import { hasPromtool, promtool } from '../../support/promtool.ts';
 import { readFile } from '../../support/read-file.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
@@ -46,7 +47,7 @@ describe('The metrics of two real nodes with disks, in two regions', () => {
     rmSync(folder, { recursive: true });
   });
 
-  it.runIf(hasPromtool)('satisfy promtool', () => {
+  it.runIf(hasPromtool)('satisfy promtool', SLOW, () => {
     for (const text of texts) expect(promtool(['check', 'metrics'], text)).toBe('');
   });
 

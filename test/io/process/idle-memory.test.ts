@@ -1,5 +1,6 @@
 import { execFileSync } from 'node:child_process';
 import { expect, it } from 'vitest';
+import { SLOW } from '../../support/long.ts';
 
 const urlOf = (path: string): string => JSON.stringify(new URL(`../../../src/${path}`, import.meta.url));
 
@@ -49,16 +50,20 @@ const PROGRAM = `
   grow();
   console.log(JSON.stringify({ withKeys, withPubSub, idle, betweenBursts, idleAgain, afterDeletion, afterLargeRequest, repeats, withLargeHeap: sizeAfterCheck(60) }));`;
 
-it("a process shrinks V8's young generation and frees dead buffers, unless it is busy or the pause would be long", () => {
-  const flags = ['--max-semi-space-size=16', '--input-type=module', '--eval', PROGRAM];
-  const mib = JSON.parse(execFileSync(process.execPath, flags, { encoding: 'utf8' }));
-  expect(mib.withKeys).toBeGreaterThanOrEqual(16);
-  expect(mib.withPubSub).toBeGreaterThanOrEqual(16);
-  expect(mib.withLargeHeap).toBeGreaterThanOrEqual(16);
-  expect(mib.idle).toBeLessThan(8);
-  expect(mib.betweenBursts).toBeGreaterThanOrEqual(16);
-  expect(mib.afterDeletion).toBeLessThan(8);
-  expect(mib.afterLargeRequest).toBeLessThan(200);
-  expect(mib.repeats).toBeLessThan(10);
-  expect(mib.idleAgain).toBeLessThan(8);
-});
+it(
+  "a process shrinks V8's young generation and frees dead buffers, unless it is busy or the pause would be long",
+  SLOW,
+  () => {
+    const flags = ['--max-semi-space-size=16', '--input-type=module', '--eval', PROGRAM];
+    const mib = JSON.parse(execFileSync(process.execPath, flags, { encoding: 'utf8' }));
+    expect(mib.withKeys).toBeGreaterThanOrEqual(16);
+    expect(mib.withPubSub).toBeGreaterThanOrEqual(16);
+    expect(mib.withLargeHeap).toBeGreaterThanOrEqual(16);
+    expect(mib.idle).toBeLessThan(8);
+    expect(mib.betweenBursts).toBeGreaterThanOrEqual(16);
+    expect(mib.afterDeletion).toBeLessThan(8);
+    expect(mib.afterLargeRequest).toBeLessThan(200);
+    expect(mib.repeats).toBeLessThan(10);
+    expect(mib.idleAgain).toBeLessThan(8);
+  },
+);

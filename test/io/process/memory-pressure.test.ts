@@ -1,6 +1,7 @@
 import { expect, it } from 'vitest';
 import { collectGarbage } from '../../../src/io/process/collect-garbage.ts';
 import { MemoryPressure } from '../../../src/io/process/memory-pressure.ts';
+import { SLOW } from '../../support/long.ts';
 
 it('A process near its memory limit collects garbage after it has grown, and not at a steady size', () => {
   const pressure = new MemoryPressure(512 << 20);
@@ -13,7 +14,7 @@ it('It also collects while buffers that were allocated earlier become resident',
   expect([300, 320, 340, 360, 380].filter(mib => pressure.shouldCollect(mib << 20, 400 << 20))).toEqual([340, 380]);
 });
 
-it('A collection has freed dead buffers when it returns', () => {
+it('A collection has freed dead buffers when it returns', SLOW, () => {
   const buffers = Array.from({ length: 100 }, () => Buffer.alloc(2 << 20, 1));
   collectGarbage('regular');
   const before = process.memoryUsage().arrayBuffers;

@@ -56,7 +56,7 @@ describe('loadNode', () => {
     );
   }
 
-  it('creates the store in the data directory', async () => {
+  it('creates the store in the data directory', SLOW, async () => {
     await load(undefined);
     expect(readdirSync(dataDir)).toEqual(['store']);
   });
@@ -88,7 +88,7 @@ describe('loadNode', () => {
     expect(readdirSync(dataDir)).toEqual(['member', expect.stringMatching(/^set-aside-\d+$/), 'store']);
   });
 
-  it('sets a corrupt store aside that cannot be opened', async () => {
+  it('sets a corrupt store aside that cannot be opened', SLOW, async () => {
     await load(undefined);
     await ended(disks.pop()!);
     writeFileSync(join(dataDir, 'store', 'CURRENT'), 'nonsense');
@@ -97,7 +97,7 @@ describe('loadNode', () => {
     expect(readFileSync(join(dataDir, aside!, 'CURRENT'), 'utf8')).toBe('nonsense');
   });
 
-  it('lets a node that has lost its store only join, also after a restart', async () => {
+  it('lets a node that has lost its store only join, also after a restart', SLOW, async () => {
     await load({ found: 'corrupt', reason: 'something is gone' }, undefined);
     expect(mayBootstrap).toBe(false);
     await ended(disks.pop()!);
@@ -143,7 +143,7 @@ describe('loadNode', () => {
     await expect(removing).rejects.toBeInstanceOf(DataDirError);
   });
 
-  it('refuses a data directory that is a backup or a store itself, and does not change it', async () => {
+  it('refuses a data directory that is a backup or a store itself, and does not change it', SLOW, async () => {
     await load(undefined);
     const disk = disks[0]!;
     dataDir = join(root, 'copy');

@@ -32,7 +32,7 @@ function startNode(
   return new RunningNode(config, says, dataDir).start();
 }
 
-it('a node that must exit and is also asked to stop closes its disk once', async () => {
+it('a node that must exit and is also asked to stop closes its disk once', SLOW, async () => {
   const node = await startNode();
   plant(NameClaim.prototype, 'lostBecause', { value: () => 'another node is n1' });
   expect(await node.turnedAway).toBe('another node is n1');
@@ -113,37 +113,41 @@ describe('the data-dir of a node whose name is taken', () => {
   });
 });
 
-it('a client that connects while the node opens its disk is answered afterwards, unless it has disconnected', async () => {
-  const [port] = await freePorts(1);
-  const dataDir = new DataDir(emptyDirectory());
-  const disk = await dataDir.disk;
-  const opening = Promise.withResolvers<typeof disk>();
-  plant(dataDir, 'disk', { value: opening.promise });
-  const starting = startNode(dataDir, { port: String(port) });
-  const replies: string[] = [];
-  let client: Socket | undefined;
-  await until('the node listens', async () => {
-    client = connect(port!, '127.0.0.1');
-    client.on('data', data => replies.push(String(data)));
-    await once(client, 'connect');
-    return true;
-  });
-  await new Promise(resolve => client!.write('PING\r\n', resolve));
-  const gone = connect({ port: port!, host: '127.0.0.1', allowHalfOpen: true });
-  const push = vi.spyOn(Socket.prototype, 'push');
-  onTestFinished(() => push.mockRestore());
-  const hasEnded = (socket: Socket): boolean => socket.localPort === port && socket.readableEnded;
-  gone.end();
-  await until('the node sees the end of the connection', () => (push.mock.contexts as Socket[]).some(hasEnded));
-  opening.resolve(disk);
-  await until('there is a reply', () => replies.length > 0);
-  expect(replies[0]).toMatch(/^(-LOADING .*|\+PONG)\r\n$/);
-  client!.write('INFO clients\r\n');
-  await until('the node counts its clients', () => replies.join('').includes('connected_clients'));
-  expect(replies.join('')).toContain('connected_clients:1\r\n');
-  client!.destroy();
-  await (await starting).drain();
-});
+it(
+  'a client that connects while the node opens its disk is answered afterwards, unless it has disconnected',
+  SLOW,
+  async () => {
+    const [port] = await freePorts(1);
+    const dataDir = new DataDir(emptyDirectory());
+    const disk = await dataDir.disk;
+    const opening = Promise.withResolvers<typeof disk>();
+    plant(dataDir, 'disk', { value: opening.promise });
+    const starting = startNode(dataDir, { port: String(port) });
+    const replies: string[] = [];
+    let client: Socket | undefined;
+    await until('the node listens', async () => {
+      client = connect(port!, '127.0.0.1');
+      client.on('data', data => replies.push(String(data)));
+      await once(client, 'connect');
+      return true;
+    });
+    await new Promise(resolve => client!.write('PING\r\n', resolve));
+    const gone = connect({ port: port!, host: '127.0.0.1', allowHalfOpen: true });
+    const push = vi.spyOn(Socket.prototype, 'push');
+    onTestFinished(() => push.mockRestore());
+    const hasEnded = (socket: Socket): boolean => socket.localPort === port && socket.readableEnded;
+    gone.end();
+    await until('the node sees the end of the connection', () => (push.mock.contexts as Socket[]).some(hasEnded));
+    opening.resolve(disk);
+    await until('there is a reply', () => replies.length > 0);
+    expect(replies[0]).toMatch(/^(-LOADING .*|\+PONG)\r\n$/);
+    client!.write('INFO clients\r\n');
+    await until('the node counts its clients', () => replies.join('').includes('connected_clients'));
+    expect(replies.join('')).toContain('connected_clients:1\r\n');
+    client!.destroy();
+    await (await starting).drain();
+  },
+);
 
 describe('clients of a node whose disk is behind', () => {
   /** A client that sends a PING after each reply, and the number of its replies at each tick. */

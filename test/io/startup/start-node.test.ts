@@ -7,6 +7,7 @@ import { expect, it, onTestFinished, vi } from 'vitest';
 import { startNode } from '../../../src/index.ts';
 import { fieldOf, type Reply } from '../../../src/io/redis-client/resp-client.ts';
 import { run } from '../../cli/server-process.ts';
+import { SLOW } from '../../support/long.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
 import { until } from '../../support/until.ts';
 
@@ -39,7 +40,7 @@ it.each(['eventual', 'quorum', 'mirror', 'strong'] as const)(
   },
 );
 
-it('a node with a data-dir that is named after its container logs advice to set a name', async () => {
+it('a node with a data-dir that is named after its container logs advice to set a name', SLOW, async () => {
   const directory = temporaryDirectory();
   const hostname = vi.spyOn(os, 'hostname').mockReturnValue('3f1c2a9b7d10');
   syncBuiltinESMExports();
@@ -81,7 +82,7 @@ it('a setting that is unknown or invalid is named, and a secret is not shown', a
   await expect(startNode(settings)).rejects.toThrow(/password: this value \(not shown\) is not allowed/);
 });
 
-it('a node that cannot start leaves no port and no data directory open', async () => {
+it('a node that cannot start leaves no port and no data directory open', SLOW, async () => {
   const directory = temporaryDirectory();
   onTestFinished(() => rmSync(directory, { recursive: true }));
   const first = await startNode(ANY_PORTS);

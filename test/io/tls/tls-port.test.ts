@@ -63,7 +63,7 @@ describe.each(['TLSv1.2', 'TLSv1.3'] as const)('with %s', maxVersion => {
     ['yes', [PONG, NEEDED, FAILS]],
     ['optional', [PONG, PONG, FAILS]],
     ['no', [PONG, PONG, PONG]],
-  ] as const)('tls-auth-clients %s decides on a valid, no and a foreign certificate', async (mode, answers) => {
+  ] as const)('tls-auth-clients %s decides on a valid, no and a foreign certificate', SLOW, async (mode, answers) => {
     const { address } = await start({ 'tls-auth-clients': mode });
     const clients = [KNOWN, ANONYMOUS, STRANGER].map(tls => open(address, { ...tls, maxVersion }));
     expect(await Promise.all(clients.map(ping))).toEqual(answers);
@@ -195,22 +195,26 @@ it('a pipeline of short and long values comes back whole, also to a client that 
   expect(Buffer.concat(await socket.toArray()).equals(Buffer.from(bulks.join('')))).toBe(true);
 });
 
-it('new files serve new connections and invalidate old TLS sessions, and open connections stay open', async () => {
-  const files = { ...authority.settingsFor('old'), 'tls-ca-cert-file': `${authority.cert}.copy` };
-  copyFileSync(authority.cert, files['tls-ca-cert-file']);
-  const { address } = await start(files);
-  const session = await sessionOf(address, KNOWN);
-  const before = open(address, KNOWN);
-  expect(await ping(before)).toBe(PONG);
-  const renewed = authority.issue('new');
-  copyFileSync(renewed.cert, files['tls-cert-file']);
-  copyFileSync(renewed.key, files['tls-key-file']);
-  copyFileSync(foreign.cert, files['tls-ca-cert-file']);
-  await until('the new certificate is shown', async () => (await subjectAt(address)) === 'CN=new');
-  expect(await ping(open(address, STRANGER))).toBe(PONG);
-  expect(await ping(open(address, { ...KNOWN, session }))).toMatch(/^-ERR the client certificate fails/);
-  expect(await ping(before)).toBe(PONG);
-});
+it(
+  'new files serve new connections and invalidate old TLS sessions, and open connections stay open',
+  SLOW,
+  async () => {
+    const files = { ...authority.settingsFor('old'), 'tls-ca-cert-file': `${authority.cert}.copy` };
+    copyFileSync(authority.cert, files['tls-ca-cert-file']);
+    const { address } = await start(files);
+    const session = await sessionOf(address, KNOWN);
+    const before = open(address, KNOWN);
+    expect(await ping(before)).toBe(PONG);
+    const renewed = authority.issue('new');
+    copyFileSync(renewed.cert, files['tls-cert-file']);
+    copyFileSync(renewed.key, files['tls-key-file']);
+    copyFileSync(foreign.cert, files['tls-ca-cert-file']);
+    await until('the new certificate is shown', async () => (await subjectAt(address)) === 'CN=new');
+    expect(await ping(open(address, STRANGER))).toBe(PONG);
+    expect(await ping(open(address, { ...KNOWN, session }))).toMatch(/^-ERR the client certificate fails/);
+    expect(await ping(before)).toBe(PONG);
+  },
+);
 
 it('the metrics report when the certificates expire', async () => {
   const { node } = await start({ 'http-port': 0 });

@@ -220,7 +220,7 @@ describe.each([0, 2])('the expiry of a collection in database %i', db => {
     expect(Math.max(...nodes.fieldCounts(db, 's'))).toBeLessThan(70);
   });
 
-  it('removes all of a long write that begins a millisecond before it, or nothing', () => {
+  it('removes all of a long write that begins a millisecond before it, or nothing', SLOW, () => {
     const nodes = new CrdtNodes(1);
     const client = nodes.client('n1', `SELECT ${db}`, 'SADD s a', 'PEXPIRE s 1', `SADD s ${pairs(4_500)}`);
     nodes.advance(100);

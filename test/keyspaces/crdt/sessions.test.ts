@@ -5,6 +5,7 @@ import { SessionGuarantees } from '../../../src/keyspaces/leaderless/coordinator
 import { UnsharedSlots } from '../../../src/keyspaces/leaderless/keyspace/sync-watermark.ts';
 import { MessageType } from '../../../src/keyspaces/wire/message-type.ts';
 import type { Client } from '../../node/linked-nodes.ts';
+import { SLOW } from '../../support/long.ts';
 import { plant } from '../../support/plant.ts';
 import { CrdtNodes, plain } from './crdt-nodes.ts';
 
@@ -199,7 +200,7 @@ describe('when the node that has served a session is gone, the session', () => {
     expect(fieldsFor(resume(nodes, 'n2', token))).toBe('late own');
   });
 
-  it('finds the field that the node has handed off when it left', () => {
+  it('finds the field that the node has handed off when it left', SLOW, () => {
     const nodes = new CrdtNodes(4);
     const token = tokenWithUnsharedField(nodes);
     nodes.client('n1', 'HSET h other 1', 'COTERIE NODE LEAVE');

@@ -99,7 +99,7 @@ describe.each(KINDS)('a full $name keyspace', kind => {
     expect(cache.client.call(`SET huge ${'x'.repeat(LIMIT)}`)).toMatch(/^-OOM/);
   });
 
-  it('keeps the keys that clients read at another node', () => {
+  it('keeps the keys that clients read at another node', SLOW, () => {
     const cache = new Cache(kind, 'allkeys-lru');
     const leader = cache.nodes.nodes.get('n1')!.server.groups()[0]?.leader;
     const reader = cache.nodes.at(leader === 'n3' ? 'n2' : 'n3', kind.db);
@@ -412,7 +412,7 @@ describe('a node that receives more collections than it can hold', SLOW, () => {
 });
 
 describe('eviction', () => {
-  it('under volatile-ttl takes the keys that expire first', () => {
+  it('under volatile-ttl takes the keys that expire first', SLOW, () => {
     const cache = new Cache(STRONG, 'volatile-ttl', {}, 1);
     cache.run(40, i => `SET late${i} ${VALUE} EX 9000`);
     cache.run(300, i => `SET k${i} ${VALUE} EX ${1_000 + i}`);
@@ -466,7 +466,7 @@ describe('eviction', () => {
     expect(peakBytes).toBeLessThan(12 * LIMIT);
   });
 
-  it('takes large collections from all databases of a strong keyspace', () => {
+  it('takes large collections from all databases of a strong keyspace', SLOW, () => {
     const cache = new Cache(STRONG, 'allkeys-lfu', { lastDb: 5 }, 1);
     const lineOf = (i: number): string =>
       i % 2 === 0 ? `SELECT ${3 + (i % 3)}` : `RPUSH k${i} ${`${VALUE} `.repeat(8)}`;
@@ -475,7 +475,7 @@ describe('eviction', () => {
     expect(cache.at('n1').keys).toBeLessThan(13);
   });
 
-  it('spares the undo and delivery records of blocking pops, and the checkpoint of an import', () => {
+  it('spares the undo and delivery records of blocking pops, and the checkpoint of an import', SLOW, () => {
     const cache = new Cache(STRONG, 'allkeys-random', {}, 1);
     const { machine } = (cache.nodes.nodes.get('n1')!.cluster!.databaseOf(3) as StrongKeyspace).group;
     const internal = machine.databases.at(INTERNAL_INDEX);
@@ -489,6 +489,7 @@ describe('eviction', () => {
 
   it.each(['allkeys-random', 'volatile-ttl'] as const)(
     'spares the temporary keys of a restore under %s, up to half of the limit',
+    SLOW,
     policy => {
       const cache = new Cache(STRONG, policy, {}, 1);
       cache.client.call('SET coterie-restore:small x EX 3600');
@@ -527,7 +528,7 @@ describe('eviction', () => {
     expect(nodes.nodes.get(name)!.server.keyspaces()[0]!.usedBytes).toBeLessThanOrEqual(LIMIT);
   });
 
-  it('lets a queue that never evicts grow at the expense of a cache, within maxmemory-total', () => {
+  it('lets a queue that never evicts grow at the expense of a cache, within maxmemory-total', SLOW, () => {
     const keyspaces = [{ ...EVENTUAL, evictionPolicy: 'allkeys-lru' } as const, STRONG];
     const nodes = new CrdtNodes(1, { keyspaces, maxMemoryTotalBytes: () => 2 * LIMIT });
     const write = (db: number, count: number): string[] => {

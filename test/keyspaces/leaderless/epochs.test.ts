@@ -2,6 +2,7 @@ import { describe, expect, it, vi } from 'vitest';
 import { Placement } from '../../../src/cluster/replica-placement/placement.ts';
 import { advanced, withMember } from '../../../src/cluster/topology/topology.ts';
 import { slotOf } from '../../../src/protocol/redis/slots.ts';
+import { SLOW } from '../../support/long.ts';
 import { DB, joining, movingKey, stillKey } from './joining.ts';
 import { between, type CopiedOutcome, ofType, only, QUORUM, read, TestNetwork, WRITTEN } from './test-network.ts';
 
@@ -105,7 +106,7 @@ describe('A read by an owner that has not adopted the cutover', () => {
     expect(staleRead()).toEqual({ written: WRITTEN, early: [], found: read('v') });
   });
 
-  it('would otherwise miss an acknowledged write', () => {
+  it('would otherwise miss an acknowledged write', SLOW, () => {
     const acceptsReads = vi.spyOn(Placement.prototype, 'acceptsReads').mockReturnValue(true);
     const { written, early } = staleRead();
     acceptsReads.mockRestore();

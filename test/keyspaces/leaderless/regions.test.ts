@@ -62,7 +62,7 @@ describe('a cluster with two regions', () => {
     expect(regions.cluster.agree(db)).toBe(true);
   });
 
-  it('relays all writes of one event-loop iteration, which share a message', () => {
+  it('relays all writes of one event-loop iteration, which share a message', SLOW, () => {
     const { cluster } = new TwoRegions(4);
     cluster.client('n1').call('MSET', ...KEYS.flatMap(key => [key, 'v']));
     cluster.advance(ROUND_TRIP_MS);

@@ -117,7 +117,7 @@ describe('A write while a ring of one member changes to three others', () => {
 });
 
 describe('A write during which a join is cancelled', () => {
-  it('does not count the earlier acknowledgement of the new node if that joins again', () => {
+  it('does not count the earlier acknowledgement of the new node if that joins again', SLOW, () => {
     const { network, merge } = joining();
     const probe = new TestNetwork({ nodes: 3 });
     probe.adopt(merge);
@@ -178,7 +178,7 @@ describe('A write whose coordinator no longer owns the slot', () => {
 });
 
 describe('An operation that needs all owners, one of which does not respond', () => {
-  it('completes when that one is forgotten', () => {
+  it('completes when that one is forgotten', SLOW, () => {
     const network = new TestNetwork({ nodes: 3 });
     const [first, second, last] = network.replicasOf('k') as [string, string, string];
     network.drop(about(last));
@@ -255,7 +255,7 @@ describe('A ring with fewer members than N that grows', () => {
 });
 
 describe('A read of a slot that moves', () => {
-  it('goes to the old owners until the cutover, then to the new ones', () => {
+  it('goes to the old owners until the cutover, then to the new ones', SLOW, () => {
     const { network, merge, pass } = joining();
     network.adopt(merge);
     const { key, stays } = movingKey(network);
@@ -336,7 +336,7 @@ describe('A read of a slot that moves', () => {
     expect(only(outcomes)).toEqual(read(undefined));
   });
 
-  it('that was forwarded is forwarded again if its coordinator loses the slot', () => {
+  it('that was forwarded is forwarded again if its coordinator loses the slot', SLOW, () => {
     const { network, merge, pass } = joining();
     network.adopt(merge);
     network.advance(3_000);
@@ -399,7 +399,7 @@ describe('A request of an earlier epoch', () => {
     return { wasAcknowledged, found: only(found) };
   }
 
-  it('is not acknowledged by an owner from which a new owner has merged the slot', () => {
+  it('is not acknowledged by an owner from which a new owner has merged the slot', SLOW, () => {
     expect(staleWrite().wasAcknowledged).toBe(false);
   });
 
@@ -422,7 +422,7 @@ describe('A request of an earlier epoch', () => {
     expect(only(refused)).toEqual(WRITTEN);
   });
 
-  it('to coordinate is declined by a node that no longer owns the slot, and goes to an owner', () => {
+  it('to coordinate is declined by a node that no longer owns the slot, and goes to an owner', SLOW, () => {
     const { network, merge } = joining();
     network.adopt(merge);
     const done = finish(network, merge);
@@ -508,7 +508,7 @@ describe('Anti-entropy while the ring changes', () => {
     expect(network.sent.filter(message => message.type === 'syncOpen' && !about('n4')(message))).toEqual([]);
   });
 
-  it('compares the slots that are shared now, even if their number is the same', () => {
+  it('compares the slots that are shared now, even if their number is the same', SLOW, () => {
     const network = new TestNetwork({ nodes: 4 });
     const shared = () => {
       const { placement } = network.keyspace('n1');
@@ -598,7 +598,7 @@ describe('Hints', () => {
     expect([engine.hints.size, engine.hints.byteLength]).toEqual([0, 0]);
   });
 
-  it('are not recorded by a former owner for itself when it restamps a write', () => {
+  it('are not recorded by a former owner for itself when it restamps a write', SLOW, () => {
     const { network, merge, pass } = joining();
     network.adopt(merge);
     network.advance(3_000);
@@ -618,7 +618,7 @@ describe('Hints', () => {
     ]);
   });
 
-  it('and tombstones stay while the ring changes', () => {
+  it('and tombstones stay while the ring changes', SLOW, () => {
     const { network, merge } = joining();
     network.write('n1', 'k', setTo('v'));
     network.settle();

@@ -35,7 +35,7 @@ describe('a session in database 0', () => {
     expect(moved.call('GET', 'k')).toBe('new');
   });
 
-  it('that has seen a key flushed on one node never sees its value on another that receives its token', () => {
+  it('that has seen a key flushed on one node never sees its value on another that receives its token', SLOW, () => {
     const cluster = withNewerOn1();
     const [reader, moved, other] = [cluster.client('n1'), cluster.client('n2'), cluster.client('n2')];
     expect(reader.call('FLUSHDB')).toBe('OK');
@@ -109,7 +109,7 @@ describe('a session in database 0', () => {
     for (let i = 0; i < 300; i++) expect(moved.call('GET', `k${i}`)).toBe(`v${i}`);
   });
 
-  it('with more keys than it remembers is refused where they may be missing, and only there', () => {
+  it('with more keys than it remembers is refused where they may be missing, and only there', SLOW, () => {
     const cluster = new SimulatedCluster({ nodes: 3, seed: 1 });
     cluster.client('n2').call('SET', 'k7', 'old');
     cluster.advance(100);

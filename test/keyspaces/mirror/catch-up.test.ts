@@ -156,7 +156,7 @@ describe('A mirror replica that lags a little', () => {
     expect(call('n3', `GET ${fetched[0]}`)).toContain('bbb');
   });
 
-  it('keeps a tombstone that becomes stable while an older record of its key is staged', () => {
+  it('keeps a tombstone that becomes stable while an older record of its key is staged', SLOW, () => {
     const key = '{3560}session';
     expect(slotOf(Buffer.from(key))).toBe(0);
     start();
@@ -174,7 +174,7 @@ describe('A mirror replica that lags a little', () => {
     advanceUntil(() => keyspaceOf(nodes, 'n3').store.accounts.tombstoneCount === 0);
   });
 
-  it('gets what its sender has written meanwhile and no longer lists', () => {
+  it('gets what its sender has written meanwhile and no longer lists', SLOW, () => {
     start();
     nodes.areSlow = true;
     nodes.lost = without('n2n3', 'n1n2');
@@ -280,7 +280,7 @@ describe('A mirror replica that lags a little', () => {
     expect(sent).toBeGreaterThan(300);
   });
 
-  it('gets parts of the usual size if many processes have incremented its counters', () => {
+  it('gets parts of the usual size if many processes have incremented its counters', SLOW, () => {
     start();
     const sender = keyspaceOf(nodes, 'n1');
     const { store } = sender;
@@ -363,7 +363,7 @@ describe('A pipeline in a mirror keyspace', () => {
     expect(order.filter((command, i) => command !== order[i - 1])).toEqual([...lines.keys()]);
   }
 
-  it('is applied in order while writes are slowed', () => {
+  it('is applied in order while writes are slowed', SLOW, () => {
     start();
     nodes.areSlow = true;
     write('n1', 20);
@@ -376,7 +376,7 @@ describe('A pipeline in a mirror keyspace', () => {
     expectInOrder(Array.from({ length: 30 }, (_, i) => mset(`tag${i}`, 100)));
   });
 
-  it('is applied in order while writes wait for the disk', () => {
+  it('is applied in order while writes wait for the disk', SLOW, () => {
     start('sync');
     expectInOrder([mset('tag', 1_100), 'SET version 2']);
   });
@@ -389,7 +389,7 @@ describe('A pipeline in a mirror keyspace', () => {
 });
 
 describe('A mirror replica that lags far behind', () => {
-  it('replies LOADING while it catches up, and keeps its keys', () => {
+  it('replies LOADING while it catches up, and keeps its keys', SLOW, () => {
     start();
     beginCatchUp();
     expect(keyspaceOf(nodes, 'n3').store.accounts.keyCount).toBeGreaterThan(2);
@@ -447,7 +447,7 @@ describe('A mirror replica that lags far behind', () => {
     expect(call('n3', 'DBSIZE')).toBe(':2');
   });
 
-  it('applies a flush before the counter that follows it', () => {
+  it('applies a flush before the counter that follows it', SLOW, () => {
     start();
     beginCatchUp();
     asker(nodes, 'n1')('FLUSHDB');
@@ -512,7 +512,7 @@ describe('A mirror replica that lags far behind', () => {
     expect(keysOn('n3')).toBe(fetched);
   });
 
-  it('keeps its progress while it fetches the writes of another member', () => {
+  it('keeps its progress while it fetches the writes of another member', SLOW, () => {
     start();
     beginCatchUp('n1n2');
     nodes.lost = without('n1n2', 'n1n3');
@@ -525,7 +525,7 @@ describe('A mirror replica that lags far behind', () => {
     expect(keyspaceOf(nodes, 'n3').slotsLeft).toBe(slotsLeft);
   });
 
-  it('keeps the TTL of a counter that a flush has removed in part, across a restart', () => {
+  it('keeps the TTL of a counter that a flush has removed in part, across a restart', SLOW, () => {
     start('sync');
     nodes.lost = without('n1n2', 'n1n3', 'n2n3');
     for (const [name, line] of [
@@ -574,7 +574,7 @@ describe('A mirror replica that lags far behind', () => {
   it.each([
     ['that has earlier writes', start],
     ['that has no write yet', startEmpty],
-  ])('passes its own writes to a node %s while it waits for a dead source', (_, begin) => {
+  ])('passes its own writes to a node %s while it waits for a dead source', SLOW, (_, begin) => {
     begin();
     nodes.lost = without('n1n2', 'n1n3', 'n2n3');
     call('n3', 'SET own v');
@@ -725,7 +725,7 @@ describe('A mirror replica that starts empty', () => {
     expect(nodes.logged.filter(line => line.includes('malformed'))).toEqual([]);
   });
 
-  it('asks a member again once that is complete, even if nothing was ever written', () => {
+  it('asks a member again once that is complete, even if nothing was ever written', SLOW, () => {
     startEmpty();
     nodes.lost = without('n1n2', 'n1n3');
     for (const name of ['n2', 'n3']) restart(name);
@@ -870,7 +870,7 @@ describe('A mirror replica keeps recreated counters, although its source still h
   });
 });
 
-it('A join ends only when the new member has copied the mirror keyspace', () => {
+it('A join ends only when the new member has copied the mirror keyspace', SLOW, () => {
   start();
   const members = (): number => nodes.nodes.get('n1')!.cluster!.topology.members.length;
   nodes.lost = without('n1n4', 'n2n4', 'n3n4');
@@ -883,7 +883,7 @@ it('A join ends only when the new member has copied the mirror keyspace', () => 
   expect(isComplete('n4')).toBe(true);
 });
 
-it('A mirror replica pulls from a peer as soon as that has caught up', () => {
+it('A mirror replica pulls from a peer as soon as that has caught up', SLOW, () => {
   start();
   nodes.lost = without('n1n2', 'n1n3', 'n2n3');
   write('n1', 2 * KEYS);
@@ -922,7 +922,7 @@ describe('A mirror replica that must catch up before it evicts', SLOW, () => {
   });
 });
 
-it('a node stages what its working memory allows, and releases that when the link breaks', () => {
+it('a node stages what its working memory allows, and releases that when the link breaks', SLOW, () => {
   nodes = new LinkedNodes({ keyspaces: [EVENTUAL, MIRROR] });
   const heapBytes = 2 * STAGING_BYTES;
   for (const node of nodes.nodes.values()) node.workingMemory.limits = { totalBytes: 1 << 30, heapBytes };

@@ -73,7 +73,7 @@ describe('A node of a mirror keyspace whose disk has damaged an entry', () => {
     expect(call('n1', 'HMGET cart pears plums')).toBe('*2 $1 2 $-1');
   });
 
-  it('returns LOADING until then, also after another restart', () => {
+  it('returns LOADING until then, also after another restart', SLOW, () => {
     nodes.lost = isOfMirror;
     restart('plums');
     expect(call('n1', 'HGET cart plums')).toMatch(/^-LOADING/);
@@ -99,7 +99,7 @@ describe('A node of a mirror keyspace whose disk has damaged an entry', () => {
   it.each([
     ['it has missed', 'n2'],
     ['only it has', 'n1'],
-  ])('keeps a counter apart from its predecessor before a flush that %s', (_, writer) => {
+  ])('keeps a counter apart from its predecessor before a flush that %s', SLOW, (_, writer) => {
     call('n1', 'SET visits 5');
     nodes.advance(1_000);
     nodes.lost = envelope => isOfMirror(envelope) && [envelope.from, envelope.to].includes('n1');

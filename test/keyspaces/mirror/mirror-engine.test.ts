@@ -314,7 +314,7 @@ describe('A mirror keyspace of three nodes', () => {
     expect(asks[2]!()).toBe(reply);
   });
 
-  it('keeps pulling from other members while one cannot respond', () => {
+  it('keeps pulling from other members while one cannot respond', SLOW, () => {
     nodes.lost = ({ from, to, bytes }) => from === 'n3' && to === 'n1' && bytes[0] === MessageType.mirror;
     for (let i = 10; i < 50; i++) {
       databaseOf(nodes, 'n1').gossip.pullFromAny();
@@ -335,7 +335,7 @@ describe('A mirror keyspace of three nodes', () => {
 });
 
 describe('A node on disk', () => {
-  it('has its mirrored keys again after a restart, and sends what only it had', () => {
+  it('has its mirrored keys again after a restart, and sends what only it had', SLOW, () => {
     const onDisk = { keyspaces: [EVENTUAL, { ...MIRROR, durability: 'sync' as const }] };
     const nodes = three(onDisk);
     const ask = asker(nodes, 'n1');
@@ -357,7 +357,7 @@ describe('A node on disk', () => {
 });
 
 describe('A node of a mirror keyspace', () => {
-  it('ignores responses to requests of its previous process', () => {
+  it('ignores responses to requests of its previous process', SLOW, () => {
     const nodes = three(WITH_MIRROR);
     const late: Envelope[] = [];
     nodes.lost = envelope =>
@@ -394,7 +394,7 @@ describe('A node of a mirror keyspace', () => {
     expect(third('DBSIZE')).toBe(':10\r\n');
   });
 
-  it('does not repeatedly request a write with a future timestamp', () => {
+  it('does not repeatedly request a write with a future timestamp', SLOW, () => {
     const nodes = three(WITH_MIRROR);
     const { store, summary } = keyspaceOf(nodes, 'n1');
     const stamp = stampAt(1_800_000_000_000 + 3_600_000);
@@ -413,7 +413,7 @@ describe('A node of a mirror keyspace', () => {
     expect(warnings.length).toBeLessThan(10);
   });
 
-  it('acknowledges its writes within a few event-loop iterations while it leaves the cluster', () => {
+  it('acknowledges its writes within a few event-loop iterations while it leaves the cluster', SLOW, () => {
     const nodes = three(WITH_MIRROR);
     const ask = asker(nodes, 'n3');
     client(nodes.nodes.get('n3')!).execute('COTERIE NODE LEAVE');

@@ -74,7 +74,7 @@ describe('A keyspace with several databases', () => {
     expect(callAll(new StrongClient(nodes, 'n1'), 'SELECT 9', 'INCR n')).toBe('+OK :1');
   });
 
-  it('refuses FLUSHALL and scripts on a node that has not learned the log version', () => {
+  it('refuses FLUSHALL and scripts on a node that has not learned the log version', SLOW, () => {
     const nodes = threeStrong(WIDE);
     const client = new StrongClient(nodes, 'n1');
     callAll(client, 'SET k 3', 'SELECT 7', 'SET k 7');
@@ -92,7 +92,7 @@ describe('A keyspace with several databases', () => {
     expect(callAll(client, 'EXISTS k', 'SELECT 3', 'EXISTS k')).toBe(':1 +OK :1');
   });
 
-  it('redelivers an element to the database that it came from', () => {
+  it('redelivers an element to the database that it came from', SLOW, () => {
     const nodes = threeStrong({ ...WIDE, redeliveryWindowMs: 1_000 });
     const { leader } = groupSeenBy(nodes, 'n1');
     const doomed = NAMES.find(name => name !== leader)!;
@@ -104,7 +104,7 @@ describe('A keyspace with several databases', () => {
     expect(producer.call('LRANGE q 0 -1')).toBe('*1\r\n$4\r\nlost\r\n');
   });
 
-  it('does not redeliver an element because its database was swapped before the confirmation', () => {
+  it('does not redeliver an element because its database was swapped before the confirmation', SLOW, () => {
     const nodes = threeStrong({ ...WIDE, redeliveryWindowMs: 1_000 });
     const client = new StrongClient(nodes, 'n1');
     callAll(new StrongClient(nodes, 'n2'), 'RPUSH q job', 'BLPOP q 0');

@@ -107,7 +107,7 @@ describe('SCRIPT KILL', () => {
     expect(replyOf(nodes, caller)).toMatch(KILLED);
   });
 
-  it('releases the commands that wait for the script while no threshold is set', () => {
+  it('releases the commands that wait for the script while no threshold is set', SLOW, () => {
     const nodes = new ScriptNodes();
     const other = nodes.client('n2', 'SET k v');
     begin(nodes, 'n1', ENDLESS);
@@ -124,7 +124,7 @@ describe('SCRIPT KILL', () => {
     expect(replyOf(nodes, caller)).toBe(':1');
   });
 
-  it('lets the commands after the script run, in its transaction and on its connection', () => {
+  it('lets the commands after the script run, in its transaction and on its connection', SLOW, () => {
     const nodes = new ScriptNodes();
     const caller = nodes.client('n1', 'MULTI', 'INCR n', `EVAL "${ENDLESS}" 1 other`, 'INCR n');
     caller.send('EXEC');
@@ -134,7 +134,7 @@ describe('SCRIPT KILL', () => {
     expect(replyOf(nodes, caller)).toMatch(/^\*3 :1 -ERR Script killed .* :2 :3$/);
   });
 
-  it('ends a read-only script, and FUNCTION KILL a function', () => {
+  it('ends a read-only script, and FUNCTION KILL a function', SLOW, () => {
     const nodes = new ScriptNodes();
     const [caller, operator] = [nodes.client('n1'), nodes.client('n2')];
     caller.send(`EVAL_RO "${ENDLESS}" 1 n`);
@@ -149,7 +149,7 @@ describe('SCRIPT KILL', () => {
     expect(replyOf(nodes, caller)).toMatch(/^-ERR Script killed .* script: f, on @user_function:2\.$/);
   });
 
-  it('reaches the strong keyspace from another database', () => {
+  it('reaches the strong keyspace from another database', SLOW, () => {
     const nodes = new LinkedNodes();
     nodes.areSlow = true;
     nodes.client('n1', 'SELECT 3').send(`EVAL "${ENDLESS}" 1 n`);
@@ -180,7 +180,7 @@ describe('SCRIPT KILL', () => {
     nodes.expectEqualReplicas();
   });
 
-  it('survives the loss of the leader', () => {
+  it('survives the loss of the leader', SLOW, () => {
     const nodes = new ScriptNodes();
     const [leader, first, second] = nodes.voters;
     const caller = begin(nodes, first, ENDLESS);
@@ -191,7 +191,7 @@ describe('SCRIPT KILL', () => {
     nodes.expectEqualReplicas();
   });
 
-  it('fails without a majority, as do other commands', () => {
+  it('fails without a majority, as do other commands', SLOW, () => {
     const nodes = new ScriptNodes();
     const caller = begin(nodes, 'n1', ENDLESS);
     nodes.disconnect('n1');
@@ -200,7 +200,7 @@ describe('SCRIPT KILL', () => {
     expect(call(nodes, 'n1', 'GET k')).toMatch(/^-UNAVAILABLE/);
   });
 
-  it('is refused while a voter runs 0.5.0, whose scripts take no grants', () => {
+  it('is refused while a voter runs 0.5.0, whose scripts take no grants', SLOW, () => {
     const nodes = new (class extends ScriptNodes {
       override connect(name: string): void {
         this.unknownFeatures.add('commands-5');
@@ -225,7 +225,7 @@ it('With a busy-reply-threshold of 0, other commands wait, and a script can be k
   expect(replyOf(nodes, reader)).toBe('$-1');
 });
 
-it('FUNCTION STATS shows a running function through every node', () => {
+it('FUNCTION STATS shows a running function through every node', SLOW, () => {
   const nodes = new ScriptNodes(POLICY, 4);
   const caller = nodes.client('n1');
   caller.call(`FUNCTION LOAD "#!lua name=l\\nredis.register_function('f', function(KEYS) ${ENDLESS} end)"`);
@@ -239,7 +239,7 @@ it('FUNCTION STATS shows a running function through every node', () => {
 });
 
 describe('A script that has written', () => {
-  it('is unkillable but for COTERIE KILLSCRIPT, and a replay stops at the same write', () => {
+  it('is unkillable but for COTERIE KILLSCRIPT, and a replay stops at the same write', SLOW, () => {
     const nodes = new ScriptNodes(ON_DISK);
     const [leader, follower, replaying] = nodes.voters;
     const caller = begin(nodes, leader, ENDLESS_WRITER);
@@ -272,7 +272,7 @@ describe('A script that has written', () => {
     },
   );
 
-  it('ends even if its grants need a voter that must first get a snapshot', () => {
+  it('ends even if its grants need a voter that must first get a snapshot', SLOW, () => {
     const nodes = new ScriptNodes();
     const [leader, lost, lagging] = nodes.voters;
     nodes.disconnect(lagging);
@@ -330,7 +330,7 @@ describe('A script that has written', () => {
     expect(ended.mock.calls.length).toBeGreaterThan(replaced);
   });
 
-  it('leaves nothing on the disk of a voter whose member is dropped meanwhile', () => {
+  it('leaves nothing on the disk of a voter whose member is dropped meanwhile', SLOW, () => {
     const nodes = new ScriptNodes(ON_DISK);
     const [leader, , dropped] = nodes.voters;
     const caller = begin(nodes, leader, `${LONG_WRITER.replace('return 1', '')} return redis.call('DEL', 'n')`, 1_500);

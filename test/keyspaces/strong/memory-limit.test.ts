@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import type { Request } from '../../../src/keyspaces/strong-request.ts';
 import type { LogVersion } from '../../../src/protocol/redis/log-version.ts';
+import { SLOW } from '../../support/long.ts';
 import { applyOn, requestOf, runOn, testMachine, transactionOf } from './test-machine.ts';
 
 const OOM = "OOM command not allowed when used memory > 'maxmemory'.";
@@ -103,7 +104,7 @@ it('A script frees the collections that it replaces while it runs', () => {
   expect(Math.max(...usedBytes)).toBeLessThan(5 * usedBytes[0]!);
 });
 
-it('A script may update one small value more often than its copies would fit in the write limit', () => {
+it('A script may update one small value more often than its copies would fit in the write limit', SLOW, () => {
   const updates = script("for i = 1, 20000 do redis.call('PFADD', 'visitors', i) end return 1");
   expect(withFreeBytes(1e6).run(requestOf(updates))).toBe(':1\r\n');
 });

@@ -1,5 +1,6 @@
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { VersionNegotiation } from '../../../src/keyspaces/strong/group/version-negotiation.ts';
+import { SLOW } from '../../support/long.ts';
 import { groupSeenBy, StrongClient, threeStrong } from './strong-nodes.ts';
 
 afterEach(() => void vi.restoreAllMocks());
@@ -79,7 +80,7 @@ describe('An idempotent XADD', () => {
     expect(client.call('XADD s IDMP p i * f v')).not.toBe(id);
   });
 
-  it('frees the messages of producers that have gone', () => {
+  it('frees the messages of producers that have gone', SLOW, () => {
     const { client } = withPendingEntry();
     client.call('XCFGSET s IDMP-DURATION 1');
     for (let i = 0; i < 50; i++) client.call(`XADD s IDMP producer${i} i * f v`);

@@ -150,7 +150,7 @@ describe('a strong keyspace on three nodes', () => {
     expect(client.call(`SET more ${value}`)).toBe('+OK\r\n');
   });
 
-  it.each(['BOOTSTRAP', 'FOUND'])('restarts from one node with GROUPS %s after a majority was lost', verb => {
+  it.each(['BOOTSTRAP', 'FOUND'])('restarts from one node with GROUPS %s after a majority was lost', SLOW, verb => {
     const nodes = threeStrong();
     const client = new StrongClient(nodes, 'n1');
     expect(client.call('SET k v')).toBe('+OK\r\n');
@@ -172,7 +172,7 @@ describe('a strong keyspace on three nodes', () => {
     expect(new StrongClient(nodes, 'n2').call('GET k')).toBe('$1\r\nv\r\n');
   });
 
-  it('is not bootstrapped again while the other voters may return, unless the client forces it', () => {
+  it('is not bootstrapped again while the other voters may return, unless the client forces it', SLOW, () => {
     const nodes = threeStrong();
     const { leader } = groupSeenBy(nodes, 'n1');
     const [away, other] = ['n1', 'n2', 'n3'].filter(name => name !== leader) as [string, string];

@@ -4,6 +4,7 @@ import type { Request } from '../../../src/keyspaces/strong-request.ts';
 import { WorkingMemory } from '../../../src/lib/working-memory.ts';
 import { NEWEST_VERSION } from '../../../src/protocol/redis/log-version.ts';
 import { times } from '../../commands/modules/module-replica.ts';
+import { SLOW } from '../../support/long.ts';
 import { applyOn, requestOf, testMachine, transactionOf } from './test-machine.ts';
 
 const workingLimits = { totalBytes: 96_000, heapBytes: 32_000 };
@@ -148,6 +149,7 @@ describe('the working memory of a request', () => {
 
   it.each(['return t', 'return #cjson.encode(t)', 'return #cmsgpack.pack(t)', "return redis.call('DEL', unpack(t))"])(
     'limits what a script makes of many references to one string: %s',
+    SLOW,
     code => {
       const request = requestOf([
         'EVAL',
@@ -167,7 +169,7 @@ describe('the working memory of a request', () => {
   it.each([
     ['t', 500],
     ['cjson.encode(t)', 190],
-  ])('lets a script on a full node of 512 MiB return what it has popped: %s', (result, count) => {
+  ])('lets a script on a full node of 512 MiB return what it has popped: %s', SLOW, (result, count) => {
     const machine = testMachine();
     for (let i = 0; i < count; i++) applyOn(machine, [requestOf(['RPUSH', 'jobs', String(i).padEnd(1e5)])]);
     const code = `local t = {} for i = 1, ${count} do t[i] = redis.call('LPOP', 'jobs') end return ${result}`;

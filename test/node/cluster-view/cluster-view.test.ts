@@ -109,7 +109,7 @@ describe('With cluster-view redis', () => {
     nodes.expectEachKeyOnce();
   });
 
-  it('redirects other slots, and all but the reads after READONLY on a replica', () => {
+  it('redirects other slots, and all but the reads after READONLY on a replica', SLOW, () => {
     const nodes = new RedisView(2);
     const [a, b] = nodes.masters as [ClusterEndpoint, ClusterEndpoint];
     const client = nodes.on(a);
@@ -162,7 +162,7 @@ describe('With cluster-view redis', () => {
     );
   });
 
-  it('every master takes the same change of functions, and reports only its own events and subscribers', () => {
+  it('every master takes the same change of functions, and reports only its own events and subscribers', SLOW, () => {
     const nodes = new RedisView(2);
     const load = (value: number) =>
       `FUNCTION LOAD "#!lua name=l\\nredis.register_function('f', function() return ${value} end)"`;

@@ -127,7 +127,7 @@ describe('The console matches what clients experience', () => {
     expectFailing(nodes, [], 'The cluster is healthy');
   });
 
-  it('when the link between two other nodes is cut', () => {
+  it('when the link between two other nodes is cut', SLOW, () => {
     const nodes = new WatchedNodes();
     nodes.reply('n1', 0, 'COTERIE LINK DOWN n2 n3');
     expectFailing(nodes, [], 'Clients are served, but the link n2–n3 is broken');

@@ -29,7 +29,7 @@ describe('Reports', () => {
     expect(envelopes.map(({ from, to }) => `${from}>${to}`)).toEqual(['n1>n2', 'n1>n3', 'n2>n1', 'n3>n1']);
   });
 
-  it('of a member that stops responding are kept with their age, and count for nothing', () => {
+  it('of a member that stops responding are kept with their age, and count for nothing', SLOW, () => {
     const nodes = new WatchedNodes(IN_MEMORY);
     nodes.reply('n3', 0, 'GET k');
     nodes.advance(1_000);
@@ -133,7 +133,7 @@ describe('The load', () => {
     expect(nodes.look().cluster.keyspaces[0]).toMatchObject({ commandsPerSecond: 0, p99Micros: undefined });
   });
 
-  it('has the latency of commands on keys, not that of blocking, admin and whole-keyspace commands', () => {
+  it('has the latency of commands on keys, not that of blocking, admin and whole-keyspace commands', SLOW, () => {
     const { nodes, each } = busyNode();
     nodes.areSlow = true;
     each(1, 'SELECT 3');
@@ -162,7 +162,7 @@ describe('The load', () => {
     expect(minutes()).toEqual(new Array(60).fill(null));
   });
 
-  it('has the errors that are the cluster’s fault, for ten seconds', () => {
+  it('has the errors that are the cluster’s fault, for ten seconds', SLOW, () => {
     const { nodes, each } = busyNode();
     each(2, 'NOSUCH', 'GET k');
     expect(nodes.look().diagnosis.headline).toBe('The cluster is healthy');

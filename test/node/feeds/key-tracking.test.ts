@@ -137,7 +137,7 @@ describe('A client that tracks keys', () => {
     expect(received(nodes, client)).toBe(`${invalidated('h')} ${invalidated('k')}`);
   });
 
-  it('is notified with BCAST only of keys that its user may read', () => {
+  it('is notified with BCAST only of keys that its user may read', SLOW, () => {
     const nodes = nodesOf(3);
     const writer = nodes.client('n1', 'ACL SETUSER ann on nopass ~ann:* db=0 +@all');
     const client = tracker(nodes, 'n2', 0, 'BCAST');
@@ -163,7 +163,7 @@ describe('A client that tracks keys', () => {
     expect(received(nodes, client, 10_000)).toBe('');
   });
 
-  it.each(['CLIENT TRACKING OFF', 'RESET'])('costs the other nodes nothing soon after %s', line => {
+  it.each(['CLIENT TRACKING OFF', 'RESET'])('costs the other nodes nothing soon after %s', SLOW, line => {
     const nodes = nodesOf(5);
     tracker(nodes, 'n2', 0).call(line);
     nodes.advance(5_100);

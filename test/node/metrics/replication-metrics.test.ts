@@ -41,7 +41,7 @@ describe('Metrics of replication', () => {
     expect(['n2', 'n3'].map(peer => metric('n1', `hint_age_seconds{peer="${peer}"}`))).toEqual([0, 20]);
   });
 
-  it('count a hint until the member confirms its record, also while that is in flight', () => {
+  it('count a hint until the member confirms its record, also while that is in flight', SLOW, () => {
     nodes.nodes.get('n1')!.linkDown('n3');
     write('n1', 1);
     loseDataTo('n3');

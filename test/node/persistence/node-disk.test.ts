@@ -3,6 +3,7 @@ import { runInNewContext } from 'node:vm';
 import { describe, expect, it } from 'vitest';
 import type { Disk, DiskDone } from '../../../src/lib/ports/disk.ts';
 import { NodeDisk } from '../../../src/node/persistence/node-disk.ts';
+import { SLOW } from '../../support/long.ts';
 import { until } from '../../support/until.ts';
 
 /**
@@ -84,7 +85,7 @@ describe('An unresponsive disk', () => {
     expect(outcomes).toHaveLength(3);
   });
 
-  it('keeps no reference to callers that were called back', async () => {
+  it('keeps no reference to callers that were called back', SLOW, async () => {
     setFlagsFromString('--expose-gc');
     const collectGarbage = runInNewContext('gc') as () => void;
     const { asked, nodeDisk, pass } = silentDisk();
@@ -124,7 +125,7 @@ describe('An unresponsive disk', () => {
     expect(outcomes).toEqual(['first false', 'third false', 'second true', 'fourth true']);
   });
 
-  it('has a limited number of waiting callers: the flushes of others fail at the next tick', () => {
+  it('has a limited number of waiting callers: the flushes of others fail at the next tick', SLOW, () => {
     const { asked, nodeDisk } = silentDisk();
     let declined = 0;
     for (let i = 0; i < 300_000; i++) nodeDisk.flush(isDurable => (declined += isDurable ? 0 : 1));

@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { Histogram, quantileMicros } from '../../../src/lib/histogram.ts';
+import { SLOW } from '../../support/long.ts';
 import { LinkedNodes } from '../linked-nodes.ts';
 
 describe('A histogram', () => {
@@ -58,7 +59,7 @@ describe('The latencies of commands', () => {
 });
 
 describe('LATENCY', () => {
-  it('has the longest spike of each second above its threshold, and the last 160', () => {
+  it('has the longest spike of each second above its threshold, and the last 160', SLOW, () => {
     const nodes = new LinkedNodes({}, undefined, 1);
     const node = nodes.nodes.get('n1')!;
     const client = nodes.client('n1');

@@ -2,6 +2,7 @@ import { expect, it } from 'vitest';
 import { hashTagOf } from '../../../src/protocol/redis/slots.ts';
 import { CrdtNodes } from '../../keyspaces/crdt/crdt-nodes.ts';
 import { ShardedNodes } from '../../keyspaces/strong/shards/sharded-nodes.ts';
+import { SLOW } from '../../support/long.ts';
 
 const KEYS = Array.from({ length: 100 }, (_, i) => `${i}`.padEnd(1_000, 'k'));
 
@@ -22,7 +23,7 @@ it.each([
   expect(workingMemory.usedBytes).toBe(0);
 });
 
-it('MGET fails if the replies of its shards fit only one by one, and keeps no memory', () => {
+it('MGET fails if the replies of its shards fit only one by one, and keeps no memory', SLOW, () => {
   const nodes = new ShardedNodes();
   nodes.reshard(4);
   const keys = [0, 5_000, 10_000, 15_000].map(hashTagOf);

@@ -225,7 +225,7 @@ describe('A command with many large values', () => {
     executeAlone(client.session, [Buffer.from('MSET'), ...pairs]);
   }
 
-  it('has 8 MiB in progress at a time, so that the link queues do not overflow', () => {
+  it('has 8 MiB in progress at a time, so that the link queues do not overflow', SLOW, () => {
     const client = new TestSession();
     mset(client, Array(250).fill(MIB));
     for (let decided = 0; decided < 250; decided++) {

@@ -70,25 +70,29 @@ describe('the memory of an incomplete command', () => {
     expect(partial.byteLength).toBe(0);
   });
 
-  it('grows with the bytes, not with the chunks: sent byte by byte it is at most three times the command’s size', () => {
-    const input = encodeRequest(['SET', 'k', Buffer.alloc(MIB, 'v')]);
-    const decoder = newDecoder();
-    const single = Buffer.alloc(1);
-    let early = false;
-    const held = heldBytes(() => {
-      for (let at = 0; at < input.length - 1; at++) {
-        single[0] = input[at]!;
-        decoder.push(single);
-        early ||= decoder.next() !== undefined;
-      }
-      return decoder;
-    });
-    expect(early).toBe(false);
-    expect(decoder.bufferedBytes).toBe(input.length - 1);
-    expect(held).toBeLessThan(3 * input.length);
-    decoder.push(input.subarray(-1));
-    expect(decoder.next()?.[2]?.length).toBe(MIB);
-  });
+  it(
+    'grows with the bytes, not with the chunks: sent byte by byte it is at most three times the command’s size',
+    SLOW,
+    () => {
+      const input = encodeRequest(['SET', 'k', Buffer.alloc(MIB, 'v')]);
+      const decoder = newDecoder();
+      const single = Buffer.alloc(1);
+      let early = false;
+      const held = heldBytes(() => {
+        for (let at = 0; at < input.length - 1; at++) {
+          single[0] = input[at]!;
+          decoder.push(single);
+          early ||= decoder.next() !== undefined;
+        }
+        return decoder;
+      });
+      expect(early).toBe(false);
+      expect(decoder.bufferedBytes).toBe(input.length - 1);
+      expect(held).toBeLessThan(3 * input.length);
+      decoder.push(input.subarray(-1));
+      expect(decoder.next()?.[2]?.length).toBe(MIB);
+    },
+  );
 
   it('is free as soon as its client has gone, without garbage collection', () => {
     const decoder = newDecoder();

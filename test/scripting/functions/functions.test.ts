@@ -180,7 +180,7 @@ describe('A function in a strong keyspace', () => {
     expect(subscriber.replies()).toBe('*3\r\n$7\r\nmessage\r\n$21\r\n__keyevent@3__:incrby\r\n$1\r\nn\r\n');
   });
 
-  it('may free memory when there is none left only if it declares allow-oom', () => {
+  it('may free memory when there is none left only if it declares allow-oom', SLOW, () => {
     const nodes = threeStrong({ ...STRONG, maxMemoryBytes: 100_000 });
     const client = new StrongClient(nodes, 'n1');
     const register = (name: string, flags: string): string =>

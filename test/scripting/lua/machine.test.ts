@@ -122,7 +122,7 @@ it('NaN looks the same, however far the engine has optimised the code', () => {
   expect(JSON.stringify(results[0])).toContain('-nan -nan -nan -nan -nan -nan');
 });
 
-it('A machine keeps no reference to the instance of a script that used much memory', async () => {
+it('A machine keeps no reference to the instance of a script that used much memory', SLOW, async () => {
   const lua = machine();
   let instance: WeakRef<object> | undefined;
   lua.run({ id: 'large', source: Buffer.from('local s = "x" for i = 1, 23 do s = s .. s end') }, STEPS, stack => {

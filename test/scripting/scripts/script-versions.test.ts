@@ -100,7 +100,7 @@ it('SSCAN with MATCH bounds the bytes of a page, and still returns every member'
   expect([Math.max(...pages), pages.reduce((sum, count) => sum + count)]).toEqual([9, 100]);
 });
 
-it('from version 3 on a script pays for a list search only up to its match', () => {
+it('from version 3 on a script pays for a list search only up to its match', SLOW, () => {
   const script = `
     for i = 1, 12000 do redis.call('rpush', 'jobs', i) end
     for i = 1, 11000 do redis.call('lrem', 'jobs', 1, i) end

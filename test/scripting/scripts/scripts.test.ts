@@ -144,7 +144,7 @@ describe('A script in a strong keyspace', () => {
     expect(Number(counts[0]!.split('\r\n')[1])).toBeGreaterThan(50_000);
   });
 
-  it('may free memory when there is none left, but not allocate any', () => {
+  it('may free memory when there is none left, but not allocate any', SLOW, () => {
     const nodes = threeStrong({ ...STRONG, maxMemoryBytes: 100_000 });
     const client = new StrongClient(nodes, 'n1');
     const value = 'x'.repeat(5_000);

@@ -39,16 +39,20 @@ describe('A saved graph', () => {
     expect(index.changes).toBe(0);
   });
 
-  it.each([70, 700])('is repaired if %i of 700 vectors have changed, and more do while it is restored', changed => {
-    const model = restored(new Model().fill(700).catchUp()).fill(changed);
-    for (; model.index.isRestoring; model.index.maintain()) {
-      const [id, point] = [model.below(700), model.randomPoint()];
-      model.set(model.below(700));
-      model.set(id, point);
-      expect(runAllSteps(model.index.nearest(model.query(point), 1))).toEqual([{ id, distance: 0 }]);
-    }
-    expect(recallOf(model.catchUp())).toBeGreaterThan(0.98);
-  });
+  it.each([70, 700])(
+    'is repaired if %i of 700 vectors have changed, and more do while it is restored',
+    SLOW,
+    changed => {
+      const model = restored(new Model().fill(700).catchUp()).fill(changed);
+      for (; model.index.isRestoring; model.index.maintain()) {
+        const [id, point] = [model.below(700), model.randomPoint()];
+        model.set(model.below(700));
+        model.set(id, point);
+        expect(runAllSteps(model.index.nearest(model.query(point), 1))).toEqual([{ id, distance: 0 }]);
+      }
+      expect(recallOf(model.catchUp())).toBeGreaterThan(0.98);
+    },
+  );
 
   it('counts a repair as a change, and needs none once it is saved again', () => {
     const model = restored(new Model().fill(100).catchUp());

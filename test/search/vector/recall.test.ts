@@ -75,7 +75,7 @@ describe('HNSW finds nine of the ten nearest', () => {
     expectGood({ recall: found.length / 100, cost: distances.count }, SIZE / 2);
   });
 
-  it('if a filter excludes the surroundings of the query, at about twice the cost of a scan', () => {
+  it('if a filter excludes the surroundings of the query, at about twice the cost of a scan', SLOW, () => {
     const model = new Model().fill(SIZE).catchUp();
     const point = model.randomPoint();
     const among = Uint32Array.from(model.scan(point, model.query(point)).slice(-600), ({ id }) => id).sort();
@@ -100,7 +100,7 @@ describe('HNSW finds nine of the ten nearest', () => {
     expect(graph.nodeLimit).toBeLessThan(1.1 * SIZE);
   });
 
-  it('where nearly all vectors of a region have been deleted', () => {
+  it('where nearly all vectors of a region have been deleted', SLOW, () => {
     const model = new Model({ dimensions: 2 }).fill(SIZE).catchUp();
     for (const [id, [point]] of model.points) if (Math.abs(point![0]!) < 55 && id % 20 !== 0) model.set(id);
     expectGood(measure(model.catchUp()));
@@ -131,7 +131,7 @@ describe('HNSW finds nine of the ten nearest', () => {
 });
 
 describe('Near-duplicates', () => {
-  it.each(['L2', 'IP'] as const)('share a node in %s, and keep their own distances', metric => {
+  it.each(['L2', 'IP'] as const)('share a node in %s, and keep their own distances', SLOW, metric => {
     const model = new Model({ metric });
     const scaled = (point: Point): Point => point.map(x => x / Math.hypot(...point));
     const common = times(5, () => model.randomPoint());
@@ -179,7 +179,7 @@ describe('Sketches', () => {
 });
 
 describe('The checks detect', () => {
-  it('a repair that only drops dead links', () => {
+  it('a repair that only drops dead links', SLOW, () => {
     const { model, graph } = builtWithGraph();
     const { setLinks } = Layer.prototype;
     plant(Layer.prototype, 'setLinks', {

@@ -6,6 +6,7 @@ import { KERNEL_MODULE_BASE64 } from '../../../src/search/vector/kernel-module.t
 import { Batch, toProbe } from '../../../src/search/vector/segment.ts';
 import { encodeVector, MAX_DIMENSIONS, type VectorSpec } from '../../../src/search/vector/vector-spec.ts';
 import { VectorStore } from '../../../src/search/vector/vector-store.ts';
+import { SLOW } from '../../support/long.ts';
 import { plant } from '../../support/plant.ts';
 import { Model, SPEC, times } from './model.ts';
 
@@ -75,7 +76,7 @@ describe('Vector storage', () => {
     }
   });
 
-  it('returns a large result in steps, and counts deleted vectors until their memory is freed', () => {
+  it('returns a large result in steps, and counts deleted vectors until their memory is freed', SLOW, () => {
     const model = new Model({ dimensions: 1 });
     for (let id = 0; id < 70_000; id++) model.index.set(id, [encodeVector(model.spec, [id])]);
     const { bytes } = model.index;

@@ -4,6 +4,7 @@ import { describe, expect, it } from 'vitest';
 import { runAllSteps } from '../../../src/lib/steps.ts';
 import { Graph, PENDING } from '../../../src/search/vector/hnsw.ts';
 import { VectorStore } from '../../../src/search/vector/vector-store.ts';
+import { SLOW } from '../../support/long.ts';
 import { plant } from '../../support/plant.ts';
 import { Model, type Point, times } from './model.ts';
 
@@ -78,7 +79,7 @@ describe('A vector index', () => {
     }
   });
 
-  it.each(METRICS)('with a graph in %s agrees with a scan, at any stage of maintenance', metric => {
+  it.each(METRICS)('with a graph in %s agrees with a scan, at any stage of maintenance', SLOW, metric => {
     for (const [ids, m] of [
       [4, 1],
       [900, 4],

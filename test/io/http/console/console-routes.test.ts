@@ -5,6 +5,7 @@ import { listen } from '../../../../src/io/listen.ts';
 import type { Overview } from '../../../../src/node/console/views.ts';
 import type { Node } from '../../../../src/node/node.ts';
 import { alone, restart } from '../../../node/nodes-with-disks.ts';
+import { SLOW } from '../../../support/long.ts';
 
 /** Whether the HTTP user may run this command line in this database. Undefined if authentication fails. */
 type Permissions = ((line: string, db: number | undefined) => boolean) | undefined;
@@ -53,7 +54,7 @@ describe('The routes of the console', () => {
     expect((await get(path, permissions)).status).toBe(status);
   });
 
-  it('leave out the slow commands for a user without SLOWLOG GET in every database', async () => {
+  it('leave out the slow commands for a user without SLOWLOG GET in every database', SLOW, async () => {
     const slowFor = async (permissions: Permissions) =>
       ((await (await get('/console/overview', permissions)).json()) as Overview).slow;
     expect(await slowFor(ALL)).toEqual([]);

@@ -103,7 +103,7 @@ describe('Anti-entropy', () => {
     expect(bytes).toBeLessThan(10_000);
   });
 
-  it('divides a slot into pages, including tombstones and empty values', () => {
+  it('divides a slot into pages, including tombstones and empty values', SLOW, () => {
     const network = oneKeyspace(2);
     for (let i = 0; i < 5000; i++) {
       network.plant('n2', `{one}${'k'.repeat(50)}${i}`, [undefined, '', 'value'][i % 3], 0);
@@ -129,7 +129,7 @@ describe('Anti-entropy', () => {
     for (const { bytes } of pages) expect(bytes.length).toBeLessThan(110_000);
   });
 
-  it('continues after lost pages and lost responses', () => {
+  it('continues after lost pages and lost responses', SLOW, () => {
     const network = oneKeyspace(2);
     for (let i = 0; i < 2000; i++) network.plant('n2', `{one}${i}`, 'v'.repeat(100), 0);
     const random = new SeededRandom(1);
@@ -166,7 +166,7 @@ describe('Anti-entropy', () => {
     expect([network.node('n1').counters.syncRounds, network.valueAt('n1', 'k', 0)]).toEqual([rounds, 'v']);
   });
 
-  it('works with duplicate messages in any order', () => {
+  it('works with duplicate messages in any order', SLOW, () => {
     for (let seed = 1; seed <= 5; seed++) {
       const network = oneKeyspace();
       for (let i = 0; i < 200; i++) network.plant(ALL[i % 3]!, `{s${i % 5}}${i}`, `v${i}`, 0);
@@ -176,7 +176,7 @@ describe('Anti-entropy', () => {
     }
   });
 
-  it('exchanges a slot once, even if its messages are duplicated', () => {
+  it('exchanges a slot once, even if its messages are duplicated', SLOW, () => {
     const pages = [1, 3].map(copies => {
       const network = oneKeyspace(2);
       for (let i = 0; i < 3000; i++) network.plant('n2', `{one}${i}`, 'v'.repeat(100), 0);
@@ -218,7 +218,7 @@ describe('Anti-entropy', () => {
     expect(network.sent.filter(ofType('replicate'))).toHaveLength(1);
   });
 
-  it('distinguishes keys with the same hash', () => {
+  it('distinguishes keys with the same hash', SLOW, () => {
     const network = oneKeyspace(2);
     const { store } = network.keyspace('n1', 0);
     const byHash = new Map<number, Buffer>();
@@ -363,7 +363,7 @@ describe('Anti-entropy', () => {
     expect(counters.syncBytes).toBeLessThan(20_000 + 0.06 * 200_000 + 3 * 600);
   });
 
-  it('sends a few large values at a time, and the next when those have arrived', () => {
+  it('sends a few large values at a time, and the next when those have arrived', SLOW, () => {
     const network = oneKeyspace(2);
     for (let i = 0; i < 200; i++) network.plant('n1', `{one}${i}`, 'v'.repeat(100_000), 0);
     network.drop(between('n2', 'n1', 'syncOpen'));
@@ -422,7 +422,7 @@ describe('Anti-entropy', () => {
 });
 
 describe('A node that rebuilds its data', () => {
-  it('keeps to its rate, and after a break requests only what is missing', () => {
+  it('keeps to its rate, and after a break requests only what is missing', SLOW, () => {
     const network = new TestNetwork({ nodes: 2, keyspaces: [EVENTUAL], antiEntropy: { bytesPerSecond: 200_000 } });
     for (let i = 0; i < 2000; i++) network.plant('n2', `key ${i}`, 'v'.repeat(500), 0);
     network.kill('n1');
@@ -446,7 +446,7 @@ describe('A node that rebuilds its data', () => {
     expect(counters.syncBytes).toBeLessThan(2016 * 600);
   });
 
-  it('is complete when it has merged every slot from N−W+1 other replicas, and then finds everything', () => {
+  it('is complete when it has merged every slot from N−W+1 other replicas, and then finds everything', SLOW, () => {
     const network = new TestNetwork({ nodes: 3 });
     for (let i = 0; i < 400; i++) network.set('n1', `key ${i}`, `v${i}`);
     network.settle();
@@ -459,23 +459,27 @@ describe('A node that rebuilds its data', () => {
     expect(network.node('n2').counters.slotsRefilled).toBe(2 * 16_384);
   });
 
-  it('is not complete after merging from one of two: a write acknowledged by the lost and the absent replica may be missing', () => {
-    const network = new TestNetwork({ nodes: 3 });
-    network.drop(about('n1'));
-    network.set('n2', 'k', 'v');
-    network.settle();
-    network.drop(() => false);
-    network.kill('n2');
-    network.cut('n1', 'n3');
-    network.restartEmpty('n2');
-    network.cut('n2', 'n3');
-    network.advance(3000);
-    expect(network.keyspace('n2').rebuild.slotsLeft).toBe(16_384);
-    network.heal('n2', 'n3');
-    network.advance(3000);
-    expect(network.keyspace('n2').rebuild.slotsLeft).toBe(0);
-    expect(network.valueAt('n2', 'k')).toBe('v');
-  });
+  it(
+    'is not complete after merging from one of two: a write acknowledged by the lost and the absent replica may be missing',
+    SLOW,
+    () => {
+      const network = new TestNetwork({ nodes: 3 });
+      network.drop(about('n1'));
+      network.set('n2', 'k', 'v');
+      network.settle();
+      network.drop(() => false);
+      network.kill('n2');
+      network.cut('n1', 'n3');
+      network.restartEmpty('n2');
+      network.cut('n2', 'n3');
+      network.advance(3000);
+      expect(network.keyspace('n2').rebuild.slotsLeft).toBe(16_384);
+      network.heal('n2', 'n3');
+      network.advance(3000);
+      expect(network.keyspace('n2').rebuild.slotsLeft).toBe(0);
+      expect(network.valueAt('n2', 'k')).toBe('v');
+    },
+  );
 
   it('does not count a slot of which only some parts were compared', () => {
     const network = oneKeyspace(2);

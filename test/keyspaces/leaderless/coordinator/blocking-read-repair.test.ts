@@ -2,6 +2,7 @@ import { describe, expect, it, vi } from 'vitest';
 import { advanced, withMember } from '../../../../src/cluster/topology/topology.ts';
 import { WriteCoordinator } from '../../../../src/keyspaces/leaderless/coordinator/write-coordinator.ts';
 import { Keyspace } from '../../../../src/keyspaces/leaderless/keyspace/keyspace.ts';
+import { SLOW } from '../../../support/long.ts';
 import { joining, movingKey } from '../joining.ts';
 import { about, between, only, QUORUM, read, TestNetwork } from '../test-network.ts';
 
@@ -196,7 +197,7 @@ describe('A read with blocking repair while its slot moves', () => {
     expect(readBeforeAndAfter(false)).toEqual({ early: [], before: read('v'), after: read('v') });
   });
 
-  it('could otherwise find a value that the next read does not find', () => {
+  it('could otherwise find a value that the next read does not find', SLOW, () => {
     const acceptsReads = vi.spyOn(Keyspace.prototype, 'acceptsReads');
     acceptsReads.mockImplementation(function (this: Keyspace, slot, epoch) {
       return this.placement.acceptsReads(slot, epoch);

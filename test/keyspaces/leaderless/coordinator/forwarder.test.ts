@@ -7,6 +7,7 @@ import { ForwardMessages } from '../../../../src/keyspaces/wire/forward-messages
 import { LONG_MESSAGE_BYTES } from '../../../../src/keyspaces/wire/message-type.ts';
 import { RecordCodec } from '../../../../src/keyspaces/wire/record-codec.ts';
 import { slotOf } from '../../../../src/protocol/redis/slots.ts';
+import { SLOW } from '../../../support/long.ts';
 import { between, EVENTUAL, ofType, only, QUORUM, read, setTo, TestNetwork, WRITTEN } from '../test-network.ts';
 import { LINK, onTheWire } from '../wire.ts';
 
@@ -288,7 +289,7 @@ describe('A replica that gets a forwarded operation', () => {
     expect(only(outcomes)).toMatchObject({ status: 'written' });
   });
 
-  it('recognises duplicates of an active sender, however many other senders there were since', () => {
+  it('recognises duplicates of an active sender, however many other senders there were since', SLOW, () => {
     const { network, replicas, stranger } = fiveNodes();
     const key = Buffer.from(KEY);
     const fields = { kind: 'write', db: 1, slot: slotOf(key), key, need: 1, readNeed: 1 } as const;

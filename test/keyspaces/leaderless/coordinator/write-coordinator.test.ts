@@ -92,7 +92,7 @@ describe('A write', () => {
     expect(only(outcomes)).toEqual({ status: 'unavailable', reason: '1 of 2 replicas acknowledged in 600 ms' });
   });
 
-  it('is resent to a replica that was rebuilding when it stored it, and counts it when it is complete', () => {
+  it('is resent to a replica that was rebuilding when it stored it, and counts it when it is complete', SLOW, () => {
     const network = new TestNetwork({ nodes: 3 });
     network.kill('n2');
     network.kill('n3');

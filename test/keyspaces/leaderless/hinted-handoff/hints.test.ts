@@ -233,7 +233,7 @@ describe('A hint', () => {
     expect(hintsOf(network).size).toBe(0);
   });
 
-  it('with a large value is replayed with few others: at most 1 MiB and one value in flight', () => {
+  it('with a large value is replayed with few others: at most 1 MiB and one value in flight', SLOW, () => {
     const network = backWithLarge(200, 100_000);
     network.hold(({ type }) => type === 'hint');
     network.advance(500);

@@ -302,26 +302,30 @@ describe('A fallback replica', () => {
   it.each([
     ['W replicas have', SLOPPY.write],
     ['a majority has, if the client asked for more than W,', 'one'],
-  ] as const)('that leaves the cluster stays until %s its records, even with another replica down', (_, write) => {
-    const keyspaces = [QUORUM, { ...SLOPPY, write }];
-    const { network, replicas, fallbacks } = fiveNodes({ keyspaces, hints: { maxAgeMs: 10_000 } });
-    network.kill(replicas[1]);
-    network.kill(replicas[2]);
-    network.set(replicas[0], KEY, 'v', DB, 'quorum');
-    network.settle();
-    const leave = withoutMember(network.topology, fallbacks[0], false);
-    const steps = [leave, advanced(leave), advanced(advanced(leave))];
-    for (const topology of steps) network.adopt(topology, [replicas[0], ...fallbacks]);
-    const { cluster } = network.node(fallbacks[0]);
-    const leftovers = () => cluster.progress().leftovers;
-    expect([cluster.topology.departing.length, leftovers()]).toEqual([1, 1]);
-    network.advance(25_000);
-    expect([leftovers(), keptAt(network, fallbacks[0])]).toEqual([1, 'v']);
-    for (const topology of steps) network.adopt(topology, [replicas[2]]);
-    bringBack(network, replicas[2]);
-    network.advance(1_000);
-    expect([leftovers(), network.valueAt(replicas[2], KEY, DB)]).toEqual([0, 'v']);
-  });
+  ] as const)(
+    'that leaves the cluster stays until %s its records, even with another replica down',
+    SLOW,
+    (_, write) => {
+      const keyspaces = [QUORUM, { ...SLOPPY, write }];
+      const { network, replicas, fallbacks } = fiveNodes({ keyspaces, hints: { maxAgeMs: 10_000 } });
+      network.kill(replicas[1]);
+      network.kill(replicas[2]);
+      network.set(replicas[0], KEY, 'v', DB, 'quorum');
+      network.settle();
+      const leave = withoutMember(network.topology, fallbacks[0], false);
+      const steps = [leave, advanced(leave), advanced(advanced(leave))];
+      for (const topology of steps) network.adopt(topology, [replicas[0], ...fallbacks]);
+      const { cluster } = network.node(fallbacks[0]);
+      const leftovers = () => cluster.progress().leftovers;
+      expect([cluster.topology.departing.length, leftovers()]).toEqual([1, 1]);
+      network.advance(25_000);
+      expect([leftovers(), keptAt(network, fallbacks[0])]).toEqual([1, 'v']);
+      for (const topology of steps) network.adopt(topology, [replicas[2]]);
+      bringBack(network, replicas[2]);
+      network.advance(1_000);
+      expect([leftovers(), network.valueAt(replicas[2], KEY, DB)]).toEqual([0, 'v']);
+    },
+  );
 
   it('without free memory does not respond, and drops nothing that it has acknowledged', () => {
     const { network, replicas, fallbacks } = fiveNodes({ hints: { maxBytes: 1 << 20 } });
@@ -481,7 +485,7 @@ describe('A fallback replica', () => {
     },
   );
 
-  it('hands its records to the new owners after a change of the ring, and frees their memory', () => {
+  it('hands its records to the new owners after a change of the ring, and frees their memory', SLOW, () => {
     const { network, replicas, fallbacks } = fiveNodes();
     const [next, last] = fallbacks;
     for (const name of [...replicas, next]) network.kill(name);

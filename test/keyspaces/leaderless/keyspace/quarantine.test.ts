@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { SLOW } from '../../../support/long.ts';
 import { COLLECTOR, EVENTUAL, ofType, QUORUM, read, SLOPPY, TestNetwork } from '../test-network.ts';
 
 const OK = { state: 'ok', offsetMs: 0, latestMs: 0 } as const;
@@ -53,7 +54,7 @@ describe('The quarantine', () => {
     expect(held(nodes, 'n1').size).toBe(0);
   });
 
-  it('does not restore a deleted key when an expiry of its value is due', () => {
+  it('does not restore a deleted key when an expiry of its value is due', SLOW, () => {
     const nodes = withExpiryAhead();
     expect(held(nodes, 'n1').size).toBe(1);
     nodes.node('n3').wallOffsetMs = 0;
@@ -77,7 +78,7 @@ describe('The quarantine', () => {
     expect(nodes.heldAt('n1', 'k', 0)?.expiry?.atMs).toBe(Number.MAX_SAFE_INTEGER);
   });
 
-  it('counts the records that it refuses at its limit', () => {
+  it('counts the records that it refuses at its limit', SLOW, () => {
     const nodes = network(3_600_000);
     for (let i = 0; i < 4_100; i++) nodes.set('n3', `k${i}`, 'v', 0);
     nodes.settle();

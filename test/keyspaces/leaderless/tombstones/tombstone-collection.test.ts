@@ -2,6 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { COLLECTED_REMEMBERED } from '../../../../src/keyspaces/leaderless/keyspace/keyspace.ts';
 import type { CollectStep } from '../../../../src/keyspaces/wire/tombstone-messages.ts';
 import { slotOf } from '../../../../src/protocol/redis/slots.ts';
+import { SLOW } from '../../../support/long.ts';
 import {
   COLLECTOR,
   type CopiedOutcome,
@@ -247,7 +248,7 @@ describe('A tombstone', () => {
     expect(held(network)).toEqual([undefined, undefined, undefined]);
   });
 
-  it('is collected together with others, in batches', () => {
+  it('is collected together with others, in batches', SLOW, () => {
     const network = new TestNetwork({ nodes: 3, limits: { maxPendingOperations: 10_000 }, ...NO_SYNC });
     for (let i = 0; i < 3_000; i++) network.plant('n1', `k${i}`, 'v');
     for (let i = 0; i < 3_000; i++) network.del('n1', `k${i}`);

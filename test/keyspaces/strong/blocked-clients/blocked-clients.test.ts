@@ -82,7 +82,7 @@ describe('Blocked clients', () => {
     expect(new StrongClient(nodes, 'n1').call('LLEN jobs')).toBe(':1\r\n');
   });
 
-  it('leave no entry in the log, and get nothing when they time out', () => {
+  it('leave no entry in the log, and get nothing when they time out', SLOW, () => {
     for (const name of NAMES) {
       const nodes = threeStrong();
       const before = lastIndex(nodes);
@@ -274,21 +274,25 @@ describe('Blocked clients', () => {
     ['disconnect', 1, true, ''],
     ['stay', 1, false, '-INDETERMINATE'],
     ['disconnect', 25_000, true, ''],
-  ])('lose no element if they %s, and their node never learns that it has popped %i', (_, count, leaves, reply) => {
-    const jobs = Array.from({ length: count }, (_, i) => String(i));
-    const { nodes, producer, client } = popUnheard(jobs, leaves);
-    // Long enough for the pop, and the first attempt to undo it, to time out.
-    nodes.advance(6_000);
-    nodes.lost = () => false;
-    nodes.advance(4_000);
-    expect(client.replies().split(' ')[0]).toBe(reply);
-    expect(
-      producer
-        .call('LRANGE jobs 0 -1')
-        .match(/(?<=\n)\d+/g)
-        ?.join(),
-    ).toBe(jobs.join());
-  });
+  ])(
+    'lose no element if they %s, and their node never learns that it has popped %i',
+    SLOW,
+    (_, count, leaves, reply) => {
+      const jobs = Array.from({ length: count }, (_, i) => String(i));
+      const { nodes, producer, client } = popUnheard(jobs, leaves);
+      // Long enough for the pop, and the first attempt to undo it, to time out.
+      nodes.advance(6_000);
+      nodes.lost = () => false;
+      nodes.advance(4_000);
+      expect(client.replies().split(' ')[0]).toBe(reply);
+      expect(
+        producer
+          .call('LRANGE jobs 0 -1')
+          .match(/(?<=\n)\d+/g)
+          ?.join(),
+      ).toBe(jobs.join());
+    },
+  );
 
   it('cause a warning if their node can undo a pop only after its record has expired', () => {
     const { nodes } = popUnheard(['1'], true);

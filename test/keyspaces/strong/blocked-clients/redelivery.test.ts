@@ -59,7 +59,7 @@ describe('With redelivery-window, an element that a client has popped', () => {
     }
   });
 
-  it('returns if its node closes the connection, and stops', () => {
+  it('returns if its node closes the connection, and stops', SLOW, () => {
     const scene = taken();
     scene.worker.session.connection.closeAfterReply();
     scene.worker.session.close();
@@ -67,7 +67,7 @@ describe('With redelivery-window, an element that a client has popped', () => {
     expect(leftAfterDeath(scene)).toBe('a b c');
   });
 
-  it('stays popped however long its confirmation takes, while its node is up', () => {
+  it('stays popped however long its confirmation takes, while its node is up', SLOW, () => {
     const { nodes, worker, other } = taken();
     plant(Deliveries.prototype, 'tick', { value: () => {} });
     worker.send('PING');
@@ -148,7 +148,7 @@ describe('The hash of deliveries that 0.4.0 writes', () => {
     expect(words(client.call('LRANGE jobs 0 -1'))).toBe('a b');
   });
 
-  it('runs nothing but pushes, whatever a client writes into it', () => {
+  it('runs nothing but pushes, whatever a client writes into it', SLOW, () => {
     const nodes = threeStrong(POLICY);
     const client = new StrongClient(nodes, 'n1');
     client.call('SET kept 1');

@@ -71,7 +71,7 @@ describe('By default', () => {
     expect([follower.client.replies(), sent]).toEqual([V, ['read', 'read-reply']]);
   });
 
-  it('no voter reads without a message', () => {
+  it('no voter reads without a message', SLOW, () => {
     const { nodes, leader, follower } = cluster(STRONG);
     nodes.advance(1_000);
     expect([atOnce(leader, 'GET k'), atOnce(follower, 'GET k')]).toEqual(['', '']);
@@ -136,7 +136,7 @@ describe('With reads: local', () => {
     });
   });
 
-  it('a dead follower delays writes once, for under a second', () => {
+  it('a dead follower delays writes once, for under a second', SLOW, () => {
     const { nodes, leader, follower } = cluster({ ...ON_DISK, reads: 'local' });
     nodes.kill(follower.name);
     const [first, ...rest] = Array.from({ length: 20 }, () => timeToWrite(nodes, leader));
@@ -145,27 +145,31 @@ describe('With reads: local', () => {
     expect(Math.max(...rest)).toBeLessThan(100);
   });
 
-  it('so does one that answers heartbeats but gets no entries, and it reads locally again once it keeps up', () => {
-    const { nodes, leader, follower } = cluster(LOCAL);
-    nodes.lost = envelope => envelope.to === follower.name && raftIn(envelope)?.type === 'append';
-    expect(timeToWrite(nodes, leader)).toBeLessThan(1_000);
-    for (let i = 0; i < 20; i++) {
-      nodes.advance(100);
-      expect(timeToWrite(nodes, leader)).toBe(0);
-    }
-    nodes.lost = () => false;
-    nodes.advance(3_000);
-    expect(atOnce(follower, 'GET n')).toBe('$2\r\n21\r\n');
-  });
+  it(
+    'so does one that answers heartbeats but gets no entries, and it reads locally again once it keeps up',
+    SLOW,
+    () => {
+      const { nodes, leader, follower } = cluster(LOCAL);
+      nodes.lost = envelope => envelope.to === follower.name && raftIn(envelope)?.type === 'append';
+      expect(timeToWrite(nodes, leader)).toBeLessThan(1_000);
+      for (let i = 0; i < 20; i++) {
+        nodes.advance(100);
+        expect(timeToWrite(nodes, leader)).toBe(0);
+      }
+      nodes.lost = () => false;
+      nodes.advance(3_000);
+      expect(atOnce(follower, 'GET n')).toBe('$2\r\n21\r\n');
+    },
+  );
 
-  it('writes do not wait for a follower that serves no reads', () => {
+  it('writes do not wait for a follower that serves no reads', SLOW, () => {
     const { nodes, leader, follower } = cluster(LOCAL);
     nodes.advance(11_000);
     nodes.kill(follower.name);
     expect(timeToWrite(nodes, leader)).toBe(0);
   });
 
-  it('a leader that stops accepts writes until the leases have ended, and then transfers its leadership', () => {
+  it('a leader that stops accepts writes until the leases have ended, and then transfers its leadership', SLOW, () => {
     const { nodes, leader, follower, other } = cluster(LOCAL);
     const fromMs = nodes.nowMs;
     while (nodes.nodes.get(leader.name)!.prepareShutdown()) {
@@ -208,7 +212,7 @@ describe('With reads: local', () => {
     expect([...votersSeenBy(nodes, leader)].sort()).toEqual(names.filter(name => name !== leaving));
   });
 
-  it('a read that needs a log entry does not count as local', () => {
+  it('a read that needs a log entry does not count as local', SLOW, () => {
     const { nodes, leader } = cluster(LOCAL);
     leader.client.call(['RPUSH', 'list', ...Array.from({ length: 12_000 }, () => 'e')]);
     const { commit, localReads } = groupSeenBy(nodes, leader.name);
@@ -226,7 +230,7 @@ describe('With reads: local', () => {
 });
 
 describe('After READONLY', () => {
-  it('a voter that is cut off reads its own keys, until READWRITE', () => {
+  it('a voter that is cut off reads its own keys, until READWRITE', SLOW, () => {
     const { nodes, leader, follower } = cluster(STRONG);
     expect(follower.client.call('READONLY')).toBe('+OK\r\n');
     expect(follower.client.call('CLIENT INFO')).toContain(' flags=r ');
@@ -248,7 +252,7 @@ describe('After READONLY', () => {
     expect(follower.client.call('GET k')).toBe('$1\r\nw\r\n');
   });
 
-  it('a read that needs a leader delays no other', () => {
+  it('a read that needs a leader delays no other', SLOW, () => {
     const { nodes, leader, follower } = cluster(STRONG);
     leader.client.call(['RPUSH', 'long', ...Array<string>(12_000).fill('e')]);
     const second = { ...follower, client: new StrongClient(nodes, follower.name) };

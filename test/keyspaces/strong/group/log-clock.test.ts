@@ -75,7 +75,7 @@ describe('In a strong keyspace', () => {
     expect(left).toBeLessThanOrEqual(10_000);
   });
 
-  it('time keeps advancing while no node runs', () => {
+  it('time keeps advancing while no node runs', SLOW, () => {
     const nodes = threeStrong(ON_DISK);
     new StrongClient(nodes, 'n1').call('SET short v EX 60');
     new StrongClient(nodes, 'n1').call('SET long v EX 7200');

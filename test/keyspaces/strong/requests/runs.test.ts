@@ -86,7 +86,7 @@ describe('A pipeline has the replies and statistics of its commands sent one at 
     expect(new Set(voters!.map(name => nodes.keyspaceOf(name).group.machine.replica.header.digest)).size).toBe(1);
   });
 
-  it('with shards', () => compareWithSingleCommands(cluster({ shards: 2 }, 1), 'n1'));
+  it('with shards', SLOW, () => compareWithSingleCommands(cluster({ shards: 2 }, 1), 'n1'));
 
   it('unless the errors in a run go unnoticed', () => {
     plant(ReplyWriter.prototype, 'isErrorAt', { value: () => false });

@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { sha1Hex } from '../../../../src/lib/sha.ts';
+import { SLOW } from '../../../support/long.ts';
 import { pairs, plain } from '../../crdt/crdt-nodes.ts';
 import { MOVES, ShardedNodes, STAYS } from './sharded-nodes.ts';
 
@@ -52,7 +53,7 @@ describe('A sharded keyspace', () => {
     expect(run(nodes, 'DBSIZE; MSET a 1 b')).toMatch(/^:0 -ERR wrong number/);
   });
 
-  it('reads, counts, lists and deletes keys in all shards', () => {
+  it('reads, counts, lists and deletes keys in all shards', SLOW, () => {
     const nodes = new ShardedNodes({ shards: 3 }, 4);
     const client = nodes.client('n4', 'SELECT 1', `MSET ${pairs(7)}`, 'SELECT 0', `MSET ${pairs(100)}`);
     expect(client.call('MGET f1 missing f2 f3 f4 f1')).toBe('*6 $2 v1 $-1 $2 v2 $2 v3 $2 v4 $2 v1');

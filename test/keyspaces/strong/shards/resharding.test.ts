@@ -98,7 +98,7 @@ describe('Resharding', () => {
     expect(new Set(counter.received().split(' '))).toEqual(new Set([':40']));
   });
 
-  it('keeps clients blocked, in their order, except on keys of several slots', () => {
+  it('keeps clients blocked, in their order, except on keys of several slots', SLOW, () => {
     const nodes = new ShardedNodes();
     const clients = [`BLPOP ${MOVES} 0`, `BLPOP ${MOVES} 0`, `BLPOP ${MOVES} ${STAYS} 0`].map((line, i) => {
       nodes.advance(100);
@@ -127,7 +127,7 @@ describe('Resharding', () => {
     expect(plain(client.call(`LRANGE ${MOVES} 0 -1`))).toBe('job');
   });
 
-  it('aborts a transaction whose watched key was created and deleted before it moved', () => {
+  it('aborts a transaction whose watched key was created and deleted before it moved', SLOW, () => {
     const nodes = new ShardedNodes();
     const client = nodes.client('n1', `WATCH ${MOVES}`, 'MULTI', `SET ${MOVES} mine`);
     nodes.client('n2', `SET ${MOVES} theirs`, `DEL ${MOVES}`);
