@@ -44,6 +44,8 @@ async function archivingNode(...more: readonly string[]) {
 it('undoes a FLUSHALL in every kind of keyspace, with the commands of the manual', async () => {
   const { cluster, strong, paths, target, moment } = await archivingNode();
   const clients = [0, 1, 2, 3].map(db => cluster.client(0, db));
+  // A strong keyspace evicts key by key, so its flushes are listed even if it is a cache.
+  await strong.config('SET', 'db3.maxmemory', '100mb', 'db3.maxmemory-policy', 'allkeys-lru');
   const large = randomBytes(10_000).toString('hex');
   for (const client of clients) await client.pipeline().set('large', large).hset('cart:1', 'a', 1).exec();
   await moment();

@@ -294,7 +294,7 @@ function notStrong(db: number): string {
   return `ERR there is no strong keyspace ${db}`;
 }
 
-/** The databases in which a flush may be an eviction by age. */
+/** The databases in which a flush may be an eviction by age. Strong keyspaces evict key by key. */
 export function cachesAmong(keyspaces: readonly ServerKeyspace[]): readonly number[] {
-  return keyspaces.filter(mayEvictByAge).map(({ db }) => db);
+  return keyspaces.filter(each => each.policy !== 'strong' && mayEvictByAge(each)).map(({ db }) => db);
 }
