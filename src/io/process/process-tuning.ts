@@ -1,5 +1,5 @@
 /** The settings of V8 and glibc for a process that runs nothing but a node (decision 0014). */
-import { isSmallContainer } from '../startup/small-container.ts';
+import { isSmallContainer, isTightContainer } from '../startup/small-container.ts';
 
 /**
  * A small young generation, because V8 never shrinks it and Coterie gains nothing from a large one. V8's thread pool is
@@ -10,8 +10,11 @@ export const NODE_FLAGS: readonly string[] = [
   '--v8-pool-size=0',
 ];
 
-/** glibc gives each allocation of 1 MiB its own mapping, so that a store's freed pages return to the OS. */
-export const NODE_ENVIRONMENT = { MALLOC_MMAP_THRESHOLD_: '1048576' } as const;
+/**
+ * glibc gives each allocation of this size its own mapping, so that a store's freed pages return to the OS. It retains
+ * smaller blocks, which a large value cannot reuse.
+ */
+export const NODE_ENVIRONMENT = { MALLOC_MMAP_THRESHOLD_: String(isTightContainer() ? 128 << 10 : 1 << 20) } as const;
 
 /** Whether `process.execve` may be called. */
 export const CAN_EXEC =

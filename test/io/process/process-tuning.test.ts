@@ -47,6 +47,10 @@ describe('restartTuned', SLOW, () => {
     expect(tuned({ limitMib: 256 }).flags).toEqual(['--max-semi-space-size=8', POOL]);
   });
 
+  it('lets glibc retain only small blocks in a container of 512 MiB, with the usual young generation', () => {
+    expect(tuned({ limitMib: 512 })).toMatchObject({ flags: ['--max-semi-space-size=16', POOL], threshold: '131072' });
+  });
+
   it("keeps the user's own settings", () => {
     expect(tuned({ flags: ['--max_semi_space_size=2'] }).flags).toEqual([POOL, '--max_semi_space_size=2']);
     const env = { NODE_OPTIONS: '--max-semi-space-size=2', MALLOC_MMAP_THRESHOLD_: '65536' };

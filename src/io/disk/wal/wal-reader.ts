@@ -1,6 +1,6 @@
 import { closeSync, fstatSync, openSync, readSync } from 'node:fs';
 import { crc32 } from 'node:zlib';
-import { isSmallContainer } from '../../startup/small-container.ts';
+import { isSmallContainer, isTightContainer } from '../../startup/small-container.ts';
 import { endOfEntry, type FilledBlock, free } from '../batch-block.ts';
 import { HAS_NEXT, HAS_PREVIOUS, RECORD_HEADER_BYTES, type Segment, segmentPath } from './wal-segment.ts';
 
@@ -12,7 +12,7 @@ import { HAS_NEXT, HAS_PREVIOUS, RECORD_HEADER_BYTES, type Segment, segmentPath 
 /** The size of one read from the file. */
 const WINDOW_BYTES = 1 << 20;
 /** How much of the WAL is sorted into one run. With more, runs are fewer and a restart takes longer. */
-export const CHECKPOINT_BYTES = isSmallContainer() ? 8 << 20 : 32 << 20;
+export const CHECKPOINT_BYTES = isSmallContainer() ? 8 << 20 : isTightContainer() ? 16 << 20 : 32 << 20;
 /** The most that is sorted in memory, unless a single entry is larger. The last segment of a checkpoint fits too. */
 const BLOCK_BYTES = 1.5 * CHECKPOINT_BYTES;
 
