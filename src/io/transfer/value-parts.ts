@@ -192,8 +192,10 @@ export function longString(value: Uint8Array): ChunkedValue {
 }
 
 function* chunksOf(value: Uint8Array): Generator<ValuePart> {
-  for (let start = 0; start < value.length; start += MAX_ARGUMENT_BYTES) {
-    const chunk = value.subarray(start, start + MAX_ARGUMENT_BYTES);
+  // A string can grow to twice the largest request.
+  const chunkBytes = Math.min(MAX_ARGUMENT_BYTES, Math.ceil(value.length / 3));
+  for (let start = 0; start < value.length; start += chunkBytes) {
+    const chunk = value.subarray(start, start + chunkBytes);
     yield { requests: [key => ['APPEND', key, chunk]], elements: chunk.length };
   }
 }

@@ -83,8 +83,7 @@ export class ValueRestorer {
   ): Promise<RestoreFailure | undefined> {
     const { isStrong, hasDefaultTtl } = this.#target.keyspace;
     const persist: Request[] = hasDefaultTtl && expiryAtMs === undefined ? [['PERSIST', key]] : [];
-    const isChunked = isStrong && !this.#target.takesLongStrings;
-    if (value instanceof Uint8Array && !(isChunked && value.length > MAX_ARGUMENT_BYTES)) {
+    if (value instanceof Uint8Array && (await this.#fitsOneCommand(value))) {
       if (persist.length === 0) await this.#target.setString(key, value, expiryAtMs);
       else await this.#target.add({ requests: transaction(['SET', key, value], ...persist), completesKey: true });
       return undefined;
@@ -100,6 +99,11 @@ export class ValueRestorer {
       if (isStrong) await this.#target.addInOrder({ requests: [['DEL', this.#temporary]], completesKey: false });
       return { kind: 'broken', reason: error.message };
     }
+  }
+
+  async #fitsOneCommand({ length }: Uint8Array): Promise<boolean> {
+    if (!this.#target.keyspace.isStrong || this.#target.takesLongStrings) return true;
+    return length <= MAX_ARGUMENT_BYTES && this.#target.accepts(length);
   }
 
   /** Every part sets the expiry, because the key may expire or this process may be stopped between two parts. */

@@ -8,14 +8,21 @@ export const SMALL_REQUEST_BYTES = 64 << 10;
 
 /** A request's bytes are in memory as input, as a log entry, and twice each on their way to the disk as entry and value. */
 const BYTE_COPIES = 6;
+/** Each node admits a large request on its own, so a voter of a cluster also holds those of the others. */
+export const REPLICATED_BYTE_COPIES = 12;
 /** Most commands create an object for each argument. */
 const ARGUMENT_COPIES = 2;
 
 /** The error for a request that a node with these limits could not decode, store and apply, even if it were idle. */
-export function memoryErrorOf(bytes: number, argumentCount: number, limits: WorkingLimits): string | undefined {
+export function memoryErrorOf(
+  bytes: number,
+  argumentCount: number,
+  limits: WorkingLimits,
+  copies = BYTE_COPIES,
+): string | undefined {
   if (bytes < SMALL_REQUEST_BYTES) return undefined;
   const heapBytes = ARGUMENT_COPIES * ARGUMENT_BYTES * argumentCount;
-  const totalBytes = BYTE_COPIES * bytes + heapBytes;
+  const totalBytes = copies * bytes + heapBytes;
   if (totalBytes > limits.totalBytes) return errorOf('working memory', totalBytes, limits.totalBytes);
   return heapBytes > limits.heapBytes ? errorOf('heap for its arguments', heapBytes, limits.heapBytes) : undefined;
 }

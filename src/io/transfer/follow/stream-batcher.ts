@@ -7,6 +7,8 @@ import { isOnKeys, type TargetRequest, translate } from './translate.ts';
 const MAX_REQUESTS = 100_000;
 /** Allows for a `SELECT` before each request. */
 const SELECT_BYTES = 8;
+/** The limit on a batch of several units, so that even small nodes have the working memory for it. */
+const MAX_SHARED_BYTES = 4 << 20;
 
 /** Commands that the source also sends while no client writes: for expiry and eviction, or about no key at all. */
 const BACKGROUND: ReadonlySet<string> = new Set(['DEL', 'UNLINK', 'HDEL', 'PUBLISH', 'SPUBLISH']);
@@ -81,16 +83,17 @@ export class StreamBatcher {
   #addRequest(request: TargetRequest): void {
     if (this.#unitRequests >= this.#toSkip) {
       const bytes = bytesOf(request);
-      if (this.#complete > 0 && !this.#fits(bytes)) this.#closeBatch(this.#complete, 0);
-      if (this.#pending.length > 0 && !this.#fits(bytes)) this.#closeBatch(this.#pending.length, this.#unitRequests);
+      if (this.#complete > 0 && !this.#fits(bytes, MAX_SHARED_BYTES)) this.#closeBatch(this.#complete, 0);
+      if (this.#pending.length > 0 && !this.#fits(bytes, MAX_BATCH_BYTES))
+        this.#closeBatch(this.#pending.length, this.#unitRequests);
       this.#pending.push(request);
       this.#pendingBytes += bytes;
     }
     this.#unitRequests++;
   }
 
-  #fits(bytes: number): boolean {
-    return this.#pending.length < MAX_REQUESTS && this.#pendingBytes + bytes <= MAX_BATCH_BYTES;
+  #fits(bytes: number, maxBytes: number): boolean {
+    return this.#pending.length < MAX_REQUESTS && this.#pendingBytes + bytes <= maxBytes;
   }
 
   /** Removes the batches of everything but an incomplete unit. A batch without requests only advances the position. */

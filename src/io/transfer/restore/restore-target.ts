@@ -1,6 +1,6 @@
 import { setTimeout as wait } from 'node:timers/promises';
 import { formatAddress } from '../../../lib/ports/outbox.ts';
-import { memoryErrorOf } from '../../../protocol/resp/request-cost.ts';
+import { REPLICATED_BYTE_COPIES } from '../../../protocol/resp/request-cost.ts';
 import { Failure } from '../../process/failure.ts';
 import { ConnectionPool, requestsOver } from '../../redis-client/connection-pool.ts';
 import { authRequests, type Endpoint, STANDALONE } from '../../redis-client/endpoint.ts';
@@ -26,7 +26,7 @@ const MAX_BATCH_BYTES = 1 << 20;
 const MAX_SHARDED_BATCH = 100_000;
 const MAX_SHARDED_BATCH_BYTES = 16 << 20;
 /** Every node has the working memory for a value of this size. */
-const SMALL_VALUE_BYTES = 8 << 20;
+const SMALL_VALUE_BYTES = 4 << 20;
 /** Retries continue for 15 s. */
 const RETRY_MS = 250;
 const MAX_TRIES = 60;
@@ -192,14 +192,14 @@ export class RestoreTarget {
     return result;
   }
 
-  /** False if the node is known to lack the working memory for a step with a value of this size. @throws Failure */
+  /** False if a cluster of such nodes is known to lack the working memory for a step with a value of this size. @throws Failure */
   async accepts(valueBytes: number): Promise<boolean> {
     if (valueBytes <= SMALL_VALUE_BYTES || this.#memoryInfo === undefined) return true;
     await this.finish();
     const limit = /working_memory_limit:(\d+)/.exec(String(await this.#memoryInfo()))?.[1];
     const totalBytes = Number(limit ?? Number.POSITIVE_INFINITY);
     // The margin is for the key and the other commands of the transaction.
-    return memoryErrorOf(valueBytes + MAX_BATCH_BYTES, 0, { totalBytes, heapBytes: 0 }) === undefined;
+    return REPLICATED_BYTE_COPIES * (valueBytes + MAX_BATCH_BYTES) <= totalBytes;
   }
 
   /** Resolves when the cluster has acknowledged all steps. @throws Failure */

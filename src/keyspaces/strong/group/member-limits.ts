@@ -31,6 +31,10 @@ export class MemberLimits {
     return leastOf(this.#ofMembers, this.#ports.workingMemory.limits);
   }
 
+  get isReplicated(): boolean {
+    return this.#ports.members().length > 1;
+  }
+
   /** On the leader. A node of 0.6.0 reports no limits. */
   reported(node: NodeName, limits = NO_WORKING_LIMITS): void {
     this.#reported.set(node, limits);

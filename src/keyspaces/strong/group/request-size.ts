@@ -1,4 +1,4 @@
-import { memoryErrorOf, SMALL_REQUEST_BYTES } from '../../../protocol/resp/request-cost.ts';
+import { memoryErrorOf, REPLICATED_BYTE_COPIES, SMALL_REQUEST_BYTES } from '../../../protocol/resp/request-cost.ts';
 import { argumentsIn, type Request, type StrongRequest } from '../../strong-request.ts';
 import type { MemberLimits } from './member-limits.ts';
 
@@ -16,7 +16,7 @@ const WATCH_BYTES = 13;
 export function sizeErrorOf(
   request: Request & Pick<StrongRequest, 'source'>,
   bytes: number,
-  limits: Pick<MemberLimits, 'least'>,
+  limits: Pick<MemberLimits, 'least' | 'isReplicated'>,
 ): string | undefined {
   const { commands, watched, source } = request;
   const count = argumentsIn(request);
@@ -25,5 +25,6 @@ export function sizeErrorOf(
   if (total > MAX_REQUEST_BYTES)
     return `ERR a command or transaction in a strong keyspace may have ${MAX_REQUEST_BYTES} bytes, and this one has ${total}`;
   if (source === undefined || source.isLoader) return undefined;
-  return memoryErrorOf(total, count + (watched?.length ?? 0), limits.least);
+  const copies = limits.isReplicated ? REPLICATED_BYTE_COPIES : undefined;
+  return memoryErrorOf(total, count + (watched?.length ?? 0), limits.least, copies);
 }

@@ -45,6 +45,12 @@ describe('The replication stream', () => {
     ]);
   });
 
+  it('does not join large commands, which a small node would refuse together', () => {
+    const batcher = new StreamBatcher(DATABASES, { offset: 0, db: 0, applied: 0 });
+    for (const key of ['a', 'b']) batcher.add([Buffer.from('SET'), Buffer.from(key), LARGE], 1);
+    expect(batcher.take()).toHaveLength(2);
+  });
+
   it('resumes after any batch without a gap or a repeat, also within an oversized transaction', () => {
     const pushes = Array.from({ length: 5 }, (_, i) => [`SELECT ${i % 2}`, `RPUSH list${i} LARGE`]).flat();
     const lines = ['SELECT 1', 'INCR a', 'MULTI', 'INCR b', ...pushes, 'EXEC', 'RPUSH c LARGE LARGE LARGE', 'INCR d'];
