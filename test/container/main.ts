@@ -1,16 +1,17 @@
 /**
- * Runs the most expensive form of each command on a full node in a container of 512 MiB.
+ * Runs the most expensive form of each command on a full node in a container of 512 MiB. The scenario `cluster` writes
+ * the largest values through three such nodes at once.
  *
  *     npm run test:container -- [SCENARIO...] [--only REGEX] [--port PORT]
  */
 
-import { execFileSync, spawnSync } from 'node:child_process';
 import { parseArgs } from 'node:util';
 import { bundleProgram } from '../../scripts/bundle.ts';
 import { pathOf } from '../support/read-file.ts';
-import { DEADLINE_MS, Subprocess } from '../support/subprocess.ts';
+import { Container } from './container.ts';
 import { uncoveredCommands } from './coverage.ts';
-import { runScenario, SERVER_FLAGS, type SmallNode } from './run-scenario.ts';
+import { writeLargestValues } from './largest-values.ts';
+import { runScenario, SERVER_FLAGS } from './run-scenario.ts';
 import { SCENARIOS } from './scenarios.ts';
 
 const { values, positionals } = parseArgs({
@@ -19,56 +20,22 @@ const { values, positionals } = parseArgs({
 });
 const FOLDER = `.cache/container-${values.port}`;
 
-function docker(...args: readonly string[]): string {
-  return execFileSync('docker', args, { encoding: 'utf8' }).trim();
-}
-
-/** The checkout, mounted into the base of the image. */
-class Container implements SmallNode {
-  readonly port = Number(values.port);
-  readonly #id = docker(
-    ...'create --memory 512m --memory-swap 512m --network host --volume /data --volume'.split(' '),
-    `${pathOf('.')}:/app:ro`,
-    ...`node:24-bookworm-slim node /app/${FOLDER}/main.js server --dir /data --port ${this.port}`.split(' '),
-    ...SERVER_FLAGS,
-  );
-  process: Subprocess | undefined;
-
-  async start(): Promise<void> {
-    this.process = new Subprocess(['docker', 'start', '--attach', this.#id]);
-    await this.process.printed(/Ready to accept connections/, 10 * DEADLINE_MS);
-  }
-
-  async kill(): Promise<void> {
-    spawnSync('docker', ['kill', this.#id]);
-    await this.process?.ended;
-  }
-
-  /** The most resident memory since the last call. */
-  takePeakMib(): number {
-    const status = docker('exec', this.#id, 'sh', '-c', 'cat /proc/1/status && echo 5 > /proc/1/clear_refs');
-    return Math.round(Number(/VmHWM:\s*(\d+)/.exec(status)![1]) / 1_024);
-  }
-
-  remove(): void {
-    spawnSync('docker', ['rm', '--force', '--volumes', this.#id]);
-  }
-}
-
-let container: Container | undefined;
-process.on('exit', () => container?.remove());
 for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => process.exit(2));
 
 const failures = uncoveredCommands().map(name => `${name} has neither a case nor a reason in coverage.ts`);
 await bundleProgram(pathOf(FOLDER));
-for (const name of positionals.length > 0 ? positionals : SCENARIOS.map(each => each.name)) {
+for (const name of positionals.length > 0 ? positionals : [...SCENARIOS.map(each => each.name), 'cluster']) {
+  if (name === 'cluster') {
+    if (values.only === '') failures.push(...(await writeLargestValues(FOLDER, Number(values.port))));
+    continue;
+  }
   const scenario = SCENARIOS.find(each => each.name === name);
   if (scenario === undefined) throw new Error(`There is no scenario ${name}`);
   const cases = scenario.cases.filter(each => new RegExp(values.only).test(each.name));
   if (cases.length === 0) continue;
-  container = new Container();
+  const container = new Container(FOLDER, Number(values.port), ['server', '--dir', '/data', ...SERVER_FLAGS]);
   const report = (line: string): void =>
-    console.log(`${Math.round(process.uptime())} s  ${container!.takePeakMib()} MiB  ${line}`);
+    console.log(`${Math.round(process.uptime())} s  ${container.takePeakMib()} MiB  ${line}`);
   console.log(name);
   try {
     failures.push(...(await runScenario(container, { ...scenario, cases }, report)));

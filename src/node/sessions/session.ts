@@ -3,6 +3,7 @@ import type { RegisteredCommand } from '../../commands/core/registered-command.t
 import { newTransaction } from '../../commands/transactions/multi-exec.ts';
 import { writeReply } from '../../protocol/resp/encoded-reply.ts';
 import type { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
+import { LEADERLESS_BYTE_COPIES, memoryErrorOf } from '../../protocol/resp/request-cost.ts';
 import { ClientConnection, type ClientSocket } from './client-connection.ts';
 import { ClientTraffic } from './client-traffic.ts';
 import { CommandRecorder } from './command-recorder.ts';
@@ -102,6 +103,8 @@ export class Session {
     const isRenamed = translated === undefined;
     const args = translated ?? given;
     if (pause.isOn && this.#isPaused(args)) return false;
+    const sizeError = connection.selected.strong ? undefined : this.#valueSizeError(args);
+    if (sizeError !== undefined) return this.reject(sizeError);
 
     const hasJoined = !isRenamed && this.#join(args);
     if (!hasJoined) {
@@ -115,7 +118,7 @@ export class Session {
     return true;
   }
 
-  /** Replies to a command that could not be decoded. @returns as `execute`. */
+  /** Replies to a command that is too large. @returns as `execute`. */
   reject(error: string): boolean {
     this.#submitTransactions();
     if (this.isReplyingToExec || this.#isBusy()) return false;
@@ -143,6 +146,16 @@ export class Session {
     if (this.context.exec !== undefined) this.#runExec();
     this.#releaseArguments();
     if (this.connection.isClosed) this.output.discard();
+  }
+
+  /** The error for a write to a leaderless keyspace whose largest value could exhaust the memory of its replicas. */
+  #valueSizeError(args: readonly Buffer[]): string | undefined {
+    const { server, table, workingMemory } = this.#environment;
+    let bytes = 0;
+    for (let i = 1; i < args.length; i++) bytes = Math.max(bytes, args[i]!.length);
+    const error = memoryErrorOf(bytes, 0, workingMemory.limits, LEADERLESS_BYTE_COPIES);
+    if (error === undefined || server.membership.cluster?.size === 1) return undefined;
+    return table.lookupValid(args, this.context)?.isWrite ? error : undefined;
   }
 
   /** Adds the command to the open run if it is valid and fits. The run's first command has checked the connection. */

@@ -10,6 +10,8 @@ export const SMALL_REQUEST_BYTES = 64 << 10;
 const BYTE_COPIES = 6;
 /** Each node admits a large request on its own, so a voter of a cluster also holds those of the others. */
 export const REPLICATED_BYTE_COPIES = 12;
+/** In databases 0 to 2, values that are already acknowledged also fill the queues to the disk and to each replica. */
+export const LEADERLESS_BYTE_COPIES = 24;
 /** Most commands create an object for each argument. */
 const ARGUMENT_COPIES = 2;
 

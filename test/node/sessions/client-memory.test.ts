@@ -65,6 +65,17 @@ describe('Unread replies', () => {
   });
 });
 
+it.each([
+  [3, 'SET k', /^-OOM .* 12 MiB of working memory/],
+  [3, 'HSET k field', /^-OOM .* 12 MiB of working memory/],
+  [3, 'ECHO', /^\$524288/],
+  [1, 'SET k', /^\+OK/],
+])('With %i nodes, %s of a sixteenth of the working memory in database 0 gives %s', (count, command, reply) => {
+  const nodes = new LinkedNodes({ alone: count === 1 }, undefined, count);
+  nodes.nodes.get('n1')!.workingMemory.limits = LIMITS;
+  expect(nodes.client('n1').call(`${command} ${'x'.repeat(MIB / 2)}`)).toMatch(reply);
+});
+
 describe('The state of a connection', () => {
   function smallNode() {
     const nodes = new LinkedNodes();
