@@ -3,7 +3,7 @@ import { CATEGORIES, isModuleCategory } from '../../src/commands/server/command-
 import { SeededRandom } from '../../src/lib/seeded-random.ts';
 import { splitInlineArguments } from '../../src/protocol/resp/inline-arguments.ts';
 import { hasRedis72, RedisProcess } from '../commands/redis-process.ts';
-import { isLong, SLOW } from '../support/long.ts';
+import { SLOW, seedCount } from '../support/long.ts';
 import { Comparison, type Exchange } from './comparison.ts';
 import { RandomCommands } from './random-commands.ts';
 import { PROTOCOLS, SUBJECTS } from './search.ts';
@@ -124,7 +124,7 @@ describe.runIf(hasRedis72())('Users', () => {
 
   it('with random rules may run the same random commands as in Redis', SLOW, async () => {
     const found: Exchange[] = [];
-    const seeds = isLong ? 1_000 : 100;
+    const seeds = seedCount(1_000, 100);
     for (let seed = 1; seed <= seeds; seed++) {
       const { group } = SUBJECTS[seed % SUBJECTS.length]!;
       const commands = new RandomCommands(seed, 3, true, group).sequence();

@@ -7,7 +7,7 @@ import { MergingCursor } from '../../../src/io/disk/lsm/merging-cursor.ts';
 import { randomBelow } from '../../../src/lib/random.ts';
 import { SeededRandom } from '../../../src/lib/seeded-random.ts';
 import { temporaryDir } from '../../cli/server-process.ts';
-import { isLong, SLOW, slowUnlessFirst } from '../../support/long.ts';
+import { SLOW, seedCount, slowUnlessFirst } from '../../support/long.ts';
 import { plant } from '../../support/plant.ts';
 import { blockOf, type Change, type Contents, contentsOf, drain, filesOf, interceptChanges, Model } from './stores.ts';
 
@@ -76,7 +76,7 @@ function checkAgainstModel(seed: number, rounds: number): void {
 }
 
 describe('An LSM tree', () => {
-  for (let seed = 0; seed < (isLong ? 50 : 3); seed++)
+  for (let seed = 0; seed < seedCount(50, 3); seed++)
     it(`equals its model, with seed ${seed}`, slowUnlessFirst(seed), () =>
       checkAgainstModel(seed, seed === 0 ? 40 : 150),
     );

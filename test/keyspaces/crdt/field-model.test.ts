@@ -12,11 +12,11 @@ import { ConflictJournal } from '../../../src/storage/records/conflict-journal.t
 import { latin1Of } from '../../../src/storage/records/counter-crdt.ts';
 import { DELETED, mergeRecords, NEVER, type StoredRecord } from '../../../src/storage/records/record.ts';
 import { isSameVersion, stampOf, versionOf } from '../../../src/storage/records/versions.ts';
-import { isLong, SLOW } from '../../support/long.ts';
+import { SLOW, seedCount } from '../../support/long.ts';
 import { plant } from '../../support/plant.ts';
 import { type FieldCommand, valueByDefinition } from './field-model.ts';
 
-const SEEDS = isLong ? 5_000 : 300;
+const SEEDS = seedCount(5_000, 300);
 const STEPS = 40;
 
 const KEY = Buffer.from('h');
