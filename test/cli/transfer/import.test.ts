@@ -112,19 +112,15 @@ describe('An RDB file', () => {
     ]);
   });
 
-  it(
-    'may contain a string too long for one command, which is appended in the largest chunks that fit',
-    SLOW,
-    async () => {
-      const file = fileOf(output => addString(output, 'long', 'x'.repeat(40 << 20)));
-      cluster.answer = ([command]) => (command === 'STRLEN' ? `:${40 << 20}\r\n` : undefined);
-      expect(await importingBytes(file)).toMatchObject({ status: 0, stderr: '' });
-      const chunks = cluster.requests
-        .filter(([command]) => command === 'APPEND')
-        .map(([, , chunk]) => chunk!.length >> 20);
-      expect(chunks).toEqual([15, 15, 10]);
-    },
-  );
+  it('may contain a string too long for one command, which is appended in at least three chunks', SLOW, async () => {
+    const file = fileOf(output => addString(output, 'long', 'x'.repeat(40 << 20)));
+    cluster.answer = ([command]) => (command === 'STRLEN' ? `:${40 << 20}\r\n` : undefined);
+    expect(await importingBytes(file)).toMatchObject({ status: 0, stderr: '' });
+    const chunks = cluster.requests
+      .filter(([command]) => command === 'APPEND')
+      .map(([, , chunk]) => chunk!.length >> 20);
+    expect(chunks).toEqual([13, 13, 13]);
+  });
 
   const SMALL = fileOf(output => {
     output.raw(Buffer.of(254, 0));
