@@ -18,11 +18,14 @@ interface Sample {
 
 type Gauge = (sample: Sample) => number;
 
-/** What is live, in bytes. The workloads fill and empty the Raft logs, so buffers vary far more than objects. */
+/**
+ * What is live, in bytes. On a slow machine, the caches of compiled scripts and of stems take hours to fill. Raft logs
+ * and reused blocks make buffers vary far more than objects.
+ */
 const GAUGES: readonly (readonly [name: string, maxMibPerHour: number, gauge: Gauge])[] = [
   [
     'objects',
-    2,
+    4,
     ({ census }) => census.entries().reduce((sum, [name, bytes]) => (isObject(name) ? sum + bytes : sum), 0),
   ],
   ['compiled code', 8, ({ census }) => census.get(CODE)!],
