@@ -26,8 +26,9 @@ it('a release run continues after a failed suite, reports each suite in a line, 
   const write = (text: string): void => {
     output += text.replace(/in \d+ s/, 'in N s');
   };
-  expect(await runSuites(suites, folder, write)).toBe(false);
+  expect(await runSuites([suites], folder, write)).toBe(false);
   expect(output).toBe(`a  failed in N s: see ${folder}/a.log\nb  skipped: needs go, mvn\nc  passed in N s\n`);
   expect(readFileSync(join(folder, 'a.log'), 'utf8')).toBe('broken\n');
-  expect(await runSuites(suites.slice(1), folder, write)).toBe(true);
+  expect(await runSuites([suites.slice(1)], folder, write)).toBe(true);
+  expect(await runSuites([suites.slice(1), suites.slice(0, 1)], folder, write)).toBe(false);
 });

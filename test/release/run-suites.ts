@@ -5,33 +5,34 @@ import { join } from 'node:path';
 import type { Suite } from './suites.ts';
 
 /**
- * Runs the suites in turn, also after a failure, and writes a line for each. The line starts when its suite does.
+ * Runs the lanes concurrently, and the suites of each in turn, also after a failure. Writes a line when a suite ends.
  *
  * @param logFolder gets the output of each suite.
  * @returns whether no suite has failed.
  */
 export async function runSuites(
-  suites: readonly Suite[],
+  lanes: readonly (readonly Suite[])[],
   logFolder: string,
   write: (text: string) => void,
 ): Promise<boolean> {
   mkdirSync(logFolder, { recursive: true });
-  const width = Math.max(...suites.map(({ name }) => name.length));
+  const width = Math.max(...lanes.flat().map(({ name }) => name.length));
   let hasFailed = false;
-  for (const { name, command, env, missing } of suites) {
-    write(`${name.padEnd(width)}  `);
+  const run = async ({ name, command, env, missing }: Suite): Promise<string> => {
     const tools = missing();
-    if (tools.length > 0) {
-      write(`skipped: needs ${tools.join(', ')}\n`);
-      continue;
-    }
+    if (tools.length > 0) return `skipped: needs ${tools.join(', ')}`;
     const logFile = join(logFolder, `${name}.log`);
     const startMs = performance.now();
     const hasPassed = await succeeds(command, env, logFile);
     const seconds = Math.round((performance.now() - startMs) / 1_000);
-    write(hasPassed ? `passed in ${seconds} s\n` : `failed in ${seconds} s: see ${logFile}\n`);
     hasFailed ||= !hasPassed;
-  }
+    return hasPassed ? `passed in ${seconds} s` : `failed in ${seconds} s: see ${logFile}`;
+  };
+  await Promise.all(
+    lanes.map(async lane => {
+      for (const suite of lane) write(`${suite.name.padEnd(width)}  ${await run(suite)}\n`);
+    }),
+  );
   return !hasFailed;
 }
 

@@ -25,18 +25,7 @@ function script(name: string, missing: Suite['missing'], ...args: readonly strin
   return { name, command: ['npm', 'run', `test:${name}`, '--', ...args], missing };
 }
 
-/**
- * The longest come last. To fit into two hours they run every scenario, but with fewer repetitions or less data than by
- * default, and without what `.ci/run` covers.
- */
-export const SUITES: readonly Suite[] = [
-  script('regions', () => []),
-  script('large-cluster', () => []),
-  script('clients', () => [
-    ...absent('go', 'java', 'mvn', 'cargo', 'python3', 'openssl'),
-    ...unless(hasRedis72(), 'Redis 7.2'),
-  ]),
-  script('applications', () => absent('apt-get', 'micromamba')),
+const IN_CONTAINERS: readonly Suite[] = [
   script('image', () => [
     ...unless(succeeds('docker', 'info'), 'a running Docker engine'),
     ...unless(succeeds('docker', 'compose', 'version') || succeeds('docker-compose', 'version'), 'Compose'),
@@ -47,6 +36,19 @@ export const SUITES: readonly Suite[] = [
     IMAGE ?? '',
   ),
   script('container', () => unless(succeeds('docker', 'info'), 'a running Docker engine')),
+];
+
+/**
+ * The longest run every scenario, but with fewer repetitions or less data than by default. Those that need idle CPUs
+ * come last, when the other lane has ended.
+ */
+const ON_THE_HOST: readonly Suite[] = [
+  { ...script('long', () => []), env: { SEED_SHARE: '0.1' } },
+  script('clients', () => [
+    ...absent('go', 'java', 'mvn', 'cargo', 'python3', 'openssl'),
+    ...unless(hasRedis72(), 'Redis 7.2'),
+  ]),
+  script('applications', () => absent('apt-get', 'micromamba')),
   script('mixed-versions', () => []),
   script('archive', () => absent('micromamba')),
   // Four rounds have each layout once, with every fault that fits it.
@@ -55,5 +57,10 @@ export const SUITES: readonly Suite[] = [
   { ...script('migration', () => unless(hasRedis(), 'Redis 7.0 or 7.2')), env: { KEYS: '400000' } },
   // `test:long` has the scenarios on one node, with every policy in every database.
   script('limits', needsRedis72, ...'--nodes 3 --burst-mib 192 --catch-up-mib 1024 --cache-policies 2'.split(' ')),
-  { ...script('long', () => []), env: { SEED_SHARE: '0.1' } },
+  script('regions', () => []),
+  script('large-cluster', () => []),
 ];
+
+/** The lanes share no ports or bundles, as two runs of Vitest would. */
+export const LANES: readonly (readonly Suite[])[] = [ON_THE_HOST, IN_CONTAINERS];
+export const SUITES: readonly Suite[] = LANES.flat();
