@@ -5,7 +5,7 @@ import { decodeControl } from '../../src/node/control-messages.ts';
 import { recordRoundTrip, unmeasured } from '../../src/node/round-trips.ts';
 import { EVENTUAL, MIRROR } from '../keyspaces/leaderless/test-network.ts';
 import { groupSeenBy, STRONG } from '../keyspaces/strong/strong-nodes.ts';
-import { isLong, SLOW } from '../support/long.ts';
+import { isLong } from '../support/long.ts';
 import { Client } from './linked-nodes.ts';
 import { RegionNodes } from './region-nodes.ts';
 
@@ -43,7 +43,7 @@ describe.each(LAYOUTS.slice(0, isLong ? undefined : 1))(
       firstTerms = terms();
     });
 
-    it('a strong keyspace serves every node, and blocked clients in order', SLOW, () => {
+    it('a strong keyspace serves every node, and blocked clients in order', () => {
       for (const [i, name] of names.split(' ').entries()) expect(nodes.call(name, 'INCR n', 3)).toBe(`:${i + 1}`);
       const [first, second] = ['b1', 'a2'].map(name => {
         const client = new Client(nodes, name);
@@ -80,7 +80,7 @@ describe.each(LAYOUTS.slice(0, isLong ? undefined : 1))(
       expect([sent.get(`${MessageType.interest} b1>a1`), sent.get('entries b1>a1')]).toEqual([1, 1]);
     });
 
-    it('a node leaves with one request, and confirms its mirror writes meanwhile', SLOW, () => {
+    it('a node leaves with one request, and confirms its mirror writes meanwhile', () => {
       const name = ['b1', 'a2'].find(
         each => !nodes.node(each).member.ringChanges!.agent.group.leads && groupSeenBy(nodes, each).leader !== each,
       )!;
