@@ -6,7 +6,6 @@ import { COST, Pace } from '../lib/time-slices.ts';
 import { NEWEST_VERSION, SINCE } from '../protocol/redis/log-version.ts';
 import { CommandError } from '../protocol/resp/command-error.ts';
 import type { ReplyWriter } from '../protocol/resp/reply-writer.ts';
-import { END_OF_KEYS, FIRST_POSITION } from '../storage/operations/key-page.ts';
 import { AggregateRequest } from './aggregate/aggregate-request.ts';
 import type { Cursor, Cursors } from './aggregate/cursors.ts';
 import { Pipeline } from './aggregate/pipeline.ts';
@@ -26,15 +25,13 @@ import { writeElements, writeHits, writeHybrid, writeRows } from './results/repl
 import {
   DEFINE_INDEX,
   DELETE_DOCUMENTS,
-  DELETE_PAGE,
   LIST_INDEXES,
-  LIST_PAGE,
   READ_INDEX,
   RESOLVE_INDEX,
   type ShardOperation,
 } from './shard-operations.ts';
-import { BUILD_TIMED_OUT, DEFAULT_TIMEOUT_MS, withTimeout } from './timeout.ts';
-import { areSame, compareValues, heapBytesOf, type Value } from './value.ts';
+import { DEFAULT_TIMEOUT_MS, TIMED_OUT, withTimeout } from './timeout.ts';
+import { compareValues, heapBytesOf, type Value } from './value.ts';
 
 /** Like `Steps`, and may also yield something to wait for. */
 // biome-ignore lint/suspicious/noConfusingVoidType: it is what `Steps` yield.
@@ -53,8 +50,6 @@ export interface CoordinatorPorts<Wait> extends ReducerPorts {
   readonly cursors: { readonly all: Cursors; readonly owner: string } | undefined;
   /** In a transaction, that of its entry. */
   readonly logVersion?: number;
-  /** False in a transaction, and while a member runs 0.6.0. */
-  canDeleteInPages(): boolean;
   monotonicMs(): number;
 }
 
@@ -125,35 +120,13 @@ export class Coordinator<Wait> {
   *#dropWithDocuments(command: readonly string[]): Waiting<Wait, void> {
     const { ask } = this.#ports;
     const [name, ...definition] = decodeArguments(yield* ask(RESOLVE_INDEX, command));
-    if (this.#ports.canDeleteInPages()) yield* this.#deleteInPages(name!, definition);
-    else yield* ask(DELETE_DOCUMENTS, definition);
+    yield* ask(DELETE_DOCUMENTS, definition);
     try {
       // Another client may have dropped the index meanwhile.
       yield* ask(DEFINE_INDEX, ['ft._replay', 'ft.dropindex', name!]);
     } catch (error) {
       if (!(error instanceof CommandError)) throw error;
       throw new CommandError(`INDETERMINATE the documents were deleted, but the index may remain: ${error.message}`);
-    }
-  }
-
-  /** Each page is a log entry, so other clients run in between. One of them may drop the index and reuse its prefixes. */
-  *#deleteInPages(name: string, definition: readonly string[]): Waiting<Wait, void> {
-    const { ask } = this.#ports;
-    let hasDeleted = false;
-    try {
-      for (let position = String(FIRST_POSITION); Number(position) < END_OF_KEYS; yield) {
-        const [next, ...keys] = decodeArguments(yield* ask(LIST_PAGE, [position, ...definition]));
-        if (keys.length > 0) {
-          const current = decodeArguments(yield* ask(RESOLVE_INDEX, ['ft.dropindex', name]));
-          if (!areSame(current, [name, ...definition])) fail('ERR another client has changed the index');
-          yield* ask(DELETE_PAGE, [position, next!, String(keys.length), ...keys, ...definition]);
-          hasDeleted = true;
-        }
-        position = next!;
-      }
-    } catch (error) {
-      if (!hasDeleted || !(error instanceof CommandError)) throw error;
-      throw new CommandError(`INDETERMINATE some of the documents may remain: ${error.message}`);
     }
   }
 
@@ -178,7 +151,7 @@ export class Coordinator<Wait> {
       else if (monotonicMs() - agreedMs > DEFAULT_TIMEOUT_MS)
         fail('UNAVAILABLE a change of the index has not reached all shards');
       if (timeoutMs !== undefined && monotonicMs() - startMs > timeoutMs)
-        fail(`${BUILD_TIMED_OUT} ${Math.floor(100 * progress)}% built`);
+        fail(`${TIMED_OUT}: the index is ${Math.floor(100 * progress)}% built`);
     }
   }
 

@@ -1,7 +1,6 @@
 import type { NodeHost } from '../../src/keyspaces/engine-host.ts';
 import { ClientSearches } from '../../src/keyspaces/strong/search/client-searches.ts';
 import { WorkingMemory } from '../../src/lib/working-memory.ts';
-import { NEWEST_VERSION } from '../../src/protocol/redis/log-version.ts';
 import { splitInlineArguments } from '../../src/protocol/resp/inline-arguments.ts';
 import { applyOn } from '../keyspaces/strong/test-machine.ts';
 import { type Reply, replyIn } from '../protocol/resp/reference-reply-decoder.ts';
@@ -18,15 +17,12 @@ export class Searcher {
 
   constructor(replica: SearchReplica, clock: { monotonicMs(): number }, workingMemory = new WorkingMemory()) {
     this.#replica = replica;
-    this.#searches = new ClientSearches(
-      {
-        clock,
-        workingMemory,
-        random: { uint32: () => 0 },
-        later: (action: () => void) => this.#later.push(action),
-      } as unknown as NodeHost,
-      () => NEWEST_VERSION,
-    );
+    this.#searches = new ClientSearches({
+      clock,
+      workingMemory,
+      random: { uint32: () => 0 },
+      later: (action: () => void) => this.#later.push(action),
+    } as unknown as NodeHost);
   }
 
   start(line: string): void {

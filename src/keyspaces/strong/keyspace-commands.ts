@@ -3,7 +3,6 @@ import { joinKills, type KillDone, type KillTarget } from '../../commands/server
 import type { ServerGroup, ServerShards } from '../../commands/server-interfaces/replication.ts';
 import type { NodeName } from '../../lib/ports/outbox.ts';
 import { sum } from '../../lib/sum.ts';
-import { commonVersion } from '../../protocol/redis/log-version.ts';
 import { errorIn, errorReply } from '../../protocol/resp/encoded-reply.ts';
 import type { EngineHost } from '../engine-host.ts';
 import type { KeyspacePolicy } from '../policy.ts';
@@ -53,7 +52,7 @@ export class KeyspaceCommands implements StrongCommands {
     this.#host = host;
     this.scripts = new ScriptSharing(shards, policy.db, host);
     this.#resharder = new Resharder(shards, memory, policy, host, timeoutMs);
-    this.#searches = new ClientSearches(host, () => commonVersion(shards.all.map(({ group }) => group.versions.known)));
+    this.#searches = new ClientSearches(host);
     this.#warmUp = new IndexWarmUp(memory);
     this.router = new SlotRouter(shards, this.scripts, host, timeoutMs);
     this.#feeds = new FeedForwarder(shards, this.router, host);

@@ -64,7 +64,6 @@ export const SINCE = {
   workingLimits: 6, // An entry carries `ExecutionContext.workingLimits`.
   searchQueue: 6, // All voters run searches between entries, and so accept many at once.
   indexFilters: 6, // FT.DROPINDEX DD selects documents as Redis does, and alike on all versions of Node.js.
-  pagedDeletion: 6, // The internal commands `list-page` and `delete-page`, for FT.DROPINDEX DD.
   searchSyntax: 6, // A field may be named like an option, `$name` is a path, and FT.* writes have Redis 8.8's errors.
   ignoredIndexOptions: 6, // FT.CREATE accepts ASYNC and NOSCOREIDX.
   sortValues: 6, // Shards return SORTABLE strings folded, and JSON's numbers as numbers. All must, or groups would split.

@@ -12,7 +12,7 @@ import {
   SINCE,
 } from '../../../protocol/redis/log-version.ts';
 import type { Entry } from '../../../raft/entry.ts';
-import { DELETE_PAGE, LIST_PAGE, READ_INDEX, SHARD_OPERATIONS } from '../../../search/shard-operations.ts';
+import { READ_INDEX, SHARD_OPERATIONS } from '../../../search/shard-operations.ts';
 import type { Request } from '../../strong-request.ts';
 import { RESOLVE } from '../blocked-clients/readiness.ts';
 import { versionOf } from '../requests/batch.ts';
@@ -132,7 +132,6 @@ export function logVersionOf(args: readonly Buffer[]): number {
   if (isKeyword(args[0]!, LOAD_KEYS)) return SINCE.loadKeys;
   if (isKeyword(args[0]!, DELIVER_EVENTS)) return SINCE.changeFeeds;
   if (isKeyword(args[0]!, READ_INDEX)) return logVersionOf(args.slice(1));
-  if (isKeyword(args[0]!, LIST_PAGE) || isKeyword(args[0]!, DELETE_PAGE)) return SINCE.pagedDeletion;
   if (keywordIn(args[0]!, SHARD_OPERATIONS) !== undefined) return SINCE.modules;
   return knownCommand(args)?.logVersionOf(args) ?? FIRST_VERSION;
 }

@@ -1,7 +1,6 @@
 import { concatInSlices } from '../../../lib/concat-in-slices.ts';
 import { Fifo } from '../../../lib/fifo.ts';
 import { COPIED_PER_SLICE, MAX_SLICE_MS, STEPS_PER_SLICE } from '../../../lib/time-slices.ts';
-import { type LogVersion, SINCE } from '../../../protocol/redis/log-version.ts';
 import { BlockPool } from '../../../protocol/resp/block-pool.ts';
 import { CommandError } from '../../../protocol/resp/command-error.ts';
 import { errorIn, isErrorReply, stringsIn } from '../../../protocol/resp/encoded-reply.ts';
@@ -10,13 +9,7 @@ import { Cursors } from '../../../search/aggregate/cursors.ts';
 import { decodeArguments, encodeArguments } from '../../../search/arguments.ts';
 import { Coordinator, type Waiting } from '../../../search/coordinator.ts';
 import { MemoryAccount } from '../../../search/memory-account.ts';
-import {
-  DEFINE_INDEX,
-  DELETE_DOCUMENTS,
-  DELETE_PAGE,
-  READ_INDEX,
-  type ShardOperation,
-} from '../../../search/shard-operations.ts';
+import { DEFINE_INDEX, DELETE_DOCUMENTS, READ_INDEX, type ShardOperation } from '../../../search/shard-operations.ts';
 import type { NodeHost } from '../../engine-host.ts';
 import { ABANDONED, type SearchCall } from '../../strong-request.ts';
 import { resultOf } from '../shards/shard-tasks.ts';
@@ -31,7 +24,6 @@ const RETRY_MS = 100;
 /** Coordinates the `FT.*` commands of this node's clients, outside of transactions. */
 export class ClientSearches {
   readonly #host: NodeHost;
-  readonly #logVersion: () => LogVersion;
   readonly #pool = new BlockPool(2);
   #cursors: Cursors | undefined;
   /** Commands that wait to ask the shards again. */
@@ -42,9 +34,7 @@ export class ClientSearches {
   /** How long a command has waited for the slices of others. If timeouts counted that, a burst would fail as a whole. */
   readonly #queuedMs = new WeakMap<SearchCall, number>();
 
-  /** @param logVersion the lowest of the shards. */
-  constructor(host: NodeHost, logVersion: () => LogVersion) {
-    this.#logVersion = logVersion;
+  constructor(host: NodeHost) {
     this.#host = host;
   }
 
@@ -99,7 +89,6 @@ export class ClientSearches {
         ask: (operation, operands) => ask(operation, operands ? encodeArguments(operands) : call.args, call),
         delay: resume => this.#delayed.push(resume),
         cursors: { all: this.#cursors, owner: `${call.selection?.dbIndex} ${call.user}` },
-        canDeleteInPages: () => this.#logVersion() >= SINCE.pagedDeletion,
         memory,
         random: this.#random,
         monotonicMs: () => clock.monotonicMs() - (this.#queuedMs.get(call) ?? 0),
@@ -120,7 +109,7 @@ export class ClientSearches {
 
 function* ask(operation: ShardOperation, args: readonly Buffer[], call: SearchCall): Search<readonly Buffer[]> {
   const { selection, caller, mayGrow } = call;
-  const isRead = operation !== DEFINE_INDEX && operation !== DELETE_DOCUMENTS && operation !== DELETE_PAGE;
+  const isRead = operation !== DEFINE_INDEX && operation !== DELETE_DOCUMENTS;
   const search = operation === READ_INDEX ? call : undefined;
   if (search?.isAbandoned()) throw new CommandError(ABANDONED);
   const commands = [[Buffer.from(operation), ...args]];

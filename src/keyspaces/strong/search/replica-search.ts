@@ -4,7 +4,7 @@ import type { Executor } from '../../../commands/execution/executor.ts';
 import { SeededRandom } from '../../../lib/seeded-random.ts';
 import type { Steps } from '../../../lib/steps.ts';
 import { COST, MAX_SLICE_MS, Pace, STEPS_PER_SLICE } from '../../../lib/time-slices.ts';
-import { type SlotRange, slotFilter, slotOf } from '../../../protocol/redis/slots.ts';
+import type { SlotRange } from '../../../protocol/redis/slots.ts';
 import { CommandError } from '../../../protocol/resp/command-error.ts';
 import { decodeArguments, encodeArguments } from '../../../search/arguments.ts';
 import { Coordinator } from '../../../search/coordinator.ts';
@@ -20,23 +20,20 @@ import { Schema } from '../../../search/schema/schema.ts';
 import {
   DEFINE_INDEX,
   DELETE_DOCUMENTS,
-  DELETE_PAGE,
   LIST_INDEXES,
-  LIST_PAGE,
   RESOLVE_INDEX,
   type ShardOperation,
 } from '../../../search/shard-operations.ts';
 import { readIndex } from '../../../search/shard-query.ts';
-import { slotAt } from '../../../storage/operations/key-page.ts';
 import type { Databases } from '../../../types/dataset/databases.ts';
 import type { Dataset } from '../../../types/dataset/dataset.ts';
 import type { Caller } from '../../strong-request.ts';
 import type { CallerPermissions } from '../requests/caller-permissions.ts';
-import { ALL_SLOTS, isSharded, ROOT_SHARD, splitByServer } from '../shards/shard-map.ts';
+import { ALL_SLOTS, isSharded, ROOT_SHARD } from '../shards/shard-map.ts';
 import type { ShardState } from '../shards/shard-state.ts';
 import { SlotGuard } from '../shards/slot-guard.ts';
 import type { SideEffects } from '../state-machine/side-effects.ts';
-import { candidateKeys, candidatePage } from './candidate-keys.ts';
+import { candidateKeys } from './candidate-keys.ts';
 import { isFull, type SearchPorts, SearchQueue } from './search-queue.ts';
 import type { ShardSearch } from './shard-search.ts';
 
@@ -104,7 +101,6 @@ export class ReplicaSearch {
       delay: undefined,
       cursors: undefined,
       logVersion: executor.keys.logVersion,
-      canDeleteInPages: () => false,
       memory: this.#memory,
       random: bound => random.uint32() % bound,
       monotonicMs: this.#ports.monotonicMs,
@@ -169,9 +165,10 @@ export class ReplicaSearch {
     if (operation === LIST_INDEXES)
       return encodeArguments(catalog.filter(each => each.dbIndex === dbIndex).map(({ name }) => name));
     if (operation === DEFINE_INDEX) return this.#define(dbIndex, args);
-    if (operation === LIST_PAGE) return yield* this.#listPage(args);
-    if (operation === DELETE_PAGE) return yield* this.#deletePage(args, slots);
-    if (operation === DELETE_DOCUMENTS) return yield* this.#deleteAll(args, slots);
+    if (operation === DELETE_DOCUMENTS) {
+      yield* this.#deleteDocuments(new Schema(args, this.#request.executor.keys.logVersion), slots ?? [ALL_SLOTS]);
+      return [];
+    }
     if (operation === RESOLVE_INDEX) {
       const definition = findDefinition(catalog, dbIndex, args[1]!) ?? unknownIndex(args[0]!.toLowerCase(), args[1]!);
       return encodeArguments([definition.name, ...definition.args]);
@@ -236,46 +233,16 @@ export class ReplicaSearch {
       fail('NOPERM User does not have the required permissions to query the index');
   }
 
-  /** @throws CommandError unless the client may delete the documents of such an index. */
-  #schemaToDelete(definition: readonly string[]): Schema {
-    const { executor, permissions } = this.#request;
-    const schema = new Schema(definition, executor.keys.logVersion);
-    this.#authorize(schema, READ_WRITE, executor.keys.dataset.dbIndex, permissions.caller);
-    return schema;
-  }
-
-  *#listPage([position, ...definition]: readonly string[]): Steps<readonly Buffer[]> {
-    const { dataset } = this.#request.executor.keys;
-    const [from, schema] = [Number(position), this.#schemaToDelete(definition)];
-    const [served] = splitByServer(this.#shard.map, { ...ALL_SLOTS, first: slotAt(from) });
-    const { keys, next } = yield* candidatePage(dataset, this.indexes.directoryOf(dataset), schema, served!, from);
-    return [Buffer.from(String(next)), ...keys];
-  }
-
-  #deletePage([, , count, ...rest]: readonly string[], slots: readonly SlotRange[] = [ALL_SLOTS]): Steps<[]> {
-    const isServed = slotFilter(slots);
-    const keys = encodeArguments(rest.slice(0, Number(count))).filter(key => isServed(slotOf(key)));
-    return this.#delete(this.#schemaToDelete(rest.slice(Number(count))), keys);
-  }
-
-  *#deleteAll(definition: readonly string[], slots: readonly SlotRange[] = [ALL_SLOTS]): Steps<[]> {
-    const { dataset } = this.#request.executor.keys;
-    const schema = this.#schemaToDelete(definition);
-    const candidates = yield* candidateKeys(dataset, this.indexes.directoryOf(dataset), schema.prefixes, slots);
-    const keys = Iterator.from(candidates).map(({ key }) => key);
-    return yield* this.#delete(schema, keys);
-  }
-
-  /** Deletes those of the keys that belong in the index. */
-  *#delete(schema: Schema, keys: Iterable<Buffer>): Steps<[]> {
+  *#deleteDocuments(schema: Schema, slots: readonly SlotRange[]): Steps<void> {
     const { executor } = this.#request;
     const pace = new Pace();
-    for (const key of keys) {
+    const { dataset } = executor.keys;
+    this.#authorize(schema, READ_WRITE, dataset.dbIndex, this.#request.permissions.caller);
+    for (const { key } of yield* candidateKeys(dataset, this.indexes.directoryOf(dataset), schema.prefixes, slots)) {
       const reader = new DocumentReader(executor.keys.dataset, schema, pace, !schema.isLegacy);
       if (schema.hasPrefixOf(key.toString('latin1')) && (yield* reader.read(key))) executor.keys.remove(key);
       if (pace.spend(4 * COST.lookup + reader.bytes)) yield;
     }
-    return [];
   }
 
   /** As in Redis, a flush drops the indexes. The root shard decides that for all. @param dataset undefined for all. */

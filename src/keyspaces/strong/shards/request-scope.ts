@@ -3,13 +3,7 @@ import { commandsOf, knownCommand } from '../../../commands/execution/command-lo
 import { keyPatternsOf } from '../../../commands/keys/sort-options.ts';
 import { MAX_KEY_BYTES, RESTORE_PREFIX } from '../../../protocol/redis/key-limits.ts';
 import { slotOf } from '../../../protocol/redis/slots.ts';
-import {
-  DEFINE_INDEX,
-  DELETE_DOCUMENTS,
-  DELETE_PAGE,
-  LIST_PAGE,
-  READ_INDEX,
-} from '../../../search/shard-operations.ts';
+import { DEFINE_INDEX, DELETE_DOCUMENTS, READ_INDEX } from '../../../search/shard-operations.ts';
 import { slotAt } from '../../../storage/operations/key-page.ts';
 import { isRun, isTransaction, type Request } from '../../strong-request.ts';
 import { HAS_ELEMENTS, RESOLVE } from '../blocked-clients/readiness.ts';
@@ -125,14 +119,11 @@ function scopeOfInternal(args: readonly Buffer[]): Scope {
     case DELIVER_EVENTS:
       return { kind: 'slot', slot: slotOf(args[1]!) };
     case LIST_KEYS:
-    case LIST_PAGE:
       return { kind: 'slot', slot: slotAt(Number(args[1])) };
     case COUNT_ALL:
     case READ_INDEX:
     case DELETE_DOCUMENTS:
       return { kind: 'slots' };
-    case DELETE_PAGE:
-      return { kind: 'slots', ranges: [{ first: slotAt(Number(args[1])), last: slotAt(Number(args[2]) - 1) }] };
     case IN_SLOTS:
       return { kind: 'slots', ranges: parseRanges(args[1]!) };
     case CACHE_SCRIPT:

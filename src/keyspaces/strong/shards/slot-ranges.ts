@@ -2,7 +2,7 @@ import { assert } from '../../../lib/assert.ts';
 import type { Steps } from '../../../lib/steps.ts';
 import { sum } from '../../../lib/sum.ts';
 import { countSlots, slotOf } from '../../../protocol/redis/slots.ts';
-import { DELETE_DOCUMENTS, DELETE_PAGE, READ_INDEX } from '../../../search/shard-operations.ts';
+import { DELETE_DOCUMENTS, READ_INDEX } from '../../../search/shard-operations.ts';
 import type { Dataset } from '../../../types/dataset/dataset.ts';
 import type { RunCommand } from '../blocked-clients/undo-pop.ts';
 import { dropRecords } from '../blocked-clients/undoable-pops.ts';
@@ -42,7 +42,7 @@ export function* runInSlots(
 ): Steps<void> {
   const { keys, replica, search, shard } = context;
   const [ranges, name] = [parseRanges(text!), String(command[0])];
-  if (name === READ_INDEX || name === DELETE_DOCUMENTS || name === DELETE_PAGE) return search.start(command, ranges);
+  if (name === READ_INDEX || name === DELETE_DOCUMENTS) return search.start(command, ranges);
   const isOnAll = name === COUNT_ALL || name === 'flushall';
   const datasets = isOnAll ? replica.databases.filled : [keys.dataset];
   if (!name.startsWith('flush')) return keys.reply.integer(sum(datasets.map(dataset => countIn(dataset, ranges))));

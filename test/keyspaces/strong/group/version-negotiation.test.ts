@@ -140,12 +140,6 @@ describe('A new cluster', () => {
 });
 
 describe('During a rolling upgrade', () => {
-  it('FT.DROPINDEX DD uses the commands that all voters know', SLOW, () => {
-    const client = new StrongClient(duringUpgrade(), 'n1');
-    const lines = ['FT.CREATE i SCHEMA n TAG', 'HSET k n 1', 'FT.DROPINDEX i DD', 'EXISTS k'];
-    expect(lines.map(line => client.call(line).trim())).toEqual(['+OK', ':1', '+OK', ':0']);
-  });
-
   it('entries have the highest version that all voters know, also those of a voter that has restarted', SLOW, () => {
     const nodes = new Nodes();
     nodes.unknownFeatures.add('commands-5');
