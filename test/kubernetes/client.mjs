@@ -6,7 +6,7 @@
 
 import { appendFileSync, existsSync, readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { RespConnection } from '/app/dist/cli/resp-client.js';
+import { RespConnection } from '/app/dist/io/redis-client/resp-client.js';
 
 const ACKNOWLEDGED = '/tmp/acknowledged';
 /** The quorum and the strong keyspace. The others may lose an acknowledged write with a volume. */
@@ -20,7 +20,7 @@ const { PASSWORD, CA } = process.env;
 const tls = CA ? { ca: CA } : undefined;
 let connection;
 
-/** @returns the replies; undefined after any error, and the next call then connects anew. */
+/** @returns the replies; undefined after any error, and the next call reconnects. */
 async function send(db, requests) {
   connection ??= new RespConnection({ host, port: 6379, tls });
   try {

@@ -13,6 +13,11 @@ it('every test script runs either in CI or before a release', () => {
   expect([...inCi, ...SUITES.map(({ name }) => `test:${name}`)].sort()).toEqual(scripts.sort());
 });
 
+it('the client of the Kubernetes suite, which no compiler checks, imports a module of the image', () => {
+  const [path] = readFile('test/kubernetes/client.mjs').match(/(?<=\/app\/dist\/)\S+(?=\.js)/)!;
+  expect(readFile(`src/${path}.ts`)).toContain('export class RespConnection');
+});
+
 it('a release run continues after a failed suite, reports each suite in a line, and fails', async () => {
   const suite = (name: string, script: string, ...tools: string[]): Suite => ({
     name,
