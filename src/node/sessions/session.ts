@@ -103,7 +103,7 @@ export class Session {
     const isRenamed = translated === undefined;
     const args = translated ?? given;
     if (pause.isOn && this.#isPaused(args)) return false;
-    const sizeError = connection.selected.strong ? undefined : this.#valueSizeError(args);
+    const sizeError = connection.selected.strong ? undefined : this.#writeSizeError(args);
     if (sizeError !== undefined) return this.reject(sizeError);
 
     const hasJoined = !isRenamed && this.#join(args);
@@ -148,11 +148,11 @@ export class Session {
     if (this.connection.isClosed) this.output.discard();
   }
 
-  /** The error for a write to a leaderless keyspace whose largest value could exhaust the memory of its replicas. */
-  #valueSizeError(args: readonly Buffer[]): string | undefined {
+  /** The error for a write to a leaderless keyspace that could exhaust the memory of its replicas. */
+  #writeSizeError(args: readonly Buffer[]): string | undefined {
     const { server, table, workingMemory } = this.#environment;
     let bytes = 0;
-    for (let i = 1; i < args.length; i++) bytes = Math.max(bytes, args[i]!.length);
+    for (let i = 1; i < args.length; i++) bytes += args[i]!.length;
     const error = memoryErrorOf(bytes, 0, workingMemory.limits, LEADERLESS_BYTE_COPIES);
     if (error === undefined || server.membership.cluster?.size === 1) return undefined;
     return table.lookupValid(args, this.context)?.isWrite ? error : undefined;

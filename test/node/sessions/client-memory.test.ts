@@ -66,14 +66,21 @@ describe('Unread replies', () => {
 });
 
 it.each([
-  [3, 'SET k', /^-OOM .* 12 MiB of working memory/],
-  [3, 'HSET k field', /^-OOM .* 12 MiB of working memory/],
+  [3, 'SET k', /^-OOM .* 13 MiB of working memory/],
+  [3, 'HSET k field', /^-OOM .* 13 MiB of working memory/],
   [3, 'ECHO', /^\$524288/],
   [1, 'SET k', /^\+OK/],
 ])('With %i nodes, %s of a sixteenth of the working memory in database 0 gives %s', (count, command, reply) => {
   const nodes = new LinkedNodes({ alone: count === 1 }, undefined, count);
   nodes.nodes.get('n1')!.workingMemory.limits = LIMITS;
   expect(nodes.client('n1').call(`${command} ${'x'.repeat(MIB / 2)}`)).toMatch(reply);
+});
+
+it('The values of a write to database 0 of a cluster count together', () => {
+  const nodes = new LinkedNodes({}, undefined, 3);
+  nodes.nodes.get('n1')!.workingMemory.limits = LIMITS;
+  const value = 'x'.repeat(MIB / 4);
+  expect(nodes.client('n1').call(`MSET a ${value} b ${value}`)).toMatch(/^-OOM .* 13 MiB of working memory/);
 });
 
 describe('The state of a connection', () => {
