@@ -1,49 +1,129 @@
-import { Redis } from 'ioredis';
-import { expect, it, onTestFinished } from 'vitest';
-import { CoterieProcess, coterie } from '../cli/coterie-process.ts';
-import { temporaryDir } from '../cli/server-process.ts';
+// @module-tag slow
+import { rmSync } from 'node:fs';
+import { join } from 'node:path';
+import type { Redis } from 'ioredis';
+import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
+import { CheckpointStore } from '../../src/io/transfer/follow/checkpoint-store.ts';
+import { ClusterConnection } from '../../src/io/transfer/follow/cluster-connection.ts';
+import { RestoreTarget } from '../../src/io/transfer/restore/restore-target.ts';
+import { collectionPart, dividedDocument } from '../../src/io/transfer/value-parts.ts';
+import { ValueRestorer } from '../../src/io/transfer/value-restorer.ts';
+import { runAllSteps } from '../../src/lib/steps.ts';
+import { Meter } from '../../src/types/dataset/meter.ts';
+import { splitIntoChunks } from '../../src/types/json/text/chunks.ts';
+import { coterie } from '../cli/coterie-process.ts';
 import { freePorts } from '../support/free-ports.ts';
-import { SLOW } from '../support/long.ts';
+import { temporaryDirectory } from '../support/temporary-directory.ts';
 import { TestCluster, TestNode } from './test-cluster.ts';
 
 /** Leaves a node 64 MiB of working memory. */
 const SMALL_CONTAINER = { NODE_OPTIONS: '--import=data:text/javascript,process.constrainedMemory=()=>192*2**20' };
+const STRONG = 3;
+const MEGABYTE = 'x'.repeat(1 << 20);
 
-it('a node restores its own JSON document that has outgrown the largest request', SLOW, async () => {
-  const port = String((await freePorts(1))[0]);
-  const flags = ['--bind', '127.0.0.1', '--dir', temporaryDir(), '--port', port, '--appendonly', 'yes'];
-  const server = new CoterieProcess(['server', ...flags], SMALL_CONTAINER);
-  onTestFinished(async () => void (await server.end('SIGKILL')));
-  await server.printed(/Ready to accept connections/);
-  const client = new Redis(Number(port), '127.0.0.1');
-  onTestFinished(() => client.disconnect());
-  await client.call('JSON.SET', 'k', '$', '[]');
-  for (let i = 0; i < 12; i++) await client.call('JSON.ARRAPPEND', 'k', '$', `"${'x'.repeat(1 << 20)}"`);
-  const backup = String(await client.call('COTERIE', 'BACKUP', 'b'));
-  await client.del('k');
-  expect(await coterie(['restore', '--port', port, '--from', backup])).toMatchObject({ status: 0 });
-  expect([await client.call('JSON.ARRLEN', 'k'), await client.ttl('k'), await client.dbsize()]).toEqual([12, -1, 1]);
-});
+describe('A cluster with little working memory', () => {
+  let cluster: TestCluster;
+  let client: Redis;
+  let address: { readonly host: string; readonly port: number };
+  let directory: string;
+  let backups = 0;
 
-it('a cluster leaves room for the requests of other nodes, and restores a string that is larger', SLOW, async () => {
-  const [port, otherPort, ...busPorts] = await freePorts(4);
-  const flags = ['--preset', 'redis', '--join', busPorts.map(each => `127.0.0.1:${each}`).join()];
-  const cluster = new TestCluster(
-    [port!, otherPort!].map(
-      (each, i) =>
-        new TestNode(`n${i}`, each, busPorts[i]!, [...flags, '--data-dir', `${temporaryDir()}/data`], SMALL_CONTAINER),
-    ),
-  );
-  onTestFinished(() => cluster.stop());
-  for (const node of cluster.nodes) node.start();
-  await cluster.untilWhole();
-  const client = new Redis(port!, '127.0.0.1');
-  onTestFinished(() => client.disconnect());
-  const value = Buffer.alloc(8 << 20, 'seven b');
-  for (const half of [value.subarray(0, 4 << 20), value.subarray(4 << 20)]) await client.append('k', half);
-  await expect(client.set('k', value)).rejects.toThrow('needs at least 97 MiB of working memory');
-  const backup = String(await client.call('COTERIE', 'BACKUP', 'b'));
-  await client.del('k');
-  expect(await coterie(['restore', '--port', String(port), '--from', backup])).toMatchObject({ status: 0 });
-  expect((await client.getBuffer('k'))?.equals(value)).toBe(true);
+  beforeAll(async () => {
+    directory = temporaryDirectory();
+    const [port, otherPort, ...busPorts] = await freePorts(4);
+    const flags = ['--join', busPorts.map(each => `127.0.0.1:${each}`).join(), '--expect-nodes', '2'];
+    const nodeAt = (each: number, i: number) =>
+      new TestNode(
+        `n${i}`,
+        each,
+        busPorts[i]!,
+        [...flags, '--data-dir', join(directory, `${i}/data`)],
+        SMALL_CONTAINER,
+      );
+    cluster = new TestCluster([port!, otherPort!].map(nodeAt));
+    for (const node of cluster.nodes) node.start();
+    await cluster.untilWhole();
+    client = cluster.client(0);
+    await client.select(STRONG);
+    address = { host: '127.0.0.1', port: port! };
+  });
+  afterAll(async () => {
+    await cluster?.stop();
+    rmSync(directory, { recursive: true, force: true });
+  });
+  beforeEach(() => client.flushall());
+
+  async function restoreItself(): Promise<void> {
+    const backup = String(await client.call('COTERIE', 'BACKUP', `b${++backups}`));
+    await client.flushdb();
+    expect(await coterie(['restore', '--port', String(address.port), '--from', backup])).toMatchObject({ status: 0 });
+  }
+
+  async function restorerIn(db: number): Promise<readonly [ValueRestorer, RestoreTarget]> {
+    const target = await RestoreTarget.open(address);
+    onTestFinished(() => target.close());
+    await target.select(db);
+    return [new ValueRestorer(target), target];
+  }
+
+  it('leaves room for the requests of other nodes, and restores a string that is larger', async () => {
+    const value = Buffer.alloc(8 << 20, 'seven b');
+    for (const half of [value.subarray(0, 4 << 20), value.subarray(4 << 20)]) await client.append('k', half);
+    await expect(client.set('k', value)).rejects.toThrow('needs at least 97 MiB of working memory');
+    await restoreItself();
+    expect((await client.getBuffer('k'))?.equals(value)).toBe(true);
+  });
+
+  it.each([
+    ['JSON.ARRAPPEND', '[]'],
+    ['JSON.STRAPPEND', '""'],
+  ])('restores a document that has outgrown the largest request through %s', async (append, empty) => {
+    await client.call('JSON.SET', 'k', '$', empty);
+    for (let i = 0; i < 6; i++) await client.call(append, 'k', '$', `"${MEGABYTE}"`);
+    const text = await client.call('JSON.GET', 'k');
+    await restoreItself();
+    expect([(await client.call('JSON.GET', 'k')) === text, await client.ttl('k')]).toEqual([true, -1]);
+    expect(await client.dbsize()).toBe(1);
+  });
+
+  it.each([0, STRONG])('skips a value with too large an element, but reads it to its end: database %i', async db => {
+    const [restorer, target] = await restorerIn(db);
+    const key = Buffer.from('k');
+    let isRead = false;
+    function* parts() {
+      for (const [i, value] of ['a', MEGABYTE.repeat(6), 'b', 'c'].entries())
+        yield collectionPart('hash', [[`f${i}`, value]]);
+      isRead = true;
+    }
+    await restorer.restore(key, Buffer.from('old'), undefined);
+    const failure = await restorer.restore(key, { type: 'hash', parts: parts() }, undefined);
+    await restorer.restore(Buffer.from('next'), Buffer.from('v'), undefined);
+    expect([failure?.kind, isRead, await target.request(['GET', key])]).toEqual(['unfit', true, 'old']);
+    expect(await target.request(['DBSIZE'])).toBe(2);
+  });
+
+  it('publishes no document whose first parts were evicted', async () => {
+    const [restorer, target] = await restorerIn(STRONG);
+    const members = Array.from({ length: 400 }, (_, i) => [`m${i}`, MEGABYTE.slice(0, 10_000)]);
+    const text = Buffer.from(JSON.stringify(Object.fromEntries(members)));
+    const { type, parts } = dividedDocument(runAllSteps(splitIntoChunks(text, 0, new Meter())));
+    async function* interrupted() {
+      let count = 0;
+      for await (const part of parts) {
+        if (count++ === 3) await target.finish().then(() => client.flushdb());
+        yield part;
+      }
+    }
+    const failure = await restorer.restore(Buffer.from('k'), { type, parts: interrupted() }, undefined);
+    expect([failure?.kind, await target.request(['DBSIZE'])]).toEqual(['broken', 0]);
+  });
+
+  it('makes import --follow stop at a transaction that can never fit', async () => {
+    const connection = new ClusterConnection(address, STRONG, expect.fail);
+    onTestFinished(() => connection.close());
+    const store = new CheckpointStore(connection, STRONG, STRONG);
+    await store.open();
+    const writes = Array.from({ length: 6 }, (_, i) => ['SET', `k${i}`, MEGABYTE]);
+    await expect(store.commit(writes, undefined)).rejects.toThrow('give the nodes more memory');
+  });
 });

@@ -25,9 +25,16 @@ export function errorCodeOf(reply: Reply<unknown>): string | undefined {
   return reply instanceof Error ? reply.message.split(' ', 1)[0] : undefined;
 }
 
+const TOO_LARGE = /^(?:OOM (?:this request|the request|the command) needs |ERR a JSON path has at most )/;
+
+/** Whether an error reply says that a request exceeds the limits of a node, even of an idle one. */
+export function isTooLarge(reply: unknown): boolean {
+  return reply instanceof Error && TOO_LARGE.test(reply.message);
+}
+
 /** Undefined for a permanent error, and for a reply that is no error. */
 export function transientKindOf(reply: Reply<unknown>): TransientKind | undefined {
-  return KINDS.get(errorCodeOf(reply));
+  return isTooLarge(reply) ? undefined : KINDS.get(errorCodeOf(reply));
 }
 
 /** The node in this process has closed a `LocalConnection`, as it does when it is cut off. */

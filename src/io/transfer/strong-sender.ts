@@ -1,5 +1,5 @@
 import { RESTORE_PREFIX } from '../../protocol/redis/key-limits.ts';
-import { hashTagOf, slotOf } from '../../protocol/redis/slots.ts';
+import { hashTagOf } from '../../protocol/redis/slots.ts';
 import type { ConnectionPool } from '../redis-client/connection-pool.ts';
 import { firstErrorIn, type Reply, type Request } from '../redis-client/resp-client.ts';
 import { errorCodeOf, transientKindOf } from '../redis-client/transient-errors.ts';
@@ -13,6 +13,7 @@ import {
   type SendRequests,
   type Step,
   sendPipelined,
+  slotOfStep,
   transaction,
 } from './restore/restore-step.ts';
 import { batchesOf } from './value-parts.ts';
@@ -158,11 +159,6 @@ export class StrongSender {
 
 function firstCommandOf(steps: readonly Step[]): Request[number] {
   return steps[0]!.requests[0]![0]!;
-}
-
-function slotOfStep(step: Step): number {
-  const key = step.key ?? commandsOf(step)[0]![1]!;
-  return slotOf(typeof key === 'string' ? Buffer.from(key) : key);
 }
 
 /** The outcome of each step of a transaction. */

@@ -24,7 +24,7 @@ const JSON_COMMAND_BYTES = MAX_BYTES / 32;
 
 const ADD = { hash: 'HSET', list: 'RPUSH', set: 'SADD', zset: 'ZADD' } as const;
 
-/** Commands that add one chunk of a value, and the number of elements that they add (bytes, for a string). */
+/** Commands that add one chunk of a value, and the number of elements that they add (bytes, for a string or a divided document). */
 export interface ValuePart {
   readonly requests: readonly KeyRequest[];
   readonly elements: number;
@@ -123,13 +123,17 @@ export function jsonValue(document: () => readonly Buffer[]): ChunkedValue {
   return { type: JSON_TYPE_NAME, parts: [], document };
 }
 
-/** @param fits whether the target accepts the document in one command, which is much faster. */
-export function jsonParts(chunks: readonly Buffer[], fits: boolean): Iterable<ValuePart> {
-  if (fits) return moduleParts(MODULE_TYPES[JSON_TYPE_NAME], chunks);
+/** One command, which is much faster than `dividedDocument`. */
+export function wholeDocument(chunks: readonly Buffer[]): ChunkedValue {
+  return { type: JSON_TYPE_NAME, parts: moduleParts(MODULE_TYPES[JSON_TYPE_NAME], chunks) };
+}
+
+export function dividedDocument(chunks: readonly Buffer[]): ChunkedValue {
   // Merging a member takes a lookup, however short it is.
-  return commandParts(jsonCommands(chunks), command =>
-    command[0] === 'JSON.MERGE' ? MAX_BYTES : JSON_COMMAND_BYTES + lengthOfArgs(command),
-  );
+  const lengthOf = (command: KeylessCommand): number =>
+    command[0] === 'JSON.MERGE' ? MAX_BYTES : JSON_COMMAND_BYTES + lengthOfArgs(command);
+  const parts = commandParts(jsonCommands(chunks), lengthOf, lengthOfArgs([...textsOf(chunks)]));
+  return { type: JSON_TYPE_NAME, parts };
 }
 
 function* partsOf(stored: BackupCollection, onDamagedEntry: (id: StreamId) => void): Generator<ValuePart> {
@@ -145,12 +149,13 @@ function* partsOf(stored: BackupCollection, onDamagedEntry: (id: StreamId) => vo
   else for (const elements of batchesOf(stored.read(), lengthOfArgs)) yield collectionPart(type, elements);
 }
 
-/** The whole value counts as one element. */
+/** @param total the elements of the whole value, which the first part counts. */
 function* commandParts(
   all: Iterable<KeylessCommand>,
   lengthOf: (command: KeylessCommand) => number,
+  total: number,
 ): Generator<ValuePart> {
-  let elements = 1;
+  let elements = total;
   for (const commands of batchesOf(all, lengthOf)) {
     yield { requests: commands.map(command => key => command.toSpliced(1, 0, key)), elements };
     elements = 0;
@@ -159,7 +164,7 @@ function* commandParts(
 
 export function* moduleParts(type: ModuleType, chunks: Iterable<Buffer>): Generator<ValuePart> {
   try {
-    yield* commandParts(type.toCommands(chunks), lengthOfArgs);
+    yield* commandParts(type.toCommands(chunks), lengthOfArgs, 1);
   } catch (error) {
     throw error instanceof CommandError ? new BrokenCollectionError(error.message) : error;
   }

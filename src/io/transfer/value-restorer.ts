@@ -2,18 +2,21 @@ import { MAX_COLLECTION_KEY_BYTES, MAX_FIELD_BYTES, MAX_FIELDS } from '../../key
 import { sum } from '../../lib/sum.ts';
 import { hashTagOf, slotOf } from '../../protocol/redis/slots.ts';
 import { CRDT_TYPES, isModuleType, type ValueType } from '../../storage/records/value-type.ts';
+import { JSON_TYPE_NAME } from '../../types/json/document.ts';
 import { BrokenCollectionError } from '../backup/stored-collection.ts';
 import type { Request } from '../redis-client/resp-client.ts';
 import { uniqueKey } from './fenced-writer.ts';
 import { type Step, transaction } from './restore/restore-step.ts';
-import type { RestoreTarget } from './restore/restore-target.ts';
+import { type RestoreTarget, StepTooLarge } from './restore/restore-target.ts';
 import {
   type ChunkedValue,
-  jsonParts,
+  dividedDocument,
   lengthOfArgs,
+  lengthOfRequest,
   longString,
   MAX_ARGUMENT_BYTES,
   type ValuePart,
+  wholeDocument,
 } from './value-parts.ts';
 
 /** The TTL of the temporary key, in case the restore is interrupted. */
@@ -31,8 +34,10 @@ const COUNT = {
   stream: 'XLEN',
 } as const;
 
-function countCommandOf(type: ValueType): string {
-  return isModuleType(type) ? 'EXISTS' : COUNT[type];
+/** Counts as `ValuePart.elements` does. */
+function countRequestOf(type: ValueType, key: Uint8Array | string): Request {
+  if (type === JSON_TYPE_NAME) return ['JSON.DEBUG', 'MEMORY', key];
+  return [isModuleType(type) ? 'EXISTS' : COUNT[type], key];
 }
 
 /** The reason given for an empty collection. */
@@ -62,6 +67,7 @@ export class ValueRestorer {
   /** The parts that the placeholder field has counted: all from the first one with a field that expires. */
   #countedParts = 0;
   #hasGrown = false;
+  #isDocument = false;
 
   constructor(target: RestoreTarget) {
     this.#target = target;
@@ -81,29 +87,59 @@ export class ValueRestorer {
     value: Uint8Array | ChunkedValue,
     expiryAtMs: number | undefined,
   ): Promise<RestoreFailure | undefined> {
-    const { isStrong, hasDefaultTtl } = this.#target.keyspace;
-    const persist: Request[] = hasDefaultTtl && expiryAtMs === undefined ? [['PERSIST', key]] : [];
-    if (value instanceof Uint8Array && (await this.#fitsOneCommand(value))) {
-      if (persist.length === 0) await this.#target.setString(key, value, expiryAtMs);
-      else await this.#target.add({ requests: transaction(['SET', key, value], ...persist), completesKey: true });
-      return undefined;
-    }
-    const chunked = value instanceof Uint8Array ? longString(value) : value;
-    const expiry: Request[] = expiryAtMs === undefined ? persist : [['PEXPIREAT', key, String(expiryAtMs)]];
     try {
-      if (!isStrong) return await this.#restoreInPlace(key, chunked, expiry);
-      await this.#restoreAtomically(key, chunked, expiry);
-      return undefined;
+      for (const form of this.#formsOf(value)) {
+        try {
+          return await this.#restoreAs(key, form, expiryAtMs);
+        } catch (error) {
+          if (!(error instanceof StepTooLarge)) throw error;
+          await this.#deleteTemporary();
+        }
+      }
+      return { kind: 'unfit', reason: 'values that need more working memory than the nodes have' };
     } catch (error) {
       if (!(error instanceof BrokenCollectionError)) throw error;
-      if (isStrong) await this.#target.addInOrder({ requests: [['DEL', this.#temporary]], completesKey: false });
+      await this.#deleteTemporary();
       return { kind: 'broken', reason: error.message };
     }
   }
 
-  async #fitsOneCommand({ length }: Uint8Array): Promise<boolean> {
-    if (!this.#target.keyspace.isStrong || this.#target.takesLongStrings) return true;
-    return length <= MAX_ARGUMENT_BYTES && this.#target.accepts(length);
+  /** The ways to send a value, the fastest first. Only the nodes know which requests are too large for them. */
+  *#formsOf(value: Uint8Array | ChunkedValue): Generator<Uint8Array | ChunkedValue> {
+    const target = this.#target;
+    if (!target.keyspace.isStrong) yield value;
+    else if (value instanceof Uint8Array) {
+      if (target.takesLongStrings || value.length <= MAX_ARGUMENT_BYTES) yield value;
+      yield longString(value);
+    } else if (value.document === undefined) yield value;
+    else {
+      const chunks = value.document();
+      if (lengthOfArgs(chunks) <= target.maxDocumentBytes()) yield wholeDocument(chunks);
+      yield dividedDocument(chunks);
+    }
+  }
+
+  async #restoreAs(
+    key: Uint8Array,
+    value: Uint8Array | ChunkedValue,
+    expiryAtMs: number | undefined,
+  ): Promise<RestoreFailure | undefined> {
+    const { isStrong, hasDefaultTtl } = this.#target.keyspace;
+    const persist: Request[] = hasDefaultTtl && expiryAtMs === undefined ? [['PERSIST', key]] : [];
+    if (value instanceof Uint8Array) {
+      if (persist.length === 0) await this.#target.setString(key, value, expiryAtMs);
+      else await this.#target.add({ requests: transaction(['SET', key, value], ...persist), completesKey: true });
+      return undefined;
+    }
+    const expiry: Request[] = expiryAtMs === undefined ? persist : [['PEXPIREAT', key, String(expiryAtMs)]];
+    if (!isStrong) return this.#restoreInPlace(key, value, expiry);
+    await this.#restoreAtomically(key, value, expiry);
+    return undefined;
+  }
+
+  async #deleteTemporary(): Promise<void> {
+    if (!this.#target.keyspace.isStrong) return;
+    await this.#target.addInOrder({ requests: [['DEL', this.#temporary]], completesKey: false });
   }
 
   /** Every part sets the expiry, because the key may expire or this process may be stopped between two parts. */
@@ -116,7 +152,9 @@ export class ValueRestorer {
     if (typeof parts === 'string')
       return { kind: 'unfit', reason: `${parts} for keyspace ${this.#target.db}, which is not strong` };
     if (parts.length === 0) throw new BrokenCollectionError(NO_ELEMENTS);
-    const steps = parts.map((part, i): Step => {
+    // If a part is too large, it is refused before the key has changed.
+    const largestFirst = parts.toSorted((a, b) => lengthOfRequest(b.requests[0]!) - lengthOfRequest(a.requests[0]!));
+    const steps = largestFirst.map((part, i): Step => {
       const deletion: Request[] = i === 0 ? [['DEL', key]] : [];
       const requests = transaction(...deletion, ...part.requests.map(request => request(key)), ...expiry);
       return { requests, completesKey: i === parts.length - 1 };
@@ -134,7 +172,7 @@ export class ValueRestorer {
     steps: readonly Step[],
     elements: number,
   ): Promise<RestoreFailure | undefined> {
-    const count: Request = [countCommandOf(type), key];
+    const count = countRequestOf(type, key);
     for (let builds = 0; builds < MAX_BUILDS; builds++) {
       for (const step of steps) await this.#target.addInOrder({ ...step, completesKey: false });
       const found = Number(await this.#target.request(count));
@@ -146,20 +184,14 @@ export class ValueRestorer {
     return { kind: 'unfit', reason: 'collections that are evicted before they are complete (see maxmemory)' };
   }
 
-  async #restoreAtomically(
-    key: Uint8Array,
-    { type, parts, document }: ChunkedValue,
-    expiry: readonly Request[],
-  ): Promise<void> {
+  async #restoreAtomically(key: Uint8Array, { type, parts }: ChunkedValue, expiry: readonly Request[]): Promise<void> {
+    this.#isDocument = type === JSON_TYPE_NAME;
     this.#slot = slotOf(key);
     this.#count = 0;
     this.#expiring = 0;
     this.#countedParts = 0;
     this.#hasGrown = false;
-    const chunks = document?.();
-    const last = await this.#growAllButLast(
-      chunks ? jsonParts(chunks, await this.#target.accepts(lengthOfArgs(chunks))) : parts,
-    );
+    const last = await this.#growAllButLast(parts);
     if (!this.#hasGrown && !last.isHuge) {
       const requests = transaction(['DEL', key], ...last.requests.map(request => request(key)), ...expiry);
       return this.#target.add({ requests, completesKey: true });
@@ -176,10 +208,18 @@ export class ValueRestorer {
   /** Adds all parts except the last to the temporary key. @returns the last part. */
   async #growAllButLast(parts: ChunkedValue['parts']): Promise<ValuePart> {
     let last: ValuePart | undefined;
+    let failure: Error | undefined;
     for await (const part of parts) {
-      if (last !== undefined) await this.#grow(last);
+      try {
+        if (last !== undefined && failure === undefined) await this.#grow(last);
+      } catch (error) {
+        // The next key of a file begins after the remaining parts, so they must still be read.
+        if (!(error instanceof StepTooLarge || error instanceof BrokenCollectionError)) throw error;
+        failure = error;
+      }
       last = part;
     }
+    if (failure !== undefined) throw failure;
     if (last === undefined) throw new BrokenCollectionError(NO_ELEMENTS);
     return last;
   }
@@ -203,12 +243,18 @@ export class ValueRestorer {
       key,
       String(LEFTOVER_MS),
     ]);
-    await this.#target.addInOrder({ requests, key, completesKey: false, runsOnce: true });
+    await this.#target.addInOrder({
+      requests,
+      key,
+      completesKey: false,
+      runsOnce: true,
+      mayBeTooLarge: this.#isDocument,
+    });
   }
 
   /** Pages of different ages may repeat elements, and the key may have been evicted, or have expired. */
   async #checkCount(type: ValueType): Promise<void> {
-    const found = await this.#target.request([countCommandOf(type), this.#temporary]);
+    const found = await this.#target.request(countRequestOf(type, this.#temporary), this.#temporary);
     const most = this.#count + Math.sign(this.#expiring);
     if (typeof found !== 'number' || found > most || found < most - this.#expiring)
       throw new BrokenCollectionError(`${this.#count} elements make a ${type} of ${found}`);

@@ -27,6 +27,12 @@ it('a document that is built in parts has the same text', SLOW, () => {
   );
 });
 
+it('also if a string is divided at any byte', () => {
+  const replica = new SearchReplica();
+  for (let partBytes = 0; partBytes < 24; partBytes++)
+    expectRebuilt(replica, JSON.stringify(['a"é\\u\u0001€\n😀\\']), partBytes);
+});
+
 it('also with many children, nulls and empty objects', () => {
   const members = Array.from({ length: 1_500 }, (_, i) => [`m${1_500 - i}`, { a: i % 400 ? {} : null }]);
   expectRebuilt(

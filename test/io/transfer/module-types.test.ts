@@ -1,7 +1,5 @@
-import { tmpdir } from 'node:os';
-import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { BLOOM_TYPE } from '../../../src/commands/bloom/bloom-type.ts';
-import { Spool } from '../../../src/io/rdb/spool.ts';
 import { Applier, type BatchStore } from '../../../src/io/transfer/follow/applier.ts';
 import { parseCheckpoint } from '../../../src/io/transfer/follow/checkpoint.ts';
 import { moduleParts } from '../../../src/io/transfer/value-parts.ts';
@@ -10,14 +8,7 @@ import { BloomFilter } from '../../../src/types/bloom/bloom-filter.ts';
 import { TOO_LARGE } from '../../../src/types/bloom/header.ts';
 import { aofOf, emptyRdbOf } from '../../cli/server-process.ts';
 import { ModuleReplica, times } from '../../commands/modules/module-replica.ts';
-
-function spoolOf(bytes: Buffer): Spool {
-  const spool = new Spool(tmpdir());
-  onTestFinished(() => spool.discard());
-  spool.write(bytes);
-  spool.end();
-  return spool;
-}
+import { historyOf } from './follow/history-of.ts';
 
 /** Loads an empty snapshot, and applies the writes as a resumed import would. */
 async function follow(redisVersion: string, ...writes: readonly string[]): Promise<ModuleReplica> {
@@ -31,10 +22,9 @@ async function follow(redisVersion: string, ...writes: readonly string[]): Promi
     },
   };
   const resume = () => new Applier(store, new Map([[0, { name: 'strong', isStrong: true }]]), parseCheckpoint(stored));
-  const [snapshot, stream] = [spoolOf(emptyRdbOf(redisVersion)), spoolOf(aofOf(...writes))];
-  const history = { snapshot, stream, startOffset: 0, replicationId: '', receivedOffset: 0, appliedOffset: undefined };
+  const history = historyOf(emptyRdbOf(redisVersion), aofOf(...writes));
   const ignore = (): void => {};
-  await resume().load(history, snapshot, false);
+  await resume().load(history, history.snapshot, false);
   await resume().stream(history, ignore, ignore);
   return replica;
 }

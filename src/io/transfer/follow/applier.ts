@@ -11,16 +11,11 @@ import { setsFieldExpiry } from '../aof/postponed-fields.ts';
 import { type FileOrigin, importFile } from '../import/import-file.ts';
 import { Importer } from '../import/importer.ts';
 import { refusedChanges } from '../index-transfer.ts';
-import { commandsOf, type Step } from '../restore/restore-step.ts';
+import { bytesOfStep, commandsOf, type Step, slotOfStep } from '../restore/restore-step.ts';
 import { RestoreTarget } from '../restore/restore-target.ts';
+import { batchesOf } from '../value-parts.ts';
 import type { Checkpoint, StreamPosition } from './checkpoint.ts';
-import {
-  bytesOfRequest,
-  type CheckpointStore,
-  MAX_BATCH_BYTES,
-  RejectedError,
-  START_AGAIN,
-} from './checkpoint-store.ts';
+import { type CheckpointStore, RejectedError, START_AGAIN } from './checkpoint-store.ts';
 import type { History } from './replica-link.ts';
 import { StreamBatcher } from './stream-batcher.ts';
 
@@ -125,28 +120,18 @@ export class Applier {
     }
   }
 
-  /** Runs the steps of a `RestoreTarget` in as few transactions as possible. */
+  /** Runs the steps of a `RestoreTarget`. Each slot may become a transaction, so a commit has one batch of each. */
   async #runSteps(steps: readonly Step[], db: number): Promise<readonly Reply[]> {
     const select = ['SELECT', String(db)];
-    let requests: Request[] = [select];
-    let bytes = 0;
     if (steps[0]!.isQuery) {
       for (;;) {
         const replies = await this.#commit([select, ...steps[0]!.requests], {});
         if (replies !== undefined) return replies.slice(1).map(textOf);
       }
     }
-    for (const step of steps) {
-      const unwrapped = commandsOf(step);
-      const stepBytes = unwrapped.reduce((sum, request) => sum + bytesOfRequest(request), 0);
-      if (bytes + stepBytes > MAX_BATCH_BYTES) {
-        await this.commit(requests, {});
-        [requests, bytes] = [[select], 0];
-      }
-      for (const request of unwrapped) requests.push(request);
-      bytes += stepBytes;
-    }
-    await this.commit(requests, {});
+    const bySlot = Array.from(Map.groupBy(steps, slotOfStep).values(), own => [...batchesOf(own, bytesOfStep)]);
+    while (bySlot.some(batches => batches.length > 0))
+      await this.commit([select, ...bySlot.flatMap(batches => batches.shift() ?? []).flatMap(commandsOf)], {});
     return steps.map(() => 'OK');
   }
 
@@ -199,7 +184,7 @@ export function failureOf(error: unknown): unknown {
     1,
     request === undefined ? `the cluster rejects the next writes: ${message}` : describe(request, message),
     'if that can be fixed in the cluster, the same command resumes; otherwise start again with --replace',
-  );
+  ).causedBy(error);
 }
 
 /** Annotations occur only in files, and count as a `PING`. */

@@ -6,9 +6,6 @@ import { FencedWriter, sharedFence, type WriteOptions, type WriteOutcome } from 
 import { type Checkpoint, parseCheckpoint } from './checkpoint.ts';
 import type { ClusterConnection } from './cluster-connection.ts';
 
-/** A voter of 0.4.0 accepts transactions of 16 MiB. The rest is for the checkpoint and the user's permissions. */
-export const MAX_BATCH_BYTES = (16 << 20) - (128 << 10);
-
 export const START_AGAIN = 'the cluster now differs from the source: start again with --replace';
 
 /** Stands for the replies to a transaction after a lost connection or a transient error. */

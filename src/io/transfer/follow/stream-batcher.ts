@@ -1,12 +1,14 @@
 import type { Request } from '../../redis-client/resp-client.ts';
 import type { StreamPosition } from './checkpoint.ts';
-import { bytesOfRequest, MAX_BATCH_BYTES } from './checkpoint-store.ts';
+import { bytesOfRequest } from './checkpoint-store.ts';
 import { isOnKeys, type TargetRequest, translate } from './translate.ts';
 
 /** A source transaction with more requests than this is split, which bounds the memory of both sides. */
 const MAX_REQUESTS = 100_000;
 /** Allows for a `SELECT` before each request. */
 const SELECT_BYTES = 8;
+/** A voter of 0.4.0 accepts transactions of 16 MiB. The rest is for the checkpoint and the user's permissions. */
+export const MAX_BATCH_BYTES = (16 << 20) - (128 << 10);
 /** The limit on a batch of several units, so that even small nodes have the working memory for it. */
 const MAX_SHARED_BYTES = 4 << 20;
 

@@ -5,6 +5,7 @@ import { CommandRenames } from '../../../commands/core/command-renames.ts';
 import { readAofCommand } from '../../../protocol/rdb/aof.ts';
 import { MissingBytesError, RdbFormatError } from '../../../protocol/rdb/rdb-error.ts';
 import { tooFewDatabases } from '../../../protocol/redis/databases.ts';
+import { REPLICATED_BYTE_COPIES } from '../../../protocol/resp/request-cost.ts';
 import { Failure } from '../../process/failure.ts';
 import { RdbReader } from '../../rdb/rdb-reader.ts';
 import { ConnectionPool } from '../../redis-client/connection-pool.ts';
@@ -64,12 +65,15 @@ export async function loadFiles(
   const report = () => observer.progress(`${megabytes(readers.map(({ offset }) => offset))} of ${megabytes(sizes)} MB`);
   const connect = () => LocalConnection.ofText(node, observer.signal);
   const target = await RestoreTarget.over(connect(), 'this node', new ConnectionPool('this node', connect));
+  const keyspace = node.strongKeyspace(0)!;
   target.takesLongStrings = true;
+  target.maxDocumentBytes = () =>
+    Math.min(...keyspace.shards.all.map(({ group }) => group.memberLimits.least.totalBytes)) / REPLICATED_BYTE_COPIES;
   const connection = LocalConnection.ofBytes(node, observer.signal);
   const writer = new FencedWriter(requests => connection.send(requests), 0);
   const timer = setInterval(report, REPORT_MS);
   try {
-    const loader = await KeyLoader.begin(node.strongKeyspace(0)!, files.isAppendOnly, observer.signal);
+    const loader = await KeyLoader.begin(keyspace, files.isAppendOnly, observer.signal);
     // An interrupted load may have left data behind.
     await deleteAll(connection, target, (node.keyspaces()[0]!.shards ?? 1) > 1);
     const sameNumbers = new Map([...target.keyspaces.keys()].map(db => [db, db]));

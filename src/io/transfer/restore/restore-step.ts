@@ -1,3 +1,4 @@
+import { slotOf } from '../../../protocol/redis/slots.ts';
 import { firstErrorIn, type Reply, type Request } from '../../redis-client/resp-client.ts';
 
 /** Precedes a command that changes an index. It is then idempotent, and replies with `OK` or the reason for a refusal. */
@@ -7,7 +8,7 @@ export const REPLAY = 'FT._REPLAY';
 export interface Step {
   readonly requests: readonly Request[];
   /** All keys of a step are in the slot of this one. By default it is the first argument of the first command. */
-  readonly key?: string;
+  readonly key?: string | undefined;
   /** Whether this step finishes restoring a key. */
   readonly completesKey: boolean;
   /** Whether the caller needs the reply. Such a step is idempotent, and alone in its batch. */
@@ -19,6 +20,8 @@ export interface Step {
   readonly runsOnce?: boolean;
   /** Whether the step only deletes, and must work at the memory limit. It is then alone in its batch. */
   readonly freesMemory?: boolean;
+  /** Whether the step needs working memory in proportion to the stored value, however short its requests are. */
+  readonly mayBeTooLarge?: boolean;
 }
 
 /** Sends pipelined requests. @throws Failure */
@@ -31,6 +34,11 @@ export function transaction(...requests: readonly Request[]): readonly Request[]
 /** The requests of a step, without `MULTI` and `EXEC`. */
 export function commandsOf({ requests }: Step): readonly Request[] {
   return requests.length === 1 ? requests : requests.slice(1, -1);
+}
+
+export function slotOfStep(step: Step): number {
+  const key = step.key ?? commandsOf(step)[0]![1]!;
+  return slotOf(typeof key === 'string' ? Buffer.from(key) : key);
 }
 
 export function bytesOfStep({ requests }: Step): number {

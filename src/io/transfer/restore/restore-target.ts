@@ -1,6 +1,5 @@
 import { setTimeout as wait } from 'node:timers/promises';
 import { formatAddress } from '../../../lib/ports/outbox.ts';
-import { REPLICATED_BYTE_COPIES } from '../../../protocol/resp/request-cost.ts';
 import { Failure } from '../../process/failure.ts';
 import { ConnectionPool, requestsOver } from '../../redis-client/connection-pool.ts';
 import { authRequests, type Endpoint, STANDALONE } from '../../redis-client/endpoint.ts';
@@ -13,7 +12,7 @@ import {
   RespConnection,
   throwOnError,
 } from '../../redis-client/resp-client.ts';
-import { transientKindOf } from '../../redis-client/transient-errors.ts';
+import { isTooLarge, transientKindOf } from '../../redis-client/transient-errors.ts';
 import { fenceDatabase } from '../fenced-writer.ts';
 import { StrongSender } from '../strong-sender.ts';
 import { bytesOfStep, RetryableError, type Step, sendPipelined } from './restore-step.ts';
@@ -25,14 +24,17 @@ const MAX_BATCH_BYTES = 1 << 20;
 /** With shards each slot of a batch is a transaction, so a batch should have several keys of each. */
 const MAX_SHARDED_BATCH = 100_000;
 const MAX_SHARDED_BATCH_BYTES = 16 << 20;
-/** Every node has the working memory for a value of this size. */
-const SMALL_VALUE_BYTES = 4 << 20;
+/** Every node has the working memory for a step of this size. */
+const SMALL_STEP_BYTES = 2 << 20;
 /** Retries continue for 15 s. */
 const RETRY_MS = 250;
 const MAX_TRIES = 60;
 
 /** Qualifies a report on a keyspace that evicts: it acknowledges every write, whether or not the keys fit. */
 export const EXCEPT_EVICTED = 'except what it has evicted (see evicted_keys in INFO)';
+
+/** The nodes have refused a step as too large. All earlier steps have succeeded, and the target remains usable. */
+export class StepTooLarge extends Failure {}
 
 /** Sends a batch. @param db the selected database. @returns the outcome of each step. @throws Failure */
 export type StepSender = (steps: readonly Step[], db: number) => Promise<readonly Reply[]>;
@@ -48,14 +50,14 @@ export class RestoreTarget {
   readonly restored = new Map<number, number>();
   /** Whether a string of any length may be sent in one command: no voter runs 0.4.0, and no protocol limit applies. */
   takesLongStrings = false;
+  /** The largest JSON document to send in one command, for a target that does not refuse large requests itself. */
+  maxDocumentBytes = (): number => Number.POSITIVE_INFINITY;
   /** Whether the sender makes a transaction of each slot from the start. */
   writesBySlot = false;
   /** Whether the target may be a Redis server, which lacks Coterie's own commands. */
   isRedis = false;
   /** By keyspace name. */
   readonly #strongSenders = new Map<string, StrongSender>();
-  /** `INFO memory` of the node, if there is a direct connection to one. */
-  #memoryInfo: (() => Promise<readonly Reply[]>) | undefined;
   #batch: Step[] = [];
   #batchBytes = 0;
   #db = -1;
@@ -99,7 +101,6 @@ export class RestoreTarget {
       connection.close();
       pool?.close();
     });
-    target.#memoryInfo = () => sendRequests([['INFO', 'memory']]);
     return target;
   }
 
@@ -162,10 +163,11 @@ export class RestoreTarget {
   /**
    * Adds a step to the open batch. Only the rejected steps of a batch are retried, so steps may be reordered.
    *
-   * @throws Failure of this batch or an earlier one
+   * @throws StepTooLarge, or another Failure of this batch or an earlier one
    */
   async add(step: Step): Promise<void> {
     const bytes = bytesOfStep(step);
+    if (bytes > SMALL_STEP_BYTES || step.mayBeTooLarge) return this.#runAlone(step);
     const isSharded = this.writesBySlot || this.#strongSenders.get(this.keyspace.name)?.isSharded;
     const maxSteps = isSharded ? MAX_SHARDED_BATCH : MAX_BATCH;
     const maxBytes = isSharded ? MAX_SHARDED_BATCH_BYTES : MAX_BATCH_BYTES;
@@ -182,24 +184,14 @@ export class RestoreTarget {
     await this.#send();
   }
 
-  /** Runs an idempotent request after all earlier ones have succeeded. @throws Failure */
-  async request(request: Request): Promise<Reply> {
+  /** Runs an idempotent request after all earlier ones have succeeded. @param key as in `Step`. @throws Failure */
+  async request(request: Request, key?: string): Promise<Reply> {
     await this.finish();
     let result: Reply = null;
-    await this.#runAll([{ requests: [request], completesKey: false, isQuery: true }], (_, reply) => {
+    await this.#runAll([{ requests: [request], key, completesKey: false, isQuery: true }], (_, reply) => {
       result = reply;
     });
     return result;
-  }
-
-  /** False if a cluster of such nodes is known to lack the working memory for a step with a value of this size. @throws Failure */
-  async accepts(valueBytes: number): Promise<boolean> {
-    if (valueBytes <= SMALL_VALUE_BYTES || this.#memoryInfo === undefined) return true;
-    await this.finish();
-    const limit = /working_memory_limit:(\d+)/.exec(String(await this.#memoryInfo()))?.[1];
-    const totalBytes = Number(limit ?? Number.POSITIVE_INFINITY);
-    // The margin is for the key and the other commands of the transaction.
-    return REPLICATED_BYTE_COPIES * (valueBytes + MAX_BATCH_BYTES) <= totalBytes;
   }
 
   /** Resolves when the cluster has acknowledged all steps. @throws Failure */
@@ -214,11 +206,22 @@ export class RestoreTarget {
     this.#batch = [];
     this.#batchBytes = 0;
     if (batch.length === 0) return;
-    this.#inFlight = this.#runAll(batch, ({ completesKey }) => {
-      if (completesKey) this.restored.set(this.#db, this.restored.get(this.#db)! + 1);
-    }).catch(error => {
+    this.#inFlight = this.#runAll(batch, step => this.#count(step)).catch(error => {
       this.#failure = error;
     });
+  }
+
+  async #runAlone(step: Step): Promise<void> {
+    await this.finish();
+    try {
+      await this.#runAll([step], () => this.#count(step));
+    } catch (error) {
+      throw error instanceof Failure && isTooLarge(error.cause) ? new StepTooLarge(1, ...error.lines) : error;
+    }
+  }
+
+  #count({ completesKey }: Step): void {
+    if (completesKey) this.restored.set(this.#db, this.restored.get(this.#db)! + 1);
   }
 
   async #drain(): Promise<void> {

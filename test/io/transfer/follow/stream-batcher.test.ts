@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { postponed } from '../../../../src/io/transfer/aof/postponed-expiry.ts';
-import { bytesOfRequest, MAX_BATCH_BYTES } from '../../../../src/io/transfer/follow/checkpoint-store.ts';
-import { type StreamBatch, StreamBatcher } from '../../../../src/io/transfer/follow/stream-batcher.ts';
+import { bytesOfRequest } from '../../../../src/io/transfer/follow/checkpoint-store.ts';
+import { MAX_BATCH_BYTES, type StreamBatch, StreamBatcher } from '../../../../src/io/transfer/follow/stream-batcher.ts';
 import { beginExpiringHash, EXPIRING_HASH } from '../../../../src/protocol/rdb/expiring-hashes.ts';
 import { Payload } from '../../../../src/protocol/rdb/payload.ts';
 import { plainOutput } from '../../../../src/protocol/rdb/value-output.ts';
