@@ -6,7 +6,7 @@ import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished }
 import { CheckpointStore } from '../../src/io/transfer/follow/checkpoint-store.ts';
 import { ClusterConnection } from '../../src/io/transfer/follow/cluster-connection.ts';
 import { RestoreTarget } from '../../src/io/transfer/restore/restore-target.ts';
-import { collectionPart, dividedDocument } from '../../src/io/transfer/value-parts.ts';
+import { collectionPart, dividedDocument, jsonValue } from '../../src/io/transfer/value-parts.ts';
 import { ValueRestorer } from '../../src/io/transfer/value-restorer.ts';
 import { runAllSteps } from '../../src/lib/steps.ts';
 import { Meter } from '../../src/types/dataset/meter.ts';
@@ -102,19 +102,45 @@ describe('A cluster with little working memory', () => {
     expect(await target.request(['DBSIZE'])).toBe(2);
   });
 
+  it('keeps the old value if a write is refused only when it runs', async () => {
+    const [restorer, target] = await restorerIn(STRONG);
+    const key = Buffer.from('k');
+    await restorer.restore(key, Buffer.from('old'), undefined);
+    // Each of its three APPENDs is a request below the limit.
+    const failure = await restorer.restore(key, Buffer.alloc(14 << 20), undefined);
+    expect([failure?.kind, await target.request(['GET', key])]).toEqual(['unfit', 'old']);
+    expect(await target.request(['DBSIZE'])).toBe(1);
+  });
+
+  it('divides a document that fits into a request, but not into the heap', async () => {
+    const [restorer, target] = await restorerIn(STRONG);
+    const object = Object.fromEntries(Array.from({ length: 4_096 }, (_, i) => [i.toString(36), 0]));
+    const text = Buffer.from(JSON.stringify(Array(150).fill(object)));
+    const document = jsonValue(() => runAllSteps(splitIntoChunks(text, 0, new Meter())));
+    expect(await restorer.restore(Buffer.from('k'), document, undefined)).toBeUndefined();
+    expect(await target.request(['JSON.ARRLEN', 'k'])).toBe(150);
+  });
+
+  it('restores many collections of tiny elements', async () => {
+    const [restorer, target] = await restorerIn(STRONG);
+    const list = { type: 'list', parts: [collectionPart('list', Array(1_000).fill(['1']))] } as const;
+    for (let i = 0; i < 400; i++) await restorer.restore(Buffer.from(`k${i}`), list, undefined);
+    expect(await target.request(['EXISTS', 'k0', 'k399'])).toBe(2);
+  });
+
   it('publishes no document whose first parts were evicted', async () => {
     const [restorer, target] = await restorerIn(STRONG);
     const members = Array.from({ length: 400 }, (_, i) => [`m${i}`, MEGABYTE.slice(0, 10_000)]);
     const text = Buffer.from(JSON.stringify(Object.fromEntries(members)));
-    const { type, parts } = dividedDocument(runAllSteps(splitIntoChunks(text, 0, new Meter())));
+    const divided = dividedDocument(runAllSteps(splitIntoChunks(text, 0, new Meter())));
     async function* interrupted() {
       let count = 0;
-      for await (const part of parts) {
+      for await (const part of divided.parts) {
         if (count++ === 3) await target.finish().then(() => client.flushdb());
         yield part;
       }
     }
-    const failure = await restorer.restore(Buffer.from('k'), { type, parts: interrupted() }, undefined);
+    const failure = await restorer.restore(Buffer.from('k'), { ...divided, parts: interrupted() }, undefined);
     expect([failure?.kind, await target.request(['DBSIZE'])]).toEqual(['broken', 0]);
   });
 

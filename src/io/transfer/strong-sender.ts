@@ -2,7 +2,7 @@ import { RESTORE_PREFIX } from '../../protocol/redis/key-limits.ts';
 import { hashTagOf } from '../../protocol/redis/slots.ts';
 import type { ConnectionPool } from '../redis-client/connection-pool.ts';
 import { firstErrorIn, type Reply, type Request } from '../redis-client/resp-client.ts';
-import { errorCodeOf, transientKindOf } from '../redis-client/transient-errors.ts';
+import { errorCodeOf, isTooLarge, transientKindOf } from '../redis-client/transient-errors.ts';
 import { changing, FencedWriter, LEFTOVER_MS, uniqueKey, type WriteOutcome } from './fenced-writer.ts';
 import {
   bytesOfStep,
@@ -167,8 +167,9 @@ function repliesOf(steps: readonly Step[], outcome: WriteOutcome<string>): reado
   if (outcome.kind === 'ran-before') return forAll('OK');
   if (outcome.kind === 'aborted') return forAll(new RetryableError('that a watched key has changed'));
   if (outcome.kind === 'failed') return forAll(retryableIfUnknown(outcome.error));
-  const fenceError = firstErrorIn(outcome.fenceReplies);
-  return fenceError === undefined ? outcomesOf(steps.map(commandsOf), outcome.replies) : forAll(fenceError);
+  // After a command that needs too much memory, a node skips the transaction's later writes, and so the fence.
+  const error = outcome.replies.find(isTooLarge) ?? firstErrorIn(outcome.fenceReplies);
+  return error === undefined ? outcomesOf(steps.map(commandsOf), outcome.replies) : forAll(error);
 }
 
 function retryableIfUnknown(reply: Reply): Reply {

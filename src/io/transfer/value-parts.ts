@@ -42,6 +42,8 @@ export interface ChunkedValue {
   readonly parts: Iterable<ValuePart> | AsyncIterable<ValuePart>;
   /** Instead of `parts`, the valid chunks of a JSON document. How that is divided depends on the target. */
   readonly document?: () => readonly Buffer[];
+  /** Counts the elements of a key, instead of the type's usual command. */
+  readonly count?: KeyRequest;
 }
 
 /** Collects as many items as fit in one transaction. */
@@ -133,7 +135,8 @@ export function dividedDocument(chunks: readonly Buffer[]): ChunkedValue {
   const lengthOf = (command: KeylessCommand): number =>
     command[0] === 'JSON.MERGE' ? MAX_BYTES : JSON_COMMAND_BYTES + lengthOfArgs(command);
   const parts = commandParts(jsonCommands(chunks), lengthOf, lengthOfArgs([...textsOf(chunks)]));
-  return { type: JSON_TYPE_NAME, parts };
+  // A merge creates the key again if it was evicted, so only its length shows that it is complete.
+  return { type: JSON_TYPE_NAME, parts, count: key => ['JSON.DEBUG', 'MEMORY', key] };
 }
 
 function* partsOf(stored: BackupCollection, onDamagedEntry: (id: StreamId) => void): Generator<ValuePart> {

@@ -6,8 +6,9 @@ import { JSON_TYPE_NAME } from '../../types/json/document.ts';
 import { BrokenCollectionError } from '../backup/stored-collection.ts';
 import type { Request } from '../redis-client/resp-client.ts';
 import { uniqueKey } from './fenced-writer.ts';
-import { type Step, transaction } from './restore/restore-step.ts';
-import { type RestoreTarget, StepTooLarge } from './restore/restore-target.ts';
+import { bytesOfStep, type Step, transaction } from './restore/restore-step.ts';
+import { type RestoreTarget, SMALL_STEP_BYTES, StepTooLarge } from './restore/restore-target.ts';
+import type { KeyRequest } from './stream-requests.ts';
 import {
   type ChunkedValue,
   dividedDocument,
@@ -34,10 +35,8 @@ const COUNT = {
   stream: 'XLEN',
 } as const;
 
-/** Counts as `ValuePart.elements` does. */
-function countRequestOf(type: ValueType, key: Uint8Array | string): Request {
-  if (type === JSON_TYPE_NAME) return ['JSON.DEBUG', 'MEMORY', key];
-  return [isModuleType(type) ? 'EXISTS' : COUNT[type], key];
+function countOf(type: ValueType): KeyRequest {
+  return key => [isModuleType(type) ? 'EXISTS' : COUNT[type], key];
 }
 
 /** The reason given for an empty collection. */
@@ -58,8 +57,8 @@ export interface RestoreFailure {
 export class ValueRestorer {
   readonly #target: RestoreTarget;
   readonly #prefix = uniqueKey();
-  /** The slot of the key that is being restored. */
-  #slot = 0;
+  /** The key that is being restored. */
+  #key: Uint8Array = new Uint8Array();
   /** The number of elements added to the temporary key. */
   #count = 0;
   /** How many of them are hash fields that expire. */
@@ -75,7 +74,7 @@ export class ValueRestorer {
 
   /** A sharded keyspace renames a key only within its slot. */
   get #temporary(): string {
-    return `${this.#prefix}${hashTagOf(this.#slot)}`;
+    return `${this.#prefix}${hashTagOf(slotOf(this.#key))}`;
   }
 
   /**
@@ -87,6 +86,7 @@ export class ValueRestorer {
     value: Uint8Array | ChunkedValue,
     expiryAtMs: number | undefined,
   ): Promise<RestoreFailure | undefined> {
+    this.#key = key;
     try {
       for (const form of this.#formsOf(value)) {
         try {
@@ -172,7 +172,7 @@ export class ValueRestorer {
     steps: readonly Step[],
     elements: number,
   ): Promise<RestoreFailure | undefined> {
-    const count = countRequestOf(type, key);
+    const count = countOf(type)(key);
     for (let builds = 0; builds < MAX_BUILDS; builds++) {
       for (const step of steps) await this.#target.addInOrder({ ...step, completesKey: false });
       const found = Number(await this.#target.request(count));
@@ -184,20 +184,25 @@ export class ValueRestorer {
     return { kind: 'unfit', reason: 'collections that are evicted before they are complete (see maxmemory)' };
   }
 
-  async #restoreAtomically(key: Uint8Array, { type, parts }: ChunkedValue, expiry: readonly Request[]): Promise<void> {
+  async #restoreAtomically(
+    key: Uint8Array,
+    { type, parts, count }: ChunkedValue,
+    expiry: readonly Request[],
+  ): Promise<void> {
     this.#isDocument = type === JSON_TYPE_NAME;
-    this.#slot = slotOf(key);
     this.#count = 0;
     this.#expiring = 0;
     this.#countedParts = 0;
     this.#hasGrown = false;
     const last = await this.#growAllButLast(parts);
-    if (!this.#hasGrown && !last.isHuge) {
+    if (!this.#hasGrown) {
       const requests = transaction(['DEL', key], ...last.requests.map(request => request(key)), ...expiry);
-      return this.#target.add({ requests, completesKey: true });
+      const step = { requests, completesKey: true };
+      // A larger write could be refused after the deletion has run.
+      if (bytesOfStep(step) <= SMALL_STEP_BYTES) return this.#target.add(step);
     }
     await this.#grow(last);
-    await this.#checkCount(type);
+    await this.#checkCount(type, count);
     const placeholder: Request[] = this.#expiring > 0 ? [['HDEL', key, this.#temporary]] : [];
     const requests = transaction(['RENAME', this.#temporary, key], ['PERSIST', key], ...placeholder, ...expiry);
     await this.#target.addInOrder({ requests, completesKey: true, runsOnce: true });
@@ -253,8 +258,8 @@ export class ValueRestorer {
   }
 
   /** Pages of different ages may repeat elements, and the key may have been evicted, or have expired. */
-  async #checkCount(type: ValueType): Promise<void> {
-    const found = await this.#target.request(countRequestOf(type, this.#temporary), this.#temporary);
+  async #checkCount(type: ValueType, count = countOf(type)): Promise<void> {
+    const found = await this.#target.request(count(this.#temporary), this.#temporary);
     const most = this.#count + Math.sign(this.#expiring);
     if (typeof found !== 'number' || found > most || found < most - this.#expiring)
       throw new BrokenCollectionError(`${this.#count} elements make a ${type} of ${found}`);

@@ -2,6 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { CHECKPOINT_KEY } from '../../../protocol/redis/key-limits.ts';
 import { Failure } from '../../process/failure.ts';
 import { firstErrorIn, type Reply, type Request } from '../../redis-client/resp-client.ts';
+import { isTooLarge } from '../../redis-client/transient-errors.ts';
 import { FencedWriter, sharedFence, type WriteOptions, type WriteOutcome } from '../fenced-writer.ts';
 import { type Checkpoint, parseCheckpoint } from './checkpoint.ts';
 import type { ClusterConnection } from './cluster-connection.ts';
@@ -95,6 +96,8 @@ export class CheckpointStore {
     if (outcome.kind === 'failed') throw new RejectedError(outcome.error, outcome.request);
     this.#stored = mark;
     if (outcome.kind !== 'ran') return undefined;
+    const refusal = outcome.replies.find(isTooLarge) as Error | undefined;
+    if (refusal !== undefined) throw new Failure(1, `the nodes need more memory: ${refusal.message}`, START_AGAIN);
     const error = firstErrorIn(outcome.fenceReplies);
     if (error !== undefined) throw new Failure(1, `cannot store the checkpoint: ${error.message}`, START_AGAIN);
     if (outcome.fenceReplies.at(-1) === 1) this.#stored = undefined;

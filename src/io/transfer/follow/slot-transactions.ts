@@ -1,4 +1,6 @@
+import { Failure } from '../../process/failure.ts';
 import { firstErrorIn, type Reply, type Request } from '../../redis-client/resp-client.ts';
+import { isTooLarge } from '../../redis-client/transient-errors.ts';
 import { RejectedError } from './checkpoint-store.ts';
 import type { ClusterConnection } from './cluster-connection.ts';
 
@@ -41,6 +43,8 @@ export class SlotTransactions {
         if (commands.length === 0) return [];
         const replies = await connection.attempt([['MULTI'], ...commands, ['EXEC']]);
         const error = replies && firstErrorIn(replies);
+        // The caller would send the value in parts, which an earlier attempt through a larger node could overtake.
+        if (mayHaveRun && isTooLarge(error)) throw new Failure(1, `the cluster replied ${error!.message}`);
         if (error !== undefined) throw new RejectedError(error, commands[replies!.indexOf(error) - 1]);
         const results = replies?.at(-1);
         if (Array.isArray(results)) return results;

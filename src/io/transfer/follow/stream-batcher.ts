@@ -9,8 +9,9 @@ const MAX_REQUESTS = 100_000;
 const SELECT_BYTES = 8;
 /** A voter of 0.4.0 accepts transactions of 16 MiB. The rest is for the checkpoint and the user's permissions. */
 export const MAX_BATCH_BYTES = (16 << 20) - (128 << 10);
-/** The limit on a batch of several units, so that even small nodes have the working memory for it. */
+/** The limits on a batch of several units, so that even small nodes have the working memory for it. */
 const MAX_SHARED_BYTES = 4 << 20;
+const MAX_SHARED_ARGUMENTS = 50_000;
 
 /** Commands that the source also sends while no client writes: for expiry and eviction, or about no key at all. */
 const BACKGROUND: ReadonlySet<string> = new Set(['DEL', 'UNLINK', 'HDEL', 'PUBLISH', 'SPUBLISH']);
@@ -40,6 +41,7 @@ export class StreamBatcher {
   #toSkip: number;
   #pending: TargetRequest[] = [];
   #pendingBytes = 0;
+  #pendingArguments = 0;
   /** How many of the pending requests belong to complete units. */
   #complete = 0;
   #takenOffset: number;
@@ -85,7 +87,9 @@ export class StreamBatcher {
   #addRequest(request: TargetRequest): void {
     if (this.#unitRequests >= this.#toSkip) {
       const bytes = bytesOf(request);
-      if (this.#complete > 0 && !this.#fits(bytes, MAX_SHARED_BYTES)) this.#closeBatch(this.#complete, 0);
+      this.#pendingArguments += request.request.length;
+      const mayShare = this.#fits(bytes, MAX_SHARED_BYTES) && this.#pendingArguments <= MAX_SHARED_ARGUMENTS;
+      if (this.#complete > 0 && !mayShare) this.#closeBatch(this.#complete, 0);
       if (this.#pending.length > 0 && !this.#fits(bytes, MAX_BATCH_BYTES))
         this.#closeBatch(this.#pending.length, this.#unitRequests);
       this.#pending.push(request);
@@ -113,6 +117,7 @@ export class StreamBatcher {
       selected = each.db ?? selected;
       requests.push(each.request);
       this.#pendingBytes -= bytesOf(each);
+      this.#pendingArguments -= each.request.length;
     }
     this.#complete = 0;
     this.#takenOffset = this.#unit.offset;

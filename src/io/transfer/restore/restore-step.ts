@@ -1,6 +1,8 @@
 import { slotOf } from '../../../protocol/redis/slots.ts';
 import { firstErrorIn, type Reply, type Request } from '../../redis-client/resp-client.ts';
 
+const BYTES_PER_ARGUMENT = 16;
+
 /** Precedes a command that changes an index. It is then idempotent, and replies with `OK` or the reason for a refusal. */
 export const REPLAY = 'FT._REPLAY';
 
@@ -41,9 +43,10 @@ export function slotOfStep(step: Step): number {
   return slotOf(typeof key === 'string' ? Buffer.from(key) : key);
 }
 
+/** Each argument adds the payload that would take as much of a node's working memory. */
 export function bytesOfStep({ requests }: Step): number {
   let bytes = 0;
-  for (const request of requests) for (const arg of request) bytes += arg.length;
+  for (const request of requests) for (const arg of request) bytes += arg.length + BYTES_PER_ARGUMENT;
   return bytes;
 }
 

@@ -25,7 +25,7 @@ const MAX_BATCH_BYTES = 1 << 20;
 const MAX_SHARDED_BATCH = 100_000;
 const MAX_SHARDED_BATCH_BYTES = 16 << 20;
 /** Every node has the working memory for a step of this size. */
-const SMALL_STEP_BYTES = 2 << 20;
+export const SMALL_STEP_BYTES = 2 << 20;
 /** Retries continue for 15 s. */
 const RETRY_MS = 250;
 const MAX_TRIES = 60;

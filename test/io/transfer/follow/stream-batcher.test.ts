@@ -51,6 +51,13 @@ describe('The replication stream', () => {
     expect(batcher.take()).toHaveLength(2);
   });
 
+  it('does not join commands with very many arguments either', () => {
+    const batcher = new StreamBatcher(DATABASES, { offset: 0, db: 0, applied: 0 });
+    const push = ['RPUSH', 'k', ...'1'.repeat(20_000)].map(word => Buffer.from(word));
+    for (let i = 0; i < 4; i++) batcher.add(push, 1);
+    expect(batcher.take()).toHaveLength(2);
+  });
+
   it('resumes after any batch without a gap or a repeat, also within an oversized transaction', () => {
     const pushes = Array.from({ length: 5 }, (_, i) => [`SELECT ${i % 2}`, `RPUSH list${i} LARGE`]).flat();
     const lines = ['SELECT 1', 'INCR a', 'MULTI', 'INCR b', ...pushes, 'EXEC', 'RPUSH c LARGE LARGE LARGE', 'INCR d'];
