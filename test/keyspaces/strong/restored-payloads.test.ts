@@ -88,7 +88,8 @@ it('RESTORE refuses damaged payloads, also with a valid checksum, and the key ke
       sealed.addBlocks(0, sealed.blocks);
       const reply = replica.run('RESTORE', 'k', '0', sealed.seal(), 'REPLACE').toString();
       if (reply !== '+OK\r\n') {
-        expect(reply).toBe('-ERR Bad data format\r\n');
+        // Damage can also make it the value of an unknown module.
+        expect(reply).toMatch(/^-ERR Bad data format(: .* is not supported)?\r\n$/);
         expect(replica.dump('k').equals(before)).toBe(true);
       }
     }),
