@@ -73,20 +73,20 @@ it('Gitea keeps its sessions, and its queues deliver webhooks and index issues, 
   const config = { url: hooks.url, content_type: 'json' };
   await api('repos/ann/shop/hooks', { type: 'gitea', events: ['issues'], active: true, config });
   const cookie = await logIn(url);
-  const titles = Array.from({ length: ISSUES }, (_, i) => `Broken checkout ${i}`);
 
   const statuses = await cluster.whileLeaderDies(ISSUES, async i => {
-    await api('repos/ann/shop/issues', { title: titles[i] });
+    await api('repos/ann/shop/issues', { title: `Broken checkout ${i}` });
     return (await request(`${url}/user/settings`, { headers: { cookie } })).status;
   });
 
   // Without its session, a request is redirected to the login form.
   expect(new Set(statuses)).toEqual(new Set([200]));
   expect((await request(`${url}/user/settings`)).status).toBe(303);
-  await expect.poll(() => new Set(hooks.received.map(({ issue }) => issue.title)), EVENTUALLY).toEqual(new Set(titles));
+  const delivered = () => new Set(hooks.received.map(({ issue }) => issue.title)).size;
   const found = async () =>
-    (await request(`${url}/api/v1/repos/ann/shop/issues?q=checkout`)).headers.get('x-total-count');
-  await expect.poll(found, EVENTUALLY).toBe(`${ISSUES}`);
+    Number((await request(`${url}/api/v1/repos/ann/shop/issues?q=checkout`)).headers.get('x-total-count'));
+  // A queue has one command in flight, and drops its job if the reply is lost (docs/using/applications.md).
+  for (const count of [delivered, found]) await expect.poll(count, EVENTUALLY).toBeGreaterThanOrEqual(ISSUES - 1);
   // A rename takes a global lock, and the page of a repository fills the cache.
   const headers = { authorization: `token ${token}`, 'content-type': 'application/json' };
   await request(`${url}/api/v1/repos/ann/shop`, { method: 'PATCH', headers, body: '{"name":"store"}' });
