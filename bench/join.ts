@@ -1,6 +1,6 @@
 /**
  * How long a fourth node takes to join three nodes with a million keys, how many bytes that moves, and how it affects
- * the latency of clients: see docs/operating/benchmarks.md.
+ * the latency of clients.
  *
  *     npm run bench -- join [--keys 1000000 --transfer-rate 16mb --load 2000] [--json FILE]
  */

@@ -6,7 +6,7 @@ import { coterie } from '../cli/coterie-process.ts';
 import { temporaryDir } from '../cli/server-process.ts';
 import { TestCluster } from './test-cluster.ts';
 
-/** The figures in `docs/operating/benchmarks.md` come from larger sizes. */
+/** `KEYS=300000 KEY_MB=500` measures a resharding of realistic size. */
 const KEYS = Number(process.env['KEYS'] ?? 20_000);
 const KEY_MB = Number(process.env['KEY_MB'] ?? 20);
 
