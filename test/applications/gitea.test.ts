@@ -82,7 +82,7 @@ it('Gitea keeps its sessions, and its queues deliver webhooks and index issues, 
   // Without its session, a request is redirected to the login form.
   expect(new Set(statuses)).toEqual(new Set([200]));
   expect((await request(`${url}/user/settings`)).status).toBe(303);
-  const delivered = () => new Set(hooks.received.map(({ issue }) => issue.title)).size;
+  const delivered = async () => new Set(hooks.received.map(({ issue }) => issue.title)).size;
   const found = async () =>
     Number((await request(`${url}/api/v1/repos/ann/shop/issues?q=checkout`)).headers.get('x-total-count'));
   // A queue has one command in flight, and drops its job if the reply is lost (docs/using/applications.md).
