@@ -51,6 +51,11 @@ export const keyspaceSchema = z.strictObject({
     'blocking for policy quorum with session and without sloppy, otherwise async',
     'async: stale replicas are repaired after the reply. blocking: a read replies only when R replicas have the version that it returns. The session guarantees of policy quorum need it.',
   ),
+  coordinator: derived(
+    choice('first', 'any'),
+    'first for policy quorum, otherwise any',
+    'first: the writes of a slot go to its first healthy owner, and behave as on one Redis while the owners reach each other. any: every owner decides on its own, which saves a hop.',
+  ),
   ttl: setting(
     duration('1s', '3650d', true),
     '0',
@@ -103,6 +108,7 @@ export interface KeyspaceConfig {
   readonly session: boolean;
   readonly sloppy: boolean;
   readonly readRepair: 'async' | 'blocking';
+  readonly coordinator: 'first' | 'any';
   readonly durability: 'none' | 'batched' | 'sync';
   /** 0 if keys without an expiry never expire. */
   readonly ttlMs: number;
@@ -145,6 +151,7 @@ export function toKeyspaceConfig(
     session: from.session,
     sloppy: from.sloppy,
     readRepair: from['read-repair'] ?? (needsRepair ? 'blocking' : 'async'),
+    coordinator: from.coordinator ?? (from.policy === 'quorum' ? 'first' : 'any'),
     durability: from.durability ?? (hasDisk ? onDisk : 'none'),
     ttlMs: from.ttl,
     maxMemoryBytes: from.maxmemory,
@@ -174,6 +181,11 @@ export function problemOf(keyspace: KeyspaceConfig, hasDisk: boolean): KeyspaceP
     return { key: 'shards', reason: `policy ${policy} has no shards; expected none, or policy: strong` };
   if (keyspace.reads !== undefined && policy !== 'strong')
     return { key: 'reads', reason: `policy ${policy} has no leases; expected none, or policy: strong` };
+  if (keyspace.coordinator === 'first' && (policy === 'mirror' || policy === 'strong'))
+    return {
+      key: 'coordinator',
+      reason: `policy ${policy} has no owners; expected none, or policy: eventual or quorum`,
+    };
   if (replicas === 'all' && policy !== 'mirror')
     return { key: 'replicas', reason: `all needs policy: mirror; expected 1 to ${MAX_REPLICAS}` };
   if (keyspace.sloppy && replicas === 1) {

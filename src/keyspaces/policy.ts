@@ -20,6 +20,8 @@ export interface KeyspacePolicy extends DatabaseRange {
   readonly sloppy: boolean;
   /** Whether a read with R ≥ 2 replies before or after R replicas hold the version that it returns. */
   readonly readRepair: 'async' | 'blocking';
+  /** Whether all writes of a slot go to its first healthy owner. Absent means `any`: every owner coordinates. */
+  readonly coordinator?: 'first' | 'any';
   /** Which acknowledged writes a restart of the process loses: all, the most recent, or none. */
   readonly durability: DurabilityMode;
   /** The memory limit per node in bytes; 0 means unlimited. */

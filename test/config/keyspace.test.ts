@@ -124,6 +124,7 @@ describe('policy: quorum', () => {
           session: false,
           sloppy: false,
           readRepair: 'async' as const,
+          coordinator: 'any' as const,
           durability: 'none' as const,
           ttlMs: 0,
           maxMemoryBytes: 0,

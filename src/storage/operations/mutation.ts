@@ -25,6 +25,8 @@ export type Mutation = (
   readonly returnBefore?: boolean;
   /** The time for its timestamp, if not the present: a field uses the time at which its command read the key. */
   readonly madeAtMs?: number;
+  /** It belongs to a transaction, which has read the key and must not be applied twice. It keeps its timestamp. */
+  readonly isFinal?: boolean;
 };
 
 /** `EXPIRE` without an option, with NX, XX, GT, LT, and with XX and LT. `PERSIST` uses `expiring`. */
@@ -71,8 +73,8 @@ export function conditionHolds(mutation: Mutation, before: LiveValue | undefined
  * write. Otherwise the coordinator retries with a new timestamp. An increment must never be retried so: it would count
  * twice.
  */
-export function toleratesLaterWrites({ kind }: Mutation): boolean {
-  return kind === 'expire' || kind === 'add';
+export function toleratesLaterWrites({ kind, isFinal }: Mutation): boolean {
+  return isFinal === true || kind === 'expire' || kind === 'add';
 }
 
 /** Replaces `keep` by the key's current expiry, so that a retry with a new timestamp sets the same expiry. */
