@@ -71,6 +71,9 @@ export interface KeyedDatabase extends AnyDatabase, DatabaseKeys {
    * @param resume is then called once, when the command should be tried again.
    */
   delaysCommand?(resume: () => void): boolean;
+  /** Whether this node has been away, and is merging the writes that it has missed. It is not ready until then. */
+  readonly isCatchingUp?: boolean;
+
   /** Whether readers must see the writes of a connection in order, even those to different slots. */
   readonly isCausal?: boolean;
   /** Runs any operation. The sink gets the outcome once, now or later. */

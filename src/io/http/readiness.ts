@@ -30,6 +30,8 @@ async function probe(node: Node): Promise<string | undefined> {
   if (ringChanges?.ringStatusOf(cluster.self.name) !== 'member') return NO_MEMBER;
   if (node.sentinel.unreadyReason !== undefined) return node.sentinel.unreadyReason;
   const databases = [...cluster.databases.values()].sort((a, b) => a.policy.db - b.policy.db);
+  if (databases.some(database => database.commands === undefined && database.isCatchingUp))
+    return 'it is catching up with the writes that it has missed';
   return whyNoKeyspaceResponds(
     databases.map(database => ({ name: database.policy.name, errorsOf: keys => errorsOf(node, database, keys) })),
   );

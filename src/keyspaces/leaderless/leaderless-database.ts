@@ -18,6 +18,7 @@ import type { Durability } from '../durability.ts';
 import type { Eviction } from '../eviction/eviction.ts';
 import type { KeyspacePolicy } from '../policy.ts';
 import { describeVersion } from '../stored-version.ts';
+import type { CatchUp } from './anti-entropy/catch-up.ts';
 import type { Hints } from './hinted-handoff/hints.ts';
 import type { Keyspace } from './keyspace/keyspace.ts';
 import type { ReplicationContext } from './keyspace/replication-context.ts';
@@ -31,6 +32,7 @@ interface EngineParts
   readonly context: ReplicationContext;
   readonly sessionContext: SessionContext;
   readonly hints: Hints;
+  readonly catchUp: CatchUp;
   run(keyspace: Keyspace, operation: KeyOperation, sink: OutcomeSink): void;
 }
 
@@ -55,6 +57,10 @@ export class LeaderlessDatabase implements KeyedDatabase {
 
   get eviction(): Eviction {
     return this.#keyspace.evictor;
+  }
+
+  get isCatchingUp(): boolean {
+    return this.#engine.catchUp.isCatchingUp;
   }
 
   get replicaCount(): number {
@@ -109,10 +115,11 @@ export class LeaderlessDatabase implements KeyedDatabase {
 
   trySetLocally(slot: number, key: Buffer, value: Buffer, need: number, state?: LeaderlessSession): boolean {
     const keyspace = this.#keyspace;
-    const { context, coordinator } = this.#engine;
+    const { context, coordinator, catchUp } = this.#engine;
     if (need !== 1 || !keyspace.canAcknowledgeLocally(slot) || !keyspace.hasMemoryFor(value.length)) return false;
     if (!keyspace.peersHaveMemoryFor(value.length) || keyspace.collections.has(slot, key)) return false;
     if (context.guard.cannotTimestampReason !== undefined || this.policy.ttlMs) return false;
+    if (catchUp.delaysBlindWrites(keyspace, slot)) return false;
     const hash = keyspace.store.hashOf(key);
     coordinator.replicator.setLocally(keyspace, slot, hash, key, value);
     state?.recordWrite(slot, hash, context.stamps.last);

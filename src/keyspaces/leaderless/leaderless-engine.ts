@@ -21,6 +21,7 @@ import { StoreMaintenance } from '../store-maintenance.ts';
 import { MessageType } from '../wire/message-type.ts';
 import { RecordCodec } from '../wire/record-codec.ts';
 import { AntiEntropy, type AntiEntropyOptions } from './anti-entropy/anti-entropy.ts';
+import { CatchUp } from './anti-entropy/catch-up.ts';
 import { ConvergenceCheck } from './anti-entropy/convergence-check.ts';
 import { OwnershipHandoff } from './anti-entropy/ownership-handoff.ts';
 import { CollectionSweeper } from './coordinator/collection-sweeper.ts';
@@ -81,6 +82,7 @@ export class LeaderlessEngine implements Engine, EngineMembership, Sharding, Rep
   readonly forwarder: Forwarder;
   readonly coordinator: Coordinator;
   readonly antiEntropy: AntiEntropy;
+  readonly catchUp: CatchUp;
   readonly hints: Hints;
   readonly fallback: FallbackReplica;
   readonly handoff: OwnershipHandoff;
@@ -118,8 +120,13 @@ export class LeaderlessEngine implements Engine, EngineMembership, Sharding, Rep
     );
     this.hintReplay = new HintReplay(this.context, this.hints, options.hints.replayRate);
     this.fallback = new FallbackReplica(this.context, this.hints);
-    this.coordinator = new Coordinator(this.context, this.hints, codecs.batches, (keyspace, operation, sink) =>
-      this.forwarder.forward(keyspace, operation, sink),
+    this.catchUp = new CatchUp(this.context, (keyspace, peer) => this.antiEntropy.requestRound(keyspace, peer));
+    this.coordinator = new Coordinator(
+      this.context,
+      this.hints,
+      this.catchUp,
+      codecs.batches,
+      (keyspace, operation, sink) => this.forwarder.forward(keyspace, operation, sink),
     );
     this.forwarder = new Forwarder(this.context, this.coordinator, codecs.forward);
     const keyspaces = [...this.keyspaces.values()];
@@ -132,7 +139,7 @@ export class LeaderlessEngine implements Engine, EngineMembership, Sharding, Rep
     this.#prematurelyExpired = keyspaces.map(
       keyspace => new PrematurelyExpired(this.context, keyspace, this.coordinator.reads),
     );
-    this.antiEntropy = new AntiEntropy(this.context, options.antiEntropy, log);
+    this.antiEntropy = new AntiEntropy(this.context, options.antiEntropy, this.catchUp, log);
     this.#watermarkWaits = new WatermarkWaits(clock, options.replication.sessionTimeoutMs, (keyspace, done) => {
       this.#advancePeerClocks();
       this.antiEntropy.sync(keyspace, done);
@@ -247,6 +254,7 @@ export class LeaderlessEngine implements Engine, EngineMembership, Sharding, Rep
     this.#lastAwaited = [];
     this.hints.ringChanged();
     this.antiEntropy.ringChanged();
+    this.catchUp.ringChanged();
     this.handoff.ringChanged();
     this.convergence.ringChanged();
     for (const polls of this.#polls) polls.ringChanged();
@@ -290,6 +298,7 @@ export class LeaderlessEngine implements Engine, EngineMembership, Sharding, Rep
 
   peerReturned(peer: Peer): void {
     this.flushes.peerReturned(peer);
+    this.catchUp.fellBehind(peer);
     this.antiEntropy.syncSoon(peer);
   }
 
@@ -321,6 +330,7 @@ export class LeaderlessEngine implements Engine, EngineMembership, Sharding, Rep
 
   tick(): void {
     this.context.timers.tick();
+    this.catchUp.tick();
     if (this.rebuildingSlots === 0) this.context.heldVersions.start(this.context.stamps.last);
     for (const keyspace of this.keyspaces.values()) keyspace.updatePeerFreeBytes(this.context.peers);
     this.context.quarantine.tick(this.context.clock.monotonicMs(), held => this.#release(held));

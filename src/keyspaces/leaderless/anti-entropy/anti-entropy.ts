@@ -29,6 +29,7 @@ import type { Keyspace } from '../keyspace/keyspace.ts';
 import { BACKGROUND_BYTES_PER_MS } from '../keyspace/large-values.ts';
 import { applyRemoteRecord, type ReplicationContext } from '../keyspace/replication-context.ts';
 import { describePage, recordsUnder, sizeOf } from '../keyspace/slot-pages.ts';
+import type { CatchUp } from './catch-up.ts';
 import { SyncRateLimits, type SyncRates } from './sync-rate-limits.ts';
 import { SyncResponder } from './sync-responder.ts';
 import { SyncRound } from './sync-round.ts';
@@ -88,6 +89,7 @@ export class AntiEntropy {
   readonly responder: SyncResponder;
   readonly #context: ReplicationContext;
   readonly #options: AntiEntropyOptions;
+  readonly #catchUp: CatchUp;
   readonly #scheduler = new SyncScheduler();
   readonly #waits = new SyncWaits(schedule => this.#scheduler.scheduleAt(schedule, 0));
   readonly #limits: SyncRateLimits;
@@ -95,7 +97,8 @@ export class AntiEntropy {
   readonly #mergeSources = new Map<Keyspace, SyncSchedule>();
   #nextRound: number;
 
-  constructor(context: ReplicationContext, options: AntiEntropyOptions, log: Log) {
+  constructor(context: ReplicationContext, options: AntiEntropyOptions, catchUp: CatchUp, log: Log) {
+    this.#catchUp = catchUp;
     this.#context = context;
     this.#nextRound = firstOperationId(context);
     this.#options = options;
@@ -203,6 +206,13 @@ export class AntiEntropy {
       schedule.markLoss();
       this.#scheduler.scheduleAt(schedule, 0);
     }
+  }
+
+  /** Makes the keyspace's next round with this peer due. @returns false if the two share no slot. */
+  requestRound(keyspace: Keyspace, peer: Peer): boolean {
+    const schedule = this.#pairOf(peer, keyspace.db);
+    if (schedule !== undefined) this.#scheduler.scheduleAt(schedule, 0);
+    return schedule !== undefined;
   }
 
   onLinkDown(peer: Peer): void {
@@ -328,6 +338,7 @@ export class AntiEntropy {
     const round = new SyncRound(this.#nextRound++, this.#context.epoch, nowMs);
     this.#scheduler.begin(schedule, round);
     schedule.keyspace.syncWatermark.begin(schedule, this.#context.stamps.last);
+    if (isShared(schedule)) this.#catchUp.roundOpened(schedule.keyspace, schedule.peer);
     this.#context.counters.syncRounds++;
     this.#sendOpening(schedule, round);
   }
@@ -360,11 +371,12 @@ export class AntiEntropy {
       this.#scheduler.remove(schedule);
       return schedule.onOfferEnded(failure === undefined ? sentSlots : undefined);
     }
-    const waitMs = mustMerge(schedule)
-      ? Math.min(REBUILD_INTERVAL_MS, this.#options.intervalMs)
-      : this.#options.intervalMs;
+    this.#catchUp.roundEnded(schedule.keyspace, schedule.peer, failure === undefined);
+    const isBehind = this.#catchUp.isBehind(schedule.keyspace, schedule.peer);
+    const { intervalMs } = this.#options;
+    const waitMs = mustMerge(schedule) || isBehind ? Math.min(REBUILD_INTERVAL_MS, intervalMs) : intervalMs;
     // Rounds with another region take long enough to overlap the loss that the next one must repair.
-    const isOutdated = failure === undefined && schedule.peer.isRemote && schedule.mayHaveMissed;
+    const isOutdated = failure === undefined && (isBehind || (schedule.peer.isRemote && schedule.mayHaveMissed));
     const isDue = isOutdated || this.#waits.hasWaiterFor(schedule);
     this.#scheduler.scheduleAt(schedule, isDue ? 0 : this.#context.clock.monotonicMs() + waitMs);
   }

@@ -7,6 +7,7 @@ import {
   type WriteOperation,
 } from '../../../commands/core/key-operation.ts';
 import { nodeOfActor } from '../../../lib/identifier.ts';
+import type { ReplicaCount } from '../../../lib/replica-count.ts';
 import { DetachedValue } from '../../../storage/operations/detached-value.ts';
 import { TOO_MANY_COUNTER_ACTORS } from '../../../storage/operations/increment.ts';
 import {
@@ -26,14 +27,17 @@ import { NO_SUCH_DUMP } from '../../crdt/paged-dumps.ts';
 import { deletionOf, type RecordChange } from '../../crdt/record-changes.ts';
 import { withDefaultExpiry } from '../../eviction/default-ttl.ts';
 import type { BatchMessages } from '../../wire/batch-messages.ts';
+import type { CatchUp } from '../anti-entropy/catch-up.ts';
 import type { Hints } from '../hinted-handoff/hints.ts';
 import { SloppyQuorum } from '../hinted-handoff/sloppy-quorum.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import type { ReplicationContext } from '../keyspace/replication-context.ts';
 import { BulkWrites, LARGE_WRITE_RECORDS, UNKNOWN_RECORDS } from './bulk-writes.ts';
 import { heldTotals } from './overwrites.ts';
+import type { KeyRead, ReadContinuation } from './pending-read.ts';
 import { MOVED, type ReadResult } from './pending-read.ts';
 import { failureOf, ReadCoordinator } from './read-coordinator.ts';
+import type { ReadPurpose } from './read-quorum.ts';
 import { Replicator } from './replicator.ts';
 import { type DeleteHiddenFields, WriteCoordinator } from './write-coordinator.ts';
 
@@ -51,13 +55,21 @@ export class Coordinator {
 
   readonly #context: ReplicationContext;
   readonly #hints: Hints;
+  readonly #catchUp: CatchUp;
   readonly #forward: ForwardOperation;
   readonly #bulk: BulkWrites;
 
   /** @param forward takes over an operation whose slot moves away before it has had any effect. */
-  constructor(context: ReplicationContext, hints: Hints, batchMessages: BatchMessages, forward: ForwardOperation) {
+  constructor(
+    context: ReplicationContext,
+    hints: Hints,
+    catchUp: CatchUp,
+    batchMessages: BatchMessages,
+    forward: ForwardOperation,
+  ) {
     this.#context = context;
     this.#hints = hints;
+    this.#catchUp = catchUp;
     this.#forward = forward;
     this.replicator = new Replicator(context, hints);
     this.writes = new WriteCoordinator(
@@ -83,13 +95,30 @@ export class Coordinator {
       this.reads.readFor(keyspace, operation, sink, () => this.#forward(keyspace, operation, sink));
     } else if (operation.kind === 'call') {
       this.#call(keyspace, operation, sink);
-    } else if (needsRead(operation.mutation) || overwritesCounter(keyspace, operation)) {
+    } else if (this.#mustRead(keyspace, operation)) {
       this.#readThenWrite(keyspace, operation, sink);
     } else {
       this.#throttle(keyspace, operation, keyspace.collections.fieldCount(operation.slot, operation.key), sink, () =>
         this.#write(keyspace, operation, operation.mutation, undefined, WRITTEN, sink),
       );
     }
+  }
+
+  #mustRead(keyspace: Keyspace, operation: WriteOperation): boolean {
+    if (needsRead(operation.mutation) || overwritesCounter(keyspace, operation)) return true;
+    return !readsQuorum(keyspace, operation.readNeed) && this.#catchUp.delaysBlindWrites(keyspace, operation.slot);
+  }
+
+  /** The read that a write depends on. While this node may lack acknowledged writes, it waits for the other owners. */
+  #readToDecide(keyspace: Keyspace, request: KeyRead, purpose: ReadPurpose, done: ReadContinuation): void {
+    const owners = readsQuorum(keyspace, request.need) ? 'none' : this.#catchUp.ownersToRead(keyspace, request.slot);
+    const isWidened = owners === 'all' && request.need === 'local-one';
+    this.reads.read(
+      keyspace,
+      isWidened ? { ...request, need: 'one' } : request,
+      owners === 'none' ? purpose : 'newest',
+      done,
+    );
   }
 
   /**
@@ -112,7 +141,8 @@ export class Coordinator {
   /** Reads the key with the connection's R, and then runs the command atomically on the local fields. */
   #call(keyspace: Keyspace, operation: KeyCall, sink: OutcomeSink): void {
     const { slot, key, readNeed, session } = operation;
-    this.reads.read(keyspace, { slot, key, need: readNeed, session, fields: operation }, 'value', result => {
+    const request = { slot, key, need: readNeed, session, fields: operation };
+    const done: ReadContinuation = result => {
       if (!keyspace.placement.ownsSlot(slot)) return this.#forward(keyspace, operation, sink);
       if (result.status !== 'found') return sink.complete(failureOf(result));
       const isForwarded = sink.extendDeadline !== undefined;
@@ -124,7 +154,9 @@ export class Coordinator {
         Math.max(operation.args.length, keyspace.collections.fieldCount(slot, key)) >= LARGE_WRITE_RECORDS;
       if (mayBeLarge && !isForwarded) this.#throttle(keyspace, operation, UNKNOWN_RECORDS, sink, call);
       else call();
-    });
+    };
+    if (operation.isWrite) this.#readToDecide(keyspace, request, 'value', done);
+    else this.reads.read(keyspace, request, 'value', done);
   }
 
   /**
@@ -307,7 +339,7 @@ export class Coordinator {
     const fields = keepsFields ? undefined : 'all';
     // The read is slow too if a replica lacks many of the fields.
     if (!keepsFields) sink.extendDeadline?.(forwardedFieldsMs(keyspace.collections.fieldCount(slot, key)));
-    this.reads.read(keyspace, { slot, key, need: readNeed, session, fields }, purpose, result => {
+    this.#readToDecide(keyspace, { slot, key, need: readNeed, session, fields }, purpose, result => {
       // If the slot moved away during the read or its blocking repair, the local record may be stale.
       if (!keyspace.placement.ownsSlot(slot)) return this.#forward(keyspace, operation, sink);
       const mayProceed = result.status === 'found' || (keyspace.policy.sloppy && needsNoReplica(operation));
@@ -347,6 +379,11 @@ export class Coordinator {
     const isOwnedByAll = this.#context.peers.length === placement.replicaCount;
     return (mayHaveUnownedRecords.has(slot) && !isOwnedByAll) || store.find(slot, store.hashOf(key), key) !== NO_RECORD;
   }
+}
+
+/** Whether a read at this level finds every acknowledged write, whatever this node has missed. */
+function readsQuorum({ policy, placement }: Keyspace, level: ReplicaCount): boolean {
+  return policy.policy === 'quorum' && placement.needOf(level) > 1;
 }
 
 /** Whether a plain `SET` must read first, to observe the increments that this node has missed (`overwrites.ts`). */

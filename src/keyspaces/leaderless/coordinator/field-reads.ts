@@ -39,7 +39,7 @@ export function readFields(
 ): void {
   const { request, quorum, done } = read;
   const { keyspace, slot } = read.here;
-  const purpose = quorum.need === 1 ? 'newest' : 'value';
+  const purpose = quorum.need === 1 || read.purpose === 'newest' ? 'newest' : 'value';
   let failure: ReadResult | undefined;
   const readOne = (key: Buffer, next: () => void): void => {
     if (!keyspace.placement.ownsSlot(slot)) failure ??= MOVED;

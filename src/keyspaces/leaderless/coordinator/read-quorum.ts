@@ -9,7 +9,7 @@ import { isReady } from './replica-selection.ts';
  * - `value`: if this node has nothing at R=1, or has expired the value prematurely, all owners are queried before the
  *   reply is nil.
  * - `removal`: all are queried until one has a live value. A DEL may skip its tombstone only if no owner has anything.
- * - `newest`: all are queried, because one of them is known to have another version.
+ * - `newest`: all are queried, because one of them has another version, or this node may have missed it.
  *
  * At a local level, "all" means the owners in this region.
  */
