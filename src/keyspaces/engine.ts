@@ -63,7 +63,7 @@ export interface EngineMembership {
   progress(isLeaving: boolean): Partial<TransferProgress>;
   /** The members that must receive slots before the ring change can proceed. */
   receivers?(): ReadonlySet<NodeName>;
-  /** Finishes the work that would keep commands and `handOffWrites` waiting. This may block for seconds. */
+  /** Hands work to other nodes, and finishes what would keep `handOffWrites` waiting. This may block for seconds. */
   beginShutdown?(): void;
   /**
    * For a graceful shutdown, after the last client's write: replicates the writes that live members lack.

@@ -37,6 +37,10 @@ export class Peer {
   linked: boolean;
   /** For 30 s there has been no link in at least one direction. Nothing waits for the member's records. */
   isCutOff = false;
+  /** The member has stopped responding to this node's heartbeats (`first-owners.ts`). SWIM takes longer to notice. */
+  isSilent = false;
+  /** The member has asked the others to coordinate in its place, for example because it is stopping. */
+  isUnwilling = false;
   /** The member reports that it lost its data and has not rebuilt it yet. */
   rebuilding = false;
 
@@ -95,7 +99,7 @@ export class Peer {
 
   /** Whether a client's command should rely on the member. A reachable one may have no link for its response. */
   get isResponsive(): boolean {
-    return this.reachable && !this.isCutOff;
+    return this.reachable && !this.isCutOff && !this.isSilent;
   }
 }
 

@@ -28,7 +28,10 @@ import { SessionSink } from './session-guarantees/session-sink.ts';
 import { keepLiveKeys } from './whole-keyspace/live-keys.ts';
 
 interface EngineParts
-  extends Pick<Receivers, 'coordinator' | 'antiEntropy' | 'convergence' | 'lister' | 'keyCounter' | 'flushes'> {
+  extends Pick<
+    Receivers,
+    'coordinator' | 'firstOwners' | 'antiEntropy' | 'convergence' | 'lister' | 'keyCounter' | 'flushes'
+  > {
   readonly context: ReplicationContext;
   readonly sessionContext: SessionContext;
   readonly hints: Hints;
@@ -115,11 +118,12 @@ export class LeaderlessDatabase implements KeyedDatabase {
 
   trySetLocally(slot: number, key: Buffer, value: Buffer, need: number, state?: LeaderlessSession): boolean {
     const keyspace = this.#keyspace;
-    const { context, coordinator, catchUp } = this.#engine;
+    const { context, coordinator, catchUp, firstOwners } = this.#engine;
     if (need !== 1 || !keyspace.canAcknowledgeLocally(slot) || !keyspace.hasMemoryFor(value.length)) return false;
     if (!keyspace.peersHaveMemoryFor(value.length) || keyspace.collections.has(slot, key)) return false;
     if (context.guard.cannotTimestampReason !== undefined || this.policy.ttlMs) return false;
-    if (catchUp.delaysBlindWrites(keyspace, slot)) return false;
+    const route = this.policy.coordinator === 'first' ? firstOwners.firstOwnerOf(keyspace, slot) : undefined;
+    if ((route !== undefined && route !== context.here) || catchUp.delaysBlindWrites(keyspace, slot)) return false;
     const hash = keyspace.store.hashOf(key);
     coordinator.replicator.setLocally(keyspace, slot, hash, key, value);
     state?.recordWrite(slot, hash, context.stamps.last);

@@ -26,6 +26,7 @@ import { ConvergenceCheck } from './anti-entropy/convergence-check.ts';
 import { OwnershipHandoff } from './anti-entropy/ownership-handoff.ts';
 import { CollectionSweeper } from './coordinator/collection-sweeper.ts';
 import { Coordinator } from './coordinator/coordinator.ts';
+import { FirstOwners } from './coordinator/first-owners.ts';
 import { coordinatingReplicasOf, Forwarder } from './coordinator/forwarder.ts';
 import { PrematurelyExpired } from './coordinator/prematurely-expired.ts';
 import { FallbackReplica } from './hinted-handoff/fallback-replica.ts';
@@ -80,6 +81,7 @@ export class LeaderlessEngine implements Engine, EngineMembership, Sharding, Rep
   readonly context: ReplicationContext;
   readonly sessionContext: SessionContext;
   readonly forwarder: Forwarder;
+  readonly firstOwners: FirstOwners;
   readonly coordinator: Coordinator;
   readonly antiEntropy: AntiEntropy;
   readonly catchUp: CatchUp;
@@ -121,14 +123,11 @@ export class LeaderlessEngine implements Engine, EngineMembership, Sharding, Rep
     this.hintReplay = new HintReplay(this.context, this.hints, options.hints.replayRate);
     this.fallback = new FallbackReplica(this.context, this.hints);
     this.catchUp = new CatchUp(this.context, (keyspace, peer) => this.antiEntropy.requestRound(keyspace, peer));
-    this.coordinator = new Coordinator(
-      this.context,
-      this.hints,
-      this.catchUp,
-      codecs.batches,
-      (keyspace, operation, sink) => this.forwarder.forward(keyspace, operation, sink),
+    this.firstOwners = new FirstOwners(this.context, host, this.catchUp, () => this.forwarder.routesChanged());
+    this.coordinator = new Coordinator(this.context, this, codecs.batches, (keyspace, operation, sink) =>
+      this.forwarder.forward(keyspace, operation, sink),
     );
-    this.forwarder = new Forwarder(this.context, this.coordinator, codecs.forward);
+    this.forwarder = new Forwarder(this.context, this.coordinator, this.firstOwners, codecs.forward);
     const keyspaces = [...this.keyspaces.values()];
     this.#maintenance = keyspaces.map(keyspace => {
       const replicasOf = (slot: number): readonly Peer[] => keyspace.placement.replicasOf(slot);
@@ -199,11 +198,14 @@ export class LeaderlessEngine implements Engine, EngineMembership, Sharding, Rep
   }
 
   /**
-   * Whether this node should coordinate the operation itself. A replica does, with two exceptions. While it rebuilds
+   * Whether this node should coordinate the operation itself. Unless the operation belongs to the first owner, any
+   * replica does, with two exceptions. While it rebuilds
    * the slot, its record may be older than a write that it once acknowledged. While its clock is skewed, it issues no
    * timestamps. In these cases it coordinates only if no other replica is in a better state.
    */
   #shouldCoordinate(keyspace: Keyspace, operation: KeyOperation): boolean {
+    const route = this.firstOwners.routeOf(keyspace, operation);
+    if (route !== undefined) return route === this.context.here;
     const { slot } = operation;
     const cannotTimestamp = isWrite(operation) && this.context.guard.cannotTimestampReason !== undefined;
     if (keyspace.canReadLocally(slot) && !cannotTimestamp) return true;
@@ -238,6 +240,7 @@ export class LeaderlessEngine implements Engine, EngineMembership, Sharding, Rep
     this.collector.ringChanged();
     if (hasSameRing) for (const { placement } of this.keyspaces.values()) placement.extendTo(topology.epoch);
     else this.#placeKeyspaces(placements);
+    this.firstOwners.ringChanged();
     // This completes client operations, whose clients may start new ones at once, so it must follow the new placement.
     for (const peer of removed) this.linkDown(peer);
     if (!hasSameRing) this.#ringChanged();
@@ -299,6 +302,7 @@ export class LeaderlessEngine implements Engine, EngineMembership, Sharding, Rep
   peerReturned(peer: Peer): void {
     this.flushes.peerReturned(peer);
     this.catchUp.fellBehind(peer);
+    this.firstOwners.linkUp(peer);
     this.antiEntropy.syncSoon(peer);
   }
 
@@ -310,6 +314,7 @@ export class LeaderlessEngine implements Engine, EngineMembership, Sharding, Rep
     for (const other of this.context.peers)
       if (other.isRemote && other.region === peer.region && other.reachable) this.antiEntropy.syncSoon(other);
     this.hintReplay.onLinkDown(peer);
+    this.firstOwners.linkDown(peer);
     this.forwarder.onLinkDown(peer);
     this.barrier.abort();
     this.collector.onLinkDown(peer);
@@ -331,6 +336,7 @@ export class LeaderlessEngine implements Engine, EngineMembership, Sharding, Rep
   tick(): void {
     this.context.timers.tick();
     this.catchUp.tick();
+    this.firstOwners.tick();
     if (this.rebuildingSlots === 0) this.context.heldVersions.start(this.context.stamps.last);
     for (const keyspace of this.keyspaces.values()) keyspace.updatePeerFreeBytes(this.context.peers);
     this.context.quarantine.tick(this.context.clock.monotonicMs(), held => this.#release(held));
@@ -382,9 +388,14 @@ export class LeaderlessEngine implements Engine, EngineMembership, Sharding, Rep
     return areComplete && [...this.keyspaces.values()].every(({ placement }) => placement.replicaCount > 1);
   }
 
+  beginShutdown(): void {
+    this.firstOwners.resign();
+  }
+
   /** `tick` does the work: it replays the writes that a link has refused, and repairs those that it has lost. */
   handOffWrites(): boolean {
-    return this.antiEntropy.expediteRepairs() || this.hintReplay.hasDeliverable;
+    const servesOthers = this.firstOwners.isResigning || this.forwarder.isCoordinating;
+    return this.antiEntropy.expediteRepairs() || this.hintReplay.hasDeliverable || servesOthers;
   }
 
   isHeldWithout(lost: Peer): boolean {

@@ -3,6 +3,7 @@ import { MalformedMessageError, readerOf } from '../../lib/byte-reader.ts';
 import { slotOf } from '../../protocol/redis/slots.ts';
 import { MAX_EXPECTED } from '../../storage/record-store.ts';
 import { BatchMessages, decodeBatchedWrites } from '../wire/batch-messages.ts';
+import { Claim, Heartbeat } from '../wire/claim-messages.ts';
 import { CompareFields, DifferingFields } from '../wire/field-messages.ts';
 import { ForwardMessages } from '../wire/forward-messages.ts';
 import {
@@ -33,6 +34,7 @@ import { BarrierReply, BarrierRequest, Collected, CollectReply, CollectRequest }
 import type { AntiEntropy } from './anti-entropy/anti-entropy.ts';
 import type { ConvergenceCheck } from './anti-entropy/convergence-check.ts';
 import type { Coordinator } from './coordinator/coordinator.ts';
+import type { FirstOwners } from './coordinator/first-owners.ts';
 import type { Forwarder } from './coordinator/forwarder.ts';
 import type { FallbackReplica } from './hinted-handoff/fallback-replica.ts';
 import type { HintReplay } from './hinted-handoff/hint-replay.ts';
@@ -67,6 +69,7 @@ export interface Receivers {
   readonly replica: Replica;
   readonly coordinator: Coordinator;
   readonly forwarder: Forwarder;
+  readonly firstOwners: FirstOwners;
   readonly antiEntropy: AntiEntropy;
   readonly fallback: FallbackReplica;
   readonly hintReplay: HintReplay;
@@ -139,6 +142,10 @@ export class MessageRouter {
         return to.forwarder.onForward(from, this.#codecs.forward.decodeSessionForward(input));
       case MessageType.sessionForwardReply:
         return to.forwarder.onForwardReply(from, this.#codecs.forward.decodeSessionReply(input));
+      case MessageType.claim:
+        return to.firstOwners.onClaim(from, layouts.decode(Claim, input));
+      case MessageType.heartbeat:
+        return to.firstOwners.onHeartbeat(from, layouts.decode(Heartbeat, input));
       case MessageType.syncOpen:
         return to.antiEntropy.responder.onOpen(from, layouts.decode(SyncOpen, input));
       case MessageType.syncRoot:

@@ -41,6 +41,8 @@ export const MessageType = {
   compareFields: 43,
   differingFields: 44,
   relay: 45,
+  claim: 46,
+  heartbeat: 47,
   publish: 50,
   interest: 51,
   interestReply: 52,

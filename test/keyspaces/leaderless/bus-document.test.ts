@@ -3,6 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { Actors } from '../../../src/cluster/clocks/actors.ts';
 import { nameOf } from '../../../src/keyspaces/crdt/field-names.ts';
 import { BatchedReadWriter, BatchedWritesWriter, BatchMessages } from '../../../src/keyspaces/wire/batch-messages.ts';
+import { Claim, Heartbeat } from '../../../src/keyspaces/wire/claim-messages.ts';
 import { CompareFields, DifferingFields } from '../../../src/keyspaces/wire/field-messages.ts';
 import { ForwardMessages } from '../../../src/keyspaces/wire/forward-messages.ts';
 import {
@@ -70,6 +71,9 @@ const set = { kind: 'set', value, expiry: 0, condition: 'always', returnBefore: 
 const EXAMPLES: Readonly<Record<string, () => Encoded>> = {
   control: () => encodeControl({ kind: 'swim', message: { type: 'nack', seq: 7 } }),
   replicate: () => replica.encodeReplicate(7, 1, 0, key, record),
+  claim: () =>
+    layouts.encode(Claim, { epoch: 1, term: 7, isWilling: true, seenTerm: 2, isBypassing: false, wantsReply: true }),
+  heartbeat: () => layouts.encode(Heartbeat, { isReply: false }),
   relay: () => replica.encodeRelay(1, 0, key, record),
   replicated: () => replica.encodeReplicated({ id: 7, status: 'behind', stamp: 8192 }),
   read: () => replica.encodeRead(7, 1, 0, key, { dot, expiryDot: undefined }),

@@ -3,8 +3,8 @@ import { getOrCreate } from '../../../lib/get-or-create.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import type { ReplicationContext } from '../keyspace/replication-context.ts';
 
-/** A longer gap between ticks is a stall: the process was frozen, and its peers may have dropped writes for it. */
-const STALL_MS = 1_000;
+/** After a longer gap between ticks, the peers may have dropped writes for this node. */
+const FROZEN_MS = 1_000;
 
 /** How long a new process expects its first link to come up. */
 const FIRST_LINK_MS = 1_000;
@@ -71,10 +71,13 @@ export class CatchUp {
     return sources.some(peer => lags.has(peer)) ? 'all' : 'none';
   }
 
-  /** Whether a `SET` at any owner must read too, to replace the increments and fields that this node has missed. */
+  /**
+   * Whether a plain `SET` must read too, to replace the increments and fields that this node has missed. If any owner
+   * coordinates, one that has not been away keeps its speed instead.
+   */
   delaysBlindWrites(keyspace: Keyspace, slot: number): boolean {
     this.#detectStall();
-    return this.#wasAway && this.ownersToRead(keyspace, slot) !== 'none';
+    return (this.#wasAway || keyspace.policy.coordinator === 'first') && this.ownersToRead(keyspace, slot) !== 'none';
   }
 
   isBehind(keyspace: Keyspace, peer: Peer): boolean {
@@ -119,7 +122,7 @@ export class CatchUp {
   /** After a stall, commands from the sockets may come before the next tick. */
   #detectStall(): void {
     const nowMs = this.#context.clock.monotonicMs();
-    if (nowMs - this.#tickedMs <= STALL_MS) return;
+    if (nowMs - this.#tickedMs <= FROZEN_MS) return;
     this.#tickedMs = nowMs;
     this.#wasAway = true;
     for (const peer of this.#context.peers) this.fellBehind(peer);

@@ -33,6 +33,7 @@ import { SloppyQuorum } from '../hinted-handoff/sloppy-quorum.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import type { ReplicationContext } from '../keyspace/replication-context.ts';
 import { BulkWrites, LARGE_WRITE_RECORDS, UNKNOWN_RECORDS } from './bulk-writes.ts';
+import type { FirstOwners } from './first-owners.ts';
 import { heldTotals } from './overwrites.ts';
 import type { KeyRead, ReadContinuation } from './pending-read.ts';
 import { MOVED, type ReadResult } from './pending-read.ts';
@@ -56,17 +57,22 @@ export class Coordinator {
   readonly #context: ReplicationContext;
   readonly #hints: Hints;
   readonly #catchUp: CatchUp;
+  readonly #firstOwners: FirstOwners;
   readonly #forward: ForwardOperation;
   readonly #bulk: BulkWrites;
 
-  /** @param forward takes over an operation whose slot moves away before it has had any effect. */
+  /** @param forward takes over an operation whose slot moves to another coordinator before it has had any effect. */
   constructor(
     context: ReplicationContext,
-    hints: Hints,
-    catchUp: CatchUp,
+    {
+      hints,
+      catchUp,
+      firstOwners,
+    }: { readonly hints: Hints; readonly catchUp: CatchUp; readonly firstOwners: FirstOwners },
     batchMessages: BatchMessages,
     forward: ForwardOperation,
   ) {
+    this.#firstOwners = firstOwners;
     this.#context = context;
     this.#hints = hints;
     this.#catchUp = catchUp;
@@ -109,6 +115,14 @@ export class Coordinator {
     return !readsQuorum(keyspace, operation.readNeed) && this.#catchUp.delaysBlindWrites(keyspace, operation.slot);
   }
 
+  /** Whether this node is still the one to coordinate the operation, after it has had to wait. */
+  #mayDecide(keyspace: Keyspace, operation: KeyOperation): boolean {
+    const { here } = this.#context;
+    return (
+      keyspace.placement.ownsSlot(operation.slot) && (this.#firstOwners.routeOf(keyspace, operation) ?? here) === here
+    );
+  }
+
   /** The read that a write depends on. While this node may lack acknowledged writes, it waits for the other owners. */
   #readToDecide(keyspace: Keyspace, request: KeyRead, purpose: ReadPurpose, done: ReadContinuation): void {
     const owners = readsQuorum(keyspace, request.need) ? 'none' : this.#catchUp.ownersToRead(keyspace, request.slot);
@@ -133,7 +147,7 @@ export class Coordinator {
     proceed: () => void,
   ): void {
     this.#bulk.run(records, sink, () => {
-      if (keyspace.placement.ownsSlot(operation.slot)) proceed();
+      if (this.#mayDecide(keyspace, operation)) proceed();
       else this.#forward(keyspace, operation, sink);
     });
   }
@@ -143,7 +157,7 @@ export class Coordinator {
     const { slot, key, readNeed, session } = operation;
     const request = { slot, key, need: readNeed, session, fields: operation };
     const done: ReadContinuation = result => {
-      if (!keyspace.placement.ownsSlot(slot)) return this.#forward(keyspace, operation, sink);
+      if (!this.#mayDecide(keyspace, operation)) return this.#forward(keyspace, operation, sink);
       if (result.status !== 'found') return sink.complete(failureOf(result));
       const isForwarded = sink.extendDeadline !== undefined;
       const call = (): void => this.#callLocally(keyspace, operation, sink, isForwarded);
@@ -324,7 +338,7 @@ export class Coordinator {
 
   /**
    * A conditional write reads with the connection's R, then checks the condition and writes in one step. So it is
-   * atomic on this coordinator, but not across coordinators; use a strong keyspace for that. In a sloppy keyspace a DEL
+   * atomic on this coordinator, but not across coordinators (`first-owners.ts`). In a sloppy keyspace a DEL
    * proceeds without a read quorum, and its reply reflects the local state.
    */
   #readThenWrite(keyspace: Keyspace, operation: WriteOperation, sink: OutcomeSink): void {
@@ -341,7 +355,7 @@ export class Coordinator {
     if (!keepsFields) sink.extendDeadline?.(forwardedFieldsMs(keyspace.collections.fieldCount(slot, key)));
     this.#readToDecide(keyspace, { slot, key, need: readNeed, session, fields }, purpose, result => {
       // If the slot moved away during the read or its blocking repair, the local record may be stale.
-      if (!keyspace.placement.ownsSlot(slot)) return this.#forward(keyspace, operation, sink);
+      if (!this.#mayDecide(keyspace, operation)) return this.#forward(keyspace, operation, sink);
       const mayProceed = result.status === 'found' || (keyspace.policy.sloppy && needsNoReplica(operation));
       if (!mayProceed) return sink.complete(failureOf(result));
       const records = keepsFields ? 0 : keyspace.collections.fieldCount(slot, key);

@@ -28,6 +28,7 @@ import { announceLargeValue } from '../keyspace/large-values.ts';
 import { type ReplicationContext, ROUND_TRIPS_PER_STEP } from '../keyspace/replication-context.ts';
 import { versionSeenHere } from '../session-guarantees/seen-here.ts';
 import type { Coordinator } from './coordinator.ts';
+import type { FirstOwners } from './first-owners.ts';
 import { ReplayWindow } from './replay-window.ts';
 import { NO_LOCAL_REPLICAS } from './replica-selection.ts';
 import { UnsentReplies } from './unsent-replies.ts';
@@ -53,11 +54,13 @@ interface PendingForward {
   declined: string | undefined;
   /** Whether a candidate has responded that it does not own the slot at its epoch. */
   hasMoved: boolean;
+  /** Whether it goes to the slot's first owner, and to no other. */
+  isRouted: boolean;
   /**
-   * Whether no candidate has run the operation and one has reported it moved. It is retried, as nodes may lag by an
-   * epoch.
+   * Whether no node has run the operation, and it waits for another attempt: a candidate has reported it moved, as nodes
+   * may lag by an epoch, or its first owner is not settled.
    */
-  isDeclinedByAll: boolean;
+  isWaiting: boolean;
 }
 
 /** An operation that this node coordinates for another. */
@@ -69,12 +72,15 @@ interface Coordinated {
 }
 
 /**
- * Forwards operations on keys that this node does not hold to a replica, which coordinates them.
+ * Forwards operations that this node may not coordinate to a replica of their key.
  *
  * A read may go to any number of replicas: it skips slow ones, and hedges to the next when a response is late. A write
  * gets a second coordinator only if the first provably has not run it: the link rejected the message, or the node
  * declined. Two coordinators would timestamp one write twice, and the second timestamp could overwrite a write that
  * came in between. If the coordinator times out, the client is told that the write may still take effect.
+ *
+ * An operation that belongs to the slot's first owner goes only there, and waits here while `FirstOwners` settles which
+ * that is. A node that receives one passes it on if it knows an earlier owner, which the sender may be unable to reach.
  *
  * Replicas in this region come first. At `local-quorum` no other may coordinate, since it would count its own region.
  *
@@ -84,6 +90,7 @@ interface Coordinated {
 export class Forwarder {
   readonly #context: ReplicationContext;
   readonly #coordinator: Coordinator;
+  readonly #firstOwners: FirstOwners;
   readonly #messages: ForwardMessages;
   readonly #pending: DeadlineQueue<PendingForward>;
   readonly #coordinated = new DeadlineQueue<Coordinated>(1);
@@ -96,7 +103,13 @@ export class Forwarder {
   /** The windows of actors that have sent nothing since `#seen` was last emptied. */
   #seenBefore: ReadonlyMap<number, ReplayWindow> = new Map();
 
-  constructor(context: ReplicationContext, coordinator: Coordinator, messages: ForwardMessages) {
+  constructor(
+    context: ReplicationContext,
+    coordinator: Coordinator,
+    firstOwners: FirstOwners,
+    messages: ForwardMessages,
+  ) {
+    this.#firstOwners = firstOwners;
     this.#context = context;
     this.#replies = new UnsentReplies(context);
     this.#pending = new DeadlineQueue(firstOperationId(context));
@@ -106,6 +119,11 @@ export class Forwarder {
 
   get pendingCount(): number {
     return this.#pending.size;
+  }
+
+  /** Whether other nodes are waiting for operations that this one coordinates. */
+  get isCoordinating(): boolean {
+    return this.#coordinated.size > 0;
   }
 
   forward(keyspace: Keyspace, operation: KeyOperation, sink: OutcomeSink): void {
@@ -131,7 +149,8 @@ export class Forwarder {
       remoteMs: REMOTE_ROUND_TRIPS * maxRoundTripMs(replicas),
       declined: undefined,
       hasMoved: false,
-      isDeclinedByAll: false,
+      isRouted: false,
+      isWaiting: false,
     };
     this.#sendToNext(pending, this.#pending.add(pending));
   }
@@ -158,6 +177,9 @@ export class Forwarder {
       const reason = `slot ${operation.slot} has other owners at ring epoch ${this.#context.epoch}`;
       return this.#decline(from, id, { status: 'moved', reason });
     }
+    const route = this.#firstOwners.routeOf(keyspace, operation);
+    if (route !== undefined && !this.#acceptsRouted(from, message))
+      return this.#decline(from, id, { status: 'moved', reason: NOT_SETTLED });
     const reason = this.#coordinator.declineReason(keyspace, operation);
     // The extension is encoded as the size of a value that takes as long, which nodes of all versions understand.
     const extendDeadline = (extraMs: number): void =>
@@ -172,7 +194,17 @@ export class Forwarder {
       this.#coordinated.remove(entry);
       complete(outcome);
     };
-    this.#coordinator.run(keyspace, operation, { complete: finish, extendDeadline });
+    const sink = { complete: finish, extendDeadline };
+    if (route === undefined || route === this.#context.here) this.#coordinator.run(keyspace, operation, sink);
+    else this.forward(keyspace, operation, sink);
+  }
+
+  /**
+   * A willing node passes an operation only to an earlier owner, so it cannot go round in circles. What a peer has sent
+   * before it confirmed this node's term may have waited through a stall, and its client may have given up.
+   */
+  #acceptsRouted(from: Peer, { epoch }: Forward): boolean {
+    return this.#firstOwners.isWilling && epoch === this.#context.epoch && !this.#firstOwners.awaits(from);
   }
 
   /**
@@ -200,6 +232,7 @@ export class Forwarder {
 
   onForwardReply(from: Peer, { id, outcome }: ForwardReply): void {
     from.latency.responseReceived(MessageType.forward, id, this.#context.clock.monotonicMs());
+    this.#firstOwners.responded(from);
     const pending = this.#pending.get(id);
     if (pending === undefined) return;
     // A read may have been sent to several coordinators, and any response will do.
@@ -219,7 +252,20 @@ export class Forwarder {
   /** Extends the timeout, because the coordinator is sending a large value or writing many fields. */
   onLargeValueNotice(id: number, bytes: number): void {
     const pending = this.#pending.get(id);
-    if (pending !== undefined) pending.transferMs = Math.max(pending.transferMs, transferMs(bytes));
+    if (pending === undefined) return;
+    pending.transferMs = Math.max(pending.transferMs, transferMs(bytes));
+    pending.sink.extendDeadline?.(pending.transferMs);
+  }
+
+  /** Sends the operations that have waited for their first owner, in order. */
+  routesChanged(): void {
+    const waiting: [PendingForward, number][] = [];
+    this.#pending.forEachPending((pending, id) => pending.isRouted && pending.isWaiting && waiting.push([pending, id]));
+    for (const [pending, id] of waiting) if (this.#pending.get(id) === pending) this.#reroute(pending, id);
+  }
+
+  #reroute(pending: PendingForward, id: number): void {
+    if (this.#firstOwners.routeOf(pending.keyspace, pending.operation) !== 'wait') this.#restart(pending, id);
   }
 
   /** Retries reads and declined operations with the new owners. Any other write may already have run. */
@@ -229,7 +275,7 @@ export class Forwarder {
     for (const [pending, id] of waiting) {
       // It was forwarded while this epoch was being adopted, so a current owner already has it.
       if (pending.epoch === this.#context.epoch) continue;
-      if (!isWrite(pending.operation) || pending.isDeclinedByAll) this.#restart(pending, id);
+      if (!isWrite(pending.operation) || pending.isWaiting) this.#restart(pending, id);
     }
   }
 
@@ -237,7 +283,7 @@ export class Forwarder {
   #restart(before: PendingForward, id: number): void {
     this.#pending.remove(id);
     const { epoch } = this.#context;
-    const untried = { tried: 0, notRun: 0, declined: undefined, hasMoved: false, isDeclinedByAll: false };
+    const untried = { tried: 0, notRun: 0, declined: undefined, hasMoved: false, isWaiting: false };
     const pending = { ...before, ...untried, epoch };
     this.#sendToNext(pending, this.#pending.add(pending));
   }
@@ -246,7 +292,7 @@ export class Forwarder {
   onLinkDown(peer: Peer): void {
     this.#pending.forEachPending((pending, id) => {
       // No candidate has run it, so `tick` will retry it.
-      if (pending.coordinator !== peer || pending.isDeclinedByAll) return;
+      if (pending.coordinator !== peer || pending.isWaiting) return;
       if (this.mayHaveSecondCoordinator(pending.operation)) this.#sendToNext(pending, id);
       else this.#complete(id, pending, this.#indeterminate(pending, `coordinator ${peer.name} was lost`));
     });
@@ -266,14 +312,18 @@ export class Forwarder {
     this.#pending.forEachOlderThan(nowMs, MIN_HEDGE_DELAY_MS, (pending, id) => {
       const timeoutMs = this.#timeoutMsOf(pending);
       const waitedMs = timers.waitedMs(pending.startedMs, nowMs);
-      if (waitedMs >= timeoutMs && pending.isDeclinedByAll) {
+      if (waitedMs >= timeoutMs && pending.isWaiting) {
         this.#complete(id, pending, { status: 'unavailable', reason: pending.declined! });
-      } else if (pending.isDeclinedByAll) {
+      } else if (pending.isWaiting && pending.isRouted) {
+        if (pending.lastSentMs < nowMs) this.#reroute(pending, id);
+      } else if (pending.isWaiting) {
         // Candidates that declined may have been at an earlier epoch, and may have caught up.
         if (nowMs - pending.lastSentMs >= limits.resendAfterMs) this.#restart(pending, id);
       } else if (waitedMs >= timeoutMs) {
         const reason = `coordinator ${pending.coordinator.name} did not answer in ${milliseconds(timeoutMs)}`;
         this.#complete(id, pending, this.#indeterminate(pending, reason));
+      } else if (pending.isRouted && !pending.coordinator.isSilent) {
+        this.#firstOwners.expectResponse(pending.coordinator);
       } else if (this.mayHaveSecondCoordinator(pending.operation)) {
         this.#retryIfLate(pending, id, nowMs);
       }
@@ -322,13 +372,19 @@ export class Forwarder {
     const nowMs = this.#context.clock.monotonicMs();
     pending.lastSentMs = nowMs;
     const candidates = candidatesFor(keyspace, operation);
-    const next = (): number => bestOf(candidates, replicas.length, isWrite(operation), pending.tried, nowMs);
+    const route = this.#firstOwners.routeOf(keyspace, operation);
+    pending.isRouted = route !== undefined;
+    const next = (): number => {
+      if (route === undefined) return bestOf(candidates, replicas.length, isWrite(operation), pending.tried, nowMs);
+      return candidates.findIndex((peer, i) => peer === route && (pending.tried & (1 << i)) === 0);
+    };
     for (let index = next(); index >= 0; index = next()) {
       pending.tried |= 1 << index;
       const candidate = candidates[index]!;
       if (candidate.isSelf) return this.#runHere(pending, id);
       const message = this.#messages.encodeForward(id, self, epoch, operation);
       if (this.#context.send(candidate, message)) {
+        pending.isWaiting = false;
         pending.coordinator = candidate;
         // A read that waits for another region says nothing about the candidate's speed.
         const isSample = !isWrite(operation) && (pending.remoteMs === 0 || isAtLocalLevel(operation));
@@ -337,11 +393,16 @@ export class Forwarder {
       }
       pending.notRun |= 1 << index;
     }
+    if (pending.isRouted) {
+      pending.isWaiting = true;
+      pending.declined ??= NOT_SETTLED;
+      return;
+    }
     // A read that was sent somewhere may still get a response.
     const mayHaveRun = pending.tried & ~pending.notRun;
     if (!isWrite(operation) && replicas.some((peer, i) => mayHaveRun & (1 << i) && peer.linked)) return;
-    pending.isDeclinedByAll = pending.hasMoved;
-    if (pending.isDeclinedByAll) return;
+    pending.isWaiting = pending.hasMoved;
+    if (pending.isWaiting) return;
     const none = replicas.length === 0 ? NO_LOCAL_REPLICAS : `0 of ${replicas.length} replicas are reachable`;
     const reason = pending.declined ?? none;
     this.#complete(id, pending, { status: 'unavailable', reason });
@@ -390,6 +451,8 @@ const MAX_WINDOWS = 2048;
 
 /** A coordinator may read, compare fields and read those, and then write. */
 const REMOTE_ROUND_TRIPS = 2 * ROUND_TRIPS_PER_STEP;
+
+const NOT_SETTLED = 'the owners of the slot are changing its coordinator';
 
 function mayCoordinate({ placement, policy }: Keyspace, operation: KeyOperation): boolean {
   return placement.ownsSlot(operation.slot) || (policy.sloppy && needsNoReplica(operation));
@@ -445,7 +508,7 @@ function winsTie(peer: Peer, earlier: Peer | undefined, writes: boolean, nowMs: 
 function scoreOf(peer: Peer, isFallback: boolean, needsClock: boolean): number {
   if (needsClock && peer.clockOff) return isFallback ? -1 : 0;
   if (isFallback) return peer.isResponsive ? 1.5 : -1;
-  return (peer.isResponsive ? 2 : 0) + (peer.linked && !peer.rebuilding ? 1 : 0);
+  return (peer.isResponsive ? 2 : 0) + (peer.linked && !peer.rebuilding && !peer.isUnwilling ? 1 : 0);
 }
 
 function argumentCountOf(operation: KeyOperation): number {

@@ -1,7 +1,7 @@
 import type { Clock } from '../../../lib/ports/clock.ts';
 
 /** If ticks are further apart, the event loop was blocked. */
-const STALL_MS = 200;
+export const STALL_MS = 200;
 /** Timers restart for at most this many times `request-timeout`. */
 const MAX_TIMEOUTS = 20;
 /** After a stall, timers stand still for at most this many times `request-timeout`. */

@@ -185,7 +185,7 @@ export class Replica {
     // This node's own version comes back in a blocking read repair, whose read counts this node among its R replicas.
     if (record.dot.actor === this.#context.self) keyspace.reads.record(slot);
     const status =
-      outcome === 'behind'
+      outcome === 'behind' && !isFollowedByItsWriter(keyspace, slot, key, record)
         ? this.#mayHaveHeld(keyspace, slot, record)
           ? 'overtaken'
           : 'behind'
@@ -234,6 +234,16 @@ export class Replica {
     if (epoch !== this.#context.epoch) this.#context.sawEpoch(from, epoch);
     return this.#context.keyspaces.get(db);
   }
+}
+
+/**
+ * Whether the stored version is a later write of the same process, which has overtaken this one on the link. That write
+ * may depend on this one, which must therefore keep its timestamp.
+ */
+function isFollowedByItsWriter(keyspace: Keyspace, slot: number, key: Uint8Array, { dot }: StoredRecord): boolean {
+  const store = keyspace.storeOf(slot);
+  const ref = store.find(slot, store.hashOf(key), key);
+  return keyspace.policy.coordinator === 'first' && ref !== NO_RECORD && store.records.dotOf(ref).actor === dot.actor;
 }
 
 /**

@@ -1,0 +1,245 @@
+import type { Peer } from '../../../cluster/peers/peer.ts';
+import { isWrite, type KeyOperation } from '../../../commands/core/key-operation.ts';
+import { getOrCreate } from '../../../lib/get-or-create.ts';
+import type { ClusterHost } from '../../engine-host.ts';
+import { Claim, Heartbeat } from '../../wire/claim-messages.ts';
+import type { CatchUp } from '../anti-entropy/catch-up.ts';
+import type { Keyspace } from '../keyspace/keyspace.ts';
+import { isOfThisEpoch, type ReplicationContext } from '../keyspace/replication-context.ts';
+import { STALL_MS } from '../keyspace/request-timers.ts';
+import { Handover } from './handover.ts';
+
+/** The shortest silence after which a peer is bypassed. It exceeds `STALL_MS`, so a frozen peer notices by itself. */
+const MIN_SILENCE_MS = 250;
+
+/** A tick adds at most this to a peer's silence: after a longer iteration, its response may be waiting in the socket. */
+const MAX_TICK_MS = 100;
+
+/** The coordinator of an operation; `wait` while that is being settled; undefined if any owner may coordinate. */
+export type Route = Peer | 'wait' | undefined;
+
+/**
+ * Decides which owner coordinates a slot: the first in this region that is *willing*, and has not been *bypassed*. A
+ * node is willing while it has its data, a good clock and a working disk, and is not stopping. It bypasses a peer whose
+ * link is down, or that has stopped responding.
+ *
+ * Two owners must not coordinate at once just because they learn of a change at different times. So each node announces
+ * its willingness to every other in a numbered claim, its *term*, and coordinates only when the slot's other writers
+ * have confirmed that term. A confirmation follows all that its sender has written:
+ *
+ *     n1 (first, returns)                n2 (has bypassed n1)
+ *       │───── term 7, willing ─────────▶│  stops coordinating
+ *       │◀──── its last writes ──────────│
+ *       │◀──── confirms term 7 ──────────│
+ *       │ coordinates
+ *
+ * A node begins a new term whenever another may have taken over: after a stall, a new link or ring, or when it is told
+ * that it was bypassed. A peer that does not confirm in time is not waited for, so each side of a partition goes on.
+ * Nothing fences a coordinator that is cut off, or that freezes in the middle of a command.
+ */
+export class FirstOwners {
+  readonly #context: ReplicationContext;
+  readonly #host: Pick<ClusterHost, 'allSupport' | 'assumeSupport'>;
+  readonly #catchUp: CatchUp;
+  readonly #routesChanged: () => void;
+  readonly #timeoutMs: number;
+  /** With the other members of this region. Empty until all members support routing. */
+  readonly #handovers = new Map<Peer, Handover>();
+  #isEnabled = false;
+  #isWilling = false;
+  #isStopping = false;
+  /** Monotonic. */
+  #tickedMs: number;
+
+  /** @param routesChanged is called when an operation that has to wait may have a coordinator. */
+  constructor(
+    context: ReplicationContext,
+    host: Pick<ClusterHost, 'allSupport' | 'assumeSupport'>,
+    catchUp: CatchUp,
+    routesChanged: () => void,
+  ) {
+    this.#context = context;
+    this.#host = host;
+    this.#catchUp = catchUp;
+    this.#routesChanged = routesChanged;
+    this.#timeoutMs = Math.max(MIN_SILENCE_MS, context.limits.requestTimeoutMs / 2);
+    this.#tickedMs = context.clock.monotonicMs();
+  }
+
+  routeOf(keyspace: Keyspace, operation: KeyOperation): Route {
+    const isRouted = keyspace.policy.coordinator === 'first' && isWrite(operation);
+    return isRouted ? this.firstOwnerOf(keyspace, operation.slot) : undefined;
+  }
+
+  firstOwnerOf({ placement }: Keyspace, slot: number): Route {
+    if (!this.#isEnabled) return undefined;
+    this.#checkSelf();
+    for (const owner of placement.localReplicasOf(slot)) {
+      if (owner.isSelf && this.#isWilling) return placement.writersOf(slot).some(this.awaits) ? 'wait' : owner;
+      const handover = this.#handovers.get(owner);
+      // A write that is sent to a peer that turns out to be frozen cannot be sent to another.
+      if (handover?.isHonoured) return handover.silentMs ? 'wait' : owner;
+    }
+    return undefined;
+  }
+
+  get isWilling(): boolean {
+    return this.#isWilling;
+  }
+
+  /** Whether the peer may still be coordinating in this node's place, and is expected to confirm that it has stopped. */
+  readonly awaits = (peer: Peer): boolean => {
+    const handover = this.#handovers.get(peer);
+    return handover?.isConfirmed === false && handover.unconfirmedMs < this.#timeoutMs && (peer.linked || peer.alive);
+  };
+
+  /** For a graceful shutdown: hands this node's slots to the next owners. */
+  resign(): void {
+    this.#isStopping = true;
+    this.#checkSelf();
+  }
+
+  /** Whether some peer may not know of the resignation yet. */
+  get isResigning(): boolean {
+    return this.#isStopping && this.#context.peers.some(peer => peer.linked && this.awaits(peer));
+  }
+
+  /** An operation is waiting for this coordinator. It is bypassed unless it responds, to that or to a heartbeat. */
+  expectResponse(peer: Peer): void {
+    const handover = this.#handovers.get(peer);
+    if (handover === undefined || handover.isBypassed || handover.silentMs !== undefined || !peer.linked) return;
+    handover.silentMs = 0;
+    this.#sendHeartbeat(peer, false);
+  }
+
+  responded(peer: Peer): void {
+    const handover = this.#handovers.get(peer);
+    if (handover?.silentMs === undefined) return;
+    const wasLate = handover.silentMs > 0;
+    handover.silentMs = undefined;
+    if (wasLate) this.#routesChanged();
+  }
+
+  onHeartbeat(from: Peer, { isReply }: Heartbeat): void {
+    if (isReply) this.responded(from);
+    else this.#sendHeartbeat(from, true);
+  }
+
+  onClaim(from: Peer, claim: Claim): void {
+    // Its sender knows that all members are upgraded, even those that are down and that this process has never met.
+    if (!this.#isEnabled) this.#host.assumeSupport('transactions');
+    if (!this.#isEnabled) this.#checkMembers();
+    const handover = this.#handovers.get(from);
+    if (handover === undefined || !from.linked || !isOfThisEpoch(this.#context, from, claim.epoch)) return;
+    this.#checkSelf();
+    const { isHonoured } = handover;
+    if (claim.isBypassing) this.#catchUp.fellBehind(from);
+    if (handover.receive(claim)) this.#sendClaim(from, handover);
+    if (!handover.isBypassed) from.isSilent = false;
+    from.isUnwilling = !handover.isHonoured;
+    if (isHonoured && !handover.isHonoured) this.#prepareTakeover();
+    this.#routesChanged();
+  }
+
+  linkUp(peer: Peer): void {
+    peer.isSilent = false;
+    this.#checkMembers();
+    const handover = this.#handovers.get(peer);
+    if (handover === undefined) return;
+    handover.linkUp();
+    this.#sendClaim(peer, handover);
+  }
+
+  linkDown(peer: Peer): void {
+    const handover = this.#handovers.get(peer);
+    if (handover !== undefined) this.#bypass(handover);
+  }
+
+  /** The first owners may have changed. */
+  ringChanged(): void {
+    this.#checkMembers();
+    this.#renew();
+  }
+
+  tick(): void {
+    const { clock, limits } = this.#context;
+    if (!this.#isEnabled) this.#checkMembers();
+    this.#checkSelf();
+    const nowMs = clock.monotonicMs();
+    const passedMs = Math.min(nowMs - this.#tickedMs, MAX_TICK_MS);
+    this.#tickedMs = nowMs;
+    for (const [peer, handover] of this.#handovers) {
+      if (!handover.isConfirmed) handover.unconfirmedMs += passedMs;
+      if (handover.silentMs !== undefined) this.#checkSilence(peer, handover, passedMs);
+      else if (!handover.isConfirmed || !peer.isResponsive) this.expectResponse(peer);
+      if (handover.isOpen && peer.linked && nowMs - handover.sentMs >= limits.resendAfterMs)
+        this.#sendClaim(peer, handover);
+    }
+  }
+
+  #checkSilence(peer: Peer, handover: Handover, passedMs: number): void {
+    handover.silentMs! += passedMs;
+    if (handover.silentMs! < (peer.reachable ? this.#timeoutMs : MIN_SILENCE_MS))
+      return this.#sendHeartbeat(peer, false);
+    peer.isSilent = true;
+    this.#bypass(handover);
+    this.#sendClaim(peer, handover);
+  }
+
+  #bypass(handover: Handover): void {
+    if (handover.isHonoured) this.#prepareTakeover();
+    handover.bypass();
+  }
+
+  /** The last writes of a former coordinator may have reached only some of the other owners. */
+  #prepareTakeover(): void {
+    const routed = [...this.#context.keyspaces.values()].filter(({ policy }) => policy.coordinator === 'first');
+    for (const peer of this.#handovers.keys()) this.#catchUp.fellBehind(peer, routed);
+  }
+
+  /** After a stall, commands from the sockets may come before the next tick. */
+  #checkSelf(): void {
+    const { clock, guard, keyspaces } = this.#context;
+    let isWilling = !this.#isStopping && guard.cannotTimestampReason === undefined;
+    for (const { rebuild, durability } of keyspaces.values())
+      isWilling &&= rebuild.slotsLeft === 0 && durability.refusal === undefined;
+    const nowMs = clock.monotonicMs();
+    const hasStalled = nowMs - this.#tickedMs > STALL_MS;
+    if (hasStalled) this.#tickedMs = nowMs;
+    if (!hasStalled && isWilling === this.#isWilling) return;
+    this.#isWilling = isWilling;
+    this.#renew();
+  }
+
+  #renew(): void {
+    for (const [peer, handover] of this.#handovers) {
+      handover.renew();
+      this.#sendClaim(peer, handover);
+    }
+  }
+
+  /** Nodes of 0.7.0 do not route, so while there is one, none does. */
+  #checkMembers(): void {
+    const { keyspaces, peers } = this.#context;
+    this.#isEnabled = keyspaces.size > 0 && this.#host.allSupport('transactions');
+    // Otherwise routing would pause until a member that joins has been linked.
+    if (this.#isEnabled) this.#host.assumeSupport('transactions');
+    const others = new Set(this.#isEnabled ? peers.filter(({ isSelf, isRemote }) => !isSelf && !isRemote) : []);
+    for (const peer of others) getOrCreate(this.#handovers, peer, () => new Handover());
+    for (const peer of this.#handovers.keys()) {
+      if (others.has(peer)) continue;
+      this.#handovers.delete(peer);
+      peer.isSilent = peer.isUnwilling = false;
+    }
+  }
+
+  #sendClaim(to: Peer, handover: Handover): void {
+    const { clock, codec, epoch, sendOrdered } = this.#context;
+    handover.sentMs = clock.monotonicMs();
+    sendOrdered(to, codec.encode(Claim, handover.claim(epoch, this.#isWilling)));
+  }
+
+  #sendHeartbeat(to: Peer, isReply: boolean): void {
+    this.#context.send(to, this.#context.codec.encode(Heartbeat, { isReply }));
+  }
+}

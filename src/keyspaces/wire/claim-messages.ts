@@ -1,0 +1,23 @@
+import { boolean, natural, struct, u32, type ValueOf } from './fields.ts';
+import { layout } from './layout.ts';
+import { MessageType } from './message-type.ts';
+
+/** The state of the handshake by which two nodes agree which of them coordinates (`first-owners.ts`). */
+export const Claim = layout(
+  MessageType.claim,
+  struct({
+    epoch: u32,
+    /** The number of the sender's claim, and whether it claims the slots of which it is the first owner, or none. */
+    term: natural,
+    isWilling: boolean,
+    /** The receiver's latest term that the sender knows; 0 for none. The sender confirms it, unless it is bypassing. */
+    seenTerm: natural,
+    isBypassing: boolean,
+    wantsReply: boolean,
+  }),
+);
+export type Claim = ValueOf<typeof Claim>;
+
+/** Tells a silent coordinator from a busy one. Unlike a claim, it overtakes large values. */
+export const Heartbeat = layout(MessageType.heartbeat, struct({ isReply: boolean }));
+export type Heartbeat = ValueOf<typeof Heartbeat>;
