@@ -17,6 +17,7 @@ import type { KeyspaceCopy } from './keyspace-copy.ts';
 import { evictionPolicyOf, type KeyspacePolicy } from './policy.ts';
 import type { SessionState } from './session-state.ts';
 import type { StrongCommands } from './strong-request.ts';
+import type { Transactions } from './transactions/transactions.ts';
 
 /** `findHere` returns this if the read needs other nodes. The caller then uses `run`. */
 export const NEEDS_PEERS: unique symbol = Symbol('needs peers');
@@ -29,6 +30,8 @@ export interface KeyedDatabase extends AnyDatabase, DatabaseKeys {
   readonly commands?: undefined;
   /** The CRDT hashes, sets and sorted sets that this node replicates. */
   readonly collections: CrdtCollections;
+  /** Absent if `run` takes no transactions. */
+  readonly transactions?: Transactions;
   /**
    * Creates the state of a new client session, to be passed to the operations below. Undefined if the keyspace has no
    * session guarantees.

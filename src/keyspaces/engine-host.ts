@@ -15,6 +15,7 @@ import type { BusFeature, NodeName } from '../lib/ports/outbox.ts';
 import type { Random } from '../lib/ports/random.ts';
 import type { WorkingMemory } from '../lib/working-memory.ts';
 import type { ChannelSpace } from '../protocol/redis/channel-space.ts';
+import type { ScriptCache } from '../scripting/scripts/script-cache.ts';
 import type { FastTier } from '../scripting/scripts/short-runs.ts';
 import type { Stemmer } from '../search/text/stems.ts';
 import type { GraphCache } from '../search/vector/graph-cache.ts';
@@ -83,6 +84,8 @@ export interface ScriptingHost {
   readonly graphs: GraphCache;
   /** Undefined if `compile-scripts` is off. */
   readonly scriptCompiler?: FastTier | undefined;
+  /** The scripts of the keyspaces that are not strong. Each node has its own, as in Redis Cluster. */
+  readonly scripts: ScriptCache;
   /** Publishes a message for a script, to the subscribers on all nodes. */
   publish(space: ChannelSpace, channel: Buffer, payload: Buffer): void;
   /** For `MONITOR` and `OBJECT IDLETIME`: a script of one of this node's clients calls a command. */
@@ -93,3 +96,6 @@ export interface ScriptingHost {
   /** For `ACL LOG`: a command in a script or transaction was denied. */
   refused(refusal: AclLogEvent): void;
 }
+
+/** What the engines need that run transactions on CRDT records. */
+export type TransactionHost = EngineHost & Omit<ScriptingHost, 'stemmer' | 'graphs' | 'longScripts'>;

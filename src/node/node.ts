@@ -19,6 +19,7 @@ import type { NodeName, PeerIdentity } from '../lib/ports/outbox.ts';
 import { randomHex } from '../lib/random.ts';
 import { WorkingMemory } from '../lib/working-memory.ts';
 import { KEYSPACE_EVENTS, parseEventSelection } from '../protocol/redis/keyspace-event-flags.ts';
+import { ScriptCache } from '../scripting/scripts/script-cache.ts';
 import { GraphCache } from '../search/vector/graph-cache.ts';
 import { ClientQueries } from './admin/client-queries.ts';
 import { Explainer } from './admin/explainer.ts';
@@ -419,6 +420,7 @@ export class Node implements NodeStatus {
       actor: this.actor,
       log: this.#ports.log,
       lua: this.#ports.lua,
+      scripts: new ScriptCache(),
       stemmer: this.#ports.stemmer,
       graphs: this.graphs,
       scriptCompiler: this.#ports.scriptCompiler,

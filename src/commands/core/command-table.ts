@@ -117,7 +117,7 @@ export class CommandTable implements CommandCatalog {
   }
 }
 
-function errorInKeys(command: RegisteredCommand, args: readonly Buffer[]): string | undefined {
+export function errorInKeys(command: RegisteredCommand, args: readonly Buffer[]): string | undefined {
   const indexes = command.keyIndexes(args);
   for (let i = 0; i < indexes.length; i++) {
     const key = args[indexes[i]!]!;

@@ -166,7 +166,7 @@ export interface CommandContext<Ports = unknown> extends KeyCommandContext, Keys
   readonly connection: Connection;
   readonly server: ServerBase & Ports;
   readonly subscriptions: Subscriptions;
-  /** Undefined in a keyspace whose transactions are not atomic. */
+  /** Undefined unless the keyspace is strong. */
   readonly strong: StrongTransactions | undefined;
   /** Whether `runQueued` or `runSplit` is running this command. */
   readonly isInExec: boolean;
@@ -174,7 +174,7 @@ export interface CommandContext<Ports = unknown> extends KeyCommandContext, Keys
   exists(key: Buffer, done: (result: boolean | string) => void): void;
   /** Clears the watched keys, which may be in another keyspace than the selected one. @returns whether there were any. */
   unwatch(): boolean;
-  /** Runs commands in order, and replies with an array of their replies. Later commands wait. */
+  /** Runs commands in order, at one instant if possible, and replies with an array of their replies. Later commands wait. */
   runQueued(commands: readonly (readonly Buffer[])[]): void;
   /** Like `StrongTransactions.transact`, for a transaction that needs this node too. Later commands wait. */
   runSplit(transaction: Transaction): void;

@@ -37,7 +37,9 @@ export const FAULTS_ARE_OFF = 'ERR fault commands are disabled: set fault-comman
 
 const STRONG_KEYSPACE = 'a strong keyspace, which is linearizable: SELECT 3, or start the nodes with --preset redis';
 
-export const NEEDS_SCRIPTS = `ERR scripts need ${STRONG_KEYSPACE}`;
+export const CROSS_SLOT = "CROSSSLOT Keys in request don't hash to the same slot";
+
+export const NEEDS_FUNCTIONS = `ERR functions need ${STRONG_KEYSPACE}`;
 
 /** The limit on the bytes of values in one reply: one value of maximum length. */
 export const MAX_REPLY_BYTES = 512 << 20;

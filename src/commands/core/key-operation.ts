@@ -3,10 +3,11 @@ import type { Stamp } from '../../cluster/clocks/hybrid-clock.ts';
 import { isLocalLevel, type ReplicaCount } from '../../lib/replica-count.ts';
 import { type Mutation, needsRead } from '../../storage/operations/mutation.ts';
 import type { SeenVersion } from '../../storage/records/seen-version.ts';
+import type { Caller } from './caller.ts';
 import type { RegisteredCommand } from './registered-command.ts';
 
-/** One client operation on one key, with the R and W of its connection. */
-export type KeyOperation = ReadOperation | WriteOperation | KeyCall;
+/** One client operation on one key, or a transaction on one slot, with the R and W of its connection. */
+export type KeyOperation = ReadOperation | WriteOperation | KeyCall | SlotTransaction;
 
 interface OperationBase {
   readonly db: number;
@@ -71,15 +72,53 @@ export interface KeyCall extends OperationBase, Call {
   readonly readNeed: ReplicaCount;
 }
 
+/** A command, a script or a `MULTI` that runs at one instant. */
+export interface Transaction {
+  /** `EVALSHA` has been replaced by `EVAL`, because each node has a script cache of its own. */
+  readonly commands: readonly (readonly Buffer[])[];
+  /** The RESP version of the reply. */
+  readonly protocol: 2 | 3;
+  /** Whether the reply is an array, with an element for each command. */
+  readonly isMulti: boolean;
+  /** The distinct keys that the commands declare. They have one slot, and a script may access others of that slot. */
+  readonly keys: readonly Buffer[];
+  /** Only for scripts whose calls must be checked or renamed. */
+  readonly caller: Caller | undefined;
+}
+
+/** A transaction that one replica of the slot executes. `key` is the first of its keys, and `session` is about that. */
+export interface SlotTransaction extends OperationBase, Transaction {
+  readonly kind: 'transaction';
+  readonly isWrite: boolean;
+  /** Whether it goes to the slot's first owner even if any owner may coordinate the keyspace's other writes. */
+  readonly needsFirstOwner: boolean;
+  /** W, and R for the preceding reads. */
+  readonly need: ReplicaCount;
+  readonly readNeed: ReplicaCount;
+  /** With `session`: `SessionRequirement.minimum` for each of the keys. */
+  readonly minimums?: readonly (SeenVersion | undefined)[];
+}
+
 /** Whether the operation may change its key. */
 export function isWrite(operation: KeyOperation): boolean {
-  return operation.kind === 'write' || (operation.kind === 'call' && operation.isWrite);
+  return operation.kind === 'write' || (operation.kind !== 'read' && operation.isWrite);
 }
 
 /** The operation's payload in bytes, excluding its key. */
 export function valueBytesOf(operation: KeyOperation): number {
-  if (operation.kind === 'call') return operation.args.reduce((sum, { length }) => sum + length, 0);
+  if (operation.kind === 'call') return bytesIn(operation.args);
+  if (operation.kind === 'transaction') return operation.commands.reduce((sum, args) => sum + bytesIn(args), 0);
   return operation.kind === 'write' && operation.mutation.kind === 'set' ? operation.mutation.value.length : 0;
+}
+
+function bytesIn(args: readonly Buffer[]): number {
+  return args.reduce((sum, { length }) => sum + length, 0);
+}
+
+/** The number of arguments that the coordinator's handlers get. Each may become a record. */
+export function argumentCountOf(operation: KeyOperation): number {
+  if (operation.kind === 'transaction') return operation.commands.reduce((sum, { length }) => sum + length, 0);
+  return operation.kind === 'call' ? operation.args.length : 0;
 }
 
 /**

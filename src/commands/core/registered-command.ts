@@ -6,7 +6,7 @@ import { type Command, type DatasetCommand, NO_KEYS } from './command.ts';
 import { CommandNames } from './command-names.ts';
 import type { CommandContext, DatasetContext, ReplicaContext } from './context.ts';
 import { type CommandFlag, type CommandSpec, countedKeyIndexes, type KeyPositions, keyIndexes } from './description.ts';
-import { NEEDS_SCRIPTS, needsStrong } from './errors.ts';
+import { NEEDS_FUNCTIONS, needsStrong } from './errors.ts';
 import type { Server } from './server.ts';
 
 const NO_INDEXES: readonly number[] = [];
@@ -26,6 +26,11 @@ export class RegisteredCommand implements CommandSpec {
   readonly runsInStateMachine: boolean;
   /** Whether other keyspaces run it too, at one replica of its CRDT collections (`runOnFields`) instead of with `run`. */
   readonly isOnFields: boolean;
+  /**
+   * Whether other keyspaces can run it in a transaction on one slot, which takes only what has a form as CRDT records.
+   * Scripts and some commands on strings run there `only` as one.
+   */
+  readonly inSlotTransaction: 'never' | 'also' | 'only';
   /** Whether the replicas of a strong keyspace can run the command, at least in a script. */
   readonly isReplicable: boolean;
   /** Where the command runs in a transaction of a strong keyspace. */
@@ -88,6 +93,7 @@ export class RegisteredCommand implements CommandSpec {
     this.isOnIndexes = scope === 'indexes';
     this.runsInStateMachine = ['keys', 'dataset', 'databases', 'scripts', 'indexes'].includes(scope);
     this.isOnFields = definition.crdt === true && (scope === 'dataset' || scope === 'databases');
+    this.inSlotTransaction = placeInSlotTransaction(definition, this.fullName);
     this.isReplicable = scope !== 'connection' || definition.runOnReplica !== undefined;
     const needsNode = scope === 'connection' || scope === 'channels';
     this.inTransaction = this.fullName === 'select' ? 'both' : needsNode ? 'node' : 'replicas';
@@ -208,6 +214,16 @@ export class RegisteredCommand implements CommandSpec {
   }
 }
 
+function placeInSlotTransaction(
+  { scope, group, crdt }: Command,
+  fullName: string,
+): RegisteredCommand['inSlotTransaction'] {
+  if (scope === 'scripts') return fullName.startsWith('eval') || fullName.startsWith('script|') ? 'only' : 'never';
+  if (scope === 'dataset' && ['string', 'bitmap', 'hyperloglog'].includes(group)) return 'only';
+  // The hit counters are in the records, which a transaction does not see.
+  return (scope === 'keys' || scope === 'none' || crdt === true) && fullName !== 'object|freq' ? 'also' : 'never';
+}
+
 function eventNamed(command: string): KeyEvent | undefined {
   const name = command.replace('|', '-');
   return isKeyEvent(name) ? name : undefined;
@@ -225,7 +241,7 @@ function handlerOnReplica(definition: Command): (context: ReplicaContext) => voi
 function handlerOnNode(definition: Command): (context: CommandContext<Server>) => void {
   const { scope, group } = definition;
   if (scope === 'scripts' && group === 'scripting')
-    return definition.runWithoutScripts ?? (({ reply }) => reply.error(NEEDS_SCRIPTS));
+    return definition.runWithoutScripts ?? (({ reply }) => reply.error(NEEDS_FUNCTIONS));
   if (scope !== 'dataset' && scope !== 'databases' && scope !== 'indexes' && scope !== 'scripts') return definition.run;
   const error = needsStrong(definition.name.toUpperCase());
   return ({ reply }) => reply.error(error);

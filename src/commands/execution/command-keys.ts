@@ -61,6 +61,8 @@ export class CommandKeys implements DatasetKeys {
   events: CommandEvents | undefined;
   /** Whether other replicas skip this request. It must then not affect the random numbers of later ones. */
   isLocal = false;
+  /** With `isCrdt`: whether the command is part of a transaction, whose changes to strings become records too. */
+  writesStrings = false;
   readonly memory: CommandMemory;
   readonly #execution: Execution;
   readonly #isCrdt: boolean;
@@ -70,7 +72,7 @@ export class CommandKeys implements DatasetKeys {
   /** Another dataset, in which the current command is building a collection. */
   #destination: Dataset | undefined;
 
-  /** @param isCrdt whether to reject operations that need a total order: lists, streams, and renaming or copying strings. */
+  /** @param isCrdt whether to reject operations that need a total order: lists, streams and the like. */
   constructor(execution: Execution, dataset: Dataset, reply: ReplyWriter, isCrdt: boolean) {
     this.memory = execution.memory;
     this.#execution = execution;
@@ -216,10 +218,12 @@ export class CommandKeys implements DatasetKeys {
   move(from: Buffer, to: Buffer): void {
     if (this.#isCrdt) {
       const { type = 'string' } = this.find(from)!;
-      if (type === 'string') this.#requireOrder('RENAME of a string');
-      // Only the fields that move are removed from the old key. Other replicas may have added more.
-      const source = this.open(from, type as CrdtType);
-      source.visit(0, Number.POSITIVE_INFINITY, field => source.collection.report?.(field, undefined));
+      if (type === 'string') this.#requireStrings('RENAME');
+      else {
+        // Only the fields that move are removed from the old key. Other replicas may have added more.
+        const source = this.open(from, type as CrdtType);
+        source.visit(0, Number.POSITIVE_INFINITY, field => source.collection.report?.(field, undefined));
+      }
     }
     this.#reportReplaced(to);
     // Redis deletes the destination first, so it is always new.
@@ -235,7 +239,7 @@ export class CommandKeys implements DatasetKeys {
     const store = (action: () => void): void =>
       destination.shared.withoutDefaultTtl(() => this.in(destination, action));
     if (type === 'string') {
-      this.#requireOrder('COPY of a string');
+      this.#requireStrings('COPY');
       store(() => this.put(to, bytesOf(found), expiryAtMs));
       return done();
     }
@@ -290,6 +294,10 @@ export class CommandKeys implements DatasetKeys {
 
   #requireOrder(operation: string): void {
     if (this.#isCrdt) throw new CommandError(needsStrong(operation));
+  }
+
+  #requireStrings(command: string): void {
+    if (!this.writesStrings) this.#requireOrder(`${command} of a string to another slot`);
   }
 
   #reportReplaced(key: Buffer): void {

@@ -13,7 +13,7 @@ export const EVALUATION = {
   flags: ['noscript', 'stale', 'skip_monitor', 'no_mandatory_keys', 'movablekeys'],
   keyCountAt: 2,
   keyFlags: ['RW', 'access', 'update'],
-  summary: 'Run a Lua script atomically in a strong keyspace',
+  summary: 'Run a Lua script atomically',
 } as const satisfies Partial<ScriptCommand>;
 
 const EVAL: ScriptCommand = {

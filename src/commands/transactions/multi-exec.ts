@@ -13,8 +13,8 @@ import type { KeyspacesPort } from '../server-interfaces/keyspaces.ts';
 
 /*
  * In a strong keyspace a transaction is atomic: the replicas run its commands on keys as one request, and the client's
- * node then runs the rest. Elsewhere EXEC runs the commands like a pipeline, each with the guarantees of its keyspace,
- * and returns their replies together.
+ * node then runs the rest. Elsewhere it is atomic if its keys have one slot. Otherwise EXEC runs the commands like a
+ * pipeline, each with the guarantees of its keyspace, and returns their replies together.
  */
 
 /** Redis's text. Client libraries then report the error of the first rejected command. */

@@ -8,13 +8,13 @@ import type { FieldRecords, KeyState, LiveField } from './field-records.ts';
 import { namesIn } from './named-fields.ts';
 
 /** A command on named fields loads the whole collection only up to this size. */
-const MAX_BYTES_LOADED_WHOLE = 8 << 10;
+export const MAX_BYTES_LOADED_WHOLE = 8 << 10;
 
 /** A collection with more fields never has a compact encoding. */
 const MAX_COMPACT_FIELDS = 512;
 
 /** A name is copied from the index, and then into the cache. */
-const LOADED_COPIES = 2;
+export const LOADED_COPIES = 2;
 
 /** A hash with a value of this size never has a compact encoding. */
 const LARGE_VALUE_BYTES = 8 << 10;
@@ -83,7 +83,7 @@ export class CacheLoader {
   }
 }
 
-function isCached(cache: CollectionCache, { key, visible }: KeyState): boolean {
+export function isCached(cache: CollectionCache, { key, visible }: KeyState): boolean {
   return cache.cutoffOf(key) === visible.cutoffMs && cache.find(key)?.type === visible.type;
 }
 

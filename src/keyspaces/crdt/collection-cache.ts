@@ -18,14 +18,14 @@ import type { CrdtType } from '../../storage/records/value-type.ts';
 import { Dataset } from '../../types/dataset/dataset.ts';
 import type { KeyEvent } from '../../types/dataset/key-events.ts';
 import { EditRecorder, type FieldEdit, type KeyEdits } from './edit-recorder.ts';
-import { fieldIn, NO_VALUE, nameOf, scoreIn, typeOfName, valueOfScore } from './field-names.ts';
+import { fieldIn, idOfName, NO_VALUE, nameOf, scoreIn, typeOfName, valueOfScore } from './field-names.ts';
 import { MAX_ELEMENTS_OF_COMMAND, TOO_MANY_ELEMENTS, tooLittleMemory } from './limits.ts';
 
 /** A command iterates over its elements up to three times: to read, to store and to reply. */
 const MAX_SLICES = (3 * MAX_ELEMENTS_OF_COMMAND) / SLICE_SIZE;
 
 /** Limits what one command may store, such as `RESTORE` of a highly compressed payload. */
-const MAX_BYTES = 1 << 30;
+export const MAX_STORED_BYTES = 1 << 30;
 
 /** The cache's limit, excluding its largest collection, which would otherwise be reloaded for each command. */
 const MAX_CACHED_BYTES = 32 << 20;
@@ -66,10 +66,10 @@ export interface Run {
  * The records are the source of truth: any key may be dropped here and reloaded from them.
  */
 export class CollectionCache {
-  readonly #reply = new ReplyWriter(new BlockPool());
-  readonly #dataset: Dataset;
-  readonly #executor: Executor;
-  readonly #edits = new EditRecorder();
+  readonly reply = new ReplyWriter(new BlockPool());
+  readonly dataset: Dataset;
+  readonly executor: Executor;
+  readonly edits = new EditRecorder();
   readonly #host: CacheHost;
   readonly #reservation: Reservation;
   /**
@@ -87,17 +87,17 @@ export class CollectionCache {
   constructor(store: RecordStore, host: CacheHost) {
     this.#host = host;
     this.#reservation = new Reservation(host.workingMemory, 'external');
-    this.#dataset = new Dataset(store.createEmpty(false));
-    this.#dataset.listen(this.#edits);
-    this.#executor = new Executor(this.#dataset, this.#reply, true);
+    this.dataset = new Dataset(store.createEmpty(false));
+    this.dataset.listen(this.edits);
+    this.executor = new Executor(this.dataset, this.reply, true);
   }
 
   get reservedBytes(): number {
-    return this.#dataset.reservedBytes;
+    return this.dataset.reservedBytes;
   }
 
   find(key: Buffer): LiveValue | undefined {
-    return this.#dataset.find(key);
+    return this.dataset.find(key);
   }
 
   /** The expiry cutoff with which the key was loaded; undefined if it is not cached. */
@@ -110,9 +110,14 @@ export class CollectionCache {
     this.drop(key);
     // Two oversized collections may not fit together.
     if (this.#largest !== undefined && sum(fields.map(bytesOfField)) > this.#cachedLimit) this.#dropIfOversized();
-    const before = this.#dataset.bytes;
+    const before = this.dataset.bytes;
     this.put(key, fields);
-    const [name, bytes] = [keyName(key), this.#dataset.bytes - before];
+    this.keep(key, cutoffMs, this.dataset.bytes - before);
+  }
+
+  /** Records that the key has all its fields that are visible at this expiry cutoff, so that `touch` keeps it. */
+  keep(key: Buffer, cutoffMs: number, bytes = this.bytesOf(key)): void {
+    const name = keyName(key);
     if (bytes > (this.#largest?.bytes ?? 0)) this.#largest = { name, bytes, idleTicks: 0 };
     this.#entries.set(name, cutoffMs);
     this.#entryBytes += ENTRY_BYTES + key.length;
@@ -153,7 +158,7 @@ export class CollectionCache {
   }
 
   get #bytes(): number {
-    return this.#dataset.bytes + this.#entryBytes;
+    return this.dataset.bytes + this.#entryBytes;
   }
 
   /** @returns an error unless the working memory allows this many copies of collections of this size. */
@@ -163,12 +168,19 @@ export class CollectionCache {
   }
 
   bytesOf(key: Buffer): number {
-    return this.#executor.keys.bytesOf(key);
+    return this.executor.keys.bytesOf(key);
   }
 
   /** The number of the key's elements. */
   sizeOf(key: Buffer): number {
-    return this.#dataset.sizeOf(key)?.size ?? 0;
+    return this.dataset.sizeOf(key)?.size ?? 0;
+  }
+
+  /** The edits of a key; for one that was replaced, all its fields. */
+  editsOf({ key, isReplaced, fields }: KeyEdits): readonly FieldEdit[] {
+    return isReplaced
+      ? this.fieldsOf(key).map(field => fields.get(idOfName(field.name)) ?? field)
+      : [...fields.values()];
   }
 
   /** The key's fields, as if a command had set each. */
@@ -177,7 +189,7 @@ export class CollectionCache {
     const fields: FieldEdit[] = [];
     const add = (field: Buffer, value: Uint8Array): void =>
       void fields.push({ name: nameOf(type as CrdtType, field), value: Buffer.from(value), origin: undefined });
-    const { collections } = this.#dataset;
+    const { collections } = this.dataset;
     const all = Number.POSITIVE_INFINITY;
     if (type === 'hash') collections.open(key, type).visit(0, all, add);
     if (type === 'set') collections.open(key, type).visit(0, all, member => add(member, NO_VALUE));
@@ -187,7 +199,7 @@ export class CollectionCache {
 
   /** Sets or deletes fields of one type, which must match the key's type if it is cached. */
   put(key: Buffer, fields: readonly CachedField[]): void {
-    const { collections } = this.#dataset;
+    const { collections } = this.dataset;
     for (const { name, value } of fields) {
       const type = typeOfName(name)!;
       const field = fieldIn(name);
@@ -200,16 +212,16 @@ export class CollectionCache {
   }
 
   putString(key: Buffer, value: Uint8Array): void {
-    this.#dataset.put(key, value, NEVER);
+    this.dataset.put(key, value, NEVER);
   }
 
   drop(key: Buffer): void {
     const name = keyName(key);
     if (this.#entries.delete(name)) this.#entryBytes -= ENTRY_BYTES + key.length;
     if (this.#largest?.name === name) this.#largest = undefined;
-    this.#dataset.remove(key);
+    this.dataset.remove(key);
     // The next collection may be loaded before `compact` runs, and reuses these pages.
-    this.#dataset.collections.pages.freeReleased(Number.POSITIVE_INFINITY);
+    this.dataset.collections.pages.freeReleased(Number.POSITIVE_INFINITY);
   }
 
   /** Frees memory incrementally. */
@@ -217,7 +229,7 @@ export class CollectionCache {
     if (this.#largest !== undefined && ++this.#largest.idleTicks > MAX_IDLE_TICKS) this.#dropIfOversized();
     // Replicated writes also make the cache grow.
     this.#evict();
-    this.#dataset.compact();
+    this.dataset.compact();
     assert((this.#entries.size === 0) === (this.#entryBytes === 0), 'Cannot size the cache: it is miscounted');
     this.#reservation.resize(this.#bytes);
   }
@@ -228,12 +240,16 @@ export class CollectionCache {
 
   /** Runs a command on hashes, sets or sorted sets to completion. */
   run({ command, args, protocol }: Call, nowMs: number, wantsEvents = false): Run {
-    const { keys } = this.#executor;
-    const reply = this.#reply;
+    const { keys } = this.executor;
+    const reply = this.reply;
     const server = { wallMs: () => nowMs, wallMicros: () => 1000 * nowMs };
     const context = { args, reply, keys, server, keyspace: { countSteps: () => {} } };
     reply.protocol = protocol;
-    this.#dataset.shared.enter({ time: { ms: nowMs, offsetMs: 0 }, logVersion: NEWEST_VERSION, limitBytes: MAX_BYTES });
+    this.dataset.shared.enter({
+      time: { ms: nowMs, offsetMs: 0 },
+      logVersion: NEWEST_VERSION,
+      limitBytes: MAX_STORED_BYTES,
+    });
     const { limits } = this.#host.workingMemory;
     keys.memory.begin(limits, Math.min(this.#bytes, limits.totalBytes / 2));
     keys.beginRequest(true, wantsEvents ? this.#eventsOfCommand : undefined);
@@ -243,12 +259,12 @@ export class CollectionCache {
       else reply.error('ERR this is not a command on hashes, sets or sorted sets');
     });
     if (error !== undefined) {
-      this.#executor.abandon();
+      this.executor.abandon();
       reply.truncate(0);
       reply.error(error);
     }
     keys.endRequest();
-    const run = { reply: reply.takeCopy(), edits: this.#edits.take(), events: this.#events };
+    const run = { reply: reply.takeCopy(), edits: this.edits.take(), events: this.#events };
     this.#events = [];
     if (error === undefined && !isOutOfMemory(run.reply)) return run;
     for (const { key } of run.edits) this.drop(key);
@@ -257,7 +273,7 @@ export class CollectionCache {
 
   /** @returns the error if the command was aborted. It has then changed only the cache. */
   #runToEnd(args: readonly Buffer[], command: () => void): string | undefined {
-    const executor = this.#executor;
+    const executor = this.executor;
     try {
       executor.run(command);
       while (executor.isRunning && executor.slices < MAX_SLICES) executor.proceed();

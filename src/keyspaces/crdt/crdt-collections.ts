@@ -3,12 +3,9 @@ import { type HybridClock, type Stamp, stampAt, wallMsOf } from '../../cluster/c
 import { isKeyword } from '../../commands/core/arguments.ts';
 import { RETHROW } from '../../commands/core/command-failures.ts';
 import type { Call, KeyCall } from '../../commands/core/key-operation.ts';
-import { fieldKeyOf } from '../../lib/field-key.ts';
 import type { Clock } from '../../lib/ports/clock.ts';
 import { WorkingMemory } from '../../lib/working-memory.ts';
-import { slotOf } from '../../protocol/redis/slots.ts';
 import { DetachedValue } from '../../storage/operations/detached-value.ts';
-import { TOO_MANY_COUNTER_ACTORS } from '../../storage/operations/increment.ts';
 import type { Mutation } from '../../storage/operations/mutation.ts';
 import type { LiveValue, Outcome } from '../../storage/operations/outcome.ts';
 import { NO_RECORD, type RecordRef, type RecordStore } from '../../storage/record-store.ts';
@@ -17,42 +14,17 @@ import { NEVER } from '../../storage/records/record.ts';
 import type { KeyEvent } from '../../types/dataset/key-events.ts';
 import { CacheLoader } from './cache-loader.ts';
 import { type CacheHost, CollectionCache } from './collection-cache.ts';
+import { CollectionChanges, type EditedCollection } from './collection-changes.ts';
 import { CollectionSnapshot } from './collection-snapshot.ts';
-import type { FieldEdit, KeyEdits } from './edit-recorder.ts';
-import {
-  cutoffOf,
-  hasPassed,
-  MAX_LIFETIMES,
-  NO_EXPIRY,
-  newestFirst,
-  obsoleteLifetimes,
-  pendingExpiryOf,
-  resolveLifetimes,
-  valueOfExpiry,
-} from './expiry-crdt.ts';
+import type { KeyEdits } from './edit-recorder.ts';
+import { cutoffOf, NO_EXPIRY, obsoleteLifetimes, pendingExpiryOf, resolveLifetimes } from './expiry-crdt.ts';
 import { ALREADY_DUE } from './field-index.ts';
-import { idOfName, typeOfName } from './field-names.ts';
+import { typeOfName } from './field-names.ts';
 import { type FieldListener, FieldRecords, type KeyState, NOTHING_VISIBLE } from './field-records.ts';
-import {
-  FIELD_IS_TOO_LONG,
-  KEY_IS_TOO_LONG,
-  MAX_COLLECTION_KEY_BYTES,
-  MAX_FIELD_BYTES,
-  MAX_FIELDS,
-  TOO_MANY_FIELDS,
-  tooLittleMemory,
-} from './limits.ts';
+import { MAX_FIELDS, TOO_MANY_FIELDS, tooLittleMemory } from './limits.ts';
 import { isSizeQuery } from './named-fields.ts';
 import { opensDump, PagedDumps, readsPage } from './paged-dumps.ts';
-import {
-  bytesAddedBy,
-  deletionOf,
-  expiryChangeOf,
-  expiryDeletionOf,
-  incrementOf,
-  type RecordChange,
-  writeOf,
-} from './record-changes.ts';
+import { bytesAddedBy, deletionOf, expiryDeletionOf, type RecordChange } from './record-changes.ts';
 
 /** Up to three arguments per field (GEOADD), plus the command name, the key and options. */
 const MAX_ARGUMENTS = 3 * MAX_FIELDS + 8;
@@ -113,11 +85,11 @@ export function commandTimeOf(clock: Clock, stamps: HybridClock): CommandTime {
  */
 export class CrdtCollections implements FieldListener {
   readonly records: FieldRecords;
+  readonly changes: CollectionChanges;
   readonly dumps: PagedDumps;
   /** The TTL of collections that are created without one; 0 for none. */
   defaultTtlMs = 0;
   readonly #store: RecordStore;
-  readonly #conflicts: ConflictJournal;
   readonly #host: CacheHost;
   readonly #loader: CacheLoader;
   #cache: CollectionCache | undefined;
@@ -129,8 +101,8 @@ export class CrdtCollections implements FieldListener {
   ) {
     this.#host = host;
     this.#store = store;
-    this.#conflicts = conflicts;
     this.records = new FieldRecords(store, this);
+    this.changes = new CollectionChanges(store, this.records, conflicts);
     this.dumps = new PagedDumps(host.workingMemory);
     this.#loader = new CacheLoader(store, this.records);
   }
@@ -227,7 +199,7 @@ export class CrdtCollections implements FieldListener {
     for (const each of edits) if (each !== edited) cache.drop(each.key);
     const base =
       string === undefined ? state : { ...state, visible: { ...NOTHING_VISIBLE, cutoffMs: visible.cutoffMs } };
-    const changes = edited ? this.#changesOf(call, base, edited, unloaded, lastStamp, self) : [];
+    const changes = edited ? this.changes.of(base, this.#edited(call, base, edited, unloaded), lastStamp, self) : [];
     if (typeof changes === 'string' || edited?.isReplaced) cache.drop(key);
     else cache.touch(key);
     if (typeof changes === 'string') return refusal(changes);
@@ -278,7 +250,7 @@ export class CrdtCollections implements FieldListener {
     const { key, visible } = state;
     const isOfCollection = mutation.kind === 'expire' && before?.type !== undefined;
     if (isOfCollection && (mutation.atMs === NEVER || mutation.atMs > nowMs))
-      return [this.#expiryChange(state, mutation.atMs)];
+      return [this.changes.ofExpiry(state, mutation.atMs)];
     this.#cache?.drop(key);
     const overwrites = mutation.kind !== 'add' && !(mutation.kind === 'set' && mutation.condition === 'absent');
     const fields = this.records
@@ -345,20 +317,6 @@ export class CrdtCollections implements FieldListener {
     this.#cache = undefined;
   }
 
-  /** Sets the key's expiry: in the newest lifetime, or in a new one if that has expired. */
-  #expiryChange({ key, nowMs, stats, visible }: KeyState, atMs: number): RecordChange {
-    const write = (register: number, sinceMs = register): RecordChange => {
-      const value = valueOfExpiry({ atMs, cutoffMs: visible.cutoffMs }, sinceMs === register ? undefined : sinceMs);
-      return expiryChangeOf(key, register, value, nowMs);
-    };
-    const isExpired = stats !== undefined && hasPassed(stats.atMs, nowMs);
-    if (!(isExpired || stats?.hasLifetimes)) return write(0);
-    const lifetimes = newestFirst(this.records.lifetimesOf(key, stats));
-    if (!isExpired) return write(lifetimes[0]!.register, lifetimes[0]!.sinceMs);
-    // The newest registers decide the cutoff, and the other side of a partition may still extend one of the oldest.
-    return write(lifetimes.length < MAX_LIFETIMES ? nowMs : lifetimes[MAX_LIFETIMES / 2]!.register, nowMs);
-  }
-
   /** @returns as `CacheLoader.load`. */
   #load(call: Call, string: LiveValue | undefined, state: KeyState): number | string {
     if (string === undefined) return this.#loader.load(this.cache, call, state);
@@ -367,108 +325,15 @@ export class CrdtCollections implements FieldListener {
     return 0;
   }
 
-  /** @param unloaded as returned by `#load`. @returns an error if the command has exceeded a limit. */
-  #changesOf(
-    call: Call,
-    state: KeyState,
-    { isReplaced, fields }: KeyEdits,
-    unloaded: number,
-    lastStamp: Stamp,
-    self: ActorIndex,
-  ): RecordChange[] | string {
-    const { key, nowMs, stats, visible } = state;
-    const edits = isReplaced ? this.cache.fieldsOf(key) : [...fields.values()];
-    const written = edits.filter(({ value }) => value !== undefined);
-    const size = this.cache.sizeOf(key) + unloaded;
-    const error = written.length === 0 ? undefined : exceededLimit(state, written, size);
-    if (error !== undefined) return error;
-    const hasChanged = isReplaced || written.length > 0 || size < visible.size;
-    const changes = hasChanged ? this.#deletionsBefore(state, isReplaced, overwrites(call), written) : [];
-    // A recreated key does not inherit its predecessor's TTL.
-    if (written.length > 0 && (isReplaced || visible.type === undefined)) {
-      const expiryAtMs = this.cache.find(key)!.expiryAtMs || (this.defaultTtlMs && nowMs + this.defaultTtlMs);
-      // The expiry of `RESTORE` must come after the timestamp of its last field.
-      const lastMs = wallMsOf(lastStamp + changes.length + 2 + written.length);
-      const atMs = expiryAtMs === NEVER ? NEVER : Math.max(expiryAtMs, lastMs + 1);
-      if (atMs !== pendingExpiryOf(stats ?? NO_EXPIRY, nowMs)) changes.push(this.#expiryChange(state, atMs));
-    }
-    for (const edit of stats === undefined ? written : edits) {
-      const change = this.#changeOf(state, edit);
-      if (
-        change?.mutation.kind === 'add' &&
-        !this.#store.canIncrement(slotOf(key), this.#store.hashOf(change.key), change.key, self)
-      )
-        return TOO_MANY_COUNTER_ACTORS.error;
-      if (change !== undefined) changes.push(change);
-    }
-    return changes;
+  /** @param unloaded as returned by `#load`. */
+  #edited(call: Call, { key, nowMs, visible }: KeyState, edits: KeyEdits, unloaded: number): EditedCollection {
+    const { cache, defaultTtlMs } = this;
+    const { isReplaced } = edits;
+    const created = isReplaced || visible.type === undefined ? cache.find(key) : undefined;
+    const expiryAtMs = created && (created.expiryAtMs || (defaultTtlMs && nowMs + defaultTtlMs));
+    const size = cache.sizeOf(key) + unloaded;
+    return { isReplaced, edits: cache.editsOf(edits), size, isOverwrite: overwrites(call), expiryAtMs };
   }
-
-  /**
-   * The deletions that precede a write. Fields of another type are deleted, so that they cannot reappear. Expired
-   * fields are left to the sweeper, because this node may have missed a later `EXPIRE`, unless:
-   *
-   * - The client asked to overwrite the key. Removing all visible fields, as `SPOP` may, does not count.
-   * - The write increments an expired field, which must start from 0.
-   * - A replica is down, so nothing is swept, and expired fields have piled up while the key was recreated repeatedly.
-   */
-  #deletionsBefore(
-    { key, nowMs, stats, visible }: KeyState,
-    isReplaced: boolean,
-    isOverwrite: boolean,
-    written: readonly FieldEdit[],
-  ): RecordChange[] {
-    const { records } = this;
-    if (stats === undefined || !(isReplaced || visible.hidesOtherType || stats.expired > 0)) return [];
-    const namesWith = (isIncrement: boolean): Buffer[] =>
-      written.filter(({ origin }) => (origin !== undefined) === isIncrement).map(({ name }) => name);
-    const toDelete = new Map<string, Buffer>();
-    const hasTooManyExpired = stats.expired > MAX_FIELDS && stats.expiredBeforeMs === stats.cutoffMs;
-    for (const field of isReplaced || visible.hidesOtherType || hasTooManyExpired ? records.fieldsOf(key) : []) {
-      const hasExpired = records.hasExpired(field, visible.cutoffMs);
-      const isOfOtherType = !hasExpired && !records.isVisible(field, visible);
-      if (isOfOtherType)
-        this.#conflicts.add(
-          field.fieldKey,
-          this.#store.records.dotOf(field.ref),
-          this.#store.records.valueOf(field.ref),
-        );
-      const mustDelete = hasExpired ? isOverwrite || hasTooManyExpired : isReplaced || isOfOtherType;
-      if (mustDelete) toDelete.set(idOfName(field.name), field.fieldKey);
-    }
-    for (const name of namesWith(false)) toDelete.delete(idOfName(name));
-    for (const name of namesWith(true)) {
-      const fieldKey = fieldKeyOf(key, name);
-      const ref = records.find(fieldKey);
-      if (
-        ref !== NO_RECORD &&
-        !this.#store.records.isTombstone(ref) &&
-        records.hasExpired({ name, ref }, visible.cutoffMs)
-      )
-        toDelete.set(idOfName(name), fieldKey);
-    }
-    return [...toDelete.values()].map(fieldKey => deletionOf(fieldKey, nowMs));
-  }
-
-  /** An already deleted field is deleted again: too few replicas may have acknowledged the first deletion. */
-  #changeOf({ key, nowMs, visible }: KeyState, { name, value, origin }: FieldEdit): RecordChange | undefined {
-    const fieldKey = fieldKeyOf(key, name);
-    if (value !== undefined && origin === undefined) return writeOf(fieldKey, value, nowMs);
-    const ref = this.records.find(fieldKey);
-    if (value === undefined) return ref === NO_RECORD ? undefined : deletionOf(fieldKey, nowMs);
-    const isVisible =
-      ref !== NO_RECORD && !this.#store.records.isTombstone(ref) && this.records.isVisible({ name, ref }, visible);
-    const before = isVisible ? this.#store.records.valueView(ref) : undefined;
-    return incrementOf(fieldKey, before, value, nowMs) ?? writeOf(fieldKey, value, nowMs);
-  }
-}
-
-/** @param size the number of the collection's fields after the command. */
-function exceededLimit({ key, visible }: KeyState, written: readonly FieldEdit[], size: number): string | undefined {
-  if (key.length > MAX_COLLECTION_KEY_BYTES) return KEY_IS_TOO_LONG;
-  if (written.some(({ name }) => name.length - 1 > MAX_FIELD_BYTES)) return FIELD_IS_TOO_LONG;
-  // A merge never rejects fields, so a collection may already exceed the limit.
-  return size > Math.max(MAX_FIELDS, visible.size) ? TOO_MANY_FIELDS : undefined;
 }
 
 /** Whether the call is `RESTORE … REPLACE`, which also stores the results of multi-key commands. */

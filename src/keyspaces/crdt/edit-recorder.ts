@@ -9,13 +9,17 @@ export interface FieldEdit {
   /** Undefined if the command deleted the field, even a missing one. */
   readonly value: Uint8Array | undefined;
   readonly origin: Origin | undefined;
+  /** For increments that follow a write or deletion of the field in the same transaction: that edit. */
+  readonly base?: FieldEdit | undefined;
 }
 
-/** The changes of one command to one key. */
+/** The changes of one command or transaction to one key. */
 export interface KeyEdits {
   readonly key: Buffer;
-  /** Whether the key was deleted or replaced as a whole. Then `fields` does not describe its content. */
+  /** Whether the key was deleted or replaced as a whole. Then `fields` has only the later edits. */
   isReplaced: boolean;
+  /** Whether that left no field, so that later increments start from 0. */
+  isEmptied: boolean;
   /** The last edit of each field, by the `idOfName` of its name. */
   readonly fields: Map<string, FieldEdit>;
 }
@@ -34,21 +38,30 @@ export class EditRecorder implements ChangeListener {
     return edits;
   }
 
-  replaced(key: Buffer): void {
-    this.#editsOf(key).isReplaced = true;
+  replaced(key: Buffer, isEmptied = false): void {
+    const edits = this.#editsOf(key);
+    edits.isReplaced = true;
+    edits.isEmptied = isEmptied;
+    edits.fields.clear();
   }
 
   elementChanged({ key, type, element, value, origin }: ElementChange): void {
     const name = nameOf(type, element);
-    const edit = { name, value: typeof value === 'number' ? valueOfScore(value) : value, origin };
+    const bytes = typeof value === 'number' ? valueOfScore(value) : value;
     // An overlong field is never stored, so its start is enough to tell it from the valid ones.
     const id = idOfName(element.length > MAX_FIELD_BYTES ? name.subarray(0, MAX_FIELD_BYTES + 2) : name);
-    this.#editsOf(key).fields.set(id, edit);
+    const { fields, isReplaced, isEmptied } = this.#editsOf(key);
+    if (origin === undefined) return void fields.set(id, { name, value: bytes, origin });
+    const last = fields.get(id) ?? (isEmptied ? { name, value: undefined, origin: undefined } : undefined);
+    const base = last?.origin === undefined ? last : last.base;
+    // The increment of a field that was copied from another key is part of that copy.
+    const isCopy = isReplaced && base === undefined;
+    fields.set(id, { name, value: bytes && Buffer.from(bytes), origin: isCopy ? undefined : origin, base });
   }
 
   #editsOf(key: Buffer): KeyEdits {
     if (this.#last?.key === key) return this.#last;
-    this.#last = this.#edits.get(keyName(key)) ?? { key, isReplaced: false, fields: new Map() };
+    this.#last = this.#edits.get(keyName(key)) ?? { key, isReplaced: false, isEmptied: false, fields: new Map() };
     this.#edits.set(keyName(key), this.#last);
     return this.#last;
   }

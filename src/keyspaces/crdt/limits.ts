@@ -14,6 +14,12 @@ export const MAX_ELEMENTS_OF_COMMAND = 100_000;
 /** The client's node fetches a copy of each key of a command. */
 export const MAX_KEYS_OF_COMMAND = 100;
 
+/** A transaction reads each of its keys, and the client's node tracks each for its session. */
+export const MAX_KEYS_OF_TRANSACTION = 1_000;
+
+/** The records that one transaction may change: enough to replace the largest collection. */
+export const MAX_RECORDS_OF_TRANSACTION = 3 * MAX_FIELDS;
+
 /** The extra timeout for replicas to store and acknowledge `count` fields. */
 export function fieldsMs(count: number): number {
   return Math.floor(count / 10);
@@ -24,8 +30,9 @@ export function forwardedFieldsMs(count: number): number {
   return 2 * fieldsMs(count);
 }
 
-export function tooLittleMemory(bytes: number, limitBytes: number): string {
-  return `OOM the command needs about ${bytes} bytes of working memory, and this node has ${limitBytes}`;
+export function tooLittleMemory(bytes: number | undefined, limitBytes: number): string {
+  const amount = bytes === undefined ? 'more' : `about ${bytes} bytes of`;
+  return `OOM the command needs ${amount} working memory, and this node has ${limitBytes}`;
 }
 
 export const TOO_MANY_FIELDS = needsStrong(`a collection of more than ${MAX_FIELDS} elements`);

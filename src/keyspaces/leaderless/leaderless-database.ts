@@ -18,6 +18,7 @@ import type { Durability } from '../durability.ts';
 import type { Eviction } from '../eviction/eviction.ts';
 import type { KeyspacePolicy } from '../policy.ts';
 import { describeVersion } from '../stored-version.ts';
+import type { Transactions } from '../transactions/transactions.ts';
 import type { CatchUp } from './anti-entropy/catch-up.ts';
 import type { Hints } from './hinted-handoff/hints.ts';
 import type { Keyspace } from './keyspace/keyspace.ts';
@@ -44,6 +45,7 @@ export class LeaderlessDatabase implements KeyedDatabase {
   readonly policy: KeyspacePolicy;
   readonly durability: Durability;
   readonly collections: CrdtCollections;
+  readonly transactions: Transactions;
   readonly #keyspace: Keyspace;
   readonly #engine: EngineParts;
   readonly #clock: Clock;
@@ -53,6 +55,7 @@ export class LeaderlessDatabase implements KeyedDatabase {
     this.policy = keyspace.policy;
     this.durability = keyspace.durability;
     this.collections = keyspace.collections;
+    this.transactions = keyspace.transactions;
     this.#keyspace = keyspace;
     this.#engine = engine;
     this.#clock = engine.context.clock;
@@ -163,7 +166,10 @@ export class LeaderlessDatabase implements KeyedDatabase {
     const keyspace = this.#keyspace;
     if (state === undefined) return this.#engine.run(keyspace, operation, sink);
     const session = state.requirementOf(operation.slot, operation.key);
-    this.#engine.run(keyspace, { ...operation, session }, new SessionSink(keyspace, operation, state, sink));
+    const minimums =
+      operation.kind === 'transaction' && operation.keys.map(key => state.requirementOf(operation.slot, key).minimum);
+    const required = minimums ? { ...operation, session, minimums } : { ...operation, session };
+    this.#engine.run(keyspace, required, new SessionSink(keyspace, operation, state, sink));
   }
 
   describe(): ServerKeyspace {

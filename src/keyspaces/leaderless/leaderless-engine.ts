@@ -12,12 +12,13 @@ import type { OutcomeSink } from '../../storage/operations/outcome.ts';
 import { RecordStore } from '../../storage/record-store.ts';
 import { ConflictJournal } from '../../storage/records/conflict-journal.ts';
 import type { Engine, EngineMembership, NextEpoch, ReplicaRepair, Sharding, TransferProgress } from '../engine.ts';
-import type { EngineHost } from '../engine-host.ts';
+import type { EngineHost, TransactionHost } from '../engine-host.ts';
 import type { EngineGauges, ReplicationLag } from '../engine-stats.ts';
 import type { EngineStorage, StoragePorts } from '../engine-storage.ts';
 import { RecordEvictor } from '../eviction/record-evictor.ts';
 import type { KeyspacePolicy } from '../policy.ts';
 import { StoreMaintenance } from '../store-maintenance.ts';
+import { Transactions } from '../transactions/transactions.ts';
 import { MessageType } from '../wire/message-type.ts';
 import { RecordCodec } from '../wire/record-codec.ts';
 import { AntiEntropy, type AntiEntropyOptions } from './anti-entropy/anti-entropy.ts';
@@ -110,7 +111,7 @@ export class LeaderlessEngine implements Engine, EngineMembership, Sharding, Rep
   /** The placements of the next epoch, by N. Empty if the ring stays the same. */
   #prepared: { readonly next: NextEpoch; readonly placements: ReadonlyMap<number | 'all', Placement> } | undefined;
 
-  constructor(options: LeaderlessOptions, host: EngineHost, counters: ReplicationCounters) {
+  constructor(options: LeaderlessOptions, host: TransactionHost, counters: ReplicationCounters) {
     this.#host = host;
     const { clock, log } = host;
     this.keyspaces = makeKeyspaces(options, host);
@@ -124,9 +125,11 @@ export class LeaderlessEngine implements Engine, EngineMembership, Sharding, Rep
     this.fallback = new FallbackReplica(this.context, this.hints);
     this.catchUp = new CatchUp(this.context, (keyspace, peer) => this.antiEntropy.requestRound(keyspace, peer));
     this.firstOwners = new FirstOwners(this.context, host, this.catchUp, () => this.forwarder.routesChanged());
-    this.coordinator = new Coordinator(this.context, this, codecs.batches, (keyspace, operation, sink) =>
-      this.forwarder.forward(keyspace, operation, sink),
-    );
+    this.coordinator = new Coordinator(this.context, this.hints, codecs.batches, {
+      catchUp: this.catchUp,
+      firstOwners: this.firstOwners,
+      forward: (keyspace, operation, sink) => this.forwarder.forward(keyspace, operation, sink),
+    });
     this.forwarder = new Forwarder(this.context, this.coordinator, this.firstOwners, codecs.forward);
     const keyspaces = [...this.keyspaces.values()];
     this.#maintenance = keyspaces.map(keyspace => {
@@ -168,7 +171,10 @@ export class LeaderlessEngine implements Engine, EngineMembership, Sharding, Rep
     this.collector = new TombstoneCollector(this.context, this.collectingReplica, options.collector);
     this.replica = new Replica(this.context, codecs.batches, this.coordinator.replicator.relay, this.flushes);
     this.#router = new MessageRouter(codecs, this, this.#futureEpoch);
-    for (const keyspace of keyspaces) keyspace.evictor = this.#makeEvictor(keyspace);
+    for (const keyspace of keyspaces) {
+      keyspace.evictor = this.#makeEvictor(keyspace);
+      keyspace.transactions = new Transactions(keyspace, host);
+    }
     this.databases = new Map(keyspaces.map(keyspace => [keyspace.db, new LeaderlessDatabase(keyspace, this)]));
   }
 
@@ -488,6 +494,7 @@ export class LeaderlessEngine implements Engine, EngineMembership, Sharding, Rep
       soon: action => host.soon(action),
       sawEpoch: (from, epoch) => host.sawEpoch(from, epoch),
       sendBatched: (to, message) => batched.send(to, message),
+      sendTogether: action => batched.together(action),
       send: afterBatch((to, message) => host.send(to, message)),
       respond: afterBatch((to, message) => host.respond(to, message)),
       sendOrdered: afterBatch((to, message) => host.sendOrdered(to, message)),

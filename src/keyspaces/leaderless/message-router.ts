@@ -38,6 +38,7 @@ import type { FirstOwners } from './coordinator/first-owners.ts';
 import type { Forwarder } from './coordinator/forwarder.ts';
 import type { FallbackReplica } from './hinted-handoff/fallback-replica.ts';
 import type { HintReplay } from './hinted-handoff/hint-replay.ts';
+import type { ReplicationContext } from './keyspace/replication-context.ts';
 import type { FutureEpochQueue } from './replica/future-epoch-queue.ts';
 import type { Replica } from './replica/replica.ts';
 import type { CollectingReplica } from './tombstones/collecting-replica.ts';
@@ -66,6 +67,7 @@ export class Codecs {
 
 /** The components that receive data messages. */
 export interface Receivers {
+  readonly context: ReplicationContext;
   readonly replica: Replica;
   readonly coordinator: Coordinator;
   readonly forwarder: Forwarder;
@@ -214,11 +216,17 @@ export class MessageRouter {
 
   /** Writes are decoded in groups, so that the store can prefetch their keys. */
   #onBatchedWrites(from: Peer, parts: readonly Buffer[]): void {
-    const messages: Buffer[] = [];
+    const [messages, relayed]: [Buffer[], Buffer[]] = [[], []];
     for (const part of parts) {
       if (part[0] === MessageType.replicate) messages.push(part);
+      else if (part[0] === MessageType.relay) relayed.push(part);
       else this.receive(from, part);
     }
+    // They may be the records of a transaction.
+    if (relayed.length > 0)
+      this.#receivers.context.sendTogether(() => {
+        for (const part of relayed) this.receive(from, part);
+      });
     for (let at = 0; at < messages.length; at += MAX_EXPECTED) {
       const group = messages.slice(at, at + MAX_EXPECTED);
       const writes = group.map(message => this.#codecs.replica.decodeReplicate(readerOf(message, 1)));

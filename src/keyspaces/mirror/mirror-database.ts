@@ -1,6 +1,7 @@
 import { stampAt, wallMsOf } from '../../cluster/clocks/hybrid-clock.ts';
 import type { Peer } from '../../cluster/peers/peer.ts';
 import type { Unavailable } from '../../commands/core/context.ts';
+import type { SlotTransaction } from '../../commands/core/key-operation.ts';
 import { isWrite, type KeyCall, type KeyOperation } from '../../commands/core/key-operation.ts';
 import type { ServerKeyspace } from '../../commands/server-interfaces/keyspaces.ts';
 import type { ExplainSubject, ReplicaVersion } from '../../commands/server-interfaces/replication.ts';
@@ -18,17 +19,18 @@ import {
   WRITTEN,
 } from '../../storage/operations/outcome.ts';
 import { keysInSlot, pageOfKeys, sizesOf } from '../crdt/all-keys.ts';
-import type { CrdtCollections, SweepStep } from '../crdt/crdt-collections.ts';
+import type { CrdtCollections, Effect, SweepStep } from '../crdt/crdt-collections.ts';
 import type { Sweep } from '../crdt/expired-collections.ts';
 import { bytesAddedBy, deletionOf } from '../crdt/record-changes.ts';
 import { type ConvergenceResult, describeEmpty, type KeyedDatabase, NEEDS_PEERS } from '../database.ts';
 import type { Durability } from '../durability.ts';
 import type { NextEpoch } from '../engine.ts';
-import type { EngineHost } from '../engine-host.ts';
+import type { EngineHost, TransactionHost } from '../engine-host.ts';
 import { RecordEvictor } from '../eviction/record-evictor.ts';
 import type { KeyspacePolicy } from '../policy.ts';
 import { StoreMaintenance } from '../store-maintenance.ts';
 import { describeVersion } from '../stored-version.ts';
+import { Transactions } from '../transactions/transactions.ts';
 import { Comparison } from './comparison.ts';
 import { type DeltaLimits, deltaLimits, stagedBytesOf } from './delta-limits.ts';
 import { Departure } from './departure.ts';
@@ -38,6 +40,7 @@ import { MergeLock } from './merge-lock.ts';
 import type { MirrorMessage, MirrorMessages } from './messages.ts';
 import { MirrorKeyspace } from './mirror-keyspace.ts';
 import { MirrorSession } from './mirror-session.ts';
+import { withDeletionsOf } from './named-deletions.ts';
 import { Stability } from './stability.ts';
 import { StableTombstones } from './stable-tombstones.ts';
 import { WaitingOperations } from './waiting-operations.ts';
@@ -66,6 +69,7 @@ export class MirrorDatabase implements KeyedDatabase {
   readonly durability: Durability;
   readonly keyspace: MirrorKeyspace;
   readonly collections: CrdtCollections;
+  readonly transactions: Transactions;
   readonly gossip: Gossip;
   readonly digestCheck: DigestCheck;
   readonly departure: Departure;
@@ -84,7 +88,7 @@ export class MirrorDatabase implements KeyedDatabase {
   /** The least free memory that any other member has reported. */
   #minFreeBytesElsewhere = Number.POSITIVE_INFINITY;
 
-  constructor(policy: KeyspacePolicy, host: EngineHost, messages: MirrorMessages, options: MirrorOptions) {
+  constructor(policy: KeyspacePolicy, host: TransactionHost, messages: MirrorMessages, options: MirrorOptions) {
     this.policy = policy;
     this.#host = host;
     this.#messages = messages;
@@ -101,6 +105,7 @@ export class MirrorDatabase implements KeyedDatabase {
     this.#tombstones = new StableTombstones(this.keyspace, this.#stability, host.clock);
     const { store, collections, durability } = this.keyspace;
     this.collections = collections;
+    this.transactions = new Transactions(this.keyspace, host);
     const isSingleNode = (): boolean => this.#peers().length === 1;
     const placement = {
       get isSingleNode(): boolean {
@@ -278,22 +283,45 @@ export class MirrorDatabase implements KeyedDatabase {
     const refusal = isWrite(operation) ? this.#refusalOf(operation) : undefined;
     if (refusal !== undefined) sink.complete(refusal);
     else if (operation.kind === 'call') this.#call(operation, sink);
+    else if (operation.kind === 'transaction') this.#transact(operation, sink);
     else this.#acknowledge(this.keyspace.change(slot, key, operation.mutation), sink);
   }
 
   #call(operation: KeyCall, sink: OutcomeSink): void {
     const { outcome, changes, events } = this.keyspace.call(operation);
-    if (!operation.isWrite && changes.length === 0) return sink.complete(outcome);
-    // This may be the retry of a write that was applied but not acknowledged.
-    if (changes.length === 0) return this.#acknowledge(outcome, sink);
+    const publishing = this.#host.keyspaceEvents.publishingAfterCall(operation, events, sink);
+    this.#apply(operation, { outcome, changes }, publishing, () => this.collections.refused(operation.key));
+  }
+
+  #transact(operation: SlotTransaction, sink: OutcomeSink): void {
+    const { keyspace } = this;
+    const deletesMissing = !keyspace.hasTooManyTombstones;
+    const effect = this.transactions.run(operation, {
+      hasPeers: this.#peers().length > 1,
+      deletesMissing,
+      amend: ({ state, removedNames }, changes) =>
+        deletesMissing ? withDeletionsOf(removedNames, state, changes, keyspace) : changes,
+    });
+    this.#apply(operation, effect, effect.publishingTo(sink), effect.discard);
+  }
+
+  /** @param refused is called if the changes are not applied. */
+  #apply(
+    { slot, isWrite }: KeyCall | SlotTransaction,
+    { outcome, changes }: Pick<Effect, 'outcome' | 'changes'>,
+    sink: OutcomeSink,
+    refused: () => void,
+  ): void {
+    if (!isWrite && changes.length === 0) return sink.complete(outcome);
     const bytes = bytesAddedBy(changes);
     const refusal = bytes === undefined ? undefined : this.#outOfMemoryError(bytes);
     if (refusal !== undefined) {
-      this.collections.refused(operation.key);
+      refused();
       return sink.complete(refusal);
     }
-    this.keyspace.applyAll(operation.slot, changes);
-    this.#acknowledge(outcome, this.#host.keyspaceEvents.publishingAfterCall(operation, events, sink));
+    this.keyspace.applyAll(slot, changes);
+    // Even without changes: this may be the retry of a write that was applied but not acknowledged.
+    this.#acknowledge(outcome, sink);
   }
 
   /**

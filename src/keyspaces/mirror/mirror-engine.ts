@@ -4,7 +4,7 @@ import type { NodeName } from '../../lib/ports/outbox.ts';
 import { SLOT_COUNT } from '../../protocol/redis/slots.ts';
 import type { VoterCandidate } from '../../raft/host/voters.ts';
 import type { Engine, EngineMembership, NextEpoch, ReplicaRepair, TransferProgress } from '../engine.ts';
-import type { EngineHost } from '../engine-host.ts';
+import type { EngineHost, TransactionHost } from '../engine-host.ts';
 import type { EngineGauges, ReplicationLag } from '../engine-stats.ts';
 import type { EngineStorage, StoragePorts } from '../engine-storage.ts';
 import type { KeyspacePolicy } from '../policy.ts';
@@ -24,7 +24,7 @@ export class MirrorEngine implements Engine, EngineMembership, ReplicaRepair {
   readonly #messages: MirrorMessages;
   #topology: Topology;
 
-  constructor(policies: readonly KeyspacePolicy[], host: EngineHost, options: MirrorOptions) {
+  constructor(policies: readonly KeyspacePolicy[], host: TransactionHost, options: MirrorOptions) {
     this.#host = host;
     this.#topology = host.topology;
     this.#messages = new MirrorMessages(new RecordCodec(host.actors));

@@ -5,8 +5,10 @@ import { NO_RECORD } from '../../storage/record-store.ts';
 import type { StringsAndCollections } from '../crdt/all-keys.ts';
 import type { Effect } from '../crdt/crdt-collections.ts';
 import { idOfName } from '../crdt/field-names.ts';
+import type { KeyState } from '../crdt/field-records.ts';
 import { MAX_COLLECTION_KEY_BYTES } from '../crdt/limits.ts';
 import { namesDeletedBy } from '../crdt/named-fields.ts';
+import type { RecordChange } from '../crdt/record-changes.ts';
 
 /**
  * Makes `HDEL`, `SREM` and `ZREM` write a new tombstone for each named field that is missing, deleted or expired here.
@@ -19,17 +21,30 @@ export function withNamedDeletions(
   nowMs: number,
 ): Effect {
   const { outcome } = effect;
-  const names = call.isWrite && call.key.length <= MAX_COLLECTION_KEY_BYTES ? namesDeletedBy(call) : undefined;
+  const names = call.isWrite ? namesDeletedBy(call) : undefined;
   if (names === undefined || outcome.status !== 'replied' || isErrorReply(outcome.reply)) return effect;
-  const { store, collections } = keyspace;
-  const { records } = collections;
-  const { visible } = collections.stateOf(call.key, nowMs);
-  const changes = new Map(effect.changes.map(change => [idOfName(change.key), change]));
+  const state = keyspace.collections.stateOf(call.key, nowMs);
+  return { ...effect, changes: withDeletionsOf(names, state, effect.changes, keyspace) };
+}
+
+/** Like `withNamedDeletions`, for the changes of one key. A field that they write again is not deleted. */
+export function withDeletionsOf(
+  names: readonly Buffer[],
+  { key, visible }: KeyState,
+  changes: readonly RecordChange[],
+  { store, collections: { records } }: StringsAndCollections,
+): readonly RecordChange[] {
+  if (names.length === 0 || key.length > MAX_COLLECTION_KEY_BYTES) return changes;
+  const written = new Set(
+    changes.filter(({ mutation }) => mutation.kind !== 'expire').map(change => idOfName(change.key)),
+  );
+  const deletions = new Map<string, RecordChange>();
   for (const name of names) {
-    const key = fieldKeyOf(call.key, name);
-    const ref = records.find(key);
+    const fieldKey = fieldKeyOf(key, name);
+    const ref = records.find(fieldKey);
     const hasField = ref !== NO_RECORD && !store.records.isTombstone(ref) && records.isVisible({ name, ref }, visible);
-    if (!hasField) changes.set(idOfName(key), { key, mutation: { kind: 'delete' } });
+    if (!hasField && !written.has(idOfName(fieldKey)))
+      deletions.set(idOfName(fieldKey), { key: fieldKey, mutation: { kind: 'delete' } });
   }
-  return { ...effect, changes: [...changes.values()] };
+  return [...changes.filter(change => !deletions.has(idOfName(change.key))), ...deletions.values()];
 }

@@ -1,5 +1,5 @@
 import type { ActorIndex } from '../../cluster/clocks/actors.ts';
-import type { Call, KeyCall, KeyOperation } from '../../commands/core/key-operation.ts';
+import type { Call, KeyCall, KeyOperation, SlotTransaction, Transaction } from '../../commands/core/key-operation.ts';
 import { knownCommand } from '../../commands/execution/command-lookup.ts';
 import { type ByteReader, MalformedMessageError } from '../../lib/byte-reader.ts';
 import { ByteWriter } from '../../lib/byte-writer.ts';
@@ -8,7 +8,7 @@ import { parseUnits } from '../../protocol/redis/decimals.ts';
 import { slotOf } from '../../protocol/redis/slots.ts';
 import { DetachedValue } from '../../storage/operations/detached-value.ts';
 import type { ExpireCondition, Mutation } from '../../storage/operations/mutation.ts';
-import type { LiveValue, Outcome } from '../../storage/operations/outcome.ts';
+import type { AccessedKey, LiveValue, Outcome } from '../../storage/operations/outcome.ts';
 import { CRDT_TYPES, type CrdtType } from '../../storage/records/value-type.ts';
 import type { ActorCodec } from './actor-codec.ts';
 import { naturalOf, readNatural, readWord } from './checked-reads.ts';
@@ -80,6 +80,10 @@ const DELETE = 2;
 const EXPIRE = 3;
 const ADD = 4;
 const CALL = 5;
+const TRANSACTION = 6;
+
+/** The flags of a transaction. */
+const [IS_WRITE, IS_MULTI, NEEDS_FIRST_OWNER, HAS_CALLER, HAS_MINIMUMS] = [1, 2, 4, 8, 16];
 
 /** The code of a result: nothing, a string, or `COLLECTION` plus an index in `CRDT_TYPES`. */
 const [NOTHING, STRING, COLLECTION] = [0, 1, 2];
@@ -92,7 +96,7 @@ const KEEP_EXPIRY = -1;
 const RETURN_BEFORE = 1;
 const ADMITTED = 2;
 
-const OUTCOMES = ['read', 'written', 'unavailable', 'refused', 'declined', 'moved', 'replied'] as const;
+const OUTCOMES = ['read', 'written', 'unavailable', 'refused', 'declined', 'moved', 'replied', 'transacted'] as const;
 
 /** Encodes and decodes forwarded operations and their outcomes. Decoders start after the type byte. */
 export class ForwardMessages {
@@ -124,8 +128,11 @@ export class ForwardMessages {
       out.u32(operation.maxValueBytes);
       return this.#end(undefined);
     }
-    out.u8(operation.kind === 'call' ? CALL : mutationCode(operation.mutation));
+    out.u8(
+      operation.kind === 'write' ? mutationCode(operation.mutation) : operation.kind === 'call' ? CALL : TRANSACTION,
+    );
     out.u8(countCode(operation.readNeed));
+    if (operation.kind === 'transaction') return this.#endTransaction(operation);
     return operation.kind === 'call' ? this.#endCall(operation) : this.#endMutation(operation.mutation);
   }
 
@@ -158,6 +165,20 @@ export class ForwardMessages {
       const operation = { kind: 'call', db, slot, key, need, readNeed, ...readCall(input) } as const;
       return { id, actor, epoch, operation, isLong };
     }
+    if (code === TRANSACTION) {
+      const operation = {
+        kind: 'transaction',
+        db,
+        slot,
+        key,
+        need,
+        readNeed,
+        ...this.#readTransaction(input, db),
+      } as const;
+      if (operation.keys.some(each => slotOf(each) !== slot))
+        throw new MalformedMessageError('Cannot read a transaction: its keys have different slots');
+      return { id, actor, epoch, operation, isLong };
+    }
     const mutation = readMutation(code, input);
     return { id, actor, epoch, operation: { kind: 'write', db, slot, key, need, readNeed, mutation }, isLong };
   }
@@ -170,7 +191,14 @@ export class ForwardMessages {
       this.#seen.writeOptional(this.#out, outcome.seen.version);
     }
     const out = this.#begin(MessageType.forwardReply, id);
-    out.u8(OUTCOMES.indexOf(outcome.status));
+    // Only a session needs the other keys of a transaction.
+    const otherKeys = outcome.status === 'replied' && outcome.seen !== undefined ? outcome.otherKeys : undefined;
+    out.u8(OUTCOMES.indexOf(otherKeys === undefined ? outcome.status : 'transacted'));
+    if (otherKeys !== undefined) out.u32(otherKeys.length);
+    for (const { key, seen } of otherKeys ?? []) {
+      out.bytes(key);
+      this.#seen.writeOptional(out, seen?.version);
+    }
     switch (outcome.status) {
       case 'read':
         return this.#endLiveValue(outcome.found, maxValueBytes);
@@ -211,6 +239,14 @@ export class ForwardMessages {
       }
       case 'replied':
         return { id, outcome: { status: 'replied', expiryAtMs: readNatural(input, 'a time'), reply: input.rest() } };
+      case 'transacted': {
+        const readKey = (): AccessedKey => ({ key: input.bytes(), seen: { version: this.#seen.readOptional(input) } });
+        const otherKeys = Array.from({ length: input.count(4) }, readKey);
+        return {
+          id,
+          outcome: { status: 'replied', otherKeys, expiryAtMs: readNatural(input, 'a time'), reply: input.rest() },
+        };
+      }
       case 'unavailable':
         return { id, outcome: { status: 'unavailable', reason: input.text() } };
       case 'refused':
@@ -232,9 +268,50 @@ export class ForwardMessages {
     const out = this.#out;
     out.u8(isWrite ? 1 : 0);
     out.u8(protocol);
-    out.u32(args.length);
-    for (const argument of args) out.bytes(argument);
+    writeArguments(out, args);
     return { head: out.view(), body: undefined };
+  }
+
+  #endTransaction(transaction: SlotTransaction): Encoded {
+    const { isWrite, isMulti, needsFirstOwner, protocol, keys, minimums, commands, caller } = transaction;
+    const out = this.#out;
+    const flags = (isWrite ? IS_WRITE : 0) | (isMulti ? IS_MULTI : 0) | (needsFirstOwner ? NEEDS_FIRST_OWNER : 0);
+    out.u8(flags | (caller ? HAS_CALLER : 0) | (minimums ? HAS_MINIMUMS : 0));
+    out.u8(protocol);
+    writeArguments(out, keys);
+    for (const minimum of minimums ?? []) this.#seen.writeOptional(out, minimum);
+    if (caller !== undefined) {
+      out.f64(caller.clientId);
+      for (const text of [caller.user, caller.permissions, caller.renames ?? ''])
+        out.bytes(Buffer.from(text, 'latin1'));
+    }
+    out.u32(commands.length);
+    for (const args of commands) writeArguments(out, args);
+    return { head: out.view(), body: undefined };
+  }
+
+  #readTransaction(
+    input: ByteReader,
+    db: number,
+  ): Transaction & Pick<SlotTransaction, 'isWrite' | 'needsFirstOwner' | 'minimums'> {
+    const flags = input.u8();
+    const has = (flag: number): boolean => (flags & flag) !== 0;
+    const text = (): string => input.bytes().toString('latin1');
+    const protocol = input.u8() === 3 ? 3 : 2;
+    const keys = readArguments(input);
+    const minimums = has(HAS_MINIMUMS) && { minimums: keys.map(() => this.#seen.readOptional(input)) };
+    const caller = has(HAS_CALLER)
+      ? {
+          db,
+          clientId: readNatural(input, 'a client'),
+          user: text(),
+          permissions: text(),
+          renames: text() || undefined,
+        }
+      : undefined;
+    const commands = Array.from({ length: input.count(4) }, () => readArguments(input));
+    const [isWrite, isMulti, needsFirstOwner] = [has(IS_WRITE), has(IS_MULTI), has(NEEDS_FIRST_OWNER)];
+    return { isWrite, isMulti, needsFirstOwner, protocol, keys, caller, commands, ...minimums };
   }
 
   #endMutation(mutation: Mutation): Encoded {
@@ -336,9 +413,19 @@ function readNumber(input: ByteReader): string {
 function readCall(input: ByteReader): Call & Pick<KeyCall, 'isWrite'> {
   const isWrite = input.u8() === 1;
   const protocol = input.u8() === 3 ? 3 : 2;
-  const args = Array.from({ length: input.count(4) }, () => input.bytes());
-  if (args.length === 0) throw new MalformedMessageError('Cannot read a call: it has no command');
+  const args = readArguments(input);
   return { isWrite, protocol, command: knownCommand(args), args };
+}
+
+function writeArguments(out: ByteWriter, args: readonly Buffer[]): void {
+  out.u32(args.length);
+  for (const argument of args) out.bytes(argument);
+}
+
+function readArguments(input: ByteReader): readonly Buffer[] {
+  const args = Array.from({ length: input.count(4) }, () => input.bytes());
+  if (args.length === 0) throw new MalformedMessageError('Cannot read a call: it has no command or no key');
+  return args;
 }
 
 function readLiveValue(input: ByteReader): LiveValue | undefined {

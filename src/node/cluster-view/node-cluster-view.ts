@@ -1,7 +1,7 @@
 import { isLive } from '../../commands/cluster/cluster-slots.ts';
 import type { Connection } from '../../commands/core/connection.ts';
+import { CROSS_SLOT } from '../../commands/core/errors.ts';
 import type { ClusterEndpoint, ClusterView, Membership, ServerNode } from '../../commands/server-interfaces/cluster.ts';
-import { CROSS_SLOT } from '../../keyspaces/strong/shards/request-scope.ts';
 import type { Log } from '../../lib/ports/log.ts';
 import { type DatabaseRange, keyspaceWith, lastDbOf } from '../../protocol/redis/databases.ts';
 import { slotOf } from '../../protocol/redis/slots.ts';

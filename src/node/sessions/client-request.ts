@@ -1,5 +1,6 @@
+import type { Caller } from '../../commands/core/caller.ts';
 import type { RegisteredCommand } from '../../commands/core/registered-command.ts';
-import type { Caller, RequestSource, Selection, StrongRequest, WatchedKey } from '../../keyspaces/strong-request.ts';
+import type { RequestSource, Selection, StrongRequest, WatchedKey } from '../../keyspaces/strong-request.ts';
 import { isErrorReply } from '../../protocol/resp/encoded-reply.ts';
 import type { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
 import type { PendingReply, ReplyQueue } from './reply-queue.ts';

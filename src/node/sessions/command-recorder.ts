@@ -61,6 +61,17 @@ export class CommandRecorder implements ReplyTimer {
         tracking.clients.willRun(connection, table.lookupCall(call)!, call);
   }
 
+  /** Like `started`, for a queued command that an owner of its slot runs. `MONITOR` has shown it with its `EXEC`. */
+  ranInTransaction(command: RegisteredCommand, args: readonly Buffer[]): void {
+    const { connection } = this.#session;
+    const { accessTimes, counters, latencies, tracking } = this.#environment;
+    const latency = latencies.of(connection.selected.firstDb, command);
+    latency.add(latency.sampleMs);
+    counters.totalCommandsProcessed++;
+    accessTimes.record(command, args, connection.noTouch);
+    if (connection.tracking !== undefined) tracking.clients.willRun(connection, command, args);
+  }
+
   /** Records a completed command's latency, also in `SLOWLOG` if it was slow. */
   answered(args: readonly Buffer[], latency: CommandLatency, ms: number, replyBytes: number): void {
     const { clock, hotKeys, slowLog, spikes } = this.#environment;

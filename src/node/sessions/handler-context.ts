@@ -10,6 +10,7 @@ import type { ReplyQueue } from './reply-queue.ts';
 import type { SessionEnvironment } from './session-environment.ts';
 import type { SessionKeys } from './session-keys.ts';
 import { SessionSubscriptions } from './session-subscriptions.ts';
+import type { SlotTransactions } from './slot-transactions.ts';
 import { SplitTransaction } from './split-transaction.ts';
 import type { StrongSession } from './strong-session.ts';
 
@@ -20,6 +21,7 @@ interface SessionParts {
   readonly replies: ReplyQueue;
   readonly keys: SessionKeys;
   readonly strong: StrongSession;
+  readonly transactions: SlotTransactions;
   progressed(): void;
   /** Called when the steps of `exec` have become known. */
   continueExec(): void;
@@ -90,8 +92,7 @@ export class HandlerContext implements CommandContext {
 
   runQueued(commands: readonly (readonly Buffer[])[]): void {
     this.#parts.replies.current.array(commands.length);
-    this.exec = new QueuedCommands();
-    this.exec.start(commands);
+    this.exec = this.#parts.transactions.tryMulti(commands) ?? QueuedCommands.of(commands);
   }
 
   runSplit({ commands, isRead, mayGrow, isOnIndexes }: Transaction): void {

@@ -1,4 +1,5 @@
 import type { KeyOperation } from '../../commands/core/key-operation.ts';
+import { argumentCountOf } from '../../commands/core/key-operation.ts';
 import { namesFields } from '../../keyspaces/crdt/named-fields.ts';
 import type { KeyedDatabase } from '../../keyspaces/database.ts';
 import type { SessionState } from '../../keyspaces/session-state.ts';
@@ -162,6 +163,7 @@ class WindowedOperation implements OutcomeSink {
 function costOf({ collections }: KeyedDatabase, operation: KeyOperation, replyBytes: number): number {
   if (operation.kind === 'read') return Math.max(OPERATION_COST, Math.min(operation.maxValueBytes, replyBytes));
   if (operation.kind === 'write') return operation.mutation.returnBefore ? replyBytes : OPERATION_COST;
+  if (operation.kind === 'transaction') return replyBytes + ARGUMENT_COST * argumentCountOf(operation);
   const scanned = namesFields(operation) ? 0 : collections.fieldCount(operation.slot, operation.key);
   return replyBytes + ARGUMENT_COST * operation.args.length + SCANNED_FIELD_COST * scanned;
 }

@@ -11,6 +11,12 @@ export class QueuedCommands {
   #steps: Iterator<Step, void> | undefined;
   #next: Step | undefined;
 
+  static of(steps: Iterable<Step, void>): QueuedCommands {
+    const queued = new QueuedCommands();
+    queued.start(steps);
+    return queued;
+  }
+
   start(steps: Iterable<Step, void>): void {
     this.#steps = steps[Symbol.iterator]();
     this.#advance();

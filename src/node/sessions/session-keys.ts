@@ -184,7 +184,7 @@ export class SessionKeys implements CrdtKeys {
 
   /** As in `CommandContext`. */
   exists(key: Buffer, done: (result: boolean | string) => void): void {
-    this.#run(readOf(this.#selected, slotOf(key), key, 0), outcome =>
+    this.run(readOf(this.#selected, slotOf(key), key, 0), outcome =>
       done(outcome.status === 'read' ? outcome.found !== undefined : errorOf(outcome)),
     );
   }
@@ -201,7 +201,7 @@ export class SessionKeys implements CrdtKeys {
       if (read.run(from, to) || to === read.steps) pending.fill(reply => read.reply(reply));
       else this.pause(() => runFrom(read, to));
     };
-    this.#run(readOf(this.#selected, slotOf(key), key, ANY_LENGTH), outcome => {
+    this.run(readOf(this.#selected, slotOf(key), key, ANY_LENGTH), outcome => {
       if (outcome.status !== 'read') return pending.fill(reply => reply.error(errorOf(outcome)));
       const { found } = outcome;
       this.#counters.countRead(found);
@@ -312,7 +312,7 @@ export class SessionKeys implements CrdtKeys {
   }
 
   /** Runs one operation. Later commands on its slot wait until it completes. */
-  #run(operation: KeyOperation, done: (outcome: Outcome) => void): void {
+  run(operation: KeyOperation, done: (outcome: Outcome) => void): void {
     let reportsProgress = false;
     const complete = (outcome: Outcome): void => {
       this.#inFlight.remove(operation.slot);
@@ -326,7 +326,7 @@ export class SessionKeys implements CrdtKeys {
 
   #runForReply(operation: KeyOperation, write: (reply: ReplyWriter, outcome: Outcome) => void): void {
     const pending = this.#replies.defer();
-    this.#run(operation, outcome => this.#replies.fill(pending, write, outcome));
+    this.run(operation, outcome => this.#replies.fill(pending, write, outcome));
   }
 
   /** Runs several operations for one reply. If any fail, the reply is the first error. */

@@ -12,6 +12,7 @@ import type { OpenTransactions } from './open-transactions.ts';
 import { ReplyQueue } from './reply-queue.ts';
 import type { SessionEnvironment } from './session-environment.ts';
 import { SessionKeys } from './session-keys.ts';
+import { SlotTransactions } from './slot-transactions.ts';
 import { StrongSession } from './strong-session.ts';
 
 /** The limit on reply bytes buffered after a pending reply. Above it, the next command waits. */
@@ -23,7 +24,7 @@ const MAX_UNREAD_BYTES = 1024 * 1024;
  * Executes a connection's commands, and keeps their replies in order. It does no socket I/O. Its owner passes each
  * command to `execute`, calls `endPipeline` after the last, and sends `output`. After `onProgress` it calls `resume`.
  *
- *     execute → #start: is it valid? must it wait? → #run → its handler, `SessionKeys` or `StrongSession`
+ *     execute → #start: is it valid? must it wait? → #run → its handler, `SessionKeys`, `SlotTransactions` or `StrongSession`
  *        └────→ #join the run of the previous command
  */
 export class Session {
@@ -37,6 +38,7 @@ export class Session {
   readonly #replies: ReplyQueue;
   readonly #keys: SessionKeys;
   readonly #strong: StrongSession;
+  readonly #transactions: SlotTransactions;
   readonly #onProgress: () => void;
   /**
    * A reply written while its command executes is not reported as progress, since the caller of `execute` continues
@@ -63,15 +65,16 @@ export class Session {
     this.#replies = replies;
     this.#keys = new SessionKeys(connection.selected, replies, this.traffic.partialReplies, environment, onProgress);
     this.#strong = new StrongSession(connection, runner, replies, this.traffic, this.wake, server, workingMemory);
+    const continueExec = (): void => {
+      if (!this.#isExecuting) this.#runExec();
+    };
+    const parts = { connection, replies, keys: this.#keys, continueExec };
+    this.#transactions = new SlotTransactions(environment, { ...parts, recorder: this.recorder });
     this.context = new HandlerContext(environment, {
-      connection,
-      replies,
-      keys: this.#keys,
+      ...parts,
       strong: this.#strong,
+      transactions: this.#transactions,
       progressed: this.wake,
-      continueExec: () => {
-        if (!this.#isExecuting) this.#runExec();
-      },
     });
   }
 
@@ -244,8 +247,7 @@ export class Session {
     try {
       // The handler runs on every voter of a strong keyspace, on one replica of a CRDT collection, or here.
       if (command.runsInStateMachine && this.connection.selected.strong) this.#strong.openRequest(args, command);
-      else if (command.isOnFields) this.#keys.call(args, command);
-      else command.run(this.context);
+      else this.#runUnlessStrong(command, args);
     } catch (error) {
       this.#replies.failCurrent(this.recorder.failed(args, error));
     } finally {
@@ -257,6 +259,18 @@ export class Session {
     if (!isTimed) return latency.add(latency.sampleMs);
     latency.sampleMs = clock.monotonicMs() - sinceMs;
     this.recorder.answered(args, latency, latency.sampleMs, deferral === undefined ? this.#replies.currentBytes : 0);
+  }
+
+  #runUnlessStrong(command: RegisteredCommand, args: readonly Buffer[]): void {
+    const { context } = this;
+    if (command.inSlotTransaction === 'only') return this.#transactions.run(args);
+    // The steps of a transaction that has turned out too large are not tried again.
+    if (command.isWrite && !command.hasOneKey && command.inSlotTransaction === 'also' && !context.isInExec) {
+      context.exec = this.#transactions.tryWrite(command, args);
+      if (context.isInExec) return;
+    }
+    if (command.isOnFields) this.#keys.call(args, command);
+    else command.run(context);
   }
 
   #submitOpenRequest(): void {
@@ -324,6 +338,8 @@ export class Session {
     if (!this.#keys.hasInFlight) return false;
     if (this.recorder.hasFailed) return this.#replies.length > 0;
     if (this.#keys.isSaturated || command.definition.waitsForAll === true) return true;
+    if (command.isOnScripts) return this.#transactions.mustWait([this.context.args]);
+    if (command.fullName === 'exec') return this.#transactions.mustWait(this.connection.transaction?.commands ?? []);
     return command.keyIndexes(this.context.args).some(index => this.#keys.mustWait(this.context.args[index]!));
   }
 

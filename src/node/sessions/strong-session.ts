@@ -1,4 +1,5 @@
 import type { Blocking } from '../../commands/core/blocking.ts';
+import type { Caller } from '../../commands/core/caller.ts';
 import type { Transaction } from '../../commands/core/connection.ts';
 import type { StrongTransactions } from '../../commands/core/context.ts';
 import { WATCHED_ELSEWHERE } from '../../commands/core/errors.ts';
@@ -10,7 +11,6 @@ import {
   ABANDONED,
   argumentsIn,
   bytesOf,
-  type Caller,
   lengthOf,
   type Request,
   type RequestSource,

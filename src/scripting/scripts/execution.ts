@@ -163,6 +163,11 @@ export class Execution {
     return (1 - this.#steps / limit) * (limit / entry) + this.#shortRunSteps / entry;
   }
 
+  /** Whether the current request has used all its steps. */
+  get isExhausted(): boolean {
+    return this.#steps <= 0;
+  }
+
   /** See `RequestMode.isLocal`. */
   get isLocal(): boolean {
     return this.#mode.isLocal;

@@ -15,7 +15,7 @@ const SHA_LENGTH = 40;
 /** A large source is compiled twice, each time into Lua's memory and an image of that, beside the request's own copies. */
 const SOURCE_COPIES = 12;
 
-/** `EVAL` and `SCRIPT`, as the replicas of a strong keyspace execute them. */
+/** `EVAL` and `SCRIPT`, as the replicas of a keyspace execute them. */
 export class Scripts implements ScriptAccess {
   readonly #keys: CommandKeys;
   readonly #cache: ScriptCache;

@@ -34,7 +34,13 @@ export type Outcome =
   /** `applied`: the condition held. `before`: the previous live value, if the operation had to read it. */
   | ({ readonly status: 'written'; readonly applied: boolean; readonly before: LiveValue | undefined } & OfSession)
   /** For a call: the encoded reply, which may be an error, and the key's previous expiry. */
-  | ({ readonly status: 'replied'; readonly reply: Buffer; readonly expiryAtMs: number } & OfSession)
+  | ({
+      readonly status: 'replied';
+      readonly reply: Buffer;
+      readonly expiryAtMs: number;
+      /** For a transaction: the keys that it has accessed besides the first. */
+      readonly otherKeys?: readonly AccessedKey[];
+    } & OfSession)
   /** Too few replicas responded. A write may still take effect later. */
   | { readonly status: 'unavailable'; readonly reason: string }
   /** Nothing was done. `error` is a complete RESP error with its code. */
@@ -45,6 +51,10 @@ interface OfSession {
    * The version that the client's session has now seen, or that there is no record. Set only for a forwarded operation.
    */
   readonly seen?: { readonly version: SeenVersion | undefined };
+}
+
+export interface AccessedKey extends OfSession {
+  readonly key: Uint8Array;
 }
 
 export type Failure = Extract<Outcome, { status: 'unavailable' | 'refused' }>;

@@ -6,8 +6,9 @@ import type { ClusterMember } from '../../../src/cluster/topology/cluster.ts';
 import { allMembers, bootstrapTopology, type Topology } from '../../../src/cluster/topology/topology.ts';
 import { RETHROW } from '../../../src/commands/core/command-failures.ts';
 import { ANY_LENGTH } from '../../../src/commands/core/key-operation.ts';
+import { LUA_MODULE } from '../../../src/io/package/lua-module.ts';
 import { Durability, type FlushPort } from '../../../src/keyspaces/durability.ts';
-import type { NodeHost } from '../../../src/keyspaces/engine-host.ts';
+import type { ClusterHost, TransactionHost } from '../../../src/keyspaces/engine-host.ts';
 import { KeyspaceEvents } from '../../../src/keyspaces/keyspace-events.ts';
 import { ReplicationCounters } from '../../../src/keyspaces/leaderless/keyspace/counters.ts';
 import type { Keyspace } from '../../../src/keyspaces/leaderless/keyspace/keyspace.ts';
@@ -23,6 +24,7 @@ import { WorkingMemory } from '../../../src/lib/working-memory.ts';
 import { Cluster, type ClusterPorts } from '../../../src/node/cluster.ts';
 import type { NodeOptions } from '../../../src/node/node-options.ts';
 import { slotOf } from '../../../src/protocol/redis/slots.ts';
+import { ScriptCache } from '../../../src/scripting/scripts/script-cache.ts';
 import { bytesOf } from '../../../src/storage/operations/detached-value.ts';
 import type { Mutation } from '../../../src/storage/operations/mutation.ts';
 import type { Outcome } from '../../../src/storage/operations/outcome.ts';
@@ -484,7 +486,13 @@ export class TestNetwork {
       rings: RINGS,
       stamps: new HybridClock(),
     };
-    const host: NodeHost = {
+    const host: Omit<TransactionHost, keyof ClusterHost> = {
+      lua: LUA_MODULE,
+      scripts: new ScriptCache(),
+      publish: () => {},
+      calledByScript: () => {},
+      countReads: () => {},
+      refused: () => {},
       clock: guard,
       random: new SeededRandom(this.#starts),
       stamps: ports.stamps,

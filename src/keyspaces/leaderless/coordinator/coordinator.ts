@@ -7,7 +7,6 @@ import {
   type WriteOperation,
 } from '../../../commands/core/key-operation.ts';
 import { nodeOfActor } from '../../../lib/identifier.ts';
-import type { ReplicaCount } from '../../../lib/replica-count.ts';
 import { DetachedValue } from '../../../storage/operations/detached-value.ts';
 import { TOO_MANY_COUNTER_ACTORS } from '../../../storage/operations/increment.ts';
 import {
@@ -27,23 +26,19 @@ import { NO_SUCH_DUMP } from '../../crdt/paged-dumps.ts';
 import { deletionOf, type RecordChange } from '../../crdt/record-changes.ts';
 import { withDefaultExpiry } from '../../eviction/default-ttl.ts';
 import type { BatchMessages } from '../../wire/batch-messages.ts';
-import type { CatchUp } from '../anti-entropy/catch-up.ts';
 import type { Hints } from '../hinted-handoff/hints.ts';
 import { SloppyQuorum } from '../hinted-handoff/sloppy-quorum.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import type { ReplicationContext } from '../keyspace/replication-context.ts';
 import { BulkWrites, LARGE_WRITE_RECORDS, UNKNOWN_RECORDS } from './bulk-writes.ts';
-import type { FirstOwners } from './first-owners.ts';
+import { type DecisionParts, Decisions, type ForwardOperation } from './decisions.ts';
 import { heldTotals } from './overwrites.ts';
-import type { KeyRead, ReadContinuation } from './pending-read.ts';
+import type { ReadContinuation } from './pending-read.ts';
 import { MOVED, type ReadResult } from './pending-read.ts';
 import { failureOf, ReadCoordinator } from './read-coordinator.ts';
-import type { ReadPurpose } from './read-quorum.ts';
 import { Replicator } from './replicator.ts';
+import { TransactionCoordinator } from './transaction-coordinator.ts';
 import { type DeleteHiddenFields, WriteCoordinator } from './write-coordinator.ts';
-
-/** Forwards an operation that has had no effect yet to a node that may run it. */
-export type ForwardOperation = (keyspace: Keyspace, operation: KeyOperation, sink: OutcomeSink) => void;
 
 /**
  * Coordinates client operations on keys that this node is a replica of. The one exception is a sloppy keyspace: while
@@ -56,27 +51,15 @@ export class Coordinator {
 
   readonly #context: ReplicationContext;
   readonly #hints: Hints;
-  readonly #catchUp: CatchUp;
-  readonly #firstOwners: FirstOwners;
   readonly #forward: ForwardOperation;
   readonly #bulk: BulkWrites;
+  readonly #decisions: Decisions;
+  readonly #transactions: TransactionCoordinator;
 
-  /** @param forward takes over an operation whose slot moves to another coordinator before it has had any effect. */
-  constructor(
-    context: ReplicationContext,
-    {
-      hints,
-      catchUp,
-      firstOwners,
-    }: { readonly hints: Hints; readonly catchUp: CatchUp; readonly firstOwners: FirstOwners },
-    batchMessages: BatchMessages,
-    forward: ForwardOperation,
-  ) {
-    this.#firstOwners = firstOwners;
+  constructor(context: ReplicationContext, hints: Hints, batchMessages: BatchMessages, parts: DecisionParts) {
     this.#context = context;
     this.#hints = hints;
-    this.#catchUp = catchUp;
-    this.#forward = forward;
+    this.#forward = parts.forward;
     this.replicator = new Replicator(context, hints);
     this.writes = new WriteCoordinator(
       context,
@@ -87,6 +70,8 @@ export class Coordinator {
     );
     this.reads = new ReadCoordinator(context, this.writes, batchMessages);
     this.#bulk = new BulkWrites(context, this.writes);
+    this.#decisions = new Decisions(parts, this.reads, this.#bulk);
+    this.#transactions = new TransactionCoordinator(context, this.#decisions, this.writes, this.#bulk);
   }
 
   run(keyspace: Keyspace, operation: KeyOperation, sink: OutcomeSink): void {
@@ -101,55 +86,23 @@ export class Coordinator {
       this.reads.readFor(keyspace, operation, sink, () => this.#forward(keyspace, operation, sink));
     } else if (operation.kind === 'call') {
       this.#call(keyspace, operation, sink);
-    } else if (this.#mustRead(keyspace, operation)) {
+    } else if (operation.kind === 'transaction') {
+      this.#transactions.run(keyspace, operation, sink);
+    } else if (
+      needsRead(operation.mutation) ||
+      overwritesCounter(keyspace, operation) ||
+      this.#decisions.delaysBlindWrite(keyspace, operation)
+    ) {
       this.#readThenWrite(keyspace, operation, sink);
     } else {
-      this.#throttle(keyspace, operation, keyspace.collections.fieldCount(operation.slot, operation.key), sink, () =>
-        this.#write(keyspace, operation, operation.mutation, undefined, WRITTEN, sink),
+      this.#decisions.throttle(
+        keyspace,
+        operation,
+        keyspace.collections.fieldCount(operation.slot, operation.key),
+        sink,
+        () => this.#write(keyspace, operation, operation.mutation, undefined, WRITTEN, sink),
       );
     }
-  }
-
-  #mustRead(keyspace: Keyspace, operation: WriteOperation): boolean {
-    if (needsRead(operation.mutation) || overwritesCounter(keyspace, operation)) return true;
-    return !readsQuorum(keyspace, operation.readNeed) && this.#catchUp.delaysBlindWrites(keyspace, operation.slot);
-  }
-
-  /** Whether this node is still the one to coordinate the operation, after it has had to wait. */
-  #mayDecide(keyspace: Keyspace, operation: KeyOperation): boolean {
-    const { here } = this.#context;
-    return (
-      keyspace.placement.ownsSlot(operation.slot) && (this.#firstOwners.routeOf(keyspace, operation) ?? here) === here
-    );
-  }
-
-  /** The read that a write depends on. While this node may lack acknowledged writes, it waits for the other owners. */
-  #readToDecide(keyspace: Keyspace, request: KeyRead, purpose: ReadPurpose, done: ReadContinuation): void {
-    const owners = readsQuorum(keyspace, request.need) ? 'none' : this.#catchUp.ownersToRead(keyspace, request.slot);
-    const isWidened = owners === 'all' && request.need === 'local-one';
-    this.reads.read(
-      keyspace,
-      isWidened ? { ...request, need: 'one' } : request,
-      owners === 'none' ? purpose : 'newest',
-      done,
-    );
-  }
-
-  /**
-   * Calls `proceed` when the throttle admits a write of this many records. If the slot has moved away by then, the
-   * local records may be stale, and the operation is forwarded.
-   */
-  #throttle(
-    keyspace: Keyspace,
-    operation: KeyOperation,
-    records: number,
-    sink: OutcomeSink,
-    proceed: () => void,
-  ): void {
-    this.#bulk.run(records, sink, () => {
-      if (this.#mayDecide(keyspace, operation)) proceed();
-      else this.#forward(keyspace, operation, sink);
-    });
   }
 
   /** Reads the key with the connection's R, and then runs the command atomically on the local fields. */
@@ -157,7 +110,7 @@ export class Coordinator {
     const { slot, key, readNeed, session } = operation;
     const request = { slot, key, need: readNeed, session, fields: operation };
     const done: ReadContinuation = result => {
-      if (!this.#mayDecide(keyspace, operation)) return this.#forward(keyspace, operation, sink);
+      if (this.#decisions.hasMoved(keyspace, operation, sink)) return;
       if (result.status !== 'found') return sink.complete(failureOf(result));
       const isForwarded = sink.extendDeadline !== undefined;
       const call = (): void => this.#callLocally(keyspace, operation, sink, isForwarded);
@@ -166,10 +119,10 @@ export class Coordinator {
         operation.isWrite &&
         this.#bulk.isBusy &&
         Math.max(operation.args.length, keyspace.collections.fieldCount(slot, key)) >= LARGE_WRITE_RECORDS;
-      if (mayBeLarge && !isForwarded) this.#throttle(keyspace, operation, UNKNOWN_RECORDS, sink, call);
+      if (mayBeLarge && !isForwarded) this.#decisions.throttle(keyspace, operation, UNKNOWN_RECORDS, sink, call);
       else call();
     };
-    if (operation.isWrite) this.#readToDecide(keyspace, request, 'value', done);
+    if (operation.isWrite) this.#decisions.read(keyspace, request, 'value', done);
     else this.reads.read(keyspace, request, 'value', done);
   }
 
@@ -192,7 +145,7 @@ export class Coordinator {
     );
     if (mayExtend && changes.length >= args.length + LARGE_WRITE_RECORDS) {
       collections.refused(key);
-      return this.#throttle(keyspace, operation, changes.length, sink, () =>
+      return this.#decisions.throttle(keyspace, operation, changes.length, sink, () =>
         this.#callLocally(keyspace, operation, sink, false),
       );
     }
@@ -220,7 +173,7 @@ export class Coordinator {
     const { collections } = keyspace;
     if (!collections.has(slot, key)) return this.#writeString(keyspace, operation, mutation, before, outcome, sink);
     const { clock, stamps } = this.#context;
-    const repeats = mustRepeatDeletions(keyspace, operation);
+    const repeats = mutation.kind === 'delete' && this.#decisions.mustRepeatDeletions(keyspace, operation);
     const error = repeats
       ? collections.refusalOfDeletions(collections.records.index!.statsOf(key)!.records)
       : undefined;
@@ -353,13 +306,15 @@ export class Coordinator {
     const fields = keepsFields ? undefined : 'all';
     // The read is slow too if a replica lacks many of the fields.
     if (!keepsFields) sink.extendDeadline?.(forwardedFieldsMs(keyspace.collections.fieldCount(slot, key)));
-    this.#readToDecide(keyspace, { slot, key, need: readNeed, session, fields }, purpose, result => {
+    this.#decisions.read(keyspace, { slot, key, need: readNeed, session, fields }, purpose, result => {
       // If the slot moved away during the read or its blocking repair, the local record may be stale.
-      if (!this.#mayDecide(keyspace, operation)) return this.#forward(keyspace, operation, sink);
+      if (this.#decisions.hasMoved(keyspace, operation, sink)) return;
       const mayProceed = result.status === 'found' || (keyspace.policy.sloppy && needsNoReplica(operation));
       if (!mayProceed) return sink.complete(failureOf(result));
       const records = keepsFields ? 0 : keyspace.collections.fieldCount(slot, key);
-      this.#throttle(keyspace, operation, records, sink, () => this.#checkThenWrite(keyspace, operation, result, sink));
+      this.#decisions.throttle(keyspace, operation, records, sink, () =>
+        this.#checkThenWrite(keyspace, operation, result, sink),
+      );
     });
   }
 
@@ -395,21 +350,7 @@ export class Coordinator {
   }
 }
 
-/** Whether a read at this level finds every acknowledged write, whatever this node has missed. */
-function readsQuorum({ policy, placement }: Keyspace, level: ReplicaCount): boolean {
-  return policy.policy === 'quorum' && placement.needOf(level) > 1;
-}
-
 /** Whether a plain `SET` must read first, to observe the increments that this node has missed (`overwrites.ts`). */
 function overwritesCounter(keyspace: Keyspace, { slot, key, need }: WriteOperation): boolean {
   return heldTotals(keyspace, slot, key) !== undefined && keyspace.placement.needOf(need) > 1;
-}
-
-/**
- * Whether a DEL must rewrite the local field tombstones, which may be under-replicated. Blocking read repair at R ≥ W
- * has already spread them far enough.
- */
-function mustRepeatDeletions({ policy, placement }: Keyspace, { mutation, need, readNeed }: WriteOperation): boolean {
-  const repaired = policy.readRepair === 'blocking' ? placement.needOf(readNeed) : 1;
-  return mutation.kind === 'delete' && placement.needOf(need) > repaired;
 }

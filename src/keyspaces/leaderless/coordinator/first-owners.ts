@@ -67,7 +67,9 @@ export class FirstOwners {
   }
 
   routeOf(keyspace: Keyspace, operation: KeyOperation): Route {
-    const isRouted = keyspace.policy.coordinator === 'first' && isWrite(operation);
+    const isRouted =
+      (keyspace.policy.coordinator === 'first' && isWrite(operation)) ||
+      (operation.kind === 'transaction' && operation.needsFirstOwner);
     return isRouted ? this.firstOwnerOf(keyspace, operation.slot) : undefined;
   }
 

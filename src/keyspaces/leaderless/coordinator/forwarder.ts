@@ -2,6 +2,7 @@ import { MIN_HEDGE_DELAY_MS } from '../../../cluster/peers/latency.ts';
 import { maxRoundTripMs, type Peer } from '../../../cluster/peers/peer.ts';
 import {
   ANY_LENGTH,
+  argumentCountOf,
   isAtLocalLevel,
   isWrite,
   type KeyOperation,
@@ -214,15 +215,21 @@ export class Forwarder {
   #replyWithSeen({ db, slot, key }: KeyOperation, outcome: Outcome, reply: (outcome: Outcome) => void): void {
     if (isFailure(outcome) || outcome.seen !== undefined) return reply(outcome);
     const keyspace = this.#context.keyspaces.get(db)!;
-    const version = versionSeenHere(this.#context, keyspace, slot, key) ?? keyspace.lastFlush.seen;
-    // The session need not track a version that all owners have.
-    const isSynced = version !== undefined && version.expiryStamp <= keyspace.syncWatermark.upTo;
-    if (isSynced || version?.fields === undefined)
-      return reply({ ...outcome, seen: { version: isSynced ? undefined : version } });
     const { fieldAcks } = this.#coordinator.writes;
-    const confirm = (): void => reply({ ...outcome, seen: { version: fieldAcks.confirm(keyspace, slot, version) } });
+    const others = outcome.status === 'replied' ? outcome.otherKeys : undefined;
+    const versions = [{ key }, ...(others ?? [])].map(each => {
+      const version = versionSeenHere(this.#context, keyspace, slot, each.key) ?? keyspace.lastFlush.seen;
+      // The session need not track a version that all owners have.
+      return version !== undefined && version.expiryStamp > keyspace.syncWatermark.upTo ? version : undefined;
+    });
+    const confirm = (): void => {
+      const seen = versions.map(version => ({ version: version && fieldAcks.confirm(keyspace, slot, version) }));
+      const otherKeys = others?.map((other, i) => ({ key: other.key, seen: seen[i + 1]! }));
+      reply({ ...outcome, seen: seen[0]!, ...(otherKeys && { otherKeys }) });
+    };
     // A string that hid the fields may have expired since the read. Its value is valid only during this call.
-    if (outcome.status === 'read' && outcome.found !== undefined && outcome.found.type === undefined) confirm();
+    const isString = outcome.status === 'read' && outcome.found !== undefined && outcome.found.type === undefined;
+    if (isString || versions.every(version => version?.fields === undefined)) confirm();
     else fieldAcks.whenResponded(keyspace, slot, confirm);
   }
 
@@ -511,10 +518,6 @@ function scoreOf(peer: Peer, isFallback: boolean, needsClock: boolean): number {
   return (peer.isResponsive ? 2 : 0) + (peer.linked && !peer.rebuilding && !peer.isUnwilling ? 1 : 0);
 }
 
-function argumentCountOf(operation: KeyOperation): number {
-  return operation.kind === 'call' ? operation.args.length : 0;
-}
-
 function lengthOf(outcome: Outcome): number {
   if (outcome.status === 'replied') return outcome.reply.length;
   if (outcome.status === 'read') return outcome.found?.length ?? 0;
@@ -524,5 +527,5 @@ function lengthOf(outcome: Outcome): number {
 /** The maximum length of a value in the reply. */
 function maxReplyBytesOf(operation: KeyOperation): number {
   if (operation.kind === 'read') return operation.maxValueBytes;
-  return operation.kind === 'call' || operation.mutation.returnBefore === true ? ANY_LENGTH : 0;
+  return operation.kind !== 'write' || operation.mutation.returnBefore === true ? ANY_LENGTH : 0;
 }

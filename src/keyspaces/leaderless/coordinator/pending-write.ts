@@ -56,7 +56,8 @@ export class PendingWrite {
     this.outcome = outcome;
     this.sink = sink;
     this.attempt = attempt;
-    this.#isBlind = mutation?.kind === 'set' && !needsRead(mutation) && attempt.record.counter === undefined;
+    this.#isBlind =
+      mutation?.kind === 'set' && !mutation.isFinal && !needsRead(mutation) && attempt.record.counter === undefined;
   }
 
   /**

@@ -101,7 +101,8 @@ export class WriteCoordinator {
   }
 
   /**
-   * Writes the records that one command changes, all or none. Each is replicated like a key of its own. The sink gets
+   * Writes the records that one command changes, all or none. Each is replicated like a key of its own, but those of a
+   * transaction in one message. The sink gets
    * `outcome` when `need` replicas have each of them, or else the first failure.
    *
    * @param refused is called before the sink if none is written.
@@ -124,7 +125,8 @@ export class WriteCoordinator {
       refused?.();
       return sink.complete(refusal);
     }
-    let left = changes.length;
+    // One more, so that the sink is called after the last record has been sent.
+    let left = changes.length + 1;
     let failure: Outcome | undefined;
     const each: OutcomeSink = {
       complete: written => {
@@ -134,7 +136,12 @@ export class WriteCoordinator {
       ...(sink.extendDeadline && { extendDeadline: (ms: number) => sink.extendDeadline!(ms) }),
     };
     const extraMs = fieldsMs(changes.length);
-    for (const { key, mutation } of changes) this.#write(keyspace, slot, key, mutation, need, WRITTEN, each, extraMs);
+    const write = (): void => {
+      for (const { key, mutation } of changes) this.#write(keyspace, slot, key, mutation, need, WRITTEN, each, extraMs);
+    };
+    if (last.mutation.isFinal && changes.length > 1) this.#context.sendTogether(write);
+    else write();
+    each.complete(WRITTEN);
   }
 
   /** @param extraMs extra timeout for the records that are written together with this one. */

@@ -10,7 +10,7 @@ const MAX_BYTES = 16_384;
 const MAX_PART_BYTES = 2_048;
 
 interface Link {
-  readonly writer: BatchedWritesWriter;
+  writer: BatchedWritesWriter;
   /** Whether the link has accepted a write in this event-loop iteration, and rejected nothing since. */
   isOpen: boolean;
 }
@@ -24,6 +24,8 @@ export class BatchedWrites {
   readonly #refused: (peer: Peer) => void;
   readonly #links = new Map<Peer, Link>();
   #isFlushScheduled = false;
+  /** The peers that the current call of `together` has messages for. */
+  #group: Set<Peer> | undefined;
 
   /** @param refused is called when the link rejects messages for which `send` has returned true. */
   constructor(host: Pick<EngineHost, 'send' | 'soon' | 'supports'>, refused: (peer: Peer) => void) {
@@ -35,6 +37,12 @@ export class BatchedWrites {
   send(to: Peer, message: Encoded): boolean {
     const link = this.#links.get(to) ?? this.#addLink(to);
     const { head, body } = message;
+    if (this.#group !== undefined) {
+      if (!to.linked) return false;
+      link.writer.add(body === undefined ? head : Buffer.concat([head, body]));
+      this.#group.add(to);
+      return true;
+    }
     if (link.isOpen && body === undefined && head.length <= MAX_PART_BYTES) {
       link.writer.add(head);
       if (link.writer.byteLength >= MAX_BYTES) this.flush(to);
@@ -48,6 +56,23 @@ export class BatchedWrites {
       this.#host.soon(this.#flushAll);
     }
     return isSent;
+  }
+
+  /** Puts all that the action sends into one message per peer, however long. A `flush` divides them. */
+  together(action: () => void): void {
+    const group = new Set<Peer>();
+    this.#group = group;
+    try {
+      action();
+    } finally {
+      this.#group = undefined;
+    }
+    for (const peer of group) {
+      const link = this.#links.get(peer)!;
+      const isLong = link.writer.byteLength >= MAX_BYTES;
+      if (isLong || !link.isOpen) this.flush(peer);
+      if (isLong) link.writer = new BatchedWritesWriter();
+    }
   }
 
   /** Call this before any other message to the peer, which must not overtake these: a delivery barrier relies on that. */

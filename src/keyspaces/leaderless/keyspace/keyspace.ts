@@ -18,6 +18,7 @@ import type { Completeness } from '../../engine-storage.ts';
 import type { RecordEvictor } from '../../eviction/record-evictor.ts';
 import type { KeyspacePolicy } from '../../policy.ts';
 import { hasTooManyTombstones } from '../../tombstone-limit.ts';
+import type { Transactions } from '../../transactions/transactions.ts';
 import { CollectedTombstones } from './collected-tombstones.ts';
 import { EarlierTotals } from './earlier-totals.ts';
 import { LastFlush } from './last-flush.ts';
@@ -86,8 +87,9 @@ export class Keyspace {
   readonly lastFlush = new LastFlush();
   /** Decides which of this node's responses wait for its disk. */
   readonly durability: Durability;
-  /** The engine sets it at once. */
+  /** The engine sets these at once. */
   evictor!: RecordEvictor;
+  transactions!: Transactions;
   #placement: Placement;
   /** How complete the data of the rebuilding slots was; undefined if more than the tail was missing. */
   #found: Completeness | undefined;

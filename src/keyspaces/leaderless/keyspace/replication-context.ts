@@ -75,6 +75,8 @@ export interface ReplicationContext {
   send(to: Peer, message: Encoded): boolean;
   /** Like `send`, for a write or its acknowledgement. Batched per event-loop iteration. */
   sendBatched(to: Peer, message: Encoded): boolean;
+  /** What the action passes to `sendBatched` reaches each peer in one message, which that merges in one step. */
+  sendTogether(action: () => void): void;
   /** Like `send`, for replies to forwarded operations. Also reaches members that have just left. */
   respond(to: Peer, message: Encoded): boolean;
   /** Like `send`, but delivered after everything sent to this peer before. */

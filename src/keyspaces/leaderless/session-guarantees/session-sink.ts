@@ -22,13 +22,14 @@ export class SessionSink implements OutcomeSink {
   }
 
   complete(outcome: Outcome): void {
-    if (!isFailure(outcome)) this.#record(outcome.seen);
+    if (!isFailure(outcome)) this.#record(this.#operation.key, outcome.seen);
+    if (outcome.status === 'replied') for (const { key, seen } of outcome.otherKeys ?? []) this.#record(key, seen);
     this.#sink.complete(outcome);
   }
 
   /** @param elsewhere the version that a remote coordinator reported; undefined if this node ran the operation. */
-  #record(elsewhere: { readonly version: SeenVersion | undefined } | undefined): void {
-    const { slot, key } = this.#operation;
+  #record(key: Uint8Array, elsewhere: { readonly version: SeenVersion | undefined } | undefined): void {
+    const { slot } = this.#operation;
     const hash = this.#keyspace.store.hashOf(key);
     if (elsewhere !== undefined) {
       this.#session.servedElsewhere(slot, hash);

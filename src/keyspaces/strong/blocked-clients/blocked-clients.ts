@@ -1,9 +1,9 @@
+import { CROSS_SLOT } from '../../../commands/core/errors.ts';
 import { assert } from '../../../lib/assert.ts';
 import { slotOf } from '../../../protocol/redis/slots.ts';
 import { errorIn, errorReply, isErrorReply, isNullReply, stringsIn } from '../../../protocol/resp/encoded-reply.ts';
 import type { BlockedRequest, BlockingRequest } from '../../strong-request.ts';
 import { internalRequest } from '../requests/internal-request.ts';
-import { CROSS_SLOT } from '../shards/request-scope.ts';
 import { Deliveries, type DeliveryPorts, type Pop } from './deliveries.ts';
 import { awaitedBy, HAS_ELEMENTS, RESOLVE } from './readiness.ts';
 import { hasElements } from './undo-pop.ts';

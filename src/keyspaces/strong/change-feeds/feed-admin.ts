@@ -5,7 +5,7 @@ import type { FeedOptions } from '../../../protocol/redis/change-feeds.ts';
 import { slotOf } from '../../../protocol/redis/slots.ts';
 import { CommandError } from '../../../protocol/resp/command-error.ts';
 import { WRONG_TYPE } from '../../../storage/records/value-type.ts';
-import type { CallerPermissions } from '../requests/caller-permissions.ts';
+import type { CallerPermissions } from '../../caller-permissions.ts';
 import type { ShardState } from '../shards/shard-state.ts';
 import type { FeedDefinition } from './definitions.ts';
 import type { ReplicaFeeds } from './replica-feeds.ts';

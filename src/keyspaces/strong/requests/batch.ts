@@ -1,3 +1,4 @@
+import type { Caller } from '../../../commands/core/caller.ts';
 import { knownCommand } from '../../../commands/execution/command-lookup.ts';
 import { type ByteReader, readerOf } from '../../../lib/byte-reader.ts';
 import { ByteWriter } from '../../../lib/byte-writer.ts';
@@ -15,7 +16,7 @@ import {
 } from '../../../protocol/redis/log-version.ts';
 import type { Outcome } from '../../../raft/host/raft-member.ts';
 import type { LogTime } from '../../../types/dataset/execution-context.ts';
-import type { Caller, Request, WatchedKey } from '../../strong-request.ts';
+import type { Request, WatchedKey } from '../../strong-request.ts';
 import { readDbIndex, writeDbIndex } from '../placements.ts';
 
 /** The requests of one log entry. */

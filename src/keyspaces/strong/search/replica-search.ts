@@ -1,4 +1,5 @@
 import { READ, READ_WRITE } from '../../../commands/acl/patterns.ts';
+import type { Caller } from '../../../commands/core/caller.ts';
 import { writeData } from '../../../commands/core/reply-map.ts';
 import type { Executor } from '../../../commands/execution/executor.ts';
 import { SeededRandom } from '../../../lib/seeded-random.ts';
@@ -27,8 +28,7 @@ import {
 import { readIndex } from '../../../search/shard-query.ts';
 import type { Databases } from '../../../types/dataset/databases.ts';
 import type { Dataset } from '../../../types/dataset/dataset.ts';
-import type { Caller } from '../../strong-request.ts';
-import type { CallerPermissions } from '../requests/caller-permissions.ts';
+import type { CallerPermissions } from '../../caller-permissions.ts';
 import { ALL_SLOTS, isSharded, ROOT_SHARD } from '../shards/shard-map.ts';
 import type { ShardState } from '../shards/shard-state.ts';
 import { SlotGuard } from '../shards/slot-guard.ts';

@@ -1,3 +1,4 @@
+import { CROSS_SLOT } from '../../../commands/core/errors.ts';
 import type { RegisteredCommand } from '../../../commands/core/registered-command.ts';
 import { commandsOf, knownCommand } from '../../../commands/execution/command-lookup.ts';
 import { keyPatternsOf } from '../../../commands/keys/sort-options.ts';
@@ -33,8 +34,6 @@ export interface Refusal {
   readonly command: string;
   readonly error: string;
 }
-
-export const CROSS_SLOT = "CROSSSLOT Keys in request don't hash to the same slot";
 
 const KEYLESS: Scope = { kind: 'keyless' };
 

@@ -1,8 +1,8 @@
-import { READ_ONLY } from '../../../commands/core/errors.ts';
+import { CROSS_SLOT, READ_ONLY } from '../../../commands/core/errors.ts';
 import type { RegisteredCommand } from '../../../commands/core/registered-command.ts';
 import { slotOf } from '../../../protocol/redis/slots.ts';
 import type { Request } from '../../strong-request.ts';
-import { CROSS_SLOT, nestedScopeOf, type Scope, scopeOf } from './request-scope.ts';
+import { nestedScopeOf, type Scope, scopeOf } from './request-scope.ts';
 import { FIRST_MAP, isSharded, ownerOf, ROOT_SHARD, serverOf, splitByServer } from './shard-map.ts';
 import type { ShardState } from './shard-state.ts';
 

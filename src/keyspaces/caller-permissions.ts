@@ -1,13 +1,13 @@
-import { type Denial, textOf } from '../../../commands/acl/denial.ts';
-import type { Permissions } from '../../../commands/acl/permissions.ts';
-import { withoutMark } from '../../../commands/acl/search-categories.ts';
-import { UserRules } from '../../../commands/acl/user-rules.ts';
-import type { AclLogEvent } from '../../../commands/acl/users.ts';
-import { CommandRenames } from '../../../commands/core/command-renames.ts';
-import type { RegisteredCommand } from '../../../commands/core/registered-command.ts';
-import { TABLE } from '../../../commands/execution/command-lookup.ts';
-import { SINCE } from '../../../protocol/redis/log-version.ts';
-import type { Caller } from '../../strong-request.ts';
+import { type Denial, textOf } from '../commands/acl/denial.ts';
+import type { Permissions } from '../commands/acl/permissions.ts';
+import { withoutMark } from '../commands/acl/search-categories.ts';
+import { UserRules } from '../commands/acl/user-rules.ts';
+import type { AclLogEvent } from '../commands/acl/users.ts';
+import type { Caller } from '../commands/core/caller.ts';
+import { CommandRenames } from '../commands/core/command-renames.ts';
+import type { RegisteredCommand } from '../commands/core/registered-command.ts';
+import { TABLE } from '../commands/execution/command-lookup.ts';
+import { SINCE } from '../protocol/redis/log-version.ts';
 
 /** Parsing ACL rules takes far longer than most commands, so this many results are cached. */
 const MAX_CACHED = 256;

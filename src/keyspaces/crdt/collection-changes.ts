@@ -1,0 +1,155 @@
+import type { ActorIndex } from '../../cluster/clocks/actors.ts';
+import { type Stamp, wallMsOf } from '../../cluster/clocks/hybrid-clock.ts';
+import { fieldKeyOf } from '../../lib/field-key.ts';
+import { slotOf } from '../../protocol/redis/slots.ts';
+import { TOO_MANY_COUNTER_ACTORS } from '../../storage/operations/increment.ts';
+import { NO_RECORD, type RecordStore } from '../../storage/record-store.ts';
+import type { ConflictJournal } from '../../storage/records/conflict-journal.ts';
+import { NEVER } from '../../storage/records/record.ts';
+import type { FieldEdit, KeyEdits } from './edit-recorder.ts';
+import { hasPassed, MAX_LIFETIMES, NO_EXPIRY, newestFirst, pendingExpiryOf, valueOfExpiry } from './expiry-crdt.ts';
+import { idOfName } from './field-names.ts';
+import type { FieldRecords, KeyState } from './field-records.ts';
+import {
+  FIELD_IS_TOO_LONG,
+  KEY_IS_TOO_LONG,
+  MAX_COLLECTION_KEY_BYTES,
+  MAX_FIELD_BYTES,
+  MAX_FIELDS,
+  TOO_MANY_FIELDS,
+} from './limits.ts';
+import { deletionOf, expiryChangeOf, incrementOf, type RecordChange, writeOf } from './record-changes.ts';
+
+/** What commands have done to a collection in the cache. */
+export interface EditedCollection extends Pick<KeyEdits, 'isReplaced'> {
+  /** If it was replaced, all of its fields. */
+  readonly edits: readonly FieldEdit[];
+  /** The number of its fields now. */
+  readonly size: number;
+  /** Whether the client asked to overwrite the key. */
+  readonly isOverwrite: boolean;
+  /** The expiry to set. A recreated key needs one, even `NEVER`: it does not inherit its predecessor's. */
+  readonly expiryAtMs: number | undefined;
+}
+
+/** Turns the edits of a collection into changes of its records. */
+export class CollectionChanges {
+  readonly #store: RecordStore;
+  readonly #records: FieldRecords;
+  readonly #conflicts: ConflictJournal;
+
+  constructor(store: RecordStore, records: FieldRecords, conflicts: ConflictJournal) {
+    this.#store = store;
+    this.#records = records;
+    this.#conflicts = conflicts;
+  }
+
+  /**
+   * @param state the key's records before the edits.
+   * @param lastStamp the changes get the timestamps that follow it.
+   * @returns an error if the edits have exceeded a limit.
+   */
+  of(state: KeyState, edited: EditedCollection, lastStamp: Stamp, self: ActorIndex): RecordChange[] | string {
+    const { key, nowMs, stats, visible } = state;
+    const { isReplaced, edits, size, expiryAtMs } = edited;
+    const written = edits.filter(({ value }) => value !== undefined);
+    const error = written.length === 0 ? undefined : exceededLimit(state, written, size);
+    if (error !== undefined) return error;
+    const hasChanged = isReplaced || written.length > 0 || size < visible.size;
+    const changes = hasChanged ? this.#deletionsBefore(state, isReplaced, edited.isOverwrite, written) : [];
+    const ofFields = (stats === undefined ? written : edits).flatMap(edit => this.#changesOf(state, edit));
+    const canIncrement = ({ key: fieldKey, mutation }: RecordChange): boolean =>
+      mutation.kind !== 'add' || this.#store.canIncrement(slotOf(key), this.#store.hashOf(fieldKey), fieldKey, self);
+    if (!ofFields.every(canIncrement)) return TOO_MANY_COUNTER_ACTORS.error;
+    if (expiryAtMs !== undefined) {
+      // The expiry must come after the timestamp of the last field.
+      const lastMs = wallMsOf(lastStamp + changes.length + 2 + ofFields.length);
+      const atMs = expiryAtMs === NEVER ? NEVER : Math.max(expiryAtMs, lastMs + 1);
+      if (atMs !== pendingExpiryOf(stats ?? NO_EXPIRY, nowMs)) changes.push(this.ofExpiry(state, atMs));
+    }
+    return changes.concat(ofFields);
+  }
+
+  /** Sets the key's expiry: in the newest lifetime, or in a new one if that has expired. */
+  ofExpiry({ key, nowMs, stats, visible }: KeyState, atMs: number): RecordChange {
+    const write = (register: number, sinceMs = register): RecordChange => {
+      const value = valueOfExpiry({ atMs, cutoffMs: visible.cutoffMs }, sinceMs === register ? undefined : sinceMs);
+      return expiryChangeOf(key, register, value, nowMs);
+    };
+    const isExpired = stats !== undefined && hasPassed(stats.atMs, nowMs);
+    if (!(isExpired || stats?.hasLifetimes)) return write(0);
+    const lifetimes = newestFirst(this.#records.lifetimesOf(key, stats));
+    if (!isExpired) return write(lifetimes[0]!.register, lifetimes[0]!.sinceMs);
+    // The newest registers decide the cutoff, and the other side of a partition may still extend one of the oldest.
+    return write(lifetimes.length < MAX_LIFETIMES ? nowMs : lifetimes[MAX_LIFETIMES / 2]!.register, nowMs);
+  }
+
+  /**
+   * The deletions that precede a write. Fields of another type are deleted, so that they cannot reappear. Expired
+   * fields are left to the sweeper, because this node may have missed a later `EXPIRE`, unless:
+   *
+   * - The client asked to overwrite the key. Removing all visible fields, as `SPOP` may, does not count.
+   * - The write increments an expired field, which must start from 0.
+   * - A replica is down, so nothing is swept, and expired fields have piled up while the key was recreated repeatedly.
+   */
+  #deletionsBefore(
+    { key, nowMs, stats, visible }: KeyState,
+    isReplaced: boolean,
+    isOverwrite: boolean,
+    written: readonly FieldEdit[],
+  ): RecordChange[] {
+    const records = this.#records;
+    if (stats === undefined || !(isReplaced || visible.hidesOtherType || stats.expired > 0)) return [];
+    const namesWith = (isIncrement: boolean): Buffer[] =>
+      written.filter(({ origin }) => (origin !== undefined) === isIncrement).map(({ name }) => name);
+    const toDelete = new Map<string, Buffer>();
+    const hasTooManyExpired = stats.expired > MAX_FIELDS && stats.expiredBeforeMs === stats.cutoffMs;
+    for (const field of isReplaced || visible.hidesOtherType || hasTooManyExpired ? records.fieldsOf(key) : []) {
+      const hasExpired = records.hasExpired(field, visible.cutoffMs);
+      const isOfOtherType = !hasExpired && !records.isVisible(field, visible);
+      if (isOfOtherType)
+        this.#conflicts.add(
+          field.fieldKey,
+          this.#store.records.dotOf(field.ref),
+          this.#store.records.valueOf(field.ref),
+        );
+      const mustDelete = hasExpired ? isOverwrite || hasTooManyExpired : isReplaced || isOfOtherType;
+      if (mustDelete) toDelete.set(idOfName(field.name), field.fieldKey);
+    }
+    for (const name of namesWith(false)) toDelete.delete(idOfName(name));
+    for (const name of namesWith(true)) {
+      const fieldKey = fieldKeyOf(key, name);
+      const ref = records.find(fieldKey);
+      if (
+        ref !== NO_RECORD &&
+        !this.#store.records.isTombstone(ref) &&
+        records.hasExpired({ name, ref }, visible.cutoffMs)
+      )
+        toDelete.set(idOfName(name), fieldKey);
+    }
+    return [...toDelete.values()].map(fieldKey => deletionOf(fieldKey, nowMs));
+  }
+
+  /** An already deleted field is deleted again: too few replicas may have acknowledged the first deletion. */
+  #changesOf(state: KeyState, { name, value, origin, base }: FieldEdit): readonly RecordChange[] {
+    const { key, nowMs, visible } = state;
+    const fieldKey = fieldKeyOf(key, name);
+    if (value !== undefined && origin === undefined) return [writeOf(fieldKey, value, nowMs)];
+    const ref = this.#records.find(fieldKey);
+    if (value === undefined) return ref === NO_RECORD ? [] : [deletionOf(fieldKey, nowMs)];
+    const { records } = this.#store;
+    const isVisible = ref !== NO_RECORD && !records.isTombstone(ref) && this.#records.isVisible({ name, ref }, visible);
+    const stored = isVisible ? records.valueView(ref) : undefined;
+    const increment = incrementOf(fieldKey, base === undefined ? stored : base.value, value, nowMs);
+    if (increment === undefined) return [writeOf(fieldKey, value, nowMs)];
+    return base === undefined ? [increment] : [...this.#changesOf(state, base), increment];
+  }
+}
+
+/** @param size the number of the collection's fields after the command. */
+function exceededLimit({ key, visible }: KeyState, written: readonly FieldEdit[], size: number): string | undefined {
+  if (key.length > MAX_COLLECTION_KEY_BYTES) return KEY_IS_TOO_LONG;
+  if (written.some(({ name }) => name.length - 1 > MAX_FIELD_BYTES)) return FIELD_IS_TOO_LONG;
+  // A merge never rejects fields, so a collection may already exceed the limit.
+  return size > Math.max(MAX_FIELDS, visible.size) ? TOO_MANY_FIELDS : undefined;
+}

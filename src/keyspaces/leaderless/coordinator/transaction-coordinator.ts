@@ -1,0 +1,115 @@
+import { argumentCountOf, type SlotTransaction } from '../../../commands/core/key-operation.ts';
+import { forEachLimit } from '../../../lib/for-each-limit.ts';
+import { keyName } from '../../../protocol/redis/key-limits.ts';
+import type { OutcomeSink } from '../../../storage/operations/outcome.ts';
+import { forwardedFieldsMs } from '../../crdt/limits.ts';
+import { deletionOf } from '../../crdt/record-changes.ts';
+import type { Rules } from '../../transactions/transactions.ts';
+import type { Keyspace } from '../keyspace/keyspace.ts';
+import type { ReplicationContext } from '../keyspace/replication-context.ts';
+import { type BulkWrites, LARGE_WRITE_RECORDS, UNKNOWN_RECORDS } from './bulk-writes.ts';
+import type { Decisions } from './decisions.ts';
+import type { ReadResult } from './pending-read.ts';
+import { failureOf } from './read-coordinator.ts';
+import type { WriteCoordinator } from './write-coordinator.ts';
+
+/** A script may derive a new key from a counter or the time at each run, so the last one is not repeated. */
+const MAX_RUNS = 4;
+
+const MAX_READS_IN_FLIGHT = 100;
+
+const UNREAD_KEYS = 'the script keeps accessing new keys, which this node may lack while it catches up';
+
+/** One transaction on its way through the coordinator. */
+interface Attempt {
+  readonly keyspace: Keyspace;
+  readonly operation: SlotTransaction;
+  readonly sink: OutcomeSink;
+  /** The keys that have been read, by `keyName`. */
+  readonly read: Set<string>;
+  runs: number;
+}
+
+/**
+ * Reads a transaction's keys with the connection's R, runs it on the local records, and writes its changes at W. If a
+ * script has accessed keys that it did not declare, the run is discarded, and repeated after those have been read. Once
+ * its changes are stored, it never runs again.
+ */
+export class TransactionCoordinator {
+  readonly #context: ReplicationContext;
+  readonly #decisions: Decisions;
+  readonly #writes: WriteCoordinator;
+  readonly #bulk: BulkWrites;
+
+  constructor(context: ReplicationContext, decisions: Decisions, writes: WriteCoordinator, bulk: BulkWrites) {
+    this.#context = context;
+    this.#decisions = decisions;
+    this.#writes = writes;
+    this.#bulk = bulk;
+  }
+
+  run(keyspace: Keyspace, operation: SlotTransaction, sink: OutcomeSink): void {
+    this.#read({ keyspace, operation, sink, read: new Set(), runs: 0 }, operation.keys, operation.minimums);
+  }
+
+  #read(attempt: Attempt, keys: readonly Buffer[], minimums?: SlotTransaction['minimums']): void {
+    const { keyspace, operation, sink, read } = attempt;
+    const { slot, readNeed: need, session } = operation;
+    let failure: ReadResult | undefined;
+    const readKey = ([i, key]: readonly [number, Buffer], next: () => void): void => {
+      if (failure !== undefined || !keyspace.placement.ownsSlot(slot)) return next();
+      read.add(keyName(key));
+      const request = {
+        slot,
+        key,
+        need,
+        session: session && { ...session, minimum: minimums?.[i] },
+        fields: 'all',
+      } as const;
+      this.#decisions.read(keyspace, request, 'value', result => {
+        if (result.status !== 'found') failure ??= result;
+        next();
+      });
+    };
+    forEachLimit([...keys.entries()], MAX_READS_IN_FLIGHT, readKey, () => {
+      if (this.#decisions.hasMoved(keyspace, operation, sink)) return;
+      if (failure !== undefined) return sink.complete(failureOf(failure));
+      const fields = keys.reduce((sum, key) => sum + keyspace.collections.fieldCount(slot, key), 0);
+      const mayBeLarge = this.#bulk.isBusy && Math.max(argumentCountOf(operation), fields) >= LARGE_WRITE_RECORDS;
+      this.#decisions.throttle(keyspace, operation, mayBeLarge ? UNKNOWN_RECORDS : 0, sink, () =>
+        this.#execute(attempt),
+      );
+    });
+  }
+
+  #execute(attempt: Attempt): void {
+    const { keyspace, operation, sink, read } = attempt;
+    const { slot, need } = operation;
+    const effect = keyspace.transactions.run(operation, this.#rulesOf(keyspace, operation));
+    const { outcome, changes, discard } = effect;
+    const unread = keyspace.isSoleReplica ? [] : effect.keys.filter(key => !read.has(keyName(key)));
+    if (unread.length > 0 && outcome.status === 'replied') {
+      const mayRepeat = ++attempt.runs < MAX_RUNS;
+      if (mayRepeat || this.#decisions.isBehind(keyspace, slot)) {
+        discard();
+        return mayRepeat ? this.#read(attempt, unread) : sink.complete({ status: 'unavailable', reason: UNREAD_KEYS });
+      }
+    }
+    this.#bulk.charge(changes.length);
+    if (changes.length >= LARGE_WRITE_RECORDS) sink.extendDeadline?.(forwardedFieldsMs(changes.length));
+    this.#writes.writeAll(keyspace, slot, changes, need, outcome, effect.publishingTo(sink), discard);
+  }
+
+  #rulesOf(keyspace: Keyspace, operation: SlotTransaction): Rules {
+    const { records } = keyspace.collections;
+    const repeats = this.#decisions.mustRepeatDeletions(keyspace, operation);
+    return {
+      hasPeers: this.#context.peers.length > 1,
+      deletesMissing: true,
+      amend: ({ history, state }, changes) =>
+        repeats && history.isDeleted
+          ? [...records.deletedOf(state.key).map(key => deletionOf(key)), ...changes]
+          : changes,
+    };
+  }
+}

@@ -1,0 +1,135 @@
+import { fieldKeyOf } from '../../lib/field-key.ts';
+import type { RecordStore } from '../../storage/record-store.ts';
+import { NO_RECORD } from '../../storage/record-store.ts';
+import { NEVER } from '../../storage/records/record.ts';
+import type { CrdtType, ValueType } from '../../storage/records/value-type.ts';
+import { isCached, MAX_BYTES_LOADED_WHOLE } from '../crdt/cache-loader.ts';
+import type { CachedField } from '../crdt/collection-cache.ts';
+import type { CrdtCollections } from '../crdt/crdt-collections.ts';
+import { pendingExpiryOf } from '../crdt/expiry-crdt.ts';
+import { idOfName, NO_VALUE, nameOf } from '../crdt/field-names.ts';
+import type { KeyState, LiveField } from '../crdt/field-records.ts';
+import { StringHistory } from './string-changes.ts';
+
+/** The part of a large collection that is in the cache. */
+interface Part {
+  /** The names that have been looked up, by `idOfName`. The cache is the authority for them. */
+  readonly known: Set<string>;
+  /** The number of the other fields. */
+  unloaded: number;
+  /** The name of the field that stands for them, so that the key exists whatever happens to the known ones. */
+  placeholder: number;
+}
+
+/** A key that a transaction accesses: what its records hold, and how much of that the cache has been given. */
+export class AccessedKey {
+  readonly state: KeyState;
+  /** What the records hold. */
+  readonly type: ValueType | undefined;
+  readonly expiryAtMs: number;
+  readonly history = new StringHistory();
+  /** The names that `HDEL`, `SREM` or `ZREM` was given, whether or not they existed. */
+  readonly removedNames: Buffer[] = [];
+  /** Whether a command that writes has named the key, so that the cache may no longer match the records. */
+  mayHaveChanged = false;
+  readonly #store: RecordStore;
+  readonly #collections: CrdtCollections;
+  #part: Part | undefined;
+
+  /** Puts a string into the cache. Of a collection that is not cached, `loadFields` must follow. */
+  constructor(store: RecordStore, collections: CrdtCollections, slot: number, state: KeyState, wallMs: number) {
+    const { cache } = collections;
+    const { key, nowMs, stats, visible } = state;
+    const ref = store.find(slot, store.hashOf(key), key);
+    const isString = ref !== NO_RECORD && store.records.isLive(ref, wallMs);
+    this.state = state;
+    this.#store = store;
+    this.#collections = collections;
+    this.type = isString ? 'string' : visible.type;
+    this.expiryAtMs = isString ? store.records.expiryAtMs(ref) : visible.type ? pendingExpiryOf(stats!, nowMs) : NEVER;
+    if (isString || visible.type === undefined || !isCached(cache, state)) cache.drop(key);
+    if (isString) {
+      store.countHit(ref);
+      cache.putString(key, store.records.valueView(ref)!);
+    } else if (visible.type !== undefined) {
+      collections.records.index!.countHit(key);
+      if (cache.cutoffOf(key) === undefined) this.#beginPart(visible.type, visible.size);
+    }
+    if (this.expiryAtMs !== NEVER) cache.dataset.expireAt(key, this.expiryAtMs);
+  }
+
+  #beginPart(type: CrdtType, size: number): void {
+    this.#part = { known: new Set(), unloaded: size, placeholder: 0 };
+    this.#collections.cache.put(this.state.key, [{ name: placeholderName(type, 0), value: NO_VALUE }]);
+  }
+
+  /** The number of the collection's elements, with those that are not in the cache. */
+  get size(): number {
+    return this.#collections.cache.sizeOf(this.state.key) + (this.#part === undefined ? 0 : this.#part.unloaded - 1);
+  }
+
+  /** The type of the collection, if the cache lacks some of its fields. */
+  get incompleteType(): CrdtType | undefined {
+    return this.#part && this.state.visible.type;
+  }
+
+  /** The key has been deleted or overwritten, so the fields that are not in the cache are gone. */
+  dropUnloaded(): void {
+    this.#part = undefined;
+  }
+
+  /** The bytes that `loadFields` copies at most, unless they are few. Call this only if there is an `incompleteType`. */
+  bytesToLoad(names: readonly Buffer[] | undefined): number {
+    return names === undefined ? this.state.stats!.bytes - this.state.stats!.expiredBytes : 0;
+  }
+
+  /**
+   * Adds these fields to the cache, or all; of a small collection always all. Call this only if there is an
+   * `incompleteType`.
+   *
+   * @returns how many it has added.
+   */
+  loadFields(wanted: readonly Buffer[] | undefined): number {
+    const { cache, records } = this.#collections;
+    const { key, stats, visible } = this.state;
+    const part = this.#part!;
+    const names = stats!.bytes > MAX_BYTES_LOADED_WHOLE ? wanted : undefined;
+    const candidates =
+      names?.map(name => ({ name, ref: records.find(fieldKeyOf(key, name)) })) ?? records.fieldsOf(key);
+    const fields: CachedField[] = [{ name: placeholderName(visible.type!, part.placeholder), value: undefined }];
+    for (const field of candidates) {
+      const id = idOfName(field.name);
+      if (!part.known.has(id) && this.#isVisible(field))
+        fields.push({ name: field.name, value: this.#store.records.valueView(field.ref) });
+      if (names !== undefined) part.known.add(id);
+    }
+    const count = fields.length - 1;
+    part.unloaded -= count;
+    while (part.known.has(idOfName(placeholderName(visible.type!, part.placeholder)))) part.placeholder++;
+    if (part.unloaded > 0) fields.push({ name: placeholderName(visible.type!, part.placeholder), value: NO_VALUE });
+    else this.#part = undefined;
+    cache.put(key, fields);
+    if (this.#part === undefined) cache.keep(key, visible.cutoffMs);
+    return count;
+  }
+
+  #isVisible(field: Pick<LiveField, 'name' | 'ref'>): boolean {
+    const isLive = field.ref !== NO_RECORD && !this.#store.records.isTombstone(field.ref);
+    return isLive && this.#collections.records.isVisible(field, this.state.visible);
+  }
+
+  /** Leaves the key in the cache only if that has the whole collection as the records will hold it. */
+  release(isCurrent: boolean): void {
+    const { cache } = this.#collections;
+    const { key } = this.state;
+    const found = isCurrent && this.type !== 'string' ? cache.find(key) : undefined;
+    if (found === undefined || found.type !== this.type) return cache.drop(key);
+    // Between transactions, the cache has no expiry times.
+    if (found.expiryAtMs !== NEVER) cache.dataset.expireAt(key, NEVER);
+    cache.touch(key);
+  }
+}
+
+function placeholderName(type: CrdtType, number: number): Buffer {
+  return nameOf(type, Buffer.from(String(number)));
+}

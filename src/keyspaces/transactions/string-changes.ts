@@ -1,0 +1,58 @@
+import type { RegisteredCommand } from '../../commands/core/registered-command.ts';
+import { bytesOf } from '../../storage/operations/detached-value.ts';
+import type { Mutation } from '../../storage/operations/mutation.ts';
+import type { LiveValue } from '../../storage/operations/outcome.ts';
+import { MAX_NUMBER_BYTES } from '../../storage/records/counter-crdt.ts';
+import { NEVER } from '../../storage/records/record.ts';
+import type { KeyState } from '../crdt/field-records.ts';
+import { incrementOf } from '../crdt/record-changes.ts';
+
+const INCREMENTS: ReadonlySet<string> = new Set(['incr', 'decr', 'incrby', 'decrby', 'incrbyfloat', 'increx']);
+const DELETIONS: ReadonlySet<string> = new Set(['del', 'unlink']);
+
+/**
+ * What a transaction has done to a key as a string: its last overwrite or deletion, and whether increments have followed.
+ * They are kept apart, so that the increments add up with those of other coordinators.
+ */
+export class StringHistory {
+  /** Whether the key was written or deleted as a whole. */
+  isOverwritten = false;
+  /** Whether `DEL` has named the key. Another replica may have it, even if this one has not. */
+  isDeleted = false;
+  isIncremented = false;
+  /** The value that the increments apply to. */
+  #base: Buffer | undefined;
+
+  /** Call this before each command that names the key. */
+  willRun({ name }: RegisteredCommand, found: LiveValue | undefined): void {
+    this.isDeleted ||= DELETIONS.has(name);
+    if (this.isIncremented || !INCREMENTS.has(name)) return;
+    this.#base = found?.type === 'string' && found.length <= MAX_NUMBER_BYTES ? Buffer.from(bytesOf(found)) : undefined;
+  }
+
+  /** The command has written or deleted the key. */
+  changed({ name }: RegisteredCommand, exists: boolean): void {
+    this.isIncremented = exists && INCREMENTS.has(name);
+    this.isOverwritten ||= !this.isIncremented;
+  }
+
+  /**
+   * The mutations that lead to the string that the transaction has left.
+   *
+   * @param heldAtMs the expiry that the key had.
+   * @param wallMs the time at which it was read.
+   */
+  mutationsTo(found: LiveValue, { key, nowMs }: KeyState, heldAtMs: number, wallMs: number): readonly Mutation[] {
+    const { expiryAtMs } = found;
+    const set = (value: Uint8Array): Mutation => ({ kind: 'set', value, expiry: expiryAtMs, condition: 'always' });
+    const expire = (fromMs: number): readonly Mutation[] =>
+      fromMs === expiryAtMs ? [] : [{ kind: 'expire', atMs: expiryAtMs, condition: 'always' }];
+    if (!this.isOverwritten && !this.isIncremented) return expire(heldAtMs);
+    const value = Buffer.from(found.valueInPlace());
+    const sum = this.isIncremented ? incrementOf(key, this.#base, value, nowMs)?.mutation : undefined;
+    if (sum?.kind !== 'add') return [set(value)];
+    const increment = { ...sum, readAtMs: wallMs };
+    if (!this.isOverwritten) return [increment, ...expire(heldAtMs)];
+    return this.#base === undefined ? [{ kind: 'delete' }, increment, ...expire(NEVER)] : [set(this.#base), increment];
+  }
+}

@@ -1,0 +1,294 @@
+import { errorInKeys } from '../../commands/core/command-table.ts';
+import type { ReplicaContext } from '../../commands/core/context.ts';
+import { needsStrong } from '../../commands/core/errors.ts';
+import type { Transaction } from '../../commands/core/key-operation.ts';
+import type { RegisteredCommand } from '../../commands/core/registered-command.ts';
+import { CommandEvents } from '../../commands/execution/command-events.ts';
+import { knownCommand } from '../../commands/execution/command-lookup.ts';
+import { COST } from '../../lib/time-slices.ts';
+import { keyName } from '../../protocol/redis/key-limits.ts';
+import { NEWEST_VERSION } from '../../protocol/redis/log-version.ts';
+import { slotOf } from '../../protocol/redis/slots.ts';
+import { REPLY_COPIES } from '../../protocol/resp/reply-writer.ts';
+import { DECLINED } from '../../scripting/direct/direct-handler.ts';
+import { Execution } from '../../scripting/scripts/execution.ts';
+import { Scripts } from '../../scripting/scripts/scripts.ts';
+import type { ValueType } from '../../storage/records/value-type.ts';
+import type { ChangeListener } from '../../types/dataset/changes.ts';
+import { CallerPermissions } from '../caller-permissions.ts';
+import { LOADED_COPIES } from '../crdt/cache-loader.ts';
+import { type CollectionCache, MAX_STORED_BYTES } from '../crdt/collection-cache.ts';
+import { MAX_KEYS_OF_TRANSACTION, tooLittleMemory } from '../crdt/limits.ts';
+import { namesDeletedBy, namesIn } from '../crdt/named-fields.ts';
+import type { TransactionHost } from '../engine-host.ts';
+import type { KeyspacePolicy } from '../policy.ts';
+import type { AccessedKey } from './accessed-key.ts';
+
+/** A transaction cannot yield, so its node stands still meanwhile. This many steps of a script take about 0.2 s. */
+const MAX_STEPS = 15_000_000;
+/** The same limit for its commands, in estimated nanoseconds. */
+const MAX_WORK_NS = 400_000_000;
+
+const TOO_MANY_STEPS = needsStrong(`a script of more than ${MAX_STEPS} steps`);
+const TOO_MUCH_WORK = needsStrong('a script or transaction with this many commands and elements');
+const TOO_MANY_KEYS = needsStrong(`a script or transaction on more than ${MAX_KEYS_OF_TRANSACTION} keys`);
+const OTHER_SLOT = 'ERR Script attempted to access a non local key in a cluster node';
+
+/** What a transaction has done. It has changed only the cache. */
+export interface Run {
+  /** Encoded. */
+  reply: Buffer;
+  /** By `keyName`, in the order of their first access. */
+  readonly keys: Map<string, AccessedKey>;
+  /** Publish its keyspace events and messages. */
+  readonly publications: (() => void)[];
+  /** Why it was aborted. */
+  error: string | undefined;
+}
+
+/** The run in progress. */
+interface OpenRun extends Run {
+  /** That of the first key. */
+  slot: number | undefined;
+  readonly load: (key: Buffer, slot: number) => AccessedKey;
+  /** The cache's size and work at the start. */
+  readonly startBytes: number;
+  readonly startNs: number;
+  /** The bytes that it has copied for its messages and for the calls of its scripts. */
+  copiedBytes: number;
+}
+
+/**
+ * Runs a transaction to completion on a keyspace's cache, with the ordinary handlers and one reading of the clock. Each
+ * key is loaded before the first command that names it. No record changes, so a run can be discarded or repeated.
+ */
+export class TransactionRunner implements ChangeListener {
+  readonly cache: CollectionCache;
+  readonly scripts: Scripts;
+  readonly #policy: KeyspacePolicy;
+  readonly #host: TransactionHost;
+  readonly #permissions: CallerPermissions;
+  readonly #execution: Execution;
+  readonly #events: CommandEvents;
+  /** The parts of the context that `inSlotTransaction` commands use. */
+  readonly #context: { -readonly [K in keyof ReplicaContext]: ReplicaContext[K] };
+  #run: OpenRun | undefined;
+  /** Undefined while keys are loaded. */
+  #command: RegisteredCommand | undefined;
+
+  constructor(cache: CollectionCache, policy: KeyspacePolicy, host: TransactionHost) {
+    const { executor, dataset, reply } = cache;
+    const { db } = policy;
+    this.cache = cache;
+    this.#policy = policy;
+    this.#host = host;
+    this.#permissions = new CallerPermissions(
+      () => db,
+      host.refused,
+      () => NEWEST_VERSION,
+    );
+    this.#events = new CommandEvents(({ key, event }) =>
+      this.#run!.publications.push(() => host.keyspaceEvents.publish(db, key, event)),
+    );
+    this.#execution = new Execution({
+      executor,
+      permissions: this.#permissions,
+      log: host.log,
+      lua: host.lua,
+      scriptCompiler: host.scriptCompiler,
+      checkSlots: (command, args) => (command.isPublication ? this.#run!.error : this.#prepare(command, args)),
+      beginCall: (command, args) => {
+        host.calledByScript(db, command, args);
+        return DECLINED;
+      },
+      run: (command, args) => this.#start(command, command.isPureRead ? args : this.#copyOf(args)),
+    });
+    this.scripts = new Scripts(executor.keys, host.scripts, this.#execution);
+    const context: Partial<Record<keyof ReplicaContext, unknown>> = {
+      args: [],
+      reply,
+      keys: executor.keys,
+      scripts: this.scripts,
+      keyspace: { countSteps: () => {} },
+      server: { wallMs: () => dataset.shared.nowMs, wallMicros: () => 1000 * dataset.shared.nowMs },
+      channels: {
+        publish: (...message: Parameters<TransactionHost['publish']>) =>
+          this.#run!.publications.push(() => host.publish(...message)),
+      },
+    };
+    this.#context = context as ReplicaContext;
+    dataset.listen(this);
+  }
+
+  /** @param load puts a key into the cache. The caller must release each of the run's keys. */
+  run({ commands, protocol, isMulti, keys, caller }: Transaction, wallMs: number, load: OpenRun['load']): Run {
+    const { executor, dataset, reply } = this.cache;
+    const run: OpenRun = {
+      reply: Buffer.alloc(0),
+      keys: new Map(),
+      publications: [],
+      error: undefined,
+      slot: keys[0] && slotOf(keys[0]),
+      load,
+      startBytes: dataset.bytes,
+      startNs: dataset.work.totalNs,
+      copiedBytes: 0,
+    };
+    this.#run = run;
+    this.#permissions.begin(caller);
+    this.#begin(wallMs);
+    reply.protocol = protocol;
+    const { memoryRefusals } = executor;
+    try {
+      if (isMulti) reply.array(commands.length);
+      for (const args of commands) if (run.error === undefined) this.#runToEnd(args);
+      if (this.#execution.isExhausted) run.error ??= TOO_MANY_STEPS;
+      // Such a command may have reported edits that the executor has discarded.
+      if (executor.memoryRefusals > memoryRefusals) run.error ??= tooLittleMemory(undefined, executor.memory.maxBytes);
+    } catch (error) {
+      run.error = this.#host.commandFailed(this.#context.args, error);
+      this.#abandon();
+    }
+    if (run.error === undefined) run.reply = reply.takeCopy();
+    else reply.truncate(0);
+    this.#end();
+    return run;
+  }
+
+  /** Caches a script that another node will run, if it is valid. */
+  cacheScript(source: Buffer, wallMs: number): void {
+    this.#begin(wallMs);
+    this.cache.executor.run(() => this.scripts.cache(source));
+    this.cache.reply.truncate(0);
+    this.#end();
+  }
+
+  #begin(wallMs: number): void {
+    const { executor, dataset } = this.cache;
+    const workingLimits = this.#host.workingMemory.limits;
+    const time = { ms: Math.floor(wallMs), offsetMs: 0 };
+    dataset.shared.enter({ time, logVersion: NEWEST_VERSION, limitBytes: MAX_STORED_BYTES, workingLimits });
+    dataset.shared.defaultTtlMs = this.#policy.ttlMs ?? 0;
+    executor.memory.begin(workingLimits);
+    executor.keys.writesStrings = true;
+    executor.keys.beginRequest(true, this.#host.keyspaceEvents.hasCommandEvents ? this.#events : undefined);
+    this.#execution.beginBatch(NEWEST_VERSION);
+    this.#execution.begin({ isLocal: false, isReplying: true, isOutOfMemory: false, scriptSteps: MAX_STEPS });
+  }
+
+  #end(): void {
+    const { executor, dataset } = this.cache;
+    this.#run = this.#command = undefined;
+    this.#context.args = [];
+    dataset.shared.defaultTtlMs = 0;
+    executor.countsReply = true;
+    executor.keys.writesStrings = false;
+    executor.keys.endRequest();
+    // Only strong keyspaces store their scripts.
+    this.#host.scripts.unsaved.clear();
+  }
+
+  #runToEnd(args: readonly Buffer[]): void {
+    const { executor, dataset, reply } = this.cache;
+    const command = knownCommand(args);
+    if (!command?.acceptsArgumentCount(args.length)) return reply.error('ERR this node does not know the command');
+    const error = this.#prepare(command, args);
+    if (error !== undefined) return reply.error(error);
+    this.#start(command, args);
+    while (this.#execution.isPaused || executor.isRunning) {
+      if (this.#exceedsLimits()) return this.#abandon();
+      dataset.work.renew();
+      if (this.#execution.isPaused) this.#execution.resume();
+      else executor.proceed();
+    }
+  }
+
+  #start(command: RegisteredCommand, args: readonly Buffer[]): void {
+    const { executor } = this.cache;
+    this.#command = command;
+    this.#context.args = args;
+    this.#context.reply = executor.keys.reply;
+    executor.memory.begin(this.#host.workingMemory.limits, this.#heldBytes);
+    // Scripts limit their own replies.
+    executor.countsReply = !command.isOnScripts;
+    executor.keys.events?.begin(command.event, []);
+    executor.run(() => command.runOnReplica(this.#context));
+  }
+
+  #abandon(): void {
+    this.#execution.abandon();
+    this.cache.executor.abandon();
+  }
+
+  /** A script's arguments are valid only during its call, but edits, events and messages refer to them. */
+  #copyOf(args: readonly Buffer[]): readonly Buffer[] {
+    for (const { length } of args) this.#run!.copiedBytes += length;
+    return args.map(argument => Buffer.from(argument));
+  }
+
+  /** Loads what the command needs of its keys. @returns an error if it may not run. */
+  #prepare(command: RegisteredCommand, args: readonly Buffer[]): string | undefined {
+    const run = this.#run!;
+    const { dataset } = this.cache;
+    if (command.inSlotTransaction === 'never') return needsStrong(command.fullName.replace('|', ' ').toUpperCase());
+    dataset.work.add(COST.command);
+    const keys = command.isOnScripts ? [] : command.keyIndexes(args).map(index => args[index]!);
+    run.slot ??= keys[0] && slotOf(keys[0]);
+    const error = errorInKeys(command, args) ?? (keys.every(key => slotOf(key) === run.slot) ? undefined : OTHER_SLOT);
+    if (error !== undefined) return error;
+    this.#command = undefined;
+    for (const key of keys)
+      if (!this.#exceedsLimits()) dataset.shared.withoutDefaultTtl(() => this.#load(key, command, args));
+    return this.#exceedsLimits() ? run.error : undefined;
+  }
+
+  #load(key: Buffer, command: RegisteredCommand, args: readonly Buffer[]): void {
+    const run = this.#run!;
+    const accessed = run.keys.get(keyName(key)) ?? run.load(Buffer.from(key), run.slot!);
+    run.keys.set(keyName(key), accessed);
+    const call = { command, args, protocol: 2 } as const;
+    const type = accessed.incompleteType;
+    // Other commands need only the key's type and expiry, except for those that describe its encoding.
+    if (type !== undefined && (command.definition.crdt || command.fullName.includes('|'))) {
+      const names = namesIn(call, type);
+      if (this.#exceedsLimits(accessed.bytesToLoad(names))) return;
+      this.cache.dataset.work.add(COST.record * accessed.loadFields(names));
+    }
+    const found = this.cache.find(key);
+    if (!command.isWrite) return this.#host.countReads(found ? 1 : 0, found ? 0 : 1);
+    accessed.mayHaveChanged = true;
+    accessed.history.willRun(command, found);
+    if (found === undefined || found.type !== 'string')
+      for (const name of namesDeletedBy(call) ?? []) accessed.removedNames.push(name);
+  }
+
+  /** The working memory that the run holds: what it has loaded, written and replied. */
+  get #heldBytes(): number {
+    const { dataset, reply } = this.cache;
+    const { startBytes, copiedBytes } = this.#run!;
+    return LOADED_COPIES * Math.max(0, dataset.bytes - startBytes) + REPLY_COPIES * reply.byteLength + copiedBytes;
+  }
+
+  /** Aborts the run if it has reached a limit. A script may catch the error, but then all its calls fail. */
+  #exceedsLimits(bytesToLoad = 0): boolean {
+    const run = this.#run!;
+    const { totalBytes } = this.#host.workingMemory.limits;
+    const bytes = this.#heldBytes + LOADED_COPIES * bytesToLoad;
+    if (bytes > totalBytes) run.error ??= tooLittleMemory(bytes, totalBytes);
+    if (this.cache.dataset.work.totalNs - run.startNs > MAX_WORK_NS) run.error ??= TOO_MUCH_WORK;
+    if (run.keys.size > MAX_KEYS_OF_TRANSACTION) run.error ??= TOO_MANY_KEYS;
+    return run.error !== undefined;
+  }
+
+  /** The edit recorder hears of what the commands on collections change. This notices everything else. */
+  changed(_slot: number, key: Buffer, previous: ValueType | undefined, type: ValueType | undefined): void {
+    const command = this.#command;
+    const accessed = command && this.#run!.keys.get(keyName(key));
+    if (command === undefined || accessed === undefined) return;
+    if (command.definition.crdt && previous !== 'string' && type !== 'string') return;
+    accessed.history.changed(command, type !== undefined);
+    accessed.dropUnloaded();
+    const isCollection = type !== undefined && type !== 'string';
+    if (!isCollection) this.cache.edits.replaced(accessed.state.key, true);
+  }
+}

@@ -1,0 +1,248 @@
+import type { ActorIndex } from '../../cluster/clocks/actors.ts';
+import { stampAt, wallMsOf } from '../../cluster/clocks/hybrid-clock.ts';
+import { needsStrong } from '../../commands/core/errors.ts';
+import type { SlotTransaction, Transaction } from '../../commands/core/key-operation.ts';
+import { sha1Hex } from '../../lib/sha.ts';
+import { keyName } from '../../protocol/redis/key-limits.ts';
+import { slotOf } from '../../protocol/redis/slots.ts';
+import { LEADERLESS_BYTE_COPIES, memoryErrorOf } from '../../protocol/resp/request-cost.ts';
+import { TOO_MANY_COUNTER_ACTORS } from '../../storage/operations/increment.ts';
+import type { Mutation } from '../../storage/operations/mutation.ts';
+import { isFailure, type Outcome, type OutcomeSink } from '../../storage/operations/outcome.ts';
+import type { RecordStore } from '../../storage/record-store.ts';
+import { NEVER } from '../../storage/records/record.ts';
+import { type CommandTime, type CrdtCollections, commandTimeOf } from '../crdt/crdt-collections.ts';
+import type { KeyEdits } from '../crdt/edit-recorder.ts';
+import { NOTHING_VISIBLE } from '../crdt/field-records.ts';
+import { MAX_RECORDS_OF_TRANSACTION } from '../crdt/limits.ts';
+import { bytesAddedBy, type RecordChange } from '../crdt/record-changes.ts';
+import type { TransactionHost } from '../engine-host.ts';
+import type { KeyspacePolicy } from '../policy.ts';
+import { AccessedKey } from './accessed-key.ts';
+import { type Run, TransactionRunner } from './transaction-runner.ts';
+
+/**
+ * The error for a transaction that has exceeded a limit, if each of its commands could also run on its own. Its client's
+ * node then runs them one by one.
+ */
+export const TOO_LARGE_TO_BE_ATOMIC = 'ERR the commands are too large to run at one instant';
+
+const TOO_MANY_RECORDS = needsStrong(
+  `a script or transaction that changes more than ${MAX_RECORDS_OF_TRANSACTION} elements`,
+);
+
+/** The part of a keyspace that its transactions use. */
+interface Replica {
+  readonly policy: KeyspacePolicy;
+  readonly store: RecordStore;
+  readonly collections: CrdtCollections;
+}
+
+/** How a keyspace wants the changes of a transaction. */
+export interface Rules {
+  /** Whether the changes travel to other nodes, which limits their size like that of a request. */
+  readonly hasPeers: boolean;
+  /** Whether deleting a key that is missing here writes a tombstone. */
+  readonly deletesMissing: boolean;
+  /** Adds to the changes of one key. */
+  amend(key: AccessedKey, changes: readonly RecordChange[]): readonly RecordChange[];
+}
+
+/** A transaction's effect. The caller applies the changes in order within one event-loop iteration, or calls `discard`. */
+export interface TransactionEffect {
+  readonly outcome: Outcome;
+  readonly changes: readonly RecordChange[];
+  /** Every key that it has accessed, declared or not. */
+  readonly keys: readonly Buffer[];
+  discard(): void;
+  /** Wraps the client's sink, so that a success publishes the transaction's keyspace events and messages. */
+  publishingTo(sink: OutcomeSink): OutcomeSink;
+}
+
+/**
+ * The transactions of an eventual, quorum or mirror keyspace (decision 0058). A transaction runs on copies of its keys,
+ * and the difference becomes ordinary changes of records. They replicate and merge like those of single commands.
+ */
+export class Transactions {
+  readonly #replica: Replica;
+  readonly #host: TransactionHost;
+  readonly #self: ActorIndex;
+  #runner: TransactionRunner | undefined;
+
+  constructor(replica: Replica, host: TransactionHost) {
+    this.#replica = replica;
+    this.#host = host;
+    this.#self = host.actors.intern(host.actor);
+  }
+
+  /** False while a member runs a release that has no transactions. */
+  get areSupported(): boolean {
+    return this.#host.allSupport('transactions');
+  }
+
+  /** The source of a script in this node's cache. */
+  scriptOf(sha: Buffer): Buffer | undefined {
+    const { scripts } = this.#host;
+    const name = sha.toString('latin1', 0, 64).toLowerCase();
+    scripts.use(name);
+    return scripts.get(name)?.source;
+  }
+
+  cacheScript(source: Buffer): void {
+    if (this.#host.scripts.get(sha1Hex(source)) === undefined)
+      this.#runnerNow().cacheScript(source, this.#host.clock.wallMs());
+  }
+
+  /**
+   * Runs a transaction that declares no key. If a script accesses one after all, the run is discarded.
+   *
+   * @returns that key, if the sink has not been called.
+   */
+  runWithoutKeys(transaction: Transaction, sink: OutcomeSink): Buffer | undefined {
+    const { clock, stamps } = this.#host;
+    const run = this.#run(transaction, clock.wallMs(), commandTimeOf(clock, stamps));
+    this.#replica.collections.cache.edits.take();
+    for (const key of run.keys.values()) key.release(!key.mayHaveChanged);
+    const [first] = run.keys.values();
+    if (first === undefined) publishing(run, sink).complete(outcomeOf(run));
+    return first?.state.key;
+  }
+
+  /** Runs a transaction on this replica's records, without changing them. */
+  run(transaction: SlotTransaction, rules: Rules): TransactionEffect {
+    const { clock, stamps } = this.#host;
+    let time = commandTimeOf(clock, stamps);
+    for (let wallMs = clock.wallMs(); ; wallMs = time.nowMs) {
+      const run = this.#run(transaction, wallMs, time);
+      const changes = this.#changesOf(run, wallMs, time, rules);
+      const expiryMs = straddledExpiryOf(run, wallMsOf(time.lastStamp + changes.length));
+      const effect = this.#effectOf(transaction, run, changes);
+      if (expiryMs === undefined || bytesAddedBy(changes) === undefined) return effect;
+      effect.discard();
+      time = { nowMs: expiryMs, lastStamp: stampAt(expiryMs) - 1 };
+    }
+  }
+
+  #runnerNow(): TransactionRunner {
+    const { collections, policy } = this.#replica;
+    if (this.#runner?.cache !== collections.cache)
+      this.#runner = new TransactionRunner(collections.cache, policy, this.#host);
+    return this.#runner;
+  }
+
+  #run(transaction: Transaction, wallMs: number, { nowMs }: CommandTime): Run {
+    const { store, collections } = this.#replica;
+    const load = (key: Buffer, slot: number): AccessedKey =>
+      new AccessedKey(store, collections, slot, collections.stateOf(key, nowMs), wallMs);
+    return this.#runnerNow().run(transaction, wallMs, load);
+  }
+
+  /** Releases the run's keys. If the changes exceed a limit, it sets the run's error and returns none. */
+  #changesOf(run: Run, wallMs: number, { nowMs, lastStamp }: CommandTime, rules: Rules): readonly RecordChange[] {
+    const edits = new Map(this.#replica.collections.cache.edits.take().map(each => [keyName(each.key), each]));
+    const changes: RecordChange[] = [];
+    for (const [name, key] of run.keys) {
+      if (!key.mayHaveChanged || run.error !== undefined) continue;
+      const ofKey = this.#changesOfKey(key, edits.get(name), wallMs, lastStamp + changes.length, rules);
+      if (typeof ofKey === 'string') run.error = ofKey;
+      else
+        for (const { key: record, mutation } of rules.amend(key, ofKey))
+          changes.push({ key: record, mutation: { ...mutation, madeAtMs: nowMs, isFinal: true } });
+      if (changes.length > MAX_RECORDS_OF_TRANSACTION) run.error = TOO_MANY_RECORDS;
+    }
+    const { limits } = this.#host.workingMemory;
+    if (rules.hasPeers) run.error ??= memoryErrorOf(bytesAddedBy(changes) ?? 0, 0, limits, LEADERLESS_BYTE_COPIES);
+    for (const [name, key] of run.keys)
+      key.release(!key.mayHaveChanged || (run.error === undefined && !edits.get(name)?.isReplaced));
+    return run.error === undefined ? changes : [];
+  }
+
+  /** Compares what the transaction has left of a key with what its records hold. */
+  #changesOfKey(
+    accessed: AccessedKey,
+    edits: KeyEdits | undefined,
+    wallMs: number,
+    lastStamp: number,
+    { deletesMissing }: Rules,
+  ): readonly RecordChange[] | string {
+    const { store, collections } = this.#replica;
+    const { state, type: before, history } = accessed;
+    const { key, nowMs, visible } = state;
+    const found = collections.cache.find(key);
+    /** The first of the mutations also deletes the key's fields. */
+    const ofKey = (mutations: readonly Mutation[]): readonly RecordChange[] =>
+      mutations.flatMap((mutation, i) =>
+        i === 0 && state.stats ? collections.changesFor(key, mutation, undefined, nowMs) : { key, mutation },
+      );
+    if (found?.type === 'string') {
+      if (history.isIncremented && !store.canIncrement(slotOf(key), store.hashOf(key), key, this.#self))
+        return TOO_MANY_COUNTER_ACTORS.error;
+      return ofKey(history.mutationsTo(found, state, before === 'string' ? accessed.expiryAtMs : NEVER, wallMs));
+    }
+    const isDeleted = before === undefined ? history.isDeleted && deletesMissing : edits?.isReplaced === true;
+    if (found === undefined && isDeleted) return ofKey([{ kind: 'delete' }]);
+    const isReplaced = edits?.isReplaced === true;
+    const isNew = isReplaced || before === undefined;
+    const edited = {
+      isReplaced,
+      edits: edits === undefined ? [] : collections.cache.editsOf(edits),
+      size: accessed.size,
+      isOverwrite: isReplaced,
+      expiryAtMs: isNew || found?.expiryAtMs !== accessed.expiryAtMs ? found?.expiryAtMs : undefined,
+    };
+    const base =
+      before === 'string' ? { ...state, visible: { ...NOTHING_VISIBLE, cutoffMs: visible.cutoffMs } } : state;
+    const changes = collections.changes.of(base, edited, lastStamp, this.#self);
+    if (before === 'string' && typeof changes !== 'string') changes.push({ key, mutation: { kind: 'delete' } });
+    return changes;
+  }
+
+  #effectOf(
+    { key: first, needsFirstOwner }: SlotTransaction,
+    run: Run,
+    changes: readonly RecordChange[],
+  ): TransactionEffect {
+    const accessed = [...run.keys.values()];
+    const keys = accessed.map(({ state }) => state.key);
+    if (run.error !== undefined && !needsFirstOwner) run.error = TOO_LARGE_TO_BE_ATOMIC;
+    return {
+      outcome: outcomeOf(
+        run,
+        keys.filter(key => !key.equals(first)),
+      ),
+      changes,
+      keys,
+      discard: () => {
+        for (const { mayHaveChanged, state } of accessed)
+          if (mayHaveChanged) this.#replica.collections.refused(state.key);
+      },
+      publishingTo: sink => publishing(run, sink),
+    };
+  }
+}
+
+function outcomeOf({ reply, error }: Run, otherKeys: readonly Buffer[] = []): Outcome {
+  if (error !== undefined) return { status: 'refused', error };
+  return { status: 'replied', reply, expiryAtMs: NEVER, otherKeys: otherKeys.map(key => ({ key })) };
+}
+
+function publishing({ publications }: Run, sink: OutcomeSink): OutcomeSink {
+  if (publications.length === 0) return sink;
+  return {
+    complete: outcome => {
+      if (!isFailure(outcome)) for (const publish of publications) publish();
+      sink.complete(outcome);
+    },
+  };
+}
+
+/**
+ * The expiry of a changed collection that comes before the transaction's last timestamp. A field that is timestamped
+ * after it would outlive the others, so the transaction must run after the expiry instead.
+ */
+function straddledExpiryOf({ keys }: Run, lastMs: number): number | undefined {
+  return [...keys.values()].find(
+    ({ mayHaveChanged, type, expiryAtMs }) =>
+      mayHaveChanged && type !== 'string' && expiryAtMs !== NEVER && expiryAtMs <= lastMs,
+  )?.expiryAtMs;
+}
