@@ -20,11 +20,11 @@ export const GROUPS: Readonly<Record<string, readonly [title: string, ...introdu
   search: ['Search', 'See [queries, limits and differences](../using/search.md).'],
   transactions: [
     'Transactions',
-    'A transaction is [atomic](../using/strong.md#transactions) only in a strong keyspace.',
+    'A transaction is atomic [in a strong keyspace](../using/strong.md#transactions), and elsewhere [on one slot](../using/transactions.md).',
   ],
   scripting: [
     'Scripts and functions',
-    'See the [limits](../using/strong.md#scripts) and the [differences within scripts](../using/compatibility.md#scripts).',
+    'See the limits [in strong keyspaces](../using/strong.md#scripts) and [in others](../using/transactions.md#limits), and the [differences within scripts](../using/compatibility.md#scripts).',
   ],
   pubsub: ['Pub/Sub', 'Messages and counts [cover the whole cluster](../using/pubsub.md).'],
   connection: ['Connections'],
@@ -43,12 +43,13 @@ export const GROUPS: Readonly<Record<string, readonly [title: string, ...introdu
  */
 export const NOTES: Readonly<Record<string, string>> = {
   'scan keys randomkey client|unblock': 'Covers the whole cluster.',
-  'rename renamenx copy': 'Outside strong keyspaces, [only for collections](../using/collections.md#anomalies).',
+  'rename renamenx copy':
+    'Outside strong keyspaces, a string [must stay in its slot](../using/collections.md#anomalies).',
   'object|idletime object|freq': 'See its [accuracy](../using/eviction.md#observe-it).',
   wait: 'Returns at once, because a write is acknowledged only when its quorum has it.',
   waitaof:
     'Counts the copies on any disks, the first as local, and waits for no more than the write quorum. With `durability: batched` it flushes all nodes first, and subtracts those that do not respond. It cannot detect that a node has crashed and restarted since the write.',
-  set: '`IFEQ`, `IFNE`, `IFDEQ` and `IFDNE` need a strong keyspace, and cannot be combined with `NX` or `XX`.',
+  set: '`IFEQ`, `IFNE`, `IFDEQ` and `IFDNE` cannot be combined with `NX` or `XX`.',
   delifeq: 'From Valkey.',
   increx: '`BYFLOAT` computes in decimal up to 10^308, like `INCRBYFLOAT`.',
   msetex: 'With shards, the keys must be in one slot.',

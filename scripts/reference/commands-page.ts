@@ -14,7 +14,7 @@ The column *Keyspaces* says in which [keyspaces](../using/keyspaces.md) a comman
 
 | Keyspaces | Meaning |
 | --- | --- |
-| all | Works in every keyspace. Outside strong ones, counters and collections are [CRDTs](../using/collections.md), and conditional writes are [not atomic](../using/limits.md#databases-0-to-2) |
+| all | Works in every keyspace. Outside strong ones, counters and collections are [CRDTs](../using/collections.md), scripts and atomic commands are [confined to one slot](../using/transactions.md), and conditions [may hold on two nodes](../using/limits.md#databases-0-to-2) |
 | strong | Needs a [strong keyspace](../using/strong.md): without the preset, databases 3 to 15 |
 
 Differences from Redis follow each description; many have [examples](../using/compatibility.md). [Shards](../using/shards.md#what-changes-for-clients) and the [view for cluster clients](../using/cluster-clients.md) add the rules of Redis Cluster.`;
@@ -55,11 +55,11 @@ function isListed(command: RegisteredCommand): boolean {
 export function keyspacesOf({
   definition,
   runsInStateMachine,
-  isOnFields,
+  inSlotTransaction,
   fullName,
 }: RegisteredCommand): 'all' | 'strong' {
-  if (definition.scope === 'scripts') return definition.runWithoutScripts === undefined ? 'strong' : 'all';
-  const needsLog = runsInStateMachine && definition.scope !== 'keys' && !isOnFields;
+  if (definition.scope === 'scripts' && definition.runWithoutScripts !== undefined) return 'all';
+  const needsLog = runsInStateMachine && definition.scope !== 'keys' && inSlotTransaction === 'never';
   return needsLog || fullName === 'watch' ? 'strong' : 'all';
 }
 

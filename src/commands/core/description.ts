@@ -115,6 +115,8 @@ export interface Description extends CommandFacts {
    * may run before any log entry has raised the version. The handler still checks the version, for scripts.
    */
   needsRedis88?(args: readonly Buffer[]): boolean;
+  /** Whether this call has an option that keyspaces other than strong ones run only as a transaction. */
+  needsTransaction?(args: readonly Buffer[]): boolean;
   /** What differs in log entries before version 3, which follow Redis 7.0. */
   readonly formerly?: {
     readonly arity?: number;

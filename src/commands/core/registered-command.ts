@@ -76,6 +76,7 @@ export class RegisteredCommand implements CommandSpec {
   readonly #runOnReplica: (context: ReplicaContext) => void;
   readonly #keyCountAt: number | undefined;
   readonly #optionalKeyIndexes: Command['optionalKeyIndexes'];
+  readonly #needsTransaction: Command['needsTransaction'];
   readonly #minArguments: number;
   readonly #maxArguments: number;
 
@@ -87,6 +88,7 @@ export class RegisteredCommand implements CommandSpec {
     this.fullName = container === undefined ? name : `${container}|${name}`;
     this.keys = keys;
     this.#keyCountAt = definition.keyCountAt;
+    this.#needsTransaction = definition.needsTransaction;
     this.#optionalKeyIndexes = definition.optionalKeyIndexes;
     const isElsewhere = this.#keyCountAt !== undefined || this.#optionalKeyIndexes !== undefined;
     this.hasKeys = (keys.first > 0 || isElsewhere) && !definition.keyFlags?.includes('not_key');
@@ -173,6 +175,11 @@ export class RegisteredCommand implements CommandSpec {
   /** Runs the command on a replica of a strong keyspace. */
   runOnReplica(context: ReplicaContext): void {
     this.#runOnReplica(context);
+  }
+
+  /** Whether keyspaces other than strong ones run this call only as a transaction. */
+  needsTransaction(args: readonly Buffer[]): boolean {
+    return this.inSlotTransaction === 'only' || this.#needsTransaction?.(args) === true;
   }
 
   /** Whether a replica can run this call on the fields of a CRDT collection. */

@@ -15,7 +15,7 @@ import { lastOccurrences } from '../core/distinct-keys.ts';
 import { wrongArity } from '../core/errors.ts';
 import { replyOk, replyOkIfApplied, replyValue, replyValueBefore, replyValues } from '../core/replies.ts';
 import { isDataset, setIf } from './compare-and-set.ts';
-import { parseSetOptions } from './set-options.ts';
+import { isComparison, parseSetOptions } from './set-options.ts';
 
 export const STRING_DEFAULTS = { scope: 'keys', keys: FIRST_ARGUMENT, group: 'string' } as const;
 
@@ -35,6 +35,7 @@ const hasGetOption = (args: readonly Buffer[]): boolean => args.some((option, i)
 const SET: KeyCommand = {
   ...STRING_DEFAULTS,
   name: 'set',
+  needsTransaction: args => args.length > 4 && args.slice(3).some(isComparison),
   usage:
     'key value [NX|XX|IFEQ comparison-value|IFNE comparison-value|IFDEQ digest|IFDNE digest] [GET] [EX seconds|PX milliseconds|EXAT unix-time-seconds|PXAT unix-time-milliseconds|KEEPTTL]',
   arity: -3,

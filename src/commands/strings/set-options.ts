@@ -56,3 +56,7 @@ export function parseSetOptions(
   const expiry = time.isKeywordGiven ? 'keep' : time.atMs(nowMs, 'set');
   return typeof expiry === 'number' || expiry === 'keep' ? { expiry, condition, comparison, returnBefore } : expiry;
 }
+
+export function isComparison(option: Buffer): boolean {
+  return COMPARISONS.some(name => isKeyword(option, name));
+}

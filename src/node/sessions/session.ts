@@ -263,7 +263,7 @@ export class Session {
 
   #runUnlessStrong(command: RegisteredCommand, args: readonly Buffer[]): void {
     const { context } = this;
-    if (command.inSlotTransaction === 'only') return this.#transactions.run(args);
+    if (command.needsTransaction(args)) return this.#transactions.run(args);
     // The steps of a transaction that has turned out too large are not tried again.
     if (command.isWrite && !command.hasOneKey && command.inSlotTransaction === 'also' && !context.isInExec) {
       context.exec = this.#transactions.tryWrite(command, args);

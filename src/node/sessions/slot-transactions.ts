@@ -26,6 +26,8 @@ const SOURCE_COMMANDS: Readonly<Record<string, Buffer>> = {
   evalsha: Buffer.from('eval'),
   evalsha_ro: Buffer.from('eval_ro'),
 };
+/** Gets `NOSCRIPT` even from an owner that has cached the script for another client. */
+const UNKNOWN_SHA = Buffer.alloc(0);
 
 interface SessionParts {
   readonly connection: ClientConnection;
@@ -163,7 +165,7 @@ export class SlotTransactions {
       key,
       keys: declared.length === 0 ? [key] : declared,
       isWrite: resolved.some(({ isWrite }) => isWrite),
-      needsFirstOwner: resolved.some(({ inSlotTransaction }) => inSlotTransaction === 'only'),
+      needsFirstOwner: resolved.some((command, i) => command.needsTransaction(given[i]!)),
       need,
       readNeed,
     };
@@ -204,6 +206,8 @@ function withSource(
   args: readonly Buffer[],
 ): readonly Buffer[] {
   if (name === 'eval' || name === 'eval_ro') transactions.cacheScript(args[1]!);
-  const source = name in SOURCE_COMMANDS ? transactions.scriptOf(args[1]!) : undefined;
-  return source === undefined ? args : [SOURCE_COMMANDS[name]!, source, ...args.slice(2)];
+  const evaluation = SOURCE_COMMANDS[name];
+  if (evaluation === undefined) return args;
+  const source = transactions.scriptOf(args[1]!);
+  return source === undefined ? args.with(1, UNKNOWN_SHA) : [evaluation, source, ...args.slice(2)];
 }

@@ -1,0 +1,68 @@
+import { once } from 'node:events';
+import { connect } from 'node:net';
+import type { Redis } from 'ioredis';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { SLOW } from '../support/long.ts';
+import { until } from '../support/until.ts';
+import { TestCluster } from './test-cluster.ts';
+
+const COUNT = "redis.call('set', KEYS[1], 0, 'PX', 900000, 'NX') return redis.call('incr', KEYS[1])";
+
+let cluster: TestCluster;
+
+beforeAll(async () => {
+  cluster = await TestCluster.start(3, ['--maxmemory', '64mb']);
+});
+afterAll(() => cluster.stop());
+
+const clientsOf = (db: number): readonly Redis[] => cluster.nodes.map((_, i) => cluster.client(i, db));
+
+it.each([0, 1])('simultaneous scripts through all nodes count exactly in database %i', async db => {
+  const calls = clientsOf(db).flatMap(client => Array.from({ length: 50 }, () => client.eval(COUNT, 1, 'hits')));
+  expect(new Set(await Promise.all(calls))).toEqual(new Set(calls.map((_, i) => i + 1)));
+});
+
+it('one of three simultaneous SET NX wins in database 1', async () => {
+  const clients = clientsOf(1);
+  for (let round = 0; round < 30; round++) {
+    const replies = await Promise.all(clients.map(client => client.set(`lock:${round}`, 'mine', 'NX')));
+    expect(replies.filter(reply => reply === 'OK')).toHaveLength(1);
+  }
+});
+
+describe.each([0, 1, 2])('in database %i', SLOW, db => {
+  it('a transaction with large values reaches all nodes', async () => {
+    const clients = clientsOf(db);
+    const value = Buffer.alloc(3 << 20, 'abc');
+    for (const [i, client] of clients.entries()) {
+      const [a, b] = [`{large${i}}a`, `{large${i}}b`];
+      await client.multi().set(a, value).setrange(a, 1, 'X').hset(b, 'f', value).exec();
+      const reader = clients[(i + 1) % 3]!;
+      await until('the transaction has arrived', async () => (await reader.hstrlen(b, 'f')) === value.length);
+      expect([await reader.getrange(a, 0, 3), (await reader.hgetBuffer(b, 'f'))!.equals(value)]).toEqual([
+        'aXca',
+        true,
+      ]);
+      await client.del(a, b);
+    }
+  });
+
+  it('the transactions of a client that leaves run whole or not at all', async () => {
+    const pair = 'MULTI\r\nINCR {gone}a\r\nAPPEND {gone}b x\r\nEXEC\r\n';
+    const socket = connect(cluster.nodes[1]!.port, '127.0.0.1');
+    socket.write(`SELECT ${db}\r\n${pair.repeat(500)}`);
+    await once(socket, 'data');
+    socket.destroy();
+    const client = cluster.client(0, db);
+    await until('a transaction has run', async () => (await client.exists('{gone}a')) === 1);
+    const script = "return redis.call('get', KEYS[1]) - redis.call('strlen', KEYS[2])";
+    expect(await client.eval(script, 2, '{gone}a', '{gone}b')).toBe(0);
+  });
+
+  it('a script that would fill the memory changes nothing', async () => {
+    const client = cluster.client(2, db);
+    const fill = "for i = 1, 80 do redis.call('setrange', KEYS[1] .. i, 1048576, 'x') end";
+    await expect(client.eval(fill, 1, '{full}')).rejects.toThrow(/OOM/);
+    expect(await client.exists('{full}1')).toBe(0);
+  });
+});

@@ -1,0 +1,211 @@
+import { describe, expect, it, vi } from 'vitest';
+import { StringHistory } from '../../../src/keyspaces/transactions/string-changes.ts';
+import { MessageType } from '../../../src/keyspaces/wire/message-type.ts';
+import { slotOf } from '../../../src/protocol/redis/slots.ts';
+import { type CrdtNodes, pairs, plain } from '../crdt/crdt-nodes.ts';
+import { defaultNodes, KEYSPACES, multi, scriptOf } from './transaction-nodes.ts';
+
+const LIMITER = ['SET {t}n 0 PX 900000 NX', 'INCRBY {t}n 2', 'HSETNX {t}h f 0', 'HINCRBY {t}h f 3', 'ZINCRBY {t}z 4 m'];
+
+function ownersOf(nodes: CrdtNodes, db: number, key: string): readonly string[] {
+  const database = nodes.node('n1').cluster!.databaseOf(db)!;
+  return database.replicasOf(slotOf(Buffer.from(key))).map(({ name }) => name);
+}
+
+describe.each([0, 2])('after a partition in database %i', db => {
+  function countOnBothSides(): readonly string[] {
+    const nodes = defaultNodes();
+    nodes.whileCut(db, (most, alone) => {
+      for (const client of [most, alone]) {
+        multi(client, ...LIMITER);
+        client.call(scriptOf(LIMITER, ['{t}n']));
+      }
+    });
+    return ['GET {t}n', 'HGET {t}h f', 'ZSCORE {t}z m', 'PERSIST {t}n'].map(line => nodes.replies(db, line)[0]!);
+  }
+
+  it('the increments of transactions and scripts add up', () => {
+    expect(countOnBothSides()).toEqual(['8', '12', '16', ':1']);
+  });
+
+  it('they would not if they were written as values', () => {
+    vi.spyOn(StringHistory.prototype, 'changed').mockImplementation(function (this: StringHistory) {
+      this.isOverwritten = true;
+    });
+    expect(countOnBothSides()[0]).toBe('4');
+  });
+
+  it('a transaction has deleted what it named, although its node had missed that', () => {
+    const nodes = defaultNodes();
+    nodes.whileCut(db, (most, alone) => {
+      most.call('SET {t}k v');
+      nodes.advance(100);
+      multi(alone, 'DEL {t}k', 'SET {t}other v');
+    });
+    expect(nodes.replies(db, 'EXISTS {t}k')).toEqual([':0']);
+  });
+});
+
+describe.each([0, 1, 2])('a transaction in database %i', db => {
+  it('runs at one instant', () => {
+    const nodes = defaultNodes();
+    const client = nodes.at('n2', db);
+    // The clock moves at each reading, and the key expires at a different one in each round.
+    nodes.onWallClock = () => void nodes.nowMs++;
+    for (let ms = 1; ms < 30; ms++) {
+      client.call(`SET k 5 PX ${ms}`);
+      expect(multi(client, 'SET k 0 PX 900000 NX', 'INCR k', 'PEXPIRETIME k')).not.toContain(':-1');
+    }
+  });
+
+  it('publishes its events and messages once, and only if it takes effect', () => {
+    const nodes = defaultNodes();
+    const client = nodes.client('n1', 'CONFIG SET notify-keyspace-events EA', `SELECT ${db}`);
+    nodes.advance(200);
+    const subscriber = nodes.client('n3', 'PSUBSCRIBE *');
+    const heard = (): readonly string[] => {
+      nodes.advance(200);
+      return [...subscriber.received().matchAll(/__:(\w+)|news/g)].map(([all, event]) => event ?? all).sort();
+    };
+    heard();
+    client.call(scriptOf(['SET {t}a 1', 'HSET {t}undeclared f v', 'PUBLISH news m'], ['{t}a']));
+    expect(heard()).toEqual(['hset', 'news', 'set']);
+    expect(multi(client, 'INCR {t}a', 'PUBLISH news m', 'DEL {t}a')).toBe('*3 :2 :1 :1');
+    expect(heard()).toEqual(['del', 'incrby', 'news']);
+    const runaway = "redis.call('set', KEYS[1], 1) redis.call('publish', 'news', 'm') while true do end";
+    expect(client.call(`EVAL "${runaway}" 1 {t}a`)).toMatch(
+      /^-ERR a script of more than 15000000 steps needs a strong/,
+    );
+    expect([heard(), client.call('EXISTS {t}a')]).toEqual([[], ':0']);
+  });
+
+  it("checks the calls of a script against its user's permissions, on whichever node runs it", () => {
+    const nodes = defaultNodes();
+    nodes.client('n1', 'ACL SETUSER ann on >pw +@all -del ~{t}ann*');
+    nodes.advance(1_000);
+    for (const name of nodes.nodes.keys()) {
+      const client = nodes.client(name, 'AUTH ann pw', `SELECT ${db}`);
+      const reply = client.call(scriptOf(['SET {t}ann 1', 'DEL {t}ann', 'SET {t}bob 1'], ['{t}ann']));
+      expect(reply).toMatch(/^\*3 \+OK -.*no permissions to run the 'del' .* -.*permissions to access a key/);
+    }
+  });
+
+  it('is refused as a whole above maxmemory, unless it only deletes', () => {
+    const nodes = defaultNodes(3, { keyspaces: KEYSPACES.map(policy => ({ ...policy, maxMemoryBytes: 1 << 20 })) });
+    const client = nodes.at('n1', db);
+    client.call('SET {t}a 1');
+    expect(client.call(scriptOf(['DEL {t}a', 'SETRANGE {t}b 2000000 x'], ['{t}a', '{t}b']))).toMatch(/^-OOM/);
+    expect(multi(client, 'DEL {t}a', 'SETRANGE {t}b 2000000 x')).toMatch(/^\*2 -OOM.* -OOM/);
+    expect(client.call(scriptOf(['DEL {t}a {t}b'], ['{t}a', '{t}b']))).toBe('*1 :1');
+  });
+
+  it('gives new keys the default TTL', () => {
+    const nodes = defaultNodes(3, { keyspaces: KEYSPACES.map(policy => ({ ...policy, ttlMs: 100_000 })) });
+    const client = nodes.at('n1', db);
+    multi(client, 'INCR {t}a', 'APPEND {t}b x', 'SADD {t}c m', 'SADD {t}d m', 'PERSIST {t}d');
+    multi(client, 'SADD {t}d other');
+    expect(client.pipeline(['a', 'b', 'c', 'd'].map(key => `TTL {t}${key}`))).toBe(':100 :100 :100 :-1');
+  });
+
+  it('runs command by command across slots, and beyond its limits', () => {
+    const client = defaultNodes().at('n1', db);
+    expect(multi(client, 'SET a 1', 'APPEND b x', 'DBSIZE')).toBe('*3 +OK :1 :2');
+    expect(multi(client, `HSET h ${pairs(10_001)}`, 'HSET h f v')).toMatch(
+      /^\*2 -ERR a collection of more than .* :1$/,
+    );
+    expect(client.call(scriptOf(['GET a'], ['a', 'b']))).toMatch(/^-CROSSSLOT/);
+    expect(client.call(scriptOf(['GET a', 'GET b', 'LPUSH a x'], ['a']))).toMatch(
+      /1 -.*non local key.* -.*LPUSH needs a strong/,
+    );
+  });
+});
+
+describe('a script', () => {
+  it('is cached on the node of its client, until SCRIPT FLUSH', () => {
+    const nodes = defaultNodes(4);
+    const other = [...nodes.nodes.keys()].find(name => !ownersOf(nodes, 1, 'k').includes(name))!;
+    const client = nodes.at(other, 1);
+    const source = `"return redis.call('incr', KEYS[1])"`;
+    const sha = plain(client.call(`SCRIPT LOAD ${source}`));
+    expect(client.pipeline([`EVALSHA ${sha} 1 k`, 'SELECT 2', `EVALSHA ${sha} 1 k`])).toBe(':1 +OK :1');
+    expect(client.pipeline(['SELECT 1', 'SCRIPT FLUSH', `EVALSHA ${sha} 1 k`])).toMatch(/^\+OK \+OK -NOSCRIPT/);
+    expect(client.pipeline([`EVAL ${source} 1 k`, `SCRIPT EXISTS ${sha}`, `EVALSHA ${sha} 1 k`])).toBe(':2 *1 :1 :3');
+  });
+
+  it('reads the keys that it has not declared at the quorum', () => {
+    const nodes = defaultNodes();
+    const [first, second] = ownersOf(nodes, 1, '{t}') as [string, string];
+    nodes.disconnect(first);
+    nodes.at(second, 1).pipeline(['SET {t}pointer {t}target', 'SET {t}target found']);
+    nodes.connect(first);
+    nodes.lost = ({ bytes }) => bytes[0] === MessageType.syncOpen || bytes[0] === MessageType.hint;
+    nodes.advance(200);
+    expect(nodes.at(first, 1).call(`EVAL "return redis.call('get', redis.call('get', '{t}pointer'))" 0`)).toBe(
+      '$5 found',
+    );
+  });
+
+  it('ends although it derives a new key at each run', () => {
+    const nodes = defaultNodes();
+    nodes.onWallClock = () => void nodes.nowMs++;
+    const script =
+      "local t = redis.call('time') redis.call('set', '{t}' .. t[1] .. t[2], 1) return redis.call('incr', KEYS[1])";
+    const client = nodes.at('n1', 1);
+    expect(client.pipeline([`EVAL "${script}" 1 {t}n`, 'DBSIZE'])).toBe(':1 :2');
+  });
+
+  it('needs all nodes to be upgraded, while MULTI works as before', () => {
+    const nodes = defaultNodes();
+    nodes.unknownFeatures.add('transactions');
+    for (const name of nodes.nodes.keys()) nodes.connect(name);
+    const client = nodes.at('n1', 1);
+    expect(client.call('APPEND k x')).toMatch(/^-ERR .* need all nodes to run 0.8.0/);
+    expect(multi(client, 'SET k 1', 'INCR k')).toBe('*2 +OK :2');
+  });
+
+  it('runs on a node that has restarted without a disk while another is down', () => {
+    const nodes = defaultNodes();
+    nodes.crash('n2', 'n3');
+    nodes.start('n2');
+    nodes.connect('n2');
+    nodes.advance(20_000);
+    expect(nodes.at('n2', 0).call('APPEND k x')).toBe(':1');
+  });
+});
+
+it('the records of a transaction reach a replica in one message', () => {
+  const nodes = defaultNodes();
+  const [first, , last] = ownersOf(nodes, 0, '{t}') as [string, string, string];
+  const sizes: number[] = [];
+  nodes.lost = ({ to, bytes }) => {
+    if (to === last && bytes.includes('{t}')) sizes.push(bytes.length);
+    return false;
+  };
+  const client = nodes.at(first, 0);
+  client.pipeline(['SET {t}large 0', 'HSET {t}h f v']);
+  sizes.length = 0;
+  multi(client, `SET {t}large ${'x'.repeat(100_000)}`, `HSET {t}h ${pairs(500)}`);
+  expect(sizes).toHaveLength(1);
+  expect(nodes.at(last, 0).pipeline(['STRLEN {t}large', 'HLEN {t}h'])).toBe(':100000 :501');
+});
+
+it('a session reads what its script has written, on a node that has missed it', () => {
+  const nodes = defaultNodes();
+  const [, second] = ownersOf(nodes, 0, '{t}') as [string, string];
+  const client = nodes.at(second, 0);
+  client.pipeline(['SET {t}a old', 'SET {t}b old', 'HSET {t}h f old']);
+  const writes: readonly number[] = [MessageType.replicate, MessageType.batchedWrites];
+  nodes.lost = ({ to, bytes }) => to === second && writes.includes(bytes[0]!);
+  client.call(scriptOf(['SET {t}a new', 'SET {t}b new', 'HSET {t}h f new'], ['{t}a', '{t}b']));
+  expect(plain(client.pipeline(['GET {t}a', 'GET {t}b', 'HGET {t}h f']))).toBe('new new new');
+});
+
+it('a script reads what its session has written, although the first owner has missed it', () => {
+  const nodes = defaultNodes();
+  const [first, second] = ownersOf(nodes, 0, '{t}') as [string, string];
+  const client = nodes.at(second, 0);
+  client.pipeline(['SET {t}a old', 'SET {t}b old']);
+  nodes.lost = ({ to, bytes }) => to === first && bytes[0] === MessageType.replicate;
+  client.call('SET {t}b new');
+  expect(plain(client.call(scriptOf(['GET {t}b'], ['{t}a', '{t}b'])))).toBe('new');
+});
