@@ -20,7 +20,7 @@ const LAYERS: Readonly<Record<string, readonly (readonly string[])[]>> = {
     ['index.ts', 'main.ts'],
     ['server-main.ts'],
   ],
-  protocol: [['redis'], ['resp'], ['rdb']],
+  protocol: [['redis'], ['resp'], ['hyperloglog', 'rdb']],
   cluster: [
     ['clocks', 'peers', 'ring'],
     ['topology'],

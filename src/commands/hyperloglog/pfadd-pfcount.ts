@@ -1,7 +1,7 @@
+import { cardinalityOf } from '../../protocol/hyperloglog/cardinality.ts';
+import { HyperLogLog, REGISTERS } from '../../protocol/hyperloglog/hyperloglog.ts';
 import { SINCE } from '../../protocol/redis/log-version.ts';
 import type { DatasetKeys } from '../../types/dataset/dataset-keys.ts';
-import { cardinalityOf } from '../../types/hyperloglog/cardinality.ts';
-import { HyperLogLog, REGISTERS } from '../../types/hyperloglog/hyperloglog.ts';
 import { type DatasetCommand, EVERY_ARGUMENT, FIRST_ARGUMENT } from '../core/command.ts';
 import type { DatasetContext } from '../core/context.ts';
 import { replyBoolean } from '../core/replies.ts';

@@ -1,5 +1,5 @@
 import { murmurHash64 } from '../../lib/murmur-hash.ts';
-import { CommandError } from '../../protocol/resp/command-error.ts';
+import { CommandError } from '../resp/command-error.ts';
 
 /*
  * The HyperLogLog string format, byte for byte as in Redis (hyperloglog.c). It starts with a 16-byte header:

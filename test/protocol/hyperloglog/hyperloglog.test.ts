@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { cardinalityOf } from '../../../src/types/hyperloglog/cardinality.ts';
-import { HyperLogLog, REGISTERS } from '../../../src/types/hyperloglog/hyperloglog.ts';
+import { cardinalityOf } from '../../../src/protocol/hyperloglog/cardinality.ts';
+import { HyperLogLog, REGISTERS } from '../../../src/protocol/hyperloglog/hyperloglog.ts';
 
 function withElements(count: number, log = HyperLogLog.empty()): HyperLogLog {
   for (let i = 0; i < count; i++) log.add(Buffer.from(`element ${i}`));
