@@ -19,7 +19,7 @@ import { BlockReader, type FilledBlock, free } from '../disk/batch-block.ts';
 import type { Segment } from '../disk/wal/wal-segment.ts';
 
 /** Covers the files and the layout of their entries, so it must rise with `STORE_SCHEMA` if that changes. */
-export const ARCHIVE_FORMAT = 1;
+export const ARCHIVE_FORMAT = 2;
 
 const FORMAT_AT = 4;
 const LENGTH_AT = 5;
@@ -111,8 +111,10 @@ export function readArchiveFile(path: string): ArchiveFile {
   const file = contentOf(path);
   if (file.length < HEADER_AT || file.readUInt32BE() !== checksumOf(path, file))
     throw new ArchiveError(`${path} is damaged`);
-  if (file[FORMAT_AT] !== ARCHIVE_FORMAT)
-    throw new ArchiveError(`${path} has format ${file[FORMAT_AT]}, and this release reads format ${ARCHIVE_FORMAT}`);
+  if (file[FORMAT_AT]! > ARCHIVE_FORMAT)
+    throw new ArchiveError(
+      `${path} has format ${file[FORMAT_AT]}, and this release reads up to format ${ARCHIVE_FORMAT}`,
+    );
   const bodyAt = HEADER_AT + file.readUInt32BE(LENGTH_AT);
   return {
     header: JSON.parse(file.toString('utf8', HEADER_AT, bodyAt)) as FileHeader,

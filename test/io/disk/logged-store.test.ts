@@ -1,3 +1,6 @@
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { crc32 } from 'node:zlib';
 import { expect, it } from 'vitest';
 import { Compactor } from '../../../src/io/disk/compactor.ts';
 import { LoggedStore } from '../../../src/io/disk/logged-store.ts';
@@ -43,6 +46,18 @@ it('A checkpoint deletes its segments, and writes nothing that they delete', () 
   const store = storeBeforeCheckpoint(path);
   expect([contentsOf(store), segmentsIn(path).length]).toEqual([CONTENTS, 1]);
   expect(bytesOf(store.tree.version.runs)).toBeLessThan(100);
+  store.close();
+});
+
+it('A store of schema 7 opens, and has schema 8 before its WAL takes an entry', () => {
+  const path = temporaryDir();
+  storeBeforeCheckpoint(path).close();
+  const manifest = join(path, 'MANIFEST');
+  const line = readFileSync(manifest, 'utf8').replace(/^\d+ \{"schema":\d+/, '{"schema":7');
+  writeFileSync(manifest, `${crc32(line)} ${line}`);
+  const store = LoggedStore.open(path);
+  expect(readFileSync(manifest, 'utf8')).toContain('"schema":8');
+  expect(contentsOf(store)).toEqual(CONTENTS);
   store.close();
 });
 

@@ -1,0 +1,34 @@
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { crc32 } from 'node:zlib';
+import { expect, it } from 'vitest';
+import { readArchiveFile } from '../../../src/io/archive/archive-file.ts';
+import { ArchivedStore } from './archived-store.ts';
+
+/** Gives all files of the archive this format. @returns their paths. */
+function setFormat(directory: string, format: number): readonly string[] {
+  const names = readdirSync(directory, { recursive: true, encoding: 'utf8' });
+  return names
+    .filter(name => /\.(?:base|log)$/.test(name))
+    .map(name => {
+      const path = join(directory, name);
+      const file = readFileSync(path).fill(format, 4, 5);
+      file.writeUInt32BE(crc32(file.subarray(4), crc32(name.split('/').slice(-2).join('/'))));
+      writeFileSync(path, file);
+      return path;
+    });
+}
+
+it('An archive of format 1 is continued and restored, and a later format than 2 is refused', async () => {
+  const store = await new ArchivedStore().restart();
+  store.put(1, Buffer.from('old'));
+  await store.archiveAll();
+  expect(setFormat(store.options.path, 1)).not.toEqual([]);
+  await store.restart();
+  store.put(2, Buffer.from('new'));
+  await store.archiveAll();
+  expect(store.archive.chains).toHaveLength(1);
+  expect(await store.restore(store.nowMs)).toEqual(store.states.get(store.nowMs));
+  const [path] = setFormat(store.options.path, 3);
+  expect(() => readArchiveFile(path!)).toThrow('has format 3, and this release reads up to format 2');
+});
