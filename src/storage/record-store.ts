@@ -24,7 +24,15 @@ import { RecordDigests } from './record-digests.ts';
 import { RecordExpiry } from './record-expiry.ts';
 import type { ConflictJournal } from './records/conflict-journal.ts';
 import { MAX_TOTALS } from './records/counter-crdt.ts';
-import { afterFlush, DELETED, NEVER, type StoredRecord, withDeletion, withIncrement } from './records/record.ts';
+import {
+  afterFlush,
+  DELETED,
+  NEVER,
+  type StoredRecord,
+  withDeletion,
+  withIncrement,
+  withRaise,
+} from './records/record.ts';
 import { type MergeOutcome, RecordMerger } from './records/record-merger.ts';
 import { StoreMemory } from './store-memory.ts';
 
@@ -304,7 +312,7 @@ export class RecordStore {
     this.#supersede(slot, hash, key);
   }
 
-  /** Whether `actor` may increment the key. False if the counter already has `MAX_TOTALS` other actors. */
+  /** Whether `actor` may increment or raise the key. False if the counter already has `MAX_TOTALS` other actors. */
   canIncrement(slot: number, hash: number, key: Uint8Array, actor: ActorIndex): boolean {
     const ref = this.find(slot, hash, key);
     const totals = ref === NO_RECORD ? undefined : this.#records.counterOf(ref)?.totals;
@@ -316,11 +324,21 @@ export class RecordStore {
    * validated that the value is a number.
    */
   addUnits(slot: number, hash: number, key: Uint8Array, units: bigint, dot: Dot, wallMs: number): RecordRef {
-    const ref = this.find(slot, hash, key);
-    const held = ref === NO_RECORD ? undefined : this.#records.read(ref);
-    const hasExpired = held?.expiry !== undefined && !this.#records.isLive(ref, wallMs);
+    const { held, hasExpired } = this.#heldAt(this.find(slot, hash, key), wallMs);
     this.#merger.draft.setVersion(withIncrement(this.actors, held, { dot, units, hasExpired }));
     return this.#supersede(slot, hash, key);
+  }
+
+  /** Like `addUnits`, for a write that raises the key's registers to those of the HyperLogLog `value`. */
+  raise(slot: number, hash: number, key: Uint8Array, value: Uint8Array, dot: Dot, wallMs: number): RecordRef {
+    const { held, hasExpired } = this.#heldAt(this.find(slot, hash, key), wallMs);
+    this.#merger.draft.setVersion(withRaise(this.actors, held, { dot, value, hasExpired }));
+    return this.#supersede(slot, hash, key);
+  }
+
+  #heldAt(ref: RecordRef, wallMs: number): { readonly held: StoredRecord | undefined; readonly hasExpired: boolean } {
+    const held = ref === NO_RECORD ? undefined : this.#records.read(ref);
+    return { held, hasExpired: held?.expiry !== undefined && !this.#records.isLive(ref, wallMs) };
   }
 
   /**

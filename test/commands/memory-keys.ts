@@ -115,7 +115,8 @@ export class MemoryKeys implements CrdtKeys {
     } else if (mutation.kind === 'add') {
       this.held.set(name, { value: valueAfter(before, mutation), expiryAtMs: before?.expiryAtMs ?? NEVER });
     } else {
-      const expiryAtMs = mutation.expiry === 'keep' ? (before?.expiryAtMs ?? NEVER) : mutation.expiry;
+      const expiry = mutation.kind === 'raise' ? 'keep' : mutation.expiry;
+      const expiryAtMs = expiry === 'keep' ? (before?.expiryAtMs ?? NEVER) : expiry;
       this.held.set(name, { value: Buffer.from(mutation.value), expiryAtMs });
     }
   }

@@ -1,10 +1,15 @@
-import type { ActorIndex } from './actors.ts';
+import type { ActorIndex, Actors } from './actors.ts';
 import type { Stamp } from './hybrid-clock.ts';
 
 /** Identifies one write by its actor and timestamp. No two writes share a dot (invariant 1). */
 export interface Dot {
   readonly actor: ActorIndex;
   readonly stamp: Stamp;
+}
+
+/** The total order of writes: by timestamp, then by actor. */
+export function compareDots(actors: Actors, a: Dot, b: Dot): number {
+  return a.stamp - b.stamp || actors.compare(a.actor, b.actor);
 }
 
 /**

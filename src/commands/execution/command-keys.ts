@@ -396,6 +396,7 @@ export class CommandKeys implements DatasetKeys {
     if (mutation.kind === 'delete') this.dataset.remove(key);
     else if (mutation.kind === 'set')
       this.dataset.put(key, mutation.value, mutation.staysPersistent ? 'keep' : mutation.expiry);
+    else if (mutation.kind === 'raise') this.dataset.put(key, mutation.value, 'keep');
     else this.dataset.expireAt(key, mutation.atMs);
   }
 }

@@ -51,7 +51,7 @@ export function bytesAddedBy(changes: readonly RecordChange[]): number | undefin
   let bytes: number | undefined;
   for (const { key, mutation } of changes) {
     if (mutation.kind === 'delete' || mutation.kind === 'expire' || isOfExpiry(key)) continue;
-    bytes = (bytes ?? 0) + key.length + (mutation.kind === 'set' ? mutation.value.length : 0);
+    bytes = (bytes ?? 0) + key.length + (mutation.kind === 'add' ? 0 : mutation.value.length);
   }
   return bytes;
 }

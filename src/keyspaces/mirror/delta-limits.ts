@@ -1,5 +1,6 @@
 import type { WorkingLimits } from '../../lib/working-memory.ts';
 import type { RecordRef, RecordStore } from '../../storage/record-store.ts';
+import { extraBytesOf } from '../../storage/records/hyperloglog-crdt.ts';
 
 /** About what a record takes in a delta besides its key, its value and its counter. */
 const RECORD_OVERHEAD_BYTES = 48;
@@ -36,6 +37,7 @@ export function deltaLimits(stagedBytes: number): DeltaLimits {
 
 /** The approximate size of a record in a delta. Any write, even of only the expiry, sends the whole record. */
 export function deltaBytesOf(store: RecordStore, key: Uint8Array, ref: RecordRef): number {
-  const totals = store.records.counterOf(ref)?.totals.length ?? 0;
-  return key.length + store.records.valueLength(ref) + totals * TOTAL_BYTES + RECORD_OVERHEAD_BYTES;
+  const counter = store.records.counterOf(ref);
+  const counterBytes = counter === undefined ? 0 : counter.totals.length * TOTAL_BYTES + extraBytesOf(counter.sketches);
+  return key.length + store.records.valueLength(ref) + counterBytes + RECORD_OVERHEAD_BYTES;
 }

@@ -397,6 +397,10 @@ export class MirrorKeyspace {
         const wallMs = mutation.readAtMs ?? this.#host.clock.wallMs();
         return store.addUnits(slot, hash, key, unitsOf(mutation), { actor, stamp }, wallMs);
       }
+      case 'raise': {
+        const wallMs = mutation.readAtMs ?? this.#host.clock.wallMs();
+        return store.raise(slot, hash, key, mutation.value, { actor, stamp }, wallMs);
+      }
       case 'expire':
         return store.setExpiry(slot, hash, key, mutation.atMs, stamp, actor);
     }

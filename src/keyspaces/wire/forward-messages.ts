@@ -1,6 +1,7 @@
 import type { ActorIndex } from '../../cluster/clocks/actors.ts';
 import type { Call, KeyCall, KeyOperation, SlotTransaction, Transaction } from '../../commands/core/key-operation.ts';
 import { knownCommand } from '../../commands/execution/command-lookup.ts';
+import { assert } from '../../lib/assert.ts';
 import { type ByteReader, MalformedMessageError } from '../../lib/byte-reader.ts';
 import { ByteWriter } from '../../lib/byte-writer.ts';
 import type { ReplicaCount } from '../../lib/replica-count.ts';
@@ -315,6 +316,7 @@ export class ForwardMessages {
   }
 
   #endMutation(mutation: Mutation): Encoded {
+    assert(mutation.kind !== 'raise', 'Cannot forward a raise: only a coordinator makes one');
     const out = this.#out;
     out.u8(mutation.returnBefore === true ? RETURN_BEFORE : isAdmitted(mutation) ? ADMITTED : 0);
     switch (mutation.kind) {

@@ -102,10 +102,7 @@ export class HyperLogLog {
   /** Merges this HyperLogLog into `registers` by maximum. @throws CommandError if the value is corrupted. */
   raiseAll(registers: Uint8Array): void {
     const bytes = this.#bytes;
-    if (this.isDense) {
-      for (let i = 0; i < REGISTERS; i++) registers[i] = Math.max(registers[i]!, denseRegister(bytes, i));
-      return;
-    }
+    if (this.isDense) return raiseByDense(registers, bytes);
     let [at, first] = [HEADER_BYTES, 0];
     while (at < bytes.length && first < REGISTERS) {
       const { value, length, size } = runAt(bytes, at);
@@ -120,11 +117,10 @@ export class HyperLogLog {
     if (this.isDense) return;
     const registers = new Uint8Array(REGISTERS);
     this.raiseAll(registers);
-    const dense = Buffer.alloc(DENSE_BYTES);
+    const dense = denseOf(registers);
     this.#bytes.copy(dense, 0, 0, HEADER_BYTES);
     dense[ENCODING_AT] = DENSE;
     this.#bytes = dense;
-    for (const [index, value] of registers.entries()) if (value > 0) this.#raiseDense(index, value);
   }
 
   #raiseDense(index: number, value: number): boolean {
@@ -163,6 +159,74 @@ export class HyperLogLog {
   }
 }
 
+/** Whether the value is a HyperLogLog that is not corrupted. */
+export function isHyperLogLog(value: Uint8Array): boolean {
+  return mergeInto(new Uint8Array(REGISTERS), value);
+}
+
+/**
+ * The union of HyperLogLogs in *canonical* form, which depends only on the registers: sparse with the longest runs if
+ * that fits, and with a stale cardinality. A corrupted value adds what can be read of it.
+ */
+export function unionOf(values: readonly Uint8Array[]): Buffer {
+  const registers = new Uint8Array(REGISTERS);
+  for (const value of values) mergeInto(registers, value);
+  const bytes = sparseOf(registers) ?? denseOf(registers);
+  bytes.write('HYLL');
+  bytes[OUTDATED_AT] = OUTDATED;
+  return bytes;
+}
+
+function mergeInto(registers: Uint8Array, value: Uint8Array): boolean {
+  try {
+    HyperLogLog.of(value).raiseAll(registers);
+    return true;
+  } catch (error) {
+    if (error instanceof CommandError) return false;
+    throw error;
+  }
+}
+
+/** Of the header, it writes only the encoding. @returns undefined if the registers need the dense encoding. */
+function sparseOf(registers: Uint8Array): Buffer | undefined {
+  const bytes = Buffer.alloc(MAX_SPARSE_BYTES + 2);
+  bytes[ENCODING_AT] = SPARSE;
+  let at = HEADER_BYTES;
+  for (let first = 0, end = 0; first < REGISTERS; first = end) {
+    const value = registers[first]!;
+    const limit = value === 0 ? REGISTERS : Math.min(REGISTERS, first + MAX_VALUE_RUN);
+    while (end < limit && registers[end] === value) end++;
+    at = writeRun(bytes, at, value, end - first);
+    if (value > MAX_SPARSE_VALUE || at > MAX_SPARSE_BYTES) return undefined;
+  }
+  return bytes.subarray(0, at);
+}
+
+/** Three bytes hold four registers. */
+function raiseByDense(registers: Uint8Array, bytes: Uint8Array): void {
+  for (let i = 0, at = HEADER_BYTES; i < REGISTERS; i += 4, at += 3) {
+    const four = bytes[at]! | (bytes[at + 1]! << 8) | (bytes[at + 2]! << 16);
+    for (let j = 0; j < 4; j++) registers[i + j] = maxOf(registers[i + j]!, (four >> (6 * j)) & 0x3f);
+  }
+}
+
+/** Has no branch, which random registers would mispredict. */
+function maxOf(a: number, b: number): number {
+  return a - ((a - b) & ((a - b) >> 31));
+}
+
+/** The header is all zeros, which includes `DENSE`. */
+function denseOf(registers: Uint8Array): Buffer {
+  const bytes = Buffer.alloc(DENSE_BYTES);
+  for (let i = 0, at = HEADER_BYTES; i < REGISTERS; i += 4, at += 3) {
+    const four = registers[i]! | (registers[i + 1]! << 6) | (registers[i + 2]! << 12) | (registers[i + 3]! << 18);
+    bytes[at] = four;
+    bytes[at + 1] = four >> 8;
+    bytes[at + 2] = four >> 16;
+  }
+  return bytes;
+}
+
 function trailingZeros(word: number): number {
   return 31 - Math.clz32(word & -word);
 }
@@ -188,10 +252,16 @@ function runAt(bytes: Uint8Array, at: number): Run {
 
 /** @param length 0 encodes nothing. */
 function encodedRun(value: number, length: number): Buffer {
+  const bytes = Buffer.allocUnsafe(2);
+  return bytes.subarray(0, length === 0 ? 0 : writeRun(bytes, 0, value, length));
+}
+
+/** @returns the offset after the run. */
+function writeRun(bytes: Buffer, at: number, value: number, length: number): number {
   const rest = length - 1;
-  if (length === 0) return Buffer.alloc(0);
-  if (value > 0) return Buffer.of(0x80 | ((value - 1) << 2) | rest);
-  return length <= MAX_SHORT_ZERO_RUN ? Buffer.of(rest) : Buffer.of(0x40 | (rest >> 8), rest & 0xff);
+  if (value === 0 && length > MAX_SHORT_ZERO_RUN) return bytes.writeUInt16BE(0x4000 | rest, at);
+  bytes[at] = value === 0 ? rest : 0x80 | ((value - 1) << 2) | rest;
+  return at + 1;
 }
 
 /** @param start the offset of the first run that may be merged. */

@@ -5,6 +5,7 @@ import type { BlobRef, Blobs } from '../allocator/blobs.ts';
 import { NO_BLOCK } from '../allocator/slab-page.ts';
 import { CounterCodec } from '../records/counter-codec.ts';
 import { type Counter, oldestStampOf } from '../records/counter-crdt.ts';
+import { extraBytesOf } from '../records/hyperloglog-crdt.ts';
 
 const [MARK_AT, OLDEST_AT, STATE_AT] = [0, 8, 16];
 
@@ -47,8 +48,8 @@ export class PackedCounters {
     CODEC.write(out, counter);
     const ref = this.#blobs.copy(out.view());
     this.#count++;
-    // The base's value may be a view of the caller's memory.
-    this.#cachedRef = counter.baseValue === undefined ? ref : NO_BLOCK;
+    // The base's value and the registers may be views of the caller's memory.
+    this.#cachedRef = counter.baseValue === undefined && extraBytesOf(counter.sketches) === 0 ? ref : NO_BLOCK;
     this.#cached = counter;
     return ref;
   }

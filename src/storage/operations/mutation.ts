@@ -20,6 +20,7 @@ export type Mutation = (
   /** `atMs: NEVER` removes the expiry, and `DELETED` deletes a field. */
   | { readonly kind: 'expire'; readonly atMs: number; readonly condition: ExpireCondition }
   | Increment
+  | Raise
 ) & {
   /** Whether the client wants the previous value. */
   readonly returnBefore?: boolean;
@@ -28,6 +29,23 @@ export type Mutation = (
   /** It belongs to a transaction, which has read the key and must not be applied twice. It keeps its timestamp. */
   readonly isFinal?: boolean;
 };
+
+/**
+ * Raises the registers of the key's HyperLogLog, or of a new one, and keeps its TTL. Only a transaction's coordinator
+ * makes it, after it has read the key, so it is never forwarded.
+ */
+export interface Raise {
+  readonly kind: 'raise';
+  /** The whole HyperLogLog after the transaction. */
+  readonly value: Uint8Array;
+  /** As in `Increment`. */
+  readonly readAtMs?: number;
+}
+
+/** Whether the mutation merges with concurrent ones of its kind. It creates a missing key, and keeps a TTL. */
+export function isCommutative(mutation: Mutation): mutation is Extract<Mutation, Increment | Raise> {
+  return mutation.kind === 'add' || mutation.kind === 'raise';
+}
 
 /** `EXPIRE` without an option, with NX, XX, GT, LT, and with XX and LT. `PERSIST` uses `expiring`. */
 export type ExpireCondition = 'always' | 'not-expiring' | 'expiring' | 'later' | 'sooner' | 'expiring-sooner';
@@ -44,6 +62,7 @@ export function needsRead(mutation: Mutation): boolean {
  */
 export function bytesToAdmit(key: Uint8Array, mutation: Mutation): number | undefined {
   if (mutation.kind === 'add') return key.length;
+  if (mutation.kind === 'raise') return mutation.value.length;
   return mutation.kind === 'set' && mutation.isAdmitted !== true ? mutation.value.length : undefined;
 }
 
@@ -52,7 +71,7 @@ export function refusalOf(
   mutation: Mutation,
   before: LiveValue | undefined,
 ): Extract<Outcome, { status: 'refused' }> | undefined {
-  const needsString = mutation.kind === 'add' || mutation.returnBefore === true;
+  const needsString = isCommutative(mutation) || mutation.returnBefore === true;
   if (needsString && isCollection(before)) return { status: 'refused', error: WRONG_TYPE };
   const result = mutation.kind === 'add' ? sumOf(before, mutation) : undefined;
   return result !== undefined && 'error' in result ? { status: 'refused', error: result.error } : undefined;
@@ -62,7 +81,7 @@ export function refusalOf(
 export function conditionHolds(mutation: Mutation, before: LiveValue | undefined): boolean {
   if (mutation.kind === 'delete') return before !== undefined;
   if (mutation.kind === 'expire') return before !== undefined && expiryConditionHolds(mutation, before.expiryAtMs);
-  if (mutation.kind === 'add') return true;
+  if (isCommutative(mutation)) return true;
   if (mutation.condition === 'absent') return before === undefined;
   if (mutation.condition === 'present') return before !== undefined;
   return true;
@@ -73,8 +92,8 @@ export function conditionHolds(mutation: Mutation, before: LiveValue | undefined
  * write. Otherwise the coordinator retries with a new timestamp. An increment must never be retried so: it would count
  * twice.
  */
-export function toleratesLaterWrites({ kind, isFinal }: Mutation): boolean {
-  return isFinal === true || kind === 'expire' || kind === 'add';
+export function toleratesLaterWrites(mutation: Mutation): boolean {
+  return mutation.isFinal === true || mutation.kind === 'expire' || isCommutative(mutation);
 }
 
 /** Replaces `keep` by the key's current expiry, so that a retry with a new timestamp sets the same expiry. */
@@ -89,7 +108,7 @@ export function resolveExpiry<M extends Mutation>(mutation: M, before: LiveValue
  * restart without a TTL, while the reply continued the old count and so told no client to set one.
  */
 export function asOf(mutation: Mutation, wallMs: number): Mutation {
-  return mutation.kind === 'add' ? { ...mutation, readAtMs: wallMs } : mutation;
+  return isCommutative(mutation) ? { ...mutation, readAtMs: wallMs } : mutation;
 }
 
 /** A key without expiry counts as expiring infinitely late (Redis's rule for GT and LT). */

@@ -4,11 +4,13 @@ import type { Dot } from '../../cluster/clocks/vector-clock.ts';
 import { type ByteReader, MalformedMessageError } from '../../lib/byte-reader.ts';
 import type { ByteWriter } from '../../lib/byte-writer.ts';
 import { type ActorTotal, type Counter, MAX_NUMBER_BYTES } from './counter-crdt.ts';
+import type { Sketch, Sketches } from './hyperloglog-crdt.ts';
 
 const BASE = 1;
 const ON_VALUE = 2;
 const BASE_VALUE = 4;
 const EXPIRED = 8;
+const SKETCHES = 16;
 
 const [ZERO, NINE, LOWER_A] = [0x30, 0x39, 0x61];
 
@@ -24,9 +26,10 @@ interface DotCodec {
 /**
  * Encodes and decodes the counter CRDT of a record.
  *
- *     flags u8 (1 base, 2 on a value, 4 the base's value, 8 expired) · [base: dot] · [expired: dot]
+ *     flags u8 (1 base, 2 on a value, 4 the base's value, 8 expired, 16 sketches) · [base: dot] · [expired: dot]
  *     · [value: u16 length, bytes]
  *     · u16 × (dot of the last increment, since f64, sum, timestamp f64 and sum that was replaced)
+ *     · [sketches: expired up to f64, u16 × (since: dot, checksum u32, is the value u8, registers: u16 length, bytes)]
  *
  * A sum is an integer of any size: a length (u8), then twice its magnitude, plus 1 if it is negative.
  */
@@ -37,12 +40,13 @@ export class CounterCodec {
     this.#dots = dots;
   }
 
-  write(out: ByteWriter, { base, expired, isOnValue, baseValue, totals }: Counter): void {
+  write(out: ByteWriter, { base, expired, isOnValue, baseValue, totals, sketches }: Counter): void {
     out.u8(
       (base === undefined ? 0 : BASE) |
         (isOnValue ? ON_VALUE : 0) |
         (baseValue === undefined ? 0 : BASE_VALUE) |
-        (expired === undefined ? 0 : EXPIRED),
+        (expired === undefined ? 0 : EXPIRED) |
+        (sketches === undefined ? 0 : SKETCHES),
     );
     for (const dot of [base, expired]) if (dot !== undefined) this.#dots.writeDot(out, dot.actor, dot.stamp);
     if (baseValue !== undefined) {
@@ -50,6 +54,19 @@ export class CounterCodec {
       out.raw(baseValue);
     }
     this.writeTotals(out, totals);
+    if (sketches !== undefined) this.#writeSketches(out, sketches);
+  }
+
+  #writeSketches(out: ByteWriter, { live, expiredUpTo }: Sketches): void {
+    out.f64(expiredUpTo);
+    out.u16(live.length);
+    for (const { since, checksum, isValue, registers } of live) {
+      this.#dots.writeDot(out, since.actor, since.stamp);
+      out.u32(checksum);
+      out.u8(isValue ? 1 : 0);
+      out.u16(registers?.length ?? 0);
+      if (registers !== undefined) out.raw(registers);
+    }
   }
 
   writeTotals(out: ByteWriter, totals: readonly ActorTotal[]): void {
@@ -70,9 +87,21 @@ export class CounterCodec {
     // A copy, because the store keeps it longer than the message.
     const baseValue = flags & BASE_VALUE ? Buffer.from(input.raw(lengthOf(input))) : undefined;
     const totals = this.readTotals(input);
-    const counter = { base, expired, isOnValue: (flags & ON_VALUE) !== 0, baseValue, totals, mark: 0 };
+    const sketches = flags & SKETCHES ? this.#readSketches(input) : undefined;
+    const counter = { base, expired, isOnValue: (flags & ON_VALUE) !== 0, baseValue, totals, sketches, mark: 0 };
     counter.mark = markOf(counter);
     return counter;
+  }
+
+  #readSketches(input: ByteReader): Sketches {
+    const expiredUpTo = this.#dots.readStamp(input);
+    const live: Sketch[] = [];
+    for (let left = input.u16(); left > 0; left--) {
+      const [since, checksum, isValue] = [this.#dots.readDot(input), input.u32(), input.u8() === 1];
+      const bytes = input.raw(input.u16());
+      live.push({ since, checksum, isValue, registers: bytes.length === 0 ? undefined : Buffer.from(bytes) });
+    }
+    return { live, expiredUpTo };
   }
 
   readTotals(input: ByteReader): readonly ActorTotal[] {

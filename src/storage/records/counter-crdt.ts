@@ -3,6 +3,7 @@ import { NO_STAMP, type Stamp } from '../../cluster/clocks/hybrid-clock.ts';
 import type { Dot } from '../../cluster/clocks/vector-clock.ts';
 import { parseUnits, textOfUnits } from '../../protocol/redis/decimals.ts';
 import { toggleInto } from '../merkle/contribution.ts';
+import type { Sketches } from './hyperloglog-crdt.ts';
 
 /** One actor's share of a counter, in units of 10^−17 (`protocol/redis/decimals.ts`). */
 export interface ActorTotal {
@@ -29,6 +30,8 @@ export interface ActorTotal {
  *
  * A record gets a counter with its first increment, and keeps it after a `SET`, which resets the increments that it has
  * observed. Concurrent increments count on top of the new value.
+ *
+ * A HyperLogLog has the same base, and names its writes in the totals (`totalOfRaise`).
  */
 export interface Counter {
   /** The dot of the base; undefined if the key was missing at the first increment. */
@@ -41,10 +44,12 @@ export interface Counter {
   readonly baseValue: Uint8Array | undefined;
   /** In the order of `Actors.compare`. */
   readonly totals: readonly ActorTotal[];
+  /** Set if the key is or was a HyperLogLog. Its registers hide any increments. */
+  readonly sketches?: Sketches | undefined;
   /**
-   * A fingerprint of the base and the effective increments: records with the same dot may have merged different
-   * increments. It omits state that does not affect the value, because a replica that has collected a tombstone lacks
-   * that state. 0 if the record's dot identifies the value.
+   * A fingerprint of the base, the effective increments and the sketches: records with the same dot may have merged
+   * different ones. It omits state that does not affect the value, because a replica that has collected a tombstone
+   * lacks that state. 0 if the record's dot identifies the value.
    */
   readonly mark: number;
 }
@@ -69,7 +74,7 @@ export function oldestStampOf(stamp: Stamp, counter: Counter | undefined): Stamp
   if (counter === undefined) return stamp;
   let oldest = Math.min(stamp, (counter.base ?? counter.expired)?.stamp ?? stamp);
   for (const { since } of counter.totals) oldest = Math.min(oldest, since);
-  return oldest;
+  return Math.min(oldest, counter.sketches?.live[0]?.since.stamp ?? oldest);
 }
 
 /** Whether the total has increments that were not reset. */
@@ -130,24 +135,38 @@ export function addUnits(
   return totals.map(total => (total === held ? { ...held, sum: held.sum + units, stamp } : total));
 }
 
+/**
+ * The total that names an actor's last write to a HyperLogLog, for gossip and sessions. It is reset from the start, so
+ * it adds nothing to a number, and it supersedes the actor's earlier total.
+ */
+export function totalOfRaise({ actor, stamp }: Dot): ActorTotal {
+  return { actor, since: stamp, sum: 0n, stamp, replaced: 0n, replacedStamp: stamp };
+}
+
 /** XORed into the actor's hash, so that the same dot contributes differently in each role. */
 const BASE_TAG = 0x2c1b3c6d;
 const SUM_TAG = 0x297a2d39;
 const REPLACED_TAG = 0x1b56c4e9;
+const RAISE_TAG = 0x4cf5ad43;
 
 /** Computes `Counter.mark` (53 bits). */
-export function markOf(actors: Actors, { base, isOnValue, totals }: Omit<Counter, 'mark'>): number {
+export function markOf(actors: Actors, { base, isOnValue, totals, sketches }: Omit<Counter, 'mark'>): number {
   const pending = totals.filter(isPending);
   // A field was set while another node deleted later increments of it. The record's dot then does not identify its
   // value.
   const isBaseEarlier = isOnValue && base !== undefined && totals.some(({ stamp }) => stamp >= base.stamp);
-  if (pending.length === 0 && !isBaseEarlier) return 0;
+  const oldest = sketches?.live[0]?.since;
+  if (pending.length === 0 && !isBaseEarlier && oldest === undefined) return 0;
   const words = new Uint32Array(2);
   const add = ({ actor, stamp }: Dot, tag: number): void => toggleInto(words, 0, 0, stamp, actors.wordOf(actor) ^ tag);
   if (base !== undefined && isOnValue) add(base, BASE_TAG);
   for (const { actor, stamp, replacedStamp } of pending) {
     add({ actor, stamp }, SUM_TAG);
     if (replacedStamp !== NO_STAMP) add({ actor, stamp: replacedStamp }, REPLACED_TAG);
+  }
+  if (oldest !== undefined) {
+    for (const { since, checksum } of sketches!.live) add(since, checksum);
+    for (const total of totals) if (total.stamp >= oldest.stamp) add(total, RAISE_TAG);
   }
   return words[0]! + (words[1]! & 0x1f_ffff) * 2 ** 32;
 }

@@ -2,6 +2,7 @@ import type { ActorIndex, Actors } from '../../cluster/clocks/actors.ts';
 import { NO_STAMP, type Stamp } from '../../cluster/clocks/hybrid-clock.ts';
 import { MAX_VECTOR_ENTRIES, type VersionVector } from '../../cluster/clocks/vector-clock.ts';
 import type { Counter } from './counter-crdt.ts';
+import { withoutRegisters } from './hyperloglog-crdt.ts';
 import { NEVER, type StoredRecord } from './record.ts';
 
 /**
@@ -106,7 +107,9 @@ export class RecordDraft {
   dropValue(): void {
     this.value = undefined;
     this.valueInPlace = false;
-    if (this.counter !== undefined) this.counter = { ...this.counter, baseValue: undefined };
+    const { counter } = this;
+    if (counter !== undefined)
+      this.counter = { ...counter, baseValue: undefined, sketches: withoutRegisters(counter.sketches) };
   }
 
   /** Copies all fields of a record. */

@@ -1,6 +1,7 @@
 import type { ActorIndex, Actors } from '../../cluster/clocks/actors.ts';
 import type { Stamp } from '../../cluster/clocks/hybrid-clock.ts';
 import type { PackedRecords, RecordRef } from '../hash-table/packed-records.ts';
+import { extraBytesOf } from './hyperloglog-crdt.ts';
 import {
   baseOf,
   compareBases,
@@ -175,6 +176,13 @@ export function includesRecord(actors: Actors, held: StoredRecord, incoming: Sto
   return isSameRecord(held, mergeRecords(actors, held, incoming));
 }
 
+/** The mark covers the sketches and their checksums, but not which registers were dropped. */
+function isSameSketches({ counter: a }: StoredRecord, { counter: b }: StoredRecord): boolean {
+  if (a?.sketches === undefined || b?.sketches === undefined) return a?.sketches === b?.sketches;
+  const [x, y] = [a.sketches, b.sketches];
+  return a.mark === b.mark && x.expiredUpTo === y.expiredUpTo && extraBytesOf(x) === extraBytesOf(y);
+}
+
 /** Whether two records, one of which was merged into the other, have the same state. */
 function isSameRecord(a: StoredRecord, b: StoredRecord): boolean {
   const [baseA, baseB] = [baseOf(a), baseOf(b)];
@@ -185,6 +193,7 @@ function isSameRecord(a: StoredRecord, b: StoredRecord): boolean {
     isSameDot(baseA.expired, baseB.expired) &&
     isSameDot(a.expiry?.dot, b.expiry?.dot) &&
     (a.value === undefined) === (b.value === undefined) &&
+    isSameSketches(a, b) &&
     a.vector.size === b.vector.size &&
     [...a.vector].every(([actor, stamp]) => b.vector.get(actor) === stamp) &&
     totalsA.length === totalsB.length &&

@@ -1,6 +1,7 @@
 import type { ActorIndex, Actors } from '../../cluster/clocks/actors.ts';
 import { NO_STAMP, type Stamp } from '../../cluster/clocks/hybrid-clock.ts';
 import {
+  compareDots,
   type Dot,
   EMPTY_VECTOR,
   joinVectors,
@@ -15,9 +16,12 @@ import {
   isPending,
   joinTotals,
   markOf,
+  oldestStampOf,
   replaceAll,
+  totalOfRaise,
   valueOnBase,
 } from './counter-crdt.ts';
+import { joinSketches, raiseSketches, type Sketches, sketchesOnBase, unpackSketches } from './hyperloglog-crdt.ts';
 
 /**
  * When the value expires: a last-writer-wins register with its own dot. It applies only to the version that it is
@@ -44,7 +48,7 @@ export interface StoredRecord {
   readonly value: Uint8Array | undefined;
   readonly vector: VersionVector;
   readonly expiry: Expiry | undefined;
-  /** Set once the key has been incremented. */
+  /** Set once the key has been incremented, or raised as a HyperLogLog. */
   readonly counter?: Counter | undefined;
 }
 
@@ -60,11 +64,6 @@ export function dotsOf({ dot, expiry, counter }: StoredRecord): readonly Dot[] {
   return [...dots, ...[base, expired].filter(part => part !== undefined), ...totals];
 }
 
-/** The total order of writes: by timestamp, then by actor. */
-export function compareDots(actors: Actors, a: Dot, b: Dot): number {
-  return a.stamp - b.stamp || actors.compare(a.actor, b.actor);
-}
-
 /**
  * The CRDT merge of two records, a last-writer-wins (LWW) register: the version with the higher (timestamp, actor), the
  * join of both vectors, and, for the same version, the expiry with the higher dot.
@@ -73,7 +72,7 @@ export function compareDots(actors: Actors, a: Dot, b: Dot): number {
  * - The merge is commutative, associative and idempotent (invariant 3), which a definition by cases would not be.
  * - Two records of one version have the same value (invariant 1), unless a replica dropped it after an expiry. A record
  *   with a later expiry then restores it.
- * - The increments of both records count (`mergeCounters`).
+ * - The increments of both records count, and so do their additions to a HyperLogLog (`mergeCounters`).
  *
  * `RecordMerger` does the same on packed records and is tested against this definition.
  */
@@ -90,8 +89,8 @@ export function mergeRecords(actors: Actors, a: StoredRecord, b: StoredRecord): 
 }
 
 /**
- * Keeps the later base with its expiry, and all increments. A record's dot belongs to its last write of any kind, so it
- * does not show which base is later.
+ * Keeps the later base with its expiry, and all increments and sketches. A record's dot belongs to its last write of any
+ * kind, so it does not show which base is later.
  */
 function mergeCounters(
   actors: Actors,
@@ -101,14 +100,15 @@ function mergeCounters(
   const [baseA, baseB] = [baseOf(a), baseOf(b)];
   const order = compareBases(actors, baseA, baseB);
   const totals = joinTotals(actors, a.counter?.totals ?? [], b.counter?.totals ?? []);
+  const sketches = joinSketches(actors, sketchesOf(a), sketchesOf(b));
   if (order !== 0) {
     const later = order > 0 ? a : b;
     const expiry = besideCounter(later.expiry);
-    return { expiry, ...counted(actors, order > 0 ? baseA : baseB, totals, wasDropped(later)) };
+    return { expiry, ...counted(actors, order > 0 ? baseA : baseB, totals, sketches, wasDropped(later)) };
   }
   const base = { ...baseA, value: baseA.value ?? baseB.value };
   const expiry = besideCounter(laterExpiry(actors, a.expiry, b.expiry));
-  return { expiry, ...counted(actors, base, totals, wasDropped(a) && wasDropped(b)) };
+  return { expiry, ...counted(actors, base, totals, sketches, wasDropped(a) && wasDropped(b)) };
 }
 
 /** Whether the value was dropped after its expiry. A counter whose increments were flushed has had none to drop. */
@@ -136,11 +136,25 @@ function counted(
   actors: Actors,
   { value, ...base }: Base,
   totals: readonly ActorTotal[],
+  all?: Sketches,
   isDropped = false,
 ): Required<Pick<StoredRecord, 'value' | 'counter'>> {
-  const sum = isDropped ? { value: undefined, baseValue: undefined } : valueOnBase(value, totals);
-  const counter = { ...base, baseValue: sum.baseValue, totals };
+  const union = all && sketchesOnBase(actors, base, all);
+  const sum =
+    isDropped || union?.value !== undefined
+      ? { value: union?.value, baseValue: undefined }
+      : valueOnBase(value, totals);
+  const counter = { ...base, baseValue: sum.baseValue, totals, sketches: union?.sketches };
   return { value: sum.value, counter: { ...counter, mark: markOf(actors, counter) } };
+}
+
+function sketchesOf(record: StoredRecord | undefined): Sketches | undefined {
+  return unpackSketches(record?.counter?.sketches, record?.value);
+}
+
+/** The sketches after an expiry or eviction has removed those of this record. */
+function expiredSketchesOf({ dot, counter }: StoredRecord): Sketches | undefined {
+  return counter?.sketches && { live: [], expiredUpTo: dot.stamp };
 }
 
 interface Base extends Pick<Counter, 'base' | 'expired' | 'isOnValue'> {
@@ -189,23 +203,43 @@ export function withIncrement(
   increment: { readonly dot: Dot; readonly units: bigint; readonly hasExpired: boolean },
 ): StoredRecord {
   const { dot, units } = increment;
-  const before = increment.hasExpired && !hasDeletedBase(held!) ? afterExpiry(actors, held!) : held;
+  const before = asFound(actors, held, increment.hasExpired);
   const base = before === undefined ? NO_BASE : baseOf(before);
   const totals = addUnits(actors, before?.counter?.totals ?? [], dot, units);
-  return { dot, vector: EMPTY_VECTOR, expiry: besideCounter(before?.expiry), ...counted(actors, base, totals) };
+  const after = counted(actors, base, totals, sketchesOf(before));
+  return { dot, vector: EMPTY_VECTOR, expiry: besideCounter(before?.expiry), ...after };
+}
+
+/** Like `withIncrement`, for a write that raises the key's registers to those of the HyperLogLog `value`. */
+export function withRaise(
+  actors: Actors,
+  held: StoredRecord | undefined,
+  { dot, value, hasExpired }: { readonly dot: Dot; readonly value: Uint8Array; readonly hasExpired: boolean },
+): StoredRecord {
+  const before = asFound(actors, held, hasExpired);
+  const base = before === undefined ? NO_BASE : baseOf(before);
+  const totals = joinTotals(actors, before?.counter?.totals ?? [], [totalOfRaise(dot)]);
+  const after = counted(actors, base, totals, raiseSketches(actors, base, sketchesOf(before), dot, value));
+  return { dot, vector: EMPTY_VECTOR, expiry: besideCounter(before?.expiry), ...after };
+}
+
+function asFound(actors: Actors, held: StoredRecord | undefined, hasExpired: boolean): StoredRecord | undefined {
+  return hasExpired && !hasDeletedBase(held!) ? afterExpiry(actors, held!) : held;
 }
 
 /** Returns an expired record as the next increment finds it: its expiry has removed the base and the increments. */
 export function afterExpiry(actors: Actors, held: StoredRecord): StoredRecord {
   const left = { ...NO_BASE, base: baseOf(held).base, expired: held.expiry?.dot };
-  return { ...held, expiry: undefined, ...counted(actors, left, replaceAll(held.counter?.totals ?? [])) };
+  const totals = replaceAll(held.counter?.totals ?? []);
+  return { ...held, expiry: undefined, ...counted(actors, left, totals, expiredSketchesOf(held)) };
 }
 
 /** Returns a field's record after a deletion, which removes the observed base and increments. */
 export function withDeletion(actors: Actors, held: StoredRecord, dot: Dot): StoredRecord {
   if (held.counter === undefined) return { ...held, value: undefined, expiry: { dot, atMs: DELETED } };
   const left = { ...NO_BASE, base: held.counter.base, expired: dot };
-  return { ...held, expiry: { dot, atMs: NEVER }, ...counted(actors, left, replaceAll(held.counter.totals)) };
+  const totals = replaceAll(held.counter.totals);
+  return { ...held, expiry: { dot, atMs: NEVER }, ...counted(actors, left, totals, expiredSketchesOf(held)) };
 }
 
 /**
@@ -227,20 +261,21 @@ export function counterAfterOverwrite({ totals }: Counter, dot: Dot, value: Uint
 }
 
 /**
- * What survives a flush of a record with a counter: a base and totals that were started after the flush. An actor that
- * has not yet received the flush increments a total that the flush deletes.
+ * What survives a flush of a record with a counter: a base, totals and sketches that were started after the flush. An
+ * actor that has not yet received the flush adds to a total or sketch that the flush deletes.
  *
  * @returns undefined if nothing survives.
  */
 export function afterFlush(actors: Actors, record: StoredRecord, flushedUpTo: Stamp): StoredRecord | undefined {
   const { counter } = record;
   if (counter === undefined) return record.dot.stamp > flushedUpTo ? record : undefined;
+  if (oldestStampOf(Number.POSITIVE_INFINITY, counter) > flushedUpTo) return record;
   const { base, expired } = counter;
   const isLater = (dot: Dot | undefined): dot is Dot => dot !== undefined && dot.stamp > flushedUpTo;
   const totals = counter.totals.filter(({ since }) => since > flushedUpTo);
   const hasBase = isLater(base);
-  const keepsBase = hasBase || (base === undefined && (expired === undefined || isLater(expired)));
-  if (totals.length === counter.totals.length && keepsBase) return record;
+  const all = sketchesOf(record);
+  const sketches = all && { ...all, live: all.live.filter(({ since }) => isLater(since)) };
   const isDeleted = hasDeletedBase(record) && isLater(expired);
   // A deletion or expiry that has removed only flushed writes leaves no trace, as on a replica where nothing else
   // survives. Otherwise it would discard the TTL of a counter that such a replica starts.
@@ -253,6 +288,6 @@ export function afterFlush(actors: Actors, record: StoredRecord, flushedUpTo: St
     dot: { actor: dot.actor, stamp: dot.stamp },
     vector: record.vector,
     expiry: hasBase || (isDeleted && !isSpent) ? record.expiry : undefined,
-    ...counted(actors, left, totals, hasBase && wasDropped(record)),
+    ...counted(actors, left, totals, sketches, hasBase && wasDropped(record)),
   };
 }

@@ -78,6 +78,8 @@ export function eventsOf(mutation: Mutation, nowMs: number): readonly KeyEvent[]
       return ['del'];
     case 'add':
       return [mutation.isInteger ? 'incrby' : 'incrbyfloat'];
+    case 'raise':
+      return ['pfadd'];
     case 'expire':
       if (mutation.atMs === NEVER) return ['persist'];
       return [mutation.atMs <= nowMs ? 'del' : 'expire'];

@@ -1,6 +1,7 @@
+import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { cardinalityOf } from '../../../src/protocol/hyperloglog/cardinality.ts';
-import { HyperLogLog, REGISTERS } from '../../../src/protocol/hyperloglog/hyperloglog.ts';
+import { HyperLogLog, isHyperLogLog, REGISTERS, unionOf } from '../../../src/protocol/hyperloglog/hyperloglog.ts';
 
 function withElements(count: number, log = HyperLogLog.empty()): HyperLogLog {
   for (let i = 0; i < count; i++) log.add(Buffer.from(`element ${i}`));
@@ -40,5 +41,47 @@ describe('A HyperLogLog', () => {
     const other = HyperLogLog.empty();
     for (let i = 0; i < 1_000; i++) other.add(Buffer.from(`other ${i}`));
     expect(Math.abs(countOf(withElements(1_000), other) - 2_000)).toBeLessThan(40);
+  });
+});
+
+describe('The union of HyperLogLogs', () => {
+  const registersOf = (...values: readonly Buffer[]): Buffer => {
+    const registers = Buffer.alloc(REGISTERS);
+    for (const value of values) HyperLogLog.of(value).raiseAll(registers);
+    return registers;
+  };
+
+  it.each([0, 1, 300, 1_500, 5_000])('has the bytes that PFADD leaves after %i elements', count => {
+    const value = withElements(count).invalidateAndGetBytes();
+    expect(unionOf([value]).equals(value)).toBe(true);
+  });
+
+  it('has the maximum of each register, in bytes that depend on no order, encoding or cached cardinality', () => {
+    const anIndex = fc.oneof(fc.nat(12), fc.nat(REGISTERS - 1), fc.constant(REGISTERS - 1));
+    const aValue = fc.oneof({ weight: 30, arbitrary: fc.constantFrom(1, 1, 1, 2, 32) }, fc.constantFrom(33, 51));
+    const raised = (pairs: readonly (readonly [number, number])[], log = HyperLogLog.empty()): Buffer => {
+      for (const [index, value] of pairs) log.raise(index, value);
+      return log.invalidateAndGetBytes();
+    };
+    const pairs = fc.array(fc.tuple(anIndex, aValue), { maxLength: 40, size: 'max' });
+    fc.assert(
+      fc.property(pairs, pairs, (a, b) => {
+        const dense = HyperLogLog.empty();
+        dense.makeDense();
+        const whole = raised([...b, ...a].toReversed(), dense);
+        whole.writeBigUInt64LE(7n, 8);
+        const union = unionOf([raised(a), raised(b)]);
+        expect(registersOf(union).equals(registersOf(whole))).toBe(true);
+        expect(union.equals(unionOf([whole]))).toBe(true);
+        expect(HyperLogLog.of(union).cachedCount).toBeUndefined();
+      }),
+    );
+  });
+
+  it('is a HyperLogLog even if its parts are not', () => {
+    const whole = withElements(10).invalidateAndGetBytes();
+    const parts = [Buffer.from('text'), whole.subarray(0, -2), Buffer.concat([whole, Buffer.of(0xff)])];
+    expect(parts.map(isHyperLogLog)).toEqual([false, false, false]);
+    expect(isHyperLogLog(unionOf(parts))).toBe(true);
   });
 });

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { EMPTY_VECTOR, MAX_VECTOR_ENTRIES } from '../../../src/cluster/clocks/vector-clock.ts';
-import { compareDots, mergeRecords, NEVER, type StoredRecord } from '../../../src/storage/records/record.ts';
+import { compareDots, EMPTY_VECTOR, MAX_VECTOR_ENTRIES } from '../../../src/cluster/clocks/vector-clock.ts';
+import { mergeRecords, NEVER, type StoredRecord } from '../../../src/storage/records/record.ts';
 import { aRecord, plain, someActors, valueOfDot } from './records.ts';
 
 const actors = someActors();

@@ -2,7 +2,7 @@ import type { Stamp } from '../../../cluster/clocks/hybrid-clock.ts';
 import type { Peer } from '../../../cluster/peers/peer.ts';
 import { assert } from '../../../lib/assert.ts';
 import { unitsOf } from '../../../storage/operations/increment.ts';
-import type { Mutation } from '../../../storage/operations/mutation.ts';
+import { isCommutative, type Mutation } from '../../../storage/operations/mutation.ts';
 import { NEVER, type StoredRecord } from '../../../storage/records/record.ts';
 import { mergeRecreated } from '../../../storage/records/recreated-keys.ts';
 import { deletionOf } from '../../crdt/record-changes.ts';
@@ -90,8 +90,10 @@ export class Replicator {
     if (mutation.kind === 'delete')
       return store.records.read(store.putValue(slot, hash, key, undefined, stamp, self, NEVER));
     const dot = { actor: self, stamp };
-    if (mutation.kind === 'add') {
+    if (isCommutative(mutation)) {
       const wallMs = mutation.readAtMs ?? this.#context.clock.wallMs();
+      if (mutation.kind === 'raise')
+        return store.records.read(store.raise(slot, hash, key, mutation.value, dot, wallMs));
       return store.records.read(store.addUnits(slot, hash, key, unitsOf(mutation), dot, wallMs));
     }
     const { expiry: expiryAtMs } = mutation;

@@ -1,7 +1,7 @@
-import type { Dot } from '../../../cluster/clocks/vector-clock.ts';
+import { compareDots, type Dot } from '../../../cluster/clocks/vector-clock.ts';
 import { NO_RECORD, type RecordStore } from '../../../storage/record-store.ts';
 import type { ActorTotal } from '../../../storage/records/counter-crdt.ts';
-import { compareDots, type StoredRecord } from '../../../storage/records/record.ts';
+import type { StoredRecord } from '../../../storage/records/record.ts';
 
 /** An entry is needed only until the `SET` has been acknowledged. */
 const MAX_ENTRIES = 4_096;
