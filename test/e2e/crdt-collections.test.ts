@@ -72,6 +72,7 @@ async function contentOf(client: Redis): Promise<unknown> {
     expiresAtMs: await client.pexpiretime('cart'),
     tags: (await client.smembers('tags')).sort(),
     points: await client.zscore('points', 'ann'),
+    visitors: await client.pfcount('visitors'),
   };
 }
 
@@ -80,6 +81,7 @@ const MERGED = {
   expiresAtMs: EXPIRES_AT_MS,
   tags: ['both', 'left', 'right'],
   points: '11.5',
+  visitors: 3,
 };
 
 describe('two nodes that accepted writes during a partition', () => {
@@ -134,6 +136,8 @@ describe('two nodes that accepted writes during a partition', () => {
     await left.pexpireat('cart', EXPIRES_AT_MS);
     await left.sadd('tags', 'left', 'both');
     await left.zincrby('points', 10, 'ann');
+    await left.pfadd('visitors', 'left', 'both');
+    await right.pfadd('visitors', 'right', 'both');
     await right.hset('cart', 'pears', 2);
     await right.hdel('cart', 'plums');
     await right.sadd('tags', 'right', 'both');
@@ -183,7 +187,7 @@ describe('two nodes that accepted writes during a partition', () => {
   it('have backups that merge in the same way, and name a collection that has become too large', async () => {
     expect(await restoreInto('eventual')).toEqual({
       status: 1,
-      stdout: 'keyspace 0 (k0): 3 keys\nkeyspace 2 (k2): 3 keys\nleft out: 1 deleted, 0 expired\n',
+      stdout: 'keyspace 0 (k0): 4 keys\nkeyspace 2 (k2): 4 keys\nleft out: 1 deleted, 0 expired\n',
       stderr:
         'coterie: not restored: 1 collections of more than 10000 elements for keyspace 0, which is not strong, such as "many"\n',
       many: 0,

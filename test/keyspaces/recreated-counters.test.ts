@@ -1,21 +1,7 @@
 // @module-tag slow
 import { describe, expect, it } from 'vitest';
-import { MessageType } from '../../src/keyspaces/wire/message-type.ts';
 import { storedKeyspace } from '../../src/sim/checkers/stored-keyspace.ts';
-import type { Client } from '../node/linked-nodes.ts';
 import { CrdtNodes } from './crdt/crdt-nodes.ts';
-
-/** Lets time pass until one node has collected the only record, which the others keep. @returns a client of that node. */
-function collectOnOneNode(nodes: CrdtNodes, db: number): Client {
-  const emptyNodes = (): string[] =>
-    [...nodes.nodes].filter(([, node]) => storedKeyspace(node, db)!.store.slots.isEmpty).map(([name]) => name);
-  nodes.advance(1_000);
-  nodes.lost = ({ bytes }) => bytes[0] !== MessageType.control && emptyNodes().length > 0;
-  for (let ms = 0; ms < 60_000 && emptyNodes().length === 0; ms += 20) nodes.advance(20);
-  nodes.lost = () => false;
-  expect(emptyNodes()).toHaveLength(1);
-  return nodes.at(emptyNodes()[0]!, db);
-}
 
 describe.each([1, 2])('A counter in database %i whose tombstone only one replica has collected', db => {
   const expiring = ['INCRBY k 5', 'EXPIRE k 25'];
@@ -29,7 +15,7 @@ describe.each([1, 2])('A counter in database %i whose tombstone only one replica
     const nodes = new CrdtNodes();
     nodes.wallOffsetsMs.set('n1', 300);
     for (const line of old) nodes.at('n2', db).call(line);
-    const client = collectOnOneNode(nodes, db);
+    const client = nodes.collectOnOneNode(db);
     for (const line of next) client.call(line);
     nodes.advance(1_000);
     client.call('COTERIE SYNC');

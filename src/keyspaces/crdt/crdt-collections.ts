@@ -6,7 +6,7 @@ import type { Call, KeyCall } from '../../commands/core/key-operation.ts';
 import type { Clock } from '../../lib/ports/clock.ts';
 import { WorkingMemory } from '../../lib/working-memory.ts';
 import { DetachedValue } from '../../storage/operations/detached-value.ts';
-import type { Mutation } from '../../storage/operations/mutation.ts';
+import { isCommutative, type Mutation } from '../../storage/operations/mutation.ts';
 import type { LiveValue, Outcome } from '../../storage/operations/outcome.ts';
 import { NO_RECORD, type RecordRef, type RecordStore } from '../../storage/record-store.ts';
 import type { ConflictJournal } from '../../storage/records/conflict-journal.ts';
@@ -252,7 +252,7 @@ export class CrdtCollections implements FieldListener {
     if (isOfCollection && (mutation.atMs === NEVER || mutation.atMs > nowMs))
       return [this.changes.ofExpiry(state, mutation.atMs)];
     this.#cache?.drop(key);
-    const overwrites = mutation.kind !== 'add' && !(mutation.kind === 'set' && mutation.condition === 'absent');
+    const overwrites = !isCommutative(mutation) && !(mutation.kind === 'set' && mutation.condition === 'absent');
     const fields = this.records
       .fieldsOf(key)
       .filter(each => overwrites || !this.records.hasExpired(each, visible.cutoffMs));

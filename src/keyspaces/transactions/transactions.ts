@@ -175,7 +175,8 @@ export class Transactions {
         i === 0 && state.stats ? collections.changesFor(key, mutation, undefined, nowMs) : { key, mutation },
       );
     if (found?.type === 'string') {
-      if (history.isIncremented && !store.canIncrement(slotOf(key), store.hashOf(key), key, this.#self))
+      const needsTotal = history.isIncremented || history.isRaised;
+      if (needsTotal && !store.canIncrement(slotOf(key), store.hashOf(key), key, this.#self))
         return TOO_MANY_COUNTER_ACTORS.error;
       return ofKey(history.mutationsTo(found, state, before === 'string' ? accessed.expiryAtMs : NEVER, wallMs));
     }

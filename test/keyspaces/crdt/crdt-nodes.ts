@@ -1,3 +1,5 @@
+import { expect } from 'vitest';
+import { MessageType } from '../../../src/keyspaces/wire/message-type.ts';
 import type { NodeOptions } from '../../../src/node/node-options.ts';
 import { slotOf } from '../../../src/protocol/redis/slots.ts';
 import { storedKeyspace } from '../../../src/sim/checkers/stored-keyspace.ts';
@@ -38,6 +40,18 @@ export class CrdtNodes extends LinkedNodes {
     actions(this.at('n1', db), this.at('n3', db));
     this.connect('n3');
     this.advance(3_000);
+  }
+
+  /** Lets time pass until one node has collected the only record, which the others keep. @returns a client of that node. */
+  collectOnOneNode(db: number): Client {
+    const emptyNodes = (): string[] =>
+      [...this.nodes].filter(([, node]) => storedKeyspace(node, db)!.store.slots.isEmpty).map(([name]) => name);
+    this.advance(1_000);
+    this.lost = ({ bytes }) => bytes[0] !== MessageType.control && emptyNodes().length > 0;
+    for (let ms = 0; ms < 60_000 && emptyNodes().length === 0; ms += 20) this.advance(20);
+    this.lost = () => false;
+    expect(emptyNodes()).toHaveLength(1);
+    return this.at(emptyNodes()[0]!, db);
   }
 
   /** The replies of all nodes to a command, each of them once, with the lengths of arrays and strings left out. */
