@@ -97,6 +97,8 @@ export interface SlotTransaction extends OperationBase, Transaction {
   readonly readNeed: ReplicaCount;
   /** With `session`: `SessionRequirement.minimum` for each of the keys. */
   readonly minimums?: readonly (SeenVersion | undefined)[];
+  /** How often this node has run it, found keys that were not declared, and added them to `keys`. */
+  readonly discardedRuns?: number;
 }
 
 /** Whether the operation may change its key. */

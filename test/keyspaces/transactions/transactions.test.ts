@@ -1,5 +1,6 @@
 import { describe, expect, it, vi } from 'vitest';
 import { StringHistory } from '../../../src/keyspaces/transactions/string-changes.ts';
+import { TransactionRunner } from '../../../src/keyspaces/transactions/transaction-runner.ts';
 import { MessageType } from '../../../src/keyspaces/wire/message-type.ts';
 import { slotOf } from '../../../src/protocol/redis/slots.ts';
 import { type CrdtNodes, pairs, plain } from '../crdt/crdt-nodes.ts';
@@ -152,6 +153,21 @@ describe('a script', () => {
       "local t = redis.call('time') redis.call('set', '{t}' .. t[1] .. t[2], 1) return redis.call('incr', KEYS[1])";
     const client = nodes.at('n1', 1);
     expect(client.pipeline([`EVAL "${script}" 1 {t}n`, 'DBSIZE'])).toBe(':1 :2');
+  });
+
+  it('ends although each run stalls its node, and finds keys that it has not declared', () => {
+    const nodes = defaultNodes();
+    const { run } = TransactionRunner.prototype;
+    const runs = vi.spyOn(TransactionRunner.prototype, 'run').mockImplementation(function (
+      this: TransactionRunner,
+      ...args
+    ) {
+      nodes.nowMs += 300;
+      return run.apply(this, args);
+    });
+    const [first] = ownersOf(nodes, 1, '{t}') as [string];
+    expect(nodes.at(first, 1).call(scriptOf(['INCR {t}undeclared'], ['{t}']))).toBe('*1 :1');
+    expect(runs).toHaveBeenCalledTimes(2);
   });
 
   it('needs all nodes to be upgraded, while MULTI works as before', () => {

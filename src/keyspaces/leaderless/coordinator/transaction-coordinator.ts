@@ -13,22 +13,12 @@ import type { ReadResult } from './pending-read.ts';
 import { failureOf } from './read-coordinator.ts';
 import type { WriteCoordinator } from './write-coordinator.ts';
 
-/** A script may derive a new key from a counter or the time at each run, so the last one is not repeated. */
-const MAX_RUNS = 4;
+/** A script may derive a new key from a counter or the time at each run, so the next one counts whatever it accesses. */
+const MAX_DISCARDED_RUNS = 3;
 
 const MAX_READS_IN_FLIGHT = 100;
 
 const UNREAD_KEYS = 'the script keeps accessing new keys, which this node may lack while it catches up';
-
-/** One transaction on its way through the coordinator. */
-interface Attempt {
-  readonly keyspace: Keyspace;
-  readonly operation: SlotTransaction;
-  readonly sink: OutcomeSink;
-  /** The keys that have been read, by `keyName`. */
-  readonly read: Set<string>;
-  runs: number;
-}
 
 /**
  * Reads a transaction's keys with the connection's R, runs it on the local records, and writes its changes at W. If a
@@ -48,17 +38,13 @@ export class TransactionCoordinator {
     this.#bulk = bulk;
   }
 
-  run(keyspace: Keyspace, operation: SlotTransaction, sink: OutcomeSink): void {
-    this.#read({ keyspace, operation, sink, read: new Set(), runs: 0 }, operation.keys, operation.minimums);
-  }
-
-  #read(attempt: Attempt, keys: readonly Buffer[], minimums?: SlotTransaction['minimums']): void {
-    const { keyspace, operation, sink, read } = attempt;
+  /** @param first the number of its keys that have been read already. */
+  run(keyspace: Keyspace, operation: SlotTransaction, sink: OutcomeSink, first = 0): void {
+    const { keys, minimums } = operation;
     const { slot, readNeed: need, session } = operation;
     let failure: ReadResult | undefined;
     const readKey = ([i, key]: readonly [number, Buffer], next: () => void): void => {
       if (failure !== undefined || !keyspace.placement.ownsSlot(slot)) return next();
-      read.add(keyName(key));
       const request = {
         slot,
         key,
@@ -71,29 +57,36 @@ export class TransactionCoordinator {
         next();
       });
     };
-    forEachLimit([...keys.entries()], MAX_READS_IN_FLIGHT, readKey, () => {
+    forEachLimit([...keys.entries()].slice(first), MAX_READS_IN_FLIGHT, readKey, () => {
       if (this.#decisions.hasMoved(keyspace, operation, sink)) return;
       if (failure !== undefined) return sink.complete(failureOf(failure));
       const fields = keys.reduce((sum, key) => sum + keyspace.collections.fieldCount(slot, key), 0);
       const mayBeLarge = this.#bulk.isBusy && Math.max(argumentCountOf(operation), fields) >= LARGE_WRITE_RECORDS;
       this.#decisions.throttle(keyspace, operation, mayBeLarge ? UNKNOWN_RECORDS : 0, sink, () =>
-        this.#execute(attempt),
+        this.#execute(keyspace, operation, sink),
       );
     });
   }
 
-  #execute(attempt: Attempt): void {
-    const { keyspace, operation, sink, read } = attempt;
-    const { slot, need } = operation;
+  #execute(keyspace: Keyspace, operation: SlotTransaction, sink: OutcomeSink): void {
+    const { slot, need, keys, minimums, discardedRuns = 0 } = operation;
     const effect = keyspace.transactions.run(operation, this.#rulesOf(keyspace, operation));
     const { outcome, changes, discard } = effect;
-    const unread = keyspace.isSoleReplica ? [] : effect.keys.filter(key => !read.has(keyName(key)));
-    if (unread.length > 0 && outcome.status === 'replied') {
-      const mayRepeat = ++attempt.runs < MAX_RUNS;
-      if (mayRepeat || this.#decisions.isBehind(keyspace, slot)) {
-        discard();
-        return mayRepeat ? this.#read(attempt, unread) : sink.complete({ status: 'unavailable', reason: UNREAD_KEYS });
-      }
+    const read = new Set(keys.map(key => keyName(key)));
+    const isDecided = keyspace.isSoleReplica || outcome.status !== 'replied';
+    const unread = isDecided ? [] : effect.keys.filter(key => !read.has(keyName(key)));
+    if (unread.length > 0 && discardedRuns < MAX_DISCARDED_RUNS) {
+      discard();
+      // The operation keeps what is known: a long run is a stall, after which it waits for a new term and starts over.
+      const declared = {
+        keys: [...keys, ...unread],
+        ...(minimums && { minimums: [...minimums, ...unread.map(() => undefined)] }),
+      };
+      return this.run(keyspace, { ...operation, ...declared, discardedRuns: discardedRuns + 1 }, sink, keys.length);
+    }
+    if (unread.length > 0 && this.#decisions.isBehind(keyspace, slot)) {
+      discard();
+      return sink.complete({ status: 'unavailable', reason: UNREAD_KEYS });
     }
     this.#bulk.charge(changes.length);
     if (changes.length >= LARGE_WRITE_RECORDS) sink.extendDeadline?.(forwardedFieldsMs(changes.length));
