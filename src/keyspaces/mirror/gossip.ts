@@ -32,6 +32,7 @@ const THROTTLE_MS = 1_000;
 interface Pull {
   readonly id: number;
   readonly from: Peer;
+  readonly beganMs: number;
   /** The deadline for the next response. */
   untilMs: number;
   readonly delta: IncomingDelta;
@@ -140,6 +141,11 @@ export class Gossip {
       this.pullFromAny(this.#peers.filter(peer => this.#stateOf(peer).caughtUpMs <= missedMs));
   }
 
+  /** Whether a pull from the member that began at or after this monotonic time has completed. */
+  hasPulledSince(peer: Peer, sinceMs: number): boolean {
+    return this.#stateOf(peer).pulledMs >= sinceMs;
+  }
+
   /** See `MirrorLag`. */
   get sinceCaughtUpMs(): number {
     return this.#peers.length === 0 ? 0 : this.#host.clock.monotonicMs() - this.#caughtUpMs;
@@ -233,8 +239,17 @@ export class Gossip {
       repairs !== undefined,
     );
     const writeLimit = this.#keyspace.writtenBytes + this.#limits().writeAllowanceBytes;
-    const untilMs = this.#deadlineMs(peer, 0);
-    this.#pull = { id, from: peer, untilMs, delta, parts: 0, waitsForDisk: false, writeLimit, throttlesUntilMs: 0 };
+    this.#pull = {
+      id,
+      from: peer,
+      beganMs: this.#host.clock.monotonicMs(),
+      untilMs: this.#deadlineMs(peer, 0),
+      delta,
+      parts: 0,
+      waitsForDisk: false,
+      writeLimit,
+      throttlesUntilMs: 0,
+    };
   }
 
   /** Pulls from a random one of these members, unless a pull is in flight. */
@@ -351,7 +366,7 @@ export class Gossip {
     if (needsMore) return this.#requestNextPart(pull);
     const state = this.#stateOf(from);
     // Only now: a timeout discards the staged parts, so the next attempt needs the longer one throughout.
-    if (part.isLast) state.pullCompleted();
+    if (part.isLast) state.pullCompleted(pull.beganMs);
     if (sender !== undefined) state.summary = sender.summary;
     if (sender !== undefined && this.#keyspace.isComplete) {
       if (sender.isComplete) this.#markCaughtUp(from);

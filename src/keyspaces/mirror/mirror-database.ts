@@ -31,6 +31,7 @@ import type { KeyspacePolicy } from '../policy.ts';
 import { StoreMaintenance } from '../store-maintenance.ts';
 import { describeVersion } from '../stored-version.ts';
 import { Transactions } from '../transactions/transactions.ts';
+import { Absence } from './absence.ts';
 import { Comparison } from './comparison.ts';
 import { type DeltaLimits, deltaLimits, stagedBytesOf } from './delta-limits.ts';
 import { Departure } from './departure.ts';
@@ -73,6 +74,7 @@ export class MirrorDatabase implements KeyedDatabase {
   readonly gossip: Gossip;
   readonly digestCheck: DigestCheck;
   readonly departure: Departure;
+  readonly absence: Absence;
   readonly eviction: RecordEvictor;
   readonly #host: EngineHost;
   readonly #messages: MirrorMessages;
@@ -99,6 +101,7 @@ export class MirrorDatabase implements KeyedDatabase {
     const limits = (): DeltaLimits =>
       deltaLimits(options.mirrorStagingBytes ?? stagedBytesOf(host.workingMemory.limits));
     this.gossip = new Gossip(this.keyspace, host, messages, limits, this.#lock);
+    this.absence = new Absence(this.gossip, host.clock, () => this.#peers());
     this.digestCheck = new DigestCheck(this.keyspace, host, messages, this.gossip);
     this.#stability = new Stability(this.keyspace, host, messages, this.#lock);
     this.#comparison = new Comparison(this.keyspace, host, messages, this.gossip, this.#lock.clock);
@@ -175,6 +178,7 @@ export class MirrorDatabase implements KeyedDatabase {
 
   /** The ticks during a merge count as one. */
   tick(): void {
+    this.absence.tick();
     if (this.#isTickDue) return;
     this.#isTickDue = true;
     this.#lock.whenFree(() => this.#tick());
@@ -213,7 +217,11 @@ export class MirrorDatabase implements KeyedDatabase {
   }
 
   get isThrottled(): boolean {
-    return this.gossip.isOutrunningPeer;
+    return this.gossip.isOutrunningPeer || this.absence.isCatchingUp;
+  }
+
+  get isCatchingUp(): boolean {
+    return this.absence.isCatchingUp;
   }
 
   get isMerging(): boolean {
@@ -252,7 +260,7 @@ export class MirrorDatabase implements KeyedDatabase {
     if (
       this.departure.needsCopy ||
       this.policy.ttlMs ||
-      this.gossip.isOutrunningPeer ||
+      this.isThrottled ||
       this.#mustWait(session) ||
       this.#declineReason() !== undefined ||
       this.#outOfMemoryError(value.length) ||
@@ -434,7 +442,7 @@ export class MirrorDatabase implements KeyedDatabase {
   }
 
   readonly #isHeldBack = (operation: KeyOperation, session: MirrorSession | undefined): boolean =>
-    this.#mustWait(session) || (isWrite(operation) && this.gossip.isOutrunningPeer);
+    this.#mustWait(session) || (isWrite(operation) && this.isThrottled);
 
   /** The error if this node currently rejects writes. */
   #declineReason(): Outcome | undefined {
@@ -452,6 +460,7 @@ export class MirrorDatabase implements KeyedDatabase {
   }
 
   #advanceWaiting(): void {
+    this.absence.advance();
     if (this.#waiting.isEmpty) return;
     this.#waiting.advance(this.#host.clock.monotonicMs(), this.#isHeldBack, (operation, sink) =>
       this.run(operation, sink),

@@ -35,7 +35,10 @@ export class MirrorEngine implements Engine, EngineMembership, ReplicaRepair {
   /** A bootstrap member starts complete, with no keys. A node that joins later first catches up. */
   bootstrapped(bootstrapMembers: readonly VoterCandidate[]): void {
     if (!bootstrapMembers.some(({ id }) => id === this.#host.actor)) return;
-    for (const { keyspace } of this.databases.values()) keyspace.declareComplete();
+    for (const { keyspace, absence } of this.databases.values()) {
+      keyspace.declareComplete();
+      absence.bootstrapped();
+    }
   }
 
   receive(from: Peer, bytes: Buffer): void {

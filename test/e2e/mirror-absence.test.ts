@@ -1,0 +1,18 @@
+import { expect, it, onTestFinished } from 'vitest';
+import { SLOW } from '../support/long.ts';
+import { until } from '../support/until.ts';
+import { nodesSeenBy, TestCluster } from './test-cluster.ts';
+
+it('A mirror node that was frozen deletes a hash that it has missed', SLOW, async () => {
+  const cluster = await TestCluster.start(3);
+  onTestFinished(() => cluster.stop());
+  const [writer, frozen] = [cluster.client(0, 2), cluster.client(2, 2)];
+  await frozen.ping();
+  cluster.nodes[2]!.signal('SIGSTOP');
+  await writer.hset('session', 'user', 'ada');
+  await until('n3 is dead', async () => (await nodesSeenBy(writer)).get('n3')!.get('status') === 'dead');
+  const deleted = frozen.del('session');
+  cluster.nodes[2]!.signal('SIGCONT');
+  expect(await deleted).toBe(1);
+  await until('n1 has the deletion', async () => (await writer.exists('session')) === 0);
+});
