@@ -174,6 +174,7 @@ export function describeEmpty(policy: KeyspacePolicy): ServerKeyspace {
     writeNeed: 0,
     sloppy: policy.sloppy,
     readRepair: policy.readRepair,
+    coordinator: policy.coordinator ?? 'any',
     durability: policy.durability,
     keys: 0,
     tombstones: 0,

@@ -67,6 +67,7 @@ const KEYSPACE: ServerKeyspace = {
   writeNeed: 1,
   sloppy: false,
   readRepair: 'async',
+  coordinator: 'any',
   durability: 'none',
   keys: 0,
   tombstones: 0,

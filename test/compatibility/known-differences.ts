@@ -49,10 +49,17 @@ export const KNOWN_DIFFERENCES: readonly KnownDifference[] = [
   },
   {
     db: 0,
-    example: [`EVAL "return redis.call('GET', KEYS[1])" 1 k`],
-    reason: 'Scripts and `WATCH` need a linearizable (`strong`) keyspace.',
+    example: ['MSETNX a 1 b 2'],
+    reason: 'Outside `strong` keyspaces, scripts and atomic commands are [confined to one slot](transactions.md).',
     changesKeys: true,
-    covers: ({ coterie }) => coterie.endsWith(' is linearizable: SELECT 3, or start the nodes with --preset redis\r\n'),
+    covers: ({ coterie }) => /CROSSSLOT|non local key/.test(coterie),
+  },
+  {
+    db: 0,
+    example: ['WATCH k'],
+    reason: 'Lists, streams, functions and `WATCH` need a linearizable (`strong`) keyspace.',
+    changesKeys: true,
+    covers: ({ coterie }) => coterie.includes(' is linearizable: SELECT 3, or start the nodes with --preset redis'),
   },
   {
     example: ['MOVE a 0'],

@@ -44,8 +44,8 @@ function readsLastEntry(args: readonly string[]): boolean {
 }
 
 /** Whether only strong keyspaces have the command. */
-function needsStrong({ definition }: RegisteredCommand): boolean {
-  return (definition.scope === 'dataset' && !definition.crdt) || definition.group === 'scripting';
+function needsStrong({ definition, inSlotTransaction }: RegisteredCommand): boolean {
+  return inSlotTransaction === 'never' && (definition.scope === 'dataset' || definition.group === 'scripting');
 }
 
 /** Makes sequences of commands from one seed, each argument as latin1. */

@@ -14,7 +14,11 @@ interface Subject {
 export const SUBJECTS: readonly Subject[] = [
   { db: 0, isStrong: false },
   { db: 2, isStrong: false },
-  ...['hash', 'set', 'sorted-set', 'geo'].map(group => ({ db: 0, isStrong: false, group })),
+  ...['string', 'bitmap', 'hyperloglog', 'scripting', 'hash', 'set', 'sorted-set', 'geo'].map(group => ({
+    db: 0,
+    isStrong: false,
+    group,
+  })),
   { db: 3, isStrong: true },
   ...['string', 'bitmap', 'hyperloglog', 'hash', 'list', 'set', 'sorted-set', 'geo', 'stream', 'scripting'].map(
     group => ({

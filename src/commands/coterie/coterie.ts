@@ -274,6 +274,7 @@ const KEYSPACES: ConnectionCommand<KeyspacesPort> = {
       'last-db': each.lastDb,
       'maxmemory-policy': each.evictionPolicy,
       'ttl-ms': each.ttlMs,
+      coordinator: each.coordinator,
     }));
     writeData(reply, keyspaces);
   },

@@ -17,6 +17,7 @@ export interface ServerKeyspace {
   readonly writeNeed: number;
   readonly sloppy: boolean;
   readonly readRepair: string;
+  readonly coordinator: string;
   readonly durability: string;
   readonly keys: number;
   readonly tombstones: number;

@@ -1,4 +1,5 @@
 import { xxh3 } from '@node-rs/xxhash';
+import { assert } from '../../lib/assert.ts';
 import { SINCE } from '../../protocol/redis/log-version.ts';
 import { CommandError } from '../../protocol/resp/command-error.ts';
 import { bytesOf } from '../../storage/operations/detached-value.ts';
@@ -7,7 +8,7 @@ import type { DatasetKeys } from '../../types/dataset/dataset-keys.ts';
 import { keywordIn } from '../core/arguments.ts';
 import { type DatasetCommand, FIRST_ARGUMENT } from '../core/command.ts';
 import type { CrdtKeys, DatasetContext, KeyCommandContext } from '../core/context.ts';
-import { needsStrong, wrongArity } from '../core/errors.ts';
+import { wrongArity } from '../core/errors.ts';
 import { replyBoolean, replyOkIfApplied, replyValue, replyValueBefore } from '../core/replies.ts';
 import { COMPARISONS, type Comparison, type SetOptions } from './set-options.ts';
 
@@ -16,7 +17,7 @@ import { COMPARISONS, type Comparison, type SetOptions } from './set-options.ts'
 /** `SET key value IFEQ expected …`, and the other comparisons. */
 export function setIf(context: KeyCommandContext, options: SetOptions, comparison: Comparison): void {
   const { args, keys, reply } = context;
-  if (!isDataset(keys)) return reply.error(needsStrong(`SET with ${comparison.kind.toUpperCase()}`));
+  assert(isDataset(keys), 'Cannot compare and set: it is neither in a strong keyspace nor in a transaction');
   const [, key, value] = args;
   const { expiry, returnBefore } = options;
   const found = keys.findString(key!);

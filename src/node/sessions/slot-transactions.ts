@@ -26,8 +26,6 @@ const SOURCE_COMMANDS: Readonly<Record<string, Buffer>> = {
   evalsha: Buffer.from('eval'),
   evalsha_ro: Buffer.from('eval_ro'),
 };
-/** Gets `NOSCRIPT` even from an owner that has cached the script for another client. */
-const UNKNOWN_SHA = Buffer.alloc(0);
 
 interface SessionParts {
   readonly connection: ClientConnection;
@@ -209,5 +207,7 @@ function withSource(
   const evaluation = SOURCE_COMMANDS[name];
   if (evaluation === undefined) return args;
   const source = transactions.scriptOf(args[1]!);
-  return source === undefined ? args.with(1, UNKNOWN_SHA) : [evaluation, source, ...args.slice(2)];
+  if (source !== undefined) return [evaluation, source, ...args.slice(2)];
+  // A blank hash gets `NOSCRIPT` even from an owner that has cached the script for another client.
+  return args.with(1, Buffer.alloc(args[1]!.length));
 }

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { client, Nodes, three } from '../../node/test-nodes.ts';
+import { Nodes } from '../../node/test-nodes.ts';
 import { STRONG, StrongClient } from './strong-nodes.ts';
 
 function strongClient(): (command: string) => string {
@@ -32,15 +32,5 @@ describe('Valkey’s compare-and-set', () => {
     call('SET lock mine');
     expect([call('DELIFEQ lock yours'), call('DELIFEQ none mine')]).toEqual([':0', ':0']);
     expect([call('DELIFEQ lock mine'), call('DELIFEQ lock mine'), call('EXISTS lock')]).toEqual([':1', ':0', ':0']);
-  });
-
-  it('is refused where two nodes could both succeed', () => {
-    const { execute, output } = client(three().nodes.get('n1')!);
-    execute('SET k v IFEQ w');
-    expect(output()).toBe(
-      '-ERR SET with IFEQ needs a strong keyspace, which is linearizable: SELECT 3, or start the nodes with --preset redis\r\n',
-    );
-    execute('DELIFEQ k v');
-    expect(output()).toMatch(/^-ERR DELIFEQ needs a strong keyspace/);
   });
 });

@@ -214,11 +214,14 @@ describe('A script in a strong keyspace', () => {
     expect(publishedTo(subscriber)).toBe('*3\r\n$7\r\nmessage\r\n$4\r\nnews\r\n$5\r\nhello\r\n');
   });
 
-  it('is refused in other databases, with an error that names database 3', () => {
+  it('is not in the cache of other databases, which refuse functions with an error that names database 3', () => {
     const nodes = threeStrong();
     const client = new StrongClient(nodes, 'n1');
+    const sha = client.call('SCRIPT LOAD return').split('\r\n')[1];
+    expect(client.call(`EVALSHA ${sha} 0`)).toBe('$-1\r\n');
     client.call('SELECT 0');
-    for (const command of ['EVAL x 0', 'EVALSHA x 0', 'EVAL_RO x 0', 'EVALSHA_RO x 0', 'SCRIPT LOAD x', 'SCRIPT FLUSH'])
+    expect(client.call(`EVALSHA ${sha} 0`)).toMatch(/^-NOSCRIPT/);
+    for (const command of ['FCALL x 0', 'FCALL_RO x 0', 'FUNCTION LOAD x'])
       expect(client.call(command)).toMatch(/^-ERR .*SELECT 3/);
     expect(client.call('SCRIPT KILL')).toMatch(/^-NOTBUSY/);
   });
