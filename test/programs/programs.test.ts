@@ -11,19 +11,15 @@ import { NODE_PROGRAMS, takeLock, useSentinel } from './node-programs.ts';
 
 const PYTHON = fileURLToPath(new URL('.venv/bin/python', import.meta.url));
 const PYTHON_PROGRAMS = fileURLToPath(new URL('python_programs.py', import.meta.url));
-/** These need no scripts, which are for strong keyspaces, and no counters. */
-const WITHOUT_SCRIPTS = ['connect-redis with express-session', 'keyv', 'cache-manager', 'Celery results'];
 
 /** The results of all libraries, by name. */
 type Answers = Readonly<Record<string, unknown>>;
 
-/** @param only the names of the libraries to run; none for all. */
-async function runPrograms(url: string, ...only: readonly string[]): Promise<Answers> {
+async function runPrograms(url: string): Promise<Answers> {
   const answers: Record<string, unknown> = {};
   for (const [name, program] of Object.entries(NODE_PROGRAMS))
-    if (only.length === 0 || only.includes(name))
-      answers[name] = await program(url).catch((error: unknown) => String(error));
-  const { stdout } = await promisify(execFile)(PYTHON, [PYTHON_PROGRAMS, url, ...only]);
+    answers[name] = await program(url).catch((error: unknown) => String(error));
+  const { stdout } = await promisify(execFile)(PYTHON, [PYTHON_PROGRAMS, url]);
   for (const line of stdout.trim().split('\n')) {
     const [name, answered] = JSON.parse(line) as [string, unknown];
     answers[name] = answered;
@@ -50,13 +46,13 @@ describe('Popular libraries and frameworks for Redis', () => {
     expect(await runPrograms(urlOf(0))).toEqual(expected);
   });
 
-  it('behave the same in the default configuration: on database 3, and on 0 to 2 if they need no scripts', async () => {
+  it('behave the same in the default configuration: on database 3, and on 0 to 2 except for a lock on several slots', async () => {
     const byDefault = await TestCluster.start(3);
     onTestFinished(() => byDefault.stop());
     const url = `redis://127.0.0.1:${byDefault.nodes[1]!.port}`;
     expect(await runPrograms(`${url}/3`)).toEqual(expected);
-    const some = Object.fromEntries(WITHOUT_SCRIPTS.map(name => [name, expected[name]]));
-    for (const db of [0, 1, 2]) expect(await runPrograms(`${url}/${db}`, ...WITHOUT_SCRIPTS), `db ${db}`).toEqual(some);
+    const withoutRedlock = { ...expected, redlock: expect.stringContaining('LockError') };
+    for (const db of [0, 1, 2]) expect(await runPrograms(`${url}/${db}`), `db ${db}`).toEqual(withoutRedlock);
   });
 
   it('reach a master through any node as if it were a sentinel', async () => {

@@ -16,7 +16,6 @@ from flask import Flask
 from flask_caching import Cache
 
 URL = sys.argv[1]
-ONLY = sys.argv[2:]  # The names of the programs to run; none for all.
 
 
 def use_lock():
@@ -97,8 +96,6 @@ PROGRAMS = {
 }
 
 for name, program in PROGRAMS.items():
-    if ONLY and name not in ONLY:
-        continue
     try:
         answered = program()
     except Exception as error:  # Any failure of the server shows as one of these.
