@@ -14,15 +14,12 @@ const ROUNDS: readonly { readonly seed: number; readonly steps: number; readonly
 
 /** A round has its own deadlines, which report what hangs. */
 const TIMEOUT_MS = 1_800_000;
+const OPTIONS = { timeout: TIMEOUT_MS, retry: { count: 1, condition: new RegExp(CLOCK_STEPPED) }, ...SLOW };
 
 describe.skipIf(!hasRedis72())('Real nodes under random clients and faults behave as Redis does', () => {
   for (const { seed, steps, faults } of ROUNDS) {
     const layout = layoutOf(seed);
-    it(`${describeLayout(layout)}, seed ${seed}: ${faults.join(', ')}`, {
-      timeout: TIMEOUT_MS,
-      retry: { count: 1, condition: new RegExp(CLOCK_STEPPED) },
-      ...SLOW,
-    }, async () => {
+    it(`${describeLayout(layout)}, seed ${seed}: ${faults.join(', ')}`, OPTIONS, async () => {
       const possible = faults.filter(name => faultsFor(layout).includes(name));
       const tally = await runRound({ program: inject('program'), seed, faults: possible, steps });
       for (const name of [
@@ -38,4 +35,10 @@ describe.skipIf(!hasRedis72())('Real nodes under random clients and faults behav
         expect(tally.get(name), name).toBeGreaterThan(0);
     });
   }
+
+  it('three nodes on disk, with the same keys through all of them', OPTIONS, async () => {
+    const tally = await runRound({ program: inject('program'), seed: 1, sameKeys: true, steps: 12 });
+    for (const name of ['compared', 'races', 'command append', 'command setbit', 'command pfadd', 'final keys'])
+      expect(tally.get(name), name).toBeGreaterThan(0);
+  });
 });

@@ -80,6 +80,13 @@ export class Cluster {
     await this.untilHealthy();
   }
 
+  /** Stops all nodes gracefully, and starts them again. */
+  async restart(): Promise<void> {
+    await Promise.all(this.nodes.map(node => node.stop('SIGTERM')));
+    for (const node of this.nodes) node.start();
+    await this.untilHealthy();
+  }
+
   /** Waits until the cluster could lose any one node. */
   async untilHealthy(): Promise<void> {
     for (const node of this.nodes) await this.#watchdog.until(`${node.name} to be healthy`, () => this.#ailment(node));

@@ -17,6 +17,7 @@ interface Options {
   readonly soak?: number;
   readonly heapSnapshots?: true;
   readonly shards?: number[];
+  readonly sameKeys?: true;
   readonly reads?: string;
   readonly deadline?: number;
   readonly keepGoing?: true;
@@ -39,6 +40,10 @@ const options = new Command('npm run test:black-box --')
     'reshard five nodes with disks to each of these counts, with BullMQ and a kill every 20 s',
     text => text.split(',').map(parseNumber),
   )
+  .option(
+    '--same-keys',
+    'only rounds that send the same keys through all nodes (default: one after every fourth round)',
+  )
   .option('--reads <mode>', 'the setting of all nodes, such as local')
   .option('--deadline <seconds>', 'how long a reply may take (default: 120)', parseNumber)
   .option('--keep-going', 'continue after a finding')
@@ -56,7 +61,7 @@ const endSeed = options.seed + (options.soak === undefined ? (options.rounds ?? 
 let findings = 0;
 try {
   for (let seed = options.seed; seed < endSeed && process.uptime() < options.minutes * 60; seed++) {
-    if (await passes(seed)) continue;
+    if ((await passes(seed, options.sameKeys)) && (!addsSameKeys(seed) || (await passes(seed, true)))) continue;
     if (interruption.signal.aborted) break;
     findings++;
     if (!options.keepGoing) break;
@@ -67,8 +72,12 @@ try {
 console.log(`${findings} findings in ${Math.round(process.uptime())} s. ${summaryOf(total)}`);
 process.exit(findings > 0 ? 1 : interruption.signal.aborted ? 130 : 0);
 
-async function passes(seed: number): Promise<boolean> {
-  const layout = layoutOf(seed, { soakMinutes: options.soak, shards: options.shards });
+function addsSameKeys(seed: number): boolean {
+  return seed % 4 === 1 && [options.sameKeys, options.soak, options.shards, options.faults].every(each => !each);
+}
+
+async function passes(seed: number, sameKeys: boolean | undefined): Promise<boolean> {
+  const layout = layoutOf(seed, { soakMinutes: options.soak, shards: options.shards, sameKeys });
   console.log(`[${Math.round(process.uptime())} s] seed ${seed}: ${describeLayout(layout)}`);
   try {
     const tally = await runRound({
@@ -78,6 +87,7 @@ async function passes(seed: number): Promise<boolean> {
       soakMinutes: options.soak,
       takesHeapSnapshots: options.heapSnapshots,
       shards: options.shards,
+      sameKeys,
       reads: options.reads,
       faults: options.faults?.filter(name => FAULTS[name].fits(layout)),
       deadlineMs: options.deadline && options.deadline * 1000,

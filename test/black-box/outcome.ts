@@ -1,6 +1,7 @@
 import type { Reply } from './resp.ts';
 
 export const DATABASES = [0, 1, 2, 3] as const;
+export const EVENTUAL = 0;
 export const QUORUM = 1;
 export const STRONG = 3;
 
@@ -17,6 +18,7 @@ export function outcomeOf(reply: Reply, db: number, isAtomic = true): Outcome {
   if (reply[0] !== '-') return 'ran';
   if (/^-(?:INDETERMINATE|MISCONF)/.test(reply)) return 'unknown';
   if (reply.startsWith('-UNAVAILABLE')) return db === STRONG ? 'refused' : 'unknown';
+  if (/^-(?:CROSSSLOT|ERR Script attempted to access a non local key)/.test(reply) && db !== STRONG) return 'refused';
   // The limits of the other keyspaces refer the client to the strong one.
   const isRefusal = /^-(?:OOM|STALE|LOADING|CLUSTERDOWN)|^-EXECABORT.* OOM |SELECT 3/.test(reply);
   return isRefusal ? (isAtomic ? 'refused' : 'unknown') : 'ran';

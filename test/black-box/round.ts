@@ -9,9 +9,10 @@ import { EXPIRY_TOLERANCE_MS } from './contents.ts';
 import { type FaultName, faultsFor, inject } from './faults.ts';
 import { backUpAndRestore, checkEmptying, checkReplicas, expectedDataset } from './final-checks.ts';
 import { Load, type Workload } from './load.ts';
-import { DATABASES, STRONG } from './outcome.ts';
+import { DATABASES, EVENTUAL, STRONG } from './outcome.ts';
 import { reshardWithKills } from './resharding.ts';
 import { Rng, times } from './rng.ts';
+import { playSameKeys, sameKeysSettings } from './same-keys/phase.ts';
 import { churnWorkloads, soak } from './soak.ts';
 import { type Stage, Tally } from './stage.ts';
 import { Finding, Watchdog } from './watchdog.ts';
@@ -40,6 +41,8 @@ export interface RoundOptions {
   readonly takesHeapSnapshots?: boolean | undefined;
   /** Makes the round reshard five nodes with disks to each of these counts, with BullMQ and kills. */
   readonly shards?: readonly number[] | undefined;
+  /** Makes the round send the same keys through three nodes with disks, instead of the workloads and faults. */
+  readonly sameKeys?: boolean | undefined;
   /** The nodes' `reads` setting. */
   readonly reads?: string | undefined;
   readonly deadlineMs?: number | undefined;
@@ -70,10 +73,10 @@ const clockBaseMs = (): number => Date.now() - performance.now();
 
 export function layoutOf(
   seed: number,
-  { soakMinutes, shards }: Pick<RoundOptions, 'soakMinutes' | 'shards'> = {},
+  { soakMinutes, shards, sameKeys }: Pick<RoundOptions, 'soakMinutes' | 'shards' | 'sameKeys'> = {},
 ): Layout {
   if (shards !== undefined) return { nodes: 5, hasDisks: true };
-  if (soakMinutes !== undefined) return { nodes: 3, hasDisks: true };
+  if (soakMinutes !== undefined || sameKeys) return { nodes: 3, hasDisks: true };
   return { nodes: seed % 2 === 1 ? 3 : 1, hasDisks: seed % 4 >= 2 };
 }
 
@@ -87,10 +90,21 @@ export function describeLayout({ nodes, hasDisks }: Layout): string {
  * @throws a finding, with the command that repeats the round and the directory that has the nodes' logs.
  */
 export async function runRound(options: RoundOptions): Promise<Tally> {
-  const { program, seed, steps, soakMinutes, shards, reads, deadlineMs = DEADLINE_MS, onEvent, signal } = options;
+  const {
+    program,
+    seed,
+    steps,
+    soakMinutes,
+    shards,
+    sameKeys,
+    reads,
+    deadlineMs = DEADLINE_MS,
+    onEvent,
+    signal,
+  } = options;
   const layout = layoutOf(seed, options);
   const isPlain = soakMinutes === undefined && shards === undefined;
-  const faults = isPlain ? (options.faults ?? new Rng(-seed).shuffled(faultsFor(layout))) : [];
+  const faults = isPlain && !sameKeys ? (options.faults ?? new Rng(-seed).shuffled(faultsFor(layout))) : [];
   const directory = mkdtempSync(join(tmpdir(), `coterie-black-box-${seed}-`));
   const watchdog = new Watchdog(deadlineMs);
   const interrupt = (): void => watchdog.fail(signal!.reason);
@@ -99,8 +113,9 @@ export async function runRound(options: RoundOptions): Promise<Tally> {
   const { takesHeapSnapshots = false } = options;
   const hasVolumes = faults.includes('full-disk');
   const readFlags = reads === undefined ? [] : ['--reads', reads];
+  const settings = [...NODE_SETTINGS, ...readFlags, ...(sameKeys ? sameKeysSettings(directory) : [])];
   const cluster = await Cluster.create(
-    { ...layout, program, directory, hasVolumes, takesHeapSnapshots, settings: [...NODE_SETTINGS, ...readFlags] },
+    { ...layout, program, directory, hasVolumes, takesHeapSnapshots, settings },
     watchdog,
   );
   const spare = await Cluster.create(
@@ -144,7 +159,9 @@ export async function runRound(options: RoundOptions): Promise<Tally> {
   let report: string | undefined;
   try {
     await Promise.race([
-      play(stage, spare, new Rng(seed), bullMq === undefined ? [] : [bullMq, ...churn], disturb),
+      sameKeys
+        ? playSameKeys(stage, new Rng(seed), steps)
+        : play(stage, spare, new Rng(seed), bullMq === undefined ? [] : [bullMq, ...churn], disturb),
       watchdog.failed,
     ]);
     return stage.tally;
@@ -156,6 +173,7 @@ export async function runRound(options: RoundOptions): Promise<Tally> {
     const plan = [
       soakMinutes === undefined ? `--faults ${faults.join() || 'none'}` : `--soak ${soakMinutes}`,
       ...(shards ? [`--shards ${shards}`] : []),
+      ...(sameKeys ? ['--same-keys'] : []),
       ...readFlags,
       ...(takesHeapSnapshots ? ['--heap-snapshots'] : []),
     ].join(' ');
@@ -208,9 +226,7 @@ async function play(
     await backUpAndRestore(stage, spare);
     await checkReplicas(stage, spare, dataset, 'After backup and restore');
     await spare.stop();
-    await Promise.all(cluster.nodes.map(node => node.stop('SIGTERM')));
-    for (const node of cluster.nodes) node.start();
-    await cluster.untilHealthy();
+    await cluster.restart();
     await checkReplicas(stage, cluster, dataset, 'After a restart of all nodes');
   }
   await checkEmptying(stage, dataset, rng);
@@ -222,6 +238,7 @@ function workloadsOf(stage: Stage, rng: Rng): Workload[] {
     ...[...(stage.isSharded ? times(4, () => STRONG) : DATABASES), STRONG, STRONG].map(
       (db, i) => new ComparedClient(`client${i}`, stage, db, rng.pick(nodes), rng.fork()),
     ),
+    ...(stage.isSharded ? [] : [new ComparedClient('local', stage, EVENTUAL, rng.pick(nodes), rng.fork(), false)]),
     ...times(3, i => new Queues(`queues${i}`, stage, nodes[i % nodes.length]!, rng.fork())),
     // These scripts declare no keys.
     ...(stage.isSharded ? [] : [new RunawayScripts(stage, rng.fork())]),

@@ -1,9 +1,12 @@
 import type { Cluster } from './cluster.ts';
 import type { Connection } from './connection.ts';
+import { type Args, type Reply, shown, shownCommand } from './resp.ts';
 import type { Watchdog } from './watchdog.ts';
 
 /** Prefix of keys that are not replayed on Redis, because the order of their commands is unknown. */
 export const SHARED = 'shared:';
+
+const HISTORY_LENGTH = 25;
 
 /** What the workloads, faults and checks of a round have in common. */
 export interface Stage {
@@ -27,6 +30,16 @@ export interface Stage {
 export class Tally extends Map<string, number> {
   add(name: string, count = 1): void {
     this.set(name, (this.get(name) ?? 0) + count);
+  }
+}
+
+/** Adds a command to the histories of its keys. */
+export function remember({ histories }: Stage, keys: readonly string[], peer: string, args: Args, reply: Reply): void {
+  const line = `${new Date().toISOString().slice(11, 23)} ${peer} ${shownCommand(args)} → ${shown(reply, 70)}`;
+  for (const key of new Set(keys)) {
+    const history = histories.get(key) ?? [];
+    if (history.push(line) > HISTORY_LENGTH) history.shift();
+    histories.set(key, history);
   }
 }
 

@@ -39,10 +39,10 @@ export class Batch {
   readonly #db: number;
   readonly #isTransaction: boolean;
 
-  constructor(commands: readonly Args[], db: number, rng: Rng) {
+  constructor(commands: readonly Args[], db: number, rng: Rng, hasScripts: boolean) {
     this.#commands = commands;
     this.#db = db;
-    this.#sent = commands.map(args => (db === STRONG && rng.chance(0.1) ? inScript(args, rng) : args));
+    this.#sent = commands.map(args => (hasScripts && rng.chance(0.1) ? inScript(args, db, rng) : args));
     this.#isTransaction = rng.chance(0.1);
     const keys = keysOf(commands[0]!);
     const watch = db === STRONG && keys.length > 0 && rng.chance(0.3) ? [['WATCH', ...keys]] : [];
@@ -75,17 +75,18 @@ export function isMissingScript(reply: Reply): boolean {
   return reply !== undefined && /^-(?:NOSCRIPT|ERR Function not found)/.test(reply);
 }
 
-function inScript(args: Args, rng: Rng): Args {
+function inScript(args: Args, db: number, rng: Rng): Args {
   const command = commandOf(args);
   // Redis replays these with the random choices that Coterie made, or in another form.
   const isRewritten = /^(?:spop|xadd|xtrim|pfcount|delifeq)$/.test(command.name) || args.includes('IFEQ');
   if (isRewritten || args.length > MAX_SCRIPT_ARGUMENTS) return args;
   const readOnly = !command.isWrite && rng.chance(0.5);
-  const [name, script] = rng.pick([
+  const calls = [
     ['EVAL', CALL],
     ['EVALSHA', SHA],
     ['FCALL', readOnly ? 'read' : 'run'],
-  ] as const);
+  ] as const;
+  const [name, script] = rng.pick(db === STRONG ? calls : calls.slice(0, 2));
   const keys = keysOf(args).slice(0, 1);
   return [readOnly ? `${name}_RO` : name, script, `${keys.length}`, ...keys, ...args];
 }

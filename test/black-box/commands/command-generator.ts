@@ -5,7 +5,7 @@ import type { Args } from '../resp.ts';
 import { type Rng, times } from '../rng.ts';
 import { sizeUpTo } from '../sizes.ts';
 import { drawArgument, drawNamed, memberAt, type Subject } from './argument-values.ts';
-import { kindsFor } from './command-table.ts';
+import { kindsFor, needsItsKind } from './command-table.ts';
 import type { Key, KeyPool } from './key-pool.ts';
 
 const TRIM = '(MAXLEN (exactness count)|MINID (exactness id))';
@@ -49,9 +49,7 @@ export class CommandGenerator {
 
   keyFor(command: RegisteredCommand): Key {
     const kind = this.#rng.pick(kindsFor(command));
-    // On arbitrary values these commands have results that Redis leaves unspecified, or take too long.
-    const needsItsKind = ['lex', 'geo', 'hyperloglog', 'counter'].includes(kind);
-    return this.#pool.pick(!needsItsKind && this.#rng.chance(0.04) ? 'mixed' : kind);
+    return this.#pool.pick(!needsItsKind(kind) && this.#rng.chance(0.04) ? 'mixed' : kind);
   }
 
   /** @param key the command's first key. */

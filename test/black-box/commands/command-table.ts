@@ -43,8 +43,8 @@ export const SERVER_COMMANDS: readonly RegisteredCommand[] = DRAWN.filter(comman
 
 /** The commands on data that a keyspace supports. */
 export function dataCommands(db: number): readonly RegisteredCommand[] {
-  const isSupported = ({ definition }: RegisteredCommand) =>
-    db === STRONG || definition.scope !== 'dataset' || definition.crdt === true;
+  const isSupported = ({ definition, inSlotTransaction }: RegisteredCommand) =>
+    db === STRONG || definition.scope !== 'dataset' || inSlotTransaction !== 'never';
   return DRAWN.filter(command => isOnData(command) && isSupported(command));
 }
 
@@ -80,4 +80,9 @@ export function kindsFor({ name, definition }: RegisteredCommand): readonly Kind
   if (name.includes('lex')) return ['lex'];
   if (name.startsWith('sort')) return ['list', 'set', 'zset'];
   return KINDS_OF_GROUP[definition.group] ?? KINDS;
+}
+
+/** On arbitrary values, the commands for this kind have results that Redis leaves unspecified, or take too long. */
+export function needsItsKind(kind: Kind): boolean {
+  return ['lex', 'geo', 'hyperloglog', 'counter'].includes(kind);
 }

@@ -50,6 +50,8 @@ export interface SizeLimits {
   readonly elements: number;
   /** Length of a string, an element or a member. */
   readonly valueBytes: number;
+  /** The most that is appended to a key's name. */
+  readonly paddingBytes?: number;
 }
 
 /** The keys of one client. No other client touches them, so the order of their commands is known. */
@@ -91,7 +93,7 @@ export class KeyPool {
   #create(kind: Kind): Key {
     const rng = this.#rng;
     const tag = rng.chance(0.3) ? `{${rng.pick(['a', 'b'])}}` : '';
-    const padding = rng.chance(0.05) ? '\xff'.repeat(sizeUpTo(rng, 20_000)) : '';
+    const padding = rng.chance(0.05) ? '\xff'.repeat(sizeUpTo(rng, this.#limits.paddingBytes ?? 20_000)) : '';
     const isNumeric = kind === 'counter' || (kind !== 'string' && rng.chance(0.25));
     const bytesUpTo = (max: number): number => (isNumeric ? 8 : sizeUpTo(rng, Math.min(max, this.#limits.valueBytes)));
     const valueBytes = bytesUpTo(rng.chance(kind === 'string' ? 0.5 : 0.1) ? MAX_VALUE_BYTES : 70_000);

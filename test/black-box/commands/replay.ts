@@ -79,6 +79,7 @@ export function judge({ args, reply }: Result, redis: string, { delayMs, isUncer
       return verdict(ours > 0 && (Math.abs(ours - theirs) - 1) * unitMs <= delayMs + EXPIRY_TOLERANCE_MS);
     }
     const areStrings = [coterie, redis].every(each => each[0] === '$' && !isNull(each));
+    if (name === 'dump' && !areStrings) return 'wrong';
     // Payloads of streams have times and deleted entries in them. Both servers restore the payload later.
     if (areStrings && name === 'dump' && [coterie, redis].every(isStreamPayload)) return 'same';
     if (areStrings && /^(?:[sz]randmember|hrandfield)$/.test(name)) return 'same';

@@ -5,7 +5,7 @@ import { commandOf, dataCommands, keysOf, kindsFor } from '../commands/command-t
 import { BYTES_PER_ELEMENT, type Key, KeyPool } from '../commands/key-pool.ts';
 import type { Workload } from '../load.ts';
 import type { NodeProcess } from '../node-process.ts';
-import { QUORUM, STRONG } from '../outcome.ts';
+import { EVENTUAL, QUORUM, STRONG } from '../outcome.ts';
 import type { Args } from '../resp.ts';
 import type { Rng } from '../rng.ts';
 import { MAX_VALUE_BYTES } from '../sizes.ts';
@@ -25,6 +25,9 @@ const BACKOFF_MS = 30;
  *
  * In the strong keyspace it moves from node to node. In the others it stays at one, because only that node is sure to
  * have all its writes; where one replica acknowledges a write, it abandons its keys when that node crashes.
+ *
+ * In database 0, scripts and some commands run at the first owner, and the rest on the client's node. Only the session
+ * orders them, so a client that uses both abandons its keys with its connection, and rests during a fault.
  */
 export class ComparedClient implements Workload {
   readonly name: string;
@@ -36,12 +39,18 @@ export class ComparedClient implements Workload {
   readonly #generator: CommandGenerator;
   readonly #commands: readonly RegisteredCommand[];
   readonly #expiring = new Set<string>();
+  readonly #hasScripts: boolean;
+  readonly #needsSession: boolean;
+  #disturbancesSeen = 0;
   #node: NodeProcess;
   #disconnectionsSeen = 0;
   #lossesSeen = 0;
   #twin: TwinConnection | undefined;
 
-  constructor(name: string, stage: Stage, db: number, node: NodeProcess, rng: Rng) {
+  /** @param hasScripts whether it sends scripts, and the commands that run as they do. */
+  constructor(name: string, stage: Stage, db: number, node: NodeProcess, rng: Rng, hasScripts = true) {
+    this.#hasScripts = hasScripts;
+    this.#needsSession = hasScripts && db === EVENTUAL;
     this.name = name;
     this.#stage = stage;
     this.#db = db;
@@ -51,7 +60,9 @@ export class ComparedClient implements Workload {
     this.#pool = new KeyPool(`${tagged(stage, name)}:`, rng, { elements, valueBytes: MAX_VALUE_BYTES });
     this.#generator = new CommandGenerator(rng, this.#pool);
     // With shards, a transaction or script cannot have a command on all keys.
-    this.#commands = dataCommands(db).filter(({ hasKeys }) => hasKeys || !stage.isSharded);
+    this.#commands = dataCommands(db)
+      .filter(({ hasKeys }) => hasKeys || !stage.isSharded)
+      .filter(({ inSlotTransaction }) => hasScripts || inSlotTransaction !== 'only');
   }
 
   async step(): Promise<void> {
@@ -61,6 +72,7 @@ export class ComparedClient implements Workload {
     const rng = this.#rng;
     if (rng.chance(0.02)) {
       await twin.runAndLeave(this.#draw());
+      if (this.#needsSession) this.#abandonKeys();
       return this.#disconnect();
     }
     const worn = this.#pool.keys.find(key => key.work > MAX_KEY_WORK);
@@ -81,21 +93,27 @@ export class ComparedClient implements Workload {
     const rng = this.#rng;
     const first = rng.pick(this.#commands);
     const key = this.#generator.keyFor(first);
-    const isSupported = this.#db === STRONG || !['list', 'stream', 'hyperloglog'].includes(key.kind);
+    const isSupported =
+      this.#db === STRONG || (key.kind === 'hyperloglog' ? this.#hasScripts : !['list', 'stream'].includes(key.kind));
     if (isSupported && rng.chance(key.work === 0 ? 0.7 : 0.1)) {
       const filling = this.#generator.fill(key);
       for (const args of filling) this.#charge(args);
       return filling;
     }
     const related = this.#commandsFor(key);
-    const commands = [this.#generator.call(first, key)];
+    const commands = [this.#call(first, key)];
     const count = rng.chance(0.4) ? 1 : rng.logUniform(MAX_PIPELINE);
     for (let work = this.#charge(commands[0]!); commands.length < count && work < MAX_BATCH_WORK; ) {
       const command = rng.pick(rng.chance(0.8) ? related : this.#commands);
-      commands.push(this.#generator.call(command, related.includes(command) ? key : this.#generator.keyFor(command)));
+      commands.push(this.#call(command, related.includes(command) ? key : this.#generator.keyFor(command)));
       work += this.#charge(commands.at(-1)!);
     }
     return commands;
+  }
+
+  #call(command: RegisteredCommand, key: Key): Args {
+    const args = this.#generator.call(command, key);
+    return this.#hasScripts || !args.includes('IFEQ') ? args : this.#call(command, key);
   }
 
   /** Estimates the work of a command, and adds it to that of its keys. */
@@ -126,14 +144,23 @@ export class ComparedClient implements Workload {
   }
 
   #connect(): TwinConnection | undefined {
-    const { cluster } = this.#stage;
+    const { cluster, disturbances } = this.#stage;
+    if (this.#needsSession && disturbances !== this.#disturbancesSeen) this.#disconnect();
     if (this.#node.disconnections(this.#db) !== this.#disconnectionsSeen) this.#disconnect();
     if (this.#twin !== undefined) return this.#twin;
     this.#forgetLostWrites();
     if (this.#db === STRONG) this.#node = this.#rng.pick(cluster.nodes);
-    if (!this.#node.isReady) return undefined;
+    if (!this.#node.isReady || (this.#needsSession && disturbances % 2 === 1)) return undefined;
     this.#disconnectionsSeen = this.#node.disconnections(this.#db);
-    this.#twin = new TwinConnection(this.#stage, this.#node, this.#db, this.#pool, this.#rng, this.#expiring);
+    this.#twin = new TwinConnection(
+      this.#stage,
+      this.#node,
+      this.#db,
+      this.#pool,
+      this.#rng,
+      this.#expiring,
+      this.#hasScripts,
+    );
     return this.#twin;
   }
 
@@ -143,8 +170,16 @@ export class ComparedClient implements Workload {
   }
 
   #forgetLostWrites(): void {
-    if (this.#db === STRONG || this.#db === QUORUM || this.#node.losses === this.#lossesSeen) return;
+    const { disturbances } = this.#stage;
+    const mayHaveLost = this.#needsSession
+      ? disturbances !== this.#disturbancesSeen
+      : this.#db !== STRONG && this.#db !== QUORUM && this.#node.losses !== this.#lossesSeen;
+    this.#disturbancesSeen = disturbances;
     this.#lossesSeen = this.#node.losses;
+    if (mayHaveLost) this.#abandonKeys();
+  }
+
+  #abandonKeys(): void {
     for (const name of [...this.#pool.keys.map(key => key.name), ...this.#expiring]) {
       this.#stage.uncertainKeys.add(name);
       this.#pool.replace(name);

@@ -8,10 +8,9 @@ import { contentsOf, differenceOf, EXPIRY_TOLERANCE_MS, inOnlyOne, scanKeys } fr
 import type { NodeProcess } from '../node-process.ts';
 import { type Args, type Reply, shown, shownCommand, shownDifference, succeeded } from '../resp.ts';
 import type { Rng } from '../rng.ts';
-import { historyOf, type Stage } from '../stage.ts';
+import { historyOf, remember, type Stage } from '../stage.ts';
 import { Finding } from '../watchdog.ts';
 
-const HISTORY_LENGTH = 25;
 const MAX_PAYLOAD_BYTES = 1 << 20;
 const RELATIVE_EXPIRY = /^(?:P?EXPIRE|P?SETEX|RESTORE|EX|PX)$/;
 
@@ -27,15 +26,25 @@ export class TwinConnection {
   readonly #pool: KeyPool;
   readonly #rng: Rng;
   readonly #protocol: string;
+  readonly #hasScripts: boolean;
   /** Keys that expire during the round, at slightly different moments on the two servers. */
   readonly #expiring: ReadonlySet<string>;
 
-  constructor(stage: Stage, node: NodeProcess, db: number, pool: KeyPool, rng: Rng, expiring: ReadonlySet<string>) {
+  constructor(
+    stage: Stage,
+    node: NodeProcess,
+    db: number,
+    pool: KeyPool,
+    rng: Rng,
+    expiring: ReadonlySet<string>,
+    hasScripts: boolean,
+  ) {
     this.#stage = stage;
     this.#db = db;
     this.#pool = pool;
     this.#rng = rng;
     this.#expiring = expiring;
+    this.#hasScripts = hasScripts;
     this.ours = node.connect(db);
     this.redis = stage.connectToRedis(db);
     this.#protocol = rng.pick(['2', '2', '3']);
@@ -49,7 +58,7 @@ export class TwinConnection {
 
   /** Sends commands in one write, and compares their replies. Returns whether all have run. */
   async run(commands: readonly Args[]): Promise<boolean> {
-    const batch = new Batch(commands, this.#db, this.#rng);
+    const batch = new Batch(commands, this.#db, this.#rng, this.#hasScripts);
     const sentAtMs = Date.now();
     return this.#compare(batch.results(await this.ours.pipeline(batch.requests)), sentAtMs);
   }
@@ -57,7 +66,7 @@ export class TwinConnection {
   /** Sends commands, or the first bytes of them, and disconnects without waiting for the replies. */
   async runAndLeave(commands: readonly Args[]): Promise<void> {
     const rng = this.#rng;
-    const batch = new Batch(commands, this.#db, rng);
+    const batch = new Batch(commands, this.#db, rng, this.#hasScripts);
     const sentAtMs = Date.now();
     const replies = this.ours.send(batch.requests, rng.chance(0.3) ? rng.between(1, 99) / 100 : 1);
     if (rng.chance(0.5)) await this.#stage.watchdog.pause(rng.logUniform(20));
@@ -93,15 +102,6 @@ export class TwinConnection {
     if (differing.length > 0) throw this.#finding(`and Redis disagree in SCAN on ${shown(differing[0])}`, differing);
   }
 
-  #remember(keys: readonly string[], args: Args, reply: Reply): void {
-    const line = `${new Date().toISOString().slice(11, 23)} ${this.ours.peer} ${shownCommand(args)} → ${shown(reply, 70)}`;
-    for (const key of new Set(keys)) {
-      const history = this.#stage.histories.get(key) ?? [];
-      if (history.push(line) > HISTORY_LENGTH) history.shift();
-      this.#stage.histories.set(key, history);
-    }
-  }
-
   #speak(protocol: string): void {
     for (const connection of [this.ours, this.redis]) connection.send([['HELLO', protocol]]);
   }
@@ -127,7 +127,7 @@ export class TwinConnection {
     const { tally, uncertainKeys } = this.#stage;
     const keys = keysOf(args);
     const { isWrite, fullName } = commandOf(args);
-    this.#remember(keys, sent, reply);
+    remember(this.#stage, keys, this.ours.peer, sent, reply);
     if (outcome !== 'ran') tally.add(outcome);
     if (outcome === 'refused') return;
     if (outcome === 'unknown' || keys.some(key => uncertainKeys.has(key))) return this.#giveUp(isWrite ? keys : []);
