@@ -22,8 +22,8 @@ it.each([0, 1])('simultaneous scripts through all nodes count exactly in databas
   expect(new Set(await Promise.all(calls))).toEqual(new Set(calls.map((_, i) => i + 1)));
 });
 
-it('one of three simultaneous SET NX wins in database 1', async () => {
-  const clients = clientsOf(1);
+it.each([0, 1])('one of three simultaneous SET NX wins in database %i', async db => {
+  const clients = clientsOf(db);
   for (let round = 0; round < 30; round++) {
     const replies = await Promise.all(clients.map(client => client.set(`lock:${round}`, 'mine', 'NX')));
     expect(replies.filter(reply => reply === 'OK')).toHaveLength(1);

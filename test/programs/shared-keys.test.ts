@@ -1,10 +1,7 @@
 import { execFile } from 'node:child_process';
-import { writeFileSync } from 'node:fs';
-import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
-import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import { temporaryDir } from '../cli/server-process.ts';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { RedisProcess } from '../commands/redis-process.ts';
 import { TestCluster } from '../e2e/test-cluster.ts';
 import { freePorts } from '../support/free-ports.ts';
@@ -12,9 +9,7 @@ import { DEADLINE_MS } from '../support/until.ts';
 
 const PYTHON = fileURLToPath(new URL('.venv/bin/python', import.meta.url));
 const SCRIPT = fileURLToPath(new URL('applications/python/shared_keys.py', import.meta.url));
-const WITH_ANY_COORDINATOR = ['cache_api', 'cache_incr', 'lock_handover'];
-/** The others race with a plain `SET NX`. */
-const ALL = [...WITH_ANY_COORDINATOR, 'cache_add', 'lock_contention'];
+const ALL = ['cache_api', 'cache_incr', 'cache_add', 'lock_handover', 'lock_contention'];
 /** With the default, a node on a busy machine answers UNAVAILABLE although nothing is wrong. */
 const FLAGS = ['--request-timeout', '10s'];
 
@@ -48,20 +43,11 @@ describe("django-redis and redis-py's Lock, with clients on three nodes, behave 
   });
   afterAll(() => cluster?.stop());
 
-  it('in database 0, except in races for a lock or an add', async () => {
-    const some = Object.fromEntries(WITH_ANY_COORDINATOR.map(name => [name, expected[name]]));
-    expect(await run(WITH_ANY_COORDINATOR, portsOf(cluster), 0, '--converge')).toEqual(some);
+  it('in database 0', async () => {
+    expect(await run(ALL, portsOf(cluster), 0, '--converge')).toEqual(expected);
   });
 
   it('in database 1', async () => {
     expect(await run(ALL, portsOf(cluster), 1)).toEqual(expected);
-  });
-
-  it('in an eventual keyspace with coordinator: first', async () => {
-    const config = join(temporaryDir(), 'coterie.yaml');
-    writeFileSync(config, 'keyspaces: [{ db: 0, name: eventual, policy: eventual, coordinator: first }]');
-    const routed = await TestCluster.start(3, [...FLAGS, '--config', config]);
-    onTestFinished(() => routed.stop());
-    expect(await run(ALL, portsOf(routed), 0, '--converge')).toEqual(expected);
   });
 });

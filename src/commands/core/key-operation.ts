@@ -90,7 +90,7 @@ export interface Transaction {
 export interface SlotTransaction extends OperationBase, Transaction {
   readonly kind: 'transaction';
   readonly isWrite: boolean;
-  /** Whether it goes to the slot's first owner even if any owner may coordinate the keyspace's other writes. */
+  /** See `needsFirstOwner`. */
   readonly needsFirstOwner: boolean;
   /** W, and R for the preceding reads. */
   readonly need: ReplicaCount;
@@ -104,6 +104,15 @@ export interface SlotTransaction extends OperationBase, Transaction {
 /** Whether the operation may change its key. */
 export function isWrite(operation: KeyOperation): boolean {
   return operation.kind === 'write' || (operation.kind !== 'read' && operation.isWrite);
+}
+
+/**
+ * Whether the operation goes to its slot's first owner even if any owner may coordinate other writes. `SET NX` does,
+ * because its only purpose is that one client wins.
+ */
+export function needsFirstOwner(operation: KeyOperation): boolean {
+  if (operation.kind === 'transaction') return operation.needsFirstOwner;
+  return operation.kind === 'write' && operation.mutation.kind === 'set' && operation.mutation.condition === 'absent';
 }
 
 /** The operation's payload in bytes, excluding its key. */

@@ -2,6 +2,7 @@ import type { ActorIndex } from '../../cluster/clocks/actors.ts';
 import { stampAt, wallMsOf } from '../../cluster/clocks/hybrid-clock.ts';
 import { needsStrong } from '../../commands/core/errors.ts';
 import type { SlotTransaction, Transaction } from '../../commands/core/key-operation.ts';
+import { knownCommand } from '../../commands/execution/command-lookup.ts';
 import { sha1Hex } from '../../lib/sha.ts';
 import { keyName } from '../../protocol/redis/key-limits.ts';
 import { slotOf } from '../../protocol/redis/slots.ts';
@@ -198,14 +199,11 @@ export class Transactions {
     return changes;
   }
 
-  #effectOf(
-    { key: first, needsFirstOwner }: SlotTransaction,
-    run: Run,
-    changes: readonly RecordChange[],
-  ): TransactionEffect {
+  #effectOf({ key: first, commands }: SlotTransaction, run: Run, changes: readonly RecordChange[]): TransactionEffect {
     const accessed = [...run.keys.values()];
     const keys = accessed.map(({ state }) => state.key);
-    if (run.error !== undefined && !needsFirstOwner) run.error = TOO_LARGE_TO_BE_ATOMIC;
+    if (run.error !== undefined && !commands.some(args => knownCommand(args)?.needsTransaction(args)))
+      run.error = TOO_LARGE_TO_BE_ATOMIC;
     return {
       outcome: outcomeOf(
         run,

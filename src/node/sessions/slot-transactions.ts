@@ -1,3 +1,4 @@
+import { isKeyword } from '../../commands/core/arguments.ts';
 import type { Caller } from '../../commands/core/caller.ts';
 import { CROSS_SLOT, needsStrong } from '../../commands/core/errors.ts';
 import type { SlotTransaction, Transaction } from '../../commands/core/key-operation.ts';
@@ -163,7 +164,9 @@ export class SlotTransactions {
       key,
       keys: declared.length === 0 ? [key] : declared,
       isWrite: resolved.some(({ isWrite }) => isWrite),
-      needsFirstOwner: resolved.some((command, i) => command.needsTransaction(given[i]!)),
+      needsFirstOwner: resolved.some(
+        (command, i) => command.needsTransaction(given[i]!) || isSetNx(command, given[i]!),
+      ),
       need,
       readNeed,
     };
@@ -191,6 +194,10 @@ export class SlotTransactions {
   #commandOf(args: readonly Buffer[]): RegisteredCommand {
     return this.#environment.table.lookupCall(args)!;
   }
+}
+
+function isSetNx({ name }: RegisteredCommand, args: readonly Buffer[]): boolean {
+  return name === 'setnx' || (name === 'set' && args.slice(3).some(option => isKeyword(option, 'nx')));
 }
 
 function haveOneSlot(keys: readonly Buffer[]): boolean {

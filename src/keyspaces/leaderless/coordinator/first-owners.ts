@@ -1,5 +1,5 @@
 import type { Peer } from '../../../cluster/peers/peer.ts';
-import { isWrite, type KeyOperation } from '../../../commands/core/key-operation.ts';
+import { isWrite, type KeyOperation, needsFirstOwner } from '../../../commands/core/key-operation.ts';
 import { getOrCreate } from '../../../lib/get-or-create.ts';
 import type { ClusterHost } from '../../engine-host.ts';
 import { Claim, Heartbeat } from '../../wire/claim-messages.ts';
@@ -67,9 +67,7 @@ export class FirstOwners {
   }
 
   routeOf(keyspace: Keyspace, operation: KeyOperation): Route {
-    const isRouted =
-      (keyspace.policy.coordinator === 'first' && isWrite(operation)) ||
-      (operation.kind === 'transaction' && operation.needsFirstOwner);
+    const isRouted = (keyspace.policy.coordinator === 'first' && isWrite(operation)) || needsFirstOwner(operation);
     return isRouted ? this.firstOwnerOf(keyspace, operation.slot) : undefined;
   }
 

@@ -65,7 +65,7 @@ describe.each(Object.entries(ABSENCES))('an owner that returns from a %s', (_, b
     nodes.lost = () => false;
     nodes.advance(1_500);
     expect(isCatchingUp(nodes)).toEqual([]);
-    const sent = nodes.bytesSentBy(() => expect(nodes.at('n3', 0).call('SET usage 0 NX')).toBe('$-1'));
+    const sent = nodes.bytesSentBy(() => expect(nodes.at('n3', 0).call('PERSIST reset')).toBe(':0'));
     expect(sent).toBe(0);
   });
 
