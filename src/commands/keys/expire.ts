@@ -19,6 +19,9 @@ import { replyApplied } from '../core/replies.ts';
 const NO_KEY = -2;
 const NO_EXPIRY = -1;
 
+/** A TTL that is not positive ends this much earlier, so that it has also passed on an owner with a slower clock. */
+const MAX_SKEW_MS = 86_400_000;
+
 const EXPIRY_DEFAULTS = { scope: 'keys', keys: FIRST_ARGUMENT, group: 'generic' } as const;
 const WRITE_DEFAULTS = { ...EXPIRY_DEFAULTS, arity: -3, flags: ['write', 'fast'], keyFlags: ['RW', 'update'] } as const;
 
@@ -63,7 +66,7 @@ function expire({ args, keys, reply }: KeyCommandContext, name: string, unitMs: 
   if (typeof condition === 'object') return reply.errorBytes(condition.error);
   const amount = parseInteger(args[2]!);
   if (amount === undefined) return reply.error(NOT_AN_INTEGER);
-  const atMs = expiryAtMs(amount, unitMs, baseMs);
+  const atMs = expiryAtMs(amount, unitMs, amount > 0 ? baseMs : Math.max(0, baseMs - MAX_SKEW_MS));
   if (atMs === OUT_OF_RANGE || (amount < 0 && underflowsInt64(args[2]!, unitMs))) reply.error(invalidExpireTime(name));
   else keys.write(args[1]!, { kind: 'expire', atMs, condition }, replyApplied);
 }
