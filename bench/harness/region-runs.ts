@@ -28,7 +28,7 @@ const KEYSPACES = [
 ];
 
 /** Each group is left out of half of the runs. A storm lasts until every kind has occurred, so fewer make it shorter. */
-const OPTIONAL_FAULTS: readonly (readonly FaultKind[])[] = [
+export const OPTIONAL_FAULTS: readonly (readonly FaultKind[])[] = [
   ['churn'],
   ['suspend'],
   ['one-way', 'slow'],

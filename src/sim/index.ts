@@ -4,7 +4,9 @@ import { allFaults, NO_FAULTS } from './faults/fault-kinds.ts';
 import { checkOptions, DEFAULT_SIMULATION, type SimulationOptions } from './options.ts';
 import type { SimulationReport } from './report.ts';
 import { Simulation } from './simulation.ts';
+import { TransactionWorkload } from './transactions/transaction-workload.ts';
 import { StringWorkload } from './workloads/string-workload.ts';
+import type { ReportedWorkload } from './workloads/workload.ts';
 import { hasRegions, nodesIn } from './world/regions.ts';
 import { VirtualWorld } from './world/virtual-world.ts';
 
@@ -78,16 +80,22 @@ export function simulate(options: Partial<SimulationOptions> = {}): SimulationRe
     options;
   const all = { ...DEFAULT_SIMULATION, ...options, nodes, faults: { ...NO_FAULTS, ...faults } };
   checkOptions(all);
+  const hasFields = all.workload === 'fields' || all.workload === 'transactions';
   const world = new VirtualWorld({
     ...all,
     cache: all.workload === 'cache' ? cacheLimitsOf(all.seed, all.keys) : undefined,
     // Every other seed has so little memory for deltas that mirror keyspaces catch up in pages.
-    mirrorStagingBytes: all.seed % 2 === 0 ? (all.workload === 'fields' ? 262_144 : 8_192) : undefined,
+    mirrorStagingBytes: all.seed % 2 === 0 ? (hasFields ? 262_144 : 8_192) : undefined,
     // Two seeds in four merge in such small slices that faults and clients often meet a merge in progress.
-    mirrorSliceUnits: all.seed % 4 < 2 ? (all.workload === 'fields' ? 500 : 1) : undefined,
+    mirrorSliceUnits: all.seed % 4 < 2 ? (hasFields ? 500 : 1) : undefined,
   });
-  const workload = all.workload === 'fields' ? new FieldWorkload(world, all) : new StringWorkload(world, all);
+  const workload = workloadOf(world, all);
   const simulation = new Simulation(world, all, workload);
   simulation.run();
   return simulation.report(all, workload.findings());
+}
+
+function workloadOf(world: VirtualWorld, options: SimulationOptions): ReportedWorkload {
+  if (options.workload === 'transactions') return new TransactionWorkload(world);
+  return options.workload === 'fields' ? new FieldWorkload(world, options) : new StringWorkload(world, options);
 }

@@ -10,8 +10,21 @@ import {
 } from './faults/fault-kinds.ts';
 import { checkRegions, hasRegions, type RegionOptions } from './world/regions.ts';
 
-const NAMES = ['mixed', 'writes', 'deletes', 'expiries', 'flushes', 'counters', 'fields', 'cache'] as const;
-/** `fields` exercises hashes, sets and sorted sets; the others exercise strings, `cache` with eviction. */
+const NAMES = [
+  'mixed',
+  'writes',
+  'deletes',
+  'expiries',
+  'flushes',
+  'counters',
+  'fields',
+  'cache',
+  'transactions',
+] as const;
+/**
+ * `fields` exercises hashes, sets and sorted sets, and `transactions` scripts, `MULTI` and `coordinator: first`. The
+ * others exercise strings, `cache` with eviction.
+ */
 export const WORKLOADS: readonly WorkloadName[] = NAMES;
 export type WorkloadName = (typeof NAMES)[number];
 
@@ -125,7 +138,13 @@ const COMMON = {
 } as const;
 
 /** The default of quorum keyspaces. */
-const QUORUM = { policy: 'quorum', read: 'quorum', write: 'quorum', readRepair: 'blocking' } as const;
+const QUORUM = {
+  policy: 'quorum',
+  read: 'quorum',
+  write: 'quorum',
+  readRepair: 'blocking',
+  coordinator: 'first',
+} as const;
 /** In a single region, the local levels equal `one` and `quorum`. */
 const EVENTUAL = { policy: 'eventual', read: 'local-one', write: 'local-one' } as const;
 const LOCAL_QUORUM = { ...QUORUM, read: 'local-quorum', write: 'local-quorum' } as const;
@@ -134,19 +153,21 @@ const SYNC = { ...COMMON, durability: 'sync' } as const;
 const BATCHED = { ...COMMON, durability: 'batched' } as const;
 
 /**
- * The implemented keyspaces of the default configuration, a sloppy one and one with blocking read repair; then the
- * keyspaces on disk.
+ * The implemented keyspaces of the default configuration, a sloppy one and a quorum one in which any owner coordinates;
+ * the keyspaces on disk; and eventual ones in which the first owner coordinates.
  */
 export const SIMULATED_KEYSPACES: readonly KeyspacePolicy[] = [
   { ...COMMON, db: 0, name: 'eventual', ...EVENTUAL },
   { ...COMMON, db: 1, name: 'quorum', ...QUORUM },
   { ...COMMON, ...MIRROR, db: 2, name: 'mirror' },
   { ...COMMON, db: 4, name: 'sloppy', ...QUORUM, readRepair: 'async', sloppy: true },
-  { ...COMMON, db: 5, name: 'repairing', ...LOCAL_QUORUM },
+  { ...COMMON, db: 5, name: 'repairing', ...LOCAL_QUORUM, coordinator: 'any' },
   { ...SYNC, db: 6, name: 'sync', ...LOCAL_QUORUM },
   { ...BATCHED, db: 7, name: 'batched', ...QUORUM },
   { ...SYNC, db: 8, name: 'sync-eventual', ...EVENTUAL },
   { ...BATCHED, ...MIRROR, db: 10, name: 'batched-mirror' },
+  { ...COMMON, db: 12, name: 'eventual-first', ...EVENTUAL, coordinator: 'first' },
+  { ...SYNC, db: 13, name: 'sync-eventual-first', ...EVENTUAL, coordinator: 'first' },
 ];
 
 /** Strong keyspaces, one in memory and one on disk, for `simulateStrong`. */

@@ -7,6 +7,7 @@ import { checkActivity } from './checkers/idleness.ts';
 import type { SimKey } from './checkers/stored-key.ts';
 import { STORE } from './disk/simulated-drive.ts';
 import { Churn, MIN_MEMBERS } from './faults/churn.ts';
+import { Maintenance } from './faults/maintenance.ts';
 import { type Ending, Nemesis, type Victims } from './faults/nemesis.ts';
 import { isLocal, SIMULATED_KEYSPACES, type SimulationOptions } from './options.ts';
 import { RegionPhases } from './regions/region-phases.ts';
@@ -25,6 +26,8 @@ type RunOptions = Pick<SimulationOptions, 'seed' | 'durationMs' | 'clients' | 'f
 const ROUND_MS = 120_000;
 const CALM_SHARE = 0.15;
 const ONE_DOWN_SHARE = 0.2;
+/** The part of a round that is set aside for `Workload.beginBetweenFaults`. */
+const BETWEEN_FAULTS_SHARE = 0.4;
 /** The time allowed for detecting a killed process, and a failed machine. */
 const DETECT_KILL_MS = 2_000;
 const DETECT_SILENCE_MS = 8_000;
@@ -65,6 +68,7 @@ export class Simulation {
   readonly #workload: Workload;
   readonly #churn: Churn;
   readonly #nemesis: Nemesis;
+  readonly #maintenance: Maintenance;
   readonly #clients: readonly SimClient[];
   readonly #availability: AvailabilityCheck;
   readonly #regionPhases: RegionPhases;
@@ -81,11 +85,13 @@ export class Simulation {
     this.#world = world;
     this.#options = options;
     this.#workload = workload;
-    const crash = (index: number, silently: boolean): void => this.#end(index, 'crash', silently);
+    const crash = (index: number, silently: boolean): void =>
+      this.#maintenance.isActive ? this.#maintenance.stop(index) : this.#end(index, 'crash', silently);
     this.#churn = new Churn(world, crash, new SeededRandom(seed + CHURN_SALT));
     this.#availability = new AvailabilityCheck(world.regions?.roundTripMs);
     const steps = { measure: this.#measure.bind(this), settle: this.#settle.bind(this) };
     this.#regionPhases = new RegionPhases(world, steps, this.#churn, new SeededRandom(seed + REGIONS_SALT));
+    this.#maintenance = new Maintenance(world, this.#churn, steps.settle);
     const victims: Victims = {
       mayLoseOne: () => (target ?? world.machines).mayLoseOne() && !this.#churn.hasLostMember,
       end: (index, ending, silently) => this.#end(index, ending, silently),
@@ -116,9 +122,20 @@ export class Simulation {
   #round(lengthMs: number): void {
     this.#rounds++;
     this.#activeMs += lengthMs;
+    const betweenMs = this.#workload.beginBetweenFaults === undefined ? 0 : lengthMs * BETWEEN_FAULTS_SHARE;
     this.#startClients();
-    if (this.#workload.target === undefined) this.#allPhases(lengthMs);
+    if (this.#workload.target === undefined) this.#allPhases(lengthMs - betweenMs);
     else this.#storm(lengthMs, false);
+    this.#heal();
+    if (betweenMs > 0 && !this.#world.isDone) this.#betweenFaults(betweenMs);
+  }
+
+  #betweenFaults(ms: number): void {
+    this.#workload.beginBetweenFaults!();
+    this.#awaitConverged();
+    this.#world.log('the phase between faults begins');
+    this.#startClients();
+    this.#maintenance.run(ms);
     this.#heal();
   }
 

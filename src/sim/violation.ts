@@ -6,7 +6,8 @@
  * - `step-back`: a session guarantee or causal order was violated, on one node or across nodes (invariant 7).
  * - `lost-write`: the converged state is older than an acknowledged write, although a node that held it survived.
  * - `invented-value`: a client read a value that no client wrote to that key.
- * - `wrong-sum`: a counter is below the sum of the acknowledged increments, or above the sum of all sent.
+ * - `wrong-sum`: a counter lacks an acknowledged increment, or has one twice.
+ * - `not-linearizable`: between faults, no order of a slot's writes explains their replies.
  * - `dot-reused`: one dot identifies two values (invariant 1).
  * - `two-coordinators`: two actors timestamped one write.
  * - `come-back`: a value that was deleted or overwritten on all replicas was resurrected (invariant 5).
@@ -36,6 +37,7 @@ export type ViolationKind =
   | 'lost-write'
   | 'invented-value'
   | 'wrong-sum'
+  | 'not-linearizable'
   | 'dot-reused'
   | 'two-coordinators'
   | 'come-back'

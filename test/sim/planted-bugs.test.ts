@@ -67,7 +67,7 @@ describe('the simulator catches within 50 seeds', () => {
     };
     plant(SlotAccounts.prototype, 'remove', { value: forgetful });
     plant(RecordDigests.prototype, 'toggle', { value: adding });
-    expectCaught('not-converged', { seed: 5, nodes: 3, durationMs: 4_000, keyspaces: [0], faults: NO_FAULTS });
+    expectCaught('not-converged', { seed: 1, nodes: 3, durationMs: 4_000, keyspaces: [0], faults: NO_FAULTS });
   });
 
   test('anti-entropy that accepts a version older than the stored one', SLOW, () => {
@@ -86,7 +86,7 @@ describe('the simulator catches within 50 seeds', () => {
     };
     plant(AntiEntropy.prototype, 'onPageReply', { value: taking });
     plant(RecordStore.prototype, 'merge', { value: backward });
-    expectCaught(['lost-write', 'step-back'], { seed: 6, keyspaces: [0] }, ['divergence']);
+    expectCaught(['lost-write', 'step-back', 'come-back'], { seed: 2, keyspaces: [0] }, ['divergence']);
   });
 
   test('a write that waits for all replicas', SLOW, () => {

@@ -23,7 +23,7 @@ describe('the simulator catches within 50 seeds', () => {
   test('a tombstone that is collected while a hint is pending', SLOW, () => {
     plant(Coordinator.prototype, 'minUndeliveredStamp', { value: () => Number.POSITIVE_INFINITY });
     plant(FallbackReplica.prototype, 'confirm', { value: () => {} });
-    expectCaught('come-back', { seed: 2, keyspaces: [4] });
+    expectCaught('come-back', { seed: 6, keyspaces: [4] });
   });
 
   test('a tombstone that is collected without a delivery barrier', SLOW, () => {
@@ -36,7 +36,7 @@ describe('the simulator catches within 50 seeds', () => {
     });
     // A delivery barrier matters only if messages stay in flight for long.
     const faults = { ...NO_FAULTS, delay: 0.2, reordering: 0.1, duplication: 0.2 };
-    expectCaught('come-back', { seed: 8, workload: 'deletes', keyspaces: [0], faults });
+    expectCaught('come-back', { seed: 2, workload: 'deletes', keyspaces: [0], faults });
   });
 
   test('a collection that waits for one response more than there are replicas', SLOW, () => {
@@ -52,7 +52,7 @@ describe('the simulator catches within 50 seeds', () => {
     plant(RecordExpiry.prototype, 'dropExpiredValue', { value: removeExpired });
     plant(RecordExpiry.prototype, 'sweep', { value: forgetting });
     // Caught on the key itself, by a read that finds the value before the expired one, or by the final check.
-    expectCaught(['come-back', 'stale-read'], { seed: 1 }, ['lost-write']);
+    expectCaught(['come-back', 'stale-read'], { seed: 5 }, ['lost-write']);
   });
 
   test('a DEL that writes no tombstone where the key was absent', SLOW, () => {
@@ -63,7 +63,7 @@ describe('the simulator catches within 50 seeds', () => {
       return done({ status: 'found', reason: '', everyReplicaResponded: true });
     };
     plant(ReadCoordinator.prototype, 'read', { value: here });
-    expectCaught('stale-read', { seed: 18, workload: 'deletes' });
+    expectCaught('stale-read', { seed: 5, workload: 'deletes' });
   });
 });
 

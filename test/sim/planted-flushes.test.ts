@@ -27,7 +27,7 @@ describe('the simulator catches within 50 seeds', () => {
       return 'stored';
     };
     plant(RecordStore.prototype, 'merge', { value: forgetful });
-    expectCaught(['come-back', 'stale-read', 'lost-write', 'step-back'], { ...FLUSHES, seed: 2 });
+    expectCaught(['come-back', 'stale-read', 'lost-write', 'step-back'], { ...FLUSHES, seed: 15 });
   });
 
   test('a member that lists some of its keys and reports the list as complete', SLOW, () => {

@@ -44,7 +44,7 @@ describe('the simulator catches within 50 seeds', () => {
 
   test('a transfer that leaves tombstones behind', () => {
     plantTombstonesLeftBehind();
-    expectCaught(['stale-read', 'come-back', 'divergence'], { ...CHURNING, seed: 26, workload: 'deletes' });
+    expectCaught(['stale-read', 'come-back', 'divergence'], { ...CHURNING, seed: 4, workload: 'deletes' });
   });
 
   test('ownership that is passed after merging from one stale replica', () => {
@@ -52,7 +52,7 @@ describe('the simulator catches within 50 seeds', () => {
     plant(Keyspace.prototype, 'hasTransferred', { value: once });
     plantMergeFromLastOwner();
     plantSlowRepair();
-    expectCaught(['stale-read', 'come-back'], { ...CHURNING, seed: 16, keys: 1_500 });
+    expectCaught(['stale-read', 'come-back'], { ...CHURNING, seed: 10, keys: 1_500 });
   });
 
   test('a former owner that keeps what it has handed off', () => {

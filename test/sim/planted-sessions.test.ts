@@ -15,7 +15,7 @@ describe('the simulator catches within 50 seeds', () => {
   test('a write that is restamped after it was read', SLOW, () => {
     // The coordinator restamps even while acknowledgements may still arrive.
     plant(WriteQuorum.prototype, 'wouldSuffice', { value: () => false });
-    expectCaught('step-back', { seed: 2, keyspaces: [1] });
+    expectCaught('step-back', { seed: 15, keyspaces: [1] });
   });
 });
 

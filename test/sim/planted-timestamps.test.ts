@@ -19,7 +19,7 @@ describe('the simulator catches within 50 seeds', () => {
       };
       plant(Actors.prototype, 'intern', { value: nameOnly });
       plantCounters();
-      expectCaught('dot-reused', { seed: 3 });
+      expectCaught('dot-reused', { seed: 22 }, ['unavailable']);
     },
   );
 

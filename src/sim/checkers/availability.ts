@@ -35,6 +35,11 @@ const MAX_STALE_SHARE = 0.01;
 const MIN_ROUND_TRIP_MS = 50;
 const MAX_FAILURES_SHOWN = 10;
 
+/** Whether a command does not suit the value that it found. Some workloads write one key as several types. */
+export function isTypeError(reply: unknown): boolean {
+  return reply instanceof Error && /^(WRONGTYPE|ERR value is not an integer)/.test(reply.message);
+}
+
 /**
  * Checks that at least 99.9 % of operations succeed without faults, or with one node down (invariant 11).
  *
@@ -109,8 +114,7 @@ export class AvailabilityCheck {
       this.#crossed ??= `an operation at a local level took ${Math.round(nowMs - startMs)} ms: ${request.describe()}`;
     const isStale = reply instanceof Error && reply.message.startsWith('STALE');
     if (isStale) this.#stale[this.#condition]++;
-    // Some workloads write one key as several types.
-    const isServed = outcome === 'ok' || (reply instanceof Error && reply.message.startsWith('WRONGTYPE'));
+    const isServed = outcome === 'ok' || isTypeError(reply);
     const isContested =
       this.#global.has(request) && reply instanceof Error && reply.message.includes('has replaced this one');
     this.#count(this.#condition, request, isStale || isContested || (isServed && nowMs - startMs < MAX_LATENCY_MS));

@@ -23,7 +23,7 @@ export interface ClientOperation {
  */
 export type Outcome = 'completed' | 'indeterminate' | 'refused';
 
-const REFUSALS: readonly string[] = ['UNAVAILABLE', 'EXECABORT', 'LOADING', 'BUSY', 'CLUSTERDOWN'];
+const REFUSALS: readonly string[] = ['UNAVAILABLE', 'EXECABORT', 'LOADING', 'BUSY', 'CLUSTERDOWN', 'STALE'];
 
 export function outcomeOf({ reply }: ClientOperation): Outcome {
   if (reply === undefined) return 'indeterminate';

@@ -13,6 +13,8 @@ export interface StoredKeyspace {
   readonly stableUpTo?: number;
   /** Mirror keyspaces only: the store has a part of a delta, and serves no client. */
   readonly hasPartialDelta?: boolean;
+  /** Mirror keyspaces only: the node is still copying the keys from another. */
+  readonly isLoading?: boolean;
   readonly placement: {
     readonly replicaCount: number;
     ownsSlot(slot: number): boolean;
@@ -33,7 +35,14 @@ function mirrorOf({ cluster }: Node, db: number): StoredKeyspace | undefined {
   const { peers } = cluster!;
   const placement = { replicaCount: peers.length, ownsSlot: () => true, replicasOf: () => peers };
   const { store, collections, stableUpTo, isComplete } = database.keyspace;
-  return { store, collections, stableUpTo, hasPartialDelta: !isComplete || database.isMerging, placement };
+  return {
+    store,
+    collections,
+    stableUpTo,
+    hasPartialDelta: !isComplete || database.isMerging,
+    isLoading: !isComplete,
+    placement,
+  };
 }
 
 /** The engine of a member's eventual and quorum keyspaces, for checkers that inspect its stores. */

@@ -5,6 +5,7 @@ import type { FaultCounts, FaultRates } from './fault-kinds.ts';
 /** Latency without faults, one way: uniform in [base, base + jitter). */
 const BASE_DELAY_MS = 0.2;
 const JITTER_MS = 0.4;
+const SLOW_JITTER_MS = 15;
 /** The maximum of a long delay; most are much shorter. */
 const LONG_DELAY_MS = 2_000;
 /** The maximum delay of a reordered message. */
@@ -22,6 +23,8 @@ export interface MessageFate {
 
 /** Injects faults into individual messages. Their severity varies over time: see `changeSeverity`. */
 export class MessageFaults {
+  /** Whether the network is slow, which is no fault: messages still arrive in order, and long before any timeout. */
+  isSlow = false;
   readonly #random: Random;
   readonly #rates: FaultRates;
   readonly #counts: FaultCounts;
@@ -48,7 +51,7 @@ export class MessageFaults {
 
   /** A latency without faults, one way. */
   latencyMs(): number {
-    return BASE_DELAY_MS + JITTER_MS * randomFraction(this.#random);
+    return BASE_DELAY_MS + (this.isSlow ? SLOW_JITTER_MS : JITTER_MS) * randomFraction(this.#random);
   }
 
   fate(): MessageFate {

@@ -121,10 +121,10 @@ export class SimClient {
     this.#world.time.in(pace.pauseMs(this.#random), () => this.#step(round));
   }
 
-  /** The client disconnects on a timeout, and also periodically. */
-  #isDue({ outstanding: [oldest], untilMs, timeoutMs }: Link): boolean {
+  /** The client disconnects on a timeout, from a node that is shutting down, and also periodically. */
+  #isDue({ outstanding: [oldest], untilMs, timeoutMs, process }: Link): boolean {
     const { nowMs } = this.#world.time;
-    return oldest === undefined ? nowMs > untilMs : nowMs - oldest.startMs > timeoutMs;
+    return oldest === undefined ? nowMs > untilMs || process.isDraining : nowMs - oldest.startMs > timeoutMs;
   }
 
   #connect(): Link | undefined {
@@ -162,7 +162,7 @@ export class SimClient {
    * once.
    */
   #leastLoaded(): SimProcess | undefined {
-    const running = this.#world.machines.running();
+    const running = this.#world.machines.running().filter(({ isDraining }) => !isDraining);
     const fewest = Math.min(...running.map(({ node }) => node.clients.sessions.size));
     return randomElement(
       this.#random,
@@ -174,6 +174,8 @@ export class SimClient {
     if (link !== this.#link) return;
     const { process, outstanding } = link;
     this.#link = undefined;
+    // The reply to `EXEC` may have arrived in part.
+    this.#parser.reset();
     for (const { request } of outstanding) this.#end(request, 'lost', undefined);
     this.#toServer(link, () => process.enter(() => process.disconnect(link.server!)));
   }

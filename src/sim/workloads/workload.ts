@@ -19,6 +19,11 @@ export interface Workload {
    */
   readonly target?: Target;
   readonly checker: Checker;
+  /**
+   * Only for a workload with promises that hold between faults. Each of its rounds ends with a phase of `Maintenance`,
+   * from this call until `checkConverged`. The clients have stopped, and the replicas have converged.
+   */
+  beginBetweenFaults?(): void;
   /** @param index the number of the client, from 0. */
   behaviourOf(index: number, random: SeededRandom): Behaviour;
 }

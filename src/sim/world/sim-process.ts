@@ -27,6 +27,8 @@ import { type Endpoint, VirtualNetwork } from './virtual-network.ts';
 /** As in `io/startup/run-node.ts`. */
 const TICK_MS = 20;
 const REPORTED_LAG_MS = 100;
+const PREPARE_CHECK_MS = 5;
+const LEAVE_NOTICE_MS = 100;
 
 /** The virtual duration of one time slice of a long command. */
 const TIME_SLICE_MS = 5;
@@ -114,6 +116,8 @@ export class SimProcess implements Endpoint {
   /** Actions that arrived while the process was paused. */
   #delayed: (() => void)[] = [];
   #running = true;
+  #isDraining = false;
+  #isTicking = true;
   /** Whether other nodes can reach it, which requires that it has loaded its disk. */
   #isListening = false;
   #pausedUntilMs = 0;
@@ -168,6 +172,10 @@ export class SimProcess implements Endpoint {
     return this.#running;
   }
 
+  get isDraining(): boolean {
+    return this.#isDraining;
+  }
+
   get isPaused(): boolean {
     return this.#world.time.nowMs < this.#pausedUntilMs;
   }
@@ -185,6 +193,22 @@ export class SimProcess implements Endpoint {
   crash(silently: boolean, isTorn = false): void {
     this.#end(silently);
     this.#drive?.crash(STORE, isTorn);
+  }
+
+  /** As `RunningNode.drain` for leaderless and mirror keyspaces, without its timeouts. @param done calls `stop`. */
+  drain(done: () => void): void {
+    const { time } = this.#world;
+    const proceed = (): void => {
+      if (this.node.clients.sessions.size > 0 || this.node.handOffWrites())
+        return time.in(PREPARE_CHECK_MS, () => this.enter(proceed));
+      this.node.member.leave();
+      this.#isTicking = false;
+      time.in(LEAVE_NOTICE_MS, done);
+    };
+    this.#world.log(`${this.name} drains`);
+    this.#isDraining = true;
+    this.enter(() => this.node.beginShutdown());
+    time.in(PREPARE_CHECK_MS, () => this.enter(proceed));
   }
 
   /** Shuts the process down gracefully: it notifies its peers and closes its disk. */
@@ -299,7 +323,7 @@ export class SimProcess implements Endpoint {
 
   #tickIn(ms: number): void {
     this.#world.time.in(ms, () => {
-      if (!this.#running) return;
+      if (!this.#running || !this.#isTicking) return;
       if (this.isPaused) return this.#tickIn(this.#pausedUntilMs - this.#world.time.nowMs);
       this.#tick();
       this.#tickIn(TICK_MS);

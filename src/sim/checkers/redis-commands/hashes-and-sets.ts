@@ -13,6 +13,15 @@ export const HASHES_AND_SETS: Readonly<Record<string, ModelCommand>> = {
       return hash.size - size;
     },
   },
+  /** Only for fields that hold small integers. */
+  HINCRBY: {
+    keys: firstKey,
+    run(redis, [key, field, amount]) {
+      const sum = Number(redis.find('hash', key!)?.get(field!) ?? 0) + Number(amount);
+      redis.call(['HSET', key!, field!, String(sum)]);
+      return sum;
+    },
+  },
   HGET: { keys: firstKey, isRead: true, run: (redis, [key, field]) => redis.find('hash', key!)?.get(field!) ?? null },
   HGETALL: { keys: firstKey, isRead: true, run: (redis, [key]) => [...(redis.find('hash', key!) ?? [])].sort().flat() },
   HDEL: {

@@ -23,6 +23,9 @@ local element = redis.call('LPOP', KEYS[1])
 if element then redis.call('HSET', KEYS[2], ARGV[1], element) end
 return element`;
 
+/** Increments a counter, and copies its new value into a hash. */
+export const COUNT_AND_STORE = "local n = redis.call('INCR', KEYS[1]) redis.call('HSET', KEYS[2], ARGV[1], n) return n";
+
 const SCRIPTS: Readonly<Record<string, (redis: ModelKeys, keys: Command, args: Command) => Reply>> = {
   [COMPARE_AND_DELETE]: (redis, [key], [value]) => {
     if (redis.find('string', key!) !== value) return 0;
@@ -35,6 +38,12 @@ const SCRIPTS: Readonly<Record<string, (redis: ModelKeys, keys: Command, args: C
     redis.replace('string', key!, before ?? '');
     if (before === value || before === undefined) redis.delete(key!);
     return before === value ? 1 : 0;
+  },
+  [COUNT_AND_STORE]: (redis, [counter, hash], [field]) => {
+    redis.mayHaveChanged();
+    const count = redis.call(['INCR', counter!]);
+    redis.call(['HSET', hash!, field!, String(count)]);
+    return count;
   },
   [POP_AND_STORE]: (redis, [from, to], [field]) => {
     redis.mayHaveChanged();

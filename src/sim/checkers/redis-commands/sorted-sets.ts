@@ -4,13 +4,15 @@ export const SORTED_SETS: Readonly<Record<string, ModelCommand>> = {
   ZADD: {
     keys: firstKey,
     run(redis, [key, ...args]) {
-      const isOnlyNew = args[0] === 'NX';
+      const condition = ['NX', 'GT'].find(each => each === args[0]);
       const scores = scoresAt(redis, key!);
       const { size } = scores;
       redis.mayHaveChanged();
-      const changes = pairsOf(args.slice(isOnlyNew ? 1 : 0)).filter(([score, member]) =>
-        isOnlyNew ? !scores.has(member) : scores.get(member) !== Number(score),
-      );
+      const changes = pairsOf(args.slice(condition ? 1 : 0)).filter(([score, member]) => {
+        const old = scores.get(member);
+        if (old === undefined) return true;
+        return condition === 'GT' ? Number(score) > old : condition !== 'NX' && Number(score) !== old;
+      });
       for (const [score, member] of changes) scores.set(member, Number(score));
       if (changes.length > 0) redis.put('zset', key!, scores);
       return scores.size - size;

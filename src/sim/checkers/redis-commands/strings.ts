@@ -15,6 +15,14 @@ export const STRINGS: Readonly<Record<string, ModelCommand>> = {
     run: (redis, keys) => keys.map(key => (redis.typeOf(key) === 'string' ? redis.find('string', key)! : null)),
   },
   SET: { keys: firstKey, run: set },
+  GETDEL: {
+    keys: firstKey,
+    run(redis, [key]) {
+      const value = redis.find('string', key!) ?? null;
+      redis.delete(key!);
+      return value;
+    },
+  },
   INCR: { keys: firstKey, run: (redis, [key]) => add(redis, key!, 1n) },
   INCREX: { keys: firstKey, run: (redis, [key]) => [add(redis, key!, 1n), 1] },
   DECRBY: { keys: firstKey, run: (redis, [key, amount]) => add(redis, key!, -BigInt(amount!)) },
