@@ -297,7 +297,7 @@ export class CommandKeys implements DatasetKeys {
   }
 
   #requireStrings(command: string): void {
-    if (!this.writesStrings) this.#requireOrder(`${command} of a string to another slot`);
+    if (!this.writesStrings) this.#requireOrder(`${command} of a string`);
   }
 
   #reportReplaced(key: Buffer): void {

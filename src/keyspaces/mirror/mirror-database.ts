@@ -229,8 +229,10 @@ export class MirrorDatabase implements KeyedDatabase {
   }
 
   delaysCommand(resume: () => void): boolean {
+    const { pacer } = this.transactions;
     if (this.#lock.isHeld) this.#lock.whenFree(resume);
-    return this.#lock.isHeld;
+    else if (pacer.isPaused) pacer.whenFree(resume);
+    return this.#lock.isHeld || pacer.isPaused;
   }
 
   newSessionState(): MirrorSession | undefined {

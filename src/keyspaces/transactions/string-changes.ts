@@ -10,7 +10,7 @@ import { incrementOf } from '../crdt/record-changes.ts';
 
 const INCREMENTS: ReadonlySet<string> = new Set(['incr', 'decr', 'incrby', 'decrby', 'incrbyfloat', 'increx']);
 const RAISES: ReadonlySet<string> = new Set(['pfadd', 'pfmerge']);
-const DELETIONS: ReadonlySet<string> = new Set(['del', 'unlink']);
+const DELETIONS: ReadonlySet<string> = new Set(['del', 'unlink', 'getdel']);
 
 /**
  * What a transaction has done to a key as a string: its last overwrite or deletion, and whether increments or
@@ -19,7 +19,7 @@ const DELETIONS: ReadonlySet<string> = new Set(['del', 'unlink']);
 export class StringHistory {
   /** Whether the key was written or deleted as a whole. */
   isOverwritten = false;
-  /** Whether `DEL` has named the key. Another replica may have it, even if this one has not. */
+  /** Whether a deletion has named the key. Another replica may have it, even if this one has not. */
   isDeleted = false;
   isIncremented = false;
   isRaised = false;
@@ -31,6 +31,7 @@ export class StringHistory {
   /** Call this before each command that names the key. */
   willRun({ name }: RegisteredCommand, found: LiveValue | undefined): void {
     this.isDeleted ||= DELETIONS.has(name);
+    this.isOverwritten ||= DELETIONS.has(name) && found === undefined;
     if (!this.isRaised) this.#isCreated = found === undefined;
     if (this.isIncremented || !INCREMENTS.has(name)) return;
     this.#base = found?.type === 'string' && found.length <= MAX_NUMBER_BYTES ? Buffer.from(bytesOf(found)) : undefined;

@@ -5,7 +5,7 @@ import type { Transaction } from '../../commands/core/key-operation.ts';
 import type { RegisteredCommand } from '../../commands/core/registered-command.ts';
 import { CommandEvents } from '../../commands/execution/command-events.ts';
 import { knownCommand } from '../../commands/execution/command-lookup.ts';
-import { COST } from '../../lib/time-slices.ts';
+import { COST, workMeter } from '../../lib/time-slices.ts';
 import { keyName } from '../../protocol/redis/key-limits.ts';
 import { NEWEST_VERSION } from '../../protocol/redis/log-version.ts';
 import { slotOf } from '../../protocol/redis/slots.ts';
@@ -142,13 +142,15 @@ export class TransactionRunner implements ChangeListener {
     try {
       if (isMulti) reply.array(commands.length);
       for (const args of commands) if (run.error === undefined) this.#runToEnd(args);
-      if (this.#execution.isExhausted) run.error ??= TOO_MANY_STEPS;
+      if (this.#execution.stepsLeft <= 0) run.error ??= TOO_MANY_STEPS;
       // Such a command may have reported edits that the executor has discarded.
       if (executor.memoryRefusals > memoryRefusals) run.error ??= tooLittleMemory(undefined, executor.memory.maxBytes);
     } catch (error) {
       run.error = this.#host.commandFailed(this.#context.args, error);
       this.#abandon();
     }
+    const ns = Math.max(dataset.work.totalNs - run.startNs, COST.luaStep * (MAX_STEPS - this.#execution.stepsLeft));
+    workMeter.units += Math.ceil(ns / COST.lookup);
     if (run.error === undefined) run.reply = reply.takeCopy();
     else reply.truncate(0);
     this.#end();

@@ -20,6 +20,7 @@ import { bytesAddedBy, type RecordChange } from '../crdt/record-changes.ts';
 import type { TransactionHost } from '../engine-host.ts';
 import type { KeyspacePolicy } from '../policy.ts';
 import { AccessedKey } from './accessed-key.ts';
+import { Pacer } from './pacer.ts';
 import { type Run, TransactionRunner } from './transaction-runner.ts';
 
 /**
@@ -65,6 +66,7 @@ export interface TransactionEffect {
  * and the difference becomes ordinary changes of records. They replicate and merge like those of single commands.
  */
 export class Transactions {
+  readonly pacer: Pacer;
   readonly #replica: Replica;
   readonly #host: TransactionHost;
   readonly #self: ActorIndex;
@@ -73,6 +75,7 @@ export class Transactions {
   constructor(replica: Replica, host: TransactionHost) {
     this.#replica = replica;
     this.#host = host;
+    this.pacer = new Pacer(host);
     this.#self = host.actors.intern(host.actor);
   }
 
@@ -135,7 +138,7 @@ export class Transactions {
     const { store, collections } = this.#replica;
     const load = (key: Buffer, slot: number): AccessedKey =>
       new AccessedKey(store, collections, slot, collections.stateOf(key, nowMs), wallMs);
-    return this.#runnerNow().run(transaction, wallMs, load);
+    return this.pacer.charging(() => this.#runnerNow().run(transaction, wallMs, load));
   }
 
   /** Releases the run's keys. If the changes exceed a limit, it sets the run's error and returns none. */
@@ -152,7 +155,11 @@ export class Transactions {
       if (changes.length > MAX_RECORDS_OF_TRANSACTION) run.error = TOO_MANY_RECORDS;
     }
     const { limits } = this.#host.workingMemory;
-    if (rules.hasPeers) run.error ??= memoryErrorOf(bytesAddedBy(changes) ?? 0, 0, limits, LEADERLESS_BYTE_COPIES);
+    const bytes = changes.reduce(
+      (sum, { key, mutation }) => sum + key.length + ('value' in mutation ? mutation.value.length : 0),
+      0,
+    );
+    if (rules.hasPeers) run.error ??= memoryErrorOf(bytes, 0, limits, LEADERLESS_BYTE_COPIES);
     for (const [name, key] of run.keys)
       key.release(!key.mayHaveChanged || (run.error === undefined && !edits.get(name)?.isReplaced));
     return run.error === undefined ? changes : [];
@@ -195,7 +202,8 @@ export class Transactions {
     const base =
       before === 'string' ? { ...state, visible: { ...NOTHING_VISIBLE, cutoffMs: visible.cutoffMs } } : state;
     const changes = collections.changes.of(base, edited, lastStamp, this.#self);
-    if (before === 'string' && typeof changes !== 'string') changes.push({ key, mutation: { kind: 'delete' } });
+    const deletesString = before === 'string' || (history.isDeleted && deletesMissing);
+    if (deletesString && typeof changes !== 'string') changes.push({ key, mutation: { kind: 'delete' } });
     return changes;
   }
 

@@ -1,4 +1,5 @@
 import { isKeyword } from '../../commands/core/arguments.ts';
+import type { Transaction } from '../../commands/core/connection.ts';
 import type { RegisteredCommand } from '../../commands/core/registered-command.ts';
 import { newTransaction } from '../../commands/transactions/multi-exec.ts';
 import { writeReply } from '../../protocol/resp/encoded-reply.ts';
@@ -349,7 +350,9 @@ export class Session {
     const { transaction } = this.connection;
     if (transaction?.isOnIndexes && command.fullName === 'exec' && this.#strong.awaitsIndexes(transaction)) return true;
     if (command.usesKeyspace && this.connection.selected.keyed?.delaysCommand?.(this.#onProgress)) return true;
-    if (command.mayGrow && this.connection.selected.database?.eviction?.delaysWrite?.(this.#onProgress)) return true;
+    const mayGrow =
+      command.mayGrow || (this.connection.selected.keyed !== undefined && writesAtOnce(command, transaction));
+    if (mayGrow && this.connection.selected.database?.eviction?.delaysWrite?.(this.#onProgress)) return true;
     if (!pubsub.hasBacklog || !(command.isPublication || command.isOnScripts || command.fullName === 'exec'))
       return false;
     pubsub.afterBacklog(this.#onProgress);
@@ -430,4 +433,9 @@ export class Session {
     this.connection.closeAfterReply();
     this.#onProgress();
   }
+}
+
+/** Whether the command runs others that may write, without their passing through the session. */
+function writesAtOnce(command: RegisteredCommand, transaction: Transaction | undefined): boolean {
+  return command.isOnScripts ? command.isWrite : transaction?.isRead === false && command.fullName === 'exec';
 }

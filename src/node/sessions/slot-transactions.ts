@@ -156,6 +156,7 @@ export class SlotTransactions {
     const transaction: Transaction = { commands, protocol: replies.protocol, isMulti, keys: declared, caller };
     const key = declared[0] ?? transactions.runWithoutKeys(transaction, { complete: done });
     if (key === undefined) return;
+    const isWrite = resolved.some(command => command.isWrite);
     const operation: SlotTransaction = {
       ...transaction,
       kind: 'transaction',
@@ -163,10 +164,10 @@ export class SlotTransactions {
       slot: slotOf(key),
       key,
       keys: declared.length === 0 ? [key] : declared,
-      isWrite: resolved.some(({ isWrite }) => isWrite),
-      needsFirstOwner: resolved.some(
-        (command, i) => command.needsTransaction(given[i]!) || isSetNx(command, given[i]!),
-      ),
+      isWrite,
+      // Another owner may have fetched one record of a script's changes ahead of the rest, which a reader must not see.
+      needsFirstOwner:
+        !isWrite || resolved.some((command, i) => command.needsTransaction(given[i]!) || isSetNx(command, given[i]!)),
       need,
       readNeed,
     };

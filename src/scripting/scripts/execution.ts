@@ -163,9 +163,9 @@ export class Execution {
     return (1 - this.#steps / limit) * (limit / entry) + this.#shortRunSteps / entry;
   }
 
-  /** Whether the current request has used all its steps. */
-  get isExhausted(): boolean {
-    return this.#steps <= 0;
+  /** The steps that the current request has left, once its scripts have ended. */
+  get stepsLeft(): number {
+    return this.#steps;
   }
 
   /** See `RequestMode.isLocal`. */

@@ -35,7 +35,7 @@ describe('a keyspace with CRDT collections', () => {
     [`SADD s ${'x'.repeat(16_385)}`, 'a field or member of more than 16384 bytes'],
     ['SRANDMEMBER s -10000000', 'a command on more than 100000 elements'],
     [`SUNION ${pairs(51)}`, 'a command on more than 100 collections'],
-    ['RENAME text other', 'RENAME of a string to another slot'],
+    ['RENAME text other', 'RENAME of a string'],
     ['RPUSH l x', 'RPUSH'],
     ['XADD x * f v', 'XADD'],
     ['BZPOPMIN z 1', 'BZPOPMIN'],

@@ -2,16 +2,10 @@ import { describe, expect, it, vi } from 'vitest';
 import { StringHistory } from '../../../src/keyspaces/transactions/string-changes.ts';
 import { TransactionRunner } from '../../../src/keyspaces/transactions/transaction-runner.ts';
 import { MessageType } from '../../../src/keyspaces/wire/message-type.ts';
-import { slotOf } from '../../../src/protocol/redis/slots.ts';
-import { type CrdtNodes, pairs, plain } from '../crdt/crdt-nodes.ts';
-import { defaultNodes, KEYSPACES, multi, scriptOf } from './transaction-nodes.ts';
+import { pairs, plain } from '../crdt/crdt-nodes.ts';
+import { defaultNodes, KEYSPACES, multi, ownersOf, scriptOf } from './transaction-nodes.ts';
 
 const LIMITER = ['SET {t}n 0 PX 900000 NX', 'INCRBY {t}n 2', 'HSETNX {t}h f 0', 'HINCRBY {t}h f 3', 'ZINCRBY {t}z 4 m'];
-
-function ownersOf(nodes: CrdtNodes, db: number, key: string): readonly string[] {
-  const database = nodes.node('n1').cluster!.databaseOf(db)!;
-  return database.replicasOf(slotOf(Buffer.from(key))).map(({ name }) => name);
-}
 
 describe.each([0, 2])('after a partition in database %i', db => {
   function countOnBothSides(): readonly string[] {

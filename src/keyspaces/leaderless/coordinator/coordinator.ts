@@ -68,7 +68,7 @@ export class Coordinator {
       new SloppyQuorum(context),
       this.#deleteHiddenFields,
     );
-    this.reads = new ReadCoordinator(context, this.writes, batchMessages);
+    this.reads = new ReadCoordinator(context, this.writes, batchMessages, parts.firstOwners);
     this.#bulk = new BulkWrites(context, this.writes);
     this.#decisions = new Decisions(parts, this.reads, this.#bulk);
     this.#transactions = new TransactionCoordinator(context, this.#decisions, this.writes, this.#bulk);

@@ -53,7 +53,7 @@ export class Decisions {
   }
 
   /** Whether a plain `SET` must read first, because this node is catching up. */
-  delaysBlindWrite(keyspace: Keyspace, { slot, readNeed }: WriteOperation): boolean {
+  delaysBlindWrite(keyspace: Keyspace, { slot, readNeed }: Pick<WriteOperation, 'slot' | 'readNeed'>): boolean {
     return !readsQuorum(keyspace, readNeed) && this.#parts.catchUp.delaysBlindWrites(keyspace, slot);
   }
 

@@ -104,7 +104,7 @@ export class FirstOwners {
     return this.#isStopping && this.#context.peers.some(peer => peer.linked && this.awaits(peer));
   }
 
-  /** An operation is waiting for this coordinator. It is bypassed unless it responds, to that or to a heartbeat. */
+  /** An operation is waiting for this peer. It is bypassed unless it responds, to that or to a heartbeat. */
   expectResponse(peer: Peer): void {
     const handover = this.#handovers.get(peer);
     if (handover === undefined || handover.isBypassed || handover.silentMs !== undefined || !peer.linked) return;

@@ -23,6 +23,7 @@ import { applyForReader, type ReplicationContext, ROUND_TRIPS_PER_STEP } from '.
 import { BatchedReads, type ClientRead } from './batched-reads.ts';
 import { FieldComparisons, type OtherFields, summaryOf } from './field-comparisons.ts';
 import { readFields, recordDifferingFields, sessionOfFields } from './field-reads.ts';
+import type { FirstOwners } from './first-owners.ts';
 import {
   beginQuorum,
   type KeyRead,
@@ -61,11 +62,18 @@ export class ReadCoordinator {
   readonly #pending: DeadlineQueue<PendingRead>;
   readonly #found = new StoredValue();
   readonly #repair: ReadRepair;
+  readonly #firstOwners: FirstOwners;
   readonly #sessions: SessionGuarantees;
   readonly batched: BatchedReads;
   readonly comparisons: FieldComparisons;
 
-  constructor(context: ReplicationContext, writes: WriteCoordinator, batchMessages: BatchMessages) {
+  constructor(
+    context: ReplicationContext,
+    writes: WriteCoordinator,
+    batchMessages: BatchMessages,
+    firstOwners: FirstOwners,
+  ) {
+    this.#firstOwners = firstOwners;
     this.#context = context;
     this.#repair = new ReadRepair(context, writes, (read, reason) => this.#readAgain(read, reason));
     this.#sessions = new SessionGuarantees(context);
@@ -218,6 +226,8 @@ export class ReadCoordinator {
       const state = this.#stateOf(read, true);
       const waitedMs = timers.waitedMs(read.startedMs, nowMs);
       if (state === 'decided' || waitedMs >= this.#timeoutMsOf(read, state)) return this.#end(read, id, state);
+      // A frozen owner is found out by heartbeats, and then no read waits for it.
+      for (const owner of read.quorum.owners) if (!hasResponded(owner)) this.#firstOwners.expectResponse(owner.peer);
       const silentMs = Math.min(waitedMs, nowMs - read.lastSentMs);
       if (silentMs < limits.resendAfterMs + read.transferMs + read.roundTripMs) return;
       counters.resends++;

@@ -2,8 +2,9 @@ import { argumentCountOf, type SlotTransaction } from '../../../commands/core/ke
 import { forEachLimit } from '../../../lib/for-each-limit.ts';
 import { keyName } from '../../../protocol/redis/key-limits.ts';
 import type { OutcomeSink } from '../../../storage/operations/outcome.ts';
-import { forwardedFieldsMs } from '../../crdt/limits.ts';
+import { forwardedFieldsMs, MAX_KEYS_OF_TRANSACTION } from '../../crdt/limits.ts';
 import { deletionOf } from '../../crdt/record-changes.ts';
+import { overwrittenKeysOf } from '../../transactions/overwritten-keys.ts';
 import type { Rules } from '../../transactions/transactions.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import type { ReplicationContext } from '../keyspace/replication-context.ts';
@@ -15,8 +16,6 @@ import type { WriteCoordinator } from './write-coordinator.ts';
 
 /** A script may derive a new key from a counter or the time at each run, so the next one counts whatever it accesses. */
 const MAX_DISCARDED_RUNS = 3;
-
-const MAX_READS_IN_FLIGHT = 100;
 
 const UNREAD_KEYS = 'the script keeps accessing new keys, which this node may lack while it catches up';
 
@@ -40,32 +39,48 @@ export class TransactionCoordinator {
 
   /** @param first the number of its keys that have been read already. */
   run(keyspace: Keyspace, operation: SlotTransaction, sink: OutcomeSink, first = 0): void {
-    const { keys, minimums } = operation;
-    const { slot, readNeed: need, session } = operation;
+    const { clock, timers } = this.#context;
+    const startedMs = clock.monotonicMs();
+    this.#read(keyspace, operation, first, failure => {
+      if (failure !== undefined) {
+        if (!this.#decisions.hasMoved(keyspace, operation, sink)) sink.complete(failureOf(failure));
+        return;
+      }
+      keyspace.transactions.pacer.whenFree(() => {
+        // The transactions that wait behind this one are not overdue.
+        timers.completed(startedMs);
+        const records = this.#mayBeLarge(keyspace, operation) ? UNKNOWN_RECORDS : 0;
+        this.#decisions.throttle(keyspace, operation, records, sink, () => this.#execute(keyspace, operation, sink));
+      });
+    });
+  }
+
+  #read(keyspace: Keyspace, operation: SlotTransaction, first: number, done: (failure?: ReadResult) => void): void {
+    const { slot, keys, minimums, need, readNeed, session, discardedRuns } = operation;
+    const overwritten = overwrittenKeysOf(operation);
+    const isBlind = keyspace.placement.needOf(need) === 1 && !this.#decisions.delaysBlindWrite(keyspace, operation);
+    // The session's versions of undeclared keys are unknown here, and any owner may be the only one that has them.
+    const purpose = discardedRuns !== undefined && session !== undefined ? 'newest' : 'value';
     let failure: ReadResult | undefined;
     const readKey = ([i, key]: readonly [number, Buffer], next: () => void): void => {
-      if (failure !== undefined || !keyspace.placement.ownsSlot(slot)) return next();
-      const request = {
-        slot,
-        key,
-        need,
-        session: session && { ...session, minimum: minimums?.[i] },
-        fields: 'all',
-      } as const;
-      this.#decisions.read(keyspace, request, 'value', result => {
+      const isOverwritten = overwritten.has(keyName(key));
+      if (failure !== undefined || !keyspace.placement.ownsSlot(slot) || (isOverwritten && isBlind)) return next();
+      // Like a plain `SET`, an overwrite must follow what W replicas have, and does not depend on the session.
+      const level = isOverwritten
+        ? { need }
+        : { need: readNeed, session: session && { ...session, minimum: minimums?.[i] } };
+      this.#decisions.read(keyspace, { slot, key, fields: 'all', ...level }, purpose, result => {
         if (result.status !== 'found') failure ??= result;
         next();
       });
     };
-    forEachLimit([...keys.entries()].slice(first), MAX_READS_IN_FLIGHT, readKey, () => {
-      if (this.#decisions.hasMoved(keyspace, operation, sink)) return;
-      if (failure !== undefined) return sink.complete(failureOf(failure));
-      const fields = keys.reduce((sum, key) => sum + keyspace.collections.fieldCount(slot, key), 0);
-      const mayBeLarge = this.#bulk.isBusy && Math.max(argumentCountOf(operation), fields) >= LARGE_WRITE_RECORDS;
-      this.#decisions.throttle(keyspace, operation, mayBeLarge ? UNKNOWN_RECORDS : 0, sink, () =>
-        this.#execute(keyspace, operation, sink),
-      );
-    });
+    forEachLimit([...keys.entries()].slice(first), MAX_KEYS_OF_TRANSACTION, readKey, () => done(failure));
+  }
+
+  #mayBeLarge({ collections }: Keyspace, operation: SlotTransaction): boolean {
+    if (!this.#bulk.isBusy) return false;
+    const fields = operation.keys.reduce((sum, key) => sum + collections.fieldCount(operation.slot, key), 0);
+    return Math.max(argumentCountOf(operation), fields) >= LARGE_WRITE_RECORDS;
   }
 
   #execute(keyspace: Keyspace, operation: SlotTransaction, sink: OutcomeSink): void {
@@ -77,6 +92,7 @@ export class TransactionCoordinator {
     const unread = isDecided ? [] : effect.keys.filter(key => !read.has(keyName(key)));
     if (unread.length > 0 && discardedRuns < MAX_DISCARDED_RUNS) {
       discard();
+      sink.extendDeadline?.((discardedRuns + 1) * this.#context.limits.requestTimeoutMs);
       // The operation keeps what is known: a long run is a stall, after which it waits for a new term and starts over.
       const declared = {
         keys: [...keys, ...unread],
