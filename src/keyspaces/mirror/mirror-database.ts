@@ -28,6 +28,7 @@ import type { NextEpoch } from '../engine.ts';
 import type { EngineHost, TransactionHost } from '../engine-host.ts';
 import { RecordEvictor } from '../eviction/record-evictor.ts';
 import type { KeyspacePolicy } from '../policy.ts';
+import { evictionPolicyOf } from '../policy.ts';
 import { StoreMaintenance } from '../store-maintenance.ts';
 import { describeVersion } from '../stored-version.ts';
 import { Transactions } from '../transactions/transactions.ts';
@@ -280,7 +281,10 @@ export class MirrorDatabase implements KeyedDatabase {
       if (mutation.kind === 'set') bytes = (bytes ?? reservedBytes) + mutation.value.length;
     }
     // Deletions need no memory.
-    return bytes === undefined ? undefined : this.#outOfMemoryError(bytes)?.error;
+    if (bytes === undefined) return undefined;
+    // A cache reserves nothing: it evicts instead.
+    const waitingBytes = evictionPolicyOf(this.policy) === 'noeviction' ? this.#waiting.admittedBytes : 0;
+    return this.#outOfMemoryError(bytes + waitingBytes)?.error;
   }
 
   run(operation: KeyOperation, sink: OutcomeSink, session?: MirrorSession): void {

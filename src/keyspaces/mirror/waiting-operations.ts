@@ -1,4 +1,5 @@
 import type { KeyOperation } from '../../commands/core/key-operation.ts';
+import { admittedBytesOf } from '../../storage/operations/mutation.ts';
 import { type Outcome, type OutcomeSink, staleError } from '../../storage/operations/outcome.ts';
 import type { MirrorKeyspace } from './mirror-keyspace.ts';
 import type { MirrorSession } from './mirror-session.ts';
@@ -28,6 +29,14 @@ export class WaitingOperations {
 
   get isEmpty(): boolean {
     return this.#waiting.length === 0;
+  }
+
+  /** The values that have passed the check against `maxmemory`, and will be stored without another. */
+  get admittedBytes(): number {
+    return this.#waiting.reduce(
+      (sum, { operation }) => sum + (operation.kind === 'write' ? admittedBytesOf(operation.mutation) : 0),
+      0,
+    );
   }
 
   add(operation: KeyOperation, sink: OutcomeSink, session: MirrorSession | undefined, nowMs: number): void {

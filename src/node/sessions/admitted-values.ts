@@ -1,5 +1,5 @@
 import { evictionPolicyOf, type KeyspacePolicy } from '../../keyspaces/policy.ts';
-import type { Mutation } from '../../storage/operations/mutation.ts';
+import { admittedBytesOf, type Mutation } from '../../storage/operations/mutation.ts';
 
 /**
  * The values of a node's `MSET`s that have passed the check against `maxmemory`, and whose writes have yet to start.
@@ -23,8 +23,4 @@ export class AdmittedValues {
     const bytes = admittedBytesOf(mutation);
     if (bytes > 0) this.#bytesByDb.set(db, this.#bytesByDb.get(db)! - bytes);
   }
-}
-
-function admittedBytesOf(mutation: Mutation): number {
-  return mutation.kind === 'set' && mutation.isAdmitted === true ? mutation.value.length : 0;
 }

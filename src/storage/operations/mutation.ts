@@ -66,6 +66,11 @@ export function bytesToAdmit(key: Uint8Array, mutation: Mutation): number | unde
   return mutation.kind === 'set' && mutation.isAdmitted !== true ? mutation.value.length : undefined;
 }
 
+/** The bytes of a value that has passed the memory check with its whole command. */
+export function admittedBytesOf(mutation: Mutation): number {
+  return mutation.kind === 'set' && mutation.isAdmitted === true ? mutation.value.length : 0;
+}
+
 /** The error if the mutation needs a string or a number, and the key holds something else. */
 export function refusalOf(
   mutation: Mutation,

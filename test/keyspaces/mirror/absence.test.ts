@@ -128,6 +128,17 @@ describe('A node of a mirror keyspace that has been away', () => {
     expect(isCatchingUp('n3')).toBe(false);
   });
 
+  it('counts the values of waiting MSETs against maxmemory', () => {
+    nodes = new LinkedNodes({ keyspaces: [{ ...MIRROR, maxMemoryBytes: 1 << 20 }] });
+    ABSENCES.partition();
+    const clients = Array.from({ length: 8 }, () => immediateClientOf('n3'));
+    const value = 'x'.repeat(100_000);
+    for (const [i, client] of clients.entries()) client.send(`MSET a${i} ${value} b${i} ${value}`);
+    nodes.lost = () => false;
+    nodes.advance(6_000);
+    expect(new Set(clients.map(client => client.received().slice(0, 4)))).toEqual(new Set(['+OK', '-OOM']));
+  });
+
   it('writes although it stalls again and again', () => {
     const client = immediateClientOf('n3');
     nodes.lost = without('n1n3', 'n2n3');
