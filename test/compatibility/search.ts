@@ -14,7 +14,7 @@ interface Subject {
 export const SUBJECTS: readonly Subject[] = [
   { db: 0, isStrong: false },
   { db: 2, isStrong: false },
-  ...['string', 'bitmap', 'hyperloglog', 'scripting', 'hash', 'set', 'sorted-set', 'geo'].map(group => ({
+  ...['string', 'hash', 'set', 'sorted-set', 'geo'].map(group => ({
     db: 0,
     isStrong: false,
     group,

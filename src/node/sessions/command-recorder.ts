@@ -64,12 +64,18 @@ export class CommandRecorder implements ReplyTimer {
   /** Like `started`, for a queued command that an owner of its slot runs. `MONITOR` has shown it with its `EXEC`. */
   ranInTransaction(command: RegisteredCommand, args: readonly Buffer[]): void {
     const { connection } = this.#session;
-    const { accessTimes, counters, latencies, tracking } = this.#environment;
+    const { accessTimes, counters, latencies } = this.#environment;
     const latency = latencies.of(connection.selected.firstDb, command);
     latency.add(latency.sampleMs);
     counters.totalCommandsProcessed++;
     accessTimes.record(command, args, connection.noTouch);
-    if (connection.tracking !== undefined) tracking.clients.willRun(connection, command, args);
+    this.track(command, args);
+  }
+
+  /** Subscribes a client that tracks keys to those that the command reads. */
+  track(command: RegisteredCommand, args: readonly Buffer[]): void {
+    const { connection } = this.#session;
+    if (connection.tracking !== undefined) this.#environment.tracking.clients.willRun(connection, command, args);
   }
 
   /** Records a completed command's latency, also in `SLOWLOG` if it was slow. */

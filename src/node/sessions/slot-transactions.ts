@@ -110,7 +110,11 @@ export class SlotTransactions {
     const keys = split && this.#atomicKeysOf(split.replicated);
     if (split === undefined || keys === undefined) return undefined;
     for (const args of split.replicated) recorder.ranInTransaction(this.#commandOf(args), args);
-    return this.#queue(split.replicated, keys, true, commands, reply => split.stepsAfter(reply));
+    return this.#queue(split.replicated, keys, true, commands, reply => {
+      // The transaction's own writes have ended the subscriptions of the reads that follow them.
+      for (const args of split.replicated) recorder.track(this.#commandOf(args), args);
+      return split.stepsAfter(reply);
+    });
   }
 
   /** The keys of the commands, if these can run as one transaction. */
