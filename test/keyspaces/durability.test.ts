@@ -128,7 +128,7 @@ describe('A write that has to be on disk', () => {
 describe('A conditional write', () => {
   it('is refused without a trace if the disk fails during its read', () => {
     const { network } = onDisk();
-    const outcomes = network.write('n1', 'k', setTo('v', { condition: 'absent' }));
+    const outcomes = network.write('n1', 'k', setTo('v', { returnBefore: true }));
     network.node('n1').disk.refusal = 'MISCONF full';
     network.settle();
     expect(only(outcomes)).toEqual({ status: 'refused', error: 'MISCONF full' });
