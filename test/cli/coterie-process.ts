@@ -25,7 +25,16 @@ export class CoterieProcess extends Subprocess {
   }
 }
 
-/** Runs a subcommand to completion in this process. For usage errors and queries, which finish quickly. */
+/** What a transfer prints every ten seconds (`io/transfer/progress.ts`). */
+const PROGRESS_LINES = [
+  /^coterie: \d+ (keys|MB)\n$/,
+  /^coterie: \d+( of \d+)? MB, \d+ keys\n$/,
+  /^coterie: restored so far: .*\n$/,
+  /^coterie: verified \d+ of \d+ files\n$/,
+  /^coterie: .*: read \d+ of \d+ files, and merged \d+ entries\n$/,
+];
+
+/** Runs a subcommand to completion in this process. `stderr` omits progress lines, which depend on the machine's speed. */
 export async function coterie(
   args: readonly string[],
   env: Readonly<Record<string, string>> = {},
@@ -35,7 +44,7 @@ export async function coterie(
     stdout += text;
   };
   const err = (text: string) => {
-    stderr += text;
+    if (!PROGRESS_LINES.some(line => line.test(text))) stderr += text;
   };
   const status = await runProgram(args, { env, out, err });
   return { status, stdout, stderr };

@@ -161,9 +161,7 @@ it('streams come back with their consumer groups and pending entries', async () 
   const target = await TestCluster.start(1);
   onTestFinished(() => target.stop());
   const to = ['-p', String(target.nodes[0]!.port)];
-  // A restore reports its progress every 10 s.
-  const stderr = expect.stringMatching(/^(coterie: restored so far: .*\n)*$/);
-  expect(await coterie(['restore', ...to, '--from', path])).toMatchObject({ status: 0, stderr });
+  expect(await coterie(['restore', ...to, '--from', path])).toMatchObject({ status: 0, stderr: '' });
   const restored = target.client(0, 3);
   for (const key of ['small', 'large', 'trimmed', 'empty', 'shortened'])
     expect((await contentOf(restored, key)) === (await contentOf(client, key)), key).toBe(true);

@@ -68,11 +68,7 @@ describe.runIf(hasRedis())('coterie import', () => {
   });
   beforeEach(() => target.flushall());
 
-  /** The command's output, without progress lines. */
-  async function run(...args: readonly string[]) {
-    const outcome = await coterie(['import', '-p', `${cluster.nodes[0]!.port}`, ...args]);
-    return { ...outcome, stderr: outcome.stderr.replaceAll(/^coterie: \d.* keys\n/gm, '') };
-  }
+  const run = (...args: readonly string[]) => coterie(['import', '-p', `${cluster.nodes[0]!.port}`, ...args]);
   const url = () => `redis://:${encodeURIComponent(PASSWORD)}@127.0.0.1:${source.options.port}`;
 
   /** Each key with its value, but not when consumers were seen: nothing can set that. */

@@ -50,10 +50,8 @@ function addList(output: RdbOutput, key: string, ...items: readonly Uint8Array[]
   for (const chunk of list.finish()) output.raw(chunk);
 }
 
-/** The command's output, without progress lines. */
-async function importing(...args: readonly string[]): ReturnType<typeof coterie> {
-  const outcome = await coterie(['import', '-p', cluster.port, ...args]);
-  return { ...outcome, stderr: outcome.stderr.replaceAll(/^coterie: \d.* keys\n/gm, '') };
+function importing(...args: readonly string[]): ReturnType<typeof coterie> {
+  return coterie(['import', '-p', cluster.port, ...args]);
 }
 
 function importingBytes(bytes: Buffer, ...args: readonly string[]): ReturnType<typeof importing> {
