@@ -20,7 +20,9 @@ describe('the simulator catches within 50 seeds, in counters,', () => {
         write.apply(this, args);
       },
     });
-    expectCaught('wrong-sum', { ...COUNTERS, seed: 27 });
+    // An increment that fails may or may not count, so under faults that fail many, a sum has room for the extra ones.
+    const { reordering, skew } = DEFAULT_RATES;
+    expectCaught('wrong-sum', { ...COUNTERS, durationMs: 4_000, faults: { ...NO_FAULTS, reordering, skew } });
   });
 
   test('a forwarded increment that runs again when its message is duplicated', () => {
