@@ -27,6 +27,15 @@ const CHURNING: Partial<SimulationOptions> = {
 /** Enough keys that most are not rewritten before a client reads them from the new owners. */
 const MANY_KEYS = 400;
 
+/** Many writes just before the ring changes, and no fault that makes a replica catch up. */
+const ONLY_CHURN: Partial<SimulationOptions> = {
+  ...CHURNING,
+  durationMs: 10_000,
+  clients: 60,
+  keys: MANY_KEYS,
+  faults: { ...NO_FAULTS, churn: 120 },
+};
+
 // Bugs of the Raft core alone (an unpersisted vote, an older term's entry committed by counting replicas) are planted
 // in test/raft/planted-bugs.test.ts. Accepting an old epoch does harm only together with several other faults, which
 // hardly ever coincide here: test/keyspaces/leaderless/ring-changes.test.ts has that schedule.
@@ -50,9 +59,10 @@ describe('the simulator catches within 50 seeds', () => {
   test('ownership that is passed after merging from one stale replica', () => {
     const once: Keyspace['hasTransferred'] = (_, __, { all }) => all > 0;
     plant(Keyspace.prototype, 'hasTransferred', { value: once });
-    plantMergeFromLastOwner();
+    plantMergeFromStaleOwner();
+    plantLostWrites();
     plantSlowRepair();
-    expectCaught(['stale-read', 'come-back'], { ...CHURNING, seed: 10, keys: 1_500 });
+    expectCaught(['stale-read', 'come-back'], ONLY_CHURN);
   });
 
   test('a former owner that keeps what it has handed off', () => {
@@ -104,15 +114,42 @@ function plantTombstonesLeftBehind(): void {
 test('the changes planted alongside the bugs break no guarantee by themselves', () => {
   plantSlowRepair();
   for (let seed = 1; seed <= (isLong ? 3 : 1); seed++) expectSound(seed, { ...CHURNING, keys: MANY_KEYS });
+  plantLostWrites();
+  for (let seed = 1; seed <= (isLong ? 3 : 1); seed++) expectSound(seed, ONLY_CHURN);
 });
 
-/** A future owner of a slot syncs it with the last of its owners only. */
-function plantMergeFromLastOwner(): void {
+/**
+ * The second owner of a slot, unless it is lost. A joining node displaces the last owner, so a write that the second has
+ * missed is then left on the first alone.
+ */
+function staleOwnerOf(placement: Placement, slot: number): Peer | undefined {
+  return placement.replicasOf(slot).filter(owner => !placement.lost.has(owner))[1];
+}
+
+/** Every write that is sent to the stale owner of its slot is lost. */
+function plantLostWrites(): void {
+  const { tick } = LeaderlessEngine.prototype;
+  const { onReplicate } = Replica.prototype;
+  const engines = new WeakMap<Replica, LeaderlessEngine>();
+  const recording: typeof tick = function (this: LeaderlessEngine) {
+    engines.set(this.replica, this);
+    tick.call(this);
+  };
+  const losing: typeof onReplicate = function (this: Replica, from, message, slot) {
+    const placement = engines.get(this)?.keyspaces.get(message.db)?.placement;
+    return (placement && staleOwnerOf(placement, slot)?.isSelf) || onReplicate.call(this, from, message, slot);
+  };
+  plant(LeaderlessEngine.prototype, 'tick', { value: recording });
+  plant(Replica.prototype, 'onReplicate', { value: losing });
+}
+
+/** A future owner of a slot syncs it with the stale owner only. */
+function plantMergeFromStaleOwner(): void {
   const { sharedSlots } = Placement.prototype;
   const mayCompare = (placement: Placement, slot: number, peer: Peer): boolean => {
-    const last = placement.replicasOf(slot).findLast(owner => !placement.lost.has(owner));
+    const stale = staleOwnerOf(placement, slot);
     const isComing = placement.onlyOthers(slot) & (1 << placement.writersOf(slot).indexOf(peer));
-    return isComing !== 0 ? last?.isSelf === true : placement.ownsSlot(slot) || last === peer;
+    return isComing !== 0 ? stale?.isSelf === true : placement.ownsSlot(slot) || stale === peer;
   };
   const some: typeof sharedSlots = function (this: Placement) {
     const all = sharedSlots.call(this);
