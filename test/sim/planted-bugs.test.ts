@@ -50,7 +50,8 @@ describe('the simulator catches within 50 seeds', () => {
   test('a hint that counts towards a strict W', SLOW, () => {
     for (const { prototype } of [SloppyQuorum, FallbackReplica])
       plant(prototype, 'mayUseFallbacks', { value: () => true });
-    expectCaught('stale-read', { seed: 12 });
+    // Fallback replicas are used only while owners are unreachable.
+    expectCaught('stale-read', { keyspaces: [5], faults: { ...NO_FAULTS, partition: 40 } });
   });
 
   test('a digest that forgets to subtract', SLOW, () => {

@@ -63,7 +63,9 @@ describe('the simulator catches within 50 seeds', () => {
       return done({ status: 'found', reason: '', everyReplicaResponded: true });
     };
     plant(ReadCoordinator.prototype, 'read', { value: here });
-    expectCaught('stale-read', { seed: 5, workload: 'deletes' });
+    // A first owner has every key that it coordinates, so here any owner coordinates, and many writes reach it late.
+    const faults = { ...NO_FAULTS, reordering: 0.3 };
+    expectCaught('stale-read', { seed: 2, workload: 'deletes', keyspaces: [5], keys: 8, durationMs: 10_000, faults });
   });
 });
 

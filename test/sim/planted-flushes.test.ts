@@ -15,7 +15,7 @@ describe('the simulator catches within 50 seeds', () => {
     plant(LastFlush.prototype, 'isKnownTo', { value: () => true });
     // The bug matters only if some nodes are unreachable.
     const faults = { ...NO_FAULTS, partition: 40 };
-    expectCaught(['stale-read', 'divergence'], { ...FLUSHES, seed: 12, keyspaces: [1], faults });
+    expectCaught(['stale-read', 'divergence'], { ...FLUSHES, seed: 4, keyspaces: [1], faults });
   });
 
   test('a store that accepts writes from before its last flush', SLOW, () => {
@@ -27,7 +27,14 @@ describe('the simulator catches within 50 seeds', () => {
       return 'stored';
     };
     plant(RecordStore.prototype, 'merge', { value: forgetful });
-    expectCaught(['come-back', 'stale-read', 'lost-write', 'step-back'], { ...FLUSHES, seed: 15 });
+    // The bug matters only if a write arrives after a later flush.
+    const faults = { ...NO_FAULTS, delay: 0.2, reordering: 0.1, duplication: 0.2 };
+    expectCaught(['come-back', 'stale-read', 'lost-write', 'step-back'], {
+      ...FLUSHES,
+      seed: 3,
+      durationMs: 10_000,
+      faults,
+    });
   });
 
   test('a member that lists some of its keys and reports the list as complete', SLOW, () => {

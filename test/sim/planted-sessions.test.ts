@@ -2,6 +2,7 @@ import { describe, test } from 'vitest';
 import { WriteQuorum } from '../../src/keyspaces/leaderless/keyspace/write-quorum.ts';
 import { LeaderlessSession } from '../../src/keyspaces/leaderless/session-guarantees/leaderless-session.ts';
 import { SessionSink } from '../../src/keyspaces/leaderless/session-guarantees/session-sink.ts';
+import { NO_FAULTS } from '../../src/sim/index.ts';
 import { SLOW } from '../support/long.ts';
 import { plant } from '../support/plant.ts';
 import { expectCaught } from './planting.ts';
@@ -15,7 +16,9 @@ describe('the simulator catches within 50 seeds', () => {
   test('a write that is restamped after it was read', SLOW, () => {
     // The coordinator restamps even while acknowledgements may still arrive.
     plant(WriteQuorum.prototype, 'wouldSuffice', { value: () => false });
-    expectCaught('step-back', { seed: 15, keyspaces: [1] });
+    // Timestamps are contested if several owners with different clocks coordinate the same few keys.
+    const faults = { ...NO_FAULTS, skew: 500, reordering: 0.3, loss: 0.1 };
+    expectCaught('step-back', { keyspaces: [5], keys: 4, durationMs: 10_000, faults });
   });
 });
 

@@ -19,7 +19,10 @@ describe('the simulator catches within 50 seeds', () => {
       };
       plant(Actors.prototype, 'intern', { value: nameOnly });
       plantCounters();
-      expectCaught('dot-reused', { seed: 22 }, ['unavailable']);
+      // Most keys stay absent: if a process's first write meets a record, an assertion finds the bug before the checker.
+      const sparse = { nodes: 3, keyspaces: [0], workload: 'writes', clients: 6, keys: 2_000 } as const;
+      const faults = { ...NO_FAULTS, crash: 60 };
+      expectCaught('dot-reused', { ...sparse, durationMs: 10_000, faults }, ['unavailable', 'exception']);
     },
   );
 
@@ -55,7 +58,7 @@ describe('the simulator catches within 50 seeds', () => {
   });
 });
 
-/** Timestamps that count the process's writes and ignore the wall clock. */
+/** Timestamps that count the process's writes from 1, and ignore the wall clock. */
 function plantCounters(): void {
   const counts = new WeakMap<HybridClock, number>();
   const countOf = (clock: HybridClock): number => counts.get(clock) ?? 0;
@@ -72,7 +75,7 @@ function plantCounters(): void {
   });
   plant(HybridClock.prototype, 'observe', {
     value(this: HybridClock, stamp: number) {
-      counts.set(this, Math.max(countOf(this), stamp));
+      if (counts.has(this)) counts.set(this, Math.max(countOf(this), stamp));
     },
   });
 }
