@@ -18,6 +18,12 @@ const MAX_ROUNDS = 4;
 /** With this heap, the cache of CRDT collections is full after one round. */
 const SMALL_HEAP = '--max-old-space-size=96';
 
+/** A record in a slab, a record with a large value, and a CRDT collection. */
+const ONE_OF_EACH_FORM = ['small strings', 'large strings', 'small hashes'] as const;
+const LEADERLESS_SHAPES = isLong
+  ? COMMON_SHAPES
+  : Object.fromEntries(ONE_OF_EACH_FORM.map(name => [name, COMMON_SHAPES[name]]));
+
 /** A node with a probe. */
 class ProbedNode extends CoterieProcess {
   readonly port: number;
@@ -101,7 +107,7 @@ describe('Ten times the data needs no more heap', { ...SLOW, timeout: 1_800_000 
     const [node] = await Promise.all(
       ports.map(port => new ProbedNode(port, [...args, '--name', `n${port}`], SMALL_HEAP).ready(db)),
     );
-    expect(await growingShapes(node!, db, COMMON_SHAPES)).toEqual([]);
+    expect(await growingShapes(node!, db, LEADERLESS_SHAPES)).toEqual([]);
   });
 
   it('unless a planted bug keeps the Buffer of each value', async () => {
