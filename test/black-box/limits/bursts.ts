@@ -59,7 +59,7 @@ const BURSTS: Readonly<Record<string, Burst>> = {
 
 /** One client sends as fast as its socket allows, and never waits for a reply. Another one sends single commands. */
 export async function bursts(trial: Trial): Promise<void> {
-  for (const db of DATABASES)
+  for (const db of trial.sizes.burstDatabases ?? DATABASES)
     for (const [name, burst] of Object.entries(BURSTS)) await send(trial, db, `${name}, database ${db}`, burst);
 }
 

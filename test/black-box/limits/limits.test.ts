@@ -1,10 +1,14 @@
 import { describe, expect, inject, it } from 'vitest';
 import { hasRedis72 } from '../../commands/redis-process.ts';
 import { isLong, SLOW } from '../../support/long.ts';
+import { EVENTUAL, STRONG } from '../outcome.ts';
 import { compare } from './compare.ts';
 
-/** A burst of large values still exceeds every queue of a node. With two policies per database, each policy runs once. */
-const SIZES = { burstMib: 192, backlogSeconds: 8, catchUpMib: 0, ...(!isLong && { cachePolicies: 2 }) };
+/** Each eviction policy runs once, and each burst in one leaderless database and in the strong one. */
+const ONCE = { cachePolicies: 2, burstDatabases: [EVENTUAL, STRONG] };
+
+/** A burst of large values still exceeds every queue of a node. */
+const SIZES = { burstMib: 192, backlogSeconds: 8, catchUpMib: 0, ...(!isLong && ONCE) };
 
 describe.runIf(hasRedis72())('At its limits a node behaves as Redis does', SLOW, () => {
   it.each(['full-memory', 'full-cache', 'bursts', 'backlog'] as const)('%s', async name => {

@@ -23,6 +23,8 @@ export interface Server {
 /** The sizes of the scenarios that move much data. */
 export interface Sizes {
   readonly burstMib: number;
+  /** The databases that get the bursts. By default all. */
+  readonly burstDatabases?: readonly number[];
   readonly backlogSeconds: number;
   readonly catchUpMib: number;
   /** How many eviction policies each database gets, in rotation. By default all. */
