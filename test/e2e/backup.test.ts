@@ -8,6 +8,7 @@ import { Backup } from '../../src/io/backup/backup.ts';
 import { MergedRecords } from '../../src/io/backup/merged-records.ts';
 import { coterie } from '../cli/coterie-process.ts';
 import { freePortRange } from '../support/free-ports.ts';
+import { isLong } from '../support/long.ts';
 import { temporaryDirectory } from '../support/temporary-directory.ts';
 import { until } from '../support/until.ts';
 import { TestCluster } from './test-cluster.ts';
@@ -130,26 +131,29 @@ describe('a backup of three nodes', () => {
     expect(paths.sort()).toEqual(['n1', 'n2', 'n3'].map(name => join(directory, `${name}-backups`, 'e2e', name)));
   });
 
-  it.each([1, 2])('is restored into a cluster of %i: every key, every expiry, nothing that was gone', async size => {
-    const target = await TestCluster.start(size);
-    try {
-      const port = portOf(target, size - 1);
-      const { status, stdout, stderr } = await coterie(['restore', '-p', port, '--from', ...paths]);
-      expect(status, stderr).toBe(0);
-      for (const db of DBS) {
-        const live = [...expected.get(db)!.values()].filter(({ value }) => value !== null).length;
-        expect(stdout).toContain(`keyspace ${db} (${NAMES[db]}): ${live + 10} keys\n`);
-        for (let i = 0; i < size; i++) {
-          const client = target.client(i, db);
-          await until('every replica has every key', async () => (await client.dbsize()) === live + 10);
-          expect(await wrongKeys(client, expected.get(db)!)).toEqual([]);
+  it.each(isLong ? [1, 2] : [2])(
+    'is restored into a cluster of %i: every key, every expiry, nothing that was gone',
+    async size => {
+      const target = await TestCluster.start(size);
+      try {
+        const port = portOf(target, size - 1);
+        const { status, stdout, stderr } = await coterie(['restore', '-p', port, '--from', ...paths]);
+        expect(status, stderr).toBe(0);
+        for (const db of DBS) {
+          const live = [...expected.get(db)!.values()].filter(({ value }) => value !== null).length;
+          expect(stdout).toContain(`keyspace ${db} (${NAMES[db]}): ${live + 10} keys\n`);
+          for (let i = 0; i < size; i++) {
+            const client = target.client(i, db);
+            await until('every replica has every key', async () => (await client.dbsize()) === live + 10);
+            expect(await wrongKeys(client, expected.get(db)!)).toEqual([]);
+          }
+          await compareCounters(target.client(0, db), counters.get(db)!);
         }
-        await compareCounters(target.client(0, db), counters.get(db)!);
+      } finally {
+        await target.stop();
       }
-    } finally {
-      await target.stop();
-    }
-  });
+    },
+  );
 
   async function compareCounters(client: Redis, { issued }: Counter): Promise<void> {
     for (const [key, most] of issued) {

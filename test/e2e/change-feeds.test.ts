@@ -11,6 +11,7 @@ import { coterie } from '../cli/coterie-process.ts';
 import { run, ServerProcess, temporaryDir } from '../cli/server-process.ts';
 import { hasRedisCli } from '../commands/redis-process.ts';
 import { freePorts } from '../support/free-ports.ts';
+import { isLong } from '../support/long.ts';
 import { readFile } from '../support/read-file.ts';
 import { until } from '../support/until.ts';
 import { reshard, untilShards } from './shards-of.ts';
@@ -51,56 +52,59 @@ class Mirror {
   }
 }
 
-it.each([1, 3])('a mirror ends equal to its keyspace, through kills, with up to %i shards', async shards => {
-  const { cluster, port } = await startCluster(3, ...SHORT_TIMEOUT);
-  const clients = [0, 1, 2].map(index => cluster.client(index));
-  const succeed = (line: string) => until(line, async () => (await run(port, line))[0] === 'OK');
-  for (const line of ['COTERIE SETFEED changes MAXLEN 1000000', 'SET flushed v']) await succeed(line);
-  const [random, mirror] = [new SeededRandom(shards), new Mirror()];
-  await until('the mirror has a key', () => mirror.readSome(clients[1]!).then(() => mirror.values.size === 1));
-  await succeed('FLUSHALL');
+it.each(isLong ? [1, 3] : [3])(
+  'a mirror ends equal to its keyspace, through kills, with up to %i shards',
+  async shards => {
+    const { cluster, port } = await startCluster(3, ...SHORT_TIMEOUT);
+    const clients = [0, 1, 2].map(index => cluster.client(index));
+    const succeed = (line: string) => until(line, async () => (await run(port, line))[0] === 'OK');
+    for (const line of ['COTERIE SETFEED changes MAXLEN 1000000', 'SET flushed v']) await succeed(line);
+    const [random, mirror] = [new SeededRandom(shards), new Mirror()];
+    await until('the mirror has a key', () => mirror.readSome(clients[1]!).then(() => mirror.values.size === 1));
+    await succeed('FLUSHALL');
 
-  let [isRunning, acknowledged] = [true, 0];
-  onTestFinished(() => {
+    let [isRunning, acknowledged] = [true, 0];
+    onTestFinished(() => {
+      isRunning = false;
+    });
+    const write = async (client: Redis): Promise<void> => {
+      const key = `key:${randomBelow(random, 300)}`;
+      await randomElement<() => Promise<unknown>>(random, [
+        () => client.incr(`counter:${key}`),
+        () => client.set(key, String(acknowledged).repeat(acknowledged % 50 === 0 ? 50_000 : 1)),
+        () => client.pexpire(key, 50),
+        () => client.del(key),
+      ])!();
+      acknowledged++;
+    };
+    const loops = [write, write, (client: Redis) => mirror.readSome(client)].map(async (step, index) => {
+      const own = [0, 1, 2].map(node => cluster.client(node));
+      for (let turn = index; isRunning; ) await step(own[turn % 3]!).catch(() => turn++);
+    });
+    await succeed(`COTERIE RESHARD 0 ${shards}`);
+    for (const node of cluster.nodes) {
+      await node.end('SIGKILL');
+      node.start();
+      await cluster.untilWhole();
+      const goal = acknowledged + 200;
+      await until('writes go on', () => acknowledged >= goal);
+    }
+    await untilShards(port, shards);
     isRunning = false;
-  });
-  const write = async (client: Redis): Promise<void> => {
-    const key = `key:${randomBelow(random, 300)}`;
-    await randomElement<() => Promise<unknown>>(random, [
-      () => client.incr(`counter:${key}`),
-      () => client.set(key, String(acknowledged).repeat(acknowledged % 50 === 0 ? 50_000 : 1)),
-      () => client.pexpire(key, 50),
-      () => client.del(key),
-    ])!();
-    acknowledged++;
-  };
-  const loops = [write, write, (client: Redis) => mirror.readSome(client)].map(async (step, index) => {
-    const own = [0, 1, 2].map(node => cluster.client(node));
-    for (let turn = index; isRunning; ) await step(own[turn % 3]!).catch(() => turn++);
-  });
-  await succeed(`COTERIE RESHARD 0 ${shards}`);
-  for (const node of cluster.nodes) {
-    await node.end('SIGKILL');
-    node.start();
-    await cluster.untilWhole();
-    const goal = acknowledged + 200;
-    await until('writes go on', () => acknowledged >= goal);
-  }
-  await untilShards(port, shards);
-  isRunning = false;
-  await Promise.all(loops);
+    await Promise.all(loops);
 
-  await until('the mirror is equal', async () => {
-    await mirror.readSome(clients[0]!);
-    const keys = (await clients[0]!.keys('*')).filter(key => key !== 'changes');
-    const values = await clients[0]!.mget(keys);
-    expect(mirror.values).toEqual(new Map(keys.map((key, i) => [key, values[i]])));
-    for (const key of keys.filter(each => each.startsWith('counter:')))
-      expect(mirror.writes.get(key), key).toBe(Number(mirror.values.get(key)));
-    return true;
-  });
-  expect(mirror.numbers).toEqual(mirror.numbers.map((_, i) => i + 1));
-});
+    await until('the mirror is equal', async () => {
+      await mirror.readSome(clients[0]!);
+      const keys = (await clients[0]!.keys('*')).filter(key => key !== 'changes');
+      const values = await clients[0]!.mget(keys);
+      expect(mirror.values).toEqual(new Map(keys.map((key, i) => [key, values[i]])));
+      for (const key of keys.filter(each => each.startsWith('counter:')))
+        expect(mirror.writes.get(key), key).toBe(Number(mirror.values.get(key)));
+      return true;
+    });
+    expect(mirror.numbers).toEqual(mirror.numbers.map((_, i) => i + 1));
+  },
+);
 
 const DEFINED = [
   'SELECT 5',
