@@ -3,6 +3,7 @@ import manifest from '../../package.json' with { type: 'json' };
 import type { Overview } from '../../src/node/console/views.ts';
 import { coterie } from '../cli/coterie-process.ts';
 import { nodesSeenBy } from '../e2e/test-cluster.ts';
+import { isLong } from '../support/long.ts';
 import { until } from '../support/until.ts';
 import { extractRelease } from './old-program.ts';
 import { DEPLOYMENTS, httpPortOf, UpgradingCluster } from './upgrading-cluster.ts';
@@ -10,6 +11,9 @@ import { Writers } from './writers.ts';
 
 const OLD_VERSION = '0.6.0';
 const OLD_PROGRAM = extractRelease(OLD_VERSION);
+
+/** The upgrade with shards has the most steps, and each write that is made meanwhile is finally read at every node. */
+const LONG_PAUSE_MS = 600;
 
 /** Every node knows the version of every other one, and its console finds the cluster healthy. */
 async function expectConsoles(upgrading: UpgradingCluster): Promise<void> {
@@ -83,7 +87,7 @@ describe(`A rolling upgrade from ${OLD_VERSION} and a resharding lose no acknowl
       };
       await upgrading.start();
       if (shards > 1) await reshard(shards);
-      writers = new Writers(upgrading.cluster, deployment);
+      writers = new Writers(upgrading.cluster, deployment, shards > 1 && !isLong ? LONG_PAUSE_MS : undefined);
       await writers.untilProgress();
       await fillLog(upgrading);
 
@@ -107,7 +111,8 @@ describe(`A rolling upgrade from ${OLD_VERSION} and a resharding lose no acknowl
           writers.untilProgress(),
           upgrading.untilLogVersionAgreed(),
           expectConsoles(upgrading),
-          hasDisks && expectBackups(upgrading, `restart-${++restarts}`),
+          // The writers go on during a backup, so each one takes longer than the last.
+          hasDisks && (++restarts === 1 || isLong) && expectBackups(upgrading, `restart-${restarts}`),
         ]);
         const shown = group.voters.map(node => `${node.name} ${upgrading.isOld(node) ? 'old' : 'new'}`).join(', ');
         console.info(`${role} restarted as ${program}; voters: ${shown}; leader: ${group.leader.name}`);

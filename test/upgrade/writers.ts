@@ -109,6 +109,7 @@ export class Writers {
   readonly unexpectedErrors = new Set<string>();
   readonly #cluster: TestCluster;
   readonly #strongDbs: Deployment['strongDbs'];
+  readonly #pauseMs: number;
   readonly #ledgers: ReadonlyMap<number, Ledger>;
   readonly #popped: PoppedJobs;
   /** The number of acknowledged commands, by client. */
@@ -116,7 +117,9 @@ export class Writers {
   readonly #running: Promise<void>[] = [];
   #isStopped = false;
 
-  constructor(cluster: TestCluster, { leaderlessDbs, strongDbs, redelivers }: Deployment) {
+  /** @param pauseMs between two rounds of a writer's commands. */
+  constructor(cluster: TestCluster, { leaderlessDbs, strongDbs, redelivers }: Deployment, pauseMs = PAUSE_MS) {
+    this.#pauseMs = pauseMs;
     this.#cluster = cluster;
     this.#strongDbs = strongDbs;
     this.#ledgers = new Map([...leaderlessDbs, ...strongDbs].map(db => [db, new Ledger()]));
@@ -201,7 +204,7 @@ export class Writers {
         isStrong && pairIncrements.count(succeeds(client.eval(INCREMENT_PAIR, 2, ...PAIR))),
         db === this.#strongDbs[0] && succeeds(this.#popped.push(client, `${name}:${n}`)),
       ]);
-      await pause(PAUSE_MS);
+      await pause(this.#pauseMs);
     }
   }
 
