@@ -9,6 +9,7 @@ import type {
   ReadProgress,
   StagedChanges,
 } from '../../lib/ports/disk.ts';
+import { type SpaceAccount, UNLIMITED_SPACE } from '../../lib/ports/space-account.ts';
 import { type Batch, BatchWriter } from './batch-writer.ts';
 import { failureOf } from './disk-failure.ts';
 import { DiskThread } from './disk-thread.ts';
@@ -81,6 +82,8 @@ export class FileDisk implements Disk {
   readonly lost: string | undefined;
   readonly torn: string | undefined;
   readonly isCopy: boolean;
+  damage: string | undefined;
+  space: SpaceAccount = UNLIMITED_SPACE;
   readonly scratch: ScratchDirectory;
   readonly path: string;
   /** Called when the WAL has begun a new segment. */
@@ -233,6 +236,10 @@ export class FileDisk implements Disk {
   linkSnapshot(to: string, done: DiskDone): void {
     this.#checkpoint();
     this.#thread.linkSnapshot(to, done);
+  }
+
+  endRewrite(_ranges: readonly KeyRange[], done: DiskDone): void {
+    this.flush(done);
   }
 
   close(done: DiskDone): void {

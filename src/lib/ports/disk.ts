@@ -1,4 +1,5 @@
 import type { ScratchSpace } from './scratch-space.ts';
+import type { SpaceAccount } from './space-account.ts';
 
 /**
  * Why a disk operation failed, classified by what the node can do about it.
@@ -111,6 +112,12 @@ export interface Disk {
   readonly torn: string | undefined;
   /** Whether this directory was created by `backup`. */
   readonly isCopy: boolean;
+  /**
+   * A message if the disk has found since it was opened that durable entries are damaged or missing. Flushes go on, but
+   * backups fail, and the next opening reports `lost`, unless the node writes its data again and calls `endRewrite`.
+   */
+  readonly damage: string | undefined;
+  readonly space: SpaceAccount;
   readonly scratch: ScratchSpace;
   /** What scans have delivered, of the store's size at opening. An estimate: that includes overwritten entries. */
   readonly loadProgress?: ReadProgress | undefined;
@@ -151,6 +158,11 @@ export interface Disk {
    * @param ranges the keys to copy; by default all. They must not overlap.
    */
   backup(to: string, done: DiskDone, ranges?: readonly KeyRange[]): void;
+  /**
+   * Repairs `damage`. Call this when every live key of the ranges has been put again since `damage` was last set to a new
+   * value, and that is durable. It atomically drops their older entries. It fails if more damage has been found since.
+   */
+  endRewrite(ranges: readonly KeyRange[], done: DiskDone): void;
   /** Flushes and releases the lock, even if the flush fails. No method may be called afterwards. */
   close(done: DiskDone): void;
 }
@@ -164,7 +176,17 @@ export interface StagedChanges extends Pick<Disk, 'put' | 'delete' | 'deleteRang
 /** What the owner of some tables needs. */
 export type TableDisk = Pick<
   Disk,
-  'pendingBytes' | 'backlogBytes' | 'lost' | 'scratch' | 'put' | 'delete' | 'deleteRange' | 'stage' | 'flush' | 'scan'
+  | 'pendingBytes'
+  | 'backlogBytes'
+  | 'lost'
+  | 'space'
+  | 'scratch'
+  | 'put'
+  | 'delete'
+  | 'deleteRange'
+  | 'stage'
+  | 'flush'
+  | 'scan'
 >;
 
 /**

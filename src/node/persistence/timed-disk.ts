@@ -10,6 +10,7 @@ import type {
   StagedChanges,
 } from '../../lib/ports/disk.ts';
 import type { ScratchSpace } from '../../lib/ports/scratch-space.ts';
+import type { SpaceAccount } from '../../lib/ports/space-account.ts';
 
 /**
  * Measures the latency of each `flush`, including the wait for the previous one. It wraps the port, because the Raft
@@ -57,6 +58,10 @@ export class TimedDisk implements Disk {
     return this.#disk.openBatch;
   }
 
+  get space(): SpaceAccount {
+    return this.#disk.space;
+  }
+
   get scratch(): ScratchSpace {
     return this.#disk.scratch;
   }
@@ -67,6 +72,10 @@ export class TimedDisk implements Disk {
 
   get lost(): string | undefined {
     return this.#disk.lost;
+  }
+
+  get damage(): string | undefined {
+    return this.#disk.damage;
   }
 
   get torn(): string | undefined {
@@ -103,6 +112,10 @@ export class TimedDisk implements Disk {
 
   backup(to: string, done: DiskDone, ranges?: readonly KeyRange[]): void {
     this.#disk.backup(to, done, ranges);
+  }
+
+  endRewrite(ranges: readonly KeyRange[], done: DiskDone): void {
+    this.#disk.endRewrite(ranges, done);
   }
 
   close(done: DiskDone): void {

@@ -9,6 +9,7 @@ import {
   RESERVED_FIRST_BYTE,
   type StagedChanges,
 } from '../../lib/ports/disk.ts';
+import { type SpaceAccount, UNLIMITED_SPACE } from '../../lib/ports/space-account.ts';
 import { keyName } from '../../protocol/redis/key-limits.ts';
 import type { VirtualTime } from '../world/virtual-clock.ts';
 import { type ScratchDrive, SimulatedScratch } from './simulated-scratch.ts';
@@ -58,6 +59,8 @@ export class SimulatedDisk implements Disk {
   readonly lost: string | undefined;
   readonly torn: string | undefined;
   readonly isCopy: boolean;
+  damage: string | undefined;
+  space: SpaceAccount = UNLIMITED_SPACE;
   readonly scratch: SimulatedScratch;
   #open: Change[] = [];
   #openBatch = 0;
@@ -181,6 +184,10 @@ export class SimulatedDisk implements Disk {
       else if (this.#drive.backUp(copy, to)) complete(undefined);
       else complete({ kind: 'io', message: `Cannot back up to ${to}: it exists` });
     });
+  }
+
+  endRewrite(_ranges: readonly KeyRange[], done: DiskDone): void {
+    this.flush(done);
   }
 
   close(done: DiskDone): void {

@@ -1,6 +1,7 @@
 import { ByteWriter } from '../../../lib/byte-writer.ts';
 import type { DiskDone, DiskReader, StagedChanges, TableDisk } from '../../../lib/ports/disk.ts';
 import type { ScratchSpace } from '../../../lib/ports/scratch-space.ts';
+import type { SpaceAccount } from '../../../lib/ports/space-account.ts';
 
 /** The keys of a disk that begin with a prefix, as a disk of their own. Batches and flushes are shared. */
 export class PrefixedDisk implements TableDisk {
@@ -19,6 +20,10 @@ export class PrefixedDisk implements TableDisk {
 
   get backlogBytes(): number {
     return this.#disk.backlogBytes;
+  }
+
+  get space(): SpaceAccount {
+    return this.#disk.space;
   }
 
   get scratch(): ScratchSpace {

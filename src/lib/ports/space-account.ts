@@ -1,0 +1,31 @@
+/**
+ * The free space of a node's disk, less what the disk needs to finish the writes that it has taken, and to reclaim
+ * space afterwards. Sizes are those of keys and values as a client sends them: the account adds the copies that the
+ * Raft log, the WAL and a checkpoint make.
+ *
+ *     free space   │ writes, caches, saves, the archive │ replicated writes │ deletions, elections, a restart │ 0
+ *                                           `roomBytes` is 0       `fits` fails
+ */
+export interface SpaceAccount {
+  /**
+   * The largest write that may grow the data, possibly after it has waited for `fits`. At 0 the node is full. A caller
+   * that sees a larger write refuses it before it is logged.
+   */
+  readonly roomBytes: number;
+  /** What other files on the same volume may take. Negative if those that the node can do without should give way. */
+  readonly spareBytes: number;
+  /** Whether space is being reclaimed. Then a write that does not fit is worth asking for again. */
+  readonly isReclaiming: boolean;
+  /**
+   * Whether the disk can take this write now, if necessary from its reserve. That is for writes that another node has
+   * admitted, and for those that may free space. If it cannot, the disk begins to reclaim what it can.
+   */
+  fits(bytes: number): boolean;
+}
+
+export const UNLIMITED_SPACE: SpaceAccount = {
+  roomBytes: Number.POSITIVE_INFINITY,
+  spareBytes: Number.POSITIVE_INFINITY,
+  isReclaiming: false,
+  fits: () => true,
+};
