@@ -59,7 +59,7 @@ export class ChainWriter {
 
   /** Begins a chain whose base is the spool's snapshot. */
   static begin(directory: ArchiveDirectory, spool: Spool, nowMs: number, followsGap: boolean): ChainWriter {
-    const [version] = readManifest(spool.snapshotPath);
+    const { version } = readManifest(spool.snapshotPath);
     const damage = tablesOf(version.runs).find(table => table.damage !== undefined)?.damage;
     if (damage !== undefined) throw new Error(damage);
     const tail = WalTail.at(spool, version.applied!);

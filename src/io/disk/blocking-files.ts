@@ -1,6 +1,16 @@
 // File operations that block the calling thread. All throw the system error.
 
-import { closeSync, fsyncSync, mkdirSync, openSync, readSync, renameSync, statSync, writeFileSync } from 'node:fs';
+import {
+  closeSync,
+  existsSync,
+  fsyncSync,
+  mkdirSync,
+  openSync,
+  readSync,
+  renameSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
 import { basename, dirname, resolve } from 'node:path';
 import { StoreError } from './disk-failure.ts';
 
@@ -29,6 +39,11 @@ export function replaceDurably(path: string, content: string | Uint8Array, befor
   beforeRename?.();
   renameSync(`${path}.unfinished`, path);
   syncDirectory(dirname(path));
+}
+
+/** Takes a file out of use, if it exists, and keeps it for inspection. */
+export function keepAsDamaged(path: string): void {
+  if (existsSync(path)) renameSync(path, `${path}.damaged`);
 }
 
 /** The size of a file that a store needs. @throws StoreError if it is missing. */

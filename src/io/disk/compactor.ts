@@ -13,6 +13,9 @@ const MAX_NEW_RUNS = DEFAULT_POLICY.fanIn / 2;
 /** A merge advances at least twice as fast as the WAL, so that it is never outrun. */
 const STEPS_PER_CHECKPOINT = (2 * CHECKPOINT_BYTES) / DEFAULT_POLICY.stepBytes;
 
+/** On a disk that is nearly full it goes first, but not for so long that the disk seems hung. */
+const NEARLY_FULL_STEPS = 256;
+
 /** Schedules a store's compactions in the disk thread, one step per event-loop iteration. */
 export class Compactor {
   readonly #store: LoggedStore;
@@ -23,6 +26,9 @@ export class Compactor {
   #versionAtRest!: Version;
   /** The version for which the latest compaction began, unless that has failed. */
   #examined: Version | undefined;
+  /** Callbacks of `reclaim`: for the compaction in progress, and for the next one. */
+  #served: (() => void)[] = [];
+  readonly #waiting: (() => void)[] = [];
 
   constructor(store: LoggedStore, failed: (error: unknown) => void) {
     this.#store = store;
@@ -33,16 +39,25 @@ export class Compactor {
   /** Call this after a checkpoint. Begins a compaction if one is due. */
   wake(): void {
     const { version } = this.#store.tree;
-    if (this.#steps !== undefined || this.#examined === version || this.#isResting) return;
+    const isUrgent = this.#waiting.length > 0;
+    if (this.#steps !== undefined || (!isUrgent && (this.#examined === version || this.#isResting))) return;
     clearTimeout(this.#restTimer);
     this.#examined = version;
-    this.#steps = this.#store.compact();
+    this.#served = this.#waiting.splice(0);
+    this.#steps = this.#store.compact(isUrgent);
     this.#continueSoon(this.#steps);
+  }
+
+  /** Applies the WAL and frees all garbage that is worth it, after the compaction in progress. */
+  reclaim(done: () => void): void {
+    this.#waiting.push(done);
+    this.wake();
   }
 
   /** Call this before a checkpoint of full segments. The delay reaches clients as backpressure. */
   keepPace(): void {
-    while (this.#steps !== undefined && (this.#stepsOwed > 0 || this.#store.isNearlyFull)) this.#step(this.#steps);
+    if (this.#store.isNearlyFull) this.#stepsOwed = NEARLY_FULL_STEPS;
+    while (this.#steps !== undefined && this.#stepsOwed > 0) this.#step(this.#steps);
     this.#stepsOwed = STEPS_PER_CHECKPOINT;
   }
 
@@ -85,5 +100,7 @@ export class Compactor {
       this.#restTimer = undefined;
       this.wake();
     }, ms);
+    for (const done of this.#served.splice(0)) done();
+    if (this.#waiting.length > 0) this.wake();
   }
 }

@@ -28,6 +28,12 @@ export function kindOf(error: unknown): DiskFailureKind {
   return error instanceof StoreError ? error.kind : (BY_CODE[(error as NodeJS.ErrnoException).code ?? ''] ?? 'io');
 }
 
+/** Whether a failed read means that the file's content is gone. */
+export function isUnreadable(error: unknown): boolean {
+  const { code } = error as NodeJS.ErrnoException;
+  return code === 'ENOENT' || code === 'EIO';
+}
+
 export function failureOf(error: unknown, doing: string): DiskFailure {
   return { kind: kindOf(error), message: `Cannot ${doing}: ${error instanceof Error ? error.message : error}` };
 }

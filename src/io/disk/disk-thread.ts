@@ -5,6 +5,7 @@ import { BlockReader, type FilledBlock } from './batch-block.ts';
 import { failureOf } from './disk-failure.ts';
 import type { LogPart, StoreCondition } from './logged-store.ts';
 import type { OnProgress } from './lsm/lsm-tree.ts';
+import type { SpaceReport } from './space/store-space.ts';
 import type { Segment } from './wal/wal-segment.ts';
 
 /** A request to the disk thread. */
@@ -21,6 +22,13 @@ export type ThreadRequest =
     }
   | { readonly kind: 'link'; readonly id: number; readonly to: string }
   | { readonly kind: 'retry'; readonly id: number }
+  | { readonly kind: 'reclaim'; readonly id: number }
+  | {
+      readonly kind: 'end-rewrite';
+      readonly id: number;
+      readonly damage: string | undefined;
+      readonly ranges: readonly KeyRange[];
+    }
   | { readonly kind: 'close'; readonly id: number };
 
 /** The damage found at open, and the segment in which the WAL continues. */
@@ -28,7 +36,9 @@ export interface OpenedStore {
   readonly kind: 'opened';
   readonly found: StoreCondition;
   readonly segment: Segment;
+  readonly nextRecord: number;
   readonly tableBytes: number;
+  readonly space: SpaceReport;
 }
 
 /** A message from the disk thread. */
@@ -36,6 +46,7 @@ export type ThreadMessage =
   | { readonly kind: 'checked'; readonly progress: ReadProgress }
   | OpenedStore
   | { readonly kind: 'followed'; readonly bytes: number; readonly isNearlyFull: boolean }
+  | { readonly kind: 'condition'; readonly space: SpaceReport; readonly damage: string | undefined }
   | { readonly kind: 'failed'; readonly failure: DiskFailure }
   | { readonly kind: 'chunk'; readonly id: number; readonly chunk: FilledBlock }
   | { readonly kind: 'done'; readonly id: number; readonly failure: DiskFailure | undefined };
@@ -43,7 +54,9 @@ export type ThreadMessage =
 export interface DiskThreadHost {
   /** The thread has handled another sealed segment. */
   followed(bytes: number, isNearlyFull: boolean): void;
-  /** A checkpoint or a compaction has failed. */
+  /** Called every second, after each `follow`, and before each callback. */
+  measured(space: SpaceReport, damage: string | undefined): void;
+  /** A checkpoint or a compaction has failed, for another reason than space. */
   failed(failure: DiskFailure): void;
   /** The thread has exited and handles no more requests. */
   exited(failure: DiskFailure): void;
@@ -111,6 +124,15 @@ export class DiskThread {
     this.#send({ kind: 'retry', id: this.#register(done) });
   }
 
+  /** As `Compactor.reclaim`. */
+  reclaim(done: DiskDone): void {
+    this.#send({ kind: 'reclaim', id: this.#register(done) });
+  }
+
+  endRewrite(damage: string | undefined, ranges: readonly KeyRange[], done: DiskDone): void {
+    this.#send({ kind: 'end-rewrite', id: this.#register(done), damage, ranges });
+  }
+
   /** Scans the store, including everything passed to `follow` so far. */
   scan(from: Uint8Array, to: Uint8Array, reader: DiskReader): void {
     const id = this.#register(failure => {
@@ -140,6 +162,7 @@ export class DiskThread {
 
   #receive(message: ThreadMessage): void {
     if (message.kind === 'followed') this.#host?.followed(message.bytes, message.isNearlyFull);
+    else if (message.kind === 'condition') this.#host?.measured(message.space, message.damage);
     else if (message.kind === 'failed') this.#host?.failed(message.failure);
     else if (message.kind === 'chunk') this.#deliver(() => this.#read(message.id, message.chunk));
     else if (message.kind === 'done') {

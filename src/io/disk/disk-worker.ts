@@ -11,6 +11,8 @@ import { bytesOf } from './lsm/manifest.ts';
 const CHUNK_BYTES = 512 << 10;
 /** The flow-control window of a scan. With less, a pause of either thread soon stops the other. */
 const MAX_BYTES_AHEAD = 4 * CHUNK_BYTES;
+/** Other programs use the volume too. */
+const MEASURE_MS = 1_000;
 
 const { path } = workerData as { readonly path: string };
 const port = parentPort!;
@@ -28,9 +30,18 @@ report(attempt(`open ${path}`, open));
 
 function open(): void {
   store = LoggedStore.open(path, progress => send({ kind: 'checked', progress }));
-  compactor = new Compactor(store, error => report(failureOf(error, `compact ${path}`)));
+  compactor = new Compactor(store, error => reportUnlessFull(failureOf(error, `compact ${path}`)));
   port.on('message', enqueue);
-  send({ kind: 'opened', found: store.found, segment: store.next, tableBytes: bytesOf(store.tree.version.runs) });
+  const { found, next: segment, nextRecord, tree } = store;
+  send({ kind: 'opened', found, segment, nextRecord, tableBytes: bytesOf(tree.version.runs), space: store.measure() });
+  setInterval(sendCondition, MEASURE_MS);
+}
+
+function sendCondition(): void {
+  if (closing.signal.aborted) return;
+  // Without a reserve the store still works, and its next write reports what is wrong.
+  attempt('keep the reserve', () => store.keepReserve());
+  attempt('measure the volume', () => send({ kind: 'condition', space: store.measure(), damage: store.damage }));
 }
 
 /** One request per event-loop iteration. Node.js would dispatch messages as long as they arrive, and starve backups. */
@@ -54,6 +65,13 @@ function handle(request: ThreadRequest): void {
       return void attempt('acknowledge the damage', () => store.acknowledgeDamage());
     case 'retry':
       return finish(request.id, attempt(`write to ${path}`, checkpoint));
+    case 'reclaim':
+      return compactor.reclaim(() => finish(request.id, undefined));
+    case 'end-rewrite':
+      return finish(
+        request.id,
+        attempt(`repair ${path}`, () => store.endRewrite(request.damage, request.ranges)),
+      );
     case 'scan':
       scans.set(request.id, { chunks: chunksOf(request.from, request.to), bytesAhead: 0 });
       return sendChunks(request.id, 0);
@@ -82,7 +100,8 @@ function follow(part: LogPart): void {
     if (part.isSealed) compactor.keepPace();
     checkpoint();
   });
-  report(failure);
+  reportUnlessFull(failure);
+  sendCondition();
   if (part.isSealed) send({ kind: 'followed', bytes: part.end, isNearlyFull });
 }
 
@@ -92,7 +111,7 @@ function checkpoint(): void {
 }
 
 function* chunksOf(from: Uint8Array, to: Uint8Array): Generator<FilledBlock> {
-  const snapshot = store.snapshot();
+  const snapshot = store.snapshot([[from, to]]);
   const chunk = new BlockWriter(CHUNK_BYTES);
   try {
     for (const entry of snapshot.entries(from, to)) {
@@ -156,7 +175,13 @@ function report(failure: DiskFailure | undefined): void {
   if (failure !== undefined) send({ kind: 'failed', failure });
 }
 
+/** The WAL must go on without checkpoints and merges, because only deletions make space for them. */
+function reportUnlessFull(failure: DiskFailure | undefined): void {
+  if (failure?.kind !== 'full') report(failure);
+}
+
 function finish(id: number, failure: DiskFailure | undefined): void {
+  sendCondition();
   send({ kind: 'done', id, failure });
 }
 

@@ -1,5 +1,6 @@
 import { closeSync, openSync } from 'node:fs';
 import { join } from 'node:path';
+import { assert } from '../../lib/assert.ts';
 import type {
   Disk,
   DiskDone,
@@ -9,7 +10,6 @@ import type {
   ReadProgress,
   StagedChanges,
 } from '../../lib/ports/disk.ts';
-import { type SpaceAccount, UNLIMITED_SPACE } from '../../lib/ports/space-account.ts';
 import { type Batch, BatchWriter } from './batch-writer.ts';
 import { failureOf } from './disk-failure.ts';
 import { DiskThread } from './disk-thread.ts';
@@ -17,7 +17,11 @@ import { FileSync } from './file-sync.ts';
 import type { LogPart } from './logged-store.ts';
 import type { OnProgress } from './lsm/lsm-tree.ts';
 import { ScratchDirectory } from './scratch-directory.ts';
+import { DiskAccount } from './space/disk-account.ts';
+import { releaseReserve } from './space/reserve.ts';
+import { SLACK_BYTES } from './space/store-space.ts';
 import { addTimestamp } from './wal/timestamp.ts';
+import { WalEndWriter } from './wal/wal-end.ts';
 import { CHECKPOINT_BYTES } from './wal/wal-reader.ts';
 import { SEGMENT_BYTES, WalWriter } from './wal/wal-writer.ts';
 
@@ -47,12 +51,17 @@ const CHECKPOINT_DELAY_MS = 15_000;
 export class FileDisk implements Disk {
   readonly #thread: DiskThread;
   readonly #log: WalWriter;
+  readonly #walEnd: WalEndWriter;
   readonly #sync: FileSync;
   readonly #directory: number;
   readonly #open = new BatchWriter();
   /** The batch that is being flushed, or whose flush has failed. */
   #batch: Batch | undefined;
   #batchCount = 0;
+  /** Whether the reserve has been released for this attempt to write the batch. */
+  #hasUsedReserve = false;
+  /** Whether damage has been found since the current segment began. It may be in that segment. */
+  #mustSeal = false;
   /** The changes of all batches but the open one. */
   #takenCount = 0;
   /** Bytes of a large batch that are already on disk. */
@@ -83,7 +92,7 @@ export class FileDisk implements Disk {
   readonly torn: string | undefined;
   readonly isCopy: boolean;
   damage: string | undefined;
-  space: SpaceAccount = UNLIMITED_SPACE;
+  readonly space: DiskAccount;
   readonly scratch: ScratchDirectory;
   readonly path: string;
   /** Called when the WAL has begun a new segment. */
@@ -91,17 +100,20 @@ export class FileDisk implements Disk {
 
   /** @throws the system error */
   private constructor(path: string, thread: DiskThread) {
-    const { found, segment } = thread.opened;
+    const { found, segment, nextRecord, space } = thread.opened;
     this.path = path;
     this.lost = found.lost;
     this.torn = found.torn;
     this.isCopy = found.isCopy;
     this.#isDamageAcknowledged = found.lost === undefined && found.torn === undefined;
     this.#thread = thread;
-    this.#log = new WalWriter(path, segment);
+    this.#log = new WalWriter(path, segment, nextRecord);
+    this.#walEnd = new WalEndWriter(path);
+    this.#walEnd.set(segment.number, 0);
     this.#directory = openSync(path, 'r');
     this.#sync = new FileSync(failure => this.#threadExited(failure));
-    this.scratch = new ScratchDirectory(join(path, 'scratch'));
+    this.space = new DiskAccount(this, space, () => performance.now());
+    this.scratch = new ScratchDirectory(join(path, 'scratch'), this.space);
     thread.serve({
       followed: (bytes, isNearlyFull) => {
         // The WAL must not take the space that a merge needs to free some.
@@ -110,6 +122,11 @@ export class FileDisk implements Disk {
         this.#lagBytes -= lagOf(bytes);
         this.#segmentsBehind--;
         if (this.#hasMore) this.#scheduleFlush();
+      },
+      measured: (space, damage) => {
+        this.#mustSeal ||= damage !== undefined && damage !== this.damage;
+        this.damage = damage;
+        this.space.measured(space);
       },
       failed: failure => this.#fail(failure),
       exited: failure => this.#threadExited(failure),
@@ -168,6 +185,7 @@ export class FileDisk implements Disk {
   }
 
   put(key: Uint8Array, value: Uint8Array, tail?: Uint8Array): void {
+    this.space.putting(value.length + (tail?.length ?? 0));
     this.#open.put(key, value, tail);
     this.#flushIfLarge();
   }
@@ -183,6 +201,7 @@ export class FileDisk implements Disk {
   stage(): StagedChanges {
     const staged = new BatchWriter();
     const commit = (): void => {
+      this.space.putting(staged.byteLength);
       this.#open.moveFrom(staged);
       this.#flushIfLarge();
     };
@@ -238,8 +257,17 @@ export class FileDisk implements Disk {
     this.#thread.linkSnapshot(to, done);
   }
 
-  endRewrite(_ranges: readonly KeyRange[], done: DiskDone): void {
-    this.flush(done);
+  endRewrite(ranges: readonly KeyRange[], done: DiskDone): void {
+    this.#checkpoint();
+    this.#thread.endRewrite(this.damage, ranges, done);
+  }
+
+  /** As `AccountedDisk.reclaim`. */
+  reclaim(done: () => void): void {
+    this.flush(() => {
+      this.#checkpoint();
+      this.#thread.reclaim(done);
+    });
   }
 
   close(done: DiskDone): void {
@@ -249,6 +277,7 @@ export class FileDisk implements Disk {
       clearTimeout(this.#checkpointTimer);
       this.#thread.close(() => {
         this.#log.close();
+        this.#walEnd.close();
         closeSync(this.#directory);
         Promise.all([this.#sync.end(), scratchClosed]).then(() => done(failure));
       });
@@ -280,6 +309,7 @@ export class FileDisk implements Disk {
   }
 
   #flush(): void {
+    assert(!this.#isBusy && !this.#isClosed, 'Cannot flush: the disk is busy or closed');
     const isAwaited = this.#isAwaited;
     this.#isAwaited = false;
     if (this.#failure !== undefined) return callAll(this.#takeWaiting(), this.#failure);
@@ -329,6 +359,8 @@ export class FileDisk implements Disk {
   }
 
   #flushed(failure: DiskFailure | undefined): void {
+    if (failure?.kind === 'full' && this.#makeSpace()) return this.#write(this.#batch!, false);
+    this.#hasUsedReserve = false;
     const served = this.#served;
     this.#served = [];
     this.#isBusy = false;
@@ -341,17 +373,34 @@ export class FileDisk implements Disk {
     else if (this.#hasMore) this.#scheduleFlush();
   }
 
+  /** Removes the fragment of a batch that did not fit. @returns whether the reserve has made space for another attempt. */
+  #makeSpace(): boolean {
+    const bytes = this.#batch!.byteLength;
+    try {
+      this.#log.abandon();
+      if (this.#hasUsedReserve || bytes > this.space.availableBytes) return false;
+      releaseReserve(this.path, bytes + SLACK_BYTES);
+    } catch {
+      // `retry` reports it.
+      return false;
+    }
+    this.#hasUsedReserve = true;
+    return true;
+  }
+
   /** @returns the failure that prevents further flushes, if any. */
   #batchIsDurable(): DiskFailure | undefined {
-    const { block } = this.#batch!;
+    const { block, byteLength } = this.#batch!;
+    this.space.wrote(byteLength);
     if (block.length <= MAX_SPARE_BYTES) this.#spare = block;
     this.#checkpointTimer ??= setTimeout(() => this.#checkpoint(), CHECKPOINT_DELAY_MS).unref();
     this.#batch = undefined;
     this.#batchCount = 0;
     this.#log.markDurable();
+    this.#walEnd.set(this.#log.segment.number, this.#log.durableEnd);
     if (!this.#isDamageAcknowledged) this.#thread.acknowledgeDamage();
     this.#isDamageAcknowledged = true;
-    return this.#log.isFull ? this.#seal() : undefined;
+    return this.#log.isFull || this.#mustSeal ? this.#seal() : undefined;
   }
 
   /** Seals the current segment and begins the next one. */
@@ -362,6 +411,7 @@ export class FileDisk implements Disk {
     } catch (error) {
       return failureOf(error, 'begin a segment of the log');
     }
+    this.#mustSeal = false;
     this.onSegment?.();
     this.#bytesBehind += durableEnd;
     this.#lagBytes += lagOf(durableEnd);
@@ -371,14 +421,14 @@ export class FileDisk implements Disk {
     return undefined;
   }
 
-  /** After a failure, once a checkpoint has all durable records: starts a new segment for the failed batch. */
+  /** After a failure: has the failed batch begin a segment, which no limit on the size of a file prevents. */
   #startNewSegment(): DiskFailure | undefined {
     try {
       this.#log.abandon();
     } catch (error) {
       return failureOf(error, 'write to the log');
     }
-    return this.#seal();
+    return this.#log.durableEnd > 0 ? this.#seal() : undefined;
   }
 
   /** Asks the disk thread to apply the WAL up to its durable end. */

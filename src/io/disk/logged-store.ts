@@ -1,30 +1,43 @@
-import { closeSync, linkSync, mkdirSync, openSync, renameSync, rmSync, statfsSync } from 'node:fs';
+import { closeSync, linkSync, mkdirSync, openSync, rmSync, truncateSync } from 'node:fs';
 import { basename, join } from 'node:path';
+import { assert } from '../../lib/assert.ts';
 import type { Disk, KeyRange } from '../../lib/ports/disk.ts';
 import { readBackupMarker, writeBackup } from './backup-files.ts';
-import { makeDirectory } from './blocking-files.ts';
-import { DamageMarkers, type Findings } from './damage-markers.ts';
-import { kindOf, StoreError } from './disk-failure.ts';
-import { spaceIn } from './disk-space.ts';
+import type { BlockReader, FilledBlock } from './batch-block.ts';
+import { keepAsDamaged, makeDirectory } from './blocking-files.ts';
+import { DamageMarkers } from './damage-markers.ts';
+import { isUnreadable, kindOf, StoreError } from './disk-failure.ts';
 import { openOrMigrate } from './leveldb/migration.ts';
-import { compact, DEFAULT_POLICY } from './lsm/compaction.ts';
+import { type CompactionPolicy, compact, DEFAULT_POLICY } from './lsm/compaction.ts';
 import type { LsmTree, OnProgress, Snapshot } from './lsm/lsm-tree.ts';
-import { bytesOf, MANIFEST_FILE, tablesOf } from './lsm/manifest.ts';
+import { bytesOf, type LogAnchor, MANIFEST_FILE, tablesOf } from './lsm/manifest.ts';
+import { Memtable } from './lsm/memtable.ts';
+import { rangesIn, sortedChanges } from './lsm/sorted-changes.ts';
 import { DamagedTable } from './lsm/sstable.ts';
+import { dropStale, sweep } from './lsm/sweep.ts';
+import { repairMetadata } from './repair-metadata.ts';
+import { SLACK_BYTES, type SpaceReport, StoreSpace } from './space/store-space.ts';
 import { lockStore, type StoreLock } from './store-lock.ts';
 import { blocksOf, CHECKPOINT_BYTES, type CheckedSegment, checkSegment } from './wal/wal-reader.ts';
-import { makeSegment, type Segment, segmentPath, segmentsIn } from './wal/wal-segment.ts';
+import { recoverLog } from './wal/wal-recovery.ts';
+import { makeSegment, type Segment, segmentPath } from './wal/wal-segment.ts';
 
 /** About what a lagging WAL and a merge can take before the merge frees anything. */
 const NEARLY_FULL_BYTES = 256 << 20;
 /** For a disk that is nearly full, or whose free space is less than half of the store. */
-const LOW_SPACE_POLICY = { ...DEFAULT_POLICY, maxGarbageShare: 0.15 };
+const LOW_SPACE_POLICY = { maxGarbageShare: 0.15 };
+/** While writes wait for space, or are refused. */
+const URGENT_POLICY = { maxGarbageShare: 0.01, minGarbageBytes: 0, isUrgent: true };
+/** Tables have the entries of the WAL, and an index. */
+const TABLE_OVERHEAD = 1.01;
 
 /** A durable part of the WAL: a segment up to `end`. `isSealed` if the segment is complete. */
 export interface LogPart {
   readonly segment: Segment;
   readonly end: number;
   readonly isSealed: boolean;
+  /** Whether its damage was reported at open. */
+  readonly isDamaged?: boolean;
 }
 
 /** The damage found at open. */
@@ -35,6 +48,9 @@ export type StoreCondition = Pick<Disk, 'lost' | 'torn' | 'isCopy'>;
  * segments into a run, records in the manifest where they end, and deletes them. So what is overwritten or deleted soon,
  * such as most of a Raft log, never reaches a table.
  *
+ * Nothing waits for a checkpoint that there is no space for. Its segments stay, reads take them from memory, and the
+ * next compaction frees what they overwrite or delete (decision 0060).
+ *
  * The segment that the manifest names always exists, unless data is lost. The methods throw StoreError or the system
  * error, and can then be repeated.
  */
@@ -43,28 +59,34 @@ export class LoggedStore {
   readonly found: StoreCondition;
   /** The segment in which the WAL continues. It exists and is empty. */
   readonly next: Segment;
+  readonly nextRecord: number;
+  /** `Disk.damage`. While it is set, the runs that are older than it are stale. */
+  damage: string | undefined;
   readonly #path: string;
   readonly #lock: StoreLock;
   readonly #markers: DamageMarkers;
+  readonly #space: StoreSpace;
   /** What the next checkpoint applies: one part for each segment. */
   #unapplied: LogPart[] = [];
+  /** Until the node has reacted to the damage found at open, no compaction may change what is left. */
+  #isFrozen: boolean;
+  #isCompacting = false;
 
   private constructor(path: string, lock: StoreLock, onProgress?: OnProgress) {
     this.#path = path;
     this.#lock = lock;
     this.#markers = new DamageMarkers(path);
+    this.#space = new StoreSpace(path);
+    this.#space.makeFree(SLACK_BYTES);
+    repairMetadata(path, this.#markers);
     this.tree = openOrMigrate(path, this.#markers, onProgress);
-    try {
-      this.next = this.#recover();
-    } catch (error) {
-      if (kindOf(error) !== 'full') throw error;
-      Array.from(this.compact());
-      this.next = this.#recover();
-    }
+    [this.next, this.nextRecord] = this.#recover();
+    this.checkpoint();
     this.found = { ...this.#markers.unacknowledged, isCopy: readBackupMarker(path) !== undefined };
+    this.#isFrozen = this.found.lost !== undefined;
   }
 
-  /** Opens or creates the store, and applies the WAL of the previous process. */
+  /** Opens or creates the store, and applies the WAL of the previous process as far as there is space. */
   static open(path: string, onProgress?: OnProgress): LoggedStore {
     makeDirectory(path);
     const lock = lockStore(path);
@@ -76,130 +98,287 @@ export class LoggedStore {
     }
   }
 
-  /** @returns the segment in which the WAL continues. */
-  #recover(): Segment {
+  /** @returns the segment and the record with which the WAL continues. */
+  #recover(): readonly [Segment, number] {
     const path = this.#path;
-    const first = this.tree.version.applied?.segment;
-    const left: CheckedSegment[] = [];
-    for (const segment of segmentsIn(path))
-      if (segment.number < (first ?? 0)) rmSync(segmentPath(path, segment));
-      else left.push(checkSegment(path, segment));
-    this.#markers.add(findingsInLog(left, first));
-    // The number of a missing segment is not used again.
-    const next = makeSegment((left.at(-1)?.segment.number ?? first ?? 0) + 1);
+    const { applied } = this.tree.version;
+    const { segments, nextSegment, nextRecord, lost, torn } = recoverLog(path, applied);
+    // A fragment may be what has filled the volume, and would look like damage once more records follow.
+    if (lost === undefined)
+      for (const { segment, badAt, end } of segments)
+        if (badAt !== undefined) truncateSync(segmentPath(path, segment), end);
+    this.#markers.add({ lost, torn });
+    this.tree.deleteOrphans(this.#markers.unacknowledged.lost !== undefined);
+
+    const next = makeSegment(nextSegment);
     closeSync(openSync(segmentPath(path, next), 'wx'));
-    if (left.length === 0) this.tree.write([], { segment: next.number, offset: 0 });
-    this.#apply(left, true);
-    return next;
+    // This also raises the schema version, and restores a damaged copy of the manifest.
+    const first = segments[0]?.segment.number;
+    const start = first === undefined ? { segment: nextSegment, offset: 0, record: nextRecord } : undefined;
+    this.tree.write([], start ?? applied ?? { segment: first!, offset: 0 });
+    for (const { segment, badAt, end } of segments)
+      this.#unapplied.push({ segment, end, isSealed: true, isDamaged: lost !== undefined && badAt !== undefined });
+    this.#unapplied.push({ segment: next, end: 0, isSealed: false });
+    return [next, nextRecord];
   }
 
   /** Call this once the node has persisted its reaction to the reported damage. */
   acknowledgeDamage(): void {
+    this.#isFrozen = false;
+    this.#space.makeFree(0);
     this.#markers.acknowledge(this.found);
   }
 
+  // Checkpoints
+
   /** Adds a part to the next checkpoint. */
   follow(part: LogPart): void {
-    if (this.#unapplied.at(-1)?.isSealed === false) this.#unapplied.pop();
+    const last = this.#unapplied.at(-1);
+    assert(
+      last === undefined || part.segment.number === last.segment.number + (last.isSealed ? 1 : 0),
+      'Cannot follow the WAL: a segment is out of order',
+    );
+    if (last?.isSealed === false) this.#unapplied.pop();
     this.#unapplied.push(part);
   }
 
   get isCheckpointDue(): boolean {
-    return this.#unapplied.reduce((sum, { end }) => sum + end, 0) >= this.#checkpointBytes();
+    return this.#bytesOf(this.#unapplied) >= this.#checkpointBytes();
   }
 
-  /** Merges must then go before writes. */
-  get isNearlyFull(): boolean {
-    return this.#freeBytes() < NEARLY_FULL_BYTES;
-  }
-
-  checkpoint(): void {
-    const applied = this.tree.version.applied!;
-    const parts = this.#unapplied.filter(({ segment, end, isSealed }) =>
-      segment.number === applied.segment ? isSealed || end > applied.offset : segment.number > applied.segment,
-    );
-    const segments = parts.map(({ segment, end }) => {
-      const checked = checkSegment(this.#path, segment, segment.number === applied.segment ? applied.offset : 0, end);
-      // The segment stays, so the next process finds the damage and reports it.
-      if (checked.badAt !== undefined || checked.end !== end) throw new Error(`wal-${segment.number} is damaged`);
-      return checked;
-    });
-    this.#apply(segments, parts.at(-1)?.isSealed === true);
-    this.#unapplied = [];
-  }
-
-  /** Applies a few segments at a time, because the next ones may need their space. */
-  #apply(segments: readonly CheckedSegment[], isLastSealed: boolean): void {
-    let group: CheckedSegment[] = [];
-    for (const checked of segments) {
-      group.push(checked);
-      const isLast = checked === segments.at(-1);
-      if (!isLast && group.reduce((sum, { end }) => sum + end, 0) < this.#checkpointBytes()) continue;
-      const { number } = checked.segment;
-      const isOpen = isLast && !isLastSealed;
-      const position = isOpen ? { segment: number, offset: checked.end } : { segment: number + 1, offset: 0 };
-      this.tree.write(
-        blocksOf(
-          this.#path,
-          group.map(each => this.#unappliedOf(each)),
-        ),
-        position,
-      );
-      for (const each of isOpen ? group.slice(0, -1) : group) this.#retire(each);
-      group = [];
+  /** Applies a few segments at a time, because the next ones may need their space. @returns whether all are applied. */
+  checkpoint(): boolean {
+    for (let group = this.#nextGroup(); group.length > 0; group = this.#nextGroup()) {
+      const bytes = TABLE_OVERHEAD * this.#bytesOf(group);
+      if (!this.#space.makeFree(bytes) || !this.#tryApply(group, blocks => blocks)) return false;
     }
+    if (!this.#isCompacting) this.#space.promisedBytes = 0;
+    return true;
   }
 
-  #unappliedOf(checked: CheckedSegment): CheckedSegment {
-    const { applied } = this.tree.version;
-    if (checked.segment.number !== applied?.segment) return checked;
-    return { ...checked, extents: checked.extents.filter(({ from }) => from >= applied.offset) };
-  }
-
-  /** Deletes a segment that has been applied. A damaged one is kept for inspection. */
-  #retire({ segment, hasLaterRecords }: CheckedSegment): void {
-    const file = segmentPath(this.#path, segment);
-    if (hasLaterRecords) renameSync(file, `${file}.damaged`);
-    else rmSync(file);
+  /** The oldest parts that one checkpoint takes. None if all are applied. */
+  #nextGroup(): readonly LogPart[] {
+    const [first] = this.#unapplied;
+    const isApplied = first?.segment.number === this.tree.version.applied!.segment && this.#bytesOf([first]) <= 0;
+    if (first === undefined || (isApplied && !first.isSealed)) return [];
+    const limit = this.#checkpointBytes();
+    const last = this.#unapplied.findIndex((_, i, all) => this.#bytesOf(all.slice(0, i + 1)) >= limit);
+    return this.#unapplied.slice(0, last < 0 ? undefined : last + 1);
   }
 
   /** A checkpoint needs as much space as its segments. */
   #checkpointBytes(): number {
-    return Math.min(CHECKPOINT_BYTES, this.#freeBytes() / 4);
+    return Math.min(CHECKPOINT_BYTES, this.#space.freeBytes / 4);
   }
 
-  #freeBytes(): number {
-    return spaceIn(statfsSync(this.#path)).freeBytes;
-  }
-
-  /** Does the merges that are due, in steps. */
-  *compact(): Generator<void> {
-    const isSpaceLow = this.#freeBytes() < Math.max(NEARLY_FULL_BYTES, bytesOf(this.tree.version.runs) / 2);
+  /** @returns false if the space has run out. */
+  #tryApply(group: readonly LogPart[], select: (blocks: Iterable<FilledBlock>) => Iterable<FilledBlock>): boolean {
+    assert(group[0] === this.#unapplied[0], 'Cannot apply the WAL: an earlier part is left');
+    const { segments, damaged, damage } = this.#check(group);
     try {
-      yield* compact(this.tree, isSpaceLow ? LOW_SPACE_POLICY : DEFAULT_POLICY);
+      this.#markers.add({ lost: damage, torn: undefined });
+      this.tree.write(select(blocksOf(this.#path, segments)), this.#anchorAfter(group, segments));
     } catch (error) {
-      if (error instanceof DamagedTable) this.#acceptDamage(error);
+      if (kindOf(error) !== 'full') throw error;
+      if (!(error instanceof StoreError)) this.#space.refused(this.#bytesOf(group));
+      return false;
+    }
+    if (damage !== undefined) this.#setDamage(damage);
+    for (const part of this.#unapplied.splice(0, group.filter(({ isSealed }) => isSealed).length)) {
+      const file = segmentPath(this.#path, part.segment);
+      if (part.isDamaged || damaged.includes(part)) keepAsDamaged(file);
+      else rmSync(file, { force: true });
+    }
+    return true;
+  }
+
+  #anchorAfter(group: readonly LogPart[], segments: readonly CheckedSegment[]): LogAnchor {
+    const { segment, end, isSealed } = group.at(-1)!;
+    // A recovery skips the numbers of missing segments.
+    const following = this.#unapplied[group.length]?.segment.number ?? segment.number + 1;
+    const position = isSealed ? { segment: following, offset: 0 } : { segment: segment.number, offset: end };
+    const { record: before } = this.tree.version.applied!;
+    // The segments of schema 7 have no anchor.
+    if (before === undefined && position.segment < this.next.number) return position;
+    const numbered = segments.filter(({ segment }) => before !== undefined || segment.number >= this.next.number);
+    const record = numbered.findLast(({ records }) => records)?.records?.[1] ?? before ?? this.nextRecord;
+    return { ...position, record: record >>> 0 };
+  }
+
+  /** Verifies what is not applied of these parts. @returns what is readable, and any damage that is new. */
+  #check(parts: readonly LogPart[]): { segments: CheckedSegment[]; damaged: LogPart[]; damage: string | undefined } {
+    const segments: CheckedSegment[] = [];
+    const damaged: LogPart[] = [];
+    for (const part of parts.filter(each => this.#bytesOf([each]) > 0)) {
+      try {
+        const checked = checkSegment(this.#path, part.segment, this.#appliedIn(part.segment), part.end);
+        segments.push(checked);
+        if (checked.end !== part.end || (checked.badAt !== undefined && !part.isDamaged)) damaged.push(part);
+      } catch (error) {
+        if (!isUnreadable(error)) throw error;
+        damaged.push(part);
+      }
+    }
+    const last = damaged.at(-1);
+    return { segments, damaged, damage: last && `wal-${last.segment.number} is damaged before ${last.end}` };
+  }
+
+  #appliedIn({ number }: Segment): number {
+    const { segment, offset } = this.tree.version.applied!;
+    return number === segment ? offset : 0;
+  }
+
+  #bytesOf(parts: readonly LogPart[]): number {
+    return parts.reduce((sum, { segment, end }) => sum + end - this.#appliedIn(segment), 0);
+  }
+
+  /** What is readable of these parts. @param withValues as for `Memtable`. */
+  #memtableOf(parts: readonly LogPart[], withValues: readonly KeyRange[] | 'all' = []): Memtable {
+    const { segments, damage } = this.#check(parts);
+    // Compactions may skip what is unreadable, since its checkpoint will report it.
+    if (damage !== undefined && withValues.length > 0) throw new StoreError('corrupt', damage);
+    return new Memtable(blocksOf(this.#path, segments), withValues);
+  }
+
+  // Space
+
+  /** Merges must then go before writes. */
+  get isNearlyFull(): boolean {
+    return this.#space.freeBytes < NEARLY_FULL_BYTES;
+  }
+
+  measure(): SpaceReport {
+    const { runs } = this.tree.version;
+    return this.#space.measure({
+      bytes: bytesOf(runs) + this.#bytesOf(this.#unapplied),
+      tableBytes: this.tree.tableBytes,
+      largestEntryBytes: tablesOf(runs).reduce((most, table) => Math.max(most, table.largestBlockBytes), 0),
+    });
+  }
+
+  keepReserve(): void {
+    this.#space.keepReserve(this.measure().reserveBytes);
+  }
+
+  /** Does the merges that are due, in steps. Damage ends them. @param isUrgent whether writes lack space. */
+  *compact(isUrgent = false): Generator<void> {
+    assert(!this.#isCompacting, 'Cannot begin a compaction: another one is in progress');
+    if (this.#isFrozen) return;
+    const { damage } = this;
+    this.#isCompacting = true;
+    try {
+      for (const _ of this.#compactionSteps(isUrgent)) {
+        yield;
+        if (this.damage !== damage) return;
+      }
+    } catch (error) {
+      if (!this.#acceptDamage(error)) throw error;
+    } finally {
+      this.#isCompacting = false;
+      this.#space.promisedBytes = 0;
+    }
+  }
+
+  *#compactionSteps(isUrgent: boolean): Generator<void> {
+    if (isUrgent) yield* this.#forceCheckpoint();
+    yield* compact(this.tree, this.#policy(isUrgent));
+  }
+
+  #policy(isUrgent: boolean): CompactionPolicy {
+    const { availableBytes, reserveBytes, marginBytes } = this.measure();
+    const isLow = availableBytes < Math.max(NEARLY_FULL_BYTES, bytesOf(this.tree.version.runs) / 2);
+    return {
+      ...DEFAULT_POLICY,
+      ...(isUrgent ? URGENT_POLICY : isLow && LOW_SPACE_POLICY),
+      // A merge must not make the node refuse writes.
+      maxMergeBytes: Math.max((availableBytes - reserveBytes - marginBytes) / 2, reserveBytes / 4),
+      makeFree: bytes => this.#space.makeFree(TABLE_OVERHEAD * bytes),
+    };
+  }
+
+  /** If a checkpoint does not fit, frees what the WAL overrides in the tables, and then in the WAL itself. */
+  *#forceCheckpoint(): Generator<void> {
+    if (this.checkpoint()) return;
+    yield* sweep(this.tree, { ...this.#policy(true), later: this.#memtableOf(this.#unapplied) });
+    while (!this.checkpoint()) {
+      const later = this.#memtableOf(this.#unapplied.slice(1));
+      if (!this.#tryApply(this.#unapplied.slice(0, 1), blocks => this.#survivors(blocks, later))) return;
+      yield;
+    }
+  }
+
+  *#survivors(blocks: Iterable<FilledBlock>, later: Memtable): Generator<FilledBlock> {
+    for (const block of blocks) {
+      const kept = later.filter(block);
+      const bytes = sortedChanges(kept, rangesIn(kept)).reduce((sum, entry) => sum + entry.byteLength, 0);
+      if (!this.#space.makeFree(TABLE_OVERHEAD * bytes)) throw new StoreError('full', 'no space for a checkpoint');
+      yield kept;
+    }
+  }
+
+  // Damage
+
+  /** Lets later reads salvage a damaged table. @returns false for any other error. */
+  #acceptDamage(error: unknown): boolean {
+    if (!(error instanceof DamagedTable)) return false;
+    const { table, message } = error;
+    // A stale table is being replaced already, and one that only a snapshot has is no longer needed.
+    if (this.tree.version.runs.some(run => !run.isStale && run.tables.includes(table))) {
+      this.#space.makeFree(0);
+      this.#markers.addLosses([message]);
+      this.#setDamage(message);
+    }
+    table.damage = message;
+    return true;
+  }
+
+  #setDamage(damage: string): void {
+    this.damage = damage;
+    this.tree.setStale(true);
+  }
+
+  /** As `Disk.endRewrite`. @param damage what the node has seen. */
+  endRewrite(damage: string | undefined, ranges: readonly KeyRange[]): void {
+    if (!this.checkpoint()) throw new StoreError('full', 'there is no space for a checkpoint');
+    if (this.damage !== damage) throw new StoreError('corrupt', `more damage was found: ${this.damage}`);
+    for (let isDropped = false; !isDropped; ) {
+      try {
+        Array.from(dropStale(this.tree, ranges, this.#policy(true)));
+        isDropped = true;
+      } catch (error) {
+        if (!this.#acceptDamage(error) || this.damage !== damage) throw error;
+      }
+    }
+    this.#markers.acknowledge({ lost: damage, torn: undefined });
+    this.tree.setStale(false);
+    this.damage = undefined;
+  }
+
+  // Reads
+
+  /** Includes all parts so far. @param ranges the keys that will be read; by default all. */
+  snapshot(ranges?: readonly KeyRange[]): Snapshot {
+    const later = this.checkpoint() ? undefined : this.#memtableOf(this.#unapplied, ranges ?? 'all');
+    if (this.damage !== undefined) throw new StoreError('corrupt', this.damage);
+    const { entries, close } = this.tree.snapshot();
+    return {
+      entries: (from, to) => this.#watched(later?.over(entries(from, to), from, to) ?? entries(from, to)),
+      close,
+    };
+  }
+
+  *#watched(entries: Generator<BlockReader>): Generator<BlockReader> {
+    try {
+      yield* entries;
+    } catch (error) {
+      this.#acceptDamage(error);
       throw error;
     }
   }
 
-  /** Lets later merges salvage the table. The node has the data in memory, so only the next process must react. */
-  #acceptDamage({ table, message }: DamagedTable): void {
-    this.#markers.addLosses([message]);
-    table.damage = message;
-  }
-
-  /** Includes all parts so far. */
-  snapshot(): Snapshot {
-    this.checkpoint();
-    return this.tree.snapshot();
-  }
-
   /** Copies a snapshot, including its damaged entries. */
   async backup(to: string, ranges?: readonly KeyRange[], signal?: AbortSignal): Promise<void> {
-    const { lost } = this.#markers.unacknowledged;
-    if (lost !== undefined && lost !== this.found.lost) throw new StoreError('corrupt', lost);
-    const snapshot = this.snapshot();
+    const snapshot = this.snapshot(ranges);
     try {
       await writeBackup(to, snapshot, ranges, signal);
     } finally {
@@ -209,7 +388,8 @@ export class LoggedStore {
 
   /** Fills a new directory with hard links to the tables and the manifest, which include all parts so far. */
   linkSnapshot(to: string): void {
-    this.checkpoint();
+    if (!this.checkpoint()) throw new StoreError('full', 'there is no space for a checkpoint');
+    if (this.damage !== undefined) throw new StoreError('corrupt', this.damage);
     mkdirSync(to);
     const tables = tablesOf(this.tree.version.runs).map(({ path }) => basename(path));
     for (const name of [...tables, MANIFEST_FILE]) linkSync(join(this.#path, name), join(to, name));
@@ -218,35 +398,4 @@ export class LoggedStore {
   close(): void {
     this.#lock.close();
   }
-}
-
-/**
- * Looks for damage in the unapplied segments. A missing segment, or damage before an intact record, is `lost`. Damage
- * at the very end is `torn`: that flush was most likely not acknowledged. `DamageMarkers` compares these texts.
- *
- * @param first the number that the first one must have; undefined if the store has never had a WAL.
- */
-function findingsInLog(segments: readonly CheckedSegment[], first: number | undefined): Findings {
-  const lost: string[] = [];
-  let torn: string | undefined;
-  let expected = first ?? 1;
-  let nextRecord = 0;
-  for (const { segment, badAt, hasLaterRecords, records } of segments) {
-    const name = `wal-${segment.number}`;
-    if (segment.number !== expected) lost.push(`wal-${expected} is missing`);
-    expected = segment.number + 1;
-    if (torn !== undefined && records !== undefined) {
-      lost.push(`${torn}, and more was written after it`);
-      torn = undefined;
-    }
-    // Each process counts its records from 0, and begins with a new segment.
-    const [firstRecord, afterLast] = records ?? [nextRecord, nextRecord];
-    if (nextRecord > 0 && firstRecord !== nextRecord && firstRecord !== 0)
-      lost.push(`the end of the one before ${name} is missing`);
-    nextRecord = afterLast;
-    if (hasLaterRecords) lost.push(`${name} is damaged at ${badAt}, and more was written after it`);
-    else if (badAt !== undefined) torn = `${name} is truncated at ${badAt}`;
-  }
-  if (first !== undefined && segments.length === 0) lost.push(`wal-${expected} is missing`);
-  return { lost: lost.length === 0 ? undefined : lost.join('; '), torn: lost.length === 0 ? torn : undefined };
 }

@@ -1,13 +1,12 @@
 import { mkdir, readFile, rm, writeFile } from 'node:fs/promises';
-import { dirname, join } from 'node:path';
+import { join } from 'node:path';
 import { setImmediate as nextIteration } from 'node:timers/promises';
 import { crc32 } from 'node:zlib';
 import type { ScratchFile, ScratchSpace } from '../../lib/ports/scratch-space.ts';
-import { diskSpaceOf } from './disk-space.ts';
+import type { SpaceAccount } from '../../lib/ports/space-account.ts';
 
-/** The files take at most this part of the space that would be free without them. */
+/** The files take at most this part of the space that would be spare without them. */
 const MAX_SHARE = 1 / 4;
-const MEASURE_MS = 1_000;
 /** After a failed write there is no space for this long. */
 const BACKOFF_MS = 60_000;
 /** The main thread checksums this many bytes at a time. */
@@ -17,8 +16,7 @@ const CHUNK_BYTES = 4 << 20;
 export class ScratchDirectory implements ScratchSpace {
   pendingBytes = 0;
   readonly #path: string;
-  readonly #timer: NodeJS.Timeout;
-  #limitBytes = 0;
+  readonly #space: Pick<SpaceAccount, 'spareBytes'>;
   #usedBytes = 0;
   #failedUntilMs = 0;
   #lastNumber = 0;
@@ -28,20 +26,16 @@ export class ScratchDirectory implements ScratchSpace {
   #deletions: Promise<unknown>;
 
   /** Deletes the files of an earlier process. The caller must hold the lock of the parent directory. */
-  constructor(path: string) {
+  constructor(path: string, space: Pick<SpaceAccount, 'spareBytes'>) {
     this.#path = path;
+    this.#space = space;
     this.#deletions = rm(path, { recursive: true, force: true }).catch(() => {});
-    this.#transfers = this.#deletions.then(() => this.#measure());
-    this.#timer = setInterval(() => this.#measure(), MEASURE_MS).unref();
+    this.#transfers = this.#deletions;
   }
 
   get freeBytes(): number {
-    return (performance.now() < this.#failedUntilMs ? 0 : this.#limitBytes) - this.#usedBytes;
-  }
-
-  async #measure(): Promise<void> {
-    const space = await diskSpaceOf(dirname(this.#path)).catch(() => undefined);
-    this.#limitBytes = MAX_SHARE * ((space?.freeBytes ?? 0) + this.#usedBytes);
+    const limitBytes = Math.max(0, MAX_SHARE * (this.#space.spareBytes + this.#usedBytes));
+    return (performance.now() < this.#failedUntilMs ? 0 : limitBytes) - this.#usedBytes;
   }
 
   write(parts: readonly Uint8Array[]): ScratchFile {
@@ -95,7 +89,6 @@ export class ScratchDirectory implements ScratchSpace {
   /** Leaves the files to the next process, because deleting gigabytes would delay the exit. No read calls back. */
   async close(): Promise<void> {
     this.#isClosed = true;
-    clearInterval(this.#timer);
     await Promise.all([this.#transfers, this.#deletions]);
   }
 }

@@ -1,13 +1,25 @@
-import { readFileSync, rmSync, statSync } from 'node:fs';
-import { join } from 'node:path';
-import { beforeEach, expect, it } from 'vitest';
+import { readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { basename, join } from 'node:path';
+import { beforeEach, describe, expect, it } from 'vitest';
+import { isLevelDb } from '../../../src/io/disk/leveldb/migration.ts';
 import { LoggedStore } from '../../../src/io/disk/logged-store.ts';
 import { LsmTree } from '../../../src/io/disk/lsm/lsm-tree.ts';
+import { MANIFEST_FILES } from '../../../src/io/disk/lsm/manifest.ts';
 import { randomBelow } from '../../../src/lib/random.ts';
 import { SeededRandom } from '../../../src/lib/seeded-random.ts';
 import { temporaryDir } from '../../cli/server-process.ts';
 import { SLOW } from '../../support/long.ts';
-import { blockOf, type Change, type Contents, changeFile, contentsOf, filesOf, flipBit } from './stores.ts';
+import {
+  blockOf,
+  bytes,
+  type Change,
+  type Contents,
+  changeFile,
+  contentsOf,
+  drain,
+  filesOf,
+  flipBit,
+} from './stores.ts';
 
 const KEYS = Array.from({ length: 2_500 }, (_, i) => `key ${String(i).padStart(4, '0')}`);
 const OLD = KEYS.map((key): Change => [key, `old ${key}`]);
@@ -15,11 +27,13 @@ const NEW = KEYS.map((key, i): Change => [key, i % 2 ? `new ${key}`.padEnd(i ===
 
 let path: string;
 let whole: Contents;
+let firstManifest: Buffer;
 let tables: readonly [string, string];
 
 beforeEach(() => {
   path = temporaryDir();
   const store = LoggedStore.open(path);
+  firstManifest = readFileSync(join(path, 'MANIFEST'));
   store.tree.write([OLD, NEW].map(blockOf), store.tree.version.applied);
   whole = contentsOf(store);
   store.close();
@@ -70,16 +84,32 @@ it.each([
 });
 
 it.each([
-  ['a table is missing', () => rmSync(tables[0])],
   ['the manifest is missing', () => rmSync(join(path, 'MANIFEST'))],
   ['the manifest is damaged', () => flipBit(join(path, 'MANIFEST'), 40)],
+  ['the manifest is an older one', () => writeFileSync(join(path, 'MANIFEST'), firstManifest)],
+  ['its copy is damaged', () => flipBit(join(path, 'MANIFEST.copy'), 40)],
   ['CURRENT is missing', () => rmSync(join(path, 'CURRENT'))],
   ['CURRENT is damaged', () => flipBit(join(path, 'CURRENT'), 9)],
-])('A store is refused, unchanged and unlocked if %s', (_, damage) => {
+])('A store loses nothing, and is repaired, if %s', (_, damage) => {
   damage();
-  const before = filesOf(path, 'table');
-  for (let i = 0; i < 2; i++) expect(lostAtOpen).toThrow(expect.objectContaining({ kind: 'corrupt' }));
-  expect(filesOf(path, 'table')).toEqual(before);
+  expect([lostAtOpen(), contentsOf(LsmTree.open(path)), isLevelDb(path)]).toEqual([undefined, whole, false]);
+  expect(readFileSync(join(path, 'MANIFEST'))).toEqual(readFileSync(join(path, 'MANIFEST.copy')));
+});
+
+it('A missing table is named, and the others are readable', () => {
+  rmSync(tables[0]);
+  expect([lostAtOpen(), contentsOf(LsmTree.open(path))]).toEqual([`${basename(tables[0])} is missing`, whole]);
+});
+
+it('Without any manifest a store reports the loss, and has what its tables have', () => {
+  for (const name of MANIFEST_FILES) flipBit(join(path, name), 40);
+  expect([lostAtOpen(), contentsOf(LsmTree.open(path))]).toEqual([expect.stringContaining('manifest'), whole]);
+});
+
+it('If both manifests are older ones, the loss is reported and no table is deleted', () => {
+  lostAtOpen();
+  for (const name of MANIFEST_FILES) writeFileSync(join(path, name), firstManifest);
+  expect([lostAtOpen(), filesOf(path, 'damaged').length]).toEqual([expect.stringContaining('is missing'), 2]);
 });
 
 it('Damage is reported until it is acknowledged, and new damage again', () => {
@@ -90,21 +120,37 @@ it('Damage is reported until it is acknowledged, and new damage again', () => {
   expect(lostAtOpen()).toContain('in 2 of its blocks');
 });
 
-it(
-  'Damage in an open store fails scans and backups, and the next process learns of it after a merge',
-  SLOW,
-  async () => {
+describe.each([
+  ['has a wrong bit', () => damageValue('key 0001')],
+  ['is missing', () => rmSync(tables[1])],
+])('A table of an open store that %s', (_, damage) => {
+  function damagedStore(): LoggedStore {
     const store = LoggedStore.open(path);
-    const garbage = [blockOf([['x', 'x'.repeat(5 << 20)]]), blockOf([['x', undefined]])];
-    store.tree.write(garbage, store.tree.version.applied);
-    damageValue('key 0001');
+    damage();
+    Array.from(store.compact(true));
+    expect(store.damage).toBe(`${basename(tables[1])} is damaged`);
+    return store;
+  }
+
+  it('fails scans and backups, and the next process learns of it after a compaction', async () => {
+    const store = damagedStore();
+    Array.from(store.compact(true));
     expect(() => contentsOf(store)).toThrow('is damaged');
-    expect(() => [...store.compact()]).toThrow('is damaged');
-    Array.from(store.compact());
-    expect(filesOf(path, 'damaged')).toEqual([`${tables[1]}.damaged`]);
-    expect(contentsOf(store)).toEqual(withDamaged('key 0001'));
     await expect(store.backup(join(path, 'backup'))).rejects.toThrow('is damaged');
     store.close();
     expect(lostAtOpen()).toContain('is damaged');
-  },
-);
+  });
+
+  it('is replaced by a rewrite, which keeps the other ranges', () => {
+    const store = damagedStore();
+    const [from, to] = ['key 0000', 'key 2000'];
+    const rewritten = whole.filter(([key]) => key < to);
+    store.tree.write([blockOf(rewritten)], store.tree.version.applied);
+    expect(() => store.endRewrite('other damage', [])).toThrow('more damage');
+    store.endRewrite(store.damage, [[bytes(from), bytes(to)]]);
+    expect(drain(store.snapshot(), from, to)).toEqual(rewritten);
+    expect(drain(store.snapshot(), to).map(([key]) => key)).toContain('key 2001');
+    store.close();
+    expect(lostAtOpen()).toBeUndefined();
+  });
+});

@@ -14,7 +14,7 @@ import { mayMount, SmallFileSystem } from '../../support/small-file-system.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
 import { until } from '../../support/until.ts';
 import { type DiskBench, describeDisk } from './conformance.ts';
-import { changeFile, filesOf, flipBit } from './stores.ts';
+import { changeFile, filesOf, flipBit, forgetLastFlush } from './stores.ts';
 
 describeDisk(
   'FileDisk',
@@ -40,6 +40,7 @@ describeDisk(
         const log = segmentPath(at(name), segmentsIn(at(name)).at(-1)!);
         const end = readFileSync(log).findLastIndex(byte => byte !== 0);
         truncateSync(log, end - 3);
+        forgetLastFlush(at(name));
       },
       pathOf: at,
       setSchemaVersion: async (name, version) =>

@@ -96,7 +96,7 @@ it('Merges keep pace with checkpoints that never let the event loop run', SLOW, 
   const compactor = new Compactor(store, error => expect.fail(String(error)));
   for (let i = 0; i < 40; i++) {
     compactor.keepPace();
-    store.tree.write([blockOf([['key', 'v'.repeat(1e6)]])]);
+    store.tree.write([blockOf([['key', 'v'.repeat(1e6)]])], store.tree.version.applied);
     compactor.wake();
     expect(bytesOf(store.tree.version.runs)).toBeLessThan(10e6);
   }

@@ -43,6 +43,12 @@ function checkAgainstModel(seed: number, rounds: number): void {
       return false;
     }
   };
+  const anyPolicy = (): CompactionPolicy => ({
+    ...SMALL,
+    maxGarbageShare: below(8) === 0 ? 0 : 1,
+    ...(below(6) === 0 && { maxMergeBytes: below(500_000), maxGarbageShare: 0, isUrgent: below(2) === 0 }),
+  });
+
   let tree = withSmallTables(LsmTree.create(temporaryDir()));
   const model = new Model();
   let steps = compact(tree, SMALL);
@@ -52,8 +58,7 @@ function checkAgainstModel(seed: number, rounds: number): void {
     while (!mayFail(() => tree.write(blocks.map(blockOf))));
     model.apply(blocks.flat());
     mayFail(() => {
-      for (let i = below(16); i > 0; i--)
-        if (steps.next().done) steps = compact(tree, { ...SMALL, maxGarbageShare: below(8) === 0 ? 0 : 1 });
+      for (let i = below(16); i > 0; i--) if (steps.next().done) steps = compact(tree, anyPolicy());
     });
     if (below(10) === 0) {
       expect(brief(drain(held[0])), `the snapshot before round ${round}`).toBe(brief(held[1]));
@@ -132,6 +137,19 @@ describe('Compaction', () => {
     Array.from(compact(tree, SMALL));
     expect(spaceOf(tree) / (remaining * VALUE.length)).toBeCloseTo(1, 1);
     expect(tree.version.deleted.all).toEqual([]);
+  });
+
+  it('sweeps with no more space than one table takes, if no merge fits', () => {
+    const tree = treeOf(
+      ...[0, 1, 2, 3].map(i => puts(200 * i, 200)),
+      puts(0, 400).map(([key]) => [key, undefined]),
+      puts(600, 100),
+    );
+    const before = spaceOf(tree);
+    for (const _ of compact(tree, { ...SMALL, fanIn: 8, maxMergeBytes: 0 }))
+      expect(spaceOf(tree)).toBeLessThan(before + 1);
+    expect(spaceOf(tree) / (400 * VALUE.length)).toBeCloseTo(1, 0);
+    expect(contentsOf(tree)).toHaveLength(400);
   });
 
   it('needs little space beside its inputs, and merges newer runs meanwhile', SLOW, () => {

@@ -8,14 +8,15 @@ import { DEADLINE_MS } from '../../support/until.ts';
 import { flipBit } from './stores.ts';
 
 const PARTS = [Buffer.from('one '), Buffer.from('file')];
+const space = { spareBytes: 0 };
 let path: string;
 let scratch: ScratchDirectory;
 
-beforeEach(async () => {
+beforeEach(() => {
+  space.spareBytes = 1_000;
   const parent = temporaryDirectory();
   path = join(parent, 'scratch');
-  scratch = new ScratchDirectory(path);
-  await vi.waitFor(() => expect(scratch.freeBytes).toBeGreaterThan(0), DEADLINE_MS);
+  scratch = new ScratchDirectory(path, space);
   return () => scratch.close().then(() => rmSync(parent, { recursive: true }));
 });
 
@@ -27,9 +28,16 @@ it('A scratch file can be read and deleted at once, and takes space until then',
   const { freeBytes } = scratch;
   scratch.write(PARTS).delete();
   const file = scratch.write(PARTS);
+  space.spareBytes -= 8;
   expect([freeBytes - scratch.freeBytes, scratch.pendingBytes]).toEqual([8, 16]);
   expect([await textOf(file), scratch.pendingBytes]).toEqual(['one file', 0]);
   await vi.waitFor(() => expect(readdirSync(path)).toEqual(['2']), DEADLINE_MS);
+});
+
+it('Scratch files must give way when the data needs their space', () => {
+  scratch.write(PARTS);
+  space.spareBytes = -100;
+  expect(scratch.freeBytes).toBe(-8);
 });
 
 it('A damaged scratch file has no content', async () => {
@@ -40,6 +48,8 @@ it('A damaged scratch file has no content', async () => {
 });
 
 it('After a failed write there is no scratch space', async () => {
+  await textOf(scratch.write([]));
+  rmSync(path, { recursive: true });
   writeFileSync(path, '');
   expect(await textOf(scratch.write(PARTS))).toBeUndefined();
   expect([scratch.freeBytes, scratch.pendingBytes]).toEqual([-8, 0]);
@@ -48,6 +58,6 @@ it('After a failed write there is no scratch space', async () => {
 it('The next process deletes the scratch files', async () => {
   await textOf(scratch.write(PARTS));
   await scratch.close();
-  await new ScratchDirectory(path).close();
+  await new ScratchDirectory(path, space).close();
   expect(existsSync(path)).toBe(false);
 });

@@ -1,9 +1,10 @@
-import fs, { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import fs, { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
 import { join } from 'node:path';
 import { vi } from 'vitest';
 import { BlockWriter, type FilledBlock } from '../../../src/io/disk/batch-block.ts';
 import type { LsmTree, Snapshot } from '../../../src/io/disk/lsm/lsm-tree.ts';
+import { WAL_END_FILE } from '../../../src/io/disk/wal/wal-end.ts';
 
 /** A put, a delete, or the deletion of a range. */
 export type Change = readonly [key: string, value: string | undefined | { readonly to: string }];
@@ -60,6 +61,11 @@ export function filesOf(path: string, kind: 'table' | 'damaged' | 'log' | 'ldb')
 export function changeFile(path: string, change: (bytes: Buffer) => Buffer | undefined): void {
   const bytes = readFileSync(path);
   writeFileSync(path, change(bytes) ?? bytes);
+}
+
+/** Makes the WAL's last flush one that the power failure has interrupted, and so was never acknowledged. */
+export function forgetLastFlush(store: string): void {
+  rmSync(join(store, WAL_END_FILE));
 }
 
 export function flipBit(path: string, at: number, bit = 0): void {

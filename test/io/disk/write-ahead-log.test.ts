@@ -4,6 +4,8 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { BlockWriter } from '../../../src/io/disk/batch-block.ts';
 import { BatchWriter } from '../../../src/io/disk/batch-writer.ts';
 import { FileDisk } from '../../../src/io/disk/file-disk.ts';
+import { LoggedStore } from '../../../src/io/disk/logged-store.ts';
+import { LsmTree } from '../../../src/io/disk/lsm/lsm-tree.ts';
 import { blocksOf, checkSegment } from '../../../src/io/disk/wal/wal-reader.ts';
 import {
   makeSegment,
@@ -20,9 +22,11 @@ import { SeededRandom } from '../../../src/lib/seeded-random.ts';
 import { SLOW } from '../../support/long.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
 import { type Found, scanAll } from './batches.ts';
-import { changeFile, flipBit } from './stores.ts';
+import { blockOf, changeFile, flipBit, forgetLastFlush } from './stores.ts';
 
 const BATCHES = 20;
+/** Of a record with a key of one byte and a value of 1 MiB. */
+const RECORD_BYTES = RECORD_HEADER_BYTES + 14 + (1 << 20);
 const VALUE = 'v'.repeat(700);
 
 /** The batches of a segment up to the offset `to`. */
@@ -97,6 +101,7 @@ describe('The write-ahead log', () => {
     for (const cut of cuts) {
       const torn = join(directory, `torn at ${cut}`);
       cpSync(path, torn, { recursive: true });
+      forgetLastFlush(torn);
       // Half of the time the file keeps its length, with a zeroed tail.
       if (cut % 2 === 0) truncateSync(logFile(torn), cut);
       else changeFile(logFile(torn), bytes => bytes.fill(0, cut));
@@ -130,6 +135,48 @@ describe('The write-ahead log', () => {
     const disk = await open();
     expect(disk.lost).toMatch(/^wal-\d+ is missing$/);
     await closed(disk);
+  });
+
+  const damages: Record<string, (segments: readonly string[], older: Buffer) => void> = {
+    'its oldest segment is empty': ([first]) => truncateSync(first!),
+    'its oldest segment is cut between two records': ([first]) => truncateSync(first!, RECORD_BYTES),
+    'its last segment is empty': ([, last]) => truncateSync(last!),
+    'its last segment is missing': ([, last]) => rmSync(last!),
+    'its last segment is an older copy': ([, last], older) => writeFileSync(last!, older),
+    'its last flush has a wrong bit': ([, last]) => flipBit(last!, RECORD_BYTES + 100),
+  };
+  it.each(Object.keys(damages))('reports data loss when %s', async name => {
+    const disk = await open();
+    let older = Buffer.alloc(0);
+    for (let i = 0; i < 6; i++) {
+      older = readFileSync(logFile());
+      disk.put(Buffer.from(`${i}`), Buffer.alloc(1 << 20, 'v'));
+      await flushed(disk);
+    }
+    await closed(disk);
+    const files = segmentsIn(path).map(segment => segmentPath(path, segment));
+    expect(files).toHaveLength(2);
+    damages[name]!(files, older);
+    const store = LoggedStore.open(path);
+    store.close();
+    expect(store.found.lost).toMatch(/wal-\d/);
+  });
+
+  it.each([
+    ['is whole', false],
+    ['has lost its oldest segment', true],
+  ])('of schema 7, which has no anchor and no recorded end, %s', (_, isLost) => {
+    const store = LoggedStore.open(path);
+    store.tree.write([], { segment: store.next.number, offset: 0 });
+    store.close();
+    const log = new WalWriter(path, store.next, 40);
+    if (!isLost) log.append(blockOf([['a', '1']]));
+    log.next();
+    log.append(blockOf([['b', '2']]));
+    log.close();
+    const again = LoggedStore.open(path);
+    again.close();
+    expect([again.found.lost !== undefined, again.tree.version.applied!.record]).toEqual([isLost, isLost ? 41 : 42]);
   });
 
   it('is deleted after a checkpoint', SLOW, async () => {
@@ -191,6 +238,7 @@ describe('The write-ahead log', () => {
 
   it('is torn when the power fails before a large value has its header', SLOW, async () => {
     const [begins] = await write();
+    forgetLastFlush(path);
     changeFile(logFile(), bytes => bytes.fill(0, begins - 4, begins - 4 + RECORD_HEADER_BYTES));
     expect(await found()).toMatchObject({ torn: true, lost: false, entries: upTo(BATCHES - 1) });
   });
@@ -230,40 +278,39 @@ describe('The write-ahead log', () => {
     await flushed(disk);
     await closed(disk);
     flipBit(logFile(), 3);
+    forgetLastFlush(path);
     expect(await found()).toMatchObject({ torn: true, lost: false, entries: {} });
   });
 
   it.each([
     ['in a segment', [[-1, 0], [1]]],
     ['between two', [[-2, -1], [0]]],
-  ])(
-    'wraps around to 0 after the 4,294,967,296th flush of a process, %s, and nothing is missing',
-    async (_, segments) => {
-      await closed(await open());
-      const { number } = segmentsIn(path).at(-1)!;
-      rmSync(logFile());
-      for (const [i, flushes] of segments.entries()) {
-        const segment = makeSegment(number + i);
-        const records = flushes.map(flush => {
-          const batch = new BlockWriter();
-          batch.add('put', Buffer.from(`flush ${flush}`), Buffer.from('1'));
-          const { block, length } = batch.take();
-          const header = Buffer.alloc(RECORD_HEADER_BYTES);
-          writeHeader(header, segment, 2 ** 32 + flush, { block, length });
-          return Buffer.concat([header, block.subarray(0, length)]);
-        });
-        writeFileSync(segmentPath(path, segment), Buffer.concat(records));
-      }
-      const { torn, lost, entries } = await found();
-      expect({ torn, lost }).toEqual({ torn: false, lost: false });
-      expect(Object.keys(entries!).toSorted()).toEqual(
-        segments
-          .flat()
-          .map(flush => `flush ${flush}`)
-          .toSorted(),
-      );
-    },
-  );
+  ])('wraps around to 0 after the 4,294,967,296th flush, %s, and nothing is missing', async (_, segments) => {
+    await closed(await open());
+    const { number } = segmentsIn(path).at(-1)!;
+    rmSync(logFile());
+    LsmTree.open(path).write([], { segment: number, offset: 0, record: 2 ** 32 + segments[0]![0]! });
+    for (const [i, flushes] of segments.entries()) {
+      const segment = makeSegment(number + i);
+      const records = flushes.map(flush => {
+        const batch = new BlockWriter();
+        batch.add('put', Buffer.from(`flush ${flush}`), Buffer.from('1'));
+        const { block, length } = batch.take();
+        const header = Buffer.alloc(RECORD_HEADER_BYTES);
+        writeHeader(header, segment, 2 ** 32 + flush, { block, length });
+        return Buffer.concat([header, block.subarray(0, length)]);
+      });
+      writeFileSync(segmentPath(path, segment), Buffer.concat(records));
+    }
+    const { torn, lost, entries } = await found();
+    expect({ torn, lost }).toEqual({ torn: false, lost: false });
+    expect(Object.keys(entries!).toSorted()).toEqual(
+      segments
+        .flat()
+        .map(flush => `flush ${flush}`)
+        .toSorted(),
+    );
+  });
 
   it('accepts small writes during the checkpoint of a large value', SLOW, async () => {
     const disk = await open();
@@ -291,19 +338,38 @@ describe('The write-ahead log', () => {
     expect(reported[0]).not.toBe(reported[1]);
   });
 
-  it('is not deleted if it was corrupted before its checkpoint: the disk fails, and the next open reports it', async () => {
-    const disk = await open();
-    for (const key of ['a', 'b', 'c']) {
-      disk.put(Buffer.from(key), Buffer.from(VALUE));
-      await flushed(disk);
+  describe.each([
+    ['has a wrong bit', () => flipBit(logFile(), 30)],
+    ['is missing', () => rmSync(logFile())],
+  ])('that %s before its checkpoint', (_, damage) => {
+    async function damagedDisk(): Promise<FileDisk> {
+      const disk = await open();
+      for (const key of ['a', 'b', 'c']) {
+        disk.put(Buffer.from(key), Buffer.from(VALUE));
+        await flushed(disk);
+      }
+      damage();
+      expect([(await scanAll(disk)).failure, disk.failure]).toEqual(['corrupt', undefined]);
+      expect(disk.damage).toMatch(/^wal-\d+ is damaged/);
+      return disk;
     }
-    flipBit(logFile(), 30);
-    const scanned = await scanAll(disk);
-    expect([scanned.failure, disk.failure]).toEqual(['io', expect.objectContaining({ kind: 'io' })]);
-    // A flush requested during the retry is called back, too.
-    const again = new Promise(resolve => disk.retry(resolve));
-    expect(await Promise.all([again, flushed(disk)])).toMatchObject([{ kind: 'io' }, { kind: 'io' }]);
-    await closed(disk);
-    expect(await found()).toMatchObject({ lost: true });
+
+    it('is reported by the next open', async () => {
+      await closed(await damagedDisk());
+      expect(await found()).toMatchObject({ lost: true });
+    });
+
+    it('is repaired by a rewrite', async () => {
+      const disk = await damagedDisk();
+      // The first flush may still go into the damaged segment.
+      for (let round = 0; round < 2 && disk.damage !== undefined; round++) {
+        for (const key of ['a', 'b']) disk.put(Buffer.from(key), Buffer.from('again'));
+        await flushed(disk);
+        await new Promise(resolve => disk.endRewrite([[Buffer.from('a'), Buffer.from('z')]], resolve));
+      }
+      expect(disk.damage).toBeUndefined();
+      await closed(disk);
+      expect(await found()).toEqual({ lost: false, torn: false, damaged: 0, entries: { a: 'again', b: 'again' } });
+    });
   });
 });

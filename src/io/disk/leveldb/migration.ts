@@ -39,7 +39,6 @@ export function openOrMigrate(directory: string, markers: DamageMarkers, onProgr
     tree = LsmTree.open(directory, onProgress);
     markers.addLosses(tree.damage);
   }
-  tree.deleteOrphans();
   const isDamaged = markers.unacknowledged.lost !== undefined;
   for (const file of levelFilesIn(directory))
     if (isDamaged) renameSync(file, `${file}.damaged`);

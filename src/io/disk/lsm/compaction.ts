@@ -2,22 +2,27 @@
  * Tiered compaction. Runs are merged for two reasons: to bound their number, which a scan pays for, and to reclaim the
  * space of overwritten and deleted entries. The tree may be written between two steps, which only appends runs.
  */
+import { assert } from '../../../lib/assert.ts';
 import { NO_BYTES } from '../../../lib/own-bytes.ts';
+import { bisect } from './bisect.ts';
 import { DeletedRanges } from './deleted-ranges.ts';
 import type { LsmTree } from './lsm-tree.ts';
-import { bytesOf, type Run, type Version } from './manifest.ts';
+import { bytesOf, type Run, tablesOf, type Version } from './manifest.ts';
 import { MergingCursor } from './merging-cursor.ts';
 import { RunCursor } from './run-cursor.ts';
 import type { SSTable } from './sstable.ts';
+import { type SweepOptions, sweep } from './sweep.ts';
 
-export interface CompactionPolicy {
+export interface CompactionPolicy extends SweepOptions {
   /** This many adjacent runs of one tier are merged. So an entry is rewritten each time the data grows by this factor. */
   readonly fanIn: number;
   /** All runs are merged once garbage exceeds both this share of their bytes, and `minGarbageBytes`. */
   readonly maxGarbageShare: number;
   readonly minGarbageBytes: number;
-  /** How much one step merges. */
-  readonly stepBytes: number;
+  /** The free space that a merge may take until it ends. Garbage that no merge can reclaim within that is swept. */
+  readonly maxMergeBytes: number;
+  /** Whether writes wait for space. Then garbage is always swept, which copies no more than it must. */
+  readonly isUrgent: boolean;
 }
 
 export const DEFAULT_POLICY: CompactionPolicy = {
@@ -25,6 +30,9 @@ export const DEFAULT_POLICY: CompactionPolicy = {
   maxGarbageShare: 0.4,
   minGarbageBytes: 4 << 20,
   stepBytes: 1 << 20,
+  maxMergeBytes: Number.POSITIVE_INFINITY,
+  isUrgent: false,
+  makeFree: () => true,
 };
 
 /** All runs are also merged beyond these limits. Only interrupted merges reach the first. */
@@ -32,6 +40,8 @@ const MAX_RUNS = 160;
 const MAX_DELETED_RANGES = 10_000;
 /** The estimate of the garbage has a standard error of about 6 % of the store. */
 const SAMPLES = 64;
+/** Up to this many blocks, an urgent compaction looks for garbage even if no sample has any. */
+const MAX_SEARCHED_BLOCKS = 16_384;
 
 type Steps<Result = void> = Generator<void, Result>;
 
@@ -41,9 +51,19 @@ export function* compact(tree: LsmTree, policy: CompactionPolicy): Steps {
   const bytes = bytesOf(version.runs);
   const maxShare = Math.max(policy.maxGarbageShare, policy.minGarbageBytes / Math.max(bytes, 1));
   const isFragmented = version.runs.length > MAX_RUNS || version.deleted.all.length > MAX_DELETED_RANGES;
-  if (isFragmented || (maxShare < 1 && (yield* garbageShare(version)) > maxShare))
-    yield* merge(tree, policy, 0, tree.version.runs.length);
-  else yield* mergeFullTier(tree, policy, 0);
+  const isSearched = policy.isUrgent && blockCountOf(version.runs) <= MAX_SEARCHED_BLOCKS;
+  const hasGarbage = isSearched || (maxShare < 1 && (yield* garbageShare(version)) > maxShare);
+  const mayMergeAll =
+    !policy.isUrgent && !version.runs[0]?.isStale && spaceToMerge(tree, tree.version.runs) <= policy.maxMergeBytes;
+  if (hasGarbage && !mayMergeAll) yield* sweep(tree, policy);
+
+  const first = tree.version.runs.findLastIndex(run => run.isStale) + 1;
+  if (isFragmented || (hasGarbage && mayMergeAll)) yield* mergeWhatFits(tree, policy, first, tree.version.runs.length);
+  else yield* mergeFullTier(tree, policy, first);
+}
+
+function blockCountOf(runs: readonly Run[]): number {
+  return tablesOf(runs).reduce((sum, { blockCount }) => sum + blockCount, 0);
 }
 
 /** Merges the oldest tier that is full, among the runs from index `first` on. */
@@ -51,13 +71,32 @@ function* mergeFullTier(tree: LsmTree, policy: CompactionPolicy, first: number):
   const { runs } = tree.version;
   for (let end = first; first < runs.length; first = end) {
     while (runs[end]?.tier === runs[first]!.tier) end++;
-    if (end - first >= policy.fanIn) return yield* merge(tree, policy, first, end - first);
+    if (end - first >= policy.fanIn) return yield* mergeWhatFits(tree, policy, first, end);
   }
+}
+
+/** Merges as many of the runs [`first`, `end`) as there is space for, from new to old. */
+function* mergeWhatFits(tree: LsmTree, policy: CompactionPolicy, first: number, end: number): Steps {
+  const neededFrom = (index: number): number => spaceToMerge(tree, tree.version.runs.slice(index, end));
+  const from = first + bisect(end - first, i => neededFrom(first + i) <= policy.maxMergeBytes);
+  if ((from === first || end - from > 1) && policy.makeFree(neededFrom(from)))
+    yield* merge(tree, policy, from, end - from);
+}
+
+/** An input table is freed only when its last key is merged, so each run may have one that is nearly copied. */
+function spaceToMerge(tree: LsmTree, runs: readonly Run[]): number {
+  const largest = runs.map(run => run.tables.reduce((most, { bytes }) => Math.max(most, bytes), 0));
+  const output = tree.tableBytes + largest.reduce((a, b) => Math.max(a, b), 0);
+  return Math.min(
+    bytesOf(runs),
+    largest.reduce((a, b) => a + b, output),
+  );
 }
 
 /** Each table of the output is committed at once, and its keys are cut off the inputs, which frees their space. */
 function* merge(tree: LsmTree, policy: CompactionPolicy, first: number, count: number): Steps {
   let inputs: readonly Run[] = tree.version.runs.slice(first, first + count);
+  assert(!inputs.some(run => run.isStale), 'Cannot merge runs: one of them is stale');
   const tier = (inputs[0]?.tier ?? 0) + 1;
   let tables: readonly SSTable[] = [];
   while (inputs.length > 0) {

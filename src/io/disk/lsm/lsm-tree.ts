@@ -1,14 +1,17 @@
-import { readdirSync, renameSync, rmSync } from 'node:fs';
+import { readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
+import { assert } from '../../../lib/assert.ts';
 import type { ReadProgress } from '../../../lib/ports/disk.ts';
 import type { BlockReader, FilledBlock } from '../batch-block.ts';
-import { replaceDurably, syncDirectory } from '../blocking-files.ts';
+import { keepAsDamaged, replaceDurably, syncDirectory } from '../blocking-files.ts';
 import { DeletedRanges } from './deleted-ranges.ts';
 import {
   bytesOf,
   encodeManifest,
-  type LogPosition,
-  MANIFEST_FILE,
+  guessManifest,
+  type LogAnchor,
+  MANIFEST_FILES,
+  type Manifest,
   type Run,
   readManifest,
   tablesOf,
@@ -41,27 +44,37 @@ export class LsmTree {
   minTableBytes = MIN_TABLE_BYTES;
   #version: Version;
   #nextTable: number;
+  #sequence: number;
   /** Finished tables whose files exist. */
   readonly #tables: Set<SSTable>;
   readonly #snapshots = new Map<Snapshot, Version>();
   /** Versions whose commit has failed so late that they may be durable. */
   #uncertain: Version[] = [];
 
-  private constructor(directory: string, version: Version, nextTable: number) {
+  private constructor(directory: string, { version, nextTable, sequence }: Manifest) {
     this.directory = directory;
     this.#version = version;
     this.#nextTable = nextTable;
+    this.#sequence = sequence;
     this.#tables = new Set(tablesOf(version.runs));
   }
 
   /** An empty tree, which has no files until its first change. */
   static create(directory: string): LsmTree {
-    return new LsmTree(directory, { runs: [], deleted: new DeletedRanges(), applied: undefined }, 1);
+    const version = { runs: [], deleted: new DeletedRanges(), applied: undefined };
+    return new LsmTree(directory, { version, nextTable: 1, sequence: 0 });
+  }
+
+  /** Replaces a manifest that is lost by `guessManifest`. */
+  static salvage(directory: string): void {
+    const tree = new LsmTree(directory, guessManifest(directory));
+    for (const name of MANIFEST_FILES) keepAsDamaged(join(directory, name));
+    tree.write([]);
   }
 
   /** Verifies all tables, and writes nothing. @throws StoreError, or the system error. */
   static open(directory: string, onProgress?: OnProgress): LsmTree {
-    const tree = new LsmTree(directory, ...readManifest(directory));
+    const tree = new LsmTree(directory, readManifest(directory));
     const totalBytes = tree.#tables.values().reduce((sum, { bytes }) => sum + bytes, 0);
     let readBytes = 0;
     for (const table of tree.#tables) {
@@ -81,13 +94,28 @@ export class LsmTree {
     return tablesOf(this.#version.runs).flatMap(table => table.damage ?? []);
   }
 
-  /** Deletes the tables that an earlier process left outside the manifest. */
-  deleteOrphans(): void {
+  /** The size at which a new table ends. */
+  get tableBytes(): number {
+    return Math.max(Math.min(bytesOf(this.#version.runs) / TABLES_PER_STORE, MAX_TABLE_BYTES), this.minTableBytes);
+  }
+
+  /**
+   * Deletes the tables that an earlier process left outside the manifest.
+   *
+   * @param isDamaged whether the store has lost entries. Then they are kept, because the manifest may be an old one.
+   */
+  deleteOrphans(isDamaged = false): void {
     // That process may have ended before its last manifest was durable.
     syncDirectory(this.directory);
     const used = new Set(this.#tables.values().map(table => table.path));
     for (const name of readdirSync(this.directory))
-      if (TABLE_NAME.test(name) && !used.has(join(this.directory, name))) rmSync(join(this.directory, name));
+      if (TABLE_NAME.test(name) && !used.has(join(this.directory, name)))
+        (isDamaged ? keepAsDamaged : rmSync)(join(this.directory, name));
+  }
+
+  /** Sets `Run.isStale` of all runs. No compaction may be in progress. */
+  setStale(isStale: boolean): void {
+    this.#version = { ...this.#version, runs: this.#version.runs.map(run => ({ ...run, isStale })) };
   }
 
   snapshot(): Snapshot {
@@ -104,7 +132,7 @@ export class LsmTree {
   }
 
   /** Applies blocks of changes atomically, each as a run. */
-  write(blocks: Iterable<FilledBlock>, applied?: LogPosition): void {
+  write(blocks: Iterable<FilledBlock>, applied?: LogAnchor): void {
     const runs = [...this.#version.runs];
     const deleted = [...this.#version.deleted.all];
     try {
@@ -142,10 +170,19 @@ export class LsmTree {
     }
   }
 
+  /** Replaces tables by others, or by none, that have the same live entries. */
+  replaceTables(replacements: ReadonlyMap<SSTable, readonly SSTable[]>): void {
+    const runs = this.#version.runs.map(run => ({
+      ...run,
+      tables: run.tables.flatMap(table => replacements.get(table) ?? table),
+      start: replacements.has(run.tables[0]!) ? 0 : run.start,
+    }));
+    this.replaceRuns(0, runs.length, runs);
+  }
+
   /** Begins a table. Later range deletions apply to it, and earlier ones do not. */
   newTable(): TableWriter {
-    const bytes = Math.min(bytesOf(this.#version.runs) / TABLES_PER_STORE, MAX_TABLE_BYTES);
-    return new TableWriter(this.directory, this.#nextTable++, Math.max(bytes, this.minTableBytes));
+    return new TableWriter(this.directory, this.#nextTable++, this.tableBytes);
   }
 
   *#writeTables(entries: Iterable<BlockReader>): Generator<SSTable> {
@@ -170,12 +207,19 @@ export class LsmTree {
   }
 
   #commit({ runs, deleted, applied }: Version): void {
-    const oldest = tablesOf(runs).reduce((least, { number }) => Math.min(least, number), this.#nextTable);
+    const tables = tablesOf(runs);
+    assert(new Set(tables).size === tables.length, 'Cannot commit a version: it has a table twice');
+    assert(
+      tables.every(table => this.#tables.has(table)),
+      'Cannot commit a version: one of its tables has been deleted',
+    );
+    const oldest = tables.reduce((least, { number }) => Math.min(least, number), this.#nextTable);
     const version = { runs: runs.filter(run => run.tables.length > 0), deleted: deleted.after(oldest), applied };
     // The names of new tables, and of the WAL's next segment, must be durable first.
     syncDirectory(this.directory);
-    const manifest = encodeManifest(version, this.#nextTable);
-    replaceDurably(join(this.directory, MANIFEST_FILE), manifest, () => this.#uncertain.push(version));
+    const manifest = encodeManifest({ version, nextTable: this.#nextTable, sequence: ++this.#sequence });
+    for (const name of MANIFEST_FILES)
+      replaceDurably(join(this.directory, name), manifest, () => this.#uncertain.push(version));
     this.#version = version;
     this.#uncertain = [];
   }
@@ -186,9 +230,8 @@ export class LsmTree {
     for (const table of this.#tables) {
       if (used.has(table)) continue;
       this.#tables.delete(table);
-      // A damaged table is kept for inspection.
       if (table.damage === undefined) rmSync(table.path, { force: true });
-      else renameSync(table.path, `${table.path}.damaged`);
+      else keepAsDamaged(table.path);
     }
   }
 }

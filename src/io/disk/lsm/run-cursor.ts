@@ -2,6 +2,7 @@ import { crc32 } from 'node:zlib';
 import { NO_BYTES } from '../../../lib/own-bytes.ts';
 import { BlockReader, CHECKSUM_BYTES, endOfEntry, free } from '../batch-block.ts';
 import { readInto } from '../blocking-files.ts';
+import { isUnreadable } from '../disk-failure.ts';
 import { bisect } from './bisect.ts';
 import type { DeletedRanges } from './deleted-ranges.ts';
 import type { Run } from './manifest.ts';
@@ -147,7 +148,13 @@ export class RunCursor {
     const length = to - this.#handle.from;
     this.#resizeBuffer(length);
     this.head = new BlockReader({ block: this.#buffer, length });
-    readInto(this.head.bytes, this.table.path, this.#handle.from);
+    try {
+      readInto(this.head.bytes, this.table.path, this.#handle.from);
+    } catch (error) {
+      if (!isUnreadable(error)) throw error;
+      // No checksum matches these.
+      this.head.bytes.fill(0);
+    }
     return this.head;
   }
 

@@ -9,9 +9,11 @@
  *
  * Reads verify whole blocks. The checksum of an entry only serves to salvage a damaged block.
  */
-import { closeSync, fdatasyncSync, openSync, rmSync, writeFileSync } from 'node:fs';
+
+import { closeSync, existsSync, fdatasyncSync, openSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
+import { assert } from '../../../lib/assert.ts';
 import { BlockReader, BlockWriter, CHECKSUM_BYTES, free } from '../batch-block.ts';
 import { readInto, requireFile } from '../blocking-files.ts';
 import { StoreError } from '../disk-failure.ts';
@@ -52,23 +54,27 @@ export class SSTable {
   readonly path: string;
   /** The size of its blocks. */
   readonly bytes: number;
+  readonly largestBlockBytes: number;
   /** Describes known damage. Cursors then salvage what they can, instead of throwing `DamagedTable`. */
   damage: string | undefined;
   readonly #index: BlockReader;
   /** Of each block's entry in the index. */
   readonly #offsets: Uint32Array;
 
-  /** Reads the index. A table whose index is damaged has no blocks. @throws StoreError, or the system error. */
+  /** Reads the index. A table that is missing, or whose index is damaged, has no blocks. @throws the system error */
   constructor(directory: string, number: number) {
     this.number = number;
     this.path = join(directory, tableName(number));
-    const index = this.#readIndex();
-    if (index === undefined) this.damage = `the index of ${tableName(number)} is damaged`;
+    const exists = existsSync(this.path);
+    const index = exists ? this.#readIndex() : undefined;
+    if (!exists) this.damage = `${tableName(number)} is missing`;
+    else if (index === undefined) this.damage = `the index of ${tableName(number)} is damaged`;
     this.#index = new BlockReader({ block: index ?? Buffer.alloc(0), length: index?.length ?? 0 });
     const offsets: number[] = [];
     while (this.#index.next()) offsets.push(this.#index.at);
     this.#offsets = Uint32Array.from(offsets);
     this.bytes = index === undefined ? 0 : this.block(offsets.length - 1).to;
+    this.largestBlockBytes = offsets.reduce((most, _, i) => Math.max(most, this.block(i).to - this.block(i).from), 0);
   }
 
   #readIndex(): Buffer<ArrayBuffer> | undefined {
@@ -131,6 +137,7 @@ export class TableWriter {
   #file: number | undefined;
   #written = 0;
   #filled = 0;
+  #lastKey = Buffer.alloc(0);
   #lastEntryAt = 0;
 
   constructor(directory: string, number: number, maxBytes: number) {
@@ -147,6 +154,7 @@ export class TableWriter {
   add(entry: BlockReader): void {
     const { bytes, at, valueAt } = entry;
     const to = entry.end + CHECKSUM_BYTES;
+    assert(entry.operation !== 'deleteRange', 'Cannot write a table: deleted ranges belong into the manifest');
     if (this.#filled + to - at > BLOCK_BYTES) this.#endBlock();
     if (to - at > BLOCK_BYTES) return this.#write(bytes.subarray(at, to), valueAt - at, entry.key);
     this.#lastEntryAt = this.#filled;
@@ -161,6 +169,9 @@ export class TableWriter {
   }
 
   #write(block: Buffer, headBytes: number, lastKey: Buffer): void {
+    // Checking each entry would slow merges down.
+    assert(this.#lastKey.compare(lastKey) < 0, 'Cannot write a table: its keys are out of order');
+    this.#lastKey = Buffer.from(lastKey);
     this.#file ??= openSync(join(this.#directory, tableName(this.#number)), 'w');
     writeFileSync(this.#file, block);
     const from = this.#written;

@@ -36,7 +36,7 @@ export interface CheckedSegment {
   readonly badAt: number | undefined;
   /** Whether an intact record follows the damage. */
   readonly hasLaterRecords: boolean;
-  /** The half-open range of record numbers; undefined if there are no records. */
+  /** The half-open range of record numbers, up to the last complete batch. Undefined if there is none. */
   readonly records: readonly [number, number] | undefined;
 }
 
@@ -62,6 +62,7 @@ function check(file: SegmentFile, from: number): Omit<CheckedSegment, 'segment'>
   let end = from;
   let badAt: number | undefined;
   let hasLaterRecords = false;
+  let firstRecord: number | undefined;
   let records: [number, number] | undefined;
   for (let at = from; at < file.end; ) {
     const record = file.recordAt(at);
@@ -73,11 +74,12 @@ function check(file: SegmentFile, from: number): Omit<CheckedSegment, 'segment'>
       continue;
     }
     hasLaterRecords ||= badAt !== undefined;
-    records = [records?.[0] ?? record.number, record.number + 1];
+    firstRecord ??= record.number;
     at = record.to;
     if (!(record.flags & HAS_PREVIOUS)) begun = [];
     begun?.push(record);
     if (begun === undefined || record.flags & HAS_NEXT) continue;
+    records = [firstRecord, record.number + 1];
     extents.push(...begun);
     begun = undefined;
     end = at;
@@ -120,6 +122,7 @@ export function* blocksOf(
 
 function* payloadsOf(directory: string, segments: readonly CheckedSegment[]): Generator<Buffer> {
   for (const { segment, extents } of segments) {
+    if (extents.length === 0) continue;
     const file = new SegmentFile(directory, segment);
     try {
       for (const { from, to } of extents) yield* file.views(from, to);

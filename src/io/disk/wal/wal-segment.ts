@@ -9,10 +9,13 @@ import type { FilledBlock } from '../batch-block.ts';
  * file, named by a number and a random mark (`wal-7-9f3ac210`), with records followed by zeros:
  *
  *     CRC-32 of all that follows (4 bytes) · length of the payload (4) · the segment's mark XOR the flags (4) ·
- *     number of the record, counted by its process from 0, modulo 2^32 (4) · the payload
+ *     number of the record, modulo 2^32 (4) · the payload
  *
  * The payload is the batch of one flush (`batch-block.ts`). From schema version 6 on, a large batch is split at arbitrary
  * bytes into consecutive records of one segment, which the flags chain together. It counts only if all are intact.
+ *
+ * Records are numbered without gaps: from schema version 8 on throughout the store's life, and before by each process
+ * from 0.
  *
  * Numbers are little-endian. The mark helps to find a record after damaged bytes. Since it is random, no client can
  * write a value that looks like a record.

@@ -1,6 +1,7 @@
 import { closeSync, fdatasync, fsyncSync, ftruncateSync, openSync, write, writevSync } from 'node:fs';
 import { promisify } from 'node:util';
 import { crc32 } from 'node:zlib';
+import { assert } from '../../../lib/assert.ts';
 import type { FilledBlock } from '../batch-block.ts';
 import { type Batch, chunksOf } from '../batch-writer.ts';
 import {
@@ -36,8 +37,8 @@ export class WalWriter {
   readonly #header = Buffer.alloc(RECORD_HEADER_BYTES);
   #segment: Segment;
   #file: number;
-  #records = 0;
-  #durableRecords = 0;
+  #records: number;
+  #durableRecords: number;
   /** The offset of the next record. */
   #end = 0;
   /** Everything before this position is durable. */
@@ -46,8 +47,13 @@ export class WalWriter {
   #fileBytes = 0;
   #isNew = false;
 
-  /** @param segment an existing, empty segment whose name is durable. @throws the system error */
-  constructor(directory: string, segment: Segment) {
+  /**
+   * @param segment an existing, empty segment whose name is durable.
+   * @param firstRecord the number of the next record.
+   * @throws the system error
+   */
+  constructor(directory: string, segment: Segment, firstRecord = 0) {
+    this.#records = this.#durableRecords = firstRecord;
     this.#directory = directory;
     this.#segment = segment;
     this.#file = openSync(segmentPath(directory, segment), 'r+');
@@ -77,6 +83,7 @@ export class WalWriter {
 
   /** @throws the system error. Then call `abandon` before the next `append`. */
   append(batch: FilledBlock): void {
+    assert(batch.length > 0, 'Cannot append a batch: it is empty');
     const { block, length } = batch;
     const bytes = RECORD_HEADER_BYTES + length;
     // An empty last buffer would cost a system call of its own.

@@ -1,0 +1,108 @@
+import type { SpaceAccount } from '../../../lib/ports/space-account.ts';
+import type { SpaceReport } from './store-space.ts';
+
+/** A write is on disk up to three times at once: in the Raft log, in the WAL, and in the table that is made of that. */
+const COPIES = 3;
+/** A write of this size must leave three quarters of the reserve, and a tiny one, such as a `FLUSHALL`, a quarter. */
+const BULKY_BYTES = 256 << 10;
+/** The copies of a value of this size are worth waiting for. */
+const LARGE_BYTES = 4 << 20;
+/** A full disk looks for garbage this often, and for at most a quarter of the time. */
+const RECLAIM_EVERY_MS = 1_000;
+const RECLAIM_REST = 3;
+
+export interface AccountedDisk {
+  readonly pendingBytes: number;
+  /** The number of changes since the disk was opened. */
+  readonly changeCount: number;
+  /** Flushes, applies the WAL and frees all garbage that is worth it. Calls back after the next `measured`. */
+  reclaim(done: () => void): void;
+}
+
+/** The account of a real disk, in the main thread: the disk thread's last measurement, less what was written since. */
+export class DiskAccount implements SpaceAccount {
+  isReclaiming = false;
+  readonly #disk: AccountedDisk;
+  readonly #nowMs: () => number;
+  #report: SpaceReport;
+  #writtenBytes = 0;
+  /**
+   * A large value takes its space several times until it has reached a table, and may make another one garbage. Until
+   * that is settled, the room is what it was before.
+   */
+  #unsettled: { readonly roomBytes: number; readonly largestBytes: number } | undefined;
+  /** `changeCount` when the last reclaim began. */
+  #reclaimedCount = -1;
+  #restsUntilMs = 0;
+
+  /** @param nowMs a monotonic clock. */
+  constructor(disk: AccountedDisk, report: SpaceReport, nowMs: () => number) {
+    this.#disk = disk;
+    this.#report = report;
+    this.#nowMs = nowMs;
+  }
+
+  /** What is free or in the reserve. */
+  get availableBytes(): number {
+    return this.#report.availableBytes - this.#writtenBytes;
+  }
+
+  get roomBytes(): number {
+    return Math.max(this.#roomNow, this.#unsettled?.roomBytes ?? 0);
+  }
+
+  get spareBytes(): number {
+    // The second margin makes other files give way before writes are refused.
+    return this.#bytesAboveReserve - 2 * this.#report.marginBytes;
+  }
+
+  fits(bytes: number): boolean {
+    const keptBytes = this.#report.reserveBytes * (1 / 4 + Math.min(bytes / BULKY_BYTES, 1) / 2);
+    if (COPIES * bytes <= this.availableBytes - this.#disk.pendingBytes - keptBytes) return true;
+    this.#reclaim();
+    return false;
+  }
+
+  /** Call this before a value is added to a batch. */
+  putting(bytes: number): void {
+    if (bytes < LARGE_BYTES) return;
+    this.#unsettled = { roomBytes: this.roomBytes, largestBytes: Math.max(bytes, this.#unsettled?.largestBytes ?? 0) };
+  }
+
+  /** Call this when a batch is durable. */
+  wrote(bytes: number): void {
+    this.#writtenBytes += bytes;
+  }
+
+  measured(report: SpaceReport): void {
+    this.#report = report;
+    this.#writtenBytes = 0;
+    if (this.#roomNow >= 2 * (this.#unsettled?.largestBytes ?? 0)) this.#unsettled = undefined;
+    const isShort = this.#roomNow === 0 || this.#unsettled !== undefined;
+    if (isShort && this.#nowMs() >= this.#restsUntilMs) this.#reclaim();
+  }
+
+  get #bytesAboveReserve(): number {
+    return this.availableBytes - this.#disk.pendingBytes - this.#report.reserveBytes;
+  }
+
+  get #roomNow(): number {
+    const bytes = this.#bytesAboveReserve;
+    return Math.max(0, Math.floor(Math.min(bytes / COPIES, bytes - this.#report.marginBytes)));
+  }
+
+  /** Without a change since the last time, there is no new garbage. */
+  #reclaim(): void {
+    if (this.isReclaiming || this.#disk.changeCount === this.#reclaimedCount) return;
+    const [unsettled, beganMs] = [this.#unsettled, this.#nowMs()];
+    this.isReclaiming = true;
+    this.#reclaimedCount = this.#disk.changeCount;
+    this.#disk.reclaim(() => {
+      const nowMs = this.#nowMs();
+      this.isReclaiming = false;
+      this.#restsUntilMs = Math.max(beganMs + RECLAIM_EVERY_MS, nowMs + RECLAIM_REST * (nowMs - beganMs));
+      if (this.#unsettled === unsettled) this.#unsettled = undefined;
+      else this.#reclaim();
+    });
+  }
+}

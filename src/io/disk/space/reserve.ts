@@ -1,0 +1,42 @@
+/**
+ * The directory `reserve` of a store has files that only take up space, so that no other program can. They are deleted
+ * when the store needs that space. Either thread may do so. The functions throw the system error.
+ */
+import { randomBytes } from 'node:crypto';
+import { existsSync, mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+
+export const RESERVE_DIRECTORY = 'reserve';
+export const PIECE_BYTES = 1 << 20;
+const UNFINISHED = 'unfinished';
+
+export function reservedBytesOf(store: string): number {
+  return piecesOf(store).length * PIECE_BYTES;
+}
+
+/** Frees at least this much, or all there is. */
+export function releaseReserve(store: string, bytes: number): void {
+  for (const name of piecesOf(store).slice(0, Math.max(0, Math.ceil(bytes / PIECE_BYTES))))
+    rmSync(join(store, RESERVE_DIRECTORY, name), { force: true });
+}
+
+/** Adds at most this much. */
+export function growReserve(store: string, bytes: number): void {
+  const directory = join(store, RESERVE_DIRECTORY);
+  for (let left = bytes; left >= PIECE_BYTES; left -= PIECE_BYTES) {
+    if (!existsSync(directory)) mkdirSync(directory);
+    // Zeros would take no space on a file system that compresses.
+    const content = randomBytes(PIECE_BYTES);
+    try {
+      writeFileSync(join(directory, UNFINISHED), content);
+      renameSync(join(directory, UNFINISHED), join(directory, content.toString('hex', 0, 8)));
+    } finally {
+      rmSync(join(directory, UNFINISHED), { force: true });
+    }
+  }
+}
+
+function piecesOf(store: string): readonly string[] {
+  const directory = join(store, RESERVE_DIRECTORY);
+  return existsSync(directory) ? readdirSync(directory).filter(name => name !== UNFINISHED) : [];
+}

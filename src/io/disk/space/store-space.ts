@@ -1,0 +1,94 @@
+import { statfsSync } from 'node:fs';
+import { spaceIn } from '../disk-space.ts';
+import { growReserve, PIECE_BYTES, releaseReserve, reservedBytesOf } from './reserve.ts';
+
+/** The reserve is for the WAL of some deletions, their checkpoint, and the sweep of a table. */
+const RESERVE_BYTES = 8 << 20;
+const RESERVE_TABLES = 4;
+const MIN_RESERVE_BYTES = 2 << 20;
+const MAX_RESERVE_SHARE = 1 / 8;
+/** For writes that are admitted and not yet logged. */
+const MARGIN_BYTES = 32 << 20;
+const MAX_MARGIN_SHARE = 1 / 16;
+/** Left free for manifests and other small files, and for the WAL's next records. */
+export const SLACK_BYTES = 512 << 10;
+
+/** What the size of the reserve depends on. */
+export interface StoreSizes {
+  /** The tables and the WAL. */
+  readonly bytes: number;
+  /** `LsmTree.tableBytes`. */
+  readonly tableBytes: number;
+  readonly largestEntryBytes: number;
+}
+
+/** A measurement of a store's volume. */
+export interface SpaceReport {
+  /** What is free, or in the reserve. Infinite if the file system does not say. */
+  readonly availableBytes: number;
+  /** The size that the reserve should have. */
+  readonly reserveBytes: number;
+  /** What growth must leave besides: for writes in flight, or to log the largest value again with an expiry. */
+  readonly marginBytes: number;
+}
+
+/** Measures a store's volume and keeps its reserve, in the disk thread. The methods throw the system error. */
+export class StoreSpace {
+  /** What `makeFree` last promised. The reserve does not take it back until this is reset. */
+  promisedBytes = 0;
+  readonly #path: string;
+  /** Whether the reserve could not grow although the volume has space, as under a quota. */
+  #isOverQuota = false;
+
+  constructor(path: string) {
+    this.#path = path;
+  }
+
+  get freeBytes(): number {
+    return this.#volume().freeBytes;
+  }
+
+  /** Whether the store may write this much, if necessary by releasing the reserve. */
+  makeFree(bytes: number): boolean {
+    const lacking = bytes + SLACK_BYTES - this.freeBytes;
+    if (lacking > 0 && lacking > reservedBytesOf(this.#path)) return false;
+    if (lacking > 0) releaseReserve(this.#path, lacking);
+    this.promisedBytes = Math.max(this.promisedBytes, bytes);
+    return true;
+  }
+
+  /** Call this when a write of this size has failed for lack of space. */
+  refused(bytes: number): void {
+    releaseReserve(this.#path, bytes + SLACK_BYTES);
+  }
+
+  measure({ bytes, tableBytes, largestEntryBytes }: StoreSizes): SpaceReport {
+    const { totalBytes, freeBytes } = this.#volume();
+    const wanted = Math.min(RESERVE_BYTES + RESERVE_TABLES * tableBytes, MIN_RESERVE_BYTES + 2 * bytes);
+    return {
+      availableBytes: freeBytes + reservedBytesOf(this.#path),
+      reserveBytes: Math.min(wanted, MAX_RESERVE_SHARE * totalBytes),
+      marginBytes: Math.max(Math.min(MARGIN_BYTES, MAX_MARGIN_SHARE * totalBytes), largestEntryBytes),
+    };
+  }
+
+  /** Brings the reserve to about this size, as far as there is space. */
+  keepReserve(bytes: number): void {
+    const held = reservedBytesOf(this.#path);
+    if (held > 2 * bytes) releaseReserve(this.#path, held - bytes - PIECE_BYTES);
+    this.#isOverQuota = false;
+    try {
+      growReserve(this.#path, Math.min(bytes - held, this.freeBytes - this.promisedBytes - 2 * SLACK_BYTES));
+    } catch (error) {
+      const { code } = error as NodeJS.ErrnoException;
+      if (code !== 'EDQUOT' && code !== 'ENOSPC') throw error;
+      this.#isOverQuota = true;
+    }
+  }
+
+  #volume(): { readonly totalBytes: number; readonly freeBytes: number } {
+    const { totalBytes, freeBytes } = spaceIn(statfsSync(this.#path));
+    if (totalBytes === 0) return { totalBytes: Number.POSITIVE_INFINITY, freeBytes: Number.POSITIVE_INFINITY };
+    return { totalBytes, freeBytes: this.#isOverQuota ? 0 : freeBytes };
+  }
+}
