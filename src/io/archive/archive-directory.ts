@@ -2,10 +2,11 @@ import { existsSync, renameSync, rmSync, statfsSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { makeDirectory, replaceDurably } from '../disk/blocking-files.ts';
 import { spaceIn } from '../disk/disk-space.ts';
+import { SpareSpace } from '../disk/spare-space.ts';
 import { formatFileName } from './archive-file.ts';
 import { chainPathsIn, filesIn, newChainName } from './chain.ts';
 
-/** What an archive on the file system of the data leaves free: this much, or a quarter of a small one. */
+/** An archive keeps what it takes, so beside the data it also leaves this much free, or a quarter of a small volume. */
 const RESERVED_BYTES = 1 << 30;
 const RESERVED_INODES = 1 << 16;
 /** The size limit never leaves less than this share of itself. */
@@ -35,20 +36,19 @@ export class ArchiveDirectory {
   /** Half of the inodes. On ext4, small files would use up all of them in a quarter of the space. */
   readonly maxLogFiles: number;
   readonly #options: ArchiveOptions;
-  readonly #isBesideStore: boolean;
+  #space: SpareSpace | undefined;
   /** By path, from old to new. */
   readonly #chains = new Map<string, ChainUsage>();
 
   /** Removes the bases that were never finished. */
   constructor(options: ArchiveOptions) {
-    const { path, store } = options;
+    const { path } = options;
     this.#options = options;
     makeDirectory(path);
     const stats = statfsSync(path);
     this.maxBytes = options.maxBytes ?? (spaceIn(stats).totalBytes / 2 || Number.POSITIVE_INFINITY);
     // A file system without a fixed number of inodes reports 0, or fewer than are free.
     this.maxLogFiles = Math.max(stats.files, stats.ffree) / 2 || Number.POSITIVE_INFINITY;
-    this.#isBesideStore = statSync(path).dev === statSync(store).dev;
     this.#emptyTrash();
     for (const chain of chainPathsIn(path)) {
       const files = filesIn(chain);
@@ -80,8 +80,14 @@ export class ArchiveDirectory {
     return chain;
   }
 
+  /** Call this before each step. @param spareBytes as in `SpaceAccount`. */
+  allow(spareBytes: number): void {
+    this.#space = new SpareSpace(this.#options.path, this.#options.store, () => spareBytes);
+  }
+
   addFile(path: string, content: Uint8Array, lastMs: number | undefined): void {
-    if (this.#isBesideStore) requireReserve(dirname(path), content.length);
+    if (this.#space!.isShared) requireMargin(dirname(path), content.length);
+    this.#space!.take(content.length);
     try {
       replaceDurably(path, content);
     } catch (error) {
@@ -131,7 +137,7 @@ export class ArchiveDirectory {
   }
 }
 
-function requireReserve(directory: string, neededBytes: number): void {
+function requireMargin(directory: string, neededBytes: number): void {
   const stats = statfsSync(directory);
   const { totalBytes, freeBytes } = spaceIn(stats);
   const [bytes, inodes] = [
@@ -140,7 +146,7 @@ function requireReserve(directory: string, neededBytes: number): void {
   ];
   if ((totalBytes > 0 && freeBytes - neededBytes < bytes) || stats.ffree < inodes)
     throw new Error(
-      `it shares a file system with data-dir, and leaves that the last ${bytes} bytes and ${inodes} inodes`,
+      `it shares its free space with data-dir, and leaves that the last ${bytes} bytes and ${inodes} inodes`,
     );
 }
 

@@ -16,6 +16,8 @@ const BASE_BACKOFF = 5;
 export interface StepRequest extends NodeState {
   /** Whether the spool has the snapshot that the previous step asked for. */
   readonly hasSnapshot: boolean;
+  /** As in `SpaceAccount`. */
+  readonly spareBytes: number;
 }
 
 export interface StepReport {
@@ -67,6 +69,7 @@ export class ArchiveWriter {
 
   #work(request: StepRequest): StepReport['needs'] {
     const directory = this.#directory ?? this.#open();
+    directory.allow(request.spareBytes);
     directory.prune(request.nowMs, this.#current?.path);
     if (request.hasSnapshot) {
       this.#baseBeganMs = performance.now();

@@ -127,7 +127,8 @@ export class Archiver {
     await this.#onDisk(done => this.#disk.flush(done));
     const { segment, end } = this.#disk.walEnd;
     const durable = { segment: segment.number, offset: end };
-    const report = await this.#request({ ...state, nowMs, durable, firstSegment: this.#firstSegment, hasSnapshot });
+    const [firstSegment, { spareBytes }] = [this.#firstSegment, this.#disk.space];
+    const report = await this.#request({ ...state, nowMs, durable, firstSegment, hasSnapshot, spareBytes });
     this.#record(report);
     return report.needs;
   }
@@ -196,7 +197,7 @@ export class Archiver {
 
   async #checkSpool(): Promise<void> {
     this.#spoolCheckAtMs = Number.POSITIVE_INFINITY;
-    const bytes = await this.#spool.enforceLimit().catch(() => 0);
+    const bytes = await this.#spool.enforceLimit(this.#disk.space.spareBytes).catch(() => 0);
     if (bytes > 0) this.#log.error('the archive is too far behind: dropped its queue to free the data disk', { bytes });
     this.#spoolCheckAtMs = performance.now() + SPOOL_CHECK_MS;
   }

@@ -1,7 +1,6 @@
 import { linkSync, mkdirSync, rmSync } from 'node:fs';
 import { readdir, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import { diskSpaceOf } from '../disk/disk-space.ts';
 import { type Segment, segmentPath, segmentsIn } from '../disk/wal/wal-segment.ts';
 
 /** Bounds the work of a check. As many segments have at least 64 GiB. */
@@ -45,14 +44,14 @@ export class Spool {
   }
 
   /**
-   * Drops the files that the store has deleted, once they take a third of the space that would be free without them.
+   * Drops the files that the store has deleted, once they take a third of the space that would be spare without them.
    *
+   * @param spareBytes as in `SpaceAccount`.
    * @returns the number of bytes dropped.
    */
-  async enforceLimit(): Promise<number> {
+  async enforceLimit(spareBytes: number): Promise<number> {
     const [tables, segments] = [await heldIn(this.snapshotPath), await heldIn(this.path)];
-    const { freeBytes } = await diskSpaceOf(this.path);
-    if (segments.paths.length <= MAX_SEGMENTS && 2 * (tables.bytes + segments.bytes) <= freeBytes) return 0;
+    if (segments.paths.length <= MAX_SEGMENTS && 2 * (tables.bytes + segments.bytes) <= spareBytes) return 0;
     // The loss of a base leaves no gap.
     const { paths, bytes } = tables.bytes > segments.bytes ? tables : segments;
     for (const path of paths) await rm(path, { force: true });

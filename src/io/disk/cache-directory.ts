@@ -1,13 +1,10 @@
 import { readdirSync } from 'node:fs';
 import { type FileHandle, mkdir, open, rename, rm, writeFile } from 'node:fs/promises';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { crc32 } from 'node:zlib';
 import { type CacheFiles, MAX_CHUNK_BYTES } from '../../lib/ports/cache-files.ts';
-import { diskSpaceOf } from './disk-space.ts';
+import { SpareSpace } from './spare-space.ts';
 
-/** A new file takes at most this part of the free space, and none of the last `RESERVED_BYTES`. */
-const MAX_SHARE = 1 / 4;
-const RESERVED_BYTES = 256 << 20;
 /** A chunk's length and CRC-32. A length of zero ends the file, and has the last chunk's CRC. */
 const HEADER_BYTES = 8;
 const UNFINISHED = 'unfinished';
@@ -18,13 +15,35 @@ type Done = (failure: string | undefined) => void;
 export class CacheDirectory implements CacheFiles {
   readonly inherited: readonly string[];
   readonly #path: string;
+  readonly #spareBytes: () => number;
+  #mayHaveFiles: boolean;
   #queue: Promise<unknown> = Promise.resolve();
   #isClosed = false;
 
-  /** The caller must hold the lock of the data directory. */
-  constructor(path: string) {
+  /**
+   * The caller must hold the lock of the data directory, which is the parent of `path`.
+   *
+   * @param spareBytes as in `SpaceAccount`.
+   */
+  constructor(path: string, spareBytes: () => number) {
     this.#path = path;
+    this.#spareBytes = spareBytes;
     this.inherited = namesIn(path);
+    this.#mayHaveFiles = this.inherited.length > 0;
+  }
+
+  /** Deletes all files if the data needs their space. */
+  tick(): void {
+    if (!this.#mayHaveFiles || this.#spareBytes() >= 0) return;
+    this.#mayHaveFiles = false;
+    this.#enqueue(undefined, async () => {
+      if (!this.#space().isShared) return;
+      for (const name of namesIn(this.#path)) await rm(join(this.#path, name));
+    });
+  }
+
+  #space(): SpareSpace {
+    return new SpareSpace(this.#path, dirname(this.#path), this.#spareBytes);
   }
 
   read(name: string, accept: (chunk: Uint8Array) => boolean, done: Done): void {
@@ -43,8 +62,8 @@ export class CacheDirectory implements CacheFiles {
     const unfinished = join(this.#path, UNFINISHED);
     this.#enqueue(done, async () => {
       await mkdir(this.#path, { recursive: true });
-      const { freeBytes } = await diskSpaceOf(this.#path);
-      if (bytes > MAX_SHARE * (freeBytes - RESERVED_BYTES)) throw new Error(`only ${freeBytes} bytes are free`);
+      this.#space().take(bytes);
+      this.#mayHaveFiles = true;
       try {
         await writeFile(unfinished, this.#framed(chunks));
         await rename(unfinished, join(this.#path, name));

@@ -1,50 +1,15 @@
-import { mkdir, open, rm, stat } from 'node:fs/promises';
+import { mkdir, open, rm } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { PassThrough } from 'node:stream';
 import type { Config } from '../../config/config.ts';
 import type { RedisFiles } from '../../config/redis/translation.ts';
 import type { DumpEvents, DumpFiles, DumpKind, DumpNames, DumpWriter, SaveMark } from '../../lib/ports/dump-files.ts';
 import type { Log } from '../../lib/ports/log.ts';
-import { diskSpaceOf } from '../disk/disk-space.ts';
 import { copyDurably, renameDurably, syncPath, writeDurably } from '../disk/durable-files.ts';
+import { SpareSpace } from '../disk/spare-space.ts';
 import { type ExistingDump, type ExistingDumps, findDump, inspect, manifestPath, snapshotPath } from './dump-paths.ts';
 import { KeptFiles } from './kept-files.ts';
 import { SaveRecord } from './save-record.ts';
-
-/** Enough for the data directory's growth between two writes of a save. */
-const MAX_RESERVE_BYTES = 64 << 20;
-
-/**
- * Keeps a save from filling the data directory's disk. That would fail the WAL and stop all writes, again at each retry
- * of a save rule.
- */
-class SpaceReserve {
-  readonly #dir: string;
-  /** 0 if nothing is reserved. */
-  readonly #bytes: number;
-
-  private constructor(dir: string, bytes: number) {
-    this.#dir = dir;
-    this.#bytes = bytes;
-  }
-
-  /** Reserves at most half of the free space, so that saves work on a small volume. @throws the system error. */
-  static async of(dir: string, dataDir: string | undefined): Promise<SpaceReserve> {
-    const isShared = dataDir !== undefined && (await stat(dir)).dev === (await stat(dataDir)).dev;
-    return new SpaceReserve(dir, isShared ? Math.min(MAX_RESERVE_BYTES, (await freeBytesIn(dir)) / 2) : 0);
-  }
-
-  /** @throws Error if writing this many bytes would use the reserve. */
-  async check(bytes: number): Promise<void> {
-    if (this.#bytes === 0 || (await freeBytesIn(this.#dir)) - bytes >= this.#bytes) return;
-    const mib = Math.ceil(this.#bytes / (1 << 20));
-    throw new Error(`no space left in ${this.#dir}, except for ${mib} MiB that are reserved for the data directory`);
-  }
-}
-
-async function freeBytesIn(dir: string): Promise<number> {
-  return (await diskSpaceOf(dir)).freeBytes;
-}
 
 /** Backpressure: the snapshot waits while this much has not been written. */
 const MAX_QUEUED_BYTES = 2 << 20;
@@ -58,6 +23,8 @@ const SYNC_BYTES = 8 << 20;
 export class DumpDirectory implements DumpFiles {
   readonly found: ExistingDumps;
   readonly record: SaveRecord;
+  /** As in `SpaceAccount`, once the node has opened its disk. */
+  spareBytes = (): number => Number.POSITIVE_INFINITY;
   readonly #dataDir: string | undefined;
   readonly #log: Log;
   readonly #kept: KeptFiles;
@@ -142,10 +109,10 @@ export class DumpDirectory implements DumpFiles {
       if (kinds.includes('aof') && (await mkdir(dirname(manifestPath(names)), { recursive: true })))
         await syncPath(names.dir);
       await removeTemporaries();
-      const reserve = await SpaceReserve.of(dirname(first!), this.#dataDir);
-      const bytes = await writeChunks(first!, chunks, reserve);
+      const space = new SpareSpace(dirname(first!), this.#dataDir ?? names.dir, this.spareBytes);
+      const bytes = await writeChunks(first!, chunks, space);
       for (const copy of copies) {
-        await reserve.check(bytes);
+        space.take(bytes);
         await copyDurably(first!, copy);
       }
       for (const [i, kind] of kinds.entries()) await this.#publish(temporaries[i]!, names, kind, mark);
@@ -170,12 +137,12 @@ export class DumpDirectory implements DumpFiles {
 }
 
 /** @returns the size of the file. */
-async function writeChunks(path: string, chunks: AsyncIterable<Buffer>, reserve: SpaceReserve): Promise<number> {
+async function writeChunks(path: string, chunks: AsyncIterable<Buffer>, space: SpareSpace): Promise<number> {
   const file = await open(path, 'wx');
   try {
     let unsyncedBytes = 0;
     for await (const chunk of chunks) {
-      await reserve.check(chunk.length);
+      space.take(chunk.length);
       await file.writeFile(chunk);
       unsyncedBytes += chunk.length;
       if (unsyncedBytes < SYNC_BYTES) continue;

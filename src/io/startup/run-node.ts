@@ -24,6 +24,7 @@ import { ConfigRewriter } from '../config/config-rewriter.ts';
 import { LiveConfig } from '../config/live-config.ts';
 import { aclFileOf } from '../config/system-acl-file.ts';
 import { CacheDirectory } from '../disk/cache-directory.ts';
+import type { DumpDirectory } from '../dump-files/dump-directory.ts';
 import { FlushQueue } from '../flush-queue.ts';
 import { HttpServer } from '../http/http-server.ts';
 import type { NodeAddresses } from '../listen.ts';
@@ -45,7 +46,7 @@ import { startArchiver } from './start-archiver.ts';
 /** What `coterie server` adds to a node: the files of Redis. */
 export interface RedisFilePorts {
   readonly datasetOffer?: DatasetOffer | undefined;
-  readonly dumpFiles?: DumpFiles | undefined;
+  readonly dumpFiles?: DumpDirectory | undefined;
   /** Whether the operator has asked for a new cluster in place of the one that the data directory belonged to. */
   readonly isRestoring?: boolean;
 }
@@ -152,7 +153,9 @@ export class RunningNode {
   ): Node {
     // A node that bootstrapped without --join must not bootstrap a second cluster after it was removed from the first.
     if (this.#config.join.length === 0) this.#join = formerCluster;
-    this.#graphFiles ??= this.#dataDir && new CacheDirectory(this.#dataDir.graphsPath);
+    const spareBytes = (): number => this.#node.storage?.spareBytes ?? Number.POSITIVE_INFINITY;
+    this.#graphFiles ??= this.#dataDir && new CacheDirectory(this.#dataDir.graphsPath, spareBytes);
+    if (dumpFiles !== undefined) dumpFiles.spareBytes = spareBytes;
     const ports = this.#nodePorts(disk, dumpFiles);
     const options = nodeOptionsOf(this.#live, clients, this.addresses.bus);
     this.#node = new Node({ ...options, alone: this.#join.length === 0, onlyJoins, datasetOffer }, ports);
@@ -165,6 +168,7 @@ export class RunningNode {
     const node = this.#node;
     this.#vitals.tick(nowMs, lagMs);
     this.#archiver?.tick(nowMs);
+    this.#graphFiles?.tick();
     this.#certificates?.tick(nowMs);
     this.#clients.tick(nowMs);
     this.#pressure.tick();

@@ -3,7 +3,7 @@ export const MAX_CHUNK_BYTES = 1 << 20;
 
 /**
  * Named files that outlive the process, but that the node can do without. A file is a sequence of chunks. It is never
- * synced, and its failures are not failures of the disk.
+ * synced, its failures are not failures of the disk, and it may vanish if the data needs its space.
  *
  * Operations run one at a time, in the order of their calls, with at most one chunk in each event-loop iteration.
  */

@@ -140,6 +140,11 @@ export class NodeStorage {
     return this.#isLoading;
   }
 
+  /** As in `SpaceAccount`. */
+  get spareBytes(): number {
+    return this.#raw.space.spareBytes;
+  }
+
   get problem(): DiskProblem | undefined {
     return this.#problem;
   }

@@ -5,6 +5,7 @@ import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { ArchiveDirectory } from '../../../src/io/archive/archive-directory.ts';
 import { ChunkDigests } from '../../../src/io/archive/chunk-digests.ts';
 import { WalTail } from '../../../src/io/archive/wal-tail.ts';
+import { diskSpaceOf } from '../../../src/io/disk/disk-space.ts';
 import { randomBelow, shuffled } from '../../../src/lib/random.ts';
 import { SeededRandom } from '../../../src/lib/seeded-random.ts';
 import { temporaryDir } from '../../cli/server-process.ts';
@@ -120,6 +121,18 @@ describe('An archive', SLOW, () => {
     expect((await store.archiveAll()).failure).toContain('100 inodes');
   });
 
+  it('stops while the store has no space to spare, and then continues its chain', async () => {
+    const store = await new ArchivedStore().restart();
+    await store.archiveAll();
+    store.put(0, randomBytes(50_000));
+    store.spareBytes = 40_000;
+    expect((await store.archiveAll()).failure).toContain('reserved for the data directory');
+    const refusedMs = store.nowMs;
+    store.spareBytes = 60_000;
+    expect((await store.archiveAll()).failure).toBeUndefined();
+    expect(await store.restore(refusedMs)).toEqual(store.states.get(refusedMs));
+  });
+
   it('reports its last moment and its size, although no write has succeeded since a restart', async () => {
     const store = await new ArchivedStore().restart();
     const { archivedMs, bytes } = await store.archiveAll();
@@ -182,9 +195,9 @@ describe('An archive', SLOW, () => {
         store.put(0, randomBytes(1 << 20));
         expect(await store.flush()).toBeUndefined();
         failures += (await store.archiveAll()).failure ?? '';
-        droppedBytes += await store.spool.enforceLimit();
+        droppedBytes += await store.spool.enforceLimit((await diskSpaceOf(volume.path)).freeBytes);
       }
-      expect(failures).toContain('shares a file system with data-dir');
+      expect(failures).toContain('shares its free space with data-dir');
       expect(droppedBytes).toBeGreaterThan(0);
       volume.resize(400 << 20);
       await until('the archive recovers', async () => (await store.archiveAll()).failure === undefined);

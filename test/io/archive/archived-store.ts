@@ -27,6 +27,7 @@ export class ArchivedStore {
   readonly values = new Map<number, Buffer>();
   readonly states = new Map<number, State>();
   nowMs = 1e12;
+  spareBytes = Number.POSITIVE_INFINITY;
   membership: Membership = { clusterId: 'c', members: ['n1'], hasSingleCopies: false };
   #disk: FileDisk | undefined;
   #writer!: ArchiveWriter;
@@ -89,7 +90,7 @@ export class ArchivedStore {
     await this.flush();
     const durable = { segment: disk.walEnd.segment.number, offset: disk.walEnd.end };
     const node = { ...this.membership, caches: [], nowMs: this.nowMs, firstSegment: this.#firstSegment };
-    const report = this.#writer.step({ ...node, durable, hasSnapshot });
+    const report = this.#writer.step({ ...node, durable, hasSnapshot, spareBytes: this.spareBytes });
     return report.needs === 'changes' || report.needs === 'backoff'
       ? report
       : this.archiveAll(report.needs === 'snapshot');

@@ -23,7 +23,8 @@ describe('Cache files', () => {
   it.each(['real', 'simulated'])('outlive a process and a failed write, until they are deleted (%s)', async kind => {
     const path = join(temporaryDir(), 'cache');
     const drive = { cacheFiles: new Map(), scratchLimitBytes: 100, damagesScratch: () => false };
-    const open = () => (kind === 'real' ? new CacheDirectory(path) : new SimulatedCache(drive, setImmediate));
+    const open = () =>
+      kind === 'real' ? new CacheDirectory(path, () => 100) : new SimulatedCache(drive, setImmediate);
     expect(await write(open(), ['a', 'bc'])).toBeUndefined();
     expect(await write(open(), ['too large'], 2 ** 70)).toBeDefined();
     const files = open();
@@ -32,9 +33,21 @@ describe('Cache files', () => {
     expect([await read(files), open().inherited]).toEqual([undefined, []]);
   });
 
+  it('give way when the data needs their space', async () => {
+    let spareBytes = 100;
+    const files = new CacheDirectory(join(temporaryDir(), 'cache'), () => spareBytes);
+    await write(files, ['a']);
+    spareBytes = 0;
+    files.tick();
+    expect(await read(files)).toEqual(['a']);
+    spareBytes = -1;
+    files.tick();
+    expect(await read(files)).toBeUndefined();
+  });
+
   it('are refused if they are cut or changed at any byte', async () => {
     const dir = temporaryDir();
-    const files = new CacheDirectory(dir);
+    const files = new CacheDirectory(dir, () => 100);
     await write(files, ['a', 'bc']);
     const bytes = readFileSync(join(dir, 'f'));
     for (let at = 0; at < bytes.length; at++)
