@@ -1,5 +1,6 @@
 import type { Clock } from '../lib/ports/clock.ts';
 import type { Disk, DiskFailure, KeyRange } from '../lib/ports/disk.ts';
+import type { Rewrite, RewriteBudget } from '../lib/rewrite.ts';
 
 /**
  * How much of a keyspace would survive if the process crashed now.
@@ -49,6 +50,8 @@ export interface EngineStorage {
   resume?(isOwner: boolean): void;
   /** Called when a node with an empty disk has bootstrapped or joined a cluster. */
   begin(): void;
+  /** Writes all of the engine's data again, because the disk has lost an unknown part of it. */
+  rewrite(budget: RewriteBudget): Rewrite;
   /** Persists changes of `Completeness`. @param isClosing whether this is a clean shutdown. */
   persistCompleteness?(isClosing: boolean): void;
 }

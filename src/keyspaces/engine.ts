@@ -71,8 +71,6 @@ export interface EngineMembership {
    * @returns whether that is still in progress: call this again a few milliseconds later.
    */
   handOffWrites?(): boolean;
-  /** Whether other nodes hold all data of this node, as far as it knows. */
-  readonly isHeldByOthers: boolean;
   /**
    * Whether the member can be removed without losing a write that was acknowledged with W ≥ 2: all other members are
    * reachable and complete, no ring change is in progress, and every key has another replica.

@@ -239,10 +239,6 @@ export class Cluster {
     return this.engines.reduce((sum, { repair }) => sum + (repair?.rebuildingSlots ?? 0), 0);
   }
 
-  get isHeldByOthers(): boolean {
-    return this.engines.every(({ membership }) => membership.isHeldByOthers);
-  }
-
   isHeldWithout(lost: Peer): boolean {
     return this.engines.every(engine => engine.membership.isHeldWithout(lost));
   }

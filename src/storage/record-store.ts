@@ -6,6 +6,8 @@ import { copyBytes } from '../lib/byte-range.ts';
 import { clientKeyOf, isFieldKey } from '../lib/field-key.ts';
 import type { HashKey } from '../lib/half-sip-hash.ts';
 import { NO_BYTES } from '../lib/own-bytes.ts';
+import type { RewriteBudget } from '../lib/rewrite.ts';
+import type { Steps } from '../lib/steps.ts';
 import type { SlotSet } from '../protocol/redis/slot-set.ts';
 import { Slab } from './allocator/slab.ts';
 import { DroppedTables } from './hash-table/dropped-tables.ts';
@@ -44,6 +46,7 @@ export const NO_RECORD: RecordRef = 0;
 
 /** A slot may have all keys, so a flush copies only this many to the heap at once. */
 const FLUSHED_PER_PAGE = 1_000;
+const REWRITTEN_PER_SCAN = 64;
 /** Storing a record again costs its key, its value and this many bytes. */
 const REWRITE_BYTES = 128;
 /** The cost of removing one record, in the same unit. */
@@ -473,6 +476,26 @@ export class RecordStore {
       assert(this.#index.changeCount === changeCount, 'Cannot continue a scan: its visitor has changed the store');
     };
     return visitFrom(table, fromHash, limit, visitCell, toHash).hash;
+  }
+
+  /** Reports each record to the journal again. */
+  *rewrite(budget: RewriteBudget): Steps<void> {
+    const records = this.#records;
+    for (const slot of this.slots.toArray())
+      for (let next = 0; next >= 0; ) {
+        let [lastHash, refusedHash] = [-1, -1];
+        next = this.scan(slot, next, REWRITTEN_PER_SCAN, (ref, hash) => {
+          if (refusedHash >= 0) return;
+          const [key, value] = [records.keyView(ref), records.hasValue(ref) ? records.valueView(ref) : undefined];
+          // A scan cannot resume between records with the same hash.
+          if (hash !== lastHash && !budget.take(key.length + (value?.length ?? 0))) refusedHash = hash;
+          else this.#journal?.recordStored(slot, key, records.read(ref, value));
+          lastHash = hash;
+        });
+        if (refusedHash < 0) continue;
+        next = refusedHash;
+        yield;
+      }
   }
 
   clear(): void {

@@ -94,7 +94,6 @@ export class MapEngine implements Engine, EngineMembership {
   readonly membership = this;
   readonly databases: ReadonlyMap<number, Database>;
   readonly messageTypes = [];
-  readonly isHeldByOthers = false;
 
   constructor(policies: readonly KeyspacePolicy[], host: EngineHost) {
     this.databases = new Map(policies.map(policy => [policy.db, new MapDatabase(policy, host.self)]));
@@ -106,6 +105,10 @@ export class MapEngine implements Engine, EngineMembership {
   openStorage = (): EngineStorage => ({
     restore: (_completeness, _isDamaged, done) => done(undefined, { records: 0, damaged: 0 }),
     begin: () => {},
+    *rewrite() {
+      yield;
+      return [];
+    },
   });
   isHeldWithout = () => false;
   receive(): void {}

@@ -7,7 +7,7 @@ import { SimulatedDisk } from '../../src/sim/disk/simulated-disk.ts';
 import { EVENTUAL, QUORUM, SLOPPY } from '../keyspaces/leaderless/test-network.ts';
 import { SLOW } from '../support/long.ts';
 import { plant } from '../support/plant.ts';
-import { alone, meetThird, restartThird, run, SYNC, storeOf } from './nodes-with-disks.ts';
+import { meetThird, restartThird, run, SYNC, storeOf } from './nodes-with-disks.ts';
 import { linkAll, type Nodes, STORE, three } from './test-nodes.ts';
 
 describe('A node of three that restarts with its disk', () => {
@@ -53,18 +53,6 @@ describe('A node of three that restarts with its disk', () => {
     nodes.advance(1_000);
     expect(n3.member.supersededBecause).toBeUndefined();
     expect(['n1', 'n2'].map(name => nodes.nodes.get(name)!.member.isAlive(n3.member.identity()))).toEqual([true, true]);
-  });
-
-  it('must exit if its disk proves damaged while it runs, unless other nodes lack some of its data', () => {
-    const single = { keyspaces: [{ ...SYNC, replicas: 1 }] };
-    const clusters = [three(DURABLE), three(DURABLE), three(single), alone()];
-    const [, withoutThird] = clusters;
-    withoutThird!.kill('n3');
-    for (const name of ['n1', 'n2']) withoutThird!.nodes.get(name)!.linkDown('n3');
-    const lost = () => clusters.map(({ nodes }) => nodes.get('n1')!.storage!.lostBecause);
-    expect(lost()).toEqual([undefined, undefined, undefined, undefined]);
-    plant(SimulatedDisk.prototype, 'failure', { get: () => ({ kind: 'corrupt', message: 'a table is damaged' }) });
-    expect(lost()).toEqual(['a table is damaged', undefined, undefined, undefined]);
   });
 
   it('fails to start if its disk has an I/O error', () => {

@@ -26,6 +26,8 @@ import {
 export interface GroupDisk {
   readonly disk: Disk;
   readonly restored: StoredGroup | undefined;
+  /** Receives the member that keeps its log on the disk. */
+  readonly opened?: (member: Pick<PlacementGroup, 'rewriteLog'>) => void;
 }
 
 export interface PlacementGroupPorts extends MemberPorts {
@@ -69,9 +71,10 @@ export class PlacementGroup extends RaftMember<StepResult> {
     this.#actor = actor;
     this.#ports = ports;
     if (ports.groupDisk === undefined) return;
-    const { disk, restored } = ports.groupDisk;
+    const { disk, restored, opened } = ports.groupDisk;
     this.#log = new GroupLog(disk, restored, PLACEMENT_LOG);
     this.setLog(this.#log);
+    opened?.(this);
     if (restored !== undefined) this.resume(restored, restored.snapshot.meta.index);
   }
 

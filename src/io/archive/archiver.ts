@@ -118,7 +118,10 @@ export class Archiver {
     const nowMs = this.#node.nowMs();
     if (nowMs === undefined) return 'changes';
     const state = this.#node.describe();
-    if (this.#caches !== state.caches.join()) this.#disk.put(CACHES_KEY, Uint8Array.from(state.caches));
+    const { damage } = this.#disk;
+    // Damage may have taken the entry.
+    if (this.#caches !== state.caches.join() || damage !== undefined)
+      this.#disk.put(CACHES_KEY, Uint8Array.from(state.caches));
     this.#caches = state.caches.join();
     this.#spoolSegment();
     if (hasSnapshot) await this.#onDisk(done => this.#disk.linkSnapshot(this.#spool.snapshotPath, done));

@@ -261,6 +261,8 @@ export class RunningNode {
       this.#log.warn('stopping before a strong keyspace has transferred leadership or resolved its pops', {});
     if (!isHandedOff) this.#log.warn('stopping before the last writes are replicated: raise shutdown-timeout', {});
     await withoutClients?.();
+    if (!(await repeatWhile(() => node.storage?.isDamaged === true, closeUntilMs - SYSTEM_CLOCK.monotonicMs())))
+      this.#log.error('stopping before the data directory is repaired: the next start will find it damaged', {});
     node.member.leave();
     this.#ticker.stop();
     this.#seeds.stop();

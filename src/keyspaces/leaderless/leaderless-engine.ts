@@ -383,17 +383,6 @@ export class LeaderlessEngine implements Engine, EngineMembership, Sharding, Rep
     return slots;
   }
 
-  /**
-   * True if all other members are reachable and complete, no hints or handoffs are pending, and every key has another
-   * replica.
-   */
-  get isHeldByOthers(): boolean {
-    const others = this.context.peers.filter(({ isSelf }) => !isSelf);
-    if (others.length === 0 || this.hints.size > 0 || this.handoff.any) return false;
-    const areComplete = others.every(({ reachable, rebuilding }) => reachable && !rebuilding);
-    return areComplete && [...this.keyspaces.values()].every(({ placement }) => placement.replicaCount > 1);
-  }
-
   beginShutdown(): void {
     this.firstOwners.resign();
   }

@@ -1,3 +1,5 @@
+import type { RewriteBudget } from '../../lib/rewrite.ts';
+import type { Steps } from '../../lib/steps.ts';
 import { UNLIMITED_MEMORY } from '../../types/dataset/command-memory.ts';
 import { type Codec, CompactList } from '../../types/dataset/compact-list.ts';
 import type { FlushedExpiry } from './flushed-expiries.ts';
@@ -57,6 +59,18 @@ export class FlushRepairs {
     while (this.#persisted < this.#repairs.length) {
       const repair = this.#repairs.at(this.#persisted++)!;
       this.#journal?.added(repair);
+    }
+  }
+
+  /** Reports the persisted repairs to the journal again. */
+  *rewrite(budget: RewriteBudget): Steps<void> {
+    for (let i = 0; i < this.#persisted; ) {
+      const repair = this.#repairs.at(i)!;
+      if (!budget.take(repair.key.length)) yield;
+      else {
+        this.#journal?.added(repair);
+        i++;
+      }
     }
   }
 

@@ -115,11 +115,6 @@ export class Gossip {
     return getOrCreate(this.#states, peer, () => new GossipPeer());
   }
 
-  /** Whether another member has everything that this node has. */
-  get isHeldByOthers(): boolean {
-    return this.isHeld(this.#keyspace.summary);
-  }
-
   /** Backpressure: whether writes must wait, because this node writes faster than a peer fetches. */
   get isOutrunningPeer(): boolean {
     return this.#keyspace.writtenBytes > this.#writeLimit;

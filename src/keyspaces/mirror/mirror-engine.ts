@@ -96,10 +96,6 @@ export class MirrorEngine implements Engine, EngineMembership, ReplicaRepair {
     return [...this.databases.values()].reduce((sum, { keyspace }) => sum + keyspace.slotsLeft, 0);
   }
 
-  get isHeldByOthers(): boolean {
-    return [...this.databases.values()].every(({ gossip }) => gossip.isHeldByOthers);
-  }
-
   /** A write is acknowledged by one node, so no member is required to have the lost node's writes. */
   isHeldWithout(): boolean {
     return [...this.databases.values()].every(({ keyspace }) => keyspace.isComplete);
@@ -110,11 +106,7 @@ export class MirrorEngine implements Engine, EngineMembership, ReplicaRepair {
   }
 
   openStorage(ports: StoragePorts): EngineStorage {
-    return new MirrorStorage(
-      [...this.databases.values()].map(({ keyspace }) => keyspace),
-      ports,
-      this.#host,
-    );
+    return new MirrorStorage([...this.databases.values()], ports, this.#host);
   }
 
   gauges(): Partial<EngineGauges> {

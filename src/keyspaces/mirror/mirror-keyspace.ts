@@ -3,6 +3,7 @@ import { NO_STAMP, type Stamp, wallMsOf } from '../../cluster/clocks/hybrid-cloc
 import type { Dot } from '../../cluster/clocks/vector-clock.ts';
 import type { KeyCall } from '../../commands/core/key-operation.ts';
 import { Histogram } from '../../lib/histogram.ts';
+import type { RewriteBudget } from '../../lib/rewrite.ts';
 import type { Steps } from '../../lib/steps.ts';
 import { PER_CLIENT, workMeter } from '../../lib/time-slices.ts';
 import { SLOT_COUNT, slotOf } from '../../protocol/redis/slots.ts';
@@ -133,6 +134,13 @@ export class MirrorKeyspace {
   setJournal(journal: ReplicaJournal): void {
     this.#journal = journal;
     this.#stateChanged();
+  }
+
+  /** Reports the records, the flush repairs and the state to the journals again. No step may run during a merge. */
+  *rewrite(budget: RewriteBudget): Steps<void> {
+    yield* this.store.rewrite(budget);
+    yield* this.flushRepairs.rewrite(budget);
+    this.#journal?.stateChanged(this.state.stored);
   }
 
   /** See `ReplicaState.declareComplete`. */

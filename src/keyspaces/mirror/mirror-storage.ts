@@ -2,6 +2,7 @@ import { MalformedMessageError, readerOf } from '../../lib/byte-reader.ts';
 import { ByteWriter } from '../../lib/byte-writer.ts';
 import type { Disk, DiskFailure } from '../../lib/ports/disk.ts';
 import { DiskTable } from '../../lib/ports/disk-tables.ts';
+import { onlyWhile, type Rewrite, type RewriteBudget, rangeOf } from '../../lib/rewrite.ts';
 import { dotsOf } from '../../storage/records/record.ts';
 import { BufferedChanges } from '../buffered-changes.ts';
 import type { EngineHost } from '../engine-host.ts';
@@ -74,20 +75,25 @@ interface LoadResult {
   repairs: RepairList;
 }
 
+interface StoredDatabase {
+  readonly keyspace: MirrorKeyspace;
+  readonly isMerging: boolean;
+}
+
 /** Persists mirror keyspaces: their records, summary vectors and pending flush repairs. */
 export class MirrorStorage implements EngineStorage {
-  readonly #keyspaces: readonly MirrorKeyspace[];
+  readonly #databases: readonly StoredDatabase[];
   readonly #ports: StoragePorts;
   readonly #host: EngineHost;
 
-  constructor(keyspaces: readonly MirrorKeyspace[], ports: StoragePorts, host: EngineHost) {
-    this.#keyspaces = keyspaces;
+  constructor(databases: readonly StoredDatabase[], ports: StoragePorts, host: EngineHost) {
+    this.#databases = databases;
     this.#ports = ports;
     this.#host = host;
   }
 
   begin(): void {
-    for (const keyspace of this.#keyspaces) this.#follow(keyspace, newRepairList());
+    for (const { keyspace } of this.#databases) this.#follow(keyspace, newRepairList());
   }
 
   restore(
@@ -97,7 +103,7 @@ export class MirrorStorage implements EngineStorage {
   ): void {
     const sum = { records: 0, damaged: 0 };
     const next = (index: number): void => {
-      const keyspace = this.#keyspaces[index];
+      const keyspace = this.#databases[index]?.keyspace;
       if (keyspace === undefined) return done(undefined, sum);
       const found: LoadResult = { records: 0, damaged: [], repairs: newRepairList() };
       this.#restoreOne(keyspace, found, failure => {
@@ -111,6 +117,14 @@ export class MirrorStorage implements EngineStorage {
       });
     };
     next(0);
+  }
+
+  *rewrite(budget: RewriteBudget): Rewrite {
+    for (const database of this.#databases)
+      if (database.keyspace.durability.isOnDisk)
+        yield* onlyWhile(() => !database.isMerging, database.keyspace.rewrite(budget));
+    const tables = [DiskTable.mirrorRecord, DiskTable.mirrorSummary, DiskTable.mirrorFlushRepair];
+    return this.#databases.flatMap(({ keyspace }) => tables.map(table => rangeOf(table, keyspace.policy.db)));
   }
 
   resume(): void {}

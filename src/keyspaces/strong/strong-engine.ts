@@ -79,10 +79,6 @@ export class StrongEngine implements Engine, EngineMembership {
     return { leftovers: isLeaving ? delaying.length : 0 };
   }
 
-  get isHeldByOthers(): boolean {
-    return this.#shards.every(({ group }) => !group.isOnlyVoter);
-  }
-
   /** A group with a leader has all committed writes on a live majority. */
   isHeldWithout(): boolean {
     return this.#shards.every(({ view }) => view.hasLeader || !view.isBootstrapped);

@@ -1,6 +1,6 @@
 import type { MemberState, ProcessIncarnation } from '../../cluster/failure-detector/member.ts';
 import { FORMER_ACTORS, firstBootNumber, type ProcessStart } from '../../cluster/failure-detector/member-table.ts';
-import { type GroupDisk, PLACEMENT_LOG } from '../../cluster/ring-changes/placement-group.ts';
+import { type GroupDisk, PLACEMENT_LOG, type PlacementGroup } from '../../cluster/ring-changes/placement-group.ts';
 import { type LimitingKeyspace, regionLimitOf } from '../../cluster/topology/region-rules.ts';
 import {
   type ClusterIdentity,
@@ -21,9 +21,11 @@ import {
   CANNOT_START_FROM_BACKUP,
   type Disk,
   type DiskFailure,
+  type KeyRange,
 } from '../../lib/ports/disk.ts';
 import type { Log } from '../../lib/ports/log.ts';
 import type { BusAddress, NodeName } from '../../lib/ports/outbox.ts';
+import type { Rewrite, RewriteBudget } from '../../lib/rewrite.ts';
 import { restoreGroup, type StoredGroup } from '../../raft/host/group-log.ts';
 import type { Cluster } from '../cluster.ts';
 import { hiddenKeysProblem } from '../hidden-databases.ts';
@@ -31,6 +33,7 @@ import type { SettingEntry } from '../settings/setting-messages.ts';
 import { NodeDisk, type NodeDiskOptions } from './node-disk.ts';
 import { NodeTable, type StoredNode } from './node-table.ts';
 import { SetAsideReplicas } from './set-aside-replicas.ts';
+import { StoreRepair } from './store-repair.ts';
 import { TimedDisk } from './timed-disk.ts';
 
 const STOPPING = 'this node is being stopped';
@@ -70,7 +73,8 @@ type ClusterReceiver = (identity: ClusterIdentity, cluster: Cluster) => void;
  *
  * **A gap is worse than no data.** A store with a gap may resurrect a deleted key whose tombstone the other replicas
  * have collected. So a store that has lost durable entries (`Disk.lost`) is used only if no other node has the data, and
- * the operator accepts the loss (`salvages`). Until then nothing is written to it.
+ * the operator accepts the loss (`salvages`). Until then nothing is written to it. Damage that is found while the node runs
+ * costs no data, because memory has it all (`StoreRepair`).
  */
 export class NodeStorage {
   readonly disk: NodeDisk;
@@ -81,6 +85,7 @@ export class NodeStorage {
   readonly #log: Log;
   readonly #backups: Backups | undefined;
   readonly #setAside: SetAsideReplicas;
+  readonly #repair: StoreRepair;
   readonly #table: NodeTable;
   readonly #name: NodeName;
   readonly #options: NodeStorageOptions;
@@ -99,6 +104,7 @@ export class NodeStorage {
   #problem: DiskProblem | undefined;
   #isClosing = false;
   #group: StoredGroup | undefined;
+  #groupMember: Pick<PlacementGroup, 'rewriteLog'> | undefined;
   #isBackingUp = false;
   /** Callbacks of `retryUntilDurable` that wait for a failed disk. */
   #waitingForDisk: (() => void)[] = [];
@@ -106,7 +112,12 @@ export class NodeStorage {
   constructor(
     disk: Disk,
     options: NodeStorageOptions,
-    ports: { readonly log: Log; readonly clock: Clock; readonly backups?: Backups | undefined },
+    ports: {
+      readonly log: Log;
+      readonly clock: Clock;
+      readonly backups?: Backups | undefined;
+      later(action: () => void): void;
+    },
   ) {
     this.#raw = new TimedDisk(disk, ports.clock, this.flushes);
     this.#clock = ports.clock;
@@ -117,6 +128,13 @@ export class NodeStorage {
     this.#start = { atMs: ports.clock.wallMs(), former: undefined };
     this.disk = new NodeDisk(this.#raw, options, { log: ports.log, wallMs: () => ports.clock.wallMs() });
     this.#setAside = new SetAsideReplicas(this.disk, ports.backups, ports.log);
+    const { clock, log, later } = ports;
+    this.#repair = new StoreRepair(this.#raw, this.disk, {
+      clock,
+      log,
+      later,
+      rewrite: budget => this.#rewrite(budget),
+    });
     this.#table = new NodeTable(disk, this.#name);
   }
 
@@ -132,7 +150,10 @@ export class NodeStorage {
 
   /** The disk for the placement group's log, and the log recovered from it. */
   get groupDisk(): GroupDisk {
-    return { disk: this.#raw, restored: this.#group };
+    const opened: GroupDisk['opened'] = member => {
+      this.#groupMember = member;
+    };
+    return { disk: this.#raw, restored: this.#group, opened };
   }
 
   /** True until everything is loaded; forever if the disk cannot be used. */
@@ -149,15 +170,15 @@ export class NodeStorage {
     return this.#problem;
   }
 
-  /**
-   * Why this process must exit, if it must. After an I/O error, only a new process can reopen the disk. If the disk
-   * proves corrupt while in use, the next process checks it and sets it aside, but the exit waits while this process
-   * may hold data that no other node has.
-   */
+  /** Why this process must exit, if it must. After an I/O error, only a new process can reopen the disk. */
   get lostBecause(): string | undefined {
     const { failure } = this.#raw;
-    const isLost = failure?.kind === 'io' || (failure?.kind === 'corrupt' && this.#cluster?.isHeldByOthers === true);
-    return isLost ? failure.message : undefined;
+    return failure?.kind === 'io' ? failure.message : undefined;
+  }
+
+  /** Whether the next process would find a gap, which this one is repairing. */
+  get isDamaged(): boolean {
+    return this.#raw.damage !== undefined;
   }
 
   /**
@@ -173,7 +194,7 @@ export class NodeStorage {
     found: ClusterReceiver,
   ): void {
     if (this.#raw.isCopy) return this.#setProblem('unusable', CANNOT_START_FROM_BACKUP);
-    this.#table.read(({ stored, settings, damagedKeys, isDamaged }, failure) => {
+    this.#table.read(({ stored, settings, damagedKeys, isDamaged }, failure = this.#damage) => {
       if (failure !== undefined) return this.#cannotRead(failure);
       if (stored !== undefined && stored.name !== this.#name)
         return this.#setProblem('unusable', belongsToAnother(stored.name, this.#name));
@@ -196,6 +217,12 @@ export class NodeStorage {
 
   #setProblem(found: DiskProblem['found'], reason: string): void {
     this.#problem = { found, reason };
+  }
+
+  /** Before everything is loaded, memory cannot make up for damage. */
+  get #damage(): DiskFailure | undefined {
+    const { damage } = this.#raw;
+    return damage === undefined ? undefined : { kind: 'corrupt', message: damage };
   }
 
   /** Failures other than corruption may be temporary, so they are left to the operator. */
@@ -289,7 +316,17 @@ export class NodeStorage {
     this.#waitingForDisk = [];
     for (const done of waiting) this.retryUntilDurable(done);
     this.disk.tick(nowMs);
-    if (!this.#isLoading && !this.#isClosing) this.#setAside.tick(nowMs);
+    if (this.#isLoading || this.#isClosing) return;
+    this.#repair.tick(nowMs);
+    if (!this.isDamaged) this.#setAside.tick(nowMs);
+  }
+
+  *#rewrite(budget: RewriteBudget): Rewrite {
+    const parts = [this.#table.rewrite(budget), this.#groupMember?.rewriteLog(budget)];
+    const ranges: KeyRange[] = [];
+    for (const part of [...parts, ...this.#engines.map(engine => engine.rewrite(budget))])
+      if (part !== undefined) ranges.push(...(yield* part));
+    return ranges;
   }
 
   /**
@@ -348,6 +385,7 @@ export class NodeStorage {
   close(done: (failure: string | undefined) => void): void {
     this.#isClosing = true;
     this.#setAside.abandon();
+    this.#repair.stop();
     this.#persistCompleteness();
     if (this.#cluster !== undefined) this.#table.putLastStamp(this.#cluster.stamps.last);
     this.#raw.close(failure => done(failure?.message));
@@ -366,7 +404,7 @@ export class NodeStorage {
     }
     this.#openEngines(cluster);
     const startedMs = this.#clock.monotonicMs();
-    this.#restoreEngines(stored.completeness, isDamaged, (failure, recovered) => {
+    this.#restoreEngines(stored.completeness, isDamaged, (failure = this.#damage, recovered) => {
       if (failure !== undefined) return this.#cannotRead(failure);
       const hidden = hiddenKeysProblem(cluster.databases.values());
       if (hidden !== undefined) return this.#setProblem('unusable', hidden);
@@ -375,7 +413,7 @@ export class NodeStorage {
       if (torn !== undefined)
         this.#log.info('the last batch of the previous process is incomplete and was ignored', { reason: torn });
       this.#recovered(stored, cluster);
-      this.#restoreGroup(failure => {
+      this.#restoreGroup((failure = this.#damage) => {
         if (failure !== undefined) return this.#cannotRead(failure);
         // This flush persists this process's actor and the keyspaces' completeness. No peer may learn of this process
         // before then: the next process must know which one it succeeds.

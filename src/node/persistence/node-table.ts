@@ -10,6 +10,8 @@ import * as wire from '../../lib/message-schemas.ts';
 import type { Disk, DiskFailure } from '../../lib/ports/disk.ts';
 import { DiskTable } from '../../lib/ports/disk-tables.ts';
 import type { NodeName } from '../../lib/ports/outbox.ts';
+import type { Rewrite, RewriteBudget } from '../../lib/rewrite.ts';
+import { keyName } from '../../protocol/redis/key-limits.ts';
 import { parseSettingEntry, type SettingEntry } from '../settings/setting-messages.ts';
 
 /** The node's own metadata on disk. */
@@ -85,6 +87,8 @@ const COMPLETENESS_VALUES = {
 export class NodeTable {
   readonly #disk: Disk;
   readonly #name: NodeName;
+  /** What the disk should have, by `keyName`. */
+  readonly #entries = new Map<string, Uint8Array>();
 
   constructor(disk: Disk, name: NodeName) {
     this.#disk = disk;
@@ -93,28 +97,28 @@ export class NodeTable {
 
   putCluster(cluster: ClusterIdentity): void {
     const identity = Buffer.from(JSON.stringify({ ...storedName(this.#name, cluster), ...cluster }));
-    this.#disk.put(IDENTITY_KEY, identity);
-    this.#disk.put(IDENTITY_AGAIN_KEY, identity);
+    this.#put(IDENTITY_KEY, identity);
+    this.#put(IDENTITY_AGAIN_KEY, identity);
   }
 
   putLastStamp(stamp: number): void {
-    this.#disk.put(LAST_STAMP_KEY, numberBytes(stamp));
+    this.#put(LAST_STAMP_KEY, numberBytes(stamp));
   }
 
   putSuperseded(): void {
-    this.#disk.put(SUPERSEDED_KEY, NOTHING);
+    this.#put(SUPERSEDED_KEY, NOTHING);
   }
 
   putActors(actors: readonly string[]): void {
-    this.#disk.put(ACTORS_KEY, Buffer.from(JSON.stringify(actors)));
+    this.#put(ACTORS_KEY, Buffer.from(JSON.stringify(actors)));
   }
 
   putBootNumber(bootNumber: number): void {
-    this.#disk.put(BOOT_NUMBER_KEY, numberBytes(bootNumber));
+    this.#put(BOOT_NUMBER_KEY, numberBytes(bootNumber));
   }
 
   putFeatures(features: readonly string[]): void {
-    this.#disk.put(Uint8Array.of(DiskTable.node, FEATURES), Buffer.from(features.join()));
+    this.#put(Uint8Array.of(DiskTable.node, FEATURES), Buffer.from(features.join()));
   }
 
   setCaches(dbs: readonly number[]): void {
@@ -123,28 +127,45 @@ export class NodeTable {
   }
 
   putIncarnation({ actor, bootNumber }: ProcessIncarnation): void {
-    this.#disk.put(
-      namedKey(INCARNATION, nodeOfActor(actor)),
-      Buffer.concat([numberBytes(bootNumber), Buffer.from(actor)]),
-    );
+    this.#put(namedKey(INCARNATION, nodeOfActor(actor)), Buffer.concat([numberBytes(bootNumber), Buffer.from(actor)]));
   }
 
   deleteIncarnation(name: NodeName): void {
-    this.#disk.delete(namedKey(INCARNATION, name));
+    this.#delete(namedKey(INCARNATION, name));
   }
 
   putSetting(entry: SettingEntry): void {
-    this.#disk.put(namedKey(SETTING, entry.name), Buffer.from(JSON.stringify(entry)));
+    this.#put(namedKey(SETTING, entry.name), Buffer.from(JSON.stringify(entry)));
   }
 
   deleteSetting(name: string): void {
-    this.#disk.delete(namedKey(SETTING, name));
+    this.#delete(namedKey(SETTING, name));
   }
 
   setCompleteness(db: number, completeness: Completeness | undefined): void {
     const key = Uint8Array.of(DiskTable.node, COMPLETENESS, db);
-    if (completeness === undefined) this.#disk.delete(key);
-    else this.#disk.put(key, COMPLETENESS_VALUES[completeness]);
+    if (completeness === undefined) this.#delete(key);
+    else this.#put(key, COMPLETENESS_VALUES[completeness]);
+  }
+
+  #put(key: Uint8Array, value: Uint8Array): void {
+    this.#entries.set(keyName(key), value);
+    this.#disk.put(key, value);
+  }
+
+  #delete(key: Uint8Array): void {
+    this.#entries.delete(keyName(key));
+    this.#disk.delete(key);
+  }
+
+  /** Leaves out `CACHES_KEY`, which a backup or the archive writes when it needs it. */
+  *rewrite(budget: RewriteBudget): Rewrite {
+    for (const name of [...this.#entries.keys()]) {
+      while (!budget.take(this.#entries.get(name)?.length ?? 0)) yield;
+      const value = this.#entries.get(name);
+      if (value !== undefined) this.#disk.put(Buffer.from(name, 'latin1'), value);
+    }
+    return [[Uint8Array.of(DiskTable.node), CACHES_KEY]];
   }
 
   /** Changes nothing on the disk. */
@@ -162,6 +183,7 @@ export class NodeTable {
     const settings: SettingEntry[] = [];
     this.#disk.scan(Uint8Array.of(DiskTable.node), Uint8Array.of(DiskTable.node + 1), {
       entry: ({ key, value }) => {
+        if (key[1] !== CACHES) this.#entries.set(keyName(key), Buffer.from(value));
         if (key[1] === IDENTITY || key[1] === IDENTITY_AGAIN) {
           const found = parseIdentity(value);
           isDamaged ||= found === undefined;

@@ -1,8 +1,9 @@
 import { fieldsOf, isActor, isBelow } from '../../lib/message-schemas.ts';
 import type { DiskDone, DiskFailure, TableDisk } from '../../lib/ports/disk.ts';
+import type { Rewrite, RewriteBudget } from '../../lib/rewrite.ts';
 import type { MemberId } from '../configuration.ts';
 import type { Effects, HardState } from '../effects.ts';
-import type { Entry } from '../entry.ts';
+import { type Entry, entryBytes } from '../entry.ts';
 import type { SnapshotMeta } from '../snapshot.ts';
 import { packEntry, packToView, unpack } from './packed.ts';
 import { parseEntry, parsePosition, parseSnapshotMeta } from './raft-wire.ts';
@@ -83,6 +84,9 @@ export class GroupLog {
   readonly #disk: TableDisk;
   readonly #keys: LogKeys;
   readonly #isAwaited: boolean;
+  /** Both are undefined while the disk has no log. */
+  #id: MemberId | undefined;
+  #snapshot: GroupSnapshot | undefined;
   #hardState: HardState;
   #last: number;
   #isDirty = false;
@@ -95,6 +99,8 @@ export class GroupLog {
     this.#isAwaited = isAwaited;
     this.#disk = disk;
     this.#keys = keys;
+    this.#id = stored?.id;
+    this.#snapshot = stored?.snapshot;
     this.#hardState = stored?.hardState ?? { term: 0, vote: undefined };
     this.#last = stored?.entries.at(-1)?.index ?? stored?.snapshot.meta.index ?? 0;
   }
@@ -112,6 +118,7 @@ export class GroupLog {
   /** Deletes any earlier log and starts a new one. */
   begin(id: MemberId, hardState: HardState, snapshot: GroupSnapshot): void {
     this.delete();
+    this.#id = id;
     this.#put(this.#keys.key(KEY.member), id);
     this.#hardState = hardState;
     this.#putSnapshot(snapshot);
@@ -121,6 +128,7 @@ export class GroupLog {
 
   /** Deletes the log. A restart before that is durable finds the whole log again. */
   delete(): void {
+    this.#id = this.#snapshot = undefined;
     this.#disk.deleteRange(this.#keys.from, this.#keys.to);
   }
 
@@ -149,6 +157,27 @@ export class GroupLog {
     this.#disk.deleteRange(this.#keys.entryKey(0), this.#keys.entryKey(snapshot.meta.index + 1));
   }
 
+  /** @param stableAt an entry that is durable and still part of the member's log; undefined to wait for that. */
+  *rewrite(stableAt: (index: number) => Entry | undefined, budget: RewriteBudget): Rewrite {
+    const last = this.#last;
+    for (let index = 0; this.#snapshot !== undefined; ) {
+      index = Math.max(index, this.#snapshot.meta.index + 1);
+      if (index > Math.min(last, this.#last)) {
+        this.#put(this.#keys.key(KEY.member), this.#id);
+        this.#putSnapshot(this.#snapshot);
+        this.#putState();
+        break;
+      }
+      const entry = stableAt(index);
+      if (entry === undefined || !budget.take(entryBytes(entry))) yield;
+      else {
+        this.#putEntry(entry);
+        index++;
+      }
+    }
+    return [[this.#keys.from, this.#keys.to]];
+  }
+
   /** The state machine has written to the disk, and the member must wait for that as for its log. */
   awaitDisk(): void {
     this.#isDirty = true;
@@ -172,6 +201,7 @@ export class GroupLog {
   }
 
   #putSnapshot({ meta, bytes }: GroupSnapshot): void {
+    this.#snapshot = { meta, bytes };
     this.#put(this.#keys.key(KEY.snapshot), { meta, bytes });
   }
 

@@ -2,6 +2,7 @@ import { assert } from '../../lib/assert.ts';
 import { nodeOfActor } from '../../lib/identifier.ts';
 import type { NodeName } from '../../lib/ports/outbox.ts';
 import type { Random } from '../../lib/ports/random.ts';
+import type { Rewrite, RewriteBudget } from '../../lib/rewrite.ts';
 import type { Configuration, ConfigurationChange, MemberId } from '../configuration.ts';
 import { DurableSteps } from '../durable-steps.ts';
 import type { Effects } from '../effects.ts';
@@ -142,6 +143,15 @@ export abstract class RaftMember<Result> {
     this.#origin = nextId;
     this.failProposals();
     this.failReads();
+  }
+
+  /** Writes the log to the disk again. */
+  *rewriteLog(budget: RewriteBudget): Rewrite {
+    const stableAt = (index: number): Entry | undefined => {
+      const log = this.#raft?.log;
+      return log !== undefined && index >= log.first && index <= log.stable ? log.slice(index, index)[0] : undefined;
+    };
+    return this.#log === undefined ? [] : yield* this.#log.rewrite(stableAt, budget);
   }
 
   #begin(snapshot: GroupSnapshot): Raft {

@@ -13,7 +13,7 @@ import { type SpaceAccount, UNLIMITED_SPACE } from '../../lib/ports/space-accoun
 import { keyName } from '../../protocol/redis/key-limits.ts';
 import type { VirtualTime } from '../world/virtual-clock.ts';
 import { type ScratchDrive, SimulatedScratch } from './simulated-scratch.ts';
-import type { Change, SimulatedStore } from './simulated-store.ts';
+import type { Change, SimulatedStore, StoredEntry } from './simulated-store.ts';
 
 /** `Disk.stage` as a list of calls. */
 export function stageFor(disk: Omit<StagedChanges, 'commit'>): StagedChanges {
@@ -62,6 +62,8 @@ export class SimulatedDisk implements Disk {
   damage: string | undefined;
   space: SpaceAccount = UNLIMITED_SPACE;
   readonly scratch: SimulatedScratch;
+  /** The entries that were durable when `damage` was last set. */
+  #suspect = new Set<StoredEntry>();
   #open: Change[] = [];
   #openBatch = 0;
   #inFlight: Change[] | undefined;
@@ -80,6 +82,8 @@ export class SimulatedDisk implements Disk {
     this.#name = name;
     this.#store = store;
     this.#enter = enter;
+    store.lost ??= store.unrepaired;
+    store.unrepaired = undefined;
     this.lost = store.lost;
     this.torn = store.torn;
     this.isCopy = store.isCopy;
@@ -174,20 +178,41 @@ export class SimulatedDisk implements Disk {
   }
 
   backup(to: string, done: DiskDone, ranges?: readonly KeyRange[]): void {
+    const { damage } = this;
     const copy = this.#store.copy(
       key => ranges?.some(([from, end]) => key >= keyName(from) && key < keyName(end)) ?? true,
     );
     const complete = (failure: DiskFailure | undefined): void => this.#enter(() => done(failure));
     this.#runLater(this.#drive.flushMs(), () => {
-      const refusal = this.#drive.refusal(`back up to ${to}`);
+      const refusal = corrupt(damage) ?? this.#drive.refusal(`back up to ${to}`);
       if (refusal !== undefined) complete(refusal);
       else if (this.#drive.backUp(copy, to)) complete(undefined);
       else complete({ kind: 'io', message: `Cannot back up to ${to}: it exists` });
     });
   }
 
-  endRewrite(_ranges: readonly KeyRange[], done: DiskDone): void {
-    this.flush(done);
+  /**
+   * Finds damage while the store is open.
+   *
+   * @param harm changes the durable entries: a lost table or WAL segment removes some, and brings older ones back.
+   */
+  findDamage(message: string, harm: (entries: Map<string, StoredEntry>) => void): void {
+    harm(this.#store.entries);
+    this.#suspect = new Set(this.#store.entries.values());
+    this.damage = this.#store.unrepaired = message;
+  }
+
+  endRewrite(ranges: readonly KeyRange[], done: DiskDone): void {
+    const [suspect, store] = [this.#suspect, this.#store];
+    this.#runLater(this.#drive.flushMs(), () => {
+      const failure = suspect === this.#suspect ? this.#drive.refusal(`write to ${this.#name}`) : corrupt(this.damage);
+      if (failure === undefined) {
+        for (const key of ranges.flatMap(([from, to]) => store.keys(keyName(from), keyName(to))))
+          if (suspect.has(store.entries.get(key)!)) store.entries.delete(key);
+        this.damage = store.unrepaired = undefined;
+      }
+      this.#enter(() => done(failure));
+    });
   }
 
   close(done: DiskDone): void {
@@ -254,6 +279,10 @@ export class SimulatedDisk implements Disk {
       if (!this.#isDead) action();
     });
   }
+}
+
+function corrupt(message: string | undefined): DiskFailure | undefined {
+  return message === undefined ? undefined : { kind: 'corrupt', message };
 }
 
 function call(all: readonly DiskDone[], failure: DiskFailure | undefined): void {

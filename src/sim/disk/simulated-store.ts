@@ -25,6 +25,8 @@ export class SimulatedStore {
   lost: string | undefined;
   /** Set only by tests: here a torn batch leaves no trace. */
   torn: string | undefined;
+  /** Damage that a process has found and not repaired. The next one reports it as `lost`. */
+  unrepaired: string | undefined;
   isCopy = false;
   readonly #tail: Undo[] = [];
 

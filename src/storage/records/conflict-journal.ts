@@ -1,7 +1,9 @@
 import type { Stamp } from '../../cluster/clocks/hybrid-clock.ts';
 import type { Dot } from '../../cluster/clocks/vector-clock.ts';
-import { clientKeyOf, isFieldKey, nameIn } from '../../lib/field-key.ts';
+import { clientKeyOf, fieldKeyOf, isFieldKey, nameIn } from '../../lib/field-key.ts';
 import { ownCopy } from '../../lib/own-bytes.ts';
+import type { RewriteBudget } from '../../lib/rewrite.ts';
+import type { Steps } from '../../lib/steps.ts';
 import { keyName } from '../../protocol/redis/key-limits.ts';
 
 /**
@@ -106,6 +108,17 @@ export class ConflictJournal {
     for (const oldest of this.#entries) {
       if (this.#byteLength <= this.#maxBytes) break;
       this.#drop(oldest);
+    }
+  }
+
+  /** Reports each entry to the store again. */
+  *rewrite(budget: RewriteBudget): Steps<void> {
+    for (const entry of [...this.#entries]) {
+      while (!budget.take(entry.bytes)) yield;
+      if (!this.#entries.has(entry)) continue;
+      const { name, dot, value, sequence } = entry;
+      const key = Buffer.from(entry.key, 'latin1');
+      this.#store?.added(sequence, { key: name === undefined ? key : fieldKeyOf(key, name), dot, value });
     }
   }
 

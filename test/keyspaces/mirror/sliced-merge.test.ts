@@ -136,8 +136,8 @@ describe('A mirror replica that is merging a delta', () => {
   it('does not rely on peers that may have restarted without their keys', () => {
     nodes.disconnect('n3');
     nodes.connect('n3');
-    const { gossip, departure } = databaseOf(nodes, 'n3');
-    expect([gossip.isHeldByOthers, departure.handOff()]).toEqual([false, true]);
+    const { gossip, departure, keyspace } = databaseOf(nodes, 'n3');
+    expect([gossip.isHeld(keyspace.summary), departure.handOff()]).toEqual([false, true]);
   });
 
   it('finishes at once when the node begins to shut down', () => {

@@ -112,6 +112,11 @@ export class HintQueue {
     return this.#blocks.some(({ hints, from, to }) => hints.subarray(from, to).includes(hint));
   }
 
+  /** Yields a view of each block's hints, which is valid until the queue changes. */
+  *inBlocks(): Generator<Float64Array> {
+    for (const block of [...this.#blocks]) yield block.hints.subarray(block.from, block.to);
+  }
+
   add(hint: Hint, second: number): void {
     if (this.isFull) this.#addBlock();
     const newest = this.#blocks.at(-1)!;

@@ -4,6 +4,7 @@ import { getOrCreate } from '../../../lib/get-or-create.ts';
 import type { Log } from '../../../lib/ports/log.ts';
 import type { NodeName } from '../../../lib/ports/outbox.ts';
 import { resolveCount } from '../../../lib/replica-count.ts';
+import type { RewriteBudget } from '../../../lib/rewrite.ts';
 import type { Steps } from '../../../lib/steps.ts';
 import { PER_SLICE, PER_TASK } from '../../../lib/time-slices.ts';
 import { Reservation, type WorkingMemory } from '../../../lib/working-memory.ts';
@@ -111,6 +112,19 @@ export class Hints {
     if (keyspace?.placement.isWrittenHere(slotOfHint(hint)) !== true || !this.#isOnDisk(hint)) return false;
     this.#queueOf(peer).add(hint, Math.max(0, this.#nowSeconds() - ageSeconds));
     return true;
+  }
+
+  /**
+   * Reports the queued hints to the journal again. It may miss those that are being delivered, and repeat some that have
+   * been. Neither does harm: a restarted node runs anti-entropy, and a hint holds no record.
+   */
+  *rewrite(budget: RewriteBudget): Steps<void> {
+    for (const [peer, queue] of [...this.#queues])
+      for (const block of queue.inBlocks())
+        for (const hint of block.slice()) {
+          while (!budget.take(peer.name.length)) yield;
+          if (this.#isOnDisk(hint)) this.#journal?.hintAdded(peer.name, hint);
+        }
   }
 
   /** The number of hints. */

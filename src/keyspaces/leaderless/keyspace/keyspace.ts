@@ -5,6 +5,8 @@ import type { Placement } from '../../../cluster/replica-placement/placement.ts'
 import { BOOTSTRAP_EPOCH } from '../../../cluster/topology/topology.ts';
 import type { NodeName } from '../../../lib/ports/outbox.ts';
 import { isLocalLevel, quorumsOverlap, type ReplicaCount, resolveCount } from '../../../lib/replica-count.ts';
+import type { RewriteBudget } from '../../../lib/rewrite.ts';
+import type { Steps } from '../../../lib/steps.ts';
 import { SlotSet } from '../../../protocol/redis/slot-set.ts';
 import { SLOT_COUNT } from '../../../protocol/redis/slots.ts';
 import type { RecordJournal } from '../../../storage/observers.ts';
@@ -174,6 +176,19 @@ export class Keyspace {
     this.#flushJournal = flushJournal;
     this.#fallbackJournal = fallbackJournal;
     this.#fallbackStore?.setJournal(fallbackJournal);
+  }
+
+  /** Reports the last flush, each record and each conflict to the journals again. */
+  *rewrite(budget: RewriteBudget): Steps<void> {
+    if (this.lastFlush.dot !== undefined) this.#flushJournal?.(this.lastFlush.dot);
+    yield* this.store.rewrite(budget);
+    const fallbackStore = this.#fallbackStore;
+    // A dropped store still has its journal.
+    for (const _ of fallbackStore?.rewrite(budget) ?? []) {
+      yield;
+      if (fallbackStore !== this.#fallbackStore) break;
+    }
+    yield* this.conflicts.rewrite(budget);
   }
 
   /** Permanently removes everything written up to this flush. @returns whether the flush was new. */

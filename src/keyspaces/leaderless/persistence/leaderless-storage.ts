@@ -2,6 +2,7 @@ import type { Peer } from '../../../cluster/peers/peer.ts';
 import type { DiskFailure } from '../../../lib/ports/disk.ts';
 import { DiskTable } from '../../../lib/ports/disk-tables.ts';
 import type { NodeName } from '../../../lib/ports/outbox.ts';
+import { type Rewrite, type RewriteBudget, rangeOf } from '../../../lib/rewrite.ts';
 import type { Completeness, EngineStorage, Recovered, StoragePorts } from '../../engine-storage.ts';
 import { RecordTable, type RecordTableNumber } from '../../record-table.ts';
 import { RecordCodec } from '../../wire/record-codec.ts';
@@ -71,6 +72,17 @@ export class LeaderlessStorage implements EngineStorage {
   begin(): void {
     this.#journalHintsAndConflicts();
     this.#journalRecords();
+  }
+
+  *rewrite(budget: RewriteBudget): Rewrite {
+    const { context, hints } = this.#engine;
+    // A keyspace that is not configured stays on disk, and may have lost records.
+    this.#clearCompleteness([...this.#completeness.keys()].filter(db => !context.keyspaces.has(db)));
+    for (const keyspace of this.#keyspaces()) if (keyspace.durability.isOnDisk) yield* keyspace.rewrite(budget);
+    yield* hints.rewrite(budget);
+    const tables = [DiskTable.record, DiskTable.fallbackRecord, DiskTable.flush];
+    const ranges = [...this.#keyspaces()].flatMap(({ db }) => tables.map(table => rangeOf(table, db)));
+    return [...ranges, rangeOf(DiskTable.hint), rangeOf(DiskTable.conflict)];
   }
 
   persistCompleteness(isClosing: boolean): void {

@@ -1,5 +1,6 @@
 import { assert } from '../../../lib/assert.ts';
 import type { Clock } from '../../../lib/ports/clock.ts';
+import type { Rewrite, RewriteBudget } from '../../../lib/rewrite.ts';
 import { COPIED_PER_SLICE } from '../../../lib/time-slices.ts';
 import { Configuration, type MemberId } from '../../../raft/configuration.ts';
 import type { Entry } from '../../../raft/entry.ts';
@@ -381,6 +382,28 @@ export class Group extends RaftMember<BatchResult> {
   readonly #compact = (): void => {
     if (!this.lifeCycle.isSettingAside) this.#keys.compact();
   };
+
+  /** Writes the member to the disk again. */
+  *rewrite(budget: RewriteBudget): Rewrite {
+    return [...(yield* this.rewriteLog(budget)), ...(yield* this.#rewriteKeys(budget))];
+  }
+
+  *#rewriteKeys(budget: RewriteBudget): Rewrite {
+    const disk = this.#keys.disk!;
+    let walk: { readonly machine: StateMachine; readonly steps: Rewrite } | undefined;
+    for (; ; yield) {
+      if (this.isApplying) this.gaps.schedule(budget.resume);
+      // While a snapshot is being installed, the state machine is not the one on disk.
+      if (this.isApplying || this.hasDiscardedKeys || this.#keys.hasReceived) continue;
+      // Only the disk has a replica that waits to be set aside. Otherwise it should have none without a member.
+      if (this.raft === undefined) return this.lifeCycle.isSettingAside ? [] : disk.replicaRanges;
+      const { machine } = this;
+      if (walk?.machine !== machine) walk = { machine, steps: disk.rewrite(machine.replica, budget) };
+      const step = walk.steps.next();
+      disk.putState(this.lastApplied, machine.replica, this.lifeCycle.generation);
+      if (step.done) return step.value;
+    }
+  }
 
   // Entries
 

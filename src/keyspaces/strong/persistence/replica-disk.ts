@@ -4,8 +4,10 @@ import { ByteWriter } from '../../../lib/byte-writer.ts';
 import type { DiskFailure, KeyRange, TableDisk } from '../../../lib/ports/disk.ts';
 import { DiskTable } from '../../../lib/ports/disk-tables.ts';
 import type { ScratchSpace } from '../../../lib/ports/scratch-space.ts';
+import type { Rewrite, RewriteBudget } from '../../../lib/rewrite.ts';
 import { runInSlices, type Steps } from '../../../lib/steps.ts';
 import { FIRST_VERSION, knownVersion, SINCE } from '../../../protocol/redis/log-version.ts';
+import { SLOT_COUNT } from '../../../protocol/redis/slots.ts';
 import {
   GroupLog,
   LogKeys,
@@ -269,10 +271,41 @@ export class ReplicaDisk {
     return Buffer.concat([librariesKey(this.#db, side), Buffer.from(name)]);
   }
 
+  /** Marks all of the replica as changed. Each step must run between entries, and be followed by `putState`. */
+  *rewrite({ databases, scripts, libraries }: Replica, budget: RewriteBudget): Rewrite {
+    for (const dataset of [...databases.all]) {
+      // A flush may replace the store and the pages. It deletes the old ones from the disk.
+      const { store, removedAt, slotsWithRemovals } = dataset;
+      const { pages } = dataset.collections;
+      for (const _ of store.rewrite(budget)) {
+        yield;
+        if (store !== dataset.store) break;
+      }
+      for (let page = 1, { end } = pages.memory; page < Math.min(end, pages.memory.end); ) {
+        if (budget.take(pages.bytesOf(page))) pages.touch(page++);
+        else yield;
+      }
+      for (let slot = 0; slot < SLOT_COUNT; slot++) {
+        if (removedAt.get(slot) === 0) continue;
+        while (!budget.take(0)) yield;
+        slotsWithRemovals.add(slot);
+      }
+    }
+    for (const [sha, { source }] of [...scripts.all()]) {
+      while (!budget.take(source.length)) yield;
+      scripts.unsaved.add(sha);
+    }
+    for (const { name, code } of libraries.all()) {
+      while (!budget.take(code.length)) yield;
+      libraries.unsaved.add(name);
+    }
+    return this.replicaRanges;
+  }
+
   /** Deletes everything. */
   clear(): void {
     this.#log.delete();
-    for (const range of this.#replicaRanges) this.#disk.deleteRange(...range);
+    for (const range of this.replicaRanges) this.#disk.deleteRange(...range);
     for (const side of [0, 1] as const) this.#pages[side] = [];
   }
 
@@ -282,14 +315,14 @@ export class ReplicaDisk {
    */
   setAside(done: () => void): void {
     this.#log.delete();
-    this.#setAside(this.#replicaRanges, () => {
+    this.#setAside(this.replicaRanges, () => {
       this.clear();
       done();
     });
   }
 
   /** All keys but those of the log. */
-  get #replicaRanges(): readonly KeyRange[] {
+  get replicaRanges(): readonly KeyRange[] {
     const ofSide = (side: Side): readonly KeyRange[] =>
       (['records', 'pages'] as const).flatMap(content => datasetRanges(content, side, this.#db));
     return [[this.#stateKey, Buffer.of(DiskTable.strongState, this.#db + 1)], ...ofSide(0), ...ofSide(1)];

@@ -1,9 +1,10 @@
 import type { DiskFailure, KeyRange } from '../../../lib/ports/disk.ts';
 import { DiskTable } from '../../../lib/ports/disk-tables.ts';
+import type { Rewrite, RewriteBudget } from '../../../lib/rewrite.ts';
 import type { EngineHost } from '../../engine-host.ts';
 import type { Completeness, EngineStorage, Recovered, StoragePorts } from '../../engine-storage.ts';
 import type { Shard } from '../shard.ts';
-import { decodeMap, encodeMap, ROOT_SHARD, type ShardId } from '../shards/shard-map.ts';
+import { decodeMap, encodeMap, FIRST_MAP, ROOT_SHARD, type ShardId } from '../shards/shard-map.ts';
 import { resultOf, runTask, type Task } from '../shards/shard-tasks.ts';
 import type { StrongKeyspace } from '../strong-keyspace.ts';
 import { PrefixedDisk } from './prefixed-disk.ts';
@@ -19,6 +20,12 @@ export function shardPrefix(db: number, id: ShardId): Buffer {
   const prefix = Buffer.concat([shardMapKey(db)], 6);
   prefix.writeUInt32BE(id, 2);
   return prefix;
+}
+
+/** Where a shard's key ranges are on the node's disk. */
+function inShard(db: number, id: ShardId, ranges: readonly KeyRange[]): readonly KeyRange[] {
+  const prefix = id === ROOT_SHARD ? Buffer.alloc(0) : shardPrefix(db, id);
+  return ranges.map(([from, to]) => [Buffer.concat([prefix, from]), Buffer.concat([prefix, to])]);
 }
 
 /** Loads the strong keyspaces from disk. They need no `Completeness`: Raft detects missing entries. */
@@ -48,6 +55,17 @@ export class StrongStorage implements EngineStorage {
     done: (failure: DiskFailure | undefined, recovered: Recovered) => void,
   ): void {
     runTask(this.#restoreAll(), () => done(this.#failure, this.#recovered));
+  }
+
+  *rewrite(budget: RewriteBudget): Rewrite {
+    const ranges: KeyRange[] = [];
+    for (const { shards, policy } of this.#keyspaces) {
+      const { db } = policy;
+      if (shards.map !== FIRST_MAP) shards.journal!.mapChanged(shards.map);
+      ranges.push([shardMapKey(db), shardPrefix(db, ROOT_SHARD)]);
+      for (const { id, group } of shards.all) ranges.push(...inShard(db, id, yield* group.rewrite(budget)));
+    }
+    return ranges;
   }
 
   *#restoreAll(): Task<void> {
@@ -118,11 +136,7 @@ export class StrongStorage implements EngineStorage {
 
   #diskOf(db: number, id: ShardId): ReplicaDisk {
     const { disk, setAside } = this.#ports;
-    if (id === ROOT_SHARD) return new ReplicaDisk(disk, db, this.#host.actors, setAside);
-    const prefix = shardPrefix(db, id);
-    const prefixed = ([from, to]: KeyRange): KeyRange => [Buffer.concat([prefix, from]), Buffer.concat([prefix, to])];
-    return new ReplicaDisk(new PrefixedDisk(disk, prefix), db, this.#host.actors, (ranges, done) =>
-      setAside(ranges.map(prefixed), done),
-    );
+    const own = id === ROOT_SHARD ? disk : new PrefixedDisk(disk, shardPrefix(db, id));
+    return new ReplicaDisk(own, db, this.#host.actors, (ranges, done) => setAside(inShard(db, id, ranges), done));
   }
 }

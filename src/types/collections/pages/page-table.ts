@@ -221,6 +221,17 @@ export class PageTable {
     }
   }
 
+  /** Has `takeChanged` report a page, if it is persistent. */
+  touch(page: PageNumber): void {
+    if (this.#isPersistent(page)) this.#changed.add(page);
+  }
+
+  /** About the size of a page's encoding; 0 unless it is persistent. */
+  bytesOf(page: PageNumber): number {
+    const kind = this.memory.kindOf(page);
+    return kind === 'large' ? this.memory.largeAt(page).length : kind === 'leaf' ? this.leafBytes : 0;
+  }
+
   /** Whether the page has been freed, and `takeChanged` has reported that. */
   isGone(page: PageNumber): boolean {
     return !this.#isPersistent(page) && !this.#changed.has(page);
