@@ -24,6 +24,7 @@ export function kindOfEntry(entry: BlockReader): EntryKind {
     case DiskTable.mirrorRecord:
       return 'records';
     case DiskTable.group:
+    case DiskTable.spareIdentity:
     case DiskTable.strongLog:
     case DiskTable.hint:
     case DiskTable.conflict:

@@ -172,13 +172,20 @@ export class MirrorStorage implements EngineStorage {
 
   #readSummary(db: number, done: (failure: DiskFailure | undefined, stored: StoredSummary | undefined) => void): void {
     const codec = new RecordCodec(this.#host.actors);
-    let stored: StoredSummary | undefined;
+    const unreadable: StoredSummary = {
+      summary: new SummaryVector(),
+      actor: undefined,
+      coverage: 'damaged',
+      progress: undefined,
+    };
+    // A salvaged store may have the records without their summary.
+    let stored = this.#ports.disk.lost === undefined ? undefined : unreadable;
     this.#ports.disk.scan(summaryKey(db), summaryKey(db + 1), {
       entry: ({ value }) => {
         stored = readStoredSummary(codec, value);
       },
       damaged: () => {
-        stored = { summary: new SummaryVector(), actor: undefined, coverage: 'damaged', progress: undefined };
+        stored = unreadable;
       },
       end: failure => done(failure, stored),
     });

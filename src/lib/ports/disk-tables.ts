@@ -34,6 +34,8 @@ export const DiskTable = {
   mirrorFlushRepair: 16,
   /** The shard map of each strong keyspace, and the tables of all its shards but the first. */
   shard: 17,
+  /** A copy of the node's identity, so far from the others that a large store has it in another file. */
+  spareIdentity: 127,
 } as const;
 
 /** Covers the files of a store and the layout of its entries. A release rejects a store of a later version. */

@@ -442,6 +442,8 @@ export class NodeStorage {
   #recovered(stored: StoredNode, cluster: Cluster): void {
     cluster.stamps.observe(stored.lastStamp);
     this.#claimDisk(stored.cluster, cluster);
+    // Some of its copies may be missing.
+    this.#table.putCluster(stored.cluster);
     const isOwnerNow = isOwner(stored.cluster.topology, this.#name);
     for (const engine of this.#engines) engine.resume?.(isOwnerNow);
     this.#persistCompleteness();

@@ -7,7 +7,7 @@ import type { Completeness } from '../../keyspaces/engine-storage.ts';
 import { readerOf } from '../../lib/byte-reader.ts';
 import { nodeOfActor } from '../../lib/identifier.ts';
 import * as wire from '../../lib/message-schemas.ts';
-import type { Disk, DiskFailure } from '../../lib/ports/disk.ts';
+import type { Disk, DiskEntry, DiskFailure } from '../../lib/ports/disk.ts';
 import { DiskTable } from '../../lib/ports/disk-tables.ts';
 import type { NodeName } from '../../lib/ports/outbox.ts';
 import type { Rewrite, RewriteBudget } from '../../lib/rewrite.ts';
@@ -68,6 +68,7 @@ export const IDENTITY_KEY = Uint8Array.of(DiskTable.node, IDENTITY);
 /** The keyspaces that could evict by age at the last backup, one byte each. Only a restore reads it. */
 export const CACHES_KEY = Uint8Array.of(DiskTable.node, CACHES);
 const IDENTITY_AGAIN_KEY = Uint8Array.of(DiskTable.node, IDENTITY_AGAIN);
+const SPARE_IDENTITY = [Uint8Array.of(DiskTable.spareIdentity), Uint8Array.of(DiskTable.spareIdentity + 1)] as const;
 const SUPERSEDED_KEY = Uint8Array.of(DiskTable.node, SUPERSEDED);
 const LAST_STAMP_KEY = Uint8Array.of(DiskTable.node, LAST_STAMP);
 const ACTORS_KEY = Uint8Array.of(DiskTable.node, ACTORS);
@@ -99,6 +100,7 @@ export class NodeTable {
     const identity = Buffer.from(JSON.stringify({ ...storedName(this.#name, cluster), ...cluster }));
     this.#put(IDENTITY_KEY, identity);
     this.#put(IDENTITY_AGAIN_KEY, identity);
+    this.#put(SPARE_IDENTITY[0], identity);
   }
 
   putLastStamp(stamp: number): void {
@@ -165,7 +167,7 @@ export class NodeTable {
       const value = this.#entries.get(name);
       if (value !== undefined) this.#disk.put(Buffer.from(name, 'latin1'), value);
     }
-    return [[Uint8Array.of(DiskTable.node), CACHES_KEY]];
+    return [[Uint8Array.of(DiskTable.node), CACHES_KEY], SPARE_IDENTITY];
   }
 
   /** Changes nothing on the disk. */
@@ -181,6 +183,10 @@ export class NodeTable {
     const incarnations = new Map<NodeName, ProcessIncarnation>();
     let features: readonly string[] = [];
     const settings: SettingEntry[] = [];
+    const end = (failure: DiskFailure | undefined): void => {
+      const fields = { lastStamp, completeness, isSuperseded, actors, bootNumber, incarnations, features };
+      done({ stored: identity && { ...identity, ...fields }, settings, damagedKeys, isDamaged }, failure);
+    };
     this.#disk.scan(Uint8Array.of(DiskTable.node), Uint8Array.of(DiskTable.node + 1), {
       entry: ({ key, value }) => {
         if (key[1] !== CACHES) this.#entries.set(keyName(key), Buffer.from(value));
@@ -210,8 +216,11 @@ export class NodeTable {
         else damagedKeys.push(Buffer.from(key));
       },
       end: failure => {
-        const fields = { lastStamp, completeness, isSuperseded, actors, bootNumber, incarnations, features };
-        done({ stored: identity && { ...identity, ...fields }, settings, damagedKeys, isDamaged }, failure);
+        if (failure !== undefined || identity !== undefined || this.#disk.lost === undefined) return end(failure);
+        const entry = ({ value }: DiskEntry): void => {
+          identity = parseIdentity(value);
+        };
+        this.#disk.scan(...SPARE_IDENTITY, { entry, damaged: () => {}, end });
       },
     });
   }

@@ -39,11 +39,34 @@ export function librariesKey(db: number, side: Side): Buffer {
   return Buffer.of(DiskTable.strongState, db, side, LIBRARIES >>> 8, LIBRARIES & 0xff);
 }
 
+export function logKeysOf(db: number): LogKeys {
+  return new LogKeys([DiskTable.strongLog, db], () => true);
+}
+
 /** The persisted state of a member: its last applied entry, and the side that holds its keys. */
 export interface StoredState extends ReplicaHeader {
   readonly side: Side;
   readonly applied: number;
   readonly generation: Generation;
+}
+
+/** Valid until the next call. */
+export function encodeState(side: Side, applied: number, generation: Generation, header: ReplicaHeader): Buffer {
+  const { version, time, logVersion, digest, placements } = header;
+  out.reset();
+  out.u8(side);
+  out.f64(applied);
+  out.f64(version);
+  out.f64(time.ms);
+  out.f64(generation.number);
+  out.text(generation.by);
+  if (logVersion >= SINCE.expiryByLog) {
+    out.f64(time.offsetMs);
+    out.u32(digest);
+    out.u8(logVersion);
+  }
+  if (logVersion >= SINCE.databases) writePlacements(out, placements);
+  return out.view();
 }
 
 /** @throws MalformedMessageError */
@@ -127,7 +150,7 @@ export class ReplicaDisk {
     this.#db = db;
     this.#actors = actors;
     this.#stateKey = Buffer.of(DiskTable.strongState, db);
-    this.#logKeys = new LogKeys([DiskTable.strongLog, db], () => true);
+    this.#logKeys = logKeysOf(db);
     this.#log = new GroupLog(disk, undefined, this.#logKeys, true);
   }
 
@@ -196,22 +219,8 @@ export class ReplicaDisk {
   /** Call this right after the entries up to `applied` have been applied. */
   putState(applied: number, replica: Replica, generation: Generation, side = this.#side): void {
     const datasets = replica.databases.all;
-    const { version, time, logVersion, digest, placements } = replica.header;
     this.#changes.release();
-    out.reset();
-    out.u8(side);
-    out.f64(applied);
-    out.f64(version);
-    out.f64(time.ms);
-    out.f64(generation.number);
-    out.text(generation.by);
-    if (replica.expiresByLog) {
-      out.f64(time.offsetMs);
-      out.u32(digest);
-      out.u8(logVersion);
-    }
-    if (logVersion >= SINCE.databases) writePlacements(out, placements);
-    this.#disk.put(this.#stateKey, out.view());
+    this.#disk.put(this.#stateKey, encodeState(side, applied, generation, replica.header));
     for (const [position, dataset] of datasets.entries()) this.#putDataset(applied, dataset, position, side);
     this.#putNamed(replica.scripts, sha => this.#scriptKey(side, sha), writeScript);
     this.#putNamed(replica.libraries, name => this.#libraryKey(side, name), writeLibrary);
@@ -516,7 +525,7 @@ function isOnlyVoter({ snapshot, entries }: StoredGroup): boolean {
 }
 
 /** Why the log and the state do not match; undefined if they do, or if neither exists. */
-function faultOf(log: StoredGroup | undefined, state: StoredState | undefined): string | undefined {
+export function faultOf(log: StoredGroup | undefined, state: StoredState | undefined): string | undefined {
   if (log === undefined && state === undefined) return undefined;
   if (log === undefined || state === undefined) return 'a part of it is missing';
   const last = log.entries.at(-1)?.index ?? log.snapshot.meta.index;

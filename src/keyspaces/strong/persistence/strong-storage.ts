@@ -1,4 +1,4 @@
-import type { DiskFailure, KeyRange } from '../../../lib/ports/disk.ts';
+import type { DiskFailure, KeyRange, TableDisk } from '../../../lib/ports/disk.ts';
 import { DiskTable } from '../../../lib/ports/disk-tables.ts';
 import type { Rewrite, RewriteBudget } from '../../../lib/rewrite.ts';
 import type { EngineHost } from '../../engine-host.ts';
@@ -9,6 +9,7 @@ import { resultOf, runTask, type Task } from '../shards/shard-tasks.ts';
 import type { StrongKeyspace } from '../strong-keyspace.ts';
 import { PrefixedDisk } from './prefixed-disk.ts';
 import { ReplicaDisk } from './replica-disk.ts';
+import { MemberSalvage } from './salvage.ts';
 
 /** The disk key of the latest shard map that the node has heard of. */
 export function shardMapKey(db: number): Buffer {
@@ -90,7 +91,23 @@ export class StrongStorage implements EngineStorage {
     );
   }
 
-  #restoreShard(db: number, { id, group }: Shard): Task<DiskFailure | undefined> {
+  *#restoreShard(db: number, shard: Shard): Task<DiskFailure | undefined> {
+    const { isOnlyCopy, disk, clock } = this.#ports;
+    // The operator has accepted the loss, or the node would not have come this far.
+    if (!isOnlyCopy || disk.lost === undefined) return yield* this.#loadShard(db, shard);
+    const salvage = new MemberSalvage(this.#tablesOf(db, shard.id), db);
+    yield* salvage.run(shard.group.id, clock.wallMs());
+    const reason = salvage.finding;
+    if (reason !== undefined)
+      this.#host.log.error('salvaged a strong keyspace', {
+        db,
+        ...(shard.id !== ROOT_SHARD && { shard: shard.id }),
+        reason,
+      });
+    return salvage.failure ?? (yield* this.#loadShard(db, shard));
+  }
+
+  #loadShard(db: number, { id, group }: Shard): Task<DiskFailure | undefined> {
     const disk = this.#diskOf(db, id);
     const later = (action: () => void): void => this.#host.later(action);
     return resultOf(done =>
@@ -135,8 +152,11 @@ export class StrongStorage implements EngineStorage {
   }
 
   #diskOf(db: number, id: ShardId): ReplicaDisk {
-    const { disk, setAside } = this.#ports;
-    const own = id === ROOT_SHARD ? disk : new PrefixedDisk(disk, shardPrefix(db, id));
-    return new ReplicaDisk(own, db, this.#host.actors, (ranges, done) => setAside(inShard(db, id, ranges), done));
+    const setAside: StoragePorts['setAside'] = (ranges, done) => this.#ports.setAside(inShard(db, id, ranges), done);
+    return new ReplicaDisk(this.#tablesOf(db, id), db, this.#host.actors, setAside);
+  }
+
+  #tablesOf(db: number, id: ShardId): TableDisk {
+    return id === ROOT_SHARD ? this.#ports.disk : new PrefixedDisk(this.#ports.disk, shardPrefix(db, id));
   }
 }
