@@ -1,0 +1,57 @@
+import { beforeEach, expect, it } from 'vitest';
+import { DiskAccount } from '../../../src/io/disk/space/disk-account.ts';
+
+const MIB = 1 << 20;
+const reportOf = (availableMib: number) => ({
+  availableBytes: availableMib * MIB,
+  reserveBytes: 24 * MIB,
+  marginBytes: 32 * MIB,
+});
+
+let reclaims: (() => void)[];
+let disk: { pendingBytes: number; changeCount: number; reclaim(done: () => void): void };
+let nowMs: number;
+let account: DiskAccount;
+
+beforeEach(() => {
+  [reclaims, nowMs] = [[], 0];
+  disk = { pendingBytes: 0, changeCount: 0, reclaim: done => reclaims.push(done) };
+  account = new DiskAccount(disk, reportOf(354), () => nowMs);
+});
+
+it('Other files give way first, then growth, then bulky writes, and last a deletion', () => {
+  const limits = [100, 80, 50, 10, 5].map(mib => {
+    account.measured(reportOf(mib));
+    return [account.spareBytes > 0, account.roomBytes > 0, account.fits(MIB), account.fits(100)].filter(Boolean).length;
+  });
+  expect(limits).toEqual([4, 3, 2, 1, 0]);
+});
+
+it('What is pending or written counts before the next measurement', () => {
+  disk.pendingBytes = 30 * MIB;
+  account.wrote(30 * MIB);
+  expect(account.roomBytes).toBe(90 * MIB);
+});
+
+it('A large value leaves the room as it was until its garbage is reclaimed', () => {
+  account.putting(100 * MIB);
+  account.measured(reportOf(154));
+  expect([account.roomBytes, account.fits(100 * MIB), account.isReclaiming]).toEqual([110 * MIB, false, true]);
+  account.measured(reportOf(264));
+  reclaims[0]!();
+  expect([account.roomBytes, account.isReclaiming, reclaims.length]).toEqual([80 * MIB, false, 1]);
+});
+
+it('A full disk looks for garbage only after a change, and rests three times as long as that took', () => {
+  const measureAt = (ms: number): number => {
+    nowMs = ms;
+    account.measured(reportOf(50));
+    return reclaims.length;
+  };
+  expect([measureAt(0), measureAt(2_000)]).toEqual([1, 1]);
+  reclaims[0]!();
+  disk.changeCount++;
+  expect([measureAt(7_000), measureAt(8_000)]).toEqual([1, 2]);
+  reclaims[1]!();
+  expect(measureAt(60_000)).toBe(2);
+});
