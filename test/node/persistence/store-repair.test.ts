@@ -129,6 +129,7 @@ class DamagedNodes extends LinkedNodes {
     const common = keys.flatMap(n => [`MGET s${n}`, `PEXPIRETIME s${n}`, `GET i${n}`, `HGET h${n % 2} f${n}`]);
     const collections = [0, 1].flatMap(n => [`SCARD m${n}`, `ZRANGE z${n} 0 -1 WITHSCORES`]);
     const strong = [
+      'LRANGE large 0 -1',
       'LRANGE l0 0 -1',
       'LRANGE l1 0 -1',
       'XRANGE x0 - +',
@@ -148,6 +149,7 @@ class DamagedNodes extends LinkedNodes {
     const client = this.client('n1', 'FLUSHDB', 'ACL SETUSER ann on >secret', 'SELECT 3');
     this.sha = /[0-9a-f]{40}/.exec(client.call('SCRIPT LOAD "return 7"'))![0];
     client.call(`FUNCTION LOAD "#!lua name=lib\\nredis.register_function('f', function() return 8 end)"`);
+    for (const key of ['large', 'another']) client.call(`RPUSH ${key} ${'element '.repeat(2_000)}`);
     this.write(120);
     return older;
   }
