@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
 import { kindOf } from '../disk/disk-failure.ts';
+import { LevelSource } from '../disk/leveldb/level-source.ts';
 import { convert, isLevelDb } from '../disk/leveldb/migration.ts';
 import { LsmTree, type Snapshot } from '../disk/lsm/lsm-tree.ts';
 import { MergingCursor } from '../disk/lsm/merging-cursor.ts';
@@ -42,7 +43,7 @@ export class BackupStore {
     const tree = LsmTree.create(mkdtempSync(join(parent, 'coterie-converted-')));
     const remove = removerOf(tree.directory);
     try {
-      for (const _ of convert(path, tree, [])) await setImmediate();
+      for (const _ of convert(new LevelSource(path), tree)) await setImmediate();
       return new BackupStore(tree, remove);
     } catch (error) {
       remove();

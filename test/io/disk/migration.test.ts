@@ -1,26 +1,35 @@
 // The stores of these tests are written by the LevelDB of the earlier releases.
 
 import { spawnSync } from 'node:child_process';
-import { cpSync, readdirSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync } from 'node:fs';
+import fs, { cpSync, readdirSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync } from 'node:fs';
+import { syncBuiltinESMExports } from 'node:module';
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
 import { ClassicLevel } from 'classic-level';
-import { expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { LevelSource } from '../../../src/io/disk/leveldb/level-source.ts';
 import { isLevelDb } from '../../../src/io/disk/leveldb/migration.ts';
+import { measure } from '../../../src/io/disk/leveldb/move-entries.ts';
 import { LoggedStore } from '../../../src/io/disk/logged-store.ts';
+import { LsmTree } from '../../../src/io/disk/lsm/lsm-tree.ts';
 import { makeSegment, segmentPath } from '../../../src/io/disk/wal/wal-segment.ts';
 import { WalWriter } from '../../../src/io/disk/wal/wal-writer.ts';
 import { randomBelow } from '../../../src/lib/random.ts';
 import { SeededRandom } from '../../../src/lib/seeded-random.ts';
 import { temporaryDir } from '../../cli/server-process.ts';
 import { SLOW } from '../../support/long.ts';
+import { plant } from '../../support/plant.ts';
 import { afterPowerCuts } from './power-cuts.ts';
 import { blockOf, bytes, type Contents, contentsOf, filesOf, flipBit, interceptChanges, Model } from './stores.ts';
 
 const OPTIONS = { keyEncoding: 'buffer', valueEncoding: 'buffer', writeBufferSize: 64 << 10 };
 
 /** A store of schema 6 with tables, and three batches in LevelDB's log, of which the last is still in the WAL. */
-async function oldStore(batches: number, compression = false): Promise<readonly [string, Contents]> {
+async function oldStore(
+  batches: number,
+  compression = false,
+  prefixOf = (_batch: number) => '',
+): Promise<readonly [string, Contents]> {
   const [path, model, random] = [temporaryDir(), new Model(), new SeededRandom(batches)];
   const level = new ClassicLevel<Buffer, Buffer>(path, { ...OPTIONS, compression });
   let changes: Contents = [];
@@ -28,13 +37,18 @@ async function oldStore(batches: number, compression = false): Promise<readonly 
     if (number === batches - 2) await level.close();
     await level.open();
     changes = Array.from({ length: 40 }, (_, i) => [
-      `key ${randomBelow(random, 20 * batches)}`,
+      `${prefixOf(number)}key ${randomBelow(random, 20 * batches)}`,
       i % 5 ? `value ${number}.${i}`.padEnd(randomBelow(random, 4 * batches)) : undefined,
     ]);
+    // The log also hides keys of the tables.
+    if (prefixOf(number) !== '' && number === batches - 1)
+      changes = model.contents.filter((_, i) => i % 15 === 0).map(([key], i) => [key, i % 2 ? 'new' : undefined]);
     model.apply(changes);
     const reserved = Object.entries({ '\0schema': '\x06', '\0segment': String.fromCharCode(number).padEnd(6, '\0') });
     const batch = level.batch();
-    for (const [key, value] of [...changes, ...reserved])
+    // With the reserved keys all tables would overlap, and be merged into one.
+    const isDisjoint = prefixOf(number) !== '' && number < batches;
+    for (const [key, value] of [...changes, ...(isDisjoint ? [] : reserved)])
       if (value === undefined) batch.del(bytes(key));
       else
         batch.put(
@@ -96,8 +110,70 @@ it('A migration that fills the disk gives the space back', async () => {
   const fail = (call: string): void => {
     if (call === 'fsyncSync') throw Object.assign(new Error('planted'), { code: 'ENOSPC' });
   };
-  expect(() => interceptChanges(fail, () => migrate(path))).toThrow('needs about 1 MiB');
+  expect(() => interceptChanges(fail, () => migrate(path))).toThrow('needs about 2 MiB');
   expect(readdirSync(path)).toEqual(before);
+});
+
+describe('A LevelDB whose copy does not fit beside it', () => {
+  const bytesIn = (path: string) => readdirSync(path).reduce((sum, name) => sum + statSync(join(path, name)).size, 0);
+
+  /** Tables are small, and the volume reports what a move needs plus `extraBytes`. */
+  async function crampedStore(extraBytes: number) {
+    const [path, contents] = await oldStore(20, false, batch => `${'prefix '.repeat(50)}${100 + batch}`);
+    for (const name of ['create', 'open'] as const) {
+      const real = LsmTree[name];
+      plant(LsmTree, name, { value: (directory: string) => Object.assign(real(directory), { minTableBytes: 1 }) });
+    }
+    const needed = measure(new LevelSource(path));
+    const { statfsSync } = fs;
+    const cramped = { ...statfsSync(path), bsize: 1, frsize: 1, bavail: needed.toMove + extraBytes };
+    const spy = vi.spyOn(fs, 'statfsSync');
+    spy.mockImplementation(((at: string) => (isLevelDb(path) && at === path ? cramped : statfsSync(at))) as never);
+    syncBuiltinESMExports();
+    onTestFinished(() => {
+      spy.mockRestore();
+      syncBuiltinESMExports();
+    });
+    return { path, contents, needed };
+  }
+
+  it('is not changed if it cannot be moved either, and the error names the space for that', async () => {
+    const { path, needed } = await crampedStore(-1);
+    const before = [readdirSync(path), levelFilesOf(path)];
+    expect(() => migrate(path)).toThrow(`needs about ${Math.ceil(needed.toMove / 2 ** 20)} MiB`);
+    expect([readdirSync(path).filter(name => name !== 'lock'), levelFilesOf(path)]).toEqual(before);
+  });
+
+  it('is moved, and goes on where it stopped if the disk fills meanwhile', async () => {
+    const { path, contents } = await crampedStore(0);
+    const [tableCount, bytes] = [filesOf(path, 'ldb').length, bytesIn(path)];
+    const fail = (call: string): void => {
+      if (call === 'writeFileSync' && filesOf(path, 'ldb').length < tableCount - 1)
+        throw Object.assign(new Error('planted'), { code: 'ENOSPC' });
+    };
+    expect(() => interceptChanges(fail, () => migrate(path))).toThrow('start this release again');
+    expect(bytesIn(path) - bytes).toBeLessThan(
+      filesOf(path, 'table').reduce((sum, file) => sum + statSync(file).size, 0),
+    );
+    await expect(new ClassicLevel(path).open()).rejects.toMatchObject({
+      cause: { message: expect.stringContaining('needs coterie') },
+    });
+    expect(migrate(path)).toEqual({ lost: undefined, contents });
+    expect(readdirSync(path).filter(name => /ldb|log|dbtmp/i.test(name))).toEqual([]);
+  });
+
+  it('loses nothing in a power cut at any moment', SLOW, async () => {
+    const { path, contents } = await crampedStore(0);
+    const before = levelFilesOf(path);
+    const tableCounts = new Set<number>();
+    for (const left of afterPowerCuts(path, () => migrate(path))) {
+      if (isLevelDb(left)) expect(levelFilesOf(left)).toEqual(before);
+      else if (readdirSync(left).includes('000000.dbtmp')) tableCounts.add(filesOf(left, 'ldb').length);
+      expect(migrate(left), left).toEqual({ lost: undefined, contents });
+      rmSync(left, { recursive: true });
+    }
+    expect(tableCounts.size).toBeGreaterThan(2);
+  });
 });
 
 it("A torn batch in LevelDB's log is taken from the WAL", async () => {

@@ -2,7 +2,7 @@ import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import type { OnProgress } from '../lsm/lsm-tree.ts';
 import { HEAD_BYTES, type LogReading, readLog } from './level-log.ts';
-import { compareKeys, fileName, type LevelTable, VarintReader, versionOf } from './level-manifest.ts';
+import { compareKeys, fileName, type LevelTable, VarintReader } from './level-manifest.ts';
 import { entriesOfTable, type LevelEntry } from './level-table.ts';
 
 /** Limit on the gap between the sequence numbers of consecutive records, which count entries. */
@@ -12,17 +12,20 @@ const MAX_SEQUENCE = 2 ** 48;
 type OnDamage = (text: string) => void;
 
 /**
- * Yields the keys of a LevelDB in order, and changes none of its files. Unlike LevelDB, this verifies all checksums.
+ * Yields the latest version of each key in some files of a LevelDB, in order, and changes none of them. Unlike LevelDB, this
+ * verifies all checksums.
  *
+ * @param firstLog undefined to read no logs.
  * @throws StoreError, or the system error.
  */
 export function* entriesOfLevelDb(
   directory: string,
+  unsorted: readonly LevelTable[],
+  firstLog: number | undefined,
   onDamage: OnDamage,
   onProgress?: OnProgress,
 ): Generator<LevelEntry> {
-  const version = versionOf(directory);
-  const tables = [...version.tables.values()].sort((a, b) => a.level - b.level || compareKeys(a.smallest, b.smallest));
+  const tables = unsorted.toSorted((a, b) => a.level - b.level || compareKeys(a.smallest, b.smallest));
   const totalBytes = tables.reduce((sum, { bytes }) => sum + bytes, 0);
   let readBytes = 0;
   function* entriesOfRun(run: readonly LevelTable[]): Generator<LevelEntry> {
@@ -32,7 +35,8 @@ export function* entriesOfLevelDb(
       onProgress?.({ readBytes, totalBytes });
     }
   }
-  let versions: Iterable<LevelEntry> = entriesOfLogs(directory, version.firstLog, onDamage).sort(compareKeys);
+  let versions: Iterable<LevelEntry> =
+    firstLog === undefined ? [] : entriesOfLogs(directory, firstLog, onDamage).sort(compareKeys);
   // Only the tables of level 0 overlap. The largest level comes last, and so passes through one merge.
   for (const run of Map.groupBy(tables, table => table.level || table).values())
     versions = merge(versions, entriesOfRun(run));
@@ -40,7 +44,7 @@ export function* entriesOfLevelDb(
   for (const entry of versions) {
     if (previous !== undefined && Buffer.compare(entry.key, previous) <= 0) continue;
     previous = entry.key;
-    if (!entry.isDeletion) yield entry;
+    yield entry;
   }
 }
 

@@ -16,6 +16,7 @@ export interface LevelTable {
   readonly bytes: number;
   readonly level: number;
   readonly smallest: LevelKey;
+  readonly largest: Buffer;
 }
 
 /** The files of a LevelDB according to its manifest. Any others are unfinished or obsolete. */
@@ -38,10 +39,10 @@ export const FIELD = {
   previousLog: 9,
 } as const;
 
-/** @throws StoreError, or the system error. */
-export function versionOf(directory: string): LevelVersion {
-  const [, name] = /^(MANIFEST-\d+)\n$/.exec(readFileSync(join(directory, 'CURRENT'), 'latin1')) ?? [];
-  if (name === undefined) throw new StoreError('corrupt', 'its file CURRENT is damaged');
+/** @param current the file that names the manifest. @throws StoreError, or the system error. */
+export function versionOf(directory: string, current: string): LevelVersion {
+  const [, name] = /^(MANIFEST-\d+)\n$/.exec(readFileSync(join(directory, current), 'latin1')) ?? [];
+  if (name === undefined) throw new StoreError('corrupt', `its file ${current} is damaged`);
   requireFile(join(directory, name));
   const version: LevelVersion = { tables: new Map(), firstLog: -1 };
   let isReadable = true;
@@ -81,10 +82,9 @@ function applyEdit(input: VarintReader, version: LevelVersion, directory: string
         break;
       case FIELD.newFile: {
         const [level, number, bytes] = [input.number(), input.number(), input.number()];
-        const smallest = parseKey(input.bytes());
-        input.bytes();
-        if (smallest === undefined) return false;
-        version.tables.set(number, { path: join(directory, fileName(number, 'ldb')), bytes, level, smallest });
+        const [smallest, largest] = [parseKey(input.bytes()), parseKey(input.bytes())?.key];
+        if (smallest === undefined || largest === undefined) return false;
+        version.tables.set(number, { path: join(directory, fileName(number, 'ldb')), bytes, level, smallest, largest });
         break;
       }
       default:

@@ -2,24 +2,29 @@
  * Up to schema 6, a store was a LevelDB, whose file `CURRENT` names its manifest. In later stores it names a stub that
  * LevelDB refuses to open, so that earlier releases neither take them for empty nor for damaged.
  *
- * `CURRENT` alone says which of the two a directory is. A migration leaves the LevelDB unchanged until it has replaced
- * that file, so after a crash either release can open the directory.
+ * `CURRENT` alone says which of the two a directory is. If there is space for a copy, a migration leaves the LevelDB
+ * unchanged until it has replaced that file, so after a crash either release can open the directory. Otherwise it replaces
+ * the file first, and then moves the entries (`move-entries.ts`). Only this release can finish that.
  */
-import { readdirSync, readFileSync, renameSync, rmSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, renameSync, rmSync, statfsSync } from 'node:fs';
 import { join } from 'node:path';
-import { NO_BYTES } from '../../../lib/own-bytes.ts';
-import { RESERVED_FIRST_BYTE } from '../../../lib/ports/disk.ts';
-import { BlockReader, BlockWriter } from '../batch-block.ts';
-import { replaceDurably, requireFile } from '../blocking-files.ts';
+import { replaceDurably, requireFile, syncDirectory } from '../blocking-files.ts';
 import type { DamageMarkers } from '../damage-markers.ts';
-import { kindOf, StoreError } from '../disk-failure.ts';
+import { kindOf } from '../disk-failure.ts';
+import { spaceIn } from '../disk-space.ts';
 import { LsmTree, type OnProgress } from '../lsm/lsm-tree.ts';
-import { entriesOfLevelDb } from './level-entries.ts';
 import { encodeRecord } from './level-log.ts';
 import { FIELD } from './level-manifest.ts';
-import { checkedValue } from './level-table.ts';
+import { LevelSource } from './level-source.ts';
+import { copyUpper, measure, measureRest, moveLower } from './move-entries.ts';
 
-const LAST_LEVELDB_SCHEMA = 6;
+/**
+ * LevelDB's `CURRENT`, while its entries are being moved. The name is that of a temporary file of LevelDB, so an earlier
+ * release deletes it if it can still open the directory.
+ */
+const MOVING_FILE = '000000.dbtmp';
+/** LevelDB stores every 16th key in full, so with this multiple of its size free, a copy need not be measured first. */
+const MAX_GROWTH = 17;
 const STUB_FILE = 'MANIFEST-0';
 /** LevelDB's error quotes the name of a comparator that is not its own. */
 const STUB_COMPARATOR = '"this store needs coterie 0.7.0 or later"';
@@ -38,6 +43,7 @@ export function openOrMigrate(directory: string, markers: DamageMarkers, onProgr
   } else {
     tree = LsmTree.open(directory, onProgress);
     markers.addLosses(tree.damage);
+    if (existsSync(join(directory, MOVING_FILE))) move(tree, markers, onProgress);
   }
   const isDamaged = markers.unacknowledged.lost !== undefined;
   for (const file of levelFilesIn(directory))
@@ -46,18 +52,61 @@ export function openOrMigrate(directory: string, markers: DamageMarkers, onProgr
   return tree;
 }
 
+/** Changes nothing of the LevelDB unless the migration can finish. */
 function migrate(tree: LsmTree, markers: DamageMarkers, onProgress?: OnProgress): void {
   const { directory } = tree;
-  const damage: string[] = [];
+  rmSync(join(directory, MOVING_FILE), { force: true });
+  const source = new LevelSource(directory);
+  const levelBytes = levelFilesIn(directory).reduce((sum, file) => sum + requireFile(file), 0);
+  if (freeBytesIn(directory) >= MAX_GROWTH * levelBytes) return copy(source, tree, markers, onProgress);
+  tree.deleteOrphans();
+  // This checks the schema, and finds the position in the WAL.
+  source.entries().next();
+  const needed = measure(source, onProgress);
+  const freeBytes = freeBytesIn(directory);
+  if (freeBytes >= needed.toCopy) return copy(source, tree, markers, onProgress);
+  // The files of a damaged LevelDB are kept.
+  const bytes = source.damage.size > 0 ? needed.toCopy : Math.min(needed.toCopy, needed.toMove);
+  if (freeBytes < bytes) throw lackOfSpace(bytes, ', or start the previous release');
+  copyUpper(source, tree);
+  tree.write([], source.applied);
+  replaceDurably(join(directory, MOVING_FILE), readFileSync(join(directory, 'CURRENT')));
+  markAsTree(directory);
+  move(tree, markers, onProgress);
+}
+
+function copy(source: LevelSource, tree: LsmTree, markers: DamageMarkers, onProgress?: OnProgress): void {
   try {
-    Array.from(convert(directory, tree, damage, onProgress));
+    Array.from(convert(source, tree, onProgress));
   } catch (error) {
     if (kindOf(error) !== 'full') throw error;
-    const mib = Math.ceil(levelFilesIn(directory).reduce((sum, file) => sum + requireFile(file), 0) / 2 ** 20);
-    throw new Error(`its migration needs about ${mib} MiB of free space: free that, or start the previous release`);
+    throw lackOfSpace(measure(source).toCopy, ', or start the previous release');
   }
-  markers.addLosses(damage);
-  markAsTree(directory);
+  markers.addLosses([...source.damage]);
+  markAsTree(tree.directory);
+}
+
+/** Finishes a migration in place. */
+function move(tree: LsmTree, markers: DamageMarkers, onProgress?: OnProgress): void {
+  const { directory } = tree;
+  const source = new LevelSource(directory, MOVING_FILE);
+  tree.deleteOrphans();
+  try {
+    moveLower(source, tree, markers, onProgress);
+  } catch (error) {
+    if (kindOf(error) !== 'full') throw error;
+    throw lackOfSpace(measureRest(source, tree), ', and start this release again');
+  }
+  rmSync(join(directory, MOVING_FILE));
+  syncDirectory(directory);
+}
+
+function freeBytesIn(directory: string): number {
+  return spaceIn(statfsSync(directory)).freeBytes;
+}
+
+function lackOfSpace(bytes: number, advice: string): Error {
+  return new Error(`its migration needs about ${Math.ceil(bytes / 2 ** 20)} MiB of free space: free that${advice}`);
 }
 
 function levelFilesIn(directory: string): readonly string[] {
@@ -77,33 +126,8 @@ export function markAsTree(directory: string): void {
   replaceDurably(join(directory, 'CURRENT'), `${STUB_FILE}\n`);
 }
 
-/** Copies a LevelDB into an empty tree, in steps, and adds to `damage`. @throws StoreError, or the system error. */
-export function* convert(directory: string, tree: LsmTree, damage: string[], onProgress?: OnProgress): Generator<void> {
-  /** These sort first: `schema`, and `segment`, the number of the last WAL segment that has been applied. */
-  const reserved = new Map<string, Buffer>();
-  function* entries(): Generator<BlockReader> {
-    const writer = new BlockWriter();
-    for (const found of entriesOfLevelDb(directory, text => damage.push(text), onProgress)) {
-      const [{ key }, value] = [found, checkedValue(found)];
-      if (key[0] === RESERVED_FIRST_BYTE) {
-        if (value !== undefined) reserved.set(key.toString('latin1', 1), value);
-        continue;
-      }
-      checkSchema(reserved.get('schema'), damage);
-      writer.add(value === undefined ? 'damaged' : 'put', key, value ?? NO_BYTES);
-      const entry = new BlockReader(writer.takeBorrowed());
-      entry.next();
-      entry.setChecksum();
-      yield entry;
-    }
-  }
-  yield* tree.load(entries());
-  const lastSegment = reserved.get('segment')?.readUIntLE(0, 6);
-  if (lastSegment !== undefined) tree.write([], { segment: lastSegment + 1, offset: 0 });
-}
-
-function checkSchema(schema: Buffer | undefined, damage: readonly string[]): void {
-  if (schema !== undefined && schema[0]! <= LAST_LEVELDB_SCHEMA) return;
-  if (damage.length > 0) throw new StoreError('corrupt', damage[0]!);
-  throw new StoreError('io', 'it has no known schema version, so it is not a Coterie store');
+/** Copies a LevelDB into an empty tree, in steps. @throws StoreError, or the system error. */
+export function* convert(source: LevelSource, tree: LsmTree, onProgress?: OnProgress): Generator<void> {
+  yield* tree.load(source.entries(onProgress));
+  if (source.applied !== undefined) tree.write([], source.applied);
 }
