@@ -101,8 +101,10 @@ function move(tree: LsmTree, markers: DamageMarkers, onProgress?: OnProgress): v
   syncDirectory(directory);
 }
 
+/** Infinite if the file system does not say. */
 function freeBytesIn(directory: string): number {
-  return spaceIn(statfsSync(directory)).freeBytes;
+  const { totalBytes, freeBytes } = spaceIn(statfsSync(directory));
+  return totalBytes === 0 ? Number.POSITIVE_INFINITY : freeBytes;
 }
 
 function lackOfSpace(bytes: number, advice: string): Error {
