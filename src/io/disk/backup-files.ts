@@ -7,12 +7,23 @@ import type { BlockReader } from './batch-block.ts';
 import { makeDirectory, syncDirectory } from './blocking-files.ts';
 import { markAsTree } from './leveldb/migration.ts';
 import { LsmTree, type Snapshot } from './lsm/lsm-tree.ts';
+import type { SpareSpace } from './spare-space.ts';
 
 /**
  * The marker file of a backup. It lets a node recognise a backup, which may be far older than its own data, and tells
  * `coterie restore` how many entries to expect, because damage can make some unreadable.
  */
 const MARKER_FILE = 'BACKUP';
+
+/** A backup asks for at least this much space at a time. */
+const GRANT_BYTES = 256 << 10;
+
+export interface BackupOptions {
+  /** The keys to copy; by default all. */
+  readonly ranges?: readonly KeyRange[] | undefined;
+  readonly signal?: AbortSignal | undefined;
+  readonly space?: SpareSpace;
+}
 
 export interface BackupMarker {
   /** The number of entries; undefined if the file is unreadable. */
@@ -27,16 +38,11 @@ export function readBackupMarker(path: string): BackupMarker | undefined {
   return { entries: digits === undefined ? undefined : Number(digits) };
 }
 
-/**
- * Builds a backup beside `to`, and renames it once it is complete and durable. A failed backup is removed.
- *
- * @param ranges the keys to copy; by default all.
- */
+/** Builds a backup beside `to`, and renames it once it is complete and durable. A failed backup is removed. */
 export async function writeBackup(
   to: string,
   snapshot: Pick<Snapshot, 'entries'>,
-  ranges?: readonly KeyRange[],
-  signal?: AbortSignal,
+  options: BackupOptions = {},
 ): Promise<void> {
   if (existsSync(to)) throw new Error('it exists');
   const parent = dirname(to);
@@ -45,7 +51,7 @@ export async function writeBackup(
   const unfinished = join(parent, `.${basename(to)}.unfinished`);
   rmSync(unfinished, { recursive: true, force: true });
   try {
-    const entries = await fill(unfinished, snapshot, ranges, signal);
+    const entries = await fill(unfinished, snapshot, options);
     const marker = { entries, made: new Date().toISOString() };
     writeFileSync(join(unfinished, MARKER_FILE), `${JSON.stringify(marker)}\n`, { flush: true });
     syncDirectory(unfinished);
@@ -62,14 +68,18 @@ export async function writeBackup(
 async function fill(
   path: string,
   snapshot: Pick<Snapshot, 'entries'>,
-  ranges?: readonly KeyRange[],
-  signal?: AbortSignal,
+  { ranges, signal, space }: BackupOptions,
 ): Promise<number> {
-  let count = 0;
+  let [count, grantedBytes] = [0, 0];
   function* entries(): Generator<BlockReader> {
     for (const [from, to] of ranges?.toSorted(([a], [b]) => Buffer.compare(a, b)) ?? [[NO_BYTES]])
       for (const entry of snapshot.entries(from, to)) {
         count++;
+        grantedBytes -= entry.byteLength;
+        if (grantedBytes < 0) {
+          space?.take(GRANT_BYTES - grantedBytes);
+          grantedBytes = GRANT_BYTES;
+        }
         yield entry;
       }
   }

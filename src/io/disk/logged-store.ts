@@ -1,5 +1,5 @@
 import { closeSync, linkSync, mkdirSync, openSync, rmSync, truncateSync } from 'node:fs';
-import { basename, join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import { assert } from '../../lib/assert.ts';
 import type { Disk, KeyRange } from '../../lib/ports/disk.ts';
 import { readBackupMarker, writeBackup } from './backup-files.ts';
@@ -16,7 +16,8 @@ import { rangesIn, sortedChanges } from './lsm/sorted-changes.ts';
 import { DamagedTable } from './lsm/sstable.ts';
 import { dropStale, sweep } from './lsm/sweep.ts';
 import { repairMetadata } from './repair-metadata.ts';
-import { SLACK_BYTES, type SpaceReport, StoreSpace } from './space/store-space.ts';
+import { SLACK_BYTES, type SpaceReport, StoreSpace, spareBytesOf } from './space/store-space.ts';
+import { SpareSpace } from './spare-space.ts';
 import { lockStore, type StoreLock } from './store-lock.ts';
 import { blocksOf, CHECKPOINT_BYTES, type CheckedSegment, checkSegment } from './wal/wal-reader.ts';
 import { recoverLog } from './wal/wal-recovery.ts';
@@ -380,7 +381,8 @@ export class LoggedStore {
   async backup(to: string, ranges?: readonly KeyRange[], signal?: AbortSignal): Promise<void> {
     const snapshot = this.snapshot(ranges);
     try {
-      await writeBackup(to, snapshot, ranges, signal);
+      const space = new SpareSpace(dirname(to), this.#path, () => spareBytesOf(this.measure()));
+      await writeBackup(to, snapshot, { ranges, signal, space });
     } finally {
       snapshot.close();
     }

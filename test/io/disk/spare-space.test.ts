@@ -1,7 +1,8 @@
 import { execFileSync } from 'node:child_process';
-import { mkdirSync, statSync } from 'node:fs';
+import { mkdirSync, readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
+import { FileDisk } from '../../../src/io/disk/file-disk.ts';
 import { SpareSpace } from '../../../src/io/disk/spare-space.ts';
 import { temporaryDir } from '../../cli/server-process.ts';
 import { mayMount, SmallFileSystem } from '../../support/small-file-system.ts';
@@ -38,4 +39,18 @@ describe('A job that writes files', () => {
     expect(statSync(overlay).dev).not.toBe(statSync(store).dev);
     expect(() => new SpareSpace(overlay, store, () => 0).take(1)).toThrow(RESERVED);
   });
+});
+
+it.runIf(mayMount)('A backup that would fit on the volume fails if the store needs the space', async () => {
+  const volume = volumeOf(32 << 20);
+  const disk = (await FileDisk.open(join(volume, 'store'))) as FileDisk;
+  onTestFinished(() => new Promise<void>(resolve => disk.close(() => resolve())));
+  for (let key = 1; key <= 13; key++) {
+    disk.put(Uint8Array.of(key), Buffer.alloc(1 << 20));
+    await new Promise(resolve => disk.flush(resolve));
+  }
+  const backUp = (to: string) => new Promise(resolve => disk.backup(join(to, 'backup'), resolve));
+  expect(await backUp(volume)).toEqual({ kind: 'full', message: expect.stringContaining(RESERVED) });
+  expect(readdirSync(volume)).toEqual(['store']);
+  expect(await backUp(temporaryDir())).toBeUndefined();
 });

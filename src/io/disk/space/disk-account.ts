@@ -1,5 +1,5 @@
 import type { SpaceAccount } from '../../../lib/ports/space-account.ts';
-import type { SpaceReport } from './store-space.ts';
+import { type SpaceReport, spareBytesOf } from './store-space.ts';
 
 /** A write is on disk up to three times at once: in the Raft log, in the WAL, and in the table that is made of that. */
 const COPIES = 3;
@@ -52,8 +52,7 @@ export class DiskAccount implements SpaceAccount {
   }
 
   get spareBytes(): number {
-    // The second margin makes other files give way before writes are refused.
-    return this.#bytesAboveReserve - 2 * this.#report.marginBytes;
+    return spareBytesOf(this.#report) - this.#writtenBytes - this.#disk.pendingBytes;
   }
 
   fits(bytes: number): boolean {

@@ -32,6 +32,11 @@ export interface SpaceReport {
   readonly marginBytes: number;
 }
 
+/** As `SpaceAccount.spareBytes`. The second margin makes other files give way before writes are refused. */
+export function spareBytesOf({ availableBytes, reserveBytes, marginBytes }: SpaceReport): number {
+  return availableBytes - reserveBytes - 2 * marginBytes;
+}
+
 /** Measures a store's volume and keeps its reserve, in the disk thread. The methods throw the system error. */
 export class StoreSpace {
   /** What `makeFree` last promised. The reserve does not take it back until this is reset. */
