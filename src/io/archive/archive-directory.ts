@@ -1,5 +1,6 @@
 import { existsSync, renameSync, rmSync, statfsSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
+import { assert } from '../../lib/assert.ts';
 import { makeDirectory, replaceDurably } from '../disk/blocking-files.ts';
 import { spaceIn } from '../disk/disk-space.ts';
 import { SpareSpace } from '../disk/spare-space.ts';
@@ -75,6 +76,7 @@ export class ArchiveDirectory {
   /** @returns the path of the new chain. */
   addChain(nowMs: number): string {
     const chain = join(this.#options.path, newChainName(nowMs, this.newest));
+    assert(chain > (this.newest ?? ''), 'Cannot add a chain: its name sorts before the newest');
     makeDirectory(chain);
     this.#chains.set(chain, { bytes: 0, logFiles: 0, completedMs: undefined });
     return chain;
@@ -86,6 +88,10 @@ export class ArchiveDirectory {
   }
 
   addFile(path: string, content: Uint8Array, lastMs: number | undefined): void {
+    const usage = this.#chains.get(dirname(path));
+    assert(usage !== undefined, 'Cannot add a file: its chain has been removed');
+    assert(!existsSync(path), 'Cannot add a file: it exists, and files never change');
+    assert(lastMs !== undefined || usage.logFiles === 0, 'Cannot add to a base: changes follow it already');
     if (this.#space!.isShared) requireMargin(dirname(path), content.length);
     this.#space!.take(content.length);
     try {
@@ -94,7 +100,6 @@ export class ArchiveDirectory {
       rmSync(`${path}.unfinished`, { force: true });
       throw error;
     }
-    const usage = this.#chains.get(dirname(path))!;
     usage.bytes += inBlocks(content.length);
     if (lastMs !== undefined) usage.logFiles++;
     usage.completedMs ??= lastMs;
@@ -123,6 +128,7 @@ export class ArchiveDirectory {
 
   /** Renames it first, because a part of a chain would look like damage. */
   #remove(chain: string): void {
+    assert(chain !== this.newest, 'Cannot remove a chain: it is the newest complete one');
     if (existsSync(chain)) renameSync(chain, this.#trash);
     this.#chains.delete(chain);
     this.#emptyTrash();

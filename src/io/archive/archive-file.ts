@@ -11,9 +11,11 @@
  *     CRC-32 of its chain's name, its own, and the rest u32 · format u8 · header length u32 · header as JSON ·
  *     entries, compressed with Zstandard
  */
+
 import { readFileSync } from 'node:fs';
 import { basename, dirname } from 'node:path';
 import { constants, crc32, zstdCompressSync, zstdDecompressSync } from 'node:zlib';
+import { assert } from '../../lib/assert.ts';
 import type { NodeName } from '../../lib/ports/outbox.ts';
 import { BlockReader, type FilledBlock, free } from '../disk/batch-block.ts';
 import type { Segment } from '../disk/wal/wal-segment.ts';
@@ -88,6 +90,11 @@ export function parseFileName(name: string): FileName | undefined {
 
 /** @returns the content of the file at `path`, in memory of its own. */
 export function encodeFile(path: string, header: FileHeader, { block, length }: FilledBlock): Buffer<ArrayBuffer> {
+  // A reader finds moments and flushes by the names alone.
+  const name = parseFileName(basename(path));
+  assert(name !== undefined, 'Cannot write an archive file: its name would not be recognized');
+  assert(name.hasFlush === header.flushes.length > 0, 'Cannot write an archive file: its name is wrong about flushes');
+  assert((header.firstMs ?? 0) <= (name.lastMs ?? 0), 'Cannot write an archive file: it ends before its chain begins');
   const json = Buffer.from(JSON.stringify(header));
   const options = { chunkSize: length + SLACK_BYTES, params: { [constants.ZSTD_c_compressionLevel]: 1 } };
   const body = zstdCompressSync(block.subarray(0, length), options);

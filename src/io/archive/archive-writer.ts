@@ -1,3 +1,4 @@
+import { assert } from '../../lib/assert.ts';
 import { ArchiveDirectory, type ArchiveOptions } from './archive-directory.ts';
 import { ChainWriter, type NodeState } from './chain-writer.ts';
 import { Spool } from './spool.ts';
@@ -72,6 +73,7 @@ export class ArchiveWriter {
     directory.allow(request.spareBytes);
     directory.prune(request.nowMs, this.#current?.path);
     if (request.hasSnapshot) {
+      assert(this.#next === undefined, 'Cannot begin a base: another one is reading the snapshot');
       this.#baseBeganMs = performance.now();
       this.#next = ChainWriter.begin(directory, this.#spool, request.nowMs, this.#current === undefined);
     }

@@ -1,4 +1,5 @@
 import { join } from 'node:path';
+import { assert } from '../../lib/assert.ts';
 import { type BlockReader, BlockWriter, free } from '../disk/batch-block.ts';
 import { entriesOf } from '../disk/lsm/lsm-tree.ts';
 import { type LogPosition, readManifest, tablesOf } from '../disk/lsm/manifest.ts';
@@ -48,6 +49,8 @@ export class ChainWriter {
   #files = 0;
   #lastMs: number | undefined;
   readonly #flushes: Flush[] = [];
+  /** Stays set after an error, when the digests of chunks include some that no file has. */
+  #isAdvancing = false;
 
   private constructor(directory: ArchiveDirectory, path: string, tail: WalTail, followsGap: boolean) {
     this.#directory = directory;
@@ -88,6 +91,13 @@ export class ChainWriter {
 
   /** Archives more of the base, and then of the WAL. @throws BrokenChain, or the system error. */
   advance(node: NodeState, hasTime: () => boolean): void {
+    assert(!this.#isAdvancing, 'Cannot continue a chain: its writer has failed');
+    this.#isAdvancing = true;
+    this.#advance(node, hasTime);
+    this.#isAdvancing = false;
+  }
+
+  #advance(node: NodeState, hasTime: () => boolean): void {
     while (this.#base !== undefined) {
       const { done, value } = this.#base.next();
       if (done) this.#base = undefined;
@@ -124,6 +134,7 @@ export class ChainWriter {
   #add(entry: BlockReader, node: NodeState): void {
     const kind = kindOfEntry(entry);
     if (kind === 'unused') return;
+    assert(entry.compareKey(FIRST_STORE_KEY) >= 0, 'Cannot archive an entry: its key is reserved for chunks');
     if (!isWorthChunking(entry, kind)) this.#out.add(entry.operation, entry.key, entry.value);
     else for (const _ of this.#splitter.split(entry, kind, this.#out)) this.#writeIfFull(node);
     this.#writeIfFull(node);
@@ -140,9 +151,12 @@ export class ChainWriter {
   /** The cursor is still before an entry that is being added. Repeating that after a restart does no harm. */
   #write({ clusterId, members, hasSingleCopies }: Membership): void {
     const [lastMs, flushes] = [this.#lastMs, this.#flushes.splice(0)];
+    assert(lastMs === undefined || this.#base === undefined, 'Cannot archive a moment: the base is incomplete');
+    assert((lastMs ?? 0) >= (this.archivedMs ?? 0), 'Cannot archive a moment: the chain has a later one');
     const path = join(this.path, formatFileName({ number: ++this.#files, lastMs, hasFlush: flushes.length > 0 }));
     const chain = { firstMs: this.firstMs, followsGap: this.#followsGap, baseBytes: this.baseBytes };
     const header = { clusterId, members, hasSingleCopies, ...chain, cursor: this.#tail.cursor, flushes };
+    assert(header.cursor.segment.number >= this.neededSegment, 'Cannot archive changes: their segment may be released');
     const content = encodeFile(path, header, this.#out.takeBorrowed());
     this.#directory.addFile(path, content, lastMs);
     if (this.archivedMs === undefined) this.baseBytes += content.length;

@@ -8,9 +8,11 @@
  * The head is the version and expiry of a record, whose length varies. Chunks are never deleted, so the writer need not
  * follow deletions. A restore applies them like any other entry, without reading, and joins the values at the end.
  */
+
 import { crc32 } from 'node:zlib';
 import { Actors } from '../../cluster/clocks/actors.ts';
 import { RecordReader } from '../../keyspaces/record-table.ts';
+import { assert } from '../../lib/assert.ts';
 import { RESERVED_FIRST_BYTE } from '../../lib/ports/disk.ts';
 import { BlockReader, BlockWriter, free } from '../disk/batch-block.ts';
 import { entriesOf } from '../disk/lsm/lsm-tree.ts';
@@ -47,6 +49,7 @@ export class ValueSplitter {
   /** Adds the entries for a `put` to `out`. Yields after each chunk, so that the caller can empty `out`. */
   *split({ key, value }: BlockReader, kind: EntryKind, out: BlockWriter): Generator<void> {
     const headBytes = kind === 'records' ? this.#headBytesOf(value) : PAGE_HEAD_BYTES;
+    assert(headBytes <= value.length, 'Cannot split a value: it is shorter than its head');
     for (const [chunkKey, chunk] of chunksOf(key, value.subarray(headBytes)))
       if (this.#digests.update(chunkKey, chunk)) yield out.add('put', chunkKey, chunk);
     const summary = Buffer.allocUnsafe(HEAD_AT + headBytes);

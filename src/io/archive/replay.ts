@@ -1,5 +1,6 @@
 import { mkdirSync, rmSync } from 'node:fs';
 import { setImmediate } from 'node:timers/promises';
+import { assert } from '../../lib/assert.ts';
 import { writeBackup } from '../disk/backup-files.ts';
 import { type BlockReader, BlockWriter, type FilledBlock, free } from '../disk/batch-block.ts';
 import { compact, DEFAULT_POLICY } from '../disk/lsm/compaction.ts';
@@ -26,6 +27,7 @@ export class Replay {
     const files = chain.files();
     const reaching = (ms: number): number => files.findIndex(({ lastMs = 0 }) => lastMs >= ms);
     const index = reaching(untilMs);
+    assert(index >= 0, 'Cannot replay a chain: it ends before the moment');
     const last = this.#cutIn(files[index]!) === undefined ? reaching(files[index - 1]?.lastMs ?? 0) : index;
     this.#files = files.slice(0, last + 1);
   }

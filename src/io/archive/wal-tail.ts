@@ -1,3 +1,4 @@
+import { assert } from '../../lib/assert.ts';
 import { BlockReader } from '../disk/batch-block.ts';
 import type { LogPosition } from '../disk/lsm/manifest.ts';
 import { blocksOf, checkSegment } from '../disk/wal/wal-reader.ts';
@@ -53,6 +54,7 @@ export class WalTail {
 
   /** Yields what is durable of the rest of one segment. @param firstSegment as in `NodeState`. */
   *read(durable: LogPosition, firstSegment: number): Generator<BlockReader> {
+    assert(!this.hasReached(durable), 'Cannot read the WAL: the rest is not durable');
     const { path } = this.#spool;
     const { number } = this.#segment;
     const isOpen = number === durable.segment;
