@@ -166,11 +166,14 @@ describe('A LevelDB whose copy does not fit beside it', () => {
     const { path, contents } = await crampedStore(0);
     const before = levelFilesOf(path);
     const tableCounts = new Set<number>();
+    const seen = new Set<string>();
     for (const left of afterPowerCuts(path, () => migrate(path))) {
+      const files = String(readdirSync(left).map(name => [name, crc32(readFileSync(join(left, name)))]));
+      if (seen.has(files)) continue;
+      seen.add(files);
       if (isLevelDb(left)) expect(levelFilesOf(left)).toEqual(before);
       else if (readdirSync(left).includes('000000.dbtmp')) tableCounts.add(filesOf(left, 'ldb').length);
       expect(migrate(left), left).toEqual({ lost: undefined, contents });
-      rmSync(left, { recursive: true });
     }
     expect(tableCounts.size).toBeGreaterThan(2);
   });
