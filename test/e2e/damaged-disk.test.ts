@@ -1,13 +1,13 @@
 // @module-tag slow
 
-import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { readdirSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Redis } from 'ioredis';
 import { afterEach, describe, expect, it } from 'vitest';
 import { SeededRandom } from '../../src/lib/seeded-random.ts';
 import { temporaryDirectory } from '../support/temporary-directory.ts';
 import { until } from '../support/until.ts';
-import { TestCluster } from './test-cluster.ts';
+import { nodesSeenBy, SHORT_TIMEOUT, TestCluster, type TestNode } from './test-cluster.ts';
 
 const KEYS = 450;
 const VALUE_BYTES = 50_000;
@@ -17,6 +17,10 @@ const CONFIG = `
 keyspaces:
   - { db: 0, name: eventual, policy: eventual, durability: sync }
   - { db: 1, name: quorum, policy: quorum, durability: sync }
+`;
+const ALL_KINDS = `${CONFIG}
+  - { db: 2, name: mirror, policy: mirror, durability: sync }
+  - { db: 3, name: strong, policy: strong, durability: sync }
 `;
 
 /** The kinds of file in a data directory, except the lock. */
@@ -51,20 +55,29 @@ async function differing(client: Redis): Promise<readonly string[]> {
   return wrong;
 }
 
+let cluster: TestCluster;
+let directory: string;
+
+async function start(size: number, text: string): Promise<void> {
+  directory = temporaryDirectory();
+  const config = join(directory, 'coterie.yaml');
+  writeFileSync(config, text);
+  cluster = await TestCluster.start(size, name => ['--config', config, '--data-dir', join(directory, name)]);
+}
+
+afterEach(async () => {
+  await cluster?.stop();
+  rmSync(directory, { recursive: true, force: true });
+});
+
+function emptyAll(kind: RegExp): void {
+  const store = join(directory, 'n1', 'store');
+  for (const name of readdirSync(store)) if (kind.test(name)) truncateSync(join(store, name));
+}
+
 describe('a data directory with a flipped bit', () => {
-  let cluster: TestCluster | undefined;
-  let directory: string;
-
-  afterEach(async () => {
-    await cluster?.stop();
-    rmSync(directory, { recursive: true, force: true });
-  });
-
   it('never serves corrupt data or crashes the node: the damage is detected, dropped and repaired from other replicas', async () => {
-    directory = temporaryDirectory();
-    const config = join(directory, 'coterie.yaml');
-    writeFileSync(config, CONFIG);
-    cluster = await TestCluster.start(3, name => ['--config', config, '--data-dir', join(directory, name)]);
+    await start(3, CONFIG);
     const writer = cluster.client(1, DB);
     for (let i = 0; i < KEYS; i++) await writer.set(`key ${i}`, textOf(i));
     for (let i = 0; i < KEYS; i += 10) await writer.del(`key ${i}`);
@@ -85,4 +98,61 @@ describe('a data directory with a flipped bit', () => {
       await until(`replicas are equal after ${kind}`, async () => (await client.call('COTERIE', 'CONVERGED')) === 0);
     }
   });
+});
+
+it('A single node whose files are damaged while it runs keeps serving, and then restarts with all keys', async () => {
+  await start(1, ALL_KINDS);
+  const n1 = cluster.nodes[0]!;
+  const clients = [0, 1, 2, 3].map(db => cluster.client(0, db));
+  const fields = Object.fromEntries(Array.from({ length: 500 }, (_, i) => [`field ${i}`, `value ${i}`]));
+  const read = () =>
+    Promise.all(clients.map(async client => [await client.mget('deleted', 'round'), await client.hgetall('hash')]));
+  // A backup reads all files.
+  const backUp = (name: string) => clients[0]!.call('COTERIE', 'BACKUP', name);
+  for (const client of clients) await client.pipeline().hset('hash', fields).set('deleted', 'v').exec();
+  await backUp('first');
+  for (const [round, kind] of [KINDS['the WAL'], KINDS['a table']].entries()) {
+    for (const client of clients) await client.pipeline().del('deleted').set('round', round).exec();
+    const expected = clients.map(() => [[null, String(round)], fields]);
+    emptyAll(kind);
+    await expect(backUp(`damaged-${round}`)).rejects.toThrow('damaged');
+    expect(await read()).toEqual(expected);
+    await until('the store is repaired', () => n1.output.includes('repaired the data directory'));
+    expect(n1.output.match(/the data directory is damaged/g)).toHaveLength(1);
+    await backUp(`repaired-${round}`);
+    await n1.end('SIGKILL');
+    n1.start();
+    await cluster.untilWhole();
+    expect(await read()).toEqual(expected);
+  }
+});
+
+it('A replica with a gap in its WAL neither serves nor votes, and is repaired from the others', async () => {
+  await start(3, ALL_KINDS);
+  const [n1, n2, n3] = cluster.nodes as [TestNode, TestNode, TestNode];
+  const [quorum, strong] = [cluster.client(0, 1), cluster.client(0, 3)];
+  for (const client of [quorum, strong]) await client.set('key', 'old');
+  await quorum.call('COTERIE', 'BACKUP', 'checkpoint');
+  await n2.end('SIGKILL');
+  // Only n1 and n3 have these writes.
+  for (const client of [quorum, strong])
+    await until('a majority writes', async () => (await client.set('key', 'new').catch(() => {})) === 'OK');
+  await Promise.all([n1.end('SIGKILL'), n3.end('SIGKILL')]);
+  emptyAll(KINDS['the WAL']);
+  for (const node of [n1, n2]) node.start(SHORT_TIMEOUT);
+  await until('n1 has given up its store', () => n1.output.includes('moved it aside'));
+  const readers = [0, 1].flatMap(index => [1, 3].map(db => cluster.client(index, db)));
+  await until('n1 has joined', () => n1.output.includes('joined the cluster'));
+  await until('n2 is linked to n1', async () => (await nodesSeenBy(readers[2]!)).get('n1')?.get('linked') === 'yes');
+  const readAll = () => Promise.all(readers.map(client => client.get('key').catch((error: Error) => error.message)));
+  expect(await readAll()).toEqual(readers.map(() => expect.stringMatching(/^UNAVAILABLE/)));
+  n3.start();
+  await cluster.untilWhole();
+  await until('n1 votes again', async () => String(await strong.call('COTERIE', 'GROUPS')).includes('n1,voter,yes'));
+  let replies: unknown[] = [];
+  await until('all reads succeed', async () => {
+    replies = await readAll();
+    return !replies.some(reply => String(reply).startsWith('UNAVAILABLE'));
+  });
+  expect(replies).toEqual(readers.map(() => 'new'));
 });
