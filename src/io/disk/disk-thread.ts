@@ -23,6 +23,7 @@ export type ThreadRequest =
   | { readonly kind: 'link'; readonly id: number; readonly to: string }
   | { readonly kind: 'retry'; readonly id: number }
   | { readonly kind: 'reclaim'; readonly id: number }
+  | { readonly kind: 'measure'; readonly id: number }
   | {
       readonly kind: 'end-rewrite';
       readonly id: number;
@@ -122,6 +123,11 @@ export class DiskThread {
   /** Applies the WAL as far as already requested. */
   retry(done: DiskDone): void {
     this.#send({ kind: 'retry', id: this.#register(done) });
+  }
+
+  /** Calls back after the next `measured`. */
+  measure(done: DiskDone): void {
+    this.#send({ kind: 'measure', id: this.#register(done) });
   }
 
   /** As `Compactor.reclaim`. */

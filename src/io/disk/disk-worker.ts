@@ -65,6 +65,8 @@ function handle(request: ThreadRequest): void {
       return void attempt('acknowledge the damage', () => store.acknowledgeDamage());
     case 'retry':
       return finish(request.id, attempt(`write to ${path}`, checkpoint));
+    case 'measure':
+      return finish(request.id, undefined);
     case 'reclaim':
       return compactor.reclaim(() => finish(request.id, undefined));
     case 'end-rewrite':

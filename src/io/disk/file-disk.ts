@@ -262,6 +262,11 @@ export class FileDisk implements Disk {
     this.#thread.endRewrite(this.damage, ranges, done);
   }
 
+  /** Brings `space` up to date, which may otherwise be a second old. */
+  measure(done: DiskDone): void {
+    this.#thread.measure(done);
+  }
+
   /** As `AccountedDisk.reclaim`. */
   reclaim(done: () => void): void {
     this.flush(() => {

@@ -1,11 +1,13 @@
 import { mkdir, open, rm } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { PassThrough } from 'node:stream';
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { Config } from '../../config/config.ts';
 import type { RedisFiles } from '../../config/redis/translation.ts';
 import type { DumpEvents, DumpFiles, DumpKind, DumpNames, DumpWriter, SaveMark } from '../../lib/ports/dump-files.ts';
 import type { Log } from '../../lib/ports/log.ts';
 import { copyDurably, renameDurably, syncPath, writeDurably } from '../disk/durable-files.ts';
+import type { FileDisk } from '../disk/file-disk.ts';
 import { SpareSpace } from '../disk/spare-space.ts';
 import { type ExistingDump, type ExistingDumps, findDump, inspect, manifestPath, snapshotPath } from './dump-paths.ts';
 import { KeptFiles } from './kept-files.ts';
@@ -15,6 +17,8 @@ import { SaveRecord } from './save-record.ts';
 const MAX_QUEUED_BYTES = 2 << 20;
 /** The file is fsynced as it grows. One fsync at the end would hold up those of the WAL. */
 const SYNC_BYTES = 8 << 20;
+/** A save to another volume must work while the data's disk hangs. */
+const MEASURE_TIMEOUT_MS = 1_000;
 
 /**
  * Writes snapshots to Redis's files in `dir`, and records them. A save replaces only a file that the node has written.
@@ -23,8 +27,8 @@ const SYNC_BYTES = 8 << 20;
 export class DumpDirectory implements DumpFiles {
   readonly found: ExistingDumps;
   readonly record: SaveRecord;
-  /** As in `SpaceAccount`, once the node has opened its disk. */
-  spareBytes = (): number => Number.POSITIVE_INFINITY;
+  /** Set once the node has opened it. */
+  disk: FileDisk | undefined;
   readonly #dataDir: string | undefined;
   readonly #log: Log;
   readonly #kept: KeptFiles;
@@ -109,16 +113,24 @@ export class DumpDirectory implements DumpFiles {
       if (kinds.includes('aof') && (await mkdir(dirname(manifestPath(names)), { recursive: true })))
         await syncPath(names.dir);
       await removeTemporaries();
-      const space = new SpareSpace(dirname(first!), this.#dataDir ?? names.dir, this.spareBytes);
+      const space = await this.#spareSpaceIn(dirname(first!));
       const bytes = await writeChunks(first!, chunks, space);
       for (const copy of copies) {
-        space.take(bytes);
+        space?.take(bytes);
         await copyDurably(first!, copy);
       }
       for (const [i, kind] of kinds.entries()) await this.#publish(temporaries[i]!, names, kind, mark);
     } finally {
       await removeTemporaries();
     }
+  }
+
+  /** An operator may have freed space just before. */
+  async #spareSpaceIn(directory: string): Promise<SpareSpace | undefined> {
+    const { disk } = this;
+    if (disk === undefined) return undefined;
+    await Promise.race([new Promise(done => disk.measure(done)), sleep(MEASURE_TIMEOUT_MS, undefined, { ref: false })]);
+    return new SpareSpace(directory, disk.path, () => disk.space.spareBytes);
   }
 
   /** The record has both files while one replaces the other, so after a crash it knows whichever is there. */
@@ -137,12 +149,16 @@ export class DumpDirectory implements DumpFiles {
 }
 
 /** @returns the size of the file. */
-async function writeChunks(path: string, chunks: AsyncIterable<Buffer>, space: SpareSpace): Promise<number> {
+async function writeChunks(
+  path: string,
+  chunks: AsyncIterable<Buffer>,
+  space: SpareSpace | undefined,
+): Promise<number> {
   const file = await open(path, 'wx');
   try {
     let unsyncedBytes = 0;
     for await (const chunk of chunks) {
-      space.take(chunk.length);
+      space?.take(chunk.length);
       await file.writeFile(chunk);
       unsyncedBytes += chunk.length;
       if (unsyncedBytes < SYNC_BYTES) continue;

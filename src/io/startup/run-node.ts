@@ -24,7 +24,7 @@ import { ConfigRewriter } from '../config/config-rewriter.ts';
 import { LiveConfig } from '../config/live-config.ts';
 import { aclFileOf } from '../config/system-acl-file.ts';
 import { CacheDirectory } from '../disk/cache-directory.ts';
-import type { DumpDirectory } from '../dump-files/dump-directory.ts';
+import type { FileDisk } from '../disk/file-disk.ts';
 import { FlushQueue } from '../flush-queue.ts';
 import { HttpServer } from '../http/http-server.ts';
 import type { NodeAddresses } from '../listen.ts';
@@ -46,7 +46,7 @@ import { startArchiver } from './start-archiver.ts';
 /** What `coterie server` adds to a node: the files of Redis. */
 export interface RedisFilePorts {
   readonly datasetOffer?: DatasetOffer | undefined;
-  readonly dumpFiles?: DumpDirectory | undefined;
+  readonly dumpFiles?: (DumpFiles & { disk: FileDisk | undefined }) | undefined;
   /** Whether the operator has asked for a new cluster in place of the one that the data directory belonged to. */
   readonly isRestoring?: boolean;
 }
@@ -134,7 +134,9 @@ export class RunningNode {
       refuseWhileOpening(this.#dataDir, error => this.#clients.refuseEarly(error));
       const options = { hasSeeds: this.#join.length > 0, isRestoring: redisFiles.isRestoring ?? false, log: this.#log };
       await this.#orClose(loadNode(this.#dataDir, makeNode, options));
-      this.#archiver = startArchiver(this.#config, await this.#dataDir.disk, this.#node, this.#log);
+      const disk = await this.#dataDir.disk;
+      if (redisFiles.dumpFiles !== undefined) redisFiles.dumpFiles.disk = disk;
+      this.#archiver = startArchiver(this.#config, disk, this.#node, this.#log);
     }
 
     this.#bus.open();
@@ -153,9 +155,8 @@ export class RunningNode {
   ): Node {
     // A node that bootstrapped without --join must not bootstrap a second cluster after it was removed from the first.
     if (this.#config.join.length === 0) this.#join = formerCluster;
-    const spareBytes = (): number => this.#node.storage?.spareBytes ?? Number.POSITIVE_INFINITY;
+    const spareBytes = (): number => this.#node.storage!.spareBytes;
     this.#graphFiles ??= this.#dataDir && new CacheDirectory(this.#dataDir.graphsPath, spareBytes);
-    if (dumpFiles !== undefined) dumpFiles.spareBytes = spareBytes;
     const ports = this.#nodePorts(disk, dumpFiles);
     const options = nodeOptionsOf(this.#live, clients, this.addresses.bus);
     this.#node = new Node({ ...options, alone: this.#join.length === 0, onlyJoins, datasetOffer }, ports);
@@ -262,7 +263,7 @@ export class RunningNode {
     if (!isHandedOff) this.#log.warn('stopping before the last writes are replicated: raise shutdown-timeout', {});
     await withoutClients?.();
     if (!(await repeatWhile(() => node.storage?.isDamaged === true, closeUntilMs - SYSTEM_CLOCK.monotonicMs())))
-      this.#log.error('stopping before the data directory is repaired: the next start will find it damaged', {});
+      this.#log.error('stopping before the data directory is repaired: raise shutdown-timeout', {});
     node.member.leave();
     this.#ticker.stop();
     this.#seeds.stop();
