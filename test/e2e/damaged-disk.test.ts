@@ -127,6 +127,18 @@ it('A single node whose files are damaged while it runs keeps serving, and then 
   }
 });
 
+it('A single node finishes the repair of its store before it stops', async () => {
+  await start(1, ALL_KINDS);
+  const [n1, client] = [cluster.nodes[0]!, cluster.client(0, 3)];
+  for (let i = 0; i < KEYS; i++) await client.set(`key ${i}`, textOf(i));
+  emptyAll(KINDS['the WAL']);
+  await expect(client.call('COTERIE', 'BACKUP', 'damaged')).rejects.toThrow('damaged');
+  await n1.end('SIGTERM');
+  n1.start();
+  await cluster.untilWhole();
+  expect(await cluster.client(0, 3).dbsize()).toBe(KEYS);
+});
+
 it('A replica with a gap in its WAL neither serves nor votes, and is repaired from the others', async () => {
   await start(3, ALL_KINDS);
   const [n1, n2, n3] = cluster.nodes as [TestNode, TestNode, TestNode];

@@ -14,7 +14,7 @@ import type { RedisFilePorts, RunningNode } from './run-node.ts';
 
 /** The part of `shutdown-timeout` that is reserved for the exit itself. */
 const EXIT_GRACE_MS = 250;
-const READER_POLL_MS = 20;
+const POLL_MS = 20;
 
 /**
  * Runs a node with its data directory.
@@ -73,14 +73,14 @@ async function drain(started: Promise<RunningNode>, config: Config, log: Log): P
   const startTimer = () =>
     setTimeout(timeIsUp.resolve, boundMs, 'stopped before all commands in progress were finished');
   let timer = startTimer();
-  /** As in Redis, a last save that is requested, or is the only copy, takes as long as it needs. */
-  const save = async ({ core: { saves } }: RunningNode): Promise<void> => {
-    if (saves === undefined) return;
+  /** As in Redis, a last save that is requested, or is the only copy, takes as long as it needs. So does a repair. */
+  const save = async ({ core: { saves, storage } }: RunningNode): Promise<void> => {
+    if (saves === undefined && !storage?.isRepairing) return;
     clearTimeout(timer);
-    await new Promise<void>(resolve => saves.close(boundMs / 2, resolve));
+    if (saves !== undefined) await new Promise<void>(resolve => saves.close(boundMs / 2, resolve));
     // When all nodes stop at once, their last saves need each other's shards.
     const untilMs = performance.now() + boundMs / 2;
-    while (saves.hasRemoteReaders && performance.now() < untilMs) await sleep(READER_POLL_MS);
+    while ((saves?.hasRemoteReaders && performance.now() < untilMs) || storage?.isRepairing) await sleep(POLL_MS);
     timer = startTimer();
   };
   const drained = started

@@ -262,8 +262,7 @@ export class RunningNode {
       this.#log.warn('stopping before a strong keyspace has transferred leadership or resolved its pops', {});
     if (!isHandedOff) this.#log.warn('stopping before the last writes are replicated: raise shutdown-timeout', {});
     await withoutClients?.();
-    if (!(await repeatWhile(() => node.storage?.isDamaged === true, closeUntilMs - SYSTEM_CLOCK.monotonicMs())))
-      this.#log.error('stopping before the data directory is repaired: raise shutdown-timeout', {});
+    if (node.storage?.isDamaged) this.#log.error('stopping before the data directory is repaired', {});
     node.member.leave();
     this.#ticker.stop();
     this.#seeds.stop();
@@ -273,7 +272,7 @@ export class RunningNode {
     await this.#closeDisk();
   }
 
-  get core(): Pick<Node, 'initialLoad' | 'saves' | 'clients' | 'server'> {
+  get core(): Pick<Node, 'initialLoad' | 'saves' | 'storage' | 'clients' | 'server'> {
     return this.#node;
   }
 

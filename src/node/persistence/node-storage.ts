@@ -176,6 +176,11 @@ export class NodeStorage {
     return failure?.kind === 'io' ? failure.message : undefined;
   }
 
+  /** As `StoreRepair.isAdvancing`. */
+  get isRepairing(): boolean {
+    return this.#repair.isAdvancing;
+  }
+
   /** Whether the next process would find a gap, which this one is repairing. */
   get isDamaged(): boolean {
     return this.#raw.damage !== undefined;

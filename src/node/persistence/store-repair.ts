@@ -44,6 +44,8 @@ export class StoreRepair implements RewriteBudget {
   #grantedBytes = 0;
   /** Monotonic. Undefined unless the disk has lacked space during this repair. */
   #pausedUntilMs: number | undefined;
+  /** Whether the last request for space was denied. */
+  #lacksSpace = false;
   #isInSlice = false;
   #isScheduled = false;
   #isStopped = false;
@@ -52,6 +54,13 @@ export class StoreRepair implements RewriteBudget {
     this.#disk = disk;
     this.#pace = pace;
     this.#ports = ports;
+  }
+
+  /** Whether there is damage, and its repair will end without the operator's help. */
+  get isAdvancing(): boolean {
+    const hasFailed = (this.#attempt?.retryAtMs ?? Number.POSITIVE_INFINITY) !== Number.POSITIVE_INFINITY;
+    const lacksSpace = this.#lacksSpace && !this.#disk.space.isReclaiming;
+    return this.#disk.damage !== undefined && !hasFailed && !lacksSpace && !this.#pace.isFailing;
   }
 
   tick(nowMs: number): void {
@@ -80,7 +89,8 @@ export class StoreRepair implements RewriteBudget {
     if (this.#sliceNs >= SLICE_NS) return false;
     const needed = ENTRY_BYTES + bytes;
     if (needed > this.#grantedBytes) {
-      if (!this.#disk.space.fits(needed + GRANT_BYTES)) return this.#waitForSpace();
+      this.#lacksSpace = !this.#disk.space.fits(needed + GRANT_BYTES);
+      if (this.#lacksSpace) return this.#waitForSpace();
       this.#grantedBytes = needed + GRANT_BYTES;
     }
     this.#grantedBytes -= needed;
