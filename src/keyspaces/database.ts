@@ -57,7 +57,8 @@ export interface KeyedDatabase extends AnyDatabase, DatabaseKeys {
    */
   trySetLocally?(slot: number, key: Buffer, value: Buffer, need: number, session?: SessionState): boolean;
   /**
-   * Returns an `OOM` error if the values of one command would together exceed the memory limit of a replica.
+   * Returns an `OOM` error if the values of one command would together exceed the memory limit of a replica, or
+   * `MISCONF` if they lack disk space.
    *
    * @param mutationOf takes an index into `slots`.
    * @param reservedBytes what earlier commands have yet to write, which may all go to one replica.

@@ -1,3 +1,4 @@
+import { type SpaceAccount, UNLIMITED_SPACE } from '../lib/ports/space-account.ts';
 import type { Outcome, OutcomeSink } from '../storage/operations/outcome.ts';
 import type { DurabilityMode } from './policy.ts';
 
@@ -5,6 +6,7 @@ import type { DurabilityMode } from './policy.ts';
 export interface FlushPort {
   /** The error for clients while the disk rejects writes. */
   readonly refusal: string | undefined;
+  readonly space: SpaceAccount;
   /** Whether the write buffer can take more changes. */
   readonly hasBufferSpace: boolean;
   /** Whether more changes would cause backpressure on clients. */
@@ -52,6 +54,16 @@ export class Durability {
   get refused(): Outcome | undefined {
     const { refusal } = this;
     return refusal === undefined ? undefined : { status: 'refused', error: refusal };
+  }
+
+  /** Unlimited for a keyspace in memory. */
+  get space(): SpaceAccount {
+    return this.#disk?.space ?? UNLIMITED_SPACE;
+  }
+
+  /** Whether the disk is failing, or has no space even for small values from other nodes. */
+  get refusesValues(): boolean {
+    return this.refusal !== undefined || !this.space.fits(1);
   }
 
   /** Whether records from other nodes may be stored. They stay in the write buffer until the disk takes them. */

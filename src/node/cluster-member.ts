@@ -244,8 +244,9 @@ export class ClusterMember {
   #receiveSwim(from: NodeName, message: SwimMessage): void {
     this.#swim?.receive(from, message, this.#nowMs());
     const peer = this.cluster?.peerOf(from);
-    if (peer !== undefined && message.type === 'gossip' && message.room !== undefined)
-      peer.freeBytes = new Map(message.room);
+    if (peer === undefined || message.type !== 'gossip' || message.room === undefined) return;
+    peer.freeBytes = new Map(message.room);
+    peer.diskRoomBytes = message.disk ?? Number.POSITIVE_INFINITY;
   }
 
   // Time
@@ -339,7 +340,7 @@ export class ClusterMember {
         roundTrip: (name, ms) => recordRoundTrip(cluster.peers, cluster.peerOf(name), ms),
       },
     );
-    this.freeMemoryReports = new FreeMemoryReports(cluster, (to, message) =>
+    this.freeMemoryReports = new FreeMemoryReports(cluster, this.#storage?.disk, (to, message) =>
       this.links.send(to.name, { kind: 'swim', message }),
     );
     this.#addresses.setMembers(members, this.#nowMs());

@@ -1,5 +1,6 @@
-import type { SwimMessage } from '../cluster/failure-detector/swim-messages.ts';
+import { NUMBER_LIMIT, type SwimMessage } from '../cluster/failure-detector/swim-messages.ts';
 import type { Peer } from '../cluster/peers/peer.ts';
+import type { SpaceAccount } from '../lib/ports/space-account.ts';
 import type { Cluster } from './cluster.ts';
 
 /** Returns false if the message was certainly not sent. */
@@ -15,37 +16,56 @@ const INTERVAL_PER_MEMBER_MS = 1;
  *
  * A report is sent when a keyspace's free memory has changed by an eighth, and when a link comes up. It is a `gossip`
  * message without rumors. A node without a limit reports nothing.
+ *
+ * The room on the node's disk is reported in the same way.
  */
 export class FreeMemoryReports {
-  readonly #cluster: Pick<Cluster, 'peers' | 'databases'>;
+  readonly #cluster: Pick<Cluster, 'self' | 'peers' | 'databases'>;
+  readonly #disk: { readonly space: SpaceAccount } | undefined;
   readonly #send: Send;
   /** The last report, by database number. */
   #reported: ReadonlyMap<number, number> = new Map();
+  #reportedDiskBytes = Number.POSITIVE_INFINITY;
   /** A member that was down may still assume a limit that `CONFIG SET` has lifted. */
   #hasHadLimit = false;
   #nextMs = 0;
 
-  constructor(cluster: Pick<Cluster, 'peers' | 'databases'>, send: Send) {
+  constructor(
+    cluster: Pick<Cluster, 'self' | 'peers' | 'databases'>,
+    disk: { readonly space: SpaceAccount } | undefined,
+    send: Send,
+  ) {
+    this.#disk = disk;
     this.#cluster = cluster;
     this.#send = send;
   }
 
   tick(nowMs: number): void {
+    const diskBytes = this.#diskBytes;
+    this.#cluster.self.diskRoomBytes = diskBytes;
     if (nowMs < this.#nextMs) return;
     const { peers } = this.#cluster;
     this.#nextMs = nowMs + peers.length * INTERVAL_PER_MEMBER_MS;
     const free = this.#measure();
     const isLimitGone = free.size < this.#reported.size;
-    if (!isLimitGone && ![...free].some(([db, bytes]) => hasChanged(this.#reported.get(db), bytes))) return;
+    const hasDiskChanged = hasChanged(this.#reportedDiskBytes, diskBytes);
+    if (!isLimitGone && !hasDiskChanged && ![...free].some(([db, bytes]) => hasChanged(this.#reported.get(db), bytes)))
+      return;
     this.#hasHadLimit = true;
-    const message = reportOf(free);
+    const message = reportOf(free, diskBytes);
     const areSent = peers.filter(({ isSelf, linked }) => linked && !isSelf).map(peer => this.#send(peer, message));
-    if (areSent.every(Boolean)) this.#reported = free;
+    if (!areSent.every(Boolean)) return;
+    this.#reported = free;
+    this.#reportedDiskBytes = diskBytes;
   }
 
   linkUp(peer: Peer): void {
     const free = this.#measure();
-    if (free.size > 0 || this.#hasHadLimit) this.#send(peer, reportOf(free));
+    if (free.size > 0 || this.#hasHadLimit) this.#send(peer, reportOf(free, this.#diskBytes));
+  }
+
+  get #diskBytes(): number {
+    return Math.max(0, Math.floor(this.#disk?.space.roomBytes ?? Number.POSITIVE_INFINITY));
   }
 
   /** The free bytes of each keyspace that has a limit. Memory that eviction can free counts as free. */
@@ -65,10 +85,10 @@ export class FreeMemoryReports {
   }
 }
 
-function reportOf(free: ReadonlyMap<number, number>): SwimMessage {
-  return { type: 'gossip', rumours: [], room: [...free] };
+function reportOf(free: ReadonlyMap<number, number>, diskBytes: number): SwimMessage {
+  return { type: 'gossip', rumours: [], room: [...free], ...(diskBytes < NUMBER_LIMIT && { disk: diskBytes }) };
 }
 
 function hasChanged(before: number | undefined, bytes: number): boolean {
-  return before === undefined || Math.abs(bytes - before) > before / 8;
+  return before === undefined || bytes < (7 / 8) * before || bytes > (9 / 8) * before;
 }

@@ -1,7 +1,7 @@
 import type { MemberId } from './configuration.ts';
 import type { Lease } from './lease.ts';
 import type { Log } from './log.ts';
-import type { MessageBody, MessageOf } from './messages.ts';
+import type { MessageBody, MessageOf, Shortage } from './messages.ts';
 import type { RaftLimits } from './options.ts';
 import { IncomingSnapshot } from './snapshot-transfer.ts';
 
@@ -49,7 +49,10 @@ export class Follower {
     this.#send(from, { type: 'append-reply', index });
   }
 
-  onHeartbeat({ from, commit, round, term, sentMs, neededAfter }: MessageOf<'heartbeat'>): void {
+  onHeartbeat(
+    { from, commit, round, term, sentMs, neededAfter }: MessageOf<'heartbeat'>,
+    shortage: Shortage | undefined,
+  ): void {
     const log = this.#log;
     this.neededAfter = neededAfter ?? commit;
     log.hadAcknowledged({ index: commit, term });
@@ -58,6 +61,7 @@ export class Follower {
       type: 'heartbeat-reply',
       round,
       ...(log.hasGap && { last: log.last }),
+      ...(shortage && { shortage }),
       ...this.#promise(sentMs),
     });
   }

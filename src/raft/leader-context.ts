@@ -19,5 +19,7 @@ export interface LeaderContext {
   readonly lease: Lease | undefined;
   /** See `RaftPorts.complete`. */
   complete(data: Uint8Array): Uint8Array;
+  /** See `RaftPorts.mayAppend`. */
+  mayAppend(bytes: number, uncommittedBytes: number): boolean;
   send(to: MemberId, body: MessageBody): void;
 }

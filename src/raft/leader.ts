@@ -65,8 +65,8 @@ export class Leader {
   }
 
   /**
-   * CheckQuorum (thesis §6.2). @returns false if no majority responded within an election timeout: the leader must step
-   * down.
+   * CheckQuorum (thesis §6.2). @returns false if no majority responded within an election timeout, or a majority has
+   * no space for the next entry: the leader must step down.
    */
   tick(): boolean {
     const { electionTicks, heartbeatTicks, broadcastsCommits } = this.#context.limits;
@@ -76,7 +76,7 @@ export class Leader {
     if (++this.#ticksSinceHeartbeat >= heartbeatTicks || hasNewCommit) this.#heartbeat();
     if (++this.#ticksSinceQuorum < electionTicks) return true;
     this.#ticksSinceQuorum = 0;
-    return this.replication.checkQuorum();
+    return this.replication.checkQuorum() && !this.replication.isMajorityFull;
   }
 
   // Proposals
@@ -107,7 +107,9 @@ export class Leader {
 
   #refusalOf(bytes: number): Refusal | undefined {
     if (this.#transfer?.ticks !== undefined) return { reason: 'transferring' };
-    return refusalBySize(this.#context.limits, bytes, this.#uncommittedBytes);
+    const refusal = refusalBySize(this.#context.limits, bytes, this.#uncommittedBytes);
+    if (refusal !== undefined || this.#context.mayAppend(bytes, this.#uncommittedBytes)) return refusal;
+    return { reason: 'backlog-full', bytes, maxBytes: 0 };
   }
 
   #append(body: EntryBody): void {

@@ -16,6 +16,15 @@ export interface LeaseRequest {
 }
 
 /**
+ * Why a follower's disk does not take what the leader has sent. Until that changes, it is sent no entries.
+ * - `reclaiming`: it soon will.
+ * - `full`: no space is coming.
+ * - `needs-snapshot`: the same, but it has room for the leader's current state in place of its own.
+ */
+export const SHORTAGES = ['reclaiming', 'full', 'needs-snapshot'] as const;
+export type Shortage = (typeof SHORTAGES)[number];
+
+/**
  * The messages between members.
  * - `pre-vote` → `pre-vote-reply`: whether the receiver would vote for the sender in `term`. Changes no state (thesis
  *   §9.6).
@@ -25,7 +34,8 @@ export interface LeaseRequest {
  *   the logs can match, and in `receiving` the index of a snapshot that a former leader is still sending.
  * - `heartbeat` → `heartbeat-reply`: asserts leadership. `round` confirms reads (ReadIndex, thesis §6.4). A member that
  *   has lost acknowledged entries replies with its `last` index, which version 0.2.0 ignores. With `sentMs` the leader
- *   asks for a promise (`lease.ts`). The reply repeats that time as `promised`, which 0.4.0 never does.
+ *   asks for a promise (`lease.ts`). The reply repeats that time as `promised`, which 0.4.0 never does. Version
+ *   0.7.0 ignores `shortage`, and keeps retransmitting.
  * - `neededAfter`, in `append` and `heartbeat`: some member lacks the committed entries after this index, so a possible
  *   next leader should keep them. Version 0.6.0 ignores this and `receiving`.
  * - `lease`: grants the `request` in a heartbeat's reply. `commit` is the leader's commit index.
@@ -70,6 +80,7 @@ export type MessageBody =
       readonly last?: number;
       readonly promised?: number;
       readonly request?: LeaseRequest;
+      readonly shortage?: Shortage;
     }
   | { readonly type: 'lease'; readonly request: LeaseRequest; readonly durationMs: number; readonly commit: number }
   | { readonly type: 'snapshot'; readonly chunk: SnapshotChunk }

@@ -4,6 +4,7 @@ import type { MemberId } from './configuration.ts';
 import type { HardState } from './effects.ts';
 import type { Entry } from './entry.ts';
 import type { Lease } from './lease.ts';
+import type { Shortage } from './messages.ts';
 import type { OlderEntries } from './older-entries.ts';
 import type { Refusal } from './refusal.ts';
 import type { SnapshotMeta, SnapshotReader } from './snapshot.ts';
@@ -91,6 +92,10 @@ export interface RaftPorts {
   readonly older?: OlderEntries | undefined;
   /** On a leader: completes a command right before it becomes an entry, in place or in a slightly longer copy. */
   complete?(data: Uint8Array): Uint8Array;
+  /** On a leader: whether the disk can take a command, besides the entries that are not committed. By default it can. */
+  mayAppend?(bytes: number, uncommittedBytes: number): boolean;
+  /** On a follower: set while the host withholds this term's entries or chunks, because the disk cannot take them. */
+  shortage?(term: number): Shortage | undefined;
   /** Without it the member makes no promises, and holds no leases. */
   readonly lease?: Lease;
 }

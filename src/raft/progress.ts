@@ -1,4 +1,5 @@
 import { assert } from '../lib/assert.ts';
+import type { Shortage } from './messages.ts';
 import type { OutgoingSnapshot } from './snapshot-transfer.ts';
 
 /**
@@ -28,6 +29,8 @@ export class Progress {
   isAppendDue = true;
   /** The index of a snapshot from a former leader, until the follower has caught up after it. Otherwise 0. */
   awaitedSnapshot = 0;
+  /** According to the follower's last heartbeat reply. */
+  shortage: Shortage | undefined;
   readonly inflights: Inflights;
   readonly #assumedMatch: number;
   #state: ProgressState = 'probe';
@@ -108,6 +111,13 @@ export class Progress {
   awaitsSnapshot(index: number): void {
     this.awaitedSnapshot = index;
     this.next = Math.max(index, this.match) + 1;
+  }
+
+  /** The follower has ignored the messages in flight. */
+  rewind(): void {
+    const wasReplicating = this.#state === 'replicate';
+    this.#enter('probe');
+    if (wasReplicating) this.next = this.match + 1;
   }
 
   needsSnapshot(outgoing: OutgoingSnapshot): void {

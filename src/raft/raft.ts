@@ -401,7 +401,7 @@ export class Raft {
         return this.#follower.onAppend(message);
       case 'heartbeat':
         this.#election.heardFromLeader(message.from);
-        return this.#follower.onHeartbeat(message);
+        return this.#follower.onHeartbeat(message, this.#ports.shortage?.(message.term));
       case 'snapshot':
         this.#election.heardFromLeader(message.from);
         return this.#onSnapshot(message);
@@ -444,6 +444,7 @@ export class Raft {
       predecessor: this.#lastLeader,
       lease: this.#ports.lease,
       complete: data => this.#ports.complete?.(data) ?? data,
+      mayAppend: (bytes, uncommittedBytes) => this.#ports.mayAppend?.(bytes, uncommittedBytes) ?? true,
       send: (to, body) => this.#send(to, body),
     });
     this.#lastLeader = this.id;

@@ -4,7 +4,7 @@ import type { ChangeFault } from './configuration.ts';
 export type ProposalRefusal =
   /** The command alone exceeds `maxCommandBytes`. */
   | 'too-large'
-  /** The log has too many uncommitted bytes. */
+  /** The log has too many uncommitted bytes, or the leader's disk cannot take more. */
   | 'backlog-full'
   /** The leader is transferring leadership. */
   | 'transferring'

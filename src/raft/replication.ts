@@ -1,7 +1,7 @@
 import type { MemberId } from './configuration.ts';
 import { type Entry, entryBytes } from './entry.ts';
 import type { LeaderContext } from './leader-context.ts';
-import type { MessageOf } from './messages.ts';
+import type { MessageOf, Shortage } from './messages.ts';
 import type { EntryRun, NeededEntries } from './older-entries.ts';
 import { Progress } from './progress.ts';
 
@@ -101,6 +101,19 @@ export class Replication {
     return active === 1;
   }
 
+  /**
+   * Whether a majority of the voters have no space for the first uncommitted entry. It would block all later ones, even
+   * deletions. One of those voters can be elected instead, and drop it.
+   */
+  get isMajorityFull(): boolean {
+    const { log } = this.#context;
+    const isFull = (member: MemberId): number => {
+      const progress = this.#followers.get(member);
+      return Number(progress?.shortage === 'full' && progress.match <= log.commit);
+    };
+    return log.commit < log.last && log.configurations.latest.reachedByMajority(isFull) === 1;
+  }
+
   onAppendReply({ from, index }: MessageOf<'append-reply'>): void {
     const progress = this.#followers.get(from);
     // An index beyond this log cannot be a response to this leader.
@@ -122,11 +135,25 @@ export class Replication {
     progress.refused(index, hint.index);
   }
 
-  onHeartbeatReply({ from, last }: MessageOf<'heartbeat-reply'>): void {
+  onHeartbeatReply({ from, last, shortage }: MessageOf<'heartbeat-reply'>): void {
     const progress = this.#followers.get(from);
+    if (progress !== undefined) this.#onShortage(from, progress, shortage);
     if (last !== undefined) progress?.lost(last);
     progress?.onHeartbeatReply(this.#context.log.last);
     progress?.outgoing?.retry(this.#context.limits.electionTicks);
+  }
+
+  #onShortage(member: MemberId, progress: Progress, reported: Shortage | undefined): void {
+    const { log, term, snapshots } = this.#context;
+    // A snapshot must be ahead of the follower.
+    const shortage = reported === 'needs-snapshot' && log.applied <= progress.match ? 'full' : reported;
+    if (shortage === progress.shortage) return;
+    progress.shortage = shortage;
+    if (shortage === 'needs-snapshot') progress.needsSnapshot(snapshots.begin(member, term, log.snapshot));
+    else if (shortage !== undefined) {
+      snapshots.end(member);
+      progress.rewind();
+    }
   }
 
   onSnapshotReply({ from }: MessageOf<'snapshot-reply'>): void {
@@ -155,7 +182,7 @@ export class Replication {
   /** Sends each follower what it needs next. */
   flush(): void {
     for (const [member, progress] of this.#followers) {
-      if (progress.state !== 'snapshot') this.#sendAppends(member, progress);
+      if (progress.state !== 'snapshot' && progress.shortage === undefined) this.#sendAppends(member, progress);
       if (progress.state === 'snapshot') this.#sendChunks(member, progress);
     }
   }

@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { advanced, withoutMember } from '../../src/cluster/topology/topology.ts';
 import { Durability } from '../../src/keyspaces/durability.ts';
+import { UNLIMITED_SPACE } from '../../src/lib/ports/space-account.ts';
 import { slotOf } from '../../src/protocol/redis/slots.ts';
 import {
   about,
@@ -197,6 +198,7 @@ it('Only acknowledgements count as awaited by clients, so that the disk flushes 
   const asked: boolean[] = [];
   const disk = {
     refusal: undefined,
+    space: UNLIMITED_SPACE,
     hasBufferSpace: true,
     hasBacklog: false,
     isClean: false,

@@ -66,7 +66,7 @@ const room = wire.list(freeBytesOfKeyspace, 256);
  * - `ping-req` → `ack` or `nack`: the indirect probe of `target`. A nack means that the helper got no ack (Lifeguard
  *   §IV.A).
  * - `gossip`: rumors with no other message to piggyback on, or for this receiver only. `room` is not passed on: it is
- *   the sender's free memory below `maxmemory`, in bytes by database number.
+ *   the sender's free memory below `maxmemory`, in bytes by database number. Nor is `disk`, the room on its disk.
  * - `sync` → `state` if the digests differ → `gossip` with the newer states: push-pull. Members with equal tables
  *   exchange only a digest.
  */
@@ -75,7 +75,12 @@ const message = z.discriminatedUnion('type', [
   z.object({ type: z.literal('ack'), seq, wallMs: number, latestMs: number, rumours }),
   z.object({ type: z.literal('ping-req'), seq, target: wire.name, rumours }),
   z.object({ type: z.literal('nack'), seq }),
-  z.object({ type: z.literal('gossip'), rumours, room: room.optional().catch(undefined) }),
+  z.object({
+    type: z.literal('gossip'),
+    rumours,
+    room: room.optional().catch(undefined),
+    disk: number.optional().catch(undefined),
+  }),
   z.object({ type: z.literal('sync'), digest: wire.uint32, rumours }),
   z.object({ type: z.literal('state'), rumours }),
 ]);

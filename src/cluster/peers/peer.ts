@@ -48,6 +48,8 @@ export class Peer {
   clockOff = false;
   /** The member's free memory below `maxmemory`, in bytes by database number. No entry means no limit. */
   freeBytes: ReadonlyMap<number, number> = NO_LIMITS;
+  /** The member's `SpaceAccount.roomBytes`, as last reported. Infinite without a disk, and up to release 0.7.0. */
+  diskRoomBytes = Number.POSITIVE_INFINITY;
   /** The member's features when this process last had a link to it; undefined if it has never had one. */
   features: readonly BusFeature[] | undefined = undefined;
   readonly latency = new Latency();
@@ -75,6 +77,10 @@ export class Peer {
   lacksMemoryFor(db: number, valueBytes: number): boolean {
     const freeBytes = this.freeBytes.get(db);
     return freeBytes !== undefined && valueBytes >= freeBytes && this.isAwaited;
+  }
+
+  get isDiskFull(): boolean {
+    return this.diskRoomBytes === 0;
   }
 
   /** The delay after which the member's response to a read counts as late. */

@@ -17,6 +17,7 @@ import { type ConvergenceResult, describeEmpty, type KeyedDatabase, NEEDS_PEERS 
 import type { Durability } from '../durability.ts';
 import type { Eviction } from '../eviction/eviction.ts';
 import type { KeyspacePolicy } from '../policy.ts';
+import { refusalBySpace } from '../space-waits.ts';
 import { describeVersion } from '../stored-version.ts';
 import type { Transactions } from '../transactions/transactions.ts';
 import type { CatchUp } from './anti-entropy/catch-up.ts';
@@ -104,7 +105,7 @@ export class LeaderlessDatabase implements KeyedDatabase {
     state?: LeaderlessSession,
   ): LiveValue | undefined | typeof NEEDS_PEERS {
     const keyspace = this.#keyspace;
-    if (need !== 1 || !keyspace.canReadLocally(slot)) return NEEDS_PEERS;
+    if (need !== 1 || !keyspace.canReadLocally(slot) || keyspace.defersToPeers) return NEEDS_PEERS;
     const { store } = keyspace;
     const hash = store.hashOf(key);
     const ref = store.find(slot, hash, key);
@@ -124,6 +125,8 @@ export class LeaderlessDatabase implements KeyedDatabase {
     const { context, coordinator, catchUp, firstOwners } = this.#engine;
     if (need !== 1 || !keyspace.canAcknowledgeLocally(slot) || !keyspace.hasMemoryFor(value.length)) return false;
     if (!keyspace.peersHaveMemoryFor(value.length) || keyspace.collections.has(slot, key)) return false;
+    if (this.durability.isOnDisk && refusalBySpace(this.durability.space, key.length + value.length, context.here.name))
+      return false;
     if (context.guard.cannotTimestampReason !== undefined || this.policy.ttlMs) return false;
     const route = this.policy.coordinator === 'first' ? firstOwners.firstOwnerOf(keyspace, slot) : undefined;
     if ((route !== undefined && route !== context.here) || catchUp.delaysBlindWrites(keyspace, slot)) return false;
@@ -136,14 +139,26 @@ export class LeaderlessDatabase implements KeyedDatabase {
   checkMemory(slots: Uint16Array, mutationOf: (index: number) => Mutation, reservedBytes: number): string | undefined {
     const keyspace = this.#keyspace;
     const { db, maxMemoryBytes } = this.policy;
-    if (maxMemoryBytes === 0 && keyspace.peersHaveMemoryFor(Number.MAX_VALUE)) return undefined;
+    const hasDiskLimit = keyspace.leastDiskRoomBytes < Number.POSITIVE_INFINITY;
+    if (maxMemoryBytes === 0 && keyspace.peersHaveMemoryFor(Number.MAX_VALUE) && !hasDiskLimit) return undefined;
     const bytes = this.#bytesByMember(slots, mutationOf);
     if ([...bytes].some(([peer, sum]) => peer.isSelf && !keyspace.hasMemoryFor(reservedBytes + sum)))
       return OUT_OF_MEMORY.error;
     const full = [...bytes]
       .filter(([peer, sum]) => peer.lacksMemoryFor(db, reservedBytes + sum))
       .map(([{ name }]) => name);
-    return full.length === 0 ? undefined : outOfMemoryOn(full).error;
+    return full.length === 0 ? this.#checkDisks(slots, bytes) : outOfMemoryOn(full).error;
+  }
+
+  #checkDisks(slots: Uint16Array, bytes: ReadonlyMap<Peer, number>): string | undefined {
+    const keyspace = this.#keyspace;
+    if ([...bytes.values()].every(sum => sum < keyspace.leastDiskRoomBytes)) return undefined;
+    // The connection's W may be lower than the policy's.
+    for (const slot of new Set(slots)) {
+      const refusal = keyspace.diskRefusal(slot, 1, writer => bytes.get(writer) ?? 0);
+      if (refusal !== undefined) return refusal.error;
+    }
+    return undefined;
   }
 
   /** The bytes of values that each member will hold. */

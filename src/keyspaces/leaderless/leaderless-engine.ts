@@ -205,16 +205,17 @@ export class LeaderlessEngine implements Engine, EngineMembership, Sharding, Rep
 
   /**
    * Whether this node should coordinate the operation itself. Unless the operation belongs to the first owner, any
-   * replica does, with two exceptions. While it rebuilds
+   * replica does, with three exceptions. While it rebuilds
    * the slot, its record may be older than a write that it once acknowledged. While its clock is skewed, it issues no
-   * timestamps. In these cases it coordinates only if no other replica is in a better state.
+   * timestamps. While its disk is full, it misses records. In these cases it coordinates only if no other replica is in a better state.
    */
   #shouldCoordinate(keyspace: Keyspace, operation: KeyOperation): boolean {
     const route = this.firstOwners.routeOf(keyspace, operation);
     if (route !== undefined) return route === this.context.here;
     const { slot } = operation;
     const cannotTimestamp = isWrite(operation) && this.context.guard.cannotTimestampReason !== undefined;
-    if (keyspace.canReadLocally(slot) && !cannotTimestamp) return true;
+    if (keyspace.canReadLocally(slot) && !cannotTimestamp)
+      return !keyspace.defersToPeers || !coordinatingReplicasOf(keyspace, operation).some(hasRoomToCoordinate);
     if (!keyspace.placement.ownsSlot(slot)) return false;
     const isBetter = (peer: Peer): boolean =>
       !peer.isSelf && peer.isResponsive && !peer.rebuilding && !(isWrite(operation) && peer.clockOff);
@@ -515,4 +516,8 @@ function makeKeyspaces(
     return new Keyspace(policy, store, placement, conflicts, host.durabilityOf(policy.durability), host);
   };
   return new Map(keyspaces.map(policy => [policy.db, make(policy)]));
+}
+
+function hasRoomToCoordinate(peer: Peer): boolean {
+  return peer.isResponsive && !peer.isDiskFull && !peer.rebuilding && !peer.clockOff;
 }

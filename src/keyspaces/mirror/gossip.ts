@@ -22,6 +22,9 @@ import type { SummaryVector } from './summary-vector.ts';
 
 /** Each node sends its digest to a random peer ten times a second. */
 const GREETING_INTERVAL_MS = 100;
+
+/** A node with a full disk pulls this often, for deletions. A `FLUSHDB` elsewhere waits for it, and must not time out. */
+const FULL_DISK_PAUSE_MS = 1_000;
 /** See `remoteDelayMs`. */
 const EXCHANGE_ROUND_TRIPS = 8;
 
@@ -78,6 +81,7 @@ export class Gossip {
   #caughtUpMs = 0;
   #nextId: number;
   #pull: Pull | undefined;
+  #shortage: { readonly bytes: number; readonly untilMs: number } | undefined;
   /** Members to pull from after the current pull. */
   readonly #next = new Set<Peer>();
   /** The lowest `writeLimit` of the pull and the answers in progress. */
@@ -219,7 +223,7 @@ export class Gossip {
   /** Requests the writes that this node lacks from the peer, after any pull in flight. */
   pullFrom(peer: Peer): void {
     if (this.#pull !== undefined) return void this.#next.add(peer);
-    if (this.#isRefused(peer) || !this.#keyspace.durability.hasBufferSpace) return;
+    if (this.#isRefused(peer) || !this.#keyspace.durability.hasBufferSpace || this.#lacksSpace()) return;
     const id = this.#nextId++;
     const { summary } = this.#keyspace;
     const state = this.#stateOf(peer);
@@ -359,6 +363,10 @@ export class Gossip {
     pull.throttlesUntilMs =
       this.#host.clock.monotonicMs() + THROTTLE_MS + from.roundTripMs + transferMs(part.nextBytes);
     if (needsMore) return this.#requestNextPart(pull);
+    if (pull.delta.refusedBytes > 0) {
+      this.#shortage = { bytes: pull.delta.refusedBytes, untilMs: this.#host.clock.monotonicMs() + FULL_DISK_PAUSE_MS };
+      return this.#endPull();
+    }
     const state = this.#stateOf(from);
     // Only now: a timeout discards the staged parts, so the next attempt needs the longer one throughout.
     if (part.isLast) state.pullCompleted(pull.beganMs);
@@ -409,6 +417,16 @@ export class Gossip {
       aheadMs: clock.aheadMs(ahead),
     });
     return true;
+  }
+
+  /** Whether the last delta that did not fit is too recent to try another. */
+  #lacksSpace(): boolean {
+    if (this.#shortage === undefined) return false;
+    const { space } = this.#keyspace.durability;
+    const { bytes, untilMs } = this.#shortage;
+    if (space.fits(bytes) || (!space.isReclaiming && this.#host.clock.monotonicMs() >= untilMs))
+      this.#shortage = undefined;
+    return this.#shortage !== undefined;
   }
 
   #isRefused(peer: Peer): boolean {

@@ -16,14 +16,19 @@ const CHANGE_BYTES = 400;
  * A complete replica stages the parts until they form a causally consistent state, and merges them together. If they
  * outgrow the staging limit, it merges them as they arrive, and is *catching up* until its summary vector covers them.
  * Nothing is ever undone, so a delta may be abandoned at any point.
+ *
+ * If the disk has no space for its values, only its deletions take effect, which may make that space.
  */
 export class IncomingDelta {
   /** `MirrorKeyspace.stableUpTo` when the delta was requested. */
   readonly stableUpTo: Stamp;
+  /** The size of the values that have not fitted on the disk; otherwise 0. */
+  refusedBytes = 0;
   readonly #keyspace: MirrorKeyspace;
   readonly #maxStagedBytes: number;
   readonly #isRepair: boolean;
   #staged: ReceivedChange[] = [];
+  #stagedValueBytes = 0;
   /** For `#staged`, until it is merged. */
   readonly #reservation: Reservation;
   /** The base of the sender's summary vector when it sent the first part. */
@@ -46,6 +51,13 @@ export class IncomingDelta {
     const sendersBase = sendersBaseOf(status);
     this.#firstBase ??= sendersBase ?? NO_STAMP;
     this.#stage(changes, bytes, sendersBase);
+    if (this.refusedBytes > 0 || !this.#fits()) {
+      this.refusedBytes ||= this.#stagedValueBytes;
+      if (keyspace.durability.space.isReclaiming) return false;
+      keyspace.applyDeletions(this.#take(), status);
+      this.release();
+      return !isLast;
+    }
     // A record from before the stable timestamp may be missing here because its key was deleted since.
     const restores = this.#isRepair && this.#firstBase >= keyspace.stableUpTo;
     if (!keyspace.isComplete) yield* keyspace.mergePage(this.#take(), status, restores);
@@ -57,6 +69,10 @@ export class IncomingDelta {
     }
     if (this.#staged.length === 0) this.release();
     return !isLast;
+  }
+
+  #fits(): boolean {
+    return this.#stagedValueBytes === 0 || this.#keyspace.durability.space.fits(this.#stagedValueBytes);
   }
 
   /** Call this when the delta ends or is abandoned. */
@@ -74,6 +90,7 @@ export class IncomingDelta {
     let bytes = keepsMessage ? messageBytes : 0;
     for (const { key, record } of keepsMessage ? news : news.map(copyOf)) {
       this.#staged.push({ key, record, sendersBase });
+      if (record.value !== undefined) this.#stagedValueBytes += key.length + record.value.length;
       bytes += CHANGE_BYTES + (keepsMessage ? 0 : key.length + (record.value?.length ?? 0));
     }
     this.#reservation.resize(this.#reservation.bytes + bytes);
@@ -95,6 +112,7 @@ export class IncomingDelta {
   #take(): readonly ReceivedChange[] {
     const staged = this.#staged;
     this.#staged = [];
+    this.#stagedValueBytes = 0;
     return staged;
   }
 }

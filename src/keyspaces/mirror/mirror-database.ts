@@ -8,8 +8,9 @@ import type { ExplainSubject, ReplicaVersion } from '../../commands/server-inter
 import { slotOf } from '../../protocol/redis/slots.ts';
 import type { KeyWatcher } from '../../storage/observers.ts';
 import type { KeyPage, ScanPosition } from '../../storage/operations/key-page.ts';
-import { bytesToAdmit, type Mutation } from '../../storage/operations/mutation.ts';
+import { bytesToAdmit, bytesToStore, type Mutation } from '../../storage/operations/mutation.ts';
 import {
+  diskFullOn,
   hasType,
   type LiveValue,
   OUT_OF_MEMORY,
@@ -29,6 +30,7 @@ import type { EngineHost, TransactionHost } from '../engine-host.ts';
 import { RecordEvictor } from '../eviction/record-evictor.ts';
 import type { KeyspacePolicy } from '../policy.ts';
 import { evictionPolicyOf } from '../policy.ts';
+import { AwaitsSpace, awaitsSpace, refusalBySpace } from '../space-waits.ts';
 import { StoreMaintenance } from '../store-maintenance.ts';
 import { describeVersion } from '../stored-version.ts';
 import { Transactions } from '../transactions/transactions.ts';
@@ -86,7 +88,10 @@ export class MirrorDatabase implements KeyedDatabase {
   readonly #waiting: WaitingOperations;
   readonly #tokens: WaitingTokens;
   readonly #lock: MergeLock;
+
   #isTickDue = false;
+  /** The size of a write that waits for the disk to reclaim space, and with it all later ones; otherwise 0. */
+  #awaitedBytes = 0;
   #members: NextEpoch['members'];
   /** The least free memory that any other member has reported. */
   #minFreeBytesElsewhere = Number.POSITIVE_INFINITY;
@@ -190,6 +195,8 @@ export class MirrorDatabase implements KeyedDatabase {
     this.#minFreeBytesElsewhere = Math.min(
       ...this.#peers().map(({ freeBytes }) => freeBytes.get(this.policy.db) ?? Number.POSITIVE_INFINITY),
     );
+    if (this.#awaitedBytes > 0 && !awaitsSpace(this.durability.space, this.#awaitedBytes)) this.#awaitedBytes = 0;
+    if (this.durability.refusal !== undefined) this.#awaitedBytes = 0;
     this.gossip.tick();
     this.digestCheck.tick();
     this.#stability.tick();
@@ -218,7 +225,7 @@ export class MirrorDatabase implements KeyedDatabase {
   }
 
   get isThrottled(): boolean {
-    return this.gossip.isOutrunningPeer || this.absence.isCatchingUp;
+    return this.gossip.isOutrunningPeer || this.absence.isCatchingUp || this.#awaitedBytes > 0;
   }
 
   get isCatchingUp(): boolean {
@@ -267,6 +274,7 @@ export class MirrorDatabase implements KeyedDatabase {
       this.#mustWait(session) ||
       this.#declineReason() !== undefined ||
       this.#outOfMemoryError(value.length) ||
+      this.#diskRefusal(key.length + value.length) ||
       this.collections.has(slot, key)
     )
       return false;
@@ -284,6 +292,7 @@ export class MirrorDatabase implements KeyedDatabase {
     if (bytes === undefined) return undefined;
     // A cache reserves nothing: it evicts instead.
     const waitingBytes = evictionPolicyOf(this.policy) === 'noeviction' ? this.#waiting.admittedBytes : 0;
+    if (bytes >= this.durability.space.roomBytes) return diskFullOn([this.#host.self.name]).error;
     return this.#outOfMemoryError(bytes + waitingBytes)?.error;
   }
 
@@ -295,7 +304,7 @@ export class MirrorDatabase implements KeyedDatabase {
     if (operation.kind === 'read')
       return sink.complete({ status: 'read', found: this.keyspace.find(slot, key, operation.maxValueBytes > 0) });
     const refusal = isWrite(operation) ? this.#refusalOf(operation) : undefined;
-    if (refusal !== undefined) sink.complete(refusal);
+    if (refusal !== undefined) this.#refuse(operation, refusal, sink);
     else if (operation.kind === 'call') this.#call(operation, sink);
     else if (operation.kind === 'transaction') this.#transact(operation, sink);
     else this.#acknowledge(this.keyspace.change(slot, key, operation.mutation), sink);
@@ -304,7 +313,7 @@ export class MirrorDatabase implements KeyedDatabase {
   #call(operation: KeyCall, sink: OutcomeSink): void {
     const { outcome, changes, events } = this.keyspace.call(operation);
     const publishing = this.#host.keyspaceEvents.publishingAfterCall(operation, events, sink);
-    this.#apply(operation, { outcome, changes }, publishing, () => this.collections.refused(operation.key));
+    this.#apply(operation, { outcome, changes }, sink, publishing, () => this.collections.refused(operation.key));
   }
 
   #transact(operation: SlotTransaction, sink: OutcomeSink): void {
@@ -316,26 +325,33 @@ export class MirrorDatabase implements KeyedDatabase {
       amend: ({ state, removedNames }, changes) =>
         deletesMissing ? withDeletionsOf(removedNames, state, changes, keyspace) : changes,
     });
-    this.#apply(operation, effect, effect.publishingTo(sink), effect.discard);
+    this.#apply(operation, effect, sink, effect.publishingTo(sink), effect.discard);
   }
 
   /** @param refused is called if the changes are not applied. */
   #apply(
-    { slot, isWrite }: KeyCall | SlotTransaction,
+    operation: KeyCall | SlotTransaction,
     { outcome, changes }: Pick<Effect, 'outcome' | 'changes'>,
     sink: OutcomeSink,
+    publishing: OutcomeSink,
     refused: () => void,
   ): void {
-    if (!isWrite && changes.length === 0) return sink.complete(outcome);
+    if (!operation.isWrite && changes.length === 0) return publishing.complete(outcome);
     const bytes = bytesAddedBy(changes);
-    const refusal = bytes === undefined ? undefined : this.#outOfMemoryError(bytes);
+    const refusal = bytes === undefined ? undefined : (this.#outOfMemoryError(bytes) ?? this.#diskRefusal(bytes));
     if (refusal !== undefined) {
       refused();
-      return sink.complete(refusal);
+      return this.#refuse(operation, refusal, refusal instanceof AwaitsSpace ? sink : publishing);
     }
-    this.keyspace.applyAll(slot, changes);
+    this.keyspace.applyAll(operation.slot, changes);
     // Even without changes: this may be the retry of a write that was applied but not acknowledged.
-    this.#acknowledge(outcome, sink);
+    this.#acknowledge(outcome, publishing);
+  }
+
+  #refuse(operation: KeyOperation, refusal: Outcome, sink: OutcomeSink): void {
+    if (!(refusal instanceof AwaitsSpace)) return sink.complete(refusal);
+    this.#awaitedBytes = refusal.bytes;
+    this.#waiting.add(operation, sink, undefined, this.#host.clock.monotonicMs());
   }
 
   /**
@@ -438,8 +454,16 @@ export class MirrorDatabase implements KeyedDatabase {
     const declined = this.#declineReason();
     if (declined !== undefined || operation.kind !== 'write' || operation.mutation.kind === 'delete') return declined;
     const bytes = bytesToAdmit(operation.key, operation.mutation);
-    if (bytes !== undefined) return this.#outOfMemoryError(bytes);
-    return this.keyspace.store.memory.hasSpace ? undefined : OUT_OF_MEMORY;
+    if (bytes === undefined && !this.keyspace.store.memory.hasSpace) return OUT_OF_MEMORY;
+    const outOfMemory = bytes === undefined ? undefined : this.#outOfMemoryError(bytes);
+    return outOfMemory ?? this.#diskRefusal(bytesToStore(operation.key, operation.mutation));
+  }
+
+  /** Only this node's disk counts. A member that is full catches up when it has space. */
+  #diskRefusal(bytes: number | undefined): Outcome | undefined {
+    const { durability } = this;
+    if (bytes === undefined || !durability.isOnDisk) return undefined;
+    return refusalBySpace(durability.space, bytes, this.#host.self.name);
   }
 
   /** Whether this node is merging or catching up, or lacks writes that the session has seen. */

@@ -2,6 +2,7 @@ import type { ActorIndex } from '../../cluster/clocks/actors.ts';
 import { NO_STAMP, type Stamp, wallMsOf } from '../../cluster/clocks/hybrid-clock.ts';
 import type { Dot } from '../../cluster/clocks/vector-clock.ts';
 import type { KeyCall } from '../../commands/core/key-operation.ts';
+import { isFieldKey } from '../../lib/field-key.ts';
 import { Histogram } from '../../lib/histogram.ts';
 import type { RewriteBudget } from '../../lib/rewrite.ts';
 import type { Steps } from '../../lib/steps.ts';
@@ -266,6 +267,26 @@ export class MirrorKeyspace {
     this.state.advance(status);
     if (!before.includes(this.summary)) this.log.discard(this.summary.greatest);
     this.#stateChanged();
+  }
+
+  /**
+   * For a delta whose values the disk cannot take: frees what its flush and its tombstones have deleted. The tombstones
+   * are not stored, and the summary vector does not advance, so a later delta brings them again.
+   */
+  applyDeletions(changes: readonly Change[], { sender }: DeltaStatus): void {
+    const { store } = this;
+    if (sender.summary.flushedUpTo > this.summary.flushedUpTo) {
+      this.#adoptFlush(sender.summary.flushedUpTo);
+      this.#stateChanged();
+    }
+    for (const { key, record } of changes) {
+      // Counters and fields merge with what is stored.
+      if (record.value !== undefined || record.counter !== undefined || isFieldKey(key)) continue;
+      const [slot, hash] = [slotOf(key), store.hashOf(key)];
+      const ref = store.find(slot, hash, key);
+      if (ref === NO_RECORD || store.records.isTombstone(ref) || store.records.counterOf(ref) !== undefined) continue;
+      if (store.records.stampOf(ref) < record.dot.stamp) store.remove(slot, hash, key);
+    }
   }
 
   /** @param onStored gets each change that has changed the store. */

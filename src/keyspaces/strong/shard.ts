@@ -37,6 +37,7 @@ import { ScriptSupervisor } from './long-scripts/script-supervisor.ts';
 import { encodeStrong, type Poll, type Report, type StrongMessage } from './messages.ts';
 import { Admission } from './requests/admission.ts';
 import { CommandQueue } from './requests/command-queue.ts';
+import { DiskAdmission } from './requests/disk-admission.ts';
 import { VoterRouter } from './requests/voter-router.ts';
 import { MapAdoption } from './shards/map-adoption.ts';
 import { isSharded, ROOT_SHARD, runsOf, type ShardId, type ShardMap } from './shards/shard-map.ts';
@@ -107,6 +108,7 @@ export class Shard {
   readonly #redelivery: Redelivery;
   readonly #voters: Voters;
   readonly #router: VoterRouter;
+  readonly #disk: DiskAdmission;
   readonly #supervisor: ScriptSupervisor;
   readonly #logger: GroupLogger;
   /** On the leader: the blocked clients of all nodes. */
@@ -147,7 +149,17 @@ export class Shard {
       isSettled: () => this.#voters.isSettled,
     });
     this.eviction = new Evictor(group, policy, host, () => this.#evictors, ports.memory);
-    const context = { policy, host, group, view, eviction: this.eviction, timeoutMs, send: this.#send.bind(this) };
+    this.#disk = new DiskAdmission(group, view, this.#durability);
+    const context = {
+      policy,
+      host,
+      group,
+      view,
+      eviction: this.eviction,
+      disk: this.#disk,
+      timeoutMs,
+      send: this.#send.bind(this),
+    };
     this.#router = new VoterRouter(context);
     this.queue = new CommandQueue(this.#router, clock, timeoutMs, host.soon);
     this.admission = new Admission(context, this.queue, () => this.keptBytes);
@@ -173,6 +185,9 @@ export class Shard {
       usesLeases,
       heartbeatTicks: this.id === ROOT_SHARD || usesLeases ? 1 : SPARSE_HEARTBEAT_TICKS,
       limitBytes: () => this.eviction.limitBytes,
+      disk: this.#durability,
+      leaderBytes: () => this.view.memberBytes,
+      workingLimitsOf: requests => this.#disk.workingLimitsOf(requests),
       makeMachine: () =>
         new StateMachine(host.actors, host.hashKey, {
           ...host,
@@ -280,7 +295,8 @@ export class Shard {
       if (snapshot !== undefined) this.#snapshots.add(snapshot);
       done(snapshot);
     };
-    if (!this.#router.canRunHere || !this.group.whenUpToDate(begin)) done(undefined);
+    if (this.group.reads.isCurrentWithoutDisk) begin(true);
+    else if (!this.#router.canRunHere || !this.group.whenUpToDate(begin)) done(undefined);
   }
 
   // Bootstrap
@@ -399,6 +415,7 @@ export class Shard {
       if (snapshot.hasEnded) this.#snapshots.delete(snapshot);
       else snapshot.checkMemory(this.#host.workingMemory);
     }
+    this.#disk.tick();
     if (this.quiescence.isQuiescent) return this.#expire();
     const nowMs = this.#host.clock.monotonicMs();
     const isDue = nowMs >= this.#nextTickMs;
@@ -411,6 +428,7 @@ export class Shard {
       this.#supervisor.check();
       this.busyScript.tick();
       if (this.group.leads) this.#voters.tick(this.#report(), this.view.topology, nowMs);
+      this.#disk.handOver();
     }
     this.#expire();
     if (isDue || this.id === ROOT_SHARD || !this.queue.isEmpty) this.maintain();

@@ -2,6 +2,7 @@ import type { FlushPort } from '../../keyspaces/durability.ts';
 import { Fifo } from '../../lib/fifo.ts';
 import type { Disk, DiskFailure, ReadProgress } from '../../lib/ports/disk.ts';
 import type { Log } from '../../lib/ports/log.ts';
+import type { SpaceAccount } from '../../lib/ports/space-account.ts';
 import { DiskBackpressure, LOW_WATER_BYTES } from './disk-backpressure.ts';
 import { DiskWatchdog } from './disk-watchdog.ts';
 
@@ -30,6 +31,9 @@ type DiskProblem = DiskFailure | typeof HUNG;
 /** The retry interval of a failed disk. */
 const RETRY_MS = 1_000;
 
+/** A full disk has room again with this much. With less, each of the next writes could fill it again. */
+const HEADROOM_BYTES = 1 << 20;
+
 type FlushDone = (isDurable: boolean) => void;
 
 /** Callers that requested the same flush between the same two ticks. They share one disk request. */
@@ -54,6 +58,7 @@ export class NodeDisk implements FlushPort {
   #isRetrying = false;
   readonly #backpressure = new DiskBackpressure();
   #isBehind = false;
+  #isFull = false;
   /** In request order. Completed entries stay until they reach the head. */
   readonly #waiting = new Fifo<FlushWaiters>();
   #lastWaiters: FlushWaiters | undefined;
@@ -87,6 +92,15 @@ export class NodeDisk implements FlushPort {
   /** Why changes cannot become durable now; undefined if they can. */
   get #problem(): DiskProblem | undefined {
     return this.#disk.failure ?? (this.#watchdog.isHung ? HUNG : undefined);
+  }
+
+  get space(): SpaceAccount {
+    return this.#disk.space;
+  }
+
+  /** Whether the disk has had no room at a tick, and has not had `HEADROOM_BYTES` since. */
+  get isFull(): boolean {
+    return this.#isFull;
   }
 
   get hasBufferSpace(): boolean {
@@ -210,6 +224,7 @@ export class NodeDisk implements FlushPort {
   tick(nowMs: number): void {
     this.#watchdog.observe(nowMs, this.#disk.backlogBytes);
     this.#failLateFlushes();
+    this.#checkRoom();
     const { failure, pendingBytes, backlogBytes } = this.#disk;
     this.#isBehind = this.#backpressure.observe(backlogBytes) && this.#problem === undefined;
     if (failure !== undefined) return this.#retry(nowMs, failure);
@@ -220,6 +235,16 @@ export class NodeDisk implements FlushPort {
       this.#flushAtMs = Number.POSITIVE_INFINITY;
       this.flush(() => {});
     }
+  }
+
+  #checkRoom(): void {
+    const { roomBytes } = this.#disk.space;
+    const isFull = this.#isFull ? roomBytes < HEADROOM_BYTES : roomBytes <= 0;
+    if (isFull === this.#isFull) return;
+    this.#isFull = isFull;
+    if (isFull)
+      this.#log.error('the data directory is full, so this node stores no more: delete keys or enlarge its volume');
+    else this.#log.info('the data directory has room again', { roomBytes });
   }
 
   #retry(nowMs: number, failure: DiskFailure): void {

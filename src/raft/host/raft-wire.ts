@@ -3,6 +3,7 @@ import { actor, bytes, fieldsOf, isActor, isBelow, list, natural, parserOf } fro
 import { Configuration, MAX_MEMBERS } from '../configuration.ts';
 import type { Entry, ProposalId } from '../entry.ts';
 import type { Message } from '../messages.ts';
+import { SHORTAGES } from '../messages.ts';
 
 /** The limit on entries or commands in one message. */
 export const MAX_LIST = 65_536;
@@ -43,6 +44,7 @@ export const raftMessage: z.ZodType<Message> = z.discriminatedUnion('type', [
     last: natural.exactOptional(),
     promised: z.number().exactOptional(),
     request: leaseRequest.exactOptional(),
+    shortage: z.enum(SHORTAGES).exactOptional(),
   }),
   message('lease', { request: leaseRequest, durationMs: z.number(), commit: natural }),
   message('snapshot', { chunk: z.object({ snapshot, offset: natural, data: bytes, isLast: z.boolean() }) }),

@@ -66,6 +66,12 @@ export function bytesToAdmit(key: Uint8Array, mutation: Mutation): number | unde
   return mutation.kind === 'set' && mutation.isAdmitted !== true ? mutation.value.length : undefined;
 }
 
+/** The bytes that a mutation adds to the disk; undefined for a deletion or an expiry, which a full disk takes too. */
+export function bytesToStore(key: Uint8Array, mutation: Mutation): number | undefined {
+  if (mutation.kind === 'delete' || mutation.kind === 'expire') return undefined;
+  return key.length + (mutation.kind === 'add' ? 0 : mutation.value.length);
+}
+
 /** The bytes of a value that has passed the memory check with its whole command. */
 export function admittedBytesOf(mutation: Mutation): number {
   return mutation.kind === 'set' && mutation.isAdmitted === true ? mutation.value.length : 0;

@@ -79,6 +79,14 @@ export const OUT_OF_MEMORY = {
   error: "OOM command not allowed when used memory > 'maxmemory'.",
 } as const satisfies Outcome;
 
+/** The outcome of a write that would grow the data beyond the disk space of these nodes. */
+export function diskFullOn(nodes: readonly string[]): Extract<Outcome, { status: 'refused' }> {
+  return {
+    status: 'refused',
+    error: `MISCONF No disk space for this write on ${nodes.toSorted().join(', ')}: delete keys or enlarge the volume of data-dir`,
+  };
+}
+
 /** The outcome of a write that exceeds the memory limit of these nodes. */
 export function outOfMemoryOn(nodes: readonly string[]): Extract<Outcome, { status: 'refused' }> {
   return {

@@ -7,6 +7,12 @@ export class WorkingMemoryError extends CommandError {
   constructor(limitBytes: number) {
     super(`OOM the request needs more than ${limitBytes} bytes of working memory: process fewer elements at once`);
   }
+
+  /** The limit that the message of such an error names; undefined for any other message. */
+  static limitIn(message: string): number | undefined {
+    const [, bytes] = /^OOM the request needs more than ([\d.]+) bytes/.exec(message) ?? [];
+    return bytes === undefined ? undefined : Number(bytes);
+  }
 }
 
 /**

@@ -17,6 +17,7 @@ import type { KeyspacePolicy } from '../../../src/keyspaces/policy.ts';
 import { MessageType } from '../../../src/keyspaces/wire/message-type.ts';
 import { assert } from '../../../src/lib/assert.ts';
 import type { Log, LogFields } from '../../../src/lib/ports/log.ts';
+import { UNLIMITED_SPACE } from '../../../src/lib/ports/space-account.ts';
 import { randomBelow } from '../../../src/lib/random.ts';
 import type { ReplicaCount } from '../../../src/lib/replica-count.ts';
 import { SeededRandom } from '../../../src/lib/seeded-random.ts';
@@ -99,6 +100,7 @@ export type CopiedOutcome =
 
 /** The disk of keyspaces other than `durability: none`. Nothing is durable until a test calls `follow`. */
 export class TestDisk implements FlushPort {
+  space = UNLIMITED_SPACE;
   hasBacklog = false;
   refusal: string | undefined;
   hasBufferSpace = true;

@@ -280,12 +280,13 @@ export class AntiEntropy {
   #exchangePage(schedule: SyncSchedule, round: SyncRound, range: HashRange, reply: SyncPageReply): void {
     const { counters } = this.#context;
     const bytesBefore = counters.syncBytes + counters.transferBytes;
-    this.#applyPage(schedule, reply);
+    const hasFitted = this.#applyPage(schedule, reply);
     const nextHash = this.#sendWanted(schedule, round, reply);
     const isSmall = counters.syncBytes + counters.transferBytes - bytesBefore <= SMALL_PAGE_BYTES;
     round.smallPages = isSmall ? round.smallPages + 1 : 0;
     // Some records may have been rejected, so the page does not count as merged.
-    if (isDiskRefusing(schedule)) return this.#close(schedule, "was not merged: this node's disk refuses writes");
+    if (!hasFitted || isDiskRefusing(schedule))
+      return this.#close(schedule, "was not merged: this node's disk refuses writes");
     if (nextHash > range.lastHash) this.#partFinished(schedule, round, reply.slot);
     else round.queueRange({ ...range, fromHash: nextHash });
     this.#pump(schedule, round);
@@ -478,13 +479,17 @@ export class AntiEntropy {
     }
   }
 
-  #applyPage(schedule: SyncSchedule, { slot, records }: SyncPageReply): void {
+  /** @returns whether the disk had space for all records. */
+  #applyPage(schedule: SyncSchedule, { slot, records }: SyncPageReply): boolean {
     const { keyspace, peer } = schedule;
+    let hasFitted = true;
     for (const keyed of records) {
       this.#limits.spend(schedule, sizeOf(keyed));
       const outcome = applyRemoteRecord(this.#context, peer, keyspace, slot, keyed.key, keyed.record);
       if (outcome === 'stored') this.#context.counters.syncRecords++;
+      if (outcome === 'rejected') hasFitted &&= keyspace.durability.space.fits(keyed.record.value?.length ?? 0);
     }
+    return hasFitted;
   }
 
   /** Sends the peer the records that it lacks. @returns the hash from which the next page continues. */
@@ -562,7 +567,7 @@ function isShared({ onOfferEnded }: SyncSchedule): boolean {
 
 /** Whether this node's disk would reject the records that the round fetches. An offer fetches none. */
 function isDiskRefusing(schedule: SyncSchedule): boolean {
-  return isShared(schedule) && schedule.keyspace.durability.refusal !== undefined;
+  return isShared(schedule) && schedule.keyspace.durability.refusesValues;
 }
 
 /** Whether this node has slots of the keyspace to rebuild or to take over. */

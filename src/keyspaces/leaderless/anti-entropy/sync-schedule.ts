@@ -88,7 +88,7 @@ export class SyncSchedule implements SyncPair {
   failureOf(round: number): string | undefined {
     if (this.#failed >= round) return `${this.peer.name} ${this.#failure}`;
     if (this.#round !== undefined) return undefined;
-    if (this.keyspace.durability.refusal !== undefined) return "this node's disk refuses writes";
+    if (this.keyspace.durability.refusesValues) return "this node's disk refuses writes";
     return this.peer.reachable ? undefined : `${this.peer.name} cannot be reached`;
   }
 }

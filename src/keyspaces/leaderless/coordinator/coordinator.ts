@@ -25,6 +25,7 @@ import { forwardedFieldsMs } from '../../crdt/limits.ts';
 import { NO_SUCH_DUMP } from '../../crdt/paged-dumps.ts';
 import { deletionOf, type RecordChange } from '../../crdt/record-changes.ts';
 import { withDefaultExpiry } from '../../eviction/default-ttl.ts';
+import { SpaceWaits } from '../../space-waits.ts';
 import type { BatchMessages } from '../../wire/batch-messages.ts';
 import type { Hints } from '../hinted-handoff/hints.ts';
 import { SloppyQuorum } from '../hinted-handoff/sloppy-quorum.ts';
@@ -53,6 +54,7 @@ export class Coordinator {
   readonly #hints: Hints;
   readonly #forward: ForwardOperation;
   readonly #bulk: BulkWrites;
+  readonly #spaceWaits = new SpaceWaits();
   readonly #decisions: Decisions;
   readonly #transactions: TransactionCoordinator;
 
@@ -75,6 +77,15 @@ export class Coordinator {
   }
 
   run(keyspace: Keyspace, operation: KeyOperation, sink: OutcomeSink): void {
+    const { durability } = keyspace;
+    if (!durability.isOnDisk || !isWrite(operation)) return this.#run(keyspace, operation, sink);
+    const runAgain = (): void => {
+      if (!this.#decisions.hasMoved(keyspace, operation, sink)) this.run(keyspace, operation, sink);
+    };
+    this.#run(keyspace, operation, this.#spaceWaits.retrying(durability, sink, runAgain));
+  }
+
+  #run(keyspace: Keyspace, operation: KeyOperation, sink: OutcomeSink): void {
     if (isWrite(operation)) this.#advanceClock(operation);
     const reason = this.declineReason(keyspace, operation);
     if (reason !== undefined) {
@@ -287,6 +298,7 @@ export class Coordinator {
     this.reads.tick();
     this.writes.tick();
     this.#bulk.tick();
+    this.#spaceWaits.tick();
   }
 
   /**

@@ -20,7 +20,7 @@ export type Route = Peer | 'wait' | undefined;
 
 /**
  * Decides which owner coordinates a slot: the first in this region that is *willing*, and has not been *bypassed*. A
- * node is willing while it has its data, a good clock and a working disk, and is not stopping. It bypasses a peer whose
+ * node is willing while it has its data, a good clock and a working disk with room, and is not stopping. It bypasses a peer whose
  * link is down, or that has stopped responding.
  *
  * Two owners must not coordinate at once just because they learn of a change at different times. So each node announces
@@ -201,14 +201,23 @@ export class FirstOwners {
   #checkSelf(): void {
     const { clock, guard, keyspaces } = this.#context;
     let isWilling = !this.#isStopping && guard.cannotTimestampReason === undefined;
-    for (const { rebuild, durability } of keyspaces.values())
+    for (const keyspace of keyspaces.values()) {
+      const { rebuild, durability, defersToPeers } = keyspace;
       isWilling &&= rebuild.slotsLeft === 0 && durability.refusal === undefined;
+      isWilling &&= !defersToPeers || this.#mayLackOwnerWithRoom(keyspace);
+    }
     const nowMs = clock.monotonicMs();
     const hasStalled = nowMs - this.#tickedMs > STALL_MS;
     if (hasStalled) this.#tickedMs = nowMs;
     if (!hasStalled && isWilling === this.#isWilling) return;
     this.#isWilling = isWilling;
     this.#renew();
+  }
+
+  /** Then full nodes stay willing: deletions and pops need a first owner too. */
+  #mayLackOwnerWithRoom({ placement }: Keyspace): boolean {
+    const unable = this.#context.peers.filter(peer => !peer.isRemote && (peer.isDiskFull || !peer.alive));
+    return unable.length >= placement.ownerCounts.local;
   }
 
   #renew(): void {

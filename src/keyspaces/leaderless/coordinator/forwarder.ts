@@ -509,13 +509,14 @@ function winsTie(peer: Peer, earlier: Peer | undefined, writes: boolean, nowMs: 
 }
 
 /**
- * Ranks candidates: reachable replicas with all their data, other reachable replicas, reachable fallback replicas,
+ * Ranks candidates: reachable replicas with all their data, those with a full disk, other reachable replicas, reachable fallback replicas,
  * other linked replicas, the remaining replicas. Below 0: never to be tried.
  */
 function scoreOf(peer: Peer, isFallback: boolean, needsClock: boolean): number {
   if (needsClock && peer.clockOff) return isFallback ? -1 : 0;
   if (isFallback) return peer.isResponsive ? 1.5 : -1;
-  return (peer.isResponsive ? 2 : 0) + (peer.linked && !peer.rebuilding && !peer.isUnwilling ? 1 : 0);
+  const isCurrent = peer.linked && !peer.rebuilding && !peer.isUnwilling;
+  return (peer.isResponsive ? 2 : 0) + (isCurrent ? (peer.isDiskFull ? 0.5 : 1) : 0);
 }
 
 function lengthOf(outcome: Outcome): number {

@@ -298,7 +298,7 @@ export class ReadCoordinator {
   #end(read: PendingRead, id: number, state: ReadState): void {
     this.#pending.remove(id);
     if (state !== 'decided' && read.lacksMemory)
-      return this.#fail(read, 'this node has no memory for the version of another replica');
+      return this.#fail(read, 'this node has no memory or disk space for the version of another replica');
     switch (state) {
       case 'decided':
       case 'inconclusive':

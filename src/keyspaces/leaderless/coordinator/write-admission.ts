@@ -2,6 +2,7 @@ import { removalCommand } from '../../../cluster/peers/peer.ts';
 import type { ReplicaCount } from '../../../lib/replica-count.ts';
 import type { Mutation } from '../../../storage/operations/mutation.ts';
 import { OUT_OF_MEMORY, type Outcome, outOfMemoryOn } from '../../../storage/operations/outcome.ts';
+import { refusalBySpace } from '../../space-waits.ts';
 import type { Hints } from '../hinted-handoff/hints.ts';
 import type { SloppyQuorum } from '../hinted-handoff/sloppy-quorum.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
@@ -10,7 +11,7 @@ import type { ReplicationContext } from '../keyspace/replication-context.ts';
 const NO_MEMORY_FOR_HINTS =
   'no replica is reachable, and the write cannot be kept as a hint because hint-max-bytes is reached';
 
-/** Refuses a write before anything is stored: if memory is full, too many writes wait, or W replicas cannot be reached. */
+/** Refuses a write before anything is stored: if memory or disks are full, too many writes wait, or W replicas cannot be reached. */
 export class WriteAdmission {
   readonly #context: ReplicationContext;
   readonly #hints: Hints;
@@ -31,6 +32,14 @@ export class WriteAdmission {
     if (keyspace.peersHaveMemoryFor(bytes)) return undefined;
     const full = keyspace.placement.writersOf(slot).filter(peer => peer.lacksMemoryFor(keyspace.db, bytes));
     return full.length === 0 ? undefined : outOfMemoryOn(full.map(({ name }) => name));
+  }
+
+  /** @param bytes undefined for a write that does not grow the data. */
+  diskRefusal(keyspace: Keyspace, slot: number, bytes: number | undefined, count: ReplicaCount): Outcome | undefined {
+    const { durability, leastDiskRoomBytes } = keyspace;
+    if (bytes === undefined || !durability.isOnDisk) return undefined;
+    const ofWriters = bytes < leastDiskRoomBytes ? undefined : keyspace.diskRefusal(slot, count, () => bytes);
+    return ofWriters ?? refusalBySpace(durability.space, bytes, this.#context.here.name);
   }
 
   /** @param records the number of records written together, including this one. */

@@ -4,7 +4,7 @@ import { assert } from '../../../lib/assert.ts';
 import { DeadlineQueue } from '../../../lib/deadline-queue.ts';
 import { isFieldKey } from '../../../lib/field-key.ts';
 import type { ReplicaCount } from '../../../lib/replica-count.ts';
-import { bytesToAdmit, type Mutation } from '../../../storage/operations/mutation.ts';
+import { bytesToAdmit, bytesToStore, type Mutation } from '../../../storage/operations/mutation.ts';
 import { isFailure, type Outcome, type OutcomeSink, WRITTEN } from '../../../storage/operations/outcome.ts';
 import { withReset } from '../../../storage/records/record.ts';
 import { stampOf } from '../../../storage/records/versions.ts';
@@ -95,7 +95,8 @@ export class WriteCoordinator {
     const bytes = bytesToAdmit(key, mutation);
     const refusal =
       this.#admission.memoryRefusal(keyspace, slot, bytes) ??
-      this.#admission.refusal(keyspace, slot, key, mutation, need, 1);
+      this.#admission.refusal(keyspace, slot, key, mutation, need, 1) ??
+      this.#admission.diskRefusal(keyspace, slot, bytesToStore(key, mutation), need);
     if (refusal !== undefined) sink.complete(refusal);
     else this.#write(keyspace, slot, key, mutation, need, outcome, sink);
   }
@@ -118,9 +119,11 @@ export class WriteCoordinator {
   ): void {
     const last = changes.at(-1);
     if (last === undefined) return sink.complete(outcome);
+    const bytes = bytesAddedBy(changes);
     const refusal =
-      this.#admission.memoryRefusal(keyspace, slot, bytesAddedBy(changes)) ??
-      this.#admission.refusal(keyspace, slot, last.key, last.mutation, need, changes.length);
+      this.#admission.memoryRefusal(keyspace, slot, bytes) ??
+      this.#admission.refusal(keyspace, slot, last.key, last.mutation, need, changes.length) ??
+      this.#admission.diskRefusal(keyspace, slot, bytes, need);
     if (refusal !== undefined) {
       refused?.();
       return sink.complete(refusal);

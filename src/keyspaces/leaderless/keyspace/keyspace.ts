@@ -10,6 +10,7 @@ import type { Steps } from '../../../lib/steps.ts';
 import { SlotSet } from '../../../protocol/redis/slot-set.ts';
 import { SLOT_COUNT } from '../../../protocol/redis/slots.ts';
 import type { RecordJournal } from '../../../storage/observers.ts';
+import { diskFullOn } from '../../../storage/operations/outcome.ts';
 import type { RecordStore } from '../../../storage/record-store.ts';
 import type { ConflictJournal } from '../../../storage/records/conflict-journal.ts';
 import type { StoredRecord } from '../../../storage/records/record.ts';
@@ -95,6 +96,10 @@ export class Keyspace {
   #placement: Placement;
   /** How complete the data of the rebuilding slots was; undefined if more than the tail was missing. */
   #found: Completeness | undefined;
+  /** The least room that any member had on its disk at the last tick. */
+  leastDiskRoomBytes = Number.POSITIVE_INFINITY;
+  /** Whether this node's disk is full and another's is not. Its records may then be stale, so it avoids coordinating. */
+  defersToPeers = false;
   #minPeerFreeBytes = Number.POSITIVE_INFINITY;
   #fallbackStore: RecordStore | undefined;
   #fallbackJournal: RecordJournal | undefined;
@@ -340,6 +345,33 @@ export class Keyspace {
     let least = Number.POSITIVE_INFINITY;
     for (const { freeBytes } of peers) if (freeBytes.size > 0) least = Math.min(least, freeBytes.get(this.db) ?? least);
     this.#minPeerFreeBytes = least;
+    if (this.durability.isOnDisk) this.#updateDiskRoom(peers);
+  }
+
+  #updateDiskRoom(peers: readonly Peer[]): void {
+    let [least, isFull, hasPeerRoom] = [Number.POSITIVE_INFINITY, false, false];
+    for (const peer of peers) {
+      least = Math.min(least, peer.diskRoomBytes);
+      if (peer.isSelf) isFull = peer.isDiskFull;
+      else hasPeerRoom ||= !peer.isDiskFull;
+    }
+    this.leastDiskRoomBytes = least;
+    this.defersToPeers = isFull && hasPeerRoom;
+  }
+
+  /** The error if the slot's writers with disk space are too few for W. @param bytesOn what each has to store. */
+  diskRefusal(
+    slot: number,
+    count: ReplicaCount,
+    bytesOn: (writer: Peer) => number,
+  ): ReturnType<typeof diskFullOn> | undefined {
+    const possible = this.writeQuorum(slot, count);
+    const full: string[] = [];
+    for (const [i, peer] of this.placement.writersOf(slot).entries()) {
+      if (peer.isAwaited && bytesOn(peer) >= peer.diskRoomBytes) full.push(peer.name);
+      else if (peer.alive) possible.add(i, false);
+    }
+    return possible.reached || full.length === 0 ? undefined : diskFullOn(full);
   }
 
   /** Whether tombstones take so much memory that a member that is down should be removed. */
@@ -348,8 +380,8 @@ export class Keyspace {
   }
 
   /** Whether a record from another replica can be stored. The policy's memory limit does not apply to it. */
-  canHold(record: StoredRecord): boolean {
-    return record.value === undefined || this.store.memory.hasSpace;
+  canHold({ value }: StoredRecord): boolean {
+    return value === undefined || (this.store.memory.hasSpace && this.durability.space.fits(value.length));
   }
 
   /**

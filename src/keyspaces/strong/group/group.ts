@@ -2,6 +2,7 @@ import { assert } from '../../../lib/assert.ts';
 import type { Clock } from '../../../lib/ports/clock.ts';
 import type { Rewrite, RewriteBudget } from '../../../lib/rewrite.ts';
 import { COPIED_PER_SLICE } from '../../../lib/time-slices.ts';
+import type { WorkingLimits } from '../../../lib/working-memory.ts';
 import { Configuration, type MemberId } from '../../../raft/configuration.ts';
 import type { Entry } from '../../../raft/entry.ts';
 import type { GroupSnapshot, StoredGroup } from '../../../raft/host/group-log.ts';
@@ -39,6 +40,7 @@ import { DEFAULT_LOG_LIMITS } from './log-limits.ts';
 import { LogRetention } from './log-retention.ts';
 import { MemberKeys } from './member-keys.ts';
 import { type LimitPorts, MemberLimits } from './member-limits.ts';
+import { MemberSpace, type SpacePorts } from './member-space.ts';
 import { Reads } from './reads.ts';
 import { MAX_ENTRY_BYTES } from './request-size.ts';
 import { fitsVersion, VersionNegotiation, type VersionPorts } from './version-negotiation.ts';
@@ -66,10 +68,12 @@ const MAX_UNAPPLIED_BYTES = 16 << 20;
  */
 type ProposalDone = BatchDone & { requests?: readonly Request[] | undefined };
 
-export interface GroupPorts extends MemberPorts, ScriptEvents, VersionPorts, LimitPorts {
+export interface GroupPorts extends MemberPorts, ScriptEvents, VersionPorts, LimitPorts, SpacePorts {
   readonly clock: Clock;
   /** The keyspace's memory limit on this node in bytes; 0 means unlimited. */
   limitBytes(): number;
+  /** The limits of these requests, if the disks allow them less than the members' memory does. */
+  workingLimitsOf(requests: readonly Request[]): WorkingLimits | undefined;
   /** `reads: local`. */
   readonly usesLeases: boolean;
   readonly heartbeatTicks: number;
@@ -90,6 +94,7 @@ export interface GroupPorts extends MemberPorts, ScriptEvents, VersionPorts, Lim
  *
  *     Applier          applies committed entries, in time slices
  *     MemberKeys       the state machine, its disk and its snapshots
+ *     MemberSpace      what the disk can take
  *     Reads            reads that need no entry
  *     EntryGaps        work that waits until no entry is being applied
  *     LogCompaction    when to drop entries from memory
@@ -106,6 +111,7 @@ export class Group extends RaftMember<BatchResult> {
   readonly lifeCycle: LifeCycle;
   readonly versions: VersionNegotiation;
   readonly memberLimits: MemberLimits;
+  readonly space: MemberSpace;
   readonly clock: LogClock;
   readonly digests = new StateDigests();
   /** Public, for the parts. */
@@ -130,6 +136,7 @@ export class Group extends RaftMember<BatchResult> {
     this.#ports = ports;
     this.versions = new VersionNegotiation(this, ports);
     this.memberLimits = new MemberLimits(ports);
+    this.space = new MemberSpace(ports, () => keys.usedBytes + keys.incomingBytes);
     this.clock = new LogClock(ports.clock);
     const applier = this.#makeApplier(ports);
     this.applier = this.#applier = applier;
@@ -231,7 +238,14 @@ export class Group extends RaftMember<BatchResult> {
     // This process has bootstrapped the group again, and a survivor of the previous generation may still hold a lease.
     if (lease.isEnabled && this.lifeCycle.generation.by === this.#actor) lease.promise();
     this.#lease = lease;
-    return { snapshots: this.#keys.outgoing, older: this.retention.spilled, complete: stampEntry, lease };
+    return {
+      snapshots: this.#keys.outgoing,
+      older: this.retention.spilled,
+      complete: stampEntry,
+      mayAppend: (bytes, uncommittedBytes) => this.space.mayAppend(bytes, uncommittedBytes),
+      shortage: term => this.space.shortageIn(term),
+      lease,
+    };
   }
 
   // Status
@@ -288,9 +302,9 @@ export class Group extends RaftMember<BatchResult> {
   propose(requests: readonly Request[], done: BatchDone): boolean {
     const version = this.versions.known;
     if (!requests.every(request => fitsVersion(version, request))) return false;
-    // The leader overwrites this header.
+    // The leader overwrites this header, but does not raise the working limits.
     const time = { ms: this.#ports.clock.wallMs(), offsetMs: 0 };
-    const batch = { version, time, limitBytes: 0, requests };
+    const batch = { version, time, limitBytes: 0, workingLimits: this.#ports.workingLimitsOf(requests), requests };
     // A large request is alone in its batch.
     const isLarge = requests.length === 1 && bytesOf(requests[0]!) > COPIED_PER_SLICE;
     return isLarge ? this.#proposeLarge(batch, done) : this.proposeBytes(encodeBatch(batch), done);
@@ -330,7 +344,7 @@ export class Group extends RaftMember<BatchResult> {
   // Messages and ticks
 
   override receive(message: Message): void {
-    if (this.lifeCycle.isSettingAside) return;
+    if (this.lifeCycle.isSettingAside || !this.space.admits(message, this.raft)) return;
     // A script's grant may be among the entries that the message brings or replaces.
     if (this.#applier.waitsForGrant || !this.#isTooEarly(message)) super.receive(message);
   }
@@ -356,7 +370,7 @@ export class Group extends RaftMember<BatchResult> {
       this.gaps.schedule(this.#keys.outgoing.expireReservation);
       const log = this.raft && { first: this.retention.first, applied: this.raft.log.applied };
       this.#keys.outgoing.tick(log, member => this.raft?.matchOf(member) ?? 0, this.#ports.workingMemory);
-      this.#compaction.tick();
+      this.#compaction.tick(this.#ports.disk.space.spareBytes < 0);
     }
     this.retention.tick();
     super.tick();
@@ -453,11 +467,21 @@ export class Group extends RaftMember<BatchResult> {
         this.#keys.discard();
         this.digests.clear();
         this.lastApplied = 0;
+        if (this.space.mustReplaceKeys) this.#discardStoredKeys();
       }
       this.#keys.beginSnapshot();
     }
     this.#keys.addChunk(chunk, this.lifeCycle.generation);
     return chunk.isLast ? snapshotAt(chunk.snapshot) : undefined;
+  }
+
+  /** Empties the disk as Raft has emptied the log. The member keeps its id, its vote and its `Log.floor`. */
+  #discardStoredKeys(): void {
+    const [{ disk }, { term, vote, log }] = [this.#keys, this.raft!];
+    if (disk === undefined || !log.isDiscarded) return;
+    disk.clear();
+    disk.log.begin(this.id, { term, vote, floor: log.floor! }, snapshotAt(log.snapshot));
+    disk.putState(0, this.machine.replica, this.lifeCycle.generation);
   }
 
   protected loadSnapshot(): void {

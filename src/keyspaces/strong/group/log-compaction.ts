@@ -3,7 +3,7 @@ import type { GroupSnapshot } from '../../../raft/host/group-log.ts';
 import type { Compaction, RaftMember, RaftView } from '../../../raft/host/raft-member.ts';
 import type { SnapshotMeta } from '../../../raft/snapshot.ts';
 import type { BatchResult } from '../requests/batch.ts';
-import { isCompactionDue, type LogLimits } from './log-limits.ts';
+import { COMPACT_ALONE_AFTER, isCompactionDue, type LogLimits } from './log-limits.ts';
 import type { LogRetention } from './log-retention.ts';
 import type { MemberKeys } from './member-keys.ts';
 
@@ -33,11 +33,20 @@ export class LogCompaction {
     return compaction;
   }
 
-  /** Has the next compaction drop what is retained for snapshots, if other work now needs that memory. */
-  tick(): void {
+  /**
+   * Has the next compaction drop what is retained for snapshots, if other work now needs that memory.
+   *
+   * @param isDiskShort whether to compact early. The disk keeps no entry before the snapshot, whatever memory retains.
+   */
+  tick(isDiskShort: boolean): void {
     const { raft, retention } = this.#member;
     if (raft === undefined) return;
-    const { first, snapshot, bytes, grownBytes } = raft.log;
+    const { first, applied, snapshot, bytes, grownBytes } = raft.log;
+    if (isDiskShort && grownBytes >= COMPACT_ALONE_AFTER) {
+      const { compactAfter, compactAfterEntries } = this.#limits;
+      const retained = Math.min(raft.log.countLatest(compactAfter / 2), compactAfterEntries >>> 1);
+      this.trimUpTo = Math.max(this.trimUpTo, Math.min(Math.max(first, applied - retained), retention.inMemoryAfter));
+    }
     const isRetaining = retention.inMemoryAfter >= first - 1 && retention.inMemoryAfter < snapshot.index;
     if (isRetaining && bytes - grownBytes > retention.maxMemoryBytes) this.trimUpTo = snapshot.index;
   }

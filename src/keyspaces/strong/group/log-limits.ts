@@ -42,7 +42,7 @@ export function logLimitsWithin(memory: WorkingMemory, held: Reservation): LogLi
 }
 
 /** A group of one has no follower to keep entries for. Most are then deleted before a checkpoint of the WAL. */
-const COMPACT_ALONE_AFTER = 256 << 10;
+export const COMPACT_ALONE_AFTER = 256 << 10;
 
 export function isCompactionDue({ compactAfter, compactAfterEntries }: LogLimits, log: RaftView['log']): boolean {
   if (log.grownBytes >= compactAfter || log.applied - log.snapshot.index >= compactAfterEntries) return true;

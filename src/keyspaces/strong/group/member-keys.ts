@@ -43,6 +43,10 @@ export class MemberKeys {
     return keyCount === 0 ? 0 : usedBytes;
   }
 
+  get incomingBytes(): number {
+    return this.#incoming?.machine.databases.usedBytes ?? 0;
+  }
+
   get isReceiving(): boolean {
     return this.#incoming !== undefined;
   }

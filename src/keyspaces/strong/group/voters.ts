@@ -10,6 +10,7 @@ import type { KeyspacePolicy } from '../../policy.ts';
 import { scriptStatusOf } from '../long-scripts/script-status.ts';
 import type { GroupStatus, MemberStatus, Poll, Report, StrongMessage } from '../messages.ts';
 import { Absences } from './absences.ts';
+import { HANDOVER_MARGIN_BYTES } from './disk-room.ts';
 import { compareGenerations, FIRST_GENERATION } from './generation.ts';
 import type { Group } from './group.ts';
 import { LeaderRegion } from './leader-region.ts';
@@ -290,7 +291,9 @@ export class Voters {
     const { id, configuration, raft } = this.#group;
     // Only the sender can throttle writes to the pace of its snapshot.
     if (this.#group.keys.outgoing.isSending) return;
-    const voting = living.filter(each => configuration!.isVoter(each.id) && !this.#reports.get(each.name)?.isStopping);
+    const mayLead = (name: NodeName): boolean =>
+      !this.#reports.get(name)?.isStopping && (this.#host.peerOf(name)?.diskRoomBytes ?? 0) > HANDOVER_MARGIN_BYTES;
+    const voting = living.filter(each => configuration!.isVoter(each.id) && mayLead(each.name));
     const planned = voting.find(({ name }) => name === this.#planned[0]);
     if (planned !== undefined && this.#isHandoverDue && this.#isCurrent(planned)) {
       this.#isHandoverDue = false;
@@ -329,7 +332,7 @@ export class Voters {
     const { clock, isAdvancing } = this.#group;
     const script = scriptStatusOf(this.#group);
     const poll = { generation, term, isSettled, members, time: clock.now(), isApplying: isAdvancing };
-    const size = this.#planned.length > 0 && { bytes: this.#group.keys.usedBytes };
+    const bytes = this.#group.keys.usedBytes;
     for (const name of names) {
       const isUnheard = this.isUnheard(name);
       this.#unanswered.set(name, (this.#unanswered.get(name) ?? 0) + 1);
@@ -337,7 +340,7 @@ export class Voters {
       this.#send(name, {
         type: 'poll',
         ...poll,
-        ...size,
+        bytes,
         ...(script && { script }),
         ...(this.mapVersion > 0 && { mapVersion: this.mapVersion }),
         commandVersion: logVersion,

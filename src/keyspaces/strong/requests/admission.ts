@@ -14,7 +14,7 @@ const TOO_NEW = 'UNAVAILABLE a node runs a version that cannot run this command 
 
 /**
  * Admission control on the client's node. It rejects a request if it is too new for the group's log version, too large,
- * or memory is full.
+ * or memory or the disks are full.
  */
 export class Admission {
   #isProbing = false;
@@ -47,7 +47,7 @@ export class Admission {
    * @returns the reply if the request is rejected. The commands of a rejected run may still be admitted one by one.
    */
   admit(request: StrongRequest): Buffer | undefined {
-    const { policy, group, view } = this.#shard;
+    const { policy, group, view, disk } = this.#shard;
     const { ttlMs, scriptSteps = DEFAULT_SCRIPT_STEPS } = policy;
     if (!fitsVersion(group.versions.known, request))
       return errorReply(view.hasLeader ? TOO_NEW : `UNAVAILABLE ${view.unavailableReason()}`);
@@ -57,10 +57,12 @@ export class Admission {
     if (hasScripts && scriptSteps !== DEFAULT_SCRIPT_STEPS) request.scriptSteps = scriptSteps;
     // A script may free memory, so it runs, restricted.
     if (hasScripts && !request.mayGrow && !request.isRead)
-      request.isOutOfMemory = this.#checkMemory(bytes) !== undefined;
+      request.isOutOfMemory = this.#checkMemory(bytes) !== undefined || bytes >= disk.room.bytes;
     if (request.isOutOfMemory && isRun(request)) return errorReply(OUT_OF_MEMORY.error);
     const error =
-      sizeErrorOf(request, bytes, group.memberLimits) ?? (request.mayGrow ? this.#checkMemory(bytes) : undefined);
+      sizeErrorOf(request, bytes, group.memberLimits) ??
+      (request.mayGrow ? this.#checkMemory(bytes) : undefined) ??
+      disk.errorOf(request, bytes);
     return error === undefined ? undefined : errorReply(error);
   }
 

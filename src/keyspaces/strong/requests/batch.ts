@@ -99,7 +99,8 @@ export function readHeader(
 }
 
 /**
- * Writes the leader's header into an encoded batch. A batch of log version 1 keeps its proposer's.
+ * Writes the leader's header into an encoded batch. A batch of log version 1 keeps its proposer's, and any batch keeps
+ * a lower limit on working memory.
  *
  * @returns the batch, or a copy if it is raised to a version with a longer header.
  */
@@ -107,13 +108,25 @@ export function withHeader(batch: Uint8Array, header: EntryHeader): Uint8Array {
   const proposed = versionOf(batch);
   if (proposed === FIRST_VERSION) return batch;
   const version = higherVersion(proposed, header.version);
-  const fields = fieldsOf(header, version);
+  const fields = fieldsOf(withProposedLimit(header, batch), version);
   const missing = version === proposed ? 0 : fields.length - fieldsOf(header, proposed).length;
   const entry = missing === 0 ? batch : Buffer.concat([Buffer.alloc(8 * missing), batch]);
   entry[0] = version;
   const view = new DataView(entry.buffer, entry.byteOffset + 1);
   for (let i = 0; i < fields.length; i++) view.setFloat64(8 * i, fields[i]!);
   return entry;
+}
+
+/** The offset of the limit on working memory, from log version 6 on. */
+const WORKING_MEMORY_AT = 25;
+
+function withProposedLimit(header: EntryHeader, batch: Uint8Array): EntryHeader {
+  if (versionOf(batch) < SINCE.workingLimits) return header;
+  const totalBytes = new DataView(batch.buffer, batch.byteOffset).getFloat64(WORKING_MEMORY_AT);
+  const { workingLimits = NO_WORKING_LIMITS } = header;
+  return totalBytes < workingLimits.totalBytes
+    ? { ...header, workingLimits: { ...workingLimits, totalBytes } }
+    : header;
 }
 
 export function versionOf(batch: Uint8Array): LogVersion {

@@ -3,7 +3,7 @@ import { errorReply } from '../../../protocol/resp/encoded-reply.ts';
 import { ABANDONED, type StrongRequest } from '../../strong-request.ts';
 import type { BatchDone } from './batch.ts';
 import { Channel, type LaneQueue, type Queued } from './channel.ts';
-import { Lane, type LanePorts } from './lane.ts';
+import { Lane, type LaneDisk, type LanePorts } from './lane.ts';
 
 /** Runs batches of requests on a member of the group, local or remote. */
 export interface BatchRunner {
@@ -22,6 +22,8 @@ export interface BatchRunner {
   search(request: StrongRequest, done: BatchDone, keepAlive: () => boolean): boolean;
   /** The write has timed out. Cancels it if that is still possible. */
   withdraw(done: BatchDone): void;
+  /** Absent if disk space is not limited. */
+  readonly disk?: LaneDisk & { explain(request: StrongRequest, reply: Buffer): Buffer };
   /** Whether the group's log version has runs. */
   readonly acceptsRuns: boolean;
   /** Whether the group's log version allows `search`. */
@@ -33,6 +35,8 @@ export interface BatchRunner {
   /** Why requests cannot run now, for error replies. */
   unavailableReason(): string;
 }
+
+const ERROR = '-'.charCodeAt(0);
 
 /** Takes the place of a reply if a `READONLY` read has to be linearizable after all. Compare it by identity. */
 export const NEEDS_LEADER = Buffer.from('needs a leader');
@@ -75,6 +79,7 @@ export class CommandQueue {
     this.#writes = new Lane({
       ...ports,
       run: (requests, done) => runner.write(requests, done),
+      disk: runner.disk,
       withdraw: done => runner.withdraw(done),
       errorOf: isInFlight =>
         isInFlight
@@ -137,7 +142,7 @@ export class CommandQueue {
       channel.heldUntilMs = this.#clock.monotonicMs();
       this.#searches.get(next.lane)?.startSoon();
     }
-    channel.end(queued, reply);
+    channel.end(queued, reply[0] === ERROR ? (this.#runner.disk?.explain(queued.request, reply) ?? reply) : reply);
   }
 
   #divert(queued: Queued): void {

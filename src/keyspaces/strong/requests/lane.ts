@@ -5,11 +5,19 @@ import type { Channel, LaneQueue, Queued } from './channel.ts';
 import { countReplied, indexedReplies } from './run-reply.ts';
 import { expandRuns, joinRuns } from './transaction-run.ts';
 
+/** As in `DiskAdmission`. */
+export interface LaneDisk {
+  readonly room: { readonly bytes: number };
+  errorOf(request: StrongRequest, bytes: number): string | undefined;
+}
+
 export interface LanePorts {
   /** As `BatchRunner.write`. */
   run(requests: readonly StrongRequest[], done: BatchDone): boolean;
   withdraw?(done: BatchDone): void;
   acceptsRuns(): boolean;
+  /** Set for writes, which may have waited while the disks filled. */
+  readonly disk?: LaneDisk | undefined;
   /** Takes the reply to a request, in the order of its channel. */
   reply(queued: Queued, reply: Buffer): void;
   /** A batch has ended, so its channels may now wait for other lanes. */
@@ -22,7 +30,7 @@ export interface LanePorts {
 
 /** The limits of one batch, in commands (`lengthOf`) and bytes. A single request may be larger. */
 const MAX_BATCH_LENGTH = 4_096;
-const MAX_BATCH_BYTES = 1 << 20;
+export const MAX_BATCH_BYTES = 1 << 20;
 /** After a batch was cut short, the next has twice as many commands as have run, but at least this many. */
 const MIN_BATCH_LENGTH = 16;
 /** A batch of this many commands amortizes its costs well enough, and waits for no more. */
@@ -102,8 +110,10 @@ export class Lane implements LaneQueue {
     if (this.#isStarting) return;
     this.#isStarting = true;
     while (this.turns.size > 0 && this.#inFlight === undefined && this.#stalledUntil === undefined) {
-      const batch = this.#take();
+      const roomBytes = this.#ports.disk?.room.bytes ?? Number.POSITIVE_INFINITY;
+      const batch = this.#take(roomBytes);
       if (batch.length === 0) break;
+      if (batch[0]!.bytes >= Math.min(roomBytes, MAX_BATCH_BYTES) && this.#rejectsFirst(batch)) continue;
       const requests = expandRuns(batch);
       const done: BatchDone = outcome => this.#inFlight?.done === done && this.#ended(batch, requests, outcome);
       this.#expected = 0;
@@ -113,11 +123,22 @@ export class Lane implements LaneQueue {
     this.#isStarting = false;
   }
 
+  /** Rejects the first request, or splits it if it is a run, if there is no disk space for it. The others wait again. */
+  #rejectsFirst(batch: readonly Queued[]): boolean {
+    const first = batch[0]!;
+    const error = this.#ports.disk?.errorOf(first.request, first.bytes);
+    if (error === undefined) return false;
+    for (const queued of batch) putBack(queued);
+    if (isRun(first.request)) first.channel.split(first);
+    else this.#ports.reply(first, errorReply(error));
+    return true;
+  }
+
   /**
    * Channels take turns, one request each, so a deep pipeline delays another client by a single batch. While commands
    * are so expensive that batches are cut short, a turn is one command.
    */
-  #take(): readonly Queued[] {
+  #take(roomBytes: number): readonly Queued[] {
     const takesRuns = this.#maxLength === MAX_BATCH_LENGTH && this.#ports.acceptsRuns();
     const batch: Queued[] = [];
     let length = 0;
@@ -127,6 +148,7 @@ export class Lane implements LaneQueue {
       length += lengthOf(queued.request);
       bytes += queued.bytes;
       if (batch.length > 0 && (length > this.#maxLength || bytes > MAX_BATCH_BYTES)) return false;
+      if (batch.length > 0 && bytes >= roomBytes && queued.request.mayGrow) return false;
       queued.state = 'in flight';
       batch.push(queued);
       return true;

@@ -5,6 +5,7 @@ import type { Evictor } from '../group/evictor.ts';
 import type { Group } from '../group/group.ts';
 import type { GroupView } from '../group/group-view.ts';
 import type { StrongMessage } from '../messages.ts';
+import type { DiskAdmission } from './disk-admission.ts';
 
 /** What all steps on a request's way to its Raft group share. */
 export interface ShardContext {
@@ -13,6 +14,7 @@ export interface ShardContext {
   readonly group: Group;
   readonly view: GroupView;
   readonly eviction: Evictor;
+  readonly disk: DiskAdmission;
   /** The timeout of a request. */
   readonly timeoutMs: number;
   /** @returns false if the message was certainly not sent. */

@@ -10,6 +10,7 @@ import { WriteThrottle } from '../persistence/write-throttle.ts';
 import { isShardSearch } from '../search/shard-search.ts';
 import type { BatchDone } from './batch.ts';
 import type { BatchRunner } from './command-queue.ts';
+import type { DiskAdmission } from './disk-admission.ts';
 import { RemoteVoter } from './remote-voter.ts';
 import type { ShardContext } from './shard-context.ts';
 import { VoterMonitor } from './voter-monitor.ts';
@@ -65,6 +66,7 @@ class Outage {
 /** Routes requests to the local voter, or to another one if there is none or it cannot serve. */
 export class VoterRouter implements BatchRunner {
   readonly remote: RemoteVoter;
+  readonly disk: DiskAdmission;
   readonly #group: Group;
   readonly #shard: ShardContext;
   readonly #monitor: VoterMonitor;
@@ -78,6 +80,7 @@ export class VoterRouter implements BatchRunner {
     const { group } = shard;
     this.#group = group;
     this.#shard = shard;
+    this.disk = shard.disk;
     this.remote = new RemoteVoter(shard);
     this.#monitor = new VoterMonitor(group, this.remote, shard.timeoutMs);
     this.#outage = new Outage(group, shard.view, shard.timeoutMs, answered =>
@@ -120,7 +123,7 @@ export class VoterRouter implements BatchRunner {
   }
 
   get isBusy(): boolean {
-    return this.#group.isAdvancing || this.#shard.view.isLeaderBusy;
+    return this.#group.isAdvancing || this.#shard.view.isLeaderBusy || this.disk.isWaiting;
   }
 
   get isDown(): boolean {
@@ -152,9 +155,9 @@ export class VoterRouter implements BatchRunner {
     return isHeld || this.#group.proposeImmutable(requests, done);
   }
 
-  /** Delays a batch while eviction or a snapshot lags. @returns false if the caller should run it now. */
+  /** Delays a batch while eviction, a snapshot or the disk lags. @returns false if the caller should run it now. */
   #deferIfThrottled(bytes: () => number, run: () => void): boolean {
-    return this.#shard.eviction.holds(run) || this.#throttle.holds(bytes, run);
+    return this.#shard.eviction.holds(run) || this.#throttle.holds(bytes, run) || this.disk.holds(bytes, run);
   }
 
   /** Followers forward their writes to the leader in Raft messages, so these are throttled too. */

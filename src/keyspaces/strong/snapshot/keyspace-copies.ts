@@ -76,9 +76,10 @@ export class KeyspaceCopies {
     const shard = this.#shards.get(shardId);
     if (shard === undefined) return done(undefined);
     shard.snapshot(local => {
+      if (local !== undefined) return done(local);
       // Without shards, the voters may run a release that serves no snapshots.
-      if (local !== undefined || !isSharded(this.#shards.map)) return done(local);
-      const voters = shard.view.reachableOthers();
+      const serves = (voter: Peer): boolean => isSharded(this.#shards.map) || this.#host.supports(voter, 'commands-6');
+      const voters = shard.view.reachableOthers().filter(serves);
       const near = voters.filter(({ isRemote }) => !isRemote);
       const voter = randomElement(random, near.length > 0 ? near : voters);
       if (voter === undefined) return done(undefined);

@@ -1,0 +1,66 @@
+import type { Peer } from '../../../cluster/peers/peer.ts';
+import type { SpaceAccount } from '../../../lib/ports/space-account.ts';
+import { diskFullOn } from '../../../storage/operations/outcome.ts';
+import type { GroupView } from './group-view.ts';
+
+/** A leader hands over only to voters with this much more room. Otherwise voters that fill together would take turns. */
+export const HANDOVER_MARGIN_BYTES = 8 << 20;
+
+/** What the voters have reported. */
+interface Reports {
+  /** The room of the other voters, descending. */
+  readonly others: readonly number[];
+  readonly majority: number;
+  readonly isVoter: boolean;
+  readonly leader: Peer | undefined;
+}
+
+/**
+ * The largest write that may grow a Raft group's data. A majority of the voters needs disk space for it. So does the
+ * leader, unless it can hand over to them. A voter that is down has no room, and one that reports none has no limit.
+ */
+export class DiskRoom {
+  readonly #view: GroupView;
+  readonly #disk: { readonly space: SpaceAccount };
+  /** Cached until the next tick, to keep writes cheap. */
+  #reports: Reports | undefined;
+
+  constructor(view: GroupView, disk: { readonly space: SpaceAccount }) {
+    this.#view = view;
+    this.#disk = disk;
+  }
+
+  get bytes(): number {
+    this.#reports ??= this.#collect();
+    const { others, majority, isVoter, leader } = this.#reports;
+    const own = this.#disk.space.roomBytes;
+    const withOwn = isVoter ? Math.min(own, majority > 1 ? (others[majority - 2] ?? 0) : own) : 0;
+    const ofMajority = Math.max(withOwn, others[majority - 1] ?? 0);
+    const ofLeader = leader === undefined ? ofMajority : leader.isSelf ? own : leader.diskRoomBytes;
+    return ofMajority > ofLeader + HANDOVER_MARGIN_BYTES ? ofMajority : Math.min(ofMajority, ofLeader);
+  }
+
+  /** The `MISCONF` error for a write that exceeds `bytes`. It names the voters with the least room. */
+  get error(): string {
+    const { bytes } = this;
+    const roomOf = (peer: Peer): number => (peer.isSelf ? this.#disk.space.roomBytes : peer.diskRoomBytes);
+    const full = this.#view.voters().filter(peer => roomOf(peer) <= bytes);
+    return diskFullOn(full.map(({ name }) => name)).error;
+  }
+
+  tick(): void {
+    this.#reports = undefined;
+  }
+
+  #collect(): Reports {
+    const voters = this.#view.voters();
+    const majority = (this.#view.voterCount >>> 1) + 1;
+    const connected = voters.filter(({ isConnected }) => isConnected);
+    // Without a majority, space is not the problem.
+    if (connected.length < majority)
+      return { others: [Number.POSITIVE_INFINITY], majority: 1, isVoter: false, leader: undefined };
+    const others = connected.filter(({ isSelf }) => !isSelf).map(({ diskRoomBytes }) => diskRoomBytes);
+    others.sort((a, b) => Number(a < b) - Number(a > b));
+    return { others, majority, isVoter: others.length < connected.length, leader: this.#view.leaderPeer };
+  }
+}

@@ -1,0 +1,109 @@
+import { commandsOf } from '../../../commands/execution/command-lookup.ts';
+import { nodeOfActor } from '../../../lib/identifier.ts';
+import { NO_WORKING_LIMITS, type WorkingLimits } from '../../../lib/working-memory.ts';
+import { errorReply } from '../../../protocol/resp/encoded-reply.ts';
+import { WorkingMemoryError } from '../../../types/dataset/command-memory.ts';
+import { STORED_COPIES } from '../../../types/dataset/require-memory.ts';
+import type { Durability } from '../../durability.ts';
+import { awaitsSpace, SpaceWaits } from '../../space-waits.ts';
+import { bytesOf, type Request, type StrongRequest } from '../../strong-request.ts';
+import { DiskRoom, HANDOVER_MARGIN_BYTES } from '../group/disk-room.ts';
+import type { Group } from '../group/group.ts';
+import type { GroupView } from '../group/group-view.ts';
+import { MAX_BATCH_BYTES } from './lane.ts';
+
+/** Each node has one or two batches in flight. */
+const MAX_HELD = 64;
+
+/** The disks never limit working memory to less than this. Reads and deletions may share an entry with a limited command. */
+const MIN_WORKING_BYTES = 16 << 20;
+
+/** The commands that may store far more than their arguments. */
+const AMPLIFYING =
+  /^(append|setrange|setbit|bitfield|bitop|copy|sort|restore|.*store|georadius|georadiusbymember|json\..*|bf\..*|eval|evalsha|fcall)$/;
+
+/** Admits the writes of a shard by the disk space of its voters. */
+export class DiskAdmission {
+  readonly room: DiskRoom;
+  readonly #group: Group;
+  readonly #view: GroupView;
+  readonly #durability: Durability;
+  readonly #held = new SpaceWaits();
+
+  constructor(group: Group, view: GroupView, durability: Durability) {
+    this.room = new DiskRoom(view, durability);
+    this.#group = group;
+    this.#view = view;
+    this.#durability = durability;
+  }
+
+  /** The error if the request may grow the data beyond the room, or is so large that its entry would block others. */
+  errorOf({ mayGrow, isAdmitted }: StrongRequest, bytes: number): string | undefined {
+    if ((!mayGrow && bytes <= MAX_BATCH_BYTES) || isAdmitted || bytes < this.room.bytes) return undefined;
+    const { space } = this.#durability;
+    return mayGrow || !(space.fits(bytes) || space.isReclaiming) ? this.room.error : undefined;
+  }
+
+  /** On the leader: delays a batch while the disk reclaims space for it. @returns false if the caller should run it now. */
+  holds(bytesOfBatch: () => number, run: () => void): boolean {
+    if (!this.#group.leads || !this.#durability.isOnDisk || this.#held.length >= MAX_HELD) return false;
+    const bytes = bytesOfBatch();
+    if (!awaitsSpace(this.#durability.space, bytes) || this.#durability.refusal !== undefined) return false;
+    this.#held.add(this.#durability, bytes, run);
+    return true;
+  }
+
+  /** Whether a batch waits for the disk, so that requests should not time out. */
+  get isWaiting(): boolean {
+    return this.#held.length > 0;
+  }
+
+  /**
+   * What `APPEND`, `COPY` or a script stores is known only once it runs, on every replica. But it declares that as
+   * working memory first, so the entry's limit on that also bounds what it writes.
+   */
+  workingLimitsOf(requests: readonly Request[]): WorkingLimits | undefined {
+    const totalBytes = Math.max(MIN_WORKING_BYTES, STORED_COPIES * this.room.bytes);
+    if (totalBytes === Number.POSITIVE_INFINITY || totalBytes >= this.#group.memberLimits.least.totalBytes)
+      return undefined;
+    return requests.some(mayAmplify) ? { ...NO_WORKING_LIMITS, totalBytes } : undefined;
+  }
+
+  /** Replicas know only limits on memory. Replaces their `OOM` error if the limit has come from the disks. */
+  explain(request: StrongRequest, reply: Buffer): Buffer {
+    const error = reply.toString('latin1', 1, 100);
+    if (!error.startsWith('OOM') || this.room.bytes === Number.POSITIVE_INFINITY) return reply;
+    const limitBytes = WorkingMemoryError.limitIn(error);
+    const { totalBytes, heapBytes } = this.#group.memberLimits.least;
+    const isByDisk =
+      limitBytes === undefined
+        ? request.isOutOfMemory && bytesOf(request) >= this.room.bytes
+        : limitBytes < totalBytes && limitBytes !== heapBytes;
+    return isByDisk ? errorReply(this.room.error) : reply;
+  }
+
+  tick(): void {
+    this.room.tick();
+    this.#held.tick();
+  }
+
+  /** A leader that lacks room transfers the leadership, if a majority of the voters has more. */
+  handOver(): void {
+    const { raft, leads, configuration, space } = this.#group;
+    const { roomBytes } = this.#durability.space;
+    if (!leads || roomBytes > space.refusedBytes || this.room.bytes <= roomBytes + HANDOVER_MARGIN_BYTES) return;
+    const roomy = this.#view.reachableOthers().filter(({ diskRoomBytes }) => diskRoomBytes >= this.room.bytes);
+    const [next] = configuration!.voters
+      .filter(id => roomy.some(({ name }) => name === nodeOfActor(id)))
+      .sort((a, b) => raft!.matchOf(b) - raft!.matchOf(a));
+    // Writes pause until the target has the whole log.
+    if (next === undefined || raft!.matchOf(next) < raft!.log.commit) return;
+    if (this.#group.transferLeadership(next)) space.refusedBytes = 0;
+  }
+}
+
+function mayAmplify(request: Request): boolean {
+  return commandsOf(request).some(
+    command => command !== undefined && (command.mayGrow || command.isOnScripts) && AMPLIFYING.test(command.fullName),
+  );
+}
