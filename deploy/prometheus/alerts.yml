@@ -142,13 +142,20 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot write to its data directory"
           description: Its log has the reason. Free disk space, or replace the disk.
+      - alert: CoterieDiskFull
+        expr: coterie_disk_room_bytes < 1048576
+        for: 30s
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} has no disk space for more data"
+          description: Delete keys, or enlarge the disk. Writes resume by themselves.
       - alert: CoterieDiskNearlyFull
-        expr: coterie_disk_free_bytes / coterie_disk_size_bytes < 0.1
+        expr: (coterie_disk_room_bytes or coterie_disk_free_bytes) / coterie_disk_size_bytes < 0.1
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: The disk of {{ $labels.instance }} has {{ $value | humanizePercentage }} left
-          description: Delete backups and stores that were set aside, or enlarge the disk.
+          summary: The disk of {{ $labels.instance }} has {{ $value | humanizePercentage }} left for writes
+          description: Delete keys, backups and stores that were set aside, or enlarge the disk.
       - alert: CoterieDiskSlow
         expr: histogram_quantile(0.99, rate(coterie_disk_flush_duration_seconds_bucket[5m])) > 0.5
         for: 10m

@@ -1,7 +1,7 @@
 import { NUMBER_LIMIT, type SwimMessage } from '../cluster/failure-detector/swim-messages.ts';
 import type { Peer } from '../cluster/peers/peer.ts';
-import type { SpaceAccount } from '../lib/ports/space-account.ts';
 import type { Cluster } from './cluster.ts';
+import type { NodeDisk } from './persistence/node-disk.ts';
 
 /** Returns false if the message was certainly not sent. */
 type Send = (to: Peer, message: SwimMessage) => boolean;
@@ -21,7 +21,7 @@ const INTERVAL_PER_MEMBER_MS = 1;
  */
 export class FreeMemoryReports {
   readonly #cluster: Pick<Cluster, 'self' | 'peers' | 'databases'>;
-  readonly #disk: { readonly space: SpaceAccount } | undefined;
+  readonly #disk: Pick<NodeDisk, 'roomBytes'> | undefined;
   readonly #send: Send;
   /** The last report, by database number. */
   #reported: ReadonlyMap<number, number> = new Map();
@@ -32,7 +32,7 @@ export class FreeMemoryReports {
 
   constructor(
     cluster: Pick<Cluster, 'self' | 'peers' | 'databases'>,
-    disk: { readonly space: SpaceAccount } | undefined,
+    disk: Pick<NodeDisk, 'roomBytes'> | undefined,
     send: Send,
   ) {
     this.#disk = disk;
@@ -65,7 +65,7 @@ export class FreeMemoryReports {
   }
 
   get #diskBytes(): number {
-    return Math.max(0, Math.floor(this.#disk?.space.roomBytes ?? Number.POSITIVE_INFINITY));
+    return this.#disk?.roomBytes ?? Number.POSITIVE_INFINITY;
   }
 
   /** The free bytes of each keyspace that has a limit. Memory that eviction can free counts as free. */

@@ -77,7 +77,11 @@ const CASES: Readonly<Record<string, readonly Series[]>> = {
   CoterieRegionBehind: [regionLag(100, 3), regionLag(5, 3), regionLag(100, 2)],
   CoterieArchiveBehind: gauge('coterie_archive_lag_seconds', 200, 60, { coterie_archive_failing: steady(0) }),
   CoterieDiskFailing: gauge('coterie_disk_failing', 1, 0),
-  CoterieDiskNearlyFull: gauge('coterie_disk_free_bytes', 5, 15, { coterie_disk_size_bytes: steady(100) }),
+  CoterieDiskFull: gauge('coterie_disk_room_bytes', 0, 2 ** 21),
+  CoterieDiskNearlyFull: gauge('coterie_disk_room_bytes', 5, 15, {
+    coterie_disk_free_bytes: steady(30),
+    coterie_disk_size_bytes: steady(100),
+  }),
   CoterieDiskSlow: [5, 0].map(slow => durations('coterie_disk_flush_duration_seconds', slow)),
   CoterieKeyspaceNearlyFull: [
     ...gauge('coterie_keyspace_limit_bytes', 100, 200, { coterie_keyspace_used_bytes: steady(95) }),

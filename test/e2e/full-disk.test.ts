@@ -1,81 +1,217 @@
 // @module-tag slow
 
-import { rmSync, writeFileSync } from 'node:fs';
+import { execFile } from 'node:child_process';
+import { randomBytes } from 'node:crypto';
+import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { promisify } from 'node:util';
+import type { Redis } from 'ioredis';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { coterie } from '../cli/coterie-process.ts';
+import { hasRedisCli, REDIS_CLI } from '../commands/redis-process.ts';
+import { isLong, LONG_ONLY } from '../support/long.ts';
 import { mayMount, SmallFileSystem } from '../support/small-file-system.ts';
 import { temporaryDirectory } from '../support/temporary-directory.ts';
 import { until } from '../support/until.ts';
 import { TestCluster } from './test-cluster.ts';
 
-const FILE_SYSTEM_BYTES = 40 << 20;
-const BALLAST_BYTES = 24 << 20;
-const VALUE = 'x'.repeat(50_000);
-const DB = 1;
+const MIB = 1 << 20;
+const SMALL = 8_000;
+const LARGE = 100 * MIB;
+const NO_SPACE = /MISCONF No disk space for this write on n\d/;
 
-const CONFIG = `
-keyspaces:
-  - { db: 0, name: eventual, policy: eventual, durability: sync }
-  - { db: 1, name: quorum, policy: quorum, durability: sync }
-`;
+/** The size that the documentation asks for. */
+const volumeFor = (dataBytes: number): number => 2 * dataBytes + 256 * MIB;
+const SMALL_VOLUME = isLong ? volumeFor(16 * MIB) : 96 * MIB;
 
-describe.skipIf(!mayMount)('a disk that is full', () => {
+/** Keys with values that cannot be compressed, and which of them have been acknowledged. */
+class Keys {
+  readonly acknowledged = new Set<string>();
+  readonly #bytes: Buffer;
+  readonly #atOnce: number;
+  #next = 0;
+
+  constructor(valueBytes: number) {
+    this.#bytes = randomBytes(valueBytes);
+    this.#atOnce = valueBytes > MIB ? 1 : 50;
+  }
+
+  valueOf(key: string): Buffer {
+    return Buffer.concat([Buffer.from(key.slice(4)), this.#bytes]);
+  }
+
+  /** Writes until the keys have this size, or the disk refuses one. Any other error fails the test. */
+  async write(client: Redis, totalBytes = Number.POSITIVE_INFINITY): Promise<'full' | 'written'> {
+    while (this.acknowledged.size * this.#bytes.length < totalBytes) {
+      const keys = Array.from({ length: this.#atOnce }, () => `key:${String(this.#next++).padStart(8, '0')}`);
+      const replies = await Promise.all(keys.map(key => client.set(key, this.valueOf(key)).catch(String)));
+      for (const [i, reply] of replies.entries()) {
+        if (reply === 'OK') this.acknowledged.add(keys[i]!);
+        else expect(reply).toMatch(NO_SPACE);
+      }
+      if (replies.some(reply => reply !== 'OK')) return 'full';
+    }
+    return 'written';
+  }
+
+  /** Writes until the disk refuses although it has had time to reclaim space. */
+  async fill(client: Redis): Promise<void> {
+    for (let before = -1; before < this.acknowledged.size; await client.call('WAITAOF', 1, 0, 0)) {
+      before = this.acknowledged.size;
+      await this.write(client);
+    }
+  }
+
+  async expectOn(client: Redis): Promise<void> {
+    await until('it has all keys', async () => (await client.dbsize()) === this.acknowledged.size);
+    for (const keys of this.batches(this.#atOnce)) {
+      const values = await Promise.all(keys.map(key => client.getBuffer(key)));
+      expect(keys.filter((key, i) => !values[i]?.equals(this.valueOf(key)))).toEqual([]);
+    }
+  }
+
+  expectIn(rdbPath: string): void {
+    const file = readFileSync(rdbPath);
+    const missing = new Set(this.acknowledged);
+    for (let at = file.indexOf('key:0'); at >= 0; at = file.indexOf('key:0', at + 1)) {
+      const key = file.toString('latin1', at, at + 12);
+      if (file.subarray(at + 12, at + 32 + this.#bytes.length).includes(this.valueOf(key))) missing.delete(key);
+    }
+    expect(missing.size).toBe(0);
+  }
+
+  *batches(size: number): Generator<string[]> {
+    const keys = [...this.acknowledged];
+    for (let i = 0; i < keys.length; i += size) yield keys.slice(i, i + size);
+  }
+}
+
+describe.skipIf(!mayMount || !hasRedisCli())('a full volume', () => {
   let directory: string;
-  let fileSystem: SmallFileSystem | undefined;
-  let cluster: TestCluster | undefined;
+  let volumes: SmallFileSystem[];
+  let cluster: TestCluster;
 
   beforeEach(() => {
     directory = temporaryDirectory();
+    volumes = [];
   });
 
   afterEach(async () => {
     await cluster?.stop();
-    fileSystem?.unmount();
+    for (const volume of volumes) volume.unmount();
     rmSync(directory, { recursive: true, force: true });
   });
 
-  it('leaves a node that reports the problem, serves reads, loses no acknowledged write, and recovers when space is free', async () => {
-    fileSystem = new SmallFileSystem(join(directory, 'small'), FILE_SYSTEM_BYTES);
-    const ballast = join(fileSystem.path, 'ballast');
-    writeFileSync(ballast, Buffer.alloc(BALLAST_BYTES));
-    const config = join(directory, 'coterie.yaml');
-    writeFileSync(config, CONFIG);
-    const dataDirOf = (name: string) => (name === 'n1' ? join(directory, 'small', name) : join(directory, name));
-    cluster = await TestCluster.start(3, name => ['--config', config, '--data-dir', dataDirOf(name)]);
-    const n1 = cluster.client(0, DB);
-    const n2 = cluster.client(1, DB);
+  /** Starts a node on a volume of each size. */
+  async function start(sizes: readonly number[]): Promise<void> {
+    volumes = sizes.map((bytes, i) => new SmallFileSystem(join(directory, `n${i + 1}`), bytes));
+    cluster = await TestCluster.start(sizes.length, name => ['--data-dir', join(directory, name, 'data')]);
+  }
 
-    const acknowledged = new Set<string>();
-    let refusal = '';
-    for (let i = 0; refusal === '' && i < 2_000; i++) {
-      try {
-        await n1.set(`key ${i}`, `${i} ${VALUE}`);
-        acknowledged.add(`key ${i}`);
-      } catch (error) {
-        refusal = String(error);
-      }
-    }
-    await until('n1 refuses writes', async () => String(await n1.set('again', '1').catch(String)).includes('MISCONF'));
-    expect(String(await n1.del('key 0').catch(String))).toMatch(
-      /MISCONF Errors writing to the data directory: .*no space left/i,
-    );
-    expect(await n1.info('persistence')).toContain('aof_last_write_status:err');
-    const { nodes } = cluster;
-    await until('n1 logs it', async () => nodes[0]!.output.includes('cannot write to the data directory'));
-    for (const key of acknowledged) expect(await n1.get(key)).toBe(`${key.slice(4)} ${VALUE}`);
-    await n2.set('meanwhile', 'elsewhere');
-    expect(await n1.get('meanwhile')).toBe('elsewhere');
+  async function redisCli(db: number, ...args: readonly string[]): Promise<string> {
+    const port = String(cluster.nodes[0]!.port);
+    return (await promisify(execFile)(REDIS_CLI, ['-p', port, '-n', String(db), ...args])).stdout.trim();
+  }
 
-    rmSync(ballast);
-    await until('n1 takes writes again', async () => (await n1.set('afterwards', '1')) === 'OK');
-    expect(await n1.info('persistence')).toContain('aof_last_write_status:ok');
-    await until('replicas are equal', async () => (await n2.call('COTERIE', 'CONVERGED')) === 0);
-
-    await Promise.all(nodes.map(node => node.end('SIGKILL')));
-    for (const node of nodes) node.start();
+  async function restart(signal: NodeJS.Signals): Promise<void> {
+    for (const node of cluster.nodes) expect(node.output).not.toContain('cannot write to the data directory');
+    await Promise.all(cluster.nodes.map(node => node.end(signal)));
+    for (const node of cluster.nodes) node.start();
     await cluster.untilWhole();
-    const again = cluster.client(0, DB);
-    for (const key of acknowledged) expect(await again.get(key)).toBe(`${key.slice(4)} ${VALUE}`);
-    expect(await again.mget('meanwhile', 'afterwards')).toEqual(['elsewhere', '1']);
-  });
+  }
+
+  /** The steps of "A volume is full" in troubleshooting.md. */
+  async function getOut(keys: Keys, db: number, emptying: 'DEL' | 'FLUSHALL'): Promise<void> {
+    // Only database 3 has every acknowledged write on disk.
+    await restart(db === 3 ? 'SIGKILL' : 'SIGTERM');
+    for (const index of cluster.nodes.keys()) await keys.expectOn(cluster.client(index, db));
+
+    const path = join(directory, 'dump.rdb');
+    expect(await coterie(['export', '-p', String(cluster.nodes[0]!.port), path])).toMatchObject({ status: 0 });
+    keys.expectIn(path);
+    rmSync(path);
+    await redisCli(db, '--rdb', path);
+    keys.expectIn(path);
+
+    if (emptying === 'FLUSHALL') expect(await redisCli(db, 'FLUSHALL')).toBe('OK');
+    else for (const some of keys.batches(1_000)) expect(await redisCli(db, 'DEL', ...some)).toBe(String(some.length));
+    keys.acknowledged.clear();
+  }
+
+  async function expectWritesToResume(keys: Keys, db: number, bytes: number): Promise<void> {
+    const client = cluster.client(0, db);
+    await until('writes resume', async () => (await keys.write(client, bytes)) === 'written');
+    await restart('SIGTERM');
+    await keys.expectOn(cluster.client(0, db));
+  }
+
+  const quick = ['1 3 DEL', '1 2 FLUSHALL', '3 0 DEL', '3 3 FLUSHALL'];
+  for (const count of [1, 3])
+    for (const db of [0, 2, 3])
+      for (const valueBytes of [SMALL, LARGE])
+        for (const emptying of ['DEL', 'FLUSHALL'] as const) {
+          const isQuick = valueBytes === SMALL && quick.includes(`${count} ${db} ${emptying}`);
+          const name = `of ${count} nodes, with values of ${valueBytes} bytes in database ${db}, is emptied by ${emptying}`;
+          it(name, isQuick ? {} : LONG_ONLY, async () => {
+            const volumeBytes = valueBytes === LARGE ? volumeFor(2 * LARGE) : SMALL_VOLUME;
+            await start(Array(count).fill(volumeBytes));
+            const keys = new Keys(valueBytes);
+            await keys.fill(cluster.client(0, db));
+            const filledBytes = keys.acknowledged.size * valueBytes;
+            expect(filledBytes).toBeGreaterThanOrEqual(Math.max(MIB, (volumeBytes - volumeFor(0)) / 2));
+            await getOut(keys, db, emptying);
+            await expectWritesToResume(keys, db, filledBytes / 2);
+          });
+        }
+
+  for (const count of [1, 3])
+    for (const db of [0, 1, 2, 3])
+      it(`is avoided by ${count} nodes that overwrite values of 100 MiB in database ${db}`, LONG_ONLY, async () => {
+        await start(Array(count).fill(volumeFor(2 * LARGE)));
+        const [keys, client] = [new Keys(LARGE), cluster.client(0, db)];
+        expect(await keys.write(client, 2 * LARGE)).toBe('written');
+        for (let round = 0; round < 5; round++)
+          for (const key of keys.acknowledged) expect(await client.set(key, keys.valueOf(key))).toBe('OK');
+        await restart('SIGTERM');
+        await keys.expectOn(cluster.client(count - 1, db));
+      });
+
+  for (const db of [0, 2, 3])
+    it(`that another program has filled is emptied in database ${db}`, db === 3 ? {} : LONG_ONLY, async () => {
+      await start([SMALL_VOLUME]);
+      const keys = new Keys(SMALL);
+      expect(await keys.write(cluster.client(0, db), 8 * MIB)).toBe('written');
+      const ballast = join(volumes[0]!.path, 'ballast');
+      expect(() => writeFileSync(ballast, Buffer.alloc(SMALL_VOLUME))).toThrow('ENOSPC');
+      await until('it notices', async () => (await redisCli(db, 'INFO', 'persistence')).includes('disk_full:1'));
+      expect(await redisCli(db, 'SET', 'probe', '1')).toMatch(NO_SPACE);
+      await getOut(keys, db, 'DEL');
+      rmSync(ballast);
+      await expectWritesToResume(keys, db, 8 * MIB);
+    });
+
+  for (const db of [0, 1, 2, 3])
+    it(
+      `of one smaller node does not stop database ${db}, and the node returns`,
+      db === 3 ? {} : LONG_ONLY,
+      async () => {
+        await start([4 * SMALL_VOLUME, 4 * SMALL_VOLUME, SMALL_VOLUME]);
+        const keys = new Keys(SMALL);
+        // A mirror takes its writes on the client's node.
+        const client = cluster.client(db === 2 ? 0 : 2, db);
+        expect(await keys.write(client, SMALL_VOLUME)).toBe('written');
+        await keys.expectOn(client);
+        const small = cluster.client(2, db);
+        await until('n3 is full', async () => (await small.info('persistence')).includes('disk_full:1'));
+
+        expect(await redisCli(db, 'FLUSHALL')).toBe('OK');
+        keys.acknowledged.clear();
+        await until('n3 has room', async () => (await small.info('persistence')).includes('disk_full:0'));
+        await cluster.nodes[0]!.end('SIGKILL');
+        await until('the others serve', async () => (await small.del('probe')) === 0);
+        expect(await keys.write(small, MIB)).toBe('written');
+        await keys.expectOn(cluster.client(1, db));
+        expect(cluster.nodes[2]!.output).not.toContain('cannot write to the data directory');
+      },
+    );
 });

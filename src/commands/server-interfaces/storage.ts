@@ -6,6 +6,10 @@ export interface ServerDisk {
   readonly lastFlushWallMs: number;
   /** The error reply while the disk rejects writes. */
   readonly refusal: string | undefined;
+  /** As `SpaceAccount.roomBytes`; undefined if it is not limited. */
+  readonly roomBytes?: number | undefined;
+  /** Whether this node has no room for writes that grow the data. */
+  readonly isFull?: boolean;
   /** As `Disk.loadProgress`. */
   readonly loadProgress?: ReadProgress | undefined;
   /** Changes that are not durable yet. */

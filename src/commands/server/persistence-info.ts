@@ -19,6 +19,7 @@ export function persistence(of: Server): Fields {
     aof_enabled: disk === undefined ? 0 : 1,
     ...rewriteFields(saves),
     aof_last_write_status: disk?.refusal === undefined ? 'ok' : 'err',
+    ...(disk?.roomBytes !== undefined && { disk_room_bytes: disk.roomBytes, disk_full: disk.isFull ? 1 : 0 }),
     ...archiveFields(of),
   };
 }

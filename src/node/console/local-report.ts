@@ -52,6 +52,7 @@ function healthOf(node: ObservedNode, meter: LoadMeter, durations: ProblemDurati
     },
     dataDir: truncate(server.settings().get('dir') ?? ''),
     disk: disk && { usedBytes: Math.max(0, disk.totalBytes - disk.freeBytes), totalBytes: disk.totalBytes },
+    diskRoomBytes: server.disk?.isFull ? 0 : server.disk?.roomBytes,
     refusal:
       error === undefined
         ? undefined

@@ -36,6 +36,8 @@ const health = z.object({
   dataDir: text,
   /** The file system of the data directory. */
   disk: z.object({ usedBytes: amount, totalBytes: amount }).optional(),
+  /** As `SpaceAccount.roomBytes`, but 0 while the disk counts as full. Release 0.7.0 reports none. */
+  diskRoomBytes: amount.optional(),
   /** The error that clients get while the disk rejects writes. */
   refusal: z.object({ error: text, forMs: amount.optional() }).optional(),
   archive: z.object({ lagMs: amount, failure: text.optional() }).optional(),

@@ -82,6 +82,12 @@ export const PROCESS_METRICS: readonly Metric[] = [
   },
   {
     type: 'gauge',
+    name: 'disk_room_bytes',
+    help: 'The largest write that the disk admits, beside its reserve. At 0, writes that grow the data are refused.',
+    read: ({ node }) => node.storage?.disk.roomBytes,
+  },
+  {
+    type: 'gauge',
     name: 'disk_size_bytes',
     help: 'Size of the file system with the data directory.',
     read: ({ node }) => node.vitals?.disk?.totalBytes,

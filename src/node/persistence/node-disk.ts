@@ -98,6 +98,11 @@ export class NodeDisk implements FlushPort {
     return this.#disk.space;
   }
 
+  get roomBytes(): number | undefined {
+    const { roomBytes } = this.#disk.space;
+    return Number.isFinite(roomBytes) ? Math.max(0, Math.floor(roomBytes)) : undefined;
+  }
+
   /** Whether the disk has had no room at a tick, and has not had `HEADROOM_BYTES` since. */
   get isFull(): boolean {
     return this.#isFull;

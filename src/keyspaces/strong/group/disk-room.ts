@@ -1,10 +1,16 @@
 import type { Peer } from '../../../cluster/peers/peer.ts';
-import type { SpaceAccount } from '../../../lib/ports/space-account.ts';
 import { diskFullOn } from '../../../storage/operations/outcome.ts';
-import type { GroupView } from './group-view.ts';
+import type { Durability } from '../../durability.ts';
 
 /** A leader hands over only to voters with this much more room. Otherwise voters that fill together would take turns. */
 export const HANDOVER_MARGIN_BYTES = 8 << 20;
+
+/** As in `GroupView`. */
+interface VoterView {
+  readonly voterCount: number;
+  readonly leaderPeer: Peer | undefined;
+  voters(): readonly Peer[];
+}
 
 /** What the voters have reported. */
 interface Reports {
@@ -20,17 +26,18 @@ interface Reports {
  * leader, unless it can hand over to them. A voter that is down has no room, and one that reports none has no limit.
  */
 export class DiskRoom {
-  readonly #view: GroupView;
-  readonly #disk: { readonly space: SpaceAccount };
+  readonly #view: VoterView;
+  readonly #disk: Durability;
   /** Cached until the next tick, to keep writes cheap. */
   #reports: Reports | undefined;
 
-  constructor(view: GroupView, disk: { readonly space: SpaceAccount }) {
+  constructor(view: VoterView, disk: Durability) {
     this.#view = view;
     this.#disk = disk;
   }
 
   get bytes(): number {
+    if (!this.#disk.isOnDisk) return Number.POSITIVE_INFINITY;
     this.#reports ??= this.#collect();
     const { others, majority, isVoter, leader } = this.#reports;
     const own = this.#disk.space.roomBytes;

@@ -73,6 +73,11 @@ export class MemberSpace {
     return this.#wouldShrink ? 'needs-snapshot' : 'full';
   }
 
+  /** Whether this follower has stopped taking entries, and no space is coming. */
+  isStuckIn(term: number): boolean {
+    return this.#ignored !== undefined && (this.shortageIn(term) ?? 'reclaiming') !== 'reclaiming';
+  }
+
   /** Whether the leader's snapshot lacks room beside this member's keys. */
   get mustReplaceKeys(): boolean {
     return this.#ports.leaderBytes() >= this.#ports.disk.space.roomBytes;

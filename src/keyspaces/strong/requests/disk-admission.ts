@@ -1,5 +1,6 @@
 import { commandsOf } from '../../../commands/execution/command-lookup.ts';
 import { nodeOfActor } from '../../../lib/identifier.ts';
+import { sum } from '../../../lib/sum.ts';
 import { NO_WORKING_LIMITS, type WorkingLimits } from '../../../lib/working-memory.ts';
 import { errorReply } from '../../../protocol/resp/encoded-reply.ts';
 import { WorkingMemoryError } from '../../../types/dataset/command-memory.ts';
@@ -10,7 +11,8 @@ import { bytesOf, type Request, type StrongRequest } from '../../strong-request.
 import { DiskRoom, HANDOVER_MARGIN_BYTES } from '../group/disk-room.ts';
 import type { Group } from '../group/group.ts';
 import type { GroupView } from '../group/group-view.ts';
-import { MAX_BATCH_BYTES } from './lane.ts';
+import { MAX_ENTRY_BYTES } from '../group/request-size.ts';
+import { RESERVE_BATCH_BYTES } from './lane.ts';
 
 /** Each node has one or two batches in flight. */
 const MAX_HELD = 64;
@@ -39,18 +41,32 @@ export class DiskAdmission {
 
   /** The error if the request may grow the data beyond the room, or is so large that its entry would block others. */
   errorOf({ mayGrow, isAdmitted }: StrongRequest, bytes: number): string | undefined {
-    if ((!mayGrow && bytes <= MAX_BATCH_BYTES) || isAdmitted || bytes < this.room.bytes) return undefined;
+    if ((!mayGrow && bytes <= RESERVE_BATCH_BYTES) || isAdmitted || bytes < this.room.bytes) return undefined;
     const { space } = this.#durability;
     return mayGrow || !(space.fits(bytes) || space.isReclaiming) ? this.room.error : undefined;
   }
 
-  /** On the leader: delays a batch while the disk reclaims space for it. @returns false if the caller should run it now. */
+  /** Whether this follower may lack space for the requests, which others have. It could then not tell their outcome. */
+  prefersOtherVoter(requests: readonly Request[]): boolean {
+    if (this.#group.leads) return false;
+    const { roomBytes } = this.#durability.space;
+    return roomBytes < this.room.bytes && roomBytes <= sum(requests.map(bytesOf));
+  }
+
+  /** Delays a batch while the disk reclaims space for it. @returns false if the caller should run it now. */
   holds(bytesOfBatch: () => number, run: () => void): boolean {
-    if (!this.#group.leads || !this.#durability.isOnDisk || this.#held.length >= MAX_HELD) return false;
+    if (!this.#durability.isOnDisk || this.#held.length >= MAX_HELD) return false;
     const bytes = bytesOfBatch();
     if (!awaitsSpace(this.#durability.space, bytes) || this.#durability.refusal !== undefined) return false;
     this.#held.add(this.#durability, bytes, run);
     return true;
+  }
+
+  /** The most that the requests may write, as far as the disk may be short of that. */
+  bytesWrittenBy(requests: readonly Request[]): number {
+    const bytes = sum(requests.map(bytesOf));
+    if (this.workingLimitsOf(requests) === undefined) return bytes;
+    return Math.max(bytes, Math.min(this.#durability.space.roomBytes, MAX_ENTRY_BYTES));
   }
 
   /** Whether a batch waits for the disk, so that requests should not time out. */

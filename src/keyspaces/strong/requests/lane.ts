@@ -30,7 +30,9 @@ export interface LanePorts {
 
 /** The limits of one batch, in commands (`lengthOf`) and bytes. A single request may be larger. */
 const MAX_BATCH_LENGTH = 4_096;
-export const MAX_BATCH_BYTES = 1 << 20;
+const MAX_BATCH_BYTES = 1 << 20;
+/** A full disk takes a batch of deletions of this size from its reserve. */
+export const RESERVE_BATCH_BYTES = 64 << 10;
 /** After a batch was cut short, the next has twice as many commands as have run, but at least this many. */
 const MIN_BATCH_LENGTH = 16;
 /** A batch of this many commands amortizes its costs well enough, and waits for no more. */
@@ -113,7 +115,7 @@ export class Lane implements LaneQueue {
       const roomBytes = this.#ports.disk?.room.bytes ?? Number.POSITIVE_INFINITY;
       const batch = this.#take(roomBytes);
       if (batch.length === 0) break;
-      if (batch[0]!.bytes >= Math.min(roomBytes, MAX_BATCH_BYTES) && this.#rejectsFirst(batch)) continue;
+      if (batch[0]!.bytes >= roomBytes && this.#rejectsFirst(batch)) continue;
       const requests = expandRuns(batch);
       const done: BatchDone = outcome => this.#inFlight?.done === done && this.#ended(batch, requests, outcome);
       this.#expected = 0;
@@ -148,7 +150,8 @@ export class Lane implements LaneQueue {
       length += lengthOf(queued.request);
       bytes += queued.bytes;
       if (batch.length > 0 && (length > this.#maxLength || bytes > MAX_BATCH_BYTES)) return false;
-      if (batch.length > 0 && bytes >= roomBytes && queued.request.mayGrow) return false;
+      if (batch.length > 0 && bytes >= roomBytes && (queued.request.mayGrow || bytes > RESERVE_BATCH_BYTES))
+        return false;
       queued.state = 'in flight';
       batch.push(queued);
       return true;

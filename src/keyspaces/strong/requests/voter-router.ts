@@ -90,7 +90,8 @@ export class VoterRouter implements BatchRunner {
   }
 
   write(requests: readonly Request[], done: BatchDone): boolean {
-    return this.canRunHere ? this.#writeThrottled(requests, done) : this.remote.run(false, requests, done);
+    const runsHere = this.canRunHere && !this.disk.prefersOtherVoter(requests);
+    return runsHere ? this.#writeThrottled(requests, done) : this.remote.run(false, requests, done);
   }
 
   read(requests: readonly Request[], done: BatchDone): boolean {
@@ -143,21 +144,23 @@ export class VoterRouter implements BatchRunner {
   get isVoterCurrent(): boolean {
     const { canServe, leader } = this.#group;
     if (!canServe || this.#monitor.isBehind || leader === undefined) return false;
+    if (this.#group.space.isStuckIn(this.#group.raft!.term)) return false;
     const peer = this.#shard.host.peerOf(nodeOfActor(leader));
     return peer?.isSelf === true || peer?.linked === true;
   }
 
   #writeThrottled(requests: readonly Request[], done: BatchDone): boolean {
     const bytes = (): number => requests.reduce((sum, request) => sum + bytesOf(request), 0);
-    const isHeld = this.#deferIfThrottled(bytes, () => {
+    const propose = (): void => {
       if (this.#withdrawn.has(done) || !this.#group.proposeImmutable(requests, done)) done({ status: 'not-applied' });
-    });
+    };
+    const isHeld = this.#deferIfThrottled(bytes, propose, () => this.disk.bytesWrittenBy(requests));
     return isHeld || this.#group.proposeImmutable(requests, done);
   }
 
   /** Delays a batch while eviction, a snapshot or the disk lags. @returns false if the caller should run it now. */
-  #deferIfThrottled(bytes: () => number, run: () => void): boolean {
-    return this.#shard.eviction.holds(run) || this.#throttle.holds(bytes, run) || this.disk.holds(bytes, run);
+  #deferIfThrottled(bytes: () => number, run: () => void, writtenBytes = bytes): boolean {
+    return this.#shard.eviction.holds(run) || this.#throttle.holds(bytes, run) || this.disk.holds(writtenBytes, run);
   }
 
   /** Followers forward their writes to the leader in Raft messages, so these are throttled too. */

@@ -34,13 +34,33 @@ export function checkFailingDisks(situation: Situation): Problem | undefined {
   };
 }
 
+export function checkFullDisks({ reporting }: Situation): Problem | undefined {
+  const nodes = reporting.filter(({ health }) => health.refusal === undefined && health.diskRoomBytes === 0);
+  if (nodes.length === 0) return undefined;
+  const title = `The ${verb(nodes, 'disk', 'disks')} of ${namesOf(nodes)} ${verb(nodes, 'is', 'are')} full`;
+  const problem = {
+    ...warning(nodes, 'disk full', title),
+    affected:
+      'Writes that add data fail with MISCONF, unless enough other replicas have room. Reads and deletions work.',
+    steps: [freeSpaceStep(nodes[0]!, 'Delete keys, or enlarge the disk. Writes resume by themselves.')],
+  };
+  return 2 * nodes.length < reporting.length
+    ? problem
+    : { ...problem, level: 'bad', headline: 'Writes that add data fail' };
+}
+
 export function checkDiskSpace({ reporting }: Situation): Problem | undefined {
-  const nodes = reporting.filter(({ health }) => health.refusal === undefined && isNearlyFull(health.disk));
+  const nodes = reporting.filter(({ health: { refusal, disk, diskRoomBytes } }) => {
+    if (refusal !== undefined || disk === undefined || diskRoomBytes === 0) return false;
+    // What the node has to keep free counts as used.
+    const usedBytes = Math.max(disk.usedBytes, disk.totalBytes - (diskRoomBytes ?? disk.totalBytes));
+    return isNearlyFull({ ...disk, usedBytes });
+  });
   if (nodes.length === 0) return undefined;
   const title = `The ${verb(nodes, 'disk', 'disks')} of ${namesOf(nodes)} ${verb(nodes, 'is', 'are')} nearly full`;
   return {
     ...warning(nodes, 'disk nearly full', title),
-    affected: 'No client yet. A node with a full disk rejects writes.',
+    affected: 'No client yet. A node with a full disk rejects writes that add data.',
     steps: [freeSpaceStep(nodes[0]!, 'Free some space, or enlarge the disk.')],
   };
 }
