@@ -22,7 +22,7 @@ const NO_SPACE = /MISCONF No disk space for this write on n\d/;
 
 /** The size that the documentation asks for. */
 const volumeFor = (dataBytes: number): number => 2 * dataBytes + 256 * MIB;
-const SMALL_VOLUME = isLong ? volumeFor(16 * MIB) : 96 * MIB;
+const SMALL_VOLUME = isLong ? volumeFor(16 * MIB) : 24 * MIB;
 
 /** Keys with values that cannot be compressed, and which of them have been acknowledged. */
 class Keys {
@@ -180,14 +180,14 @@ describe.skipIf(!mayMount || !hasRedisCli())('a full volume', () => {
     it(`that another program has filled is emptied in database ${db}`, db === 3 ? {} : LONG_ONLY, async () => {
       await start([SMALL_VOLUME]);
       const keys = new Keys(SMALL);
-      expect(await keys.write(cluster.client(0, db), 8 * MIB)).toBe('written');
+      expect(await keys.write(cluster.client(0, db), 4 * MIB)).toBe('written');
       const ballast = join(volumes[0]!.path, 'ballast');
       expect(() => writeFileSync(ballast, Buffer.alloc(SMALL_VOLUME))).toThrow('ENOSPC');
       await until('it notices', async () => (await redisCli(db, 'INFO', 'persistence')).includes('disk_full:1'));
       expect(await redisCli(db, 'SET', 'probe', '1')).toMatch(NO_SPACE);
       await getOut(keys, db, 'DEL');
       rmSync(ballast);
-      await expectWritesToResume(keys, db, 8 * MIB);
+      await expectWritesToResume(keys, db, 4 * MIB);
     });
 
   for (const db of [0, 1, 2, 3])
