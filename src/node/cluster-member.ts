@@ -358,8 +358,11 @@ export class ClusterMember {
     logMembership(this.#ports.log, event);
     const peer = this.cluster?.peerOf(member.name);
     if (peer === undefined || peer.isSelf) return;
-    // The new process may have a different `maxmemory`. If it has one, its report follows.
-    if (type === 'restarted') peer.freeBytes = NO_LIMITS;
+    // The new process may have a different `maxmemory` or disk. If it has limits, its report follows.
+    if (type === 'restarted') {
+      peer.freeBytes = NO_LIMITS;
+      peer.diskRoomBytes = Number.POSITIVE_INFINITY;
+    }
     if (!peer.alive && member.status === 'alive') this.cluster!.peerReturned(peer);
     peer.updateStatus(member);
     if (member.status === 'unknown') return;

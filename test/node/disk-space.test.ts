@@ -35,6 +35,7 @@ class TestSpace implements SpaceAccount {
 
   set(roomBytes: number, fittingBytes = PLENTY): void {
     this.roomBytes = roomBytes;
+    this.spareBytes = roomBytes;
     this.fittingBytes = fittingBytes;
   }
 }
@@ -338,6 +339,7 @@ describe('one full replica', () => {
   it('and another fail a write at W = 2, but not at W = 1', () => {
     const nodes = new SmallNodes(3, 1);
     nodes.limit(['n1', 'n2'], 0, 0);
+    nodes.restart('n2');
     expect(nodes.client('n3', 'SELECT 1').call('SET k 1')).toBe(noSpaceOn('n1, n2'));
     setKeys(nodes.client('n1'), 10);
   });

@@ -80,7 +80,7 @@ export class MemberSpace {
 
   /** Whether the leader's snapshot lacks room beside this member's keys. */
   get mustReplaceKeys(): boolean {
-    return this.#ports.leaderBytes() >= this.#ports.disk.space.roomBytes;
+    return this.#ports.leaderBytes() >= this.#ports.disk.space.spareBytes;
   }
 
   get #wouldShrink(): boolean {
