@@ -2,6 +2,7 @@ import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { describe, expect, it } from 'vitest';
 import type { Disk, DiskDone } from '../../../src/lib/ports/disk.ts';
+import { UNLIMITED_SPACE } from '../../../src/lib/ports/space-account.ts';
 import { NodeDisk } from '../../../src/node/persistence/node-disk.ts';
 import { SLOW } from '../../support/long.ts';
 import { until } from '../../support/until.ts';
@@ -15,6 +16,7 @@ function silentDisk(hasOpenBatch = false) {
   const asked: DiskDone[] = [];
   const disk = {
     failure: undefined,
+    space: UNLIMITED_SPACE,
     pendingBytes: 1,
     backlogBytes: 1,
     pendingChanges: 1,
