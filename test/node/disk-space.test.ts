@@ -326,12 +326,13 @@ describe('one full replica', () => {
     const client = nodes.client('n1', `SELECT ${db}`);
     const storedKeys = (): number => nodes.node('n1').cluster!.databaseOf(db)!.describe().keys;
     setKeys(client, 10, 'old');
-    nodes.limit(['n1'], 0, 0);
+    nodes.limit(['n1'], 0, 100);
     setKeys(client, 20);
     for (let i = 0; i < 20; i++) expect(client.call(`STRLEN k${i}`)).toBe(':10000');
     for (let i = 0; i < 5; i++) expect(client.call(`DEL old${i}`)).toBe(':1');
     nodes.advance(100);
     expect(storedKeys()).toBe(5);
+    expect(client.call('COTERIE SYNC')).toContain('was not merged');
     nodes.limit(['n1'], PLENTY);
     nodes.advanceUntil(() => storedKeys() === 25);
   });
