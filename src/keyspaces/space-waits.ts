@@ -62,7 +62,11 @@ export class SpaceWaits {
 
 /** Undefined if this node's disk takes a write that grows the data by this much now. */
 export function refusalBySpace(space: SpaceAccount, bytes: number, node: string): Outcome | undefined {
-  if (bytes >= space.roomBytes) return diskFullOn([node]);
+  return bytes >= space.roomBytes ? diskFullOn([node]) : refusalUnlessFits(space, bytes, node);
+}
+
+/** Like `refusalBySpace`, for a write that has been admitted. */
+export function refusalUnlessFits(space: SpaceAccount, bytes: number, node: string): Outcome | undefined {
   if (space.fits(bytes)) return undefined;
   return space.isReclaiming ? new AwaitsSpace(bytes) : diskFullOn([node]);
 }

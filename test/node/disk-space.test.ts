@@ -86,10 +86,12 @@ class SmallNodes extends LinkedNodes {
     this.advanceUntil(() => this.lastIndexOn(name) === this.lastIndexOn(this.leader), 20, 20_000);
   }
 
-  restart(name: string): void {
+  /** @param loaded is called before the node has links. */
+  restart(name: string, loaded?: () => void): void {
     this.crash(name);
     this.start(name);
     this.advanceUntil(() => !this.node(name).member.isLoading);
+    loaded?.();
     this.connect(name);
     this.advance(2_000);
   }
@@ -308,7 +310,7 @@ describe('a follower that cannot take the next entry', () => {
       for (let i = 40; i < 100; i++) client.call(`DEL k${i}`);
       nodes.advanceUntil(() => raftOf(nodes, stuck).log.isDiscarded, 20, 10_000);
       nodes.advance(200);
-      if (restarts) nodes.restart(stuck);
+      if (restarts) nodes.restart(stuck, () => expect(raftOf(nodes, stuck).log.isDiscarded).toBe(true));
       expect(raftOf(nodes, stuck).log.last).toBe(0);
       expect(raftOf(nodes, stuck).log.floor).toBeDefined();
       nodes.limit([stuck], PLENTY);
@@ -335,6 +337,12 @@ describe('one full replica', () => {
     expect(client.call('COTERIE SYNC')).toContain('was not merged');
     nodes.limit(['n1'], PLENTY);
     nodes.advanceUntil(() => storedKeys() === 25);
+  });
+
+  it('coordinates the write that fills it, if other owners have room', () => {
+    const nodes = new SmallNodes(3);
+    nodes.limit(['n1'], 100);
+    setKeys(nodes.client('n1'), 10);
   });
 
   it('and another fail a write at W = 2, but not at W = 1', () => {

@@ -155,7 +155,7 @@ export class LeaderlessDatabase implements KeyedDatabase {
     if ([...bytes.values()].every(sum => sum < keyspace.leastDiskRoomBytes)) return undefined;
     // The connection's W may be lower than the policy's.
     for (const slot of new Set(slots)) {
-      const refusal = keyspace.diskRefusal(slot, 1, writer => bytes.get(writer) ?? 0);
+      const refusal = keyspace.diskRefusal(slot, 1, writer => (bytes.get(writer) ?? 0) >= writer.diskRoomBytes);
       if (refusal !== undefined) return refusal.error;
     }
     return undefined;

@@ -1,8 +1,8 @@
-import { removalCommand } from '../../../cluster/peers/peer.ts';
+import { type Peer, removalCommand } from '../../../cluster/peers/peer.ts';
 import type { ReplicaCount } from '../../../lib/replica-count.ts';
 import type { Mutation } from '../../../storage/operations/mutation.ts';
 import { OUT_OF_MEMORY, type Outcome, outOfMemoryOn } from '../../../storage/operations/outcome.ts';
-import { refusalBySpace } from '../../space-waits.ts';
+import { refusalUnlessFits } from '../../space-waits.ts';
 import type { Hints } from '../hinted-handoff/hints.ts';
 import type { SloppyQuorum } from '../hinted-handoff/sloppy-quorum.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
@@ -34,12 +34,19 @@ export class WriteAdmission {
     return full.length === 0 ? undefined : outOfMemoryOn(full.map(({ name }) => name));
   }
 
-  /** @param bytes undefined for a write that does not grow the data. */
+  /**
+   * W writers need room. If this node is not among them, it takes the write as any replica would.
+   *
+   * @param bytes undefined for a write that does not grow the data.
+   */
   diskRefusal(keyspace: Keyspace, slot: number, bytes: number | undefined, count: ReplicaCount): Outcome | undefined {
     const { durability, leastDiskRoomBytes } = keyspace;
     if (bytes === undefined || !durability.isOnDisk) return undefined;
-    const ofWriters = bytes < leastDiskRoomBytes ? undefined : keyspace.diskRefusal(slot, count, () => bytes);
-    return ofWriters ?? refusalBySpace(durability.space, bytes, this.#context.here.name);
+    const ownBytes = durability.space.roomBytes;
+    const lacksRoom = (writer: Peer): boolean => bytes >= (writer.isSelf ? ownBytes : writer.diskRoomBytes);
+    const ofWriters =
+      bytes < Math.min(ownBytes, leastDiskRoomBytes) ? undefined : keyspace.diskRefusal(slot, count, lacksRoom);
+    return ofWriters ?? refusalUnlessFits(durability.space, bytes, this.#context.here.name);
   }
 
   /** @param records the number of records written together, including this one. */

@@ -359,16 +359,16 @@ export class Keyspace {
     this.defersToPeers = isFull && hasPeerRoom;
   }
 
-  /** The error if the slot's writers with disk space are too few for W. @param bytesOn what each has to store. */
+  /** The error if the slot's writers with disk space are too few for W. */
   diskRefusal(
     slot: number,
     count: ReplicaCount,
-    bytesOn: (writer: Peer) => number,
+    lacksRoom: (writer: Peer) => boolean,
   ): ReturnType<typeof diskFullOn> | undefined {
     const possible = this.writeQuorum(slot, count);
     const full: string[] = [];
     for (const [i, peer] of this.placement.writersOf(slot).entries()) {
-      if (peer.isAwaited && bytesOn(peer) >= peer.diskRoomBytes) full.push(peer.name);
+      if (peer.isAwaited && lacksRoom(peer)) full.push(peer.name);
       else if (peer.alive) possible.add(i, false);
     }
     return possible.reached || full.length === 0 ? undefined : diskFullOn(full);
