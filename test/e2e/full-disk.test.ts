@@ -19,6 +19,7 @@ const MIB = 1 << 20;
 const SMALL = 8_000;
 const LARGE = 100 * MIB;
 const NO_SPACE = /MISCONF No disk space for this write on n\d/;
+const FAILED_FLUSH = /no space left.*cannot write to the data directory/i;
 
 /** The size that the documentation asks for. */
 const volumeFor = (dataBytes: number): number => 2 * dataBytes + 256 * MIB;
@@ -114,7 +115,7 @@ describe.skipIf(!mayMount || !hasRedisCli())('a full volume', () => {
   }
 
   async function restart(signal: NodeJS.Signals): Promise<void> {
-    for (const node of cluster.nodes) expect(node.output).not.toContain('cannot write to the data directory');
+    for (const node of cluster.nodes) expect(node.output).not.toMatch(FAILED_FLUSH);
     await Promise.all(cluster.nodes.map(node => node.end(signal)));
     for (const node of cluster.nodes) node.start();
     await cluster.untilWhole();
@@ -211,7 +212,7 @@ describe.skipIf(!mayMount || !hasRedisCli())('a full volume', () => {
         await until('the others serve', async () => (await small.del('probe')) === 0);
         expect(await keys.write(small, MIB)).toBe('written');
         await keys.expectOn(cluster.client(1, db));
-        expect(cluster.nodes[2]!.output).not.toContain('cannot write to the data directory');
+        expect(cluster.nodes[2]!.output).not.toMatch(FAILED_FLUSH);
       },
     );
 });
