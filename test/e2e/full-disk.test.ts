@@ -146,7 +146,7 @@ describe.skipIf(!mayMount || !hasRedisCli())('a full volume', () => {
     await keys.expectOn(cluster.client(0, db));
   }
 
-  const quick = ['1 3 DEL', '1 2 FLUSHALL', '3 0 DEL', '3 3 FLUSHALL'];
+  const quick = ['1 2 FLUSHALL', '3 0 DEL', '3 3 FLUSHALL'];
   for (const count of [1, 3])
     for (const db of [0, 2, 3])
       for (const valueBytes of [SMALL, LARGE])
