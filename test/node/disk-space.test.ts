@@ -339,6 +339,21 @@ describe('one full replica', () => {
     nodes.advanceUntil(() => storedKeys() === 25);
   });
 
+  it('does not list or count the keys alone while the other owners are slow', () => {
+    const nodes = new SmallNodes(3);
+    const client = nodes.client('n1');
+    nodes.limit(['n1'], 0, 0);
+    setKeys(client, 1);
+    for (const [line, reply] of [
+      ['DBSIZE', ':1'],
+      ['KEYS *', '*1 $2 k0'],
+    ] as const) {
+      const untilMs = nodes.nowMs + 200;
+      nodes.lost = ({ to }) => to === 'n1' && nodes.nowMs < untilMs;
+      expect(client.call(line)).toBe(reply);
+    }
+  });
+
   it('coordinates the write that fills it, if other owners have room', () => {
     const nodes = new SmallNodes(3);
     nodes.limit(['n1'], 100);

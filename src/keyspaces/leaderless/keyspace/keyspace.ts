@@ -359,6 +359,12 @@ export class Keyspace {
     this.defersToPeers = isFull && hasPeerRoom;
   }
 
+  /** Whether R other owners in this region have room, so that `SCAN` and `DBSIZE` can do without this node. */
+  hasReadersWithRoom(slot: number): boolean {
+    const others = this.placement.localReplicasOf(slot).filter(peer => !peer.isSelf);
+    return others.filter(peer => peer.isResponsive && !peer.isDiskFull && !peer.rebuilding).length >= this.readNeed;
+  }
+
   /** The error if the slot's writers with disk space are too few for W. */
   diskRefusal(
     slot: number,

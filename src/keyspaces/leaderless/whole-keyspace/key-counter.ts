@@ -128,5 +128,7 @@ function countHere(keyspace: Keyspace): Reply {
   if (rebuild.slotsLeft > 0)
     for (let slot = 0; slot < SLOT_COUNT; slot++)
       reply.incomplete[slot] = keyspace.countsForRead(slot, readNeed) ? 0 : 1;
+  if (keyspace.defersToPeers)
+    for (let slot = 0; slot < SLOT_COUNT; slot++) if (keyspace.hasReadersWithRoom(slot)) reply.incomplete[slot] = 1;
   return reply;
 }

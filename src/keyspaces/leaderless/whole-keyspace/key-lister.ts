@@ -76,7 +76,9 @@ export class KeyLister {
     let counts = true;
     if (rebuild.slotsLeft > 0)
       for (let slot = slotAt(from); slot < end; slot++) counts &&= keyspace.countsForRead(slot, readNeed);
-    return { ...page, counts };
+    let isStale = keyspace.defersToPeers;
+    for (let slot = slotAt(from); isStale && slot < end; slot++) isStale = keyspace.hasReadersWithRoom(slot);
+    return { ...page, counts: counts && !isStale };
   }
 
   #conclude(keyspace: Keyspace, replies: ReadonlyMap<Peer, Reply>, done: (page: KeyPage | Unavailable) => void): void {
