@@ -189,7 +189,7 @@ it('corrupt entries are never set, and the exit status reports them', async () =
   expect(damaged.stdout).toBe('keyspace 1 (quorum): 1199 keys\nleft out: 0 deleted, 0 expired\n');
   expect(damaged.stderr).toBe('coterie: not restored because they are damaged: 1 entries\n');
   expect(cluster.held.has('1/k77')).toBe(false);
-  writeFileSync(join(path, 'BACKUP'), '{"entries":1205,');
+  writeFileSync(join(path, 'BACKUP'), '{"entries":1206,');
   expect((await restore(path)).stderr).toBe(
     `coterie: not restored because they are damaged: 1 entries\ncoterie: ${path} is damaged: 3 entries are missing\n`,
   );

@@ -228,8 +228,8 @@ describe('a backup that is damaged', () => {
 
   it('reports the number of missing entries each time it is read', async () => {
     const path = await maker.make(VERSIONS);
-    writeFileSync(join(path, 'BACKUP'), '{"entries":54,"made":"2026-01-01T00:00:00.000Z"}\n');
-    // Two entries identify the cluster.
+    writeFileSync(join(path, 'BACKUP'), '{"entries":55,"made":"2026-01-01T00:00:00.000Z"}\n');
+    // Three entries identify the cluster.
     for (let i = 0; i < 2; i++) expect((await read(path)).missing).toEqual([2]);
     writeFileSync(join(path, 'BACKUP'), '{"entries":');
     expect((await read(path)).missing).toEqual([undefined]);
