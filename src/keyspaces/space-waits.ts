@@ -1,5 +1,8 @@
-import type { SpaceAccount } from '../lib/ports/space-account.ts';
+import { DISK_COPIES, type SpaceAccount } from '../lib/ports/space-account.ts';
 import { diskFullOn, type Outcome, type OutcomeSink } from '../storage/operations/outcome.ts';
+import { NO_RECORD, type RecordStore } from '../storage/record-store.ts';
+import { DELETED } from '../storage/records/record.ts';
+import type { RecordChange } from './crdt/record-changes.ts';
 import type { Durability } from './durability.ts';
 
 /** How much longer a node that has forwarded a write waits for it, once it has to wait for space. */
@@ -69,4 +72,24 @@ export function refusalBySpace(space: SpaceAccount, bytes: number, node: string)
 export function refusalUnlessFits(space: SpaceAccount, bytes: number, node: string): Outcome | undefined {
   if (space.fits(bytes)) return undefined;
   return space.isReclaiming ? new AwaitsSpace(bytes) : diskFullOn([node]);
+}
+
+/**
+ * A new expiry does not grow the data, but logs the whole value again. One copy has to fit: the old one is garbage from
+ * then on.
+ */
+export function refusalOfExpiries(
+  { durability, store }: { readonly durability: Durability; readonly store: RecordStore },
+  slot: number,
+  changes: readonly RecordChange[],
+  node: string,
+): Outcome | undefined {
+  if (!durability.isOnDisk) return undefined;
+  let bytes = 0;
+  for (const { key, mutation } of changes) {
+    if (mutation.kind !== 'expire' || mutation.atMs === DELETED) continue;
+    const ref = store.find(slot, store.hashOf(key), key);
+    if (ref !== NO_RECORD) bytes += key.length + store.records.valueLength(ref);
+  }
+  return bytes === 0 ? undefined : refusalUnlessFits(durability.space, bytes / DISK_COPIES, node);
 }

@@ -166,6 +166,20 @@ it.for([0, 2, 3])('counts what a short command writes in database %d', db => {
   expect(client.call('APPEND small x')).toBe(':1');
 });
 
+it.for([0, 2])('lets an expiry in database %d wait until its value can be logged again', db => {
+  const nodes = new SmallNodes(1, db);
+  const client = nodes.client('n1', `SELECT ${db}`, `SET k ${VALUE}`, 'SET small 1');
+  nodes.limit(['n1'], 0, 1_000);
+  expect(client.pipeline(['EXPIRE k 100', 'EXPIRE small 100'])).toBe(`${noSpaceOn('n1')} :1`);
+  expect(client.pipeline(['MULTI', 'EXPIRE k 100', 'EXEC'])).toContain(noSpaceOn('n1'));
+  nodes.space('n1').isReclaiming = true;
+  client.send('EXPIRE k 100');
+  nodes.advance(500);
+  expect(client.received()).toBe('');
+  nodes.limit(['n1'], 0, 5_000);
+  expect(client.received()).toBe(':1');
+});
+
 describe('a strong keyspace', () => {
   it('moves its leadership away from a full node', () => {
     const nodes = new SmallNodes(3, 3);

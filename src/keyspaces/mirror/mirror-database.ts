@@ -30,7 +30,7 @@ import type { EngineHost, TransactionHost } from '../engine-host.ts';
 import { RecordEvictor } from '../eviction/record-evictor.ts';
 import type { KeyspacePolicy } from '../policy.ts';
 import { evictionPolicyOf } from '../policy.ts';
-import { AwaitsSpace, awaitsSpace, refusalBySpace } from '../space-waits.ts';
+import { AwaitsSpace, awaitsSpace, refusalBySpace, refusalOfExpiries } from '../space-waits.ts';
 import { StoreMaintenance } from '../store-maintenance.ts';
 import { describeVersion } from '../stored-version.ts';
 import { Transactions } from '../transactions/transactions.ts';
@@ -338,7 +338,9 @@ export class MirrorDatabase implements KeyedDatabase {
   ): void {
     if (!operation.isWrite && changes.length === 0) return publishing.complete(outcome);
     const bytes = bytesAddedBy(changes);
-    const refusal = bytes === undefined ? undefined : (this.#outOfMemoryError(bytes) ?? this.#diskRefusal(bytes));
+    const refusal =
+      (bytes === undefined ? undefined : (this.#outOfMemoryError(bytes) ?? this.#diskRefusal(bytes))) ??
+      refusalOfExpiries(this.keyspace, operation.slot, changes, this.#host.self.name);
     if (refusal !== undefined) {
       refused();
       return this.#refuse(operation, refusal, refusal instanceof AwaitsSpace ? sink : publishing);
@@ -455,6 +457,8 @@ export class MirrorDatabase implements KeyedDatabase {
     if (declined !== undefined || operation.kind !== 'write' || operation.mutation.kind === 'delete') return declined;
     const bytes = bytesToAdmit(operation.key, operation.mutation);
     if (bytes === undefined && !this.keyspace.store.memory.hasSpace) return OUT_OF_MEMORY;
+    if (operation.mutation.kind === 'expire')
+      return refusalOfExpiries(this.keyspace, operation.slot, [operation], this.#host.self.name);
     const outOfMemory = bytes === undefined ? undefined : this.#outOfMemoryError(bytes);
     return outOfMemory ?? this.#diskRefusal(bytesToStore(operation.key, operation.mutation));
   }

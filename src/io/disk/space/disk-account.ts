@@ -1,8 +1,6 @@
-import type { SpaceAccount } from '../../../lib/ports/space-account.ts';
+import { DISK_COPIES, type SpaceAccount } from '../../../lib/ports/space-account.ts';
 import { type SpaceReport, spareBytesOf } from './store-space.ts';
 
-/** A write is on disk up to three times at once: in the Raft log, in the WAL, and in the table that is made of that. */
-const COPIES = 3;
 /** A write of this size must leave three quarters of the reserve, and a tiny one, such as a `FLUSHALL`, a quarter. */
 const BULKY_BYTES = 256 << 10;
 /** The copies of a value of this size are worth waiting for. */
@@ -57,7 +55,7 @@ export class DiskAccount implements SpaceAccount {
 
   fits(bytes: number): boolean {
     const keptBytes = this.#report.reserveBytes * (1 / 4 + Math.min(bytes / BULKY_BYTES, 1) / 2);
-    if (COPIES * bytes <= this.availableBytes - this.#disk.pendingBytes - keptBytes) return true;
+    if (DISK_COPIES * bytes <= this.availableBytes - this.#disk.pendingBytes - keptBytes) return true;
     this.#reclaim();
     return false;
   }
@@ -87,7 +85,7 @@ export class DiskAccount implements SpaceAccount {
 
   get #roomNow(): number {
     const bytes = this.#bytesAboveReserve;
-    return Math.max(0, Math.floor(Math.min(bytes / COPIES, bytes - this.#report.marginBytes)));
+    return Math.max(0, Math.floor(Math.min(bytes / DISK_COPIES, bytes - this.#report.marginBytes)));
   }
 
   /** Without a change since the last time, there is no new garbage. */

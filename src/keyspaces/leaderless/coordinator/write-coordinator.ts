@@ -11,6 +11,7 @@ import { stampOf } from '../../../storage/records/versions.ts';
 import { fieldsMs } from '../../crdt/limits.ts';
 import { bytesAddedBy, type RecordChange } from '../../crdt/record-changes.ts';
 import { firstOperationId } from '../../operation-id.ts';
+import { refusalOfExpiries } from '../../space-waits.ts';
 import type { Replicated, UnobservedWrites } from '../../wire/replica-messages.ts';
 import type { Hints } from '../hinted-handoff/hints.ts';
 import type { SloppyQuorum } from '../hinted-handoff/sloppy-quorum.ts';
@@ -96,7 +97,10 @@ export class WriteCoordinator {
     const refusal =
       this.#admission.memoryRefusal(keyspace, slot, bytes) ??
       this.#admission.refusal(keyspace, slot, key, mutation, need, 1) ??
-      this.#admission.diskRefusal(keyspace, slot, bytesToStore(key, mutation), need);
+      this.#admission.diskRefusal(keyspace, slot, bytesToStore(key, mutation), need) ??
+      (mutation.kind === 'expire'
+        ? refusalOfExpiries(keyspace, slot, [{ key, mutation }], this.#context.here.name)
+        : undefined);
     if (refusal !== undefined) sink.complete(refusal);
     else this.#write(keyspace, slot, key, mutation, need, outcome, sink);
   }
@@ -123,7 +127,8 @@ export class WriteCoordinator {
     const refusal =
       this.#admission.memoryRefusal(keyspace, slot, bytes) ??
       this.#admission.refusal(keyspace, slot, last.key, last.mutation, need, changes.length) ??
-      this.#admission.diskRefusal(keyspace, slot, bytes, need);
+      this.#admission.diskRefusal(keyspace, slot, bytes, need) ??
+      refusalOfExpiries(keyspace, slot, changes, this.#context.here.name);
     if (refusal !== undefined) {
       refused?.();
       return sink.complete(refusal);
