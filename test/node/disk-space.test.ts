@@ -368,6 +368,16 @@ describe('one full replica', () => {
     }
   });
 
+  it('leaves a quorum read to the other owners if the value does not fit', () => {
+    const nodes = new SmallNodes(3, 1);
+    nodes.limit(['n1'], 0, 0);
+    setKeys(nodes.client('n2', 'SELECT 1'), 5);
+    nodes.limit(['n1'], 5_000, 5_000);
+    const client = nodes.client('n1', 'SELECT 1');
+    for (let i = 0; i < 5; i++) expect(client.call(`STRLEN k${i}`)).toBe(':10000');
+    expect(client.call('EXISTS k0 k1 k2')).toBe(':3');
+  });
+
   it('coordinates the write that fills it, if other owners have room', () => {
     const nodes = new SmallNodes(3);
     nodes.limit(['n1'], 100);

@@ -199,8 +199,8 @@ export class LeaderlessEngine implements Engine, EngineMembership, Sharding, Rep
     // operator.
     const { refusal } = keyspace.durability;
     if (isWrite(operation) && refusal !== undefined) sink.complete({ status: 'refused', error: refusal });
-    else if (this.#shouldCoordinate(keyspace, operation)) this.coordinator.run(keyspace, operation, sink);
-    else this.forwarder.forward(keyspace, operation, sink);
+    else if (!this.#shouldCoordinate(keyspace, operation)) this.forwarder.forward(keyspace, operation, sink);
+    else this.coordinator.run(keyspace, operation, this.forwarder.orElsewhere(keyspace, operation, sink));
   }
 
   /**

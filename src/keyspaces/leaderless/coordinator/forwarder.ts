@@ -30,6 +30,7 @@ import { type ReplicationContext, ROUND_TRIPS_PER_STEP } from '../keyspace/repli
 import { versionSeenHere } from '../session-guarantees/seen-here.ts';
 import type { Coordinator } from './coordinator.ts';
 import type { FirstOwners } from './first-owners.ts';
+import { NO_DISK_SPACE } from './pending-read.ts';
 import { ReplayWindow } from './replay-window.ts';
 import { NO_LOCAL_REPLICAS } from './replica-selection.ts';
 import { UnsentReplies } from './unsent-replies.ts';
@@ -127,7 +128,27 @@ export class Forwarder {
     return this.#coordinated.size > 0;
   }
 
-  forward(keyspace: Keyspace, operation: KeyOperation, sink: OutcomeSink): void {
+  /**
+   * A sink for a read that this node coordinates for its own client. If the disk cannot take the newest version, it
+   * leaves the read to the other owners.
+   */
+  orElsewhere(keyspace: Keyspace, operation: KeyOperation, sink: OutcomeSink): OutcomeSink {
+    if (!keyspace.durability.isOnDisk || isWrite(operation)) return sink;
+    const complete = (outcome: Outcome): void => {
+      if (!this.#suitsOtherOwner(keyspace, operation, outcome)) return sink.complete(outcome);
+      const index = candidatesFor(keyspace, operation).indexOf(this.#context.here);
+      this.forward(keyspace, operation, sink, index < 0 ? 0 : 1 << index);
+    };
+    return sink.extendDeadline ? { complete, extendDeadline: ms => sink.extendDeadline!(ms) } : { complete };
+  }
+
+  #suitsOtherOwner(keyspace: Keyspace, operation: KeyOperation, outcome: Outcome): boolean {
+    if (outcome.status !== 'unavailable' || outcome.reason !== NO_DISK_SPACE) return false;
+    return !isWrite(operation) && this.#firstOwners.routeOf(keyspace, operation) === undefined;
+  }
+
+  /** @param declined the bits of the candidates that are known not to run the operation. */
+  forward(keyspace: Keyspace, operation: KeyOperation, sink: OutcomeSink, declined = 0): void {
     const { clock, counters, limits } = this.#context;
     if (this.#pending.size >= limits.maxPendingOperations) {
       return sink.complete({ status: 'unavailable', reason: `${this.#pending.size} operations are being forwarded` });
@@ -143,12 +164,12 @@ export class Forwarder {
       startedMs,
       epoch: this.#context.epoch,
       coordinator,
-      tried: 0,
-      notRun: 0,
+      tried: declined,
+      notRun: declined,
       lastSentMs: startedMs,
       transferMs: transferMs(valueBytesOf(operation) * replicas.length) + forwardedFieldsMs(argumentCountOf(operation)),
       remoteMs: REMOTE_ROUND_TRIPS * maxRoundTripMs(replicas),
-      declined: undefined,
+      declined: declined === 0 ? undefined : NO_DISK_SPACE,
       hasMoved: false,
       isRouted: false,
       isWaiting: false,
@@ -193,7 +214,9 @@ export class Forwarder {
     });
     const finish = (outcome: Outcome): void => {
       this.#coordinated.remove(entry);
-      complete(outcome);
+      if (this.#suitsOtherOwner(keyspace, operation, outcome))
+        this.#decline(from, id, { status: 'declined', reason: NO_DISK_SPACE });
+      else complete(outcome);
     };
     const sink = { complete: finish, extendDeadline };
     if (route === undefined || route === this.#context.here) this.#coordinator.run(keyspace, operation, sink);
@@ -418,7 +441,7 @@ export class Forwarder {
   /** Coordinates locally, as a fallback replica or because this node now owns the slot. */
   #runHere({ keyspace, operation, sink }: PendingForward, id: number): void {
     this.#pending.remove(id);
-    this.#coordinator.run(keyspace, operation, sink);
+    this.#coordinator.run(keyspace, operation, this.orElsewhere(keyspace, operation, sink));
   }
 
   #complete(id: number, pending: PendingForward, outcome: Outcome): void {

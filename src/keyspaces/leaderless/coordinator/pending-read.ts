@@ -31,6 +31,9 @@ export type ReadContinuation = (result: ReadResult) => void;
 
 export const MOVED: ReadResult = { status: 'moved', reason: 'the slot has moved', everyReplicaResponded: false };
 
+/** The reason why a read fails that another owner may be able to coordinate. */
+export const NO_DISK_SPACE = 'this node has no disk space for the version of another replica';
+
 export interface PendingRead {
   readonly request: KeyRead;
   readonly purpose: ReadPurpose;
@@ -50,8 +53,8 @@ export interface PendingRead {
   transferMs: number;
   /** The longest round-trip time to an owner that has been queried; 0 within a region. */
   roundTripMs: number;
-  /** Whether a replica has sent a record for which this node has no free memory. */
-  lacksMemory: boolean;
+  /** What this node lacks for a record that a replica has sent. */
+  lacks: 'memory' | 'disk' | undefined;
 }
 
 /** Creates the quorum of a read on the current ring, with this node's own response counted. */

@@ -29,6 +29,7 @@ import {
   type KeyRead,
   LocalRecordView,
   MOVED,
+  NO_DISK_SPACE,
   type PendingRead,
   type ReadContinuation,
   type ReadResult,
@@ -153,7 +154,7 @@ export class ReadCoordinator {
       lateAtMs: 0,
       transferMs: 0,
       roundTripMs: 0,
-      lacksMemory: false,
+      lacks: undefined,
     };
     const state = this.#stateOf(read);
     if (state === 'decided') return this.#finish(read);
@@ -181,7 +182,7 @@ export class ReadCoordinator {
     if (reply.record !== undefined) {
       // The result comes from the local store. So if the store cannot take the record, the response must not count.
       if (!keyspace.durability.hasBufferSpace || !keyspace.canHold(reply.record)) {
-        read.lacksMemory = true;
+        read.lacks = keyspace.durability.hasBufferSpace && keyspace.store.memory.hasSpace ? 'disk' : 'memory';
         return;
       }
       applyForReader(this.#context, from, keyspace, slot, key, reply.record);
@@ -297,8 +298,11 @@ export class ReadCoordinator {
   /** Ends a read that is decided or has timed out. */
   #end(read: PendingRead, id: number, state: ReadState): void {
     this.#pending.remove(id);
-    if (state !== 'decided' && read.lacksMemory)
-      return this.#fail(read, 'this node has no memory or disk space for the version of another replica');
+    if (state !== 'decided' && read.lacks !== undefined)
+      return this.#fail(
+        read,
+        read.lacks === 'disk' ? NO_DISK_SPACE : 'this node has no memory for the version of another replica',
+      );
     switch (state) {
       case 'decided':
       case 'inconclusive':
