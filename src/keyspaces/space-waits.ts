@@ -8,6 +8,9 @@ import type { Durability } from './durability.ts';
 /** How much longer a node that has forwarded a write waits for it, once it has to wait for space. */
 const EXTRA_TIMEOUT_MS = 30_000;
 
+/** About what a record takes in the WAL besides its key and value. */
+const RECORD_BYTES = 80;
+
 /** Whether a write of this size should wait, because it does not fit until the disk has reclaimed space. */
 export function awaitsSpace(space: SpaceAccount, bytes: number): boolean {
   return !space.fits(bytes) && space.isReclaiming;
@@ -75,10 +78,10 @@ export function refusalUnlessFits(space: SpaceAccount, bytes: number, node: stri
 }
 
 /**
- * A new expiry does not grow the data, but logs the whole value again. One copy has to fit: the old one is garbage from
- * then on.
+ * For changes that do not grow the data, but log far more than their command: a new expiry logs the whole value again,
+ * and the deletion of a collection each of its fields. One copy has to fit, since the old one is garbage from then on.
  */
-export function refusalOfExpiries(
+export function refusalOfRewrites(
   { durability, store }: { readonly durability: Durability; readonly store: RecordStore },
   slot: number,
   changes: readonly RecordChange[],
@@ -87,9 +90,9 @@ export function refusalOfExpiries(
   if (!durability.isOnDisk) return undefined;
   let bytes = 0;
   for (const { key, mutation } of changes) {
-    if (mutation.kind !== 'expire' || mutation.atMs === DELETED) continue;
-    const ref = store.find(slot, store.hashOf(key), key);
-    if (ref !== NO_RECORD) bytes += key.length + store.records.valueLength(ref);
+    if (mutation.kind !== 'expire') continue;
+    const ref = mutation.atMs === DELETED ? NO_RECORD : store.find(slot, store.hashOf(key), key);
+    bytes += RECORD_BYTES + key.length + (ref === NO_RECORD ? 0 : store.records.valueLength(ref));
   }
   return bytes === 0 ? undefined : refusalUnlessFits(durability.space, bytes / DISK_COPIES, node);
 }

@@ -180,6 +180,20 @@ it.for([0, 2])('lets an expiry in database %d wait until its value can be logged
   expect(client.received()).toBe(':1');
 });
 
+it.for([0, 2])('lets the deletion of a collection in database %d wait until its fields can be logged', db => {
+  const nodes = new SmallNodes(1, db);
+  const members = Array.from({ length: 100 }, (_, i) => `m${i}`).join(' ');
+  const client = nodes.client('n1', `SELECT ${db}`, `SADD s ${members}`);
+  nodes.limit(['n1'], 0, 1_000);
+  expect(client.pipeline(['DEL s', 'SREM s m0', 'SCARD s'])).toBe(`${noSpaceOn('n1')} :1 :99`);
+  nodes.space('n1').isReclaiming = true;
+  client.send('DEL s');
+  nodes.advance(500);
+  expect(client.received()).toBe('');
+  nodes.limit(['n1'], 0, 10_000);
+  expect(client.received()).toBe(':1');
+});
+
 describe('a strong keyspace', () => {
   it('moves its leadership away from a full node', () => {
     const nodes = new SmallNodes(3, 3);

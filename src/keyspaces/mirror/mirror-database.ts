@@ -30,7 +30,7 @@ import type { EngineHost, TransactionHost } from '../engine-host.ts';
 import { RecordEvictor } from '../eviction/record-evictor.ts';
 import type { KeyspacePolicy } from '../policy.ts';
 import { evictionPolicyOf } from '../policy.ts';
-import { AwaitsSpace, awaitsSpace, refusalBySpace, refusalOfExpiries } from '../space-waits.ts';
+import { AwaitsSpace, awaitsSpace, refusalBySpace, refusalOfRewrites } from '../space-waits.ts';
 import { StoreMaintenance } from '../store-maintenance.ts';
 import { describeVersion } from '../stored-version.ts';
 import { Transactions } from '../transactions/transactions.ts';
@@ -340,7 +340,7 @@ export class MirrorDatabase implements KeyedDatabase {
     const bytes = bytesAddedBy(changes);
     const refusal =
       (bytes === undefined ? undefined : (this.#outOfMemoryError(bytes) ?? this.#diskRefusal(bytes))) ??
-      refusalOfExpiries(this.keyspace, operation.slot, changes, this.#host.self.name);
+      refusalOfRewrites(this.keyspace, operation.slot, changes, this.#host.self.name);
     if (refusal !== undefined) {
       refused();
       return this.#refuse(operation, refusal, refusal instanceof AwaitsSpace ? sink : publishing);
@@ -454,13 +454,20 @@ export class MirrorDatabase implements KeyedDatabase {
 
   #refusalOf(operation: KeyOperation): Outcome | undefined {
     const declined = this.#declineReason();
-    if (declined !== undefined || operation.kind !== 'write' || operation.mutation.kind === 'delete') return declined;
+    if (declined !== undefined || operation.kind !== 'write') return declined;
+    if (operation.mutation.kind === 'delete') return this.#deletionRefusal(operation.slot, operation.key);
     const bytes = bytesToAdmit(operation.key, operation.mutation);
     if (bytes === undefined && !this.keyspace.store.memory.hasSpace) return OUT_OF_MEMORY;
     if (operation.mutation.kind === 'expire')
-      return refusalOfExpiries(this.keyspace, operation.slot, [operation], this.#host.self.name);
+      return refusalOfRewrites(this.keyspace, operation.slot, [operation], this.#host.self.name);
     const outOfMemory = bytes === undefined ? undefined : this.#outOfMemoryError(bytes);
     return outOfMemory ?? this.#diskRefusal(bytesToStore(operation.key, operation.mutation));
+  }
+
+  #deletionRefusal(slot: number, key: Buffer): Outcome | undefined {
+    if (!this.durability.isOnDisk || !this.collections.has(slot, key)) return undefined;
+    const deletions = this.collections.records.fieldsOf(key).map(({ fieldKey }) => deletionOf(fieldKey));
+    return refusalOfRewrites(this.keyspace, slot, deletions, this.#host.self.name);
   }
 
   /** Only this node's disk counts. A member that is full catches up when it has space. */

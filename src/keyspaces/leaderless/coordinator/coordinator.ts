@@ -213,7 +213,7 @@ export class Coordinator {
       const fields = collections.records.fieldsOf(bytes).filter(({ ref }) => store.records.stampOf(ref) <= upTo);
       const deletions = fields.map(({ fieldKey }) => deletionOf(fieldKey));
       collections.uncache(bytes);
-      this.writes.writeAll(keyspace, slot, deletions, need, outcome, sink);
+      this.writes.finishWith(keyspace, slot, deletions, need, outcome, sink);
     };
     if (!keyspace.placement.ownsSlot(slot)) return sink.complete(failureOf(MOVED));
     this.reads.read(keyspace, { slot, key, need, fields: 'all' }, 'value', result => {

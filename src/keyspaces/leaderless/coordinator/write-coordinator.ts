@@ -11,7 +11,7 @@ import { stampOf } from '../../../storage/records/versions.ts';
 import { fieldsMs } from '../../crdt/limits.ts';
 import { bytesAddedBy, type RecordChange } from '../../crdt/record-changes.ts';
 import { firstOperationId } from '../../operation-id.ts';
-import { refusalOfExpiries } from '../../space-waits.ts';
+import { refusalOfRewrites } from '../../space-waits.ts';
 import type { Replicated, UnobservedWrites } from '../../wire/replica-messages.ts';
 import type { Hints } from '../hinted-handoff/hints.ts';
 import type { SloppyQuorum } from '../hinted-handoff/sloppy-quorum.ts';
@@ -99,7 +99,7 @@ export class WriteCoordinator {
       this.#admission.refusal(keyspace, slot, key, mutation, need, 1) ??
       this.#admission.diskRefusal(keyspace, slot, bytesToStore(key, mutation), need) ??
       (mutation.kind === 'expire'
-        ? refusalOfExpiries(keyspace, slot, [{ key, mutation }], this.#context.here.name)
+        ? refusalOfRewrites(keyspace, slot, [{ key, mutation }], this.#context.here.name)
         : undefined);
     if (refusal !== undefined) sink.complete(refusal);
     else this.#write(keyspace, slot, key, mutation, need, outcome, sink);
@@ -121,14 +121,29 @@ export class WriteCoordinator {
     sink: OutcomeSink,
     refused?: () => void,
   ): void {
+    const refusal = refusalOfRewrites(keyspace, slot, changes, this.#context.here.name);
+    if (refusal === undefined) return this.finishWith(keyspace, slot, changes, need, outcome, sink, refused);
+    refused?.();
+    sink.complete(refusal);
+  }
+
+  /** Like `writeAll`, but deletions never wait for disk space. A command that has already written cannot run again. */
+  finishWith(
+    keyspace: Keyspace,
+    slot: number,
+    changes: readonly RecordChange[],
+    need: ReplicaCount,
+    outcome: Outcome,
+    sink: OutcomeSink,
+    refused?: () => void,
+  ): void {
     const last = changes.at(-1);
     if (last === undefined) return sink.complete(outcome);
     const bytes = bytesAddedBy(changes);
     const refusal =
       this.#admission.memoryRefusal(keyspace, slot, bytes) ??
       this.#admission.refusal(keyspace, slot, last.key, last.mutation, need, changes.length) ??
-      this.#admission.diskRefusal(keyspace, slot, bytes, need) ??
-      refusalOfExpiries(keyspace, slot, changes, this.#context.here.name);
+      this.#admission.diskRefusal(keyspace, slot, bytes, need);
     if (refusal !== undefined) {
       refused?.();
       return sink.complete(refusal);
