@@ -6,6 +6,7 @@ const reportOf = (availableMib: number) => ({
   availableBytes: availableMib * MIB,
   reserveBytes: 24 * MIB,
   marginBytes: 32 * MIB,
+  largestEntryBytes: 0,
 });
 
 let reclaims: (() => void)[];
@@ -54,4 +55,11 @@ it('A full disk looks for garbage only after a change, and rests three times as 
   expect([measureAt(7_000), measureAt(8_000)]).toEqual([1, 2]);
   reclaims[1]!();
   expect(measureAt(60_000)).toBe(2);
+});
+
+it('A disk looks for garbage once it has no room for another value like its largest', () => {
+  account.measured({ ...reportOf(60), largestEntryBytes: 3 * MIB });
+  expect([account.roomBytes, reclaims.length]).toEqual([4 * MIB, 0]);
+  account.measured({ ...reportOf(60), largestEntryBytes: 5 * MIB });
+  expect(reclaims.length).toBe(1);
 });

@@ -5,6 +5,8 @@ import { type SpaceReport, spareBytesOf } from './store-space.ts';
 const BULKY_BYTES = 256 << 10;
 /** The copies of a value of this size are worth waiting for. */
 const LARGE_BYTES = 4 << 20;
+/** With less room than this, or than its largest value, a disk counts as full for `reclaim`. */
+const SHORT_BYTES = 1 << 20;
 /** A full disk looks for garbage this often, and for at most a quarter of the time. */
 const RECLAIM_EVERY_MS = 1_000;
 const RECLAIM_REST = 3;
@@ -75,7 +77,8 @@ export class DiskAccount implements SpaceAccount {
     this.#report = report;
     this.#writtenBytes = 0;
     if (this.#roomNow >= 2 * (this.#unsettled?.largestBytes ?? 0)) this.#unsettled = undefined;
-    const isShort = this.#roomNow === 0 || this.#unsettled !== undefined;
+    // Refused writes take no space, so the room may never reach 0.
+    const isShort = this.#roomNow < Math.max(SHORT_BYTES, report.largestEntryBytes) || this.#unsettled !== undefined;
     if (isShort && this.#nowMs() >= this.#restsUntilMs) this.#reclaim();
   }
 

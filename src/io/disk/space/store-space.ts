@@ -30,6 +30,7 @@ export interface SpaceReport {
   readonly reserveBytes: number;
   /** What growth must leave besides: for writes in flight, or to log the largest value again with an expiry. */
   readonly marginBytes: number;
+  readonly largestEntryBytes: number;
 }
 
 /** As `SpaceAccount.spareBytes`. The second margin makes other files give way before writes are refused. */
@@ -74,6 +75,7 @@ export class StoreSpace {
       availableBytes: freeBytes + reservedBytesOf(this.#path),
       reserveBytes: Math.min(wanted, MAX_RESERVE_SHARE * totalBytes),
       marginBytes: Math.max(Math.min(MARGIN_BYTES, MAX_MARGIN_SHARE * totalBytes), largestEntryBytes),
+      largestEntryBytes,
     };
   }
 
