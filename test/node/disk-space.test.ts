@@ -266,6 +266,15 @@ describe('a strong keyspace', () => {
     expect(client.received()).toBe(':2');
   });
 
+  it('counts the value that a new expiry logs again', () => {
+    const nodes = new SmallNodes(1, 3);
+    const client = nodes.client('n1', 'SELECT 3', `SET large ${VALUE.repeat(60)}`, 'SET small 1');
+    nodes.limit(['n1'], 0, 100_000);
+    expect(client.pipeline(['EXPIRE large 100', 'EXPIRE small 100', 'TTL large'])).toBe(`${noSpaceOn('n1')} :1 :-1`);
+    nodes.limit(['n1'], 0, 300_000);
+    expect(client.call('EXPIRE large 100')).toBe(':1');
+  });
+
   it('compacts its log early when the disk is short', () => {
     const nodes = new SmallNodes(3, 3);
     const storedLog = (): number => {

@@ -1,8 +1,11 @@
 import { commandsOf } from '../../../commands/execution/command-lookup.ts';
 import { nodeOfActor } from '../../../lib/identifier.ts';
+import { DISK_COPIES } from '../../../lib/ports/space-account.ts';
 import { sum } from '../../../lib/sum.ts';
 import { NO_WORKING_LIMITS, type WorkingLimits } from '../../../lib/working-memory.ts';
+import { slotOf } from '../../../protocol/redis/slots.ts';
 import { errorReply } from '../../../protocol/resp/encoded-reply.ts';
+import { NO_RECORD, type RecordStore } from '../../../storage/record-store.ts';
 import { WorkingMemoryError } from '../../../types/dataset/command-memory.ts';
 import { STORED_COPIES } from '../../../types/dataset/require-memory.ts';
 import type { Durability } from '../../durability.ts';
@@ -24,6 +27,12 @@ const MIN_WORKING_BYTES = 16 << 20;
 const AMPLIFYING =
   /^(append|setrange|setbit|bitfield|bitop|copy|sort|restore|.*store|georadius|georadiusbymember|json\..*|bf\..*|eval|evalsha|fcall)$/;
 
+/** With this much room, it is not worth looking up how large the values are that a command logs again. */
+const AMPLE_ROOM_BYTES = 2 ** 30;
+
+/** The commands that log the record of their first key again, without growing the data. */
+const REWRITING = /^(p?expire|p?expireat|persist|getex|rename|renamenx|move)$/;
+
 /** Admits the writes of a shard by the disk space of its voters. */
 export class DiskAdmission {
   readonly room: DiskRoom;
@@ -40,10 +49,29 @@ export class DiskAdmission {
   }
 
   /** The error if the request may grow the data beyond the room, or is so large that its entry would block others. */
-  errorOf({ mayGrow, isAdmitted }: StrongRequest, bytes: number): string | undefined {
+  errorOf(request: StrongRequest, ownBytes: number): string | undefined {
+    const { mayGrow, isAdmitted } = request;
+    const bytes = ownBytes + this.rewrittenBy(request);
     if ((!mayGrow && bytes <= RESERVE_BATCH_BYTES) || isAdmitted || bytes < this.room.bytes) return undefined;
     const { space } = this.#durability;
     return mayGrow || !(space.fits(bytes) || space.isReclaiming) ? this.room.error : undefined;
+  }
+
+  /** What the values count for that the request logs again, by this node's replica. As in `refusalOfRewrites`, one copy. */
+  rewrittenBy(request: Request): number {
+    if (this.#durability.space.roomBytes >= AMPLE_ROOM_BYTES) return 0;
+    const { all } = this.#group.machine.databases;
+    const keys = commandsOf(request).flatMap((command, i) =>
+      REWRITING.test(command?.fullName ?? '') ? (request.commands[i]![1] ?? []) : [],
+    );
+    // A transaction may select any database.
+    return sum(keys.flatMap(key => all.map(({ store }) => storedBytesOf(store, key)))) / DISK_COPIES;
+  }
+
+  /** Whether the values that the requests log again still do not fit, after they have waited for space. */
+  lacksSpaceToRewrite(requests: readonly Request[]): boolean {
+    const bytes = sum(requests.map(request => this.rewrittenBy(request)));
+    return bytes > RESERVE_BATCH_BYTES && !this.#durability.space.fits(bytes);
   }
 
   /** Whether this follower may lack space for the requests, which others have. It could then not tell their outcome. */
@@ -64,7 +92,7 @@ export class DiskAdmission {
 
   /** The most that the requests may write, as far as the disk may be short of that. */
   bytesWrittenBy(requests: readonly Request[]): number {
-    const bytes = sum(requests.map(bytesOf));
+    const bytes = sum(requests.map(request => bytesOf(request) + this.rewrittenBy(request)));
     if (this.workingLimitsOf(requests) === undefined) return bytes;
     return Math.max(bytes, Math.min(this.#durability.space.roomBytes, MAX_ENTRY_BYTES));
   }
@@ -116,6 +144,11 @@ export class DiskAdmission {
     if (next === undefined || raft!.matchOf(next) < raft!.log.commit) return;
     if (this.#group.transferLeadership(next)) space.refusedBytes = 0;
   }
+}
+
+function storedBytesOf(store: RecordStore, key: Buffer): number {
+  const ref = store.find(slotOf(key), store.hashOf(key), key);
+  return ref === NO_RECORD ? 0 : store.records.valueLength(ref);
 }
 
 function mayAmplify(request: Request): boolean {

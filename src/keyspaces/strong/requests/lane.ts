@@ -8,6 +8,7 @@ import { expandRuns, joinRuns } from './transaction-run.ts';
 /** As in `DiskAdmission`. */
 export interface LaneDisk {
   readonly room: { readonly bytes: number };
+  rewrittenBy(request: StrongRequest): number;
   errorOf(request: StrongRequest, bytes: number): string | undefined;
 }
 
@@ -115,7 +116,7 @@ export class Lane implements LaneQueue {
       const roomBytes = this.#ports.disk?.room.bytes ?? Number.POSITIVE_INFINITY;
       const batch = this.#take(roomBytes);
       if (batch.length === 0) break;
-      if (batch[0]!.bytes >= roomBytes && this.#rejectsFirst(batch)) continue;
+      if (this.#loggedBytesOf(batch[0]!) >= roomBytes && this.#rejectsFirst(batch)) continue;
       const requests = expandRuns(batch);
       const done: BatchDone = outcome => this.#inFlight?.done === done && this.#ended(batch, requests, outcome);
       this.#expected = 0;
@@ -123,6 +124,10 @@ export class Lane implements LaneQueue {
       if (!this.#ports.run(requests, done)) done({ status: 'not-applied' });
     }
     this.#isStarting = false;
+  }
+
+  #loggedBytesOf({ bytes, request }: Queued): number {
+    return bytes + (this.#ports.disk?.rewrittenBy(request) ?? 0);
   }
 
   /** Rejects the first request, or splits it if it is a run, if there is no disk space for it. The others wait again. */
@@ -148,7 +153,7 @@ export class Lane implements LaneQueue {
     const add = (queued: Queued): boolean => {
       if (!takesRuns && isRun(queued.request)) queued.channel.split(queued);
       length += lengthOf(queued.request);
-      bytes += queued.bytes;
+      bytes += this.#loggedBytesOf(queued);
       if (batch.length > 0 && (length > this.#maxLength || bytes > MAX_BATCH_BYTES)) return false;
       if (batch.length > 0 && bytes >= roomBytes && (queued.request.mayGrow || bytes > RESERVE_BATCH_BYTES))
         return false;
