@@ -72,6 +72,8 @@ export class LoggedStore {
   /** Until the node has reacted to the damage found at open, no compaction may change what is left. */
   #isFrozen: boolean;
   #isCompacting = false;
+  /** The table that was last found damaged. */
+  #lastDamaged: DamagedTable | undefined;
 
   private constructor(path: string, lock: StoreLock, onProgress?: OnProgress) {
     this.#path = path;
@@ -330,6 +332,7 @@ export class LoggedStore {
       this.#setDamage(message);
     }
     table.damage = message;
+    this.#lastDamaged = error;
     return true;
   }
 
@@ -362,19 +365,25 @@ export class LoggedStore {
     const later = this.checkpoint() ? undefined : this.#memtableOf(this.#unapplied, ranges ?? 'all');
     if (this.damage !== undefined) throw new StoreError('corrupt', this.damage);
     const { entries, close } = this.tree.snapshot();
+    const known = this.#lastDamaged;
     return {
-      entries: (from, to) => this.#watched(later?.over(entries(from, to), from, to) ?? entries(from, to)),
+      entries: (from, to) => this.#watched(later?.over(entries(from, to), from, to) ?? entries(from, to), known),
       close,
     };
   }
 
-  *#watched(entries: Generator<BlockReader>): Generator<BlockReader> {
+  /** Also fails if another reader finds damage, because cursors skip that from then on. */
+  *#watched(entries: Generator<BlockReader>, known: DamagedTable | undefined): Generator<BlockReader> {
     try {
-      yield* entries;
+      for (const entry of entries) {
+        if (this.#lastDamaged !== known) break;
+        yield entry;
+      }
     } catch (error) {
       this.#acceptDamage(error);
       throw error;
     }
+    if (this.#lastDamaged !== known) throw this.#lastDamaged;
   }
 
   /** Copies a snapshot, including its damaged entries. */
