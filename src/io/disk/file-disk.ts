@@ -98,8 +98,8 @@ export class FileDisk implements Disk {
   /** Called when the WAL has begun a new segment. */
   onSegment: (() => void) | undefined;
 
-  /** @throws the system error */
-  private constructor(path: string, thread: DiskThread) {
+  /** @param onFailure receives what closes each opened file. @throws the system error */
+  private constructor(path: string, thread: DiskThread, onFailure: (() => void)[]) {
     const { found, segment, nextRecord, space } = thread.opened;
     this.path = path;
     this.lost = found.lost;
@@ -108,7 +108,9 @@ export class FileDisk implements Disk {
     this.#isDamageAcknowledged = found.lost === undefined && found.torn === undefined;
     this.#thread = thread;
     this.#log = new WalWriter(path, segment, nextRecord);
+    onFailure.push(() => this.#log.close());
     this.#walEnd = new WalEndWriter(path);
+    onFailure.push(() => this.#walEnd.close());
     this.#walEnd.set(segment.number, 0);
     this.#directory = openSync(path, 'r');
     this.#sync = new FileSync(failure => this.#threadExited(failure));
@@ -137,9 +139,11 @@ export class FileDisk implements Disk {
   static async open(path: string, onChecked?: OnProgress): Promise<FileDisk | DiskFailure> {
     const thread = await DiskThread.open(path, onChecked);
     if (!(thread instanceof DiskThread)) return thread;
+    const onFailure: (() => void)[] = [];
     try {
-      return new FileDisk(path, thread);
+      return new FileDisk(path, thread, onFailure);
     } catch (error) {
+      for (const close of onFailure) close();
       await new Promise<void>(resolve => thread.close(resolve));
       return failureOf(error, `open ${path}`);
     }

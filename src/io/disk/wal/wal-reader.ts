@@ -1,4 +1,4 @@
-import { closeSync, fstatSync, openSync, readSync } from 'node:fs';
+import { closeSync, openSync, readSync, statSync } from 'node:fs';
 import { crc32 } from 'node:zlib';
 import { isSmallContainer, isTightContainer } from '../../startup/small-container.ts';
 import { endOfEntry, type FilledBlock, free } from '../batch-block.ts';
@@ -158,9 +158,10 @@ class SegmentFile {
 
   /** @param end where to stop reading, if the file is longer. */
   constructor(directory: string, segment: Segment, end = Number.POSITIVE_INFINITY) {
-    this.#file = openSync(segmentPath(directory, segment), 'r');
+    const path = segmentPath(directory, segment);
+    this.end = Math.min(end, statSync(path).size);
     this.#mark = segment.mark;
-    this.end = Math.min(end, fstatSync(this.#file).size);
+    this.#file = openSync(path, 'r');
   }
 
   /** The first bytes of [`from`, `to`): at least as many as a header has, if there are that many. Valid until the next call. */
