@@ -1,10 +1,10 @@
-import { existsSync, mkdirSync, readFileSync, renameSync, rmdirSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readFileSync, renameSync, rmdirSync, rmSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
 import { NO_BYTES } from '../../lib/own-bytes.ts';
 import type { KeyRange } from '../../lib/ports/disk.ts';
 import type { BlockReader } from './batch-block.ts';
-import { makeDirectory, syncDirectory } from './blocking-files.ts';
+import { exists, makeDirectory, syncDirectory } from './blocking-files.ts';
 import { markAsTree } from './leveldb/migration.ts';
 import { LsmTree, type Snapshot } from './lsm/lsm-tree.ts';
 import type { SpareSpace } from './spare-space.ts';
@@ -33,7 +33,7 @@ export interface BackupMarker {
 /** Reads a backup's marker file; undefined if the store is not a backup. */
 export function readBackupMarker(path: string): BackupMarker | undefined {
   const file = join(path, MARKER_FILE);
-  if (!existsSync(file)) return undefined;
+  if (!exists(file)) return undefined;
   const [, digits] = /^\{"entries":(\d{1,15}),/.exec(readFileSync(file, 'latin1')) ?? [];
   return { entries: digits === undefined ? undefined : Number(digits) };
 }
@@ -44,7 +44,7 @@ export async function writeBackup(
   snapshot: Pick<Snapshot, 'entries'>,
   options: BackupOptions = {},
 ): Promise<void> {
-  if (existsSync(to)) throw new Error('it exists');
+  if (exists(to)) throw new Error('it exists');
   const parent = dirname(to);
   const isNew = makeDirectory(parent);
   // Backup names begin with a letter or digit, so this cannot collide with one.

@@ -1,18 +1,13 @@
 // File operations that block the calling thread. All throw the system error.
 
-import {
-  closeSync,
-  existsSync,
-  fsyncSync,
-  mkdirSync,
-  openSync,
-  readSync,
-  renameSync,
-  statSync,
-  writeFileSync,
-} from 'node:fs';
+import { closeSync, fsyncSync, mkdirSync, openSync, readSync, renameSync, statSync, writeFileSync } from 'node:fs';
 import { basename, dirname, resolve } from 'node:path';
 import { StoreError } from './disk-failure.ts';
+
+/** Unlike `existsSync`, it does not take an I/O error for a missing file. */
+export function exists(path: string): boolean {
+  return statSync(path, { throwIfNoEntry: false }) !== undefined;
+}
 
 /** Fsyncs a directory, which makes its entries durable. */
 export function syncDirectory(path: string): void {
@@ -43,7 +38,7 @@ export function replaceDurably(path: string, content: string | Uint8Array, befor
 
 /** Takes a file out of use, if it exists, and keeps it for inspection. */
 export function keepAsDamaged(path: string): void {
-  if (existsSync(path)) renameSync(path, `${path}.damaged`);
+  if (exists(path)) renameSync(path, `${path}.damaged`);
 }
 
 /** The size of a file that a store needs. @throws StoreError if it is missing. */

@@ -1,6 +1,6 @@
-import { existsSync, readFileSync, rmSync } from 'node:fs';
+import { readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { replaceDurably, syncDirectory } from './blocking-files.ts';
+import { exists, replaceDurably, syncDirectory } from './blocking-files.ts';
 
 /** Descriptions of damage in a store: see `Disk.lost` and `Disk.torn`. */
 export interface Findings {
@@ -58,7 +58,7 @@ export class DamageMarkers {
 
   #read(name: string): string | undefined {
     const path = this.#path(name);
-    return existsSync(path) ? readFileSync(path, 'utf8') : undefined;
+    return exists(path) ? readFileSync(path, 'utf8') : undefined;
   }
 
   #write(name: string, text: string): void {

@@ -1,5 +1,6 @@
-import { accessSync, constants, existsSync, writeFileSync } from 'node:fs';
+import { accessSync, constants, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { exists } from './blocking-files.ts';
 import { StoreError } from './disk-failure.ts';
 
 const SQLITE_BUSY = 5;
@@ -19,7 +20,7 @@ export interface StoreLock {
 export function lockStore(directory: string): StoreLock {
   const path = join(directory, 'LOCK');
   // SQLite's errors lack the cause. An existing file is not opened, because closing it would release this process's lock.
-  if (existsSync(path)) accessSync(path, constants.W_OK);
+  if (exists(path)) accessSync(path, constants.W_OK);
   else writeFileSync(path, '');
   const database = new (process.getBuiltinModule('node:sqlite').DatabaseSync)(path);
   try {

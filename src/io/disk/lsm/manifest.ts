@@ -2,10 +2,11 @@
  * The file `MANIFEST` describes a whole store. It has the CRC-32 of a line of JSON in decimal, a space, and that line.
  * From schema 8 on it has a copy. Nothing is deleted until both are replaced, so either alone opens the store.
  */
-import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
 import { STORE_SCHEMA } from '../../../lib/ports/disk-tables.ts';
+import { exists } from '../blocking-files.ts';
 import { StoreError } from '../disk-failure.ts';
 import { DeletedRanges } from './deleted-ranges.ts';
 import { SSTable, TABLE_NAME } from './sstable.ts';
@@ -108,7 +109,7 @@ export function hasManifest(directory: string): boolean {
 function intactManifestsIn(directory: string): StoredVersion[] {
   return MANIFEST_FILES.flatMap(name => {
     const path = join(directory, name);
-    const [, sum, line = ''] = /^(\d+) (.+\n)$/.exec(existsSync(path) ? readFileSync(path, 'utf8') : '') ?? [];
+    const [, sum, line = ''] = /^(\d+) (.+\n)$/.exec(exists(path) ? readFileSync(path, 'utf8') : '') ?? [];
     return Number(sum) === crc32(line) ? (JSON.parse(line) as StoredVersion) : [];
   });
 }

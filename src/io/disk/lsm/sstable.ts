@@ -10,12 +10,12 @@
  * Reads verify whole blocks. The checksum of an entry only serves to salvage a damaged block.
  */
 
-import { closeSync, existsSync, fdatasyncSync, openSync, rmSync, writeFileSync } from 'node:fs';
+import { closeSync, fdatasyncSync, openSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
 import { assert } from '../../../lib/assert.ts';
 import { BlockReader, BlockWriter, CHECKSUM_BYTES, free } from '../batch-block.ts';
-import { readInto, requireFile } from '../blocking-files.ts';
+import { exists, readInto, requireFile } from '../blocking-files.ts';
 import { StoreError } from '../disk-failure.ts';
 
 export const BLOCK_BYTES = 64 << 10;
@@ -65,9 +65,9 @@ export class SSTable {
   constructor(directory: string, number: number) {
     this.number = number;
     this.path = join(directory, tableName(number));
-    const exists = existsSync(this.path);
-    const index = exists ? this.#readIndex() : undefined;
-    if (!exists) this.damage = `${tableName(number)} is missing`;
+    const isPresent = exists(this.path);
+    const index = isPresent ? this.#readIndex() : undefined;
+    if (!isPresent) this.damage = `${tableName(number)} is missing`;
     else if (index === undefined) this.damage = `the index of ${tableName(number)} is damaged`;
     this.#index = new BlockReader({ block: index ?? Buffer.alloc(0), length: index?.length ?? 0 });
     const offsets: number[] = [];

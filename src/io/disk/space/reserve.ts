@@ -3,8 +3,9 @@
  * when the store needs that space. Either thread may do so. The functions throw the system error.
  */
 import { randomBytes } from 'node:crypto';
-import { existsSync, mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { exists } from '../blocking-files.ts';
 
 export const RESERVE_DIRECTORY = 'reserve';
 export const PIECE_BYTES = 1 << 20;
@@ -24,7 +25,7 @@ export function releaseReserve(store: string, bytes: number): void {
 export function growReserve(store: string, bytes: number): void {
   const directory = join(store, RESERVE_DIRECTORY);
   for (let left = bytes; left >= PIECE_BYTES; left -= PIECE_BYTES) {
-    if (!existsSync(directory)) mkdirSync(directory);
+    if (!exists(directory)) mkdirSync(directory);
     // Zeros would take no space on a file system that compresses.
     const content = randomBytes(PIECE_BYTES);
     try {
@@ -38,5 +39,5 @@ export function growReserve(store: string, bytes: number): void {
 
 function piecesOf(store: string): readonly string[] {
   const directory = join(store, RESERVE_DIRECTORY);
-  return existsSync(directory) ? readdirSync(directory).filter(name => name !== UNFINISHED) : [];
+  return exists(directory) ? readdirSync(directory).filter(name => name !== UNFINISHED) : [];
 }

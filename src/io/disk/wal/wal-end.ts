@@ -7,8 +7,9 @@
  * It is overwritten after each fsync of the WAL, and not fsynced itself. So after a power failure it may be old or
  * unreadable, but it never claims too much.
  */
-import { closeSync, constants, existsSync, openSync, readFileSync, writeSync } from 'node:fs';
+import { closeSync, constants, openSync, readFileSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
+import { exists } from '../blocking-files.ts';
 import { entryCrc } from '../entry-crc.ts';
 import type { LogPosition } from '../lsm/manifest.ts';
 
@@ -18,7 +19,7 @@ const BYTES = 16;
 /** Undefined if the file is missing or unreadable. @throws the system error */
 export function readWalEnd(directory: string): LogPosition | undefined {
   const path = join(directory, WAL_END_FILE);
-  const bytes = existsSync(path) ? readFileSync(path) : undefined;
+  const bytes = exists(path) ? readFileSync(path) : undefined;
   if (bytes?.length !== BYTES || bytes.readUInt32LE(0) !== entryCrc(bytes, 4, BYTES)) return undefined;
   return { segment: bytes.readUIntLE(4, 6), offset: bytes.readUIntLE(10, 6) };
 }
