@@ -1,8 +1,19 @@
 // File operations that block the calling thread. All throw the system error.
 
-import { closeSync, fsyncSync, mkdirSync, openSync, readSync, renameSync, statSync, writeFileSync } from 'node:fs';
+import {
+  accessSync,
+  closeSync,
+  constants,
+  fsyncSync,
+  mkdirSync,
+  openSync,
+  readSync,
+  renameSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
 import { basename, dirname, resolve } from 'node:path';
-import { StoreError } from './disk-failure.ts';
+import { kindOf, StoreError } from './disk-failure.ts';
 
 /** Unlike `existsSync`, it does not take an I/O error for a missing file. */
 export function exists(path: string): boolean {
@@ -26,6 +37,25 @@ export function makeDirectory(path: string): boolean {
   const { length } = resolve(first);
   for (let made = resolve(path); made.length >= length; made = dirname(made)) syncDirectory(dirname(made));
   return true;
+}
+
+/** Makes the name of a directory durable, and those of its parents, as far as this user can have made them. */
+export function syncParents(path: string): void {
+  const { dev } = statSync(path);
+  for (let child = resolve(path), parent = dirname(child); parent !== child; child = parent, parent = dirname(child)) {
+    if (statSync(parent).dev !== dev || !isWritable(parent)) return;
+    syncDirectory(parent);
+  }
+}
+
+function isWritable(directory: string): boolean {
+  try {
+    accessSync(directory, constants.R_OK | constants.W_OK);
+    return true;
+  } catch (error) {
+    if (kindOf(error) === 'read-only') return false;
+    throw error;
+  }
 }
 
 /** Creates or replaces a file atomically and durably. @param beforeRename from its call on, a failure may leave either content. */

@@ -4,7 +4,7 @@ import { assert } from '../../lib/assert.ts';
 import type { Disk, KeyRange } from '../../lib/ports/disk.ts';
 import { readBackupMarker, writeBackup } from './backup-files.ts';
 import type { BlockReader, FilledBlock } from './batch-block.ts';
-import { keepAsDamaged, makeDirectory } from './blocking-files.ts';
+import { exists, keepAsDamaged, makeDirectory, syncParents } from './blocking-files.ts';
 import { DamageMarkers } from './damage-markers.ts';
 import { isUnreadable, kindOf, StoreError } from './disk-failure.ts';
 import { openOrMigrate } from './leveldb/migration.ts';
@@ -92,6 +92,8 @@ export class LoggedStore {
   /** Opens or creates the store, and applies the WAL of the previous process as far as there is space. */
   static open(path: string, onProgress?: OnProgress): LoggedStore {
     makeDirectory(path);
+    // An earlier process may have ended between making a directory and its fsync.
+    if (!exists(join(path, 'CURRENT'))) syncParents(path);
     const lock = lockStore(path);
     try {
       return new LoggedStore(path, lock, onProgress);
