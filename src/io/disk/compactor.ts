@@ -63,8 +63,9 @@ export class Compactor {
 
   stop(): void {
     clearTimeout(this.#restTimer);
-    this.#steps?.return(undefined);
+    const steps = this.#steps;
     this.#steps = undefined;
+    steps?.return(undefined);
   }
 
   get #isResting(): boolean {

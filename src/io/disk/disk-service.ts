@@ -169,7 +169,8 @@ export class DiskService {
   }
 
   async #close(id: number): Promise<void> {
-    this.#compactor.stop();
+    // The next open deletes a table that this leaves.
+    attempt('stop the compaction', () => this.#compactor.stop());
     this.#closing.abort();
     await this.#backups;
     this.#store.close();
