@@ -6,7 +6,14 @@ import { isUnreadable } from '../disk-failure.ts';
 import { bisect } from './bisect.ts';
 import type { DeletedRanges } from './deleted-ranges.ts';
 import type { Run } from './manifest.ts';
-import { BLOCK_BYTES, type BlockHandle, DamagedTable, INDEX_KEY_BYTES, type SSTable } from './sstable.ts';
+import {
+  BLOCK_BYTES,
+  type BlockHandle,
+  DamagedTable,
+  INDEX_KEY_BYTES,
+  lastEntryCrcOf,
+  type SSTable,
+} from './sstable.ts';
 
 /**
  * Reads the entries of a run in key order, except those that a range deletion hides. Call `seek` first. The methods
@@ -167,7 +174,9 @@ export class RunCursor {
   }
 
   #matches({ bytes }: BlockReader, crc: number): boolean {
-    if (crc32(bytes) === crc) return true;
+    const { from, to, lastEntryCrc } = this.#handle;
+    const isOther = lastEntryCrc !== undefined && bytes.length === to - from && lastEntryCrcOf(bytes) !== lastEntryCrc;
+    if (!isOther && crc32(bytes) === crc) return true;
     if (this.table.damage === undefined) throw new DamagedTable(this.table);
     return false;
   }

@@ -7,7 +7,9 @@
  * a merge compares keys without reading large values. The index has an entry for each block, with the beginning of its
  * last key and the fields of `BlockHandle`.
  *
- * Reads verify whole blocks. The checksum of an entry only serves to salvage a damaged block.
+ * Reads verify whole blocks. The checksum of an entry serves to salvage a damaged block. Since each entry ends with its
+ * own CRC-32, that of an intact block depends only on the lengths of its entries. So from schema 8 on the index also has
+ * the checksum of each block's last entry.
  */
 
 import { closeSync, fdatasyncSync, openSync, rmSync, writeFileSync } from 'node:fs';
@@ -36,6 +38,7 @@ export interface BlockHandle {
   readonly to: number;
   readonly headCrc: number;
   readonly crc: number;
+  readonly lastEntryCrc: number | undefined;
 }
 
 /** A table that was intact when it was opened no longer is. */
@@ -93,9 +96,10 @@ export class SSTable {
 
   block(index: number): BlockHandle {
     this.#index.seek(this.#offsets[index]!);
-    const { bytes, valueAt } = this.#index;
+    const { bytes, valueAt, end } = this.#index;
     const field = (i: number): number => bytes.readUInt32LE(valueAt + 4 * i);
-    return { from: field(0), headEnd: field(1), to: field(2), headCrc: field(3), crc: field(4) };
+    const lastEntryCrc = valueAt + 4 * 5 < end ? field(5) : undefined;
+    return { from: field(0), headEnd: field(1), to: field(2), headCrc: field(3), crc: field(4), lastEntryCrc };
   }
 
   /** The first `INDEX_KEY_BYTES` of a block's last key. */
@@ -178,7 +182,7 @@ export class TableWriter {
     this.#written += block.length;
     const headCrc = crc32(block.subarray(0, headBytes));
     const crc = headBytes === block.length ? headCrc : crc32(block);
-    const handle = encodeNumbers(from, from + headBytes, this.#written, headCrc, crc);
+    const handle = encodeNumbers(from, from + headBytes, this.#written, headCrc, crc, lastEntryCrcOf(block));
     this.#index.add('put', lastKey.subarray(0, INDEX_KEY_BYTES), handle);
   }
 
@@ -205,6 +209,10 @@ export class TableWriter {
     closeSync(this.#file);
     rmSync(join(this.#directory, tableName(this.#number)));
   }
+}
+
+export function lastEntryCrcOf(block: Buffer): number {
+  return block.readUInt32LE(block.length - CHECKSUM_BYTES);
 }
 
 function encodeNumbers(...numbers: readonly number[]): Buffer {
