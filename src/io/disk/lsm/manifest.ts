@@ -58,6 +58,8 @@ interface StoredVersion extends Pick<Version, 'applied'> {
   readonly nextTable: number;
   readonly sequence?: number;
   readonly runs: readonly (Omit<Run, 'tables'> & { readonly tables: readonly number[] })[];
+  /** `SSTable.checksum` by the table's number, from schema 8 on. */
+  readonly checksums?: Readonly<Record<number, number | undefined>>;
   readonly deleted: readonly (readonly [at: number, fromHex: string, toHex: string])[];
 }
 
@@ -77,6 +79,7 @@ export function encodeManifest({ version: { runs, deleted, applied }, nextTable,
     sequence,
     applied,
     runs: runs.map(({ tier, tables, start }) => ({ tier, tables: tables.map(table => table.number), start })),
+    checksums: Object.fromEntries(tablesOf(runs).map(({ number, checksum }) => [number, checksum])),
     deleted: deleted.all.map(({ at, from, to }) => [at, hex(from), hex(to)]),
   };
   const line = `${JSON.stringify(stored)}\n`;
@@ -93,7 +96,8 @@ export function readManifest(directory: string): Manifest {
       'newer-schema',
       `its schema version is ${schema}, and this release supports up to ${STORE_SCHEMA}; start a newer one`,
     );
-  const runs = stored.runs.map(run => ({ ...run, tables: run.tables.map(number => new SSTable(directory, number)) }));
+  const open = (number: number): SSTable => new SSTable(directory, number, stored.checksums?.[number]);
+  const runs = stored.runs.map(run => ({ ...run, tables: run.tables.map(open) }));
   const ranges = stored.deleted.map(([at, from, to]) => ({
     at,
     from: Buffer.from(from, 'hex'),

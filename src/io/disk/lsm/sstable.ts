@@ -58,18 +58,22 @@ export class SSTable {
   /** The size of its blocks. */
   readonly bytes: number;
   readonly largestBlockBytes: number;
+  /** Of its index. The manifest has it, because a backup or an earlier store has other tables with the same numbers. */
+  readonly checksum: number | undefined;
   /** Describes known damage. Cursors then salvage what they can, instead of throwing `DamagedTable`. */
   damage: string | undefined;
   readonly #index: BlockReader;
   /** Of each block's entry in the index. */
   readonly #offsets: Uint32Array;
 
-  /** Reads the index. A table that is missing, or whose index is damaged, has no blocks. @throws the system error */
-  constructor(directory: string, number: number) {
+  /** Reads the index. A table that is missing, or whose index is not the right one, has no blocks. @throws the system error */
+  constructor(directory: string, number: number, checksum?: number) {
     this.number = number;
     this.path = join(directory, tableName(number));
     const isPresent = exists(this.path);
-    const index = isPresent ? this.#readIndex() : undefined;
+    const found = isPresent ? this.#readIndex() : undefined;
+    this.checksum = checksum ?? found?.checksum;
+    const index = found?.checksum === this.checksum ? found?.index : undefined;
     if (!isPresent) this.damage = `${tableName(number)} is missing`;
     else if (index === undefined) this.damage = `the index of ${tableName(number)} is damaged`;
     this.#index = new BlockReader({ block: index ?? Buffer.alloc(0), length: index?.length ?? 0 });
@@ -80,14 +84,15 @@ export class SSTable {
     this.largestBlockBytes = offsets.reduce((most, _, i) => Math.max(most, this.block(i).to - this.block(i).from), 0);
   }
 
-  #readIndex(): Buffer<ArrayBuffer> | undefined {
+  #readIndex(): { readonly index: Buffer<ArrayBuffer>; readonly checksum: number } | undefined {
     const footerAt = requireFile(this.path) - FOOTER_BYTES;
     if (footerAt < 0) return undefined;
     const footer = readInto(Buffer.alloc(FOOTER_BYTES), this.path, footerAt);
     const indexAt = footer.readUInt32LE(0);
     if (indexAt === 0 || indexAt >= footerAt) return undefined;
     const index = readInto(Buffer.allocUnsafeSlow(footerAt - indexAt), this.path, indexAt);
-    return crc32(index, this.number >>> 0) === footer.readUInt32LE(4) ? index : undefined;
+    const checksum = footer.readUInt32LE(4);
+    return crc32(index, this.number >>> 0) === checksum ? { index, checksum } : undefined;
   }
 
   get blockCount(): number {
