@@ -83,6 +83,7 @@ export class LoggedStore {
     this.#space.makeFree(SLACK_BYTES);
     repairMetadata(path, this.#markers);
     this.tree = openOrMigrate(path, this.#markers, onProgress);
+    this.tree.minTableBytes = Math.min(this.tree.minTableBytes, this.#space.maxTableBytes);
     [this.next, this.nextRecord] = this.#recover();
     this.checkpoint();
     this.found = { ...this.#markers.unacknowledged, isCopy: readBackupMarker(path) !== undefined };

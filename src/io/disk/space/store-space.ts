@@ -54,6 +54,11 @@ export class StoreSpace {
     return this.#volume().freeBytes;
   }
 
+  /** Deletions may take all but a quarter of the reserve, and the sweep of a table must fit into that. */
+  get maxTableBytes(): number {
+    return (MAX_RESERVE_SHARE * this.#volume().totalBytes) / 8;
+  }
+
   /** Whether the store may write this much, if necessary by releasing the reserve. */
   makeFree(bytes: number): boolean {
     const lacking = bytes + SLACK_BYTES - this.freeBytes;
