@@ -7,12 +7,13 @@ import {
   fsyncSync,
   mkdirSync,
   openSync,
+  readdirSync,
   readSync,
   renameSync,
   statSync,
   writeFileSync,
 } from 'node:fs';
-import { basename, dirname, resolve } from 'node:path';
+import { basename, dirname, join, resolve } from 'node:path';
 import { kindOf, StoreError } from './disk-failure.ts';
 
 /** Unlike `existsSync`, it does not take an I/O error for a missing file. */
@@ -69,6 +70,11 @@ export function replaceDurably(path: string, content: string | Uint8Array, befor
 /** Takes a file out of use, if it exists, and keeps it for inspection. */
 export function keepAsDamaged(path: string): void {
   if (exists(path)) renameSync(path, `${path}.damaged`);
+}
+
+/** The paths of the files that `keepAsDamaged` has left in a directory. */
+export function damagedFilesIn(directory: string): readonly string[] {
+  return readdirSync(directory).flatMap(name => (name.endsWith('.damaged') ? join(directory, name) : []));
 }
 
 /** The size of a file that a store needs. @throws StoreError if it is missing. */

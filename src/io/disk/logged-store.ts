@@ -4,7 +4,7 @@ import { assert } from '../../lib/assert.ts';
 import type { Disk, KeyRange } from '../../lib/ports/disk.ts';
 import { readBackupMarker, writeBackup } from './backup-files.ts';
 import type { BlockReader, FilledBlock } from './batch-block.ts';
-import { exists, keepAsDamaged, makeDirectory, syncParents } from './blocking-files.ts';
+import { damagedFilesIn, exists, keepAsDamaged, makeDirectory, syncParents } from './blocking-files.ts';
 import { DamageMarkers } from './damage-markers.ts';
 import { isUnreadable, kindOf, StoreError } from './disk-failure.ts';
 import { openOrMigrate } from './leveldb/migration.ts';
@@ -72,6 +72,8 @@ export class LoggedStore {
   /** Until the node has reacted to the damage found at open, no compaction may change what is left. */
   #isFrozen: boolean;
   #isCompacting = false;
+  /** The damaged files that were there at open. */
+  readonly #keptFiles: ReadonlySet<string>;
   /** The table that was last found damaged. */
   #lastDamaged: DamagedTable | undefined;
 
@@ -88,6 +90,7 @@ export class LoggedStore {
     this.checkpoint();
     this.found = { ...this.#markers.unacknowledged, isCopy: readBackupMarker(path) !== undefined };
     this.#isFrozen = this.found.lost !== undefined;
+    this.#keptFiles = new Set(damagedFilesIn(path));
   }
 
   /** Opens or creates the store, and applies the WAL of the previous process as far as there is space. */
@@ -286,6 +289,7 @@ export class LoggedStore {
   }
 
   *#compactionSteps(isUrgent: boolean): Generator<void> {
+    if (isUrgent && this.damage !== undefined) this.#deleteDamagedFiles();
     if (isUrgent) yield* this.#forceCheckpoint();
     yield* compact(this.tree, this.#policy(isUrgent));
   }
@@ -337,6 +341,11 @@ export class LoggedStore {
     table.damage = message;
     this.#lastDamaged = error;
     return true;
+  }
+
+  /** The files that this repair has kept for inspection give way to it. The node's memory has their data. */
+  #deleteDamagedFiles(): void {
+    for (const file of damagedFilesIn(this.#path)) if (!this.#keptFiles.has(file)) rmSync(file);
   }
 
   #setDamage(damage: string): void {
