@@ -20,7 +20,7 @@ export class Faults {
   readonly #log: (event: string) => void;
   readonly #olderCopies = new Map<string, Buffer>();
   #crash: { calls: number; readonly cutsPower: boolean } | undefined;
-  #error: { calls: number; count: number; readonly kind: CallKind } | undefined;
+  #error: { calls: number; count: number; readonly kind: CallKind; readonly code: string } | undefined;
 
   constructor(volume: Volume, random: SeededRandom, log: (event: string) => void) {
     this.#volume = volume;
@@ -42,11 +42,12 @@ export class Faults {
     this.#crash ??= { calls: randomLogUniform(this.#random, 200), cutsPower };
   }
 
-  /** A few calls of one kind in a row will fail with `EIO`. */
+  /** A few calls of one kind in a row will fail. A quota or a thin volume may refuse any change. */
   scheduleError(): void {
     const kind = randomElement(this.#random, ['read', 'write', 'sync', 'name'] as const)!;
     const calls = randomLogUniform(this.#random, kind === 'read' ? 500 : 50);
-    this.#error ??= { calls, count: randomElement(this.#random, [1, 1, 1, 2, 5])!, kind };
+    const code = kind === 'read' ? 'EIO' : randomElement(this.#random, ['EIO', 'ENOSPC', 'EROFS'])!;
+    this.#error ??= { calls, count: randomElement(this.#random, [1, 1, 1, 2, 5])!, kind, code };
   }
 
   cancel(): void {
@@ -63,17 +64,23 @@ export class Faults {
         process.kill();
         if (crash.cutsPower) this.#volume.cutPower();
       } else if (error?.kind === kind && --error.calls <= 0) {
-        this.#log(`EIO at a ${kind} of ${path}`);
+        this.#log(`${error.code} at a ${kind} of ${path}`);
         if (--error.count === 0) this.#error = undefined;
         this.errors++;
         if (kind === 'read') this.damaged.push(basename(path));
-        throw systemError('EIO', `${kind} ${path}`);
+        throw systemError(error.code, `${kind} ${path}`);
       }
     };
   }
 
   keepCopies(): void {
     for (const [path, file] of this.#damageable()) this.#olderCopies.set(path, Buffer.from(file.bytes));
+  }
+
+  /** Tables of the earlier store may still turn up, as those of a backup would. */
+  beginNewStore(): void {
+    this.damaged = [];
+    for (const path of this.#olderCopies.keys()) if (!path.endsWith('.table')) this.#olderCopies.delete(path);
   }
 
   damageFile(): void {
@@ -109,6 +116,8 @@ export class Faults {
     const [name, damage] = randomElement(random, Object.entries(damages))!;
     this.#log(`${basename(path)} of ${bytes.length} bytes is ${name} (${at})`);
     this.damaged.push(basename(path));
+    // The first manifest of a store has no copy for a moment.
+    if (volume.find(`${STORE}/MANIFEST.copy`) === undefined) this.damaged.push('MANIFEST.copy');
     damage();
   }
 

@@ -143,11 +143,11 @@ export class Port extends EventEmitter {
 }
 
 class Worker extends Port {
-  constructor(url: URL, options?: { workerData: { path: string } }) {
+  constructor(url: URL, { workerData } = { workerData: { path: '' } }) {
     super();
     this.other = Object.assign(new Port(), { other: this, thread: current.addThread() });
     const main = workers[url.pathname.replace(/^.*\/|\..*$/g, '')]!;
-    this.other.thread.tasks.push(() => main(this.other, options?.workerData!));
+    this.other.thread.tasks.push(() => main(this.other, workerData));
   }
 
   terminate(): Promise<void> {
@@ -175,6 +175,7 @@ export const MODULES: Readonly<Record<string, object>> = {
     readFileSync,
     statSync,
     existsSync,
+    accessSync: statSync,
     mkdirSync,
     rmSync,
     fdatasyncSync: fsyncSync,

@@ -165,7 +165,7 @@ export class Simulation {
     this.#volume.get('/data').sync();
     this.#volume.foreignBytes = 0;
     this.#history.restart([]);
-    this.#faults.damaged = [];
+    this.#faults.beginNewStore();
     this.#isUnproven = false;
   }
 
@@ -313,8 +313,9 @@ export class Simulation {
     if (!isSudden) {
       await this.#wait(20_000);
       if (this.#disk.space.roomBytes === 0) return;
+      if (this.#disk.failure === undefined) this.#isRobbed = false;
     }
-    this.#isRobbed ||= isSudden;
+    this.#isRobbed ||= isSudden || this.#hasLackedDescriptors || this.#faults.errors > 0;
     this.#volume.foreignBytes += Math.max(0, this.#volume.freeBytes - randomLogUniform(this.#random, 8 * MIB) + 8);
     this.#log(`another program leaves ${this.#volume.freeBytes} bytes${isSudden ? ', suddenly' : ''}`);
     if (!isSudden) await this.#wait(1_100);
@@ -376,9 +377,17 @@ export class Simulation {
         await this.#call('a scan', done => this.#read(ALL_KEYS, done));
         if (this.#disk.damage === undefined && this.#disk.failure === undefined) return;
       }
-      if (attempts === 100) this.#giveSpace();
+      if (attempts === 100 && this.#process.isAlive) this.#helpRepair();
     }
     throw new Violation('stuck', `it does not recover from ${this.#disk.failure?.message ?? this.#disk.damage}`);
+  }
+
+  /** A repair waits for the space that another program has taken, and for three times its largest value. */
+  #helpRepair(): void {
+    this.#giveSpace();
+    const large = [...this.#history.latest].filter(([, value]) => value.length > MIB / 2);
+    this.#log(`delete ${large.length} large values`);
+    this.#submit(large.map(([key]) => [key, undefined]));
   }
 
   // Checks
@@ -387,9 +396,10 @@ export class Simulation {
     this.#log(`failure (${kind}): ${message}`);
     const excuses: Partial<Record<DiskFailure['kind'], boolean>> = {
       io: this.#faults.errors > 0,
+      'read-only': this.#faults.errors > 0,
       corrupt: this.#faults.mayHaveLost,
       // The next write to a segment that has been cut fills the gap.
-      full: this.#hasLackedDescriptors || this.#isRobbed || this.#faults.hasDamaged('wal-'),
+      full: this.#faults.errors > 0 || this.#hasLackedDescriptors || this.#isRobbed || this.#faults.hasDamaged('wal-'),
     };
     if (!excuses[kind]) throw new Violation('failure', message);
   }

@@ -70,7 +70,7 @@ export class File {
         continue;
       }
       if (survives()) this.#durable.resize(Math.max(this.#durable.size, at + bytes.length));
-      for (let from = at, to; from < at + bytes.length; from = to) {
+      for (let from = at, to = at; from < at + bytes.length; from = to) {
         to = allocated(from + 1);
         if (survives()) this.#durable.apply({ at: from, bytes: bytes.subarray(from - at, to - at) });
       }
