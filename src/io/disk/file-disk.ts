@@ -39,6 +39,8 @@ const MAX_SEGMENTS_BEHIND = 32;
 const MAX_BYTES_BEHIND = 1 << 30;
 /** A group commit waits at most this many event-loop iterations for more changes. */
 const MAX_GROUP_COMMIT_ITERATIONS = 10;
+/** A shorter segment is not worth sealing for its space: the next one begins with preallocated zeros. */
+const MIN_RECLAIMED_SEGMENT_BYTES = 512 << 10;
 /** A checkpoint follows a flush after this time at the latest, so that deletions free space on a quiet disk too. */
 const CHECKPOINT_DELAY_MS = 15_000;
 
@@ -274,6 +276,9 @@ export class FileDisk implements Disk {
   /** As `AccountedDisk.reclaim`. */
   reclaim(done: () => void): void {
     this.flush(() => {
+      // Only a sealed segment is deleted. If this fails, the WAL continues in it.
+      const isIdle = this.#batch === undefined && !this.#isClosed;
+      if (isIdle && this.#log.durableEnd >= MIN_RECLAIMED_SEGMENT_BYTES) this.#seal();
       this.#checkpoint();
       this.#thread.reclaim(done);
     });
