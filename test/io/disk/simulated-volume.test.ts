@@ -1,10 +1,11 @@
 /** The whole storage engine under faults, on a simulated file system: see `simulation/simulation.ts`. */
 import { describe, expect, it } from 'vitest';
-import { SLOW, seedCount } from '../../support/long.ts';
+import { seedRange } from '../../sim/seed-range.ts';
+import { expectSomeAsyncSeed } from '../../support/catching.ts';
+import { slowUnlessFirst } from '../../support/long.ts';
 import { type Edit, type Engine, loadEngine } from './simulation/engine.ts';
 import { FAULTS, type Fault, Simulation, Violation } from './simulation/simulation.ts';
 
-const FIRST_SEED = Number(process.env['SEEDS_FROM'] ?? 1);
 const SHOWN_EVENTS = 30;
 
 const engine = await loadEngine();
@@ -22,11 +23,11 @@ const MIXES: readonly (readonly Fault[])[] = [
 
 describe.each(MIXES.map(faults => [faults]))('A store under %j', faults => {
   it('has what it has acknowledged or reports the damage, recovers, and leaks nothing', async () => {
-    for (let seed = FIRST_SEED; seed < FIRST_SEED + seedCount(500, 2); seed++) {
+    for (const seed of seedRange(500, 2)) {
       const simulation = new Simulation(engine, seed, faults);
       await simulation.run().catch(cause => {
         const events = simulation.events.slice(-SHOWN_EVENTS).join('\n');
-        throw new Error(`${cause.message}, with SEEDS_FROM=${seed}, after:\n${events}`, { cause });
+        throw new Error(`${cause.message}, with seed ${seed}, after:\n${events}`, { cause });
       });
     }
   });
@@ -37,4 +38,120 @@ it('A seed determines the whole run', async () => {
   await first.run();
   await second.run();
   expect(second.events).toEqual(first.events);
+});
+
+interface PlantedBug {
+  readonly edit: Edit;
+  readonly faults: readonly Fault[];
+  readonly causes: readonly Violation['kind'][];
+  /** One that catches it. */
+  readonly seed: number;
+}
+
+const LOSS = ['wrong data', 'false alarm'] as const;
+
+const BUGS: Readonly<Record<string, PlantedBug>> = {
+  'a table is not fsynced': {
+    edit: ['lsm/sstable.ts', 'fdatasyncSync(file);', ''],
+    faults: ['crashes'],
+    causes: LOSS,
+    seed: 1,
+  },
+  'the names of new tables are not fsynced': {
+    edit: ['lsm/lsm-tree.ts', 'syncDirectory(this.directory);\n    const manifest', 'const manifest'],
+    faults: ['crashes'],
+    causes: LOSS,
+    seed: 1,
+  },
+  'the name of a new segment is not fsynced': {
+    edit: ['wal/wal-writer.ts', 'this.#isNew = true;', ''],
+    faults: ['crashes'],
+    causes: LOSS,
+    seed: 1,
+  },
+  'segments are deleted before the manifest is replaced': {
+    edit: [
+      'logged-store.ts',
+      'this.tree.write(select(blocksOf(this.#path, segments)),',
+      `this.tree.write((function* (path, blocks) {
+        yield* blocks;
+        for (const { segment, isSealed } of group) if (isSealed) rmSync(segmentPath(path, segment));
+      })(this.#path, select(blocksOf(this.#path, segments))),`,
+    ],
+    faults: ['crashes'],
+    causes: LOSS,
+    seed: 1,
+  },
+  'a failed fsync is ignored': {
+    edit: ['file-disk.ts', 'error => this.#flushed(error)', '() => this.#flushed(undefined)'],
+    faults: ['crashes', 'errors'],
+    causes: LOSS,
+    seed: 1,
+  },
+  'the numbers of records are not checked': {
+    edit: ['wal/wal-recovery.ts', 'firstRecord !== nextRecord &&', 'false &&'],
+    faults: ['damage'],
+    causes: ['wrong data'],
+    seed: 1,
+  },
+  'WAL-END is not checked': {
+    edit: ['wal/wal-recovery.ts', 'if (shortfall !== undefined) lost.push(shortfall);', ''],
+    faults: ['damage'],
+    causes: ['wrong data'],
+    seed: 1,
+  },
+  'tables are not verified while they are read': {
+    edit: ['lsm/run-cursor.ts', 'if (this.table.damage === undefined) throw new DamagedTable(this.table);', ''],
+    faults: ['damage'],
+    causes: ['wrong data'],
+    seed: 1,
+  },
+  'a repair keeps the older runs': {
+    edit: ['lsm/sweep.ts', 'runs.filter(run => run.isStale)', 'runs.filter(() => false)'],
+    faults: ['damage'],
+    causes: LOSS,
+    seed: 1,
+  },
+  'a sweep drops the deletions of a newer run': {
+    edit: ['lsm/sweep.ts', "isOldest && entry.operation === 'delete'", "entry.operation === 'delete'"],
+    faults: ['full'],
+    causes: ['wrong data'],
+    seed: 1,
+  },
+  'the reserve is never released': {
+    edit: ['space/reserve.ts', 'Math.max(0, Math.ceil(bytes / PIECE_BYTES))', '0'],
+    faults: ['full'],
+    causes: ['failure'],
+    seed: 1,
+  },
+  'a failed open leaks descriptors': {
+    edit: ['file-disk.ts', 'for (const close of onFailure) close();', ''],
+    faults: ['descriptors'],
+    causes: ['leak'],
+    seed: 1,
+  },
+  'an unused table is not deleted': {
+    edit: ['lsm/lsm-tree.ts', 'if (table.damage === undefined) rmSync(table.path, { force: true });', 'if (!table.damage);'],
+    faults: [],
+    causes: ['leak'],
+    seed: 1,
+  },
+};
+
+async function catches(planted: Engine, seed: number, { faults, causes }: PlantedBug): Promise<boolean> {
+  try {
+    await new Simulation(planted, seed, faults).run();
+    return false;
+  } catch (error) {
+    if (!(error instanceof Violation)) throw error;
+    return causes.includes(error.kind);
+  }
+}
+
+describe('The simulation catches a planted bug:', () => {
+  for (const [i, [name, bug]] of Object.entries(BUGS).entries())
+    it(name, slowUnlessFirst(i), async () => {
+      const planted = await loadEngine([bug.edit]);
+      await expectSomeAsyncSeed(bug.seed, seed => catches(planted, seed, bug));
+    });
 });

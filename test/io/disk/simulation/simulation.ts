@@ -377,7 +377,7 @@ export class Simulation {
         await this.#call('a scan', done => this.#read(ALL_KEYS, done));
         if (this.#disk.damage === undefined && this.#disk.failure === undefined) return;
       }
-      if (attempts === 100 && this.#process.isAlive) this.#helpRepair();
+      if (attempts >= 100 && this.#process.isAlive && this.#disk.damage !== undefined) this.#helpRepair();
     }
     throw new Violation('stuck', `it does not recover from ${this.#disk.failure?.message ?? this.#disk.damage}`);
   }
@@ -386,8 +386,8 @@ export class Simulation {
   #helpRepair(): void {
     this.#giveSpace();
     const large = [...this.#history.latest].filter(([, value]) => value.length > MIB / 2);
-    this.#log(`delete ${large.length} large values`);
-    this.#submit(large.map(([key]) => [key, undefined]));
+    const group = large.map(([key]): Change => [key, undefined]);
+    if (group.length > 0 && this.#disk.space.fits(sizeOf(group))) this.#submit(group);
   }
 
   // Checks
