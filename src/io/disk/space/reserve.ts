@@ -3,7 +3,7 @@
  * when the store needs that space. Either thread may do so. The functions throw the system error.
  */
 import { randomBytes } from 'node:crypto';
-import { mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readdirSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { exists } from '../blocking-files.ts';
 
@@ -19,6 +19,14 @@ export function reservedBytesOf(store: string): number {
 export function releaseReserve(store: string, bytes: number): void {
   for (const name of piecesOf(store).slice(0, Math.max(0, Math.ceil(bytes / PIECE_BYTES))))
     rmSync(join(store, RESERVE_DIRECTORY, name), { force: true });
+}
+
+/** Pieces are not fsynced, so a power failure may have left some empty. */
+export function deleteIncompletePieces(store: string): void {
+  for (const name of piecesOf(store)) {
+    const path = join(store, RESERVE_DIRECTORY, name);
+    if (statSync(path).size !== PIECE_BYTES) rmSync(path);
+  }
 }
 
 /** Adds at most this much. */

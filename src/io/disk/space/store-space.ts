@@ -1,6 +1,6 @@
 import { statfsSync } from 'node:fs';
 import { spaceIn } from '../disk-space.ts';
-import { growReserve, PIECE_BYTES, releaseReserve, reservedBytesOf } from './reserve.ts';
+import { deleteIncompletePieces, growReserve, PIECE_BYTES, releaseReserve, reservedBytesOf } from './reserve.ts';
 
 /** The reserve is for the WAL of some deletions, their checkpoint, and the sweep of a table. */
 const RESERVE_BYTES = 8 << 20;
@@ -48,6 +48,7 @@ export class StoreSpace {
 
   constructor(path: string) {
     this.#path = path;
+    deleteIncompletePieces(path);
   }
 
   get freeBytes(): number {
