@@ -131,7 +131,11 @@ const BUGS: Readonly<Record<string, PlantedBug>> = {
     seed: 1,
   },
   'an unused table is not deleted': {
-    edit: ['lsm/lsm-tree.ts', 'if (table.damage === undefined) rmSync(table.path, { force: true });', 'if (!table.damage);'],
+    edit: [
+      'lsm/lsm-tree.ts',
+      'if (table.damage === undefined) rmSync(table.path, { force: true });',
+      'if (!table.damage);',
+    ],
     faults: [],
     causes: ['leak'],
     seed: 1,

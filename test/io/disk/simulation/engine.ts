@@ -6,6 +6,7 @@
 import assert from 'node:assert';
 import { registerHooks } from 'node:module';
 import type { FileDisk } from '../../../../src/io/disk/file-disk.ts';
+import type { LsmTree } from '../../../../src/io/disk/lsm/lsm-tree.ts';
 import { GLOBALS, MODULES, type WorkerMain } from './node-modules.ts';
 
 export const SCALE = 64;
@@ -15,6 +16,7 @@ export type Edit = readonly [file: string, text: string, replacement: string];
 
 export interface Engine {
   readonly open: typeof FileDisk.open;
+  readonly openTree: typeof LsmTree.open;
   readonly workers: Readonly<Record<string, WorkerMain>>;
 }
 
@@ -52,13 +54,14 @@ export async function loadEngine(bug: readonly Edit[] = []): Promise<Engine> {
   try {
     const load = (file: string) => import(SOURCES + file + query);
     const { FileDisk } = await load('file-disk.ts');
+    const { LsmTree } = await load('lsm/lsm-tree.ts');
     const { DiskService } = await load('disk-service.ts');
     const { syncFiles } = await load('file-sync.ts');
     const workers: Engine['workers'] = {
       'disk-worker': (port, { path }) => DiskService.start(path, port),
       'file-sync-worker': port => port.on('message', files => port.postMessage(syncFiles(files))).postMessage('ready'),
     };
-    return { open: FileDisk.open, workers };
+    return { open: FileDisk.open, openTree: LsmTree.open, workers };
   } finally {
     hooks.deregister();
   }

@@ -1,5 +1,5 @@
 import { basename } from 'node:path';
-import { randomBelow, randomChance, randomElement, randomLogUniform } from '../../../../src/lib/random.ts';
+import { randomBelow, randomChance, randomElement, randomLogUniform, shuffled } from '../../../../src/lib/random.ts';
 import type { SeededRandom } from '../../../../src/lib/seeded-random.ts';
 import type { CallKind, Process } from './process.ts';
 import { type File, systemError, type Volume } from './volume.ts';
@@ -8,6 +8,28 @@ export const STORE = '/data/store';
 
 /** Nothing vouches for the markers of earlier damage. */
 const DAMAGEABLE = /^\/data\/store\/(?:MANIFEST(?:\.copy|-0)?|CURRENT|WAL-END|wal-[\w-]+|\d+\.table)$/;
+
+interface Victim {
+  readonly bytes: Buffer;
+  /** A random position. */
+  readonly at: number;
+  readonly older: Buffer;
+  /** Another file of the same kind. */
+  readonly other: Buffer;
+}
+
+/** What is left of a file. */
+const DAMAGES: Readonly<Record<string, (victim: Victim) => Uint8Array | undefined>> = {
+  emptied: () => Buffer.alloc(0),
+  cut: ({ bytes, at }) => bytes.subarray(0, at),
+  flipped: ({ bytes, at }) => bytes.map((byte, i) => (i === at ? byte ^ (1 << (at % 8)) : byte)),
+  removed: () => undefined,
+  'replaced by an older copy': ({ older }) => older,
+  'replaced by another file': ({ bytes, other }) => other.subarray(0, bytes.length),
+};
+
+/** Any change, and the rare moments that random crashes would seldom hit. */
+const TRIGGERS = [/^(?!read)/, /^name .*wal-/, /^sync .*wal-/, /^name .*MANIFEST$/, /^sync .*table$/];
 
 /** The faults that strike at a system call, and the damage to files. It records what they may excuse. */
 export class Faults {
@@ -19,7 +41,8 @@ export class Faults {
   readonly #random: SeededRandom;
   readonly #log: (event: string) => void;
   readonly #olderCopies = new Map<string, Buffer>();
-  #crash: { calls: number; readonly cutsPower: boolean } | undefined;
+  /** It strikes `delay` calls after this many that match the trigger. */
+  #crash: { calls: number; delay: number; readonly trigger: RegExp; readonly cutsPower: boolean } | undefined;
   #error: { calls: number; count: number; readonly kind: CallKind; readonly code: string } | undefined;
 
   constructor(volume: Volume, random: SeededRandom, log: (event: string) => void) {
@@ -39,7 +62,10 @@ export class Faults {
   }
 
   scheduleCrash(cutsPower: boolean): void {
-    this.#crash ??= { calls: randomLogUniform(this.#random, 200), cutsPower };
+    const random = this.#random;
+    const trigger = randomElement(random, TRIGGERS)!;
+    const calls = randomLogUniform(random, trigger === TRIGGERS[0] ? 200 : 4);
+    this.#crash ??= { calls, delay: randomLogUniform(random, 8) - 1, trigger, cutsPower };
   }
 
   /** A few calls of one kind in a row will fail. A quota or a thin volume may refuse any change. */
@@ -58,7 +84,8 @@ export class Faults {
     this.errors = 0;
     process.onCall = (kind, path) => {
       const [crash, error] = [this.#crash, this.#error];
-      if (crash !== undefined && kind !== 'read' && --crash.calls === 0) {
+      if (crash?.trigger.test(`${kind} ${path}`)) crash.calls--;
+      if (crash !== undefined && crash.calls <= 0 && kind !== 'read' && crash.delay-- === 0) {
         this.#log(`${crash.cutsPower ? 'power cut' : 'kill'} before a ${kind} of ${path}`);
         this.#crash = undefined;
         process.kill();
@@ -84,41 +111,23 @@ export class Faults {
   }
 
   damageFile(): void {
-    const [random, volume, files] = [this.#random, this.#volume, this.#damageable()];
+    const random = this.#random;
     // There are many tables, and few of the others.
-    const kind = randomElement(random, ['.table', '.table', 'wal-', 'wal-', 'MANIFEST', ''])!;
-    const [path, file] =
-      randomElement(
-        random,
-        files.filter(([path]) => path.includes(kind)),
-      ) ?? [];
-    if (path === undefined || file === undefined) return;
-    const bytes = Buffer.from(file.bytes);
-    const at = randomBelow(random, bytes.length);
-    const older = this.#olderCopies.get(path) ?? bytes;
-    const damages = {
-      emptied: () => volume.overwrite(file, bytes.subarray(0, 0)),
-      cut: () => volume.overwrite(file, bytes.subarray(0, at)),
-      flipped: () =>
-        volume.overwrite(
-          file,
-          bytes.fill(bytes[at]! ^ (1 << randomBelow(random, 8)), at, Math.min(at + 1, bytes.length)),
-        ),
-      removed: () => volume.remove(path),
-      'replaced by an older copy': () =>
-        volume.overwrite(
-          file,
-          path.endsWith('.table') && randomChance(random, 0.5)
-            ? randomElement(random, files)![1].bytes.subarray(0, bytes.length)
-            : older,
-        ),
-    };
-    const [name, damage] = randomElement(random, Object.entries(damages))!;
-    this.#log(`${basename(path)} of ${bytes.length} bytes is ${name} (${at})`);
-    this.damaged.push(basename(path));
-    // The first manifest of a store has no copy for a moment.
-    if (volume.find(`${STORE}/MANIFEST.copy`) === undefined) this.damaged.push('MANIFEST.copy');
-    damage();
+    const kind = randomElement(random, ['.table', 'wal-', 'wal-', 'MANIFEST', ''])!;
+    const files = shuffled(random, this.#damageable()).filter(([path]) => path.includes(kind));
+    const damage = randomElement(random, Object.keys(DAMAGES))!;
+    for (const [path, file] of files.slice(0, kind === 'MANIFEST' && randomChance(random, 0.5) ? 3 : 1)) {
+      const { bytes } = file;
+      const older = this.#olderCopies.get(path) ?? bytes;
+      const other = path.endsWith('.table') ? files.at(-1)![1].bytes : older;
+      const damaged = DAMAGES[damage]!({ bytes, at: randomBelow(random, bytes.length), older, other });
+      this.#log(`${basename(path)} of ${bytes.length} bytes is ${damage}`);
+      this.damaged.push(basename(path));
+      // The first manifest of a store has no copy for a moment.
+      if (this.#volume.find(`${STORE}/MANIFEST.copy`) === undefined) this.damaged.push('MANIFEST.copy');
+      if (damaged === undefined) this.#volume.remove(path);
+      else this.#volume.overwrite(file, damaged);
+    }
   }
 
   #damageable(): (readonly [string, File])[] {

@@ -2,11 +2,12 @@
  * One seeded life of a store: a node's writes, scans, repairs and restarts under faults. Then the faults end, and the
  * store must be whole, be emptied, and give its space back.
  */
+import { dirname } from 'node:path';
 import type { FileDisk } from '../../../../src/io/disk/file-disk.ts';
 import type { DiskDone, DiskFailure, KeyRange } from '../../../../src/lib/ports/disk.ts';
 import { randomBelow, randomChance, randomElement, randomLogUniform } from '../../../../src/lib/random.ts';
 import { SeededRandom } from '../../../../src/lib/seeded-random.ts';
-import { bytes, type Change, type Contents, Model } from '../stores.ts';
+import { bytes, type Change, type Contents, contentsOf, Model } from '../stores.ts';
 import { type Engine, SCALE } from './engine.ts';
 import { Faults, STORE } from './faults.ts';
 import { differenceOf, History } from './history.ts';
@@ -28,6 +29,9 @@ export class Violation extends Error {
 }
 
 const MIB = (1 << 20) / SCALE;
+const BACKUP = '/backups/one';
+/** A segment, and the garbage that is not worth a merge. */
+const MAX_EMPTY_BYTES = 9 * MIB;
 const STEPS = 250;
 /** Virtual time. What takes longer is stuck. */
 const TIMEOUT_MS = 60_000;
@@ -45,6 +49,8 @@ export class Simulation {
   readonly #history = new History();
   readonly #keyCount: number;
   readonly #maxValueBytes: number;
+  /** A factor for the weight of each action. Some states are reached only if an action is rare, such as a long WAL. */
+  readonly #emphasis: readonly number[];
   #process!: Process;
   #disk!: FileDisk;
   #versions = 0;
@@ -56,6 +62,7 @@ export class Simulation {
   /** Whether the WAL has been damaged while `WAL-END` was not current: the limit that decision 0061 states. */
   #isUnproven = false;
   #repair: { readonly damage: string; readonly keys: string[]; readonly damagedFiles: number } | undefined;
+  #backup: { readonly expected: Model; isMade: boolean } | undefined;
   /** `WAL-END` as it was at the last acknowledgement. */
   #walEnd: string | undefined;
   /** Thrown by a callback, where the engine might catch it. */
@@ -68,6 +75,7 @@ export class Simulation {
     this.#random = random;
     this.#volume = new Volume(MIB * (enabled.includes('full') ? 32 + randomBelow(random, 64) : 4096), random.fork());
     this.#faults = new Faults(this.#volume, random.fork(), event => this.#log(event));
+    this.#emphasis = Array.from({ length: 16 }, (_, i) => (i === 0 ? 1 : randomElement(random, [0.1, 1, 1, 3])!));
     this.#keyCount = randomElement(random, enabled.includes('full') ? [300, 3000] : [30, 300, 1000])!;
     this.#maxValueBytes = randomElement(random, [MIB / 8, MIB / 2, 6 * MIB])!;
   }
@@ -92,7 +100,8 @@ export class Simulation {
       [50, () => this.#write()],
       [6, () => this.#scan()],
       [4, () => this.#wait(randomLogUniform(random, 20_000))],
-      [1, () => this.#stop()],
+      [1, () => this.#backUp()],
+      [2, () => this.#stop()],
       [2, () => faults.scheduleCrash(true), 'crashes'],
       [1, () => faults.scheduleCrash(false), 'crashes'],
       [2, () => this.#fill(), 'full'],
@@ -103,7 +112,9 @@ export class Simulation {
       [2, () => faults.keepCopies(), 'damage'],
       [1.5, () => faults.damageFile(), 'damage'],
     ];
-    const possible = actions.filter(([, , needs]) => needs === undefined || this.#enabled.includes(needs));
+    const possible = actions
+      .map(([weight, act, needs], i) => [weight * this.#emphasis[i]!, act, needs] as const)
+      .filter(([, , needs]) => needs === undefined || this.#enabled.includes(needs));
     let turn = randomBelow(random, 1000 * possible.reduce((sum, [weight]) => sum + weight, 0)) / 1000;
     for (const [weight, act] of possible) {
       turn -= weight;
@@ -117,7 +128,7 @@ export class Simulation {
   async #start(hasFaults = true): Promise<void> {
     const [random, faults] = [this.#random, this.#faults];
     const strikes = (fault: Fault): boolean => hasFaults && this.#enabled.includes(fault) && randomChance(random, 0.25);
-    if (strikes('damage')) faults.damageFile();
+    if (strikes('damage') || strikes('damage')) faults.damageFile();
     if (strikes('crashes')) faults.scheduleCrash(randomChance(random, 0.5));
     if (strikes('errors')) faults.scheduleError();
     if (this.#readWalEnd() !== this.#walEnd && faults.hasDamaged('wal-')) this.#isUnproven = true;
@@ -126,6 +137,7 @@ export class Simulation {
     this.#hasLackedDescriptors = false;
     this.#repair = undefined;
     enter(this.#process, this.#engine.workers);
+    this.#checkBackup();
     faults.attach(this.#process);
     if (strikes('descriptors')) this.#limitDescriptors();
     const disk = await this.#call<FileDisk | DiskFailure>('open', done => this.#engine.open(STORE).then(done));
@@ -261,6 +273,32 @@ export class Simulation {
     });
   }
 
+  /** One for each process. The next one checks it. */
+  async #backUp(): Promise<void> {
+    if (this.#isSalvaged || this.#backup !== undefined || !(await this.#settle())) return;
+    const backup = { expected: new Model(this.#history.acknowledged), isMade: false };
+    this.#backup = backup;
+    this.#disk.backup(
+      BACKUP,
+      this.#checked(failure => {
+        backup.isMade = failure === undefined;
+        if (failure !== undefined && !/aborted|is reserved|is closed/.test(failure.message))
+          this.#expectExcuse(failure);
+      }),
+    );
+  }
+
+  #checkBackup(): void {
+    const { isMade, expected } = this.#backup ?? {};
+    this.#backup = undefined;
+    if (isMade && this.#volume.find(BACKUP) === undefined) throw new Violation('wrong data', 'a backup is gone');
+    const difference = isMade ? differenceOf(contentsOf(this.#engine.openTree(BACKUP)), expected!) : undefined;
+    if (difference !== undefined) throw new Violation('wrong data', `in a backup, ${difference}`);
+    if (this.#volume.find(dirname(BACKUP)) === undefined) return;
+    this.#volume.remove(dirname(BACKUP));
+    this.#volume.get('/').sync();
+  }
+
   /** @param done gets nothing after a failure that a fault excuses. */
   #read([from, to]: readonly [string, string], done: (contents: Contents | undefined) => void): void {
     const contents: Contents = [];
@@ -362,8 +400,6 @@ export class Simulation {
     if (this.#volume.foreignBytes === 0) await this.#until('room', () => this.#disk.space.roomBytes > MIB);
     await this.#wait(20_000);
     await this.#stop();
-    await this.#becomeWhole();
-    await this.#stop();
     this.#expectNoFiles();
   }
 
@@ -414,11 +450,12 @@ export class Simulation {
 
   /** An empty store has little more than its reserve, and what it keeps for inspection. */
   #expectNoFiles(): void {
-    const files = [...this.#volume.files()].filter(([path]) => !/\/reserve\/|\.damaged$/.test(path));
-    const segments = files.filter(([path]) => path.includes('/wal-'));
-    const size = files.reduce((sum, [, { bytes }]) => sum + bytes.length, 0);
-    if (segments.length > 1 || size > 5 * MIB)
-      throw new Violation('leak', `${size} bytes in ${files.map(([path]) => path)}`);
+    const files = new Map(this.#volume.files(STORE).filter(([path]) => !/\/reserve\/|\.damaged$/.test(path)));
+    const { checksums } = JSON.parse(files.get(`${STORE}/MANIFEST`)!.bytes.toString().replace(/^\d+ /, ''));
+    const count = (part: string): number => [...files.keys()].filter(path => path.includes(part)).length;
+    const size = files.values().reduce((sum, { bytes }) => sum + bytes.length, 0);
+    if (count('/wal-') > 1 || count('.table') > Object.keys(checksums).length || size > MAX_EMPTY_BYTES)
+      throw new Violation('leak', `${size} bytes in ${[...files.keys()]}`);
   }
 
   #readWalEnd(): string | undefined {
