@@ -4,7 +4,7 @@ import { isLevelDb, markAsTree } from './leveldb/migration.ts';
 import { LsmTree } from './lsm/lsm-tree.ts';
 import { hasManifest } from './lsm/manifest.ts';
 
-const TREE_FILE = /^(?:MANIFEST(?:\.copy|-0)?|\d+\.table)$/;
+const TREE_FILE = /^(?:MANIFEST(?:\.copy|-0)?|WAL-END|\d+\.table)$/;
 const LEVELDB_FILE = /^(?:MANIFEST-\d{6,}|\d+\.(?:ldb|log))$/;
 
 /**

@@ -1,10 +1,11 @@
 import { readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
-import { basename, join } from 'node:path';
+import { basename, join, resolve } from 'node:path';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { isLevelDb } from '../../../src/io/disk/leveldb/migration.ts';
 import { LoggedStore } from '../../../src/io/disk/logged-store.ts';
 import { LsmTree } from '../../../src/io/disk/lsm/lsm-tree.ts';
 import { MANIFEST_FILES } from '../../../src/io/disk/lsm/manifest.ts';
+import { WAL_END_FILE } from '../../../src/io/disk/wal/wal-end.ts';
 import { randomBelow } from '../../../src/lib/random.ts';
 import { SeededRandom } from '../../../src/lib/seeded-random.ts';
 import { temporaryDir } from '../../cli/server-process.ts';
@@ -104,6 +105,12 @@ it('A missing table is named, and the others are readable', () => {
 it('Without any manifest a store reports the loss, and has what its tables have', () => {
   for (const name of MANIFEST_FILES) flipBit(join(path, name), 40);
   expect([lostAtOpen(), contentsOf(LsmTree.open(path))]).toEqual([expect.stringContaining('manifest'), whole]);
+});
+
+it('A store that has only its WAL left opens, and reports the loss', () => {
+  writeFileSync(join(path, WAL_END_FILE), '');
+  for (const file of [...tables, ...MANIFEST_FILES, 'MANIFEST-0', 'CURRENT']) rmSync(resolve(path, file));
+  expect(lostAtOpen()).toContain('manifest');
 });
 
 it('If both manifests are older ones, the loss is reported and no table is deleted', () => {
