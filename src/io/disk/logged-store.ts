@@ -4,7 +4,7 @@ import { assert } from '../../lib/assert.ts';
 import type { Disk, KeyRange } from '../../lib/ports/disk.ts';
 import { readBackupMarker, writeBackup } from './backup-files.ts';
 import type { BlockReader, FilledBlock } from './batch-block.ts';
-import { damagedFilesIn, exists, keepAsDamaged, makeDirectory, syncParents } from './blocking-files.ts';
+import { damagedFilesIn, exists, keepAsDamaged, makeDirectory, syncFile, syncParents } from './blocking-files.ts';
 import { DamageMarkers } from './damage-markers.ts';
 import { isUnreadable, kindOf, StoreError } from './disk-failure.ts';
 import { openOrMigrate } from './leveldb/migration.ts';
@@ -112,10 +112,12 @@ export class LoggedStore {
     const path = this.#path;
     const { applied } = this.tree.version;
     const { segments, nextSegment, nextRecord, lost, torn } = recoverLog(path, applied);
-    // A fragment may be what has filled the volume, and would look like damage once more records follow.
-    if (lost === undefined)
-      for (const { segment, badAt, end } of segments)
-        if (badAt !== undefined) truncateSync(segmentPath(path, segment), end);
+    for (const { segment, badAt, end } of segments) {
+      // A fragment may be what has filled the volume, and would look like damage once more records follow.
+      if (lost === undefined && badAt !== undefined) truncateSync(segmentPath(path, segment), end);
+      // A killed process may have left a batch only in the page cache, and a checkpoint may not fit.
+      syncFile(segmentPath(path, segment));
+    }
     this.#markers.add({ lost, torn });
     this.tree.deleteOrphans(this.#markers.unacknowledged.lost !== undefined);
 
