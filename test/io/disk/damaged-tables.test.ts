@@ -97,6 +97,27 @@ it.each([
   expect(readFileSync(join(path, 'MANIFEST'))).toEqual(readFileSync(join(path, 'MANIFEST.copy')));
 });
 
+/** Another store with the same tables, but for one value. */
+function otherTable(): Buffer {
+  const other = LsmTree.create(temporaryDir());
+  other.write([OLD, NEW.with(-1, ['key 2499', 'NEW key 2499'])].map(blockOf));
+  return readFileSync(join(other.directory, basename(tables[1])));
+}
+
+it('A table of another store is reported, although its number and the lengths of its entries are right', () => {
+  changeFile(tables[1], otherTable);
+  expect(lostAtOpen()).toContain('is damaged');
+});
+
+it('A scan fails if another one finds damage before it gets there', () => {
+  const store = LoggedStore.open(path);
+  const earlier = store.snapshot();
+  changeFile(tables[1], otherTable);
+  expect(() => contentsOf(store)).toThrow('is damaged');
+  expect(() => drain(earlier)).toThrow('is damaged');
+  store.close();
+});
+
 it('A missing table is named, and the others are readable', () => {
   rmSync(tables[0]);
   expect([lostAtOpen(), contentsOf(LsmTree.open(path))]).toEqual([`${basename(tables[0])} is missing`, whole]);
