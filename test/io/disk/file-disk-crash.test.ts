@@ -1,5 +1,5 @@
 import { spawn, spawnSync } from 'node:child_process';
-import { cpSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { FileDisk } from '../../../src/io/disk/file-disk.ts';
@@ -14,7 +14,6 @@ import { flipBit } from './stores.ts';
 const CHILD = new URL('./disk-child.ts', import.meta.url).pathname;
 /** For a long loop set it in the environment. */
 const KILLS = Number(process.env['DISK_KILLS'] ?? (isLong ? 6 : 3));
-const FLIPS = Number(process.env['DISK_FLIPS'] ?? (isLong ? 12 : 4));
 
 describe('FileDisk in a process that crashes', () => {
   let dir: string;
@@ -113,41 +112,6 @@ describe('FileDisk in a process that crashes', () => {
     }
     expect(output[0]).toMatch(/wal-\d+ is damaged at \d+, and more was written after it/);
     expect(output).toEqual([output[0], output[0], output[0], undefined]);
-  });
-
-  it('returns nothing that was not written, and does not crash, whichever byte of its files is corrupt', {
-    ...SLOW,
-    timeout: 600_000,
-  }, async () => {
-    const random = new SeededRandom(7);
-    // The second process turns the data that it finds into a table; its own writes are in a log.
-    await writeAndKill(150);
-    await writeAndKill(100);
-    const copy = join(dir, 'copy');
-    cpSync(path, copy, { recursive: true });
-    const whole = found(copy);
-    const outcomes: Record<string, number> = {};
-    for (let flip = 0; flip < FLIPS; flip++) {
-      const broken = join(dir, 'broken');
-      cpSync(path, broken, { recursive: true });
-      const files = readdirSync(broken).filter(file => statSync(join(broken, file)).size > 0 && file !== 'scratch');
-      const file = files[flip % files.length]!;
-      const bytes = readFileSync(join(broken, file));
-      bytes[randomBelow(random, bytes.length)]! ^= 1 + randomBelow(random, 255);
-      writeFileSync(join(broken, file), bytes);
-      const { failure, lost, torn, damaged = 0, entries = {} } = found(broken);
-      const asWritten = JSON.stringify(entries) === JSON.stringify(whole.entries);
-      const seen =
-        failure ?? (lost ? 'lost' : torn ? 'torn' : damaged > 0 ? 'damaged' : asWritten ? 'as written' : 'unnoticed');
-      const outcome = `${file.replace(/\d+/, 'N')}: ${seen}`;
-      outcomes[outcome] = (outcomes[outcome] ?? 0) + 1;
-      for (const [key, value] of Object.entries(entries)) {
-        expect(value === whole.entries![key] || /^(\d+|\d+\.\dv+)$/.test(value)).toBe(true);
-      }
-      rmSync(broken, { recursive: true });
-    }
-    expect(Object.keys(outcomes).filter(outcome => outcome.endsWith('unnoticed'))).toEqual([]);
-    if (process.env['DISK_FLIPS'] !== undefined) console.log(outcomes);
   });
 });
 

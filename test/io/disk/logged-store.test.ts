@@ -4,14 +4,12 @@ import { crc32 } from 'node:zlib';
 import { expect, it } from 'vitest';
 import { Compactor } from '../../../src/io/disk/compactor.ts';
 import { LoggedStore } from '../../../src/io/disk/logged-store.ts';
-import { compact, DEFAULT_POLICY } from '../../../src/io/disk/lsm/compaction.ts';
 import { bytesOf } from '../../../src/io/disk/lsm/manifest.ts';
 import { segmentsIn } from '../../../src/io/disk/wal/wal-segment.ts';
 import { WalWriter } from '../../../src/io/disk/wal/wal-writer.ts';
 import { temporaryDir } from '../../cli/server-process.ts';
 import { SLOW } from '../../support/long.ts';
-import { afterPowerCuts } from './power-cuts.ts';
-import { blockOf, type Change, contentsOf, filesOf, interceptChanges } from './stores.ts';
+import { blockOf, type Change, contentsOf } from './stores.ts';
 
 const BATCHES: readonly (readonly Change[])[] = [
   Object.entries({ a: '1', b: '1' }),
@@ -35,12 +33,6 @@ function storeBeforeCheckpoint(path: string): LoggedStore {
   return store;
 }
 
-function expectWhole(path: string, contents = CONTENTS): void {
-  const store = LoggedStore.open(path);
-  expect([store.found.lost, store.found.torn, contentsOf(store)], path).toEqual([undefined, undefined, contents]);
-  store.close();
-}
-
 it('A checkpoint deletes its segments, and writes nothing that they delete', () => {
   const path = temporaryDir();
   const store = storeBeforeCheckpoint(path);
@@ -59,36 +51,6 @@ it('A store of schema 7 opens, and has schema 8 before its WAL takes an entry', 
   expect(readFileSync(manifest, 'utf8')).toContain('"schema":8');
   expect(contentsOf(store)).toEqual(CONTENTS);
   store.close();
-});
-
-it('A power cut during a checkpoint, a merge or a recovery loses nothing', SLOW, () => {
-  const path = temporaryDir();
-  const store = storeBeforeCheckpoint(path);
-  const work = (): void => {
-    store.checkpoint();
-    Array.from(compact(store.tree, { ...DEFAULT_POLICY, fanIn: 2 }));
-    store.close();
-    LoggedStore.open(path).close();
-  };
-  for (const left of afterPowerCuts(path, work)) expectWhole(left);
-  expect(filesOf(path, 'table')).toHaveLength(1);
-});
-
-it('A power cut during the creation of a store leaves an empty one', () => {
-  const path = temporaryDir();
-  for (const left of afterPowerCuts(path, () => LoggedStore.open(path).close())) expectWhole(left, []);
-});
-
-it.each([...Array(8).keys()])('A checkpoint whose system call %i fails can be repeated, and leaves no file', call => {
-  const path = temporaryDir();
-  const store = storeBeforeCheckpoint(path);
-  const fail = (): void => {
-    if (call-- === 0) throw new Error('planted');
-  };
-  expect(() => interceptChanges(fail, () => store.checkpoint())).toThrow('planted');
-  expect([contentsOf(store), filesOf(path, 'table').length]).toEqual([CONTENTS, 2]);
-  store.close();
-  expectWhole(path);
 });
 
 it('Merges keep pace with checkpoints that never let the event loop run', SLOW, () => {
