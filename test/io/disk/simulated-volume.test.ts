@@ -4,7 +4,8 @@ import { seedRange } from '../../sim/seed-range.ts';
 import { expectSomeAsyncSeed } from '../../support/catching.ts';
 import { slowUnlessFirst } from '../../support/long.ts';
 import { type Edit, type Engine, loadEngine } from './simulation/engine.ts';
-import { FAULTS, type Fault, Simulation, Violation } from './simulation/simulation.ts';
+import { FAULTS, type Fault, type Scenario } from './simulation/scenario.ts';
+import { Simulation, Violation } from './simulation/simulation.ts';
 
 const SHOWN_EVENTS = 30;
 
@@ -24,7 +25,7 @@ const MIXES: readonly (readonly Fault[])[] = [
 describe.each(MIXES.map(faults => [faults]))('A store under %j', faults => {
   it('has what it has acknowledged or reports the damage, recovers, and leaks nothing', async () => {
     for (const seed of seedRange(500, 2)) {
-      const simulation = new Simulation(engine, seed, faults);
+      const simulation = new Simulation(engine, seed, { faults });
       await simulation.run().catch(cause => {
         const events = simulation.events.slice(-SHOWN_EVENTS).join('\n');
         throw new Error(`${cause.message}, with seed ${seed}, after:\n${events}`, { cause });
@@ -34,15 +35,17 @@ describe.each(MIXES.map(faults => [faults]))('A store under %j', faults => {
 });
 
 it('A seed determines the whole run', async () => {
-  const [first, second] = [new Simulation(engine, 1, FAULTS), new Simulation(engine, 1, FAULTS)];
+  const [first, second] = [
+    new Simulation(engine, 1, { faults: FAULTS }),
+    new Simulation(engine, 1, { faults: FAULTS }),
+  ];
   await first.run();
   await second.run();
   expect(second.events).toEqual(first.events);
 });
 
-interface PlantedBug {
+interface PlantedBug extends Scenario {
   readonly edit: Edit;
-  readonly faults: readonly Fault[];
   readonly causes: readonly Violation['kind'][];
   /** One that catches it. */
   readonly seed: number;
@@ -60,12 +63,16 @@ const BUGS: Readonly<Record<string, PlantedBug>> = {
   'the names of new tables are not fsynced': {
     edit: ['lsm/lsm-tree.ts', 'syncDirectory(this.directory);\n    const manifest', 'const manifest'],
     faults: ['crashes'],
+    calls: /^sync .*store$/,
+    weights: { cutPower: 300, scan: 200 },
     causes: LOSS,
     seed: 1,
   },
   'the name of a new segment is not fsynced': {
     edit: ['wal/wal-writer.ts', 'this.#isNew = true;', ''],
     faults: ['crashes'],
+    calls: /^create .*wal-/,
+    weights: { cutPower: 200, scan: 0, wait: 0, restart: 0 },
     causes: LOSS,
     seed: 1,
   },
@@ -85,12 +92,16 @@ const BUGS: Readonly<Record<string, PlantedBug>> = {
   'a failed fsync is ignored': {
     edit: ['file-disk.ts', 'error => this.#flushed(error)', '() => this.#flushed(undefined)'],
     faults: ['crashes', 'errors'],
+    calls: /^sync .*wal-/,
+    weights: { failCall: 200, cutPower: 60 },
     causes: LOSS,
     seed: 1,
   },
   'the numbers of records are not checked': {
     edit: ['wal/wal-recovery.ts', 'firstRecord !== nextRecord &&', 'false &&'],
     faults: ['damage'],
+    files: 'wal-',
+    weights: { scan: 0, wait: 0, backUp: 0, restart: 20, damageFile: 15 },
     causes: ['wrong data'],
     seed: 1,
   },
@@ -103,12 +114,15 @@ const BUGS: Readonly<Record<string, PlantedBug>> = {
   'tables are not verified while they are read': {
     edit: ['lsm/run-cursor.ts', 'if (this.table.damage === undefined) throw new DamagedTable(this.table);', ''],
     faults: ['damage'],
+    files: '.table',
     causes: ['wrong data'],
     seed: 1,
   },
   'a repair keeps the older runs': {
     edit: ['lsm/sweep.ts', 'runs.filter(run => run.isStale)', 'runs.filter(() => false)'],
     faults: ['damage'],
+    files: '.table',
+    weights: { damageFile: 15, scan: 100 },
     causes: LOSS,
     seed: 1,
   },
@@ -142,13 +156,13 @@ const BUGS: Readonly<Record<string, PlantedBug>> = {
   },
 };
 
-async function catches(planted: Engine, seed: number, { faults, causes }: PlantedBug): Promise<boolean> {
+async function catches(planted: Engine, seed: number, bug: PlantedBug): Promise<boolean> {
   try {
-    await new Simulation(planted, seed, faults).run();
+    await new Simulation(planted, seed, bug).run();
     return false;
   } catch (error) {
     if (!(error instanceof Violation)) throw error;
-    return causes.includes(error.kind);
+    return bug.causes.includes(error.kind);
   }
 }
 

@@ -1,7 +1,8 @@
 import { basename } from 'node:path';
 import { randomBelow, randomChance, randomElement, randomLogUniform, shuffled } from '../../../../src/lib/random.ts';
 import type { SeededRandom } from '../../../../src/lib/seeded-random.ts';
-import type { CallKind, Process } from './process.ts';
+import type { Process } from './process.ts';
+import type { Scenario } from './scenario.ts';
 import { type File, systemError, type Volume } from './volume.ts';
 
 export const STORE = '/data/store';
@@ -29,7 +30,7 @@ const DAMAGES: Readonly<Record<string, (victim: Victim) => Uint8Array | undefine
 };
 
 /** Any change, and the rare moments that random crashes would seldom hit. */
-const TRIGGERS = [/^(?!read)/, /^name .*wal-/, /^sync .*wal-/, /^name .*MANIFEST$/, /^sync .*table$/];
+const TRIGGERS = [/^(?!read)/, /^create .*wal-/, /^name .*wal-/, /^sync .*wal-/, /^sync .*store$/, /^sync .*table$/];
 
 /** The faults that strike at a system call, and the damage to files. It records what they may excuse. */
 export class Faults {
@@ -39,15 +40,17 @@ export class Faults {
   errors = 0;
   readonly #volume: Volume;
   readonly #random: SeededRandom;
+  readonly #scenario: Scenario;
   readonly #log: (event: string) => void;
   readonly #olderCopies = new Map<string, Buffer>();
   /** It strikes `delay` calls after this many that match the trigger. */
   #crash: { calls: number; delay: number; readonly trigger: RegExp; readonly cutsPower: boolean } | undefined;
-  #error: { calls: number; count: number; readonly kind: CallKind; readonly code: string } | undefined;
+  #error: { calls: number; count: number; readonly trigger: RegExp; readonly code: string } | undefined;
 
-  constructor(volume: Volume, random: SeededRandom, log: (event: string) => void) {
+  constructor(volume: Volume, random: SeededRandom, scenario: Scenario, log: (event: string) => void) {
     this.#volume = volume;
     this.#random = random;
+    this.#scenario = scenario;
     this.#log = log;
   }
 
@@ -63,17 +66,18 @@ export class Faults {
 
   scheduleCrash(cutsPower: boolean): void {
     const random = this.#random;
-    const trigger = randomElement(random, TRIGGERS)!;
+    const trigger = this.#scenario.calls ?? randomElement(random, TRIGGERS)!;
     const calls = randomLogUniform(random, trigger === TRIGGERS[0] ? 200 : 4);
     this.#crash ??= { calls, delay: randomLogUniform(random, 8) - 1, trigger, cutsPower };
   }
 
   /** A few calls of one kind in a row will fail. A quota or a thin volume may refuse any change. */
   scheduleError(): void {
-    const kind = randomElement(this.#random, ['read', 'write', 'sync', 'name'] as const)!;
+    const kind = randomElement(this.#random, ['read', 'write', 'sync', 'create', 'name'] as const)!;
+    const trigger = this.#scenario.calls ?? new RegExp(`^${kind} `);
     const calls = randomLogUniform(this.#random, kind === 'read' ? 500 : 50);
     const code = kind === 'read' ? 'EIO' : randomElement(this.#random, ['EIO', 'ENOSPC', 'EROFS'])!;
-    this.#error ??= { calls, count: randomElement(this.#random, [1, 1, 1, 2, 5])!, kind, code };
+    this.#error ??= { calls, count: randomElement(this.#random, [1, 1, 1, 2, 5])!, trigger, code };
   }
 
   cancel(): void {
@@ -90,7 +94,7 @@ export class Faults {
         this.#crash = undefined;
         process.kill();
         if (crash.cutsPower) this.#volume.cutPower();
-      } else if (error?.kind === kind && --error.calls <= 0) {
+      } else if (error?.trigger.test(`${kind} ${path}`) && --error.calls <= 0) {
         this.#log(`${error.code} at a ${kind} of ${path}`);
         if (--error.count === 0) this.#error = undefined;
         this.errors++;
@@ -113,7 +117,7 @@ export class Faults {
   damageFile(): void {
     const random = this.#random;
     // There are many tables, and few of the others.
-    const kind = randomElement(random, ['.table', 'wal-', 'wal-', 'MANIFEST', ''])!;
+    const kind = this.#scenario.files ?? randomElement(random, ['.table', 'wal-', 'wal-', 'MANIFEST', ''])!;
     const files = shuffled(random, this.#damageable()).filter(([path]) => path.includes(kind));
     const damage = randomElement(random, Object.keys(DAMAGES))!;
     for (const [path, file] of files.slice(0, kind === 'MANIFEST' && randomChance(random, 0.5) ? 3 : 1)) {

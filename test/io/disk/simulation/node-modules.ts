@@ -28,7 +28,7 @@ function opened<Node extends File | Directory = File>(kind: CallKind, descriptor
 function openSync(path: string, flags: string | number): number {
   const { volume } = current;
   const creates = typeof flags === 'number' || flags.startsWith('w');
-  current.call(creates ? 'name' : 'read', path);
+  current.call(creates ? 'create' : 'read', path);
   return current.open(path, () => {
     if (creates && volume.find(path) === undefined) return volume.link(path, new File());
     if (flags === 'wx') throw systemError('EEXIST', path);

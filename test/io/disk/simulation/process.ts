@@ -25,7 +25,7 @@ interface Timer {
   unref(): Timer;
 }
 
-export type CallKind = 'read' | 'write' | 'sync' | 'name';
+export type CallKind = 'read' | 'write' | 'sync' | 'create' | 'name';
 
 /** A process in virtual time: its threads, which take turns at random, its timers and its descriptors. */
 export class Process {

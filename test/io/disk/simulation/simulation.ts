@@ -13,10 +13,8 @@ import { Faults, STORE } from './faults.ts';
 import { differenceOf, History } from './history.ts';
 import { enter } from './node-modules.ts';
 import { Killed, Process } from './process.ts';
+import { type Action, type Fault, type Scenario, weightedActions } from './scenario.ts';
 import { type File, Volume } from './volume.ts';
-
-export const FAULTS = ['crashes', 'full', 'errors', 'descriptors', 'damage'] as const;
-export type Fault = (typeof FAULTS)[number];
 
 /** A broken promise. */
 export class Violation extends Error {
@@ -49,8 +47,8 @@ export class Simulation {
   readonly #history = new History();
   readonly #keyCount: number;
   readonly #maxValueBytes: number;
-  /** A factor for the weight of each action. Some states are reached only if an action is rare, such as a long WAL. */
-  readonly #emphasis: readonly number[];
+  /** Each as often as its weight. */
+  readonly #actions: readonly Action[];
   #process!: Process;
   #disk!: FileDisk;
   #versions = 0;
@@ -68,14 +66,15 @@ export class Simulation {
   /** Thrown by a callback, where the engine might catch it. */
   #violation: unknown;
 
-  constructor(engine: Engine, seed: number, enabled: readonly Fault[]) {
+  constructor(engine: Engine, seed: number, scenario: Scenario) {
+    const { faults: enabled } = scenario;
     const random = new SeededRandom(seed);
     this.#engine = engine;
     this.#enabled = enabled;
     this.#random = random;
     this.#volume = new Volume(MIB * (enabled.includes('full') ? 32 + randomBelow(random, 64) : 4096), random.fork());
-    this.#faults = new Faults(this.#volume, random.fork(), event => this.#log(event));
-    this.#emphasis = Array.from({ length: 16 }, (_, i) => (i === 0 ? 1 : randomElement(random, [0.1, 1, 1, 3])!));
+    this.#faults = new Faults(this.#volume, random.fork(), scenario, event => this.#log(event));
+    this.#actions = weightedActions(scenario, random);
     this.#keyCount = randomElement(random, enabled.includes('full') ? [300, 3000] : [30, 300, 1000])!;
     this.#maxValueBytes = randomElement(random, [MIB / 8, MIB / 2, 6 * MIB])!;
   }
@@ -96,30 +95,23 @@ export class Simulation {
     const [random, faults] = [this.#random, this.#faults];
     if (this.#disk.failure !== undefined) return this.#recover(this.#disk.failure);
     if (this.#disk.damage !== undefined && randomChance(random, 0.5)) return this.#repairSome();
-    const actions: readonly (readonly [weight: number, act: () => unknown, needs?: Fault])[] = [
-      [50, () => this.#write()],
-      [6, () => this.#scan()],
-      [4, () => this.#wait(randomLogUniform(random, 20_000))],
-      [1, () => this.#backUp()],
-      [2, () => this.#stop()],
-      [2, () => faults.scheduleCrash(true), 'crashes'],
-      [1, () => faults.scheduleCrash(false), 'crashes'],
-      [2, () => this.#fill(), 'full'],
-      [2, () => this.#takeSpace(), 'full'],
-      [1, () => this.#giveSpace(), 'full'],
-      [2, () => faults.scheduleError(), 'errors'],
-      [2, () => this.#limitDescriptors(), 'descriptors'],
-      [2, () => faults.keepCopies(), 'damage'],
-      [1.5, () => faults.damageFile(), 'damage'],
-    ];
-    const possible = actions
-      .map(([weight, act, needs], i) => [weight * this.#emphasis[i]!, act, needs] as const)
-      .filter(([, , needs]) => needs === undefined || this.#enabled.includes(needs));
-    let turn = randomBelow(random, 1000 * possible.reduce((sum, [weight]) => sum + weight, 0)) / 1000;
-    for (const [weight, act] of possible) {
-      turn -= weight;
-      if (turn < 0) return void (await act());
-    }
+    const actions: Record<Action, () => unknown> = {
+      write: () => this.#write(),
+      scan: () => this.#scan(),
+      backUp: () => this.#backUp(),
+      wait: () => this.#wait(randomLogUniform(random, 20_000)),
+      restart: () => this.#stop(),
+      cutPower: () => faults.scheduleCrash(true),
+      kill: () => faults.scheduleCrash(false),
+      fill: () => this.#fill(),
+      takeSpace: () => this.#takeSpace(),
+      giveSpace: () => this.#giveSpace(),
+      failCall: () => faults.scheduleError(),
+      limitDescriptors: () => this.#limitDescriptors(),
+      keepCopies: () => faults.keepCopies(),
+      damageFile: () => faults.damageFile(),
+    };
+    await actions[randomElement(random, this.#actions)!]();
   }
 
   // Processes
@@ -277,13 +269,14 @@ export class Simulation {
   async #backUp(): Promise<void> {
     if (this.#isSalvaged || this.#backup !== undefined || !(await this.#settle())) return;
     const backup = { expected: new Model(this.#history.acknowledged), isMade: false };
+    const wasDamaged = this.#faults.mayHaveLost;
     this.#backup = backup;
     this.#disk.backup(
       BACKUP,
       this.#checked(failure => {
         backup.isMade = failure === undefined;
         if (failure !== undefined && !/aborted|is reserved|is closed/.test(failure.message))
-          this.#expectExcuse(failure);
+          this.#expectExcuse(failure, wasDamaged);
       }),
     );
   }
@@ -302,12 +295,14 @@ export class Simulation {
   /** @param done gets nothing after a failure that a fault excuses. */
   #read([from, to]: readonly [string, string], done: (contents: Contents | undefined) => void): void {
     const contents: Contents = [];
+    // A repair may end before the scan does.
+    const wasDamaged = this.#faults.mayHaveLost;
     this.#disk.scan(bytes(from), bytes(to), {
       entry: ({ key, value }) => void contents.push([key.toString('latin1'), value.toString('latin1')]),
       damaged: key => void contents.push([Buffer.from(key).toString('latin1'), undefined]),
       end: this.#checked(failure => {
         if (failure?.message.endsWith('it is closed')) return;
-        if (failure !== undefined) this.#expectExcuse(failure);
+        if (failure !== undefined) this.#expectExcuse(failure, wasDamaged);
         done(failure === undefined ? contents : undefined);
       }),
     });
@@ -428,12 +423,12 @@ export class Simulation {
 
   // Checks
 
-  #expectExcuse({ kind, message }: DiskFailure): void {
+  #expectExcuse({ kind, message }: DiskFailure, wasDamaged = false): void {
     this.#log(`failure (${kind}): ${message}`);
     const excuses: Partial<Record<DiskFailure['kind'], boolean>> = {
       io: this.#faults.errors > 0,
       'read-only': this.#faults.errors > 0,
-      corrupt: this.#faults.mayHaveLost,
+      corrupt: wasDamaged || this.#faults.mayHaveLost,
       // The next write to a segment that has been cut fills the gap.
       full: this.#faults.errors > 0 || this.#hasLackedDescriptors || this.#isRobbed || this.#faults.hasDamaged('wal-'),
     };

@@ -217,7 +217,7 @@ export class Volume {
   }
 
   #survival(): () => boolean {
-    const share = randomElement(this.#random, [0, 0.5, 0.9, 1])!;
+    const share = randomElement(this.#random, [0, 0.5, 0.5, 0.5, 0.9, 1])!;
     return () => randomChance(this.#random, share);
   }
 }
