@@ -68,7 +68,7 @@ export class Faults {
     const random = this.#random;
     const trigger = this.#scenario.calls ?? randomElement(random, TRIGGERS)!;
     const calls = randomLogUniform(random, trigger === TRIGGERS[0] ? 200 : 4);
-    this.#crash ??= { calls, delay: randomLogUniform(random, 8) - 1, trigger, cutsPower };
+    this.#crash ??= { calls, delay: randomChance(random, 0.4) ? 0 : randomLogUniform(random, 7), trigger, cutsPower };
   }
 
   /** A few calls of one kind in a row will fail. A quota or a thin volume may refuse any change. */
@@ -88,7 +88,8 @@ export class Faults {
     this.errors = 0;
     process.onCall = (kind, path) => {
       const [crash, error] = [this.#crash, this.#error];
-      if (crash?.trigger.test(`${kind} ${path}`)) crash.calls--;
+      // A trigger that never comes must not prevent all later crashes.
+      if (crash !== undefined && kind !== 'read') crash.calls -= crash.trigger.test(`${kind} ${path}`) ? 1 : 1 / 500;
       if (crash !== undefined && crash.calls <= 0 && kind !== 'read' && crash.delay-- === 0) {
         this.#log(`${crash.cutsPower ? 'power cut' : 'kill'} before a ${kind} of ${path}`);
         this.#crash = undefined;

@@ -101,8 +101,11 @@ export class Directory {
     for (const renaming of this.#unsynced.splice(0)) rename(this.#durable, renaming);
   }
 
-  cutPower(survives: () => boolean): void {
-    for (const renaming of this.#unsynced.splice(0)) if (survives()) rename(this.#durable, renaming);
+  /** The latest change has a second chance, because it is the one that may depend on all others. */
+  cutPower(survives: () => boolean, latestSurvives: () => boolean): void {
+    const latest = this.#unsynced.at(-1);
+    for (const renaming of this.#unsynced.splice(0))
+      if (survives() || (renaming === latest && latestSurvives())) rename(this.#durable, renaming);
     this.entries = new Map(this.#durable);
   }
 }
@@ -207,7 +210,7 @@ export class Volume {
   /** No descriptor may be open. */
   cutPower(): void {
     const visit = (node: File | Directory): void => {
-      node.cutPower(this.#survival());
+      node.cutPower(this.#survival(), this.#survival());
       if (node instanceof Directory) node.entries.forEach(visit);
     };
     visit(this.#root);
