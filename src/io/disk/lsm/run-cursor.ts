@@ -205,6 +205,8 @@ function salvage(entry: BlockReader, previousKey: Uint8Array, lastKey: Uint8Arra
   for (let at = 0; (endOfEntry(bytes, at) ?? Number.POSITIVE_INFINITY) <= bytes.length; at += entry.byteLength) {
     entry.seek(at);
     if (entry.isIntact) {
+      // It may be from another table.
+      if (entry.compareKey(previousKey) <= 0 || entry.key.subarray(0, INDEX_KEY_BYTES).compare(lastKey) > 0) continue;
       keepDamagedIf(key => key.compare(entry.key) < 0);
       usable.push(at);
       previousKey = entry.key;

@@ -87,7 +87,7 @@ function* rewrite(
   const newer = new MergingCursor(runs.slice(index + 1), tree.version.deleted);
   const writer = tree.newTable();
   try {
-    own.seek(NO_BYTES);
+    own.seek(firstKeyOf(runs[index]!, table));
     if (own.head !== undefined) newer.seek(own.head.key);
     for (let bytes = 0; own.head !== undefined; own.next()) {
       const { key, byteLength } = own.head;
@@ -110,6 +110,12 @@ function* rewrite(
 /** Whether an entry that no table overrides must be kept. A deletion has nothing to hide in the oldest run. */
 function isNeeded(entry: BlockReader, isOldest: boolean, { later }: SweepOptions): boolean {
   return !(isOldest && entry.operation === 'delete') && !later?.hides(entry.key);
+}
+
+/** A lower bound. A damaged table may have lesser keys, which belong to another one. */
+function firstKeyOf({ tables }: Run, table: SSTable): Uint8Array {
+  const previous = tables.slice(0, tables.indexOf(table)).findLast(({ blockCount }) => blockCount > 0);
+  return previous ? Buffer.concat([previous.lastKeyOf(previous.blockCount - 1), Buffer.of(0)]) : NO_BYTES;
 }
 
 function onlyTable(run: Run, table: SSTable): Run {
