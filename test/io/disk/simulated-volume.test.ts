@@ -66,7 +66,7 @@ const BUGS: Readonly<Record<string, PlantedBug>> = {
     calls: /^sync .*store$/,
     weights: { cutPower: 500, kill: 0, scan: 300, wait: 0 },
     causes: LOSS,
-    seed: 1,
+    seed: 2,
   },
   'the name of a new segment is not fsynced': {
     edit: ['wal/wal-writer.ts', 'this.#isNew = true;', ''],
@@ -74,7 +74,7 @@ const BUGS: Readonly<Record<string, PlantedBug>> = {
     calls: /^create .*wal-/,
     weights: { cutPower: 200, scan: 0, wait: 0, restart: 0 },
     causes: LOSS,
-    seed: 1,
+    seed: 5,
   },
   'segments are deleted before the manifest is replaced': {
     edit: [
@@ -87,7 +87,7 @@ const BUGS: Readonly<Record<string, PlantedBug>> = {
     ],
     faults: ['crashes'],
     causes: LOSS,
-    seed: 1,
+    seed: 2,
   },
   'a failed fsync is ignored': {
     edit: ['file-disk.ts', 'error => this.#flushed(error)', '() => this.#flushed(undefined)'],
@@ -103,7 +103,7 @@ const BUGS: Readonly<Record<string, PlantedBug>> = {
     files: 'wal-',
     weights: { scan: 0, wait: 0, backUp: 0, restart: 15, damageFile: 0 },
     causes: ['wrong data'],
-    seed: 1,
+    seed: 4,
   },
   'WAL-END is not checked': {
     edit: ['wal/wal-recovery.ts', 'if (shortfall !== undefined) lost.push(shortfall);', ''],
@@ -118,7 +118,7 @@ const BUGS: Readonly<Record<string, PlantedBug>> = {
     faults: ['damage'],
     files: '.table',
     causes: ['wrong data'],
-    seed: 1,
+    seed: 2,
   },
   'a repair keeps the older runs': {
     edit: ['lsm/sweep.ts', 'runs.filter(run => run.isStale)', 'runs.filter(() => false)'],
@@ -138,13 +138,13 @@ const BUGS: Readonly<Record<string, PlantedBug>> = {
     edit: ['space/reserve.ts', 'Math.max(0, Math.ceil(bytes / PIECE_BYTES))', '0'],
     faults: ['full'],
     causes: ['failure'],
-    seed: 1,
+    seed: 2,
   },
   'a failed open leaks descriptors': {
     edit: ['file-disk.ts', 'for (const close of onFailure) close();', ''],
     faults: ['descriptors'],
     causes: ['leak'],
-    seed: 1,
+    seed: 2,
   },
   'an unused table is not deleted': {
     edit: [

@@ -217,6 +217,8 @@ export class Volume {
     this.#usedBytes = 0;
     for (const [, file] of this.files()) file.references = 0;
     for (const [, file] of this.files()) this.retain(file, 1);
+    // Files that are back cannot share their space with the other program.
+    this.foreignBytes = Math.max(0, Math.min(this.foreignBytes, this.totalBytes - this.#usedBytes));
   }
 
   #survival(): () => boolean {
