@@ -3,6 +3,7 @@
  * numbered without gaps, and `WAL-END` has the position of the last one.
  */
 import { rmSync } from 'node:fs';
+import { syncDirectory } from '../blocking-files.ts';
 import type { Findings } from '../damage-markers.ts';
 import type { LogAnchor, LogPosition } from '../lsm/manifest.ts';
 import { readWalEnd } from './wal-end.ts';
@@ -25,6 +26,8 @@ export interface RecoveredLog extends Findings {
  * @throws the system error
  */
 export function recoverLog(directory: string, applied: LogAnchor | undefined): RecoveredLog {
+  // The earlier process may have ended before the manifest that has applied them was durable.
+  syncDirectory(directory);
   const segments: CheckedSegment[] = [];
   for (const segment of segmentsIn(directory))
     if (segment.number < (applied?.segment ?? 0)) rmSync(segmentPath(directory, segment));
