@@ -66,7 +66,7 @@ const BUGS: Readonly<Record<string, PlantedBug>> = {
     calls: /^sync .*store$/,
     weights: { cutPower: 500, kill: 0, scan: 300, wait: 0 },
     causes: LOSS,
-    seed: 2,
+    seed: 3,
   },
   'the name of a new segment is not fsynced': {
     edit: ['wal/wal-writer.ts', 'this.#isNew = true;', ''],
