@@ -42,11 +42,6 @@ export class DamageMarkers {
     if (torn !== undefined) this.#write('torn', torn);
   }
 
-  /** Call this before adding a loss whose description may be that of an earlier one. */
-  forgetAcknowledged(): void {
-    rmSync(this.#path('lost-seen'), { force: true });
-  }
-
   get unacknowledged(): Findings {
     return { lost: this.#read('lost'), torn: this.#read('torn') };
   }

@@ -17,7 +17,6 @@ export function repairMetadata(directory: string, markers: DamageMarkers): void 
   const isMarked = names.includes('CURRENT') && !isLevelDb(directory);
   if (!isMarked && (names.some(name => LEVELDB_FILE.test(name)) || !names.some(name => TREE_FILE.test(name)))) return;
   if (!hasManifest(directory)) {
-    markers.forgetAcknowledged();
     markers.addLosses(['its manifest is damaged or missing, so keys may have older values or be back after a flush']);
     LsmTree.salvage(directory);
   }

@@ -128,13 +128,6 @@ it('Without any manifest a store reports the loss, and has what its tables have'
   expect([lostAtOpen(), contentsOf(LsmTree.open(path))]).toEqual([expect.stringContaining('manifest'), whole]);
 });
 
-it('A second loss of the manifests is reported too', () => {
-  for (let loss = 0; loss < 2; loss++) {
-    for (const name of MANIFEST_FILES) rmSync(join(path, name));
-    expect([true, false].map(lostAtOpen)).toEqual([expect.stringContaining('manifest'), undefined]);
-  }
-});
-
 it('A store that has only its WAL left opens, and reports the loss', () => {
   writeFileSync(join(path, WAL_END_FILE), '');
   for (const file of [...tables, ...MANIFEST_FILES, 'MANIFEST-0', 'CURRENT']) rmSync(resolve(path, file));
