@@ -3,7 +3,7 @@ import { dirname, join } from 'node:path';
 import { assert } from '../../lib/assert.ts';
 import { makeDirectory, replaceDurably } from '../disk/blocking-files.ts';
 import { spaceIn } from '../disk/disk-space.ts';
-import { SpareSpace } from '../disk/spare-space.ts';
+import { SpareSpace } from '../disk/space/spare-space.ts';
 import { formatFileName } from './archive-file.ts';
 import { chainPathsIn, filesIn, newChainName } from './chain.ts';
 

@@ -7,7 +7,7 @@ import type { BlockReader } from './batch-block.ts';
 import { exists, makeDirectory, syncDirectory } from './blocking-files.ts';
 import { markAsTree } from './leveldb/migration.ts';
 import { LsmTree, type Snapshot } from './lsm/lsm-tree.ts';
-import type { SpareSpace } from './spare-space.ts';
+import type { SpareSpace } from './space/spare-space.ts';
 
 /**
  * The marker file of a backup. It lets a node recognise a backup, which may be far older than its own data, and tells

@@ -3,7 +3,7 @@ import { type FileHandle, mkdir, open, rename, rm, writeFile } from 'node:fs/pro
 import { dirname, join } from 'node:path';
 import { crc32 } from 'node:zlib';
 import { type CacheFiles, MAX_CHUNK_BYTES } from '../../lib/ports/cache-files.ts';
-import { SpareSpace } from './spare-space.ts';
+import { SpareSpace } from './space/spare-space.ts';
 
 /** A chunk's length and CRC-32. A length of zero ends the file, and has the last chunk's CRC. */
 const HEADER_BYTES = 8;

@@ -3,8 +3,9 @@ import { BlockWriter, type FilledBlock, free } from './batch-block.ts';
 import { Compactor } from './compactor.ts';
 import { failureOf } from './disk-failure.ts';
 import type { ThreadMessage, ThreadRequest } from './disk-thread.ts';
-import { LoggedStore, type LogPart } from './logged-store.ts';
+import { LoggedStore } from './logged-store.ts';
 import { bytesOf } from './lsm/manifest.ts';
+import type { LogPart } from './wal/unapplied-log.ts';
 
 const CHUNK_BYTES = 512 << 10;
 /** The flow-control window of a scan. With less, a pause of either thread soon stops the other. */

@@ -3,9 +3,10 @@ import { poison } from '../../lib/poison.ts';
 import type { DiskDone, DiskFailure, DiskReader, KeyRange, ReadProgress } from '../../lib/ports/disk.ts';
 import { BlockReader, type FilledBlock } from './batch-block.ts';
 import { failureOf } from './disk-failure.ts';
-import type { LogPart, StoreCondition } from './logged-store.ts';
+import type { StoreCondition } from './logged-store.ts';
 import type { OnProgress } from './lsm/lsm-tree.ts';
 import type { SpaceReport } from './space/store-space.ts';
+import type { LogPart } from './wal/unapplied-log.ts';
 import type { Segment } from './wal/wal-segment.ts';
 
 /** A request to the disk thread. */

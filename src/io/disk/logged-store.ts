@@ -4,22 +4,23 @@ import { assert } from '../../lib/assert.ts';
 import type { Disk, KeyRange } from '../../lib/ports/disk.ts';
 import { readBackupMarker, writeBackup } from './backup-files.ts';
 import type { BlockReader, FilledBlock } from './batch-block.ts';
-import { damagedFilesIn, exists, keepAsDamaged, makeDirectory, syncFile, syncParents } from './blocking-files.ts';
+import { damagedFilesIn, exists, makeDirectory, syncFile, syncParents } from './blocking-files.ts';
 import { DamageMarkers } from './damage-markers.ts';
-import { isUnreadable, kindOf, StoreError } from './disk-failure.ts';
+import { kindOf, StoreError } from './disk-failure.ts';
 import { openOrMigrate } from './leveldb/migration.ts';
 import { type CompactionPolicy, compact, DEFAULT_POLICY } from './lsm/compaction.ts';
 import type { LsmTree, OnProgress, Snapshot } from './lsm/lsm-tree.ts';
-import { bytesOf, type LogAnchor, MANIFEST_FILE, tablesOf } from './lsm/manifest.ts';
-import { Memtable } from './lsm/memtable.ts';
+import { bytesOf, MANIFEST_FILE, tablesOf } from './lsm/manifest.ts';
+import type { Memtable } from './lsm/memtable.ts';
 import { rangesIn, sortedChanges } from './lsm/sorted-changes.ts';
 import { DamagedTable } from './lsm/sstable.ts';
 import { dropStale, sweep } from './lsm/sweep.ts';
 import { repairMetadata } from './repair-metadata.ts';
+import { SpareSpace } from './space/spare-space.ts';
 import { SLACK_BYTES, type SpaceReport, StoreSpace, spareBytesOf } from './space/store-space.ts';
-import { SpareSpace } from './spare-space.ts';
 import { lockStore, type StoreLock } from './store-lock.ts';
-import { blocksOf, CHECKPOINT_BYTES, type CheckedSegment, checkSegment } from './wal/wal-reader.ts';
+import { type LogPart, UnappliedLog } from './wal/unapplied-log.ts';
+import { blocksOf, CHECKPOINT_BYTES } from './wal/wal-reader.ts';
 import { recoverLog } from './wal/wal-recovery.ts';
 import { makeSegment, type Segment, segmentPath } from './wal/wal-segment.ts';
 
@@ -31,15 +32,6 @@ const LOW_SPACE_POLICY = { maxGarbageShare: 0.15 };
 const URGENT_POLICY = { maxGarbageShare: 0.01, minGarbageBytes: 0, isUrgent: true };
 /** Tables have the entries of the WAL, and an index. */
 const TABLE_OVERHEAD = 1.01;
-
-/** A durable part of the WAL: a segment up to `end`. `isSealed` if the segment is complete. */
-export interface LogPart {
-  readonly segment: Segment;
-  readonly end: number;
-  readonly isSealed: boolean;
-  /** Whether its damage was reported at open. */
-  readonly isDamaged?: boolean;
-}
 
 /** The damage found at open. */
 export type StoreCondition = Pick<Disk, 'lost' | 'torn' | 'isCopy'>;
@@ -67,8 +59,7 @@ export class LoggedStore {
   readonly #lock: StoreLock;
   readonly #markers: DamageMarkers;
   readonly #space: StoreSpace;
-  /** What the next checkpoint applies: one part for each segment. */
-  #unapplied: LogPart[] = [];
+  readonly #unapplied: UnappliedLog;
   /** Until the node has reacted to the damage found at open, no compaction may change what is left. */
   #isFrozen: boolean;
   #isCompacting = false;
@@ -86,7 +77,7 @@ export class LoggedStore {
     repairMetadata(path, this.#markers);
     this.tree = openOrMigrate(path, this.#markers, onProgress);
     this.tree.minTableBytes = Math.min(this.tree.minTableBytes, this.#space.maxTableBytes);
-    [this.next, this.nextRecord] = this.#recover();
+    [this.next, this.nextRecord, this.#unapplied] = this.#recover();
     this.checkpoint();
     this.found = { ...this.#markers.unacknowledged, isCopy: readBackupMarker(path) !== undefined };
     this.#isFrozen = this.found.lost !== undefined;
@@ -107,8 +98,8 @@ export class LoggedStore {
     }
   }
 
-  /** @returns the segment and the record with which the WAL continues. */
-  #recover(): readonly [Segment, number] {
+  /** @returns the segment and the record with which the WAL continues, and what precedes them. */
+  #recover(): readonly [Segment, number, UnappliedLog] {
     const path = this.#path;
     const { applied } = this.tree.version;
     const { segments, nextSegment, nextRecord, lost, torn } = recoverLog(path, applied);
@@ -127,10 +118,11 @@ export class LoggedStore {
     const first = segments[0]?.segment.number;
     const start = first === undefined ? { segment: nextSegment, offset: 0, record: nextRecord } : undefined;
     this.tree.write([], start ?? applied ?? { segment: first!, offset: 0 });
+    const log = new UnappliedLog(path, () => this.tree.version.applied!, { segment: nextSegment, record: nextRecord });
     for (const { segment, badAt, end } of segments)
-      this.#unapplied.push({ segment, end, isSealed: true, isDamaged: lost !== undefined && badAt !== undefined });
-    this.#unapplied.push({ segment: next, end: 0, isSealed: false });
-    return [next, nextRecord];
+      log.parts.push({ segment, end, isSealed: true, isDamaged: lost !== undefined && badAt !== undefined });
+    log.parts.push({ segment: next, end: 0, isSealed: false });
+    return [next, nextRecord, log];
   }
 
   /** Call this once the node has persisted its reaction to the reported damage. */
@@ -144,37 +136,22 @@ export class LoggedStore {
 
   /** Adds a part to the next checkpoint. */
   follow(part: LogPart): void {
-    const last = this.#unapplied.at(-1);
-    assert(
-      last === undefined || part.segment.number === last.segment.number + (last.isSealed ? 1 : 0),
-      'Cannot follow the WAL: a segment is out of order',
-    );
-    if (last?.isSealed === false) this.#unapplied.pop();
-    this.#unapplied.push(part);
+    this.#unapplied.add(part);
   }
 
   get isCheckpointDue(): boolean {
-    return this.#bytesOf(this.#unapplied) >= this.#checkpointBytes();
+    return this.#unapplied.bytesOf() >= this.#checkpointBytes();
   }
 
   /** Applies a few segments at a time, because the next ones may need their space. @returns whether all are applied. */
   checkpoint(): boolean {
-    for (let group = this.#nextGroup(); group.length > 0; group = this.#nextGroup()) {
-      const bytes = TABLE_OVERHEAD * this.#bytesOf(group);
+    const nextGroup = (): readonly LogPart[] => this.#unapplied.nextGroup(this.#checkpointBytes());
+    for (let group = nextGroup(); group.length > 0; group = nextGroup()) {
+      const bytes = TABLE_OVERHEAD * this.#unapplied.bytesOf(group);
       if (!this.#space.makeFree(bytes) || !this.#tryApply(group, blocks => blocks)) return false;
     }
     if (!this.#isCompacting) this.#space.promisedBytes = 0;
     return true;
-  }
-
-  /** The oldest parts that one checkpoint takes. None if all are applied. */
-  #nextGroup(): readonly LogPart[] {
-    const [first] = this.#unapplied;
-    const isApplied = first?.segment.number === this.tree.version.applied!.segment && this.#bytesOf([first]) <= 0;
-    if (first === undefined || (isApplied && !first.isSealed)) return [];
-    const limit = this.#checkpointBytes();
-    const last = this.#unapplied.findIndex((_, i, all) => this.#bytesOf(all.slice(0, i + 1)) >= limit);
-    return this.#unapplied.slice(0, last < 0 ? undefined : last + 1);
   }
 
   /** A checkpoint needs as much space as its segments. */
@@ -184,71 +161,19 @@ export class LoggedStore {
 
   /** @returns false if the space has run out. */
   #tryApply(group: readonly LogPart[], select: (blocks: Iterable<FilledBlock>) => Iterable<FilledBlock>): boolean {
-    assert(group[0] === this.#unapplied[0], 'Cannot apply the WAL: an earlier part is left');
-    const { segments, damaged, damage } = this.#check(group);
+    assert(group[0] === this.#unapplied.parts[0], 'Cannot apply the WAL: an earlier part is left');
+    const { segments, damaged, damage } = this.#unapplied.check(group);
     try {
       this.#markers.add({ lost: damage, torn: undefined });
-      this.tree.write(select(blocksOf(this.#path, segments)), this.#anchorAfter(group, segments));
+      this.tree.write(select(blocksOf(this.#path, segments)), this.#unapplied.anchorAfter(group, segments));
     } catch (error) {
       if (kindOf(error) !== 'full') throw error;
-      if (!(error instanceof StoreError)) this.#space.refused(this.#bytesOf(group));
+      if (!(error instanceof StoreError)) this.#space.refused(this.#unapplied.bytesOf(group));
       return false;
     }
     if (damage !== undefined) this.#setDamage(damage);
-    for (const part of this.#unapplied.splice(0, group.filter(({ isSealed }) => isSealed).length)) {
-      const file = segmentPath(this.#path, part.segment);
-      if (part.isDamaged || damaged.includes(part)) keepAsDamaged(file);
-      else rmSync(file, { force: true });
-    }
+    this.#unapplied.retire(group, damaged);
     return true;
-  }
-
-  #anchorAfter(group: readonly LogPart[], segments: readonly CheckedSegment[]): LogAnchor {
-    const { segment, end, isSealed } = group.at(-1)!;
-    // A recovery skips the numbers of missing segments.
-    const following = this.#unapplied[group.length]?.segment.number ?? segment.number + 1;
-    const position = isSealed ? { segment: following, offset: 0 } : { segment: segment.number, offset: end };
-    const { record: before } = this.tree.version.applied!;
-    // The segments of schema 7 have no anchor.
-    if (before === undefined && position.segment < this.next.number) return position;
-    const numbered = segments.filter(({ segment }) => before !== undefined || segment.number >= this.next.number);
-    const record = numbered.findLast(({ records }) => records)?.records?.[1] ?? before ?? this.nextRecord;
-    return { ...position, record: record >>> 0 };
-  }
-
-  /** Verifies what is not applied of these parts. @returns what is readable, and any damage that is new. */
-  #check(parts: readonly LogPart[]): { segments: CheckedSegment[]; damaged: LogPart[]; damage: string | undefined } {
-    const segments: CheckedSegment[] = [];
-    const damaged: LogPart[] = [];
-    for (const part of parts.filter(each => this.#bytesOf([each]) > 0)) {
-      try {
-        const checked = checkSegment(this.#path, part.segment, this.#appliedIn(part.segment), part.end);
-        segments.push(checked);
-        if (checked.end !== part.end || (checked.badAt !== undefined && !part.isDamaged)) damaged.push(part);
-      } catch (error) {
-        if (!isUnreadable(error)) throw error;
-        damaged.push(part);
-      }
-    }
-    const last = damaged.at(-1);
-    return { segments, damaged, damage: last && `wal-${last.segment.number} is damaged before ${last.end}` };
-  }
-
-  #appliedIn({ number }: Segment): number {
-    const { segment, offset } = this.tree.version.applied!;
-    return number === segment ? offset : 0;
-  }
-
-  #bytesOf(parts: readonly LogPart[]): number {
-    return parts.reduce((sum, { segment, end }) => sum + end - this.#appliedIn(segment), 0);
-  }
-
-  /** What is readable of these parts. @param withValues as for `Memtable`. */
-  #memtableOf(parts: readonly LogPart[], withValues: readonly KeyRange[] | 'all' = []): Memtable {
-    const { segments, damage } = this.#check(parts);
-    // Compactions may skip what is unreadable, since its checkpoint will report it.
-    if (damage !== undefined && withValues.length > 0) throw new StoreError('corrupt', damage);
-    return new Memtable(blocksOf(this.#path, segments), withValues);
   }
 
   // Space
@@ -261,7 +186,7 @@ export class LoggedStore {
   measure(): SpaceReport {
     const { runs } = this.tree.version;
     return this.#space.measure({
-      bytes: bytesOf(runs) + this.#bytesOf(this.#unapplied),
+      bytes: bytesOf(runs) + this.#unapplied.bytesOf(),
       tableBytes: this.tree.tableBytes,
       largestEntryBytes: tablesOf(runs).reduce((most, table) => Math.max(most, table.largestBlockBytes), 0),
     });
@@ -311,10 +236,10 @@ export class LoggedStore {
   /** If a checkpoint does not fit, frees what the WAL overrides in the tables, and then in the WAL itself. */
   *#forceCheckpoint(): Generator<void> {
     if (this.checkpoint()) return;
-    yield* sweep(this.tree, { ...this.#policy(true), later: this.#memtableOf(this.#unapplied) });
+    yield* sweep(this.tree, { ...this.#policy(true), later: this.#unapplied.memtableOf(this.#unapplied.parts) });
     while (!this.checkpoint()) {
-      const later = this.#memtableOf(this.#unapplied.slice(1));
-      if (!this.#tryApply(this.#unapplied.slice(0, 1), blocks => this.#survivors(blocks, later))) return;
+      const later = this.#unapplied.memtableOf(this.#unapplied.parts.slice(1));
+      if (!this.#tryApply(this.#unapplied.parts.slice(0, 1), blocks => this.#survivors(blocks, later))) return;
       yield;
     }
   }
@@ -376,7 +301,7 @@ export class LoggedStore {
 
   /** Includes all parts so far. @param ranges the keys that will be read; by default all. */
   snapshot(ranges?: readonly KeyRange[]): Snapshot {
-    const later = this.checkpoint() ? undefined : this.#memtableOf(this.#unapplied, ranges ?? 'all');
+    const later = this.checkpoint() ? undefined : this.#unapplied.memtableOf(this.#unapplied.parts, ranges ?? 'all');
     if (this.damage !== undefined) throw new StoreError('corrupt', this.damage);
     const { entries, close } = this.tree.snapshot();
     const known = this.#lastDamaged;

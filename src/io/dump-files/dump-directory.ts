@@ -8,7 +8,7 @@ import type { DumpEvents, DumpFiles, DumpKind, DumpNames, DumpWriter, SaveMark }
 import type { Log } from '../../lib/ports/log.ts';
 import { copyDurably, renameDurably, syncPath, writeDurably } from '../disk/durable-files.ts';
 import type { FileDisk } from '../disk/file-disk.ts';
-import { SpareSpace } from '../disk/spare-space.ts';
+import { SpareSpace } from '../disk/space/spare-space.ts';
 import { type ExistingDump, type ExistingDumps, findDump, inspect, manifestPath, snapshotPath } from './dump-paths.ts';
 import { KeptFiles } from './kept-files.ts';
 import { SaveRecord } from './save-record.ts';

@@ -3,7 +3,7 @@ import { mkdirSync, readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { FileDisk } from '../../../src/io/disk/file-disk.ts';
-import { SpareSpace } from '../../../src/io/disk/spare-space.ts';
+import { SpareSpace } from '../../../src/io/disk/space/spare-space.ts';
 import { temporaryDir } from '../../cli/server-process.ts';
 import { mayMount, SmallFileSystem } from '../../support/small-file-system.ts';
 

@@ -1,6 +1,6 @@
 import { statfsSync, statSync } from 'node:fs';
-import { StoreError } from './disk-failure.ts';
-import { spaceIn } from './disk-space.ts';
+import { StoreError } from '../disk-failure.ts';
+import { spaceIn } from '../disk-space.ts';
 
 /** Other threads write and delete while the free space is being compared. */
 const TOLERANCE_BYTES = 4 << 20;
