@@ -21,7 +21,7 @@ import { releaseReserve } from './space/reserve.ts';
 import { SLACK_BYTES } from './space/store-space.ts';
 import { addTimestamp } from './wal/timestamp.ts';
 import type { LogPart } from './wal/unapplied-log.ts';
-import { WalEndWriter } from './wal/wal-end.ts';
+import { readWalEnd, WalEndWriter } from './wal/wal-end.ts';
 import { CHECKPOINT_BYTES } from './wal/wal-reader.ts';
 import { SEGMENT_BYTES, WalWriter } from './wal/wal-writer.ts';
 
@@ -113,7 +113,8 @@ export class FileDisk implements Disk {
     onFailure.push(() => this.#log.close());
     this.#walEnd = new WalEndWriter(path);
     onFailure.push(() => this.#walEnd.close());
-    this.#walEnd.set(segment.number, 0);
+    // This allocates the file's space. An earlier position stays, because its segment may not be applied yet.
+    if (readWalEnd(path) === undefined) this.#walEnd.set(segment.number, 0);
     this.#directory = openSync(path, 'r');
     this.#sync = new FileSync(failure => this.#threadExited(failure));
     this.space = new DiskAccount(this, space, () => performance.now());
