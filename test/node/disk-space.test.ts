@@ -428,6 +428,7 @@ describe('one full replica', () => {
     expect(other.pipeline(['FLUSHDB', 'SET d 4'])).toBe('+OK +OK');
     nodes.advance(2_000);
     expect(full.call('DBSIZE')).toBe(':0');
+    expect(nodes.logged.filter(line => line.includes('a mirror keyspace is stale'))).toHaveLength(1);
     nodes.limit(['n1'], PLENTY);
     receives('MGET a b c d', '*4 $-1 $-1 $-1 $1 4');
     expect(other.call('COTERIE CONVERGED')).toBe(':0');

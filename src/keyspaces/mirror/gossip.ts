@@ -82,6 +82,8 @@ export class Gossip {
   #nextId: number;
   #pull: Pull | undefined;
   #shortage: { readonly bytes: number; readonly untilMs: number } | undefined;
+  /** Whether a shortage has been logged since a pull last brought changes. */
+  #hasLoggedShortage = false;
   /** Members to pull from after the current pull. */
   readonly #next = new Set<Peer>();
   /** The lowest `writeLimit` of the pull and the answers in progress. */
@@ -365,11 +367,13 @@ export class Gossip {
     if (needsMore) return this.#requestNextPart(pull);
     if (pull.delta.refusedBytes > 0) {
       this.#shortage = { bytes: pull.delta.refusedBytes, untilMs: this.#host.clock.monotonicMs() + FULL_DISK_PAUSE_MS };
+      if (part.isLast) this.#logShortage(pull.delta.refusedBytes);
       return this.#endPull();
     }
     const state = this.#stateOf(from);
     // Only now: a timeout discards the staged parts, so the next attempt needs the longer one throughout.
     if (part.isLast) state.pullCompleted(pull.beganMs);
+    if (part.isLast && part.changes.length > 0) this.#hasLoggedShortage = false;
     if (sender !== undefined) state.summary = sender.summary;
     if (sender !== undefined && this.#keyspace.isComplete) {
       if (sender.isComplete) this.#markCaughtUp(from);
@@ -417,6 +421,17 @@ export class Gossip {
       aheadMs: clock.aheadMs(ahead),
     });
     return true;
+  }
+
+  /** The disk may still have room for smaller writes, so nothing else tells the operator that reads are stale. */
+  #logShortage(bytes: number): void {
+    const { durability, policy } = this.#keyspace;
+    if (this.#hasLoggedShortage || durability.space.isReclaiming) return;
+    this.#hasLoggedShortage = true;
+    this.#host.log.warn('a mirror keyspace is stale, because the disk has no space for the writes of other nodes', {
+      db: policy.db,
+      bytes,
+    });
   }
 
   /** Whether the last delta that did not fit is too recent to try another. */
