@@ -94,5 +94,9 @@ export function refusalOfRewrites(
     const ref = mutation.atMs === DELETED ? NO_RECORD : store.find(slot, store.hashOf(key), key);
     bytes += RECORD_BYTES + key.length + (ref === NO_RECORD ? 0 : store.records.valueLength(ref));
   }
-  return bytes === 0 ? undefined : refusalUnlessFits(durability.space, bytes / DISK_COPIES, node);
+  if (bytes === 0) return undefined;
+  const refusal = refusalUnlessFits(durability.space, bytes / DISK_COPIES, node);
+  // Only once no other space is coming, so that they dip into the reserve one at a time.
+  const takesReserve = refusal?.status === 'refused' && durability.space.fits(bytes / DISK_COPIES, true);
+  return takesReserve ? undefined : refusal;
 }

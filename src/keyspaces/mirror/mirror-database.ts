@@ -464,9 +464,9 @@ export class MirrorDatabase implements KeyedDatabase {
     return outOfMemory ?? this.#diskRefusal(bytesToStore(operation.key, operation.mutation));
   }
 
-  #deletionRefusal(slot: number, key: Buffer): Outcome | undefined {
+  #deletionRefusal(slot: number, key: Uint8Array): Outcome | undefined {
     if (!this.durability.isOnDisk || !this.collections.has(slot, key)) return undefined;
-    const deletions = this.collections.records.fieldsOf(key).map(({ fieldKey }) => deletionOf(fieldKey));
+    const deletions = this.collections.records.fieldsOf(Buffer.from(key)).map(({ fieldKey }) => deletionOf(fieldKey));
     return refusalOfRewrites(this.keyspace, slot, deletions, this.#host.self.name);
   }
 

@@ -19,8 +19,10 @@ export interface SpaceAccount {
   /**
    * Whether the disk can take this write now, if necessary from its reserve. That is for writes that another node has
    * admitted, and for those that may free space. If it cannot, the disk begins to reclaim what it can.
+   *
+   * @param isFreeing lets a bulky write take as much of the reserve as a tiny one.
    */
-  fits(bytes: number): boolean;
+  fits(bytes: number, isFreeing?: boolean): boolean;
 }
 
 /** A write is on disk up to three times at once: in the Raft log, in the WAL, and in the table that is made of that. */

@@ -63,3 +63,8 @@ it('A disk looks for garbage once it has no room for another value like its larg
   account.measured({ ...reportOf(60), largestEntryBytes: 5 * MIB });
   expect(reclaims.length).toBe(1);
 });
+
+it('A bulky write that frees space may take three quarters of the reserve', () => {
+  account.measured(reportOf(20));
+  expect([account.fits(MIB), account.fits(MIB, true), account.fits(5 * MIB, true)]).toEqual([false, true, false]);
+});

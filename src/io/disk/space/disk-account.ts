@@ -55,8 +55,8 @@ export class DiskAccount implements SpaceAccount {
     return spareBytesOf(this.#report) - this.#writtenBytes - this.#disk.pendingBytes;
   }
 
-  fits(bytes: number): boolean {
-    const keptBytes = this.#report.reserveBytes * (1 / 4 + Math.min(bytes / BULKY_BYTES, 1) / 2);
+  fits(bytes: number, isFreeing = false): boolean {
+    const keptBytes = this.#report.reserveBytes * (1 / 4 + (isFreeing ? 0 : Math.min(bytes / BULKY_BYTES, 1) / 2));
     if (DISK_COPIES * bytes <= this.availableBytes - this.#disk.pendingBytes - keptBytes) return true;
     this.#reclaim();
     return false;
