@@ -95,11 +95,15 @@ export const FAULTS = {
     fits: ({ hasDisks }) => hasDisks && mayMount,
     async run({ stage, load, victim }) {
       const volume = stage.cluster.volumes.get(victim)!;
-      victim.expectedErrors.push(/cannot write to the data directory/, /cannot make the backup/);
+      victim.expectedErrors.push(
+        /the data directory is full/,
+        /cannot write to the data directory/,
+        /cannot make the backup/,
+      );
       await stage.watchdog.until(`the disk of ${victim.name} to refuse writes`, async () => {
         volume.fill();
         const info = await victim.visit(STRONG, connection => connection.must('INFO', 'persistence'));
-        return info.includes('aof_last_write_status:err') ? undefined : 'it takes them';
+        return info.includes('disk_full:1') ? undefined : 'it takes them';
       });
       // The other nodes serve the victim's clients. A single node can only wait for free space.
       await (hasPeers(stage.cluster.options) ? load.advance(5) : stage.watchdog.pause(1_500));
