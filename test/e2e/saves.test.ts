@@ -262,12 +262,12 @@ describe('coterie server', () => {
     const port = (await freePorts(1))[0]!;
     const small = new SmallFileSystem(join(temporaryDir(), 'small'), 20 << 20);
     onTestFinished(() => small.unmount());
-    await new ServerProcess(small.path, port, '--request-timeout', '200ms').ready();
+    await new ServerProcess(small.path, port).ready();
+    await until('the node has its reserve', () => globSync('**/reserve/*', { cwd: small.path }).length >= 2);
     small.fill();
-    expect(await run(port, `SET k ${'x'.repeat(4 << 20)}`)).toEqual([expect.stringMatching(/^-/)]);
-    await until('the disk has failed', async () => (await persistence(port))['aof_last_write_status'] === 'err');
-    expect(await run(port, 'SET k v')).toEqual([
-      expect.stringMatching(/^-UNAVAILABLE Errors writing to the data directory: .*no space left/i),
+    expect(await run(port, `SET k ${'x'.repeat(4 << 20)}`, 'DEL k')).toEqual([
+      expect.stringMatching(/^-MISCONF No disk space for this write/),
+      0,
     ]);
   });
 });

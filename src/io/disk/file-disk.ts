@@ -18,7 +18,7 @@ import type { OnProgress } from './lsm/lsm-tree.ts';
 import { ScratchDirectory } from './scratch-directory.ts';
 import { DiskAccount } from './space/disk-account.ts';
 import { releaseReserve } from './space/reserve.ts';
-import { SLACK_BYTES } from './space/store-space.ts';
+import { availableBytesOf, SLACK_BYTES } from './space/store-space.ts';
 import { addTimestamp } from './wal/timestamp.ts';
 import type { LogPart } from './wal/unapplied-log.ts';
 import { readWalEnd, WalEndWriter } from './wal/wal-end.ts';
@@ -272,6 +272,10 @@ export class FileDisk implements Disk {
   /** Brings `space` up to date, which may otherwise be a second old. */
   measure(done: DiskDone): void {
     this.#thread.measure(done);
+  }
+
+  availableBytesNow(): number {
+    return availableBytesOf(this.path);
   }
 
   /** As `AccountedDisk.reclaim`. */

@@ -10,13 +10,18 @@ const reportOf = (availableMib: number) => ({
 });
 
 let reclaims: (() => void)[];
-let disk: { pendingBytes: number; changeCount: number; reclaim(done: () => void): void };
+let disk: { pendingBytes: number; changeCount: number; availableBytesNow(): number; reclaim(done: () => void): void };
 let nowMs: number;
 let account: DiskAccount;
 
 beforeEach(() => {
   [reclaims, nowMs] = [[], 0];
-  disk = { pendingBytes: 0, changeCount: 0, reclaim: done => reclaims.push(done) };
+  disk = {
+    pendingBytes: 0,
+    changeCount: 0,
+    availableBytesNow: () => Number.POSITIVE_INFINITY,
+    reclaim: done => reclaims.push(done),
+  };
   account = new DiskAccount(disk, reportOf(354), () => nowMs);
 });
 
@@ -32,6 +37,11 @@ it('What is pending or written counts before the next measurement', () => {
   disk.pendingBytes = 30 * MIB;
   account.wrote(30 * MIB);
   expect(account.roomBytes).toBe(90 * MIB);
+});
+
+it('A bulky write does not rely on the last measurement', () => {
+  disk.availableBytesNow = () => 24 * MIB;
+  expect([account.fits(10 * MIB), account.roomBytes]).toEqual([false, 0]);
 });
 
 it('A large value leaves the room as it was until its garbage is reclaimed', () => {

@@ -15,6 +15,8 @@ export interface AccountedDisk {
   readonly pendingBytes: number;
   /** The number of changes since the disk was opened. */
   readonly changeCount: number;
+  /** What is free or in the reserve, by system calls. Infinite if that is unknown. */
+  availableBytesNow(): number;
   /** Flushes, applies the WAL and frees all garbage that is worth it. Calls back after the next `measured`. */
   reclaim(done: () => void): void;
 }
@@ -56,6 +58,11 @@ export class DiskAccount implements SpaceAccount {
   }
 
   fits(bytes: number, isFreeing = false): boolean {
+    // Another program may just have filled the volume, and the reserve would not take this write.
+    if (bytes >= BULKY_BYTES) {
+      const nowBytes = this.#disk.availableBytesNow();
+      if (nowBytes < this.availableBytes) this.#writtenBytes += this.availableBytes - nowBytes;
+    }
     const keptBytes = this.#report.reserveBytes * (1 / 4 + (isFreeing ? 0 : Math.min(bytes / BULKY_BYTES, 1) / 2));
     if (DISK_COPIES * bytes <= this.availableBytes - this.#disk.pendingBytes - keptBytes) return true;
     this.#reclaim();

@@ -38,6 +38,16 @@ export function spareBytesOf({ availableBytes, reserveBytes, marginBytes }: Spac
   return availableBytes - reserveBytes - 2 * marginBytes;
 }
 
+/** As `SpaceReport.availableBytes`, for either thread. Infinite after an error. */
+export function availableBytesOf(store: string): number {
+  try {
+    const { totalBytes, freeBytes } = spaceIn(statfsSync(store));
+    return totalBytes === 0 ? Number.POSITIVE_INFINITY : freeBytes + reservedBytesOf(store);
+  } catch {
+    return Number.POSITIVE_INFINITY;
+  }
+}
+
 /** Measures a store's volume and keeps its reserve, in the disk thread. The methods throw the system error. */
 export class StoreSpace {
   /** What `makeFree` last promised. The reserve does not take it back until this is reset. */
