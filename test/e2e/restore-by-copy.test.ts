@@ -1,7 +1,9 @@
 // @module-tag slow
+
 import { cpSync, globSync, readdirSync, readFileSync, rmSync, statSync, utimesSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
+import { MANIFEST_FILES } from '../../src/io/disk/lsm/manifest.ts';
 import { run, ServerProcess, temporaryDir } from '../cli/server-process.ts';
 import { freePorts } from '../support/free-ports.ts';
 import { until } from '../support/until.ts';
@@ -176,7 +178,7 @@ describe('A single server with a damaged store', () => {
   }
 
   it.each([
-    ['manifest', (store: string) => flipBit(store, /^MANIFEST$/)],
+    ['manifests', (store: string) => [/^MANIFEST$/, /^MANIFEST\.copy$/].map(name => flipBit(store, name))],
     ['directory', (store: string) => rmSync(store, { recursive: true })],
   ])('(%s) refuses to start each time, and restores dump.rdb with the flag that it names', async (_, damage) => {
     const { port, store, start } = await stoppedServer();
@@ -204,7 +206,8 @@ it('Nodes whose stores are all damaged form no empty cluster', async () => {
     new ServerProcess(dirs[i]!, ports[i]!, '--bus-port', `${ports[2 + i]}`, '--join', seeds.join(), ...more);
   const nodes = await Promise.all([0, 1].map(i => start(i).ready()));
   await Promise.all(nodes.map(node => node.kill()));
-  for (const dir of dirs) writeFileSync(join(dir, 'coterie/store/CURRENT'), 'nonsense');
+  for (const dir of dirs)
+    for (const name of MANIFEST_FILES) writeFileSync(join(dir, 'coterie/store', name), 'nonsense');
   await Promise.all([0, 1].map(i => start(i).printed(/waits for a member that has it[\s\S]*listening/)));
   await until('clients learn why', async () => /has lost its data/.test(String(await run(ports[0]!, 'GET k'))));
 });

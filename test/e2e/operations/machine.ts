@@ -77,12 +77,13 @@ export class Machine {
     mkdirSync(this.dir);
   }
 
-  /** Flips a bit in the file that lists the tables of the store. Up to 0.6.0 its name has a number. */
+  /** Flips a bit in the file that lists the tables of the store, and in its copy. Up to 0.6.0 its name has a number. */
   damageManifest(): void {
-    const path = globSync(join(this.dir, 'coterie/store/MANIFEST{,-??????}'))[0]!;
-    const bytes = readFileSync(path);
-    bytes[bytes.length >> 1]! ^= 0x10;
-    writeFileSync(path, bytes);
+    for (const path of globSync(join(this.dir, 'coterie/store/MANIFEST{,.copy,-??????}'))) {
+      const bytes = readFileSync(path);
+      bytes[bytes.length >> 1]! ^= 0x10;
+      writeFileSync(path, bytes);
+    }
   }
 
   /** Runs requests on a new connection. @param password undefined to stay anonymous. */
