@@ -91,7 +91,8 @@ describe('loadNode', () => {
   it('sets a corrupt store aside that cannot be opened', SLOW, async () => {
     await load(undefined);
     await ended(disks.pop()!);
-    writeFileSync(join(dataDir, 'store', 'CURRENT'), 'nonsense');
+    // Only a LevelDB cannot do without this file.
+    for (const name of ['CURRENT', '000003.ldb']) writeFileSync(join(dataDir, 'store', name), 'nonsense');
     await load(undefined);
     const [, aside] = readdirSync(dataDir);
     expect(readFileSync(join(dataDir, aside!, 'CURRENT'), 'utf8')).toBe('nonsense');
