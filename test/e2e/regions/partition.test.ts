@@ -33,7 +33,9 @@ describe('a shop in two regions', () => {
   let cutMs = 0;
 
   beforeAll(async () => {
-    await regions.start(['--request-timeout', REQUEST_TIMEOUT, ...CATCH_UP_RATES]);
+    // A read waits for the first owner that has run its session's write, and so for as long as that may be busy.
+    const timeouts = ['--request-timeout', '--session-timeout'].flatMap(flag => [flag, REQUEST_TIMEOUT]);
+    await regions.start([...timeouts, ...CATCH_UP_RATES]);
     await untilCaughtUp();
     for (const db of DATABASES) for (const index of INDEXES) shops[db]!.serve(await regions.client(index, db));
   });
