@@ -15,6 +15,8 @@ import { Spool } from './spool.ts';
 /** An idle node writes a timestamp this often, which shows that nothing has changed. */
 export const HEARTBEAT_MS = 10_000;
 const SPOOL_CHECK_MS = 1_000;
+/** The WAL can take this much within that time. With less to spare, the spool is also checked after each segment. */
+const TIGHT_BYTES = 512 << 20;
 const MAX_BACKOFF_MS = 30_000;
 
 /** Uses this module's extension: `.ts` in the sources, `.js` when built. */
@@ -185,6 +187,8 @@ export class Archiver {
   }
 
   #onSegment(): void {
+    const isChecking = this.#spoolCheckAtMs === Number.POSITIVE_INFINITY;
+    if (!isChecking && this.#disk.space.spareBytes < TIGHT_BYTES) this.#spoolCheckAtMs = 0;
     try {
       this.#spoolSegment();
     } catch {
