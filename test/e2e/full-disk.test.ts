@@ -2,11 +2,12 @@
 
 import { execFile } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
-import { readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { appendFileSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import type { Redis } from 'ioredis';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
+import { preallocatedSegmentsIn } from '../../src/io/disk/space/preallocated-segments.ts';
 import { coterie } from '../cli/coterie-process.ts';
 import { hasRedisCli, REDIS_CLI } from '../commands/redis-process.ts';
 import { isLong, LONG_ONLY } from '../support/long.ts';
@@ -85,6 +86,22 @@ class Keys {
     const keys = [...this.acknowledged];
     for (let i = 0; i < keys.length; i += size) yield keys.slice(i, i + size);
   }
+}
+
+/** Appends to a file whatever space becomes free, like a runaway log. @returns what stops that, and deletes the file. */
+function keepFilling(path: string): () => void {
+  const timer = setInterval(() => {
+    try {
+      for (const chunk = Buffer.alloc(64 << 10); ; ) appendFileSync(path, chunk);
+    } catch {
+      // The volume is full.
+    }
+  }, 1);
+  onTestFinished(() => clearInterval(timer));
+  return () => {
+    clearInterval(timer);
+    rmSync(path);
+  };
 }
 
 describe.skipIf(!mayMount || !hasRedisCli())('a full volume', () => {
@@ -190,6 +207,40 @@ describe.skipIf(!mayMount || !hasRedisCli())('a full volume', () => {
       rmSync(ballast);
       await expectWritesToResume(keys, db, 4 * MIB);
     });
+
+  for (const count of [1, 3])
+    for (const db of [0, 2, 3]) {
+      const name = `that another program keeps filling is emptied in database ${db} of ${count} nodes`;
+      it(name, count === 1 && db === 3 ? {} : LONG_ONLY, async () => {
+        await start(Array(count).fill(SMALL_VOLUME));
+        const keys = new Keys(SMALL);
+        expect(await keys.write(cluster.client(0, db), 4 * MIB)).toBe('written');
+        for (const index of cluster.nodes.keys()) await keys.expectOn(cluster.client(index, db));
+        await until('they have preallocated', () =>
+          volumes.every(({ path }) => preallocatedSegmentsIn(join(path, 'data/store')).length > 1),
+        );
+        const stops = volumes.map(({ path }) => keepFilling(join(path, 'ballast')));
+        await until('it notices', async () => (await redisCli(db, 'INFO', 'persistence')).includes('disk_full:1'));
+        for (const some of [...keys.batches(10)].slice(0, 20)) {
+          expect(await redisCli(db, 'DEL', ...some)).toBe('10');
+          for (const key of some) keys.acknowledged.delete(key);
+        }
+        await getOut(keys, db, 'DEL');
+        for (const stop of stops) stop();
+        await expectWritesToResume(keys, db, 4 * MIB);
+      });
+    }
+
+  it('is reported by a mirror that has some room, but not for the value of another node', LONG_ONLY, async () => {
+    await start([4 * SMALL_VOLUME, SMALL_VOLUME]);
+    const [large, small] = [cluster.client(0, 2), cluster.client(1, 2)];
+    expect(await large.set('k', randomBytes(SMALL_VOLUME / 2))).toBe('OK');
+    await until('n2 is full', async () => (await small.info('persistence')).includes('disk_full:1'));
+    await expect(small.set('own', '1')).rejects.toThrow(NO_SPACE);
+    expect(await large.set('k', 'short')).toBe('OK');
+    await until('n2 has caught up', async () => (await small.get('k')) === 'short');
+    await until('n2 takes writes', async () => (await small.set('own', '1').catch(String)) === 'OK');
+  });
 
   for (const db of [0, 1, 2, 3])
     it(

@@ -28,9 +28,14 @@ class TestSpace implements SpaceAccount {
   spareBytes = PLENTY;
   isReclaiming = false;
   fittingBytes = PLENTY;
+  owedBytes = 0;
 
   fits(bytes: number): boolean {
     return bytes <= this.fittingBytes;
+  }
+
+  owe(bytes: number): void {
+    this.owedBytes = bytes;
   }
 
   set(roomBytes: number, fittingBytes = PLENTY): void {
@@ -429,6 +434,7 @@ describe('one full replica', () => {
     nodes.advance(2_000);
     expect(full.call('DBSIZE')).toBe(':0');
     expect(nodes.logged.filter(line => line.includes('a mirror keyspace is stale'))).toHaveLength(1);
+    expect(nodes.space('n1').owedBytes).toBeGreaterThan(0);
     nodes.limit(['n1'], PLENTY);
     receives('MGET a b c d', '*4 $-1 $-1 $-1 $1 4');
     expect(other.call('COTERIE CONVERGED')).toBe(':0');

@@ -17,12 +17,14 @@ import { FileSync } from './file-sync.ts';
 import type { OnProgress } from './lsm/lsm-tree.ts';
 import { ScratchDirectory } from './scratch-directory.ts';
 import { DiskAccount } from './space/disk-account.ts';
+import { PREALLOCATED_BYTES, preallocatedSegmentsIn } from './space/preallocated-segments.ts';
 import { releaseReserve } from './space/reserve.ts';
 import { availableBytesOf, SLACK_BYTES } from './space/store-space.ts';
 import { addTimestamp } from './wal/timestamp.ts';
 import type { LogPart } from './wal/unapplied-log.ts';
 import { readWalEnd, WalEndWriter } from './wal/wal-end.ts';
 import { CHECKPOINT_BYTES } from './wal/wal-reader.ts';
+import { RECORD_HEADER_BYTES } from './wal/wal-segment.ts';
 import { SEGMENT_BYTES, WalWriter } from './wal/wal-writer.ts';
 
 /** A block that grew beyond this for one large batch is not reused. */
@@ -41,6 +43,8 @@ const MAX_BYTES_BEHIND = 1 << 30;
 const MAX_GROUP_COMMIT_ITERATIONS = 10;
 /** A shorter segment is not worth sealing for its space: the next one begins with preallocated zeros. */
 const MIN_RECLAIMED_SEGMENT_BYTES = 512 << 10;
+/** Of the last preallocated segment, this much is kept for what is never refused, such as votes. */
+const KEPT_PREALLOCATED_BYTES = 64 << 10;
 /** A checkpoint follows a flush after this time at the latest, so that deletions free space on a quiet disk too. */
 const CHECKPOINT_DELAY_MS = 15_000;
 
@@ -60,8 +64,9 @@ export class FileDisk implements Disk {
   /** The batch that is being flushed, or whose flush has failed. */
   #batch: Batch | undefined;
   #batchCount = 0;
-  /** Whether the reserve has been released for this attempt to write the batch. */
-  #hasUsedReserve = false;
+  /** How often the batch has not fitted during this flush. */
+  #shortages = 0;
+  #hasUsedPreallocated = false;
   /** Whether damage has been found since the current segment began. It may be in that segment. */
   #mustSeal = false;
   /** The changes of all batches but the open one. */
@@ -274,6 +279,24 @@ export class FileDisk implements Disk {
     this.#thread.measure(done);
   }
 
+  /** As `AccountedDisk.preallocatedBytes`. One segment is left for the next process, which cannot continue this one's. */
+  preallocatedBytes(): number {
+    const hasMore = this.#preallocatedSegments().length > (this.#hasUsedPreallocated ? 1 : 0);
+    // A batch must fit into one segment, and may exceed what is admitted.
+    return Math.min(
+      hasMore ? PREALLOCATED_BYTES : this.#log.unusedBytes - KEPT_PREALLOCATED_BYTES,
+      PREALLOCATED_BYTES / 2,
+    );
+  }
+
+  #preallocatedSegments(): readonly string[] {
+    try {
+      return preallocatedSegmentsIn(this.path);
+    } catch {
+      return [];
+    }
+  }
+
   availableBytesNow(): number {
     return availableBytesOf(this.path);
   }
@@ -283,7 +306,8 @@ export class FileDisk implements Disk {
     this.flush(() => {
       // Only a sealed segment is deleted. If this fails, the WAL continues in it.
       const isIdle = this.#batch === undefined && !this.#isClosed;
-      if (isIdle && this.#log.durableEnd >= MIN_RECLAIMED_SEGMENT_BYTES) this.#seal();
+      const isNeeded = this.space.isDrained && this.#log.unusedBytes > 0;
+      if (isIdle && !isNeeded && this.#log.durableEnd >= MIN_RECLAIMED_SEGMENT_BYTES) this.#seal();
       this.#checkpoint();
       this.#thread.reclaim(done);
     });
@@ -342,6 +366,8 @@ export class FileDisk implements Disk {
       this.#served = this.#takeWaiting();
     }
     this.#isBusy = true;
+    // What little is free belongs to the disk thread, which needs it to reclaim more.
+    if (this.space.isDrained && this.#batch.byteLength > this.#log.unusedBytes) this.#usePreallocated();
     this.#write(this.#batch, isAwaited);
   }
 
@@ -378,8 +404,8 @@ export class FileDisk implements Disk {
   }
 
   #flushed(failure: DiskFailure | undefined): void {
-    if (failure?.kind === 'full' && this.#makeSpace()) return this.#write(this.#batch!, false);
-    this.#hasUsedReserve = false;
+    if (failure?.kind === 'full' && this.#makeSpace()) return;
+    this.#shortages = 0;
     const served = this.#served;
     this.#served = [];
     this.#isBusy = false;
@@ -392,18 +418,40 @@ export class FileDisk implements Disk {
     else if (this.#hasMore) this.#scheduleFlush();
   }
 
-  /** Removes the fragment of a batch that did not fit. @returns whether the reserve has made space for another attempt. */
+  /** Removes the fragment of a batch that did not fit, and tries the next remedy. @returns false if none is left. */
   #makeSpace(): boolean {
-    const bytes = this.#batch!.byteLength;
     try {
       this.#log.abandon();
-      if (this.#hasUsedReserve || bytes > this.space.availableBytes) return false;
-      releaseReserve(this.path, bytes + SLACK_BYTES);
     } catch {
       // `retry` reports it.
       return false;
     }
-    this.#hasUsedReserve = true;
+    const shortages = ++this.#shortages;
+    if (shortages > 3) return false;
+    if (shortages === 1) this.#writeFromReserve();
+    // Another program has been quicker.
+    else if (shortages === 2 && this.#usePreallocated()) this.#write(this.#batch!, false);
+    // A checkpoint or a merge takes space before it frees more.
+    else this.#thread.reclaim(failure => failure ?? this.#writeFromReserve());
+    return true;
+  }
+
+  #writeFromReserve(): void {
+    const batch = this.#batch!;
+    try {
+      if (batch.byteLength <= this.space.availableBytes) releaseReserve(this.path, batch.byteLength + SLACK_BYTES);
+    } catch {
+      // The write reports what is wrong.
+    }
+    this.#write(batch, false);
+  }
+
+  /** Continues the WAL in a preallocated segment, if one is left that takes the batch. */
+  #usePreallocated(): boolean {
+    const [path] =
+      this.#batch!.byteLength + RECORD_HEADER_BYTES <= PREALLOCATED_BYTES ? this.#preallocatedSegments() : [];
+    if (path === undefined || this.#seal(path) !== undefined) return false;
+    this.#hasUsedPreallocated = true;
     return true;
   }
 
@@ -422,11 +470,11 @@ export class FileDisk implements Disk {
     return this.#log.isFull || this.#mustSeal ? this.#seal() : undefined;
   }
 
-  /** Seals the current segment and begins the next one. */
-  #seal(): DiskFailure | undefined {
+  /** Seals the current segment and begins the next one. @param preallocated as for `WalWriter.next`. */
+  #seal(preallocated?: string): DiskFailure | undefined {
     const { segment, durableEnd } = this.#log;
     try {
-      this.#log.next();
+      this.#log.next(preallocated);
     } catch (error) {
       return failureOf(error, 'begin a segment of the log');
     }

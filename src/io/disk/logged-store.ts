@@ -114,10 +114,15 @@ export class LoggedStore {
 
     const next = makeSegment(nextSegment);
     closeSync(openSync(segmentPath(path, next), 'wx'));
-    // This also raises the schema version, and restores a damaged copy of the manifest.
     const first = segments[0]?.segment.number;
     const start = first === undefined ? { segment: nextSegment, offset: 0, record: nextRecord } : undefined;
-    this.tree.write([], start ?? applied ?? { segment: first!, offset: 0 });
+    try {
+      // This also raises the schema version, and restores a damaged copy of the manifest.
+      this.tree.write([], start ?? applied ?? { segment: first!, offset: 0 });
+    } catch (error) {
+      const isCurrent = start === undefined && applied?.record !== undefined;
+      if (!isCurrent || (error as NodeJS.ErrnoException).code !== 'ENOSPC') throw error;
+    }
     const log = new UnappliedLog(path, () => this.tree.version.applied!, { segment: nextSegment, record: nextRecord });
     for (const { segment, badAt, end } of segments)
       log.parts.push({ segment, end, isSealed: true, isDamaged: lost !== undefined && badAt !== undefined });

@@ -367,7 +367,7 @@ export class Gossip {
     if (needsMore) return this.#requestNextPart(pull);
     if (pull.delta.refusedBytes > 0) {
       this.#shortage = { bytes: pull.delta.refusedBytes, untilMs: this.#host.clock.monotonicMs() + FULL_DISK_PAUSE_MS };
-      if (part.isLast) this.#logShortage(pull.delta.refusedBytes);
+      if (part.isLast) this.#reportShortage(pull.delta.refusedBytes);
       return this.#endPull();
     }
     const state = this.#stateOf(from);
@@ -423,10 +423,11 @@ export class Gossip {
     return true;
   }
 
-  /** The disk may still have room for smaller writes, so nothing else tells the operator that reads are stale. */
-  #logShortage(bytes: number): void {
+  #reportShortage(bytes: number): void {
     const { durability, policy } = this.#keyspace;
-    if (this.#hasLoggedShortage || durability.space.isReclaiming) return;
+    if (durability.space.isReclaiming) return;
+    durability.space.owe(bytes);
+    if (this.#hasLoggedShortage) return;
     this.#hasLoggedShortage = true;
     this.#host.log.warn('a mirror keyspace is stale, because the disk has no space for the writes of other nodes', {
       db: policy.db,

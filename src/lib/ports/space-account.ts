@@ -23,6 +23,11 @@ export interface SpaceAccount {
    * @param isFreeing lets a bulky write take as much of the reserve as a tiny one.
    */
   fits(bytes: number, isFreeing?: boolean): boolean;
+  /**
+   * Notes that writes which other nodes have acknowledged do not fit, and that this node is stale without them. They go
+   * before any growth: it has no room until they fit, or for a few seconds after the last call.
+   */
+  owe(bytes: number): void;
 }
 
 /** A write is on disk up to three times at once: in the Raft log, in the WAL, and in the table that is made of that. */
@@ -33,4 +38,5 @@ export const UNLIMITED_SPACE: SpaceAccount = {
   spareBytes: Number.POSITIVE_INFINITY,
   isReclaiming: false,
   fits: () => true,
+  owe: () => {},
 };

@@ -1,5 +1,5 @@
 import { beforeEach, expect, it } from 'vitest';
-import { DiskAccount } from '../../../src/io/disk/space/disk-account.ts';
+import { type AccountedDisk, DiskAccount } from '../../../src/io/disk/space/disk-account.ts';
 
 const MIB = 1 << 20;
 const reportOf = (availableMib: number) => ({
@@ -10,7 +10,7 @@ const reportOf = (availableMib: number) => ({
 });
 
 let reclaims: (() => void)[];
-let disk: { pendingBytes: number; changeCount: number; availableBytesNow(): number; reclaim(done: () => void): void };
+let disk: { -readonly [Member in keyof AccountedDisk]: AccountedDisk[Member] };
 let nowMs: number;
 let account: DiskAccount;
 
@@ -19,6 +19,7 @@ beforeEach(() => {
   disk = {
     pendingBytes: 0,
     changeCount: 0,
+    preallocatedBytes: () => 0,
     availableBytesNow: () => Number.POSITIVE_INFINITY,
     reclaim: done => reclaims.push(done),
   };
@@ -77,4 +78,28 @@ it('A disk looks for garbage once it has no room for another value like its larg
 it('A bulky write that frees space may take three quarters of the reserve', () => {
   account.measured(reportOf(20));
   expect([account.fits(MIB), account.fits(MIB, true), account.fits(5 * MIB, true)]).toEqual([false, true, false]);
+});
+
+it('Preallocated segments count only once another program has taken the last of the reserve', () => {
+  disk.preallocatedBytes = () => MIB / 2;
+  const fitsWith = (mib: number): readonly boolean[] => {
+    account.measured(reportOf(mib));
+    return [account.fits(10_000), account.fits(MIB / 4)];
+  };
+  expect([fitsWith(6.1), fitsWith(0)]).toEqual([
+    [false, false],
+    [true, false],
+  ]);
+});
+
+it('A disk has no room while it owes a write, until that fits or is no longer asked for', () => {
+  const hasRoomAt = (ms: number, mib: number): boolean => {
+    nowMs = ms;
+    account.measured(reportOf(mib));
+    return account.roomBytes > 0;
+  };
+  account.owe(100 * MIB);
+  expect([hasRoomAt(1_000, 200), hasRoomAt(2_000, 354)]).toEqual([false, true]);
+  account.owe(100 * MIB);
+  expect([hasRoomAt(6_000, 200), hasRoomAt(7_000, 200)]).toEqual([false, true]);
 });

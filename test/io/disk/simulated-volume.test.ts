@@ -14,6 +14,7 @@ const engine = await loadEngine();
 /** One fault often excuses what another must not cause, so they are also tried in small groups. */
 const MIXES: readonly (readonly Fault[])[] = [
   ['crashes'],
+  ['full'],
   ['crashes', 'full'],
   ['crashes', 'errors'],
   ['crashes', 'descriptors'],

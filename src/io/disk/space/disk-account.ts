@@ -1,5 +1,5 @@
 import { DISK_COPIES, type SpaceAccount } from '../../../lib/ports/space-account.ts';
-import { type SpaceReport, spareBytesOf } from './store-space.ts';
+import { LAST_RESERVE_SHARE, type SpaceReport, spareBytesOf } from './store-space.ts';
 
 /** A write of this size must leave three quarters of the reserve, and a tiny one, such as a `FLUSHALL`, a quarter. */
 const BULKY_BYTES = 256 << 10;
@@ -10,11 +10,15 @@ const SHORT_BYTES = 1 << 20;
 /** A full disk looks for garbage this often, and for at most a quarter of the time. */
 const RECLAIM_EVERY_MS = 1_000;
 const RECLAIM_REST = 3;
+/** See `SpaceAccount.owe`. */
+const OWED_MS = 5_000;
 
 export interface AccountedDisk {
   readonly pendingBytes: number;
   /** The number of changes since the disk was opened. */
   readonly changeCount: number;
+  /** What the WAL can take without any free space. */
+  preallocatedBytes(): number;
   /** What is free or in the reserve, by system calls. Infinite if that is unknown. */
   availableBytesNow(): number;
   /** Flushes, applies the WAL and frees all garbage that is worth it. Calls back after the next `measured`. */
@@ -33,6 +37,7 @@ export class DiskAccount implements SpaceAccount {
    * that is settled, the room is what it was before.
    */
   #unsettled: { readonly roomBytes: number; readonly largestBytes: number } | undefined;
+  #owed: { readonly bytes: number; readonly untilMs: number } | undefined;
   /** `changeCount` when the last reclaim began. */
   #reclaimedCount = -1;
   #restsUntilMs = 0;
@@ -50,7 +55,12 @@ export class DiskAccount implements SpaceAccount {
   }
 
   get roomBytes(): number {
-    return Math.max(this.#roomNow, this.#unsettled?.roomBytes ?? 0);
+    return this.#owed === undefined ? Math.max(this.#roomNow, this.#unsettled?.roomBytes ?? 0) : 0;
+  }
+
+  /** Whether another program has taken even the last quarter of the reserve, which no admitted write does. */
+  get isDrained(): boolean {
+    return this.availableBytes < LAST_RESERVE_SHARE * this.#report.reserveBytes;
   }
 
   get spareBytes(): number {
@@ -63,10 +73,16 @@ export class DiskAccount implements SpaceAccount {
       const nowBytes = this.#disk.availableBytesNow();
       if (nowBytes < this.availableBytes) this.#writtenBytes += this.availableBytes - nowBytes;
     }
-    const keptBytes = this.#report.reserveBytes * (1 / 4 + (isFreeing ? 0 : Math.min(bytes / BULKY_BYTES, 1) / 2));
-    if (DISK_COPIES * bytes <= this.availableBytes - this.#disk.pendingBytes - keptBytes) return true;
+    const keptBytes =
+      this.#report.reserveBytes * (LAST_RESERVE_SHARE + (isFreeing ? 0 : Math.min(bytes / BULKY_BYTES, 1) / 2));
+    const usableBytes = this.isDrained ? this.#disk.preallocatedBytes() : this.availableBytes - keptBytes;
+    if (DISK_COPIES * bytes <= usableBytes - this.#disk.pendingBytes) return true;
     this.#reclaim();
     return false;
+  }
+
+  owe(bytes: number): void {
+    this.#owed = { bytes, untilMs: this.#nowMs() + OWED_MS };
   }
 
   /** Call this before a value is added to a batch. */
@@ -83,6 +99,8 @@ export class DiskAccount implements SpaceAccount {
   measured(report: SpaceReport): void {
     this.#report = report;
     this.#writtenBytes = 0;
+    const owed = this.#owed;
+    if (owed !== undefined && (this.#nowMs() >= owed.untilMs || this.fits(owed.bytes))) this.#owed = undefined;
     if (this.#roomNow >= 2 * (this.#unsettled?.largestBytes ?? 0)) this.#unsettled = undefined;
     // Refused writes take no space, so the room may never reach 0.
     const isShort = this.#roomNow < Math.max(SHORT_BYTES, report.largestEntryBytes) || this.#unsettled !== undefined;

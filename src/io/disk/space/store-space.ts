@@ -1,5 +1,6 @@
 import { statfsSync } from 'node:fs';
 import { spaceIn } from '../disk-space.ts';
+import { deleteUnusableSegments, PREALLOCATED_BYTES, preallocateSegments } from './preallocated-segments.ts';
 import { deleteIncompletePieces, growReserve, PIECE_BYTES, releaseReserve, reservedBytesOf } from './reserve.ts';
 
 /** The reserve is for the WAL of some deletions, their checkpoint, and the sweep of a table. */
@@ -7,6 +8,10 @@ const RESERVE_BYTES = 8 << 20;
 const RESERVE_TABLES = 4;
 const MIN_RESERVE_BYTES = 2 << 20;
 const MAX_RESERVE_SHARE = 1 / 8;
+/** No write is admitted to this part of the reserve, because the sweep of a table needs it. */
+export const LAST_RESERVE_SHARE = 1 / 4;
+/** One for deletions, and one for a restart. */
+const MIN_PREALLOCATED = 2;
 /** For writes that are admitted and not yet logged. */
 const MARGIN_BYTES = 32 << 20;
 const MAX_MARGIN_SHARE = 1 / 16;
@@ -59,13 +64,14 @@ export class StoreSpace {
   constructor(path: string) {
     this.#path = path;
     deleteIncompletePieces(path);
+    deleteUnusableSegments(path);
   }
 
   get freeBytes(): number {
     return this.#volume().freeBytes;
   }
 
-  /** Deletions may take all but a quarter of the reserve, and the sweep of a table must fit into that. */
+  /** The sweep of a table must fit into `LAST_RESERVE_SHARE`. */
   get maxTableBytes(): number {
     return (MAX_RESERVE_SHARE * this.#volume().totalBytes) / 8;
   }
@@ -95,13 +101,19 @@ export class StoreSpace {
     };
   }
 
-  /** Brings the reserve to about this size, as far as there is space. */
+  /** Brings the reserve to about this size, and then adds preallocated segments, as far as there is space. */
   keepReserve(bytes: number): void {
     const held = reservedBytesOf(this.#path);
     if (held > 2 * bytes) releaseReserve(this.#path, held - bytes - PIECE_BYTES);
+    const unusedBytes = (): number => this.freeBytes - this.promisedBytes - 2 * SLACK_BYTES;
+    const segments = Math.max(MIN_PREALLOCATED, Math.floor(bytes / (2 * PREALLOCATED_BYTES)));
     this.#isOverQuota = false;
     try {
-      growReserve(this.#path, Math.min(bytes - held, this.freeBytes - this.promisedBytes - 2 * SLACK_BYTES));
+      // With so little space, as in a directory that 0.7.0 has left full, only these admit deletions.
+      if (held + unusedBytes() < LAST_RESERVE_SHARE * bytes)
+        preallocateSegments(this.#path, MIN_PREALLOCATED, unusedBytes());
+      growReserve(this.#path, Math.min(bytes - held, unusedBytes()));
+      preallocateSegments(this.#path, segments, unusedBytes());
     } catch (error) {
       const { code } = error as NodeJS.ErrnoException;
       if (code !== 'EDQUOT' && code !== 'ENOSPC') throw error;

@@ -1,9 +1,11 @@
-import { closeSync, fdatasync, fsyncSync, ftruncateSync, openSync, write, writevSync } from 'node:fs';
+import { closeSync, fdatasync, fsyncSync, ftruncateSync, openSync, renameSync, write, writevSync } from 'node:fs';
 import { promisify } from 'node:util';
 import { crc32 } from 'node:zlib';
 import { assert } from '../../../lib/assert.ts';
 import type { FilledBlock } from '../batch-block.ts';
 import { type Batch, chunksOf } from '../batch-writer.ts';
+import { syncDirectory } from '../blocking-files.ts';
+import { PREALLOCATED_BYTES } from '../space/preallocated-segments.ts';
 import {
   beginHeader,
   HAS_NEXT,
@@ -81,6 +83,11 @@ export class WalWriter {
     return this.#durableEnd >= SEGMENT_BYTES;
   }
 
+  /** The size of a batch that would only overwrite zeros, and so needs no free space. */
+  get unusedBytes(): number {
+    return Math.max(0, this.#fileBytes - this.#end - RECORD_HEADER_BYTES);
+  }
+
   /** @throws the system error. Then call `abandon` before the next `append`. */
   append(batch: FilledBlock): void {
     assert(batch.length > 0, 'Cannot append a batch: it is empty');
@@ -155,14 +162,18 @@ export class WalWriter {
     this.#isNew = false;
   }
 
-  /** Begins a new segment. @throws the system error */
-  next(): void {
+  /** Begins a new segment. @param preallocated the path of a file to use for it. @throws the system error */
+  next(preallocated?: string): void {
+    // A power failure must not keep the new name without the previous one.
+    if (this.#isNew) syncDirectory(this.#directory);
     const segment = makeSegment(this.#segment.number + 1);
-    const file = openSync(segmentPath(this.#directory, segment), 'wx');
+    const path = segmentPath(this.#directory, segment);
+    const file = preallocated === undefined ? openSync(path, 'wx') : openAs(preallocated, path);
     closeSync(this.#file);
     this.#file = file;
     this.#segment = segment;
-    this.#end = this.#durableEnd = this.#fileBytes = 0;
+    this.#end = this.#durableEnd = 0;
+    this.#fileBytes = preallocated === undefined ? 0 : PREALLOCATED_BYTES;
     this.#isNew = true;
   }
 
@@ -179,5 +190,17 @@ export class WalWriter {
 
   close(): void {
     closeSync(this.#file);
+  }
+}
+
+/** Opens a file for writing, and renames it. A failure has no effect. */
+function openAs(from: string, to: string): number {
+  const file = openSync(from, 'r+');
+  try {
+    renameSync(from, to);
+    return file;
+  } catch (error) {
+    closeSync(file);
+    throw error;
   }
 }

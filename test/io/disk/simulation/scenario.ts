@@ -15,6 +15,7 @@ const ACTIONS = {
   kill: [10, 'crashes'],
   fill: [20, 'full'],
   takeSpace: [20, 'full'],
+  drainSpace: [5, 'full'],
   giveSpace: [10, 'full'],
   failCall: [20, 'errors'],
   limitDescriptors: [20, 'descriptors'],

@@ -105,6 +105,7 @@ export class Simulation {
       kill: () => faults.scheduleCrash(false),
       fill: () => this.#fill(),
       takeSpace: () => this.#takeSpace(),
+      drainSpace: () => this.#drainSpace(),
       giveSpace: () => this.#giveSpace(),
       failCall: () => faults.scheduleError(),
       limitDescriptors: () => this.#limitDescriptors(),
@@ -167,7 +168,7 @@ export class Simulation {
     this.#process.kill();
     this.#volume.remove(STORE);
     this.#volume.get('/data').sync();
-    this.#volume.foreignBytes = 0;
+    this.#giveSpace();
     this.#history.restart([]);
     this.#faults.beginNewStore();
     this.#isUnproven = false;
@@ -354,7 +355,28 @@ export class Simulation {
     if (!isSudden) await this.#wait(1_100);
   }
 
+  /** Another program keeps filling the volume. Deletions must go on, also after a restart. */
+  async #drainSpace(): Promise<void> {
+    await this.#wait(20_000);
+    const isPromised =
+      this.#enabled.every(fault => fault === 'full') && !this.#isRobbed && this.#disk.space.spareBytes > 2 * MIB;
+    this.#log('another program takes whatever is free');
+    this.#volume.isDrained = this.#isRobbed = true;
+    if (!isPromised) return;
+    for (const restarts of [false, true]) {
+      if (restarts) await this.#stop().then(() => this.#start());
+      if (!this.#process.isAlive) throw new Violation('failure', 'it does not start on a drained volume');
+      for (const key of [...this.#history.latest.keys()].slice(0, 20)) {
+        await this.#until('space for a deletion', () => this.#disk.space.fits(sizeOf([[key, undefined]])));
+        this.#submit([[key, undefined]]);
+        if (!(await this.#settle())) throw new Violation('failure', 'a deletion fails on a drained volume');
+        await this.#wait(randomLogUniform(this.#random, 2_000));
+      }
+    }
+  }
+
   #giveSpace(): void {
+    this.#volume.isDrained = false;
     if (this.#volume.foreignBytes > 0) this.#log('the other program frees its space');
     this.#volume.foreignBytes = 0;
   }
@@ -445,7 +467,9 @@ export class Simulation {
 
   /** An empty store has little more than its reserve, and what it keeps for inspection. */
   #expectNoFiles(): void {
-    const files = new Map(this.#volume.files(STORE).filter(([path]) => !/\/reserve\/|\.damaged$/.test(path)));
+    const files = new Map(
+      this.#volume.files(STORE).filter(([path]) => !/\/reserve\/|\/preallocated-|\.damaged$/.test(path)),
+    );
     const { checksums } = JSON.parse(files.get(`${STORE}/MANIFEST`)!.bytes.toString().replace(/^\d+ /, ''));
     const count = (part: string): number => [...files.keys()].filter(path => path.includes(part)).length;
     const size = files.values().reduce((sum, { bytes }) => sum + bytes.length, 0);

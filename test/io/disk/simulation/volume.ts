@@ -120,6 +120,8 @@ export class Volume {
   readonly totalBytes: number;
   /** What another program has taken. */
   foreignBytes = 0;
+  /** Whether it also takes whatever becomes free. */
+  isDrained = false;
   #usedBytes = 0;
   readonly #root = new Directory();
   readonly #random: SeededRandom;
@@ -130,6 +132,7 @@ export class Volume {
   }
 
   get freeBytes(): number {
+    if (this.isDrained) this.foreignBytes = Math.max(this.foreignBytes, this.totalBytes - this.#usedBytes);
     return Math.max(0, this.totalBytes - this.#usedBytes - allocated(this.foreignBytes));
   }
 
