@@ -306,8 +306,9 @@ export class FileDisk implements Disk {
     this.flush(() => {
       // Only a sealed segment is deleted. If this fails, the WAL continues in it.
       const isIdle = this.#batch === undefined && !this.#isClosed;
-      const isNeeded = this.space.isDrained && this.#log.unusedBytes > 0;
-      if (isIdle && !isNeeded && this.#log.durableEnd >= MIN_RECLAIMED_SEGMENT_BYTES) this.#seal();
+      // The rest of a preallocated one may be all the space that there is.
+      const minBytes = this.space.isDrained ? PREALLOCATED_BYTES : MIN_RECLAIMED_SEGMENT_BYTES;
+      if (isIdle && this.#log.durableEnd >= minBytes) this.#seal();
       this.#checkpoint();
       this.#thread.reclaim(done);
     });
@@ -366,7 +367,6 @@ export class FileDisk implements Disk {
       this.#served = this.#takeWaiting();
     }
     this.#isBusy = true;
-    // What little is free belongs to the disk thread, which needs it to reclaim more.
     if (this.space.isDrained && this.#batch.byteLength > this.#log.unusedBytes) this.#usePreallocated();
     this.#write(this.#batch, isAwaited);
   }

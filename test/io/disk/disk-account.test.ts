@@ -80,14 +80,15 @@ it('A bulky write that frees space may take three quarters of the reserve', () =
   expect([account.fits(MIB), account.fits(MIB, true), account.fits(5 * MIB, true)]).toEqual([false, true, false]);
 });
 
-it('Preallocated segments count only once another program has taken the last of the reserve', () => {
+it('Preallocated segments count only at the end of the reserve', () => {
   disk.preallocatedBytes = () => MIB / 2;
   const fitsWith = (mib: number): readonly boolean[] => {
     account.measured(reportOf(mib));
-    return [account.fits(10_000), account.fits(MIB / 4)];
+    return [account.fits(100_000), account.fits(MIB / 4)];
   };
-  expect([fitsWith(6.1), fitsWith(0)]).toEqual([
+  expect([fitsWith(7), fitsWith(6), fitsWith(0)]).toEqual([
     [false, false],
+    [true, false],
     [true, false],
   ]);
 });

@@ -1,9 +1,10 @@
-import { rmSync, statfsSync, writeFileSync } from 'node:fs';
+import { rmSync, statfsSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { BatchWriter } from '../../../src/io/disk/batch-writer.ts';
 import { FileDisk } from '../../../src/io/disk/file-disk.ts';
 import { LoggedStore } from '../../../src/io/disk/logged-store.ts';
+import { segmentPath, segmentsIn } from '../../../src/io/disk/wal/wal-segment.ts';
 import { WalWriter } from '../../../src/io/disk/wal/wal-writer.ts';
 import type { DiskFailure } from '../../../src/lib/ports/disk.ts';
 import { temporaryDir } from '../../cli/server-process.ts';
@@ -100,8 +101,7 @@ describe.skipIf(!mayMount)('A FileDisk on a volume of 96 MiB', () => {
     takeAllBut(8 * MIB);
     disk.put(bytes('large'), bytes(''), Buffer.alloc(16 * MIB));
     expect(await flushed(disk)).toMatchObject({ kind: 'full' });
-    const { bavail, bsize } = statfsSync(volume);
-    expect(bavail * bsize).toBeGreaterThan(5 * MIB);
+    expect(segmentsIn(path).map(segment => statSync(segmentPath(path, segment)).size)).toEqual([0]);
     rmSync(join(volume, 'other'));
     expect(await new Promise(resolve => disk.retry(resolve))).toBeUndefined();
   });

@@ -1,10 +1,11 @@
-import { readFileSync, writeFileSync } from 'node:fs';
+import { readFileSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
 import { expect, it } from 'vitest';
 import { Compactor } from '../../../src/io/disk/compactor.ts';
 import { LoggedStore } from '../../../src/io/disk/logged-store.ts';
 import { bytesOf } from '../../../src/io/disk/lsm/manifest.ts';
+import { preallocatedSegmentsIn, preallocateSegments } from '../../../src/io/disk/space/preallocated-segments.ts';
 import { segmentsIn } from '../../../src/io/disk/wal/wal-segment.ts';
 import { WalWriter } from '../../../src/io/disk/wal/wal-writer.ts';
 import { temporaryDir } from '../../cli/server-process.ts';
@@ -64,4 +65,14 @@ it('Merges keep pace with checkpoints that never let the event loop run', SLOW, 
   }
   compactor.stop();
   store.close();
+});
+
+it('A preallocated segment that is short or has records is not used again', () => {
+  const path = temporaryDir();
+  preallocateSegments(path, 3, Number.POSITIVE_INFINITY);
+  const [short, written, intact] = preallocatedSegmentsIn(path);
+  truncateSync(short!, 100);
+  writeFileSync(written!, 'record', { flag: 'r+' });
+  LoggedStore.open(path).close();
+  expect(preallocatedSegmentsIn(path)).toEqual([intact]);
 });

@@ -138,8 +138,16 @@ const BUGS: Readonly<Record<string, PlantedBug>> = {
   'the reserve is never released': {
     edit: ['space/reserve.ts', 'Math.max(0, Math.ceil(bytes / PIECE_BYTES))', '0'],
     faults: ['full'],
+    weights: { takeSpace: 100, giveSpace: 0, drainSpace: 0 },
+    causes: ['failure', 'stuck'],
+    seed: 5,
+  },
+  'the WAL takes no preallocated segment': {
+    edit: ['file-disk.ts', 'this.#seal(path)', 'this.#seal()'],
+    faults: ['full'],
+    weights: { drainSpace: 100, fill: 0, takeSpace: 0 },
     causes: ['failure'],
-    seed: 2,
+    seed: 1,
   },
   'a failed open leaks descriptors': {
     edit: ['file-disk.ts', 'for (const close of onFailure) close();', ''],

@@ -1,5 +1,5 @@
 import { DISK_COPIES, type SpaceAccount } from '../../../lib/ports/space-account.ts';
-import { LAST_RESERVE_SHARE, type SpaceReport, spareBytesOf } from './store-space.ts';
+import { LAST_RESERVE_SHARE, SLACK_BYTES, type SpaceReport, spareBytesOf } from './store-space.ts';
 
 /** A write of this size must leave three quarters of the reserve, and a tiny one, such as a `FLUSHALL`, a quarter. */
 const BULKY_BYTES = 256 << 10;
@@ -58,9 +58,9 @@ export class DiskAccount implements SpaceAccount {
     return this.#owed === undefined ? Math.max(this.#roomNow, this.#unsettled?.roomBytes ?? 0) : 0;
   }
 
-  /** Whether another program has taken even the last quarter of the reserve, which no admitted write does. */
+  /** Whether the rest of the reserve is for the disk thread, or gone. Then the WAL uses its preallocated segments. */
   get isDrained(): boolean {
-    return this.availableBytes < LAST_RESERVE_SHARE * this.#report.reserveBytes;
+    return this.availableBytes < LAST_RESERVE_SHARE * this.#report.reserveBytes + SLACK_BYTES;
   }
 
   get spareBytes(): number {
@@ -75,7 +75,7 @@ export class DiskAccount implements SpaceAccount {
     }
     const keptBytes =
       this.#report.reserveBytes * (LAST_RESERVE_SHARE + (isFreeing ? 0 : Math.min(bytes / BULKY_BYTES, 1) / 2));
-    const usableBytes = this.isDrained ? this.#disk.preallocatedBytes() : this.availableBytes - keptBytes;
+    const usableBytes = Math.max(this.availableBytes - keptBytes, this.isDrained ? this.#disk.preallocatedBytes() : 0);
     if (DISK_COPIES * bytes <= usableBytes - this.#disk.pendingBytes) return true;
     this.#reclaim();
     return false;
