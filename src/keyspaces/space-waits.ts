@@ -1,5 +1,5 @@
 import { DISK_COPIES, type SpaceAccount } from '../lib/ports/space-account.ts';
-import { diskFullOn, type Outcome, type OutcomeSink } from '../storage/operations/outcome.ts';
+import { diskFullOn, inFrontOf, type Outcome, type OutcomeSink } from '../storage/operations/outcome.ts';
 import { NO_RECORD, type RecordStore } from '../storage/record-store.ts';
 import { DELETED } from '../storage/records/record.ts';
 import type { RecordChange } from './crdt/record-changes.ts';
@@ -53,7 +53,7 @@ export class SpaceWaits {
       sink.extendDeadline?.(EXTRA_TIMEOUT_MS);
       this.add(durability, outcome.bytes, runAgain);
     };
-    return sink.extendDeadline ? { complete, extendDeadline: ms => sink.extendDeadline!(ms) } : { complete };
+    return inFrontOf(sink, complete);
   }
 
   tick(): void {

@@ -83,6 +83,8 @@ async function fill(
         yield entry;
       }
   }
+  // Even an empty store has a manifest.
+  space?.take(0);
   mkdirSync(path);
   for (const _ of LsmTree.create(path).load(entries())) await setImmediate(undefined, { signal });
   markAsTree(path);

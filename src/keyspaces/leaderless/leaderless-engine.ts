@@ -205,9 +205,9 @@ export class LeaderlessEngine implements Engine, EngineMembership, Sharding, Rep
 
   /**
    * Whether this node should coordinate the operation itself. Unless the operation belongs to the first owner, any
-   * replica does, with three exceptions. While it rebuilds
-   * the slot, its record may be older than a write that it once acknowledged. While its clock is skewed, it issues no
-   * timestamps. While its disk is full, it misses records. In these cases it coordinates only if no other replica is in a better state.
+   * replica does, with three exceptions. While it rebuilds the slot, its record may be older than a write that it once
+   * acknowledged. While its clock is skewed, it issues no timestamps. While its disk is full, it misses records. In
+   * these cases it coordinates only if no other replica is in a better state.
    */
   #shouldCoordinate(keyspace: Keyspace, operation: KeyOperation): boolean {
     const route = this.firstOwners.routeOf(keyspace, operation);

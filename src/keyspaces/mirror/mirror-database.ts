@@ -88,7 +88,6 @@ export class MirrorDatabase implements KeyedDatabase {
   readonly #waiting: WaitingOperations;
   readonly #tokens: WaitingTokens;
   readonly #lock: MergeLock;
-
   #isTickDue = false;
   /** The size of a write that waits for the disk to reclaim space, and with it all later ones; otherwise 0. */
   #awaitedBytes = 0;

@@ -114,7 +114,8 @@ export interface Disk {
   readonly isCopy: boolean;
   /**
    * A message if the disk has found since it was opened that durable entries are damaged or missing. Flushes go on, but
-   * scans and backups fail, and the next opening reports `lost`, unless the node writes its data again and calls `endRewrite`.
+   * scans and backups fail, and the next opening reports `lost`, unless the node writes its data again and calls
+   * `endRewrite`.
    */
   readonly damage: string | undefined;
   readonly space: SpaceAccount;

@@ -72,9 +72,9 @@ type ClusterReceiver = (identity: ClusterIdentity, cluster: Cluster) => void;
  * replicas.
  *
  * **A gap is worse than no data.** A store with a gap may resurrect a deleted key whose tombstone the other replicas
- * have collected. So a store that has lost durable entries (`Disk.lost`) is used only if no other node has the data, and
- * the operator accepts the loss (`salvages`). Until then nothing is written to it. Damage that is found while the node runs
- * costs no data, because memory has it all (`StoreRepair`).
+ * have collected. So a store that has lost durable entries (`Disk.lost`) is used only if no other node has the data,
+ * and the operator accepts the loss (`salvages`). Until then nothing is written to it. Damage that is found while the
+ * node runs costs no data, because memory has it all (`StoreRepair`).
  */
 export class NodeStorage {
   readonly disk: NodeDisk;

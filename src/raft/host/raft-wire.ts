@@ -2,8 +2,7 @@ import { z } from 'zod';
 import { actor, bytes, fieldsOf, isActor, isBelow, list, natural, parserOf } from '../../lib/message-schemas.ts';
 import { Configuration, MAX_MEMBERS } from '../configuration.ts';
 import type { Entry, ProposalId } from '../entry.ts';
-import type { Message } from '../messages.ts';
-import { SHORTAGES } from '../messages.ts';
+import { type Message, SHORTAGES } from '../messages.ts';
 
 /** The limit on entries or commands in one message. */
 export const MAX_LIST = 65_536;

@@ -73,6 +73,11 @@ export interface OutcomeSink {
   extendDeadline?(extraMs: number): void;
 }
 
+/** A sink that takes the outcome in place of `sink`, and extends the same deadline. */
+export function inFrontOf(sink: OutcomeSink, complete: OutcomeSink['complete']): OutcomeSink {
+  return sink.extendDeadline ? { complete, extendDeadline: ms => sink.extendDeadline!(ms) } : { complete };
+}
+
 /** The outcome of a write that exceeds this node's memory limit. */
 export const OUT_OF_MEMORY = {
   status: 'refused',

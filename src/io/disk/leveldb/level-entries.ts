@@ -12,8 +12,8 @@ const MAX_SEQUENCE = 2 ** 48;
 type OnDamage = (text: string) => void;
 
 /**
- * Yields the latest version of each key in some files of a LevelDB, in order, and changes none of them. Unlike LevelDB, this
- * verifies all checksums.
+ * Yields the latest version of each key in some files of a LevelDB, in order, and changes none of them. Unlike LevelDB,
+ * this verifies all checksums.
  *
  * @param firstLog undefined to read no logs.
  * @throws StoreError, or the system error.

@@ -66,7 +66,11 @@ export class SSTable {
   /** Of each block's entry in the index. */
   readonly #offsets: Uint32Array;
 
-  /** Reads the index. A table that is missing, or whose index is not the right one, has no blocks. @throws the system error */
+  /**
+   * Reads the index. A table that is missing, or whose index is not the right one, has no blocks.
+   *
+   * @throws the system error
+   */
   constructor(directory: string, number: number, checksum?: number) {
     this.number = number;
     this.path = join(directory, tableName(number));

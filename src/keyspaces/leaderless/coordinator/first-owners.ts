@@ -20,8 +20,8 @@ export type Route = Peer | 'wait' | undefined;
 
 /**
  * Decides which owner coordinates a slot: the first in this region that is *willing*, and has not been *bypassed*. A
- * node is willing while it has its data, a good clock and a working disk with room, and is not stopping. It bypasses a peer whose
- * link is down, or that has stopped responding.
+ * node is willing while it has its data, a good clock and a working disk with room, and is not stopping. It bypasses a
+ * peer whose link is down, or that has stopped responding.
  *
  * Two owners must not coordinate at once just because they learn of a change at different times. So each node announces
  * its willingness to every other in a numbered claim, its *term*, and coordinates only when the slot's other writers

@@ -14,6 +14,7 @@ import { DeadlineQueue } from '../../../lib/deadline-queue.ts';
 import { milliseconds } from '../../../lib/milliseconds.ts';
 import { bytesTransferredIn, transferMs } from '../../../lib/transfer-ms.ts';
 import {
+  inFrontOf,
   isFailure,
   OUT_OF_MEMORY,
   type Outcome,
@@ -139,7 +140,7 @@ export class Forwarder {
       const index = candidatesFor(keyspace, operation).indexOf(this.#context.here);
       this.forward(keyspace, operation, sink, index < 0 ? 0 : 1 << index);
     };
-    return sink.extendDeadline ? { complete, extendDeadline: ms => sink.extendDeadline!(ms) } : { complete };
+    return inFrontOf(sink, complete);
   }
 
   #suitsOtherOwner(keyspace: Keyspace, operation: KeyOperation, outcome: Outcome): boolean {
@@ -532,8 +533,8 @@ function winsTie(peer: Peer, earlier: Peer | undefined, writes: boolean, nowMs: 
 }
 
 /**
- * Ranks candidates: reachable replicas with all their data, those with a full disk, other reachable replicas, reachable fallback replicas,
- * other linked replicas, the remaining replicas. Below 0: never to be tried.
+ * Ranks candidates: reachable replicas with all their data, those with a full disk, other reachable replicas, reachable
+ * fallback replicas, other linked replicas, the remaining replicas. Below 0: never to be tried.
  */
 function scoreOf(peer: Peer, isFallback: boolean, needsClock: boolean): number {
   if (needsClock && peer.clockOff) return isFallback ? -1 : 0;

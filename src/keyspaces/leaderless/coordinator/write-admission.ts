@@ -11,7 +11,10 @@ import type { ReplicationContext } from '../keyspace/replication-context.ts';
 const NO_MEMORY_FOR_HINTS =
   'no replica is reachable, and the write cannot be kept as a hint because hint-max-bytes is reached';
 
-/** Refuses a write before anything is stored: if memory or disks are full, too many writes wait, or W replicas cannot be reached. */
+/**
+ * Refuses a write before anything is stored: if memory or disks are full, too many writes wait, or W replicas cannot be
+ * reached.
+ */
 export class WriteAdmission {
   readonly #context: ReplicationContext;
   readonly #hints: Hints;

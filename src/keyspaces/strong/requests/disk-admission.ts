@@ -20,7 +20,10 @@ import { RESERVE_BATCH_BYTES } from './lane.ts';
 /** Each node has one or two batches in flight. */
 const MAX_HELD = 64;
 
-/** The disks never limit working memory to less than this. Reads and deletions may share an entry with a limited command. */
+/**
+ * The disks never limit working memory to less than this. Reads and deletions may share an entry with a limited
+ * command.
+ */
 const MIN_WORKING_BYTES = 16 << 20;
 
 /** The commands that may store far more than their arguments. */
@@ -57,7 +60,9 @@ export class DiskAdmission {
     return mayGrow || !(space.fits(bytes) || space.isReclaiming) ? this.room.error : undefined;
   }
 
-  /** What the values count for that the request logs again, by this node's replica. As in `refusalOfRewrites`, one copy. */
+  /**
+   * What the values count for that the request logs again, by this node's replica. As in `refusalOfRewrites`, one copy.
+   */
   rewrittenBy(request: Request): number {
     if (this.#durability.space.roomBytes >= AMPLE_ROOM_BYTES) return 0;
     const { all } = this.#group.machine.databases;
