@@ -136,6 +136,8 @@ export class FileDisk implements Disk {
       measured: (space, damage) => {
         this.#mustSeal ||= damage !== undefined && damage !== this.damage;
         this.damage = damage;
+        // If this fails, the next flush tries again.
+        if (this.#mustSeal && this.#isIdle) this.#seal();
         this.space.measured(space);
       },
       failed: failure => this.#fail(failure),
@@ -305,10 +307,9 @@ export class FileDisk implements Disk {
   reclaim(done: () => void): void {
     this.flush(() => {
       // Only a sealed segment is deleted. If this fails, the WAL continues in it.
-      const isIdle = this.#batch === undefined && !this.#isClosed;
       // The rest of a preallocated one may be all the space that there is.
       const minBytes = this.space.isDrained ? PREALLOCATED_BYTES : MIN_RECLAIMED_SEGMENT_BYTES;
-      if (isIdle && this.#log.durableEnd >= minBytes) this.#seal();
+      if (this.#isIdle && this.#log.durableEnd >= minBytes) this.#seal();
       this.#checkpoint();
       this.#thread.reclaim(done);
     });
@@ -326,6 +327,10 @@ export class FileDisk implements Disk {
         Promise.all([this.#sync.end(), scratchClosed]).then(() => done(failure));
       });
     });
+  }
+
+  get #isIdle(): boolean {
+    return this.#batch === undefined && !this.#isClosed;
   }
 
   get #hasMore(): boolean {
