@@ -27,7 +27,7 @@ describe('docs/operating/info.md', () => {
     const nodes = alone();
     const node = nodes.nodes.get('n1')!;
     for (const command of ['SET k v', 'NONSENSE']) run(nodes, node, command);
-    Object.assign(node.server, { archive: () => ({ lagMs: 0, bytes: 0, isWritingBase: true }) });
+    Object.assign(node.server, { archive: () => ({ lagMs: 0, firstMs: 1, bytes: 0, isWritingBase: true }) });
     vi.spyOn(node.storage!.disk, 'roomBytes', 'get').mockReturnValue(1);
     const waiting = new Nodes();
     const regions = new WatchedNodes([EVENTUAL], 2, name => ({ region: name }));

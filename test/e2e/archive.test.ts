@@ -101,23 +101,22 @@ it(
     expect(await coterie(latest)).toMatchObject({ status: 0 });
     await strong.set('b', 2);
     await node.end('SIGTERM');
-    expect(readdirSync(join(archive, 'n1'))).toHaveLength(1);
+    expect(readdirSync(join(archive, 'n1'))).toEqual([expect.any(String), expect.stringContaining('.pinned-until-')]);
     const verified = await coterie(documented('--verify', paths));
     expect(verified).toMatchObject({ status: 0, stdout: expect.stringMatching(/^verified (\d+) of \1 files/) });
     const end = /restorable: \S+ to (\S+)/.exec(verified.stdout)![1]!;
 
     rmSync(data, { recursive: true });
     await start();
-    await moment();
-    expect(await restore(end, '--match', '[ab]')).toMatchObject({ status: 0, stderr: '' });
+    await until('the new cluster is refused', () => node.output.includes('is the archive of another cluster'));
+    expect(await archiveInfo(node.port, 'last_write_status')).toBe('err');
+    expect(await coterie(latest)).toMatchObject({ status: 0, stdout: expect.stringContaining(`restoring ${end}`) });
     expect(await strong.mget('a', 'b')).toEqual(['1', '2']);
-    expect((await restore(iso(Date.parse(end) + 1))).stderr).toMatch(
-      /is not in the archive\n.*restorable: \S+ to \S+, /,
-    );
-    expect(await coterie(latest)).toMatchObject({
-      status: 1,
-      stderr: expect.stringMatching(`name a time.*\n.*${end}`),
-    });
+    expect((await restore(iso(Date.parse(end) + 1))).stderr).toMatch(/is not in the archive\n.*restorable: \S+ to /);
+
+    renameSync(join(archive, 'n1'), `${archive}.old`);
+    await moment();
+    expect(Number(await archiveInfo(node.port, 'first_time_ms'))).toBeGreaterThan(Date.parse(end));
   },
 );
 

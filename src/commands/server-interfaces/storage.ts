@@ -47,6 +47,8 @@ export interface ArchiveStatus {
   readonly archivedMs: number | undefined;
   /** The age of that moment, or else of the process. */
   readonly lagMs: number;
+  /** About the first moment that can be restored. */
+  readonly firstMs: number | undefined;
   readonly bytes: number;
   readonly isWritingBase: boolean;
   /** Why the last changes or the last base could not be written. */

@@ -28,6 +28,7 @@ function archiveFields(of: Server): Fields {
   const archive = of.archive?.();
   if (archive === undefined) return {};
   return {
+    archive_first_time_ms: archive.firstMs ?? 0,
     archive_last_time_ms: archive.archivedMs ?? 0,
     archive_lag_ms: archive.lagMs,
     archive_bytes: archive.bytes,

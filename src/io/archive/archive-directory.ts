@@ -1,11 +1,13 @@
 import { existsSync, renameSync, rmSync, statfsSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { assert } from '../../lib/assert.ts';
+import { sum } from '../../lib/sum.ts';
 import { makeDirectory, replaceDurably } from '../disk/blocking-files.ts';
 import { spaceIn } from '../disk/disk-space.ts';
 import { SpareSpace } from '../disk/space/spare-space.ts';
 import { formatFileName } from './archive-file.ts';
 import { chainPathsIn, filesIn, newChainName } from './chain.ts';
+import { pinnedChainsIn } from './pins.ts';
 
 /** An archive keeps what it takes, so beside the data it also leaves this much free, or a quarter of a small volume. */
 const RESERVED_BYTES = 1 << 30;
@@ -53,7 +55,7 @@ export class ArchiveDirectory {
     this.#emptyTrash();
     for (const chain of chainPathsIn(path)) {
       const files = filesIn(chain);
-      const bytes = files.reduce((sum, file) => sum + inBlocks(statSync(join(chain, formatFileName(file))).size), 0);
+      const bytes = sum(files.map(file => inBlocks(statSync(join(chain, formatFileName(file))).size)));
       const times = files.flatMap(({ lastMs }) => lastMs ?? []);
       if (times.length === 0) this.#remove(chain);
       else this.#chains.set(chain, { bytes, logFiles: times.length, completedMs: times[0] });
@@ -61,7 +63,12 @@ export class ArchiveDirectory {
   }
 
   get bytes(): number {
-    return this.#total('bytes');
+    return sum([...this.#chains.values()].map(({ bytes }) => bytes));
+  }
+
+  /** About the oldest moment that can be restored. */
+  get firstMs(): number | undefined {
+    return this.#chains.values().next().value?.completedMs;
   }
 
   /** The newest chain whose base is complete. */
@@ -108,22 +115,27 @@ export class ArchiveDirectory {
   /**
    * Removes the oldest chains while a limit is exceeded, but only those before `kept`. A chain ages from the start of the
    * next one, and makes room only for chains of some size. Otherwise a node that returns empty would remove the only
-   * copy of its data.
+   * copy of its data. A pinned chain stays, and does not count.
+   *
+   * @returns whether it has removed one that the retention would have kept.
    */
-  prune(nowMs: number, kept = this.newest): void {
+  prune(nowMs: number, kept = this.newest): boolean {
+    const pinned = pinnedChainsIn(this.#options.path, nowMs);
+    const total = (field: 'bytes' | 'logFiles'): number =>
+      sum([...this.#chains].map(([chain, usage]) => (pinned.has(chain) ? 0 : usage[field])));
     const chains = [...this.#chains];
+    let isEarly = false;
     for (const [i, [chain, { bytes }]] of chains.entries()) {
       const replacedMs = chains[i + 1]?.[1].completedMs;
-      if (chain === kept || replacedMs === undefined) return;
-      const isTooLarge = this.bytes > this.maxBytes && this.bytes - bytes >= MIN_KEPT_SHARE * this.maxBytes;
-      const isFull = isTooLarge || this.#total('logFiles') > this.maxLogFiles;
-      if (!isFull && replacedMs >= nowMs - this.#options.retentionMs) return;
+      if (chain === kept || replacedMs === undefined) break;
+      if (pinned.has(chain)) continue;
+      const isTooLarge = total('bytes') > this.maxBytes && total('bytes') - bytes >= MIN_KEPT_SHARE * this.maxBytes;
+      const isRetained = replacedMs >= nowMs - this.#options.retentionMs;
+      if (isRetained && !isTooLarge && total('logFiles') <= this.maxLogFiles) break;
       this.#remove(chain);
+      isEarly ||= isRetained;
     }
-  }
-
-  #total(field: 'bytes' | 'logFiles'): number {
-    return this.#chains.values().reduce((sum, usage) => sum + usage[field], 0);
+    return isEarly;
   }
 
   /** Renames it first, because a part of a chain would look like damage. */

@@ -5,8 +5,9 @@
  *     n1/20270102T075023.120Z-9f3ac210/00000001.base                      before the first timestamp
  *                                      00000002-1798876224120.log         with the chain's last timestamp so far
  *                                      00000003-1798876225131.flush.log   a database was flushed
+ *                                      00000004-1798876526007.break.log   the node restarted, or its clock stepped
  *
- * So the names alone tell which moments a chain has. A file is
+ * So the names and a few headers tell which moments a chain has. A file is
  *
  *     CRC-32 of its chain's name, its own, and the rest u32 · format u8 · header length u32 · header as JSON ·
  *     entries, compressed with Zstandard
@@ -19,6 +20,7 @@ import { assert } from '../../lib/assert.ts';
 import type { NodeName } from '../../lib/ports/outbox.ts';
 import { BlockReader, type FilledBlock, free } from '../disk/batch-block.ts';
 import type { Segment } from '../disk/wal/wal-segment.ts';
+import type { TimeRange } from './time-range.ts';
 
 /** Covers the files and the layout of their entries, so it must rise with `STORE_SCHEMA` if that changes. */
 export const ARCHIVE_FORMAT = 2;
@@ -28,7 +30,7 @@ const LENGTH_AT = 5;
 const HEADER_AT = 9;
 /** With an output buffer this much larger than the entries, zlib needs no second one, and it can be freed at once. */
 const SLACK_BYTES = 128 << 10;
-const FILE_NAME = /^(\d{8,})(?:\.base|-(\d+)(\.flush)?\.log)$/;
+const FILE_NAME = /^(\d{8,})(?:\.base|-(\d+)(\.flush)?(\.break)?\.log)$/;
 
 /** A file of an archive cannot be used. The message names it. */
 export class ArchiveError extends Error {
@@ -41,6 +43,7 @@ export interface FileName {
   /** The chain's last timestamp up to the end of this file. */
   readonly lastMs: number | undefined;
   readonly hasFlush: boolean;
+  readonly hasBreak: boolean;
 }
 
 /** The cluster, as a node knew it. */
@@ -58,6 +61,12 @@ export interface Flush {
   readonly atMs: number;
 }
 
+/** Moments between two timestamps that the node has not witnessed. */
+export interface Break extends TimeRange {
+  /** `down`: the earlier state holds, if the clock was right at the restart. `clock`: nothing is known. */
+  readonly cause: 'down' | 'clock';
+}
+
 /** The position in the WAL after the first `entries` of the batches from `offset` on. */
 export interface WalCursor {
   readonly segment: Segment;
@@ -68,24 +77,32 @@ export interface WalCursor {
 export interface FileHeader extends Membership {
   /** The chain's first timestamp. */
   readonly firstMs: number | undefined;
-  /** Whether the node had no chain to continue when it began this one. */
+  /** Whether the node had no chain to continue when it began this one. Then their times may mean different moments. */
   readonly followsGap: boolean;
   /** The size of the earlier files that have a part of the base. */
   readonly baseBytes: number;
   /** Where the next file continues. */
   readonly cursor: WalCursor;
   readonly flushes: readonly Flush[];
+  /** Format 1 has none. */
+  readonly breaks?: readonly Break[];
 }
 
-export function formatFileName({ number, lastMs, hasFlush }: FileName): string {
-  const ending = lastMs === undefined ? '.base' : `-${lastMs}${hasFlush ? '.flush' : ''}.log`;
+export function formatFileName({ number, lastMs, hasFlush, hasBreak }: FileName): string {
+  const ending =
+    lastMs === undefined ? '.base' : `-${lastMs}${hasFlush ? '.flush' : ''}${hasBreak ? '.break' : ''}.log`;
   return `${String(number).padStart(8, '0')}${ending}`;
 }
 
 export function parseFileName(name: string): FileName | undefined {
-  const [, number, lastMs, flush] = FILE_NAME.exec(name) ?? [];
+  const [, number, lastMs, flush, broken] = FILE_NAME.exec(name) ?? [];
   if (number === undefined) return undefined;
-  return { number: Number(number), lastMs: lastMs ? Number(lastMs) : undefined, hasFlush: flush !== undefined };
+  return {
+    number: Number(number),
+    lastMs: lastMs ? Number(lastMs) : undefined,
+    hasFlush: flush !== undefined,
+    hasBreak: broken !== undefined,
+  };
 }
 
 /** @returns the content of the file at `path`, in memory of its own. */

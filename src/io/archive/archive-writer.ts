@@ -1,6 +1,8 @@
+import { existsSync } from 'node:fs';
 import { assert } from '../../lib/assert.ts';
 import { ArchiveDirectory, type ArchiveOptions } from './archive-directory.ts';
-import { ChainWriter, type NodeState } from './chain-writer.ts';
+import { Chain, chainPathsIn } from './chain.ts';
+import { ChainWriter, MAX_STEP_BACK_MS, type NodeState } from './chain-writer.ts';
 import { Spool } from './spool.ts';
 import { BrokenChain } from './wal-tail.ts';
 
@@ -13,6 +15,8 @@ const MAX_CHAIN_MS = 86_400_000;
 const MAX_CHANGE_BYTES = 1 << 30;
 /** A failed base is tried again after this multiple of the time that it took. */
 const BASE_BACKOFF = 5;
+/** How often the files of the current chain are listed, because another program may have deleted one. */
+const CHECK_MS = 30_000;
 
 export interface StepRequest extends NodeState {
   /** Whether the spool has the snapshot that the previous step asked for. */
@@ -26,11 +30,14 @@ export interface StepReport {
   readonly needs: 'changes' | 'snapshot' | 'nothing' | 'backoff';
   /** The last moment that can be restored. Undefined while no chain is being continued. */
   readonly archivedMs: number | undefined;
+  readonly firstMs: number | undefined;
   readonly bytes: number | undefined;
   readonly isWritingBase: boolean;
   readonly failure: string | undefined;
   /** Why this step has ended a chain early. */
   readonly gap: string | undefined;
+  /** Whether the limit of size or files has made this step remove moments within the retention. */
+  readonly isShortened: boolean;
 }
 
 /**
@@ -46,7 +53,9 @@ export class ArchiveWriter {
   /** Monotonic. */
   #baseBeganMs = 0;
   #failedBase: { readonly reason: string; readonly retryAtMs: number } | undefined;
+  #checkedMs = performance.now();
   #gap: string | undefined;
+  #isShortened = false;
 
   constructor(options: ArchiveOptions) {
     this.#options = options;
@@ -55,6 +64,7 @@ export class ArchiveWriter {
 
   step(request: StepRequest): StepReport {
     this.#gap = undefined;
+    this.#isShortened = false;
     try {
       return this.#report(this.#work(request), this.#failedBase?.reason);
     } catch (error) {
@@ -69,13 +79,18 @@ export class ArchiveWriter {
   }
 
   #work(request: StepRequest): StepReport['needs'] {
-    const directory = this.#directory ?? this.#open();
+    const directory = this.#directory ?? this.#open(request.clusterId);
     directory.allow(request.spareBytes);
-    directory.prune(request.nowMs, this.#current?.path);
+    this.#isShortened = directory.prune(request.nowMs, this.#current?.path);
+    if (performance.now() >= this.#checkedMs + CHECK_MS) {
+      this.#checkedMs = performance.now();
+      this.#unlessBroken(() => this.#current?.checkFiles());
+    }
     if (request.hasSnapshot) {
       assert(this.#next === undefined, 'Cannot begin a base: another one is reading the snapshot');
       this.#baseBeganMs = performance.now();
-      this.#next = ChainWriter.begin(directory, this.#spool, request.nowMs, this.#current === undefined);
+      const followsGap = this.#current === undefined || request.nowMs < this.#current.archivedMs! - MAX_STEP_BACK_MS;
+      this.#next = ChainWriter.begin(directory, this.#spool, request.nowMs, followsGap);
     }
     this.#unlessBroken(() => this.#current?.advance(request, timeSlice()));
     this.#next?.advance(request, timeSlice());
@@ -92,7 +107,8 @@ export class ArchiveWriter {
     return chains.every(chain => chain.hasReached(request.durable)) ? 'changes' : 'nothing';
   }
 
-  #open(): ArchiveDirectory {
+  #open(clusterId: string): ArchiveDirectory {
+    requireOwner(this.#options.path, clusterId);
     const directory = new ArchiveDirectory(this.#options);
     const { newest } = directory;
     this.#unlessBroken(() => {
@@ -137,7 +153,18 @@ export class ArchiveWriter {
   #report(needs: StepReport['needs'], failure: string | undefined): StepReport {
     const isWritingBase = this.#next !== undefined || needs === 'snapshot';
     const [archivedMs, bytes] = [this.#current?.archivedMs, this.#directory?.bytes];
-    return { needs, archivedMs, bytes, isWritingBase, failure, gap: this.#gap };
+    const [firstMs, gap, isShortened] = [this.#directory?.firstMs, this.#gap, this.#isShortened];
+    return { needs, archivedMs, firstMs, bytes, isWritingBase, failure, gap, isShortened };
+  }
+}
+
+/** A node with the same name, as in a drill, would mix its chains with the owner's, and remove those. */
+function requireOwner(directory: string, clusterId: string): void {
+  for (const path of existsSync(directory) ? chainPathsIn(directory).toReversed() : []) {
+    const owner = new Chain(path).firstHeader?.clusterId;
+    if (owner === clusterId) return;
+    if (owner !== undefined)
+      throw new Error(`${directory} is the archive of another cluster: set another archive-dir, or move it away`);
   }
 }
 

@@ -1,9 +1,10 @@
 import { readdirSync, statSync } from 'node:fs';
-import { join } from 'node:path';
+import { basename, join, resolve } from 'node:path';
 import { IDENTIFIER } from '../../lib/identifier.ts';
 import type { NodeName } from '../../lib/ports/outbox.ts';
 import { Failure } from '../process/failure.ts';
-import { Chain, chainPathsIn, type TimeRange } from './chain.ts';
+import { Chain, chainPathsIn, isChainPath } from './chain.ts';
+import { includes, rangesWhere, type TimeRange } from './time-range.ts';
 
 /** What an archive has of one moment. */
 export interface Coverage {
@@ -26,10 +27,16 @@ export function formatRanges(ranges: readonly TimeRange[], none = 'nothing'): st
 /** The chains of a cluster's nodes, opened for reading. */
 export class Archive {
   readonly chains: readonly Chain[];
+  readonly #takesLater: boolean;
 
-  /** @param directories each an `archive-dir`, or the directory of one node in it. @throws Failure, or the system error. */
-  constructor(directories: readonly string[]) {
+  /**
+   * @param directories each an `archive-dir`, the directory of one node in it, or that of one chain.
+   * @param takesLater whether a time that a node's clock has shown twice means the later moment. Otherwise it is refused.
+   * @throws Failure, or the system error.
+   */
+  constructor(directories: readonly string[], takesLater = false) {
     this.chains = directories.flatMap(chainPathsUnder).map(path => new Chain(path));
+    this.#takesLater = takesLater;
   }
 
   /** Names each missing or damaged file that has been found so far. */
@@ -53,7 +60,14 @@ export class Archive {
         1,
         `${found[0]!.chain.path} and ${other.chain.path} are from different clusters: name the directories of the nodes of one`,
       );
-    const byNode = new Map(found.map(({ chain }) => [chain.node, chain]));
+    const byNode = new Map<NodeName, Chain>();
+    for (const [node, chains] of Map.groupBy(
+      found.map(({ chain }) => chain),
+      ({ node }) => node,
+    )) {
+      const rivals = this.#rivalsAmong(chains, ms);
+      if (rivals.length === 1 || this.#takesLater) byNode.set(node, rivals.at(-1)!);
+    }
     const missing = [...new Set(found.flatMap(({ members }) => members))].filter(name => !byNode.has(name));
     const maxMissing = found.some(({ hasSingleCopies }) => hasSingleCopies) ? 0 : 1;
     return {
@@ -63,17 +77,62 @@ export class Archive {
     };
   }
 
+  /** Of a node's chains that cover a time, one for each moment that the time may mean, from old to new. */
+  #rivalsAmong(chains: readonly Chain[], ms: number): readonly Chain[] {
+    // If the node was running at that time by one chain, the clock was wrong when it restarted in the other.
+    const witnesses = this.#takesLater ? [] : chains.filter(chain => chain.breakAt(ms) === undefined);
+    const sorted = (witnesses.length > 0 ? witnesses : chains).toSorted(
+      (a, b) => Number(isOlder(b, a)) - Number(isOlder(a, b)),
+    );
+    return sorted.filter((chain, i) => i === sorted.length - 1 || this.#hasGapBetween(chain, sorted[i + 1]!));
+  }
+
+  #hasGapBetween(older: Chain, newer: Chain): boolean {
+    return this.chains.some(
+      chain =>
+        chain.node === older.node && chain.firstHeader?.followsGap && isOlder(older, chain) && !isOlder(newer, chain),
+    );
+  }
+
+  /** Says why nodes whose chains span this time cannot restore it. */
+  gapsAt(ms: number): readonly string[] {
+    const spanning = this.chains.filter(({ range }) => range !== undefined && includes(range, ms));
+    return [...Map.groupBy(spanning, ({ node }) => node)].flatMap(([node, chains]) => {
+      const rivals = this.#rivalsAmong(
+        chains.filter(chain => chain.covers(ms)),
+        ms,
+      );
+      if (rivals.length === 0) return `${node} did not know the time from ${formatRanges([chains[0]!.breakAt(ms)!])}`;
+      if (rivals.length === 1) return [];
+      return `the clock of ${node} showed this time more than once: name one of ${rivals.map(({ path }) => path).join(', ')}`;
+    });
+  }
+
   /** The moments that can be restored. */
   ranges(): readonly TimeRange[] {
-    const ends = this.chains.flatMap(({ range }) => (range ? [range.fromMs, range.toMs + 1] : []));
-    const sorted = [...new Set(ends)].sort((a, b) => a - b);
-    const parts = sorted.slice(1).map((end, i) => ({ fromMs: sorted[i]!, toMs: end - 1 }));
-    return unionOf(parts.filter(({ toMs }) => this.coverageAt(toMs).isSufficient));
+    return rangesWhere(boundsOf(this.chains), ms => this.coverageAt(ms).isSufficient);
   }
 
   rangesOf(node: NodeName): readonly TimeRange[] {
-    return unionOf(this.chains.flatMap(chain => (chain.node === node && chain.range) || []));
+    const chains = this.chains.filter(chain => chain.node === node);
+    return rangesWhere(
+      boundsOf(chains),
+      ms =>
+        this.#rivalsAmong(
+          chains.filter(chain => chain.covers(ms)),
+          ms,
+        ).length === 1,
+    );
   }
+}
+
+/** Whether a chain of one node was begun before another. */
+export function isOlder(chain: Chain, other: Chain): boolean {
+  return basename(chain.path) < basename(other.path);
+}
+
+function boundsOf(chains: readonly Chain[]): readonly TimeRange[] {
+  return chains.flatMap(({ range, breaks }) => (range === undefined ? [] : [range, ...breaks]));
 }
 
 /** Runs a subcommand that reads an archive, and reports an error of the system as its failure. */
@@ -88,6 +147,7 @@ export async function explainingErrors(action: () => Promise<void>): Promise<voi
 function chainPathsUnder(directory: string): readonly string[] {
   const isDirectory = (path: string): boolean => statSync(path, { throwIfNoEntry: false })?.isDirectory() === true;
   if (!isDirectory(directory)) throw new Failure(1, `${directory} is not an archive: no such directory`);
+  if (isChainPath(directory)) return [resolve(directory)];
   const own = chainPathsIn(directory);
   if (own.length > 0) return own;
   // Only root may read the `lost+found` of a volume.
@@ -101,14 +161,4 @@ function chainPathsUnder(directory: string): readonly string[] {
   if (paths.length === 0)
     throw new Failure(1, `${directory} is not an archive: no node has written to it as its archive-dir`);
   return paths;
-}
-
-function unionOf(ranges: readonly TimeRange[]): readonly TimeRange[] {
-  const union: TimeRange[] = [];
-  for (const range of ranges.toSorted((a, b) => a.fromMs - b.fromMs)) {
-    const last = union.at(-1);
-    if (last === undefined || range.fromMs > last.toMs + 1) union.push(range);
-    else union[union.length - 1] = { fromMs: last.fromMs, toMs: Math.max(last.toMs, range.toMs) };
-  }
-  return union;
 }

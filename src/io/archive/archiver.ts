@@ -10,6 +10,7 @@ import type { ArchiveOptions } from './archive-directory.ts';
 import type { Membership } from './archive-file.ts';
 import type { StepReport, StepRequest } from './archive-writer.ts';
 import type { NodeState } from './chain-writer.ts';
+import { ClockWitness } from './clock-witness.ts';
 import { Spool } from './spool.ts';
 
 /** An idle node writes a timestamp this often, which shows that nothing has changed. */
@@ -39,6 +40,7 @@ export class Archiver {
   readonly #options: ArchiveOptions;
   readonly #log: Log;
   readonly #spool: Spool;
+  readonly #witness = new ClockWitness();
   readonly #firstSegment: number;
   readonly #startedMs = performance.now();
   readonly #finishing = new AbortController();
@@ -52,7 +54,13 @@ export class Archiver {
   /** The last timestamp, and `FileDisk.changeCount` after it. */
   #stamp = { ms: 0, changeCount: -1 };
   #caches: string | undefined;
-  #status: Omit<ArchiveStatus, 'lagMs'> = { archivedMs: undefined, bytes: 0, isWritingBase: false, failure: undefined };
+  #status: Omit<ArchiveStatus, 'lagMs'> = {
+    archivedMs: undefined,
+    firstMs: undefined,
+    bytes: 0,
+    isWritingBase: false,
+    failure: undefined,
+  };
 
   constructor(disk: FileDisk, node: ArchivedNode, options: ArchiveOptions, intervalMs: number, log: Log) {
     this.#disk = disk;
@@ -158,16 +166,22 @@ export class Archiver {
 
   #record({
     archivedMs = this.#status.archivedMs,
+    firstMs = this.#status.firstMs,
     bytes = this.#status.bytes,
     isWritingBase,
     failure,
     gap,
+    isShortened,
   }: StepReport): void {
     if (gap !== undefined) this.#log.warn('the archive has a gap until its next base', { reason: gap });
+    if (isShortened)
+      this.#log.warn('the archive is too large to keep its retention: raise archive-max-size or archive-interval', {
+        oldest: new Date(firstMs!).toISOString(),
+      });
     if (this.#status.isWritingBase && !isWritingBase && failure === undefined)
       this.#log.info('the archive has a new base', { archiveBytes: bytes });
     this.#setFailure(failure);
-    this.#status = { archivedMs, bytes, isWritingBase, failure };
+    this.#status = { archivedMs, firstMs, bytes, isWritingBase, failure };
   }
 
   #setFailure(failure: string | undefined): void {
@@ -180,9 +194,11 @@ export class Archiver {
   /** @param maxAgeMs of the last timestamp, if nothing has changed since. */
   #addTimestamp(maxAgeMs: number): void {
     const [ms, disk] = [this.#node.nowMs(), this.#disk];
+    const hasChanges = disk.changeCount !== this.#stamp.changeCount;
+    const interruption = this.#witness.read(ms, performance.now(), hasChanges);
     if (ms === undefined || ms === this.#stamp.ms) return;
-    if (disk.changeCount === this.#stamp.changeCount && Math.abs(ms - this.#stamp.ms) < maxAgeMs) return;
-    disk.addTimestamp(ms);
+    if (!hasChanges && interruption === undefined && Math.abs(ms - this.#stamp.ms) < maxAgeMs) return;
+    disk.addTimestamp(ms, interruption);
     this.#stamp = { ms, changeCount: disk.changeCount };
   }
 

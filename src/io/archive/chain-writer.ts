@@ -3,9 +3,9 @@ import { assert } from '../../lib/assert.ts';
 import { type BlockReader, BlockWriter, free } from '../disk/batch-block.ts';
 import { entriesOf } from '../disk/lsm/lsm-tree.ts';
 import { type LogPosition, readManifest, tablesOf } from '../disk/lsm/manifest.ts';
-import { timestampOf } from '../disk/wal/timestamp.ts';
+import { type Interruption, interruptionBefore, timestampOf } from '../disk/wal/timestamp.ts';
 import type { ArchiveDirectory } from './archive-directory.ts';
-import { encodeFile, type Flush, formatFileName, type Membership } from './archive-file.ts';
+import { type Break, encodeFile, type Flush, formatFileName, type Membership } from './archive-file.ts';
 import { Chain } from './chain.ts';
 import { FIRST_STORE_KEY, isWorthChunking, ValueSplitter } from './chunked-values.ts';
 import { kindOfEntry } from './entry-kinds.ts';
@@ -16,7 +16,7 @@ import { BrokenChain, WalTail } from './wal-tail.ts';
 /** The entries of a file, before compression. */
 const FILE_BYTES = 2 << 20;
 /** After a smaller step back of the clock, timestamps are ignored until it has caught up. */
-const MAX_STEP_BACK_MS = 5_000;
+export const MAX_STEP_BACK_MS = 5_000;
 
 /** What the archive needs to know of its node. */
 export interface NodeState extends Membership {
@@ -49,6 +49,7 @@ export class ChainWriter {
   #files = 0;
   #lastMs: number | undefined;
   readonly #flushes: Flush[] = [];
+  readonly #breaks: Break[] = [];
   /** Stays set after an error, when the digests of chunks include some that no file has. */
   #isAdvancing = false;
 
@@ -83,6 +84,13 @@ export class ChainWriter {
     writer.archivedMs = writer.#lastMs = last.lastMs;
     writer.#files = last.number;
     return writer;
+  }
+
+  /** @throws BrokenChain if another program has deleted or added a file, or the system error. */
+  checkFiles(): void {
+    const chain = new Chain(this.path);
+    if (chain.damage !== undefined || chain.files().length !== this.#files)
+      throw new BrokenChain(chain.damage ?? `the last files of ${this.path} are not those that were written`);
   }
 
   hasReached(position: LogPosition): boolean {
@@ -125,6 +133,7 @@ export class ChainWriter {
     const lastMs = this.#lastMs ?? 0;
     if (ms < lastMs - MAX_STEP_BACK_MS) throw new BrokenChain('the clock was set back');
     if (ms <= lastMs) return;
+    if (lastMs > 0) this.#breaks.push(...breaksBetween(lastMs, ms, interruptionBefore(entry)));
     this.firstMs ??= ms;
     this.#lastMs = ms;
     this.#flushes.push(...this.#detector.take(ms).filter(({ db }) => !node.caches.includes(db)));
@@ -150,12 +159,13 @@ export class ChainWriter {
 
   /** The cursor is still before an entry that is being added. Repeating that after a restart does no harm. */
   #write({ clusterId, members, hasSingleCopies }: Membership): void {
-    const [lastMs, flushes] = [this.#lastMs, this.#flushes.splice(0)];
+    const [lastMs, flushes, breaks] = [this.#lastMs, this.#flushes.splice(0), this.#breaks.splice(0)];
     assert(lastMs === undefined || this.#base === undefined, 'Cannot archive a moment: the base is incomplete');
     assert((lastMs ?? 0) >= (this.archivedMs ?? 0), 'Cannot archive a moment: the chain has a later one');
-    const path = join(this.path, formatFileName({ number: ++this.#files, lastMs, hasFlush: flushes.length > 0 }));
+    const name = { number: ++this.#files, lastMs, hasFlush: flushes.length > 0, hasBreak: breaks.length > 0 };
+    const path = join(this.path, formatFileName(name));
     const chain = { firstMs: this.firstMs, followsGap: this.#followsGap, baseBytes: this.baseBytes };
-    const header = { clusterId, members, hasSingleCopies, ...chain, cursor: this.#tail.cursor, flushes };
+    const header = { clusterId, members, hasSingleCopies, ...chain, cursor: this.#tail.cursor, flushes, breaks };
     assert(header.cursor.segment.number >= this.neededSegment, 'Cannot archive changes: their segment may be released');
     const content = encodeFile(path, header, this.#out.takeBorrowed());
     this.#directory.addFile(path, content, lastMs);
@@ -164,4 +174,12 @@ export class ChainWriter {
     this.neededSegment = header.cursor.segment.number;
     free(content);
   }
+}
+
+function breaksBetween(lastMs: number, ms: number, interruption: Interruption | undefined): readonly Break[] {
+  if (interruption === undefined) return [];
+  const unknownFromMs = Math.max(lastMs + 1, ms - interruption.unknownMs);
+  const down: Break = { cause: 'down', fromMs: lastMs + 1, toMs: unknownFromMs - 1 };
+  const clock: Break = { cause: 'clock', fromMs: unknownFromMs, toMs: ms - 1 };
+  return (interruption.isRestart ? [down, clock] : [clock]).filter(({ fromMs, toMs }) => fromMs <= toMs);
 }

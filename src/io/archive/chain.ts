@@ -6,20 +6,16 @@ import { bisect } from '../disk/lsm/bisect.ts';
 import {
   ArchiveError,
   type ArchiveFile,
+  type Break,
   type FileHeader,
   type FileName,
   formatFileName,
   parseFileName,
   readArchiveFile,
 } from './archive-file.ts';
+import { includes, type TimeRange } from './time-range.ts';
 
 const CHAIN_NAME = /^(\d{4})(\d\d)(\d\dT\d\d)(\d\d)(\d\d\.\d{3}Z)-[\da-f]{8}$/;
-
-/** Unix milliseconds, inclusive. */
-export interface TimeRange {
-  readonly fromMs: number;
-  readonly toMs: number;
-}
 
 /**
  * Names sort by age, even if the clock was set back. The random part keeps a node that has lost its archive from
@@ -29,6 +25,10 @@ export function newChainName(nowMs: number, previousPath: string | undefined): s
   const previousMs = previousPath ? Date.parse(basename(previousPath).replace(CHAIN_NAME, '$1-$2-$3:$4:$5')) : 0;
   const time = new Date(Math.max(nowMs, previousMs + 1));
   return `${time.toISOString().replace(/[-:]/g, '')}-${randomBytes(4).toString('hex')}`;
+}
+
+export function isChainPath(path: string): boolean {
+  return CHAIN_NAME.test(basename(resolve(path)));
 }
 
 /** The paths of the chains in a node's directory, from old to new. @throws the system error */
@@ -52,10 +52,12 @@ export class Chain {
   damage: string | undefined;
   /** From the file with the first timestamp. Defined if `range` is. */
   readonly firstHeader: FileHeader | undefined;
+  readonly breaks: readonly Break[];
   #count: number;
   /** The parts of the files' names, with 0 for no timestamp. All chains together may have millions. */
   readonly #lastMs: Float64Array;
   readonly #hasFlush: Uint8Array;
+  readonly #hasBreak: Uint8Array;
 
   /** @throws the system error */
   constructor(path: string) {
@@ -64,14 +66,19 @@ export class Chain {
     const files = filesIn(path);
     this.#lastMs = Float64Array.from(files, ({ lastMs = 0 }) => lastMs);
     this.#hasFlush = Uint8Array.from(files, ({ hasFlush }) => Number(hasFlush));
+    this.#hasBreak = Uint8Array.from(files, ({ hasBreak }) => Number(hasBreak));
     const gap = files.findIndex(({ number }, i) => number !== i + 1);
-    this.#count = gap < 0 ? files.length : gap;
-    if (gap >= 0) this.damage = `${join(path, String(gap + 1).padStart(8, '0'))}* is missing`;
+    // Of two files with one number, either may be that of another writer.
+    const isTwice = gap > 0 && files[gap]!.number === gap;
+    this.#count = gap < 0 ? files.length : gap - Number(isTwice);
+    if (gap >= 0)
+      this.damage = `${join(path, String(this.#count + 1).padStart(8, '0'))}* ${isTwice ? 'has two writers' : 'is missing'}`;
     const first = files.find(({ lastMs }) => lastMs !== undefined);
     this.firstHeader = first && this.read(first)?.header;
+    this.breaks = files.flatMap(file => (file.hasBreak && this.read(file)?.header.breaks) || []);
   }
 
-  /** The moments that it can restore; undefined if its base is incomplete. */
+  /** From its first moment to its last, including its breaks; undefined if its base is incomplete. */
   get range(): TimeRange | undefined {
     const [fromMs, toMs] = [this.firstHeader?.firstMs, this.#lastMs[this.#count - 1]];
     return fromMs && toMs ? { fromMs, toMs } : undefined;
@@ -82,7 +89,11 @@ export class Chain {
   }
 
   covers(ms: number): boolean {
-    return this.range !== undefined && this.range.fromMs <= ms && ms <= this.range.toMs;
+    return this.range !== undefined && includes(this.range, ms) && this.breakAt(ms)?.cause !== 'clock';
+  }
+
+  breakAt(ms: number): Break | undefined {
+    return this.breaks.find(each => includes(each, ms));
   }
 
   /** The header of the file that has this moment; undefined if there is none. */
@@ -105,6 +116,11 @@ export class Chain {
   }
 
   #file(index: number): FileName {
-    return { number: index + 1, lastMs: this.#lastMs[index] || undefined, hasFlush: this.#hasFlush[index] === 1 };
+    return {
+      number: index + 1,
+      lastMs: this.#lastMs[index] || undefined,
+      hasFlush: this.#hasFlush[index] === 1,
+      hasBreak: this.#hasBreak[index] === 1,
+    };
   }
 }

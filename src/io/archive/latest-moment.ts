@@ -1,11 +1,11 @@
-import { basename } from 'node:path';
 import { Failure } from '../process/failure.ts';
-import { type Archive, formatRanges } from './archive.ts';
+import { type Archive, formatRanges, isOlder } from './archive.ts';
 import type { Chain } from './chain.ts';
 
 /**
  * What `--until latest` means: the last moment that enough nodes have.
  *
+ * @param archive opened with `takesLater`.
  * @param isPartial whether it is enough that every member with an archive has it.
  * @throws Failure
  */
@@ -41,5 +41,5 @@ export function endOf(chains: readonly Chain[]): number {
 
 /** A chain after a gap has a later state than all before it, even if the clock was set back. */
 function supersedes(chain: Chain, other: Chain): boolean {
-  return chain.node === other.node && chain.firstHeader!.followsGap && basename(chain.path) > basename(other.path);
+  return chain.node === other.node && chain.firstHeader!.followsGap && isOlder(other, chain);
 }

@@ -20,7 +20,7 @@ import { DiskAccount } from './space/disk-account.ts';
 import { PREALLOCATED_BYTES, preallocatedSegmentsIn } from './space/preallocated-segments.ts';
 import { releaseReserve } from './space/reserve.ts';
 import { availableBytesOf, SLACK_BYTES } from './space/store-space.ts';
-import { addTimestamp } from './wal/timestamp.ts';
+import { addTimestamp, type Interruption } from './wal/timestamp.ts';
 import type { LogPart } from './wal/unapplied-log.ts';
 import { readWalEnd, WalEndWriter } from './wal/wal-end.ts';
 import { CHECKPOINT_BYTES } from './wal/wal-reader.ts';
@@ -194,8 +194,8 @@ export class FileDisk implements Disk {
     return { segment: this.#log.segment, end: this.#log.durableEnd, isSealed: false };
   }
 
-  addTimestamp(ms: number): void {
-    addTimestamp(this.#open, ms);
+  addTimestamp(ms: number, interruption?: Interruption): void {
+    addTimestamp(this.#open, ms, interruption);
   }
 
   put(key: Uint8Array, value: Uint8Array, tail?: Uint8Array): void {

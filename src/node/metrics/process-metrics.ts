@@ -106,6 +106,12 @@ export const PROCESS_METRICS: readonly Metric[] = [
   },
   {
     type: 'gauge',
+    name: 'archive_first_time_seconds',
+    help: 'The oldest moment in the archive of this node, in Unix time.',
+    read: ({ node }) => ofArchive(node.server, ({ firstMs }) => firstMs && firstMs / 1000),
+  },
+  {
+    type: 'gauge',
     name: 'archive_failing',
     help: '1 while changes or a base cannot be written to the archive.',
     read: ({ node }) => ofArchive(node.server, ({ failure }) => failure !== undefined),

@@ -1,9 +1,10 @@
 import { randomBytes } from 'node:crypto';
-import { cpSync, renameSync, rmSync, statfsSync, writeFileSync } from 'node:fs';
+import { cpSync, readdirSync, renameSync, rmSync, statfsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { ArchiveDirectory } from '../../../src/io/archive/archive-directory.ts';
 import { ChunkDigests } from '../../../src/io/archive/chunk-digests.ts';
+import { pin } from '../../../src/io/archive/pins.ts';
 import { WalTail } from '../../../src/io/archive/wal-tail.ts';
 import { diskSpaceOf } from '../../../src/io/disk/disk-space.ts';
 import { randomBelow, shuffled } from '../../../src/lib/random.ts';
@@ -163,6 +164,52 @@ describe('An archive', SLOW, () => {
     for (let i = 0; i < 2; i++) await store.archiveAll();
     expect(store.archive.chains).toHaveLength(1);
     expect(await store.restore(store.nowMs)).toEqual(store.states.get(store.nowMs));
+  });
+
+  it('keeps a pinned chain for a day, and says when its size shortens the retention', async () => {
+    const store = await new ArchivedStore({ maxBytes: 4e5 }).restart();
+    const overwrite = async (): Promise<void> => {
+      for (let i = 0; i < 15; i++) {
+        store.put(0, randomBytes(50_000));
+        await store.archiveAll();
+      }
+    };
+    await store.archiveAll();
+    const pinnedMs = store.nowMs;
+    pin(store.archive.chains[0]!.path, pinnedMs);
+    await overwrite();
+    expect(store.reports.some(({ isShortened }) => isShortened)).toBe(true);
+    expect(await store.restore(pinnedMs)).toEqual(store.states.get(pinnedMs));
+    store.nowMs += 86_400_000;
+    await overwrite();
+    expect(await store.restore(pinnedMs)).toBeUndefined();
+    expect(store.reports.at(-1)!.firstMs).toBe(store.archive.ranges()[0]!.fromMs);
+    expect(readdirSync(store.options.path).filter(name => name.includes('pinned'))).toEqual([]);
+  });
+
+  it.for(['deleted', 'written twice'])('begins a new chain once a file of the current one is %s', async fault => {
+    const clock = vi.spyOn(performance, 'now').mockReturnValue(0);
+    onTestFinished(() => clock.mockRestore());
+    const store = await new ArchivedStore().restart();
+    store.put(1, Buffer.from('kept'));
+    for (let i = 0; i < 3; i++) await store.archiveAll();
+    const { path } = store.archive.chains[0]!;
+    const file = join(path, readdirSync(path).sort()[0]!);
+    if (fault === 'deleted') rmSync(file);
+    else cpSync(file, file.replace(/\d\.log$/, '9.log'));
+    clock.mockReturnValue(30_000);
+    await store.archiveAll();
+    expect(store.archive.damage).toEqual([expect.stringMatching(/00000001\* (is missing|has two writers)/)]);
+    expect(await store.restore(store.nowMs)).toEqual(store.states.get(store.nowMs));
+  });
+
+  it('is left alone by a node of another cluster', async () => {
+    const store = await new ArchivedStore().restart();
+    await store.archiveAll();
+    const drill = await new ArchivedStore({ path: store.options.path }).restart();
+    drill.membership = { ...drill.membership, clusterId: 'other' };
+    expect((await drill.archiveAll()).failure).toContain('is the archive of another cluster');
+    expect(store.archive.chains).toHaveLength(1);
   });
 
   it('begins a new chain when the clock is set back, and for an older copy of the store', async () => {

@@ -10,6 +10,7 @@ import { Replay } from '../../../src/io/archive/replay.ts';
 import { Spool } from '../../../src/io/archive/spool.ts';
 import { FileDisk } from '../../../src/io/disk/file-disk.ts';
 import { LsmTree } from '../../../src/io/disk/lsm/lsm-tree.ts';
+import type { Interruption } from '../../../src/io/disk/wal/timestamp.ts';
 import { NO_BYTES } from '../../../src/lib/own-bytes.ts';
 import { DiskTable } from '../../../src/lib/ports/disk-tables.ts';
 import { temporaryDir } from '../../cli/server-process.ts';
@@ -26,6 +27,7 @@ export class ArchivedStore {
   readonly spool: Spool;
   readonly values = new Map<number, Buffer>();
   readonly states = new Map<number, State>();
+  readonly reports: StepReport[] = [];
   nowMs = 1e12;
   spareBytes = Number.POSITIVE_INFINITY;
   membership: Membership = { clusterId: 'c', members: ['n1'], hasSingleCopies: false };
@@ -72,9 +74,9 @@ export class ArchivedStore {
     for (let key = from; key < to; key++) this.values.delete(key);
   }
 
-  stamp(): void {
+  stamp(interruption?: Interruption): void {
     this.nowMs += 10;
-    this.#disk!.addTimestamp(this.nowMs);
+    this.#disk!.addTimestamp(this.nowMs, interruption);
     this.states.set(this.nowMs, new Map(Array.from(this.values, ([key, value]) => [key, crc32(value)])));
   }
 
@@ -91,6 +93,7 @@ export class ArchivedStore {
     const durable = { segment: disk.walEnd.segment.number, offset: disk.walEnd.end };
     const node = { ...this.membership, caches: [], nowMs: this.nowMs, firstSegment: this.#firstSegment };
     const report = this.#writer.step({ ...node, durable, hasSnapshot, spareBytes: this.spareBytes });
+    this.reports.push(report);
     return report.needs === 'changes' || report.needs === 'backoff'
       ? report
       : this.archiveAll(report.needs === 'snapshot');

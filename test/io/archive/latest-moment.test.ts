@@ -29,7 +29,7 @@ describe('The latest moment', SLOW, () => {
     store.nowMs -= 3_600_000;
     await store.archiveAll();
     await (await store.restart()).archiveAll();
-    expect(latestMoment(store.archive, false)).toBe(store.nowMs);
+    expect(latestMoment(new Archive([store.options.path], true), false)).toBe(store.nowMs);
     expect(store.archive.chains).toHaveLength(2);
   });
 });

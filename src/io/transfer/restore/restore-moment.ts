@@ -7,6 +7,7 @@ import { Archive, formatRanges, formatTime } from '../../archive/archive.ts';
 import { HEARTBEAT_MS } from '../../archive/archiver.ts';
 import type { Chain } from '../../archive/chain.ts';
 import { endOf, latestMoment } from '../../archive/latest-moment.ts';
+import { pin } from '../../archive/pins.ts';
 import { Replay } from '../../archive/replay.ts';
 import type { Backup } from '../../backup/backup.ts';
 import { removerOf } from '../../backup/backup-store.ts';
@@ -50,7 +51,7 @@ export async function restoreMoment(address: Endpoint, options: MomentOptions, s
 /** Waits for a moment that is so recent that the nodes may still be archiving it. */
 async function openArchive({ from, until }: MomentOptions): Promise<Archive> {
   for (; ; await sleep(POLL_MS)) {
-    const archive = new Archive(from);
+    const archive = new Archive(from, until === 'latest');
     if (until === 'latest' || until > Date.now() || until < Date.now() - ARCHIVED_AFTER_MS) return archive;
     const { chains, missing } = archive.coverageAt(until);
     const awaited = chains.length === 0 ? archive.chains.map(({ node }) => node) : missing;
@@ -73,7 +74,13 @@ function chainsAt(archive: Archive, ms: number, { partial }: MomentOptions): rea
   const ranges = formatRanges(archive.ranges());
   const detail =
     chains.length === 0 ? '' : ` of ${missing.join(', ')}: add theirs, or use --partial to restore the rest`;
-  throw new Failure(1, ...archive.damage, `${formatTime(ms)} is not in the archive${detail}`, `restorable: ${ranges}`);
+  throw new Failure(
+    1,
+    ...archive.damage,
+    ...archive.gapsAt(ms),
+    `${formatTime(ms)} is not in the archive${detail}`,
+    `restorable: ${ranges}`,
+  );
 }
 
 async function restoreExactly(
@@ -90,6 +97,7 @@ async function restoreExactly(
     // A replay that finds damage changes the choice of chains.
     const nextChain = (): Chain | undefined => chainsAt(archive, ms, options).find(chain => !backups.has(chain));
     for (let chain = nextChain(); chain !== undefined; chain = nextChain()) {
+      pinIfPossible(chain, shell);
       const [replay, path] = [new Replay(chain, ms), join(directory, chain.node)];
       const progress = (): string => replay.progress;
       if (await reporting(shell, progress, () => replay.writeBackup(path))) backups.set(chain, path);
@@ -105,6 +113,15 @@ async function restoreExactly(
     });
   } finally {
     remove();
+  }
+}
+
+function pinIfPossible({ path }: Chain, { err }: Shell): void {
+  try {
+    pin(path, Date.now());
+  } catch (error) {
+    const { code } = error as NodeJS.ErrnoException;
+    err(`coterie: warning: cannot pin ${path} (${code}), so its node may remove it before a second attempt\n`);
   }
 }
 

@@ -1,0 +1,129 @@
+import { describe, expect, it } from 'vitest';
+import { Archive } from '../../../src/io/archive/archive.ts';
+import { ChainWriter } from '../../../src/io/archive/chain-writer.ts';
+import { ClockWitness } from '../../../src/io/archive/clock-witness.ts';
+import { randomBelow, randomElement } from '../../../src/lib/random.ts';
+import { SeededRandom } from '../../../src/lib/seeded-random.ts';
+import { seedRange } from '../../sim/seed-range.ts';
+import { SLOW } from '../../support/long.ts';
+import { plant } from '../../support/plant.ts';
+import { ArchivedStore } from './archived-store.ts';
+
+const HOUR_MS = 3_600_000;
+
+/** A store whose clock can be wrong, and that notices as an `Archiver` does. */
+class ClockedStore extends ArchivedStore {
+  /** The true time. Timestamps are further apart than a restore may lag. */
+  trueMs = this.nowMs;
+  #witness = new ClockWitness();
+  #versions = 0;
+
+  pass(ms: number): void {
+    this.trueMs += ms;
+    this.nowMs += ms;
+  }
+
+  /** @returns the time on its clock. */
+  async write(): Promise<number> {
+    this.put(1, Buffer.from(String(++this.#versions)));
+    const { nowMs } = this;
+    this.stamp(this.#witness.read(nowMs + 10, this.trueMs, true));
+    await this.archiveAll();
+    this.trueMs += this.nowMs - nowMs;
+    this.#witness.read(this.nowMs, this.trueMs, false);
+    return this.nowMs;
+  }
+
+  async reboot(downMs: number, errorMs: number): Promise<void> {
+    await this.restart();
+    this.#witness = new ClockWitness();
+    this.pass(downMs);
+    this.nowMs = this.trueMs + errorMs;
+  }
+}
+
+/** Steps the clock both ways, also at restarts, and then asks for the times at which it was right. */
+async function checkSteppedClock(seed: number): Promise<void> {
+  const random = new SeededRandom(seed);
+  const store = await new ClockedStore().restart();
+  const states = new Map<number, unknown>();
+  for (let i = 0; i < 40; i++) {
+    const errorMs = randomElement(random, [0, 0, 0, -1, 1])! * (1 + randomBelow(random, 10)) * 100_003;
+    if (i % 8 === 7) await store.reboot(randomBelow(random, 200_000), errorMs);
+    else if (i % 2 === 1) store.nowMs = store.trueMs + errorMs;
+    const ms = await store.write();
+    if (ms === store.trueMs) states.set(ms, store.states.get(ms));
+    store.pass(60_000);
+  }
+  let restored = 0;
+  for (const [ms, state] of states) {
+    const found = await store.restore(ms);
+    if (found === undefined) expect(store.archive.gapsAt(ms), 'the reason').not.toEqual([]);
+    else expect(found, 'the state').toEqual(state);
+    restored += Number(found !== undefined);
+  }
+  expect(restored, 'restored moments').toBeGreaterThan(states.size / 3);
+}
+
+describe('An archive whose clock steps', SLOW, () => {
+  it.for(seedRange(40, 2))('restores a moment exactly, or says why not: seed %i', checkSteppedClock);
+
+  it('restores what precedes a boot with a slow clock, and names what that clock has shown twice', async () => {
+    const store = await new ClockedStore().restart();
+    const firstMs = await store.write();
+    store.pass(HOUR_MS);
+    const rightMs = await store.write();
+    const rightState = store.states.get(rightMs);
+    store.pass(HOUR_MS);
+    await store.write();
+    await store.reboot(1_000, -1.5 * HOUR_MS);
+    const twiceMs = await store.write();
+    store.nowMs = store.trueMs;
+    await store.write();
+
+    expect(await store.restore(rightMs)).toEqual(rightState);
+    expect(await store.restore(twiceMs)).toBeUndefined();
+    expect(store.archive.gapsAt(twiceMs)).toEqual([expect.stringContaining('showed this time more than once')]);
+    const [older] = store.archive.chains;
+    expect(new Archive([older!.path]).ranges()).toEqual([
+      { fromMs: expect.toSatisfy(ms => ms <= firstMs), toMs: older!.range!.toMs },
+    ]);
+  });
+
+  it('has the time for which its node was down, unless a later chain has witnessed it', async () => {
+    const store = await new ClockedStore().restart();
+    const lastMs = await store.write();
+    await store.reboot(60_000, HOUR_MS);
+    await store.write();
+    store.nowMs = store.trueMs;
+    const correctedMs = await store.write();
+    expect(await store.restore(lastMs + 30_000)).toEqual(store.states.get(lastMs));
+    expect(await store.restore(correctedMs)).toEqual(store.states.get(correctedMs));
+  });
+
+  it('is caught if it takes the times of all chains for those of one clock', async () => {
+    const { begin } = ChainWriter;
+    const trusting: typeof begin = (directory, spool, nowMs) => begin(directory, spool, nowMs, false);
+    plant(ChainWriter, 'begin', { value: trusting });
+    await expect(checkSteppedClock(1)).rejects.toThrow('the state');
+  });
+});
+
+it('A node vouches for a pause, and for a short or idle doubt, but not for a step or for changes without a time', () => {
+  const witness = new ClockWitness();
+  const readings: readonly (readonly [ms: number | undefined, monotonicMs: number, hasChanges: boolean])[] = [
+    [100_000, 0, true],
+    [160_000, 60_000, true],
+    [undefined, 61_000, false],
+    [undefined, 70_000, true],
+    [170_500, 70_500, true],
+    [undefined, 71_000, true],
+    [175_000, 75_000, true],
+    [200_000, 76_000, false],
+  ];
+  expect(readings.flatMap(reading => witness.read(...reading) ?? [])).toEqual([
+    { unknownMs: 0, isRestart: true },
+    { unknownMs: 4_000, isRestart: false },
+    { unknownMs: 24_999, isRestart: false },
+  ]);
+});
