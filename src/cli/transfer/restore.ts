@@ -23,7 +23,7 @@ export function restoreCommand(shell: Shell): Command {
       '--from <dir...>',
       'one or more directories created by COTERIE BACKUP; with --until, the archive-dir of the nodes',
     )
-    .option('--until <time>', 'the moment to restore: ISO 8601, a form like "10m ago", or latest', momentOf)
+    .option('--until <time>', 'the moment to restore: ISO 8601, Unix seconds, a form like "1h30m ago", or latest', momentOf)
     .option('--db <n>', 'restore only this database', databaseOf)
     .option('--match <pattern>', 'restore only the keys that match, as in SCAN', patternOf)
     .option('--overwrite', 'with --until: replace existing keys; those that the moment lacks stay')
@@ -40,10 +40,7 @@ export function restoreCommand(shell: Shell): Command {
 }
 
 function momentOf(text: string): MomentOptions['until'] {
-  const moment = text === 'latest' ? text : parseMoment(text, Date.now());
-  if (moment === undefined)
-    throw new InvalidArgumentError('Expected a time such as 2027-01-02T07:50:00Z, "10m ago" or latest.');
-  return moment;
+  return text === 'latest' ? text : parseMoment(text, Date.now());
 }
 
 function databaseOf(text: string): number {
