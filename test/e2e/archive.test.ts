@@ -78,9 +78,22 @@ it('undoes a FLUSHALL in every kind of keyspace, with the commands of the manual
   }
 
   for (const client of clients) await client.pipeline().set('large', 'new').hset('cart:1', 'b', 2).exec();
-  expect(await coterie([...documented('--match', { ...paths, '10m ago': before }), ...target])).toMatchObject({
-    status: 0,
+  await strong.del('large');
+  const inSeconds = (Date.parse(before) / 1000).toFixed(3);
+  const run = (text: string) => coterie([...documented(text, { ...paths, '10m ago': inSeconds }), ...target]);
+  expect(await run('--dry-run')).toMatchObject({
+    status: 1,
+    stdout: expect.stringContaining(
+      `would restore ${before} from n1\nkeyspace 3 (strong): would add 1 keys, replace 2, keep 0`,
+    ),
+    stderr: expect.stringContaining('database 3 already has keys'),
   });
+  expect(await run('--to-db')).toMatchObject({ status: 0 });
+  expect(await cluster.client(0, 9).hgetall('cart:1')).toEqual({ a: '1' });
+  expect(await run('--only-missing')).toMatchObject({ status: 0 });
+  expect([await strong.get('large'), await strong.hlen('cart:1')]).toEqual([large, 2]);
+  await strong.set('large', 'new');
+  expect(await run('--match')).toMatchObject({ status: 0 });
   expect(await Promise.all(clients.map(client => client.hlen('cart:1')))).toEqual([2, 2, 2, 1]);
   expect(await strong.get('large')).toBe('new');
 });

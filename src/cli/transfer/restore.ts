@@ -1,6 +1,7 @@
-import { Command, InvalidArgumentError } from 'commander';
+import { Command, InvalidArgumentError, Option } from 'commander';
 import { MAX_PATTERN_BYTES } from '../../commands/core/glob.ts';
 import { explainingErrors } from '../../io/archive/archive.ts';
+import { Failure } from '../../io/process/failure.ts';
 import type { Shell } from '../../io/process/shell.ts';
 import { type RestoreOptions, restoreBackups } from '../../io/transfer/restore/restore-backups.ts';
 import { type MomentOptions, restoreMoment } from '../../io/transfer/restore/restore-moment.ts';
@@ -16,23 +17,36 @@ export function restoreCommand(shell: Shell): Command {
     .summary('restore backups or an archive into a running cluster')
     .description(
       'Reads backups of one cluster and writes their keys to a running cluster of any size through one node. If several backups have a key, the ' +
-        'newest version wins, field by field in a collection. Each shard of a strong keyspace is restored from the one backup that has applied most of its log. Deleted and expired keys are not restored. Existing keys are overwritten. Warns if the backup of a member is missing. Exits with 1 if not everything in the backups was restored. ' +
-        'With --until it restores a moment from the archives of the nodes, and refuses a cluster that has keys unless --db and --match exclude them.',
+        'newest version wins, field by field in a collection. Each shard of a strong keyspace is restored from the one backup that has applied most of its log. Deleted and expired keys are not restored. Existing keys are overwritten, except with --only-missing. Warns if the backup of a member is missing. Exits with 1 if not everything in the backups was restored. ' +
+        'With --until it restores a moment from the archives of the nodes, and refuses a cluster that has keys unless --db and --match exclude them, or --only-missing or --overwrite says what becomes of them.',
     )
     .requiredOption(
       '--from <dir...>',
       'one or more directories created by COTERIE BACKUP; with --until, the archive-dir of the nodes',
     )
-    .option('--until <time>', 'the moment to restore: ISO 8601, Unix seconds, a form like "1h30m ago", or latest', momentOf)
+    .option(
+      '--until <time>',
+      'the moment to restore: ISO 8601, Unix seconds, a form like "1h30m ago", or latest',
+      momentOf,
+    )
     .option('--db <n>', 'restore only this database', databaseOf)
-    .option('--match <pattern>', 'restore only the keys that match, as in SCAN', patternOf)
+    .option('--to-db <n>', 'with --db: write its keys to this database instead', databaseOf)
+    .option('--match <pattern>', 'restore only the keys that match, as in SCAN; repeat it to add patterns', addPattern)
+    .addOption(
+      new Option('--only-missing', 'keep existing keys, also those that clients write meanwhile').conflicts(
+        'overwrite',
+      ),
+    )
     .option('--overwrite', 'with --until: replace existing keys; those that the moment lacks stay')
+    .option('--dry-run', 'write nothing, and print how many keys would be added, replaced or kept')
     .option(
       '--work-dir <dir>',
       "with --until: where to rebuild the data of the nodes, instead of the system's temporary directory",
     )
     .option('--partial', 'restore even if slots of a sharded keyspace, or the archives of several nodes, are missing');
   return addNodeOptions(command).action(({ until, ...options }: Options) => {
+    if (options.toDb !== undefined && options.db === undefined)
+      throw new Failure(2, '--to-db needs --db, the database whose keys it gets');
     const address = nodeOf(options, shell.env);
     if (until === undefined) return restoreBackups(address, options, shell);
     return explainingErrors(() => restoreMoment(address, { ...options, until }, shell));
@@ -49,8 +63,8 @@ function databaseOf(text: string): number {
   return Number(text);
 }
 
-function patternOf(text: string): string {
+function addPattern(text: string, earlier: readonly string[] = []): readonly string[] {
   if (text === '' || Buffer.byteLength(text) > MAX_PATTERN_BYTES)
     throw new InvalidArgumentError(`Expected 1 to ${MAX_PATTERN_BYTES} bytes.`);
-  return text;
+  return [...earlier, text];
 }

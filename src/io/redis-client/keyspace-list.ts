@@ -10,6 +10,8 @@ export interface ListedKeyspace {
   readonly hasDefaultTtl?: boolean | undefined;
   /** Whether one region can serve its reads alone. */
   readonly readsLocally?: boolean;
+  /** Whether it has `coordinator: first`. */
+  readonly hasFirstCoordinator?: boolean;
 }
 
 /** The keyspaces, by database number, in a reply to `COTERIE KEYSPACES`. */
@@ -26,8 +28,9 @@ export function keyspacesIn(reply: Reply): ReadonlyMap<number, ListedKeyspace> {
     const hasDefaultTtl = fields.includes('ttl-ms') ? Number(fields[fields.indexOf('ttl-ms') + 1]) > 0 : undefined;
     const isStrong = policy === 'strong';
     const readsLocally = !isStrong && /^(1|one|local-.*)$/.test(String(read));
+    const hasFirstCoordinator = fields.includes('coordinator') && fields[fields.indexOf('coordinator') + 1] === 'first';
     for (const each of databasesIn({ db: Number(db), lastDb: Number(lastDb) }))
-      found.set(each, { name: String(name), isStrong, evicts, hasDefaultTtl, readsLocally });
+      found.set(each, { name: String(name), isStrong, evicts, hasDefaultTtl, readsLocally, hasFirstCoordinator });
   }
   return found;
 }

@@ -6,6 +6,7 @@ import { JSON_TYPE_NAME } from '../../types/json/document.ts';
 import { BrokenCollectionError } from '../backup/stored-collection.ts';
 import type { Request } from '../redis-client/resp-client.ts';
 import { uniqueKey } from './fenced-writer.ts';
+import { fitScript, unlessExists } from './restore/only-missing.ts';
 import { bytesOfStep, type Step, transaction } from './restore/restore-step.ts';
 import { type RestoreTarget, SMALL_STEP_BYTES, StepTooLarge } from './restore/restore-target.ts';
 import type { KeyRequest } from './stream-requests.ts';
@@ -49,6 +50,9 @@ export interface RestoreFailure {
   readonly reason: string;
 }
 
+/** Ends the transfer of a large value whose key is to be kept. */
+class KeyExists extends Error {}
+
 /**
  * Sets values that may be too large for one command. In a strong keyspace, clients never see a partial value: a small
  * one is set in one transaction, and a larger one is built under a temporary key and then renamed. In other keyspaces
@@ -56,6 +60,7 @@ export interface RestoreFailure {
  */
 export class ValueRestorer {
   readonly #target: RestoreTarget;
+  readonly #keepsExisting: boolean;
   readonly #prefix = uniqueKey();
   /** The key that is being restored. */
   #key: Uint8Array = new Uint8Array();
@@ -68,8 +73,10 @@ export class ValueRestorer {
   #hasGrown = false;
   #isDocument = false;
 
-  constructor(target: RestoreTarget) {
+  /** @param keepsExisting whether a key that exists is left alone instead of replaced. */
+  constructor(target: RestoreTarget, keepsExisting = false) {
     this.#target = target;
+    this.#keepsExisting = keepsExisting;
   }
 
   /** A sharded keyspace renames a key only within its slot. */
@@ -98,6 +105,7 @@ export class ValueRestorer {
       }
       return { kind: 'unfit', reason: 'values that need more working memory than the nodes have' };
     } catch (error) {
+      if (error instanceof KeyExists) return void this.#target.countExisting();
       if (!(error instanceof BrokenCollectionError)) throw error;
       await this.#deleteTemporary();
       return { kind: 'broken', reason: error.message };
@@ -127,14 +135,22 @@ export class ValueRestorer {
     const { isStrong, hasDefaultTtl } = this.#target.keyspace;
     const persist: Request[] = hasDefaultTtl && expiryAtMs === undefined ? [['PERSIST', key]] : [];
     if (value instanceof Uint8Array) {
-      if (persist.length === 0) await this.#target.setString(key, value, expiryAtMs);
-      else await this.#target.add({ requests: transaction(['SET', key, value], ...persist), completesKey: true });
+      const set = ['SET', key, value, ...(expiryAtMs === undefined ? [] : ['PXAT', String(expiryAtMs)])];
+      if (persist.length > 0) await this.#target.add(this.#creating([set, ...persist]));
+      else if (!this.#keepsExisting) await this.#target.add({ requests: [set], completesKey: true });
+      else await this.#target.add({ requests: [[...set, 'NX']], completesKey: true, replyIfExists: null });
       return undefined;
     }
     const expiry: Request[] = expiryAtMs === undefined ? persist : [['PEXPIREAT', key, String(expiryAtMs)]];
     if (!isStrong) return this.#restoreInPlace(key, value, expiry);
     await this.#restoreAtomically(key, value, expiry);
     return undefined;
+  }
+
+  /** The step that gives the key its whole value. @param others further keys of the commands. */
+  #creating(commands: readonly Request[], ...others: readonly string[]): Step {
+    if (this.#keepsExisting) return unlessExists(this.#key, commands, ...others);
+    return { requests: transaction(...commands), completesKey: true };
   }
 
   async #deleteTemporary(): Promise<void> {
@@ -148,10 +164,13 @@ export class ValueRestorer {
     value: ChunkedValue,
     expiry: readonly Request[],
   ): Promise<RestoreFailure | undefined> {
-    const parts = await partsWithinLimits(key, value);
-    if (typeof parts === 'string')
-      return { kind: 'unfit', reason: `${parts} for keyspace ${this.#target.db}, which is not strong` };
-    if (parts.length === 0) throw new BrokenCollectionError(NO_ELEMENTS);
+    const parts = await partsWithinLimits(key, value, this.#target.db);
+    if ('kind' in parts) return parts;
+    if (this.#keepsExisting) {
+      const commands = parts.flatMap(part => part.requests.map(request => request(key)));
+      await this.#target.add(unlessExists(key, [...commands, ...expiry]));
+      return undefined;
+    }
     // If a part is too large, it is refused before the key has changed.
     const largestFirst = parts.toSorted((a, b) => lengthOfRequest(b.requests[0]!) - lengthOfRequest(a.requests[0]!));
     const steps = largestFirst.map((part, i): Step => {
@@ -196,16 +215,17 @@ export class ValueRestorer {
     this.#hasGrown = false;
     const last = await this.#growAllButLast(parts);
     if (!this.#hasGrown) {
-      const requests = transaction(['DEL', key], ...last.requests.map(request => request(key)), ...expiry);
-      const step = { requests, completesKey: true };
+      const commands = [['DEL', key], ...last.requests.map(request => request(key)), ...expiry];
+      const step = this.#creating(commands);
       // A larger write could be refused after the deletion has run.
-      if (bytesOfStep(step) <= SMALL_STEP_BYTES) return this.#target.add(step);
+      const isSmall = bytesOfStep(step) <= SMALL_STEP_BYTES;
+      if (isSmall && (!this.#keepsExisting || fitScript(commands))) return this.#target.add(step);
     }
     await this.#grow(last);
     await this.#checkCount(type, count);
     const placeholder: Request[] = this.#expiring > 0 ? [['HDEL', key, this.#temporary]] : [];
-    const requests = transaction(['RENAME', this.#temporary, key], ['PERSIST', key], ...placeholder, ...expiry);
-    await this.#target.addInOrder({ requests, completesKey: true, runsOnce: true });
+    const commands = [['RENAME', this.#temporary, key], ['PERSIST', key], ...placeholder, ...expiry];
+    await this.#target.addInOrder({ ...this.#creating(commands, this.#temporary), runsOnce: true });
     // Ends the run of steps that are not idempotent.
     await this.#target.add({ requests: [['DEL', this.#temporary]], completesKey: false });
   }
@@ -230,6 +250,9 @@ export class ValueRestorer {
   }
 
   async #grow({ requests: added, elements, expiring = 0, isHuge }: ValuePart): Promise<void> {
+    // This only saves the time and memory of a second copy. The last step tests for the key again.
+    if (this.#keepsExisting && !this.#hasGrown && (await this.#target.request(['EXISTS', this.#key])) === 1)
+      throw new KeyExists();
     if (isHuge && added.length > 1) {
       await this.#grow({ requests: added.slice(0, 1), elements, expiring });
       return this.#grow({ requests: added.slice(1), elements: 0 });
@@ -273,19 +296,27 @@ export class ValueRestorer {
 /**
  * Reads a whole collection that is bound for a keyspace with CRDT collections. Such a keyspace would reject an
  * oversized collection only partway through, so all parts are validated before the first is sent.
- *
- * @returns the parts, or a description of the kind of collection that the keyspace rejects.
  */
-async function partsWithinLimits(key: Uint8Array, value: ChunkedValue): Promise<readonly ValuePart[] | string> {
+export async function partsWithinLimits(
+  key: Uint8Array,
+  value: ChunkedValue,
+  db: number,
+): Promise<readonly ValuePart[] | RestoreFailure> {
   const parts: ValuePart[] = [];
   let elements = 0;
   let violation = keyViolation(key, value.type);
-  for await (const part of value.parts) {
-    elements += part.elements;
-    violation ??= elementViolation(elements, part);
-    if (violation === undefined) parts.push(part);
+  try {
+    for await (const part of value.parts) {
+      elements += part.elements;
+      violation ??= elementViolation(elements, part);
+      if (violation === undefined) parts.push(part);
+    }
+  } catch (error) {
+    if (!(error instanceof BrokenCollectionError)) throw error;
+    return { kind: 'broken', reason: error.message };
   }
-  return violation ?? parts;
+  if (violation !== undefined) return { kind: 'unfit', reason: `${violation} for keyspace ${db}, which is not strong` };
+  return parts.length === 0 ? { kind: 'broken', reason: NO_ELEMENTS } : parts;
 }
 
 function keyViolation(key: Uint8Array, type: ValueType): string | undefined {

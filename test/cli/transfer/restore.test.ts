@@ -65,6 +65,50 @@ it('warns of the members whose backups are missing, by the latest topology, and 
   expect(stderr).toMatch(/^coterie: warning: --from has no backup of n2, n4; .*\n$/);
 });
 
+describe('a selection', () => {
+  const restoreOnly = async (...flags: readonly string[]) => {
+    const live = ['cart:1', 'user:1', 'other'].map(key => ({ db: 0, key, stamp: 1, value: 'x' }));
+    return restore(await maker.make([...live, { db: 0, key: 'deleted', stamp: 1 }]), ...flags);
+  };
+
+  it('has the keys of every --match, and warns of one that matches none', async () => {
+    const flags = ['cart:*', 'usr:*', 'user:*', '*:1'].flatMap(pattern => ['--match', pattern]);
+    expect(await restoreOnly(...flags)).toEqual({
+      status: 0,
+      stdout: 'keyspace 0 (eventual): 2 keys\nleft out: 0 deleted, 0 expired\n',
+      stderr: 'coterie: warning: no key to restore matches "usr:*"\n',
+    });
+    expect([...cluster.held.keys()].sort()).toEqual(['0/cart:1', '0/user:1']);
+  });
+
+  it.for<[string, number, string]>([
+    ['--match deleted', 1, 'no key to restore matches "deleted"'],
+    ['--db 1 --match cart:*', 1, 'no key to restore in database 1 matches "cart:*"'],
+    ['--db 1', 0, 'warning: there is no key to restore in database 1'],
+    ['--db 0 --to-db 7', 1, '--to-db: the cluster has no database 7; it has 0, 1'],
+    ['--to-db 1', 2, '--to-db needs --db, the database whose keys it gets'],
+    ['--only-missing --overwrite', 2, "option '--only-missing' cannot be used with option '--overwrite'"],
+  ])('by %s sets nothing, and says why', async ([flags, status, line]) => {
+    expect(await restoreOnly(...flags.split(' '))).toMatchObject({ status, stderr: `coterie: ${line}\n` });
+    expect(cluster.held.size).toBe(0);
+  });
+
+  it('with --only-missing is refused by nodes that run no scripts', async () => {
+    cluster.answer = ([command]) => (command === 'EVAL' ? '-ERR not upgraded\r\n' : undefined);
+    expect(await restoreOnly('--only-missing')).toMatchObject({
+      status: 1,
+      stderr: `coterie: --only-missing needs scripts, but 127.0.0.1:${cluster.port} replied ERR not upgraded\n`,
+    });
+    expect(cluster.held.size).toBe(0);
+  });
+
+  it('with --only-missing is refused if each of two regions has a first owner', async () => {
+    cluster.keyspaces = [fields({ db: '0', name: 'quorum', coordinator: 'first' })];
+    cluster.nodes = ['east', 'west'].map(region => fields({ name: region, region }));
+    expect((await restoreOnly('--only-missing')).stderr).toContain('several nodes decide the writes to database 0');
+  });
+});
+
 describe('a strong keyspace', () => {
   const withKeys = (...names: readonly string[]) =>
     maker.make([], undefined, {}, ({ dataset }) => {

@@ -13,22 +13,49 @@ const TIMEOUT_MS = 60_000;
 /** The keys to restore; by default all. */
 export interface KeySelection {
   readonly db?: number;
-  /** A pattern as for `SCAN`. */
-  readonly match?: string;
+  /** The database in the cluster that gets the keys of `db`. */
+  readonly toDb?: number;
+  /** Patterns as for `SCAN`, of which a key must match one. */
+  readonly match?: readonly string[];
 }
 
 export function selectsDatabase(selection: KeySelection, db: number): boolean {
   return (selection.db ?? db) === db;
 }
 
-export async function* selectedKeys(
-  keys: AsyncIterable<BackupKey>,
-  selection: KeySelection,
-): AsyncGenerator<BackupKey> {
-  const pattern = selection.match === undefined ? undefined : Buffer.from(selection.match).toString('latin1');
-  for await (const found of keys) {
-    if (!selectsDatabase(selection, found.db)) continue;
-    if (pattern === undefined || matchesGlobExactly(found.key.toString('latin1'), pattern)) yield found;
+/** Picks the keys of a selection, and remembers which patterns have found none. */
+export class KeyFilter {
+  readonly #selection: KeySelection;
+  /** In latin1, like the keys that they are matched against. */
+  readonly #patterns: readonly string[] | undefined;
+  readonly #unmatched: Set<string>;
+  /** Whether no key has passed so far, apart from deleted and expired ones. */
+  isEmpty = true;
+
+  constructor(selection: KeySelection) {
+    this.#selection = selection;
+    this.#patterns = selection.match?.map(pattern => Buffer.from(pattern).toString('latin1'));
+    this.#unmatched = new Set(this.#patterns);
+  }
+
+  /** The patterns that have matched no key so far, apart from deleted and expired ones. */
+  get unmatched(): readonly Buffer[] {
+    return [...this.#unmatched].map(pattern => Buffer.from(pattern, 'latin1'));
+  }
+
+  /** The selected keys, each with its database in the cluster. */
+  async *apply(keys: AsyncIterable<BackupKey>): AsyncGenerator<BackupKey> {
+    const { toDb } = this.#selection;
+    for await (const found of keys) {
+      if (!selectsDatabase(this.#selection, found.db)) continue;
+      const matches = this.#patterns?.filter(pattern => matchesGlobExactly(found.key.toString('latin1'), pattern));
+      if (matches?.length === 0) continue;
+      if (found.state === 'live') {
+        this.isEmpty = false;
+        for (const pattern of matches ?? []) this.#unmatched.delete(pattern);
+      }
+      yield toDb === undefined ? found : { ...found, db: toDb };
+    }
   }
 }
 
@@ -43,32 +70,34 @@ export async function refuseExistingKeys(address: Endpoint, selection: KeySelect
   if (found === undefined) return;
   throw new Failure(
     1,
-    `database ${found.db} already has keys, such as ${JSON.stringify(found.key.slice(0, 100))}: choose others with --db and --match, or use --overwrite`,
+    `database ${found.db} already has keys, such as ${JSON.stringify(found.key.slice(0, 100))}: choose others with --db and --match, or use --only-missing, --to-db or --overwrite`,
   );
 }
 
 async function findKey(
   connection: RespConnection,
   address: Endpoint,
-  { db: only, match = '*' }: KeySelection,
+  { db: fromDb, toDb: only = fromDb, match = ['*'] }: KeySelection,
 ): Promise<{ readonly db: number; readonly key: string } | undefined> {
   const replies = await connection.send([...authRequests(address), ['COTERIE', 'KEYSPACES'], STANDALONE], TIMEOUT_MS);
   const keyspaces = keyspacesIn(throwOnError(replies.slice(0, -1)).at(-1)!);
   for (const db of only === undefined ? keyspaces.keys() : [only]) {
     // These survive a flush, and a restore leaves them alone.
     const streams = runningStreamsIn((await connection.send([['SELECT', String(db)], LIST_FEEDS], TIMEOUT_MS))[1]!);
-    let cursor = '0';
-    do {
-      const requests = [
-        ['SELECT', String(db)],
-        ['SCAN', cursor, 'MATCH', Buffer.from(match), 'COUNT', '1000'],
-      ];
-      const [, page] = throwOnError(await connection.send(requests, TIMEOUT_MS));
-      const [next, keys] = page as readonly [string, readonly string[]];
-      const key = keys.find(each => !each.startsWith(RESTORE_PREFIX) && !streams.includes(each));
-      if (key !== undefined) return { db, key };
-      cursor = next;
-    } while (cursor !== '0');
+    for (const pattern of match) {
+      let cursor = '0';
+      do {
+        const requests = [
+          ['SELECT', String(db)],
+          ['SCAN', cursor, 'MATCH', Buffer.from(pattern), 'COUNT', '1000'],
+        ];
+        const [, page] = throwOnError(await connection.send(requests, TIMEOUT_MS));
+        const [next, keys] = page as readonly [string, readonly string[]];
+        const key = keys.find(each => !each.startsWith(RESTORE_PREFIX) && !streams.includes(each));
+        if (key !== undefined) return { db, key };
+        cursor = next;
+      } while (cursor !== '0');
+    }
   }
   return undefined;
 }

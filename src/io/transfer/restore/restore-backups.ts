@@ -13,13 +13,16 @@ import { chooseSources, type StrongSources } from '../../backup/strong-sources.t
 import { Failure } from '../../process/failure.ts';
 import type { Shell } from '../../process/shell.ts';
 import type { Endpoint } from '../../redis-client/endpoint.ts';
+import type { ListedKeyspace } from '../../redis-client/keyspace-list.ts';
 import { FeedTransfer } from '../feed-transfer.ts';
-import { Omissions } from '../import/omissions.ts';
+import { Omissions, quoted } from '../import/omissions.ts';
 import { createIndex, describeIndex } from '../index-transfer.ts';
 import { reporting } from '../progress.ts';
 import { storedValue } from '../value-parts.ts';
 import { ValueRestorer } from '../value-restorer.ts';
-import { type KeySelection, selectedKeys, selectsDatabase } from './key-selection.ts';
+import { DryRun } from './dry-run.ts';
+import { KeyFilter, type KeySelection, selectsDatabase } from './key-selection.ts';
+import { refuseConcurrentCoordinators } from './only-missing.ts';
 import { RestoreTarget } from './restore-target.ts';
 
 /** Keys in the backups that are not restored, by reason. */
@@ -39,6 +42,10 @@ export interface RestoreOptions extends KeySelection {
   readonly from: readonly string[];
   /** Whether to restore a sharded keyspace although the backups lack some of its slots. */
   readonly partial?: true;
+  /** Whether keys that the cluster has are kept. */
+  readonly onlyMissing?: true;
+  /** Whether to count the keys, and write nothing. */
+  readonly dryRun?: true;
 }
 
 /** No backup has some slots of a sharded keyspace. Nothing was written. */
@@ -66,12 +73,12 @@ export async function restoreBackups(
     const backups = hooks?.choose(opened) ?? opened;
     const sources = await chooseSources(backups);
     if (!options.partial) refuseMissingSlots(sources, backups);
-    target = await RestoreTarget.open(address);
-    await refuseOtherKeyspaces(backups, target, options);
+    target = await RestoreTarget.open(address, options.dryRun);
+    const written = await keyspacesToWrite(backups, target, options);
+    if (options.onlyMissing) await refuseConcurrentCoordinators(address, written);
     warnOfMissingBackups(backups, shell);
     await hooks?.beforeWriting(backups);
-    const progress = (): string => `restored so far: ${target!.report.join(', ') || 'nothing'}`;
-    await reporting(shell, progress, () => restoreAll(backups, sources, target!, options, shell));
+    await restoreAll(backups, sources, target, options, shell);
   } catch (error) {
     throw error instanceof BackupError ? new Failure(1, error.message) : error;
   } finally {
@@ -87,20 +94,30 @@ function refuseOtherClusters([first, ...others]: readonly Backup[]): void {
   throw new Failure(1, `${first!.path} and ${other.path} are from different clusters: restore one after the other`);
 }
 
-async function refuseOtherKeyspaces(
+/** By database number. @throws Failure if the cluster lacks one. */
+async function keyspacesToWrite(
   backups: readonly Backup[],
   { keyspaces }: RestoreTarget,
   selection: KeySelection,
-): Promise<void> {
-  for (const backup of backups) {
-    const missing = [...(await backup.dbs())].filter(db => selectsDatabase(selection, db) && !keyspaces.has(db));
-    if (missing.length === 0) continue;
-    const there = [...keyspaces.keys()].join(', ');
-    throw new Failure(
-      1,
-      `${backup.path} has keys in keyspace ${missing.join(', ')}, which the cluster does not have; it has ${there}`,
-    );
+): Promise<ReadonlyMap<number, ListedKeyspace>> {
+  const { toDb } = selection;
+  const there = [...keyspaces.keys()].join(', ');
+  if (toDb !== undefined) {
+    if (!keyspaces.has(toDb)) throw new Failure(1, `--to-db: the cluster has no database ${toDb}; it has ${there}`);
+    return new Map([[toDb, keyspaces.get(toDb)!]]);
   }
+  const written = new Map<number, ListedKeyspace>();
+  for (const backup of backups) {
+    const dbs = [...(await backup.dbs())].filter(db => selectsDatabase(selection, db));
+    const missing = dbs.filter(db => !keyspaces.has(db));
+    if (missing.length > 0)
+      throw new Failure(
+        1,
+        `${backup.path} has keys in keyspace ${missing.join(', ')}, which the cluster does not have; it has ${there}`,
+      );
+    for (const db of dbs) written.set(db, keyspaces.get(db)!);
+  }
+  return written;
 }
 
 function missingSlots(sources: StrongSources): readonly string[] {
@@ -129,9 +146,10 @@ async function restoreAll(
   backups: readonly Backup[],
   sources: StrongSources,
   target: RestoreTarget,
-  selection: KeySelection,
-  { out }: Shell,
+  options: RestoreOptions,
+  shell: Shell,
 ): Promise<void> {
+  const { db: onlyDb, toDb, match, onlyMissing = false } = options;
   const records = new MergedRecords(backups);
   const strong = new StrongRecords(sources);
   const skipped: SkippedKeys = {
@@ -142,29 +160,40 @@ async function restoreAll(
     streamEntries: new Omissions(),
   };
   const checkpoints: BackupKey[] = [];
-  const feeds = new FeedTransfer(target, selection.match === undefined);
+  const filter = new KeyFilter(options);
+  const dryRun = options.dryRun && new DryRun(target, onlyMissing);
+  const values = dryRun ?? new ValueRestorer(target, onlyMissing);
+  const createsIndexes = !dryRun && match === undefined && toDb === undefined;
+  // Unlike an index, a library or the definition of a feed replaces one of the same name.
+  const replacesDefinitions = createsIndexes && !onlyMissing;
+  const feeds = new FeedTransfer(target, replacesDefinitions);
   const omitted: string[] = [];
-  try {
-    if (selection.db === undefined && selection.match === undefined) await loadAll(strong, target);
+  const writeAll = async (): Promise<void> => {
+    if (replacesDefinitions && onlyDb === undefined) await loadAll(strong, target);
     for (const feed of strong.feeds())
-      if (selectsDatabase(selection, feed.db)) omitted.push(...(await feeds.add(feed, feed.db)));
-    await setAll(selectedKeys(new MergedKeys(records).read(), selection), target, skipped);
-    await setAll(withoutCheckpoints(selectedKeys(strong.read(), selection), checkpoints), target, skipped, feeds);
+      if (selectsDatabase(options, feed.db)) omitted.push(...(await feeds.add(feed, toDb ?? feed.db)));
+    await setAll(filter.apply(new MergedKeys(records).read()), target, values, skipped);
+    await setAll(withoutCheckpoints(filter.apply(strong.read()), checkpoints), target, values, skipped, feeds);
     await target.finish();
-    omitted.push(...(await createIndexes(strong, target, selection)));
+    if (createsIndexes) omitted.push(...(await createIndexes(strong, target, options)));
     await feeds.define();
     // An import that resumes from a checkpoint relies on all other keys.
-    await setAll(checkpoints, target, skipped);
+    await setAll(checkpoints, target, values, skipped);
     await target.finish();
+  };
+  const verb = dryRun ? 'counted' : 'restored';
+  const soFar = (): string => (dryRun ?? target).report.join(', ') || 'nothing';
+  try {
+    await reporting(shell, () => `${verb} so far: ${soFar()}`, writeAll);
   } catch (error) {
     if (!(error instanceof Failure) && !(error instanceof BackupError)) throw error;
-    const soFar = target.report.join(', ') || 'nothing';
-    throw new Failure(1, `${error.message}; restored before that: ${soFar}`);
+    throw new Failure(1, `${error.message}; ${verb} before that: ${soFar()}`);
   }
-  for (const line of target.report) out(`${line}\n`);
-  out(`left out: ${skipped.deleted} deleted, ${skipped.expired} expired\n`);
+  for (const line of (dryRun ?? target).report) shell.out(`${line}\n`);
+  shell.out(`left out: ${skipped.deleted} deleted, ${skipped.expired} expired\n`);
   const damage = await damageIn(backups, records.damaged + strong.damaged + skipped.damaged);
   const losses = [
+    ...reportUnmatched(filter, options, shell),
     ...skipped.unfit.lines('restored'),
     ...skipped.streamEntries.lines('restored'),
     ...omitted.map(what => `not restored: ${what}`),
@@ -176,6 +205,16 @@ async function restoreAll(
     ),
   ];
   if (losses.length > 0) throw new Failure(1, ...losses);
+}
+
+/** Warns of each part of the selection that has no key. @returns the failure instead, if no pattern has matched. */
+function reportUnmatched({ unmatched, isEmpty }: KeyFilter, { db }: KeySelection, { err }: Shell): readonly string[] {
+  const noKey = db === undefined ? 'no key to restore' : `no key to restore in database ${db}`;
+  const lines = unmatched.map(pattern => `${noKey} matches ${quoted(pattern)}`);
+  if (isEmpty && lines.length > 0) return lines;
+  if (isEmpty && db !== undefined) lines.push(`there is ${noKey}`);
+  for (const line of lines) err(`coterie: warning: ${line}\n`);
+  return [];
 }
 
 /** Libraries are loaded before the keys, because a function name may collide with a library already in the cluster. */
@@ -194,7 +233,7 @@ async function createIndexes(
 ): Promise<readonly string[]> {
   const omitted: string[] = [];
   for (const index of strong.indexes()) {
-    if (selection.match !== undefined || !selectsDatabase(selection, index.db)) continue;
+    if (!selectsDatabase(selection, index.db)) continue;
     if (target.keyspaces.has(index.db)) {
       await target.select(index.db);
       omitted.push(...(await createIndex(target, index)));
@@ -217,10 +256,10 @@ async function* withoutCheckpoints(
 async function setAll(
   keys: AsyncIterable<BackupKey> | Iterable<BackupKey>,
   target: RestoreTarget,
+  values: Pick<ValueRestorer, 'restore'>,
   skipped: SkippedKeys,
   feeds?: FeedTransfer,
 ): Promise<void> {
-  const values = new ValueRestorer(target);
   for await (const found of keys) {
     if (found.state !== 'live') {
       skipped[found.state]++;

@@ -37,7 +37,7 @@ export async function restoreMoment(address: Endpoint, options: MomentOptions, s
   const archive = await openArchive(options);
   const untilMs = options.until === 'latest' ? latestIn(archive, options, shell) : options.until;
   chainsAt(archive, untilMs, options);
-  if (!options.overwrite) await refuseExistingKeys(address, options);
+  if (!options.dryRun) await refuseToReplace(address, options);
   for (const backMs of STEPS_BACK_MS) {
     try {
       return await restoreExactly(archive, untilMs - backMs, address, options, shell);
@@ -46,6 +46,11 @@ export async function restoreMoment(address: Endpoint, options: MomentOptions, s
       shell.err(`coterie: some slots are in no node's archive at ${formatTime(untilMs - backMs)}: stepping back\n`);
     }
   }
+}
+
+/** @throws Failure if the cluster has keys, and no option says what becomes of them. */
+async function refuseToReplace(address: Endpoint, options: MomentOptions): Promise<void> {
+  if (!options.overwrite && !options.onlyMissing) await refuseExistingKeys(address, options);
 }
 
 /** Waits for a moment that is so recent that the nodes may still be archiving it. */
@@ -107,10 +112,13 @@ async function restoreExactly(
       choose: withoutFormerMembers,
       async beforeWriting(chosen) {
         // Clients may have written during a long replay.
-        if (!options.overwrite) await refuseExistingKeys(address, options);
-        shell.out(`restoring ${formatTime(ms)} from ${chosen.map(({ node }) => node).join(', ')}\n`);
+        if (!options.dryRun) await refuseToReplace(address, options);
+        const verb = options.dryRun ? 'would restore' : 'restoring';
+        shell.out(`${verb} ${formatTime(ms)} from ${chosen.map(({ node }) => node).join(', ')}\n`);
       },
     });
+    // A dry run is refused too, but only after its counts, which show what is at stake.
+    if (options.dryRun) await refuseToReplace(address, options);
   } finally {
     remove();
   }

@@ -10,9 +10,11 @@ export const REPLAY = 'FT._REPLAY';
 export interface Step {
   readonly requests: readonly Request[];
   /** All keys of a step are in the slot of this one. By default it is the first argument of the first command. */
-  readonly key?: string | undefined;
+  readonly key?: string | Uint8Array | undefined;
   /** Whether this step finishes restoring a key. */
   readonly completesKey: boolean;
+  /** The reply by which the step reports that its key exists, and that it has left it alone. */
+  readonly replyIfExists?: null | 1;
   /** Whether the caller needs the reply. Such a step is idempotent, and alone in its batch. */
   readonly isQuery?: boolean;
   /**

@@ -48,6 +48,8 @@ export class RestoreTarget {
   readonly keyspaces: ReadonlyMap<number, ListedKeyspace>;
   /** The number of acknowledged keys, by keyspace. */
   readonly restored = new Map<number, number>();
+  /** The number of keys that steps have found and left alone, by keyspace. */
+  readonly existing = new Map<number, number>();
   /** Whether a string of any length may be sent in one command: no voter runs 0.4.0, and no protocol limit applies. */
   takesLongStrings = false;
   /** The largest JSON document to send in one command, for a target that does not refuse large requests itself. */
@@ -74,10 +76,18 @@ export class RestoreTarget {
 
   /** For a Redis server. @param connection needs no authentication. @param name for messages. */
   static on(connection: Connection, name: string, keyspaces: ReadonlyMap<number, ListedKeyspace>): RestoreTarget {
-    const send: StepSender = steps => sendPipelined(requestsOver(connection, name), steps);
-    const target = new RestoreTarget(name, keyspaces, send, () => connection.close());
+    const target = RestoreTarget.#unfenced(connection, name, keyspaces);
     target.isRedis = true;
     return target;
+  }
+
+  static #unfenced(
+    connection: Connection,
+    name: string,
+    keyspaces: ReadonlyMap<number, ListedKeyspace>,
+  ): RestoreTarget {
+    const send: StepSender = steps => sendPipelined(requestsOver(connection, name), steps);
+    return new RestoreTarget(name, keyspaces, send, () => connection.close());
   }
 
   /** Like `on`, for a node. Its strong keyspaces may have elections meanwhile. */
@@ -104,14 +114,15 @@ export class RestoreTarget {
     return target;
   }
 
-  /** @throws Failure */
-  static async open(address: Endpoint): Promise<RestoreTarget> {
+  /** @param isReadOnly whether the steps only read, and so need no fence. @throws Failure */
+  static async open(address: Endpoint, isReadOnly = false): Promise<RestoreTarget> {
     const connection = new RespConnection(address);
     const login = authRequests(address);
     try {
       const replies = await connection.send([...login, ['COTERIE', 'KEYSPACES'], STANDALONE], TIMEOUT_MS);
       const keyspaces = keyspacesIn(throwOnError(replies.slice(0, -1)).at(-1)!);
       const name = formatAddress(address);
+      if (isReadOnly) return RestoreTarget.#unfenced(connection, name, keyspaces);
       const setup = replies.at(-1) === 'OK' ? [...login, STANDALONE] : login;
       const pool = new ConnectionPool(name, () => new RespConnection(address), setup);
       return RestoreTarget.#onNode(connection, name, keyspaces, pool);
@@ -141,7 +152,8 @@ export class RestoreTarget {
   get report(): readonly string[] {
     return [...this.restored].map(([db, keys]) => {
       const { name, evicts } = this.keyspaces.get(db)!;
-      return `keyspace ${db} (${name}): ${keys} keys${evicts ? `, ${EXCEPT_EVICTED}` : ''}`;
+      const kept = this.existing.has(db) ? `; kept ${this.existing.get(db)} existing` : '';
+      return `keyspace ${db} (${name}): ${keys} keys${evicts ? `, ${EXCEPT_EVICTED}` : ''}${kept}`;
     });
   }
 
@@ -154,10 +166,9 @@ export class RestoreTarget {
     this.restored.set(db, this.restored.get(db) ?? 0);
   }
 
-  /** @param expiryAtMs Unix milliseconds; undefined for a key without expiry. @throws Failure */
-  setString(key: Uint8Array, value: Uint8Array, expiryAtMs: number | undefined): Promise<void> {
-    const expiry = expiryAtMs === undefined ? [] : ['PXAT', String(expiryAtMs)];
-    return this.add({ requests: [['SET', key, value, ...expiry]], completesKey: true });
+  /** Counts a key of the selected keyspace that is left alone. */
+  countExisting(): void {
+    this.existing.set(this.#db, (this.existing.get(this.#db) ?? 0) + 1);
   }
 
   /**
@@ -185,7 +196,7 @@ export class RestoreTarget {
   }
 
   /** Runs an idempotent request after all earlier ones have succeeded. @param key as in `Step`. @throws Failure */
-  async request(request: Request, key?: string): Promise<Reply> {
+  async request(request: Request, key?: Step['key']): Promise<Reply> {
     await this.finish();
     let result: Reply = null;
     await this.#runAll([{ requests: [request], key, completesKey: false, isQuery: true }], (_, reply) => {
@@ -206,7 +217,7 @@ export class RestoreTarget {
     this.#batch = [];
     this.#batchBytes = 0;
     if (batch.length === 0) return;
-    this.#inFlight = this.#runAll(batch, step => this.#count(step)).catch(error => {
+    this.#inFlight = this.#runAll(batch, (step, reply) => this.#count(step, reply)).catch(error => {
       this.#failure = error;
     });
   }
@@ -214,14 +225,15 @@ export class RestoreTarget {
   async #runAlone(step: Step): Promise<void> {
     await this.finish();
     try {
-      await this.#runAll([step], () => this.#count(step));
+      await this.#runAll([step], (_, reply) => this.#count(step, reply));
     } catch (error) {
       throw error instanceof Failure && isTooLarge(error.cause) ? new StepTooLarge(1, ...error.lines) : error;
     }
   }
 
-  #count({ completesKey }: Step): void {
-    if (completesKey) this.restored.set(this.#db, this.restored.get(this.#db)! + 1);
+  #count({ completesKey, replyIfExists }: Step, reply: Reply): void {
+    if (reply === replyIfExists) this.countExisting();
+    else if (completesKey) this.restored.set(this.#db, this.restored.get(this.#db)! + 1);
   }
 
   async #drain(): Promise<void> {
