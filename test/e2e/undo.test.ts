@@ -3,8 +3,11 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Redis } from 'ioredis';
 import { describe, expect, it, onTestFinished } from 'vitest';
+import { startNode as startEmbedded } from '../../src/index.ts';
+import { unlessExists } from '../../src/io/transfer/restore/only-missing.ts';
+import { RestoreTarget } from '../../src/io/transfer/restore/restore-target.ts';
 import { coterie } from '../cli/coterie-process.ts';
-import { temporaryDir } from '../cli/server-process.ts';
+import { run, temporaryDir } from '../cli/server-process.ts';
 import { backupMaker } from '../io/backup/backups.ts';
 import { SLOW } from '../support/long.ts';
 import { proxyTo } from './request-proxy.ts';
@@ -118,6 +121,22 @@ describe('--only-missing', () => {
   it('keeps such a key and its TTL in a quorum keyspace with a default TTL', SLOW, () =>
     expectNewKeysKept('quorum', '1d'),
   );
+
+  it('leaves no part of a value that the node refuses, which a second run would keep', async () => {
+    const node = await startEmbedded({ port: 0, 'bus-port': 0, 'log-level': 'silent' });
+    onTestFinished(() => node.stop());
+    const target = await RestoreTarget.open({ host: '127.0.0.1', port: node.client.port });
+    onTestFinished(() => target.close());
+    await target.select(3);
+    await target.add(
+      unlessExists(Buffer.from('zset'), [
+        ['ZADD', 'zset', '1', 'a'],
+        ['ZADD', 'zset', 'nan', 'b'],
+      ]),
+    );
+    await expect(target.finish()).rejects.toThrow('replied ERR value is not a valid float');
+    expect(await run(node.client.port, 'SELECT 3', 'EXISTS zset')).toEqual(['OK', 0]);
+  });
 
   const maker = backupMaker();
 
