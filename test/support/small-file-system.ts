@@ -23,6 +23,10 @@ export class SmallFileSystem {
     execFileSync('mount', ['-o', `remount,nr_inodes=${count}`, this.path], { stdio: 'pipe' });
   }
 
+  makeReadOnly(): void {
+    execFileSync('mount', ['-o', 'remount,ro', this.path], { stdio: 'pipe' });
+  }
+
   /** Shrinks it to what is in use, unless a file grows at that very moment. */
   fill(): void {
     const { blocks, bfree, bsize } = statfsSync(this.path);

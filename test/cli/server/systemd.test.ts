@@ -6,10 +6,29 @@ import { expect, it, onTestFinished } from 'vitest';
 import { freePortRange } from '../../support/free-ports.ts';
 import { SLOW } from '../../support/long.ts';
 import { readFile } from '../../support/read-file.ts';
+import { mayMount, SmallFileSystem } from '../../support/small-file-system.ts';
 import { coterie } from '../coterie-process.ts';
-import { run, startWithFile, temporaryDir } from '../server-process.ts';
+import { run, ServerProcess, startWithFile, temporaryDir } from '../server-process.ts';
 
 const has = (program: string) => spawnSync(program, ['--version']).status === 0;
+
+it('the unit lets the node write to the archive-dir of the manual', () => {
+  const [, directory] = /--archive-dir (\S+)/.exec(readFile('docs/operating/recovery.md'))!;
+  const [, paths] = /^ReadWritePaths=(.*)/m.exec(readFile('deploy/systemd/coterie.service'))!;
+  expect(paths!.split(' ')).toContain(`-${directory}`);
+});
+
+it.skipIf(!mayMount)('a node says that its archive-dir and backup-dir are read-only', SLOW, async () => {
+  const [dir, port] = [temporaryDir(), await freePortRange(1)];
+  const volume = new SmallFileSystem(join(dir, 'volume'), 1 << 20);
+  onTestFinished(() => volume.unmount());
+  volume.makeReadOnly();
+  const server = await new ServerProcess(dir, port, '--archive-dir', volume.path, '--backup-dir', volume.path).ready();
+  const reason = `EROFS: ${volume.path} is on a read-only file system; under systemd, add it to ReadWritePaths`;
+  await server.printed(/cannot write to the archive/);
+  expect(server.output).toContain(reason);
+  expect(await run(port, 'COTERIE BACKUP monday')).toEqual([`-ERR ${reason}`]);
+});
 
 it.runIf(has('systemd-analyze'))('the unit passes systemd-analyze verify', SLOW, () => {
   const unit = join(temporaryDir(), 'coterie.service');
