@@ -7,9 +7,9 @@ import { assert } from '../../lib/assert.ts';
  */
 export type LogVersion = (typeof LOG_VERSIONS)[number];
 
-export const LOG_VERSIONS = [1, 2, 3, 4, 5, 6] as const;
+export const LOG_VERSIONS = [1, 2, 3, 4, 5, 6, 7] as const;
 export const FIRST_VERSION: LogVersion = 1;
-export const NEWEST_VERSION: LogVersion = 6;
+export const NEWEST_VERSION: LogVersion = 7;
 
 /**
  * The version that is assumed of a member until there has been a link to it. It may run 0.5.0: this release refuses
@@ -76,12 +76,17 @@ export const SINCE = {
   searchCategories: 6, // A caller can have Redis's ACL categories of FT.* commands.
   exactFloats: 6, // RESTORE reads the narrow floats in a JSON document exactly.
   cjsonTotalLimit: 6, // The size limit of cjson.encode applies to the whole text, not to each table.
+
+  // Coterie 0.8.0
+  feedGaps: 7, // A `rescan` takes the place of the entries that are removed from a feed's stream.
+  feedUpdates: 7, // SETFEED keeps the options that it omits, and refuses an application's stream.
 } as const satisfies Record<string, LogVersion>;
 
 /** The highest log version of a node with these features of the bus. */
-export function versionWith(has: (feature: 'commands-5' | 'commands-6') => boolean): LogVersion {
+export function versionWith(has: (feature: 'commands-5' | 'commands-6' | 'commands-7') => boolean): LogVersion {
   if (!has('commands-5')) return OLDEST_PROPOSED_VERSION;
-  return has('commands-6') ? 6 : 5;
+  if (!has('commands-6')) return 5;
+  return has('commands-7') ? 7 : 6;
 }
 
 /** Validates the version of a committed entry or a snapshot. A replica can neither apply nor skip a newer one. */

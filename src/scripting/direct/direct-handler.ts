@@ -1,5 +1,5 @@
 import type { CommandKeys } from '../../commands/execution/command-keys.ts';
-import { NEWEST_VERSION } from '../../protocol/redis/log-version.ts';
+import { SINCE } from '../../protocol/redis/log-version.ts';
 import { CommandError } from '../../protocol/resp/command-error.ts';
 import { decimalLength } from '../../protocol/resp/decimal.ts';
 import { REPLY_COPIES, ReplyWriter } from '../../protocol/resp/reply-writer.ts';
@@ -40,7 +40,7 @@ const MIN_FREE_BYTES = 4 * REPLY_COPIES * MAX_BULK_BYTES;
  * working memory, and leave errors to the command's own handler.
  */
 export function tryDirect(handler: DirectHandler, keys: CommandKeys, args: readonly Buffer[]): DirectResult {
-  if (keys.events !== undefined || args.length > MAX_ELEMENTS || keys.logVersion !== NEWEST_VERSION) return DECLINED;
+  if (keys.events !== undefined || args.length > MAX_ELEMENTS || keys.logVersion < SINCE.workingLimits) return DECLINED;
   if (!keys.memory.fits(MIN_FREE_BYTES)) return DECLINED;
   try {
     const value = handler(keys, args);

@@ -73,7 +73,7 @@ describe('After a rolling upgrade', () => {
     const nodes = shardsBeforeUpgrade(3);
     expect(shardVersions(nodes)).toEqual([4, 4]);
     upgradeLinks(nodes);
-    expect(shardVersions(nodes)).toEqual([6, 6]);
+    expect(shardVersions(nodes)).toEqual([NEWEST_VERSION, NEWEST_VERSION]);
   });
 });
 
@@ -89,7 +89,7 @@ describe('A shard whose version lags behind that of another', () => {
       ];
     });
     upgradeLinks(nodes);
-    expect(shardVersions(nodes)).toEqual([6, 6].with(id, 4));
+    expect(shardVersions(nodes)).toEqual([NEWEST_VERSION, NEWEST_VERSION].with(id, 4));
     const catchUp = (): void => {
       for (const spy of spies) spy.mockRestore();
       nodes.advance(3_000);
@@ -162,11 +162,13 @@ describe('During a rolling upgrade', () => {
     expect(versionsAfterWrite()).toEqual([4, 4, 4]);
     nodes.unknownFeatures.add('commands-6').delete('commands-5');
     expect(versionsAfterWrite()).toEqual([5, 5, 5]);
-    nodes.unknownFeatures.clear();
+    nodes.unknownFeatures.add('commands-7').delete('commands-6');
     expect(versionsAfterWrite()).toEqual([6, 6, 6]);
+    nodes.unknownFeatures.clear();
+    expect(versionsAfterWrite()).toEqual([7, 7, 7]);
     nodes.unknownFeatures.add('commands-5');
     restart();
-    expect(groupOf(nodes, 'n1').versions.known).toBe(6);
+    expect(groupOf(nodes, 'n1').versions.known).toBe(7);
   });
 
   it('a follower does not raise the version by what it knows of the members, which may be out of date', () => {
