@@ -133,6 +133,11 @@ export class Stream {
     this.#store({ lastId, maxDeletedId, entriesAdded: entriesAdded + count, lastGroup, idempotency });
   }
 
+  /** Stores other parts under the ID of an entry, which may have been removed. It does not count as added. */
+  replace(id: StreamId, parts: readonly Uint8Array[]): void {
+    this.#map.set(keyWithId(ENTRIES, id), entryBytes(parts));
+  }
+
   /** @returns whether there was such an entry. */
   delete(id: StreamId): boolean {
     if (!this.#map.delete(keyWithId(ENTRIES, id))) return false;

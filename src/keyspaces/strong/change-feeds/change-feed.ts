@@ -3,7 +3,7 @@ import { type Databases, INTERNAL_INDEX } from '../../../types/dataset/databases
 import { FIRST_MAP } from '../shards/shard-map.ts';
 import type { ShardState } from '../shards/shard-state.ts';
 import type { FeedDefinition } from './definitions.ts';
-import { EventBuffer } from './events.ts';
+import { EventBuffer, RESCAN } from './events.ts';
 import { FeedStream } from './feed-stream.ts';
 import { Inbox } from './inbox.ts';
 import { type Delivery, Outbox } from './outbox.ts';
@@ -48,13 +48,20 @@ export class ChangeFeed {
     return true;
   }
 
+  get hasWork(): boolean {
+    return !this.pending.isEmpty || this.stream.needsRepair;
+  }
+
   /** Stores the pending events. */
   *publish(outboxLimitOf: (feed: ChangeFeed) => number): Steps<void> {
     const { map } = this.#shard;
-    const { isLocal } = this;
+    const { isLocal, stream, definition } = this;
+    // A paused feed reports its `rescan` when it resumes.
+    if (stream.needsRepair && (yield* stream.repair()) && isLocal && definition.classes !== '')
+      yield* stream.append(RESCAN, definition.maxLength);
     if (isLocal && map !== FIRST_MAP) yield* this.#drainOutbox();
     for (const chunk of this.pending.take()) {
-      if (isLocal) yield* this.stream.append(chunk, this.definition.maxLength);
+      if (isLocal) yield* stream.append(chunk, definition.maxLength);
       else this.outbox.add(chunk, map.version, outboxLimitOf(this));
       yield;
     }

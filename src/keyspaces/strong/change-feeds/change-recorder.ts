@@ -7,6 +7,7 @@ import { formatRanges } from '../shards/shard-commands.ts';
 import { FIRST_MAP, runsOf, type ShardId, type ShardMap, serverOf } from '../shards/shard-map.ts';
 import type { ChangeFeed } from './change-feed.ts';
 import { FeedEvent } from './events.ts';
+import type { ClientChange } from './feed-stream.ts';
 
 const CLASS_OF_TYPE: Partial<Record<ValueType, EventClass>> = {
   string: '$',
@@ -72,8 +73,11 @@ export class ChangeRecorder {
       },
       changed: (slot, key, previous, type) => {
         if (this.#isReported(feeds, slot, key)) this.#changed(feeds, key, previous, type);
+        else if (type === 'stream')
+          this.#streamChanged(feeds, key, previous === type && !this.#hasExpired ? 'edited' : 'replaced');
         this.#hasExpired = false;
       },
+      replaced: key => this.#streamChanged(feeds, key, 'replaced'),
       expiryChanged: (slot, key) => {
         if (this.#isReported(feeds, slot, key)) this.#record(feeds, FeedEvent.expire, key, 'g');
       },
@@ -101,6 +105,16 @@ export class ChangeRecorder {
     if (!this.#isInEntry || this.cause === 'flush' || serverOf(this.#map, slot) !== this.#shardId) return false;
     for (const { stream } of feeds) if (stream.slot === slot && stream.key.equals(key)) return false;
     return !isOfRestore(key);
+  }
+
+  /** Has the key repaired with the next events, if it is the stream of a feed. */
+  #streamChanged(feeds: readonly ChangeFeed[], key: Buffer, change: ClientChange): void {
+    for (const { stream } of feeds) {
+      if (!stream.key.equals(key) || !stream.marksGaps) continue;
+      if (!this.#isInEntry || serverOf(this.#map, stream.slot) !== this.#shardId) continue;
+      stream.changed(change);
+      this.pendingBytes += EVENT_BYTES;
+    }
   }
 
   #changed(

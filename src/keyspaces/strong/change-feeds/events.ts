@@ -1,6 +1,7 @@
 import type { ByteReader } from '../../../lib/byte-reader.ts';
 import { ByteWriter } from '../../../lib/byte-writer.ts';
 import { NO_BYTES } from '../../../lib/own-bytes.ts';
+import type { Stream } from '../../../types/streams/stream.ts';
 
 /*
  * Until they reach their stream, events are kept in chunks, which can be concatenated:
@@ -24,12 +25,32 @@ const EVENT = Buffer.from('event');
 const KEY = Buffer.from('key');
 const SLOTS = Buffer.from('slots');
 
+/** The fields and values of a `rescan` in a stream. */
+export const RESCAN_ENTRY: readonly Buffer[] = [EVENT, NAMES[FeedEvent.rescan]!];
+
 /** @returns the fields and values of the event's stream entry. */
 export function readEvent(input: ByteReader): readonly Buffer[] {
   const code = input.u8();
   const subject = input.raw(input.varint());
-  if (code === FeedEvent.rescan) return [EVENT, NAMES[code]!];
-  return [EVENT, NAMES[code]!, code === FeedEvent.flush ? SLOTS : KEY, subject];
+  if (code === FeedEvent.rescan) return RESCAN_ENTRY;
+  return [EVENT, NAMES[code]!, subjectFieldOf(code), subject];
+}
+
+/** The event at a position of a stream; undefined if there is no entry, or one that no feed would write. */
+export function eventAt(stream: Stream, position: number): FeedEvent | undefined {
+  const parts: Buffer[] = [];
+  stream.visit(position, 1, entry => {
+    const count = entry.parts.count();
+    if (count === 2 || count === 4) entry.parts.visit(part => parts.push(part));
+  });
+  const [field, name, subjectField] = parts;
+  const code = field?.equals(EVENT) ? NAMES.findIndex(each => each.equals(name!)) : -1;
+  const isOfFeed = code === FeedEvent.rescan ? !subjectField : subjectField?.equals(subjectFieldOf(code));
+  return code >= 0 && isOfFeed ? (code as FeedEvent) : undefined;
+}
+
+function subjectFieldOf(code: number): Buffer {
+  return code === FeedEvent.flush ? SLOTS : KEY;
 }
 
 /** Collects events in chunks. */

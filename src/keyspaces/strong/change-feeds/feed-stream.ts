@@ -1,14 +1,16 @@
 import { type ByteReader, readerOf } from '../../../lib/byte-reader.ts';
 import type { Steps } from '../../../lib/steps.ts';
+import { SINCE } from '../../../protocol/redis/log-version.ts';
 import { slotOf } from '../../../protocol/redis/slots.ts';
 import { NEVER } from '../../../storage/records/record.ts';
 import type { OpenStream } from '../../../types/collections/open-stream.ts';
 import type { Dataset } from '../../../types/dataset/dataset.ts';
 import type { SharedState } from '../../../types/dataset/shared-state.ts';
 import { NODE_ENTRIES, Stream } from '../../../types/streams/stream.ts';
-import { idAt, LAST_ID, type StreamId, sequenceOf } from '../../../types/streams/stream-id.ts';
+import { FIRST_ID, idAt, LAST_ID, type StreamId, sequenceOf } from '../../../types/streams/stream-id.ts';
 import { bytesOfKey } from '../shards/slot-keys.ts';
 import { FeedEvent, RESCAN, readEvent } from './events.ts';
+import { MIN_LENGTH, markGaps, trimWithMarker } from './gap-markers.ts';
 
 /** The entries that one step appends or copies. Each step changes the key's version, so this is part of the log version. */
 const ENTRIES_PER_STEP = 500;
@@ -44,6 +46,9 @@ export function commit({ shared, collections }: Dataset): void {
   shared.withoutDefaultTtl(() => collections.commit());
 }
 
+/** `replaced` also stands for a stream that a client has created. */
+export type ClientChange = 'edited' | 'replaced';
+
 /** The stream of a feed, in the shard that serves its slot. It is an ordinary key, which clients may change or delete. */
 export class FeedStream {
   readonly key: Buffer;
@@ -51,6 +56,8 @@ export class FeedStream {
   readonly dataset: Dataset;
   /** The stream as it was before a flush, until `copyBack`. */
   #flushed: OpenStream | undefined;
+  /** What clients have done to the stream since `repair`. Undefined between entries. */
+  #change: ClientChange | undefined;
 
   constructor(dataset: Dataset, key: Buffer) {
     this.dataset = dataset;
@@ -78,6 +85,41 @@ export class FeedStream {
     return key.equals(this.key) && this.dataset.find(key)?.type === 'stream';
   }
 
+  get marksGaps(): boolean {
+    return this.dataset.context.logVersion >= SINCE.feedGaps;
+  }
+
+  /** The lowest length that a trim leaves. */
+  get minLength(): number {
+    return this.marksGaps ? MIN_LENGTH : 1;
+  }
+
+  get needsRepair(): boolean {
+    return this.#change !== undefined;
+  }
+
+  changed(change: ClientChange): void {
+    if (this.#change !== 'replaced') this.#change = change;
+  }
+
+  /** Tells readers of the events that clients have removed. @returns whether the stream also needs a `rescan` at its end. */
+  *repair(): Steps<boolean> {
+    if (this.isFlushed) yield* this.copyBack();
+    const change = this.#change;
+    this.#change = undefined;
+    if (!this.isAt(this.key)) return false;
+    markGaps(new Stream(this.dataset.collections.open(this.key, 'stream')));
+    this.#commit();
+    return change === 'replaced';
+  }
+
+  /** The feed's own changes need no repair. */
+  #commit(): void {
+    const change = this.#change;
+    commit(this.dataset);
+    this.#change = change;
+  }
+
   /** Call this before the dataset is cleared. Its pages must stay readable. */
   preserve(): void {
     if (this.isAt(this.key)) this.#flushed ??= this.dataset.collections.open(this.key, 'stream');
@@ -101,15 +143,23 @@ export class FeedStream {
     const { collections, shared } = this.dataset;
     const map = collections.open(this.key, 'stream');
     const stream = new Stream(map);
-    const maxLength = mayGrow(map, shared) ? definedLength : Math.min(definedLength, stream.length || 1);
+    const { marksGaps } = this;
+    const allowedLength = mayGrow(map, shared) ? definedLength : Math.min(definedLength, stream.length);
+    const maxLength = Math.max(allowedLength, this.minLength);
     const entries: (readonly Buffer[])[] = [];
     while (input.remaining > 0 && entries.length < ENTRIES_PER_STEP) entries.push(readEvent(input));
-    if (stream.state.lastId > LAST_ID - BigInt(entries.length)) return false;
-    if (entries.length > 0) stream.appendAll(nextId(stream.state.lastId, shared.nowMs), entries);
+    const { lastId } = stream.state;
+    if (lastId > LAST_ID - BigInt(entries.length)) return false;
+    // A reader may be at a higher number of this millisecond, in a stream that has just been deleted.
+    const ms = marksGaps && lastId === FIRST_ID ? shared.nowMs + 1 : shared.nowMs;
+    if (entries.length > 0) stream.appendAll(nextId(lastId, ms), entries);
     const excess = stream.length - maxLength;
-    if (excess > 0)
-      stream.trim(0, Math.min(excess + (maxLength === definedLength ? slackOf(maxLength) : 0), TRIMMED_PER_STEP));
-    commit(this.dataset);
+    if (excess > 0) {
+      const count = Math.min(excess + (maxLength === definedLength ? slackOf(maxLength) : 0), TRIMMED_PER_STEP);
+      if (marksGaps) trimWithMarker(stream, count);
+      else stream.trim(0, count);
+    }
+    this.#commit();
     return input.remaining > 0 || excess > TRIMMED_PER_STEP;
   }
 
@@ -120,7 +170,7 @@ export class FeedStream {
     for (let position = 0; position < flushed.size; position += ENTRIES_PER_STEP) {
       const { collection } = this.dataset.collections.open(this.key, 'stream');
       collection.copyFrom(flushed.collection, position, Math.min(ENTRIES_PER_STEP, flushed.size - position));
-      commit(this.dataset);
+      this.#commit();
       yield;
     }
   }

@@ -80,7 +80,7 @@ export class ReplicaFeeds {
     for (const feed of this.#feeds) {
       const { prefix, classes, maxLength } = feed.definition;
       if (classes === '' && !before.has(feed)) continue;
-      const isShortened = feed.isLocal && feed.stream.length > maxLength;
+      const isShortened = feed.isLocal && feed.stream.length > Math.max(maxLength, feed.stream.minLength);
       if (before.get(feed)?.prefix !== prefix || before.get(feed)?.classes !== classes || isShortened)
         this.recorder.add(feed, FeedEvent.rescan);
     }
@@ -111,7 +111,7 @@ export class ReplicaFeeds {
   /** Its steps are shorter than a time slice. */
   *publish(): Steps<void> {
     while (this.#ended.length > 0) yield* this.#ended.shift()!.publish(this.#outboxLimitOf);
-    for (const feed of this.#feeds) if (!feed.pending.isEmpty) yield* feed.publish(this.#outboxLimitOf);
+    for (const feed of this.#feeds) if (feed.hasWork) yield* feed.publish(this.#outboxLimitOf);
     this.recorder.published();
   }
 

@@ -19,7 +19,8 @@ export function streamTrims(feeds: readonly ChangeFeed[], maxMemoryBytes: number
     if (!isLocal) return [];
     const { length, bytes } = stream;
     const kept = Math.max(1, Math.floor((length * maxBytes) / bytes));
-    if (length === 0 || kept >= length) return [];
+    // The trim is followed by a marker.
+    if (length === 0 || kept + 1 >= length) return [];
     const request = internalRequest('write', definition.dbIndex, commandOf('XTRIM', stream.key, 'MAXLEN', kept));
     return { request, bytes: bytes - maxBytes };
   });

@@ -120,7 +120,7 @@ it('a deleted feed leaves no outbox behind, and its successor misses nothing', (
   for (let round = 0; round < 3; round++) {
     client.pipeline([`COTERIE SETFEED ${STAYS} MAXLEN 1`, `SET ${MOVES}${round} v`]);
     nodes.advance(500);
-    expect(eventsIn(client, STAYS)).toEqual([`write ${MOVES}${round}`]);
+    expect(eventsIn(client, STAYS)).toEqual(['rescan', `write ${MOVES}${round}`]);
     client.call(`COTERIE DELFEED ${STAYS}`);
     const { all } = nodes.keyspaceOf('n1').shards;
     internalKeys.push(all.map(({ group }) => group.machine.databases.internal!.store.accounts.keyCount));

@@ -1,16 +1,18 @@
 import { expect, it } from 'vitest';
 import type { StateMachine } from '../../../../src/keyspaces/strong/state-machine/state-machine.ts';
-import { applyOn, requestOf, testMachine, transactionOf } from '../test-machine.ts';
+import { applyOn, requestOf, runOn, testMachine, transactionOf } from '../test-machine.ts';
 
 const run = (machine: StateMachine, ...lines: readonly string[]) =>
   lines.map(line => applyOn(machine, [requestOf(line)])[0]!.trim());
 
 /** Each as `number event subject`. */
-function entriesOf(machine: StateMachine, stream = 'feed'): readonly string[] {
-  const words = run(machine, `XRANGE ${stream} - +`)[0]!.split('\r\n');
+function entriesIn(reply: string): readonly string[] {
+  const words = reply.split('\r\n');
   const text = words.filter(word => !/^([*$]\d+|event|key|slots)$/.test(word)).join(' ');
-  return text.split(/ ?\b1000-/).slice(1);
+  return text.split(/ ?\b\d{4}-/).slice(1);
 }
+
+const entriesOf = (machine: StateMachine) => entriesIn(run(machine, 'XRANGE feed - +')[0]!);
 
 function withFeed(options = ''): StateMachine {
   const machine = testMachine();
@@ -92,6 +94,62 @@ it('a trimmed stream keeps counting, and never exceeds MAXLEN', () => {
   const machine = withFeed();
   run(machine, mset(25_000), 'COTERIE SETFEED feed MAXLEN 2', 'DEL k0');
   expect(entriesOf(machine)).toEqual(['25002 rescan', '25003 del k0']);
+});
+
+/** What the group gets next, as in `entriesOf`. */
+const readBy = (machine: StateMachine, group: string, count = 0) =>
+  entriesIn(run(machine, `XREADGROUP GROUP ${group} c COUNT ${count} STREAMS feed >`)[0]!);
+
+it('a trim tells exactly the readers that it has passed', () => {
+  const machine = withFeed('MAXLEN 3');
+  run(machine, 'MSET a 1 b 1', 'XGROUP CREATE feed behind 1001-2', 'XGROUP CREATE feed current $', 'MSET c 1 d 1');
+  expect(readBy(machine, 'behind')).toEqual(['3 rescan', '4 write c', '5 write d']);
+  expect(readBy(machine, 'current')).toEqual(['4 write c', '5 write d']);
+  expect(entriesIn(run(machine, 'XREAD STREAMS feed 1001-2')[0]!)[0]).toBe('3 rescan');
+});
+
+it.each([
+  ['XTRIM feed MAXLEN 1', '4 rescan,5 write d'],
+  ['XTRIM feed MAXLEN 0', '5 rescan'],
+  ['XTRIM feed MINID 1001-2', '3 write b,4 write c,5 write d'],
+  ['XDEL feed 1001-1 1001-2', '3 write b,4 write c,5 write d'],
+  ['XDEL feed 1001-4', '3 write b,4 rescan,5 write d'],
+  ['XDEL feed 1001-3; XDEL feed 1001-4', '4 rescan,5 write d'],
+  ['XDEL feed 1001-5; XDEL feed 1001-5', '3 write b,4 write c,5 rescan'],
+  ['COPY feed old; SET e 1; RENAME old feed', '3 write b,4 write c,5 write d,6 rescan'],
+  ['DEL feed; XGROUP CREATE feed g $ MKSTREAM; SET e 1', '1 rescan,2 write e'],
+  ['DEL feed; SET e 1; XGROUP CREATE feed g 0 MKSTREAM', '1 rescan,2 write e'],
+])('after %s, a group that has read two entries gets %s', (lines, expected) => {
+  const machine = withFeed('EVENTS $');
+  run(machine, 'MSET a 1 b 1 c 1 d 1', 'XGROUP CREATE feed g 1001-2', ...lines.split('; '));
+  expect(readBy(machine, 'g')).toEqual(expected.split(','));
+});
+
+it('a consumer that deletes what it has handled gets no further rescan, and leaves one entry', () => {
+  const machine = withFeed();
+  run(machine, 'XGROUP CREATE feed g 0');
+  for (const nowMs of [2_000, 3_000, 4_000]) applyOn(machine, [requestOf('SET a 1')], { nowMs });
+  for (const id of ['1001-1', '2000-2', '3000-3', '4000-4']) {
+    const [read] = run(machine, 'XREADGROUP GROUP g c COUNT 1 STREAMS feed >', `XACKDEL feed g IDS 1 ${id}`);
+    expect(read).toContain(id);
+  }
+  expect([readBy(machine, 'g'), run(machine, 'XLEN feed')]).toEqual([[], [':1']]);
+});
+
+it('a stream that is deleted within the millisecond of its last event starts again after that event', () => {
+  const machine = withFeed();
+  for (const line of ['SET a 1', 'DEL feed', 'SET b 1']) applyOn(machine, [requestOf(line)], { nowMs: 2_000 });
+  expect(entriesIn(run(machine, 'XREAD STREAMS feed 2000-2')[0]!)).toEqual(['1 rescan', '2 write b']);
+});
+
+it.each([
+  ['MSET a 1 b 1 c 1', ['3 write b', '4 write c']],
+  ['SET a 1; XTRIM feed MAXLEN 1', ['2 write a']],
+  ['DEL feed; XGROUP CREATE feed g 0 MKSTREAM; SET a 1', ['1 write a']],
+])('log version 6 marks no gap after %s', (lines, entries) => {
+  const machine = testMachine();
+  for (const line of ['COTERIE SETFEED feed MAXLEN 2', ...lines.split('; ')]) runOn(machine, line.split(' '), 6);
+  expect(entriesIn(runOn(machine, ['XRANGE', 'feed', '-', '+'], 6).trim())).toEqual(entries);
 });
 
 it('a request whose events do not fit ends in a rescan', () => {
