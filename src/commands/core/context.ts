@@ -1,4 +1,4 @@
-import type { FeedOptions } from '../../protocol/redis/change-feeds.ts';
+import type { FeedOptions, FeedUpdate } from '../../protocol/redis/change-feeds.ts';
 import type { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
 import type { KeyPage, ScanPosition } from '../../storage/operations/key-page.ts';
 import type { DatasetKeys, KeyAccess } from '../../types/dataset/dataset-keys.ts';
@@ -102,7 +102,7 @@ export interface ListedLibraries {
 
 /** The change feeds of the selected database. Changes throw a `CommandError` if they are refused. */
 export interface FeedAccess {
-  set(options: FeedOptions): void;
+  set(update: FeedUpdate): void;
   /** @returns whether there was such a feed. */
   delete(stream: string): boolean;
   list(): readonly FeedOptions[];

@@ -1,12 +1,10 @@
-import { FEED_CLASSES, type FeedOptions } from '../../protocol/redis/change-feeds.ts';
+import { FEED_CLASSES, type FeedUpdate, MAX_FEED_NAME_BYTES } from '../../protocol/redis/change-feeds.ts';
 import { SINCE } from '../../protocol/redis/log-version.ts';
 import { CommandError } from '../../protocol/resp/command-error.ts';
 import { integerFrom, keywordIn, truncatedText } from '../core/arguments.ts';
 import type { ScriptCommand } from '../core/command.ts';
 import { SYNTAX_ERROR } from '../core/errors.ts';
 import { writeData } from '../core/reply-map.ts';
-
-const MAX_NAME_BYTES = 1_024;
 
 /** Like functions, feeds are defined in the root shard, and copied to the others. */
 const FEED_DEFAULTS = {
@@ -22,11 +20,11 @@ const FEED_DEFAULTS = {
 const SET_FEED: ScriptCommand = {
   ...FEED_DEFAULTS,
   name: 'setfeed',
-  usage: 'stream MAXLEN count [PREFIX prefix] [EVENTS classes]',
+  usage: 'stream [MAXLEN count] [PREFIX prefix] [EVENTS classes]',
   arity: -5,
   summary: 'Record the changes of keys in a stream',
   run({ args, feeds, reply }) {
-    feeds.set(optionsIn(args));
+    feeds.set(updateIn(args));
     reply.ok();
   },
 };
@@ -57,22 +55,25 @@ const LIST_FEEDS: ScriptCommand = {
   },
 };
 
-function optionsIn(args: readonly Buffer[]): FeedOptions {
-  const options = { stream: nameIn(args[2]!), prefix: '', classes: FEED_CLASSES, maxLength: 0 };
+function updateIn(args: readonly Buffer[]): FeedUpdate {
+  let update: FeedUpdate = { stream: nameIn(args[2]!) };
   for (let i = 3; i < args.length; i += 2) {
     const [keyword, value] = [keywordIn(args[i]!, ['maxlen', 'prefix', 'events']), args[i + 1]];
     if (keyword === undefined || value === undefined) throw new CommandError(SYNTAX_ERROR);
-    if (keyword === 'maxlen') options.maxLength = integerFrom(1, value, 'ERR The MAXLEN argument must be >= 1.');
-    else if (keyword === 'prefix') options.prefix = nameIn(value);
-    else options.classes = classesIn(truncatedText(value));
+    if (keyword === 'maxlen') update = { ...update, maxLength: maxLengthIn(value) };
+    else if (keyword === 'prefix') update = { ...update, prefix: nameIn(value) };
+    else update = { ...update, classes: classesIn(truncatedText(value)) };
   }
-  if (options.maxLength === 0) throw new CommandError('ERR a feed needs MAXLEN');
-  return { ...options, maxLength: Math.min(options.maxLength, Number.MAX_SAFE_INTEGER) };
+  return update;
+}
+
+function maxLengthIn(argument: Buffer): number {
+  return Math.min(integerFrom(1, argument, 'ERR The MAXLEN argument must be >= 1.'), Number.MAX_SAFE_INTEGER);
 }
 
 function nameIn(argument: Buffer): string {
-  if (argument.length > MAX_NAME_BYTES)
-    throw new CommandError(`ERR the stream and the prefix of a feed have at most ${MAX_NAME_BYTES} bytes`);
+  if (argument.length > MAX_FEED_NAME_BYTES)
+    throw new CommandError(`ERR the stream and the prefix of a feed have at most ${MAX_FEED_NAME_BYTES} bytes`);
   return argument.toString('latin1');
 }
 

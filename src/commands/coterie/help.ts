@@ -40,8 +40,9 @@ export const COTERIE_HELP: Readonly<Record<string, readonly string[]>> = {
     "Return a token for this connection's session, or resume the session of a token:",
     'later commands then see everything that it has read and written.',
   ],
-  'SETFEED <stream> MAXLEN <count> [PREFIX <prefix>] [EVENTS <classes>]': [
+  'SETFEED <stream> [MAXLEN <count>] [PREFIX <prefix>] [EVENTS <classes>]': [
     'Append an entry to <stream> for each change of a key in this database.',
+    'A new feed needs MAXLEN. An existing one keeps the options that are omitted.',
   ],
   'SHARDS <db>': ['Show the shards of a strong keyspace with their sizes, and the progress of a resharding.'],
   STANDALONE: ['Under cluster-view redis: show this connection all keys, and never redirect it.'],

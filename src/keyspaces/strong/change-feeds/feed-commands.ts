@@ -2,7 +2,13 @@ import type { Steps } from '../../../lib/steps.ts';
 import type { ShardCommandContext } from '../shards/shard-command-context.ts';
 import { FeedEvent } from './events.ts';
 
-// The handlers of the internal commands that `FeedForwarder` sends.
+// The handlers of the internal commands of change feeds.
+
+export function checkStream({ keys, feedAdmin }: ShardCommandContext, [, key]: readonly Buffer[]): void {
+  const refusal = feedAdmin.refusalOf(key!);
+  if (refusal === undefined) keys.reply.ok();
+  else keys.reply.error(refusal);
+}
 
 export function* deliverEvents(
   { keys, feeds, pause }: ShardCommandContext,

@@ -18,7 +18,7 @@ import { RESOLVE } from '../blocked-clients/readiness.ts';
 import { versionOf } from '../requests/batch.ts';
 import { LOAD_KEYS } from '../requests/internal-request.ts';
 import { isScriptRun } from '../requests/script-run.ts';
-import { DELIVER_EVENTS, IN_SLOTS } from '../shards/shard-commands.ts';
+import { CHECK_STREAM, DELIVER_EVENTS, IN_SLOTS } from '../shards/shard-commands.ts';
 
 interface NegotiatingMember {
   readonly leads: boolean;
@@ -131,6 +131,7 @@ export function logVersionOf(args: readonly Buffer[]): number {
   if (isKeyword(args[0]!, IN_SLOTS)) return logVersionOf(args.slice(2));
   if (isKeyword(args[0]!, LOAD_KEYS)) return SINCE.loadKeys;
   if (isKeyword(args[0]!, DELIVER_EVENTS)) return SINCE.changeFeeds;
+  if (isKeyword(args[0]!, CHECK_STREAM)) return SINCE.feedUpdates;
   if (isKeyword(args[0]!, READ_INDEX)) return logVersionOf(args.slice(1));
   if (keywordIn(args[0]!, SHARD_OPERATIONS) !== undefined) return SINCE.modules;
   return knownCommand(args)?.logVersionOf(args) ?? FIRST_VERSION;

@@ -3,6 +3,7 @@ import { getOrCreate } from '../../../lib/get-or-create.ts';
 import { errorReply, isErrorReply } from '../../../protocol/resp/encoded-reply.ts';
 import type { NodeHost } from '../../engine-host.ts';
 import { isRun, lengthOf, type RequestSource, type StrongRequest } from '../../strong-request.ts';
+import { streamCheckFor } from '../change-feeds/stream-check.ts';
 import { Channel, type ChannelOwner, type OrderedRequest } from '../requests/channel.ts';
 import { isScriptRun } from '../requests/script-run.ts';
 import { hasSplitMset, NO_REFUSALS, refusalsOf, scopeOf } from './request-scope.ts';
@@ -166,7 +167,11 @@ export class RequestFlow implements ChannelOwner {
       else if (EXISTS.test(String(reply))) this.#ports.scripts.shareChange(() => end());
       else end();
     };
-    this.#send(ROOT_SHARD, { request: { ...request, complete }, order });
+    const send = (): void => this.#send(ROOT_SHARD, { request: { ...request, complete }, order });
+    const { known } = this.#ports.shards.root.group.versions;
+    const check = streamCheckFor(request, known, reply => (isErrorReply(reply) ? complete(reply) : send()));
+    if (check === undefined) send();
+    else new RequestFlow(undefined, this.#ports).submit(check);
   }
 
   #sendParts(parts: readonly Part[], order: number): void {

@@ -11,7 +11,7 @@ import { HAS_ELEMENTS, RESOLVE } from '../blocked-clients/readiness.ts';
 import { UNDO_POP, UNDOABLE_POP } from '../blocked-clients/undoable-pops.ts';
 import { COUNT_ALL } from '../requests/internal-request.ts';
 import { LIST_KEYS } from '../requests/key-listing.ts';
-import { CACHE_SCRIPT, DELIVER_EVENTS, IN_SLOTS, parseRanges } from './shard-commands.ts';
+import { CACHE_SCRIPT, CHECK_STREAM, DELIVER_EVENTS, IN_SLOTS, parseRanges } from './shard-commands.ts';
 import type { SlotRange } from './shard-map.ts';
 
 /** What a request touches, and so where it runs in a sharded keyspace. */
@@ -115,6 +115,7 @@ function scopeOfInternal(args: readonly Buffer[]): Scope {
     case RESOLVE:
       return scopeOfCommand(args.slice(1));
     case UNDO_POP:
+    case CHECK_STREAM:
     case DELIVER_EVENTS:
       return { kind: 'slot', slot: slotOf(args[1]!) };
     case LIST_KEYS:

@@ -1,5 +1,6 @@
 import type { CommandKeys } from '../../../commands/execution/command-keys.ts';
 import type { Steps } from '../../../lib/steps.ts';
+import type { FeedAdmin } from '../change-feeds/feed-admin.ts';
 import type { ReplicaFeeds } from '../change-feeds/replica-feeds.ts';
 import type { Replica } from '../replica.ts';
 import type { ReplicaSearch } from '../search/replica-search.ts';
@@ -15,6 +16,7 @@ export interface ShardCommandContext {
   readonly shard: ShardState;
   readonly search: ReplicaSearch;
   readonly feeds: ReplicaFeeds;
+  readonly feedAdmin: FeedAdmin;
   /** Yields if the time slice is used up. */
   pause(): Steps<void>;
 }

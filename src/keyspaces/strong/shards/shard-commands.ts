@@ -42,6 +42,8 @@ export const DELIVER_EVENTS = 'deliver-events';
 export const TRIM_OUTBOX = 'trim-outbox';
 /** `restart-feeds generation`: after a recovery, replaces the shard's outboxes with a `rescan`. */
 export const RESTART_FEEDS = 'restart-feeds';
+/** `check-stream key`: replies with an error if the key cannot be the stream of a feed. From log version 7 on. */
+export const CHECK_STREAM = 'check-stream';
 
 export type Argument = Buffer | string | number;
 

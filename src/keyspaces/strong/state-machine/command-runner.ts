@@ -134,6 +134,13 @@ export class CommandRunner {
       scriptCompiler,
     });
     const scripts = new Scripts(keys, replica.scripts, this.execution);
+    const feedAdmin = new FeedAdmin({
+      feeds: this.feeds,
+      shard: this.shard,
+      keys,
+      permissions: this.#permissions,
+      firstDb: ports.firstDb,
+    });
     this.#context = {
       args: NO_ARGUMENTS,
       reply: this.reply,
@@ -142,13 +149,7 @@ export class CommandRunner {
       databases: selection,
       keyspace: new ShardKeyspace(executor, this.shard, dataset => this.search.flushed(dataset)),
       indexes: this.search,
-      feeds: new FeedAdmin({
-        feeds: this.feeds,
-        shard: this.shard,
-        keys,
-        permissions: this.#permissions,
-        firstDb: ports.firstDb,
-      }),
+      feeds: feedAdmin,
       scripts,
       functions: new Functions(executor, replica.libraries, this.execution, () => this.slots.mayBeRepeated),
       server: { wallMs: () => shared.nowMs, wallMicros: () => shared.nowMs * 1_000 },
@@ -167,6 +168,7 @@ export class CommandRunner {
       shard: this.shard,
       search: this.search,
       feeds: this.feeds,
+      feedAdmin,
       scripts,
       databases,
       effects,

@@ -14,7 +14,7 @@ import { CONFIRM, confirm, HAND_OVER, handOver, PUT_BACK, putBack } from '../blo
 import { HAS_ELEMENTS, RESOLVE, replyHasElements, replyResolved } from '../blocked-clients/readiness.ts';
 import type { RunCommand } from '../blocked-clients/undo-pop.ts';
 import { UNDO_POP, UNDOABLE_POP, undoablePop, undoPop } from '../blocked-clients/undoable-pops.ts';
-import { deliverEvents, restartFeeds, trimOutbox } from '../change-feeds/feed-commands.ts';
+import { checkStream, deliverEvents, restartFeeds, trimOutbox } from '../change-feeds/feed-commands.ts';
 import { GRANT_STEPS } from '../long-scripts/grants.ts';
 import {
   COUNT_ALL,
@@ -30,6 +30,7 @@ import type { ShardCommandContext } from '../shards/shard-command-context.ts';
 import {
   ADOPT_MAP,
   CACHE_SCRIPT,
+  CHECK_STREAM,
   DELIVER_EVENTS,
   DROP_FOREIGN,
   EXPORT_SCRIPTS,
@@ -91,6 +92,7 @@ export const INTERNAL_COMMANDS: ReadonlyMap<string, Handler> = new Map<string, H
   [LIST_SCRIPTS, listScripts],
   [EXPORT_SCRIPTS, exportScripts],
   [IMPORT_SCRIPTS, importScripts],
+  [CHECK_STREAM, checkStream],
   [DELIVER_EVENTS, deliverEvents],
   [TRIM_OUTBOX, trimOutbox],
   [RESTART_FEEDS, restartFeeds],

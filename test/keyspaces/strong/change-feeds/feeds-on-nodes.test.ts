@@ -42,6 +42,19 @@ it('defining or deleting a feed needs its prefix and its stream', () => {
   expect(app.call('COTERIE SETFEED feed MAXLEN 9 PREFIX app:')).toBe('+OK');
 });
 
+it('SETFEED refuses a key of the application in any shard, and reveals it only to those who may use it', () => {
+  const nodes = new ShardedNodes({ shards: 2 }, 1);
+  const client = nodes.client('n1', 'ACL SETUSER app on nopass +@all ~app:*', 'SELECT 2');
+  const app = nodes.client('n1', 'AUTH app x', 'SELECT 2');
+  for (const key of [STAYS, MOVES]) {
+    client.pipeline([`XADD ${key} * order 1`, `XADD ${key} * order 2`, `SET ${key}text v`]);
+    expect(client.pipeline([`COTERIE SETFEED ${key} MAXLEN 1`, `XLEN ${key}`])).toMatch(/^-ERR .* no feed wrote.* :2$/);
+    expect(client.call(`COTERIE SETFEED ${key}text MAXLEN 1`)).toMatch(/^-WRONGTYPE/);
+    expect(app.call(`COTERIE SETFEED ${key} MAXLEN 1 PREFIX app:`)).toMatch(/^-NOPERM/);
+  }
+  expect(client.pipeline(['COTERIE FEEDS', `DEL ${MOVES}`, `COTERIE SETFEED ${MOVES} MAXLEN 1`])).toBe('*0 :1 +OK');
+});
+
 it('a feed belongs to one database', () => {
   const client = new ShardedNodes({}, 1).client('n1', 'SELECT 2', 'COTERIE SETFEED feed MAXLEN 9', 'SELECT 0');
   expect(client.pipeline(['COTERIE FEEDS', 'SET a 1', 'MOVE a 2', 'FLUSHDB', 'SWAPDB 0 1'])).toBe('*0 +OK :1 +OK +OK');

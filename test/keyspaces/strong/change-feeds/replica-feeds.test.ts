@@ -58,6 +58,35 @@ it.each([
   expect([reply, feeds]).toEqual([expect.stringContaining(error), '*0']);
 });
 
+it.each([
+  [7, 'MAXLEN 5', ':5 a $'],
+  [7, 'PREFIX b', ':9 b $'],
+  [7, 'EVENTS g', ':9 a g'],
+  [6, 'MAXLEN 5', ':5  g$lshzxetd'],
+] as const)('in log version %i, SETFEED with only %s leaves "%s"', (version, options, expected) => {
+  const machine = testMachine();
+  const [, , listed] = ['SETFEED feed MAXLEN 9 PREFIX a EVENTS $', `SETFEED feed ${options}`, 'FEEDS'].map(line =>
+    runOn(machine, ['COTERIE', ...line.split(' ')], version),
+  );
+  expect(/(:\d+)\r\n.*prefix\r\n\$\d+\r\n(\S*)\r\n.*\r\n(\S+)\r\n$/s.exec(listed!)!.slice(1).join(' ')).toBe(expected);
+});
+
+it.each([
+  [7, 'XADD s * order 1', '-ERR the stream has entries that no feed wrote'],
+  [7, 'XADD s * event write', '-ERR the stream has entries that no feed wrote'],
+  [7, 'XADD s * event login key k', '-ERR the stream has entries that no feed wrote'],
+  [7, 'XGROUP CREATE s g $ MKSTREAM', '+OK'],
+  [7, 'COTERIE SETFEED s MAXLEN 9; SET a 1; COTERIE DELFEED s', '+OK'],
+  [7, 'COTERIE SETFEED s MAXLEN 9; XADD s * note 1', '+OK'],
+  [6, 'XADD s * order 1', '+OK'],
+] as const)('in log version %i, SETFEED after %s replies %s', (version, lines, expected) => {
+  const machine = testMachine();
+  const replies = [...lines.split('; '), 'COTERIE SETFEED s MAXLEN 5'].map(line =>
+    runOn(machine, line.split(' '), version),
+  );
+  expect(replies.at(-1)).toContain(expected);
+});
+
 it('a read in the same entry sees the event, and replicas that skip the read stay equal', () => {
   const [replying, other] = [withFeed(), withFeed()];
   const read = { ...requestOf('XLEN feed'), isRead: true };
