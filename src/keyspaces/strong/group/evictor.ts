@@ -10,7 +10,8 @@ import { ClockHand, type LapEnd, type VictimSource } from '../../eviction/clock-
 import { type HitCounters, VICTIMS_PER_STEP } from '../../eviction/eviction.ts';
 import { evictionPolicyOf, type KeyspacePolicy } from '../../policy.ts';
 import type { ChangeFeed } from '../change-feeds/change-feed.ts';
-import { streamTrims } from '../change-feeds/stream-trims.ts';
+import { StreamTrimmer } from '../change-feeds/stream-trimmer.ts';
+import { trimsInCache } from '../change-feeds/stream-trims.ts';
 import { EVICT, internalRequest } from '../requests/internal-request.ts';
 import { limitOfKeys } from '../search/limit-of-keys.ts';
 import { isSharded, type ShardId, serverOf } from '../shards/shard-map.ts';
@@ -65,6 +66,7 @@ export class Evictor implements HitCounters {
   readonly evictorsOf: () => readonly Peer[];
   readonly #memory: () => KeyspaceMemory;
   readonly #hand = new ClockHand();
+  readonly #trimmer: StreamTrimmer;
   #isScheduled = false;
   #isInFlight = false;
   /** Since when the keyspace has needed eviction, on the monotonic clock. */
@@ -88,6 +90,9 @@ export class Evictor implements HitCounters {
     this.#policy = policy;
     this.#host = host;
     this.evictorsOf = evictors;
+    this.#trimmer = new StreamTrimmer(group, policy, host, () =>
+      memory().canEvict ? undefined : memory().limitOf(group.machine.shard.id) - this.usedBytes(),
+    );
   }
 
   get canEvict(): boolean {
@@ -154,6 +159,7 @@ export class Evictor implements HitCounters {
 
   /** Call this after entries have been applied, and at each tick. */
   check(): void {
+    this.#trimmer.check();
     const isOff = this.#policy.maxMemoryBytes === 0 || evictionPolicyOf(this.#policy) === 'noeviction';
     // Otherwise a single step would have to offset everything that is written until eviction is turned on again.
     if (isOff) this.#expectedBytes = Number.POSITIVE_INFINITY;
@@ -202,7 +208,7 @@ export class Evictor implements HitCounters {
   #evict(usedBytes: number): void {
     const { databases, shard, feeds } = this.#group.machine;
     const { map, id } = shard;
-    const trims = streamTrims(feeds.all, this.#policy.maxMemoryBytes);
+    const trims = trimsInCache(feeds.all, this.#policy.maxMemoryBytes);
     const bytes = trims.reduce((left, trim) => left - trim.bytes, usedBytes);
     const wantedBytes = Math.max(0, bytes - this.#levelAt(STOP_SHARE));
     const neededBytes = Math.min(wantedBytes, Math.max(0, bytes - this.#expectedBytes));

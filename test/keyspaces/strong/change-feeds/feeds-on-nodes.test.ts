@@ -87,6 +87,31 @@ it.each([1, 3])('a stream leaves half of a cache with %i shards to the keys', sh
   expect(entries).toBeLessThan(700);
 });
 
+it.each([1, 3])('under noeviction with %i shards, a stream makes way for the keys, and tells its readers', shards => {
+  const nodes = new ShardedNodes({ shards, maxMemoryBytes: 2 << 20, evictionPolicy: 'noeviction' }, 1);
+  const client = nodes.client('n1', 'COTERIE SETFEED feed MAXLEN 1000000');
+  const write = (count: number, lineOf: (i: number) => string): number => {
+    for (let i = 0; i < count; i++) {
+      expect(client.call(lineOf(i))).toMatch(/^:/);
+      if (i % 10 === 0) nodes.advance(100);
+    }
+    return Number(client.call('XLEN feed').slice(1));
+  };
+  const entries = write(300, () => `INCR ${'k'.repeat(10_000)}`);
+  expect(entries).toBeGreaterThan(50);
+  expect(eventsIn(client, 'feed')[0]).toBe('rescan');
+  expect(write(150, i => `SETRANGE k${i} 10000 v`) - 150).toBeLessThan(entries / 2);
+});
+
+it('a stream that fills a lowered maxmemory is trimmed, although no write can run', () => {
+  const nodes = new ShardedNodes({ evictionPolicy: 'noeviction' }, 1);
+  const client = nodes.client('n1', 'COTERIE SETFEED feed MAXLEN 1000000');
+  for (let i = 0; i < 200; i++) client.call(`INCR ${'k'.repeat(10_000)}`);
+  expect(client.call('CONFIG SET maxmemory 1mb')).toBe('+OK');
+  nodes.advance(1_000);
+  expect(client.call('SET k v')).toBe('+OK');
+});
+
 it.each([
   ['keeps its events', Number.POSITIVE_INFINITY, ['a', 'b', 'c'].map(key => `write ${STAYS}${key}`)],
   ['that overflows reports a rescan', 0, ['rescan', `write ${STAYS}c`]],
