@@ -2,7 +2,7 @@ import type { Blocking } from '../commands/core/blocking.ts';
 import type { Caller } from '../commands/core/caller.ts';
 import type { RegisteredCommand } from '../commands/core/registered-command.ts';
 import type { KillDone, KillTarget } from '../commands/server-interfaces/keyspaces.ts';
-import type { ServerGroup, ServerShards } from '../commands/server-interfaces/replication.ts';
+import type { FeedGauges, ServerGroup, ServerShards } from '../commands/server-interfaces/replication.ts';
 import { transferMs } from '../lib/transfer-ms.ts';
 import { type DatabaseRange, lastDbOf } from '../protocol/redis/databases.ts';
 
@@ -198,6 +198,8 @@ export interface StrongCommands {
   /** One for each shard. */
   describeGroups(): readonly ServerGroup[];
   describeShards(): ServerShards;
+  /** One for each change feed and each shard that this node has a replica of. */
+  describeFeeds(): readonly FeedGauges[];
   /** The node that leads the slot's shard; undefined if this node knows of none. */
   leaderOf(slot: number): string | undefined;
   /** The number of shards that `describeShards` lists. */

@@ -143,6 +143,21 @@ it('a restore brings the feed and repeats no event, and keeps the stream of a fe
   await expectEvents(target.port, 'del ü:1');
 });
 
+it('a stream gives way to a lower maxmemory although no write can run, and its group gets a rescan', async () => {
+  const { port } = await startCluster(1);
+  const writes = Array.from({ length: 200 }, () => `INCR ü:${'k'.repeat(10_000)}`);
+  await run(port, ...DEFINED, 'COTERIE SETFEED änderungen MAXLEN 1000', ...writes, 'CONFIG SET maxmemory 1mb');
+  await until('writes are accepted', async () => (await run(port, 'SET k v'))[0] === 'OK');
+  const [, read, feeds] = await run(
+    port,
+    'SELECT 5',
+    DEFINED[4]!.replace('STREAMS', 'COUNT 1 STREAMS'),
+    'COTERIE FEEDS',
+  );
+  expect(String(read)).toMatch(/,event,rescan$/);
+  expect(String(feeds)).toContain('maxlen,1000,prefix,ü:');
+});
+
 it('a restore into a cache that is too small keeps the stream', async () => {
   const [source, target] = await Promise.all([startCluster(1), startCluster(1)]);
   await run(source.port, ...DEFINED, 'SELECT 6', ...Array.from({ length: 400 }, (_, i) => `SETRANGE k${i} 50000 v`));

@@ -37,6 +37,17 @@ export interface ReplicaConflict {
   readonly value?: Uint8Array | undefined;
 }
 
+/** A change feed, as this node's replica of one shard sees it. */
+export interface FeedGauges {
+  readonly db: number;
+  /** The key of its stream. */
+  readonly name: Buffer;
+  /** Only in the shard that serves the stream. `lag` counts the entries that the slowest consumer group has not read. */
+  readonly stream: { readonly length: number; readonly bytes: number; readonly lag: number } | undefined;
+  /** The age of the oldest event in the shard's outbox; 0 if that is empty. */
+  readonly outboxAgeMs: number;
+}
+
 /** The Raft group of a strong keyspace, as this node sees it. */
 export interface ServerGroup {
   /** Whether the group has fewer voters than it should, and this node is not one of them. */

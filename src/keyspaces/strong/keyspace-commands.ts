@@ -1,6 +1,6 @@
 import { isMember } from '../../cluster/topology/topology.ts';
 import { joinKills, type KillDone, type KillTarget } from '../../commands/server-interfaces/keyspaces.ts';
-import type { ServerGroup, ServerShards } from '../../commands/server-interfaces/replication.ts';
+import type { FeedGauges, ServerGroup, ServerShards } from '../../commands/server-interfaces/replication.ts';
 import type { NodeName } from '../../lib/ports/outbox.ts';
 import { sum } from '../../lib/sum.ts';
 import { errorIn, errorReply } from '../../protocol/resp/encoded-reply.ts';
@@ -10,6 +10,7 @@ import type { BlockedRequest, BlockingRequest, SearchCall, StrongCommands, Stron
 import { BlockedClients } from './blocked-clients/blocked-clients.ts';
 import { MAY_HAVE_LOST } from './blocked-clients/undo-pop.ts';
 import { FeedForwarder } from './change-feeds/feed-forwarder.ts';
+import { FeedMeter } from './change-feeds/feed-meter.ts';
 import type { KeyspaceMemory } from './group/evictor.ts';
 import { logVersionOf } from './group/version-negotiation.ts';
 import { Recovery } from './recovery/recovery.ts';
@@ -43,6 +44,7 @@ export class KeyspaceCommands implements StrongCommands {
   readonly #host: EngineHost;
   readonly #resharder: Resharder;
   readonly #feeds: FeedForwarder;
+  readonly #feedMeter: FeedMeter;
   readonly #searches: ClientSearches;
   readonly #warmUp: IndexWarmUp;
 
@@ -56,6 +58,7 @@ export class KeyspaceCommands implements StrongCommands {
     this.#warmUp = new IndexWarmUp(memory);
     this.router = new SlotRouter(shards, this.scripts, host, timeoutMs);
     this.#feeds = new FeedForwarder(shards, this.router, host);
+    this.#feedMeter = new FeedMeter(policy.db, host.clock);
     this.recovery = new Recovery(shards, policy.db, host);
     this.blocked = this.#makeBlockedClients();
   }
@@ -148,6 +151,10 @@ export class KeyspaceCommands implements StrongCommands {
       ...(this.#warmUp.check(shard) && { isIndexing: true }),
       ...(isSharded(map) && { shard: shard.id }),
     }));
+  }
+
+  describeFeeds(): readonly FeedGauges[] {
+    return this.#shards.all.flatMap(({ hasMember, group }) => (hasMember ? this.#feedMeter.read(group) : []));
   }
 
   get shardCount(): number {

@@ -2,6 +2,7 @@ import { BUCKETS, type Histogram, upperMicrosOf } from '../../lib/histogram.ts';
 import type { Node } from '../node.ts';
 import { CLIENT_METRICS } from './client-metrics.ts';
 import { CLUSTER_METRICS, REGION_METRICS } from './cluster-metrics.ts';
+import { FEED_METRICS } from './feed-metrics.ts';
 import { KEYSPACE_METRICS } from './keyspace-metrics.ts';
 import type { Metric, Sample } from './metric.ts';
 import { PROCESS_METRICS } from './process-metrics.ts';
@@ -15,6 +16,7 @@ export const CONTENT_TYPE = 'text/plain; version=0.0.4; charset=utf-8';
 export const METRICS: readonly Metric[] = [
   ...CLIENT_METRICS,
   ...KEYSPACE_METRICS,
+  ...FEED_METRICS,
   ...CLUSTER_METRICS,
   ...REPLICATION_METRICS,
   ...REGION_METRICS,

@@ -8,7 +8,7 @@ interface MetricOf<Type extends string, Value> {
   readonly type: Type;
   /** Without the prefix `coterie_`. Ends in the unit, or in `_total` for a counter. */
   readonly name: string;
-  /** Label names. Their cardinality must be bounded: never a key or a client. */
+  /** Label names. Their cardinality must be bounded: never an arbitrary key or a client. */
   readonly labels?: readonly string[];
   readonly help: string;
   /** Returns one unlabelled value, labelled samples, or undefined if the metric does not apply to this node. */

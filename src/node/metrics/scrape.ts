@@ -1,5 +1,5 @@
 import type { ServerKeyspace } from '../../commands/server-interfaces/keyspaces.ts';
-import type { ServerGroup } from '../../commands/server-interfaces/replication.ts';
+import type { FeedGauges, ServerGroup } from '../../commands/server-interfaces/replication.ts';
 import type { ServerMemory } from '../../commands/server-interfaces/stats.ts';
 import type { EngineGauges, ReplicationLag } from '../../keyspaces/engine-stats.ts';
 import { type RemoteRegion, remoteRegionsOf } from '../../lib/remote-regions.ts';
@@ -17,6 +17,7 @@ export class Scrape {
   readonly node: Node;
   readonly keyspaces: readonly ServerKeyspace[];
   readonly groups: readonly ServerGroup[];
+  readonly feeds: readonly FeedGauges[];
   readonly memory: ServerMemory;
   readonly lag: Required<ReplicationLag>;
   /** The other regions. */
@@ -28,6 +29,7 @@ export class Scrape {
     this.node = node;
     this.keyspaces = server.keyspaces();
     this.groups = server.groups();
+    this.feeds = this.keyspaces.flatMap(({ db }) => cluster?.databases.get(db)?.commands?.describeFeeds() ?? []);
     this.memory = server.memory();
     this.regions = remoteRegionsOf(server.remoteMembers());
     this.#statistics = server.statistics();

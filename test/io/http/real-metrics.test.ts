@@ -33,12 +33,20 @@ describe('The metrics of two real nodes with disks, in two regions', () => {
     for (const node of nodes) await until('the node is ready', async () => (await get(node, '/readyz')).ok);
     await sendRequests(
       nodes[0]!.client,
-      [['SELECT', '3'], ['SET', 'k', 'v'], ['CLIENT', 'ID'], ['NONSENSE']],
+      [
+        ['SELECT', '3'],
+        ['COTERIE', 'SETFEED', 'ä\n"', 'MAXLEN', '9'],
+        ['SET', 'k', 'v'],
+        ['CLIENT', 'ID'],
+        ['NONSENSE'],
+      ],
       DEADLINE_MS,
     );
     await until('the strong keyspace has a leader, and the regions know their distance', async () => {
       texts = await Promise.all(nodes.map(async node => (await get(node, '/metrics')).text()));
-      return exported().has('coterie_raft_lag_entries') && exported().has('coterie_region_round_trip_seconds');
+      return ['raft_lag_entries', 'region_round_trip_seconds', 'feed_length'].every(name =>
+        exported().has(`coterie_${name}`),
+      );
     });
   });
 

@@ -3,6 +3,7 @@
 import { expect, it } from 'vitest';
 import { Outbox } from '../../../../src/keyspaces/strong/change-feeds/outbox.ts';
 import type { Client } from '../../../node/linked-nodes.ts';
+import { metricOf } from '../../../node/metrics/scraped.ts';
 import { plant } from '../../../support/plant.ts';
 import { plain } from '../../crdt/crdt-nodes.ts';
 import { MOVES, ShardedNodes, STAYS } from '../shards/sharded-nodes.ts';
@@ -103,15 +104,6 @@ it.each([1, 3])('under noeviction with %i shards, a stream makes way for the key
   expect(write(150, i => `SETRANGE k${i} 10000 v`) - 150).toBeLessThan(entries / 2);
 });
 
-it('a stream that fills a lowered maxmemory is trimmed, although no write can run', () => {
-  const nodes = new ShardedNodes({ evictionPolicy: 'noeviction' }, 1);
-  const client = nodes.client('n1', 'COTERIE SETFEED feed MAXLEN 1000000');
-  for (let i = 0; i < 200; i++) client.call(`INCR ${'k'.repeat(10_000)}`);
-  expect(client.call('CONFIG SET maxmemory 1mb')).toBe('+OK');
-  nodes.advance(1_000);
-  expect(client.call('SET k v')).toBe('+OK');
-});
-
 it.each([
   ['keeps its events', Number.POSITIVE_INFINITY, ['a', 'b', 'c'].map(key => `write ${STAYS}${key}`)],
   ['that overflows reports a rescan', 0, ['rescan', `write ${STAYS}c`]],
@@ -141,6 +133,23 @@ it.each([0, 1])('a feed goes on after shard %i has lost its data, and reports a 
   client.call(`SET ${key}new v`);
   nodes.advance(1_000);
   expect(eventsIn(client, stream).slice(-3)).toEqual([`write ${key}`, 'rescan', `write ${key}new`]);
+});
+
+it("the metrics show a feed's length, its slowest group, and events that wait in an outbox", () => {
+  const { nodes, voters, restart } = twoShards('sync');
+  const metric = (shard: number, name: string) =>
+    metricOf(nodes.nodes.get(voters[shard]!)!, `feed_${name}{db="0",feed="${MOVES}"}`);
+  const client = nodes.client(voters[0]!, `COTERIE SETFEED ${MOVES} MAXLEN 99`);
+  client.pipeline([`XGROUP CREATE ${MOVES} slow 0`, `XREADGROUP GROUP slow c COUNT 1 STREAMS ${MOVES} >`]);
+  restart(1, () => {
+    client.call(`SET ${STAYS} v`);
+    nodes.advance(10_000);
+    expect(metric(0, 'outbox_age_seconds')).toBeGreaterThanOrEqual(10);
+  });
+  client.call(`XGROUP CREATE ${MOVES} current $`);
+  expect([metric(0, 'outbox_age_seconds'), metric(0, 'length')]).toEqual([0, undefined]);
+  expect([metric(1, 'length'), metric(1, 'lag_entries')]).toEqual([3, 2]);
+  expect(metric(1, 'bytes')).toBeGreaterThan(100);
 });
 
 it('a backlog of several deliveries is forwarded within one tick', () => {
