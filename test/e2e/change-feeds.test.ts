@@ -143,6 +143,28 @@ it('a restore brings the feed and repeats no event, and keeps the stream of a fe
   await expectEvents(target.port, 'del ü:1');
 });
 
+it('a restore leaves a paused feed alone, but completes one that an interrupted restore has paused', async () => {
+  const { dir, port } = await startCluster(1);
+  const restore = async () =>
+    expect(await coterie(['restore', '-p', `${port}`, '--from', join(dir, 'backup', 'n1')])).toMatchObject({
+      status: 0,
+    });
+  const listed = async (...lines: readonly string[]) => (await run(port, 'SELECT 5', ...lines, 'COTERIE FEEDS')).at(-1);
+  const defined = await listed(...DEFINED);
+  await coterie(['backup', '-p', `${port}`, '--all', 'backup']);
+
+  // The trailing space makes an empty argument.
+  const paused = await listed('DEL ü:1', 'COTERIE SETFEED änderungen EVENTS ');
+  await restore();
+  expect(await listed()).toEqual(paused);
+  await expectEvents(port, 'del ü:1', 'rescan');
+
+  await listed('DEL ü:1 änderungen', 'COTERIE SETFEED änderungen PREFIX ü:coterie-restore: EVENTS ');
+  await restore();
+  expect(await listed()).toEqual(defined);
+  await expectEvents(port, 'rescan');
+});
+
 it('a stream gives way to a lower maxmemory although no write can run, and its group gets a rescan', async () => {
   const { port } = await startCluster(1);
   const writes = Array.from({ length: 200 }, () => `INCR ü:${'k'.repeat(10_000)}`);

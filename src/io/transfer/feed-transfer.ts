@@ -1,4 +1,6 @@
 import type { SavedFeed } from '../../protocol/rdb/change-feeds.ts';
+import { MAX_FEED_NAME_BYTES } from '../../protocol/redis/change-feeds.ts';
+import { RESTORE_PREFIX } from '../../protocol/redis/key-limits.ts';
 import type { Reply } from '../redis-client/resp-client.ts';
 import { quoted } from './import/omissions.ts';
 import type { RestoreTarget } from './restore/restore-target.ts';
@@ -10,15 +12,25 @@ export function streamsIn<Text>(reply: Reply<Text>): readonly Text[] {
   return Array.isArray(reply) ? reply.map(([, stream]) => stream) : [];
 }
 
-/** Like `streamsIn`, without the feeds that are paused. */
+/** Like `streamsIn`, without the feeds that an interrupted transfer has left paused. */
 export function runningStreamsIn(reply: Reply): readonly string[] {
-  return Array.isArray(reply) ? streamsIn(reply.filter(fields => fields.at(-1) !== '')) : [];
+  return Array.isArray(reply) ? streamsIn(reply.filter(fields => !isInTransfer(fields))) : [];
+}
+
+/** The feed until its keys have arrived. The prefix tells it from one that an operator has paused. */
+function inTransfer(feed: SavedFeed): SavedFeed {
+  const prefix = feed.prefix.slice(0, MAX_FEED_NAME_BYTES - RESTORE_PREFIX.length) + RESTORE_PREFIX;
+  return { ...feed, prefix, classes: '' };
+}
+
+function isInTransfer([, , , , , prefix, , classes]: readonly Reply[]): boolean {
+  return classes === '' && String(prefix).endsWith(RESTORE_PREFIX);
 }
 
 /**
  * Change feeds on their way into a cluster. No consumer may get an event twice, so a feed is paused until the keys
- * have arrived. That already protects its stream from eviction. A feed that is running in the cluster keeps its
- * definition, its stream and its consumer groups, and reports the new keys.
+ * have arrived. That already protects its stream from eviction. A feed that the cluster already has keeps its
+ * definition, its stream and its consumer groups. Unless it is paused, it reports the new keys.
  */
 export class FeedTransfer {
   readonly #target: RestoreTarget;
@@ -49,7 +61,7 @@ export class FeedTransfer {
     if (running.includes(stream.toString())) this.#running.push({ ...feed, db });
     else if (this.#definesFeeds) {
       this.#paused.push({ ...feed, db });
-      await this.#set({ ...feed, db, classes: '' });
+      await this.#set(inTransfer({ ...feed, db }));
     }
     return [];
   }
