@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { Resharder } from '../../../../src/keyspaces/strong/shards/resharder.ts';
+import { NEWEST_VERSION } from '../../../../src/protocol/redis/log-version.ts';
 import { SLOW } from '../../../support/long.ts';
 import { plant } from '../../../support/plant.ts';
 import { MOVES, ShardedNodes } from './sharded-nodes.ts';
@@ -42,7 +43,7 @@ describe('A root shard that is recovered without a replica', () => {
     const { group } = nodes.keyspaceOf(survivor);
     expect([group.machine.shard.catalog.length, group.versions.known, group.versions.canAdd(idle)]).toEqual([
       1,
-      6,
+      NEWEST_VERSION,
       false,
     ]);
   });
