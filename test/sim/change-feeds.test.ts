@@ -30,7 +30,7 @@ describe('the consumer catches', () => {
 
   it('a delivery that is appended twice', () => {
     plant(Inbox.prototype, 'accept', { value: (_: string, { chunks }: Delivery) => Buffer.concat(chunks) });
-    expectCaught(6, RESHARDING);
+    expectCaught(1, RESHARDING);
   });
 
   it('slots that move ahead of their events', () => {
@@ -41,7 +41,7 @@ describe('the consumer catches', () => {
         return oldest && { ...oldest, mapVersion: Number.POSITIVE_INFINITY };
       },
     });
-    expectCaught(1, RESHARDING);
+    expectCaught(2, RESHARDING);
   });
 
   it('a key that expires between two shards, without an event', () => {

@@ -1,5 +1,7 @@
 import { expect, it } from 'vitest';
 import type { StateMachine } from '../../../../src/keyspaces/strong/state-machine/state-machine.ts';
+import { randomBelow, randomElement } from '../../../../src/lib/random.ts';
+import { SeededRandom } from '../../../../src/lib/seeded-random.ts';
 import { applyOn, requestOf, runOn, testMachine, transactionOf } from '../test-machine.ts';
 
 const run = (machine: StateMachine, ...lines: readonly string[]) =>
@@ -152,6 +154,34 @@ it.each([
   const machine = withFeed('EVENTS $');
   run(machine, 'MSET a 1 b 1 c 1 d 1', 'XGROUP CREATE feed g 1001-2', ...lines.split('; '));
   expect(readBy(machine, 'g')).toEqual(expected.split(','));
+});
+
+it('whatever removes entries, a group gets each event or a later rescan, and replicas stay equal', () => {
+  const random = new SeededRandom(1);
+  const [machine, other] = [withFeed('MAXLEN 6'), withFeed('MAXLEN 6')];
+  for (const each of [machine, other]) run(each, 'XGROUP CREATE feed g 0');
+  let [last, gaps] = [0, 0];
+  for (let i = 0; i < 600; i++) {
+    const line = randomElement(random, [
+      mset(1 + randomBelow(random, 5)),
+      'FLUSHDB',
+      `XTRIM feed MAXLEN ${randomBelow(random, 6)}`,
+      `XDEL feed 1001-${last + randomBelow(random, 5)}`,
+      'XREADGROUP GROUP g c STREAMS feed >',
+    ])!;
+    const [reply] = run(machine, line);
+    applyOn(other, [requestOf(line)], { wantsReplies: false });
+    let isUntold = false;
+    for (const entry of entriesIn(reply!)) {
+      const number = Number.parseInt(entry, 10);
+      if (number !== last + 1) gaps++;
+      isUntold = (isUntold || number !== last + 1) && !entry.endsWith('rescan');
+      last = number;
+    }
+    expect(isUntold, reply).toBe(false);
+  }
+  expect(gaps).toBeGreaterThan(20);
+  expect({ ...other.replica.header, placements: [] }).toEqual({ ...machine.replica.header, placements: [] });
 });
 
 it('a consumer that deletes what it has handled gets no further rescan, and leaves one entry', () => {
