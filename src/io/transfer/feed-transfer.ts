@@ -13,7 +13,7 @@ export function streamsIn<Text>(reply: Reply<Text>): readonly Text[] {
 }
 
 /** Like `streamsIn`, without the feeds that an interrupted transfer has left paused. */
-export function runningStreamsIn(reply: Reply): readonly string[] {
+export function keptStreamsIn(reply: Reply): readonly string[] {
   return Array.isArray(reply) ? streamsIn(reply.filter(fields => !isInTransfer(fields))) : [];
 }
 
@@ -36,7 +36,7 @@ export class FeedTransfer {
   readonly #target: RestoreTarget;
   readonly #definesFeeds: boolean;
   readonly #paused: SavedFeed[] = [];
-  readonly #running: SavedFeed[] = [];
+  readonly #kept: SavedFeed[] = [];
 
   /** @param definesFeeds false if only some keys are transferred. */
   constructor(target: RestoreTarget, definesFeeds = true) {
@@ -57,8 +57,8 @@ export class FeedTransfer {
     if (db === undefined || target.isRedis || !target.keyspaces.get(db)?.isStrong)
       return [`change feed ${quoted(stream)} of database ${feed.db} (it needs a strong keyspace of Coterie)`];
     await target.select(db);
-    const running = runningStreamsIn(await target.request(LIST_FEEDS));
-    if (running.includes(stream.toString())) this.#running.push({ ...feed, db });
+    const kept = keptStreamsIn(await target.request(LIST_FEEDS));
+    if (kept.includes(stream.toString())) this.#kept.push({ ...feed, db });
     else if (this.#definesFeeds) {
       this.#paused.push({ ...feed, db });
       await this.#set(inTransfer({ ...feed, db }));
@@ -67,8 +67,8 @@ export class FeedTransfer {
   }
 
   /** Whether the key must not be overwritten. */
-  isRunningStream(db: number, key: Uint8Array): boolean {
-    return this.#running.some(feed => feed.db === db && Buffer.from(feed.stream, 'latin1').equals(key));
+  isKeptStream(db: number, key: Uint8Array): boolean {
+    return this.#kept.some(feed => feed.db === db && Buffer.from(feed.stream, 'latin1').equals(key));
   }
 
   /** Call this after the keys. @throws Failure */

@@ -128,7 +128,7 @@ export class Importer {
     const obstacle = isExpired ? undefined : await this.#rejectionReason(source);
     if (isExpired) this.expired++;
     else if (obstacle !== undefined) this.omit(obstacle, key, this.databases.has(source.db));
-    else if (!this.#feeds.isRunningStream(this.#target.db, key)) {
+    else if (!this.#feeds.isKeptStream(this.#target.db, key)) {
       const reason = (await this.#values.restore(key, value, expiryAtMs))?.reason;
       if (reason === NO_ELEMENTS) this.empty++;
       else if (reason !== undefined) this.omit(reason, key);

@@ -6,7 +6,7 @@ import { Failure } from '../../process/failure.ts';
 import { authRequests, type Endpoint, STANDALONE } from '../../redis-client/endpoint.ts';
 import { keyspacesIn } from '../../redis-client/keyspace-list.ts';
 import { RespConnection, throwOnError } from '../../redis-client/resp-client.ts';
-import { LIST_FEEDS, runningStreamsIn } from '../feed-transfer.ts';
+import { keptStreamsIn, LIST_FEEDS } from '../feed-transfer.ts';
 
 const TIMEOUT_MS = 60_000;
 
@@ -83,7 +83,7 @@ async function findKey(
   const keyspaces = keyspacesIn(throwOnError(replies.slice(0, -1)).at(-1)!);
   for (const db of only === undefined ? keyspaces.keys() : [only]) {
     // These survive a flush, and a restore leaves them alone.
-    const streams = runningStreamsIn((await connection.send([['SELECT', String(db)], LIST_FEEDS], TIMEOUT_MS))[1]!);
+    const streams = keptStreamsIn((await connection.send([['SELECT', String(db)], LIST_FEEDS], TIMEOUT_MS))[1]!);
     for (const pattern of match) {
       let cursor = '0';
       do {

@@ -266,7 +266,7 @@ async function setAll(
       continue;
     }
     const { db, key, expiryAtMs } = found;
-    if (feeds?.isRunningStream(db, key)) continue;
+    if (feeds?.isKeptStream(db, key)) continue;
     const onDamagedEntry = (id: StreamId): void =>
       skipped.streamEntries.add('damaged stream entries', Buffer.concat([key, Buffer.from(` ${textOfId(id)}`)]));
     const value = found.value instanceof Uint8Array ? found.value : storedValue(found.value, onDamagedEntry);
