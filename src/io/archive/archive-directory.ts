@@ -2,7 +2,6 @@ import { existsSync, renameSync, rmSync, statfsSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { assert } from '../../lib/assert.ts';
 import { sum } from '../../lib/sum.ts';
-import { whyReadOnly } from '../backup/read-only.ts';
 import { makeDirectory, replaceDurably } from '../disk/blocking-files.ts';
 import { spaceIn } from '../disk/disk-space.ts';
 import { SpareSpace } from '../disk/space/spare-space.ts';
@@ -48,8 +47,6 @@ export class ArchiveDirectory {
   constructor(options: ArchiveOptions) {
     const { path } = options;
     this.#options = options;
-    const readOnly = whyReadOnly(path);
-    if (readOnly !== undefined) throw new Error(readOnly);
     makeDirectory(path);
     const stats = statfsSync(path);
     this.maxBytes = options.maxBytes ?? (spaceIn(stats).totalBytes / 2 || Number.POSITIVE_INFINITY);

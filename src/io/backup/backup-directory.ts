@@ -3,7 +3,6 @@ import { join, resolve } from 'node:path';
 import { assert } from '../../lib/assert.ts';
 import { IDENTIFIER } from '../../lib/identifier.ts';
 import type { BackupResult, Backups, Disk, KeyRange } from '../../lib/ports/disk.ts';
-import { whyReadOnly } from './read-only.ts';
 
 /** What `writeBackup` leaves if the process dies while it sets a replica aside. */
 const UNFINISHED = /^\.set-aside-replica-\d+\.unfinished$/;
@@ -45,11 +44,9 @@ export class BackupDirectory implements Backups {
   }
 
   #copy(path: string, done: (made: BackupResult) => void, ranges?: readonly KeyRange[]): void {
-    // The check blocks this thread, so it runs only on a volume that has just responded.
-    const explain = (message: string): string => (message.includes('ENOENT') && whyReadOnly(path)) || message;
     this.#disk.backup(
       path,
-      failure => done(failure === undefined ? { path } : { error: `ERR ${explain(failure.message)}` }),
+      failure => done(failure === undefined ? { path } : { error: `ERR ${failure.message}` }),
       ranges,
     );
   }

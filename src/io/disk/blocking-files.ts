@@ -37,6 +37,10 @@ export function syncDirectory(path: string): void {
 
 /** Creates a directory and its missing parents durably. @returns whether it was missing. */
 export function makeDirectory(path: string): boolean {
+  // The recursive `mkdirSync` reports a read-only file system as `ENOENT`.
+  let existing = resolve(path);
+  while (!exists(existing)) existing = dirname(existing);
+  if (existing !== resolve(path)) accessSync(existing, constants.W_OK);
   const first = mkdirSync(path, { recursive: true });
   if (first === undefined) return false;
   const { length } = resolve(first);

@@ -82,8 +82,8 @@ describe('a selection', () => {
   });
 
   it.for<[string, number, string]>([
-    ['--match deleted', 1, 'no key to restore matches "deleted"'],
-    ['--db 1 --match cart:*', 1, 'no key to restore in database 1 matches "cart:*"'],
+    ['--match deleted', 0, 'warning: no key to restore matches "deleted"'],
+    ['--db 1 --match cart:*', 0, 'warning: no key to restore in database 1 matches "cart:*"'],
     ['--db 1', 0, 'warning: there is no key to restore in database 1'],
     ['--db 0 --to-db 7', 1, '--to-db: the cluster has no database 7; it has 0, 1'],
     ['--to-db 1', 2, '--to-db needs --db, the database whose keys it gets'],

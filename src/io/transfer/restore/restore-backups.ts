@@ -191,9 +191,9 @@ async function restoreAll(
   }
   for (const line of (dryRun ?? target).report) shell.out(`${line}\n`);
   shell.out(`left out: ${skipped.deleted} deleted, ${skipped.expired} expired\n`);
+  warnOfUnmatched(filter, options, shell);
   const damage = await damageIn(backups, records.damaged + strong.damaged + skipped.damaged);
   const losses = [
-    ...reportUnmatched(filter, options, shell),
     ...skipped.unfit.lines('restored'),
     ...skipped.streamEntries.lines('restored'),
     ...omitted.map(what => `not restored: ${what}`),
@@ -207,14 +207,10 @@ async function restoreAll(
   if (losses.length > 0) throw new Failure(1, ...losses);
 }
 
-/** Warns of each part of the selection that has no key. @returns the failure instead, if no pattern has matched. */
-function reportUnmatched({ unmatched, isEmpty }: KeyFilter, { db }: KeySelection, { err }: Shell): readonly string[] {
+function warnOfUnmatched({ unmatched, isEmpty }: KeyFilter, { db }: KeySelection, { err }: Shell): void {
   const noKey = db === undefined ? 'no key to restore' : `no key to restore in database ${db}`;
-  const lines = unmatched.map(pattern => `${noKey} matches ${quoted(pattern)}`);
-  if (isEmpty && lines.length > 0) return lines;
-  if (isEmpty && db !== undefined) lines.push(`there is ${noKey}`);
-  for (const line of lines) err(`coterie: warning: ${line}\n`);
-  return [];
+  for (const pattern of unmatched) err(`coterie: warning: ${noKey} matches ${quoted(pattern)}\n`);
+  if (isEmpty && db !== undefined && unmatched.length === 0) err(`coterie: warning: there is ${noKey}\n`);
 }
 
 /** Libraries are loaded before the keys, because a function name may collide with a library already in the cluster. */

@@ -102,7 +102,7 @@ async function restoreExactly(
     // A replay that finds damage changes the choice of chains.
     const nextChain = (): Chain | undefined => chainsAt(archive, ms, options).find(chain => !backups.has(chain));
     for (let chain = nextChain(); chain !== undefined; chain = nextChain()) {
-      pinIfPossible(chain, shell);
+      if (!options.dryRun) pinIfPossible(chain, shell);
       const [replay, path] = [new Replay(chain, ms), join(directory, chain.node)];
       const progress = (): string => replay.progress;
       if (await reporting(shell, progress, () => replay.writeBackup(path))) backups.set(chain, path);

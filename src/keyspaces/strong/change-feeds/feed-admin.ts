@@ -45,7 +45,8 @@ export class FeedAdmin implements FeedAccess {
     const {
       stream,
       prefix = kept?.prefix ?? '',
-      classes = kept?.classes ?? FEED_CLASSES,
+      // A paused feed resumes.
+      classes = kept?.classes || FEED_CLASSES,
       maxLength = kept?.maxLength,
     } = update;
     if (maxLength === undefined) throw new CommandError('ERR a feed needs MAXLEN');

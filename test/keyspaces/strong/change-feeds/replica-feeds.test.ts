@@ -37,6 +37,7 @@ it.each([
   ['EVENTS e', 'MSET a 1 b 1; evict 99 a; DEL b', 'evicted a'],
   ['', 'COTERIE SETFEED other MAXLEN 9; XGROUP CREATE feed g 0; SET a 1', 'write a'],
   ['', 'COTERIE SETFEED feed MAXLEN 9; COTERIE SETFEED feed MAXLEN 9 PREFIX b; MSET a 1 b 1', 'rescan,write b'],
+  ['', 'COTERIE SETFEED feed EVENTS ; SET a 1; COTERIE SETFEED feed MAXLEN 9; SET b 1', 'rescan,rescan,write b'],
   ['', 'SET a 1; COTERIE DELFEED feed; SET b 1', 'write a,rescan'],
   ['', 'SET coterie-restore:1 v; RENAME coterie-restore:1 a', 'write a'],
   ['', 'SET a 1; SET feed v; SET b 1; DEL feed; SET c 1', 'write c'],
