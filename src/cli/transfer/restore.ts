@@ -5,11 +5,12 @@ import { Failure } from '../../io/process/failure.ts';
 import type { Shell } from '../../io/process/shell.ts';
 import { type RestoreOptions, restoreBackups } from '../../io/transfer/restore/restore-backups.ts';
 import { type MomentOptions, restoreMoment } from '../../io/transfer/restore/restore-moment.ts';
+import { momentOfPoint } from '../../io/transfer/restore-points.ts';
 import { MAX_DB } from '../../protocol/redis/databases.ts';
 import { addNodeOptions, type NodeOptions, nodeOf } from '../node-address.ts';
 import { parseMoment } from './moment.ts';
 
-type Options = NodeOptions & RestoreOptions & Partial<MomentOptions>;
+type Options = NodeOptions & RestoreOptions & Partial<MomentOptions> & { readonly point?: string };
 
 /** `coterie restore`: loads backups, or a moment of an archive, into a running cluster of any size. */
 export function restoreCommand(shell: Shell): Command {
@@ -29,6 +30,7 @@ export function restoreCommand(shell: Shell): Command {
       'the moment to restore: ISO 8601, Unix seconds, a form like "1h30m ago", or latest',
       momentOf,
     )
+    .addOption(new Option('--point <name>', 'like --until, with the moment of a restore point').conflicts('until'))
     .option('--db <n>', 'restore only this database', databaseOf)
     .option('--to-db <n>', 'with --db: write its keys to this database instead', databaseOf)
     .option('--match <pattern>', 'restore only the keys that match, as in SCAN; repeat it to add patterns', addPattern)
@@ -44,12 +46,14 @@ export function restoreCommand(shell: Shell): Command {
       "with --until: where to rebuild the data of the nodes, instead of the system's temporary directory",
     )
     .option('--partial', 'restore even if slots of a sharded keyspace, or the archives of several nodes, are missing');
-  return addNodeOptions(command).action(({ until, ...options }: Options) => {
+  return addNodeOptions(command).action(({ until, point, ...options }: Options) => {
     if (options.toDb !== undefined && options.db === undefined)
       throw new Failure(2, '--to-db needs --db, the database whose keys it gets');
     const address = nodeOf(options, shell.env);
-    if (until === undefined) return restoreBackups(address, options, shell);
-    return explainingErrors(() => restoreMoment(address, { ...options, until }, shell));
+    if (until === undefined && point === undefined) return restoreBackups(address, options, shell);
+    return explainingErrors(() =>
+      restoreMoment(address, { ...options, until: until ?? momentOfPoint(options.from, point!) }, shell),
+    );
   });
 }
 

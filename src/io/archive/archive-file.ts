@@ -20,6 +20,7 @@ import { assert } from '../../lib/assert.ts';
 import type { NodeName } from '../../lib/ports/outbox.ts';
 import { BlockReader, type FilledBlock, free } from '../disk/batch-block.ts';
 import type { Segment } from '../disk/wal/wal-segment.ts';
+import type { Positions } from './positions.ts';
 import type { TimeRange } from './time-range.ts';
 
 /** Covers the files and the layout of their entries, so it must rise with `STORE_SCHEMA` if that changes. */
@@ -84,8 +85,9 @@ export interface FileHeader extends Membership {
   /** Where the next file continues. */
   readonly cursor: WalCursor;
   readonly flushes: readonly Flush[];
-  /** Format 1 has none. */
+  /** Format 1 has neither. The positions are those of the last timestamp. */
   readonly breaks?: readonly Break[];
+  readonly positions?: Positions;
 }
 
 export function formatFileName({ number, lastMs, hasFlush, hasBreak }: FileName): string {

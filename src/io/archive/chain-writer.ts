@@ -10,6 +10,7 @@ import { Chain } from './chain.ts';
 import { FIRST_STORE_KEY, isWorthChunking, ValueSplitter } from './chunked-values.ts';
 import { kindOfEntry } from './entry-kinds.ts';
 import { FlushDetector } from './flush-detector.ts';
+import { PositionTracker } from './positions.ts';
 import type { Spool } from './spool.ts';
 import { BrokenChain, WalTail } from './wal-tail.ts';
 
@@ -44,6 +45,7 @@ export class ChainWriter {
   readonly #out = new BlockWriter();
   readonly #splitter = new ValueSplitter();
   readonly #detector = new FlushDetector();
+  #positions = new PositionTracker();
   /** What remains to be written of the base. */
   #base: Iterator<BlockReader> | undefined;
   #files = 0;
@@ -83,6 +85,7 @@ export class ChainWriter {
     writer.baseBytes = header.baseBytes;
     writer.archivedMs = writer.#lastMs = last.lastMs;
     writer.#files = last.number;
+    writer.#positions = new PositionTracker(header.positions);
     return writer;
   }
 
@@ -136,6 +139,7 @@ export class ChainWriter {
     if (lastMs > 0) this.#breaks.push(...breaksBetween(lastMs, ms, interruptionBefore(entry)));
     this.firstMs ??= ms;
     this.#lastMs = ms;
+    this.#positions.settle();
     this.#flushes.push(...this.#detector.take(ms).filter(({ db }) => !node.caches.includes(db)));
     this.#out.addEntry(entry);
   }
@@ -143,6 +147,7 @@ export class ChainWriter {
   #add(entry: BlockReader, node: NodeState): void {
     const kind = kindOfEntry(entry);
     if (kind === 'unused') return;
+    if (kind === 'metadata') this.#positions.observe(entry);
     assert(entry.compareKey(FIRST_STORE_KEY) >= 0, 'Cannot archive an entry: its key is reserved for chunks');
     if (!isWorthChunking(entry, kind)) this.#out.add(entry.operation, entry.key, entry.value);
     else for (const _ of this.#splitter.split(entry, kind, this.#out)) this.#writeIfFull(node);
@@ -165,7 +170,8 @@ export class ChainWriter {
     const name = { number: ++this.#files, lastMs, hasFlush: flushes.length > 0, hasBreak: breaks.length > 0 };
     const path = join(this.path, formatFileName(name));
     const chain = { firstMs: this.firstMs, followsGap: this.#followsGap, baseBytes: this.baseBytes };
-    const header = { clusterId, members, hasSingleCopies, ...chain, cursor: this.#tail.cursor, flushes, breaks };
+    const events = { flushes, breaks, positions: this.#positions.settled };
+    const header = { clusterId, members, hasSingleCopies, ...chain, ...events, cursor: this.#tail.cursor };
     assert(header.cursor.segment.number >= this.neededSegment, 'Cannot archive changes: their segment may be released');
     const content = encodeFile(path, header, this.#out.takeBorrowed());
     this.#directory.addFile(path, content, lastMs);

@@ -13,6 +13,7 @@ import {
   parseFileName,
   readArchiveFile,
 } from './archive-file.ts';
+import type { Positions } from './positions.ts';
 import { includes, type TimeRange } from './time-range.ts';
 
 const CHAIN_NAME = /^(\d{4})(\d\d)(\d\dT\d\d)(\d\d)(\d\d\.\d{3}Z)-[\da-f]{8}$/;
@@ -100,6 +101,12 @@ export class Chain {
   headerAt(ms: number): FileHeader | undefined {
     if (!this.covers(ms)) return undefined;
     return this.read(this.#file(bisect(this.#count, index => this.#lastMs[index]! >= ms)))?.header;
+  }
+
+  /** The positions of the last file that is not after this moment. */
+  positionsAt(ms: number): Positions {
+    const index = bisect(this.#count, index => this.#lastMs[index]! > ms) - 1;
+    return (index < 0 ? undefined : this.read(this.#file(index))?.header.positions) ?? {};
   }
 
   /** @returns undefined if the chain ends before this file, or does so from now on. */

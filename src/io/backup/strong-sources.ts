@@ -28,22 +28,35 @@ export type StrongSources = ReadonlyMap<number, SlotCoverage<StrongSource>>;
  * Chooses the latest replica of each slot. A slot is read entirely from that one: merging snapshots of different ages
  * key by key would resurrect deleted keys.
  *
+ * @param others backups of other times, which count only for the shards in which they are ahead.
  * @throws BackupError
  */
-export async function chooseSources(backups: readonly Backup[]): Promise<StrongSources> {
+export async function chooseSources(
+  backups: readonly Backup[],
+  others: readonly Backup[] = [],
+): Promise<StrongSources> {
   const candidates = new Map<number, StrongSource[]>();
-  for (const backup of backups) {
-    const nodeMaps = backup.shardMaps();
-    for (const db of nodeMaps.keys()) getOrCreate(candidates, db, () => []);
+  const latestMaps = new Map<number, ShardMap>();
+  for (const backup of [...backups, ...others]) {
+    const [nodeMaps, isOther] = [backup.shardMaps(), others.includes(backup)];
+    for (const [db, map] of nodeMaps) {
+      getOrCreate(candidates, db, () => []);
+      if (map.version > (latestMaps.get(db)?.version ?? -1)) latestMaps.set(db, map);
+    }
     for (const replica of await backup.strongReplicas()) {
       const sources = getOrCreate(candidates, replica.db, () => []);
-      const [map, nodeMap] = [adoptedMap(backup, replica), nodeMaps.get(replica.db)];
+      if (isOther && sources.some(source => source.shard === replica.shard && !isAhead(replica, source))) continue;
+      const [map, nodeMap] = [adoptedMap(backup, replica), (isOther ? latestMaps : nodeMaps).get(replica.db)];
       // A new member is empty until its first snapshot.
       if (map === undefined || (nodeMap !== undefined && replica.state.applied === 0)) continue;
       sources.push({ ...replica, backup, mapVersion: map.version, slots: currentSlots(replica, map, nodeMap ?? map) });
     }
   }
   return new Map([...candidates].map(([db, sources]) => [db, new SlotCoverage(oldestFirst(sources))]));
+}
+
+function isAhead({ state }: StoredReplica, { state: other }: StoredReplica): boolean {
+  return (compareGenerations(state.generation, other.generation) || state.applied - other.applied) > 0;
 }
 
 /** A value of the replica's `ShardState`. */

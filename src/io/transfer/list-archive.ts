@@ -4,6 +4,7 @@ import { Archive, formatRanges, formatTime } from '../archive/archive.ts';
 import { Failure } from '../process/failure.ts';
 import type { Shell } from '../process/shell.ts';
 import { reporting } from './progress.ts';
+import { pointsIn } from './restore-points.ts';
 
 /** Each replica of each shard records a flush. Those that follow the first within this time are listed with it. */
 const SAME_FLUSH_MS = 1_000;
@@ -23,6 +24,8 @@ export async function listArchive(directories: readonly string[], verifies: bool
   for (const node of new Set(archive.chains.map(({ node }) => node)))
     out(`${node}: ${formatRanges(archive.rangesOf(node), 'no complete base')}\n`);
   out(`restorable: ${formatRanges(ranges)}\n`);
+  const points = pointsIn(archive).toSorted((a, b) => a.ms - b.ms);
+  for (const line of new Set(points.map(({ name, ms }) => `point ${name}: ${formatTime(ms)}\n`))) out(line);
   for (const { atMs, dbs, nodes } of flushes) {
     const databases = `database${dbs.size > 1 ? 's' : ''} ${[...dbs].sort((a, b) => a - b).join(', ')}`;
     out(`flush after ${formatTime(atMs)}: ${databases} on ${[...nodes].sort().join(', ')}\n`);

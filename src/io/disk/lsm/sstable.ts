@@ -148,6 +148,7 @@ export class TableWriter {
   readonly #index = new BlockWriter(4 << 10);
   /** Opened for the first block. */
   #file: number | undefined;
+  #isFinished = false;
   #written = 0;
   #filled = 0;
   #lastKey = Buffer.alloc(0);
@@ -204,19 +205,26 @@ export class TableWriter {
     const index = block.subarray(0, length);
     writeFileSync(file, Buffer.concat([index, encodeNumbers(this.#written, crc32(index, this.#number >>> 0))]));
     fdatasyncSync(file);
+    // A mount of an object store cannot read a file that is still open for writing.
+    this.#closeFile();
     const table = new SSTable(this.#directory, this.#number);
     if (table.damage !== undefined) throw new StoreError('io', `${table.path} differs from what was written`);
-    this.#file = undefined;
-    closeSync(file);
+    this.#isFinished = true;
     return [table];
   }
 
   /** Deletes the file unless it is finished. */
   close(): void {
     free(this.#block);
-    if (this.#file === undefined) return;
-    closeSync(this.#file);
-    rmSync(join(this.#directory, tableName(this.#number)));
+    const isBegun = this.#file !== undefined || this.#written > 0;
+    this.#closeFile();
+    if (isBegun && !this.#isFinished) rmSync(join(this.#directory, tableName(this.#number)));
+  }
+
+  #closeFile(): void {
+    const file = this.#file;
+    this.#file = undefined;
+    if (file !== undefined) closeSync(file);
   }
 }
 

@@ -52,6 +52,10 @@ export interface RestoreOptions extends KeySelection {
 export class MissingSlots extends Failure {}
 
 interface RestoreHooks {
+  /** Further backups, for the shards of strong keyspaces in which they are ahead. */
+  readonly strongOnly: readonly string[];
+  /** Whether the lack of this member's backup needs no warning. */
+  isExcused(node: NodeName): boolean;
   /** The backups to use; at least one. */
   choose(backups: readonly Backup[]): readonly Backup[];
   /** Called once they have passed all checks. */
@@ -68,15 +72,19 @@ export async function restoreBackups(
   const opened: Backup[] = [];
   let target: RestoreTarget | undefined;
   try {
-    for (const path of options.from) opened.push(await Backup.open(path));
+    for (const path of [...options.from, ...(hooks?.strongOnly ?? [])]) opened.push(await Backup.open(path));
     refuseOtherClusters(opened);
-    const backups = hooks?.choose(opened) ?? opened;
-    const sources = await chooseSources(backups);
+    const [given, strongOnly] = [opened.slice(0, options.from.length), opened.slice(options.from.length)];
+    const backups = hooks?.choose(given) ?? given;
+    const sources = await chooseSources(backups, strongOnly);
     if (!options.partial) refuseMissingSlots(sources, backups);
     target = await RestoreTarget.open(address, options.dryRun);
-    const written = await keyspacesToWrite(backups, target, options);
+    const written = await keyspacesToWrite([...backups, ...strongOnly], target, options);
     if (options.onlyMissing) await refuseConcurrentCoordinators(address, written);
-    warnOfMissingBackups(backups, shell);
+    warnOfMissingBackups(
+      membersWithoutBackup(backups).filter(node => !hooks?.isExcused(node)),
+      shell,
+    );
     await hooks?.beforeWriting(backups);
     await restoreAll(backups, sources, target, options, shell);
   } catch (error) {
@@ -134,8 +142,7 @@ function refuseMissingSlots(sources: StrongSources, backups: readonly Backup[]):
 }
 
 /** This is no failure: a node may have been down, and the others may have all of its keys. */
-function warnOfMissingBackups(backups: readonly Backup[], { err }: Shell): void {
-  const missing = membersWithoutBackup(backups);
+function warnOfMissingBackups(missing: readonly NodeName[], { err }: Shell): void {
   if (missing.length === 0) return;
   err(
     `coterie: warning: --from has no backup of ${missing.join(', ')}; keys that the other nodes lacked will be missing, or have older values\n`,

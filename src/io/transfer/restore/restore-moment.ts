@@ -1,11 +1,11 @@
 import { mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { isMember } from '../../../cluster/topology/topology.ts';
 import { Archive, formatRanges, formatTime } from '../../archive/archive.ts';
-import { HEARTBEAT_MS } from '../../archive/archiver.ts';
+import { ARCHIVED_AFTER_MS, archiveWith } from '../../archive/await-moment.ts';
 import type { Chain } from '../../archive/chain.ts';
+import { endsAhead } from '../../archive/ends-ahead.ts';
 import { endOf, latestMoment } from '../../archive/latest-moment.ts';
 import { pin } from '../../archive/pins.ts';
 import { Replay } from '../../archive/replay.ts';
@@ -20,9 +20,6 @@ import { latestTopology, MissingSlots, type RestoreOptions, restoreBackups } fro
 
 /** The nodes are cut at slightly different instants, so a slot may have left one shard and not reached the other. */
 const STEPS_BACK_MS = [0, 100, 300, 1_000, 3_000];
-/** A running node has archived a moment after this time, even if it is idle. */
-const ARCHIVED_AFTER_MS = HEARTBEAT_MS + 3_000;
-const POLL_MS = 250;
 
 export interface MomentOptions extends RestoreOptions {
   /** Unix milliseconds. */
@@ -34,13 +31,16 @@ export interface MomentOptions extends RestoreOptions {
 
 /** Writes the keys that an archive has for some moment to a running cluster. @throws Failure, or the system error. */
 export async function restoreMoment(address: Endpoint, options: MomentOptions, shell: Shell): Promise<void> {
-  const archive = await openArchive(options);
-  const untilMs = options.until === 'latest' ? latestIn(archive, options, shell) : options.until;
+  const { from, until } = options;
+  const archive = until === 'latest' ? new Archive(from, true) : await archiveWith(from, until);
+  const untilMs = until === 'latest' ? latestIn(archive, options, shell) : until;
   chainsAt(archive, untilMs, options);
   if (!options.dryRun) await refuseToReplace(address, options);
   for (const backMs of STEPS_BACK_MS) {
     try {
-      return await restoreExactly(archive, untilMs - backMs, address, options, shell);
+      const ms = untilMs - backMs;
+      const endsUntilMs = until === 'latest' && backMs === 0 ? Number.POSITIVE_INFINITY : ms;
+      return await restoreExactly(archive, { ms, endsUntilMs }, address, options, shell);
     } catch (error) {
       if (!(error instanceof MissingSlots) || backMs === STEPS_BACK_MS.at(-1)) throw error;
       shell.err(`coterie: some slots are in no node's archive at ${formatTime(untilMs - backMs)}: stepping back\n`);
@@ -51,18 +51,6 @@ export async function restoreMoment(address: Endpoint, options: MomentOptions, s
 /** @throws Failure if the cluster has keys, and no option says what becomes of them. */
 async function refuseToReplace(address: Endpoint, options: MomentOptions): Promise<void> {
   if (!options.overwrite && !options.onlyMissing) await refuseExistingKeys(address, options);
-}
-
-/** Waits for a moment that is so recent that the nodes may still be archiving it. */
-async function openArchive({ from, until }: MomentOptions): Promise<Archive> {
-  for (; ; await sleep(POLL_MS)) {
-    const archive = new Archive(from, until === 'latest');
-    if (until === 'latest' || until > Date.now() || until < Date.now() - ARCHIVED_AFTER_MS) return archive;
-    const { chains, missing } = archive.coverageAt(until);
-    const awaited = chains.length === 0 ? archive.chains.map(({ node }) => node) : missing;
-    const isBehind = (node: string): boolean => (archive.rangesOf(node).at(-1)?.toMs ?? until) < until;
-    if (!awaited.some(isBehind) || archive.damage.length > 0) return archive;
-  }
 }
 
 function latestIn(archive: Archive, { partial }: MomentOptions, { err }: Shell): number {
@@ -88,33 +76,75 @@ function chainsAt(archive: Archive, ms: number, { partial }: MomentOptions): rea
   );
 }
 
+interface Moment {
+  readonly ms: number;
+  /** As for `endsAhead`. */
+  readonly endsUntilMs: number;
+}
+
+/** A node's state. One from another time than the moment serves only for strong keyspaces. */
+interface Cut {
+  readonly chain: Chain;
+  readonly ms: number;
+}
+
+/** @throws Failure if they are too few. */
+function cutsFor(archive: Archive, { ms, endsUntilMs }: Moment, options: MomentOptions): readonly Cut[] {
+  const current = chainsAt(archive, ms, options);
+  const ends = endsAhead(archive, current, ms, endsUntilMs).map(chain => ({ chain, ms: chain.range!.toMs }));
+  return [...current.map(chain => ({ chain, ms })), ...ends];
+}
+
+/** Rebuilds the state of each cut as a backup. @returns the cuts with their paths. */
+async function replayAll(
+  cutsNow: () => readonly Cut[],
+  directory: string,
+  { dryRun }: MomentOptions,
+  shell: Shell,
+): Promise<readonly (Cut & { readonly path: string })[]> {
+  const replayed: (Cut & { readonly path: string })[] = [];
+  // A replay that finds damage changes the choice of chains.
+  const nextCut = (): Cut | undefined =>
+    cutsNow().find(({ chain, ms }) => !replayed.some(done => done.chain === chain && done.ms === ms));
+  if (!dryRun) for (const chain of new Set(cutsNow().map(({ chain }) => chain))) pinIfPossible(chain, shell);
+  for (let cut = nextCut(); cut !== undefined; cut = nextCut()) {
+    const [replay, path] = [new Replay(cut.chain, cut.ms), join(directory, `${cut.chain.node}.${replayed.length}`)];
+    const progress = (): string => replay.progress;
+    if (await reporting(shell, progress, () => replay.writeBackup(path))) replayed.push({ ...cut, path });
+  }
+  return replayed;
+}
+
 async function restoreExactly(
   archive: Archive,
-  ms: number,
+  moment: Moment,
   address: Endpoint,
   options: MomentOptions,
   shell: Shell,
 ): Promise<void> {
+  const { ms } = moment;
   const directory = mkdtempSync(join(options.workDir ?? tmpdir(), 'coterie-restore-'));
   const remove = removerOf(directory);
   try {
-    const backups = new Map<Chain, string>();
-    // A replay that finds damage changes the choice of chains.
-    const nextChain = (): Chain | undefined => chainsAt(archive, ms, options).find(chain => !backups.has(chain));
-    for (let chain = nextChain(); chain !== undefined; chain = nextChain()) {
-      if (!options.dryRun) pinIfPossible(chain, shell);
-      const [replay, path] = [new Replay(chain, ms), join(directory, chain.node)];
-      const progress = (): string => replay.progress;
-      if (await reporting(shell, progress, () => replay.writeBackup(path))) backups.set(chain, path);
-    }
+    const cuts = await replayAll(() => cutsFor(archive, moment, options), directory, options, shell);
+    const [current, ends] = [cuts.filter(cut => cut.ms === ms), cuts.filter(cut => cut.ms !== ms)];
     for (const line of archive.damage) shell.err(`coterie: warning: ${line}\n`);
-    await restoreBackups(address, { ...options, from: [...backups.values()] }, shell, {
+    await restoreBackups(address, { ...options, from: current.map(({ path }) => path) }, shell, {
+      strongOnly: ends.map(({ path }) => path),
+      // The archives of a cluster never end at the same instant.
+      isExcused: node =>
+        options.until === 'latest' &&
+        endOf(archive.chains.filter(chain => chain.node === node)) > ms - ARCHIVED_AFTER_MS,
       choose: withoutFormerMembers,
       async beforeWriting(chosen) {
         // Clients may have written during a long replay.
         if (!options.dryRun) await refuseToReplace(address, options);
         const verb = options.dryRun ? 'would restore' : 'restoring';
         shell.out(`${verb} ${formatTime(ms)} from ${chosen.map(({ node }) => node).join(', ')}\n`);
+        for (const end of ends)
+          shell.out(
+            `and shards of strong keyspaces from ${end.chain.node} at ${formatTime(end.ms)}, where it was ahead\n`,
+          );
       },
     });
     // A dry run is refused too, but only after its counts, which show what is at stake.
