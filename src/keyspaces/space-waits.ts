@@ -78,7 +78,7 @@ export function refusalUnlessFits(space: SpaceAccount, bytes: number, node: stri
 }
 
 /**
- * For changes that do not grow the data, but log far more than their command: a new expiry logs the whole value again,
+ * For changes that do not grow the data. They may log far more than their command: a new expiry logs the whole value again,
  * and the deletion of a collection each of its fields. One copy has to fit, since the old one is garbage from then on.
  */
 export function refusalOfRewrites(
@@ -90,8 +90,9 @@ export function refusalOfRewrites(
   if (!durability.isOnDisk) return undefined;
   let bytes = 0;
   for (const { key, mutation } of changes) {
-    if (mutation.kind !== 'expire') continue;
-    const ref = mutation.atMs === DELETED ? NO_RECORD : store.find(slot, store.hashOf(key), key);
+    if (mutation.kind !== 'expire' && mutation.kind !== 'delete') continue;
+    const isDeletion = mutation.kind === 'delete' || mutation.atMs === DELETED;
+    const ref = isDeletion ? NO_RECORD : store.find(slot, store.hashOf(key), key);
     bytes += RECORD_BYTES + key.length + (ref === NO_RECORD ? 0 : store.records.valueLength(ref));
   }
   if (bytes === 0) return undefined;

@@ -11,7 +11,7 @@ import { freePorts } from '../support/free-ports.ts';
 import { SLOW } from '../support/long.ts';
 import { until } from '../support/until.ts';
 import { archiveInfo, bytesIn, documented, untilArchived } from './archives.ts';
-import { nodesSeenBy, TestCluster } from './test-cluster.ts';
+import { nodesSeenBy, TestCluster, type TestNode } from './test-cluster.ts';
 
 const iso = (ms: number): string => new Date(ms).toISOString();
 
@@ -132,6 +132,54 @@ it(
     expect(Number(await archiveInfo(node.port, 'first_time_ms'))).toBeGreaterThan(Date.parse(end));
   },
 );
+
+it('names a restore point, restores it, and removes it', SLOW, async () => {
+  const { strong, archive, paths, target, moment } = await archivingNode();
+  await strong.set('a', 'before');
+  const marking = coterie(documented('--mark', paths));
+  const ticks = setInterval(() => strong.incr('tick').catch(() => {}), 50);
+  const marked = await marking.finally(() => clearInterval(ticks));
+  expect(marked).toMatchObject({ status: 0, stdout: expect.stringMatching(/^point before-migration: \S+ on n1\n$/) });
+  await strong.set('a', 'after');
+  await moment();
+  expect((await coterie(documented('--mark', paths))).stderr).toContain('before-migration already names');
+  expect((await coterie(['archive', archive])).stdout).toContain(marked.stdout.replace(' on n1', ''));
+  const restore = [...documented('--point', paths), ...target, '--overwrite'];
+  expect(await coterie(restore)).toMatchObject({ status: 0 });
+  expect(await strong.get('a')).toBe('before');
+  expect(await coterie(documented('--unmark', paths))).toMatchObject({ status: 0 });
+  expect((await coterie(restore)).stderr).toContain('has no restore point before-migration; it has none');
+});
+
+it('takes a shard from a node that has since lost its disk, if that was ahead', SLOW, async () => {
+  const root = temporaryDir();
+  const archive = join(root, 'archive');
+  const cluster = await TestCluster.start(3, name => [
+    ...['--data-dir', join(root, name), '--archive-dir', archive],
+    ...['--archive-interval', '100ms'],
+  ]);
+  onTestFinished(() => cluster.stop());
+  const [n1, n2, n3] = cluster.nodes as [TestNode, TestNode, TestNode];
+  const [eventual, strong] = [cluster.client(0), cluster.client(0, 3)];
+  const untilAllArchived = (...nodes: readonly TestNode[]) =>
+    Promise.all(nodes.map(({ port }) => untilArchived(port, () => eventual.incr('tick'))));
+  await until('it takes a write', async () => (await strong.set('k', 'old')) === 'OK');
+  await untilAllArchived(n1, n2, n3);
+  await n3.end('SIGKILL');
+  await until('it takes a write', async () => (await strong.set('k', 'acknowledged')) === 'OK');
+  await untilAllArchived(n1, n2);
+  for (const node of [n1, n2]) await node.end('SIGKILL');
+  for (const { name } of [n1, n2]) rmSync(join(root, name), { recursive: true });
+  for (const node of cluster.nodes) node.start();
+  await untilAllArchived(n1, n2, n3);
+  await cluster.stop();
+
+  const target = await TestCluster.start(1);
+  onTestFinished(() => target.stop());
+  const restored = await coterie(['restore', '--from', archive, '--until', 'latest', '-p', `${target.nodes[0]!.port}`]);
+  expect(restored).toMatchObject({ status: 0, stderr: '', stdout: expect.stringContaining('where it was ahead') });
+  expect(await target.client(0, 3).get('k')).toBe('acknowledged');
+});
 
 it('steps back from a moment that lacks slots, and names a damaged file with the last whole moment', SLOW, async () => {
   const { strong, archive, moment, restore } = await archivingNode();

@@ -161,6 +161,25 @@ it('reports its room, and logs once when it is full and once when it has room', 
   ]);
 });
 
+it.for([0, 2, 3])('refuses a deletion in database %d at once if nothing more can be logged', db => {
+  const nodes = new SmallNodes(1, db);
+  const client = nodes.client('n1', `SELECT ${db}`, 'SET k 1');
+  nodes.limit(['n1'], 0, 0);
+  expect(client.pipeline(['DEL k', 'GET k'])).toBe(`${noSpaceOn('n1')} $1 1`);
+});
+
+it.for([0, 2])('pauses active expiry in database %d while the disk reclaims space', db => {
+  const nodes = new SmallNodes(1, db);
+  nodes.client('n1', `SELECT ${db}`, 'SET k 1 PX 500');
+  const storedKeys = (): number => nodes.node('n1').cluster!.databaseOf(db)!.describe().keys;
+  nodes.space('n1').isReclaiming = true;
+  nodes.limit(['n1'], 0, 0);
+  nodes.advance(2_000);
+  expect(storedKeys()).toBe(1);
+  nodes.limit(['n1'], 0, 1_000);
+  nodes.advanceUntil(() => storedKeys() === 0);
+});
+
 it.for([0, 2, 3])('counts what a short command writes in database %d', db => {
   const nodes = new SmallNodes(1, db);
   const client = nodes.client('n1', `SELECT ${db}`);
@@ -278,6 +297,15 @@ describe('a strong keyspace', () => {
     expect(client.pipeline(['EXPIRE large 100', 'EXPIRE small 100', 'TTL large'])).toBe(`${noSpaceOn('n1')} :1 :-1`);
     nodes.limit(['n1'], 0, 300_000);
     expect(client.call('EXPIRE large 100')).toBe(':1');
+  });
+
+  it('removes expired keys in entries that the reserve can take', () => {
+    const nodes = new SmallNodes(1, 3);
+    const client = nodes.client('n1', 'SELECT 3');
+    client.pipeline(Array.from({ length: 300 }, (_, i) => `SET ${'k'.repeat(1_000)}${i} 1 PX 1000`));
+    nodes.space('n1').set(0, 100_000);
+    nodes.space('n1').spareBytes = -1;
+    nodes.advanceUntil(() => client.call('DBSIZE') === ':0', 100, 10_000);
   });
 
   it('compacts its log early when the disk is short', () => {

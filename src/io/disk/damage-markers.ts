@@ -10,6 +10,9 @@ export interface Findings {
 
 /** Limit on the files named in one description. */
 const MAX_NAMED = 3;
+const SEPARATOR = '; ';
+/** The end of `SSTable.damage`, which 0.7.0 did not record. */
+const FINGERPRINT = / \(checksum \w+\)$/;
 
 /**
  * Persists the damage found in a store's files until the node has handled it.
@@ -19,7 +22,7 @@ const MAX_NAMED = 3;
  * acknowledged finding is not repeated.
  *
  *     lost, torn    findings to report
- *     lost-seen     the acknowledged finding of `lost`
+ *     lost-seen     the acknowledged findings of `lost`
  *
  * Findings are compared as text, across versions: their wording is part of the format on disk.
  */
@@ -30,30 +33,51 @@ export class DamageMarkers {
     this.#directory = directory;
   }
 
-  /** @param losses one description for each damaged file. */
+  /** Adds to the damage found earlier. @param losses one description for each damaged file. */
   addLosses(losses: readonly string[]): void {
-    const others = losses.length > MAX_NAMED ? [`and ${losses.length - MAX_NAMED} other tables are damaged`] : [];
-    if (losses.length > 0) this.add({ lost: [...losses.slice(0, MAX_NAMED), ...others].join('; '), torn: undefined });
+    const seen = this.#list('lost-seen');
+    this.addNewLosses(losses.filter(loss => !seen.includes(loss) && !seen.includes(loss.replace(FINGERPRINT, ''))));
   }
 
-  /** Adds new damage to that found at earlier opens. */
+  /** For damage that leaves no trace, and so is new whenever it is found. */
+  addNewLosses(losses: readonly string[]): void {
+    if (losses.length > 0) this.#writeList('lost', [...this.#list('lost'), ...losses]);
+  }
+
   add({ lost, torn }: Findings): void {
-    if (lost !== undefined && lost !== this.#read('lost-seen')) this.#write('lost', lost);
+    this.addLosses(lost?.split(SEPARATOR) ?? []);
     if (torn !== undefined) this.#write('torn', torn);
   }
 
-  get unacknowledged(): Findings {
-    return { lost: this.#read('lost'), torn: this.#read('torn') };
+  /** The unacknowledged descriptions of `lost`. */
+  get losses(): readonly string[] {
+    return this.#list('lost');
   }
 
-  /** Call this once the node has persisted its reaction to this damage. More may have been recorded since. */
-  acknowledge({ lost, torn }: Findings): void {
-    if (lost !== undefined) {
-      this.#write('lost-seen', lost);
-      if (this.#read('lost') === lost) rmSync(this.#path('lost'));
+  get unacknowledged(): Findings {
+    const { losses } = this;
+    const others = losses.length > MAX_NAMED ? [`and ${losses.length - MAX_NAMED} other files are damaged`] : [];
+    return { lost: [...losses.slice(0, MAX_NAMED), ...others].join(SEPARATOR) || undefined, torn: this.#read('torn') };
+  }
+
+  /** Call this once the node has persisted its reaction to these losses. More may have been recorded since. */
+  acknowledge(losses: readonly string[]): void {
+    if (losses.length > 0) {
+      this.#writeList('lost-seen', [...this.#list('lost-seen'), ...losses]);
+      const left = this.losses.filter(loss => !losses.includes(loss));
+      if (left.length > 0) this.#writeList('lost', left);
+      else rmSync(this.#path('lost'), { force: true });
     }
-    if (torn !== undefined) rmSync(this.#path('torn'), { force: true });
+    rmSync(this.#path('torn'), { force: true });
     syncDirectory(this.#directory);
+  }
+
+  #list(name: string): readonly string[] {
+    return this.#read(name)?.split(SEPARATOR) ?? [];
+  }
+
+  #writeList(name: string, findings: readonly string[]): void {
+    this.#write(name, [...new Set(findings)].join(SEPARATOR));
   }
 
   #read(name: string): string | undefined {

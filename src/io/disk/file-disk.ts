@@ -206,6 +206,7 @@ export class FileDisk implements Disk {
 
   delete(key: Uint8Array): void {
     this.#open.delete(key);
+    this.#flushIfLarge();
   }
 
   deleteRange(from: Uint8Array, to: Uint8Array): void {
@@ -223,7 +224,13 @@ export class FileDisk implements Disk {
   }
 
   #flushIfLarge(): void {
-    if (this.#open.byteLength >= EARLY_BYTES) this.#scheduleFlush();
+    if (this.#isLarge) this.#scheduleFlush();
+  }
+
+  /** On a drained volume, a batch must stay well below the size of a preallocated segment. */
+  get #isLarge(): boolean {
+    const { byteLength } = this.#open;
+    return byteLength >= EARLY_BYTES || (byteLength >= PREALLOCATED_BYTES / 8 && this.space.isDrained);
   }
 
   flush(done: DiskDone, isAwaited = false): void {
@@ -334,7 +341,7 @@ export class FileDisk implements Disk {
   }
 
   get #hasMore(): boolean {
-    return this.#waiting.length > 0 || this.#open.byteLength >= EARLY_BYTES;
+    return this.#waiting.length > 0 || this.#isLarge;
   }
 
   #scheduleFlush(): void {

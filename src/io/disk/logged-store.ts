@@ -60,6 +60,8 @@ export class LoggedStore {
   readonly #markers: DamageMarkers;
   readonly #space: StoreSpace;
   readonly #unapplied: UnappliedLog;
+  /** All that `found.lost` summarizes. */
+  readonly #foundLosses: readonly string[];
   /** Until the node has reacted to the damage found at open, no compaction may change what is left. */
   #isFrozen: boolean;
   #isCompacting = false;
@@ -80,6 +82,7 @@ export class LoggedStore {
     [this.next, this.nextRecord, this.#unapplied] = this.#recover();
     this.checkpoint();
     this.found = { ...this.#markers.unacknowledged, isCopy: readBackupMarker(path) !== undefined };
+    this.#foundLosses = this.#markers.losses;
     this.#isFrozen = this.found.lost !== undefined;
     this.#keptFiles = new Set(damagedFilesIn(path));
   }
@@ -134,7 +137,7 @@ export class LoggedStore {
   acknowledgeDamage(): void {
     this.#isFrozen = false;
     this.#space.makeFree(0);
-    this.#markers.acknowledge(this.found);
+    this.#markers.acknowledge(this.#foundLosses);
   }
 
   // Checkpoints
@@ -297,7 +300,7 @@ export class LoggedStore {
         if (!this.#acceptDamage(error) || this.damage !== damage) throw error;
       }
     }
-    this.#markers.acknowledge({ lost: damage, torn: undefined });
+    this.#markers.acknowledge(this.#markers.losses);
     this.tree.setStale(false);
     this.damage = undefined;
   }

@@ -17,7 +17,9 @@ export function repairMetadata(directory: string, markers: DamageMarkers): void 
   const isMarked = names.includes('CURRENT') && !isLevelDb(directory);
   if (!isMarked && (names.some(name => LEVELDB_FILE.test(name)) || !names.some(name => TREE_FILE.test(name)))) return;
   if (!hasManifest(directory)) {
-    markers.addLosses(['its manifest is damaged or missing, so keys may have older values or be back after a flush']);
+    markers.addNewLosses([
+      'its manifest is damaged or missing, so keys may have older values or be back after a flush',
+    ]);
     LsmTree.salvage(directory);
   }
   if (!isMarked) markAsTree(directory);

@@ -464,8 +464,9 @@ export class MirrorDatabase implements KeyedDatabase {
   }
 
   #deletionRefusal(slot: number, key: Uint8Array): Outcome | undefined {
-    if (!this.durability.isOnDisk || !this.collections.has(slot, key)) return undefined;
-    const deletions = this.collections.records.fieldsOf(Buffer.from(key)).map(({ fieldKey }) => deletionOf(fieldKey));
+    if (!this.durability.isOnDisk) return undefined;
+    const fields = this.collections.has(slot, key) ? this.collections.records.fieldsOf(Buffer.from(key)) : [];
+    const deletions = [key, ...fields.map(({ fieldKey }) => fieldKey)].map(each => deletionOf(each));
     return refusalOfRewrites(this.keyspace, slot, deletions, this.#host.self.name);
   }
 

@@ -20,7 +20,7 @@ export interface SpaceAccount {
    * Whether the disk can take this write now, if necessary from its reserve. That is for writes that another node has
    * admitted, and for those that may free space. If it cannot, the disk begins to reclaim what it can.
    *
-   * @param isFreeing lets a bulky write take as much of the reserve as a tiny one.
+   * @param isFreeing lets the write take more of the reserve, because it makes garbage.
    */
   fits(bytes: number, isFreeing?: boolean): boolean;
   /**

@@ -7,14 +7,22 @@ import { DEADLINE_MS } from '../../support/until.ts';
 /** The path of an executable, or a function that chooses one at each start. */
 export type Program = string | ((machine: Machine) => string);
 
+/** A module that adds the milliseconds in a file to the wall clock, and reads them again at each `SIGURG`. */
+const skewingClock = (path: string): string => `
+  import { readFileSync } from "node:fs";
+  const [{ now }, read] = [Date, () => Number(readFileSync(${JSON.stringify(path)}, "utf8"))];
+  let skewMs = read();
+  process.on("SIGURG", () => { skewMs = read(); });
+  Date.now = () => now() + skewMs;`;
+
 /** A machine that runs `coterie server` from its own `redis.conf`. */
 export class Machine {
   readonly name: string;
   readonly port: number;
   readonly busPort: number;
   readonly dir: string;
-  /** How far the wall clock of the next process is ahead. */
-  clockSkewMs = 0;
+  /** How far the wall clock is ahead. Undefined for the real one, which cannot step. */
+  clockSkewMs: number | undefined;
   readonly #program: Program;
   readonly #conf: string;
   #process: CoterieProcess | undefined;
@@ -59,12 +67,23 @@ export class Machine {
   start(seeds: readonly Machine[], flags: readonly string[] = []): void {
     const peers = seeds.length === 0 ? [] : ['--join', seeds.map(({ busPort }) => `127.0.0.1:${busPort}`).join()];
     const own = ['--name', this.name, '--bus-port', String(this.busPort), '--request-timeout', '1s'];
-    const skew = encodeURIComponent(`const { now } = Date; Date.now = () => now() + ${this.clockSkewMs};`);
+    writeFileSync(this.#clockFile, String(this.clockSkewMs));
+    const skew = encodeURIComponent(skewingClock(this.#clockFile));
     this.#process = new CoterieProcess(
       ['server', this.#conf, ...own, ...peers, ...flags],
-      this.clockSkewMs === 0 ? {} : { NODE_OPTIONS: `--import=data:text/javascript,${skew}` },
+      this.clockSkewMs === undefined ? {} : { NODE_OPTIONS: `--import=data:text/javascript,${skew}` },
       { program: typeof this.#program === 'string' ? this.#program : this.#program(this) },
     );
+  }
+
+  stepClock(ms: number): void {
+    this.clockSkewMs! += ms;
+    writeFileSync(this.#clockFile, String(this.clockSkewMs));
+    this.#process?.child.kill('SIGURG');
+  }
+
+  get #clockFile(): string {
+    return `${this.#conf}.clock`;
   }
 
   async stop(signal: 'SIGTERM' | 'SIGKILL'): Promise<void> {

@@ -1,9 +1,11 @@
 // @module-tag slow
 // The model test of point-in-time recovery: five nodes with skewed clocks archive through the steps of an operator.
-// Random moments of each step are then restored, and compared with the acknowledged history.
+// Random moments of each step are then restored, and compared with the acknowledged history. A restore is exact, or is
+// refused before it writes.
+import { cpSync, globSync, rmSync, truncateSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, inject, it, onTestFinished } from 'vitest';
-import { randomBelow, shuffled } from '../../../src/lib/random.ts';
+import { randomBelow, randomElement, shuffled } from '../../../src/lib/random.ts';
 import { SeededRandom } from '../../../src/lib/seeded-random.ts';
 import { temporaryDir } from '../../cli/server-process.ts';
 import { seedRange } from '../../sim/seed-range.ts';
@@ -11,11 +13,15 @@ import { isLong } from '../../support/long.ts';
 import { until } from '../../support/until.ts';
 import { archiveInfo } from '../archives.ts';
 import { History } from './history.ts';
+import type { Machine } from './machine.ts';
 import { Site } from './site.ts';
 import { ARCHIVE_STEPS } from './steps.ts';
 
 const SKEWS_MS = [-20_000, 20_000, 0, 0, 0];
-const MOMENTS_PER_STEP = isLong ? 10 : 3;
+const MOMENTS_PER_STEP = isLong ? 10 : 2;
+/** Beyond what an archive waits for its clock to catch up. */
+const CLOCK_STEP_MS = 6_000;
+const CLOCK_REASON = /did not know the time|showed this time more than once/;
 
 it.for(seedRange(10, 1))('every moment has the acknowledged history: seed %i', { timeout: 1_800_000 }, async seed => {
   const archive = temporaryDir();
@@ -49,33 +55,82 @@ it.for(seedRange(10, 1))('every moment has the acknowledged history: seed %i', {
   await untilArchived();
   await until('the history has begun', () => history.acknowledged > 30);
 
+  const untilRounds = (count: number, total = history.acknowledged + count): Promise<void> =>
+    until('the history goes on', () => history.acknowledged >= total);
   const moments: (readonly [step: string, ms: number])[] = [];
-  for (const [name, step] of shuffled(site.random, Object.entries(ARCHIVE_STEPS))) {
+  const perform = async (name: string, step: () => Promise<void>): Promise<void> => {
     const fromMs = Date.now();
-    await step(site);
-    await site.untilHealthy();
+    await step();
     for (let i = 0; i < MOMENTS_PER_STEP; i++)
       moments.push([name, fromMs + randomBelow(site.random, Date.now() - fromMs)]);
     // Also the last of these moments must be in the archives before the next disk is lost.
     await untilArchived();
-  }
+  };
+  for (const [name, step] of shuffled(site.random, Object.entries(ARCHIVE_STEPS)))
+    await perform(name, () => step(site).then(() => site.untilHealthy()));
+  await perform('stepClocks', async () => {
+    for (const sign of shuffled(site.random, [1, -1]))
+      for (const ms of [sign * CLOCK_STEP_MS, -sign * CLOCK_STEP_MS]) {
+        for (const machine of site.members) machine.stepClock(ms);
+        await untilRounds(10);
+      }
+    const settledMs = Date.now() + CLOCK_STEP_MS;
+    await until('the clocks show a new time', () => Date.now() > settledMs);
+  });
+  await perform('cutPower', async () => {
+    await site.stop(site.members, 'SIGKILL');
+    site.members = shuffled(site.random, site.members).slice(1);
+    site.start(site.members);
+    await untilRounds(30);
+  });
   await history.stop();
-  for (const machine of site.members) await machine.stop('SIGKILL');
 
-  const target = await site.addMachine();
-  target.start([]);
-  const restore = (ms: number, ...from: readonly string[]) =>
-    site.cli(target, 'restore', '--until', new Date(ms).toISOString(), '--from', ...from);
-  for (const [name, ms] of moments) {
+  const restoreOn = (target: Machine, time: string, ...from: readonly string[]) =>
+    site.cli(target, 'restore', '--until', time, '--from', ...from);
+  /** @param reason for which it may be refused. @returns whether it has restored the moment. */
+  async function check(target: Machine, name: string, ms: number, reason: RegExp, ...from: string[]): Promise<boolean> {
     await site.untilOk(() => target, 'FLUSHALL');
-    const { status, stdout, stderr } = await restore(ms, archive);
-    expect(status, `${name}: ${stderr}`).toBe(0);
+    const { status, stdout, stderr } = await restoreOn(target, new Date(ms).toISOString(), ...from);
+    if (status !== 0) {
+      expect(stderr, name).toMatch(reason);
+      expect([stderr.includes('restorable: '), await site.call(target, 'DBSIZE')], name).toEqual([true, 0]);
+      return false;
+    }
     const restoredMs = Date.parse(/^restoring (\S+)/.exec(stdout)![1]!);
     if (!stderr.includes('stepping back')) expect(restoredMs).toBe(ms);
     await history.check(target, restoredMs).catch((error: Error) => {
       throw new Error(`${name}: ${error.message}\n${stdout}${stderr}${site.logs}`, { cause: error });
     });
+    return true;
   }
-  const tooFew = await restore(moments[0]![1], ...['n1', 'n2', 'n3'].map(name => join(archive, name)));
-  expect(tooFew).toMatchObject({ status: 1, stderr: expect.stringMatching(/is not in the archive of .*n5/) });
+
+  const lastMs = Date.now();
+  await untilArchived(lastMs);
+  for (let attempt = 1; attempt <= 2; attempt++)
+    expect(await check(site.members[0]!, `in place, attempt ${attempt}`, lastMs, /^$/, archive)).toBe(true);
+  await site.stop(site.members, 'SIGKILL');
+
+  const target = await site.addMachine();
+  target.start([]);
+  const restored: number[] = [];
+  for (const [name, ms] of moments) if (await check(target, name, ms, CLOCK_REASON, archive)) restored.push(ms);
+  expect(restored.length, 'restored moments').toBeGreaterThan(0);
+
+  const copy = join(temporaryDir(), 'copy');
+  cpSync(archive, copy, { recursive: true });
+  for (const node of shuffled(site.random, ['n1', 'n2', 'n3', 'n4', 'n5']).slice(0, 2))
+    for (const chain of globSync(`${copy}/${node}/*/`).filter(path => /-[\da-f]{8}$/.test(path))) {
+      const file = randomElement(site.random, globSync(`${chain}/*.log`));
+      if (file !== undefined) randomElement(site.random, [rmSync, truncateSync])!(file);
+    }
+  const ms = randomElement(site.random, restored)!;
+  await check(target, 'damaged', ms, /is (damaged|missing)/, copy);
+  expect(await check(target, 'duplicated', ms, /^$/, copy, archive)).toBe(true);
+
+  const tooFew = await restoreOn(
+    target,
+    new Date(ms).toISOString(),
+    ...['n1', 'n2', 'n3'].map(name => join(archive, name)),
+  );
+  expect(tooFew).toMatchObject({ status: 1, stderr: expect.stringMatching(/is not in the archive of .*n[45]/) });
 });

@@ -1,4 +1,4 @@
-import { readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { basename, join, resolve } from 'node:path';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { isLevelDb } from '../../../src/io/disk/leveldb/migration.ts';
@@ -142,10 +142,26 @@ it('If both manifests are older ones, the loss is reported and no table is delet
 
 it('Damage is reported until it is acknowledged, and new damage again', () => {
   damageValue('key 0001');
-  const report = expect.stringMatching(/^\d+\.table is damaged in 1 of its blocks$/);
+  const report = expect.stringMatching(/^\d+\.table is damaged in 1 of its blocks \(checksum \w+\)$/);
   expect([false, true, false].map(lostAtOpen)).toEqual([report, report, undefined]);
   damageValue('key 0007');
   expect(lostAtOpen()).toContain('in 2 of its blocks');
+});
+
+it('More damage to a block that has been salvaged is reported', () => {
+  damageValue('key 0001');
+  lostAtOpen(true);
+  damageValue('key 0003');
+  expect(lostAtOpen()).toContain('in 1 of its blocks');
+});
+
+it('Damage of several kinds is reported together, and acknowledged together', () => {
+  damageValue('key 0001');
+  for (const name of readdirSync(path)) if (name.startsWith('wal-')) rmSync(join(path, name));
+  expect([true, false].map(lostAtOpen)).toEqual([
+    expect.stringMatching(/table is damaged.*; wal-1 is missing/),
+    undefined,
+  ]);
 });
 
 describe.each([

@@ -120,7 +120,7 @@ export class SSTable {
   /** Reads all blocks, and sets `damage`. @throws the system error, which does not prove damage. */
   verify(): void {
     const window = Buffer.allocUnsafeSlow(Math.min(this.bytes, VERIFY_WINDOW_BYTES));
-    let damaged = 0;
+    let [damaged, fingerprint] = [0, 0];
     for (let i = 0; i < this.blockCount; i++) {
       const { from, to, crc } = this.block(i);
       let sum = 0;
@@ -131,10 +131,14 @@ export class SSTable {
         sum = crc32(part, sum);
         at += part.length;
       }
-      if (sum !== crc) damaged++;
+      if (sum === crc) continue;
+      damaged++;
+      fingerprint = crc32(String(sum), fingerprint);
     }
     free(window);
-    if (damaged > 0) this.damage = `${tableName(this.number)} is damaged in ${damaged} of its blocks`;
+    // Further damage to the same blocks must not pass for what has been salvaged.
+    if (damaged > 0)
+      this.damage = `${tableName(this.number)} is damaged in ${damaged} of its blocks (checksum ${fingerprint.toString(16)})`;
   }
 }
 

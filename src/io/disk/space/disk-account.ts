@@ -3,6 +3,8 @@ import { LAST_RESERVE_SHARE, SLACK_BYTES, type SpaceReport, spareBytesOf } from 
 
 /** A write of this size must leave three quarters of the reserve, and a tiny one, such as a `FLUSHALL`, a quarter. */
 const BULKY_BYTES = 256 << 10;
+/** The deletion of a key is far smaller, and may take the last of the reserve. */
+const TINY_BYTES = 4 << 10;
 /** The copies of a value of this size are worth waiting for. */
 const LARGE_BYTES = 4 << 20;
 /** With less room than this, or than its largest value, a disk counts as full for `reclaim`. */
@@ -73,8 +75,10 @@ export class DiskAccount implements SpaceAccount {
       const nowBytes = this.#disk.availableBytesNow();
       if (nowBytes < this.availableBytes) this.#writtenBytes += this.availableBytes - nowBytes;
     }
-    const keptBytes =
-      this.#report.reserveBytes * (LAST_RESERVE_SHARE + (isFreeing ? 0 : Math.min(bytes / BULKY_BYTES, 1) / 2));
+    const keptShare = isFreeing
+      ? LAST_RESERVE_SHARE * Math.min(bytes / TINY_BYTES, 1)
+      : LAST_RESERVE_SHARE + Math.min(bytes / BULKY_BYTES, 1) / 2;
+    const keptBytes = keptShare * this.#report.reserveBytes;
     const usableBytes = Math.max(this.availableBytes - keptBytes, this.isDrained ? this.#disk.preallocatedBytes() : 0);
     if (DISK_COPIES * bytes <= usableBytes - this.#disk.pendingBytes) return true;
     this.#reclaim();

@@ -8,7 +8,7 @@ const RESERVE_BYTES = 8 << 20;
 const RESERVE_TABLES = 4;
 const MIN_RESERVE_BYTES = 2 << 20;
 const MAX_RESERVE_SHARE = 1 / 8;
-/** No write is admitted to this part of the reserve, because the sweep of a table needs it. */
+/** Only deletions that have waited in vain may take this part of the reserve, because the sweep of a table needs it. */
 export const LAST_RESERVE_SHARE = 1 / 4;
 /** One for deletions, and one for a restart. */
 const MIN_PREALLOCATED = 2;

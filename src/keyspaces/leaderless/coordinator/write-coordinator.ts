@@ -98,7 +98,7 @@ export class WriteCoordinator {
       this.#admission.memoryRefusal(keyspace, slot, bytes) ??
       this.#admission.refusal(keyspace, slot, key, mutation, need, 1) ??
       this.#admission.diskRefusal(keyspace, slot, bytesToStore(key, mutation), need) ??
-      (mutation.kind === 'expire'
+      (mutation.kind === 'expire' || mutation.kind === 'delete'
         ? refusalOfRewrites(keyspace, slot, [{ key, mutation }], this.#context.here.name)
         : undefined);
     if (refusal !== undefined) sink.complete(refusal);

@@ -4,6 +4,7 @@ import { PER_SLICE } from '../../../lib/time-slices.ts';
 import type { Dataset } from '../../../types/dataset/dataset.ts';
 import type { StrongRequest } from '../../strong-request.ts';
 import { internalRequest, REMOVE_EXPIRED, REMOVE_EXPIRED_FIELDS } from '../requests/internal-request.ts';
+import { RESERVE_BATCH_BYTES } from '../requests/lane.ts';
 import type { Group } from './group.ts';
 import { KeyBudget } from './key-budget.ts';
 
@@ -50,7 +51,7 @@ export class Expiry {
   /** The keys may change between steps. That is harmless, because the entry removes only what has expired. */
   *#findExpired(all: readonly Dataset[]): Steps<readonly StrongRequest[]> {
     const nowMs = this.#group.clock.now().ms;
-    const budget = new KeyBudget();
+    const budget = new KeyBudget(this.#group.space.isShort ? RESERVE_BATCH_BYTES : undefined);
     const requests: StrongRequest[] = [];
     for (const { dataset, share } of divide(EXAMINED_RECORDS, all, ({ store }) => store.accounts.expiringCount))
       requests.push(...(yield* this.#of(dataset).keyRequests(nowMs, share, budget)));

@@ -370,7 +370,7 @@ export class Group extends RaftMember<BatchResult> {
       this.gaps.schedule(this.#keys.outgoing.expireReservation);
       const log = this.raft && { first: this.retention.first, applied: this.raft.log.applied };
       this.#keys.outgoing.tick(log, member => this.raft?.matchOf(member) ?? 0, this.#ports.workingMemory);
-      this.#compaction.tick(this.#ports.disk.space.spareBytes < 0);
+      this.#compaction.tick(this.space.isShort);
     }
     this.retention.tick();
     super.tick();

@@ -2,12 +2,16 @@ const MAX_KEY_BYTES_PER_ENTRY = 4 << 20;
 
 /** Limits the keys that the leader names in one log entry of its own, however long they are. */
 export class KeyBudget {
-  #bytes = 0;
+  #leftBytes: number;
+
+  constructor(bytes = MAX_KEY_BYTES_PER_ENTRY) {
+    this.#leftBytes = bytes;
+  }
 
   /** @returns false if the key must wait for a later entry. */
   take(key: Buffer): boolean {
-    if (this.#bytes >= MAX_KEY_BYTES_PER_ENTRY) return false;
-    this.#bytes += key.length;
+    if (this.#leftBytes <= 0) return false;
+    this.#leftBytes -= key.length;
     return true;
   }
 }

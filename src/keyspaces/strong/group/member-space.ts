@@ -40,6 +40,11 @@ export class MemberSpace {
     this.#ownBytes = ownBytes;
   }
 
+  /** Whether the disk is so nearly full that the member should keep its log and its own entries small. */
+  get isShort(): boolean {
+    return this.#ports.disk.space.spareBytes < 0;
+  }
+
   /** As `RaftPorts.mayAppend`. */
   mayAppend(bytes: number, uncommittedBytes: number): boolean {
     const fits = this.#ports.disk.space.fits(bytes + uncommittedBytes);

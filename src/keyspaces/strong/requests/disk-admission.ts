@@ -55,7 +55,9 @@ export class DiskAdmission {
   errorOf(request: StrongRequest, ownBytes: number): string | undefined {
     const { mayGrow, isAdmitted } = request;
     const bytes = ownBytes + this.rewrittenBy(request);
-    if ((!mayGrow && bytes <= RESERVE_BATCH_BYTES) || isAdmitted || bytes < this.room.bytes) return undefined;
+    // Another voter may have space for a deletion that this one lacks, unless this is the leader and none has room.
+    const isLeftToOthers = !mayGrow && bytes <= RESERVE_BATCH_BYTES && (request.isRead || !this.#group.leads);
+    if (isLeftToOthers || isAdmitted || bytes < this.room.bytes) return undefined;
     const { space } = this.#durability;
     return mayGrow || !(space.fits(bytes) || space.isReclaiming) ? this.room.error : undefined;
   }
