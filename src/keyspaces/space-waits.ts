@@ -16,6 +16,11 @@ export function awaitsSpace(space: SpaceAccount, bytes: number): boolean {
   return !space.fits(bytes) && space.isReclaiming;
 }
 
+/** Whether background work may log deletions now. */
+export function takesDeletion(space: SpaceAccount): boolean {
+  return !awaitsSpace(space, 1) && space.fits(1, true);
+}
+
 /** The outcome of a write that `awaitsSpace`. Nothing has been stored, so its operation can run again. */
 export class AwaitsSpace {
   readonly status = 'unavailable';

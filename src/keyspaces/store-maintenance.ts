@@ -3,7 +3,7 @@ import { PER_SLICE, PER_TASK, workMeter } from '../lib/time-slices.ts';
 import type { StringsAndCollections } from './crdt/all-keys.ts';
 import { ExpiredCollections, type Sweep } from './crdt/expired-collections.ts';
 import type { Durability } from './durability.ts';
-import { awaitsSpace } from './space-waits.ts';
+import { takesDeletion } from './space-waits.ts';
 
 /** One tick takes 2 ms or 16 steps at most: a tenth of the node's time. */
 const BUDGET_MS = 2;
@@ -79,7 +79,7 @@ export class StoreMaintenance {
     const freed = store.freeDropped(PER_TASK.records);
     const leaves = placement.isSingleNode ? 'nothing' : 'tombstones';
     // Also while the disk rejects writes: replicated values keep arriving, and expired ones would fill the memory.
-    const isPaused = awaitsSpace(durability.space, 1);
+    const isPaused = !takesDeletion(durability.space);
     const mayDrop = this.#clock.mayDropExpired && !isPaused;
     const expired = mayDrop ? store.expiry.sweep(wallMs, PER_TASK.records, leaves, this.#publisher()) : 0;
     // Compaction cannot move the records of dropped slots, and would use up the time for freeing them.

@@ -1,6 +1,7 @@
 import { NO_STAMP, type Stamp, stampAt } from '../../cluster/clocks/hybrid-clock.ts';
 import type { Clock } from '../../lib/ports/clock.ts';
 import { PER_TASK } from '../../lib/time-slices.ts';
+import { takesDeletion } from '../space-waits.ts';
 import type { MirrorKeyspace } from './mirror-keyspace.ts';
 import type { Stability } from './stability.ts';
 
@@ -62,7 +63,7 @@ export class StableTombstones {
       this.#hash = 0;
     }
     // Each removal needs a disk write.
-    if (durability.refusal !== undefined) return;
+    if (durability.refusal !== undefined || !takesDeletion(durability.space)) return;
     for (let left = budget; left > 0 && this.#slot >= 0; ) left -= this.#removeSome(left, stableUpTo);
   }
 

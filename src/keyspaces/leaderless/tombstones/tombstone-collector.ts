@@ -2,6 +2,7 @@ import { maxRoundTripMs, type Peer } from '../../../cluster/peers/peer.ts';
 import { Polls } from '../../../cluster/peers/polls.ts';
 import { PER_TASK } from '../../../lib/time-slices.ts';
 import { firstOperationId } from '../../operation-id.ts';
+import { takesDeletion } from '../../space-waits.ts';
 import { type CollectReply, CollectRequest } from '../../wire/tombstone-messages.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import type { ReplicationContext } from '../keyspace/replication-context.ts';
@@ -82,7 +83,10 @@ export class TombstoneCollector {
   tick(): void {
     const nowMs = this.#context.clock.monotonicMs();
     this.#polls.tick();
-    const isUrgent = [...this.#context.keyspaces.values()].some(({ evictor }) => evictor.needsCollection);
+    const keyspaces = [...this.#context.keyspaces.values()];
+    // Each removal needs a disk write.
+    if (!keyspaces.every(({ durability }) => takesDeletion(durability.space))) return;
+    const isUrgent = keyspaces.some(({ evictor }) => evictor.needsCollection);
     if (this.#scan.isDone && (nowMs >= this.#dueMs || (isUrgent && this.#polls.size === 0))) this.#beginRound(nowMs);
     for (let steps = isUrgent ? URGENT_STEPS : 1; steps > 0; steps--)
       if (!this.#scan.isDone && this.#polls.size < this.#maxBatches) this.#gather(nowMs);
