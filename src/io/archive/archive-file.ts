@@ -85,9 +85,12 @@ export interface FileHeader extends Membership {
   /** Where the next file continues. */
   readonly cursor: WalCursor;
   readonly flushes: readonly Flush[];
-  /** Format 1 has neither. The positions are those of the last timestamp. */
+  /** Format 1 lacks this and the following fields. */
   readonly breaks?: readonly Break[];
+  /** As of the last timestamp. */
   readonly positions?: Positions;
+  /** How many `UNKNOWN_TIME`s have followed it. */
+  readonly doubts?: number;
 }
 
 export function formatFileName({ number, lastMs, hasFlush, hasBreak }: FileName): string {

@@ -77,8 +77,9 @@ export class Archive {
     };
   }
 
-  /** Of a node's chains that cover a time, one for each moment that the time may mean, from old to new. */
-  #rivalsAmong(chains: readonly Chain[], ms: number): readonly Chain[] {
+  /** Of a node's chains, one for each moment that a time may mean, from old to new. */
+  #rivalsAmong(ofNode: readonly Chain[], ms: number): readonly Chain[] {
+    const chains = ofNode.filter(chain => chain.covers(ms));
     // If the node was running at that time by one chain, the clock was wrong when it restarted in the other.
     const witnesses = this.#takesLater ? [] : chains.filter(chain => chain.breakAt(ms) === undefined);
     const sorted = (witnesses.length > 0 ? witnesses : chains).toSorted(
@@ -94,18 +95,18 @@ export class Archive {
     );
   }
 
-  /** Says why nodes whose chains span this time cannot restore it. */
+  /** Says why the nodes whose chains span this time cannot restore it. */
   gapsAt(ms: number): readonly string[] {
-    const spanning = this.chains.filter(({ range }) => range !== undefined && includes(range, ms));
-    return [...Map.groupBy(spanning, ({ node }) => node)].flatMap(([node, chains]) => {
-      const rivals = this.#rivalsAmong(
-        chains.filter(chain => chain.covers(ms)),
-        ms,
-      );
-      if (rivals.length === 0) return `${node} did not know the time from ${formatRanges([chains[0]!.breakAt(ms)!])}`;
-      if (rivals.length === 1) return [];
-      return `the clock of ${node} showed this time more than once: name one of ${rivals.map(({ path }) => path).join(', ')}`;
-    });
+    return [...new Set(this.chains.map(({ node }) => node))].flatMap(node => this.gapOf(node, ms) ?? []);
+  }
+
+  gapOf(node: NodeName, ms: number): string | undefined {
+    const spanning = this.chains.filter(chain => chain.node === node && chain.range && includes(chain.range, ms));
+    const rivals = this.#rivalsAmong(spanning, ms).map(({ path }) => path);
+    if (rivals.length > 1)
+      return `the clock of ${node} showed this time more than once: name one of ${rivals.join(', ')}`;
+    if (rivals.length === 1 || spanning.length === 0) return undefined;
+    return `${node} did not know the time from ${formatRanges([spanning[0]!.breakAt(ms)!])}`;
   }
 
   /** The moments that can be restored. */
@@ -115,14 +116,7 @@ export class Archive {
 
   rangesOf(node: NodeName): readonly TimeRange[] {
     const chains = this.chains.filter(chain => chain.node === node);
-    return rangesWhere(
-      boundsOf(chains),
-      ms =>
-        this.#rivalsAmong(
-          chains.filter(chain => chain.covers(ms)),
-          ms,
-        ).length === 1,
-    );
+    return rangesWhere(boundsOf(chains), ms => this.#rivalsAmong(chains, ms).length === 1);
   }
 }
 

@@ -6,6 +6,7 @@ import type { DiskDone } from '../../lib/ports/disk.ts';
 import type { Log } from '../../lib/ports/log.ts';
 import { CACHES_KEY } from '../../node/persistence/node-table.ts';
 import type { FileDisk } from '../disk/file-disk.ts';
+import { UNKNOWN_TIME } from '../disk/wal/timestamp.ts';
 import type { ArchiveOptions } from './archive-directory.ts';
 import type { Membership } from './archive-file.ts';
 import type { StepReport, StepRequest } from './archive-writer.ts';
@@ -195,8 +196,9 @@ export class Archiver {
   #addTimestamp(maxAgeMs: number): void {
     const [ms, disk] = [this.#node.nowMs(), this.#disk];
     const hasChanges = disk.changeCount !== this.#stamp.changeCount;
-    const interruption = this.#witness.read(ms, performance.now(), hasChanges);
+    if (ms === undefined && hasChanges && this.#witness.doubt(performance.now())) disk.addTimestamp(UNKNOWN_TIME);
     if (ms === undefined || ms === this.#stamp.ms) return;
+    const interruption = this.#witness.read(ms, performance.now());
     if (!hasChanges && interruption === undefined && Math.abs(ms - this.#stamp.ms) < maxAgeMs) return;
     disk.addTimestamp(ms, interruption);
     this.#stamp = { ms, changeCount: disk.changeCount };

@@ -3,7 +3,7 @@ import { assert } from '../../lib/assert.ts';
 import { type BlockReader, BlockWriter, free } from '../disk/batch-block.ts';
 import { entriesOf } from '../disk/lsm/lsm-tree.ts';
 import { type LogPosition, readManifest, tablesOf } from '../disk/lsm/manifest.ts';
-import { type Interruption, interruptionBefore, timestampOf } from '../disk/wal/timestamp.ts';
+import { type Interruption, interruptionBefore, timestampOf, UNKNOWN_TIME } from '../disk/wal/timestamp.ts';
 import type { ArchiveDirectory } from './archive-directory.ts';
 import { type Break, encodeFile, type Flush, formatFileName, type Membership } from './archive-file.ts';
 import { Chain } from './chain.ts';
@@ -45,6 +45,7 @@ export class ChainWriter {
   readonly #out = new BlockWriter();
   readonly #splitter = new ValueSplitter();
   readonly #detector = new FlushDetector();
+  #doubts = 0;
   #positions = new PositionTracker();
   /** What remains to be written of the base. */
   #base: Iterator<BlockReader> | undefined;
@@ -85,6 +86,7 @@ export class ChainWriter {
     writer.baseBytes = header.baseBytes;
     writer.archivedMs = writer.#lastMs = last.lastMs;
     writer.#files = last.number;
+    writer.#doubts = header.doubts ?? 0;
     writer.#positions = new PositionTracker(header.positions);
     return writer;
   }
@@ -133,10 +135,12 @@ export class ChainWriter {
       this.#detector.observe(entry);
       return this.#add(entry, node);
     }
-    const lastMs = this.#lastMs ?? 0;
+    if (ms === UNKNOWN_TIME) return void this.#doubts++;
+    const [lastMs, doubts] = [this.#lastMs ?? 0, this.#doubts];
+    this.#doubts = 0;
     if (ms < lastMs - MAX_STEP_BACK_MS) throw new BrokenChain('the clock was set back');
     if (ms <= lastMs) return;
-    if (lastMs > 0) this.#breaks.push(...breaksBetween(lastMs, ms, interruptionBefore(entry)));
+    if (lastMs > 0) this.#breaks.push(...breaksBetween(lastMs, ms, interruptionBefore(entry), doubts));
     this.firstMs ??= ms;
     this.#lastMs = ms;
     this.#positions.settle();
@@ -170,7 +174,7 @@ export class ChainWriter {
     const name = { number: ++this.#files, lastMs, hasFlush: flushes.length > 0, hasBreak: breaks.length > 0 };
     const path = join(this.path, formatFileName(name));
     const chain = { firstMs: this.firstMs, followsGap: this.#followsGap, baseBytes: this.baseBytes };
-    const events = { flushes, breaks, positions: this.#positions.settled };
+    const events = { flushes, breaks, positions: this.#positions.settled, doubts: this.#doubts };
     const header = { clusterId, members, hasSingleCopies, ...chain, ...events, cursor: this.#tail.cursor };
     assert(header.cursor.segment.number >= this.neededSegment, 'Cannot archive changes: their segment may be released');
     const content = encodeFile(path, header, this.#out.takeBorrowed());
@@ -182,9 +186,16 @@ export class ChainWriter {
   }
 }
 
-function breaksBetween(lastMs: number, ms: number, interruption: Interruption | undefined): readonly Break[] {
+function breaksBetween(
+  lastMs: number,
+  ms: number,
+  interruption: Interruption | undefined,
+  doubts: number,
+): readonly Break[] {
   if (interruption === undefined) return [];
-  const unknownFromMs = Math.max(lastMs + 1, ms - interruption.unknownMs);
+  // The interruption accounts for one doubt at most. Others are those of processes that have ended in doubt.
+  const isAccountedFor = doubts <= Math.sign(interruption.unknownMs);
+  const unknownFromMs = Math.max(lastMs + 1, isAccountedFor ? ms - interruption.unknownMs : 0);
   const down: Break = { cause: 'down', fromMs: lastMs + 1, toMs: unknownFromMs - 1 };
   const clock: Break = { cause: 'clock', fromMs: unknownFromMs, toMs: ms - 1 };
   return (interruption.isRestart ? [down, clock] : [clock]).filter(({ fromMs, toMs }) => fromMs <= toMs);

@@ -9,22 +9,27 @@ export class ClockWitness {
   #last: { readonly ms: number; readonly monotonicMs: number } | undefined;
   /** Monotonic: the first reading since then that had changes, but no time for them. */
   #doubtedMs: number | undefined;
+  /** Whether that is longer ago than the tolerance. */
+  #isInDoubt = false;
 
   /**
-   * A process that only pauses acknowledges nothing, so that is no interruption.
+   * Call this instead of `read` while the node does not know the time, and has changes without a timestamp.
    *
-   * @param ms Unix milliseconds; undefined while the node does not know the time.
-   * @param hasChanges whether the store has changed since the last timestamp.
+   * @returns whether that has just become an interruption.
    */
-  read(ms: number | undefined, monotonicMs: number, hasChanges: boolean): Interruption | undefined {
-    if (ms === undefined) {
-      if (hasChanges) this.#doubtedMs ??= monotonicMs;
-      return undefined;
-    }
-    const [last, doubtMs] = [this.#last, monotonicMs - (this.#doubtedMs ?? monotonicMs)];
+  doubt(monotonicMs: number): boolean {
+    this.#doubtedMs ??= monotonicMs;
+    if (this.#isInDoubt) return false;
+    this.#isInDoubt = monotonicMs - this.#doubtedMs > TOLERANCE_MS;
+    return this.#isInDoubt;
+  }
+
+  /** A process that only pauses acknowledges nothing, so that is no interruption. @param ms Unix milliseconds. */
+  read(ms: number, monotonicMs: number): Interruption | undefined {
+    const [last, unknownMs] = [this.#last, this.#isInDoubt ? Math.ceil(monotonicMs - this.#doubtedMs!) : 0];
     this.#last = { ms, monotonicMs };
     this.#doubtedMs = undefined;
-    const unknownMs = doubtMs > TOLERANCE_MS ? Math.ceil(doubtMs) : 0;
+    this.#isInDoubt = false;
     if (last === undefined) return { unknownMs, isRestart: true };
     const stepMs = ms - last.ms - (monotonicMs - last.monotonicMs);
     if (stepMs > TOLERANCE_MS) return { unknownMs: Math.ceil(ms - last.ms) - 1, isRestart: false };

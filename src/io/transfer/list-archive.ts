@@ -21,8 +21,12 @@ export async function listArchive(directories: readonly string[], verifies: bool
   const archive = new Archive(directories);
   if (verifies) await verify(archive, shell);
   const [flushes, ranges] = [flushesIn(archive), archive.ranges()];
-  for (const node of new Set(archive.chains.map(({ node }) => node)))
-    out(`${node}: ${formatRanges(archive.rangesOf(node), 'no complete base')}\n`);
+  for (const node of new Set(archive.chains.map(({ node }) => node))) {
+    const own = archive.rangesOf(node);
+    out(`${node}: ${formatRanges(own, 'no complete base')}\n`);
+    for (const { toMs } of own.slice(0, -1))
+      out(`  gap after ${formatTime(toMs)}: ${archive.gapOf(node, toMs + 1) ?? 'no chain has it'}\n`);
+  }
   out(`restorable: ${formatRanges(ranges)}\n`);
   const points = pointsIn(archive).toSorted((a, b) => a.ms - b.ms);
   for (const line of new Set(points.map(({ name, ms }) => `point ${name}: ${formatTime(ms)}\n`))) out(line);

@@ -42,6 +42,10 @@ export class ArchivedStore {
     onTestFinished(() => this.close());
   }
 
+  get disk(): FileDisk {
+    return this.#disk!;
+  }
+
   get archive(): Archive {
     return new Archive([this.options.path]);
   }

@@ -2,6 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { Archive } from '../../../src/io/archive/archive.ts';
 import { ChainWriter } from '../../../src/io/archive/chain-writer.ts';
 import { ClockWitness } from '../../../src/io/archive/clock-witness.ts';
+import { UNKNOWN_TIME } from '../../../src/io/disk/wal/timestamp.ts';
 import { randomBelow, randomElement } from '../../../src/lib/random.ts';
 import { SeededRandom } from '../../../src/lib/seeded-random.ts';
 import { seedRange } from '../../sim/seed-range.ts';
@@ -27,10 +28,10 @@ class ClockedStore extends ArchivedStore {
   async write(): Promise<number> {
     this.put(1, Buffer.from(String(++this.#versions)));
     const { nowMs } = this;
-    this.stamp(this.#witness.read(nowMs + 10, this.trueMs, true));
+    this.stamp(this.#witness.read(nowMs + 10, this.trueMs));
     await this.archiveAll();
     this.trueMs += this.nowMs - nowMs;
-    this.#witness.read(this.nowMs, this.trueMs, false);
+    this.#witness.read(this.nowMs, this.trueMs);
     return this.nowMs;
   }
 
@@ -101,6 +102,16 @@ describe('An archive whose clock steps', SLOW, () => {
     expect(await store.restore(correctedMs)).toEqual(store.states.get(correctedMs));
   });
 
+  it('lacks the time for which its node was down, if that had ended without knowing the time', async () => {
+    const store = await new ClockedStore().restart();
+    const lastMs = await store.write();
+    store.disk.addTimestamp(UNKNOWN_TIME);
+    store.put(2, Buffer.from('acknowledged'));
+    await store.reboot(HOUR_MS, 0);
+    await store.write();
+    expect(store.archive.gapsAt(lastMs + 60_000)).toEqual([expect.stringContaining('did not know the time')]);
+  });
+
   it('is caught if it takes the times of all chains for those of one clock', async () => {
     const { begin } = ChainWriter;
     const trusting: typeof begin = (directory, spool, nowMs) => begin(directory, spool, nowMs, false);
@@ -109,21 +120,12 @@ describe('An archive whose clock steps', SLOW, () => {
   });
 });
 
-it('A node vouches for a pause, and for a short or idle doubt, but not for a step or for changes without a time', () => {
+it('A node vouches for a pause and for a short doubt, but not for a step or a long doubt', () => {
   const witness = new ClockWitness();
-  const readings: readonly (readonly [ms: number | undefined, monotonicMs: number, hasChanges: boolean])[] = [
-    [100_000, 0, true],
-    [160_000, 60_000, true],
-    [undefined, 61_000, false],
-    [undefined, 70_000, true],
-    [170_500, 70_500, true],
-    [undefined, 71_000, true],
-    [175_000, 75_000, true],
-    [200_000, 76_000, false],
-  ];
-  expect(readings.flatMap(reading => witness.read(...reading) ?? [])).toEqual([
-    { unknownMs: 0, isRestart: true },
-    { unknownMs: 4_000, isRestart: false },
-    { unknownMs: 24_999, isRestart: false },
-  ]);
+  expect(witness.read(100_000, 0)).toEqual({ unknownMs: 0, isRestart: true });
+  expect(witness.read(160_000, 60_000)).toBeUndefined();
+  expect([witness.doubt(70_000), witness.read(170_500, 70_500)]).toEqual([false, undefined]);
+  expect([71_000, 73_000, 74_000].map(ms => witness.doubt(ms))).toEqual([false, true, false]);
+  expect(witness.read(175_000, 75_000)).toEqual({ unknownMs: 4_000, isRestart: false });
+  expect(witness.read(200_000, 76_000)).toEqual({ unknownMs: 24_999, isRestart: false });
 });

@@ -13,6 +13,9 @@ import type { BatchWriter } from '../batch-writer.ts';
 const KEY = Uint8Array.of(RESERVED_FIRST_BYTE);
 const MS_BYTES = 6;
 
+/** In place of a time: the node has begun to make changes without knowing it. It may never get to say for how long. */
+export const UNKNOWN_TIME = 0;
+
 /** Why the state of the previous timestamp is not known to have lasted until this one. */
 export interface Interruption {
   /** For this long before the timestamp, the node did not know the time. */
