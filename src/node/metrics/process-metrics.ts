@@ -107,8 +107,8 @@ export const PROCESS_METRICS: readonly Metric[] = [
   {
     type: 'gauge',
     name: 'archive_first_time_seconds',
-    help: 'The oldest moment in the archive of this node, in Unix time.',
-    read: ({ node }) => ofArchive(node.server, ({ firstMs }) => firstMs && firstMs / 1000),
+    help: 'The oldest moment in the archive of this node in Unix time, or 0.',
+    read: ({ node }) => ofArchive(node.server, ({ firstMs }) => (firstMs ?? 0) / 1000),
   },
   {
     type: 'gauge',

@@ -67,7 +67,7 @@ const BUGS: Readonly<Record<string, PlantedBug>> = {
     calls: /^sync .*store$/,
     weights: { cutPower: 500, kill: 0, scan: 300, wait: 0 },
     causes: LOSS,
-    seed: 3,
+    seed: 1,
   },
   'the name of a new segment is not fsynced': {
     edit: ['wal/wal-writer.ts', 'this.#isNew = true;', ''],
@@ -127,7 +127,7 @@ const BUGS: Readonly<Record<string, PlantedBug>> = {
     files: '.table',
     weights: { damageFile: 15, scan: 100 },
     causes: LOSS,
-    seed: 1,
+    seed: 7,
   },
   'a sweep drops the deletions of a newer run': {
     edit: ['lsm/sweep.ts', "isOldest && entry.operation === 'delete'", "entry.operation === 'delete'"],
