@@ -447,9 +447,14 @@ export class RecordStore {
     return count;
   }
 
-  /** Frees up to `budget` records of dropped slots. @returns how many were freed. */
-  freeDropped(budget: number): number {
-    return this.#dropped.free(budget);
+  /**
+   * Frees up to `budget` records of dropped slots.
+   *
+   * @param beforeFree may read each record, but must not change the store.
+   * @returns how many were freed.
+   */
+  freeDropped(budget: number, beforeFree?: (ref: RecordRef) => void): number {
+    return this.#dropped.free(budget, beforeFree);
   }
 
   /**

@@ -3,7 +3,8 @@ import { assert } from '../../lib/assert.ts';
 import { type ByteRange, rangeOf, viewOf } from '../../lib/byte-range.ts';
 import { fieldKeyOf } from '../../lib/field-key.ts';
 import { PER_TASK } from '../../lib/time-slices.ts';
-import { SLOT_COUNT, slotOf } from '../../protocol/redis/slots.ts';
+import { slotOf } from '../../protocol/redis/slots.ts';
+import { SlotTotal } from '../../storage/hash-table/slot-array.ts';
 import { NO_RECORD, type RecordRef, type RecordStore } from '../../storage/record-store.ts';
 import { NEVER } from '../../storage/records/record.ts';
 import { type CollectionRecords, Collections } from '../../types/collections/collections.ts';
@@ -32,12 +33,11 @@ export class FieldIndex implements CollectionRecords {
   readonly #registers: RecordStore;
   readonly #actor: ActorIndex;
   #version = 0;
-  /** Per slot and in total: the store's live records minus the keys that clients count. */
-  readonly #surplusIn = new Int32Array(SLOT_COUNT);
-  #surplus = 0;
-  #expiringCount = 0;
-  #deletedBytes = 0;
-  #expiredBytes = 0;
+  /** The store's live records minus the keys that clients count. */
+  readonly #surplus = new SlotTotal();
+  readonly #expiringCount = new SlotTotal();
+  readonly #deletedBytes = new SlotTotal();
+  readonly #expiredBytes = new SlotTotal();
 
   /** @param store the keyspace's store. */
   constructor(store: RecordStore) {
@@ -56,26 +56,26 @@ export class FieldIndex implements CollectionRecords {
   }
 
   get surplus(): number {
-    return this.#surplus;
+    return this.#surplus.total;
   }
 
   surplusIn(slot: number): number {
-    return this.#surplusIn[slot]!;
+    return this.#surplus.of(slot);
   }
 
   /** Collections with a pending expiry. */
   get expiringCount(): number {
-    return this.#expiringCount;
+    return this.#expiringCount.total;
   }
 
   /** Estimated bytes of the entries of keys that have only tombstones. */
   get deletedBytes(): number {
-    return this.#deletedBytes;
+    return this.#deletedBytes.total;
   }
 
   /** Estimated bytes of expired fields that are not yet swept. */
   get expiredBytes(): number {
-    return this.#expiredBytes;
+    return this.#expiredBytes.total;
   }
 
   /** Returns a copy; undefined if the key has no field records. */
@@ -113,8 +113,7 @@ export class FieldIndex implements CollectionRecords {
   /** Replaces the list that `registersOf` has returned. The caller updates the stats. */
   setRegisters(key: Buffer, before: readonly number[], registers: readonly number[]): void {
     const [slot, hash] = [slotOf(key), this.#registers.hashOf(key)];
-    this.#surplusIn[slot]! += registers.length - before.length;
-    this.#surplus += registers.length - before.length;
+    this.#surplus.add(slot, registers.length - before.length);
     if (registers.every(register => register === 0)) return void this.#registers.remove(slot, hash, key);
     const bytes = Buffer.allocUnsafe(8 * registers.length);
     for (const [i, register] of registers.entries()) bytes.writeDoubleBE(register, 8 * i);
@@ -155,24 +154,21 @@ export class FieldIndex implements CollectionRecords {
     return this.entries.expiry.findExpired(nowMs, budget);
   }
 
+  /** Takes constant time. `compact` frees the entries and their names later. */
   dropSlot(slot: number): void {
-    this.entries.scan(slot, 0, Number.POSITIVE_INFINITY, ref => {
-      this.#count(slot, this.entries.records.keyView(ref), this.#statsAt(ref), -1);
-      const names = this.#namesAt(ref);
-      if (names.length > 0) this.#names.replaced(rangeOf(names), undefined);
-    });
-    this.#surplus -= this.#surplusIn[slot]!;
-    this.#surplusIn[slot] = 0;
+    for (const total of [this.#surplus, this.#expiringCount, this.#deletedBytes, this.#expiredBytes]) total.drop(slot);
     this.entries.dropSlot(slot);
     this.#registers.dropSlot(slot);
   }
 
   /** Frees memory incrementally. */
   compact(): void {
-    for (const store of [this.entries, this.#registers]) {
-      store.freeDropped(PER_TASK.records);
-      store.memory.compact(PER_TASK.records);
-    }
+    this.entries.freeDropped(PER_TASK.records, ref => {
+      const names = this.#namesAt(ref);
+      if (names.length > 0) this.#names.replaced(rangeOf(names), undefined);
+    });
+    this.#registers.freeDropped(PER_TASK.records);
+    for (const store of [this.entries, this.#registers]) store.memory.compact(PER_TASK.records);
     this.#names.pages.freeReleased(PER_TASK.records);
     this.#names.pages.compact(PER_TASK.records);
   }
@@ -211,12 +207,10 @@ export class FieldIndex implements CollectionRecords {
   }
 
   #count(slot: number, key: Buffer, stats: CollectionStats, change: 1 | -1): void {
-    const surplus = change * (stats.fields - (stats.isCounted ? 1 : 0));
-    this.#surplusIn[slot]! += surplus;
-    this.#surplus += surplus;
-    if (stats.isExpiring) this.#expiringCount += change;
-    if (stats.fields + stats.expiries === 0) this.#deletedBytes += change * (EMPTY_ENTRY_BYTES + key.length);
-    else this.#expiredBytes += change * stats.expiredBytes;
+    this.#surplus.add(slot, change * (stats.fields - (stats.isCounted ? 1 : 0)));
+    if (stats.isExpiring) this.#expiringCount.add(slot, change);
+    if (stats.fields + stats.expiries === 0) this.#deletedBytes.add(slot, change * (EMPTY_ENTRY_BYTES + key.length));
+    else this.#expiredBytes.add(slot, change * stats.expiredBytes);
   }
 
   #find(key: Uint8Array): RecordRef {

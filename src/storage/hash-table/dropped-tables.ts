@@ -1,6 +1,6 @@
 import type { CellsRef } from '../allocator/cell-memory.ts';
 import type { KeyIndex } from './key-index.ts';
-import type { PackedRecords } from './packed-records.ts';
+import type { PackedRecords, RecordRef } from './packed-records.ts';
 import { NO_CELL, type SlotTable } from './slot-table.ts';
 
 /** The tables of dropped slots. Their records are unreachable, and are freed incrementally. */
@@ -24,7 +24,7 @@ export class DroppedTables {
   }
 
   /** @returns how many records were freed, at most `budget`. */
-  free(budget: number): number {
+  free(budget: number, beforeFree?: (ref: RecordRef) => void): number {
     for (let freed = 0; freed < budget; ) {
       if (this.#table === undefined) {
         const next = this.#waiting.pop();
@@ -33,7 +33,9 @@ export class DroppedTables {
         this.#table = this.#index.droppedTable(next);
         this.#cell = this.#table.seek(0);
       }
-      this.#records.remove(this.#table.refAt(this.#cell));
+      const ref = this.#table.refAt(this.#cell);
+      beforeFree?.(ref);
+      this.#records.remove(ref);
       this.#cell = this.#table.following(this.#cell);
       freed++;
       if (this.#cell === NO_CELL) {
