@@ -2,6 +2,12 @@ import { type SpaceAccount, UNLIMITED_SPACE } from '../lib/ports/space-account.t
 import type { Outcome, OutcomeSink } from '../storage/operations/outcome.ts';
 import type { DurabilityMode } from './policy.ts';
 
+/**
+ * How long background work waits for a confirmation that follows a flush (`whenDurable`). It exceeds the time after
+ * which a node gives up on its own disk. Otherwise a slow disk that still works would fail every attempt alike.
+ */
+export const CONFIRMATION_TIMEOUT_MS = 10_000;
+
 /** What a keyspace needs from its node's disk. */
 export interface FlushPort {
   /** The error for clients while the disk rejects writes. */

@@ -1,6 +1,7 @@
 import { type Stamp, stampAt } from '../../cluster/clocks/hybrid-clock.ts';
 import type { Peer } from '../../cluster/peers/peer.ts';
 import { Polls } from '../../cluster/peers/polls.ts';
+import { CONFIRMATION_TIMEOUT_MS } from '../durability.ts';
 import type { EngineHost } from '../engine-host.ts';
 import { firstOperationId } from '../operation-id.ts';
 import type { MergeLock } from './merge-lock.ts';
@@ -18,8 +19,7 @@ const URGENT_INTERVAL_MS = 500;
 const TAKEOVER_MS = 30_000;
 /** A survey that reports a write which is lost with its node stays pending until a later one replaces it. */
 const MAX_PENDING = 64;
-/** The timeout of a survey. */
-const TIMEOUT_MS = 4_000;
+const RESEND_MS = 1_000;
 /**
  * A restarted node does not know its earlier timestamps, so a survey covers only writes of at least this age. No clock
  * is set back further across a restart, and a node whose clock is off does not write (`ClockGuard`).
@@ -144,7 +144,8 @@ export class Stability {
     };
     const id = this.#polls.begin({
       members: [...others, self],
-      timeoutMs: TIMEOUT_MS,
+      timeoutMs: CONFIRMATION_TIMEOUT_MS,
+      resendMs: RESEND_MS,
       send: (peer, id) => peer === self || this.#send(peer, { kind: 'survey', id }),
       onResponse: response => this.#count(survey, response),
       done: failure => {

@@ -95,6 +95,8 @@ export class AntiEntropy {
   readonly #limits: SyncRateLimits;
   /** The peer from which each keyspace is currently merging its pending slots. */
   readonly #mergeSources = new Map<Keyspace, SyncSchedule>();
+  /** The `timeouts` of each keyspace's last offer, with which the next begins: responses to offers wait for a disk. */
+  readonly #offerTimeouts = new Map<Keyspace, number>();
   #nextRound: number;
 
   constructor(context: ReplicationContext, options: AntiEntropyOptions, catchUp: CatchUp, log: Log) {
@@ -183,7 +185,9 @@ export class AntiEntropy {
 
   /** Offers a peer the records of slots that it owns and this node no longer does. `ended` is called once. */
   offer(keyspace: Keyspace, peer: Peer, slots: Uint16Array, ended: OfferCallback): void {
-    this.#scheduler.add(new SyncSchedule(keyspace, peer, slots, ended));
+    const schedule = new SyncSchedule(keyspace, peer, slots, ended);
+    schedule.timeouts = this.#offerTimeouts.get(keyspace) ?? 0;
+    this.#scheduler.add(schedule);
   }
 
   /**
@@ -235,8 +239,8 @@ export class AntiEntropy {
         round.lastHeardMs = nowMs;
         this.#pump(schedule, round);
       } else if (this.#isSilent(round, nowMs, 2 ** schedule.timeouts)) {
-        this.#abort(schedule);
         schedule.timeouts = Math.min(schedule.timeouts + 1, TIMEOUTS_COUNTED);
+        this.#abort(schedule);
       } else this.#resendOverdue(schedule, round, nowMs);
     }
     this.#waits.completeReady();
@@ -370,6 +374,7 @@ export class AntiEntropy {
     schedule.end(failure);
     if (schedule.onOfferEnded !== undefined) {
       this.#scheduler.remove(schedule);
+      this.#offerTimeouts.set(schedule.keyspace, schedule.timeouts);
       return schedule.onOfferEnded(failure === undefined ? sentSlots : undefined);
     }
     this.#catchUp.roundEnded(schedule.keyspace, schedule.peer, failure === undefined);

@@ -1,9 +1,11 @@
 import type { Peer } from '../../../cluster/peers/peer.ts';
 import { DeadlineQueue } from '../../../lib/deadline-queue.ts';
 import { getOrCreate } from '../../../lib/get-or-create.ts';
+import { CONFIRMATION_TIMEOUT_MS } from '../../durability.ts';
 import type { HintBacklog } from '../../engine-stats.ts';
 import { firstOperationId } from '../../operation-id.ts';
 import { HintHandoff } from '../../wire/replica-messages.ts';
+import type { KeyedRecord } from '../../wire/sync-messages.ts';
 import { BACKGROUND_BYTES_PER_MS } from '../keyspace/large-values.ts';
 import type { ReplicationContext } from '../keyspace/replication-context.ts';
 import { recordsUnder } from '../keyspace/slot-pages.ts';
@@ -15,8 +17,10 @@ import type { Hints } from './hints.ts';
 const WINDOW = 128;
 const WINDOW_BYTES = 1 << 20;
 
-/** A record that is not acknowledged within this time plus its transfer time is requeued. */
+/** A record that is not acknowledged within this time plus its transfer time is retransmitted. */
 const TIMEOUT_MS = 1000;
+/** After this many timeouts the hint is requeued, so that records which the peer rejects do not block the window. */
+const MAX_TIMEOUTS = CONFIRMATION_TIMEOUT_MS / TIMEOUT_MS;
 
 /**
  * The lowest assumed link rate. Each timeout cuts the assumed rate to a quarter, because a large value that times out
@@ -40,11 +44,13 @@ interface Handoff {
 
 interface RecordInFlight {
   readonly handover: Handoff;
-  readonly bytes: number;
+  readonly key: Uint8Array;
   readonly startedMs: number;
-  readonly timeoutMs: number;
-  /** The assumed rate of the link when the record was sent. */
-  readonly bytesPerMs: number;
+  timeouts: number;
+  /** The value's length, the deadline and the assumed rate of the link at the last transmission. */
+  bytes: number;
+  untilMs: number;
+  bytesPerMs: number;
 }
 
 /** What is in flight to one peer, and the assumed rate of its link. */
@@ -56,8 +62,11 @@ interface Window {
 
 /**
  * The delivery side of hinted handoff: replays hints to peers that are reachable again, with a rate limit and a window
- * per peer. A hint is removed when the peer acknowledges the record or a newer one. After a timeout or a broken link it
- * is requeued.
+ * per peer. A hint is removed when the peer acknowledges the record or a newer one. After a broken link it is requeued.
+ *
+ * An acknowledgement waits for the peer's disk, which may be slower than the timeout. So a record is retransmitted under
+ * the same id, and the acknowledgement of any copy counts. Each copy is read from the store: an old one could resurrect
+ * a key.
  */
 export class HintReplay {
   readonly #context: ReplicationContext;
@@ -104,14 +113,13 @@ export class HintReplay {
     if (this.#hints.queues.size === 0 && this.#inFlight.size === 0) return;
     const nowMs = this.#context.clock.monotonicMs();
     this.#tokens.refill(nowMs);
-    this.#inFlight.forEachOlderThan(nowMs, TIMEOUT_MS, (record, id) => {
-      if (nowMs - record.startedMs < record.timeoutMs) return;
-      this.#windowOf(record.handover.peer).bytesPerMs = Math.max(MIN_BYTES_PER_MS, record.bytesPerMs / 4);
-      this.#requeue(id, record);
-    });
     const ready = [...this.#hints.queues].filter(([peer]) => peer.reachable);
     const share = this.#tokens.available / ready.length;
     for (const [peer, queue] of ready) this.#handOffTo(peer, queue, Math.max(1, share), nowMs);
+    // Last, so that a peer which acknowledges nothing cannot use up the rate.
+    this.#inFlight.forEachOlderThan(nowMs, TIMEOUT_MS, (record, id) => {
+      if (nowMs >= record.untilMs && this.#tokens.available >= 1) this.#retransmit(id, record, nowMs);
+    });
   }
 
   /** Whether any hint for a reachable peer is queued or in flight. */
@@ -148,36 +156,45 @@ export class HintReplay {
 
   /** @returns false if the link accepted no more. */
   #handOff(peer: Peer, queue: HintQueue, nowMs: number): boolean {
-    const { keyspaces, epoch } = this.#context;
     const second = queue.firstSecond;
     const hint = queue.take();
-    const slot = slotOfHint(hint);
-    const keyspace = keyspaces.get(dbOf(hint))!;
-    const records = recordsUnder(keyspace.storeOf(slot), slot, [hashOfHint(hint)]);
+    const records = this.#recordsOf(hint);
     if (records.length === 0) this.#hints.release(peer, hint);
     const handover = { peer, hint, second, unanswered: records.length, isRequeued: false };
-    for (const { key, record } of records) {
-      const inFlight = this.#reserve(handover, record.value?.length ?? 0, nowMs);
-      const id = this.#inFlight.add(inFlight);
-      this.#tokens.spend(1);
-      if (
-        this.#context.send(peer, this.#context.codec.encode(HintHandoff, { id, epoch, db: keyspace.db, key, record }))
-      )
-        continue;
-      this.#requeue(id, inFlight);
-      return false;
-    }
-    return true;
+    return records.every(keyed => {
+      const inFlight = { handover, key: keyed.key, startedMs: nowMs, timeouts: 0, bytes: 0, untilMs: 0, bytesPerMs: 0 };
+      this.#windowOf(peer).records++;
+      return this.#send(this.#inFlight.add(inFlight), inFlight, keyed, nowMs);
+    });
   }
 
-  /** Adds the record to the peer's window. Its timeout covers all bytes in flight before it. */
-  #reserve(handover: Handoff, bytes: number, startedMs: number): RecordInFlight {
-    const window = this.#windowOf(handover.peer);
-    window.records++;
-    window.bytes += bytes;
-    const { bytesPerMs } = window;
-    const timeoutMs = TIMEOUT_MS + handover.peer.roundTripMs + window.bytes / bytesPerMs;
-    return { handover, bytes, startedMs, timeoutMs, bytesPerMs };
+  #retransmit(id: number, inFlight: RecordInFlight, nowMs: number): void {
+    const { peer, hint } = inFlight.handover;
+    this.#windowOf(peer).bytesPerMs = Math.max(MIN_BYTES_PER_MS, inFlight.bytesPerMs / 4);
+    const keyed = this.#recordsOf(hint).find(({ key }) => Buffer.compare(key, inFlight.key) === 0);
+    if (keyed === undefined || !peer.reachable || ++inFlight.timeouts >= MAX_TIMEOUTS) this.#requeue(id, inFlight);
+    else this.#send(id, inFlight, keyed, nowMs);
+  }
+
+  /** The timeout covers all bytes in flight to the peer. @returns false if the link refused the record. */
+  #send(id: number, inFlight: RecordInFlight, { key, record }: KeyedRecord, nowMs: number): boolean {
+    const { codec, epoch, send } = this.#context;
+    const { peer, hint } = inFlight.handover;
+    const window = this.#windowOf(peer);
+    const bytes = record.value?.length ?? 0;
+    window.bytes += bytes - inFlight.bytes;
+    inFlight.bytes = bytes;
+    inFlight.bytesPerMs = window.bytesPerMs;
+    inFlight.untilMs = nowMs + TIMEOUT_MS + peer.roundTripMs + window.bytes / window.bytesPerMs;
+    this.#tokens.spend(1);
+    const isSent = send(peer, codec.encode(HintHandoff, { id, epoch, db: dbOf(hint), key, record }));
+    if (!isSent) this.#requeue(id, inFlight);
+    return isSent;
+  }
+
+  #recordsOf(hint: Hint): readonly KeyedRecord[] {
+    const slot = slotOfHint(hint);
+    return recordsUnder(this.#context.keyspaces.get(dbOf(hint))!.storeOf(slot), slot, [hashOfHint(hint)]);
   }
 
   #requeue(id: number, record: RecordInFlight): void {

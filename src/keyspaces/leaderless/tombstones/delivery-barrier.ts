@@ -1,6 +1,7 @@
 import type { Stamp } from '../../../cluster/clocks/hybrid-clock.ts';
 import type { Peer } from '../../../cluster/peers/peer.ts';
 import { type PollPolicy, Polls } from '../../../cluster/peers/polls.ts';
+import { CONFIRMATION_TIMEOUT_MS } from '../../durability.ts';
 import { firstOperationId } from '../../operation-id.ts';
 import { BarrierReply, BarrierRequest } from '../../wire/tombstone-messages.ts';
 import { isOfThisEpoch, type ReplicationContext } from '../keyspace/replication-context.ts';
@@ -26,7 +27,7 @@ export interface Undelivered {
 /** Receives the minimum low watermark of all members, or undefined if the barrier was aborted. */
 export type BarrierDone = (lowWatermark: Stamp | undefined) => void;
 
-const POLL_POLICY: PollPolicy = { timeoutMs: 4_000, resendMs: 500 };
+const POLL_POLICY: PollPolicy = { timeoutMs: CONFIRMATION_TIMEOUT_MS, resendMs: 500 };
 
 /**
  * Proves that no old record is still in flight to this node.

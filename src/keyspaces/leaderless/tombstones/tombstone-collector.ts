@@ -1,6 +1,7 @@
 import { maxRoundTripMs, type Peer } from '../../../cluster/peers/peer.ts';
 import { Polls } from '../../../cluster/peers/polls.ts';
 import { PER_TASK } from '../../../lib/time-slices.ts';
+import { CONFIRMATION_TIMEOUT_MS } from '../../durability.ts';
 import { firstOperationId } from '../../operation-id.ts';
 import { takesDeletion } from '../../space-waits.ts';
 import { type CollectReply, CollectRequest } from '../../wire/tombstone-messages.ts';
@@ -22,8 +23,8 @@ const ROUND_TRIP_MS_PER_BATCH = 5;
 const MAX_REMOTE_BATCHES_IN_FLIGHT = 64;
 /** While a cache needs the memory, rounds follow each other at once, and a tick examines this many times as much. */
 const URGENT_STEPS = 8;
-/** The timeout of a batch: longer than its barrier and the one before it may take together. */
-const TIMEOUT_MS = 10_000;
+/** The timeout of a batch: its proposal, its barrier and the barrier before that each wait for the disks. */
+const TIMEOUT_MS = 3 * CONFIRMATION_TIMEOUT_MS;
 const RESEND_MS = 1_000;
 
 /**

@@ -136,6 +136,33 @@ describe('A hint', () => {
     expect([hintsOf(network).size, network.node('n1').counters.hintsReplayed]).toEqual([0, 1]);
   });
 
+  it('is retransmitted with the newest record, and not at all once that has been removed', () => {
+    const network = withoutAntiEntropy();
+    network.kill('n3');
+    for (const key of ['changed', 'removed']) network.set('n1', key, 'old', 0);
+    bringBack(network, 'n3');
+    network.drop(({ type }) => isSync(type) || type === 'hint');
+    network.advance(100);
+    network.plant('n1', 'changed', 'new', 0);
+    const [{ store }, key] = [network.keyspace('n1', 0), Buffer.from('removed')];
+    store.remove(slotOf(key), store.hashOf(key), key);
+    network.drop(({ type }) => isSync(type));
+    network.advance(1_200);
+    expect(['changed', 'removed'].map(key => network.valueAt('n3', key, 0))).toEqual(['new', undefined]);
+    expect(network.node('n1').engine.hintReplay.hasDeliverable).toBe(false);
+  });
+
+  it('that is never confirmed gives its place in the window to others', () => {
+    const network = withoutAntiEntropy();
+    network.kill('n3');
+    const keys = Array.from({ length: 129 }, (_, i) => `k${i}`);
+    for (const key of keys) network.set('n1', key, 'v', 0);
+    bringBack(network, 'n3');
+    network.drop(({ type }) => isSync(type) || type === 'hinted');
+    network.advance(11_000);
+    expect(keys.filter(key => network.valueAt('n3', key, 0) !== 'v')).toEqual([]);
+  });
+
   it('stays in flight when the link to another peer breaks', () => {
     const network = withoutAntiEntropy();
     for (const name of ['n2', 'n3']) network.kill(name);

@@ -95,11 +95,11 @@ describe('A delivery barrier between nodes with disks', () => {
     expect(watermarks).toEqual([8]);
   });
 
-  test('is abandoned when the disk does not flush for 4 s', () => {
+  test('is abandoned when the disk does not flush for 10 s', () => {
     const { barrier, peer, tick, follow, begin } = barrierOnDisk();
     const { watermarks, id } = begin();
     barrier.onBarrierReply(peer, { id, lowWatermark: 8 });
-    tick(3_999);
+    tick(9_999);
     expect(watermarks).toEqual([]);
     tick(1);
     expect(watermarks).toEqual([undefined]);

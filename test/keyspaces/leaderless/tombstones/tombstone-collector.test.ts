@@ -25,13 +25,15 @@ function collecting(nodes = 3) {
 }
 
 describe('The collector of tombstones', () => {
-  it('queries both other replicas in each round, retries every second, and gives up when the next round begins', () => {
+  it('queries both other replicas in each round, retries every second, and gives up after 30 s', () => {
     const { network, counters, askedAfter, untilDueMs } = collecting();
     network.drop(ofType('collectReply'));
     expect([untilDueMs - 1, 1].map(askedAfter)).toEqual([0, 2]);
     expect([999, 1, 999, 1].map(askedAfter)).toEqual([0, 2, 0, 2]);
     expect([askedAfter(7_999), counters.tombstonesProposed]).toEqual([2, 1]);
-    expect([askedAfter(1), counters.tombstonesProposed, askedAfter(1_000)]).toEqual([2, 2, 2]);
+    expect([askedAfter(1), counters.tombstonesProposed, askedAfter(1_000)]).toEqual([2, 2, 4]);
+    expect([askedAfter(18_999), counters.tombstonesProposed]).toEqual([6, 3]);
+    expect([askedAfter(1_000), counters.tombstonesProposed]).toEqual([4, 3]);
   });
 
   it('abandons only the batches that involve a replica whose link breaks', () => {
