@@ -3,7 +3,7 @@ import type { Unavailable } from '../commands/core/context.ts';
 import type { KeyOperation } from '../commands/core/key-operation.ts';
 import type { DatabaseSize, ServerKeyspace } from '../commands/server-interfaces/keyspaces.ts';
 import type { ExplainSubject, ReplicaVersion } from '../commands/server-interfaces/replication.ts';
-import { globalLevelOf } from '../lib/replica-count.ts';
+import { globalLevelOf, type ReplicaCount } from '../lib/replica-count.ts';
 import { lastDbOf } from '../protocol/redis/databases.ts';
 import type { SlotRange } from '../protocol/redis/slots.ts';
 import type { KeyWatcher } from '../storage/observers.ts';
@@ -24,6 +24,22 @@ export const NEEDS_PEERS: unique symbol = Symbol('needs peers');
 
 /** One keyspace, as sessions, commands and `INFO` see it. Only the engine knows how it is replicated. */
 export type Database = KeyedDatabase | StrongDatabase;
+
+/** Reads whose replies are encoded, and wait for another owner to confirm their versions. */
+export interface TentativeReads {
+  /** Called once for each read, in order. One that is not confirmed must be run again, with `unconfirmedSinceMs`. */
+  settle(isConfirmed: boolean, startedMs: number): void;
+}
+
+export interface TentativeReader {
+  readonly maxValueBytes: number;
+  /**
+   * Encodes the reply for a value that is valid only during the call.
+   *
+   * @param previous those that precede the read in its message. It may join them.
+   */
+  accept(slot: number, key: Buffer, found: LiveValue, previous: TentativeReads | undefined): TentativeReads;
+}
 
 /** A keyspace that replicates operations on single keys: `eventual`, `quorum` or `mirror`. */
 export interface KeyedDatabase extends AnyDatabase, DatabaseKeys {
@@ -48,6 +64,11 @@ export interface KeyedDatabase extends AnyDatabase, DatabaseKeys {
    * @returns the live string, or undefined for a missing key; valid until the caller returns.
    */
   findHere(slot: number, key: Buffer, need: number, session?: SessionState): LiveValue | undefined | typeof NEEDS_PEERS;
+  /**
+   * The fast path of a read at R = 2 without a session. If this node holds a short, live string, it passes that to the
+   * reader and returns true; otherwise it does nothing.
+   */
+  tryReadTentatively?(slot: number, key: Buffer, need: ReplicaCount, reader: TentativeReader): boolean;
   /**
    * The fast path of a `SET` without options. If this node's acknowledgement suffices, it stores the value and returns
    * true; otherwise it does nothing. The caller sends the reply, through `durability.complete` if

@@ -40,6 +40,8 @@ export interface ReadOperation extends OperationBase {
    * For a longer value, only length and expiry are sent to the client's node. 0 if the command does not need the value.
    */
   readonly maxValueBytes: number;
+  /** Set if a tentative read of the key was not confirmed: when that began, in monotonic milliseconds. */
+  readonly unconfirmedSinceMs?: number;
 }
 
 /** A `maxValueBytes` that no value exceeds. */

@@ -4,6 +4,7 @@ import type { KeyOperation } from '../../commands/core/key-operation.ts';
 import type { ServerKeyspace } from '../../commands/server-interfaces/keyspaces.ts';
 import type { ExplainSubject, ReplicaVersion } from '../../commands/server-interfaces/replication.ts';
 import type { Clock } from '../../lib/ports/clock.ts';
+import type { ReplicaCount } from '../../lib/replica-count.ts';
 import { slotOf } from '../../protocol/redis/slots.ts';
 import type { KeyWatcher } from '../../storage/observers.ts';
 import type { KeyPage, ScanPosition } from '../../storage/operations/key-page.ts';
@@ -13,7 +14,13 @@ import { StoredValue } from '../../storage/operations/stored-value.ts';
 import { NEVER } from '../../storage/records/record.ts';
 import { keysInSlot, sizesOf } from '../crdt/all-keys.ts';
 import type { CrdtCollections } from '../crdt/crdt-collections.ts';
-import { type ConvergenceResult, describeEmpty, type KeyedDatabase, NEEDS_PEERS } from '../database.ts';
+import {
+  type ConvergenceResult,
+  describeEmpty,
+  type KeyedDatabase,
+  NEEDS_PEERS,
+  type TentativeReader,
+} from '../database.ts';
 import type { Durability } from '../durability.ts';
 import type { Eviction } from '../eviction/eviction.ts';
 import type { KeyspacePolicy } from '../policy.ts';
@@ -118,6 +125,13 @@ export class LeaderlessDatabase implements KeyedDatabase {
     // A miss must query the other replicas, unless there is a tombstone or no other replica.
     const isKnown = ref !== 0 && !store.records.isPrematurelyExpired(ref, wallMs);
     return isKnown || keyspace.isSoleReplica ? undefined : NEEDS_PEERS;
+  }
+
+  tryReadTentatively(slot: number, key: Buffer, need: ReplicaCount, reader: TentativeReader): boolean {
+    const keyspace = this.#keyspace;
+    return (
+      !keyspace.defersToPeers && this.#engine.coordinator.reads.batched.addTentative(keyspace, slot, key, need, reader)
+    );
   }
 
   trySetLocally(slot: number, key: Buffer, value: Buffer, need: number, state?: LeaderlessSession): boolean {

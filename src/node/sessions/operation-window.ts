@@ -11,7 +11,7 @@ import { AdmittedValues } from './admitted-values.ts';
 const NODE_BUDGET = 16 << 20;
 /** One connection gets at most this fraction of the budget. */
 const MIN_SHARES = 2;
-const OPERATION_COST = 4 << 10;
+export const OPERATION_COST = 4 << 10;
 /** An argument of a collection command: a field is a record. */
 const ARGUMENT_COST = 8 << 10;
 /** A field of a collection that a command may read as a whole. */
@@ -81,9 +81,7 @@ export class OperationWindow {
       windowed.limitBytes = replyBytes;
     }
     windowed.cost = costOf(database, operation, replyBytes);
-    if (isAlone) this.#budget.connections++;
-    this.#cost += windowed.cost;
-    this.#budget.cost += windowed.cost;
+    this.reserve(windowed.cost);
     if (operation.kind === 'write') this.#budget.admitted.started(operation.db, operation.mutation);
     try {
       this.#starter.run(database, operation, windowed, state);
@@ -108,18 +106,30 @@ export class OperationWindow {
     } else {
       sink.complete(outcome);
     }
-    if (!this.#queued.isEmpty && !this.#isStarting) this.#startQueued();
+    this.startQueued();
   }
 
   #release(windowed: WindowedOperation): void {
     if (windowed.cost === 0) return;
-    this.#cost -= windowed.cost;
-    this.#budget.cost -= windowed.cost;
+    this.release(windowed.cost);
     windowed.cost = 0;
+  }
+
+  /** Also for work in flight that is no operation. Its owner calls `release`, and then `startQueued`. */
+  reserve(cost: number): void {
+    if (this.#cost === 0) this.#budget.connections++;
+    this.#cost += cost;
+    this.#budget.cost += cost;
+  }
+
+  release(cost: number): void {
+    this.#cost -= cost;
+    this.#budget.cost -= cost;
     if (this.#cost === 0) this.#budget.connections--;
   }
 
-  #startQueued(): void {
+  startQueued(): void {
+    if (this.#queued.isEmpty || this.#isStarting) return;
     this.#isStarting = true;
     for (let next = this.#queued.peek(); next && this.#budget.admits(this.#cost); next = this.#queued.peek()) {
       this.#queued.drop();

@@ -127,9 +127,14 @@ export class ReplyQueue {
       this.ready.protocol = this.protocol;
       return this.ready;
     }
-    last.tail ??= new ReplyWriter(this.#sidePool, this.#errors);
+    last.tail ??= this.sideWriter();
     last.tail.protocol = this.protocol;
     return last.tail;
+  }
+
+  /** A writer for replies that cannot be sent yet. */
+  sideWriter(): ReplyWriter {
+    return new ReplyWriter(this.#sidePool, this.#errors);
   }
 
   /**
@@ -155,6 +160,15 @@ export class ReplyQueue {
     else this.#last.next = pending;
     this.#last = pending;
     return pending;
+  }
+
+  /** Like `defer`, but the current command shares this pending reply. @returns false if it cannot. */
+  deferWith(pending: PendingReply): boolean {
+    const { args, latency } = this.#timer!;
+    if (pending.protocol !== this.protocol) return false;
+    if (!this.extend(pending, { args, latency: latency! }, Number.POSITIVE_INFINITY)) return false;
+    this.deferral = 'timed';
+    return true;
   }
 
   /**
@@ -234,7 +248,7 @@ export class ReplyQueue {
   /** The writer for filling a pending reply: `ready` if all earlier replies are complete. */
   #writerFor(pending: PendingReply): ReplyWriter {
     if (pending.isSuppressed) return this.#discard();
-    if (pending !== this.#first) pending.body = new ReplyWriter(this.#sidePool, this.#errors);
+    if (pending !== this.#first) pending.body = this.sideWriter();
     const writer = pending.body ?? this.ready;
     writer.protocol = pending.protocol;
     return writer;
@@ -290,7 +304,7 @@ export class ReplyQueue {
 
   /** A writer whose output is discarded. */
   #discard(): ReplyWriter {
-    this.#suppressedReply ??= new ReplyWriter(this.#sidePool, this.#errors);
+    this.#suppressedReply ??= this.sideWriter();
     this.#suppressedReply.discard();
     return this.#suppressedReply;
   }

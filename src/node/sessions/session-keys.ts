@@ -2,6 +2,7 @@ import type { CommandTable } from '../../commands/core/command-table.ts';
 import type { CrdtKeys } from '../../commands/core/context.ts';
 import { ANY_LENGTH, type Call, type KeyOperation } from '../../commands/core/key-operation.ts';
 import type { RegisteredCommand } from '../../commands/core/registered-command.ts';
+import { replyValue } from '../../commands/core/replies.ts';
 import { SLICE_SIZE } from '../../commands/core/time-slicing.ts';
 import { MAX_KEYS_OF_COMMAND, TOO_MANY_KEYS } from '../../keyspaces/crdt/limits.ts';
 import { type KeyedDatabase, NEEDS_PEERS } from '../../keyspaces/database.ts';
@@ -33,6 +34,7 @@ import { type CollectionsHost, runOnCollections } from './multi-collection-comma
 import { firstReadMaxBytes, MultiKeyCommand, type MultiKeyHost } from './multi-key-command.ts';
 import { type OperationStarter, OperationWindow, type SharedBudget } from './operation-window.ts';
 import type { PartialReplies } from './partial-replies.ts';
+import { ReadRuns } from './read-runs.ts';
 import type { PendingReply, ReplyQueue } from './reply-queue.ts';
 import type { SelectedKeyspace } from './selected-keyspace.ts';
 import { SlotCounts } from './slot-counts.ts';
@@ -62,6 +64,7 @@ export interface KeysEnvironment {
   readonly table: CommandTable;
   readonly clock: Clock;
   readonly counters: ClientCounters;
+  readonly hotKeys: { readonly isActive: boolean };
   /** The limit on the bytes of values in one reply. */
   readonly maxReplyBytes: number;
 }
@@ -83,6 +86,8 @@ export class SessionKeys implements CrdtKeys {
   readonly #inFlight = new SlotCounts();
   readonly #window: OperationWindow;
   readonly #admitted: AdmittedValues;
+  readonly #readRuns: ReadRuns;
+  readonly #hotKeys: KeysEnvironment['hotKeys'];
   /** Long commands that have yielded to other clients. */
   readonly #paused = new Fifo<() => void>();
   /** The latest multi-key command, until it completes. */
@@ -95,7 +100,7 @@ export class SessionKeys implements CrdtKeys {
     selected: SelectedKeyspace,
     replies: ReplyQueue,
     partialReplies: PartialReplies,
-    { runner, budget, table, clock, counters, maxReplyBytes }: KeysEnvironment,
+    { runner, budget, table, clock, counters, hotKeys, maxReplyBytes }: KeysEnvironment,
     onProgress: () => void,
   ) {
     this.#selected = selected;
@@ -109,6 +114,19 @@ export class SessionKeys implements CrdtKeys {
     this.#partialReplies = partialReplies;
     this.#maxReplyBytes = maxReplyBytes;
     this.#onProgress = onProgress;
+    this.#hotKeys = hotKeys;
+    this.#readRuns = new ReadRuns({
+      selected,
+      replies,
+      window: this.#window,
+      inFlight: this.#inFlight,
+      counters,
+      readAgain: (database, operation, pending) => {
+        const write = this.#readReplyOf('value', replyValue);
+        this.#runIn(database, undefined, operation, outcome => replies.fill(pending, write, outcome));
+      },
+      onProgress,
+    });
   }
 
   get showsHits(): boolean {
@@ -162,9 +180,11 @@ export class SessionKeys implements CrdtKeys {
   read(key: Buffer, wanted: ReadMode, project: ReadReply): void {
     const slot = this.#slotOf(key);
     const { sessionState, readNeed } = this.#selected;
-    const found = this.#runner.isServing()
-      ? this.#selected.keyed!.findHere(slot, key, readNeed, sessionState)
-      : NEEDS_PEERS;
+    if (!this.#runner.isServing()) return this.#readFromPeers(slot, key, wanted, project);
+    // `HOTKEYS` needs the size of each reply.
+    const mayJoinRun = readNeed > 1 && project === replyValue && sessionState === undefined && !this.#hotKeys.isActive;
+    if (mayJoinRun && this.#readRuns.tryRead(slot, key)) return;
+    const found = this.#selected.keyed!.findHere(slot, key, readNeed, sessionState);
     if (found === NEEDS_PEERS) return this.#readFromPeers(slot, key, wanted, project);
     this.#counters.countRead(found);
     project(this.#replies.current, found);
@@ -173,13 +193,17 @@ export class SessionKeys implements CrdtKeys {
   #readFromPeers(slot: number, key: Buffer, wanted: ReadMode, project: ReadReply): void {
     const wantsValue = wanted === 'value' || wanted === 'object';
     const operation = readOf(this.#selected, slot, key, wantsValue ? ANY_LENGTH : 0);
+    this.#runForReply(operation, this.#readReplyOf(wanted, project));
+  }
+
+  #readReplyOf(wanted: ReadMode, project: ReadReply): (reply: ReplyWriter, outcome: Outcome) => void {
     const needsString = wanted === 'value' || wanted === 'length';
-    this.#runForReply(operation, (reply, outcome) => {
+    return (reply, outcome) => {
       if (outcome.status !== 'read') return reply.error(errorOf(outcome));
       this.#counters.countRead(outcome.found);
       if (needsString && isCollection(outcome.found)) reply.error(WRONG_TYPE);
       else project(reply, outcome.found);
-    });
+    };
   }
 
   /** As in `CommandContext`. */
@@ -313,6 +337,15 @@ export class SessionKeys implements CrdtKeys {
 
   /** Runs one operation. Later commands on its slot wait until it completes. */
   run(operation: KeyOperation, done: (outcome: Outcome) => void): void {
+    this.#runIn(this.#selected.keyed!, this.#selected.sessionState, operation, done);
+  }
+
+  #runIn(
+    database: KeyedDatabase,
+    state: SessionState | undefined,
+    operation: KeyOperation,
+    done: (outcome: Outcome) => void,
+  ): void {
     let reportsProgress = false;
     const complete = (outcome: Outcome): void => {
       this.#inFlight.remove(operation.slot);
@@ -320,7 +353,7 @@ export class SessionKeys implements CrdtKeys {
       if (reportsProgress) this.#onProgress();
     };
     this.#inFlight.add(operation.slot);
-    this.#window.run(this.#selected.keyed!, operation, { complete }, this.#selected.sessionState);
+    this.#window.run(database, operation, { complete }, state);
     reportsProgress = true;
   }
 

@@ -2,10 +2,12 @@ import { MIN_HEDGE_DELAY_MS } from '../../../cluster/peers/latency.ts';
 import type { Peer } from '../../../cluster/peers/peer.ts';
 import type { ReadOperation } from '../../../commands/core/key-operation.ts';
 import { DeadlineQueue } from '../../../lib/deadline-queue.ts';
+import type { ReplicaCount } from '../../../lib/replica-count.ts';
 import type { OutcomeSink } from '../../../storage/operations/outcome.ts';
 import { StoredValue } from '../../../storage/operations/stored-value.ts';
-import { MAX_EXPECTED } from '../../../storage/record-store.ts';
+import { MAX_EXPECTED, NO_RECORD, type RecordRef, type RecordStore } from '../../../storage/record-store.ts';
 import { isSameVersion, type KnownVersion, storedVersionOf } from '../../../storage/records/versions.ts';
+import type { TentativeReader, TentativeReads } from '../../database.ts';
 import { firstOperationId } from '../../operation-id.ts';
 import { type BatchedReadReply, BatchedReadWriter } from '../../wire/batch-messages.ts';
 import { MessageType } from '../../wire/message-type.ts';
@@ -32,11 +34,14 @@ interface WaitingRead extends ClientRead {
   readonly version: KnownVersion;
 }
 
+/** One for each key. Consecutive tentative reads may share an object. */
+type BatchEntry = WaitingRead | TentativeReads;
+
 interface Batch {
   readonly peer: Peer;
   readonly keyspace: Keyspace;
   readonly startedMs: number;
-  readonly reads: WaitingRead[];
+  readonly reads: BatchEntry[];
 }
 
 /** The message that collects this event-loop iteration's reads for one peer. */
@@ -82,29 +87,79 @@ export class BatchedReads {
 
   /** @returns false if the read cannot be batched. */
   add(read: ClientRead): boolean {
-    if (this.#size >= this.#context.limits.maxPendingOperations) return false;
     const { keyspace, operation } = read;
     const { slot, key, need, session } = operation;
-    const { placement, store, policy, durability } = keyspace;
-    if (session !== undefined || placement.needOf(need) !== 2) return false;
-    if (!keyspace.canReadLocally(slot) || placement.isMoving(slot)) return false;
-    // With blocking read repair, this node counts as a holder of what it returns.
-    if (policy.readRepair === 'blocking' && !durability.mayAcknowledge) return false;
-    const peer = this.#peerFor(placement.localReplicasOf(slot));
-    if (peer === undefined) return false;
+    const next = session === undefined ? this.#messageFor(keyspace, slot, need) : undefined;
+    if (next === undefined) return false;
+    const { store } = keyspace;
     const hash = store.hashOf(key);
-    const ref = store.find(slot, hash, key);
-    if (ref === 0 || !store.records.isLive(ref, this.#context.clock.wallMs())) return false;
-    const version = storedVersionOf(store, ref)!;
-    if (version.mark !== undefined) return false;
-    this.#addToBatch(peer, { ...read, hash, version });
+    const version = this.#confirmableVersionOf(store, store.find(slot, hash, key));
+    if (version === undefined) return false;
+    this.#append(next, keyspace, key, version, { ...read, hash, version });
+    return true;
+  }
+
+  /**
+   * Like `add`, but the reader gets the value at once. That is as good as a later one: this node has held it during
+   * the read, and the peer's confirmation makes it a quorum.
+   */
+  addTentative(keyspace: Keyspace, slot: number, key: Buffer, need: ReplicaCount, reader: TentativeReader): boolean {
+    const next = this.#messageFor(keyspace, slot, need);
+    if (next === undefined) return false;
+    const { store } = keyspace;
+    const ref = store.find(slot, store.hashOf(key), key);
+    const version = this.#confirmableVersionOf(store, ref);
+    if (version === undefined || store.records.valueLength(ref) > reader.maxValueBytes) return false;
+    keyspace.reads.record(slot);
+    const last = next.batch?.reads.at(-1);
+    const reads = reader.accept(slot, key, this.#found.at(store, ref), last && isTentative(last) ? last : undefined);
+    this.#append(next, keyspace, key, version, reads);
+    return true;
+  }
+
+  /** The message that can take a read of the slot; undefined if such a read cannot be batched. */
+  #messageFor(keyspace: Keyspace, slot: number, need: ReplicaCount): NextMessage | undefined {
+    const { placement, policy, durability } = keyspace;
+    if (this.#size >= this.#context.limits.maxPendingOperations || placement.needOf(need) !== 2) return undefined;
+    if (!keyspace.canReadLocally(slot) || placement.isMoving(slot)) return undefined;
+    // With blocking read repair, this node counts as a holder of what it returns.
+    if (policy.readRepair === 'blocking' && !durability.mayAcknowledge) return undefined;
+    const peer = this.#peerFor(placement.localReplicasOf(slot));
+    if (peer === undefined) return undefined;
+    let next = this.#next.get(peer);
+    if (next === undefined) {
+      next = { peer, writer: new BatchedReadWriter(this.#records), id: 0, batch: undefined };
+      this.#next.set(peer, next);
+    }
+    const isFull = next.batch?.reads.length === MAX_READS || next.writer.byteLength >= MAX_BYTES;
+    if (isFull || next.batch?.keyspace !== keyspace) this.#send(next);
+    return next;
+  }
+
+  /** Undefined unless the record is live and no counter. */
+  #confirmableVersionOf(store: RecordStore, ref: RecordRef): KnownVersion | undefined {
+    const version = this.#isLive(store, ref) ? storedVersionOf(store, ref) : undefined;
+    return version?.mark === undefined ? version : undefined;
+  }
+
+  #isLive({ records }: RecordStore, ref: RecordRef): boolean {
+    return ref !== NO_RECORD && records.isLive(ref, records.hasExpiry(ref) ? this.#context.clock.wallMs() : 0);
+  }
+
+  #append(next: NextMessage, keyspace: Keyspace, key: Uint8Array, version: KnownVersion, read: BatchEntry): void {
+    const { peer, writer } = next;
+    if (next.batch === undefined) {
+      next.batch = { peer, keyspace, startedMs: this.#context.clock.monotonicMs(), reads: [] };
+      next.id = this.#pending.add(next.batch);
+      writer.begin(next.id, this.#context.epoch, keyspace.db);
+    }
+    writer.add(key, version);
+    next.batch.reads.push(read);
     this.#size++;
     this.#context.counters.quorumReads++;
-    if (!this.#willSend) {
-      this.#willSend = true;
-      this.#context.soon(this.#sendAll);
-    }
-    return true;
+    if (this.#willSend) return;
+    this.#willSend = true;
+    this.#context.soon(this.#sendAll);
   }
 
   onReply(from: Peer, { id, others }: BatchedReadReply): void {
@@ -114,20 +169,26 @@ export class BatchedReads {
     this.#remove(id, batch);
     this.#context.timers.completed(batch.startedMs);
     let next = 0;
-    for (const [index, read] of batch.reads.entries()) {
+    for (let index = 0; index < batch.reads.length; index++) {
       if (index % MAX_EXPECTED === 0) this.#lookAhead(batch, index);
-      if (index === others[next]) {
-        next++;
-        this.#readUnbatched(read, batch.startedMs);
-      } else {
-        this.#respond(read, batch.startedMs);
-      }
+      const isConfirmed = next === others.length || index !== others[next];
+      if (!isConfirmed) next++;
+      this.#settle(batch.reads[index]!, isConfirmed, batch.startedMs);
     }
+  }
+
+  #settle(read: BatchEntry, isConfirmed: boolean, startedMs: number): void {
+    if (isTentative(read)) read.settle(isConfirmed, startedMs);
+    else if (isConfirmed) this.#respond(read, startedMs);
+    else this.#readUnbatched(read, startedMs);
   }
 
   #lookAhead({ keyspace: { store }, reads }: Batch, from: number): void {
     const end = Math.min(reads.length, from + MAX_EXPECTED);
-    for (let i = from; i < end; i++) store.prefetcher.expect(reads[i]!.operation.slot, reads[i]!.hash);
+    for (let i = from; i < end; i++) {
+      const read = reads[i]!;
+      if (!isTentative(read)) store.prefetcher.expect(read.operation.slot, read.hash);
+    }
     store.prefetcher.load();
   }
 
@@ -151,7 +212,7 @@ export class BatchedReads {
     // In a long iteration a batch can time out before it is sent. No further read may be added to it then.
     const next = this.#next.get(batch.peer);
     if (next?.batch === batch) next.batch = undefined;
-    for (const read of batch.reads) this.#readUnbatched(read, batch.startedMs);
+    for (const read of batch.reads) this.#settle(read, false, batch.startedMs);
   }
 
   #remove(id: number, batch: Batch): void {
@@ -166,8 +227,7 @@ export class BatchedReads {
     const { slot, key } = operation;
     const ref = store.find(slot, hash, key);
     const isUnchanged = isSameVersion(version, storedVersionOf(store, ref));
-    if (!isUnchanged || !store.records.isLive(ref, this.#context.clock.wallMs()))
-      return this.#readUnbatched(read, startedMs);
+    if (!isUnchanged || !this.#isLive(store, ref)) return this.#readUnbatched(read, startedMs);
     keyspace.reads.record(slot);
     sink.complete({ status: 'read', found: this.#found.at(store, ref) });
   }
@@ -182,25 +242,6 @@ export class BatchedReads {
     return best !== undefined && isReady(best) ? best : undefined;
   }
 
-  #addToBatch(peer: Peer, read: WaitingRead): void {
-    const { keyspace, operation, version } = read;
-    let next = this.#next.get(peer);
-    if (next === undefined) {
-      next = { peer, writer: new BatchedReadWriter(this.#records), id: 0, batch: undefined };
-      this.#next.set(peer, next);
-    }
-    const { writer } = next;
-    const isFull = next.batch?.reads.length === MAX_READS || writer.byteLength >= MAX_BYTES;
-    if (isFull || next.batch?.keyspace !== keyspace) this.#send(next);
-    if (next.batch === undefined) {
-      next.batch = { peer, keyspace, startedMs: this.#context.clock.monotonicMs(), reads: [] };
-      next.id = this.#pending.add(next.batch);
-      writer.begin(next.id, this.#context.epoch, keyspace.db);
-    }
-    writer.add(operation.key, version);
-    next.batch.reads.push(read);
-  }
-
   readonly #sendAll = (): void => {
     this.#willSend = false;
     for (const next of this.#next.values()) this.#send(next);
@@ -213,4 +254,8 @@ export class BatchedReads {
     if (!this.#context.send(peer, writer.end())) return this.#unbatch(id, batch);
     peer.latency.requestSent(MessageType.batchedRead, id, batch.startedMs);
   }
+}
+
+function isTentative(entry: BatchEntry): entry is TentativeReads {
+  return 'settle' in entry;
 }

@@ -99,7 +99,8 @@ export class ReadCoordinator {
         return sink.complete({ status: 'read', found });
     }
     const read = { keyspace, operation, sink, moved };
-    if (!this.batched.add(read)) this.#readUnbatched(read, this.#context.clock.monotonicMs());
+    if (operation.unconfirmedSinceMs !== undefined) this.#readUnbatched(read, operation.unconfirmedSinceMs);
+    else if (!this.batched.add(read)) this.#readUnbatched(read, this.#context.clock.monotonicMs());
   }
 
   #readUnbatched({ keyspace, operation, sink, moved }: ClientRead, startedMs: number): void {
