@@ -55,7 +55,7 @@ export interface KeyedDatabase extends AnyDatabase, DatabaseKeys {
   newSessionState?(): SessionState | undefined;
   /** Prefetches the records of a pipeline's next keys into the CPU cache. */
   prefetch?(keys: readonly (Buffer | undefined)[]): void;
-  /** `slotOf`, which costs nothing for the next of those keys. */
+  /** `slotOf`, which costs nothing for one of those keys. */
   slotOf?(key: Buffer): number;
   /**
    * The allocation-free fast path of a read.

@@ -35,7 +35,7 @@ export class Prefetcher {
     this.#index.load();
   }
 
-  /** `slotOf`, which costs nothing for the next key of `lookAhead`. */
+  /** `slotOf`, which costs nothing for a key of `lookAhead`. */
   slotOf(key: Uint8Array): number {
     return this.#hasher.slotOf(key);
   }

@@ -86,6 +86,15 @@ describe('slots', () => {
     );
   });
 
+  it('come from the first hash tag, wherever the braces are', () => {
+    fc.assert(
+      fc.property(fc.string({ unit: fc.constantFrom(...'{}abcdef'), maxLength: 14, size: 'max' }), key => {
+        const hashed = /^[^{]*\{([^}]+)\}/.exec(key)?.[1] ?? key;
+        expect(slotOf(Buffer.from(key))).toBe(crc16(Buffer.from(hashed)) & 16_383);
+      }),
+    );
+  });
+
   it('equal those of Redis Cluster, hash tags included', () => {
     expect(crc16(Buffer.from('123456789'))).toBe(0x31c3);
     expect(slotOf(Buffer.from('foo'))).toBe(12_182);

@@ -17,17 +17,25 @@ function withByte(crc: number, byte: number): number {
   return ((crc << 8) & 0xffff) ^ TABLE[(crc >>> 8) ^ byte]!;
 }
 
-/** The checksum of `bytes[start, end)`, 0…65535. */
-export function crc16(bytes: Uint8Array, start = 0, end = bytes.length): number {
+/**
+ * The checksum of `bytes[start, end)`, 0…65535.
+ *
+ * @param stopByte makes the result -1 if it occurs. That saves a search for it, which takes as long as the checksum.
+ */
+export function crc16(bytes: Uint8Array, start = 0, end = bytes.length, stopByte = -1): number {
   let crc = 0;
   let at = start;
   for (; at + 4 <= end; at += 4) {
-    crc =
-      TABLE[3 * 256 + ((crc >>> 8) ^ bytes[at]!)]! ^
-      TABLE[2 * 256 + ((crc & 0xff) ^ bytes[at + 1]!)]! ^
-      TABLE[256 + bytes[at + 2]!]! ^
-      TABLE[bytes[at + 3]!]!;
+    const a = bytes[at]!;
+    const b = bytes[at + 1]!;
+    const c = bytes[at + 2]!;
+    const d = bytes[at + 3]!;
+    if (a === stopByte || b === stopByte || c === stopByte || d === stopByte) return -1;
+    crc = TABLE[3 * 256 + ((crc >>> 8) ^ a)]! ^ TABLE[2 * 256 + ((crc & 0xff) ^ b)]! ^ TABLE[256 + c]! ^ TABLE[d]!;
   }
-  for (; at < end; at++) crc = withByte(crc, bytes[at]!);
+  for (; at < end; at++) {
+    if (bytes[at] === stopByte) return -1;
+    crc = withByte(crc, bytes[at]!);
+  }
   return crc;
 }

@@ -20,16 +20,17 @@ const CLOSE_BRACE = 0x7d;
  */
 export function slotOf(recordKey: Uint8Array): number {
   const key = clientKeyOf(recordKey);
-  const length = key.length;
-  for (let open = 0; open < length; open++) {
-    if (key[open] !== OPEN_BRACE) continue;
-    for (let close = open + 1; close < length; close++) {
-      if (key[close] !== CLOSE_BRACE) continue;
-      return (close === open + 1 ? crc16(key) : crc16(key, open + 1, close)) & (SLOT_COUNT - 1);
-    }
-    break;
-  }
-  return crc16(key) & (SLOT_COUNT - 1);
+  const crc = crc16(key, 0, key.length, OPEN_BRACE);
+  return (crc < 0 ? crcOfTagged(key) : crc) & (SLOT_COUNT - 1);
+}
+
+/** For a key that has a `{`. */
+function crcOfTagged(key: Uint8Array): number {
+  let open = 0;
+  while (key[open] !== OPEN_BRACE) open++;
+  let close = open + 1;
+  while (close < key.length && key[close] !== CLOSE_BRACE) close++;
+  return close === open + 1 || close === key.length ? crc16(key) : crc16(key, open + 1, close);
 }
 
 /** By slot: three characters from `0` to `o`. Filled at the first use. */
