@@ -6,6 +6,9 @@ import { ARGUMENT_BYTES } from '../../protocol/resp/request-cost.ts';
 import type { CommandLatency } from './command-latencies.ts';
 import { RequestMemory } from './request-memory.ts';
 
+/** Stands for the body `+OK`. Most replies that overtake an earlier one are that, and it needs no writer. */
+const OK = { byteLength: '+OK\r\n'.length } as const;
+
 /** A client's command, with the statistics that it counts towards. */
 export interface Call {
   readonly args: readonly Buffer[];
@@ -29,7 +32,7 @@ export interface ReplyTimer {
 export class PendingReply {
   next: PendingReply | undefined;
   /** The reply, if it was written before all earlier ones were ready. */
-  body: ReplyWriter | undefined;
+  body: ReplyWriter | typeof OK | undefined;
   /** Synchronous replies to later commands. */
   tail: ReplyWriter | undefined;
   /** Callbacks to run once this reply and its tail can be sent. */
@@ -222,8 +225,7 @@ export class ReplyQueue {
   fill<T>(pending: PendingReply, write: (reply: ReplyWriter, value: T) => void, value: T): void {
     if (pending.isFilled) return;
     pending.isFilled = true;
-    this.#addBytes(pending, -pending.inFlightBytes, -pending.argumentCount);
-    const { calls, sinceMs } = pending;
+    const { calls } = pending;
     const timer = this.#timer;
     const reply = this.#writerFor(pending);
     const start = reply.byteLength;
@@ -235,12 +237,26 @@ export class ReplyQueue {
       reply.truncate(start);
       reply.error(timer.failed(calls[0]!.args, error));
     }
-    this.#heldBytes += pending.body?.byteLength ?? 0;
     if (timer?.errorReplies !== errorsBefore) for (const { latency } of calls) latency.failedCalls++;
+    this.#filled(pending, reply.byteLength - start);
+  }
+
+  /** Like `fill`, with `+OK`. */
+  fillOk(pending: PendingReply): void {
+    if (pending.isFilled) return;
+    pending.isFilled = true;
+    if (!pending.isSuppressed) pending.body = OK;
+    this.#filled(pending, OK.byteLength);
+  }
+
+  #filled(pending: PendingReply, bytes: number): void {
+    const { calls, sinceMs } = pending;
+    this.#addBytes(pending, -pending.inFlightBytes, -pending.argumentCount);
+    this.#heldBytes += pending.body?.byteLength ?? 0;
     if (sinceMs !== undefined) {
-      const ms = timer!.monotonicMs() - sinceMs;
-      const replyBytes = Math.floor((reply.byteLength - start) / calls.length);
-      for (const { args, latency } of calls) timer!.answered(args, latency, ms, replyBytes);
+      const ms = this.#timer!.monotonicMs() - sinceMs;
+      const replyBytes = Math.floor(bytes / calls.length);
+      for (const { args, latency } of calls) this.#timer!.answered(args, latency, ms, replyBytes);
     }
     this.#advance();
   }
@@ -248,8 +264,8 @@ export class ReplyQueue {
   /** The writer for filling a pending reply: `ready` if all earlier replies are complete. */
   #writerFor(pending: PendingReply): ReplyWriter {
     if (pending.isSuppressed) return this.#discard();
-    if (pending !== this.#first) pending.body = this.sideWriter();
-    const writer = pending.body ?? this.ready;
+    const writer = pending === this.#first ? this.ready : this.sideWriter();
+    if (writer !== this.ready) pending.body = writer;
     writer.protocol = pending.protocol;
     return writer;
   }
@@ -319,7 +335,8 @@ export class ReplyQueue {
       pending.next = undefined;
       this.#length -= commandsOf(pending);
       this.#heldBytes -= (body?.byteLength ?? 0) + (next === undefined ? 0 : (tail?.byteLength ?? 0));
-      if (body !== undefined) this.ready.append(body);
+      if (body instanceof ReplyWriter) this.ready.append(body);
+      else if (body === OK) this.ready.ok();
       if (tail !== undefined) this.ready.append(tail);
       if (callbacks !== undefined) for (const action of callbacks) action();
     }

@@ -249,25 +249,36 @@ export class SessionKeys implements CrdtKeys {
   set(key: Buffer, value: Buffer): void {
     const database = this.#selected.keyed!;
     const { sessionState, writeNeed } = this.#selected;
-    const isStored = this.#runner.trySetLocally(database, this.#slotOf(key), key, value, writeNeed, sessionState);
-    if (!isStored)
-      return this.write(key, { kind: 'set', value, expiry: NEVER, condition: 'always', returnBefore: false }, replyOk);
-    if (database.durability.waitsForDisk) this.#replyWhenDurable(database);
+    const slot = this.#slotOf(key);
+    if (!this.#runner.trySetLocally(database, slot, key, value, writeNeed, sessionState))
+      this.#setOnPeers(slot, key, value);
+    else if (database.durability.waitsForDisk) this.#replyWhenDurable(database);
     else this.#replies.current.ok();
+  }
+
+  #setOnPeers(slot: number, key: Buffer, value: Buffer): void {
+    const mutation = { kind: 'set', value, expiry: NEVER, condition: 'always', returnBefore: false } as const;
+    const pending = this.#replies.defer();
+    this.run(writeOf(this.#selected, key, mutation, slot), outcome => this.#fillOk(pending, outcome));
+  }
+
+  #fillOk(pending: PendingReply, outcome: Outcome): void {
+    if (outcome.status === 'written') this.#replies.fillOk(pending);
+    else this.#replies.fill(pending, replyError, outcome);
   }
 
   /** Later commands of this connection already see the value, so they need not wait. */
   #replyWhenDurable({ durability }: KeyedDatabase): void {
     const pending = this.#replies.defer();
     const complete = (outcome: Outcome): void => {
-      pending.fill(reply => (outcome.status === 'written' ? reply.ok() : reply.error(errorOf(outcome))));
+      this.#fillOk(pending, outcome);
       this.#onProgress();
     };
     durability.complete(WRITTEN, { complete });
   }
 
   write(key: Buffer, mutation: Mutation, project: WriteReply): void {
-    this.#runForReply(writeOf(this.#selected, key, mutation), (reply, outcome) => {
+    this.#runForReply(writeOf(this.#selected, key, mutation, this.#slotOf(key)), (reply, outcome) => {
       if (outcome.status !== 'written') return reply.error(errorOf(outcome));
       if (mutation.returnBefore && mutation.kind !== 'add') this.#counters.countRead(outcome.before);
       project(reply, outcome);
@@ -397,8 +408,13 @@ function readOf({ db, readLevel }: OperationSettings, slot: number, key: Buffer,
   return { kind: 'read', db, slot, key, need: readLevel, maxValueBytes };
 }
 
-function writeOf({ db, readLevel, writeLevel }: OperationSettings, key: Buffer, mutation: Mutation): KeyOperation {
-  return { kind: 'write', db, slot: slotOf(key), key, mutation, need: writeLevel, readNeed: readLevel };
+function writeOf(
+  { db, readLevel, writeLevel }: OperationSettings,
+  key: Buffer,
+  mutation: Mutation,
+  slot = slotOf(key),
+): KeyOperation {
+  return { kind: 'write', db, slot, key, mutation, need: writeLevel, readNeed: readLevel };
 }
 
 function callOf(
@@ -429,4 +445,6 @@ function slotsOf(keys: readonly Buffer[]): Uint16Array {
   return slots;
 }
 
-const replyOk: WriteReply = reply => reply.ok();
+function replyError(reply: ReplyWriter, outcome: Outcome): void {
+  reply.error(errorOf(outcome));
+}
