@@ -1,4 +1,4 @@
-import { NO_BYTES } from './own-bytes.ts';
+import { bufferView, NO_BYTES } from './own-bytes.ts';
 
 /** Thrown when a message is truncated or contains an invalid value. */
 export class MalformedMessageError extends Error {
@@ -8,11 +8,14 @@ export class MalformedMessageError extends Error {
 /** Reads what `ByteWriter` has written. Every read checks the message's bounds. */
 export class ByteReader {
   #bytes: Buffer = NO_BYTES;
+  /** A cache of `#bytes.buffer`, which is slow. */
+  #memory: ArrayBufferLike | undefined;
   #at = 0;
   #end = 0;
 
   /** Resets the reader to `bytes[start, end)`. */
   open(bytes: Buffer, start = 0, end = bytes.length): void {
+    if (bytes !== this.#bytes) this.#memory = undefined;
     this.#bytes = bytes;
     this.#at = start;
     this.#end = end;
@@ -31,7 +34,9 @@ export class ByteReader {
   }
 
   u32(): number {
-    return this.#bytes.readUInt32BE(this.#advance(4));
+    const at = this.#advance(4);
+    const bytes = this.#bytes;
+    return ((bytes[at]! << 24) | (bytes[at + 1]! << 16) | (bytes[at + 2]! << 8) | bytes[at + 3]!) >>> 0;
   }
 
   f64(): number {
@@ -41,7 +46,12 @@ export class ByteReader {
   /** The next `length` bytes, as a view of the message. */
   raw(length: number): Buffer {
     const start = this.#advance(length);
-    return this.#bytes.subarray(start, start + length);
+    this.#memory ??= this.#bytes.buffer;
+    return bufferView(this.#memory, this.#bytes.byteOffset + start, length);
+  }
+
+  discard(length: number): void {
+    this.#advance(length);
   }
 
   /** Copies the next `length` bytes to `target`. For a few bytes it is faster than `raw`, which creates an object. */

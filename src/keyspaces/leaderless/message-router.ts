@@ -2,10 +2,10 @@ import type { Peer } from '../../cluster/peers/peer.ts';
 import { MalformedMessageError, readerOf } from '../../lib/byte-reader.ts';
 import { slotOf } from '../../protocol/redis/slots.ts';
 import { MAX_EXPECTED } from '../../storage/record-store.ts';
-import { BatchMessages, decodeBatchedWrites } from '../wire/batch-messages.ts';
+import { BatchMessages, decodeBatchedWrites, PART_LENGTH_BYTES } from '../wire/batch-messages.ts';
 import { Claim, Heartbeat } from '../wire/claim-messages.ts';
 import { CompareFields, DifferingFields } from '../wire/field-messages.ts';
-import { ForwardMessages } from '../wire/forward-messages.ts';
+import { type Forward, ForwardMessages } from '../wire/forward-messages.ts';
 import {
   CountedKeys,
   CountKeys,
@@ -108,8 +108,12 @@ export class MessageRouter {
     const type = message[0];
     const input = readerOf(message, 1);
     switch (type) {
-      case MessageType.replicate:
-        return this.#onReplicate(from, this.#codecs.replica.decodeReplicate(input), message);
+      case MessageType.replicate: {
+        const write = this.#codecs.replica.decodeReplicate(input);
+        const isTaken = to.replica.onReplicate(from, write, slotOf(write.key));
+        if (!isTaken) this.#futureEpoch.keep(from, message, write.record.dot.stamp);
+        return;
+      }
       case MessageType.relay: {
         const write = this.#codecs.replica.decodeReplicate(input);
         const isTaken = to.replica.onRelay(from, write, slotOf(write.key));
@@ -117,7 +121,7 @@ export class MessageRouter {
         return;
       }
       case MessageType.batchedWrites:
-        return this.#onBatchedWrites(from, decodeBatchedWrites(input));
+        return this.#onBatchedWrites(from, message);
       case MessageType.replicated:
         return to.coordinator.writes.onReplicated(from, this.#codecs.replica.decodeReplicated(input));
       case MessageType.read: {
@@ -209,29 +213,56 @@ export class MessageRouter {
     }
   }
 
-  #onReplicate(from: Peer, replicate: Replicate, message: Buffer): void {
-    const isTaken = this.#receivers.replica.onReplicate(from, replicate, slotOf(replicate.key));
-    if (!isTaken) this.#futureEpoch.keep(from, message, replicate.record.dot.stamp);
-  }
-
-  /** Writes are decoded in groups, so that the store can prefetch their keys. */
-  #onBatchedWrites(from: Peer, parts: readonly Buffer[]): void {
-    const [messages, relayed]: [Buffer[], Buffer[]] = [[], []];
-    for (const part of parts) {
-      if (part[0] === MessageType.replicate) messages.push(part);
-      else if (part[0] === MessageType.relay) relayed.push(part);
-      else this.receive(from, part);
+  /** Decodes the frequent messages in place, and those with a key in groups, so that the store can prefetch the keys. */
+  #onBatchedWrites(from: Peer, batch: Buffer): void {
+    const { context, coordinator, forwarder } = this.#receivers;
+    const { replica, forward } = this.#codecs;
+    const input = readerOf(batch, 1);
+    const relayed: Buffer[] = [];
+    const group: (Replicate | Forward)[] = [];
+    let end = 1;
+    for (const length of decodeBatchedWrites(input)) {
+      const start = end + PART_LENGTH_BYTES;
+      end = start + length;
+      input.open(batch, start, end);
+      const type = input.u8();
+      if (type === MessageType.replicate) {
+        const write = replica.decodeReplicate(input);
+        if (write.epoch <= context.epoch) group.push(write);
+        else this.receive(from, batch.subarray(start, end));
+      } else if (type === MessageType.forward) group.push(forward.decodeForward(input));
+      else if (type === MessageType.replicated) coordinator.writes.onReplicated(from, replica.decodeReplicated(input));
+      else if (type === MessageType.relay) relayed.push(batch.subarray(start, end));
+      else {
+        // A client must not get its reply before the writes that precede it are stored here.
+        this.#receiveGroup(from, group);
+        if (type === MessageType.forwardReply) forwarder.onForwardReply(from, forward.decodeReply(input));
+        else this.receive(from, batch.subarray(start, end));
+      }
+      if (group.length === MAX_EXPECTED) this.#receiveGroup(from, group);
     }
+    this.#receiveGroup(from, group);
     // They may be the records of a transaction.
     if (relayed.length > 0)
-      this.#receivers.context.sendTogether(() => {
+      context.sendTogether(() => {
         for (const part of relayed) this.receive(from, part);
       });
-    for (let at = 0; at < messages.length; at += MAX_EXPECTED) {
-      const group = messages.slice(at, at + MAX_EXPECTED);
-      const writes = group.map(message => this.#codecs.replica.decodeReplicate(readerOf(message, 1)));
-      this.#receivers.replica.lookAhead(writes);
-      for (let i = 0; i < writes.length; i++) this.#onReplicate(from, writes[i]!, group[i]!);
-    }
   }
+
+  /** Empties the group. Its keys are usually all of one keyspace. */
+  #receiveGroup(from: Peer, group: (Replicate | Forward)[]): void {
+    if (group.length === 0) return;
+    const { context, forwarder, replica } = this.#receivers;
+    const prefetcher = context.keyspaces.get(targetOf(group[0]!).db)?.store.prefetcher;
+    prefetcher?.lookAheadOfWrites(group.map(each => targetOf(each).key));
+    for (const each of group) {
+      if ('operation' in each) forwarder.onForward(from, each);
+      else replica.onReplicate(from, each, prefetcher?.slotOf(each.key) ?? slotOf(each.key));
+    }
+    group.length = 0;
+  }
+}
+
+function targetOf(message: Replicate | Forward): { readonly db: number; readonly key: Uint8Array } {
+  return 'operation' in message ? message.operation : message;
 }

@@ -116,14 +116,29 @@ export class BatchedWritesWriter {
   }
 }
 
-/** Splits a batch into its messages, which are not validated further. */
-export function decodeBatchedWrites(input: ByteReader): readonly Buffer[] {
-  const parts: Buffer[] = [];
+/** Nodes of 0.7.0 accept no forwarded operations in a batch, nor their replies. */
+const BATCHED_TYPES: readonly number[] = [
+  MessageType.replicate,
+  MessageType.replicated,
+  MessageType.forward,
+  MessageType.forwardReply,
+  MessageType.relay,
+  MessageType.sessionForward,
+  MessageType.sessionForwardReply,
+];
+
+/** The prefix of each message in a batch. */
+export const PART_LENGTH_BYTES = 4;
+
+/** The lengths of a batch's messages. Only their types are validated. */
+export function decodeBatchedWrites(input: ByteReader): readonly number[] {
+  const lengths: number[] = [];
   do {
-    const part = input.bytes();
-    if (part[0] !== MessageType.replicate && part[0] !== MessageType.replicated && part[0] !== MessageType.relay)
+    const length = input.u32();
+    if (length === 0 || !BATCHED_TYPES.includes(input.u8()))
       throw new MalformedMessageError('Cannot read a write batch: it contains another message type');
-    parts.push(part);
+    input.discard(length - 1);
+    lengths.push(length);
   } while (input.remaining > 0);
-  return parts;
+  return lengths;
 }

@@ -105,6 +105,8 @@ export class Coordinator {
       this.#decisions.delaysBlindWrite(keyspace, operation)
     ) {
       this.#readThenWrite(keyspace, operation, sink);
+    } else if (!keyspace.collections.has(operation.slot, operation.key)) {
+      this.#writeString(keyspace, operation, operation.mutation, undefined, WRITTEN, sink);
     } else {
       this.#decisions.throttle(
         keyspace,

@@ -185,14 +185,6 @@ export class Forwarder {
       this.#context.counters.forwardCopiesDropped++;
       return;
     }
-    const maxValueBytes = maxReplyBytesOf(operation);
-    const reply = (outcome: Outcome): void => {
-      const length = lengthOf(outcome);
-      announceLargeValue(this.#context, from, 'forward', id, length <= maxValueBytes ? length : 0);
-      this.#replies.send(from, this.#messages.encodeReply(id, outcome, maxValueBytes));
-    };
-    const complete =
-      operation.session === undefined ? reply : (outcome: Outcome) => this.#replyWithSeen(operation, outcome, reply);
     const keyspace = this.#context.keyspaces.get(operation.db);
     if (message.epoch !== this.#context.epoch) this.#context.sawEpoch(from, message.epoch);
     if (keyspace === undefined || !mayCoordinate(keyspace, operation)) {
@@ -208,6 +200,15 @@ export class Forwarder {
     const extendDeadline = (extraMs: number): void =>
       announceLargeValue(this.#context, from, 'forward', id, bytesTransferredIn(extraMs));
     if (reason !== undefined) return this.#decline(from, id, { status: 'declined', reason });
+    const maxValueBytes = maxReplyBytesOf(operation);
+    const reply = (outcome: Outcome): void => {
+      const length = lengthOf(outcome);
+      announceLargeValue(this.#context, from, 'forward', id, length <= maxValueBytes ? length : 0);
+      const encoded = this.#messages.encodeReply(id, outcome, maxValueBytes);
+      if (route === undefined || !this.#context.sendBatched(from, encoded)) this.#replies.send(from, encoded);
+    };
+    const complete =
+      operation.session === undefined ? reply : (outcome: Outcome) => this.#replyWithSeen(operation, outcome, reply);
     const entry = this.#coordinated.add({
       startedMs: this.#context.clock.monotonicMs(),
       extendDeadline,
@@ -414,7 +415,8 @@ export class Forwarder {
       const candidate = candidates[index]!;
       if (candidate.isSelf) return this.#runHere(pending, id);
       const message = this.#messages.encodeForward(id, self, epoch, operation);
-      if (this.#context.send(candidate, message)) {
+      // Nodes of 0.7.0 accept no forwards in a batch. While there is one, nothing is routed.
+      if (pending.isRouted ? this.#context.sendBatched(candidate, message) : this.#context.send(candidate, message)) {
         pending.isWaiting = false;
         pending.coordinator = candidate;
         // A read that waits for another region says nothing about the candidate's speed.

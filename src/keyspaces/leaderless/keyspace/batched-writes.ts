@@ -16,8 +16,9 @@ interface Link {
 }
 
 /**
- * Batches the writes and acknowledgements to one peer in one event-loop iteration into one message. The first is sent
- * on its own, so a single write costs nothing extra, and its sender learns at once whether the link accepts it.
+ * Batches the writes and acknowledgements to one peer in one event-loop iteration into one message, with the operations
+ * for a first owner and their replies. The first is sent on its own, so a single write costs nothing extra, and its
+ * sender learns at once whether the link accepts it.
  */
 export class BatchedWrites {
   readonly #host: Pick<EngineHost, 'send' | 'soon' | 'supports'>;

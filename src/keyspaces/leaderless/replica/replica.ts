@@ -66,11 +66,6 @@ export class Replica {
     return true;
   }
 
-  /** Prefetches the keys of the next writes, which are usually all of one keyspace. */
-  lookAhead(writes: readonly Replicate[]): void {
-    this.#context.keyspaces.get(writes[0]!.db)?.store.prefetcher.lookAheadOfWrites(writes.map(({ key }) => key));
-  }
-
   /** @returns false as `onReplicate` does. */
   onRead(from: Peer, message: ReplicaRead, slot: number): boolean {
     const keyspace = this.#keyspaceOf(from, message);
@@ -88,10 +83,12 @@ export class Replica {
     const { id, epoch, keys } = message;
     const keyspace = this.#keyspaceOf(from, message);
     const others: number[] = [];
-    for (const [index, { key, version }] of keys.entries()) {
+    const prefetcher = keyspace?.store.prefetcher;
+    for (let index = 0; index < keys.length; index++) {
       if (index % MAX_EXPECTED === 0)
-        keyspace?.store.prefetcher.lookAhead(keys.slice(index, index + MAX_EXPECTED).map(each => each.key));
-      const slot = slotOf(key);
+        prefetcher?.lookAhead(keys.slice(index, index + MAX_EXPECTED).map(each => each.key));
+      const { key, version } = keys[index]!;
+      const slot = prefetcher?.slotOf(key) ?? slotOf(key);
       if (keyspace !== undefined && this.#holds(keyspace, slot, key, version, epoch)) keyspace.reads.record(slot);
       else others.push(index);
     }

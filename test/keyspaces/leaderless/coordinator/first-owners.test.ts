@@ -2,7 +2,7 @@ import { describe, expect, it, vi } from 'vitest';
 import { FirstOwners } from '../../../../src/keyspaces/leaderless/coordinator/first-owners.ts';
 import { MessageType } from '../../../../src/keyspaces/wire/message-type.ts';
 import { slotOf } from '../../../../src/protocol/redis/slots.ts';
-import { type CopiedOutcome, type Envelope, EVENTUAL, QUORUM, TestNetwork } from '../test-network.ts';
+import { between, type CopiedOutcome, type Envelope, EVENTUAL, QUORUM, TestNetwork } from '../test-network.ts';
 
 const KEYSPACES = [EVENTUAL, QUORUM].map(policy => ({ ...policy, coordinator: 'first' }) as const);
 const INCREMENT = { kind: 'add', amount: '1', isInteger: true, returnBefore: true } as const;
@@ -35,6 +35,18 @@ describe.each([0, 1])('the first owner in database %i', db => {
     increment(...all, ...all);
     network.advance(100);
     expect(found()).toEqual(upTo(8));
+  });
+
+  it('gets the writes of one iteration in a batch, and replies in a batch', () => {
+    const { network, first, other, increment, found } = cluster();
+    network.advance(100);
+    network.sent.length = 0;
+    network.inOneTurn(() => increment(...upTo(8).map(() => other)));
+    for (let turn = 0; turn < 10; turn++) network.inOneTurn(() => network.settle());
+    expect(found()).toEqual(upTo(8));
+    const types = (from: string, to: string) => network.sent.filter(between(from, to)).map(({ type }) => type);
+    expect(types(other, first)).toEqual(['forward', 'batchedWrites']);
+    expect(types(first, other)).toContain('batchedWrites');
   });
 
   it('is reached through another owner by a node that has no link to it', () => {
