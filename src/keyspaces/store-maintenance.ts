@@ -114,7 +114,8 @@ export class StoreMaintenance {
       visited++;
       if (store.records.isTombstone(ref)) dead.push({ hash, key: store.records.keyOf(ref) });
     });
-    for (const { hash, key } of dead) store.remove(this.#slot, hash, key);
+    for (const { hash, key } of dead)
+      if (!store.fieldMaps.mayOutlive(this.#slot, key)) store.remove(this.#slot, hash, key);
     this.#hash = Math.max(0, next);
     return visited;
   }

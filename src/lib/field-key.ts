@@ -4,8 +4,11 @@
  *
  *     `PREFIX` · length of the client's key u16 · the client's key · the field's name
  *
- * `keyspaces/crdt/field-names.ts` defines the format of a name.
+ * `keyspaces/crdt/field-names.ts` defines the format of a name. The empty name is that of the *field map*, which holds
+ * all fields of a small collection instead (`storage/field-maps.ts`).
  */
+
+import { NO_BYTES } from './own-bytes.ts';
 
 /** Reserved: no client key may begin with it. It is long, so that no random key stored by an earlier version does. */
 const PREFIX = Buffer.from('\0coterie');
@@ -24,6 +27,14 @@ export function fieldKeyOf(key: Uint8Array, name: Uint8Array): Buffer {
   fieldKey.set(key, KEY_AT);
   fieldKey.set(name, KEY_AT + key.length);
   return fieldKey;
+}
+
+export function fieldMapKeyOf(key: Uint8Array): Buffer {
+  return fieldKeyOf(key, NO_BYTES);
+}
+
+export function isFieldMapKey(key: Uint8Array): boolean {
+  return isFieldKey(key) && key.length === nameAt(key);
 }
 
 /** The client's key that a record belongs to: a view of a field key, and any other key itself. */

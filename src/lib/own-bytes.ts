@@ -52,3 +52,8 @@ export function bufferView(memory: ArrayBufferLike, byteOffset: number, length: 
 export function toUtf8(text: string): string {
   return Buffer.from(text).toString('latin1');
 }
+
+/** The same bytes as a Buffer, without a copy. */
+export function asBuffer(bytes: Uint8Array): Buffer {
+  return Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
+}

@@ -36,4 +36,6 @@ export interface FieldObserver {
   changed(hash: number, fieldKey: Uint8Array, ref: RecordRef): void;
   slotDropped(slot: number): void;
   cleared(): void;
+  /** Whether the store has a field record or a field map of a client's key. */
+  hasRecordsOf(slot: number, key: Uint8Array): boolean;
 }

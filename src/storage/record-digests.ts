@@ -1,16 +1,20 @@
 import type { Actors } from '../cluster/clocks/actors.ts';
+import type { Dot } from '../cluster/clocks/vector-clock.ts';
 import type { KeyIndex } from './hash-table/key-index.ts';
 import type { RecordReader, RecordRef } from './hash-table/packed-records.ts';
 import type { AccountsReader } from './hash-table/slot-accounts.ts';
 import { LAST_HASH, NO_CELL, type SlotTable } from './hash-table/slot-table.ts';
-import { type Digest, EMPTY_DIGEST } from './merkle/contribution.ts';
+import { type Digest, EMPTY_DIGEST, toggleInto } from './merkle/contribution.ts';
 import { LEAF_STEP, LeafDigests, leafBitsFor } from './merkle/merkle-leaves.ts';
 import { SlotDigests } from './merkle/slot-digests.ts';
+import { isSameDot } from './records/record.ts';
 
 /** Distinguishes the contribution of an expiry's dot to the digest from that of a value's dot. */
 const EXPIRY_TAG = 0x5bd1e995;
 /** Distinguishes the contribution of a counter's mark. */
 const COUNTER_TAG = 0x68e31da4;
+
+const WORDS = new Uint32Array(2);
 
 /** The digests of a store's records, which anti-entropy compares. Each record contributes a hash of its key and version. */
 export class RecordDigests {
@@ -48,9 +52,18 @@ export class RecordDigests {
   }
 
   ofRecord(hash: number, ref: RecordRef): Digest {
-    const leaf = new LeafDigests(0);
-    this.#toggleLeaf(leaf, hash, ref);
-    return leaf.of(0, 32)!;
+    const records = this.#records;
+    return this.ofVersion(hash, records.dotOf(ref), records.expiryOf(ref)?.dot, records.markOf(ref));
+  }
+
+  /** What a record of this version contributes. */
+  ofVersion(hash: number, dot: Dot, expiryDot: Dot | undefined, mark = 0): Digest {
+    WORDS.fill(0);
+    toggleInto(WORDS, 0, hash, dot.stamp, this.#actors.wordOf(dot.actor));
+    if (expiryDot !== undefined && !isSameDot(expiryDot, dot))
+      toggleInto(WORDS, 0, hash, expiryDot.stamp, this.#actors.wordOf(expiryDot.actor) ^ EXPIRY_TAG);
+    if (mark !== 0) toggleInto(WORDS, 0, hash, mark, COUNTER_TAG);
+    return [WORDS[0]!, WORDS[1]!];
   }
 
   /** Call after a record is stored, and before it is replaced or removed. */

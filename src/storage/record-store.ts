@@ -3,13 +3,14 @@ import { NO_STAMP, type Stamp } from '../cluster/clocks/hybrid-clock.ts';
 import type { Dot } from '../cluster/clocks/vector-clock.ts';
 import { assert } from '../lib/assert.ts';
 import { copyBytes } from '../lib/byte-range.ts';
-import { clientKeyOf, isFieldKey } from '../lib/field-key.ts';
+import { clientKeyOf, isFieldKey, isFieldMapKey } from '../lib/field-key.ts';
 import type { HashKey } from '../lib/half-sip-hash.ts';
 import { NO_BYTES } from '../lib/own-bytes.ts';
 import type { RewriteBudget } from '../lib/rewrite.ts';
 import type { Steps } from '../lib/steps.ts';
 import type { SlotSet } from '../protocol/redis/slot-set.ts';
 import { Slab } from './allocator/slab.ts';
+import { FieldMaps } from './field-maps.ts';
 import { DroppedTables } from './hash-table/dropped-tables.ts';
 import { KeyHasher } from './hash-table/key-hasher.ts';
 import { KeyIndex } from './hash-table/key-index.ts';
@@ -66,6 +67,8 @@ interface StoreOptions {
   readonly conflicts?: ConflictJournal;
   /** Whether to maintain `digests`, for anti-entropy. By default it does. */
   readonly hasDigests?: boolean;
+  /** A new dot of this process. A store that merges concurrent field maps needs it. */
+  readonly nextDot?: () => Dot;
 }
 
 /**
@@ -86,6 +89,7 @@ export class RecordStore {
   readonly memory: StoreMemory;
   readonly expiry: RecordExpiry;
   readonly prefetcher: Prefetcher;
+  readonly fieldMaps: FieldMaps;
   readonly #digests: RecordDigests | undefined;
   readonly #hasher: KeyHasher;
   readonly #slab = new Slab();
@@ -117,6 +121,16 @@ export class RecordStore {
     if (options.hasDigests ?? true)
       this.#digests = new RecordDigests(this.actors, this.#records, this.#index, this.#accounts);
     this.prefetcher = new Prefetcher(this.#hasher, this.#index, this.#accounts, this.#digests?.bySlot);
+    this.fieldMaps = new FieldMaps(this, {
+      replace: (slot, hash, key, value, { stamp, actor }) => {
+        this.#records.hasFieldMaps = true;
+        this.#merger.draft.setValue(value, stamp, actor, NEVER);
+        this.#storeDraft(slot, hash, key, this.#index.locate(slot, hash, key));
+      },
+      mergeField: (slot, key, field) => this.#merge(slot, this.hashOf(key), key, field),
+      addConflict: (key, loser) => this.#addConflict(key, loser),
+      nextDot: options.nextDot,
+    });
   }
 
   get digests(): RecordDigests {
@@ -371,6 +385,14 @@ export class RecordStore {
    */
   merge(slot: number, hash: number, key: Uint8Array, record: StoredRecord): MergeOutcome {
     if (record.dot.stamp <= this.#flushedUpTo) return 'behind';
+    if (isFieldKey(key)) {
+      if (isFieldMapKey(key)) return this.fieldMaps.merge(slot, hash, key, record);
+      this.fieldMaps.promote(slot, clientKeyOf(key));
+    }
+    return this.#merge(slot, hash, key, record);
+  }
+
+  #merge(slot: number, hash: number, key: Uint8Array, record: StoredRecord): MergeOutcome {
     if (record.counter !== undefined && this.#flushedUpTo > NO_STAMP) {
       const left = afterFlush(this.actors, record, this.#flushedUpTo);
       if (left !== record) return left === undefined ? 'behind' : this.merge(slot, hash, key, left);
@@ -378,14 +400,16 @@ export class RecordStore {
     const cell = this.#index.locate(slot, hash, key);
     const ref = this.#index.refAt(slot, cell);
     const outcome = this.#merger.merge(ref, record);
-    if (this.#merger.isConflict && this.#conflicts !== undefined) {
-      const { dot, value } = outcome === 'stored' ? this.#records.read(ref) : record;
-      // Nothing is lost if two nodes add the same member to a set, or if one of them has since deleted the field.
-      if (!isFieldKey(key) || value?.length) this.#conflicts.add(key, dot, value);
-    }
+    if (this.#merger.isConflict && this.#conflicts !== undefined)
+      this.#addConflict(key, outcome === 'stored' ? this.#records.read(ref) : record);
     if (this.#merger.changed) this.#storeDraft(slot, hash, key, cell);
     this.#merger.draft.value = undefined;
     return outcome;
+  }
+
+  #addConflict(key: Uint8Array, { dot, value }: StoredRecord): void {
+    // Nothing is lost if two nodes add the same member to a set, or if one of them has since deleted the field.
+    if (!isFieldKey(key) || value?.length) this.#conflicts?.add(key, dot, value);
   }
 
   /**
@@ -416,8 +440,8 @@ export class RecordStore {
     if (cell === NO_CELL) return false;
     this.#cursor.isStale = true;
     const ref = this.#index.refAt(slot, cell);
-    if (this.watcher !== undefined && this.#records.hasValue(ref)) this.watcher.changed(slot, clientKeyOf(key));
     if (this.#records.isTombstone(ref)) this.#accounts.collectedCount++;
+    else this.watcher?.changed(slot, clientKeyOf(key));
     const observer = isFieldKey(key) ? this.fieldObserver : undefined;
     observer?.willChange(hash, ref);
     this.#accounts.remove(slot, ref);

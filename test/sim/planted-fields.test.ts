@@ -4,7 +4,7 @@ import { valueOfExpiry } from '../../src/keyspaces/crdt/expiry-crdt.ts';
 import { FieldRecords } from '../../src/keyspaces/crdt/field-records.ts';
 import { deletionOf, expiryChangeOf, expiryDeletionOf } from '../../src/keyspaces/crdt/record-changes.ts';
 import { TombstoneBatch } from '../../src/keyspaces/leaderless/tombstones/tombstone-batch.ts';
-import { isFieldKey } from '../../src/lib/field-key.ts';
+import { fieldKeyOf, isFieldKey } from '../../src/lib/field-key.ts';
 import { type FaultRates, NO_FAULTS, type SimulationOptions } from '../../src/sim/index.ts';
 import { NO_RECORD, RecordStore } from '../../src/storage/record-store.ts';
 import { DELETED, NEVER } from '../../src/storage/records/record.ts';
@@ -86,7 +86,10 @@ describe('the simulator catches within 50 seeds', () => {
       if (effect.changes.length === 0) return effect;
       const { key, visible } = this.stateOf(operation.key, moment.nowMs);
       const expired = this.records.fieldsOf(key).filter(field => this.records.hasExpired(field, visible.cutoffMs));
-      return { ...effect, changes: [...expired.map(({ fieldKey }) => deletionOf(fieldKey)), ...effect.changes] };
+      return {
+        ...effect,
+        changes: [...expired.map(({ name }) => deletionOf(fieldKeyOf(key, name))), ...effect.changes],
+      };
     };
     plant(CrdtCollections.prototype, 'call', { value: trusting });
     expectCaught('lost-write', { ...partitionedFields(2), seed: 3 });

@@ -2,7 +2,7 @@ import { CrdtCollections } from '../../keyspaces/crdt/crdt-collections.ts';
 import { pendingExpiryOf } from '../../keyspaces/crdt/expiry-crdt.ts';
 import { fieldIn, scoreIn } from '../../keyspaces/crdt/field-names.ts';
 import type { RecordKey } from '../../keyspaces/record-table.ts';
-import { clientKeyOf, isFieldKey } from '../../lib/field-key.ts';
+import { clientKeyOf, fieldKeyOf, isFieldKey } from '../../lib/field-key.ts';
 import { RecordStore } from '../../storage/record-store.ts';
 import { ConflictJournal } from '../../storage/records/conflict-journal.ts';
 import type { CrdtType } from '../../storage/records/value-type.ts';
@@ -49,8 +49,10 @@ export class MergedKeys {
   #take(recordKey: RecordKey): readonly BackupKey[] {
     const nowMs = Date.now();
     const collection = this.#collectionAt(recordKey, nowMs);
-    for (const { hash, fieldKey } of this.#collections.records.liveOf(recordKey.key))
-      this.#store.remove(recordKey.slot, hash, fieldKey);
+    for (const { name } of this.#collections.records.liveOf(recordKey.key)) {
+      const fieldKey = fieldKeyOf(recordKey.key, name);
+      this.#store.remove(recordKey.slot, this.#store.hashOf(fieldKey), fieldKey);
+    }
     this.#collections.compact();
 
     const own = this.#records.find(recordKey);
@@ -68,7 +70,7 @@ export class MergedKeys {
     const elements = records
       .liveOf(key)
       .filter(field => records.isVisible(field, visible))
-      .map(({ name, ref }) => elementArgsOf(type, fieldIn(name), this.#store.records.valueOf(ref)!));
+      .map(({ name, value }) => elementArgsOf(type, fieldIn(name), Buffer.from(value)));
     const value = { type, read: () => elements };
     return { db, key, state: 'live', value, expiryAtMs: pendingExpiryOf(stats!, nowMs) };
   }

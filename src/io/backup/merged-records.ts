@@ -1,7 +1,10 @@
 import { Actors } from '../../cluster/clocks/actors.ts';
+import { idOfName } from '../../keyspaces/crdt/field-names.ts';
 import { type RecordKey, RecordReader } from '../../keyspaces/record-table.ts';
 import { MalformedMessageError } from '../../lib/byte-reader.ts';
-import { clientKeyOf, isFieldKey } from '../../lib/field-key.ts';
+import { clientKeyOf, fieldKeyOf, isFieldKey, isFieldMapKey, nameIn } from '../../lib/field-key.ts';
+import { asBuffer } from '../../lib/own-bytes.ts';
+import { decodeFieldMap } from '../../storage/records/field-map.ts';
 import type { StoredRecord } from '../../storage/records/record.ts';
 import { type Backup, RECORD_TABLES, type RecordTableNumber } from './backup.ts';
 import { BackupFlushes, type Version, type Versions } from './backup-flushes.ts';
@@ -75,13 +78,28 @@ export class MergedRecords {
     return versions.length === 0 ? undefined : this.#merge([{ ...recordKey, versions }])[0]!.record;
   }
 
-  #merge(group: readonly Versions[]): readonly MergedRecord[] {
+  #merge(records: readonly Versions[]): readonly MergedRecord[] {
     const flushes = this.#flushes!;
+    const group = this.#withoutMap(records);
     const isPartlyFlushed = group.some(each => flushes.flushesPartly(each));
     return group.map(({ versions, ...recordKey }) => ({
       ...recordKey,
       record: flushes.merge(recordKey.db, versions, isPartlyFlushed),
     }));
+  }
+
+  /** Adds the fields of a collection's maps, whose key comes first, to the versions of its field records. */
+  #withoutMap(group: readonly Versions[]): readonly Versions[] {
+    const [map, ...records] = group;
+    if (map === undefined || !isFieldMapKey(map.key)) return group;
+    const fields = new Map(records.map(each => [idOfName(nameIn(each.key)), each]));
+    for (const { backup, record } of map.versions)
+      for (const field of decodeFieldMap(this.actors, asBuffer(record.value!)).fields) {
+        const id = idOfName(field.name);
+        const versions = [...(fields.get(id)?.versions ?? []), { backup, record: field }];
+        fields.set(id, { ...map, key: fieldKeyOf(clientKeyOf(map.key), field.name), versions });
+      }
+    return [...fields.values()];
   }
 
   #minKey(): Buffer | undefined {

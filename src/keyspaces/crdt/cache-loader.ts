@@ -1,10 +1,8 @@
 import type { Call } from '../../commands/core/key-operation.ts';
-import { fieldKeyOf } from '../../lib/field-key.ts';
-import { NO_RECORD, type RecordStore } from '../../storage/record-store.ts';
 import type { CrdtType } from '../../storage/records/value-type.ts';
-import type { CachedField, CollectionCache } from './collection-cache.ts';
+import type { CollectionCache } from './collection-cache.ts';
 import { idOfName, NO_VALUE, nameOf } from './field-names.ts';
-import type { FieldRecords, KeyState, LiveField } from './field-records.ts';
+import type { FieldRecords, KeyState } from './field-records.ts';
 import { namesIn } from './named-fields.ts';
 
 /** A command on named fields loads the whole collection only up to this size. */
@@ -19,15 +17,11 @@ export const LOADED_COPIES = 2;
 /** A hash with a value of this size never has a compact encoding. */
 const LARGE_VALUE_BYTES = 8 << 10;
 
-type NamedRecord = Pick<LiveField, 'name' | 'ref'>;
-
 /** Loads as much of a collection from its records into the cache as a command needs. */
 export class CacheLoader {
-  readonly #store: RecordStore;
   readonly #records: FieldRecords;
 
-  constructor(store: RecordStore, records: FieldRecords) {
-    this.#store = store;
+  constructor(records: FieldRecords) {
     this.#records = records;
   }
 
@@ -47,14 +41,15 @@ export class CacheLoader {
       const refusal = type && cache.refusalOf(stats!.bytes - stats!.expiredBytes, LOADED_COPIES);
       if (refusal !== undefined) return refusal;
       const fields = type === undefined ? [] : records.fieldsOf(key).filter(field => records.isVisible(field, visible));
-      cache.load(key, this.#withValues(fields), visible.cutoffMs);
+      cache.load(key, fields, visible.cutoffMs);
       return 0;
     }
-    const named = names.map(name => ({ name, ref: records.find(fieldKeyOf(key, name)) }));
-    const isVisible = (field: NamedRecord): boolean =>
-      field.ref !== NO_RECORD && !this.#store.records.isTombstone(field.ref) && records.isVisible(field, visible);
+    const named = names.flatMap(name => records.liveField(key, name) ?? []);
     cache.drop(key);
-    cache.put(key, this.#withValues(named.filter(isVisible)));
+    cache.put(
+      key,
+      named.filter(field => records.isVisible(field, visible)),
+    );
     // A placeholder represents the other fields, so that the key keeps its type whatever happens to the named ones.
     if (cache.sizeOf(key) < visible.size) cache.put(key, [{ name: nameBesides(names, type), value: NO_VALUE }]);
     return visible.size - cache.sizeOf(key);
@@ -70,16 +65,12 @@ export class CacheLoader {
       cache.drop(key);
       cache.put(
         key,
-        this.#withValues(fields).map(({ name, value }) => ({ name, value: value?.subarray(0, LARGE_VALUE_BYTES) })),
+        fields.map(({ name, value }) => ({ name, value: value.subarray(0, LARGE_VALUE_BYTES) })),
       );
     }
     const { encoding } = cache.find(key)!;
     cache.touch(key);
     return encoding;
-  }
-
-  #withValues(fields: readonly NamedRecord[]): readonly CachedField[] {
-    return fields.map(({ name, ref }) => ({ name, value: this.#store.records.valueView(ref) }));
   }
 }
 

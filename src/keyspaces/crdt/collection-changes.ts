@@ -3,7 +3,7 @@ import { type Stamp, wallMsOf } from '../../cluster/clocks/hybrid-clock.ts';
 import { fieldKeyOf } from '../../lib/field-key.ts';
 import { slotOf } from '../../protocol/redis/slots.ts';
 import { TOO_MANY_COUNTER_ACTORS } from '../../storage/operations/increment.ts';
-import { NO_RECORD, type RecordStore } from '../../storage/record-store.ts';
+import type { RecordStore } from '../../storage/record-store.ts';
 import type { ConflictJournal } from '../../storage/records/conflict-journal.ts';
 import { NEVER } from '../../storage/records/record.ts';
 import type { FieldEdit, KeyEdits } from './edit-recorder.ts';
@@ -107,25 +107,16 @@ export class CollectionChanges {
     for (const field of isReplaced || visible.hidesOtherType || hasTooManyExpired ? records.fieldsOf(key) : []) {
       const hasExpired = records.hasExpired(field, visible.cutoffMs);
       const isOfOtherType = !hasExpired && !records.isVisible(field, visible);
-      if (isOfOtherType)
-        this.#conflicts.add(
-          field.fieldKey,
-          this.#store.records.dotOf(field.ref),
-          this.#store.records.valueOf(field.ref),
-        );
+      const fieldKey = fieldKeyOf(key, field.name);
+      if (isOfOtherType) this.#conflicts.add(fieldKey, field.dot, Buffer.from(field.value));
       const mustDelete = hasExpired ? isOverwrite || hasTooManyExpired : isReplaced || isOfOtherType;
-      if (mustDelete) toDelete.set(idOfName(field.name), field.fieldKey);
+      if (mustDelete) toDelete.set(idOfName(field.name), fieldKey);
     }
     for (const name of namesWith(false)) toDelete.delete(idOfName(name));
     for (const name of namesWith(true)) {
-      const fieldKey = fieldKeyOf(key, name);
-      const ref = records.find(fieldKey);
-      if (
-        ref !== NO_RECORD &&
-        !this.#store.records.isTombstone(ref) &&
-        records.hasExpired({ name, ref }, visible.cutoffMs)
-      )
-        toDelete.set(idOfName(name), fieldKey);
+      const field = records.liveField(key, name);
+      if (field !== undefined && records.hasExpired(field, visible.cutoffMs))
+        toDelete.set(idOfName(name), fieldKeyOf(key, name));
     }
     return [...toDelete.values()].map(fieldKey => deletionOf(fieldKey, nowMs));
   }
@@ -135,11 +126,9 @@ export class CollectionChanges {
     const { key, nowMs, visible } = state;
     const fieldKey = fieldKeyOf(key, name);
     if (value !== undefined && origin === undefined) return [writeOf(fieldKey, value, nowMs)];
-    const ref = this.#records.find(fieldKey);
-    if (value === undefined) return ref === NO_RECORD ? [] : [deletionOf(fieldKey, nowMs)];
-    const { records } = this.#store;
-    const isVisible = ref !== NO_RECORD && !records.isTombstone(ref) && this.#records.isVisible({ name, ref }, visible);
-    const stored = isVisible ? records.valueView(ref) : undefined;
+    if (value === undefined) return this.#records.hasVersion(key, name) ? [deletionOf(fieldKey, nowMs)] : [];
+    const field = this.#records.liveField(key, name);
+    const stored = field !== undefined && this.#records.isVisible(field, visible) ? field.value : undefined;
     const increment = incrementOf(fieldKey, base === undefined ? stored : base.value, value, nowMs);
     if (increment === undefined) return [writeOf(fieldKey, value, nowMs)];
     return base === undefined ? [increment] : [...this.#changesOf(state, base), increment];

@@ -1,5 +1,5 @@
 import type { Stamp } from '../../cluster/clocks/hybrid-clock.ts';
-import { clientKeyOf, nameIn } from '../../lib/field-key.ts';
+import { clientKeyOf, fieldKeyOf, nameIn } from '../../lib/field-key.ts';
 import { getOrCreate } from '../../lib/get-or-create.ts';
 import { ENCODED_PER_SLICE } from '../../lib/time-slices.ts';
 import { ChunkedOutput } from '../../protocol/rdb/chunked-output.ts';
@@ -15,6 +15,7 @@ const NAMES_PER_READ = 256;
 /**
  * Encodes a collection as an RDB value, as it was when the snapshot was created. The format has the number of fields,
  * then the fields in any order, so a field that is about to change is encoded ahead of its turn (copy-on-write).
+ * The few fields of a map are encoded at once.
  */
 export class CollectionSnapshot {
   readonly slot: number;
@@ -32,14 +33,15 @@ export class CollectionSnapshot {
     this.#key = Buffer.from(key);
     this.#type = visible.type!;
     this.#store = store;
+    this.#out.u8(TABLE_ENCODINGS[this.#type]);
+    this.#out.count(visible.size);
     for (let first = 0, left = visible.size; left > 0 && first < stats!.records; first += NAMES_PER_READ)
       for (const field of records.liveOf(key, first, NAMES_PER_READ)) {
         if (!records.isVisible(field, visible)) continue;
-        getOrCreate(this.#pending, field.hash, () => []).push(store.records.stampOf(field.ref));
+        if (stats!.isMap) this.#write(field.name, field.value);
+        else getOrCreate(this.#pending, store.hashOf(fieldKeyOf(key, field.name)), () => []).push(field.dot.stamp);
         left--;
       }
-    this.#out.u8(TABLE_ENCODINGS[this.#type]);
-    this.#out.count(visible.size);
   }
 
   /** Roughly the memory of the old fields. */
@@ -71,7 +73,11 @@ export class CollectionSnapshot {
     if (!clientKeyOf(fieldKey).equals(this.#key)) return 0;
     stamps.splice(stamps.indexOf(records.stampOf(ref)), 1);
     if (stamps.length === 0) this.#pending.delete(hash);
-    writeElement(this.#out, this.#type, fieldIn(nameIn(fieldKey)), value, this.#type === 'zset' ? scoreIn(value) : 0);
+    this.#write(nameIn(fieldKey), value);
     return records.bytesOf(ref);
+  }
+
+  #write(name: Buffer, value: Buffer): void {
+    writeElement(this.#out, this.#type, fieldIn(name), value, this.#type === 'zset' ? scoreIn(value) : 0);
   }
 }

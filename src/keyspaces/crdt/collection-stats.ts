@@ -22,8 +22,10 @@ const DOUBLES = new Float64Array(BYTES.buffer, 32, 7);
 
 /** Aggregates of one collection's records, which answer most queries about the key without visiting its fields. */
 export class CollectionStats implements KeyExpiry {
-  /** Including tombstones. */
+  /** Including tombstones. A field map counts as one. */
   records = 0;
+  /** 1 while the fields are in a field map. */
+  isMap = 0;
   /** Live fields by type. */
   hash = 0;
   set = 0;
@@ -68,7 +70,8 @@ export class CollectionStats implements KeyExpiry {
     stats.expiries = WORDS[7]! & 3;
     stats.hasLifetimes = (WORDS[7]! >> 2) & 1;
     stats.hasPassed = (WORDS[7]! >> 3) & 1;
-    stats.expired = WORDS[7]! >>> 4;
+    stats.isMap = (WORDS[7]! >> 4) & 1;
+    stats.expired = WORDS[7]! >>> 5;
     stats.bytes = DOUBLES[0]!;
     stats.newest = DOUBLES[1]!;
     stats.expiredBeforeMs = DOUBLES[2]!;
@@ -88,7 +91,7 @@ export class CollectionStats implements KeyExpiry {
       this.digestLow,
       this.digestHigh,
       this.deletedWord,
-      this.expiries | (this.hasLifetimes << 2) | (this.hasPassed << 3) | (this.expired << 4),
+      this.expiries | (this.hasLifetimes << 2) | (this.hasPassed << 3) | (this.isMap << 4) | (this.expired << 5),
     ]);
     DOUBLES.set([
       this.bytes,

@@ -3,12 +3,13 @@ import { type HybridClock, type Stamp, stampAt, wallMsOf } from '../../cluster/c
 import { isKeyword } from '../../commands/core/arguments.ts';
 import { RETHROW } from '../../commands/core/command-failures.ts';
 import type { Call, KeyCall } from '../../commands/core/key-operation.ts';
+import { fieldKeyOf } from '../../lib/field-key.ts';
 import type { Clock } from '../../lib/ports/clock.ts';
 import { WorkingMemory } from '../../lib/working-memory.ts';
 import { DetachedValue } from '../../storage/operations/detached-value.ts';
 import { isCommutative, type Mutation } from '../../storage/operations/mutation.ts';
 import type { LiveValue, Outcome } from '../../storage/operations/outcome.ts';
-import { NO_RECORD, type RecordRef, type RecordStore } from '../../storage/record-store.ts';
+import type { RecordRef, RecordStore } from '../../storage/record-store.ts';
 import type { ConflictJournal } from '../../storage/records/conflict-journal.ts';
 import { NEVER } from '../../storage/records/record.ts';
 import type { KeyEvent } from '../../types/dataset/key-events.ts';
@@ -79,7 +80,8 @@ export function commandTimeOf(clock: Clock, stamps: HybridClock): CommandTime {
  * only the version that it has observed and older ones. `storage/records/record.ts` has their merge, and `expiry-crdt.ts`
  * the CRDT for the TTL.
  *
- * Each field is a record, so replication, repair and tombstone garbage collection treat fields like keys. This class
+ * Each field is a record, so replication, repair and tombstone garbage collection treat fields like keys. A small
+ * collection may keep these records in one (`storage/field-maps.ts`), which `FieldRecords` hides. This class
  * turns records into what commands see, and commands into changes of records. A live string hides the fields of its
  * key, so callers look for one first.
  */
@@ -104,7 +106,7 @@ export class CrdtCollections implements FieldListener {
     this.records = new FieldRecords(store, this);
     this.changes = new CollectionChanges(store, this.records, conflicts);
     this.dumps = new PagedDumps(host.workingMemory);
-    this.#loader = new CacheLoader(store, this.records);
+    this.#loader = new CacheLoader(this.records);
   }
 
   get cache(): CollectionCache {
@@ -123,8 +125,7 @@ export class CrdtCollections implements FieldListener {
 
   /** Whether the key has field records, including tombstones. Called for every `SET`. */
   has(slot: number, key: Uint8Array): boolean {
-    const entries = this.records.index?.entries;
-    return entries?.slots.has(slot) === true && entries.find(slot, entries.hashOf(key), key) !== NO_RECORD;
+    return this.records.hasRecordsOf(slot, key);
   }
 
   /** The number of the key's live fields, including hidden ones: the records that a `DEL` writes. */
@@ -256,7 +257,7 @@ export class CrdtCollections implements FieldListener {
     const fields = this.records
       .fieldsOf(key)
       .filter(each => overwrites || !this.records.hasExpired(each, visible.cutoffMs));
-    const deletions = fields.map(({ fieldKey }) => deletionOf(fieldKey));
+    const deletions = fields.map(({ name }) => deletionOf(fieldKeyOf(key, name)));
     return isOfCollection ? deletions : [{ key, mutation }, ...deletions];
   }
 
@@ -281,7 +282,7 @@ export class CrdtCollections implements FieldListener {
     const deletes = expired.length === FIELDS_PER_SWEEP ? 'some' : 'all';
     if (deletes === 'all') stats.unsweptCutoffMs = stats.cutoffMs;
     records.index!.put(key, stats);
-    if (expired.length > 0) return { changes: expired.map(({ fieldKey }) => deletionOf(fieldKey)), deletes };
+    if (expired.length > 0) return { changes: expired.map(({ name }) => deletionOf(fieldKeyOf(key, name))), deletes };
     const obsolete = latestCutoffMs === cutoffMs ? obsoleteLifetimes(lifetimes, knownUpToMs, stats.fields > 0) : [];
     if (obsolete.length === 0) return NOTHING_TO_SWEEP;
     return { changes: obsolete.map(each => expiryDeletionOf(key, each)), deletes: 'expiry' };

@@ -24,7 +24,8 @@ export const ALREADY_DUE = 1;
  * A local, in-memory index from each collection's key to its `CollectionStats`, the names of its live records, and the
  * time at which it next expires or needs a sweep. It is neither replicated nor persisted.
  *
- * Each entry is a record in a separate store. Its value is the stats, followed by the names encoded as a Redis set.
+ * Each entry is a record in a separate store. Its value is the stats, followed by the names encoded as a Redis set. A
+ * field map has its names itself.
  */
 export class FieldIndex implements CollectionRecords {
   readonly entries: RecordStore;
@@ -207,7 +208,8 @@ export class FieldIndex implements CollectionRecords {
   }
 
   #count(slot: number, key: Buffer, stats: CollectionStats, change: 1 | -1): void {
-    this.#surplus.add(slot, change * (stats.fields - (stats.isCounted ? 1 : 0)));
+    const live = stats.isMap ? Math.min(1, stats.fields + stats.expiries) : stats.fields;
+    this.#surplus.add(slot, change * (live - (stats.isCounted ? 1 : 0)));
     if (stats.isExpiring) this.#expiringCount.add(slot, change);
     if (stats.fields + stats.expiries === 0) this.#deletedBytes.add(slot, change * (EMPTY_ENTRY_BYTES + key.length));
     else this.#expiredBytes.add(slot, change * stats.expiredBytes);

@@ -1,11 +1,15 @@
 import { wallMsOf } from '../../cluster/clocks/hybrid-clock.ts';
+import type { Dot } from '../../cluster/clocks/vector-clock.ts';
 import { assert } from '../../lib/assert.ts';
 import { clientKeyOf, fieldKeyOf, nameIn } from '../../lib/field-key.ts';
+import { asBuffer } from '../../lib/own-bytes.ts';
+import { sum } from '../../lib/sum.ts';
 import { keyName } from '../../protocol/redis/key-limits.ts';
 import { slotOf } from '../../protocol/redis/slots.ts';
 import type { Digest } from '../../storage/merkle/contribution.ts';
 import type { FieldObserver } from '../../storage/observers.ts';
 import { NO_RECORD, type RecordRef, type RecordStore } from '../../storage/record-store.ts';
+import { type FieldMap, indexOfField, isSameField, type MappedField } from '../../storage/records/field-map.ts';
 import { CRDT_TYPES, type CrdtType } from '../../storage/records/value-type.ts';
 import { CollectionStats, type LiveRecord } from './collection-stats.ts';
 import { cutoffOf, type Lifetime, lifetimeIn, resolveLifetimes } from './expiry-crdt.ts';
@@ -13,12 +17,11 @@ import { FieldBuckets, MAX_BUCKETS } from './field-buckets.ts';
 import { FieldIndex } from './field-index.ts';
 import { expiryNameOf, isExpiryName, registerIn, typeOfName } from './field-names.ts';
 
-/** A collection's record that is not a tombstone. Valid until the store changes. */
+/** A collection's record that is not a tombstone, on its own or in a field map. Valid until the store changes. */
 export interface LiveField {
   readonly name: Buffer;
-  readonly fieldKey: Buffer;
-  readonly hash: number;
-  readonly ref: RecordRef;
+  readonly dot: Dot;
+  readonly value: Buffer;
 }
 
 /** The part of a key's records that is visible to clients. */
@@ -59,7 +62,13 @@ export interface FieldListener {
   fieldsDropped(slot?: number): void;
 }
 
-/** The field records in a keyspace's store, grouped by collection. */
+/** What a field's version contributes to the stats: one of the two. */
+interface CountedField {
+  readonly live?: LiveRecord;
+  readonly deleted?: Digest;
+}
+
+/** The fields in a keyspace's store, grouped by collection, whether they are records or in a field map. */
 export class FieldRecords implements FieldObserver {
   readonly #store: RecordStore;
   readonly #listener: FieldListener;
@@ -68,7 +77,8 @@ export class FieldRecords implements FieldObserver {
   /** By `keyName`, most recently used last. Replicas keep comparing a collection while several of them write to it. */
   readonly #buckets = new Map<string, FieldBuckets>();
   /** The previous state of the record being changed; undefined if it is new. */
-  #before: { readonly live: LiveRecord | undefined; readonly deleted: Digest | undefined } | undefined;
+  #before: CountedField | undefined;
+  #mapBefore: FieldMap | undefined;
 
   /** @param store must have no fields yet. */
   constructor(store: RecordStore, listener: FieldListener) {
@@ -81,27 +91,56 @@ export class FieldRecords implements FieldObserver {
     return this.#index;
   }
 
-  /** The record of a field; `NO_RECORD` if there is none. */
-  find(fieldKey: Uint8Array): RecordRef {
+  hasRecordsOf(slot: number, key: Uint8Array): boolean {
+    const entries = this.#index?.entries;
+    return entries?.slots.has(slot) === true && entries.find(slot, entries.hashOf(key), key) !== NO_RECORD;
+  }
+
+  #find(fieldKey: Uint8Array): RecordRef {
     return this.#store.find(slotOf(fieldKey), this.#store.hashOf(fieldKey), fieldKey);
+  }
+
+  #mapOf(key: Uint8Array): readonly MappedField[] | undefined {
+    return this.#store.fieldMaps.fieldsOf(slotOf(key), key);
+  }
+
+  /** Whether the key has a field of this name, even a deleted one. */
+  hasVersion(key: Buffer, name: Buffer): boolean {
+    const map = this.#mapOf(key);
+    return map === undefined ? this.#find(fieldKeyOf(key, name)) !== NO_RECORD : indexOfField(map, name) >= 0;
+  }
+
+  /** Undefined if the field is missing or deleted. */
+  liveField(key: Buffer, name: Buffer): LiveField | undefined {
+    const map = this.#mapOf(key);
+    if (map === undefined) return this.#liveAt(name, this.#find(fieldKeyOf(key, name)));
+    const field = map[indexOfField(map, name)];
+    return isLive(field) ? field : undefined;
+  }
+
+  #liveAt(name: Buffer, ref: RecordRef): LiveField | undefined {
+    const { records } = this.#store;
+    if (ref === NO_RECORD || records.isTombstone(ref)) return undefined;
+    return { name, dot: records.dotOf(ref), value: records.valueView(ref) };
   }
 
   /** The key's live records, including its expiry registers. */
   liveOf(key: Buffer, first = 0, count = Number.POSITIVE_INFINITY): readonly LiveField[] {
-    const slot = slotOf(key);
-    return (this.#index?.fieldKeysOf(key, first, count) ?? []).map(fieldKey => {
-      const hash = this.#store.hashOf(fieldKey);
-      return { name: nameIn(fieldKey), fieldKey, hash, ref: this.#store.find(slot, hash, fieldKey) };
-    });
+    const map = this.#mapOf(key);
+    if (map !== undefined) return map.filter(isLive).slice(first, first + count);
+    const fieldKeys = this.#index?.fieldKeysOf(key, first, count) ?? [];
+    return fieldKeys.flatMap(fieldKey => this.#liveAt(nameIn(fieldKey), this.#find(fieldKey)) ?? []);
   }
 
   /** The key's live expiry registers. */
   lifetimesOf(key: Buffer, stats: CollectionStats | undefined): readonly Lifetime[] {
-    return stats === undefined ? [] : this.#index!.registersOf(key, stats).map(each => this.#lifetimeAt(key, each));
+    if (stats === undefined) return [];
+    if (stats.isMap) return lifetimesIn(this.#mapOf(key)!);
+    return this.#index!.registersOf(key, stats).map(each => this.#lifetimeAt(key, each));
   }
 
   #lifetimeAt(key: Buffer, register: number): Lifetime {
-    const ref = this.find(fieldKeyOf(key, expiryNameOf(register)));
+    const ref = this.#find(fieldKeyOf(key, expiryNameOf(register)));
     assert(ref !== NO_RECORD, 'Cannot read an expiry: the index lists a register that has no record');
     return lifetimeIn(register, this.#store.records.valueView(ref), this.#store.records.stampOf(ref));
   }
@@ -121,10 +160,11 @@ export class FieldRecords implements FieldObserver {
   deletedOf(key: Uint8Array): readonly Buffer[] {
     const store = this.#store;
     const stats = this.#index?.statsOf(key);
+    if (stats?.isMap) return this.#mapOf(key)!.flatMap(field => (isLive(field) ? [] : fieldKeyOf(key, field.name)));
     const fieldKeys: Buffer[] = [];
     if (stats === undefined || stats.records === stats.fields + stats.expiries) return fieldKeys;
     store.scan(slotOf(key), 0, Number.POSITIVE_INFINITY, ref => {
-      if (!store.records.isTombstone(ref) || !store.records.isField(ref)) return;
+      if (!store.records.isTombstone(ref) || !store.records.isField(ref) || store.records.isFieldMap(ref)) return;
       if (clientKeyOf(store.records.keyView(ref)).equals(key)) fieldKeys.push(store.records.keyOf(ref));
     });
     return fieldKeys;
@@ -153,8 +193,16 @@ export class FieldRecords implements FieldObserver {
 
   #makeBuckets(key: Buffer, count: number): FieldBuckets {
     const buckets = new FieldBuckets(count);
-    for (const { name, hash, ref } of this.liveOf(key))
-      buckets.set(name, hash, this.#store.digests.ofRecord(hash, ref));
+    const { digests } = this.#store;
+    for (const { name, dot } of this.liveOf(key)) {
+      const fieldKey = fieldKeyOf(key, name);
+      const [hash, ref] = [this.#store.hashOf(fieldKey), this.#find(fieldKey)];
+      buckets.set(
+        name,
+        hash,
+        ref === NO_RECORD ? digests.ofVersion(hash, dot, undefined) : digests.ofRecord(hash, ref),
+      );
+    }
     return buckets;
   }
 
@@ -170,11 +218,9 @@ export class FieldRecords implements FieldObserver {
     if (size === 0) return { ...NOTHING_VISIBLE, cutoffMs };
     if (stats.isOfOneType)
       return { type: CRDT_TYPES.find(type => stats[type] > 0), size, cutoffMs, hidesOtherType: false };
-    const store = this.#store;
     const fields = this.fieldsOf(key).filter(field => !this.hasExpired(field, cutoffMs));
     assert(fields.length > 0, 'Cannot choose a type: the stats count fields that the index lacks');
-    const isLater = (a: LiveField, b: LiveField): boolean =>
-      (store.records.stampOf(a.ref) - store.records.stampOf(b.ref) || a.name[0]! - b.name[0]!) > 0;
+    const isLater = (a: LiveField, b: LiveField): boolean => (a.dot.stamp - b.dot.stamp || a.name[0]! - b.name[0]!) > 0;
     const type = typeOfName(fields.reduce((a, b) => (isLater(a, b) ? a : b)).name);
     const visible = fields.filter(({ name }) => typeOfName(name) === type);
     return { type, size: visible.length, cutoffMs, hidesOtherType: visible.length < size };
@@ -199,56 +245,127 @@ export class FieldRecords implements FieldObserver {
     return this.liveOf(key).filter(({ name }) => typeOfName(name) !== undefined);
   }
 
-  isVisible(
-    field: Pick<LiveField, 'name' | 'ref'>,
-    { type, cutoffMs }: Pick<VisibleRecords, 'type' | 'cutoffMs'>,
-  ): boolean {
+  isVisible(field: LiveField, { type, cutoffMs }: Pick<VisibleRecords, 'type' | 'cutoffMs'>): boolean {
     return type !== undefined && typeOfName(field.name) === type && !this.hasExpired(field, cutoffMs);
   }
 
-  hasExpired({ name, ref }: Pick<LiveField, 'name' | 'ref'>, cutoffMs: number): boolean {
-    return typeOfName(name) !== undefined && wallMsOf(this.#store.records.stampOf(ref)) < cutoffMs;
+  hasExpired({ name, dot }: LiveField, cutoffMs: number): boolean {
+    return typeOfName(name) !== undefined && wallMsOf(dot.stamp) < cutoffMs;
   }
 
   // `FieldObserver`
 
   willChange(hash: number, ref: RecordRef): void {
-    this.#listener.fieldWillChange(hash, ref);
-    this.#before = { live: this.#liveRecordAt(hash, ref), deleted: this.#tombstoneAt(hash, ref) };
+    if (this.#store.records.isFieldMap(ref)) this.#mapBefore = this.#store.fieldMaps.at(ref);
+    else {
+      this.#listener.fieldWillChange(hash, ref);
+      this.#before = this.#countedAt(hash, ref);
+    }
   }
 
   changed(hash: number, fieldKey: Uint8Array, ref: RecordRef): void {
-    const store = this.#store;
-    const bytes = Buffer.from(fieldKey.buffer, fieldKey.byteOffset, fieldKey.length);
+    const bytes = asBuffer(fieldKey);
     const [key, name] = [clientKeyOf(bytes), nameIn(bytes)];
-    const before = this.#before;
-    this.#before = undefined;
-    this.#index ??= new FieldIndex(store);
+    this.#index ??= new FieldIndex(this.#store);
     const stats = this.#index.statsOf(key) ?? new CollectionStats();
-    const live = this.#liveRecordAt(hash, ref);
-    const value = live && store.records.valueView(ref);
-    stats.records += (ref === NO_RECORD ? 0 : 1) - (before === undefined ? 0 : 1);
-    if (ref !== NO_RECORD) stats.newest = Math.max(stats.newest, store.records.newestStampOf(ref));
-    if (before?.live !== undefined) stats.remove(name, before.live);
-    if (live !== undefined) stats.add(name, live);
-    for (const deleted of [before?.deleted, this.#tombstoneAt(hash, ref)])
-      if (deleted !== undefined) stats.toggleDeleted(deleted);
+    if (ref !== NO_RECORD) stats.newest = Math.max(stats.newest, this.#store.records.newestStampOf(ref));
+    if (name.length === 0) this.#mapChanged(key, stats, ref);
+    // Otherwise it is a copy, which counts once the map is promoted.
+    else if (!stats.isMap) this.#recordChanged(key, stats, name, hash, ref);
+    this.#before = undefined;
+    this.#mapBefore = undefined;
+  }
+
+  #recordChanged(key: Buffer, stats: CollectionStats, name: Buffer, hash: number, ref: RecordRef): void {
+    const index = this.#index!;
+    const before = this.#before;
+    const after = ref === NO_RECORD ? undefined : this.#countedAt(hash, ref);
+    const live = after?.live;
+    stats.records += (after === undefined ? 0 : 1) - (before === undefined ? 0 : 1);
+    this.#count(key, stats, name, hash, before, after);
     if (isExpiryName(name)) this.#expiryChanged(key, stats, registerIn(name), live !== undefined);
     // The names are stored in the entry, which is created with the first record and removed with the last.
-    if (live === undefined && before?.live !== undefined) this.#index.setName(key, name, false);
-    this.#index.put(key, stats);
-    if (live !== undefined && before?.live === undefined) this.#index.setName(key, name, true);
+    if (live === undefined && before?.live !== undefined) index.setName(key, name, false);
+    index.put(key, stats);
+    if (live !== undefined && before?.live === undefined) index.setName(key, name, true);
+    this.#listener.fieldChanged(key, name, live && this.#store.records.valueView(ref), live?.writeMs ?? 0);
+  }
+
+  #mapChanged(key: Buffer, stats: CollectionStats, ref: RecordRef): void {
+    const before = this.#mapBefore;
+    const after = ref === NO_RECORD ? undefined : this.#store.fieldMaps.at(ref);
+    stats.records += (after === undefined ? 0 : 1) - (before === undefined ? 0 : 1);
+    if (after?.isPromoted && stats.isMap) return this.#mapPromoted(key, stats, after.fields);
+    if ((after ?? before)!.isPromoted) return this.#index!.put(key, stats);
+    const [old, fields] = [before?.fields ?? [], after?.fields ?? []];
+    let hasNewExpiry = false;
+    const change = (name: Buffer, from: MappedField | undefined, to: MappedField | undefined): void => {
+      const hash = this.#store.hashOf(fieldKeyOf(key, name));
+      this.#count(key, stats, name, hash, from && this.#countedOf(hash, from), to && this.#countedOf(hash, to));
+      hasNewExpiry ||= isExpiryName(name);
+      this.#listener.fieldChanged(key, name, to?.value, to === undefined ? 0 : wallMsOf(to.dot.stamp));
+    };
+    for (const [i, field] of fields.entries()) {
+      const previous = old[indexOfField(old, field.name, i)];
+      if (!isSameField(previous, field)) change(field.name, previous, field);
+    }
+    // A map loses fields only with its record.
+    if (after === undefined) for (const field of old) change(field.name, field, undefined);
+    stats.isMap = after === undefined ? 0 : 1;
+    stats.bytes = stats.isMap && !this.#store.records.isTombstone(ref) ? this.#store.records.bytesOf(ref) : 0;
+    if (hasNewExpiry) this.#setLifetimes(key, stats, lifetimesIn(fields));
+    this.#index!.put(key, stats);
+  }
+
+  /** The copies have the same versions, so only the index of their names and their size are new. */
+  #mapPromoted(key: Buffer, stats: CollectionStats, fields: readonly MappedField[]): void {
+    const index = this.#index!;
+    const live = fields.filter(isLive);
+    stats.isMap = 0;
+    stats.records += fields.length;
+    stats.bytes = sum(live.map(({ name }) => this.#store.records.bytesOf(this.#find(fieldKeyOf(key, name)))));
+    index.put(key, stats);
+    index.setRegisters(
+      key,
+      [],
+      lifetimesIn(fields).map(({ register }) => register),
+    );
+    for (const { name } of live) index.setName(key, name, true);
+  }
+
+  #count(
+    key: Buffer,
+    stats: CollectionStats,
+    name: Buffer,
+    hash: number,
+    before: CountedField | undefined,
+    after: CountedField | undefined,
+  ): void {
+    if (before?.live !== undefined) stats.remove(name, before.live);
+    if (after?.live !== undefined) stats.add(name, after.live);
+    if (before?.deleted !== undefined) stats.toggleDeleted(before.deleted);
+    if (after?.deleted !== undefined) stats.toggleDeleted(after.deleted);
     const buckets = this.#buckets.size > 0 ? this.#buckets.get(keyName(key)) : undefined;
-    buckets?.set(name, hash, live?.digest);
+    buckets?.set(name, hash, after?.live?.digest);
     if (buckets !== undefined) this.#evictBuckets();
-    this.#listener.fieldChanged(key, name, value, live?.writeMs ?? 0);
   }
 
   #expiryChanged(key: Buffer, stats: CollectionStats, register: number, isLive: boolean): void {
     const before = this.#index!.registersOf(key, stats);
     const registers = [...before.filter(each => each !== register), ...(isLive ? [register] : [])];
     if (registers.length !== before.length) this.#index!.setRegisters(key, before, registers);
-    stats.setExpiry(resolveLifetimes(registers.map(each => this.#lifetimeAt(key, each))), registers);
+    this.#setLifetimes(
+      key,
+      stats,
+      registers.map(each => this.#lifetimeAt(key, each)),
+    );
+  }
+
+  #setLifetimes(key: Buffer, stats: CollectionStats, lifetimes: readonly Lifetime[]): void {
+    stats.setExpiry(
+      resolveLifetimes(lifetimes),
+      lifetimes.map(({ register }) => register),
+    );
     this.#countExpired(key, stats, stats.hasPassed ? stats.atMs : stats.cutoffMs);
   }
 
@@ -265,19 +382,26 @@ export class FieldRecords implements FieldObserver {
     this.#listener.fieldsDropped();
   }
 
-  #tombstoneAt(hash: number, ref: RecordRef): Digest | undefined {
-    return ref !== NO_RECORD && this.#store.records.isTombstone(ref)
-      ? this.#store.digests.ofRecord(hash, ref)
-      : undefined;
+  #countedAt(hash: number, ref: RecordRef): CountedField {
+    const { records, digests } = this.#store;
+    const digest = digests.ofRecord(hash, ref);
+    if (records.isTombstone(ref)) return { deleted: digest };
+    return { live: { digest, bytes: records.bytesOf(ref), writeMs: wallMsOf(records.stampOf(ref)) } };
   }
 
-  #liveRecordAt(hash: number, ref: RecordRef): LiveRecord | undefined {
-    const store = this.#store;
-    if (ref === NO_RECORD || store.records.isTombstone(ref)) return undefined;
-    return {
-      digest: store.digests.ofRecord(hash, ref),
-      bytes: store.records.bytesOf(ref),
-      writeMs: wallMsOf(store.records.stampOf(ref)),
-    };
+  #countedOf(hash: number, { dot, value, expiry }: MappedField): CountedField {
+    const digest = this.#store.digests.ofVersion(hash, dot, expiry?.dot);
+    return value === undefined ? { deleted: digest } : { live: { digest, bytes: 0, writeMs: wallMsOf(dot.stamp) } };
   }
+}
+
+function isLive(field: MappedField | undefined): field is MappedField & LiveField {
+  return field?.value !== undefined;
+}
+
+function lifetimesIn(fields: readonly MappedField[]): readonly Lifetime[] {
+  return fields
+    .filter(isLive)
+    .filter(({ name }) => isExpiryName(name))
+    .map(({ name, value, dot }) => lifetimeIn(registerIn(name), value, dot.stamp));
 }

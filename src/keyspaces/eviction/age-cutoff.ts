@@ -5,7 +5,7 @@ import { clientKeyOf } from '../../lib/field-key.ts';
 import { keyName } from '../../protocol/redis/key-limits.ts';
 import { SLOT_COUNT } from '../../protocol/redis/slots.ts';
 import type { RecordRef, RecordStore } from '../../storage/record-store.ts';
-import { afterFlush } from '../../storage/records/record.ts';
+import { afterFlush, type StoredRecord } from '../../storage/records/record.ts';
 
 const SAMPLED_RECORDS = 1_024;
 /** Coprime to the number of slots, so that the sample visits each at most once and is spread evenly. */
@@ -64,6 +64,7 @@ export interface FlushedKey {
 export function keysFlushedBy(store: RecordStore, upTo: Stamp, wantsAll: boolean): Iterable<FlushedKey> {
   const list = new ByteWriter();
   const inSlot = new Map<string, boolean>();
+  const isFlushedValue = ({ dot, value }: StoredRecord): boolean => value !== undefined && dot.stamp <= upTo;
   const visit = (ref: RecordRef): void => {
     if (store.records.beginningOf(ref) > upTo) return;
     const isTombstone = store.records.isTombstone(ref);
@@ -72,6 +73,7 @@ export function keysFlushedBy(store: RecordStore, upTo: Stamp, wantsAll: boolean
       const left = afterFlush(store.actors, record, upTo);
       if (left === record || (isTombstone && left?.value === undefined)) return;
     } else if (isTombstone || !(wantsAll || store.records.isField(ref))) return;
+    else if (store.records.isFieldMap(ref) && !store.fieldMaps.at(ref).fields.some(isFlushedValue)) return;
     const name = keyName(clientKeyOf(store.records.keyView(ref)));
     if (!isTombstone || !inSlot.has(name)) inSlot.set(name, isTombstone);
   };

@@ -1,5 +1,6 @@
 import type { Stamp } from '../../cluster/clocks/hybrid-clock.ts';
 import type { Peer } from '../../cluster/peers/peer.ts';
+import { fieldMapKeyOf, isFieldKey } from '../../lib/field-key.ts';
 import { PER_SLICE } from '../../lib/time-slices.ts';
 import { isVolatile } from '../../protocol/redis/eviction-policy.ts';
 import { SLOT_COUNT, slotOf } from '../../protocol/redis/slots.ts';
@@ -36,8 +37,8 @@ export interface EvictorPorts {
   catchUp(missedMs: number): void;
   /** Whether tombstones cannot be collected now, for example because a member is down. */
   isCollectionBlocked(): boolean;
-  /** Marks the record's version as deleted, and replicates that. */
-  expire(slot: number, recordKey: Buffer): void;
+  /** Marks the records' versions as deleted, and replicates that. */
+  expire(slot: number, recordKeys: readonly Buffer[]): void;
   /** Flushes all records up to the timestamp, on all members. */
   flush(upTo: Stamp): void;
 }
@@ -296,12 +297,10 @@ export class RecordEvictor implements Eviction {
   /** @param records the keys of the live records to delete. */
   #evict(slot: number, key: Buffer, records: readonly Buffer[]): void {
     const { store, collections } = this.#keyspace;
-    const isAlone = this.#ports.peers().length === 1;
     if (collections.has(slot, key)) collections.uncache(key);
-    for (const recordKey of records) {
-      if (isAlone) store.remove(slot, store.hashOf(recordKey), recordKey);
-      else this.#ports.expire(slot, recordKey);
-    }
+    if (this.#ports.peers().length > 1) return this.#ports.expire(slot, records);
+    const map = records.some(isFieldKey) ? [fieldMapKeyOf(key)] : [];
+    for (const recordKey of [...map, ...records]) store.remove(slot, store.hashOf(recordKey), recordKey);
   }
 
   #evictOldest(limit: number): void {

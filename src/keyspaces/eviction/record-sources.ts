@@ -1,3 +1,4 @@
+import { fieldKeyOf } from '../../lib/field-key.ts';
 import { slotOf } from '../../protocol/redis/slots.ts';
 import { NO_RECORD } from '../../storage/record-store.ts';
 import { NEVER } from '../../storage/records/record.ts';
@@ -34,11 +35,11 @@ export function sourcesOf(
   const others: VictimSource = {
     store: entries,
     candidateAt(slot, ref) {
-      const { fields, expiries, newest, atMs, lastWriteMs, bytes } = CollectionStats.read(
+      const { fields, expiries, isMap, newest, atMs, lastWriteMs, bytes } = CollectionStats.read(
         entries.records.valueView(ref),
       );
       if (fields + expiries === 0 || !isEvictable(slot) || mayLackFields(slot)) return undefined;
-      const overhead = entries.records.bytesOf(ref) + (fields + expiries) * RECORD_OVERHEAD_BYTES;
+      const overhead = entries.records.bytesOf(ref) + (isMap ? 1 : fields + expiries) * RECORD_OVERHEAD_BYTES;
       // Fields that were written after the expiry have no TTL.
       const isPersistent = atMs === NEVER || (fields > 0 && lastWriteMs >= atMs);
       return { stamp: newest, expiryAtMs: isPersistent ? undefined : atMs, bytes: bytes + overhead };
@@ -58,5 +59,5 @@ export function liveRecordsOf({ store, collections }: StringsAndCollections, key
   if (!collections.has(slot, key)) return string;
   const live = collections.records.liveOf(key);
   const ordered = live.toSorted((a, b) => Number(isExpiryName(a.name)) - Number(isExpiryName(b.name)));
-  return [...ordered.map(({ fieldKey }) => fieldKey), ...string];
+  return [...ordered.map(({ name }) => fieldKeyOf(key, name)), ...string];
 }

@@ -1,4 +1,5 @@
 import { NO_STAMP } from '../../cluster/clocks/hybrid-clock.ts';
+import type { Dot } from '../../cluster/clocks/vector-clock.ts';
 import type { Peer } from '../../cluster/peers/peer.ts';
 import { Placement } from '../../cluster/replica-placement/placement.ts';
 import type { Topology } from '../../cluster/topology/topology.ts';
@@ -187,7 +188,7 @@ export class LeaderlessEngine implements Engine, EngineMembership, Sharding, Rep
       caughtUpMs: () => this.antiEntropy.caughtUpMs(keyspace),
       catchUp: missedMs => this.antiEntropy.catchUp(keyspace, missedMs),
       isCollectionBlocked: () => this.collector.isBlocked,
-      expire: (slot, key) => this.coordinator.replicator.evict(keyspace, slot, key),
+      expire: (slot, keys) => this.coordinator.replicator.evict(keyspace, slot, keys),
       flush: upTo => this.flushes.flushUpTo(keyspace, upTo),
     });
   }
@@ -482,6 +483,7 @@ export class LeaderlessEngine implements Engine, EngineMembership, Sharding, Rep
       counters,
       keyspaceEvents: host.keyspaceEvents,
       soon: action => host.soon(action),
+      allSupport: feature => host.allSupport(feature),
       sawEpoch: (from, epoch) => host.sawEpoch(from, epoch),
       sendBatched: (to, message) => batched.send(to, message),
       sendTogether: action => batched.together(action),
@@ -505,14 +507,15 @@ function makeKeyspaces(
   { keyspaces, conflictJournalBytes }: LeaderlessOptions,
   host: EngineHost,
 ): ReadonlyMap<number, Keyspace> {
-  const { members, hashKey, actors } = host;
+  const { members, hashKey, actors, stamps } = host;
+  const nextDot = (): Dot => ({ actor: actors.intern(host.actor), stamp: stamps.next(0) });
   const placements = new Map<number | 'all', Placement>();
   const make = (policy: KeyspacePolicy): Keyspace => {
     const { replicas } = policy;
     const placement = placements.get(replicas) ?? runAllSteps(Placement.make(members.rings, replicas));
     placements.set(replicas, placement);
     const conflicts = new ConflictJournal(conflictJournalBytes);
-    const store = new RecordStore({ actors, hashKey, conflicts });
+    const store = new RecordStore({ actors, hashKey, conflicts, nextDot });
     return new Keyspace(policy, store, placement, conflicts, host.durabilityOf(policy.durability), host);
   };
   return new Map(keyspaces.map(policy => [policy.db, make(policy)]));

@@ -5,6 +5,7 @@ import type { SlotTransaction } from '../../commands/core/key-operation.ts';
 import { isWrite, type KeyCall, type KeyOperation } from '../../commands/core/key-operation.ts';
 import type { ServerKeyspace } from '../../commands/server-interfaces/keyspaces.ts';
 import type { ExplainSubject, ReplicaVersion } from '../../commands/server-interfaces/replication.ts';
+import { fieldKeyOf } from '../../lib/field-key.ts';
 import { slotOf } from '../../protocol/redis/slots.ts';
 import type { KeyWatcher } from '../../storage/observers.ts';
 import type { KeyPage, ScanPosition } from '../../storage/operations/key-page.ts';
@@ -134,7 +135,9 @@ export class MirrorDatabase implements KeyedDatabase {
       caughtUpMs: () => this.gossip.caughtUpMs,
       catchUp: missedMs => this.gossip.catchUp(missedMs),
       isCollectionBlocked: () => this.#peers().some(({ reachable }) => !reachable),
-      expire: (slot, key) => this.keyspace.applyAll(slot, [deletionOf(key)]),
+      expire: (slot, keys) => {
+        for (const key of keys) this.keyspace.applyAll(slot, [deletionOf(key)]);
+      },
       flush: upTo => this.keyspace.flush(upTo),
     });
     this.keyspace.evictor = this.eviction;
@@ -466,7 +469,7 @@ export class MirrorDatabase implements KeyedDatabase {
   #deletionRefusal(slot: number, key: Uint8Array): Outcome | undefined {
     if (!this.durability.isOnDisk) return undefined;
     const fields = this.collections.has(slot, key) ? this.collections.records.fieldsOf(Buffer.from(key)) : [];
-    const deletions = [key, ...fields.map(({ fieldKey }) => fieldKey)].map(each => deletionOf(each));
+    const deletions = [key, ...fields.map(({ name }) => fieldKeyOf(key, name))].map(each => deletionOf(each));
     return refusalOfRewrites(this.keyspace, slot, deletions, this.#host.self.name);
   }
 

@@ -1,7 +1,6 @@
 import type { KeyCall } from '../../commands/core/key-operation.ts';
 import { fieldKeyOf } from '../../lib/field-key.ts';
 import { isErrorReply } from '../../protocol/resp/encoded-reply.ts';
-import { NO_RECORD } from '../../storage/record-store.ts';
 import type { StringsAndCollections } from '../crdt/all-keys.ts';
 import type { Effect } from '../crdt/crdt-collections.ts';
 import { idOfName } from '../crdt/field-names.ts';
@@ -32,7 +31,7 @@ export function withDeletionsOf(
   names: readonly Buffer[],
   { key, visible }: KeyState,
   changes: readonly RecordChange[],
-  { store, collections: { records } }: StringsAndCollections,
+  { collections: { records } }: StringsAndCollections,
 ): readonly RecordChange[] {
   if (names.length === 0 || key.length > MAX_COLLECTION_KEY_BYTES) return changes;
   const written = new Set(
@@ -41,8 +40,8 @@ export function withDeletionsOf(
   const deletions = new Map<string, RecordChange>();
   for (const name of names) {
     const fieldKey = fieldKeyOf(key, name);
-    const ref = records.find(fieldKey);
-    const hasField = ref !== NO_RECORD && !store.records.isTombstone(ref) && records.isVisible({ name, ref }, visible);
+    const field = records.liveField(key, name);
+    const hasField = field !== undefined && records.isVisible(field, visible);
     if (!hasField && !written.has(idOfName(fieldKey)))
       deletions.set(idOfName(fieldKey), { key: fieldKey, mutation: { kind: 'delete' } });
   }

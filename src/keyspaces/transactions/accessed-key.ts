@@ -1,4 +1,3 @@
-import { fieldKeyOf } from '../../lib/field-key.ts';
 import type { RecordStore } from '../../storage/record-store.ts';
 import { NO_RECORD } from '../../storage/record-store.ts';
 import { NEVER } from '../../storage/records/record.ts';
@@ -8,7 +7,7 @@ import type { CachedField } from '../crdt/collection-cache.ts';
 import type { CrdtCollections } from '../crdt/crdt-collections.ts';
 import { pendingExpiryOf } from '../crdt/expiry-crdt.ts';
 import { idOfName, NO_VALUE, nameOf } from '../crdt/field-names.ts';
-import type { KeyState, LiveField } from '../crdt/field-records.ts';
+import type { KeyState } from '../crdt/field-records.ts';
 import { StringHistory } from './string-changes.ts';
 
 /** The part of a large collection that is in the cache. */
@@ -32,7 +31,6 @@ export class AccessedKey {
   readonly removedNames: Buffer[] = [];
   /** Whether a command that writes has named the key, so that the cache may no longer match the records. */
   mayHaveChanged = false;
-  readonly #store: RecordStore;
   readonly #collections: CrdtCollections;
   #part: Part | undefined;
 
@@ -43,7 +41,6 @@ export class AccessedKey {
     const ref = store.find(slot, store.hashOf(key), key);
     const isString = ref !== NO_RECORD && store.records.isLive(ref, wallMs);
     this.state = state;
-    this.#store = store;
     this.#collections = collections;
     this.type = isString ? 'string' : visible.type;
     this.expiryAtMs = isString ? store.records.expiryAtMs(ref) : visible.type ? pendingExpiryOf(stats!, nowMs) : NEVER;
@@ -94,15 +91,13 @@ export class AccessedKey {
     const { key, stats, visible } = this.state;
     const part = this.#part!;
     const names = stats!.bytes > MAX_BYTES_LOADED_WHOLE ? wanted : undefined;
-    const candidates =
-      names?.map(name => ({ name, ref: records.find(fieldKeyOf(key, name)) })) ?? records.fieldsOf(key);
     const fields: CachedField[] = [{ name: placeholderName(visible.type!, part.placeholder), value: undefined }];
-    for (const field of candidates) {
+    for (const field of names?.flatMap(name => records.liveField(key, name) ?? []) ?? records.fieldsOf(key)) {
       const id = idOfName(field.name);
-      if (!part.known.has(id) && this.#isVisible(field))
-        fields.push({ name: field.name, value: this.#store.records.valueView(field.ref) });
+      if (!part.known.has(id) && records.isVisible(field, visible)) fields.push(field);
       if (names !== undefined) part.known.add(id);
     }
+    for (const name of names ?? []) part.known.add(idOfName(name));
     const count = fields.length - 1;
     part.unloaded -= count;
     while (part.known.has(idOfName(placeholderName(visible.type!, part.placeholder)))) part.placeholder++;
@@ -111,11 +106,6 @@ export class AccessedKey {
     cache.put(key, fields);
     if (this.#part === undefined) cache.keep(key, visible.cutoffMs);
     return count;
-  }
-
-  #isVisible(field: Pick<LiveField, 'name' | 'ref'>): boolean {
-    const isLive = field.ref !== NO_RECORD && !this.#store.records.isTombstone(field.ref);
-    return isLive && this.#collections.records.isVisible(field, this.state.visible);
   }
 
   /** Leaves the key in the cache only if that has the whole collection as the records will hold it. */

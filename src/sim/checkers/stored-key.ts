@@ -1,5 +1,8 @@
 import { isMember, type Topology } from '../../cluster/topology/topology.ts';
+import { clientKeyOf, isFieldKey, nameIn } from '../../lib/field-key.ts';
 import { slotOf } from '../../protocol/redis/slots.ts';
+import type { RecordStore } from '../../storage/record-store.ts';
+import { indexOfField, type MappedField } from '../../storage/records/field-map.ts';
 import { NEVER } from '../../storage/records/record.ts';
 import type { SimProcess } from '../world/sim-process.ts';
 import { leaderlessOf, type StoredKeyspace, storedKeyspace } from './stored-keyspace.ts';
@@ -79,8 +82,10 @@ export function heldByReplicas(processes: readonly SimProcess[], { db, slot, byt
     flushedUpTo = Math.max(flushedUpTo, store.flushedUpTo);
     // In a large cluster few nodes have records in the slot. The others need not hash the key.
     const ref = store.accounts.recordsIn(slot) === 0 ? 0 : store.find(slot, store.hashOf(bytes), bytes);
+    const mapped = ref === 0 ? mappedFieldOf(store, slot, bytes) : undefined;
+    const dot = ref === 0 ? mapped?.dot : store.records.dotOf(ref);
     if (!placement.ownsSlot(slot)) {
-      if (ref !== 0) newestElsewhere = Math.max(newestElsewhere, store.records.stampOf(ref));
+      newestElsewhere = Math.max(newestElsewhere, dot?.stamp ?? 0);
       continue;
     }
     if (isRemoved(process, newest)) continue;
@@ -89,13 +94,9 @@ export function heldByReplicas(processes: readonly SimProcess[], { db, slot, byt
     const known = cluster!.topology.epoch;
     if (running > 1 && known !== epoch) areOfOneRing = false;
     epoch = known;
-    if (ref === 0) continue;
-    held.push({
-      process,
-      stamp: store.records.stampOf(ref),
-      actor: store.records.actorOf(ref),
-      hasValue: !store.records.isTombstone(ref),
-    });
+    if (dot === undefined) continue;
+    const hasValue = ref === 0 ? mapped!.value !== undefined : !store.records.isTombstone(ref);
+    held.push({ process, stamp: dot.stamp, actor: dot.actor, hasValue });
   }
   return {
     held,
@@ -103,6 +104,12 @@ export function heldByReplicas(processes: readonly SimProcess[], { db, slot, byt
     flushedUpTo,
     replicas: running > 0 && areOfOneRing && running === replicas ? replicas : undefined,
   };
+}
+
+/** The record of a field key, if it is in a field map. */
+export function mappedFieldOf(store: RecordStore, slot: number, recordKey: Buffer): MappedField | undefined {
+  const fields = isFieldKey(recordKey) ? store.fieldMaps.fieldsOf(slot, clientKeyOf(recordKey)) : undefined;
+  return fields?.[indexOfField(fields, nameIn(recordKey))];
 }
 
 /** The latest topology that any of these processes has adopted. */
@@ -143,9 +150,10 @@ export function contentOf(
 ): Content | undefined {
   const { store } = keyspace;
   const ref = store.find(slot, store.hashOf(bytes), bytes);
-  if (ref === 0) return undefined;
+  const record = ref === 0 ? mappedFieldOf(store, slot, bytes) : store.records.read(ref);
+  if (record === undefined) return undefined;
   const { actors } = leaderlessOf(process.node)!.context;
-  const { dot, value, expiry } = store.records.read(ref);
+  const { dot, value, expiry } = record;
   return {
     dot: actors.dotText(dot),
     value: value && Buffer.from(value),

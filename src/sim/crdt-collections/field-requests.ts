@@ -2,6 +2,7 @@ import type { Random } from '../../lib/ports/random.ts';
 import { randomBelow, randomChance, randomElement, randomFraction, randomLogUniform } from '../../lib/random.ts';
 import { CRDT_TYPES } from '../../storage/records/value-type.ts';
 import { toSimKey } from '../checkers/stored-key.ts';
+import { SIMULATED_KEYSPACES } from '../options.ts';
 import type { VirtualTime } from '../world/virtual-clock.ts';
 import { CONTESTED, Collection, type Field, type FieldCommand, type FieldOperation, SUM } from './field-history.ts';
 
@@ -45,6 +46,10 @@ const NAMES = {
   zset: { read: 'zrange', readNamed: 'zmscore', write: 'zadd', add: 'zincrby', remove: 'zrem' },
 } as const;
 
+/** Ends the name of a key that stays in a field map for long: it gets no increments, and few new fields. */
+const SMALL = ':small';
+const NEW_FIELD_CHANCE = { usual: 0.8, small: 0.15 };
+
 const FLUSH_CHANCE = 0.003;
 /** Clients remove and overwrite only this many most recent fields of a key. */
 const RECENT_FIELDS = 8;
@@ -64,11 +69,13 @@ export type FieldRequest = Pick<FieldOperation, 'command' | 'fields' | 'number' 
  * @param seed decides the class and type of the first keys, which are the hot ones.
  */
 export function collectionsOf(db: number, count: number, seed: number): readonly (readonly Collection[])[] {
+  const hasMaps = SIMULATED_KEYSPACES.some(each => each.db === db && each.policy === 'eventual');
   return Array.from({ length: count }, (_, i) => {
     const keyClass = CLASSES[(seed + i) % CLASSES.length]!;
     const isMixed = keyClass === 'mixed';
     const types = isMixed ? CRDT_TYPES : [CRDT_TYPES[(seed + i) % CRDT_TYPES.length]!];
-    const key = toSimKey(db, `${i % 5 === 0 ? '{tag}' : ''}${keyClass}:${isMixed ? 'any' : types[0]}:${i}`);
+    const size = hasMaps && (i + (seed >> 1)) % 2 === 0 ? SMALL : '';
+    const key = toSimKey(db, `${i % 5 === 0 ? '{tag}' : ''}${keyClass}:${isMixed ? 'any' : types[0]}:${i}${size}`);
     return types.map(type => new Collection(key, type, isMixed));
   });
 }
@@ -133,7 +140,10 @@ export class FieldRequests {
   #randomCommand(random: Random, collection: Collection): FieldCommand {
     if (this.#hasFlushes && randomChance(random, FLUSH_CHANCE)) return 'flush';
     const mix = this.#mixOf(collection);
-    const shares = Object.entries(collection.type === 'set' ? { ...mix, add: 0 } : mix) as [FieldCommand, number][];
+    const shares = Object.entries(collection.type === 'set' || isSmall(collection) ? { ...mix, add: 0 } : mix) as [
+      FieldCommand,
+      number,
+    ][];
     return randomElement(
       random,
       shares.flatMap(([command, share]) => new Array<FieldCommand>(share).fill(command)),
@@ -165,6 +175,10 @@ export class FieldRequests {
   }
 }
 
+function isSmall({ key }: Collection): boolean {
+  return key.name.endsWith(SMALL);
+}
+
 function classOf({ key }: Collection): KeyClass {
   return CLASSES.find(each => key.name.includes(each))!;
 }
@@ -173,9 +187,12 @@ function classOf({ key }: Collection): KeyClass {
 function randomWrite(random: Random, collection: Collection, number: number): { fields: Field[]; value: string } {
   const { type } = collection;
   const value = type === 'set' ? '' : String(number);
+  const newFieldChance = NEW_FIELD_CHANCE[isSmall(collection) ? 'small' : 'usual'];
   if (classOf(collection) !== 'sized' || !randomChance(random, SIZED_CHANCE))
     return {
-      fields: randomFields(random, collection, i => (randomChance(random, 0.8) ? `f${number}.${i}` : undefined)),
+      fields: randomFields(random, collection, i =>
+        randomChance(random, newFieldChance) ? `f${number}.${i}` : undefined,
+      ),
       value,
     };
   const fields = Array.from({ length: randomLogUniform(random, MAX_FIELDS) }, (_, i) =>

@@ -2,12 +2,13 @@ import { type Stamp, wallMsOf } from '../../cluster/clocks/hybrid-clock.ts';
 import { cutoffOf, type Lifetime, lifetimeIn, resolveLifetimes } from '../../keyspaces/crdt/expiry-crdt.ts';
 import { expiryNameOf, fieldIn, isExpiryName, registerIn, typeOfName } from '../../keyspaces/crdt/field-names.ts';
 import type { KeyspacePolicy } from '../../keyspaces/policy.ts';
-import { clientKeyOf, fieldKeyOf, isFieldKey, nameIn } from '../../lib/field-key.ts';
+import { clientKeyOf, fieldKeyOf, isFieldKey, isFieldMapKey, nameIn } from '../../lib/field-key.ts';
 import { latin1Of } from '../../storage/records/counter-crdt.ts';
+import type { StoredRecord } from '../../storage/records/record.ts';
 import { NEVER } from '../../storage/records/record.ts';
 import type { CrdtType } from '../../storage/records/value-type.ts';
 import { CLOCKS_MS } from '../checkers/flushes.ts';
-import { heldByReplicas, keyId, type SimKey } from '../checkers/stored-key.ts';
+import { heldByReplicas, keyId, mappedFieldOf, type SimKey } from '../checkers/stored-key.ts';
 import { storedKeyspace } from '../checkers/stored-keyspace.ts';
 import { SIMULATED_KEYSPACES } from '../options.ts';
 import type { ViolationKind } from '../violation.ts';
@@ -205,12 +206,15 @@ function recordsOf({ node }: SimProcess, { db, slot, bytes }: SimKey, withTombst
   // A process that has not joined the cluster has no store.
   if (store === undefined) return [];
   const records: LiveRecord[] = [];
+  const add = (name: Buffer, { dot: { stamp }, value }: StoredRecord): void => {
+    if (value !== undefined || withTombstones) records.push({ name, value, stamp, writtenMs: wallMsOf(stamp) });
+  };
   store.scan(slot, 0, Number.POSITIVE_INFINITY, ref => {
     const key = store.records.keyOf(ref);
-    if ((store.records.isTombstone(ref) && !withTombstones) || !isFieldKey(key) || !bytes.equals(clientKeyOf(key)))
-      return;
-    const stamp = store.records.stampOf(ref);
-    records.push({ name: nameIn(key), value: store.records.valueOf(ref), stamp, writtenMs: wallMsOf(stamp) });
+    if (!isFieldKey(key) || !bytes.equals(clientKeyOf(key))) return;
+    if (!isFieldMapKey(key)) add(nameIn(key), store.records.read(ref));
+    else if (!store.records.isPromotedMap(ref))
+      for (const field of store.fieldMaps.at(ref).fields) add(field.name, field);
   });
   return records;
 }
@@ -270,5 +274,7 @@ function versionAt({ node }: SimProcess, { db, slot, bytes }: SimKey): string | 
   const { store } = storedKeyspace(node, db)!;
   const hash = store.hashOf(bytes);
   const ref = store.find(slot, hash, bytes);
-  return ref === 0 ? undefined : String(store.digests.ofRecord(hash, ref));
+  if (ref !== 0) return String(store.digests.ofRecord(hash, ref));
+  const field = mappedFieldOf(store, slot, bytes);
+  return field && String(store.digests.ofVersion(hash, field.dot, field.expiry?.dot));
 }

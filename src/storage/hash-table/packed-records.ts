@@ -3,12 +3,13 @@ import type { Stamp } from '../../cluster/clocks/hybrid-clock.ts';
 import { type Dot, EMPTY_VECTOR, type VersionVector } from '../../cluster/clocks/vector-clock.ts';
 import { assert } from '../../lib/assert.ts';
 import { copyBytes } from '../../lib/byte-range.ts';
-import { isFieldKey } from '../../lib/field-key.ts';
+import { isFieldKey, isFieldMapKey } from '../../lib/field-key.ts';
 import { isReused, stable } from '../../lib/own-bytes.ts';
 import { type BlobRef, Blobs } from '../allocator/blobs.ts';
 import { Slab } from '../allocator/slab.ts';
 import { type BlockRef, NO_BLOCK, type SlabPage } from '../allocator/slab-page.ts';
 import type { Counter } from '../records/counter-crdt.ts';
+import { isPromotedMap, isSpentMap, oldestStampInMap } from '../records/field-map.ts';
 import { type Expiry, NEVER, type StoredRecord } from '../records/record.ts';
 import type { RecordDraft, VectorDraft } from '../records/record-draft.ts';
 import type { ValueSink } from '../records/value-type.ts';
@@ -59,6 +60,8 @@ export class PackedRecords {
   readonly blobs = new Blobs(new Slab());
   readonly #counters = new PackedCounters(this.blobs);
   readonly #hitCounter = new HitCounter();
+  /** Set before the first field map is added. Most stores have none, and never look for one. */
+  hasFieldMaps = false;
 
   constructor(slab: Slab) {
     this.#slab = slab;
@@ -161,9 +164,9 @@ export class PackedRecords {
     return (this.#shapeOf(ref) & HAS_VALUE) !== 0;
   }
 
-  /** Whether the record has no value: it was deleted, or its value was dropped after it expired. */
+  /** Whether the record was deleted, its value was dropped after it expired, or it is a field map that shows no field. */
   isTombstone(ref: RecordRef): boolean {
-    return (this.#shapeOf(ref) & HAS_VALUE) === 0;
+    return (this.#shapeOf(ref) & HAS_VALUE) === 0 || (this.hasFieldMaps && this.#readMap(ref, isSpentMap) === true);
   }
 
   /** Whether the record has a value that has not expired. */
@@ -191,8 +194,26 @@ export class PackedRecords {
     return this.#firstKeyByte(ref) === 0 && isFieldKey(this.keyView(ref));
   }
 
+  isFieldMap(ref: RecordRef): boolean {
+    return this.hasFieldMaps && this.#firstKeyByte(ref) === 0 && isFieldMapKey(this.keyView(ref));
+  }
+
+  isPromotedMap(ref: RecordRef): boolean {
+    return this.#readMap(ref, isPromotedMap) === true;
+  }
+
+  /** Reads the header of a field map; undefined for any other record. */
+  #readMap<T>(ref: RecordRef, read: (bytes: Buffer, start: number) => T): T | undefined {
+    if (!this.isFieldMap(ref)) return undefined;
+    const page = this.#slab.pageOf(ref);
+    const large = this.#largeValue(ref);
+    return large === undefined ? read(page.bytes, this.#valueStart(ref, page)) : read(large, 0);
+  }
+
   /** The timestamp of the first write that the record is built on. A flush up to a lower one leaves it unchanged. */
   beginningOf(ref: RecordRef): Stamp {
+    const ofMap = this.hasFieldMaps ? this.#readMap(ref, oldestStampInMap) : undefined;
+    if (ofMap !== undefined) return ofMap;
     const counter = this.#counterBlob(ref);
     return counter === NO_BLOCK
       ? this.stampOf(ref)

@@ -75,7 +75,7 @@ export class SlotAccounts {
     return this.#expiringIn.get(slot);
   }
 
-  /** Bytes of the records without a value. */
+  /** Bytes of the tombstones. */
   get tombstoneBytes(): number {
     return this.#tombstoneBytes;
   }
@@ -165,8 +165,8 @@ export class SlotAccounts {
   #count(slot: number, ref: RecordRef, change: 1 | -1): void {
     this.#recordCount += change;
     const expiryAtMs = this.#records.expiryAtMs(ref);
-    if (!this.#records.hasValue(ref)) {
-      const bytes = change * this.#records.lengthWithoutValue(ref);
+    if (this.#records.isTombstone(ref)) {
+      const bytes = change * this.#records.bytesOf(ref);
       this.#tombstoneBytes += bytes;
       this.#tombstoneBytesIn.add(slot, bytes);
       if (change > 0) this.#droppedUpToMs = Math.max(this.#droppedUpToMs, expiryAtMs);

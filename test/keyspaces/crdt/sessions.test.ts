@@ -34,7 +34,8 @@ function tokenAfter(nodes: CrdtNodes, ...lines: readonly string[]): string {
 /** A token of a session at n1. Only n1 has its field `own`, and all have its later field `late`. */
 function tokenWithUnsharedField(nodes: CrdtNodes): string {
   const client = nodes.client('n1');
-  whileDeaf(nodes, ['n2', 'n3'], () => client.call('HSET h own 1'));
+  // An increment is a record of its own. In a field map, the later write would bring it along.
+  whileDeaf(nodes, ['n2', 'n3'], () => client.call('HINCRBY h own 1'));
   client.call('HSET h late 1');
   // Anti-entropy must not bring it to the others.
   return whileDeaf(nodes, ['n2', 'n3'], () => {

@@ -6,6 +6,7 @@ import {
   needsNoReplica,
   type WriteOperation,
 } from '../../../commands/core/key-operation.ts';
+import { fieldKeyOf } from '../../../lib/field-key.ts';
 import { nodeOfActor } from '../../../lib/identifier.ts';
 import { DetachedValue } from '../../../storage/operations/detached-value.ts';
 import { TOO_MANY_COUNTER_ACTORS } from '../../../storage/operations/increment.ts';
@@ -206,14 +207,14 @@ export class Coordinator {
   readonly #deleteHiddenFields: DeleteHiddenFields = (write, fieldsStamp) => {
     const { keyspace, slot, key, need, outcome, sink } = write;
     const { record } = write.attempt;
-    const { collections, store } = keyspace;
+    const { collections } = keyspace;
     const deleteFields = (): void => {
       if (!keyspace.placement.ownsSlot(slot)) return sink.complete(failureOf(MOVED));
       const bytes = Buffer.from(key);
       const hasString = this.reads.liveHere(keyspace, slot, key) !== undefined;
       const upTo = hasString ? Math.max(record.dot.stamp, fieldsStamp) : record.dot.stamp;
-      const fields = collections.records.fieldsOf(bytes).filter(({ ref }) => store.records.stampOf(ref) <= upTo);
-      const deletions = fields.map(({ fieldKey }) => deletionOf(fieldKey));
+      const fields = collections.records.fieldsOf(bytes).filter(({ dot }) => dot.stamp <= upTo);
+      const deletions = fields.map(({ name }) => deletionOf(fieldKeyOf(key, name)));
       collections.uncache(bytes);
       this.writes.finishWith(keyspace, slot, deletions, need, outcome, sink);
     };

@@ -49,8 +49,8 @@ export function unobservedBy(
   return fieldsStamp !== NO_STAMP || totals.length > 0 ? { totals, fieldsStamp } : undefined;
 }
 
-function newestFieldStamp({ store, collections }: Keyspace, slot: number, key: Uint8Array): Stamp {
+function newestFieldStamp({ collections }: Keyspace, slot: number, key: Uint8Array): Stamp {
   if (collections.fieldCount(slot, key) === 0) return NO_STAMP;
   const fields = collections.records.fieldsOf(Buffer.from(key));
-  return fields.reduce((newest, { ref }) => Math.max(newest, store.records.stampOf(ref)), NO_STAMP);
+  return fields.reduce((newest, { dot }) => Math.max(newest, dot.stamp), NO_STAMP);
 }

@@ -11,7 +11,7 @@ import type { UnobservedWrites } from '../../wire/replica-messages.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import { type ReplicationContext, ROUND_TRIPS_PER_STEP } from '../keyspace/replication-context.ts';
 import { rebuildAdvice } from './replica-selection.ts';
-import type { Reset } from './replicator.ts';
+import type { Merge } from './replicator.ts';
 import type { WriteAttempt } from './write-attempt.ts';
 
 /** Extra timeout while a write waits for the local disk, which is more likely slow than gone. */
@@ -23,7 +23,7 @@ export class PendingWrite {
   readonly slot: number;
   readonly key: Uint8Array;
   /** What to retry with a higher timestamp if a replica is ahead. Undefined for read repair, which keeps the timestamp. */
-  readonly mutation: Mutation | Reset | undefined;
+  readonly mutation: Mutation | Merge | undefined;
   /** W as the client requested it. */
   readonly need: ReplicaCount;
   readonly outcome: Outcome;
@@ -42,7 +42,7 @@ export class PendingWrite {
     keyspace: Keyspace,
     slot: number,
     key: Uint8Array,
-    mutation: Mutation | Reset | undefined,
+    mutation: Mutation | Merge | undefined,
     need: ReplicaCount,
     outcome: Outcome,
     sink: OutcomeSink,
@@ -93,7 +93,7 @@ export class PendingWrite {
    */
   get mustBeNewest(): boolean {
     const { mutation } = this;
-    if (mutation?.kind === 'reset') return false;
+    if (mutation?.kind === 'merge') return false;
     return mutation === undefined || (!toleratesLaterWrites(mutation) && !this.attempt.quorum.countsRebuilding);
   }
 

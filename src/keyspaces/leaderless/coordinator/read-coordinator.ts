@@ -182,7 +182,7 @@ export class ReadCoordinator {
     const { keyspace, slot, key } = read.here;
     if (reply.record !== undefined) {
       // The result comes from the local store. So if the store cannot take the record, the response must not count.
-      if (!keyspace.durability.hasBufferSpace || !keyspace.canHold(reply.record)) {
+      if (!keyspace.durability.hasBufferSpace || !keyspace.canHold(key, reply.record)) {
         read.lacks = keyspace.durability.hasBufferSpace && keyspace.store.memory.hasSpace ? 'disk' : 'memory';
         return;
       }

@@ -1,6 +1,7 @@
 import type { Stamp } from '../../../cluster/clocks/hybrid-clock.ts';
 import type { Peer } from '../../../cluster/peers/peer.ts';
 import { assert } from '../../../lib/assert.ts';
+import { clientKeyOf, isFieldKey } from '../../../lib/field-key.ts';
 import { unitsOf } from '../../../storage/operations/increment.ts';
 import { isCommutative, type Mutation } from '../../../storage/operations/mutation.ts';
 import { NEVER, type StoredRecord } from '../../../storage/records/record.ts';
@@ -11,10 +12,14 @@ import { unacknowledged } from '../hinted-handoff/sloppy-quorum.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import type { ReplicationContext } from '../keyspace/replication-context.ts';
 import { Relay } from '../replica/relay.ts';
+import { writesOf } from './map-writes.ts';
 
-/** The second round of a `SET` that has left increments in place (`overwrites.ts`). */
-export interface Reset {
-  readonly kind: 'reset';
+/**
+ * A write whose record is ready, and merges with whatever a replica has: a field map (`map-writes.ts`), or the second
+ * round of a `SET` that has left increments in place (`overwrites.ts`).
+ */
+export interface Merge {
+  readonly kind: 'merge';
   readonly record: StoredRecord;
 }
 
@@ -49,26 +54,30 @@ export class Replicator {
     this.replicateWithoutWaiting(keyspace, slot, key, { dot, value, vector, expiry: undefined, counter });
   }
 
-  /** Evicts a live record. Like a write at W = 1 it is not acknowledged: hints and anti-entropy repair a loss. */
-  evict(keyspace: Keyspace, slot: number, key: Uint8Array): void {
-    const record = this.storeLocally(keyspace, slot, keyspace.store.hashOf(key), key, deletionOf(key).mutation);
-    this.replicateWithoutWaiting(keyspace, slot, key, record);
+  /** Evicts live records. Like a write at W = 1 it is not acknowledged: hints and anti-entropy repair a loss. */
+  evict(keyspace: Keyspace, slot: number, keys: readonly Uint8Array[]): void {
+    const deletions = keys.map(key => deletionOf(key));
+    for (const { key, mutation } of writesOf(this.#context, keyspace, slot, deletions, 1)) {
+      const record = this.storeLocally(keyspace, slot, keyspace.store.hashOf(key), key, mutation);
+      this.replicateWithoutWaiting(keyspace, slot, key, record);
+    }
   }
 
-  /** Stores the mutation locally, under a new timestamp unless it is a reset. @returns the new version. */
+  /** Stores the mutation locally, under a new timestamp unless it is a merge. @returns the new version. */
   storeLocally(
     keyspace: Keyspace,
     slot: number,
     hash: number,
     key: Uint8Array,
-    mutation: Mutation | Reset,
+    mutation: Mutation | Merge,
   ): StoredRecord {
     const { guard, stamps } = this.#context;
     const { placement } = keyspace;
-    if (mutation.kind === 'reset') {
+    if (mutation.kind === 'merge') {
       mergeRecreated(keyspace.store, slot, hash, key, mutation.record);
       return mutation.record;
     }
+    if (isFieldKey(key)) keyspace.store.fieldMaps.promote(slot, clientKeyOf(key));
     const stamp = stamps.next(mutation.madeAtMs ?? guard.stampMs());
     const record = this.#put(keyspace, slot, hash, key, mutation, stamp);
     if (!placement.isWrittenHere(slot)) this.#hints.keep(keyspace, slot, hash, stamp, placement.writersOf(slot));

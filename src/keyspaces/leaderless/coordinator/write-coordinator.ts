@@ -19,8 +19,9 @@ import type { Keyspace } from '../keyspace/keyspace.ts';
 import type { ReplicationContext } from '../keyspace/replication-context.ts';
 import type { WriteQuorum } from '../keyspace/write-quorum.ts';
 import { FieldAcks } from './field-acks.ts';
+import { writesOf } from './map-writes.ts';
 import { PendingWrite } from './pending-write.ts';
-import type { Replicator, Reset } from './replicator.ts';
+import type { Merge, Replicator } from './replicator.ts';
 import { WriteAdmission } from './write-admission.ts';
 import { WriteAttempt } from './write-attempt.ts';
 
@@ -149,7 +150,7 @@ export class WriteCoordinator {
       return sink.complete(refusal);
     }
     // One more, so that the sink is called after the last record has been sent.
-    let left = changes.length + 1;
+    let left = 1;
     let failure: Outcome | undefined;
     const each: OutcomeSink = {
       complete: written => {
@@ -160,7 +161,10 @@ export class WriteCoordinator {
     };
     const extraMs = fieldsMs(changes.length);
     const write = (): void => {
-      for (const { key, mutation } of changes) this.#write(keyspace, slot, key, mutation, need, WRITTEN, each, extraMs);
+      for (const { key, mutation } of writesOf(this.#context, keyspace, slot, changes, need)) {
+        left++;
+        this.#write(keyspace, slot, key, mutation, need, WRITTEN, each, extraMs);
+      }
     };
     if (last.mutation.isFinal && changes.length > 1) this.#context.sendTogether(write);
     else write();
@@ -172,7 +176,7 @@ export class WriteCoordinator {
     keyspace: Keyspace,
     slot: number,
     key: Uint8Array,
-    mutation: Mutation | Reset,
+    mutation: Mutation | Merge,
     need: ReplicaCount,
     outcome: Outcome,
     sink: OutcomeSink,
@@ -273,7 +277,7 @@ export class WriteCoordinator {
     };
     if (totals.length === 0) return next.complete(outcome);
     const reset = withReset(this.#context.actors, attempt.record, totals);
-    this.#write(keyspace, slot, key, { kind: 'reset', record: reset }, need, outcome, next);
+    this.#write(keyspace, slot, key, { kind: 'merge', record: reset }, need, outcome, next);
   }
 
   /** Handles a replica that holds a newer version. */
@@ -386,7 +390,7 @@ export class WriteCoordinator {
     if (fallback >= 0) quorum.add(fallback, false);
   }
 
-  #restamp(write: PendingWrite, mutation: Mutation | Reset, id: number): void {
+  #restamp(write: PendingWrite, mutation: Mutation | Merge, id: number): void {
     const { keyspace, slot, key } = write;
     if (this.#indexOf(this.#context.here, write) < 0) return this.#fail(write, id, SLOT_HAS_MOVED);
     this.#context.counters.restamps++;

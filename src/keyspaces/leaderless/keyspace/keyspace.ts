@@ -3,6 +3,8 @@ import type { Dot } from '../../../cluster/clocks/vector-clock.ts';
 import type { Peer } from '../../../cluster/peers/peer.ts';
 import type { Placement } from '../../../cluster/replica-placement/placement.ts';
 import { BOOTSTRAP_EPOCH } from '../../../cluster/topology/topology.ts';
+import { isFieldMapKey } from '../../../lib/field-key.ts';
+import { asBuffer } from '../../../lib/own-bytes.ts';
 import type { NodeName } from '../../../lib/ports/outbox.ts';
 import { isLocalLevel, quorumsOverlap, type ReplicaCount, resolveCount } from '../../../lib/replica-count.ts';
 import type { RewriteBudget } from '../../../lib/rewrite.ts';
@@ -13,6 +15,7 @@ import type { RecordJournal } from '../../../storage/observers.ts';
 import { diskFullOn } from '../../../storage/operations/outcome.ts';
 import type { RecordStore } from '../../../storage/record-store.ts';
 import type { ConflictJournal } from '../../../storage/records/conflict-journal.ts';
+import { decodeFieldMap, endsWithDeletion } from '../../../storage/records/field-map.ts';
 import type { StoredRecord } from '../../../storage/records/record.ts';
 import type { CacheHost } from '../../crdt/collection-cache.ts';
 import { CrdtCollections } from '../../crdt/crdt-collections.ts';
@@ -386,8 +389,9 @@ export class Keyspace {
   }
 
   /** Whether a record from another replica can be stored. The policy's memory limit does not apply to it. */
-  canHold({ value }: StoredRecord): boolean {
-    return value === undefined || (this.store.memory.hasSpace && this.durability.space.fits(value.length));
+  canHold(key: Uint8Array, { value }: StoredRecord): boolean {
+    if (value === undefined || (this.store.memory.hasSpace && this.durability.space.fits(value.length))) return true;
+    return isFieldMapKey(key) && endsWithDeletion(decodeFieldMap(this.store.actors, asBuffer(value)).fields);
   }
 
   /**

@@ -5,6 +5,7 @@ import type { Peer } from '../../../cluster/peers/peer.ts';
 import type { ProcessFacts } from '../../../cluster/topology/group-members.ts';
 import { isFieldKey } from '../../../lib/field-key.ts';
 import type { Clock } from '../../../lib/ports/clock.ts';
+import type { BusFeature } from '../../../lib/ports/outbox.ts';
 import { type MergeOutcome, NO_RECORD } from '../../../storage/record-store.ts';
 import type { StoredRecord } from '../../../storage/records/record.ts';
 import { mergeRecreated } from '../../../storage/records/recreated-keys.ts';
@@ -67,6 +68,8 @@ export interface ReplicationContext {
   readonly quarantine: Quarantine;
   readonly counters: ReplicationCounters;
   readonly keyspaceEvents: KeyspaceEvents;
+  /** Whether all members have the feature. */
+  allSupport(feature: BusFeature): boolean;
   /** Runs the action at the end of this event-loop iteration. */
   soon(action: () => void): void;
   /** Reports a message of another epoch, so that the lagging node learns of the later one. */
@@ -120,7 +123,7 @@ export function applyRemoteRecord(
   record: StoredRecord,
 ): MergeOutcome | 'rejected' {
   // This node could not keep the record. Its sender still has it.
-  if (keyspace.durability.refusal !== undefined || !keyspace.canHold(record)) return 'rejected';
+  if (keyspace.durability.refusal !== undefined || !keyspace.canHold(key, record)) return 'rejected';
   return applyForReader(context, from, keyspace, slot, key, record);
 }
 
@@ -160,7 +163,8 @@ function isCollected(
   key: Uint8Array,
   record: StoredRecord,
 ): boolean {
-  return store.find(slot, hash, key) === NO_RECORD && collected.has(slot, hash, versionOf(record));
+  const isKnown = store.find(slot, hash, key) === NO_RECORD && collected.has(slot, hash, versionOf(record));
+  return isKnown && !store.fieldMaps.mayOutlive(slot, key);
 }
 
 function refuse(

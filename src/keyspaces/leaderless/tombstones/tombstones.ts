@@ -30,7 +30,7 @@ export function tombstonesFrom(store: RecordStore, slot: number, fromHash: numbe
  */
 export function holdsTombstone({ store }: Keyspace, entry: TombstoneEntry, wallMs: number): boolean {
   const ref = recordOf(store, entry);
-  if (ref === NO_RECORD) return false;
+  if (ref === NO_RECORD || store.fieldMaps.mayOutlive(entry.slot, store.records.keyView(ref))) return false;
   return (
     store.records.isTombstone(ref) ||
     store.expiry.dropExpiredValue(entry.slot, entry.hash, store.records.keyOf(ref), wallMs)
@@ -47,6 +47,7 @@ export function collectTombstone({ store, collected }: Keyspace, entry: Tombston
   const { slot, hash } = entry;
   const ref = recordOf(store, entry);
   if (ref === NO_RECORD || !store.records.isTombstone(ref)) return false;
+  if (store.fieldMaps.mayOutlive(slot, store.records.keyView(ref))) return false;
   const isEvicted = store.records.expiryAtMs(ref) === DELETED && !store.records.isField(ref);
   store.remove(slot, hash, store.records.keyOf(ref));
   if (!isEvicted) collected.add(slot, hash, entry);

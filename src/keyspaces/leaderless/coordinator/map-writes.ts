@@ -1,0 +1,114 @@
+import type { Actors } from '../../../cluster/clocks/actors.ts';
+import { type Dot, EMPTY_VECTOR } from '../../../cluster/clocks/vector-clock.ts';
+import { assert } from '../../../lib/assert.ts';
+import { clientKeyOf, fieldMapKeyOf, isFieldKey, nameIn } from '../../../lib/field-key.ts';
+import { asBuffer } from '../../../lib/own-bytes.ts';
+import type { ReplicaCount } from '../../../lib/replica-count.ts';
+import type { Mutation } from '../../../storage/operations/mutation.ts';
+import {
+  deletedField,
+  encodeFieldMap,
+  indexOfField,
+  MAX_MAP_BYTES,
+  MAX_MAPPED_FIELDS,
+  type MappedField,
+  writtenField,
+} from '../../../storage/records/field-map.ts';
+import { DELETED, NEVER } from '../../../storage/records/record.ts';
+import type { RecordChange } from '../../crdt/record-changes.ts';
+import type { Keyspace } from '../keyspace/keyspace.ts';
+import type { ReplicationContext } from '../keyspace/replication-context.ts';
+import type { Merge } from './replicator.ts';
+
+export interface RecordWrite {
+  readonly key: Uint8Array;
+  readonly mutation: Mutation | Merge;
+}
+
+/**
+ * The writes for the changes of a command. Those of one small collection become a new version of its field map, which
+ * builds on the stored one: apply each write before taking the next.
+ */
+export function* writesOf(
+  context: ReplicationContext,
+  keyspace: Keyspace,
+  slot: number,
+  changes: readonly RecordChange[],
+  need: ReplicaCount,
+): Generator<RecordWrite, void> {
+  const { policy, placement, store, collections } = keyspace;
+  // A fallback replica could not promote a map, since it lacks the key's other records.
+  const usesMaps = policy.policy === 'eventual' && !policy.sloppy && context.allSupport('field-maps');
+  if (!usesMaps) return yield* changes;
+  const isOrdered = placement.needOf(need) > 1;
+  for (let start = 0, end = 0; start < changes.length; start = end) {
+    end = endOfCollection(changes, start);
+    const ofKey = changes.slice(start, end);
+    const key = clientKeyOf(ofKey[0]!.key);
+    const isMapped = key !== ofKey[0]!.key && fitMap(ofKey, isOrdered);
+    const held = !isMapped ? undefined : collections.has(slot, key) ? store.fieldMaps.fieldsOf(slot, key) : [];
+    if (held === undefined) yield* ofKey;
+    else yield { key: fieldMapKeyOf(key), mutation: nextVersion(context, held, ofKey) };
+  }
+}
+
+/** The end of the consecutive changes of one collection's records. A change of a string stands alone. */
+function endOfCollection(changes: readonly RecordChange[], start: number): number {
+  const first = changes[start]!.key;
+  const key = asBuffer(clientKeyOf(first));
+  const isOfKey = (other: Uint8Array): boolean => isFieldKey(other) && key.equals(clientKeyOf(other));
+  let end = start + 1;
+  if (isFieldKey(first)) while (end < changes.length && isOfKey(changes[end]!.key)) end++;
+  return end;
+}
+
+/**
+ * A map holds values and deletions. It is never restamped, so it takes no value that must supersede the writes of other
+ * replicas.
+ */
+function fitMap(changes: readonly RecordChange[], isOrdered: boolean): boolean {
+  const fits = ({ mutation }: RecordChange): boolean =>
+    mutation.kind === 'set'
+      ? mutation.expiry === NEVER && !isOrdered
+      : mutation.kind === 'expire' && mutation.atMs === DELETED;
+  return changes.length <= 2 * MAX_MAPPED_FIELDS && changes.every(fits) && contentBytesOf(changes) <= MAX_MAP_BYTES;
+}
+
+function contentBytesOf(changes: readonly RecordChange[]): number {
+  let bytes = 0;
+  for (const { key, mutation } of changes)
+    if (mutation.kind === 'set') bytes += nameIn(key).length + mutation.value.length;
+  return bytes;
+}
+
+function nextVersion(
+  { actors, stamps, guard, self }: ReplicationContext,
+  held: readonly MappedField[],
+  changes: readonly RecordChange[],
+): Merge {
+  const fields = [...held];
+  for (const { key, mutation } of changes) {
+    const dot = { actor: self, stamp: stamps.next(mutation.madeAtMs ?? guard.stampMs()) };
+    apply(actors, fields, asBuffer(nameIn(key)), mutation, dot);
+  }
+  const value = encodeFieldMap(actors, { fields, isPromoted: false });
+  const dot = { actor: self, stamp: stamps.last };
+  return { kind: 'merge', record: { dot, value, vector: EMPTY_VECTOR, expiry: undefined } };
+}
+
+function apply(actors: Actors, fields: MappedField[], name: Buffer, mutation: Mutation, dot: Dot): void {
+  const at = indexOfField(fields, name);
+  const held = fields[at];
+  if (mutation.kind !== 'set') {
+    assert(held !== undefined, 'Cannot delete a field: the map has no version of it');
+    fields[at] = deletedField(held, dot);
+    return;
+  }
+  const field = writtenField(actors, held, name, asBuffer(mutation.value), dot);
+  if (held?.value !== undefined) fields[at] = field;
+  else {
+    // As in Redis, a field that is added again comes last.
+    if (held !== undefined) fields.splice(at, 1);
+    fields.push(field);
+  }
+}
