@@ -23,6 +23,9 @@ export function subjectOfEvent(channel: string, payload: Buffer): EventSubject |
   return { db: Number(db), key: kind === 'event' ? payload : Buffer.from(channel.slice(prefix.length), 'latin1') };
 }
 
+/** Publishes what an expiry has done to a key. @param event by default `expired`. */
+export type ExpiryPublisher = (key: Buffer, event?: KeyEvent) => void;
+
 /** Publishes the keyspace notifications that `notify-keyspace-events` selects. */
 export class KeyspaceEvents {
   /** Whether any notification is enabled. Hot paths check this first. */
@@ -82,11 +85,11 @@ export class KeyspaceEvents {
    * Returns the callback for keys that a leaderless replica has expired; undefined while notifications are off. Every
    * replica expires a key, and only the first live one publishes that.
    */
-  publisherOfExpired(db: number, replicasOf: (slot: number) => readonly Peer[]): ((key: Buffer) => void) | undefined {
+  publisherOfExpired(db: number, replicasOf: (slot: number) => readonly Peer[]): ExpiryPublisher | undefined {
     if (!this.areOn) return undefined;
-    return key => {
+    return (key, event = 'expired') => {
       const first = replicasOf(slotOf(key)).find(({ alive }) => alive);
-      if (first?.isSelf) this.publish(db, key, 'expired');
+      if (first?.isSelf) this.publish(db, key, event);
     };
   }
 

@@ -1,8 +1,12 @@
 import type { ClockGuard } from '../cluster/clocks/clock-guard.ts';
+import { clientKeyOf, isFieldKey } from '../lib/field-key.ts';
 import { PER_SLICE, PER_TASK, workMeter } from '../lib/time-slices.ts';
+import { keyName } from '../protocol/redis/key-limits.ts';
+import { slotOf } from '../protocol/redis/slots.ts';
 import type { StringsAndCollections } from './crdt/all-keys.ts';
 import { ExpiredCollections, type Sweep } from './crdt/expired-collections.ts';
 import type { Durability } from './durability.ts';
+import type { ExpiryPublisher } from './keyspace-events.ts';
 import { takesDeletion } from './space-waits.ts';
 
 /** One tick takes 2 ms or 16 steps at most: a tenth of the node's time. */
@@ -32,7 +36,7 @@ type MaintenanceClock = Pick<ClockGuard, 'wallMs' | 'monotonicMs' | 'mayDropExpi
 export class StoreMaintenance {
   readonly #keyspace: MaintainedKeyspace;
   readonly #clock: MaintenanceClock;
-  readonly #publisher: () => ((key: Buffer) => void) | undefined;
+  readonly #publisher: () => ExpiryPublisher | undefined;
   readonly #collections: ExpiredCollections;
   /** The cursor of the tombstone scan. */
   #slot = 0;
@@ -43,7 +47,7 @@ export class StoreMaintenance {
   constructor(
     keyspace: MaintainedKeyspace,
     clock: MaintenanceClock,
-    publisher: () => ((key: Buffer) => void) | undefined = () => undefined,
+    publisher: () => ExpiryPublisher | undefined = () => undefined,
     sweep: Sweep = () => 'skipped',
   ) {
     this.#collections = new ExpiredCollections(keyspace, publisher, sweep);
@@ -77,17 +81,33 @@ export class StoreMaintenance {
   #step(wallMs: number): { readonly isIdle: boolean; readonly expired: number } {
     const { store, placement, durability } = this.#keyspace;
     const freed = store.freeDropped(PER_TASK.records);
-    const leaves = placement.isSingleNode ? 'nothing' : 'tombstones';
     // Also while the disk rejects writes: replicated values keep arriving, and expired ones would fill the memory.
     const isPaused = !takesDeletion(durability.space);
     const mayDrop = this.#clock.mayDropExpired && !isPaused;
-    const expired = mayDrop ? store.expiry.sweep(wallMs, PER_TASK.records, leaves, this.#publisher()) : 0;
+    const expired = mayDrop ? this.#dropExpired(wallMs) : 0;
     // Compaction cannot move the records of dropped slots, and would use up the time for freeing them.
     const hasMoved = freed === 0 && store.memory.compact(PER_TASK.records);
     const dropsTombstones =
       !isPaused && durability.refusal === undefined && placement.isSingleNode && store.accounts.tombstoneCount > 0;
     if (dropsTombstones) this.#dropTombstones();
     return { isIdle: freed === 0 && expired === 0 && !hasMoved && !dropsTombstones, expired };
+  }
+
+  /** @returns the number of values dropped. */
+  #dropExpired(wallMs: number): number {
+    const { store, collections, placement } = this.#keyspace;
+    const leaves = placement.isSingleNode ? 'nothing' : 'tombstones';
+    const publish = this.#publisher();
+    if (publish === undefined) return store.expiry.sweep(wallMs, PER_TASK.records, leaves);
+    const hashes = new Map<string, Buffer>();
+    const dropped = store.expiry.sweep(wallMs, PER_TASK.records, leaves, key =>
+      isFieldKey(key) ? hashes.set(keyName(clientKeyOf(key)), clientKeyOf(key)) : publish(key),
+    );
+    for (const key of hashes.values()) {
+      publish(key, 'hexpired');
+      if (collections.fieldCount(slotOf(key), key) === 0) publish(key, 'del');
+    }
+    return dropped;
   }
 
   /** In a cluster of one member no older version can return, so tombstones are not needed. */

@@ -1,3 +1,4 @@
+import { isFieldKey } from '../lib/field-key.ts';
 import { slotOf } from '../protocol/redis/slots.ts';
 import { NO_BLOCK } from './allocator/slab-page.ts';
 import type { KeyIndex } from './hash-table/key-index.ts';
@@ -16,7 +17,7 @@ interface ExpiringStore {
 
 /** Finds the expired values of a store and drops them, either on access or in an incremental sweep. */
 export class RecordExpiry {
-  /** Expired values dropped since the store was created. */
+  /** Expired keys dropped since the store was created. Hash fields do not count. */
   expiredCount = 0;
   readonly #walk = new SlotWalk();
   readonly #store: ExpiringStore;
@@ -54,7 +55,9 @@ export class RecordExpiry {
     if (leaves === 'nothing') {
       const expired = this.findExpired(wallMs, budget);
       for (const key of expired) {
-        this.removeExpired(slotOf(key), this.#store.hashOf(key), key, wallMs);
+        // A field leaves a tombstone, since a promoted field map may have an older version of it.
+        if (isFieldKey(key)) this.dropExpiredValue(slotOf(key), this.#store.hashOf(key), key, wallMs);
+        else this.removeExpired(slotOf(key), this.#store.hashOf(key), key, wallMs);
         onDropped?.(key);
       }
       return expired.length;
@@ -108,8 +111,8 @@ export class RecordExpiry {
   #dropIfExpired(slot: number, cell: number, wallMs: number): boolean {
     const ref = this.#index.refAt(slot, cell);
     if (this.#records.isTombstone(ref) || this.#records.isLive(ref, wallMs)) return false;
+    if (!this.#records.isField(ref)) this.expiredCount++;
     this.#store.dropValue(slot, cell);
-    this.expiredCount++;
     return true;
   }
 }

@@ -11,6 +11,8 @@ const COMMANDS_PER_SEED = 120;
 
 /** In the year 2033. Absolute times give both servers the same expiries. */
 const AT_MS = 2_000_000_000_000;
+/** In one slot, so that `COPY` and `RENAME` are atomic in every keyspace. */
+const [H, G] = ['{key}h', '{key}g'];
 const FIELDS = ['a', 'b', 'c', 'd'];
 const MISTAKES = ['FIELDS', 'NX', 'GT', 'FNX', 'KEEPTTL', 'PERSIST', 'PXAT', 'x', '', '0', '-1', '70368744177664'];
 
@@ -19,7 +21,7 @@ function randomCommands(seed: number): string[][] {
   const random = new SeededRandom(seed);
   const below = (bound: number): number => random.uint32() % bound;
   const pick = <T>(choices: readonly T[]): T => choices[below(choices.length)]!;
-  const key = (): string => (below(30) === 0 ? 'string' : pick(['h', 'g']));
+  const key = (): string => (below(30) === 0 ? 'string' : pick([H, G]));
   const value = (): string => (below(40) === 0 ? 'v'.repeat(5_000) : pick(['1', '2.5', 'text', '']));
   const names = (): string[] => Array.from({ length: 1 + below(3) }, () => pick(FIELDS));
   const fields = (list = names()): string[] => ['FIELDS', `${list.length}`, ...list];
@@ -46,8 +48,8 @@ function randomCommands(seed: number): string[][] {
       [pick(['HDEL', 'HMGET']), key(), ...names()],
       [pick(['HLEN', 'EXISTS']), key()],
       pick([
-        ['COPY', 'h', 'g', 'REPLACE'],
-        ['RENAME', 'g', 'h'],
+        ['COPY', H, G, 'REPLACE'],
+        ['RENAME', G, H],
         ['HEXPIRE', key(), '0', ...condition(), ...fields()],
       ]),
     ]);
@@ -56,7 +58,7 @@ function randomCommands(seed: number): string[][] {
   const commands = Array.from({ length: COMMANDS_PER_SEED }, () =>
     below(3) === 0 ? other() : below(5) === 0 ? withMistake(ofExpiry()) : ofExpiry(),
   );
-  const check = ['h', 'g'].flatMap(each => [
+  const check = [H, G].flatMap(each => [
     ['HMGET', each, ...FIELDS],
     ['HPEXPIRETIME', each, ...fields(FIELDS)],
   ]);
@@ -86,17 +88,18 @@ describe.runIf(hasRedis8())('Hash fields that expire, compared with Redis 8.8,',
   });
   afterAll(() => redis.stop());
 
-  it('have the same replies and keyspace events in random commands', async () => {
+  it.each([3, 0, 2])('have the same replies and keyspace events in random commands, in database %i', async db => {
     const begin = [
-      ['CONFIG', 'SET', 'notify-keyspace-events', 'EAnm'],
-      ['PSUBSCRIBE', '__keyevent@3__:*'],
+      // Only strong keyspaces have the events `new` and `keymiss`.
+      ['CONFIG', 'SET', 'notify-keyspace-events', db === 3 ? 'EAnm' : 'EA'],
+      ['PSUBSCRIBE', `__keyevent@${db}__:*`],
     ];
     for (let seed = 1; seed <= SEEDS; seed++)
-      for (const { args, redis, coterie } of await comparison.run([...begin, ...randomCommands(seed)], 3, '3'))
+      for (const { args, redis, coterie } of await comparison.run([...begin, ...randomCommands(seed)], db, '3'))
         expect({ seed, args, ...parted(coterie) }).toEqual({ seed, args, ...parted(redis) });
   });
 
-  it('have the same replies in RESP2, in scripts, and to relative times', async () => {
+  it.each([3, 0, 2])('have the same replies in RESP2, in scripts, and to relative times, in database %i', async db => {
     const lines = [
       'HSET h a 1 b 2 c 3 d 4',
       'HEXPIRE h 1000 FIELDS 2 a x',
@@ -111,12 +114,12 @@ describe.runIf(hasRedis8())('Hash fields that expire, compared with Redis 8.8,',
       'HEXPIRE h 99999999999999 FIELDS 1 a',
       'HPEXPIREAT h 70368744177663 FIELDS 1 a',
       'HPEXPIRETIME h FIELDS 1 a',
-      'MOVE h 3',
+      ...(db === 3 ? ['MOVE h 3'] : []),
     ];
     const commands = lines.map(line => line.split(' '));
     // A slow machine may let some seconds pass.
     const rounded = (reply: string) => reply.replaceAll(/:(\d{3,4})\r/g, (_, ttl) => `:${Math.round(ttl / 100)}00\r`);
-    for (const { args, redis, coterie } of await comparison.run(commands, 3, '2'))
+    for (const { args, redis, coterie } of await comparison.run(commands, db, '2'))
       expect({ args, reply: rounded(coterie) }).toEqual({ args, reply: rounded(redis) });
   });
 });

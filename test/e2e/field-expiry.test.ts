@@ -38,7 +38,7 @@ function contentsOf(client: Redis): Promise<unknown> {
   );
 }
 
-describe('Hash fields that expire', () => {
+describe.each([3, 0])('Hash fields that expire, in database %i,', db => {
   let directory: string;
   let cluster: TestCluster;
   let client: Redis;
@@ -48,7 +48,7 @@ describe('Hash fields that expire', () => {
   beforeAll(async () => {
     directory = temporaryDirectory();
     cluster = await TestCluster.start(1, ['--data-dir', join(directory, 'n1')]);
-    client = cluster.client(0, 3);
+    client = cluster.client(0, db);
   });
   afterAll(async () => {
     await cluster?.stop();
@@ -61,10 +61,11 @@ describe('Hash fields that expire', () => {
     await until('the key is gone', async () => (await client.dbsize()) === 0);
   });
 
-  it('cannot be restored into a keyspace that is not strong', async () => {
-    await client.call('HSETEX', 'h', 'EX', 1_000, 'FIELDS', 1, 'a', 'v');
-    const restoring = cluster.client(0, 0).restore('h', 0, await client.dumpBuffer('h'));
-    await expect(restoring).rejects.toThrow(/^ERR a hash with fields that expire needs a strong keyspace/);
+  it('can be restored into another kind of keyspace', async () => {
+    await client.call('HSETEX', 'h', 'PXAT', AT_MS, 'FIELDS', 1, 'a', 'v');
+    const other = cluster.client(0, 2);
+    await other.restore('h', 0, await client.dumpBuffer('h'));
+    expect(await other.call('HPEXPIRETIME', 'h', 'FIELDS', 1, 'a')).toEqual([AT_MS]);
   });
 
   it("are imported from Valkey 9's encoding", SLOW, async () => {
@@ -76,7 +77,7 @@ describe('Hash fields that expire', () => {
       Buffer.of(255, 0, 0, 0, 0, 0, 0, 0, 0),
     ]);
     writeFileSync(join(directory, 'valkey.rdb'), file);
-    expect(await run('import', join(directory, 'valkey.rdb'))).toMatchObject({ status: 0 });
+    expect(await run('import', '--map', `0=${db}`, join(directory, 'valkey.rdb'))).toMatchObject({ status: 0 });
     expect(await client.call('HPEXPIRETIME', 'h', 'FIELDS', 2, 'a', 'b')).toEqual([AT_MS, -1]);
   });
 
@@ -111,15 +112,13 @@ describe('Hash fields that expire', () => {
       expect(await contentsOf(redis)).toEqual(await contentsOf(client));
     });
 
-    it('in an RDB file, but only into a strong keyspace', SLOW, async () => {
+    it('in an RDB file', SLOW, async () => {
       const redis = await startRedis();
       await fill(redis);
       await redis.save();
       const file = join(directory, 'dump.rdb');
-      expect(await run('import', file)).toMatchObject({ status: 0 });
+      expect(await run('import', '--map', `0=${db}`, file)).toMatchObject({ status: 0 });
       expect(await contentsOf(client)).toEqual(await contentsOf(redis));
-      const { stderr } = await run('import', '--map', '0=1', file);
-      expect(stderr).toContain('not imported: 2 hashes with fields that expire for keyspace 1, which is not strong');
       rmSync(file);
     });
 

@@ -262,17 +262,20 @@ export class CommandKeys implements DatasetKeys {
 
   // Collections
 
-  /** Opens a collection, and has it report its elements if a listener wants them. */
   open<T extends CollectionType>(key: Buffer, type: T): Opened[T] {
-    const { collections, listeners } = this.dataset;
-    const opened = collections.open(key, type);
-    if (listeners.elementChanged.length > 0 && isCrdtType(type))
-      opened.collection.report = reportTo(listeners.elementChanged, key, type);
-    return opened;
+    return this.#reporting(key, this.dataset.collections.open(key, type));
   }
 
   openExpiringHash(key: Buffer): ExpiringHash {
-    return this.dataset.collections.openExpiringHash(key);
+    return this.#reporting(key, this.dataset.collections.openExpiringHash(key));
+  }
+
+  /** Has a collection report its elements if a listener wants them. */
+  #reporting<C extends TypedCollection>(key: Buffer, opened: C): C {
+    const { elementChanged } = this.dataset.listeners;
+    if (elementChanged.length > 0 && isCrdtType(opened.type))
+      opened.collection.report = reportTo(elementChanged, key, opened.type);
+    return opened;
   }
 
   create<T extends CollectionType>(key: Buffer, type: T, expiryAtMs?: number): Opened[T] {
@@ -283,7 +286,6 @@ export class CommandKeys implements DatasetKeys {
   }
 
   createExpiringHash(key: Buffer, expiryAtMs?: number): OpenExpiringHash {
-    this.#requireOrder('a hash with fields that expire');
     this.#reportReplaced(key);
     return this.dataset.collections.createExpiringHash(key, expiryAtMs);
   }

@@ -13,11 +13,11 @@ import {
   parseOnlyFields,
 } from './field-arguments.ts';
 
-/** Only strong keyspaces have these commands. */
 export const FIELD_EXPIRY_DEFAULTS = {
   scope: 'dataset',
   keys: FIRST_ARGUMENT,
   group: 'hash',
+  crdt: true,
   logVersion: SINCE.fieldExpiry,
   since: '7.4.0',
   complexity: 'O(N)',

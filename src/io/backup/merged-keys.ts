@@ -1,10 +1,12 @@
 import { CrdtCollections } from '../../keyspaces/crdt/crdt-collections.ts';
 import { pendingExpiryOf } from '../../keyspaces/crdt/expiry-crdt.ts';
 import { fieldIn, scoreIn } from '../../keyspaces/crdt/field-names.ts';
+import { deadlineOf } from '../../keyspaces/crdt/field-records.ts';
 import type { RecordKey } from '../../keyspaces/record-table.ts';
 import { clientKeyOf, fieldKeyOf, isFieldKey } from '../../lib/field-key.ts';
 import { RecordStore } from '../../storage/record-store.ts';
 import { ConflictJournal } from '../../storage/records/conflict-journal.ts';
+import { NEVER } from '../../storage/records/record.ts';
 import type { CrdtType } from '../../storage/records/value-type.ts';
 import { type BackupKey, keyOfRecord } from './backup-key.ts';
 import type { MergedRecord, MergedRecords } from './merged-records.ts';
@@ -70,7 +72,7 @@ export class MergedKeys {
     const elements = records
       .liveOf(key)
       .filter(field => records.isVisible(field, visible))
-      .map(({ name, value }) => elementArgsOf(type, fieldIn(name), Buffer.from(value)));
+      .map(field => elementArgsOf(type, fieldIn(field.name), Buffer.from(field.value), deadlineOf(field)));
     const value = { type, read: () => elements };
     return { db, key, state: 'live', value, expiryAtMs: pendingExpiryOf(stats!, nowMs) };
   }
@@ -80,7 +82,7 @@ function isFieldOf(collection: RecordKey, { db, key }: MergedRecord): boolean {
   return db === collection.db && isFieldKey(key) && clientKeyOf(key).equals(collection.key);
 }
 
-function elementArgsOf(type: CrdtType, field: Buffer, value: Uint8Array): ElementArgs {
-  if (type === 'hash') return [field, value];
+function elementArgsOf(type: CrdtType, field: Buffer, value: Uint8Array, atMs: number): ElementArgs {
+  if (type === 'hash') return atMs === NEVER ? [field, value] : [field, value, String(atMs)];
   return type === 'zset' ? [scoreText(scoreIn(value)), field] : [field];
 }

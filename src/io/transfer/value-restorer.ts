@@ -326,8 +326,7 @@ function keyViolation(key: Uint8Array, type: ValueType): string | undefined {
   return `collections with a key of more than ${MAX_COLLECTION_KEY_BYTES} bytes`;
 }
 
-function elementViolation(count: number, { longestName = 0, expiring = 0 }: ValuePart): string | undefined {
-  if (expiring > 0) return 'hashes with fields that expire';
+function elementViolation(count: number, { longestName = 0 }: ValuePart): string | undefined {
   if (count > MAX_FIELDS) return `collections of more than ${MAX_FIELDS} elements`;
   if (longestName <= MAX_FIELD_BYTES) return undefined;
   return `collections with a field or member of more than ${MAX_FIELD_BYTES} bytes`;

@@ -19,12 +19,12 @@ export function sizesOf({ store, collections }: StringsAndCollections): {
   readonly reservedBytes: number;
   readonly filledPages: number;
 } {
-  const { index } = collections.records;
+  const { index, deadlines } = collections.records;
   return {
     keys: store.accounts.keyCount - (index?.surplus ?? 0),
     tombstones: store.accounts.tombstoneCount,
     tombstoneBytes: Math.round(store.memory.tombstoneBytes),
-    expiring: store.accounts.expiringCount + (index?.expiringCount ?? 0),
+    expiring: store.accounts.expiringCount + (index?.expiringCount ?? 0) - (deadlines?.count ?? 0),
     usedBytes: store.memory.usedBytes + collections.usedBytes,
     reservedBytes: store.memory.reservedBytes + collections.reservedBytes,
     filledPages: store.memory.filledPages,

@@ -65,7 +65,7 @@ export class CacheLoader {
       cache.drop(key);
       cache.put(
         key,
-        fields.map(({ name, value }) => ({ name, value: value.subarray(0, LARGE_VALUE_BYTES) })),
+        fields.map(field => ({ ...field, value: field.value.subarray(0, LARGE_VALUE_BYTES) })),
       );
     }
     const { encoding } = cache.find(key)!;
@@ -74,8 +74,13 @@ export class CacheLoader {
   }
 }
 
+/** The sizes differ once a cached field has reached its own expiry. */
 export function isCached(cache: CollectionCache, { key, visible }: KeyState): boolean {
-  return cache.cutoffOf(key) === visible.cutoffMs && cache.find(key)?.type === visible.type;
+  return (
+    cache.cutoffOf(key) === visible.cutoffMs &&
+    cache.find(key)?.type === visible.type &&
+    cache.sizeOf(key) === visible.size
+  );
 }
 
 /** Returns a field name that is not in `names`. */

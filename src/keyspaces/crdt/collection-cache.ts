@@ -4,6 +4,7 @@ import { SLICE_SIZE } from '../../commands/core/time-slicing.ts';
 import { CommandEvents } from '../../commands/execution/command-events.ts';
 import { Executor } from '../../commands/execution/executor.ts';
 import { assert } from '../../lib/assert.ts';
+import type { BusFeature } from '../../lib/ports/outbox.ts';
 import { sum } from '../../lib/sum.ts';
 import { Reservation, type WorkingMemory } from '../../lib/working-memory.ts';
 import { keyName } from '../../protocol/redis/key-limits.ts';
@@ -13,8 +14,9 @@ import { errorIn } from '../../protocol/resp/encoded-reply.ts';
 import { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
 import type { LiveValue } from '../../storage/operations/outcome.ts';
 import type { RecordStore } from '../../storage/record-store.ts';
-import { NEVER } from '../../storage/records/record.ts';
+import { type Expiry, NEVER } from '../../storage/records/record.ts';
 import type { CrdtType } from '../../storage/records/value-type.ts';
+import { isExpiring } from '../../types/collections/interfaces.ts';
 import { Dataset } from '../../types/dataset/dataset.ts';
 import type { KeyEvent } from '../../types/dataset/key-events.ts';
 import { EditRecorder, type FieldEdit, type KeyEdits } from './edit-recorder.ts';
@@ -45,12 +47,15 @@ const ENTRY_BYTES = 128;
 export interface CacheHost {
   readonly commandFailed: CommandFailed;
   readonly workingMemory: WorkingMemory;
+  /** Absent outside a cluster. */
+  allSupport?(feature: BusFeature): boolean;
 }
 
 /** An undefined value deletes the field. */
 export interface CachedField {
   readonly name: Buffer;
   readonly value: Buffer | undefined;
+  readonly expiry?: Pick<Expiry, 'atMs'> | undefined;
 }
 
 /** The result of a command. */
@@ -176,11 +181,16 @@ export class CollectionCache {
     return this.dataset.sizeOf(key)?.size ?? 0;
   }
 
-  /** The edits of a key; for one that was replaced, all its fields. */
+  /** The edits of a key, with the expiry that each field has now. For a key that was replaced, all its fields. */
   editsOf({ key, isReplaced, fields }: KeyEdits): readonly FieldEdit[] {
-    return isReplaced
-      ? this.fieldsOf(key).map(field => fields.get(idOfName(field.name)) ?? field)
-      : [...fields.values()];
+    const editOf = (field: FieldEdit): FieldEdit => {
+      const edit = fields.get(idOfName(field.name));
+      return edit === undefined || edit.origin === 'expiry' ? field : edit;
+    };
+    const edits = isReplaced ? this.fieldsOf(key).map(editOf) : [...fields.values()];
+    const hash = this.find(key)?.type === 'hash' ? this.dataset.collections.open(key, 'hash') : undefined;
+    if (hash === undefined || !isExpiring(hash)) return edits;
+    return edits.map(edit => (edit.value === undefined ? edit : { ...edit, atMs: hash.expiryOf(fieldIn(edit.name)) }));
   }
 
   /** The key's fields, as if a command had set each. */
@@ -200,11 +210,15 @@ export class CollectionCache {
   /** Sets or deletes fields of one type, which must match the key's type if it is cached. */
   put(key: Buffer, fields: readonly CachedField[]): void {
     const { collections } = this.dataset;
-    for (const { name, value } of fields) {
+    const expiring = fields.some(({ expiry }) => expiry?.atMs) ? collections.openExpiringHash(key) : undefined;
+    for (const { name, value, expiry } of fields) {
       const type = typeOfName(name)!;
       const field = fieldIn(name);
-      if (value === undefined) collections.open(key, type).delete(field);
-      else if (type === 'hash') collections.open(key, type).set(field, value);
+      if (value === undefined) (expiring ?? collections.open(key, type)).delete(field);
+      else if (expiring !== undefined) {
+        expiring.set(field, value);
+        expiring.expireAt(field, expiry?.atMs ?? NEVER);
+      } else if (type === 'hash') collections.open(key, type).set(field, value);
       else if (type === 'set') collections.open(key, type).add(field);
       else collections.open(key, type).set(field, scoreIn(value));
     }

@@ -9,8 +9,9 @@ import { NEVER } from '../../storage/records/record.ts';
 import type { FieldEdit, KeyEdits } from './edit-recorder.ts';
 import { hasPassed, MAX_LIFETIMES, NO_EXPIRY, newestFirst, pendingExpiryOf, valueOfExpiry } from './expiry-crdt.ts';
 import { idOfName } from './field-names.ts';
-import type { FieldRecords, KeyState } from './field-records.ts';
+import { deadlineOf, type FieldRecords, isDue, type KeyState } from './field-records.ts';
 import {
+  FIELD_EXPIRY_NEEDS_UPGRADE,
   FIELD_IS_TOO_LONG,
   KEY_IS_TOO_LONG,
   MAX_COLLECTION_KEY_BYTES,
@@ -18,7 +19,14 @@ import {
   MAX_FIELDS,
   TOO_MANY_FIELDS,
 } from './limits.ts';
-import { deletionOf, expiryChangeOf, incrementOf, type RecordChange, writeOf } from './record-changes.ts';
+import {
+  deletionOf,
+  expiryChangeOf,
+  fieldExpiryOf,
+  incrementOf,
+  type RecordChange,
+  writeOf,
+} from './record-changes.ts';
 
 /** What commands have done to a collection in the cache. */
 export interface EditedCollection extends Pick<KeyEdits, 'isReplaced'> {
@@ -37,8 +45,10 @@ export class CollectionChanges {
   readonly #store: RecordStore;
   readonly #records: FieldRecords;
   readonly #conflicts: ConflictJournal;
+  readonly #mayExpireFields: () => boolean;
 
-  constructor(store: RecordStore, records: FieldRecords, conflicts: ConflictJournal) {
+  constructor(store: RecordStore, records: FieldRecords, conflicts: ConflictJournal, mayExpireFields: () => boolean) {
+    this.#mayExpireFields = mayExpireFields;
     this.#store = store;
     this.#records = records;
     this.#conflicts = conflicts;
@@ -55,6 +65,7 @@ export class CollectionChanges {
     const written = edits.filter(({ value }) => value !== undefined);
     const error = written.length === 0 ? undefined : exceededLimit(state, written, size);
     if (error !== undefined) return error;
+    if (written.some(({ atMs }) => atMs) && !this.#mayExpireFields()) return FIELD_EXPIRY_NEEDS_UPGRADE;
     const hasChanged = isReplaced || written.length > 0 || size < visible.size;
     const changes = hasChanged ? this.#deletionsBefore(state, isReplaced, edited.isOverwrite, written) : [];
     const ofFields = (stats === undefined ? written : edits).flatMap(edit => this.#changesOf(state, edit));
@@ -101,14 +112,14 @@ export class CollectionChanges {
     const records = this.#records;
     if (stats === undefined || !(isReplaced || visible.hidesOtherType || stats.expired > 0)) return [];
     const namesWith = (isIncrement: boolean): Buffer[] =>
-      written.filter(({ origin }) => (origin !== undefined) === isIncrement).map(({ name }) => name);
+      written.filter(({ origin }) => (origin === 'sum') === isIncrement).map(({ name }) => name);
     const toDelete = new Map<string, Buffer>();
     const hasTooManyExpired = stats.expired > MAX_FIELDS && stats.expiredBeforeMs === stats.cutoffMs;
     for (const field of isReplaced || visible.hidesOtherType || hasTooManyExpired ? records.fieldsOf(key) : []) {
       const hasExpired = records.hasExpired(field, visible.cutoffMs);
       const isOfOtherType = !hasExpired && !records.isVisible(field, visible);
       const fieldKey = fieldKeyOf(key, field.name);
-      if (isOfOtherType) this.#conflicts.add(fieldKey, field.dot, Buffer.from(field.value));
+      if (isOfOtherType && !isDue(field, nowMs)) this.#conflicts.add(fieldKey, field.dot, Buffer.from(field.value));
       const mustDelete = hasExpired ? isOverwrite || hasTooManyExpired : isReplaced || isOfOtherType;
       if (mustDelete) toDelete.set(idOfName(field.name), fieldKey);
     }
@@ -122,16 +133,19 @@ export class CollectionChanges {
   }
 
   /** An already deleted field is deleted again: too few replicas may have acknowledged the first deletion. */
-  #changesOf(state: KeyState, { name, value, origin, base }: FieldEdit): readonly RecordChange[] {
+  #changesOf(state: KeyState, { name, value, origin, base, atMs = NEVER }: FieldEdit): readonly RecordChange[] {
     const { key, nowMs, visible } = state;
     const fieldKey = fieldKeyOf(key, name);
-    if (value !== undefined && origin === undefined) return [writeOf(fieldKey, value, nowMs)];
+    if (value !== undefined && origin === undefined) return [writeOf(fieldKey, value, nowMs, atMs)];
+    if (origin === 'expiry') return [fieldExpiryOf(fieldKey, atMs, nowMs)];
     if (value === undefined) return this.#records.hasVersion(key, name) ? [deletionOf(fieldKey, nowMs)] : [];
     const field = this.#records.liveField(key, name);
-    const stored = field !== undefined && this.#records.isVisible(field, visible) ? field.value : undefined;
-    const increment = incrementOf(fieldKey, base === undefined ? stored : base.value, value, nowMs);
-    if (increment === undefined) return [writeOf(fieldKey, value, nowMs)];
-    return base === undefined ? [increment] : [...this.#changesOf(state, base), increment];
+    const stored = field !== undefined && this.#records.isVisible(field, visible) ? field : undefined;
+    const increment = incrementOf(fieldKey, (base ?? stored)?.value, value, nowMs);
+    if (increment === undefined) return [writeOf(fieldKey, value, nowMs, atMs)];
+    const keptMs = base === undefined && stored !== undefined ? deadlineOf(stored) : NEVER;
+    const expiry = atMs === keptMs ? [] : [fieldExpiryOf(fieldKey, atMs, nowMs)];
+    return [...(base === undefined ? [] : this.#changesOf(state, base)), increment, ...expiry];
   }
 }
 

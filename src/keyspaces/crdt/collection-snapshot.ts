@@ -3,9 +3,11 @@ import { clientKeyOf, fieldKeyOf, nameIn } from '../../lib/field-key.ts';
 import { getOrCreate } from '../../lib/get-or-create.ts';
 import { ENCODED_PER_SLICE } from '../../lib/time-slices.ts';
 import { ChunkedOutput } from '../../protocol/rdb/chunked-output.ts';
-import { TABLE_ENCODINGS, writeElement } from '../../protocol/rdb/value-output.ts';
+import { beginExpiringHash, EXPIRING_HASH } from '../../protocol/rdb/expiring-hashes.ts';
+import { beginTable, type ElementOutput, TABLE_ENCODINGS } from '../../protocol/rdb/value-output.ts';
 import { slotOf } from '../../protocol/redis/slots.ts';
 import type { RecordRef, RecordStore } from '../../storage/record-store.ts';
+import { NEVER } from '../../storage/records/record.ts';
 import type { CrdtType } from '../../storage/records/value-type.ts';
 import { fieldIn, scoreIn } from './field-names.ts';
 import type { FieldRecords, KeyState } from './field-records.ts';
@@ -25,6 +27,7 @@ export class CollectionSnapshot {
   /** The timestamps of the fields that are not encoded yet, by the hashes of their records. Names may be long. */
   readonly #pending = new Map<number, Stamp[]>();
   readonly #out = new ChunkedOutput();
+  readonly #add: ElementOutput;
   #preservedBytes = 0;
 
   /** The key must hold a collection. */
@@ -33,12 +36,16 @@ export class CollectionSnapshot {
     this.#key = Buffer.from(key);
     this.#type = visible.type!;
     this.#store = store;
-    this.#out.u8(TABLE_ENCODINGS[this.#type]);
-    this.#out.count(visible.size);
+    const earliestMs = this.#type === 'hash' ? (records.deadlines?.earliestOf(key) ?? NEVER) : NEVER;
+    this.#out.u8(earliestMs === NEVER ? TABLE_ENCODINGS[this.#type] : EXPIRING_HASH);
+    this.#add =
+      earliestMs === NEVER
+        ? beginTable(this.#out, this.#type, visible.size)
+        : beginExpiringHash(this.#out, visible.size, earliestMs);
     for (let first = 0, left = visible.size; left > 0 && first < stats!.records; first += NAMES_PER_READ)
       for (const field of records.liveOf(key, first, NAMES_PER_READ)) {
         if (!records.isVisible(field, visible)) continue;
-        if (stats!.isMap) this.#write(field.name, field.value);
+        if (stats!.isMap) this.#write(field.name, field.value, NEVER);
         else getOrCreate(this.#pending, store.hashOf(fieldKeyOf(key, field.name)), () => []).push(field.dot.stamp);
         left--;
       }
@@ -73,11 +80,11 @@ export class CollectionSnapshot {
     if (!clientKeyOf(fieldKey).equals(this.#key)) return 0;
     stamps.splice(stamps.indexOf(records.stampOf(ref)), 1);
     if (stamps.length === 0) this.#pending.delete(hash);
-    this.#write(nameIn(fieldKey), value);
+    this.#write(nameIn(fieldKey), value, records.expiryAtMs(ref));
     return records.bytesOf(ref);
   }
 
-  #write(name: Buffer, value: Buffer): void {
-    writeElement(this.#out, this.#type, fieldIn(name), value, this.#type === 'zset' ? scoreIn(value) : 0);
+  #write(name: Buffer, value: Buffer, atMs: number): void {
+    this.#add(fieldIn(name), value, this.#type === 'zset' ? scoreIn(value) : atMs);
   }
 }

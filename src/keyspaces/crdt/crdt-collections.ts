@@ -21,7 +21,7 @@ import type { KeyEdits } from './edit-recorder.ts';
 import { cutoffOf, NO_EXPIRY, obsoleteLifetimes, pendingExpiryOf, resolveLifetimes } from './expiry-crdt.ts';
 import { ALREADY_DUE } from './field-index.ts';
 import { typeOfName } from './field-names.ts';
-import { type FieldListener, FieldRecords, type KeyState, NOTHING_VISIBLE } from './field-records.ts';
+import { type FieldListener, FieldRecords, type KeyState, type LiveField, NOTHING_VISIBLE } from './field-records.ts';
 import { MAX_FIELDS, TOO_MANY_FIELDS, tooLittleMemory } from './limits.ts';
 import { isSizeQuery } from './named-fields.ts';
 import { opensDump, PagedDumps, readsPage } from './paged-dumps.ts';
@@ -104,7 +104,12 @@ export class CrdtCollections implements FieldListener {
     this.#host = host;
     this.#store = store;
     this.records = new FieldRecords(store, this);
-    this.changes = new CollectionChanges(store, this.records, conflicts);
+    this.changes = new CollectionChanges(
+      store,
+      this.records,
+      conflicts,
+      () => host.allSupport?.('transactions') ?? true,
+    );
     this.dumps = new PagedDumps(host.workingMemory);
     this.#loader = new CacheLoader(this.records);
   }
@@ -116,11 +121,12 @@ export class CrdtCollections implements FieldListener {
 
   /** Memory in addition to the records, without the cache, which is evictable. */
   get usedBytes(): number {
-    return this.records.index?.usedBytes ?? 0;
+    return (this.records.index?.usedBytes ?? 0) + (this.records.deadlines?.usedBytes ?? 0);
   }
 
   get reservedBytes(): number {
-    return (this.records.index?.reservedBytes ?? 0) + (this.#cache?.reservedBytes ?? 0);
+    const { index, deadlines } = this.records;
+    return (index?.reservedBytes ?? 0) + (deadlines?.reservedBytes ?? 0) + (this.#cache?.reservedBytes ?? 0);
   }
 
   /** Whether the key has field records, including tombstones. Called for every `SET`. */
@@ -297,6 +303,7 @@ export class CrdtCollections implements FieldListener {
   /** Frees memory incrementally. */
   compact(): void {
     this.records.index?.compact();
+    this.records.deadlines?.compact();
     this.#cache?.compact();
     this.dumps.tick();
   }
@@ -305,11 +312,13 @@ export class CrdtCollections implements FieldListener {
     this.dumps.willChange(hash, ref);
   }
 
-  fieldChanged(key: Buffer, name: Buffer, value: Buffer | undefined, writeMs: number): void {
+  fieldChanged(key: Buffer, name: Buffer, field: LiveField | undefined): void {
     const cache = this.#cache;
     const cutoffMs = cache?.cutoffOf(key);
     if (cache === undefined || cutoffMs === undefined || cache.find(key)?.type !== (typeOfName(name) ?? 'none')) return;
-    cache.put(key, [{ name, value: writeMs < cutoffMs ? undefined : value }]);
+    cache.put(key, [
+      field === undefined || this.records.hasExpired(field, cutoffMs) ? { name, value: undefined } : field,
+    ]);
   }
 
   fieldsDropped(slot?: number): void {

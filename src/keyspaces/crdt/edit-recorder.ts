@@ -8,7 +8,10 @@ export interface FieldEdit {
   readonly name: Buffer;
   /** Undefined if the command deleted the field, even a missing one. */
   readonly value: Uint8Array | undefined;
+  /** `expiry`: only that was changed, and the value means nothing. */
   readonly origin: Origin | undefined;
+  /** When the field expires after the edit; by default `NEVER`. */
+  readonly atMs?: number;
   /** For increments that follow a write or deletion of the field in the same transaction: that edit. */
   readonly base?: FieldEdit | undefined;
 }
@@ -52,7 +55,13 @@ export class EditRecorder implements ChangeListener {
     const id = idOfName(element.length > MAX_FIELD_BYTES ? name.subarray(0, MAX_FIELD_BYTES + 2) : name);
     const { fields, isReplaced, isEmptied } = this.#editsOf(key);
     if (origin === undefined) return void fields.set(id, { name, value: bytes, origin });
-    const last = fields.get(id) ?? (isEmptied ? { name, value: undefined, origin: undefined } : undefined);
+    const edit = fields.get(id);
+    // The expiry is read from the cache later, so it needs no edit besides another one.
+    if (origin === 'expiry') return void fields.set(id, edit ?? { name, value: bytes, origin });
+    const last =
+      edit?.origin === 'expiry'
+        ? undefined
+        : (edit ?? (isEmptied ? { name, value: undefined, origin: undefined } : undefined));
     const base = last?.origin === undefined ? last : last.base;
     // The increment of a field that was copied from another key is part of that copy.
     const isCopy = isReplaced && base === undefined;

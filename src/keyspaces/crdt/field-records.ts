@@ -10,10 +10,12 @@ import type { Digest } from '../../storage/merkle/contribution.ts';
 import type { FieldObserver } from '../../storage/observers.ts';
 import { NO_RECORD, type RecordRef, type RecordStore } from '../../storage/record-store.ts';
 import { type FieldMap, indexOfField, isSameField, type MappedField } from '../../storage/records/field-map.ts';
+import { type Expiry, NEVER } from '../../storage/records/record.ts';
 import { CRDT_TYPES, type CrdtType } from '../../storage/records/value-type.ts';
 import { CollectionStats, type LiveRecord } from './collection-stats.ts';
-import { cutoffOf, type Lifetime, lifetimeIn, resolveLifetimes } from './expiry-crdt.ts';
+import { cutoffOf, hasPassed, type Lifetime, lifetimeIn, resolveLifetimes } from './expiry-crdt.ts';
 import { FieldBuckets, MAX_BUCKETS } from './field-buckets.ts';
+import { FieldDeadlines } from './field-deadlines.ts';
 import { FieldIndex } from './field-index.ts';
 import { expiryNameOf, isExpiryName, registerIn, typeOfName } from './field-names.ts';
 
@@ -22,6 +24,8 @@ export interface LiveField {
   readonly name: Buffer;
   readonly dot: Dot;
   readonly value: Buffer;
+  /** Only a hash field may have an expiry of its own. */
+  readonly expiry: Expiry | undefined;
 }
 
 /** The part of a key's records that is visible to clients. */
@@ -31,11 +35,19 @@ export interface VisibleRecords {
   readonly size: number;
   /** The expiry cutoff: fields written before this time have expired. */
   readonly cutoffMs: number;
+  /** Fields whose own expiry is at or before this time are hidden too. */
+  readonly nowMs: number;
   /** Whether there are fields of another type that have not expired. */
   readonly hidesOtherType: boolean;
 }
 
-export const NOTHING_VISIBLE: VisibleRecords = { type: undefined, size: 0, cutoffMs: 0, hidesOtherType: false };
+export const NOTHING_VISIBLE: VisibleRecords = {
+  type: undefined,
+  size: 0,
+  cutoffMs: 0,
+  nowMs: 0,
+  hidesOtherType: false,
+};
 
 /** A key's state at one point in time. */
 export interface KeyState {
@@ -56,16 +68,18 @@ const MAX_KEPT_BUCKET_BYTES = 16 << 20;
 export interface FieldListener {
   /** The record is about to be replaced or removed. */
   fieldWillChange(hash: number, ref: RecordRef): void;
-  /** @param value undefined if the field was deleted. @param writeMs when the value was written. */
-  fieldChanged(key: Buffer, name: Buffer, value: Buffer | undefined, writeMs: number): void;
+  /** @param field undefined if it was deleted. */
+  fieldChanged(key: Buffer, name: Buffer, field: LiveField | undefined): void;
   /** A slot or the whole store was dropped. */
   fieldsDropped(slot?: number): void;
 }
 
-/** What a field's version contributes to the stats: one of the two. */
+/** What a field's version contributes to the stats, as a live field or as a tombstone. */
 interface CountedField {
   readonly live?: LiveRecord;
   readonly deleted?: Digest;
+  /** When a live field expires, if it does. */
+  readonly atMs?: number | undefined;
 }
 
 /** The fields in a keyspace's store, grouped by collection, whether they are records or in a field map. */
@@ -74,6 +88,7 @@ export class FieldRecords implements FieldObserver {
   readonly #listener: FieldListener;
   /** Most keyspaces never have a field. */
   #index: FieldIndex | undefined;
+  #deadlines: FieldDeadlines | undefined;
   /** By `keyName`, most recently used last. Replicas keep comparing a collection while several of them write to it. */
   readonly #buckets = new Map<string, FieldBuckets>();
   /** The previous state of the record being changed; undefined if it is new. */
@@ -89,6 +104,10 @@ export class FieldRecords implements FieldObserver {
 
   get index(): FieldIndex | undefined {
     return this.#index;
+  }
+
+  get deadlines(): FieldDeadlines | undefined {
+    return this.#deadlines;
   }
 
   hasRecordsOf(slot: number, key: Uint8Array): boolean {
@@ -121,7 +140,7 @@ export class FieldRecords implements FieldObserver {
   #liveAt(name: Buffer, ref: RecordRef): LiveField | undefined {
     const { records } = this.#store;
     if (ref === NO_RECORD || records.isTombstone(ref)) return undefined;
-    return { name, dot: records.dotOf(ref), value: records.valueView(ref) };
+    return { name, dot: records.dotOf(ref), value: records.valueView(ref), expiry: records.expiryOf(ref) };
   }
 
   /** The key's live records, including its expiry registers. */
@@ -214,16 +233,25 @@ export class FieldRecords implements FieldObserver {
     if (stats === undefined) return NOTHING_VISIBLE;
     const cutoffMs = cutoffOf(stats, nowMs);
     if (this.#countExpired(key, stats, cutoffMs)) this.#index!.put(key, stats);
-    const size = stats.fields - stats.expired;
+    const size = stats.fields - stats.expired - this.#countDue(key, cutoffMs, nowMs);
     if (size === 0) return { ...NOTHING_VISIBLE, cutoffMs };
     if (stats.isOfOneType)
-      return { type: CRDT_TYPES.find(type => stats[type] > 0), size, cutoffMs, hidesOtherType: false };
-    const fields = this.fieldsOf(key).filter(field => !this.hasExpired(field, cutoffMs));
+      return { type: CRDT_TYPES.find(type => stats[type] > 0), size, cutoffMs, nowMs, hidesOtherType: false };
+    const fields = this.fieldsOf(key).filter(field => !this.hasExpired(field, cutoffMs) && !isDue(field, nowMs));
     assert(fields.length > 0, 'Cannot choose a type: the stats count fields that the index lacks');
     const isLater = (a: LiveField, b: LiveField): boolean => (a.dot.stamp - b.dot.stamp || a.name[0]! - b.name[0]!) > 0;
     const type = typeOfName(fields.reduce((a, b) => (isLater(a, b) ? a : b)).name);
     const visible = fields.filter(({ name }) => typeOfName(name) === type);
-    return { type, size: visible.length, cutoffMs, hidesOtherType: visible.length < size };
+    return { type, size: visible.length, cutoffMs, nowMs, hidesOtherType: visible.length < size };
+  }
+
+  /** Counts the fields that only their own expiry hides. */
+  #countDue(key: Buffer, cutoffMs: number, nowMs: number): number {
+    if (!this.#deadlines?.count) return 0;
+    const due = this.#deadlines.dueOf(key, nowMs);
+    return cutoffMs === 0
+      ? due.length
+      : due.filter(name => !this.hasExpired(this.liveField(key, name)!, cutoffMs)).length;
   }
 
   /**
@@ -245,10 +273,13 @@ export class FieldRecords implements FieldObserver {
     return this.liveOf(key).filter(({ name }) => typeOfName(name) !== undefined);
   }
 
-  isVisible(field: LiveField, { type, cutoffMs }: Pick<VisibleRecords, 'type' | 'cutoffMs'>): boolean {
-    return type !== undefined && typeOfName(field.name) === type && !this.hasExpired(field, cutoffMs);
+  isVisible(field: LiveField, { type, cutoffMs, nowMs }: VisibleRecords): boolean {
+    return (
+      type !== undefined && typeOfName(field.name) === type && !this.hasExpired(field, cutoffMs) && !isDue(field, nowMs)
+    );
   }
 
+  /** Whether the field has expired with its key. */
   hasExpired({ name, dot }: LiveField, cutoffMs: number): boolean {
     return typeOfName(name) !== undefined && wallMsOf(dot.stamp) < cutoffMs;
   }
@@ -288,7 +319,11 @@ export class FieldRecords implements FieldObserver {
     if (live === undefined && before?.live !== undefined) index.setName(key, name, false);
     index.put(key, stats);
     if (live !== undefined && before?.live === undefined) index.setName(key, name, true);
-    this.#listener.fieldChanged(key, name, live && this.#store.records.valueView(ref), live?.writeMs ?? 0);
+    if (after?.atMs !== before?.atMs) {
+      this.#deadlines ??= new FieldDeadlines(this.#store);
+      this.#deadlines.set(key, name, after?.atMs ?? NEVER);
+    }
+    this.#listener.fieldChanged(key, name, this.#liveAt(name, ref));
   }
 
   #mapChanged(key: Buffer, stats: CollectionStats, ref: RecordRef): void {
@@ -303,7 +338,7 @@ export class FieldRecords implements FieldObserver {
       const hash = this.#store.hashOf(fieldKeyOf(key, name));
       this.#count(key, stats, name, hash, from && this.#countedOf(hash, from), to && this.#countedOf(hash, to));
       hasNewExpiry ||= isExpiryName(name);
-      this.#listener.fieldChanged(key, name, to?.value, to === undefined ? 0 : wallMsOf(to.dot.stamp));
+      this.#listener.fieldChanged(key, name, isLive(to) ? to : undefined);
     };
     for (const [i, field] of fields.entries()) {
       const previous = old[indexOfField(old, field.name, i)];
@@ -372,12 +407,14 @@ export class FieldRecords implements FieldObserver {
   slotDropped(slot: number): void {
     if (!this.#index?.entries.slots.has(slot)) return;
     this.#index.dropSlot(slot);
+    this.#deadlines?.dropSlot(slot);
     this.#buckets.clear();
     this.#listener.fieldsDropped(slot);
   }
 
   cleared(): void {
     this.#index = undefined;
+    this.#deadlines = undefined;
     this.#buckets.clear();
     this.#listener.fieldsDropped();
   }
@@ -386,13 +423,23 @@ export class FieldRecords implements FieldObserver {
     const { records, digests } = this.#store;
     const digest = digests.ofRecord(hash, ref);
     if (records.isTombstone(ref)) return { deleted: digest };
-    return { live: { digest, bytes: records.bytesOf(ref), writeMs: wallMsOf(records.stampOf(ref)) } };
+    const live = { digest, bytes: records.bytesOf(ref), writeMs: wallMsOf(records.stampOf(ref)) };
+    return { live, atMs: records.expiryAtMs(ref) || undefined };
   }
 
   #countedOf(hash: number, { dot, value, expiry }: MappedField): CountedField {
     const digest = this.#store.digests.ofVersion(hash, dot, expiry?.dot);
     return value === undefined ? { deleted: digest } : { live: { digest, bytes: 0, writeMs: wallMsOf(dot.stamp) } };
   }
+}
+
+/** When the field expires by its own TTL; `NEVER` without one. */
+export function deadlineOf({ expiry }: Pick<LiveField, 'expiry'>): number {
+  return expiry?.atMs ?? NEVER;
+}
+
+export function isDue(field: LiveField, nowMs: number): boolean {
+  return hasPassed(deadlineOf(field), nowMs);
 }
 
 function isLive(field: MappedField | undefined): field is MappedField & LiveField {

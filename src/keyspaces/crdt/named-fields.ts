@@ -6,6 +6,11 @@ import { MAX_FIELD_BYTES, MAX_FIELDS } from './limits.ts';
 
 const at = (first: number, last = first, step = 1): KeyPositions => ({ first, last, step });
 
+const FIELD_EXPIRY_COMMANDS = [
+  ...['hexpire', 'hpexpire', 'hexpireat', 'hpexpireat', 'hpersist', 'hgetex', 'hsetex', 'hgetdel'],
+  ...['httl', 'hpttl', 'hexpiretime', 'hpexpiretime'],
+];
+
 /** The commands that access only the fields that they name, with the positions of those arguments. */
 const POSITIONS = new Map<string | undefined, KeyPositions>([
   ...['hget', 'hexists', 'hstrlen', 'hsetnx', 'hincrby', 'hincrbyfloat', 'sismember', 'zscore'].map(
@@ -14,6 +19,8 @@ const POSITIONS = new Map<string | undefined, KeyPositions>([
   ...['hmget', 'hdel', 'sadd', 'srem', 'smismember', 'zrem', 'zmscore', 'geopos', 'geohash'].map(
     name => [name, at(2, -1)] as const,
   ),
+  // These name their fields after options in any order. Taking those for fields too does no harm.
+  ...FIELD_EXPIRY_COMMANDS.map(name => [name, at(2, -1)] as const),
   ['hset', at(2, -1, 2)],
   ['hmset', at(2, -1, 2)],
   ['zincrby', at(3)],

@@ -19,11 +19,16 @@ export function deletionOf(fieldKey: Uint8Array, madeAtMs?: number): RecordChang
 }
 
 /** The caller checks the memory limit for the whole command. */
-export function writeOf(fieldKey: Uint8Array, value: Uint8Array, madeAtMs: number): RecordChange {
+export function writeOf(fieldKey: Uint8Array, value: Uint8Array, madeAtMs: number, expiry = NEVER): RecordChange {
   return {
     key: fieldKey,
-    mutation: { kind: 'set', value, expiry: NEVER, condition: 'always', isAdmitted: true, madeAtMs },
+    mutation: { kind: 'set', value, expiry, condition: 'always', isAdmitted: true, madeAtMs },
   };
+}
+
+/** Sets or removes the expiry of a hash field, in the version that this node has. */
+export function fieldExpiryOf(fieldKey: Uint8Array, atMs: number, madeAtMs: number): RecordChange {
+  return { key: fieldKey, mutation: { kind: 'expire', atMs, condition: 'always', madeAtMs } };
 }
 
 /** The increment that takes the field from one number to another. Undefined if either is infinite. */
@@ -35,7 +40,10 @@ export function incrementOf(
 ): RecordChange | undefined {
   const [before, after] = [from === undefined ? 0n : unitsIn(from), unitsIn(to)];
   if (before === undefined || after === undefined) return undefined;
-  return { key: fieldKey, mutation: { kind: 'add', amount: textOfUnits(after - before), isInteger: false, madeAtMs } };
+  return {
+    key: fieldKey,
+    mutation: { kind: 'add', amount: textOfUnits(after - before), isInteger: false, madeAtMs, readAtMs: madeAtMs },
+  };
 }
 
 export function expiryChangeOf(key: Uint8Array, register: number, value: Buffer, madeAtMs: number): RecordChange {

@@ -19,7 +19,7 @@ export function forEachFlushedExpiry(store: RecordStore, upTo: Stamp, visit: (ex
     if (store.accounts.newestStampIn(slot) <= upTo) continue;
     store.scan(slot, 0, Number.POSITIVE_INFINITY, ref => {
       const counter = store.records.counterOf(ref);
-      if (counter === undefined || store.records.isField(ref) || store.records.stampOf(ref) <= upTo) return;
+      if (counter === undefined || store.records.stampOf(ref) <= upTo) return;
       const [key, record] = [store.records.keyOf(ref), store.records.read(ref)];
       const left = afterFlush(store.actors, record, upTo);
       if (left === undefined || left === record || left.counter?.base !== undefined) return;

@@ -8,6 +8,7 @@ import type { OperationOutcome } from '../workloads/operation.ts';
 /**
  * `write` sets fields, `add` increments one, and `remove` deletes named fields. `delete` is a `DEL` of the key, and
  * `overwrite` a `SET`. `read` reads named fields, or all; `ttl` reads the key's expiry time.
+ * `expireField` sets that of named fields.
  */
 export type FieldCommand =
   | 'read'
@@ -17,6 +18,7 @@ export type FieldCommand =
   | 'delete'
   | 'overwrite'
   | 'expire'
+  | 'expireField'
   | 'persist'
   | 'ttl'
   | 'flush';
@@ -26,7 +28,7 @@ export interface FieldOperation {
   readonly command: FieldCommand;
   /** The fields that it names. */
   readonly fields: readonly Field[];
-  /** For `write` a unique value, for `add` the increment, for `expire` the expiry time. */
+  /** For `write` a unique value, for `add` the increment, for `expire` and `expireField` the expiry time. */
   readonly number: number;
   /** What `write` sets in a hash or sorted set, and the Unix time that `expire` sets; empty for other commands. */
   readonly value: string;
@@ -56,6 +58,8 @@ export interface Field {
   /** The operations that set or increment the field, and those that remove it by name. */
   readonly writes: FieldOperation[];
   readonly removals: FieldOperation[];
+  /** The operations that set the field's own expiry. */
+  readonly expiries: FieldOperation[];
   /** Operations started up to this time may have been lost with the only node that had them. */
   lostUpToMs: number;
   /** Like `lostUpToMs`, for sessions, which get `STALE` while that node is down and still a member. */
@@ -93,7 +97,7 @@ export class Collection {
     const { db, slot, bytes } = this.key;
     const text = `${this.key.name} ${name}`;
     const record = { db, slot, name: text, id: keyId(db, text), bytes: fieldKeyOf(bytes, nameOfRecord) };
-    return { name, collection: this, record, writes: [], removals: [], lostUpToMs: 0, givenUpToMs: 0 };
+    return { name, collection: this, record, writes: [], removals: [], expiries: [], lostUpToMs: 0, givenUpToMs: 0 };
   }
 
   began(operation: FieldOperation): void {
@@ -102,7 +106,8 @@ export class Collection {
     if (command === 'delete' || command === 'expire' || command === 'flush') this.removals.push(operation);
     if (command === 'expire' || command === 'persist') this.expiry.writes.push(operation);
     if (command === 'read') return;
-    for (const { writes, removals } of fields) (command === 'remove' ? removals : writes).push(operation);
+    for (const { writes, removals, expiries } of fields)
+      (command === 'remove' ? removals : command === 'expireField' ? expiries : writes).push(operation);
   }
 }
 

@@ -33,6 +33,8 @@ interface Observation {
    * them.
    */
   readonly replaced?: ReadonlySet<FieldOperation>;
+  /** The time of the final state. Undefined for a read, whose node may have a fast clock. */
+  readonly endMs?: number;
 }
 
 /** Replies of `PEXPIRETIME`. */
@@ -156,7 +158,7 @@ export class FieldOrder {
     const replaced = new Set(
       removals.filter(each => each.command === 'expire' && this.#isReplacedInTime(observation, each)),
     );
-    this.#check({ ...observation, replaced }, held);
+    this.#check({ ...observation, replaced, endMs: nowMs }, held);
   }
 
   /** Whether the expiry had no effect, or a command replaced it before it was due. */
@@ -187,6 +189,9 @@ export class FieldOrder {
     const known = field.writes.filter(write => this.#mustKnow(observation, field, write));
     const explains = (removal: FieldOperation): boolean =>
       !observation.replaced?.has(removal) && !known.some(write => this.#precedes(field, removal, write));
+    const mayHaveCome = ({ number }: FieldOperation): boolean =>
+      number < (observation.endMs ?? Infinity) + this.#clocksMs;
+    if (field.expiries.filter(mayHaveCome).some(explains)) return;
     if (known.length === 0 || field.removals.some(explains) || observation.removals.findLast(explains) !== undefined)
       return;
     this.#fail(observation, field, 'lost-write', `is missing after ${describeOperation(known.at(-1)!)}`);
@@ -231,12 +236,25 @@ export class FieldOrder {
 
   #successorOf(observation: Observation, field: Field, write: FieldOperation): FieldOperation | undefined {
     const replaces = (later: FieldOperation): boolean => this.#replaces(observation, field, later, write);
-    return field.writes.find(replaces) ?? field.removals.find(replaces) ?? observation.removals.find(replaces);
+    const removal = field.removals.find(replaces) ?? observation.removals.find(replaces);
+    return field.writes.find(replaces) ?? removal ?? this.#certainExpiryOf(observation, field);
+  }
+
+  /** The only expiry of a field that was written once, if it has been set and its time has come by every clock. */
+  #certainExpiryOf(observation: Observation, field: Field): FieldOperation | undefined {
+    const [expiry, ...others] = field.expiries;
+    if (expiry === undefined || others.length > 0 || field.writes.length > 1) return undefined;
+    const isSet = (expiry.reply as readonly number[] | undefined)?.[expiry.fields.indexOf(field)] === 1;
+    const hasCome = expiry.number + this.#clocksMs < (observation.endMs ?? 0);
+    return isSet && hasCome && this.#mustKnow(observation, field, expiry) ? expiry : undefined;
   }
 
   /** Whether the reader must no longer see this write. An expiry proves nothing, since it may be extended. */
   #replaces(observation: Observation, field: Field, later: FieldOperation, write: FieldOperation): boolean {
     if (later.command === 'expire' || !this.#precedes(field, write, later)) return false;
+    // Like a write, a field's expiry survives a deletion that has not seen it.
+    const isDeletion = later.command === 'remove' || later.command === 'delete';
+    if (isDeletion && field.expiries.some(each => !this.#precedes(field, each, later))) return false;
     // A field that has expired by one clock is not removed, and may still exist by another.
     const mayBeHidden = later.command === 'remove' && !hasRemovedAll(later);
     if (mayBeHidden && observation.collection.removals.some(({ command }) => command === 'expire')) return false;
@@ -258,7 +276,10 @@ export class FieldOrder {
     if (a.acknowledgedMs >= b.startMs) return false;
     if (a.command === 'expire') return a.number + this.#clocksMs < b.startMs;
     if (this.#overlap(a, b) || (b.command !== 'flush' && this.#isInSession(field, a, b))) return true;
-    if (b.command === 'remove') return hasRemovedAll(b) && (field.writes[1]?.startMs ?? Infinity) > b.acknowledgedMs;
+    if (b.command === 'remove')
+      return (
+        a.command !== 'expireField' && hasRemovedAll(b) && (field.writes[1]?.startMs ?? Infinity) > b.acknowledgedMs
+      );
     return b.command !== 'delete' && a.acknowledgedMs + this.#clocksMs < b.startMs;
   }
 

@@ -22,12 +22,12 @@ const USUAL: Mix = { read: 30, write: 36, remove: 22, add: 12 };
  */
 const MIXES = {
   kept: USUAL,
-  deleted: { ...USUAL, delete: 5 },
-  expiring: { ...USUAL, expire: 12, persist: 3, delete: 1, ttl: 5 },
+  deleted: { ...USUAL, delete: 5, expireField: 5 },
+  expiring: { ...USUAL, expire: 12, persist: 3, delete: 1, ttl: 5, expireField: 5 },
   lasting: { ...USUAL, expire: 6, persist: 3, ttl: 15 },
   leased: { ...USUAL, expire: 30, ttl: 5 },
   sized: { ...USUAL, delete: 4, expire: 2 },
-  mixed: { ...USUAL, delete: 12, overwrite: 6, expire: 6, persist: 2 },
+  mixed: { ...USUAL, delete: 12, overwrite: 6, expire: 6, persist: 2, expireField: 5 },
 } as const satisfies Record<string, Mix>;
 
 /** The mix for a `leased` key whose renewal is due: after `RENEWED_AFTER` of its TTL. */
@@ -126,6 +126,12 @@ export class FieldRequests {
         const options = (this.#leaseOf(collection)?.number ?? Infinity) < this.#time.nowMs ? ['nx'] : [];
         return { ...request([], this.#time.nowMs + ttlMs, 'pexpireat', value, ...options), value };
       }
+      case 'expireField': {
+        const fields = randomFields(random, collection, () => undefined);
+        const ttlMs = randomChance(random, 0.3) ? LASTING_TTL_MS : LONGEST_TTL_MS * randomFraction(random) ** 2;
+        const list = ['fields', fields.length, ...fields.map(({ name }) => name)];
+        return request(fields, this.#time.nowMs + ttlMs, 'hpexpireat', Math.floor(this.#time.wallMs + ttlMs), ...list);
+      }
       case 'overwrite': {
         const expiry = randomChance(random, 0.5) ? ['px', randomLogUniform(random, LONGEST_TTL_MS)] : [];
         return request([], 0, 'set', ++this.#writes, ...expiry);
@@ -139,11 +145,10 @@ export class FieldRequests {
 
   #randomCommand(random: Random, collection: Collection): FieldCommand {
     if (this.#hasFlushes && randomChance(random, FLUSH_CHANCE)) return 'flush';
-    const mix = this.#mixOf(collection);
-    const shares = Object.entries(collection.type === 'set' || isSmall(collection) ? { ...mix, add: 0 } : mix) as [
-      FieldCommand,
-      number,
-    ][];
+    const mix = { ...this.#mixOf(collection) };
+    if (collection.type === 'set' || isSmall(collection)) mix.add &&= 0;
+    if (collection.type !== 'hash') mix.expireField &&= 0;
+    const shares = Object.entries(mix) as [FieldCommand, number][];
     return randomElement(
       random,
       shares.flatMap(([command, share]) => new Array<FieldCommand>(share).fill(command)),

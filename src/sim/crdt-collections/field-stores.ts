@@ -1,11 +1,10 @@
 import { type Stamp, wallMsOf } from '../../cluster/clocks/hybrid-clock.ts';
-import { cutoffOf, type Lifetime, lifetimeIn, resolveLifetimes } from '../../keyspaces/crdt/expiry-crdt.ts';
+import { cutoffOf, hasPassed, type Lifetime, lifetimeIn, resolveLifetimes } from '../../keyspaces/crdt/expiry-crdt.ts';
 import { expiryNameOf, fieldIn, isExpiryName, registerIn, typeOfName } from '../../keyspaces/crdt/field-names.ts';
 import type { KeyspacePolicy } from '../../keyspaces/policy.ts';
 import { clientKeyOf, fieldKeyOf, isFieldKey, isFieldMapKey, nameIn } from '../../lib/field-key.ts';
 import { latin1Of } from '../../storage/records/counter-crdt.ts';
-import type { StoredRecord } from '../../storage/records/record.ts';
-import { NEVER } from '../../storage/records/record.ts';
+import { NEVER, type StoredRecord } from '../../storage/records/record.ts';
 import type { CrdtType } from '../../storage/records/value-type.ts';
 import { CLOCKS_MS } from '../checkers/flushes.ts';
 import { heldByReplicas, keyId, mappedFieldOf, type SimKey } from '../checkers/stored-key.ts';
@@ -26,6 +25,8 @@ interface LiveRecord {
   readonly value: Uint8Array | undefined;
   readonly stamp: Stamp;
   readonly writtenMs: number;
+  /** The field's own expiry, or `NEVER`. */
+  readonly atMs: number;
 }
 
 /** A version of a field that only this machine's process had when it stopped. */
@@ -111,7 +112,11 @@ export class FieldStores {
     }
     const records = recordsOf(this.#ownersOf(collection)[0]!, collection.key);
     const cutoffMs = cutoffOf(resolveLifetimes(lifetimesIn(records)), this.#world.time.wallMs);
-    return contentsSince(cutoffMs, records, collection.type);
+    return contentsSince(
+      cutoffMs,
+      records.filter(({ atMs }) => !hasPassed(atMs, this.#world.time.wallMs)),
+      collection.type,
+    );
   }
 
   /**
@@ -149,7 +154,8 @@ export class FieldStores {
         const removed = records.filter(
           ({ name }) => hasPendingRemoval(collection, name) && !held.some(each => each.name.equals(name)),
         );
-        const late = new Set([...written, ...removed].map(({ name }) => String(name)));
+        const expiring = records.filter(({ name }) => collection.fields.get(String(fieldIn(name)))?.expiries.length);
+        const late = new Set([...written, ...removed, ...expiring].map(({ name }) => String(name)));
         const isEarly = ({ name }: LiveRecord): boolean => !late.has(String(name));
         const contents = contentsOf(held.filter(isEarly), type);
         const left = contentsSince(cutoffMs, records.filter(isEarly), type);
@@ -181,6 +187,9 @@ export class FieldStores {
     };
     const names = (list: readonly { name: Buffer }[]): string => String(list.map(({ name }) => String(name)).sort());
     compare('index', names(records.liveOf(key.bytes)), names(live));
+    const deadlines = live.filter(({ atMs }) => atMs !== NEVER);
+    const due = records.deadlines?.dueOf(key.bytes, Infinity).map(name => ({ name })) ?? [];
+    compare('index of deadlines', names(due), names(deadlines));
     const stats = records.index?.statsOf(key.bytes);
     const since = (cutoffMs: number): LiveRecord[] =>
       live.filter(each => !isExpiry(each) && each.writtenMs >= cutoffMs);
@@ -188,8 +197,11 @@ export class FieldStores {
     if (stats !== undefined)
       compare('stats of unexpired fields', stats.fields - stats.expired, since(stats.expiredBeforeMs).length);
     if (cache.find(key.bytes)?.type !== type) return;
-    const unexpired = contentsOf(since(cache.cutoffOf(key.bytes)!), type);
-    compare('cache', textOf(contentsOf(cache.fieldsOf(key.bytes), type)), textOf(unexpired));
+    // The cache is reloaded when it has a field too many or too few because of the field's own expiry.
+    const neverExpires = ({ name }: { name: Buffer }): boolean =>
+      !collection.fields.get(String(fieldIn(name)))?.expiries.length;
+    const unexpired = contentsOf(since(cache.cutoffOf(key.bytes)!).filter(neverExpires), type);
+    compare('cache', textOf(contentsOf(cache.fieldsOf(key.bytes).filter(neverExpires), type)), textOf(unexpired));
   }
 
   #ownersOf({ key }: Collection): readonly SimProcess[] {
@@ -206,8 +218,9 @@ function recordsOf({ node }: SimProcess, { db, slot, bytes }: SimKey, withTombst
   // A process that has not joined the cluster has no store.
   if (store === undefined) return [];
   const records: LiveRecord[] = [];
-  const add = (name: Buffer, { dot: { stamp }, value }: StoredRecord): void => {
-    if (value !== undefined || withTombstones) records.push({ name, value, stamp, writtenMs: wallMsOf(stamp) });
+  const add = (name: Buffer, { dot: { stamp }, value, expiry }: StoredRecord): void => {
+    if (value !== undefined || withTombstones)
+      records.push({ name, value, stamp, writtenMs: wallMsOf(stamp), atMs: expiry?.atMs ?? NEVER });
   };
   store.scan(slot, 0, Number.POSITIVE_INFINITY, ref => {
     const key = store.records.keyOf(ref);

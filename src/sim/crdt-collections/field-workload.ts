@@ -140,7 +140,7 @@ export class FieldWorkload implements ReportedWorkload, Checker {
       isUnbounded: request.command === 'flush',
       ended: (outcome, reply) => {
         operation.outcome = outcome;
-        operation.reply = Array.isArray(reply) ? `${reply.length} words` : reply;
+        operation.reply = Array.isArray(reply) && request.command === 'read' ? `${reply.length} words` : reply;
         if (outcome === 'ok') this.#acknowledge(collections[0]!, operation, reply);
       },
       describe: () => describeOperation(operation),

@@ -8,8 +8,11 @@
  * stops at the end of the collection, and its callback must not modify any key.
  */
 
-/** `sum` marks the result of an increment. In a CRDT collection, concurrent increments then add up. */
-export type Origin = 'sum';
+/**
+ * `sum` marks the result of an increment. In a CRDT collection, concurrent increments then add up. `expiry` marks a
+ * change of only a field's expiry, which does not override a concurrent write.
+ */
+export type Origin = 'sum' | 'expiry';
 
 /** Iterates in insertion order while the hash is small; otherwise the order is unspecified. */
 export interface Hash {

@@ -1,4 +1,5 @@
 import type { Actors } from '../../../cluster/clocks/actors.ts';
+import type { ClockGuard } from '../../../cluster/clocks/clock-guard.ts';
 import { type Dot, EMPTY_VECTOR } from '../../../cluster/clocks/vector-clock.ts';
 import { assert } from '../../../lib/assert.ts';
 import { clientKeyOf, fieldMapKeyOf, isFieldKey, nameIn } from '../../../lib/field-key.ts';
@@ -20,6 +21,8 @@ import type { Keyspace } from '../keyspace/keyspace.ts';
 import type { ReplicationContext } from '../keyspace/replication-context.ts';
 import type { Merge } from './replicator.ts';
 
+type Writer = Pick<ReplicationContext, 'actors' | 'stamps' | 'self'> & { readonly guard: Pick<ClockGuard, 'stampMs'> };
+
 export interface RecordWrite {
   readonly key: Uint8Array;
   readonly mutation: Mutation | Merge;
@@ -38,7 +41,7 @@ export function* writesOf(
 ): Generator<RecordWrite, void> {
   const { policy, placement, store, collections } = keyspace;
   // A fallback replica could not promote a map, since it lacks the key's other records.
-  const usesMaps = policy.policy === 'eventual' && !policy.sloppy && context.allSupport('field-maps');
+  const usesMaps = policy.policy === 'eventual' && !policy.sloppy && context.allSupport('transactions');
   if (!usesMaps) return yield* changes;
   const isOrdered = placement.needOf(need) > 1;
   for (let start = 0, end = 0; start < changes.length; start = end) {
@@ -81,8 +84,9 @@ function contentBytesOf(changes: readonly RecordChange[]): number {
   return bytes;
 }
 
-function nextVersion(
-  { actors, stamps, guard, self }: ReplicationContext,
+/** Timestamps the changes, and applies them to a copy of the map's fields. */
+export function nextVersion(
+  { actors, stamps, guard, self }: Writer,
   held: readonly MappedField[],
   changes: readonly RecordChange[],
 ): Merge {

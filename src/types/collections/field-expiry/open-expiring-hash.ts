@@ -1,4 +1,5 @@
 import type { ByteRange } from '../../../lib/byte-range.ts';
+import { NO_BYTES } from '../../../lib/own-bytes.ts';
 import { NEVER } from '../../../storage/records/record.ts';
 import { expiredUntilMs } from '../../dataset/execution-context.ts';
 import { digestWith } from '../../dataset/running-digest.ts';
@@ -70,7 +71,7 @@ export class OpenExpiringHash extends OpenHash implements ExpiringHash {
   override set(field: Uint8Array, value: Uint8Array, origin?: Origin): boolean {
     const wasExpired = this.#isExpired(field);
     this.hasReplacedExpired ||= wasExpired;
-    const isNew = super.set(field, value);
+    const isNew = super.set(field, value, origin);
     if (wasExpired || origin !== 'sum') this.#setDeadline(field, NEVER);
     return isNew || wasExpired;
   }
@@ -110,6 +111,7 @@ export class OpenExpiringHash extends OpenHash implements ExpiringHash {
   }
 
   expireAt(field: Uint8Array, atMs: number): void {
+    this.collection.report?.(field, NO_BYTES, 'expiry');
     this.#setDeadline(field, atMs === NEVER ? NEVER : atMs - this.#shared.context.time.offsetMs);
   }
 

@@ -1,0 +1,134 @@
+import { describe, expect, it } from 'vitest';
+import { isFieldMapKey } from '../../../src/lib/field-key.ts';
+import { storedKeyspace } from '../../../src/sim/checkers/stored-keyspace.ts';
+import { FieldMaps } from '../../../src/storage/field-maps.ts';
+import { MAX_MAP_BYTES, MAX_MAPPED_FIELDS } from '../../../src/storage/records/field-map.ts';
+import { SLOW } from '../../support/long.ts';
+import { plant } from '../../support/plant.ts';
+import { EVENTUAL } from '../leaderless/test-network.ts';
+import { CrdtNodes, pairs, plain } from './crdt-nodes.ts';
+
+/** Long enough for anti-entropy and two rounds of tombstone collection. */
+const COLLECTED_MS = 40_000;
+
+/** The numbers of records, with tombstones, that the nodes have in database 0. */
+function recordCounts(nodes: CrdtNodes): readonly number[] {
+  return [...new Set([...nodes.nodes.values()].map(node => storedKeyspace(node, 0)!.store.accounts.recordCount))];
+}
+
+describe('A small collection in an eventual keyspace', () => {
+  it('is one record with its TTL, whichever nodes write it, and keeps the order of its fields', () => {
+    const nodes = new CrdtNodes();
+    nodes.client('n1', 'HSET h z 1 y 2 x 3', 'EXPIRE h 100');
+    nodes.client('n2', 'HDEL h z', 'HSET h y 4 z 5');
+    nodes.client('n3', 'SADD s a b', 'ZADD z 1 a');
+    expect([recordCounts(nodes), nodes.replies(0, 'DBSIZE')]).toEqual([[3], [':3']]);
+    expect([nodes.replies(0, 'HGETALL h'), nodes.replies(0, 'TTL h')]).toEqual([['y 4 x 3 z 5'], [':100']]);
+  });
+
+  it.each(['DEL h', 'PEXPIRE h 100', 'HDEL h a b'])('leaves nothing behind after %s', SLOW, line => {
+    const nodes = new CrdtNodes();
+    nodes.client('n1', 'HSET h a 1 b 2', line);
+    nodes.advance(COLLECTED_MS);
+    expect([recordCounts(nodes), nodes.replies(0, 'DBSIZE')]).toEqual([[0], [':0']]);
+  });
+
+  it('stays one record through concurrent writes, which merge field by field', () => {
+    const nodes = new CrdtNodes();
+    nodes.client('n1', 'HSET h old 1 both 1');
+    nodes.whileCut(0, (most, alone) => {
+      alone.call('HSET h both loser unseen 1');
+      nodes.advance(20);
+      for (const line of ['DEL h', 'HSET h both winner']) most.call(line);
+    });
+    expect(nodes.sortedReplies(0, 'HGETALL h')).toEqual(['1 both unseen winner']);
+    expect(nodes.client('n1').call('COTERIE CONFLICTS h')).toContain('loser');
+    // The other is the tombstone of a string that the DEL may not have seen.
+    expect(recordCounts(nodes)).toEqual([2]);
+  });
+
+  it.each([
+    ['many fields', `HSET h ${pairs(MAX_MAPPED_FIELDS)}`, MAX_MAPPED_FIELDS + 2],
+    ['a long value', `HSET h long ${'x'.repeat(MAX_MAP_BYTES)}`, 3],
+    ['an increment', 'HINCRBY h a 1', 2],
+    ['an expiry of a field', 'HEXPIRE h 1000 FIELDS 1 a', 2],
+  ])('becomes a record per field with %s, and keeps its TTL', SLOW, (_, line, fields) => {
+    const nodes = new CrdtNodes();
+    nodes.client('n1', 'HSET h a 1 b 2', 'PEXPIREAT h 2000000000000', line);
+    nodes.advance(COLLECTED_MS);
+    const replies = ['HLEN h', 'HGET h b', 'PEXPIRETIME h', 'DBSIZE'].flatMap(each => nodes.replies(0, each));
+    expect([recordCounts(nodes), replies]).toEqual([[fields + 1], [`:${fields}`, '2', ':2000000000000', ':1']]);
+  });
+
+  it('is promoted on one side of a partition while the other changes and deletes its fields', () => {
+    const nodes = new CrdtNodes();
+    nodes.client('n1', 'HSET h kept 1 changed 1 deleted 1 sum 10');
+    nodes.whileCut(0, (most, alone) => {
+      most.call('HINCRBY h sum 1');
+      for (const line of ['HSET h changed 2 new 1', 'HDEL h deleted']) alone.call(line);
+    });
+    expect(nodes.replies(0, 'HMGET h kept changed new sum')).toEqual(['1 2 1 11']);
+    expect(nodes.replies(0, 'HLEN h')).toEqual([':4']);
+  });
+
+  it('is found by a quorum read through a node that has missed it', () => {
+    const nodes = new CrdtNodes();
+    nodes.client('n1', 'HSET h a 1 b 1');
+    nodes.lost = ({ to, bytes }) => to === 'n3' && bytes[0] !== 0;
+    nodes.client('n1', 'HDEL h a', 'HSET h c 1', 'SADD s a');
+    nodes.lost = () => false;
+    const client = nodes.client('n3', 'COTERIE CONSISTENCY READ quorum');
+    expect([client.call('HEXISTS h a'), plain(client.call('HKEYS h')), client.call('SCARD s')]).toEqual([
+      ':0',
+      'b c',
+      ':1',
+    ]);
+  });
+
+  it('comes back from the disks, promoted or not', () => {
+    const nodes = CrdtNodes.onDisks();
+    const client = nodes.client('n1');
+    for (const line of ['HSET h a 1 b 2', 'HDEL h a', 'HSET p a 1 b 2', 'HINCRBY p b 1', 'HDEL p a']) {
+      client.call(line);
+      nodes.advance(100);
+    }
+    nodes.restartAll();
+    expect(['HGETALL h', 'HGETALL p', 'DBSIZE'].flatMap(line => nodes.replies(0, line))).toEqual(['b 2', 'b 3', ':2']);
+  });
+
+  it('has a record per field until all nodes are upgraded, and in a sloppy keyspace', () => {
+    const mixed = new CrdtNodes();
+    mixed.unknownFeatures.add('transactions');
+    for (const name of mixed.nodes.keys()) mixed.connect(name);
+    for (const nodes of [mixed, new CrdtNodes(3, { keyspaces: [{ ...EVENTUAL, sloppy: true }] })]) {
+      nodes.client('n1', 'HSET h a 1 b 2');
+      expect(recordCounts(nodes)).toEqual([2]);
+    }
+  });
+});
+
+describe('A field that is deleted after its map was promoted', () => {
+  /** n1 fails to remove the map, while all replicas hold the field's tombstone. */
+  function afterCollection(): readonly string[] {
+    const nodes = new CrdtNodes();
+    nodes.client('n1', 'HSET h gone 1', 'HINCRBY h sum 1', 'HDEL h gone');
+    const [store] = [...nodes.nodes.values()].map(node => storedKeyspace(node, 0)!.store);
+    const { remove } = store!;
+    store!.remove = (slot, hash, key) => !isFieldMapKey(key) && remove.call(store, slot, hash, key);
+    nodes.advance(COLLECTED_MS);
+    nodes.crash('n2');
+    nodes.start('n2');
+    nodes.connect('n2');
+    nodes.advance(5_000);
+    return nodes.replies(0, 'HKEYS h');
+  }
+
+  it('does not return from that map when a replica is rebuilt', SLOW, () => {
+    expect(afterCollection()).toEqual(['sum']);
+  });
+
+  it('returns if its tombstone is collected before the map', SLOW, () => {
+    plant(FieldMaps.prototype, 'mayOutlive', { value: () => false });
+    expect(afterCollection()).not.toEqual(['sum']);
+  });
+});
