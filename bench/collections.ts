@@ -76,9 +76,10 @@ const sessionHashes: Case = async (cluster, db) => {
   const keysOf = (node: number): string[] =>
     Array.from({ length: SESSIONS / 3 }, (_, i) => `session:${String(3 * i + node).padStart(12, '0')}`);
   /** The CPU time of all nodes per key, until they have replicated. */
-  const cpuMicros = async (commandsOf: (key: string) => string[][]): Promise<number> => {
+  const cpuMicros = async (...steps: readonly ((key: string) => string[])[]): Promise<number> => {
     const before = cluster.cpuSeconds();
-    await Promise.all(cluster.servers.map(({ port }, node) => run(port, db, keysOf(node).flatMap(commandsOf))));
+    for (const commandOf of steps)
+      await Promise.all(cluster.servers.map(({ port }, node) => run(port, db, keysOf(node).map(commandOf))));
     await cluster.rest();
     return (1e6 * (cluster.cpuSeconds() - before)) / SESSIONS;
   };
@@ -88,13 +89,10 @@ const sessionHashes: Case = async (cluster, db) => {
   await run(cluster.port, db, [['FLUSHALL']]);
   await cluster.rest();
   const figures = {
-    'Session hash: `HSET` and `EXPIRE`, µs': await cpuMicros(key => [
-      ['HSET', key, ...fields],
-      ['EXPIRE', key, '3600'],
-    ]),
+    'Session hash: `HSET` and `EXPIRE`, µs': await cpuMicros(key => ['HSET', key, ...fields], key => ['EXPIRE', key, '3600']),
     'Session hash: bytes per node': await bytesPerKey(),
-    'Session hash: `HGETALL`, µs': await cpuMicros(key => [['HGETALL', key]]),
-    'Session hash: `DEL`, µs': await cpuMicros(key => [['DEL', key]]),
+    'Session hash: `HGETALL`, µs': await cpuMicros(key => ['HGETALL', key]),
+    'Session hash: `DEL`, µs': await cpuMicros(key => ['DEL', key]),
   };
   await run(cluster.port, db, [['FLUSHALL']]);
   return figures;

@@ -11,7 +11,7 @@ import {
   MAX_MAPPED_FIELDS,
   type MappedField,
 } from './records/field-map.ts';
-import type { StoredRecord } from './records/record.ts';
+import { isSameDot, type StoredRecord } from './records/record.ts';
 import type { MergeOutcome } from './records/record-merger.ts';
 
 /** What a store does only for its field maps. */
@@ -28,6 +28,7 @@ interface MapWriter {
 /** A map's record and its decoded value. */
 interface HeldMap extends FieldMap {
   readonly dot: Dot;
+  readonly value: Buffer;
 }
 
 const NO_RECORD: RecordRef = 0;
@@ -45,6 +46,8 @@ const NO_RECORD: RecordRef = 0;
 export class FieldMaps {
   readonly #store: RecordStore;
   readonly #writer: MapWriter;
+  /** The last two, since a write looks at its map several times before and after it. */
+  #decoded: readonly HeldMap[] = [];
 
   constructor(store: RecordStore, writer: MapWriter) {
     this.#store = store;
@@ -60,9 +63,18 @@ export class FieldMaps {
 
   /** A copy of a map's record. */
   at(ref: RecordRef): HeldMap {
-    const { actors, records } = this.#store;
-    const { fields, isPromoted } = decodeFieldMap(actors, Buffer.from(records.valueView(ref)));
-    return { fields, isPromoted, dot: records.dotOf(ref) };
+    const { records } = this.#store;
+    return this.#decode(records.valueView(ref), records.dotOf(ref));
+  }
+
+  #decode(bytes: Uint8Array, dot: Dot): HeldMap {
+    const known = this.#decoded.find(map => isSameDot(map.dot, dot) && map.value.equals(bytes));
+    if (known !== undefined) return known;
+    const value = Buffer.from(bytes);
+    const { fields, isPromoted } = decodeFieldMap(this.#store.actors, value);
+    const map = { fields, isPromoted, dot, value };
+    this.#decoded = [map, ...this.#decoded.slice(0, 1)];
+    return map;
   }
 
   /** The fields of a client's key, including deleted ones. Undefined unless a map that is in use has them. */
@@ -93,7 +105,7 @@ export class FieldMaps {
   merge(slot: number, hash: number, mapKey: Uint8Array, { dot, value }: StoredRecord): MergeOutcome {
     if (value === undefined) return 'same';
     const store = this.#store;
-    const incoming = decodeFieldMap(store.actors, Buffer.from(value));
+    const incoming = this.#decode(value, dot);
     const unflushed = incoming.fields.filter(field => field.dot.stamp > store.flushedUpTo);
     if (unflushed.length === 0) return 'behind';
     const key = clientKeyOf(mapKey);
@@ -109,7 +121,8 @@ export class FieldMaps {
     }
     const version = order < 0 && equalsIncoming ? dot : this.#nextDot();
     const hasFieldRecords = held?.isPromoted ?? store.fieldObserver?.hasRecordsOf(slot, key) === true;
-    const encoded = encodeFieldMap(store.actors, { fields, isPromoted: false });
+    const isIncoming = equalsIncoming && !incoming.isPromoted && fields.length === incoming.fields.length;
+    const encoded = isIncoming ? incoming.value : encodeFieldMap(store.actors, { fields, isPromoted: false });
     if (!hasFieldRecords) this.#writer.replace(slot, hash, mapKey, encoded, version);
     if (hasFieldRecords || incoming.isPromoted || fields.length > MAX_MAPPED_FIELDS || encoded.length > MAX_MAP_BYTES)
       this.#storePromoted(slot, mapKey, fields, version);

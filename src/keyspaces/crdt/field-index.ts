@@ -42,8 +42,8 @@ export class FieldIndex implements CollectionRecords {
 
   /** @param store the keyspace's store. */
   constructor(store: RecordStore) {
-    this.entries = store.createEmpty();
-    this.#registers = store.createEmpty();
+    this.entries = store.createEmpty(false);
+    this.#registers = store.createEmpty(false);
     this.#names = new Collections(this, new PageTable({ hashKey: store.hashKey }));
     this.#actor = store.actors.intern('index');
   }
@@ -147,7 +147,7 @@ export class FieldIndex implements CollectionRecords {
     const storedMs = this.entries.records.expiryAtMs(ref);
     const sweepAtMs = dueAtMs ?? (before?.needsSweep ? storedMs : ALREADY_DUE);
     const atMs = stats.hasStaleExpiry ? sweepAtMs : stats.needsSweep ? Math.min(sweepAtMs, stats.atMs) : stats.atMs;
-    if (atMs !== storedMs) this.entries.setExpiry(slot, hash, key, atMs, ++this.#version, this.#actor);
+    if (atMs !== storedMs) this.#replaceValue(key, ref, Buffer.from(this.entries.records.valueView(ref)), atMs);
   }
 
   /** Keys that have expired or need a sweep. @param budget how many entries to visit. */
@@ -196,10 +196,13 @@ export class FieldIndex implements CollectionRecords {
     const held = this.entries.records.valueView(ref);
     // A large set is a tree, whose root does not change.
     if (names.compare(held, STATS_BYTES) === 0) return;
+    this.#replaceValue(key, ref, Buffer.concat([held.subarray(0, STATS_BYTES), names]), this.entries.records.expiryAtMs(ref));
+  }
+
+  /** Keeps the hit counter: a command counts as one hit, however much it changes. */
+  #replaceValue(key: Buffer, ref: RecordRef, value: Buffer, dueAtMs: number): void {
     const hits = this.entries.records.hitsOf(ref);
-    const value = Buffer.concat([held.subarray(0, STATS_BYTES), names]);
-    // A command counts as one hit, however many names it changes.
-    this.entries.records.setHits(this.#putValue(key, value, this.entries.records.expiryAtMs(ref)), hits);
+    this.entries.records.setHits(this.#putValue(key, value, dueAtMs), hits);
   }
 
   #putValue(key: Buffer, value: Buffer, dueAtMs: number): RecordRef {
