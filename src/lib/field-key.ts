@@ -33,8 +33,11 @@ export function fieldMapKeyOf(key: Uint8Array): Buffer {
   return fieldKeyOf(key, NO_BYTES);
 }
 
-export function isFieldMapKey(key: Uint8Array): boolean {
-  return isFieldKey(key) && key.length === nameAt(key);
+/** Whether `bytes[start, start + length)` is the key of a field map. */
+export function isFieldMapKey(bytes: Uint8Array, start = 0, length = bytes.length): boolean {
+  if (length < KEY_AT || length !== nameAt(bytes, start)) return false;
+  for (let i = 0; i < PREFIX.length; i++) if (bytes[start + i] !== PREFIX[i]) return false;
+  return true;
 }
 
 /** The client's key that a record belongs to: a view of a field key, and any other key itself. */
@@ -47,6 +50,6 @@ export function nameIn<K extends Uint8Array>(fieldKey: K): K {
   return fieldKey.subarray(nameAt(fieldKey)) as K;
 }
 
-function nameAt(fieldKey: Uint8Array): number {
-  return KEY_AT + ((fieldKey[PREFIX.length]! << 8) | fieldKey[PREFIX.length + 1]!);
+function nameAt(bytes: Uint8Array, start = 0): number {
+  return KEY_AT + ((bytes[start + PREFIX.length]! << 8) | bytes[start + PREFIX.length + 1]!);
 }

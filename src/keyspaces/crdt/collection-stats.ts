@@ -14,9 +14,12 @@ export interface LiveRecord {
 }
 
 export const STATS_BYTES = 88;
+/** The last three numbers are 0 until a key expires, and may be left out. */
+const SHORT_STATS_BYTES = 64;
 
 /** An aligned scratch buffer: the stats' bytes are unaligned in the store. */
 const BYTES = Buffer.alloc(STATS_BYTES);
+const SHORT_BYTES = BYTES.subarray(0, SHORT_STATS_BYTES);
 const WORDS = new Uint32Array(BYTES.buffer, 0, 8);
 const DOUBLES = new Float64Array(BYTES.buffer, 32, 7);
 
@@ -58,7 +61,11 @@ export class CollectionStats implements KeyExpiry {
   unsweptCutoffMs = 0;
 
   static read(bytes: Buffer): CollectionStats {
-    bytes.copy(BYTES, 0, 0, STATS_BYTES);
+    if (bytes.length > STATS_BYTES) bytes.copy(BYTES, 0, 0, STATS_BYTES);
+    else {
+      DOUBLES.fill(0);
+      BYTES.set(bytes);
+    }
     const stats = new CollectionStats();
     stats.records = WORDS[0]!;
     stats.hash = WORDS[1]!;
@@ -74,35 +81,39 @@ export class CollectionStats implements KeyExpiry {
     stats.expired = WORDS[7]! >>> 5;
     stats.bytes = DOUBLES[0]!;
     stats.newest = DOUBLES[1]!;
-    stats.expiredBeforeMs = DOUBLES[2]!;
-    stats.lastWriteMs = DOUBLES[3]!;
-    stats.atMs = DOUBLES[4]!;
+    stats.lastWriteMs = DOUBLES[2]!;
+    stats.atMs = DOUBLES[3]!;
+    stats.expiredBeforeMs = DOUBLES[4]!;
     stats.cutoffMs = DOUBLES[5]!;
     stats.unsweptCutoffMs = DOUBLES[6]!;
     return stats;
   }
 
+  /** The bytes that `write` needs. */
+  get byteLength(): number {
+    return this.expiredBeforeMs === 0 && this.cutoffMs === 0 && this.unsweptCutoffMs === 0
+      ? SHORT_STATS_BYTES
+      : STATS_BYTES;
+  }
+
   write(bytes: Buffer): void {
-    WORDS.set([
-      this.records,
-      this.hash,
-      this.set,
-      this.zset,
-      this.digestLow,
-      this.digestHigh,
-      this.deletedWord,
-      this.expiries | (this.hasLifetimes << 2) | (this.hasPassed << 3) | (this.isMap << 4) | (this.expired << 5),
-    ]);
-    DOUBLES.set([
-      this.bytes,
-      this.newest,
-      this.expiredBeforeMs,
-      this.lastWriteMs,
-      this.atMs,
-      this.cutoffMs,
-      this.unsweptCutoffMs,
-    ]);
-    bytes.set(BYTES);
+    WORDS[0] = this.records;
+    WORDS[1] = this.hash;
+    WORDS[2] = this.set;
+    WORDS[3] = this.zset;
+    WORDS[4] = this.digestLow;
+    WORDS[5] = this.digestHigh;
+    WORDS[6] = this.deletedWord;
+    WORDS[7] =
+      this.expiries | (this.hasLifetimes << 2) | (this.hasPassed << 3) | (this.isMap << 4) | (this.expired << 5);
+    DOUBLES[0] = this.bytes;
+    DOUBLES[1] = this.newest;
+    DOUBLES[2] = this.lastWriteMs;
+    DOUBLES[3] = this.atMs;
+    DOUBLES[4] = this.expiredBeforeMs;
+    DOUBLES[5] = this.cutoffMs;
+    DOUBLES[6] = this.unsweptCutoffMs;
+    bytes.set(bytes.length < STATS_BYTES ? SHORT_BYTES : BYTES);
   }
 
   get fields(): number {

@@ -14,14 +14,21 @@ import type { ConflictJournal } from '../../storage/records/conflict-journal.ts'
 import { NEVER } from '../../storage/records/record.ts';
 import type { KeyEvent } from '../../types/dataset/key-events.ts';
 import { CacheLoader } from './cache-loader.ts';
-import { type CacheHost, CollectionCache } from './collection-cache.ts';
+import { type CachedField, type CacheHost, CollectionCache } from './collection-cache.ts';
 import { CollectionChanges, type EditedCollection } from './collection-changes.ts';
 import { CollectionSnapshot } from './collection-snapshot.ts';
 import type { KeyEdits } from './edit-recorder.ts';
 import { cutoffOf, NO_EXPIRY, obsoleteLifetimes, pendingExpiryOf, resolveLifetimes } from './expiry-crdt.ts';
 import { ALREADY_DUE } from './field-index.ts';
 import { typeOfName } from './field-names.ts';
-import { type FieldListener, FieldRecords, type KeyState, type LiveField, NOTHING_VISIBLE } from './field-records.ts';
+import {
+  type FieldListener,
+  FieldRecords,
+  type KeyState,
+  type LiveField,
+  NOTHING_VISIBLE,
+  type RemovedField,
+} from './field-records.ts';
 import { MAX_FIELDS, TOO_MANY_FIELDS, tooLittleMemory } from './limits.ts';
 import { isSizeQuery } from './named-fields.ts';
 import { opensDump, PagedDumps, readsPage } from './paged-dumps.ts';
@@ -312,13 +319,14 @@ export class CrdtCollections implements FieldListener {
     this.dumps.willChange(hash, ref);
   }
 
-  fieldChanged(key: Buffer, name: Buffer, field: LiveField | undefined): void {
+  fieldsChanged(key: Buffer, fields: readonly (LiveField | RemovedField)[]): void {
     const cache = this.#cache;
     const cutoffMs = cache?.cutoffOf(key);
-    if (cache === undefined || cutoffMs === undefined || cache.find(key)?.type !== (typeOfName(name) ?? 'none')) return;
-    cache.put(key, [
-      field === undefined || this.records.hasExpired(field, cutoffMs) ? { name, value: undefined } : field,
-    ]);
+    if (cache === undefined || cutoffMs === undefined) return;
+    const type = cache.find(key)?.type ?? 'none';
+    const cached = (field: LiveField | RemovedField): CachedField =>
+      field.value !== undefined && this.records.hasExpired(field, cutoffMs) ? { ...field, value: undefined } : field;
+    cache.put(key, fields.filter(({ name }) => typeOfName(name) === type).map(cached));
   }
 
   fieldsDropped(slot?: number): void {

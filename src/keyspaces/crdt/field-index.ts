@@ -137,17 +137,19 @@ export class FieldIndex implements CollectionRecords {
   put(key: Buffer, stats: CollectionStats, dueAtMs?: number): void {
     const slot = slotOf(key);
     const hash = this.entries.hashOf(key);
-    let ref = this.entries.find(slot, hash, key);
+    const ref = this.entries.find(slot, hash, key);
     const before = ref === NO_RECORD ? undefined : this.#statsAt(ref);
     if (before !== undefined) this.#count(slot, key, before, -1);
     if (stats.records === 0) return void this.entries.remove(slot, hash, key);
     this.#count(slot, key, stats, 1);
-    if (ref === NO_RECORD) ref = this.#putValue(key, Buffer.alloc(STATS_BYTES), NEVER);
-    stats.write(this.entries.records.valueView(ref));
-    const storedMs = this.entries.records.expiryAtMs(ref);
+    const storedMs = ref === NO_RECORD ? NEVER : this.entries.records.expiryAtMs(ref);
     const sweepAtMs = dueAtMs ?? (before?.needsSweep ? storedMs : ALREADY_DUE);
     const atMs = stats.hasStaleExpiry ? sweepAtMs : stats.needsSweep ? Math.min(sweepAtMs, stats.atMs) : stats.atMs;
-    if (atMs !== storedMs) this.#replaceValue(key, ref, Buffer.from(this.entries.records.valueView(ref)), atMs);
+    const held = ref === NO_RECORD ? NO_NAMES : this.entries.records.valueView(ref);
+    if (atMs === storedMs && held.length >= stats.byteLength) return stats.write(held);
+    const value = held.length > stats.byteLength ? Buffer.from(held) : Buffer.allocUnsafe(stats.byteLength);
+    stats.write(value);
+    this.#putValue(key, ref, value, atMs);
   }
 
   /** Keys that have expired or need a sweep. @param budget how many entries to visit. */
@@ -193,21 +195,20 @@ export class FieldIndex implements CollectionRecords {
   #putNames(key: Buffer, names: Buffer): void {
     const ref = this.#find(key);
     assert(ref !== NO_RECORD, 'Cannot index a field: its collection has no entry');
-    const held = this.entries.records.valueView(ref);
     // A large set is a tree, whose root does not change.
-    if (names.compare(held, STATS_BYTES) === 0) return;
-    this.#replaceValue(key, ref, Buffer.concat([held.subarray(0, STATS_BYTES), names]), this.entries.records.expiryAtMs(ref));
+    if (names.equals(this.#namesAt(ref))) return;
+    const value = Buffer.allocUnsafe(STATS_BYTES + names.length);
+    this.#statsAt(ref).write(value);
+    value.set(names, STATS_BYTES);
+    this.#putValue(key, ref, value, this.entries.records.expiryAtMs(ref));
   }
 
   /** Keeps the hit counter: a command counts as one hit, however much it changes. */
-  #replaceValue(key: Buffer, ref: RecordRef, value: Buffer, dueAtMs: number): void {
-    const hits = this.entries.records.hitsOf(ref);
-    this.entries.records.setHits(this.#putValue(key, value, dueAtMs), hits);
-  }
-
-  #putValue(key: Buffer, value: Buffer, dueAtMs: number): RecordRef {
+  #putValue(key: Buffer, held: RecordRef, value: Buffer, dueAtMs: number): void {
     const { entries } = this;
-    return entries.putValue(slotOf(key), entries.hashOf(key), key, value, ++this.#version, this.#actor, dueAtMs);
+    const hits = held === NO_RECORD ? undefined : entries.records.hitsOf(held);
+    const ref = entries.putValue(slotOf(key), entries.hashOf(key), key, value, ++this.#version, this.#actor, dueAtMs);
+    if (hits !== undefined) entries.records.setHits(ref, hits);
   }
 
   #count(slot: number, key: Buffer, stats: CollectionStats, change: 1 | -1): void {

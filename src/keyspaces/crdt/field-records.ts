@@ -28,6 +28,11 @@ export interface LiveField {
   readonly expiry: Expiry | undefined;
 }
 
+export interface RemovedField {
+  readonly name: Buffer;
+  readonly value: undefined;
+}
+
 /** The part of a key's records that is visible to clients. */
 export interface VisibleRecords {
   /** Undefined if no field is visible. */
@@ -68,8 +73,7 @@ const MAX_KEPT_BUCKET_BYTES = 16 << 20;
 export interface FieldListener {
   /** The record is about to be replaced or removed. */
   fieldWillChange(hash: number, ref: RecordRef): void;
-  /** @param field undefined if it was deleted. */
-  fieldChanged(key: Buffer, name: Buffer, field: LiveField | undefined): void;
+  fieldsChanged(key: Buffer, fields: readonly (LiveField | RemovedField)[]): void;
   /** A slot or the whole store was dropped. */
   fieldsDropped(slot?: number): void;
 }
@@ -323,7 +327,7 @@ export class FieldRecords implements FieldObserver {
       this.#deadlines ??= new FieldDeadlines(this.#store);
       this.#deadlines.set(key, name, after?.atMs ?? NEVER);
     }
-    this.#listener.fieldChanged(key, name, this.#liveAt(name, ref));
+    this.#listener.fieldsChanged(key, [this.#liveAt(name, ref) ?? { name, value: undefined }]);
   }
 
   #mapChanged(key: Buffer, stats: CollectionStats, ref: RecordRef): void {
@@ -333,12 +337,11 @@ export class FieldRecords implements FieldObserver {
     if (after?.isPromoted && stats.isMap) return this.#mapPromoted(key, stats, after.fields);
     if ((after ?? before)!.isPromoted) return this.#index!.put(key, stats);
     const [old, fields] = [before?.fields ?? [], after?.fields ?? []];
-    let hasNewExpiry = false;
+    const changed: (LiveField | RemovedField)[] = [];
     const change = (name: Buffer, from: MappedField | undefined, to: MappedField | undefined): void => {
       const hash = this.#store.hashOf(fieldKeyOf(key, name));
       this.#count(key, stats, name, hash, from && this.#countedOf(hash, from), to && this.#countedOf(hash, to));
-      hasNewExpiry ||= isExpiryName(name);
-      this.#listener.fieldChanged(key, name, isLive(to) ? to : undefined);
+      changed.push(isLive(to) ? to : { name, value: undefined });
     };
     for (const [i, field] of fields.entries()) {
       const previous = old[indexOfField(old, field.name, i)];
@@ -348,8 +351,9 @@ export class FieldRecords implements FieldObserver {
     if (after === undefined) for (const field of old) change(field.name, field, undefined);
     stats.isMap = after === undefined ? 0 : 1;
     stats.bytes = stats.isMap && !this.#store.records.isTombstone(ref) ? this.#store.records.bytesOf(ref) : 0;
-    if (hasNewExpiry) this.#setLifetimes(key, stats, lifetimesIn(fields));
+    if (changed.some(({ name }) => isExpiryName(name))) this.#setLifetimes(key, stats, lifetimesIn(fields));
     this.#index!.put(key, stats);
+    this.#listener.fieldsChanged(key, changed);
   }
 
   /** The copies have the same versions, so only the index of their names and their size are new. */

@@ -194,8 +194,12 @@ export class PackedRecords {
     return this.#firstKeyByte(ref) === 0 && isFieldKey(this.keyView(ref));
   }
 
+  /** The key of a collection is never so long that it is in a blob. */
   isFieldMap(ref: RecordRef): boolean {
-    return this.hasFieldMaps && this.#firstKeyByte(ref) === 0 && isFieldMapKey(this.keyView(ref));
+    if (!this.hasFieldMaps) return false;
+    const page = this.#slab.pageOf(ref);
+    const start = page.byteOffset(ref) + prefixBytes(this.#shapeOf(ref));
+    return isFieldMapKey(page.bytes, start, page.words[page.wordOffset(ref)]! & LENGTH_MASK);
   }
 
   isPromotedMap(ref: RecordRef): boolean {
