@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Installs redis-cli, redis-benchmark, redis-server, tini, openssl, promtool and Chromium, which some tests and the benchmark need.
-# Does nothing if they are installed. The differential tests need Redis 7.2 and 8.8, which come from conda-forge if
-# micromamba is installed, as does Helm for the tests of the chart.
+# Does nothing if they are installed. The differential tests need Redis 7.2 and 8.8 and Valkey 9, which come from
+# conda-forge if micromamba is installed, as does Helm for the tests of the chart.
 set -euo pipefail
 cd "$(dirname "$0")"
 
@@ -22,6 +22,11 @@ fi
 redis8="${XDG_CACHE_HOME:-$HOME/.cache}/coterie/redis-8.8"
 if [ ! -x "$redis8/bin/redis-server" ] && command -v micromamba >/dev/null; then
   micromamba create --quiet --yes --prefix "$redis8" --channel conda-forge redis-server=8.8.0
+fi
+
+valkey="${XDG_CACHE_HOME:-$HOME/.cache}/coterie/valkey-9"
+if [ ! -x "$valkey/bin/valkey-server" ] && command -v micromamba >/dev/null; then
+  micromamba create --quiet --yes --prefix "$valkey" --channel conda-forge valkey-server=9.1.0
 fi
 
 redis="${XDG_CACHE_HOME:-$HOME/.cache}/coterie/redis-7.2"

@@ -100,6 +100,14 @@ describe('An RDB file from a node that lacks a shard', () => {
     expect(warningsIn(file)).toEqual([expect.stringContaining(tag)]);
   });
 
+  it('names a stream of that shard that Redis 8.8 would misread, once', () => {
+    const { nodes, reader, tag } = cluster();
+    for (const length of [16_378, 16_378]) nodes.client('n1').call(`XADD ${tag} * f ${'x'.repeat(length)}`);
+    nodes.client('n1').call(`XADD {${tag}}other * f ${'x'.repeat(16_379)}`);
+    const file = Buffer.from(new Save(nodes, reader).finish().text, 'latin1');
+    expect(warningsIn(file)).toEqual([expect.stringContaining(`would abort when they read the key "${tag}"`)]);
+  });
+
   it('has large collections as they were before a flush', () => {
     const { nodes, reader, tag } = cluster();
     const restore = vi.spyOn(PageTable.prototype, 'restore');

@@ -2,6 +2,7 @@ import type { Reporter } from 'vitest/node';
 import { hasHelm } from '../../scripts/write-manifest.ts';
 import { hasRedis8 } from '../commands/redis-8.ts';
 import { hasRedis, hasRedis72, hasRedisCli, hasRedisTls } from '../commands/redis-process.ts';
+import { hasValkey } from '../commands/valkey.ts';
 import { hasPromtool } from './promtool.ts';
 import { mayMount } from './small-file-system.ts';
 import { CHROMIUM, canBeProcessOne, findExecutable, hasTini } from './tools.ts';
@@ -12,6 +13,7 @@ const TOOLS: readonly (readonly [tests: string, tool: string, isPresent: () => b
   ['import and export', 'Redis 7.0 or 7.2', hasRedis],
   ['comparisons of replies', 'Redis 7.2', hasRedis72],
   ['comparisons of hash field expiry', 'Redis 8.8', hasRedis8],
+  ['the files and names of Valkey', 'Valkey 9', hasValkey],
   ['sessions of redis-cli', 'redis-cli', hasRedisCli],
   ['TLS with Redis', 'Redis 7 built with TLS', hasRedisTls],
   ['the console', 'chromium', () => CHROMIUM !== undefined],

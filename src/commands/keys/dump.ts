@@ -91,9 +91,10 @@ function encodeValue(
   done: (encoding: number, parts: readonly Uint8Array[]) => void,
 ): void {
   if (found.type === 'string') return done(ENCODING.string, [stringOf(bytesOf(found))]);
+  const isPortable = keys.logVersion >= SINCE.minimalBacklens;
   if (found.type === 'stream') {
     const stream = openStream(keys, key);
-    const output = new StreamOutput(stream.state.idempotency !== undefined);
+    const output = new StreamOutput(stream.state.idempotency !== undefined, isPortable ? undefined : 'padded');
     const steps = writeStream(stream, output);
     return runSteps(keys, steps, () => done(output.encoding, output.finish()));
   }
@@ -103,7 +104,7 @@ function encodeValue(
   }
   const [type, encoding] = [found.type!, found.encoding];
   const collection = keys.open(key, type);
-  const output = outputFor(type, collection, encoding);
+  const output = type === 'list' ? new ListOutput(isPortable) : outputFor(type, collection, encoding);
   const { size } = collection;
   const add: EachElement = (name, value, number) => output.add(name, value, number);
   keys.inSlices(
@@ -136,10 +137,9 @@ function payloadOf(text: Uint8Array): Payload {
   return Payload.of(ENCODING.string, [stringOf(text)]);
 }
 
-/** The output for the encoding that Redis would choose. */
+/** The output for the encoding that Redis would choose for a hash, a set or a sorted set. */
 function outputFor(type: TableType, collection: AnyCollection, encoding: string | undefined): CollectionOutput {
   const hash = collection as Hash;
-  if (type === 'list') return new ListOutput();
   if (isExpiring(hash))
     return plainOutput(EXPIRING_HASH, out => beginExpiringHash(out, hash.size, hash.earliestExpiry));
   if (encoding === 'intset') return new IntsetOutput();

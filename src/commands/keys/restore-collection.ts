@@ -61,7 +61,7 @@ export function restoreCollection(
     COLLECTION_ENCODINGS[encoding] ?? (version === TEMPLATE_VERSION ? templateHashEncoding(encoding) : undefined);
   const expiring = keys.logVersion >= SINCE.fieldExpiry ? expiringHashEncoding(encoding, version) : undefined;
   const isLater = version > FORMER_NEWEST_VERSION;
-  const input = (): RdbInput => new RdbInput(value.subarray(1));
+  const input = (): RdbInput => new RdbInput(value.subarray(1), false, keys.logVersion < SINCE.minimalBacklens);
   if (collection !== undefined)
     restoreParts(context, keys, expiry, {
       read: () => elementsIn(input(), collection),

@@ -27,7 +27,7 @@ export interface RdbSink {
   /** Backpressure. The snapshot continues at the first `resume` or `tick` at which this is false. */
   isFull(): boolean;
   write(chunk: Uint8Array): void;
-  /** @param warnings name the keys for which Redis would refuse the file. */
+  /** @param warnings name the keys for which Redis would refuse the file, or abort. */
   finish(keys: number, warnings: readonly string[]): void;
   /** @param error a `CopyError`, or a bug. */
   fail(error: unknown): void;
@@ -160,6 +160,7 @@ export class RdbSnapshot {
     return {
       value: file.value,
       inspect: part => this.#unloadable.inspect(part),
+      markPadded: () => this.#unloadable.markPadded(),
       beginKey: (db, key, expiryAtMs, encoding) => {
         if (key.length === CHECKPOINT_KEY.length && CHECKPOINT_KEY.equals(key))
           throw new CopyError(`the import into database ${db} has not ended, so its keys would never expire`);

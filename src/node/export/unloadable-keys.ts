@@ -1,5 +1,6 @@
 import { MODULE_VALUE, readModuleField, readModuleTypeId } from '../../protocol/rdb/module-values.ts';
 import { RdbInput } from '../../protocol/rdb/rdb-input.ts';
+import { ENCODING } from '../../protocol/rdb/value-output.ts';
 import { JSON_TYPE_NAME } from '../../types/json/document.ts';
 import { BACKSLASH, isClosing, isOpening, QUOTE } from '../../types/json/text/tokens.ts';
 
@@ -15,24 +16,40 @@ const MAX_NAME_BYTES = 256;
 /** Covers the type's ID and the numbers that follow it. Any value that Redis refuses is longer. */
 const HEAD_BYTES = 32;
 
+interface Key {
+  readonly db: number;
+  readonly key: Buffer;
+}
+
 /**
- * Finds the keys for which Redis would refuse a whole RDB file. It reads encoded values, because the shards of other
- * nodes arrive in that form.
+ * Finds the keys for which Redis would refuse a whole RDB file, or abort. It reads encoded values, because the shards of
+ * other nodes arrive in that form.
  */
 export class UnloadableKeys {
   readonly #named: string[] = [];
   #count = 0;
+  /** The current key, if it is a stream that has not been reported. */
+  #stream: Key | undefined;
   /** Undefined if the rest of the current value does not matter. */
-  #current: { readonly db: number; readonly key: Buffer; head?: Buffer; depth?: DepthScanner } | undefined;
+  #current: (Key & { head?: Buffer; depth?: DepthScanner }) | undefined;
 
   get warnings(): readonly string[] {
     const others = this.#count - this.#named.length;
-    const reasons = others === 0 ? this.#named : [...this.#named, `${others} more keys are like these`];
-    return reasons.map(reason => `Redis would refuse this file: ${reason}`);
+    return others === 0 ? this.#named : [...this.#named, `${others} more keys are like these`];
   }
 
   beginKey(db: number, key: Uint8Array, encoding: number): void {
-    this.#current = encoding === MODULE_VALUE ? { db, key: Buffer.from(key.subarray(0, MAX_NAME_BYTES)) } : undefined;
+    this.#current = encoding === MODULE_VALUE ? keyOf(db, key) : undefined;
+    this.#stream = encoding === ENCODING.stream ? keyOf(db, key) : undefined;
+  }
+
+  /** No encoding of such a stream suits all servers, and those that misread it load the file without an error. */
+  markPadded(): void {
+    if (this.#stream === undefined) return;
+    this.#add(
+      `Redis 8.8, Valkey 9.1 and later would abort when they read ${describe(this.#stream)} from this file: it is a stream with a field or value of 16378, 2097146 or 268435450 bytes. Export to the running server instead`,
+    );
+    this.#stream = undefined;
   }
 
   /** Takes the next bytes of the last key's value. */
@@ -59,11 +76,21 @@ export class UnloadableKeys {
   }
 
   #report(what: string): void {
-    const { db, key } = this.#current!;
-    if (++this.#count <= MAX_NAMED_KEYS)
-      this.#named.push(`the key ${JSON.stringify(key.toString())} of database ${db} is ${what}`);
+    this.#add(`Redis would refuse this file: ${describe(this.#current!)} is ${what}`);
     this.#current = undefined;
   }
+
+  #add(warning: string): void {
+    if (++this.#count <= MAX_NAMED_KEYS) this.#named.push(warning);
+  }
+}
+
+function keyOf(db: number, name: Uint8Array): Key {
+  return { db, key: Buffer.from(name.subarray(0, MAX_NAME_BYTES)) };
+}
+
+function describe({ db, key }: Key): string {
+  return `the key ${JSON.stringify(key.toString())} of database ${db}`;
 }
 
 /** Tracks the nesting of JSON text that may be split at any byte. */

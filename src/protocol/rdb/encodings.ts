@@ -1,4 +1,4 @@
-import { intsetElements, listpackElements, ziplistElements, zipmapElements } from './packed-collections.ts';
+import { intsetElements, readListpack, ziplistElements, zipmapElements } from './packed-collections.ts';
 import { RdbFormatError } from './rdb-error.ts';
 import { MAX_PAYLOAD_STRING_BYTES, type RdbInput } from './rdb-input.ts';
 
@@ -25,7 +25,7 @@ export interface CollectionEncoding {
 }
 
 /** The container types of a quicklist node: one long item, or a listpack. */
-const PLAIN = 1;
+export const PLAIN = 1;
 export const PACKED = 2;
 
 /** The encodings of Redis up to 7.2, by type byte. */
@@ -41,10 +41,10 @@ export const COLLECTION_ENCODINGS: Readonly<Record<number, CollectionEncoding>> 
   12: { type: 'zset', isCounted: false, readPart: input => members(ziplistElements(input.string())) },
   13: { type: 'hash', isCounted: false, readPart: input => fields(ziplistElements(input.string())) },
   14: { type: 'list', isCounted: true, readPart: input => items(ziplistElements(input.string())) },
-  16: { type: 'hash', isCounted: false, readPart: input => fields(listpackElements(input.string())) },
-  17: { type: 'zset', isCounted: false, readPart: input => members(listpackElements(input.string())) },
+  16: { type: 'hash', isCounted: false, readPart: input => fields(readListpack(input)) },
+  17: { type: 'zset', isCounted: false, readPart: input => members(readListpack(input)) },
   18: { type: 'list', isCounted: true, readPart: readNode },
-  20: { type: 'set', isCounted: false, readPart: input => items(listpackElements(input.string())) },
+  20: { type: 'set', isCounted: false, readPart: input => items(readListpack(input)) },
 };
 
 /** All elements of a fully buffered collection. @throws RdbFormatError */
@@ -57,7 +57,7 @@ export function* elementsIn(input: RdbInput, encoding: CollectionEncoding): Gene
 function readNode(input: RdbInput): Iterable<RdbElement> {
   const container = input.length();
   if (container === PLAIN) return [{ item: input.string() }];
-  if (container === PACKED) return items(listpackElements(input.string()));
+  if (container === PACKED) return items(readListpack(input));
   throw new RdbFormatError(`a list cannot have nodes of kind ${container}`);
 }
 

@@ -2,7 +2,7 @@
 
 import type { CollectionEncoding, RdbElement } from './encodings.ts';
 import { FIRST_VALKEY_VERSION } from './file-items.ts';
-import { listpackElements } from './packed-collections.ts';
+import { readListpack } from './packed-collections.ts';
 import { RdbFormatError } from './rdb-error.ts';
 import type { RdbInput } from './rdb-input.ts';
 import type { RdbOutput } from './rdb-output.ts';
@@ -28,7 +28,7 @@ function table(baseMs: number): CollectionEncoding {
 const LISTPACK: CollectionEncoding = {
   type: 'hash',
   isCounted: false,
-  readPart: input => triples(listpackElements(input.string())),
+  readPart: input => triples(readListpack(input)),
 };
 
 /** By type byte. The first two are those of release candidates, and the others begin with the earliest expiry. */

@@ -12,6 +12,8 @@ export interface KeyOutput {
   readonly value: ChunkedOutput;
   /** Must be shown each part of a module's value, and may be shown those of other values. */
   inspect?(part: Uint8Array): void;
+  /** The last key is a stream with a padded backlen (`backlen.ts`). */
+  markPadded?(): void;
 }
 
 /** Encodes an RDB file chunk by chunk. Databases may come in any order, and more than once. */

@@ -1,16 +1,19 @@
-import { backlenBytes, END } from './packed-collections.ts';
+import { type BacklenForm, backlenBytes, isDisputedLength } from './backlen.ts';
+import { END } from './packed-collections.ts';
 import { fits, integerIn, RdbOutput } from './rdb-output.ts';
 
 /** The header (total length and element count) plus the terminator byte. */
 const FRAME_BYTES = 7;
 const MAX_COUNT = 0xffff;
 
-/** Builds a listpack as Redis 7.0 does, element by element. `packed-collections.ts` reads it. */
+/** Builds a listpack element by element. `packed-collections.ts` reads it. */
 export class ListpackBuilder {
   readonly #elements: RdbOutput;
+  readonly #form: BacklenForm;
   size = 0;
 
-  constructor(capacity?: number) {
+  constructor(capacity?: number, form: BacklenForm = 'padded') {
+    this.#form = form;
     this.#elements = new RdbOutput(capacity);
   }
 
@@ -46,10 +49,10 @@ export class ListpackBuilder {
     this.#end(start);
   }
 
-  /** Writes the element's backlen: 7 bits per byte, highest first. All bytes but the first have the top bit set. */
+  /** Writes the element's backlen. */
   #end(start: number): void {
     const length = this.#elements.length - start;
-    const byteCount = backlenBytes(length);
+    const byteCount = backlenBytes(length) + (this.#form === 'padded' && isDisputedLength(length) ? 1 : 0);
     for (let left = byteCount - 1; left >= 0; left--)
       this.#elements.u8(((length >>> (7 * left)) & 127) | (left === byteCount - 1 ? 0 : 128));
     this.size++;

@@ -1,3 +1,4 @@
+import { backlenBytes, isDisputedLength } from './backlen.ts';
 import { RdbFormatError } from './rdb-error.ts';
 import { RdbInput } from './rdb-input.ts';
 
@@ -14,15 +15,22 @@ const UNKNOWN_COUNT = 0xffff;
 /** Shared, because each entry of a stream has four or five of them. */
 const SMALL_INTEGERS: readonly Buffer[] = Array.from({ length: 0x80 }, (_, integer) => textOf(integer));
 
-/** Since Redis 7.0, and in streams since 5.0. Each element is followed by its backlen. */
-export function* listpackElements(bytes: Buffer): Generator<Buffer> {
+/** Consumes a listpack, which is the encoding since Redis 7.0, and in streams since 5.0. */
+export function readListpack(input: RdbInput): Generator<Buffer> {
+  return listpackElements(input.string(), input.assumesPadding);
+}
+
+/** @param assumesPadding see `RdbInput`. */
+export function* listpackElements(bytes: Buffer, assumesPadding: boolean): Generator<Buffer> {
   const input = openPacked(bytes);
   const expected = input.unsigned(2);
   let count = 0;
   for (; input.peek() !== END; count++) {
     const start = input.at;
     yield listpackElement(input);
-    input.ignore(backlenBytes(input.at - start));
+    const length = input.at - start;
+    if (isDisputedLength(length) && (assumesPadding || input.peek() === 0)) input.ignore(1);
+    input.ignore(backlenBytes(length));
   }
   closePacked(input, expected, count);
 }
@@ -48,14 +56,6 @@ function listpackElement(input: RdbInput): Buffer {
     default:
       throw new RdbFormatError(`an element of a listpack cannot begin with ${first}`);
   }
-}
-
-/** The size of an element's backlen, at 7 bits per byte. */
-export function backlenBytes(length: number): number {
-  if (length <= 127) return 1;
-  if (length < 16_383) return 2;
-  if (length < 2_097_151) return 3;
-  return length < 268_435_455 ? 4 : 5;
 }
 
 /** Before Redis 7.0. Each element is preceded by the previous element's length. */

@@ -24,6 +24,8 @@ export const LZF = 0xc3;
 export class RdbInput {
   #bytes: Buffer;
   readonly #mayGrow: boolean;
+  /** Whether listpacks are taken to have the padded form of `backlen.ts`, as in old log entries. Otherwise both are read. */
+  readonly assumesPadding: boolean;
   /** The read offset. */
   at = 0;
   #isSkipping = false;
@@ -34,9 +36,10 @@ export class RdbInput {
    * @param mayGrow whether the input is a file, of which more may follow. Truncation then throws `MissingBytesError`,
    * and strings may be as long as in Redis.
    */
-  constructor(bytes: Buffer, mayGrow = false) {
+  constructor(bytes: Buffer, mayGrow = false, assumesPadding = false) {
     this.#bytes = bytes;
     this.#mayGrow = mayGrow;
+    this.assumesPadding = assumesPadding;
   }
 
   /** Continues with a new buffer. */

@@ -1,3 +1,4 @@
+import type { BacklenForm } from './backlen.ts';
 import { ListpackBuilder } from './listpack-builder.ts';
 import { RdbOutput } from './rdb-output.ts';
 import { type Idempotency, type ProducedMessage, SAME_FIELDS, SINCE_8_8, type StreamState } from './streams.ts';
@@ -18,12 +19,15 @@ export class StreamOutput {
   readonly #rest: RdbOutput;
   /** The value's type byte. */
   readonly encoding: number;
+  readonly backlenForm: BacklenForm;
 
   /**
    * @param isRedis88 whether the stream may have released entries, and ends with its producers.
+   * @param backlenForm by default, the form of the first release that reads the type.
    * @param rest takes what follows the nodes, for a caller that writes those itself.
    */
-  constructor(isRedis88 = false, rest = new RdbOutput()) {
+  constructor(isRedis88 = false, backlenForm: BacklenForm = isRedis88 ? 'minimal' : 'padded', rest = new RdbOutput()) {
+    this.backlenForm = backlenForm;
     this.#rest = rest;
     this.encoding = isRedis88 ? SINCE_8_8 : ENCODING.stream;
   }
@@ -33,7 +37,7 @@ export class StreamOutput {
     const bytes = pairs.reduce((sum, { length }) => sum + length, 0);
     if (this.#node === undefined || !this.#node.fits(bytes)) {
       this.#endNode();
-      this.#node = new StreamNode(id, pairs);
+      this.#node = new StreamNode(id, pairs, this.backlenForm);
     }
     this.#node.add(id, pairs);
   }
@@ -129,11 +133,12 @@ export class StreamOutput {
 export class StreamNode {
   readonly id: bigint;
   readonly #names: readonly Buffer[];
-  readonly #elements = new ListpackBuilder(MAX_NODE_BYTES + NODE_SPARE_BYTES);
+  readonly #elements: ListpackBuilder;
   #count = 0;
 
-  constructor(id: bigint, pairs: readonly Buffer[]) {
+  constructor(id: bigint, pairs: readonly Buffer[], backlenForm: BacklenForm) {
     this.id = id;
+    this.#elements = new ListpackBuilder(MAX_NODE_BYTES + NODE_SPARE_BYTES, backlenForm);
     this.#names = namesIn(pairs).map(name => Buffer.from(name));
     this.#elements.addInteger(BigInt(this.#names.length));
     for (const name of this.#names) this.#elements.add(name);

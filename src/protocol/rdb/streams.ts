@@ -1,6 +1,6 @@
 import { NumberList } from '../../lib/chunked-array.ts';
 import { ZERO } from '../resp/ascii.ts';
-import { listpackElements } from './packed-collections.ts';
+import { readListpack } from './packed-collections.ts';
 import { RdbFormatError, UnsupportedError } from './rdb-error.ts';
 import { RdbInput } from './rdb-input.ts';
 
@@ -158,7 +158,7 @@ export function* streamParts(input: RdbInput, encoding: number, isRedis88 = true
 export function readStreamNode(input: RdbInput, maxIntegerBytes = MAX_INTEGER_BYTES): Iterable<StreamEntry> {
   const key = input.string();
   if (key.length !== ID_BYTES) throw new RdbFormatError(`the ID of an entry cannot have ${key.length} bytes`);
-  return entriesOf(idIn(key), listpackElements(input.string()), maxIntegerBytes);
+  return entriesOf(idIn(key), readListpack(input), maxIntegerBytes);
 }
 
 /**

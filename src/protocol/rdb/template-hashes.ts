@@ -1,5 +1,5 @@
 import type { CollectionEncoding, RdbElement } from './encodings.ts';
-import { listpackElements } from './packed-collections.ts';
+import { listpackElements, readListpack } from './packed-collections.ts';
 import { RdbFormatError, UnsupportedError } from './rdb-error.ts';
 import type { RdbInput } from './rdb-input.ts';
 
@@ -25,9 +25,9 @@ const MAX_INCLUDED_FIELDS = 1 << 20;
 type ReadFields = (input: RdbInput, templates: HashTemplates | undefined) => Iterable<RdbElement>;
 
 const READERS: Readonly<Record<number, ReadFields>> = {
-  29: input => fields(readNames(input).names, Iterator.from(listpackElements(input.string())).drop(1)),
+  29: input => fields(readNames(input).names, Iterator.from(readListpack(input)).drop(1)),
   30(input, templates) {
-    const values = listpackElements(input.string());
+    const values = readListpack(input);
     return fields(namesOf(templates, Number(values.next().value?.toString('latin1', 0, 20))), values);
   },
   31(input) {
@@ -57,13 +57,13 @@ function readNames(input: RdbInput): { readonly names: Iterable<Buffer>; readonl
   if (format > 1) throw new UnsupportedError(`format ${format} of hash templates is not supported`);
   const listpack = format === 0 ? input.string() : undefined;
   const count = listpack
-    ? Iterator.from(listpackElements(listpack))
+    ? Iterator.from(listpackElements(listpack, input.assumesPadding))
         .take(MAX_INCLUDED_FIELDS + 1)
         .reduce(sum => sum + 1, 0)
     : input.length();
   if (count > MAX_INCLUDED_FIELDS)
     throw new UnsupportedError(`a hash template has at most ${MAX_INCLUDED_FIELDS} fields`);
-  return { names: listpack ? listpackElements(listpack) : input.strings(count), count };
+  return { names: listpack ? listpackElements(listpack, input.assumesPadding) : input.strings(count), count };
 }
 
 function* fields(names: Iterable<Buffer>, values: Iterator<Buffer, unknown>): Generator<RdbElement> {

@@ -1,5 +1,6 @@
 import { printfG } from '../redis/printf-g.ts';
-import { PACKED } from './encodings.ts';
+import { hasDisputedBacklen } from './backlen.ts';
+import { PACKED, PLAIN } from './encodings.ts';
 import { ListpackBuilder } from './listpack-builder.ts';
 import { fits, integerIn, RdbOutput } from './rdb-output.ts';
 
@@ -73,23 +74,34 @@ export class ListOutput implements CollectionOutput {
   readonly #nodes = new RdbOutput();
   #nodeCount = 0;
   #last = new ListpackBuilder();
+  readonly #isPortable: boolean;
+
+  /** @param isPortable whether an item with a disputed backlen gets a plain node, which all servers read. */
+  constructor(isPortable: boolean) {
+    this.#isPortable = isPortable;
+  }
 
   add(item: Uint8Array): void {
-    const length = this.#last.byteLength + item.length + ITEM_OVERHEAD;
-    if (this.#last.size > 0 && length > MAX_NODE_BYTES) this.#endNode();
-    this.#last.add(item);
+    if (this.#last.byteLength + item.length + ITEM_OVERHEAD > MAX_NODE_BYTES) this.#endListpack();
+    if (this.#isPortable && hasDisputedBacklen(item)) this.#addNode(PLAIN, item);
+    else this.#last.add(item);
   }
 
   finish(): readonly Uint8Array[] {
-    this.#endNode();
+    this.#endListpack();
     return [countOf(this.#nodeCount), this.#nodes.view()];
   }
 
-  #endNode(): void {
-    this.#nodes.count(PACKED);
-    this.#nodes.string(this.#last.finish());
-    this.#nodeCount++;
+  #endListpack(): void {
+    if (this.#last.size === 0) return;
+    this.#addNode(PACKED, this.#last.finish());
     this.#last = new ListpackBuilder();
+  }
+
+  #addNode(container: number, bytes: Uint8Array): void {
+    this.#nodes.count(container);
+    this.#nodes.string(bytes);
+    this.#nodeCount++;
   }
 }
 

@@ -80,6 +80,7 @@ export const SINCE = {
   // Coterie 0.8.0
   feedGaps: 7, // A `rescan` takes the place of the entries that are removed from a feed's stream.
   feedUpdates: 7, // SETFEED keeps the options that it omits, and refuses an application's stream.
+  minimalBacklens: 7, // Payloads may have the listpacks of Redis 8.8, and DUMP avoids those that it misreads.
 } as const satisfies Record<string, LogVersion>;
 
 /** The highest log version of a node with these features of the bus. */

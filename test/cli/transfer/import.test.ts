@@ -43,7 +43,7 @@ function addString(output: RdbOutput, key: string, value: string): void {
 }
 
 function addList(output: RdbOutput, key: string, ...items: readonly Uint8Array[]): void {
-  const list = new ListOutput();
+  const list = new ListOutput(true);
   for (const item of items) list.add(item);
   output.u8(ENCODING.list);
   output.string(Buffer.from(key));

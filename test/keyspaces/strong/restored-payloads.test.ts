@@ -1,5 +1,6 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
+import { PACKED, PLAIN } from '../../../src/protocol/rdb/encodings.ts';
 import { compress } from '../../../src/protocol/rdb/lzf.ts';
 import { Payload } from '../../../src/protocol/rdb/payload.ts';
 import { RdbOutput } from '../../../src/protocol/rdb/rdb-output.ts';
@@ -174,4 +175,17 @@ it('a large value is dumped and restored in time slices', SLOW, () => {
   const payload = replica.dump('k');
   expect(replica.run('RESTORE', 'copy', '0', payload).toString()).toBe('+OK\r\n');
   expect(replica.run('HLEN', 'copy').toString()).toBe(':30000\r\n');
+});
+
+it('entries before log version 7 read and write only padded backlens', () => {
+  const [old, current] = [new Replica(), new Replica()];
+  old.version = 6;
+  for (const replica of [old, current]) {
+    replica.run('RPUSH', 'list', 'x'.repeat(16_378));
+    replica.run('XADD', 'stream', 'IDMP', 'producer', '1', '*', 'f', 'x'.repeat(16_378));
+  }
+  const restore = (from: Replica, to: Replica) => `${to.run('RESTORE', 'copy', '0', from.dump('stream'), 'REPLACE')}`;
+  expect([restore(old, old), restore(old, current), restore(current, current)]).toEqual(Array(3).fill('+OK\r\n'));
+  expect(restore(current, old)).toBe('-ERR Bad data format\r\n');
+  expect([old.dump('list')[2], current.dump('list')[2]]).toEqual([PACKED, PLAIN]);
 });

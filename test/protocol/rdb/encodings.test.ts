@@ -27,7 +27,7 @@ const score = fc.oneof(fc.double({ noNaN: true }), fc.integer());
 /** Each way to write a collection, with elements that it takes. */
 const COLLECTIONS: Readonly<Record<string, readonly [(count: number) => CollectionOutput, fc.Arbitrary<RdbElement>]>> =
   {
-    list: [() => new ListOutput(), fc.record({ item: text })],
+    list: [() => new ListOutput(true), fc.record({ item: text })],
     intset: [() => new IntsetOutput(), fc.record({ item: integer.map(value => Buffer.from(`${value}`)) })],
     'set in a table': [count => tableOutput('set', count), fc.record({ item: text })],
     'hash in a table': [count => tableOutput('hash', count), fc.record({ item: text, value: text })],

@@ -41,7 +41,7 @@ function streamPayload(): string {
 export const PAYLOADS: readonly string[] = [
   stringPayload('v'),
   stringPayload('5'),
-  collectionPayload(new ListOutput(), ['a'], ['1'], ['a']),
+  collectionPayload(new ListOutput(true), ['a'], ['1'], ['a']),
   collectionPayload(new IntsetOutput(), ['1'], ['2']),
   collectionPayload(tableOutput('set', 2), ['a'], ['1']),
   collectionPayload(tableOutput('hash', 2), ['a', 'x'.repeat(70)], ['1', '2']),

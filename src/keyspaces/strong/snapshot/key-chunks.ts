@@ -1,6 +1,7 @@
 import { readerOf } from '../../../lib/byte-reader.ts';
 import { ByteWriter } from '../../../lib/byte-writer.ts';
 import { Fifo } from '../../../lib/fifo.ts';
+import { NO_BYTES } from '../../../lib/own-bytes.ts';
 import type { Steps } from '../../../lib/steps.ts';
 import { ChunkedOutput } from '../../../protocol/rdb/chunked-output.ts';
 import type { KeyOutput } from '../../../protocol/rdb/file-output.ts';
@@ -15,6 +16,7 @@ import { CopyError } from '../../keyspace-copy.ts';
  *     key       0 · database u16 · key · expiry f64 · type byte u8
  *     part      1 · bytes of the last key's value
  *     failure   2 · the text of a `CopyError`
+ *     padded    two empty parts, which 0.7.0 ignores. A single one only fills a chunk that has nothing else
  */
 const KEY = 0;
 const PART = 1;
@@ -47,6 +49,13 @@ export class KeyChunks implements KeyOutput {
     });
   }
 
+  markPadded(): void {
+    this.#items.put(out => {
+      writePart(out, NO_BYTES);
+      writePart(out, NO_BYTES);
+    });
+  }
+
   #queueParts(): void {
     while (this.value.unreadBytes > 0) {
       const part = this.value.take();
@@ -68,7 +77,7 @@ export class KeyChunks implements KeyOutput {
       out.u8(FAILURE);
       out.bytes(Buffer.from(error.message));
     }
-    if (out.length === 0) writePart(out, Buffer.alloc(0));
+    if (out.length === 0) writePart(out, NO_BYTES);
     this.#last = { offset, data: out.view(), isLast };
     return this.#last;
   }
@@ -105,6 +114,7 @@ export function chunkReader(output: KeyOutput, isWanted: (slot: number) => boole
       if (kind === PART) {
         const part = input.bytes();
         if (!isCopying) continue;
+        if (part.length === 0 && input.remaining > 0) output.markPadded?.();
         output.inspect?.(part);
         output.value.raw(part);
       } else {

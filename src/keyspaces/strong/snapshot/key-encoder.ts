@@ -3,6 +3,7 @@ import { rangeOf } from '../../../lib/byte-range.ts';
 import { stable } from '../../../lib/own-bytes.ts';
 import type { Steps } from '../../../lib/steps.ts';
 import { ENCODED_PER_SLICE } from '../../../lib/time-slices.ts';
+import { type BacklenForm, hasDisputedBacklen } from '../../../protocol/rdb/backlen.ts';
 import { beginExpiringHash, EXPIRING_HASH } from '../../../protocol/rdb/expiring-hashes.ts';
 import type { KeyOutput } from '../../../protocol/rdb/file-output.ts';
 import { MODULE_VALUE } from '../../../protocol/rdb/module-values.ts';
@@ -188,22 +189,24 @@ export class KeyEncoder {
       firstId ??= idIn(name, ENTRIES);
     });
     const stream = new Stream(yield* StreamMetadata.of(elements, bytes => this.#spend(bytes)));
-    const rest = new StreamOutput(stream.state.idempotency !== undefined, this.#output.value);
+    const rest = new StreamOutput(stream.state.idempotency !== undefined, undefined, this.#output.value);
     begin(rest.encoding).count(nodeCount);
-    yield* this.#writeNodes(elements, this.#output.value);
+    yield* this.#writeNodes(elements, rest.backlenForm);
     for (const _ of writeStreamState(stream, { length, firstId }, rest, true)) yield;
   }
 
-  *#writeNodes(elements: StoredElements, out: RdbOutput): Steps<void> {
+  *#writeNodes(elements: StoredElements, backlenForm: BacklenForm): Steps<void> {
+    const out = this.#output.value;
     const startsNode = nodeSplitter();
     let node: StreamNode | undefined;
     yield* this.#forEach(elements, (name, value) => {
       if (name[0] !== ENTRIES[0]) return;
       const id = idIn(name, ENTRIES);
       const pairs = pairsOf({ id, parts: new EntryParts(value) });
+      if (backlenForm === 'padded' && pairs.some(hasDisputedBacklen)) this.#output.markPadded?.();
       if (startsNode(value)) {
         node?.writeTo(out);
-        node = new StreamNode(id, pairs);
+        node = new StreamNode(id, pairs, backlenForm);
       }
       node!.add(id, pairs);
     });

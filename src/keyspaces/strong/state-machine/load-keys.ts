@@ -9,6 +9,7 @@ import { RdbFormatError } from '../../../protocol/rdb/rdb-error.ts';
 import { RdbInput } from '../../../protocol/rdb/rdb-input.ts';
 import { readStreamNode, streamParts } from '../../../protocol/rdb/streams.ts';
 import { ENCODING } from '../../../protocol/rdb/value-output.ts';
+import { SINCE } from '../../../protocol/redis/log-version.ts';
 import { CommandError } from '../../../protocol/resp/command-error.ts';
 import { NEVER } from '../../../storage/records/record.ts';
 import { INTERNAL_INDEX } from '../../../types/dataset/databases.ts';
@@ -40,6 +41,7 @@ export function* loadKeys(context: ShardCommandContext, [, expected, next, piece
 /** @returns an error reply. */
 function* storePieces(context: ShardCommandContext, input: RdbInput): Steps<string | undefined> {
   const { map, id } = context.shard;
+  const assumesPadding = context.keys.logVersion < SINCE.minimalBacklens;
   while (input.remaining > 0) {
     const piece = readPiece(input);
     const { key, expiryAtMs = NEVER } = piece;
@@ -47,7 +49,7 @@ function* storePieces(context: ShardCommandContext, input: RdbInput): Steps<stri
     if (serverOf(map, dataset.store.seek(key).slot) !== id) return 'UNAVAILABLE a slot has moved to another shard';
     try {
       if (piece.encoding === ENCODING.string) dataset.put(key, input.string(), expiryAtMs);
-      else yield* addElements(context, dataset, piece, new RdbInput(input.raw(piece.length), true));
+      else yield* addElements(context, dataset, piece, new RdbInput(input.raw(piece.length), true, assumesPadding));
     } catch (error) {
       if (!(error instanceof RdbFormatError || error instanceof CommandError)) throw error;
       dataset.collections.abandon();
