@@ -346,8 +346,8 @@ maxmemory: 0
 # What happens at the memory limit, in each keyspace without a maxmemory-policy of its own. noeviction: writes
 # to this node's keys fail with OOM on any node. allkeys-*: keys are evicted on all replicas. volatile-*: only
 # keys with an expiry are.
-# Allowed: noeviction, allkeys-lru, allkeys-lfu, allkeys-random, volatile-lru, volatile-lfu, volatile-random
-# or volatile-ttl. CONFIG SET can change it.
+# Allowed: noeviction, allkeys-lru, allkeys-lfu, allkeys-random, volatile-lru, volatile-lfu, volatile-random,
+# volatile-ttl, allkeys-lrm or volatile-lrm. CONFIG SET can change it.
 maxmemory-policy: noeviction
 
 # The maximum size of the records of all keyspaces together on this node; 0 means no such limit. Keyspaces
@@ -575,8 +575,8 @@ log-format: auto
 #   maxmemory: The maximum size of the records that a node stores for this keyspace; 0 means the maxmemory of
 #     the node. Allowed: a size from 1mb to 1000gb, or 0. Default: 0.
 #   maxmemory-policy: What happens when this keyspace reaches its memory limit. Allowed: noeviction,
-#     allkeys-lru, allkeys-lfu, allkeys-random, volatile-lru, volatile-lfu, volatile-random or volatile-ttl.
-#     Default: the maxmemory-policy of the node.
+#     allkeys-lru, allkeys-lfu, allkeys-random, volatile-lru, volatile-lfu, volatile-random, volatile-ttl,
+#     allkeys-lrm or volatile-lrm. Default: the maxmemory-policy of the node.
 #   leader-region: For policy strong: the region that has the leader while it is reachable. Set the same one
 #     on every node. Allowed: 1 to 64 letters, digits, ".", "_" or "-", beginning with a letter or digit.
 #     Default: the leader-region of the node.

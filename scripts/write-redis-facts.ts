@@ -21,10 +21,7 @@ export function boundIn(complexity: string): string | undefined {
   return bounds?.find(bound => bound !== 'O(1)') ?? bounds?.[0];
 }
 
-/**
- * The text of `src/commands/server/redis-facts.json`: a line for each command that both Coterie and Redis have, and the names of
- * the commands that only Redis has.
- */
+/** The text of `src/commands/server/redis-facts.json`: a line for each command that both Coterie and Redis have. */
 export async function redisFacts(redis: RedisProcess): Promise<string> {
   const ask = async (...words: string[]): Promise<string[]> =>
     elements(await redis.run(words.map(word => Buffer.from(word))));
@@ -40,10 +37,8 @@ export async function redisFacts(redis: RedisProcess): Promise<string> {
     const facts = { since: field('since'), complexity, ...(tips.length > 0 && { tips }) };
     lines.push(`    "${fullName}": ${JSON.stringify(facts)}`);
   }
-  const ours = new Set(createCommandTable().withSubcommands.map(({ fullName }) => fullName));
-  const absent = (await ask('COMMAND', 'LIST')).map(textOf).filter(name => !ours.has(name));
   const commands = `"commands": {\n${lines.join(',\n')}\n  }`;
-  return `{\n  "source": "${SOURCE}",\n  ${commands},\n  "absent": ${JSON.stringify(absent.sort())}\n}\n`;
+  return `{\n  "source": "${SOURCE}",\n  ${commands}\n}\n`;
 }
 
 if (import.meta.main) {

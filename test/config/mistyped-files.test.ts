@@ -46,6 +46,9 @@ it.each<[keyof typeof errorOf, string, string]>([
   ['yaml', 'port: 1\npassword:\u00a0sesame', 'a no-break space'],
   ['yaml', '{ password:sesame }', 'c.yaml:1: no such setting'],
   ['yaml', 'port: 1\n  password sesame', 'this value (not shown)'],
+  ['acl', 'user ann on >sesame allkey', 'line 1: allkey: Syntax error'],
+  ['acl', 'user ann on sesame ~*', 'line 1: word 4 (not shown'],
+  ['acl', 'user ann on (+get sesame)', 'line 1: word 4 (not shown'],
   ['acl', 'user default\u00a0on >sesame', 'line 1 (contains a no-break space, U+00A0)'],
   ['acl', 'user a\n\ufeffuser b >sesame', 'line 2 (contains a byte-order mark, U+FEFF)'],
 ])('the error for the %s file %j names the cause, and not the password', async (kind, text, expected) => {

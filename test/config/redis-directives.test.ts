@@ -65,6 +65,16 @@ describe('The table of directives', () => {
 });
 
 describe('A redis.conf', () => {
+  it.each([
+    ['loadmodule /usr/lib/valkey/libjson.so\nloadmodule libsearch.so\nloadmodule libvalkey_bloom.so', []],
+    ['loadmodule ./redisearch.so MINPREFIX 1', ['its arguments are ignored']],
+    ['loadmodule libvalkey_ldap.so\nloadmodule rejson.so', ['LDAP is not supported']],
+    ['ts-num-threads 3\ncf-bucket-size 4\nbf-error-rate 0.01\nbf-initial-size 1000', ['filters for 100 items']],
+  ])('with %j is accepted, with the warnings %j', (text, warnings) => {
+    accept(text);
+    expect(warningsOf(text)).toEqual(warnings.map(each => expect.stringContaining(each)));
+  });
+
   it('has the settings of search', () => {
     const text = 'search-default-scorer tfidf\nsearch-timeout 9223372036854775807\nsearch-workers 8';
     expect(accept(text)).toMatchObject({ 'search-default-scorer': 'TFIDF', 'search-timeout': 2 ** 31 - 1 });

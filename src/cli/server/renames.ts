@@ -1,9 +1,8 @@
 import { CommandRenames, foldName, MAX_NAME_BYTES } from '../../commands/core/command-renames.ts';
-import REDIS_FACTS from '../../commands/server/redis-facts.json' with { type: 'json' };
 import type { Directive } from '../../config/redis/directive-syntax.ts';
+import { isAbsentCommand } from '../../protocol/redis/absent-names.ts';
 
-/** Commands of later versions of Redis and Valkey, which a hardened configuration may disable. */
-const LATER_COMMANDS = ['commandlog', 'sflush', 'trimslots'];
+const fold = (name: string): string => foldName(Buffer.from(name));
 
 /**
  * Applies `rename-command` directives in order, so a command can be renamed again, or take a name that was freed.
@@ -16,12 +15,14 @@ export async function renamesOf(
 ): Promise<CommandRenames | undefined> {
   if (directives.length === 0) return undefined;
   const { TABLE } = await import('../../commands/execution/command-lookup.ts');
-  const absent = [...REDIS_FACTS.absent.filter(name => !name.includes('|')), ...LATER_COMMANDS];
+  const absent = directives
+    .flatMap(({ args }) => args.map(fold))
+    .filter(name => !name.includes('|') && isAbsentCommand(name));
   /** The original name of each command, by its current one. */
   const originals = new Map([...TABLE.all.map(({ name }) => name), ...absent].map(name => [name, name]));
   const renamed = new Map<string, string>();
   for (const { args, origin } of directives) {
-    const [from = '', to = ''] = args.map(arg => foldName(Buffer.from(arg)));
+    const [from = '', to = ''] = args.map(fold);
     const original = originals.get(from);
     if (original === undefined) problems.push(`${origin}: no such command`);
     else if (original === 'coterie')

@@ -1,3 +1,4 @@
+import { editDistance } from '../../config/nearest.ts';
 import { noteOnInvisible } from '../../lib/invisible-characters.ts';
 import type { CommandCatalog } from '../core/description.ts';
 import { UserRules } from './user-rules.ts';
@@ -5,6 +6,10 @@ import { DEFAULT_USER, type User, usernameError } from './users.ts';
 
 /** A rule with a prefix, in ASCII. Any other token may be a password that lacks its `>`, or the space before it. */
 const SAFE_TO_ECHO = /^([-+~%&]|db=)[!-;=?-~]*$/;
+
+const KEYWORDS =
+  `nopass resetpass reset allkeys resetkeys allchannels resetchannels allcommands nocommands alldbs resetdbs
+  clearselectors sanitize-payload skip-sanitize-payload`.split(/\s+/);
 
 /** Formats a user for the ACL file, in latin1. */
 export function lineOf({ name, rules }: User): string {
@@ -34,9 +39,17 @@ export function parseAclFile(text: string, table: CommandCatalog): Map<string, U
     if (problem !== undefined) return `${where}: ${problem}`;
     const rules = UserRules.parse(tokens, table);
     if (rules instanceof UserRules) users.set(name, rules);
-    else return `${where}: ${SAFE_TO_ECHO.test(rules.rule ?? '') ? `${rules.rule}: ` : ''}${rules.reason}`;
+    else return `${where}: ${rules.rule === undefined ? '' : `${describe(rules.rule, tokens)}: `}${rules.reason}`;
   }
   return users;
+}
+
+/** Quotes a rule, or else counts the words up to it. @param tokens the words after the username. */
+function describe(rule: string, tokens: readonly string[]): string {
+  const isMistyped =
+    /^[a-z-]{1,30}$/i.test(rule) && KEYWORDS.some(each => editDistance(rule.toLowerCase(), each) === 1);
+  if (isMistyped || SAFE_TO_ECHO.test(rule)) return rule;
+  return `word ${tokens.indexOf(rule.split(' ')[0]!) + 3} (not shown, since it may hold a password)`;
 }
 
 function noteIn(latin1: string): string {

@@ -1,13 +1,10 @@
+import { isAbsentCategory, isAbsentCommand } from '../../protocol/redis/absent-names.ts';
 import { parseName } from '../core/arguments.ts';
 import type { CommandCatalog, CommandSpec } from '../core/description.ts';
 import { CATEGORIES, categoriesOf, impliedCategoriesOf } from '../server/command-details.ts';
-import REDIS_FACTS from '../server/redis-facts.json' with { type: 'json' };
 import { hasWhitespace, RULE_SYNTAX, RuleError } from './rule-error.ts';
 
 const UNKNOWN = 'Unknown command or category name in ACL';
-
-/** Commands and subcommands of Redis that Coterie does not have. */
-const ABSENT: ReadonlySet<string> = new Set(REDIS_FACTS.absent);
 
 /** The commands of a selector: `+get`, `-@admin`, `+client|id`, `+select|3`. Later rules override earlier ones. */
 export class AllowedCommands {
@@ -86,11 +83,12 @@ export class AllowedCommands {
   }
 }
 
-/** Whether this is a valid Redis rule for a command that Coterie does not implement. */
+/** Whether this is a valid Redis rule for commands that Coterie does not implement. */
 function namesAbsentCommand(allows: boolean, name: string): boolean {
-  if (ABSENT.has(name)) return true;
+  if (name.startsWith('@')) return isAbsentCategory(name.slice(1));
+  if (isAbsentCommand(name)) return true;
   const [, command] = /^([^|]+)\|[^|]+$/.exec(name) ?? [];
   if (!allows || command === undefined || hasWhitespace(name)) return false;
   // To Redis, a subcommand of DEBUG is a first argument, and any first argument may be allowed.
-  return command === 'debug' || (ABSENT.has(command) && !ABSENT.has(`${command}|help`));
+  return command === 'debug' || (isAbsentCommand(command) && !isAbsentCommand(`${command}|help`));
 }

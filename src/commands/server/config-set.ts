@@ -1,3 +1,4 @@
+import { isAbsentEventClass } from '../../protocol/redis/absent-names.ts';
 import { KEYSPACE_EVENTS, parseEventSelection } from '../../protocol/redis/keyspace-event-flags.ts';
 import { isSearchNumber, SEARCH_NUMBERS } from '../../protocol/redis/search-settings.ts';
 import { REDIS_TUNING } from '../../protocol/redis/tuning-settings.ts';
@@ -72,7 +73,10 @@ function maySetProtected(settings: ReadonlyMap<string, string>, { address }: Con
 /** Returns the change, or why the value is rejected; undefined for a startup setting, which `reconfigure` handles. */
 function changeOf(server: ConfigPorts, name: string, value: Buffer): Change | string | undefined {
   if (name === KEYSPACE_EVENTS) {
-    const events = parseEventSelection(value.toString('latin1'));
+    const letters = value.toString('latin1');
+    const absent = [...letters].find(isAbsentEventClass);
+    if (absent !== undefined) return `the event class '${absent}' is not supported`;
+    const events = parseEventSelection(letters);
     if (events === undefined) return "Invalid event class character. Use 'Ag$lshzxeKEtmdn'.";
     return done => server.selectKeyspaceEvents(events, () => done());
   }

@@ -1,6 +1,7 @@
 // Every directive of Redis up to 8.8 and Valkey up to 9.1, each in one of three classes. `npm run config:write`
 // generates the lists in docs/reference/settings.md from these.
 
+import { isAbsentEventClass } from '../../protocol/redis/absent-names.ts';
 import { DEFAULT_DATABASES, MAX_DB } from '../../protocol/redis/databases.ts';
 import { REDIS_TUNING, RUNTIME_NUMBERS, word } from '../../protocol/redis/tuning-settings.ts';
 import { parseHost } from '../address.ts';
@@ -18,6 +19,7 @@ import {
   type Unsupported,
   YES_OR_NO,
 } from './directive-rules.ts';
+import { loadModule } from './load-module.ts';
 import { bufferLimitFor, parseOutputLimits } from './output-limits.ts';
 import { SERVER_SETTINGS } from './server-settings.ts';
 import type { Translation } from './translation.ts';
@@ -79,6 +81,13 @@ const shutdownTimeout: Rule = single((value, to, directive) => {
   return undefined;
 });
 
+const keyspaceEvents: Rule = single((value, to, directive) => {
+  const absent = [...value].filter(isAbsentEventClass);
+  to.warnIf(absent.length > 0, directive, `no events are published for ${absent.join(', ')}`);
+  to.set(directive.name, [...value].filter(letter => !absent.includes(letter)).join('') || undefined, directive);
+  return undefined;
+});
+
 const databases = single((value, to, directive) => {
   if (!/^[1-9]\d*$/.test(value)) return 'a whole number from 1';
   const [wanted, max] = [Number(value), MAX_DB + 1];
@@ -106,12 +115,14 @@ export const TRANSLATED: Readonly<Record<string, Rule>> = {
   // Of those, these have a syntax of their own.
   bind,
   databases,
+  'notify-keyspace-events': keyspaceEvents,
   'tls-protocols': tlsProtocols,
   'client-output-buffer-limit': clientOutputBufferLimit,
   'shutdown-timeout': shutdownTimeout,
 
   ...Object.fromEntries(Object.entries(RUNTIME_NUMBERS).map(([name, range]) => [name, runtimeNumber(range)])),
   include: single(() => undefined),
+  loadmodule: loadModule,
   user,
   'rename-command': (directive, to) =>
     directive.args.length === 2 ? void to.renames.push(directive) : 'a command and its new name, or ""',
@@ -156,7 +167,9 @@ export const WITHOUT_EFFECT: readonly string[] = [
   rdma-bind rdma-completion-vector rdma-rx-size repl-mptcp replica-full-sync-buffer-limit server-cpulist
   server_cpulist set-proc-title slot-migration-max-failover-repl-bytes slowlog-entry-max-argc
   slowlog-entry-max-string-len stream-idmp-duration stream-idmp-maxsize syslog-facility syslog-ident
-  tls-auto-reload-interval vset-force-single-threaded-execution`.split(/\s+/),
+  tls-auto-reload-interval vset-force-single-threaded-execution cf-bucket-size cf-expansion-factor cf-initial-size
+  cf-max-expansions cf-max-iterations ts-chunk-size-bytes ts-compaction-policy ts-duplicate-policy ts-encoding
+  ts-ignore-max-time-diff ts-ignore-max-val-diff ts-num-threads ts-retention-policy`.split(/\s+/),
 ];
 
 const OFF = /^(|0|no|off)$/;
@@ -172,7 +185,6 @@ function warned(names: string, advice: string, harmless = OFF, shown?: string): 
 export const UNSUPPORTED: readonly Unsupported[] = [
   refused('replicaof slaveof', 'list all nodes in join instead', /^(|no one)$/, ''),
   refused('sentinel', 'every node is a sentinel; see sentinel-port'),
-  refused('loadmodule', 'modules cannot be loaded; JSON, search and Bloom filters are built in'),
   refused('tls-ca-cert-dir', 'use tls-ca-cert-file instead', OFF),
   refused('tls-auth-clients-user', 'clients must use AUTH instead', OFF),
   refused('unixsocketgroup', "set the setgid bit of the socket's directory instead", /^$/),
@@ -181,6 +193,9 @@ export const UNSUPPORTED: readonly Unsupported[] = [
   warned('maxmemory-clients', 'clients share the working memory', OFF, '0'),
   warned('acl-pubsub-default', 'new users get no channels', /^resetchannels$/, 'resetchannels'),
   warned('aof-load-corrupt-tail-max-size', 'a corrupt file is not loaded'),
+  warned('bf-error-rate', 'BF.ADD creates filters with an error rate of 0.01; use BF.RESERVE', /^0?\.010*$/),
+  warned('bf-initial-size', 'BF.ADD creates filters for 100 items; use BF.RESERVE', /^100$/),
+  warned('bf-expansion-factor', 'filters grow by a factor of 2; use EXPANSION', /^2$/),
   warned('syslog-enabled', 'the log goes to logfile or standard output', OFF, 'no'),
   warned('tls-client-cert-file tls-client-key-file tls-client-key-file-pass', 'nodes present tls-cert-file'),
   warned(

@@ -60,10 +60,11 @@ const MAX_SHORT_SEARCHES = 16;
  * | --- | --- |
  * | `*-lfu` | its hit counter is 0, and otherwise decrements it. It spares the most recently written eighth of the keys |
  * | `*-lru` | likewise, but counts at most three hits, so a key that is no longer read is gone within four rounds |
+ * | `*-lrm` | it is among the eighth of the keys that were written longest ago |
  * | `*-random` | it reaches it |
  * | `volatile-ttl` | it is among the eighth of the keys that expire first |
  *
- * Both eighths are estimated from the last keys that the hand has passed.
+ * The eighths are estimated from the last keys that the hand has passed.
  */
 export class ClockHand {
   #slot: number;
@@ -179,6 +180,7 @@ export class ClockHand {
   #isVictim(store: RecordStore, ref: RecordRef, { stamp, expiryAtMs }: Candidate): boolean {
     const policy = this.#policy;
     if (policy === 'volatile-ttl') return this.#ranksLow(expiryAtMs!, 1 / 8);
+    if (policy === 'allkeys-lrm' || policy === 'volatile-lrm') return this.#ranksLow(stamp, 1 / 8);
     if (!usesHits(policy)) return true;
     if (!this.#ranksLow(stamp, 7 / 8)) return false;
     const hits = store.records.hitsOf(ref);

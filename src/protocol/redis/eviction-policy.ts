@@ -8,6 +8,8 @@ export const EVICTION_POLICIES = [
   'volatile-lfu',
   'volatile-random',
   'volatile-ttl',
+  'allkeys-lrm',
+  'volatile-lrm',
 ] as const;
 
 export type EvictionPolicy = (typeof EVICTION_POLICIES)[number];

@@ -412,6 +412,14 @@ describe('a node that receives more collections than it can hold', SLOW, () => {
 });
 
 describe('eviction', () => {
+  it.each([STRONG, QUORUM])('under allkeys-lrm in $name keeps what is written, and not what is read', SLOW, policy => {
+    const cache = new Cache(policy, 'allkeys-lrm', {}, 1);
+    cache.run(10, i => `SET read${i} ${VALUE}`);
+    cache.run(10, i => `SET written${i} ${VALUE}`);
+    cache.run(900, i => [`SET k${i} ${VALUE}`, `GET read${i % 10}`, `SET written${i % 10} ${VALUE} XX`][i % 3]!);
+    expect([cache.count('read', 0, 10), cache.count('written', 0, 10)]).toEqual([0, 10]);
+  });
+
   it('under volatile-ttl takes the keys that expire first', SLOW, () => {
     const cache = new Cache(STRONG, 'volatile-ttl', {}, 1);
     cache.run(40, i => `SET late${i} ${VALUE} EX 9000`);

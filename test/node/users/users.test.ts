@@ -280,7 +280,10 @@ describe('The aclfile', () => {
 
   it.each([
     ['user ann on +foo', '-ERR n2 cannot read /etc/users.acl: line 1: +foo: Unknown command or category name in ACL'],
-    ['\nuser ann secret', '-ERR n2 cannot read /etc/users.acl: line 2: Syntax error'],
+    [
+      '\nuser ann secret',
+      '-ERR n2 cannot read /etc/users.acl: line 2: word 3 (not shown, since it may hold a password): Syntax error',
+    ],
     ['ann on', '-ERR n2 cannot read /etc/users.acl: line 1 should start with user keyword'],
     ['user a\nuser a', "-ERR n2 cannot read /etc/users.acl: line 2: Duplicate user 'a' found"],
     ['user other', '-ERR the nodes have different users in their aclfile'],
