@@ -355,6 +355,12 @@ maxmemory-policy: noeviction
 # Allowed: a size from 1mb to 1000gb, or 0. CONFIG SET can change it.
 maxmemory-total: 0
 
+# The memory that the whole process may use, from which it derives its working memory. 0 means the lowest
+# limit of its cgroups, or else the machine's memory. Only as an environment variable does it also shrink the
+# runtime's heaps and buffers.
+# Allowed: a size from 128mb to 16000gb, or 0.
+memory-limit: 0
+
 # The maximum size of the send queue to one peer. Further messages to that node fail.
 # Allowed: a size from 1mb to 16gb.
 bus-queue-limit: 64mb

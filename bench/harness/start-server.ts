@@ -26,7 +26,7 @@ export async function installCoterie(): Promise<string> {
  */
 export function coterieServer(program: string, limitMib?: number, nodeFlags: readonly string[] = []): Starter {
   const limit =
-    limitMib === undefined ? [] : [`--import=data:text/javascript,process.constrainedMemory=()=>${limitMib}*2**20`];
+    limitMib === undefined ? [] : [`--import=data:text/javascript,process.env.COTERIE_MEMORY_LIMIT='${limitMib}mb'`];
   const args = [...nodeFlags, ...limit, join(program, '../server-main.js')];
   return (port, directory, ...more) =>
     new ServerProcess('coterie-server', port, process.execPath, [...args, ...directivesOf(port, directory), ...more]);

@@ -398,6 +398,11 @@ const limits = {
     '0',
     'The maximum size of the records of all keyspaces together on this node; 0 means no such limit. Keyspaces that evict shrink to make room for the others.',
   ),
+  'memory-limit': setting(
+    size('128mb', '16000gb', true),
+    '0',
+    "The memory that the whole process may use, from which it derives its working memory. 0 means the lowest limit of its cgroups, or else the machine's memory. Only as an environment variable does it also shrink the runtime's heaps and buffers.",
+  ),
   'bus-queue-limit': setting(
     size('1mb', '16gb'),
     '64mb',

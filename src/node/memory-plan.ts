@@ -5,7 +5,7 @@ const MIB = 2 ** 20;
 
 /** What the process may use, in bytes. */
 export interface ProcessLimits {
-  /** The limit of its cgroup, or else the machine's memory. */
+  /** `memory-limit`, the limit of its cgroups, or else the machine's memory. */
   readonly residentBytes: number;
   /** V8's limit on the heap. */
   readonly heapBytes: number;

@@ -10,7 +10,7 @@ import { CoterieProcess } from './coterie-process.ts';
 import { aofOf, run, temporaryDir } from './server-process.ts';
 
 const MIB = 1 << 20;
-const SMALL = { NODE_OPTIONS: '--import=data:text/javascript,process.constrainedMemory=()=>192*2**20' };
+const SMALL = { COTERIE_MEMORY_LIMIT: '192mb' };
 
 describe('A node with 64 MiB of working memory', () => {
   let server: CoterieProcess;

@@ -64,6 +64,13 @@ describe.runIf(hasHelm())('The Helm chart', () => {
     expect(configOf(render('config.region=eu')).region).toBe('eu');
   });
 
+  it('warns of pods without a memory limit', () => {
+    const warns = (values: string): boolean =>
+      helm('install', 'cache', CHART, '--dry-run=client', '--set', values).includes('have no memory limit');
+    const unlimited = 'resources.limits=null';
+    expect(['replicas=3', unlimited, `${unlimited},config.memory-limit=2gb`].map(warns)).toEqual([false, true, false]);
+  });
+
   it('gives the nodes valid settings, with a memory limit below that of their container', () => {
     const find = render('resources.limits.memory=1.5Gi');
     const config = configOf(find);

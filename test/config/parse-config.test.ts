@@ -88,6 +88,7 @@ describe('defaults', () => {
       maxmemory: 0,
       'maxmemory-policy': 'noeviction',
       'maxmemory-total': 0,
+      'memory-limit': 0,
       'bus-queue-limit': 67_108_864,
       'bus-queue-high-water': 8_388_608,
       'bus-queue-low-water': 2_097_152,

@@ -40,7 +40,7 @@ describe('The first start of coterie server', () => {
     while (file.value.isFull) chunks.push(file.take());
     writeFileSync(join(dir, 'dump.rdb'), Buffer.concat([...chunks, file.finish()]));
     const small = new CoterieProcess(['server', '--bind', '127.0.0.1', '--dir', dir, '--port', String(port)], {
-      NODE_OPTIONS: '--import=data:text/javascript,process.constrainedMemory=()=>2**28',
+      COTERIE_MEMORY_LIMIT: '256mb',
     });
     onTestFinished(async () => void (await small.end('SIGKILL')));
     expect(await small.ended).toMatchObject({ status: 1 });

@@ -17,7 +17,7 @@ import { temporaryDirectory } from '../support/temporary-directory.ts';
 import { TestCluster, TestNode } from './test-cluster.ts';
 
 /** Leaves a node 64 MiB of working memory. */
-const SMALL_CONTAINER = { NODE_OPTIONS: '--import=data:text/javascript,process.constrainedMemory=()=>192*2**20' };
+const SMALL_CONTAINER = { COTERIE_MEMORY_LIMIT: '192mb' };
 const STRONG = 3;
 const MEGABYTE = 'x'.repeat(1 << 20);
 

@@ -1,6 +1,6 @@
-import { totalmem } from 'node:os';
 import { getHeapStatistics } from 'node:v8';
 import { collectGarbage } from './collect-garbage.ts';
+import { memoryLimitBytes } from './memory-limit.ts';
 
 const CHECK_INTERVAL_MS = 50;
 /** The garbage that V8 lets pile up by itself, and the working memory of one more request. */
@@ -45,8 +45,8 @@ export class MemoryPressure {
  * large requests could fill a container. Only for a process that runs nothing but the node.
  */
 export function releaseMemoryUnderPressure(): void {
-  const limitBytes = process.constrainedMemory();
-  if (limitBytes === 0 || limitBytes > totalmem()) return;
+  const limitBytes = memoryLimitBytes();
+  if (limitBytes === 0) return;
   const pressure = new MemoryPressure(limitBytes);
   setInterval(() => {
     const { total_heap_size, external_memory } = getHeapStatistics();

@@ -4,6 +4,7 @@ import { getHeapStatistics } from 'node:v8';
 import type { Clock } from '../../lib/ports/clock.ts';
 import type { Random } from '../../lib/ports/random.ts';
 import type { ProcessFacts } from '../../node/node-options.ts';
+import { usableMemoryBytes } from './memory-limit.ts';
 
 /** The machine's clocks. */
 export const SYSTEM_CLOCK: Clock = {
@@ -29,9 +30,8 @@ export const SYSTEM_PROCESS: ProcessFacts = {
   id: process.pid,
   executable: process.argv[1] ?? process.execPath,
   machine: { os: `${type()} ${release()} ${machine()}`, memoryBytes: totalmem() },
-  limits: {
-    residentBytes: Math.min(process.constrainedMemory() || totalmem(), totalmem()),
-    heapBytes: getHeapStatistics().heap_size_limit,
+  get limits() {
+    return { residentBytes: usableMemoryBytes(), heapBytes: getHeapStatistics().heap_size_limit };
   },
   memory: () => {
     const { rss, heapUsed } = process.memoryUsage();

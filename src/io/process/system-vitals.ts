@@ -1,15 +1,15 @@
-import { totalmem } from 'node:os';
 import { performance } from 'node:perf_hooks';
 import { Histogram } from '../../lib/histogram.ts';
 import type { CertificateInfo, DiskSpace, Vitals } from '../../node/vitals.ts';
 import { diskSpaceOf } from '../disk/disk-space.ts';
+import { usableMemoryBytes } from './memory-limit.ts';
 
 const DISK_INTERVAL_MS = 2_000;
 
 /** The health of this process and its machine. */
 export class SystemVitals implements Vitals {
   readonly eventLoopDelay = new Histogram();
-  readonly memoryLimitBytes = Math.min(totalmem(), process.constrainedMemory() || Number.POSITIVE_INFINITY);
+  readonly memoryLimitBytes = usableMemoryBytes();
   readonly certificates: () => readonly CertificateInfo[];
   disk: DiskSpace | undefined;
   readonly #dataDir: string | undefined;

@@ -11,7 +11,7 @@ function expectedResidentBytes(config: Config, baseBytes: number): number | unde
   return recordBytes === 0 ? undefined : baseBytes + DATA_FACTOR * recordBytes;
 }
 
-/** @param limitBytes the memory limit of the process's cgroup; 0 if it has none. */
+/** @param limitBytes as `memoryLimitBytes`. */
 export function warnOfMemoryLimit(config: Config, limitBytes: number, log: Log): void {
   const baseBytes = baseBytesOf(limitBytes) + (config['archive-dir'] === undefined ? 0 : archiveBytesOf(limitBytes));
   const neededBytes = expectedResidentBytes(config, baseBytes);

@@ -6,6 +6,7 @@ import type { AclFile } from '../../lib/ports/acl-file.ts';
 import type { Log } from '../../lib/ports/log.ts';
 import { AclFileError, aclFileOf } from '../config/system-acl-file.ts';
 import { requireXxhashAddon } from '../package/xxhash-addon.ts';
+import { memoryLimitBytes, setMemoryLimit } from '../process/memory-limit.ts';
 import { Certificates } from '../tls/certificates.ts';
 import { DataDir } from './data-dir.ts';
 import { warnOfMemoryLimit } from './memory-warning.ts';
@@ -24,6 +25,7 @@ const POLL_MS = 20;
  */
 export async function openNode(requested: Config, log: Log, redisFiles?: RedisFilePorts): Promise<RunningNode> {
   requireXxhashAddon();
+  setMemoryLimit(requested['memory-limit']);
   const config = fitToOpenFiles(requested, log);
   const certificates = config.tls && new Certificates(config.tls, log);
   const aclFile = aclFileOf(config);
@@ -31,7 +33,7 @@ export async function openNode(requested: Config, log: Log, redisFiles?: RedisFi
   warnOfSecrets(config, isLockedByFile, log);
   warnOfPlainPorts(config, log);
   warnOfEphemeralName(config, log);
-  warnOfMemoryLimit(config, process.constrainedMemory(), log);
+  warnOfMemoryLimit(config, memoryLimitBytes(), log);
   const dataDir = config['data-dir'] === undefined ? undefined : new DataDir(config['data-dir']);
   // Loaded while the disk is being opened.
   const { RunningNode } = await import('./run-node.ts');

@@ -17,9 +17,9 @@ interface Start {
 }
 
 /** Runs a process that calls `restartTuned`. @returns what it finds afterwards. */
-function tuned({ flags = [], args = [], env = {}, limitMib = 0, hasParentChannel = false }: Start) {
+function tuned({ flags = [], args = [], env = {}, limitMib = 4096, hasParentChannel = false }: Start) {
   const program = `
-    process.constrainedMemory = () => ${limitMib} * 2 ** 20;
+    process.env.COTERIE_MEMORY_LIMIT = '${limitMib}mb';
     if (${hasParentChannel}) process.send = () => true;
     (await import(${MODULE})).restartTuned();
     const { pid, argv, execArgv, env } = process;
@@ -73,7 +73,7 @@ it('coterie start runs with the flags of Node.js that it needs', SLOW, async () 
 });
 
 it('V8 knows the flags that are set after startup', SLOW, () => {
-  const program = `process.constrainedMemory = () => 2 ** 28; (await import(${MODULE})).limitV8Memory();`;
+  const program = `process.env.COTERIE_MEMORY_LIMIT = '256mb'; (await import(${MODULE})).limitV8Memory();`;
   const script = `"$0" --input-type=module --no-warnings --eval "$1" 2>&1`;
   expect(execFileSync('sh', ['-c', script, process.execPath, program], { encoding: 'utf8' })).toBe('');
 });
