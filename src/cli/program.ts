@@ -3,7 +3,7 @@ import { AclFileError } from '../io/config/system-acl-file.ts';
 import { MissingAddonError, requireXxhashAddon } from '../io/package/xxhash-addon.ts';
 import { packageVersion } from '../io/package-version.ts';
 import { Failure } from '../io/process/failure.ts';
-import type { Shell } from '../io/process/shell.ts';
+import { escaping, type Shell } from '../io/process/shell.ts';
 import { TlsError } from '../io/tls/pem-files.ts';
 import { hintAtServer } from './server/hints.ts';
 
@@ -28,7 +28,8 @@ export const SUBCOMMANDS = new Map<string, () => Promise<(shell: Shell) => Comma
 ]);
 
 /** Runs the subcommand that `args` names. @returns the exit status. */
-export async function runProgram(args: readonly string[], shell: Shell): Promise<number> {
+export async function runProgram(args: readonly string[], output: Shell): Promise<number> {
+  const shell = escaping(output);
   try {
     requireXxhashAddon();
     const serverArgs = args[0] === 'server' ? args.slice(1) : args.join(' ') === 'help server' && ['--help'];

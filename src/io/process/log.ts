@@ -1,6 +1,7 @@
 import { type DestinationStream, pino } from 'pino';
 import { prettyFactory } from 'pino-pretty';
 import type { Config } from '../../config/config.ts';
+import { escapeControls } from '../../lib/escape-controls.ts';
 import type { Log, LogFields } from '../../lib/ports/log.ts';
 import { fileOutput, standardOutput } from './text-output.ts';
 
@@ -19,7 +20,7 @@ export function createLog({ name, 'log-level': level, 'log-format': format }: Co
       timestamp: pino.stdTimeFunctions.isoTime,
       formatters: { level: label => ({ level: label }) },
     },
-    pretty ? prettyOn(output, isTerminal) : output,
+    pretty ? prettyOn(output, isTerminal) : { write: line => output.write(escapeControls(line)) },
   );
   const logAt = (level: 'info' | 'warn' | 'error') => (event: string, fields?: LogFields) => {
     const lines = output.takeDropped();
@@ -41,5 +42,7 @@ function prettyOn(destination: DestinationStream, isTerminal: boolean): Destinat
     ignore: 'name',
     singleLine: true,
   });
-  return { write: line => destination.write(format(line)) };
+  // The values are escaped first, because the colours are control sequences too.
+  const escaped = (_: string, value: unknown): unknown => (typeof value === 'string' ? escapeControls(value) : value);
+  return { write: line => destination.write(format(JSON.parse(line, escaped))) };
 }

@@ -1,3 +1,5 @@
+import { escapeControls } from '../../lib/escape-controls.ts';
+
 /** The environment and the output of a command. */
 export interface Shell {
   readonly env: Readonly<Record<string, string | undefined>>;
@@ -7,4 +9,16 @@ export interface Shell {
   readonly isOutputClosed?: boolean;
   /** Writes to standard error. */
   err(text: string): void;
+}
+
+/** Escapes the control characters in all output, which may quote keys and the errors of other servers. */
+export function escaping(shell: Shell): Shell {
+  return {
+    env: shell.env,
+    out: text => shell.out(escapeControls(text)),
+    get isOutputClosed() {
+      return shell.isOutputClosed === true;
+    },
+    err: text => shell.err(escapeControls(text)),
+  };
 }
