@@ -8,6 +8,7 @@ import type { Topology } from '../cluster/topology/topology.ts';
 import type { AclLogEvent } from '../commands/acl/users.ts';
 import type { CommandFailed } from '../commands/core/command-failures.ts';
 import type { RegisteredCommand } from '../commands/core/registered-command.ts';
+import type { Census, CensusQuery } from '../commands/pubsub/census.ts';
 import type { LongScripts } from '../commands/server-interfaces/keyspaces.ts';
 import type { HashKey } from '../lib/half-sip-hash.ts';
 import type { Log } from '../lib/ports/log.ts';
@@ -88,6 +89,8 @@ export interface ScriptingHost {
   readonly scripts: ScriptCache;
   /** Publishes a message for a script, to the subscribers on all nodes. */
   publish(space: ChannelSpace, channel: Buffer, payload: Buffer): void;
+  /** Counts the subscribers on all nodes. Calls `done` once, possibly synchronously. */
+  takeCensus(query: CensusQuery, done: (census: Census) => void): void;
   /** For `MONITOR` and `OBJECT IDLETIME`: a script of one of this node's clients calls a command. */
   calledByScript(db: number, command: RegisteredCommand, args: readonly Buffer[]): void;
   longScripts(): Readonly<LongScripts>;
@@ -98,4 +101,4 @@ export interface ScriptingHost {
 }
 
 /** What the engines need that run transactions on CRDT records. */
-export type TransactionHost = EngineHost & Omit<ScriptingHost, 'stemmer' | 'graphs' | 'longScripts'>;
+export type TransactionHost = EngineHost & Omit<ScriptingHost, 'stemmer' | 'graphs' | 'longScripts' | 'takeCensus'>;

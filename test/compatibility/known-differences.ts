@@ -113,12 +113,12 @@ export const KNOWN_DIFFERENCES: readonly KnownDifference[] = [
     covers: ({ redis, coterie }) => !isError(redis) && coterie.includes(' cannot run in a transaction'),
   },
   {
-    example: [`EVAL "return redis.call('PUBSUB', 'NUMPAT')" 0`],
+    example: [`EVAL "return redis.call('COMMAND', 'GETKEYS', 'GET', 'k')" 0`],
     reason: 'Scripts get only [what is the same on all replicas](strong.md#scripts).',
     changesKeys: true,
     covers: ({ name, coterie, isScripted }) =>
       coterie.startsWith('-ERR This Redis command is not allowed from script') ||
-      (isScripted && /^(?:s?publish|info|object\|idletime)$/.test(name)),
+      (isScripted && /^(?:info|object\|idletime)$/.test(name)),
   },
   {
     example: ['SET f 1e25', 'INCRBYFLOAT f 1'],

@@ -4,7 +4,13 @@ import type { Application } from './application.ts';
 export const python = (name: string): string => fileURLToPath(new URL(`.venv/bin/${name}`, import.meta.url));
 
 /** A quick start matters more here than quick code. */
-const JAVA = ['java', '-XX:TieredStopAtLevel=1', '-XX:+UseSerialGC', '-cp', 'target/classes:target/dependency/*'];
+export const JAVA = [
+  'java',
+  '-XX:TieredStopAtLevel=1',
+  '-XX:+UseSerialGC',
+  '-cp',
+  'target/classes:target/dependency/*',
+];
 const springSession = (repository: string): Application => ({
   folder: 'spring-session',
   main: [...JAVA, 'Sessions', `--spring.session.data.redis.repository-type=${repository}`],

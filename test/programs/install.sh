@@ -34,14 +34,19 @@ go_program() {
 }
 
 java_packages() {
-  command -v mvn >/dev/null || { echo "mvn missing: the tests of Spring Session cannot run; install it by hand." >&2; return; }
-  cd applications/spring-session
+  command -v mvn >/dev/null || { echo "mvn missing: the tests of Spring Session and Redisson cannot run; install it by hand." >&2; return; }
+  java_program spring-session Sessions.java
+  java_program redisson Structures.java
+}
+
+java_program() (
+  cd "applications/$1"
   if [ ! target/dependency -nt pom.xml ]; then
     mvn --quiet --batch-mode dependency:copy-dependencies -DoutputDirectory=target/dependency
     touch target/dependency
   fi
-  javac -J-XX:TieredStopAtLevel=1 -proc:none -cp 'target/dependency/*' -d target/classes Sessions.java
-}
+  javac -J-XX:TieredStopAtLevel=1 -proc:none -cp 'target/dependency/*' -d target/classes "$2"
+)
 
 parts=()
 for part in debian_packages python_packages node_packages go_program java_packages; do

@@ -59,7 +59,7 @@ export interface ConnectionCommand<Ports = unknown> extends Description {
   readonly subcommands?: readonly Command[];
   readonly run: (context: CommandContext<Ports>) => void;
   /** The handler in a script, if the command can run there. */
-  runOnReplica?(context: DatabasesContext): void;
+  runOnReplica?(context: DatabasesContext & PublisherContext): void;
 }
 
 /** A command that needs nothing but its arguments and the time. */

@@ -2,6 +2,7 @@ import type { FeedOptions, FeedUpdate } from '../../protocol/redis/change-feeds.
 import type { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
 import type { KeyPage, ScanPosition } from '../../storage/operations/key-page.ts';
 import type { DatasetKeys, KeyAccess } from '../../types/dataset/dataset-keys.ts';
+import type { Census } from '../pubsub/census.ts';
 import type { Channels, Subscriptions } from '../pubsub/subscriptions.ts';
 import type { Connection, Transaction } from './connection.ts';
 import type { ServerBase } from './server.ts';
@@ -143,7 +144,12 @@ export interface KeyspaceContext extends AnyContext {
 }
 
 export interface PublisherContext extends AnyContext {
-  readonly channels: Pick<Channels, 'publish'>;
+  readonly channels: {
+    /** @returns the number of receivers, as far as the census knows them. */
+    publish(...message: Parameters<Channels['publish']>): number;
+    /** Undefined unless the script runs in a log entry that has one. */
+    census(): Census | undefined;
+  };
 }
 
 export interface ScriptContext extends AnyContext {

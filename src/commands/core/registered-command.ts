@@ -52,7 +52,6 @@ export class RegisteredCommand implements CommandSpec {
   readonly isOnScripts: boolean;
   readonly isOnIndexes: boolean;
   readonly isNoScript: boolean;
-  readonly isPubSub: boolean;
   /** Whether the command leaves the replica unchanged. Even a read-only script may be added to the cache. */
   readonly isPureRead: boolean;
   /** Whether the command can be part of a run in a strong keyspace. */
@@ -109,7 +108,6 @@ export class RegisteredCommand implements CommandSpec {
     this.mayGrow = this.has('denyoom');
     this.isOnScripts = scope === 'scripts';
     this.isNoScript = this.has('noscript');
-    this.isPubSub = this.has('pubsub');
     this.isPureRead = !this.isWrite && !this.isOnScripts && this.has('readonly');
     this.joinsRuns = ['keys', 'dataset', 'scripts'].includes(scope) && this.hasKeys && !this.isBarrier;
     this.hasOneKey =

@@ -7,6 +7,7 @@ import type { CommandContext } from '../core/context.ts';
 import { CHANNEL_TOO_LONG, wrongSubcommandCall } from '../core/errors.ts';
 import { MAX_PATTERN_BYTES } from '../core/glob.ts';
 import type { ClientsPort } from '../server-interfaces/clients.ts';
+import { channelsInScripts, countsInScripts, PATTERNS_IN_SCRIPTS } from './in-scripts.ts';
 import type { SubscriptionKind } from './subscriptions.ts';
 
 /** Shared by the subscribe and unsubscribe commands. */
@@ -74,9 +75,7 @@ const publisherOf = (space: ChannelSpace): Pick<PublisherCommand, 'run' | 'runOn
   runOnReplica({ args, reply, channels }) {
     const [, channel, payload] = args as [Buffer, Buffer, Buffer];
     if (channel.length > MAX_PATTERN_BYTES) return reply.error(CHANNEL_TOO_LONG);
-    channels.publish(space, channel, payload);
-    // A script must get the same reply on all replicas, and again when the log is replayed.
-    reply.integer(0);
+    reply.integer(channels.publish(space, channel, payload));
   },
 });
 
@@ -162,6 +161,7 @@ function replyCounts(reply: ReplyWriter, channels: readonly Buffer[], counts: re
 const SUBCOMMANDS: readonly Command[] = [
   {
     ...PUBSUB_DEFAULTS,
+    ...channelsInScripts('channel'),
     name: 'channels',
     usage: '[pattern]',
     arity: -2,
@@ -170,6 +170,7 @@ const SUBCOMMANDS: readonly Command[] = [
   },
   {
     ...PUBSUB_DEFAULTS,
+    ...countsInScripts('channel'),
     name: 'numsub',
     usage: '[channel...]',
     arity: -2,
@@ -178,6 +179,7 @@ const SUBCOMMANDS: readonly Command[] = [
   },
   {
     ...PUBSUB_DEFAULTS,
+    ...PATTERNS_IN_SCRIPTS,
     name: 'numpat',
     arity: 2,
     summary: 'Count the distinct patterns that have subscribers on any node',
@@ -191,6 +193,7 @@ const SUBCOMMANDS: readonly Command[] = [
   },
   {
     ...PUBSUB_DEFAULTS,
+    ...channelsInScripts('shard'),
     name: 'shardchannels',
     usage: '[pattern]',
     arity: -2,
@@ -199,6 +202,7 @@ const SUBCOMMANDS: readonly Command[] = [
   },
   {
     ...PUBSUB_DEFAULTS,
+    ...countsInScripts('shard'),
     name: 'shardnumsub',
     usage: '[shardchannel...]',
     arity: -2,

@@ -188,6 +188,7 @@ export class Shard {
       disk: this.#durability,
       leaderBytes: () => this.view.memberBytes,
       workingLimitsOf: requests => this.#disk.workingLimitsOf(requests),
+      takeCensus: host.takeCensus,
       makeMachine: () =>
         new StateMachine(host.actors, host.hashKey, {
           ...host,

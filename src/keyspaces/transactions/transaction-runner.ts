@@ -112,8 +112,11 @@ export class TransactionRunner implements ChangeListener {
       keyspace: { countSteps: () => {} },
       server: { wallMs: () => dataset.shared.nowMs, wallMicros: () => 1000 * dataset.shared.nowMs },
       channels: {
-        publish: (...message: Parameters<TransactionHost['publish']>) =>
-          this.#run!.publications.push(() => host.publish(...message)),
+        publish: (...message: Parameters<TransactionHost['publish']>) => {
+          this.#run!.publications.push(() => host.publish(...message));
+          return 0;
+        },
+        census: () => undefined,
       },
     };
     this.#context = context as ReplicaContext;

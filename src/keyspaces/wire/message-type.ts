@@ -48,6 +48,8 @@ export const MessageType = {
   interestReply: 52,
   countedPublish: 53,
   receivers: 54,
+  censusQuery: 55,
+  census: 56,
 } as const;
 
 /** An encoded message. `head` is scratch memory, valid until the next message is encoded. */

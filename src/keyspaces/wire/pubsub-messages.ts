@@ -1,3 +1,4 @@
+import { Census, type CensusQuery } from '../../commands/pubsub/census.ts';
 import { type ByteReader, MalformedMessageError } from '../../lib/byte-reader.ts';
 import { ByteWriter } from '../../lib/byte-writer.ts';
 import { CHANNEL_SPACES, type ChannelSpace } from '../../protocol/redis/channel-space.ts';
@@ -71,6 +72,33 @@ export class PubSubMessages {
 
   decodeReceivers(input: ByteReader): { readonly id: number; readonly receivers: number } {
     return { id: readNatural(input, 'an id'), receivers: input.u32() };
+  }
+
+  encodeCensusQuery(id: number, { maxBytes, channels }: CensusQuery): Encoded {
+    const out = this.#begin(MessageType.censusQuery);
+    out.f64(id);
+    out.u32(maxBytes);
+    out.u32(channels.length);
+    for (const channel of channels) out.bytes(Buffer.from(channel, 'latin1'));
+    return { head: out.view(), body: undefined };
+  }
+
+  /** The sender adds the zeros itself. */
+  decodeCensusQuery(input: ByteReader): { readonly id: number; readonly query: CensusQuery } {
+    const [id, maxBytes] = [readNatural(input, 'an id'), input.u32()];
+    const channels = Array.from({ length: input.count(4) }, () => input.bytes().toString('latin1'));
+    return { id, query: { maxBytes, channels, listsZeros: false } };
+  }
+
+  encodeCensus(id: number, census: Census): Encoded {
+    const out = this.#begin(MessageType.census);
+    out.f64(id);
+    census.write(out);
+    return { head: out.view(), body: undefined };
+  }
+
+  decodeCensus(input: ByteReader): { readonly id: number; readonly census: Census } {
+    return { id: readNatural(input, 'an id'), census: Census.read(input) };
   }
 
   encodeInterest({ id, replaces, everything, slots, hasMissed }: SentNotice): Encoded {

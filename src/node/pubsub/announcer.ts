@@ -100,7 +100,7 @@ export class Announcer {
 
   // Members
 
-  /** Called when a publication from the member arrives. */
+  /** Called when a publication or a census query from the member arrives. */
   onPublication(peer: Peer): void {
     if (this.#members.has(peer)) return;
     const state: NoticeState = { sentId: 0, confirmedId: 0, sentMs: 0 };

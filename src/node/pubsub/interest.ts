@@ -18,6 +18,10 @@ export class Interest {
     return this.#size;
   }
 
+  get isEmpty(): boolean {
+    return !this.#everything && this.#size === 0;
+  }
+
   has(slot: number): boolean {
     return this.#everything || this.#slots.has(slot);
   }

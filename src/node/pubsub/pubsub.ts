@@ -1,20 +1,22 @@
 import type { Peer } from '../../cluster/peers/peer.ts';
 import type { PollPorts } from '../../cluster/peers/polls.ts';
 import { truncatedText } from '../../commands/core/arguments.ts';
+import { Census, type CensusQuery } from '../../commands/pubsub/census.ts';
 import type { Channels, SubscriptionKind } from '../../commands/pubsub/subscriptions.ts';
 import { type Encoded, LONG_MESSAGE_BYTES, MessageType } from '../../keyspaces/wire/message-type.ts';
 import { type Publication, PubSubMessages } from '../../keyspaces/wire/pubsub-messages.ts';
 import { ByteReader, MalformedMessageError } from '../../lib/byte-reader.ts';
 import type { Log } from '../../lib/ports/log.ts';
+import { sum } from '../../lib/sum.ts';
 import type { WorkingMemory } from '../../lib/working-memory.ts';
 import type { ChannelSpace } from '../../protocol/redis/channel-space.ts';
 import { slotOf } from '../../protocol/redis/slots.ts';
 import { Announcer } from './announcer.ts';
 import { Backlog, type Unsent } from './backlog.ts';
 import { Interest } from './interest.ts';
+import { MemberResponses } from './member-responses.ts';
 import { Message } from './message.ts';
 import { OrderedInbox } from './ordered-inbox.ts';
-import { ReceiverCounts } from './receiver-counts.ts';
 import type { Subscriber } from './subscriber.ts';
 import { SubscriptionTable } from './subscription-table.ts';
 
@@ -56,7 +58,8 @@ export class PubSub implements Channels {
   readonly #host: PubSubHost;
   readonly #table: SubscriptionTable;
   readonly #announcer: Announcer;
-  readonly #receivers: ReceiverCounts;
+  readonly #receivers: MemberResponses<number>;
+  readonly #censuses: MemberResponses<Census>;
   readonly #messages = new PubSubMessages();
   readonly #input = new ByteReader();
   readonly #members = new WeakMap<Peer, Member>();
@@ -72,7 +75,8 @@ export class PubSub implements Channels {
   constructor(host: PubSubHost) {
     this.#host = host;
     this.#table = new SubscriptionTable(host.workingMemory);
-    this.#receivers = new ReceiverCounts(host, host.timeoutMs);
+    this.#receivers = new MemberResponses(host, host.timeoutMs);
+    this.#censuses = new MemberResponses(host, host.timeoutMs);
     this.#announcer = new Announcer({
       monotonicMs: () => host.clock.monotonicMs(),
       timeoutMs: host.timeoutMs,
@@ -84,7 +88,7 @@ export class PubSub implements Channels {
 
   /** Whether this is a Pub/Sub bus message. */
   static receives(message: Buffer): boolean {
-    return message[0]! >= MessageType.publish && message[0]! <= MessageType.receivers;
+    return message[0]! >= MessageType.publish && message[0]! <= MessageType.census;
   }
 
   get counts(): Readonly<Record<SubscriptionKind, number>> {
@@ -138,7 +142,16 @@ export class PubSub implements Channels {
     const local = this.#deliver(publication);
     if (peers.length === 0) return done(local);
     const send = (to: Peer, id: number): boolean => this.#send(to, publication, id);
-    this.#receivers.collect(peers, payload.length, send, remote => done(local + remote));
+    this.#receivers.collect(peers, payload.length, send, remote => done(local + sum(remote)));
+  }
+
+  /** As in `ScriptingHost`. Members that have announced that they have no subscribers are not asked. */
+  takeCensus(query: CensusQuery, done: (census: Census) => void): void {
+    const peers = this.#otherMembers()
+      .filter(([peer, { interest }]) => peer.linked && peer.features?.includes('commands-7') && !interest?.isEmpty)
+      .map(([peer]) => peer);
+    const send = (to: Peer, id: number): boolean => this.#host.send(to, this.#messages.encodeCensusQuery(id, query));
+    this.#censuses.collect(peers, 0, send, remote => done(Census.of([this.#table, ...remote], query)));
   }
 
   /** Whether publications wait for a member. Clients must not add more until then. */
@@ -182,6 +195,15 @@ export class PubSub implements Channels {
         const { id, receivers } = this.#messages.decodeReceivers(this.#input);
         return this.#receivers.receive(from, id, receivers);
       }
+      case MessageType.censusQuery: {
+        const { id, query } = this.#messages.decodeCensusQuery(this.#input);
+        this.#announcer.onPublication(from);
+        return void this.#host.send(from, this.#messages.encodeCensus(id, Census.of([this.#table], query)));
+      }
+      case MessageType.census: {
+        const { id, census } = this.#messages.decodeCensus(this.#input);
+        return this.#censuses.receive(from, id, census);
+      }
       case MessageType.interest:
         return this.#receiveInterest(from);
       case MessageType.interestReply:
@@ -198,6 +220,7 @@ export class PubSub implements Channels {
     this.#beginStream(this.#memberOf(peer));
     this.#announcer.linkUp(peer);
     this.#receivers.linkUp(peer);
+    this.#censuses.linkUp(peer);
   }
 
   /** The member has reconnected, and may have restarted. It will announce its interest again. */
@@ -208,6 +231,7 @@ export class PubSub implements Channels {
   tick(): void {
     this.#announcer.tick();
     this.#receivers.tick();
+    this.#censuses.tick();
     for (const peer of this.#backlogged) this.#sendBacklog(peer);
     if (this.hasBacklog || this.#delayed.size === 0) return;
     const delayed = [...this.#delayed];

@@ -1,4 +1,5 @@
 import { matchesGlobExactly } from '../../commands/core/glob.ts';
+import type { CensusSource } from '../../commands/pubsub/census.ts';
 import type { SubscriptionKind } from '../../commands/pubsub/subscriptions.ts';
 import { type EventSubject, subjectOfEvent } from '../../keyspaces/keyspace-events.ts';
 import { Reservation, type WorkingMemory } from '../../lib/working-memory.ts';
@@ -12,7 +13,8 @@ const HEAP_SHARE = 1 / 2;
 const SUBSCRIPTION_BYTES = 300;
 
 /** The subscriptions of all clients of this node. Names are in latin1. */
-export class SubscriptionTable {
+export class SubscriptionTable implements CensusSource {
+  readonly isComplete = true;
   readonly #subscribers: Readonly<Record<SubscriptionKind, Map<string, Set<Subscriber>>>> = {
     channel: new Map(),
     pattern: new Map(),

@@ -80,6 +80,7 @@ export const SINCE = {
   // Coterie 0.8.0
   feedGaps: 7, // A `rescan` takes the place of the entries that are removed from a feed's stream.
   feedUpdates: 7, // SETFEED keeps the options that it omits, and refuses an application's stream.
+  subscriberCounts: 7, // An entry can carry a `Census`, for PUBLISH and PUBSUB in scripts.
   minimalBacklens: 7, // Payloads may have the listpacks of Redis 8.8, and DUMP avoids those that it misreads.
 } as const satisfies Record<string, LogVersion>;
 

@@ -251,7 +251,7 @@ export class CommandCalls implements ScriptHost {
     for (let i = 1; i < args.length; i++)
       if (args[i]!.length > MAX_KEY_BYTES && command.keyIndexes(args).includes(i)) return KEY_TOO_LONG;
     // As in Redis, a read-only script may not publish either.
-    if (!command.isWrite && !command.isPubSub) return undefined;
+    if (!command.isWrite && !command.isPublication) return undefined;
     if (!this.#policy.mayWrite) return 'ERR Write commands are not allowed from read-only scripts.';
     // As in Redis, a script that has already written may continue to write.
     if (command.mayGrow && !this.#policy.mayGrow && !this.#hasWritten) return OUT_OF_MEMORY.error;

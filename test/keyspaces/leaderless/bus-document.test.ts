@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { Actors } from '../../../src/cluster/clocks/actors.ts';
+import { Census } from '../../../src/commands/pubsub/census.ts';
 import { nameOf } from '../../../src/keyspaces/crdt/field-names.ts';
 import { BatchedReadWriter, BatchedWritesWriter, BatchMessages } from '../../../src/keyspaces/wire/batch-messages.ts';
 import { Claim, Heartbeat } from '../../../src/keyspaces/wire/claim-messages.ts';
@@ -162,6 +163,8 @@ const EXAMPLES: Readonly<Record<string, () => Encoded>> = {
   publish: () => pubsub.encodePublish({ space: 'channel', stream: 7, longBefore: 0, channel: key, payload: value }),
   interest: () =>
     pubsub.encodeInterest({ id: 7, replaces: true, everything: false, slots: [12_706], hasMissed: false }),
+  'census query': () => pubsub.encodeCensusQuery(7, { maxBytes: 2_048, channels: ['k'], listsZeros: false }),
+  census: () => pubsub.encodeCensus(7, new Census()),
   'interest reply': () => pubsub.encodeInterestReply(7),
   'counted publish': () =>
     pubsub.encodePublish({

@@ -195,7 +195,7 @@ describe('A script in a strong keyspace', () => {
     const subscribers = NAMES.map(name => new StrongClient(nodes, name));
     for (const each of subscribers) expect(each.call('SUBSCRIBE news')).toContain('subscribe');
     const publish = "redis.call('SET', 'k', 'v') return redis.call('PUBLISH', KEYS[1], ARGV[1])";
-    expect(new StrongClient(nodes, 'n2').call(['EVAL', publish, '1', 'news', 'hello'])).toBe(':0\r\n');
+    expect(new StrongClient(nodes, 'n2').call(['EVAL', publish, '1', 'news', 'hello'])).toBe(':3\r\n');
     for (const each of subscribers)
       expect(publishedTo(each)).toBe('*3\r\n$7\r\nmessage\r\n$4\r\nnews\r\n$5\r\nhello\r\n');
     const reading = ['EVAL_RO', publish.slice(publish.indexOf('return')), '1', 'news', 'hello'];

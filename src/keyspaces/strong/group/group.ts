@@ -1,7 +1,9 @@
+import type { Census, CensusQuery } from '../../../commands/pubsub/census.ts';
 import { assert } from '../../../lib/assert.ts';
 import type { Rewrite, RewriteBudget } from '../../../lib/rewrite.ts';
 import { COPIED_PER_SLICE } from '../../../lib/time-slices.ts';
 import type { WorkingLimits } from '../../../lib/working-memory.ts';
+import { SINCE } from '../../../protocol/redis/log-version.ts';
 import { Configuration, type MemberId } from '../../../raft/configuration.ts';
 import type { Entry } from '../../../raft/entry.ts';
 import type { GroupSnapshot, StoredGroup } from '../../../raft/host/group-log.ts';
@@ -18,6 +20,7 @@ import type { Message } from '../../../raft/messages.ts';
 import type { RaftLimits, RaftPorts } from '../../../raft/options.ts';
 import { bootstrapSnapshot, type SnapshotChunk } from '../../../raft/snapshot.ts';
 import type { LogTime } from '../../../types/dataset/execution-context.ts';
+import type { ScriptingHost } from '../../engine-host.ts';
 import { bytesOf, type Request } from '../../strong-request.ts';
 import type { ReplicaDisk, RestoredReplica } from '../persistence/replica-disk.ts';
 import {
@@ -28,6 +31,7 @@ import {
   encodeLargeBatch,
   withHeader,
 } from '../requests/batch.ts';
+import { censusQueryOf } from '../requests/census-query.ts';
 import { StateDigests } from '../state-machine/state-digests.ts';
 import type { StateMachine } from '../state-machine/state-machine.ts';
 import { Applier, type EntryFailure, type ScriptEvents } from './applier.ts';
@@ -78,6 +82,7 @@ export interface GroupPorts extends MemberPorts, ScriptEvents, VersionPorts, Lim
   readonly heartbeatTicks: number;
   /** Another member's last applied entry, as the leader last reported it. */
   appliedBy(member: MemberId): number;
+  readonly takeCensus: ScriptingHost['takeCensus'];
   makeMachine(): StateMachine;
   /** Entries have been applied, and the keys can be read. */
   applied(): void;
@@ -122,7 +127,7 @@ export class Group extends RaftMember<BatchResult> {
   readonly #compaction: LogCompaction;
   /** The last index that was in the log when this process started. */
   #lastRestored = 0;
-  /** The proposals that are being encoded in time slices. */
+  /** The proposals that wait for a census, or are being encoded in time slices. */
   readonly #encoding = new Set<BatchDone>();
   /** Undefined until this node has had a member. */
   #lease: Lease | undefined;
@@ -297,16 +302,30 @@ export class Group extends RaftMember<BatchResult> {
 
   // Proposals
 
-  /** Proposes requests as one batch. @returns as `proposeBytes`. */
-  propose(requests: readonly Request[], done: BatchDone): boolean {
+  /** Proposes requests as one batch. It takes a census first if their scripts need one. @returns as `proposeBytes`. */
+  propose(requests: readonly Request[], done: BatchDone, census?: Census): boolean {
     const version = this.versions.known;
-    if (!requests.every(request => fitsVersion(version, request))) return false;
+    for (const request of requests) if (!fitsVersion(version, request)) return false;
+    const query = census || version < SINCE.subscriberCounts ? undefined : censusQueryOf(requests, this.#keys);
+    if (query !== undefined) return this.#proposeAfterCensus(requests, query, done);
     // The leader overwrites this header, but does not raise the working limits.
     const time = { ms: this.#ports.clock.wallMs(), offsetMs: 0 };
-    const batch = { version, time, limitBytes: 0, workingLimits: this.#ports.workingLimitsOf(requests), requests };
+    const workingLimits = this.#ports.workingLimitsOf(requests);
+    const batch = { version, time, limitBytes: 0, workingLimits, requests, census };
     // A large request is alone in its batch.
     const isLarge = requests.length === 1 && bytesOf(requests[0]!) > COPIED_PER_SLICE;
     return isLarge ? this.#proposeLarge(batch, done) : this.proposeBytes(encodeBatch(batch), done);
+  }
+
+  #proposeAfterCensus(requests: readonly Request[], query: CensusQuery, done: ProposalDone): boolean {
+    if (this.leader === undefined || this.isSilent) return false;
+    // The census is after the requests, so this member decodes the entry like the others.
+    done.requests = undefined;
+    this.#encoding.add(done);
+    this.#ports.takeCensus(query, census => {
+      if (this.#encoding.delete(done) && !this.propose(requests, done, census)) done({ status: 'not-applied' });
+    });
+    return true;
   }
 
   /** Copying a large request at once could take longer than an election timeout. */

@@ -1,5 +1,6 @@
 import type { Caller } from '../../../commands/core/caller.ts';
 import { knownCommand } from '../../../commands/execution/command-lookup.ts';
+import { Census } from '../../../commands/pubsub/census.ts';
 import { type ByteReader, readerOf } from '../../../lib/byte-reader.ts';
 import { ByteWriter } from '../../../lib/byte-writer.ts';
 import { concatInSlices } from '../../../lib/concat-in-slices.ts';
@@ -28,6 +29,8 @@ export interface Batch {
   /** From log version 6 on. */
   readonly workingLimits?: WorkingLimits | undefined;
   readonly requests: readonly Request[];
+  /** From log version 7 on, and only if a script may ask for subscribers. */
+  readonly census?: Census | undefined;
 }
 
 const RESP3 = 1;
@@ -42,10 +45,10 @@ const SCRIPT_STEPS = 128;
 const out = new ByteWriter();
 
 /** The fields of an entry that the leader sets. */
-export type EntryHeader = Omit<Batch, 'requests'>;
+export type EntryHeader = Omit<Batch, 'requests' | 'census'>;
 
 /**
- *     batch      version u8 · header · requests u32, then each request
+ *     batch      version u8 · header · requests u32, then each request · [census, as `Census.write`]
  *     header     time f64 · offset f64 · limit f64 · [working memory f64 · its heap part f64, from log version 6 on];
  *                in log version 1 only Unix milliseconds f64
  *     caller     client id f64 · database u8 · user · permissions; not in log version 1
@@ -60,6 +63,7 @@ export function writeBatch(to: ByteWriter, batch: Batch): void {
   to.u8(batch.version);
   for (const field of fieldsOf(batch, batch.version)) to.f64(field);
   writeRequests(to, batch.requests);
+  batch.census?.write(to);
 }
 
 function fieldsOf(
@@ -82,7 +86,9 @@ export function* decodeBatch(bytes: Buffer): Steps<Batch> {
   const input = readerOf(bytes);
   const batch = readHeader(input, []);
   batch.requests = yield* decodeRequests(input);
-  return batch;
+  return batch.version >= SINCE.subscriberCounts && input.remaining > 0
+    ? { ...batch, census: Census.read(input) }
+    : batch;
 }
 
 /** Reads only the header, for a node that still has the requests that it encoded. @throws MalformedMessageError */

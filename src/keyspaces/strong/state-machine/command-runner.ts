@@ -3,6 +3,7 @@ import type { RegisteredCommand } from '../../../commands/core/registered-comman
 import { commandsOf, isOnScripts, replicatedCommand } from '../../../commands/execution/command-lookup.ts';
 import { DatabaseSelection } from '../../../commands/execution/database-selection.ts';
 import { Executor } from '../../../commands/execution/executor.ts';
+import type { Census } from '../../../commands/pubsub/census.ts';
 import { assert } from '../../../lib/assert.ts';
 import { runAllSteps, type Steps } from '../../../lib/steps.ts';
 import { type LogVersion, NEWEST_VERSION, SINCE } from '../../../protocol/redis/log-version.ts';
@@ -50,6 +51,7 @@ export interface RunnerPorts
 
 export interface BatchMode extends Pick<RequestMode, 'isLocal' | 'isReplying'> {
   readonly version: LogVersion;
+  readonly census?: Census | undefined;
 }
 
 /** Once the replies to a log entry reach this size, further reads in it are rejected. A single transaction can do that. */
@@ -157,6 +159,11 @@ export class CommandRunner {
         publish: (space, channel, payload) => {
           this.execution.published(payload.length);
           effects.publish(space, channel, payload);
+          return this.mode.census?.receiversOf(space, channel.toString('latin1')) ?? 0;
+        },
+        census: () => {
+          if (this.mode.isLocal) this.execution.requireEntry();
+          return this.mode.census;
         },
       },
     };

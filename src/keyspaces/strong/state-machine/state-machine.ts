@@ -134,7 +134,10 @@ export class StateMachine {
     return value;
   }
 
-  *#runBatch({ version, time, limitBytes, workingLimits, requests }: Batch, wantsReplies: boolean): Steps<Replies> {
+  *#runBatch(
+    { version, time, limitBytes, workingLimits, requests, census }: Batch,
+    wantsReplies: boolean,
+  ): Steps<Replies> {
     const { replica, databases } = this;
     const previous = this.#shared.context;
     this.#shared.enter({
@@ -150,7 +153,7 @@ export class StateMachine {
       replica.resetDigest();
     }
     this.feeds.beginEntry();
-    const joining = yield* this.#batch.run(requests, { version, isLocal: false, isReplying: wantsReplies });
+    const joining = yield* this.#batch.run(requests, { version, isLocal: false, isReplying: wantsReplies, census });
     this.feeds.recorder.endEntry();
     if (this.indexes.isBehind) yield* this.indexes.catchUp();
     const replies = yield* joining;

@@ -1,18 +1,18 @@
 import type { Peer } from '../../cluster/peers/peer.ts';
 import { type PollPorts, Polls } from '../../cluster/peers/polls.ts';
 
-/** A publication's timeout grows by the time that the bytes in flight take at this rate. */
+/** A request's timeout grows by the time that the bytes in flight take at this rate. */
 const MIN_BYTES_PER_MS = 10_000;
 
 /**
- * Sums the numbers of receivers that other members report for this node's publications. A member that does not respond
- * counts as 0. After one timeout it is not awaited again until it responds, so a hung node delays publishers only once.
+ * Collects what other members report about their subscribers. A member that does not respond is left out. After one
+ * timeout it is not awaited again until it responds, so a hung node delays publishers only once.
  */
-export class ReceiverCounts {
-  readonly #polls: Polls<number>;
+export class MemberResponses<Response> {
+  readonly #polls: Polls<Response>;
   readonly #timeoutMs: number;
   readonly #unresponsive = new WeakSet<Peer>();
-  /** The payloads of the publications whose receivers are being counted. */
+  /** The payloads of the requests that await responses. */
   #bytesInFlight = 0;
 
   constructor(ports: PollPorts, timeoutMs: number) {
@@ -20,23 +20,21 @@ export class ReceiverCounts {
     this.#timeoutMs = timeoutMs;
   }
 
-  /** @param send sends the publication with this id, and returns false if it was certainly not sent. */
+  /** @param send sends the request with this id, and returns false if it was certainly not sent. */
   collect(
     members: readonly Peer[],
     bytes: number,
     send: (to: Peer, id: number) => boolean,
-    done: (receivers: number) => void,
+    done: (responses: readonly Response[]) => void,
   ): void {
-    let sum = 0;
+    const responses: Response[] = [];
     let silent: readonly Peer[] = [];
     this.#bytesInFlight += bytes;
     this.#polls.begin({
       members,
       send,
       timeoutMs: this.#timeoutMs + Math.floor(this.#bytesInFlight / MIN_BYTES_PER_MS),
-      onResponse: receivers => {
-        sum += receivers;
-      },
+      onResponse: response => void responses.push(response),
       isDone: awaited => {
         silent = awaited;
         return !awaited.some(peer => peer.linked && peer.alive && !this.#unresponsive.has(peer));
@@ -44,14 +42,14 @@ export class ReceiverCounts {
       done: timeout => {
         this.#bytesInFlight -= bytes;
         if (timeout !== undefined) for (const peer of silent) this.#unresponsive.add(peer);
-        done(sum);
+        done(responses);
       },
     });
   }
 
-  receive(from: Peer, id: number, receivers: number): void {
+  receive(from: Peer, id: number, response: Response): void {
     this.#unresponsive.delete(from);
-    this.#polls.receive(from, id, receivers);
+    this.#polls.receive(from, id, response);
   }
 
   /** The member may have restarted. */
