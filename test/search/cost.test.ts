@@ -2,6 +2,7 @@ import { describe, expect, it, vi } from 'vitest';
 import { Headroom } from '../../src/search/index/headroom.ts';
 import { KeyDirectory } from '../../src/search/index/key-directory.ts';
 import { KeyFeed } from '../../src/search/index/key-feed.ts';
+import { LiveIndex } from '../../src/search/index/live-index.ts';
 import { TermIndex } from '../../src/search/index/term-index.ts';
 import { RecordStore } from '../../src/storage/record-store.ts';
 import { applyOn, requestOf, transactionOf } from '../keyspaces/strong/test-machine.ts';
@@ -18,6 +19,53 @@ function callsOf(object: object, method: string, action: () => void): number {
   spy.mockRestore();
   return length;
 }
+
+describe('FT.DROPINDEX DD of the only index', () => {
+  const CREATE = 'FT.CREATE i PREFIX 1 d: FILTER !exists(@hidden) SCHEMA n AS number NUMERIC hidden TAG';
+
+  function replicaWith(lines: readonly string[]): SearchReplica {
+    const replica = new SearchReplica();
+    applyOn(replica.machine, [transactionOf(...lines, CREATE)]);
+    while (replica.machine.indexes.work(true));
+    return replica;
+  }
+
+  it('visits no other key', () => {
+    const replica = replicaWith([...times(500, i => `HSET other:${i} n 1`), 'HSET d:1 n 1', 'HSET d:2 n text']);
+    expect(callsOf(RecordStore.prototype, 'scan', () => replica.ask('FT.DROPINDEX i DD'))).toBe(0);
+    expect([replica.ask('DBSIZE'), replica.ask('EXISTS d:1')]).toEqual([501, 0]);
+  });
+
+  it('gets every key with its prefix and type from the index, also while that lags', SLOW, () => {
+    const [replica, dice] = [replicaWith([]), new Dice(1)];
+    const { index } = replica.machine.indexes.find(0, 'i')!;
+    const key = (): string => `d:${dice.below(400)}`;
+    const write = (): string =>
+      dice.pick([
+        `HSET ${key()} n ${dice.pick(['1', 'text'])}`,
+        `HSET ${key()} hidden yes`,
+        `HDEL ${key()} hidden`,
+        `PEXPIRE ${key()} 1`,
+        `RENAME ${key()} ${key()}`,
+        `DEL ${key()}`,
+        `SET ${key()} x`,
+      ]);
+    for (let round = 0; round < 40; round++) {
+      index.readers = round % 8 < 4 ? 0 : 1;
+      applyOn(replica.machine, [transactionOf(...times(200, write))], { nowMs: 1_000 + 2 * round });
+      const covered = new Set(index.coveredKeys(1_000));
+      const [, hashes] = replica.ask('SCAN 0 TYPE hash COUNT 10000') as [string, string[]];
+      expect(hashes.length).toBeGreaterThan(10);
+      expect(hashes.filter(name => !covered.has(name))).toEqual([]);
+    }
+  });
+
+  it('scans if the index has rejected too many keys to list them', SLOW, () => {
+    const replica = replicaWith([...times(1_001, i => `HSET d:${i} hidden yes`), 'HSET d:x n 1']);
+    expect(callsOf(RecordStore.prototype, 'scan', () => replica.ask('FT.DROPINDEX i DD'))).toBeGreaterThan(0);
+    expect(replica.ask('DBSIZE')).toBe(1_001);
+  });
+});
 
 describe('With an index for each tenant', () => {
   const KEYS = 2_000;
@@ -100,6 +148,8 @@ describe('With an index for each tenant', () => {
     function doAgree(): boolean {
       const digest = digestOfRandomCommands();
       plant(KeyFeed.prototype, 'directory', { get: () => undefined });
+      if (digestOfRandomCommands() !== digest) return false;
+      plant(LiveIndex.prototype, 'coveredKeys', { value: () => undefined });
       return digestOfRandomCommands() === digest;
     }
 

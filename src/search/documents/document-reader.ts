@@ -48,6 +48,8 @@ const MAX_JSON_NUMBER_BYTES = 32;
 export class DocumentReader {
   /** The log time at which the key, or a field that was read, expires. */
   validUntilMs = Number.POSITIVE_INFINITY;
+  /** Whether the key is stored with the index's type, even if it has expired. */
+  hasKeyType = false;
   /** Why the key cannot be indexed. As in Redis, one invalid field excludes the whole document. */
   problem: string | undefined;
   /** The field that is being read, or that has the problem. */
@@ -72,6 +74,7 @@ export class DocumentReader {
     const schema = this.#schema;
     const record = store.seek(key);
     if (record.ref === NO_RECORD || types.typeOf(record.actor) !== schema.keyType) return undefined;
+    this.hasKeyType = true;
     if (!this.#isLive(record.expiryAtMs)) return undefined;
     const [slot, version] = [record.slot, store.records.stampOf(record.ref)];
     const opened = collections.peek(key, schema.keyType, record);

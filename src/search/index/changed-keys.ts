@@ -23,6 +23,11 @@ export class ChangedKeys {
     else if (!this.#few.has(key)) this.#rest.add(scratchBytes(key));
   }
 
+  *all(): Generator<string, undefined> {
+    yield* this.#few;
+    yield* membersOf(this.#rest);
+  }
+
   /** Removes any key. There must be one. */
   take(): string {
     for (const key of this.#few) {
@@ -39,4 +44,9 @@ export class ChangedKeys {
   release(): void {
     this.#rest.release();
   }
+}
+
+/** The set must not change meanwhile. */
+export function* membersOf({ tree }: TreeMemberSet): Generator<string, undefined> {
+  for (let i = 0; i < tree.size; i++) yield tree.keyAt(tree.at(i)).toString('latin1');
 }

@@ -66,6 +66,11 @@ export class DocumentTable {
     return decodeFirst(this.#read(id)) as string;
   }
 
+  /** The table must not change meanwhile. */
+  *keys(): Generator<string, undefined> {
+    for (let position = 0; position < this.size; position++) yield this.keyOf(this.#idAt(position));
+  }
+
   #read(id: number): ByteReader {
     const cursor = this.#records.findByWords(id);
     assert(cursor.isFound, 'Cannot read a document: a posting has outlived it');

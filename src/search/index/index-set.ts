@@ -7,13 +7,15 @@ import type { Dataset } from '../../types/dataset/dataset.ts';
 import { type Catalog, type Definition, differenceOf, encodeCatalog, NO_INDEXES } from '../schema/catalog.ts';
 import { Schema } from '../schema/schema.ts';
 import { IndexPages } from './index-pages.ts';
-import type { KeyDirectory } from './key-directory.ts';
 import { KeyFeed } from './key-feed.ts';
 import { type IndexHost, type IndexPorts, LiveIndex } from './live-index.ts';
 
 /** Even a text of short, distinct words is indexed at this rate, and takes at most this much memory for its size. */
 const MIN_BYTES_PER_STEP = 128;
 const MAX_BYTES_PER_BYTE = 16;
+
+/** The keys of an index are listed in one step. */
+const MAX_COVERED_KEYS = 30_000;
 
 /** The keys of an index that the current entry has written. */
 interface Writes {
@@ -60,9 +62,14 @@ export class IndexSet {
     return this.#byName.get(qualified(dbIndex, name));
   }
 
-  directoryOf(dataset: Dataset): KeyDirectory | undefined {
+  /** At least the keys with the schema's prefixes and type, in any order. Undefined if only a scan can find them. */
+  keysCoveredBy({ keyType, prefixes }: Schema, dataset: Dataset): Iterable<string> | undefined {
     this.#adopt();
-    return this.#feeds.get(dataset)?.directory;
+    const directory = this.#feeds.get(dataset)?.directory;
+    if (directory !== undefined) return directory.keysWith(prefixes);
+    const isAlike = ({ schema, dataset: own }: LiveIndex): boolean =>
+      own === dataset && schema.keyType === keyType && JSON.stringify(schema.prefixes) === JSON.stringify(prefixes);
+    return this.#intact.values().find(isAlike)?.coveredKeys(MAX_COVERED_KEYS);
   }
 
   /** Undefined until `work` has followed a change of the catalog. */

@@ -15,6 +15,7 @@ import { ChangedKeys } from './changed-keys.ts';
 import type { Headroom } from './headroom.ts';
 import { IndexContent } from './index-content.ts';
 import { IndexStatistics } from './index-statistics.ts';
+import { RejectedKeys } from './rejected-keys.ts';
 
 /** The most maintenance that a query waits for: about half a second. */
 const MAX_OWED_STEPS = 2_500;
@@ -64,10 +65,13 @@ export class LiveIndex {
   /** Keys by the log time at which they, or one of their indexed fields, expire. */
   readonly #deadlines: TreeSortedSet;
   readonly #changed: ChangedKeys;
+  readonly #rejected: RejectedKeys;
   /** These return the graphs to the cache. */
   readonly #detachers: ((hasFailed: boolean) => void)[] = [];
   /** The change of one document. It outlives abandoned steps, so that no document stays half updated. */
   #update: Steps<void> | undefined;
+  /** The key of `#update`. It may be in none of the other sets. */
+  #updatedKey = '';
   /** How far queries are ahead of the maintenance that they have kept waiting. */
   #owedSteps = 0;
   /** This index's part of the shared pages. */
@@ -84,6 +88,7 @@ export class LiveIndex {
     this.#host = host;
     this.#deadlines = new TreeSortedSet(pages);
     this.#changed = new ChangedKeys(pages);
+    this.#rejected = new RejectedKeys(pages);
     this.#pageBytes = pages.usedBytes - usedBytes;
     this.#count();
   }
@@ -146,6 +151,18 @@ export class LiveIndex {
     this.#owedSteps = this.#needsMaintenance ? Math.min(this.#owedSteps + steps, MAX_OWED_STEPS) : 0;
   }
 
+  /**
+   * At least the keys that have the index's prefixes and type, whatever its content. Undefined if it does not know all, or
+   * has more than `maxKeys`.
+   */
+  coveredKeys(maxKeys: number): readonly string[] | undefined {
+    const { documents } = this.content;
+    if (this.#isDisposed || this.isBuilding || !this.#rejected.isComplete) return undefined;
+    if (documents.size + this.#changed.size > maxKeys) return undefined;
+    const updated = this.#update === undefined ? [] : [this.#updatedKey];
+    return [...documents.keys(), ...this.#changed.all(), ...this.#rejected.all(), ...updated];
+  }
+
   noteChange(key: string): void {
     this.#guarded(() => this.#changed.add(key));
   }
@@ -194,6 +211,7 @@ export class LiveIndex {
   *#removeLast(): Steps<void> {
     const { documents } = this.content;
     const key = documents.keyOf(documents.idLimit - 1);
+    this.#updatedKey = key;
     yield* this.content.update(key, undefined);
     this.#changed.add(key);
   }
@@ -208,7 +226,10 @@ export class LiveIndex {
     const key = Buffer.from(name, 'latin1');
     const reader = new DocumentReader(this.dataset, this.schema, pace);
     const isPartial = this.#host.isPartial(this.dataset.dbIndex, key);
-    yield* this.content.update(name, isPartial ? undefined : yield* reader.read(key));
+    this.#updatedKey = name;
+    const document = isPartial ? undefined : yield* reader.read(key);
+    this.#rejected.set(name, document === undefined && (isPartial || reader.hasKeyType));
+    yield* this.content.update(name, document);
     if (Number.isFinite(reader.validUntilMs)) this.#deadlines.set(key, reader.validUntilMs);
     else if (this.#deadlines.size > 0) this.#deadlines.delete(key);
     if (reader.problem !== undefined) this.statistics.reject(key, reader.problem, reader.field);
@@ -241,6 +262,7 @@ export class LiveIndex {
 
   releasePages(): void {
     this.#changed.release();
+    this.#rejected.release();
     this.#deadlines.release();
     this.content.releasePages();
   }

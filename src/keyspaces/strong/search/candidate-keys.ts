@@ -1,7 +1,6 @@
 import type { Steps } from '../../../lib/steps.ts';
 import { COST, Pace } from '../../../lib/time-slices.ts';
 import type { SlotRange } from '../../../protocol/redis/slots.ts';
-import type { KeyDirectory } from '../../../search/index/key-directory.ts';
 import { scanPositionOf, slotAt } from '../../../storage/operations/key-page.ts';
 import type { Dataset } from '../../../types/dataset/dataset.ts';
 import { includesSlot } from '../shards/shard-map.ts';
@@ -12,16 +11,16 @@ const MAX_LISTED_BYTES = 8 << 20;
 const LISTED_KEY_BYTES = 256;
 
 /**
- * At least the hashes and JSON documents with these prefixes, in the order of `keysIn`. So replicas visit them alike,
- * whether or not they have a directory.
+ * At least these keys, in the order of `keysIn`. So replicas visit them alike, whether or not they can list them.
+ *
+ * @param names undefined for all keys.
  */
 export function* candidateKeys(
   dataset: Dataset,
-  directory: KeyDirectory | undefined,
-  prefixes: readonly string[],
+  names: Iterable<string> | undefined,
   slots: readonly SlotRange[],
 ): Steps<Iterable<SlotKey>> {
-  const listed = directory && (yield* inScanOrder(dataset, directory.keysWith(prefixes)));
+  const listed = names && (yield* inScanOrder(dataset, names));
   const keysOf = (range: SlotRange): Iterable<SlotKey, undefined> =>
     listed?.filter(({ position }) => includesSlot(range, slotAt(position))) ?? keysIn(dataset, range);
   return slots.values().flatMap(keysOf);

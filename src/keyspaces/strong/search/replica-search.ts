@@ -238,7 +238,7 @@ export class ReplicaSearch {
     const pace = new Pace();
     const { dataset } = executor.keys;
     this.#authorize(schema, READ_WRITE, dataset.dbIndex, this.#request.permissions.caller);
-    for (const { key } of yield* candidateKeys(dataset, this.indexes.directoryOf(dataset), schema.prefixes, slots)) {
+    for (const { key } of yield* candidateKeys(dataset, this.indexes.keysCoveredBy(schema, dataset), slots)) {
       const reader = new DocumentReader(executor.keys.dataset, schema, pace, !schema.isLegacy);
       if (schema.hasPrefixOf(key.toString('latin1')) && (yield* reader.read(key))) executor.keys.remove(key);
       if (pace.spend(4 * COST.lookup + reader.bytes)) yield;
