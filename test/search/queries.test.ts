@@ -184,3 +184,16 @@ describe('Bad input', () => {
     expect(() => fuzz(1, 2_000)).toThrow('Seed 1 fails');
   });
 });
+
+it('an aggregation knows a JSON field by its path only if that is its name, or has been loaded, as in RediSearch', () => {
+  const replica = new SearchReplica([
+    'FT.CREATE plain ON JSON SCHEMA $.n NUMERIC',
+    'FT.CREATE aliased ON JSON SCHEMA $.n AS n NUMERIC',
+    ...[10, 9].map(n => `JSON.SET k${n} $ '{"n":${n}}'`),
+  ]);
+  for (const query of ['plain *', 'aliased * LOAD 1 $.n'])
+    expect(replica.ask(`FT.AGGREGATE ${query} SORTBY 1 @$.n`)).toEqual([2, ['$.n', '9'], ['$.n', '10']]);
+  expect(String(replica.ask('FT.AGGREGATE aliased * SORTBY 1 @$.n'))).toContain(
+    'Property `$.n` not loaded nor in schema',
+  );
+});
