@@ -53,6 +53,10 @@ const ELEMENTS_PER_READ = 1_000;
 /** If a stream has more, its end is read first, so that its entries need not wait in memory. */
 const MAX_HELD_BYTES = 1 << 20;
 
+const VALKEY_BLOOM = 'bloomfltr';
+const VALKEY_FILTERS =
+  'Bloom filters of Valkey (their hash functions differ: delete them there, and add the items again)';
+
 /** A value that cannot be imported. */
 export interface Unsupported {
   /** A description, such as `values of the module type TSDB-TYPE`. */
@@ -94,6 +98,7 @@ async function readModuleValue(reader: RdbReader): Promise<ChunkedValue | Unsupp
   const type = moduleTypeFor(id);
   if (type === undefined) {
     while (await reader.read(skipModulePart));
+    if (id.name === VALKEY_BLOOM) return { unsupported: VALKEY_FILTERS };
     return {
       unsupported: `values of the module type ${id.name}${isModuleType(id.name) ? `, version ${id.version}` : ''}`,
     };

@@ -1,4 +1,5 @@
 import { type ModuleTypeId, readModuleField } from '../../../protocol/rdb/module-values.ts';
+import { RdbFormatError } from '../../../protocol/rdb/rdb-error.ts';
 import {
   DICTIONARY_RECORD,
   decodeRedisIndexes,
@@ -6,6 +7,7 @@ import {
   type RecordValue,
 } from '../../../protocol/rdb/redis-indexes.ts';
 import type { SavedIndex } from '../../../protocol/rdb/search-indexes.ts';
+import { decodeValkeySection, VALKEY_INDEX_RECORD } from '../../../protocol/rdb/valkey-indexes.ts';
 import type { RdbReader } from '../../rdb/rdb-reader.ts';
 import { describeIndex } from '../index-transfer.ts';
 import type { Importer } from './importer.ts';
@@ -21,6 +23,7 @@ export async function readModuleRecord(
   { name: type, version }: ModuleTypeId,
   importer: Pick<Importer, 'omit' | 'omitIndex'>,
 ): Promise<readonly SavedIndex[]> {
+  if (type === VALKEY_INDEX_RECORD.name) return readValkeyIndexes(reader, version, importer);
   if (type !== INDEX_RECORD) {
     const [, count, name] = (await readValues(reader, 3 * VALUE_BYTES)).values;
     if (type !== DICTIONARY_RECORD) importer.omit('auxiliary records of modules', Buffer.from(type), false);
@@ -39,6 +42,37 @@ export async function readModuleRecord(
     importer.omitIndex(describeIndex({ db: 0, name: failure.name }, reason) + others);
   }
   return decoded.map(({ index }) => index);
+}
+
+/** Holds one string at a time, because the record also has the content of the indexes. */
+async function readValkeyIndexes(
+  reader: RdbReader,
+  version: number,
+  importer: Pick<Importer, 'omitIndex'>,
+): Promise<readonly SavedIndex[]> {
+  const indexes: SavedIndex[] = [];
+  let failure = version === VALKEY_INDEX_RECORD.version ? undefined : `version ${version} of their format is unknown`;
+  for (let supplements = 0; ; ) {
+    const field = await reader.read(readModuleField);
+    if (field === undefined) break;
+    if (typeof field !== 'object' || failure !== undefined) continue;
+    if (supplements > 0) {
+      if (field.length === 0) supplements--;
+      continue;
+    }
+    try {
+      const { index, problem, ...section } = decodeValkeySection(field);
+      supplements = section.supplements;
+      if (problem !== undefined) importer.omitIndex(describeIndex(index!, problem));
+      else if (index !== undefined) indexes.push(index);
+    } catch (error) {
+      if (!(error instanceof RdbFormatError)) throw error;
+      failure = error.message;
+    }
+  }
+  if (failure !== undefined)
+    importer.omitIndex(`the search indexes of Valkey after the first ${indexes.length} (${failure})`);
+  return indexes;
 }
 
 /** Consumes the whole record, and keeps the values that begin within `maxBytes`. */
