@@ -94,6 +94,21 @@ describe.each([3, 0])('Hash fields that expire, in database %i,', db => {
     expect(await client.dbsize()).toBe(2);
   });
 
+  it('are exported with their expiries, or without', SLOW, async () => {
+    await fill(client);
+    await client.call('HSETEX', 'large', 'PXAT', AT_MS, 'FIELDS', 1, 'f101', 'x'.repeat(200_000));
+    const before = await contentsOf(client);
+    const [whole, plain] = [join(directory, 'whole.rdb'), join(directory, 'plain.rdb')];
+    expect(await run('export', whole)).toMatchObject({ status: 0, stderr: expect.stringContaining('Redis 7.4') });
+    expect(await run('export', '--no-field-expiry', plain)).toMatchObject({ status: 0 });
+    await client.flushall();
+    expect(await run('import', '--map', `${db}=${db}`, whole)).toMatchObject({ status: 0 });
+    expect(await contentsOf(client)).toEqual(before);
+    await client.flushall();
+    expect(await run('import', '--map', `${db}=${db}`, plain)).toMatchObject({ status: 0 });
+    expect(await client.call('HTTL', 'large', 'FIELDS', 2, 'f1', 'f101')).toEqual([-1, -1]);
+  });
+
   describe.runIf(hasRedis8())('move between Coterie and Redis 8.8', () => {
     async function startRedis(...options: readonly string[]): Promise<Redis> {
       const server = await RedisProcess.startProgram(REDIS_8, '--dir', directory, ...options);
@@ -133,7 +148,7 @@ describe.each([3, 0])('Hash fields that expire, in database %i,', db => {
       await redis.call('HPERSIST', 'saved', 'FIELDS', 2, 'in base', 'in log');
       await until('the file is rewritten', async () => /aof_rewrite_in_progress:0/.test(await redis.info()));
       await until('a field has expired', async () => (await redis.hexists('saved', 'lost')) === 0);
-      expect(await run('import', join(directory, 'appendonlydir'))).toMatchObject({ status: 0 });
+      expect(await run('import', '--map', `0=${db}`, join(directory, 'appendonlydir'))).toMatchObject({ status: 0 });
       expect(await contentsOf(client)).toEqual(await contentsOf(redis));
       expect(await client.hgetall('saved')).toEqual(await redis.hgetall('saved'));
     });

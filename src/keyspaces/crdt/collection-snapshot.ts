@@ -31,12 +31,12 @@ export class CollectionSnapshot {
   #preservedBytes = 0;
 
   /** The key must hold a collection. */
-  constructor(store: RecordStore, records: FieldRecords, { key, stats, visible }: KeyState) {
+  constructor(store: RecordStore, records: FieldRecords, { key, stats, visible }: KeyState, hasFieldExpiry: boolean) {
     this.slot = slotOf(key);
     this.#key = Buffer.from(key);
     this.#type = visible.type!;
     this.#store = store;
-    const earliestMs = this.#type === 'hash' ? (records.deadlines?.earliestOf(key) ?? NEVER) : NEVER;
+    const earliestMs = hasFieldExpiry && this.#type === 'hash' ? (records.deadlines?.earliestOf(key) ?? NEVER) : NEVER;
     this.#out.u8(earliestMs === NEVER ? TABLE_ENCODINGS[this.#type] : EXPIRING_HASH);
     this.#add =
       earliestMs === NEVER

@@ -31,7 +31,7 @@ import {
 } from './field-records.ts';
 import { MAX_FIELDS, TOO_MANY_FIELDS, tooLittleMemory } from './limits.ts';
 import { isSizeQuery } from './named-fields.ts';
-import { opensDump, PagedDumps, readsPage } from './paged-dumps.ts';
+import { opensDump, PagedDumps, PLAIN, readsPage } from './paged-dumps.ts';
 import { bytesAddedBy, deletionOf, expiryDeletionOf, type RecordChange } from './record-changes.ts';
 
 /** Up to three arguments per field (GEOADD), plus the command name, the key and options. */
@@ -227,7 +227,8 @@ export class CrdtCollections implements FieldListener {
     if (string !== undefined || type === undefined) return undefined;
     if (isSizeQuery(call, type)) return Buffer.from(`:${size}\r\n`);
     if (!opensDump(call)) return undefined;
-    return this.dumps.open(new CollectionSnapshot(this.#store, this.records, state), this.#store.actors.nameOf(self));
+    const snapshot = new CollectionSnapshot(this.#store, this.records, state, !PLAIN.equals(call.args[2]!));
+    return this.dumps.open(snapshot, this.#store.actors.nameOf(self));
   }
 
   /** @returns an error if this many deletions in one command would exceed the working memory. */

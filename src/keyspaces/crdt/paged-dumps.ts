@@ -6,12 +6,14 @@ import type { RecordRef } from '../../storage/record-store.ts';
 import type { CollectionSnapshot } from './collection-snapshot.ts';
 
 /*
- * An export reads a large collection from one replica with two forms of `DUMP` that clients cannot send:
+ * An export reads a large collection from one replica with forms of `DUMP` that clients cannot send:
  *
  *     DUMP key PAGED      replies with the ID of a new snapshot, as a simple string. 0.6.0 replies as to `DUMP key`.
+ *     DUMP key PLAIN      the same, without the expiries of hash fields.
  *     DUMP key id page    replies with `=` and the page's bytes, from page 0 on. The last page is empty.
  */
 export const PAGED = Buffer.from('paged');
+export const PLAIN = Buffer.from('plain');
 export const PAGE_MARK = Buffer.from('=');
 
 export const NO_SUCH_DUMP = 'the collection was flushed or moved, or changed too much meanwhile: try again';

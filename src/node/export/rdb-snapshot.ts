@@ -4,7 +4,7 @@ import { CopyError, type KeyspaceCopy, WAITING } from '../../keyspaces/keyspace-
 import { isSharded } from '../../keyspaces/strong/shards/shard-map.ts';
 import { StrongKeyspace } from '../../keyspaces/strong/strong-keyspace.ts';
 import type { Clock } from '../../lib/ports/clock.ts';
-import { EXPIRING_HASH_VERSION } from '../../protocol/rdb/expiring-hashes.ts';
+import { EXPIRING_HASH, EXPIRING_HASH_VERSION } from '../../protocol/rdb/expiring-hashes.ts';
 import { type KeyOutput, RdbFileOutput } from '../../protocol/rdb/file-output.ts';
 import { WARNINGS_FIELD } from '../../protocol/rdb/file-warnings.ts';
 import { WRITTEN_VERSION } from '../../protocol/rdb/payload.ts';
@@ -124,15 +124,11 @@ export class RdbSnapshot {
     // Another node may have more databases, and a backup without them would look complete.
     const hidden = hasKeys ? hiddenKeysProblem(this.#keyspaces, copies) : undefined;
     if (hidden !== undefined) throw new CopyError(hidden);
-    const expiresFields = [...copies.values()].some(copy =>
-      copy.databases.some(each => each.hasFieldExpiry && databases.has(each.db)),
-    );
     // Redis refuses a later version than its own, so the file claims no more than it needs.
-    const file = new RdbFileOutput(
-      hasKeys && hasFieldExpiry && expiresFields ? EXPIRING_HASH_VERSION : WRITTEN_VERSION,
-    );
+    const expiresFields = hasKeys && hasFieldExpiry && this.#keyspaces.some(each => this.#expiresFields(each));
+    const file = new RdbFileOutput(expiresFields ? EXPIRING_HASH_VERSION : WRITTEN_VERSION);
     file.value.compression = this.#request.compresses === false ? 'none' : 'fast';
-    const output = this.#keysInto(file);
+    const output = this.#keysInto(file, expiresFields);
     for (const [name, value] of Object.entries(auxiliary)) file.addAuxiliary(name, value);
     for (const code of librariesOf(copies.values())) file.addLibrary(code);
     for (const keyspace of hasKeys ? this.#keyspaces : []) {
@@ -142,7 +138,7 @@ export class RdbSnapshot {
         if (databases.has(feed.db)) file.addFeed({ ...feed, db: databases.get(feed.db)! });
       const steps =
         keyspace.commands === undefined
-          ? new ScannedKeys(keyspace, output, () => this.#schedule()).write()
+          ? new ScannedKeys(keyspace, output, hasFieldExpiry, () => this.#schedule()).write()
           : copies.get(keyspace)!.writeKeys(this.#request, output, () => this.#schedule());
       for (const step of steps) {
         yield step ?? file.take();
@@ -155,8 +151,15 @@ export class RdbSnapshot {
     yield file.finish();
   }
 
+  /** Of a keyspace that is not strong, this node knows only its own slots, and only as they are now. */
+  #expiresFields(keyspace: Database): boolean {
+    if (keyspace.commands === undefined) return (keyspace.collections.records.deadlines?.count ?? 0) > 0;
+    const { databases } = this.#copies.get(keyspace) as KeyspaceCopy;
+    return databases.some(each => each.hasFieldExpiry && this.#request.databases.has(each.db));
+  }
+
   /** Checks and counts the keys, and renumbers their databases. */
-  #keysInto(file: RdbFileOutput): KeyOutput {
+  #keysInto(file: RdbFileOutput, expiresFields: boolean): KeyOutput {
     return {
       value: file.value,
       inspect: part => this.#unloadable.inspect(part),
@@ -166,6 +169,7 @@ export class RdbSnapshot {
           throw new CopyError(`the import into database ${db} has not ended, so its keys would never expire`);
         this.#keys++;
         this.#unloadable.beginKey(db, key, encoding);
+        if (encoding === EXPIRING_HASH && !expiresFields) this.#unloadable.addExpiringHash(db, key);
         file.beginKey(this.#request.databases.get(db)!, key, expiryAtMs, encoding);
       },
     };

@@ -1,8 +1,9 @@
 import { ANY_LENGTH } from '../../commands/core/key-operation.ts';
 import { knownCommand } from '../../commands/execution/command-lookup.ts';
-import { PAGE_MARK, PAGED } from '../../keyspaces/crdt/paged-dumps.ts';
+import { PAGE_MARK, PAGED, PLAIN } from '../../keyspaces/crdt/paged-dumps.ts';
 import type { KeyedDatabase } from '../../keyspaces/database.ts';
 import { CopyError, WAITING } from '../../keyspaces/keyspace-copy.ts';
+import { EXPIRING_HASH } from '../../protocol/rdb/expiring-hashes.ts';
 import type { KeyOutput } from '../../protocol/rdb/file-output.ts';
 import { Payload } from '../../protocol/rdb/payload.ts';
 import { ENCODING } from '../../protocol/rdb/value-output.ts';
@@ -54,9 +55,12 @@ type Replied = Extract<Outcome, { readonly status: 'replied' }>;
 export class ScannedKeys {
   readonly #database: KeyedDatabase;
   readonly #output: KeyOutput;
+  readonly #hasFieldExpiry: boolean;
   readonly #wake: () => void;
 
-  constructor(database: KeyedDatabase, output: KeyOutput, wake: () => void) {
+  /** @param hasFieldExpiry false makes hash fields permanent. */
+  constructor(database: KeyedDatabase, output: KeyOutput, hasFieldExpiry: boolean, wake: () => void) {
+    this.#hasFieldExpiry = hasFieldExpiry;
     this.#output = output;
     this.#database = database;
     this.#wake = wake;
@@ -79,14 +83,19 @@ export class ScannedKeys {
       while (collections.length > 0) {
         const some = collections.splice(0, COLLECTIONS_AT_ONCE);
         const dumps = yield* this.#all<Replied>(some.map(key => done => this.#dump(key, [], done)));
-        yield* this.#found(dumps.map((dump, i) => valueIn(some[i]!, dump)));
+        for (const [i, key] of some.entries()) {
+          const found = valueIn(key, dumps[i]!);
+          if (found?.value[0] === EXPIRING_HASH && !this.#hasFieldExpiry) yield* this.#pagesOf(key);
+          else yield* this.#found([found]);
+        }
       }
       from = next;
     }
   }
 
   *#pagesOf(key: Buffer): Generator<undefined | Pause> {
-    const opened = (yield* this.#all<Replied>([done => this.#dump(key, [PAGED], done)]))[0]!;
+    const form = this.#hasFieldExpiry ? PAGED : PLAIN;
+    const opened = (yield* this.#all<Replied>([done => this.#dump(key, [form], done)]))[0]!;
     const id = statusIn(opened.reply);
     if (id === undefined) return yield* this.#found([valueIn(key, opened)]);
     for (let page = 0; ; page++, yield) {

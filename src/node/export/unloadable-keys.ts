@@ -43,6 +43,11 @@ export class UnloadableKeys {
     this.#stream = encoding === ENCODING.stream ? keyOf(db, key) : undefined;
   }
 
+  /** For a hash that the version in the file's header has not announced. */
+  addExpiringHash(db: number, key: Uint8Array): void {
+    this.#add(`Redis before 7.4 would refuse this file: ${describe(keyOf(db, key))} is a hash with fields that expire`);
+  }
+
   /** No encoding of such a stream suits all servers, and those that misread it load the file without an error. */
   markPadded(): void {
     if (this.#stream === undefined) return;
