@@ -4,7 +4,10 @@
 export const GROUPS: Readonly<Record<string, readonly [title: string, ...introduction: string[]]>> = {
   generic: ['Keys'],
   string: ['Strings'],
-  hash: ['Hashes', 'See also [fields that expire](../using/strong.md#hash-fields-that-expire).'],
+  hash: [
+    'Hashes',
+    'See also [fields that expire](../using/strong.md#hash-fields-that-expire), and [how they merge](../using/collections.md#hash-fields-that-expire).',
+  ],
   list: ['Lists', 'A [blocking pop](../using/strong.md#blocking-commands) is undone if its client has disconnected.'],
   set: ['Sets'],
   'sorted-set': ['Sorted sets'],

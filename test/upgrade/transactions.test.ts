@@ -10,7 +10,7 @@ const DATABASES = [0, 1, 2];
 const INCREMENT = "return redis.call('INCR', KEYS[1])";
 const RACES = 50;
 
-it('Databases 0 to 2 work as in 0.7.0 until its last node is upgraded, and then run scripts and route writes', async () => {
+it('Databases 0 to 2 work as in 0.7.0 until its last node is upgraded, and then run scripts, route writes and expire fields', async () => {
   const dir = temporaryDir();
   // On a busy machine the default timeouts pass although nothing is wrong.
   const timeouts = ['--request-timeout', '10s', '--session-timeout', '10s'];
@@ -36,11 +36,17 @@ it('Databases 0 to 2 work as in 0.7.0 until its last node is upgraded, and then 
       const twoSlots = client.multi().incr('{a}hits').incr('{b}hits');
       for (const multi of [oneSlot, twoSlots]) for (const [error] of (await multi.exec())!) expect(error).toBeNull();
     }
+    for (const [index, client] of clients.entries()) {
+      await client.hset('session', `node${index}`, rounds);
+      await client.hset(`session:${rounds}`, `node${index}`, rounds);
+    }
     await untilConverged(clients[0]!);
     const count = nodes.length * rounds;
     for (const client of clients) {
       expect(await client.mget('{a}hits', '{b}hits')).toEqual([`${2 * count}`, `${count}`]);
       expect([await client.hget('{a}hash', 'hits'), await client.scard('keys')]).toEqual([`${count}`, count]);
+      for (const key of ['session', `session:${rounds}`])
+        expect(await client.hvals(key)).toEqual(nodes.map(() => `${rounds}`));
     }
   }
 
@@ -51,6 +57,7 @@ it('Databases 0 to 2 work as in 0.7.0 until its last node is upgraded, and then 
       for (const [index, client] of clientsOf(db).entries()) {
         const advice = nodes[index]!.program === oldProgram ? /SELECT 3/ : /all nodes to run 0.8.0 or later/;
         await expect(client.eval(INCREMENT, 1, 'scripted')).rejects.toThrow(advice);
+        await expect(client.call('HEXPIRE', 'session', 100, 'FIELDS', 1, 'node0')).rejects.toThrow(/^ERR/);
         await expect(client.append('appended', 'x')).rejects.toThrow(advice);
       }
     }
@@ -66,6 +73,7 @@ it('Databases 0 to 2 work as in 0.7.0 until its last node is upgraded, and then 
     await Promise.all(clients.map(client => client.eval(INCREMENT, 1, 'scripted')));
     await untilConverged(clients[0]!);
     expect([await clients[0]!.get('scripted'), await clients[0]!.append('appended', 'x')]).toEqual(['3', 1]);
+    expect(await clients[0]!.call('HEXPIRE', 'session', 100, 'FIELDS', 1, 'node0')).toEqual([1]);
   }
   const [eventual, quorum] = [clientsOf(0), clientsOf(1)];
   for (let race = 0; race < RACES; race++) {
