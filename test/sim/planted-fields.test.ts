@@ -1,7 +1,7 @@
 import { describe, test } from 'vitest';
 import { CrdtCollections } from '../../src/keyspaces/crdt/crdt-collections.ts';
 import { valueOfExpiry } from '../../src/keyspaces/crdt/expiry-crdt.ts';
-import { FieldRecords } from '../../src/keyspaces/crdt/field-records.ts';
+import { FieldIndexer } from '../../src/keyspaces/crdt/field-indexer.ts';
 import { deletionOf, expiryChangeOf, expiryDeletionOf } from '../../src/keyspaces/crdt/record-changes.ts';
 import { TombstoneBatch } from '../../src/keyspaces/leaderless/tombstones/tombstone-batch.ts';
 import { fieldKeyOf, isFieldKey } from '../../src/lib/field-key.ts';
@@ -146,7 +146,7 @@ describe('the simulator catches within 50 seeds', () => {
   });
 
   test('a flush that the field index misses', SLOW, () => {
-    plant(FieldRecords.prototype, 'cleared', { value: () => {} });
+    plant(FieldIndexer.prototype, 'cleared', { value: () => {} });
     expectCaught(['stale-read', 'wrong-sum', 'exception'], briefly(1, 4));
   });
 });

@@ -20,15 +20,9 @@ import { CollectionSnapshot } from './collection-snapshot.ts';
 import type { KeyEdits } from './edit-recorder.ts';
 import { cutoffOf, NO_EXPIRY, obsoleteLifetimes, pendingExpiryOf, resolveLifetimes } from './expiry-crdt.ts';
 import { ALREADY_DUE } from './field-index.ts';
+import { FieldIndexer, type FieldListener, type RemovedField } from './field-indexer.ts';
 import { typeOfName } from './field-names.ts';
-import {
-  type FieldListener,
-  FieldRecords,
-  type KeyState,
-  type LiveField,
-  NOTHING_VISIBLE,
-  type RemovedField,
-} from './field-records.ts';
+import { FieldRecords, type KeyState, type LiveField, NOTHING_VISIBLE } from './field-records.ts';
 import { MAX_FIELDS, TOO_MANY_FIELDS, tooLittleMemory } from './limits.ts';
 import { isSizeQuery } from './named-fields.ts';
 import { opensDump, PagedDumps, PLAIN, readsPage } from './paged-dumps.ts';
@@ -110,7 +104,8 @@ export class CrdtCollections implements FieldListener {
   ) {
     this.#host = host;
     this.#store = store;
-    this.records = new FieldRecords(store, this);
+    this.records = new FieldRecords(store);
+    store.fieldObserver = new FieldIndexer(store, this.records, this);
     this.changes = new CollectionChanges(
       store,
       this.records,

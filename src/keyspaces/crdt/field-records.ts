@@ -2,21 +2,18 @@ import { wallMsOf } from '../../cluster/clocks/hybrid-clock.ts';
 import type { Dot } from '../../cluster/clocks/vector-clock.ts';
 import { assert } from '../../lib/assert.ts';
 import { clientKeyOf, fieldKeyOf, nameIn } from '../../lib/field-key.ts';
-import { asBuffer } from '../../lib/own-bytes.ts';
-import { sum } from '../../lib/sum.ts';
 import { keyName } from '../../protocol/redis/key-limits.ts';
 import { slotOf } from '../../protocol/redis/slots.ts';
 import type { Digest } from '../../storage/merkle/contribution.ts';
-import type { FieldObserver } from '../../storage/observers.ts';
 import { NO_RECORD, type RecordRef, type RecordStore } from '../../storage/record-store.ts';
-import { type FieldMap, indexOfField, isSameField, type MappedField } from '../../storage/records/field-map.ts';
+import { indexOfField, type MappedField } from '../../storage/records/field-map.ts';
 import { type Expiry, NEVER } from '../../storage/records/record.ts';
 import { CRDT_TYPES, type CrdtType } from '../../storage/records/value-type.ts';
-import { CollectionStats, type LiveRecord } from './collection-stats.ts';
-import { cutoffOf, hasPassed, type Lifetime, lifetimeIn, resolveLifetimes } from './expiry-crdt.ts';
+import type { CollectionStats } from './collection-stats.ts';
+import { cutoffOf, hasPassed, type Lifetime, lifetimeIn } from './expiry-crdt.ts';
 import { FieldBuckets, MAX_BUCKETS } from './field-buckets.ts';
-import { FieldDeadlines } from './field-deadlines.ts';
-import { FieldIndex } from './field-index.ts';
+import type { FieldDeadlines } from './field-deadlines.ts';
+import type { FieldIndex } from './field-index.ts';
 import { expiryNameOf, isExpiryName, registerIn, typeOfName } from './field-names.ts';
 
 /** A collection's record that is not a tombstone, on its own or in a field map. Valid until the store changes. */
@@ -26,11 +23,6 @@ export interface LiveField {
   readonly value: Buffer;
   /** Only a hash field may have an expiry of its own. */
   readonly expiry: Expiry | undefined;
-}
-
-export interface RemovedField {
-  readonly name: Buffer;
-  readonly value: undefined;
 }
 
 /** The part of a key's records that is visible to clients. */
@@ -69,57 +61,25 @@ const NAMES_PER_PAGE = 256;
 const MAX_KEPT_BUCKETS = 8;
 const MAX_KEPT_BUCKET_BYTES = 16 << 20;
 
-/** Is notified synchronously when fields change. */
-export interface FieldListener {
-  /** The record is about to be replaced or removed. */
-  fieldWillChange(hash: number, ref: RecordRef): void;
-  fieldsChanged(key: Buffer, fields: readonly (LiveField | RemovedField)[]): void;
-  /** A slot or the whole store was dropped. */
-  fieldsDropped(slot?: number): void;
-}
-
-/** What a field's version contributes to the stats, as a live field or as a tombstone. */
-interface CountedField {
-  readonly live?: LiveRecord;
-  readonly deleted?: Digest;
-  /** When a live field expires, if it does. */
-  readonly atMs?: number | undefined;
-}
-
 /** The fields in a keyspace's store, grouped by collection, whether they are records or in a field map. */
-export class FieldRecords implements FieldObserver {
+export class FieldRecords {
+  /** `FieldIndexer` creates and updates these two. Most keyspaces never have a field. */
+  index: FieldIndex | undefined;
+  deadlines: FieldDeadlines | undefined;
   readonly #store: RecordStore;
-  readonly #listener: FieldListener;
-  /** Most keyspaces never have a field. */
-  #index: FieldIndex | undefined;
-  #deadlines: FieldDeadlines | undefined;
   /** By `keyName`, most recently used last. Replicas keep comparing a collection while several of them write to it. */
   readonly #buckets = new Map<string, FieldBuckets>();
-  /** The previous state of the record being changed; undefined if it is new. */
-  #before: CountedField | undefined;
-  #mapBefore: FieldMap | undefined;
 
-  /** @param store must have no fields yet. */
-  constructor(store: RecordStore, listener: FieldListener) {
+  constructor(store: RecordStore) {
     this.#store = store;
-    this.#listener = listener;
-    store.fieldObserver = this;
-  }
-
-  get index(): FieldIndex | undefined {
-    return this.#index;
-  }
-
-  get deadlines(): FieldDeadlines | undefined {
-    return this.#deadlines;
   }
 
   hasRecordsOf(slot: number, key: Uint8Array): boolean {
-    const entries = this.#index?.entries;
+    const entries = this.index?.entries;
     return entries?.slots.has(slot) === true && entries.find(slot, entries.hashOf(key), key) !== NO_RECORD;
   }
 
-  #find(fieldKey: Uint8Array): RecordRef {
+  find(fieldKey: Uint8Array): RecordRef {
     return this.#store.find(slotOf(fieldKey), this.#store.hashOf(fieldKey), fieldKey);
   }
 
@@ -130,18 +90,18 @@ export class FieldRecords implements FieldObserver {
   /** Whether the key has a field of this name, even a deleted one. */
   hasVersion(key: Buffer, name: Buffer): boolean {
     const map = this.#mapOf(key);
-    return map === undefined ? this.#find(fieldKeyOf(key, name)) !== NO_RECORD : indexOfField(map, name) >= 0;
+    return map === undefined ? this.find(fieldKeyOf(key, name)) !== NO_RECORD : indexOfField(map, name) >= 0;
   }
 
   /** Undefined if the field is missing or deleted. */
   liveField(key: Buffer, name: Buffer): LiveField | undefined {
     const map = this.#mapOf(key);
-    if (map === undefined) return this.#liveAt(name, this.#find(fieldKeyOf(key, name)));
+    if (map === undefined) return this.liveAt(name, this.find(fieldKeyOf(key, name)));
     const field = map[indexOfField(map, name)];
     return isLive(field) ? field : undefined;
   }
 
-  #liveAt(name: Buffer, ref: RecordRef): LiveField | undefined {
+  liveAt(name: Buffer, ref: RecordRef): LiveField | undefined {
     const { records } = this.#store;
     if (ref === NO_RECORD || records.isTombstone(ref)) return undefined;
     return { name, dot: records.dotOf(ref), value: records.valueView(ref), expiry: records.expiryOf(ref) };
@@ -151,19 +111,19 @@ export class FieldRecords implements FieldObserver {
   liveOf(key: Buffer, first = 0, count = Number.POSITIVE_INFINITY): readonly LiveField[] {
     const map = this.#mapOf(key);
     if (map !== undefined) return map.filter(isLive).slice(first, first + count);
-    const fieldKeys = this.#index?.fieldKeysOf(key, first, count) ?? [];
-    return fieldKeys.flatMap(fieldKey => this.#liveAt(nameIn(fieldKey), this.#find(fieldKey)) ?? []);
+    const fieldKeys = this.index?.fieldKeysOf(key, first, count) ?? [];
+    return fieldKeys.flatMap(fieldKey => this.liveAt(nameIn(fieldKey), this.find(fieldKey)) ?? []);
   }
 
   /** The key's live expiry registers. */
   lifetimesOf(key: Buffer, stats: CollectionStats | undefined): readonly Lifetime[] {
     if (stats === undefined) return [];
     if (stats.isMap) return lifetimesIn(this.#mapOf(key)!);
-    return this.#index!.registersOf(key, stats).map(each => this.#lifetimeAt(key, each));
+    return this.index!.registersOf(key, stats).map(each => this.lifetimeAt(key, each));
   }
 
-  #lifetimeAt(key: Buffer, register: number): Lifetime {
-    const ref = this.#find(fieldKeyOf(key, expiryNameOf(register)));
+  lifetimeAt(key: Buffer, register: number): Lifetime {
+    const ref = this.find(fieldKeyOf(key, expiryNameOf(register)));
     assert(ref !== NO_RECORD, 'Cannot read an expiry: the index lists a register that has no record');
     return lifetimeIn(register, this.#store.records.valueView(ref), this.#store.records.stampOf(ref));
   }
@@ -182,7 +142,7 @@ export class FieldRecords implements FieldObserver {
   /** The record keys of the key's deleted fields. Tombstones are not indexed, so this scans the slot. */
   deletedOf(key: Uint8Array): readonly Buffer[] {
     const store = this.#store;
-    const stats = this.#index?.statsOf(key);
+    const stats = this.index?.statsOf(key);
     if (stats?.isMap) return this.#mapOf(key)!.flatMap(field => (isLive(field) ? [] : fieldKeyOf(key, field.name)));
     const fieldKeys: Buffer[] = [];
     if (stats === undefined || stats.records === stats.fields + stats.expiries) return fieldKeys;
@@ -204,6 +164,17 @@ export class FieldRecords implements FieldObserver {
     return buckets;
   }
 
+  /** Keeps cached buckets current. @param digest undefined for a deleted field. */
+  setInBuckets(key: Buffer, name: Buffer, hash: number, digest: Digest | undefined): void {
+    const buckets = this.#buckets.size > 0 ? this.#buckets.get(keyName(key)) : undefined;
+    buckets?.set(name, hash, digest);
+    if (buckets !== undefined) this.#evictBuckets();
+  }
+
+  dropBuckets(): void {
+    this.#buckets.clear();
+  }
+
   #evictBuckets(): void {
     let bytes = 0;
     for (const buckets of this.#buckets.values()) bytes += buckets.bytes;
@@ -219,7 +190,7 @@ export class FieldRecords implements FieldObserver {
     const { digests } = this.#store;
     for (const { name, dot } of this.liveOf(key)) {
       const fieldKey = fieldKeyOf(key, name);
-      const [hash, ref] = [this.#store.hashOf(fieldKey), this.#find(fieldKey)];
+      const [hash, ref] = [this.#store.hashOf(fieldKey), this.find(fieldKey)];
       buckets.set(
         name,
         hash,
@@ -236,7 +207,7 @@ export class FieldRecords implements FieldObserver {
   visibleOf(key: Buffer, stats: CollectionStats | undefined, nowMs: number): VisibleRecords {
     if (stats === undefined) return NOTHING_VISIBLE;
     const cutoffMs = cutoffOf(stats, nowMs);
-    if (this.#countExpired(key, stats, cutoffMs)) this.#index!.put(key, stats);
+    if (this.countExpired(key, stats, cutoffMs)) this.index!.put(key, stats);
     const size = stats.fields - stats.expired - this.#countDue(key, cutoffMs, nowMs);
     if (size === 0) return { ...NOTHING_VISIBLE, cutoffMs };
     if (stats.isOfOneType)
@@ -251,8 +222,8 @@ export class FieldRecords implements FieldObserver {
 
   /** Counts the fields that only their own expiry hides. */
   #countDue(key: Buffer, cutoffMs: number, nowMs: number): number {
-    if (!this.#deadlines?.count) return 0;
-    const due = this.#deadlines.dueOf(key, nowMs);
+    if (!this.deadlines?.count) return 0;
+    const due = this.deadlines.dueOf(key, nowMs);
     return cutoffMs === 0
       ? due.length
       : due.filter(name => !this.hasExpired(this.liveField(key, name)!, cutoffMs)).length;
@@ -263,7 +234,7 @@ export class FieldRecords implements FieldObserver {
    *
    * @returns whether the stats have changed.
    */
-  #countExpired(key: Buffer, stats: CollectionStats, cutoffMs: number): boolean {
+  countExpired(key: Buffer, stats: CollectionStats, cutoffMs: number): boolean {
     if (cutoffMs === stats.expiredBeforeMs) return false;
     if (stats.lastWriteMs < cutoffMs) stats.expired = stats.fields;
     else if (stats.expired > 0 || cutoffMs > stats.expiredBeforeMs)
@@ -287,154 +258,6 @@ export class FieldRecords implements FieldObserver {
   hasExpired({ name, dot }: LiveField, cutoffMs: number): boolean {
     return typeOfName(name) !== undefined && wallMsOf(dot.stamp) < cutoffMs;
   }
-
-  // `FieldObserver`
-
-  willChange(hash: number, ref: RecordRef): void {
-    if (this.#store.records.isFieldMap(ref)) this.#mapBefore = this.#store.fieldMaps.at(ref);
-    else {
-      this.#listener.fieldWillChange(hash, ref);
-      this.#before = this.#countedAt(hash, ref);
-    }
-  }
-
-  changed(hash: number, fieldKey: Uint8Array, ref: RecordRef): void {
-    const bytes = asBuffer(fieldKey);
-    const [key, name] = [clientKeyOf(bytes), nameIn(bytes)];
-    this.#index ??= new FieldIndex(this.#store);
-    const stats = this.#index.statsOf(key) ?? new CollectionStats();
-    if (ref !== NO_RECORD) stats.newest = Math.max(stats.newest, this.#store.records.newestStampOf(ref));
-    if (name.length === 0) this.#mapChanged(key, stats, ref);
-    // Otherwise it is a copy, which counts once the map is promoted.
-    else if (!stats.isMap) this.#recordChanged(key, stats, name, hash, ref);
-    this.#before = undefined;
-    this.#mapBefore = undefined;
-  }
-
-  #recordChanged(key: Buffer, stats: CollectionStats, name: Buffer, hash: number, ref: RecordRef): void {
-    const index = this.#index!;
-    const before = this.#before;
-    const after = ref === NO_RECORD ? undefined : this.#countedAt(hash, ref);
-    const live = after?.live;
-    stats.records += (after === undefined ? 0 : 1) - (before === undefined ? 0 : 1);
-    this.#count(key, stats, name, hash, before, after);
-    if (isExpiryName(name)) this.#expiryChanged(key, stats, registerIn(name), live !== undefined);
-    // The names are stored in the entry, which is created with the first record and removed with the last.
-    if (live === undefined && before?.live !== undefined) index.setName(key, name, false);
-    index.put(key, stats);
-    if (live !== undefined && before?.live === undefined) index.setName(key, name, true);
-    if (after?.atMs !== before?.atMs) {
-      this.#deadlines ??= new FieldDeadlines(this.#store);
-      this.#deadlines.set(key, name, after?.atMs ?? NEVER);
-    }
-    this.#listener.fieldsChanged(key, [this.#liveAt(name, ref) ?? { name, value: undefined }]);
-  }
-
-  #mapChanged(key: Buffer, stats: CollectionStats, ref: RecordRef): void {
-    const before = this.#mapBefore;
-    const after = ref === NO_RECORD ? undefined : this.#store.fieldMaps.at(ref);
-    stats.records += (after === undefined ? 0 : 1) - (before === undefined ? 0 : 1);
-    if (after?.isPromoted && stats.isMap) return this.#mapPromoted(key, stats, after.fields);
-    if ((after ?? before)!.isPromoted) return this.#index!.put(key, stats);
-    const [old, fields] = [before?.fields ?? [], after?.fields ?? []];
-    const changed: (LiveField | RemovedField)[] = [];
-    const change = (name: Buffer, from: MappedField | undefined, to: MappedField | undefined): void => {
-      const hash = this.#store.hashOf(fieldKeyOf(key, name));
-      this.#count(key, stats, name, hash, from && this.#countedOf(hash, from), to && this.#countedOf(hash, to));
-      changed.push(isLive(to) ? to : { name, value: undefined });
-    };
-    for (const [i, field] of fields.entries()) {
-      const previous = old[indexOfField(old, field.name, i)];
-      if (!isSameField(previous, field)) change(field.name, previous, field);
-    }
-    // A map loses fields only with its record.
-    if (after === undefined) for (const field of old) change(field.name, field, undefined);
-    stats.isMap = after === undefined ? 0 : 1;
-    stats.bytes = stats.isMap && !this.#store.records.isTombstone(ref) ? this.#store.records.bytesOf(ref) : 0;
-    if (changed.some(({ name }) => isExpiryName(name))) this.#setLifetimes(key, stats, lifetimesIn(fields));
-    this.#index!.put(key, stats);
-    this.#listener.fieldsChanged(key, changed);
-  }
-
-  /** The copies have the same versions, so only the index of their names and their size are new. */
-  #mapPromoted(key: Buffer, stats: CollectionStats, fields: readonly MappedField[]): void {
-    const index = this.#index!;
-    const live = fields.filter(isLive);
-    stats.isMap = 0;
-    stats.records += fields.length;
-    stats.bytes = sum(live.map(({ name }) => this.#store.records.bytesOf(this.#find(fieldKeyOf(key, name)))));
-    index.put(key, stats);
-    index.setRegisters(
-      key,
-      [],
-      lifetimesIn(fields).map(({ register }) => register),
-    );
-    for (const { name } of live) index.setName(key, name, true);
-  }
-
-  #count(
-    key: Buffer,
-    stats: CollectionStats,
-    name: Buffer,
-    hash: number,
-    before: CountedField | undefined,
-    after: CountedField | undefined,
-  ): void {
-    if (before?.live !== undefined) stats.remove(name, before.live);
-    if (after?.live !== undefined) stats.add(name, after.live);
-    if (before?.deleted !== undefined) stats.toggleDeleted(before.deleted);
-    if (after?.deleted !== undefined) stats.toggleDeleted(after.deleted);
-    const buckets = this.#buckets.size > 0 ? this.#buckets.get(keyName(key)) : undefined;
-    buckets?.set(name, hash, after?.live?.digest);
-    if (buckets !== undefined) this.#evictBuckets();
-  }
-
-  #expiryChanged(key: Buffer, stats: CollectionStats, register: number, isLive: boolean): void {
-    const before = this.#index!.registersOf(key, stats);
-    const registers = [...before.filter(each => each !== register), ...(isLive ? [register] : [])];
-    if (registers.length !== before.length) this.#index!.setRegisters(key, before, registers);
-    this.#setLifetimes(
-      key,
-      stats,
-      registers.map(each => this.#lifetimeAt(key, each)),
-    );
-  }
-
-  #setLifetimes(key: Buffer, stats: CollectionStats, lifetimes: readonly Lifetime[]): void {
-    stats.setExpiry(
-      resolveLifetimes(lifetimes),
-      lifetimes.map(({ register }) => register),
-    );
-    this.#countExpired(key, stats, stats.hasPassed ? stats.atMs : stats.cutoffMs);
-  }
-
-  slotDropped(slot: number): void {
-    if (!this.#index?.entries.slots.has(slot)) return;
-    this.#index.dropSlot(slot);
-    this.#deadlines?.dropSlot(slot);
-    this.#buckets.clear();
-    this.#listener.fieldsDropped(slot);
-  }
-
-  cleared(): void {
-    this.#index = undefined;
-    this.#deadlines = undefined;
-    this.#buckets.clear();
-    this.#listener.fieldsDropped();
-  }
-
-  #countedAt(hash: number, ref: RecordRef): CountedField {
-    const { records, digests } = this.#store;
-    const digest = digests.ofRecord(hash, ref);
-    if (records.isTombstone(ref)) return { deleted: digest };
-    const live = { digest, bytes: records.bytesOf(ref), writeMs: wallMsOf(records.stampOf(ref)) };
-    return { live, atMs: records.expiryAtMs(ref) || undefined };
-  }
-
-  #countedOf(hash: number, { dot, value, expiry }: MappedField): CountedField {
-    const digest = this.#store.digests.ofVersion(hash, dot, expiry?.dot);
-    return value === undefined ? { deleted: digest } : { live: { digest, bytes: 0, writeMs: wallMsOf(dot.stamp) } };
-  }
 }
 
 /** When the field expires by its own TTL; `NEVER` without one. */
@@ -446,11 +269,11 @@ export function isDue(field: LiveField, nowMs: number): boolean {
   return hasPassed(deadlineOf(field), nowMs);
 }
 
-function isLive(field: MappedField | undefined): field is MappedField & LiveField {
+export function isLive(field: MappedField | undefined): field is MappedField & LiveField {
   return field?.value !== undefined;
 }
 
-function lifetimesIn(fields: readonly MappedField[]): readonly Lifetime[] {
+export function lifetimesIn(fields: readonly MappedField[]): readonly Lifetime[] {
   return fields
     .filter(isLive)
     .filter(({ name }) => isExpiryName(name))

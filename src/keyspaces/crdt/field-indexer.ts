@@ -1,0 +1,203 @@
+import { wallMsOf } from '../../cluster/clocks/hybrid-clock.ts';
+import { clientKeyOf, fieldKeyOf, nameIn } from '../../lib/field-key.ts';
+import { asBuffer } from '../../lib/own-bytes.ts';
+import { sum } from '../../lib/sum.ts';
+import type { Digest } from '../../storage/merkle/contribution.ts';
+import type { FieldObserver } from '../../storage/observers.ts';
+import { NO_RECORD, type RecordRef, type RecordStore } from '../../storage/record-store.ts';
+import { type FieldMap, indexOfField, isSameField, type MappedField } from '../../storage/records/field-map.ts';
+import { NEVER } from '../../storage/records/record.ts';
+import { CollectionStats, type LiveRecord } from './collection-stats.ts';
+import { type Lifetime, resolveLifetimes } from './expiry-crdt.ts';
+import { FieldDeadlines } from './field-deadlines.ts';
+import { FieldIndex } from './field-index.ts';
+import { isExpiryName, registerIn } from './field-names.ts';
+
+import { type FieldRecords, isLive, type LiveField, lifetimesIn } from './field-records.ts';
+
+export interface RemovedField {
+  readonly name: Buffer;
+  readonly value: undefined;
+}
+
+/** Is notified synchronously when fields change. */
+export interface FieldListener {
+  /** The record is about to be replaced or removed. */
+  fieldWillChange(hash: number, ref: RecordRef): void;
+  fieldsChanged(key: Buffer, fields: readonly (LiveField | RemovedField)[]): void;
+  /** A slot or the whole store was dropped. */
+  fieldsDropped(slot?: number): void;
+}
+
+/** What a field's version contributes to the stats, as a live field or as a tombstone. */
+interface CountedField {
+  readonly live?: LiveRecord;
+  readonly deleted?: Digest;
+  /** When a live field expires, if it does. */
+  readonly atMs?: number | undefined;
+}
+
+/** Keeps the indexes of `FieldRecords` in step with the store. */
+export class FieldIndexer implements FieldObserver {
+  readonly #store: RecordStore;
+  readonly #records: FieldRecords;
+  readonly #listener: FieldListener;
+  /** The previous state of the record or map being changed; undefined if it is new. */
+  #before: CountedField | undefined;
+  #mapBefore: FieldMap | undefined;
+
+  /** @param store must have no fields yet. */
+  constructor(store: RecordStore, records: FieldRecords, listener: FieldListener) {
+    this.#store = store;
+    this.#records = records;
+    this.#listener = listener;
+  }
+
+  hasRecordsOf(slot: number, key: Uint8Array): boolean {
+    return this.#records.hasRecordsOf(slot, key);
+  }
+
+  willChange(hash: number, ref: RecordRef): void {
+    if (this.#store.records.isFieldMap(ref)) this.#mapBefore = this.#store.fieldMaps.at(ref);
+    else {
+      this.#listener.fieldWillChange(hash, ref);
+      this.#before = this.#countedAt(hash, ref);
+    }
+  }
+
+  changed(hash: number, fieldKey: Uint8Array, ref: RecordRef): void {
+    const bytes = asBuffer(fieldKey);
+    const [key, name] = [clientKeyOf(bytes), nameIn(bytes)];
+    this.#records.index ??= new FieldIndex(this.#store);
+    const stats = this.#records.index.statsOf(key) ?? new CollectionStats();
+    if (ref !== NO_RECORD) stats.newest = Math.max(stats.newest, this.#store.records.newestStampOf(ref));
+    if (name.length === 0) this.#mapChanged(key, stats, ref);
+    // Otherwise it is a copy, which counts once the map is promoted.
+    else if (!stats.isMap) this.#recordChanged(key, stats, name, hash, ref);
+    this.#before = undefined;
+    this.#mapBefore = undefined;
+  }
+
+  #recordChanged(key: Buffer, stats: CollectionStats, name: Buffer, hash: number, ref: RecordRef): void {
+    const index = this.#records.index!;
+    const before = this.#before;
+    const after = ref === NO_RECORD ? undefined : this.#countedAt(hash, ref);
+    const live = after?.live;
+    stats.records += (after === undefined ? 0 : 1) - (before === undefined ? 0 : 1);
+    this.#count(key, stats, name, hash, before, after);
+    if (isExpiryName(name)) this.#expiryChanged(key, stats, registerIn(name), live !== undefined);
+    // The names are stored in the entry, which is created with the first record and removed with the last.
+    if (live === undefined && before?.live !== undefined) index.setName(key, name, false);
+    index.put(key, stats);
+    if (live !== undefined && before?.live === undefined) index.setName(key, name, true);
+    if (after?.atMs !== before?.atMs) {
+      this.#records.deadlines ??= new FieldDeadlines(this.#store);
+      this.#records.deadlines.set(key, name, after?.atMs ?? NEVER);
+    }
+    this.#listener.fieldsChanged(key, [this.#records.liveAt(name, ref) ?? { name, value: undefined }]);
+  }
+
+  #mapChanged(key: Buffer, stats: CollectionStats, ref: RecordRef): void {
+    const before = this.#mapBefore;
+    const after = ref === NO_RECORD ? undefined : this.#store.fieldMaps.at(ref);
+    stats.records += (after === undefined ? 0 : 1) - (before === undefined ? 0 : 1);
+    if (after?.isPromoted && stats.isMap) return this.#mapPromoted(key, stats, after.fields);
+    if ((after ?? before)!.isPromoted) return this.#records.index!.put(key, stats);
+    const [old, fields] = [before?.fields ?? [], after?.fields ?? []];
+    const changed: (LiveField | RemovedField)[] = [];
+    const change = (name: Buffer, from: MappedField | undefined, to: MappedField | undefined): void => {
+      const hash = this.#store.hashOf(fieldKeyOf(key, name));
+      this.#count(key, stats, name, hash, from && this.#countedOf(hash, from), to && this.#countedOf(hash, to));
+      changed.push(isLive(to) ? to : { name, value: undefined });
+    };
+    for (const [i, field] of fields.entries()) {
+      const previous = old[indexOfField(old, field.name, i)];
+      if (!isSameField(previous, field)) change(field.name, previous, field);
+    }
+    // A map loses fields only with its record.
+    if (after === undefined) for (const field of old) change(field.name, field, undefined);
+    stats.isMap = after === undefined ? 0 : 1;
+    stats.bytes = stats.isMap && !this.#store.records.isTombstone(ref) ? this.#store.records.bytesOf(ref) : 0;
+    if (changed.some(({ name }) => isExpiryName(name))) this.#setLifetimes(key, stats, lifetimesIn(fields));
+    this.#records.index!.put(key, stats);
+    this.#listener.fieldsChanged(key, changed);
+  }
+
+  /** The copies have the same versions, so only the index of their names and their size are new. */
+  #mapPromoted(key: Buffer, stats: CollectionStats, fields: readonly MappedField[]): void {
+    const index = this.#records.index!;
+    const live = fields.filter(isLive);
+    stats.isMap = 0;
+    stats.records += fields.length;
+    stats.bytes = sum(live.map(({ name }) => this.#store.records.bytesOf(this.#records.find(fieldKeyOf(key, name)))));
+    index.put(key, stats);
+    index.setRegisters(
+      key,
+      [],
+      lifetimesIn(fields).map(({ register }) => register),
+    );
+    for (const { name } of live) index.setName(key, name, true);
+  }
+
+  #count(
+    key: Buffer,
+    stats: CollectionStats,
+    name: Buffer,
+    hash: number,
+    before: CountedField | undefined,
+    after: CountedField | undefined,
+  ): void {
+    if (before?.live !== undefined) stats.remove(name, before.live);
+    if (after?.live !== undefined) stats.add(name, after.live);
+    if (before?.deleted !== undefined) stats.toggleDeleted(before.deleted);
+    if (after?.deleted !== undefined) stats.toggleDeleted(after.deleted);
+    this.#records.setInBuckets(key, name, hash, after?.live?.digest);
+  }
+
+  #expiryChanged(key: Buffer, stats: CollectionStats, register: number, isLive: boolean): void {
+    const before = this.#records.index!.registersOf(key, stats);
+    const registers = [...before.filter(each => each !== register), ...(isLive ? [register] : [])];
+    if (registers.length !== before.length) this.#records.index!.setRegisters(key, before, registers);
+    this.#setLifetimes(
+      key,
+      stats,
+      registers.map(each => this.#records.lifetimeAt(key, each)),
+    );
+  }
+
+  #setLifetimes(key: Buffer, stats: CollectionStats, lifetimes: readonly Lifetime[]): void {
+    stats.setExpiry(
+      resolveLifetimes(lifetimes),
+      lifetimes.map(({ register }) => register),
+    );
+    this.#records.countExpired(key, stats, stats.hasPassed ? stats.atMs : stats.cutoffMs);
+  }
+
+  slotDropped(slot: number): void {
+    if (!this.#records.index?.entries.slots.has(slot)) return;
+    this.#records.index.dropSlot(slot);
+    this.#records.deadlines?.dropSlot(slot);
+    this.#records.dropBuckets();
+    this.#listener.fieldsDropped(slot);
+  }
+
+  cleared(): void {
+    this.#records.index = undefined;
+    this.#records.deadlines = undefined;
+    this.#records.dropBuckets();
+    this.#listener.fieldsDropped();
+  }
+
+  #countedAt(hash: number, ref: RecordRef): CountedField {
+    const { records, digests } = this.#store;
+    const digest = digests.ofRecord(hash, ref);
+    if (records.isTombstone(ref)) return { deleted: digest };
+    const live = { digest, bytes: records.bytesOf(ref), writeMs: wallMsOf(records.stampOf(ref)) };
+    return { live, atMs: records.expiryAtMs(ref) || undefined };
+  }
+
+  #countedOf(hash: number, { dot, value, expiry }: MappedField): CountedField {
+    const digest = this.#store.digests.ofVersion(hash, dot, expiry?.dot);
+    return value === undefined ? { deleted: digest } : { live: { digest, bytes: 0, writeMs: wallMsOf(dot.stamp) } };
+  }
+}
