@@ -1,7 +1,11 @@
+import type { Actors } from '../cluster/clocks/actors.ts';
+import type { Stamp } from '../cluster/clocks/hybrid-clock.ts';
 import { compareDots, type Dot } from '../cluster/clocks/vector-clock.ts';
 import { assert } from '../lib/assert.ts';
 import { clientKeyOf, fieldKeyOf, fieldMapKeyOf, isFieldMapKey } from '../lib/field-key.ts';
-import type { RecordRef, RecordStore } from './record-store.ts';
+import { NO_BLOCK as NO_RECORD } from './allocator/slab-page.ts';
+import type { RecordReader, RecordRef } from './hash-table/packed-records.ts';
+import type { FieldObserver } from './observers.ts';
 import {
   decodeFieldMap,
   encodeFieldMap,
@@ -13,6 +17,15 @@ import {
 } from './records/field-map.ts';
 import { isSameDot, type StoredRecord } from './records/record.ts';
 import type { MergeOutcome } from './records/record-merger.ts';
+
+interface MapStore {
+  readonly actors: Actors;
+  readonly records: RecordReader;
+  readonly flushedUpTo: Stamp;
+  readonly fieldObserver: FieldObserver | undefined;
+  hashOf(key: Uint8Array): number;
+  find(slot: number, hash: number, key: Uint8Array): RecordRef;
+}
 
 /** What a store does only for its field maps. */
 interface MapWriter {
@@ -31,8 +44,6 @@ interface HeldMap extends FieldMap {
   readonly value: Buffer;
 }
 
-const NO_RECORD: RecordRef = 0;
-
 /**
  * The field maps of a store (`records/field-map.ts`), and their promotion to a record per field.
  *
@@ -44,12 +55,12 @@ const NO_RECORD: RecordRef = 0;
  * such as a rebuild's, could miss both the map and the copies.
  */
 export class FieldMaps {
-  readonly #store: RecordStore;
+  readonly #store: MapStore;
   readonly #writer: MapWriter;
   /** The last two, since a write looks at its map several times before and after it. */
   #decoded: readonly HeldMap[] = [];
 
-  constructor(store: RecordStore, writer: MapWriter) {
+  constructor(store: MapStore, writer: MapWriter) {
     this.#store = store;
     this.#writer = writer;
   }

@@ -1,4 +1,4 @@
-import { NEVER } from '../records/record.ts';
+import { NEVER, type StoredRecord } from '../records/record.ts';
 import { WRONG_TYPE } from '../records/value-type.ts';
 import { type Increment, sumOf } from './increment.ts';
 import { isCollection, type LiveValue, type Outcome } from './outcome.ts';
@@ -40,6 +40,15 @@ export interface Raise {
   readonly value: Uint8Array;
   /** As in `Increment`. */
   readonly readAtMs?: number;
+}
+
+/**
+ * A coordinator's write whose record is ready, and merges with whatever a replica has: a field map, or the second round
+ * of a `SET` that has left increments in place.
+ */
+export interface Merge {
+  readonly kind: 'merge';
+  readonly record: StoredRecord;
 }
 
 /** Whether the mutation merges with concurrent ones of its kind. It creates a missing key, and keeps a TTL. */

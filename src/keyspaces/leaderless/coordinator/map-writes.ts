@@ -5,7 +5,7 @@ import { assert } from '../../../lib/assert.ts';
 import { clientKeyOf, fieldMapKeyOf, isFieldKey, nameIn } from '../../../lib/field-key.ts';
 import { asBuffer } from '../../../lib/own-bytes.ts';
 import type { ReplicaCount } from '../../../lib/replica-count.ts';
-import type { Mutation } from '../../../storage/operations/mutation.ts';
+import type { Merge, Mutation } from '../../../storage/operations/mutation.ts';
 import {
   deletedField,
   encodeFieldMap,
@@ -19,7 +19,6 @@ import { DELETED, NEVER } from '../../../storage/records/record.ts';
 import type { RecordChange } from '../../crdt/record-changes.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import type { ReplicationContext } from '../keyspace/replication-context.ts';
-import type { Merge } from './replicator.ts';
 
 type Writer = Pick<ReplicationContext, 'actors' | 'stamps' | 'self'> & { readonly guard: Pick<ClockGuard, 'stampMs'> };
 

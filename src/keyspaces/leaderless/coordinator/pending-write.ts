@@ -3,7 +3,7 @@ import { maxRoundTripMs } from '../../../cluster/peers/peer.ts';
 import { milliseconds } from '../../../lib/milliseconds.ts';
 import type { ReplicaCount } from '../../../lib/replica-count.ts';
 import { transferMs } from '../../../lib/transfer-ms.ts';
-import { type Mutation, needsRead, toleratesLaterWrites } from '../../../storage/operations/mutation.ts';
+import { type Merge, type Mutation, needsRead, toleratesLaterWrites } from '../../../storage/operations/mutation.ts';
 import type { Outcome, OutcomeSink } from '../../../storage/operations/outcome.ts';
 import { joinTotals } from '../../../storage/records/counter-crdt.ts';
 import { isVersion, storedVersionOf } from '../../../storage/records/versions.ts';
@@ -11,7 +11,6 @@ import type { UnobservedWrites } from '../../wire/replica-messages.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import { type ReplicationContext, ROUND_TRIPS_PER_STEP } from '../keyspace/replication-context.ts';
 import { rebuildAdvice } from './replica-selection.ts';
-import type { Merge } from './replicator.ts';
 import type { WriteAttempt } from './write-attempt.ts';
 
 /** Extra timeout while a write waits for the local disk, which is more likely slow than gone. */

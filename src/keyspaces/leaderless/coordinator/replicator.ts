@@ -3,7 +3,7 @@ import type { Peer } from '../../../cluster/peers/peer.ts';
 import { assert } from '../../../lib/assert.ts';
 import { clientKeyOf, isFieldKey } from '../../../lib/field-key.ts';
 import { unitsOf } from '../../../storage/operations/increment.ts';
-import { isCommutative, type Mutation } from '../../../storage/operations/mutation.ts';
+import { isCommutative, type Merge, type Mutation } from '../../../storage/operations/mutation.ts';
 import { NEVER, type StoredRecord } from '../../../storage/records/record.ts';
 import { mergeRecreated } from '../../../storage/records/recreated-keys.ts';
 import { deletionOf } from '../../crdt/record-changes.ts';
@@ -13,15 +13,6 @@ import type { Keyspace } from '../keyspace/keyspace.ts';
 import type { ReplicationContext } from '../keyspace/replication-context.ts';
 import { Relay } from '../replica/relay.ts';
 import { writesOf } from './map-writes.ts';
-
-/**
- * A write whose record is ready, and merges with whatever a replica has: a field map (`map-writes.ts`), or the second
- * round of a `SET` that has left increments in place (`overwrites.ts`).
- */
-export interface Merge {
-  readonly kind: 'merge';
-  readonly record: StoredRecord;
-}
 
 /**
  * Timestamps and stores this node's writes, and sends them to the other writers, with a hint for each that may miss one.

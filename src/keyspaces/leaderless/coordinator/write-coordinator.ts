@@ -4,7 +4,7 @@ import { assert } from '../../../lib/assert.ts';
 import { DeadlineQueue } from '../../../lib/deadline-queue.ts';
 import { isFieldKey } from '../../../lib/field-key.ts';
 import type { ReplicaCount } from '../../../lib/replica-count.ts';
-import { bytesToAdmit, bytesToStore, type Mutation } from '../../../storage/operations/mutation.ts';
+import { bytesToAdmit, bytesToStore, type Merge, type Mutation } from '../../../storage/operations/mutation.ts';
 import { isFailure, type Outcome, type OutcomeSink, WRITTEN } from '../../../storage/operations/outcome.ts';
 import { withReset } from '../../../storage/records/record.ts';
 import { stampOf } from '../../../storage/records/versions.ts';
@@ -21,7 +21,7 @@ import type { WriteQuorum } from '../keyspace/write-quorum.ts';
 import { FieldAcks } from './field-acks.ts';
 import { writesOf } from './map-writes.ts';
 import { PendingWrite } from './pending-write.ts';
-import type { Merge, Replicator } from './replicator.ts';
+import type { Replicator } from './replicator.ts';
 import { WriteAdmission } from './write-admission.ts';
 import { WriteAttempt } from './write-attempt.ts';
 
