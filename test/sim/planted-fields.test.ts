@@ -76,7 +76,8 @@ describe('the simulator catches within 50 seeds', () => {
       return { changes: registers.map(each => expiryDeletionOf(key, each)), deletes: 'expiry' };
     };
     plant(CrdtCollections.prototype, 'sweep', { value: hasty });
-    expectCaught('come-back', briefly(2, 5));
+    // If the key has been recreated with a long TTL, the fields stay hidden, but are never deleted.
+    expectCaught(['come-back', 'not-collected'], briefly(2, 5));
   });
 
   test('a write that deletes the fields which have expired as far as its node knows', SLOW, () => {
