@@ -1,8 +1,6 @@
 import type { ClockGuard } from '../cluster/clocks/clock-guard.ts';
-import { clientKeyOf, isFieldKey } from '../lib/field-key.ts';
+import { isFieldKey } from '../lib/field-key.ts';
 import { PER_SLICE, PER_TASK, workMeter } from '../lib/time-slices.ts';
-import { keyName } from '../protocol/redis/key-limits.ts';
-import { slotOf } from '../protocol/redis/slots.ts';
 import type { StringsAndCollections } from './crdt/all-keys.ts';
 import { ExpiredCollections, type Sweep } from './crdt/expired-collections.ts';
 import type { Durability } from './durability.ts';
@@ -95,18 +93,15 @@ export class StoreMaintenance {
 
   /** @returns the number of values dropped. */
   #dropExpired(wallMs: number): number {
-    const { store, collections, placement } = this.#keyspace;
+    const { store, placement } = this.#keyspace;
     const leaves = placement.isSingleNode ? 'nothing' : 'tombstones';
     const publish = this.#publisher();
     if (publish === undefined) return store.expiry.sweep(wallMs, PER_TASK.records, leaves);
-    const hashes = new Map<string, Buffer>();
+    const fieldKeys: Buffer[] = [];
     const dropped = store.expiry.sweep(wallMs, PER_TASK.records, leaves, key =>
-      isFieldKey(key) ? hashes.set(keyName(clientKeyOf(key)), clientKeyOf(key)) : publish(key),
+      isFieldKey(key) ? fieldKeys.push(key) : publish(key),
     );
-    for (const key of hashes.values()) {
-      publish(key, 'hexpired');
-      if (collections.fieldCount(slotOf(key), key) === 0) publish(key, 'del');
-    }
+    this.#collections.publishExpiredFields(fieldKeys, wallMs, publish);
     return dropped;
   }
 

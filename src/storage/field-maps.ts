@@ -95,6 +95,11 @@ export class FieldMaps {
     return map?.isPromoted === false ? map.fields : undefined;
   }
 
+  hasPromoted(slot: number, key: Uint8Array): boolean {
+    const ref = this.#find(slot, key);
+    return ref !== NO_RECORD && this.#store.records.isPromotedMap(ref);
+  }
+
   /** Whether a promoted map may still have an older version of this record, so that its tombstone must stay. */
   mayOutlive(slot: number, recordKey: Uint8Array): boolean {
     const key = clientKeyOf(recordKey);

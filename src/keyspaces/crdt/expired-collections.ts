@@ -1,6 +1,10 @@
+import { wallMsOf } from '../../cluster/clocks/hybrid-clock.ts';
+import { clientKeyOf } from '../../lib/field-key.ts';
 import { PER_SLICE, PER_TASK, workMeter } from '../../lib/time-slices.ts';
+import { keyName } from '../../protocol/redis/key-limits.ts';
 import { slotOf } from '../../protocol/redis/slots.ts';
 import { NEVER } from '../../storage/records/record.ts';
+import type { ExpiryPublisher } from '../keyspace-events.ts';
 import type { StringsAndCollections } from './all-keys.ts';
 import { FIELDS_PER_SWEEP } from './crdt-collections.ts';
 
@@ -28,7 +32,7 @@ export const SWEEP_AFTER_MS = 3_000;
  */
 export class ExpiredCollections {
   readonly #keyspace: StringsAndCollections;
-  readonly #publisher: () => ((key: Buffer) => void) | undefined;
+  readonly #publisher: () => ExpiryPublisher | undefined;
   readonly #sweep: Sweep;
   /** Collections that have expired since this process started. */
   count = 0;
@@ -37,7 +41,7 @@ export class ExpiredCollections {
    * @param publisher as `KeyspaceEvents.publisherOfExpired`.
    * @param sweep is called repeatedly for a key until the key needs no sweep.
    */
-  constructor(keyspace: StringsAndCollections, publisher: () => ((key: Buffer) => void) | undefined, sweep: Sweep) {
+  constructor(keyspace: StringsAndCollections, publisher: () => ExpiryPublisher | undefined, sweep: Sweep) {
     this.#keyspace = keyspace;
     this.#publisher = publisher;
     this.#sweep = sweep;
@@ -63,6 +67,19 @@ export class ExpiredCollections {
         index.put(key, stats, nowMs);
         budget = 0;
       }
+    }
+  }
+
+  /** Publishes once for each hash that these fields were dropped from, unless they had expired with their key. */
+  publishExpiredFields(fieldKeys: readonly Buffer[], nowMs: number, publish: ExpiryPublisher): void {
+    const { store, collections } = this.#keyspace;
+    for (const ofKey of Map.groupBy(fieldKeys, fieldKey => keyName(clientKeyOf(fieldKey))).values()) {
+      const { key, stats, visible } = collections.stateOf(clientKeyOf(ofKey[0]!), nowMs);
+      const writtenMs = (fieldKey: Buffer): number =>
+        wallMsOf(store.records.stampOf(collections.records.find(fieldKey)));
+      if (ofKey.every(fieldKey => writtenMs(fieldKey) < visible.cutoffMs)) continue;
+      publish(key, 'hexpired');
+      if (stats!.fields === stats!.expired) publish(key, 'del');
     }
   }
 

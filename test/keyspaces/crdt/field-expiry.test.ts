@@ -50,6 +50,16 @@ describe.each([0, 1, 2])('A hash field that expires, in database %i,', db => {
     expect([nodes.replies(db, 'DBSIZE'), nodes.recordCount(db)]).toEqual([[':0'], 0]);
   });
 
+  it('is not published after its key has expired', () => {
+    const nodes = new CrdtNodes();
+    nodes.client('n1', 'CONFIG SET notify-keyspace-events Khgx');
+    nodes.advance(1_000);
+    nodes.client('n1', `SELECT ${db}`, 'HSETEX h PX 800 FIELDS 1 a 1', 'PEXPIRE h 400');
+    const subscriber = nodes.client('n2', 'PSUBSCRIBE __keyspace*');
+    nodes.advance(2_000);
+    expect(subscriber.received().match(/\b(h?expired|del)\b/g)).toEqual(['expired']);
+  });
+
   it('keeps its time through an increment, a copy and a restart, and in a transaction', () => {
     const nodes = CrdtNodes.onDisks();
     const client = nodes.at('n1', db);

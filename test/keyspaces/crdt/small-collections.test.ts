@@ -85,6 +85,22 @@ describe('A small collection in an eventual keyspace', () => {
     ]);
   });
 
+  it("does not show a quorum read a field that only a replica's promoted map still has", () => {
+    const nodes = new CrdtNodes();
+    nodes.lost = ({ to, bytes }) => to === 'n3' && bytes[0] !== 0;
+    nodes.client('n1', 'HSET h token secret', 'HINCRBY h visits 1', 'HDEL h token');
+    nodes.lost = () => false;
+    expect(plain(nodes.client('n3', 'COTERIE CONSISTENCY READ quorum').call('HKEYS h'))).toBe('visits');
+  });
+
+  it('leaves no promoted map while a member is down, if it is created then', () => {
+    const nodes = new CrdtNodes();
+    nodes.crash('n3');
+    nodes.advance(5_000);
+    nodes.client('n1', 'HSET h a 1', 'HINCRBY h b 1');
+    expect(storedKeyspace(nodes.node('n1'), 0)!.store.accounts).toMatchObject({ keyCount: 2, tombstoneCount: 0 });
+  });
+
   it('comes back from the disks, promoted or not', () => {
     const nodes = CrdtNodes.onDisks();
     const client = nodes.client('n1');

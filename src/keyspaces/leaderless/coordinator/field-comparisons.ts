@@ -1,7 +1,7 @@
 import type { Peer } from '../../../cluster/peers/peer.ts';
 import { Polls } from '../../../cluster/peers/polls.ts';
 import type { Call } from '../../../commands/core/key-operation.ts';
-import { fieldKeyOf, fieldMapKeyOf } from '../../../lib/field-key.ts';
+import { fieldKeyOf } from '../../../lib/field-key.ts';
 import { slotOf } from '../../../protocol/redis/slots.ts';
 import { collectionTime } from '../../crdt/crdt-collections.ts';
 import { bucketCountFor } from '../../crdt/field-buckets.ts';
@@ -22,7 +22,7 @@ export interface OtherFields {
   readonly summary: FieldsSummary | undefined;
 }
 
-/** Receives the field keys to read, with that of the map in which a replica may have those fields, or an error text for the client. */
+/** Receives the field keys to read, or an error text for the client. */
 type FieldsReceiver = (fieldKeys: readonly Buffer[] | string) => void;
 
 /**
@@ -60,8 +60,7 @@ export class FieldComparisons {
     const isAgreed = !stats?.hasLifetimes && others.every(({ summary }) => summary?.type === type);
     if (type !== undefined && wanted !== 'all' && isAgreed) {
       const names = wanted === undefined ? [] : namesIn(wanted, type);
-      if (names !== undefined)
-        return done([fieldMapKeyOf(key), ...[EXPIRY_NAME, ...names].map(name => fieldKeyOf(key, name))]);
+      if (names !== undefined) return done([EXPIRY_NAME, ...names].map(name => fieldKeyOf(key, name)));
     }
     const own = keyspace.collections.records.bucketsOf(key, bucketCountFor(stats?.fields ?? 0));
     const { digests } = own;
@@ -75,7 +74,7 @@ export class FieldComparisons {
       onResponse: answer => {
         for (const name of own.unmatchedIn(answer)) fieldKeys.set(idOfName(name), fieldKeyOf(key, name));
       },
-      done: failure => done(failure ?? [fieldMapKeyOf(key), ...fieldKeys.values()]),
+      done: failure => done(failure ?? [...fieldKeys.values()]),
     });
   }
 

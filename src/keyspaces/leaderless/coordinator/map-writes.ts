@@ -38,7 +38,7 @@ export function* writesOf(
   changes: readonly RecordChange[],
   need: ReplicaCount,
 ): Generator<RecordWrite, void> {
-  const { policy, placement, store, collections } = keyspace;
+  const { policy, placement } = keyspace;
   // A fallback replica could not promote a map, since it lacks the key's other records.
   const usesMaps = policy.policy === 'eventual' && !policy.sloppy && context.allSupport('transactions');
   if (!usesMaps) return yield* changes;
@@ -48,10 +48,22 @@ export function* writesOf(
     const ofKey = changes.slice(start, end);
     const key = clientKeyOf(ofKey[0]!.key);
     const isMapped = key !== ofKey[0]!.key && fitMap(ofKey, isOrdered);
-    const held = !isMapped ? undefined : collections.has(slot, key) ? store.fieldMaps.fieldsOf(slot, key) : [];
+    const held = isMapped ? mapToWrite(context, keyspace, slot, key) : undefined;
     if (held === undefined) yield* ofKey;
     else yield { key: fieldMapKeyOf(key), mutation: nextVersion(context, held, ofKey) };
   }
+}
+
+/** The fields of the key's map; undefined if it has, or is to get, a record per field. */
+function mapToWrite(
+  { peers }: ReplicationContext,
+  { store, collections }: Keyspace,
+  slot: number,
+  key: Uint8Array,
+): readonly MappedField[] | undefined {
+  if (collections.has(slot, key)) return store.fieldMaps.fieldsOf(slot, key);
+  // A promoted map waits for all members like a tombstone, so new ones could double the memory during an outage.
+  return peers.every(peer => peer.isSelf || peer.alive) ? [] : undefined;
 }
 
 /** The end of the consecutive changes of one collection's records. A change of a string stands alone. */

@@ -2,6 +2,7 @@ import { MIN_HEDGE_DELAY_MS } from '../../../cluster/peers/latency.ts';
 import type { Peer } from '../../../cluster/peers/peer.ts';
 import type { ReadOperation } from '../../../commands/core/key-operation.ts';
 import { DeadlineQueue } from '../../../lib/deadline-queue.ts';
+import { fieldMapKeyOf } from '../../../lib/field-key.ts';
 import { milliseconds } from '../../../lib/milliseconds.ts';
 import { transferMs } from '../../../lib/transfer-ms.ts';
 import {
@@ -332,14 +333,20 @@ export class ReadCoordinator {
     this.#repair.complete(read, result);
   }
 
-  /** @param result the result for the key itself. */
-  #readFields(read: PendingRead, result: ReadResult): void {
+  /**
+   * @param result the result for the key itself.
+   * @param readsMap whether to read the key's field map too, in which a replica may have the fields.
+   */
+  #readFields(read: PendingRead, result: ReadResult, readsMap = true): void {
     const { here, request, otherFields } = read;
     const { keyspace, slot, key } = here;
     // From now on the session relies on this node, which therefore needs all that the session has seen.
     const session = sessionOfFields(this.#context, read);
     const wanted = session === undefined ? request.fields : 'all';
     const done: ReadContinuation = ofFields => {
+      // A promoted map may have brought fields whose records the replica has deleted since.
+      if (readsMap && ofFields.status === 'found' && keyspace.store.fieldMaps.hasPromoted(slot, key))
+        return this.#readFields(read, result, false);
       // The merged fields or expiry may have deleted all local fields. Whether the key exists then depends on the rest.
       const isUncertain = ofFields.status === 'found' && wanted !== 'all' && keyspace.placement.ownsSlot(slot);
       if (!isUncertain || this.localCollection(keyspace, key) !== undefined) return read.done(ofFields);
@@ -347,7 +354,8 @@ export class ReadCoordinator {
     };
     this.comparisons.find(keyspace, key, wanted, otherFields, fieldKeys => {
       if (typeof fieldKeys === 'string') return this.#readAgain(read, fieldKeys);
-      readFields({ ...read, done }, session, result, fieldKeys, (field, purpose, next) =>
+      const recordKeys = readsMap ? [fieldMapKeyOf(key), ...fieldKeys] : fieldKeys;
+      readFields({ ...read, done }, session, result, recordKeys, (field, purpose, next) =>
         this.read(keyspace, field, purpose, next),
       );
     });
