@@ -158,6 +158,12 @@ export class Cluster {
     return this.peers.every(({ isSelf, features }) => isSelf || (features?.includes(feature) ?? isAssumed));
   }
 
+  /** The features without which a peer would misread this node's records. */
+  get featuresInUse(): readonly BusFeature[] {
+    const isNew = (each: Database): boolean => each.commands === undefined && each.collections.hasMapsOrDeadlines;
+    return this.databases.values().some(isNew) ? ['transactions'] : [];
+  }
+
   linkUp(name: NodeName): void {
     const peer = this.peerOf(name);
     if (peer === undefined || peer.isSelf) return;

@@ -1,3 +1,4 @@
+import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Redis } from 'ioredis';
 import { expect, inject, it, onTestFinished } from 'vitest';
@@ -82,4 +83,9 @@ it('Databases 0 to 2 work as in 0.7.0 until its last node is upgraded, and then 
     expect((await Promise.all(quorum.map(client => client.setnx(key, 'v')))).toSorted()).toEqual([0, 0, 1]);
   }
   for (const { output } of nodes) expect(output).not.toMatch(/malformed|cannot be read/i);
+
+  await nodes[2]!.end('SIGTERM');
+  rmSync(join(dir, nodes[2]!.name), { recursive: true });
+  Object.assign(nodes[2]!, { program: oldProgram }).start();
+  await until('the older node is refused', () => nodes[0]!.output.includes('upgrade the older node'));
 });

@@ -65,6 +65,8 @@ export interface BusEvents {
   refused(address: BusAddress, reason: string): void;
   /** Whether this cluster has a member with this name. */
   isMember?(name: NodeName): boolean;
+  /** See `ProtocolOffer.inUse`. */
+  featuresInUse?(): readonly string[];
   /**
    * A node of another cluster dialled this node because that cluster lists it as a member. `reason` tells the operator
    * what to do.
@@ -231,7 +233,7 @@ export class Bus implements Outbox {
       secret: this.#options.secret,
       otherSecrets: isSecretOptional ? [...otherSecrets, { text: '', isForMembers: false }] : otherSecrets,
       nonce: randomBytes(NONCE_BYTES),
-      offer: this.#options.offer ?? PROTOCOL_OFFER,
+      offer: { ...(this.#options.offer ?? PROTOCOL_OFFER), inUse: this.#events.featuresInUse?.() },
       vet,
       clusterId: () => this.#options.identity().clusterId,
       isMember: name => this.#events.isMember?.(name) === true,

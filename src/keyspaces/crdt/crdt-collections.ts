@@ -121,6 +121,11 @@ export class CrdtCollections implements FieldListener {
     return this.#cache;
   }
 
+  /** Whether the store has had a field map, or a field with an expiry of its own. */
+  get hasMapsOrDeadlines(): boolean {
+    return this.#store.records.hasFieldMaps || this.records.deadlines !== undefined;
+  }
+
   /** Memory in addition to the records, without the cache, which is evictable. */
   get usedBytes(): number {
     return (this.records.index?.usedBytes ?? 0) + (this.records.deadlines?.usedBytes ?? 0);

@@ -95,6 +95,13 @@ describe('the handshake', () => {
     expect(featuresOf(talk(terms('n1', 1, present), terms('n2', 2, { offer: previous })))).toEqual(previous.features);
   });
 
+  test("refuses a release that would misread this node's data, in either role", () => {
+    const present = terms('n1', 1, { offer: { ...PROTOCOL_OFFER, inUse: ['transactions'] } });
+    const old = terms('n2', 2, { offer: { ...FIRST_RELEASE, features: PROTOCOL_OFFER.required! } });
+    const refusal = { kind: 'refused', reason: expect.stringMatching(/upgrade the older node$/) };
+    expect([talk(present, old).dialler, talk(old, present).acceptor]).toMatchObject([refusal, refusal]);
+  });
+
   test('refuses a release before 0.6.0 in either role, and says how to upgrade', () => {
     const features = PROTOCOL_OFFER.required!.filter(feature => feature !== 'commands-5');
     const [present, old] = [
