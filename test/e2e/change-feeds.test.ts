@@ -5,6 +5,7 @@ import { copyFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Redis } from 'ioredis';
 import { expect, it, onTestFinished } from 'vitest';
+import { refuseExistingKeys } from '../../src/io/transfer/restore/key-selection.ts';
 import { randomBelow, randomElement } from '../../src/lib/random.ts';
 import { SeededRandom } from '../../src/lib/seeded-random.ts';
 import { coterie } from '../cli/coterie-process.ts';
@@ -163,6 +164,23 @@ it('a restore leaves a paused feed alone, but completes one that an interrupted 
   await restore();
   expect(await listed()).toEqual(defined);
   await expectEvents(port, 'rescan');
+});
+
+it('an interrupted restore is finished by --only-missing, and no feed is missed in a database without feeds', async () => {
+  const { dir, port } = await startCluster(1);
+  const restore = (...flags: readonly string[]) =>
+    coterie(['restore', '-p', `${port}`, '--from', join(dir, 'backup', 'n1'), ...flags]);
+  const listed = async (...lines: readonly string[]) => (await run(port, 'SELECT 5', ...lines, 'COTERIE FEEDS')).at(-1);
+  const defined = await listed(...DEFINED);
+  await coterie(['backup', '-p', `${port}`, '--all', 'backup']);
+
+  await listed('DEL änderungen', 'COTERIE SETFEED änderungen PREFIX ü:coterie-restore: EVENTS ', 'FLUSHALL');
+  await listed('XADD änderungen * event rescan');
+  await refuseExistingKeys({ host: '127.0.0.1', port }, {});
+  expect(await restore('--only-missing')).toMatchObject({ status: 0 });
+  expect(await listed()).toEqual(defined);
+  await expectEvents(port, 'rescan');
+  expect(await restore('--db', '5', '--to-db', '0', '--match', 'ü:*')).toMatchObject({ status: 0, stderr: '' });
 });
 
 it('a stream gives way to a lower maxmemory although no write can run, and its group gets a rescan', async () => {

@@ -12,11 +12,6 @@ export function streamsIn<Text>(reply: Reply<Text>): readonly Text[] {
   return Array.isArray(reply) ? reply.map(([, stream]) => stream) : [];
 }
 
-/** Like `streamsIn`, without the feeds that an interrupted transfer has left paused. */
-export function keptStreamsIn(reply: Reply): readonly string[] {
-  return Array.isArray(reply) ? streamsIn(reply.filter(fields => !isInTransfer(fields))) : [];
-}
-
 /** The feed until its keys have arrived. The prefix tells it from one that an operator has paused. */
 function inTransfer(feed: SavedFeed): SavedFeed {
   const prefix = feed.prefix.slice(0, MAX_FEED_NAME_BYTES - RESTORE_PREFIX.length) + RESTORE_PREFIX;
@@ -28,38 +23,51 @@ function isInTransfer([, , , , , prefix, , classes]: readonly Reply[]): boolean 
 }
 
 /**
+ * What becomes of a feed that the cluster lacks, or that an interrupted transfer has left paused:
+ *
+ * - `all`: both are defined.
+ * - `unfinished`: only the latter is.
+ * - `none`: neither is, because only some keys are transferred.
+ */
+export type DefinedFeeds = 'all' | 'unfinished' | 'none';
+
+/**
  * Change feeds on their way into a cluster. No consumer may get an event twice, so a feed is paused until the keys
  * have arrived. That already protects its stream from eviction. A feed that the cluster already has keeps its
  * definition, its stream and its consumer groups. Unless it is paused, it reports the new keys.
  */
 export class FeedTransfer {
   readonly #target: RestoreTarget;
-  readonly #definesFeeds: boolean;
+  readonly #defined: DefinedFeeds;
+  readonly #isDryRun: boolean;
   readonly #paused: SavedFeed[] = [];
   readonly #kept: SavedFeed[] = [];
 
-  /** @param definesFeeds false if only some keys are transferred. */
-  constructor(target: RestoreTarget, definesFeeds = true) {
-    this.#definesFeeds = definesFeeds;
+  constructor(target: RestoreTarget, defined: DefinedFeeds = 'all', isDryRun = false) {
     this.#target = target;
+    this.#defined = defined;
+    this.#isDryRun = isDryRun;
   }
 
   /**
    * Call this before the keys of the feed's database.
    *
    * @param db the database in the target; undefined if it has none.
-   * @returns a description of the feed if it has to be left out.
+   * @returns a description of the feed if it should be defined, and cannot be.
    * @throws Failure
    */
   async add(feed: SavedFeed, db: number | undefined): Promise<readonly string[]> {
     const target = this.#target;
     const stream = Buffer.from(feed.stream, 'latin1');
     if (db === undefined || target.isRedis || !target.keyspaces.get(db)?.isStrong)
-      return [`change feed ${quoted(stream)} of database ${feed.db} (it needs a strong keyspace of Coterie)`];
+      return this.#defined === 'all'
+        ? [`change feed ${quoted(stream)} of database ${feed.db} (it needs a strong keyspace of Coterie)`]
+        : [];
     await target.select(db);
-    const kept = keptStreamsIn(await target.request(LIST_FEEDS));
-    if (kept.includes(stream.toString())) this.#kept.push({ ...feed, db });
-    else if (this.#definesFeeds) {
+    const listed = await target.request(LIST_FEEDS);
+    const existing = Array.isArray(listed) ? listed.find(([, name]) => name === stream.toString()) : undefined;
+    if (existing !== undefined && !isInTransfer(existing)) this.#kept.push({ ...feed, db });
+    else if (this.#defined === 'all' || (this.#defined === 'unfinished' && existing !== undefined)) {
       this.#paused.push({ ...feed, db });
       await this.#set(inTransfer({ ...feed, db }));
     }
@@ -68,7 +76,12 @@ export class FeedTransfer {
 
   /** Whether the key must not be overwritten. */
   isKeptStream(db: number, key: Uint8Array): boolean {
-    return this.#kept.some(feed => feed.db === db && Buffer.from(feed.stream, 'latin1').equals(key));
+    return hasStream(this.#kept, db, key);
+  }
+
+  /** Whether the key must be overwritten, since the cluster has at most what an interrupted transfer has left. */
+  isAwaitedStream(db: number, key: Uint8Array): boolean {
+    return hasStream(this.#paused, db, key);
   }
 
   /** Call this after the keys. @throws Failure */
@@ -77,8 +90,13 @@ export class FeedTransfer {
   }
 
   async #set({ db, stream, maxLength, prefix, classes }: SavedFeed): Promise<void> {
+    if (this.#isDryRun) return;
     const options = [stream, 'MAXLEN', String(maxLength), 'PREFIX', prefix, 'EVENTS', classes];
     await this.#target.select(db);
     await this.#target.request(['COTERIE', 'SETFEED', ...options.map(each => Buffer.from(each, 'latin1'))]);
   }
+}
+
+function hasStream(feeds: readonly SavedFeed[], db: number, key: Uint8Array): boolean {
+  return feeds.some(feed => feed.db === db && Buffer.from(feed.stream, 'latin1').equals(key));
 }

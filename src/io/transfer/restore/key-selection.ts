@@ -6,7 +6,7 @@ import { Failure } from '../../process/failure.ts';
 import { authRequests, type Endpoint, STANDALONE } from '../../redis-client/endpoint.ts';
 import { keyspacesIn } from '../../redis-client/keyspace-list.ts';
 import { RespConnection, throwOnError } from '../../redis-client/resp-client.ts';
-import { keptStreamsIn, LIST_FEEDS } from '../feed-transfer.ts';
+import { LIST_FEEDS, streamsIn } from '../feed-transfer.ts';
 
 const TIMEOUT_MS = 60_000;
 
@@ -82,8 +82,8 @@ async function findKey(
   const replies = await connection.send([...authRequests(address), ['COTERIE', 'KEYSPACES'], STANDALONE], TIMEOUT_MS);
   const keyspaces = keyspacesIn(throwOnError(replies.slice(0, -1)).at(-1)!);
   for (const db of only === undefined ? keyspaces.keys() : [only]) {
-    // These survive a flush, and a restore leaves them alone.
-    const streams = keptStreamsIn((await connection.send([['SELECT', String(db)], LIST_FEEDS], TIMEOUT_MS))[1]!);
+    // These survive a flush, and hold nothing that a client has written.
+    const streams = streamsIn((await connection.send([['SELECT', String(db)], LIST_FEEDS], TIMEOUT_MS))[1]!);
     for (const pattern of match) {
       let cursor = '0';
       do {

@@ -169,23 +169,26 @@ async function restoreAll(
   const checkpoints: BackupKey[] = [];
   const filter = new KeyFilter(options);
   const dryRun = options.dryRun && new DryRun(target, onlyMissing);
-  const values = dryRun ?? new ValueRestorer(target, onlyMissing);
-  const createsIndexes = !dryRun && match === undefined && toDb === undefined;
+  const hasDefinitions = match === undefined && toDb === undefined;
+  const createsIndexes = !dryRun && hasDefinitions;
   // Unlike an index, a library or the definition of a feed replaces one of the same name.
   const replacesDefinitions = createsIndexes && !onlyMissing;
-  const feeds = new FeedTransfer(target, replacesDefinitions);
+  const feeds = new FeedTransfer(target, !hasDefinitions ? 'none' : onlyMissing ? 'unfinished' : 'all', options.dryRun);
+  const [values, streams] = [dryRun ?? new ValueRestorer(target, onlyMissing), dryRun ?? new ValueRestorer(target)];
+  const restorerOf: RestorerOf = (db, key) =>
+    feeds.isKeptStream(db, key) ? undefined : feeds.isAwaitedStream(db, key) ? streams : values;
   const omitted: string[] = [];
   const writeAll = async (): Promise<void> => {
     if (replacesDefinitions && onlyDb === undefined) await loadAll(strong, target);
     for (const feed of strong.feeds())
       if (selectsDatabase(options, feed.db)) omitted.push(...(await feeds.add(feed, toDb ?? feed.db)));
-    await setAll(filter.apply(new MergedKeys(records).read()), target, values, skipped);
-    await setAll(withoutCheckpoints(filter.apply(strong.read()), checkpoints), target, values, skipped, feeds);
+    await setAll(filter.apply(new MergedKeys(records).read()), target, () => values, skipped);
+    await setAll(withoutCheckpoints(filter.apply(strong.read()), checkpoints), target, restorerOf, skipped);
     await target.finish();
     if (createsIndexes) omitted.push(...(await createIndexes(strong, target, options)));
     await feeds.define();
     // An import that resumes from a checkpoint relies on all other keys.
-    await setAll(checkpoints, target, values, skipped);
+    await setAll(checkpoints, target, () => values, skipped);
     await target.finish();
   };
   const verb = dryRun ? 'counted' : 'restored';
@@ -256,12 +259,14 @@ async function* withoutCheckpoints(
   }
 }
 
+/** @returns undefined for a key that is left out. */
+type RestorerOf = (db: number, key: Uint8Array) => Pick<ValueRestorer, 'restore'> | undefined;
+
 async function setAll(
   keys: AsyncIterable<BackupKey> | Iterable<BackupKey>,
   target: RestoreTarget,
-  values: Pick<ValueRestorer, 'restore'>,
+  restorerOf: RestorerOf,
   skipped: SkippedKeys,
-  feeds?: FeedTransfer,
 ): Promise<void> {
   for await (const found of keys) {
     if (found.state !== 'live') {
@@ -269,7 +274,8 @@ async function setAll(
       continue;
     }
     const { db, key, expiryAtMs } = found;
-    if (feeds?.isKeptStream(db, key)) continue;
+    const values = restorerOf(db, key);
+    if (values === undefined) continue;
     const onDamagedEntry = (id: StreamId): void =>
       skipped.streamEntries.add('damaged stream entries', Buffer.concat([key, Buffer.from(` ${textOfId(id)}`)]));
     const value = found.value instanceof Uint8Array ? found.value : storedValue(found.value, onDamagedEntry);
