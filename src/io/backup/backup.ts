@@ -85,7 +85,7 @@ export class Backup {
     throw new BackupError(`${path} cannot be used: its cluster identity is damaged`);
   }
 
-  /** The database numbers of all keyspaces with records in the backup. @throws BackupError */
+  /** The database numbers of all keyspaces with records or functions in the backup. @throws BackupError */
   async dbs(): Promise<ReadonlySet<number>> {
     const dbs = new Set<number>();
     for (const table of RECORD_TABLES) {
@@ -98,7 +98,7 @@ export class Backup {
     }
     for (const replica of await this.strongReplicas()) {
       const { db, state } = replica;
-      dbs.add(db);
+      for await (const _ of this.strongLibraries(replica)) dbs.add(db);
       for (const [position, { dbIndex }] of state.placements.entries()) {
         if (dbIndex === INTERNAL_INDEX) continue;
         const [table, id] = datasetPrefix('records', state.side, db, position);

@@ -49,3 +49,9 @@ it.each<[string, readonly ShardReplica[], string, string]>([
   for await (const { key } of new StrongRecords(sources).read()) found.push(String(key).slice(MOVES.length));
   expect([found.sort().join(' '), formatRanges(sources.get(3)!.missing)]).toEqual([keys, missing]);
 });
+
+it('a strong keyspace without keys needs no database in the target', async () => {
+  const backup = await Backup.open(await maker.make([], undefined, {}, () => {}));
+  onTestFinished(() => backup.close());
+  expect([(await backup.strongReplicas()).length, await backup.dbs()]).toEqual([1, new Set()]);
+});
