@@ -45,14 +45,21 @@ export function restoreCommand(shell: Shell): Command {
       '--work-dir <dir>',
       "with --until: where to rebuild the data of the nodes, instead of the system's temporary directory",
     )
-    .option('--partial', 'restore even if slots of a sharded keyspace, or the archives of several nodes, are missing');
+    .option(
+      '--partial',
+      'restore even if slots of a sharded keyspace, the archives of several nodes, or files before the latest moment are missing',
+    );
   return addNodeOptions(command).action(({ until, point, ...options }: Options) => {
     if (options.toDb !== undefined && options.db === undefined)
       throw new Failure(2, '--to-db needs --db, the database whose keys it gets');
     const address = nodeOf(options, shell.env);
     if (until === undefined && point === undefined) return restoreBackups(address, options, shell);
     return explainingErrors(() =>
-      restoreMoment(address, { ...options, until: until ?? momentOfPoint(options.from, point!) }, shell),
+      restoreMoment(
+        address,
+        { ...options, ...(until === undefined ? momentOfPoint(options.from, point!) : { until }) },
+        shell,
+      ),
     );
   });
 }

@@ -51,6 +51,8 @@ export interface FileName {
 export interface Membership {
   readonly clusterId: string;
   readonly members: readonly NodeName[];
+  /** During a ring change: the members that have all data, which are the old owners until reads move to the new. */
+  readonly owners?: readonly NodeName[] | undefined;
   /** Whether a keyspace on disk has `replicas: 1`. */
   readonly hasSingleCopies: boolean;
 }
@@ -75,6 +77,13 @@ export interface WalCursor {
   readonly entries: number;
 }
 
+/** The newest chain of a node when it began another. */
+export interface PreviousChain {
+  readonly name: string;
+  /** After a gap: how many files that had. Only another writer can add more. */
+  readonly files?: number;
+}
+
 export interface FileHeader extends Membership {
   /** The chain's first timestamp. */
   readonly firstMs: number | undefined;
@@ -91,6 +100,9 @@ export interface FileHeader extends Membership {
   readonly positions?: Positions;
   /** How many `UNKNOWN_TIME`s have followed it. */
   readonly doubts?: number;
+  readonly previous?: PreviousChain | undefined;
+  /** The node's `archive-interval`. */
+  readonly intervalMs?: number;
 }
 
 export function formatFileName({ number, lastMs, hasFlush, hasBreak }: FileName): string {

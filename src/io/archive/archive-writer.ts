@@ -1,8 +1,10 @@
 import { existsSync } from 'node:fs';
+import { basename, dirname, join } from 'node:path';
 import { assert } from '../../lib/assert.ts';
-import { ArchiveDirectory, type ArchiveOptions } from './archive-directory.ts';
-import { Chain, chainPathsIn } from './chain.ts';
+import { ArchiveDirectory, type ArchiveOptions, historyIn } from './archive-directory.ts';
+import { Chain } from './chain.ts';
 import { ChainWriter, MAX_STEP_BACK_MS, type NodeState } from './chain-writer.ts';
+import { intrudesOn, type NodeHistory } from './node-history.ts';
 import { Spool } from './spool.ts';
 import { BrokenChain } from './wal-tail.ts';
 
@@ -54,6 +56,13 @@ export class ArchiveWriter {
   #baseBeganMs = 0;
   #failedBase: { readonly reason: string; readonly retryAtMs: number } | undefined;
   #checkedMs = performance.now();
+  /** Monotonic: when a step last succeeded with a current chain. */
+  #progressMs = performance.now();
+  /** A chain that was begun in place of one which this process could not continue, and whose writer may be running. */
+  #takeover: { readonly path: string; readonly sinceMs: number } | undefined;
+  /** False if this process has found a chain that it could not continue. */
+  #isOwnChain = false;
+  #hasIntruded = false;
   #gap: string | undefined;
   #isShortened = false;
 
@@ -66,7 +75,10 @@ export class ArchiveWriter {
     this.#gap = undefined;
     this.#isShortened = false;
     try {
-      return this.#report(this.#work(request), this.#failedBase?.reason);
+      const needs = this.#work(request);
+      this.#directory!.findFirst(false);
+      if (this.#current !== undefined) this.#progressMs = performance.now();
+      return this.#report(needs, this.#failedBase?.reason);
     } catch (error) {
       const [reason, nowMs] = [(error as Error).message, performance.now()];
       if (this.#next !== undefined || request.hasSnapshot)
@@ -79,19 +91,17 @@ export class ArchiveWriter {
   }
 
   #work(request: StepRequest): StepReport['needs'] {
+    const isCheckDue = performance.now() >= this.#checkedMs + CHECK_MS;
+    if (isCheckDue) this.#checkedMs = performance.now();
+    this.#refuseIntrusion(isCheckDue);
     const directory = this.#directory ?? this.#open(request.clusterId);
     directory.allow(request.spareBytes);
-    this.#isShortened = directory.prune(request.nowMs, this.#current?.path);
-    if (performance.now() >= this.#checkedMs + CHECK_MS) {
-      this.#checkedMs = performance.now();
-      this.#unlessBroken(() => this.#current?.checkFiles());
-    }
-    if (request.hasSnapshot) {
-      assert(this.#next === undefined, 'Cannot begin a base: another one is reading the snapshot');
-      this.#baseBeganMs = performance.now();
-      const followsGap = this.#current === undefined || request.nowMs < this.#current.archivedMs! - MAX_STEP_BACK_MS;
-      this.#next = ChainWriter.begin(directory, this.#spool, request.nowMs, followsGap);
-    }
+    // Until a check could have found another writer, the chains may be its own.
+    if (this.#takeover === undefined || this.#checkedMs >= this.#takeover.sinceMs + CHECK_MS || !this.#hasChain)
+      this.#isShortened = directory.prune(performance.now() - this.#progressMs, this.#current?.path);
+    directory.findFirst(isCheckDue);
+    if (isCheckDue) this.#unlessBroken(() => this.#current?.checkFiles());
+    if (request.hasSnapshot) this.#begin(directory, request.nowMs);
     this.#unlessBroken(() => this.#current?.advance(request, timeSlice()));
     this.#next?.advance(request, timeSlice());
     if (this.#canSwitch) {
@@ -107,15 +117,49 @@ export class ArchiveWriter {
     return chains.every(chain => chain.hasReached(request.durable)) ? 'changes' : 'nothing';
   }
 
+  get #hasChain(): boolean {
+    return this.#current !== undefined || this.#next !== undefined;
+  }
+
   #open(clusterId: string): ArchiveDirectory {
-    requireOwner(this.#options.path, clusterId);
-    const directory = new ArchiveDirectory(this.#options);
+    const history = historyIn(this.#options.path);
+    requireOwner(history, clusterId, this.#options);
+    const directory = new ArchiveDirectory(this.#options, history.foreign);
     const { newest } = directory;
     this.#unlessBroken(() => {
       if (newest !== undefined) this.#current = ChainWriter.resume(directory, this.#spool, newest);
     });
+    if (newest !== undefined && this.#current !== undefined)
+      this.#takeover ??= { path: newest, sinceMs: Number.NEGATIVE_INFINITY };
+    this.#isOwnChain = newest === undefined || this.#current !== undefined;
     this.#directory = directory;
     return directory;
+  }
+
+  #begin(directory: ArchiveDirectory, nowMs: number): void {
+    assert(this.#next === undefined, 'Cannot begin a base: another one is reading the snapshot');
+    this.#baseBeganMs = performance.now();
+    const current = this.#current;
+    if (current !== undefined) {
+      const followsGap = nowMs < current.archivedMs! - MAX_STEP_BACK_MS;
+      this.#next = ChainWriter.begin(directory, this.#spool, nowMs, followsGap, { name: basename(current.path) });
+      return;
+    }
+    const newest = historyIn(this.#options.path).chains.at(-1);
+    const previous = newest && { name: basename(newest.path), files: newest.writtenFiles };
+    this.#next = ChainWriter.begin(directory, this.#spool, nowMs, true, previous);
+    this.#checkedMs = performance.now();
+    const sinceMs = this.#isOwnChain ? Number.NEGATIVE_INFINITY : this.#checkedMs;
+    this.#takeover = newest && { path: this.#next.path, sinceMs };
+  }
+
+  /** A node that has intruded stays out, or it would take over whenever the owner is down. */
+  #refuseIntrusion(isCheckDue: boolean): void {
+    if (isCheckDue && this.#takeover !== undefined) this.#hasIntruded ||= isIntruding(this.#takeover.path);
+    if (this.#hasIntruded)
+      throw new Error(
+        `another node with this name writes to ${this.#options.path}: set another archive-dir, or stop that node and restart this one`,
+      );
   }
 
   #unlessBroken(continueChain: () => void): void {
@@ -159,13 +203,18 @@ export class ArchiveWriter {
 }
 
 /** A node with the same name, as in a drill, would mix its chains with the owner's, and remove those. */
-function requireOwner(directory: string, clusterId: string): void {
-  for (const path of existsSync(directory) ? chainPathsIn(directory).toReversed() : []) {
-    const owner = new Chain(path).firstHeader?.clusterId;
-    if (owner === clusterId) return;
-    if (owner !== undefined)
-      throw new Error(`${directory} is the archive of another cluster: set another archive-dir, or move it away`);
-  }
+function requireOwner({ chains }: NodeHistory, clusterId: string, { path, replacedCluster }: ArchiveOptions): void {
+  const owner = chains.findLast(({ firstHeader }) => firstHeader !== undefined)?.firstHeader?.clusterId ?? clusterId;
+  if (owner !== clusterId && !(replacedCluster && owner.startsWith(replacedCluster)))
+    throw new Error(`${path} is the archive of another cluster: set another archive-dir, or move it away`);
+}
+
+function isIntruding(path: string): boolean {
+  const chain = existsSync(path) ? new Chain(path) : undefined;
+  const previous = chain?.firstHeader?.previous;
+  if (chain === undefined || previous?.files === undefined) return false;
+  const previousPath = join(dirname(path), previous.name);
+  return existsSync(previousPath) && intrudesOn(chain, new Chain(previousPath));
 }
 
 /** @returns whether there is time left. */

@@ -1,9 +1,11 @@
 import { readdirSync, statSync } from 'node:fs';
-import { basename, join, resolve } from 'node:path';
+import { join, resolve } from 'node:path';
 import { IDENTIFIER } from '../../lib/identifier.ts';
 import type { NodeName } from '../../lib/ports/outbox.ts';
 import { Failure } from '../process/failure.ts';
+import type { FileHeader, Membership } from './archive-file.ts';
 import { Chain, chainPathsIn, isChainPath } from './chain.ts';
+import { NodeHistory } from './node-history.ts';
 import { includes, rangesWhere, type TimeRange } from './time-range.ts';
 
 /** What an archive has of one moment. */
@@ -24,19 +26,39 @@ export function formatRanges(ranges: readonly TimeRange[], none = 'nothing'): st
   return ranges.map(({ fromMs, toMs }) => `${formatTime(fromMs)} to ${formatTime(toMs)}`).join(', ') || none;
 }
 
+/** The chain that has the moment which a time means for one node. */
+export type ChainChoice = (history: NodeHistory, ms: number) => Chain | undefined;
+
+const UNAMBIGUOUS: ChainChoice = (history, ms) => history.chainAt(ms);
+
 /** The chains of a cluster's nodes, opened for reading. */
 export class Archive {
   readonly chains: readonly Chain[];
-  readonly #takesLater: boolean;
+  readonly histories: readonly NodeHistory[];
+  readonly #choice: ChainChoice;
 
   /**
-   * @param directories each an `archive-dir`, the directory of one node in it, or that of one chain.
-   * @param takesLater whether a time that a node's clock has shown twice means the later moment. Otherwise it is refused.
+   * @param sources directories: each an `archive-dir`, that of one node in it, or that of one chain. Or open chains.
    * @throws Failure, or the system error.
    */
-  constructor(directories: readonly string[], takesLater = false) {
-    this.chains = directories.flatMap(chainPathsUnder).map(path => new Chain(path));
-    this.#takesLater = takesLater;
+  constructor(sources: readonly (string | Chain)[], choice = UNAMBIGUOUS) {
+    this.chains = sources.flatMap(source =>
+      source instanceof Chain ? source : chainPathsUnder(source).map(path => new Chain(path)),
+    );
+    const byNode = Map.groupBy(this.chains, ({ node }) => node);
+    this.histories = Array.from(byNode, ([node, chains]) => new NodeHistory(node, chains));
+    this.#choice = choice;
+  }
+
+  choosing(choice: ChainChoice): Archive {
+    return new Archive(this.chains, choice);
+  }
+
+  /** Names the chains that are left out. */
+  get intrusions(): readonly string[] {
+    return this.histories.flatMap(({ node, foreign }) =>
+      foreign.map(({ path }) => `${path} is ignored: a second node named ${node} wrote it while the first was running`),
+    );
   }
 
   /** Names each missing or damaged file that has been found so far. */
@@ -50,9 +72,9 @@ export class Archive {
 
   /** @throws Failure if two clusters have the moment. */
   coverageAt(ms: number): Coverage {
-    const found = this.chains.flatMap(chain => {
-      const header = chain.headerAt(ms);
-      return header === undefined ? [] : { chain, ...header };
+    const found = this.histories.flatMap(history => {
+      const chosen = this.#choose(history, ms);
+      return chosen === undefined ? [] : { chain: chosen.chain, ...chosen.header };
     });
     const other = found.find(({ clusterId }) => clusterId !== found[0]!.clusterId);
     if (other !== undefined)
@@ -60,73 +82,46 @@ export class Archive {
         1,
         `${found[0]!.chain.path} and ${other.chain.path} are from different clusters: name the directories of the nodes of one`,
       );
-    const byNode = new Map<NodeName, Chain>();
-    for (const [node, chains] of Map.groupBy(
-      found.map(({ chain }) => chain),
-      ({ node }) => node,
-    )) {
-      const rivals = this.#rivalsAmong(chains, ms);
-      if (rivals.length === 1 || this.#takesLater) byNode.set(node, rivals.at(-1)!);
-    }
-    const missing = [...new Set(found.flatMap(({ members }) => members))].filter(name => !byNode.has(name));
-    const maxMissing = found.some(({ hasSingleCopies }) => hasSingleCopies) ? 0 : 1;
+    const lacks = (name: NodeName): boolean => !found.some(({ chain }) => chain.node === name);
+    const maxMissing = Math.min(found.some(({ hasSingleCopies }) => hasSingleCopies) ? 0 : 1, found.length - 1);
+    // The nodes learn of a ring change at different times, so each one's view is judged by itself.
+    const isEnough = ({ members, owners = members }: Membership): boolean => owners.filter(lacks).length <= maxMissing;
     return {
-      chains: [...byNode.values()],
-      missing,
-      isSufficient: missing.length <= maxMissing && byNode.size > missing.length,
+      chains: found.map(({ chain }) => chain),
+      missing: [...new Set(found.flatMap(({ members }) => members))].filter(lacks),
+      isSufficient: found.length > 0 && found.every(isEnough),
     };
   }
 
-  /** Of a node's chains, one for each moment that a time may mean, from old to new. */
-  #rivalsAmong(ofNode: readonly Chain[], ms: number): readonly Chain[] {
-    const chains = ofNode.filter(chain => chain.covers(ms));
-    // If the node was running at that time by one chain, the clock was wrong when it restarted in the other.
-    const witnesses = this.#takesLater ? [] : chains.filter(chain => chain.breakAt(ms) === undefined);
-    const sorted = (witnesses.length > 0 ? witnesses : chains).toSorted(
-      (a, b) => Number(isOlder(b, a)) - Number(isOlder(a, b)),
-    );
-    return sorted.filter((chain, i) => i === sorted.length - 1 || this.#hasGapBetween(chain, sorted[i + 1]!));
-  }
-
-  #hasGapBetween(older: Chain, newer: Chain): boolean {
-    return this.chains.some(
-      chain =>
-        chain.node === older.node && chain.firstHeader?.followsGap && isOlder(older, chain) && !isOlder(newer, chain),
-    );
+  /** A header that turns out to be damaged ends its chain, which changes the choice. */
+  #choose(history: NodeHistory, ms: number): { readonly chain: Chain; readonly header: FileHeader } | undefined {
+    const chain = this.#choice(history, ms);
+    if (chain === undefined) return undefined;
+    const header = chain.headerAt(ms);
+    return header === undefined ? this.#choose(history, ms) : { chain, header };
   }
 
   /** Says why the nodes whose chains span this time cannot restore it. */
   gapsAt(ms: number): readonly string[] {
-    return [...new Set(this.chains.map(({ node }) => node))].flatMap(node => this.gapOf(node, ms) ?? []);
-  }
-
-  gapOf(node: NodeName, ms: number): string | undefined {
-    const spanning = this.chains.filter(chain => chain.node === node && chain.range && includes(chain.range, ms));
-    const rivals = this.#rivalsAmong(spanning, ms).map(({ path }) => path);
-    if (rivals.length > 1)
-      return `the clock of ${node} showed this time more than once: name one of ${rivals.join(', ')}`;
-    if (rivals.length === 1 || spanning.length === 0) return undefined;
-    return `${node} did not know the time from ${formatRanges([spanning[0]!.breakAt(ms)!])}`;
+    return this.histories.flatMap(history => gapOf(history, ms) ?? []);
   }
 
   /** The moments that can be restored. */
   ranges(): readonly TimeRange[] {
-    return rangesWhere(boundsOf(this.chains), ms => this.coverageAt(ms).isSufficient);
-  }
-
-  rangesOf(node: NodeName): readonly TimeRange[] {
-    const chains = this.chains.filter(chain => chain.node === node);
-    return rangesWhere(boundsOf(chains), ms => this.#rivalsAmong(chains, ms).length === 1);
+    const changes = this.chains.flatMap(({ ringChanges }) => ringChanges);
+    const bounds = [...changes, ...this.histories.flatMap(({ bounds }) => bounds)];
+    return rangesWhere(bounds, ms => this.coverageAt(ms).isSufficient);
   }
 }
 
-/** Whether a chain of one node was begun before another. */
-export function isOlder(chain: Chain, other: Chain): boolean {
-  return basename(chain.path) < basename(other.path);
-}
-
-function boundsOf(chains: readonly Chain[]): readonly TimeRange[] {
-  return chains.flatMap(({ range, breaks }) => (range === undefined ? [] : [range, ...breaks]));
+export function gapOf(history: NodeHistory, ms: number): string | undefined {
+  if (history.chainAt(ms) !== undefined) return undefined;
+  const { node, chains } = history;
+  const paths = history.claimsAt(ms).map(({ path }) => path);
+  if (paths.length > 1) return `the clock of ${node} showed this time more than once: name one of ${paths.join(', ')}`;
+  if (paths.length === 1) return `the clock of ${node} was set back from this time: name ${paths[0]} if it was right`;
+  const unknown = chains.find(({ range }) => range && includes(range, ms))?.breakAt(ms);
+  return unknown && `${node} did not know the time from ${formatRanges([unknown])}`;
 }
 
 /** Runs a subcommand that reads an archive, and reports an error of the system as its failure. */

@@ -39,6 +39,7 @@ export class Archiver {
   readonly #disk: FileDisk;
   readonly #node: ArchivedNode;
   readonly #options: ArchiveOptions;
+  readonly #intervalMs: number;
   readonly #log: Log;
   readonly #spool: Spool;
   readonly #witness = new ClockWitness();
@@ -67,6 +68,7 @@ export class Archiver {
     this.#disk = disk;
     this.#node = node;
     this.#options = options;
+    this.#intervalMs = intervalMs;
     this.#log = log;
     this.#spool = new Spool(disk.path);
     this.#firstSegment = disk.walEnd.segment.number;
@@ -142,7 +144,8 @@ export class Archiver {
     const { segment, end } = this.#disk.walEnd;
     const durable = { segment: segment.number, offset: end };
     const [firstSegment, { spareBytes }] = [this.#firstSegment, this.#disk.space];
-    const report = await this.#request({ ...state, nowMs, durable, firstSegment, hasSnapshot, spareBytes });
+    const times = { nowMs, intervalMs: this.#intervalMs };
+    const report = await this.#request({ ...state, ...times, durable, firstSegment, hasSnapshot, spareBytes });
     this.#record(report);
     return report.needs;
   }
@@ -177,7 +180,7 @@ export class Archiver {
     if (gap !== undefined) this.#log.warn('the archive has a gap until its next base', { reason: gap });
     if (isShortened)
       this.#log.warn('the archive is too large to keep its retention: raise archive-max-size or archive-interval', {
-        oldest: new Date(firstMs!).toISOString(),
+        oldest: firstMs && new Date(firstMs).toISOString(),
       });
     if (this.#status.isWritingBase && !isWritingBase && failure === undefined)
       this.#log.info('the archive has a new base', { archiveBytes: bytes });

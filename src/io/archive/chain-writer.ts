@@ -3,9 +3,22 @@ import { assert } from '../../lib/assert.ts';
 import { type BlockReader, BlockWriter, free } from '../disk/batch-block.ts';
 import { entriesOf } from '../disk/lsm/lsm-tree.ts';
 import { type LogPosition, readManifest, tablesOf } from '../disk/lsm/manifest.ts';
-import { type Interruption, interruptionBefore, timestampOf, UNKNOWN_TIME } from '../disk/wal/timestamp.ts';
+import {
+  addTimestamp,
+  type Interruption,
+  interruptionBefore,
+  timestampOf,
+  UNKNOWN_TIME,
+} from '../disk/wal/timestamp.ts';
 import type { ArchiveDirectory } from './archive-directory.ts';
-import { type Break, encodeFile, type Flush, formatFileName, type Membership } from './archive-file.ts';
+import {
+  type Break,
+  encodeFile,
+  type Flush,
+  formatFileName,
+  type Membership,
+  type PreviousChain,
+} from './archive-file.ts';
 import { Chain } from './chain.ts';
 import { FIRST_STORE_KEY, isWorthChunking, ValueSplitter } from './chunked-values.ts';
 import { kindOfEntry } from './entry-kinds.ts';
@@ -16,12 +29,13 @@ import { BrokenChain, WalTail } from './wal-tail.ts';
 
 /** The entries of a file, before compression. */
 const FILE_BYTES = 2 << 20;
-/** After a smaller step back of the clock, timestamps are ignored until it has caught up. */
+/** After a smaller step back of the clock, each timestamp follows the last by 1 ms until it has caught up. */
 export const MAX_STEP_BACK_MS = 5_000;
 
 /** What the archive needs to know of its node. */
 export interface NodeState extends Membership {
   readonly nowMs: number;
+  readonly intervalMs: number;
   /** The end of what is durable in the WAL. */
   readonly durable: LogPosition;
   /** The first segment of this process. Earlier ones may have a torn end. */
@@ -42,6 +56,7 @@ export class ChainWriter {
   readonly #tail: WalTail;
   readonly #directory: ArchiveDirectory;
   readonly #followsGap: boolean;
+  readonly #previous: PreviousChain | undefined;
   readonly #out = new BlockWriter();
   readonly #splitter = new ValueSplitter();
   readonly #detector = new FlushDetector();
@@ -56,21 +71,34 @@ export class ChainWriter {
   /** Stays set after an error, when the digests of chunks include some that no file has. */
   #isAdvancing = false;
 
-  private constructor(directory: ArchiveDirectory, path: string, tail: WalTail, followsGap: boolean) {
+  private constructor(
+    directory: ArchiveDirectory,
+    path: string,
+    tail: WalTail,
+    followsGap: boolean,
+    previous: PreviousChain | undefined,
+  ) {
     this.#directory = directory;
     this.path = path;
     this.#tail = tail;
     this.#followsGap = followsGap;
+    this.#previous = previous;
     this.neededSegment = tail.cursor.segment.number;
   }
 
   /** Begins a chain whose base is the spool's snapshot. */
-  static begin(directory: ArchiveDirectory, spool: Spool, nowMs: number, followsGap: boolean): ChainWriter {
+  static begin(
+    directory: ArchiveDirectory,
+    spool: Spool,
+    nowMs: number,
+    followsGap: boolean,
+    previous?: PreviousChain,
+  ): ChainWriter {
     const { version } = readManifest(spool.snapshotPath);
     const damage = tablesOf(version.runs).find(table => table.damage !== undefined)?.damage;
     if (damage !== undefined) throw new Error(damage);
     const tail = WalTail.at(spool, version.applied!);
-    const writer = new ChainWriter(directory, directory.addChain(nowMs), tail, followsGap);
+    const writer = new ChainWriter(directory, directory.addChain(nowMs), tail, followsGap, previous);
     writer.#base = entriesOf(version, FIRST_STORE_KEY);
     return writer;
   }
@@ -81,7 +109,8 @@ export class ChainWriter {
     const last = chain.files().at(-1);
     const header = last && chain.read(last)?.header;
     if (last === undefined || header === undefined || chain.damage !== undefined) throw new BrokenChain(chain.damage);
-    const writer = new ChainWriter(directory, path, WalTail.resume(spool, header.cursor), header.followsGap);
+    const tail = WalTail.resume(spool, header.cursor);
+    const writer = new ChainWriter(directory, path, tail, header.followsGap, header.previous);
     writer.firstMs = header.firstMs;
     writer.baseBytes = header.baseBytes;
     writer.archivedMs = writer.#lastMs = last.lastMs;
@@ -130,22 +159,22 @@ export class ChainWriter {
   }
 
   #addChange(entry: BlockReader, node: NodeState): void {
-    const ms = timestampOf(entry);
-    if (ms === undefined) {
+    const stampMs = timestampOf(entry);
+    if (stampMs === undefined) {
       this.#detector.observe(entry);
       return this.#add(entry, node);
     }
-    if (ms === UNKNOWN_TIME) return void this.#doubts++;
+    if (stampMs === UNKNOWN_TIME) return void this.#doubts++;
     const [lastMs, doubts] = [this.#lastMs ?? 0, this.#doubts];
     this.#doubts = 0;
-    if (ms < lastMs - MAX_STEP_BACK_MS) throw new BrokenChain('the clock was set back');
-    if (ms <= lastMs) return;
+    if (stampMs < lastMs - MAX_STEP_BACK_MS) throw new BrokenChain('the clock was set back');
+    const ms = Math.max(stampMs, lastMs + 1);
     if (lastMs > 0) this.#breaks.push(...breaksBetween(lastMs, ms, interruptionBefore(entry), doubts));
     this.firstMs ??= ms;
     this.#lastMs = ms;
     this.#positions.settle();
     this.#flushes.push(...this.#detector.take(ms).filter(({ db }) => !node.caches.includes(db)));
-    this.#out.addEntry(entry);
+    addTimestamp(this.#out, ms);
   }
 
   #add(entry: BlockReader, node: NodeState): void {
@@ -167,18 +196,24 @@ export class ChainWriter {
   }
 
   /** The cursor is still before an entry that is being added. Repeating that after a restart does no harm. */
-  #write({ clusterId, members, hasSingleCopies }: Membership): void {
+  #write({ clusterId, members, owners, hasSingleCopies, intervalMs }: NodeState): void {
     const [lastMs, flushes, breaks] = [this.#lastMs, this.#flushes.splice(0), this.#breaks.splice(0)];
     assert(lastMs === undefined || this.#base === undefined, 'Cannot archive a moment: the base is incomplete');
     assert((lastMs ?? 0) >= (this.archivedMs ?? 0), 'Cannot archive a moment: the chain has a later one');
     const name = { number: ++this.#files, lastMs, hasFlush: flushes.length > 0, hasBreak: breaks.length > 0 };
     const path = join(this.path, formatFileName(name));
-    const chain = { firstMs: this.firstMs, followsGap: this.#followsGap, baseBytes: this.baseBytes };
+    const chain = {
+      firstMs: this.firstMs,
+      followsGap: this.#followsGap,
+      previous: this.#previous,
+      baseBytes: this.baseBytes,
+    };
     const events = { flushes, breaks, positions: this.#positions.settled, doubts: this.#doubts };
-    const header = { clusterId, members, hasSingleCopies, ...chain, ...events, cursor: this.#tail.cursor };
+    const node = { clusterId, members, owners, hasSingleCopies, intervalMs };
+    const header = { ...node, ...chain, ...events, cursor: this.#tail.cursor };
     assert(header.cursor.segment.number >= this.neededSegment, 'Cannot archive changes: their segment may be released');
     const content = encodeFile(path, header, this.#out.takeBorrowed());
-    this.#directory.addFile(path, content, lastMs);
+    this.#directory.addFile(path, content, name, this.#followsGap);
     if (this.archivedMs === undefined) this.baseBytes += content.length;
     this.archivedMs = lastMs;
     this.neededSegment = header.cursor.segment.number;

@@ -54,7 +54,12 @@ export class Chain {
   /** From the file with the first timestamp. Defined if `range` is. */
   readonly firstHeader: FileHeader | undefined;
   readonly breaks: readonly Break[];
+  /** The last timestamp or 0, and the last number, in the names of its files, even after damage. */
+  readonly writtenMs: number;
+  readonly writtenFiles: number;
+  readonly hasTwoWriters: boolean;
   #count: number;
+  #ringChanges: readonly TimeRange[] | undefined;
   /** The parts of the files' names, with 0 for no timestamp. All chains together may have millions. */
   readonly #lastMs: Float64Array;
   readonly #hasFlush: Uint8Array;
@@ -72,6 +77,9 @@ export class Chain {
     // Of two files with one number, either may be that of another writer.
     const isTwice = gap > 0 && files[gap]!.number === gap;
     this.#count = gap < 0 ? files.length : gap - Number(isTwice);
+    this.writtenMs = files.at(-1)?.lastMs ?? 0;
+    this.writtenFiles = files.at(-1)?.number ?? 0;
+    this.hasTwoWriters = isTwice;
     if (gap >= 0)
       this.damage = `${join(path, String(this.#count + 1).padStart(8, '0'))}* ${isTwice ? 'has two writers' : 'is missing'}`;
     const first = files.find(({ lastMs }) => lastMs !== undefined);
@@ -83,6 +91,28 @@ export class Chain {
   get range(): TimeRange | undefined {
     const [fromMs, toMs] = [this.firstHeader?.firstMs, this.#lastMs[this.#count - 1]];
     return fromMs && toMs ? { fromMs, toMs } : undefined;
+  }
+
+  get lastHeader(): FileHeader | undefined {
+    return this.#headerOf(this.#count - 1);
+  }
+
+  /** The moments of each file whose header has other members than that of the file before it. */
+  get ringChanges(): readonly TimeRange[] {
+    if (this.range === undefined) return [];
+    this.#ringChanges ??= this.#ringChangesBetween(this.#lastMs.findIndex(Boolean), this.#count - 1);
+    return this.#ringChanges;
+  }
+
+  #ringChangesBetween(first: number, last: number): readonly TimeRange[] {
+    const [before, after] = [first, last].map(index => {
+      const { members, owners, hasSingleCopies } = this.#headerOf(index) ?? {};
+      return JSON.stringify([members, owners, hasSingleCopies]);
+    });
+    if (before === after || first === last) return [];
+    if (last === first + 1) return [{ fromMs: this.#lastMs[first]! + 1, toMs: this.#lastMs[last]! }];
+    const middle = (first + last) >> 1;
+    return [...this.#ringChangesBetween(first, middle), ...this.#ringChangesBetween(middle, last)];
   }
 
   files(): readonly FileName[] {
@@ -100,13 +130,12 @@ export class Chain {
   /** The header of the file that has this moment; undefined if there is none. */
   headerAt(ms: number): FileHeader | undefined {
     if (!this.covers(ms)) return undefined;
-    return this.read(this.#file(bisect(this.#count, index => this.#lastMs[index]! >= ms)))?.header;
+    return this.#headerOf(bisect(this.#count, index => this.#lastMs[index]! >= ms));
   }
 
   /** The positions of the last file that is not after this moment. */
   positionsAt(ms: number): Positions {
-    const index = bisect(this.#count, index => this.#lastMs[index]! > ms) - 1;
-    return (index < 0 ? undefined : this.read(this.#file(index))?.header.positions) ?? {};
+    return this.#headerOf(bisect(this.#count, index => this.#lastMs[index]! > ms) - 1)?.positions ?? {};
   }
 
   /** @returns undefined if the chain ends before this file, or does so from now on. */
@@ -120,6 +149,10 @@ export class Chain {
       this.#count = file.number - 1;
       return undefined;
     }
+  }
+
+  #headerOf(index: number): FileHeader | undefined {
+    return index < 0 ? undefined : this.read(this.#file(index))?.header;
   }
 
   #file(index: number): FileName {

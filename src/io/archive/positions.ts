@@ -4,13 +4,20 @@ import type { BlockReader } from '../disk/batch-block.ts';
 import { tableAt } from './entry-kinds.ts';
 
 /** How far a replica of a strong keyspace has applied its log. */
-export type Position = readonly [generation: number, applied: number];
+export interface Position {
+  readonly generation: number;
+  /** The time of the log, which never decreases along it. */
+  readonly ms: number;
+  readonly applied: number;
+}
 
 /** By the disk key of each replica's state, in hex. That names its keyspace and shard. */
 export type Positions = Readonly<Record<string, Position>>;
 
-export function isAhead(a: Position, b: Position = [0, 0]): boolean {
-  return a[1] > 0 && (a[0] - b[0] || a[1] - b[1]) > 0;
+/** The time orders one log as the index does. Of two logs that have forked, it prefers the one with the later write. */
+export function isAhead(a: Position, b: Position | undefined): boolean {
+  if (a.applied === 0 || b === undefined) return a.applied > 0;
+  return (a.generation - b.generation || a.ms - b.ms || a.applied - b.applied) > 0;
 }
 
 /** Follows the positions of a node's replicas through its entries. */
@@ -29,8 +36,8 @@ export class PositionTracker {
     const at = tableAt(entry);
     if (entry.operation === 'deleteRange') this.#forget(entry.key.toString('hex'), entry.value.toString('hex'));
     if (entry.operation !== 'put' || entry.bytes[at] !== DiskTable.strongState || entry.valueAt - at !== 2) return;
-    const { generation, applied } = decodeState(entry.value);
-    this.#current.set(entry.key.toString('hex'), [generation.number, applied]);
+    const { generation, time, applied } = decodeState(entry.value);
+    this.#current.set(entry.key.toString('hex'), { generation: generation.number, ms: time.ms, applied });
     this.#hasChanged = true;
   }
 

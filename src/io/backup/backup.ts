@@ -123,7 +123,7 @@ export class Backup {
   async strongReplicas(): Promise<readonly StoredReplica[]> {
     const roots = Array.from({ length: MAX_DB + 1 }, (_, db) => ({ db, shard: ROOT_SHARD }));
     return [...roots, ...(await this.#otherShards())].flatMap(name => {
-      const value = this.#get(keyIn(name, [DiskTable.strongState, name.db]));
+      const value = this.#get(stateKeyOf(name));
       if (value === 'damaged') this.reportUnreadable(name);
       return value instanceof Uint8Array ? { ...name, state: decodeState(Buffer.from(value)) } : [];
     });
@@ -276,6 +276,11 @@ export class Backup {
     for await (const [first] of this.#store.read(from, to)) return first![0];
     return undefined;
   }
+}
+
+/** The disk key of a replica's state. */
+export function stateKeyOf(name: ShardName): Uint8Array {
+  return keyIn(name, [DiskTable.strongState, name.db]);
 }
 
 /** Converts a disk key of the root shard to the same key of any shard. */

@@ -14,7 +14,7 @@ import { MAP_KEY } from '../../keyspaces/strong/shards/shard-state.ts';
 import { SlotCoverage, type SlotHolder } from '../../keyspaces/strong/snapshot/slot-coverage.ts';
 import { getOrCreate } from '../../lib/get-or-create.ts';
 import { INTERNAL_INDEX } from '../../types/dataset/databases.ts';
-import type { Backup, StoredReplica } from './backup.ts';
+import { type Backup, type StoredReplica, stateKeyOf } from './backup.ts';
 
 /** One backup's replica of a shard. */
 export interface StrongSource extends StoredReplica, SlotHolder {
@@ -28,23 +28,25 @@ export type StrongSources = ReadonlyMap<number, SlotCoverage<StrongSource>>;
  * Chooses the latest replica of each slot. A slot is read entirely from that one: merging snapshots of different ages
  * key by key would resurrect deleted keys.
  *
- * @param others backups of other times, which count only for the shards in which they are ahead.
+ * @param others backups of other times, which count only for the listed shards, and only if they are ahead. A shard is
+ * named by the disk key of its state, in hex.
  * @throws BackupError
  */
 export async function chooseSources(
   backups: readonly Backup[],
-  others: readonly Backup[] = [],
+  others: ReadonlyMap<Backup, readonly string[]> = new Map(),
 ): Promise<StrongSources> {
   const candidates = new Map<number, StrongSource[]>();
   const latestMaps = new Map<number, ShardMap>();
-  for (const backup of [...backups, ...others]) {
-    const [nodeMaps, isOther] = [backup.shardMaps(), others.includes(backup)];
+  for (const backup of [...backups, ...others.keys()]) {
+    const [nodeMaps, isOther] = [backup.shardMaps(), others.has(backup)];
     for (const [db, map] of nodeMaps) {
       getOrCreate(candidates, db, () => []);
       if (map.version > (latestMaps.get(db)?.version ?? -1)) latestMaps.set(db, map);
     }
     for (const replica of await backup.strongReplicas()) {
       const sources = getOrCreate(candidates, replica.db, () => []);
+      if (others.get(backup)?.includes(Buffer.from(stateKeyOf(replica)).toString('hex')) === false) continue;
       if (isOther && sources.some(source => source.shard === replica.shard && !isAhead(replica, source))) continue;
       const [map, nodeMap] = [adoptedMap(backup, replica), (isOther ? latestMaps : nodeMaps).get(replica.db)];
       // A new member is empty until its first snapshot.

@@ -88,7 +88,7 @@ export class FirstLoad {
     const isOffered = this.#files !== undefined && stored !== undefined && !stored.isLoaded;
     const offer = isOffered ? { token: stored.token, digest: stored.digest } : undefined;
     if (choice.source !== 'restore') return { dumpFiles, datasetOffer: offer };
-    return { dumpFiles, datasetOffer: { ...offer, digest: choice.id }, isRestoring: true };
+    return { dumpFiles, datasetOffer: { ...offer, digest: choice.id }, restoreId: choice.id };
   }
 
   /** Adds the way to restore a file to the failure of a node that has lost its data. */

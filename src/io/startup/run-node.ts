@@ -47,8 +47,8 @@ import { startArchiver } from './start-archiver.ts';
 export interface RedisFilePorts {
   readonly datasetOffer?: DatasetOffer | undefined;
   readonly dumpFiles?: (DumpFiles & { disk: FileDisk | undefined }) | undefined;
-  /** Whether the operator has asked for a new cluster in place of the one that the data directory belonged to. */
-  readonly isRestoring?: boolean;
+  /** The value of `restore`, if it asks for a new cluster in place of the one that the data directory belonged to. */
+  readonly restoreId?: string;
 }
 
 /** How often to poll whether a leaving node has left. */
@@ -132,11 +132,12 @@ export class RunningNode {
     if (this.#dataDir === undefined) makeNode(undefined, { onlyJoins: false });
     else {
       refuseWhileOpening(this.#dataDir, error => this.#clients.refuseEarly(error));
-      const options = { hasSeeds: this.#join.length > 0, isRestoring: redisFiles.isRestoring ?? false, log: this.#log };
+      const { restoreId } = redisFiles;
+      const options = { hasSeeds: this.#join.length > 0, isRestoring: restoreId !== undefined, log: this.#log };
       await this.#orClose(loadNode(this.#dataDir, makeNode, options));
       const disk = await this.#dataDir.disk;
       if (redisFiles.dumpFiles !== undefined) redisFiles.dumpFiles.disk = disk;
-      this.#archiver = startArchiver(this.#config, disk, this.#node, this.#log);
+      this.#archiver = startArchiver(this.#config, disk, this.#node, this.#log, restoreId);
     }
 
     this.#bus.open();

@@ -10,8 +10,19 @@ import type { FileDisk } from '../disk/file-disk.ts';
 /** How long a node waits for the median of the clocks before it trusts its own, which one other node must confirm. */
 const MEDIAN_TIMEOUT_MS = 10_000;
 
-/** Call this once the node has loaded its disk. @returns undefined without `archive-dir`. */
-export function startArchiver(config: Config, disk: FileDisk, node: Node, log: Log): Archiver | undefined {
+/**
+ * Call this once the node has loaded its disk.
+ *
+ * @param restoreId the value of `restore`, if the node is to replace a cluster.
+ * @returns undefined without `archive-dir`.
+ */
+export function startArchiver(
+  config: Config,
+  disk: FileDisk,
+  node: Node,
+  log: Log,
+  restoreId?: string,
+): Archiver | undefined {
   const directory = config['archive-dir'];
   // A store that has lost entries no longer follows from its WAL.
   if (directory === undefined || disk.lost !== undefined) new Spool(disk.path).remove();
@@ -21,6 +32,7 @@ export function startArchiver(config: Config, disk: FileDisk, node: Node, log: L
     store: disk.path,
     retentionMs: config['archive-retention'],
     maxBytes: config['archive-max-size'],
+    replacedCluster: restoreId?.split('-')[0],
   };
   return new Archiver(disk, archivedNode(node, config), options, config['archive-interval'], log);
 }
@@ -39,9 +51,14 @@ function archivedNode(node: Node, { keyspaces }: Config): ArchivedNode {
       return state === 'doubtful' || (state === 'unknown' && expectsMedian) ? undefined : Date.now() - offsetMs;
     },
     describe() {
-      const { id, peers } = node.cluster!;
+      const { id, peers, topology } = node.cluster!;
       const members = peers.map(({ name }) => name);
-      return { clusterId: id, members, hasSingleCopies, caches: cachesAmong(node.server.keyspaces()) };
+      const { change, departing } = topology;
+      const isSettled = change === undefined && departing.length === 0;
+      const owners = isSettled
+        ? undefined
+        : (change?.phase === 'pass' ? change : topology).members.map(({ name }) => name);
+      return { clusterId: id, members, owners, hasSingleCopies, caches: cachesAmong(node.server.keyspaces()) };
     },
   };
 }

@@ -1,6 +1,7 @@
 import { setImmediate } from 'node:timers/promises';
 import type { NodeName } from '../../lib/ports/outbox.ts';
-import { Archive, formatRanges, formatTime } from '../archive/archive.ts';
+import { Archive, formatRanges, formatTime, gapOf } from '../archive/archive.ts';
+import { rangesWhere } from '../archive/time-range.ts';
 import { Failure } from '../process/failure.ts';
 import type { Shell } from '../process/shell.ts';
 import { reporting } from './progress.ts';
@@ -21,11 +22,11 @@ export async function listArchive(directories: readonly string[], verifies: bool
   const archive = new Archive(directories);
   if (verifies) await verify(archive, shell);
   const [flushes, ranges] = [flushesIn(archive), archive.ranges()];
-  for (const node of new Set(archive.chains.map(({ node }) => node))) {
-    const own = archive.rangesOf(node);
-    out(`${node}: ${formatRanges(own, 'no complete base')}\n`);
+  for (const history of archive.histories) {
+    const own = rangesWhere(history.bounds, ms => history.chainAt(ms) !== undefined);
+    out(`${history.node}: ${formatRanges(own, 'no complete base')}\n`);
     for (const { toMs } of own.slice(0, -1))
-      out(`  gap after ${formatTime(toMs)}: ${archive.gapOf(node, toMs + 1) ?? 'no chain has it'}\n`);
+      out(`  gap after ${formatTime(toMs)}: ${gapOf(history, toMs + 1) ?? 'no chain has it'}\n`);
   }
   out(`restorable: ${formatRanges(ranges)}\n`);
   const points = pointsIn(archive).toSorted((a, b) => a.ms - b.ms);
@@ -34,6 +35,7 @@ export async function listArchive(directories: readonly string[], verifies: bool
     const databases = `database${dbs.size > 1 ? 's' : ''} ${[...dbs].sort((a, b) => a - b).join(', ')}`;
     out(`flush after ${formatTime(atMs)}: ${databases} on ${[...nodes].sort().join(', ')}\n`);
   }
+  for (const line of archive.intrusions) shell.err(`coterie: warning: ${line}\n`);
   if (archive.damage.length > 0) throw new Failure(1, ...archive.damage);
 }
 
@@ -51,7 +53,8 @@ async function verify({ chains }: Archive, shell: Shell): Promise<void> {
   shell.out(`${progress()}\n`);
 }
 
-function flushesIn({ chains }: Archive): readonly ListedFlush[] {
+function flushesIn({ histories }: Archive): readonly ListedFlush[] {
+  const chains = histories.flatMap(({ chains }) => chains);
   const recorded = chains.flatMap(chain =>
     chain
       .files()

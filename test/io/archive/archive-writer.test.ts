@@ -180,6 +180,7 @@ describe('An archive', SLOW, () => {
     await overwrite();
     expect(store.reports.some(({ isShortened }) => isShortened)).toBe(true);
     expect(await store.restore(pinnedMs)).toEqual(store.states.get(pinnedMs));
+    expect(store.reports.at(-1)!.firstMs).toBe(store.archive.ranges()[1]!.fromMs);
     store.nowMs += 86_400_000;
     await overwrite();
     expect(await store.restore(pinnedMs)).toBeUndefined();

@@ -11,8 +11,12 @@ import { Spool } from '../../../src/io/archive/spool.ts';
 import { FileDisk } from '../../../src/io/disk/file-disk.ts';
 import { LsmTree } from '../../../src/io/disk/lsm/lsm-tree.ts';
 import type { Interruption } from '../../../src/io/disk/wal/timestamp.ts';
+import { FIRST_GENERATION } from '../../../src/keyspaces/strong/group/generation.ts';
+import { encodeState } from '../../../src/keyspaces/strong/persistence/replica-disk.ts';
+import { ONLY_FIRST_DATABASE } from '../../../src/keyspaces/strong/placements.ts';
 import { NO_BYTES } from '../../../src/lib/own-bytes.ts';
 import { DiskTable } from '../../../src/lib/ports/disk-tables.ts';
+import { NEWEST_VERSION } from '../../../src/protocol/redis/log-version.ts';
 import { temporaryDir } from '../../cli/server-process.ts';
 
 /** The checksum of each value, by key. */
@@ -29,6 +33,7 @@ export class ArchivedStore {
   readonly states = new Map<number, State>();
   readonly reports: StepReport[] = [];
   nowMs = 1e12;
+  intervalMs = 1_000;
   spareBytes = Number.POSITIVE_INFINITY;
   membership: Membership = { clusterId: 'c', members: ['n1'], hasSingleCopies: false };
   #disk: FileDisk | undefined;
@@ -78,6 +83,25 @@ export class ArchivedStore {
     for (let key = from; key < to; key++) this.values.delete(key);
   }
 
+  /** Stores the state of a strong replica. @param ms the time of its log. */
+  apply(applied: number, ms: number): void {
+    const header = {
+      version: 0,
+      time: { ms, offsetMs: 0 },
+      logVersion: NEWEST_VERSION,
+      digest: 0,
+      placements: ONLY_FIRST_DATABASE,
+    };
+    this.#disk!.put(
+      Uint8Array.of(DiskTable.strongState, 3),
+      Buffer.from(encodeState(0, applied, FIRST_GENERATION, header)),
+    );
+  }
+
+  dropReplica(): void {
+    this.#disk!.deleteRange(Uint8Array.of(DiskTable.strongState, 3), Uint8Array.of(DiskTable.strongState, 4));
+  }
+
   stamp(interruption?: Interruption): void {
     this.nowMs += 10;
     this.#disk!.addTimestamp(this.nowMs, interruption);
@@ -95,7 +119,13 @@ export class ArchivedStore {
     this.stamp();
     await this.flush();
     const durable = { segment: disk.walEnd.segment.number, offset: disk.walEnd.end };
-    const node = { ...this.membership, caches: [], nowMs: this.nowMs, firstSegment: this.#firstSegment };
+    const node = {
+      ...this.membership,
+      caches: [],
+      nowMs: this.nowMs,
+      firstSegment: this.#firstSegment,
+      intervalMs: this.intervalMs,
+    };
     const report = this.#writer.step({ ...node, durable, hasSnapshot, spareBytes: this.spareBytes });
     this.reports.push(report);
     return report.needs === 'changes' || report.needs === 'backoff'
@@ -116,4 +146,22 @@ export class ArchivedStore {
         .map(({ key, value }) => [key[1]!, crc32(value)]),
     );
   }
+}
+
+/** The stores of a cluster, each with a first chain. */
+export async function startStores(
+  count: number,
+  options: Partial<ArchiveOptions> = {},
+): Promise<readonly ArchivedStore[]> {
+  const members = Array.from({ length: count }, (_, i) => `n${i + 1}`);
+  const stores = members.map(name => new ArchivedStore(options, name));
+  for (const store of stores) {
+    store.membership = { ...store.membership, members };
+    await (await store.restart()).archiveAll();
+  }
+  return stores;
+}
+
+export function archiveOf(stores: readonly ArchivedStore[]): Archive {
+  return new Archive(stores.map(({ options }) => options.path));
 }

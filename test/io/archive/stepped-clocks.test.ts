@@ -2,6 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { Archive } from '../../../src/io/archive/archive.ts';
 import { ChainWriter } from '../../../src/io/archive/chain-writer.ts';
 import { ClockWitness } from '../../../src/io/archive/clock-witness.ts';
+import { pin } from '../../../src/io/archive/pins.ts';
 import { UNKNOWN_TIME } from '../../../src/io/disk/wal/timestamp.ts';
 import { randomBelow, randomElement } from '../../../src/lib/random.ts';
 import { SeededRandom } from '../../../src/lib/seeded-random.ts';
@@ -91,15 +92,59 @@ describe('An archive whose clock steps', SLOW, () => {
     ]);
   });
 
-  it('has the time for which its node was down, unless a later chain has witnessed it', async () => {
+  it('has the time for which its node was down, unless a step back shows that the boot may have had a fast clock', async () => {
     const store = await new ClockedStore().restart();
+    const firstMs = await store.write();
+    await store.reboot(60_000, 0);
     const lastMs = await store.write();
     await store.reboot(60_000, HOUR_MS);
+    const fastMs = await store.write();
+    store.pass(10_000);
     await store.write();
     store.nowMs = store.trueMs;
     const correctedMs = await store.write();
-    expect(await store.restore(lastMs + 30_000)).toEqual(store.states.get(lastMs));
-    expect(await store.restore(correctedMs)).toEqual(store.states.get(correctedMs));
+
+    expect(await store.restore(firstMs + 30_000)).toEqual(store.states.get(firstMs));
+    for (const ms of [lastMs, correctedMs]) expect(await store.restore(ms)).toEqual(store.states.get(ms));
+    for (const ms of [correctedMs - 5_000, correctedMs + 1, correctedMs + HOUR_MS / 2, fastMs]) {
+      expect(await store.restore(ms)).toBeUndefined();
+      expect(store.archive.gapsAt(ms)).toHaveLength(1);
+    }
+  });
+
+  it('lacks the downtime between a boot with a slow clock and one with the right time', async () => {
+    const store = await new ClockedStore().restart();
+    const firstMs = await store.write();
+    for (const errorMs of [-HOUR_MS, 0]) {
+      await store.reboot(1_000, errorMs);
+      await store.write();
+    }
+    expect(await store.restore(firstMs)).toEqual(store.states.get(firstMs));
+    expect(await store.restore(firstMs - 60_000)).toBeUndefined();
+  });
+
+  it.for([-30, 30])('keeps its retention and its pins through a boot that is %i days off', async days => {
+    const store = await new ClockedStore({ retentionMs: 4 * HOUR_MS }).restart();
+    const run = async (hours: number): Promise<number> => {
+      for (let i = 0; i < hours; i++) {
+        store.pass(HOUR_MS);
+        await store.write();
+      }
+      return store.nowMs;
+    };
+    const pinnedMs = await run(1);
+    pin(store.archive.chains[0]!.path, pinnedMs);
+    const retainedMs = (await run(8)) - HOUR_MS;
+    await store.reboot(1_000, days * 24 * HOUR_MS);
+    await run(2);
+    store.nowMs = store.trueMs;
+    await store.write();
+    await store.write();
+    for (const ms of [pinnedMs, retainedMs]) expect(await store.restore(ms)).toBeDefined();
+    await run(20);
+    expect(store.archive.ranges()).toEqual([
+      { fromMs: expect.toSatisfy(ms => ms > store.nowMs - 7 * HOUR_MS), toMs: store.nowMs },
+    ]);
   });
 
   it('lacks the time for which its node was down, if that had ended without knowing the time', async () => {

@@ -24,7 +24,7 @@ export interface Interruption {
   readonly isRestart: boolean;
 }
 
-export function addTimestamp(batch: BatchWriter, ms: number, interruption?: Interruption): void {
+export function addTimestamp(batch: Pick<BatchWriter, 'add'>, ms: number, interruption?: Interruption): void {
   const value = Buffer.allocUnsafe(interruption === undefined ? MS_BYTES : 2 * MS_BYTES + 1);
   value.writeUIntBE(ms, 0, MS_BYTES);
   if (interruption !== undefined) {

@@ -52,14 +52,14 @@ export interface RestoreOptions extends KeySelection {
 export class MissingSlots extends Failure {}
 
 interface RestoreHooks {
-  /** Further backups, for the shards of strong keyspaces in which they are ahead. */
-  readonly strongOnly: readonly string[];
+  /** Further backups, each for some shards of strong keyspaces, as in `chooseSources`. */
+  readonly strongOnly: readonly { readonly path: string; readonly shards: readonly string[] }[];
   /** Whether the lack of this member's backup needs no warning. */
   isExcused(node: NodeName): boolean;
   /** The backups to use; at least one. */
   choose(backups: readonly Backup[]): readonly Backup[];
-  /** Called once they have passed all checks. */
-  beforeWriting(chosen: readonly Backup[]): Promise<void>;
+  /** Called once they have passed all checks. @param used those of `strongOnly` that have some slot. */
+  beforeWriting(chosen: readonly Backup[], used: readonly Backup[]): Promise<void>;
 }
 
 /** Writes the keys in backups of one cluster to a running cluster. @throws Failure unless all were restored. */
@@ -72,20 +72,23 @@ export async function restoreBackups(
   const opened: Backup[] = [];
   let target: RestoreTarget | undefined;
   try {
-    for (const path of [...options.from, ...(hooks?.strongOnly ?? [])]) opened.push(await Backup.open(path));
+    const further = hooks?.strongOnly ?? [];
+    for (const path of [...options.from, ...further.map(({ path }) => path)]) opened.push(await Backup.open(path));
     refuseOtherClusters(opened);
     const [given, strongOnly] = [opened.slice(0, options.from.length), opened.slice(options.from.length)];
     const backups = hooks?.choose(given) ?? given;
-    const sources = await chooseSources(backups, strongOnly);
+    const sources = await chooseSources(backups, new Map(strongOnly.map((each, i) => [each, further[i]!.shards])));
+    const suppliers = [...sources.values()].flatMap(coverage => coverage.sources.map(({ backup }) => backup));
+    const used = strongOnly.filter(backup => suppliers.includes(backup));
     if (!options.partial) refuseMissingSlots(sources, backups);
     target = await RestoreTarget.open(address, options.dryRun);
-    const written = await keyspacesToWrite([...backups, ...strongOnly], target, options);
+    const written = await keyspacesToWrite([...backups, ...used], target, options, hooks !== undefined);
     if (options.onlyMissing) await refuseConcurrentCoordinators(address, written);
     warnOfMissingBackups(
       membersWithoutBackup(backups).filter(node => !hooks?.isExcused(node)),
       shell,
     );
-    await hooks?.beforeWriting(backups);
+    await hooks?.beforeWriting(backups, used);
     await restoreAll(backups, sources, target, options, shell);
   } catch (error) {
     throw error instanceof BackupError ? new Failure(1, error.message) : error;
@@ -107,6 +110,7 @@ async function keyspacesToWrite(
   backups: readonly Backup[],
   { keyspaces }: RestoreTarget,
   selection: KeySelection,
+  isArchive: boolean,
 ): Promise<ReadonlyMap<number, ListedKeyspace>> {
   const { toDb } = selection;
   const there = [...keyspaces.keys()].join(', ');
@@ -121,7 +125,7 @@ async function keyspacesToWrite(
     if (missing.length > 0)
       throw new Failure(
         1,
-        `${backup.path} has keys in keyspace ${missing.join(', ')}, which the cluster does not have; it has ${there}`,
+        `${isArchive ? `the archive of ${backup.node}` : backup.path} has keys in keyspace ${missing.join(', ')}, which the cluster does not have; it has ${there}`,
       );
     for (const db of dbs) written.set(db, keyspaces.get(db)!);
   }

@@ -2,11 +2,11 @@ import { mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { isMember } from '../../../cluster/topology/topology.ts';
-import { Archive, formatRanges, formatTime } from '../../archive/archive.ts';
-import { ARCHIVED_AFTER_MS, archiveWith } from '../../archive/await-moment.ts';
+import { Archive, type ChainChoice, formatRanges, formatTime } from '../../archive/archive.ts';
+import { archivedAfterMs, archiveWith } from '../../archive/await-moment.ts';
 import type { Chain } from '../../archive/chain.ts';
 import { endsAhead } from '../../archive/ends-ahead.ts';
-import { endOf, latestMoment } from '../../archive/latest-moment.ts';
+import { endOf, type LatestMoment, latestMoment } from '../../archive/latest-moment.ts';
 import { pin } from '../../archive/pins.ts';
 import { Replay } from '../../archive/replay.ts';
 import type { Backup } from '../../backup/backup.ts';
@@ -24,6 +24,8 @@ const STEPS_BACK_MS = [0, 100, 300, 1_000, 3_000];
 export interface MomentOptions extends RestoreOptions {
   /** Unix milliseconds. */
   readonly until: number | 'latest';
+  /** What that time means, if a restore point says so. */
+  readonly choice?: ChainChoice;
   readonly overwrite?: true;
   /** Where the nodes' stores are rebuilt. */
   readonly workDir?: string;
@@ -31,9 +33,9 @@ export interface MomentOptions extends RestoreOptions {
 
 /** Writes the keys that an archive has for some moment to a running cluster. @throws Failure, or the system error. */
 export async function restoreMoment(address: Endpoint, options: MomentOptions, shell: Shell): Promise<void> {
-  const { from, until } = options;
-  const archive = until === 'latest' ? new Archive(from, true) : await archiveWith(from, until);
-  const untilMs = until === 'latest' ? latestIn(archive, options, shell) : until;
+  const { from, until, choice } = options;
+  const { archive, ms: untilMs } =
+    until === 'latest' ? latestIn(options, shell) : { archive: await archiveWith(from, until, choice), ms: until };
   chainsAt(archive, untilMs, options);
   if (!options.dryRun) await refuseToReplace(address, options);
   for (const backMs of STEPS_BACK_MS) {
@@ -53,11 +55,19 @@ async function refuseToReplace(address: Endpoint, options: MomentOptions): Promi
   if (!options.overwrite && !options.onlyMissing) await refuseExistingKeys(address, options);
 }
 
-function latestIn(archive: Archive, { partial }: MomentOptions, { err }: Shell): number {
-  const [ms, endMs] = [latestMoment(archive, partial === true), endOf(archive.chains)];
-  if (endMs > ms + ARCHIVED_AFTER_MS)
-    err(`coterie: warning: some nodes have later moments, up to ${formatTime(endMs)}: see coterie archive\n`);
-  return ms;
+function latestIn({ from, partial }: MomentOptions, { err }: Shell): LatestMoment {
+  const { archive, ms } = latestMoment(new Archive(from), partial === true);
+  const ends = archive.histories.map(({ recent }) => endOf(recent));
+  const isSetBack = archive
+    .coverageAt(ms)
+    .chains.some(chain => !archive.histories.some(({ recent }) => recent.includes(chain)));
+  if (isSetBack)
+    err('coterie: warning: some nodes have later moments, after a clock was set back: see coterie archive\n');
+  else if (Math.max(...ends) > ms + archivedAfterMs(archive))
+    err(
+      `coterie: warning: some nodes have later moments, up to ${formatTime(Math.max(...ends))}: see coterie archive\n`,
+    );
+  return { archive, ms };
 }
 
 /** @throws Failure if they are too few. */
@@ -82,16 +92,18 @@ interface Moment {
   readonly endsUntilMs: number;
 }
 
-/** A node's state. One from another time than the moment serves only for strong keyspaces. */
+/** A node's state. */
 interface Cut {
   readonly chain: Chain;
   readonly ms: number;
+  /** As in `End`; undefined if the node counts in full. */
+  readonly shards?: readonly string[];
 }
 
 /** @throws Failure if they are too few. */
 function cutsFor(archive: Archive, { ms, endsUntilMs }: Moment, options: MomentOptions): readonly Cut[] {
   const current = chainsAt(archive, ms, options);
-  const ends = endsAhead(archive, current, ms, endsUntilMs).map(chain => ({ chain, ms: chain.range!.toMs }));
+  const ends = endsAhead(archive, current, ms, endsUntilMs).ends.map(end => ({ ...end, ms: end.chain.range!.toMs }));
   return [...current.map(chain => ({ chain, ms })), ...ends];
 }
 
@@ -103,16 +115,17 @@ async function replayAll(
   shell: Shell,
 ): Promise<readonly (Cut & { readonly path: string })[]> {
   const replayed: (Cut & { readonly path: string })[] = [];
+  const pathOf = ({ chain, ms }: Cut): string | undefined =>
+    replayed.find(done => done.chain === chain && done.ms === ms)?.path;
   // A replay that finds damage changes the choice of chains.
-  const nextCut = (): Cut | undefined =>
-    cutsNow().find(({ chain, ms }) => !replayed.some(done => done.chain === chain && done.ms === ms));
+  const nextCut = (): Cut | undefined => cutsNow().find(cut => pathOf(cut) === undefined);
   if (!dryRun) for (const chain of new Set(cutsNow().map(({ chain }) => chain))) pinIfPossible(chain, shell);
   for (let cut = nextCut(); cut !== undefined; cut = nextCut()) {
     const [replay, path] = [new Replay(cut.chain, cut.ms), join(directory, `${cut.chain.node}.${replayed.length}`)];
     const progress = (): string => replay.progress;
     if (await reporting(shell, progress, () => replay.writeBackup(path))) replayed.push({ ...cut, path });
   }
-  return replayed;
+  return cutsNow().map(cut => ({ ...cut, path: pathOf(cut)! }));
 }
 
 async function restoreExactly(
@@ -127,21 +140,23 @@ async function restoreExactly(
   const remove = removerOf(directory);
   try {
     const cuts = await replayAll(() => cutsFor(archive, moment, options), directory, options, shell);
-    const [current, ends] = [cuts.filter(cut => cut.ms === ms), cuts.filter(cut => cut.ms !== ms)];
-    for (const line of archive.damage) shell.err(`coterie: warning: ${line}\n`);
+    const current = cuts.filter(({ shards }) => shards === undefined);
+    const ends = cuts.flatMap(({ shards, ...cut }) => (shards === undefined ? [] : { ...cut, shards }));
+    for (const line of [...archive.damage, ...archive.intrusions]) shell.err(`coterie: warning: ${line}\n`);
     await restoreBackups(address, { ...options, from: current.map(({ path }) => path) }, shell, {
-      strongOnly: ends.map(({ path }) => path),
+      strongOnly: ends,
       // The archives of a cluster never end at the same instant.
       isExcused: node =>
         options.until === 'latest' &&
-        endOf(archive.chains.filter(chain => chain.node === node)) > ms - ARCHIVED_AFTER_MS,
+        Math.abs(endOf(archive.histories.find(each => each.node === node)?.recent ?? []) - ms) <
+          archivedAfterMs(archive),
       choose: withoutFormerMembers,
-      async beforeWriting(chosen) {
+      async beforeWriting(chosen, used) {
         // Clients may have written during a long replay.
         if (!options.dryRun) await refuseToReplace(address, options);
         const verb = options.dryRun ? 'would restore' : 'restoring';
         shell.out(`${verb} ${formatTime(ms)} from ${chosen.map(({ node }) => node).join(', ')}\n`);
-        for (const end of ends)
+        for (const end of ends.filter(({ path }) => used.some(backup => backup.path === path)))
           shell.out(
             `and shards of strong keyspaces from ${end.chain.node} at ${formatTime(end.ms)}, where it was ahead\n`,
           );
