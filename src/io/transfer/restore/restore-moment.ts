@@ -57,16 +57,15 @@ async function refuseToReplace(address: Endpoint, options: MomentOptions): Promi
 
 function latestIn({ from, partial }: MomentOptions, { err }: Shell): LatestMoment {
   const { archive, ms } = latestMoment(new Archive(from), partial === true);
-  const ends = archive.histories.map(({ recent }) => endOf(recent));
-  const isSetBack = archive
-    .coverageAt(ms)
-    .chains.some(chain => !archive.histories.some(({ recent }) => recent.includes(chain)));
-  if (isSetBack)
-    err('coterie: warning: some nodes have later moments, after a clock was set back: see coterie archive\n');
-  else if (Math.max(...ends) > ms + archivedAfterMs(archive))
-    err(
-      `coterie: warning: some nodes have later moments, up to ${formatTime(Math.max(...ends))}: see coterie archive\n`,
-    );
+  const marginMs = archivedAfterMs(archive);
+  const endMs = Math.max(...archive.histories.map(({ recent }) => endOf(recent)));
+  const wasSetBack = archive.histories.some(
+    ({ chains, recent }) => endOf(recent) < ms - marginMs && chains.some(chain => chain.covers(ms)),
+  );
+  if (wasSetBack || endMs > ms + marginMs) {
+    const detail = wasSetBack ? 'after a clock was set back' : `up to ${formatTime(endMs)}`;
+    err(`coterie: warning: some nodes have later moments, ${detail}: see coterie archive\n`);
+  }
   return { archive, ms };
 }
 
