@@ -341,6 +341,7 @@ export class Session {
     if (this.#keys.isSaturated || command.definition.waitsForAll === true) return true;
     if (command.isOnScripts) return this.#transactions.mustWait([this.context.args]);
     if (command.fullName === 'exec') return this.#transactions.mustWait(this.connection.transaction?.commands ?? []);
+    if (command.hasOneKey) return this.#keys.mustWait(this.context.args[1]!);
     return command.keyIndexes(this.context.args).some(index => this.#keys.mustWait(this.context.args[index]!));
   }
 

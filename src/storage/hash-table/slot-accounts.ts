@@ -117,8 +117,9 @@ export class SlotAccounts {
   add(slot: number, ref: RecordRef): void {
     const stamp = this.#records.stampOf(ref);
     const oldest = this.#records.beginningOf(ref);
-    if (oldest < this.oldestStampIn(slot) || this.newestStampIn(slot) === NO_STAMP) this.setOldestStamp(slot, oldest);
-    if (stamp > this.newestStampIn(slot)) this.#valuesAndStamps.set(newestAt(slot), stamp);
+    const newest = this.newestStampIn(slot);
+    if (oldest < this.oldestStampIn(slot) || newest === NO_STAMP) this.setOldestStamp(slot, oldest);
+    if (stamp > newest) this.#valuesAndStamps.set(newestAt(slot), stamp);
     this.#count(slot, ref, 1);
   }
 

@@ -76,6 +76,8 @@ export class CatchUp {
    * coordinates, one that has not been away keeps its speed instead.
    */
   delaysBlindWrites(keyspace: Keyspace, slot: number): boolean {
+    // Saves every `SET` a reading of the clock.
+    if (keyspace.isSoleReplica) return false;
     this.#detectStall();
     return (this.#wasAway || keyspace.policy.coordinator === 'first') && this.ownersToRead(keyspace, slot) !== 'none';
   }

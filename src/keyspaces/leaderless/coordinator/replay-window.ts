@@ -10,9 +10,12 @@ export class ReplayWindow {
   readonly #size: number;
   #highest = 0;
 
-  /** @param size a multiple of 32, and more than the number of messages that can be in flight. */
+  /** @param size a power of two from 32 on, and more than the number of messages that can be in flight. */
   constructor(size: number) {
-    assert(size % 32 === 0, `Cannot make a replay window of ${size}: it is not a multiple of 32`);
+    assert(
+      size >= 32 && (size & (size - 1)) === 0,
+      `Cannot make a replay window of ${size}: it is not a power of two from 32 on`,
+    );
     this.#size = size;
     this.#bits = new Uint32Array(size / 32);
   }
@@ -21,7 +24,7 @@ export class ReplayWindow {
   admit(number: number): boolean {
     if (number <= this.#highest - this.#size) return false;
     if (number > this.#highest) this.#slideTo(number);
-    const at = number % this.#size;
+    const at = number & (this.#size - 1);
     const mask = 1 << (at & 31);
     if ((this.#bits[at >>> 5]! & mask) !== 0) return false;
     this.#bits[at >>> 5]! |= mask;
@@ -33,7 +36,7 @@ export class ReplayWindow {
       this.#bits.fill(0);
     } else {
       for (let passed = this.#highest + 1; passed <= number; passed++) {
-        const at = passed % this.#size;
+        const at = passed & (this.#size - 1);
         this.#bits[at >>> 5]! &= ~(1 << (at & 31));
       }
     }

@@ -38,7 +38,10 @@ export class HeldVersions {
   }
 }
 
-/** Concurrent writes of different nodes have equal or adjacent timestamps, so the actors are spread far apart. */
+/**
+ * Concurrent writes of different nodes have equal or adjacent timestamps, so the actors are spread far apart. Only the
+ * low 32 bits count, because the remainder of a larger number is a slow floating-point operation.
+ */
 function bucketOf({ stamp, actor }: Dot): number {
-  return (stamp + 1_543 * actor) % BUCKETS;
+  return ((stamp + 1_543 * actor) >>> 0) % BUCKETS;
 }

@@ -39,6 +39,7 @@ export const COLLECTED_REMEMBERED = 65_536;
 /** One keyspace on one node: its policy, the placement of its slots, and this node's records. */
 export class Keyspace {
   readonly policy: KeyspacePolicy;
+  readonly db: number;
   readonly store: RecordStore;
   readonly collections: CrdtCollections;
   /**
@@ -119,6 +120,7 @@ export class Keyspace {
     this.durability = durability;
     this.conflicts = conflicts;
     this.policy = policy;
+    this.db = policy.db;
     this.store = store;
     this.collections = new CrdtCollections(store, conflicts, host);
     this.collections.defaultTtlMs = policy.ttlMs ?? 0;
@@ -126,10 +128,6 @@ export class Keyspace {
     this.#beginPendingSlots();
     if (placement.epoch > BOOTSTRAP_EPOCH)
       for (let slot = 0; slot < SLOT_COUNT; slot++) this.mayHaveUnownedRecords.add(slot);
-  }
-
-  get db(): number {
-    return this.policy.db;
   }
 
   get placement(): Placement {

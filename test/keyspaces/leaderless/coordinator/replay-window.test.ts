@@ -62,7 +62,8 @@ describe('A replay window', () => {
     expect(window.admit(last)).toBe(false);
   });
 
-  it('has a size that is a multiple of 32', () => {
-    expect(() => new ReplayWindow(33)).toThrow('Cannot make a replay window of 33');
+  it('has a size that is a power of two from 32 on', () => {
+    for (const size of [16, 33, 96])
+      expect(() => new ReplayWindow(size)).toThrow(`Cannot make a replay window of ${size}`);
   });
 });
