@@ -141,6 +141,10 @@ export class TestSession implements OperationRunner {
     throw new Error('these keyspaces have no order of all commands');
   }
 
+  tryReadTentatively(): boolean {
+    return false;
+  }
+
   trySetLocally(_database: Database, _slot: number, _key: Buffer, _value: Buffer, need: number): boolean {
     return this.setsHere && need === 1;
   }

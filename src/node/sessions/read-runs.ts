@@ -35,12 +35,6 @@ export class ReadRuns implements TentativeReader {
     this.#host = host;
   }
 
-  /** @returns false if the `GET` must run as an ordinary operation. */
-  tryRead(slot: number, key: Buffer): boolean {
-    const { selected, window } = this.#host;
-    return !window.isFull && selected.keyed!.tryReadTentatively?.(slot, key, selected.readLevel, this) === true;
-  }
-
   accept(slot: number, key: Buffer, found: LiveValue, previous: TentativeReads | undefined): TentativeReads {
     const host = this.#host;
     const joins = previous instanceof ReadRun && host.replies.deferWith(previous.pending);

@@ -19,6 +19,8 @@ export function requestGate(node: NodeStatus, events: KeyspaceEvents, clock: Clo
       if (reason !== undefined) request.complete(errorReply(`UNAVAILABLE ${reason}`));
       else database.commands.submit(request);
     },
+    tryReadTentatively: (database, slot, key, need, reader) =>
+      node.member.unavailableReason === undefined && database.tryReadTentatively?.(slot, key, need, reader) === true,
     trySetLocally(database, slot, key, value, need, session) {
       const mayWrite = node.member.unavailableReason === undefined && !events.hasCommandEvents;
       return mayWrite && database.trySetLocally?.(slot, key, value, need, session) === true;

@@ -5,10 +5,11 @@ import type { RegisteredCommand } from '../../commands/core/registered-command.t
 import { replyValue } from '../../commands/core/replies.ts';
 import { SLICE_SIZE } from '../../commands/core/time-slicing.ts';
 import { MAX_KEYS_OF_COMMAND, TOO_MANY_KEYS } from '../../keyspaces/crdt/limits.ts';
-import { type KeyedDatabase, NEEDS_PEERS } from '../../keyspaces/database.ts';
+import { type KeyedDatabase, NEEDS_PEERS, type TentativeReader } from '../../keyspaces/database.ts';
 import type { SessionState } from '../../keyspaces/session-state.ts';
 import { Fifo } from '../../lib/fifo.ts';
 import type { Clock } from '../../lib/ports/clock.ts';
+import type { ReplicaCount } from '../../lib/replica-count.ts';
 import { isLfu } from '../../protocol/redis/eviction-policy.ts';
 import { keyName } from '../../protocol/redis/key-limits.ts';
 import { slotOf } from '../../protocol/redis/slots.ts';
@@ -43,6 +44,14 @@ import { SlotCounts } from './slot-counts.ts';
 export interface OperationRunner extends OperationStarter {
   /** Whether this node serves keys. If not, `run` replies with the reason. */
   isServing(): boolean;
+  /** The fast path for a `GET` at R = 2, as in `KeyedDatabase`. */
+  tryReadTentatively(
+    database: KeyedDatabase,
+    slot: number,
+    key: Buffer,
+    need: ReplicaCount,
+    reader: TentativeReader,
+  ): boolean;
   /**
    * The fast path for a plain `SET`: stores the value and returns true if this node may coordinate it and its own
    * acknowledgement is enough. Otherwise does nothing. `Database.trySetLocally` describes how to reply.
@@ -180,14 +189,20 @@ export class SessionKeys implements CrdtKeys {
   read(key: Buffer, wanted: ReadMode, project: ReadReply): void {
     const slot = this.#slotOf(key);
     const { sessionState, readNeed } = this.#selected;
-    if (!this.#runner.isServing()) return this.#readFromPeers(slot, key, wanted, project);
-    // `HOTKEYS` needs the size of each reply.
-    const mayJoinRun = readNeed > 1 && project === replyValue && sessionState === undefined && !this.#hotKeys.isActive;
-    if (mayJoinRun && this.#readRuns.tryRead(slot, key)) return;
-    const found = this.#selected.keyed!.findHere(slot, key, readNeed, sessionState);
+    if (readNeed > 1 && project === replyValue && this.#tryReadTentatively(slot, key)) return;
+    const found = this.#runner.isServing()
+      ? this.#selected.keyed!.findHere(slot, key, readNeed, sessionState)
+      : NEEDS_PEERS;
     if (found === NEEDS_PEERS) return this.#readFromPeers(slot, key, wanted, project);
     this.#counters.countRead(found);
     project(this.#replies.current, found);
+  }
+
+  #tryReadTentatively(slot: number, key: Buffer): boolean {
+    const { keyed, readLevel, sessionState } = this.#selected;
+    // `HOTKEYS` needs the size of each reply.
+    if (sessionState !== undefined || this.#hotKeys.isActive || this.#window.isFull) return false;
+    return this.#runner.tryReadTentatively(keyed!, slot, key, readLevel, this.#readRuns);
   }
 
   #readFromPeers(slot: number, key: Buffer, wanted: ReadMode, project: ReadReply): void {
