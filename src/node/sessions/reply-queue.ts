@@ -227,7 +227,10 @@ export class ReplyQueue {
     pending.isFilled = true;
     const { calls } = pending;
     const timer = this.#timer;
-    const reply = this.#writerFor(pending);
+    const body = pending.isSuppressed || pending === this.#first ? undefined : this.sideWriter();
+    const reply = body ?? (pending.isSuppressed ? this.#discard() : this.ready);
+    pending.body = body;
+    reply.protocol = pending.protocol;
     const start = reply.byteLength;
     const errorsBefore = timer?.errorReplies;
     try {
@@ -259,15 +262,6 @@ export class ReplyQueue {
       for (const { args, latency } of calls) this.#timer!.answered(args, latency, ms, replyBytes);
     }
     this.#advance();
-  }
-
-  /** The writer for filling a pending reply: `ready` if all earlier replies are complete. */
-  #writerFor(pending: PendingReply): ReplyWriter {
-    if (pending.isSuppressed) return this.#discard();
-    const writer = pending === this.#first ? this.ready : this.sideWriter();
-    if (writer !== this.ready) pending.body = writer;
-    writer.protocol = pending.protocol;
-    return writer;
   }
 
   /** Call this before a command runs, so that `failCurrent` can discard its partial reply. */

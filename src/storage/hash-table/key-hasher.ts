@@ -27,8 +27,8 @@ export class KeyHasher {
 
   /** Cached for the keys that were hashed early, until their hashes are requested. */
   slotOf(key: Uint8Array): number {
-    const at = this.#indexOf(key);
-    return at < 0 ? slotOf(key) : this.#slots[at]!;
+    for (let at = this.#next; at < this.#end; at++) if (this.#keys[at] === key) return this.#slots[at]!;
+    return slotOf(key);
   }
 
   /** Sets the cursor's key, slot and hash. */
@@ -41,15 +41,13 @@ export class KeyHasher {
 
   /** Consumes the key's entry, and those of skipped commands before it. @returns its index, or -1. */
   #take(key: Uint8Array): number {
-    const at = this.#indexOf(key);
+    const keys = this.#keys;
+    let at = this.#next;
+    while (at < this.#end && keys[at] !== key) at++;
+    if (at === this.#end) return -1;
     // A key is a view that would keep its whole request in memory.
-    while (this.#next <= at) this.#keys[this.#next++] = undefined;
+    while (this.#next <= at) keys[this.#next++] = undefined;
     return at;
-  }
-
-  #indexOf(key: Uint8Array): number {
-    for (let at = this.#next; at < this.#end; at++) if (this.#keys[at] === key) return at;
-    return -1;
   }
 
   /** Like `hashOf`, but caches the hash for an upcoming call. The key's bytes must not change until then. */
