@@ -10,8 +10,6 @@ export interface ClockStatus {
   readonly offsetMs: number;
   /** The time that the timestamps of a majority may have reached, in Unix milliseconds. */
   readonly latestMs: number;
-  /** Whether one wrong clock among several cannot have misled this node. By default it can. */
-  readonly isConfirmed?: boolean;
 }
 
 /** If the wall clock has moved by more than this since the last check, it may have been set and is checked again. */
@@ -83,16 +81,6 @@ export class ClockGuard implements Clock {
    */
   get mayDropExpired(): boolean {
     return this.#status.state !== 'doubtful' && !this.isExpiryPaused();
-  }
-
-  /** As in `ClockStatus`, for the last result of `wallMs`. */
-  get isConfirmed(): boolean {
-    return this.#status.isConfirmed === true;
-  }
-
-  /** More than `wallMs` can differ between nodes: each may be `max-clock-drift` from its own estimate of the median. */
-  get maxSkewMs(): number {
-    return 3 * this.#maxDriftMs;
   }
 
   /** Why this node must not timestamp writes, completing "the clock of n1 …"; undefined if it may. */

@@ -64,8 +64,6 @@ export class ClockSkewDetector {
   #ownBaseMs = Number.NaN;
   /** When the local clock was last stepped by more than `maxDriftMs`. Earlier samples are not comparable with it. */
   #setMs = Number.NEGATIVE_INFINITY;
-  /** Whether another member's clock agrees with this one. */
-  #hasWitness = false;
   #hasNewSamples = true;
   /** When the oldest sample in use becomes invalid. */
   #staleFromMs = Number.POSITIVE_INFINITY;
@@ -87,11 +85,6 @@ export class ClockSkewDetector {
   /** Whether the first verdict needs more samples. */
   get needsMore(): boolean {
     return this.#medianMs === undefined && this.#members >= MIN_CLOCKS;
-  }
-
-  /** Whether the last verdict rests on more than this node's own clock, or there is no other. */
-  get isConfirmed(): boolean {
-    return this.#members === 1 || this.#medianMs !== undefined || this.#hasWitness;
   }
 
   /**
@@ -128,9 +121,8 @@ export class ClockSkewDetector {
     // Two clocks cannot show which one is wrong. But a clock that is `off` stays so until it is corrected.
     if (this.#members < MIN_CLOCKS && this.#verdict.state !== 'off') this.#medianMs = undefined;
     this.#findMedian([...others, baseMs]);
-    this.#hasWitness = others.some(other => this.#isNear(other, baseMs));
     if (this.#medianMs !== undefined) this.#verdict = this.#verdictAgainst(this.#medianMs);
-    else if (!this.needsMore || this.#hasWitness) this.#verdict = CLOCK_UNKNOWN;
+    else if (!this.needsMore || others.some(other => this.#isNear(other, baseMs))) this.#verdict = CLOCK_UNKNOWN;
     else this.#verdict = { state: 'doubtful', offsetMs: aheadOfEarliest(baseMs, fresh) };
     return this.#verdict;
   }

@@ -272,11 +272,6 @@ export class Swim {
     return verdict;
   }
 
-  /** As `ClockSkewDetector.isConfirmed`. */
-  get isClockConfirmed(): boolean {
-    return this.#clocks.isConfirmed;
-  }
-
   /** The time that the HLCs of most members may have reached. Valid only if there is a verdict on the clock. */
   latestMs(): number {
     return this.#clocks.latestMs(this.#ports.latestMs());

@@ -1,5 +1,6 @@
 import type { Census, CensusQuery } from '../../../commands/pubsub/census.ts';
 import { assert } from '../../../lib/assert.ts';
+import type { Clock } from '../../../lib/ports/clock.ts';
 import type { Rewrite, RewriteBudget } from '../../../lib/rewrite.ts';
 import { COPIED_PER_SLICE } from '../../../lib/time-slices.ts';
 import type { WorkingLimits } from '../../../lib/working-memory.ts';
@@ -37,7 +38,7 @@ import type { StateMachine } from '../state-machine/state-machine.ts';
 import { Applier, type EntryFailure, type ScriptEvents } from './applier.ts';
 import { EntryGaps } from './entry-gaps.ts';
 import { entryAt, LifeCycle } from './life-cycle.ts';
-import { type GuardedClock, LogClock } from './log-clock.ts';
+import { LogClock } from './log-clock.ts';
 import { LogCompaction, snapshotAt } from './log-compaction.ts';
 import { DEFAULT_LOG_LIMITS } from './log-limits.ts';
 import { LogRetention } from './log-retention.ts';
@@ -72,7 +73,7 @@ const MAX_UNAPPLIED_BYTES = 16 << 20;
 type ProposalDone = BatchDone & { requests?: readonly Request[] | undefined };
 
 export interface GroupPorts extends MemberPorts, ScriptEvents, VersionPorts, LimitPorts, SpacePorts {
-  readonly clock: GuardedClock;
+  readonly clock: Clock;
   /** The keyspace's memory limit on this node in bytes; 0 means unlimited. */
   limitBytes(): number;
   /** The limits of these requests, if the disks allow them less than the members' memory does. */

@@ -10,45 +10,28 @@ const SLEW_MS = 1;
 /** A leader's clock that is slightly behind its wall clock gains one millisecond in this time. */
 const CATCH_UP_INTERVAL_MS = 1_000;
 
-/** The part of `ClockGuard` that the log's clock uses. With a plain `Clock` it never leaps. */
-export interface GuardedClock extends Clock {
-  readonly isConfirmed?: boolean;
-  readonly maxSkewMs?: number;
-}
-
 /**
  * The clock of a keyspace's log. The leader gives each entry the previous entry's time plus the monotonic time that has
  * elapsed since. So a TTL keeps its length to within 0.1 % whatever the wall clocks show, and a lock keeps a single
  * holder across a leader change. Stepping a wall clock changes only the offset, which affects absolute times such as
  * those of `EXPIREAT`.
  *
- * For a period in which no member was running, the wall clock measures the elapsed time. So it does for a period in
- * which their machines were suspended, and monotonic clocks stood still: the log's clock *leaps* after a wall clock that
- * is further ahead than skew can explain, once other members have confirmed it. So the offset grows by at most
- * `maxSkewMs`, and no deadline is postponed by more.
- *
- * A negative offset returns to 0 without a leap. It comes from a clock that was set back, as at a boot with a stale
- * time, and the correction of that clock must not expire the keys from before.
+ * For a period in which no member was running, the wall clock measures the elapsed time.
  */
 export class LogClock {
-  readonly #clock: GuardedClock;
-  readonly #maxSkewMs: number;
+  readonly #clock: Clock;
   /** The latest known log time, and the monotonic time at which it was set. */
   #latest: LogTime = { ms: 0, offsetMs: 0 };
   #sinceMs: number | undefined;
   /** The log time in the leader's last poll. */
   #polledMs = Number.NEGATIVE_INFINITY;
-  /** The offset from which its growth is measured. */
-  #baseOffsetMs = 0;
 
-  constructor(clock: GuardedClock) {
+  constructor(clock: Clock) {
     this.#clock = clock;
-    this.#maxSkewMs = clock.maxSkewMs ?? Number.POSITIVE_INFINITY;
   }
 
   now(): LogTime {
-    const wallMs = this.#clock.wallMs();
-    return this.#leap(this.#timeAt(this.#monotonicMs), wallMs);
+    return this.#timeAt(this.#monotonicMs);
   }
 
   /** `now` as a Unix time. */
@@ -63,44 +46,28 @@ export class LogClock {
     return { ms: Math.max(ms, this.#clock.wallMs() - offsetMs), offsetMs };
   }
 
-  /** @param wallMs no later than the reading of the monotonic clock, so that a pause between the two causes no leap. */
-  #leap(time: LogTime, wallMs: number): LogTime {
-    const stepMs = wallMs - time.ms - time.offsetMs;
-    const offsetMs = stepMs > this.#maxSkewMs ? Math.max(time.offsetMs, 0) : this.#baseOffsetMs + this.#maxSkewMs;
-    const mustLeap = stepMs > TOLERANCE_MS && wallMs - offsetMs > time.ms && this.#clock.isConfirmed;
-    return mustLeap ? { ms: wallMs - offsetMs, offsetMs } : time;
-  }
-
   /**
    * The log time for reads such as `PTTL`. While the two clocks agree it is derived from the wall clock, which is exact
    * to the millisecond even on a follower that receives entries late.
    */
   readMs(): number {
-    const wallMs = this.#clock.wallMs();
-    const time = this.#timeAt(this.#monotonicMs);
-    const byWallMs = wallMs - time.offsetMs;
-    return Math.abs(byWallMs - time.ms) <= TOLERANCE_MS ? byWallMs : this.#leap(time, wallMs).ms;
+    const { ms, offsetMs } = this.now();
+    const byWallMs = this.#clock.wallMs() - offsetMs;
+    return Math.abs(byWallMs - ms) <= TOLERANCE_MS ? byWallMs : ms;
   }
 
   /** The time for the leader's next entry. @param least the time of the last applied entry. */
   next(least: number): LogTime {
     const monotonicMs = this.#monotonicMs;
     const now = this.#timeAt(monotonicMs);
-    const time = { ms: Math.max(least, now.ms + this.#gainMs(monotonicMs)), offsetMs: now.offsetMs };
-    const wallMs = this.#clock.wallMs();
+    const ms = Math.max(least, now.ms + this.#gainMs(monotonicMs));
+    const offsetMs = this.#clock.wallMs() - ms;
     // Keeps the offset within the tolerance, so that absolute expiry times do not jitter. A pause of this process between
     // the readings of the two clocks is no step of the wall clock.
-    const excessMs = Math.abs(wallMs - time.ms - time.offsetMs) - TOLERANCE_MS;
-    const pauseMs = excessMs > 0 ? this.#monotonicMs - monotonicMs : 0;
-    this.#set(excessMs > pauseMs ? this.#afterStep(time, wallMs - pauseMs) : time, monotonicMs);
+    const excessMs = Math.abs(offsetMs - now.offsetMs) - TOLERANCE_MS;
+    const hasStepped = excessMs > 0 && excessMs > this.#monotonicMs - monotonicMs;
+    this.#set({ ms, offsetMs: hasStepped ? offsetMs : now.offsetMs }, monotonicMs);
     return this.#latest;
-  }
-
-  /** A long step forward that is not confirmed yet changes nothing, so that it can still become a leap. */
-  #afterStep(before: LogTime, wallMs: number): LogTime {
-    const time = this.#leap(before, wallMs);
-    const offsetMs = wallMs - time.ms;
-    return offsetMs - Math.max(time.offsetMs, 0) > this.#maxSkewMs ? time : { ms: time.ms, offsetMs };
   }
 
   /**
@@ -149,17 +116,15 @@ export class LogClock {
 
   /** Sets the time from stored state, which may be arbitrarily old. */
   restore(time: LogTime): void {
-    this.#set(time, undefined);
+    this.#latest = time;
+    this.#sinceMs = undefined;
   }
 
   /**
    * @param monotonicMs the reading from which the time was computed. With a second reading, the time between the two would
    * be lost at every entry, and the clock would run slow under load.
    */
-  #set(time: LogTime, monotonicMs: number | undefined): void {
-    // Another leader has accepted this offset, perhaps one on 0.7.0, and deadlines have been converted with it.
-    if (time.offsetMs > this.#baseOffsetMs + this.#maxSkewMs + TOLERANCE_MS) this.#baseOffsetMs = time.offsetMs;
-    else this.#baseOffsetMs = Math.min(this.#baseOffsetMs, Math.max(time.offsetMs, 0));
+  #set(time: LogTime, monotonicMs: number): void {
     this.#latest = time;
     this.#sinceMs = monotonicMs;
   }

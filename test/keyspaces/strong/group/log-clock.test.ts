@@ -34,11 +34,11 @@ describe('In a strong keyspace', () => {
     expect(expiryTime()).toBe(firstMs);
   });
 
-  it.each(NAMES)('a clock of %s that was an hour ahead does no harm to what expires', wrong => {
+  it('a clock that was an hour ahead does no harm to what expires', () => {
     const nodes = threeStrong();
     const client = new StrongClient(nodes, 'n1');
     client.call('SET session abc EX 1800');
-    setClocks(nodes, HOUR_MS, [wrong]);
+    setClocks(nodes, HOUR_MS);
     expect(client.call('SET k v')).toBe('+OK\r\n');
     for (const name of NAMES) expect(new StrongClient(nodes, name).call('GET session')).toBe('$3\r\nabc\r\n');
     setClocks(nodes, 0);
@@ -46,53 +46,6 @@ describe('In a strong keyspace', () => {
     expect(client.call('SET lock a NX PX 1000')).toBe('+OK\r\n');
     nodes.advance(1_000);
     expect(client.call('SET lock b NX PX 1000')).toBe('+OK\r\n');
-  });
-
-  /** A cluster with the keys `soon` and `late`, whose deadlines are half an hour and two hours away. */
-  function withDeadlines(names: readonly string[]) {
-    const nodes = new Nodes();
-    const seeds = names.length === 1 ? { alone: true } : {};
-    for (const name of names)
-      nodes.add(name, { keyspaces: [STRONG], defaultKeyspace: 3, expectNodes: names.length, ...seeds });
-    for (const [i, name] of names.entries()) for (const other of names.slice(0, i)) nodes.link(other, name);
-    nodes.advance(3_000);
-    const client = new StrongClient(nodes, names.at(-1)!);
-    const [soonMs, lateMs] = [0.5, 2].map(hours => 1_800_000_000_000 + nodes.nowMs + hours * HOUR_MS);
-    for (const line of [`SET soon v PXAT ${soonMs}`, `SET late v PXAT ${lateMs}`]) client.call(line);
-    const deadlines = () => ['soon', 'late'].map(key => Number(client.call(`PEXPIRETIME ${key}`).slice(1)));
-    return { nodes, client, deadlines, soonMs, lateMs };
-  }
-
-  it.each([1, 2, 3])('deadlines keep their times when %i machines resume after an hour', SLOW, count => {
-    const names = NAMES.slice(0, count);
-    const { nodes, client, deadlines, lateMs } = withDeadlines(names);
-    setClocks(nodes, HOUR_MS, names);
-    expect(deadlines()).toEqual([-2, lateMs]);
-    expect(client.call('DBSIZE')).toBe(':1\r\n');
-  });
-
-  it.each(['n1', 'n2'])('the clock of %s alone expires nothing in a cluster of two', SLOW, wrong => {
-    const { nodes, client, deadlines, soonMs, lateMs } = withDeadlines(['n1', 'n2']);
-    setClocks(nodes, HOUR_MS, [wrong]);
-    client.call('SET k v');
-    expect(deadlines()).toEqual([soonMs, lateMs]);
-  });
-
-  it('many short suspends together postpone a deadline by at most 6 s', () => {
-    const { nodes, client, deadlines, lateMs } = withDeadlines(['n1']);
-    for (let i = 1; i <= 10; i++) {
-      setClocks(nodes, i * 1_500, ['n1']);
-      client.call('SET k v');
-    }
-    expect(deadlines()[1]).toBe(lateMs! + 6_000);
-  });
-
-  it('the correction of a clock that was a day behind expires only what is due', () => {
-    const { nodes, client, deadlines, lateMs } = withDeadlines(['n1']);
-    setClocks(nodes, -24 * HOUR_MS, ['n1']);
-    client.call('SET k v');
-    setClocks(nodes, HOUR_MS, ['n1']);
-    expect(deadlines()).toEqual([-2, lateMs]);
   });
 
   it('a lock has one holder at a time while clocks differ by what is allowed, also when the leader changes', () => {
@@ -283,19 +236,6 @@ describe("The log's clock", () => {
     system.ms += 10_000;
     times.observe({ ms: 10_949, offsetMs: 51 });
     expect(times.now()).toEqual({ ms: 10_949, offsetMs: 51 });
-  });
-
-  it('does not leap over an offset that a leader on 0.7.0 has accepted', () => {
-    const times = new LogClock({ wallMs: () => HOUR_MS, monotonicMs: () => 0, isConfirmed: true, maxSkewMs: 6_000 });
-    times.synchronize({ ms: 0, offsetMs: 0 });
-    times.synchronize({ ms: 0, offsetMs: HOUR_MS - 100 });
-    expect(times.next(0)).toEqual({ ms: 0, offsetMs: HOUR_MS });
-  });
-
-  it('does not take a long pause between readings of the clocks for a suspend', () => {
-    const system = pausedAfterReadings(0, 0, 0, 0, 0, 0, 10_000);
-    const times = new LogClock({ ...system, isConfirmed: true, maxSkewMs: 6_000 });
-    for (let i = 0; i < 200; i++) expect(times.next(0).ms).toBeLessThanOrEqual(system.wallMs());
   });
 
   it('counts the time between two processes by the wall clock', () => {
