@@ -89,7 +89,10 @@ const sessionHashes: Case = async (cluster, db) => {
   await run(cluster.port, db, [['FLUSHALL']]);
   await cluster.rest();
   const figures = {
-    'Session hash: `HSET` and `EXPIRE`, µs': await cpuMicros(key => ['HSET', key, ...fields], key => ['EXPIRE', key, '3600']),
+    'Session hash: `HSET` and `EXPIRE`, µs': await cpuMicros(
+      key => ['HSET', key, ...fields],
+      key => ['EXPIRE', key, '3600'],
+    ),
     'Session hash: bytes per node': await bytesPerKey(),
     'Session hash: `HGETALL`, µs': await cpuMicros(key => ['HGETALL', key]),
     'Session hash: `DEL`, µs': await cpuMicros(key => ['DEL', key]),

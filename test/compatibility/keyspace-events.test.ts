@@ -94,7 +94,7 @@ describe.runIf(hasRedis72())('Random commands publish the keyspace events of Red
     const random = new SeededRandom(1);
     const letters = 'Ag$lshzxeKEtmdn';
     const pick = (): string => letters[random.uint32() % letters.length]!;
-    const selections = ['', 'A', 'KEA', 'nA', letters, letters.slice(1), 'Kq', 'a', 'K E', 'gg'];
+    const selections = ['', 'A', 'KEA', 'nA', letters, letters.slice(1), 'Kq', 'k', 'K E', 'gg'];
     for (let i = 0; i < 50; i++) selections.push(Array.from({ length: random.uint32() % 12 }, pick).join(''));
     const commands = selections.flatMap(selection => [
       ['CONFIG', 'SET', 'notify-keyspace-events', selection],

@@ -4,6 +4,7 @@ import { wallMsOf } from '../../src/cluster/clocks/hybrid-clock.ts';
 import { MessageType } from '../../src/keyspaces/wire/message-type.ts';
 import { slotOf } from '../../src/protocol/redis/slots.ts';
 import { leaderlessOf } from '../../src/sim/checkers/stored-keyspace.ts';
+import { MAX_MAP_BYTES } from '../../src/storage/records/field-map.ts';
 import { SLOW } from '../support/long.ts';
 import { client, Nodes, three } from './test-nodes.ts';
 
@@ -358,7 +359,7 @@ describe('A record with a timestamp an hour ahead', () => {
   });
 
   it('is listed and deleted by the key of its collection, if it is a field', () => {
-    const nodes = ahead('HSET k a 1 b 2');
+    const nodes = ahead(`HSET k a 1 b ${'2'.repeat(MAX_MAP_BYTES)}`);
     expect(run(nodes, 'n1', 'COTERIE QUARANTINE LIST').match(/key\r\n\$1\r\nk\r\n/g)).toHaveLength(2);
     const drops = ['COTERIE QUARANTINE DROP a', 'COTERIE QUARANTINE DROP k'];
     expect(run(nodes, 'n1', ...drops, 'COTERIE QUARANTINE LIST')).toBe(':0\r\n:2\r\n*0\r\n');

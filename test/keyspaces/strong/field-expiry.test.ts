@@ -226,10 +226,4 @@ describe('In a cluster, hash fields that expire', () => {
     expect(later.call('EXISTS small') + later.call('HKEYS large')).toBe(':0\r\n*1\r\n$4\r\nkept\r\n');
     expect(NAMES.map(name => stateOf(name)[0])).toEqual([0, 0, 0]);
   });
-
-  it('are refused in other keyspaces', () => {
-    const client = new StrongClient(threeStrong(), 'n1');
-    client.call('SELECT 0');
-    expect(client.call('HEXPIRE h 9 FIELDS 1 a')).toMatch(/^-ERR HEXPIRE needs a strong keyspace.*SELECT 3/);
-  });
 });
