@@ -4,7 +4,7 @@ import { CHANNEL_SPACES, type ChannelSpace } from '../../protocol/redis/channel-
 import { matchesGlobExactly } from '../core/glob.ts';
 import { SUBSCRIPTION_KINDS, type SubscriptionKind } from './subscriptions.ts';
 
-/** The limit on the channels of a query, and on the patterns of a census, by `bytesOfName`. */
+/** The limit on the channels of one script, and on the patterns of a census, by `bytesOfName`. */
 export const MAX_CENSUS_BYTES = 32 << 10;
 
 /** What a name takes in an encoded census. */

@@ -38,6 +38,16 @@ describe('A script', () => {
     expect(call('EVAL', NUMSUB, '0')).toBe(':2');
   });
 
+  it('counts them however many other scripts share its log entry', () => {
+    const { nodes, subscribe } = cluster();
+    subscribe('n1', `SUBSCRIBE ${Array.from({ length: 300 }, (_, i) => `channel:${i}`).join(' ')}`);
+    const clients = Array.from({ length: 300 }, () => new StrongClient(nodes, 'n2'));
+    for (const [i, client] of clients.entries())
+      client.send(['EVAL', "return redis.call('PUBLISH', ARGV[2], 'm')", '0', `${i}`.repeat(100), `channel:${i}`]);
+    nodes.advance(200);
+    expect([...new Set(clients.map(client => client.replies()))]).toEqual([':1\r\n']);
+  });
+
   it('counts them when it is called by its hash, as a function, read-only or in a transaction', () => {
     const { call } = cluster();
     const sha = call('SCRIPT', 'LOAD', PUBLISH).split(' ')[1]!;

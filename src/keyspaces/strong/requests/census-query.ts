@@ -9,6 +9,9 @@ import type { Replica } from '../replica.ts';
 /** Most scripts ignore the reply to `PUBLISH`, or name the channel in their arguments. So they carry few other channels. */
 const MAX_BYTES_FOR_PUBLISH = 2 << 10;
 
+/** Above the arguments of any batch, except for a single large transaction. */
+const MAX_QUERY_BYTES = 4 << 20;
+
 /** A longer source is not searched. */
 const MAX_SOURCE_BYTES = 4 << 20;
 /** A source is searched in windows, which overlap by more than a quoted name. */
@@ -85,18 +88,17 @@ function useOfSource(source: Buffer): number {
   return use;
 }
 
-/** The arguments that may be channels, as far as they fit. The calls take turns, so that their keys come first. */
+/** The arguments that may be channels. Each call has its own limit, since its client cannot choose the others. */
 function channelsIn(calls: readonly (readonly Buffer[])[]): string[] {
   const channels = new Set<string>();
-  let bytes = 0;
-  for (let i = 3, left = calls; left.length > 0; left = left.filter(({ length }) => length > i + 1), i++)
-    for (const { [i]: argument } of left) {
-      if (argument === undefined || argument.length > MAX_PATTERN_BYTES) continue;
-      const channel = argument.toString('latin1');
-      // A repeated one counts a little, which bounds the work.
-      bytes += channels.has(channel) ? 1 : bytesOfName(channel);
-      if (bytes > MAX_CENSUS_BYTES) return [...channels];
-      channels.add(channel);
+  let totalBytes = 0;
+  for (const args of calls)
+    for (let i = 3, bytes = 0; i < args.length && bytes < MAX_CENSUS_BYTES && totalBytes < MAX_QUERY_BYTES; i++) {
+      const argument = args[i]!;
+      if (argument.length > MAX_PATTERN_BYTES) continue;
+      bytes += bytesOfName(argument);
+      totalBytes += bytesOfName(argument);
+      channels.add(argument.toString('latin1'));
     }
   return [...channels];
 }
