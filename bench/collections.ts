@@ -19,7 +19,7 @@ import { requireRedis } from './harness/start-redis.ts';
 import { median } from './harness/statistics.ts';
 
 const DATABASES = [0, 1, 2, 3];
-const SESSIONS = 15_000;
+const SESSIONS = 9_000;
 const TIMEOUT_MS = 60_000;
 
 const flags = readFlags({
