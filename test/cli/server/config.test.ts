@@ -27,7 +27,12 @@ it('CONFIG REWRITE keeps what CONFIG SET has changed across a restart, and the r
   expect(readFileSync(file, 'latin1')).toContain(`${head}dir "${dir}/new dir"\r\ntimeout 9\r\n`);
   expect(readFileSync(file, 'latin1')).toContain(`\r\n#!coterie data-dir ${dir}/coterie\r\n`);
   const shown = (before as string[]).filter((_, i) => i % 2 === 0);
-  expect(Object.keys(TRANSLATED).filter(name => !shown.includes(name))).toEqual(['include', 'user', 'rename-command']);
+  expect(Object.keys(TRANSLATED).filter(name => !shown.includes(name))).toEqual([
+    'include',
+    'loadmodule',
+    'user',
+    'rename-command',
+  ]);
 
   await first.end('SIGKILL');
   await startWithFile(file);
