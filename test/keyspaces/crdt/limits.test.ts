@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { CollectionCache } from '../../../src/keyspaces/crdt/collection-cache.ts';
+import { CacheLoader } from '../../../src/keyspaces/crdt/cache-loader.ts';
 import { executeAlone } from '../../node/execute-alone.ts';
 import { SLOW } from '../../support/long.ts';
 import { plant } from '../../support/plant.ts';
@@ -21,11 +21,12 @@ describe('a keyspace with CRDT collections', () => {
   });
 
   it('accepts one more with a planted bug that counts one field too few', SLOW, () => {
-    const { sizeOf } = CollectionCache.prototype;
-    const short: typeof sizeOf = function (this: CollectionCache, key) {
-      return sizeOf.call(this, key) - 1;
+    const { load } = CacheLoader.prototype;
+    const short: typeof load = function (this: CacheLoader, ...args) {
+      const unloaded = load.apply(this, args);
+      return typeof unloaded === 'number' ? unloaded - 1 : unloaded;
     };
-    plant(CollectionCache.prototype, 'sizeOf', { value: short });
+    plant(CacheLoader.prototype, 'load', { value: short });
     expect(repliesAtLimit()).toEqual([':2', ':10001', ':0', ':0', ':10001']);
   });
 
