@@ -37,6 +37,11 @@ export function callOf({ args, redis, coterie }: Exchange, isScripted = false): 
   };
 }
 
+/** Whether the call leaves the keys alone, whatever its reply. A read that is refused in `MULTI` aborts the writes. */
+export function isLoneRead({ name, redis }: Call): boolean {
+  return TABLE.lookup(Buffer.from(name, 'latin1'))?.isPureRead === true && !redis.startsWith('+QUEUED');
+}
+
 /**
  * Replies that differ from those of Redis 7.2. `npm run compatibility` writes `docs/using/compatibility.md` from this list.
  */

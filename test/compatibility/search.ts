@@ -1,5 +1,5 @@
 import type { Comparison, Exchange } from './comparison.ts';
-import { areEquivalent, callOf, KNOWN_DIFFERENCES, withShortestNumbers } from './known-differences.ts';
+import { areEquivalent, callOf, isLoneRead, KNOWN_DIFFERENCES, withShortestNumbers } from './known-differences.ts';
 import { RandomCommands } from './random-commands.ts';
 import { RandomScripts } from './random-scripts.ts';
 
@@ -54,7 +54,7 @@ export async function compareSeed(
     }
     const known = KNOWN_DIFFERENCES.find(each => each.covers(call));
     if (known === undefined) return { commands, difference: describe(exchange) };
-    if (known.changesKeys) return { commands, difference: undefined };
+    if (known.changesKeys && !isLoneRead(call)) return { commands, difference: undefined };
   }
   return { commands: exchanges.length, difference: undefined };
 }
