@@ -357,6 +357,14 @@ describe('a follower that cannot take the next entry', () => {
     nodes.untilCaughtUp(stuck);
   });
 
+  it('leaves the writes of its clients to other voters while its room may end before their entry', () => {
+    const nodes = new SmallNodes(3, 3);
+    const small = nodes.followers[0]!;
+    // The room is enough for the write, but gone when its entry arrives.
+    nodes.limit([small], 10 * VALUE.length, 0);
+    expect(nodes.client(small, 'SELECT 3').call(`SET k ${VALUE}`)).toBe('+OK');
+  });
+
   it('still votes', () => {
     const { nodes, stuck } = stuckFollower();
     const other = nodes.followers.find(name => name !== stuck)!;

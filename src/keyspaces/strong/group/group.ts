@@ -46,7 +46,7 @@ import { MemberKeys } from './member-keys.ts';
 import { type LimitPorts, MemberLimits } from './member-limits.ts';
 import { MemberSpace, type SpacePorts } from './member-space.ts';
 import { Reads } from './reads.ts';
-import { MAX_ENTRY_BYTES } from './request-size.ts';
+import { MAX_ENTRY_BYTES, MAX_UNCOMMITTED_BYTES } from './request-size.ts';
 import { fitsVersion, VersionNegotiation, type VersionPorts } from './version-negotiation.ts';
 
 /** An election starts 0.5 to 1 s after the leader's last message, so that writes resume within 2 s of its crash. */
@@ -56,7 +56,7 @@ const LIMITS: Partial<RaftLimits> = {
   electionTicks: 10,
   maxBatchBytes: 1 << 20,
   maxCommandBytes: MAX_ENTRY_BYTES,
-  maxUncommittedBytes: 64 << 20,
+  maxUncommittedBytes: MAX_UNCOMMITTED_BYTES,
   // 100 MiB/s.
   snapshotBytesPerTick: 5 << 20,
   discardsBeforeSnapshot: true,

@@ -5,6 +5,9 @@ import type { MemberLimits } from './member-limits.ts';
 /** A log entry travels in one bus message of at most 513 MiB. The rest is for the message's other fields. */
 export const MAX_ENTRY_BYTES = (513 << 20) - (64 << 10);
 
+/** A leader appends no more entries while this many bytes are uncommitted. */
+export const MAX_UNCOMMITTED_BYTES = 64 << 20;
+
 /** The limit on a request with its length prefixes. It admits the largest value under the largest key. */
 const MAX_REQUEST_BYTES = (512 << 20) + (768 << 10);
 

@@ -14,7 +14,7 @@ import { bytesOf, type Request, type StrongRequest } from '../../strong-request.
 import { DiskRoom, HANDOVER_MARGIN_BYTES } from '../group/disk-room.ts';
 import type { Group } from '../group/group.ts';
 import type { GroupView } from '../group/group-view.ts';
-import { MAX_ENTRY_BYTES } from '../group/request-size.ts';
+import { MAX_ENTRY_BYTES, MAX_UNCOMMITTED_BYTES } from '../group/request-size.ts';
 import { RESERVE_BATCH_BYTES } from './lane.ts';
 
 /** Each node has one or two batches in flight. */
@@ -81,11 +81,14 @@ export class DiskAdmission {
     return bytes > RESERVE_BATCH_BYTES && !this.#durability.space.fits(bytes);
   }
 
-  /** Whether this follower may lack space for the requests, which others have. It could then not tell their outcome. */
+  /**
+   * Whether this follower may fill up before it has applied the requests, while a majority commits them. It could then
+   * not tell their outcome. Its room must also take the entries before them, which it has not seen yet.
+   */
   prefersOtherVoter(requests: readonly Request[]): boolean {
     if (this.#group.leads) return false;
     const { roomBytes } = this.#durability.space;
-    return roomBytes < this.room.bytes && roomBytes <= sum(requests.map(bytesOf));
+    return roomBytes < this.room.bytes && roomBytes <= MAX_UNCOMMITTED_BYTES + sum(requests.map(bytesOf));
   }
 
   /** Delays a batch while the disk reclaims space for it. @returns false if the caller should run it now. */
