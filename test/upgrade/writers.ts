@@ -25,6 +25,9 @@ const PAUSE_MS = 200;
 /** What a client may get while a node restarts. The write may or may not have had its effect. */
 const TEMPORARY = /^(?:UNAVAILABLE|INDETERMINATE|LOADING|CLUSTERDOWN) |max retries per request|Connection is closed/;
 
+/** Database 0 acknowledges a field that only one node has. While that node is down, the session is refused. */
+const HOLDER_IS_DOWN = /^STALE this session has seen fields of the key on /;
+
 const SCRIPT = `
   local job = cjson.decode(ARGV[1])
   redis.call('SET', KEYS[1], cjson.encode({job.id, cmsgpack.unpack(cmsgpack.pack(job.n))}))`;
@@ -223,7 +226,8 @@ export class Writers {
       return true;
     } catch (error) {
       const { message, command } = error as Error & { command?: { name: string } };
-      if (!TEMPORARY.test(message)) this.unexpectedErrors.add(`${name}: ${command?.name}: ${message}`);
+      const isExplained = TEMPORARY.test(message) || (name.endsWith('-db0') && HOLDER_IS_DOWN.test(message));
+      if (!isExplained) this.unexpectedErrors.add(`${name}: ${command?.name}: ${message}`);
       return false;
     }
   }
