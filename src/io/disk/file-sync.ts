@@ -15,9 +15,13 @@ export interface SyncResult {
   readonly tookMs: number;
 }
 
-/** The main thread calls fsync itself only while the last call took less than this. */
-const MAX_INLINE_MS = 2;
+/** The main thread calls fsync itself until several calls in a row are slow, or one stalls. A busy CPU delays some. */
+const SLOW_MS = 2;
+const MAX_SLOW_CALLS = 4;
+const STALLED_MS = 20;
 const WORKER = new URL(`./file-sync-worker${import.meta.url.slice(-3)}`, import.meta.url);
+
+const [syncFileInPool, syncDirectoryInPool] = [promisify(fdatasync), promisify(fsync)];
 
 /** Calls fsync in the calling thread. */
 export function syncFiles({ file, directory }: FilesToSync): SyncResult {
@@ -37,8 +41,8 @@ async function syncFilesInPool({ file, directory }: FilesToSync): Promise<SyncRe
   const startedMs = performance.now();
   let failure: DiskFailure | undefined;
   try {
-    await promisify(fdatasync)(file);
-    if (directory !== -1) await promisify(fsync)(directory);
+    await syncFileInPool(file);
+    if (directory !== -1) await syncDirectoryInPool(directory);
   } catch (error) {
     failure = failureOf(error, 'make the log durable');
   }
@@ -55,7 +59,7 @@ export class FileSync {
   readonly #syncInline: typeof syncFiles;
   #worker: Worker | undefined;
   #isWorkerReady = false;
-  #tookMs = 0;
+  #slowCalls = 0;
   #done: DiskDone = () => {};
 
   /**
@@ -87,18 +91,14 @@ export class FileSync {
    * @param done called synchronously if the main thread does the fsync, later otherwise.
    */
   run(files: FilesToSync, isAwaited: boolean, done: DiskDone): void {
-    if (isAwaited && this.#tookMs < MAX_INLINE_MS) {
-      const { failure, tookMs } = this.#syncInline(files);
-      this.#tookMs = tookMs;
-      return done(failure);
-    }
     this.#done = done;
+    if (isAwaited && this.#slowCalls < MAX_SLOW_CALLS) return this.#finish(this.#syncInline(files));
     if (this.#isWorkerReady) this.#worker!.postMessage(files);
     else syncFilesInPool(files).then(result => this.#finish(result));
   }
 
   #finish({ failure, tookMs }: SyncResult): void {
-    this.#tookMs = tookMs;
+    this.#slowCalls = tookMs < SLOW_MS ? 0 : this.#slowCalls + (tookMs < STALLED_MS ? 1 : MAX_SLOW_CALLS);
     this.#done(failure);
   }
 

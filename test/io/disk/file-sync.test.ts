@@ -54,7 +54,7 @@ describe.each(['the thread pool', 'its worker'])('FileSync with %s', thread => {
     }
   });
 
-  it('completes synchronously when clients wait and the disk is fast, and asynchronously after a slow fsync until one is fast', async () => {
+  it('completes synchronously when clients wait and the disk is fast, and asynchronously after a stalled fsync until one is fast', async () => {
     let tookMs = 0.3;
     const calls: FilesToSync[] = [];
     const other = new FileSync(
@@ -65,6 +65,11 @@ describe.each(['the thread pool', 'its worker'])('FileSync with %s', thread => {
       },
     );
     expect(await run(file, true, other)).toEqual([undefined, true]);
+    tookMs = 5;
+    for (let i = 0; i < 3; i++) expect(await run(file, true, other)).toEqual([undefined, true]);
+    tookMs = 0.3;
+    expect(await run(file, true, other)).toEqual([undefined, true]);
+    calls.length = 1;
     tookMs = 40;
     expect(await run(file, true, other)).toEqual([undefined, true]);
     expect(calls).toHaveLength(2);
