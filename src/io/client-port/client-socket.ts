@@ -7,10 +7,10 @@ import type { Session } from '../../node/sessions/session.ts';
 import type { ClientMemory } from '../../node/sessions/session-environment.ts';
 import { RequestDecoder, SKIPPED } from '../../protocol/resp/request-decoder.ts';
 import type { RequestLimits } from '../../protocol/resp/request-limits.ts';
-import { requestNextRead } from '../request-next-read.ts';
 import { CommandPipeline } from './command-pipeline.ts';
 import { ignoreWriteErrors } from './ignore-write-errors.ts';
 import { type OutputLimit, OutputLimiter } from './output-limit.ts';
+import { receiveChunks } from './shared-read-buffer.ts';
 import { UnreadReplies } from './unread-replies.ts';
 
 /** The limits of one client connection (invariant 10). */
@@ -126,12 +126,11 @@ export class ClientSocketPump implements Sender, Reader {
     const socket = this.#socket;
     socket.setNoDelay(true);
     if (this.#limits.keepAliveMs) socket.setKeepAlive(true, this.#limits.keepAliveMs);
-    socket.on('data', chunk => {
-      requestNextRead(socket);
+    receiveChunks(socket, chunk => {
       // Input after QUIT or a protocol error is discarded.
       if (this.#session.connection.isClosing) return;
       this.#session.received(chunk.length);
-      this.#decoder.push(chunk as Buffer);
+      this.#decoder.push(chunk);
       this.#bytesToRun += chunk.length;
       const isCaughtUp = this.#runCommands();
       const { output, connection } = this.#session;

@@ -1,12 +1,14 @@
 import { Socket, type SocketConstructorOpts } from 'node:net';
 import { Readable } from 'node:stream';
+import { bufferView } from '../../lib/own-bytes.ts';
+import { requestNextRead } from '../request-next-read.ts';
 
 /** The size of one read in Node.js. */
 const READ_BUFFER = Buffer.allocUnsafeSlow(65_536);
 /** Small chunks share blocks of this size. An idle client keeps the block of its last command in memory. */
 const BLOCK_BYTES = 8192;
 
-let block = Buffer.allocUnsafeSlow(BLOCK_BYTES);
+let block = new ArrayBuffer(BLOCK_BYTES);
 let blockEnd = 0;
 
 /** Undocumented internals of a Node.js socket. */
@@ -28,10 +30,19 @@ export function withSharedReadBuffer(accepted: Socket): Socket {
   // Without its handle the socket closes nothing.
   internals._handle = null;
   accepted.destroy();
-  const onread = { buffer: READ_BUFFER, callback: (bytes: number): boolean => socket.push(copyOfRead(bytes)) };
+  const onread = { buffer: READ_BUFFER, callback: (bytes: number): boolean => socket.deliver(copyOfRead(bytes)) };
   const options = { handle, onread, allowHalfOpen: accepted.allowHalfOpen };
-  const socket: Socket = new BufferingSocket(options as unknown as SocketConstructorOpts);
+  const socket: BufferingSocket = new BufferingSocket(options as unknown as SocketConstructorOpts);
   return socket;
+}
+
+/** Like a listener for `data`. With a shared read buffer, chunks bypass the stream unless it is paused or has earlier ones. */
+export function receiveChunks(socket: Socket, receive: (chunk: Buffer) => void): void {
+  socket.on('data', (chunk: Buffer) => {
+    requestNextRead(socket);
+    receive(chunk);
+  });
+  if (socket instanceof BufferingSocket) socket.receive = receive;
 }
 
 /**
@@ -39,6 +50,15 @@ export function withSharedReadBuffer(accepted: Socket): Socket {
  * like any stream.
  */
 class BufferingSocket extends Socket {
+  receive: ((chunk: Buffer) => void) | undefined;
+
+  /** @returns whether to go on reading. */
+  deliver(chunk: Buffer): boolean {
+    if (this.receive === undefined || !this.readableFlowing || this.readableLength > 0) return this.push(chunk);
+    this.receive(chunk);
+    return true;
+  }
+
   override pause(): this {
     Readable.prototype.pause.call(this);
     return this;
@@ -62,9 +82,9 @@ function copyOfRead(bytes: number): Buffer {
 
 function partOfBlock(bytes: number): Buffer {
   if (blockEnd + bytes > BLOCK_BYTES) {
-    block = Buffer.allocUnsafeSlow(BLOCK_BYTES);
+    block = Buffer.allocUnsafeSlow(BLOCK_BYTES).buffer;
     blockEnd = 0;
   }
   blockEnd += bytes;
-  return block.subarray(blockEnd - bytes, blockEnd);
+  return bufferView(block, blockEnd - bytes, bytes);
 }

@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { withSharedReadBuffer } from '../../../src/io/client-port/shared-read-buffer.ts';
+import { receiveChunks, withSharedReadBuffer } from '../../../src/io/client-port/shared-read-buffer.ts';
 import { DEADLINE_MS } from '../../support/until.ts';
 
 async function connection(): Promise<{ client: Socket; socket: Socket }> {
@@ -44,6 +44,28 @@ it('leaves chunks unchanged while this and other connections keep reading', asyn
   });
   for (const { sent, chunks } of await Promise.all(exchanges))
     expect(Buffer.concat(chunks).equals(Buffer.concat(sent))).toBe(true);
+});
+
+it('bypasses the stream while it flows, but never overtakes chunks that a pause has left there', async () => {
+  const { client, socket } = await connection();
+  const emitted = vi.fn();
+  let received = '';
+  socket.on('data', emitted);
+  receiveChunks(socket, chunk => {
+    received += chunk;
+  });
+  const until = (isDone: () => boolean) => vi.waitUntil(isDone, { timeout: DEADLINE_MS, interval: 1 });
+  client.write('a');
+  await until(() => received === 'a');
+  expect(emitted).not.toHaveBeenCalled();
+  socket.pause();
+  client.write('b');
+  await until(() => socket.readableLength === 1);
+  expect(received).toBe('a');
+  // As if a read came before the resumed stream has emitted its buffer.
+  (socket.resume() as Socket & { deliver(chunk: Buffer): boolean }).deliver(Buffer.from('c'));
+  await until(() => received.length === 3);
+  expect(received).toBe('abc');
 });
 
 it('can write after the client has half-closed', async () => {
