@@ -46,6 +46,8 @@ export interface ClusterHost {
   respond(to: Peer, message: Encoded): boolean;
   /** Like `send`, but the message arrives after all earlier ones to this peer. */
   sendOrdered(to: Peer, message: Encoded): boolean;
+  /** As `Outbox.flush`. */
+  flush?(to: Peer): void;
 }
 
 /** What the node provides for its engines. */
@@ -67,6 +69,8 @@ export interface NodeHost {
   readonly keyspaceEvents: KeyspaceEvents;
   readonly workingMemory: WorkingMemory;
   readonly commandFailed: CommandFailed;
+  /** Set if this node is no longer a member, and so serves no client. */
+  unavailableReason(): string | undefined;
   /** Runs the action at the end of this event-loop iteration. */
   soon(action: () => void): void;
   /** Runs the action in a later event-loop iteration. */

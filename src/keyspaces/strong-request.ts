@@ -31,9 +31,8 @@ export interface WatchedKey {
 }
 
 /**
- * One command, a transaction, or a *run*: consecutive commands on keys, calls of scripts, or transactions from one socket
- * read. A run only saves work. Its parts behave as if each were a request of its own, and it is split into those wherever
- * they fare differently.
+ * A transaction, or a *run*: one or more consecutive commands of a socket read. A run only saves work. Its commands behave
+ * as if each were a request of its own, and it is split into those wherever they fare differently.
  */
 export interface Request {
   /** The RESP version of the reply. */
@@ -45,8 +44,6 @@ export interface Request {
   readonly commands: readonly (readonly Buffer[])[];
   /** The entry of the command table for each of `commands`, if they have been looked up. */
   readonly resolved?: readonly (RegisteredCommand | undefined)[] | undefined;
-  /** Set only for a run of transactions, on its client's node. `commands` then has the commands of all. */
-  readonly transactions?: readonly StrongRequest[] | undefined;
   /** Set only for a transaction, which runs if none of these keys has changed. */
   readonly watched: readonly WatchedKey[] | undefined;
   /**
@@ -76,8 +73,6 @@ export interface RequestSource {
 
 /** A client's request. */
 export interface StrongRequest extends Request {
-  /** Absent for the keyspace's own requests. The requests of one source run in order. */
-  readonly source?: RequestSource;
   /** Whether it goes through the log although it is a read. */
   readonly usesLog?: boolean;
   /** Set for a shard's part of a search, which is not batched with other requests. */
@@ -94,20 +89,24 @@ export interface StrongRequest extends Request {
   scriptSteps?: number | undefined;
   /** Called once with the encoded reply, now or later. An error is the reply to every command of a run. */
   complete(reply: Buffer): void;
-  /** Replaces a run by one request for each of its commands or transactions. */
+  /** Replaces a run by one request for each of its commands. */
   split?(): readonly StrongRequest[];
+}
+
+/** Runs a connection's requests in the order of their submission, as far as they share a slot. */
+export interface ClientQueue {
+  submit(request: StrongRequest): void;
 }
 
 export const isTransaction = ({ watched }: Pick<Request, 'watched'>): boolean => watched !== undefined;
 
-export function isRun({ commands, watched }: Pick<Request, 'commands' | 'watched'>): boolean {
-  return commands.length > 1 && watched === undefined;
+/** The number of a run's commands; 1 for a transaction. */
+export function lengthOf({ commands, watched }: Pick<Request, 'commands' | 'watched'>): number {
+  return watched === undefined ? commands.length : 1;
 }
 
-/** The number of a run's parts; otherwise 1. */
-export function lengthOf({ commands, watched, transactions }: Request): number {
-  return watched === undefined ? (transactions ?? commands).length : 1;
-}
+/** Whether the request can be split. */
+export const isRun = (request: Pick<Request, 'commands' | 'watched'>): boolean => lengthOf(request) > 1;
 
 /** A blocking command, such as `BLPOP`. */
 export interface BlockingRequest {
@@ -169,6 +168,9 @@ export interface StrongCommands {
   readonly keptBytes: number;
   /** The name of the leader's node, while this node is in contact with it in both directions. */
   readonly reachableLeader: string | undefined;
+  /** Each connection needs one. */
+  openQueue(source: RequestSource): ClientQueue;
+  /** Runs a request of the node itself, in no order with others. */
   submit(request: StrongRequest): void;
   wait(request: BlockingRequest): BlockedRequest;
   search(call: SearchCall): void;

@@ -104,12 +104,12 @@ const ONE_ITEM = Buffer.of(ENCODING.plainList, 1, 1, 0x61);
 
 /** Intercepts the requests that carry keys. */
 function onChunks(handle: (request: StrongRequest, submit: (request: StrongRequest) => void) => void): void {
-  const { queue } = node.strongKeyspace(0)!.shards.root;
-  const submit = queue.submit.bind(queue);
+  const { batcher } = node.strongKeyspace(0)!.shards.root;
+  const submit = batcher.submit.bind(batcher);
   onTestFinished(() => void vi.restoreAllMocks());
-  vi.spyOn(queue, 'submit').mockImplementation((request, ...rest) => {
+  vi.spyOn(batcher, 'submit').mockImplementation(request => {
     const [name, , , pieces] = request.commands[0] ?? [];
-    return String(name) === LOAD_KEYS && pieces!.length > 0 ? handle(request, submit) : submit(request, ...rest);
+    return String(name) === LOAD_KEYS && pieces!.length > 0 ? handle(request, submit) : submit(request);
   });
 }
 

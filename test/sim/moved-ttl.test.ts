@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { CommandQueue } from '../../src/keyspaces/strong/requests/command-queue.ts';
+import { Batcher } from '../../src/keyspaces/strong/requests/batcher.ts';
 import { EXPORT_SLOTS } from '../../src/keyspaces/strong/shards/shard-commands.ts';
 import { ownerOf, ROOT_SHARD } from '../../src/keyspaces/strong/shards/shard-map.ts';
 import { hashTagOf } from '../../src/protocol/redis/slots.ts';
@@ -30,12 +30,12 @@ test.each([800, -800])(
     );
     machines.clocks[target.index]!.set(aheadMs);
 
-    const { submit } = CommandQueue.prototype;
-    const delayed: typeof submit = function (this: CommandQueue, request, ...rest) {
-      if (String(request.commands[0]![0]) !== EXPORT_SLOTS) submit.call(this, request, ...rest);
-      else time.in(DELAY_MS, () => target.enter(() => submit.call(this, request, ...rest)));
+    const { submit } = Batcher.prototype;
+    const delayed: typeof submit = function (this: Batcher, request) {
+      if (String(request.commands[0]![0]) !== EXPORT_SLOTS) submit.call(this, request);
+      else time.in(DELAY_MS, () => target.enter(() => submit.call(this, request)));
     };
-    plant(CommandQueue.prototype, 'submit', { value: delayed });
+    plant(Batcher.prototype, 'submit', { value: delayed });
     const endMs = time.nowMs + TTL_MS;
     client.call('SET', hashTagOf(0), 'holder', 'PX', TTL_MS);
     client.call('COTERIE', 'RESHARD', 3, 1);

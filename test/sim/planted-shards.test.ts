@@ -2,7 +2,7 @@ import { describe, it } from 'vitest';
 import { Redelivery } from '../../src/keyspaces/strong/blocked-clients/redelivery.ts';
 import { Group } from '../../src/keyspaces/strong/group/group.ts';
 import { Admission } from '../../src/keyspaces/strong/requests/admission.ts';
-import { RequestFlow } from '../../src/keyspaces/strong/shards/request-flow.ts';
+import { RequestQueue } from '../../src/keyspaces/strong/requests/request-queue.ts';
 import { ADOPT_MAP, DROP_FOREIGN } from '../../src/keyspaces/strong/shards/shard-commands.ts';
 import { decodeMap, ROOT_SHARD, type ShardId } from '../../src/keyspaces/strong/shards/shard-map.ts';
 import { ShardSet } from '../../src/keyspaces/strong/shards/shard-set.ts';
@@ -44,23 +44,23 @@ describe('the simulator catches, while slots move,', SLOW, () => {
   });
 
   it('a request that runs twice, because the map has changed before its reply', () => {
-    const [{ announce }, { admit }, { ended }] = [ShardSet.prototype, Admission.prototype, RequestFlow.prototype];
+    const [{ announce }, { admit }, { ended }] = [ShardSet.prototype, Admission.prototype, RequestQueue.prototype];
     let version = 0;
     const observed: typeof announce = function (this: ShardSet, status) {
       version = this.map.version;
       announce.call(this, status);
     };
     const sentAt = new WeakMap<StrongRequest, number>();
-    const recording: typeof admit = function (this: Admission, request) {
+    const recording: typeof admit = function (this: Admission, request, ...rest) {
       sentAt.set(request, version);
-      return admit.call(this, request);
+      return admit.call(this, request, ...rest);
     };
-    const repeating: typeof ended = function (this: RequestFlow, routed, reply) {
-      ended.call(this, routed, (sentAt.get(routed.request) ?? version) === version ? reply : NOT_SERVED);
+    const repeating: typeof ended = function (this: RequestQueue, queued, reply) {
+      ended.call(this, queued, (sentAt.get(queued.request) ?? version) === version ? reply : NOT_SERVED);
     };
     plant(ShardSet.prototype, 'announce', { value: observed });
     plant(Admission.prototype, 'admit', { value: recording });
-    plant(RequestFlow.prototype, 'ended', { value: repeating });
+    plant(RequestQueue.prototype, 'ended', { value: repeating });
     expectCaught(1, RESHARDING);
   });
 

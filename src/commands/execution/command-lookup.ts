@@ -27,5 +27,7 @@ export function commandsOf({ commands, resolved }: Calls): readonly (RegisteredC
 
 /** Whether the request runs, loads or lists scripts or functions. */
 export function isOnScripts(request: Calls): boolean {
-  return commandsOf(request).some(command => command?.isOnScripts);
+  const commands = commandsOf(request);
+  for (let i = 0; i < commands.length; i++) if (commands[i]?.isOnScripts) return true;
+  return false;
 }

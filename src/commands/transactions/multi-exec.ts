@@ -1,7 +1,6 @@
 import { keyspaceWith } from '../../protocol/redis/databases.ts';
 import { SINCE } from '../../protocol/redis/log-version.ts';
 import { parseInteger } from '../../protocol/resp/int64.ts';
-import type { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
 import { ARGUMENT_BYTES, SMALL_REQUEST_BYTES } from '../../protocol/resp/request-cost.ts';
 import { type Command, type ConnectionCommand, EVERY_ARGUMENT, type PlainCommand } from '../core/command.ts';
 import type { Transaction } from '../core/connection.ts';
@@ -52,7 +51,17 @@ const MULTI: ConnectionCommand<ClusterPort> = {
     if (connection.transaction !== undefined) return reply.error('ERR MULTI calls can not be nested');
     const isBootstrapped = server.membership.cluster !== undefined;
     // A client pipelines the whole transaction without waiting for this reply, so it must begin in any case.
-    connection.transaction = newTransaction(connection.db, strong !== undefined, !isBootstrapped);
+    connection.transaction = {
+      commands: [],
+      bytes: 0,
+      isRead: true,
+      mayGrow: false,
+      isAborted: !isBootstrapped,
+      isAtomic: strong !== undefined,
+      hasNodeCommands: false,
+      isOnIndexes: false,
+      db: connection.db,
+    };
     if (isBootstrapped) reply.ok();
     else reply.error(notBootstrapped(server.membership));
   },
@@ -124,26 +133,6 @@ const UNWATCH: PlainCommand = {
 
 export const TRANSACTION_COMMANDS: readonly Command[] = [MULTI, EXEC, DISCARD, WATCH, UNWATCH];
 
-export function newTransaction(db: number, isAtomic: boolean, isAborted = false): Transaction {
-  return {
-    commands: [],
-    bytes: 0,
-    isRead: true,
-    mayGrow: false,
-    isAborted,
-    isAtomic,
-    hasNodeCommands: false,
-    isOnIndexes: false,
-    db,
-  };
-}
-
-/** The replies to `MULTI` and to the commands that it has queued. */
-export function writeQueued(reply: ReplyWriter, count: number): void {
-  reply.ok();
-  for (let i = 0; i < count; i++) reply.copy(QUEUED);
-}
-
 /** Rejects EXEC itself. As in Redis, this discards the transaction. */
 export function refuseExec(context: CommandContext, error: string): void {
   context.connection.transaction = undefined;
@@ -159,7 +148,8 @@ export function queueCommand(
   if (NOT_QUEUED.has(command.fullName)) return false;
   const { args, connection, reply } = context;
   const transaction = connection.transaction!;
-  const bytes = queuedBytesOf(args);
+  let bytes = 0;
+  for (let i = 0; i < args.length; i++) bytes += ARGUMENT_BYTES + args[i]!.length;
   transaction.bytes += bytes;
   const rejection = command.fullName === 'select' ? queueSelect(context) : rejectionOf(command, transaction);
   const error = rejection ?? reserveMemory(context, bytes);
@@ -171,24 +161,13 @@ export function queueCommand(
   }
   // Arguments are views, so each command may pin a separate buffer that other clients' requests have filled.
   const wastesMemory = transaction.commands.length >= UNCOPIED_COMMANDS && args.at(-1)!.buffer.byteLength > 2 * bytes;
-  addCommand(transaction, command, wastesMemory ? copyOf(args) : args);
-  reply.copy(QUEUED);
-  return true;
-}
-
-/** What a command adds to `Transaction.bytes`. */
-export function queuedBytesOf(args: readonly Buffer[]): number {
-  let bytes = 0;
-  for (let i = 0; i < args.length; i++) bytes += ARGUMENT_BYTES + args[i]!.length;
-  return bytes;
-}
-
-export function addCommand(transaction: Transaction, command: RegisteredCommand, args: readonly Buffer[]): void {
-  if (!transaction.isAborted) transaction.commands.push(args);
+  if (!transaction.isAborted) transaction.commands.push(wastesMemory ? copyOf(args) : args);
   transaction.isRead &&= !command.isWrite && !command.isPublication;
   transaction.mayGrow ||= command.mayGrow;
   transaction.hasNodeCommands ||= command.inTransaction === 'node';
   transaction.isOnIndexes ||= command.isOnIndexes;
+  reply.copy(QUEUED);
+  return true;
 }
 
 /** @param bytes the memory of the current command. @returns the error if the transaction cannot hold it. */

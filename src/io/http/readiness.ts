@@ -28,6 +28,7 @@ async function probe(node: Node): Promise<string | undefined> {
   if (node.initialLoad.isPending) return 'the cluster is loading the files of Redis';
   if (cluster === undefined) return `${NO_MEMBER}: ${node.server.membership.bootstrapStatus}`;
   if (ringChanges?.ringStatusOf(cluster.self.name) !== 'member') return NO_MEMBER;
+  if (node.member.unavailableReason !== undefined) return node.member.unavailableReason;
   if (node.sentinel.unreadyReason !== undefined) return node.sentinel.unreadyReason;
   const databases = [...cluster.databases.values()].sort((a, b) => a.policy.db - b.policy.db);
   if (databases.some(database => database.commands === undefined && database.isCatchingUp))
@@ -40,7 +41,7 @@ async function probe(node: Node): Promise<string | undefined> {
 /** Ends once half of the reads have succeeded: those in a shard without a majority would wait for their timeout. */
 function errorsOf(node: Node, database: Database, keys: readonly string[]): Promise<readonly string[]> {
   const read = (key: Buffer) =>
-    database.commands === undefined ? readKeyed(node, database, key) : readStrong(node, database, key);
+    database.commands === undefined ? readKeyed(node, database, key) : readStrong(database, key);
   const { promise, resolve, reject } = Promise.withResolvers<readonly string[]>();
   const errors: string[] = [];
   let served = 0;
@@ -64,10 +65,10 @@ function readKeyed(node: Node, database: KeyedDatabase, key: Buffer): Promise<st
 }
 
 /** @returns the error, if there is one. */
-function readStrong(node: Node, database: StrongDatabase, key: Buffer): Promise<string | undefined> {
+function readStrong(database: StrongDatabase, key: Buffer): Promise<string | undefined> {
   const request = { protocol: 2, isRead: true, commands: [[EXISTS, key]], watched: undefined } as const;
   return new Promise(resolve => {
     const complete = (reply: Buffer): void => resolve(errorIn(reply, 'utf8'));
-    node.runner.submit(database, { ...request, mayGrow: false, complete });
+    database.commands.submit({ ...request, mayGrow: false, complete });
   });
 }

@@ -1,4 +1,5 @@
 import { concatInSlices } from '../../lib/concat-in-slices.ts';
+import { bufferView } from '../../lib/own-bytes.ts';
 import type { Steps } from '../../lib/steps.ts';
 import { COPIED_PER_SLICE } from '../../lib/time-slices.ts';
 import type { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
@@ -20,5 +21,9 @@ export function joinReplies(reply: ReplyWriter, ends: readonly number[]): Steps<
 function* split(joined: Buffer | Steps<Buffer>, ends: readonly number[]): Steps<readonly Buffer[]> {
   const all = Buffer.isBuffer(joined) ? joined : yield* joined;
   if (ends.length === 1) return [all];
-  return ends.map((end, i) => all.subarray(i === 0 ? 0 : ends[i - 1], end));
+  const { buffer, byteOffset } = all;
+  return ends.map((end, i) => {
+    const start = i === 0 ? 0 : ends[i - 1]!;
+    return bufferView(buffer, byteOffset + start, end - start);
+  });
 }

@@ -6,7 +6,15 @@ import { sum } from '../../lib/sum.ts';
 import { errorIn, errorReply } from '../../protocol/resp/encoded-reply.ts';
 import type { EngineHost } from '../engine-host.ts';
 import type { KeyspacePolicy } from '../policy.ts';
-import type { BlockedRequest, BlockingRequest, SearchCall, StrongCommands, StrongRequest } from '../strong-request.ts';
+import type {
+  BlockedRequest,
+  BlockingRequest,
+  ClientQueue,
+  RequestSource,
+  SearchCall,
+  StrongCommands,
+  StrongRequest,
+} from '../strong-request.ts';
 import { BlockedClients } from './blocked-clients/blocked-clients.ts';
 import { MAY_HAVE_LOST } from './blocked-clients/undo-pop.ts';
 import { FeedForwarder } from './change-feeds/feed-forwarder.ts';
@@ -15,6 +23,7 @@ import type { KeyspaceMemory } from './group/evictor.ts';
 import { logVersionOf } from './group/version-negotiation.ts';
 import { Recovery } from './recovery/recovery.ts';
 import { internalRequest } from './requests/internal-request.ts';
+import { type QueueContext, RequestQueue } from './requests/request-queue.ts';
 import { ClientSearches } from './search/client-searches.ts';
 import { reservedBytesOf } from './search/index-reserve.ts';
 import { IndexWarmUp } from './search/index-warm-up.ts';
@@ -25,23 +34,22 @@ import { commandOf, WANT_SHARDS } from './shards/shard-commands.ts';
 import { isSharded } from './shards/shard-map.ts';
 import type { ShardSet } from './shards/shard-set.ts';
 import { slotsToMove } from './shards/slot-plan.ts';
-import { SlotRouter } from './shards/slot-router.ts';
 
 /**
  * The requests of this node's clients and operators to a strong keyspace, whatever its shards.
  *
- *     submit → SlotRouter → Shard
- *     wait → BlockedClients → SlotRouter → Shard
- *     search → ClientSearches → SlotRouter → all shards
+ *     a connection's RequestQueue → Shard
+ *     wait → BlockedClients → RequestQueue → Shard
+ *     search → ClientSearches → RequestQueue → all shards
  */
 export class KeyspaceCommands implements StrongCommands {
   readonly blocked: BlockedClients;
-  readonly router: SlotRouter;
   readonly recovery: Recovery;
   readonly scripts: ScriptSharing;
   readonly #shards: ShardSet;
   readonly #policy: KeyspacePolicy;
   readonly #host: EngineHost;
+  readonly #queues: QueueContext;
   readonly #resharder: Resharder;
   readonly #feeds: FeedForwarder;
   readonly #feedMeter: FeedMeter;
@@ -56,8 +64,8 @@ export class KeyspaceCommands implements StrongCommands {
     this.#resharder = new Resharder(shards, memory, policy, host, timeoutMs);
     this.#searches = new ClientSearches(host);
     this.#warmUp = new IndexWarmUp(memory);
-    this.router = new SlotRouter(shards, this.scripts, host, timeoutMs);
-    this.#feeds = new FeedForwarder(shards, this.router, host);
+    this.#queues = { host, shards, scripts: this.scripts, timeoutMs, stalled: new Set() };
+    this.#feeds = new FeedForwarder(shards, this, host);
     this.#feedMeter = new FeedMeter(policy.db, host.clock);
     this.recovery = new Recovery(shards, policy.db, host);
     this.blocked = this.#makeBlockedClients();
@@ -87,8 +95,20 @@ export class KeyspaceCommands implements StrongCommands {
     });
   }
 
+  openQueue(source: RequestSource): ClientQueue {
+    return new RequestQueue(this.#queues, source);
+  }
+
   submit(request: StrongRequest): void {
-    this.router.submit(request);
+    new RequestQueue(this.#queues).submit(request);
+  }
+
+  /** As `RequestQueue.retry`. */
+  retryStalled(): void {
+    const { stalled } = this.#queues;
+    if (stalled.size === 0) return;
+    const nowMs = this.#host.clock.monotonicMs();
+    for (const queue of [...stalled]) queue.retry(nowMs);
   }
 
   wait(request: BlockingRequest): BlockedRequest {
@@ -106,7 +126,7 @@ export class KeyspaceCommands implements StrongCommands {
   }
 
   abortRequests(): void {
-    this.router.abort();
+    for (const queue of [...this.#queues.stalled]) queue.failHeld();
     for (const shard of this.#shards.all) shard.abortRequests();
   }
 
@@ -132,7 +152,7 @@ export class KeyspaceCommands implements StrongCommands {
     const departureError = this.blocked.isIdle ? undefined : this.#departureError;
     if (departureError !== undefined) this.blocked.unblockAll(departureError);
     this.blocked.tick();
-    this.router.retry();
+    this.retryStalled();
     this.scripts.tick();
     this.#feeds.tick();
     this.#searches.tick();
@@ -192,7 +212,7 @@ export class KeyspaceCommands implements StrongCommands {
     const refusal = this.#resharder.capacity.refusalOf(count);
     if (refusal !== undefined) return done(refusal);
     const command = commandOf(WANT_SHARDS, count);
-    this.#shards.root.queue.submit(internalRequest('write', 0, command, reply => done(errorIn(reply))));
+    this.#shards.root.batcher.submit(internalRequest('write', 0, command, reply => done(errorIn(reply))));
   }
 
   rebootstrap(shard: number | undefined, isForced: boolean, done: (error: string | undefined) => void): void {

@@ -17,6 +17,7 @@ import {
 } from '../../protocol/redis/log-version.ts';
 import type { MemberId } from '../../raft/configuration.ts';
 import { chooseVoters, type VoterCandidate } from '../../raft/host/voters.ts';
+import type { Message } from '../../raft/messages.ts';
 import type { Durability } from '../durability.ts';
 import type { EngineHost, ScriptingHost } from '../engine-host.ts';
 import type { KeyspacePolicy } from '../policy.ts';
@@ -36,7 +37,7 @@ import { BusyScript } from './long-scripts/busy-script.ts';
 import { ScriptSupervisor } from './long-scripts/script-supervisor.ts';
 import { encodeStrong, type Poll, type Report, type StrongMessage } from './messages.ts';
 import { Admission } from './requests/admission.ts';
-import { CommandQueue } from './requests/command-queue.ts';
+import { Batcher } from './requests/batcher.ts';
 import { DiskAdmission } from './requests/disk-admission.ts';
 import { VoterRouter } from './requests/voter-router.ts';
 import { MapAdoption } from './shards/map-adoption.ts';
@@ -85,12 +86,12 @@ function mayOvertake(message: StrongMessage): boolean {
  * One Raft group of a strong keyspace, as this node takes part in it: its member if it has one, its clients' requests,
  * and the leader's background work. This class wires those parts together, and passes messages and ticks to them.
  *
- *     Admission → CommandQueue → VoterRouter → Group (Raft) → Applier → StateMachine
+ *     Admission → Batcher → VoterRouter → Group (Raft) → Applier → StateMachine
  *                                     └→ another node's voter
  */
 export class Shard {
   readonly id: ShardId;
-  readonly queue: CommandQueue;
+  readonly batcher: Batcher;
   readonly waitReports: WaitReports;
   readonly group: Group;
   readonly view: GroupView;
@@ -145,7 +146,7 @@ export class Shard {
     );
     this.view = view;
     this.quiescence = new Quiescence(group, view, {
-      hasRequests: () => !this.queue.isEmpty || this.busyScript.isKilling,
+      hasRequests: () => !this.batcher.isEmpty || this.busyScript.isKilling,
       isSettled: () => this.#voters.isSettled,
     });
     this.eviction = new Evictor(group, policy, host, () => this.#evictors, ports.memory);
@@ -161,8 +162,8 @@ export class Shard {
       send: this.#send.bind(this),
     };
     this.#router = new VoterRouter(context);
-    this.queue = new CommandQueue(this.#router, clock, timeoutMs, host.soon);
-    this.admission = new Admission(context, this.queue, () => this.keptBytes);
+    this.batcher = new Batcher(this.#router, clock, timeoutMs, host.soon);
+    this.admission = new Admission(context, this.batcher, () => this.keptBytes);
     const scriptPorts = { longScripts: host.longScripts, deliver: this.#deliver.bind(this) };
     this.#supervisor = new ScriptSupervisor(group, scriptPorts);
     this.busyScript = new BusyScript(context, this.#router, scriptPorts);
@@ -222,8 +223,7 @@ export class Shard {
       clusterVersion: () => this.#clusterVersion(),
       workingMemory: host.workingMemory,
       initialLoad: host.initialLoad,
-      send: (to, message) =>
-        void this.#sendTo(to, { type: 'raft', generation: this.group.lifeCycle.generation, message }),
+      send: (to, message) => this.#sendRaft(to, message),
     };
   }
 
@@ -268,7 +268,7 @@ export class Shard {
   }
 
   abortRequests(): void {
-    this.queue.abort();
+    this.batcher.abort();
     this.busyScript.abort();
   }
 
@@ -432,7 +432,7 @@ export class Shard {
       this.#disk.handOver();
     }
     this.#expire();
-    if (isDue || this.id === ROOT_SHARD || !this.queue.isEmpty) this.maintain();
+    if (isDue || this.id === ROOT_SHARD || !this.batcher.isEmpty) this.maintain();
   }
 
   #expire(): void {
@@ -449,7 +449,7 @@ export class Shard {
     this.group.compact();
     this.#trimLog();
     this.#router.remote.tick();
-    this.queue.tick();
+    this.batcher.tick();
   }
 
   /**
@@ -488,6 +488,14 @@ export class Shard {
     };
   }
 
+  /** The leader waits for an acknowledgement, so it leaves before this member applies entries. Shards share a write instead. */
+  #sendRaft(name: NodeName, message: Message): void {
+    const peer = this.#host.peerOf(name);
+    if (peer === undefined) return;
+    this.#send(peer, { type: 'raft', generation: this.group.lifeCycle.generation, message });
+    if (message.type === 'append-reply' && !isSharded(this.#ports.map())) this.#host.flush?.(peer);
+  }
+
   #sendTo(name: string, message: StrongMessage): boolean {
     const peer = this.#host.peerOf(name);
     return peer !== undefined && this.#send(peer, message);
@@ -522,7 +530,7 @@ export class Shard {
     );
     if (isEmptied) this.group.lifeCycle.dropMember();
     else this.group.lifeCycle.setMemberAside();
-    this.queue.recall(NOT_SERVED);
+    this.batcher.recall(NOT_SERVED);
     this.abortRequests();
   }
 

@@ -86,7 +86,7 @@ export class StrongKeyspace implements StrongDatabase {
     this.eviction.measureAll();
     for (const shard of this.shards.all) shard.mapChanged();
     this.commands.blocked.followSlots();
-    this.commands.router.retry();
+    this.commands.retryStalled();
   }
 
   /** The group of the root shard. */

@@ -1,50 +1,56 @@
 import type { Caller } from '../../commands/core/caller.ts';
 import type { RegisteredCommand } from '../../commands/core/registered-command.ts';
-import type { RequestSource, Selection, StrongRequest, WatchedKey } from '../../keyspaces/strong-request.ts';
-import { isErrorReply } from '../../protocol/resp/encoded-reply.ts';
+import { isRun, type Selection, type StrongRequest, type WatchedKey } from '../../keyspaces/strong-request.ts';
+import { isErrorReply, writeReply } from '../../protocol/resp/encoded-reply.ts';
 import type { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
 import type { PendingReply, ReplyQueue } from './reply-queue.ts';
 
-/** A run is a connection's turn in the queue, so it is short. */
-export const MAX_RUN_COMMANDS = 32;
-export const MAX_RUN_BYTES = 16 << 10;
-
-export type WriteReply = (reply: ReplyWriter, bytes: Buffer) => void;
-
-export interface RequestOwner {
-  readonly source: RequestSource;
-  readonly replies: ReplyQueue;
-  /** @param count the `lengthOf` the request. */
-  completed(pending: PendingReply, count: number, reply: Buffer, write?: WriteReply): void;
+/** The rest of a transaction of which the replicas run only a part. */
+export interface Remainder {
+  /** The number of commands in the whole transaction. */
+  readonly length: number;
+  /** Called once. @param replies the replicas' encoded array; undefined if `EXEC` has replied with an error or nil. */
+  run(replies: Buffer | undefined): void;
 }
 
-/** A client's command in a strong keyspace, and those that have joined it to form a run. */
+export interface RequestOwner {
+  readonly replies: ReplyQueue;
+  completed(request: ClientRequest, reply: Buffer): void;
+}
+
+/** A client's run of commands or scripts, or its transaction, in a strong keyspace. */
 export class ClientRequest implements StrongRequest {
-  readonly protocol: 2 | 3;
+  protocol: 2 | 3;
   readonly isRead: boolean;
+  mayGrow: boolean;
   readonly commands: (readonly Buffer[])[];
-  readonly resolved: RegisteredCommand[];
-  readonly watched: readonly WatchedKey[] | undefined;
-  readonly source: RequestSource;
+  readonly resolved: (RegisteredCommand | undefined)[];
+  watched: readonly WatchedKey[] | undefined;
   caller: Caller | undefined;
   selection: Selection | undefined;
   ttlMs: number | undefined;
   scriptSteps: number | undefined;
   isOutOfMemory = false;
   mayBeStale = false;
-  mayGrow: boolean;
-  readonly pending: PendingReply;
+  /** Its position in the connection's reply order. */
+  pending!: PendingReply;
+  /** Turns the keyspace's reply into the client's. */
+  write: (reply: ReplyWriter, bytes: Buffer) => void = writeReply;
+  remainder: Remainder | undefined;
   readonly #owner: RequestOwner;
 
-  constructor(owner: RequestOwner, pending: PendingReply, args: readonly Buffer[], command: RegisteredCommand) {
-    this.protocol = pending.protocol;
-    this.isRead = !command.isWrite;
-    this.commands = [args];
-    this.resolved = [command];
-    this.source = owner.source;
-    this.mayGrow = command.mayGrow;
-    this.pending = pending;
+  constructor(
+    owner: RequestOwner,
+    commands: ClientRequest['commands'],
+    resolved: ClientRequest['resolved'],
+    { isWrite, mayGrow }: Pick<RegisteredCommand, 'isWrite' | 'mayGrow'>,
+  ) {
     this.#owner = owner;
+    this.protocol = owner.replies.protocol;
+    this.commands = commands;
+    this.resolved = resolved;
+    this.isRead = !isWrite;
+    this.mayGrow = mayGrow;
   }
 
   add(args: readonly Buffer[], command: RegisteredCommand): void {
@@ -54,19 +60,17 @@ export class ClientRequest implements StrongRequest {
   }
 
   complete(reply: Buffer): void {
-    if (this.commands.length > 1 && isErrorReply(reply)) for (const single of this.split()) single.complete(reply);
-    else this.#owner.completed(this.pending, this.commands.length, reply);
+    if (isRun(this) && isErrorReply(reply)) for (const single of this.split()) single.complete(reply);
+    else this.#owner.completed(this, reply);
   }
 
   split(): readonly ClientRequest[] {
+    const { protocol, caller, selection, scriptSteps, mayBeStale } = this;
     return this.#owner.replies.split(this.pending).map((pending, i) => {
-      const single = new ClientRequest(this.#owner, pending, this.commands[i]!, this.resolved[i]!);
-      single.caller = this.caller;
-      single.selection = this.selection;
-      single.ttlMs = single.isRead ? undefined : this.ttlMs;
-      single.scriptSteps = this.scriptSteps;
-      single.mayBeStale = this.mayBeStale;
-      return single;
+      const command = this.resolved[i]!;
+      const single = new ClientRequest(this.#owner, [this.commands[i]!], [command], command);
+      const ttlMs = single.isRead ? undefined : this.ttlMs;
+      return Object.assign(single, { protocol, pending, caller, selection, ttlMs, scriptSteps, mayBeStale });
     });
   }
 }

@@ -20,6 +20,7 @@ export class SelectedKeyspace implements KeyspaceSelection {
   #database: Database | undefined;
   #selection: Selection | undefined;
   #keyed: KeyedDatabase | undefined;
+  #strong: StrongDatabase | undefined;
   #sessionState: SessionState | undefined;
   /** The N for which R and W were resolved. */
   #replicaCount = 0;
@@ -67,8 +68,8 @@ export class SelectedKeyspace implements KeyspaceSelection {
 
   /** The selected keyspace, if it is strong and so executes whole commands in log order. */
   get strong(): StrongDatabase | undefined {
-    const { database } = this;
-    return database?.commands === undefined ? undefined : database;
+    if (this.#database === undefined) this.#resolve();
+    return this.#strong;
   }
 
   /** The selected database of a keyspace that has several. */
@@ -147,6 +148,7 @@ export class SelectedKeyspace implements KeyspaceSelection {
     this.#database = this.#keyspaces.get(this.db);
     if (this.#database === undefined) return;
     this.#keyed = this.#database.commands === undefined ? this.#database : undefined;
+    this.#strong = this.#database.commands === undefined ? undefined : this.#database;
     this.#sessionState = this.#observed.of(this.#database);
     const { policy, replicaCount, localReplicaCount } = this.#database;
     this.#selection = selectionOf(policy, this.db);

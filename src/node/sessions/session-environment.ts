@@ -16,7 +16,6 @@ import type { ReplyMemory } from './reply-memory.ts';
 import type { RequestMemory } from './request-memory.ts';
 import type { KeysEnvironment } from './session-keys.ts';
 import type { SlowLog } from './slow-log.ts';
-import type { StrongRunner } from './strong-session.ts';
 
 /** The node's working memory, and the parts that its clients' traffic holds. */
 export interface ClientMemory {
@@ -27,7 +26,7 @@ export interface ClientMemory {
 
 /** What all sessions of a node share. */
 export interface SessionEnvironment extends KeysEnvironment, ClientMemory {
-  readonly runner: KeysEnvironment['runner'] & StrongRunner;
+  readonly runner: KeysEnvironment['runner'];
   readonly server: Server;
   readonly keyspaces: KeyspaceDirectory;
   readonly pubsub: PubSub;

@@ -1,7 +1,6 @@
 import { isKeyword } from '../../commands/core/arguments.ts';
 import type { Transaction } from '../../commands/core/connection.ts';
 import type { RegisteredCommand } from '../../commands/core/registered-command.ts';
-import { newTransaction } from '../../commands/transactions/multi-exec.ts';
 import { writeReply } from '../../protocol/resp/encoded-reply.ts';
 import type { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
 import { LEADERLESS_BYTE_COPIES, memoryErrorOf } from '../../protocol/resp/request-cost.ts';
@@ -9,7 +8,6 @@ import { ClientConnection, type ClientSocket } from './client-connection.ts';
 import { ClientTraffic } from './client-traffic.ts';
 import { CommandRecorder } from './command-recorder.ts';
 import { HandlerContext, NO_ARGUMENTS } from './handler-context.ts';
-import type { OpenTransactions } from './open-transactions.ts';
 import { ReplyQueue } from './reply-queue.ts';
 import type { SessionEnvironment } from './session-environment.ts';
 import { SessionKeys } from './session-keys.ts';
@@ -54,7 +52,7 @@ export class Session {
    * whenever `resume` must be called.
    */
   constructor(environment: SessionEnvironment, socket: ClientSocket, onProgress: () => void) {
-    const { clock, pool, sidePool, counters, keyspaces, initial, runner, server, workingMemory } = environment;
+    const { clock, pool, sidePool, counters, keyspaces, initial, server, workingMemory } = environment;
     this.recorder = new CommandRecorder(environment, this);
     const replies = new ReplyQueue(pool, sidePool, counters, this.recorder, environment.requestMemory);
     const connection = new ClientConnection(socket, replies, keyspaces, initial, clock.monotonicMs());
@@ -65,7 +63,7 @@ export class Session {
     this.#onProgress = onProgress;
     this.#replies = replies;
     this.#keys = new SessionKeys(connection.selected, replies, this.traffic.partialReplies, environment, onProgress);
-    this.#strong = new StrongSession(connection, runner, replies, this.traffic, this.wake, server, workingMemory);
+    this.#strong = new StrongSession(connection, replies, this.traffic, this.wake, server, workingMemory);
     const continueExec = (): void => {
       if (!this.#isExecuting) this.#runExec();
     };
@@ -109,14 +107,8 @@ export class Session {
     if (pause.isOn && this.#isPaused(args)) return false;
     const sizeError = connection.selected.strong ? undefined : this.#writeSizeError(args);
     if (sizeError !== undefined) return this.reject(sizeError);
-
     const hasJoined = !isRenamed && this.#join(args);
-    if (!hasJoined) {
-      if (this.#strong.openTransactions !== undefined) this.#submitTransactions();
-      const hasStarted = this.#start(args, isRenamed);
-      if (!hasStarted) return false;
-    }
-
+    if (!hasJoined && !this.#start(args, isRenamed)) return false;
     if (context.exec !== undefined) this.#runExec();
     else this.#endCommand(connection.tracking !== undefined && isKeyword(args[0]!, 'client'));
     return true;
@@ -124,7 +116,6 @@ export class Session {
 
   /** Replies to a command that is too large. @returns as `execute`. */
   reject(error: string): boolean {
-    this.#submitTransactions();
     if (this.isReplyingToExec || this.#isBusy()) return false;
     if (this.context.exec !== undefined) this.#endExec();
     const { transaction } = this.connection;
@@ -136,8 +127,9 @@ export class Session {
 
   /** Submits the commands that wait for others to join them. */
   endPipeline(): void {
-    this.#submitOpenRequest();
-    this.#releaseArguments();
+    this.#submitOpenRun();
+    // They would keep their whole socket read in memory.
+    if (!this.#hasPending() && !this.#keys.hasPaused) this.context.args = NO_ARGUMENTS;
   }
 
   /** Resumes a time-sliced command. Call this once in the event-loop iteration after `onProgress`. */
@@ -148,7 +140,7 @@ export class Session {
       this.#replies.failPending(this.recorder.failed(this.context.args, error));
     }
     if (this.context.exec !== undefined) this.#runExec();
-    this.#releaseArguments();
+    this.endPipeline();
     if (this.connection.isClosed) this.output.discard();
   }
 
@@ -164,48 +156,16 @@ export class Session {
 
   /** Adds the command to the open run if it is valid and fits. The run's first command has checked the connection. */
   #join(args: readonly Buffer[]): boolean {
-    const { table, latencies, maxPendingReplies } = this.#environment;
-    const transactions = this.#strong.openTransactions;
-    if (transactions === undefined && !this.#strong.hasOpenRun) return false;
-    if (this.#replies.length >= maxPendingReplies || this.#replies.isSaturated) return false;
-    // `HOTKEYS` needs the size of each reply.
-    if (this.#environment.hotKeys.isActive) return false;
-    if (transactions !== undefined && !this.#mayJoinTransactions()) return false;
-    const command = table.lookupValid(args, this.context);
-    if (transactions !== undefined) return command !== undefined && this.#joinTransactions(transactions, command, args);
-    if (
-      !command?.joinsRuns ||
-      !this.#strong.join(args, command, latencies.of(this.connection.selected.firstDb, command))
-    )
+    const { table, latencies, maxPendingReplies, hotKeys, tracking } = this.#environment;
+    if (!this.#strong.hasOpenRun || this.#replies.length >= maxPendingReplies || this.#replies.isSaturated)
       return false;
+    // `HOTKEYS` needs the size of each reply.
+    const command = hotKeys.isActive ? undefined : table.lookupValid(args, this.context);
+    if (!command?.joinsRuns) return false;
+    if (!this.#strong.join(args, command, latencies.of(this.connection.selected.firstDb, command))) return false;
     this.recorder.started(command, args);
-    if (this.connection.tracking !== undefined) this.#environment.tracking.clients.trim();
+    if (this.connection.tracking !== undefined) tracking.clients.trim();
     return true;
-  }
-
-  #mayJoinTransactions(): boolean {
-    const { server } = this.#environment;
-    return this.connection.tracking === undefined && this.#replies.suppressed === 0 && !server.clusterView.mayRedirect;
-  }
-
-  /** Does the work of `MULTI`, of queuing a command, or of `EXEC`. */
-  #joinTransactions(transactions: OpenTransactions, command: RegisteredCommand, args: readonly Buffer[]): boolean {
-    const { connection } = this;
-    const isMulti = connection.transaction === undefined;
-    if (command.fullName !== (isMulti ? 'multi' : 'exec')) return !isMulti && transactions.queue(command, args);
-    const latency = this.#environment.latencies.of(connection.selected.firstDb, command);
-    if (isMulti) latency.add(latency.sampleMs);
-    else if (!transactions.commit({ args, latency })) return false;
-    this.recorder.started(command, args);
-    connection.transaction = isMulti ? newTransaction(connection.db, true) : undefined;
-    return true;
-  }
-
-  /** Call this before anything else replies, because the open transactions may owe replies. */
-  #submitTransactions(): void {
-    this.#isExecuting = true;
-    this.#submitOpenRequest();
-    this.#isExecuting = false;
   }
 
   /** @param isRenamed whether `rename-command` has taken this name away. @returns as `execute`. */
@@ -237,7 +197,7 @@ export class Session {
     const { clock, counters, hotKeys, latencies, slowLog, spikes } = this.#environment;
     const latency = latencies.of(this.connection.selected.firstDb, command);
     this.#isExecuting = true;
-    this.#submitOpenRequest();
+    this.#submitOpenRun();
     // CONFIG SET may lower the threshold so far that it counts as slow itself.
     const isTimed =
       latencies.takesSample() || slowLog.timesAll || spikes.thresholdMs > 0 || hotKeys.isActive || command.isAdmin;
@@ -247,7 +207,7 @@ export class Session {
     const errorsBefore = counters.totalErrorReplies;
     try {
       // The handler runs on every voter of a strong keyspace, on one replica of a CRDT collection, or here.
-      if (command.runsInStateMachine && this.connection.selected.strong) this.#strong.openRequest(args, command);
+      if (command.runsInStateMachine && this.connection.selected.strong) this.#strong.run(args, command);
       else this.#runUnlessStrong(command, args);
     } catch (error) {
       this.#replies.failCurrent(this.recorder.failed(args, error));
@@ -274,9 +234,9 @@ export class Session {
     else command.run(context);
   }
 
-  #submitOpenRequest(): void {
+  #submitOpenRun(): void {
     try {
-      this.#strong.submitOpenRequest();
+      this.#strong.submitOpenRun();
     } catch (error) {
       this.#replies.failPending(this.recorder.failed(this.context.args, error));
     }
@@ -291,10 +251,6 @@ export class Session {
       this.context.held = undefined;
     }
     if (tracking !== undefined && transaction === undefined && !isClientCommand) tracking.isNextOverridden = false;
-  }
-
-  #releaseArguments(): void {
-    if (!this.#hasPending() && !this.#keys.hasPaused) this.context.args = NO_ARGUMENTS;
   }
 
   /** Starts as many commands of the transaction as this event-loop iteration allows. */

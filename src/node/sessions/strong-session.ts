@@ -11,13 +11,15 @@ import {
   ABANDONED,
   argumentsIn,
   bytesOf,
+  type ClientQueue,
   lengthOf,
   type Request,
   type RequestSource,
   type SearchCall,
-  type StrongRequest,
+  type StrongCommands,
   type WatchedKey,
 } from '../../keyspaces/strong-request.ts';
+import { getOrCreate } from '../../lib/get-or-create.ts';
 import type { WorkingMemory } from '../../lib/working-memory.ts';
 import { slotOf } from '../../protocol/redis/slots.ts';
 import { CommandError } from '../../protocol/resp/command-error.ts';
@@ -32,33 +34,13 @@ import {
 } from '../../protocol/resp/encoded-reply.ts';
 import { withSettings } from '../../search/query-settings.ts';
 import type { ClientConnection } from './client-connection.ts';
-import {
-  ClientRequest,
-  MAX_RUN_BYTES,
-  MAX_RUN_COMMANDS,
-  type RequestOwner,
-  type WriteReply,
-} from './client-request.ts';
+import { ClientRequest, type Remainder, type RequestOwner } from './client-request.ts';
 import type { CommandLatency } from './command-latencies.ts';
 import { HeldArguments } from './held-arguments.ts';
 import { IndexWait } from './index-wait.ts';
-import { joinsTransactions, OpenTransactions } from './open-transactions.ts';
-import type { PendingReply, ReplyQueue } from './reply-queue.ts';
-
-/** Submits whole commands to a strong keyspace. */
-export interface StrongRunner {
-  submit(database: StrongDatabase, request: StrongRequest): void;
-}
+import type { ReplyQueue } from './reply-queue.ts';
 
 type StrongServer = Pick<Server, 'renames' | 'clusterEnabled' | 'clusterView' | 'membership' | 'setting' | 'wallMs'>;
-
-/** The rest of a transaction of which the replicas run only a part. */
-export interface Remainder {
-  /** The number of commands in the whole transaction. */
-  readonly length: number;
-  /** Called once. @param replies the replicas' encoded array; undefined if `EXEC` has replied with an error or nil. */
-  run(replies: Buffer | undefined): void;
-}
 
 interface Watched {
   readonly database: StrongDatabase;
@@ -71,6 +53,10 @@ interface Watched {
   /** A `WATCH` failed, so its keys are missing. */
   hasFailed: boolean;
 }
+
+/** A run is a connection's turn in the queue, so it is short. */
+const MAX_RUN_COMMANDS = 32;
+const MAX_RUN_BYTES = 16 << 10;
 
 const WATCH = Buffer.from('watch');
 /** Unlike `EXISTS`, it causes no `keymiss` event. It replies with an integer or nil. */
@@ -96,16 +82,14 @@ const NO_MEMORY_TO_WATCH =
 /** Turns a connection's commands in strong keyspaces into requests. */
 export class StrongSession implements StrongTransactions, RequestOwner {
   readonly replies: ReplyQueue;
-  readonly source: RequestSource;
+  readonly #source: RequestSource;
   readonly #connection: ClientConnection;
-  readonly #runner: StrongRunner;
   readonly #onProgress: () => void;
   /** The commands and transactions without a reply. */
   #inFlight = 0;
-  /** The last request until it is submitted. Further commands may join it. */
+  readonly #queues = new Map<StrongCommands, ClientQueue>();
+  /** The last run until it is submitted. */
   #open: ClientRequest | undefined;
-  /** Like `#open`, if that request is a transaction. */
-  openTransactions: OpenTransactions | undefined;
   #watched: Watched | undefined;
   #indexWait: IndexWait | undefined;
   readonly #server: StrongServer;
@@ -117,7 +101,6 @@ export class StrongSession implements StrongTransactions, RequestOwner {
 
   constructor(
     connection: ClientConnection,
-    runner: StrongRunner,
     replies: ReplyQueue,
     source: RequestSource,
     onProgress: () => void,
@@ -126,23 +109,16 @@ export class StrongSession implements StrongTransactions, RequestOwner {
   ) {
     this.#memory = memory;
     this.#connection = connection;
-    this.#runner = runner;
     this.#server = server;
     this.#renames = server.renames?.text;
     this.replies = replies;
-    this.source = source;
+    this.#source = source;
     this.#onProgress = onProgress;
   }
 
   /** Whether a request other than a blocking command has no reply yet. */
   get hasInFlight(): boolean {
     return this.#inFlight > 0;
-  }
-
-  /** Whether a request has yet to be submitted, and has space for another command. */
-  get hasOpenRun(): boolean {
-    const commands = this.#open?.resolved;
-    return commands !== undefined && commands[0]!.joinsRuns && commands.length < MAX_RUN_COMMANDS;
   }
 
   get isAwaitingIndexes(): boolean {
@@ -153,19 +129,21 @@ export class StrongSession implements StrongTransactions, RequestOwner {
     return this.#watched !== undefined;
   }
 
-  /** Makes a request of a command. Unless it searches or blocks, it stays open for others to `join`. */
-  openRequest(args: readonly Buffer[], command: RegisteredCommand): void {
+  /** Whether a run has yet to be submitted, and has space for another command. */
+  get hasOpenRun(): boolean {
+    return this.#open !== undefined && this.#open.commands.length < MAX_RUN_COMMANDS;
+  }
+
+  /** Starts a command or script. If others may `join` it, it waits for `submitOpenRun`. */
+  run(args: readonly Buffer[], command: RegisteredCommand): void {
     if (command.isOnIndexes) return this.#search(args, command);
     const timeoutMs = command.blocking && timeoutIn(args, command.blocking);
     if (timeoutMs !== undefined) return this.#block(args, command, timeoutMs);
-    const caller = command.isOnScripts ? this.#callerOfScript(args, command) : this.#callerOf(false);
-    const bytes = caller && bytesOf({ commands: [args], watched: undefined, caller });
-    const request = new ClientRequest(this, this.replies.defer(true, bytes), args, command);
-    request.caller = caller;
-    request.selection = this.#connection.selected.selection;
+    const request = new ClientRequest(this, [args], [command], command);
+    request.caller = command.isOnScripts ? this.#callerOfScript(args, command) : this.#callerOf(false);
     request.mayBeStale = request.isRead && this.#mayBeStale(args);
-    this.#inFlight++;
-    this.#open = request;
+    if (command.joinsRuns) this.#open = this.#begin(request);
+    else this.#queue.submit(this.#begin(request));
   }
 
   /**
@@ -184,19 +162,32 @@ export class StrongSession implements StrongTransactions, RequestOwner {
     return true;
   }
 
-  submitOpenRequest(): void {
-    const request = this.#open ?? this.openTransactions?.close();
-    if (request === undefined) return;
-    if (this.#open === undefined) this.#inFlight += lengthOf(request);
-    this.#open = this.openTransactions = undefined;
-    this.#runner.submit(this.#connection.selected.strong!, request);
+  submitOpenRun(): void {
+    const run = this.#open;
+    this.#open = undefined;
+    if (run !== undefined) this.#queue.submit(run);
   }
 
-  completed(pending: PendingReply, count: number, reply: Buffer, write = writeReply): void {
-    this.#inFlight -= count;
-    this.replies.fill(pending, write, reply);
+  #begin(request: ClientRequest): ClientRequest {
+    request.selection = this.#connection.selected.selection;
+    request.pending = this.replies.defer(true, bytesOf(request), argumentsIn(request));
+    this.#inFlight++;
+    return request;
+  }
+
+  completed(request: ClientRequest, reply: Buffer): void {
+    this.#inFlight -= lengthOf(request);
+    this.replies.fill(request.pending, request.write, reply);
+    request.remainder?.run(isArrayReply(reply) ? reply : undefined);
     this.#onProgress();
   }
+
+  /** The connection's queue in the selected keyspace. */
+  get #queue(): ClientQueue {
+    return getOrCreate(this.#queues, this.#connection.selected.strong!.commands, this.#openQueue);
+  }
+
+  readonly #openQueue = (commands: StrongCommands): ClientQueue => commands.openQueue(this.#source);
 
   #callerOfScript(args: readonly Buffer[], command: RegisteredCommand): Caller | undefined {
     const { clusterView } = this.#server;
@@ -230,13 +221,18 @@ export class StrongSession implements StrongTransactions, RequestOwner {
       ...this.#searchClient(),
       args: withSettings(args, name, this.#server.setting),
       mayGrow,
-      complete: reply => this.completed(pending, 1, reply),
+      complete: reply => {
+        this.#inFlight--;
+        this.replies.fill(pending, writeReply, reply);
+        this.#onProgress();
+      },
     });
   }
 
   #searchClient(): Omit<SearchCall, 'args' | 'complete'> {
     const connection = this.#connection;
-    const { strong, selection } = connection.selected;
+    const { selection } = connection.selected;
+    const queue = this.#queue;
     const untilMs = this.#server.wallMs() + HALF_CLOSED_WAIT_MS;
     return {
       protocol: connection.protocol,
@@ -244,7 +240,7 @@ export class StrongSession implements StrongTransactions, RequestOwner {
       mayGrow: false,
       caller: this.#callerOf(true),
       user: connection.user.name,
-      submit: request => this.#runner.submit(strong!, Object.assign(request, { source: this.source })),
+      submit: request => queue.submit(request),
       isAbandoned: () =>
         connection.isClosing || connection.isClosed || (connection.hasEndedInput && this.#server.wallMs() > untilMs),
     };
@@ -295,42 +291,32 @@ export class StrongSession implements StrongTransactions, RequestOwner {
     }: Pick<Transaction, 'isRead' | 'mayGrow' | 'isOnIndexes'> & Pick<Request, 'commands'>,
     remainder?: Remainder,
   ): void {
-    const { protocol } = this.#connection;
-    const { strong: database, selection } = this.#connection.selected;
     const watched = this.#watched;
     const waitError = this.#indexWait?.error;
     // The client's later commands would be just as late.
     if (waitError === ABANDONED) this.#connection.closeAfterReply();
     const mayIgnore =
       isRead && this.#connection.isReadOnly && waitError !== ABANDONED && !waitError?.startsWith('EXECABORT');
-    const error = (watched && errorOfWatch(watched, database)) ?? (mayIgnore ? undefined : waitError);
+    const error =
+      (watched && errorOfWatch(watched, this.#connection.selected.strong)) ?? (mayIgnore ? undefined : waitError);
     this.unwatch();
     if (error !== undefined) {
       this.replies.current.error(error);
       return remainder?.run(undefined);
     }
     const resolved = commands.map(knownCommand);
-    const caller = this.#callerOf(true, this.#renames !== undefined && isOnScripts({ commands }));
-    if (!isRead && !watched && !remainder && !caller && resolved.every(joinsTransactions)) {
-      this.openTransactions = new OpenTransactions(this, this.#connection, { commands, resolved, mayGrow });
-      return;
-    }
-    const request = {
-      protocol,
-      isRead,
-      commands: isOnIndexes
-        ? commands.map((args, i) => withSettings(args, resolved[i]?.name, this.#server.setting))
-        : commands,
-      resolved,
-      watched: watched?.keys ?? [],
-      caller,
-      selection,
-      mayGrow,
-      mayBeStale: watched === undefined && this.#connection.isReadOnly && commands.every(this.#mayBeStale, this),
-    };
-    const write: WriteReply = (reply, bytes) =>
-      remainder !== undefined && isArrayReply(bytes) ? reply.array(remainder.length) : writeReply(reply, bytes);
-    this.#submit(request, write, remainder);
+    const calls = isOnIndexes
+      ? commands.map((args, i) => withSettings(args, resolved[i]?.name, this.#server.setting))
+      : [...commands];
+    const request = new ClientRequest(this, calls, resolved, { isWrite: !isRead, mayGrow });
+    request.watched = watched?.keys ?? [];
+    request.caller = this.#callerOf(true, this.#renames !== undefined && isOnScripts(request));
+    request.mayBeStale = watched === undefined && this.#connection.isReadOnly && commands.every(this.#mayBeStale, this);
+    request.remainder = remainder;
+    if (remainder !== undefined)
+      request.write = (reply, bytes) =>
+        isArrayReply(bytes) ? reply.array(remainder.length) : writeReply(reply, bytes);
+    this.#queue.submit(this.#begin(request));
   }
 
   /** Whether `EXEC` has to wait, for a transaction that `isOnIndexes`. */
@@ -361,7 +347,10 @@ export class StrongSession implements StrongTransactions, RequestOwner {
       return this.replies.current.error(WATCHED_ELSEWHERE);
     }
     const dbIndex = this.#connection.selected.selection?.dbIndex ?? 0;
-    const write: WriteReply = (reply, bytes) => {
+    const args = [WATCH, ...keys];
+    const request = new ClientRequest(this, [args], [knownCommand(args)], { isWrite: false, mayGrow: false });
+    request.protocol = 2;
+    request.write = (reply, bytes) => {
       const isError = isErrorReply(bytes);
       watched.hasFailed ||= isError || watched.bytes >= MAX_WATCHED_BYTES;
       if (isError) return writeReply(reply, bytes);
@@ -375,15 +364,22 @@ export class StrongSession implements StrongTransactions, RequestOwner {
       watched.names.clear();
       reply.error(NO_MEMORY_TO_WATCH);
     };
-    this.#submit(this.#readOf([WATCH, ...keys]), write);
+    this.#queue.submit(this.#begin(request));
   }
 
   /** As in `CommandContext`. */
   exists(key: Buffer, done: (result: boolean | string) => void): void {
-    this.#runner.submit(this.#connection.selected.strong!, {
-      ...this.#readOf([...OBJECT_REFCOUNT, key]),
-      source: this.source,
-      complete: bytes => done(errorIn(bytes) ?? isIntegerReply(bytes)),
+    const complete = (reply: Buffer): void => done(errorIn(reply) ?? isIntegerReply(reply));
+    const { selection } = this.#connection.selected;
+    const commands = [[...OBJECT_REFCOUNT, key]];
+    this.#queue.submit({
+      protocol: 2,
+      isRead: true,
+      commands,
+      watched: undefined,
+      selection,
+      mayGrow: false,
+      complete,
     });
   }
 
@@ -394,23 +390,6 @@ export class StrongSession implements StrongTransactions, RequestOwner {
     this.#watched = undefined;
     this.#indexWait = undefined;
     return wasWatching;
-  }
-
-  #readOf(args: readonly Buffer[]): Omit<StrongRequest, 'complete'> {
-    const { selection } = this.#connection.selected;
-    return { protocol: 2, isRead: true, commands: [args], watched: undefined, selection, mayGrow: false };
-  }
-
-  #submit(request: Omit<StrongRequest, 'complete'>, write: WriteReply, remainder?: Remainder): void {
-    const pending = this.replies.defer(true, bytesOf(request), argumentsIn(request));
-    const complete = (bytes: Buffer): void => {
-      this.#inFlight--;
-      this.replies.fill(pending, write, bytes);
-      remainder?.run(isArrayReply(bytes) ? bytes : undefined);
-      this.#onProgress();
-    };
-    this.#inFlight++;
-    this.#runner.submit(this.#connection.selected.strong!, Object.assign(request, { source: this.source, complete }));
   }
 
   #mayBeStale(args: readonly Buffer[]): boolean {

@@ -509,6 +509,7 @@ export class TestNetwork {
       workingMemory: new WorkingMemory(),
       commandFailed: RETHROW,
       keyspaceEvents: new KeyspaceEvents(() => {}),
+      unavailableReason: () => undefined,
       sawEpoch: (from, epoch) => void this.epochsSeen.push({ node: name, from: from.name, epoch }),
     };
     const { requestTimeoutMs } = options.replication;

@@ -1,7 +1,6 @@
 // @module-tag slow
 
 import { expect, it } from 'vitest';
-import type { Database } from '../../../src/keyspaces/database.ts';
 import type { StrongRequest } from '../../../src/keyspaces/strong-request.ts';
 import { WorkingMemory } from '../../../src/lib/working-memory.ts';
 import type { ClientConnection } from '../../../src/node/sessions/client-connection.ts';
@@ -14,7 +13,7 @@ import { usersOfOneNode } from '../../commands/users-of-one-node.ts';
 /** A session with a keyspace in which no key exists, and the requests that arrive there. */
 function sessionOnNothing() {
   const requests: StrongRequest[] = [];
-  const submit = (_: Database, request: StrongRequest): void => {
+  const submit = (request: StrongRequest): void => {
     requests.push(request);
     const keys = request.commands[0]!.length - 1;
     request.complete(Buffer.from(`*${keys}\r\n${':0\r\n'.repeat(keys)}`));
@@ -23,12 +22,11 @@ function sessionOnNothing() {
   const connection = {
     protocol: 2,
     db: 0,
-    selected: { strong: {} },
+    selected: { strong: { commands: { openQueue: () => ({ submit }) } } },
     user: usersOfOneNode().default,
-  } as ClientConnection;
+  } as unknown as ClientConnection;
   const session = new StrongSession(
     connection,
-    { submit },
     replies,
     { isCongested: false },
     () => {},

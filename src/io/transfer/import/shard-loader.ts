@@ -3,6 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { internalRequest, LOAD_KEYS } from '../../../keyspaces/strong/requests/internal-request.ts';
 import type { Shard } from '../../../keyspaces/strong/shard.ts';
 import { type Argument, commandOf, HAS_BACKLOG } from '../../../keyspaces/strong/shards/shard-commands.ts';
+import { bytesOf } from '../../../keyspaces/strong-request.ts';
 import { NO_BYTES } from '../../../lib/own-bytes.ts';
 import { RdbOutput } from '../../../protocol/rdb/rdb-output.ts';
 import { SINCE } from '../../../protocol/redis/log-version.ts';
@@ -89,12 +90,10 @@ export class ShardLoader {
     this.#signal?.throwIfAborted();
     const { promise, resolve } = Promise.withResolvers<Buffer>();
     const request = internalRequest(kind, 0, commandOf(...args), reply => resolve(Buffer.from(reply)));
+    const mayGrow = (request.commands[0]![3]?.length ?? 0) > 0;
     // Admission gets a copy, because it would add the keyspace's default TTL.
-    const rejection = this.#shard.admission.admit({
-      ...request,
-      mayGrow: (request.commands[0]![3]?.length ?? 0) > 0,
-    });
-    if (rejection === undefined) this.#shard.queue.submit(request);
+    const rejection = this.#shard.admission.admit({ ...request, mayGrow }, bytesOf(request));
+    if (rejection === undefined) this.#shard.batcher.submit(request);
     const reply = rejection ?? (await promise);
     if (isErrorReply(reply)) throw failureOf(errorIn(reply)!);
     return reply;

@@ -3,7 +3,7 @@ import { slotOf } from '../../../protocol/redis/slots.ts';
 import { errorIn, isErrorReply } from '../../../protocol/resp/encoded-reply.ts';
 import { INTERNAL_INDEX } from '../../../types/dataset/databases.ts';
 import type { StrongRequest } from '../../strong-request.ts';
-import type { BatchRunner } from '../requests/command-queue.ts';
+import type { BatchRunner } from '../requests/batcher.ts';
 import { internalRequest } from '../requests/internal-request.ts';
 import { RECORD_TTL_MS, recordId, UNDO_POP } from './undoable-pops.ts';
 

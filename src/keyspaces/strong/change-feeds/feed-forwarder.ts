@@ -2,13 +2,13 @@ import { getOrCreate } from '../../../lib/get-or-create.ts';
 import type { Clock } from '../../../lib/ports/clock.ts';
 import { errorIn, isErrorReply } from '../../../protocol/resp/encoded-reply.ts';
 import type { NodeHost } from '../../engine-host.ts';
+import type { StrongCommands } from '../../strong-request.ts';
 import { FIRST_GENERATION } from '../group/generation.ts';
 import { internalRequest } from '../requests/internal-request.ts';
 import type { Shard } from '../shard.ts';
 import { commandOf, DELIVER_EVENTS, RESTART_FEEDS, TRIM_OUTBOX } from '../shards/shard-commands.ts';
 import type { ShardSet } from '../shards/shard-set.ts';
 import { call, resultOf, runTask, type Task, TaskError } from '../shards/shard-tasks.ts';
-import type { SlotRouter } from '../shards/slot-router.ts';
 import type { ChangeFeed } from './change-feed.ts';
 import type { Delivery } from './outbox.ts';
 
@@ -31,16 +31,16 @@ interface Progress {
  */
 export class FeedForwarder {
   readonly #shards: ShardSet;
-  readonly #router: SlotRouter;
+  readonly #keyspace: Pick<StrongCommands, 'submit'>;
   readonly #clock: Clock;
   readonly #later: NodeHost['later'];
   readonly #steps = new WeakMap<Shard, () => void>();
   readonly #progress = new WeakMap<ChangeFeed, Progress>();
 
-  constructor(shards: ShardSet, router: SlotRouter, { clock, later }: NodeHost) {
+  constructor(shards: ShardSet, keyspace: Pick<StrongCommands, 'submit'>, { clock, later }: NodeHost) {
     this.#later = later;
     this.#shards = shards;
-    this.#router = router;
+    this.#keyspace = keyspace;
     this.#clock = clock;
   }
 
@@ -87,7 +87,7 @@ export class FeedForwarder {
 
   *#deliver(shard: Shard, { stream, definition }: ChangeFeed, sender: string, { first, chunks }: Delivery): Task<void> {
     const command = commandOf(DELIVER_EVENTS, stream.key, definition.id, sender, first, ...chunks);
-    const reply = yield* resultOf<Buffer>(done => this.#router.submit(internalRequest('write', 0, command, done)));
+    const reply = yield* resultOf<Buffer>(done => this.#keyspace.submit(internalRequest('write', 0, command, done)));
     if (isErrorReply(reply)) throw new TaskError(errorIn(reply));
     yield* call(this.#shards, shard.id, 'write', TRIM_OUTBOX, definition.id, sender, first + chunks.length);
   }

@@ -7,7 +7,7 @@ import type { RaftMember } from '../../../raft/host/raft-member.ts';
 import type { LocalRead } from '../../../types/dataset/execution-context.ts';
 import { isRun, type Request } from '../../strong-request.ts';
 import type { BatchDone, BatchResult } from '../requests/batch.ts';
-import { NEEDS_LEADER } from '../requests/command-queue.ts';
+import { NEEDS_LEADER } from '../requests/batcher.ts';
 import { countReplied } from '../requests/run-reply.ts';
 import type { SearchOutcome } from '../search/search-queue.ts';
 import { shardSearchOf } from '../search/shard-search.ts';

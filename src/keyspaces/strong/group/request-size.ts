@@ -1,5 +1,5 @@
 import { memoryErrorOf, REPLICATED_BYTE_COPIES, SMALL_REQUEST_BYTES } from '../../../protocol/resp/request-cost.ts';
-import { argumentsIn, type Request, type StrongRequest } from '../../strong-request.ts';
+import { argumentsIn, type Request, type RequestSource } from '../../strong-request.ts';
 import type { MemberLimits } from './member-limits.ts';
 
 /** A log entry travels in one bus message of at most 513 MiB. The rest is for the message's other fields. */
@@ -17,11 +17,12 @@ const WATCH_BYTES = 13;
 
 /** The error for a request that does not fit in an entry, or in the memory of a member. @param bytes its `bytesOf`. */
 export function sizeErrorOf(
-  request: Request & Pick<StrongRequest, 'source'>,
+  request: Request,
   bytes: number,
+  source: RequestSource | undefined,
   limits: Pick<MemberLimits, 'least' | 'isReplicated'>,
 ): string | undefined {
-  const { commands, watched, source } = request;
+  const { commands, watched } = request;
   const count = argumentsIn(request);
   const total = bytes + LENGTH_BYTES * (count + commands.length) + WATCH_BYTES * (watched?.length ?? 0);
   if (total < SMALL_REQUEST_BYTES) return undefined;

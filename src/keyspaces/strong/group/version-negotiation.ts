@@ -13,7 +13,7 @@ import {
 } from '../../../protocol/redis/log-version.ts';
 import type { Entry } from '../../../raft/entry.ts';
 import { READ_INDEX, SHARD_OPERATIONS } from '../../../search/shard-operations.ts';
-import type { Request } from '../../strong-request.ts';
+import { isRun, type Request } from '../../strong-request.ts';
 import { RESOLVE } from '../blocked-clients/readiness.ts';
 import { versionOf } from '../requests/batch.ts';
 import { LOAD_KEYS } from '../requests/internal-request.ts';
@@ -119,7 +119,7 @@ export class VersionNegotiation {
 export function fitsVersion(version: LogVersion, request: Request): boolean {
   if (version === NEWEST_VERSION) return true;
   const { commands, caller } = request;
-  if (version < SINCE.scriptRuns && isScriptRun(request)) return false;
+  if (isRun(request) && version < (isScriptRun(request) ? SINCE.scriptRuns : SINCE.runs)) return false;
   if (caller?.shards !== undefined && version < SINCE.clusterView) return false;
   if (caller?.permissions.split(/[ ()]/).some(rule => namesNewerCommand(version, rule))) return false;
   return commands.every(args => logVersionOf(args) <= version);

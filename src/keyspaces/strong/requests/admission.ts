@@ -2,12 +2,11 @@ import { isOnScripts } from '../../../commands/execution/command-lookup.ts';
 import { errorReply } from '../../../protocol/resp/encoded-reply.ts';
 import { DEFAULT_SCRIPT_STEPS } from '../../../scripting/scripts/execution.ts';
 import { OUT_OF_MEMORY, outOfMemoryOn } from '../../../storage/operations/outcome.ts';
-import { bytesOf, isRun, type StrongRequest } from '../../strong-request.ts';
+import { isRun, type RequestSource, type StrongRequest } from '../../strong-request.ts';
 import { sizeErrorOf } from '../group/request-size.ts';
 import { fitsVersion } from '../group/version-negotiation.ts';
-import type { CommandQueue } from './command-queue.ts';
+import type { Batcher } from './batcher.ts';
 import { internalRequest } from './internal-request.ts';
-import { isScriptRun } from './script-run.ts';
 import type { ShardContext } from './shard-context.ts';
 
 const TOO_NEW = 'UNAVAILABLE a node runs a version that cannot run this command or transaction: upgrade it first';
@@ -18,17 +17,17 @@ const TOO_NEW = 'UNAVAILABLE a node runs a version that cannot run this command 
  */
 export class Admission {
   #isProbing = false;
-  readonly #queue: CommandQueue;
+  readonly #batcher: Batcher;
   readonly #shard: ShardContext;
   readonly #keptBytes: () => number;
   /** The least free memory that any voter has reported, in bytes. Cached until the next tick, to keep writes cheap. */
   #leastFreeBytes: number | undefined;
 
   /** @param keptBytes `StrongCommands.keptBytes`. */
-  constructor(shard: ShardContext, queue: CommandQueue, keptBytes: () => number) {
+  constructor(shard: ShardContext, batcher: Batcher, keptBytes: () => number) {
     this.#keptBytes = keptBytes;
     this.#shard = shard;
-    this.#queue = queue;
+    this.#batcher = batcher;
   }
 
   /**
@@ -44,23 +43,24 @@ export class Admission {
   /**
    * Adds the settings that the request's effect depends on, because other replicas may have different ones.
    *
+   * @param bytes its `bytesOf`.
+   * @param source undefined unless it is a client's.
    * @returns the reply if the request is rejected. The commands of a rejected run may still be admitted one by one.
    */
-  admit(request: StrongRequest): Buffer | undefined {
+  admit(request: StrongRequest, bytes: number, source?: RequestSource): Buffer | undefined {
     const { policy, group, view, disk } = this.#shard;
     const { ttlMs, scriptSteps = DEFAULT_SCRIPT_STEPS } = policy;
     if (!fitsVersion(group.versions.known, request))
       return errorReply(view.hasLeader ? TOO_NEW : `UNAVAILABLE ${view.unavailableReason()}`);
-    const hasScripts = isRun(request) ? isScriptRun(request) : isOnScripts(request);
-    const bytes = bytesOf(request);
-    if (ttlMs && !request.isRead) for (const each of request.transactions ?? [request]) each.ttlMs = ttlMs;
+    const hasScripts = isOnScripts(request);
+    if (ttlMs && !request.isRead) request.ttlMs = ttlMs;
     if (hasScripts && scriptSteps !== DEFAULT_SCRIPT_STEPS) request.scriptSteps = scriptSteps;
     // A script may free memory, so it runs, restricted.
     if (hasScripts && !request.mayGrow && !request.isRead)
       request.isOutOfMemory = this.#checkMemory(bytes) !== undefined || bytes >= disk.room.bytes;
     if (request.isOutOfMemory && isRun(request)) return errorReply(OUT_OF_MEMORY.error);
     const error =
-      sizeErrorOf(request, bytes, group.memberLimits) ??
+      sizeErrorOf(request, bytes, source, group.memberLimits) ??
       (request.mayGrow ? this.#checkMemory(bytes) : undefined) ??
       disk.errorOf(request, bytes);
     return error === undefined ? undefined : errorReply(error);
@@ -89,6 +89,6 @@ export class Admission {
     const probe = internalRequest('write', 0, [Buffer.from('ping')], () => {
       this.#isProbing = false;
     });
-    this.#queue.submit(probe);
+    this.#batcher.submit(probe);
   }
 }

@@ -5,13 +5,7 @@ import { bytesOf, lengthOf, type StrongRequest } from '../../strong-request.ts';
 export interface ChannelOwner {
   /** Whether a request with this `order` must wait, because replies would pile up. */
   isCongested(channel: Channel, order: number): boolean;
-  ended(request: OrderedRequest, reply: Buffer): void;
-}
-
-export interface OrderedRequest {
-  readonly request: StrongRequest;
-  /** The position of its first command among those of its connection. */
-  readonly order: number;
+  ended(queued: Queued, reply: Buffer): void;
 }
 
 /** The part of a `Lane` that channels keep up to date. */
@@ -22,15 +16,25 @@ export interface LaneQueue {
   length: number;
 }
 
-export interface Queued extends OrderedRequest {
+/** A request from its submission until its reply. */
+export class Queued {
   request: StrongRequest;
+  /** The position of its first command among those of its connection. */
+  readonly order: number;
   bytes: number;
-  lane: LaneQueue;
-  state: 'waiting' | 'in flight' | 'ended';
+  state: 'waiting' | 'in flight' | 'ended' = 'waiting';
+  // `Channel.put` sets the rest.
+  channel!: Channel;
+  lane!: LaneQueue;
   next: Queued | undefined;
-  readonly channel: Channel;
   /** When it was submitted, on the monotonic clock. */
-  readonly sinceMs: number;
+  sinceMs = 0;
+
+  constructor(request: StrongRequest, order = 0) {
+    this.request = request;
+    this.order = order;
+    this.bytes = bytesOf(request);
+  }
 }
 
 const NO_OWNER: ChannelOwner = { isCongested: () => false, ended: ({ request }, reply) => request.complete(reply) };
@@ -60,36 +64,37 @@ export class Channel {
     return this.#owner.isCongested(this, order);
   }
 
-  put(request: StrongRequest, order: number, lane: LaneQueue, sinceMs: number): void {
-    const bytes = bytesOf(request);
-    const queued: Queued = { request, order, bytes, lane, state: 'waiting', next: undefined, channel: this, sinceMs };
-    lane.length += lengthOf(request);
+  put(queued: Queued, lane: LaneQueue, sinceMs: number): void {
+    queued.channel = this;
+    queued.lane = lane;
+    queued.sinceMs = sinceMs;
+    lane.length += lengthOf(queued.request);
     if (this.last === undefined) this.#setFirst(queued);
     else this.last.next = queued;
     this.last = queued;
   }
 
-  /** Replaces a run by its commands or transactions. `queued` becomes the first, and the others are waiting. */
+  /** Replaces a run by its commands. `queued` becomes the first, and the others are waiting. */
   split(queued: Queued): void {
     const [first, ...others] = queued.request.split!();
+    const { lane, sinceMs, next } = queued;
     queued.request = first!;
     queued.bytes = bytesOf(first!);
     let previous = queued;
     for (const request of others) {
-      previous.next = { ...previous, request, order: previous.order + 1, bytes: bytesOf(request), state: 'waiting' };
+      previous.next = Object.assign(new Queued(request, previous.order + 1), { channel: this, lane, sinceMs, next });
       previous = previous.next;
     }
     if (this.last === queued) this.last = previous;
   }
 
   moveToLane(queued: Queued, lane: LaneQueue): void {
-    const length = lengthOf(queued.request);
     if (queued === this.first) {
       queued.lane.turns.delete(this);
       lane.turns.add(this);
     }
-    queued.lane.length -= length;
-    lane.length += length;
+    queued.lane.length -= lengthOf(queued.request);
+    lane.length += lengthOf(queued.request);
     queued.lane = lane;
   }
 

@@ -3,7 +3,6 @@ import { extraMs, isRun, lengthOf, type StrongRequest } from '../../strong-reque
 import type { BatchDone, BatchOutcome } from './batch.ts';
 import type { Channel, LaneQueue, Queued } from './channel.ts';
 import { countReplied, indexedReplies } from './run-reply.ts';
-import { expandRuns, joinRuns } from './transaction-run.ts';
 
 /** As in `DiskAdmission`. */
 export interface LaneDisk {
@@ -16,7 +15,6 @@ export interface LanePorts {
   /** As `BatchRunner.write`. */
   run(requests: readonly StrongRequest[], done: BatchDone): boolean;
   withdraw?(done: BatchDone): void;
-  acceptsRuns(): boolean;
   /** Set for writes, which may have waited while the disks filled. */
   readonly disk?: LaneDisk | undefined;
   /** Takes the reply to a request, in the order of its channel. */
@@ -117,7 +115,7 @@ export class Lane implements LaneQueue {
       const batch = this.#take(roomBytes);
       if (batch.length === 0) break;
       if (this.#loggedBytesOf(batch[0]!) >= roomBytes && this.#rejectsFirst(batch)) continue;
-      const requests = expandRuns(batch);
+      const requests = batch.map(({ request }) => request);
       const done: BatchDone = outcome => this.#inFlight?.done === done && this.#ended(batch, requests, outcome);
       this.#expected = 0;
       this.#inFlight = { batch, done };
@@ -146,7 +144,7 @@ export class Lane implements LaneQueue {
    * are so expensive that batches are cut short, a turn is one command.
    */
   #take(roomBytes: number): readonly Queued[] {
-    const takesRuns = this.#maxLength === MAX_BATCH_LENGTH && this.#ports.acceptsRuns();
+    const takesRuns = this.#maxLength === MAX_BATCH_LENGTH;
     const batch: Queued[] = [];
     let length = 0;
     let bytes = 0;
@@ -181,15 +179,14 @@ export class Lane implements LaneQueue {
     const ran = countReplied(requests, replies);
     const isPartial = ran < requests.reduce((length, request) => length + lengthOf(request), 0);
     this.#maxLength = Math.min(Math.max(MIN_BATCH_LENGTH, 2 * (isPartial ? ran : this.#maxLength)), MAX_BATCH_LENGTH);
-    const joined = requests.length === batch.length ? { batch, replies } : joinRuns(batch, replies);
-    this.#respond(joined.batch, joined.replies);
+    this.#respond(batch, replies);
     this.#inFlight = undefined;
     if (isPartial && (ran > 0 || requests.some(isRun))) this.#continueInNextIteration();
     else if (isPartial) this.#stalledUntil = 'tick';
     this.#ports.ended();
   }
 
-  /** Requeues what has not run before it replies: a reply may make `RequestFlow` reroute its waiting requests. */
+  /** Requeues what has not run before it replies: a reply may make `RequestQueue` reroute its waiting requests. */
   #respond(batch: readonly Queued[], replies: readonly Buffer[]): void {
     const answered: { readonly queued: Queued; readonly reply: Buffer }[] = [];
     for (let i = 0; i < batch.length; i++) {

@@ -76,7 +76,7 @@ export class RemoteVoter {
     this.#fail(pending => pending.peer === peer);
   }
 
-  /** While the voters apply a long entry, the timeouts restart, as in `CommandQueue`. */
+  /** While the voters apply a long entry, the timeouts restart, as in `Batcher`. */
   tick(): void {
     if (this.#inFlight.size === 0) return;
     const nowMs = this.#shard.host.clock.monotonicMs();

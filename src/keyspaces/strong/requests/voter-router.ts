@@ -9,7 +9,7 @@ import type { ForwardedBatch } from '../messages.ts';
 import { WriteThrottle } from '../persistence/write-throttle.ts';
 import { isShardSearch } from '../search/shard-search.ts';
 import type { BatchDone } from './batch.ts';
-import type { BatchRunner } from './command-queue.ts';
+import type { BatchRunner } from './batcher.ts';
 import type { DiskAdmission } from './disk-admission.ts';
 import { RemoteVoter } from './remote-voter.ts';
 import type { ShardContext } from './shard-context.ts';
@@ -112,10 +112,6 @@ export class VoterRouter implements BatchRunner {
   withdraw(done: BatchDone): void {
     this.#withdrawn.add(done);
     this.#group.withdraw(done);
-  }
-
-  get acceptsRuns(): boolean {
-    return this.#group.versions.known >= SINCE.runs;
   }
 
   get queuesSearches(): boolean {

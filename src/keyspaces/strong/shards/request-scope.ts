@@ -42,7 +42,7 @@ const STEPS: ReadonlyMap<string, number> = new Map(
   Object.entries({ mget: 1, mset: 2, del: 1, unlink: 1, exists: 1, touch: 1 }),
 );
 
-type Calls = Pick<Request, 'commands' | 'resolved' | 'watched' | 'transactions'>;
+type Calls = Pick<Request, 'commands' | 'resolved' | 'watched'>;
 
 export function scopeOf(request: Calls): Scope {
   const { commands, watched } = request;
@@ -65,7 +65,7 @@ export function scopeOf(request: Calls): Scope {
 
 function scopesInRun(run: Calls): readonly Scope[] {
   const resolved = commandsOf(run);
-  return run.transactions?.map(scopeOf) ?? run.commands.map((args, i) => scopeOfCommand(args, resolved[i]));
+  return run.commands.map((args, i) => scopeOfCommand(args, resolved[i]));
 }
 
 /** Stands for a request whose commands each have one key at most. Compare it by identity. */
@@ -76,15 +76,14 @@ export function refusalsOf(request: Calls): readonly Refusal[] {
   const { commands, watched } = request;
   const isSafe = (command: RegisteredCommand | undefined, i: number): boolean =>
     command === undefined || command.hasOneKey || commands[i]!.length <= 2;
-  if (watched === undefined && request.transactions === undefined && commandsOf(request).every(isSafe))
-    return NO_REFUSALS;
+  if (watched === undefined && commandsOf(request).every(isSafe)) return NO_REFUSALS;
   const scopes = isRun(request) ? scopesInRun(request) : [scopeOf(request)];
   return scopes.filter(scope => scope.kind === 'refused').filter(scope => !isFenced(request, scope));
 }
 
 /** Whether the request has an `MSET` that a sharded keyspace would run slot by slot. */
 export function hasSplitMset(request: Calls): boolean {
-  if (isTransaction(request) || request.transactions !== undefined) return false;
+  if (isTransaction(request)) return false;
   return commandsOf(request).some(
     (command, i) => command?.fullName === 'mset' && nestedScopeOf(command, request.commands[i]!).kind === 'refused',
   );

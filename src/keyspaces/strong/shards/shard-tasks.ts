@@ -64,7 +64,7 @@ export function* call(
   if (shard === undefined) throw new TaskError(`shard ${id} has been retired`);
   const reply = yield* resultOf<Buffer>(done => {
     const request = internalRequest(kind === 'write' ? kind : 'read', 0, commandOf(...args), done);
-    shard.queue.submit({ ...request, usesLog: kind === 'ordered read' });
+    shard.batcher.submit({ ...request, usesLog: kind === 'ordered read' });
   });
   if (shards.get(id) === undefined) throw new TaskError(`shard ${id} has been retired`);
   if (isErrorReply(reply)) throw new TaskError(`shard ${id}: ${errorIn(reply)!.replace(/^\w+ /, '')}`);

@@ -15,7 +15,7 @@ import {
   isIntegerReply,
 } from '../../../protocol/resp/encoded-reply.ts';
 import type { NodeHost } from '../../engine-host.ts';
-import type { StrongRequest } from '../../strong-request.ts';
+import type { RequestSource, StrongRequest } from '../../strong-request.ts';
 import { commandOf, formatRanges, IN_SLOTS } from './shard-commands.ts';
 import { ALL_SLOTS, type ShardId, type ShardMap, type SlotRange, serverOf, splitByServer } from './shard-map.ts';
 
@@ -26,24 +26,24 @@ export interface Part {
   readonly request: StrongRequest;
 }
 
-type Later = NodeHost['later'];
+type SplitPorts = Pick<NodeHost, 'later'> & { readonly partialReplies: RequestSource['partialReplies'] };
 
 /** Splits a command such as `MGET`. @param step the arguments per key. */
-export function splitByKeys(map: ShardMap, request: StrongRequest, later: Later, step: number): readonly Part[] {
+export function splitByKeys(map: ShardMap, request: StrongRequest, ports: SplitPorts, step: number): readonly Part[] {
   const args = request.commands[0]!;
   const servers = Array.from({ length: (args.length - 1) / step }, (_, i) =>
     serverOf(map, slotOf(args[1 + i * step]!)),
   );
   const commands = new Map([...new Set(servers)].map(shard => [shard, [args[0]!]]));
   for (let i = 1; i < args.length; i++) commands.get(servers[Math.floor((i - 1) / step)])!.push(args[i]!);
-  return partsOf(request, commands, servers, later);
+  return partsOf(request, commands, servers, ports);
 }
 
 /** Splits a command such as `DBSIZE`. */
 export function splitBySlots(
   map: ShardMap,
   request: StrongRequest,
-  later: Later,
+  ports: SplitPorts,
   ranges: readonly SlotRange[] = [ALL_SLOTS],
 ): readonly Part[] {
   const args = request.commands[0]!;
@@ -56,7 +56,7 @@ export function splitBySlots(
     request,
     new Map([...byServer].map(([shard, own]) => [shard, [...commandOf(IN_SLOTS, formatRanges(own)), ...command]])),
     [],
-    later,
+    ports,
   );
 }
 
@@ -67,10 +67,10 @@ function partsOf(
   request: StrongRequest,
   commands: ByServer<readonly Buffer[]>,
   servers: readonly Part['shard'][],
-  later: Later,
+  ports: SplitPorts,
 ): readonly Part[] {
   const replies = new Map<Part['shard'], Buffer>();
-  const memory = request.isRead ? request.source?.partialReplies : undefined;
+  const memory = request.isRead ? ports.partialReplies : undefined;
   let [left, heldBytes, isRefused] = [commands.size, 0, false];
   const release = (): void => {
     memory?.resize(heldBytes, 0);
@@ -89,7 +89,7 @@ function partsOf(
       collect(shard, reply);
       if (--left > 0) return;
       if (isRefused) return request.complete(errorReply(NO_MEMORY_FOR_REPLY));
-      runInSlices(join(replies, servers, request.isRead), later, joined => {
+      runInSlices(join(replies, servers, request.isRead), ports.later, joined => {
         release();
         request.complete(joined);
       });

@@ -86,7 +86,7 @@ describe('A request above 16 MiB', () => {
     // Uninitialized, so that the memory is never touched.
     const set = [Buffer.from('SET'), Buffer.allocUnsafe(512 << 10), Buffer.allocUnsafe(512 << 20)];
     const errorOf = (request: Request) =>
-      sizeErrorOf(request, bytesOf(request), { least: NO_WORKING_LIMITS, isReplicated: true });
+      sizeErrorOf(request, bytesOf(request), undefined, { least: NO_WORKING_LIMITS, isReplicated: true });
     expect(errorOf(requestOf(set))).toBeUndefined();
     const emptyArguments = Array<Buffer>((MAX_ENTRY_BYTES - (512 << 20) - (512 << 10)) / 4).fill(Buffer.alloc(0));
     expect(errorOf(requestOf(set, emptyArguments))).toMatch(/^ERR .* may have 537657344 bytes, and this one has \d+$/);

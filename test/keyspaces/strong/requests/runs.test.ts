@@ -1,7 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it, vi } from 'vitest';
 import { VersionNegotiation } from '../../../../src/keyspaces/strong/group/version-negotiation.ts';
-import { CommandQueue } from '../../../../src/keyspaces/strong/requests/command-queue.ts';
 import { VoterRouter } from '../../../../src/keyspaces/strong/requests/voter-router.ts';
 import { ReplyWriter } from '../../../../src/protocol/resp/reply-writer.ts';
 import { LinkedNodes } from '../../../node/linked-nodes.ts';
@@ -102,10 +101,11 @@ describe('The commands of one socket read', () => {
     expect([reads(), writes()]).toEqual([[[2]], [[3]]]);
   });
 
-  it('are separate requests while a voter runs 0.5.0', () => {
+  it('are separate requests in a log version without runs', () => {
     const nodes = cluster();
     const client = nodes.client('n1');
     vi.spyOn(nodes.keyspaceOf('n1').group.versions, 'known', 'get').mockReturnValue(4);
+    vi.spyOn(nodes.keyspaceOf('n1').group.versions, 'canRise', 'get').mockReturnValue(false);
     const writes = watchBatches('write');
     expect(client.pipeline(times(3, 'INCR k'))).toBe(':1 :2 :3');
     expect(writes()).toEqual([[1, 1, 1]]);
@@ -220,11 +220,11 @@ describe('The transactions of one socket read', () => {
   const each = (...lines: readonly string[]): string[] => lines.flatMap(line => ['MULTI', ...line.split(';'), 'EXEC']);
   const counts = (to: number): string => integers(1, to).replaceAll(':', '+OK +QUEUED *1 :');
 
-  it('are one request in the queue, and one each in the log', () => {
+  it('share an entry', () => {
     const client = cluster().client('n1');
-    const [submit, writes] = [vi.spyOn(CommandQueue.prototype, 'submit'), watchBatches('write')];
+    const writes = watchBatches('write');
     expect(client.pipeline(each(...times(3, 'INCR k')))).toBe(counts(3));
-    expect([submit.mock.calls.length, writes()]).toEqual([1, [[1, 1, 1]]]);
+    expect(writes()).toEqual([[1, 1, 1]]);
   });
 
   it('have all their replies wherever the read ends', () => {

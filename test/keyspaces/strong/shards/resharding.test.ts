@@ -140,9 +140,10 @@ describe('Resharding', () => {
     const source = { isCongested: true };
     const replies: string[] = [];
     const increment = internalRequest('write', 0, commandOf('incr', MOVES), reply => replies.push(String(reply)));
-    nodes.keyspaceOf('n1').commands.submit({ ...increment, source });
+    const queue = nodes.keyspaceOf('n1').commands.openQueue(source);
+    queue.submit({ ...increment });
     nodes.reshard(2);
-    nodes.keyspaceOf('n1').commands.submit({ ...increment, source });
+    queue.submit({ ...increment });
     nodes.advance(10_000);
     source.isCongested = false;
     nodes.advance(200);

@@ -184,7 +184,7 @@ describe('A sharded keyspace', () => {
     nodes.advance(1_000);
     expect(client.call('COTERIE RESHARD 0 1')).toMatch(/^-ERR a node would hold about \d+ MiB/);
     // As if the data had grown after the check.
-    nodes.keyspaceOf('n1').shards.root.queue.submit(internalRequest('write', 0, commandOf(WANT_SHARDS, 1)));
+    nodes.keyspaceOf('n1').shards.root.batcher.submit(internalRequest('write', 0, commandOf(WANT_SHARDS, 1)));
     nodes.advanceUntil(() => client.call('COTERIE SHARDS 0').includes('no memory for more slots'));
     nodes.reshard(6);
     expect(client.call('DBSIZE')).toBe(':51');

@@ -11,11 +11,11 @@ it.for(['keys', 'slots'])('large replies of a request that was split by %s are j
   const values = ['a', 'b'].map(letter => `$${COPIED_PER_SLICE}\r\n${letter.repeat(COPIED_PER_SLICE)}\r\n`);
   const replies: Buffer[] = [];
   const slices: (() => void)[] = [];
-  const later = (slice: () => void) => slices.push(slice);
+  const ports = { later: (slice: () => void) => slices.push(slice), partialReplies: undefined };
   const request = internalRequest('read', 0, commandOf('mget', hashTagOf(0), hashTagOf(1)), reply =>
     replies.push(reply),
   );
-  const parts = kind === 'keys' ? splitByKeys(map, request, later, 1) : splitBySlots(map, request, later);
+  const parts = kind === 'keys' ? splitByKeys(map, request, ports, 1) : splitBySlots(map, request, ports);
   for (const [i, part] of parts.entries()) part.request.complete(Buffer.from(`*1\r\n${values[i]}`));
   for (const slice of slices) slice();
   expect(slices.length).toBeGreaterThan(1);

@@ -2,7 +2,7 @@ import type { Clock } from '../../../lib/ports/clock.ts';
 import { errorReply } from '../../../protocol/resp/encoded-reply.ts';
 import { ABANDONED, type StrongRequest } from '../../strong-request.ts';
 import type { BatchDone } from './batch.ts';
-import { Channel, type LaneQueue, type Queued } from './channel.ts';
+import { Channel, type LaneQueue, Queued } from './channel.ts';
 import { Lane, type LaneDisk, type LanePorts } from './lane.ts';
 
 /** Runs batches of requests on a member of the group, local or remote. */
@@ -24,8 +24,6 @@ export interface BatchRunner {
   withdraw(done: BatchDone): void;
   /** Absent if disk space is not limited. */
   readonly disk?: LaneDisk & { explain(request: StrongRequest, reply: Buffer): Buffer };
-  /** Whether the group's log version has runs. */
-  readonly acceptsRuns: boolean;
   /** Whether the group's log version allows `search`. */
   readonly queuesSearches: boolean;
   /** Whether the voters are making progress with a long entry. */
@@ -48,7 +46,7 @@ export const NEEDS_LEADER = Buffer.from('needs a leader');
  * The queue has no limit of its own: sessions stop reading from their clients (`RequestMemory`). A timeout counts from
  * the last progress, so a long queue slows its clients down, and only a stalled one fails their requests.
  */
-export class CommandQueue {
+export class Batcher {
   readonly #runner: BatchRunner;
   readonly #clock: Clock;
   readonly #timeoutMs: number;
@@ -68,7 +66,6 @@ export class CommandQueue {
     this.#timeoutMs = timeoutMs;
     const ports = {
       soon,
-      acceptsRuns: () => runner.acceptsRuns,
       reply: this.#reply.bind(this),
       errorOf: () => this.#unavailable,
       ended: () => {
@@ -99,18 +96,20 @@ export class CommandQueue {
     return `UNAVAILABLE ${this.#runner.unavailableReason()}`;
   }
 
-  /**
-   * @param channel by default the request has its own turn. Most of the keyspace's own requests act for one client.
-   * @param order as in `OrderedRequest`.
-   */
-  submit(request: StrongRequest, channel = new Channel(), order = 0): void {
+  /** Gives a request of the keyspace itself a turn of its own. Most of these act for one client. */
+  submit(request: StrongRequest): void {
+    this.add(new Queued(request), new Channel());
+  }
+
+  add(queued: Queued, channel: Channel): void {
+    const { request } = queued;
     // A read that follows a write shares its entry, instead of waiting for it.
     const usesLog = !request.isRead || request.usesLog || channel.last?.lane === this.#writes;
     const shared = usesLog ? this.#writes : request.mayBeStale ? this.#staleReads : this.#reads;
     const lane = request.search !== undefined && this.#runner.queuesSearches ? this.#newSearchLane(request) : shared;
     const failsAtOnce = lane !== this.#staleReads && lane.length === 0 && !channel.first && this.#runner.isDown;
     if (!lane.isGathering) this.#arrivalMs = this.#clock.monotonicMs();
-    channel.put(request, order, lane, this.#arrivalMs);
+    channel.put(queued, lane, this.#arrivalMs);
     if (failsAtOnce) channel.end(channel.first!, errorReply(this.#unavailable));
     else lane.startSoon();
   }

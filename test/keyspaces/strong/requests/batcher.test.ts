@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { Channel } from '../../../../src/keyspaces/strong/requests/channel.ts';
-import { CommandQueue } from '../../../../src/keyspaces/strong/requests/command-queue.ts';
+import { Batcher } from '../../../../src/keyspaces/strong/requests/batcher.ts';
+import { Channel, Queued } from '../../../../src/keyspaces/strong/requests/channel.ts';
 import { internalRequest } from '../../../../src/keyspaces/strong/requests/internal-request.ts';
 import type { StrongRequest } from '../../../../src/keyspaces/strong-request.ts';
 import { getOrCreate } from '../../../../src/lib/get-or-create.ts';
@@ -20,7 +20,7 @@ class Driven {
   /** @param ran how many of its requests have run; by default all. */
   endBatch: (ran?: number) => void = () => {};
   readonly #actions: (() => void)[] = [];
-  readonly queue = new CommandQueue(
+  readonly queue = new Batcher(
     {
       write: (requests, done) => {
         this.batches.push(requests.length);
@@ -34,7 +34,6 @@ class Driven {
       queuesSearches: true,
       readStale: () => true,
       withdraw: () => {},
-      acceptsRuns: true,
       isBusy: false,
       isDown: false,
       unavailableReason: () => 'no leader',
@@ -48,7 +47,7 @@ class Driven {
   submit(names: string): this {
     for (const name of names.split(' ')) {
       const channel = getOrCreate(this.#channels, name[0]!, () => this.#channelOf(name[0]!));
-      this.queue.submit(this.#requestOf(name.split('+')), channel);
+      this.queue.add(new Queued(this.#requestOf(name.split('+'))), channel);
     }
     return this;
   }
