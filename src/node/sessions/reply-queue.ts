@@ -6,8 +6,11 @@ import { ARGUMENT_BYTES } from '../../protocol/resp/request-cost.ts';
 import type { CommandLatency } from './command-latencies.ts';
 import { RequestMemory } from './request-memory.ts';
 
-/** Stands for the body `+OK`. Most replies that overtake an earlier one are that, and it needs no writer. */
-const OK = { byteLength: '+OK\r\n'.length } as const;
+const OK = Buffer.from('+OK\r\n');
+
+/** Replies that wait for an earlier one. A writer has a block of its own, so short ones are copied out of it. */
+type Held = ReplyWriter | Buffer;
+const MAX_COPIED_BYTES = 1_024;
 
 /** A client's command, with the statistics that it counts towards. */
 export interface Call {
@@ -32,9 +35,9 @@ export interface ReplyTimer {
 export class PendingReply {
   next: PendingReply | undefined;
   /** The reply, if it was written before all earlier ones were ready. */
-  body: ReplyWriter | typeof OK | undefined;
-  /** Synchronous replies to later commands. */
-  tail: ReplyWriter | undefined;
+  body: Held | undefined;
+  /** Synchronous replies to later commands. Those of the last pending reply are in a writer. */
+  tail: Held | undefined;
   /** Callbacks to run once this reply and its tail can be sent. */
   callbacks: (() => void)[] | undefined;
   readonly protocol: 2 | 3;
@@ -76,11 +79,15 @@ export class ReplyQueue {
   suppressed = 0;
   /** A sink for suppressed replies. */
   #suppressedReply: ReplyWriter | undefined;
+  /** An empty writer for the next body or tail. */
+  #spare: ReplyWriter | undefined;
   readonly #sidePool: BlockPool;
   readonly #errors: ErrorObserver | undefined;
   readonly #timer: ReplyTimer | undefined;
   #first: PendingReply | undefined;
   #last: PendingReply | undefined;
+  /** The one whose tail was written last, until that is sealed. */
+  #lastWithTail: PendingReply | undefined;
   #length = 0;
   /** The offset of the current command's reply in `current`. */
   #currentStart = 0;
@@ -131,13 +138,24 @@ export class ReplyQueue {
       return this.ready;
     }
     last.tail ??= this.sideWriter();
-    last.tail.protocol = this.protocol;
-    return last.tail;
+    const tail = last.tail as ReplyWriter;
+    tail.protocol = this.protocol;
+    this.#lastWithTail = last;
+    return tail;
   }
 
   /** A writer for replies that cannot be sent yet. */
   sideWriter(): ReplyWriter {
-    return new ReplyWriter(this.#sidePool, this.#errors);
+    const writer = this.#spare ?? new ReplyWriter(this.#sidePool, this.#errors);
+    this.#spare = undefined;
+    return writer;
+  }
+
+  /** Call this when nothing more is written to it. */
+  #sealed(held: Held | undefined): Held | undefined {
+    if (!(held instanceof ReplyWriter) || held.byteLength > MAX_COPIED_BYTES) return held;
+    this.#spare = held;
+    return held.takeCopy();
   }
 
   /**
@@ -179,17 +197,12 @@ export class ReplyQueue {
    *
    * @returns false if anything lies between the two, or their arguments would exceed `maxBytes`.
    */
-  extend(
-    pending: PendingReply,
-    call: Call,
-    maxBytes: number,
-    bytes = bytesIn(call.args),
-    argumentCount = call.args.length,
-  ): boolean {
+  extend(pending: PendingReply, call: Call, maxBytes: number): boolean {
+    const bytes = bytesIn(call.args);
     if (pending !== this.#last || pending.tail !== undefined || pending.callbacks !== undefined) return false;
     if (pending.isSuppressed !== this.suppressed > 0 || pending.inFlightBytes + bytes > maxBytes) return false;
     pending.calls.push(call);
-    this.#addBytes(pending, bytes, argumentCount);
+    this.#addBytes(pending, bytes, call.args.length);
     this.#length++;
     return true;
   }
@@ -229,7 +242,6 @@ export class ReplyQueue {
     const timer = this.#timer;
     const body = pending.isSuppressed || pending === this.#first ? undefined : this.sideWriter();
     const reply = body ?? (pending.isSuppressed ? this.#discard() : this.ready);
-    pending.body = body;
     reply.protocol = pending.protocol;
     const start = reply.byteLength;
     const errorsBefore = timer?.errorReplies;
@@ -241,7 +253,9 @@ export class ReplyQueue {
       reply.error(timer.failed(calls[0]!.args, error));
     }
     if (timer?.errorReplies !== errorsBefore) for (const { latency } of calls) latency.failedCalls++;
-    this.#filled(pending, reply.byteLength - start);
+    const bytes = reply.byteLength - start;
+    pending.body = this.#sealed(body);
+    this.#filled(pending, bytes);
   }
 
   /** Like `fill`, with `+OK`. */
@@ -307,6 +321,11 @@ export class ReplyQueue {
 
   /** Advances to the next command. */
   next(): void {
+    const passed = this.#lastWithTail;
+    if (passed !== undefined && passed !== this.#last) {
+      passed.tail = this.#sealed(passed.tail);
+      this.#lastWithTail = undefined;
+    }
     if (this.suppressed === 0) return;
     this.#discard();
     this.suppressed--;
@@ -324,16 +343,21 @@ export class ReplyQueue {
     for (let pending = this.#first; pending?.isFilled; pending = this.#first) {
       const { body, tail, callbacks, next } = pending;
       this.#first = next;
+      if (pending === this.#lastWithTail) this.#lastWithTail = undefined;
       if (next === undefined) this.#last = undefined;
       // Garbage in V8's old generation would keep all later commands alive until the next full collection.
       pending.next = undefined;
       this.#length -= commandsOf(pending);
       this.#heldBytes -= (body?.byteLength ?? 0) + (next === undefined ? 0 : (tail?.byteLength ?? 0));
-      if (body instanceof ReplyWriter) this.ready.append(body);
-      else if (body === OK) this.ready.ok();
-      if (tail !== undefined) this.ready.append(tail);
+      if (body !== undefined) this.#release(body);
+      if (tail !== undefined) this.#release(tail);
       if (callbacks !== undefined) for (const action of callbacks) action();
     }
+  }
+
+  #release(held: Held): void {
+    if (held instanceof ReplyWriter) this.ready.append(held);
+    else this.ready.copy(held);
   }
 }
 

@@ -1,5 +1,5 @@
 import fc from 'fast-check';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { type PendingReply, ReplyQueue } from '../../../src/node/sessions/reply-queue.ts';
 import { BlockPool } from '../../../src/protocol/resp/block-pool.ts';
 import type { ReplyWriter } from '../../../src/protocol/resp/reply-writer.ts';
@@ -106,6 +106,22 @@ describe('The reply queue', () => {
       }),
       { numRuns: 60 },
     );
+  });
+
+  it('holds no block for each short reply that waits for an earlier one', () => {
+    const sidePool = new BlockPool();
+    const acquire = vi.spyOn(sidePool, 'acquire');
+    const queue = new ReplyQueue(new BlockPool(), sidePool);
+    const places = Array.from({ length: 100 }, (_, i) => {
+      const place = queue.defer();
+      queue.next();
+      writeReply(`after ${i}`)(queue.current);
+      queue.next();
+      return place;
+    });
+    for (const [i, place] of [...places.entries()].reverse()) place.fill(writeReply(String(i)));
+    expect(taken(queue)).toBe(places.map((_, i) => expected(String(i), 2) + expected(`after ${i}`, 2)).join(''));
+    expect(new Set(acquire.mock.results.map(({ value }) => value)).size).toBeLessThanOrEqual(2);
   });
 
   it('keeps the order when hundreds of replies become known one by one', () => {
