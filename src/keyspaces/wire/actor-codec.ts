@@ -5,6 +5,9 @@ import { ownCopy } from '../../lib/own-bytes.ts';
 /** A dot's length prefix for the actor's name is one byte. */
 const MAX_NAME_BYTES = 255;
 
+/** Every start of a node is a new actor, so the caches are emptied at this many entries. A counter has at most 1,000. */
+const MAX_CACHED = 2_048;
+
 /**
  * Encodes actors (`n1.00c0ffee00c0ffee`) by name and interns them on arrival.
  *
@@ -14,8 +17,9 @@ const MAX_NAME_BYTES = 255;
  */
 export class ActorCodec {
   readonly #actors: Actors;
-  readonly #names: Uint8Array[] = [];
+  readonly #names: (Uint8Array | undefined)[] = [];
   readonly #byEnding = new Map<number, ActorIndex>();
+  #nameCount = 0;
 
   constructor(actors: Actors) {
     this.#actors = actors;
@@ -25,8 +29,10 @@ export class ActorCodec {
   encode(actor: ActorIndex): Uint8Array {
     let name = this.#names[actor];
     if (name === undefined) {
+      if (this.#nameCount === MAX_CACHED) this.#clearNames();
       name = ownCopy(Buffer.from(this.#actors.nameOf(actor)));
       this.#names[actor] = name;
+      this.#nameCount++;
     }
     return name;
   }
@@ -48,7 +54,14 @@ export class ActorCodec {
     if (name === '' || Buffer.byteLength(name) !== length)
       throw new MalformedMessageError('Cannot read an actor: its name is empty or not UTF-8');
     const actor = this.#actors.intern(name);
+    if (this.#byEnding.size === MAX_CACHED) this.#byEnding.clear();
     this.#byEnding.set(ending, actor);
     return actor;
+  }
+
+  /** Keeps the array's length, because V8 would turn a sparse one into a slower dictionary. */
+  #clearNames(): void {
+    this.#names.fill(undefined);
+    this.#nameCount = 0;
   }
 }

@@ -19,6 +19,18 @@ it('reads every actor that it encodes, also when names end alike or repeat', () 
   );
 });
 
+it('keeps the encoded names of only the recent actors, and still reads the others', () => {
+  const actors = new Actors();
+  const codec = new ActorCodec(actors);
+  const read = (name: Uint8Array) => codec.read(readerOf(Buffer.from(name)), name.length);
+  const indexes = Array.from({ length: 10_000 }, (_, i) => actors.intern(`n1.${i.toString(16).padStart(16, '0')}`));
+  const names = indexes.map(actor => codec.encode(actor));
+  const cached = indexes.toReversed().filter(actor => codec.encode(actor) === names[actor]);
+  expect(cached[0]).toBe(indexes.at(-1));
+  expect(cached.length).toBeLessThanOrEqual(2_048);
+  expect(names.flatMap(name => [read(name), read(name)])).toEqual(indexes.flatMap(actor => [actor, actor]));
+});
+
 it('refuses a name longer than a dot can hold, and does not intern it', () => {
   const actors = new Actors();
   const codec = new ActorCodec(actors);
