@@ -42,7 +42,7 @@ describe.runIf(hasRedis72())('Random commands', () => {
     const what = subject.group === undefined ? '' : `mostly of the group ${subject.group} `;
     it.each(PROTOCOLS)(
       `${what}in database ${subject.db} get the replies of Redis 7.2 in RESP%s`,
-      SLOW,
+      subject.group === undefined ? {} : SLOW,
       async protocol => {
         let commands = 0;
         for (let seed = 1; seed <= SEEDS; seed++) {

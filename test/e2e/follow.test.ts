@@ -473,7 +473,7 @@ describe.runIf(hasRedis())('coterie import --follow', () => {
     expect(importer.stderr).toMatch(/^coterie: \S+ refuses replication \(NOPERM .*\+psync \+replconf \+ping.*\n$/);
   });
 
-  it('is not needed for a replica user, or one that may only scan, to import once', async () => {
+  it('is not needed for a replica user, or one that may only scan, to import once', SLOW, async () => {
     await write('SET k 1 EX 3600', 'ACL SETUSER scanner on >secret ~* +scan +dump +pttl');
     for (const user of ['replica', 'scanner']) {
       await target.flushall();

@@ -151,7 +151,7 @@ describe.runIf(hasRedis())('coterie import', () => {
     expect(await contentOf(target)).toEqual(await contentOf(source));
   });
 
-  it('does not drop the TTL of a key that is created again between its PTTL and its DUMP', async () => {
+  it('does not drop the TTL of a key that is created again between its PTTL and its DUMP', SLOW, async () => {
     const host = '127.0.0.1';
     const connection = RespConnection.ofBytes(connectTo({ host, port: source.options.port! }));
     const node = await RestoreTarget.open({ host, port: cluster.nodes[0]!.port });

@@ -51,7 +51,7 @@ async function expectStrings(client: Redis): Promise<void> {
   }
 }
 
-it('a node opens the data directory of 0.1.0, and gains the keyspaces that were added later', async () => {
+it('a node opens the data directory of 0.1.0, and gains the keyspaces that were added later', SLOW, async () => {
   unpack('0.1.0');
   cluster = await TestCluster.start(1, ['--data-dir', join(directory, 'data')]);
   for (const db of [0, 1]) await expectStrings(cluster.client(0, db));

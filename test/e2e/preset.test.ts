@@ -32,7 +32,7 @@ describe.each([
   });
 });
 
-it('With preset redis, clients of the other nodes get no error when the leader is killed', SLOW, async () => {
+it('With preset redis, clients of the other nodes get no error when the leader is killed', async () => {
   const ports = await freePorts(6);
   const join = ports.slice(3).map(port => `127.0.0.1:${port}`);
   const argsOf = (i: number) => ['--name', `n${i}`, '--bus-port', `${ports[3 + i]}`, '--join', ...join];

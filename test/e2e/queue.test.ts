@@ -1,12 +1,11 @@
-// @module-tag slow
-
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { Redis } from 'ioredis';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { isLong } from '../support/long.ts';
 import { temporaryDirectory } from '../support/temporary-directory.ts';
 import { until } from '../support/until.ts';
-import { SHORT_TIMEOUT, TestCluster } from './test-cluster.ts';
+import { SHORT_TIMEOUT, TestCluster, type TestNode } from './test-cluster.ts';
 
 const PRODUCERS = 10;
 const CONSUMERS = 10;
@@ -58,7 +57,18 @@ class Worker {
   }
 }
 
-describe('a queue on three nodes with disks, each of which is killed once', () => {
+async function leaderOf(cluster: TestCluster): Promise<TestNode> {
+  const client = cluster.client(0, 3);
+  let leader: TestNode | undefined;
+  await until('there is a leader', async () => {
+    const [group] = (await client.call('COTERIE', 'GROUPS')) as [string[]];
+    leader = cluster.nodes.find(({ name }) => name === group[group.indexOf('leader') + 1]);
+    return leader !== undefined;
+  });
+  return leader!;
+}
+
+describe('a queue on three nodes with disks', () => {
   let directory: string;
   let cluster: TestCluster;
 
@@ -73,7 +83,7 @@ describe('a queue on three nodes with disks, each of which is killed once', () =
     rmSync(directory, { recursive: true, force: true });
   });
 
-  it('loses no job, and no job is done twice', async () => {
+  it(`loses no job and does none twice when ${isLong ? 'each node' : 'the leader'} is killed`, async () => {
     let isOver = false;
     /** Jobs whose producer knows that they are in the queue, and those that may be. */
     const queued = new Set<string>();
@@ -116,7 +126,8 @@ describe('a queue on three nodes with disks, each of which is killed once', () =
       const before = done.length;
       await until('jobs are done', () => done.length > before + 200);
     };
-    for (const node of cluster.nodes) {
+    await until('the queue has been used', () => queued.size > 1_000);
+    for (const node of isLong ? cluster.nodes : [await leaderOf(cluster)]) {
       await untilBusy();
       await node.end('SIGKILL');
       await untilBusy();
@@ -131,7 +142,6 @@ describe('a queue on three nodes with disks, each of which is killed once', () =
     expect([...queued].filter(job => !times.has(job))).toEqual([]);
     expect([...times].filter(([, count]) => count > 1)).toEqual([]);
     expect([...times.keys()].filter(job => !queued.has(job) && !uncertain.has(job))).toEqual([]);
-    expect(queued.size).toBeGreaterThan(1_000);
     console.info(`${queued.size} jobs queued, ${uncertain.size} perhaps, ${done.length} done`);
   });
 });

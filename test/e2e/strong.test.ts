@@ -5,7 +5,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { randomBelow } from '../../src/lib/random.ts';
 import { SeededRandom } from '../../src/lib/seeded-random.ts';
 import { type ClientOperation, checkLinearizability } from '../../src/sim/checkers/linearizability.ts';
-import { SLOW } from '../support/long.ts';
+import { LONG_ONLY, SLOW } from '../support/long.ts';
 import { temporaryDirectory } from '../support/temporary-directory.ts';
 import { until } from '../support/until.ts';
 import { SHORT_TIMEOUT, TestCluster, type TestNode } from './test-cluster.ts';
@@ -156,7 +156,7 @@ function testStrongKeyspace(reads: string): void {
     }
   });
 
-  it('has everything after all nodes were killed at once', SLOW, async () => {
+  it('has everything after all nodes were killed at once', reads === 'confirmed' ? {} : LONG_ONLY, async () => {
     const client = cluster.client(1, 3);
     await until('it answers', async () => (await client.set('last', 'word')) === 'OK');
     await Promise.all(cluster.nodes.map(node => node.end('SIGKILL')));

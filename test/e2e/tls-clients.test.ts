@@ -69,14 +69,18 @@ it('node-redis works with TLS and a user, as a client of one node and as a clust
   }
 });
 
-it.runIf(hasRedisTls())('redis-cli works with --tls and --user, and shows why it is refused without them', async () => {
-  const run = async (...args: readonly string[]) =>
-    (await promisify(execFile)(REDIS_CLI, ['-p', String(first.port), ...args])).stdout;
-  const login = ['--user', LOGIN.username, '--pass', LOGIN.password];
-  expect(await run(...authority.clientFlags(), ...login, 'ACL', 'WHOAMI')).toBe('app\n');
-  expect(await run('--tls', '--cacert', authority.cert, 'PING')).toContain('this port needs a client certificate');
-  expect(await run('PING')).toContain('this port takes only TLS');
-});
+it.runIf(hasRedisTls())(
+  'redis-cli works with --tls and --user, and shows why it is refused without them',
+  SLOW,
+  async () => {
+    const run = async (...args: readonly string[]) =>
+      (await promisify(execFile)(REDIS_CLI, ['-p', String(first.port), ...args])).stdout;
+    const login = ['--user', LOGIN.username, '--pass', LOGIN.password];
+    expect(await run(...authority.clientFlags(), ...login, 'ACL', 'WHOAMI')).toBe('app\n');
+    expect(await run('--tls', '--cacert', authority.cert, 'PING')).toContain('this port needs a client certificate');
+    expect(await run('PING')).toContain('this port takes only TLS');
+  },
+);
 
 it('coterie status logs in with --user', SLOW, async () => {
   const args = ['status', '--serving', '-p', String(first.port), ...authority.clientFlags(), '-a', LOGIN.password];

@@ -114,7 +114,9 @@ describe('--only-missing', () => {
     expect(await application.dbsize()).toBe(keys.length);
   }
 
-  it('keeps a key that a client creates just before the restored one arrives', () => expectNewKeysKept('strong', '0'));
+  it('keeps a key that a client creates just before the restored one arrives', SLOW, () =>
+    expectNewKeysKept('strong', '0'),
+  );
 
   it('keeps such a key and its TTL in shards with a default TTL', SLOW, () => expectNewKeysKept('strong', '1d', 2));
 
@@ -122,7 +124,7 @@ describe('--only-missing', () => {
     expectNewKeysKept('quorum', '1d'),
   );
 
-  it('leaves no part of a value that the node refuses, which a second run would keep', async () => {
+  it('leaves no part of a value that the node refuses, which a second run would keep', SLOW, async () => {
     const node = await startEmbedded({ port: 0, 'bus-port': 0, 'log-level': 'silent' });
     onTestFinished(() => node.stop());
     const target = await RestoreTarget.open({ host: '127.0.0.1', port: node.client.port });
@@ -156,7 +158,7 @@ describe('--only-missing', () => {
   });
 });
 
-it('--dry-run counts and writes nothing, and --to-db writes only keys, to the other database', async () => {
+it('--dry-run counts and writes nothing, and --to-db writes only keys, to the other database', SLOW, async () => {
   const { port, client, backUp } = await startNode();
   const [strong, spare] = [client(3), client(4)];
   await strong.call('FT.CREATE', 'index', 'SCHEMA', 'name', 'TEXT');

@@ -8,7 +8,7 @@ import { expectSound } from './seeds.ts';
 const MIRROR = 2;
 
 describe('mirror keyspaces', () => {
-  test.each(seedRange(200, 1))('keep every guarantee under all faults: seed %i', SLOW, seed => {
+  test.each(seedRange(200, 1))('keep every guarantee under all faults: seed %i', seed => {
     expectSound(seed, { keyspaces: [MIRROR], faults: DEFAULT_RATES, durationMs: 40_000 });
   });
 

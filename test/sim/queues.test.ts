@@ -19,19 +19,20 @@ import { plant } from '../support/plant.ts';
 const CRASHES = { ...NO_FAULTS, crash: 20 };
 
 describe('blocked clients, bulk data and expiry times in a strong keyspace', () => {
-  function expectCorrect(_: string, options: Partial<QueueSimulationOptions>): void {
+  function expectCorrect(options: Partial<QueueSimulationOptions>): void {
     const { violation, counts } = simulateQueues({ durationMs: 45_000, ...options });
     expect(violation).toBeUndefined();
     expect(Math.min(...Object.values(counts))).toBeGreaterThan(0);
   }
 
+  it('are correct while leaders crash', () => expectCorrect({ seed: 2, db: 9, faults: CRASHES }));
+
   it.each<[string, Partial<QueueSimulationOptions>]>([
     ['without faults', { seed: 1, faults: NO_FAULTS }],
-    ['while leaders crash', { seed: 2, db: 9, faults: CRASHES }],
     ['while disks fill up', { seed: 1, db: 9, faults: { ...NO_FAULTS, 'full-disk': 10 } }],
     ['in memory, with all faults', { seed: 3, faults: DEFAULT_STRONG_FAULTS }],
     ['on five nodes with disks and all faults', { seed: 8, nodes: 5, db: 9, faults: DURABLE_STRONG_FAULTS }],
-  ])('are correct %s', SLOW, expectCorrect);
+  ])('are correct %s', SLOW, (_, options) => expectCorrect(options));
 });
 
 describe('the simulator catches', () => {

@@ -1,12 +1,13 @@
 import { expect, test } from 'vitest';
 import { NO_FAULTS, simulateQueues, simulateResharding, simulateStrong } from '../../src/sim/index.ts';
-import { SLOW } from '../support/long.ts';
+import { SLOW, slowUnlessFirst } from '../support/long.ts';
 import { seedRange } from './seed-range.ts';
 
-test.each(seedRange(500, 3))('a strong keyspace keeps its guarantees while it is resharded: seed %i', SLOW, seed => {
-  const { failure, summary } = simulateResharding({ seed });
-  expect(failure, summary).toBeUndefined();
-});
+for (const [i, seed] of seedRange(500, 3).entries())
+  test(`a strong keyspace keeps its guarantees while it is resharded: seed ${seed}`, slowUnlessFirst(i), () => {
+    const { failure, summary } = simulateResharding({ seed });
+    expect(failure, summary).toBeUndefined();
+  });
 
 test('without faults, slots move under the clients, which see no error, and a run is repeatable', SLOW, () => {
   const options = { shards: 2, durationMs: 3_000, faults: NO_FAULTS };

@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import { seedRange } from '../../sim/seed-range.ts';
 import { expectSomeAsyncSeed } from '../../support/catching.ts';
-import { slowUnlessFirst } from '../../support/long.ts';
+import { SLOW, slowUnlessFirst } from '../../support/long.ts';
 import { type Edit, type Engine, loadEngine } from './simulation/engine.ts';
 import { FAULTS, type Fault, type Scenario } from './simulation/scenario.ts';
 import { Simulation, Violation } from './simulation/simulation.ts';
@@ -35,7 +35,27 @@ describe.each(MIXES.map(faults => [faults]))('A store under %j', faults => {
   });
 });
 
-it('A seed determines the whole run', async () => {
+// The patterns match both a system call and its event.
+it.each([
+  ['a checkpoint or merge syncs its new table', /sync .*\.table$/, 1],
+  ['the manifest is replaced', /name .*MANIFEST/, 1],
+  ['a checkpoint deletes its segments', /name .*wal-/, 1],
+  ['a merge deletes its inputs', /name .*\.table$/, 5],
+])('A store keeps what it has acknowledged if the power fails before %s', async (_, calls, knownSeed) => {
+  const scenario: Scenario = {
+    faults: ['crashes'],
+    calls,
+    isExact: true,
+    weights: { cutPower: 30, kill: 0, scan: 300 },
+  };
+  await expectSomeAsyncSeed(knownSeed, async seed => {
+    const simulation = new Simulation(engine, seed, scenario);
+    await simulation.run();
+    return simulation.events.some(event => event.includes('power cut') && calls.test(event));
+  });
+});
+
+it('A seed determines the whole run', SLOW, async () => {
   const [first, second] = [
     new Simulation(engine, 1, { faults: FAULTS }),
     new Simulation(engine, 1, { faults: FAULTS }),

@@ -55,7 +55,7 @@ async function sessionOf(address: BusAddress, tls: ConnectionOptions): Promise<B
   return session;
 }
 
-describe.each(['TLSv1.2', 'TLSv1.3'] as const)('with %s', maxVersion => {
+describe.each(['TLSv1.2', 'TLSv1.3'] as const)('with %s', SLOW, maxVersion => {
   const NEEDED = '-ERR this port needs a client certificate\r\n';
   const FAILS = expect.stringMatching(/^-ERR the client certificate fails the check against tls-ca-cert-file \(\w+\)/);
 
@@ -63,7 +63,7 @@ describe.each(['TLSv1.2', 'TLSv1.3'] as const)('with %s', maxVersion => {
     ['yes', [PONG, NEEDED, FAILS]],
     ['optional', [PONG, PONG, FAILS]],
     ['no', [PONG, PONG, PONG]],
-  ] as const)('tls-auth-clients %s decides on a valid, no and a foreign certificate', SLOW, async (mode, answers) => {
+  ] as const)('tls-auth-clients %s decides on a valid, no and a foreign certificate', async (mode, answers) => {
     const { address } = await start({ 'tls-auth-clients': mode });
     const clients = [KNOWN, ANONYMOUS, STRANGER].map(tls => open(address, { ...tls, maxVersion }));
     expect(await Promise.all(clients.map(ping))).toEqual(answers);

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { randomBelow } from '../../../src/lib/random.ts';
 import { SeededRandom } from '../../../src/lib/seeded-random.ts';
 import type { Client } from '../../node/linked-nodes.ts';
-import { isLong } from '../../support/long.ts';
+import { isLong, slowUnlessFirst } from '../../support/long.ts';
 import { pairs } from '../crdt/crdt-nodes.ts';
 import { defaultNodes, scriptOf } from './transaction-nodes.ts';
 
@@ -39,33 +39,37 @@ function stateOf(client: Client): unknown {
 }
 
 describe.each([0, 1, 2])('in database %i', db => {
-  it('random transactions and scripts give the replies and leave the keys of a strong keyspace', () => {
-    const nodes = defaultNodes(4);
-    const random = new SeededRandom(db + 1);
-    const pick = <T>(items: readonly T[]): T => items[randomBelow(random, items.length)]!;
-    const clients = [...nodes.nodes.keys()].map(name => nodes.at(name, db));
-    const strong = nodes.at('n1', 3);
-    const parts: Record<string, () => string> = {
-      K: () => pick(KEYS),
-      F: () => pick(['0', '1', 'f1']),
-      N: () => String(randomBelow(random, 4)),
-      T: () => String(4e12 + randomBelow(random, 3)),
-    };
-    for (let round = 0; round < ROUNDS; round++) {
-      const command = (): string => pick(COMMANDS).replaceAll(/\b[KFNT]\b/g, part => parts[part]!());
-      const lines = Array.from({ length: 1 + randomBelow(random, 6) }, command);
-      // A collection that is loaded in part, and that the owner's cache has lost.
-      const key = pick(KEYS);
-      const large = [`DEL ${key}`, `HSET ${key} ${pairs(200)}`];
-      const requests = pick([['MULTI', ...lines, 'EXEC'], [scriptOf(lines, KEYS.slice(randomBelow(random, 4)))]]);
-      const client = pick(clients);
-      for (const batch of round % 10 === 0 ? [large, requests] : [requests]) {
-        expect(client.pipeline(batch), batch.join('; ')).toBe(strong.pipeline(batch));
-        if (db === 2) expect(client.call('COTERIE SYNC')).toBe('+OK');
-        nodes.advance(20);
+  it(
+    'random transactions and scripts give the replies and leave the keys of a strong keyspace',
+    slowUnlessFirst(db),
+    () => {
+      const nodes = defaultNodes(4);
+      const random = new SeededRandom(db + 1);
+      const pick = <T>(items: readonly T[]): T => items[randomBelow(random, items.length)]!;
+      const clients = [...nodes.nodes.keys()].map(name => nodes.at(name, db));
+      const strong = nodes.at('n1', 3);
+      const parts: Record<string, () => string> = {
+        K: () => pick(KEYS),
+        F: () => pick(['0', '1', 'f1']),
+        N: () => String(randomBelow(random, 4)),
+        T: () => String(4e12 + randomBelow(random, 3)),
+      };
+      for (let round = 0; round < ROUNDS; round++) {
+        const command = (): string => pick(COMMANDS).replaceAll(/\b[KFNT]\b/g, part => parts[part]!());
+        const lines = Array.from({ length: 1 + randomBelow(random, 6) }, command);
+        // A collection that is loaded in part, and that the owner's cache has lost.
+        const key = pick(KEYS);
+        const large = [`DEL ${key}`, `HSET ${key} ${pairs(200)}`];
+        const requests = pick([['MULTI', ...lines, 'EXEC'], [scriptOf(lines, KEYS.slice(randomBelow(random, 4)))]]);
+        const client = pick(clients);
+        for (const batch of round % 10 === 0 ? [large, requests] : [requests]) {
+          expect(client.pipeline(batch), batch.join('; ')).toBe(strong.pipeline(batch));
+          if (db === 2) expect(client.call('COTERIE SYNC')).toBe('+OK');
+          nodes.advance(20);
+        }
+        expect(stateOf(pick(clients)), requests.join('; ')).toEqual(stateOf(strong));
       }
-      expect(stateOf(pick(clients)), requests.join('; ')).toEqual(stateOf(strong));
-    }
-    expect(clients[0]!.call('COTERIE CONVERGED')).toBe(':0');
-  });
+      expect(clients[0]!.call('COTERIE CONVERGED')).toBe(':0');
+    },
+  );
 });

@@ -68,6 +68,7 @@ export class Faults {
     const random = this.#random;
     const trigger = this.#scenario.calls ?? randomElement(random, TRIGGERS)!;
     const calls = randomLogUniform(random, trigger === TRIGGERS[0] ? 200 : 4);
+    if (this.#scenario.isExact) this.#crash ??= { calls: 1, delay: 0, trigger, cutsPower };
     this.#crash ??= { calls, delay: randomChance(random, 0.4) ? 0 : randomLogUniform(random, 7), trigger, cutsPower };
   }
 

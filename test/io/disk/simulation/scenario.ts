@@ -31,6 +31,8 @@ export interface Scenario {
   readonly weights?: Readonly<Partial<Record<Action, number>>>;
   /** Crashes and errors strike at such system calls, or soon after. */
   readonly calls?: RegExp;
+  /** Whether a crash strikes at one of `calls` itself, never soon after. */
+  readonly isExact?: boolean;
   /** Part of the names of the files that are damaged. */
   readonly files?: string;
 }
