@@ -3,7 +3,7 @@ import { uncoveredCommands } from '../container/coverage.ts';
 import { runScenario, SERVER_FLAGS, type SmallNode } from '../container/run-scenario.ts';
 import { SCENARIOS } from '../container/scenarios.ts';
 import { freePortRange } from '../support/free-ports.ts';
-import { LONG_ONLY } from '../support/long.ts';
+import { LONG_ONLY, SLOW } from '../support/long.ts';
 import { CoterieProcess } from './coterie-process.ts';
 import { temporaryDir } from './server-process.ts';
 
@@ -27,10 +27,14 @@ describe('the most expensive form of a command', () => {
     expect(uncoveredCommands()).toEqual([]);
   });
 
-  it('runs or is refused on a small heap, and the node restarts', LONG_ONLY, async () => {
-    const scenario = SCENARIOS.find(each => each.name === 'json')!;
-    const cases = scenario.cases.filter(each => /NUMINCRBY|\.a\.a/.test(each.name));
-    expect(cases).not.toEqual([]);
-    expect(await runScenario(await smallNode(), { ...scenario, cases }, () => {})).toEqual([]);
-  });
+  for (const [name, only, options] of [
+    ['json', /NUMINCRBY|\.a\.a/, SLOW],
+    ['sets', /ZUNION/, LONG_ONLY],
+  ] as const)
+    it(`runs or is refused on a small heap, and the node restarts: ${name}`, options, async () => {
+      const scenario = SCENARIOS.find(each => each.name === name)!;
+      const cases = scenario.cases.filter(each => only.test(each.name));
+      expect(cases).not.toEqual([]);
+      expect(await runScenario(await smallNode(), { ...scenario, cases }, () => {})).toEqual([]);
+    });
 });

@@ -57,6 +57,7 @@ export async function runScenario(
     }
     hasData = !each.destroys;
   }
+  // Otherwise a cache could evict keys between the two counts.
   await must(port, [['CONFIG', 'SET', 'maxmemory-policy', 'noeviction']]);
   const before = await must(port, [['DBSIZE']]);
   await node.kill();

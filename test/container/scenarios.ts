@@ -109,6 +109,7 @@ const STRINGS: Scenario = {
     ...upTo(20_000, 'MGET (k)...'),
     transaction(20_000, 'GET k'),
     transaction(20_000, 'GETEX k EX 9999'),
+    // The first size runs until it exhausts the working memory. Its copies stay, so `maxmemory` refuses all other sizes.
     ...destroying([{ ...transaction(20_000, 'COPY k %'), mayBeRefused: true }, ...once('GETDEL large')]),
   ],
 };
@@ -344,6 +345,7 @@ const SCRIPTS: Scenario = {
         [
           'FUNCTION',
           'RESTORE',
+          // With 1,000 libraries, `maxmemory` would refuse the payload before it is decompressed.
           sealed(Payload.containing(new Array(400).fill([Buffer.of(LIBRARY), compressed(0)]).flat())),
         ],
       ],

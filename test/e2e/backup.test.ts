@@ -138,7 +138,7 @@ describe('a backup of three nodes', () => {
       try {
         const port = portOf(target, size - 1);
         const { status, stdout, stderr } = await coterie(['restore', '-p', port, '--from', ...paths]);
-        expect(status, stderr).toBe(0);
+        expect({ status, stderr }).toEqual({ status: 0, stderr: '' });
         for (const db of DBS) {
           const live = [...expected.get(db)!.values()].filter(({ value }) => value !== null).length;
           expect(stdout).toContain(`keyspace ${db} (${NAMES[db]}): ${live + 10} keys\n`);

@@ -39,9 +39,11 @@ it('large documents are found and returned whole, also after clients have left i
   }
   expect(await count('large', 'word49999')).toBe(1);
   expect(JSON.stringify(await connect(1).call('FT.SEARCH large word4*')).includes(text)).toBe(true);
+  // The limit is only this node's, which applies it to its own voter. The key alone fits, and is indexed after its write.
+  await until('n1 votes', async () => String(await call('COTERIE GROUPS')).includes('n1,voter,yes'));
+  const usedBytes = async () => Number(/used_memory_dataset:(\d+)/.exec(String(await call('INFO memory')))![1]);
+  await until('n1 has indexed the document', async () => (await usedBytes()) > 12 << 20);
   await call('CONFIG SET maxmemory 11mb');
-  // A node admits writes by the size of its own replica, which may still be indexing.
-  await until('the limit applies', async () => String(await call('SET other 1').catch(String)).includes('OOM'));
   await expect(call('HSET large:2 text small')).rejects.toThrow('OOM');
   expect(await count('large')).toBe(1);
   await call('FT.DROPINDEX large DD');
