@@ -10,7 +10,7 @@ import { until } from '../support/until.ts';
 
 const MIB = 2 ** 20;
 /** The larger size of a shape has at most this many items, and this many bytes. */
-const [MAX_ITEMS, MAX_BYTES] = [20_000, 40 * MIB];
+const [MAX_ITEMS, MAX_BYTES] = [30_000, 40 * MIB];
 /** Less than an object for each small item, and less than a Buffer for every other large one. */
 const [MAX_GROWTH_BYTES, MAX_NEW_BUFFERS] = [MIB, 800];
 /** How often a shape gets more items while the heap grows. A bounded cache stops growing, and so does noise. */
@@ -23,6 +23,12 @@ const ONE_OF_EACH_FORM = ['small strings', 'large strings', 'small hashes'] as c
 const LEADERLESS_SHAPES = isLong
   ? COMMON_SHAPES
   : Object.fromEntries(ONE_OF_EACH_FORM.map(name => [name, COMMON_SHAPES[name]]));
+
+/** Only `test:long` has these further shapes of a type. */
+const REPEATED = new Set(isLong ? [] : ['counters', 'sorted set members', 'queued jobs', 'large fields']);
+const SHAPES = Object.fromEntries(
+  Object.entries({ ...COMMON_SHAPES, ...STRONG_SHAPES, ...REDIS_8_SHAPES }).filter(([name]) => !REPEATED.has(name)),
+);
 
 /** A node with a probe. */
 class ProbedNode extends CoterieProcess {
@@ -80,8 +86,15 @@ describe('Ten times the data needs no more heap', { ...SLOW, timeout: 1_800_000 
   it('in a strong keyspace, also after a restart, and a flush returns the memory', async () => {
     const [port, args] = [await freePortRange(1), ['server', '--dir', temporaryDir(), '--save', '86400 1']];
     const node = await new ProbedNode(port, args).ready();
-    expect(await growingShapes(node, 0, { ...COMMON_SHAPES, ...STRONG_SHAPES, ...REDIS_8_SHAPES })).toEqual([]);
-    const samples = ['DBSIZE', 'GET page:7', 'HGET files 7', 'LLEN jobs', 'ZRANGE top:7 0 -1', 'JSON.GET doc:7'];
+    expect(await growingShapes(node, 0, SHAPES)).toEqual([]);
+    const samples = [
+      'DBSIZE',
+      'GET page:7',
+      'HGET order:7 item:1',
+      'LLEN feed:7',
+      'ZRANGE top:7 0 -1',
+      'JSON.GET doc:7',
+    ];
     const [replies, report] = [await run(port, ...samples), await node.probe()];
     await node.end('SIGKILL');
 
