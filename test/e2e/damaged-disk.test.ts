@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import type { Redis } from 'ioredis';
 import { afterEach, describe, expect, it } from 'vitest';
 import { SeededRandom } from '../../src/lib/seeded-random.ts';
+import { isLong } from '../support/long.ts';
 import { temporaryDirectory } from '../support/temporary-directory.ts';
 import { until } from '../support/until.ts';
 import { nodesSeenBy, SHORT_TIMEOUT, TestCluster, type TestNode } from './test-cluster.ts';
@@ -30,6 +31,9 @@ const KINDS = {
   'the manifest': /^MANIFEST$/,
   CURRENT: /^CURRENT$/,
 } as const;
+
+/** `simulated-volume.test.ts` damages the manifests too. */
+const FLIPPED = Object.entries(KINDS).slice(0, isLong ? undefined : 2);
 
 function textOf(i: number): string {
   return `${i} ${'v'.repeat(VALUE_BYTES)}`;
@@ -87,7 +91,7 @@ describe('a data directory with a flipped bit', () => {
     await n1.end('SIGKILL');
     n1.start();
     await cluster.untilWhole();
-    for (const [kind, pattern] of Object.entries(KINDS)) {
+    for (const [kind, pattern] of FLIPPED) {
       await n1.end('SIGKILL');
       flipIn(join(directory, 'n1', 'store'), pattern, random);
       n1.start();

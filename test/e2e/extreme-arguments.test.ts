@@ -16,8 +16,8 @@ const STRONG_DB = 3;
 /** Enough for several reads of a socket, and for a log entry that is referenced instead of copied. */
 const HUGE_BYTES = 100_000;
 
-/** One call in this many is sent. It is coprime to the two extremes of an argument. */
-const STRIDE = isLong ? 1 : 5;
+/** One call in this many is sent. It is coprime to the two extremes of an argument. `test/commands` runs all calls. */
+const STRIDE = isLong ? 1 : 11;
 
 const LAST = 'the last reply';
 

@@ -1,6 +1,6 @@
 import type { Redis } from 'ioredis';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { SLOW } from '../support/long.ts';
+import { isLong, SLOW } from '../support/long.ts';
 import { until } from '../support/until.ts';
 import { forEachKey } from './for-each-key.ts';
 import { TestCluster } from './test-cluster.ts';
@@ -13,7 +13,7 @@ describe('five nodes, of which three hold a key', () => {
   });
   afterAll(() => cluster.stop());
 
-  it.each([0, 1])(
+  it.each(isLong ? [0, 1] : [1])(
     'any node serves any key of keyspace %i, and a pipeline keeps its order over forwarded commands',
     SLOW,
     async db => {

@@ -11,7 +11,7 @@ import { coterie } from '../cli/coterie-process.ts';
 import { hasRedis, RedisProcess } from '../commands/redis-process.ts';
 import { valueIn } from '../protocol/rdb/value-in.ts';
 import { freePortRange } from '../support/free-ports.ts';
-import { SLOW } from '../support/long.ts';
+import { isLong, SLOW } from '../support/long.ts';
 import { temporaryDirectory } from '../support/temporary-directory.ts';
 import { TestCluster } from './test-cluster.ts';
 
@@ -91,18 +91,22 @@ describe.runIf(hasRedis())('coterie import', () => {
     expect(await target.ttl('list 2500')).toBe(-1);
   }
 
-  it.each(['yes', 'no'])('imports everything that Redis has saved, with compression: %s', SLOW, async compression => {
-    await source.config('SET', 'rdbcompression', compression);
-    await source.save();
-    const outcome = await run(join(directory, 'dump.rdb'));
-    expect(outcome).toEqual({
-      status: 0,
-      stderr: '',
-      stdout: `keyspace 3 (strong): ${await source.dbsize()} keys\nleft out: 0 expired, 0 empty\n`,
-    });
-    await expectAll();
-    expect(await target.fcall('one', 0)).toBe(1);
-  });
+  it.each(isLong ? ['yes', 'no'] : ['yes'])(
+    'imports everything that Redis has saved, with compression: %s',
+    SLOW,
+    async compression => {
+      await source.config('SET', 'rdbcompression', compression);
+      await source.save();
+      const outcome = await run(join(directory, 'dump.rdb'));
+      expect(outcome).toEqual({
+        status: 0,
+        stderr: '',
+        stdout: `keyspace 3 (strong): ${await source.dbsize()} keys\nleft out: 0 expired, 0 empty\n`,
+      });
+      await expectAll();
+      expect(await target.fcall('one', 0)).toBe(1);
+    },
+  );
 
   it.each(['yes', 'no'])(
     'imports everything from a running Redis with diskless replication: %s',

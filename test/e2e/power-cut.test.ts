@@ -9,7 +9,7 @@ import { temporaryDirectory } from '../support/temporary-directory.ts';
 import { until } from '../support/until.ts';
 import { nodesSeenBy, TestCluster, type TestNode } from './test-cluster.ts';
 
-/** The full test has 50 rounds; `npm test` runs fewer. */
+/** The full test has 50 rounds; CI runs fewer. */
 const ROUNDS = Number(process.env['DURABILITY_ROUNDS'] ?? (isLong ? 3 : 2));
 const WRITERS = 4;
 const KEYS_OF_A_WRITER = 8;
@@ -128,7 +128,7 @@ describe('a power cut', () => {
     rmSync(directory, { recursive: true, force: true });
   });
 
-  it.each([3, 1])(
+  it.each(isLong ? [3, 1] : [3])(
     `of %i nodes keeps every write acknowledged under sync, and under batched those before the last flush, ${ROUNDS} times`,
     async count => {
       directory = temporaryDirectory();

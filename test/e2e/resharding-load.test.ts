@@ -4,6 +4,7 @@ import { expect, it, onTestFinished } from 'vitest';
 import { hashTagOf, SLOT_COUNT } from '../../src/protocol/redis/slots.ts';
 import { coterie } from '../cli/coterie-process.ts';
 import { temporaryDir } from '../cli/server-process.ts';
+import { isLong } from '../support/long.ts';
 import { TestCluster } from './test-cluster.ts';
 
 /** `KEYS=300000 KEY_MB=500` measures a resharding of realistic size. */
@@ -51,33 +52,36 @@ it('counts every key once while slots move', async () => {
   await reshardDuring(cluster, async () => expect(await client.dbsize()).toBe(KEYS));
 });
 
-it.each(['list', 'string'])('moves a large %s while a client of its slot waits, and serves other slots', async type => {
-  const cluster = await startCluster();
-  const [client, other] = [cluster.client(1), cluster.client(2)];
-  const key = hashTagOf(0);
-  const item = (i: number): string => String(i).padEnd(1_000);
-  if (type === 'string') await client.set(key, Buffer.alloc(KEY_MB * 1e6, 'abcdefg'));
-  else
-    for (let mb = 0; mb < KEY_MB; mb++)
-      await client.rpush(key, ...Array.from({ length: 1_000 }, (_, i) => item(1_000 * mb + i)));
-  const sample = (): Promise<unknown> =>
-    Promise.all(
-      type === 'string'
-        ? [client.strlen(key), client.getrange(key, -99, -1)]
-        : [client.llen(key), client.lindex(key, -1)],
-    );
-  const before = await sample();
-  const residentMib: number[] = [];
-  let waiting: Promise<void> | undefined;
-  await reshardDuring(cluster, async n => {
-    waiting ??= sample().then(found => {
-      expect(found).toEqual(before);
-      waiting = undefined;
+it.each(isLong ? ['list', 'string'] : ['list'])(
+  'moves a large %s while a client of its slot waits, and serves other slots',
+  async type => {
+    const cluster = await startCluster();
+    const [client, other] = [cluster.client(1), cluster.client(2)];
+    const key = hashTagOf(0);
+    const item = (i: number): string => String(i).padEnd(1_000);
+    if (type === 'string') await client.set(key, Buffer.alloc(KEY_MB * 1e6, 'abcdefg'));
+    else
+      for (let mb = 0; mb < KEY_MB; mb++)
+        await client.rpush(key, ...Array.from({ length: 1_000 }, (_, i) => item(1_000 * mb + i)));
+    const sample = (): Promise<unknown> =>
+      Promise.all(
+        type === 'string'
+          ? [client.strlen(key), client.getrange(key, -99, -1)]
+          : [client.llen(key), client.lindex(key, -1)],
+      );
+    const before = await sample();
+    const residentMib: number[] = [];
+    let waiting: Promise<void> | undefined;
+    await reshardDuring(cluster, async n => {
+      waiting ??= sample().then(found => {
+        expect(found).toEqual(before);
+        waiting = undefined;
+      });
+      expect(await other.incr(hashTagOf(SLOT_COUNT - 1))).toBe(n);
+      residentMib.push(Math.round(Number(/used_memory_rss:(\d+)/.exec(await other.info('memory'))![1]) / 2 ** 20));
     });
-    expect(await other.incr(hashTagOf(SLOT_COUNT - 1))).toBe(n);
-    residentMib.push(Math.round(Number(/used_memory_rss:(\d+)/.exec(await other.info('memory'))![1]) / 2 ** 20));
-  });
-  await waiting;
-  expect(await sample()).toEqual(before);
-  console.info({ residentMib: residentMib[0], peakMib: residentMib.reduce((a, b) => Math.max(a, b)) });
-});
+    await waiting;
+    expect(await sample()).toEqual(before);
+    console.info({ residentMib: residentMib[0], peakMib: residentMib.reduce((a, b) => Math.max(a, b)) });
+  },
+);

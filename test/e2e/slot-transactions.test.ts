@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { connect } from 'node:net';
 import type { Redis } from 'ioredis';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { SLOW } from '../support/long.ts';
+import { isLong, SLOW } from '../support/long.ts';
 import { until } from '../support/until.ts';
 import { TestCluster } from './test-cluster.ts';
 
@@ -30,7 +30,7 @@ it.each([0, 1])('one of three simultaneous SET NX wins in database %i', async db
   }
 });
 
-describe.each([0, 1, 2])('in database %i', SLOW, db => {
+describe.each(isLong ? [0, 1, 2] : [1, 2])('in database %i', SLOW, db => {
   it('a transaction with large values reaches all nodes', async () => {
     const clients = clientsOf(db);
     const value = Buffer.alloc(3 << 20, 'abc');

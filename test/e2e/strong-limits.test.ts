@@ -4,6 +4,7 @@ import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ChainableCommander } from 'ioredis';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import { isLong, LONG_ONLY } from '../support/long.ts';
 import { temporaryDirectory } from '../support/temporary-directory.ts';
 import { until } from '../support/until.ts';
 import { TestCluster } from './test-cluster.ts';
@@ -56,13 +57,15 @@ describe('Three nodes with a strong keyspace on disk', () => {
   });
 
   it('slow down a burst of large values and large replies, and reject nothing', async () => {
+    // Either count of replies of 4 MiB exceeds every queue of a node.
+    const reads = isLong ? 300 : 80;
     const client = cluster.client(2, DB);
     const value = Buffer.alloc(512 << 10, 'v');
     const sets = client.pipeline();
     for (let i = 0; i < 400; i++) sets.set(`k${i % 8}`, value);
     expect(await errorsOf(sets)).toEqual([]);
     await client.setrange('large', 4 << 20, 'x');
-    const lengths = Array.from({ length: 300 }, async (_, i) => {
+    const lengths = Array.from({ length: reads }, async (_, i) => {
       const [count, { length }] = await Promise.all([client.incr('n'), client.getBuffer('large').then(each => each!)]);
       return count - i + length;
     });
@@ -83,7 +86,8 @@ describe('Three nodes with a strong keyspace on disk', () => {
     expect([replies[1], replies.at(-3)]).toEqual(['OK', 'OOM']);
   });
 
-  it('let a script delete 200,000 keys by their prefix, and end an endless loop', async () => {
+  // `long-scripts.test.ts` has fewer keys.
+  it('let a script delete 200,000 keys by their prefix, and end an endless loop', LONG_ONLY, async () => {
     const client = cluster.client(1, DB);
     for (let from = 0; from < 200_000; from += 10_000)
       await client.mset(Array.from({ length: 10_000 }, (_, i) => [`page:${from + i}`, 'x']).flat());

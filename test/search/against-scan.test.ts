@@ -161,7 +161,7 @@ function skipFirstHalf(this: SharedScan<unknown>, visit: Parameters<typeof advan
 describe('Every index equals a scan of the keys', () => {
   it('after random commands and faults', () => compareWithScans(1, 10));
 
-  it.for(seedRange(60, 3))('with seed %i', SLOW, seed => compareWithScans(seed, 30));
+  it.for(seedRange(60, 2))('with seed %i', SLOW, seed => compareWithScans(seed, 30));
 
   it.for([
     ['expired documents stay', LiveIndex.prototype, 'hasExpiredBy', { value: (): boolean => false }],

@@ -60,7 +60,7 @@ describe(`A rolling upgrade from ${OLD_VERSION} and a resharding lose no acknowl
 }, () => {
   it.each([
     { name: 'coterie start on disk', nonVoter: 'first', shards: 2 },
-    { name: 'coterie start in memory', nonVoter: 'last', shards: 1 },
+    ...(isLong ? [{ name: 'coterie start in memory', nonVoter: 'last', shards: 1 } as const] : []),
     { name: 'coterie server', nonVoter: 'last', shards: 1 },
   ] as const)(
     '$name, from $shards shards, with the node without a voter $nonVoter',

@@ -1,11 +1,11 @@
 import { describe, expect, inject, it } from 'vitest';
 import { hasRedis72 } from '../../commands/redis-process.ts';
 import { isLong, SLOW } from '../../support/long.ts';
-import { EVENTUAL, STRONG } from '../outcome.ts';
+import { STRONG } from '../outcome.ts';
 import { compare } from './compare.ts';
 
-/** Each eviction policy runs once, and each burst in one leaderless database and in the strong one. */
-const ONCE = { cachePolicies: 2, burstDatabases: [EVENTUAL, STRONG] };
+/** Each eviction policy runs once, and each burst only in the strong database. `quorum-under-load` has leaderless ones. */
+const ONCE = { cachePolicies: 2, burstDatabases: [STRONG] };
 
 /** A burst of large values still exceeds every queue of a node. */
 const SIZES = { burstMib: 192, backlogSeconds: 8, catchUpMib: 0, ...(!isLong && ONCE) };

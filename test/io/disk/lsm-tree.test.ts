@@ -81,7 +81,7 @@ function checkAgainstModel(seed: number, rounds: number): void {
 }
 
 describe('An LSM tree', () => {
-  for (let seed = 0; seed < seedCount(50, 3); seed++)
+  for (let seed = 0; seed < seedCount(50, 2); seed++)
     it(`equals its model, with seed ${seed}`, slowUnlessFirst(seed), () =>
       checkAgainstModel(seed, seed === 0 ? 40 : 150),
     );

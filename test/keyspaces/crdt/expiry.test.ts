@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { MAX_LIFETIMES } from '../../../src/keyspaces/crdt/expiry-crdt.ts';
 import { executeAlone } from '../../node/execute-alone.ts';
-import { SLOW } from '../../support/long.ts';
+import { LONG_ONLY, SLOW } from '../../support/long.ts';
 import { EVENTUAL } from '../leaderless/test-network.ts';
 import { CrdtNodes, pairs } from './crdt-nodes.ts';
 
@@ -195,7 +195,7 @@ describe.each([0, 2])('the expiry of a collection in database %i', db => {
     },
   );
 
-  it('is swept although a pipeline recreates many keys with a TTL every second', SLOW, () => {
+  it('is swept although a pipeline recreates many keys with a TTL every second', db === 2 ? SLOW : LONG_ONLY, () => {
     const nodes = new CrdtNodes(1);
     const client = nodes.at('n1', db);
     const keys = Array.from({ length: 1_100 }, (_, i) => `s${i}`);
