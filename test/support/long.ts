@@ -11,7 +11,8 @@ export function seedCount(long: number, short: number): number {
 
 /**
  * Options for a test that takes more than about half a second. `npm test` omits it; CI and `npm run test:long` run
- * it. The comment `@module-tag` does the same for a whole file. Each promise keeps a test without this tag.
+ * it. The comment `@module-tag` does the same for a whole file. Each promise of the README keeps one
+ * short test without this tag, even if it takes longer.
  */
 export const SLOW = { tags: ['slow'] };
 
