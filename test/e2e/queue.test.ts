@@ -9,6 +9,8 @@ import { SHORT_TIMEOUT, TestCluster, type TestNode } from './test-cluster.ts';
 
 const PRODUCERS = 10;
 const CONSUMERS = 10;
+/** A job takes more commands to do than to queue, so without a limit the test would mostly drain its backlog. */
+const MAX_BACKLOG = 100;
 
 /** A client that fails over to another node when its own is gone. */
 class Worker {
@@ -93,6 +95,7 @@ describe('a queue on three nodes with disks', () => {
     const produce = async (number: number): Promise<void> => {
       const worker = new Worker(cluster, number);
       for (let i = 0; !isOver; i++) {
+        await until('the consumers keep up', () => isOver || queued.size - done.length < MAX_BACKLOG);
         const job = `${number}:${i}`;
         const pushed = await worker.call('RPUSH', 'jobs', job);
         (pushed === undefined ? uncertain : queued).add(job);
@@ -126,7 +129,6 @@ describe('a queue on three nodes with disks', () => {
       const before = done.length;
       await until('jobs are done', () => done.length > before + 200);
     };
-    await until('the queue has been used', () => queued.size > 1_000);
     for (const node of isLong ? cluster.nodes : [await leaderOf(cluster)]) {
       await untilBusy();
       await node.end('SIGKILL');
@@ -142,6 +144,7 @@ describe('a queue on three nodes with disks', () => {
     expect([...queued].filter(job => !times.has(job))).toEqual([]);
     expect([...times].filter(([, count]) => count > 1)).toEqual([]);
     expect([...times.keys()].filter(job => !queued.has(job) && !uncertain.has(job))).toEqual([]);
+    expect(queued.size).toBeGreaterThan(isLong ? 1_000 : 300);
     console.info(`${queued.size} jobs queued, ${uncertain.size} perhaps, ${done.length} done`);
   });
 });

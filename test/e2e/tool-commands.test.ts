@@ -1,9 +1,10 @@
+// @module-tag slow
+
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Redis } from 'ioredis';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { encodeRequest } from '../../src/protocol/resp/request-encoder.ts';
-import { SLOW } from '../support/long.ts';
 import { temporaryDirectory } from '../support/temporary-directory.ts';
 import { until } from '../support/until.ts';
 import { TestCluster } from './test-cluster.ts';
@@ -24,7 +25,7 @@ describe('Three nodes with disks', () => {
   const field = async (client: Redis, name: string): Promise<string | undefined> =>
     new RegExp(`^${name}:(.*)\\r$`, 'm').exec(await client.info('all'))?.[1];
 
-  it.each([0, 3])('count the rejected and the failed calls of each command in database %d', SLOW, async db => {
+  it.each([0, 3])('count the rejected and the failed calls of each command in database %d', async db => {
     const client = cluster.client(0, db);
     await client.set('text', 'x'.repeat(1 << 20));
     await client.config('RESETSTAT');
@@ -39,26 +40,22 @@ describe('Three nodes with disks', () => {
     expect(await field(client, 'cmdstat_select')).toMatch(/^calls=1,.*,rejected_calls=0,failed_calls=1$/);
   });
 
-  it.each([0, 3])(
-    'rank keys by their bytes with HOTKEYS in database %d, after their client has left',
-    SLOW,
-    async db => {
-      const [operator, client] = [cluster.client(0), cluster.client(0, db)];
-      await operator.call('HOTKEYS', 'START', 'METRICS', 1, 'NET', 'COUNT', 2);
-      await client.set('large', 'x'.repeat(1 << 20));
-      await client.getBuffer('large');
-      await client.pipeline(Array.from({ length: 50 }, () => ['get', 'often'])).exec();
-      await client.get('once');
-      await client.quit();
-      await operator.call('HOTKEYS', 'STOP');
-      const [report] = (await operator.call('HOTKEYS', 'GET')) as [unknown[]];
-      const [set, get] = [encodeRequest(['set', 'large', 'x'.repeat(1 << 20)]), encodeRequest(['get', 'large'])];
-      const largeBytes = set.length + get.length + '+OK\r\n$1048576\r\n\r\n'.length + (1 << 20);
-      expect(report.slice(-2)).toEqual(['by-net-bytes', ['large', largeBytes, 'often', expect.any(Number)]]);
-      await operator.call('HOTKEYS', 'RESET');
-      expect(await operator.call('HOTKEYS', 'GET')).toBeNull();
-    },
-  );
+  it.each([0, 3])('rank keys by their bytes with HOTKEYS in database %d, after their client has left', async db => {
+    const [operator, client] = [cluster.client(0), cluster.client(0, db)];
+    await operator.call('HOTKEYS', 'START', 'METRICS', 1, 'NET', 'COUNT', 2);
+    await client.set('large', 'x'.repeat(1 << 20));
+    await client.getBuffer('large');
+    await client.pipeline(Array.from({ length: 50 }, () => ['get', 'often'])).exec();
+    await client.get('once');
+    await client.quit();
+    await operator.call('HOTKEYS', 'STOP');
+    const [report] = (await operator.call('HOTKEYS', 'GET')) as [unknown[]];
+    const [set, get] = [encodeRequest(['set', 'large', 'x'.repeat(1 << 20)]), encodeRequest(['get', 'large'])];
+    const largeBytes = set.length + get.length + '+OK\r\n$1048576\r\n\r\n'.length + (1 << 20);
+    expect(report.slice(-2)).toEqual(['by-net-bytes', ['large', largeBytes, 'often', expect.any(Number)]]);
+    await operator.call('HOTKEYS', 'RESET');
+    expect(await operator.call('HOTKEYS', 'GET')).toBeNull();
+  });
 
   it('count a blocking command that fails', async () => {
     const client = cluster.client(0, 3);
@@ -67,7 +64,7 @@ describe('Three nodes with disks', () => {
     expect(await field(client, 'cmdstat_blpop')).toMatch(/^calls=1,.*,failed_calls=1$/);
   });
 
-  it('answer MODULE LIST, and MEMORY STATS with the memory of the keys', SLOW, async () => {
+  it('answer MODULE LIST, and MEMORY STATS with the memory of the keys', async () => {
     const client = cluster.client(1, 2);
     const stat = async (name: string): Promise<number> => {
       const stats = (await client.call('MEMORY', 'STATS')) as unknown[];
@@ -88,7 +85,7 @@ describe('Three nodes with disks', () => {
     expect(await client.call('WAITAOF', 1, 1, 0)).toEqual([1, 1]);
   });
 
-  it('flush a batched keyspace on all nodes for WAITAOF, and do not count a node that is down', SLOW, async () => {
+  it('flush a batched keyspace on all nodes for WAITAOF, and do not count a node that is down', async () => {
     const client = cluster.client(0, 0);
     await client.call('COTERIE', 'CONSISTENCY', 'WRITE', 'ALL');
     await client.set('k', 'v');

@@ -5,13 +5,12 @@ import { connect } from '../../src/sim/simulated-client.ts';
 import { layOutRegions } from '../../src/sim/world/regions.ts';
 import { indexOf } from '../../src/sim/world/sim-process.ts';
 import { VirtualWorld } from '../../src/sim/world/virtual-world.ts';
-import { SLOW, slowUnlessFirst } from '../support/long.ts';
+import { SLOW } from '../support/long.ts';
 import { seedRange } from './seed-range.ts';
 
-for (const [i, seed] of seedRange(200, 3).entries())
-  test(`several regions keep every guarantee: seed ${seed}`, slowUnlessFirst(i), () => {
-    expect(findRegionViolation(seed, 10_000).failure).toBeUndefined();
-  });
+test.each(seedRange(200, 3))('several regions keep every guarantee: seed %i', SLOW, seed => {
+  expect(findRegionViolation(seed, 10_000).failure).toBeUndefined();
+});
 
 test('regions are as even as possible unless their sizes are given, and spare machines go to the smallest', () => {
   expect(layOutRegions(5, 6, { regions: 2 })?.ofMachines.join(' ')).toBe('r1 r1 r1 r2 r2 r2');
@@ -91,7 +90,7 @@ test('an unacknowledged write that another region has read and replaced does not
 });
 
 describe('SimulatedCluster', () => {
-  test('delays messages between regions, and cuts and mends a region', SLOW, () => {
+  test('delays messages between regions, and cuts and mends a region', () => {
     const cluster = new SimulatedCluster({ regions: [2, 1], regionRoundTripMs: 300 });
     expect([cluster.nodesOf('r1'), cluster.nodesOf('r2')]).toEqual([['n1', 'n2'], ['n3']]);
     expect(() => cluster.cutRegion('r3')).toThrow('There is no region "r3": the regions are r1, r2');

@@ -1,3 +1,5 @@
+// @module-tag slow
+
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
@@ -5,7 +7,6 @@ import { DiskTable } from '../../../src/lib/ports/disk-tables.ts';
 import { CACHES_KEY } from '../../../src/node/persistence/node-table.ts';
 import { CHECKPOINT_KEY } from '../../../src/protocol/redis/key-limits.ts';
 import { backupMaker, flipIn } from '../../io/backup/backups.ts';
-import { SLOW } from '../../support/long.ts';
 import { coterie } from '../coterie-process.ts';
 import { FakeCluster, fields } from '../fake-cluster.ts';
 
@@ -66,7 +67,7 @@ it('warns of the members whose backups are missing, by the latest topology, and 
   expect(stderr).toMatch(/^coterie: warning: --from has no backup of n2, n4; .*\n$/);
 });
 
-describe('a selection', SLOW, () => {
+describe('a selection', () => {
   const restoreOnly = async (...flags: readonly string[]) => {
     const live = ['cart:1', 'user:1', 'other'].map(key => ({ db: 0, key, stamp: 1, value: 'x' }));
     return restore(await maker.make([...live, { db: 0, key: 'deleted', stamp: 1 }]), ...flags);
@@ -190,7 +191,7 @@ describe('an error', () => {
   });
 });
 
-describe('before anything is set', SLOW, () => {
+describe('before anything is set', () => {
   it.each([
     ['has keys in keyspace 5, which the cluster does not have; it has 0, 1', async () => [await oneOf(5)]],
     ['are from different clusters: restore one after the other', async () => [await oneOf(0), await oneOf(0, 'b')]],

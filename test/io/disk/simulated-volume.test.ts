@@ -24,15 +24,19 @@ const MIXES: readonly (readonly Fault[])[] = [
 ];
 
 describe.each(MIXES.map(faults => [faults]))('A store under %j', faults => {
-  it('has what it has acknowledged or reports the damage, recovers, and leaks nothing', async () => {
-    for (const seed of seedRange(500, 2)) {
-      const simulation = new Simulation(engine, seed, { faults });
-      await simulation.run().catch(cause => {
-        const events = simulation.events.slice(-SHOWN_EVENTS).join('\n');
-        throw new Error(`${cause.message}, with seed ${seed}, after:\n${events}`, { cause });
-      });
-    }
-  });
+  it(
+    'has what it has acknowledged or reports the damage, recovers, and leaks nothing',
+    faults === FAULTS ? {} : SLOW,
+    async () => {
+      for (const seed of seedRange(500, 2)) {
+        const simulation = new Simulation(engine, seed, { faults });
+        await simulation.run().catch(cause => {
+          const events = simulation.events.slice(-SHOWN_EVENTS).join('\n');
+          throw new Error(`${cause.message}, with seed ${seed}, after:\n${events}`, { cause });
+        });
+      }
+    },
+  );
 });
 
 // The patterns match both a system call and its event.

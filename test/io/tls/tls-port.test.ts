@@ -1,3 +1,5 @@
+// @module-tag slow
+
 import { randomBytes, X509Certificate } from 'node:crypto';
 import { once } from 'node:events';
 import { appendFileSync, copyFileSync, readFileSync } from 'node:fs';
@@ -8,7 +10,6 @@ import { type NodeSettings, startNode } from '../../../src/index.ts';
 import { sendRequests } from '../../../src/io/redis-client/resp-client.ts';
 import type { BusAddress } from '../../../src/lib/ports/outbox.ts';
 import { freePorts } from '../../support/free-ports.ts';
-import { SLOW } from '../../support/long.ts';
 import { DEADLINE_MS, until } from '../../support/until.ts';
 import { Authority } from './authority.ts';
 
@@ -55,7 +56,7 @@ async function sessionOf(address: BusAddress, tls: ConnectionOptions): Promise<B
   return session;
 }
 
-describe.each(['TLSv1.2', 'TLSv1.3'] as const)('with %s', SLOW, maxVersion => {
+describe.each(['TLSv1.2', 'TLSv1.3'] as const)('with %s', maxVersion => {
   const NEEDED = '-ERR this port needs a client certificate\r\n';
   const FAILS = expect.stringMatching(/^-ERR the client certificate fails the check against tls-ca-cert-file \(\w+\)/);
 
@@ -160,7 +161,7 @@ it('plaintext gets a one-line explanation, garbage is disconnected, and each is 
   expect(logged).toEqual(['a TLS handshake failed']);
 });
 
-it('handshakes count towards maxclients until they time out, however their bytes trickle', SLOW, async () => {
+it('handshakes count towards maxclients until they time out, however their bytes trickle', async () => {
   const { address, logged } = await start({ maxclients: 2, 'auth-timeout': '10m' });
   vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
   onTestFinished(() => void vi.useRealTimers());
@@ -187,7 +188,7 @@ it('a node that stops aborts the handshakes in progress', async () => {
   await until('it is closed', () => silent.closed);
 });
 
-it('a pipeline of short and long values comes back whole, also to a client that has half-closed', SLOW, async () => {
+it('a pipeline of short and long values comes back whole, also to a client that has half-closed', async () => {
   const { address } = await start();
   const values = [3, 70_000, 5, 3_000_000, 1, 9_000_000, 2].map(bytes => randomBytes(bytes).toString('hex'));
   const bulks = values.map(value => `$${value.length}\r\n${value}\r\n`);
@@ -195,26 +196,22 @@ it('a pipeline of short and long values comes back whole, also to a client that 
   expect(Buffer.concat(await socket.toArray()).equals(Buffer.from(bulks.join('')))).toBe(true);
 });
 
-it(
-  'new files serve new connections and invalidate old TLS sessions, and open connections stay open',
-  SLOW,
-  async () => {
-    const files = { ...authority.settingsFor('old'), 'tls-ca-cert-file': `${authority.cert}.copy` };
-    copyFileSync(authority.cert, files['tls-ca-cert-file']);
-    const { address } = await start(files);
-    const session = await sessionOf(address, KNOWN);
-    const before = open(address, KNOWN);
-    expect(await ping(before)).toBe(PONG);
-    const renewed = authority.issue('new');
-    copyFileSync(renewed.cert, files['tls-cert-file']);
-    copyFileSync(renewed.key, files['tls-key-file']);
-    copyFileSync(foreign.cert, files['tls-ca-cert-file']);
-    await until('the new certificate is shown', async () => (await subjectAt(address)) === 'CN=new');
-    expect(await ping(open(address, STRANGER))).toBe(PONG);
-    expect(await ping(open(address, { ...KNOWN, session }))).toMatch(/^-ERR the client certificate fails/);
-    expect(await ping(before)).toBe(PONG);
-  },
-);
+it('new files serve new connections and invalidate old TLS sessions, and open connections stay open', async () => {
+  const files = { ...authority.settingsFor('old'), 'tls-ca-cert-file': `${authority.cert}.copy` };
+  copyFileSync(authority.cert, files['tls-ca-cert-file']);
+  const { address } = await start(files);
+  const session = await sessionOf(address, KNOWN);
+  const before = open(address, KNOWN);
+  expect(await ping(before)).toBe(PONG);
+  const renewed = authority.issue('new');
+  copyFileSync(renewed.cert, files['tls-cert-file']);
+  copyFileSync(renewed.key, files['tls-key-file']);
+  copyFileSync(foreign.cert, files['tls-ca-cert-file']);
+  await until('the new certificate is shown', async () => (await subjectAt(address)) === 'CN=new');
+  expect(await ping(open(address, STRANGER))).toBe(PONG);
+  expect(await ping(open(address, { ...KNOWN, session }))).toMatch(/^-ERR the client certificate fails/);
+  expect(await ping(before)).toBe(PONG);
+});
 
 it('the metrics report when the certificates expire', async () => {
   const { node } = await start({ 'http-port': 0 });
