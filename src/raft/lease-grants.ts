@@ -66,7 +66,10 @@ export class LeaseGrants {
     if (promised === undefined || !latest.isVoter(from)) return;
     this.#promises.set(from, Math.max(promised, this.#promiseOf(from)));
     this.#lease.extend(latest.reachedByMajority(voter => this.#promiseOf(voter)) + LEASE_MS);
-    if (request !== undefined) this.#grant(from, request);
+    if (request !== undefined) return this.#grant(from, request);
+    // Otherwise a pause in its requests would count as lag.
+    const holder = this.#holders.get(from);
+    if (holder !== undefined) this.#keepsUp(from, holder, this.#lease.waiterMs());
   }
 
   #promiseOf(voter: MemberId): number {

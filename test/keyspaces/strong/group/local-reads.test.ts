@@ -162,6 +162,14 @@ describe('With reads: local', () => {
     },
   );
 
+  it('a follower that has only just given up its lease gets the next one at once', SLOW, () => {
+    const { nodes, follower } = cluster(LOCAL);
+    nodes.advance(10_800);
+    expect(atOnce(follower, 'GET k')).toBe('');
+    nodes.advance(200);
+    expect([follower.client.replies(), atOnce(follower, 'GET k')]).toEqual([V, V]);
+  });
+
   it('writes do not wait for a follower that serves no reads', SLOW, () => {
     const { nodes, leader, follower } = cluster(LOCAL);
     nodes.advance(11_000);
