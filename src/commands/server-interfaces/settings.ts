@@ -14,8 +14,8 @@ export interface SettingsPort {
   readonly tuning: Map<string, string>;
   /** Changes startup settings atomically: all or none. */
   reconfigure(values: ReadonlyMap<string, string>): SettingProblem | undefined;
-  /** The error for clients if this setting is cluster-wide, and the node is not a member of a cluster. */
-  refusalOfSetting(name: string): string | undefined;
+  /** The error for clients if this setting is cluster-wide, and the node is in no cluster or a member lacks the value. */
+  refusalOfSetting(name: string, value: string): string | undefined;
   /** Keeps the value of `CONFIG SET requirepass` in memory, for `rewriteConfig`. */
   rememberPassword(password: Buffer): void;
   /** Gives all nodes this node's values of those settings that are cluster-wide. */

@@ -1,3 +1,4 @@
+import { isLrm } from '../../protocol/redis/eviction-policy.ts';
 import { REDIS_TUNING } from '../../protocol/redis/tuning-settings.ts';
 import { nearest } from '../nearest.ts';
 import { configSchema, REDIS_NAMES } from '../schema.ts';
@@ -23,7 +24,7 @@ const RULES: ReadonlyMap<string, Rule> = new Map([
 
 /** Whether Redis 7.2 is known to start with this directive, given that Coterie accepts its value. */
 export function redisAccepts(name: string, [value = '']: readonly string[]): boolean {
-  if (name.startsWith('search-') || (name === 'maxmemory-policy' && /-lrm$/i.test(value))) return false;
+  if (name.startsWith('search-') || (name === 'maxmemory-policy' && isLrm(value))) return false;
   const min = REDIS_NAMES.get(name)?.min;
   if (min !== undefined) return Number(value) >= min;
   return REDIS_RULES.has(name) && REDIS_TUNING.get(name)?.suitsRedis?.(value) !== false;

@@ -23,6 +23,11 @@ export function isLfu(policy: EvictionPolicy | undefined): boolean {
   return policy === 'allkeys-lfu' || policy === 'volatile-lfu';
 }
 
+/** Whether a value of `maxmemory-policy` is one that Redis 7.2 and Coterie 0.7.0 lack. */
+export function isLrm(policy: string): boolean {
+  return /^(allkeys|volatile)-lrm$/i.test(policy);
+}
+
 /** Whether the policy chooses keys by their hit counters. */
 export function usesHits(policy: EvictionPolicy): boolean {
   return isLfu(policy) || policy === 'allkeys-lru' || policy === 'volatile-lru';
