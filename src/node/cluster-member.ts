@@ -277,7 +277,8 @@ export class ClusterMember {
     const before = this.clockVerdict;
     this.clockVerdict = this.#swim.checkClock(this.#nowMs());
     const { state, offsetMs } = this.clockVerdict;
-    this.#parts.guard.judged({ state, offsetMs, latestMs: this.#swim.latestMs() }, this.#parts.stamps.last);
+    const status = { state, offsetMs, latestMs: this.#swim.latestMs(), majority: this.#swim.majorityClock };
+    this.#parts.guard.judged(status, this.#parts.stamps.last);
     const isClockOff = this.#parts.guard.cannotTimestampReason !== undefined;
     if (this.cluster!.self.clockOff !== isClockOff) this.viewVersion++;
     this.cluster!.self.clockOff = isClockOff;

@@ -1,6 +1,7 @@
 import { milliseconds } from '../../lib/milliseconds.ts';
 import type { Clock } from '../../lib/ports/clock.ts';
 import { MAX_STAMP, type Stamp, stampAt, wallMsOf } from './hybrid-clock.ts';
+import type { MajorityClock, MajorityStatus } from './majority-clock.ts';
 
 /** How this node's wall clock compares with the members' clocks (`ClockSkewDetector`). */
 export interface ClockStatus {
@@ -10,6 +11,7 @@ export interface ClockStatus {
   readonly offsetMs: number;
   /** The time that the timestamps of a majority may have reached, in Unix milliseconds. */
   readonly latestMs: number;
+  readonly majority?: MajorityStatus;
 }
 
 /** If the wall clock has moved by more than this since the last check, it may have been set and is checked again. */
@@ -33,6 +35,8 @@ export class ClockGuard implements Clock {
   readonly #judge: () => void;
   /** Whether `CLIENT PAUSE` is in effect, during which expired keys are hidden but not removed. */
   readonly isExpiryPaused: () => boolean;
+  /** The clock of strong keyspaces. */
+  readonly majority: MajorityClock;
   #status: ClockStatus = { state: 'unknown', offsetMs: 0, latestMs: 0 };
   #correctionMs = 0;
   #furthestMs = 0;
@@ -50,16 +54,33 @@ export class ClockGuard implements Clock {
     this.#maxDriftMs = maxDriftMs;
     this.#judge = judge;
     this.isExpiryPaused = isExpiryPaused;
+    const aheadMs = (): number => this.#status.majority?.aheadMs ?? 0;
+    const correctionMs = (): number =>
+      this.#status.state === 'off' || Math.abs(aheadMs()) > maxDriftMs ? aheadMs() : 0;
+    this.majority = {
+      wallMs: () => this.#checkedWallMs() - correctionMs(),
+      monotonicMs: () => clock.monotonicMs(),
+      isKnown: () => {
+        this.#checkedWallMs();
+        return this.#status.majority?.isKnown === true;
+      },
+      maxSkewMs: 3 * maxDriftMs,
+    };
   }
 
   wallMs(): number {
+    return this.#checkedWallMs() - this.#correctionMs;
+  }
+
+  /** The machine's wall clock, for which the status is up to date. */
+  #checkedWallMs(): number {
     const wallMs = this.#clock.wallMs();
     const movedMs = wallMs - this.#checkedAtMs;
     if (movedMs > REJUDGE_MS || movedMs < 0) {
       this.#checkedAtMs = wallMs;
       this.#judge();
     }
-    return wallMs - this.#correctionMs;
+    return wallMs;
   }
 
   /**

@@ -1,4 +1,5 @@
 import type { NodeName } from '../../lib/ports/outbox.ts';
+import type { MajorityStatus } from '../clocks/majority-clock.ts';
 
 /** How this node's wall clock compares with the members' clocks. */
 export interface ClockVerdict {
@@ -69,6 +70,12 @@ export class ClockSkewDetector {
   #staleFromMs = Number.POSITIVE_INFINITY;
   /** The median of the clocks; undefined until enough clocks have agreed on one. */
   #medianMs: number | undefined;
+  /** The clock on which a majority last agreed, and when. Unlike the median, it does not need three clocks. */
+  #agreed: { readonly baseMs: number; readonly atMs: number } | undefined;
+  /** Until then: the least that each member's clock can show, by its last message however late. As `baseMs`. */
+  readonly #leastMs = new Map<NodeName, number>();
+  /** As of the last verdict. */
+  majority: MajorityStatus = { aheadMs: 0, isKnown: false };
 
   constructor(options: ClockSkewOptions) {
     this.#options = options;
@@ -76,7 +83,7 @@ export class ClockSkewDetector {
 
   setMembers(names: ReadonlySet<NodeName>): void {
     this.#members = names.size;
-    for (const known of [this.#samples, this.#latestMs])
+    for (const known of [this.#samples, this.#latestMs, this.#leastMs])
       for (const name of known.keys()) if (!names.has(name)) known.delete(name);
     this.#sortedLatestMs = undefined;
     this.#hasNewSamples = true;
@@ -108,6 +115,13 @@ export class ClockSkewDetector {
     this.#hasNewSamples = true;
   }
 
+  /** Adds a reading of a member's clock that may have been delayed for any time. */
+  addLowerBound(name: NodeName, wallMs: number, heardMs: number): void {
+    if (this.#agreed !== undefined) return;
+    this.#leastMs.set(name, wallMs - heardMs);
+    this.#hasNewSamples = true;
+  }
+
   /** @param wallMs this node's wall clock, read at `monotonicMs`. */
   judge(wallMs: number, monotonicMs: number): ClockVerdict {
     const baseMs = wallMs - monotonicMs;
@@ -121,6 +135,8 @@ export class ClockSkewDetector {
     // Two clocks cannot show which one is wrong. But a clock that is `off` stays so until it is corrected.
     if (this.#members < MIN_CLOCKS && this.#verdict.state !== 'off') this.#medianMs = undefined;
     this.#findMedian([...others, baseMs]);
+    this.#findAgreed([...others, baseMs], monotonicMs);
+    this.majority = this.#majorityStatus();
     if (this.#medianMs !== undefined) this.#verdict = this.#verdictAgainst(this.#medianMs);
     else if (!this.needsMore || others.some(other => this.#isNear(other, baseMs))) this.#verdict = CLOCK_UNKNOWN;
     else this.#verdict = { state: 'doubtful', offsetMs: aheadOfEarliest(baseMs, fresh) };
@@ -169,9 +185,28 @@ export class ClockSkewDetector {
     const isFirst = this.#medianMs === undefined;
     if (clocks.length < MIN_CLOCKS && (isFirst || !clocks.every(clock => this.#isNear(clock, clocks[0]!)))) return;
     const found = median(clocks);
-    const agreeing = clocks.filter(clock => this.#isNear(clock, found)).length;
-    const majority = Math.floor(this.#members / 2) + 1;
-    if (agreeing >= Math.min(majority, ENOUGH_CLOCKS)) this.#medianMs = found;
+    if (this.#hasMajority(found, clocks)) this.#medianMs = found;
+  }
+
+  /** Of two middle clocks it takes the earlier, so that a majority has reached the time. */
+  #findAgreed(clocks: number[], nowMs: number): void {
+    const baseMs = clocks.sort((a, b) => a - b)[(clocks.length - 1) >> 1]!;
+    if (this.#hasMajority(baseMs, clocks)) this.#agreed = { baseMs, atMs: nowMs };
+  }
+
+  #hasMajority(baseMs: number, clocks: readonly number[]): boolean {
+    const agreeing = clocks.filter(clock => this.#isNear(clock, baseMs)).length;
+    return agreeing >= Math.min(Math.floor(this.#members / 2) + 1, ENOUGH_CLOCKS);
+  }
+
+  #majorityStatus(): MajorityStatus {
+    if (this.#agreed === undefined) {
+      const earliestMs = Math.min(this.#ownBaseMs, ...this.#leastMs.values());
+      return { aheadMs: Math.round(this.#ownBaseMs - earliestMs), isKnown: false };
+    }
+    const { baseMs, atMs } = this.#agreed;
+    const isKnown = atMs >= this.#setMs || this.#isNear(this.#ownBaseMs, baseMs);
+    return { aheadMs: Math.round(this.#ownBaseMs - baseMs), isKnown };
   }
 
   /** Hysteresis: a clock that was off is trusted again at half the limit, so that the verdict does not flap. */

@@ -2,6 +2,7 @@ import type { NodeName, PeerIdentity } from '../../lib/ports/outbox.ts';
 import type { Random } from '../../lib/ports/random.ts';
 import { randomBelow, randomChance } from '../../lib/random.ts';
 import { regionOf } from '../../lib/region.ts';
+import type { MajorityStatus } from '../clocks/majority-clock.ts';
 import type { ClusterMember } from '../topology/cluster.ts';
 import { ClockSkewDetector, type ClockVerdict } from './clock-skew.ts';
 import { LocalHealth } from './local-health.ts';
@@ -272,6 +273,11 @@ export class Swim {
     return verdict;
   }
 
+  /** As of the last `checkClock`. */
+  get majorityClock(): MajorityStatus {
+    return this.#clocks.majority;
+  }
+
   /** The time that the HLCs of most members may have reached. Valid only if there is a verdict on the clock. */
   latestMs(): number {
     return this.#clocks.latestMs(this.#ports.latestMs());
@@ -325,6 +331,7 @@ export class Swim {
 
   /** A slow ack is no clock sample, because either node may have stalled. */
   #onAck(from: NodeName, { seq, wallMs, latestMs }: SwimMessage & { type: 'ack' }, nowMs: number): void {
+    this.#clocks.addLowerBound(from, wallMs, nowMs);
     const sentMs = this.#prober.onAck(from, seq);
     if (sentMs === undefined) return;
     this.#ports.roundTrip?.(from, nowMs - sentMs);

@@ -61,7 +61,7 @@ export class Expiry {
   }
 
   #propose(requests: readonly StrongRequest[]): void {
-    if (requests.length === 0) return;
+    if (requests.length === 0 && !this.#group.clock.needsEntry) return;
     // Set first: with a single voter the entry is applied synchronously.
     this.#isInFlight = true;
     const hasBegun = this.#group.propose(requests, () => {

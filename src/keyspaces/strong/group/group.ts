@@ -1,6 +1,6 @@
+import type { ClockGuard } from '../../../cluster/clocks/clock-guard.ts';
 import type { Census, CensusQuery } from '../../../commands/pubsub/census.ts';
 import { assert } from '../../../lib/assert.ts';
-import type { Clock } from '../../../lib/ports/clock.ts';
 import type { Rewrite, RewriteBudget } from '../../../lib/rewrite.ts';
 import { COPIED_PER_SLICE } from '../../../lib/time-slices.ts';
 import type { WorkingLimits } from '../../../lib/working-memory.ts';
@@ -73,7 +73,7 @@ const MAX_UNAPPLIED_BYTES = 16 << 20;
 type ProposalDone = BatchDone & { requests?: readonly Request[] | undefined };
 
 export interface GroupPorts extends MemberPorts, ScriptEvents, VersionPorts, LimitPorts, SpacePorts {
-  readonly clock: Clock;
+  readonly clock: ClockGuard;
   /** The keyspace's memory limit on this node in bytes; 0 means unlimited. */
   limitBytes(): number;
   /** The limits of these requests, if the disks allow them less than the members' memory does. */
@@ -142,7 +142,7 @@ export class Group extends RaftMember<BatchResult> {
     this.versions = new VersionNegotiation(this, ports);
     this.memberLimits = new MemberLimits(ports);
     this.space = new MemberSpace(ports, () => keys.usedBytes + keys.incomingBytes);
-    this.clock = new LogClock(ports.clock);
+    this.clock = new LogClock(ports.clock.majority);
     const applier = this.#makeApplier(ports);
     this.applier = this.#applier = applier;
     this.gaps = new EntryGaps(applier);
@@ -247,7 +247,8 @@ export class Group extends RaftMember<BatchResult> {
       snapshots: this.#keys.outgoing,
       older: this.retention.spilled,
       complete: stampEntry,
-      mayAppend: (bytes, uncommittedBytes) => this.space.mayAppend(bytes, uncommittedBytes),
+      mayAppend: (bytes, uncommittedBytes) =>
+        this.clock.mayStamp(this.raft!.term) && this.space.mayAppend(bytes, uncommittedBytes),
       shortage: term => this.space.shortageIn(term),
       lease,
     };
@@ -391,6 +392,7 @@ export class Group extends RaftMember<BatchResult> {
       this.#keys.outgoing.tick(log, member => this.raft?.matchOf(member) ?? 0, this.#ports.workingMemory);
       this.#compaction.tick(this.space.isShort);
     }
+    if (this.leads) this.clock.start();
     this.retention.tick();
     super.tick();
   }

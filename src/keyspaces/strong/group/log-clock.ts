@@ -1,4 +1,4 @@
-import type { Clock } from '../../../lib/ports/clock.ts';
+import type { MajorityClock } from '../../../cluster/clocks/majority-clock.ts';
 import type { LogTime } from '../../../types/dataset/execution-context.ts';
 
 /** The tolerated difference between two clocks. It also covers the delay until a follower learns the leader's time. */
@@ -10,28 +10,58 @@ const SLEW_MS = 1;
 /** A leader's clock that is slightly behind its wall clock gains one millisecond in this time. */
 const CATCH_UP_INTERVAL_MS = 1_000;
 
+/** How long a leader holds its first entry back until the majority's time is known. Requests time out after 2.5 s. */
+const MAX_HOLD_MS = 2_000;
+
 /**
  * The clock of a keyspace's log. The leader gives each entry the previous entry's time plus the monotonic time that has
  * elapsed since. So a TTL keeps its length to within 0.1 % whatever the wall clocks show, and a lock keeps a single
  * holder across a leader change. Stepping a wall clock changes only the offset, which affects absolute times such as
  * those of `EXPIREAT`.
  *
- * For a period in which no member was running, the wall clock measures the elapsed time.
+ * For a period in which no member was running, the wall clock of a majority measures the elapsed time.
  */
 export class LogClock {
-  readonly #clock: Clock;
+  readonly #clock: MajorityClock;
   /** The latest known log time, and the monotonic time at which it was set. */
   #latest: LogTime = { ms: 0, offsetMs: 0 };
   #sinceMs: number | undefined;
   /** The log time in the leader's last poll. */
   #polledMs = Number.NEGATIVE_INFINITY;
+  #hold: { readonly term: number; readonly untilMs: number } | undefined;
 
-  constructor(clock: Clock) {
+  constructor(clock: MajorityClock) {
     this.#clock = clock;
   }
 
   now(): LogTime {
     return this.#timeAt(this.#monotonicMs);
+  }
+
+  /** Whether it advances with the monotonic clock. Until then it follows the wall clock, and no member may adopt it. */
+  get isRunning(): boolean {
+    return this.#sinceMs !== undefined;
+  }
+
+  /** On the leader: counts the downtime and starts the clock, once the majority's time is known. */
+  start(): void {
+    if (this.isRunning || !this.#clock.isKnown()) return;
+    const monotonicMs = this.#monotonicMs;
+    this.#set(this.#timeAt(monotonicMs), monotonicMs);
+  }
+
+  /** Whether the leader of this term may append an entry. If the clocks do not agree in time, it goes on without them. */
+  mayStamp(term: number): boolean {
+    if (this.isRunning || this.#clock.isKnown()) return true;
+    const nowMs = this.#monotonicMs;
+    if (this.#hold?.term !== term) this.#hold = { term, untilMs: nowMs + MAX_HOLD_MS };
+    return nowMs >= this.#hold.untilMs;
+  }
+
+  /** Whether the leader should log a new offset. A restart would otherwise take the step of the clocks for downtime. */
+  get needsEntry(): boolean {
+    if (!this.isRunning || !this.#clock.isKnown()) return false;
+    return Math.abs(this.#clock.wallMs() - this.unixMs()) > this.#clock.maxSkewMs;
   }
 
   /** `now` as a Unix time. */
@@ -65,7 +95,7 @@ export class LogClock {
     // Keeps the offset within the tolerance, so that absolute expiry times do not jitter. A pause of this process between
     // the readings of the two clocks is no step of the wall clock.
     const excessMs = Math.abs(offsetMs - now.offsetMs) - TOLERANCE_MS;
-    const hasStepped = excessMs > 0 && excessMs > this.#monotonicMs - monotonicMs;
+    const hasStepped = excessMs > 0 && excessMs > this.#monotonicMs - monotonicMs && this.#clock.isKnown();
     this.#set({ ms, offsetMs: hasStepped ? offsetMs : now.offsetMs }, monotonicMs);
     return this.#latest;
   }

@@ -102,7 +102,7 @@ export class Quiescence {
     if (!leads) return undefined;
     const state = this.#state;
     if (state?.partners.some(voter => isSilent(voter, state.sinceMs))) this.resume();
-    else if (state === undefined && this.#isIdleSince(nowMs - IDLE_MS) && this.#ports.isSettled()) {
+    else if (state === undefined && this.#isIdleSince(nowMs - IDLE_MS) && clock.isRunning && this.#ports.isSettled()) {
       const partners = this.#view.voters().filter(({ isSelf }) => !isSelf);
       this.#state = { leader: undefined, partners, lastIndex: raft!.log.last, sinceMs: nowMs };
     }

@@ -331,7 +331,8 @@ export class Voters {
     const { generation, term, isSettled, members } = this.status;
     const { clock, isAdvancing } = this.#group;
     const script = scriptStatusOf(this.#group);
-    const poll = { generation, term, isSettled, members, time: clock.now(), isApplying: isAdvancing };
+    const time = clock.isRunning ? clock.now() : undefined;
+    const poll = { generation, term, isSettled, members, time, isApplying: isAdvancing };
     const bytes = this.#group.keys.usedBytes;
     for (const name of names) {
       const isUnheard = this.isUnheard(name);

@@ -15,6 +15,11 @@ function setClocks(nodes: Nodes, ms: number, names = NAMES): void {
   nodes.advance(2_000);
 }
 
+/** The log's clock of a single node. */
+function logClockOf({ wallMs, monotonicMs }: Clock): LogClock {
+  return new LogClock({ wallMs, monotonicMs, isKnown: () => true, maxSkewMs: 6_000 });
+}
+
 describe('In a strong keyspace', () => {
   it('elections after an idle time do not extend a TTL', SLOW, () => {
     const nodes = threeStrong(ON_DISK);
@@ -124,7 +129,7 @@ describe('In a strong keyspace', () => {
 
 describe("The log's clock", () => {
   const clocks = { wall: 1_000, monotonic: 0 };
-  const clock = new LogClock({ wallMs: () => clocks.wall, monotonicMs: () => clocks.monotonic });
+  const clock = logClockOf({ wallMs: () => clocks.wall, monotonicMs: () => clocks.monotonic });
 
   it('starts at the wall clock, advances with the monotonic clock, and records the offset', () => {
     expect(clock.next(0)).toEqual({ ms: 1_000, offsetMs: 0 });
@@ -143,7 +148,7 @@ describe("The log's clock", () => {
 
   it('keeps the offset while both clocks advance equally, so that absolute times stay as clients set them', () => {
     const wall = { ms: 5_000 };
-    const times = new LogClock({ wallMs: () => wall.ms, monotonicMs: () => 0 });
+    const times = logClockOf({ wallMs: () => wall.ms, monotonicMs: () => 0 });
     for (const ms of [5_000, 5_001, 4_999, 5_050]) {
       wall.ms = ms;
       expect(times.next(5_000).offsetMs).toBe(0);
@@ -155,7 +160,7 @@ describe("The log's clock", () => {
 
   it('has whole milliseconds, and loses none of the fractions between two entries', () => {
     const precise = { wallMs: () => 1_000, ms: 0.9, monotonicMs: () => precise.ms };
-    const times = new LogClock(precise);
+    const times = logClockOf(precise);
     const first = times.next(0).ms;
     for (let i = 0; i < 100; i++) {
       precise.ms += 0.3;
@@ -179,7 +184,7 @@ describe("The log's clock", () => {
     'neither falls behind nor changes its offset when %j ms pass after readings of the clocks',
     pausesMs => {
       const system = pausedAfterReadings(...pausesMs);
-      const times = new LogClock(system);
+      const times = logClockOf(system);
       for (let i = 0; i < 200; i++) {
         const beforeMs = system.wallMs();
         const { ms, offsetMs } = times.next(0);
@@ -192,9 +197,9 @@ describe("The log's clock", () => {
   it.each([7, 60_000])('does not add up the delays of many leader changes, with an entry every %i ms', intervalMs => {
     let nowMs = 1_000;
     const system = { wallMs: () => nowMs, monotonicMs: () => nowMs };
-    let time = new LogClock(system).next(0);
+    let time = logClockOf(system).next(0);
     for (let change = 0; change < 10; change++) {
-      const leader = new LogClock(system);
+      const leader = logClockOf(system);
       nowMs += 30;
       leader.synchronize(time);
       for (let passedMs = 0; passedMs < 60_000; passedMs += intervalMs) {
@@ -207,7 +212,7 @@ describe("The log's clock", () => {
 
   it('gains at most 0.1 % on a wall clock that is slightly ahead', () => {
     let nowMs = 0;
-    const leader = new LogClock({ wallMs: () => nowMs + 40, monotonicMs: () => nowMs });
+    const leader = logClockOf({ wallMs: () => nowMs + 40, monotonicMs: () => nowMs });
     leader.synchronize({ ms: 0, offsetMs: 0 });
     for (; nowMs < 10_000; nowMs += 10) leader.next(0);
     expect(leader.next(0)).toEqual({ ms: 10_010, offsetMs: 0 });
@@ -215,14 +220,14 @@ describe("The log's clock", () => {
 
   it('does not fall behind on a follower that applies old entries', () => {
     const system = pausedAfterReadings(1);
-    const times = new LogClock(system);
+    const times = logClockOf(system);
     const old = times.next(0);
     for (let i = 0; i < 200; i++) times.observe(old);
     expect(system.wallMs()).toBeLessThanOrEqual(times.now().ms);
   });
 
   it('is not set back by entries from before a change of the offset, which a returning follower applies', () => {
-    const times = new LogClock({ wallMs: () => 0, monotonicMs: () => 0 });
+    const times = logClockOf({ wallMs: () => 0, monotonicMs: () => 0 });
     times.synchronize({ ms: HOUR_MS, offsetMs: 100 });
     times.observe({ ms: 1_000, offsetMs: 0 });
     times.observe({ ms: 2_000, offsetMs: 100 });
@@ -231,7 +236,7 @@ describe("The log's clock", () => {
 
   it('adopts a new offset and its time from an entry, because the polls of a 0.3.0 leader carry no time', () => {
     const system = { ms: 0, wallMs: () => 0, monotonicMs: () => system.ms };
-    const times = new LogClock(system);
+    const times = logClockOf(system);
     times.synchronize({ ms: 1_000, offsetMs: 0 });
     system.ms += 10_000;
     times.observe({ ms: 10_949, offsetMs: 51 });

@@ -1,0 +1,40 @@
+import { expect, it } from 'vitest';
+import { ConfiguredServer, joinLine } from '../cli/configured-servers.ts';
+import { run } from '../cli/server-process.ts';
+import { freePorts } from '../support/free-ports.ts';
+import { SLOW } from '../support/long.ts';
+import { until } from '../support/until.ts';
+
+const HOUR_SECONDS = 3_600;
+
+/** The environment of a process whose wall clock is two hours ahead. */
+const AHEAD = {
+  NODE_OPTIONS: `--import=data:text/javascript,${encodeURIComponent(
+    `const { now } = Date; Date.now = () => now() + ${2_000 * HOUR_SECONDS};`,
+  )}`,
+};
+
+/** Repeats the commands until none fails. */
+async function replies({ port }: ConfiguredServer, ...lines: readonly string[]): Promise<readonly unknown[]> {
+  let last: readonly unknown[] = [];
+  await until(`${port} runs ${lines.join()}`, async () => {
+    last = await run(port, ...lines);
+    return !/UNAVAILABLE|INDETERMINATE|LOADING/.test(last.join());
+  });
+  return last;
+}
+
+const inHours = (hours: number): number => Math.floor(Date.now() / 1_000) + hours * HOUR_SECONDS;
+
+it('of two nodes that restart, one with a fast clock expires nothing', SLOW, async () => {
+  const ports = await freePorts(2);
+  const servers = ports.map(port => new ConfiguredServer(port, joinLine(...ports.map(each => ({ port: each })))));
+  await Promise.all(servers.map(server => server.start().ready()));
+  await replies(servers[0]!, `SET soon v EXAT ${inHours(1)}`);
+  // Either node may become the leader.
+  for (const fast of servers) {
+    await Promise.all(servers.map(server => server.stop()));
+    await Promise.all(servers.map(server => server.start({ env: server === fast ? AHEAD : {} }).ready()));
+    expect(await replies(fast, 'SET k v', 'EXISTS soon')).toEqual(['OK', 1]);
+  }
+});
