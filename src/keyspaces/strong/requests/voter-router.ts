@@ -90,7 +90,8 @@ export class VoterRouter implements BatchRunner {
   }
 
   write(requests: readonly Request[], done: BatchDone): boolean {
-    return this.#writesHere(requests) ? this.#writeThrottled(requests, done) : this.remote.run(false, requests, done);
+    const runsHere = this.canRunHere && !this.disk.prefersOtherVoter(requests);
+    return runsHere ? this.#writeThrottled(requests, done) : this.remote.run(false, requests, done);
   }
 
   read(requests: readonly Request[], done: BatchDone): boolean {
@@ -144,10 +145,6 @@ export class VoterRouter implements BatchRunner {
     return peer?.isSelf === true || peer?.linked === true;
   }
 
-  #writesHere(requests: readonly Request[]): boolean {
-    return this.canRunHere && !this.disk.prefersOtherVoter(requests);
-  }
-
   #writeThrottled(requests: readonly Request[], done: BatchDone): boolean {
     const bytes = (): number => requests.reduce((sum, request) => sum + bytesOf(request), 0);
     const propose = (): void => {
@@ -178,9 +175,8 @@ export class VoterRouter implements BatchRunner {
     if (last?.actor === actor && last.id >= id) return;
     this.#lastForwarded.set(from, { actor, id });
     const done: BatchDone = outcome => void this.#shard.send(from, { type: 'ran', id, outcome });
-    const hasBegun = isRead
-      ? this.canRunHere && this.#readFor(from, id, requests, done)
-      : this.#writesHere(requests) && this.#writeThrottled(requests, done);
+    const hasBegun =
+      this.canRunHere && (isRead ? this.#readFor(from, id, requests, done) : this.#writeThrottled(requests, done));
     if (!hasBegun) done({ status: 'not-applied' });
   }
 
