@@ -54,11 +54,8 @@ export class ClockGuard implements Clock {
     this.#maxDriftMs = maxDriftMs;
     this.#judge = judge;
     this.isExpiryPaused = isExpiryPaused;
-    const aheadMs = (): number => this.#status.majority?.aheadMs ?? 0;
-    const correctionMs = (): number =>
-      this.#status.state === 'off' || Math.abs(aheadMs()) > maxDriftMs ? aheadMs() : 0;
     this.majority = {
-      wallMs: () => this.#checkedWallMs() - correctionMs(),
+      wallMs: () => this.#checkedWallMs() - this.#majorityCorrectionMs,
       monotonicMs: () => clock.monotonicMs(),
       isKnown: () => {
         this.#checkedWallMs();
@@ -70,6 +67,12 @@ export class ClockGuard implements Clock {
 
   wallMs(): number {
     return this.#checkedWallMs() - this.#correctionMs;
+  }
+
+  get #majorityCorrectionMs(): number {
+    const aheadMs = this.#status.majority?.aheadMs;
+    if (aheadMs === undefined) return this.#correctionMs;
+    return this.#status.state === 'off' || Math.abs(aheadMs) > this.#maxDriftMs ? aheadMs : 0;
   }
 
   /** The machine's wall clock, for which the status is up to date. */

@@ -206,7 +206,7 @@ export class ClockSkewDetector {
     }
     const { baseMs, atMs } = this.#agreed;
     const isKnown = atMs >= this.#setMs || this.#isNear(this.#ownBaseMs, baseMs);
-    return { aheadMs: Math.round(this.#ownBaseMs - baseMs), isKnown };
+    return { aheadMs: isKnown ? Math.round(this.#ownBaseMs - baseMs) : undefined, isKnown };
   }
 
   /** Hysteresis: a clock that was off is trusted again at half the limit, so that the verdict does not flap. */

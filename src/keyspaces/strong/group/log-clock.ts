@@ -95,8 +95,10 @@ export class LogClock {
     // Keeps the offset within the tolerance, so that absolute expiry times do not jitter. A pause of this process between
     // the readings of the two clocks is no step of the wall clock.
     const excessMs = Math.abs(offsetMs - now.offsetMs) - TOLERANCE_MS;
-    const hasStepped = excessMs > 0 && excessMs > this.#monotonicMs - monotonicMs && this.#clock.isKnown();
-    this.#set({ ms, offsetMs: hasStepped ? offsetMs : now.offsetMs }, monotonicMs);
+    const hasStepped = excessMs > 0 && excessMs > this.#monotonicMs - monotonicMs;
+    // If a step back is wrong, a restart would take its correction for downtime.
+    const follows = hasStepped && (offsetMs > now.offsetMs || this.#clock.isKnown());
+    this.#set({ ms, offsetMs: follows ? offsetMs : now.offsetMs }, monotonicMs);
     return this.#latest;
   }
 

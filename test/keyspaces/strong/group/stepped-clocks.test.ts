@@ -86,6 +86,18 @@ describe('A lock keeps its holder', () => {
     cluster.holdLockDuring(() => cluster.setClocks(HOUR_MS));
   });
 
+  it.each(['n1', 'n2'])('through a restart of %s, after a step of two clocks that do not agree', name => {
+    const cluster = new Cluster(2);
+    cluster.setClocks(HOUR_MS, ['n1']);
+    cluster.setClocks(HOUR_MS + 3_000, ['n2']);
+    cluster.advance(10_000);
+    cluster.holdLockDuring(() => {
+      cluster.crash(name);
+      cluster.start(name);
+      cluster.advance(3_000);
+    });
+  });
+
   it('through a restart after a step of the clocks that no write has followed', () => {
     const cluster = new Cluster(3);
     cluster.holdLockDuring(() => {
