@@ -46,8 +46,6 @@ export interface ClusterHost {
   respond(to: Peer, message: Encoded): boolean;
   /** Like `send`, but the message arrives after all earlier ones to this peer. */
   sendOrdered(to: Peer, message: Encoded): boolean;
-  /** As `Outbox.flush`. */
-  flush?(to: Peer): void;
 }
 
 /** What the node provides for its engines. */

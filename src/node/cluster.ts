@@ -94,7 +94,6 @@ export class Cluster {
       send: (to, { head, body }) => to.linked && !to.isSelf && outbox.send(to.name, head, body),
       respond: (to, { head, body }) =>
         (to.linked || this.#departed.some(({ peer }) => peer === to)) && outbox.send(to.name, head, body),
-      flush: ({ name }) => outbox.flush?.(name),
       sendOrdered: (to, { head, body }) => to.linked && !to.isSelf && outbox.sendOrdered(to.name, head, body),
     };
   }

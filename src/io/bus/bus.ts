@@ -143,10 +143,6 @@ export class Bus implements Outbox {
     return this.#senders.get(to)?.offerOrdered(head, body) ?? false;
   }
 
-  flush(to: NodeName): void {
-    this.#senders.get(to)?.writeQueued();
-  }
-
   isDraining(to: NodeName): boolean {
     // Longer than for backpressure: a busy peer is worth waiting for if the alternative is to drop messages.
     const sender = this.#senders.get(to);

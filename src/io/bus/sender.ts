@@ -65,22 +65,18 @@ export class Sender {
     return true;
   }
 
+  /** Writes batches until the kernel's buffer is full or the per-iteration limit is reached. */
   flush(): void {
     this.#scheduled = false;
     if (this.#closed) return;
-    this.writeQueued();
-    if (this.#ending && !this.#writing && this.#writer.isEmpty) this.#socket.end();
-    this.#updateBackpressure();
-  }
-
-  /** Writes batches until the kernel's buffer is full or the per-iteration limit is reached. It calls nothing back. */
-  writeQueued(): void {
     for (let writes = 0; !this.#writing && this.#writer.take(this.#batch); ) {
       this.#write();
       if (++writes < MAX_WRITES_PER_ITERATION) continue;
       if (!this.#writing && !this.#writer.isEmpty) this.#schedule();
       break;
     }
+    if (this.#ending && !this.#writing && this.#writer.isEmpty) this.#socket.end();
+    this.#updateBackpressure();
   }
 
   /** Handles a receipt. @returns false if it acknowledges more than was written. */

@@ -17,7 +17,6 @@ import {
 } from '../../protocol/redis/log-version.ts';
 import type { MemberId } from '../../raft/configuration.ts';
 import { chooseVoters, type VoterCandidate } from '../../raft/host/voters.ts';
-import type { Message } from '../../raft/messages.ts';
 import type { Durability } from '../durability.ts';
 import type { EngineHost, ScriptingHost } from '../engine-host.ts';
 import type { KeyspacePolicy } from '../policy.ts';
@@ -223,7 +222,8 @@ export class Shard {
       clusterVersion: () => this.#clusterVersion(),
       workingMemory: host.workingMemory,
       initialLoad: host.initialLoad,
-      send: (to, message) => this.#sendRaft(to, message),
+      send: (to, message) =>
+        void this.#sendTo(to, { type: 'raft', generation: this.group.lifeCycle.generation, message }),
     };
   }
 
@@ -486,14 +486,6 @@ export class Shard {
       applied,
       checkpoint: raft && this.group.digests.nextToReport(),
     };
-  }
-
-  /** The leader waits for an acknowledgement, so it leaves before this member applies entries. Shards share a write instead. */
-  #sendRaft(name: NodeName, message: Message): void {
-    const peer = this.#host.peerOf(name);
-    if (peer === undefined) return;
-    this.#send(peer, { type: 'raft', generation: this.group.lifeCycle.generation, message });
-    if (message.type === 'append-reply' && !isSharded(this.#ports.map())) this.#host.flush?.(peer);
   }
 
   #sendTo(name: string, message: StrongMessage): boolean {

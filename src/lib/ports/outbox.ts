@@ -49,8 +49,6 @@ export interface Outbox {
    * those are lost. Later messages may overtake it.
    */
   sendOrdered(to: NodeName, head: Uint8Array, body?: Uint8Array): boolean;
-  /** Writes the queued messages now instead of at the end of this event-loop iteration, if that is when they are written. */
-  flush?(to: NodeName): void;
   /** Whether the link is up and the peer is reading it, so that a full queue will have room again. By default no. */
   isDraining?(to: NodeName): boolean;
   /** Whether the peer has a link to this node. Without one it cannot respond. */
