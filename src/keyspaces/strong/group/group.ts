@@ -30,6 +30,7 @@ import {
   type BatchResult,
   encodeBatch,
   encodeLargeBatch,
+  timeOf,
   withHeader,
 } from '../requests/batch.ts';
 import { censusQueryOf } from '../requests/census-query.ts';
@@ -229,7 +230,9 @@ export class Group extends RaftMember<BatchResult> {
       this.#keys.disk?.persist(this.machine.replica);
       this.#keys.disk?.putState(this.lastApplied, this.machine.replica, this.lifeCycle.generation);
     }
-    this.clock.restore(this.#appliedTime);
+    // An entry that is not applied yet may have a later offset.
+    const last = entries.findLast(entry => entry.kind === 'command');
+    this.clock.restore((last?.kind === 'command' ? timeOf(last.data) : undefined) ?? this.#appliedTime);
     this.#adoptState();
     this.#lastRestored = entries.at(-1)?.index ?? this.lastApplied;
     const stampEntry = (data: Uint8Array): Uint8Array =>

@@ -135,6 +135,13 @@ function withProposedLimit(header: EntryHeader, batch: Uint8Array): EntryHeader 
     : header;
 }
 
+/** The time that the leader has written into an entry. Undefined in log version 1, which has no offset. */
+export function timeOf({ buffer, byteOffset, length }: Uint8Array): LogTime | undefined {
+  const view = new DataView(buffer, byteOffset, length);
+  if (length < 17 || view.getUint8(0) < SINCE.entryLimits) return undefined;
+  return { ms: view.getFloat64(1), offsetMs: view.getFloat64(9) };
+}
+
 export function versionOf(batch: Uint8Array): LogVersion {
   return batch[0] as LogVersion;
 }
