@@ -89,9 +89,10 @@ export class StoreRepair implements RewriteBudget {
     if (this.#sliceNs >= SLICE_NS) return false;
     const needed = ENTRY_BYTES + bytes;
     if (needed > this.#grantedBytes) {
-      this.#lacksSpace = !this.#disk.space.fits(needed + GRANT_BYTES);
+      const requested = Math.max(needed, GRANT_BYTES);
+      this.#lacksSpace = !this.#disk.space.fits(requested);
       if (this.#lacksSpace) return this.#waitForSpace();
-      this.#grantedBytes = needed + GRANT_BYTES;
+      this.#grantedBytes = requested;
     }
     this.#grantedBytes -= needed;
     this.#sliceNs += COST.record * (1 + (bytes >>> 10));

@@ -237,6 +237,15 @@ describe('A node that finds its store damaged', () => {
     expect(nodes.differingTables).toEqual([]);
   });
 
+  it('needs no more space than its largest value takes', () => {
+    const nodes = new DamagedNodes();
+    nodes.client('n1', `SET large ${'v'.repeat(300_000)}`);
+    nodes.disk.space = { ...UNLIMITED_SPACE, fits: bytes => bytes < 310_000 };
+    nodes.damage();
+    nodes.awaitRepair();
+    expect(nodes.differingTables).toEqual([]);
+  });
+
   it('has lost nothing more after a crash in the middle, and reports the damage', SLOW, () => {
     const nodes = new DamagedNodes({ disk: { flushIntervalMs: 100, maxPendingBytes: 1 << 28, salvages: true } });
     nodes.fill();

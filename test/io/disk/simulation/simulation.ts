@@ -323,9 +323,11 @@ export class Simulation {
       const group: Change[] = [];
       let count = 0;
       for (const key of keys) {
-        if (sizeOf(group) > MIB / 4) break;
+        const changes: Change[] = latest.has(key) ? [[key, latest.get(key)]] : [];
+        // As in `StoreRepair`, only a single value needs more space than this at once.
+        if (group.length > 0 && sizeOf([...group, ...changes]) > MIB / 4) break;
         count++;
-        if (latest.has(key)) group.push([key, latest.get(key)]);
+        group.push(...changes);
       }
       if (!disk.space.fits(sizeOf(group))) return this.#wait(1_000);
       keys.splice(0, count);
