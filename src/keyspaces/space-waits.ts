@@ -35,6 +35,8 @@ export class AwaitsSpace {
 interface Waiting {
   readonly durability: Durability;
   readonly bytes: number;
+  /** The room that it was admitted with, as far as it needs that. */
+  readonly roomBytes: number;
   readonly resume: () => void;
 }
 
@@ -46,9 +48,12 @@ export class SpaceWaits {
     return this.#waiting.length;
   }
 
-  /** @param resume is called at the first tick at which the write fits, or no more space is coming. */
+  /**
+   * @param resume is called at the first tick at which the write fits, no more space is coming, or its room is gone. A disk
+   * that takes other writes never stops reclaiming.
+   */
   add(durability: Durability, bytes: number, resume: () => void): void {
-    this.#waiting.push({ durability, bytes, resume });
+    this.#waiting.push({ durability, bytes, roomBytes: Math.min(bytes, durability.space.roomBytes), resume });
   }
 
   /** A sink that passes on any outcome but `AwaitsSpace`, after which it waits, and then calls `runAgain`. */
@@ -65,7 +70,8 @@ export class SpaceWaits {
     if (this.#waiting.length === 0) return;
     for (const waiting of this.#waiting.splice(0)) {
       const { space, refusal } = waiting.durability;
-      if (refusal === undefined && awaitsSpace(space, waiting.bytes)) this.#waiting.push(waiting);
+      const mayFit = refusal === undefined && awaitsSpace(space, waiting.bytes) && space.roomBytes >= waiting.roomBytes;
+      if (mayFit) this.#waiting.push(waiting);
       else waiting.resume();
     }
   }

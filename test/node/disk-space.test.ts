@@ -290,6 +290,18 @@ describe('a strong keyspace', () => {
     expect(client.received()).toBe(':2');
   });
 
+  it('ends that wait when the room shrinks, although other writes keep the disk reclaiming', () => {
+    const nodes = new SmallNodes(1, 3);
+    const client = nodes.client('n1', 'SELECT 3');
+    nodes.space('n1').isReclaiming = true;
+    nodes.limit(['n1'], 8 << 20, 1 << 20);
+    client.send('APPEND k v');
+    nodes.advance(1_000);
+    expect(client.received()).toBe('');
+    nodes.limit(['n1'], 1 << 20, 1 << 20);
+    expect(client.received()).toBe(':1');
+  });
+
   it('counts the value that a new expiry logs again', () => {
     const nodes = new SmallNodes(1, 3);
     const client = nodes.client('n1', 'SELECT 3', `SET large ${VALUE.repeat(60)}`, 'SET small 1');

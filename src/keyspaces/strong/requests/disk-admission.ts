@@ -75,10 +75,12 @@ export class DiskAdmission {
     return sum(keys.flatMap(key => all.map(({ store }) => storedBytesOf(store, key)))) / DISK_COPIES;
   }
 
-  /** Whether the values that the requests log again still do not fit, after they have waited for space. */
-  lacksSpaceToRewrite(requests: readonly Request[]): boolean {
+  /** Whether requests that have waited must be routed and admitted again, because the space has changed or not come. */
+  mustReconsider(requests: readonly Request[]): boolean {
+    const { space } = this.#durability;
+    if (this.prefersOtherVoter(requests) || awaitsSpace(space, this.bytesWrittenBy(requests))) return true;
     const bytes = sum(requests.map(request => this.rewrittenBy(request)));
-    return bytes > RESERVE_BATCH_BYTES && !this.#durability.space.fits(bytes);
+    return bytes > RESERVE_BATCH_BYTES && !space.fits(bytes);
   }
 
   /**

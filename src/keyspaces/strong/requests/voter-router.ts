@@ -148,7 +148,7 @@ export class VoterRouter implements BatchRunner {
   #writeThrottled(requests: readonly Request[], done: BatchDone): boolean {
     const bytes = (): number => requests.reduce((sum, request) => sum + bytesOf(request), 0);
     const propose = (): void => {
-      const isCancelled = this.#withdrawn.has(done) || this.disk.lacksSpaceToRewrite(requests);
+      const isCancelled = this.#withdrawn.has(done) || this.disk.mustReconsider(requests);
       if (isCancelled || !this.#group.proposeImmutable(requests, done)) done({ status: 'not-applied' });
     };
     const isHeld = this.#deferIfThrottled(bytes, propose, () => this.disk.bytesWrittenBy(requests));
