@@ -191,7 +191,8 @@ export class FileDisk implements Disk {
 
   /** What is durable of the WAL's current segment. */
   get walEnd(): LogPart {
-    return { segment: this.#log.segment, end: this.#log.durableEnd, isSealed: false };
+    const { segment, durableEnd, nextRecord } = this.#log;
+    return { segment, end: durableEnd, nextRecord, isSealed: false };
   }
 
   addTimestamp(ms: number, interruption?: Interruption): void {
@@ -484,7 +485,7 @@ export class FileDisk implements Disk {
 
   /** Seals the current segment and begins the next one. @param preallocated as for `WalWriter.next`. */
   #seal(preallocated?: string): DiskFailure | undefined {
-    const { segment, durableEnd } = this.#log;
+    const { segment, durableEnd, nextRecord } = this.#log;
     try {
       this.#log.next(preallocated);
     } catch (error) {
@@ -496,7 +497,7 @@ export class FileDisk implements Disk {
     this.#lagBytes += lagOf(durableEnd);
     this.#segmentsBehind++;
     if (!this.#isClosed) this.#sync.leavePool();
-    this.#thread.follow({ segment, end: durableEnd, isSealed: true });
+    this.#thread.follow({ segment, end: durableEnd, nextRecord, isSealed: true });
     return undefined;
   }
 

@@ -371,5 +371,14 @@ describe('The write-ahead log', () => {
       await closed(disk);
       expect(await found()).toEqual({ lost: false, torn: false, damaged: 0, entries: { a: 'again', b: 'again' } });
     });
+
+    it('is not reported again after a rewrite that had nothing to write', async () => {
+      const disk = await damagedDisk();
+      for (let round = 0; round < 2 && disk.damage !== undefined; round++)
+        await new Promise(resolve => disk.endRewrite([[Buffer.from('a'), Buffer.from('z')]], resolve));
+      disk.put(Buffer.from('a'), Buffer.from('later'));
+      await closed(disk);
+      expect(await found()).toMatchObject({ lost: false, entries: { a: 'later' } });
+    });
   });
 });

@@ -13,6 +13,8 @@ export interface LogPart {
   readonly segment: Segment;
   readonly end: number;
   readonly isSealed: boolean;
+  /** The number of the record after it, according to its writer. A damaged segment cannot tell. */
+  readonly nextRecord?: number;
   /** Whether its damage was reported at open. */
   readonly isDamaged?: boolean;
 }
@@ -53,10 +55,11 @@ export class UnappliedLog {
 
   /** Where the WAL continues once the oldest parts are applied. @param segments what `check` has found of them. */
   anchorAfter(group: readonly LogPart[], segments: readonly CheckedSegment[]): LogAnchor {
-    const { segment, end, isSealed } = group.at(-1)!;
+    const { segment, end, isSealed, nextRecord } = group.at(-1)!;
     // A recovery skips the numbers of missing segments.
     const following = this.parts[group.length]?.segment.number ?? segment.number + 1;
     const position = isSealed ? { segment: following, offset: 0 } : { segment: segment.number, offset: end };
+    if (nextRecord !== undefined) return { ...position, record: nextRecord >>> 0 };
     const { record: before } = this.#applied();
     // The segments of schema 7 have no anchor.
     if (before === undefined && position.segment < this.#next.segment) return position;

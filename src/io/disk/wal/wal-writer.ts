@@ -74,6 +74,11 @@ export class WalWriter {
     return this.#durableEnd;
   }
 
+  /** The number of the record at `durableEnd`. */
+  get nextRecord(): number {
+    return this.#durableRecords;
+  }
+
   /** Whether the segment's name still has to be made durable. */
   get isNew(): boolean {
     return this.#isNew;
