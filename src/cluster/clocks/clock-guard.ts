@@ -70,8 +70,7 @@ export class ClockGuard implements Clock {
   }
 
   get #majorityCorrectionMs(): number {
-    const aheadMs = this.#status.majority?.aheadMs;
-    if (aheadMs === undefined) return this.#correctionMs;
+    const aheadMs = this.#status.majority?.aheadMs ?? 0;
     return this.#status.state === 'off' || Math.abs(aheadMs) > this.#maxDriftMs ? aheadMs : 0;
   }
 

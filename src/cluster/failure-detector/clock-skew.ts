@@ -136,7 +136,7 @@ export class ClockSkewDetector {
     if (this.#members < MIN_CLOCKS && this.#verdict.state !== 'off') this.#medianMs = undefined;
     this.#findMedian([...others, baseMs]);
     this.#findAgreed([...others, baseMs], monotonicMs);
-    this.majority = this.#majorityStatus();
+    this.majority = this.#majorityStatus(fresh);
     if (this.#medianMs !== undefined) this.#verdict = this.#verdictAgainst(this.#medianMs);
     else if (!this.needsMore || others.some(other => this.#isNear(other, baseMs))) this.#verdict = CLOCK_UNKNOWN;
     else this.#verdict = { state: 'doubtful', offsetMs: aheadOfEarliest(baseMs, fresh) };
@@ -199,14 +199,15 @@ export class ClockSkewDetector {
     return agreeing >= Math.min(Math.floor(this.#members / 2) + 1, ENOUGH_CLOCKS);
   }
 
-  #majorityStatus(): MajorityStatus {
+  #majorityStatus(fresh: readonly ClockSample[]): MajorityStatus {
     if (this.#agreed === undefined) {
       const earliestMs = Math.min(this.#ownBaseMs, ...this.#leastMs.values());
       return { aheadMs: Math.round(this.#ownBaseMs - earliestMs), isKnown: false };
     }
     const { baseMs, atMs } = this.#agreed;
     const isKnown = atMs >= this.#setMs || this.#isNear(this.#ownBaseMs, baseMs);
-    return { aheadMs: isKnown ? Math.round(this.#ownBaseMs - baseMs) : undefined, isKnown };
+    if (!isKnown && fresh.length > 0) return { aheadMs: aheadOfEarliest(this.#ownBaseMs, fresh), isKnown };
+    return { aheadMs: Math.round(this.#ownBaseMs - baseMs), isKnown };
   }
 
   /** Hysteresis: a clock that was off is trusted again at half the limit, so that the verdict does not flap. */
