@@ -1,6 +1,7 @@
 import type { Steps } from '../lib/steps.ts';
 import { sum } from '../lib/sum.ts';
 import { type SlotRange, slotFilter } from '../protocol/redis/slots.ts';
+import { dueBy } from '../types/dataset/deadline-times.ts';
 import { AggregateRequest } from './aggregate/aggregate-request.ts';
 import { heapBytesOfCommand } from './arguments.ts';
 import { fail, OUT_OF_MEMORY } from './errors.ts';
@@ -65,7 +66,7 @@ function* answer(
   if (index.failure !== undefined) fail(`ERR the index has failed on this node: ${index.failure}`);
   // As for a single key, only the log may decide that a document has expired.
   const { local } = dataset.context;
-  if (local !== undefined && !index.isBuilding && index.hasExpiredBy(local.nowMs)) {
+  if (local !== undefined && !index.isBuilding && index.hasExpiredBy(dueBy(local.nowMs, index.dataset.context.time))) {
     defined.snapshot.hasReadExpiring = true;
     return [];
   }

@@ -6,6 +6,7 @@ import type { RecordReader, RecordRef } from './hash-table/packed-records.ts';
 import type { SlotAccounts } from './hash-table/slot-accounts.ts';
 import { NO_CELL } from './hash-table/slot-table.ts';
 import { SlotWalk } from './hash-table/slot-walk.ts';
+import { type DeadlinePair, EarliestDeadlines, isDue, relativeUntil } from './records/deadline.ts';
 import { NEVER } from './records/record.ts';
 
 /** The changes that expiry makes go through the store, which notifies its observers. */
@@ -52,18 +53,19 @@ export class RecordExpiry {
     leaves: 'tombstones' | 'nothing' = 'tombstones',
     onDropped?: (key: Buffer) => void,
   ): number {
+    const until = relativeUntil(wallMs);
     if (leaves === 'nothing') {
-      const expired = this.findExpired(wallMs, budget);
+      const expired = this.findExpired(until, budget);
       for (const key of expired) {
         // A field leaves a tombstone, since a promoted field map may have an older version of it.
         if (isFieldKey(key)) this.dropExpiredValue(slotOf(key), this.#store.hashOf(key), key, wallMs);
-        else this.removeExpired(slotOf(key), this.#store.hashOf(key), key, wallMs);
+        else this.removeExpired(slotOf(key), this.#store.hashOf(key), key, until);
         onDropped?.(key);
       }
       return expired.length;
     }
     let dropped = 0;
-    this.#walkExpired(wallMs, budget, (slot, cell) => {
+    this.#walkExpired(until, budget, (slot, cell) => {
       dropped++;
       onDropped?.(this.#records.keyOf(this.#index.refAt(slot, cell)));
       return this.#dropIfExpired(slot, cell, wallMs);
@@ -72,9 +74,9 @@ export class RecordExpiry {
   }
 
   /** Finds keys whose values have expired. It shares its cursor and the meaning of `budget` with `sweep`. */
-  findExpired(wallMs: number, budget: number): readonly Buffer[] {
+  findExpired(until: DeadlinePair, budget: number): readonly Buffer[] {
     const found: Buffer[] = [];
-    this.#walkExpired(wallMs, budget, (slot, cell) => {
+    this.#walkExpired(until, budget, (slot, cell) => {
       found.push(this.#records.keyOf(this.#index.refAt(slot, cell)));
       return false;
     });
@@ -82,9 +84,9 @@ export class RecordExpiry {
   }
 
   /** Removes the record completely if its value has expired. @returns whether it did. */
-  removeExpired(slot: number, hash: number, key: Uint8Array, wallMs: number): boolean {
+  removeExpired(slot: number, hash: number, key: Uint8Array, until: DeadlinePair): boolean {
     const ref = this.#index.refAt(slot, this.#index.locate(slot, hash, key));
-    if (ref === NO_BLOCK || this.#expiryOfValue(ref) > wallMs) return false;
+    if (ref === NO_BLOCK || !isDue(this.#deadlineOfValue(ref), until)) return false;
     this.expiredCount++;
     return this.#store.remove(slot, hash, key);
   }
@@ -92,20 +94,19 @@ export class RecordExpiry {
   /**
    * @param visit receives each expired value, and returns whether it dropped the value. It must not remove the cell.
    */
-  #walkExpired(wallMs: number, budget: number, visit: (slot: number, cell: number) => boolean): void {
-    if (this.#accounts.expiringCount === 0 || wallMs < this.#accounts.earliestExpiryMs) return;
-    let nextMs = Number.POSITIVE_INFINITY;
+  #walkExpired(until: DeadlinePair, budget: number, visit: (slot: number, cell: number) => boolean): void {
+    if (this.#accounts.expiringCount === 0 || !this.#accounts.earliest.anyIsDue(until)) return;
+    const next = new EarliestDeadlines();
     const wasRound = this.#walk.step(this.#index, budget, this.#accounts.expiringSlots, (slot, cell) => {
-      const expiryMs = this.#expiryOfValue(this.#index.refAt(slot, cell));
-      if (expiryMs > wallMs || !visit(slot, cell)) nextMs = Math.min(nextMs, expiryMs);
+      const deadline = this.#deadlineOfValue(this.#index.refAt(slot, cell));
+      if (!isDue(deadline, until) || !visit(slot, cell)) next.add(deadline);
     });
-    if (wasRound) this.#accounts.earliestExpiryMs = nextMs;
+    if (wasRound) this.#accounts.earliest = next;
   }
 
-  /** Unix milliseconds; infinite for a tombstone and for a value without an expiry. */
-  #expiryOfValue(ref: RecordRef): number {
-    const atMs = this.#records.hasValue(ref) ? this.#records.expiryAtMs(ref) : NEVER;
-    return atMs === NEVER ? Number.POSITIVE_INFINITY : atMs;
+  /** `NEVER` for a tombstone. */
+  #deadlineOfValue(ref: RecordRef): number {
+    return this.#records.hasValue(ref) ? this.#records.expiryAtMs(ref) : NEVER;
   }
 
   #dropIfExpired(slot: number, cell: number, wallMs: number): boolean {

@@ -315,7 +315,7 @@ export class RecordStore {
     const { slot, ref } = cursor;
     if (ref !== NO_RECORD && cursor.actor === actor && this.#records.reuse(cursor, end - start, stamp, expiryAtMs)) {
       copyBytes(source, start, cursor.bytes, cursor.start, end - start);
-      if (expiryAtMs !== NEVER) this.#accounts.earliestExpiryMs = Math.min(this.#accounts.earliestExpiryMs, expiryAtMs);
+      if (expiryAtMs !== NEVER) this.#accounts.earliest.add(expiryAtMs);
       this.#journal?.recordStored(slot, key, this.#records.read(ref, partOf(source, start, end)));
     } else {
       this.#merger.draft.setValue(partOf(source, start, end), stamp, actor, expiryAtMs);

@@ -54,6 +54,10 @@ export class ConfiguredServer {
     await until(`${this.port} serves with ${password}`, async () => (await write()) === 'OK,OK');
   }
 
+  signal(signal: NodeJS.Signals): void {
+    this.#process!.child.kill(signal);
+  }
+
   async stop(signal: NodeJS.Signals = 'SIGTERM'): Promise<void> {
     await this.#process?.end(signal);
   }

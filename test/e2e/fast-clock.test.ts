@@ -14,6 +14,13 @@ const AHEAD = {
   )}`,
 };
 
+/** The environment of a process whose wall clock gains two hours at each SIGUSR2, as after a suspend. */
+const STEPPING = {
+  NODE_OPTIONS: `--import=data:text/javascript,${encodeURIComponent(
+    `const { now } = Date; let ms = 0; Date.now = () => now() + ms; process.on("SIGUSR2", () => { ms += ${2_000 * HOUR_SECONDS}; });`,
+  )}`,
+};
+
 /** Repeats the commands until none fails. */
 async function replies({ port }: ConfiguredServer, ...lines: readonly string[]): Promise<readonly unknown[]> {
   let last: readonly unknown[] = [];
@@ -37,4 +44,18 @@ it('of two nodes that restart, one with a fast clock expires nothing', SLOW, asy
     await Promise.all(servers.map(server => server.start({ env: server === fast ? AHEAD : {} }).ready()));
     expect(await replies(fast, 'SET k v', 'EXISTS soon')).toEqual(['OK', 1]);
   }
+});
+
+it('after a suspend, a Unix time has passed and a TTL has not', SLOW, async () => {
+  const [port] = await freePorts(1);
+  const server = new ConfiguredServer(port!);
+  const laterSeconds = inHours(3);
+  await server.start().ready();
+  await replies(server, `SET soon v EXAT ${inHours(1)}`, `SET later v EXAT ${laterSeconds}`, 'SET lock v EX 3600');
+  await server.stop();
+  await server.start({ env: STEPPING }).ready();
+  expect(await replies(server, 'SET k v', 'EXISTS soon')).toEqual(['OK', 1]);
+  server.signal('SIGUSR2');
+  await until('the key expires', async () => (await replies(server, 'EXISTS soon'))[0] === 0);
+  expect(await replies(server, 'EXISTS lock', 'EXPIRETIME later')).toEqual([1, laterSeconds]);
 });

@@ -11,6 +11,7 @@ import { type Increment, valueAfter } from '../../storage/operations/increment.t
 import { conditionHolds, type Mutation, refusalOf, resolveExpiry } from '../../storage/operations/mutation.ts';
 import type { LiveValue } from '../../storage/operations/outcome.ts';
 import { MAX_EXPECTED } from '../../storage/record-store.ts';
+import { absolute } from '../../storage/records/deadline.ts';
 import { NEVER } from '../../storage/records/record.ts';
 import { CRDT_TYPES, type CrdtType, isModuleType } from '../../storage/records/value-type.ts';
 import type { Opened } from '../../types/collections/collections.ts';
@@ -235,17 +236,18 @@ export class CommandKeys implements DatasetKeys {
 
   copy(from: Buffer, to: Buffer, done: () => void, destination = this.dataset): void {
     const found = this.find(from)!;
-    const { type = 'string', expiryAtMs } = found;
+    const { type = 'string' } = found;
+    const expiry = this.dataset.expiryToCopy(from);
     const store = (action: () => void): void =>
       destination.shared.withoutDefaultTtl(() => this.in(destination, action));
     if (type === 'string') {
       this.#requireStrings('COPY');
-      store(() => this.put(to, bytesOf(found), expiryAtMs));
+      store(() => this.put(to, bytesOf(found), expiry));
       return done();
     }
     const source = this.dataset.collections.open(from, type);
     const copy: TypedCollection = this.in(destination, () =>
-      source instanceof OpenExpiringHash ? this.createExpiringHash(to, expiryAtMs) : this.create(to, type, expiryAtMs),
+      source instanceof OpenExpiringHash ? this.createExpiringHash(to, expiry) : this.create(to, type, expiry),
     );
     const commit = (): void => {
       this.#destination = undefined;
@@ -380,7 +382,7 @@ export class CommandKeys implements DatasetKeys {
     const before = mutation.returnBefore ? found && DetachedValue.copyOf(found, true) : undefined;
     // Commands run serially here, so an increment needs no CRDT counter.
     if (mutation.kind === 'add') this.dataset.put(key, valueAfter(found, mutation), 'keep');
-    else if (applied) this.#apply(key, resolveExpiry(mutation, found));
+    else if (applied) this.#apply(key, found === undefined ? resolveExpiry(mutation, found) : mutation);
     if (applied) this.#notifyOf(key, mutation, found === undefined);
     if (before === undefined) return applied ? APPLIED : NOT_APPLIED;
     return { status: 'written', applied, before };
@@ -396,11 +398,15 @@ export class CommandKeys implements DatasetKeys {
 
   #apply(key: Buffer, mutation: Exclude<Mutation, Increment>): void {
     if (mutation.kind === 'delete') this.dataset.remove(key);
-    else if (mutation.kind === 'set')
-      this.dataset.put(key, mutation.value, mutation.staysPersistent ? 'keep' : mutation.expiry);
-    else if (mutation.kind === 'raise') this.dataset.put(key, mutation.value, 'keep');
-    else this.dataset.expireAt(key, mutation.atMs);
+    else if (mutation.kind === 'expire') this.dataset.expireAt(key, expiryIn(mutation, mutation.atMs));
+    else if (mutation.kind === 'raise' || mutation.expiry === 'keep' || mutation.staysPersistent)
+      this.dataset.put(key, mutation.value, 'keep');
+    else this.dataset.put(key, mutation.value, expiryIn(mutation, mutation.expiry));
   }
+}
+
+function expiryIn({ isAbsolute }: Mutation, atMs: number): number {
+  return isAbsolute ? absolute(atMs) : atMs;
 }
 
 function isCrdtType(type: CollectionType): type is CrdtType {

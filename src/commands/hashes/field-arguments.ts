@@ -1,3 +1,4 @@
+import { absolute } from '../../storage/records/deadline.ts';
 import { TIME_OPTIONS, TIME_UNITS, type TimeUnit } from '../core/expiry-time.ts';
 // The arguments of the commands that take `FIELDS numfields field…`. The error texts are those of Redis 8.8.
 
@@ -21,13 +22,13 @@ const WRONG_COUNT = 'ERR wrong number of arguments';
 const FIELDS_TWICE = 'ERR FIELDS keyword specified multiple times';
 const NO_FIELDS = 'ERR missing FIELDS argument';
 
-/** @returns Unix milliseconds above 0. @throws CommandError */
+/** @returns Unix milliseconds above 0, as `absolute` unless the unit is relative. @throws CommandError */
 export function parseFieldExpiry(argument: Buffer, unit: TimeUnit, nowMs: number, command: string): number {
   const amount = integerOf(argument);
   if (amount < 0) throw new CommandError('ERR invalid expire time, must be >= 0');
   const atMs = amount * unit.unitMs + (unit.isRelative ? Math.floor(nowMs) : 0);
   if (atMs > MAX_FIELD_EXPIRY_MS) throw new CommandError(invalidExpireTime(command));
-  return Math.max(1, atMs);
+  return unit.isRelative ? Math.max(1, atMs) : absolute(Math.max(1, atMs));
 }
 
 /** Parses `key FIELDS numfields field…`. @throws CommandError */

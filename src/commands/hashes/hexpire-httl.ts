@@ -1,4 +1,5 @@
 import { SINCE } from '../../protocol/redis/log-version.ts';
+import { plainMs } from '../../storage/records/deadline.ts';
 import { NEVER } from '../../storage/records/record.ts';
 import { isExpiring } from '../../types/collections/interfaces.ts';
 import { type DatasetCommand, FIRST_ARGUMENT } from '../core/command.ts';
@@ -56,7 +57,8 @@ function expireCommand(name: string, unit: TimeUnit, time: string, summary: stri
     run(context) {
       const { args, keys, reply, server } = context;
       const hash = keys.openExpiringHash(args[1]!);
-      const atMs = parseFieldExpiry(args[2]!, unit, server.wallMs(), name);
+      const expiry = parseFieldExpiry(args[2]!, unit, server.wallMs(), name);
+      const atMs = plainMs(expiry);
       const options = parseExpireOptions(args);
       const isPast = atMs <= server.wallMs();
       let hasChanged = false;
@@ -65,7 +67,7 @@ function expireCommand(name: string, unit: TimeUnit, time: string, summary: stri
         if (!holds(options.condition, hash.expiryOf(field), atMs)) return CONDITION_FAILED;
         hasChanged = true;
         if (isPast) hash.delete(field);
-        else hash.expireAt(field, atMs);
+        else hash.expireAt(field, expiry);
         return isPast ? DELETED : CHANGED;
       };
       const notify = (): void => {

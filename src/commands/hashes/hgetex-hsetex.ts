@@ -1,3 +1,4 @@
+import { plainMs } from '../../storage/records/deadline.ts';
 import { NEVER } from '../../storage/records/record.ts';
 import type { ExpiringHash, Hash } from '../../types/collections/interfaces.ts';
 import { ELEMENT_BYTES, requireReply } from '../../types/dataset/require-memory.ts';
@@ -40,7 +41,7 @@ const HGETEX: DatasetCommand = {
     const options = parseAccessOptions(args, 'hgetex', server.wallMs());
     const { expiry } = options;
     const atMs = typeof expiry === 'number' ? expiry : NEVER;
-    const isPast = atMs !== NEVER && atMs <= server.wallMs();
+    const isPast = atMs !== NEVER && plainMs(atMs) <= server.wallMs();
     let hasChanged = false;
     const access = (field: Buffer): void => {
       const value = hash.get(field);
@@ -99,12 +100,12 @@ const HSETEX: DatasetCommand = {
 function setFields(context: DatasetContext, hash: ExpiringHash, { first, count, expiry }: AccessOptions): void {
   const { args, keys, reply, server } = context;
   const key = args[1]!;
-  const isPast = typeof expiry === 'number' && expiry <= server.wallMs();
+  const isPast = typeof expiry === 'number' && plainMs(expiry) <= server.wallMs();
   const isTransient = isPast && hash.size === 0;
   const set = (i: number): void => {
     const field = args[first + 2 * i]!;
     const isKept = expiry === 'keepttl' && hash.get(field) !== undefined;
-    const atMs = isKept ? hash.expiryOf(field) : typeof expiry === 'number' ? expiry : NEVER;
+    const atMs = isKept ? hash.expiryToCopy(field) : typeof expiry === 'number' ? expiry : NEVER;
     hash.set(field, args[first + 2 * i + 1]!);
     if (isPast) hash.delete(field);
     else hash.expireAt(field, atMs);

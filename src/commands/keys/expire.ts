@@ -47,13 +47,13 @@ function ttlCommand(name: string, { unitMs, isRelative }: TimeUnit, summary: str
   };
 }
 
-function expireCommand(name: string, { unitMs, isRelative }: TimeUnit, time: string, summary: string): KeyCommand {
+function expireCommand(name: string, unit: TimeUnit, time: string, summary: string): KeyCommand {
   return {
     ...WRITE_DEFAULTS,
     name,
     usage: `key ${time} [NX|XX|GT|LT]`,
     summary,
-    run: context => expire(context, name, unitMs, isRelative ? context.server.wallMs() : 0),
+    run: context => expire(context, name, unit),
   };
 }
 
@@ -61,14 +61,19 @@ function expireCommand(name: string, { unitMs, isRelative }: TimeUnit, time: str
  * A time in the past is stored like any other: the expired record is a tombstone, so the key is gone at once. The reply
  * is 1, as in Redis.
  */
-function expire({ args, keys, reply }: KeyCommandContext, name: string, unitMs: 1 | 1000, baseMs: number): void {
+function expire(
+  { args, keys, reply, server }: KeyCommandContext,
+  name: string,
+  { unitMs, isRelative }: TimeUnit,
+): void {
+  const baseMs = isRelative ? server.wallMs() : 0;
   const condition = parseExpireCondition(args);
   if (typeof condition === 'object') return reply.errorBytes(condition.error);
   const amount = parseInteger(args[2]!);
   if (amount === undefined) return reply.error(NOT_AN_INTEGER);
   const atMs = expiryAtMs(amount, unitMs, amount > 0 ? baseMs : Math.max(0, baseMs - MAX_SKEW_MS));
   if (atMs === OUT_OF_RANGE || (amount < 0 && underflowsInt64(args[2]!, unitMs))) reply.error(invalidExpireTime(name));
-  else keys.write(args[1]!, { kind: 'expire', atMs, condition }, replyApplied);
+  else keys.write(args[1]!, { kind: 'expire', atMs, isAbsolute: !isRelative, condition }, replyApplied);
 }
 
 /** Parses the options of `EXPIRE key time …` (expire.c, `parseExtendedExpireArgumentsOrReply`). The error is latin1. */

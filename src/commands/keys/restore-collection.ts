@@ -25,6 +25,7 @@ import { TEMPLATE_VERSION, templateHashEncoding } from '../../protocol/rdb/templ
 import { MAX_STRING_BYTES } from '../../protocol/redis/key-limits.ts';
 import { SINCE } from '../../protocol/redis/log-version.ts';
 import { CommandError } from '../../protocol/resp/command-error.ts';
+import { absolute, plainMs } from '../../storage/records/deadline.ts';
 import { NEVER } from '../../storage/records/record.ts';
 import { type AnyCollection, elementWriter } from '../../types/collections/elements.ts';
 import type { DatasetKeys } from '../../types/dataset/dataset-keys.ts';
@@ -45,7 +46,7 @@ const DECOMPRESSED_PER_STEP = 256 << 10;
 /**
  * Restores a collection and replies. A first pass validates all elements before any is stored.
  *
- * @param expiry Unix milliseconds, or `NEVER`.
+ * @param expiry Unix milliseconds, the result of `absolute`, or `NEVER`.
  * @throws CommandError
  */
 export function restoreCollection(
@@ -129,7 +130,7 @@ function restoreParts<T>(
   takeInSlices(keys, checked(read()), measure, () => {
     if (count === 0) throw new CommandError(BAD_FORMAT);
     requireMemory(keys, bytes);
-    if (expiry === NEVER || expiry > server.wallMs())
+    if (expiry === NEVER || plainMs(expiry) > server.wallMs())
       return takeInSlices(keys, checked(read()), fill(), () => reply.ok());
     keys.remove(args[1]!);
     reply.ok();
@@ -144,7 +145,7 @@ export function filler(
 ): (element: RdbElement) => void {
   const add = elementWriter(type, collection);
   return ({ item, value = NO_BYTES, score, expiryAtMs = NEVER }) => {
-    if (expiryAtMs === NEVER || expiryAtMs > nowMs) add(item, value, score ?? expiryAtMs);
+    if (expiryAtMs === NEVER || expiryAtMs > nowMs) add(item, value, score ?? absolute(expiryAtMs));
   };
 }
 
@@ -166,7 +167,7 @@ export function rejectCorrupt<T>(read: () => T): T {
 /**
  * Restores a value of a module type, and replies.
  *
- * @param expiry Unix milliseconds, or `NEVER`.
+ * @param expiry Unix milliseconds, the result of `absolute`, or `NEVER`.
  * @throws CommandError or RdbFormatError, before the key changes.
  */
 function* restoreModuleValue(
@@ -189,7 +190,7 @@ function* restoreModuleValue(
   if (input.remaining > 0) throw new RdbFormatError('there is more than one value');
   const restored = yield* type.fromRdb(fields.all, id.version, meter, keys.logVersion);
   requireMemory(keys, fields.bytes);
-  if (expiry !== NEVER && expiry <= server.wallMs()) keys.remove(args[1]!);
+  if (expiry !== NEVER && plainMs(expiry) <= server.wallMs()) keys.remove(args[1]!);
   else {
     const chunks = keys.create(args[1]!, type.name, expiry);
     for (const chunk of restored) {

@@ -3,6 +3,7 @@ import { RdbInput } from '../../protocol/rdb/rdb-input.ts';
 import { ENCODING } from '../../protocol/rdb/value-output.ts';
 import { SINCE } from '../../protocol/redis/log-version.ts';
 import { CommandError, replyingErrors } from '../../protocol/resp/command-error.ts';
+import { absolute } from '../../storage/records/deadline.ts';
 import { NEVER } from '../../storage/records/record.ts';
 import type { DatasetKeys } from '../../types/dataset/dataset-keys.ts';
 import { requireString } from '../../types/dataset/require-memory.ts';
@@ -128,7 +129,8 @@ function restoreInSlices(
   const payload = new Payload(serialized!);
   const restore = (): void => {
     const value = rejectCorrupt(() => stringIn(payload, keys.logVersion));
-    const expiry = restoredExpiry(ttl, isAbsolute, server.wallMs());
+    const atMs = restoredExpiry(ttl, isAbsolute, server.wallMs());
+    const expiry = isAbsolute ? absolute(atMs) : atMs;
     if (value === undefined) return restoreCollection(context, keys, payload, expiry);
     requireString(keys, value.length);
     keys.put(key!, value, expiry);

@@ -19,12 +19,12 @@ export function setIf(context: KeyCommandContext, options: SetOptions, compariso
   const { args, keys, reply } = context;
   assert(isDataset(keys), 'Cannot compare and set: it is neither in a strong keyspace nor in a transaction');
   const [, key, value] = args;
-  const { expiry, returnBefore } = options;
+  const { expiry, isAbsolute, returnBefore } = options;
   const found = keys.findString(key!);
   compare(context as DatasetContext, found, comparison, (holds, current) => {
     if (holds) {
       const project = returnBefore ? replyValueBefore : replyOkIfApplied;
-      keys.write(key!, { kind: 'set', value: value!, expiry, condition: 'always', returnBefore }, project);
+      keys.write(key!, { kind: 'set', value: value!, expiry, isAbsolute, condition: 'always', returnBefore }, project);
     } else replyValue(reply, returnBefore ? current : undefined);
   });
 }

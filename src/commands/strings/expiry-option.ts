@@ -27,6 +27,10 @@ export class ExpiryOption {
     return this.#kind !== undefined;
   }
 
+  get isAbsolute(): boolean {
+    return this.#kind === 'exat' || this.#kind === 'pxat';
+  }
+
   /** @returns the number of arguments consumed; 0 if the option is unknown or conflicts with an earlier one. */
   parse(args: readonly Buffer[], at: number): number {
     const kind = keywordIn(args[at]!, TIME_OPTIONS);

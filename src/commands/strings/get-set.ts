@@ -56,10 +56,10 @@ function setWithOptions(context: KeyCommandContext): void {
   const { args, keys, reply, server } = context;
   const options = parseSetOptions(args, server.wallMs(), !isDataset(keys) || keys.logVersion >= SINCE.redis88);
   if (typeof options === 'string') return reply.error(options);
-  const { expiry, condition, comparison, returnBefore } = options;
+  const { expiry, isAbsolute, condition, comparison, returnBefore } = options;
   if (comparison !== undefined) return setIf(context, options, comparison);
   const project = returnBefore ? replyValueBefore : replyOkIfApplied;
-  keys.write(args[1]!, { kind: 'set', value: args[2]!, expiry, condition, returnBefore }, project);
+  keys.write(args[1]!, { kind: 'set', value: args[2]!, expiry, isAbsolute, condition, returnBefore }, project);
 }
 
 const MGET: KeyCommand = {

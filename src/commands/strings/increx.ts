@@ -56,6 +56,7 @@ interface Options {
   readonly saturates: boolean;
   /** Unix milliseconds, or `NEVER` for `PERSIST`. */
   readonly expiry: number | 'keep';
+  readonly isAbsolute: boolean;
   /** `ENX`: a key that has an expiry keeps it. */
   readonly keepsExpiry: boolean;
 }
@@ -98,8 +99,9 @@ function store({ args, keys, server }: DatasetContext, options: Options, value: 
   if (expiry !== 'keep' && expiry !== NEVER && expiry <= server.wallMs()) return void keys.remove(key);
   keys.put(key, Buffer.from(options.type.format(value)), 'keep');
   keys.notify(key, options.type.event);
-  if (expiry !== 'keep')
-    keys.write(key, { kind: 'expire', atMs: expiry, condition: expiry === NEVER ? 'expiring' : 'always' }, () => {});
+  if (expiry === 'keep') return;
+  const condition = expiry === NEVER ? 'expiring' : 'always';
+  keys.write(key, { kind: 'expire', atMs: expiry, isAbsolute: options.isAbsolute, condition }, () => {});
 }
 
 type Bounds = Pick<Options, 'min' | 'max'>;
@@ -148,5 +150,14 @@ function parseOptions(args: readonly Buffer[], nowMs: number): Options {
   const atMs = time.atMs(nowMs, 'increx');
   if (typeof atMs === 'string') throw new CommandError(atMs);
   const expiry = time.isTimeGiven || time.isKeywordGiven ? atMs : 'keep';
-  return { type, increment, min, max, saturates: 'saturate' in given, expiry, keepsExpiry: 'enx' in given };
+  return {
+    type,
+    increment,
+    min,
+    max,
+    saturates: 'saturate' in given,
+    expiry,
+    isAbsolute: time.isAbsolute,
+    keepsExpiry: 'enx' in given,
+  };
 }

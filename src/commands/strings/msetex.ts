@@ -1,6 +1,7 @@
 import { SINCE } from '../../protocol/redis/log-version.ts';
 import { CommandError } from '../../protocol/resp/command-error.ts';
 import { parseInteger } from '../../protocol/resp/int64.ts';
+import { absolute } from '../../storage/records/deadline.ts';
 import { NEVER } from '../../storage/records/record.ts';
 import { keywordIn } from '../core/arguments.ts';
 import type { DatasetCommand } from '../core/command.ts';
@@ -64,5 +65,5 @@ function parseOptions(options: readonly Buffer[], nowMs: number): Options {
   }
   const atMs = time.atMs(nowMs, 'msetex');
   if (typeof atMs === 'string') throw new CommandError(atMs);
-  return { condition, expiry: time.isKeywordGiven ? 'keep' : atMs };
+  return { condition, expiry: time.isKeywordGiven ? 'keep' : time.isAbsolute ? absolute(atMs) : atMs };
 }

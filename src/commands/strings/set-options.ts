@@ -14,6 +14,7 @@ export interface Comparison {
 export interface SetOptions {
   /** Unix milliseconds, `NEVER`, or `keep` to retain the current expiry. */
   readonly expiry: number | 'keep';
+  readonly isAbsolute: boolean;
   readonly condition: 'always' | 'absent' | 'present';
   readonly comparison: Comparison | undefined;
   readonly returnBefore: boolean;
@@ -54,7 +55,8 @@ export function parseSetOptions(
     }
   }
   const expiry = time.isKeywordGiven ? 'keep' : time.atMs(nowMs, 'set');
-  return typeof expiry === 'number' || expiry === 'keep' ? { expiry, condition, comparison, returnBefore } : expiry;
+  if (typeof expiry !== 'number' && expiry !== 'keep') return expiry;
+  return { expiry, isAbsolute: time.isAbsolute, condition, comparison, returnBefore };
 }
 
 export function isComparison(option: Buffer): boolean {

@@ -94,6 +94,7 @@ function getAndExpire({ args, keys, reply, server }: KeyCommandContext): void {
   const mutation: Mutation = {
     kind: 'expire',
     atMs,
+    isAbsolute: time.isAbsolute,
     condition: time.isKeywordGiven ? 'expiring' : 'always',
     returnBefore: true,
   };

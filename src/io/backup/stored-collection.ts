@@ -3,6 +3,7 @@ import { NEVER } from '../../storage/records/record.ts';
 import type { CollectionType } from '../../types/collections/open-collection.ts';
 import type { PageNumber } from '../../types/collections/pages/page-memory.ts';
 import { type StoredElement, StoredElements, type StoredPages } from '../../types/collections/stored-elements.ts';
+import { unixMsOf } from '../../types/dataset/deadline-times.ts';
 
 /**
  * An element as command arguments: a list item, a set member, field and value, or score and member. A field that
@@ -61,7 +62,7 @@ export class StoredCollection implements BackupCollection {
   #argsOf({ name, value, number }: StoredElement): ElementArgs {
     if (this.type === 'zset') return [scoreText(number), name];
     if (this.type !== 'hash' && this.type !== 'stream') return [name];
-    return number === NEVER ? [name, value] : [name, value, String(number + this.#offsetMs)];
+    return number === NEVER ? [name, value] : [name, value, String(unixMsOf(number, { offsetMs: this.#offsetMs }))];
   }
 }
 

@@ -12,6 +12,7 @@ import { readLibrary } from '../../scripting/functions/libraries.ts';
 import { savedIndexes } from '../../search/schema/catalog.ts';
 import { NEVER, type StoredRecord } from '../../storage/records/record.ts';
 import { INTERNAL_INDEX } from '../../types/dataset/databases.ts';
+import { unixMsOf } from '../../types/dataset/deadline-times.ts';
 import { ValueTypes } from '../../types/dataset/value-types.ts';
 import { type BackupKey, keyOfRecord } from './backup-key.ts';
 import { StoredCollection } from './stored-collection.ts';
@@ -121,8 +122,8 @@ function codeIn(value: Uint8Array): Buffer | undefined {
   }
 }
 
-/** Converts an expiry from the log's clock to Unix time. */
+/** Converts a record's deadline to Unix time. */
 function inUnixTime(record: StoredRecord, { time }: StoredState): StoredRecord {
   if (record.expiry === undefined || record.expiry.atMs === NEVER) return record;
-  return { ...record, expiry: { ...record.expiry, atMs: record.expiry.atMs + time.offsetMs } };
+  return { ...record, expiry: { ...record.expiry, atMs: unixMsOf(record.expiry.atMs, time) } };
 }

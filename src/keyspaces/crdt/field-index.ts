@@ -6,6 +6,7 @@ import { PER_TASK } from '../../lib/time-slices.ts';
 import { slotOf } from '../../protocol/redis/slots.ts';
 import { SlotTotal } from '../../storage/hash-table/slot-array.ts';
 import { NO_RECORD, type RecordRef, type RecordStore } from '../../storage/record-store.ts';
+import { relativeUntil } from '../../storage/records/deadline.ts';
 import { NEVER } from '../../storage/records/record.ts';
 import { type CollectionRecords, Collections } from '../../types/collections/collections.ts';
 import type { OpenCollection } from '../../types/collections/open-collection.ts';
@@ -154,7 +155,7 @@ export class FieldIndex implements CollectionRecords {
 
   /** Keys that have expired or need a sweep. @param budget how many entries to visit. */
   findDue(nowMs: number, budget: number): readonly Buffer[] {
-    return this.entries.expiry.findExpired(nowMs, budget);
+    return this.entries.expiry.findExpired(relativeUntil(nowMs), budget);
   }
 
   /** Takes constant time. `compact` frees the entries and their names later. */

@@ -6,6 +6,7 @@ import { errorIn, integerIn } from '../../protocol/resp/encoded-reply.ts';
 import type { KeyPage, ScanPosition } from '../../storage/operations/key-page.ts';
 import { type OutcomeSink, WRITTEN } from '../../storage/operations/outcome.ts';
 import { NEVER } from '../../storage/records/record.ts';
+import { unixMsOf } from '../../types/dataset/deadline-times.ts';
 import type { DatabaseKeys } from '../database.ts';
 import type { StrongCommands, StrongRequest } from '../strong-request.ts';
 import { type COUNT_ALL, internalRequest } from './requests/internal-request.ts';
@@ -62,7 +63,7 @@ export class StrongDatabaseKeys implements DatabaseKeys {
       dot: `log@${store.records.newestStampOf(ref)}`,
       type: held.type,
       ...(held.type === 'string' ? { length: store.records.valueLength(ref) } : { elements: held.size }),
-      ...(expiryAtMs !== NEVER && { expiryAtMs: expiryAtMs + time.offsetMs }),
+      ...(expiryAtMs !== NEVER && { expiryAtMs: unixMsOf(expiryAtMs, time) }),
     };
   }
 }

@@ -4,13 +4,13 @@ import { ScriptCache } from '../../scripting/scripts/script-cache.ts';
 import type { RecordJournal } from '../../storage/observers.ts';
 import type { RecordStore } from '../../storage/record-store.ts';
 import { Databases, type Placement } from '../../types/dataset/databases.ts';
-import type { LogTime } from '../../types/dataset/execution-context.ts';
+import type { DatasetTime } from '../../types/dataset/execution-context.ts';
 
 /** The scalar state of a replica, as snapshots and the disk store it. */
 export interface ReplicaHeader {
   /** The number of changes so far. */
   readonly version: number;
-  readonly time: LogTime;
+  readonly time: DatasetTime;
   readonly logVersion: LogVersion;
   readonly digest: number;
   /** One for each dataset, in the order of `Databases.all`. */

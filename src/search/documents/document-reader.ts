@@ -3,11 +3,12 @@ import type { Steps } from '../../lib/steps.ts';
 import { COST, type Pace } from '../../lib/time-slices.ts';
 import { CommandError } from '../../protocol/resp/command-error.ts';
 import { NO_RECORD } from '../../storage/record-store.ts';
+import { EarliestDeadlines, isDue } from '../../storage/records/deadline.ts';
 import { NEVER } from '../../storage/records/record.ts';
 import { OpenExpiringHash } from '../../types/collections/field-expiry/open-expiring-hash.ts';
 import type { OpenHash } from '../../types/collections/open-hash.ts';
 import type { Dataset } from '../../types/dataset/dataset.ts';
-import { expiredUntilMs } from '../../types/dataset/execution-context.ts';
+import { expiredUntil } from '../../types/dataset/deadline-times.ts';
 import { fail } from '../errors.ts';
 import type { Expression } from '../expression/parse-expression.ts';
 import type { Field, Location } from '../schema/field.ts';
@@ -46,8 +47,8 @@ const MAX_JSON_NUMBER_BYTES = 32;
  * `FT.DROPINDEX DD` deletes the keys that this accepts, so a change of its rules needs a new log version.
  */
 export class DocumentReader {
-  /** The log time at which the key, or a field that was read, expires. */
-  validUntilMs = Number.POSITIVE_INFINITY;
+  /** Of the key and the fields that were read. */
+  readonly deadlines = new EarliestDeadlines();
   /** Whether the key is stored with the index's type, even if it has expired. */
   hasKeyType = false;
   /** Why the key cannot be indexed. As in Redis, one invalid field excludes the whole document. */
@@ -106,8 +107,8 @@ export class DocumentReader {
 
   #isLive(deadline: number): boolean {
     if (deadline === NEVER) return true;
-    if (deadline <= expiredUntilMs(this.#dataset.context)) return false;
-    this.validUntilMs = Math.min(this.validUntilMs, deadline);
+    if (isDue(deadline, expiredUntil(this.#dataset.context))) return false;
+    this.deadlines.add(deadline);
     return true;
   }
 

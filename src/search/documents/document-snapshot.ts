@@ -5,13 +5,15 @@ import type { Steps } from '../../lib/steps.ts';
 import { COST } from '../../lib/time-slices.ts';
 import { CommandError } from '../../protocol/resp/command-error.ts';
 import { NO_RECORD, type RecordRef } from '../../storage/record-store.ts';
+import { isDue } from '../../storage/records/deadline.ts';
 import { NEVER } from '../../storage/records/record.ts';
 import { OpenExpiringHash } from '../../types/collections/field-expiry/open-expiring-hash.ts';
 import { isTree } from '../../types/collections/open-collection.ts';
 import type { PageSnapshot } from '../../types/collections/pages/page-snapshot.ts';
 import { type StoredElement, StoredElements, type StoredPages } from '../../types/collections/stored-elements.ts';
 import type { Dataset } from '../../types/dataset/dataset.ts';
-import { type ExecutionContext, expiredUntilMs } from '../../types/dataset/execution-context.ts';
+import { dueMsOf, expiredUntil } from '../../types/dataset/deadline-times.ts';
+import type { ExecutionContext } from '../../types/dataset/execution-context.ts';
 import type { IndexContent } from '../index/index-content.ts';
 import type { MemoryAccount } from '../memory-account.ts';
 import { heapBytesOf, MAP_ENTRY_BYTES } from '../value.ts';
@@ -139,8 +141,8 @@ export class DocumentSnapshot {
 
   #isLive(deadline: number): boolean {
     if (deadline === NEVER) return true;
-    if (deadline <= expiredUntilMs(this.#context)) return false;
-    this.hasReadExpiring ||= deadline <= (this.#context.local?.nowMs ?? 0);
+    if (isDue(deadline, expiredUntil(this.#context))) return false;
+    this.hasReadExpiring ||= dueMsOf(deadline, this.#context.time) <= (this.#context.local?.nowMs ?? 0);
     return true;
   }
 

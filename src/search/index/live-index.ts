@@ -2,10 +2,11 @@ import { assert } from '../../lib/assert.ts';
 import type { Log } from '../../lib/ports/log.ts';
 import type { Steps } from '../../lib/steps.ts';
 import { COST, type Pace, STEPS_PER_SLICE } from '../../lib/time-slices.ts';
-import { TreeSortedSet } from '../../types/collections/btree/tree-sorted-set.ts';
+import type { DeadlinePair } from '../../storage/records/deadline.ts';
+import { DeadlineIndex } from '../../types/collections/field-expiry/deadline-index.ts';
 import type { PageTable } from '../../types/collections/pages/page-table.ts';
 import type { Dataset } from '../../types/dataset/dataset.ts';
-import { expiredUntilMs } from '../../types/dataset/execution-context.ts';
+import { expiredUntil } from '../../types/dataset/deadline-times.ts';
 import { DocumentReader } from '../documents/document-reader.ts';
 import type { Schema } from '../schema/schema.ts';
 import type { Stemmer } from '../text/stems.ts';
@@ -62,8 +63,8 @@ export class LiveIndex {
   /** Set by the feed until it has named all existing keys. The result is below 1. */
   buildProgress: (() => number) | undefined;
   readonly #host: IndexHost;
-  /** Keys by the log time at which they, or one of their indexed fields, expire. */
-  readonly #deadlines: TreeSortedSet;
+  /** Keys by their deadlines and those of their indexed fields. */
+  readonly #deadlines: DeadlineIndex;
   readonly #changed: ChangedKeys;
   readonly #rejected: RejectedKeys;
   /** These return the graphs to the cache. */
@@ -86,7 +87,7 @@ export class LiveIndex {
     this.dataset = dataset;
     this.content = new IndexContent(schema, pages, host.stemmer, host.pace);
     this.#host = host;
-    this.#deadlines = new TreeSortedSet(pages);
+    this.#deadlines = new DeadlineIndex(pages);
     this.#changed = new ChangedKeys(pages);
     this.#rejected = new RejectedKeys(pages);
     this.#pageBytes = pages.usedBytes - usedBytes;
@@ -113,7 +114,7 @@ export class LiveIndex {
 
   /** Whether `refresh` has work. */
   get isStale(): boolean {
-    return this.#isBehind || this.hasExpiredBy(expiredUntilMs(this.dataset.context));
+    return this.#isBehind || this.hasExpiredBy(expiredUntil(this.dataset.context));
   }
 
   /** Whether `maintain` has work. */
@@ -167,8 +168,8 @@ export class LiveIndex {
     this.#guarded(() => this.#changed.add(key));
   }
 
-  hasExpiredBy(ms: number): boolean {
-    return !this.#isDisposed && this.#deadlines.size > 0 && this.#deadlines.countBelow(ms, true) > 0;
+  hasExpiredBy(until: DeadlinePair): boolean {
+    return !this.#isDisposed && this.#deadlines.size > 0 && this.#deadlines.due(until, 1).length > 0;
   }
 
   /** Indexes up to `count` changed keys, unless there are readers. */
@@ -194,7 +195,8 @@ export class LiveIndex {
   *refresh(): Steps<void> {
     for (yield* this.catchUp(); this.isStale; yield* this.catchUp()) {
       assert(this.readers === 0, 'Cannot refresh an index: a query is reading it');
-      this.#deadlines.visit(0, 1, key => this.noteChange(key.toString('latin1')));
+      for (const key of this.#deadlines.due(expiredUntil(this.dataset.context), 1))
+        this.noteChange(key.toString('latin1'));
     }
   }
 
@@ -230,8 +232,7 @@ export class LiveIndex {
     const document = isPartial ? undefined : yield* reader.read(key);
     this.#rejected.set(name, document === undefined && (isPartial || reader.hasKeyType));
     yield* this.content.update(name, document);
-    if (Number.isFinite(reader.validUntilMs)) this.#deadlines.set(key, reader.validUntilMs);
-    else if (this.#deadlines.size > 0) this.#deadlines.delete(key);
+    this.#deadlines.set(key, reader.deadlines);
     if (reader.problem !== undefined) this.statistics.reject(key, reader.problem, reader.field);
     if (pace.spend(6 * COST.lookup + 2 * reader.bytes)) yield;
   }

@@ -1,6 +1,7 @@
 import { NO_STAMP, type Stamp } from '../../cluster/clocks/hybrid-clock.ts';
 import type { ChunkedWords } from '../../lib/chunked-array.ts';
 import { SlotSet } from '../../protocol/redis/slot-set.ts';
+import { EarliestDeadlines } from '../records/deadline.ts';
 import { NEVER } from '../records/record.ts';
 import type { PackedRecords, RecordRef } from './packed-records.ts';
 import { slotDoubles, slotWords } from './slot-array.ts';
@@ -34,11 +35,8 @@ export class SlotAccounts {
   #keyCount = 0;
   #expiringCount = 0;
   #tombstoneBytes = 0;
-  /**
-   * No value expires before this time, in Unix milliseconds. `add` lowers it; a sweep that has seen all values may
-   * raise it.
-   */
-  earliestExpiryMs = Number.POSITIVE_INFINITY;
+  /** No value expires before these. `add` lowers them; a sweep that has seen all values may replace them. */
+  earliest = new EarliestDeadlines();
   #droppedUpToMs = NEVER;
 
   /** @param slots the slots that have records. */
@@ -176,7 +174,7 @@ export class SlotAccounts {
     this.#keyCount += change;
     this.#valuesAndStamps.set(valuesAt(slot), this.keysIn(slot) + change);
     if (expiryAtMs === NEVER) return;
-    if (expiryAtMs < this.earliestExpiryMs) this.earliestExpiryMs = expiryAtMs;
+    this.earliest.add(expiryAtMs);
     this.#expiringCount += change;
     countIn(this.#expiringIn, this.expiringSlots, slot, change);
   }

@@ -22,6 +22,8 @@ export type Mutation = (
   | Increment
   | Raise
 ) & {
+  /** Whether the client gave the expiry as a Unix time. It matters only in a strong keyspace. */
+  readonly isAbsolute?: boolean;
   /** Whether the client wants the previous value. */
   readonly returnBefore?: boolean;
   /** The time for its timestamp, if not the present: a field uses the time at which its command read the key. */

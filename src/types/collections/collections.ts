@@ -141,7 +141,7 @@ export class Collections implements CollectionHost {
   #put(collection: OpenCollection): void {
     this.#records.putCollection(collection);
     const hash = expiringHashOf(collection);
-    if (hash !== undefined) this.expiringHashes.set(collection.key, hash.earliestDeadline);
+    if (hash !== undefined) this.expiringHashes.set(collection.key, hash.earliest);
   }
 
   /** Renames a collection. The destination must not exist. */
@@ -254,7 +254,7 @@ export class Collections implements CollectionHost {
    * The record's value is about to be overwritten or deleted. Releases its tree, unless the new value is the same tree.
    */
   replaced({ bytes, start }: ByteRange, by: OpenCollection | undefined, key: Buffer = NO_KEY): void {
-    if (hasDeadlines(bytes, start) && expiringHashOf(by) === undefined) this.expiringHashes.set(key, NEVER);
+    if (hasDeadlines(bytes, start) && expiringHashOf(by) === undefined) this.expiringHashes.delete(key);
     if (!isTree(bytes, start)) return;
     const root = firstRootIn(bytes, start);
     if (by?.tree?.roots[0] !== root) this.#trees.take(root)?.release();
@@ -273,7 +273,7 @@ export class Collections implements CollectionHost {
       this.#restored ??= new RestoredTrees();
       this.#restored.add(key, type, value);
     } else if (hasDeadlines(value))
-      this.expiringHashes.set(key, new PackedExpiringHash(rangeOf(Buffer.from(value))).earliestDeadline);
+      this.expiringHashes.set(key, new PackedExpiringHash(rangeOf(Buffer.from(value))).earliest);
   }
 
   /** Runs one step of `openRestored` for an installed snapshot. @returns whether it has finished. */
@@ -301,7 +301,7 @@ export class Collections implements CollectionHost {
         const tree = makeTree(this.pages, yield* openTrees(this.pages, layouts, roots));
         this.#trees.put(tree);
         openedBytes += BYTES_PER_OPENED_TREE + tree.bytes;
-        if (tree instanceof TreeExpiringHash) this.expiringHashes.set(key, tree.earliestDeadline);
+        if (tree instanceof TreeExpiringHash) this.expiringHashes.set(key, tree.earliest);
       } catch (error) {
         if (!(error instanceof BrokenTreeError)) throw error;
         broken.push(Buffer.from(key));

@@ -44,8 +44,10 @@ export interface ExpiringHash extends Hash {
   /** Of all fields, expired ones included. */
   readonly earliestExpiry: number;
   expiryOf(field: Uint8Array): number;
-  /** The field must exist. */
-  expireAt(field: Uint8Array, atMs: number): void;
+  /** The expiry that sets the same deadline again. */
+  expiryToCopy(field: Uint8Array): number;
+  /** The field must exist. @param expiry may be `absolute`. */
+  expireAt(field: Uint8Array, expiry: number): void;
   /** Like `visit`, but includes expired fields. */
   visitWithExpiry(from: number, count: number, each: (field: Buffer, value: Buffer, atMs: number) => void): void;
 }

@@ -1,9 +1,9 @@
 import type { LiveValue } from '../../storage/operations/outcome.ts';
 import { NO_RECORD, type RecordRef, type RecordStore } from '../../storage/record-store.ts';
-import { NEVER } from '../../storage/records/record.ts';
 import type { ValueSink, ValueType } from '../../storage/records/value-type.ts';
 import type { Collections } from '../collections/collections.ts';
 import { encodingOf } from '../collections/open-collection.ts';
+import { unixMsOf } from './deadline-times.ts';
 import type { ExecutionContext } from './execution-context.ts';
 
 /** The part of `Dataset` that a lookup result reads. */
@@ -42,8 +42,7 @@ export class DatasetValue implements LiveValue {
   }
 
   get expiryAtMs(): number {
-    const atMs = this.#source.store.records.expiryAtMs(this.#ref);
-    return atMs === NEVER ? NEVER : atMs + this.#source.context.time.offsetMs;
+    return unixMsOf(this.#source.store.records.expiryAtMs(this.#ref), this.#source.context.time);
   }
 
   get hits(): number {

@@ -11,6 +11,7 @@ import { bytesOf } from '../../storage/operations/detached-value.ts';
 import { type PositionedKeys, pageOf, type ScanPosition } from '../../storage/operations/key-page.ts';
 import type { LiveValue } from '../../storage/operations/outcome.ts';
 import { NO_RECORD, type RecordRef, type RecordStore } from '../../storage/record-store.ts';
+import type { DeadlinePair } from '../../storage/records/deadline.ts';
 import { NEVER } from '../../storage/records/record.ts';
 import { type ValueType, WRONG_TYPE } from '../../storage/records/value-type.ts';
 import { type CollectionRecords, Collections } from '../collections/collections.ts';
@@ -20,6 +21,7 @@ import { PageTable } from '../collections/pages/page-table.ts';
 import { Stream } from '../streams/stream.ts';
 import { type ChangeListener, COALESCED_KEYS, type Listeners, listenersOf, MIN_COALESCED_BYTES } from './changes.ts';
 import { DatasetValue } from './dataset-value.ts';
+import { deadlineOf, dueBy, dueMsOf, expiryOf } from './deadline-times.ts';
 import type { ExecutionContext } from './execution-context.ts';
 import { GrowingValues } from './growing-values.ts';
 import { digestWith, digestWithWords } from './running-digest.ts';
@@ -56,7 +58,7 @@ interface RestoredValue {
  * Every method finds its key with `RecordStore.seek`, so consecutive calls for one key share a hash and a lookup. A
  * key's Buffer must therefore never be refilled with another key.
  *
- * Parameters and results are Unix times. The store holds log times.
+ * Parameters and results are Unix times, and the store holds deadlines. An expiry that is set may be `absolute`.
  */
 export class Dataset implements CollectionRecords {
   /** The position of its database in the keyspace, from 0. `Databases` sets it. */
@@ -171,6 +173,11 @@ export class Dataset implements CollectionRecords {
     return { type, size: this.#collections.open(key, type).size };
   }
 
+  /** The expiry that gives another key the same deadline as this existing one. Does not count as a lookup. */
+  expiryToCopy(key: Buffer): number {
+    return expiryOf(this.#store.seek(key).expiryAtMs, this.shared.context.time);
+  }
+
   /** Does not count as a lookup. */
   valueSizeOf(key: Buffer): ValueSize | undefined {
     const record = this.#store.seek(key);
@@ -197,14 +204,15 @@ export class Dataset implements CollectionRecords {
   }
 
   /** By the log's time. */
-  #hasExpired({ ref, expiryAtMs }: Found): boolean {
-    return expiryAtMs !== NEVER && !this.#store.records.isLive(ref, this.shared.context.time.ms);
+  #hasExpired({ expiryAtMs }: Found): boolean {
+    return expiryAtMs !== NEVER && this.#isPast(expiryAtMs);
   }
 
   #isLive(ref: RecordRef): boolean {
     const { time, local } = this.shared.context;
-    if (!this.#store.records.isLive(ref, time.ms)) return false;
-    if (local === undefined || this.#store.records.isLive(ref, local.nowMs)) return true;
+    const dueMs = dueMsOf(this.#store.records.expiryAtMs(ref), time);
+    if (dueMs <= time.ms) return false;
+    if (local === undefined || dueMs > local.nowMs) return true;
     if (local.expiresKeys) return false;
     this.shared.hasReadExpiring = true;
     return true;
@@ -316,7 +324,7 @@ export class Dataset implements CollectionRecords {
         ? this.#keptExpiry(this.#lookUp(key))
         : expiry === NEVER
           ? this.#defaultExpiry()
-          : this.#toLogTime(expiry);
+          : deadlineOf(expiry, this.shared.context.time);
     // As in Redis, an expiry time in the past deletes the key.
     if (this.#isPast(atMs)) return void this.remove(key);
     const length = end - start;
@@ -360,19 +368,20 @@ export class Dataset implements CollectionRecords {
   /** Renames an existing key. */
   move(from: Buffer, to: Buffer): void {
     const found = this.find(from)!;
-    const { type = 'string', expiryAtMs } = found;
+    const { type = 'string' } = found;
+    const expiry = this.expiryToCopy(from);
     if (type === 'string') {
-      this.put(to, bytesOf(found), expiryAtMs);
+      this.put(to, bytesOf(found), expiry);
       this.remove(from);
     } else {
       if (this.find(to) !== undefined) this.remove(to);
-      this.#collections.move(from, to, type, expiryAtMs);
+      this.#collections.move(from, to, type, expiry);
     }
   }
 
   /** Sets the expiry of an existing key. @param expiryAtMs Unix milliseconds, or `NEVER`. */
   expireAt(key: Buffer, expiryAtMs: number): void {
-    const atMs = this.#toLogTime(expiryAtMs);
+    const atMs = deadlineOf(expiryAtMs, this.shared.context.time);
     if (this.#isPast(atMs)) return void this.remove(key);
     const { slot, hash, ref, actor, start, end } = this.#store.seek(key);
     for (const listener of this.#listeners.beforeChange) listener.beforeChange!(slot, hash, ref);
@@ -399,13 +408,18 @@ export class Dataset implements CollectionRecords {
     const { slot, hash, ref } = this.#store.seek(key);
     if (ref === NO_RECORD || this.has(key)) return;
     const previous = this.#release(key, undefined);
-    this.#store.expiry.removeExpired(slot, hash, key, this.shared.context.time.ms);
+    this.#store.expiry.removeExpired(slot, hash, key, this.#due);
     this.#removed(slot, hash, key, previous);
   }
 
   /** Deletes expired keys. @param budget how many records to examine. */
   sweepExpired(budget: number): void {
-    for (const key of this.#store.expiry.findExpired(this.shared.context.time.ms, budget)) this.removeExpired(key);
+    for (const key of this.#store.expiry.findExpired(this.#due, budget)) this.removeExpired(key);
+  }
+
+  get #due(): DeadlinePair {
+    const { time } = this.shared.context;
+    return dueBy(time.ms, time);
   }
 
   clear(): void {
@@ -430,7 +444,7 @@ export class Dataset implements CollectionRecords {
     let hasKeys = false;
     for (let hash = 0; hash >= 0 && !hasKeys; )
       hash = this.#store.scan(slot, hash, 1, ref => {
-        hasKeys ||= this.#store.records.isLive(ref, this.shared.context.time.ms);
+        hasKeys ||= !this.#isPast(this.#store.records.expiryAtMs(ref));
       });
     return hasKeys;
   }
@@ -515,12 +529,9 @@ export class Dataset implements CollectionRecords {
     return defaultTtlMs === 0 ? NEVER : context.time.ms + defaultTtlMs;
   }
 
-  #toLogTime(unixMs: number): number {
-    return unixMs === NEVER ? NEVER : unixMs - this.shared.context.time.offsetMs;
-  }
-
-  #isPast(atMs: number): boolean {
-    return atMs !== NEVER && atMs <= this.shared.context.time.ms;
+  #isPast(deadline: number): boolean {
+    const { time } = this.shared.context;
+    return deadline !== NEVER && dueMsOf(deadline, time) <= time.ms;
   }
 
   // Loading from a snapshot or from disk. Listeners are not notified.

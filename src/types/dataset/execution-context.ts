@@ -1,15 +1,24 @@
 import type { WorkingLimits } from '../../lib/working-memory.ts';
 import { FIRST_VERSION, type LogVersion } from '../../protocol/redis/log-version.ts';
 
-/** A time on the log's clock. Keys expire by `ms`, which never goes back. Clients see the Unix time `ms + offsetMs`. */
+/** A time on the log's clock. TTLs end by `ms`, which never goes back. Clients see the Unix time `ms + offsetMs`. */
 export interface LogTime {
   readonly ms: number;
   readonly offsetMs: number;
 }
 
+/** The time of the last applied entry. */
+export interface DatasetTime extends LogTime {
+  /**
+   * The highest Unix time so far. Absolute deadlines pass by it, so that no key returns when the clocks are set back.
+   * Undefined where there are no such deadlines: before log version 7, and outside strong keyspaces.
+   */
+  readonly highestUnixMs?: number | undefined;
+}
+
 /** Everything besides the keys that the result of a command depends on. A log entry carries these inputs. */
 export interface ExecutionContext {
-  readonly time: LogTime;
+  readonly time: DatasetTime;
   /** The highest version of the log entries so far. */
   readonly logVersion: LogVersion;
   /** Memory limit in bytes; 0 means unlimited. */
@@ -28,11 +37,6 @@ export interface LocalRead {
    * such a key sends the read through the log.
    */
   readonly expiresKeys: boolean;
-}
-
-/** The log time up to which keys and fields count as expired. */
-export function expiredUntilMs({ time, local }: ExecutionContext): number {
-  return local?.expiresKeys ? Math.max(time.ms, local.nowMs) : time.ms;
 }
 
 export const INITIAL_CONTEXT: ExecutionContext = {

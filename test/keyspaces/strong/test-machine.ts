@@ -43,6 +43,7 @@ export function transactionOf(...lines: readonly Line[]): Request {
 
 export interface EntryOptions {
   readonly nowMs?: number;
+  readonly offsetMs?: number;
   readonly version?: LogVersion | undefined;
   readonly limitBytes?: number;
   readonly workingLimits?: WorkingLimits | undefined;
@@ -53,10 +54,17 @@ export interface EntryOptions {
 export function applyOn(
   machine: StateMachine,
   requests: readonly Request[],
-  { version = NEWEST_VERSION, nowMs = 1_000, limitBytes = 0, workingLimits, wantsReplies = true }: EntryOptions = {},
+  {
+    version = NEWEST_VERSION,
+    nowMs = 1_000,
+    offsetMs = 0,
+    limitBytes = 0,
+    workingLimits,
+    wantsReplies = true,
+  }: EntryOptions = {},
 ): readonly string[] {
   let replies = machine.apply(
-    { version, time: { ms: nowMs, offsetMs: 0 }, limitBytes, workingLimits, requests },
+    { version, time: { ms: nowMs, offsetMs }, limitBytes, workingLimits, requests },
     wantsReplies,
   );
   while (replies === undefined) replies = machine.resume();

@@ -5,6 +5,7 @@ import type { Headroom } from '../../../search/index/headroom.ts';
 import type { RecordStore } from '../../../storage/record-store.ts';
 import { NEVER } from '../../../storage/records/record.ts';
 import { type Dataset, KEY_BYTES } from '../../../types/dataset/dataset.ts';
+import { dueMsOf } from '../../../types/dataset/deadline-times.ts';
 import type { NodeHost } from '../../engine-host.ts';
 import { ClockHand, type LapEnd, type VictimSource } from '../../eviction/clock-hand.ts';
 import { type HitCounters, VICTIMS_PER_STEP } from '../../eviction/eviction.ts';
@@ -270,7 +271,7 @@ function sourceOf(
       if (atMs !== NEVER && 2 * bytes <= maxMemoryBytes && isOfRestore(store.records.keyView(ref))) return undefined;
       return {
         stamp: store.records.stampOf(ref),
-        expiryAtMs: atMs === NEVER ? undefined : atMs,
+        expiryAtMs: atMs === NEVER ? undefined : dueMsOf(atMs, dataset.context.time),
         bytes: indexFactor * bytes,
       };
     },

@@ -1,7 +1,9 @@
 import type { Steps } from '../../../lib/steps.ts';
 import { sum } from '../../../lib/sum.ts';
 import { PER_SLICE } from '../../../lib/time-slices.ts';
+import { type DeadlinePair, relativeUntil } from '../../../storage/records/deadline.ts';
 import type { Dataset } from '../../../types/dataset/dataset.ts';
+import { dueBy } from '../../../types/dataset/deadline-times.ts';
 import type { StrongRequest } from '../../strong-request.ts';
 import { internalRequest, REMOVE_EXPIRED, REMOVE_EXPIRED_FIELDS } from '../requests/internal-request.ts';
 import { RESERVE_BATCH_BYTES } from '../requests/lane.ts';
@@ -50,13 +52,14 @@ export class Expiry {
 
   /** The keys may change between steps. That is harmless, because the entry removes only what has expired. */
   *#findExpired(all: readonly Dataset[]): Steps<readonly StrongRequest[]> {
-    const nowMs = this.#group.clock.now().ms;
+    const { clock, machine } = this.#group;
+    const until = dueBy(clock.now().ms, machine.databases.shared.context.time);
     const budget = new KeyBudget(this.#group.space.isShort ? RESERVE_BATCH_BYTES : undefined);
     const requests: StrongRequest[] = [];
     for (const { dataset, share } of divide(EXAMINED_RECORDS, all, ({ store }) => store.accounts.expiringCount))
-      requests.push(...(yield* this.#of(dataset).keyRequests(nowMs, share, budget)));
+      requests.push(...(yield* this.#of(dataset).keyRequests(until, share, budget)));
     for (const { dataset, share } of divide(NAMED_HASHES, all, ({ collections }) => collections.expiringHashes.size))
-      requests.push(...this.#of(dataset).fieldRequests(nowMs, share, budget));
+      requests.push(...this.#of(dataset).fieldRequests(until, share, budget));
     return requests;
   }
 
@@ -100,21 +103,21 @@ class DatasetExpiry {
   readonly #keyEffort = new ExpiryEffort();
   readonly #fieldEffort = new ExpiryEffort();
   #hasKeyBacklog = false;
-  /** The log's time at the last search for fields. */
-  #searchedMs = 0;
+  /** What had passed at the last search for fields. */
+  #searchedUntil = relativeUntil(0);
 
   constructor(dataset: Dataset) {
     this.#dataset = dataset;
   }
 
-  *keyRequests(nowMs: number, share: number, budget: KeyBudget): Steps<readonly StrongRequest[]> {
+  *keyRequests(until: DeadlinePair, share: number, budget: KeyBudget): Steps<readonly StrongRequest[]> {
     const { store } = this.#dataset;
     const limit = share * this.#keyEffort.next(this.#hasKeyBacklog, store.accounts.expiringCount);
     const requests: StrongRequest[] = [];
     let found = 0;
     for (let examined = 0; examined < Math.min(limit, store.accounts.recordCount); examined += PER_SLICE.lookups) {
       if (examined > 0) yield;
-      const expired = store.expiry.findExpired(nowMs, Math.min(limit - examined, PER_SLICE.lookups));
+      const expired = store.expiry.findExpired(until, Math.min(limit - examined, PER_SLICE.lookups));
       requests.push(...this.#requests(REMOVE_EXPIRED, expired, budget));
       found += expired.length;
     }
@@ -123,12 +126,12 @@ class DatasetExpiry {
   }
 
   /** Fields get an expiry only from log version 3 on, so all replicas know the command. */
-  fieldRequests(nowMs: number, share: number, budget: KeyBudget): readonly StrongRequest[] {
+  fieldRequests(until: DeadlinePair, share: number, budget: KeyBudget): readonly StrongRequest[] {
     const { collections, bytes } = this.#dataset;
-    const hasBacklog = collections.expiringHashes.due(this.#searchedMs, 1).length > 0;
+    const hasBacklog = collections.expiringHashes.due(this.#searchedUntil, 1).length > 0;
     const factor = this.#fieldEffort.next(hasBacklog, bytes);
-    const due = collections.expiringHashes.due(nowMs, share * factor);
-    this.#searchedMs = nowMs;
+    const due = collections.expiringHashes.due(until, share * factor);
+    this.#searchedUntil = until;
     if (due.length === 0) return [];
     // One command removes a limited number of fields, so a few large hashes are named repeatedly.
     const parts = Math.ceil(due.length / share);

@@ -16,7 +16,7 @@ const MAX_HOLD_MS = 2_000;
 /**
  * The clock of a keyspace's log. The leader gives each entry the previous entry's time plus the monotonic time that has
  * elapsed since. So a TTL keeps its length to within 0.1 % whatever the wall clocks show, and a lock keeps a single
- * holder across a leader change. Stepping a wall clock changes only the offset, which affects absolute times such as
+ * holder across a leader change. Stepping a wall clock changes only the offset, which affects absolute deadlines, such as
  * those of `EXPIREAT`.
  *
  * For a period in which no member was running, the wall clock of a majority measures the elapsed time.
@@ -58,10 +58,18 @@ export class LogClock {
     return nowMs >= this.#hold.untilMs;
   }
 
-  /** Whether the leader should log a new offset. A restart would otherwise take the step of the clocks for downtime. */
+  /**
+   * Whether the leader should log a new offset. Absolute deadlines depend on it, and a restart would otherwise take the
+   * step of the clocks for downtime.
+   */
   get needsEntry(): boolean {
-    if (!this.isRunning || !this.#clock.isKnown()) return false;
-    return Math.abs(this.#clock.wallMs() - this.unixMs()) > this.#clock.maxSkewMs;
+    const stepMs = this.isRunning ? this.#clock.wallMs() - this.unixMs() : 0;
+    return Math.abs(stepMs) > this.#clock.maxSkewMs && this.#mayFollow(stepMs);
+  }
+
+  /** If a step back is wrong, a restart would take its correction for downtime. */
+  #mayFollow(stepMs: number): boolean {
+    return stepMs > 0 || this.#clock.isKnown();
   }
 
   /** `now` as a Unix time. */
@@ -96,8 +104,7 @@ export class LogClock {
     // the readings of the two clocks is no step of the wall clock.
     const excessMs = Math.abs(offsetMs - now.offsetMs) - TOLERANCE_MS;
     const hasStepped = excessMs > 0 && excessMs > this.#monotonicMs - monotonicMs;
-    // If a step back is wrong, a restart would take its correction for downtime.
-    const follows = hasStepped && (offsetMs > now.offsetMs || this.#clock.isKnown());
+    const follows = hasStepped && this.#mayFollow(offsetMs - now.offsetMs);
     this.#set({ ms, offsetMs: follows ? offsetMs : now.offsetMs }, monotonicMs);
     return this.#latest;
   }

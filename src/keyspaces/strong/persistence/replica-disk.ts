@@ -65,6 +65,7 @@ export function encodeState(side: Side, applied: number, generation: Generation,
     out.u32(digest);
     out.u8(logVersion);
   }
+  if (logVersion >= SINCE.absoluteDeadlines) out.f64(time.highestUnixMs ?? 0);
   if (logVersion >= SINCE.databases) writePlacements(out, placements);
   return out.view();
 }
@@ -88,7 +89,8 @@ function timesIn(input: ByteReader): Pick<StoredState, 'time' | 'generation' | '
   if (input.remaining === 0) return { time: { ms, offsetMs: 0 }, generation, logVersion: FIRST_VERSION, digest: 0 };
   const [offsetMs, digest] = [input.f64(), input.u32()];
   const logVersion = input.remaining === 0 ? 2 : knownVersion(input.u8());
-  return { time: { ms, offsetMs }, generation, logVersion, digest };
+  const highestUnixMs = logVersion >= SINCE.absoluteDeadlines ? input.f64() : undefined;
+  return { time: { ms, offsetMs, highestUnixMs }, generation, logVersion, digest };
 }
 
 /** A member as loaded from disk. */
@@ -116,8 +118,8 @@ const SLOT_KEY_BYTES = 5;
  *
  *     log      as `GroupLog`, without a snapshot's bytes: the keys are the snapshot
  *     state    side u8 · applied index f64 · version f64 · time f64 · generation f64 · its actor as text; from
- *              log version 2 on, the time offset f64 · digest u32 · log version u8; from log version 3 on, the
- *              datasets, as `writePlacements`
+ *              log version 2 on, the time offset f64 · digest u32 · log version u8; from 7 on, the highest Unix
+ *              time f64; from 3 on, the datasets, as `writePlacements`
  *     removal  for each slot of a dataset that had keys: the version of its last removal f64
  *     scripts  by SHA-1, as `writeScript`
  *     library  by name, as `writeLibrary`

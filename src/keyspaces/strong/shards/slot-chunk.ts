@@ -2,7 +2,7 @@ import { isModuleType, MODULE_TYPE_NAMES } from '../../../storage/records/value-
 
 /*
  * The keys of moving slots travel in chunks, which are part of log version 4. A key may span several pieces, and so
- * several chunks. Times are Unix milliseconds by the source's clock.
+ * several chunks. Times are Unix milliseconds by the source's clock. From log version 7 on, an expiry may be `absolute`.
  *
  *     chunk     the source's time f64 · its number of changes f64 · pieces
  *     piece     `Piece` u8, then

@@ -152,7 +152,7 @@ class ChunkWriter {
     out.u8(found === undefined ? Piece.expired : Piece.key);
     out.bytes(key);
     if (found === undefined) return undefined;
-    const { expiryAtMs } = found;
+    const expiry = dataset.expiryToCopy(key);
     const { type, size, visit } = elementsOf(dataset, key, found.type ?? 'string');
     const isRecord = dataset.dbIndex === INTERNAL_INDEX && type === 'list';
     const step = Math.min(256, Math.ceil((CHUNK_BYTES * size) / (1 + dataset.valueSizeOf(key)!.bytes)));
@@ -171,7 +171,7 @@ class ChunkWriter {
       });
     out.u8(0);
     out.u8(Number(offset === size));
-    out.f64(expiryAtMs);
+    out.f64(expiry);
     return offset === size ? undefined : offset;
   }
 
@@ -200,7 +200,9 @@ function elementsOf(dataset: Dataset, key: Buffer, type: ValueType): Elements {
     };
   }
   const opened = dataset.collections.open(key, type);
+  if (opened instanceof OpenExpiringHash)
+    return { type: 'expiring hash', size: opened.size, visit: (...range) => opened.visitToCopy(...range) };
   const visit: Elements['visit'] = (from, count, each) =>
     visitElements(type, opened, from, count, isSequence(type) ? item => each(EMPTY, item, 0) : each);
-  return { type: opened instanceof OpenExpiringHash ? 'expiring hash' : type, size: opened.size, visit };
+  return { type, size: opened.size, visit };
 }

@@ -3,6 +3,7 @@ import { type ByteReader, readerOf } from '../../../lib/byte-reader.ts';
 import { concatInSlices } from '../../../lib/concat-in-slices.ts';
 import type { Steps } from '../../../lib/steps.ts';
 import { slotOf } from '../../../protocol/redis/slots.ts';
+import { isAbsolute } from '../../../storage/records/deadline.ts';
 import { NEVER } from '../../../storage/records/record.ts';
 import { type EachElement, elementWriter } from '../../../types/collections/elements.ts';
 import { type Databases, INTERNAL_INDEX } from '../../../types/dataset/databases.ts';
@@ -80,13 +81,14 @@ function expiredInTransit({ feeds, effects }: ShardCommandContext, dataset: Data
 
 /**
  * Each shard has its own clock. The source has read its one between two readings of this shard's. If that fits, expiry
- * times stay as they are. Otherwise the remaining TTLs do, so that a lock does not end early.
+ * times stay as they are. Otherwise the remaining TTLs do, so that a lock does not end early. Absolute
+ * deadlines always stay.
  *
  * @param leadMs `clockLeadMs`. In a slow transfer the two readings are so far apart that a wrong clock fits too.
  */
 function timeConversion(sourceMs: number, beforeMs: number, afterMs: number, leadMs: number): (atMs: number) => number {
   const agree = leadMs <= TOLERANCE_MS && sourceMs >= beforeMs - TOLERANCE_MS && sourceMs <= afterMs + TOLERANCE_MS;
-  return atMs => (agree || atMs === NEVER ? atMs : atMs + afterMs - sourceMs);
+  return atMs => (agree || atMs === NEVER || isAbsolute(atMs) ? atMs : atMs + afterMs - sourceMs);
 }
 
 /** @returns whether the key is complete. */

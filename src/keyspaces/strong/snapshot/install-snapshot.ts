@@ -79,7 +79,9 @@ export class SnapshotInstaller {
     if (!isFirstVersion) this.#readLibraries(input);
     const placements = logVersion >= SINCE.databases ? readPlacements(input) : ONLY_FIRST_DATABASE;
     const version = isFirstVersion ? first : input.f64();
-    this.#replica.restore({ version, time: { ms: input.f64(), offsetMs }, logVersion, digest, placements });
+    const ms = input.f64();
+    const highestUnixMs = logVersion >= SINCE.absoluteDeadlines ? input.f64() : undefined;
+    this.#replica.restore({ version, time: { ms, offsetMs, highestUnixMs }, logVersion, digest, placements });
     while (input.remaining > 0) this.#readScript(input);
   }
 

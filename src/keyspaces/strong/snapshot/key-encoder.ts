@@ -24,7 +24,8 @@ import { type EachElement, visitElements } from '../../../types/collections/elem
 import { ENCODINGS } from '../../../types/collections/encodings.ts';
 import { hasDeadlines, isTree } from '../../../types/collections/open-collection.ts';
 import { StoredElements } from '../../../types/collections/stored-elements.ts';
-import type { LogTime } from '../../../types/dataset/execution-context.ts';
+import { dueMsOf, unixMsOf } from '../../../types/dataset/deadline-times.ts';
+import type { DatasetTime } from '../../../types/dataset/execution-context.ts';
 import { Stream } from '../../../types/streams/stream.ts';
 import { ENTRIES, idIn } from '../../../types/streams/stream-keys.ts';
 import { pairsOf, writeStreamState } from '../../../types/streams/stream-rdb.ts';
@@ -40,7 +41,7 @@ export interface KeySource {
   readonly dataset: DatasetEncoder;
   readonly db: number;
   /** That of the snapshot. */
-  readonly time: LogTime;
+  readonly time: DatasetTime;
   readonly hasFieldExpiry: boolean;
   isWanted(slot: number): boolean;
 }
@@ -99,12 +100,12 @@ export class KeyEncoder {
   };
 
   #isLive(deadline: number): boolean {
-    return deadline === NEVER || deadline > this.#source.time.ms;
+    return dueMsOf(deadline, this.#source.time) > this.#source.time.ms;
   }
 
   #begin(key: Buffer, deadline: number, encoding: number): RdbOutput {
     const { db, time } = this.#source;
-    this.#output.beginKey(db, key, deadline === NEVER ? undefined : deadline + time.offsetMs, encoding);
+    this.#output.beginKey(db, key, deadline === NEVER ? undefined : unixMsOf(deadline, time), encoding);
     return this.#output.value;
   }
 
@@ -150,7 +151,7 @@ export class KeyEncoder {
   }
 
   *#writeExpiringHash(fields: StoredElements, begin: Begin): Steps<void> {
-    const unixMs = (deadline: number): number => Math.round(deadline + this.#source.time.offsetMs);
+    const unixMs = (deadline: number): number => Math.round(unixMsOf(deadline, this.#source.time));
     let [count, earliestMs] = [0, Number.POSITIVE_INFINITY];
     yield* this.#forEach(fields, (_name, _value, deadline) => {
       if (!this.#isLive(deadline)) return;

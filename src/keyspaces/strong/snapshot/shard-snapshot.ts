@@ -3,7 +3,7 @@ import { Reservation, type WorkingMemory } from '../../../lib/working-memory.ts'
 import type { KeyOutput } from '../../../protocol/rdb/file-output.ts';
 import { slotFilter } from '../../../protocol/redis/slots.ts';
 import { encodeCatalog } from '../../../search/schema/catalog.ts';
-import type { LogTime } from '../../../types/dataset/execution-context.ts';
+import type { DatasetTime } from '../../../types/dataset/execution-context.ts';
 import { CopyError, type CopyFilter, type CopySteps } from '../../keyspace-copy.ts';
 import { encodeFeeds } from '../change-feeds/definitions.ts';
 import { ROOT_SHARD, runsOf } from '../shards/shard-map.ts';
@@ -37,7 +37,7 @@ export class LocalSnapshot implements ShardSnapshot {
   hasEnded = false;
   /** Those that have yet to be read, by the index of their database. */
   readonly #datasets = new Map<number, DatasetEncoder>();
-  readonly #time: LogTime;
+  readonly #time: DatasetTime;
   #held: Reservation | undefined;
 
   /** The state machine must be between two log entries. */

@@ -160,6 +160,7 @@ function headerOf(replica: Replica): Frame {
   if (logVersion >= SINCE.databases) writePlacements(out, placements);
   out.f64(version);
   out.f64(time.ms);
+  if (logVersion >= SINCE.absoluteDeadlines) out.f64(time.highestUnixMs ?? 0);
   for (const [sha, script] of replica.scripts.all()) {
     out.text(sha);
     writeScript(out, script);

@@ -7,7 +7,6 @@ import { replyingErrors } from '../../../protocol/resp/command-error.ts';
 import { errorReply } from '../../../protocol/resp/encoded-reply.ts';
 import type { Scripts } from '../../../scripting/scripts/scripts.ts';
 import { SHARD_OPERATIONS } from '../../../search/shard-operations.ts';
-import { NEVER } from '../../../storage/records/record.ts';
 import { OpenExpiringHash } from '../../../types/collections/field-expiry/open-expiring-hash.ts';
 import type { Databases } from '../../../types/dataset/databases.ts';
 import { CONFIRM, confirm, HAND_OVER, handOver, PUT_BACK, putBack } from '../blocked-clients/legacy-deliveries.ts';
@@ -194,7 +193,7 @@ function removeSome(executor: Executor, key: Buffer, limit: number): number {
     const hash = executor.keys.find(key)?.type === 'hash' ? executor.keys.open(key, 'hash') : undefined;
     if (hash instanceof OpenExpiringHash) removed = hash.removeExpired(limit);
     // An expired key would otherwise be named again and again, until it is removed.
-    else executor.keys.dataset.collections.expiringHashes.set(key, NEVER);
+    else executor.keys.dataset.collections.expiringHashes.delete(key);
   });
   return removed;
 }

@@ -11,6 +11,7 @@ import { readStreamNode, streamParts } from '../../../protocol/rdb/streams.ts';
 import { ENCODING } from '../../../protocol/rdb/value-output.ts';
 import { SINCE } from '../../../protocol/redis/log-version.ts';
 import { CommandError } from '../../../protocol/resp/command-error.ts';
+import { absolute } from '../../../storage/records/deadline.ts';
 import { NEVER } from '../../../storage/records/record.ts';
 import { INTERNAL_INDEX } from '../../../types/dataset/databases.ts';
 import type { Dataset } from '../../../types/dataset/dataset.ts';
@@ -48,7 +49,7 @@ function* storePieces(context: ShardCommandContext, input: RdbInput): Steps<stri
     const dataset = context.replica.databases.at(piece.db);
     if (serverOf(map, dataset.store.seek(key).slot) !== id) return 'UNAVAILABLE a slot has moved to another shard';
     try {
-      if (piece.encoding === ENCODING.string) dataset.put(key, input.string(), expiryAtMs);
+      if (piece.encoding === ENCODING.string) dataset.put(key, input.string(), absolute(expiryAtMs));
       else yield* addElements(context, dataset, piece, new RdbInput(input.raw(piece.length), true, assumesPadding));
     } catch (error) {
       if (!(error instanceof RdbFormatError || error instanceof CommandError)) throw error;
@@ -78,7 +79,7 @@ function* addElements(context: ShardCommandContext, dataset: Dataset, piece: Key
     else for (let left = value.length(); left > 0; left--) yield* addAll(context, readStreamNode(value), add);
   }
   collections.commit();
-  if (expiryAtMs !== undefined && dataset.has(key)) dataset.expireAt(key, expiryAtMs);
+  if (expiryAtMs !== undefined && dataset.has(key)) dataset.expireAt(key, absolute(expiryAtMs));
 }
 
 function* addAll<T>({ keys, pause }: ShardCommandContext, parts: Iterable<T>, add: (part: T) => void): Steps<void> {

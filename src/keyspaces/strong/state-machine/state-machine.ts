@@ -140,12 +140,14 @@ export class StateMachine {
   ): Steps<Replies> {
     const { replica, databases } = this;
     const previous = this.#shared.context;
-    this.#shared.enter({
-      time: { ms: Math.max(previous.time.ms, time.ms), offsetMs: time.offsetMs },
-      logVersion: higherVersion(previous.logVersion, version),
-      limitBytes,
-      workingLimits,
-    });
+    const logVersion = higherVersion(previous.logVersion, version);
+    const ms = Math.max(previous.time.ms, time.ms);
+    // Until this entry, reads outside the log have used the previous offset.
+    const highestUnixMs =
+      logVersion < SINCE.absoluteDeadlines
+        ? undefined
+        : Math.max(previous.time.highestUnixMs ?? 0, ms + previous.time.offsetMs, ms + time.offsetMs);
+    this.#shared.enter({ time: { ms, offsetMs: time.offsetMs, highestUnixMs }, logVersion, limitBytes, workingLimits });
     if (previous.logVersion < SINCE.expiryByLog && replica.expiresByLog) {
       // Until now each replica has deleted expired keys on its own schedule. From here on they must agree.
       this.effects.isReplying = false;

@@ -1,7 +1,7 @@
 import type { HashKey } from '../../../lib/half-sip-hash.ts';
-import { NEVER } from '../../../storage/records/record.ts';
-import { TreeSortedSet } from '../btree/tree-sorted-set.ts';
+import type { DeadlinePair, EarliestDeadlines } from '../../../storage/records/deadline.ts';
 import { PageTable } from '../pages/page-table.ts';
+import { DeadlineIndex } from './deadline-index.ts';
 
 /**
  * The keys of a dataset's hashes with expiring fields, ordered by their earliest deadline, for active expiry. It is
@@ -9,7 +9,7 @@ import { PageTable } from '../pages/page-table.ts';
  */
 export class ExpiringHashes {
   readonly #hashKey: HashKey;
-  #index: { readonly pages: PageTable; readonly keys: TreeSortedSet } | undefined;
+  #index: { readonly pages: PageTable; readonly keys: DeadlineIndex } | undefined;
 
   constructor(hashKey: HashKey) {
     this.#hashKey = hashKey;
@@ -27,22 +27,22 @@ export class ExpiringHashes {
     return this.#index?.pages.reservedBytes ?? 0;
   }
 
-  /** @param deadline the hash's earliest one; `NEVER` removes the key. */
-  set(key: Uint8Array, deadline: number): void {
-    if (deadline === NEVER) return void this.#index?.keys.delete(key);
+  set(key: Uint8Array, earliest: EarliestDeadlines): void {
+    if (earliest.isEmpty) return this.delete(key);
     if (this.#index === undefined) {
       const pages = new PageTable({ hashKey: this.#hashKey });
-      this.#index = { pages, keys: new TreeSortedSet(pages) };
+      this.#index = { pages, keys: new DeadlineIndex(pages) };
     }
-    this.#index.keys.set(key, deadline);
+    this.#index.keys.set(key, earliest);
   }
 
-  /** The keys with a deadline at or before this time, the most overdue first. */
-  due(ms: number, limit: number): Buffer[] {
-    const due: Buffer[] = [];
-    const keys = this.#index?.keys;
-    keys?.visit(0, Math.min(limit, keys.countBelow(ms, true)), key => due.push(Buffer.from(key)));
-    return due;
+  delete(key: Uint8Array): void {
+    this.#index?.keys.delete(key);
+  }
+
+  /** As `DeadlineIndex.due`. */
+  due(until: DeadlinePair, limit: number): Buffer[] {
+    return this.#index?.keys.due(until, limit) ?? [];
   }
 
   /** One step of defragmenting the pages. */

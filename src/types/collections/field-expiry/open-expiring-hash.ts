@@ -1,7 +1,8 @@
 import type { ByteRange } from '../../../lib/byte-range.ts';
 import { NO_BYTES } from '../../../lib/own-bytes.ts';
+import type { EarliestDeadlines } from '../../../storage/records/deadline.ts';
 import { NEVER } from '../../../storage/records/record.ts';
-import { expiredUntilMs } from '../../dataset/execution-context.ts';
+import { deadlineOf, dueBy, dueMsOf, expiredUntil, expiryOf, unixMsOf } from '../../dataset/deadline-times.ts';
 import { digestWith } from '../../dataset/running-digest.ts';
 import type { SharedState } from '../../dataset/shared-state.ts';
 import { FIELDS, RANKING, SCORES } from '../btree/layout.ts';
@@ -20,7 +21,7 @@ export const EXPIRING_HASH_ENCODINGS: Encodings<HashWithDeadlines> = {
   makeTree: (pages, trees) => new TreeExpiringHash(pages, trees),
   copy: copyWithDeadlines,
   finish(encoded, value) {
-    if (encoded.earliestDeadline !== NEVER) value.bytes[value.start]! |= HAS_DEADLINES;
+    if (!encoded.earliest.isEmpty) value.bytes[value.start]! |= HAS_DEADLINES;
     else if (encoded instanceof PackedExpiringHash) {
       const { elements } = encoded.toPlain();
       elements.flags = value.bytes[value.start]!;
@@ -50,9 +51,8 @@ export class OpenExpiringHash extends OpenHash implements ExpiringHash {
     this.#shared = shared;
   }
 
-  /** On the log's clock; `NEVER` if no field expires. */
-  get earliestDeadline(): number {
-    return this.collection.encoded.earliestDeadline;
+  get earliest(): EarliestDeadlines {
+    return this.collection.encoded.earliest;
   }
 
   /** Copies expired fields too, so that the copy of a hash that exists is never empty. */
@@ -90,38 +90,53 @@ export class OpenExpiringHash extends OpenHash implements ExpiringHash {
 
   get expiredCount(): number {
     const { time, local } = this.#shared.context;
-    const byLog = this.collection.encoded.countDue(time.ms);
+    const byLog = this.collection.encoded.countDue(dueBy(time.ms, time));
     if (local === undefined || local.nowMs <= time.ms) return byLog;
-    const byLocalClock = this.collection.encoded.countDue(local.nowMs);
+    const byLocalClock = this.collection.encoded.countDue(dueBy(local.nowMs, time));
     return byLocalClock > byLog && this.#hasPassed(local.nowMs) ? byLocalClock : byLog;
   }
 
   expiredPositions(from: number, count: number): number[] {
-    const ms = expiredUntilMs(this.#shared.context);
+    const until = expiredUntil(this.#shared.context);
     this.collection.willVisit(from, count);
-    return this.collection.encoded.dueFields(ms, from, count).map(field => this.collection.encoded.positionOf(field));
+    return this.collection.encoded
+      .dueFields(until, from, count)
+      .map(field => this.collection.encoded.positionOf(field));
   }
 
   get earliestExpiry(): number {
-    return this.#toUnixTime(this.earliestDeadline);
+    const { relative, absolute } = this.earliest;
+    const atMs = Math.min(this.#toUnixTime(relative), this.#toUnixTime(absolute));
+    return Number.isFinite(atMs) ? atMs : NEVER;
   }
 
   expiryOf(field: Uint8Array): number {
     return this.#toUnixTime(this.collection.encoded.deadlineOf(field));
   }
 
-  expireAt(field: Uint8Array, atMs: number): void {
+  expiryToCopy(field: Uint8Array): number {
+    return expiryOf(this.collection.encoded.deadlineOf(field), this.#shared.context.time);
+  }
+
+  expireAt(field: Uint8Array, expiry: number): void {
     this.collection.report?.(field, NO_BYTES, 'expiry');
-    this.#setDeadline(field, atMs === NEVER ? NEVER : atMs - this.#shared.context.time.offsetMs);
+    this.#setDeadline(field, deadlineOf(expiry, this.#shared.context.time));
   }
 
   visitWithExpiry(from: number, count: number, each: (field: Buffer, value: Buffer, atMs: number) => void): void {
     this.#visitStored(from, count, (field, value, deadline) => each(field, value, this.#toUnixTime(deadline)));
   }
 
+  /** Like `visitWithExpiry`, with the results of `expiryToCopy`. */
+  visitToCopy(from: number, count: number, each: (field: Buffer, value: Buffer, expiry: number) => void): void {
+    const { time } = this.#shared.context;
+    this.#visitStored(from, count, (field, value, deadline) => each(field, value, expiryOf(deadline, time)));
+  }
+
   /** Deletes fields that have expired by the log's clock. @returns how many. */
   removeExpired(limit: number): number {
-    const due = this.collection.encoded.dueFields(this.#shared.context.time.ms, 0, limit);
+    const { time } = this.#shared.context;
+    const due = this.collection.encoded.dueFields(dueBy(time.ms, time), 0, limit);
     for (const field of due) this.#remove(field);
     return due.length;
   }
@@ -153,21 +168,20 @@ export class OpenExpiringHash extends OpenHash implements ExpiringHash {
   }
 
   #isExpired(field: Uint8Array): boolean {
-    const deadline = this.collection.encoded.deadlineOf(field);
-    return deadline !== NEVER && this.#hasPassed(deadline);
+    return this.#hasPassed(dueMsOf(this.collection.encoded.deadlineOf(field), this.#shared.context.time));
   }
 
   /** As for keys, a deadline that has passed only by the local clock sends a read through the log. */
-  #hasPassed(deadline: number): boolean {
+  #hasPassed(dueMs: number): boolean {
     const { time, local } = this.#shared.context;
-    if (deadline <= time.ms) return true;
-    if (local === undefined || deadline > local.nowMs) return false;
+    if (dueMs <= time.ms) return true;
+    if (local === undefined || dueMs > local.nowMs) return false;
     if (!local.expiresKeys) this.#shared.hasReadExpiring = true;
     return local.expiresKeys;
   }
 
   #toUnixTime(deadline: number): number {
-    return deadline === NEVER ? NEVER : deadline + this.#shared.context.time.offsetMs;
+    return unixMsOf(deadline, this.#shared.context.time);
   }
 }
 

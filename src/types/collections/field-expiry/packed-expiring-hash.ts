@@ -1,4 +1,5 @@
 import type { ByteRange } from '../../../lib/byte-range.ts';
+import { type DeadlinePair, EarliestDeadlines, isDue } from '../../../storage/records/deadline.ts';
 import { NEVER } from '../../../storage/records/record.ts';
 import { hasDeadlines } from '../open-collection.ts';
 import { PackedHash } from '../packed/packed-hash.ts';
@@ -36,13 +37,12 @@ export class PackedExpiringHash extends PackedHash implements HashWithDeadlines 
     super.visit(from, count, (field, stored) => each(field, stored.subarray(0, -DEADLINE_BYTES), deadlineIn(stored)));
   }
 
-  get earliestDeadline(): number {
+  get earliest(): EarliestDeadlines {
     const { elements } = this;
-    let earliest = NEVER;
+    const earliest = new EarliestDeadlines();
     for (let at = elements.offsetOf(0); elements.has(at); ) {
       at = elements.next(elements.next(at));
-      const deadline = elements.doubleAt(at - DEADLINE_BYTES);
-      if (deadline !== NEVER && (earliest === NEVER || deadline < earliest)) earliest = deadline;
+      earliest.add(elements.doubleAt(at - DEADLINE_BYTES));
     }
     return earliest;
   }
@@ -56,14 +56,14 @@ export class PackedExpiringHash extends PackedHash implements HashWithDeadlines 
     super.set(field, withDeadline(this.get(field)!, deadline));
   }
 
-  countDue(ms: number): number {
-    return this.earliestDeadline > ms ? 0 : this.dueFields(ms, 0, this.size).length;
+  countDue(until: DeadlinePair): number {
+    return this.earliest.anyIsDue(until) ? this.dueFields(until, 0, this.size).length : 0;
   }
 
-  dueFields(ms: number, from: number, count: number): Buffer[] {
+  dueFields(until: DeadlinePair, from: number, count: number): Buffer[] {
     const due: Buffer[] = [];
     this.visit(0, this.size, (field, _value, deadline) => {
-      if (deadline !== NEVER && deadline <= ms) due.push(Buffer.from(field));
+      if (isDue(deadline, until)) due.push(Buffer.from(field));
     });
     return due.slice(from, from + count);
   }

@@ -1,3 +1,4 @@
+import { type DeadlinePair, EarliestDeadlines, FIRST_ABSOLUTE } from '../../../storage/records/deadline.ts';
 import { NEVER } from '../../../storage/records/record.ts';
 import type { BTree } from '../btree/btree.ts';
 import { TreeHash } from '../btree/tree-hash.ts';
@@ -34,11 +35,12 @@ export class TreeExpiringHash extends TreeHash implements HashWithDeadlines {
     this.#deadlines?.release();
   }
 
-  get earliestDeadline(): number {
-    let earliest = NEVER;
-    this.#deadlines?.visit(0, 1, (_field, deadline) => {
-      earliest = deadline;
-    });
+  get earliest(): EarliestDeadlines {
+    const earliest = new EarliestDeadlines();
+    const deadlines = this.#deadlines;
+    if (deadlines === undefined) return earliest;
+    for (const rank of [0, deadlines.countBelow(FIRST_ABSOLUTE, false)])
+      if (rank < deadlines.size) deadlines.visit(rank, 1, (_field, deadline) => earliest.add(deadline));
     return earliest;
   }
 
@@ -56,14 +58,30 @@ export class TreeExpiringHash extends TreeHash implements HashWithDeadlines {
     }
   }
 
-  countDue(ms: number): number {
-    return this.#deadlines?.countBelow(ms, true) ?? 0;
+  countDue(until: DeadlinePair): number {
+    const { relative, absolute } = this.#dueRanks(until);
+    return relative + absolute;
   }
 
-  dueFields(ms: number, from: number, count: number): Buffer[] {
+  dueFields(until: DeadlinePair, from: number, count: number): Buffer[] {
+    const { relative, firstAbsolute, absolute } = this.#dueRanks(until);
     const due: Buffer[] = [];
-    this.#deadlines?.visit(from, Math.min(count, this.countDue(ms) - from), field => due.push(Buffer.from(field)));
+    const add = (first: number, end: number): void => {
+      const length = Math.min(count - due.length, end - first);
+      if (length > 0) this.#deadlines!.visit(first, length, field => due.push(Buffer.from(field)));
+    };
+    add(from, relative);
+    add(firstAbsolute + Math.max(0, from - relative), firstAbsolute + absolute);
     return due;
+  }
+
+  /** How many deadlines of each kind have passed, and the rank at which the absolute ones begin. */
+  #dueRanks(until: DeadlinePair): { relative: number; firstAbsolute: number; absolute: number } {
+    const deadlines = this.#deadlines;
+    if (deadlines === undefined) return { relative: 0, firstAbsolute: 0, absolute: 0 };
+    const firstAbsolute = deadlines.countBelow(FIRST_ABSOLUTE, false);
+    const absolute = firstAbsolute === deadlines.size ? 0 : deadlines.countBelow(until.absolute, true) - firstAbsolute;
+    return { relative: deadlines.countBelow(until.relative, true), firstAbsolute, absolute };
   }
 
   positionOf(field: Uint8Array): number {

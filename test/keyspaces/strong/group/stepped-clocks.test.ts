@@ -1,8 +1,10 @@
 import { describe, expect, it } from 'vitest';
+import { Expiry } from '../../../../src/keyspaces/strong/group/expiry.ts';
 import { MessageType } from '../../../../src/keyspaces/wire/message-type.ts';
 import { decodeControl } from '../../../../src/node/control-messages.ts';
 import { Client } from '../../../node/linked-nodes.ts';
 import { type Envelope, Nodes } from '../../../node/test-nodes.ts';
+import { plant } from '../../../support/plant.ts';
 import { groupSeenBy, ON_DISK } from '../strong-nodes.ts';
 
 const HOUR_MS = 3_600_000;
@@ -130,7 +132,96 @@ describe('A lock keeps its holder', () => {
   });
 });
 
+describe('An absolute deadline passes', () => {
+  it.each([1, 2, 3])('when the clocks of all %i idle nodes step beyond it, and is removed', count => {
+    const cluster = new Cluster(count);
+    cluster.call(`HSETEX h PXAT ${cluster.soonMs} FIELDS 1 f v`);
+    cluster.advance(30_000);
+    cluster.setClocks(HOUR_MS);
+    cluster.advance(4_000);
+    expect(cluster.call('DBSIZE')).toBe(':1');
+    expect(cluster.deadlines).toEqual([-2, cluster.lateMs]);
+  });
+
+  it('when the clocks step beyond it, although they do not agree', () => {
+    const cluster = new Cluster(2);
+    cluster.setClocks(HOUR_MS, ['n1']);
+    cluster.setClocks(HOUR_MS + 60_000, ['n2']);
+    cluster.advance(4_000);
+    expect(cluster.deadlines).toEqual([-2, cluster.lateMs]);
+  });
+
+  it('on time if it was set before a slow clock was corrected', () => {
+    const cluster = new Cluster(1);
+    cluster.crash('n1');
+    cluster.setClocks(-5 * HOUR_MS);
+    cluster.start('n1');
+    cluster.advance(1_000);
+    expect(cluster.call(`SET late v PXAT ${cluster.lateMs}`)).toBe('+OK');
+    cluster.holdLockDuring(() => cluster.setClocks(0));
+    expect(cluster.deadlines).toEqual([cluster.soonMs, cluster.lateMs]);
+  });
+
+  it('after a restart, which keeps its kind', () => {
+    const cluster = new Cluster(3);
+    cluster.advance(60_000);
+    cluster.crash(...NAMES);
+    cluster.start(...NAMES);
+    cluster.advance(5_000);
+    cluster.setClocks(HOUR_MS);
+    cluster.advance(4_000);
+    expect(cluster.deadlines).toEqual([-2, cluster.lateMs]);
+  });
+
+  it('for good, although the clock is set back and the node restarts before the key is removed', () => {
+    const cluster = new Cluster(1);
+    plant(Expiry.prototype, 'tick', { value: () => {} });
+    for (const aheadMs of [HOUR_MS, 0]) {
+      cluster.setClocks(aheadMs);
+      cluster.call('SET k v');
+    }
+    cluster.advance(60_000);
+    cluster.crash('n1');
+    cluster.start('n1');
+    cluster.advance(1_000);
+    expect(cluster.deadlines).toEqual([-2, cluster.lateMs]);
+  });
+
+  it('in a search index', () => {
+    const cluster = new Cluster(3);
+    cluster.call('FT.CREATE i SCHEMA f TAG');
+    cluster.call(`HSETEX a PXAT ${cluster.soonMs} FIELDS 1 f v`);
+    cluster.call('HSETEX b EX 60 FIELDS 1 f v');
+    expect(cluster.call('FT.SEARCH i @f:{v} LIMIT 0 0')).toMatch(/:2$/);
+    // Active expiry would update the index too.
+    plant(Expiry.prototype, 'tick', { value: () => {} });
+    cluster.setClocks(HOUR_MS);
+    cluster.advance(4_000);
+    cluster.call('SET k v');
+    expect(cluster.call('FT.SEARCH i @f:{v} LIMIT 0 0')).toMatch(/:1$/);
+  });
+});
+
 describe.each([HOUR_MS, -HOUR_MS])('One clock that is off by %i ms expires nothing early', wrongMs => {
+  it.each([2, 3])("if the leader's clock steps in a cluster of %i, under writes", count => {
+    const cluster = new Cluster(count);
+    cluster.setClocks(wrongMs, [cluster.leader]);
+    for (let i = 0; i < 100; i++) {
+      expect(cluster.call('SET k v')).toBe('+OK');
+      cluster.advance(100);
+    }
+    expect(cluster.deadlines).toEqual([cluster.soonMs, cluster.lateMs]);
+  });
+
+  it("if the leader's clock steps while one of three nodes is down", () => {
+    const cluster = new Cluster(3);
+    cluster.crash(NAMES.find(name => name !== cluster.leader)!);
+    cluster.advance(60_000);
+    cluster.setClocks(wrongMs, [cluster.leader]);
+    cluster.holdLockDuring(() => cluster.advance(60_000));
+    expect(cluster.deadlines).toEqual([cluster.soonMs, cluster.lateMs]);
+  });
+
   it.each(['n1', 'n2'])('if %s has it in a cluster of two', wrong => {
     const cluster = new Cluster(2);
     cluster.setClocks(wrongMs, [wrong]);
