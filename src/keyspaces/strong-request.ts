@@ -172,8 +172,16 @@ export interface StrongCommands {
   openQueue(source: RequestSource): ClientQueue;
   /** Runs a request of the node itself, in no order with others. */
   submit(request: StrongRequest): void;
-  wait(request: BlockingRequest): BlockedRequest;
-  search(call: SearchCall): void;
+  readonly blocked: {
+    wait(request: BlockingRequest): BlockedRequest;
+    /**
+     * The first step of a shutdown: blocked clients get no further elements that they would have to confirm.
+     *
+     * @returns whether a client has yet to confirm one: call this again a few milliseconds later, before closing it.
+     */
+    stopDelivering(): boolean;
+  };
+  readonly searches: { start(call: SearchCall): void };
   /** Kills the long scripts in all shards. */
   killScripts(target: KillTarget, done: KillDone): void;
   /** Fails the requests of this node's clients now. Those that have not left this node will never run. */
@@ -185,12 +193,6 @@ export interface StrongCommands {
    * @param done gets an error for clients if that is unnecessary, or may lose writes.
    */
   rebootstrap(shard: number | undefined, isForced: boolean, done: (error: string | undefined) => void): void;
-  /**
-   * The first step of a shutdown: blocked clients get no further elements that they would have to confirm.
-   *
-   * @returns whether a client has yet to confirm one: call this again a few milliseconds later, before closing it.
-   */
-  stopDelivering(): boolean;
   /**
    * Transfers leadership, lets this node's read lease end, and resolves the pops of this node's clients.
    *

@@ -372,10 +372,10 @@ export class Node implements NodeStatus {
     for (const { membership } of this.cluster?.engines ?? []) membership.beginShutdown?.();
   }
 
-  /** Call this before closing the clients. @returns see `StrongCommands.stopDelivering`. */
+  /** Call this before closing the clients. @returns see `BlockedClients.stopDelivering`. */
   stopDelivering(): boolean {
     const databases = [...(this.cluster?.databases.values() ?? [])];
-    return databases.map(({ commands }) => commands?.stopDelivering()).includes(true);
+    return databases.map(({ commands }) => commands?.blocked.stopDelivering()).includes(true);
   }
 
   /** Call this before `ClusterMember.leave`. @returns see `StrongCommands.prepareShutdown`. */

@@ -3,31 +3,20 @@ import { joinKills, type KillDone, type KillTarget } from '../../commands/server
 import type { FeedGauges, ServerGroup, ServerShards } from '../../commands/server-interfaces/replication.ts';
 import type { NodeName } from '../../lib/ports/outbox.ts';
 import { sum } from '../../lib/sum.ts';
-import { errorIn, errorReply } from '../../protocol/resp/encoded-reply.ts';
+import { errorIn } from '../../protocol/resp/encoded-reply.ts';
 import type { EngineHost } from '../engine-host.ts';
 import type { KeyspacePolicy } from '../policy.ts';
-import type {
-  BlockedRequest,
-  BlockingRequest,
-  ClientQueue,
-  RequestSource,
-  SearchCall,
-  StrongCommands,
-  StrongRequest,
-} from '../strong-request.ts';
+import type { ClientQueue, RequestSource, StrongCommands, StrongRequest } from '../strong-request.ts';
 import { BlockedClients } from './blocked-clients/blocked-clients.ts';
-import { MAY_HAVE_LOST } from './blocked-clients/undo-pop.ts';
 import { FeedForwarder } from './change-feeds/feed-forwarder.ts';
 import { FeedMeter } from './change-feeds/feed-meter.ts';
 import type { KeyspaceMemory } from './group/evictor.ts';
-import { logVersionOf } from './group/version-negotiation.ts';
 import { Recovery } from './recovery/recovery.ts';
 import { internalRequest } from './requests/internal-request.ts';
-import { type QueueContext, RequestQueue } from './requests/request-queue.ts';
+import { type QueueContext, RequestQueue, submitAlone } from './requests/request-queue.ts';
 import { ClientSearches } from './search/client-searches.ts';
 import { reservedBytesOf } from './search/index-reserve.ts';
 import { IndexWarmUp } from './search/index-warm-up.ts';
-import { refusalsOf } from './shards/request-scope.ts';
 import { Resharder } from './shards/resharder.ts';
 import { ScriptSharing } from './shards/script-sharing.ts';
 import { commandOf, WANT_SHARDS } from './shards/shard-commands.ts';
@@ -39,60 +28,34 @@ import { slotsToMove } from './shards/slot-plan.ts';
  * The requests of this node's clients and operators to a strong keyspace, whatever its shards.
  *
  *     a connection's RequestQueue → Shard
- *     wait → BlockedClients → RequestQueue → Shard
- *     search → ClientSearches → RequestQueue → all shards
+ *     BlockedClients → RequestQueue → Shard
+ *     ClientSearches → RequestQueue → all shards
  */
 export class KeyspaceCommands implements StrongCommands {
   readonly blocked: BlockedClients;
+  readonly searches: ClientSearches;
   readonly recovery: Recovery;
   readonly scripts: ScriptSharing;
   readonly #shards: ShardSet;
-  readonly #policy: KeyspacePolicy;
   readonly #host: EngineHost;
   readonly #queues: QueueContext;
   readonly #resharder: Resharder;
   readonly #feeds: FeedForwarder;
   readonly #feedMeter: FeedMeter;
-  readonly #searches: ClientSearches;
   readonly #warmUp: IndexWarmUp;
 
   constructor(shards: ShardSet, memory: KeyspaceMemory, policy: KeyspacePolicy, host: EngineHost, timeoutMs: number) {
     this.#shards = shards;
-    this.#policy = policy;
     this.#host = host;
     this.scripts = new ScriptSharing(shards, policy.db, host);
     this.#resharder = new Resharder(shards, memory, policy, host, timeoutMs);
-    this.#searches = new ClientSearches(host);
+    this.searches = new ClientSearches(host);
     this.#warmUp = new IndexWarmUp(memory);
-    this.#queues = { host, shards, scripts: this.scripts, timeoutMs, stalled: new Set() };
+    this.#queues = { host, policy, shards, scripts: this.scripts, timeoutMs, stalled: new Set() };
     this.#feeds = new FeedForwarder(shards, this, host);
     this.#feedMeter = new FeedMeter(policy.db, host.clock);
     this.recovery = new Recovery(shards, policy.db, host);
-    this.blocked = this.#makeBlockedClients();
-  }
-
-  #makeBlockedClients(): BlockedClients {
-    const shards = this.#shards;
-    const { actor, clock, log } = this.#host;
-    const { db, redeliveryWindowMs = 0 } = this.#policy;
-    return new BlockedClients({
-      clock,
-      actor,
-      windowMs: redeliveryWindowMs,
-      queueOf: slot => shards.ownerOf(slot).waitReports,
-      isSharded: () => isSharded(shards.map),
-      fitsVersion: (slot, args) => logVersionOf(args) <= shards.ownerOf(slot).group.versions.known,
-      mayHaveLost: (dbIndex, key, reason) => log.warn(MAY_HAVE_LOST, { db: db + dbIndex, key: key.toString(), reason }),
-      refusalOf: request => {
-        const [refusal] = refusalsOf({ commands: [request.args], watched: undefined });
-        const error = this.#departureError ?? (isSharded(shards.map) ? refusal?.error : undefined);
-        if (error !== undefined) return errorReply(error);
-        if (refusal !== undefined) shards.countRefusal(refusal.command);
-        return undefined;
-      },
-      submit: request => this.submit(request),
-      writerOf: slot => shards.ownerOf(slot).writer,
-    });
+    this.blocked = new BlockedClients(this.#queues, () => this.#departureError);
   }
 
   openQueue(source: RequestSource): ClientQueue {
@@ -100,7 +63,7 @@ export class KeyspaceCommands implements StrongCommands {
   }
 
   submit(request: StrongRequest): void {
-    new RequestQueue(this.#queues).submit(request);
+    submitAlone(this.#queues, request);
   }
 
   /** As `RequestQueue.retry`. */
@@ -109,14 +72,6 @@ export class KeyspaceCommands implements StrongCommands {
     if (stalled.size === 0) return;
     const nowMs = this.#host.clock.monotonicMs();
     for (const queue of [...stalled]) queue.retry(nowMs);
-  }
-
-  wait(request: BlockingRequest): BlockedRequest {
-    return this.blocked.wait(request);
-  }
-
-  search(call: SearchCall): void {
-    this.#searches.start(call);
   }
 
   killScripts(target: KillTarget, done: KillDone): void {
@@ -149,13 +104,11 @@ export class KeyspaceCommands implements StrongCommands {
   }
 
   tick(): void {
-    const departureError = this.blocked.isIdle ? undefined : this.#departureError;
-    if (departureError !== undefined) this.blocked.unblockAll(departureError);
     this.blocked.tick();
     this.retryStalled();
     this.scripts.tick();
     this.#feeds.tick();
-    this.#searches.tick();
+    this.searches.tick();
     for (const shard of this.#shards.all) this.#warmUp.check(shard);
     this.#resharder.tick();
     this.recovery.tick();
@@ -220,10 +173,6 @@ export class KeyspaceCommands implements StrongCommands {
   }
 
   // Shutdown and departure
-
-  stopDelivering(): boolean {
-    return this.blocked.stopDelivering();
-  }
 
   prepareShutdown(): boolean {
     const arePopsResolved = this.blocked.resolvePops();

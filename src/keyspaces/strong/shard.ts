@@ -91,6 +91,7 @@ function mayOvertake(message: StrongMessage): boolean {
 export class Shard {
   readonly id: ShardId;
   readonly batcher: Batcher;
+  readonly router: VoterRouter;
   readonly waitReports: WaitReports;
   readonly group: Group;
   readonly view: GroupView;
@@ -107,7 +108,6 @@ export class Shard {
   readonly #expiry: Expiry;
   readonly #redelivery: Redelivery;
   readonly #voters: Voters;
-  readonly #router: VoterRouter;
   readonly #disk: DiskAdmission;
   readonly #supervisor: ScriptSupervisor;
   readonly #logger: GroupLogger;
@@ -160,12 +160,12 @@ export class Shard {
       timeoutMs,
       send: this.#send.bind(this),
     };
-    this.#router = new VoterRouter(context);
-    this.batcher = new Batcher(this.#router, clock, timeoutMs, host.soon);
+    this.router = new VoterRouter(context);
+    this.batcher = new Batcher(this.router, clock, timeoutMs, host.soon);
     this.admission = new Admission(context, this.batcher, () => this.keptBytes);
     const scriptPorts = { longScripts: host.longScripts, deliver: this.#deliver.bind(this) };
     this.#supervisor = new ScriptSupervisor(group, scriptPorts);
-    this.busyScript = new BusyScript(context, this.#router, scriptPorts);
+    this.busyScript = new BusyScript(context, this.router, scriptPorts);
     this.waitReports = new WaitReports(host, view, message => this.#sendToLeader(message));
     this.#redelivery = new Redelivery(group, {
       clock,
@@ -262,11 +262,6 @@ export class Shard {
 
   // Requests
 
-  /** Proposes a batch without queueing it. */
-  get writer(): Pick<VoterRouter, 'write'> {
-    return this.#router;
-  }
-
   abortRequests(): void {
     this.batcher.abort();
     this.busyScript.abort();
@@ -274,11 +269,11 @@ export class Shard {
 
   /** As in `ServerShards`. */
   get isDown(): boolean {
-    return this.#router.isDown || this.view.lacksMajority;
+    return this.router.isDown || this.view.lacksMajority;
   }
 
   get lags(): boolean {
-    return this.group.isVoter && !this.#router.isVoterCurrent;
+    return this.group.isVoter && !this.router.isVoterCurrent;
   }
 
   get keptBytes(): number {
@@ -297,7 +292,7 @@ export class Shard {
       done(snapshot);
     };
     if (this.group.reads.isCurrentWithoutDisk) begin(true);
-    else if (!this.#router.canRunHere || !this.group.whenUpToDate(begin)) done(undefined);
+    else if (!this.router.canRunHere || !this.group.whenUpToDate(begin)) done(undefined);
   }
 
   // Bootstrap
@@ -328,7 +323,7 @@ export class Shard {
     switch (message.type) {
       case 'raft':
         return this.group.lifeCycle.isCurrent(message.generation)
-          ? this.#router.receiveRaft(message.message)
+          ? this.router.receiveRaft(message.message)
           : undefined;
       case 'poll':
         return this.#polled(from, message);
@@ -336,12 +331,12 @@ export class Shard {
         this.#compare(message);
         return this.#voters.reported(from.name, message);
       case 'run':
-        return this.#router.runFor(from, message);
+        return this.router.runFor(from, message);
       case 'running':
-        return this.#router.remote.running(from, message.id);
+        return this.router.remote.running(from, message.id);
       case 'ran':
         if (message.outcome.status === 'applied') this.busyScript.ended();
-        return this.#router.remote.ran(from, message.id, message.outcome);
+        return this.router.remote.ran(from, message.id, message.outcome);
       case 'kill':
         return this.#supervisor.kill(from, message);
       case 'killed':
@@ -396,7 +391,7 @@ export class Shard {
   adopt(topology: Topology): void {
     this.quiescence.resume();
     this.view.topology = topology;
-    this.#router.membersChanged();
+    this.router.membersChanged();
   }
 
   mapChanged(): void {
@@ -405,10 +400,6 @@ export class Shard {
     const planned = shards.find(({ id }) => id === this.id)?.voters ?? [];
     if (this.#voters.plan(planned)) this.quiescence.resume();
     this.#adoption.check();
-  }
-
-  linkDown(peer: Peer): void {
-    this.#router.remote.linkDown(peer);
   }
 
   tick(): void {
@@ -424,7 +415,7 @@ export class Shard {
       this.#nextTickMs = nowMs + TICK_MS;
       this.group.tick();
       this.#logger.tick();
-      this.#router.groupTick(isSharded(this.#ports.map()));
+      this.router.groupTick(isSharded(this.#ports.map()));
       this.admission.tick();
       this.#supervisor.check();
       this.busyScript.tick();
@@ -448,7 +439,7 @@ export class Shard {
     this.#adoption.check();
     this.group.compact();
     this.#trimLog();
-    this.#router.remote.tick();
+    this.router.remote.tick();
     this.batcher.tick();
   }
 

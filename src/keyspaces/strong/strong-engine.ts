@@ -56,7 +56,7 @@ export class StrongEngine implements Engine, EngineMembership {
   }
 
   linkDown(peer: Peer): void {
-    for (const shard of this.#shards) shard.linkDown(peer);
+    for (const { router } of this.#shards) router.remote.linkDown(peer);
   }
 
   tick(): void {

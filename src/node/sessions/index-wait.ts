@@ -73,7 +73,7 @@ export class IndexWait {
 
   constructor(
     transaction: Transaction,
-    { commands: keyspace, policy }: StrongDatabase,
+    { commands, policy }: StrongDatabase,
     client: Omit<SearchCall, 'args' | 'complete'>,
     done: () => void,
   ) {
@@ -83,7 +83,7 @@ export class IndexWait {
       this.error = reply && errorOfExec(errorIn(reply));
       this.isOver = probe === undefined || this.error !== undefined;
       if (this.isOver) done();
-      else keyspace.search({ ...client, ...searchOf(probe!), complete: awaitNext });
+      else commands.searches.start({ ...client, ...searchOf(probe!), complete: awaitNext });
     };
     awaitNext();
   }

@@ -217,7 +217,7 @@ export class StrongSession implements StrongTransactions, RequestOwner {
   #search(args: readonly Buffer[], { name, mayGrow }: RegisteredCommand): void {
     const pending = this.replies.defer();
     this.#inFlight++;
-    this.#connection.selected.strong!.commands.search({
+    this.#connection.selected.strong!.commands.searches.start({
       ...this.#searchClient(),
       args: withSettings(args, name, this.#server.setting),
       mayGrow,
@@ -263,7 +263,7 @@ export class StrongSession implements StrongTransactions, RequestOwner {
     };
     const { blocking, isWrite, mayGrow } = command;
     const request = { protocol, selection, args, blocking: blocking!, timeoutMs, isRead: !isWrite, mayGrow, complete };
-    const blocked = strong!.commands.wait(request);
+    const blocked = strong!.commands.blocked.wait(request);
     if (!hasEnded) connection.blocked = blocked;
   }
 

@@ -3,23 +3,17 @@ import { assert } from '../../../lib/assert.ts';
 import { slotOf } from '../../../protocol/redis/slots.ts';
 import { errorIn, errorReply, isErrorReply, isNullReply, stringsIn } from '../../../protocol/resp/encoded-reply.ts';
 import type { BlockedRequest, BlockingRequest } from '../../strong-request.ts';
+import { logVersionOf } from '../group/version-negotiation.ts';
 import { internalRequest } from '../requests/internal-request.ts';
-import { Deliveries, type DeliveryPorts, type Pop } from './deliveries.ts';
+import { type QueueContext, submitAlone } from '../requests/request-queue.ts';
+import { refusalsOf } from '../shards/request-scope.ts';
+import { isSharded } from '../shards/shard-map.ts';
+import { Deliveries, type Pop } from './deliveries.ts';
 import { awaitedBy, HAS_ELEMENTS, RESOLVE } from './readiness.ts';
 import { hasElements } from './undo-pop.ts';
 import { UNDOABLE_POP } from './undoable-pops.ts';
 import type { BlockedClient } from './wait-queue.ts';
 import { RESEND_MS, type WaitReports } from './wait-reports.ts';
-
-export interface BlockedPorts extends DeliveryPorts {
-  /** The way to the `WaitQueue` of the slot's shard. */
-  queueOf(slot: number): WaitReports;
-  isSharded(): boolean;
-  /** Whether the leader of the slot's shard is known to understand the command. */
-  fitsVersion(slot: number, args: readonly Buffer[]): boolean;
-  /** The error reply if this node cannot let the client block. */
-  refusalOf(request: BlockingRequest): Buffer | undefined;
-}
 
 /**
  * - `resolving`: it is not queued yet. A read may be turning `$` into a stream id, or awaiting a log version.
@@ -68,16 +62,19 @@ const NO_REPLY = Buffer.alloc(0);
  * `undoable-pops.ts` describes what happens to a popped element.
  */
 export class BlockedClients {
-  readonly #ports: BlockedPorts;
+  readonly #context: QueueContext;
+  readonly #departureError: () => string | undefined;
   readonly #blocked = new Map<number, Blocked>();
   readonly #deliveries: Deliveries;
   #isStopping = false;
   #lastId = 0;
   #pollMs = 0;
 
-  constructor(ports: BlockedPorts) {
-    this.#ports = ports;
-    this.#deliveries = new Deliveries(ports);
+  /** @param departureError the error for blocking commands, if this node is about to leave the cluster. */
+  constructor(context: QueueContext, departureError: () => string | undefined) {
+    this.#context = context;
+    this.#departureError = departureError;
+    this.#deliveries = new Deliveries(context);
   }
 
   /** @returns whether this process can exit without an element being lost or delivered again. */
@@ -101,29 +98,25 @@ export class BlockedClients {
    * @returns whether a client may still confirm one, and so should stay connected.
    */
   stopDelivering(): boolean {
-    if (this.#ports.windowMs === 0) return false;
+    if (this.#deliveries.windowMs === 0) return false;
     this.#isStopping = true;
     return this.#deliveries.awaitsClients || this.#isPopping;
   }
 
-  /** Ends every wait with this error. A client whose command is in flight still gets what that finds. */
-  unblockAll(error: string): void {
-    for (const blocked of this.#blocked.values()) if (blocked.last === undefined) this.#unblock(blocked, error);
-  }
-
   wait(request: BlockingRequest): BlockedRequest {
     const id = ++this.#lastId;
-    const sinceMs = this.#ports.clock.monotonicMs();
+    const sinceMs = this.#context.host.clock.monotonicMs();
     const { args } = request;
     const slots = request.blocking.awaited(args).keys.map(key => slotOf(key));
     const slot = slots[0]!;
+    const shard = this.#context.shards.ownerOf(slot);
     const blocked: Blocked = {
       id,
       request,
       dbIndex: request.selection?.dbIndex ?? 0,
       slot,
       isCrossSlot: slots.some(other => other !== slot),
-      queue: this.#ports.queueOf(slot),
+      queue: shard.waitReports,
       args,
       sinceMs,
       state: 'resolving',
@@ -134,9 +127,10 @@ export class BlockedClients {
       sideEffects: request.blocking.whenBlocked ? 'due' : 'done',
     };
     this.#blocked.set(id, blocked);
-    const refusal = this.#ports.refusalOf(request);
-    if (refusal !== undefined) this.#end(blocked, refusal);
-    else if (request.blocking.beginsNow?.(args) || !this.#ports.fitsVersion(slot, args)) this.#resolve(blocked);
+    const error = this.#departureError() ?? this.#crossSlotError(args);
+    if (error !== undefined) this.#end(blocked, errorReply(error));
+    else if (request.blocking.beginsNow?.(args) || logVersionOf(args) > shard.group.versions.known)
+      this.#resolve(blocked);
     else this.#enqueue(blocked);
     return {
       timeoutMs: request.timeoutMs,
@@ -144,6 +138,15 @@ export class BlockedClients {
       cancel: () => void this.#endWait(blocked, NO_REPLY),
       abandon: () => this.#abandon(blocked),
     };
+  }
+
+  /** A keyspace with one shard only counts what several would refuse. */
+  #crossSlotError(args: readonly Buffer[]): string | undefined {
+    const { shards } = this.#context;
+    const [refusal] = refusalsOf({ commands: [args], watched: undefined });
+    if (refusal === undefined || isSharded(shards.map)) return refusal?.error;
+    shards.countRefusal(refusal.command);
+    return undefined;
   }
 
   #resolve(blocked: Blocked): void {
@@ -160,7 +163,7 @@ export class BlockedClients {
     if (blocked.last !== undefined && blocked.state === 'taking') return this.#end(blocked, blocked.last);
     blocked.state = 'waiting';
     blocked.pop = undefined;
-    blocked.queue.wait(this.#described(blocked, this.#ports.clock.monotonicMs()));
+    blocked.queue.wait(this.#described(blocked, this.#context.host.clock.monotonicMs()));
   }
 
   #described({ id, dbIndex, args, sinceMs }: Blocked, nowMs: number): BlockedClient {
@@ -192,7 +195,7 @@ export class BlockedClients {
     const { protocol, isRead, mayGrow } = blocked.request;
     const complete = (reply: Buffer): void => (isNullReply(reply) ? this.#enqueue(blocked) : done(reply));
     const request = internalRequest(isRead ? 'read' : 'write', blocked.dbIndex, command, complete);
-    this.#ports.submit({ ...request, protocol, mayGrow });
+    submitAlone(this.#context, { ...request, protocol, mayGrow });
   }
 
   #pop(blocked: Blocked): void {
@@ -213,7 +216,7 @@ export class BlockedClients {
     const read = internalRequest('read', blocked.dbIndex, [Buffer.from(name), ...blocked.args], reply => {
       if (this.#blocked.has(blocked.id)) complete(reply);
     });
-    this.#ports.submit(read);
+    submitAlone(this.#context, read);
   }
 
   /** @param confirm as in `BlockingRequest.complete`. */
@@ -246,7 +249,11 @@ export class BlockedClients {
   }
 
   tick(): void {
-    const nowMs = this.#ports.clock.monotonicMs();
+    const error = this.isIdle ? undefined : this.#departureError();
+    // A client whose command is in flight still gets what that finds.
+    if (error !== undefined)
+      for (const blocked of this.#blocked.values()) if (blocked.last === undefined) this.#unblock(blocked, error);
+    const nowMs = this.#context.host.clock.monotonicMs();
     for (const blocked of this.#blocked.values()) {
       if (blocked.sideEffects === 'due' && blocked.state === 'waiting') this.#runSideEffects(blocked);
       if (blocked.sideEffects === 'running' || blocked.state === 'parked') continue;
@@ -265,14 +272,15 @@ export class BlockedClients {
 
   /** The shard map has changed. Clients follow their slots, and keep their order by their waiting times. */
   followSlots(): void {
+    const { shards } = this.#context;
     for (const blocked of this.#blocked.values()) {
-      const [former, queue] = [blocked.queue, this.#ports.queueOf(blocked.slot)];
+      const [former, queue] = [blocked.queue, shards.ownerOf(blocked.slot).waitReports];
       blocked.queue = queue;
       if (queue !== former && isRegistered(blocked)) {
         former.leave(blocked.id);
-        queue.wait(this.#described(blocked, this.#ports.clock.monotonicMs()));
+        queue.wait(this.#described(blocked, this.#context.host.clock.monotonicMs()));
       }
-      if (blocked.isCrossSlot && blocked.last === undefined && this.#ports.isSharded())
+      if (blocked.isCrossSlot && blocked.last === undefined && isSharded(shards.map))
         this.#unblock(blocked, CROSS_SLOT);
     }
   }
@@ -283,7 +291,7 @@ export class BlockedClients {
     const write = internalRequest('write', blocked.dbIndex, blocked.request.blocking.whenBlocked!(blocked.args), () => {
       blocked.sideEffects = 'done';
     });
-    this.#ports.submit(write);
+    submitAlone(this.#context, write);
   }
 
   /** A read reaches the leader through any voter, so polling works even when `wait` and `call` messages do not. */
@@ -316,7 +324,7 @@ export class BlockedClients {
    */
   #mustRun({ sinceMs, request }: Blocked, reply: Buffer): boolean {
     if (reply[1] !== TWO) return reply[1] !== ZERO;
-    return Math.min(request.timeoutMs, this.#ports.clock.monotonicMs() - sinceMs) < RESEND_MS;
+    return Math.min(request.timeoutMs, this.#context.host.clock.monotonicMs() - sinceMs) < RESEND_MS;
   }
 }
 

@@ -1,24 +1,11 @@
-import type { Clock } from '../../../lib/ports/clock.ts';
 import { slotOf } from '../../../protocol/redis/slots.ts';
 import { errorIn, isErrorReply } from '../../../protocol/resp/encoded-reply.ts';
 import { INTERNAL_INDEX } from '../../../types/dataset/databases.ts';
 import type { StrongRequest } from '../../strong-request.ts';
-import type { BatchRunner } from '../requests/batcher.ts';
 import { internalRequest } from '../requests/internal-request.ts';
+import { type QueueContext, submitAlone } from '../requests/request-queue.ts';
+import { MAY_HAVE_LOST } from './undo-pop.ts';
 import { RECORD_TTL_MS, recordId, UNDO_POP } from './undoable-pops.ts';
-
-export interface DeliveryPorts {
-  readonly clock: Clock;
-  /** The actor of this process. */
-  readonly actor: string;
-  /** `redelivery-window`; 0 for at-most-once delivery. */
-  readonly windowMs: number;
-  submit(request: StrongRequest): void;
-  /** Proposes requests to the slot's shard, without waiting for the batch in flight. */
-  writerOf(slot: number): Pick<BatchRunner, 'write'>;
-  /** Reports that elements of this key may have been lost. */
-  mayHaveLost(dbIndex: number, key: Buffer, reason: string): void;
-}
 
 /** One attempt to pop for a client. */
 export interface Pop {
@@ -35,11 +22,15 @@ export interface Pop {
 const DELETE_INTERVAL_MS = 1_000;
 const DELETE_BYTES = 1 << 20;
 
+const RECORD_EXPIRED = 'no leader was reachable before the undo record expired';
+
 const DEL = Buffer.from('del');
 
 /** Resolves the pops of this node's clients: confirms or undoes each until that is committed (`undoable-pops.ts`). */
 export class Deliveries {
-  readonly #ports: DeliveryPorts;
+  /** `redelivery-window`; 0 for at-most-once delivery. */
+  readonly windowMs: number;
+  readonly #context: QueueContext;
   /** The time of each delivery that its client has yet to confirm, oldest first. */
   readonly #unconfirmed = new Map<Buffer, number>();
   /** The records to delete, and the bytes of their elements. */
@@ -53,14 +44,15 @@ export class Deliveries {
   #undosInFlight = 0;
   #lastId = 0;
 
-  constructor(ports: DeliveryPorts) {
-    this.#ports = ports;
+  constructor(context: QueueContext) {
+    this.#context = context;
+    this.windowMs = context.policy.redeliveryWindowMs ?? 0;
   }
 
   /** Whether this process can exit without an element being lost or delivered again. */
   get areResolved(): boolean {
     const toConfirm = this.#unconfirmed.size + this.#confirmed.length + this.#submitted.size;
-    return this.#toUndo.length + this.#undosInFlight === 0 && (toConfirm === 0 || this.#ports.windowMs === 0);
+    return this.#toUndo.length + this.#undosInFlight === 0 && (toConfirm === 0 || this.windowMs === 0);
   }
 
   /** Whether a client holds an element that it has not confirmed. */
@@ -69,14 +61,15 @@ export class Deliveries {
   }
 
   begin(dbIndex: number, key: Buffer): Pop {
-    const { actor, windowMs, clock } = this.#ports;
-    return { id: recordId(actor, ++this.#lastId, windowMs, slotOf(key)), dbIndex, key, sinceMs: clock.monotonicMs() };
+    const { actor, clock } = this.#context.host;
+    const id = recordId(actor, ++this.#lastId, this.windowMs, slotOf(key));
+    return { id, dbIndex, key, sinceMs: clock.monotonicMs() };
   }
 
   /** The client gets its reply, of this many bytes. @returns as `BlockingRequest.complete` takes it. */
   delivered({ id }: Pop, bytes: number): (() => void) | undefined {
-    const nowMs = this.#ports.clock.monotonicMs();
-    if (this.#ports.windowMs > 0) {
+    const nowMs = this.#context.host.clock.monotonicMs();
+    if (this.windowMs > 0) {
       this.#unconfirmed.set(id, nowMs);
       return () => this.#confirm(id);
     }
@@ -91,23 +84,23 @@ export class Deliveries {
 
   /** The client will not get the elements, or it is unknown whether any were popped. */
   undo(pop: Pop): void {
-    const { clock, mayHaveLost } = this.#ports;
+    const { host, policy } = this.#context;
     const { id, dbIndex, key, sinceMs } = pop;
     this.#undosInFlight++;
     const complete = (reply: Buffer): void => {
       this.#undosInFlight--;
       // The state machine logs any other error: the key now has another type.
       if (/^(UNAVAILABLE|INDETERMINATE) /.test(errorIn(reply) ?? '')) this.#toUndo.push(pop);
-      else if (clock.monotonicMs() - sinceMs >= RECORD_TTL_MS)
-        mayHaveLost(dbIndex, key, 'no leader was reachable before the undo record expired');
+      else if (host.clock.monotonicMs() - sinceMs >= RECORD_TTL_MS)
+        host.log.warn(MAY_HAVE_LOST, { db: policy.db + dbIndex, key: key.toString(), reason: RECORD_EXPIRED });
     };
     this.#submit(dbIndex, [Buffer.from(UNDO_POP), id], complete);
   }
 
   tick(): void {
-    const nowMs = this.#ports.clock.monotonicMs();
+    const nowMs = this.#context.host.clock.monotonicMs();
     for (const [id, sinceMs] of this.#unconfirmed) {
-      if (nowMs - sinceMs < this.#ports.windowMs) break;
+      if (nowMs - sinceMs < this.windowMs) break;
       this.#confirm(id);
     }
     if (this.#confirmed.length > 0 && (nowMs >= this.#deleteAtMs || this.#confirmedBytes >= DELETE_BYTES))
@@ -116,7 +109,7 @@ export class Deliveries {
   }
 
   #deleteConfirmed(): void {
-    const byShard = Map.groupBy(this.#confirmed, id => this.#ports.writerOf(slotOf(id)));
+    const byShard = Map.groupBy(this.#confirmed, id => this.#context.shards.ownerOf(slotOf(id)));
     this.#confirmed = [];
     this.#confirmedBytes = 0;
     for (const ids of byShard.values())
@@ -131,7 +124,7 @@ export class Deliveries {
       complete(reply);
     });
     this.#submitted.set(request, false);
-    this.#ports.submit({ ...request, isAdmitted: true });
+    submitAlone(this.#context, { ...request, isAdmitted: true });
   }
 
   /**
@@ -140,14 +133,13 @@ export class Deliveries {
    */
   expedite(): void {
     const due = [...this.#submitted].flatMap(([request, isProposed]) => (isProposed ? [] : request));
-    for (const [writer, requests] of Map.groupBy(due, ({ commands }) =>
-      this.#ports.writerOf(slotOf(commands[0]![1]!)),
-    )) {
+    const byShard = Map.groupBy(due, ({ commands }) => this.#context.shards.ownerOf(slotOf(commands[0]![1]!)));
+    for (const [{ router }, requests] of byShard) {
       const mark = (isProposed: boolean): void => {
         for (const request of requests) if (this.#submitted.has(request)) this.#submitted.set(request, isProposed);
       };
       mark(true);
-      if (!writer.write(requests, ({ status }) => mark(status === 'applied'))) mark(false);
+      if (!router.write(requests, ({ status }) => mark(status === 'applied'))) mark(false);
     }
   }
 }

@@ -2,6 +2,7 @@ import { knownCommand } from '../../../commands/execution/command-lookup.ts';
 import { getOrCreate } from '../../../lib/get-or-create.ts';
 import { errorReply, isErrorReply } from '../../../protocol/resp/encoded-reply.ts';
 import type { NodeHost } from '../../engine-host.ts';
+import type { KeyspacePolicy } from '../../policy.ts';
 import { type ClientQueue, isRun, lengthOf, type RequestSource, type StrongRequest } from '../../strong-request.ts';
 import { streamCheckFor } from '../change-feeds/stream-check.ts';
 import { hasSplitMset, NO_REFUSALS, refusalsOf, scopeOf } from '../shards/request-scope.ts';
@@ -15,7 +16,8 @@ import { isScriptRun } from './script-run.ts';
 
 /** What the queues of a keyspace share. */
 export interface QueueContext {
-  readonly host: Pick<NodeHost, 'clock' | 'later' | 'unavailableReason'>;
+  readonly host: NodeHost;
+  readonly policy: KeyspacePolicy;
   readonly shards: ShardSet;
   readonly scripts: ScriptSharing;
   /** The timeout of a request. */
@@ -185,7 +187,7 @@ export class RequestQueue implements ClientQueue, ChannelOwner {
     const { known } = this.#context.shards.root.group.versions;
     const check = streamCheckFor(request, known, reply => (isErrorReply(reply) ? complete(reply) : send()));
     if (check === undefined) send();
-    else new RequestQueue(this.#context).submit(check);
+    else submitAlone(this.#context, check);
   }
 
   #sendParts(parts: readonly Part[], order: number): void {
@@ -288,4 +290,9 @@ export class RequestQueue implements ClientQueue, ChannelOwner {
     this.#stalledSinceMs = undefined;
     request.complete(reply);
   }
+}
+
+/** Runs a request of the node itself, in no order with others. */
+export function submitAlone(context: QueueContext, request: StrongRequest): void {
+  new RequestQueue(context).submit(request);
 }
