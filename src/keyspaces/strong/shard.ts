@@ -94,6 +94,7 @@ export class Shard {
   readonly router: VoterRouter;
   readonly waitReports: WaitReports;
   readonly group: Group;
+  readonly voters: Voters;
   readonly view: GroupView;
   readonly admission: Admission;
   readonly eviction: Evictor;
@@ -107,7 +108,6 @@ export class Shard {
   readonly #adoption: MapAdoption;
   readonly #expiry: Expiry;
   readonly #redelivery: Redelivery;
-  readonly #voters: Voters;
   readonly #disk: DiskAdmission;
   readonly #supervisor: ScriptSupervisor;
   readonly #logger: GroupLogger;
@@ -139,39 +139,33 @@ export class Shard {
     const group = new Group(actor, this.#groupPorts(host), logLimits);
     this.group = group;
     this.#adoption = new MapAdoption(group, ports.map, ports.isMapConfirmed);
-    this.#voters = new Voters(group, policy, host, (to, message) => void this.#sendTo(to, message));
-    const view = new GroupView(group, this.#voters, policy, host, () =>
+    this.voters = new Voters(group, policy, host, (to, message) => void this.#sendTo(to, message));
+    const view = new GroupView(group, this.voters, policy, host, () =>
       groupName({ db: policy.db, shard: isSharded(ports.map()) ? id : undefined }),
     );
     this.view = view;
-    this.quiescence = new Quiescence(group, view, {
-      hasRequests: () => !this.batcher.isEmpty || this.busyScript.isKilling,
-      isSettled: () => this.#voters.isSettled,
-    });
     this.eviction = new Evictor(group, policy, host, () => this.#evictors, ports.memory);
     this.#disk = new DiskAdmission(group, view, this.#durability);
     const context = {
       policy,
       host,
       group,
+      voters: this.voters,
       view,
       eviction: this.eviction,
       disk: this.#disk,
       timeoutMs,
       send: this.#send.bind(this),
+      deliver: this.#deliver.bind(this),
     };
     this.router = new VoterRouter(context);
     this.batcher = new Batcher(this.router, clock, timeoutMs, host.soon);
     this.admission = new Admission(context, this.batcher, () => this.keptBytes);
-    const scriptPorts = { longScripts: host.longScripts, deliver: this.#deliver.bind(this) };
-    this.#supervisor = new ScriptSupervisor(group, scriptPorts);
-    this.busyScript = new BusyScript(context, this.router, scriptPorts);
-    this.waitReports = new WaitReports(host, view, message => this.#sendToLeader(message));
-    this.#redelivery = new Redelivery(group, {
-      clock,
-      isPresent: owner =>
-        host.processes.actorOf(nodeOfActor(owner)) === owner && this.#voters.isReachable(nodeOfActor(owner)),
-    });
+    this.#supervisor = new ScriptSupervisor(context);
+    this.busyScript = new BusyScript(context, this.router);
+    this.quiescence = new Quiescence(context, () => !this.batcher.isEmpty || this.busyScript.isKilling);
+    this.waitReports = new WaitReports(context);
+    this.#redelivery = new Redelivery(context);
     this.#expiry = new Expiry(group, action => host.later(action));
     this.#logger = new GroupLogger(group, policy.db, this.#log);
   }
@@ -215,9 +209,9 @@ export class Shard {
         this.#log.error(ENTRY_FAILED, { db, index, ...describeFailure(TABLE, args, error) }),
       needsGrant: () => this.#supervisor.check(),
       killed: script => this.#supervisor.killed(script),
-      appliedBy: member => this.#voters.appliedBy(member),
+      appliedBy: member => this.voters.appliedBy(member),
       later: action => host.later(action),
-      members: () => this.group.configuration?.members().map(nodeOfActor) ?? this.#voters.nodes,
+      members: () => this.group.configuration?.members().map(nodeOfActor) ?? this.voters.nodes,
       versionOf: name => this.#versionOf(name),
       clusterVersion: () => this.#clusterVersion(),
       workingMemory: host.workingMemory,
@@ -329,7 +323,7 @@ export class Shard {
         return this.#polled(from, message);
       case 'report':
         this.#compare(message);
-        return this.#voters.reported(from.name, message);
+        return this.voters.reported(from.name, message);
       case 'run':
         return this.router.runFor(from, message);
       case 'running':
@@ -356,22 +350,16 @@ export class Shard {
   #polled(from: Peer, poll: Poll): void {
     if (!this.group.lifeCycle.isCurrent(poll.generation)) return;
     this.group.lifeCycle.learnMembers(poll);
-    this.#voters.polled(poll);
+    this.voters.polled(poll);
     const isFromLeader = this.view.polled(from, poll);
     if (isFromLeader) this.group.versions.learn(poll.commandVersion ?? OLDEST_PROPOSED_VERSION);
     if (isFromLeader && !this.group.leads) this.group.memberLimits.announced(poll.workingLimits);
     if (isFromLeader && poll.time !== undefined && !this.group.leads) this.group.clock.synchronize(poll.time);
     // A leader on 0.5.0 would otherwise add any node, whatever the map says.
-    const declines = this.group.lifeCycle.isSettingAside || (!this.hasMember && this.#voters.excludesThisNode);
+    const declines = this.group.lifeCycle.isSettingAside || (!this.hasMember && this.voters.excludesThisNode);
     this.#send(from, { ...this.#report(), ...(declines && { isFull: true }) });
   }
 
-  #sendToLeader(message: StrongMessage): void {
-    const leader = this.view.leaderPeer;
-    if (leader !== undefined) this.#deliver(leader, message);
-  }
-
-  /** Sends a message about blocked clients or kills. The receiver may be this node. */
   #deliver(to: Peer, message: StrongMessage): void {
     if (to.isSelf) this.receive(to, message);
     else this.#send(to, message);
@@ -396,9 +384,9 @@ export class Shard {
 
   mapChanged(): void {
     const { shards, version } = this.#ports.map();
-    this.#voters.mapVersion = version;
+    this.voters.mapVersion = version;
     const planned = shards.find(({ id }) => id === this.id)?.voters ?? [];
-    if (this.#voters.plan(planned)) this.quiescence.resume();
+    if (this.voters.plan(planned)) this.quiescence.resume();
     this.#adoption.check();
   }
 
@@ -419,7 +407,7 @@ export class Shard {
       this.admission.tick();
       this.#supervisor.check();
       this.busyScript.tick();
-      if (this.group.leads) this.#voters.tick(this.#report(), this.view.topology, nowMs);
+      if (this.group.leads) this.voters.tick(this.#report(), this.view.topology, nowMs);
       this.#disk.handOver();
     }
     this.#expire();
@@ -453,7 +441,7 @@ export class Shard {
     if (length === 1 || log === undefined) return;
     const { compactAfter, compactAfterEntries } = this.#ports.logLimits;
     if (length * log.bytes < compactAfter && length * (log.last - log.first) < compactAfterEntries) return;
-    const live = this.#voters.status.members.filter(({ id }) => this.#voters.isReachable(nodeOfActor(id)));
+    const live = this.voters.status.members.filter(({ id }) => this.voters.isReachable(nodeOfActor(id)));
     const upTo = Math.min(log.applied, ...live.map(({ applied }) => applied));
     const maxBytes = maxLogBytes(this.#ports.logLimits, length * this.group.machine.databases.usedBytes);
     const mayRetain = this.group.leads && length * log.bytes < maxBytes;
@@ -465,7 +453,7 @@ export class Shard {
     const applied = raft?.log.applied ?? 0;
     const { leaderRegion, maxMemoryBytes } = this.#policy;
     const member = { member: id, keepsLog: isDurable, ...(leaderRegion !== undefined && { leaderRegion }) };
-    const isDrained = this.view.isDraining && !this.group.isAwaited;
+    const isDrained = this.voters.isDraining && !this.group.isAwaited;
     return {
       type: 'report',
       actor: this.#host.actor,
@@ -498,7 +486,7 @@ export class Shard {
     this.quiescence.resume();
     const holdsLease = this.group.releaseLease();
     // A former member hears of no leader, so it would wait in vain for its successor.
-    return (!hasLeft && this.#voters.transferLeadership()) || holdsLease;
+    return (!hasLeft && this.voters.transferLeadership()) || holdsLease;
   }
 
   /**

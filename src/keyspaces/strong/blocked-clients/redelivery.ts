@@ -1,9 +1,9 @@
-import type { Clock } from '../../../lib/ports/clock.ts';
+import { nodeOfActor } from '../../../lib/identifier.ts';
 import { END_OF_KEYS, FIRST_POSITION } from '../../../storage/operations/key-page.ts';
 import { INTERNAL_INDEX } from '../../../types/dataset/databases.ts';
 import type { StrongRequest } from '../../strong-request.ts';
-import type { Group } from '../group/group.ts';
 import { internalRequest } from '../requests/internal-request.ts';
+import type { ShardContext } from '../requests/shard-context.ts';
 import { LegacyDeliveryTimers } from './legacy-deliveries.ts';
 import { ownerOf, UNDO_POP } from './undoable-pops.ts';
 
@@ -14,16 +14,9 @@ const SCAN_INTERVAL_MS = 500;
 /** Records examined per scan. The next one continues there. */
 const EXAMINED_PER_SCAN = 5_000;
 
-export interface RedeliveryPorts {
-  readonly clock: Clock;
-  /** Whether this process is running, and this node can reach it. */
-  isPresent(actor: string): boolean;
-}
-
 /** On the leader: undoes the unconfirmed pops of processes that are gone (`undoable-pops.ts`). */
 export class Redelivery {
-  readonly #group: Group;
-  readonly #ports: RedeliveryPorts;
+  readonly #shard: ShardContext;
   readonly #legacy = new LegacyDeliveryTimers(GRACE_MS, EXAMINED_PER_SCAN);
   /**
    * Since when each record has been seen with its process absent, by its name in latin1: in this lap of the scan, and in
@@ -36,20 +29,19 @@ export class Redelivery {
   /** The version of the keys at the last scan, if that found no record. An idle leader then looks up no keys. */
   #emptyAt: number | undefined;
 
-  constructor(group: Group, ports: RedeliveryPorts) {
-    this.#group = group;
-    this.#ports = ports;
+  constructor(shard: ShardContext) {
+    this.#shard = shard;
   }
 
   tick(): void {
-    if (this.#group.leads) this.#group.gaps.schedule(this.#scan);
+    if (this.#shard.group.leads) this.#shard.group.gaps.schedule(this.#scan);
     // Without a leader no node could resolve its pops, so the timers restart.
     else for (const timers of [this.#orphans, this.#formerOrphans, this.#legacy]) timers.clear();
   }
 
   readonly #scan = (): void => {
-    const { leads, machine } = this.#group;
-    const nowMs = this.#ports.clock.monotonicMs();
+    const { leads, machine } = this.#shard.group;
+    const nowMs = this.#shard.host.clock.monotonicMs();
     if (!leads || nowMs < this.#nextScanMs) return;
     this.#nextScanMs = nowMs + SCAN_INTERVAL_MS;
     const { version } = machine.databases.shared;
@@ -62,13 +54,19 @@ export class Redelivery {
     const isEmpty = from === this.#position && keys.length + requests.length === 0 && this.#legacy.isEmpty;
     this.#emptyAt = isEmpty ? version : undefined;
     // If the entry is lost, a later scan finds the records again.
-    if (requests.length > 0) this.#group.propose(requests, () => {});
+    if (requests.length > 0) this.#shard.group.propose(requests, () => {});
   };
+
+  /** Whether the process is running, and this node can reach it. */
+  #isPresent(actor: string): boolean {
+    const node = nodeOfActor(actor);
+    return this.#shard.host.processes.actorOf(node) === actor && this.#shard.voters.isReachable(node);
+  }
 
   #undosOf(ids: readonly Buffer[], nowMs: number): readonly StrongRequest[] {
     return ids.flatMap(id => {
       const { actor, windowMs } = ownerOf(id);
-      if (windowMs === 0 || this.#ports.isPresent(actor)) return [];
+      if (windowMs === 0 || this.#isPresent(actor)) return [];
       const name = id.toString('latin1');
       const sinceMs = this.#formerOrphans.get(name) ?? nowMs;
       this.#orphans.set(name, sinceMs);

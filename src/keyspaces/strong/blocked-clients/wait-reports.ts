@@ -1,7 +1,6 @@
 import type { NodeName } from '../../../lib/ports/outbox.ts';
-import type { NodeHost } from '../../engine-host.ts';
-import type { GroupView } from '../group/group-view.ts';
 import type { StrongMessage } from '../messages.ts';
+import type { ShardContext } from '../requests/shard-context.ts';
 import type { BlockedClient } from './wait-queue.ts';
 
 /** How often all blocked clients are resent to the leader, in case a message was lost. */
@@ -12,9 +11,7 @@ export const RESEND_MS = 1_000;
  * leader then goes through the clients of a key once for all of them.
  */
 export class WaitReports {
-  readonly #host: NodeHost;
-  readonly #view: GroupView;
-  readonly #sendToLeader: (message: StrongMessage) => void;
+  readonly #shard: ShardContext;
   #waiting: BlockedClient[] = [];
   #left: number[] = [];
   #willSend = false;
@@ -22,15 +19,13 @@ export class WaitReports {
   #leader: NodeName | undefined;
   #resendMs = 0;
 
-  constructor(host: NodeHost, view: GroupView, sendToLeader: (message: StrongMessage) => void) {
-    this.#host = host;
-    this.#view = view;
-    this.#sendToLeader = sendToLeader;
+  constructor(shard: ShardContext) {
+    this.#shard = shard;
   }
 
   /** Whether messages get to the leader and back. Otherwise it cannot wake this node's clients. */
   get reachesLeader(): boolean {
-    return this.#view.reachesLeader;
+    return this.#shard.view.reachesLeader;
   }
 
   /** Registers a client. The message may be lost. */
@@ -41,12 +36,12 @@ export class WaitReports {
 
   /** Call this at each tick while there are clients. */
   resendIfDue(all: () => readonly BlockedClient[], nowMs: number): void {
-    const { leader } = this.#view;
+    const { leader } = this.#shard.view;
     if (nowMs < this.#resendMs && leader === this.#leader) return;
     this.#leader = leader;
     this.#resendMs = nowMs + RESEND_MS;
     this.#send();
-    this.#sendToLeader({ type: 'wait', actor: this.#host.actor, areAll: true, clients: all() });
+    this.#sendToLeader({ type: 'wait', actor: this.#shard.host.actor, areAll: true, clients: all() });
   }
 
   leave(id: number): void {
@@ -57,7 +52,7 @@ export class WaitReports {
   #sendSoon(): void {
     if (this.#willSend) return;
     this.#willSend = true;
-    this.#host.soon(() => {
+    this.#shard.host.soon(() => {
       this.#willSend = false;
       this.#send();
     });
@@ -69,8 +64,13 @@ export class WaitReports {
     const waiting = this.#waiting.filter(({ id }) => !gone.has(id));
     this.#waiting = [];
     this.#left = [];
-    if (left.length > 0) this.#sendToLeader({ type: 'leave', actor: this.#host.actor, ids: left });
+    if (left.length > 0) this.#sendToLeader({ type: 'leave', actor: this.#shard.host.actor, ids: left });
     if (waiting.length > 0)
-      this.#sendToLeader({ type: 'wait', actor: this.#host.actor, areAll: false, clients: waiting });
+      this.#sendToLeader({ type: 'wait', actor: this.#shard.host.actor, areAll: false, clients: waiting });
+  }
+
+  #sendToLeader(message: StrongMessage): void {
+    const leader = this.#shard.view.leaderPeer;
+    if (leader !== undefined) this.#shard.deliver(leader, message);
   }
 }

@@ -135,31 +135,11 @@ export class GroupView {
     return this.hasLeader ? this.#shownLeader : undefined;
   }
 
-  /** On the leader: the `leader-region` on which the nodes agree. */
-  get leaderRegion(): string | undefined {
-    return this.#voters.leaderRegionIn(this.topology);
-  }
-
   // The voters
-
-  /** Whether this node's voter is about to be removed, and so must take no new requests. */
-  get isDraining(): boolean {
-    return this.#voters.isDraining;
-  }
 
   /** Whether this node knows of any voter. */
   get isBootstrapped(): boolean {
     return this.#voters.nodes.length > 0;
-  }
-
-  /** As `Voters.awaits`. */
-  awaits(name: NodeName): boolean {
-    return this.#voters.awaits(name);
-  }
-
-  /** As `Voters.maxMemoryOf`. */
-  maxMemoryOf(name: NodeName): number {
-    return this.#voters.maxMemoryOf(name);
   }
 
   get hasLearner(): boolean {

@@ -1,7 +1,6 @@
 import type { Peer } from '../../../cluster/peers/peer.ts';
 import type { IdleGroup, StrongMessage } from '../messages.ts';
-import type { Group } from './group.ts';
-import type { GroupView } from './group-view.ts';
+import type { ShardContext } from '../requests/shard-context.ts';
 
 /** A group quiesces after this long without work. Blocked clients register more often, and so keep theirs active. */
 const IDLE_MS = 2_000;
@@ -10,13 +9,6 @@ const FOLLOWER_IDLE_MS = 1_500;
 /** A voter resumes after this many ticks without a heartbeat, just before its election timeout could end. */
 const VOTER_TIMEOUT_TICKS = 9;
 const OBSERVER_TIMEOUT_TICKS = 30;
-
-export interface QuiescencePorts {
-  /** Whether requests of this node's clients are queued or in flight. */
-  hasRequests(): boolean;
-  /** On the leader: whether the planned voters are in place, and have applied the whole log. */
-  isSettled(): boolean;
-}
 
 interface Quiescent {
   /** Undefined on the leader. */
@@ -34,18 +26,17 @@ interface Quiescent {
  * Safety does not depend on any of this: to Raft, a quiescent member is a paused one. Read leases simply expire.
  */
 export class Quiescence {
-  readonly #group: Group;
-  readonly #view: GroupView;
-  readonly #ports: QuiescencePorts;
+  readonly #shard: ShardContext;
+  readonly #hasRequests: () => boolean;
   #state: Quiescent | undefined;
   #hasWorked = true;
   #workedMs = 0;
   #silentTicks = 0;
 
-  constructor(group: Group, view: GroupView, ports: QuiescencePorts) {
-    this.#group = group;
-    this.#view = view;
-    this.#ports = ports;
+  /** @param hasRequests whether requests of this node's clients are queued or in flight. */
+  constructor(shard: ShardContext, hasRequests: () => boolean) {
+    this.#shard = shard;
+    this.#hasRequests = hasRequests;
   }
 
   get isQuiescent(): boolean {
@@ -60,7 +51,7 @@ export class Quiescence {
   resume(): void {
     if (this.#state === undefined) return;
     if (this.#state.leader === undefined) this.#hasWorked = true;
-    else this.#group.heardFromLeader(this.#silentTicks);
+    else this.#shard.group.heardFromLeader(this.#silentTicks);
     this.#state = undefined;
   }
 
@@ -86,9 +77,9 @@ export class Quiescence {
       this.#hasWorked = false;
       this.#workedMs = nowMs;
     } else if (state?.leader !== undefined) {
-      const timeoutTicks = this.#group.raft === undefined ? OBSERVER_TIMEOUT_TICKS : VOTER_TIMEOUT_TICKS;
+      const timeoutTicks = this.#shard.group.raft === undefined ? OBSERVER_TIMEOUT_TICKS : VOTER_TIMEOUT_TICKS;
       if (++this.#silentTicks >= timeoutTicks) this.resume();
-    } else if (state?.lastIndex !== this.#group.raft?.log.last) this.resume();
+    } else if (state?.lastIndex !== this.#shard.group.raft?.log.last) this.resume();
   }
 
   /**
@@ -98,12 +89,13 @@ export class Quiescence {
    * @returns the group's part of the node's heartbeat; undefined unless it is quiescent and this node leads it.
    */
   lead(nowMs: number, isSilent: (voter: Peer, sinceMs: number) => boolean): IdleGroup | undefined {
-    const { leads, raft, clock } = this.#group;
+    const { group, voters, view } = this.#shard;
+    const { leads, raft, clock } = group;
     if (!leads) return undefined;
     const state = this.#state;
     if (state?.partners.some(voter => isSilent(voter, state.sinceMs))) this.resume();
-    else if (state === undefined && this.#isIdleSince(nowMs - IDLE_MS) && clock.isRunning && this.#ports.isSettled()) {
-      const partners = this.#view.voters().filter(({ isSelf }) => !isSelf);
+    else if (state === undefined && this.#isIdleSince(nowMs - IDLE_MS) && clock.isRunning && voters.isSettled) {
+      const partners = view.voters().filter(({ isSelf }) => !isSelf);
       this.#state = { leader: undefined, partners, lastIndex: raft!.log.last, sinceMs: nowMs };
     }
     return this.#state && { term: raft!.term, index: raft!.log.last, time: clock.now() };
@@ -111,27 +103,28 @@ export class Quiescence {
 
   /** Handles the group's part of another node's heartbeat. @returns false if that node should resume the group. */
   follow(leader: Peer, idle: IdleGroup, nowMs: number): boolean {
-    if (!this.#view.repeatsLastPoll(leader, idle)) return false;
+    const { group, view } = this.#shard;
+    if (!view.repeatsLastPoll(leader, idle)) return false;
     if (this.#state === undefined) {
-      const { raft } = this.#group;
+      const { raft } = group;
       const isInStep =
         raft === undefined ||
-        (this.#group.leader !== undefined && raft.term === idle.term && raft.log.applied === idle.index);
+        (group.leader !== undefined && raft.term === idle.term && raft.log.applied === idle.index);
       if (!isInStep || !this.#isIdleSince(nowMs - FOLLOWER_IDLE_MS)) return false;
       this.#state = { leader, partners: raft === undefined ? [] : [leader], lastIndex: idle.index, sinceMs: nowMs };
     }
     this.#silentTicks = 0;
-    this.#view.renewPoll(nowMs);
-    this.#group.clock.synchronize(idle.time);
+    view.renewPoll(nowMs);
+    group.clock.synchronize(idle.time);
     return true;
   }
 
   get #isBusy(): boolean {
-    const { isAwaited, isApplying, isSilent, versions } = this.#group;
-    return isAwaited || isApplying || isSilent || versions.canRaise || this.#ports.hasRequests();
+    const { isAwaited, isApplying, isSilent, versions } = this.#shard.group;
+    return isAwaited || isApplying || isSilent || versions.canRaise || this.#hasRequests();
   }
 
   #isIdleSince(sinceMs: number): boolean {
-    return !this.#hasWorked && this.#workedMs <= sinceMs && !this.#isBusy && !this.#group.needsTicks;
+    return !this.#hasWorked && this.#workedMs <= sinceMs && !this.#isBusy && !this.#shard.group.needsTicks;
   }
 }

@@ -144,10 +144,12 @@ export class Voters {
     return this.#reports.get(name)?.maxMemoryBytes ?? this.#policy.maxMemoryBytes;
   }
 
+  /** Whether this node's voter is about to be removed, and so must take no new requests. */
   get isDraining(): boolean {
     return this.#draining === this.#group.id;
   }
 
+  /** On the leader: the `leader-region` on which the nodes agree. */
   leaderRegionIn(topology: Topology): string | undefined {
     return this.#members.leaderRegion(topology);
   }

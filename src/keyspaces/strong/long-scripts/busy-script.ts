@@ -7,7 +7,6 @@ import type { Request } from '../../strong-request.ts';
 import type { ShardContext } from '../requests/shard-context.ts';
 import type { VoterRouter } from '../requests/voter-router.ts';
 import { type ScriptStatus, scriptStatusOf } from './script-status.ts';
-import type { SupervisorPorts } from './script-supervisor.ts';
 
 /** A kill is repeated at this interval, because the leader may change and messages may be lost. */
 const REPEAT_MS = 500;
@@ -23,17 +22,15 @@ interface Kill {
 export class BusyScript {
   readonly #shard: ShardContext;
   readonly #router: VoterRouter;
-  readonly #ports: SupervisorPorts;
   readonly #kills = new Map<number, Kill>();
   /** Starts at random, so that an answer to an earlier process of this node matches no kill. */
   #lastId: number | undefined;
   /** The entry of a script that has ended, although the local voter or the leader's last poll may still show it. */
   #endedIndex: number | undefined;
 
-  constructor(shard: ShardContext, router: VoterRouter, ports: SupervisorPorts) {
+  constructor(shard: ShardContext, router: VoterRouter) {
     this.#shard = shard;
     this.#router = router;
-    this.#ports = ports;
   }
 
   /** The script that a request of this node would wait for. */
@@ -49,7 +46,7 @@ export class BusyScript {
     const script = this.#script();
     if (script === undefined || script.index === this.#endedIndex) return undefined;
     if (script.command.length > 1 && isFunctionStats(request)) return functionStats(script, request.protocol);
-    const { busyAfterMs, refusesCommands } = this.#ports.longScripts();
+    const { busyAfterMs, refusesCommands } = this.#shard.host.longScripts();
     return refusesCommands && script.ms >= busyAfterMs ? errorReply(busyError(script.kind)) : undefined;
   }
 
@@ -91,7 +88,7 @@ export class BusyScript {
       if (nowMs >= kill.deadlineMs) this.#fail(id);
       else if (leader !== undefined && nowMs >= kill.repeatMs) {
         kill.repeatMs = nowMs + REPEAT_MS;
-        this.#ports.deliver(leader, { type: 'kill', id, target: kill.target });
+        this.#shard.deliver(leader, { type: 'kill', id, target: kill.target });
       }
     }
   }

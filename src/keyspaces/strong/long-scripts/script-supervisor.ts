@@ -1,13 +1,9 @@
 import type { Peer } from '../../../cluster/peers/peer.ts';
-import {
-  busyError,
-  type KillTarget,
-  type LongScripts,
-  NOT_BUSY,
-} from '../../../commands/server-interfaces/keyspaces.ts';
+import { busyError, type KillTarget, NOT_BUSY } from '../../../commands/server-interfaces/keyspaces.ts';
 import type { RunningScript } from '../group/applier.ts';
 import type { Group } from '../group/group.ts';
-import type { KillRequest, StrongMessage } from '../messages.ts';
+import type { KillRequest } from '../messages.ts';
+import type { ShardContext } from '../requests/shard-context.ts';
 import { grantRequest } from './grants.ts';
 
 /** Redis's text, but for the advice: its `SHUTDOWN NOSAVE` would only run the script again. */
@@ -16,12 +12,6 @@ const HAS_WRITTEN =
 
 const TOO_OLD =
   'UNKILLABLE The script started before all voters ran 0.6.0. It ends at its script-step-limit at the latest.';
-
-export interface SupervisorPorts {
-  longScripts(): Readonly<LongScripts>;
-  /** Sends a message. The receiver may be this node. */
-  deliver(to: Peer, message: StrongMessage): void;
-}
 
 interface Kill extends KillRequest {
   readonly from: Peer;
@@ -33,14 +23,14 @@ interface Kill extends KillRequest {
  */
 export class ScriptSupervisor {
   readonly #group: Group;
-  readonly #ports: SupervisorPorts;
+  readonly #shard: ShardContext;
   readonly #kills = new Map<string, Kill>();
   /** The term and the pause of the last grant. A leader's entry is committed unless its term ends. */
   #granted = '';
 
-  constructor(group: Group, ports: SupervisorPorts) {
-    this.#group = group;
-    this.#ports = ports;
+  constructor(shard: ShardContext) {
+    this.#group = shard.group;
+    this.#shard = shard;
   }
 
   /** Handles a node's request, which that node repeats until it has the answer. */
@@ -60,7 +50,7 @@ export class ScriptSupervisor {
     const { leads, raft } = this.#group;
     const { script } = this.#group.applier;
     if (script === undefined || !leads) return;
-    const isBusy = script.ms >= this.#ports.longScripts().busyAfterMs;
+    const isBusy = script.ms >= this.#shard.host.longScripts().busyAfterMs;
     for (const [key, { target }] of isBusy ? this.#kills : []) {
       const refusal = refusalOf(script, target);
       if (refusal !== undefined) this.#answer(key, refusal);
@@ -85,7 +75,7 @@ export class ScriptSupervisor {
     const kill = this.#kills.get(key);
     this.#kills.delete(key);
     if (kill !== undefined)
-      this.#ports.deliver(kill.from, { type: 'killed', id: kill.id, ...(error !== undefined && { error }) });
+      this.#shard.deliver(kill.from, { type: 'killed', id: kill.id, ...(error !== undefined && { error }) });
   }
 }
 

@@ -1,17 +1,19 @@
 import type { Peer } from '../../../cluster/peers/peer.ts';
-import type { EngineHost } from '../../engine-host.ts';
+import type { EngineHost, ScriptingHost } from '../../engine-host.ts';
 import type { KeyspacePolicy } from '../../policy.ts';
 import type { Evictor } from '../group/evictor.ts';
 import type { Group } from '../group/group.ts';
 import type { GroupView } from '../group/group-view.ts';
+import type { Voters } from '../group/voters.ts';
 import type { StrongMessage } from '../messages.ts';
 import type { DiskAdmission } from './disk-admission.ts';
 
-/** What all steps on a request's way to its Raft group share. */
+/** What the parts of a `Shard` share. */
 export interface ShardContext {
   readonly policy: KeyspacePolicy;
-  readonly host: EngineHost;
+  readonly host: EngineHost & ScriptingHost;
   readonly group: Group;
+  readonly voters: Voters;
   readonly view: GroupView;
   readonly eviction: Evictor;
   readonly disk: DiskAdmission;
@@ -19,4 +21,6 @@ export interface ShardContext {
   readonly timeoutMs: number;
   /** @returns false if the message was certainly not sent. */
   send(to: Peer, message: StrongMessage): boolean;
+  /** Sends a message about blocked clients or kills. The receiver may be this node. */
+  deliver(to: Peer, message: StrongMessage): void;
 }

@@ -4,7 +4,6 @@ import { SINCE } from '../../../protocol/redis/log-version.ts';
 import type { Message } from '../../../raft/messages.ts';
 import { bytesOf, type Request } from '../../strong-request.ts';
 import { type Group, TICK_MS } from '../group/group.ts';
-import type { GroupView } from '../group/group-view.ts';
 import type { ForwardedBatch } from '../messages.ts';
 import { WriteThrottle } from '../persistence/write-throttle.ts';
 import { isShardSearch } from '../search/shard-search.ts';
@@ -27,29 +26,27 @@ const CONFIRM_TICKS = 20;
  * It counts ticks, not time, so that a pause of this process does not look like an outage.
  */
 class Outage {
-  readonly #group: Group;
-  readonly #view: GroupView;
+  readonly #shard: ShardContext;
   readonly #timeoutTicks: number;
   readonly #probe: (answered: () => void) => void;
   #silentTicks = 0;
 
   /** @param probe sends an empty read. Another voter may reach a leader that this node does not. */
-  constructor(group: Group, view: GroupView, timeoutMs: number, probe: (answered: () => void) => void) {
-    this.#group = group;
-    this.#view = view;
-    this.#timeoutTicks = Math.max(CONFIRM_TICKS, timeoutMs / TICK_MS);
+  constructor(shard: ShardContext, probe: (answered: () => void) => void) {
+    this.#shard = shard;
+    this.#timeoutTicks = Math.max(CONFIRM_TICKS, shard.timeoutMs / TICK_MS);
     this.#probe = probe;
   }
 
   get isDown(): boolean {
     if (this.#silentTicks < CONFIRM_TICKS || this.#hasLeader) return false;
     if (this.#silentTicks >= this.#timeoutTicks) return true;
-    const voters = this.#view.voters();
-    return voters.length > 0 && 2 * voters.filter(({ alive }) => alive).length <= this.#view.voterCount;
+    const voters = this.#shard.view.voters();
+    return voters.length > 0 && 2 * voters.filter(({ alive }) => alive).length <= this.#shard.view.voterCount;
   }
 
   get #hasLeader(): boolean {
-    return this.#group.leader !== undefined || this.#view.hasHeardLeader;
+    return this.#shard.group.leader !== undefined || this.#shard.view.hasHeardLeader;
   }
 
   /** Call this at each tick of the group. */
@@ -83,9 +80,7 @@ export class VoterRouter implements BatchRunner {
     this.disk = shard.disk;
     this.remote = new RemoteVoter(shard);
     this.#monitor = new VoterMonitor(group, this.remote, shard.timeoutMs);
-    this.#outage = new Outage(group, shard.view, shard.timeoutMs, answered =>
-      this.read([], ({ status }) => status === 'applied' && answered()),
-    );
+    this.#outage = new Outage(shard, answered => this.read([], ({ status }) => status === 'applied' && answered()));
     this.#throttle = new WriteThrottle(() => group.leads && group.retention.outgrowsSnapshots);
   }
 
@@ -133,7 +128,7 @@ export class VoterRouter implements BatchRunner {
 
   /** Whether the local voter can serve requests. */
   get canRunHere(): boolean {
-    return this.isVoterCurrent && !this.#shard.view.isDraining;
+    return this.isVoterCurrent && !this.#shard.voters.isDraining;
   }
 
   /** Whether the local voter keeps up with a leader. */

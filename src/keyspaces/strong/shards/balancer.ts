@@ -47,8 +47,9 @@ export class Balancer {
 
   /** The number of voters that each shard should have. */
   get quotas(): RegionQuotas {
-    const { topology, leaderRegion } = this.#shards.root.view;
-    return regionQuotas(stayingMembers(topology), replicasWanted(this.#policy, topology.members.length), leaderRegion);
+    const { view, voters } = this.#shards.root;
+    const wanted = replicasWanted(this.#policy, view.topology.members.length);
+    return regionQuotas(stayingMembers(view.topology), wanted, voters.leaderRegionIn(view.topology));
   }
 
   /** Gives new shards their voters. */
@@ -139,7 +140,7 @@ export class Balancer {
   }
 
   #observe(): PlanCluster {
-    const { view } = this.#shards.root;
+    const { view, voters } = this.#shards.root;
     const nowMs = this.#host.clock.monotonicMs();
     const staying = stayingMembers(view.topology);
     const isAlive = (name: NodeName): boolean => this.#host.processes.actorOf(name) !== undefined;
@@ -150,18 +151,18 @@ export class Balancer {
       return nowMs - downMsOf(name) >= STABLE_AFTER_MS ? 'stable' : 'returned';
     };
     const nodes = staying
-      .filter(({ name }) => isAlive(name) || view.awaits(name))
+      .filter(({ name }) => isAlive(name) || voters.awaits(name))
       .map(member => ({
         name: member.name,
         region: regionOf(member),
         zone: member.zone,
         state: stateOf(member.name),
-        maxMemoryBytes: view.maxMemoryOf(member.name),
+        maxMemoryBytes: voters.maxMemoryOf(member.name),
       }));
     const { wanted, byRegion } = this.quotas;
     return {
       nodes,
-      leaderRegion: view.leaderRegion,
+      leaderRegion: voters.leaderRegionIn(view.topology),
       quotas: byRegion ?? new Map(nodes.map(({ region }) => [region, wanted])),
       // If every node must vote, no other could take the place of a full one.
       mayOverfill: evictionPolicyOf(this.#policy).startsWith('allkeys') || staying.length <= wanted,
