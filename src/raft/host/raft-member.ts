@@ -218,7 +218,7 @@ export abstract class RaftMember<Result> {
   }
 
   /** Allows time for this many bytes to be sent or written. */
-  protected allowTimeFor(bytes: number): void {
+  allowTimeFor(bytes: number): void {
     if (bytes >= MIN_BULK_BYTES) this.#bulkTicks = Math.max(this.#bulkTicks, Math.ceil(bytes / BULK_BYTES_PER_TICK));
   }
 
@@ -245,7 +245,7 @@ export abstract class RaftMember<Result> {
   }
 
   /** As `Raft.localReadIndex`. */
-  protected localReadIndex(): number | undefined {
+  localReadIndex(): number | undefined {
     return this.#raft?.localReadIndex();
   }
 

@@ -57,12 +57,11 @@ export class StreamTrimmer {
       this.#settled = { version: databases.shared.version, maxBytes };
       return;
     }
-    const end = (): void => {
-      this.#isBusy = false;
-    };
     // Set first: with a single voter the entry is applied synchronously.
     this.#isBusy = true;
     const requests = trims.map(({ request }) => request);
-    if (!this.#group.propose(requests, end)) end();
+    this.#group.proposeOrFail(requests, () => {
+      this.#isBusy = false;
+    });
   };
 }

@@ -236,10 +236,9 @@ export class Evictor implements HitCounters {
     if (requests.length === 0) return;
     // Set first: with a single voter the entry is applied synchronously.
     this.#isInFlight = true;
-    const hasBegun = this.#group.propose(requests, () => {
+    this.#group.proposeOrFail(requests, () => {
       this.#isInFlight = false;
     });
-    if (!hasBegun) this.#isInFlight = false;
   }
 }
 

@@ -46,6 +46,7 @@ import { LogRetention } from './log-retention.ts';
 import { MemberKeys } from './member-keys.ts';
 import { type LimitPorts, MemberLimits } from './member-limits.ts';
 import { MemberSpace, type SpacePorts } from './member-space.ts';
+import type { ReadPorts } from './reads.ts';
 import { Reads } from './reads.ts';
 import { MAX_ENTRY_BYTES, MAX_UNCOMMITTED_BYTES } from './request-size.ts';
 import { fitsVersion, VersionNegotiation, type VersionPorts } from './version-negotiation.ts';
@@ -73,7 +74,7 @@ const MAX_UNAPPLIED_BYTES = 16 << 20;
  */
 type ProposalDone = BatchDone & { requests?: readonly Request[] | undefined };
 
-export interface GroupPorts extends MemberPorts, ScriptEvents, VersionPorts, LimitPorts, SpacePorts {
+export interface GroupPorts extends MemberPorts, ScriptEvents, VersionPorts, LimitPorts, SpacePorts, ReadPorts {
   readonly clock: ClockGuard;
   /** The keyspace's memory limit on this node in bytes; 0 means unlimited. */
   limitBytes(): number;
@@ -88,11 +89,8 @@ export interface GroupPorts extends MemberPorts, ScriptEvents, VersionPorts, Lim
   makeMachine(): StateMachine;
   /** Entries have been applied, and the keys can be read. */
   applied(): void;
-  searchQueued(): void;
   /** An entry has thrown, and this member has stopped. */
   failed(failure: EntryFailure): void;
-  /** Runs the action in a later event-loop iteration. */
-  later(action: () => void): void;
 }
 
 /**
@@ -122,13 +120,13 @@ export class Group extends RaftMember<BatchResult> {
   readonly digests = new StateDigests();
   /** Public, for the parts. */
   declare lastApplied: number;
+  /** The last index that was in the log when this process started. */
+  lastRestored = 0;
   readonly #actor: string;
   readonly #ports: GroupPorts;
   readonly #keys: MemberKeys;
   readonly #applier: Applier;
   readonly #compaction: LogCompaction;
-  /** The last index that was in the log when this process started. */
-  #lastRestored = 0;
   /** The proposals that wait for a census, or are being encoded in time slices. */
   readonly #encoding = new Set<BatchDone>();
   /** Undefined until this node has had a member. */
@@ -149,14 +147,7 @@ export class Group extends RaftMember<BatchResult> {
     this.gaps = new EntryGaps(applier);
     this.retention = new LogRetention(this, keys, logLimits);
     this.#compaction = new LogCompaction(this, keys, logLimits);
-    this.reads = new Reads(this, applier, {
-      lastRestored: () => this.#lastRestored,
-      localReadIndex: () => this.localReadIndex(),
-      workingLimits: () => ports.workingMemory.limits,
-      searchQueued: ports.searchQueued,
-      allowTimeFor: bytes => this.allowTimeFor(bytes),
-      later: ports.later,
-    });
+    this.reads = new Reads(this, applier, ports);
     this.lifeCycle = new LifeCycle(this, keys, applier, {
       actor,
       end: nextId => {
@@ -234,7 +225,7 @@ export class Group extends RaftMember<BatchResult> {
     const last = entries.findLast(entry => entry.kind === 'command');
     this.clock.restore((last?.kind === 'command' ? timeOf(last.data) : undefined) ?? this.#appliedTime);
     this.#adoptState();
-    this.#lastRestored = entries.at(-1)?.index ?? this.lastApplied;
+    this.lastRestored = entries.at(-1)?.index ?? this.lastApplied;
     const stampEntry = (data: Uint8Array): Uint8Array =>
       withHeader(data, {
         version: this.versions.append(),
@@ -322,13 +313,18 @@ export class Group extends RaftMember<BatchResult> {
     return isLarge ? this.#proposeLarge(batch, done) : this.proposeBytes(encodeBatch(batch), done);
   }
 
+  /** Like `propose`, but a refusal is the outcome `not-applied`. `done` may be called before this returns. */
+  proposeOrFail(requests: readonly Request[], done: BatchDone, census?: Census): void {
+    if (!this.propose(requests, done, census)) done({ status: 'not-applied' });
+  }
+
   #proposeAfterCensus(requests: readonly Request[], query: CensusQuery, done: ProposalDone): boolean {
     if (this.leader === undefined || this.isSilent) return false;
     // The census is after the requests, so this member decodes the entry like the others.
     done.requests = undefined;
     this.#encoding.add(done);
     this.#ports.takeCensus(query, census => {
-      if (this.#encoding.delete(done) && !this.propose(requests, done, census)) done({ status: 'not-applied' });
+      if (this.#encoding.delete(done)) this.proposeOrFail(requests, done, census);
     });
     return true;
   }
@@ -460,7 +456,7 @@ export class Group extends RaftMember<BatchResult> {
 
   /** Other entries carry no time, or one from before this process started. */
   #isNewCommand({ kind, index }: Entry): boolean {
-    return kind === 'command' && index > this.#lastRestored;
+    return kind === 'command' && index > this.lastRestored;
   }
 
   #ranUpTo(index: number): void {

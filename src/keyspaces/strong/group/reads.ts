@@ -1,6 +1,6 @@
 import { NO_BYTES } from '../../../lib/own-bytes.ts';
 import { runInSlices } from '../../../lib/steps.ts';
-import type { WorkingLimits } from '../../../lib/working-memory.ts';
+import type { WorkingMemory } from '../../../lib/working-memory.ts';
 import { type LogVersion, OLDEST_PROPOSED_VERSION } from '../../../protocol/redis/log-version.ts';
 import { errorReply } from '../../../protocol/resp/encoded-reply.ts';
 import type { RaftMember } from '../../../raft/host/raft-member.ts';
@@ -18,24 +18,24 @@ import { PendingWrites } from './pending-writes.ts';
 
 const NEEDS_ENTRY = 'UNAVAILABLE the disk refuses writes, and this read is so long that it needs an entry in the log';
 
-interface ReadingMember extends Pick<RaftMember<BatchResult>, 'raft' | 'whenUpToDate'> {
+interface ReadingMember
+  extends Pick<RaftMember<BatchResult>, 'raft' | 'whenUpToDate' | 'localReadIndex' | 'allowTimeFor'> {
   readonly machine: StateMachine;
   readonly clock: LogClock;
   readonly versions: { readonly known: LogVersion };
   readonly lastApplied: number;
+  readonly lastRestored: number;
   readonly canServe: boolean;
   readonly isOnlyVoter: boolean;
   readonly isStuckOnDisk: boolean;
   readonly hasDiscardedKeys: boolean;
-  propose(requests: readonly Request[], done: BatchDone): boolean;
+  proposeOrFail(requests: readonly Request[], done: BatchDone): void;
 }
 
-interface ReadPorts {
-  lastRestored(): number;
-  localReadIndex(): number | undefined;
-  workingLimits(): WorkingLimits;
+export interface ReadPorts {
+  readonly workingMemory: WorkingMemory;
   searchQueued(): void;
-  allowTimeFor(bytes: number): void;
+  /** Runs the action in a later event-loop iteration. */
   later(action: () => void): void;
 }
 
@@ -67,7 +67,7 @@ export class Reads {
 
   /** The least log time for reads that need no message; undefined if they do need one. */
   #timeOfLocalRead(requests: readonly Request[]): number | undefined {
-    const index = this.#ports.localReadIndex();
+    const index = this.#member.localReadIndex();
     if (index === undefined || !this.#hasReadableKeys) return undefined;
     const { machine, raft, lastApplied } = this.#member;
     const { time } = machine.databases.shared.context;
@@ -84,28 +84,29 @@ export class Reads {
    * @param leastMs as `#timeOfLocalRead`.
    */
   #readNow(requests: readonly Request[], leastMs: number | undefined, done: BatchDone): void {
-    const { clock, machine, versions } = this.#member;
+    const { clock, machine } = this.#member;
     const local = { nowMs: Math.max(leastMs ?? 0, clock.readMs()), expiresKeys: false };
     // Commands have the semantics of the last applied entry. If an older release wrote that, a new entry updates them.
     const isOutdated = machine.databases.shared.context.logVersion < OLDEST_PROPOSED_VERSION;
-    const joining = isOutdated ? undefined : machine.read(requests, local, versions.known, this.#ports.workingLimits());
-    if (joining === undefined) {
-      if (!this.#member.propose(requests, done)) done({ status: 'not-applied' });
-      return;
-    }
+    const joining = isOutdated ? undefined : this.#run(requests, local);
+    if (joining === undefined) return this.#member.proposeOrFail(requests, done);
     runInSlices(joining, this.#ports.later, replies => {
       if (leastMs !== undefined) this.localCount += countReplied(requests, replies);
       // A node without a voter learns from the leader's polls that its replies may take a while.
-      this.#ports.allowTimeFor(replies.reduce((bytes, { length }) => bytes + length, 0));
+      this.#member.allowTimeFor(replies.reduce((bytes, { length }) => bytes + length, 0));
       done({ status: 'applied', replies });
     });
   }
 
+  #run(requests: readonly Request[], local: LocalRead): ReturnType<StateMachine['read']> {
+    return this.#member.machine.read(requests, local, this.#member.versions.known, this.#ports.workingMemory.limits);
+  }
+
   /** Serves `READONLY` connections with whatever this voter has applied, even without a leader. */
   readStale(requests: readonly Request[], done: BatchDone): void {
-    const { isOnlyVoter, lastApplied, canServe } = this.#member;
+    const { isOnlyVoter, lastApplied, lastRestored, canServe } = this.#member;
     // The only voter is never stale, so after a restart it first applies its log.
-    if (canServe && this.#hasReadableKeys && lastApplied >= Math.max(1, isOnlyVoter ? this.#ports.lastRestored() : 0))
+    if (canServe && this.#hasReadableKeys && lastApplied >= Math.max(1, isOnlyVoter ? lastRestored : 0))
       this.#readWithoutLog(requests, NEEDS_LEADER, done);
     else done({ status: 'applied', replies: requests.map(() => NEEDS_LEADER) });
   }
@@ -123,8 +124,8 @@ export class Reads {
   }
 
   get isCurrentWithoutDisk(): boolean {
-    const { isStuckOnDisk, lastApplied } = this.#member;
-    return isStuckOnDisk && this.#member.isOnlyVoter && lastApplied >= this.#ports.lastRestored();
+    const { isStuckOnDisk, lastApplied, lastRestored } = this.#member;
+    return isStuckOnDisk && this.#member.isOnlyVoter && lastApplied >= lastRestored;
   }
 
   /** Like `read`, for a search, which runs between entries. @param keepAlive as in `QueuedSearch`. */
@@ -136,14 +137,11 @@ export class Reads {
       this.#ports.searchQueued();
     };
     const ended = (outcome: SearchOutcome): void => {
-      if (typeof outcome !== 'string') {
-        this.#ports.allowTimeFor(outcome.length);
-        done({ status: 'applied', replies: [outcome] });
-      } else if (
-        outcome === 'aborted' ||
-        !member.propose([], ({ status }) => (status === 'applied' ? queue() : giveUp()))
-      )
-        giveUp();
+      if (outcome === 'aborted') return giveUp();
+      if (typeof outcome === 'string')
+        return member.proposeOrFail([], ({ status }) => (status === 'applied' ? queue() : giveUp()));
+      member.allowTimeFor(outcome.length);
+      done({ status: 'applied', replies: [outcome] });
     };
     const expiresKeys = this.isCurrentWithoutDisk;
     const start = (): void => queue({ nowMs: member.clock.readMs(), expiresKeys });
@@ -156,9 +154,8 @@ export class Reads {
 
   /** @param refusal the reply to a command that would need the log. */
   #readWithoutLog(requests: readonly Request[], refusal: Buffer, done: BatchDone): void {
-    const { clock, machine, versions } = this.#member;
     const read = (some: readonly Request[]) =>
-      machine.read(some, { nowMs: clock.readMs(), expiresKeys: true }, versions.known, this.#ports.workingLimits());
+      this.#run(some, { nowMs: this.#member.clock.readMs(), expiresKeys: true });
     const end = (replies: readonly Buffer[]): void =>
       done({ status: 'applied', replies: requests.map((_, i) => replies[i] ?? NO_BYTES) });
     // Which command needs the log is unknown, so the batch ends after its first. A run comes back as single commands.

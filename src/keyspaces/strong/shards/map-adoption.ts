@@ -49,10 +49,9 @@ export class MapAdoption {
     }
     // Set first: with a single voter the entry is applied synchronously.
     this.#isInFlight = true;
-    const hasBegun = this.#group.propose(requests, () => {
+    this.#group.proposeOrFail(requests, () => {
       this.#isInFlight = false;
     });
-    if (!hasBegun) this.#isInFlight = false;
   };
 
   #deletions(): readonly StrongRequest[] {

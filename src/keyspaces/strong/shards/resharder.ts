@@ -309,9 +309,9 @@ export class Resharder {
   *#commit(map: ShardMap, changes: Partial<ShardMap>): Task<ShardMap> {
     const next = { ...map, ...changes, version: nextVersion(map, this.#shards.root.group.lifeCycle.generation) };
     assertSuccessor(map, next);
-    const outcome = yield* resultOf<BatchOutcome>(done => {
-      if (!this.#shards.root.group.propose([adoptionOf(next)], done)) done({ status: 'not-applied' });
-    });
+    const outcome = yield* resultOf<BatchOutcome>(done =>
+      this.#shards.root.group.proposeOrFail([adoptionOf(next)], done),
+    );
     if (outcome.status !== 'applied' || integerIn(outcome.replies[0]!) === 0)
       throw new TaskError('the leader of shard 0 has changed');
     this.#shards.learn(next);
