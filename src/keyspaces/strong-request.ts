@@ -66,7 +66,7 @@ export interface RequestSource {
   /** Whether many bytes of its replies wait for an earlier one. */
   readonly hasReplyBacklog?: boolean;
   /** Counts the replies of shards that wait for those of others, as `KeyspaceAccess.resizeReply` does. */
-  readonly partialReplies?: { resize(fromBytes: number, toBytes: number): boolean };
+  resizeReply?(fromBytes: number, toBytes: number): boolean;
   /** Whether it loads a server's first data, which is never refused for lack of working memory. */
   readonly isLoader?: boolean;
 }

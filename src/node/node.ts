@@ -193,7 +193,7 @@ export class Node implements NodeStatus {
     this.clients = new Clients(feedPorts, ports.log, () => ports.process.cpuSeconds(), options.maxInFlightBytes);
     this.rdbExports = new RdbExports(this, ports);
     this.saves = ports.dumpFiles && new Saves(this, options, ports.dumpFiles, ports);
-    this.runner = requestGate(this, this.keyspaceEvents, this.#guard);
+    this.runner = requestGate(member, this.keyspaceEvents, this.#guard);
     this.sentinel = new NodeSentinel(options, {
       clock: ports.clock,
       log: ports.log,

@@ -81,8 +81,6 @@ export class ClientSocketPump implements Sender, Reader {
   readonly #limiter = new OutputLimiter(() => this.#enforceClassLimit());
   #session!: Session;
   #memory!: ClientMemory;
-  /** This connection's part of `#memory`. */
-  readonly #counted = { input: 0, output: 0 };
   /** `orphaned`: the client has reset the connection, and its remaining commands run. `closed`: none run. */
   #state: 'open' | 'orphaned' | 'closed' = 'open';
   /** Whether the client's FIN has been read. */
@@ -180,17 +178,13 @@ export class ClientSocketPump implements Sender, Reader {
   }
 
   #countMemory(): void {
-    const { requestMemory, replyMemory } = this.#memory;
-    const counted = this.#counted;
-    const input = this.#isReleased ? 0 : this.#decoder.heldBytes;
-    const output = this.#isReleased ? 0 : this.unreadBytes + this.#session.traffic.replyBytes;
-    requestMemory.bufferedBytes += input - counted.input;
-    counted.input = input;
-    if (output !== counted.output) counted.output = replyMemory.countReplies(output, counted.output);
+    const { account } = this.#session;
+    if (this.#isReleased) account.count(0, 0);
+    else account.count(this.#decoder.heldBytes, this.unreadBytes + account.replyBytes);
   }
 
   #mayRead(): boolean {
-    return this.#memory.requestMemory.mayRead(this, this.#counted.input);
+    return this.#memory.requestMemory.mayRead(this, this.#session.account.inputBytes);
   }
 
   get transferredBytes(): number {
@@ -198,7 +192,7 @@ export class ClientSocketPump implements Sender, Reader {
   }
 
   get backlogBytes(): number {
-    return this.unreadBytes + this.#session.traffic.replyBytes + this.#session.traffic.unsentBytes;
+    return this.unreadBytes + this.#session.account.replyBytes + this.#session.account.unsentBytes;
   }
 
   /** The limit on commands that are read although they cannot run yet. */
@@ -381,12 +375,12 @@ export class ClientSocketPump implements Sender, Reader {
       return false;
     }
     const { output } = this.#session;
-    const { unsentBytes } = this.#session.traffic;
+    const { unsentBytes } = this.#session.account;
     if (output.byteLength >= OUTPUT_HIGH_WATER_BYTES || unsentBytes > 0) this.#writeOutput();
     const { byteLength } = this.#unread;
     return (
       (byteLength > 0 && byteLength >= this.#highWaterBytes) ||
-      (unsentBytes > 0 && this.#session.traffic.unsentBytes > 0)
+      (unsentBytes > 0 && this.#session.account.unsentBytes > 0)
     );
   }
 
@@ -408,12 +402,12 @@ export class ClientSocketPump implements Sender, Reader {
 
   #writeOutput(): void {
     const { output } = this.#session;
-    const { unsentBytes } = this.#session.traffic;
+    const { unsentBytes } = this.#session.account;
     const unread = this.#unread;
     if (unsentBytes > 0) this.#takeMessages(unsentBytes);
     const { byteLength } = output;
     if (byteLength > 0) {
-      this.#session.traffic.sent(byteLength);
+      this.#session.account.sent(byteLength);
       unread.send(output.takeSegments(), byteLength);
     } else if (unread.isWaiting) {
       unread.sendMore();
@@ -431,18 +425,18 @@ export class ClientSocketPump implements Sender, Reader {
     if (!this.#unread.isFull && !session.isReplyingToExec) {
       if (this.#host.mayPublish(Math.min(unsentBytes, OUTPUT_HIGH_WATER_BYTES)))
         session.sendMessages(this.#highWaterBytes);
-      if (session.traffic.unsentBytes > 0) this.wake();
+      if (session.account.unsentBytes > 0) this.wake();
     }
-    if (session.traffic.unsentBytes > this.#limits.outputBufferLimitBytes)
-      this.disconnect('closed a subscriber that reads too slowly', session.traffic.unsentBytes);
+    if (session.account.unsentBytes > this.#limits.outputBufferLimitBytes)
+      this.disconnect('closed a subscriber that reads too slowly', session.account.unsentBytes);
   }
 
   #enforceClassLimit(): void {
     const { classLimits } = this.#limits;
     if (classLimits === undefined || this.#socket.destroyed) return;
-    const { connection, traffic } = this.#session;
+    const { connection, account } = this.#session;
     const limit = connection.subscriptions?.isSubscribed ? classLimits.pubsub : classLimits.normal;
-    const bytes = this.#unread.byteLength + traffic.unsentBytes;
+    const bytes = this.#unread.byteLength + account.unsentBytes;
     if (this.#limiter.isExceeded(limit, bytes))
       this.disconnect('closed a connection above client-output-buffer-limit', bytes);
   }

@@ -201,7 +201,7 @@ export function serverOf(node: ServerParts, options: NodeOptions, ports: NodePor
     renames: options.renames === undefined ? undefined : CommandRenames.parse(options.renames),
     deferReply: connection => node.clients.sessionOf(connection)?.defer() ?? (() => {}),
     resizeReply: (connection, fromBytes, toBytes) =>
-      node.clients.sessionOf(connection)?.traffic.partialReplies.resize(fromBytes, toBytes) ?? false,
+      node.clients.sessionOf(connection)?.account.resizeReply(fromBytes, toBytes) ?? false,
     runLater: (connection, slice) => node.clients.sessionOf(connection)?.context.keys.pause(slice),
     idleSeconds: key => node.clients.accessTimes.idleSeconds(key),
     *connections() {

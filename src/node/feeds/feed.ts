@@ -148,6 +148,6 @@ export class Feed {
 export interface FeedSession {
   readonly connection: ClientConnection;
   readonly context: { readonly subscriptions: SessionSubscriptions };
-  readonly traffic: { readonly unsentBytes: number };
+  readonly account: { readonly unsentBytes: number };
   whenReplied(action: () => void): void;
 }

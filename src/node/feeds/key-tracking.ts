@@ -72,7 +72,7 @@ export class KeyTracking implements Tracking {
   end({ id }: Connection): void {
     const session = this.#sessions.get(id);
     if (session !== undefined) this.clients.remove(session);
-    if (session?.connection.isClosed && session.traffic.unsentBytes > 0) this.clients.messagesLost(id);
+    if (session?.connection.isClosed && session.account.unsentBytes > 0) this.clients.messagesLost(id);
     this.#watchIfWanted();
   }
 

@@ -3,8 +3,8 @@ import type { Transaction } from '../../commands/core/connection.ts';
 import type { CommandContext, KeyspaceAccess } from '../../commands/core/context.ts';
 import type { Server } from '../../commands/core/server.ts';
 import type { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
+import type { ClientAccount } from './client-account.ts';
 import type { ClientConnection } from './client-connection.ts';
-import { HeldArguments } from './held-arguments.ts';
 import { QueuedCommands } from './queued-commands.ts';
 import type { ReplyQueue } from './reply-queue.ts';
 import type { SessionEnvironment } from './session-environment.ts';
@@ -19,6 +19,7 @@ export const NO_ARGUMENTS: readonly Buffer[] = [];
 interface SessionParts {
   readonly connection: ClientConnection;
   readonly replies: ReplyQueue;
+  readonly account: ClientAccount;
   readonly keys: SessionKeys;
   readonly strong: StrongSession;
   readonly transactions: SlotTransactions;
@@ -36,8 +37,6 @@ export class HandlerContext implements CommandContext {
   args = NO_ARGUMENTS;
   /** The commands that an `EXEC` has left for the session to run, until all have replied. */
   exec: QueuedCommands | undefined;
-  /** The memory of a large transaction that is being queued. */
-  held: HeldArguments | undefined;
   readonly #environment: SessionEnvironment;
   readonly #parts: SessionParts;
 
@@ -86,8 +85,7 @@ export class HandlerContext implements CommandContext {
   }
 
   holdForTransaction(heapBytes: number, externalBytes: number): boolean {
-    this.held ??= new HeldArguments(this.#environment.workingMemory);
-    return this.held.tryGrow(heapBytes, externalBytes);
+    return this.#parts.account.holdForTransaction(heapBytes, externalBytes);
   }
 
   runQueued(commands: readonly (readonly Buffer[])[]): void {

@@ -3,7 +3,7 @@ import { isWrite, type KeyOperation, valueBytesOf } from '../../commands/core/ke
 import { Fifo } from '../../lib/fifo.ts';
 import { DetachedValue } from '../../storage/operations/detached-value.ts';
 import { isCollection, type Outcome, type OutcomeSink, READ_NOTHING } from '../../storage/operations/outcome.ts';
-import type { PartialReplies } from './partial-replies.ts';
+import type { ClientAccount } from './client-account.ts';
 import type { SlotCounts } from './slot-counts.ts';
 
 /** What a command needs from its connection. */
@@ -12,7 +12,7 @@ export interface MultiKeyHost {
   readonly inFlight: SlotCounts;
   /** The limit on the bytes of values in one reply. */
   readonly maxReplyBytes: number;
-  readonly partialReplies: PartialReplies;
+  readonly account: ClientAccount;
   run(operation: KeyOperation, sink: OutcomeSink): void;
   /** The number of the key's fields on this node. A write may delete each of them. */
   fieldCount(operation: KeyOperation): number;
@@ -143,7 +143,7 @@ export class MultiKeyCommand {
 
   /** @returns false if working memory is lacking. */
   #setFoundBytes(bytes: number): boolean {
-    if (!this.#host.partialReplies.resize(this.#foundBytes, bytes)) return false;
+    if (!this.#host.account.resizeReply(this.#foundBytes, bytes)) return false;
     this.#foundBytes = bytes;
     return true;
   }

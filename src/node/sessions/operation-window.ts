@@ -6,6 +6,7 @@ import type { SessionState } from '../../keyspaces/session-state.ts';
 import { Fifo } from '../../lib/fifo.ts';
 import { isCollection, type Outcome, type OutcomeSink } from '../../storage/operations/outcome.ts';
 import { AdmittedValues } from './admitted-values.ts';
+import type { OperationRunner } from './request-gate.ts';
 
 // Costs are in bytes. The work for an operation or a field is counted as the bytes that take about as long to replicate.
 const NODE_BUDGET = 16 << 20;
@@ -18,11 +19,6 @@ const ARGUMENT_COST = 8 << 10;
 const SCANNED_FIELD_COST = 256;
 /** The expected length of a reply shrinks by this factor with each shorter one. */
 const REPLY_DECAY = 63 / 64;
-
-/** Starts an operation, on this node or another. */
-export interface OperationStarter {
-  run(database: KeyedDatabase, operation: KeyOperation, sink: OutcomeSink, state: SessionState | undefined): void;
-}
 
 /** What the windows of a node share. */
 export class SharedBudget {
@@ -47,15 +43,15 @@ export class SharedBudget {
  * long as the connection's recent ones. If the value is longer, the read is repeated once the window has room for it.
  */
 export class OperationWindow {
-  readonly #starter: OperationStarter;
+  readonly #runner: OperationRunner;
   readonly #budget: SharedBudget;
   readonly #queued = new Fifo<WindowedOperation>();
   #cost = 0;
   #expectedReplyBytes = OPERATION_COST;
   #isStarting = false;
 
-  constructor(starter: OperationStarter, budget: SharedBudget) {
-    this.#starter = starter;
+  constructor(runner: OperationRunner, budget: SharedBudget) {
+    this.#runner = runner;
     this.#budget = budget;
   }
 
@@ -84,7 +80,7 @@ export class OperationWindow {
     this.reserve(windowed.cost);
     if (operation.kind === 'write') this.#budget.admitted.started(operation.db, operation.mutation);
     try {
-      this.#starter.run(database, operation, windowed, state);
+      this.#runner.run(database, operation, windowed, state);
     } catch (error) {
       this.#release(windowed);
       throw error;

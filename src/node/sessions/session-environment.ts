@@ -1,6 +1,8 @@
 import type { CommandFailures } from '../../commands/core/command-failures.ts';
+import type { CommandTable } from '../../commands/core/command-table.ts';
 import type { Server } from '../../commands/core/server.ts';
 import type { LatencySpikes } from '../../commands/server/latency-spikes.ts';
+import type { Clock } from '../../lib/ports/clock.ts';
 import type { WorkingMemory } from '../../lib/working-memory.ts';
 import type { BlockPool } from '../../protocol/resp/block-pool.ts';
 import type { KeyTracking } from '../feeds/key-tracking.ts';
@@ -8,13 +10,15 @@ import type { Monitors } from '../feeds/monitors.ts';
 import type { PubSub } from '../pubsub/pubsub.ts';
 import type { AccessTimes } from './access-times.ts';
 import type { InitialState } from './client-connection.ts';
+import type { ClientCounters } from './client-counters.ts';
 import type { ClientPause } from './client-pause.ts';
 import type { CommandLatencies } from './command-latencies.ts';
 import type { HotKeys } from './hot-keys.ts';
 import type { KeyspaceDirectory } from './observed-versions.ts';
+import type { SharedBudget } from './operation-window.ts';
 import type { ReplyMemory } from './reply-memory.ts';
+import type { OperationRunner } from './request-gate.ts';
 import type { RequestMemory } from './request-memory.ts';
-import type { KeysEnvironment } from './session-keys.ts';
 import type { SlowLog } from './slow-log.ts';
 
 /** The node's working memory, and the parts that its clients' traffic holds. */
@@ -25,8 +29,12 @@ export interface ClientMemory {
 }
 
 /** What all sessions of a node share. */
-export interface SessionEnvironment extends KeysEnvironment, ClientMemory {
-  readonly runner: KeysEnvironment['runner'];
+export interface SessionEnvironment extends ClientMemory {
+  readonly runner: OperationRunner;
+  readonly budget: SharedBudget;
+  readonly table: CommandTable;
+  readonly clock: Clock;
+  readonly counters: ClientCounters;
   readonly server: Server;
   readonly keyspaces: KeyspaceDirectory;
   readonly pubsub: PubSub;
@@ -44,6 +52,8 @@ export interface SessionEnvironment extends KeysEnvironment, ClientMemory {
   readonly sidePool: BlockPool;
   readonly initial: InitialState;
   readonly maxPendingReplies: number;
+  /** The limit on the bytes of values in one reply. */
+  readonly maxReplyBytes: number;
   /** The monotonic time of the node's last tick. */
   tickedMs: number;
 }

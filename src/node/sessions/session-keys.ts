@@ -1,15 +1,12 @@
-import type { CommandTable } from '../../commands/core/command-table.ts';
 import type { CrdtKeys } from '../../commands/core/context.ts';
 import { ANY_LENGTH, type Call, type KeyOperation } from '../../commands/core/key-operation.ts';
 import type { RegisteredCommand } from '../../commands/core/registered-command.ts';
 import { replyValue } from '../../commands/core/replies.ts';
 import { SLICE_SIZE } from '../../commands/core/time-slicing.ts';
 import { MAX_KEYS_OF_COMMAND, TOO_MANY_KEYS } from '../../keyspaces/crdt/limits.ts';
-import { type KeyedDatabase, NEEDS_PEERS, type TentativeReader } from '../../keyspaces/database.ts';
+import { type KeyedDatabase, NEEDS_PEERS } from '../../keyspaces/database.ts';
 import type { SessionState } from '../../keyspaces/session-state.ts';
 import { Fifo } from '../../lib/fifo.ts';
-import type { Clock } from '../../lib/ports/clock.ts';
-import type { ReplicaCount } from '../../lib/replica-count.ts';
 import { isLfu } from '../../protocol/redis/eviction-policy.ts';
 import { keyName } from '../../protocol/redis/key-limits.ts';
 import { slotOf } from '../../protocol/redis/slots.ts';
@@ -29,74 +26,29 @@ import type {
   WritesReply,
   Written,
 } from '../../types/dataset/dataset-keys.ts';
-import type { AdmittedValues } from './admitted-values.ts';
-import type { ClientCounters } from './client-counters.ts';
+import type { ClientAccount } from './client-account.ts';
 import { type CollectionsHost, runOnCollections } from './multi-collection-command.ts';
 import { firstReadMaxBytes, MultiKeyCommand, type MultiKeyHost } from './multi-key-command.ts';
-import { type OperationStarter, OperationWindow, type SharedBudget } from './operation-window.ts';
-import type { PartialReplies } from './partial-replies.ts';
+import { OperationWindow } from './operation-window.ts';
 import { ReadRuns } from './read-runs.ts';
 import type { PendingReply, ReplyQueue } from './reply-queue.ts';
 import type { SelectedKeyspace } from './selected-keyspace.ts';
+import type { SessionEnvironment } from './session-environment.ts';
 import { SlotCounts } from './slot-counts.ts';
-
-/** Runs operations on keys, on this node or another. */
-export interface OperationRunner extends OperationStarter {
-  /** Whether this node serves keys. If not, `run` replies with the reason. */
-  isServing(): boolean;
-  /** The fast path for a `GET` at R = 2, as in `KeyedDatabase`. */
-  tryReadTentatively(
-    database: KeyedDatabase,
-    slot: number,
-    key: Buffer,
-    need: ReplicaCount,
-    reader: TentativeReader,
-  ): boolean;
-  /**
-   * The fast path for a plain `SET`: stores the value and returns true if this node may coordinate it and its own
-   * acknowledgement is enough. Otherwise does nothing. `Database.trySetLocally` describes how to reply.
-   */
-  trySetLocally(
-    database: KeyedDatabase,
-    slot: number,
-    key: Buffer,
-    value: Buffer,
-    need: number,
-    sessionState: SessionState | undefined,
-  ): boolean;
-}
-
-/** What all sessions of a node share for access to keys. */
-export interface KeysEnvironment {
-  readonly runner: OperationRunner;
-  readonly budget: SharedBudget;
-  readonly table: CommandTable;
-  readonly clock: Clock;
-  readonly counters: ClientCounters;
-  readonly hotKeys: { readonly isActive: boolean };
-  /** The limit on the bytes of values in one reply. */
-  readonly maxReplyBytes: number;
-}
 
 /**
  * A connection's access to keys. If the local store can serve a command, it replies synchronously without allocating.
  * Otherwise the command reserves a position in the reply queue.
  */
 export class SessionKeys implements CrdtKeys {
-  readonly #partialReplies: PartialReplies;
+  readonly #account: ClientAccount;
   readonly #selected: SelectedKeyspace;
   readonly #replies: ReplyQueue;
-  readonly #runner: OperationRunner;
-  readonly #table: CommandTable;
-  readonly #clock: Clock;
-  readonly #counters: ClientCounters;
-  readonly #maxReplyBytes: number;
+  readonly #environment: SessionEnvironment;
   /** This connection's operations in flight, by slot. */
   readonly #inFlight = new SlotCounts();
   readonly #window: OperationWindow;
-  readonly #admitted: AdmittedValues;
   readonly #readRuns: ReadRuns;
-  readonly #hotKeys: KeysEnvironment['hotKeys'];
   /** Long commands that have yielded to other clients. */
   readonly #paused = new Fifo<() => void>();
   /** The latest multi-key command, until it completes. */
@@ -108,28 +60,22 @@ export class SessionKeys implements CrdtKeys {
   constructor(
     selected: SelectedKeyspace,
     replies: ReplyQueue,
-    partialReplies: PartialReplies,
-    { runner, budget, table, clock, counters, hotKeys, maxReplyBytes }: KeysEnvironment,
+    account: ClientAccount,
+    environment: SessionEnvironment,
     onProgress: () => void,
   ) {
     this.#selected = selected;
     this.#replies = replies;
-    this.#runner = runner;
-    this.#window = new OperationWindow(runner, budget);
-    this.#admitted = budget.admitted;
-    this.#table = table;
-    this.#clock = clock;
-    this.#counters = counters;
-    this.#partialReplies = partialReplies;
-    this.#maxReplyBytes = maxReplyBytes;
+    this.#account = account;
+    this.#environment = environment;
+    this.#window = new OperationWindow(environment.runner, environment.budget);
     this.#onProgress = onProgress;
-    this.#hotKeys = hotKeys;
     this.#readRuns = new ReadRuns({
       selected,
       replies,
       window: this.#window,
       inFlight: this.#inFlight,
-      counters,
+      counters: environment.counters,
       readAgain: (database, operation, pending) => {
         const write = this.#readReplyOf('value', replyValue);
         this.#runIn(database, undefined, operation, outcome => replies.fill(pending, write, outcome));
@@ -190,19 +136,18 @@ export class SessionKeys implements CrdtKeys {
     const slot = this.#slotOf(key);
     const { sessionState, readNeed } = this.#selected;
     if (readNeed > 1 && project === replyValue && this.#tryReadTentatively(slot, key)) return;
-    const found = this.#runner.isServing()
-      ? this.#selected.keyed!.findHere(slot, key, readNeed, sessionState)
-      : NEEDS_PEERS;
+    const { runner, counters } = this.#environment;
+    const found = runner.isServing() ? this.#selected.keyed!.findHere(slot, key, readNeed, sessionState) : NEEDS_PEERS;
     if (found === NEEDS_PEERS) return this.#readFromPeers(slot, key, wanted, project);
-    this.#counters.countRead(found);
+    counters.countRead(found);
     project(this.#replies.current, found);
   }
 
   #tryReadTentatively(slot: number, key: Buffer): boolean {
     const { keyed, readLevel, sessionState } = this.#selected;
     // `HOTKEYS` needs the size of each reply.
-    if (sessionState !== undefined || this.#hotKeys.isActive || this.#window.isFull) return false;
-    return this.#runner.tryReadTentatively(keyed!, slot, key, readLevel, this.#readRuns);
+    if (sessionState !== undefined || this.#environment.hotKeys.isActive || this.#window.isFull) return false;
+    return this.#environment.runner.tryReadTentatively(keyed!, slot, key, readLevel, this.#readRuns);
   }
 
   #readFromPeers(slot: number, key: Buffer, wanted: ReadMode, project: ReadReply): void {
@@ -215,7 +160,7 @@ export class SessionKeys implements CrdtKeys {
     const needsString = wanted === 'value' || wanted === 'length';
     return (reply, outcome) => {
       if (outcome.status !== 'read') return reply.error(errorOf(outcome));
-      this.#counters.countRead(outcome.found);
+      this.#environment.counters.countRead(outcome.found);
       if (needsString && isCollection(outcome.found)) reply.error(WRONG_TYPE);
       else project(reply, outcome.found);
     };
@@ -234,7 +179,8 @@ export class SessionKeys implements CrdtKeys {
     forCollection?: readonly Buffer[],
   ): void {
     const pending = this.#replies.defer();
-    const call = forCollection && this.#callOf(this.#table.lookupCall(forCollection)!, forCollection, pending);
+    const call =
+      forCollection && this.#callOf(this.#environment.table.lookupCall(forCollection)!, forCollection, pending);
     const runFrom = (read: LongRead, from: number): void => {
       const to = Math.min(from + SLICE_SIZE, read.steps);
       if (read.run(from, to) || to === read.steps) pending.fill(reply => read.reply(reply));
@@ -243,7 +189,7 @@ export class SessionKeys implements CrdtKeys {
     this.run(readOf(this.#selected, slotOf(key), key, ANY_LENGTH), outcome => {
       if (outcome.status !== 'read') return pending.fill(reply => reply.error(errorOf(outcome)));
       const { found } = outcome;
-      this.#counters.countRead(found);
+      this.#environment.counters.countRead(found);
       if (!isCollection(found)) runFrom(begin(found && bytesOf(found)), 0);
       else if (call === undefined) pending.fill(reply => reply.error(WRONG_TYPE));
       else call();
@@ -256,7 +202,7 @@ export class SessionKeys implements CrdtKeys {
     const operationOf = (i: number): KeyOperation => readOf(settings, slotOf(keys[i]!), keys[i]!, maxValueBytes);
     this.#runAll(slotsOf(keys), operationOf, (reply, outcomes) => {
       const found = outcomes.map(outcome => (outcome.status === 'read' ? outcome.found : undefined));
-      for (const each of found) this.#counters.countRead(each);
+      for (const each of found) this.#environment.counters.countRead(each);
       project(reply, found);
     });
   }
@@ -265,7 +211,7 @@ export class SessionKeys implements CrdtKeys {
     const database = this.#selected.keyed!;
     const { sessionState, writeNeed } = this.#selected;
     const slot = this.#slotOf(key);
-    if (!this.#runner.trySetLocally(database, slot, key, value, writeNeed, sessionState))
+    if (!this.#environment.runner.trySetLocally(database, slot, key, value, writeNeed, sessionState))
       this.#setOnPeers(slot, key, value);
     else if (database.durability.waitsForDisk) this.#replyWhenDurable(database);
     else this.#replies.current.ok();
@@ -295,7 +241,7 @@ export class SessionKeys implements CrdtKeys {
   write(key: Buffer, mutation: Mutation, project: WriteReply): void {
     this.#runForReply(writeOf(this.#selected, key, mutation, this.#slotOf(key)), (reply, outcome) => {
       if (outcome.status !== 'written') return reply.error(errorOf(outcome));
-      if (mutation.returnBefore && mutation.kind !== 'add') this.#counters.countRead(outcome.before);
+      if (mutation.returnBefore && mutation.kind !== 'add') this.#environment.counters.countRead(outcome.before);
       project(reply, outcome);
     });
   }
@@ -304,14 +250,15 @@ export class SessionKeys implements CrdtKeys {
     const settings = this.#settings();
     const slots = slotsOf(keys);
     const database = this.#selected.keyed!;
-    const error = database.checkMemory?.(slots, mutationOf, this.#admitted.reservedBytes(database.policy));
+    const { admitted } = this.#environment.budget;
+    const error = database.checkMemory?.(slots, mutationOf, admitted.reservedBytes(database.policy));
     if (error !== undefined) return this.#replies.defer().fill(reply => reply.error(error));
-    this.#admitted.add(settings.db, keys.length, mutationOf);
+    admitted.add(settings.db, keys.length, mutationOf);
     const operationOf = (i: number): KeyOperation => writeOf(settings, keys[i]!, mutationOf(i));
     this.#runAll(slots, operationOf, (reply, outcomes) => project(reply, outcomes as readonly Written[]));
   }
 
-  call(args: readonly Buffer[], command = this.#table.lookupCall(args)!): void {
+  call(args: readonly Buffer[], command = this.#environment.table.lookupCall(args)!): void {
     this.#callOf(command, args, this.#replies.defer())();
   }
 
@@ -347,7 +294,7 @@ export class SessionKeys implements CrdtKeys {
     const settings = this.#settings();
     return {
       collections: database.collections,
-      wallMs: () => Math.floor(this.#clock.wallMs()),
+      wallMs: () => Math.floor(this.#environment.clock.wallMs()),
       run: (key, call, isWrite, sink) => {
         const operation = call ? callOf(settings, key, call, isWrite) : writeOf(settings, key, { kind: 'delete' });
         this.#window.run(database, operation, sink, sessionState);
@@ -399,8 +346,8 @@ export class SessionKeys implements CrdtKeys {
     const { sessionState } = this.#selected;
     const host: MultiKeyHost = {
       inFlight: this.#inFlight,
-      partialReplies: this.#partialReplies,
-      maxReplyBytes: this.#maxReplyBytes,
+      account: this.#account,
+      maxReplyBytes: this.#environment.maxReplyBytes,
       run: (operation, sink) => this.#window.run(database, operation, sink, sessionState),
       fieldCount: ({ slot, key }) => database.collections.fieldCount(slot, key),
       pause: command => this.pause(() => command.resume()),

@@ -4,8 +4,8 @@ import type { RegisteredCommand } from '../../commands/core/registered-command.t
 import { writeReply } from '../../protocol/resp/encoded-reply.ts';
 import type { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
 import { LEADERLESS_BYTE_COPIES, memoryErrorOf } from '../../protocol/resp/request-cost.ts';
+import { ClientAccount } from './client-account.ts';
 import { ClientConnection, type ClientSocket } from './client-connection.ts';
-import { ClientTraffic } from './client-traffic.ts';
 import { CommandRecorder } from './command-recorder.ts';
 import { HandlerContext, NO_ARGUMENTS } from './handler-context.ts';
 import { ReplyQueue } from './reply-queue.ts';
@@ -29,7 +29,7 @@ const MAX_UNREAD_BYTES = 1024 * 1024;
 export class Session {
   readonly connection: ClientConnection;
   readonly context: HandlerContext;
-  readonly traffic: ClientTraffic;
+  readonly account: ClientAccount;
   readonly recorder: CommandRecorder;
   /** The replies that can be sent. */
   readonly output: ReplyWriter;
@@ -58,12 +58,12 @@ export class Session {
     const connection = new ClientConnection(socket, replies, keyspaces, initial, clock.monotonicMs());
     this.connection = connection;
     this.output = replies.ready;
-    this.traffic = new ClientTraffic(environment, socket, connection, replies);
+    this.account = new ClientAccount(environment, socket, connection, replies);
     this.#environment = environment;
     this.#onProgress = onProgress;
     this.#replies = replies;
-    this.#keys = new SessionKeys(connection.selected, replies, this.traffic.partialReplies, environment, onProgress);
-    this.#strong = new StrongSession(connection, replies, this.traffic, this.wake, server, workingMemory);
+    this.#keys = new SessionKeys(connection.selected, replies, this.account, environment, onProgress);
+    this.#strong = new StrongSession(connection, replies, this.account, this.wake, server, workingMemory);
     const continueExec = (): void => {
       if (!this.#isExecuting) this.#runExec();
     };
@@ -71,6 +71,7 @@ export class Session {
     this.#transactions = new SlotTransactions(environment, { ...parts, recorder: this.recorder });
     this.context = new HandlerContext(environment, {
       ...parts,
+      account: this.account,
       strong: this.#strong,
       transactions: this.#transactions,
       progressed: this.wake,
@@ -84,7 +85,7 @@ export class Session {
 
   /** Called when the client has sent data, before its commands. */
   received(bytes: number): void {
-    this.traffic.received(bytes);
+    this.account.received(bytes);
     this.#strong.onInput();
   }
 
@@ -246,10 +247,7 @@ export class Session {
   #endCommand(isClientCommand: boolean): void {
     const { tracking, transaction } = this.connection;
     this.#replies.next();
-    if (this.context.held !== undefined && transaction === undefined) {
-      this.#replies.whenReady(this.context.held.release.bind(this.context.held));
-      this.context.held = undefined;
-    }
+    if (this.account.transaction !== undefined && transaction === undefined) this.account.endTransaction();
     if (tracking !== undefined && transaction === undefined && !isClientCommand) tracking.isNextOverridden = false;
   }
 
@@ -258,7 +256,7 @@ export class Session {
     const exec = this.context.exec!;
     exec.waitsForReader = false;
     const isUnfinished = exec.run(step => {
-      exec.waitsForReader = this.traffic.unreadBytes >= MAX_UNREAD_BYTES;
+      exec.waitsForReader = this.account.unreadBytes >= MAX_UNREAD_BYTES;
       if (exec.waitsForReader) return false;
       if (!Buffer.isBuffer(step)) return this.#start(step);
       writeReply(this.#replies.current, step);
@@ -379,8 +377,7 @@ export class Session {
     this.#environment.tracking.end(this.connection);
     this.connection.subscriptions?.close();
     this.#strong.close();
-    this.traffic.partialReplies.close();
-    this.context.held?.release();
+    this.account.close();
     // A transaction that has started runs to completion.
     if (this.context.exec !== undefined) this.#onProgress();
   }

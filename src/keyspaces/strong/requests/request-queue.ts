@@ -134,7 +134,7 @@ export class RequestQueue implements ClientQueue, ChannelOwner {
     const { request, order } = queued;
     const { host, scripts } = this.#context;
     const scope = scopeOf(request);
-    const ports = { later: host.later, partialReplies: this.#client?.partialReplies };
+    const ports = { later: host.later, client: this.#client };
     switch (scope.kind) {
       case 'refused':
         return this.#reply(request, errorReply(scope.error));

@@ -26,7 +26,7 @@ export interface Part {
   readonly request: StrongRequest;
 }
 
-type SplitPorts = Pick<NodeHost, 'later'> & { readonly partialReplies: RequestSource['partialReplies'] };
+type SplitPorts = Pick<NodeHost, 'later'> & { readonly client: RequestSource | undefined };
 
 /** Splits a command such as `MGET`. @param step the arguments per key. */
 export function splitByKeys(map: ShardMap, request: StrongRequest, ports: SplitPorts, step: number): readonly Part[] {
@@ -70,15 +70,15 @@ function partsOf(
   ports: SplitPorts,
 ): readonly Part[] {
   const replies = new Map<Part['shard'], Buffer>();
-  const memory = request.isRead ? ports.partialReplies : undefined;
+  const client = request.isRead ? ports.client : undefined;
   let [left, heldBytes, isRefused] = [commands.size, 0, false];
   const release = (): void => {
-    memory?.resize(heldBytes, 0);
+    client?.resizeReply?.(heldBytes, 0);
     heldBytes = 0;
     replies.clear();
   };
   const collect = (shard: Part['shard'], reply: Buffer): void => {
-    isRefused ||= memory?.resize(heldBytes, heldBytes + reply.length) === false;
+    isRefused ||= client?.resizeReply?.(heldBytes, heldBytes + reply.length) === false;
     if (isRefused) return release();
     heldBytes += reply.length;
     replies.set(shard, reply);

@@ -11,7 +11,7 @@ it.for(['keys', 'slots'])('large replies of a request that was split by %s are j
   const values = ['a', 'b'].map(letter => `$${COPIED_PER_SLICE}\r\n${letter.repeat(COPIED_PER_SLICE)}\r\n`);
   const replies: Buffer[] = [];
   const slices: (() => void)[] = [];
-  const ports = { later: (slice: () => void) => slices.push(slice), partialReplies: undefined };
+  const ports = { later: (slice: () => void) => slices.push(slice), client: undefined };
   const request = internalRequest('read', 0, commandOf('mget', hashTagOf(0), hashTagOf(1)), reply =>
     replies.push(reply),
   );
