@@ -81,6 +81,28 @@ export class Reservation {
   }
 
   release(): void {
-    this.resize(0);
+    if (this.#bytes !== 0) this.resize(0);
+  }
+}
+
+/** For work that holds both kinds of memory. A subclass decides when they may grow. */
+export class Reservations {
+  protected readonly memory: WorkingMemory;
+  protected readonly heap: Reservation;
+  protected readonly external: Reservation;
+
+  constructor(memory: WorkingMemory) {
+    this.memory = memory;
+    this.heap = new Reservation(memory, 'heap');
+    this.external = new Reservation(memory, 'external');
+  }
+
+  get totalBytes(): number {
+    return this.heap.bytes + this.external.bytes;
+  }
+
+  release(): void {
+    this.heap.release();
+    this.external.release();
   }
 }

@@ -1,4 +1,4 @@
-import { type MemoryKind, Reservation, type WorkingMemory } from '../lib/working-memory.ts';
+import { type MemoryKind, Reservations } from '../lib/working-memory.ts';
 import { CommandError } from '../protocol/resp/command-error.ts';
 
 /** Queries leave this share of the working memory to other requests. */
@@ -17,40 +17,21 @@ export class QueryMemoryError extends CommandError {
 }
 
 /** The working memory of one query or cursor. Its owner must `release` it. */
-export class MemoryAccount {
-  readonly #memory: WorkingMemory;
-  readonly #heap: Reservation;
-  readonly #external: Reservation;
-
-  constructor(memory: WorkingMemory) {
-    this.#memory = memory;
-    this.#heap = new Reservation(memory, 'heap');
-    this.#external = new Reservation(memory, 'external');
-  }
-
+export class MemoryAccount extends Reservations {
   get heapBytes(): number {
-    return this.#heap.bytes;
-  }
-
-  get totalBytes(): number {
-    return this.#heap.bytes + this.#external.bytes;
+    return this.heap.bytes;
   }
 
   /** @param bytes negative to give memory back. @throws CommandError if they are not free. */
   hold(bytes: number, kind: MemoryKind = 'heap'): void {
-    const reservation = kind === 'heap' ? this.#heap : this.#external;
+    const reservation = kind === 'heap' ? this.heap : this.external;
     if (bytes > 0 && reservation.bytes + bytes > SMALL_BYTES) this.requireFree(bytes, kind);
     reservation.resize(reservation.bytes + bytes);
   }
 
   /** @throws CommandError unless queries may take this many more bytes. */
   requireFree(bytes: number, kind: MemoryKind): void {
-    const available = this.#memory.freeBytesOf(kind) - SPARED_SHARE * this.#memory.limitOf(kind);
+    const available = this.memory.freeBytesOf(kind) - SPARED_SHARE * this.memory.limitOf(kind);
     if (bytes > available) throw new QueryMemoryError(this.totalBytes + bytes);
-  }
-
-  release(): void {
-    this.#heap.release();
-    this.#external.release();
   }
 }

@@ -1,4 +1,4 @@
-import { Reservation, type WorkingMemory } from '../../../lib/working-memory.ts';
+import { Reservations, type WorkingMemory } from '../../../lib/working-memory.ts';
 
 /** An entry that holds less than this share of the node's working memory never waits. */
 const SMALL_SHARE = 1 / 64;
@@ -10,33 +10,23 @@ const OVERDRAWING = new WeakMap<WorkingMemory, EntryMemory>();
  * What a log entry holds of its node's working memory between time slices, so that other work backs off. An entry cannot
  * be refused for that reason. But each shard may have one that needs the whole budget, so these take turns.
  */
-export class EntryMemory {
-  readonly #memory: WorkingMemory;
-  readonly #heap: Reservation;
-  readonly #external: Reservation;
-
-  constructor(memory: WorkingMemory) {
-    this.#memory = memory;
-    this.#heap = new Reservation(memory, 'heap');
-    this.#external = new Reservation(memory, 'external');
-  }
-
+export class EntryMemory extends Reservations {
   resize(totalBytes: number, heapBytes: number): void {
-    this.#heap.resize(heapBytes);
-    this.#external.resize(totalBytes - heapBytes);
+    this.heap.resize(heapBytes);
+    this.external.resize(totalBytes - heapBytes);
   }
 
   /** @returns whether the entry may run its next time slice. */
   takeTurn(): boolean {
-    const memory = this.#memory;
-    const isSmall = this.#heap.bytes + this.#external.bytes < SMALL_SHARE * memory.limitOf('external');
+    const { memory } = this;
+    const isSmall = this.totalBytes < SMALL_SHARE * memory.limitOf('external');
     if (isSmall || memory.freeBytesOf('heap') >= 0) return true;
     if (!OVERDRAWING.has(memory)) OVERDRAWING.set(memory, this);
     return OVERDRAWING.get(memory) === this;
   }
 
-  release(): void {
-    this.resize(0, 0);
-    if (OVERDRAWING.get(this.#memory) === this) OVERDRAWING.delete(this.#memory);
+  override release(): void {
+    super.release();
+    if (OVERDRAWING.get(this.memory) === this) OVERDRAWING.delete(this.memory);
   }
 }
