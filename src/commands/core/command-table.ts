@@ -47,10 +47,10 @@ export class CommandTable implements CommandCatalog {
   }
 
   /** Finds the command that `args` invoke. For a container, that is the subcommand in the next argument. */
-  lookupCall(args: readonly Uint8Array[], start = 0): RegisteredCommand | undefined {
-    const command = this.#names.find(args[start]!);
-    if (command?.subcommands === undefined || args.length === start + 1) return command;
-    return command.subcommands.find(args[start + 1]!);
+  lookupCall(args: readonly Uint8Array[]): RegisteredCommand | undefined {
+    const command = this.#names.find(args[0]!);
+    if (command?.subcommands === undefined || args.length === 1) return command;
+    return command.subcommands.find(args[1]!);
   }
 
   /** Finds a command by its full name: `get`, `client`, `client|setname`. */

@@ -177,8 +177,8 @@ export class ClientServer {
   /** Forgets finished commands, and disconnects idle clients. */
   tick(nowMs: number): void {
     // Without its client, a transaction no longer waits for its replies to be read, and can finish in time.
-    if (this.#isShutdownLate) for (const client of this.#clients) if (client.waitsForReader) client.destroy();
-    for (const client of this.#finishing) if (!client.isRunning) this.#finishing.delete(client);
+    if (this.#isShutdownLate) for (const client of this.#clients) if (client.session.waitsForReader) client.destroy();
+    for (const client of this.#finishing) if (!client.session.isRunning) this.#finishing.delete(client);
     if (this.#isEmpty) this.#whenEmpty();
     const { idleTimeoutMs } = this.#options;
     if (!idleTimeoutMs || nowMs < this.#nextIdleCheckMs) return;
@@ -197,7 +197,7 @@ export class ClientServer {
     const timers = [setTimeout(() => (this.#isShutdownLate = true), deadlineMs / 2), setTimeout(resolve, deadlineMs)];
     await promise;
     for (const timer of timers) clearTimeout(timer);
-    const clients = [...this.#clients, ...this.#finishing].filter(({ isRunning }) => isRunning).length;
+    const clients = [...this.#clients, ...this.#finishing].filter(({ session }) => session.isRunning).length;
     if (clients > 0)
       this.#options.log.warn('stopping before all commands have finished: raise shutdown-timeout', { clients });
     for (const client of this.#clients) client.destroy();
@@ -293,7 +293,7 @@ export class ClientServer {
   #closed(client: ClientSocketPump): void {
     this.#clients.delete(client);
     this.#node?.clients.close(client.id);
-    if (client.isRunning) this.#finishing.add(client);
+    if (client.session.isRunning) this.#finishing.add(client);
     if (this.#isEmpty) this.#whenEmpty();
   }
 

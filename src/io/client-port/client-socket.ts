@@ -72,6 +72,8 @@ export class ClientSocketPump implements Sender, Reader {
   isSentinel = false;
   /** As in `Connection`. Set this before `open`. */
   replicaPort: number | undefined;
+  /** `open` sets it. */
+  session!: Session;
   readonly #socket: Socket;
   readonly #host: ClientSocketHost;
   readonly #limits: ClientLimits;
@@ -79,7 +81,6 @@ export class ClientSocketPump implements Sender, Reader {
   readonly #commands: CommandPipeline;
   readonly #unread: UnreadReplies;
   readonly #limiter = new OutputLimiter(() => this.#enforceClassLimit());
-  #session!: Session;
   #memory!: ClientMemory;
   /** `orphaned`: the client has reset the connection, and its remaining commands run. `closed`: none run. */
   #state: 'open' | 'orphaned' | 'closed' = 'open';
@@ -110,13 +111,13 @@ export class ClientSocketPump implements Sender, Reader {
     this.#limits = limits;
     this.#host = host;
     this.#decoder = new RequestDecoder(limits.request);
-    this.#commands = new CommandPipeline(this.#decoder, () => this.#session.connection.selected.keyed);
+    this.#commands = new CommandPipeline(this.#decoder, () => this.session.connection.selected.keyed);
     this.#unread = new UnreadReplies(socket, () => this.#repliesWritten());
   }
 
   /** Starts reading from the socket. */
   open(session: Session, memory: ClientMemory): void {
-    this.#session = session;
+    this.session = session;
     this.#memory = memory;
     this.#memory.replyMemory.readers.add(this);
     this.#decoder.memory = this.#memory.workingMemory;
@@ -126,12 +127,12 @@ export class ClientSocketPump implements Sender, Reader {
     if (this.#limits.keepAliveMs) socket.setKeepAlive(true, this.#limits.keepAliveMs);
     receiveChunks(socket, chunk => {
       // Input after QUIT or a protocol error is discarded.
-      if (this.#session.connection.isClosing) return;
-      this.#session.received(chunk.length);
+      if (this.session.connection.isClosing) return;
+      this.session.received(chunk.length);
       this.#decoder.push(chunk);
       this.#bytesToRun += chunk.length;
       const isCaughtUp = this.#runCommands();
-      const { output, connection } = this.#session;
+      const { output, connection } = this.session;
       this.#countMemory();
       if (!this.#mayRead()) socket.pause();
       // With all replies still pending there is nothing to write yet.
@@ -141,11 +142,11 @@ export class ClientSocketPump implements Sender, Reader {
     socket.on('drain', () => this.#repliesWritten());
     socket.on('end', () => {
       this.#hasReadAll = true;
-      this.#session.connection.endInput();
+      this.session.connection.endInput();
       this.pump();
     });
     // A failed write leaves a TLS session unusable.
-    if (!(socket instanceof TLSSocket)) ignoreWriteErrors(socket, () => this.#session.connection.endInput());
+    if (!(socket instanceof TLSSocket)) ignoreWriteErrors(socket, () => this.session.connection.endInput());
     socket.on('error', () => this.#orphan());
     socket.on('close', () => {
       if (this.#state === 'orphaned') this.pump();
@@ -160,7 +161,7 @@ export class ClientSocketPump implements Sender, Reader {
     if (this.#state !== 'open') return;
     this.#state = 'orphaned';
     for (let chunk = socket.read(); chunk !== null; chunk = socket.read()) this.#decoder.push(chunk);
-    this.#session.connection.endInput();
+    this.session.connection.endInput();
   }
 
   /** Idempotent: an orphaned connection may finish before its socket has closed. */
@@ -178,13 +179,13 @@ export class ClientSocketPump implements Sender, Reader {
   }
 
   #countMemory(): void {
-    const { account } = this.#session;
+    const { account } = this.session;
     if (this.#isReleased) account.count(0, 0);
     else account.count(this.#decoder.heldBytes, this.unreadBytes + account.replyBytes);
   }
 
   #mayRead(): boolean {
-    return this.#memory.requestMemory.mayRead(this, this.#session.account.inputBytes);
+    return this.#memory.requestMemory.mayRead(this, this.session.account.inputBytes);
   }
 
   get transferredBytes(): number {
@@ -192,7 +193,7 @@ export class ClientSocketPump implements Sender, Reader {
   }
 
   get backlogBytes(): number {
-    return this.unreadBytes + this.#session.account.replyBytes + this.#session.account.unsentBytes;
+    return this.unreadBytes + this.session.account.replyBytes + this.session.account.unsentBytes;
   }
 
   /** The limit on commands that are read although they cannot run yet. */
@@ -214,18 +215,8 @@ export class ClientSocketPump implements Sender, Reader {
   }
 
   get waitsForNode(): boolean {
-    if (this.isRunning || this.#isPaused || this.#memory.replyMemory.isFull) return true;
-    return this.#commands.isReady && this.#session.connection.blocked === undefined && this.backlogBytes === 0;
-  }
-
-  /** See `Session.isRunning`. */
-  get isRunning(): boolean {
-    return this.#session.isRunning;
-  }
-
-  /** Whether a transaction is paused until the client reads its replies. */
-  get waitsForReader(): boolean {
-    return this.#session.waitsForReader;
+    if (this.session.isRunning || this.#isPaused || this.#memory.replyMemory.isFull) return true;
+    return this.#commands.isReady && this.session.connection.blocked === undefined && this.backlogBytes === 0;
   }
 
   /**
@@ -233,7 +224,7 @@ export class ClientSocketPump implements Sender, Reader {
    * messages or a paused command is not idle.
    */
   idleMs(nowMs: number): number {
-    const { isWaiting, connection } = this.#session;
+    const { isWaiting, connection } = this.session;
     const bytes = this.transferredBytes;
     const isListening = connection.isMonitor || connection.subscriptions?.isSubscribed === true;
     if (bytes !== this.#activeBytes || isWaiting || isListening || this.#commands.isReady || this.#isPaused) {
@@ -263,7 +254,7 @@ export class ClientSocketPump implements Sender, Reader {
     this.#unitsRun = 0;
     this.#bytesToRun = this.#decoder.bufferedBytes;
     // A multi-key command in progress completes even if the client has disconnected.
-    this.#session.resume();
+    this.session.resume();
     this.pump();
   }
 
@@ -271,25 +262,25 @@ export class ClientSocketPump implements Sender, Reader {
   pump(): void {
     if (this.#state === 'orphaned') return this.#runOrphaned();
     if (this.#socket.destroyed) return;
-    if (this.#session.connection.isClosed) return this.destroy();
+    if (this.session.connection.isClosed) return this.destroy();
     const isCaughtUp = this.#runCommands();
     this.#writeOutput();
     this.#enforceClassLimit();
     this.#countMemory();
-    const { isClosing, blocked } = this.#session.connection;
+    const { isClosing, blocked } = this.session.connection;
     const isDone = isClosing || (this.#hasReadAll && isCaughtUp);
     // The client may keep its side open indefinitely; this side closes once all replies are written.
-    if (isDone && !this.#session.isWaiting && !this.#unread.isWaiting) this.#socket.destroySoon();
+    if (isDone && !this.session.isWaiting && !this.#unread.isWaiting) this.#socket.destroySoon();
     else if (!this.#mayRead()) this.#socket.pause();
     else if (blocked !== undefined) this.#watchBlockedClient();
     else if (isCaughtUp || this.#mayReadAhead()) this.#socket.resume();
     else this.#socket.pause();
-    if (this.#session.waitsForReader && this.#unread.byteLength < OUTPUT_HIGH_WATER_BYTES) this.wake();
+    if (this.session.waitsForReader && this.#unread.byteLength < OUTPUT_HIGH_WATER_BYTES) this.wake();
   }
 
   /** Replies to pending commands, runs no new ones, and closes. */
   drain(): void {
-    this.#session.connection.drain();
+    this.session.connection.drain();
     this.pump();
   }
 
@@ -301,26 +292,26 @@ export class ClientSocketPump implements Sender, Reader {
   }
 
   #runOrphaned(): void {
-    if (this.#session.connection.isClosed || this.#runCommands()) this.destroy();
+    if (this.session.connection.isClosed || this.#runCommands()) this.destroy();
     else this.#discardOutput();
     this.#countMemory();
     this.#memory.requestMemory.leave(this);
   }
 
   #discardOutput(): void {
-    this.#session.sendMessages(Number.POSITIVE_INFINITY);
-    this.#session.output.discard();
+    this.session.sendMessages(Number.POSITIVE_INFINITY);
+    this.session.output.discard();
   }
 
   /** @returns whether all commands read so far have run. */
   #runCommands(): boolean {
     const isCaughtUp = this.#startCommands();
-    this.#session.endPipeline();
+    this.session.endPipeline();
     return isCaughtUp;
   }
 
   #startCommands(): boolean {
-    const { connection } = this.#session;
+    const { connection } = this.session;
     let untilMs: number | undefined;
     for (let count = 1; !connection.isClosing; count++) {
       if (this.#isPaused || this.#memory.replyMemory.isFull || this.#outputIsFull()) return false;
@@ -337,7 +328,7 @@ export class ClientSocketPump implements Sender, Reader {
       const args = this.#commands.peek();
       if (args === undefined && !this.#decoder.isDecoding) {
         if (this.#decoder.error === undefined) return true;
-        this.#session.endPipeline();
+        this.session.endPipeline();
         this.#refuse(this.#decoder.error);
         return true;
       }
@@ -348,7 +339,7 @@ export class ClientSocketPump implements Sender, Reader {
         return false;
       }
       const { units } = workMeter;
-      const hasBegun = args === SKIPPED ? this.#session.reject(this.#decoder.memoryError) : this.#session.execute(args);
+      const hasBegun = args === SKIPPED ? this.session.reject(this.#decoder.memoryError) : this.session.execute(args);
       if (!hasBegun) return false;
       this.#unitsRun += workMeter.units - units;
       this.#commands.drop();
@@ -374,13 +365,13 @@ export class ClientSocketPump implements Sender, Reader {
       this.#discardOutput();
       return false;
     }
-    const { output } = this.#session;
-    const { unsentBytes } = this.#session.account;
+    const { output } = this.session;
+    const { unsentBytes } = this.session.account;
     if (output.byteLength >= OUTPUT_HIGH_WATER_BYTES || unsentBytes > 0) this.#writeOutput();
     const { byteLength } = this.#unread;
     return (
       (byteLength > 0 && byteLength >= this.#highWaterBytes) ||
-      (unsentBytes > 0 && this.#session.account.unsentBytes > 0)
+      (unsentBytes > 0 && this.session.account.unsentBytes > 0)
     );
   }
 
@@ -393,7 +384,7 @@ export class ClientSocketPump implements Sender, Reader {
   /** Whether commands wait for an index, or only for the client to read its replies, and the query buffer has space. */
   #mayReadAhead(): boolean {
     // A paused socket would not report that the client has left.
-    if (this.#session.isAwaitingIndexes) return this.#decoder.bufferedBytes < this.#readAheadBytes;
+    if (this.session.isAwaitingIndexes) return this.#decoder.bufferedBytes < this.#readAheadBytes;
     if (this.#isPaused || !this.#decoder.authenticated || !this.#outputIsFull()) return false;
     if (this.#decoder.bufferedBytes < this.#readAheadBytes) return true;
     this.#watchReader();
@@ -401,13 +392,13 @@ export class ClientSocketPump implements Sender, Reader {
   }
 
   #writeOutput(): void {
-    const { output } = this.#session;
-    const { unsentBytes } = this.#session.account;
+    const { output } = this.session;
+    const { unsentBytes } = this.session.account;
     const unread = this.#unread;
     if (unsentBytes > 0) this.#takeMessages(unsentBytes);
     const { byteLength } = output;
     if (byteLength > 0) {
-      this.#session.account.sent(byteLength);
+      this.session.account.sent(byteLength);
       unread.send(output.takeSegments(), byteLength);
     } else if (unread.isWaiting) {
       unread.sendMore();
@@ -420,7 +411,7 @@ export class ClientSocketPump implements Sender, Reader {
 
   /** Moves published messages to the output, within the limits of the socket and of this iteration. */
   #takeMessages(unsentBytes: number): void {
-    const session = this.#session;
+    const session = this.session;
     // A full socket signals when it has drained.
     if (!this.#unread.isFull && !session.isReplyingToExec) {
       if (this.#host.mayPublish(Math.min(unsentBytes, OUTPUT_HIGH_WATER_BYTES)))
@@ -434,7 +425,7 @@ export class ClientSocketPump implements Sender, Reader {
   #enforceClassLimit(): void {
     const { classLimits } = this.#limits;
     if (classLimits === undefined || this.#socket.destroyed) return;
-    const { connection, account } = this.#session;
+    const { connection, account } = this.session;
     const limit = connection.subscriptions?.isSubscribed ? classLimits.pubsub : classLimits.normal;
     const bytes = this.#unread.byteLength + account.unsentBytes;
     if (this.#limiter.isExceeded(limit, bytes))
@@ -444,7 +435,7 @@ export class ClientSocketPump implements Sender, Reader {
   #repliesWritten(): void {
     // The rest of a long reply is sent in later iterations, so that other clients are served in between.
     if (this.#unread.isWaiting) return this.wake();
-    if (this.#unread.byteLength === 0) this.#session.output.recycle();
+    if (this.#unread.byteLength === 0) this.session.output.recycle();
     this.pump();
   }
 
@@ -474,13 +465,13 @@ export class ClientSocketPump implements Sender, Reader {
       this.#host.log('closed a connection that speaks HTTP', { client: this.address });
       this.destroy();
     } else {
-      this.#session.context.reply.error(`ERR ${error}`);
-      this.#session.connection.closeAfterReply();
+      this.session.context.reply.error(`ERR ${error}`);
+      this.session.connection.closeAfterReply();
     }
   }
 
   #authenticationChanged(): void {
-    const { authenticated } = this.#session.connection;
+    const { authenticated } = this.session.connection;
     this.#decoder.authenticated = authenticated;
     clearTimeout(this.#authTimer);
     if (authenticated) return;

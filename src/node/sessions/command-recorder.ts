@@ -16,11 +16,11 @@ export class CommandRecorder implements ReplyTimer {
   latency: CommandLatency | undefined;
   /** Whether a command has thrown. Its operations may then be counted as in flight forever. */
   hasFailed = false;
-  readonly #environment: SessionEnvironment;
+  readonly environment: SessionEnvironment;
   readonly #session: RecordedSession;
 
   constructor(environment: SessionEnvironment, session: RecordedSession) {
-    this.#environment = environment;
+    this.environment = environment;
     this.#session = session;
   }
 
@@ -28,23 +28,15 @@ export class CommandRecorder implements ReplyTimer {
     return this.#session.context.args;
   }
 
-  get errorReplies(): number {
-    return this.#environment.counters.totalErrorReplies;
-  }
-
-  monotonicMs(): number {
-    return this.#environment.clock.monotonicMs();
-  }
-
   rejected(args: readonly Buffer[]): void {
-    const { table, latencies } = this.#environment;
+    const { table, latencies } = this.environment;
     const command = table.lookupCall(args);
     if (command !== undefined) latencies.of(this.#session.connection.db, command).rejectedCalls++;
   }
 
   started(command: RegisteredCommand, args: readonly Buffer[]): void {
     const { connection } = this.#session;
-    const { accessTimes, counters, monitors, table, tracking } = this.#environment;
+    const { accessTimes, counters, monitors, table, tracking } = this.environment;
     const { transaction, noTouch } = connection;
     counters.totalCommandsProcessed++;
     connection.lastCommand = command.fullName;
@@ -64,7 +56,7 @@ export class CommandRecorder implements ReplyTimer {
   /** Like `started`, for a queued command that an owner of its slot runs. `MONITOR` has shown it with its `EXEC`. */
   ranInTransaction(command: RegisteredCommand, args: readonly Buffer[]): void {
     const { connection } = this.#session;
-    const { accessTimes, counters, latencies } = this.#environment;
+    const { accessTimes, counters, latencies } = this.environment;
     const latency = latencies.of(connection.selected.firstDb, command);
     latency.add(latency.sampleMs);
     counters.totalCommandsProcessed++;
@@ -75,12 +67,12 @@ export class CommandRecorder implements ReplyTimer {
   /** Subscribes a client that tracks keys to those that the command reads. */
   track(command: RegisteredCommand, args: readonly Buffer[]): void {
     const { connection } = this.#session;
-    if (connection.tracking !== undefined) this.#environment.tracking.clients.willRun(connection, command, args);
+    if (connection.tracking !== undefined) this.environment.tracking.clients.willRun(connection, command, args);
   }
 
   /** Records a completed command's latency, also in `SLOWLOG` if it was slow. */
   answered(args: readonly Buffer[], latency: CommandLatency, ms: number, replyBytes: number): void {
-    const { clock, hotKeys, slowLog, spikes } = this.#environment;
+    const { clock, hotKeys, slowLog, spikes } = this.environment;
     const { command } = latency;
     latency.add(ms);
     if (hotKeys.isActive) hotKeys.record(this.#session.connection.db, command, args, ms, replyBytes);
@@ -94,6 +86,6 @@ export class CommandRecorder implements ReplyTimer {
   failed(args: readonly Buffer[], error: unknown): string {
     this.hasFailed = true;
     this.#session.connection.closeAfterReply();
-    return this.#environment.failures.report(args, error);
+    return this.environment.failures.report(args, error);
   }
 }

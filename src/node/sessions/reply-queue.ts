@@ -1,4 +1,5 @@
 import { bytesIn } from '../../keyspaces/strong-request.ts';
+import type { Clock } from '../../lib/ports/clock.ts';
 import { WorkingMemory } from '../../lib/working-memory.ts';
 import type { BlockPool } from '../../protocol/resp/block-pool.ts';
 import { type ErrorObserver, ReplyWriter } from '../../protocol/resp/reply-writer.ts';
@@ -23,9 +24,7 @@ export interface ReplyTimer {
   /** The current command. */
   readonly args: readonly Buffer[];
   readonly latency: CommandLatency | undefined;
-  /** The node's count of error replies. */
-  readonly errorReplies: number;
-  monotonicMs(): number;
+  readonly environment: { readonly clock: Clock; readonly counters: { readonly totalErrorReplies: number } };
   answered(args: readonly Buffer[], latency: CommandLatency, ms: number, replyBytes: number): void;
   /** Called when the command throws. @returns the error for the client. */
   failed(args: readonly Buffer[], error: unknown): string;
@@ -172,7 +171,7 @@ export class ReplyQueue {
     const timer = this.#timer;
     const calls = timer?.latency === undefined ? [] : [{ args: timer.args, latency: timer.latency }];
     const pending = new PendingReply(this, this.protocol, this.suppressed > 0, calls);
-    if (isTimed) pending.sinceMs = timer?.monotonicMs();
+    if (isTimed) pending.sinceMs = timer?.environment.clock.monotonicMs();
     this.deferral = isTimed ? 'timed' : 'untimed';
     this.#addBytes(pending, bytes, argumentCount);
     this.#length++;
@@ -244,7 +243,8 @@ export class ReplyQueue {
     const reply = body ?? (pending.isSuppressed ? this.#discard() : this.ready);
     reply.protocol = pending.protocol;
     const start = reply.byteLength;
-    const errorsBefore = timer?.errorReplies;
+    const counters = timer?.environment.counters;
+    const errorsBefore = counters?.totalErrorReplies;
     try {
       write(reply, value);
     } catch (error) {
@@ -252,7 +252,7 @@ export class ReplyQueue {
       reply.truncate(start);
       reply.error(timer.failed(calls[0]!.args, error));
     }
-    if (timer?.errorReplies !== errorsBefore) for (const { latency } of calls) latency.failedCalls++;
+    if (counters?.totalErrorReplies !== errorsBefore) for (const { latency } of calls) latency.failedCalls++;
     const bytes = reply.byteLength - start;
     pending.body = this.#sealed(body);
     this.#filled(pending, bytes);
@@ -271,7 +271,7 @@ export class ReplyQueue {
     this.#addBytes(pending, -pending.inFlightBytes, -pending.argumentCount);
     this.#heldBytes += pending.body?.byteLength ?? 0;
     if (sinceMs !== undefined) {
-      const ms = this.#timer!.monotonicMs() - sinceMs;
+      const ms = this.#timer!.environment.clock.monotonicMs() - sinceMs;
       const replyBytes = Math.floor(bytes / calls.length);
       for (const { args, latency } of calls) this.#timer!.answered(args, latency, ms, replyBytes);
     }

@@ -346,8 +346,9 @@ export abstract class RaftMember<Result> {
       this.#log?.compact(compaction.snapshot);
       raft.compact(compaction.snapshot.meta, compaction.retained);
     }
-    const effects = raft.takeEffects(this.isApplying);
-    if (this.isApplying) this.mayHaveCommitted?.();
+    const { isApplying } = this;
+    const effects = raft.takeEffects(isApplying);
+    if (isApplying) this.mayHaveCommitted?.();
     if (effects === undefined) return this.#log?.isDirty ? () => {} : undefined;
     for (const entry of effects.entries) this.allowTimeFor(entryBytes(entry));
     const later = this.#sendEarly(effects);

@@ -1,16 +1,8 @@
 import type { Peer } from '../../../cluster/peers/peer.ts';
 import { diskFullOn } from '../../../storage/operations/outcome.ts';
 import type { Durability } from '../../durability.ts';
-
-/** A leader hands over only to voters with this much more room. Otherwise voters that fill together would take turns. */
-export const HANDOVER_MARGIN_BYTES = 8 << 20;
-
-/** As in `GroupView`. */
-interface VoterView {
-  readonly voterCount: number;
-  readonly leaderPeer: Peer | undefined;
-  voters(): readonly Peer[];
-}
+import type { GroupView } from './group-view.ts';
+import { HANDOVER_MARGIN_BYTES } from './member-space.ts';
 
 /** What the voters have reported. */
 interface Reports {
@@ -26,12 +18,12 @@ interface Reports {
  * leader, unless it can hand over to them. A voter that is down has no room, and one that reports none has no limit.
  */
 export class DiskRoom {
-  readonly #view: VoterView;
+  readonly #view: GroupView;
   readonly #disk: Durability;
   /** Cached until the next tick, to keep writes cheap. */
   #reports: Reports | undefined;
 
-  constructor(view: VoterView, disk: Durability) {
+  constructor(view: GroupView, disk: Durability) {
     this.#view = view;
     this.#disk = disk;
   }

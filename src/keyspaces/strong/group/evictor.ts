@@ -134,10 +134,7 @@ export class Evictor implements HitCounters {
 
   /** Whether this node leads, and its writes wait for eviction. */
   get #holdsWrites(): boolean {
-    return this.#isBehind && !this.#hand.isExhausted && this.#group.leads && !this.#group.isSilent && this.#isOn;
-  }
-
-  get #isOn(): boolean {
+    if (!this.#isBehind || this.#hand.isExhausted || !this.#group.leads || this.#group.isSilent) return false;
     return this.#policy.maxMemoryBytes > 0 && this.canEvict;
   }
 
@@ -164,7 +161,7 @@ export class Evictor implements HitCounters {
     const isOff = this.#policy.maxMemoryBytes === 0 || evictionPolicyOf(this.#policy) === 'noeviction';
     // Otherwise a single step would have to offset everything that is written until eviction is turned on again.
     if (isOff) this.#expectedBytes = Number.POSITIVE_INFINITY;
-    if (this.#isScheduled || (!this.#isOn && this.#held.length === 0)) return;
+    if (this.#isScheduled || ((isOff || !this.canEvict) && this.#held.length === 0)) return;
     this.#isScheduled = true;
     this.#host.soon(() => {
       this.#isScheduled = false;

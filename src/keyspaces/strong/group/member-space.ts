@@ -10,6 +10,9 @@ export interface SpacePorts {
   leaderBytes(): number;
 }
 
+/** A leader hands over only to voters with this much more room. Otherwise voters that fill together would take turns. */
+export const HANDOVER_MARGIN_BYTES = 8 << 20;
+
 /** The share of a stuck follower's data that the leader's must be below, for a snapshot to free space. */
 const SHRUNK_SHARE = 0.75;
 

@@ -10,10 +10,10 @@ import type { KeyspacePolicy } from '../../policy.ts';
 import { scriptStatusOf } from '../long-scripts/script-status.ts';
 import type { GroupStatus, MemberStatus, Poll, Report, StrongMessage } from '../messages.ts';
 import { Absences } from './absences.ts';
-import { HANDOVER_MARGIN_BYTES } from './disk-room.ts';
 import { compareGenerations, FIRST_GENERATION } from './generation.ts';
 import type { Group } from './group.ts';
 import { LeaderRegion } from './leader-region.ts';
+import { HANDOVER_MARGIN_BYTES } from './member-space.ts';
 import { plannedStep } from './planned-step.ts';
 import { VoterDrain } from './voter-drain.ts';
 

@@ -21,6 +21,8 @@ export class Queued {
   request: StrongRequest;
   /** The position of its first command among those of its connection. */
   readonly order: number;
+  /** Its `lengthOf` and `bytesOf`. */
+  length: number;
   bytes: number;
   state: 'waiting' | 'in flight' | 'ended' = 'waiting';
   // `Channel.put` sets the rest.
@@ -33,6 +35,7 @@ export class Queued {
   constructor(request: StrongRequest, order = 0) {
     this.request = request;
     this.order = order;
+    this.length = lengthOf(request);
     this.bytes = bytesOf(request);
   }
 }
@@ -56,11 +59,8 @@ export class Channel {
     this.#owner = owner;
   }
 
-  get isCongested(): boolean {
-    return this.#owner.isCongested(this, this.first!.order);
-  }
-
-  mustWait({ order }: Queued): boolean {
+  /** Whether the request must wait, because replies would pile up. */
+  isCongested({ order }: Queued = this.first!): boolean {
     return this.#owner.isCongested(this, order);
   }
 
@@ -68,7 +68,7 @@ export class Channel {
     queued.channel = this;
     queued.lane = lane;
     queued.sinceMs = sinceMs;
-    lane.length += lengthOf(queued.request);
+    lane.length += queued.length;
     if (this.last === undefined) this.#setFirst(queued);
     else this.last.next = queued;
     this.last = queued;
@@ -79,6 +79,7 @@ export class Channel {
     const [first, ...others] = queued.request.split!();
     const { lane, sinceMs, next } = queued;
     queued.request = first!;
+    queued.length = 1;
     queued.bytes = bytesOf(first!);
     let previous = queued;
     for (const request of others) {
@@ -93,8 +94,8 @@ export class Channel {
       queued.lane.turns.delete(this);
       lane.turns.add(this);
     }
-    queued.lane.length -= lengthOf(queued.request);
-    lane.length += lengthOf(queued.request);
+    queued.lane.length -= queued.length;
+    lane.length += queued.length;
     queued.lane = lane;
   }
 
@@ -135,7 +136,7 @@ export class Channel {
 
   #remove(queued: Queued): void {
     queued.state = 'ended';
-    queued.lane.length -= lengthOf(queued.request);
+    queued.lane.length -= queued.length;
     // Garbage in V8's old generation would keep all later requests alive until the next full collection.
     queued.next = undefined;
   }

@@ -11,9 +11,10 @@ import { STORED_COPIES } from '../../../types/dataset/require-memory.ts';
 import type { Durability } from '../../durability.ts';
 import { awaitsSpace, SpaceWaits } from '../../space-waits.ts';
 import { bytesOf, type Request, type StrongRequest } from '../../strong-request.ts';
-import { DiskRoom, HANDOVER_MARGIN_BYTES } from '../group/disk-room.ts';
+import { DiskRoom } from '../group/disk-room.ts';
 import type { Group } from '../group/group.ts';
 import type { GroupView } from '../group/group-view.ts';
+import { HANDOVER_MARGIN_BYTES } from '../group/member-space.ts';
 import { MAX_ENTRY_BYTES, MAX_UNCOMMITTED_BYTES } from '../group/request-size.ts';
 import { RESERVE_BATCH_BYTES } from './lane.ts';
 

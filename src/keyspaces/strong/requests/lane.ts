@@ -150,7 +150,7 @@ export class Lane implements LaneQueue {
     let bytes = 0;
     const add = (queued: Queued): boolean => {
       if (!takesRuns && isRun(queued.request)) queued.channel.split(queued);
-      length += lengthOf(queued.request);
+      length += queued.length;
       bytes += this.#loggedBytesOf(queued);
       if (batch.length > 0 && (length > this.#maxLength || bytes > MAX_BATCH_BYTES)) return false;
       if (batch.length > 0 && bytes >= roomBytes && (queued.request.mayGrow || bytes > RESERVE_BATCH_BYTES))
@@ -159,9 +159,9 @@ export class Lane implements LaneQueue {
       batch.push(queued);
       return true;
     };
-    for (const channel of this.turns) if (!channel.isCongested && !add(channel.first!)) return batch;
+    for (const channel of this.turns) if (!channel.isCongested() && !add(channel.first!)) return batch;
     // This also visits the requests that it adds.
-    for (const { next } of batch) if (next?.lane === this && !next.channel.mustWait(next) && !add(next)) break;
+    for (const { next } of batch) if (next?.lane === this && !next.channel.isCongested(next) && !add(next)) break;
     return batch;
   }
 
@@ -230,7 +230,7 @@ export class Lane implements LaneQueue {
     if (this.#hasProgressed || areVotersBusy) this.#progressMs = nowMs;
     this.#hasProgressed = false;
     if (this.turns.size === 0 || nowMs - this.#progressMs < timeoutMs) return;
-    for (const channel of this.turns) if (channel.isCongested) channel.heldUntilMs = nowMs;
+    for (const channel of this.turns) if (channel.isCongested()) channel.heldUntilMs = nowMs;
     // Queued requests also wait for the transfer of the batch in flight.
     const batchMs = extraMs(this.#inFlight?.batch.map(({ request }) => request) ?? []);
     this.fail(nowMs, ({ request, lane, sinceMs, channel }) => {

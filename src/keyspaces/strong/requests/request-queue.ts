@@ -3,7 +3,7 @@ import { getOrCreate } from '../../../lib/get-or-create.ts';
 import { errorReply, isErrorReply } from '../../../protocol/resp/encoded-reply.ts';
 import type { NodeHost } from '../../engine-host.ts';
 import type { KeyspacePolicy } from '../../policy.ts';
-import { type ClientQueue, isRun, lengthOf, type RequestSource, type StrongRequest } from '../../strong-request.ts';
+import { type ClientQueue, isRun, type RequestSource, type StrongRequest } from '../../strong-request.ts';
 import { streamCheckFor } from '../change-feeds/stream-check.ts';
 import { hasSplitMset, NO_REFUSALS, refusalsOf, scopeOf } from '../shards/request-scope.ts';
 import type { ScriptSharing } from '../shards/script-sharing.ts';
@@ -80,7 +80,7 @@ export class RequestQueue implements ClientQueue, ChannelOwner {
     const reason = this.#client && this.#context.host.unavailableReason();
     if (reason !== undefined) return request.complete(errorReply(`UNAVAILABLE ${reason}`));
     const queued = new Queued(request, this.#nextOrder);
-    this.#nextOrder += lengthOf(request);
+    this.#nextOrder += queued.length;
     // A rejected request completes synchronously, and its session may then submit the next.
     if (this.#isRouting) this.#hold(queued);
     else this.#routeAll([queued]);
@@ -218,7 +218,7 @@ export class RequestQueue implements ClientQueue, ChannelOwner {
     if (rejection !== undefined && isRun(request)) return this.#routeEachCommand(queued);
     if (!isSharded(this.#map)) this.#countWhatShardsWouldRefuse(request);
     if (rejection !== undefined) return this.#reply(request, rejection);
-    this.#inFlight += lengthOf(request);
+    this.#inFlight += queued.length;
     shard.batcher.add(queued, channel);
   }
 
@@ -270,11 +270,11 @@ export class RequestQueue implements ClientQueue, ChannelOwner {
       .some(other => other !== channel && other.first !== undefined && other.first.order < order);
   }
 
-  ended({ request, order }: Queued, reply: Buffer): void {
-    const length = lengthOf(request);
-    if (isNotServed(reply)) this.#turnedAway(new Queued(request, order), reply !== RECALLED);
+  ended({ request, order, length }: Queued, reply: Buffer): void {
+    const isServed = !isNotServed(reply);
+    if (!isServed) this.#turnedAway(new Queued(request, order), reply !== RECALLED);
     this.#inFlight -= length;
-    if (!isNotServed(reply)) this.#reply(request, reply);
+    if (isServed) this.#reply(request, reply);
     if (this.#map !== this.#context.shards.map) this.#routeHeld();
   }
 
