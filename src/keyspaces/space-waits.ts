@@ -1,4 +1,5 @@
-import { DISK_COPIES, type SpaceAccount } from '../lib/ports/space-account.ts';
+import { DISK_COPIES } from '../lib/copy-factors.ts';
+import type { SpaceAccount } from '../lib/ports/space-account.ts';
 import { diskFullOn, inFrontOf, type Outcome, type OutcomeSink } from '../storage/operations/outcome.ts';
 import { NO_RECORD, type RecordStore } from '../storage/record-store.ts';
 import { DELETED } from '../storage/records/record.ts';

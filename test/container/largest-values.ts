@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { setTimeout as wait } from 'node:timers/promises';
 import { Redis } from 'ioredis';
-import { LEADERLESS_BYTE_COPIES, REPLICATED_BYTE_COPIES } from '../../src/protocol/resp/request-cost.ts';
+import { LEADERLESS_BYTE_COPIES, REPLICATED_BYTE_COPIES } from '../../src/lib/copy-factors.ts';
 import { Container } from './container.ts';
 
 const MIB = 1 << 20;

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
+import { LEADERLESS_BYTE_COPIES, REPLICATED_BYTE_COPIES, REPLY_COPIES } from '../../src/lib/copy-factors.ts';
 import { workingLimitsOf } from '../../src/node/memory-plan.ts';
-import { REPLY_COPIES } from '../../src/protocol/resp/reply-writer.ts';
-import { LEADERLESS_BYTE_COPIES, memoryErrorOf, REPLICATED_BYTE_COPIES } from '../../src/protocol/resp/request-cost.ts';
+import { memoryErrorOf } from '../../src/protocol/resp/request-cost.ts';
 import { readFile } from '../support/read-file.ts';
 
 const MIB = 2 ** 20;

@@ -1,3 +1,4 @@
+import { REPLY_COPIES } from '../../lib/copy-factors.ts';
 import { NO_BYTES } from '../../lib/own-bytes.ts';
 import type { Steps } from '../../lib/steps.ts';
 import { beginExpiringHash, EXPIRING_HASH } from '../../protocol/rdb/expiring-hashes.ts';
@@ -16,7 +17,7 @@ import {
   tableOutput,
 } from '../../protocol/rdb/value-output.ts';
 import { SINCE } from '../../protocol/redis/log-version.ts';
-import { REPLY_COPIES, type ReplyWriter } from '../../protocol/resp/reply-writer.ts';
+import type { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
 import { bytesOf } from '../../storage/operations/detached-value.ts';
 import type { LiveValue } from '../../storage/operations/outcome.ts';
 import { isModuleType, type ModuleTypeName } from '../../storage/records/value-type.ts';

@@ -1,5 +1,5 @@
+import { REPLY_COPIES } from '../../lib/copy-factors.ts';
 import { parseInteger } from '../../protocol/resp/int64.ts';
-import { REPLY_COPIES } from '../../protocol/resp/reply-writer.ts';
 import type { MemberSet } from '../../types/collections/interfaces.ts';
 import { ELEMENT_BYTES } from '../../types/dataset/require-memory.ts';
 import type { DatasetCommand } from '../core/command.ts';

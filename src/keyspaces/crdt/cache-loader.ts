@@ -1,4 +1,5 @@
 import type { Call } from '../../commands/core/key-operation.ts';
+import { LOADED_COPIES } from '../../lib/copy-factors.ts';
 import type { CrdtType } from '../../storage/records/value-type.ts';
 import type { CollectionCache } from './collection-cache.ts';
 import { idOfName, NO_VALUE, nameOf } from './field-names.ts';
@@ -10,9 +11,6 @@ export const MAX_BYTES_LOADED_WHOLE = 8 << 10;
 
 /** A collection with more fields never has a compact encoding. */
 const MAX_COMPACT_FIELDS = 512;
-
-/** A name is copied from the index, and then into the cache. */
-export const LOADED_COPIES = 2;
 
 /** A hash with a value of this size never has a compact encoding. */
 const LARGE_VALUE_BYTES = 8 << 10;

@@ -1,5 +1,6 @@
 import type { Call } from '../../commands/core/key-operation.ts';
 import { knownCommand } from '../../commands/execution/command-lookup.ts';
+import { MULTI_KEY_COPIES } from '../../lib/copy-factors.ts';
 import { bulkIn, errorReply, isErrorReply } from '../../protocol/resp/encoded-reply.ts';
 import type { Outcome } from '../../storage/operations/outcome.ts';
 import type { CollectionCache } from './collection-cache.ts';
@@ -24,12 +25,9 @@ export interface FollowUp {
 
 const REMOVALS = { hash: 'hdel', set: 'srem', zset: 'zrem' } as const;
 
-/** The sources and the result are each in memory as a payload and as a collection. */
-const COPIES = 4;
-
 /** @returns an error if the keys of one command are too large together. */
 export function refusalOfCopies(cache: CollectionCache, elements: number, bytes: number): string | undefined {
-  return elements > MAX_ELEMENTS_OF_COMMAND ? TOO_MANY_ELEMENTS : cache.refusalOf(bytes, COPIES);
+  return elements > MAX_ELEMENTS_OF_COMMAND ? TOO_MANY_ELEMENTS : cache.refusalOf(bytes, MULTI_KEY_COPIES);
 }
 
 export function dumpOf(key: Buffer): Call {

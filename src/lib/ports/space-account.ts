@@ -30,9 +30,6 @@ export interface SpaceAccount {
   owe(bytes: number): void;
 }
 
-/** A write is on disk up to three times at once: in the Raft log, in the WAL, and in the table that is made of that. */
-export const DISK_COPIES = 3;
-
 export const UNLIMITED_SPACE: SpaceAccount = {
   roomBytes: Number.POSITIVE_INFINITY,
   spareBytes: Number.POSITIVE_INFINITY,

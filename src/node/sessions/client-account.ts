@@ -1,6 +1,6 @@
 import type { RequestSource } from '../../keyspaces/strong-request.ts';
+import { REPLY_COPIES } from '../../lib/copy-factors.ts';
 import { Reservation } from '../../lib/working-memory.ts';
-import { REPLY_COPIES } from '../../protocol/resp/reply-writer.ts';
 import { SMALL_REQUEST_BYTES } from '../../protocol/resp/request-cost.ts';
 import type { ClientConnection, ClientSocket } from './client-connection.ts';
 import { HeldArguments } from './held-arguments.ts';

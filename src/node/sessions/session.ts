@@ -1,9 +1,10 @@
 import { isKeyword } from '../../commands/core/arguments.ts';
 import type { Transaction } from '../../commands/core/connection.ts';
 import type { RegisteredCommand } from '../../commands/core/registered-command.ts';
+import { LEADERLESS_BYTE_COPIES } from '../../lib/copy-factors.ts';
 import { writeReply } from '../../protocol/resp/encoded-reply.ts';
 import type { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
-import { LEADERLESS_BYTE_COPIES, memoryErrorOf } from '../../protocol/resp/request-cost.ts';
+import { memoryErrorOf } from '../../protocol/resp/request-cost.ts';
 import { ClientAccount } from './client-account.ts';
 import { ClientConnection, type ClientSocket } from './client-connection.ts';
 import { CommandRecorder } from './command-recorder.ts';

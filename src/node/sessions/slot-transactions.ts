@@ -6,10 +6,11 @@ import type { RegisteredCommand } from '../../commands/core/registered-command.t
 import { MAX_KEYS_OF_TRANSACTION } from '../../keyspaces/crdt/limits.ts';
 import { bytesOf } from '../../keyspaces/strong-request.ts';
 import { TOO_LARGE_TO_BE_ATOMIC, type Transactions } from '../../keyspaces/transactions/transactions.ts';
+import { LEADERLESS_BYTE_COPIES } from '../../lib/copy-factors.ts';
 import { keyName } from '../../protocol/redis/key-limits.ts';
 import { slotOf } from '../../protocol/redis/slots.ts';
 import { errorReply, writeReply } from '../../protocol/resp/encoded-reply.ts';
-import { LEADERLESS_BYTE_COPIES, memoryErrorOf } from '../../protocol/resp/request-cost.ts';
+import { memoryErrorOf } from '../../protocol/resp/request-cost.ts';
 import { errorOf, type Outcome } from '../../storage/operations/outcome.ts';
 import type { ClientConnection } from './client-connection.ts';
 import type { CommandRecorder } from './command-recorder.ts';

@@ -1,4 +1,5 @@
 import { assert } from '../../lib/assert.ts';
+import { REPLY_COPIES } from '../../lib/copy-factors.ts';
 import { shortestDouble } from '../redis/shortest-double.ts';
 import { COLON, CR, DOLLAR, LF, MINUS, PLUS, STAR } from './ascii.ts';
 import type { BlockPool } from './block-pool.ts';
@@ -32,9 +33,6 @@ export interface ErrorObserver {
   /** @param latin1 the complete error, beginning with its code. */
   countError(latin1: string): void;
 }
-
-/** A reply is written, joined into one buffer, and copied to a connection, a script or another node. */
-export const REPLY_COPIES = 3;
 
 /** The memory that replies count towards. */
 export interface ReplyBudget {

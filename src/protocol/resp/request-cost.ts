@@ -1,3 +1,4 @@
+import { ARGUMENT_COPIES, BYTE_COPIES } from '../../lib/copy-factors.ts';
 import type { WorkingLimits } from '../../lib/working-memory.ts';
 
 /** The heap memory of one decoded argument. */
@@ -5,15 +6,6 @@ export const ARGUMENT_BYTES = 100;
 
 /** A request below this size never waits for working memory, and is never refused for lack of it. */
 export const SMALL_REQUEST_BYTES = 64 << 10;
-
-/** A request's bytes are in memory as input, as a log entry, and twice each on their way to the disk as entry and value. */
-const BYTE_COPIES = 6;
-/** Each node admits a large request on its own, so a voter of a cluster also holds those of the others. */
-export const REPLICATED_BYTE_COPIES = 12;
-/** In databases 0 to 2, values that are already acknowledged also fill the queues to the disk and to each replica. */
-export const LEADERLESS_BYTE_COPIES = 24;
-/** Most commands create an object for each argument. */
-const ARGUMENT_COPIES = 2;
 
 /** The error for a request that a node with these limits could not decode, store and apply, even if it were idle. */
 export function memoryErrorOf(

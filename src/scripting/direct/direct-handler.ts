@@ -1,8 +1,9 @@
 import type { CommandKeys } from '../../commands/execution/command-keys.ts';
+import { REPLY_COPIES } from '../../lib/copy-factors.ts';
 import { SINCE } from '../../protocol/redis/log-version.ts';
 import { CommandError } from '../../protocol/resp/command-error.ts';
 import { decimalLength } from '../../protocol/resp/decimal.ts';
-import { REPLY_COPIES, ReplyWriter } from '../../protocol/resp/reply-writer.ts';
+import { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
 import { copyOf } from '../lua/stack-reader.ts';
 
 /**

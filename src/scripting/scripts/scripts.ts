@@ -2,6 +2,7 @@ import { maxTextBytesIn } from '../../commands/core/arguments.ts';
 import type { ScriptAccess } from '../../commands/core/context.ts';
 import { NOT_AN_INTEGER } from '../../commands/core/errors.ts';
 import type { CommandKeys } from '../../commands/execution/command-keys.ts';
+import { SOURCE_COPIES } from '../../lib/copy-factors.ts';
 import { getOrCreate } from '../../lib/get-or-create.ts';
 import { sha1Hex } from '../../lib/sha.ts';
 import { keysAndArguments } from './call-arguments.ts';
@@ -12,8 +13,6 @@ import { parseShebang, type Shebang } from './shebang.ts';
 const NO_SCRIPT = 'NOSCRIPT No matching script. Please use EVAL.';
 const CACHE_IS_FULL = 'ERR the cache has no room for more scripts: SCRIPT FLUSH empties it';
 const SHA_LENGTH = 40;
-/** A large source is compiled twice, each time into Lua's memory and an image of that, beside the request's own copies. */
-const SOURCE_COPIES = 12;
 
 /** `EVAL` and `SCRIPT`, as the replicas of a keyspace execute them. */
 export class Scripts implements ScriptAccess {

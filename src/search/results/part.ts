@@ -1,8 +1,8 @@
 import { MAX_REPLY_BYTES, replyTooLong } from '../../commands/core/errors.ts';
 import { readerOf } from '../../lib/byte-reader.ts';
 import { ByteWriter } from '../../lib/byte-writer.ts';
+import { REPLY_COPIES } from '../../lib/copy-factors.ts';
 import { COST, type Pace } from '../../lib/time-slices.ts';
-import { REPLY_COPIES } from '../../protocol/resp/reply-writer.ts';
 import { fail } from '../errors.ts';
 import type { IndexStatistics } from '../index/index-statistics.ts';
 import type { MemoryAccount } from '../memory-account.ts';

@@ -1,8 +1,9 @@
 import { MAX_REPLY_BYTES, replyTooLong } from '../../commands/core/errors.ts';
+import { REPLY_COPIES } from '../../lib/copy-factors.ts';
 import type { Steps } from '../../lib/steps.ts';
 import { Pace } from '../../lib/time-slices.ts';
 import { printfG } from '../../protocol/redis/printf-g.ts';
-import { REPLY_COPIES, ReplyWriter } from '../../protocol/resp/reply-writer.ts';
+import { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
 import type { Pipeline } from '../aggregate/pipeline.ts';
 import { fail } from '../errors.ts';
 import { scratchBytes } from '../index/scratch.ts';

@@ -1,5 +1,5 @@
+import { REPLY_COPIES } from '../../lib/copy-factors.ts';
 import { CommandError } from '../../protocol/resp/command-error.ts';
-import { REPLY_COPIES } from '../../protocol/resp/reply-writer.ts';
 import { OUT_OF_MEMORY } from '../../storage/operations/outcome.ts';
 import type { DatasetKeys } from './dataset-keys.ts';
 

@@ -1,4 +1,5 @@
-import { DISK_COPIES, type SpaceAccount } from '../../../lib/ports/space-account.ts';
+import { DISK_COPIES } from '../../../lib/copy-factors.ts';
+import type { SpaceAccount } from '../../../lib/ports/space-account.ts';
 import { LAST_RESERVE_SHARE, SLACK_BYTES, type SpaceReport, spareBytesOf } from './store-space.ts';
 
 /** A write of this size must leave three quarters of the reserve, and a tiny one, such as a `FLUSHALL`, a quarter. */

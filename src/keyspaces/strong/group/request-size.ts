@@ -1,4 +1,5 @@
-import { memoryErrorOf, REPLICATED_BYTE_COPIES, SMALL_REQUEST_BYTES } from '../../../protocol/resp/request-cost.ts';
+import { REPLICATED_BYTE_COPIES } from '../../../lib/copy-factors.ts';
+import { memoryErrorOf, SMALL_REQUEST_BYTES } from '../../../protocol/resp/request-cost.ts';
 import { argumentsIn, type Request, type RequestSource } from '../../strong-request.ts';
 import type { MemberLimits } from './member-limits.ts';
 

@@ -1,6 +1,6 @@
 import { commandsOf } from '../../../commands/execution/command-lookup.ts';
+import { DISK_COPIES } from '../../../lib/copy-factors.ts';
 import { nodeOfActor } from '../../../lib/identifier.ts';
-import { DISK_COPIES } from '../../../lib/ports/space-account.ts';
 import { sum } from '../../../lib/sum.ts';
 import { NO_WORKING_LIMITS, type WorkingLimits } from '../../../lib/working-memory.ts';
 import { slotOf } from '../../../protocol/redis/slots.ts';

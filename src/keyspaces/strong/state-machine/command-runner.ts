@@ -5,10 +5,11 @@ import { DatabaseSelection } from '../../../commands/execution/database-selectio
 import { Executor } from '../../../commands/execution/executor.ts';
 import type { Census } from '../../../commands/pubsub/census.ts';
 import { assert } from '../../../lib/assert.ts';
+import { REPLY_COPIES } from '../../../lib/copy-factors.ts';
 import { runAllSteps, type Steps } from '../../../lib/steps.ts';
 import { type LogVersion, NEWEST_VERSION, SINCE } from '../../../protocol/redis/log-version.ts';
 import { BlockPool } from '../../../protocol/resp/block-pool.ts';
-import { REPLY_COPIES, ReplyWriter } from '../../../protocol/resp/reply-writer.ts';
+import { ReplyWriter } from '../../../protocol/resp/reply-writer.ts';
 import {
   DECLINED,
   type DirectHandler,
