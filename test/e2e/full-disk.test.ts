@@ -2,7 +2,7 @@
 
 import { execFile } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
-import { appendFileSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { appendFileSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import type { Redis } from 'ioredis';
@@ -88,15 +88,18 @@ class Keys {
   }
 }
 
+/** Appends to a file until its volume is full. */
+function fillUp(path: string): void {
+  try {
+    for (const chunk = Buffer.alloc(64 << 10); ; ) appendFileSync(path, chunk);
+  } catch (error) {
+    expect(error).toMatchObject({ code: 'ENOSPC' });
+  }
+}
+
 /** Appends to a file whatever space becomes free, like a runaway log. @returns what stops that, and deletes the file. */
 function keepFilling(path: string): () => void {
-  const timer = setInterval(() => {
-    try {
-      for (const chunk = Buffer.alloc(64 << 10); ; ) appendFileSync(path, chunk);
-    } catch {
-      // The volume is full.
-    }
-  }, 1);
+  const timer = setInterval(() => fillUp(path), 1);
   onTestFinished(() => clearInterval(timer));
   return () => {
     clearInterval(timer);
@@ -200,9 +203,12 @@ describe.skipIf(!mayMount || !hasRedisCli())('a full volume', () => {
       const keys = new Keys(SMALL);
       expect(await keys.write(cluster.client(0, db), 4 * MIB)).toBe('written');
       const ballast = join(volumes[0]!.path, 'ballast');
-      expect(() => writeFileSync(ballast, Buffer.alloc(SMALL_VOLUME))).toThrow('ENOSPC');
-      await until('it notices', async () => (await redisCli(db, 'INFO', 'persistence')).includes('disk_full:1'));
-      expect(await redisCli(db, 'SET', 'probe', '1')).toMatch(NO_SPACE);
+      // A checkpoint frees the WAL's space, before or after the node has noticed.
+      await until('it notices', async () => {
+        fillUp(ballast);
+        return (await redisCli(db, 'INFO', 'persistence')).includes('disk_full:1');
+      });
+      await keys.fill(cluster.client(0, db));
       await getOut(keys, db, 'DEL');
       rmSync(ballast);
       await expectWritesToResume(keys, db, 4 * MIB);
