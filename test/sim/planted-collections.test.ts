@@ -4,6 +4,7 @@ import { BLPOP_COMMANDS } from '../../src/commands/lists/blpop.ts';
 import { REPLICAS_DIFFER, StateDigests } from '../../src/keyspaces/strong/state-machine/state-digests.ts';
 import { NO_FAULTS } from '../../src/sim/faults/fault-kinds.ts';
 import { PackedRecords } from '../../src/storage/hash-table/packed-records.ts';
+import { NEVER } from '../../src/storage/records/record.ts';
 import { Collections } from '../../src/types/collections/collections.ts';
 import type { List } from '../../src/types/collections/interfaces.ts';
 import { firstRootIn, isTree } from '../../src/types/collections/open-collection.ts';
@@ -85,11 +86,12 @@ describe('the simulator catches, in collections of strong keyspaces,', () => {
   });
 
   it('a key that expires too early', SLOW, () => {
-    const { isLive } = PackedRecords.prototype;
-    const hasty: typeof isLive = function (this: PackedRecords, ref, nowMs) {
-      return isLive.call(this, ref, nowMs + 300);
+    const { expiryAtMs } = PackedRecords.prototype;
+    const hasty: typeof expiryAtMs = function (this: PackedRecords, ref) {
+      const atMs = expiryAtMs.call(this, ref);
+      return atMs === NEVER ? NEVER : atMs - 300;
     };
-    plant(PackedRecords.prototype, 'isLive', { value: hasty });
+    plant(PackedRecords.prototype, 'expiryAtMs', { value: hasty });
     expectCaught(1, { faults: NO_FAULTS });
   });
 });

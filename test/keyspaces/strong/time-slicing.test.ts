@@ -39,10 +39,10 @@ describe('A command of a strong keyspace', () => {
   it('flushes expired keys without visiting each', () => {
     const machine = testMachine();
     for (let i = 0; i < 100; i++) runOn(machine, ['SET', `{slot}${i}`, 'v', 'PX', '1']);
-    const isLive = vi.spyOn(machine.databases.at(0).store.records, 'isLive');
+    const expiryAtMs = vi.spyOn(machine.databases.at(0).store.records, 'expiryAtMs');
     const time = { ms: 2_000, offsetMs: 0 };
     machine.apply({ version: NEWEST_VERSION, time, limitBytes: 0, requests: [requestOf('FLUSHALL')] }, true);
-    expect([machine.databases.shared.bytes, isLive.mock.calls.length]).toEqual([0, 0]);
+    expect([machine.databases.shared.bytes, expiryAtMs.mock.calls.length]).toEqual([0, 0]);
   });
 
   it('on long strings runs in time slices', SLOW, () => {
