@@ -59,3 +59,16 @@ it('after a suspend, a Unix time has passed and a TTL has not', SLOW, async () =
   await until('the key expires', async () => (await replies(server, 'EXISTS soon'))[0] === 0);
   expect(await replies(server, 'EXISTS lock', 'EXPIRETIME later')).toEqual([1, laterSeconds]);
 });
+
+it('the most distant deadline survives a restart after the clock was set back', SLOW, async () => {
+  const [port] = await freePorts(1);
+  const server = new ConfiguredServer(port!);
+  await server.start({ env: AHEAD }).ready();
+  await replies(server, 'SET k v');
+  await server.stop();
+  await server.start().ready();
+  expect(await replies(server, `SET far v PXAT ${Number.MAX_SAFE_INTEGER}`)).toEqual(['OK']);
+  await server.stop();
+  await server.start().ready();
+  expect(await replies(server, 'EXISTS k far')).toEqual([2]);
+});

@@ -4,6 +4,7 @@ import type { CollectionType } from '../../types/collections/open-collection.ts'
 import type { PageNumber } from '../../types/collections/pages/page-memory.ts';
 import { type StoredElement, StoredElements, type StoredPages } from '../../types/collections/stored-elements.ts';
 import { unixMsOf } from '../../types/dataset/deadline-times.ts';
+import type { DatasetTime } from '../../types/dataset/execution-context.ts';
 
 /**
  * An element as command arguments: a list item, a set member, field and value, or score and member. A field that
@@ -34,14 +35,14 @@ const LARGE_TAG = 0;
 export class StoredCollection implements BackupCollection {
   readonly type: CollectionType;
   readonly #elements: StoredElements;
-  readonly #offsetMs: number;
+  readonly #time: DatasetTime;
 
   /**
    * @param value the value of the key's record.
-   * @param offsetMs what turns a time on the log's clock into Unix time.
+   * @param time that of the replica's last applied entry.
    */
-  constructor(type: CollectionType, value: Buffer, pageAt: PageSource, offsetMs = 0) {
-    this.#offsetMs = offsetMs;
+  constructor(type: CollectionType, value: Buffer, pageAt: PageSource, time: DatasetTime) {
+    this.#time = time;
     this.type = type;
     this.#elements = new StoredElements(type, value, checkedPages(pageAt));
   }
@@ -62,7 +63,7 @@ export class StoredCollection implements BackupCollection {
   #argsOf({ name, value, number }: StoredElement): ElementArgs {
     if (this.type === 'zset') return [scoreText(number), name];
     if (this.type !== 'hash' && this.type !== 'stream') return [name];
-    return number === NEVER ? [name, value] : [name, value, String(unixMsOf(number, { offsetMs: this.#offsetMs }))];
+    return number === NEVER ? [name, value] : [name, value, String(unixMsOf(number, this.#time))];
   }
 }
 

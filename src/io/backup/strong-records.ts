@@ -99,7 +99,7 @@ export class StrongRecords {
       const type = this.#types.typeOf(record.dot.actor);
       if (type === 'string' || found.state !== 'live') return found;
       const pageAt = (page: number) => backup.strongPage(source, position, page);
-      return { ...found, value: new StoredCollection(type, Buffer.from(record.value!), pageAt, state.time.offsetMs) };
+      return { ...found, value: new StoredCollection(type, Buffer.from(record.value!), pageAt, state.time) };
     } catch (error) {
       if (error instanceof MalformedMessageError) return undefined;
       throw error;

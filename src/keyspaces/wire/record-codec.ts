@@ -5,7 +5,7 @@ import { type ByteReader, MalformedMessageError } from '../../lib/byte-reader.ts
 import type { ByteWriter } from '../../lib/byte-writer.ts';
 import { CounterCodec } from '../../storage/records/counter-codec.ts';
 import { type Counter, markOf } from '../../storage/records/counter-crdt.ts';
-import { isAbsolute } from '../../storage/records/deadline.ts';
+import { isLargeDeadline } from '../../storage/records/deadline.ts';
 import { DELETED, type Expiry, type StoredRecord } from '../../storage/records/record.ts';
 import type { KnownVersion } from '../../storage/records/versions.ts';
 import { ActorCodec } from './actor-codec.ts';
@@ -119,7 +119,7 @@ export class RecordCodec {
     let expiry: Expiry | undefined;
     if (flags & EXPIRY) {
       const time = input.f64();
-      const atMs = time === DELETED || isAbsolute(time) ? time : naturalOf(time, 'a time');
+      const atMs = time === DELETED || isLargeDeadline(time) ? time : naturalOf(time, 'a time');
       expiry = { atMs, dot: flags & EXPIRY_OF_VALUE ? dot : this.readDot(input) };
     }
     const vector = flags & VECTOR ? this.#readVector(input) : EMPTY_VECTOR;

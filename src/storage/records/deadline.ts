@@ -17,7 +17,12 @@ export function absolute(unixMs: number): number {
 }
 
 export function isAbsolute(deadline: number): boolean {
-  return deadline >= FIRST_ABSOLUTE && deadline < 2 * FIRST_ABSOLUTE;
+  return deadline >= FIRST_ABSOLUTE;
+}
+
+/** Whether the number is a distant time or an absolute deadline. A clock's offset can push the former past safe integers. */
+export function isLargeDeadline(value: number): boolean {
+  return value > Number.MAX_SAFE_INTEGER && value < 2 * FIRST_ABSOLUTE;
 }
 
 /** Reverses `absolute`, and leaves any other time as it is. */

@@ -1,6 +1,6 @@
 import { absolute, type DeadlinePair, FIRST_ABSOLUTE, plainMs } from '../../storage/records/deadline.ts';
 import { NEVER } from '../../storage/records/record.ts';
-import type { DatasetTime, ExecutionContext, LogTime } from './execution-context.ts';
+import type { DatasetTime, ExecutionContext } from './execution-context.ts';
 
 /*
  * Converts between the Unix times of commands and stored deadlines. A TTL is stored as a log time, so it keeps its length
@@ -15,15 +15,15 @@ export function deadlineOf(expiry: number, { offsetMs, highestUnixMs }: DatasetT
   return highestUnixMs !== undefined && unixMs > highestUnixMs ? expiry : unixMs - offsetMs;
 }
 
-/** Unix milliseconds, or `NEVER`. */
-export function unixMsOf(deadline: number, { offsetMs }: Pick<LogTime, 'offsetMs'>): number {
-  if (deadline >= FIRST_ABSOLUTE) return plainMs(deadline);
-  return deadline === NEVER ? NEVER : deadline + offsetMs;
+/** Unix milliseconds, or `NEVER`. A deadline that has passed is not in the future, even if the clocks were set back. */
+export function unixMsOf(deadline: number, time: DatasetTime): number {
+  return deadline === NEVER ? NEVER : Math.min(dueMsOf(deadline, time) + time.offsetMs, Number.MAX_SAFE_INTEGER);
 }
 
 /** Reverses `deadlineOf`, for a copy that gets the same kind of deadline. */
-export function expiryOf(deadline: number, time: LogTime): number {
-  return deadline >= FIRST_ABSOLUTE ? deadline : unixMsOf(deadline, time);
+export function expiryOf(deadline: number, time: DatasetTime): number {
+  const unixMs = unixMsOf(deadline, time);
+  return deadline >= FIRST_ABSOLUTE ? absolute(unixMs) : unixMs;
 }
 
 /** The log time at which a deadline passes unless the clocks step; infinite for `NEVER`. */

@@ -36,7 +36,7 @@ class Disk {
       if (content !== undefined) this.pages.set(page, Buffer.concat([content, tail]));
     });
     const pageAt: PageSource = page => this.pages.get(page);
-    return new StoredCollection(type, Buffer.from(viewOf(value)), pageAt);
+    return new StoredCollection(type, Buffer.from(viewOf(value)), pageAt, { ms: 0, offsetMs: 0 });
   }
 }
 

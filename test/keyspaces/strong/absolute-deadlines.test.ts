@@ -4,6 +4,8 @@ import { REMOVE_EXPIRED_FIELDS } from '../../../src/keyspaces/strong/requests/in
 import { SnapshotInstaller } from '../../../src/keyspaces/strong/snapshot/install-snapshot.ts';
 import { SnapshotEncoder } from '../../../src/keyspaces/strong/snapshot/snapshot.ts';
 import { type LogVersion, NEWEST_VERSION } from '../../../src/protocol/redis/log-version.ts';
+import { absolute } from '../../../src/storage/records/deadline.ts';
+import { expiryOf, unixMsOf } from '../../../src/types/dataset/deadline-times.ts';
 import { applyOn, requestOf, testMachine } from './test-machine.ts';
 
 const START_MS = 1_800_000_000_000;
@@ -117,6 +119,13 @@ describe('An absolute deadline', () => {
     expect(replica.run('EXISTS k')).toBe(':0');
   });
 
+  it('that has passed is not in the future for a backup or a moving slot when the clocks are set back', () => {
+    const time = { ms: START_MS, offsetMs: 0, highestUnixMs: AT_MS };
+    expect(unixMsOf(absolute(AT_MS), time)).toBe(START_MS);
+    expect(expiryOf(absolute(AT_MS), time)).toBe(absolute(START_MS));
+    expect(unixMsOf(absolute(AT_MS + 1), time)).toBe(AT_MS + 1);
+  });
+
   it('is still in the future if only a wrong clock has reached it', () => {
     const replica = new Replica();
     replica.offsetMs = 2 * HOUR_MS;
@@ -129,6 +138,15 @@ describe('An absolute deadline', () => {
 
   it.each([2 ** 52 - 1, 2 ** 52, Number.MAX_SAFE_INTEGER])('can be %i', atMs => {
     expect(new Replica().run(`SET k v PXAT ${atMs}`, 'PEXPIRETIME k')).toBe(`:${atMs}`);
+  });
+
+  it.each([-1_000, 1_000])('can be the largest safe integer when the clocks step by %i ms', offsetMs => {
+    const replica = new Replica();
+    replica.offsetMs = -offsetMs;
+    replica.run(`SET k v PXAT ${Number.MAX_SAFE_INTEGER}`);
+    replica.offsetMs = offsetMs;
+    replica.replace();
+    expect(Number(replica.run('PEXPIRETIME k').slice(1))).toBeGreaterThan(Number.MAX_SAFE_INTEGER - 3_000);
   });
 
   it('is a TTL in the entries of 0.7.0', () => {
