@@ -5,12 +5,19 @@ import { coterie } from '../cli/coterie-process.ts';
 import { nodesSeenBy } from '../e2e/test-cluster.ts';
 import { isLong } from '../support/long.ts';
 import { until } from '../support/until.ts';
-import { extractRelease } from './old-program.ts';
 import { DEPLOYMENTS, httpPortOf, UpgradingCluster } from './upgrading-cluster.ts';
 import { Writers } from './writers.ts';
 
-const OLD_VERSION = '0.6.0';
-const OLD_PROGRAM = extractRelease(OLD_VERSION);
+const CASES = [
+  { name: 'coterie start on disk', release: '0.7.0', nonVoter: 'first', shards: 2 },
+  { name: 'coterie server', release: '0.6.0', nonVoter: 'last', shards: 1 },
+] as const;
+
+const LONG_CASES = [
+  { name: 'coterie start on disk', release: '0.6.0', nonVoter: 'first', shards: 2 },
+  { name: 'coterie start in memory', release: '0.7.0', nonVoter: 'last', shards: 1 },
+  { name: 'coterie server', release: '0.7.0', nonVoter: 'last', shards: 1 },
+] as const;
 
 /** The upgrade with shards has the most steps, and each write that is made meanwhile is finally read at every node. */
 const LONG_PAUSE_MS = 600;
@@ -21,7 +28,7 @@ async function expectConsoles(upgrading: UpgradingCluster): Promise<void> {
   for (const [index, node] of cluster.nodes.entries()) {
     const seen = await nodesSeenBy(cluster.client(index));
     for (const other of cluster.nodes)
-      expect(seen.get(other.name)!.get('version')).toBe(upgrading.isOld(other) ? OLD_VERSION : manifest.version);
+      expect(seen.get(other.name)!.get('version')).toBe(upgrading.isOld(other) ? upgrading.release : manifest.version);
     const get = (path: string) => fetch(`http://127.0.0.1:${httpPortOf(node)}${path}`);
     const paths = ['/metrics', ...[0, 1, 2, 3].map(db => `/console/key?db=${db}&key=counter`)];
     for (const { status, url } of await Promise.all(paths.map(get))) expect(status, url).toBe(200);
@@ -55,19 +62,13 @@ async function fillLog({ cluster, deployment }: UpgradingCluster): Promise<void>
     await until('the log grows', async () => (await client.set('filler', Buffer.alloc(1 << 20, i))) === 'OK');
 }
 
-describe(`A rolling upgrade from ${OLD_VERSION} and a resharding lose no acknowledged write`, {
-  timeout: 1_800_000,
-}, () => {
-  it.each([
-    { name: 'coterie start on disk', nonVoter: 'first', shards: 2 },
-    ...(isLong ? [{ name: 'coterie start in memory', nonVoter: 'last', shards: 1 } as const] : []),
-    { name: 'coterie server', nonVoter: 'last', shards: 1 },
-  ] as const)(
-    '$name, from $shards shards, with the node without a voter $nonVoter',
-    async ({ name, nonVoter, shards }) => {
+describe('A rolling upgrade and a resharding lose no acknowledged write', { timeout: 1_800_000 }, () => {
+  it.each(isLong ? [...CASES, ...LONG_CASES] : CASES)(
+    '$name, from $release and $shards shards, with the node without a voter $nonVoter',
+    async ({ name, release, nonVoter, shards }) => {
       const deployment = DEPLOYMENTS[name];
       const { hasDisks } = deployment;
-      const upgrading = new UpgradingCluster(OLD_PROGRAM, deployment);
+      const upgrading = new UpgradingCluster(release, deployment);
       const { nodes } = upgrading.cluster;
       let writers: Writers | undefined;
       onTestFinished(async ({ task }) => {
@@ -141,9 +142,7 @@ describe(`A rolling upgrade from ${OLD_VERSION} and a resharding lose no acknowl
       await writers.expectAllWrites();
       expect([...writers.unexpectedErrors]).toEqual([]);
       expect(nodes.filter(node => !node.isRunning)).toEqual([]);
-      expect(
-        upgrading.log.filter(line => /"level":"(?:error|fatal)"|cannot be read|malformed message/.test(line)),
-      ).toEqual([]);
+      expect(upgrading.errors).toEqual([]);
       console.info(writers.summary);
     },
   );

@@ -7,10 +7,11 @@ import { coterie } from '../cli/coterie-process.ts';
 import { TestCluster, TestNode } from '../e2e/test-cluster.ts';
 import { temporaryDirectory } from '../support/temporary-directory.ts';
 import { until } from '../support/until.ts';
+import { extractRelease } from './old-program.ts';
 
 const BASE_PORT = Number(process.env['BASE_PORT'] ?? 7700);
 const NODES = 4;
-const OLD_LOG_VERSION = 5;
+const LOG_VERSIONS = { '0.6.0': 5, '0.7.0': 6 } as const;
 /** On a busy machine hardly a write would be acknowledged within the default. */
 const FLAGS = ['--request-timeout', '5s', '--session-timeout', '5s'];
 
@@ -46,15 +47,18 @@ interface Group {
 export class UpgradingCluster {
   readonly cluster: TestCluster;
   readonly deployment: Deployment;
+  readonly release: keyof typeof LOG_VERSIONS;
   readonly #directory = temporaryDirectory();
   readonly #oldProgram: string;
   readonly #clients: readonly Redis[];
   /** The output of processes that have been stopped. */
   #pastOutput = '';
 
-  constructor(oldProgram: string, deployment: Deployment) {
+  constructor(release: keyof typeof LOG_VERSIONS, deployment: Deployment) {
+    const oldProgram = extractRelease(release);
     const { subcommand, hasDisks } = deployment;
     this.deployment = deployment;
+    this.release = release;
     this.#oldProgram = oldProgram;
     const ports = Array.from({ length: NODES }, (_, i) => BASE_PORT + 1 + i);
     const seeds = ports.slice(0, 3).map(port => `127.0.0.1:${busPortOf(port)}`);
@@ -75,6 +79,11 @@ export class UpgradingCluster {
     return (this.#pastOutput + this.cluster.nodes.map(node => node.output).join('')).split('\n');
   }
 
+  /** The lines that report an error, or a message that a node has not understood. */
+  get errors(): readonly string[] {
+    return this.log.filter(line => /"level":"(?:error|fatal)"|cannot be read|malformed message/.test(line));
+  }
+
   isOld(node: TestNode): boolean {
     return node.program === this.#oldProgram;
   }
@@ -92,6 +101,18 @@ export class UpgradingCluster {
   async restart(node: TestNode, program: 'old' | 'new'): Promise<void> {
     expect(node.isRunning, `${node.name} has exited:\n${node.output}`).toBe(true);
     expect(await node.end('SIGTERM'), node.output).toBe(0);
+    await this.#startAgain(node, program);
+  }
+
+  /** Lets a node hand its data over and leave, and then join with an empty directory. */
+  async rejoin(node: TestNode, program: 'old' | 'new'): Promise<void> {
+    expect(await coterie(['leave', '-p', String(node.port)])).toMatchObject({ status: 0 });
+    await node.end('SIGTERM');
+    rmSync(join(this.#directory, node.name), { recursive: true });
+    await this.#startAgain(node, program);
+  }
+
+  async #startAgain(node: TestNode, program: 'old' | 'new'): Promise<void> {
     this.#pastOutput += node.output;
     node.program = program === 'old' ? this.#oldProgram : inject('program');
     node.start();
@@ -124,7 +145,7 @@ export class UpgradingCluster {
   async untilLogVersionAgreed(): Promise<void> {
     const isAgreed = async (): Promise<boolean> => {
       const { voters } = await this.group();
-      const version = voters.some(node => this.isOld(node)) ? OLD_LOG_VERSION : NEWEST_VERSION;
+      const version = voters.some(node => this.isOld(node)) ? LOG_VERSIONS[this.release] : NEWEST_VERSION;
       // An old node without a voter holds the version back only if each leader has had a link to it.
       if (version === NEWEST_VERSION && this.cluster.nodes.some(node => this.isOld(node))) return true;
       for (const [index, node] of this.cluster.nodes.entries())
