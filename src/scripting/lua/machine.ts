@@ -3,7 +3,7 @@ import { ownCopy } from '../../lib/own-bytes.ts';
 import { SINCE } from '../../protocol/redis/log-version.ts';
 import { DEFAULT_BUFFER_LIMIT, Lua } from './lua.ts';
 import { type Image, type LuaMemory, PAGE_BYTES } from './memory-image.ts';
-import { instantiateLua, isTrap, type LuaExports } from './wasm.ts';
+import { instantiateLua, isTrap, type LuaExports, releaseLua } from './wasm.ts';
 
 /** Takes its arguments from the stack. @returns the number of results pushed. */
 export type HostFunction = (lua: Lua) => number;
@@ -239,13 +239,16 @@ export class LuaMachine {
   }
 
   #ended(steps: number, error: string | undefined): ScriptOutcome {
-    if (this.#instance!.memory.bytes.length > MAX_KEPT_BYTES) {
-      this.#instance = undefined;
-      // These closures would keep its memory alive.
-      this.#functions.length = 0;
-      this.#task = NO_TASK;
-    }
+    if (this.#instance!.memory.bytes.length > MAX_KEPT_BYTES) this.#discardInstance();
     return { steps, error };
+  }
+
+  #discardInstance(): void {
+    releaseLua(this.#instance!.exports);
+    this.#instance = undefined;
+    // These closures would keep its memory alive.
+    this.#functions.length = 0;
+    this.#task = NO_TASK;
   }
 
   #compiled(chunk: Chunk, steps: number): CompiledImage | Failure {
@@ -274,7 +277,7 @@ export class LuaMachine {
   }
 
   #compile({ source, load = loadScript }: Chunk, steps: number): CompiledImage | Failure {
-    if (this.#instance && heapBytesOf(this.#instance) > MAX_HEAP_BEFORE_BYTES) this.#instance = undefined;
+    if (this.#instance && heapBytesOf(this.#instance) > MAX_HEAP_BEFORE_BYTES) this.#discardInstance();
     const instance = this.#restore(this.#started().first, steps);
     let fault: string | undefined;
     const error = this.#runTask(instance, { args: 0, results: 1 }, lua => {

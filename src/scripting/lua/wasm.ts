@@ -152,9 +152,18 @@ export function instantiateLua(
     wasi_snapshot_preview1: refusingOthers({ environ_sizes_get: nothing, environ_get: nothing }),
   };
   // V8 keeps the exports in a hash table, but treats the properties of a prototype as constants.
-  const lua: LuaExports = Object.create(new WebAssembly.Instance(compiled.get(module)!, imports).exports);
+  const lua: LuaExports = Object.create({ ...new WebAssembly.Instance(compiled.get(module)!, imports).exports });
   const memory = new LuaMemory(lua.memory);
   return { lua, memory, hostAt: addFunction(lua, 'host', host), hookAt: addFunction(lua, 'hook', hook) };
+}
+
+/**
+ * Makes an instance unusable, so that the next garbage collection frees its memory. V8 keeps the hidden classes of
+ * optimized code for two more collections, and with them their prototypes.
+ */
+export function releaseLua(lua: LuaExports): void {
+  const exports: object = Object.getPrototypeOf(lua);
+  for (const name of Object.keys(exports)) Reflect.deleteProperty(exports, name);
 }
 
 /** @returns the function's index in the table. */

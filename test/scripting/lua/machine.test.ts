@@ -135,3 +135,21 @@ it('A machine keeps no reference to the instance of a script that used much memo
   expect(instance!.deref() === undefined).toBe(true);
   expect(run(lua, 'return host("it")').result).toBe('host has it');
 });
+
+it(
+  'One garbage collection frees the memory of a large script, also after its host calls were optimized',
+  SLOW,
+  async () => {
+    const lua = machine();
+    const wasmBytes = (): number => process.memoryUsage().external - process.memoryUsage().arrayBuffers;
+    const source = 'for i = 1, 2e4 do host("it") end local s = "x" for i = 1, 23 do s = s .. s end return #s';
+    collectGarbage('last-resort');
+    const before = wasmBytes();
+    for (let i = 0; i < 10; i++) {
+      expect(run(lua, source).result).toBe(String(2 ** 23));
+      await setImmediate();
+      collectGarbage('regular');
+      expect(wasmBytes() - before).toBeLessThan(2 ** 23);
+    }
+  },
+);
