@@ -1,9 +1,12 @@
 import { describe, expect, it } from 'vitest';
 import type { KeyspacePolicy } from '../../src/keyspaces/policy.ts';
+import { internalRequest } from '../../src/keyspaces/strong/requests/internal-request.ts';
 import type { StrongKeyspace } from '../../src/keyspaces/strong/strong-keyspace.ts';
 import type { Disk } from '../../src/lib/ports/disk.ts';
 import type { SpaceAccount } from '../../src/lib/ports/space-account.ts';
+import { errorReply } from '../../src/protocol/resp/encoded-reply.ts';
 import type { SimulatedDisk } from '../../src/sim/disk/simulated-disk.ts';
+import { WorkingMemoryError } from '../../src/types/dataset/command-memory.ts';
 import { EVENTUAL, MIRROR, QUORUM } from '../keyspaces/leaderless/test-network.ts';
 import { groupSeenBy, STRONG } from '../keyspaces/strong/strong-nodes.ts';
 import { SLOW } from '../support/long.ts';
@@ -188,6 +191,15 @@ it.for([0, 2, 3])('counts what a short command writes in database %d', db => {
   for (const write of ['APPEND k x', 'SETBIT {k}2 80000000 1', 'COPY k {k}2'])
     expect(client.call(write), write).toBe(noSpaceOn('n1'));
   expect(client.call('APPEND small x')).toBe(':1');
+});
+
+it('does not blame a disk with room for a limit on working memory that has risen since the entry', () => {
+  const nodes = new SmallNodes(1, 3);
+  nodes.limit(['n1'], PLENTY);
+  nodes.node('n1').workingMemory.limits = { totalBytes: 2 ** 30, heapBytes: 2 ** 29 };
+  const { disk } = (nodes.node('n1').cluster!.databaseOf(3) as StrongKeyspace).shards.root.router;
+  const reply = errorReply(new WorkingMemoryError(1_000).message);
+  expect(String(disk.explain(internalRequest('read', 0, [Buffer.from('ping')]), reply))).toMatch(/^-OOM/);
 });
 
 it.for([0, 2])('lets an expiry in database %d wait until its value can be logged again', db => {

@@ -120,10 +120,14 @@ export class DiskAdmission {
    * working memory first, so the entry's limit on that also bounds what it writes.
    */
   workingLimitsOf(requests: readonly Request[]): WorkingLimits | undefined {
-    const totalBytes = Math.max(MIN_WORKING_BYTES, STORED_COPIES * this.room.bytes);
-    if (totalBytes === Number.POSITIVE_INFINITY || totalBytes >= this.#group.memberLimits.least.totalBytes)
-      return undefined;
-    return requests.some(mayAmplify) ? { ...NO_WORKING_LIMITS, totalBytes } : undefined;
+    const totalBytes = this.#workingBytes;
+    return totalBytes !== undefined && requests.some(mayAmplify) ? { ...NO_WORKING_LIMITS, totalBytes } : undefined;
+  }
+
+  /** The working memory that the disks allow; undefined unless that is less than the members have. */
+  get #workingBytes(): number | undefined {
+    const bytes = Math.max(MIN_WORKING_BYTES, STORED_COPIES * this.room.bytes);
+    return bytes < this.#group.memberLimits.least.totalBytes ? bytes : undefined;
   }
 
   /** Replicas know only limits on memory. Replaces their `OOM` error if the limit has come from the disks. */
@@ -135,7 +139,7 @@ export class DiskAdmission {
     const isByDisk =
       limitBytes === undefined
         ? request.isOutOfMemory && bytesOf(request) >= this.room.bytes
-        : limitBytes < totalBytes && limitBytes !== heapBytes;
+        : this.#workingBytes !== undefined && limitBytes < totalBytes && limitBytes !== heapBytes;
     return isByDisk ? errorReply(this.room.error) : reply;
   }
 
