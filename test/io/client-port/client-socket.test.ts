@@ -128,9 +128,9 @@ it('a command with more keys than one event-loop iteration handles completes ove
 });
 
 it('a command with very many keys runs in the event-loop iteration after the one that decoded it', async () => {
-  const { client, test, socket } = await connected();
+  const { client, test } = await connected();
   let isReading = false;
-  socket.prependListener('data', () => {
+  vi.spyOn(test.session, 'received').mockImplementation(() => {
     isReading = true;
     setImmediate(() => {
       isReading = false;
