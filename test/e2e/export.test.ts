@@ -100,10 +100,13 @@ describe.runIf(hasRedis())('An export', () => {
     await twin.client.select(0);
 
     // A client that leaves frees the node for the next one.
-    const leaving = connect(port, '127.0.0.1');
-    await requestRdb(leaving, []);
-    await once(leaving.resetAndDestroy(), 'close');
-    await until('the node notices', () => cluster.nodes[0]!.output.includes('stopped sending an RDB file'));
+    // Whether a read or a write meets its reset first is a matter of chance.
+    for (let left = 1; left <= 10; left++) {
+      const leaving = connect(port, '127.0.0.1');
+      await requestRdb(leaving, []);
+      await once(leaving.resetAndDestroy(), 'close');
+      await until('the node notices', () => cluster.nodes[0]!.output.split('stopped sending an RDB').length > left);
+    }
 
     const socket = connect(port, '127.0.0.1');
     const file = await requestRdb(socket, []);

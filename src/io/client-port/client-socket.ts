@@ -86,6 +86,8 @@ export class ClientSocketPump implements Sender, Reader {
   #state: 'open' | 'orphaned' | 'closed' = 'open';
   /** Whether the client's FIN has been read. */
   #hasReadAll = false;
+  /** Whether a write has shown that the client is gone. Its reset then looks like a FIN to the reader. */
+  #hasWriteFailed = false;
   #isReleased = false;
   #isPaused = false;
   #willFlush = false;
@@ -146,12 +148,18 @@ export class ClientSocketPump implements Sender, Reader {
       this.pump();
     });
     // A failed write leaves a TLS session unusable.
-    if (!(socket instanceof TLSSocket)) ignoreWriteErrors(socket, () => this.session.connection.endInput());
+    if (!(socket instanceof TLSSocket)) ignoreWriteErrors(socket, () => this.#writeFailed());
     socket.on('error', () => this.#orphan());
     socket.on('close', () => {
       if (this.#state === 'orphaned') this.pump();
       else this.#close();
     });
+  }
+
+  #writeFailed(): void {
+    this.#hasWriteFailed = true;
+    this.session.connection.endInput();
+    this.wake();
   }
 
   /** Called when the connection has failed. The stream may hold commands that were read while it was paused. */
@@ -260,6 +268,7 @@ export class ClientSocketPump implements Sender, Reader {
 
   /** Runs commands, writes replies, and resumes or pauses reading. */
   pump(): void {
+    if (this.#hasWriteFailed && this.#hasReadAll) this.#orphan();
     if (this.#state === 'orphaned') return this.#runOrphaned();
     if (this.#socket.destroyed) return;
     if (this.session.connection.isClosed) return this.destroy();
