@@ -47,7 +47,6 @@ import { PubSub } from './pubsub/pubsub.ts';
 import { NodeSentinel } from './sentinel/node-sentinel.ts';
 import type { ClientSocket } from './sessions/client-connection.ts';
 import { Clients, makeEnvironment } from './sessions/clients.ts';
-import { requestGate } from './sessions/request-gate.ts';
 import { Session } from './sessions/session.ts';
 import type { SessionEnvironment } from './sessions/session-environment.ts';
 import { ClusterConfig } from './settings/cluster-config.ts';
@@ -77,7 +76,6 @@ export class Node implements NodeStatus {
   readonly graphs: GraphCache;
   /** Undefined except under `coterie server`. */
   readonly saves: Saves | undefined;
-  readonly runner: SessionEnvironment['runner'];
   readonly actor: string;
   /** The node and its cluster, as commands see them. */
   readonly server: Server;
@@ -193,7 +191,6 @@ export class Node implements NodeStatus {
     this.clients = new Clients(feedPorts, ports.log, () => ports.process.cpuSeconds(), options.maxInFlightBytes);
     this.rdbExports = new RdbExports(this, ports);
     this.saves = ports.dumpFiles && new Saves(this, options, ports.dumpFiles, ports);
-    this.runner = requestGate(member, this.keyspaceEvents, this.#guard);
     this.sentinel = new NodeSentinel(options, {
       clock: ports.clock,
       log: ports.log,

@@ -100,6 +100,11 @@ export class Log {
     return this.#bytes - this.#compactedBytes;
   }
 
+  /** Undefined unless the entry is in memory. */
+  at(index: number): Entry | undefined {
+    return index >= this.first && index <= this.last ? this.slice(index, index)[0] : undefined;
+  }
+
   /** The term of the entry at `index`; undefined if the log does not have that index. */
   termAt(index: number): number | undefined {
     if (index === this.#base.index) return this.#base.term;

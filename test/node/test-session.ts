@@ -5,6 +5,7 @@ import { createCommandTable } from '../../src/commands/all-commands.ts';
 import { CommandFailures } from '../../src/commands/core/command-failures.ts';
 import type { KeyOperation } from '../../src/commands/core/key-operation.ts';
 import type { Database } from '../../src/keyspaces/database.ts';
+import { KeyspaceEvents } from '../../src/keyspaces/keyspace-events.ts';
 import { Keyspace } from '../../src/keyspaces/leaderless/keyspace/keyspace.ts';
 import { LeaderlessDatabase } from '../../src/keyspaces/leaderless/leaderless-database.ts';
 import type { LeaderlessEngine } from '../../src/keyspaces/leaderless/leaderless-engine.ts';
@@ -20,7 +21,6 @@ import { ClientPause } from '../../src/node/sessions/client-pause.ts';
 import { CommandLatencies } from '../../src/node/sessions/command-latencies.ts';
 import { SharedBudget } from '../../src/node/sessions/operation-window.ts';
 import { ReplyMemory } from '../../src/node/sessions/reply-memory.ts';
-import type { OperationRunner } from '../../src/node/sessions/request-gate.ts';
 import { RequestMemory } from '../../src/node/sessions/request-memory.ts';
 import { Session } from '../../src/node/sessions/session.ts';
 import type { SessionEnvironment } from '../../src/node/sessions/session-environment.ts';
@@ -46,7 +46,7 @@ export interface Begun {
 }
 
 /** A session whose operations on keys are decided by the test, one by one. */
-export class TestSession implements OperationRunner {
+export class TestSession {
   readonly session: Session;
   readonly environment: SessionEnvironment;
   readonly keyspaces = new Map<number, Keyspace>();
@@ -98,7 +98,8 @@ export class TestSession implements OperationRunner {
         tokens: undefined,
         epoch: 0,
       },
-      runner: this,
+      member: { unavailableReason: undefined },
+      keyspaceEvents: new KeyspaceEvents(() => {}),
       pool: new BlockPool(),
       sidePool: new BlockPool(),
       counters: new ClientCounters(),
@@ -125,28 +126,16 @@ export class TestSession implements OperationRunner {
       // The tests run only the fast path, which needs nothing else of the engine.
       const context = { clock, actors: new Actors() };
       const engine = { context, sessionContext: { replication: context } } as unknown as LeaderlessEngine;
-      this.#databases.set(policy.db, new LeaderlessDatabase(keyspace, engine));
+      const database = new LeaderlessDatabase(keyspace, engine);
+      database.run = (operation, sink) => this.run(database, operation, sink);
+      database.tryReadTentatively = () => false;
+      database.trySetLocally = (_slot, _key, _value, need) => this.setsHere && need === 1;
+      this.#databases.set(policy.db, database);
     }
   }
 
   run({ policy: { db } }: Database, operation: KeyOperation, sink: OutcomeSink): void {
     this.begun.push({ db, operation, complete: outcome => sink.complete(outcome) });
-  }
-
-  isServing(): boolean {
-    return true;
-  }
-
-  submit(): void {
-    throw new Error('these keyspaces have no order of all commands');
-  }
-
-  tryReadTentatively(): boolean {
-    return false;
-  }
-
-  trySetLocally(_database: Database, _slot: number, _key: Buffer, _value: Buffer, need: number): boolean {
-    return this.setsHere && need === 1;
   }
 
   /** Runs a command that is given as text. @returns whether it could run. */

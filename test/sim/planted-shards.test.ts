@@ -22,7 +22,8 @@ const GROWING = { ...RESHARDING, nodes: 1, durationMs: 500 };
 function neverPropose(isOmitted: (id: ShardId, command: readonly Buffer[]) => boolean): void {
   const { propose } = Group.prototype;
   const omitting: typeof propose = function (this: Group, requests, done) {
-    return !isOmitted(this.machine.shard.id, requests[0]?.commands[0] ?? []) && propose.call(this, requests, done);
+    if (isOmitted(this.machine.shard.id, requests[0]?.commands[0] ?? [])) done({ status: 'not-applied' });
+    else propose.call(this, requests, done);
   };
   plant(Group.prototype, 'propose', { value: omitting });
 }

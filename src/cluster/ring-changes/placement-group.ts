@@ -133,7 +133,7 @@ export class PlacementGroup extends RaftMember<StepResult> {
 
   /** @param done is called once, unless the process exits first. */
   propose(command: TopologyCommand, done: (outcome: Outcome<StepResult>) => void): void {
-    if (!this.proposeBytes(encodeCommand(command), done)) done({ status: 'not-applied' });
+    this.proposeBytes(encodeCommand(command), done);
   }
 
   /** Accepts a topology from a committed entry or a snapshot. */

@@ -34,14 +34,14 @@ async function probe(node: Node): Promise<string | undefined> {
   if (databases.some(database => database.commands === undefined && database.isCatchingUp))
     return 'it is catching up with the writes that it has missed';
   return whyNoKeyspaceResponds(
-    databases.map(database => ({ name: database.policy.name, errorsOf: keys => errorsOf(node, database, keys) })),
+    databases.map(database => ({ name: database.policy.name, errorsOf: keys => errorsOf(database, keys) })),
   );
 }
 
 /** Ends once half of the reads have succeeded: those in a shard without a majority would wait for their timeout. */
-function errorsOf(node: Node, database: Database, keys: readonly string[]): Promise<readonly string[]> {
+function errorsOf(database: Database, keys: readonly string[]): Promise<readonly string[]> {
   const read = (key: Buffer) =>
-    database.commands === undefined ? readKeyed(node, database, key) : readStrong(database, key);
+    database.commands === undefined ? readKeyed(database, key) : readStrong(database, key);
   const { promise, resolve, reject } = Promise.withResolvers<readonly string[]>();
   const errors: string[] = [];
   let served = 0;
@@ -55,12 +55,12 @@ function errorsOf(node: Node, database: Database, keys: readonly string[]): Prom
 }
 
 /** @returns the error, if there is one. */
-function readKeyed(node: Node, database: KeyedDatabase, key: Buffer): Promise<string | undefined> {
+function readKeyed(database: KeyedDatabase, key: Buffer): Promise<string | undefined> {
   const { db, read } = database.policy;
   const operation = { kind: 'read', db, slot: slotOf(key), key, need: read, maxValueBytes: 0 } as const;
   return new Promise(resolve => {
     const complete = (outcome: Outcome): void => resolve(outcome.status === 'read' ? undefined : errorOf(outcome));
-    node.runner.run(database, operation, { complete }, undefined);
+    database.run(operation, { complete });
   });
 }
 

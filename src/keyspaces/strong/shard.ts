@@ -38,6 +38,7 @@ import { encodeStrong, type Poll, type Report, type StrongMessage } from './mess
 import { Admission } from './requests/admission.ts';
 import { Batcher } from './requests/batcher.ts';
 import { DiskAdmission } from './requests/disk-admission.ts';
+import type { ShardContext } from './requests/shard-context.ts';
 import { VoterRouter } from './requests/voter-router.ts';
 import { MapAdoption } from './shards/map-adoption.ts';
 import { isSharded, ROOT_SHARD, runsOf, type ShardId, type ShardMap } from './shards/shard-map.ts';
@@ -88,8 +89,12 @@ function mayOvertake(message: StrongMessage): boolean {
  *     Admission → Batcher → VoterRouter → Group (Raft) → Applier → StateMachine
  *                                     └→ another node's voter
  */
-export class Shard {
+export class Shard implements ShardContext {
   readonly id: ShardId;
+  readonly policy: KeyspacePolicy;
+  readonly host: EngineHost & ScriptingHost;
+  readonly timeoutMs: number;
+  readonly disk: DiskAdmission;
   readonly batcher: Batcher;
   readonly router: VoterRouter;
   readonly waitReports: WaitReports;
@@ -100,15 +105,12 @@ export class Shard {
   readonly eviction: Evictor;
   readonly quiescence: Quiescence;
   readonly busyScript: BusyScript;
-  readonly #policy: KeyspacePolicy;
-  readonly #host: EngineHost;
   readonly #durability: Durability;
   readonly #log: Log;
   readonly #ports: ShardPorts;
   readonly #adoption: MapAdoption;
   readonly #expiry: Expiry;
   readonly #redelivery: Redelivery;
-  readonly #disk: DiskAdmission;
   readonly #supervisor: ScriptSupervisor;
   readonly #logger: GroupLogger;
   /** On the leader: the blocked clients of all nodes. */
@@ -126,63 +128,51 @@ export class Shard {
     this.id = id;
     this.#log = id === ROOT_SHARD ? host.log : withFields(host.log, { shard: id });
     this.#ports = ports;
-    this.#policy = policy;
-    this.#host = host;
+    this.policy = policy;
+    this.host = host;
+    this.timeoutMs = timeoutMs;
     this.#durability = host.durabilityOf(policy.durability);
     this.#waits = new WaitQueue({
       clock,
       unixMs: () => this.group.clock.unixMs(),
       isBusy: () => this.group.isApplying,
       keysAt: dbIndex => this.group.machine.keysAt(dbIndex),
-      wake: (to, ids) => this.#deliver(to, { type: 'call', ids }),
+      wake: (to, ids) => this.deliver(to, { type: 'call', ids }),
     });
-    const group = new Group(actor, this.#groupPorts(host), logLimits);
+    const group = new Group(actor, this.#groupPorts(), logLimits);
     this.group = group;
     this.#adoption = new MapAdoption(group, ports.map, ports.isMapConfirmed);
-    this.voters = new Voters(group, policy, host, (to, message) => void this.#sendTo(to, message));
+    this.voters = new Voters(group, policy, host, (to, message) => this.#sendTo(to, message));
     const view = new GroupView(group, this.voters, policy, host, () =>
       groupName({ db: policy.db, shard: isSharded(ports.map()) ? id : undefined }),
     );
     this.view = view;
     this.eviction = new Evictor(group, policy, host, () => this.#evictors, ports.memory);
-    this.#disk = new DiskAdmission(group, view, this.#durability);
-    const context = {
-      policy,
-      host,
-      group,
-      voters: this.voters,
-      view,
-      eviction: this.eviction,
-      disk: this.#disk,
-      timeoutMs,
-      send: this.#send.bind(this),
-      deliver: this.#deliver.bind(this),
-    };
-    this.router = new VoterRouter(context);
+    this.disk = new DiskAdmission(group, view, this.#durability);
+    this.router = new VoterRouter(this);
     this.batcher = new Batcher(this.router, clock, timeoutMs, host.soon);
-    this.admission = new Admission(context, this.batcher, () => this.keptBytes);
-    this.#supervisor = new ScriptSupervisor(context);
-    this.busyScript = new BusyScript(context, this.router);
-    this.quiescence = new Quiescence(context, () => !this.batcher.isEmpty || this.busyScript.isKilling);
-    this.waitReports = new WaitReports(context);
-    this.#redelivery = new Redelivery(context);
-    this.#expiry = new Expiry(group, action => host.later(action));
+    this.admission = new Admission(this, this.batcher);
+    this.#supervisor = new ScriptSupervisor(this);
+    this.busyScript = new BusyScript(this, this.router);
+    this.quiescence = new Quiescence(this, () => !this.batcher.isEmpty || this.busyScript.isKilling);
+    this.waitReports = new WaitReports(this);
+    this.#redelivery = new Redelivery(this);
+    this.#expiry = new Expiry(group, host.later);
     this.#logger = new GroupLogger(group, policy.db, this.#log);
   }
 
-  #groupPorts(host: EngineHost & ScriptingHost): GroupPorts {
-    const { db, reads } = this.#policy;
+  #groupPorts(): GroupPorts {
+    const { host } = this;
+    const { db, reads } = this.policy;
     const usesLeases = reads === 'local';
     return {
-      clock: host.clock,
-      random: host.random,
+      ...host,
       usesLeases,
       heartbeatTicks: this.id === ROOT_SHARD || usesLeases ? 1 : SPARSE_HEARTBEAT_TICKS,
       limitBytes: () => this.eviction.limitBytes,
       disk: this.#durability,
       leaderBytes: () => this.view.memberBytes,
-      workingLimitsOf: requests => this.#disk.workingLimitsOf(requests),
-      takeCensus: host.takeCensus,
+      workingLimitsOf: requests => this.disk.workingLimitsOf(requests),
       makeMachine: () =>
         new StateMachine(host.actors, host.hashKey, {
           ...host,
@@ -196,7 +186,7 @@ export class Shard {
           headroom: () => this.#ports.memory().headroom,
           mayBuildIndex: () => this.#ports.memory().hasRoomForIndexes,
           canEvict: () => this.#ports.memory().canEvict && !this.group.isStuckOnDisk,
-          isLfu: () => isLfu(this.#policy.evictionPolicy),
+          isLfu: () => isLfu(this.policy.evictionPolicy),
         }),
       applied: () => {
         this.#ports.applied(this);
@@ -210,14 +200,10 @@ export class Shard {
       needsGrant: () => this.#supervisor.check(),
       killed: script => this.#supervisor.killed(script),
       appliedBy: member => this.voters.appliedBy(member),
-      later: action => host.later(action),
       members: () => this.group.configuration?.members().map(nodeOfActor) ?? this.voters.nodes,
       versionOf: name => this.#versionOf(name),
       clusterVersion: () => this.#clusterVersion(),
-      workingMemory: host.workingMemory,
-      initialLoad: host.initialLoad,
-      send: (to, message) =>
-        void this.#sendTo(to, { type: 'raft', generation: this.group.lifeCycle.generation, message }),
+      send: (to, message) => this.#sendTo(to, { type: 'raft', generation: this.group.lifeCycle.generation, message }),
     };
   }
 
@@ -235,22 +221,20 @@ export class Shard {
   #clusterVersion(): LogVersion {
     const isRecovered = this.group.lifeCycle.generation.number > FIRST_GENERATION.number;
     const countsAll = isSharded(this.#ports.map()) && !isRecovered;
-    const reached = allMembers(this.view.topology).filter(
-      ({ name }) => this.#host.peerOf(name)?.features !== undefined,
-    );
+    const reached = allMembers(this.view.topology).filter(({ name }) => this.host.peerOf(name)?.features !== undefined);
     return commonVersion([
-      countsAll ? versionWith(feature => this.#host.allSupport(feature)) : NEWEST_VERSION,
+      countsAll ? versionWith(feature => this.host.allSupport(feature)) : NEWEST_VERSION,
       ...reached.map(({ name }) => this.#versionOf(name)),
     ]);
   }
 
   #versionOf(name: NodeName): LogVersion {
-    const peer = this.#host.peerOf(name);
+    const peer = this.host.peerOf(name);
     if (peer === undefined) return OLDEST_PROPOSED_VERSION;
     if (peer.isSelf) return NEWEST_VERSION;
     // A member that is down counts with its last release. Otherwise it would hold back the newer commands.
     return versionWith(feature =>
-      peer.linked ? this.#host.supports(peer, feature) : peer.features?.includes(feature) === true,
+      peer.linked ? this.host.supports(peer, feature) : peer.features?.includes(feature) === true,
     );
   }
 
@@ -286,7 +270,8 @@ export class Shard {
       done(snapshot);
     };
     if (this.group.reads.isCurrentWithoutDisk) begin(true);
-    else if (!this.router.canRunHere || !this.group.whenUpToDate(begin)) done(undefined);
+    else if (this.router.canRunHere) this.group.whenUpToDate(begin);
+    else done(undefined);
   }
 
   // Bootstrap
@@ -296,14 +281,14 @@ export class Shard {
    * members.
    */
   bootstrapped(bootstrapMembers: readonly VoterCandidate[]): void {
-    const voters = chooseVoters(bootstrapMembers, replicasWanted(this.#policy, bootstrapMembers.length));
-    if (this.view.topology.epoch !== BOOTSTRAP_EPOCH || !voters.includes(this.#host.actor)) return;
+    const voters = chooseVoters(bootstrapMembers, replicasWanted(this.policy, bootstrapMembers.length));
+    if (this.view.topology.epoch !== BOOTSTRAP_EPOCH || !voters.includes(this.host.actor)) return;
     this.group.bootstrap(voters);
     if (!this.#durability.isOnDisk) {
       this.#log.info(
         'a strong keyspace is in memory only: it is lost if a majority of its voters stop at the same time',
         {
-          db: this.#policy.db,
+          db: this.policy.db,
           voters: voters.length,
         },
       );
@@ -357,12 +342,12 @@ export class Shard {
     if (isFromLeader && poll.time !== undefined && !this.group.leads) this.group.clock.synchronize(poll.time);
     // A leader on 0.5.0 would otherwise add any node, whatever the map says.
     const declines = this.group.lifeCycle.isSettingAside || (!this.hasMember && this.voters.excludesThisNode);
-    this.#send(from, { ...this.#report(), ...(declines && { isFull: true }) });
+    this.send(from, { ...this.#report(), ...(declines && { isFull: true }) });
   }
 
-  #deliver(to: Peer, message: StrongMessage): void {
+  deliver(to: Peer, message: StrongMessage): void {
     if (to.isSelf) this.receive(to, message);
-    else this.#send(to, message);
+    else this.send(to, message);
   }
 
   /** On the leader: checks a follower's digest against its own. */
@@ -372,7 +357,7 @@ export class Shard {
     this.#diverged.add(member);
     this.#log.error(
       `${REPLICAS_DIFFER}, although both have run the same commands: compare keys with COTERIE EXPLAIN, then start the wrong node with an empty data-dir`,
-      { db: this.#policy.db, node: nodeOfActor(member), index: checkpoint.index },
+      { db: this.policy.db, node: nodeOfActor(member), index: checkpoint.index },
     );
   }
 
@@ -393,11 +378,11 @@ export class Shard {
   tick(): void {
     for (const snapshot of this.#snapshots) {
       if (snapshot.hasEnded) this.#snapshots.delete(snapshot);
-      else snapshot.checkMemory(this.#host.workingMemory);
+      else snapshot.checkMemory(this.host.workingMemory);
     }
-    this.#disk.tick();
+    this.disk.tick();
     if (this.quiescence.isQuiescent) return this.#expire();
-    const nowMs = this.#host.clock.monotonicMs();
+    const nowMs = this.host.clock.monotonicMs();
     const isDue = nowMs >= this.#nextTickMs;
     if (isDue) {
       this.#nextTickMs = nowMs + TICK_MS;
@@ -408,14 +393,14 @@ export class Shard {
       this.#supervisor.check();
       this.busyScript.tick();
       if (this.group.leads) this.voters.tick(this.#report(), this.view.topology, nowMs);
-      this.#disk.handOver();
+      this.disk.handOver();
     }
     this.#expire();
     if (isDue || this.id === ROOT_SHARD || !this.batcher.isEmpty) this.maintain();
   }
 
   #expire(): void {
-    if (this.group.leads && !this.#host.clock.isExpiryPaused()) this.#expiry.tick();
+    if (this.group.leads && !this.host.clock.isExpiryPaused()) this.#expiry.tick();
   }
 
   /** One step of background work and of the requests' timers. */
@@ -451,15 +436,15 @@ export class Shard {
   #report(): StrongMessage & { readonly type: 'report' } {
     const { id, isDurable, raft } = this.group;
     const applied = raft?.log.applied ?? 0;
-    const { leaderRegion, maxMemoryBytes } = this.#policy;
+    const { leaderRegion, maxMemoryBytes } = this.policy;
     const member = { member: id, keepsLog: isDurable, ...(leaderRegion !== undefined && { leaderRegion }) };
     const isDrained = this.voters.isDraining && !this.group.isAwaited;
     return {
       type: 'report',
-      actor: this.#host.actor,
+      actor: this.host.actor,
       ...member,
       maxMemoryBytes,
-      workingLimits: this.#host.workingMemory.limits,
+      workingLimits: this.host.workingMemory.limits,
       ...(this.#isStopping && { isStopping: true }),
       ...(isDrained && { isDrained }),
       applied,
@@ -467,15 +452,15 @@ export class Shard {
     };
   }
 
-  #sendTo(name: string, message: StrongMessage): boolean {
-    const peer = this.#host.peerOf(name);
-    return peer !== undefined && this.#send(peer, message);
+  #sendTo(name: NodeName, message: StrongMessage): void {
+    const peer = this.host.peerOf(name);
+    if (peer !== undefined) this.send(peer, message);
   }
 
-  #send(to: Peer, message: StrongMessage): boolean {
+  send(to: Peer, message: StrongMessage): boolean {
     this.quiescence.observe(message);
-    const encoded = encodeStrong(this.#policy.db, message, this.id, this.#host.supports(to, 'commands-6'));
-    return mayOvertake(message) ? this.#host.send(to, encoded) : this.#host.sendOrdered(to, encoded);
+    const encoded = encodeStrong(this.policy.db, message, this.id, this.host.supports(to, 'commands-6'));
+    return mayOvertake(message) ? this.host.send(to, encoded) : this.host.sendOrdered(to, encoded);
   }
 
   // Shutdown and departure

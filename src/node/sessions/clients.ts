@@ -113,7 +113,9 @@ const SIDE_BLOCKS = 1024;
 
 const SIDE_BLOCK_BYTES = 8192;
 
-interface SessionHost extends Pick<NodeStatus, 'cluster'>, Pick<SessionEnvironment, 'server' | 'pubsub' | 'runner'> {
+interface SessionHost
+  extends Pick<NodeStatus, 'cluster'>,
+    Pick<SessionEnvironment, 'server' | 'pubsub' | 'member' | 'keyspaceEvents'> {
   readonly clients: Clients;
   readonly users: ClusterUsers;
 }
@@ -136,7 +138,8 @@ export function makeEnvironment(node: SessionHost, clock: Clock, options: NodeOp
       },
     },
     pubsub: node.pubsub,
-    runner: node.runner,
+    member: node.member,
+    keyspaceEvents: node.keyspaceEvents,
     budget: new SharedBudget(),
     pool: new BlockPool(OUTPUT_BLOCKS),
     sidePool: new BlockPool(SIDE_BLOCKS, SIDE_BLOCK_BYTES),

@@ -2,11 +2,12 @@ import type { KeyOperation } from '../../commands/core/key-operation.ts';
 import { argumentCountOf } from '../../commands/core/key-operation.ts';
 import { namesFields } from '../../keyspaces/crdt/named-fields.ts';
 import type { KeyedDatabase } from '../../keyspaces/database.ts';
+import type { KeyspaceEvents } from '../../keyspaces/keyspace-events.ts';
 import type { SessionState } from '../../keyspaces/session-state.ts';
 import { Fifo } from '../../lib/fifo.ts';
+import type { Clock } from '../../lib/ports/clock.ts';
 import { isCollection, type Outcome, type OutcomeSink } from '../../storage/operations/outcome.ts';
 import { AdmittedValues } from './admitted-values.ts';
-import type { OperationRunner } from './request-gate.ts';
 
 // Costs are in bytes. The work for an operation or a field is counted as the bytes that take about as long to replicate.
 const NODE_BUDGET = 16 << 20;
@@ -34,6 +35,14 @@ export class SharedBudget {
   }
 }
 
+export interface WindowHost {
+  readonly budget: SharedBudget;
+  readonly clock: Clock;
+  readonly keyspaceEvents: KeyspaceEvents;
+  /** A node that is no longer a member has a reason, and serves no keys. */
+  readonly member: { readonly unavailableReason: string | undefined };
+}
+
 /**
  * Flow control for one connection's operations on keys. The node's budget is divided equally among the connections that
  * have operations in flight, and each may always have one. So a burst waits in its clients' sockets, and the queues
@@ -43,16 +52,16 @@ export class SharedBudget {
  * long as the connection's recent ones. If the value is longer, the read is repeated once the window has room for it.
  */
 export class OperationWindow {
-  readonly #runner: OperationRunner;
+  readonly #host: WindowHost;
   readonly #budget: SharedBudget;
   readonly #queued = new Fifo<WindowedOperation>();
   #cost = 0;
   #expectedReplyBytes = OPERATION_COST;
   #isStarting = false;
 
-  constructor(runner: OperationRunner, budget: SharedBudget) {
-    this.#runner = runner;
-    this.#budget = budget;
+  constructor(host: WindowHost) {
+    this.#host = host;
+    this.#budget = host.budget;
   }
 
   /** Whether the connection's next command must wait until an operation has completed. */
@@ -79,8 +88,11 @@ export class OperationWindow {
     windowed.cost = costOf(database, operation, replyBytes);
     this.reserve(windowed.cost);
     if (operation.kind === 'write') this.#budget.admitted.started(operation.db, operation.mutation);
+    const { member, keyspaceEvents, clock } = this.#host;
+    const reason = member.unavailableReason;
     try {
-      this.#runner.run(database, operation, windowed, state);
+      if (reason !== undefined) windowed.complete({ status: 'unavailable', reason });
+      else database.run(operation, keyspaceEvents.publishingAfterWrite(operation, windowed, clock), state);
     } catch (error) {
       this.#release(windowed);
       throw error;

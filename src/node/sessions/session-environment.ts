@@ -2,7 +2,6 @@ import type { CommandFailures } from '../../commands/core/command-failures.ts';
 import type { CommandTable } from '../../commands/core/command-table.ts';
 import type { Server } from '../../commands/core/server.ts';
 import type { LatencySpikes } from '../../commands/server/latency-spikes.ts';
-import type { Clock } from '../../lib/ports/clock.ts';
 import type { WorkingMemory } from '../../lib/working-memory.ts';
 import type { BlockPool } from '../../protocol/resp/block-pool.ts';
 import type { KeyTracking } from '../feeds/key-tracking.ts';
@@ -15,9 +14,8 @@ import type { ClientPause } from './client-pause.ts';
 import type { CommandLatencies } from './command-latencies.ts';
 import type { HotKeys } from './hot-keys.ts';
 import type { KeyspaceDirectory } from './observed-versions.ts';
-import type { SharedBudget } from './operation-window.ts';
+import type { WindowHost } from './operation-window.ts';
 import type { ReplyMemory } from './reply-memory.ts';
-import type { OperationRunner } from './request-gate.ts';
 import type { RequestMemory } from './request-memory.ts';
 import type { SlowLog } from './slow-log.ts';
 
@@ -29,11 +27,8 @@ export interface ClientMemory {
 }
 
 /** What all sessions of a node share. */
-export interface SessionEnvironment extends ClientMemory {
-  readonly runner: OperationRunner;
-  readonly budget: SharedBudget;
+export interface SessionEnvironment extends ClientMemory, WindowHost {
   readonly table: CommandTable;
-  readonly clock: Clock;
   readonly counters: ClientCounters;
   readonly server: Server;
   readonly keyspaces: KeyspaceDirectory;

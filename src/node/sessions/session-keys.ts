@@ -68,7 +68,7 @@ export class SessionKeys implements CrdtKeys {
     this.#replies = replies;
     this.#account = account;
     this.#environment = environment;
-    this.#window = new OperationWindow(environment.runner, environment.budget);
+    this.#window = new OperationWindow(environment);
     this.#onProgress = onProgress;
     this.#readRuns = new ReadRuns({
       selected,
@@ -134,10 +134,11 @@ export class SessionKeys implements CrdtKeys {
 
   read(key: Buffer, wanted: ReadMode, project: ReadReply): void {
     const slot = this.#slotOf(key);
-    const { sessionState, readNeed } = this.#selected;
+    const { keyed, sessionState, readNeed } = this.#selected;
+    const { member, counters } = this.#environment;
+    if (member.unavailableReason !== undefined) return this.#readFromPeers(slot, key, wanted, project);
     if (readNeed > 1 && project === replyValue && this.#tryReadTentatively(slot, key)) return;
-    const { runner, counters } = this.#environment;
-    const found = runner.isServing() ? this.#selected.keyed!.findHere(slot, key, readNeed, sessionState) : NEEDS_PEERS;
+    const found = keyed!.findHere(slot, key, readNeed, sessionState);
     if (found === NEEDS_PEERS) return this.#readFromPeers(slot, key, wanted, project);
     counters.countRead(found);
     project(this.#replies.current, found);
@@ -147,7 +148,7 @@ export class SessionKeys implements CrdtKeys {
     const { keyed, readLevel, sessionState } = this.#selected;
     // `HOTKEYS` needs the size of each reply.
     if (sessionState !== undefined || this.#environment.hotKeys.isActive || this.#window.isFull) return false;
-    return this.#environment.runner.tryReadTentatively(keyed!, slot, key, readLevel, this.#readRuns);
+    return keyed!.tryReadTentatively?.(slot, key, readLevel, this.#readRuns) === true;
   }
 
   #readFromPeers(slot: number, key: Buffer, wanted: ReadMode, project: ReadReply): void {
@@ -211,7 +212,9 @@ export class SessionKeys implements CrdtKeys {
     const database = this.#selected.keyed!;
     const { sessionState, writeNeed } = this.#selected;
     const slot = this.#slotOf(key);
-    if (!this.#environment.runner.trySetLocally(database, slot, key, value, writeNeed, sessionState))
+    const { member, keyspaceEvents } = this.#environment;
+    const mayBeLocal = member.unavailableReason === undefined && !keyspaceEvents.hasCommandEvents;
+    if (!mayBeLocal || !database.trySetLocally?.(slot, key, value, writeNeed, sessionState))
       this.#setOnPeers(slot, key, value);
     else if (database.durability.waitsForDisk) this.#replyWhenDurable(database);
     else this.#replies.current.ok();

@@ -33,6 +33,8 @@ export type Outcome<Result> =
   | ({ readonly status: 'applied' } & Result)
   | { readonly status: 'not-applied' | 'unknown' };
 
+export const NOT_APPLIED = { status: 'not-applied' } as const;
+
 /** The results of this member's own commands, by proposal number. */
 export type Results<Result> = ReadonlyMap<number, Result>;
 
@@ -147,10 +149,8 @@ export abstract class RaftMember<Result> {
 
   /** Writes the log to the disk again. */
   *rewriteLog(budget: RewriteBudget): Rewrite {
-    const stableAt = (index: number): Entry | undefined => {
-      const log = this.#raft?.log;
-      return log !== undefined && index >= log.first && index <= log.stable ? log.slice(index, index)[0] : undefined;
-    };
+    const stableAt = (index: number): Entry | undefined =>
+      index <= (this.#raft?.log.stable ?? 0) ? this.#raft?.log.at(index) : undefined;
     return this.#log === undefined ? [] : yield* this.#log.rewrite(stableAt, budget);
   }
 
@@ -224,24 +224,18 @@ export abstract class RaftMember<Result> {
 
   // Requests
 
-  /**
-   * @param done called once, unless this returns false.
-   * @returns false if there is no leader, too much is in flight, or the disk is failing.
-   */
-  protected proposeBytes(command: Uint8Array, done: (outcome: Outcome<Result>) => void): boolean {
-    const isProposed = !this.isSilent && this.#submit(this.#raft?.propose(command), this.#proposals, done);
-    if (isProposed) this.allowTimeFor(command.length);
-    return isProposed;
+  /** @param done called once; synchronously if there is no leader, too much is in flight, or the disk is failing. */
+  protected proposeBytes(command: Uint8Array, done: (outcome: Outcome<Result>) => void): void {
+    if (this.isSilent || !this.#submit(this.#raft?.propose(command), this.#proposals, done)) done(NOT_APPLIED);
+    else this.allowTimeFor(command.length);
   }
 
   /**
    * ReadIndex: calls back when the state machine has applied everything that was committed before this call, or with
-   * false if the read was abandoned.
-   *
-   * @returns false if there is no leader.
+   * false if there is no leader or the read was abandoned.
    */
-  whenUpToDate(done: (isUpToDate: boolean) => void): boolean {
-    return this.#submit(this.#raft?.read(), this.#reads, done);
+  whenUpToDate(done: (isUpToDate: boolean) => void): void {
+    if (!this.#submit(this.#raft?.read(), this.#reads, done)) done(false);
   }
 
   /** As `Raft.localReadIndex`. */
@@ -262,7 +256,7 @@ export abstract class RaftMember<Result> {
   }
 
   /** Undefined unless the proposal is this member's, and its result is still wanted. */
-  protected callbackOf({ origin, number }: ProposalId): ((outcome: Outcome<Result>) => void) | undefined {
+  callbackOf({ origin, number }: ProposalId): ((outcome: Outcome<Result>) => void) | undefined {
     return origin === this.#origin ? this.#proposals.get(number) : undefined;
   }
 

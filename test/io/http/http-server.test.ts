@@ -5,6 +5,7 @@ import { createCommandTable } from '../../../src/commands/all-commands.ts';
 import { DEFAULT_HTTP_LIMITS, type HttpLimits, HttpServer } from '../../../src/io/http/http-server.ts';
 import { whyNotReady } from '../../../src/io/http/readiness.ts';
 import type { Routes } from '../../../src/io/http/route.ts';
+import type { KeyedDatabase } from '../../../src/keyspaces/database.ts';
 import type { Node } from '../../../src/node/node.ts';
 import { MIRROR, QUORUM } from '../../keyspaces/leaderless/test-network.ts';
 import { STRONG } from '../../keyspaces/strong/strong-nodes.ts';
@@ -222,7 +223,7 @@ describe('A node that has lost the others', () => {
     const nodes = three({ keyspaces: [{ ...QUORUM, db: 0 }] });
     const node = nodes.nodes.get('n1')!;
     const { get } = await serve(node);
-    const reads = vi.spyOn(node.runner, 'run');
+    const reads = vi.spyOn(node.cluster!.databaseOf(0) as KeyedDatabase, 'run');
     const answers = [get('/readyz'), get('/readyz'), get('/readyz')];
     // No message is delivered meanwhile, so the reads wait. A later connection is answered later.
     await get('/livez');

@@ -139,7 +139,7 @@ export class Deliveries {
         for (const request of requests) if (this.#submitted.has(request)) this.#submitted.set(request, isProposed);
       };
       mark(true);
-      if (!router.write(requests, ({ status }) => mark(status === 'applied'))) mark(false);
+      router.write(requests, ({ status }) => mark(status === 'applied'));
     }
   }
 }

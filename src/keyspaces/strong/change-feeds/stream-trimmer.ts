@@ -60,7 +60,7 @@ export class StreamTrimmer {
     // Set first: with a single voter the entry is applied synchronously.
     this.#isBusy = true;
     const requests = trims.map(({ request }) => request);
-    this.#group.proposeOrFail(requests, () => {
+    this.#group.propose(requests, () => {
       this.#isBusy = false;
     });
   };

@@ -1,12 +1,15 @@
 import { isOnScripts } from '../../../commands/execution/command-lookup.ts';
 import { readerOf } from '../../../lib/byte-reader.ts';
-import type { Entry } from '../../../raft/entry.ts';
-import type { Results } from '../../../raft/host/raft-member.ts';
+import type { Clock } from '../../../lib/ports/clock.ts';
+import type { Entry, ProposalId } from '../../../raft/entry.ts';
+import type { RaftMember, RaftView, Results } from '../../../raft/host/raft-member.ts';
 import type { ScriptRun } from '../../../scripting/scripts/execution.ts';
 import type { Request } from '../../strong-request.ts';
 import { type GrantPoint, GrantReader, STEPS_PER_GRANT } from '../long-scripts/grants.ts';
-import { type Batch, type BatchResult, decodeBatch, readHeader } from '../requests/batch.ts';
+import { type Batch, type BatchDone, type BatchResult, decodeBatch, readHeader } from '../requests/batch.ts';
+import type { StateDigests } from '../state-machine/state-digests.ts';
 import type { StateMachine } from '../state-machine/state-machine.ts';
+import type { MemberKeys } from './member-keys.ts';
 
 /** An exception while applying an entry. */
 export interface EntryFailure {
@@ -27,40 +30,33 @@ export interface RunningScript extends ScriptRun {
   readonly awaited: GrantPoint | undefined;
 }
 
-export interface ScriptEvents {
+export interface ApplierPorts {
+  readonly clock: Clock;
   /** A script has begun to wait for a grant. */
   needsGrant(): void;
   /** A grant is about to kill the script. */
   killed(script: RunningScript): void;
-}
-
-export interface ApplierPorts extends ScriptEvents {
-  monotonicMs(): number;
-  /** Undefined unless the log has the entry, and it is committed. */
-  committedAt(index: number): Entry | undefined;
-  /** Before entries are applied: the action to take first if they have scripts, if there is one. */
-  beforeScripts(): (() => void) | undefined;
-  machine(): StateMachine;
-  /** Whether this node proposed the entry, and so needs its replies. */
-  isOwn(entry: CommandEntry): boolean;
-  /** The entry's requests, if this node has proposed it and still has them. */
-  takeRequests(entry: CommandEntry): readonly Request[] | undefined;
-  /** The entry at this index has been applied. */
-  ran(index: number): void;
   /** An entry has thrown. The applier stays busy, and applies nothing more unless `finish` or `recover` is called. */
   failed(failure: EntryFailure): void;
-  /**
-   * Writes part of a large set of changes to disk.
-   *
-   * @param index the last applied entry.
-   * @param mustNotWait whether to ignore the disk's backpressure.
-   * @returns when to call again: in the next event-loop iteration, or at the next tick. Undefined when finished.
-   */
-  save(index: number, mustNotWait: boolean): 'soon' | 'tick' | undefined;
-  /** All entries have been applied, and `done` has returned. */
-  idle(): void;
   /** Runs the action in a later event-loop iteration. */
   later(action: () => void): void;
+}
+
+/**
+ * A proposal's callback holds its requests until they are applied, because decoding them again costs a tenth of a `SET`.
+ * Unlike a `WeakMap`, this makes no work for the garbage collector.
+ */
+export type ProposalDone = BatchDone & { requests?: readonly Request[] | undefined };
+
+interface ApplyingMember extends Pick<RaftMember<BatchResult>, 'raft'> {
+  readonly keys: MemberKeys;
+  readonly digests: StateDigests;
+  /** Undefined unless this member has proposed the entry, and so needs its replies. */
+  callbackOf(proposal: ProposalId): ProposalDone | undefined;
+  /** Before entries are applied: the action to take first if they have scripts, if there is one. */
+  beforeScripts(): (() => void) | undefined;
+  /** All entries have been applied, and `done` has returned. */
+  applierIdle(): void;
 }
 
 type CommandEntry = Entry & { readonly kind: 'command' };
@@ -69,8 +65,8 @@ type CommandEntry = Entry & { readonly kind: 'command' };
 type Pause = 'soon' | 'tick' | 'grant' | 'failed';
 
 interface Recovery {
-  /** The entries that count as committed. */
-  readonly entryAt: (index: number) => Entry | undefined;
+  /** All of its entries count as committed. */
+  readonly log: RaftView['log'] | undefined;
   readonly done: () => void;
   killed?: ScriptRun;
 }
@@ -86,6 +82,7 @@ const MAX_WAIT_TICKS = 150;
  * member, which `isBusy` already prevents. So a failure is a pause that never ends by itself.
  */
 export class Applier {
+  readonly #member: ApplyingMember;
   readonly #ports: ApplierPorts;
   #running: Generator<Pause, void> | undefined;
   #pause: Pause | undefined;
@@ -98,7 +95,8 @@ export class Applier {
   #script: { readonly run: ScriptRun; readonly sinceMs: number; readonly grants: GrantReader } | undefined;
   #isResponding = false;
 
-  constructor(ports: ApplierPorts) {
+  constructor(member: ApplyingMember, ports: ApplierPorts) {
+    this.#member = member;
     this.#ports = ports;
   }
 
@@ -141,8 +139,8 @@ export class Applier {
     return {
       ...run,
       index: grants.point.index,
-      ms: this.#ports.monotonicMs() - sinceMs,
-      hasWritten: this.#ports.machine().script.hasWritten,
+      ms: this.#ports.clock.monotonicMs() - sinceMs,
+      hasWritten: this.#member.keys.machine.script.hasWritten,
       awaited: this.waitsForGrant ? grants.point : undefined,
     };
   }
@@ -164,7 +162,7 @@ export class Applier {
     while (this.isBusy && !this.waitsForGrant) this.#resume();
     this.#isFinishing = false;
     if (!this.isBusy) return true;
-    this.#ports.machine().abandonEntry();
+    this.#member.keys.machine.abandonEntry();
     this.#running = undefined;
     this.#pause = undefined;
     this.#script = undefined;
@@ -176,11 +174,10 @@ export class Applier {
    * fails is skipped, and nothing is saved. No further grant will come, so a script that lacks one is killed, unless it has
    * written: then it runs to its end, so that it stays atomic.
    *
-   * @param entryAt reads the member's whole log.
    * @param rest called when the entries in progress have been applied.
    */
-  recover(entryAt: Recovery['entryAt'], rest: () => readonly Entry[], done: () => void): void {
-    this.#recovery = { entryAt, done };
+  recover(log: Recovery['log'], rest: () => readonly Entry[], done: () => void): void {
+    this.#recovery = { log, done };
     this.#running = this.#runAfter(this.#running, rest);
     this.#resume();
   }
@@ -222,7 +219,7 @@ export class Applier {
     if (done) {
       this.#running = undefined;
       this.#recovery = undefined;
-      this.#ports.idle();
+      this.#member.applierIdle();
       return recovery?.done();
     }
     this.#pause = recovery === undefined ? value : 'soon';
@@ -231,11 +228,12 @@ export class Applier {
   }
 
   *#runAll(entries: readonly Entry[], done: (results: Results<BatchResult>) => void): Generator<Pause, void> {
-    const machine = this.#ports.machine();
+    const { keys, digests } = this.#member;
+    const { machine } = keys;
     const results = new Map<number, BatchResult>();
     // The trees of a newly installed snapshot must be rebuilt first.
     while (!machine.open()) yield 'soon';
-    const beforeScripts = entries.length > 0 ? this.#ports.beforeScripts() : undefined;
+    const beforeScripts = entries.length > 0 ? this.#member.beforeScripts() : undefined;
     if (beforeScripts !== undefined && (yield* hasScripts(entries))) beforeScripts();
     for (const entry of entries) {
       try {
@@ -248,10 +246,10 @@ export class Applier {
         yield 'failed';
         machine.abandonEntry();
       }
-      this.#ports.ran(entry.index);
+      if (machine.replica.expiresByLog) digests.ran(entry.index, machine.replica.header.digest);
     }
     while (entries.length > 0 && this.#recovery === undefined) {
-      const pause = this.#ports.save(entries.at(-1)!.index, this.#isFinishing);
+      const pause = keys.disk?.saveEarly(entries.at(-1)!.index, machine.databases, this.#isFinishing);
       if (pause === undefined) break;
       yield pause;
     }
@@ -262,18 +260,27 @@ export class Applier {
   }
 
   *#runOne(machine: StateMachine, entry: CommandEntry, results: Map<number, BatchResult>): Generator<Pause, void> {
-    const requests = this.#ports.takeRequests(entry);
+    const done = this.#member.callbackOf(entry.proposal);
+    const requests = done?.requests;
+    if (done !== undefined) done.requests = undefined;
     const batch = requests === undefined ? yield* decode(entry) : readHeader(readerOf(dataOf(entry)), requests);
-    const replies = machine.apply(batch, this.#ports.isOwn(entry)) ?? (yield* this.#runRest(machine, entry.index));
-    if (this.#ports.isOwn(entry)) results.set(entry.proposal.number, { replies });
+    const replies = machine.apply(batch, done !== undefined) ?? (yield* this.#runRest(machine, entry.index));
+    if (this.#member.callbackOf(entry.proposal) !== undefined) results.set(entry.proposal.number, { replies });
+  }
+
+  /** Undefined unless the log has the entry, and it is committed. */
+  #committedAt(index: number): Entry | undefined {
+    if (this.#recovery !== undefined) return this.#recovery.log?.at(index);
+    const log = this.#member.raft?.log;
+    return log !== undefined && index <= log.commit ? log.at(index) : undefined;
   }
 
   /** Runs the further time slices of an entry. @returns its replies. */
   *#runRest(machine: StateMachine, index: number): Generator<Pause, readonly Buffer[]> {
-    const grants = new GrantReader(index, at => (this.#recovery?.entryAt ?? this.#ports.committedAt)(at));
+    const grants = new GrantReader(index, at => this.#committedAt(at));
     for (;;) {
       const run = machine.script.pausedRun;
-      if (run !== this.#script?.run) this.#script = run && { run, sinceMs: this.#ports.monotonicMs(), grants };
+      if (run !== this.#script?.run) this.#script = run && { run, sinceMs: this.#ports.clock.monotonicMs(), grants };
       yield 'soon';
       if (machine.script.needsGrant) machine.script.grant(yield* this.#awaitGrant(grants));
       while (!this.#isFinishing && !machine.entryMemory.takeTurn()) yield 'soon';

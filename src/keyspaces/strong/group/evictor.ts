@@ -10,6 +10,7 @@ import type { NodeHost } from '../../engine-host.ts';
 import { ClockHand, type LapEnd, type VictimSource } from '../../eviction/clock-hand.ts';
 import { type HitCounters, VICTIMS_PER_STEP } from '../../eviction/eviction.ts';
 import { evictionPolicyOf, type KeyspacePolicy } from '../../policy.ts';
+import type { StrongCommands } from '../../strong-request.ts';
 import type { ChangeFeed } from '../change-feeds/change-feed.ts';
 import { StreamTrimmer } from '../change-feeds/stream-trimmer.ts';
 import { trimsInCache } from '../change-feeds/stream-trims.ts';
@@ -114,14 +115,14 @@ export class Evictor implements HitCounters {
     return isSharded(shard.map) && this.#memory().canEvict ? limit + overshoot : limit;
   }
 
-  /** Whether this node's member can take a write. @param keptBytes `StrongCommands.keptBytes` of the shard. */
-  admits(bytes: number, keptBytes: () => number): boolean {
+  /** Whether this node's member can take a write. */
+  admits(bytes: number, member: Pick<StrongCommands, 'keptBytes'>): boolean {
     const { databases, shard } = this.#group.machine;
     const memory = this.#memory();
     const limit = memory.limitOf(shard.id);
     if (limit === 0 || databases.usedBytes + bytes <= limit) return true;
     if (memory.canEvict) return bytes <= this.#policy.maxMemoryBytes;
-    return keptBytes() + memory.transitBytesOf(shard.id) + bytes <= limit;
+    return member.keptBytes + memory.transitBytesOf(shard.id) + bytes <= limit;
   }
 
   #levelAt(share: number): number {
@@ -233,7 +234,7 @@ export class Evictor implements HitCounters {
     if (requests.length === 0) return;
     // Set first: with a single voter the entry is applied synchronously.
     this.#isInFlight = true;
-    this.#group.proposeOrFail(requests, () => {
+    this.#group.propose(requests, () => {
       this.#isInFlight = false;
     });
   }

@@ -6,9 +6,9 @@ import type { Dataset } from '../../../types/dataset/dataset.ts';
 import { dueBy } from '../../../types/dataset/deadline-times.ts';
 import type { StrongRequest } from '../../strong-request.ts';
 import { internalRequest, REMOVE_EXPIRED, REMOVE_EXPIRED_FIELDS } from '../requests/internal-request.ts';
-import { RESERVE_BATCH_BYTES } from '../requests/lane.ts';
 import type { Group } from './group.ts';
 import { KeyBudget } from './key-budget.ts';
+import { RESERVE_BATCH_BYTES } from './request-size.ts';
 
 /** How many records the leader examines for one entry, times the `ExpiryEffort`. */
 const EXAMINED_RECORDS = 5_000;
@@ -67,10 +67,9 @@ export class Expiry {
     if (requests.length === 0 && !this.#group.clock.needsEntry) return;
     // Set first: with a single voter the entry is applied synchronously.
     this.#isInFlight = true;
-    const hasBegun = this.#group.propose(requests, () => {
+    this.#group.propose(requests, () => {
       this.#isInFlight = false;
     });
-    if (!hasBegun) this.#isInFlight = false;
   }
 
   #of(dataset: Dataset): DatasetExpiry {

@@ -11,6 +11,7 @@ import type { GroupSnapshot, StoredGroup } from '../../../raft/host/group-log.ts
 import {
   type Compaction,
   type MemberPorts,
+  NOT_APPLIED,
   RaftMember,
   type RaftView,
   type Results,
@@ -36,9 +37,9 @@ import {
 import { censusQueryOf } from '../requests/census-query.ts';
 import { StateDigests } from '../state-machine/state-digests.ts';
 import type { StateMachine } from '../state-machine/state-machine.ts';
-import { Applier, type EntryFailure, type ScriptEvents } from './applier.ts';
+import { Applier, type ApplierPorts, type ProposalDone } from './applier.ts';
 import { EntryGaps } from './entry-gaps.ts';
-import { entryAt, LifeCycle } from './life-cycle.ts';
+import { LifeCycle } from './life-cycle.ts';
 import { LogClock } from './log-clock.ts';
 import { LogCompaction, snapshotAt } from './log-compaction.ts';
 import { DEFAULT_LOG_LIMITS } from './log-limits.ts';
@@ -68,13 +69,7 @@ const LIMITS: Partial<RaftLimits> = {
 /** A follower that catches up accepts no more while it has this much to apply. */
 const MAX_UNAPPLIED_BYTES = 16 << 20;
 
-/**
- * A proposal's callback holds its requests until they are applied, because decoding them again costs a tenth of a `SET`.
- * Unlike a `WeakMap`, this makes no work for the garbage collector.
- */
-type ProposalDone = BatchDone & { requests?: readonly Request[] | undefined };
-
-export interface GroupPorts extends MemberPorts, ScriptEvents, VersionPorts, LimitPorts, SpacePorts, ReadPorts {
+export interface GroupPorts extends MemberPorts, ApplierPorts, VersionPorts, LimitPorts, SpacePorts, ReadPorts {
   readonly clock: ClockGuard;
   /** The keyspace's memory limit on this node in bytes; 0 means unlimited. */
   limitBytes(): number;
@@ -89,8 +84,6 @@ export interface GroupPorts extends MemberPorts, ScriptEvents, VersionPorts, Lim
   makeMachine(): StateMachine;
   /** Entries have been applied, and the keys can be read. */
   applied(): void;
-  /** An entry has thrown, and this member has stopped. */
-  failed(failure: EntryFailure): void;
 }
 
 /**
@@ -109,8 +102,8 @@ export class Group extends RaftMember<BatchResult> {
   protected readonly replicatesInParallel = true;
   readonly reads: Reads;
   readonly gaps: EntryGaps;
-  readonly applier: Pick<Applier, 'script' | 'failedIndex' | 'killRecoveredScript'>;
-  readonly keys: Pick<MemberKeys, 'usedBytes' | 'outgoing'>;
+  readonly applier: Applier;
+  readonly keys: MemberKeys;
   readonly retention: LogRetention;
   readonly lifeCycle: LifeCycle;
   readonly versions: VersionNegotiation;
@@ -124,8 +117,6 @@ export class Group extends RaftMember<BatchResult> {
   lastRestored = 0;
   readonly #actor: string;
   readonly #ports: GroupPorts;
-  readonly #keys: MemberKeys;
-  readonly #applier: Applier;
   readonly #compaction: LogCompaction;
   /** The proposals that wait for a census, or are being encoded in time slices. */
   readonly #encoding = new Set<BatchDone>();
@@ -136,14 +127,14 @@ export class Group extends RaftMember<BatchResult> {
     super(actor, ports, { ...LIMITS, heartbeatTicks: ports.heartbeatTicks });
     this.#actor = actor;
     const keys = new MemberKeys(ports.makeMachine);
-    this.keys = this.#keys = keys;
+    this.keys = keys;
     this.#ports = ports;
     this.versions = new VersionNegotiation(this, ports);
     this.memberLimits = new MemberLimits(ports);
     this.space = new MemberSpace(ports, () => keys.usedBytes + keys.incomingBytes);
     this.clock = new LogClock(ports.clock.majority);
-    const applier = this.#makeApplier(ports);
-    this.applier = this.#applier = applier;
+    const applier = new Applier(this, ports);
+    this.applier = applier;
     this.gaps = new EntryGaps(applier);
     this.retention = new LogRetention(this, keys, logLimits);
     this.#compaction = new LogCompaction(this, keys, logLimits);
@@ -159,48 +150,12 @@ export class Group extends RaftMember<BatchResult> {
     });
   }
 
-  #makeApplier(ports: GroupPorts): Applier {
-    return new Applier({
-      machine: () => this.machine,
-      monotonicMs: () => ports.clock.monotonicMs(),
-      committedAt: index => (index <= (this.raft?.log.commit ?? 0) ? entryAt(this.raft!.log, index) : undefined),
-      beforeScripts: () => this.#compaction.reservationFor(ports.appliedBy),
-      needsGrant: ports.needsGrant,
-      killed: ports.killed,
-      isOwn: ({ proposal }) => this.callbackOf(proposal) !== undefined,
-      takeRequests: ({ proposal }) => {
-        const done: ProposalDone | undefined = this.callbackOf(proposal);
-        const requests = done?.requests;
-        if (done !== undefined) done.requests = undefined;
-        return requests;
-      },
-      ran: index => {
-        const { replica } = this.machine;
-        if (replica.expiresByLog) this.digests.ran(index, replica.header.digest);
-      },
-      save: (index, mustNotWait) => this.#keys.disk?.saveEarly(index, this.machine.databases, mustNotWait),
-      failed: failure => {
-        this.gaps.dropReaders();
-        ports.failed(failure);
-      },
-      idle: () => {
-        this.gaps.runReaders();
-        // The last entries of a discarded member may not be committed, so nothing may act on them.
-        if (this.lifeCycle.isSettingAside) return;
-        ports.applied();
-        this.gaps.runTasks();
-        this.run();
-      },
-      later: ports.later,
-    });
-  }
-
   // Start
 
   /** Enables persistence. Call this before the member starts. */
   setDisk(disk: ReplicaDisk): void {
     this.setLog(disk.log);
-    this.#keys.disk = disk;
+    this.keys.disk = disk;
     this.retention.spilled = new SpilledLog(disk.scratch, () => this.run());
   }
 
@@ -218,8 +173,8 @@ export class Group extends RaftMember<BatchResult> {
   protected starting({ entries }: StoredGroup, isNew: boolean): Omit<RaftPorts, 'random'> {
     assert(!this.lifeCycle.isSettingAside, 'Cannot start a member: the last one is still being set aside');
     if (isNew) {
-      this.#keys.disk?.persist(this.machine.replica);
-      this.#keys.disk?.putState(this.lastApplied, this.machine.replica, this.lifeCycle.generation);
+      this.keys.disk?.persist(this.machine.replica);
+      this.keys.disk?.putState(this.lastApplied, this.machine.replica, this.lifeCycle.generation);
     }
     // An entry that is not applied yet may have a later offset.
     const last = entries.findLast(entry => entry.kind === 'command');
@@ -238,7 +193,7 @@ export class Group extends RaftMember<BatchResult> {
     if (lease.isEnabled && this.lifeCycle.generation.by === this.#actor) lease.promise();
     this.#lease = lease;
     return {
-      snapshots: this.#keys.outgoing,
+      snapshots: this.keys.outgoing,
       older: this.retention.spilled,
       complete: stampEntry,
       mayAppend: (bytes, uncommittedBytes) =>
@@ -251,7 +206,7 @@ export class Group extends RaftMember<BatchResult> {
   // Status
 
   get machine(): StateMachine {
-    return this.#keys.machine;
+    return this.keys.machine;
   }
 
   get isVoter(): boolean {
@@ -264,7 +219,7 @@ export class Group extends RaftMember<BatchResult> {
   }
 
   override get isSilent(): boolean {
-    return this.isFailing || this.#applier.hasFailed;
+    return this.isFailing || this.applier.hasFailed;
   }
 
   get isOnlyVoter(): boolean {
@@ -273,23 +228,23 @@ export class Group extends RaftMember<BatchResult> {
 
   /** Whether this member is in the middle of a long entry, or has stopped in one. */
   get isApplying(): boolean {
-    return this.#applier.isBusy;
+    return this.applier.isBusy;
   }
 
   /** Whether this member is occupied with a long or large entry and makes progress, so that requests should wait for it. */
   get isAdvancing(): boolean {
-    if (this.lifeCycle.isSettingAside || (this.#applier.waitsForDisk && this.#keys.disk!.refusesPages)) return false;
-    return (this.#applier.isAdvancing || (this.hasBulkInFlight && this.leader !== undefined)) && !this.isSilent;
+    if (this.lifeCycle.isSettingAside || (this.applier.waitsForDisk && this.keys.disk!.refusesPages)) return false;
+    return (this.applier.isAdvancing || (this.hasBulkInFlight && this.leader !== undefined)) && !this.isSilent;
   }
 
   /** Whether this member has no keys in memory, because it is receiving a snapshot. With a disk, a restart reloads them. */
   get hasDiscardedKeys(): boolean {
-    return this.#keys.isReceiving || this.raft?.log.isDiscarded === true;
+    return this.keys.isReceiving || this.raft?.log.isDiscarded === true;
   }
 
   /** Whether this member is between entries, and cannot go on because its disk rejects writes. */
   get isStuckOnDisk(): boolean {
-    return this.#applier.waitsForDisk ? this.#keys.disk!.refusesPages : this.isFailing && !this.isApplying;
+    return this.applier.waitsForDisk ? this.keys.disk!.refusesPages : this.isFailing && !this.isApplying;
   }
 
   get leads(): boolean {
@@ -298,51 +253,43 @@ export class Group extends RaftMember<BatchResult> {
 
   // Proposals
 
-  /** Proposes requests as one batch. It takes a census first if their scripts need one. @returns as `proposeBytes`. */
-  propose(requests: readonly Request[], done: BatchDone, census?: Census): boolean {
+  /** Proposes requests as one batch. It takes a census first if their scripts need one. `done` may be called at once. */
+  propose(requests: readonly Request[], done: ProposalDone, census?: Census): void {
     const version = this.versions.known;
-    for (const request of requests) if (!fitsVersion(version, request)) return false;
-    const query = census || version < SINCE.subscriberCounts ? undefined : censusQueryOf(requests, this.#keys);
+    if (this.leader === undefined || this.isSilent) return done(NOT_APPLIED);
+    for (const request of requests) if (!fitsVersion(version, request)) return done(NOT_APPLIED);
+    const query = census || version < SINCE.subscriberCounts ? undefined : censusQueryOf(requests, this.keys);
     if (query !== undefined) return this.#proposeAfterCensus(requests, query, done);
     // The leader overwrites this header, but does not raise the working limits.
     const time = { ms: this.#ports.clock.wallMs(), offsetMs: 0 };
     const workingLimits = this.#ports.workingLimitsOf(requests);
     const batch = { version, time, limitBytes: 0, workingLimits, requests, census };
     // A large request is alone in its batch.
-    const isLarge = requests.length === 1 && bytesOf(requests[0]!) > COPIED_PER_SLICE;
-    return isLarge ? this.#proposeLarge(batch, done) : this.proposeBytes(encodeBatch(batch), done);
+    if (requests.length === 1 && bytesOf(requests[0]!) > COPIED_PER_SLICE) this.#proposeLarge(batch, done);
+    else this.proposeBytes(encodeBatch(batch), done);
   }
 
-  /** Like `propose`, but a refusal is the outcome `not-applied`. `done` may be called before this returns. */
-  proposeOrFail(requests: readonly Request[], done: BatchDone, census?: Census): void {
-    if (!this.propose(requests, done, census)) done({ status: 'not-applied' });
-  }
-
-  #proposeAfterCensus(requests: readonly Request[], query: CensusQuery, done: ProposalDone): boolean {
-    if (this.leader === undefined || this.isSilent) return false;
+  #proposeAfterCensus(requests: readonly Request[], query: CensusQuery, done: ProposalDone): void {
     // The census is after the requests, so this member decodes the entry like the others.
     done.requests = undefined;
     this.#encoding.add(done);
     this.#ports.takeCensus(query, census => {
-      if (this.#encoding.delete(done)) this.proposeOrFail(requests, done, census);
+      if (this.#encoding.delete(done)) this.propose(requests, done, census);
     });
-    return true;
   }
 
   /** Copying a large request at once could take longer than an election timeout. */
-  #proposeLarge(batch: Batch, done: BatchDone): boolean {
-    if (this.leader === undefined || this.isSilent) return false;
+  #proposeLarge(batch: Batch, done: BatchDone): void {
     const steps = encodeLargeBatch(batch);
     const resume = (): void => {
       if (!this.#encoding.has(done)) return;
       const step = steps.next();
       if (!step.done) return this.#ports.later(resume);
       this.#encoding.delete(done);
-      if (!this.proposeBytes(step.value, done)) done({ status: 'not-applied' });
+      this.proposeBytes(step.value, done);
     };
     this.#encoding.add(done);
     this.#ports.later(resume);
-    return true;
   }
 
   override get isAwaited(): boolean {
@@ -355,9 +302,9 @@ export class Group extends RaftMember<BatchResult> {
   }
 
   /** Like `propose`, for requests whose bytes never change. This member then applies them without decoding the entry. */
-  proposeImmutable(requests: readonly Request[], done: ProposalDone): boolean {
+  proposeImmutable(requests: readonly Request[], done: ProposalDone): void {
     done.requests = requests;
-    return this.propose(requests, done);
+    this.propose(requests, done);
   }
 
   // Messages and ticks
@@ -365,13 +312,13 @@ export class Group extends RaftMember<BatchResult> {
   override receive(message: Message): void {
     if (this.lifeCycle.isSettingAside || !this.space.admits(message, this.raft)) return;
     // A script's grant may be among the entries that the message brings or replaces.
-    if (this.#applier.waitsForGrant || !this.#isTooEarly(message)) super.receive(message);
+    if (this.applier.waitsForGrant || !this.#isTooEarly(message)) super.receive(message);
   }
 
   /** Whether to ignore a message until more entries are applied. The leader retransmits. */
   #isTooEarly(message: Message): boolean {
     // A snapshot replaces the state machine, which would have to finish a long entry at once.
-    if (message.type === 'snapshot') return this.#applier.isBusy;
+    if (message.type === 'snapshot') return this.applier.isBusy;
     // The leader reads old entries faster than they are applied, and has more of them than fit into memory.
     if (message.type !== 'append' || message.commit <= message.prevIndex + message.entries.length) return false;
     const log = this.raft?.log;
@@ -381,14 +328,15 @@ export class Group extends RaftMember<BatchResult> {
 
   /** Call this every `TICK_MS`. */
   override tick(): void {
-    if (this.#applier.hasFailed) {
+    if (this.applier.hasFailed) {
       this.failProposals();
       this.failReads();
+      this.gaps.dropReaders();
     } else if (!this.isFailing) {
-      this.#applier.tick();
-      this.gaps.schedule(this.#keys.outgoing.expireReservation);
+      this.applier.tick();
+      this.gaps.schedule(this.keys.outgoing.expireReservation);
       const log = this.raft && { first: this.retention.first, applied: this.raft.log.applied };
-      this.#keys.outgoing.tick(log, member => this.raft?.matchOf(member) ?? 0, this.#ports.workingMemory);
+      this.keys.outgoing.tick(log, member => this.raft?.matchOf(member) ?? 0, this.#ports.workingMemory);
       this.#compaction.tick(this.space.isShort);
     }
     if (this.leads) this.clock.start();
@@ -399,7 +347,7 @@ export class Group extends RaftMember<BatchResult> {
   /** Whether this member has a lease to renew, bulk data to wait for, or memory or files to free. */
   get needsTicks(): boolean {
     if (this.retention.spilled?.isEmpty === false) return true;
-    return this.#lease?.isWanted === true || this.hasBulkInFlight || this.#keys.hasMemoryToFree;
+    return this.#lease?.isWanted === true || this.hasBulkInFlight || this.keys.hasMemoryToFree;
   }
 
   /** Call this before the process exits. @returns whether writes may still wait for this follower's lease. */
@@ -409,12 +357,12 @@ export class Group extends RaftMember<BatchResult> {
 
   /** One step of reclaiming memory and obsolete pages on disk. Call this often. */
   compact(): void {
-    this.#keys.freeReleased();
+    this.keys.freeReleased();
     this.gaps.schedule(this.#compact);
   }
 
   readonly #compact = (): void => {
-    if (!this.lifeCycle.isSettingAside) this.#keys.compact();
+    if (!this.lifeCycle.isSettingAside) this.keys.compact();
   };
 
   /** Writes the member to the disk again. */
@@ -423,12 +371,12 @@ export class Group extends RaftMember<BatchResult> {
   }
 
   *#rewriteKeys(budget: RewriteBudget): Rewrite {
-    const disk = this.#keys.disk!;
+    const disk = this.keys.disk!;
     let walk: { readonly machine: StateMachine; readonly steps: Rewrite } | undefined;
     for (; ; yield) {
       if (this.isApplying) this.gaps.schedule(budget.resume);
       // While a snapshot is being installed, the state machine is not the one on disk.
-      if (this.isApplying || this.hasDiscardedKeys || this.#keys.hasReceived) continue;
+      if (this.isApplying || this.hasDiscardedKeys || this.keys.hasReceived) continue;
       // Only the disk has a replica that waits to be set aside. Otherwise it should have none without a member.
       if (this.raft === undefined) return this.lifeCycle.isSettingAside ? [] : disk.replicaRanges;
       const { machine } = this;
@@ -442,12 +390,12 @@ export class Group extends RaftMember<BatchResult> {
   // Entries
 
   protected override mayHaveCommitted(): void {
-    this.#applier.lookForGrant();
+    this.applier.lookForGrant();
   }
 
   protected apply(entries: readonly Entry[], done: (results: Results<BatchResult>) => void): void {
     this.versions.learnFrom(entries);
-    this.#applier.run(entries, results => {
+    this.applier.run(entries, results => {
       if (entries.length > 0) this.#ranUpTo(entries.at(-1)!.index);
       if (!this.leads && entries.some(entry => this.#isNewCommand(entry))) this.clock.observe(this.#appliedTime);
       done(results);
@@ -459,11 +407,24 @@ export class Group extends RaftMember<BatchResult> {
     return kind === 'command' && index > this.lastRestored;
   }
 
+  beforeScripts(): (() => void) | undefined {
+    return this.#compaction.reservationFor(this.#ports.appliedBy);
+  }
+
+  applierIdle(): void {
+    this.gaps.runReaders();
+    // The last entries of a discarded member may not be committed, so nothing may act on them.
+    if (this.lifeCycle.isSettingAside) return;
+    this.#ports.applied();
+    this.gaps.runTasks();
+    this.run();
+  }
+
   #ranUpTo(index: number): void {
     this.lastApplied = index;
-    if (this.#keys.disk === undefined) this.machine.replica.discardUnsaved();
+    if (this.keys.disk === undefined) this.machine.replica.discardUnsaved();
     else if (!this.lifeCycle.isSettingAside)
-      this.#keys.disk.putState(index, this.machine.replica, this.lifeCycle.generation);
+      this.keys.disk.putState(index, this.machine.replica, this.lifeCycle.generation);
   }
 
   // Snapshots
@@ -484,20 +445,20 @@ export class Group extends RaftMember<BatchResult> {
       this.retention.clear();
       // Memory never holds two large replicas: the Raft core has discarded the log, and the keys go with it.
       if (!chunk.isLast) {
-        this.#keys.discard();
+        this.keys.discard();
         this.digests.clear();
         this.lastApplied = 0;
         if (this.space.mustReplaceKeys) this.#discardStoredKeys();
       }
-      this.#keys.beginSnapshot();
+      this.keys.beginSnapshot();
     }
-    this.#keys.addChunk(chunk, this.lifeCycle.generation);
+    this.keys.addChunk(chunk, this.lifeCycle.generation);
     return chunk.isLast ? snapshotAt(chunk.snapshot) : undefined;
   }
 
   /** Empties the disk as Raft has emptied the log. The member keeps its id, its vote and its `Log.floor`. */
   #discardStoredKeys(): void {
-    const [{ disk }, { term, vote, log }] = [this.#keys, this.raft!];
+    const [{ disk }, { term, vote, log }] = [this.keys, this.raft!];
     if (disk === undefined || !log.isDiscarded) return;
     disk.clear();
     disk.log.begin(this.id, { term, vote, floor: log.floor! }, snapshotAt(log.snapshot));
@@ -505,8 +466,8 @@ export class Group extends RaftMember<BatchResult> {
   }
 
   protected loadSnapshot(): void {
-    if (!this.#keys.hasReceived) return;
-    this.lastApplied = this.#keys.loadSnapshot();
+    if (!this.keys.hasReceived) return;
+    this.lastApplied = this.keys.loadSnapshot();
     this.clock.observeSnapshot(this.#appliedTime);
     this.#adoptState();
   }

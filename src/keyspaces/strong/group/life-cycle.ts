@@ -2,7 +2,7 @@ import { assert } from '../../../lib/assert.ts';
 import { Configuration, type MemberId } from '../../../raft/configuration.ts';
 import type { Entry } from '../../../raft/entry.ts';
 import type { GroupSnapshot } from '../../../raft/host/group-log.ts';
-import type { RaftMember, RaftView } from '../../../raft/host/raft-member.ts';
+import type { RaftMember } from '../../../raft/host/raft-member.ts';
 import { BOOTSTRAP_TERM } from '../../../raft/snapshot.ts';
 import type { GroupStatus } from '../messages.ts';
 import type { BatchResult } from '../requests/batch.ts';
@@ -154,7 +154,7 @@ export class LifeCycle {
       if (isInMemory) this.#keys.disk?.putState(last, this.#keys.machine.replica, generation);
       this.setStoredMemberAside();
     };
-    this.#applier.recover(index => log && entryAt(log, index), rest, done);
+    this.#applier.recover(log, rest, done);
   }
 
   #beginGeneration({ generation, prepare }: NextGeneration, index: number): void {
@@ -188,8 +188,4 @@ export class LifeCycle {
     this.#keys.abandonSnapshot();
     this.#ports.end(`${this.#ports.actor}~${++this.#endedMembers}`);
   }
-}
-
-export function entryAt(log: RaftView['log'], index: number): Entry | undefined {
-  return index >= log.first && index <= log.last ? log.slice(index, index)[0] : undefined;
 }

@@ -3,11 +3,10 @@ import { runInSlices } from '../../../lib/steps.ts';
 import type { WorkingMemory } from '../../../lib/working-memory.ts';
 import { type LogVersion, OLDEST_PROPOSED_VERSION } from '../../../protocol/redis/log-version.ts';
 import { errorReply } from '../../../protocol/resp/encoded-reply.ts';
-import type { RaftMember } from '../../../raft/host/raft-member.ts';
+import { NOT_APPLIED, type RaftMember } from '../../../raft/host/raft-member.ts';
 import type { LocalRead } from '../../../types/dataset/execution-context.ts';
 import { isRun, type Request } from '../../strong-request.ts';
-import type { BatchDone, BatchResult } from '../requests/batch.ts';
-import { NEEDS_LEADER } from '../requests/batcher.ts';
+import { type BatchDone, type BatchResult, NEEDS_LEADER } from '../requests/batch.ts';
 import { countReplied } from '../requests/run-reply.ts';
 import type { SearchOutcome } from '../search/search-queue.ts';
 import { shardSearchOf } from '../search/shard-search.ts';
@@ -29,7 +28,7 @@ interface ReadingMember
   readonly isOnlyVoter: boolean;
   readonly isStuckOnDisk: boolean;
   readonly hasDiscardedKeys: boolean;
-  proposeOrFail(requests: readonly Request[], done: BatchDone): void;
+  propose(requests: readonly Request[], done: BatchDone): void;
 }
 
 export interface ReadPorts {
@@ -54,15 +53,13 @@ export class Reads {
     this.#ports = ports;
   }
 
-  /** Runs read-only requests: at once if that is linearizable, otherwise with ReadIndex. @returns as `Group.propose`. */
-  read(requests: readonly Request[], done: BatchDone): boolean {
+  /** Runs read-only requests: at once if that is linearizable, otherwise with ReadIndex. */
+  read(requests: readonly Request[], done: BatchDone): void {
     const leastMs = this.#timeOfLocalRead(requests);
-    if (leastMs === undefined)
-      return this.#member.whenUpToDate(isUpToDate =>
-        isUpToDate ? this.#readNow(requests, undefined, done) : done({ status: 'not-applied' }),
-      );
-    this.#readNow(requests, leastMs, done);
-    return true;
+    if (leastMs !== undefined) return this.#readNow(requests, leastMs, done);
+    this.#member.whenUpToDate(isUpToDate =>
+      isUpToDate ? this.#readNow(requests, undefined, done) : done(NOT_APPLIED),
+    );
   }
 
   /** The least log time for reads that need no message; undefined if they do need one. */
@@ -89,7 +86,7 @@ export class Reads {
     // Commands have the semantics of the last applied entry. If an older release wrote that, a new entry updates them.
     const isOutdated = machine.databases.shared.context.logVersion < OLDEST_PROPOSED_VERSION;
     const joining = isOutdated ? undefined : this.#run(requests, local);
-    if (joining === undefined) return this.#member.proposeOrFail(requests, done);
+    if (joining === undefined) return this.#member.propose(requests, done);
     runInSlices(joining, this.#ports.later, replies => {
       if (leastMs !== undefined) this.localCount += countReplied(requests, replies);
       // A node without a voter learns from the leader's polls that its replies may take a while.
@@ -111,27 +108,24 @@ export class Reads {
     else done({ status: 'applied', replies: requests.map(() => NEEDS_LEADER) });
   }
 
-  /**
-   * Runs reads on the only voter while its disk rejects writes. No other member can have committed anything, so the
-   * dataset is up to date once the restored log has been applied.
-   *
-   * @returns as `Group.propose`.
-   */
-  readWithoutDisk(requests: readonly Request[], done: BatchDone): boolean {
-    if (!this.isCurrentWithoutDisk) return false;
+  /** Call this only while `isCurrentWithoutDisk`. */
+  readWithoutDisk(requests: readonly Request[], done: BatchDone): void {
     this.#readWithoutLog(requests, errorReply(NEEDS_ENTRY), done);
-    return true;
   }
 
+  /**
+   * Whether this is the only voter, and its disk rejects writes. No other member can have committed anything, so the
+   * dataset is up to date once the restored log has been applied.
+   */
   get isCurrentWithoutDisk(): boolean {
     const { isStuckOnDisk, lastApplied, lastRestored } = this.#member;
     return isStuckOnDisk && this.#member.isOnlyVoter && lastApplied >= lastRestored;
   }
 
   /** Like `read`, for a search, which runs between entries. @param keepAlive as in `QueuedSearch`. */
-  search(request: Request, done: BatchDone, keepAlive: () => boolean): boolean {
+  search(request: Request, done: BatchDone, keepAlive: () => boolean): void {
     const member = this.#member;
-    const giveUp = (): void => done({ status: 'not-applied' });
+    const giveUp = (): void => done(NOT_APPLIED);
     const queue = (local?: LocalRead): void => {
       member.machine.searches.add({ ...shardSearchOf(request), local, keepAlive, done: ended });
       this.#ports.searchQueued();
@@ -139,7 +133,7 @@ export class Reads {
     const ended = (outcome: SearchOutcome): void => {
       if (outcome === 'aborted') return giveUp();
       if (typeof outcome === 'string')
-        return member.proposeOrFail([], ({ status }) => (status === 'applied' ? queue() : giveUp()));
+        return member.propose([], ({ status }) => (status === 'applied' ? queue() : giveUp()));
       member.allowTimeFor(outcome.length);
       done({ status: 'applied', replies: [outcome] });
     };
@@ -149,7 +143,6 @@ export class Reads {
       return member.whenUpToDate(isUpToDate => (isUpToDate ? start() : giveUp()));
     this.localCount++;
     start();
-    return true;
   }
 
   /** @param refusal the reply to a command that would need the log. */

@@ -9,6 +9,9 @@ export const MAX_ENTRY_BYTES = (513 << 20) - (64 << 10);
 /** A leader appends no more entries while this many bytes are uncommitted. */
 export const MAX_UNCOMMITTED_BYTES = 64 << 20;
 
+/** A full disk takes a batch of deletions of this size from its reserve. */
+export const RESERVE_BATCH_BYTES = 64 << 10;
+
 /** The limit on a request with its length prefixes. It admits the largest value under the largest key. */
 const MAX_REQUEST_BYTES = (512 << 20) + (768 << 10);
 

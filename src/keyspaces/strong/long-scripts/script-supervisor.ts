@@ -39,10 +39,7 @@ export class ScriptSupervisor {
     if (!this.#group.leads || this.#kills.has(key)) return;
     this.#kills.set(key, { from, id, target });
     // Once the committed entries have been applied, their scripts have ended.
-    const hasBegun = this.#group.whenUpToDate(isUpToDate =>
-      isUpToDate ? this.#answer(key, NOT_BUSY) : this.#kills.delete(key),
-    );
-    if (!hasBegun) this.#kills.delete(key);
+    this.#group.whenUpToDate(isUpToDate => (isUpToDate ? this.#answer(key, NOT_BUSY) : this.#kills.delete(key)));
   }
 
   /** Call this when a script needs a grant, and at each tick. */
@@ -58,11 +55,11 @@ export class ScriptSupervisor {
     const { awaited } = script;
     if (awaited === undefined) return;
     const granted = `${raft!.term} ${awaited.index} ${awaited.number}`;
-    if (
-      granted !== this.#granted &&
-      this.#group.propose([grantRequest(awaited, isBusy && this.#kills.size > 0)], () => {})
-    )
-      this.#granted = granted;
+    if (granted === this.#granted) return;
+    this.#granted = granted;
+    this.#group.propose([grantRequest(awaited, isBusy && this.#kills.size > 0)], ({ status }) => {
+      if (status === 'not-applied' && granted === this.#granted) this.#granted = '';
+    });
   }
 
   /** This member has read a grant that kills the script, perhaps from an earlier leader. */

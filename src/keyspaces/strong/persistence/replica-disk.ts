@@ -188,7 +188,8 @@ export class ReplicaDisk {
   /**
    * Writes some dirty pages, if there are too many for one `putState`. The datasets must not change between the calls.
    *
-   * @returns as `ApplierPorts.save`.
+   * @param mustNotWait whether to ignore the disk's backpressure.
+   * @returns when to call again: in the next event-loop iteration, or at the next tick. Undefined when finished.
    */
   saveEarly(applied: number, { all }: Databases, mustNotWait: boolean): 'soon' | 'tick' | undefined {
     // After a clear, the old pages stay on disk until `putState`, under the same page numbers.

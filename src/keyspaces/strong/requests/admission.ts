@@ -19,13 +19,10 @@ export class Admission {
   #isProbing = false;
   readonly #batcher: Batcher;
   readonly #shard: ShardContext;
-  readonly #keptBytes: () => number;
   /** The least free memory that any voter has reported, in bytes. Cached until the next tick, to keep writes cheap. */
   #leastFreeBytes: number | undefined;
 
-  /** @param keptBytes `StrongCommands.keptBytes`. */
-  constructor(shard: ShardContext, batcher: Batcher, keptBytes: () => number) {
-    this.#keptBytes = keptBytes;
+  constructor(shard: ShardContext, batcher: Batcher) {
     this.#shard = shard;
     this.#batcher = batcher;
   }
@@ -70,7 +67,7 @@ export class Admission {
   #checkMemory(bytes: number): string | undefined {
     const { policy, group, eviction, view } = this.#shard;
     const { maxMemoryBytes, db } = policy;
-    if (maxMemoryBytes > 0 && group.isVoter && !eviction.admits(bytes, this.#keptBytes)) return OUT_OF_MEMORY.error;
+    if (maxMemoryBytes > 0 && group.isVoter && !eviction.admits(bytes, this.#shard)) return OUT_OF_MEMORY.error;
     this.#leastFreeBytes ??= Math.min(...view.voters().map(peer => peer.freeBytes.get(db) ?? Number.POSITIVE_INFINITY));
     if (bytes < this.#leastFreeBytes) return undefined;
     const full = view.voters().filter(peer => view.hears(peer) && peer.lacksMemoryFor(db, bytes));

@@ -253,6 +253,9 @@ export interface BatchResult {
   readonly replies: readonly Buffer[];
 }
 
+/** Takes the place of a reply if a `READONLY` read has to be linearizable after all. Compare it by identity. */
+export const NEEDS_LEADER = Buffer.from('needs a leader');
+
 export type BatchOutcome = Outcome<BatchResult>;
 export type BatchDone = (outcome: BatchOutcome) => void;
 

@@ -1,43 +1,10 @@
 import type { Clock } from '../../../lib/ports/clock.ts';
-import { errorReply } from '../../../protocol/resp/encoded-reply.ts';
-import { ABANDONED, type StrongRequest } from '../../strong-request.ts';
-import type { BatchDone } from './batch.ts';
+import { errorReply, isErrorReply } from '../../../protocol/resp/encoded-reply.ts';
+import type { StrongRequest } from '../../strong-request.ts';
+import { NEEDS_LEADER } from './batch.ts';
 import { Channel, type LaneQueue, Queued } from './channel.ts';
-import { Lane, type LaneDisk, type LanePorts } from './lane.ts';
-
-/** Runs batches of requests on a member of the group, local or remote. */
-export interface BatchRunner {
-  /**
-   * Runs requests through the log.
-   *
-   * @param done called once, unless this returns false.
-   * @returns false if that is not possible now. Then nothing has been proposed.
-   */
-  write(requests: readonly StrongRequest[], done: BatchDone): boolean;
-  /** Like `write`, for read-only requests. */
-  read(requests: readonly StrongRequest[], done: BatchDone): boolean;
-  /** Like `read`, on the local voter. A reply may be `NEEDS_LEADER`. */
-  readStale(requests: readonly StrongRequest[], done: BatchDone): true;
-  /** Like `read`, for a search. @param keepAlive as in `QueuedSearch`. */
-  search(request: StrongRequest, done: BatchDone, keepAlive: () => boolean): boolean;
-  /** The write has timed out. Cancels it if that is still possible. */
-  withdraw(done: BatchDone): void;
-  /** Absent if disk space is not limited. */
-  readonly disk?: LaneDisk & { explain(request: StrongRequest, reply: Buffer): Buffer };
-  /** Whether the group's log version allows `search`. */
-  readonly queuesSearches: boolean;
-  /** Whether the voters are making progress with a long entry. */
-  readonly isBusy: boolean;
-  /** Whether the group is known to be down, so that requests should fail without waiting. */
-  readonly isDown: boolean;
-  /** Why requests cannot run now, for error replies. */
-  unavailableReason(): string;
-}
-
-const ERROR = '-'.charCodeAt(0);
-
-/** Takes the place of a reply if a `READONLY` read has to be linearizable after all. Compare it by identity. */
-export const NEEDS_LEADER = Buffer.from('needs a leader');
+import { Lane, type LaneOwner } from './lane.ts';
+import type { VoterRouter } from './voter-router.ts';
 
 /**
  * Batches the requests of this node's clients to one shard, and enforces their timeouts. Requests wait in the `Channel`
@@ -46,8 +13,9 @@ export const NEEDS_LEADER = Buffer.from('needs a leader');
  * The queue has no limit of its own: sessions stop reading from their clients (`RequestMemory`). A timeout counts from
  * the last progress, so a long queue slows its clients down, and only a stalled one fails their requests.
  */
-export class Batcher {
-  readonly #runner: BatchRunner;
+export class Batcher implements LaneOwner {
+  readonly router: VoterRouter;
+  readonly soon: LaneOwner['soon'];
   readonly #clock: Clock;
   readonly #timeoutMs: number;
   readonly #writes: Lane;
@@ -56,35 +24,17 @@ export class Batcher {
   readonly #staleReads: Lane;
   readonly #lanes: readonly Lane[];
   readonly #searches = new Map<LaneQueue, Lane>();
-  readonly #lanePorts: Omit<LanePorts, 'run'>;
   /** Requests that arrive together share one reading of the clock. */
   #arrivalMs = 0;
 
-  constructor(runner: BatchRunner, clock: Clock, timeoutMs: number, soon: (action: () => void) => void) {
-    this.#runner = runner;
+  constructor(router: VoterRouter, clock: Clock, timeoutMs: number, soon: LaneOwner['soon']) {
+    this.router = router;
+    this.soon = soon;
     this.#clock = clock;
     this.#timeoutMs = timeoutMs;
-    const ports = {
-      soon,
-      reply: this.#reply.bind(this),
-      errorOf: () => this.#unavailable,
-      ended: () => {
-        for (const lane of this.#lanes) lane.proceed();
-      },
-    };
-    this.#lanePorts = ports;
-    this.#writes = new Lane({
-      ...ports,
-      run: (requests, done) => runner.write(requests, done),
-      disk: runner.disk,
-      withdraw: done => runner.withdraw(done),
-      errorOf: isInFlight =>
-        isInFlight
-          ? `INDETERMINATE ${runner.unavailableReason()}: the command may or may not have run`
-          : this.#unavailable,
-    });
-    this.#reads = new Lane({ ...ports, run: (requests, done) => runner.read(requests, done) });
-    this.#staleReads = new Lane({ ...ports, run: (requests, done) => runner.readStale(requests, done) });
+    this.#writes = new Lane('write', this);
+    this.#reads = new Lane('read', this);
+    this.#staleReads = new Lane('readStale', this);
     this.#lanes = [this.#writes, this.#reads, this.#staleReads];
   }
 
@@ -93,7 +43,7 @@ export class Batcher {
   }
 
   get #unavailable(): string {
-    return `UNAVAILABLE ${this.#runner.unavailableReason()}`;
+    return `UNAVAILABLE ${this.router.unavailableReason()}`;
   }
 
   /** Gives a request of the keyspace itself a turn of its own. Most of these act for one client. */
@@ -106,25 +56,16 @@ export class Batcher {
     // A read that follows a write shares its entry, instead of waiting for it.
     const usesLog = !request.isRead || request.usesLog || channel.last?.lane === this.#writes;
     const shared = usesLog ? this.#writes : request.mayBeStale ? this.#staleReads : this.#reads;
-    const lane = request.search !== undefined && this.#runner.queuesSearches ? this.#newSearchLane(request) : shared;
-    const failsAtOnce = lane !== this.#staleReads && lane.length === 0 && !channel.first && this.#runner.isDown;
+    const lane = request.search !== undefined && this.router.queuesSearches ? this.#newSearchLane() : shared;
+    const failsAtOnce = lane !== this.#staleReads && lane.length === 0 && !channel.first && this.router.isDown;
     if (!lane.isGathering) this.#arrivalMs = this.#clock.monotonicMs();
     channel.put(queued, lane, this.#arrivalMs);
     if (failsAtOnce) channel.end(channel.first!, errorReply(this.#unavailable));
     else lane.startSoon();
   }
 
-  #newSearchLane(request: StrongRequest): Lane {
-    const keepAlive = (): boolean => {
-      lane.noteProgress();
-      return lane.length > 0 && !request.search!.isAbandoned();
-    };
-    const run = (_: unknown, done: BatchDone): boolean => {
-      if (!request.search!.isAbandoned()) return this.#runner.search(request, done, keepAlive);
-      done({ status: 'applied', replies: [errorReply(ABANDONED)] });
-      return true;
-    };
-    const lane: Lane = new Lane({ ...this.#lanePorts, run });
+  #newSearchLane(): Lane {
+    const lane = new Lane('search', this);
     this.#searches.set(lane, lane);
     return lane;
   }
@@ -133,7 +74,11 @@ export class Batcher {
     return [...this.#lanes, ...this.#searches.values()];
   }
 
-  #reply(queued: Queued, reply: Buffer): void {
+  ended(): void {
+    for (const lane of this.#lanes) lane.proceed();
+  }
+
+  reply(queued: Queued, reply: Buffer): void {
     const { channel, next } = queued;
     if (queued.state === 'ended') return;
     if (reply === NEEDS_LEADER) return this.#divert(queued);
@@ -141,13 +86,13 @@ export class Batcher {
       channel.heldUntilMs = this.#clock.monotonicMs();
       this.#searches.get(next.lane)?.startSoon();
     }
-    channel.end(queued, reply[0] === ERROR ? (this.#runner.disk?.explain(queued.request, reply) ?? reply) : reply);
+    channel.end(queued, isErrorReply(reply) ? this.router.disk.explain(queued.request, reply) : reply);
   }
 
   #divert(queued: Queued): void {
     const { channel, sinceMs } = queued;
     // It has already waited through a timeout, like all other reads of its pipeline.
-    if (sinceMs < channel.timedOutMs) return this.#reply(queued, errorReply(this.#unavailable));
+    if (sinceMs < channel.timedOutMs) return this.reply(queued, errorReply(this.#unavailable));
     queued.state = 'waiting';
     channel.heldUntilMs = this.#clock.monotonicMs();
     channel.moveToLane(queued, this.#reads);
@@ -156,7 +101,7 @@ export class Batcher {
   tick(): void {
     const nowMs = this.#clock.monotonicMs();
     this.#arrivalMs = nowMs;
-    const { isBusy, isDown } = this.#runner;
+    const { isBusy, isDown } = this.router;
     for (const lane of this.#searches.keys()) if (lane.length === 0) this.#searches.delete(lane);
     for (const lane of [this.#reads, this.#writes, ...this.#searches.values()]) {
       if (isDown) lane.fail(nowMs, queued => queued.lane !== this.#staleReads);

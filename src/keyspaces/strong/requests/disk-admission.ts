@@ -15,8 +15,7 @@ import { DiskRoom } from '../group/disk-room.ts';
 import type { Group } from '../group/group.ts';
 import type { GroupView } from '../group/group-view.ts';
 import { HANDOVER_MARGIN_BYTES } from '../group/member-space.ts';
-import { MAX_ENTRY_BYTES, MAX_UNCOMMITTED_BYTES } from '../group/request-size.ts';
-import { RESERVE_BATCH_BYTES } from './lane.ts';
+import { MAX_ENTRY_BYTES, MAX_UNCOMMITTED_BYTES, RESERVE_BATCH_BYTES } from '../group/request-size.ts';
 
 /** Each node has one or two batches in flight. */
 const MAX_HELD = 64;

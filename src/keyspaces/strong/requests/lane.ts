@@ -1,28 +1,22 @@
 import { errorReply } from '../../../protocol/resp/encoded-reply.ts';
-import { extraMs, isRun, lengthOf, type StrongRequest } from '../../strong-request.ts';
+import { ABANDONED, extraMs, isRun, lengthOf, type StrongRequest } from '../../strong-request.ts';
+import { RESERVE_BATCH_BYTES } from '../group/request-size.ts';
 import type { BatchDone, BatchOutcome } from './batch.ts';
 import type { Channel, LaneQueue, Queued } from './channel.ts';
+import type { DiskAdmission } from './disk-admission.ts';
 import { countReplied, indexedReplies } from './run-reply.ts';
+import type { VoterRouter } from './voter-router.ts';
 
-/** As in `DiskAdmission`. */
-export interface LaneDisk {
-  readonly room: { readonly bytes: number };
-  rewrittenBy(request: StrongRequest): number;
-  errorOf(request: StrongRequest, bytes: number): string | undefined;
-}
+/** The method of `VoterRouter` that runs a lane's batches. */
+type LaneKind = 'write' | 'read' | 'readStale' | 'search';
 
-export interface LanePorts {
-  /** As `BatchRunner.write`. */
-  run(requests: readonly StrongRequest[], done: BatchDone): boolean;
-  withdraw?(done: BatchDone): void;
-  /** Set for writes, which may have waited while the disks filled. */
-  readonly disk?: LaneDisk | undefined;
+/** What a lane needs of its `Batcher`. */
+export interface LaneOwner {
+  readonly router: VoterRouter;
   /** Takes the reply to a request, in the order of its channel. */
   reply(queued: Queued, reply: Buffer): void;
   /** A batch has ended, so its channels may now wait for other lanes. */
   ended(): void;
-  /** The error for a request that has timed out. */
-  errorOf(isInFlight: boolean): string;
   /** Runs the action at the end of this event-loop iteration. */
   soon(action: () => void): void;
 }
@@ -30,8 +24,6 @@ export interface LanePorts {
 /** The limits of one batch, in commands (`lengthOf`) and bytes. A single request may be larger. */
 const MAX_BATCH_LENGTH = 4_096;
 const MAX_BATCH_BYTES = 1 << 20;
-/** A full disk takes a batch of deletions of this size from its reserve. */
-export const RESERVE_BATCH_BYTES = 64 << 10;
 /** After a batch was cut short, the next has twice as many commands as have run, but at least this many. */
 const MIN_BATCH_LENGTH = 16;
 /** A batch of this many commands amortizes its costs well enough, and waits for no more. */
@@ -55,7 +47,10 @@ const LOST = errorReply(
 export class Lane implements LaneQueue {
   readonly turns = new Set<Channel>();
   length = 0;
-  readonly #ports: LanePorts;
+  readonly #kind: LaneKind;
+  readonly #owner: LaneOwner;
+  /** Set for writes, which may have waited while the disks filled. */
+  readonly #disk: DiskAdmission | undefined;
   #inFlight: { readonly batch: readonly Queued[]; readonly done: BatchDone } | undefined;
   #maxLength = MAX_BATCH_LENGTH;
   /** How many commands the next batch waits for. */
@@ -70,8 +65,10 @@ export class Lane implements LaneQueue {
   /** The last time that this lane or the voters were seen to make progress. */
   #progressMs = Number.NEGATIVE_INFINITY;
 
-  constructor(ports: LanePorts) {
-    this.#ports = ports;
+  constructor(kind: LaneKind, owner: LaneOwner) {
+    this.#kind = kind;
+    this.#owner = owner;
+    this.#disk = kind === 'write' ? owner.router.disk : undefined;
   }
 
   get isGathering(): boolean {
@@ -82,7 +79,7 @@ export class Lane implements LaneQueue {
   startSoon(seen = 0, quietIterations = 0): void {
     if (this.#willStart) return;
     this.#willStart = true;
-    this.#ports.soon(() => {
+    this.#owner.soon(() => {
       this.#willStart = false;
       const quiet = this.length > seen ? 0 : quietIterations + 1;
       if (this.#expectsMore() && quiet < QUIET_ITERATIONS) this.startSoon(this.length, quiet);
@@ -111,7 +108,7 @@ export class Lane implements LaneQueue {
     if (this.#isStarting) return;
     this.#isStarting = true;
     while (this.turns.size > 0 && this.#inFlight === undefined && this.#stalledUntil === undefined) {
-      const roomBytes = this.#ports.disk?.room.bytes ?? Number.POSITIVE_INFINITY;
+      const roomBytes = this.#disk?.room.bytes ?? Number.POSITIVE_INFINITY;
       const batch = this.#take(roomBytes);
       if (batch.length === 0) break;
       if (this.#loggedBytesOf(batch[0]!) >= roomBytes && this.#rejectsFirst(batch)) continue;
@@ -119,23 +116,33 @@ export class Lane implements LaneQueue {
       const done: BatchDone = outcome => this.#inFlight?.done === done && this.#ended(batch, requests, outcome);
       this.#expected = 0;
       this.#inFlight = { batch, done };
-      if (!this.#ports.run(requests, done)) done({ status: 'not-applied' });
+      if (this.#kind === 'search') this.#search(requests[0]!, done);
+      else this.#owner.router[this.#kind](requests, done);
     }
     this.#isStarting = false;
   }
 
+  /** Its timeout starts again whenever its voter reports progress. */
+  #search(request: StrongRequest, done: BatchDone): void {
+    if (request.search!.isAbandoned()) return done({ status: 'applied', replies: [errorReply(ABANDONED)] });
+    this.#owner.router.search(request, done, () => {
+      this.#hasProgressed = true;
+      return this.length > 0 && !request.search!.isAbandoned();
+    });
+  }
+
   #loggedBytesOf({ bytes, request }: Queued): number {
-    return bytes + (this.#ports.disk?.rewrittenBy(request) ?? 0);
+    return bytes + (this.#disk?.rewrittenBy(request) ?? 0);
   }
 
   /** Rejects the first request, or splits it if it is a run, if there is no disk space for it. The others wait again. */
   #rejectsFirst(batch: readonly Queued[]): boolean {
     const first = batch[0]!;
-    const error = this.#ports.disk?.errorOf(first.request, first.bytes);
+    const error = this.#disk?.errorOf(first.request, first.bytes);
     if (error === undefined) return false;
     for (const queued of batch) putBack(queued);
     if (isRun(first.request)) first.channel.split(first);
-    else this.#ports.reply(first, errorReply(error));
+    else this.#owner.reply(first, errorReply(error));
     return true;
   }
 
@@ -183,7 +190,7 @@ export class Lane implements LaneQueue {
     this.#inFlight = undefined;
     if (isPartial && (ran > 0 || requests.some(isRun))) this.#continueInNextIteration();
     else if (isPartial) this.#stalledUntil = 'tick';
-    this.#ports.ended();
+    this.#owner.ended();
   }
 
   /** Requeues what has not run before it replies: a reply may make `RequestQueue` reroute its waiting requests. */
@@ -204,28 +211,19 @@ export class Lane implements LaneQueue {
         queued = queued.next!;
       }
     }
-    for (const { queued, reply } of answered) this.#ports.reply(queued, reply);
+    for (const { queued, reply } of answered) this.#owner.reply(queued, reply);
   }
 
   /** Lets this node do other work first. */
   #continueInNextIteration(): void {
     this.#stalledUntil = 'next iteration';
-    this.#ports.soon(() => {
+    this.#owner.soon(() => {
       this.#stalledUntil = undefined;
       this.#start();
     });
   }
 
-  /** The batch in flight is advancing, so its timeout starts again. */
-  noteProgress(): void {
-    this.#hasProgressed = true;
-  }
-
-  /**
-   * Fails the requests that have seen no progress for the timeout.
-   *
-   * @param areVotersBusy as `BatchRunner.isBusy`.
-   */
+  /** Fails the requests that have seen no progress for the timeout. @param areVotersBusy as `VoterRouter.isBusy`. */
   expire(nowMs: number, timeoutMs: number, areVotersBusy: boolean): void {
     if (this.#hasProgressed || areVotersBusy) this.#progressMs = nowMs;
     this.#hasProgressed = false;
@@ -243,13 +241,18 @@ export class Lane implements LaneQueue {
   fail(nowMs: number, isDue: (queued: Queued) => boolean): void {
     for (const queued of [...this.turns].flatMap(channel => channel.oldestWhile(isDue))) {
       queued.channel.timedOutMs = nowMs;
-      this.#ports.reply(queued, errorReply(this.#ports.errorOf(queued.state === 'in flight')));
+      const reason = this.#owner.router.unavailableReason();
+      const isUnknown = this.#kind === 'write' && queued.state === 'in flight';
+      const error = isUnknown
+        ? `INDETERMINATE ${reason}: the command may or may not have run`
+        : `UNAVAILABLE ${reason}`;
+      this.#owner.reply(queued, errorReply(error));
     }
     const inFlight = this.#inFlight;
     if (!inFlight?.batch.every(({ state }) => state === 'ended')) return;
     // The batch may yet be applied, but the next one need not wait for that.
     this.#inFlight = undefined;
-    this.#ports.withdraw?.(inFlight.done);
+    if (this.#kind === 'write') this.#owner.router.withdraw(inFlight.done);
   }
 }
 

@@ -1,4 +1,5 @@
 import type { Peer } from '../../../cluster/peers/peer.ts';
+import { NOT_APPLIED } from '../../../raft/host/raft-member.ts';
 import { extraMs, type Request } from '../../strong-request.ts';
 import type { BatchDone, BatchOutcome } from './batch.ts';
 import type { ShardContext } from './shard-context.ts';
@@ -9,7 +10,7 @@ interface InFlight {
   deadlineMs: number;
   readonly done: BatchDone;
   /** For a search: called whenever the voter reports that it is still at work. */
-  readonly keepAlive: (() => void) | undefined;
+  readonly keepAlive?: (() => void) | undefined;
 }
 
 /**
@@ -30,28 +31,23 @@ export class RemoteVoter {
     this.#shard = shard;
   }
 
-  /** Forwards the requests to the first voter that is known to serve. @returns false if there is none yet. */
-  run(isRead: boolean, requests: readonly Request[], done: BatchDone, keepAlive?: () => void): boolean {
+  /** Forwards the requests to the first voter that is known to serve. If there is none yet, they are not applied. */
+  run(isRead: boolean, requests: readonly Request[], done: BatchDone, keepAlive?: () => void): void {
     const voters = this.#shard.view.reachableOthers();
-    if (voters.some(voter => this.#serving.has(voter) && this.#forward(voter, isRead, requests, done, keepAlive)))
-      return true;
+    if (voters.some(peer => this.#serving.has(peer) && this.#forward({ peer, isRead, done, keepAlive }, requests)))
+      return;
     const pending = new Set([...this.#inFlight.values()].map(({ peer }) => peer));
-    for (const voter of voters) if (!pending.has(voter)) this.#forward(voter, true, [], () => {});
-    return false;
+    for (const peer of voters) if (!pending.has(peer)) this.#forward({ peer, isRead: true, done: () => {} }, []);
+    done(NOT_APPLIED);
   }
 
-  #forward(
-    peer: Peer,
-    isRead: boolean,
-    requests: readonly Request[],
-    done: BatchDone,
-    keepAlive?: () => void,
-  ): boolean {
-    const { host, timeoutMs, send } = this.#shard;
+  #forward(batch: Omit<InFlight, 'deadlineMs'>, requests: readonly Request[]): boolean {
+    const { host, timeoutMs } = this.#shard;
     const id = ++this.#lastId;
-    if (!send(peer, { type: 'run', actor: host.actor, id, isRead, requests })) return false;
+    if (!this.#shard.send(batch.peer, { type: 'run', actor: host.actor, id, isRead: batch.isRead, requests }))
+      return false;
     const deadlineMs = host.clock.monotonicMs() + timeoutMs + extraMs(requests);
-    this.#inFlight.set(id, { peer, isRead, done, keepAlive, deadlineMs });
+    this.#inFlight.set(id, { ...batch, deadlineMs });
     return true;
   }
 

@@ -17,6 +17,8 @@ export interface ShardContext {
   readonly view: GroupView;
   readonly eviction: Evictor;
   readonly disk: DiskAdmission;
+  /** As in `StrongCommands`. */
+  readonly keptBytes: number;
   /** The timeout of a request. */
   readonly timeoutMs: number;
   /** @returns false if the message was certainly not sent. */

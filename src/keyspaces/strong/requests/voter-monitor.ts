@@ -70,17 +70,17 @@ export class VoterMonitor {
 
   #readHere(): void {
     this.#isReadingHere = true;
-    const hasBegun = this.#group.whenUpToDate(isUpToDate => {
+    this.#group.whenUpToDate(isUpToDate => {
       this.#isReadingHere = false;
       if (!isUpToDate) return;
       this.#isBehind = false;
       this.#restart();
     });
-    if (!hasBegun) this.#isReadingHere = false;
   }
 
   #readElsewhere(): void {
-    this.#isReadingElsewhere = this.#remote.run(true, [], ({ status }) => {
+    this.#isReadingElsewhere = true;
+    this.#remote.run(true, [], ({ status }) => {
       this.#isReadingElsewhere = false;
       if (status === 'applied' && this.#ticks >= PROBE_AFTER_TICKS) this.#otherVoterRespondedAt = this.#ticks;
     });

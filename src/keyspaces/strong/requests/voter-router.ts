@@ -1,6 +1,7 @@
 import type { Peer } from '../../../cluster/peers/peer.ts';
 import { nodeOfActor } from '../../../lib/identifier.ts';
 import { SINCE } from '../../../protocol/redis/log-version.ts';
+import { NOT_APPLIED } from '../../../raft/host/raft-member.ts';
 import type { Message } from '../../../raft/messages.ts';
 import { bytesOf, type Request } from '../../strong-request.ts';
 import { type Group, TICK_MS } from '../group/group.ts';
@@ -8,7 +9,6 @@ import type { ForwardedBatch } from '../messages.ts';
 import { WriteThrottle } from '../persistence/write-throttle.ts';
 import { isShardSearch } from '../search/shard-search.ts';
 import type { BatchDone } from './batch.ts';
-import type { BatchRunner } from './batcher.ts';
 import type { DiskAdmission } from './disk-admission.ts';
 import { RemoteVoter } from './remote-voter.ts';
 import type { ShardContext } from './shard-context.ts';
@@ -60,8 +60,11 @@ class Outage {
   }
 }
 
-/** Routes requests to the local voter, or to another one if there is none or it cannot serve. */
-export class VoterRouter implements BatchRunner {
+/**
+ * Routes batches to the local voter, or to another one if there is none or it cannot serve. Each batch gets one outcome,
+ * possibly at once.
+ */
+export class VoterRouter {
   readonly remote: RemoteVoter;
   readonly disk: DiskAdmission;
   readonly #group: Group;
@@ -84,40 +87,47 @@ export class VoterRouter implements BatchRunner {
     this.#throttle = new WriteThrottle(() => group.leads && group.retention.outgrowsSnapshots);
   }
 
-  write(requests: readonly Request[], done: BatchDone): boolean {
-    const runsHere = this.canRunHere && !this.disk.prefersOtherVoter(requests);
-    return runsHere ? this.#writeThrottled(requests, done) : this.remote.run(false, requests, done);
+  write(requests: readonly Request[], done: BatchDone): void {
+    if (this.canRunHere && !this.disk.prefersOtherVoter(requests)) this.#writeThrottled(requests, done);
+    else this.remote.run(false, requests, done);
   }
 
-  read(requests: readonly Request[], done: BatchDone): boolean {
-    if (this.#group.reads.readWithoutDisk(requests, done)) return true;
-    return this.canRunHere ? this.#group.reads.read(requests, done) : this.remote.run(true, requests, done);
-  }
-
-  search(request: Request, done: BatchDone, keepAlive: () => boolean): boolean {
+  read(requests: readonly Request[], done: BatchDone): void {
     const { reads } = this.#group;
-    if (this.canRunHere || reads.isCurrentWithoutDisk) return reads.search(request, done, keepAlive);
-    return this.remote.run(true, [request], done, keepAlive);
+    if (reads.isCurrentWithoutDisk) reads.readWithoutDisk(requests, done);
+    else if (this.canRunHere) reads.read(requests, done);
+    else this.remote.run(true, requests, done);
   }
 
-  readStale(requests: readonly Request[], done: BatchDone): true {
+  /** @param keepAlive as in `QueuedSearch`. */
+  search(request: Request, done: BatchDone, keepAlive: () => boolean): void {
+    const { reads } = this.#group;
+    if (this.canRunHere || reads.isCurrentWithoutDisk) reads.search(request, done, keepAlive);
+    else this.remote.run(true, [request], done, keepAlive);
+  }
+
+  /** Always on the local voter. A reply may be `NEEDS_LEADER`. */
+  readStale(requests: readonly Request[], done: BatchDone): void {
     this.#group.reads.readStale(requests, done);
-    return true;
   }
 
+  /** The write has timed out. Cancels it if that is still possible. */
   withdraw(done: BatchDone): void {
     this.#withdrawn.add(done);
     this.#group.withdraw(done);
   }
 
+  /** Whether the group's log version allows `search`. */
   get queuesSearches(): boolean {
     return this.#group.versions.known >= SINCE.searchQueue;
   }
 
+  /** Whether the voters are making progress with a long entry. */
   get isBusy(): boolean {
     return this.#group.isAdvancing || this.#shard.view.isLeaderBusy || this.disk.isWaiting;
   }
 
+  /** Whether the group is known to be down, so that requests should fail without waiting. */
   get isDown(): boolean {
     return this.#outage.isDown;
   }
@@ -140,14 +150,14 @@ export class VoterRouter implements BatchRunner {
     return peer?.isSelf === true || peer?.linked === true;
   }
 
-  #writeThrottled(requests: readonly Request[], done: BatchDone): boolean {
+  #writeThrottled(requests: readonly Request[], done: BatchDone): void {
     const bytes = (): number => requests.reduce((sum, request) => sum + bytesOf(request), 0);
-    const propose = (): void => {
-      const isCancelled = this.#withdrawn.has(done) || this.disk.mustReconsider(requests);
-      if (isCancelled || !this.#group.proposeImmutable(requests, done)) done({ status: 'not-applied' });
+    const resume = (): void => {
+      if (this.#withdrawn.has(done) || this.disk.mustReconsider(requests)) done(NOT_APPLIED);
+      else this.#group.proposeImmutable(requests, done);
     };
-    const isHeld = this.#deferIfThrottled(bytes, propose, () => this.disk.bytesWrittenBy(requests));
-    return isHeld || this.#group.proposeImmutable(requests, done);
+    const isHeld = this.#deferIfThrottled(bytes, resume, () => this.disk.bytesWrittenBy(requests));
+    if (!isHeld) this.#group.proposeImmutable(requests, done);
   }
 
   /** Delays a batch while eviction, a snapshot or the disk lags. @returns false if the caller should run it now. */
@@ -169,22 +179,14 @@ export class VoterRouter implements BatchRunner {
     const last = this.#lastForwarded.get(from);
     if (last?.actor === actor && last.id >= id) return;
     this.#lastForwarded.set(from, { actor, id });
-    const done: BatchDone = outcome => void this.#shard.send(from, { type: 'ran', id, outcome });
-    const hasBegun =
-      this.canRunHere && (isRead ? this.#readFor(from, id, requests, done) : this.#writeThrottled(requests, done));
-    if (!hasBegun) done({ status: 'not-applied' });
-  }
-
-  #readFor(from: Peer, id: number, requests: readonly Request[], done: BatchDone): boolean {
-    const { host, send, group } = this.#shard;
-    if (
-      requests.length !== 1 ||
-      !isShardSearch(requests[0]!) ||
-      !this.queuesSearches ||
-      !host.supports(from, 'commands-6')
-    )
-      return group.reads.read(requests, done);
-    return group.reads.search(requests[0]!, done, () => send(from, { type: 'running', id }) || from.linked);
+    const shard = this.#shard;
+    const done: BatchDone = outcome => void shard.send(from, { type: 'ran', id, outcome });
+    if (!this.canRunHere) return done(NOT_APPLIED);
+    if (!isRead) return this.#writeThrottled(requests, done);
+    const isSearch = requests.length === 1 && isShardSearch(requests[0]!);
+    if (isSearch && this.queuesSearches && shard.host.supports(from, 'commands-6'))
+      this.#group.reads.search(requests[0]!, done, () => shard.send(from, { type: 'running', id }) || from.linked);
+    else this.#group.reads.read(requests, done);
   }
 
   membersChanged(): void {

@@ -40,7 +40,7 @@ export class IndexReserve {
     if (isCurrent || shard.group.versions.known < SINCE.modules) return;
     const request = internalRequest('write', 0, commandOf(RECORD_INDEX_BYTES, bytes));
     this.#recording.add(shard);
-    shard.group.proposeOrFail([request], () => this.#recording.delete(shard));
+    shard.group.propose([request], () => this.#recording.delete(shard));
   }
 }
 

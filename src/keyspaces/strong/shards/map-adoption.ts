@@ -49,7 +49,7 @@ export class MapAdoption {
     }
     // Set first: with a single voter the entry is applied synchronously.
     this.#isInFlight = true;
-    this.#group.proposeOrFail(requests, () => {
+    this.#group.propose(requests, () => {
       this.#isInFlight = false;
     });
   };

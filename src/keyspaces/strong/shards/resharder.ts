@@ -309,9 +309,7 @@ export class Resharder {
   *#commit(map: ShardMap, changes: Partial<ShardMap>): Task<ShardMap> {
     const next = { ...map, ...changes, version: nextVersion(map, this.#shards.root.group.lifeCycle.generation) };
     assertSuccessor(map, next);
-    const outcome = yield* resultOf<BatchOutcome>(done =>
-      this.#shards.root.group.proposeOrFail([adoptionOf(next)], done),
-    );
+    const outcome = yield* resultOf<BatchOutcome>(done => this.#shards.root.group.propose([adoptionOf(next)], done));
     if (outcome.status !== 'applied' || integerIn(outcome.replies[0]!) === 0)
       throw new TaskError('the leader of shard 0 has changed');
     this.#shards.learn(next);
@@ -345,7 +343,7 @@ function isFirstLeader({ leads, raft }: Group): boolean {
   if (!leads || raft === undefined || raft.log.snapshot.index > BOOTSTRAP_INDEX) return false;
   const { log, term } = raft;
   for (let index = log.first; index <= log.last && log.termAt(index) !== term; index++)
-    if (log.slice(index, index)[0]!.kind === 'command') return false;
+    if (log.at(index)!.kind === 'command') return false;
   return true;
 }
 

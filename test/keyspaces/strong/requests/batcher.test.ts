@@ -1,8 +1,10 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import type { BatchDone } from '../../../../src/keyspaces/strong/requests/batch.ts';
 import { Batcher } from '../../../../src/keyspaces/strong/requests/batcher.ts';
 import { Channel, Queued } from '../../../../src/keyspaces/strong/requests/channel.ts';
 import { internalRequest } from '../../../../src/keyspaces/strong/requests/internal-request.ts';
+import type { VoterRouter } from '../../../../src/keyspaces/strong/requests/voter-router.ts';
 import type { StrongRequest } from '../../../../src/keyspaces/strong-request.ts';
 import { getOrCreate } from '../../../../src/lib/get-or-create.ts';
 
@@ -22,22 +24,13 @@ class Driven {
   readonly #actions: (() => void)[] = [];
   readonly queue = new Batcher(
     {
-      write: (requests, done) => {
+      write: (requests: readonly StrongRequest[], done: BatchDone) => {
         this.batches.push(requests.length);
         this.names = requests.map(({ commands }) => commands.join('+')).join(' ');
         this.endBatch = (ran = requests.length) =>
           done({ status: 'applied', replies: requests.map((_, i) => (i < ran ? OK : Buffer.alloc(0))) });
-        return true;
       },
-      read: () => false,
-      search: () => false,
-      queuesSearches: true,
-      readStale: () => true,
-      withdraw: () => {},
-      isBusy: false,
-      isDown: false,
-      unavailableReason: () => 'no leader',
-    },
+    } as VoterRouter,
     { monotonicMs: () => 0, wallMs: () => 0 },
     1_000,
     action => void this.#actions.push(action),

@@ -228,7 +228,7 @@ describe('A sharded keyspace', () => {
     const nodes = new ShardedNodes({ shards: 2 }, 1);
     const client = nodes.client('n1', `SETRANGE ${STAYS} 4000000 x`);
     const [fast, slow] = nodes.keyspaceOf('n1').shards.all;
-    vi.spyOn(slow!.group.reads, 'read').mockReturnValue(false);
+    vi.spyOn(slow!.group.reads, 'read').mockImplementation((_, done) => done({ status: 'not-applied' }));
     const before = fast!.group.reads.localCount;
     for (let i = 0; i < 40; i++) {
       client.send(`MGET ${STAYS} ${MOVES}`);
