@@ -1,7 +1,6 @@
 import { readdirSync } from 'node:fs';
 import { describe, expect, it, vi } from 'vitest';
 import { METRICS } from '../../src/node/metrics/exposition.ts';
-import { TimedDisk } from '../../src/node/persistence/timed-disk.ts';
 import { EVENTUAL } from '../keyspaces/leaderless/test-network.ts';
 import { WatchedNodes } from '../node/console/watched-nodes.ts';
 import { alone, restart, run } from '../node/nodes-with-disks.ts';
@@ -35,7 +34,7 @@ describe('docs/operating/info.md', () => {
     const loading = restart(restarting, 'n1');
     vi.spyOn(loading.storage!, 'retryUntilDurable').mockImplementation(() => {});
     restarting.advance(100);
-    vi.spyOn(TimedDisk.prototype, 'loadProgress', 'get').mockReturnValue({ readBytes: 1, totalBytes: 2 });
+    vi.spyOn(loading.storage!.disk, 'loadProgress', 'get').mockReturnValue({ readBytes: 1, totalBytes: 2 });
     return [
       run(nodes, node, 'INFO everything'),
       run(restarting, loading, 'INFO persistence'),

@@ -1,6 +1,7 @@
 import { closeSync, openSync } from 'node:fs';
 import { join } from 'node:path';
 import { assert } from '../../lib/assert.ts';
+import { Histogram } from '../../lib/histogram.ts';
 import type {
   Disk,
   DiskDone,
@@ -99,6 +100,7 @@ export class FileDisk implements Disk {
   readonly torn: string | undefined;
   readonly isCopy: boolean;
   damage: string | undefined;
+  readonly flushTimes = new Histogram();
   readonly space: DiskAccount;
   readonly scratch: ScratchDirectory;
   readonly path: string;
@@ -235,7 +237,11 @@ export class FileDisk implements Disk {
   }
 
   flush(done: DiskDone, isAwaited = false): void {
-    this.#waiting.push(done);
+    const sinceMs = performance.now();
+    this.#waiting.push(failure => {
+      if (failure === undefined) this.flushTimes.add(performance.now() - sinceMs);
+      done(failure);
+    });
     if (isAwaited) this.#isAwaited = true;
     this.#scheduleFlush();
   }

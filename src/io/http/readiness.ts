@@ -1,4 +1,5 @@
 import type { Database, KeyedDatabase, StrongDatabase } from '../../keyspaces/database.ts';
+import { internalRequest } from '../../keyspaces/strong/requests/internal-request.ts';
 import { milliseconds } from '../../lib/milliseconds.ts';
 import type { Node } from '../../node/node.ts';
 import { slotOf } from '../../protocol/redis/slots.ts';
@@ -66,9 +67,7 @@ function readKeyed(database: KeyedDatabase, key: Buffer): Promise<string | undef
 
 /** @returns the error, if there is one. */
 function readStrong(database: StrongDatabase, key: Buffer): Promise<string | undefined> {
-  const request = { protocol: 2, isRead: true, commands: [[EXISTS, key]], watched: undefined } as const;
   return new Promise(resolve => {
-    const complete = (reply: Buffer): void => resolve(errorIn(reply, 'utf8'));
-    database.commands.submit({ ...request, mayGrow: false, complete });
+    database.commands.submit(internalRequest('read', 0, [EXISTS, key], reply => resolve(errorIn(reply, 'utf8'))));
   });
 }

@@ -1,3 +1,4 @@
+import type { Histogram } from '../histogram.ts';
 import type { ScratchSpace } from './scratch-space.ts';
 import type { SpaceAccount } from './space-account.ts';
 
@@ -118,6 +119,8 @@ export interface Disk {
    * `endRewrite`.
    */
   readonly damage: string | undefined;
+  /** The latency of each successful `flush`, including the wait for the previous one. */
+  readonly flushTimes: Histogram;
   readonly space: SpaceAccount;
   readonly scratch: ScratchSpace;
   /** What scans have delivered, of the store's size at opening. An estimate: that includes overwritten entries. */

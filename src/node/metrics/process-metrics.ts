@@ -66,7 +66,7 @@ export const PROCESS_METRICS: readonly Metric[] = [
     type: 'histogram',
     name: 'disk_flush_duration_seconds',
     help: 'Time from the request for an fsync until the changes are durable.',
-    read: ({ node }) => node.storage?.flushes,
+    read: ({ node }) => node.storage?.flushTimes,
   },
   {
     type: 'gauge',

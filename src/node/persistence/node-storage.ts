@@ -12,7 +12,7 @@ import {
 import { Durability, IN_MEMORY } from '../../keyspaces/durability.ts';
 import type { EngineStorage, Recovered, StoragePorts } from '../../keyspaces/engine-storage.ts';
 import type { DurabilityMode } from '../../keyspaces/policy.ts';
-import { Histogram } from '../../lib/histogram.ts';
+import type { Histogram } from '../../lib/histogram.ts';
 import { nodeOfActor } from '../../lib/identifier.ts';
 import type { Clock } from '../../lib/ports/clock.ts';
 import {
@@ -34,7 +34,6 @@ import { NodeDisk, type NodeDiskOptions } from './node-disk.ts';
 import { NodeTable, type StoredNode } from './node-table.ts';
 import { SetAsideReplicas } from './set-aside-replicas.ts';
 import { StoreRepair } from './store-repair.ts';
-import { TimedDisk } from './timed-disk.ts';
 
 const STOPPING = 'this node is being stopped';
 
@@ -78,8 +77,7 @@ type ClusterReceiver = (identity: ClusterIdentity, cluster: Cluster) => void;
  */
 export class NodeStorage {
   readonly disk: NodeDisk;
-  /** See `TimedDisk`. */
-  readonly flushes = new Histogram();
+  readonly flushTimes: Histogram;
   readonly #raw: Disk;
   readonly #clock: Clock;
   readonly #log: Log;
@@ -119,7 +117,8 @@ export class NodeStorage {
       later(action: () => void): void;
     },
   ) {
-    this.#raw = new TimedDisk(disk, ports.clock, this.flushes);
+    this.#raw = disk;
+    this.flushTimes = disk.flushTimes;
     this.#clock = ports.clock;
     this.#log = ports.log;
     this.#backups = ports.backups;

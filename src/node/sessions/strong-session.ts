@@ -7,6 +7,7 @@ import type { RegisteredCommand } from '../../commands/core/registered-command.t
 import type { Server } from '../../commands/core/server.ts';
 import { isOnScripts, knownCommand } from '../../commands/execution/command-lookup.ts';
 import type { StrongDatabase } from '../../keyspaces/database.ts';
+import { internalRequest } from '../../keyspaces/strong/requests/internal-request.ts';
 import {
   ABANDONED,
   argumentsIn,
@@ -370,17 +371,8 @@ export class StrongSession implements StrongTransactions, RequestOwner {
   /** As in `CommandContext`. */
   exists(key: Buffer, done: (result: boolean | string) => void): void {
     const complete = (reply: Buffer): void => done(errorIn(reply) ?? isIntegerReply(reply));
-    const { selection } = this.#connection.selected;
-    const commands = [[...OBJECT_REFCOUNT, key]];
-    this.#queue.submit({
-      protocol: 2,
-      isRead: true,
-      commands,
-      watched: undefined,
-      selection,
-      mayGrow: false,
-      complete,
-    });
+    const dbIndex = this.#connection.selected.selection?.dbIndex ?? 0;
+    this.#queue.submit(internalRequest('read', dbIndex, [...OBJECT_REFCOUNT, key], complete));
   }
 
   /** Also called whenever a transaction ends. @returns whether keys were watched. */

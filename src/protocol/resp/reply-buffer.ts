@@ -12,7 +12,7 @@ const NO_BLOCK: Buffer = Buffer.alloc(0);
 
 /** Beyond this many pending bytes, blocks are so large that the allocator returns them to the system. They are not pooled. */
 const LONG_REPLY_BYTES = 4 << 20;
-export const LARGE_BLOCK_BYTES = 1 << 20;
+const LARGE_BLOCK_BYTES = 1 << 20;
 
 interface LargeBlock {
   readonly memory: ArrayBuffer;
@@ -61,7 +61,7 @@ export class ReplyBuffer {
   }
 
   /** A pending byte, or undefined beyond the last. Searches from the end. */
-  byteAt(offset: number): number | undefined {
+  protected byteAt(offset: number): number | undefined {
     if (offset >= this.byteLength) return undefined;
     let start = this.#segmentsBytes;
     if (offset >= start) return this.#block[this.#start + offset - start];
@@ -92,6 +92,18 @@ export class ReplyBuffer {
     this.#start = this.#end;
     this.#memory ??= this.#block.buffer;
     return bufferView(this.#memory, start, this.#end - start);
+  }
+
+  /** Empties the buffer into a new one, which has its first `length` bytes. */
+  takeCopy(length?: number): Buffer {
+    const copy = Buffer.concat(this.takeSegments(), length);
+    this.recycle();
+    return copy;
+  }
+
+  discard(): void {
+    this.takeSegments();
+    this.recycle();
   }
 
   /** Discards pending bytes beyond `byteLength`. */
@@ -152,20 +164,20 @@ export class ReplyBuffer {
   }
 
   /** The write position in the block that `reserve` returned. */
-  get end(): number {
+  protected get end(): number {
     return this.#end;
   }
 
-  advanceTo(end: number): void {
+  protected advanceTo(end: number): void {
     this.#end = end;
   }
 
-  /** Copies `source[start, end)`, of any size. */
-  copy(source: Uint8Array, start: number, end: number): void {
+  /** Like `raw`, but never retains `source`, which may be a small view of a large buffer. */
+  copy(source: Uint8Array, start = 0, end = source.length): void {
     if (end - start > BY_REFERENCE_BYTES && this.#segmentsBytes < LONG_REPLY_BYTES) {
       const own = Buffer.allocUnsafeSlow(end - start);
       own.set(source.subarray(start, end));
-      this.#append(own);
+      this.#addSegment(own);
       return;
     }
     let from = start;
@@ -178,10 +190,18 @@ export class ReplyBuffer {
   }
 
   /** Appends a payload. A large one is kept by reference and must never change again, unless it `isReused`. */
-  add(bytes: Uint8Array): void {
+  raw(bytes: Uint8Array): void {
     if (bytes.length > BY_REFERENCE_BYTES && !isReused(bytes))
-      this.#append(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length));
-    else this.copy(bytes, 0, bytes.length);
+      this.#addSegment(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length));
+    else this.copy(bytes);
+  }
+
+  /** Moves all pending bytes of another buffer to this one. It copies all but payloads that are larger than any block. */
+  append(other: ReplyBuffer): void {
+    for (const segment of other.byteLength > LARGE_BLOCK_BYTES ? other.drain() : other.takeSegments())
+      if (segment.length > LARGE_BLOCK_BYTES) this.raw(segment);
+      else this.copy(segment);
+    other.recycle();
   }
 
   #copyHere(source: Uint8Array, from: number, to: number): void {
@@ -197,7 +217,7 @@ export class ReplyBuffer {
     this.#end = at + size;
   }
 
-  #append(segment: Buffer): void {
+  #addSegment(segment: Buffer): void {
     this.#seal();
     this.#segments.push(segment);
     this.#segmentsBytes += segment.length;

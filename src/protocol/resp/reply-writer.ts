@@ -4,7 +4,7 @@ import { shortestDouble } from '../redis/shortest-double.ts';
 import { COLON, CR, DOLLAR, LF, MINUS, PLUS, STAR } from './ascii.ts';
 import type { BlockPool } from './block-pool.ts';
 import { MAX_DECIMAL_BYTES, writeDecimal } from './decimal.ts';
-import { LARGE_BLOCK_BYTES, ReplyBuffer } from './reply-buffer.ts';
+import { ReplyBuffer } from './reply-buffer.ts';
 
 /** Type bytes that only RESP3 has (Redis's RESP3 specification). */
 const UNDERSCORE = 0x5f;
@@ -12,7 +12,6 @@ const PERCENT = 0x25;
 const TILDE = 0x7e;
 const GREATER = 0x3e;
 const COMMA = 0x2c;
-const OPEN_PARENTHESIS = 0x28;
 const EQUALS = 0x3d;
 
 const OK = Buffer.from('+OK\r\n');
@@ -48,73 +47,25 @@ export interface ReplyBudget {
  * A reply may be written in parts: after `array(2)`, the next two replies are the array's elements. In RESP2,
  * RESP3-only types are converted as in Redis.
  */
-export class ReplyWriter {
+export class ReplyWriter extends ReplyBuffer {
   /** The protocol chosen by `HELLO`, for all replies from the next one on. */
   protocol: 2 | 3 = 2;
   budget: ReplyBudget | undefined = undefined;
-  readonly #buffer: ReplyBuffer;
   readonly #errors: ErrorObserver | undefined;
 
   /** @param pool blocks shared with other writers. By default the writer has its own pool. */
   constructor(pool?: BlockPool, errors?: ErrorObserver) {
-    this.#buffer = new ReplyBuffer(pool);
+    super(pool);
     this.#errors = errors;
-  }
-
-  /** Bytes written and not taken yet. */
-  get byteLength(): number {
-    return this.#buffer.byteLength;
   }
 
   /** Whether the reply that started at this `byteLength` is an error. */
   isErrorAt(byteLength: number): boolean {
-    return this.#buffer.byteAt(byteLength) === MINUS;
-  }
-
-  /** Discards a partial reply that started at this `byteLength`. */
-  truncate(byteLength: number): void {
-    this.#buffer.truncate(byteLength);
-  }
-
-  /** All pending bytes, lent to the socket until `recycle`. */
-  takeSegments(): Buffer[] {
-    return this.#buffer.takeSegments();
-  }
-
-  /** Empties the writer into a new buffer, which has its first `length` bytes. */
-  takeCopy(length?: number): Buffer {
-    const copy = Buffer.concat(this.#buffer.takeSegments(), length);
-    this.recycle();
-    return copy;
-  }
-
-  discard(): void {
-    this.#buffer.takeSegments();
-    this.recycle();
-  }
-
-  /** Like `takeSegments`, but the caller owns the result. */
-  detachSegments(): Buffer[] {
-    return this.#buffer.detachSegments();
-  }
-
-  /** Like `detachSegments`, for a caller that copies them. Each is valid only until the next is requested. */
-  drain(): Iterable<Buffer> {
-    return this.#buffer.drain();
-  }
-
-  /** Like `takeSegments`, in one piece. */
-  take(): Buffer {
-    return this.#buffer.take();
-  }
-
-  /** Call this when the socket no longer reads any bytes taken so far (`writableLength === 0`). */
-  recycle(): void {
-    this.#buffer.recycle();
+    return this.byteAt(byteLength) === MINUS;
   }
 
   ok(): void {
-    this.#literal(OK);
+    this.copy(OK);
   }
 
   /** A simple string. CR and LF, which would end it, become spaces. */
@@ -147,7 +98,7 @@ export class ReplyWriter {
   /** A bulk string. More than 16 KiB are kept by reference and must never change again. */
   bulk(bytes: Uint8Array): void {
     this.#header(DOLLAR, bytes.length);
-    this.#buffer.add(bytes);
+    this.raw(bytes);
     this.#crlf();
   }
 
@@ -162,16 +113,16 @@ export class ReplyWriter {
   /** A bulk string of `source[start, end)`. Always copied, so `source` may change afterwards. */
   bulkRange(source: Uint8Array, start: number, end: number): void {
     this.#header(DOLLAR, end - start);
-    this.#buffer.copy(source, start, end);
+    this.copy(source, start, end);
     this.#crlf();
   }
 
   nullBulk(): void {
-    this.#literal(this.protocol === 3 ? NULL : NULL_BULK);
+    this.copy(this.protocol === 3 ? NULL : NULL_BULK);
   }
 
   nullArray(): void {
-    this.#literal(this.protocol === 3 ? NULL : NULL_ARRAY);
+    this.copy(this.protocol === 3 ? NULL : NULL_ARRAY);
   }
 
   array(length: number): void {
@@ -206,14 +157,8 @@ export class ReplyWriter {
 
   /** In RESP2 the integer 1 or 0. */
   boolean(value: boolean): void {
-    if (this.protocol === 3) this.#literal(value ? TRUE : FALSE);
+    if (this.protocol === 3) this.copy(value ? TRUE : FALSE);
     else this.integer(value ? 1 : 0);
-  }
-
-  /** An integer of any size; in RESP2 a bulk string. */
-  bigNumber(value: bigint): void {
-    if (this.protocol === 3) this.#line(OPEN_PARENTHESIS, String(value));
-    else this.bulkString(String(value));
   }
 
   /** A verbatim string, which a client may display as is; in RESP2 a bulk string. */
@@ -221,39 +166,21 @@ export class ReplyWriter {
     const bytes = Buffer.from(text);
     if (this.protocol === 2) return this.bulk(bytes);
     this.#header(EQUALS, format.length + 1 + bytes.length);
-    this.#buffer.add(Buffer.from(`${format}:`));
-    this.#buffer.add(bytes);
+    this.raw(Buffer.from(`${format}:`));
+    this.raw(bytes);
     this.#crlf();
   }
 
-  /** Encoded replies. More than 16 KiB are kept by reference and must never change again. */
-  raw(bytes: Uint8Array): void {
-    this.#buffer.add(bytes);
-  }
-
-  /** Like `raw`, but never retains `bytes`, which may be a small view of a large buffer. */
-  copy(bytes: Uint8Array): void {
-    this.#buffer.copy(bytes, 0, bytes.length);
-  }
-
-  /** Moves all pending bytes of another writer to this one. It copies all but payloads that are larger than any block. */
-  append(other: ReplyWriter): void {
-    for (const segment of other.byteLength > LARGE_BLOCK_BYTES ? other.drain() : other.takeSegments())
-      if (segment.length > LARGE_BLOCK_BYTES) this.#buffer.add(segment);
-      else this.#buffer.copy(segment, 0, segment.length);
-    other.recycle();
-  }
-
   #header(type: number, value: number): void {
-    const block = this.#buffer.reserve(HEADER_BYTES);
-    const start = this.#buffer.end;
+    const block = this.reserve(HEADER_BYTES);
+    const start = this.end;
     let at = start;
     block[at++] = type;
     if (value < 0) block[at++] = MINUS;
     at = writeDecimal(block, at, value < 0 ? -value : value);
     block[at++] = CR;
     block[at++] = LF;
-    this.#buffer.advanceTo(at);
+    this.advanceTo(at);
     const { budget } = this;
     if (budget === undefined) return;
     budget.usedBytes += REPLY_COPIES * (at - start + (type === DOLLAR ? value + 2 : 0));
@@ -261,21 +188,17 @@ export class ReplyWriter {
   }
 
   #crlf(): void {
-    const block = this.#buffer.reserve(2);
-    const at = this.#buffer.end;
+    const block = this.reserve(2);
+    const at = this.end;
     block[at] = CR;
     block[at + 1] = LF;
-    this.#buffer.advanceTo(at + 2);
-  }
-
-  #literal(bytes: Buffer): void {
-    this.#buffer.copy(bytes, 0, bytes.length);
+    this.advanceTo(at + 2);
   }
 
   #line(type: number, text: string): void {
-    const block = this.#buffer.reserve(1);
-    block[this.#buffer.end] = type;
-    this.#buffer.advanceTo(this.#buffer.end + 1);
+    const block = this.reserve(1);
+    block[this.end] = type;
+    this.advanceTo(this.end + 1);
     if (isShortAscii(text)) this.#text(text, text.length);
     else {
       const oneLine = text.replaceAll(/[\r\n]/g, ' ');
@@ -287,14 +210,14 @@ export class ReplyWriter {
   /** @param size the length of `text` in UTF-8. */
   #text(text: string, size: number): void {
     if (size > MAX_TEXT_IN_PLACE_BYTES) {
-      this.#buffer.add(Buffer.from(text));
+      this.raw(Buffer.from(text));
       return;
     }
-    const block = this.#buffer.reserve(size);
-    const { end } = this.#buffer;
+    const block = this.reserve(size);
+    const { end } = this;
     if (size > SHORT_TEXT || size !== text.length) block.write(text, end);
     else for (let i = 0; i < size; i++) block[end + i] = text.charCodeAt(i);
-    this.#buffer.advanceTo(end + size);
+    this.advanceTo(end + size);
   }
 }
 

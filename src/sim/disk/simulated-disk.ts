@@ -1,4 +1,5 @@
 import { assert } from '../../lib/assert.ts';
+import { Histogram } from '../../lib/histogram.ts';
 import {
   type Disk,
   type DiskDone,
@@ -60,6 +61,7 @@ export class SimulatedDisk implements Disk {
   readonly torn: string | undefined;
   readonly isCopy: boolean;
   damage: string | undefined;
+  readonly flushTimes = new Histogram();
   space: SpaceAccount = UNLIMITED_SPACE;
   readonly scratch: SimulatedScratch;
   /** The entries that were durable when `damage` was last set. */
@@ -135,7 +137,11 @@ export class SimulatedDisk implements Disk {
   }
 
   flush(done: DiskDone): void {
-    this.#flush(failure => this.#enter(() => done(failure)));
+    const sinceMs = this.#drive.time.nowMs;
+    this.#flush(failure => {
+      if (failure === undefined) this.flushTimes.add(this.#drive.time.nowMs - sinceMs);
+      this.#enter(() => done(failure));
+    });
   }
 
   #flush(done: DiskDone): void {

@@ -7,7 +7,7 @@ const BYTES = randomBytes(9_000_000);
 function write(buffer: ReplyBuffer, from: number): void {
   for (let at = from, i = 0; at < BYTES.length; i++) {
     const part = BYTES.subarray(at, at + [100, 9_000, 70_000, 300_000][i % 4]!);
-    if (i % 3 === 0) buffer.add(part);
+    if (i % 3 === 0) buffer.raw(part);
     else buffer.copy(part, 0, part.length);
     at += part.length;
   }

@@ -73,13 +73,6 @@ const leaf: fc.Arbitrary<Reply> = fc.oneof(
       resp3: { type: 'boolean', value: b },
     }),
   ),
-  fc.bigInt().map(
-    (n): Reply => ({
-      write: w => w.bigNumber(n),
-      resp2: bulk(String(n)),
-      resp3: { type: 'bigNumber', text: String(n) },
-    }),
-  ),
   text.map(
     (t): Reply => ({
       write: w => w.verbatim('mkd', t),

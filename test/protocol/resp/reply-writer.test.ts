@@ -45,12 +45,6 @@ describe('a reply', () => {
     ['infinity', w => w.double(Number.POSITIVE_INFINITY), '$3\r\ninf\r\n', ',inf\r\n'],
     ['minus infinity', w => w.double(Number.NEGATIVE_INFINITY), '$4\r\n-inf\r\n', ',-inf\r\n'],
     ['no number', w => w.double(Number.NaN), '$3\r\nnan\r\n', ',nan\r\n'],
-    [
-      'a big number',
-      w => w.bigNumber(-(10n ** 20n)),
-      '$22\r\n-100000000000000000000\r\n',
-      '(-100000000000000000000\r\n',
-    ],
     ['verbatim text', w => w.verbatim('txt', 'é!'), '$3\r\n\xc3\xa9!\r\n', '=7\r\ntxt:\xc3\xa9!\r\n'],
     ['a copied reply', w => w.copy(Buffer.from(':1\r\n+x\r\n')), ':1\r\n+x\r\n'],
     ['an encoded reply', w => w.raw(Buffer.from(':1\r\n+x\r\n')), ':1\r\n+x\r\n'],

@@ -1,12 +1,11 @@
 import { isOnScripts } from '../../../commands/execution/command-lookup.ts';
-import { readerOf } from '../../../lib/byte-reader.ts';
 import type { Clock } from '../../../lib/ports/clock.ts';
 import type { Entry, ProposalId } from '../../../raft/entry.ts';
 import type { RaftMember, RaftView, Results } from '../../../raft/host/raft-member.ts';
 import type { ScriptRun } from '../../../scripting/scripts/execution.ts';
 import type { Request } from '../../strong-request.ts';
 import { type GrantPoint, GrantReader, STEPS_PER_GRANT } from '../long-scripts/grants.ts';
-import { type Batch, type BatchDone, type BatchResult, decodeBatch, readHeader } from '../requests/batch.ts';
+import { type Batch, type BatchDone, type BatchResult, decodeBatch, headerOf } from '../requests/batch.ts';
 import type { StateDigests } from '../state-machine/state-digests.ts';
 import type { StateMachine } from '../state-machine/state-machine.ts';
 import type { MemberKeys } from './member-keys.ts';
@@ -263,7 +262,7 @@ export class Applier {
     const done = this.#member.callbackOf(entry.proposal);
     const requests = done?.requests;
     if (done !== undefined) done.requests = undefined;
-    const batch = requests === undefined ? yield* decode(entry) : readHeader(readerOf(dataOf(entry)), requests);
+    const batch = requests === undefined ? yield* decode(entry) : { ...headerOf(entry.data), requests };
     const replies = machine.apply(batch, done !== undefined) ?? (yield* this.#runRest(machine, entry.index));
     if (this.#member.callbackOf(entry.proposal) !== undefined) results.set(entry.proposal.number, { replies });
   }
@@ -304,12 +303,8 @@ export class Applier {
   }
 }
 
-function dataOf({ data }: CommandEntry): Buffer {
-  return Buffer.isBuffer(data) ? data : Buffer.from(data.buffer, data.byteOffset, data.length);
-}
-
 function* decode(entry: CommandEntry): Generator<Pause, Batch> {
-  const decoding = decodeBatch(dataOf(entry));
+  const decoding = decodeBatch(entry.data);
   let decoded = decoding.next();
   for (; !decoded.done; decoded = decoding.next()) yield 'soon';
   return decoded.value;

@@ -56,9 +56,9 @@ export class PendingWrites {
   }
 }
 
-function writesOf({ buffer, byteOffset, length }: Uint8Array): Writes | null {
-  if (length > MAX_ENTRY_BYTES) return null;
-  const { time, requests } = runAllSteps(decodeBatch(Buffer.from(buffer, byteOffset, length)));
+function writesOf(entry: Uint8Array): Writes | null {
+  if (entry.length > MAX_ENTRY_BYTES) return null;
+  const { time, requests } = runAllSteps(decodeBatch(entry));
   const slots = slotsOf(requests.filter(({ isRead }) => !isRead));
   return slots === undefined ? null : { time, slots };
 }

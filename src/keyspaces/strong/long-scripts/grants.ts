@@ -73,7 +73,7 @@ export class GrantReader {
 /** The arguments of the entry's grant; empty if it is none. */
 function grantIn(entry: Entry): readonly number[] {
   if (entry.kind !== 'command' || entry.data.length > MAX_GRANT_BYTES) return [];
-  const { requests } = runAllSteps(decodeBatch(Buffer.from(entry.data)));
+  const { requests } = runAllSteps(decodeBatch(entry.data));
   const [name, ...args] = requests[0]?.commands[0] ?? [];
   return String(name) === GRANT_STEPS ? args.map(Number) : [];
 }

@@ -5,6 +5,7 @@ import { type ByteReader, readerOf } from '../../../lib/byte-reader.ts';
 import { ByteWriter } from '../../../lib/byte-writer.ts';
 import { concatInSlices } from '../../../lib/concat-in-slices.ts';
 import { GatherWriter } from '../../../lib/gather-writer.ts';
+import { asBuffer } from '../../../lib/own-bytes.ts';
 import { runAllSteps, type Steps } from '../../../lib/steps.ts';
 import { PER_SLICE } from '../../../lib/time-slices.ts';
 import { NO_WORKING_LIMITS, type WorkingLimits } from '../../../lib/working-memory.ts';
@@ -82,26 +83,26 @@ export function encodeBatch(batch: Batch): Buffer {
 }
 
 /** Decodes a batch, yielding inside long commands. @throws MalformedMessageError */
-export function* decodeBatch(bytes: Buffer): Steps<Batch> {
-  const input = readerOf(bytes);
-  const batch = readHeader(input, []);
-  batch.requests = yield* decodeRequests(input);
-  return batch.version >= SINCE.subscriberCounts && input.remaining > 0
-    ? { ...batch, census: Census.read(input) }
-    : batch;
+export function* decodeBatch(bytes: Uint8Array): Steps<Batch> {
+  const input = readerOf(asBuffer(bytes));
+  const header = readHeader(input);
+  const requests = yield* decodeRequests(input);
+  const hasCensus = header.version >= SINCE.subscriberCounts && input.remaining > 0;
+  return { ...header, requests, census: hasCensus ? Census.read(input) : undefined };
 }
 
-/** Reads only the header, for a node that still has the requests that it encoded. @throws MalformedMessageError */
-export function readHeader(
-  input: ByteReader,
-  requests: readonly Request[],
-): EntryHeader & { requests: readonly Request[] } {
+/** @throws MalformedMessageError */
+export function headerOf(batch: Uint8Array): EntryHeader {
+  return readHeader(readerOf(asBuffer(batch)));
+}
+
+function readHeader(input: ByteReader): EntryHeader {
   const version = knownVersion(input.u8());
   const hasLimits = version >= SINCE.entryLimits;
   const time = { ms: input.f64(), offsetMs: hasLimits ? input.f64() : 0 };
   const limitBytes = hasLimits ? input.f64() : 0;
   const workingLimits = version < SINCE.workingLimits ? undefined : { totalBytes: input.f64(), heapBytes: input.f64() };
-  return { version, time, limitBytes, workingLimits, requests };
+  return { version, time, limitBytes, workingLimits };
 }
 
 /**
@@ -123,12 +124,8 @@ export function withHeader(batch: Uint8Array, header: EntryHeader): Uint8Array {
   return entry;
 }
 
-/** The offset of the limit on working memory, from log version 6 on. */
-const WORKING_MEMORY_AT = 25;
-
 function withProposedLimit(header: EntryHeader, batch: Uint8Array): EntryHeader {
-  if (versionOf(batch) < SINCE.workingLimits) return header;
-  const totalBytes = new DataView(batch.buffer, batch.byteOffset).getFloat64(WORKING_MEMORY_AT);
+  const { totalBytes } = headerOf(batch).workingLimits ?? NO_WORKING_LIMITS;
   const { workingLimits = NO_WORKING_LIMITS } = header;
   return totalBytes < workingLimits.totalBytes
     ? { ...header, workingLimits: { ...workingLimits, totalBytes } }

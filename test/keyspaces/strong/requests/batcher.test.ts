@@ -30,7 +30,14 @@ class Driven {
         this.endBatch = (ran = requests.length) =>
           done({ status: 'applied', replies: requests.map((_, i) => (i < ran ? OK : Buffer.alloc(0))) });
       },
-    } as VoterRouter,
+      withdraw: () => {},
+      unavailableReason: () => 'no leader',
+      disk: {
+        room: { bytes: Number.POSITIVE_INFINITY },
+        rewrittenBy: () => 0,
+        explain: (_: unknown, reply: Buffer) => reply,
+      },
+    } as unknown as VoterRouter,
     { monotonicMs: () => 0, wallMs: () => 0 },
     1_000,
     action => void this.#actions.push(action),
