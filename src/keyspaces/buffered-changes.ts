@@ -1,6 +1,7 @@
 import { ByteWriter } from '../lib/byte-writer.ts';
 import { ownCopy } from '../lib/own-bytes.ts';
 import type { Disk, StagedChanges } from '../lib/ports/disk.ts';
+import { keyName } from '../protocol/redis/key-limits.ts';
 import { MAX_INLINE_VALUE } from '../storage/hash-table/record-layout.ts';
 import { COALESCED_KEYS, MIN_COALESCED_BYTES } from '../types/dataset/changes.ts';
 import { type Changes, LARGE_BYTES } from './record-table.ts';
@@ -52,7 +53,7 @@ export class BufferedChanges implements Changes {
     if (tail === undefined && (this.#stagedBytes < COALESCE_AFTER_BYTES || value.length < MIN_COALESCED_BYTES))
       return this.#hold(key, value);
     const { size } = this.#latest;
-    this.#latest.set(nameOf(key), { value: ownCopy(value), tail });
+    this.#latest.set(keyName(key), { value: ownCopy(value), tail });
     if (this.#latest.size > size) this.#newKeyBytes += key.length;
     if (this.#latest.size > this.#maxLatest || this.#newKeyBytes > MAX_COALESCED_KEY_BYTES) this.#spill();
   }
@@ -66,20 +67,20 @@ export class BufferedChanges implements Changes {
   }
 
   delete(key: Uint8Array): void {
-    if (this.#latest.size > 0) this.#latest.delete(nameOf(key));
+    if (this.#latest.size > 0) this.#latest.delete(keyName(key));
     this.#stageHeld();
     this.#staged.delete(key);
   }
 
   deleteRange(from: Uint8Array, to: Uint8Array): void {
-    const [first, end] = [nameOf(from), nameOf(to)];
+    const [first, end] = [keyName(from), keyName(to)];
     for (const key of this.#latest.keys()) if (key >= first && key < end) this.#latest.delete(key);
     this.#stageHeld();
     this.#staged.deleteRange(from, to);
   }
 
   #hold(key: Uint8Array, value: Uint8Array): void {
-    if (this.#latest.size > 0) this.#latest.delete(nameOf(key));
+    if (this.#latest.size > 0) this.#latest.delete(keyName(key));
     if (this.#heldKey.length !== key.length || !this.#heldKey.has(0, key)) {
       this.#stageHeld();
       this.#heldKey.raw(key);
@@ -123,8 +124,4 @@ export class BufferedChanges implements Changes {
     this.#maxLatest = COALESCED_KEYS;
     this.#newKeyBytes = 0;
   }
-}
-
-function nameOf({ buffer, byteOffset, length }: Uint8Array): string {
-  return Buffer.from(buffer, byteOffset, length).toString('latin1');
 }

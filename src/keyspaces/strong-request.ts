@@ -3,6 +3,7 @@ import type { Caller } from '../commands/core/caller.ts';
 import type { RegisteredCommand } from '../commands/core/registered-command.ts';
 import type { KillDone, KillTarget } from '../commands/server-interfaces/keyspaces.ts';
 import type { FeedGauges, ServerGroup, ServerShards } from '../commands/server-interfaces/replication.ts';
+import { totalLength } from '../lib/sum.ts';
 import { transferMs } from '../lib/transfer-ms.ts';
 import { type DatabaseRange, lastDbOf } from '../protocol/redis/databases.ts';
 
@@ -233,18 +234,10 @@ export function extraMs(requests: readonly Request[]): number {
 export function bytesOf({ commands, watched, caller }: Pick<Request, 'commands' | 'watched' | 'caller'>): number {
   let bytes = caller === undefined ? 0 : caller.permissions.length + (caller.renames?.length ?? 0);
   if (watched !== undefined) for (const { key } of watched) bytes += key.length;
-  for (let i = 0; i < commands.length; i++) bytes += bytesIn(commands[i]!);
-  return bytes;
-}
-
-export function bytesIn(args: readonly Buffer[]): number {
-  let bytes = 0;
-  for (let i = 0; i < args.length; i++) bytes += args[i]!.length;
+  for (let i = 0; i < commands.length; i++) bytes += totalLength(commands[i]!);
   return bytes;
 }
 
 export function argumentsIn({ commands }: Pick<Request, 'commands'>): number {
-  let count = 0;
-  for (const { length } of commands) count += length;
-  return count;
+  return totalLength(commands);
 }

@@ -1,3 +1,4 @@
+import { totalLength } from '../lib/sum.ts';
 import { fail, unsupported } from './errors.ts';
 import { asNumber } from './value.ts';
 
@@ -7,7 +8,7 @@ const PARSED_ARGUMENT_BYTES = 192;
 
 /** @throws CommandError if the command is too large. */
 export function decodeArguments(args: readonly Buffer[]): readonly string[] {
-  if (args.length > MAX_ARGUMENTS || args.reduce((bytes, { length }) => bytes + length, 0) > MAX_BYTES)
+  if (args.length > MAX_ARGUMENTS || totalLength(args) > MAX_BYTES)
     fail(`ERR a search command has at most ${MAX_ARGUMENTS} arguments and ${MAX_BYTES} bytes`);
   return args.map(argument => argument.toString('latin1'));
 }

@@ -1,7 +1,7 @@
 import { writeData } from '../commands/core/reply-map.ts';
 import { concatInSlices } from '../lib/concat-in-slices.ts';
 import type { Steps } from '../lib/steps.ts';
-import { sum } from '../lib/sum.ts';
+import { totalLength } from '../lib/sum.ts';
 import { COST, Pace } from '../lib/time-slices.ts';
 import { NEWEST_VERSION, SINCE } from '../protocol/redis/log-version.ts';
 import { CommandError } from '../protocol/resp/command-error.ts';
@@ -144,7 +144,7 @@ export class Coordinator<Wait> {
       const progress = Math.min(...parts.map(part => (part.info === undefined ? part.progress : 1)));
       const doAgree = parts.every(({ fingerprint }) => fingerprint === parts[0]!.fingerprint);
       if (doAgree && progress === 1) {
-        memory.hold(sum(chunks.map(({ length }) => length)), 'external');
+        memory.hold(totalLength(chunks), 'external');
         return parts;
       }
       if (doAgree) agreedMs = monotonicMs();

@@ -1,6 +1,7 @@
 import type { ActorIndex } from '../../cluster/clocks/actors.ts';
 import type { Stamp } from '../../cluster/clocks/hybrid-clock.ts';
 import { isLocalLevel, type ReplicaCount } from '../../lib/replica-count.ts';
+import { totalLength } from '../../lib/sum.ts';
 import { type Mutation, needsRead } from '../../storage/operations/mutation.ts';
 import type { SeenVersion } from '../../storage/records/seen-version.ts';
 import type { Caller } from './caller.ts';
@@ -119,18 +120,14 @@ export function needsFirstOwner(operation: KeyOperation): boolean {
 
 /** The operation's payload in bytes, excluding its key. */
 export function valueBytesOf(operation: KeyOperation): number {
-  if (operation.kind === 'call') return bytesIn(operation.args);
-  if (operation.kind === 'transaction') return operation.commands.reduce((sum, args) => sum + bytesIn(args), 0);
+  if (operation.kind === 'call') return totalLength(operation.args);
+  if (operation.kind === 'transaction') return operation.commands.reduce((sum, args) => sum + totalLength(args), 0);
   return operation.kind === 'write' && operation.mutation.kind === 'set' ? operation.mutation.value.length : 0;
-}
-
-function bytesIn(args: readonly Buffer[]): number {
-  return args.reduce((sum, { length }) => sum + length, 0);
 }
 
 /** The number of arguments that the coordinator's handlers get. Each may become a record. */
 export function argumentCountOf(operation: KeyOperation): number {
-  if (operation.kind === 'transaction') return operation.commands.reduce((sum, { length }) => sum + length, 0);
+  if (operation.kind === 'transaction') return totalLength(operation.commands);
   return operation.kind === 'call' ? operation.args.length : 0;
 }
 

@@ -1,3 +1,4 @@
+import { totalLength } from '../../lib/sum.ts';
 import { keyspaceWith } from '../../protocol/redis/databases.ts';
 import { SINCE } from '../../protocol/redis/log-version.ts';
 import { parseInteger } from '../../protocol/resp/int64.ts';
@@ -185,7 +186,7 @@ function reserveMemory(context: CommandContext<ClusterPort & KeyspacesPort>, byt
 
 /** Copies the arguments into one dedicated buffer. */
 function copyOf(args: readonly Buffer[]): readonly Buffer[] {
-  const memory = Buffer.allocUnsafeSlow(args.reduce((sum, { length }) => sum + length, 0));
+  const memory = Buffer.allocUnsafeSlow(totalLength(args));
   let end = 0;
   return args.map(argument => {
     end += argument.copy(memory, end);

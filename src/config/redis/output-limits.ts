@@ -1,14 +1,16 @@
 import { parseSize } from '../../lib/units.ts';
 
-/** One class of `client-output-buffer-limit`. A limit of 0 bytes is off. */
-interface ClassLimit {
+/** One class of Redis's `client-output-buffer-limit`. A limit of 0 bytes is off. */
+export interface OutputLimit {
+  /** A client with this many unread bytes is disconnected at once. */
   readonly hardBytes: number;
+  /** A client is disconnected after it has had this many unread bytes for `softMs` without a break. */
   readonly softBytes: number;
   readonly softMs: number;
 }
 
 /** Redis's `client-output-buffer-limit`. The class `slave` has no effect. */
-export type OutputLimits = Readonly<Record<'normal' | 'slave' | 'pubsub', ClassLimit>>;
+export type OutputLimits = Readonly<Record<'normal' | 'slave' | 'pubsub', OutputLimit>>;
 
 const MIB = 2 ** 20;
 
@@ -25,7 +27,7 @@ export function defaultOutputLimits(outputBufferLimit = 64 * MIB): OutputLimits 
 export function parseOutputLimits(text: string): Partial<OutputLimits> | string {
   const words = text.trim().split(/ +/);
   if (words.length % 4 !== 0) return 'Wrong number of arguments in buffer limit configuration.';
-  const limits: Partial<Record<keyof OutputLimits, ClassLimit>> = {};
+  const limits: Partial<Record<keyof OutputLimits, OutputLimit>> = {};
   for (let i = 0; i < words.length; i += 4) {
     const kind = words[i]!.toLowerCase().replace(/^replica$/, 'slave');
     if (kind !== 'normal' && kind !== 'slave' && kind !== 'pubsub')
@@ -45,7 +47,7 @@ export function formatOutputLimits(limits: OutputLimits): string {
 }
 
 /** The `output-buffer-limit` that does not disconnect a subscriber before its hard limit does. */
-export function bufferLimitFor({ hardBytes }: ClassLimit): number {
+export function bufferLimitFor({ hardBytes }: OutputLimit): number {
   const [min, max] = [64 * 1024, 16 * 1024 * MIB];
   return Math.min(max, Math.max(min, hardBytes || max));
 }

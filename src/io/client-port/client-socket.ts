@@ -1,5 +1,6 @@
 import type { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
+import type { OutputLimits } from '../../config/redis/output-limits.ts';
 import { PER_CLIENT, workMeter } from '../../lib/time-slices.ts';
 import type { Reader } from '../../node/sessions/reply-memory.ts';
 import type { Sender } from '../../node/sessions/request-memory.ts';
@@ -9,7 +10,7 @@ import { RequestDecoder, SKIPPED } from '../../protocol/resp/request-decoder.ts'
 import type { RequestLimits } from '../../protocol/resp/request-limits.ts';
 import { CommandPipeline } from './command-pipeline.ts';
 import { ignoreWriteErrors } from './ignore-write-errors.ts';
-import { type OutputLimit, OutputLimiter } from './output-limit.ts';
+import { OutputLimiter } from './output-limit.ts';
 import { receiveChunks } from './shared-read-buffer.ts';
 import { UnreadReplies } from './unread-replies.ts';
 
@@ -23,7 +24,7 @@ export interface ClientLimits {
    */
   readonly outputBufferLimitBytes: number;
   /** Redis's `client-output-buffer-limit`, which applies in addition. */
-  readonly classLimits?: { readonly normal: OutputLimit; readonly pubsub: OutputLimit } | undefined;
+  readonly classLimits?: Pick<OutputLimits, 'normal' | 'pubsub'> | undefined;
   /**
    * Limit on the buffered commands of a client that does not read its replies. Above it, reading stops and the client
    * must read its replies within `unreadTimeoutMs`. A single incomplete command above it disconnects the client

@@ -1,11 +1,4 @@
-/** One class of Redis's `client-output-buffer-limit`. A limit of 0 bytes is off. */
-export interface OutputLimit {
-  /** A client with this many unread bytes is disconnected at once. */
-  readonly hardBytes: number;
-  /** A client is disconnected after it has had this many unread bytes for `softMs` without a break. */
-  readonly softBytes: number;
-  readonly softMs: number;
-}
+import type { OutputLimit } from '../../config/redis/output-limits.ts';
 
 /** Applies an `OutputLimit` to one client. */
 export class OutputLimiter {

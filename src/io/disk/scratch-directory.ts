@@ -4,6 +4,7 @@ import { setImmediate as nextIteration } from 'node:timers/promises';
 import { crc32 } from 'node:zlib';
 import type { ScratchFile, ScratchSpace } from '../../lib/ports/scratch-space.ts';
 import type { SpaceAccount } from '../../lib/ports/space-account.ts';
+import { totalLength } from '../../lib/sum.ts';
 
 /** The files take at most this part of the space that would be spare without them. */
 const MAX_SHARE = 1 / 4;
@@ -40,7 +41,7 @@ export class ScratchDirectory implements ScratchSpace {
 
   write(parts: readonly Uint8Array[]): ScratchFile {
     const path = join(this.#path, String(++this.#lastNumber));
-    const bytes = parts.reduce((sum, { length }) => sum + length, 0);
+    const bytes = totalLength(parts);
     this.#usedBytes += bytes;
     this.pendingBytes += bytes;
     const written = this.#after(this.#transfers, () => this.#write(path, parts, bytes));

@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import type { RedisFiles } from '../../config/redis/translation.ts';
 import type { Log } from '../../lib/ports/log.ts';
 import { CHECKSUM_BYTES, END, FIRST_WITH_CHECKSUM, HEADER_BYTES, versionIn } from '../../protocol/rdb/file-items.ts';
+import { exists } from '../disk/blocking-files.ts';
 import { partsInManifest } from '../transfer/aof/aof-files.ts';
 import type { DataFiles } from '../transfer/import/load-files.ts';
 
@@ -20,11 +21,6 @@ export async function findRedisFiles(files: RedisFiles, log: Log): Promise<DataF
   if (aof !== undefined) log.warn('an append-only file is ignored, because appendonly is no', { path: aof });
   // With `appendonly yes` Redis would start empty. But then it has never run here, and the dump is all there is.
   return exists(dump) ? { paths: [dump], isAppendOnly: false, allowsTruncation: false } : undefined;
-}
-
-/** @throws the system error if that is unknown: unreadable data must not look like no data. */
-function exists(path: string): boolean {
-  return statSync(path, { throwIfNoEntry: false }) !== undefined;
 }
 
 /** Changes when one of the files is written or replaced. */

@@ -2,7 +2,7 @@ import type { ActorIndex } from '../../cluster/clocks/actors.ts';
 import { NO_STAMP, type Stamp } from '../../cluster/clocks/hybrid-clock.ts';
 import type { Dot } from '../../cluster/clocks/vector-clock.ts';
 import { assert } from '../../lib/assert.ts';
-import { sum } from '../../lib/sum.ts';
+import { totalLength } from '../../lib/sum.ts';
 import { Reservation, type WorkingMemory } from '../../lib/working-memory.ts';
 import { SlotSet } from '../../protocol/redis/slot-set.ts';
 import { type ScanPosition, slotAt } from '../../storage/operations/key-page.ts';
@@ -105,7 +105,7 @@ export class ChangeLog {
   /** The distinct positions in [`from`, `to`) that have listed writes which `known` does not include, ascending. */
   positionsMissingIn(known: SummaryVector, from: ScanPosition, to: ScanPosition): Float64Array {
     const lists = this.#missingIn(known);
-    const found = new Float64Array(sum(lists.map(({ length }) => length)));
+    const found = new Float64Array(totalLength(lists));
     let count = 0;
     for (const list of lists)
       for (const position of list) if (position >= from && position < to) found[count++] = position;

@@ -1,5 +1,5 @@
-import { bytesIn } from '../../keyspaces/strong-request.ts';
 import type { Clock } from '../../lib/ports/clock.ts';
+import { totalLength } from '../../lib/sum.ts';
 import { WorkingMemory } from '../../lib/working-memory.ts';
 import type { BlockPool } from '../../protocol/resp/block-pool.ts';
 import { type ErrorObserver, ReplyWriter } from '../../protocol/resp/reply-writer.ts';
@@ -165,7 +165,7 @@ export class ReplyQueue {
    */
   defer(
     isTimed = true,
-    bytes = bytesIn(this.#timer?.args ?? []),
+    bytes = totalLength(this.#timer?.args ?? []),
     argumentCount = this.#timer?.args.length ?? 0,
   ): PendingReply {
     const timer = this.#timer;
@@ -197,7 +197,7 @@ export class ReplyQueue {
    * @returns false if anything lies between the two, or their arguments would exceed `maxBytes`.
    */
   extend(pending: PendingReply, call: Call, maxBytes: number): boolean {
-    const bytes = bytesIn(call.args);
+    const bytes = totalLength(call.args);
     if (pending !== this.#last || pending.tail !== undefined || pending.callbacks !== undefined) return false;
     if (pending.isSuppressed !== this.suppressed > 0 || pending.inFlightBytes + bytes > maxBytes) return false;
     pending.calls.push(call);
@@ -216,7 +216,7 @@ export class ReplyQueue {
       last.next = new PendingReply(this, protocol, isSuppressed, [call]);
       last = last.next;
       last.sinceMs = sinceMs;
-      last.inFlightBytes = bytesIn(call.args);
+      last.inFlightBytes = totalLength(call.args);
       pending.inFlightBytes -= last.inFlightBytes;
       all.push(last);
     }

@@ -2,6 +2,7 @@ import { isKeyword } from '../../commands/core/arguments.ts';
 import type { Transaction } from '../../commands/core/connection.ts';
 import type { RegisteredCommand } from '../../commands/core/registered-command.ts';
 import { LEADERLESS_BYTE_COPIES } from '../../lib/copy-factors.ts';
+import { totalLength } from '../../lib/sum.ts';
 import { writeReply } from '../../protocol/resp/encoded-reply.ts';
 import type { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
 import { memoryErrorOf } from '../../protocol/resp/request-cost.ts';
@@ -149,8 +150,7 @@ export class Session {
   /** The error for a write to a leaderless keyspace that could exhaust the memory of its replicas. */
   #writeSizeError(args: readonly Buffer[]): string | undefined {
     const { server, table, workingMemory } = this.#environment;
-    let bytes = 0;
-    for (let i = 1; i < args.length; i++) bytes += args[i]!.length;
+    const bytes = totalLength(args) - args[0]!.length;
     const error = memoryErrorOf(bytes, 0, workingMemory.limits, LEADERLESS_BYTE_COPIES);
     if (error === undefined || server.membership.cluster?.size === 1) return undefined;
     return table.lookupValid(args, this.context)?.isWrite ? error : undefined;

@@ -1,3 +1,4 @@
+import { totalLength } from '../../lib/sum.ts';
 import type { BacklenForm } from './backlen.ts';
 import { ListpackBuilder } from './listpack-builder.ts';
 import { RdbOutput } from './rdb-output.ts';
@@ -34,7 +35,7 @@ export class StreamOutput {
 
   /** @param pairs alternating field names and values. */
   addEntry(id: bigint, pairs: readonly Buffer[]): void {
-    const bytes = pairs.reduce((sum, { length }) => sum + length, 0);
+    const bytes = totalLength(pairs);
     if (this.#node === undefined || !this.#node.fits(bytes)) {
       this.#endNode();
       this.#node = new StreamNode(id, pairs, this.backlenForm);

@@ -1,3 +1,4 @@
+import { totalLength } from '../../lib/sum.ts';
 import type { LogVersion } from '../../protocol/redis/log-version.ts';
 import type { ReplyWriter } from '../../protocol/resp/reply-writer.ts';
 import type { ScriptHost } from './script-host.ts';
@@ -18,9 +19,7 @@ const STEPS_PER_BYTE = 4;
 
 /** What the run has cost its log entry so far, if it is short. */
 export function chargeOfRun({ args }: ScriptCall, host: ScriptHost): number {
-  let bytes = 0;
-  for (let i = 0; i < args.length; i++) bytes += args[i]!.length;
-  return STEPS_PER_RUN + STEPS_PER_BYTE * bytes + host.charge;
+  return STEPS_PER_RUN + STEPS_PER_BYTE * totalLength(args) + host.charge;
 }
 
 /** The charge for a command, without the elements that it visits. */

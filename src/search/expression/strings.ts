@@ -1,7 +1,7 @@
 // An expression cannot pause, and its operands may have megabytes. So these take linear time, and allocate nothing for
 // each byte or match.
 
-import { sum } from '../../lib/sum.ts';
+import { totalLength } from '../../lib/sum.ts';
 import { fail } from '../errors.ts';
 
 const MAX_SPLIT_PARTS = 1_024;
@@ -40,7 +40,7 @@ function extendMatch(sought: string, borders: Int32Array, matched: number, byte:
 
 /** Replaces each `%s` with the next value, and `%%` with `%`. @throws CommandError */
 export function formatText(template: string, values: readonly string[]): string {
-  const out = Buffer.allocUnsafe(template.length + sum(values.map(({ length }) => length)));
+  const out = Buffer.allocUnsafe(template.length + totalLength(values));
   let end = 0;
   for (let i = 0, used = 0; i < template.length; i++) {
     const byte = template.charCodeAt(i);

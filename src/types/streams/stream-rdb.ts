@@ -1,4 +1,5 @@
 import type { Steps } from '../../lib/steps.ts';
+import { totalLength } from '../../lib/sum.ts';
 import type { StreamOutput } from '../../protocol/rdb/stream-output.ts';
 import type { StreamPart } from '../../protocol/rdb/streams.ts';
 import { SINCE } from '../../protocol/redis/log-version.ts';
@@ -110,7 +111,7 @@ function* eachPending(group: ConsumerGroup, consumer: Consumer | undefined, each
 export function storedBytesOf(part: StreamPart): number {
   // A message has three keys.
   if (part.kind === 'message') return 3 * (part.producer.length + part.message.length);
-  return part.kind === 'entry' ? part.pairs.reduce((sum, { length }) => sum + length, 0) : 0;
+  return part.kind === 'entry' ? totalLength(part.pairs) : 0;
 }
 
 /** Returns a function that adds decoded parts to an empty stream, for `RESTORE`. */

@@ -1,3 +1,4 @@
+import { totalLength } from '../../../lib/sum.ts';
 import { Failure } from '../../process/failure.ts';
 import type { Request } from '../../redis-client/resp-client.ts';
 import type { FencedWriter, WriteOutcome } from '../fenced-writer.ts';
@@ -65,7 +66,7 @@ export class CommandReplay {
     const postponed = withPostponedFields(logged.name, withPostponedExpiry(logged.name, logged.args));
     this.hasFieldExpiries ||= setsFieldExpiry(postponed);
     for (const request of replayable(logged.name, postponed, this.redisMajor)) {
-      const bytes = request.reduce((sum, { length }) => sum + length, 0);
+      const bytes = totalLength(request);
       if (this.#batchBytes + bytes > MAX_BATCH_BYTES) await this.flush();
       this.#batch.push({ request, logged });
       this.#batchBytes += bytes;

@@ -24,10 +24,6 @@ export class RejectedError extends Error {
   }
 }
 
-export function bytesOfRequest(request: Request): number {
-  return request.reduce((sum, { length }) => sum + length, 0);
-}
-
 /**
  * Stores the checkpoint atomically with each batch, as the mark of a `FencedWriter`:
  *

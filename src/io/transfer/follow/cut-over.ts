@@ -1,3 +1,4 @@
+import { totalLength } from '../../../lib/sum.ts';
 import { Failure } from '../../process/failure.ts';
 import type { Shell } from '../../process/shell.ts';
 import { onStopSignals } from '../../process/signals.ts';
@@ -7,7 +8,6 @@ import { restoreFieldExpiries, setsFieldExpiry } from '../aof/postponed-fields.t
 import { batchesOf } from '../value-parts.ts';
 import type { Applier } from './applier.ts';
 import type { Checkpoint } from './checkpoint.ts';
-import { bytesOfRequest } from './checkpoint-store.ts';
 import type { ClusterConnection } from './cluster-connection.ts';
 import { reportStatus } from './follow-status.ts';
 import { logTo } from './follow-target.ts';
@@ -93,7 +93,7 @@ export async function restorePostponed(
     (db: number): Send =>
     async requests => {
       if (!setsExpiry(requests[0]!) && !setsFieldExpiry(requests[0]!)) return cluster.repeatIn(db, requests);
-      for (const batch of batchesOf(requests, bytesOfRequest)) await writeFenced(db, batch);
+      for (const batch of batchesOf(requests, totalLength)) await writeFenced(db, batch);
       return [];
     };
   let keys = 0;

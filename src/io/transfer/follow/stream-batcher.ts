@@ -1,6 +1,6 @@
+import { totalLength } from '../../../lib/sum.ts';
 import type { Request } from '../../redis-client/resp-client.ts';
 import type { StreamPosition } from './checkpoint.ts';
-import { bytesOfRequest } from './checkpoint-store.ts';
 import { isOnKeys, type TargetRequest, translate } from './translate.ts';
 
 /** A source transaction with more requests than this is split, which bounds the memory of both sides. */
@@ -126,5 +126,5 @@ export class StreamBatcher {
 }
 
 function bytesOf({ request }: TargetRequest): number {
-  return SELECT_BYTES + bytesOfRequest(request);
+  return SELECT_BYTES + totalLength(request);
 }

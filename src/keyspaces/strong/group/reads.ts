@@ -1,5 +1,6 @@
 import { NO_BYTES } from '../../../lib/own-bytes.ts';
 import { runInSlices } from '../../../lib/steps.ts';
+import { totalLength } from '../../../lib/sum.ts';
 import type { WorkingMemory } from '../../../lib/working-memory.ts';
 import { type LogVersion, OLDEST_PROPOSED_VERSION } from '../../../protocol/redis/log-version.ts';
 import { errorReply } from '../../../protocol/resp/encoded-reply.ts';
@@ -90,7 +91,7 @@ export class Reads {
     runInSlices(joining, this.#ports.later, replies => {
       if (leastMs !== undefined) this.localCount += countReplied(requests, replies);
       // A node without a voter learns from the leader's polls that its replies may take a while.
-      this.#member.allowTimeFor(replies.reduce((bytes, { length }) => bytes + length, 0));
+      this.#member.allowTimeFor(totalLength(replies));
       done({ status: 'applied', replies });
     });
   }

@@ -2,7 +2,7 @@ import { isKeyword } from '../../../commands/core/arguments.ts';
 import { MAX_REPLY_BYTES, NO_MEMORY_FOR_REPLY, replyTooLong } from '../../../commands/core/errors.ts';
 import { concatInSlices } from '../../../lib/concat-in-slices.ts';
 import { runInSlices, type Steps } from '../../../lib/steps.ts';
-import { sum } from '../../../lib/sum.ts';
+import { sum, totalLength } from '../../../lib/sum.ts';
 import { COPIED_PER_SLICE } from '../../../lib/time-slices.ts';
 import { slotOf } from '../../../protocol/redis/slots.ts';
 import {
@@ -104,11 +104,11 @@ function* join(replies: ByServer<Buffer>, servers: readonly Part['shard'][], isR
   if (errors.length > 0) return errorReply(joinErrors(errors, !isRead && errors.length < all.length));
   if (isIntegerReply(all[0]!)) return Buffer.from(`:${sum(all.map(integerIn))}\r\n`);
   if (!isArrayReply(all[0]!)) return all[0]!;
-  const bytes = sum(all.map(({ length }) => length));
+  const bytes = totalLength(all);
   if (bytes > MAX_REPLY_BYTES) return errorReply(replyTooLong(MAX_REPLY_BYTES, bytes));
   const chunks = servers.length === 0 ? concatenated(all) : inKeyOrder(replies, servers);
   if (bytes <= COPIED_PER_SLICE) return Buffer.concat(chunks);
-  return yield* concatInSlices(chunks, sum(chunks.map(({ length }) => length)));
+  return yield* concatInSlices(chunks, totalLength(chunks));
 }
 
 function inKeyOrder(replies: ByServer<Buffer>, servers: readonly Part['shard'][]): readonly Buffer[] {

@@ -4,6 +4,7 @@ import type { ChunkedDoubles } from '../../../lib/chunked-array.ts';
 import { Fifo } from '../../../lib/fifo.ts';
 import { GatherWriter } from '../../../lib/gather-writer.ts';
 import { ownCopy } from '../../../lib/own-bytes.ts';
+import { totalLength } from '../../../lib/sum.ts';
 import type { Reservation, WorkingMemory } from '../../../lib/working-memory.ts';
 import { SLOT_COUNT } from '../../../protocol/redis/slots.ts';
 import { MAX_INLINE_VALUE } from '../../../storage/hash-table/record-layout.ts';
@@ -26,7 +27,7 @@ class FrameQueue {
   #open: ByteWriter | undefined;
 
   put(frame: Frame): void {
-    const length = lengthOf(frame);
+    const length = totalLength(frame);
     this.byteLength += length;
     if (length >= BLOCK_BYTES) return this.#closed.put(frame);
     this.#open ??= new ByteWriter();
@@ -39,7 +40,7 @@ class FrameQueue {
     if (this.#closed.isEmpty) this.#close(this.#open!);
     const frames = this.#closed.peek()!;
     this.#closed.drop();
-    this.byteLength -= lengthOf(frames);
+    this.byteLength -= totalLength(frames);
     return frames;
   }
 
@@ -55,10 +56,6 @@ class FrameQueue {
     this.#closed.put([ownCopy(open.view())]);
     open.reset();
   }
-}
-
-function lengthOf(frame: Frame): number {
-  return frame.reduce((sum, { length }) => sum + length, 0);
 }
 
 /** The views are valid until the dataset changes. @param deadline the expiry on the log's clock. */

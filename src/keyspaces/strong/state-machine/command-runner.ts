@@ -7,6 +7,7 @@ import type { Census } from '../../../commands/pubsub/census.ts';
 import { assert } from '../../../lib/assert.ts';
 import { REPLY_COPIES } from '../../../lib/copy-factors.ts';
 import { runAllSteps, type Steps } from '../../../lib/steps.ts';
+import { totalLength } from '../../../lib/sum.ts';
 import { type LogVersion, NEWEST_VERSION, SINCE } from '../../../protocol/redis/log-version.ts';
 import { BlockPool } from '../../../protocol/resp/block-pool.ts';
 import { ReplyWriter } from '../../../protocol/resp/reply-writer.ts';
@@ -26,7 +27,7 @@ import { STORED_COPIES } from '../../../types/dataset/require-memory.ts';
 import type { SharedState } from '../../../types/dataset/shared-state.ts';
 import { CallerPermissions } from '../../caller-permissions.ts';
 import type { ScriptingHost } from '../../engine-host.ts';
-import { bytesIn, bytesOf, isTransaction, type Request } from '../../strong-request.ts';
+import { bytesOf, isTransaction, type Request } from '../../strong-request.ts';
 import { dropRecords } from '../blocked-clients/undoable-pops.ts';
 import { FeedAdmin } from '../change-feeds/feed-admin.ts';
 import { ReplicaFeeds } from '../change-feeds/replica-feeds.ts';
@@ -262,7 +263,7 @@ export class CommandRunner {
 
   /** Checks a single command, and before log version 4 each command of a transaction. */
   #hasMemoryFor(command: RegisteredCommand, args: readonly Buffer[]): boolean {
-    return this.#shared.context.limitBytes === 0 || !command.mayGrow || this.#shared.hasMemoryFor(bytesIn(args));
+    return this.#shared.context.limitBytes === 0 || !command.mayGrow || this.#shared.hasMemoryFor(totalLength(args));
   }
 
   /** As in `ScriptPorts`. */

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { postponed } from '../../../../src/io/transfer/aof/postponed-expiry.ts';
-import { bytesOfRequest } from '../../../../src/io/transfer/follow/checkpoint-store.ts';
 import { MAX_BATCH_BYTES, type StreamBatch, StreamBatcher } from '../../../../src/io/transfer/follow/stream-batcher.ts';
+import { totalLength } from '../../../../src/lib/sum.ts';
 import { beginExpiringHash, EXPIRING_HASH } from '../../../../src/protocol/rdb/expiring-hashes.ts';
 import { Payload } from '../../../../src/protocol/rdb/payload.ts';
 import { plainOutput } from '../../../../src/protocol/rdb/value-output.ts';
@@ -65,7 +65,7 @@ describe('The replication stream', () => {
     expect(effectsOf(batches)).toHaveLength(10);
     expect(batches.filter(({ position }) => position.applied > 0)).toHaveLength(3);
     for (const [i, { requests, position }] of batches.entries()) {
-      expect(requests.reduce((sum, request) => sum + bytesOfRequest(request), 0)).toBeLessThan(MAX_BATCH_BYTES);
+      expect(requests.reduce((sum, request) => sum + totalLength(request), 0)).toBeLessThan(MAX_BATCH_BYTES);
       expect(effectsOf(batchesOf(lines, position))).toEqual(effectsOf(batches.slice(i + 1)));
     }
   });
