@@ -9,19 +9,18 @@ import type { Steps } from '../../lib/steps.ts';
 import { PER_CLIENT, workMeter } from '../../lib/time-slices.ts';
 import { SLOT_COUNT, slotOf } from '../../protocol/redis/slots.ts';
 import { MAX_INLINE_VALUE } from '../../storage/hash-table/record-layout.ts';
-import { DetachedValue } from '../../storage/operations/detached-value.ts';
-import { TOO_MANY_COUNTER_ACTORS, unitsOf } from '../../storage/operations/increment.ts';
 import { FIRST_POSITION, type ScanPosition, scanPositionOf, slotAt } from '../../storage/operations/key-page.ts';
-import { asOf, conditionHolds, type Mutation, refusalOf, resolveExpiry } from '../../storage/operations/mutation.ts';
+import { asOf, type Mutation, resolveExpiry } from '../../storage/operations/mutation.ts';
 import type { LiveValue, Outcome } from '../../storage/operations/outcome.ts';
 import { StoredValue } from '../../storage/operations/stored-value.ts';
-import { MAX_EXPECTED, NO_RECORD, type RecordRef, RecordStore } from '../../storage/record-store.ts';
+import { MAX_EXPECTED, NO_RECORD, RecordStore } from '../../storage/record-store.ts';
 import { ConflictJournal } from '../../storage/records/conflict-journal.ts';
 import { dotsOf, NEVER } from '../../storage/records/record.ts';
 import { includesRecord } from '../../storage/records/record-merger.ts';
 import { beginningOf } from '../../storage/records/recreated-keys.ts';
 import { stampOf } from '../../storage/records/versions.ts';
 import { CrdtCollections, collectionTime, commandTimeOf, type Effect } from '../crdt/crdt-collections.ts';
+import { checkMutation, storeMutation } from '../crdt/mutations.ts';
 import type { RecordChange } from '../crdt/record-changes.ts';
 import type { Durability } from '../durability.ts';
 import type { EngineHost } from '../engine-host.ts';
@@ -190,19 +189,16 @@ export class MirrorKeyspace {
     const wallMs = this.#host.clock.wallMs();
     const nowMs = collectionTime(wallMs, this.#host.stamps);
     const found = this.find(slot, key, false, wallMs);
-    const refusal = refusalOf(mutation, found);
-    if (refusal !== undefined) return refusal;
-    if (mutation.kind === 'add' && !this.store.canIncrement(slot, this.store.hashOf(key), key, this.#self))
-      return TOO_MANY_COUNTER_ACTORS;
-    const applied = conditionHolds(mutation, found);
-    const before = found && DetachedValue.copyOf(found, mutation.returnBefore === true);
+    const outcome = checkMutation(this.store, slot, key, mutation, found, this.#self);
+    if (outcome.status === 'refused') return outcome;
     const resolved = asOf(resolveExpiry(mutation, found), wallMs);
     // A key that is missing or expired here may be live on another node, so its deletion writes too, memory permitting.
-    const writes = applied || (mutation.kind === 'delete' && !this.hasTooManyTombstones);
-    if (writes && this.collections.has(slot, key))
-      this.#applyWrite(slot, this.collections.changesFor(key, resolved, found, nowMs), resolved, before);
-    else if (writes) this.#applyWrite(slot, [{ key, mutation: resolved }], resolved, before);
-    return { status: 'written', applied, before };
+    if (!outcome.applied && (mutation.kind !== 'delete' || this.hasTooManyTombstones)) return outcome;
+    const changes = this.collections.has(slot, key)
+      ? this.collections.changesFor(key, resolved, found, nowMs)
+      : [{ key, mutation: resolved }];
+    this.#applyWrite(slot, changes, resolved, outcome.before);
+    return outcome;
   }
 
   #applyWrite(slot: number, changes: readonly RecordChange[], written: Mutation, before: LiveValue | undefined): void {
@@ -410,29 +406,8 @@ export class MirrorKeyspace {
   #apply(slot: number, key: Uint8Array, mutation: Mutation): void {
     const hash = this.store.hashOf(key);
     const stamp = this.#nextStamp(mutation.madeAtMs);
-    const ref = this.#write(slot, hash, key, mutation, stamp);
+    const ref = storeMutation(this.store, slot, hash, key, mutation, stamp, this.#self, this.#host.clock);
     this.#logOwnWrite(stamp, slot, hash, deltaBytesOf(this.store, key, ref));
-  }
-
-  #write(slot: number, hash: number, key: Uint8Array, mutation: Mutation, stamp: Stamp): RecordRef {
-    const { store } = this;
-    const actor = this.#self;
-    switch (mutation.kind) {
-      case 'set':
-        return store.putValue(slot, hash, key, mutation.value, stamp, actor, mutation.expiry as number);
-      case 'delete':
-        return store.putValue(slot, hash, key, undefined, stamp, actor, NEVER);
-      case 'add': {
-        const wallMs = mutation.readAtMs ?? this.#host.clock.wallMs();
-        return store.addUnits(slot, hash, key, unitsOf(mutation), { actor, stamp }, wallMs);
-      }
-      case 'raise': {
-        const wallMs = mutation.readAtMs ?? this.#host.clock.wallMs();
-        return store.raise(slot, hash, key, mutation.value, { actor, stamp }, wallMs);
-      }
-      case 'expire':
-        return store.setExpiry(slot, hash, key, mutation.atMs, stamp, actor);
-    }
   }
 
   #adoptFlush(upTo: Stamp): void {

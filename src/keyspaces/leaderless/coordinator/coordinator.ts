@@ -8,21 +8,13 @@ import {
 } from '../../../commands/core/key-operation.ts';
 import { fieldKeyOf } from '../../../lib/field-key.ts';
 import { nodeOfActor } from '../../../lib/identifier.ts';
-import { DetachedValue } from '../../../storage/operations/detached-value.ts';
-import { TOO_MANY_COUNTER_ACTORS } from '../../../storage/operations/increment.ts';
-import {
-  asOf,
-  conditionHolds,
-  type Mutation,
-  needsRead,
-  refusalOf,
-  resolveExpiry,
-} from '../../../storage/operations/mutation.ts';
+import { asOf, type Mutation, needsRead, resolveExpiry } from '../../../storage/operations/mutation.ts';
 import { type LiveValue, type Outcome, type OutcomeSink, WRITTEN } from '../../../storage/operations/outcome.ts';
 import { NO_RECORD } from '../../../storage/record-store.ts';
 import { NEVER } from '../../../storage/records/record.ts';
 import { collectionTime, commandTimeOf } from '../../crdt/crdt-collections.ts';
 import { forwardedFieldsMs } from '../../crdt/limits.ts';
+import { checkMutation } from '../../crdt/mutations.ts';
 import { NO_SUCH_DUMP } from '../../crdt/paged-dumps.ts';
 import { deletionOf, type RecordChange } from '../../crdt/record-changes.ts';
 import { withDefaultExpiry } from '../../eviction/default-ttl.ts';
@@ -339,15 +331,9 @@ export class Coordinator {
     const wallMs = this.#context.clock.wallMs();
     const nowMs = collectionTime(wallMs, this.#context.stamps);
     const before = this.reads.liveHere(keyspace, slot, key, wallMs) ?? keyspace.collections.find(key, nowMs);
-    const refusal = refusalOf(mutation, before);
-    if (refusal !== undefined) return sink.complete(refusal);
-    const { store } = keyspace;
-    if (mutation.kind === 'add' && !store.canIncrement(slot, store.hashOf(key), key, this.#context.self))
-      return sink.complete(TOO_MANY_COUNTER_ACTORS);
-    const applied = conditionHolds(mutation, before);
-    const kept = before && DetachedValue.copyOf(before, mutation.returnBefore === true);
-    const outcome = { status: 'written', applied, before: kept } as const;
-    if (!applied && !this.#mustLeaveTombstone(keyspace, operation, result)) return sink.complete(outcome);
+    const outcome = checkMutation(keyspace.store, slot, key, mutation, before, this.#context.self);
+    if (outcome.status === 'refused') return sink.complete(outcome);
+    if (!outcome.applied && !this.#mustLeaveTombstone(keyspace, operation, result)) return sink.complete(outcome);
     this.#write(keyspace, operation, asOf(resolveExpiry(mutation, before), wallMs), before, outcome, sink, nowMs);
   }
 

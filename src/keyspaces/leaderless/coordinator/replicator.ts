@@ -1,11 +1,11 @@
-import type { Stamp } from '../../../cluster/clocks/hybrid-clock.ts';
+import type { Dot } from '../../../cluster/clocks/vector-clock.ts';
 import type { Peer } from '../../../cluster/peers/peer.ts';
-import { assert } from '../../../lib/assert.ts';
 import { clientKeyOf, isFieldKey } from '../../../lib/field-key.ts';
-import { unitsOf } from '../../../storage/operations/increment.ts';
-import { isCommutative, type Merge, type Mutation } from '../../../storage/operations/mutation.ts';
+import type { Merge, Mutation } from '../../../storage/operations/mutation.ts';
+import type { RecordRef, RecordStore } from '../../../storage/record-store.ts';
 import { NEVER, type StoredRecord } from '../../../storage/records/record.ts';
 import { mergeRecreated } from '../../../storage/records/recreated-keys.ts';
+import { storeMutation } from '../../crdt/mutations.ts';
 import { deletionOf } from '../../crdt/record-changes.ts';
 import type { Hints } from '../hinted-handoff/hints.ts';
 import { unacknowledged } from '../hinted-handoff/sloppy-quorum.ts';
@@ -39,10 +39,7 @@ export class Replicator {
     const stamp = stamps.next(guard.stampMs());
     const ref = store.putValue(slot, hash, key, value, stamp, self, NEVER);
     if (keyspace.isSoleReplica) return;
-    const dot = { actor: self, stamp };
-    const vector = store.records.vectorOf(ref);
-    const counter = store.records.counterOf(ref);
-    this.replicateWithoutWaiting(keyspace, slot, key, { dot, value, vector, expiry: undefined, counter });
+    this.replicateWithoutWaiting(keyspace, slot, key, recordOfSet(store, ref, { actor: self, stamp }, value, NEVER));
   }
 
   /** Evicts live records. Like a write at W = 1 it is not acknowledged: hints and anti-entropy repair a loss. */
@@ -62,7 +59,7 @@ export class Replicator {
     key: Uint8Array,
     mutation: Mutation | Merge,
   ): StoredRecord {
-    const { guard, stamps } = this.#context;
+    const { guard, stamps, self, clock } = this.#context;
     const { placement } = keyspace;
     if (mutation.kind === 'merge') {
       mergeRecreated(keyspace.store, slot, hash, key, mutation.record);
@@ -70,43 +67,15 @@ export class Replicator {
     }
     if (isFieldKey(key)) keyspace.store.fieldMaps.promote(slot, clientKeyOf(key));
     const stamp = stamps.next(mutation.madeAtMs ?? guard.stampMs());
-    const record = this.#put(keyspace, slot, hash, key, mutation, stamp);
+    const store = keyspace.storeOf(slot);
+    const ref = storeMutation(store, slot, hash, key, mutation, stamp, self, clock);
+    const dot = { actor: self, stamp };
+    const record =
+      mutation.kind === 'set'
+        ? recordOfSet(store, ref, dot, mutation.value, mutation.expiry as number)
+        : store.records.read(ref);
     if (!placement.isWrittenHere(slot)) this.#hints.keep(keyspace, slot, hash, stamp, placement.writersOf(slot));
     return record;
-  }
-
-  #put(
-    keyspace: Keyspace,
-    slot: number,
-    hash: number,
-    key: Uint8Array,
-    mutation: Mutation,
-    stamp: Stamp,
-  ): StoredRecord {
-    const { self } = this.#context;
-    const store = keyspace.storeOf(slot);
-    if (mutation.kind === 'expire')
-      return store.records.read(store.setExpiry(slot, hash, key, mutation.atMs, stamp, self));
-    if (mutation.kind === 'delete')
-      return store.records.read(store.putValue(slot, hash, key, undefined, stamp, self, NEVER));
-    const dot = { actor: self, stamp };
-    if (isCommutative(mutation)) {
-      const wallMs = mutation.readAtMs ?? this.#context.clock.wallMs();
-      if (mutation.kind === 'raise')
-        return store.records.read(store.raise(slot, hash, key, mutation.value, dot, wallMs));
-      return store.records.read(store.addUnits(slot, hash, key, unitsOf(mutation), dot, wallMs));
-    }
-    const { expiry: expiryAtMs } = mutation;
-    assert(expiryAtMs !== 'keep', 'Cannot timestamp a SET: KEEPTTL was not resolved');
-    const ref = store.putValue(slot, hash, key, mutation.value, stamp, self, expiryAtMs);
-    const expiry = expiryAtMs === NEVER ? undefined : { dot, atMs: expiryAtMs };
-    return {
-      dot,
-      value: mutation.value,
-      vector: store.records.vectorOf(ref),
-      expiry,
-      counter: store.records.counterOf(ref),
-    };
   }
 
   /** Sends a version to the writers of this region, and through relays to the others. With `id` 0 none responds. */
@@ -156,4 +125,16 @@ export class Replicator {
     for (const [i, peer] of keyspace.placement.writersOf(slot).entries())
       if ((absent & (1 << i)) !== 0) this.#addHint(peer, keyspace, slot, key);
   }
+}
+
+/** The record that a `SET` has just stored. Unlike `records.read`, this does not copy the value. */
+function recordOfSet(
+  { records }: RecordStore,
+  ref: RecordRef,
+  dot: Dot,
+  value: Uint8Array,
+  atMs: number,
+): StoredRecord {
+  const expiry = atMs === NEVER ? undefined : { dot, atMs };
+  return { dot, value, vector: records.vectorOf(ref), expiry, counter: records.counterOf(ref) };
 }
