@@ -4,6 +4,7 @@ import { isKeyword } from '../../commands/core/arguments.ts';
 import { RETHROW } from '../../commands/core/command-failures.ts';
 import type { Call, KeyCall } from '../../commands/core/key-operation.ts';
 import { fieldKeyOf } from '../../lib/field-key.ts';
+import { asBuffer } from '../../lib/own-bytes.ts';
 import type { Clock } from '../../lib/ports/clock.ts';
 import { WorkingMemory } from '../../lib/working-memory.ts';
 import { DetachedValue } from '../../storage/operations/detached-value.ts';
@@ -54,7 +55,7 @@ export interface CommandTime {
   readonly lastStamp: Stamp;
 }
 
-/** A command's effect. The caller applies the changes in order within one event-loop iteration, or calls `refused`. */
+/** A command's effect. The caller applies the changes in order within one event-loop iteration, or calls `uncache`. */
 export interface Effect {
   /** Returned to the client once the changes are acknowledged. */
   readonly outcome: Outcome;
@@ -147,7 +148,7 @@ export class CrdtCollections implements FieldListener {
   }
 
   stateOf(bytes: Uint8Array, nowMs: number): KeyState {
-    const key = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
+    const key = asBuffer(bytes);
     const stats = this.records.index?.statsOf(key);
     return { key, nowMs, stats, visible: this.records.visibleOf(key, stats, nowMs) };
   }
@@ -238,14 +239,9 @@ export class CrdtCollections implements FieldListener {
     return count > MAX_ARGUMENTS && bytes > heapBytes ? tooLittleMemory(bytes, heapBytes) : undefined;
   }
 
-  /** Call before deleting all of the key's records. */
-  uncache(key: Buffer): void {
-    this.#cache?.drop(key);
-  }
-
-  /** Call if the changes of a command were not all applied. */
-  refused(key: Uint8Array): void {
-    this.#cache?.drop(Buffer.from(key));
+  /** Call before deleting all of the key's records, or if the changes of a command were not all applied. */
+  uncache(key: Uint8Array): void {
+    this.#cache?.drop(asBuffer(key));
   }
 
   /**

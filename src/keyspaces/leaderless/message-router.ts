@@ -197,15 +197,15 @@ export class MessageRouter {
       case MessageType.listKeys:
         return to.lister.onList(from, layouts.decode(ListKeys, input));
       case MessageType.listedKeys:
-        return to.lister.onListed(from, layouts.decode(ListedKeys, input));
+        return to.lister.polls.receive(from, layouts.decode(ListedKeys, input));
       case MessageType.countKeys:
         return to.keyCounter.onCount(from, layouts.decode(CountKeys, input));
       case MessageType.countedKeys:
-        return to.keyCounter.onCounted(from, layouts.decode(CountedKeys, input));
+        return to.keyCounter.polls.receive(from, layouts.decode(CountedKeys, input));
       case MessageType.latestStamp:
         return to.flushes.onRequest(from, layouts.decode(LatestStampRequest, input));
       case MessageType.latestStampReply:
-        return to.flushes.onReply(from, layouts.decode(LatestStampReply, input));
+        return to.flushes.polls.receive(from, layouts.decode(LatestStampReply, input));
       case MessageType.flushed:
         return to.flushes.onFlushed(from, layouts.decode(Flushed, input));
       default:

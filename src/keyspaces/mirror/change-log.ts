@@ -46,6 +46,7 @@ export class ChangeLog {
   readonly #memory: WorkingMemory;
   readonly #reservation: Reservation;
   #size = 0;
+  /** Every write with a higher timestamp is listed. */
   #floor: Stamp = NO_STAMP;
 
   constructor(memory: WorkingMemory) {
@@ -61,12 +62,7 @@ export class ChangeLog {
     return this.#size;
   }
 
-  /** Every write with a higher timestamp is listed. */
-  get floor(): Stamp {
-    return this.#floor;
-  }
-
-  /** An actor's timestamps must ascend. Writes up to `floor` are ignored. */
+  /** An actor's timestamps must ascend. Writes up to `#floor` are ignored. */
   add(actor: ActorIndex, stamp: Stamp, position: ScanPosition): void {
     if (stamp <= this.#floor) return;
     let log = this.#byActor.get(actor);

@@ -315,7 +315,7 @@ export class MirrorDatabase implements KeyedDatabase {
   #call(operation: KeyCall, sink: OutcomeSink): void {
     const { outcome, changes, events } = this.keyspace.call(operation);
     const publishing = this.#host.keyspaceEvents.publishingAfterCall(operation, events, sink);
-    this.#apply(operation, { outcome, changes }, sink, publishing, () => this.collections.refused(operation.key));
+    this.#apply(operation, { outcome, changes }, sink, publishing, () => this.collections.uncache(operation.key));
   }
 
   #transact(operation: SlotTransaction, sink: OutcomeSink): void {

@@ -222,7 +222,7 @@ export class Transactions {
       keys,
       discard: () => {
         for (const { mayHaveChanged, state } of accessed)
-          if (mayHaveChanged) this.#replica.collections.refused(state.key);
+          if (mayHaveChanged) this.#replica.collections.uncache(state.key);
       },
       publishingTo: sink => publishing(run, sink),
     };

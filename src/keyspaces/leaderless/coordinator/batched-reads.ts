@@ -24,8 +24,6 @@ export interface ClientRead {
   readonly keyspace: Keyspace;
   readonly operation: ReadOperation;
   readonly sink: OutcomeSink;
-  /** Called instead of the sink if the read must be forwarded. */
-  readonly moved: () => void;
 }
 
 /** A read of a key of which this node holds a live version. */

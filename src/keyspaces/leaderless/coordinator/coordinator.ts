@@ -21,11 +21,10 @@ import { withDefaultExpiry } from '../../eviction/default-ttl.ts';
 import { SpaceWaits } from '../../space-waits.ts';
 import type { BatchMessages } from '../../wire/batch-messages.ts';
 import type { Hints } from '../hinted-handoff/hints.ts';
-import { SloppyQuorum } from '../hinted-handoff/sloppy-quorum.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import type { ReplicationContext } from '../keyspace/replication-context.ts';
 import { BulkWrites, LARGE_WRITE_RECORDS, UNKNOWN_RECORDS } from './bulk-writes.ts';
-import { type DecisionParts, Decisions, type ForwardOperation } from './decisions.ts';
+import { type DecisionParts, Decisions } from './decisions.ts';
 import { heldTotals } from './overwrites.ts';
 import type { ReadContinuation } from './pending-read.ts';
 import { MOVED, type ReadResult } from './pending-read.ts';
@@ -45,7 +44,6 @@ export class Coordinator {
 
   readonly #context: ReplicationContext;
   readonly #hints: Hints;
-  readonly #forward: ForwardOperation;
   readonly #bulk: BulkWrites;
   readonly #spaceWaits = new SpaceWaits();
   readonly #decisions: Decisions;
@@ -54,16 +52,9 @@ export class Coordinator {
   constructor(context: ReplicationContext, hints: Hints, batchMessages: BatchMessages, parts: DecisionParts) {
     this.#context = context;
     this.#hints = hints;
-    this.#forward = parts.forward;
     this.replicator = new Replicator(context, hints);
-    this.writes = new WriteCoordinator(
-      context,
-      this.replicator,
-      hints,
-      new SloppyQuorum(context),
-      this.#deleteHiddenFields,
-    );
-    this.reads = new ReadCoordinator(context, this.writes, batchMessages, parts.firstOwners);
+    this.writes = new WriteCoordinator(context, this.replicator, hints, this.#deleteHiddenFields);
+    this.reads = new ReadCoordinator(context, this.writes, batchMessages, parts.firstOwners, parts.forward);
     this.#bulk = new BulkWrites(context, this.writes);
     this.#decisions = new Decisions(parts, this.reads, this.#bulk);
     this.#transactions = new TransactionCoordinator(context, this.#decisions, this.writes, this.#bulk);
@@ -87,7 +78,7 @@ export class Coordinator {
     } else if (!keyspace.placement.ownsSlot(operation.slot)) {
       this.#coordinateAsFallback(keyspace, operation, sink);
     } else if (operation.kind === 'read') {
-      this.reads.readFor(keyspace, operation, sink, () => this.#forward(keyspace, operation, sink));
+      this.reads.readFor(keyspace, operation, sink);
     } else if (operation.kind === 'call') {
       this.#call(keyspace, operation, sink);
     } else if (operation.kind === 'transaction') {
@@ -150,14 +141,14 @@ export class Coordinator {
       keyspaceEvents.hasCommandEvents,
     );
     if (mayExtend && changes.length >= args.length + LARGE_WRITE_RECORDS) {
-      collections.refused(key);
+      collections.uncache(key);
       return this.#decisions.throttle(keyspace, operation, changes.length, sink, () =>
         this.#callLocally(keyspace, operation, sink, false),
       );
     }
     if (sink.extendDeadline === undefined) this.#bulk.charge(changes.length);
     const publishing = keyspaceEvents.publishingAfterCall(operation, events, sink);
-    this.writes.writeAll(keyspace, slot, changes, need, outcome, publishing, () => collections.refused(key));
+    this.writes.writeAll(keyspace, slot, changes, need, outcome, publishing, () => collections.uncache(key));
   }
 
   /**

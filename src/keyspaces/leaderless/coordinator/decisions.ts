@@ -6,11 +6,8 @@ import type { Keyspace } from '../keyspace/keyspace.ts';
 import type { BulkWrites } from './bulk-writes.ts';
 import type { FirstOwners } from './first-owners.ts';
 import type { KeyRead, ReadContinuation } from './pending-read.ts';
-import type { ReadCoordinator } from './read-coordinator.ts';
+import type { ForwardOperation, ReadCoordinator } from './read-coordinator.ts';
 import type { ReadPurpose } from './read-quorum.ts';
-
-/** Forwards an operation that has had no effect yet to a node that may run it. */
-export type ForwardOperation = (keyspace: Keyspace, operation: KeyOperation, sink: OutcomeSink) => void;
 
 export interface DecisionParts {
   readonly catchUp: CatchUp;

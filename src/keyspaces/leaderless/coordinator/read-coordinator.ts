@@ -1,6 +1,6 @@
 import { MIN_HEDGE_DELAY_MS } from '../../../cluster/peers/latency.ts';
 import type { Peer } from '../../../cluster/peers/peer.ts';
-import type { ReadOperation } from '../../../commands/core/key-operation.ts';
+import type { KeyOperation, ReadOperation } from '../../../commands/core/key-operation.ts';
 import { DeadlineQueue } from '../../../lib/deadline-queue.ts';
 import { fieldMapKeyOf } from '../../../lib/field-key.ts';
 import { milliseconds } from '../../../lib/milliseconds.ts';
@@ -41,6 +41,9 @@ import { isPreferredReplica, rebuildAdvice } from './replica-selection.ts';
 import { SessionGuarantees } from './session-guarantees.ts';
 import type { WriteCoordinator } from './write-coordinator.ts';
 
+/** Forwards an operation that has had no effect yet to a node that may run it. */
+export type ForwardOperation = (keyspace: Keyspace, operation: KeyOperation, sink: OutcomeSink) => void;
+
 /** `behind-session`: R owners have responded, but the client's session has seen a newer version. */
 type ReadState = ReadDecision | 'behind-session';
 
@@ -65,6 +68,7 @@ export class ReadCoordinator {
   readonly #found = new StoredValue();
   readonly #repair: ReadRepair;
   readonly #firstOwners: FirstOwners;
+  readonly #forward: ForwardOperation;
   readonly #sessions: SessionGuarantees;
   readonly batched: BatchedReads;
   readonly comparisons: FieldComparisons;
@@ -74,8 +78,10 @@ export class ReadCoordinator {
     writes: WriteCoordinator,
     batchMessages: BatchMessages,
     firstOwners: FirstOwners,
+    forward: ForwardOperation,
   ) {
     this.#firstOwners = firstOwners;
+    this.#forward = forward;
     this.#context = context;
     this.#repair = new ReadRepair(context, writes, (read, reason) => this.#readAgain(read, reason));
     this.#sessions = new SessionGuarantees(context);
@@ -90,8 +96,8 @@ export class ReadCoordinator {
     return this.#pending.size + this.batched.size + this.comparisons.size;
   }
 
-  /** Reads for a client. @param moved is called instead of the sink if the read must be forwarded. */
-  readFor(keyspace: Keyspace, operation: ReadOperation, sink: OutcomeSink, moved: () => void): void {
+  /** Reads for a client, or forwards the read if its slot moves away. */
+  readFor(keyspace: Keyspace, operation: ReadOperation, sink: OutcomeSink): void {
     const { slot, key, need } = operation;
     if (keyspace.canReadLocally(slot) && keyspace.placement.needOf(need) === 1) {
       // Most reads of an MGET need no more than this node's store.
@@ -99,16 +105,16 @@ export class ReadCoordinator {
       if (found !== undefined && this.#sessions.isSatisfiedLocally(keyspace, operation))
         return sink.complete({ status: 'read', found });
     }
-    const read = { keyspace, operation, sink, moved };
+    const read = { keyspace, operation, sink };
     if (operation.unconfirmedSinceMs !== undefined) this.#readUnbatched(read, operation.unconfirmedSinceMs);
     else if (!this.batched.add(read)) this.#readUnbatched(read, this.#context.clock.monotonicMs());
   }
 
-  #readUnbatched({ keyspace, operation, sink, moved }: ClientRead, startedMs: number): void {
+  #readUnbatched({ keyspace, operation, sink }: ClientRead, startedMs: number): void {
     const { slot, key } = operation;
-    if (!keyspace.placement.ownsSlot(slot)) return moved();
+    if (!keyspace.placement.ownsSlot(slot)) return this.#forward(keyspace, operation, sink);
     const done: ReadContinuation = result => {
-      if (result.status === 'moved') return moved();
+      if (result.status === 'moved') return this.#forward(keyspace, operation, sink);
       if (result.status !== 'found') return sink.complete(failureOf(result));
       const string = result.repaired === undefined ? this.liveHere(keyspace, slot, key) : result.repaired.found;
       const found = string ?? this.localCollection(keyspace, key, operation.maxValueBytes > 0);

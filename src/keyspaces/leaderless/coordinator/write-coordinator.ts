@@ -5,7 +5,7 @@ import { DeadlineQueue } from '../../../lib/deadline-queue.ts';
 import { isFieldKey } from '../../../lib/field-key.ts';
 import type { ReplicaCount } from '../../../lib/replica-count.ts';
 import { bytesToAdmit, bytesToStore, type Merge, type Mutation } from '../../../storage/operations/mutation.ts';
-import { isFailure, type Outcome, type OutcomeSink, WRITTEN } from '../../../storage/operations/outcome.ts';
+import { inFrontOf, isFailure, type Outcome, type OutcomeSink, WRITTEN } from '../../../storage/operations/outcome.ts';
 import { withReset } from '../../../storage/records/record.ts';
 import { stampOf } from '../../../storage/records/versions.ts';
 import { fieldsMs } from '../../crdt/limits.ts';
@@ -14,7 +14,7 @@ import { firstOperationId } from '../../operation-id.ts';
 import { refusalOfRewrites } from '../../space-waits.ts';
 import type { Replicated, UnobservedWrites } from '../../wire/replica-messages.ts';
 import type { Hints } from '../hinted-handoff/hints.ts';
-import type { SloppyQuorum } from '../hinted-handoff/sloppy-quorum.ts';
+import { SloppyQuorum } from '../hinted-handoff/sloppy-quorum.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import type { ReplicationContext } from '../keyspace/replication-context.ts';
 import type { WriteQuorum } from '../keyspace/write-quorum.ts';
@@ -52,16 +52,15 @@ export class WriteCoordinator {
     context: ReplicationContext,
     replicator: Replicator,
     hints: Hints,
-    fallbacks: SloppyQuorum,
     deleteHiddenFields: DeleteHiddenFields,
   ) {
     this.#deleteHiddenFields = deleteHiddenFields;
     this.#context = context;
     this.#replicator = replicator;
-    this.#fallbacks = fallbacks;
+    this.#fallbacks = new SloppyQuorum(context);
     this.fieldAcks = new FieldAcks(context);
     this.#pending = new DeadlineQueue(firstOperationId(context));
-    this.#admission = new WriteAdmission(context, hints, fallbacks, this.#pending);
+    this.#admission = new WriteAdmission(context, hints, this.#fallbacks, this.#pending);
   }
 
   get pendingCount(): number {
@@ -152,13 +151,10 @@ export class WriteCoordinator {
     // One more, so that the sink is called after the last record has been sent.
     let left = 1;
     let failure: Outcome | undefined;
-    const each: OutcomeSink = {
-      complete: written => {
-        if (isFailure(written)) failure ??= written;
-        if (--left === 0) sink.complete(failure ?? outcome);
-      },
-      ...(sink.extendDeadline && { extendDeadline: (ms: number) => sink.extendDeadline!(ms) }),
-    };
+    const each = inFrontOf(sink, written => {
+      if (isFailure(written)) failure ??= written;
+      if (--left === 0) sink.complete(failure ?? outcome);
+    });
     const extraMs = fieldsMs(changes.length);
     const write = (): void => {
       for (const { key, mutation } of writesOf(this.#context, keyspace, slot, changes, need)) {

@@ -21,7 +21,7 @@ interface Link {
  * sender learns at once whether the link accepts it.
  */
 export class BatchedWrites {
-  readonly #host: Pick<EngineHost, 'send' | 'soon' | 'supports'>;
+  readonly #host: Pick<EngineHost, 'send' | 'soon'>;
   readonly #refused: (peer: Peer) => void;
   readonly #links = new Map<Peer, Link>();
   #isFlushScheduled = false;
@@ -29,7 +29,7 @@ export class BatchedWrites {
   #group: Set<Peer> | undefined;
 
   /** @param refused is called when the link rejects messages for which `send` has returned true. */
-  constructor(host: Pick<EngineHost, 'send' | 'soon' | 'supports'>, refused: (peer: Peer) => void) {
+  constructor(host: Pick<EngineHost, 'send' | 'soon'>, refused: (peer: Peer) => void) {
     this.#host = host;
     this.#refused = refused;
   }

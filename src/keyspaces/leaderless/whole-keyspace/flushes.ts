@@ -81,10 +81,6 @@ export class Flushes {
     this.#context.send(from, this.#context.codec.encode(LatestStampReply, { id, ...this.#localReply(keyspace) }));
   }
 
-  onReply(from: Peer, { id, ...reply }: LatestStampReply): void {
-    this.polls.receive(from, id, reply);
-  }
-
   /** Receives a flush from a peer. If it is new, this node applies it and notifies all others. */
   onFlushed(from: Peer, { db, flush, wantsAnswer }: Flushed): void {
     const keyspace = this.#context.keyspaces.get(db);

@@ -54,10 +54,6 @@ export class KeyCounter {
     this.#context.send(from, this.#context.codec.encode(CountedKeys, { id, ...countHere(keyspace) }));
   }
 
-  onCounted(from: Peer, { id, ...reply }: CountedKeys): void {
-    this.polls.receive(from, id, reply);
-  }
-
   #sum(keyspace: Keyspace, replies: ReadonlyMap<Peer, Reply>, done: CountDone): void {
     const { placement, readNeed, quorumsOverlap } = keyspace;
     let count = 0;

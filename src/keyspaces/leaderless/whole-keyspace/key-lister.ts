@@ -59,10 +59,6 @@ export class KeyLister {
     this.#context.send(from, this.#context.codec.encode(ListedKeys, { id, ...reply }));
   }
 
-  onListed(from: Peer, { id, ...reply }: ListedKeys): void {
-    this.polls.receive(from, id, reply);
-  }
-
   /** Each of M members holds N/M of the keys, so that fraction of the limit covers the same range. */
   #limitOfMember({ placement }: Keyspace, limit: number): number {
     return Math.ceil((limit * placement.replicaCount) / Math.max(placement.replicaCount, this.#context.peers.length));

@@ -63,8 +63,8 @@ export class MemberPolls<Reply> {
     });
   }
 
-  receive(from: Peer, id: number, reply: Reply): void {
-    this.#polls.receive(from, id, reply);
+  receive(from: Peer, reply: Reply & { readonly id: number }): void {
+    this.#polls.receive(from, reply.id, reply);
   }
 
   /** Restarts all polls under new ids, because slots may have other owners now. */
