@@ -20,8 +20,13 @@ import { RecordEvictor } from '../eviction/record-evictor.ts';
 import type { KeyspacePolicy } from '../policy.ts';
 import { StoreMaintenance } from '../store-maintenance.ts';
 import { Transactions } from '../transactions/transactions.ts';
+import { BatchMessages } from '../wire/batch-messages.ts';
+import { ForwardMessages } from '../wire/forward-messages.ts';
+import { LayoutCodec } from '../wire/layout.ts';
 import { MessageType } from '../wire/message-type.ts';
 import { RecordCodec } from '../wire/record-codec.ts';
+import { ReplicaMessages } from '../wire/replica-messages.ts';
+import { SeenCodec } from '../wire/seen-codec.ts';
 import { AntiEntropy, type AntiEntropyOptions } from './anti-entropy/anti-entropy.ts';
 import { CatchUp } from './anti-entropy/catch-up.ts';
 import { ConvergenceCheck } from './anti-entropy/convergence-check.ts';
@@ -42,7 +47,7 @@ import { Quarantine, type QuarantineEntry } from './keyspace/quarantine.ts';
 import { applyRemoteRecord, type ReplicationContext, type ReplicationLimits } from './keyspace/replication-context.ts';
 import { RequestTimers } from './keyspace/request-timers.ts';
 import { LeaderlessDatabase } from './leaderless-database.ts';
-import { Codecs, MessageRouter } from './message-router.ts';
+import { MessageRouter } from './message-router.ts';
 import { LeaderlessStorage } from './persistence/leaderless-storage.ts';
 import { FutureEpochQueue } from './replica/future-epoch-queue.ts';
 import { Replica } from './replica/replica.ts';
@@ -116,22 +121,22 @@ export class LeaderlessEngine implements Engine, EngineMembership, Sharding, Rep
     this.#host = host;
     const { clock, log } = host;
     this.keyspaces = makeKeyspaces(options, host);
-    const codecs = new Codecs(new RecordCodec(host.actors));
+    const records = new RecordCodec(host.actors);
     this.#batchedWrites = new BatchedWrites(host, peer => this.antiEntropy.syncSoon(peer));
-    this.context = this.#makeContext(options, counters, codecs);
+    this.context = this.#makeContext(options, counters, records);
     this.hints = new Hints(this.context, options.hints, log, host.workingMemory, peer =>
       this.antiEntropy.syncSoon(peer),
     );
     this.hintReplay = new HintReplay(this.context, this.hints, options.hints.replayRate);
     this.fallback = new FallbackReplica(this.context, this.hints);
     this.catchUp = new CatchUp(this.context, (keyspace, peer) => this.antiEntropy.requestRound(keyspace, peer));
-    this.firstOwners = new FirstOwners(this.context, host, this.catchUp, () => this.forwarder.routesChanged());
-    this.coordinator = new Coordinator(this.context, this.hints, codecs.batches, {
+    this.firstOwners = new FirstOwners(this.context, this.catchUp, () => this.forwarder.routesChanged());
+    this.coordinator = new Coordinator(this.context, this.hints, {
       catchUp: this.catchUp,
       firstOwners: this.firstOwners,
       forward: (keyspace, operation, sink) => this.forwarder.forward(keyspace, operation, sink),
     });
-    this.forwarder = new Forwarder(this.context, this.coordinator, this.firstOwners, codecs.forward);
+    this.forwarder = new Forwarder(this.context, this.coordinator, this.firstOwners);
     const keyspaces = [...this.keyspaces.values()];
     this.#maintenance = keyspaces.map(keyspace => {
       const replicasOf = (slot: number): readonly Peer[] => keyspace.placement.replicasOf(slot);
@@ -149,7 +154,7 @@ export class LeaderlessEngine implements Engine, EngineMembership, Sharding, Rep
     });
     this.sessionContext = {
       replication: this.context,
-      seen: codecs.seen,
+      seen: new SeenCodec(records.actors),
       fieldAcks: this.coordinator.writes.fieldAcks,
       awaitWatermark: (keyspace, upTo, done) => this.#watermarkWaits.add(keyspace, upTo, done),
     };
@@ -170,8 +175,8 @@ export class LeaderlessEngine implements Engine, EngineMembership, Sharding, Rep
     });
     this.collectingReplica = new CollectingReplica(this.context, this.barrier);
     this.collector = new TombstoneCollector(this.context, this.collectingReplica, options.collector);
-    this.replica = new Replica(this.context, codecs.batches, this.coordinator.replicator.relay, this.flushes);
-    this.#router = new MessageRouter(codecs, this, this.#futureEpoch);
+    this.replica = new Replica(this.context, this.coordinator.replicator.relay, this.flushes);
+    this.#router = new MessageRouter(this, this.#futureEpoch);
     for (const keyspace of keyspaces) {
       keyspace.evictor = this.#makeEvictor(keyspace);
       keyspace.transactions = new Transactions(keyspace, host);
@@ -454,7 +459,7 @@ export class LeaderlessEngine implements Engine, EngineMembership, Sharding, Rep
     return size;
   }
 
-  #makeContext(options: LeaderlessOptions, counters: ReplicationCounters, codecs: Codecs): ReplicationContext {
+  #makeContext(options: LeaderlessOptions, counters: ReplicationCounters, records: RecordCodec): ReplicationContext {
     const host = this.#host;
     const batched = this.#batchedWrites;
     const afterBatch =
@@ -474,8 +479,10 @@ export class LeaderlessEngine implements Engine, EngineMembership, Sharding, Rep
       here: host.self,
       keyspaces: this.keyspaces,
       unconfiguredKeyspaces: new Set(),
-      messages: codecs.replica,
-      codec: codecs.layouts,
+      messages: new ReplicaMessages(records),
+      batchMessages: new BatchMessages(records),
+      forwardMessages: new ForwardMessages(records),
+      codec: new LayoutCodec(records),
       limits: options.replication,
       timers: new RequestTimers(host.clock, options.replication.requestTimeoutMs),
       heldVersions: new HeldVersions(),
@@ -484,6 +491,7 @@ export class LeaderlessEngine implements Engine, EngineMembership, Sharding, Rep
       keyspaceEvents: host.keyspaceEvents,
       soon: action => host.soon(action),
       allSupport: feature => host.allSupport(feature),
+      assumeSupport: feature => host.assumeSupport(feature),
       sawEpoch: (from, epoch) => host.sawEpoch(from, epoch),
       sendBatched: (to, message) => batched.send(to, message),
       sendTogether: action => batched.together(action),

@@ -2,10 +2,10 @@ import type { Peer } from '../../cluster/peers/peer.ts';
 import { MalformedMessageError, readerOf } from '../../lib/byte-reader.ts';
 import { slotOf } from '../../protocol/redis/slots.ts';
 import { MAX_EXPECTED } from '../../storage/record-store.ts';
-import { BatchMessages, decodeBatchedWrites, PART_LENGTH_BYTES } from '../wire/batch-messages.ts';
+import { decodeBatchedWrites, PART_LENGTH_BYTES } from '../wire/batch-messages.ts';
 import { Claim, Heartbeat } from '../wire/claim-messages.ts';
 import { CompareFields, DifferingFields } from '../wire/field-messages.ts';
-import { type Forward, ForwardMessages } from '../wire/forward-messages.ts';
+import type { Forward } from '../wire/forward-messages.ts';
 import {
   CountedKeys,
   CountKeys,
@@ -15,11 +15,8 @@ import {
   ListedKeys,
   ListKeys,
 } from '../wire/key-messages.ts';
-import { LayoutCodec } from '../wire/layout.ts';
 import { MessageType } from '../wire/message-type.ts';
-import type { RecordCodec } from '../wire/record-codec.ts';
-import { FallbackRequest, Hinted, HintHandoff, ReplicaMessages, type Replicate } from '../wire/replica-messages.ts';
-import { SeenCodec } from '../wire/seen-codec.ts';
+import { FallbackRequest, Hinted, HintHandoff, type Replicate } from '../wire/replica-messages.ts';
 import {
   ConvergenceReply,
   ConvergenceRequest,
@@ -48,23 +45,6 @@ import type { Flushes } from './whole-keyspace/flushes.ts';
 import type { KeyCounter } from './whole-keyspace/key-counter.ts';
 import type { KeyLister } from './whole-keyspace/key-lister.ts';
 
-/** The codecs of the frequent messages, and one for all others. Each has scratch memory of its own. */
-export class Codecs {
-  readonly replica: ReplicaMessages;
-  readonly forward: ForwardMessages;
-  readonly batches: BatchMessages;
-  readonly seen: SeenCodec;
-  readonly layouts: LayoutCodec;
-
-  constructor(records: RecordCodec) {
-    this.seen = new SeenCodec(records.actors);
-    this.replica = new ReplicaMessages(records);
-    this.forward = new ForwardMessages(records);
-    this.batches = new BatchMessages(records);
-    this.layouts = new LayoutCodec(records);
-  }
-}
-
 /** The components that receive data messages. */
 export interface Receivers {
   readonly context: ReplicationContext;
@@ -89,12 +69,10 @@ export interface Receivers {
  * adopted.
  */
 export class MessageRouter {
-  readonly #codecs: Codecs;
   readonly #receivers: Receivers;
   readonly #futureEpoch: FutureEpochQueue;
 
-  constructor(codecs: Codecs, receivers: Receivers, futureEpoch: FutureEpochQueue) {
-    this.#codecs = codecs;
+  constructor(receivers: Receivers, futureEpoch: FutureEpochQueue) {
     this.#receivers = receivers;
     this.#futureEpoch = futureEpoch;
   }
@@ -104,18 +82,18 @@ export class MessageRouter {
    */
   receive(from: Peer, message: Buffer): void {
     const to = this.#receivers;
-    const { layouts } = this.#codecs;
+    const { messages, batchMessages, forwardMessages, codec } = to.context;
     const type = message[0];
     const input = readerOf(message, 1);
     switch (type) {
       case MessageType.replicate: {
-        const write = this.#codecs.replica.decodeReplicate(input);
+        const write = messages.decodeReplicate(input);
         const isTaken = to.replica.onReplicate(from, write, slotOf(write.key));
         if (!isTaken) this.#futureEpoch.keep(from, message, write.record.dot.stamp);
         return;
       }
       case MessageType.relay: {
-        const write = this.#codecs.replica.decodeReplicate(input);
+        const write = messages.decodeReplicate(input);
         const isTaken = to.replica.onRelay(from, write, slotOf(write.key));
         if (!isTaken) this.#futureEpoch.keep(from, message, write.record.dot.stamp);
         return;
@@ -123,91 +101,91 @@ export class MessageRouter {
       case MessageType.batchedWrites:
         return this.#onBatchedWrites(from, message);
       case MessageType.replicated:
-        return to.coordinator.writes.onReplicated(from, this.#codecs.replica.decodeReplicated(input));
+        return to.coordinator.writes.onReplicated(from, messages.decodeReplicated(input));
       case MessageType.read: {
-        const read = this.#codecs.replica.decodeRead(input);
+        const read = messages.decodeRead(input);
         const isTaken = to.replica.onRead(from, read, slotOf(read.key));
         if (!isTaken) this.#futureEpoch.keep(from, message);
         return;
       }
       case MessageType.readReply:
-        return to.coordinator.reads.onReadReply(from, this.#codecs.replica.decodeReadReply(input));
+        return to.coordinator.reads.onReadReply(from, messages.decodeReadReply(input));
       case MessageType.batchedRead:
-        return to.replica.onBatchedRead(from, this.#codecs.batches.decodeRead(input));
+        return to.replica.onBatchedRead(from, batchMessages.decodeRead(input));
       case MessageType.batchedReadReply:
-        return to.coordinator.reads.batched.onReply(from, this.#codecs.batches.decodeReadReply(input));
+        return to.coordinator.reads.batched.onReply(from, batchMessages.decodeReadReply(input));
       case MessageType.compareFields:
-        return to.coordinator.reads.comparisons.onCompare(from, layouts.decode(CompareFields, input));
+        return to.coordinator.reads.comparisons.onCompare(from, codec.decode(CompareFields, input));
       case MessageType.differingFields:
-        return to.coordinator.reads.comparisons.onDiffering(from, layouts.decode(DifferingFields, input));
+        return to.coordinator.reads.comparisons.onDiffering(from, codec.decode(DifferingFields, input));
       case MessageType.forward:
-        return to.forwarder.onForward(from, this.#codecs.forward.decodeForward(input));
+        return to.forwarder.onForward(from, forwardMessages.decodeForward(input));
       case MessageType.forwardReply:
-        return to.forwarder.onForwardReply(from, this.#codecs.forward.decodeReply(input));
+        return to.forwarder.onForwardReply(from, forwardMessages.decodeReply(input));
       case MessageType.sessionForward:
-        return to.forwarder.onForward(from, this.#codecs.forward.decodeSessionForward(input));
+        return to.forwarder.onForward(from, forwardMessages.decodeSessionForward(input));
       case MessageType.sessionForwardReply:
-        return to.forwarder.onForwardReply(from, this.#codecs.forward.decodeSessionReply(input));
+        return to.forwarder.onForwardReply(from, forwardMessages.decodeSessionReply(input));
       case MessageType.claim:
-        return to.firstOwners.onClaim(from, layouts.decode(Claim, input));
+        return to.firstOwners.onClaim(from, codec.decode(Claim, input));
       case MessageType.heartbeat:
-        return to.firstOwners.onHeartbeat(from, layouts.decode(Heartbeat, input));
+        return to.firstOwners.onHeartbeat(from, codec.decode(Heartbeat, input));
       case MessageType.syncOpen:
-        return to.antiEntropy.responder.onOpen(from, layouts.decode(SyncOpen, input));
+        return to.antiEntropy.responder.onOpen(from, codec.decode(SyncOpen, input));
       case MessageType.syncRoot:
-        return to.antiEntropy.onRoot(from, layouts.decode(SyncRoot, input));
+        return to.antiEntropy.onRoot(from, codec.decode(SyncRoot, input));
       case MessageType.syncCompare:
-        return to.antiEntropy.responder.onCompare(from, layouts.decode(SyncCompare, input));
+        return to.antiEntropy.responder.onCompare(from, codec.decode(SyncCompare, input));
       case MessageType.syncDiffering:
-        return to.antiEntropy.onDiffering(from, layouts.decode(SyncDiffering, input));
+        return to.antiEntropy.onDiffering(from, codec.decode(SyncDiffering, input));
       case MessageType.syncPage:
-        return to.antiEntropy.responder.onPage(from, layouts.decode(SyncPage, input));
+        return to.antiEntropy.responder.onPage(from, codec.decode(SyncPage, input));
       case MessageType.syncPageReply:
-        return to.antiEntropy.onPageReply(from, layouts.decode(SyncPageReply, input));
+        return to.antiEntropy.onPageReply(from, codec.decode(SyncPageReply, input));
       case MessageType.largeValueNotice: {
-        const { answers, id, bytes } = this.#codecs.replica.decodeLargeValueNotice(input);
+        const { answers, id, bytes } = messages.decodeLargeValueNotice(input);
         if (answers === 'read') return to.coordinator.reads.onLargeValueNotice(id, bytes);
         if (answers === 'forward') return to.forwarder.onLargeValueNotice(id, bytes);
         return to.antiEntropy.onLargeValueNotice(from, id, bytes);
       }
       case MessageType.fallback: {
-        const request = layouts.decode(FallbackRequest, input);
+        const request = codec.decode(FallbackRequest, input);
         return to.fallback.onRequest(from, request, slotOf(request.key));
       }
       case MessageType.hint: {
-        const hint = layouts.decode(HintHandoff, input);
+        const hint = codec.decode(HintHandoff, input);
         return to.replica.onHint(from, hint, slotOf(hint.key));
       }
       case MessageType.hinted:
-        return to.hintReplay.onHinted(from, layouts.decode(Hinted, input));
+        return to.hintReplay.onHinted(from, codec.decode(Hinted, input));
       case MessageType.barrier:
-        return to.barrier.onBarrier(from, layouts.decode(BarrierRequest, input));
+        return to.barrier.onBarrier(from, codec.decode(BarrierRequest, input));
       case MessageType.barrierReply:
-        return to.barrier.onBarrierReply(from, layouts.decode(BarrierReply, input));
+        return to.barrier.onBarrierReply(from, codec.decode(BarrierReply, input));
       case MessageType.collect:
-        return to.collectingReplica.onRequest(from, layouts.decode(CollectRequest, input));
+        return to.collectingReplica.onRequest(from, codec.decode(CollectRequest, input));
       case MessageType.collectReply:
-        return to.collector.onReply(from, layouts.decode(CollectReply, input));
+        return to.collector.onReply(from, codec.decode(CollectReply, input));
       case MessageType.collected:
-        return to.collectingReplica.onCollected(from, layouts.decode(Collected, input));
+        return to.collectingReplica.onCollected(from, codec.decode(Collected, input));
       case MessageType.convergence:
-        return to.convergence.onRequest(from, layouts.decode(ConvergenceRequest, input));
+        return to.convergence.onRequest(from, codec.decode(ConvergenceRequest, input));
       case MessageType.convergenceReply:
-        return to.convergence.onReply(from, layouts.decode(ConvergenceReply, input));
+        return to.convergence.onReply(from, codec.decode(ConvergenceReply, input));
       case MessageType.listKeys:
-        return to.lister.onList(from, layouts.decode(ListKeys, input));
+        return to.lister.onList(from, codec.decode(ListKeys, input));
       case MessageType.listedKeys:
-        return to.lister.polls.receive(from, layouts.decode(ListedKeys, input));
+        return to.lister.polls.receive(from, codec.decode(ListedKeys, input));
       case MessageType.countKeys:
-        return to.keyCounter.onCount(from, layouts.decode(CountKeys, input));
+        return to.keyCounter.onCount(from, codec.decode(CountKeys, input));
       case MessageType.countedKeys:
-        return to.keyCounter.polls.receive(from, layouts.decode(CountedKeys, input));
+        return to.keyCounter.polls.receive(from, codec.decode(CountedKeys, input));
       case MessageType.latestStamp:
-        return to.flushes.onRequest(from, layouts.decode(LatestStampRequest, input));
+        return to.flushes.onRequest(from, codec.decode(LatestStampRequest, input));
       case MessageType.latestStampReply:
-        return to.flushes.polls.receive(from, layouts.decode(LatestStampReply, input));
+        return to.flushes.polls.receive(from, codec.decode(LatestStampReply, input));
       case MessageType.flushed:
-        return to.flushes.onFlushed(from, layouts.decode(Flushed, input));
+        return to.flushes.onFlushed(from, codec.decode(Flushed, input));
       default:
         throw new MalformedMessageError(`Cannot read a message: type ${type} is unknown`);
     }
@@ -216,7 +194,7 @@ export class MessageRouter {
   /** Decodes the frequent messages in place, and those with a key in groups, so that the store can prefetch the keys. */
   #onBatchedWrites(from: Peer, batch: Buffer): void {
     const { context, coordinator, forwarder } = this.#receivers;
-    const { replica, forward } = this.#codecs;
+    const { messages, forwardMessages } = context;
     const input = readerOf(batch, 1);
     const relayed: Buffer[] = [];
     const group: (Replicate | Forward)[] = [];
@@ -227,16 +205,16 @@ export class MessageRouter {
       input.open(batch, start, end);
       const type = input.u8();
       if (type === MessageType.replicate) {
-        const write = replica.decodeReplicate(input);
+        const write = messages.decodeReplicate(input);
         if (write.epoch <= context.epoch) group.push(write);
         else this.receive(from, batch.subarray(start, end));
-      } else if (type === MessageType.forward) group.push(forward.decodeForward(input));
-      else if (type === MessageType.replicated) coordinator.writes.onReplicated(from, replica.decodeReplicated(input));
+      } else if (type === MessageType.forward) group.push(forwardMessages.decodeForward(input));
+      else if (type === MessageType.replicated) coordinator.writes.onReplicated(from, messages.decodeReplicated(input));
       else if (type === MessageType.relay) relayed.push(batch.subarray(start, end));
       else {
         // A client must not get its reply before the writes that precede it are stored here.
         this.#receiveGroup(from, group);
-        if (type === MessageType.forwardReply) forwarder.onForwardReply(from, forward.decodeReply(input));
+        if (type === MessageType.forwardReply) forwarder.onForwardReply(from, forwardMessages.decodeReply(input));
         else this.receive(from, batch.subarray(start, end));
       }
       if (group.length === MAX_EXPECTED) this.#receiveGroup(from, group);

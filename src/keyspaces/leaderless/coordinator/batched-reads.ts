@@ -11,7 +11,6 @@ import type { TentativeReader, TentativeReads } from '../../database.ts';
 import { firstOperationId } from '../../operation-id.ts';
 import { type BatchedReadReply, BatchedReadWriter } from '../../wire/batch-messages.ts';
 import { MessageType } from '../../wire/message-type.ts';
-import type { RecordCodec } from '../../wire/record-codec.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import type { ReplicationContext } from '../keyspace/replication-context.ts';
 import { isPreferredReplica, isReady } from './replica-selection.ts';
@@ -59,7 +58,6 @@ interface NextMessage {
  */
 export class BatchedReads {
   readonly #context: ReplicationContext;
-  readonly #records: RecordCodec;
   readonly #readUnbatched: (read: ClientRead, startedMs: number) => void;
   readonly #pending: DeadlineQueue<Batch>;
   readonly #found = new StoredValue();
@@ -67,14 +65,9 @@ export class BatchedReads {
   #willSend = false;
   #size = 0;
 
-  constructor(
-    context: ReplicationContext,
-    records: RecordCodec,
-    readLocally: (read: ClientRead, startedMs: number) => void,
-  ) {
+  constructor(context: ReplicationContext, readUnbatched: (read: ClientRead, startedMs: number) => void) {
     this.#context = context;
-    this.#records = records;
-    this.#readUnbatched = readLocally;
+    this.#readUnbatched = readUnbatched;
     this.#pending = new DeadlineQueue(firstOperationId(context));
   }
 
@@ -126,7 +119,7 @@ export class BatchedReads {
     if (peer === undefined) return undefined;
     let next = this.#next.get(peer);
     if (next === undefined) {
-      next = { peer, writer: new BatchedReadWriter(this.#records), id: 0, batch: undefined };
+      next = { peer, writer: new BatchedReadWriter(this.#context.batchMessages.records), id: 0, batch: undefined };
       this.#next.set(peer, next);
     }
     const isFull = next.batch?.reads.length === MAX_READS || next.writer.byteLength >= MAX_BYTES;

@@ -19,7 +19,6 @@ import { NO_SUCH_DUMP } from '../../crdt/paged-dumps.ts';
 import { deletionOf, type RecordChange } from '../../crdt/record-changes.ts';
 import { withDefaultExpiry } from '../../eviction/default-ttl.ts';
 import { SpaceWaits } from '../../space-waits.ts';
-import type { BatchMessages } from '../../wire/batch-messages.ts';
 import type { Hints } from '../hinted-handoff/hints.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import type { ReplicationContext } from '../keyspace/replication-context.ts';
@@ -49,12 +48,12 @@ export class Coordinator {
   readonly #decisions: Decisions;
   readonly #transactions: TransactionCoordinator;
 
-  constructor(context: ReplicationContext, hints: Hints, batchMessages: BatchMessages, parts: DecisionParts) {
+  constructor(context: ReplicationContext, hints: Hints, parts: DecisionParts) {
     this.#context = context;
     this.#hints = hints;
     this.replicator = new Replicator(context, hints);
     this.writes = new WriteCoordinator(context, this.replicator, hints, this.#deleteHiddenFields);
-    this.reads = new ReadCoordinator(context, this.writes, batchMessages, parts.firstOwners, parts.forward);
+    this.reads = new ReadCoordinator(context, this.writes, parts.firstOwners, parts.forward);
     this.#bulk = new BulkWrites(context, this.writes);
     this.#decisions = new Decisions(parts, this.reads, this.#bulk);
     this.#transactions = new TransactionCoordinator(context, this.#decisions, this.writes, this.#bulk);

@@ -1,7 +1,6 @@
 import type { Peer } from '../../../cluster/peers/peer.ts';
 import { isWrite, type KeyOperation, needsFirstOwner } from '../../../commands/core/key-operation.ts';
 import { getOrCreate } from '../../../lib/get-or-create.ts';
-import type { ClusterHost } from '../../engine-host.ts';
 import { Claim, Heartbeat } from '../../wire/claim-messages.ts';
 import type { CatchUp } from '../anti-entropy/catch-up.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
@@ -39,7 +38,6 @@ export type Route = Peer | 'wait' | undefined;
  */
 export class FirstOwners {
   readonly #context: ReplicationContext;
-  readonly #host: Pick<ClusterHost, 'allSupport' | 'assumeSupport'>;
   readonly #catchUp: CatchUp;
   readonly #routesChanged: () => void;
   readonly #timeoutMs: number;
@@ -52,14 +50,8 @@ export class FirstOwners {
   #tickedMs: number;
 
   /** @param routesChanged is called when an operation that has to wait may have a coordinator. */
-  constructor(
-    context: ReplicationContext,
-    host: Pick<ClusterHost, 'allSupport' | 'assumeSupport'>,
-    catchUp: CatchUp,
-    routesChanged: () => void,
-  ) {
+  constructor(context: ReplicationContext, catchUp: CatchUp, routesChanged: () => void) {
     this.#context = context;
-    this.#host = host;
     this.#catchUp = catchUp;
     this.#routesChanged = routesChanged;
     this.#timeoutMs = Math.max(MIN_SILENCE_MS, context.limits.requestTimeoutMs / 2);
@@ -127,7 +119,7 @@ export class FirstOwners {
 
   onClaim(from: Peer, claim: Claim): void {
     // Its sender knows that all members are upgraded, even those that are down and that this process has never met.
-    if (!this.#isEnabled) this.#host.assumeSupport('transactions');
+    if (!this.#isEnabled) this.#context.assumeSupport('transactions');
     if (!this.#isEnabled) this.#checkMembers();
     const handover = this.#handovers.get(from);
     if (handover === undefined || !from.linked || !isOfThisEpoch(this.#context, from, claim.epoch)) return;
@@ -230,9 +222,9 @@ export class FirstOwners {
   /** Nodes of 0.7.0 do not route, so while there is one, none does. */
   #checkMembers(): void {
     const { keyspaces, peers } = this.#context;
-    this.#isEnabled = keyspaces.size > 0 && this.#host.allSupport('transactions');
+    this.#isEnabled = keyspaces.size > 0 && this.#context.allSupport('transactions');
     // Otherwise routing would pause until a member that joins has been linked.
-    if (this.#isEnabled) this.#host.assumeSupport('transactions');
+    if (this.#isEnabled) this.#context.assumeSupport('transactions');
     const others = new Set(this.#isEnabled ? peers.filter(({ isSelf, isRemote }) => !isSelf && !isRemote) : []);
     for (const peer of others) getOrCreate(this.#handovers, peer, () => new Handover());
     for (const peer of this.#handovers.keys()) {

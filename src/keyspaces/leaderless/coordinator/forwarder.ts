@@ -23,7 +23,7 @@ import {
 } from '../../../storage/operations/outcome.ts';
 import { forwardedFieldsMs } from '../../crdt/limits.ts';
 import { firstOperationId } from '../../operation-id.ts';
-import type { Declined, Forward, ForwardMessages, ForwardReply } from '../../wire/forward-messages.ts';
+import type { Declined, Forward, ForwardReply } from '../../wire/forward-messages.ts';
 import { MessageType } from '../../wire/message-type.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
 import { announceLargeValue } from '../keyspace/large-values.ts';
@@ -94,7 +94,6 @@ export class Forwarder {
   readonly #context: ReplicationContext;
   readonly #coordinator: Coordinator;
   readonly #firstOwners: FirstOwners;
-  readonly #messages: ForwardMessages;
   readonly #pending: DeadlineQueue<PendingForward>;
   readonly #coordinated = new DeadlineQueue<Coordinated>(1);
   readonly #replies: UnsentReplies;
@@ -106,18 +105,12 @@ export class Forwarder {
   /** The windows of actors that have sent nothing since `#seen` was last emptied. */
   #seenBefore: ReadonlyMap<number, ReplayWindow> = new Map();
 
-  constructor(
-    context: ReplicationContext,
-    coordinator: Coordinator,
-    firstOwners: FirstOwners,
-    messages: ForwardMessages,
-  ) {
+  constructor(context: ReplicationContext, coordinator: Coordinator, firstOwners: FirstOwners) {
     this.#firstOwners = firstOwners;
     this.#context = context;
     this.#replies = new UnsentReplies(context);
     this.#pending = new DeadlineQueue(firstOperationId(context));
     this.#coordinator = coordinator;
-    this.#messages = messages;
   }
 
   get pendingCount(): number {
@@ -204,7 +197,7 @@ export class Forwarder {
     const reply = (outcome: Outcome): void => {
       const length = lengthOf(outcome);
       announceLargeValue(this.#context, from, 'forward', id, length <= maxValueBytes ? length : 0);
-      const encoded = this.#messages.encodeReply(id, outcome, maxValueBytes);
+      const encoded = this.#context.forwardMessages.encodeReply(id, outcome, maxValueBytes);
       if (route === undefined || !this.#context.sendBatched(from, encoded)) this.#replies.send(from, encoded);
     };
     const complete =
@@ -259,7 +252,7 @@ export class Forwarder {
   }
 
   #decline(from: Peer, id: number, declined: Declined): void {
-    this.#replies.send(from, this.#messages.encodeReply(id, declined, 0));
+    this.#replies.send(from, this.#context.forwardMessages.encodeReply(id, declined, 0));
   }
 
   onForwardReply(from: Peer, { id, outcome }: ForwardReply): void {
@@ -414,7 +407,7 @@ export class Forwarder {
       pending.tried |= 1 << index;
       const candidate = candidates[index]!;
       if (candidate.isSelf) return this.#runHere(pending, id);
-      const message = this.#messages.encodeForward(id, self, epoch, operation);
+      const message = this.#context.forwardMessages.encodeForward(id, self, epoch, operation);
       // Nodes of 0.7.0 accept no forwards in a batch. While there is one, nothing is routed.
       if (pending.isRouted ? this.#context.sendBatched(candidate, message) : this.#context.send(candidate, message)) {
         pending.isWaiting = false;

@@ -16,7 +16,6 @@ import { StoredValue } from '../../../storage/operations/stored-value.ts';
 import { versionOf } from '../../../storage/records/versions.ts';
 import { collectionTime } from '../../crdt/crdt-collections.ts';
 import { firstOperationId } from '../../operation-id.ts';
-import type { BatchMessages } from '../../wire/batch-messages.ts';
 import { MessageType } from '../../wire/message-type.ts';
 import type { ReplicaReadReply } from '../../wire/replica-messages.ts';
 import type { Keyspace } from '../keyspace/keyspace.ts';
@@ -76,7 +75,6 @@ export class ReadCoordinator {
   constructor(
     context: ReplicationContext,
     writes: WriteCoordinator,
-    batchMessages: BatchMessages,
     firstOwners: FirstOwners,
     forward: ForwardOperation,
   ) {
@@ -86,9 +84,7 @@ export class ReadCoordinator {
     this.#repair = new ReadRepair(context, writes, (read, reason) => this.#readAgain(read, reason));
     this.#sessions = new SessionGuarantees(context);
     this.comparisons = new FieldComparisons(context);
-    this.batched = new BatchedReads(context, batchMessages.records, (read, startedMs) =>
-      this.#readUnbatched(read, startedMs),
-    );
+    this.batched = new BatchedReads(context, (read, startedMs) => this.#readUnbatched(read, startedMs));
     this.#pending = new DeadlineQueue(firstOperationId(context));
   }
 

@@ -11,6 +11,8 @@ import type { StoredRecord } from '../../../storage/records/record.ts';
 import { mergeRecreated } from '../../../storage/records/recreated-keys.ts';
 import { stampOf, versionOf } from '../../../storage/records/versions.ts';
 import type { KeyspaceEvents } from '../../keyspace-events.ts';
+import type { BatchMessages } from '../../wire/batch-messages.ts';
+import type { ForwardMessages } from '../../wire/forward-messages.ts';
 import type { LayoutCodec } from '../../wire/layout.ts';
 import type { Encoded } from '../../wire/message-type.ts';
 import type { ReplicaMessages } from '../../wire/replica-messages.ts';
@@ -58,8 +60,11 @@ export interface ReplicationContext {
   readonly keyspaces: ReadonlyMap<number, Keyspace>;
   /** Database numbers that are no longer configured and of which the disk still has records. */
   readonly unconfiguredKeyspaces: Set<number>;
+  /** The codecs of the frequent messages. Each has scratch memory of its own. */
   readonly messages: ReplicaMessages;
-  /** Encodes the messages that have a layout. */
+  readonly batchMessages: BatchMessages;
+  readonly forwardMessages: ForwardMessages;
+  /** The codec of all other messages, which have a layout. */
   readonly codec: LayoutCodec;
   readonly limits: ReplicationLimits;
   readonly timers: RequestTimers;
@@ -70,6 +75,8 @@ export interface ReplicationContext {
   readonly keyspaceEvents: KeyspaceEvents;
   /** Whether all members have the feature. */
   allSupport(feature: BusFeature): boolean;
+  /** As `ClusterHost.assumeSupport`. */
+  assumeSupport(feature: BusFeature): void;
   /** Runs the action at the end of this event-loop iteration. */
   soon(action: () => void): void;
   /** Reports a message of another epoch, so that the lagging node learns of the later one. */

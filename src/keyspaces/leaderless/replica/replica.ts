@@ -10,7 +10,7 @@ import {
   stampOf,
   storedVersionOf,
 } from '../../../storage/records/versions.ts';
-import type { BatchedRead, BatchMessages } from '../../wire/batch-messages.ts';
+import type { BatchedRead } from '../../wire/batch-messages.ts';
 import {
   Hinted,
   type HintHandoff,
@@ -30,15 +30,13 @@ import type { Relay } from './relay.ts';
 /** The replica's side of reads and writes: it stores what coordinators send and reports what it holds. */
 export class Replica {
   readonly #context: ReplicationContext;
-  readonly #batchMessages: BatchMessages;
   readonly #relay: Relay;
   readonly #flushes: Flushes;
 
-  constructor(context: ReplicationContext, batchMessages: BatchMessages, relay: Relay, flushes: Flushes) {
+  constructor(context: ReplicationContext, relay: Relay, flushes: Flushes) {
     this.#context = context;
     this.#relay = relay;
     this.#flushes = flushes;
-    this.#batchMessages = batchMessages;
   }
 
   /** @returns false for a request of a later epoch that this node can perhaps serve when it adopts that epoch. */
@@ -92,7 +90,8 @@ export class Replica {
       if (keyspace !== undefined && this.#holds(keyspace, slot, key, version, epoch)) keyspace.reads.record(slot);
       else others.push(index);
     }
-    const reply = (): void => void this.#context.send(from, this.#batchMessages.encodeReadReply({ id, others }));
+    const { batchMessages, send } = this.#context;
+    const reply = (): void => void send(from, batchMessages.encodeReadReply({ id, others }));
     if (keyspace === undefined || keyspace.policy.readRepair === 'async' || keyspace.durability.mayAcknowledge) reply();
     else keyspace.durability.whenMayAcknowledge(reply);
   }
