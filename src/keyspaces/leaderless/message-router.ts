@@ -16,7 +16,7 @@ import {
   ListKeys,
 } from '../wire/key-messages.ts';
 import { MessageType } from '../wire/message-type.ts';
-import { FallbackRequest, Hinted, HintHandoff, type Replicate } from '../wire/replica-messages.ts';
+import { FallbackRequest, Hinted, HintHandoff, LargeValueNotice, type Replicate } from '../wire/replica-messages.ts';
 import {
   ConvergenceReply,
   ConvergenceRequest,
@@ -143,7 +143,7 @@ export class MessageRouter {
       case MessageType.syncPageReply:
         return to.antiEntropy.onPageReply(from, codec.decode(SyncPageReply, input));
       case MessageType.largeValueNotice: {
-        const { answers, id, bytes } = messages.decodeLargeValueNotice(input);
+        const { answers, id, bytes } = codec.decode(LargeValueNotice, input);
         if (answers === 'read') return to.coordinator.reads.onLargeValueNotice(id, bytes);
         if (answers === 'forward') return to.forwarder.onLargeValueNotice(id, bytes);
         return to.antiEntropy.onLargeValueNotice(from, id, bytes);

@@ -2,7 +2,7 @@ import { type ByteReader, MalformedMessageError } from '../../lib/byte-reader.ts
 import { ByteWriter } from '../../lib/byte-writer.ts';
 import type { KnownVersion } from '../../storage/records/versions.ts';
 import { readNatural } from './checked-reads.ts';
-import { type Encoded, MessageType } from './message-type.ts';
+import { type Encoded, endMessage, MessageType } from './message-type.ts';
 import type { RecordCodec } from './record-codec.ts';
 
 /** Coordinator to replica: a request to confirm that it holds exactly these versions. */
@@ -47,7 +47,7 @@ export class BatchedReadWriter {
   }
 
   end(): Encoded {
-    return { head: this.#out.view(), body: undefined };
+    return endMessage(this.#out);
   }
 }
 
@@ -76,7 +76,7 @@ export class BatchMessages {
     this.#out.f64(id);
     this.#out.u32(others.length);
     for (const index of others) this.#out.u32(index);
-    return { head: this.#out.view(), body: undefined };
+    return endMessage(this.#out);
   }
 
   decodeReadReply(input: ByteReader): BatchedReadReply {
@@ -112,7 +112,7 @@ export class BatchedWritesWriter {
   /** The message, which is valid until `add` begins the next one. */
   take(): Encoded {
     this.#isEmpty = true;
-    return { head: this.#out.view(), body: undefined };
+    return endMessage(this.#out);
   }
 }
 

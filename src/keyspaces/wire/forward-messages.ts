@@ -13,7 +13,7 @@ import type { AccessedKey, LiveValue, Outcome } from '../../storage/operations/o
 import { CRDT_TYPES, type CrdtType } from '../../storage/records/value-type.ts';
 import type { ActorCodec } from './actor-codec.ts';
 import { naturalOf, readNatural, readWord } from './checked-reads.ts';
-import { BODY_THRESHOLD_BYTES, type Encoded, LONG_MESSAGE_BYTES, MessageType } from './message-type.ts';
+import { BODY_THRESHOLD_BYTES, type Encoded, endMessage, LONG_MESSAGE_BYTES, MessageType } from './message-type.ts';
 import type { RecordCodec } from './record-codec.ts';
 import { SeenCodec } from './seen-codec.ts';
 
@@ -127,7 +127,7 @@ export class ForwardMessages {
     if (operation.kind === 'read') {
       out.u8(READ);
       out.u32(operation.maxValueBytes);
-      return this.#end(undefined);
+      return endMessage(out);
     }
     out.u8(
       operation.kind === 'write' ? mutationCode(operation.mutation) : operation.kind === 'call' ? CALL : TRANSACTION,
@@ -208,15 +208,15 @@ export class ForwardMessages {
         return this.#endLiveValue(outcome.before, maxValueBytes);
       case 'replied':
         out.f64(outcome.expiryAtMs);
-        return this.#end(outcome.reply);
+        return endMessage(out, outcome.reply);
       case 'unavailable':
       case 'declined':
       case 'moved':
         out.text(outcome.reason);
-        return this.#end(undefined);
+        return endMessage(out);
       case 'refused':
         out.text(outcome.error);
-        return this.#end(undefined);
+        return endMessage(out);
     }
   }
 
@@ -270,7 +270,7 @@ export class ForwardMessages {
     out.u8(isWrite ? 1 : 0);
     out.u8(protocol);
     writeArguments(out, args);
-    return { head: out.view(), body: undefined };
+    return endMessage(out);
   }
 
   #endTransaction(transaction: SlotTransaction): Encoded {
@@ -288,7 +288,7 @@ export class ForwardMessages {
     }
     out.u32(commands.length);
     for (const args of commands) writeArguments(out, args);
-    return { head: out.view(), body: undefined };
+    return endMessage(out);
   }
 
   #readTransaction(
@@ -323,17 +323,17 @@ export class ForwardMessages {
       case 'set':
         out.u8(SET_CONDITIONS.indexOf(mutation.condition));
         out.f64(mutation.expiry === 'keep' ? KEEP_EXPIRY : mutation.expiry);
-        return this.#end(mutation.value);
+        return endMessage(out, mutation.value);
       case 'delete':
-        return this.#end(undefined);
+        return endMessage(out);
       case 'expire':
         out.u8(EXPIRE_CONDITIONS.indexOf(mutation.condition));
         out.f64(mutation.atMs);
-        return this.#end(undefined);
+        return endMessage(out);
       case 'add':
         out.u8(mutation.isInteger ? 1 : 0);
         out.text(mutation.amount);
-        return { head: out.view(), body: undefined };
+        return endMessage(out);
     }
   }
 
@@ -341,11 +341,11 @@ export class ForwardMessages {
     const out = this.#out;
     const type = CRDT_TYPES.indexOf(found?.type as CrdtType);
     out.u8(found === undefined ? NOTHING : type < 0 ? STRING : COLLECTION + type);
-    if (found === undefined) return this.#end(undefined);
+    if (found === undefined) return endMessage(out);
     out.f64(found.length);
     out.f64(found.expiryAtMs);
-    if (type >= 0) return this.#end(Buffer.from(found.encoding ?? ''));
-    if (found.length > maxValueBytes) return this.#end(undefined);
+    if (type >= 0) return endMessage(out, Buffer.from(found.encoding ?? ''));
+    if (found.length > maxValueBytes) return endMessage(out);
     let body: Uint8Array | undefined;
     found.writeValue({
       bulk: bytes => {
@@ -355,12 +355,6 @@ export class ForwardMessages {
       bulkRange: (source, start, end) => out.raw(source, start, end),
     });
     return { head: out.view(), body };
-  }
-
-  #end(value: Uint8Array | undefined): Encoded {
-    if (value !== undefined && value.length >= BODY_THRESHOLD_BYTES) return { head: this.#out.view(), body: value };
-    if (value !== undefined) this.#out.raw(value);
-    return { head: this.#out.view(), body: undefined };
   }
 }
 

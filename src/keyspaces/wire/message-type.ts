@@ -1,3 +1,5 @@
+import type { ByteWriter } from '../../lib/byte-writer.ts';
+
 /** The first byte of every bus message. docs/internals/bus.md describes each type with an example. */
 export const MessageType = {
   control: 0,
@@ -63,3 +65,10 @@ export const LONG_MESSAGE_BYTES = 65_536;
 
 /** Values of at least this length are sent by reference, without a copy into the scratch buffer. */
 export const BODY_THRESHOLD_BYTES = 16_384;
+
+/** Ends a message, with a value as its last bytes if there is one. */
+export function endMessage(out: ByteWriter, value?: Uint8Array): Encoded {
+  if (value !== undefined && value.length >= BODY_THRESHOLD_BYTES) return { head: out.view(), body: value };
+  if (value !== undefined) out.raw(value);
+  return { head: out.view(), body: undefined };
+}

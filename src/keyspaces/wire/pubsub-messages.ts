@@ -3,7 +3,7 @@ import { type ByteReader, MalformedMessageError } from '../../lib/byte-reader.ts
 import { ByteWriter } from '../../lib/byte-writer.ts';
 import { CHANNEL_SPACES, type ChannelSpace } from '../../protocol/redis/channel-space.ts';
 import { readNatural, readSlot, readWord } from './checked-reads.ts';
-import { BODY_THRESHOLD_BYTES, type Encoded, MessageType } from './message-type.ts';
+import { type Encoded, endMessage, MessageType } from './message-type.ts';
 
 /** A message that a client has published. */
 export interface Publication {
@@ -46,9 +46,7 @@ export class PubSubMessages {
     out.u32(longBefore);
     out.u16(channel.length);
     out.raw(channel);
-    if (payload.length >= BODY_THRESHOLD_BYTES) return { head: out.view(), body: payload };
-    out.raw(payload);
-    return { head: out.view(), body: undefined };
+    return endMessage(out, payload);
   }
 
   decodePublish(input: ByteReader): Publication {
@@ -67,7 +65,7 @@ export class PubSubMessages {
     const out = this.#begin(MessageType.receivers);
     out.f64(id);
     out.u32(receivers);
-    return { head: out.view(), body: undefined };
+    return endMessage(out);
   }
 
   decodeReceivers(input: ByteReader): { readonly id: number; readonly receivers: number } {
@@ -80,7 +78,7 @@ export class PubSubMessages {
     out.u32(maxBytes);
     out.u32(channels.length);
     for (const channel of channels) out.bytes(Buffer.from(channel, 'latin1'));
-    return { head: out.view(), body: undefined };
+    return endMessage(out);
   }
 
   /** The sender adds the zeros itself. */
@@ -94,7 +92,7 @@ export class PubSubMessages {
     const out = this.#begin(MessageType.census);
     out.f64(id);
     census.write(out);
-    return { head: out.view(), body: undefined };
+    return endMessage(out);
   }
 
   decodeCensus(input: ByteReader): { readonly id: number; readonly census: Census } {
@@ -107,7 +105,7 @@ export class PubSubMessages {
     out.u8((replaces ? 1 : 0) | (everything ? 2 : 0) | (hasMissed ? 4 : 0));
     out.u16(slots.length);
     for (const slot of slots) out.u16(slot);
-    return { head: out.view(), body: undefined };
+    return endMessage(out);
   }
 
   decodeInterest(input: ByteReader): SentNotice {
@@ -123,7 +121,7 @@ export class PubSubMessages {
   encodeInterestReply(id: number): Encoded {
     const out = this.#begin(MessageType.interestReply);
     out.f64(id);
-    return { head: out.view(), body: undefined };
+    return endMessage(out);
   }
 
   decodeInterestReply(input: ByteReader): number {

@@ -7,9 +7,9 @@ import type { StoredRecord } from '../../storage/records/record.ts';
 import { CRDT_TYPES, type CrdtType } from '../../storage/records/value-type.ts';
 import type { KnownVersion } from '../../storage/records/versions.ts';
 import { readNatural, readStamp, readWord } from './checked-reads.ts';
-import { bytes, type Field, natural, struct, u8, u32, type ValueOf } from './fields.ts';
+import { bytes, type Field, natural, struct, u8, u32, type ValueOf, word } from './fields.ts';
 import { layout } from './layout.ts';
-import { BODY_THRESHOLD_BYTES, type Encoded, MessageType } from './message-type.ts';
+import { BODY_THRESHOLD_BYTES, type Encoded, endMessage, MessageType } from './message-type.ts';
 import type { RecordCodec } from './record-codec.ts';
 
 /** Coordinator to replica: store this record. With `id` 0 it is not acknowledged. */
@@ -72,15 +72,6 @@ export interface FieldsSummary {
   readonly type: CrdtType | undefined;
 }
 
-/** Announces that the response to a request carries a large value, so that the requester extends its timeout. */
-export interface LargeValueNotice {
-  /** The kind of request that `id` refers to. For an anti-entropy page, `id` is the round's. */
-  readonly answers: 'read' | 'forward' | 'page';
-  readonly id: number;
-  readonly bytes: number;
-}
-
-const ANSWERED = ['read', 'forward', 'page'] as const;
 const REPLICATED_STATUSES = ['stored', 'behind', 'rebuilding', 'overtaken'] as const;
 const READ_STATUSES = ['same', 'absent', 'record'] as const;
 
@@ -111,7 +102,7 @@ export class ReplicaMessages {
     out.u8(db);
     out.bytes(key);
     this.#records.writeVersion(out, record);
-    return this.#endWithValue(record.value);
+    return endMessage(out, record.value);
   }
 
   decodeReplicate(input: ByteReader): Replicate {
@@ -130,7 +121,7 @@ export class ReplicaMessages {
       out.f64(unobserved.fieldsStamp);
       this.#records.counters.writeTotals(out, unobserved.totals);
     }
-    return this.#endWithValue(undefined);
+    return endMessage(out);
   }
 
   decodeReplicated(input: ByteReader): Replicated {
@@ -148,7 +139,7 @@ export class ReplicaMessages {
     out.u8(db);
     out.bytes(key);
     this.#records.writeDots(out, known);
-    return this.#endWithValue(undefined);
+    return endMessage(out);
   }
 
   decodeRead(input: ByteReader): ReplicaRead {
@@ -167,9 +158,8 @@ export class ReplicaMessages {
       for (const word of fields.digest) out.u32(word);
       out.u8(fields.type === undefined ? CRDT_TYPES.length : CRDT_TYPES.indexOf(fields.type));
     }
-    if (record === undefined) return this.#endWithValue(undefined);
-    this.#records.writeVersion(out, record);
-    return this.#endWithValue(record.value);
+    if (record !== undefined) this.#records.writeVersion(out, record);
+    return endMessage(out, record?.value);
   }
 
   decodeReadReply(input: ByteReader): ReplicaReadReply {
@@ -182,33 +172,23 @@ export class ReplicaMessages {
     return { id, rebuilding: (flags & REBUILDING) !== 0, status, record, fields };
   }
 
-  encodeLargeValueNotice({ answers, id, bytes }: LargeValueNotice): Encoded {
-    const out = this.#begin(MessageType.largeValueNotice, id);
-    out.u8(ANSWERED.indexOf(answers));
-    out.f64(bytes);
-    return this.#endWithValue(undefined);
-  }
-
-  decodeLargeValueNotice(input: ByteReader): LargeValueNotice {
-    const id = readNatural(input, 'an operation number');
-    const answers = readWord(input, ANSWERED, 'a kind of request');
-    return { id, answers, bytes: readNatural(input, 'a length') };
-  }
-
   #begin(type: number, id: number): ByteWriter {
     this.#out.reset();
     this.#out.u8(type);
     this.#out.f64(id);
     return this.#out;
   }
-
-  #endWithValue(value: Uint8Array | undefined): Encoded {
-    if (value === undefined) return { head: this.#out.view(), body: undefined };
-    if (value.length >= BODY_THRESHOLD_BYTES) return { head: this.#out.view(), body: value };
-    this.#out.raw(value);
-    return { head: this.#out.view(), body: undefined };
-  }
 }
+
+/**
+ * Announces that the response to a request carries a large value, so that the requester extends its timeout. `answers` is
+ * the kind of request that `id` refers to. For an anti-entropy page, `id` is the round's.
+ */
+export const LargeValueNotice = layout(
+  MessageType.largeValueNotice,
+  struct({ id: natural, answers: word(['read', 'forward', 'page']), bytes: natural }),
+);
+export type LargeValueNotice = ValueOf<typeof LargeValueNotice>;
 
 /** A record whose value is the rest of the message. */
 const record: Field<StoredRecord> = {

@@ -21,7 +21,13 @@ import { LayoutCodec } from '../../../src/keyspaces/wire/layout.ts';
 import type { Encoded } from '../../../src/keyspaces/wire/message-type.ts';
 import { PubSubMessages } from '../../../src/keyspaces/wire/pubsub-messages.ts';
 import { RecordCodec } from '../../../src/keyspaces/wire/record-codec.ts';
-import { FallbackRequest, Hinted, HintHandoff, ReplicaMessages } from '../../../src/keyspaces/wire/replica-messages.ts';
+import {
+  FallbackRequest,
+  Hinted,
+  HintHandoff,
+  LargeValueNotice,
+  ReplicaMessages,
+} from '../../../src/keyspaces/wire/replica-messages.ts';
 import {
   ConvergenceReply,
   ConvergenceRequest,
@@ -142,7 +148,7 @@ const EXAMPLES: Readonly<Record<string, () => Encoded>> = {
   'compare fields': () => layouts.encode(CompareFields, { id: 7, epoch: 1, db: 1, key, digests: [[1, 2]] }),
   'differing fields': () =>
     layouts.encode(DifferingFields, { id: 7, buckets: [0], fields: [{ name: nameOf('set', value), digest: [1, 2] }] }),
-  largeValueNotice: () => replica.encodeLargeValueNotice({ answers: 'read', id: 7, bytes: 1 << 20 }),
+  largeValueNotice: () => layouts.encode(LargeValueNotice, { answers: 'read', id: 7, bytes: 1 << 20 }),
   fallback: () => layouts.encode(FallbackRequest, { id: 7, replicas: 6, epoch: 1, db: 4, key, record }),
   hint: () => layouts.encode(HintHandoff, { id: 7, epoch: 1, db: 0, key, record }),
   hinted: () => layouts.encode(Hinted, 7),

@@ -21,7 +21,13 @@ import {
 } from '../../../src/keyspaces/wire/key-messages.ts';
 import { ROOT_BLOCK } from '../../../src/keyspaces/wire/merkle-tree.ts';
 import { RecordCodec } from '../../../src/keyspaces/wire/record-codec.ts';
-import { FallbackRequest, Hinted, HintHandoff, ReplicaMessages } from '../../../src/keyspaces/wire/replica-messages.ts';
+import {
+  FallbackRequest,
+  Hinted,
+  HintHandoff,
+  LargeValueNotice,
+  ReplicaMessages,
+} from '../../../src/keyspaces/wire/replica-messages.ts';
 import {
   ConvergenceReply,
   ConvergenceRequest,
@@ -61,7 +67,7 @@ const DECODERS: readonly (readonly [string, Decode])[] = [
   ['sync root', input => layouts.into.decode(SyncRoot, input)],
   ['sync page', input => layouts.into.decode(SyncPage, input)],
   ['sync page reply', input => layouts.into.decode(SyncPageReply, input)],
-  ['largeValueNotice', input => replica.into.decodeLargeValueNotice(input)],
+  ['largeValueNotice', input => layouts.into.decode(LargeValueNotice, input)],
   ['convergence', input => layouts.into.decode(ConvergenceRequest, input)],
   ['convergenceReply', input => layouts.into.decode(ConvergenceReply, input)],
   ['sync compare', input => layouts.into.decode(SyncCompare, input)],
@@ -166,7 +172,7 @@ const samples = (): readonly Buffer[] => {
       }),
     () =>
       layouts.out.encode(SyncPageReply, { ...page, nextHash: 9, wanted: [1], records: [{ key: KEY, record: RECORD }] }),
-    () => replica.out.encodeLargeValueNotice({ id: 1, answers: 'forward', bytes: 5 }),
+    () => layouts.out.encode(LargeValueNotice, { id: 1, answers: 'forward', bytes: 5 }),
     () => layouts.out.encode(ConvergenceRequest, { id: 1, epoch: 1, db: 1 }),
     () => {
       const words = new Uint32Array(2 * 16_384).fill(7, 10, 14);

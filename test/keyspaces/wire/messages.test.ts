@@ -12,7 +12,12 @@ import {
   ListedKeys,
   ListKeys,
 } from '../../../src/keyspaces/wire/key-messages.ts';
-import { FallbackRequest, Hinted, HintHandoff } from '../../../src/keyspaces/wire/replica-messages.ts';
+import {
+  FallbackRequest,
+  Hinted,
+  HintHandoff,
+  LargeValueNotice,
+} from '../../../src/keyspaces/wire/replica-messages.ts';
 import {
   ConvergenceReply,
   ConvergenceRequest,
@@ -191,8 +196,8 @@ describe('A message is decoded as it was encoded:', () => {
     const answers = fc.constantFrom('read' as const, 'forward' as const);
     fc.assert(
       fc.property(fc.record({ id: anId, answers, bytes: anId }), message => {
-        const { out, into } = LINK.replica;
-        expect(into.decodeLargeValueNotice(onTheWire(out.encodeLargeValueNotice(message)))).toEqual(message);
+        const { out, into } = LINK.layouts;
+        expect(into.decode(LargeValueNotice, onTheWire(out.encode(LargeValueNotice, message)))).toEqual(message);
       }),
     );
   });

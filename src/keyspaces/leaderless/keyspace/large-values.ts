@@ -1,5 +1,5 @@
 import type { Peer } from '../../../cluster/peers/peer.ts';
-import type { LargeValueNotice } from '../../wire/replica-messages.ts';
+import { LargeValueNotice } from '../../wire/replica-messages.ts';
 import type { ReplicationContext } from './replication-context.ts';
 
 /** The assumed rate of a link, 1 MB/s, for records that no client waits for. */
@@ -16,5 +16,5 @@ export function announceLargeValue(
   id: number,
   bytes: number,
 ): void {
-  if (bytes >= ANNOUNCED_BYTES) context.send(to, context.messages.encodeLargeValueNotice({ answers, id, bytes }));
+  if (bytes >= ANNOUNCED_BYTES) context.send(to, context.codec.encode(LargeValueNotice, { answers, id, bytes }));
 }
